@@ -1,0 +1,137 @@
+package planted
+
+var inCluster = []Mistake{
+	// Reads
+	{"follower-read", true, "is not linearizable", []change{
+		{"cluster", "Node.Read", `if g.readable() {`, `if true {`},
+	}},
+	{"leader-read", false, "is not linearizable", []change{
+		{"cluster", "Node.Read", `if g.readable() {`, `if g.readable() || g.isLeader() {`},
+	}},
+	{"read-unapplied", false, "is not linearizable", []change{
+		{"cluster", "group.finishReads", `|| g.applied < g.index`, ``},
+	}},
+
+	// Proposals
+	{"forward-twice", false, "is applied twice", []change{
+		{"cluster", "group.acceptForwarded", `|| f.seq <= g.acceptedSeq[f.incarnation]`, ``},
+	}},
+	{"forward-any-term", false, "is applied twice", []change{
+		{"cluster", "group.acceptForwarded", `g.term != term ||`, ``},
+	}},
+	{"skipped-forgotten", false, "is applied twice", []change{
+		{"cluster", "group.skipped", `g.failWhere(`, `return; g.failWhere(`},
+	}},
+	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
+		{"cluster", "group.takeLocal", `if h.incarnation != g.n.incarnation {`, `if false {`},
+	}},
+	{"unknown-as-failed", true, "reported as not applied|surely not applied", []change{
+		{"cluster", "group.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
+	}},
+	{"deadline-never", true, "liveness|is well, and does not answer", []change{
+		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, part{}, nil)`, ``},
+	}},
+
+	// Updates
+	{"level-raised-early", false, "install a newer one", []change{
+		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},
+	}},
+	{"level-reaches-the-removed", false, "install the newer one again", []change{
+		{"cluster", "group.raiseLevel", `|| g.hasOlder(to)`, ``},
+	}},
+
+	// Nodes that have lost entries with their power
+	{"everysec-loser-votes", false, "lost power soon after|which is in no entry|is not linearizable", []change{
+		{"cluster", "group.mayElect", `case !some:`, `case !some || true:`},
+	}},
+	{"loser-not-filled", false, "liveness|is well, and does not answer", []change{
+		{"cluster", "group.newTermFor", `if p == nil`, `if true`},
+	}},
+	{"everysec-replaced-is-kept", false, "entries that were replaced|QUARANTINED|stopped|liveness|is not that of node|lost power soon after", []change{
+		{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
+	}},
+	{"everysec-durable-unnoticed", true, "all that is written is durable", []change{
+		{"cluster", "Node.syncSometimes", `max(g.durable, g.syncingUpTo)`, `g.durable`},
+	}},
+
+	// Large batches, in parts
+	{"part-missing", true, "is not linearizable|can't be decoded", []change{
+		{"cluster", "group.cutPart", `g.local = append(g.local, p)`, `if l.cut == 0 || end == len(l.Data) || g.seq%8 != 0 { g.local = append(g.local, p) }`},
+		{"cluster", "group.joinPart", `if u.first != h.part.first ||`, `if gap := int(h.part.offset) - len(u.data); gap > 0 && u.first == h.part.first { u.data = append(u.data, make([]byte, gap)...) }
+			if u.first != h.part.first ||`},
+	}},
+	{"parts-unknown-as-failed", true, "surely not applied|reported as not applied", []change{
+		{"cluster", "large.Failed", `if lacking &&`, `if`},
+	}},
+	{"parts-not-in-snapshot", true, `entry \d+ is \(term|the state of node`, []change{
+		{"cluster", "frozen.WriteTo", `for _, u := range s.unfinished {`, `for _, u := range s.unfinished { u.data = nil`},
+	}},
+	{"parts-dropped-by-clock", true, `entry \d+ is \(term|applies entry|QUARANTINED`, []change{
+		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`, `unixMs = g.n.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
+	}},
+
+	// Starting and moving
+	{"serves-without-vote", false, "liveness|never|waited", []change{
+		{"cluster", "Node.MayServe", `n.Filling && !n.isFilled()`, `false`},
+	}},
+	{"two-founders", false, "two leaders|is \\(term|liveness", []change{
+		{"cluster", "Node.mayFound", `n.seek.seen[0].err != nil || first != n.NodeID`, `false`},
+		{"cluster", "Node.agree", `case now.Founder == "":`, `case true:`},
+	}},
+	{"moved-unknown", false, "liveness", []change{
+		{"cluster", "Node.learn", `p != nil &&`, `false &&`},
+	}},
+
+	// The disk
+	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|entry \d+ is \(term|others have skipped|does not start`, []change{
+		{"cluster", "Node.persist", `n.sync()`, `true, func() error { n.synced(); return nil }()`},
+	}},
+	{"sync-error-ignored", false, "goes on after a failed sync", []change{
+		{"cluster", "Node.syncLog", `return err`, ``},
+	}},
+	{"vote-forgotten", false, "two leaders", []change{
+		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`, `u.HardState.Commit = m.Term, m.Commit`},
+		{"cluster", "Node.start", `if restarted {`, `if false {`},
+	}},
+	{"unfinished-append-lost", false, "no leader without node", []change{
+		{"cluster/wal", "replay.stopped", `unwritten, valid := sc.unwritten(s.used)`, `unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
+	}},
+	{"log-cut-too-far", true, "stopped|panic|does not start", []change{
+		{"cluster", "group.cutLog", `g.compactTo(info.Index)`, `g.lastWritten()`},
+	}},
+
+	// The state
+	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
+		{"cluster", "group.addToRun", `g.lastMs = max(g.lastMs, h.unixMs)`, `h.unixMs = g.n.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
+	}},
+	{"clock-unchecked", false, "the time of a wrong clock", []change{
+		{"cluster", "Node.compareClocks", `c.aheadMs = -low`, ``},
+	}},
+	{"removal-untold", false, "liveness|is well, and does not answer|ends at entry", []change{
+		{"cluster", "Node.checkPeer", `return removedNode`, `return welcome`},
+	}},
+	{"snapshot-time-forgotten", false, "the one before it", []change{
+		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
+	}},
+	{"learner-votes", false, "liveness", []change{
+		{"cluster", "single", `return`, `if t == pb.ConfChangeAddLearnerNode { t = pb.ConfChangeAddNode }; return`},
+	}},
+
+	// Change streams
+	{"everysec-gap-unsaid", false, "does not say so", []change{
+		{"cluster", "group.mayLack", `some > 0 &&`, `false &&`},
+	}},
+
+	// The weaker modes
+	{"everysec-ahead", false, "everysec loses a second", []change{
+		{"cluster", "Node.isAhead", `return n.cfg.Sync == EverySec &&`, `return false &&`},
+	}},
+	{"memory-votes-kept", false, "liveness|is well, and does not answer", []change{
+		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},
+	}},
+
+	// Disks that go back
+	{"disaster-term-again", false, "is lost, though|liveness|is not that of|two leaders", []change{
+		{"cluster", "group.dateTerm", `now > g.term+1`, `now == 0`},
+	}},
+}

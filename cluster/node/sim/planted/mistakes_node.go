@@ -1,0 +1,26 @@
+package planted
+
+var inNode = []Mistake{
+	// Proposals
+	{"session-unknown-as-failed", false, "is not linearizable", []change{
+		{"cluster/node", "sessionError", `return resp.ErrUncertain`, `return resp.ErrDropped`},
+	}},
+
+	// Shards
+	{"part-lacks-transactions", false, "is not linearizable", []change{
+		{"cluster/node", "stream.isForOthers", `from.Move != 0 && (`, `from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
+	}},
+
+	// The state
+	{"restore-ignored", true, `the state of node|entry \d+ is \(term`, []change{
+		{"cluster/node", "machine.use", `m.engine = e`, `if m.opening { m.engine = e }`},
+		{"cluster/node/sim", "machine.Restore", `take()`, `_ = take`},
+	}},
+	{"watch-ignored", true, "is not linearizable", []change{
+		{"cluster/node/sim", "op.encode", `if o.Kind == history.Exec {`, `if false {`},
+	}},
+	{"read-while-suspended", false, "is not linearizable", []change{
+		{"cluster/node", "machine.readsReady", `if m.isBehind() {`, `if false {`},
+		{"resp", "Conn.drain", `if c.srv.busy.suspended {`, `if false {`},
+	}},
+}

@@ -1,0 +1,43 @@
+package planted
+
+var inResp = []Mistake{
+	// Reads
+	{"rides-in-flight", false, "is not linearizable", []change{
+		{"resp", "queue.canPiggyback", `r.batch == gathered`, `r.batch != nil`},
+	}},
+
+	// Shards
+	{"far-write-again", true, "is not linearizable", []change{
+		{"resp", "farSession.lost", `call.reads && !(call.ran && again)`, `true`},
+	}},
+
+	// Ranges
+	{"range-out-of-order", false, "which is not so|replies to .* without", []change{
+		{"resp", "joinRanges", `(bytes.Compare(bulkIn(b), bulkIn(a)) < 0) != o.Reverse`, `false`},
+	}},
+
+	// Sessions
+	{"ack-before-commit", true, "is not linearizable|which is in no entry", []change{
+		{"resp", "Conn.write", `silent: c.silent()`, `silent: c.silent() || func() bool {
+			if cmd.name != "set" || !c.queue.empty() { return false }
+			c.out.OK(); c.srv.queueFlush(c); return true }()`},
+	}},
+	{"write-overtakes-read", true, "not the connection's next", []change{
+		{"resp", "Conn.runWrite", `c.queue.tickets > 0 ||`, ``},
+	}},
+	{"reply-order", true, "out of order|answers", []change{
+		{"resp", "Conn.replyTo", `if c.queue.empty() {`, `if true {`},
+	}},
+	{"pop-answer-lost", false, "is well, and does not answer", []change{
+		{"resp", "foreign.Unblock", `return f.srv.unblock(id)`, `return engine.Discard`},
+	}},
+	{"watch-at-proposal", true, "is not linearizable", []change{
+		{"resp", "Conn.encodeExec", `queued := c.srv.queued[:0]`, `if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.queued[:0]`},
+	}},
+
+	// The weaker modes
+	{"everysec-locks", false, "ms left|has token", []change{
+		{"resp", "Conn.encode", `if concernsLock {`, `if concernsLock && false {`},
+		{"resp", "Server.onPromise", `if c != nil && !c.closed {`, `if false {`},
+	}},
+}
