@@ -1,0 +1,62 @@
+package turn
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestPartGetsTheTurnsThatItAsksFor(t *testing.T) {
+	for name, c := range map[string]struct {
+		wake  Wake
+		due   time.Duration
+		turns []time.Duration // of those at 1, 2 and 3
+	}{
+		"idle":    {Idle(), Never, []time.Duration{1}},
+		"at":      {At(3), 3, []time.Duration{1, 3}},
+		"after":   {After(3), Never, []time.Duration{1, 3}},
+		"each":    {Each(9), 9, []time.Duration{1, 2, 3}},
+		"or":      {After(3).Or(At(9)), 9, []time.Duration{1, 3}},
+		"at once": {Wake{}, 0, []time.Duration{1, 2, 3}},
+	} {
+		var l List
+		var turns []time.Duration
+		l.Add(func(time.Duration) Wake { return Each(Never) }) // its turns are not the other's
+		l.Add(func(now time.Duration) Wake {
+			turns = append(turns, now)
+			return c.wake
+		})
+		for now := range time.Duration(3) {
+			l.Run(now + 1)
+		}
+		if !slices.Equal(turns, c.turns) || l.Due() != c.due {
+			t.Errorf("%s: turns at %v, due at %v; want %v and %v", name, turns, l.Due(), c.turns, c.due)
+		}
+	}
+}
+
+// Part 1 rings during its turn: for the part before it, for itself, or for the one after it.
+func TestNoRingIsLost(t *testing.T) {
+	for rung, due := range []time.Duration{0, 0, Never} {
+		var l List
+		var bells []*Bell
+		var turns []int
+		for i := range 3 {
+			bells = append(bells, l.Add(func(now time.Duration) Wake {
+				if turns = append(turns, i); i == 1 && now == 2 {
+					bells[rung].Ring()
+				}
+				return Idle()
+			}))
+		}
+		l.Run(1)
+		turns = nil
+		bells[1].Ring()
+		if l.Run(2); l.Due() != due {
+			t.Errorf("part %d: the next turn is due at %v, want %v", rung, l.Due(), due)
+		}
+		if l.Run(3); !slices.Equal(turns, []int{1, rung}) || l.Due() != Never {
+			t.Errorf("part %d: the turns are of %v, and the next is due at %v", rung, turns, l.Due())
+		}
+	}
+}
