@@ -116,19 +116,6 @@ func (s *ACLSelector) commandOK(cmd *Command, args [][]byte) bool {
 	return s.AllCommands
 }
 
-// channels returns the arguments that name channels, or patterns of them.
-func (c *Command) channels(args [][]byte) (names [][]byte, patterns bool) {
-	switch c.Name {
-	case "publish", "spublish":
-		return args[1:min(2, len(args))], false
-	case "subscribe", "ssubscribe":
-		return args[1:], false
-	case "psubscribe":
-		return args[1:], true
-	}
-	return nil, false
-}
-
 // ChannelOK reports whether any selector allows a channel, or a pattern of channels.
 func (u *ACLUser) ChannelOK(channel []byte, isPattern bool) bool {
 	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool { return s.channelOK(channel, isPattern) })
@@ -157,8 +144,8 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 			return "GET" + sortOption, false
 		}
 	}
-	if pattern := cmd.followed(args); pattern != nil && !s.readsAll(pattern) {
-		return string(pattern), false
+	if at := cmd.exposes; at != 0 && at < len(args) && !s.readsAll(args[at]) {
+		return string(args[at]), false
 	}
 	for i := range cmd.Keys {
 		first, last, step, fits := cmd.Keys[i].find(args)

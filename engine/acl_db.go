@@ -59,31 +59,15 @@ func (s *ACLSelector) deniedDB(cmd *Command, db int, args [][]byte) string {
 	if !s.OnlyDBs {
 		return ""
 	}
-	current := strconv.Itoa(db)
-	var uses []string
-	switch cmd.Name {
-	case "flushall":
+	if cmd.Has(AllDBs) {
 		return "all"
-	case "select", "swapdb":
-		for _, a := range args[1:] {
-			uses = append(uses, string(a))
-		}
-	case "move":
-		uses = []string{current}
-		for _, a := range args[2:] {
-			uses = append(uses, string(a))
-		}
-	case "copy":
-		uses = []string{current}
-		for i := 3; i+1 < len(args); i++ {
-			if EqualFold(args[i], "db") {
-				uses = append(uses, string(args[i+1]))
-			}
-		}
-	default:
-		if len(cmd.Keys) > 0 || cmd.Categories()&CatKeyspace != 0 {
-			uses = []string{current}
-		}
+	}
+	var uses []string
+	if len(cmd.Keys) > 0 || cmd.DBs == nil && cmd.Categories()&CatKeyspace != 0 {
+		uses = []string{strconv.Itoa(db)}
+	}
+	for _, arg := range cmd.DBsOf(args) {
+		uses = append(uses, string(arg))
 	}
 	for _, text := range uses {
 		n, err := strconv.Atoi(text)

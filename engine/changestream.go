@@ -241,8 +241,8 @@ func (e *Engine) returnChangeStreams(db int, kept []keptStream) {
 	}
 }
 
-// sendsItselfButStreams is for commands that spare the change streams here, and not elsewhere. They get back what they had.
-func (c *Call) sendsItselfButStreams() {
+// sendSparingStreams is for commands that spare the change streams here, and not at a replica, which gets them again.
+func sendSparingStreams(c *Call) {
 	c.sendsItself()
 	c.e.sendChangeStreams()
 }

@@ -48,7 +48,7 @@ func bitAt(b []byte, i int64) int64 {
 	return int64(b[i>>3] >> (7 - uint(i&7)) & 1)
 }
 
-var _ = command("setbit", 4, Write|DenyOOM|Cheap|CatBitmap, cmdSetbit, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("setbit", 4, Write|DenyOOM|Cheap|CatBitmap, cmdSetbit, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdSetbit(c *Call) {
 	i, ok := c.argBitOffset(2, false, 1)
@@ -247,7 +247,8 @@ func findBit(b []byte, bit, from, to int64) (int64, bool) {
 	return 0, false
 }
 
-var _ = command("bitop", -4, Write|DenyOOM|CatBitmap, cmdBitop, KeyAt(2, KeyOW|KeyUpdate), KeysFrom(3, KeyRO|KeyAccess)).walksKeys(1)
+var _ = command("bitop", -4, Write|DenyOOM|CatBitmap, cmdBitop,
+	KeyAt(2, KeyOW|KeyUpdate), KeysFrom(3, KeyRO|KeyAccess)).walksKeys(1).verbatim()
 
 // bitop combines strings: fold the first with each of the others, or if first is not nil, the others with
 // each other, and their result with the first.

@@ -16,7 +16,8 @@ type bitField struct {
 	overflow byte  // 'w'rap, 's'at, 'f'ail
 }
 
-var _ = command("bitfield", -2, Write|DenyOOM|CatBitmap, cmdBitfield, KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(bitfieldKeyFlags))
+var _ = command("bitfield", -2, Write|DenyOOM|CatBitmap, cmdBitfield,
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(bitfieldKeyFlags)).verbatim()
 
 func bitfieldKeyFlags(args [][]byte) KeyFlags {
 	for i := 2; i < len(args); i++ {

@@ -78,11 +78,13 @@ func (c *Call) wait(kind value.Type, keys [][]byte, deadlineMs int64) {
 	}
 }
 
-var _ = command("blpop", -3, Write|Blocking|CatList, cmdBlpop, keysButLast(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("blpop", -3, Write|Blocking|CatList, cmdBlpop,
+	keysButLast(1, KeyRW|KeyAccess|KeyDelete)).sentBy(popAs("LPOP"))
 
 func cmdBlpop(c *Call) { c.bpop(true) }
 
-var _ = command("brpop", -3, Write|Blocking|CatList, cmdBrpop, keysButLast(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("brpop", -3, Write|Blocking|CatList, cmdBrpop,
+	keysButLast(1, KeyRW|KeyAccess|KeyDelete)).sentBy(popAs("RPOP"))
 
 func cmdBrpop(c *Call) { c.bpop(false) }
 
@@ -109,7 +111,8 @@ func (c *Call) bpop(front bool) {
 	c.wait(value.TypeList, c.Args[1:last], deadline)
 }
 
-var _ = command("blmpop", -5, Write|Blocking|CatList, cmdBlmpop, keysCounted(2, KeyRW|KeyAccess|KeyDelete))
+var _ = command("blmpop", -5, Write|Blocking|CatList, cmdBlmpop,
+	keysCounted(2, KeyRW|KeyAccess|KeyDelete)).sentBy(multiPopAs("LMPOP"))
 
 func cmdBlmpop(c *Call) {
 	keys, i, ok := c.argKeys(2)
@@ -135,7 +138,8 @@ func cmdBlmpop(c *Call) {
 	c.wait(value.TypeList, keys, deadline)
 }
 
-var _ = command("blmove", 6, Write|DenyOOM|Blocking|CatList, cmdBlmove, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert))
+var _ = command("blmove", 6, Write|DenyOOM|Blocking|CatList, cmdBlmove,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).sentBy(sendBlmove)
 
 func cmdBlmove(c *Call) {
 	from, ok := c.argSide(3)
@@ -147,10 +151,14 @@ func cmdBlmove(c *Call) {
 	}
 }
 
+func sendBlmove(c *Call) { c.sends("LMOVE", c.Args[1:5]...) }
+
 var _ = command("brpoplpush", 4, Write|DenyOOM|Blocking|CatList, cmdBrpoplpush,
-	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert))
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).sentBy(sendBrpoplpush)
 
 func cmdBrpoplpush(c *Call) { c.blmove(false, true, 3) }
+
+func sendBrpoplpush(c *Call) { c.sends("RPOPLPUSH", c.Args[1:3]...) }
 
 func (c *Call) blmove(fromFront, toFront bool, timeoutAt int) {
 	deadline, ok := c.argTimeout(timeoutAt)
@@ -167,11 +175,13 @@ func (c *Call) blmove(fromFront, toFront bool, timeoutAt int) {
 	}
 }
 
-var _ = command("bzpopmin", -3, Write|Blocking|Fast|CatSortedSet, cmdBzpopmin, keysButLast(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("bzpopmin", -3, Write|Blocking|Fast|CatSortedSet, cmdBzpopmin,
+	keysButLast(1, KeyRW|KeyAccess|KeyDelete)).sentBy(popAs("ZPOPMIN"))
 
 func cmdBzpopmin(c *Call) { c.bzpop(false) }
 
-var _ = command("bzpopmax", -3, Write|Blocking|Fast|CatSortedSet, cmdBzpopmax, keysButLast(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("bzpopmax", -3, Write|Blocking|Fast|CatSortedSet, cmdBzpopmax,
+	keysButLast(1, KeyRW|KeyAccess|KeyDelete)).sentBy(popAs("ZPOPMAX"))
 
 func cmdBzpopmax(c *Call) { c.bzpop(true) }
 
@@ -196,7 +206,8 @@ func (c *Call) bzpop(fromMax bool) {
 	c.wait(value.TypeZset, c.Args[1:last], deadline)
 }
 
-var _ = command("bzmpop", -5, Write|Blocking|CatSortedSet, cmdBzmpop, keysCounted(2, KeyRW|KeyAccess|KeyDelete))
+var _ = command("bzmpop", -5, Write|Blocking|CatSortedSet, cmdBzmpop,
+	keysCounted(2, KeyRW|KeyAccess|KeyDelete)).sentBy(multiPopAs("ZMPOP"))
 
 func cmdBzmpop(c *Call) {
 	keys, fromMax, count, ok := c.argZmpop(2)
@@ -208,4 +219,15 @@ func cmdBzmpop(c *Call) {
 		return
 	}
 	c.wait(value.TypeZset, keys, deadline)
+}
+
+// popAs sends a blocking pop as the command that does not block, with the key that it has taken an element from.
+func popAs(name string) effect { return func(c *Call) { c.sends(name, c.e.feed.key(0)) } }
+
+// multiPopAs is popAs for a command with a number of keys, and options after these.
+func multiPopAs(name string) effect {
+	return func(c *Call) {
+		n, _ := value.ParseInt(c.Args[2])
+		c.sends(name, append([][]byte{[]byte("1"), c.e.feed.key(0)}, c.Args[3+n:]...)...)
+	}
 }

@@ -17,7 +17,8 @@ const (
 )
 
 // It is no Write, as a replica may record what its source changes.
-var _ = command("foxtail|changes", -2, Log|NoScript|CatWrite|CatStream, cmdFoxtailChanges, keyOfOption("CHANGES", 1, KeyRW|KeyAccess|KeyUpdate|KeyInsert)).from(2)
+var _ = command("foxtail|changes", -2, Log|NoScript|CatWrite|CatStream, cmdFoxtailChanges,
+	keyOfOption("CHANGES", 1, KeyRW|KeyAccess|KeyUpdate|KeyInsert)).from(2).exposing(4)
 
 func cmdFoxtailChanges(c *Call) {
 	if len(c.Args) == 2 {
@@ -146,14 +147,6 @@ func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
 	}
 	c.Err(Error(text))
 	return true
-}
-
-// followed returns the pattern of the keys whose values a command copies to where others can read them; nil: it does not.
-func (c *Command) followed(args [][]byte) []byte {
-	if c.Name != "foxtail|changes" || len(args) < 5 {
-		return nil
-	}
-	return args[4]
 }
 
 // readsAll reports whether the selector allows to read all keys that match a pattern: it has the same one, or one that ends with its only star

@@ -8,7 +8,7 @@ import (
 
 // Commands on whole databases.
 
-var _ = command("dbsize", 1, ReadOnly|Fast|CatKeyspace, cmdDbsize)
+var _ = command("dbsize", 1, ReadOnly|Fast|CatKeyspace, cmdDbsize).ForWholeDB(JoinSum, func(r Reply) { r.Int(0) })
 
 func cmdDbsize(c *Call) { c.Int(int64(c.e.lenOf(c.db))) }
 
@@ -22,7 +22,8 @@ func (c *Call) flushOptions() bool {
 	return true
 }
 
-var _ = command("flushdb", -1, Write|CatKeyspace|CatDangerous, cmdFlushdb)
+var _ = command("flushdb", -1, Write|CatKeyspace|CatDangerous, cmdFlushdb).sentBy(sendSparingStreams).
+	ForWholeDB(JoinFirst, Reply.OK)
 
 func cmdFlushdb(c *Call) {
 	if !c.flushOptions() || c.db == 0 && c.e.owned.cut && !c.hasAll() {
@@ -47,7 +48,8 @@ func (c *Call) hasAll() bool {
 	return false
 }
 
-var _ = command("flushall", -1, Write|CatKeyspace|CatDangerous, cmdFlushall)
+var _ = command("flushall", -1, Write|CatKeyspace|CatDangerous, cmdFlushall).sentBy(sendFlushall).
+	ForWholeDB(JoinFirst, nil).With(AllDBs | IgnoresDB)
 
 func cmdFlushall(c *Call) {
 	if !c.flushOptions() || !c.hasAll() {
@@ -64,7 +66,19 @@ func cmdFlushall(c *Call) {
 	c.OK()
 }
 
-var _ = command("swapdb", 3, Write|Fast|CatKeyspace|CatDangerous, cmdSwapdb)
+// sendFlushall sends a command for each database, as a shard that gets one reads only its commands.
+func sendFlushall(c *Call) {
+	for i, t := range c.e.feed.touched {
+		if i == 0 || shown(t.db) != shown(c.e.feed.touched[i-1].db) {
+			c.e.feed.send(t.db, "FLUSHDB")
+		}
+	}
+	c.e.feed.said = true
+	c.e.sendChangeStreams()
+}
+
+var _ = command("swapdb", 3, Write|Fast|CatKeyspace|CatDangerous, cmdSwapdb).sentBy(sendSparingStreams).
+	NamingDBs(DBSpec{From: 1, InCluster: "ERR SWAPDB is not allowed in cluster mode"})
 
 func cmdSwapdb(c *Call) {
 	var db [2]int64

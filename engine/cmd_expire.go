@@ -5,19 +5,19 @@ import "math"
 // The expiry commands. A relative time counts from the entry's time. A
 // remaining time is shown by the clock of the node that replies.
 
-var _ = command("expire", -3, Write|Fast|CatKeyspace, cmdExpire, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("expire", -3, Write|Fast|CatKeyspace, cmdExpire, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdExpire(c *Call) { c.expire(expireSeconds) }
 
-var _ = command("pexpire", -3, Write|Fast|CatKeyspace, cmdPexpire, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("pexpire", -3, Write|Fast|CatKeyspace, cmdPexpire, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdPexpire(c *Call) { c.expire(expireMs) }
 
-var _ = command("expireat", -3, Write|Fast|CatKeyspace, cmdExpireat, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("expireat", -3, Write|Fast|CatKeyspace, cmdExpireat, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdExpireat(c *Call) { c.expire(expireUnixSeconds) }
 
-var _ = command("pexpireat", -3, Write|Fast|CatKeyspace, cmdPexpireat, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("pexpireat", -3, Write|Fast|CatKeyspace, cmdPexpireat, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdPexpireat(c *Call) { c.expire(expireUnixMs) }
 
@@ -98,7 +98,7 @@ func (c *Call) expire(unit expireUnit) {
 	c.Int(1)
 }
 
-var _ = command("persist", 2, Write|Fast|CatKeyspace, cmdPersist, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("persist", 2, Write|Fast|CatKeyspace, cmdPersist, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdPersist(c *Call) {
 	key := c.Args[1]

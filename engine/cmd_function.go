@@ -97,8 +97,9 @@ func (s *scriptStore) clash(l, old *library) Error {
 	return ""
 }
 
-var _ = command("function|help", 2, Loading|Stale|CatScripting, cmdHelp)
-var _ = command("function|load", -3, Write|DenyOOM|NoScript|CatScripting, cmdFunctionLoad)
+var _ = command("function|help", 2, Loading|Stale|CatScripting, cmdHelp).With(IgnoresDB)
+var _ = command("function|load", -3, Write|DenyOOM|NoScript|CatScripting, cmdFunctionLoad).
+	With(IgnoresDB | ChangesShared)
 
 func cmdFunctionLoad(c *Call) {
 	replace := false
@@ -140,7 +141,7 @@ func cmdFunctionLoad(c *Call) {
 	c.BulkString(l.name)
 }
 
-var _ = command("function|delete", 3, Write|NoScript|CatScripting, cmdFunctionDelete)
+var _ = command("function|delete", 3, Write|NoScript|CatScripting, cmdFunctionDelete).With(IgnoresDB | ChangesShared)
 
 func cmdFunctionDelete(c *Call) {
 	l := c.e.scripts.libraries[string(c.Args[2])]
@@ -156,7 +157,7 @@ func cmdFunctionDelete(c *Call) {
 	c.OK()
 }
 
-var _ = command("function|flush", -2, Write|NoScript|CatScripting, cmdFunctionFlush)
+var _ = command("function|flush", -2, Write|NoScript|CatScripting, cmdFunctionFlush).With(IgnoresDB | ChangesShared)
 
 func cmdFunctionFlush(c *Call) {
 	if len(c.Args) > 3 {
@@ -170,11 +171,11 @@ func cmdFunctionFlush(c *Call) {
 	}
 }
 
-var _ = command("function|kill", 2, NoScript|AllowBusy|CatScripting, cmdFunctionKill)
+var _ = command("function|kill", 2, NoScript|AllowBusy|CatScripting, cmdFunctionKill).With(IgnoresDB | KillsScript)
 
 func cmdFunctionKill(c *Call) { c.Err(errNotBusy) }
 
-var _ = command("function|list", -2, NoScript|CatScripting, cmdFunctionList)
+var _ = command("function|list", -2, NoScript|CatScripting, cmdFunctionList).With(IgnoresDB)
 
 func cmdFunctionList(c *Call) {
 	withCode, pattern := false, []byte(nil)
@@ -239,7 +240,7 @@ func (c *Call) functionInfo(f *lua.FunctionInfo) {
 	}
 }
 
-var _ = command("function|stats", 2, NoScript|AllowBusy|CatScripting, cmdFunctionStats)
+var _ = command("function|stats", 2, NoScript|AllowBusy|CatScripting, cmdFunctionStats).With(IgnoresDB | ShowsScript)
 
 func cmdFunctionStats(c *Call) { c.e.FunctionStats(c.Reply, 0) }
 
@@ -272,7 +273,7 @@ func (e *Engine) FunctionStats(r Reply, runningMs int64) {
 	r.Int(int64(len(e.scripts.functions)))
 }
 
-var _ = command("function|dump", 2, NoScript|CatScripting, cmdFunctionDump)
+var _ = command("function|dump", 2, NoScript|CatScripting, cmdFunctionDump).With(IgnoresDB)
 
 func cmdFunctionDump(c *Call) { c.Bulk(c.e.functionDump()) }
 
@@ -284,7 +285,8 @@ func (e *Engine) functionDump() []byte {
 	return value.AppendRDBFunctions(nil, codes)
 }
 
-var _ = command("function|restore", -3, Write|DenyOOM|NoScript|CatScripting, cmdFunctionRestore)
+var _ = command("function|restore", -3, Write|DenyOOM|NoScript|CatScripting, cmdFunctionRestore).
+	With(IgnoresDB | ChangesShared)
 
 func cmdFunctionRestore(c *Call) {
 	flush, replace := false, false
@@ -369,12 +371,12 @@ func (c *Call) readLibraries(payload []byte) (list []*library, fault Error) {
 }
 
 var _ = command("fcall", -3, NoScript|Stale|SkipMonitor|NoMandatoryKeys|Log|CatScripting, cmdFcall,
-	keysCounted(2, KeyRW|KeyAccess|KeyUpdate))
+	keysCounted(2, KeyRW|KeyAccess|KeyUpdate)).running(scriptByFunction)
 
 func cmdFcall(c *Call) { c.fcall(false) }
 
 var _ = command("fcall_ro", -3, ReadOnly|NoScript|Stale|SkipMonitor|NoMandatoryKeys|CatScripting, cmdFcallRo,
-	keysCounted(2, KeyRO|KeyAccess))
+	keysCounted(2, KeyRO|KeyAccess)).running(scriptByFunction)
 
 func cmdFcallRo(c *Call) { c.fcall(true) }
 

@@ -46,7 +46,7 @@ func fixed6(f float64) string {
 	return strconv.FormatFloat(f, 'f', 6, 64)
 }
 
-var _ = command("geoadd", -5, Write|DenyOOM|CatGeo, cmdGeoadd, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("geoadd", -5, Write|DenyOOM|CatGeo, cmdGeoadd, KeyAt(1, KeyRW|KeyUpdate)).sentBy(sendGeoadd)
 
 func cmdGeoadd(c *Call) {
 	i, nx, xx := 2, false, false
@@ -76,6 +76,9 @@ options:
 	c.Args = args
 	cmdZadd(c)
 }
+
+// sendGeoadd relies on cmdGeoadd, which has made the arguments those of ZADD.
+func sendGeoadd(c *Call) { c.sends("ZADD", c.Args[1:]...) }
 
 // replyDistance replies with metres converted to a unit, with four digits after
 // the point.

@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = command("hset", -4, Write|DenyOOM|Fast|CatHash, cmdHset, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("hset", -4, Write|DenyOOM|Fast|CatHash, cmdHset, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdHset(c *Call) {
 	if len(c.Args)%2 != 0 {
@@ -19,7 +19,7 @@ func cmdHset(c *Call) {
 	}
 }
 
-var _ = command("hmset", -4, Write|DenyOOM|Fast|CatHash, cmdHmset, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("hmset", -4, Write|DenyOOM|Fast|CatHash, cmdHmset, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdHmset(c *Call) {
 	if len(c.Args)%2 != 0 {
@@ -50,7 +50,7 @@ func (c *Call) hset() (added int64, ok bool) {
 	return added, true
 }
 
-var _ = command("hsetnx", 4, Write|DenyOOM|Fast|CatHash, cmdHsetnx, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("hsetnx", 4, Write|DenyOOM|Fast|CatHash, cmdHsetnx, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdHsetnx(c *Call) {
 	key := c.Args[1]
@@ -100,7 +100,7 @@ func cmdHmget(c *Call) {
 	}
 }
 
-var _ = command("hdel", -3, Write|Fast|CatHash, cmdHdel, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("hdel", -3, Write|Fast|CatHash, cmdHdel, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdHdel(c *Call) {
 	key := c.Args[1]
@@ -163,7 +163,7 @@ func cmdHexists(c *Call) {
 	}
 }
 
-var _ = command("hincrby", 4, Write|DenyOOM|Fast|CatHash, cmdHincrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("hincrby", 4, Write|DenyOOM|Fast|CatHash, cmdHincrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdHincrby(c *Call) {
 	by, ok := c.ArgInt(3)
@@ -199,7 +199,8 @@ func cmdHincrby(c *Call) {
 	c.Int(n + by)
 }
 
-var _ = command("hincrbyfloat", 4, Write|DenyOOM|Fast|CatHash, cmdHincrbyfloat, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("hincrbyfloat", 4, Write|DenyOOM|Fast|CatHash, cmdHincrbyfloat,
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).sentBy(sendHincrbyfloat)
 
 func cmdHincrbyfloat(c *Call) {
 	var sum, by longDouble
@@ -231,6 +232,13 @@ func cmdHincrbyfloat(c *Call) {
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hincrbyfloat", key)
 	c.Bulk(text)
+}
+
+// sendHincrbyfloat sends the result, as a replica may round in another way.
+func sendHincrbyfloat(c *Call) {
+	rec, _ := c.findIn(c.db, c.Args[1])
+	h := value.ReadHash(rec, true)
+	c.sendsField(c.Args[1], &h, c.Args[2], true)
 }
 
 var _ = command("hkeys", 2, ReadOnly|CatHash, cmdHkeys, KeyAt(1, KeyRO|KeyAccess))

@@ -34,7 +34,7 @@ func (c *Call) saveHll(key, b []byte) {
 	c.Notify(NotifyString, "pfadd", key)
 }
 
-var _ = command("pfadd", -2, Write|DenyOOM|Fast|CatHyperLogLog, cmdPfadd, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("pfadd", -2, Write|DenyOOM|Fast|CatHyperLogLog, cmdPfadd, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdPfadd(c *Call) {
 	key := c.Args[1]
@@ -86,7 +86,7 @@ func cmdPfcount(c *Call) {
 }
 
 var _ = command("pfmerge", -2, Write|DenyOOM|CatHyperLogLog, cmdPfmerge,
-	KeyAt(1, KeyRW|KeyAccess|KeyInsert), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1)
+	KeyAt(1, KeyRW|KeyAccess|KeyInsert), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
 
 func cmdPfmerge(c *Call) {
 	var u value.HLLUnion

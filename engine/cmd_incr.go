@@ -9,15 +9,15 @@ import (
 
 // Commands on strings that hold numbers.
 
-var _ = command("incr", 2, Write|DenyOOM|Fast|CatString, cmdIncr, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("incr", 2, Write|DenyOOM|Fast|CatString, cmdIncr, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdIncr(c *Call) { c.incr(1) }
 
-var _ = command("decr", 2, Write|DenyOOM|Fast|CatString, cmdDecr, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("decr", 2, Write|DenyOOM|Fast|CatString, cmdDecr, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdDecr(c *Call) { c.incr(-1) }
 
-var _ = command("incrby", 3, Write|DenyOOM|Fast|CatString, cmdIncrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("incrby", 3, Write|DenyOOM|Fast|CatString, cmdIncrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdIncrby(c *Call) {
 	if by, ok := c.ArgInt(2); ok {
@@ -25,7 +25,7 @@ func cmdIncrby(c *Call) {
 	}
 }
 
-var _ = command("decrby", 3, Write|DenyOOM|Fast|CatString, cmdDecrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("decrby", 3, Write|DenyOOM|Fast|CatString, cmdDecrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdDecrby(c *Call) {
 	by, ok := c.ArgInt(2)

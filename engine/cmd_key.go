@@ -9,8 +9,8 @@ import (
 
 // Commands on keys of any type.
 
-var _ = command("del", -2, Write|CatKeyspace, (*Call).del, KeysFrom(1, KeyRM|KeyDelete))
-var _ = command("unlink", -2, Write|Fast|CatKeyspace, (*Call).del, KeysFrom(1, KeyRM|KeyDelete))
+var _ = command("del", -2, Write|CatKeyspace, (*Call).del, KeysFrom(1, KeyRM|KeyDelete)).verbatim()
+var _ = command("unlink", -2, Write|Fast|CatKeyspace, (*Call).del, KeysFrom(1, KeyRM|KeyDelete)).verbatim()
 
 func (c *Call) del() {
 	n := int64(0)
@@ -48,11 +48,13 @@ func cmdType(c *Call) {
 	c.Status(value.TypeOf(rec).String())
 }
 
-var _ = command("rename", 3, Write|Cheap|CatKeyspace, cmdRename, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyOW|KeyUpdate))
+var _ = command("rename", 3, Write|Cheap|CatKeyspace, cmdRename,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyOW|KeyUpdate)).verbatim()
 
 func cmdRename(c *Call) { c.rename(false) }
 
-var _ = command("renamenx", 3, Write|Fast|CatKeyspace, cmdRenamenx, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyOW|KeyInsert))
+var _ = command("renamenx", 3, Write|Fast|CatKeyspace, cmdRenamenx,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyOW|KeyInsert)).verbatim()
 
 func cmdRenamenx(c *Call) { c.rename(true) }
 
@@ -108,7 +110,9 @@ func (c *Call) argDB(i int, key []byte) (db int, ok bool) {
 	return db, true
 }
 
-var _ = command("move", 3, Write|Fast|CatKeyspace, cmdMove, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("move", 3, Write|Fast|CatKeyspace, cmdMove,
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).
+	NamingDBs(DBSpec{From: 2, Key: 1, InCluster: "ERR MOVE is not allowed in cluster mode"})
 
 func cmdMove(c *Call) {
 	key := c.Args[1]
@@ -130,7 +134,11 @@ func cmdMove(c *Call) {
 	c.Int(1)
 }
 
-var _ = command("copy", -3, Write|DenyOOM|CatKeyspace, cmdCopy, KeyAt(1, KeyRO|KeyAccess), KeyAt(2, KeyOW|KeyUpdate)).walksKeys(1)
+const errCopyInCluster Error = "ERR Copying to another database is not allowed in cluster mode"
+
+var _ = command("copy", -3, Write|DenyOOM|CatKeyspace, cmdCopy,
+	KeyAt(1, KeyRO|KeyAccess), KeyAt(2, KeyOW|KeyUpdate)).walksKeys(1).sentBy(sendCopy).
+	NamingDBs(DBSpec{From: 3, Keyword: "db", Key: 2, InCluster: errCopyInCluster, AllowsZero: true})
 
 func cmdCopy(c *Call) {
 	from, to := c.Args[1], c.Args[2]
@@ -161,6 +169,13 @@ func cmdCopy(c *Call) {
 	c.copyKey(from, db, to)
 	c.notifyIn(db, NotifyGeneric, "copy_to", to)
 	c.Int(1)
+}
+
+// sendCopy names no other database, as a shard that gets this one reads only its commands.
+func sendCopy(c *Call) {
+	if c.e.feed.touched[0].db == c.db {
+		c.sends("COPY", c.Args[1], c.Args[2], []byte("REPLACE"))
+	}
 }
 
 // ShowLimits sets the sizes by which OBJECT ENCODING names a value, if they are

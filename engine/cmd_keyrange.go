@@ -11,7 +11,8 @@ import (
 
 // RANGE replies with keys in their order, as they lie in the tree.
 
-var _ = command("range", -3, ReadOnly|Slow|CatKeyspace|FiltersKeys, cmdRange).from(2).priced(rangePrice)
+var _ = command("range", -3, ReadOnly|Slow|CatKeyspace|FiltersKeys, cmdRange).from(2).priced(rangePrice).
+	ForWholeDB(JoinRanges, nil)
 
 // RangeOptions are the options of RANGE.
 type RangeOptions struct {

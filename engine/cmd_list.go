@@ -6,19 +6,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = command("lpush", -3, Write|DenyOOM|Fast|CatList, cmdLpush, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("lpush", -3, Write|DenyOOM|Fast|CatList, cmdLpush, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdLpush(c *Call) { c.push(true, false) }
 
-var _ = command("rpush", -3, Write|DenyOOM|Fast|CatList, cmdRpush, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("rpush", -3, Write|DenyOOM|Fast|CatList, cmdRpush, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdRpush(c *Call) { c.push(false, false) }
 
-var _ = command("lpushx", -3, Write|DenyOOM|Fast|CatList, cmdLpushx, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("lpushx", -3, Write|DenyOOM|Fast|CatList, cmdLpushx, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdLpushx(c *Call) { c.push(true, true) }
 
-var _ = command("rpushx", -3, Write|DenyOOM|Fast|CatList, cmdRpushx, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("rpushx", -3, Write|DenyOOM|Fast|CatList, cmdRpushx, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdRpushx(c *Call) { c.push(false, true) }
 
@@ -57,11 +57,11 @@ func popEvent(front bool) string {
 	return "rpop"
 }
 
-var _ = command("lpop", -2, Write|Fast|CatList, cmdLpop, KeyAt(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("lpop", -2, Write|Fast|CatList, cmdLpop, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdLpop(c *Call) { c.pop(true) }
 
-var _ = command("rpop", -2, Write|Fast|CatList, cmdRpop, KeyAt(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("rpop", -2, Write|Fast|CatList, cmdRpop, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdRpop(c *Call) { c.pop(false) }
 
@@ -190,7 +190,7 @@ func indexIn(i int64, n int) (int, bool) {
 	return int(i), i >= 0 && i < int64(n)
 }
 
-var _ = command("lset", 4, Write|DenyOOM|CatList, cmdLset, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("lset", 4, Write|DenyOOM|CatList, cmdLset, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdLset(c *Call) {
 	key := c.Args[1]
@@ -265,7 +265,7 @@ func cmdLrange(c *Call) {
 	l.Range(from, n, c.element)
 }
 
-var _ = command("ltrim", 4, Write|CatList, cmdLtrim, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("ltrim", 4, Write|CatList, cmdLtrim, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdLtrim(c *Call) {
 	start, ok := c.ArgInt(2)
@@ -293,7 +293,7 @@ func cmdLtrim(c *Call) {
 	c.OK()
 }
 
-var _ = command("linsert", 5, Write|DenyOOM|CatList, cmdLinsert, KeyAt(1, KeyRW|KeyInsert)).walksKeys(1)
+var _ = command("linsert", 5, Write|DenyOOM|CatList, cmdLinsert, KeyAt(1, KeyRW|KeyInsert)).walksKeys(1).verbatim()
 
 func cmdLinsert(c *Call) {
 	key, after := c.Args[1], c.ArgIs(2, "after")
@@ -327,7 +327,7 @@ func cmdLinsert(c *Call) {
 	c.Int(int64(n))
 }
 
-var _ = command("lrem", 4, Write|CatList, cmdLrem, KeyAt(1, KeyRW|KeyDelete)).walksKeys(1)
+var _ = command("lrem", 4, Write|CatList, cmdLrem, KeyAt(1, KeyRW|KeyDelete)).walksKeys(1).verbatim()
 
 func cmdLrem(c *Call) {
 	key := c.Args[1]

@@ -21,7 +21,8 @@ func (c *Call) argSide(i int) (front, ok bool) {
 	return false, false
 }
 
-var _ = command("lmove", 5, Write|DenyOOM|Cheap|CatList, cmdLmove, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert))
+var _ = command("lmove", 5, Write|DenyOOM|Cheap|CatList, cmdLmove,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).verbatim()
 
 func cmdLmove(c *Call) {
 	from, ok := c.argSide(3)
@@ -33,7 +34,8 @@ func cmdLmove(c *Call) {
 	}
 }
 
-var _ = command("rpoplpush", 3, Write|DenyOOM|Cheap|CatList, cmdRpoplpush, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert))
+var _ = command("rpoplpush", 3, Write|DenyOOM|Cheap|CatList, cmdRpoplpush,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).verbatim()
 
 func cmdRpoplpush(c *Call) { c.lmove(false, true) }
 
@@ -154,7 +156,7 @@ func cmdLmovem(c *Call) {
 	}
 }
 
-var _ = command("lmpop", -4, Write|CatList, cmdLmpop, keysCounted(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("lmpop", -4, Write|CatList, cmdLmpop, keysCounted(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdLmpop(c *Call) {
 	keys, i, ok := c.argKeys(1)

@@ -11,7 +11,7 @@ func cmdStrlen(c *Call) {
 	}
 }
 
-var _ = command("append", 3, Write|DenyOOM|Fast|CatString, cmdAppend, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("append", 3, Write|DenyOOM|Fast|CatString, cmdAppend, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdAppend(c *Call) {
 	key, tail := c.Args[1], c.Args[2]
@@ -80,7 +80,7 @@ func byteRange(b []byte, start, end int64) []byte {
 	return b[start : end+1]
 }
 
-var _ = command("setrange", 4, Write|DenyOOM|CatString, cmdSetrange, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("setrange", 4, Write|DenyOOM|CatString, cmdSetrange, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdSetrange(c *Call) {
 	offset, ok := c.ArgInt(2)

@@ -13,7 +13,8 @@ import (
 // clients wait for the turn to end.
 const scanWork = 10_000
 
-var _ = command("scan", -2, ReadOnly|CatKeyspace, cmdScan).priced(scanPrice)
+var _ = command("scan", -2, ReadOnly|CatKeyspace, cmdScan).priced(scanPrice).
+	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
 
 func cmdScan(c *Call) {
 	cursor, isInt := value.ParseCursor(c.Args[1])
@@ -38,6 +39,12 @@ func cmdScan(c *Call) {
 	for _, k := range keys {
 		c.Bulk(k)
 	}
+}
+
+func replyEndOfScan(r Reply) {
+	r.Array(2)
+	r.BulkString("0")
+	r.Array(0)
 }
 
 // scanOptions are the options of SCAN and, without typeName, of HSCAN, SSCAN
@@ -71,7 +78,7 @@ func (c *Call) parseScanOptions(i int) (o scanOptions, ok bool) {
 			}
 		case more && EqualFold(a, "type") && len(c.cmd.Keys) == 0:
 			o.typeName = c.Args[i+1]
-		case c.cmd.Name == "hscan" && c.e.level >= 2 && EqualFold(a, "novalues"):
+		case c.cmd.Flags&CatHash != 0 && c.e.level >= 2 && EqualFold(a, "novalues"):
 			o.noValues = true
 			i--
 		default:
@@ -82,7 +89,8 @@ func (c *Call) parseScanOptions(i int) (o scanOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("keys", 2, ReadOnly|Slow|CatKeyspace|CatDangerous, cmdKeys).priced(keysPrice)
+var _ = command("keys", 2, ReadOnly|Slow|CatKeyspace|CatDangerous, cmdKeys).priced(keysPrice).
+	ForWholeDB(JoinArrays, func(r Reply) { r.Array(0) })
 
 // cmdKeys replies in the order of the keys. It looks only at keys that share
 // the literal beginning of the pattern.
@@ -142,7 +150,8 @@ func (s *names) each(f func(name []byte)) {
 	}
 }
 
-var _ = command("randomkey", 1, ReadOnly|Cheap|CatKeyspace, cmdRandomkey)
+var _ = command("randomkey", 1, ReadOnly|Cheap|CatKeyspace, cmdRandomkey).
+	ForWholeDB(JoinFirst, Reply.Null).With(AnyShard)
 
 func cmdRandomkey(c *Call) {
 	if key, ok := c.randomKey(); ok {

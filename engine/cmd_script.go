@@ -36,22 +36,22 @@ func (c *Call) scriptArgs(bad Error) (keys, args [][]byte, ok bool) {
 }
 
 var _ = command("eval", -3, NoScript|Stale|SkipMonitor|NoMandatoryKeys|Log|CatScripting, cmdEval,
-	keysCounted(2, KeyRW|KeyAccess|KeyUpdate)).holding(1)
+	keysCounted(2, KeyRW|KeyAccess|KeyUpdate)).holding(1).running(scriptBySource)
 
 func cmdEval(c *Call) { c.eval(false) }
 
 var _ = command("eval_ro", -3, ReadOnly|NoScript|Stale|SkipMonitor|NoMandatoryKeys|CatScripting, cmdEvalRo,
-	keysCounted(2, KeyRO|KeyAccess)).holding(1)
+	keysCounted(2, KeyRO|KeyAccess)).holding(1).running(scriptBySource)
 
 func cmdEvalRo(c *Call) { c.eval(true) }
 
 var _ = command("evalsha", -3, NoScript|Stale|SkipMonitor|NoMandatoryKeys|Log|CatScripting, cmdEvalsha,
-	keysCounted(2, KeyRW|KeyAccess|KeyUpdate))
+	keysCounted(2, KeyRW|KeyAccess|KeyUpdate)).running(scriptBySHA)
 
 func cmdEvalsha(c *Call) { c.evalsha(false) }
 
 var _ = command("evalsha_ro", -3, ReadOnly|NoScript|Stale|SkipMonitor|NoMandatoryKeys|CatScripting, cmdEvalshaRo,
-	keysCounted(2, KeyRO|KeyAccess))
+	keysCounted(2, KeyRO|KeyAccess)).running(scriptBySHA)
 
 func cmdEvalshaRo(c *Call) { c.evalsha(true) }
 
@@ -129,8 +129,9 @@ func (c *Call) declared(flags []string, r *scriptRights) bool {
 	return true
 }
 
-var _ = command("script|help", 2, Loading|Stale|CatScripting, cmdHelp)
-var _ = command("script|load", 3, NoScript|Stale|Log|CatScripting, cmdScriptLoad).holding(2)
+var _ = command("script|help", 2, Loading|Stale|CatScripting, cmdHelp).With(IgnoresDB)
+var _ = command("script|load", 3, NoScript|Stale|Log|CatScripting, cmdScriptLoad).holding(2).
+	With(IgnoresDB | ChangesShared)
 
 func cmdScriptLoad(c *Call) {
 	script := c.e.scriptOf(c.Args[2])
@@ -144,7 +145,7 @@ func cmdScriptLoad(c *Call) {
 	}
 }
 
-var _ = command("script|exists", -3, NoScript|CatScripting, cmdScriptExists)
+var _ = command("script|exists", -3, NoScript|CatScripting, cmdScriptExists).With(IgnoresDB)
 
 func cmdScriptExists(c *Call) {
 	c.Array(len(c.Args) - 2)
@@ -157,7 +158,7 @@ func cmdScriptExists(c *Call) {
 	}
 }
 
-var _ = command("script|show", 3, NoScript|Stale|CatScripting, cmdScriptShow).from(2)
+var _ = command("script|show", 3, NoScript|Stale|CatScripting, cmdScriptShow).from(2).With(IgnoresDB)
 
 func cmdScriptShow(c *Call) {
 	if body, found := c.e.scripts.body(strings.ToLower(string(cut(c.Args[2], 64)))); found {
@@ -176,7 +177,7 @@ func (c *Call) flushMode(fault Error) bool {
 	return true
 }
 
-var _ = command("script|flush", -2, NoScript|Log|CatScripting, cmdScriptFlush)
+var _ = command("script|flush", -2, NoScript|Log|CatScripting, cmdScriptFlush).With(IgnoresDB | ChangesShared)
 
 func cmdScriptFlush(c *Call) {
 	if c.flushMode("ERR SCRIPT FLUSH only support SYNC|ASYNC option") && c.e.mayChangeCommon(c.Reply) {
@@ -186,13 +187,13 @@ func cmdScriptFlush(c *Call) {
 	}
 }
 
-var _ = command("script|kill", 2, NoScript|AllowBusy|CatScripting, cmdScriptKill)
+var _ = command("script|kill", 2, NoScript|AllowBusy|CatScripting, cmdScriptKill).With(IgnoresDB | KillsScript)
 
 // cmdScriptKill never finds a running script: each one ends at its step limit
 // before another client is served.
 func cmdScriptKill(c *Call) { c.Err(errNotBusy) }
 
-var _ = command("script|debug", 3, NoScript|CatScripting, cmdScriptDebug)
+var _ = command("script|debug", 3, NoScript|CatScripting, cmdScriptDebug).With(IgnoresDB)
 
 func cmdScriptDebug(c *Call) {
 	if !c.ArgIs(2, "no") && !c.ArgIs(2, "yes") && !c.ArgIs(2, "sync") {

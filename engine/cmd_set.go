@@ -7,7 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = command("sadd", -3, Write|DenyOOM|Fast|CatSet, cmdSadd, KeyAt(1, KeyRW|KeyInsert))
+var _ = command("sadd", -3, Write|DenyOOM|Fast|CatSet, cmdSadd, KeyAt(1, KeyRW|KeyInsert)).verbatim()
 
 func cmdSadd(c *Call) {
 	key, members := c.Args[1], c.Args[2:]
@@ -36,7 +36,7 @@ func cmdSadd(c *Call) {
 	c.Int(n)
 }
 
-var _ = command("srem", -3, Write|Fast|CatSet, cmdSrem, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("srem", -3, Write|Fast|CatSet, cmdSrem, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdSrem(c *Call) {
 	key := c.Args[1]
@@ -61,7 +61,8 @@ func cmdSrem(c *Call) {
 	c.Int(n)
 }
 
-var _ = command("smove", 4, Write|Fast|CatSet, cmdSmove, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert))
+var _ = command("smove", 4, Write|Fast|CatSet, cmdSmove,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).verbatim()
 
 func cmdSmove(c *Call) {
 	from, to, member := c.Args[1], c.Args[2], c.Args[3]
@@ -277,16 +278,17 @@ var _ = command("sdiff", -2, ReadOnly|CatSet, cmdSdiff, KeysFrom(1, KeyRO|KeyAcc
 func cmdSdiff(c *Call) { c.setOperation(diffSets, c.Args[1:]) }
 
 var _ = command("sinterstore", -3, Write|DenyOOM|CatSet, cmdSinterstore,
-	KeyAt(1, KeyRW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1)
+	KeyAt(1, KeyRW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
 
 func cmdSinterstore(c *Call) { c.setStore(interSets, "sinterstore") }
 
 var _ = command("sunionstore", -3, Write|DenyOOM|CatSet, cmdSunionstore,
-	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1)
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
 
 func cmdSunionstore(c *Call) { c.setStore(unionSets, "sunionstore") }
 
-var _ = command("sdiffstore", -3, Write|DenyOOM|CatSet, cmdSdiffstore, KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1)
+var _ = command("sdiffstore", -3, Write|DenyOOM|CatSet, cmdSdiffstore,
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
 
 func cmdSdiffstore(c *Call) { c.setStore(diffSets, "sdiffstore") }
 

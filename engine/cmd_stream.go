@@ -335,7 +335,7 @@ func (c *Call) argStreamIDs(i, end int) ([]value.StreamID, bool) {
 	return ids, true
 }
 
-var _ = command("xdel", -3, Write|Fast|CatStream, cmdXdel, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("xdel", -3, Write|Fast|CatStream, cmdXdel, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdXdel(c *Call) {
 	key := c.Args[1]
@@ -399,7 +399,7 @@ func (c *Call) trimmed(key []byte, s *value.Stream, t *value.StreamTrim) {
 	}
 }
 
-var _ = command("xsetid", -3, Write|DenyOOM|Fast|CatStream, cmdXsetid, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("xsetid", -3, Write|DenyOOM|Fast|CatStream, cmdXsetid, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdXsetid(c *Call) {
 	last, ok := c.argStreamID(2, 0)

@@ -68,7 +68,7 @@ func (c *Call) argGroupID(s *value.Stream, loose bool) (value.StreamID, bool) {
 }
 
 var _ = command("xgroup|help", 2, Loading|Stale|CatStream, cmdHelp)
-var _ = command("xgroup|create", -5, Write|DenyOOM|CatStream, cmdXgroupCreate, KeyAt(2, KeyRW|KeyInsert))
+var _ = command("xgroup|create", -5, Write|DenyOOM|CatStream, cmdXgroupCreate, KeyAt(2, KeyRW|KeyInsert)).verbatim()
 
 func cmdXgroupCreate(c *Call) {
 	o, ok := c.parseXgroup(true)
@@ -125,7 +125,7 @@ func (c *Call) findGroup() (s *value.Stream, g *value.StreamGroup, ok bool) {
 	return s, g, true
 }
 
-var _ = command("xgroup|setid", -5, Write|CatStream, cmdXgroupSetid, KeyAt(2, KeyRW|KeyUpdate))
+var _ = command("xgroup|setid", -5, Write|CatStream, cmdXgroupSetid, KeyAt(2, KeyRW|KeyUpdate)).verbatim()
 
 func cmdXgroupSetid(c *Call) {
 	o, ok := c.parseXgroup(false)
@@ -151,7 +151,7 @@ func cmdXgroupSetid(c *Call) {
 	c.Notify(NotifyStream, "xgroup-setid", c.Args[2])
 }
 
-var _ = command("xgroup|destroy", 4, Write|CatStream, cmdXgroupDestroy, KeyAt(2, KeyRW|KeyDelete))
+var _ = command("xgroup|destroy", 4, Write|CatStream, cmdXgroupDestroy, KeyAt(2, KeyRW|KeyDelete)).verbatim()
 
 func cmdXgroupDestroy(c *Call) {
 	key := c.Args[2]
@@ -171,7 +171,8 @@ func cmdXgroupDestroy(c *Call) {
 	}
 }
 
-var _ = command("xgroup|createconsumer", 5, Write|DenyOOM|CatStream, cmdXgroupCreateconsumer, KeyAt(2, KeyRW|KeyInsert))
+var _ = command("xgroup|createconsumer", 5, Write|DenyOOM|CatStream, cmdXgroupCreateconsumer,
+	KeyAt(2, KeyRW|KeyInsert)).verbatim()
 
 func cmdXgroupCreateconsumer(c *Call) {
 	_, g, ok := c.findGroup()
@@ -188,7 +189,7 @@ func cmdXgroupCreateconsumer(c *Call) {
 	c.Notify(NotifyStream, "xgroup-createconsumer", c.Args[2])
 }
 
-var _ = command("xgroup|delconsumer", 5, Write|CatStream, cmdXgroupDelconsumer, KeyAt(2, KeyRW|KeyDelete))
+var _ = command("xgroup|delconsumer", 5, Write|CatStream, cmdXgroupDelconsumer, KeyAt(2, KeyRW|KeyDelete)).verbatim()
 
 func cmdXgroupDelconsumer(c *Call) {
 	_, g, ok := c.findGroup()

@@ -119,7 +119,8 @@ func errInvalidExpire(cmd *Command) Error {
 	return Error("ERR invalid expire time in '" + cmd.Name + "' command")
 }
 
-var _ = command("set", -3, Write|DenyOOM|Cheap|CatString, cmdSet, KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(setKeyFlags)).lock(locksIfEqual)
+var _ = command("set", -3, Write|DenyOOM|Cheap|CatString, cmdSet,
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(setKeyFlags)).lock(locksIfEqual).sentBy(sendSet)
 
 func setKeyFlags(args [][]byte) KeyFlags {
 	for i := 3; i < len(args); i++ {
@@ -141,6 +142,13 @@ func cmdSet(c *Call) {
 	}
 	if ttl, ok := c.ttlOf(o); ok {
 		c.set(c.Args[1], c.Args[2], ttl, o)
+	}
+}
+
+// sendSet leaves a SET with options to the feed, which sends the new value.
+func sendSet(c *Call) {
+	if len(c.Args) == 3 {
+		c.sendsItself()
 	}
 }
 
@@ -194,7 +202,7 @@ func (c *Call) set(key, val []byte, ttl int64, o setOptions) {
 	}
 }
 
-var _ = command("setnx", 3, Write|DenyOOM|Fast|CatString, cmdSetnx, KeyAt(1, KeyOW|KeyInsert))
+var _ = command("setnx", 3, Write|DenyOOM|Fast|CatString, cmdSetnx, KeyAt(1, KeyOW|KeyInsert)).verbatim()
 
 func cmdSetnx(c *Call) {
 	if c.Exists(c.Args[1]) {
@@ -235,7 +243,7 @@ func cmdGet(c *Call) {
 	c.value(rec)
 }
 
-var _ = command("getset", 3, Write|DenyOOM|Fast|CatString, cmdGetset, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("getset", 3, Write|DenyOOM|Fast|CatString, cmdGetset, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdGetset(c *Call) {
 	old, found, ok := c.GetString(c.Args[1])
@@ -251,7 +259,7 @@ func cmdGetset(c *Call) {
 	c.Notify(NotifyString, "set", c.Args[1])
 }
 
-var _ = command("getdel", 2, Write|Fast|CatString, cmdGetdel, KeyAt(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("getdel", 2, Write|Fast|CatString, cmdGetdel, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdGetdel(c *Call) {
 	val, found, ok := c.GetString(c.Args[1])
@@ -267,7 +275,7 @@ func cmdGetdel(c *Call) {
 	c.Notify(NotifyGeneric, "del", c.Args[1])
 }
 
-var _ = command("getex", -2, Write|Fast|CatString, cmdGetex, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("getex", -2, Write|Fast|CatString, cmdGetex, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).sentBy(sendDeadline)
 
 func cmdGetex(c *Call) {
 	o, ok := c.parseSetOptions(2, true)
@@ -319,7 +327,7 @@ func cmdMget(c *Call) {
 	}
 }
 
-var _ = command("mset", -3, Write|DenyOOM|CatString, cmdMset, keysInPairs(1, KeyOW|KeyUpdate))
+var _ = command("mset", -3, Write|DenyOOM|CatString, cmdMset, keysInPairs(1, KeyOW|KeyUpdate)).verbatim()
 
 func cmdMset(c *Call) {
 	if len(c.Args)%2 == 0 {
@@ -330,7 +338,7 @@ func cmdMset(c *Call) {
 	c.OK()
 }
 
-var _ = command("msetnx", -3, Write|DenyOOM|CatString, cmdMsetnx, keysInPairs(1, KeyOW|KeyInsert))
+var _ = command("msetnx", -3, Write|DenyOOM|CatString, cmdMsetnx, keysInPairs(1, KeyOW|KeyInsert)).verbatim()
 
 func cmdMsetnx(c *Call) {
 	if len(c.Args)%2 == 0 {

@@ -154,7 +154,7 @@ var _ = command("zrange", -4, ReadOnly|CatSortedSet, cmdZrange, KeyAt(1, KeyRO|K
 func cmdZrange(c *Call) { c.zrange(1, zrange{}, false) }
 
 var _ = command("zrangestore", -5, Write|DenyOOM|CatSortedSet, cmdZrangestore,
-	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(replacedPrice)
+	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(replacedPrice).verbatim()
 
 func cmdZrangestore(c *Call) { c.zrange(2, zrange{}, true) }
 
@@ -296,15 +296,15 @@ func (c *Call) zcount(by rangeBy) {
 	}
 }
 
-var _ = command("zremrangebyrank", 4, Write|CatSortedSet, cmdZremrangebyrank, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("zremrangebyrank", 4, Write|CatSortedSet, cmdZremrangebyrank, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdZremrangebyrank(c *Call) { c.zremrange(byRank, "zremrangebyrank") }
 
-var _ = command("zremrangebyscore", 4, Write|CatSortedSet, cmdZremrangebyscore, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("zremrangebyscore", 4, Write|CatSortedSet, cmdZremrangebyscore, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdZremrangebyscore(c *Call) { c.zremrange(byScore, "zremrangebyscore") }
 
-var _ = command("zremrangebylex", 4, Write|CatSortedSet, cmdZremrangebylex, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("zremrangebylex", 4, Write|CatSortedSet, cmdZremrangebylex, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdZremrangebylex(c *Call) { c.zremrange(byLex, "zremrangebylex") }
 

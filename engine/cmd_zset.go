@@ -11,7 +11,7 @@ type zaddOptions struct {
 	nx, xx, gt, lt, ch, incr bool
 }
 
-var _ = command("zadd", -4, Write|DenyOOM|Fast|CatSortedSet, cmdZadd, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("zadd", -4, Write|DenyOOM|Fast|CatSortedSet, cmdZadd, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
 
 func cmdZadd(c *Call) {
 	var o zaddOptions
@@ -50,7 +50,8 @@ options:
 	}
 }
 
-var _ = command("zincrby", 4, Write|DenyOOM|Fast|CatSortedSet, cmdZincrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
+var _ = command("zincrby", 4, Write|DenyOOM|Fast|CatSortedSet, cmdZincrby,
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdZincrby(c *Call) { c.zadd(zaddOptions{incr: true}, c.Args[2:4]) }
 
@@ -156,7 +157,7 @@ func (o zaddOptions) newScore(score, old float64, has bool) (result float64, cha
 	return score, score != old, true
 }
 
-var _ = command("zrem", -3, Write|Fast|CatSortedSet, cmdZrem, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("zrem", -3, Write|Fast|CatSortedSet, cmdZrem, KeyAt(1, KeyRW|KeyDelete)).verbatim()
 
 func cmdZrem(c *Call) {
 	key := c.Args[1]
@@ -263,11 +264,11 @@ func (c *Call) zrank(reverse bool) {
 	}
 }
 
-var _ = command("zpopmin", -2, Write|Fast|CatSortedSet, cmdZpopmin, KeyAt(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("zpopmin", -2, Write|Fast|CatSortedSet, cmdZpopmin, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdZpopmin(c *Call) { c.zpop(false) }
 
-var _ = command("zpopmax", -2, Write|Fast|CatSortedSet, cmdZpopmax, KeyAt(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("zpopmax", -2, Write|Fast|CatSortedSet, cmdZpopmax, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdZpopmax(c *Call) { c.zpop(true) }
 
@@ -345,7 +346,7 @@ func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested boo
 	}
 }
 
-var _ = command("zmpop", -4, Write|CatSortedSet, cmdZmpop, keysCounted(1, KeyRW|KeyAccess|KeyDelete))
+var _ = command("zmpop", -4, Write|CatSortedSet, cmdZmpop, keysCounted(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdZmpop(c *Call) {
 	keys, fromMax, count, ok := c.argZmpop(1)

@@ -191,17 +191,17 @@ var _ = command("zdiff", -3, ReadOnly|CatSortedSet, cmdZdiff, keysCounted(1, Key
 func cmdZdiff(c *Call) { c.zop(zdiff, true) }
 
 var _ = command("zunionstore", -4, Write|DenyOOM|CatSortedSet, cmdZunionstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2)
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
 
 func cmdZunionstore(c *Call) { c.zopStore(zunion, false, "zunionstore") }
 
 var _ = command("zinterstore", -4, Write|DenyOOM|CatSortedSet, cmdZinterstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2)
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
 
 func cmdZinterstore(c *Call) { c.zopStore(zinter, false, "zinterstore") }
 
 var _ = command("zdiffstore", -4, Write|DenyOOM|CatSortedSet, cmdZdiffstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2)
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
 
 func cmdZdiffstore(c *Call) { c.zopStore(zdiff, true, "zdiffstore") }
 

@@ -137,7 +137,13 @@ type Command struct {
 	// nil if any key of the call's type can serve it.
 	ready readyFunc
 
-	// send is as in effects.
+	// Spread is set for a command that speaks for a whole database, and DBs for one that names databases.
+	Spread *Spread
+	DBs    *DBSpec
+
+	traits Traits
+
+	// send tells the feed what the command has done; nil: the feed gets the new values of its keys.
 	send effect
 
 	// price is the price of a call in a script beyond its reply, in steps.
@@ -151,7 +157,23 @@ type Command struct {
 
 	// source is the number of the argument that is a Lua script; 0: none is.
 	source int
+
+	// runs says how argument 1 names the script that the command runs; 0: it runs none.
+	runs scriptName
+
+	// exposes is the number of the argument with a pattern of keys whose values the command copies to where others
+	// can read them; 0: none has.
+	exposes int
 }
+
+// scriptName is a way to name a script.
+type scriptName uint8
+
+const (
+	scriptBySource scriptName = 1 + iota
+	scriptBySHA
+	scriptByFunction
+)
 
 type readyFunc func(c *Call, key []byte, rec record, found bool) (ready bool, againMs int64)
 
@@ -167,6 +189,7 @@ func (c *Command) readsByPattern() bool {
 // NewCommand makes a row. MovableKeys follows from the keys.
 func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	c := &Command{Name: name, Arity: arity, Flags: flags, Keys: keys}
+	c.setSessionFacts()
 	for i := range keys {
 		if !keys[i].isRange() {
 			c.Flags |= MovableKeys
@@ -212,5 +235,17 @@ func (c *Command) from(level int) *Command {
 // holding sets source.
 func (c *Command) holding(source int) *Command {
 	c.source = source
+	return c
+}
+
+// running sets runs.
+func (c *Command) running(by scriptName) *Command {
+	c.runs = by
+	return c
+}
+
+// exposing sets exposes.
+func (c *Command) exposing(pattern int) *Command {
+	c.exposes = pattern
 	return c
 }

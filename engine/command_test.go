@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -64,6 +66,55 @@ func TestRowsAreComplete(t *testing.T) {
 		}
 		if len(c.Keys) > 0 && !c.Flags.Logged() && c.Flags&ReadOnly == 0 {
 			t.Errorf("%s: has keys and neither Write nor ReadOnly", c.Name)
+		}
+	}
+}
+
+// Where a fact has no default that is always right, the rest of the row or the syntax shows that it is missing.
+func TestRowsForgetNothing(t *testing.T) {
+	namesDB := regexp.MustCompile(`(?i)\b(db|database|index1)\b`)
+	for _, c := range Commands() {
+		hasKeys, isHelp := len(c.Keys) > 0, strings.HasSuffix(c.Name, "|help")
+		for problem, is := range map[string]bool{
+			"has no keys: it needs ForWholeDB, NamingDBs or IgnoresDB": !hasKeys && !isHelp &&
+				c.Spread == nil && c.DBs == nil && !c.Has(IgnoresDB),
+			"changes something in no database: it needs ChangesShared or AllDBs": c.Flags.Logged() &&
+				c.Has(IgnoresDB) && !c.Has(ChangesShared|AllDBs|Wraps),
+			"needs ForWholeDB for its traits":  c.Has(AllDBs|AnyShard|ByCursor) && c.Spread == nil,
+			"needs either a Join or ByCursor":  c.Spread != nil && (c.Spread.Join == JoinNone) != c.Has(ByCursor),
+			"needs NamingDBs":                  c.DBs == nil && namesDB.MatchString(c.Doc().Syntax),
+			"needs DBSpec.InCluster":           c.DBs != nil && c.DBs.InCluster == "",
+			"needs KillsScript or ShowsScript": c.Flags&AllowBusy != 0 && !c.Has(KillsScript|ShowsScript),
+			"needs running":                    c.Flags&CatScripting != 0 && hasKeys && c.runs == 0,
+			"changes whole databases: it needs sentBy": c.Flags&Write != 0 && !hasKeys &&
+				!c.Has(ChangesShared) && c.send == nil,
+		} {
+			if is {
+				t.Errorf("%s %s", c.Name, problem)
+			}
+		}
+	}
+}
+
+func TestDBsOf(t *testing.T) {
+	for _, test := range []struct {
+		line, dbs string
+		refused   bool
+	}{
+		{"GET a", "", false},
+		{"SWAPDB 0 2", "0 2", true},
+		{"MOVE a 0", "0", true},
+		{"MOVE", "", false},
+		{"COPY db db REPLACE", "", false},
+		{"COPY a b DB 0", "0", false},
+		{"COPY a b DB x", "x", false},
+		{"COPY a b DB 0 REPLACE db 3 DB", "0 3", true},
+	} {
+		a := args(test.line)
+		c := Lookup(a[0])
+		dbs, refusal := bytes.Join(c.DBsOf(a), []byte(" ")), c.RefusedInCluster(a)
+		if string(dbs) != test.dbs || (refusal != "") != test.refused {
+			t.Errorf("%s: databases %q, in a cluster %q; want %q, %v", test.line, dbs, refusal, test.dbs, test.refused)
 		}
 	}
 }

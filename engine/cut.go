@@ -164,15 +164,6 @@ func (e *Engine) lacksPart() bool {
 	return e.owned.cut && e.owned.away[1] != 0 || e.owned.away[0]>>PartsFrom != 0
 }
 
-// isForAll reports whether a command is for all keys of its database.
-func (c *Command) isForAll() bool {
-	switch c.Name {
-	case "dbsize", "flushdb", "keys", "randomkey", "range", "scan":
-		return true
-	}
-	return false
-}
-
 // locate returns the number of the database or part that a command needs, and the slot of its keys; -1: none matters.
 func (e *Engine) locate(db int, cmd *Command, args [][]byte) (number, slot int, fault Error) {
 	if db != 0 || !e.owned.cut {
@@ -186,14 +177,14 @@ func (e *Engine) locate(db int, cmd *Command, args [][]byte) (number, slot int, 
 
 // enter returns the number of the database or part where a command runs here.
 func (e *Engine) enter(db int, cmd *Command, args [][]byte) (number int, fault Error) {
-	if !cmd.needsDatabase() {
+	if cmd.Has(IgnoresDB) {
 		return db, ""
 	}
 	number, _, fault = e.locate(db, cmd, args)
 	switch {
 	case fault != "":
 		return 0, fault
-	case !e.IsHere(number), e.owned.cut && db == 0 && cmd.Name == "scan" && !e.hasCursor(args[1]):
+	case !e.IsHere(number), e.owned.cut && db == 0 && cmd.Has(ByCursor) && !e.hasCursor(args[1]):
 		return 0, ErrElsewhere
 	}
 	return number, ""

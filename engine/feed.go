@@ -15,9 +15,9 @@ import (
 // applies, so that it is the same everywhere to the byte, and a replica that loses its node goes on at another one.
 // It costs nothing until the first replica asks for it (BatchWriter.Feed).
 //
-// A command goes out as it came if it does the same anywhere (effects). Otherwise its handler says what it did, by
-// Call.sends, or the feed has the new values of the keys that it changed: this is right for any command, and slow for
-// large keys only.
+// A command goes out as it came if it does the same anywhere (Command.verbatim). Otherwise its row or its handler
+// says what it did (Command.sentBy, Call.sends), or the feed has the new values of the keys that it changed: this is
+// right for any command, and slow for large keys only.
 
 // feed is part of the state, but for what belongs to the present operation, and the log.
 type feed struct {
@@ -125,62 +125,14 @@ func (e *Engine) FeedLog() *FeedLog { return &e.feed.log }
 // effect sends what a command has done. REQUIRES: it has changed something.
 type effect func(c *Call)
 
-// effects are those of commands that go out as something else than the new values of their keys.
-var effects = map[string]effect{
-	"set": func(c *Call) {
-		if len(c.Args) == 3 {
-			c.sendsItself()
-		}
-	},
-	"expire": (*Call).sendsDeadline, "pexpire": (*Call).sendsDeadline, "expireat": (*Call).sendsDeadline, "pexpireat": (*Call).sendsDeadline,
-	"getex": (*Call).sendsDeadline, "persist": (*Call).sendsDeadline,
-	// Each database has its own commands, but for SWAPDB, as a shard may follow only one.
-	"copy": func(c *Call) {
-		if c.e.feed.touched[0].db == c.db { // its number is of no use to a shard that gets this database
-			c.sends("COPY", c.Args[1], c.Args[2], []byte("REPLACE"))
-		}
-	},
-	"flushall": func(c *Call) {
-		for i, t := range c.e.feed.touched {
-			if i == 0 || shown(t.db) != shown(c.e.feed.touched[i-1].db) {
-				c.e.feed.send(t.db, "FLUSHDB")
-			}
-		}
-		c.e.feed.said = true
-		c.e.sendChangeStreams()
-	},
-	"flushdb": (*Call).sendsItselfButStreams, "swapdb": (*Call).sendsItselfButStreams,
-	"hincrbyfloat": func(c *Call) {
-		rec, _ := c.findIn(c.db, c.Args[1])
-		h := value.ReadHash(rec, true)
-		c.sendsField(c.Args[1], &h, c.Args[2], true)
-	},
-	"geoadd":     func(c *Call) { c.sends("ZADD", c.Args[1:]...) }, // cmdGeoadd has made them those of ZADD
-	"blpop":      func(c *Call) { c.sends("LPOP", c.e.feed.key(0)) },
-	"brpop":      func(c *Call) { c.sends("RPOP", c.e.feed.key(0)) },
-	"blmove":     func(c *Call) { c.sends("LMOVE", c.Args[1:5]...) },
-	"brpoplpush": func(c *Call) { c.sends("RPOPLPUSH", c.Args[1:3]...) },
-	"bzpopmin":   func(c *Call) { c.sends("ZPOPMIN", c.e.feed.key(0)) },
-	"bzpopmax":   func(c *Call) { c.sends("ZPOPMAX", c.e.feed.key(0)) },
-	"blmpop":     func(c *Call) { c.sendsPop("LMPOP") },
-	"bzmpop":     func(c *Call) { c.sendsPop("ZMPOP") },
+// sentBy says how a command goes into the feed, if not as the new values of its keys.
+func (c *Command) sentBy(send effect) *Command {
+	c.send = send
+	return c
 }
 
-func init() {
-	for _, name := range []string{
-		"append", "bitfield", "bitop", "decr", "decrby", "del", "getdel", "getset", "hdel", "hincrby", "hmset",
-		"hset", "hsetnx", "incr", "incrby", "linsert", "lmove", "lmpop", "lpop", "lpush", "lpushx", "lrem", "lset", "ltrim", "mset", "msetnx",
-		"pfadd", "pfmerge", "rename", "renamenx", "rpop", "rpoplpush", "rpush", "rpushx", "sadd", "sdiffstore", "setbit", "setnx", "setrange",
-		"sinterstore", "smove", "srem", "sunionstore", "unlink", "xdel", "xgroup|create", "xgroup|createconsumer", "xgroup|delconsumer",
-		"xgroup|destroy", "xgroup|setid", "xsetid", "zadd", "zdiffstore", "zincrby", "zinterstore", "zmpop", "zpopmax", "zpopmin", "zrangestore", "zrem",
-		"zremrangebylex", "zremrangebyrank", "zremrangebyscore", "zunionstore",
-	} {
-		effects[name] = (*Call).sendsItself
-	}
-	for _, row := range rows {
-		row.send = effects[row.Name]
-	}
-}
+// verbatim says that a command goes into the feed as it came: Redis has it, and it does the same at any time.
+func (c *Command) verbatim() *Command { return c.sentBy((*Call).sendsItself) }
 
 // run runs the command, and tells the feed and the change streams what it has done.
 func (c *Call) run() {
@@ -222,8 +174,8 @@ func (c *Call) sends(name string, args ...[]byte) {
 // sendsItself says that the command does the same anywhere.
 func (c *Call) sendsItself() { c.sends(string(c.Args[0]), c.Args[1:]...) }
 
-// sendsDeadline is for commands that change nothing but the time at which a key expires.
-func (c *Call) sendsDeadline() {
+// sendDeadline is for commands that change nothing but the time at which a key expires.
+func sendDeadline(c *Call) {
 	key := c.Args[1]
 	if rec, found := c.findIn(c.db, key); !found {
 		c.sends("DEL", key)
@@ -252,12 +204,6 @@ func (c *Call) sendsField(key []byte, h *value.Hash, field []byte, set bool) {
 	} else if !set {
 		c.sends("HPERSIST", key, []byte("FIELDS"), []byte("1"), field)
 	}
-}
-
-// sendsPop is for BLMPOP and BZMPOP, which have taken elements from one of their keys.
-func (c *Call) sendsPop(name string) {
-	n, _ := value.ParseInt(c.Args[2])
-	c.sends(name, append([][]byte{[]byte("1"), c.e.feed.key(0)}, c.Args[3+n:]...)...)
 }
 
 // sendsDelivery says that an entry of a stream is pending for a consumer.

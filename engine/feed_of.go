@@ -31,25 +31,31 @@ func (f *FeedOf) needs(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()
 		name = strings.ToUpper(name)
-		switch name {
+		switch name { // the words that frame the commands in a stream of Redis
 		case "MULTI":
 			inside = true
 		case "EXEC":
 			return needed
 		case "SELECT":
 			f.Selected, _ = strconv.Atoi(arg1) // the feed has written it
-		case "SWAPDB":
-			db := strconv.Itoa(f.DB)
-			needed = needed || arg1 == db || arg2 == db
 		case "PING":
 			needed = true
 		default:
-			needed = needed || f.Selected == shown(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
+			needed = needed || f.needsCommand(r, name, arg1, arg2)
 		}
 		if !inside {
 			return needed
 		}
 	}
+}
+
+// needsCommand is needs for the command of the engine that r has just read.
+func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
+	if cmd := Lookup([]byte(name)); cmd != nil && cmd.DBs != nil && cmd.DBs.Key == 0 {
+		db := strconv.Itoa(f.DB)
+		return arg1 == db || arg2 == db
+	}
+	return f.Selected == shown(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
 }
 
 // feedReader reads commands of a FeedLog, as the feed writes them.
@@ -75,7 +81,7 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 		cmd = LookupSub(cmd, []byte(arg1))
 	}
 	if cmd == nil || len(cmd.Keys) == 0 {
-		return cmd != nil && cmd.Name == "flushdb"
+		return cmd != nil && cmd.needsAllParts()
 	}
 	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
 }

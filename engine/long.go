@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/lua"
 )
@@ -312,14 +311,14 @@ func (e *Engine) scriptKey(cmd *Command, args [][]byte) (k soonKey) {
 // findScript returns the script that a command runs, and its function if it is a library; nil if there is
 // none.
 func (e *Engine) findScript(cmd *Command, args [][]byte) (*compiled, *lua.FunctionInfo) {
-	switch strings.TrimSuffix(cmd.Name, "_ro") {
-	case "eval":
+	switch cmd.runs {
+	case scriptBySource:
 		return e.scriptOf(args[1]), nil
-	case "evalsha":
+	case scriptBySHA:
 		if body, found := e.scripts.body(string(bytes.ToLower(args[1]))); found {
 			return e.compileScript(body), nil
 		}
-	case "fcall":
+	case scriptByFunction:
 		if l := e.scripts.functions[string(bytes.ToLower(args[1]))]; l != nil {
 			return e.compileLibrary(l.code), l.function(string(args[1]))
 		}

@@ -259,7 +259,8 @@ func SplitOnce(args [][]byte) (command, once [][]byte) {
 	return args, nil
 }
 
-var _ = command("once", -2, Log|NoScript|Cheap|CatConnection, cmdOnce, KeyAt(4, KeyRW|KeyAccess|KeyUpdate|KeyIncomplete)).from(2)
+var _ = command("once", -2, Log|NoScript|Cheap|CatConnection, cmdOnce,
+	KeyAt(4, KeyRW|KeyAccess|KeyUpdate|KeyIncomplete)).from(2).With(Wraps | IgnoresDB)
 
 func cmdOnce(c *Call) {
 	switch {

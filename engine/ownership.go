@@ -314,11 +314,6 @@ func (e *Engine) Left(yield func(db int) bool) {
 	}
 }
 
-// needsDatabase is false for a command that does the same in any database. That inside ONCE comes later.
-func (c *Command) needsDatabase() bool {
-	return c.Name != "flushall" && c.Name != "once" && !strings.HasPrefix(c.Name, "function|") && !strings.HasPrefix(c.Name, "script|")
-}
-
 // Misplaced returns why commands can't run as one on this shard, each in its database; "": they can. They could on another one
 // after ErrElsewhere, and on none after another error.
 func (e *Engine) Misplaced(commands iter.Seq2[*Command, Queued]) Error {
@@ -327,7 +322,7 @@ func (e *Engine) Misplaced(commands iter.Seq2[*Command, Queued]) Error {
 	}
 	here, elsewhere, slot := false, false, -1
 	for cmd, q := range commands {
-		if !cmd.needsDatabase() {
+		if cmd.Has(IgnoresDB) {
 			continue
 		}
 		number, of, fault := e.locate(q.DB, cmd, q.Args)
@@ -336,7 +331,7 @@ func (e *Engine) Misplaced(commands iter.Seq2[*Command, Queued]) Error {
 			return fault
 		case of >= 0 && slot >= 0 && of != slot:
 			return ErrCrossSlot
-		case number == 0 && cmd.isForAll() && e.lacksPart():
+		case number == 0 && cmd.needsAllParts() && e.lacksPart():
 			return errApart
 		case of >= 0:
 			slot = of

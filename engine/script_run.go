@@ -329,7 +329,7 @@ func (h *scriptHost) locate(cmd *Command, args [][]byte) (db int, fault Error) {
 		return 0, fault
 	case slot >= 0 && slot != h.slot:
 		return 0, errOtherSlot
-	case cmd.isForAll() && e.lacksPart():
+	case cmd.needsAllParts() && e.lacksPart():
 		return 0, errApart
 	case slot >= 0 && h.caller.applying && e.isDividing():
 		e.divideFor(cmd, args)

@@ -18,14 +18,17 @@ type sessionCommand struct {
 
 // sessionCommands are those that make sense in a script, refusedCommands those
 // that do not. Package resp has their full rows, and a test that compares them.
+// The engine can't ask those rows: what a script gets may go into the state, so it must
+// be the same in every version of the program, and without package resp. A session
+// command that is in neither list is unknown to scripts, which is always safe.
 var (
 	sessionCommands = map[string]sessionCommand{
 		"time":     {NewCommand("time", 1, Fast), (*scriptHost).time},
 		"ping":     {NewCommand("ping", -1, Fast|CatConnection), (*scriptHost).ping},
 		"echo":     {NewCommand("echo", 2, Fast|CatConnection), (*scriptHost).echo},
-		"select":   {NewCommand("select", 2, Fast|CatConnection), (*scriptHost).selectDB},
-		"publish":  {NewCommand("publish", 3, Fast|CatPubSub), (*scriptHost).publish},
-		"spublish": {NewCommand("spublish", 3, Fast|CatPubSub), (*scriptHost).spublish},
+		"select":   {NewCommand("select", 2, Fast|CatConnection).NamingDBs(DBSpec{From: 1}), (*scriptHost).selectDB},
+		"publish":  {NewCommand("publish", 3, Fast|CatPubSub).With(NamesChannel), (*scriptHost).publish},
+		"spublish": {NewCommand("spublish", 3, Fast|CatPubSub).With(NamesChannel), (*scriptHost).spublish},
 		"info":     {NewCommand("info", -1, CatDangerous).from(2), (*scriptHost).info},
 		"wait":     {NewCommand("wait", 3, CatConnection), (*scriptHost).waitForNodes},
 	}
