@@ -76,7 +76,8 @@ func listCommands() string {
 	for _, g := range groups {
 		b.WriteString(g + "\n" + strings.Join(wrap(names[g], "    ", "    "), "\n") + "\n")
 	}
-	b.WriteString("\nfoxtail help SET tells more of a command. The versions there are those of Redis.\n")
+	b.WriteString("\nfoxtail help SET tells more of a command. Versions below 1 are Foxtail's there,\n" +
+		"the others those of Redis or Valkey.\n")
 	return b.String()
 }
 
