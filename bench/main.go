@@ -8,13 +8,14 @@
 //
 // It builds Foxtail from this tree and starts all it measures: what is compared
 // runs on the same cores in alternating rounds, and ratios are those of pairs.
-// README.md holds the last full run.
+// README.md explains the figures, and results/table.md has the recorded run.
 //
 //	main.go     the command line
 //	bench.go    a run; compare.go: contenders that take turns
 //	throughput.go, scaling.go, keys.go, shards.go, promises.go    requests per second
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
+//	migration.go                                                  from redis-server and back
 //
 // Packages: server starts programs, load sends requests, report writes.
 package main
@@ -73,10 +74,10 @@ func run(args []string) int {
 	var chosen []measurement
 	for _, m := range measurements {
 		if *list {
-			fmt.Printf("%-12s %s\n", m.name, m.about)
+			fmt.Printf("%-16s %s\n", m.name, m.about)
 		}
 		named := *only != "" || m.name != "peers" || len(opt.peers) > 0
-		if match.MatchString(m.name) && named && (opt.full || m.quick || *only != "") {
+		if m.matches(match) && named && (opt.full || m.quick || *only != "") {
 			chosen = append(chosen, m)
 		}
 	}
@@ -108,6 +109,11 @@ type measurement struct {
 	run         func(ctx context.Context, b *bench) error
 }
 
+// matches reports whether -run chooses m. "moving" is another name for "migration", which scripts may use.
+func (m measurement) matches(run *regexp.Regexp) bool {
+	return run.MatchString(m.name) || run.MatchString(strings.Replace(m.name, "migration", "moving", 1))
+}
+
 // measurements are all of them, in their order.
 var measurements = []measurement{
 	{"memory", "GET and SET in memory, with io_uring and without, and SET of new keys, compared with redis-server without persistence", true, measureMemory},
@@ -129,8 +135,10 @@ var measurements = []measurement{
 	{"loading", "the highest memory while a million keys are loaded, compared with that at the end", false, measureLoading},
 	{"collections", "memory of small hashes, sets, lists and sorted sets", false, measureCollections},
 	{"restart", "kill -9 and start with five million keys, compared with redis-server loading its RDB", false, measureRestart},
-	{"moving", "five million keys and 10,000 writes a second: from redis-server to three nodes, and back", false, measureMoving},
-	{"movingfaults", "the same, while the leader is killed and redis-server restarts", false, measureMovingFaults},
+	{"migration", "five million keys and 10,000 writes a second: from redis-server to three nodes, and back",
+		false, measureMigration},
+	{"migrationfaults", "the same, while the leader is killed and redis-server restarts",
+		false, measureMigrationFaults},
 	{"cache", "three nodes as a cache that is too small, compared with redis-server: hit rate and memory", false, measureCache},
 	{"idle", "a node without clients: CPU, memory, time to the first PONG", true, measureIdle},
 	{"connections", "50 busy connections among 10,000 idle ones", false, measureConnections},

@@ -83,7 +83,7 @@ func (b *Book) Write(dir string) error {
 		return err
 	}
 	err := errors.Join(
-		os.WriteFile(filepath.Join(dir, TableFile), []byte(b.Markdown()), 0o644),
+		os.WriteFile(filepath.Join(dir, TableFile), []byte(b.Markdown()+b.pictures(".")), 0o644),
 		b.writeSamples(filepath.Join(dir, SamplesFile)))
 	for _, c := range b.charts {
 		err = errors.Join(err, c.write(filepath.Join(dir, c.File+".svg")))
@@ -113,11 +113,15 @@ func (b *Book) Splice(path, dir string) error {
 		return err
 	}
 	_, body, _ := strings.Cut(b.Markdown(), "\n") // without its title
-	pictures := ""
+	return os.WriteFile(path, []byte(before+beginMark+"\n"+body+b.pictures(dir)+"\n"+endMark+after), 0o644)
+}
+
+// pictures returns Markdown that shows the charts in dir.
+func (b *Book) pictures(dir string) (text string) {
 	for _, c := range b.charts {
-		pictures += fmt.Sprintf("![%s](%s)\n\n", c.Title, filepath.ToSlash(filepath.Join(dir, c.File+".svg")))
+		text += fmt.Sprintf("\n![%s](%s)\n", c.Title, filepath.ToSlash(filepath.Join(dir, c.File+".svg")))
 	}
-	return os.WriteFile(path, []byte(before+beginMark+"\n"+body+"\n"+pictures+endMark+after), 0o644)
+	return text
 }
 
 func (b *Book) writeSamples(path string) error {

@@ -15,17 +15,17 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// movingLoad is clients that write 10,000 times a second, each after its last reply. A write that fails is sent again, to
-// the same server or to the one that is in charge by then.
-type movingLoad struct {
+// migrationLoad is clients that write 10,000 times a second, each after its last reply. A write that fails is sent
+// again, to the same server or to the one that is in charge by then.
+type migrationLoad struct {
 	servers atomic.Pointer[[]string]
 	paused  sync.RWMutex // a client has it while it writes
-	writers []*movingWriter
+	writers []*migrationWriter
 	stop    func()
 }
 
-type movingWriter struct {
-	load *movingLoad
+type migrationWriter struct {
+	load *migrationLoad
 	id   int
 
 	mu      sync.Mutex
@@ -36,17 +36,17 @@ type movingWriter struct {
 }
 
 const (
-	movingWriters = 20
-	movingPace    = 2 * time.Millisecond // of each client
-	movingKeys    = 5000                 // that a client writes alone
+	migrationWriters = 20
+	migrationPace    = 2 * time.Millisecond // of each client
+	migrationKeys    = 5000                 // that a client writes alone
 )
 
-func startMovingLoad(ctx context.Context, addr string) *movingLoad {
-	l, wg := &movingLoad{}, sync.WaitGroup{}
+func startMigrationLoad(ctx context.Context, addr string) *migrationLoad {
+	l, wg := &migrationLoad{}, sync.WaitGroup{}
 	ctx, cancel := context.WithCancel(ctx)
 	l.servers.Store(&[]string{addr})
-	for i := range movingWriters {
-		w := &movingWriter{load: l, id: i, last: time.Now(), values: map[string]string{}}
+	for i := range migrationWriters {
+		w := &migrationWriter{load: l, id: i, last: time.Now(), values: map[string]string{}}
 		l.writers = append(l.writers, w)
 		wg.Go(func() { w.run(ctx) })
 	}
@@ -58,7 +58,7 @@ func startMovingLoad(ctx context.Context, addr string) *movingLoad {
 }
 
 // use makes the clients write to others.
-func (l *movingLoad) use(servers ...*server.Server) {
+func (l *migrationLoad) use(servers ...*server.Server) {
 	var addrs []string
 	for _, s := range servers {
 		addrs = append(addrs, s.Addr)
@@ -66,16 +66,16 @@ func (l *movingLoad) use(servers ...*server.Server) {
 	l.servers.Store(&addrs)
 }
 
-func (l *movingLoad) atCluster() bool { return len(*l.servers.Load()) > 1 }
+func (l *migrationLoad) atCluster() bool { return len(*l.servers.Load()) > 1 }
 
 // pause waits for the replies of all clients, and keeps them from writing until resume is called.
-func (l *movingLoad) pause() (resume func()) {
+func (l *migrationLoad) pause() (resume func()) {
 	l.paused.Lock()
 	return l.paused.Unlock
 }
 
 // begin forgets how long clients have waited.
-func (l *movingLoad) begin() {
+func (l *migrationLoad) begin() {
 	for _, w := range l.writers {
 		w.mu.Lock()
 		w.last, w.longest = time.Now(), 0
@@ -84,7 +84,7 @@ func (l *movingLoad) begin() {
 }
 
 // longest returns the longest time since begin that a client went without an acknowledged write, once all have one again.
-func (l *movingLoad) longest(ctx context.Context) (longest time.Duration, err error) {
+func (l *migrationLoad) longest(ctx context.Context) (longest time.Duration, err error) {
 	now := time.Now()
 	for _, w := range l.writers {
 		for {
@@ -98,22 +98,22 @@ func (l *movingLoad) longest(ctx context.Context) (longest time.Duration, err er
 			select {
 			case <-ctx.Done():
 				return 0, ctx.Err()
-			case <-time.After(movingPace):
+			case <-time.After(migrationPace):
 			}
 		}
 	}
 	return longest, nil
 }
 
-func (w *movingWriter) run(ctx context.Context) {
-	pace := time.NewTicker(movingPace)
+func (w *migrationWriter) run(ctx context.Context) {
+	pace := time.NewTicker(migrationPace)
 	defer pace.Stop()
 	rnd := rand.New(rand.NewPCG(1, uint64(w.id)))
 	var conn net.Conn
 	var replies load.Reader
 	addr := ""
 	for seq := 0; ctx.Err() == nil; seq++ {
-		key, value := fmt.Sprintf("own:%d:%d", w.id, rnd.IntN(movingKeys)), strconv.Itoa(seq)
+		key, value := fmt.Sprintf("own:%d:%d", w.id, rnd.IntN(migrationKeys)), strconv.Itoa(seq)
 		request := client.AppendCommand(nil, "SET", key, value)
 		if seq%2 == 0 {
 			key, request = "", sharedWrite(rnd, value)
@@ -148,7 +148,7 @@ func (w *movingWriter) run(ctx context.Context) {
 }
 
 // write sends a request, and notes its reply.
-func (w *movingWriter) write(conn net.Conn, replies load.Reader, request []byte, key, value string) bool {
+func (w *migrationWriter) write(conn net.Conn, replies load.Reader, request []byte, key, value string) bool {
 	if conn.SetDeadline(time.Now().Add(replyTimeout)) != nil {
 		return false
 	}
@@ -179,7 +179,7 @@ func sharedWrite(rnd *rand.Rand, value string) []byte {
 }
 
 // check reads all keys that one client has written alone, where the clients write now. REQUIRES: they are paused.
-func (l *movingLoad) check(ctx context.Context) (written, lost int, err error) {
+func (l *migrationLoad) check(ctx context.Context) (written, lost int, err error) {
 	addr := (*l.servers.Load())[0]
 	for _, w := range l.writers {
 		written += w.written

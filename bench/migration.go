@@ -17,31 +17,31 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measureMoving moves a redis-server to three nodes and back, while clients write to whichever is in charge.
-func measureMoving(ctx context.Context, b *bench) error { return move(ctx, b, false) }
+// measureMigration moves a redis-server to three nodes and back, while clients write to whichever is in charge.
+func measureMigration(ctx context.Context, b *bench) error { return migrate(ctx, b, false) }
 
-// measureMovingFaults does the same, but the leader is killed and the source restarted on the way.
-func measureMovingFaults(ctx context.Context, b *bench) error { return move(ctx, b, true) }
+// measureMigrationFaults does the same, but the leader is killed and the source restarted on the way.
+func measureMigrationFaults(ctx context.Context, b *bench) error { return migrate(ctx, b, true) }
 
-// mover is one move, with what it needs in all steps.
-type mover struct {
+// migration is one move, with what it needs in all steps.
+type migration struct {
 	*bench
 	redis *server.Server
 	nodes []*server.Server
-	load  *movingLoad
+	load  *migrationLoad
 }
 
-func move(ctx context.Context, b *bench, faults bool) error {
+func migrate(ctx context.Context, b *bench, faults bool) error {
 	keys := b.size(100_000, 5_000_000)
 	redis, err := b.fleet.StartRedis(ctx, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "512mb", "--client-output-buffer-limit", "replica 0 0 0")
 	if err != nil {
 		return err
 	}
-	m := &mover{bench: b, redis: redis}
-	if err := load.Each(ctx, redis.Addr, keys, movedKey); err != nil {
+	m := &migration{bench: b, redis: redis}
+	if err := load.Each(ctx, redis.Addr, keys, migratedKey); err != nil {
 		return err
 	}
-	m.load = startMovingLoad(ctx, redis.Addr)
+	m.load = startMigrationLoad(ctx, redis.Addr)
 	defer m.load.stop()
 	if m.nodes, err = b.fleet.StartThree(ctx); err != nil {
 		return err
@@ -58,8 +58,9 @@ func move(ctx context.Context, b *bench, faults bool) error {
 	return nil
 }
 
-// movedKey makes one of the keys that there are from the beginning: of each ten, six strings and one of each other type.
-func movedKey(buf []byte, i int) []byte {
+// migratedKey makes one of the keys that there are from the beginning: of each ten, six strings and one of each other
+// type.
+func migratedKey(buf []byte, i int) []byte {
 	key, n := strconv.Itoa(i), strconv.Itoa(i%100)
 	switch i % 10 {
 	case 0:
@@ -77,7 +78,7 @@ func movedKey(buf []byte, i int) []byte {
 }
 
 // took adds a row with the time since a moment.
-func (m *mover) took(what string, since time.Time) {
+func (m *migration) took(what string, since time.Time) {
 	m.row(report.Row{Name: what, Value: time.Since(since).Seconds(), Unit: "s"})
 }
 
@@ -111,7 +112,7 @@ func replicaOf(ctx context.Context, replica, source *server.Server) error {
 	return err
 }
 
-func (m *mover) followRedis(ctx context.Context) error {
+func (m *migration) followRedis(ctx context.Context) error {
 	began := time.Now()
 	err := replicaOf(ctx, m.nodes[0], m.redis)
 	for _, n := range m.nodes {
@@ -123,7 +124,7 @@ func (m *mover) followRedis(ctx context.Context) error {
 	return err
 }
 
-func (m *mover) killLeader(ctx context.Context) error {
+func (m *migration) killLeader(ctx context.Context) error {
 	leader, err := leaderOf(ctx, m.nodes)
 	if err == nil {
 		err = leader.Kill()
@@ -144,7 +145,7 @@ func (m *mover) killLeader(ctx context.Context) error {
 }
 
 // restartSource shuts redis-server down with its data, so that the cluster has to connect to the next process.
-func (m *mover) restartSource(ctx context.Context) error {
+func (m *migration) restartSource(ctx context.Context) error {
 	began := time.Now()
 	if _, err := m.redis.Ask(ctx, "SHUTDOWN", "SAVE"); err != nil && ctx.Err() != nil {
 		return err // else it has closed the connection
@@ -168,7 +169,7 @@ func (m *mover) restartSource(ctx context.Context) error {
 }
 
 // arrives writes to redis-server, and waits until a node has it.
-func (m *mover) arrives(ctx context.Context, n *server.Server) error {
+func (m *migration) arrives(ctx context.Context, n *server.Server) error {
 	mark := strconv.FormatUint(rand.Uint64(), 10)
 	if _, err := m.redis.Ask(ctx, "SET", "mark", mark); err != nil {
 		return err
@@ -183,7 +184,7 @@ func (m *mover) arrives(ctx context.Context, n *server.Server) error {
 }
 
 // lag measures how long after redis-server a node has a write.
-func (m *mover) lag(ctx context.Context) error {
+func (m *migration) lag(ctx context.Context) error {
 	var ms []float64
 	for range m.size(100, 200) {
 		began := time.Now()
@@ -198,7 +199,7 @@ func (m *mover) lag(ctx context.Context) error {
 }
 
 // compare pauses the clients, and compares all keys of both sides.
-func (m *mover) compare(ctx context.Context) error {
+func (m *migration) compare(ctx context.Context) error {
 	defer m.load.pause()()
 	if err := m.level(ctx); err != nil {
 		return err
@@ -220,7 +221,7 @@ func (m *mover) compare(ctx context.Context) error {
 }
 
 // level waits until the replica has all that its source has. REQUIRES: no client writes.
-func (m *mover) level(ctx context.Context) error {
+func (m *migration) level(ctx context.Context) error {
 	source, replica := m.redis, m.nodes[1]
 	if m.load.atCluster() {
 		source, replica = replica, source
@@ -240,7 +241,7 @@ func (m *mover) level(ctx context.Context) error {
 }
 
 // takeOver moves the clients to the cluster.
-func (m *mover) takeOver(ctx context.Context) error {
+func (m *migration) takeOver(ctx context.Context) error {
 	m.load.begin()
 	_, err := m.redis.Ask(ctx, "CONFIG", "SET", "min-replicas-to-write", "9")
 	if err == nil {
@@ -250,7 +251,7 @@ func (m *mover) takeOver(ctx context.Context) error {
 	return m.outage(ctx, "clients go on at the cluster: longest time without a write", err)
 }
 
-func (m *mover) followCluster(ctx context.Context) error {
+func (m *migration) followCluster(ctx context.Context) error {
 	if _, err := m.redis.Ask(ctx, "CONFIG", "SET", "min-replicas-to-write", "0"); err != nil {
 		return err
 	}
@@ -264,7 +265,7 @@ func (m *mover) followCluster(ctx context.Context) error {
 }
 
 // giveBack moves the clients back.
-func (m *mover) giveBack(ctx context.Context) error {
+func (m *migration) giveBack(ctx context.Context) error {
 	m.load.begin()
 	resume := m.load.pause()
 	err := m.level(ctx)
@@ -276,7 +277,7 @@ func (m *mover) giveBack(ctx context.Context) error {
 	return m.outage(ctx, "clients go on at redis-server: longest time without a write", err)
 }
 
-func (m *mover) outage(ctx context.Context, what string, err error) error {
+func (m *migration) outage(ctx context.Context, what string, err error) error {
 	if err != nil {
 		return err
 	}
@@ -286,7 +287,7 @@ func (m *mover) outage(ctx context.Context, what string, err error) error {
 }
 
 // checkWrites finds out whether all acknowledged writes are where the clients are now.
-func (m *mover) checkWrites(ctx context.Context) error {
+func (m *migration) checkWrites(ctx context.Context) error {
 	defer m.load.pause()()
 	written, lost, err := m.load.check(ctx)
 	if err != nil {
