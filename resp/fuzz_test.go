@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // FuzzSession: whatever a client sends, in whatever pieces, the server goes on
@@ -83,8 +85,9 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s HELP: %q", name, got)
 		}
 		for _, sub := range cmd.subs {
-			if _, word, _ := strings.Cut(sub.name, "|"); !strings.Contains(got, "\r\n+"+strings.ToUpper(word)) {
-				t.Errorf("%s HELP does not tell of %s", name, word)
+			_, word, _ := strings.Cut(sub.name, "|")
+			if tells := strings.Contains(got, "\r\n+"+strings.ToUpper(word)); tells == engine.DocOf(sub.name).Internal {
+				t.Errorf("%s HELP tells of %s: %v", name, word, tells)
 			}
 		}
 	})

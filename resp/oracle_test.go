@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -35,7 +36,7 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 	port := l.Addr().(*net.TCPAddr).Port
 	l.Close()
 	args := []string{"--port", fmt.Sprint(port), "--save", "", "--dir", t.TempDir(), "--bind", "127.0.0.1"}
-	cmd := osexec.Command(path, append(args, directives...)...)
+	cmd := child.Command(path, append(args, directives...)...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
