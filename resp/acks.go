@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // acks serves WAIT and WAITAOF: clients that want more nodes to hold their writes than the
@@ -17,10 +18,19 @@ import (
 // that was written in term t or before (Raft's log matching and leader completeness). What a
 // node has replied stays true, so its replies may come late, twice or not at all.
 type acks struct {
+	*env
+	bell *turn.Bell
+
 	waiting []*blockedCall     // also those that wait for a time only
 	held    map[uint64]holding // by node number
 	ask     time.Duration      // when to ask again
 	pause   time.Duration      // until then; it grows
+}
+
+func (a *acks) init(e *env) {
+	*a = acks{env: e, bell: e.flushing.AddIdle(a.turn), held: map[uint64]holding{}}
+	e.peers.onMessage(castAsk, a.onAsk)
+	e.peers.onMessage(castHeld, a.onHeld)
 }
 
 // holding is how far a node's log reached.
@@ -109,6 +119,7 @@ func (c *Conn) block(call *blockedCall, timeout time.Duration) {
 		call.until = s.now.Mono + timeout
 	}
 	s.acks.waiting = append(s.acks.waiting, call)
+	s.acks.bell.Ring()
 	c.queue.push(request{kind: requestBlocked, silent: c.silent(), cmd: c.last, blocked: call, barrier: true})
 }
 
@@ -182,18 +193,15 @@ func (call *blockedCall) finish(e engine.Error) {
 	}
 }
 
-// serveAcks ends the calls whose time or number has come, and asks for the others. wake is when
-// it wants to be called again.
-func (s *Server) serveAcks() (wake time.Duration) {
-	a := &s.acks
-	wake = maxTimeout
+// turn ends the calls whose time or number has come, and asks for the others.
+func (a *acks) turn(now time.Duration) turn.Wake {
 	if len(a.waiting) == 0 {
-		return wake
+		return turn.Idle()
 	}
-	st, asks := s.replica.Status(), false
+	st, asks, wake := a.replica.Status(), false, turn.Never
 	for _, call := range slices.Clone(a.waiting) {
 		switch {
-		case call.until != 0 && s.now.Mono >= call.until, call.acks != nil && a.suffice(call.acks, &st):
+		case call.until != 0 && now >= call.until, call.acks != nil && a.suffice(call.acks, &st):
 			call.finish("")
 			continue
 		case call.until != 0:
@@ -202,62 +210,41 @@ func (s *Server) serveAcks() (wake time.Duration) {
 		asks = asks || call.acks != nil
 	}
 	if !asks {
-		return wake
+		return turn.Each(wake)
 	}
-	if s.now.Mono >= a.ask {
-		if s.cast != nil {
-			s.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castAsk}, st.Number))
-		}
-		a.ask = s.now.Mono + a.pause
+	if now >= a.ask {
+		a.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castAsk}, st.Number))
+		a.ask = now + a.pause
 		a.pause = min(2*a.pause, askPauseMax)
 	}
-	return min(wake, a.ask)
+	return turn.Each(min(wake, a.ask))
 }
 
-// Kinds of broadcasts, besides published messages.
-const (
-	castAsk  = 16 // asks how far the logs reach: asking node
-	castHeld = 17 // the reply: asking node, replying node, index, term, durable
-
-	castOverflow = 18 // before a message whose text is left out: it was too large for any subscriber
-
-	castSubscriptions = 19 // pubsub.Hub.News
-	castUsed          = 20 // hashes of keys that were read
-
-	castQuestion = 21 // see question.go
-	castReply    = 22
-
-	castSource = 23 // SourceLink as JSON
-	castCommon = 24 // see common.go
-)
-
-// deliverAcks takes a broadcast of those kinds. It reports whether it was one.
-func (s *Server) deliverAcks(data []byte) bool {
-	var n [5]uint64
-	count := len(data[2:]) / 8
-	if count*8 != len(data[2:]) || count > len(n) {
-		return false
+// onAsk tells a node how far this one's log reaches.
+func (a *acks) onAsk(asking []byte) error {
+	if len(asking) != 8 {
+		return errNotWhole
 	}
-	for i := range count {
-		n[i] = binary.LittleEndian.Uint64(data[2+8*i:])
+	st := a.replica.Status()
+	if st.Number == 0 {
+		return nil
 	}
-	switch kind := data[1]; {
-	case kind == castAsk && count == 1:
-		st := s.replica.Status()
-		g := st.data()
-		b := []byte{castVersion, castHeld}
-		for _, x := range []uint64{n[0], st.Number, g.LastIndex, g.LastTerm, g.Durable} {
-			b = binary.LittleEndian.AppendUint64(b, x)
-		}
-		if s.cast != nil && st.Number != 0 {
-			s.cast(b)
-		}
-	case kind == castHeld && count == 5:
-		if n[0] == s.replica.Status().Number {
-			s.acks.held[n[1]] = holding{index: n[2], term: n[3], durable: n[4]}
-		}
-	default:
-		return false
+	g, b := st.data(), append([]byte{castVersion, castHeld}, asking...)
+	for _, x := range []uint64{st.Number, g.LastIndex, g.LastTerm, g.Durable} {
+		b = binary.LittleEndian.AppendUint64(b, x)
 	}
-	return true
+	a.peers.cast(b)
+	return nil
+}
+
+// onHeld takes what onAsk has sent.
+func (a *acks) onHeld(body []byte) error {
+	var m struct{ Asking, From, Index, Term, Durable uint64 }
+	if n, err := binary.Decode(body, binary.LittleEndian, &m); err != nil || n != len(body) {
+		return errNotWhole
+	}
+	if m.Asking == a.replica.Status().Number {
+		a.held[m.From] = holding{index: m.Index, term: m.Term, durable: m.Durable}
+	}
+	return nil
 }

@@ -26,7 +26,7 @@ func threeNodes(h *harness) (told *[][]byte) {
 	}
 	h.rep.status.SyncsAlways = true
 	told = &[][]byte{}
-	h.srv.cast = func(data []byte) { *told = append(*told, append([]byte(nil), data...)) }
+	h.srv.peers.cast = func(data []byte) { *told = append(*told, append([]byte(nil), data...)) }
 	return told
 }
 

@@ -23,7 +23,7 @@ func (s *Server) followUsers() {
 }
 
 func (s *Server) checkUsers(e *engine.Engine) {
-	for _, c := range s.order {
+	for _, c := range s.clients.order {
 		if c.closed || c.actsForNode() {
 			continue
 		}
@@ -51,7 +51,7 @@ func (c *Conn) expel() {
 	c.subs.UnsubscribeAll()
 	c.endTracking()
 	c.endMonitor()
-	c.srv.queueFlush(c)
+	c.queueFlush()
 }
 
 // mayListen reports whether the user may still use all channels that the connection is subscribed to.

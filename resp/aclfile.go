@@ -90,7 +90,7 @@ func (s *Server) closeUnauthenticated() {
 	if !s.users.NeedPassword() {
 		return
 	}
-	for _, c := range slices.Clone(s.order) {
+	for _, c := range slices.Clone(s.clients.order) {
 		if !c.closed && c.authed && !c.loggedIn {
 			c.kill()
 		}

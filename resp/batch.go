@@ -208,7 +208,7 @@ func (b *Batch) Done() {
 	for i := range b.ops {
 		if c := b.ops[i].conn; c != nil && !c.closed {
 			c.drain()
-			c.srv.queueFlush(c)
+			c.queueFlush()
 		}
 	}
 	b.endInternal(false)
@@ -234,7 +234,7 @@ func (b *Batch) Failed(err error) {
 		c.queue.failWrites(b, reply)
 		c.queue.failPiggybacked(b)
 		c.drain()
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	}
 	b.endInternal(true)
 	b.srv.retired = append(b.srv.retired, b)

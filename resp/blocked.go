@@ -101,7 +101,7 @@ func (b *Batch) Blocked(i int, id uint64) {
 	case c.inputClosed && !s.leaving.on: // a client that has gone would wait for ever
 		s.dropBlocked(id)
 		c.closeAfterReply = true
-		s.queueFlush(c)
+		c.queueFlush()
 	default:
 		call := &blockedCall{conn: c, id: id}
 		if b.timing { // its time counts, and is logged, when it has ended
@@ -115,7 +115,7 @@ func (b *Batch) Blocked(i int, id uint64) {
 		}
 		r.kind, r.blocked, b.waits, b.aside = requestBlocked, call, true, nil
 		s.blocked[id] = call
-		s.queueFlush(c) // its socket is read again
+		c.queueFlush() // its socket is read again
 		if s.leaving.on {
 			s.dropBlocked(id)
 		}
@@ -150,7 +150,7 @@ func (call *blockedCall) end() engine.Reply {
 		silent, cmd = r.silent, r.cmd
 		r.kind, r.blocked, r.aside = requestAside, nil, out
 	}
-	c.srv.queueFlush(c)
+	c.queueFlush()
 	if silent {
 		return engine.Discard
 	}
@@ -300,7 +300,7 @@ func (s *Server) Restored() {
 }
 
 var _ = sessionCommand("client|help", 2, anytime|engine.CatConnection|duringPause, cmdHelp)
-var _ = sessionCommand("client|unblock", -3, admin|engine.CatConnection|duringPause, cmdClientUnblock).onAllNodes(partClientUnblock)
+var _ = sessionCommand("client|unblock", -3, admin|engine.CatConnection|duringPause, cmdClientUnblock).onAllNodes(answerClientUnblock)
 
 // cmdClientUnblock ends the call of a client. If the call waits in the engine, only the log knows
 // whether this came before the element.
@@ -309,8 +309,8 @@ func cmdClientUnblock(c *Conn, args [][]byte, r engine.Reply) {
 	switch {
 	case e != "":
 		r.Err(e)
-	case c.srv.conns[id] != nil:
-		ended, waits := c.srv.unblockClient(id, mode)
+	case c.srv.clients.byID[id] != nil:
+		ended, waits := c.srv.clients.unblock(id, mode)
 		c.replyUnblocked(ended, waits, mode, r)
 	default:
 		c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
@@ -327,14 +327,14 @@ func cmdClientUnblock(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// partClientUnblock returns the engine's ID of a call that waits there, 0 if it has ended another call, and
+// answerClientUnblock returns the engine's ID of a call that waits there, 0 if it has ended another call, and
 // nothing without a call.
-func partClientUnblock(s *Server, args [][]byte) []string {
+func answerClientUnblock(s *Server, args [][]byte) []string {
 	id, mode, e := parseClientUnblock(args)
 	if e != "" {
 		return nil
 	}
-	ended, waits := s.unblockClient(id, mode)
+	ended, waits := s.clients.unblock(id, mode)
 	if !ended && waits == 0 {
 		return nil
 	}
@@ -358,10 +358,10 @@ func parseClientUnblock(args [][]byte) (id uint64, mode engine.UnblockMode, e en
 	return uint64(n), mode, ""
 }
 
-// unblockClient ends the call of a client of this node, unless it waits in the engine: then it returns the
+// unblock ends the call of a client of this node, unless it waits in the engine: then it returns the
 // engine's ID.
-func (s *Server) unblockClient(id uint64, mode engine.UnblockMode) (ended bool, waits uint64) {
-	c := s.conns[id]
+func (l *clients) unblock(id uint64, mode engine.UnblockMode) (ended bool, waits uint64) {
+	c := l.byID[id]
 	if c == nil {
 		return false, 0
 	}

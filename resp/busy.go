@@ -114,10 +114,10 @@ func (s *Server) CaughtUp() {
 	for _, c := range waiting {
 		if !c.closed {
 			c.drain()
-			s.queueFlush(c)
+			c.queueFlush()
 		}
 	}
-	s.retryPostponed()
+	s.clients.retryPostponed()
 	s.startBackgroundReads()
 }
 
@@ -141,15 +141,6 @@ func (b *Batch) replying() *Conn {
 		return c
 	}
 	return nil
-}
-
-// retryPostponed has connections look again whether their commands may run.
-func (s *Server) retryPostponed() {
-	s.eachConn(func(c *Conn) {
-		if c.queue.barriers > 0 {
-			s.queueFlush(c)
-		}
-	})
 }
 
 // stops reports whether a command has to wait: for the end of a pause, or for the engine.
@@ -197,6 +188,6 @@ func (s *Server) endPatience() (wake time.Duration) {
 		b.Failed(Refusal(s.errBusy()))
 	}
 	s.endReads(math.MaxUint64, func(c *Conn) { c.queue.failReads(math.MaxUint64, s.errBusy()) })
-	s.retryPostponed()
+	s.clients.retryPostponed()
 	return math.MaxInt64
 }

@@ -233,7 +233,7 @@ func cmdACLDryrun(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("acl|log", -2, admin, cmdACLLog).onAllNodes(partACLLog)
+var _ = sessionCommand("acl|log", -2, admin, cmdACLLog).onAllNodes(answerACLLog)
 
 func cmdACLLog(c *Conn, args [][]byte, r engine.Reply) {
 	count, reset, e := parseACLLog(args)
@@ -264,7 +264,7 @@ func cmdACLLog(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-func partACLLog(s *Server, args [][]byte) (texts []string) {
+func answerACLLog(s *Server, args [][]byte) (texts []string) {
 	count, reset, e := parseACLLog(args)
 	if e != "" {
 		return nil
@@ -299,7 +299,7 @@ func parseACLLog(args [][]byte) (count int64, reset bool, e engine.Error) {
 func (s *Server) lastDenials(count int64) []acl.Denial {
 	all := slices.Clone(s.aclLog.Last(count))
 	for i := range all {
-		all[i].ID = int64(s.idOf(uint64(all[i].ID)))
+		all[i].ID = int64(s.ids.unique(uint64(all[i].ID)))
 	}
 	return all
 }

@@ -80,7 +80,7 @@ func clientType(arg []byte) (of func(c *Conn) bool, e engine.Error) {
 	return nil, engine.Error(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
 }
 
-var _ = sessionCommand("client|list", -2, admin|engine.CatConnection|duringPause, cmdClientList).onAllNodes(partClientList)
+var _ = sessionCommand("client|list", -2, admin|engine.CatConnection|duringPause, cmdClientList).onAllNodes(answerClientList)
 
 func cmdClientList(c *Conn, args [][]byte, r engine.Reply) {
 	wanted, e := parseClientList(args[2:])
@@ -89,17 +89,17 @@ func cmdClientList(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		parts := append(c.srv.listClients(wanted), slices.Concat(replies...)...)
+		parts := append(c.srv.clients.list(wanted), slices.Concat(replies...)...)
 		r.Verbatim("txt", []byte(strings.Join(parts, "")))
 	})
 }
 
-func partClientList(s *Server, args [][]byte) []string {
+func answerClientList(s *Server, args [][]byte) []string {
 	wanted, e := parseClientList(args[2:])
 	if e != "" {
 		return nil
 	}
-	return s.listClients(wanted)
+	return s.clients.list(wanted)
 }
 
 // parseClientList returns a filter for the clients that CLIENT LIST shows.
@@ -123,27 +123,18 @@ func parseClientList(args [][]byte) (wanted func(*Conn) bool, e engine.Error) {
 	return nil, engine.ErrSyntax
 }
 
-// listClients returns a line for each client of this node that is wanted, in parts of some size.
-func (s *Server) listClients(wanted func(*Conn) bool) (parts []string) {
+// list returns a line for each client of this node that is wanted, in parts of some size.
+func (l *clients) list(wanted func(*Conn) bool) (parts []string) {
 	var lines []byte
-	s.eachConn(func(c *Conn) {
+	l.each(func(c *Conn) {
 		if c.face != Far && wanted(c) {
 			lines = append(c.appendDescription(lines), '\n')
 		}
-		if len(lines) >= replyPart {
+		if len(lines) >= replyPiece {
 			parts, lines = append(parts, string(lines)), lines[:0]
 		}
 	})
 	return append(parts, string(lines))
-}
-
-// eachConn calls f for every open connection, the oldest first.
-func (s *Server) eachConn(f func(c *Conn)) {
-	for _, c := range s.order {
-		if !c.closed {
-			f(c)
-		}
-	}
 }
 
 // clientFilter holds the filters of CLIENT KILL.
@@ -170,7 +161,7 @@ func (f *clientFilter) matches(x, me *Conn) bool {
 	return true
 }
 
-var _ = sessionCommand("client|kill", -3, admin|engine.CatConnection|duringPause, cmdClientKill).onAllNodes(partClientKill)
+var _ = sessionCommand("client|kill", -3, admin|engine.CatConnection|duringPause, cmdClientKill).onAllNodes(answerClientKill)
 
 func cmdClientKill(c *Conn, args [][]byte, r engine.Reply) {
 	f, e := parseClientKill(c.srv, args[2:])
@@ -178,7 +169,7 @@ func cmdClientKill(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	killed := c.srv.killClients(&f, c)
+	killed := c.srv.clients.kill(&f, c)
 	reply := func(r engine.Reply, replies [][]string) {
 		for _, other := range replies {
 			killed += sum(other)
@@ -199,12 +190,12 @@ func cmdClientKill(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, reply)
 }
 
-func partClientKill(s *Server, args [][]byte) []string {
+func answerClientKill(s *Server, args [][]byte) []string {
 	f, e := parseClientKill(s, args[2:])
 	if e != "" {
 		return nil
 	}
-	return []string{strconv.Itoa(s.killClients(&f, nil))}
+	return []string{strconv.Itoa(s.clients.kill(&f, nil))}
 }
 
 // sum adds the numbers that another node has replied.
@@ -216,10 +207,10 @@ func sum(texts []string) (total int) {
 	return total
 }
 
-// killClients closes the connections of this node that the filter matches, and returns how many. That of
+// kill closes the connections of this node that the filter matches, and returns how many. That of
 // me is closed after its reply.
-func (s *Server) killClients(f *clientFilter, me *Conn) (killed int) {
-	for _, c := range slices.Clone(s.order) { // closing takes some out
+func (l *clients) kill(f *clientFilter, me *Conn) (killed int) {
+	for _, c := range slices.Clone(l.order) { // closing takes some out
 		switch {
 		case c.closed || c.face == Far || !f.matches(c, me): // one for a client of another node ends with that client
 			continue
@@ -342,7 +333,7 @@ func cmdClientReply(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("client|pause", -3, admin|engine.CatConnection|duringPause, cmdClientPause).onAllNodes(partClientPause)
+var _ = sessionCommand("client|pause", -3, admin|engine.CatConnection|duringPause, cmdClientPause).onAllNodes(answerClientPause)
 
 func cmdClientPause(c *Conn, args [][]byte, r engine.Reply) {
 	d, all, e := parseClientPause(args)
@@ -357,7 +348,7 @@ func cmdClientPause(c *Conn, args [][]byte, r engine.Reply) {
 // replyOK replies to a command to which the other nodes have nothing to add.
 func replyOK(r engine.Reply, _ [][]string) { r.OK() }
 
-func partClientPause(s *Server, args [][]byte) []string {
+func answerClientPause(s *Server, args [][]byte) []string {
 	if d, all, e := parseClientPause(args); e == "" {
 		s.startPause(d, all)
 	}
@@ -385,14 +376,14 @@ func parseClientPause(args [][]byte) (d time.Duration, all bool, e engine.Error)
 	return time.Duration(ms) * time.Millisecond, all, ""
 }
 
-var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).onAllNodes(partClientUnpause)
+var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).onAllNodes(answerClientUnpause)
 
 func cmdClientUnpause(c *Conn, args [][]byte, r engine.Reply) {
 	c.srv.endPause()
 	c.askOthers(args, r, replyOK)
 }
 
-func partClientUnpause(s *Server, _ [][]byte) []string {
+func answerClientUnpause(s *Server, _ [][]byte) []string {
 	s.endPause()
 	return nil
 }

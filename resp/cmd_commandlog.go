@@ -14,9 +14,9 @@ import (
 // COMMANDLOG has three logs. SLOWLOG is the first of them.
 
 var _ = sessionCommand("commandlog|help", 2, anytime, cmdHelp)
-var _ = sessionCommand("commandlog|get", 4, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(partCommandlogGet)
+var _ = sessionCommand("commandlog|get", 4, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(answerCommandlogGet)
 var _ = sessionCommand("slowlog|help", 2, anytime, cmdHelp)
-var _ = sessionCommand("slowlog|get", -2, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(partCommandlogGet)
+var _ = sessionCommand("slowlog|get", -2, anytime|engine.Admin, cmdCommandlogGet).onAllNodes(answerCommandlogGet)
 
 func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 	log, count, e := parseCommandlogGet(args)
@@ -42,7 +42,7 @@ func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-func partCommandlogGet(s *Server, args [][]byte) (texts []string) {
+func answerCommandlogGet(s *Server, args [][]byte) (texts []string) {
 	log, count, e := parseCommandlogGet(args)
 	if e != "" {
 		return nil
@@ -92,7 +92,7 @@ func (s *Server) loggedCalls(log, count int) []stats.LoggedCall {
 	all = slices.Clone(all[len(all)-min(len(all), count):])
 	slices.Reverse(all)
 	for i := range all {
-		all[i].ID = int64(s.idOf(uint64(all[i].ID)))
+		all[i].ID = int64(s.ids.unique(uint64(all[i].ID)))
 	}
 	return all
 }
@@ -122,8 +122,8 @@ func decodeLoggedCall(text string) (call stats.LoggedCall, ok bool) {
 	return call, ok
 }
 
-var _ = sessionCommand("commandlog|len", 3, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(partCommandlogLen)
-var _ = sessionCommand("slowlog|len", 2, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(partCommandlogLen)
+var _ = sessionCommand("commandlog|len", 3, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(answerCommandlogLen)
+var _ = sessionCommand("slowlog|len", 2, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(answerCommandlogLen)
 
 func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 	log, e := parseLog(args, 2)
@@ -140,7 +140,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-func partCommandlogLen(s *Server, args [][]byte) []string {
+func answerCommandlogLen(s *Server, args [][]byte) []string {
 	log, e := parseLog(args, 2)
 	if e != "" {
 		return nil
@@ -148,8 +148,8 @@ func partCommandlogLen(s *Server, args [][]byte) []string {
 	return []string{strconv.Itoa(len(s.commandLogs[log].Entries()))}
 }
 
-var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(partCommandlogReset)
-var _ = sessionCommand("slowlog|reset", 2, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(partCommandlogReset)
+var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
+var _ = sessionCommand("slowlog|reset", 2, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
 
 func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
 	log, e := parseLog(args, 2)
@@ -161,7 +161,7 @@ func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, replyOK)
 }
 
-func partCommandlogReset(s *Server, args [][]byte) []string {
+func answerCommandlogReset(s *Server, args [][]byte) []string {
 	if log, e := parseLog(args, 2); e == "" {
 		s.commandLogs[log].Reset()
 	}

@@ -177,12 +177,12 @@ func infoServer(s *infoSource) []infoField {
 
 func infoClients(s *infoSource) []infoField {
 	var in, out int
-	s.eachConn(func(c *Conn) {
+	s.clients.each(func(c *Conn) {
 		in, out = max(in, c.in.BufferSize()), max(out, c.out.BufferSize())
 	})
 	keys, gone := s.engine().BlockedKeys()
 	return []infoField{
-		{"connected_clients", len(s.conns) - s.farConns},
+		{"connected_clients", s.clients.own()},
 		{"cluster_connections", 0},
 		{"maxclients", s.lim.maxClients},
 		{"client_recent_max_input_buffer", in},
@@ -227,7 +227,7 @@ func infoMemory(s *infoSource) []infoField {
 		{"number_of_libraries", scripts.Libraries},
 		{"used_memory_scripts", humanBytes(scripts.Bytes)},
 		{"mem_clients_slaves", 0},
-		{"mem_clients_normal", s.clientMemory()},
+		{"mem_clients_normal", s.clients.memory()},
 		{"mem_once_replies", s.engine().OnceBytes()},
 		{"mem_allocator", "go"},
 	}

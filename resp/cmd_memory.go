@@ -39,7 +39,7 @@ func cmdMemoryStats(c *Conn, _ [][]byte, r engine.Reply) {
 		name string
 		n    int64
 	}{
-		{"peak.allocated", int64(m.Peak)}, {"total.allocated", int64(m.Heap)}, {"clients.normal", int64(s.clientMemory())},
+		{"peak.allocated", int64(m.Peak)}, {"total.allocated", int64(m.Heap)}, {"clients.normal", int64(s.clients.memory())},
 		{"overhead.total", m.Overhead(data)}, {"keys.count", int64(keys)}, {"keys.bytes-per-key", int64(data / max(keys, 1))},
 		{"dataset.bytes", int64(data)}, {"allocator.allocated", int64(m.Heap)},
 		{"allocator.active", int64(m.Held)}, {"allocator.resident", int64(m.Resident)}, {"fragmentation.bytes", int64(m.Resident) - int64(m.Heap)},
@@ -68,12 +68,6 @@ func cmdMemoryStats(c *Conn, _ [][]byte, r engine.Reply) {
 	}
 }
 
-// clientMemory is what all connections hold.
-func (s *Server) clientMemory() (bytes int) {
-	s.eachConn(func(c *Conn) { bytes += c.memory() })
-	return bytes
-}
-
 var _ = sessionCommand("memory|malloc-stats", 2, 0, cmdMemoryMallocStats)
 
 func cmdMemoryMallocStats(_ *Conn, _ [][]byte, r engine.Reply) {
@@ -97,7 +91,7 @@ var _ = sessionCommand("memory|doctor", 2, 0, cmdMemoryDoctor)
 func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) {
 	s := c.srv
 	s.memory.Read()
-	m, clients := &s.memory, s.clientMemory()
+	m, clients := &s.memory, s.clients.memory()
 	var b strings.Builder
 	if m.Heap < doctorHeapMin {
 		b.WriteString("This node holds little data: there is nothing to judge yet.\n")
@@ -108,7 +102,7 @@ func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) {
 		if m.Resident > doctorRSSTimes*m.Heap {
 			fmt.Fprintf(&b, "- Resident memory: %d bytes are resident for %d in use. MEMORY PURGE gives the rest back to the system.\n", m.Resident, m.Heap)
 		}
-		if n := len(s.conns); n > 0 && clients/n > doctorClientSize {
+		if n := len(s.clients.byID); n > 0 && clients/n > doctorClientSize {
 			fmt.Fprintf(&b, "- Clients: their buffers take %d bytes each on average. CLIENT LIST tells which are large.\n", clients/n)
 		}
 		if limit := s.lim.maxMemory; limit > 0 && s.engine().MemoryUsed() > limit/10*9 {

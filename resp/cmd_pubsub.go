@@ -129,7 +129,7 @@ func cmdSpublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.Sha
 func publish(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 	s := c.srv
 	n := s.pubsub.Receivers(k, args[1])
-	r.Int(int64(n + s.others.Receivers(k, args[1])))
+	r.Int(int64(n + s.peers.others.Receivers(k, args[1])))
 	it, message := pendingPush{topic: k}, args[2]
 	if s.isOverPubsubLimit(len(message)) {
 		it.kind, message = pushOverflow, nil
@@ -159,7 +159,7 @@ func listTopics(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 		return
 	}
 	var names []string
-	for _, name := range c.srv.others.Topics(k, c.srv.pubsub.Topics(k)) {
+	for _, name := range c.srv.peers.others.Topics(k, c.srv.pubsub.Topics(k)) {
 		if len(args) == 2 || engine.Match(args[2], []byte(name)) {
 			names = append(names, name)
 		}
@@ -177,7 +177,7 @@ func errSubcommandOrArity(container string, sub []byte) engine.Error {
 var _ = sessionCommand("pubsub|numpat", 2, anytime|engine.PubSub, cmdPubsubNumpat)
 
 func cmdPubsubNumpat(c *Conn, _ [][]byte, r engine.Reply) {
-	r.Int(int64(len(c.srv.others.Topics(pubsub.Pattern, c.srv.pubsub.Topics(pubsub.Pattern)))))
+	r.Int(int64(len(c.srv.peers.others.Topics(pubsub.Pattern, c.srv.pubsub.Topics(pubsub.Pattern)))))
 }
 
 var _ = sessionCommand("pubsub|numsub", -2, anytime|engine.PubSub, cmdPubsubNumsub)
@@ -194,7 +194,7 @@ func countTopics(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 	r.Array(2 * (len(args) - 2))
 	for _, name := range args[2:] {
 		r.Bulk(name)
-		r.Int(int64(c.srv.pubsub.Subscribers(k, name) + c.srv.others.Subscribers(k, name)))
+		r.Int(int64(c.srv.pubsub.Subscribers(k, name) + c.srv.peers.others.Subscribers(k, name)))
 	}
 }
 

@@ -177,7 +177,7 @@ func replyMembers(c *Conn, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("raft|snapshot", -3, admin|engine.NoMulti, cmdRaftSnapshot).onAllNodes(partRaftSnapshot)
+var _ = sessionCommand("raft|snapshot", -3, admin|engine.NoMulti, cmdRaftSnapshot).onAllNodes(answerRaftSnapshot)
 
 func cmdRaftSnapshot(c *Conn, args [][]byte, r engine.Reply) {
 	now, list := engine.EqualFold(args[2], "now"), engine.EqualFold(args[2], "list")
@@ -212,7 +212,7 @@ func cmdRaftSnapshot(c *Conn, args [][]byte, r engine.Reply) {
 // beginSnapshot has the node with an ID write a snapshot, and does not wait for the end.
 func beginSnapshot(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		for _, said := range append(replies, partRaftSnapshot(c.srv, args)) {
+		for _, said := range append(replies, answerRaftSnapshot(c.srv, args)) {
 			if len(said) == 0 {
 				continue
 			}
@@ -227,9 +227,9 @@ func beginSnapshot(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-// partRaftSnapshot returns nothing at other nodes than the one that is meant, and there why it can't begin, or
+// answerRaftSnapshot returns nothing at other nodes than the one that is meant, and there why it can't begin, or
 // an empty text.
-func partRaftSnapshot(s *Server, args [][]byte) []string {
+func answerRaftSnapshot(s *Server, args [][]byte) []string {
 	op := s.replica.Operator()
 	if op == nil || len(args) != 4 || string(args[3]) != s.replica.Status().NodeID {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("raft|status", 2, admin|engine.NoMulti, cmdRaftStatus).onAllNodes(partRaftStatus)
+var _ = sessionCommand("raft|status", 2, admin|engine.NoMulti, cmdRaftStatus).onAllNodes(answerRaftStatus)
 
 // cmdRaftStatus replies with a map for each member, in the order of their numbers. Package health reads it.
 func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
@@ -64,7 +64,7 @@ func (s *Server) shardFields(number uint32) []string {
 	return fields
 }
 
-func partRaftStatus(s *Server, _ [][]byte) []string { return s.NodeStatus() }
+func answerRaftStatus(s *Server, _ [][]byte) []string { return s.NodeStatus() }
 
 // statusFields are the fields of INFO that nodes tell each other.
 var statusFields = []string{

@@ -27,10 +27,10 @@ type shardView struct {
 	crossings []crossing    // that they have noted
 }
 
-// partShards tells of this node: its number, its shard, whether it leads, commands per second, and since how many seconds it runs; then, for each
+// answerShards tells of this node: its number, its shard, whether it leads, commands per second, and since how many seconds it runs; then, for each
 // database with keys, its number, keys, bytes, how many expire, and when on average; for one that moves here, since how many milliseconds; then
 // its crossings.
-func partShards(s *Server, _ [][]byte) []string {
+func answerShards(s *Server, _ [][]byte) []string {
 	_, leads := s.replica.Leader()
 	uptime := int64((s.now.Mono - s.started.Mono).Seconds())
 	texts := []string{encodeRecord([]int64{int64(s.replica.Status().Number), int64(s.ownShard()), int64(b2i(leads)), int64(s.stats.CommandsPerSec()), uptime})}
@@ -91,7 +91,7 @@ func (s *Server) viewShards(replies [][]string) (list []shardView) {
 	for _, shard := range s.allShards() {
 		list = append(list, shardView{Shard: shard})
 	}
-	for _, reply := range append(replies, partShards(s, nil)) {
+	for _, reply := range append(replies, answerShards(s, nil)) {
 		var number, of, leads, ops, uptime int64
 		if len(reply) == 0 {
 			continue
@@ -143,7 +143,7 @@ func (v *shardView) addNode(ops int64, uptime time.Duration, records []string) {
 	}
 }
 
-var _ = sessionCommand("foxtail|shards", 2, admin|engine.NoMulti, cmdFoxtailShards).onAllNodes(partShards)
+var _ = sessionCommand("foxtail|shards", 2, admin|engine.NoMulti, cmdFoxtailShards).onAllNodes(answerShards)
 
 func cmdFoxtailShards(c *Conn, args [][]byte, r engine.Reply) {
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
@@ -255,7 +255,7 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 	if to < 0 || keys == 0 {
 		return ""
 	}
-	there, ms := all[to].arriving.Keys, all[to].arriving.AvgTTLMs // see partShards
+	there, ms := all[to].arriving.Keys, all[to].arriving.AvgTTLMs // see answerShards
 	text := fmt.Sprintf(": %d of %d keys are there", there, keys)
 	if ms >= 1000 {
 		text += fmt.Sprintf(", %d a second", int64(there)*1000/ms)

@@ -30,7 +30,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case given["abort"]:
 		err := s.replica.AbortShutdown()
 		if err == nil {
-			s.refuseShutdown()
+			s.acks.refuseShutdown()
 		}
 		replyOutcome(r, err)
 	case s.IsBusy() && !given["nosave"]:
@@ -47,12 +47,12 @@ func (s *Server) saveAndShutdown(save, now, force bool) {
 		return
 	}
 	if s.save.running { // the file would lack the last writes
-		s.refuseShutdown()
+		s.acks.refuseShutdown()
 		return
 	}
 	s.saveNow(func(err error) {
 		if err != nil && !force {
-			s.refuseShutdown()
+			s.acks.refuseShutdown()
 			return
 		}
 		s.replica.Shutdown(now)
@@ -62,8 +62,8 @@ func (s *Server) saveAndShutdown(save, now, force bool) {
 var shutdownOptions = []string{"nosave", "save", "now", "force", "abort"}
 
 // refuseShutdown replies to the clients whose SHUTDOWN was aborted.
-func (s *Server) refuseShutdown() {
-	for _, call := range slices.Clone(s.acks.waiting) {
+func (a *acks) refuseShutdown() {
+	for _, call := range slices.Clone(a.waiting) {
 		if call.shutdown {
 			call.finish(errShutdown)
 		}

@@ -48,8 +48,8 @@ func (c *Conn) endTracking() {
 
 // invalidationReceiver returns the connection that a tracking client redirects
 // to.
-func (s *Server) invalidationReceiver(id uint64) tracking.Receiver {
-	if c := s.conns[id]; c != nil {
+func (l *clients) invalidationReceiver(id uint64) tracking.Receiver {
+	if c := l.byID[id]; c != nil {
 		return c
 	}
 	return nil
@@ -80,7 +80,7 @@ func parseTracking(c *Conn, args [][]byte) (m tracking.Mode, e engine.Error) {
 			if !ok {
 				return m, engine.ErrNotInt
 			}
-			if c.srv.conns[uint64(id)] == nil {
+			if c.srv.clients.byID[uint64(id)] == nil {
 				return m, "ERR The client ID you want redirect to does not exist"
 			}
 			m.Redirect = uint64(id)

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -217,9 +216,9 @@ func (s *Server) followCommon() (wake time.Duration) {
 		return maxTimeout
 	}
 	version := s.engine().CommonVersion(s.isHome())
-	if version != m.told && s.cast != nil {
-		if m.told = version; len(s.shards.All()) > 1 {
-			s.cast(s.commonMessage(commonSays, uint64(s.ownShard()), version))
+	if version != m.told {
+		if m.told = version; len(s.allShards()) > 1 {
+			s.peers.cast(s.commonMessage(commonSays, uint64(s.ownShard()), version))
 		}
 	}
 	if s.isHome() {
@@ -249,7 +248,7 @@ func (s *Server) followCommon() (wake time.Duration) {
 	}
 	if newest != m.asked || s.now.Mono >= m.askAt {
 		m.asked, m.askAt = newest, s.now.Mono+commonAgain
-		if m.silent = 0; !s.sendTo(from, s.commonMessage(commonWants, version)) {
+		if m.silent = 0; !s.peers.sendTo(from, s.commonMessage(commonWants, version)) {
 			m.silent = from
 		}
 	}
@@ -264,12 +263,10 @@ func (s *Server) commonMessage(kind byte, numbers ...uint64) []byte {
 	return b
 }
 
-var errCommon = errors.New("what shards have in common: not whole")
-
 // deliverCommon takes a message of another node.
 func (s *Server) deliverCommon(data []byte) error {
 	if len(data) == 0 || s.shards == nil {
-		return errCommon
+		return errNotWhole
 	}
 	kind, data, bad := data[0], data[1:], false
 	number := func() uint64 {
@@ -289,9 +286,9 @@ func (s *Server) deliverCommon(data []byte) error {
 		}
 		s.common.said[from] = commonNode{uint32(first), number()}
 	case s.busy.on: // the engine is in the middle of an entry. The other node asks again
-	case kind == commonWants && s.isHome() && first < s.engine().CommonVersion(true) && s.sendTo != nil:
+	case kind == commonWants && s.isHome() && first < s.engine().CommonVersion(true):
 		c := s.engine().Common()
-		s.sendTo(from, append(s.commonMessage(commonHas, c.Version, c.Flushed), c.Data...))
+		s.peers.sendTo(from, append(s.commonMessage(commonHas, c.Version, c.Flushed), c.Data...))
 	case kind == commonHas && !s.isHome() && leads:
 		if c := (engine.Common{Version: first, Flushed: number(), Data: data}); !bad && c.Version > s.engine().CommonVersion(false) {
 			s.batch.enc.TakeCommon(c)
@@ -299,7 +296,7 @@ func (s *Server) deliverCommon(data []byte) error {
 		}
 	}
 	if bad {
-		return errCommon
+		return errNotWhole
 	}
 	return nil
 }

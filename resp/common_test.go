@@ -131,8 +131,8 @@ func TestCommonChangeIsLate(t *testing.T) {
 	l := newSharded(t, 3)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
-	send := l.nodes[1].srv.sendTo
-	l.nodes[1].srv.sendTo = func(uint64, []byte) bool { return false }
+	send := l.nodes[1].srv.peers.sendTo
+	l.nodes[1].srv.peers.sendTo = func(uint64, []byte) bool { return false }
 	first.do("ACL", "SETUSER", "bob", "on", ">p")
 	l.settle(time.Second)
 	if got := first.got(); got != "" {
@@ -143,7 +143,7 @@ func TestCommonChangeIsLate(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	other.expect("-"+string(errWrongPass)+"\r\n", "AUTH", "bob", "p")
-	l.nodes[1].srv.sendTo = send // the first node was heard all the time, and has no reason to tell its version again
+	l.nodes[1].srv.peers.sendTo = send // the first node was heard all the time, and has no reason to tell its version again
 	l.settle(time.Second)
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
@@ -204,7 +204,7 @@ func TestCommonWithLostMessages(t *testing.T) {
 	for i := range 200 {
 		loss := r.IntN(5) * r.IntN(15)
 		for _, h := range l.nodes {
-			h.srv.sendTo = func(node uint64, data []byte) bool {
+			h.srv.peers.sendTo = func(node uint64, data []byte) bool {
 				if data = bytes.Clone(data); r.IntN(100) >= loss {
 					l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
 				}
@@ -239,7 +239,7 @@ func TestCommonWithLostMessages(t *testing.T) {
 		t.Errorf("seed %d: %d changes arrived in time, and %d did not", seed, ok, late)
 	}
 	for _, h := range l.nodes {
-		h.srv.sendTo = func(node uint64, data []byte) bool {
+		h.srv.peers.sendTo = func(node uint64, data []byte) bool {
 			data = bytes.Clone(data)
 			l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
 			return true

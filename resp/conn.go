@@ -27,7 +27,7 @@ type Conn struct {
 	queue queue
 
 	prefetched int // number of the next commands whose keys are prefetched
-	counted    int // of its memory in Server.clientBytes
+	counted    int // of its memory in clients.bytes
 
 	inExec bool // the session command being run is part of a transaction
 
@@ -35,7 +35,7 @@ type Conn struct {
 	closeAfterReply bool          // nothing more is parsed; the connection is closed once its replies are sent
 	inputClosed     bool          // the client sends no more (it may still receive)
 	unparsed        bool          // the input may hold a whole command
-	flushQueued     bool          // in Server.flushQueue
+	flushQueued     bool          // in clients.flushQueue
 	watched         interest      // what the socket reports
 	softLimitSince  time.Duration // when the unsent output passed the soft limit; 0: it is below
 
@@ -80,7 +80,7 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 		sock.Close()
 		return nil
 	}
-	if len(s.conns)-s.farConns >= s.lim.maxClients {
+	if s.clients.own() >= s.lim.maxClients {
 		s.stats.Rejected++
 		s.turnAway(sock, errMaxClients)
 		return nil
@@ -100,13 +100,12 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 
 // admit begins a session.
 func (s *Server) admit(sock Socket, face Face) *Conn {
-	c := &Conn{srv: s, sock: sock, face: face, id: s.newID(), watched: readable, renames: s.renames}
+	c := &Conn{srv: s, sock: sock, face: face, id: s.ids.next(), watched: readable, renames: s.renames}
 	switch face {
 	case Sentinel:
 		c.table = s.sentinel.table
 	case Far:
 		c.table, c.renames = s.table, nil
-		s.farConns++
 	default:
 		c.table = s.table
 	}
@@ -117,8 +116,7 @@ func (s *Server) admit(sock Socket, face Face) *Conn {
 	c.session = s.newSession()
 	c.bind("default")
 	c.created = s.now.Mono
-	s.conns[c.id] = c
-	s.order = append(s.order, c)
+	s.clients.add(c)
 	return c
 }
 
@@ -149,7 +147,7 @@ func (c *Conn) Readable() {
 		c.drop()
 		return
 	}
-	c.srv.queueFlush(c)
+	c.queueFlush()
 	if !c.canRead() {
 		return // the flush tells the socket
 	}
@@ -216,7 +214,7 @@ func (c *Conn) growInBackground() bool {
 	c.srv.background(func() { buf = grow() }, func() {
 		if !c.closed {
 			c.in.Grown(buf)
-			c.srv.queueFlush(c)
+			c.queueFlush()
 		}
 	})
 	return true
@@ -251,12 +249,8 @@ func (c *Conn) kill() {
 		call.forget()
 	}
 	s := c.srv
-	delete(s.conns, c.id)
-	if c.face == Far {
-		s.farConns--
-	}
+	s.clients.remove(c)
 	c.endFars()
-	s.dead++
 	c.sock.Close()
 	c.in.Park()
 	c.in = wire.NewInput(s.scratch)
@@ -267,22 +261,6 @@ func (c *Conn) kill() {
 	c.endTracking()
 	c.endMonitor()
 	c.endFeeding()
-	if s.dead > 64 && s.dead > len(s.order)/2 {
-		s.sweepOrder()
-	}
-}
-
-// sweepOrder drops closed connections from the list by id. It makes a new list, as a loop over the old one may have closed
-// the last connection.
-func (s *Server) sweepOrder() {
-	kept := make([]*Conn, 0, len(s.conns)+1)
-	for _, c := range s.order {
-		if !c.closed {
-			kept = append(kept, c)
-		}
-	}
-	s.order = kept
-	s.dead = 0
 }
 
 // process runs complete commands until the input is used up or one has to wait.
@@ -322,7 +300,7 @@ func (c *Conn) process() {
 	if c.in.BufferSize() > inputSizeKept && c.queue.barriers == 0 {
 		c.in.Park() // a large argument was consumed: let its buffer go
 	}
-	s.queueFlush(c)
+	c.queueFlush()
 }
 
 // canContinue reports whether the next command may run: the one that was postponed, or else the
@@ -439,7 +417,7 @@ func (c *Conn) flush() {
 	c.resumeFar()
 	c.watch(c.out.Len() > 0)
 	if c.unparsed && c.canContinue() {
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	}
 }
 
@@ -495,7 +473,8 @@ func (c *Conn) overLimit(unsent int) bool {
 	case !soft:
 		c.softLimitSince = 0
 	case c.softLimitSince == 0:
-		c.softLimitSince = max(c.srv.now.Mono, 1)
+		c.softLimitSince, c.srv.clients.overSoftLimit = max(c.srv.now.Mono, 1), true
+		c.srv.clients.bell.Ring()
 	}
 	if hard || soft && c.srv.now.Mono-c.softLimitSince >= lim.softFor && c.softLimitSince != c.srv.now.Mono {
 		c.outputTooLarge()
@@ -508,22 +487,4 @@ func (c *Conn) outputTooLarge() {
 	c.srv.stats.OutputLimit++
 	c.srv.log.Warn("client closed for overcoming of output buffer limits", "client", c.describe())
 	c.kill()
-}
-
-// sweep closes idle clients and those over a soft limit, once a second.
-func (s *Server) sweep() {
-	if s.lim.timeout <= 0 && !s.limitsSoftly() {
-		return
-	}
-	for _, c := range s.order {
-		switch {
-		case c.closed:
-		case s.lim.timeout > 0 && c.face != Far && !c.isReplica() && c.queue.empty() && s.now.Mono-c.active > s.lim.timeout:
-			s.log.Debug("closing idle client", "client", c.describe())
-			c.kill()
-		case c.softLimitSince != 0:
-			c.overLimit(c.out.Len())
-		}
-	}
-	s.sweepOrder()
 }

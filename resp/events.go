@@ -97,43 +97,24 @@ func (s *Server) tellsShards() bool {
 
 // tellShards sends a message to those subscribers.
 func (s *Server) tellShards(k pubsub.Kind, channel, message []byte) {
-	for _, number := range s.others.Nodes() {
-		if s.common.said[number].shard != s.places.Own && s.others.Receives(number, k, channel) {
-			s.sendTo(number, pubsub.AppendMessage([]byte{castVersion}, k, channel, message))
+	for _, number := range s.peers.others.Nodes() {
+		if s.common.said[number].shard != s.places.Own && s.peers.others.Receives(number, k, channel) {
+			s.peers.sendTo(number, pubsub.AppendMessage([]byte{castVersion}, k, channel, message))
 		}
 	}
 }
-
-// What goes to other nodes begins with a version and a kind. The lowest kinds are those
-// of messages (pubsub.Kind); acks.go has others.
-const castVersion = 1
 
 // broadcast sends a message to the subscribers on the other nodes.
 func (s *Server) broadcast(it pendingPush, channel, message []byte) {
-	if s.cast != nil {
-		b := append(s.castBuffer[:0], castVersion)
-		if it.kind == pushOverflow {
-			b = append(b, castOverflow)
-		}
-		s.castBuffer = pubsub.AppendMessage(b, it.topic, channel, message)
-		s.cast(s.castBuffer)
-		if cap(s.castBuffer) > castBufferKept {
-			s.castBuffer = nil
-		}
+	b := append(s.castBuffer[:0], castVersion)
+	if it.kind == pushOverflow {
+		b = append(b, castOverflow)
 	}
-}
-
-// Reached tells that broadcasts get to a node that may have missed earlier ones.
-func (s *Server) Reached() { s.reached, s.common.told = true, 0 }
-
-// Lost tells that a node's broadcasts don't get here any more.
-func (s *Server) Lost(node uint64) {
-	s.others.Forget(node)
-	if s.source.Node == node {
-		s.source.SourceLink = SourceLink{}
+	s.castBuffer = pubsub.AppendMessage(b, it.topic, channel, message)
+	s.peers.cast(s.castBuffer)
+	if cap(s.castBuffer) > castBufferKept {
+		s.castBuffer = nil
 	}
-	s.questions.forget(s.now.Mono, node)
-	delete(s.common.said, node)
 }
 
 // tellSubscriptions tells the other nodes who subscribes here.
@@ -142,46 +123,13 @@ func (s *Server) tellSubscriptions() {
 		return
 	}
 	s.pubsub.News(s.replica.Status().Number, s.reached, func(news []byte) {
-		if s.cast != nil {
-			s.cast(append([]byte{castVersion, castSubscriptions}, news...))
-		}
+		s.peers.cast(append([]byte{castVersion, castSubscriptions}, news...))
 	})
 	s.reached = false
 }
 
 // castBufferKept is the size up to which the buffer of a broadcast is reused.
 const castBufferKept = 64 << 10
-
-// Deliver takes what another node broadcast. What it can't read, that of a later
-// version say, it drops.
-func (s *Server) Deliver(data []byte) {
-	if len(data) < 2 || data[0] != castVersion {
-		s.log.Debug("broadcast of an unknown version")
-		return
-	}
-	var err error
-	switch data[1] {
-	case castUsed:
-		s.deliverUsed(data[2:])
-	case castSubscriptions:
-		err = s.others.Learn(data[2:])
-	case castSource:
-		err = s.deliverSource(data[2:])
-	case castCommon:
-		err = s.deliverCommon(data[2:])
-	case castQuestion:
-		err = s.onQuestion(data[2:])
-	case castReply:
-		err = s.questions.onReply(s.now.Mono, data[2:])
-	default:
-		if !s.deliverAcks(data) {
-			err = s.deliverMessage(data[1:])
-		}
-	}
-	if err != nil {
-		s.log.Debug("broadcast that can't be read", "error", err)
-	}
-}
 
 // deliverMessage takes a message that a client of another node has published.
 func (s *Server) deliverMessage(data []byte) error {

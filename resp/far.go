@@ -343,7 +343,7 @@ func (f *farSession) Writable() {
 func (f *farSession) Closed() {
 	f.lost()
 	f.conn.drain()
-	f.conn.srv.queueFlush(f.conn)
+	f.conn.queueFlush()
 }
 
 // lost ends the session. What changes nothing is asked again elsewhere; the outcome of the rest is unknown.
@@ -416,7 +416,7 @@ func (s *Server) retryFar() (wake time.Duration) {
 			continue
 		}
 		c.drain()
-		s.queueFlush(c)
+		c.queueFlush()
 	}
 	return wake
 }
@@ -498,7 +498,7 @@ func (c *Conn) resumeFar() {
 	}
 	before := c.out.Len()
 	if c.drain(); c.out.Len() > before {
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	}
 }
 
@@ -588,7 +588,7 @@ func (c *Conn) unblockFar(mode engine.UnblockMode) bool {
 
 // Interrupted is called when CLIENT UNBLOCK concerns the client for whom the session is.
 func (c *Conn) Interrupted(mode engine.UnblockMode) {
-	if _, waits := c.srv.unblockClient(c.id, mode); waits != 0 {
+	if _, waits := c.srv.clients.unblock(c.id, mode); waits != 0 {
 		c.srv.batch.enc.Unblock(waits, mode)
 		c.srv.propose(op{})
 	}

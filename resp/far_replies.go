@@ -22,7 +22,7 @@ func (f *farSession) Readable() {
 	if len(f.calls) > 0 && f.sock != nil && !f.isFirst() {
 		f.sock.WantRead(false) // until it is their turn
 	}
-	c.srv.queueFlush(c)
+	c.queueFlush()
 }
 
 // isFirst reports whether the client waits for a reply from here before all others.

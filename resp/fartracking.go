@@ -52,7 +52,7 @@ const invalidation = ">2\r\n$10\r\ninvalidate\r\n"
 
 // invalidateFar is Invalidate for a client of another node, whose protocol does not matter here.
 func (c *Conn) invalidateFar(keys []byte) {
-	c.srv.queueFlush(c)
+	c.queueFlush()
 	c.out.Raw([]byte(invalidation))
 	if keys == nil {
 		keys = []byte("_\r\n")

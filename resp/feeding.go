@@ -297,7 +297,7 @@ func (c *Conn) startFeeding(id string) {
 		s.log.Info("a replica gets all data", "client", c.describe(), "offset", f.offset)
 		c.sendCopy(s.engine().Snapshot())
 	}
-	s.queueFlush(c)
+	c.queueFlush()
 }
 
 // feedMore hands the connection what comes next, if it has room for it. more: it has, and is to be called again soon.
@@ -321,7 +321,7 @@ func (c *Conn) feedMore() (more bool) {
 		c.out.Raw(p)
 		c.srv.stats.ReplicaBytes += uint64(len(p))
 		f.offset += int64(len(p))
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	}
 	return false
 }
@@ -358,7 +358,7 @@ func (c *Conn) feedDatabase(log *engine.FeedLog) (more bool) {
 			c.srv.stats.ReplicaBytes += uint64(len(p))
 		}
 		f.offset = to
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	}
 	return false
 }
@@ -463,7 +463,7 @@ func (c *Conn) takePiece(w *copying) {
 			}
 			c.closeAfterReply = c.feeding.rdbOnly
 		}
-		c.srv.queueFlush(c)
+		c.queueFlush()
 	})
 }
 

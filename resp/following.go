@@ -53,8 +53,8 @@ func (s *Server) SetSource(l SourceLink) {
 	}
 	l.Node, l.Shard = s.replica.Status().Number, s.places.Own
 	known.SourceLink, known.at, known.isHere = l, s.now.Mono, true
-	if text, err := json.Marshal(l); err == nil && s.cast != nil {
-		s.cast(append([]byte{castVersion, castSource}, text...))
+	if text, err := json.Marshal(l); err == nil {
+		s.peers.cast(append([]byte{castVersion, castSource}, text...))
 	}
 }
 

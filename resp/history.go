@@ -94,7 +94,7 @@ func (s *Server) takeSample() (wake time.Duration) {
 			now.writes += c.stats.Calls
 		}
 	})
-	sample := stats.Sample{Clients: uint32(len(s.conns)), Memory: uint64(s.engine().MemoryUsed()), Waits: s.waits.Take()}
+	sample := stats.Sample{Clients: uint32(len(s.clients.byID)), Memory: uint64(s.engine().MemoryUsed()), Waits: s.waits.Take()}
 	h.add(s.now, now, sample, s.now.Mono-s.started.Mono < time.Second)
 	return h.next
 }
@@ -204,7 +204,7 @@ func (h *history) happened(now Instant, kind, node, detail string) {
 	h.events = append(h.events, event{now.UnixMs, kind, node, detail})
 }
 
-var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(partRaftHistory)
+var _ = sessionCommand("raft|history", -2, admin|engine.NoMulti, cmdRaftHistory).onAllNodes(answerRaftHistory)
 
 // cmdRaftHistory replies with what all nodes together have done, and with what has happened.
 func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
@@ -214,7 +214,7 @@ func cmdRaftHistory(c *Conn, args [][]byte, r engine.Reply) {
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
 		sum := historySum{slots: map[uint32]*slotSum{}}
-		for _, part := range append(replies, partRaftHistory(c.srv, args)) {
+		for _, part := range append(replies, answerRaftHistory(c.srv, args)) {
 			sum.add(part)
 		}
 		// The other nodes may not have taken the newest sample yet.
@@ -233,7 +233,7 @@ func parseSince(args [][]byte) (unixSec int64, e engine.Error) {
 	return n, ""
 }
 
-func partRaftHistory(s *Server, args [][]byte) []string {
+func answerRaftHistory(s *Server, args [][]byte) []string {
 	since, e := parseSince(args)
 	if e != "" {
 		return nil

@@ -38,7 +38,7 @@ func (s *Server) BeginShutdown() {
 	}
 	s.leaving = leaving{on: true, since: s.now.Mono, to: s.destination()}
 	s.endPause()
-	for _, c := range slices.Clone(s.order) { // closing takes some out
+	for _, c := range slices.Clone(s.clients.order) { // closing takes some out
 		if c.closed {
 			continue
 		}
@@ -57,17 +57,17 @@ func (s *Server) BeginShutdown() {
 func (s *Server) leave() (wake time.Duration) {
 	l := &s.leaving
 	switch {
-	case !l.on || len(s.conns) == 0:
+	case !l.on || len(s.clients.byID) == 0:
 		return math.MaxInt64
 	case s.now.Mono < l.next:
 		return l.next
 	}
 	l.next = s.now.Mono + leavePause
-	s.eachConn(func(c *Conn) {
+	s.clients.each(func(c *Conn) {
 		if s.now.Mono-l.since >= leaveMax {
 			c.inputClosed = true
 		}
-		s.queueFlush(c)
+		c.queueFlush()
 	})
 	return l.next
 }

@@ -88,20 +88,21 @@ func (s *Server) tellUsed() {
 	}
 	s.usedAt = s.now.Mono + usedPause
 	hashes := s.engine().TakeUsed()
-	if len(hashes) == 0 || s.cast == nil {
+	if len(hashes) == 0 {
 		return
 	}
 	b := []byte{castVersion, castUsed}
 	for _, h := range hashes {
 		b = binary.LittleEndian.AppendUint32(b, h)
 	}
-	s.cast(b)
+	s.peers.cast(b)
 }
 
-func (s *Server) deliverUsed(b []byte) {
+func (s *Server) deliverUsed(b []byte) error {
 	var hashes []uint32
 	for ; len(b) >= 4; b = b[4:] {
 		hashes = append(hashes, binary.LittleEndian.Uint32(b))
 	}
 	s.engine().Used(hashes, s.now.UnixMs)
+	return nil
 }

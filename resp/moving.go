@@ -61,7 +61,7 @@ type destination struct {
 // destination returns what moving-endpoint says, or else the node that was reached last: where nodes are restarted
 // one after the other, its turn is over.
 func (s *Server) destination() destination {
-	d := destination{seq: s.newID()}
+	d := destination{seq: s.ids.next()}
 	if host, port, err := net.SplitHostPort(s.cfg.Str("moving-endpoint")); err == nil {
 		d.host, d.isService = host, true
 		d.port, _ = strconv.Atoi(port) // it was checked

@@ -97,7 +97,7 @@ func (c *Conn) finish(reply func(r engine.Reply)) {
 		reply(&c.out)
 	}
 	c.drain()
-	c.srv.queueFlush(c)
+	c.queueFlush()
 }
 
 // awaitOutcome is await of an operator's command that is replied to with OK or an error.

@@ -36,7 +36,7 @@ func (p *pause) stops(c *Conn, cmd *command, args [][]byte) bool {
 // paused counts the clients that wait for the end of the pause.
 func (s *Server) paused() (n int) {
 	if s.pause.on {
-		s.eachConn(func(c *Conn) {
+		s.clients.each(func(c *Conn) {
 			if !c.queue.empty() {
 				if r := &c.queue.requests[len(c.queue.requests)-1]; r.kind == requestPostponed && s.pause.stops(c, r.cmd, c.queue.postponed) {
 					n++
@@ -50,7 +50,7 @@ func (s *Server) paused() (n int) {
 func (s *Server) endPause() {
 	if s.pause.on {
 		s.pause = pause{}
-		s.retryPostponed()
+		s.clients.retryPostponed()
 	}
 }
 

@@ -46,7 +46,7 @@ func (b *Batch) endPromises(failed bool) {
 	}
 	for _, c := range p.waiting[:kept] {
 		c.promises--
-		b.srv.queueFlush(c)
+		c.queueFlush()
 	}
 	left := copy(p.waiting, p.waiting[kept:])
 	clear(p.waiting[left:])

@@ -158,7 +158,7 @@ func TestHeldReplyCostsNoTurns(t *testing.T) {
 	h.proposed(c)
 	h.apply()
 	c.inputClosed = true
-	h.srv.queueFlush(c.Conn)
+	c.Conn.queueFlush()
 	h.srv.Flush(h.now)
 	if c.got() != "" || c.sock.readOn || c.sock.writeOn {
 		t.Errorf("while the reply waits, the socket is asked: read %t, write %t", c.sock.readOn, c.sock.writeOn)

@@ -266,7 +266,7 @@ func TestSubscribersComeAndGo(t *testing.T) {
 func TestBroadcasts(t *testing.T) {
 	h := newHarness(t)
 	var sent [][]byte
-	h.srv.cast = func(b []byte) { sent = append(sent, append([]byte(nil), b...)) }
+	h.srv.peers.cast = func(b []byte) { sent = append(sent, append([]byte(nil), b...)) }
 	other := newHarness(t)
 	sub := other.dial()
 	sub.do("SUBSCRIBE", "a", "")
@@ -288,7 +288,7 @@ func TestBroadcasts(t *testing.T) {
 // other nodes, without being copied.
 func TestMessageAboveTheOutputLimit(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
-	h.srv.cast = func(b []byte) {
+	h.srv.peers.cast = func(b []byte) {
 		if len(b) > 100 {
 			t.Errorf("%d bytes go to the other nodes", len(b))
 		}
@@ -315,7 +315,7 @@ func TestMessageAboveTheOutputLimit(t *testing.T) {
 func TestSubscribersElsewhere(t *testing.T) {
 	h, other := newHarness(t), newHarness(t)
 	other.rep.status.Number = 2
-	h.srv.cast, other.srv.cast = other.srv.Deliver, h.srv.Deliver
+	h.srv.peers.cast, other.srv.peers.cast = other.srv.Deliver, h.srv.Deliver
 	here, there, asks := h.dial(), other.dial(), h.dial()
 	there.do("SUBSCRIBE", "a", "b")
 	there.do("PSUBSCRIBE", "a*", "x*")
@@ -337,10 +337,10 @@ func TestSubscribersElsewhere(t *testing.T) {
 	other.srv.Reached()
 	other.dial().do("PING")
 	count("2", "0")
-	other.srv.cast = func([]byte) {} // this is lost
+	other.srv.peers.cast = func([]byte) {} // this is lost
 	there.do("UNSUBSCRIBE", "a")
 	count("2", "0")
-	other.srv.cast = h.srv.Deliver
+	other.srv.peers.cast = h.srv.Deliver
 	other.srv.Reached()
 	other.dial().do("PING")
 	count("1", "0")

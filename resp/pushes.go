@@ -131,7 +131,7 @@ func (c *Conn) Push(b []byte) {
 	if c.closed || c.closeAfterReply {
 		return
 	}
-	c.srv.queueFlush(c)
+	c.queueFlush()
 	if c.srv.isOverPubsubLimit(c.out.Len() + len(b)) {
 		c.out.Overflow()
 		return
@@ -146,7 +146,7 @@ func (c *Conn) Push(b []byte) {
 // Overflow implements pubsub.Subscriber.
 func (c *Conn) Overflow() {
 	if !c.closed {
-		c.srv.queueFlush(c)
+		c.queueFlush()
 		c.out.Overflow()
 	}
 }
@@ -177,7 +177,7 @@ func (c *Conn) Invalidate(keys []byte, redirected bool) {
 	if c.closed || c.closeAfterReply || c.out.Proto() == 2 && !(redirected && c.subs.Active()) {
 		return
 	}
-	c.srv.queueFlush(c)
+	c.queueFlush()
 	if c.missedInvalidations || c.out.Len()+len(keys) > missedInvalidationsMin {
 		c.missedInvalidations = true
 		return

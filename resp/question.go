@@ -2,17 +2,17 @@ package resp
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Some commands concern the clients of all nodes (CLIENT LIST). The node that gets one sends it to the
-// others as a question, each does its part, and their replies are put together. A node that does not reply
+// others as a question, each answers for itself, and their replies are put together. A node that does not reply
 // in time is left out.
 //
 //	question = ID 8 | asking node 8 | argument*
@@ -20,14 +20,14 @@ import (
 //
 // Nodes of the previous version get no questions, as they do not send the news of subscriptions either.
 
-// nodePart does for a command what concerns this node, when a client has called it at another one. args are
+// answerFunc does for a command what concerns this node, when a client has called it at another one. args are
 // valid during the call.
-type nodePart func(s *Server, args [][]byte) []string
+type answerFunc func(s *Server, args [][]byte) []string
 
 const (
-	replyWait = 100 * time.Millisecond // for each message of a reply: a long list may take longer on a busy machine
-	replyPart = 64 << 10               // size of a message from which the rest of a reply goes into another one
-	replyMax  = 16 << 20               // bytes of a reply: 50,000 clients
+	replyWait  = 100 * time.Millisecond // for each message of a reply: a long list may take longer on a busy machine
+	replyPiece = 64 << 10               // size of a message from which the rest of a reply goes into another one
+	replyMax   = 16 << 20               // bytes of a reply: 50,000 clients
 )
 
 // question waits for the replies of other nodes. Its client's connection waits with it.
@@ -38,8 +38,29 @@ type question struct {
 	end   func(r engine.Reply, replies [][]string)
 }
 
-// questions are those that wait, the oldest first.
-type questions []*question
+// questions asks other nodes, and answers them.
+type questions struct {
+	*env
+	answer func(args [][]byte) []string
+	bell   *turn.Bell
+
+	open []*question // the oldest first
+}
+
+func (l *questions) init(e *env, answer func(args [][]byte) []string) {
+	*l = questions{env: e, answer: answer, bell: e.flushing.AddIdle(l.turn)}
+	e.peers.onMessage(castQuestion, l.onQuestion)
+	e.peers.onMessage(castReply, l.onReply)
+	e.peers.onLost(l.forget)
+}
+
+// answer runs the answerFunc of a command, if it has one.
+func (s *Server) answer(args [][]byte) []string {
+	if cmd, problem := s.table.resolve(args, nil); problem == "" && cmd.answer != nil {
+		return cmd.answer(s, args)
+	}
+	return nil
+}
 
 type askedNode struct {
 	number uint64
@@ -47,21 +68,21 @@ type askedNode struct {
 	reply  []string
 }
 
-// askOthers has the other nodes do their part of a command, and then calls end with their replies. It does not
+// askOthers has the other nodes answer for a command, and then calls end with their replies. It does not
 // wait inside a transaction, whose reply is due now: there are no replies then.
 //
 // REQUIRES: c.queue is empty, or c is in a transaction. Nothing was written to r.
 func (c *Conn) askOthers(args [][]byte, r engine.Reply, end func(r engine.Reply, replies [][]string)) {
 	s := c.srv
 	q := &question{conn: c, end: end}
-	if others := s.others.Nodes(); !c.inExec && s.sendTo != nil && len(others) > 0 {
-		q.id = s.newID()
+	if others := s.peers.others.Nodes(); !c.inExec && len(others) > 0 {
+		q.id = s.ids.next()
 		b := appendHead(castQuestion, q.id, s.replica.Status().Number)
 		for _, a := range args {
 			b = appendText(b, a)
 		}
 		for _, number := range others {
-			if s.sendTo(number, b) {
+			if s.peers.sendTo(number, b) {
 				q.asked = append(q.asked, askedNode{number: number, until: s.now.Mono + replyWait})
 			}
 		}
@@ -70,105 +91,99 @@ func (c *Conn) askOthers(args [][]byte, r engine.Reply, end func(r engine.Reply,
 		end(r, nil)
 		return
 	}
-	s.questions = append(s.questions, q)
+	s.questions.open = append(s.questions.open, q)
+	s.questions.bell.Ring()
 	c.queue.push(request{kind: requestBackground, silent: c.silent(), cmd: c.last, barrier: true})
 }
 
-// onQuestion does this node's part of a command that a client has called at another node.
-func (s *Server) onQuestion(data []byte) error {
+// onQuestion answers for a command that a client has called at another node.
+func (l *questions) onQuestion(data []byte) error {
 	if len(data) < headSize {
-		return errQuestion
+		return errNotWhole
 	}
 	id, asking := binary.LittleEndian.Uint64(data), binary.LittleEndian.Uint64(data[8:])
 	texts, err := splitTexts(string(data[headSize:]))
 	if err != nil || len(texts) == 0 {
-		return errQuestion
+		return errNotWhole
 	}
 	args := make([][]byte, len(texts))
 	for i, t := range texts {
 		args[i] = []byte(t)
 	}
-	var reply []string
-	if cmd, problem := s.table.resolve(args, nil); problem == "" && cmd.part != nil {
-		reply = cmd.part(s, args)
-	}
-	if s.sendTo != nil {
-		s.sendReply(id, asking, reply)
-	}
+	l.sendReply(id, asking, l.answer(args))
 	return nil
 }
 
 // sendReply sends the reply to a question, in several messages if it is long. A node that can't be reached does
 // not wait for it either.
-func (s *Server) sendReply(id, asking uint64, reply []string) {
-	b, total := append(appendHead(castReply, id, s.replica.Status().Number), 0), 0
+func (l *questions) sendReply(id, asking uint64, reply []string) {
+	b, total := append(appendHead(castReply, id, l.replica.Status().Number), 0), 0
 	more := len(b) - 1
 	for _, text := range reply {
 		if total += len(text); total > replyMax {
 			break
 		}
-		if len(b) >= replyPart {
+		if len(b) >= replyPiece {
 			b[more] = 1
-			if !s.sendTo(asking, b) {
+			if !l.peers.sendTo(asking, b) {
 				return
 			}
 			b = append(b[:more], 0)
 		}
 		b = appendText(b, text)
 	}
-	s.sendTo(asking, b)
+	l.peers.sendTo(asking, b)
 }
 
 // onReply takes a message of another node's reply.
-func (l *questions) onReply(now time.Duration, data []byte) error {
+func (l *questions) onReply(data []byte) error {
 	if len(data) <= headSize {
-		return errQuestion
+		return errNotWhole
 	}
 	id, from, more := binary.LittleEndian.Uint64(data), binary.LittleEndian.Uint64(data[8:]), data[headSize] != 0
 	texts, err := splitTexts(string(data[headSize+1:]))
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(*l, func(q *question) bool { return q.id == id })
+	i := slices.IndexFunc(l.open, func(q *question) bool { return q.id == id })
 	if i < 0 {
 		return nil // it came too late
 	}
-	q := (*l)[i]
+	q := l.open[i]
 	for i := range q.asked {
 		if a := &q.asked[i]; a.number == from && a.until != 0 {
 			a.reply = append(a.reply, texts...)
 			q.conn.queue.hold(len(data))
 			a.until = 0
 			if more {
-				a.until = now + replyWait
+				a.until = l.now.Mono + replyWait
 			}
 		}
 	}
-	l.turn(now)
+	l.turn(l.now.Mono)
 	return nil
 }
 
 // forget has no question wait for a node that is gone.
-func (l *questions) forget(now time.Duration, node uint64) {
-	for _, q := range *l {
+func (l *questions) forget(node uint64) {
+	for _, q := range l.open {
 		for i := range q.asked {
 			if q.asked[i].number == node {
 				q.asked[i].until = 0
 			}
 		}
 	}
-	l.turn(now)
+	l.turn(l.now.Mono)
 }
 
-// turn ends those that have all replies, or have waited for long enough. wake is when it wants to be
-// called again.
-func (l *questions) turn(now time.Duration) (wake time.Duration) {
-	wake = maxTimeout
-	if len(*l) == 0 {
-		return wake
+// turn ends those that have all replies, or have waited for long enough.
+func (l *questions) turn(now time.Duration) turn.Wake {
+	if len(l.open) == 0 {
+		return turn.Idle()
 	}
+	wake := turn.Never
 	var ended []*question
-	*l = slices.DeleteFunc(*l, func(q *question) bool {
+	l.open = slices.DeleteFunc(l.open, func(q *question) bool {
 		until := time.Duration(0)
 		for _, a := range q.asked {
 			until = max(until, a.until)
@@ -183,7 +198,7 @@ func (l *questions) turn(now time.Duration) (wake time.Duration) {
 	for _, q := range ended {
 		q.finish()
 	}
-	return wake
+	return turn.Each(wake)
 }
 
 // finish replies to the client.
@@ -207,7 +222,7 @@ func (q *question) finish() {
 		c.srv.logCall(stats.LargeReplies, cmd, int64(size), nil, c)
 	}
 	c.drain()
-	c.srv.queueFlush(c)
+	c.queueFlush()
 }
 
 // headSize is the size of the ID and of the node.
@@ -222,14 +237,12 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
 }
 
-var errQuestion = errors.New("question or reply: not whole")
-
 // splitTexts decodes what appendText has encoded.
 func splitTexts(s string) (texts []string, err error) {
 	for len(s) > 0 {
 		size, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
 		if n <= 0 || size > uint64(len(s)-n) {
-			return nil, errQuestion
+			return nil, errNotWhole
 		}
 		texts = append(texts, s[n:n+int(size)])
 		s = s[n+int(size):]

@@ -25,7 +25,7 @@ func newLinked(t *testing.T, n int) *linked {
 		h := newHarness(t)
 		h.rep.status.Number = uint64(i + 1)
 		l.nodes = append(l.nodes, h)
-		h.srv.sendTo = func(node uint64, data []byte) bool {
+		h.srv.peers.sendTo = func(node uint64, data []byte) bool {
 			if node == 0 || node > uint64(n) {
 				return false
 			}
@@ -33,10 +33,10 @@ func newLinked(t *testing.T, n int) *linked {
 			l.sent = append(l.sent, func() { l.nodes[node-1].srv.Deliver(data) })
 			return true
 		}
-		h.srv.cast = func(data []byte) {
+		h.srv.peers.cast = func(data []byte) {
 			for j := range l.nodes {
 				if j != i {
-					h.srv.sendTo(uint64(j+1), data)
+					h.srv.peers.sendTo(uint64(j+1), data)
 				}
 			}
 		}
@@ -290,8 +290,8 @@ func TestQuestionsEnd(t *testing.T) {
 			t.Errorf("late replies bring %q", got)
 		}
 	}
-	if len(h.srv.questions) != 0 || asks.queue.held != 0 {
-		t.Errorf("left behind: %d questions, %d bytes", len(h.srv.questions), asks.queue.held)
+	if len(h.srv.questions.open) != 0 || asks.queue.held != 0 {
+		t.Errorf("left behind: %d questions, %d bytes", len(h.srv.questions.open), asks.queue.held)
 	}
 }
 
@@ -371,14 +371,17 @@ func TestIDsAreUnique(t *testing.T) {
 	seen := map[uint64]bool{}
 	for life := range 3 {
 		for i, h := range l.nodes {
-			h.srv.ids = newIDs(Instant{UnixMs: now + int64(life)*1000}, rand.New(rand.NewPCG(uint64(i), uint64(life))))
+			h.srv.ids.init(&env{
+				replica: h.rep, now: Instant{UnixMs: now + int64(life)*1000},
+				rand: rand.New(rand.NewPCG(uint64(i), uint64(life))),
+			})
 			last := uint64(0)
 			for n := range 900 {
 				h.rep.status.Number = 0
 				if n > 10 { // it has joined
 					h.rep.status.Number = uint64(i + 1)
 				}
-				id := h.srv.newID()
+				id := h.srv.ids.next()
 				if seen[id] || id <= last || id >= 1<<53 {
 					t.Fatalf("node %d, life %d: %d after %d", i+1, life, id, last)
 				}
@@ -389,7 +392,8 @@ func TestIDsAreUnique(t *testing.T) {
 			}
 		}
 	}
-	if id := newIDs(Instant{UnixMs: 1 << 62}, l.nodes[0].srv.rand); id.count*idStep >= 1<<53 {
+	var id ids
+	if id.init(&env{now: Instant{UnixMs: 1 << 62}, rand: l.nodes[0].srv.rand}); id.count*idStep >= 1<<53 {
 		t.Error("too large with a wrong clock")
 	}
 }
@@ -399,7 +403,7 @@ func TestOldNodesAreNotAsked(t *testing.T) {
 	l := newLinked(t, 2)
 	h := l.nodes[0]
 	h.srv.Lost(2)
-	h.srv.sendTo = func(node uint64, _ []byte) bool {
+	h.srv.peers.sendTo = func(node uint64, _ []byte) bool {
 		t.Errorf("node %d is asked", node)
 		return true
 	}
@@ -433,12 +437,12 @@ func FuzzQuestion(f *testing.F) {
 		}
 		c.send(args...)
 		h.turn(c)
-		if len(h.srv.questions) > 0 {
-			h.srv.Deliver(append(appendHead(castReply, h.srv.questions[0].id, 2), reply...))
+		if len(h.srv.questions.open) > 0 {
+			h.srv.Deliver(append(appendHead(castReply, h.srv.questions.open[0].id, 2), reply...))
 		}
 		h.now.Mono += replyWait
 		h.rest(c)
-		if got := c.got(); got == "" || len(h.srv.questions) > 0 {
+		if got := c.got(); got == "" || len(h.srv.questions.open) > 0 {
 			t.Errorf("%q replies %q", words, got)
 		}
 		c.expect("+PONG\r\n", "PING")

@@ -298,13 +298,3 @@ func (b backgroundRead) start() {
 		s.startBackgroundReads()
 	})
 }
-
-// inBackground runs work in the background, if there is one, and done after it.
-func (s *Server) inBackground(work, done func()) {
-	if s.background == nil {
-		work()
-		done()
-		return
-	}
-	s.background(work, done)
-}

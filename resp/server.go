@@ -2,7 +2,6 @@ package resp
 
 import (
 	"errors"
-	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -130,13 +129,8 @@ type Options struct {
 
 // Server is the session layer of one node.
 type Server struct {
-	cfg     *config.Config
-	engine  func() *engine.Engine
-	replica Replica
-	log     *slog.Logger
-	rand    *rand.Rand
-	clock   func() time.Duration
-	started Instant
+	env
+
 	version string
 	runID   string
 
@@ -145,9 +139,6 @@ type Server struct {
 	scratch       *wire.Scratch
 	table         *table
 	renames       *renames
-	now           Instant
-	lim           limits // the settings that the hot path needs, from cfg
-	stats         stats.Counters
 	blamed        uint64 // errors in stats for which calls have been counted as failed, or never will be
 	commandLogs   [stats.LogKinds]stats.CommandLog
 	waits         stats.Waits
@@ -164,7 +155,6 @@ type Server struct {
 
 	slotsLeaders [engine.Numbers]slotsLeader // by database, or part
 
-	others        pubsub.Others
 	reached       bool          // a node must be told all subscriptions
 	evicting      bool          // an eviction is proposed
 	isFull        bool          // writes that need memory are refused
@@ -183,8 +173,6 @@ type Server struct {
 	feedAskedAt time.Duration
 	save        saving
 
-	background      func(work, done func())
-	waitFor         func(*sync.Cond)
 	backgroundReads backgroundReads
 
 	followedSettings uint64 // index of their last change
@@ -194,15 +182,10 @@ type Server struct {
 
 	subscribedTo *engine.Engine // whose events subscribeToEngine has asked for
 
-	cast       func(data []byte) // to the other nodes; nil: there are none
 	castBuffer []byte
-	sendTo     func(node uint64, data []byte) bool // the same to one
-	questions  questions                           // to other nodes
+	questions  questions // to other nodes
 
-	conns map[uint64]*Conn
-	order []*Conn // the same, by id; closed ones are swept out later
-	dead  int     // closed ones in order
-	ids   ids
+	ids ids
 	blockedCalls
 
 	places        *Places
@@ -210,7 +193,6 @@ type Server struct {
 	misplaced     bool   // the operation just run has done nothing, as its database is elsewhere
 	quiet         quietReply
 	farWaiting    []*Conn // that may have a request to send again
-	farConns      int     // sessions for clients of other nodes, among conns
 
 	batchMax int      // Options.BatchMax
 	sealed   []*Batch // to be proposed before batch
@@ -220,11 +202,8 @@ type Server struct {
 	acks     acks
 	promises promises
 
-	clientBytes int          // of all clients, as last counted
 	waiting     []readWaiter // reads by ascending ticket
 	readyTicket uint64       // reads with a ticket up to this one may run
-	flushQueue  []*Conn      // connections on which something has happened in this turn
-	flushing    []*Conn      // scratch of Flush
 
 	loading  bool
 	imports  userImport
@@ -239,6 +218,7 @@ type Server struct {
 	argScratch   [][]byte        // arguments of the waiting read being run
 	prefetchKeys [][]byte        // of prefetch
 	queued       []engine.Queued // the transaction being encoded
+	clients      clients
 }
 
 type readWaiter struct {
@@ -254,10 +234,8 @@ func NewServer(opt Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		cfg: opt.Config, engine: opt.Engine, replica: opt.Replica, log: opt.Log, rand: opt.Rand, clock: opt.Clock,
-		started: opt.Now, now: opt.Now, version: opt.Version, multiplexing: opt.Multiplexing, cast: opt.Broadcast, sendTo: opt.SendTo, background: opt.Background, waitFor: opt.Wait, shards: opt.Shards,
-		table: t, conns: map[uint64]*Conn{}, blockedCalls: blockedCalls{blocked: map[uint64]*blockedCall{}},
-		acks: acks{held: map[uint64]holding{}},
+		env: newEnv(&opt), version: opt.Version, multiplexing: opt.Multiplexing, shards: opt.Shards,
+		table: t, blockedCalls: blockedCalls{blocked: map[uint64]*blockedCall{}},
 	}
 	if s.sentinel.table, err = t.sentinelTable(); err != nil {
 		return nil, err
@@ -265,26 +243,14 @@ func NewServer(opt Options) (*Server, error) {
 	if s.batchMax = opt.BatchMax; s.batchMax == 0 {
 		s.batchMax = batchMaxDefault
 	}
-	if s.waitFor == nil {
-		s.waitFor = (*sync.Cond).Wait
-	}
-	if s.log == nil {
-		s.log = slog.New(slog.NewTextHandler(io.Discard, nil))
-	}
-	if s.rand == nil {
-		s.rand = rand.New(rand.NewPCG(1, 2))
-	}
-	if s.cfg == nil {
-		s.cfg = config.New()
-	}
 	if s.renames, err = newRenames(t, s.cfg.Words("rename-command")); err != nil {
 		return nil, err
 	}
 	s.runID = hexID(s.rand)
-	s.ids = newIDs(opt.Now, s.rand)
+	s.initParts()
 	s.scratch = wire.NewScratch(wire.DefaultLimits)
 	s.quiet, s.places = quietReply{engine.Discard, s}, &Places{}
-	s.tracking = tracking.NewTable(s.invalidationReceiver, func(key string) { s.pendingPushes.add(pendingPush{kind: pushEvicted}, []byte(key), nil) })
+	s.tracking = tracking.NewTable(s.clients.invalidationReceiver, func(key string) { s.pendingPushes.add(pendingPush{kind: pushEvicted}, []byte(key), nil) })
 	s.users.Engine = s.engine
 	s.knownRule = acl.KnownRules(func(name string) *engine.Command {
 		if cmd := s.table.named([]byte(name)); cmd != nil {
@@ -304,6 +270,19 @@ func NewServer(opt Options) (*Server, error) {
 	return s, nil
 }
 
+// initParts gives each part what it needs. Their turns come in this order.
+func (s *Server) initParts() {
+	e := &s.env
+	s.peers.onMessage(castUsed, s.deliverUsed)
+	s.peers.onMessage(castSubscriptions, s.peers.others.Learn)
+	s.peers.onMessage(castSource, s.deliverSource)
+	s.peers.onMessage(castCommon, s.deliverCommon)
+	s.ids.init(e)
+	s.acks.init(e)
+	s.questions.init(e, s.answer)
+	s.clients.init(e)
+}
+
 // Begin begins a turn at a time.
 func (s *Server) Begin(now Instant) {
 	s.now = now
@@ -318,9 +297,6 @@ func (s *Server) Begin(now Instant) {
 	s.followSource()
 	s.followMemory()
 }
-
-// Clients returns the number of connections.
-func (s *Server) Clients() int { return len(s.conns) }
 
 // ProposeBatch proposes what the turn gathered, unless enough is in flight: then the
 // batch keeps growing. Batches need no timer and no minimum size, since they grow by
@@ -391,7 +367,7 @@ func (s *Server) endReads(ticket uint64, mark func(c *Conn)) {
 		if c := s.waiting[n].conn; !c.closed {
 			mark(c)
 			c.drain()
-			s.queueFlush(c)
+			c.queueFlush()
 		}
 	}
 	left := copy(s.waiting, s.waiting[n:])
@@ -404,15 +380,6 @@ func (s *Server) endReads(ticket uint64, mark func(c *Conn)) {
 func (s *Server) wait(ticket uint64, c *Conn) {
 	if n := len(s.waiting); n == 0 || s.waiting[n-1] != (readWaiter{ticket, c}) {
 		s.waiting = append(s.waiting, readWaiter{ticket, c})
-	}
-}
-
-// queueFlush has the connection looked at when the turn ends: its commands run on, its
-// replies are written, it is closed or read on, as its queue and its output allow.
-func (s *Server) queueFlush(c *Conn) {
-	if !c.flushQueued {
-		c.flushQueued = true
-		s.flushQueue = append(s.flushQueue, c)
 	}
 }
 
@@ -429,34 +396,24 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	if now.Mono >= s.pause.until {
 		s.endPause()
 	}
-	for i := 0; i < len(s.flushQueue); i++ { // which grows meanwhile
-		if c := s.flushQueue[i]; c.unparsed && !c.closed {
-			c.process()
-		}
-	}
+	s.clients.process()
 	s.tracking.Broadcast()
 	s.tellLeader()
+	s.flushing.Run(now.Mono)
 	wake = s.periodic()
-	// What goes on after its output was written does so in the next turn.
-	s.flushQueue, s.flushing = s.flushing, s.flushQueue
-	for _, c := range s.flushing {
-		c.flushQueued = false
-		c.flush()
-		c.count()
-	}
-	clear(s.flushing)
-	s.flushing = s.flushing[:0]
+	s.clients.flush()
 	s.endWaits()
-	s.evict()
+
 	s.tellSubscriptions()
 	s.tellUsed()
+	wake = min(wake, s.flushing.Due())
 	if (s.imports.pending && !s.imports.proposed || s.isStartDue()) && s.replica.InFlight() < batchesInFlight {
 		wake = min(wake, max(now.Mono, s.retryAt))
 	}
 	if len(s.farWaiting) > 0 {
 		wake = min(wake, now.Mono+farPauseFirst)
 	}
-	if len(s.flushQueue) > 0 && !s.isThrottling() ||
+	if len(s.clients.flushQueue) > 0 && !s.isThrottling() ||
 		(s.batch.Len() > 0 || len(s.sealed) > 0 || s.mustRenew() || s.mustKeepPromises()) && s.replica.InFlight() < batchesInFlight {
 		return now.Mono
 	}
@@ -469,7 +426,7 @@ func (s *Server) periodic() (wake time.Duration) {
 	if s.pause.on {
 		wake = s.pause.until
 	}
-	wake = min(wake, s.serveAcks(), s.endPatience(), s.questions.turn(s.now.Mono), s.leave(), s.feedAll(), s.followCommon(), s.retryFar())
+	wake = min(wake, s.endPatience(), s.leave(), s.feedAll(), s.followCommon(), s.retryFar())
 	if s.retryAt > s.now.Mono {
 		wake = min(wake, s.retryAt)
 	}
@@ -477,22 +434,11 @@ func (s *Server) periodic() (wake time.Duration) {
 		s.followContainers() // also without clients: the leader evicts what those of other nodes add
 		st := s.replica.Status()
 		s.history.follow(s.now, &st, s.isFull, s.replica.Operator())
-		s.sweep()
+
 		s.nextSweep = s.now.Mono + time.Second
 	}
 	wake = min(wake, s.takeSample())
-	if len(s.conns) == 0 {
-		return wake
-	}
-	if s.lim.timeout > 0 || s.limitsSoftly() {
-		wake = min(wake, s.nextSweep)
-	}
 	return wake
-}
-
-// limitsSoftly reports whether clients may be over a soft limit, which ends them after a time.
-func (s *Server) limitsSoftly() bool {
-	return s.lim.output.soft > 0 || s.lim.pubsub.soft > 0 && s.pubsub.Clients()+len(s.monitors) > 0
 }
 
 // recycle keeps some of the batches that are done for the next ones.

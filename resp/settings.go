@@ -90,7 +90,8 @@ func (s *Server) readConfig() error {
 		s.lim.maxMemory = dataWithin(s.container)
 	}
 	s.users.SetPassword(c.Str("requirepass"))
-	s.recount()
+	s.clients.recount()
+	s.clients.bell.Ring()
 	s.scratch.Limits.BulkSizeMax = c.Int("proto-max-bulk-len")
 	s.scratch.Limits.UnsentMax = max(wire.DefaultLimits.UnsentMax, 2*int(c.Int("proto-max-bulk-len")))
 	if output.hard > 0 {

@@ -100,9 +100,6 @@ func (s *Server) setPassword(b *engine.BatchWriter) {
 	b.SetUser("default", base, hashed)
 }
 
-// sharesSettings reports whether the log may have settings: all nodes know them.
-func (s *Server) sharesSettings() bool { return s.replica.Status().Level >= 2 }
-
 // followSettings takes over the settings that all nodes share. It runs after entries were applied.
 func (s *Server) followSettings() {
 	values, changed := s.engine().Settings()

@@ -33,7 +33,7 @@ type sessionRow struct {
 	*engine.Command
 	run    handler
 	secret func(args [][]byte, i int) bool // whether argument i is a password, or what goes with one; nil: none is
-	part   nodePart                        // what the other nodes do for it; nil: nothing
+	answer answerFunc                      // what the other nodes do for it; nil: nothing
 	data   bool                            // it concerns the selected database, and runs where that is
 }
 
@@ -55,9 +55,9 @@ func (s *sessionRow) hiding(secret func(args [][]byte, i int) bool) *sessionRow 
 	return s
 }
 
-// onAllNodes sets part.
-func (s *sessionRow) onAllNodes(part nodePart) *sessionRow {
-	s.part = part
+// onAllNodes sets answer.
+func (s *sessionRow) onAllNodes(answer answerFunc) *sessionRow {
+	s.answer = answer
 	return s
 }
 
@@ -76,7 +76,7 @@ type command struct {
 	subs   []*command // by name
 	run    handler    // kindSession
 	secret func(args [][]byte, i int) bool
-	part   nodePart
+	answer answerFunc
 	common bool          // it changes what all shards have in common (common.go)
 	data   bool          // it runs where the selected database is
 	once   bool          // it is ONCE
@@ -127,7 +127,7 @@ func newCommand(row *engine.Command, sessions map[string]*sessionRow) *command {
 	c.stats.Cheap = isCheap(row)
 	switch s := sessions[row.Name]; {
 	case s != nil:
-		c.run, c.secret, c.part, c.data = s.run, s.secret, s.part, s.data
+		c.run, c.secret, c.answer, c.data = s.run, s.secret, s.answer, s.data
 	case row.Flags.Logged():
 		c.kind = kindWrite
 	default:

@@ -61,6 +61,16 @@ func (l *List) Add(turn func(now time.Duration) Wake) *Bell {
 	return b
 }
 
+// AddIdle is Add for a part that has no turn until its bell rings.
+func (l *List) AddIdle(turn func(now time.Duration) Wake) *Bell {
+	if len(l.parts) == 0 {
+		l.first = Idle()
+	}
+	b := &Bell{list: l, turn: turn, next: Idle()}
+	l.parts = append(l.parts, b)
+	return b
+}
+
 // Ring gives the part a turn as soon as possible: in the Run under way if that has not come to it yet, else in the
 // next one, which is due at once.
 func (b *Bell) Ring() { b.next, b.list.first = Wake{}, Wake{} }

@@ -60,3 +60,20 @@ func TestNoRingIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestIdlePartWaitsForItsBell(t *testing.T) {
+	var l List
+	turns := 0
+	bell := l.AddIdle(func(time.Duration) Wake {
+		turns++
+		return Idle()
+	})
+	if l.Due() != Never {
+		t.Errorf("a turn is due at %v", l.Due())
+	}
+	l.Run(1)
+	bell.Ring()
+	if l.Run(2); turns != 1 {
+		t.Errorf("%d turns, want 1", turns)
+	}
+}

@@ -20,7 +20,7 @@ var inResp = []Mistake{
 	{"ack-before-commit", true, "is not linearizable|which is in no entry", []change{
 		{"resp", "Conn.write", `silent: c.silent()`, `silent: c.silent() || func() bool {
 			if cmd.name != "set" || !c.queue.empty() { return false }
-			c.out.OK(); c.srv.queueFlush(c); return true }()`},
+			c.out.OK(); c.queueFlush(); return true }()`},
 	}},
 	{"write-overtakes-read", true, "not the connection's next", []change{
 		{"resp", "Conn.runWrite", `c.queue.tickets > 0 ||`, ``},

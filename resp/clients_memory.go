@@ -9,7 +9,7 @@ import (
 // and unsent replies. Above it, the largest clients are disconnected, except for those
 // with CLIENT NO-EVICT.
 
-// count updates Server.clientBytes with the memory that the connection holds now.
+// count updates clients.bytes with the memory that the connection holds now.
 func (c *Conn) count() {
 	s := c.srv
 	if s.lim.clientBytes == 0 {
@@ -19,37 +19,41 @@ func (c *Conn) count() {
 	if !c.closed {
 		n = c.memory()
 	}
-	s.clientBytes += n - c.counted
+	s.clients.bytes += n - c.counted
 	c.counted = n
 }
 
 // recount counts every connection, since the limit may just have been set.
-func (s *Server) recount() {
-	s.clientBytes = 0
-	for _, c := range s.order {
+func (l *clients) recount() {
+	l.bytes = 0
+	for _, c := range l.order {
 		c.counted = 0
 		c.count()
 	}
 }
 
-// evict closes the largest clients until the others are within the limit.
-func (s *Server) evict() {
-	if s.lim.clientBytes == 0 || s.clientBytes <= s.lim.clientBytes {
-		return
-	}
+// shed closes the largest clients until the others are within the limit.
+func (l *clients) shed() {
+
 	var largest []*Conn
-	for _, c := range s.order {
+	for _, c := range l.order {
 		if !c.closed && !c.noEvict {
 			largest = append(largest, c)
 		}
 	}
 	slices.SortStableFunc(largest, func(a, b *Conn) int { return cmp.Compare(b.counted, a.counted) })
 	for _, c := range largest {
-		if s.clientBytes <= s.lim.clientBytes {
+		if l.bytes <= l.lim.clientBytes {
 			return
 		}
-		s.stats.Evicted++
-		s.log.Warn("evicting client", "client", c.describe())
+		l.stats.Evicted++
+		l.log.Warn("evicting client", "client", c.describe())
 		c.kill()
 	}
+}
+
+// memory is what all connections hold.
+func (l *clients) memory() (bytes int) {
+	l.each(func(c *Conn) { bytes += c.memory() })
+	return bytes
 }
