@@ -173,15 +173,15 @@ func (s *ACLSelector) keyOK(key []byte, read, write bool) bool {
 // denied is the error of a call that the script's user may not make; "": it may.
 func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
 	e := h.caller.e
-	if e.user == "" {
+	if e.entry.user == "" {
 		return ""
 	}
 	d := DeniedCommand // if the user was deleted since it sent the script
-	if u := e.User(e.user); u != nil {
+	if u := e.User(e.entry.user); u != nil {
 		d, _ = u.Check(h.db, cmd, args)
 	}
 	if d == Allowed {
 		return ""
 	}
-	return "ERR ACL failure in script: " + strings.TrimPrefix(string(d.Reply(e.user, cmd, "")), "NOPERM ")
+	return "ERR ACL failure in script: " + strings.TrimPrefix(string(d.Reply(e.entry.user, cmd, "")), "NOPERM ")
 }

@@ -79,8 +79,8 @@ func (s *ACLSelector) deniedDB(cmd *Command, db int, args [][]byte) string {
 }
 
 // tooNewRules returns the error for rules that not all nodes know yet.
-func (e *Engine) tooNewRules(rules []string) Error {
-	if e.level >= 2 {
+func tooNewRules(level int, rules []string) Error {
+	if level >= 2 {
 		return ""
 	}
 	for _, rule := range rules {

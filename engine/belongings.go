@@ -12,16 +12,11 @@ import (
 // belongings is one kind of them.
 type belongings interface {
 	// pack calls yield with all that belongs to a database or part, in pieces that can be unpacked on their own.
-	pack(e *Engine, number int, yield func(piece []byte))
+	pack(number int, yield func(piece []byte))
 	// unpack takes over a piece, for a database or part that moves here. It may come twice.
-	unpack(e *Engine, number int, d *payload)
+	unpack(number int, d *payload)
 	// drop forgets what belongs to a database or part that is elsewhere.
-	drop(e *Engine, number int)
-}
-
-// belongings returns all kinds. Their places in the list are in what other shards get.
-func (e *Engine) belongings() [3]belongings {
-	return [...]belongings{&e.once, changeStreams{}, &e.locks}
+	drop(number int)
 }
 
 // packedMax is the size up to which a piece is filled.
@@ -30,11 +25,11 @@ const packedMax = 64 << 10
 const packedPrefix = "has "
 
 // packBelongings adds to the feed what the shard must get that the database has left for.
-func (e *Engine) packBelongings(move uint64, number int) {
-	for kind, b := range e.belongings() {
-		b.pack(e, number, func(piece []byte) {
+func (m *moves) packBelongings(move uint64, number int) {
+	for kind, b := range m.belongings {
+		b.pack(number, func(piece []byte) {
 			text := strconv.AppendUint([]byte(packedPrefix), move, 10)
-			e.feed.append("PING", append(append(text, ' ', byte(kind)), piece...))
+			m.feed.append("PING", append(append(text, ' ', byte(kind)), piece...))
 		})
 	}
 }
@@ -53,17 +48,17 @@ func (b *BatchWriter) Unpack(move uint64, db int, packed []byte) {
 	b.bytes(packed)
 }
 
-func (e *Engine) unpack(number int, packed []byte) {
-	all := e.belongings()
+func (m *moves) unpack(number int, packed []byte) {
+	all := m.belongings
 	if len(packed) < 2 || int(packed[1]) >= len(all) {
-		e.reader.fail("belongings of a database")
+		m.entry.reader.fail("belongings of a database")
 		return
 	}
 	d := payload{b: &blockReader{payload: packed}, pos: 2}
 	for d.b.err == nil && d.pos < len(packed) {
-		all[packed[1]].unpack(e, number, &d)
+		all[packed[1]].unpack(number, &d)
 	}
 	if d.b.err != nil {
-		e.reader.fail(d.b.err.Error())
+		m.entry.reader.fail(d.b.err.Error())
 	}
 }

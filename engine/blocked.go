@@ -15,8 +15,6 @@ import (
 //
 // The origin of a call is the process that proposed it. The calls of an absent origin are not
 // served (blocked_origin.go).
-//
-// The zero value is empty.
 type blockedCalls struct {
 	last        uint64 // the last id; the order of ids is the order in which calls came
 	origins     []origin
@@ -30,6 +28,8 @@ type blockedCalls struct {
 
 	ready    []readyKey // the keys that were signalled, in order
 	readySet map[readyKey]struct{}
+
+	entry *currentEntry
 }
 
 // blockedCall is one blocked call. It never changes, so that a snapshot can be written while
@@ -222,7 +222,7 @@ func (c *Call) Block(want BlockOptions) bool {
 	}
 	e := c.e
 	call := &blockedCall{
-		id: e.blocked.last + 1, origin: e.origin, db: c.db, kind: want.Kind,
+		id: e.blocked.last + 1, origin: e.entry.origin, db: c.db, kind: want.Kind,
 		deadlineMs: want.DeadlineMs, againMs: want.AgainMs, cmd: c.cmd, args: CloneArgs(args),
 	}
 	for _, key := range want.Keys {
@@ -296,13 +296,15 @@ func (e *Engine) Blocked() int { return e.blocked.len() }
 
 // BlockedKeys returns the number of keys on which calls of all nodes are blocked. gone is the
 // number of those where the deletion of the key also ends a call.
-func (e *Engine) BlockedKeys() (keys, gone int) {
-	if e.blocked.len() == 0 {
+func (e *Engine) BlockedKeys() (keys, gone int) { return e.blocked.countKeys() }
+
+func (s *blockedCalls) countKeys() (keys, gone int) {
+	if s.len() == 0 {
 		return 0, 0
 	}
 	var last blockedOnKey
 	counted := false
-	e.blocked.byKey.Scan(func(k blockedOnKey) bool {
+	s.byKey.Scan(func(k blockedOnKey) bool {
 		if last.call == nil || k.db != last.db || !bytes.Equal(k.key, last.key) {
 			keys, counted = keys+1, false
 		}

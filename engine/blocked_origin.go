@@ -101,43 +101,42 @@ func (s *blockedCalls) markPresent(id uint64) {
 	})
 }
 
-// timeOutBlocked ends the calls whose deadline has passed, and those whose origin has been absent
+// timeOut ends the calls whose deadline has passed, and those whose origin has been absent
 // for too long.
-func (e *Engine) timeOutBlocked(sink Sink) {
-	s := &e.blocked
+func (s *blockedCalls) timeOut(sink Sink) {
 	for s.len() > 0 {
 		call, ok := s.byDeadline.Min()
-		if !ok || call.deadlineMs > e.clockMs {
+		if !ok || call.deadlineMs > s.entry.clockMs {
 			break
 		}
 		s.remove(call)
 		sink.Unblock(call.id).NullArray()
 	}
 	for i := 0; i < len(s.origins); {
-		if o := s.origins[i]; o.absentMs == 0 || o.absentMs+absentMaxMs > e.clockMs {
+		if o := s.origins[i]; o.absentMs == 0 || o.absentMs+absentMaxMs > s.entry.clockMs {
 			i++
 		} else {
-			e.dropOrigin(o.id, sink)
+			s.dropOrigin(o.id, sink)
 		}
 	}
 }
 
 // dropOrigin ends all calls of an origin with an error.
-func (e *Engine) dropOrigin(id uint64, sink Sink) {
+func (s *blockedCalls) dropOrigin(id uint64, sink Sink) {
 	var all []*blockedCall
-	e.blocked.byID.Scan(func(call *blockedCall) bool {
+	s.byID.Scan(func(call *blockedCall) bool {
 		if call.origin == id {
 			all = append(all, call)
 		}
 		return true
 	})
 	for _, call := range all {
-		e.blocked.remove(call)
+		s.remove(call)
 		sink.Unblock(call.id).Err(errInstanceMoved)
 	}
 }
 
-// deadline returns the earliest time at which timeOutBlocked will end a call, or one runs again.
+// deadline returns the earliest time at which timeOut will end a call, or one runs again.
 func (s *blockedCalls) deadline() (unixMs int64, ok bool) {
 	if s.len() == 0 {
 		return 0, false
@@ -167,7 +166,7 @@ const (
 )
 
 // applyUnblock ends a blocked call. It replies 1, or 0 if the call has ended before.
-func (e *Engine) applyUnblock(r *batchReader, sink Sink, op int) {
+func (s *blockedCalls) applyUnblock(r *batchReader, sink Sink, op int) {
 	id, mode := r.uint(), UnblockMode(r.uint())
 	if r.err == nil && mode > UnblockNoCommand {
 		r.fail("unblock mode")
@@ -176,12 +175,12 @@ func (e *Engine) applyUnblock(r *batchReader, sink Sink, op int) {
 		return
 	}
 	reply := sink.Reply(op)
-	call, found := e.blocked.find(id)
+	call, found := s.find(id)
 	if !found {
 		reply.Int(0)
 		return
 	}
-	e.blocked.remove(call)
+	s.remove(call)
 	switch waiting := sink.Unblock(id); mode {
 	case UnblockError:
 		waiting.Err(errUnblocked)
@@ -195,14 +194,14 @@ func (e *Engine) applyUnblock(r *batchReader, sink Sink, op int) {
 	reply.Int(1)
 }
 
-func (e *Engine) applyAbsent(r *batchReader, sink Sink, op int) {
+func (s *blockedCalls) applyAbsent(r *batchReader, sink Sink, op int) {
 	id := r.uint()
 	if r.err != nil {
 		return
 	}
 	reply := sink.Reply(op)
-	if id != e.origin { // a process that proposes is alive
-		e.blocked.markAbsent(id, e.clockMs)
+	if id != s.entry.origin { // a process that proposes is alive
+		s.markAbsent(id, s.entry.clockMs)
 	}
 	reply.OK()
 }
@@ -217,4 +216,32 @@ func (e *Engine) EachPresent(f func(origin uint64)) {
 			f(o.id)
 		}
 	}
+}
+
+// endAll ends all blocked calls: other clients don't add elements any more.
+func (s *blockedCalls) endAll(sink Sink) {
+	for len(s.origins) > 0 {
+		s.dropOrigin(s.origins[0].id, sink)
+	}
+}
+
+// endIn ends the calls that are blocked in a database. They begin again where that is then.
+func (s *blockedCalls) endIn(db int, sink Sink) {
+	for _, call := range s.in(db) {
+		s.remove(call)
+		sink.Unblock(call.id).Err(ErrElsewhere)
+	}
+}
+
+// in returns the calls that are blocked in a database, in the order in which they came.
+func (s *blockedCalls) in(db int) (calls []*blockedCall) {
+	if s.len() > 0 {
+		s.byID.Scan(func(call *blockedCall) bool {
+			if call.db == db {
+				calls = append(calls, call)
+			}
+			return true
+		})
+	}
+	return calls
 }

@@ -63,7 +63,7 @@ func (e *Engine) serve(sink Sink) {
 
 func (e *Engine) serveKey(sink Sink, db int, key []byte) {
 	s := &e.blocked
-	e.write = Call{e: e, db: db, nowMs: e.clockMs, dueMs: e.dueMs, applying: true}
+	e.write = Call{e: e, db: db, nowMs: e.entry.clockMs, dueMs: e.entry.dueMs, applying: true}
 	for from := uint64(0); s.len() > 0; {
 		call := s.onKey(db, key, from)
 		if call == nil {
@@ -128,10 +128,10 @@ func (e *Engine) serveBlockedCall(sink Sink, call *blockedCall, key []byte) {
 	c := &e.write
 	*c = Call{
 		Reply: sink.Unblock(call.id), Args: call.args, e: e, cmd: call.cmd, db: call.db,
-		nowMs: e.clockMs, shownMs: e.clockMs, dueMs: e.dueMs, applying: true, serving: one[:],
+		nowMs: e.entry.clockMs, shownMs: e.entry.clockMs, dueMs: e.entry.dueMs, applying: true, serving: one[:],
 	}
-	e.serving = true
+	e.promises.serving = true
 	c.run()
-	e.serving = false
+	e.promises.serving = false
 	c.Reply, c.Args = nil, nil
 }

@@ -88,8 +88,8 @@ func (call *blockedCall) append(dst []byte, again bool) []byte {
 	return dst
 }
 
-// restoreBlocked reads the blocks of blocked calls, if b is at the first of them.
-func (e *Engine) restoreBlocked(b *blockReader) {
+// restore reads the blocks of blocked calls, if b is at the first of them.
+func (s *blockedCalls) restore(b *blockReader, dbs int) {
 	if b.err != nil || b.kind != blockBlocked {
 		return
 	}
@@ -107,21 +107,21 @@ func (e *Engine) restoreBlocked(b *blockReader) {
 	d.done()
 	for b.next(); b.err == nil && b.kind == blockBlockedCalls; b.next() {
 		for d = (payload{b: b}); b.err == nil && d.pos < len(b.payload); {
-			if call := e.restoreBlockedCall(&d, version == waitsVersionAgain); b.err == nil {
-				e.blocked.add(call)
+			if call := s.restoreCall(&d, version == waitsVersionAgain, dbs); b.err == nil {
+				s.add(call)
 			}
 		}
 	}
 	if b.err != nil {
 		return
 	}
-	if e.blocked.last > last || len(absent) != len(e.blocked.origins) {
+	if s.last > last || len(absent) != len(s.origins) {
 		b.fail("the calls that wait are not those announced")
 		return
 	}
-	e.blocked.last = last
-	for i := range e.blocked.origins {
-		o := &e.blocked.origins[i]
+	s.last = last
+	for i := range s.origins {
+		o := &s.origins[i]
 		ms, known := absent[o.id]
 		if !known || ms < 0 {
 			b.fail("the calls that wait are not those announced")
@@ -131,7 +131,7 @@ func (e *Engine) restoreBlocked(b *blockReader) {
 	}
 }
 
-func (e *Engine) restoreBlockedCall(d *payload, again bool) *blockedCall {
+func (s *blockedCalls) restoreCall(d *payload, again bool, dbs int) *blockedCall {
 	call := &blockedCall{id: d.uint(), origin: d.uint()}
 	db, kind, deadline := d.uint(), d.uint(), d.uint()
 	if again {
@@ -139,12 +139,13 @@ func (e *Engine) restoreBlockedCall(d *payload, again bool) *blockedCall {
 	}
 	call.args, call.keys = d.list(), d.list()
 	var fault Error
-	call.cmd, fault = e.Resolve(call.args)
+	call.cmd, fault = s.entry.resolve(call.args)
 	switch {
 	case d.b.err != nil:
 	case fault != "" || call.cmd.Flags&Blocking == 0 || call.cmd.Do == nil:
 		d.b.fail("call %d waits with a command that does not: %s", call.id, fault)
-	case call.id <= e.blocked.last || db >= uint64(len(e.dbs)) || kind > uint64(value.TypeStream) && kind != uint64(value.TypeNone) || deadline > math.MaxInt64 || len(call.keys) == 0:
+	case call.id <= s.last || db >= uint64(dbs) || kind > uint64(value.TypeStream) && kind != uint64(value.TypeNone) ||
+		deadline > math.MaxInt64 || len(call.keys) == 0:
 		d.b.fail("call %d waits in database %d for type %d until %d for %d keys", call.id, db, kind, deadline, len(call.keys))
 	}
 	call.db, call.kind, call.deadlineMs = int(min(db, math.MaxInt32)), value.Type(kind), int64(deadline)

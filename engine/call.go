@@ -80,27 +80,27 @@ func (c *Call) ArgIs(i int, word string) bool { return EqualFold(c.Args[i], word
 // Rand is the same on all nodes for a command that goes through the log.
 func (c *Call) Rand() *rand.Rand {
 	if c.applying {
-		return c.e.entryRand()
+		return c.e.entry.rand()
 	}
-	return c.e.readRand()
+	return c.e.reads.rand()
 }
 
 // Notify notifies the listener of a change of a key in the call's database.
 func (c *Call) Notify(class NotifyClass, name string, key []byte) { c.notifyIn(c.db, class, name, key) }
 
 func (c *Call) notifyIn(db int, class NotifyClass, name string, key []byte) {
-	c.e.notify(db, class, name, key)
+	c.e.events.notify(db, class, name, key)
 }
 
 // find looks a key up. A key past its deadline is absent, and a write removes it.
 func (c *Call) find(key []byte) (record, bool) {
 	rec, found := c.findIn(c.db, key)
-	if found && c.e.use != nil {
+	if found && c.e.eviction.use != nil {
 		c.used(key)
 	}
 	if c.cmd.Flags&ReadOnly != 0 {
 		c.e.stats.count(found)
-		if !found && c.e.wantsEvent(NotifyKeyMiss) {
+		if !found && c.e.events.wants(NotifyKeyMiss) {
 			c.Notify(NotifyKeyMiss, "keymiss", key)
 		}
 	}
@@ -108,22 +108,22 @@ func (c *Call) find(key []byte) (record, bool) {
 }
 
 func (c *Call) findIn(db int, key []byte) (record, bool) {
-	space := c.e.dbs[db].space
+	space := c.e.data.dbs[db].space
 	if space == nil {
 		return record{}, false
 	}
 	rec, found := space.Get(key)
-	if !found && db >= PartsFrom && c.e.isDividing() {
-		space = c.e.dbs[0].space
+	if !found && db >= PartsFrom && c.e.data.isDividing() {
+		space = c.e.data.dbs[0].space
 		rec, found = space.Get(key)
 	}
 	if !found {
 		return record{}, false
 	}
 	if ms, has := rec.DeadlineMs(); has && ms <= c.dueMs {
-		if c.applying && !c.e.protected {
-			space.Delete(key, c.e.index)
-			c.e.expired(db, key)
+		if c.applying && !c.e.source.protected {
+			space.Delete(key, c.e.entry.index)
+			c.e.expiry.expired(db, key)
 		}
 		return record{}, false
 	}
@@ -172,7 +172,7 @@ type refReplier interface{ BulkRef(b []byte) }
 func (c *Call) value(rec record) {
 	b := rec.Value()
 	if len(b) >= refMin {
-		if l, ok := c.Reply.(refReplier); ok && c.e.dbs[c.db].space.Share(rec) {
+		if l, ok := c.Reply.(refReplier); ok && c.e.data.dbs[c.db].space.Share(rec) {
 			l.BulkRef(b)
 			return
 		}
@@ -194,7 +194,7 @@ func (c *Call) SetString(key, val []byte, ttl int64) {
 
 // setString is SetString. isArg says that val is one of Args.
 func (c *Call) setString(key, val []byte, encoding uint8, ttl int64, isArg bool) {
-	o := keyspace.SetOptions{Type: uint8(value.TypeString), Encoding: encoding, Version: c.e.index}
+	o := keyspace.SetOptions{Type: uint8(value.TypeString), Encoding: encoding, Version: c.e.entry.index}
 	o.Immutable = isArg && c.immutableMin > 0 && len(val) >= c.immutableMin
 	if ttl == keepTTL {
 		o.KeepDeadline = true
@@ -204,14 +204,14 @@ func (c *Call) setString(key, val []byte, encoding uint8, ttl int64, isArg bool)
 	c.signal(c.db, key)
 	c.beforeAdd(c.db, key)
 	c.space().Set(key, val, o)
-	if c.e.use != nil {
+	if c.e.eviction.use != nil {
 		c.used(key)
 	}
 }
 
 // AppendString appends tail to a string. REQUIRES: it is there and has size bytes.
 func (c *Call) AppendString(key []byte, size int, tail []byte) {
-	val, _ := c.space().Extend(key, size+len(tail), value.StringRaw, c.e.index)
+	val, _ := c.space().Extend(key, size+len(tail), value.StringRaw, c.e.entry.index)
 	copy(val[size:], tail)
 }
 
@@ -220,9 +220,11 @@ func (c *Call) AppendString(key []byte, size int, tail []byte) {
 func (c *Call) WriteString(key []byte, found bool, offset int, patch []byte) int {
 	if !found {
 		c.beforeAdd(c.db, key)
-		c.space().Set(key, nil, keyspace.SetOptions{Type: uint8(value.TypeString), Encoding: value.StringRaw, Version: c.e.index})
+		c.space().Set(key, nil, keyspace.SetOptions{
+			Type: uint8(value.TypeString), Encoding: value.StringRaw, Version: c.e.entry.index,
+		})
 	}
-	val, _ := c.space().Extend(key, offset+len(patch), value.StringRaw, c.e.index)
+	val, _ := c.space().Extend(key, offset+len(patch), value.StringRaw, c.e.entry.index)
 	copy(val[offset:], patch)
 	return len(val)
 }
@@ -233,7 +235,7 @@ func (c *Call) Put(key []byte, t value.Type, encoding uint8, val []byte) {
 	c.signal(c.db, key)
 	c.beforeAdd(c.db, key)
 	c.space().Set(key, val, keyspace.SetOptions{
-		Type: uint8(t), Encoding: encoding, Version: c.e.index, KeepDeadline: true,
+		Type: uint8(t), Encoding: encoding, Version: c.e.entry.index, KeepDeadline: true,
 	})
 }
 
@@ -242,7 +244,7 @@ func (c *Call) PutObject(key []byte, t value.Type, encoding uint8, obj keyspace.
 	c.signal(c.db, key)
 	c.beforeAdd(c.db, key)
 	c.space().SetObject(key, obj, keyspace.SetOptions{
-		Type: uint8(t), Encoding: encoding, Version: c.e.index, KeepDeadline: true,
+		Type: uint8(t), Encoding: encoding, Version: c.e.entry.index, KeepDeadline: true,
 	})
 }
 
@@ -251,14 +253,14 @@ func (c *Call) PutObject(key []byte, t value.Type, encoding uint8, obj keyspace.
 // REQUIRES: the key is there and has an object.
 func (c *Call) Mutate(key []byte) keyspace.Object {
 	c.signal(c.db, key)
-	obj, _ := c.space().Mutate(key, c.e.index)
+	obj, _ := c.space().Mutate(key, c.e.entry.index)
 	return obj
 }
 
 // Delete removes a key and reports whether it was there.
 func (c *Call) Delete(key []byte) bool {
 	c.signal(c.db, key)
-	return c.Exists(key) && c.space().Delete(key, c.e.index)
+	return c.Exists(key) && c.space().Delete(key, c.e.entry.index)
 }
 
 // Deadline returns the time at which a key expires; 0 if it never does or is absent.
@@ -272,11 +274,11 @@ func (c *Call) Deadline(key []byte) int64 {
 
 // SetDeadline sets the deadline of a key; 0 removes it. REQUIRES: the key is there.
 func (c *Call) SetDeadline(key []byte, unixMs int64) {
-	c.space().SetDeadline(key, unixMs, c.e.index)
+	c.space().SetDeadline(key, unixMs, c.e.entry.index)
 }
 
 // scratch returns an empty buffer for a value. The next command uses it again.
 func (c *Call) scratch() []byte { return c.e.scratch[:0] }
 
 // space returns the call's database, for a write.
-func (c *Call) space() *keyspace.Space { return c.e.space(c.db) }
+func (c *Call) space() *keyspace.Space { return c.e.data.space(c.db) }

@@ -30,16 +30,16 @@ const (
 	changeSeqMax  = 1 << 53 // programs may read them as floating point numbers
 )
 
-// nextChangeID returns the ID of a new entry, which is also above one that XSETID has taken back.
-func (e *Engine) nextChangeID(s *value.Stream, since value.StreamID) (id value.StreamID, ok bool) {
+// nextID returns the ID of a new entry, which is also above one that XSETID has taken back.
+func (cs *changeStreams) nextID(s *value.Stream, since value.StreamID) (id value.StreamID, ok bool) {
 	last, step := s.Last, uint64(0)
 	if last.Before(since) {
 		last = since
 	}
-	if e.level >= 3 {
-		step = 1 + e.entrySeed%changeStepMax
+	if cs.entry.level >= 3 {
+		step = 1 + cs.entry.seed%changeStepMax
 	}
-	id = value.StreamID{Ms: uint64(e.clockMs), Seq: step}
+	id = value.StreamID{Ms: uint64(cs.entry.clockMs), Seq: step}
 	switch {
 	case last.Before(id):
 		return id, true
@@ -61,12 +61,12 @@ func (r *changeStream) oldestPlace(s *value.Stream) value.StreamID {
 }
 
 // isPlace reports whether the stream has all that has changed for somebody who has all up to an ID.
-func (e *Engine) isPlace(r *changeStream, s *value.Stream, id value.StreamID) bool {
+func (cs *changeStreams) isPlace(r *changeStream, s *value.Stream, id value.StreamID) bool {
 	oldest := r.oldestPlace(s)
 	switch {
 	case id.Before(oldest), s.Last.Before(id):
 		return false
-	case e.level < 3, id == oldest, id == s.Last, id.Seq == 0:
+	case cs.entry.level < 3, id == oldest, id == s.Last, id.Seq == 0:
 		return true
 	}
 	_, found := s.Find(id)
@@ -79,37 +79,37 @@ func (r *changeStream) lastIsPlace(s *value.Stream) bool {
 }
 
 // applyGap begins all change streams anew, with the entries that they have.
-func (e *Engine) applyGap() {
-	for db := range e.dbs {
-		d := &e.dbs[db]
+func (cs *changeStreams) applyGap() {
+	for db := range cs.data.dbs {
+		d := &cs.data.dbs[db]
 		for i := 0; i < len(d.changeStreams); i++ {
 			r := d.changeStreams[i]
-			obj, _ := d.space.Mutate(r.key, e.index)
+			obj, _ := d.space.Mutate(r.key, cs.entry.index)
 			s, ok := obj.(*value.Stream)
 			if ok {
-				r.since, ok = e.nextChangeID(s, r.since)
+				r.since, ok = cs.nextID(s, r.since)
 			}
 			if !ok {
-				e.endChangeStream(db, i)
+				cs.end(db, i)
 				i--
 				continue
 			}
 			s.Last = r.since
 			d.setChangeStream(i, r)
-			if e.feed.on {
-				e.feed.send(db, "XSETID", r.key, s.Last.Append(nil))
+			if cs.feed.on {
+				cs.feed.send(db, "XSETID", r.key, s.Last.Append(nil))
 			}
-			e.moveGroups(db, r.key, s)
-			e.announce(db, NotifyStream, "xsetid", r.key)
-			if e.blocked.len() > 0 {
-				e.blocked.signal(db, r.key)
+			cs.moveGroups(db, r.key, s)
+			cs.events.announce(db, NotifyStream, "xsetid", r.key)
+			if cs.blocked.len() > 0 {
+				cs.blocked.signal(db, r.key)
 			}
 		}
 	}
 }
 
 // moveGroups takes their place from groups that had read nothing. They may have done so since.
-func (e *Engine) moveGroups(db int, key []byte, s *value.Stream) {
+func (cs *changeStreams) moveGroups(db int, key []byte, s *value.Stream) {
 	var unread []*value.StreamGroup
 	s.Groups.Scan(func(x value.StreamGroupItem) bool {
 		if x.Group.Last.IsZero() {
@@ -120,15 +120,15 @@ func (e *Engine) moveGroups(db int, key []byte, s *value.Stream) {
 	for _, g := range unread {
 		g = s.MutableGroup(g)
 		g.Last, g.Read = value.StreamID{Seq: 1}, value.ReadUnknown
-		if e.feed.on {
-			e.feed.send(db, "XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil))
+		if cs.feed.on {
+			cs.feed.send(db, "XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil))
 		}
 	}
 }
 
 // isTrimmed reports whether a blocked call waits at a place that is none any more.
 func (c *Call) isTrimmed(key []byte, s *value.Stream, after value.StreamID) bool {
-	d := &c.e.dbs[c.db]
+	d := &c.e.data.dbs[c.db]
 	i := d.changeStreamAt(key)
-	return i >= 0 && c.e.level >= 3 && !after.IsZero() && !c.e.isPlace(&d.changeStreams[i], s, after)
+	return i >= 0 && c.e.entry.level >= 3 && !after.IsZero() && !c.e.changes.isPlace(&d.changeStreams[i], s, after)
 }

@@ -35,12 +35,26 @@ const (
 	changeEntryBytes = 2 * changeValueMax
 )
 
+// changeStreams adds the changes of keys to the change streams. Each database has the list of its own.
+type changeStreams struct {
+	endedMs int64 // the time up to which streams that have ended may have given IDs; it is state
+	noted   notedChanges
+
+	opt     *Options
+	entry   *currentEntry
+	data    *dataset
+	blocked *blockedCalls
+	feed    *feed
+	events  *events
+}
+
 // notedChanges are the changes that are not in the streams yet.
 type notedChanges struct {
 	list []notedChange
 	keys []byte // their names
 
 	fields [6][]byte // of the entry that is being added
+	event  []byte    // one of them
 }
 
 type notedChange struct {
@@ -50,33 +64,25 @@ type notedChange struct {
 	from, to int // in keys
 }
 
-// setObserved must be called when the feed begins or ends, or a change stream. Who uses neither pays for one question.
-func (e *Engine) setObserved() {
-	e.observed = e.feed.on || slices.ContainsFunc(e.dbs, func(d database) bool { return len(d.changeStreams) > 0 })
-}
-
-// observe notes a change for the feed and the change streams.
-func (e *Engine) observe(db int, class NotifyClass, event string, key []byte) {
-	if e.feed.on {
-		e.feed.note(db, class, event, key)
-	}
-	if len(e.dbs[db].changeStreams) == 0 || class&(NotifyKeyMiss|NotifyNew|NotifyRead) != 0 {
+// note notes a change, if its database has change streams.
+func (cs *changeStreams) note(db int, class NotifyClass, event string, key []byte) {
+	if len(cs.data.dbs[db].changeStreams) == 0 || class&(NotifyKeyMiss|NotifyNew|NotifyRead) != 0 {
 		return
 	}
-	n := &e.noted
+	n := &cs.noted
 	from := len(n.keys)
 	n.keys = append(n.keys, key...)
 	n.list = append(n.list, notedChange{db, class, event, from, len(n.keys)})
 }
 
-// addChanges adds what was noted to the change streams.
-func (e *Engine) addChanges() {
-	n := &e.noted
+// addNoted adds what was noted to the change streams.
+func (cs *changeStreams) addNoted() {
+	n := &cs.noted
 	if len(n.list) == 0 {
 		return
 	}
 	for _, change := range n.list {
-		e.addChange(change, n.keys[change.from:change.to])
+		cs.add(change, n.keys[change.from:change.to])
 	}
 	n.forget()
 }
@@ -88,21 +94,21 @@ func (n *notedChanges) forget() {
 	}
 }
 
-func (e *Engine) addChange(change notedChange, key []byte) {
-	d := &e.dbs[change.db]
-	if !e.IsHere(change.db) { // it is still arriving, with the entries of the other shard
+func (cs *changeStreams) add(change notedChange, key []byte) {
+	d := &cs.data.dbs[change.db]
+	if !cs.data.isHere(change.db) { // it is still arriving, with the entries of the other shard
 		return
 	}
 	ofDB := change.class == NotifyFlush
 	if i := d.changeStreamAt(key); i >= 0 && !ofDB {
 		if change.replaces() {
-			e.endChangeStream(change.db, i)
+			cs.end(change.db, i)
 		}
 		return
 	}
 	for i := 0; i < len(d.changeStreams); i++ {
-		if (ofDB || Match(d.changeStreams[i].pattern, key)) && !e.addEntry(change, i, key) {
-			e.endChangeStream(change.db, i)
+		if (ofDB || Match(d.changeStreams[i].pattern, key)) && !cs.addEntry(change, i, key) {
+			cs.end(change.db, i)
 			i--
 		}
 	}
@@ -134,20 +140,22 @@ func (d *database) setChangeStream(i int, s changeStream) {
 
 // ChangeStream returns the first change stream of a database that is here.
 func (e *Engine) ChangeStream(db int) (key []byte, has bool) {
-	if streams := e.dbs[db].changeStreams; len(streams) > 0 && e.IsHere(db) {
+	if streams := e.data.dbs[db].changeStreams; len(streams) > 0 && e.data.isHere(db) {
 		return streams[0].key, true
 	}
 	return nil, false
 }
 
 // IsChangeStream reports whether a key has a change stream.
-func (e *Engine) IsChangeStream(db int, key []byte) bool { return e.dbs[db].changeStreamAt(key) >= 0 }
+func (e *Engine) IsChangeStream(db int, key []byte) bool {
+	return e.data.dbs[db].changeStreamAt(key) >= 0
+}
 
-func (e *Engine) endChangeStream(db, i int) {
-	d := &e.dbs[db]
-	e.changesEndedMs = max(e.changesEndedMs, e.clockMs, int64(d.changeStreams[i].since.Ms))
+func (cs *changeStreams) end(db, i int) {
+	d := &cs.data.dbs[db]
+	cs.endedMs = max(cs.endedMs, cs.entry.clockMs, int64(d.changeStreams[i].since.Ms))
 	d.changeStreams = slices.Delete(slices.Clone(d.changeStreams), i, i+1)
-	e.setObserved()
+	cs.events.setObserved()
 }
 
 // The fields of an entry.
@@ -158,41 +166,41 @@ var (
 )
 
 // addEntry adds a change to a stream. ok: it could.
-func (e *Engine) addEntry(change notedChange, i int, key []byte) (ok bool) {
-	d := &e.dbs[change.db]
+func (cs *changeStreams) addEntry(change notedChange, i int, key []byte) (ok bool) {
+	d := &cs.data.dbs[change.db]
 	r := d.changeStreams[i]
-	obj, _ := d.space.Mutate(r.key, e.index)
+	obj, _ := d.space.Mutate(r.key, cs.entry.index)
 	s, isStream := obj.(*value.Stream)
 	if !isStream {
 		return false
 	}
-	id, ok := e.nextChangeID(s, r.since)
+	id, ok := cs.nextID(s, r.since)
 	if !ok {
 		return false
 	}
-	e.scratch = append(e.scratch[:0], change.event...)
-	pairs := append(e.noted.fields[:0], changeEvent, e.scratch)
+	cs.noted.event = append(cs.noted.event[:0], change.event...)
+	pairs := append(cs.noted.fields[:0], changeEvent, cs.noted.event)
 	if change.class != NotifyFlush {
 		pairs = append(pairs, changeKey, key)
 		if rec, found := d.space.Get(key); found && value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
 			pairs = append(pairs, changeValue, rec.Value())
 		}
 	}
-	s.Append(id, pairs, &e.opt.Encoding)
-	if e.feed.on {
-		e.feed.send(change.db, "XADD", append([][]byte{r.key, id.Append(nil)}, pairs...)...)
+	s.Append(id, pairs, &cs.opt.Encoding)
+	if cs.feed.on {
+		cs.feed.send(change.db, "XADD", append([][]byte{r.key, id.Append(nil)}, pairs...)...)
 	}
 	clear(pairs)
-	e.announce(change.db, NotifyStream, "xadd", r.key)
-	e.trimChangeStream(change.db, i, s)
-	if e.blocked.len() > 0 {
-		e.blocked.signal(change.db, r.key)
+	cs.events.announce(change.db, NotifyStream, "xadd", r.key)
+	cs.trim(change.db, i, s)
+	if cs.blocked.len() > 0 {
+		cs.blocked.signal(change.db, r.key)
 	}
 	return true
 }
 
-func (e *Engine) trimChangeStream(db, i int, s *value.Stream) {
-	d := &e.dbs[db]
+func (cs *changeStreams) trim(db, i int, s *value.Stream) {
+	d := &cs.data.dbs[db]
 	r := d.changeStreams[i]
 	t := value.StreamTrim{ByLength: true, Approx: true, MaxLen: r.maxLen}
 	if int64(s.Bytes())/changeEntryBytes > r.maxLen {
@@ -202,10 +210,10 @@ func (e *Engine) trimChangeStream(db, i int, s *value.Stream) {
 		return
 	}
 	d.lostChanges(r.key, t.Last)
-	if e.feed.on {
-		e.feed.send(db, "XTRIM", r.key, []byte("MAXLEN"), []byte("="), strconv.AppendInt(nil, int64(s.Length), 10))
+	if cs.feed.on {
+		cs.feed.send(db, "XTRIM", r.key, []byte("MAXLEN"), []byte("="), strconv.AppendInt(nil, int64(s.Length), 10))
 	}
-	e.announce(db, NotifyStream, "xtrim", r.key)
+	cs.events.announce(db, NotifyStream, "xtrim", r.key)
 }
 
 // keptStream is a change stream that stays while all other keys of its database go.
@@ -215,44 +223,46 @@ type keptStream struct {
 	deadlineMs int64
 }
 
-// takeChangeStreams takes the change streams out of a database whose keys are about to go. If those that come have an ordinary key of the same name,
-// that replaces the stream, which goes with the others.
-func (e *Engine) takeChangeStreams(db int, come *database) (kept []keptStream) {
-	d := &e.dbs[db]
+// takeOut takes the change streams out of a database whose keys are about to go. If those that come have an ordinary
+// key of the same name, that replaces the stream, which goes with the others.
+func (cs *changeStreams) takeOut(db int, come *database) (kept []keptStream) {
+	d := &cs.data.dbs[db]
 	for _, r := range d.changeStreams {
 		if come != nil && come.space != nil && come.changeStreamAt(r.key) < 0 {
 			if _, found := come.space.Get(r.key); found {
-				e.endChangeStream(db, d.changeStreamAt(r.key))
+				cs.end(db, d.changeStreamAt(r.key))
 				continue
 			}
 		}
-		obj, _ := d.space.Mutate(r.key, e.index) // a snapshot keeps the one that it has
+		obj, _ := d.space.Mutate(r.key, cs.entry.index) // a snapshot keeps the one that it has
 		rec, _ := d.space.Get(r.key)
 		kept = append(kept, keptStream{r.key, obj, deadlineOf(rec)})
-		d.space.Delete(r.key, e.index)
+		d.space.Delete(r.key, cs.entry.index)
 	}
 	return kept
 }
 
-// returnChangeStreams puts the change streams back.
-func (e *Engine) returnChangeStreams(db int, kept []keptStream) {
+// putBack puts the change streams back.
+func (cs *changeStreams) putBack(db int, kept []keptStream) {
 	for _, k := range kept {
-		e.space(db).SetObject(k.key, k.stream, keyspace.SetOptions{Type: uint8(value.TypeStream), Version: e.index, DeadlineMs: k.deadlineMs})
+		cs.data.space(db).SetObject(k.key, k.stream, keyspace.SetOptions{
+			Type: uint8(value.TypeStream), Version: cs.entry.index, DeadlineMs: k.deadlineMs,
+		})
 	}
 }
 
 // sendSparingStreams is for commands that spare the change streams here, and not at a replica, which gets them again.
 func sendSparingStreams(c *Call) {
 	c.sendsItself()
-	c.e.sendChangeStreams()
+	c.e.feed.sendChangeStreams()
 }
 
-func (e *Engine) sendChangeStreams() {
-	for _, t := range e.feed.touched {
-		for _, r := range e.dbs[t.db].changeStreams {
-			for _, other := range e.feed.touched {
+func (f *feed) sendChangeStreams() {
+	for _, t := range f.touched {
+		for _, r := range f.data.dbs[t.db].changeStreams {
+			for _, other := range f.touched {
 				if other.db == t.db || t.event == "swapdb" {
-					e.sendValue(other.db, r.key)
+					f.sendValue(other.db, r.key)
 				}
 			}
 		}
@@ -277,20 +287,20 @@ func (s *Snapshot) writeChangeStreams(b *blockWriter) {
 	}
 }
 
-// restoreChangeStreams reads the block of the change streams, if b is at one.
-func (e *Engine) restoreChangeStreams(b *blockReader) {
+// restore reads the block of the change streams, if b is at one.
+func (cs *changeStreams) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockChangeStreams {
 		return
 	}
 	d := payload{b: b}
-	e.changesEndedMs = int64(d.uint())
+	cs.endedMs = int64(d.uint())
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		db := d.uint()
-		if b.err == nil && db >= uint64(len(e.dbs)) {
+		if b.err == nil && db >= uint64(len(cs.data.dbs)) {
 			b.fail("a change stream in database %d", db)
 			return
 		}
-		e.dbs[db].changeStreams = append(e.dbs[db].changeStreams, readChangeStream(&d))
+		cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))
 	}
 	d.done()
 	b.next()
@@ -309,26 +319,26 @@ func readChangeStream(d *payload) changeStream {
 	return s
 }
 
-// changeStreams are belongings of a database.
-type changeStreams struct{}
-
-func (changeStreams) pack(e *Engine, number int, yield func(piece []byte)) {
-	for _, s := range e.dbs[number].changeStreams {
+// pack implements belongings.
+func (cs *changeStreams) pack(number int, yield func(piece []byte)) {
+	for _, s := range cs.data.dbs[number].changeStreams {
 		yield(s.append(nil))
 	}
 }
 
-func (changeStreams) unpack(e *Engine, number int, d *payload) {
-	s, db := readChangeStream(d), &e.dbs[number]
+// unpack implements belongings.
+func (cs *changeStreams) unpack(number int, d *payload) {
+	s, db := readChangeStream(d), &cs.data.dbs[number]
 	if i := db.changeStreamAt(s.key); i >= 0 {
 		db.setChangeStream(i, s)
 	} else {
 		db.changeStreams = append(slices.Clone(db.changeStreams), s)
 	}
-	e.setObserved()
+	cs.events.setObserved()
 }
 
-func (changeStreams) drop(e *Engine, number int) {
-	e.dbs[number].changeStreams = nil
-	e.setObserved()
+// drop implements belongings.
+func (cs *changeStreams) drop(number int) {
+	cs.data.dbs[number].changeStreams = nil
+	cs.events.setObserved()
 }

@@ -29,7 +29,7 @@ func (n *node) follower(t *testing.T) *follower {
 }
 
 func (n *node) changes() *value.Stream {
-	rec, found := n.e.dbs[0].space.Get([]byte("changes"))
+	rec, found := n.e.data.dbs[0].space.Get([]byte("changes"))
 	if !found {
 		n.t.Fatal("the stream is gone")
 	}
@@ -40,7 +40,7 @@ const unseen = "a value that is in no entry"
 
 func (f *follower) copyAll() {
 	f.keys = map[string]string{}
-	f.n.e.dbs[0].space.Prefix([]byte("k"), func(rec record) bool {
+	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec record) bool {
 		f.keys[string(rec.Key())] = unseen
 		if value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
 			f.keys[string(rec.Key())] = string(rec.Value())
@@ -147,10 +147,11 @@ func TestChangeStreamsUnderFire(t *testing.T) {
 			n.batch.Command(rnd.IntN(2), a)
 			n.apply()
 			now := 0
-			for db := range n.e.dbs {
-				for _, s := range n.e.dbs[db].changeStreams {
+			for db := range n.e.data.dbs {
+				for _, s := range n.e.data.dbs[db].changeStreams {
 					now++
-					if rec, found := n.e.dbs[db].space.Get(s.key); !found || value.TypeOf(rec) != value.TypeStream {
+					rec, found := n.e.data.dbs[db].space.Get(s.key)
+					if !found || value.TypeOf(rec) != value.TypeStream {
 						t.Fatalf("after %.300q, the key %q of a change stream has none: %v", a, s.key, found)
 					}
 				}
@@ -215,7 +216,7 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 	f := n.follower(t)
 	for rounds := 0; n.e.CanEvict(Eviction{By: EvictRandom}); rounds++ {
 		if rounds == 100 {
-			t.Fatalf("%d keys are left", n.e.dbs[0].len())
+			t.Fatalf("%d keys are left", n.e.data.dbs[0].len())
 		}
 		n.e.Evict(&n.batch, Eviction{By: EvictRandom}, 1<<20, 1, n.nowMs)
 		n.apply()
@@ -238,7 +239,7 @@ func TestChangeStreamIsBounded(t *testing.T) {
 	if got := n.in(0, "XREAD STREAMS changes "+string(f.after.Append(nil))); !strings.HasPrefix(got, "-TRIMMED ") {
 		t.Errorf("reading what was trimmed away: %.100s", got)
 	}
-	since := n.e.dbs[0].changeStreams[0].since
+	since := n.e.data.dbs[0].changeStreams[0].since
 	if got := n.in(0, "XREAD COUNT 1 STREAMS changes "+string(since.Append(nil))); !strings.HasPrefix(got, "*1 *2 ") {
 		t.Errorf("reading all that is left: %.100s", got)
 	}

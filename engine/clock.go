@@ -4,12 +4,12 @@ package engine
 // requests by this time, so it grows with each call that goes through the log.
 func (c *Call) micros() int64 {
 	us := c.nowMs * 1000
-	if c.e.level < 2 {
+	if c.e.entry.level < 2 {
 		return us
 	}
 	if c.applying {
-		us = max(us, c.e.lastMicros+1)
-		c.e.lastMicros = us
+		us = max(us, c.e.entry.lastMicros+1)
+		c.e.entry.lastMicros = us
 	}
 	return us
 }
@@ -18,15 +18,15 @@ func (c *Call) micros() int64 {
 // the dates at which they expire, and stream IDs only grow. Blocked calls wait as long as they
 // still had to, and so do those for a lock whose holder has died.
 func (e *Engine) setClockBack(unixMs int64) {
-	back := e.clockMs - unixMs
-	e.clockMs = unixMs
-	e.lastMicros = min(e.lastMicros, unixMs*1000)
-	for i := range e.indexTimes.marks {
-		m := &e.indexTimes.marks[i]
+	back := e.entry.clockMs - unixMs
+	e.entry.clockMs = unixMs
+	e.entry.lastMicros = min(e.entry.lastMicros, unixMs*1000)
+	for i := range e.entry.indexTimes.marks {
+		m := &e.entry.indexTimes.marks[i]
 		m.unixMs = min(m.unixMs, unixMs)
 	}
 	e.blocked.setBack(back)
-	e.setLocksBack(back)
+	e.locks.setBack(back)
 }
 
 // setBack makes all deadlines earlier.

@@ -37,7 +37,7 @@ func (c *Call) argBitOffset(i int, hash bool, width int) (int64, bool) {
 // caller may write to the bytes until the next change of the database.
 func (c *Call) growString(key []byte, n int) []byte {
 	c.WriteString(key, c.Exists(key), n, nil)
-	val, _ := c.space().Extend(key, n, value.StringRaw, c.e.index)
+	val, _ := c.space().Extend(key, n, value.StringRaw, c.e.entry.index)
 	return val
 }
 
@@ -314,7 +314,7 @@ func (op *bitop) combine(size int, sources [][]byte) []byte {
 }
 
 func cmdBitop(c *Call) {
-	at := slices.IndexFunc(bitops, func(op bitop) bool { return c.ArgIs(1, op.name) && op.level <= c.e.level })
+	at := slices.IndexFunc(bitops, func(op bitop) bool { return c.ArgIs(1, op.name) && op.level <= c.e.entry.level })
 	if at < 0 {
 		c.Err(ErrSyntax)
 		return

@@ -44,7 +44,7 @@ func cmdFoxtailChanges(c *Call) {
 			return
 		}
 	}
-	if c.db == 0 && c.e.owned.cut || c.db >= PartsFrom {
+	if c.db == 0 && c.e.data.owned.cut || c.db >= PartsFrom {
 		c.Err(errChangesCut)
 		return
 	}
@@ -57,15 +57,16 @@ func (c *Call) record(r changeStream) {
 	if !ok {
 		return
 	}
-	d := &c.e.dbs[c.db]
+	d := &c.e.data.dbs[c.db]
 	i := d.changeStreamAt(r.key)
 	if i >= 0 && s == nil { // it expired with so many other keys that it is removed only now, which ends the recording
 		s = c.makeStream(r.key)
-		c.e.addChanges()
+		c.e.changes.addNoted()
 		i = d.changeStreamAt(r.key)
 	}
 	if i >= 0 {
-		if old := d.changeStreams[i]; bytes.Equal(old.pattern, r.pattern) && (c.e.level < 3 || old.lastIsPlace(s)) {
+		old := d.changeStreams[i]
+		if bytes.Equal(old.pattern, r.pattern) && (c.e.entry.level < 3 || old.lastIsPlace(s)) {
 			if old.maxLen != r.maxLen {
 				old.maxLen = r.maxLen
 				d.setChangeStream(i, old)
@@ -84,10 +85,10 @@ func (c *Call) record(r changeStream) {
 		s = c.editStream(r.key)
 	}
 	// What the stream had before is not all that has changed: an ID of its own divides the two. It is also above those of a stream that was here before.
-	if r.since.Ms = max(r.since.Ms, uint64(c.e.changesEndedMs)); r.since.Ms == uint64(c.e.changesEndedMs) {
+	if r.since.Ms = max(r.since.Ms, uint64(c.e.changes.endedMs)); r.since.Ms == uint64(c.e.changes.endedMs) {
 		r.since.Seq = math.MaxUint64
 	}
-	if r.since, ok = c.e.nextChangeID(s, r.since); !ok {
+	if r.since, ok = c.e.changes.nextID(s, r.since); !ok {
 		c.Err(errChangesFull)
 		return
 	}
@@ -100,11 +101,11 @@ func (c *Call) record(r changeStream) {
 	}
 	c.streamID(s.Last)
 	c.Notify(NotifyStream, "xsetid", r.key)
-	c.e.setObserved()
+	c.e.events.setObserved()
 }
 
 func (c *Call) replyChangeStreams() {
-	list := c.e.dbs[c.db].changeStreams
+	list := c.e.data.dbs[c.db].changeStreams
 	c.Array(len(list))
 	for _, r := range list {
 		c.Map(4)
@@ -122,7 +123,7 @@ func (c *Call) replyChangeStreams() {
 // lacksChanges replies with an error if a change stream has not all changes after an ID: they were trimmed away, or they came before it began, or the ID is
 // of another stream that was here, or of a history that is gone. Reading from 0 means what there is, and from + the last entry.
 func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
-	d, s, after := &c.e.dbs[c.db], src.s, src.after
+	d, s, after := &c.e.data.dbs[c.db], src.s, src.after
 	i := d.changeStreamAt(src.key)
 	if i < 0 || s == nil || string(id) == "+" {
 		return false
@@ -133,12 +134,12 @@ func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
 	} else if o.grouped { // what the consumer has got before
 		return false
 	}
-	if after.IsZero() || c.e.isPlace(r, s, after) {
+	if after.IsZero() || c.e.changes.isPlace(r, s, after) {
 		return false
 	}
 	text := "TRIMMED Changes after " + string(after.Append(nil)) + " are missing in the stream: "
 	switch {
-	case c.e.level >= 3 && (s.Last.Before(after) || s.Length > 0 && !after.Before(s.First)):
+	case c.e.entry.level >= 3 && (s.Last.Before(after) || s.Length > 0 && !after.Before(s.First)):
 		text += "it has begun anew since then, as after a backup was restored. Copy again"
 	case s.Length > 0:
 		text += "the oldest entry left is " + string(s.First.Append(nil))

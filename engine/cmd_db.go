@@ -10,7 +10,7 @@ import (
 
 var _ = command("dbsize", 1, ReadOnly|Fast|CatKeyspace, cmdDbsize).ForWholeDB(JoinSum, func(r Reply) { r.Int(0) })
 
-func cmdDbsize(c *Call) { c.Int(int64(c.e.lenOf(c.db))) }
+func cmdDbsize(c *Call) { c.Int(int64(c.e.data.lenOf(c.db))) }
 
 // flushOptions checks SYNC and ASYNC. They make no difference: the garbage
 // collector frees the memory of a dropped keyspace in both cases.
@@ -26,10 +26,10 @@ var _ = command("flushdb", -1, Write|CatKeyspace|CatDangerous, cmdFlushdb).sentB
 	ForWholeDB(JoinFirst, Reply.OK)
 
 func cmdFlushdb(c *Call) {
-	if !c.flushOptions() || c.db == 0 && c.e.owned.cut && !c.hasAll() {
+	if !c.flushOptions() || c.db == 0 && c.e.data.owned.cut && !c.hasAll() {
 		return
 	}
-	for db := range c.e.spaces(c.db) {
+	for db := range c.e.data.spaces(c.db) {
 		c.flush(db)
 	}
 	c.OK()
@@ -38,7 +38,7 @@ func cmdFlushdb(c *Call) {
 // hasAll reports whether nothing is on its way between shards, which would be missed. If something is, it has replied.
 func (c *Call) hasAll() bool {
 	switch {
-	case !c.e.isBetween():
+	case !c.e.moves.isBetween():
 		return true
 	case c.inExec: // which may have done something
 		c.Err(errApart)
@@ -55,12 +55,12 @@ func cmdFlushall(c *Call) {
 	if !c.flushOptions() || !c.hasAll() {
 		return
 	}
-	for db := range c.e.dbs {
+	for db := range c.e.data.dbs {
 		switch {
-		case c.e.IsHere(db):
+		case c.e.data.isHere(db):
 			c.flush(db)
-		case c.e.owned.spare.has(db):
-			c.e.empty(db) // it must not come back with these keys
+		case c.e.data.owned.spare.has(db):
+			c.e.moves.empty(db) // it must not come back with these keys
 		}
 	}
 	c.OK()
@@ -74,7 +74,7 @@ func sendFlushall(c *Call) {
 		}
 	}
 	c.e.feed.said = true
-	c.e.sendChangeStreams()
+	c.e.feed.sendChangeStreams()
 }
 
 var _ = command("swapdb", 3, Write|Fast|CatKeyspace|CatDangerous, cmdSwapdb).sentBy(sendSparingStreams).
@@ -96,11 +96,11 @@ func cmdSwapdb(c *Call) {
 			return
 		}
 	}
-	if !c.e.IsHere(int(db[0])) || !c.e.IsHere(int(db[1])) {
+	if !c.e.data.isHere(int(db[0])) || !c.e.data.isHere(int(db[1])) {
 		c.Err(errApart)
 		return
 	}
-	if c.e.owned.cut && db[0] != db[1] && (db[0] == 0 || db[1] == 0) {
+	if c.e.data.owned.cut && db[0] != db[1] && (db[0] == 0 || db[1] == 0) {
 		c.Err(errSwapCut)
 		return
 	}

@@ -33,9 +33,10 @@ func cmdDebugObject(c *Call) {
 		c.Err("ERR no such key")
 		return
 	}
-	idle := max(c.shownMs-c.e.indexTimes.timeOf(rec.Version(), c.e.clockMs), 0) / 1000
+	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		rec.Version(), value.EncodingOf(rec), len(appendState(nil, rec)), (c.e.clockMs/1000-idle)&(1<<24-1), idle))
+		rec.Version(), value.EncodingOf(rec), len(appendState(nil, rec)),
+		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
 // appendState appends what a key holds, in the form of a snapshot.
@@ -55,9 +56,9 @@ func appendState(dst []byte, rec record) []byte {
 func cmdDebugDigest(c *Call) {
 	var sum [sha1.Size]byte
 	var buf []byte
-	for i := range c.e.dbs {
-		space := c.e.dbs[i].space
-		if space == nil || !c.e.IsHere(i) {
+	for i := range c.e.data.dbs {
+		space := c.e.data.dbs[i].space
+		if space == nil || !c.e.data.isHere(i) {
 			continue
 		}
 		snap := space.Snapshot()

@@ -86,7 +86,7 @@ func (c *Call) restore() {
 	if ttl > 0 && !o.absolute {
 		ttl += min(c.nowMs, math.MaxInt64-ttl)
 	}
-	p, version, ok := value.OpenRDB(c.Args[3], c.e.rdbVersionMax(), c.e.obeys)
+	p, version, ok := value.OpenRDB(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
 	if !ok {
 		c.Err("ERR DUMP payload version or checksum are wrong")
 		return
@@ -123,7 +123,7 @@ func (c *Call) restore() {
 
 // badPayload replies why a value can't be restored.
 func (c *Call) badPayload(p []byte, version uint16) {
-	if what := value.MissingRDB(p, version); what != "" && c.e.level >= 2 {
+	if what := value.MissingRDB(p, version); what != "" && c.e.entry.level >= 2 {
 		c.Err(Error("ERR Bad data format: there are no " + what + " here"))
 	} else {
 		c.Err("ERR Bad data format")
@@ -131,8 +131,8 @@ func (c *Call) badPayload(p []byte, version uint16) {
 }
 
 // rdbVersionMax is the latest version of a payload that can be restored.
-func (e *Engine) rdbVersionMax() uint16 {
-	if e.level < 2 {
+func rdbVersionMax(level int) uint16 {
+	if level < 2 {
 		return value.RDBVersion72
 	}
 	return value.RDBVersionMax

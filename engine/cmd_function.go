@@ -51,8 +51,8 @@ func readLibraryMeta(code string, level int) (m libraryMeta, fault Error) {
 }
 
 // compileLibrary compiles a library's code.
-func (e *Engine) compileLibrary(code string) *compiled {
-	return e.compile(programKey{isLibrary: true, source: code}, func() *compiled {
+func (s *scripting) compileLibrary(code string) *compiled {
+	return s.compile(programKey{isLibrary: true, source: code}, func() *compiled {
 		m, fault := readLibraryMeta(code, Level)
 		if fault != "" {
 			return &compiled{fault: fault}
@@ -67,11 +67,11 @@ func (e *Engine) compileLibrary(code string) *compiled {
 
 // buildLibrary runs a library's code to see what it registers.
 func (c *Call) buildLibrary(code string) (*library, Error) {
-	m, fault := readLibraryMeta(code, c.e.level)
+	m, fault := readLibraryMeta(code, c.e.entry.level)
 	if fault != "" {
 		return nil, fault
 	}
-	program := c.e.compileLibrary(code)
+	program := c.e.scripting.compileLibrary(code)
 	if program.fault != "" {
 		return nil, program.fault
 	}
@@ -111,7 +111,7 @@ func cmdFunctionLoad(c *Call) {
 		replace = true
 	}
 	code := string(c.Args[len(c.Args)-1])
-	m, fault := readLibraryMeta(code, c.e.level)
+	m, fault := readLibraryMeta(code, c.e.entry.level)
 	if fault != "" {
 		c.Err(fault)
 		return
@@ -130,7 +130,7 @@ func cmdFunctionLoad(c *Call) {
 		c.Err(fault)
 		return
 	}
-	if !c.e.mayChangeCommon(c.Reply) {
+	if !c.e.shared.mayChange(c.Reply) {
 		return
 	}
 	if old != nil {
@@ -149,7 +149,7 @@ func cmdFunctionDelete(c *Call) {
 		c.Err("ERR Library not found")
 		return
 	}
-	if !c.e.mayChangeCommon(c.Reply) {
+	if !c.e.shared.mayChange(c.Reply) {
 		return
 	}
 	c.e.scripts.removeLibrary(l)
@@ -164,7 +164,7 @@ func cmdFunctionFlush(c *Call) {
 		c.subcommandSyntax()
 		return
 	}
-	if c.flushMode("ERR FUNCTION FLUSH only supports SYNC|ASYNC option") && c.e.mayChangeCommon(c.Reply) {
+	if c.flushMode("ERR FUNCTION FLUSH only supports SYNC|ASYNC option") && c.e.shared.mayChange(c.Reply) {
 		c.e.scripts.flushLibraries()
 		c.sendsFunctions()
 		c.OK()
@@ -275,11 +275,11 @@ func (e *Engine) FunctionStats(r Reply, runningMs int64) {
 
 var _ = command("function|dump", 2, NoScript|CatScripting, cmdFunctionDump).With(IgnoresDB)
 
-func cmdFunctionDump(c *Call) { c.Bulk(c.e.functionDump()) }
+func cmdFunctionDump(c *Call) { c.Bulk(c.e.scripts.functionDump()) }
 
-func (e *Engine) functionDump() []byte {
+func (s *scriptStore) functionDump() []byte {
 	var codes []string
-	for _, l := range e.scripts.sorted() {
+	for _, l := range s.sorted() {
 		codes = append(codes, l.code)
 	}
 	return value.AppendRDBFunctions(nil, codes)
@@ -333,7 +333,7 @@ func cmdFunctionRestore(c *Call) {
 		}
 		next.addLibrary(l)
 	}
-	if !c.e.mayChangeCommon(c.Reply) {
+	if !c.e.shared.mayChange(c.Reply) {
 		return
 	}
 	c.e.scripts.libraries, c.e.scripts.functions = next.libraries, next.functions
@@ -343,7 +343,7 @@ func cmdFunctionRestore(c *Call) {
 
 // readLibraries builds the libraries of a FUNCTION DUMP.
 func (c *Call) readLibraries(payload []byte) (list []*library, fault Error) {
-	p, _, ok := value.OpenRDB(payload, c.e.rdbVersionMax(), false)
+	p, _, ok := value.OpenRDB(payload, rdbVersionMax(c.e.entry.level), false)
 	if !ok {
 		return nil, "ERR DUMP payload version or checksum are wrong"
 	}
@@ -391,12 +391,12 @@ func (c *Call) fcall(readOnly bool) {
 	if !ok {
 		return
 	}
-	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.full}
+	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.entry.full}
 	fn := l.function(name)
 	if !c.declared(fn.Flags, &rights) {
 		return
 	}
-	program := c.e.compileLibrary(l.code)
+	program := c.e.scripting.compileLibrary(l.code)
 	if program.fault != "" {
 		c.Err(program.fault)
 		return

@@ -74,7 +74,7 @@ func (c *Call) argFieldDeadline(i int, unit expireUnit) (unixMs int64, ok bool) 
 	}
 	unixMs, ok = c.toUnixMs(n, unit)
 	switch {
-	case ok && c.e.obeys: // a Valkey has later ones
+	case ok && c.e.source.obeys: // a Valkey has later ones
 		unixMs = min(unixMs, value.FieldDeadlineMax)
 	case !ok || unixMs > value.FieldDeadlineMax:
 		c.Err(errInvalidExpire(c.cmd))

@@ -99,13 +99,13 @@ func (c *Call) argDB(i int, key []byte) (db int, ok bool) {
 		c.Err(ErrDBRange)
 		return 0, false
 	}
-	db = c.e.numberOf(int(n), key)
-	if !c.e.IsHere(db) {
+	db = c.e.data.numberOf(int(n), key)
+	if !c.e.data.isHere(db) {
 		c.Err(errApart)
 		return 0, false
 	}
-	if c.e.isDividing() {
-		c.e.toPart(key)
+	if c.e.data.isDividing() {
+		c.e.data.toPart(key)
 	}
 	return db, true
 }
@@ -184,13 +184,13 @@ func sendCopy(c *Call) {
 func (e *Engine) ShowLimits(l value.Limits) {
 	kept := &e.opt.Encoding // nothing shows these
 	l.StreamNodeMaxBytes, l.StreamNodeMaxEntries, l.HllSparseMaxBytes = kept.StreamNodeMaxBytes, kept.StreamNodeMaxEntries, kept.HllSparseMaxBytes
-	e.shown = l
+	e.reads.shown = l
 }
 
 // shownEncoding returns the encoding that Redis would use for a value at the
 // configured limits.
 func (c *Call) shownEncoding(rec record) string {
-	kept, shown := &c.e.opt.Encoding, &c.e.shown
+	kept, shown := &c.e.opt.Encoding, &c.e.reads.shown
 	if c.applying || *shown == (value.Limits{}) || *shown == *kept {
 		return value.EncodingOf(rec)
 	}
@@ -229,7 +229,7 @@ func cmdObjectIdletime(c *Call) {
 		c.Null()
 		return
 	}
-	c.Int(max(c.shownMs-c.e.indexTimes.timeOf(rec.Version(), c.e.clockMs), 0) / 1000)
+	c.Int(max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000)
 }
 
 var _ = command("object|refcount", 3, ReadOnly|CatKeyspace, cmdObjectRefcount, KeyAt(2, KeyRO))

@@ -45,8 +45,8 @@ func ReadRangeOptions(args [][]byte) (o RangeOptions, fault Error) {
 
 // rangePrice is the most keys that RANGE looks at.
 func rangePrice(h *scriptHost, _ *Command, args [][]byte) int {
-	all := h.caller.e.lenOf(h.db)
-	if o, _ := ReadRangeOptions(args); h.caller.e.user == "" {
+	all := h.caller.e.data.lenOf(h.db)
+	if o, _ := ReadRangeOptions(args); h.caller.e.entry.user == "" {
 		return min(o.Count, all)
 	}
 	return all
@@ -71,7 +71,7 @@ func cmdRange(c *Call) {
 	c.eachBetween(&z, o.Reverse, func(rec record) bool {
 		steps++
 		c.did(1)
-		if !c.e.due(rec, c.dueMs) && (filter == nil || filter(rec.Key())) {
+		if !isDue(rec, c.dueMs) && (filter == nil || filter(rec.Key())) {
 			keys.add(rec.Key())
 		}
 		return keys.n < o.Count && (c.budget == 0 || steps <= c.budget)
@@ -88,7 +88,7 @@ func cmdRange(c *Call) {
 	of := c.db
 	keys.each(func(key []byte) {
 		c.Bulk(key)
-		c.db = c.e.numberOf(of, key)
+		c.db = c.e.data.numberOf(of, key)
 		if rec, found := c.find(key); found && value.TypeOf(rec) == value.TypeString {
 			c.value(rec)
 		} else {
@@ -98,17 +98,17 @@ func cmdRange(c *Call) {
 }
 
 // ReadAs says for whom the next reads are, as far as their arguments do not show which keys they read; nil: for somebody who may read all.
-func (e *Engine) ReadAs(u *ACLUser) { e.reads = u }
+func (e *Engine) ReadAs(u *ACLUser) { e.reads.user = u }
 
 // ReadAs is Engine.ReadAs.
-func (v *ReadView) ReadAs(u *ACLUser) { v.e.reads = u }
+func (v *ReadView) ReadAs(u *ACLUser) { v.e.reads.user = u }
 
 // keyFilter returns which keys the user of the call may read; nil: all.
 func (c *Call) keyFilter() func(key []byte) bool {
-	u := c.e.reads
+	u := c.e.reads.user
 	if c.applying {
-		if u = nil; c.e.user != "" {
-			if u = c.e.User(c.e.user); u == nil { // it was deleted since
+		if u = nil; c.e.entry.user != "" {
+			if u = c.e.User(c.e.entry.user); u == nil { // it was deleted since
 				u = &ACLUser{}
 			}
 		}
@@ -140,7 +140,7 @@ func (c *Call) eachBetween(z *zrange, reverse bool, f func(record) bool) {
 		r.to = after(r.to)
 	}
 	var runs []*keyRun
-	for _, space := range c.e.spaces(c.db) {
+	for _, space := range c.e.data.spaces(c.db) {
 		run := r
 		run.space = space
 		runs = append(runs, &run)

@@ -23,6 +23,9 @@ type locks struct {
 	// next on, whether they are still there. So it has about twice as many as are held.
 	given *btree.BTreeG[givenLock]
 	next  uint64
+
+	entry *currentEntry
+	data  *dataset
 }
 
 // givenLock says under which name a token was stored. The lock is held while a string of that name is the token, in whatever database:
@@ -95,15 +98,14 @@ func (c *Call) newToken(key []byte) uint64 {
 		l.given = newTree(lessToken)
 	}
 	for range 2 {
-		c.e.forgetLock()
+		c.e.locks.forgetNext()
 	}
 	l.given.Set(givenLock{l.last, string(key)})
 	return l.last
 }
 
-// forgetLock looks at the next token that was given, and forgets it if the lock is gone.
-func (e *Engine) forgetLock() {
-	l := &e.locks
+// forgetNext looks at the next token that was given, and forgets it if the lock is gone.
+func (l *locks) forgetNext() {
 	var at givenLock
 	l.given.Ascend(givenLock{token: l.next}, func(g givenLock) bool {
 		at = g
@@ -111,42 +113,42 @@ func (e *Engine) forgetLock() {
 	})
 	if l.next = at.token + 1; at.token == 0 { // the end: from the beginning
 		l.next = 0
-	} else if e.spaceOf(at) == nil {
+	} else if l.spaceOf(at) == nil {
 		l.given.Delete(at)
 	}
 }
 
 // spaceOf returns where a lock is held, if only as a key past its deadline; nil: it is gone.
-func (e *Engine) spaceOf(g givenLock) *keyspace.Space {
-	for db := range min(e.opt.Databases, len(e.dbs)) {
-		if e.isTokenIn(db, g) {
-			return e.dbs[db].space
+func (l *locks) spaceOf(g givenLock) *keyspace.Space {
+	for db := range min(l.data.selectable, len(l.data.dbs)) {
+		if l.isTokenIn(db, g) {
+			return l.data.dbs[db].space
 		}
 	}
-	if part := e.numberOf(0, []byte(g.key)); e.isTokenIn(part, g) {
-		return e.dbs[part].space
+	if part := l.data.numberOf(0, []byte(g.key)); l.isTokenIn(part, g) {
+		return l.data.dbs[part].space
 	}
 	return nil
 }
 
-// setLocksBack makes the deadlines of all locks earlier.
-func (e *Engine) setLocksBack(ms int64) {
-	if e.locks.len() == 0 {
+// setBack makes the deadlines of all locks earlier.
+func (l *locks) setBack(ms int64) {
+	if l.len() == 0 {
 		return
 	}
-	e.locks.given.Scan(func(g givenLock) bool {
-		if space := e.spaceOf(g); space != nil {
+	l.given.Scan(func(g givenLock) bool {
+		if space := l.spaceOf(g); space != nil {
 			rec, _ := space.Get([]byte(g.key))
 			if until := deadlineOf(rec); until != 0 {
-				space.SetDeadline([]byte(g.key), max(until-ms, 1), e.index)
+				space.SetDeadline([]byte(g.key), max(until-ms, 1), l.entry.index)
 			}
 		}
 		return true
 	})
 }
 
-func (e *Engine) isTokenIn(number int, g givenLock) bool {
-	space := e.dbs[number].space
+func (l *locks) isTokenIn(number int, g givenLock) bool {
+	space := l.data.dbs[number].space
 	if space == nil {
 		return false
 	}
@@ -225,22 +227,22 @@ func (g givenLock) append(dst []byte) []byte {
 
 func (d *payload) givenLock() givenLock { return givenLock{d.uint(), string(d.take(d.count()))} }
 
-// restoreLocks reads the block of locks, if b is at one.
-func (e *Engine) restoreLocks(b *blockReader) {
+// restore reads the block of locks, if b is at one.
+func (l *locks) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockLocks {
 		return
 	}
 	d := payload{b: b}
-	e.locks = locks{last: d.uint(), next: d.uint(), given: newTree(lessToken)}
+	l.last, l.next, l.given = d.uint(), d.uint(), newTree(lessToken)
 	for n := d.count(); n > 0 && b.err == nil; n-- {
-		e.locks.given.Set(d.givenLock())
+		l.given.Set(d.givenLock())
 	}
 	d.done()
 	b.next()
 }
 
 // pack implements belongings: the locks that may be held. The last token comes first, with no key, as tokens must go on above it.
-func (l *locks) pack(e *Engine, number int, yield func(piece []byte)) {
+func (l *locks) pack(number int, yield func(piece []byte)) {
 	if l.last == 0 {
 		return
 	}
@@ -250,7 +252,7 @@ func (l *locks) pack(e *Engine, number int, yield func(piece []byte)) {
 			yield(piece)
 			piece = piece[:0]
 		}
-		if e.isTokenIn(number, g) {
+		if l.isTokenIn(number, g) {
 			piece = g.append(piece)
 		}
 		return true
@@ -261,7 +263,7 @@ func (l *locks) pack(e *Engine, number int, yield func(piece []byte)) {
 }
 
 // unpack implements belongings.
-func (l *locks) unpack(_ *Engine, _ int, d *payload) {
+func (l *locks) unpack(_ int, d *payload) {
 	if l.given == nil {
 		l.given = newTree(lessToken)
 	}
@@ -272,4 +274,4 @@ func (l *locks) unpack(_ *Engine, _ int, d *payload) {
 }
 
 // drop implements belongings: LOCK forgets what is gone.
-func (l *locks) drop(*Engine, int) {}
+func (l *locks) drop(int) {}

@@ -154,13 +154,13 @@ func TestLocksMoveWithTheirDatabase(t *testing.T) {
 	from.want("DEL m", ":1")
 	to.want(fmt.Sprintf("SET l %d PX 1000", held), "+OK")
 	for range 2 {
-		from.e.locks.pack(from.e, 0, func(piece []byte) {
+		from.e.locks.pack(0, func(piece []byte) {
 			for d := (payload{b: &blockReader{payload: piece}}); d.b.err == nil && d.pos < len(piece); {
-				to.e.locks.unpack(to.e, 0, &d)
+				to.e.locks.unpack(0, &d)
 			}
 		})
 	}
-	if rec, found := to.e.dbs[0].space.Get([]byte("l")); !found || !to.e.locks.has(rec) {
+	if rec, found := to.e.data.dbs[0].space.Get([]byte("l")); !found || !to.e.locks.has(rec) {
 		t.Error("a lock can be evicted where it has arrived")
 	}
 	if got := tokenOf(t, to.do(args("LOCK n 1000"))); got <= last {

@@ -78,7 +78,7 @@ func (c *Call) parseScanOptions(i int) (o scanOptions, ok bool) {
 			}
 		case more && EqualFold(a, "type") && len(c.cmd.Keys) == 0:
 			o.typeName = c.Args[i+1]
-		case c.cmd.Flags&CatHash != 0 && c.e.level >= 2 && EqualFold(a, "novalues"):
+		case c.cmd.Flags&CatHash != 0 && c.e.entry.level >= 2 && EqualFold(a, "novalues"):
 			o.noValues = true
 			i--
 		default:
@@ -99,10 +99,10 @@ func cmdKeys(c *Call) {
 	var keys names
 	prefix, exact := literalPrefix(pattern)
 	if exact {
-		if db := c.e.numberOf(c.db, pattern); c.e.IsHere(db) && c.existsIn(db, pattern) {
+		if db := c.e.data.numberOf(c.db, pattern); c.e.data.isHere(db) && c.existsIn(db, pattern) {
 			keys.add(pattern)
 		}
-	} else if c.tooSlow(c.e.lenOf(c.db)) {
+	} else if c.tooSlow(c.e.data.lenOf(c.db)) {
 		return
 	} else {
 		c.eachWithPrefix(prefix, func(key []byte) {

@@ -60,7 +60,7 @@ func (c *Call) eval(readOnly bool) {
 	if !ok {
 		return
 	}
-	script := c.e.scriptOf(c.Args[1])
+	script := c.e.scripting.scriptOf(c.Args[1])
 	if script.fault != "" {
 		c.Err(script.fault)
 		return
@@ -89,7 +89,7 @@ func (c *Call) evalsha(readOnly bool) {
 	if c.applying {
 		c.e.scripts.used(sha)
 	}
-	script := c.e.compileScript(body)
+	script := c.e.scripting.compileScript(body)
 	if script.fault != "" {
 		c.Err(script.fault)
 		return
@@ -98,7 +98,7 @@ func (c *Call) evalsha(readOnly bool) {
 }
 
 func (c *Call) runCompiled(s *compiled, run lua.Run, readOnly bool) {
-	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.full}
+	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.entry.full}
 	if s.shebang && !c.declared(s.flags, &rights) {
 		return
 	}
@@ -121,7 +121,7 @@ func (c *Call) declared(flags []string, r *scriptRights) bool {
 		return false
 	case reads || slices.Contains(flags, allowOOM):
 		r.firstWrite = false
-	case c.e.full:
+	case c.e.entry.full:
 		c.Err(errScriptFull)
 		return false
 	}
@@ -134,12 +134,12 @@ var _ = command("script|load", 3, NoScript|Stale|Log|CatScripting, cmdScriptLoad
 	With(IgnoresDB | ChangesShared)
 
 func cmdScriptLoad(c *Call) {
-	script := c.e.scriptOf(c.Args[2])
+	script := c.e.scripting.scriptOf(c.Args[2])
 	if script.fault != "" {
 		c.Err(script.fault)
 		return
 	}
-	if c.e.mayChangeCommon(c.Reply) {
+	if c.e.shared.mayChange(c.Reply) {
 		c.e.scripts.load(script.sha, script.source)
 		c.BulkString(script.sha)
 	}
@@ -180,9 +180,9 @@ func (c *Call) flushMode(fault Error) bool {
 var _ = command("script|flush", -2, NoScript|Log|CatScripting, cmdScriptFlush).With(IgnoresDB | ChangesShared)
 
 func cmdScriptFlush(c *Call) {
-	if c.flushMode("ERR SCRIPT FLUSH only support SYNC|ASYNC option") && c.e.mayChangeCommon(c.Reply) {
+	if c.flushMode("ERR SCRIPT FLUSH only support SYNC|ASYNC option") && c.e.shared.mayChange(c.Reply) {
 		c.e.scripts.flushScripts()
-		c.e.common.flushed = c.e.index
+		c.e.shared.flushed = c.e.entry.index
 		c.OK()
 	}
 }

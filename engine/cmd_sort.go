@@ -151,7 +151,7 @@ func (c *Call) sortInput(o *sortOptions) ([]sortItem, bool) {
 	case value.TypeSet:
 		s := value.ReadSet(rec, true)
 		s.Each(add)
-		if o.unsorted && (o.store != nil || c.inScript && c.e.level >= 2) {
+		if o.unsorted && (o.store != nil || c.inScript && c.e.entry.level >= 2) {
 			// What is stored, and what a script does, must not hang on the order inside a set.
 			o.unsorted, o.alpha, o.by = false, true, nil
 		}

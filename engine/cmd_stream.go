@@ -54,9 +54,10 @@ options:
 			o.limited = true
 		case xadd && c.ArgIs(i, "nomkstream"):
 			o.noMkstream = true
-		case c.e.level >= 2 && c.isRefs(i):
+		case c.e.entry.level >= 2 && c.isRefs(i):
 			o.trim.Refs, _ = parseRefs(c.Args[i])
-		case xadd && more && c.e.level >= 2 && (c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
+		case xadd && more && c.e.entry.level >= 2 &&
+			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
 			if i, ok = c.parseSent(o, i); !ok {
 				return 0, false
 			}
@@ -121,7 +122,7 @@ func (c *Call) checkTrim(o *xaddOptions) bool {
 	case t.Limit != 0 && !t.ByLength && !t.ByID:
 		c.Err(errTrimLimitAlone)
 		return false
-	case o.limited && !t.Approx && c.e.obeys: // the server has put the result in the place of ~
+	case o.limited && !t.Approx && c.e.source.obeys: // the server has put the result in the place of ~
 		t.Limit = 0
 	case o.limited && !t.Approx:
 		c.Err(errTrimLimitExact)
@@ -394,7 +395,7 @@ func cmdXtrim(c *Call) {
 func (c *Call) trimmed(key []byte, s *value.Stream, t *value.StreamTrim) {
 	c.Notify(NotifyStream, "xtrim", key)
 	c.sendsTrim(key, s, t)
-	if d := &c.e.dbs[c.db]; len(d.changeStreams) > 0 {
+	if d := &c.e.data.dbs[c.db]; len(d.changeStreams) > 0 {
 		d.lostChanges(key, t.Last)
 	}
 }
@@ -436,7 +437,7 @@ func cmdXsetid(c *Call) {
 	case !ok:
 	case s == nil:
 		c.Err(ErrNoSuchKey)
-	case last.Before(s.MaxRemoved) && !c.e.obeys: // Redis 7.0 allows it
+	case last.Before(s.MaxRemoved) && !c.e.source.obeys: // Redis 7.0 allows it
 		c.Err("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case s.Length > 0 && last.Before(s.LastID()):
 		c.Err("ERR The ID specified in XSETID is smaller than the target stream top item")

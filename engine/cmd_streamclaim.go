@@ -93,7 +93,7 @@ func (c *Call) signalPending(key []byte) {
 
 // countDelivery counts one more delivery.
 func (c *Call) countDelivery(p *value.PendingEntry) {
-	if p.Deliveries < math.MaxInt64 || c.e.level < 2 {
+	if p.Deliveries < math.MaxInt64 || c.e.entry.level < 2 {
 		p.Deliveries++
 	}
 }

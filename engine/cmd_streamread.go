@@ -56,7 +56,7 @@ func (c *Call) parseXread(o *xreadOptions) bool {
 				return false
 			}
 			o.count = max(o.count, 0)
-		case more > 0 && c.e.level >= 2 && c.ArgIs(i, "claim"):
+		case more > 0 && c.e.entry.level >= 2 && c.ArgIs(i, "claim"):
 			i++
 			if !c.parseClaim(o, i) {
 				return false
@@ -129,7 +129,7 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 		if src.after, ok = c.xreadID(i+o.n, o.grouped, src.s); !ok {
 			return nil, false
 		}
-		if len(c.e.dbs[c.db].changeStreams) > 0 && c.lacksChanges(o, &src, c.Args[i+o.n]) {
+		if len(c.e.data.dbs[c.db].changeStreams) > 0 && c.lacksChanges(o, &src, c.Args[i+o.n]) {
 			return nil, false
 		}
 		list = append(list, src)
@@ -148,13 +148,13 @@ func (c *Call) xreadID(i int, grouped bool, s *value.Stream) (id value.StreamID,
 			return value.StreamID{}, true
 		case b[0] == '$':
 			return s.Last, true
-		case b[0] == '+' && grouped && c.e.level >= 2:
+		case b[0] == '+' && grouped && c.e.entry.level >= 2:
 			c.Err(errXreadPlus)
 			return id, false
-		case b[0] == '+' && c.e.level >= 2 && s != nil && s.Length > 0: // the last entry
+		case b[0] == '+' && c.e.entry.level >= 2 && s != nil && s.Length > 0: // the last entry
 			id, _ = s.LastID().Prev()
 			return id, true
-		case b[0] == '+' && c.e.level >= 2: // the first that comes
+		case b[0] == '+' && c.e.entry.level >= 2: // the first that comes
 			return value.StreamID{}, true
 		case b[0] == '>' && !grouped:
 			c.Err(errXreadNew)

@@ -54,7 +54,8 @@ func (c *Call) parseSetOptions(i int, getex bool) (o setOptions, ok bool) {
 			o.xx = true
 		case EqualFold(a, "get") && !getex:
 			o.get = true
-		case !getex && !o.nx && !o.xx && o.when.word == "" && c.e.level >= 2 && i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1]):
+		case !getex && !o.nx && !o.xx && o.when.word == "" && c.e.entry.level >= 2 &&
+			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1]):
 			i++
 		case EqualFold(a, "keepttl") && o.expire == expireNone && !getex:
 			o.keepTTL = true

@@ -151,7 +151,7 @@ func (c *Call) parseZopOptions(o *zopOptions, i int, diff, store bool) bool {
 				i++
 			}
 		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
-			count := c.ArgIs(i+1, "count") && c.e.level >= 2
+			count := c.ArgIs(i+1, "count") && c.e.entry.level >= 2
 			for j := range o.sources {
 				o.sources[j].counts = count
 			}

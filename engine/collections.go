@@ -23,7 +23,7 @@ func (c *Call) readHash(key []byte) (h value.Hash, ok bool) {
 func (c *Call) findHash(key []byte) (rec record, found, ok bool) {
 	rec, found, ok = c.Find(key, value.TypeHash)
 	if found && ok && value.HasDue(rec, c.dueMs) {
-		c.e.expireFields(c.db, key, math.MaxInt)
+		c.e.expiry.expireFields(c.db, key, math.MaxInt)
 		rec, found = c.findIn(c.db, key)
 	}
 	return rec, found, ok
@@ -124,7 +124,7 @@ func (c *Call) readStream(key []byte) (s *value.Stream, ok bool) {
 // editStream returns a stream to be changed. Unlike Mutate it does not signal the key: only
 // new entries and the end of a group may serve blocked calls. REQUIRES: the stream is there.
 func (c *Call) editStream(key []byte) *value.Stream {
-	obj, _ := c.space().Mutate(key, c.e.index)
+	obj, _ := c.space().Mutate(key, c.e.entry.index)
 	return obj.(*value.Stream)
 }
 

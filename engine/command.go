@@ -153,7 +153,7 @@ type Command struct {
 	level int
 
 	// lockOf is as Engine.ConcernsLock; nil: it never does.
-	lockOf func(e *Engine, args [][]byte) bool
+	lockOf func(l *locks, args [][]byte) bool
 
 	// source is the number of the argument that is a Lua script; 0: none is.
 	source int

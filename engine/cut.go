@@ -27,66 +27,66 @@ func (b *BatchWriter) Cut() { b.move(moveCut, 0, 0) }
 func (b *BatchWriter) Divide(keys int) { b.move(moveDivide, uint64(keys), 0) }
 
 // IsCut reports whether database 0 is cut, as far as this shard has to know.
-func (e *Engine) IsCut() bool { return e.owned.cut }
+func (e *Engine) IsCut() bool { return e.data.owned.cut }
 
 // Undivided returns how many keys are not in their parts yet.
 func (e *Engine) Undivided() int {
-	if !e.isDividing() {
+	if !e.data.isDividing() {
 		return 0
 	}
-	return max(e.dbs[0].len(), 1)
+	return max(e.data.dbs[0].len(), 1)
 }
 
-func (e *Engine) isDividing() bool { return e.owned.cut && e.dbs[0].space != nil }
+func (ds *dataset) isDividing() bool { return ds.owned.cut && ds.dbs[0].space != nil }
 
-func (e *Engine) cut(sink Sink) bool {
-	if e.owned.cut || !e.IsHere(0) || e.protected || len(e.dbs[0].changeStreams) > 0 {
-		return e.owned.cut
+func (m *moves) cut(sink Sink) bool {
+	if m.data.owned.cut || !m.data.isHere(0) || m.source.protected || len(m.data.dbs[0].changeStreams) > 0 {
+		return m.data.owned.cut
 	}
-	e.addParts(true)
-	e.endBlocked(0, sink)
+	m.data.addParts(true)
+	m.blocked.endIn(0, sink)
 	return true
 }
 
-func (e *Engine) addParts(here bool) {
-	e.dbs = append(e.dbs, make([]database, Numbers-len(e.dbs))...)
-	e.owned.cut = true
-	e.owned.away.put(0, false)
+func (ds *dataset) addParts(here bool) {
+	ds.dbs = append(ds.dbs, make([]database, Numbers-len(ds.dbs))...)
+	ds.owned.cut = true
+	ds.owned.away.put(0, false)
 	for part := PartsFrom; part < Numbers; part++ {
-		if e.owned.away.put(part, !here); here {
-			e.space(part)
+		if ds.owned.away.put(part, !here); here {
+			ds.space(part)
 		}
 	}
 }
 
 // divide takes keys to their parts. When the last one has gone, open transactions see a change: which keys were deleted before that is
 // not known any more.
-func (e *Engine) divide(most uint64) {
-	if !e.isDividing() {
+func (ds *dataset) divide(most uint64) {
+	if !ds.isDividing() {
 		return
 	}
 	var keys [][]byte
-	e.dbs[0].space.Range(nil, nil, false, func(rec record) bool {
+	ds.dbs[0].space.Range(nil, nil, false, func(rec record) bool {
 		if uint64(len(keys)) < most {
 			keys = append(keys, bytes.Clone(rec.Key()))
 		}
 		return uint64(len(keys)) < most
 	})
 	for _, key := range keys {
-		e.toPart(key)
+		ds.toPart(key)
 	}
-	if e.dbs[0].len() > 0 {
+	if ds.dbs[0].len() > 0 {
 		return
 	}
-	e.dbs[0].space = nil
+	ds.dbs[0].space = nil
 	for part := PartsFrom; part < Numbers; part++ {
-		e.dbs[part].swappedAt = e.index
+		ds.dbs[part].swappedAt = ds.entry.index
 	}
 }
 
 // toPart takes a key to its part, if that has not been done. For WATCH, it has not changed.
-func (e *Engine) toPart(key []byte) {
-	from := e.dbs[0].space
+func (ds *dataset) toPart(key []byte) {
+	from := ds.dbs[0].space
 	rec, found := from.Get(key)
 	if !found {
 		return
@@ -94,12 +94,12 @@ func (e *Engine) toPart(key []byte) {
 	version := rec.Version()
 	obj, _ := from.Mutate(key, version) // a snapshot keeps the one that it has
 	rec, _ = from.Get(key)
-	e.put(e.space(PartOf(SlotOf(key))), key, rec, obj, version)
+	putRecord(ds.space(PartOf(SlotOf(key))), key, rec, obj, version)
 	from.Delete(key, version)
 }
 
-// put stores a record of another keyspace; obj is its object.
-func (e *Engine) put(to *keyspace.Space, key []byte, rec record, obj keyspace.Object, version uint64) {
+// putRecord stores a record of another keyspace; obj is its object.
+func putRecord(to *keyspace.Space, key []byte, rec record, obj keyspace.Object, version uint64) {
 	o := keyspace.SetOptions{Type: rec.Type(), Encoding: rec.Encoding(), Version: version, DeadlineMs: deadlineOf(rec)}
 	if obj != nil {
 		to.SetObject(key, obj, o)
@@ -109,16 +109,16 @@ func (e *Engine) put(to *keyspace.Space, key []byte, rec record, obj keyspace.Ob
 }
 
 // join makes database 0 whole again, with the parts that are here.
-func (e *Engine) join() {
-	for part := PartsFrom; part < len(e.dbs); part++ {
-		if space := e.dbs[part].space; space != nil {
+func (ds *dataset) join() {
+	for part := PartsFrom; part < len(ds.dbs); part++ {
+		if space := ds.dbs[part].space; space != nil {
 			space.Range(nil, nil, false, func(rec record) bool {
-				e.put(e.space(0), rec.Key(), rec, rec.Object(), rec.Version())
+				putRecord(ds.space(0), rec.Key(), rec, rec.Object(), rec.Version())
 				return true
 			})
 		}
 	}
-	e.dbs = e.dbs[:min(len(e.dbs), e.opt.Databases)]
+	ds.dbs = ds.dbs[:min(len(ds.dbs), ds.selectable)]
 }
 
 // shown returns the database that clients select for a number.
@@ -130,21 +130,21 @@ func shown(number int) int {
 }
 
 // numberOf returns the number of the database or part that has a key.
-func (e *Engine) numberOf(db int, key []byte) int {
-	if db == 0 && e.owned.cut {
+func (ds *dataset) numberOf(db int, key []byte) int {
+	if db == 0 && ds.owned.cut {
 		return PartOf(SlotOf(key))
 	}
 	return db
 }
 
 // spaces calls yield for each keyspace that a database has here.
-func (e *Engine) spaces(db int) iter.Seq2[int, *keyspace.Space] {
+func (ds *dataset) spaces(db int) iter.Seq2[int, *keyspace.Space] {
 	return func(yield func(int, *keyspace.Space) bool) {
-		if space := e.dbs[db].space; space != nil && !yield(db, space) || db != 0 || !e.owned.cut {
+		if space := ds.dbs[db].space; space != nil && !yield(db, space) || db != 0 || !ds.owned.cut {
 			return
 		}
 		for part := PartsFrom; part < Numbers; part++ {
-			if space := e.dbs[part].space; space != nil && e.IsHere(part) && !yield(part, space) {
+			if space := ds.dbs[part].space; space != nil && ds.isHere(part) && !yield(part, space) {
 				return
 			}
 		}
@@ -152,21 +152,21 @@ func (e *Engine) spaces(db int) iter.Seq2[int, *keyspace.Space] {
 }
 
 // lenOf returns the number of keys that a database has here.
-func (e *Engine) lenOf(db int) (n int) {
-	for _, space := range e.spaces(db) {
+func (ds *dataset) lenOf(db int) (n int) {
+	for _, space := range ds.spaces(db) {
 		n += space.Len()
 	}
 	return n
 }
 
 // lacksPart reports whether a part of database 0 is elsewhere.
-func (e *Engine) lacksPart() bool {
-	return e.owned.cut && e.owned.away[1] != 0 || e.owned.away[0]>>PartsFrom != 0
+func (ds *dataset) lacksPart() bool {
+	return ds.owned.cut && ds.owned.away[1] != 0 || ds.owned.away[0]>>PartsFrom != 0
 }
 
 // locate returns the number of the database or part that a command needs, and the slot of its keys; -1: none matters.
-func (e *Engine) locate(db int, cmd *Command, args [][]byte) (number, slot int, fault Error) {
-	if db != 0 || !e.owned.cut {
+func (ds *dataset) locate(db int, cmd *Command, args [][]byte) (number, slot int, fault Error) {
+	if db != 0 || !ds.owned.cut {
 		return db, -1, ""
 	}
 	if slot, fault = SlotFor(cmd, args); slot >= 0 && fault == "" {
@@ -176,25 +176,25 @@ func (e *Engine) locate(db int, cmd *Command, args [][]byte) (number, slot int, 
 }
 
 // enter returns the number of the database or part where a command runs here.
-func (e *Engine) enter(db int, cmd *Command, args [][]byte) (number int, fault Error) {
+func (ds *dataset) enter(db int, cmd *Command, args [][]byte) (number int, fault Error) {
 	if cmd.Has(IgnoresDB) {
 		return db, ""
 	}
-	number, _, fault = e.locate(db, cmd, args)
+	number, _, fault = ds.locate(db, cmd, args)
 	switch {
 	case fault != "":
 		return 0, fault
-	case !e.IsHere(number), e.owned.cut && db == 0 && cmd.Has(ByCursor) && !e.hasCursor(args[1]):
+	case !ds.isHere(number), ds.owned.cut && db == 0 && cmd.Has(ByCursor) && !ds.hasCursor(args[1]):
 		return 0, ErrElsewhere
 	}
 	return number, ""
 }
 
 // divideFor takes the keys of a command to their part.
-func (e *Engine) divideFor(cmd *Command, args [][]byte) {
+func (ds *dataset) divideFor(cmd *Command, args [][]byte) {
 	keys, _ := cmd.KeysOf(args, nil)
 	for _, key := range keys {
-		e.toPart(key)
+		ds.toPart(key)
 	}
 }
 
@@ -214,15 +214,15 @@ func ScanPart(cursor []byte) int {
 	return PartsFrom + min(max(int(at%scanOwn>>scanPositionBits), 1), Parts) - 1
 }
 
-func (e *Engine) hasCursor(cursor []byte) bool {
+func (ds *dataset) hasCursor(cursor []byte) bool {
 	at, _ := value.ParseCursor(cursor)
-	return at&scanOwn != 0 || e.IsHere(ScanPart(cursor))
+	return at&scanOwn != 0 || ds.isHere(ScanPart(cursor))
 }
 
 // scan is Space.Scan for a database.
-func (e *Engine) scan(db int, cursor uint64, count int, f func(record)) (next uint64) {
-	if !e.owned.cut || db != 0 {
-		if space := e.dbs[db].space; space != nil {
+func (ds *dataset) scan(db int, cursor uint64, count int, f func(record)) (next uint64) {
+	if !ds.owned.cut || db != 0 {
+		if space := ds.dbs[db].space; space != nil {
 			return space.Scan(cursor, count, f)
 		}
 		return 0
@@ -233,10 +233,10 @@ func (e *Engine) scan(db int, cursor uint64, count int, f func(record)) (next ui
 		if at > 0 {
 			number = PartsFrom + at - 1
 		}
-		switch space := e.dbs[number].space; {
-		case !e.IsHere(number) && own != 0:
+		switch space := ds.dbs[number].space; {
+		case !ds.isHere(number) && own != 0:
 			continue
-		case !e.IsHere(number), count <= 0:
+		case !ds.isHere(number), count <= 0:
 			return own | uint64(at)<<scanPositionBits
 		case space != nil:
 			if position = space.Scan(position, count, func(rec record) { count--; f(rec) }); position != 0 {

@@ -4,7 +4,19 @@ import (
 	"bytes"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
+
+// dataset has the keys of all databases, and knows which of these are on this shard (ownership.go, cut.go).
+type dataset struct {
+	dbs        []database // by number; the parts of database 0 come last, once that is cut
+	owned      ownership
+	selectable int  // Options.Databases
+	loading    bool // the keys come from another server, see BeginLoading
+
+	config *value.Config
+	entry  *currentEntry
+}
 
 // database is one of the numbered databases.
 type database struct {
@@ -25,11 +37,11 @@ func (d *database) len() int {
 }
 
 // space returns a database for writing. It is made by the first write.
-func (e *Engine) space(db int) *keyspace.Space {
-	d := &e.dbs[db]
+func (ds *dataset) space(db int) *keyspace.Space {
+	d := &ds.dbs[db]
 	if d.space == nil {
-		d.space = keyspace.New(e.config.Seed)
-		d.space.SortLater(e.loading)
+		d.space = keyspace.New(ds.config.Seed)
+		d.space.SortLater(ds.loading)
 	}
 	return d.space
 }
@@ -40,19 +52,19 @@ const flushedMax = 1000
 
 // flush removes all keys of a database. A WATCH from before sees that they have changed.
 func (c *Call) flush(db int) {
-	d := &c.e.dbs[db]
+	d := &c.e.data.dbs[db]
 	if d.space == nil {
 		return
 	}
 	fresh := keyspace.New(c.e.config.Seed)
-	if c.e.level >= 2 && d.space.Len() <= flushedMax {
-		fresh.DeleteThoseOf(d.space, c.e.index)
+	if c.e.entry.level >= 2 && d.space.Len() <= flushedMax {
+		fresh.DeleteThoseOf(d.space, c.e.entry.index)
 	} else {
-		fresh.DeleteAll(c.e.index)
+		fresh.DeleteAll(c.e.entry.index)
 	}
-	kept := c.e.takeChangeStreams(db, nil)
+	kept := c.e.changes.takeOut(db, nil)
 	d.space = fresh
-	c.e.returnChangeStreams(db, kept)
+	c.e.changes.putBack(db, kept)
 	c.signalDB(db)
 	c.notifyIn(db, NotifyFlush, "flush", nil)
 }
@@ -61,14 +73,14 @@ func (c *Call) swap(a, b int) {
 	if a == b {
 		return
 	}
-	dbs := c.e.dbs
-	ofA := c.e.takeChangeStreams(a, &dbs[b])
-	ofB := c.e.takeChangeStreams(b, &dbs[a])
+	dbs := c.e.data.dbs
+	ofA := c.e.changes.takeOut(a, &dbs[b])
+	ofB := c.e.changes.takeOut(b, &dbs[a])
 	dbs[a].space, dbs[b].space = dbs[b].space, dbs[a].space
-	c.e.returnChangeStreams(a, ofA)
-	c.e.returnChangeStreams(b, ofB)
+	c.e.changes.putBack(a, ofA)
+	c.e.changes.putBack(b, ofB)
 	for _, db := range []int{a, b} {
-		dbs[db].swappedAt = c.e.index
+		dbs[db].swappedAt = c.e.entry.index
 		c.notifyIn(db, NotifyFlush, "swapdb", nil)
 	}
 	c.signalDB(a)
@@ -81,14 +93,14 @@ func (c *Call) moveKey(from []byte, db int, to []byte) {
 	c.signal(c.db, from)
 	if db == c.db {
 		c.replaced(db, to)
-		c.space().Rename(from, to, c.e.index)
+		c.space().Rename(from, to, c.e.entry.index)
 		c.signal(db, to)
 		return
 	}
-	obj, _ := c.space().Mutate(from, c.e.index) // a snapshot keeps the one that it has
+	obj, _ := c.space().Mutate(from, c.e.entry.index) // a snapshot keeps the one that it has
 	rec, _ := c.find(from)
 	c.store(rec, obj, db, to)
-	c.space().Delete(from, c.e.index)
+	c.space().Delete(from, c.e.entry.index)
 }
 
 // copyKey copies a key with its value and deadline, and replaces what is at the destination.
@@ -105,10 +117,10 @@ func (c *Call) copyKey(from []byte, db int, to []byte) {
 // store stores the value of rec, with obj as its object, under another key.
 func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 	o := keyspace.SetOptions{
-		Type: rec.Type(), Encoding: rec.Encoding(), Version: c.e.index, DeadlineMs: deadlineOf(rec),
+		Type: rec.Type(), Encoding: rec.Encoding(), Version: c.e.entry.index, DeadlineMs: deadlineOf(rec),
 	}
 	c.replaced(db, to)
-	space := c.e.space(db)
+	space := c.e.data.space(db)
 	c.signal(db, to)
 	if obj != nil {
 		space.SetObject(to, obj, o)
@@ -117,7 +129,7 @@ func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 	// A copy, because the bytes may belong to the database that Set changes.
 	c.e.scratch = append(c.e.scratch[:0], rec.Value()...)
 	space.Set(to, c.e.scratch, o)
-	c.e.trimScratch()
+	c.e.scratch = trimmed(c.e.scratch)
 }
 
 // cursorMax is above all cursors that Scan returns.
@@ -128,8 +140,8 @@ func (c *Call) collect(cursor uint64, count int, keep func(key []byte, rec recor
 	if cursor > cursorMax {
 		return nil, 0
 	}
-	next = c.e.scan(c.db, cursor, count, func(rec record) {
-		if !c.e.due(rec, c.dueMs) && keep(rec.Key(), rec) {
+	next = c.e.data.scan(c.db, cursor, count, func(rec record) {
+		if !isDue(rec, c.dueMs) && keep(rec.Key(), rec) {
 			keys = append(keys, rec.Key())
 		}
 	})
@@ -138,9 +150,9 @@ func (c *Call) collect(cursor uint64, count int, keep func(key []byte, rec recor
 
 // eachWithPrefix calls f for the keys with a prefix, in key order, or part by part.
 func (c *Call) eachWithPrefix(prefix []byte, f func(key []byte)) {
-	for _, space := range c.e.spaces(c.db) {
+	for _, space := range c.e.data.spaces(c.db) {
 		space.Prefix(prefix, func(rec record) bool {
-			if !c.e.due(rec, c.dueMs) {
+			if !isDue(rec, c.dueMs) {
 				f(rec.Key())
 			}
 			return true
@@ -163,7 +175,7 @@ func (c *Call) randomKey() ([]byte, bool) {
 		} else {
 			rec, _ = space.RandomKey(r)
 		}
-		if !c.e.due(rec, c.dueMs) {
+		if !isDue(rec, c.dueMs) {
 			return rec.Key(), true
 		}
 	}
@@ -172,12 +184,12 @@ func (c *Call) randomKey() ([]byte, bool) {
 
 // randomSpace returns a keyspace of the database, with the chance that its keys have; nil: there is no key.
 func (c *Call) randomSpace() *keyspace.Space {
-	all := c.e.lenOf(c.db)
+	all := c.e.data.lenOf(c.db)
 	at := 0
-	if c.e.owned.cut && all > 0 {
+	if c.e.data.owned.cut && all > 0 {
 		at = c.Rand().IntN(all)
 	}
-	for _, space := range c.e.spaces(c.db) {
+	for _, space := range c.e.data.spaces(c.db) {
 		if at -= space.Len(); at < 0 {
 			return space
 		}

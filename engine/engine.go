@@ -47,104 +47,57 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Engine is the state of one group. One goroutine calls all its methods.
+// Engine is the state of one group. One goroutine calls all its methods. It runs commands; all else is the work of its
+// components, which point to each other, so it must not be copied.
 type Engine struct {
 	opt Options
 
-	// The state, which is equal on all replicas after the same entry.
-	dbs        []database
-	applied    uint64
-	level      int
-	term       uint64
-	clockMs    int64
-	lastMicros int64 // Call.micros
-	config     value.Config
-	indexTimes indexTimes
-	blocked    blockedCalls
-	users      users
-	settings   settings
-	following  Following
-	feed       feed
-	common     common
-	owned      ownership
-	locks      locks
-	once       once
-	// changesEndedMs is the time up to which change streams that have ended may have given IDs.
-	changesEndedMs int64
+	// These have the state, which is equal on all replicas after the same entry.
+	config   value.Config
+	entry    currentEntry
+	data     dataset
+	blocked  blockedCalls
+	users    users
+	settings settings
+	scripts  scriptStore
+	shared   shared
+	source   source
+	feed     feed
+	locks    locks
+	once     once
+	changes  changeStreams
 
-	scripts scriptStore
+	// These have nothing that is in a snapshot.
+	moves     moves
+	events    events
+	expiry    expiry
+	eviction  evictor
+	stats     counters
+	promises  promises
+	pauses    pauses
+	scripting scripting
+	long      longScripts
+	reads     reads
 
-	// The entry that is being applied.
-	index        uint64
-	origin       uint64
-	dueMs        int64 // what expires up to then is absent
-	entrySeed    uint64
-	immutableMin int        // values of this size and more stay in the entry's data; 0: none do
-	rng          *rand.Rand // nil until a command asks
-
-	// While the cluster follows a source (follow.go), they are set but for its own commands.
-	protected bool // writes are refused
-	copying   bool // and so are reads
-
-	loading bool // data of another server, see BeginLoading
-	obeys   bool // the commands come from a server that has run them, and may have forms that are errors for clients
-
-	// Not part of the state.
-	use        *keyUse // nil: no policy of eviction asks for it
-	listener   Listener
-	extra      NotifyClass  // the classes that the listener gets only on request
-	shown      value.Limits // by which OBJECT ENCODING replies
-	stats      counters
-	readRNG    *rand.Rand
-	write      Call // reused by every command of Apply
-	read       Call // reused by every View, which may run inside Apply
-	reader     batchReader
-	args       [][]byte
-	keys       []Watch
-	queued     []Queued
+	// This memory is used again by each command.
+	write      Call
+	last       *Command // the command that was resolved last
+	prefetched prefetched
+	multi      multiRoom
+	onceRun    onceRun
 	scratch    []byte
 	works      [2]value.Workspace // of writes, of reads
-	prefetched prefetched
-	last       *Command // the command that was resolved last
-	reads      *ACLUser // ReadAs
-	promises   promises
-	serving    bool // a call that was blocked runs again
-
-	observed bool // somebody wants all changes: the feed, or a change stream
-	noted    notedChanges
-
-	scripting scripting
-
-	// Attributes of the current operation.
-	full bool   // memory was above maxmemory when it was proposed
-	soon bool   // its scripts have always ended soon
-	user string // whose rights apply to its scripts; "": they may do everything
-
-	publish    func(Message)               // for PUBLISH in scripts; may be nil
-	scriptCall func(db int, args [][]byte) // OnScriptCall; may be nil
-
-	pause     func(between bool) // OnPause
-	pauseWork int                // between two calls of it
-	work      int                // since the last one
-
-	decide      func(s LongScript, ended bool) Verdict // OnLong
-	undo        func(undone bool)                      // OnUndo
-	budget      int                                    // steps of a script that is not long; 0: the usual
-	longScripts int                                    // of the present entry
-
-	onceRun       onceRun
-	withoutEffect bool   // the last script was undone, or refused before it wrote anything
-	removals      uint64 // of keys and fields whose deadline had passed
 }
 
 // New makes an empty engine.
 func New(opt Options) *Engine {
-	e := &Engine{opt: opt.withDefaults(), level: 1}
+	e := &Engine{opt: opt.withDefaults()}
+	e.connect()
+	e.entry.level = 1
 	e.config = value.Config{Limits: e.opt.Encoding, Seed: e.opt.HashSeed}
-	e.works[0].Config, e.works[1].Config = &e.config, &e.config
-	e.dbs = make([]database, e.opt.Databases)
+	e.data.dbs = make([]database, e.opt.Databases)
 	if opt.NoDatabases {
-		e.owned.away[0] = 1<<e.opt.Databases - 1
+		e.data.owned.away[0] = 1<<e.opt.Databases - 1
 	}
 	e.scripts.init()
 	e.scratch = make([]byte, 0, scratchBytesMin)
@@ -152,11 +105,54 @@ func New(opt Options) *Engine {
 	return e
 }
 
+// connect makes the empty components, and gives each the others that it needs.
+func (e *Engine) connect() {
+	e.entry = currentEntry{levelMax: e.opt.Level}
+	e.data = dataset{config: &e.config, entry: &e.entry, selectable: e.opt.Databases}
+	e.blocked = blockedCalls{entry: &e.entry}
+	e.users = users{entry: &e.entry}
+	e.settings = settings{opt: &e.opt, entry: &e.entry}
+	e.shared = shared{
+		config: &e.config, entry: &e.entry, data: &e.data, users: &e.users, settings: &e.settings,
+		scripts: &e.scripts, source: &e.source, once: &e.once,
+	}
+	e.source = source{
+		entry: &e.entry, data: &e.data, blocked: &e.blocked, once: &e.once, moves: &e.moves,
+		events: &e.events, runner: e,
+	}
+	e.feed = feed{entry: &e.entry, data: &e.data}
+	e.locks = locks{entry: &e.entry, data: &e.data}
+	e.once = once{opt: &e.opt, config: &e.config, entry: &e.entry}
+	e.changes = changeStreams{
+		opt: &e.opt, entry: &e.entry, data: &e.data, blocked: &e.blocked, feed: &e.feed,
+		events: &e.events,
+	}
+	e.moves = moves{
+		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
+		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks},
+	}
+	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes}
+	e.expiry = expiry{
+		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
+		events: &e.events, stats: &e.stats, work: &e.works[0],
+	}
+	e.eviction = evictor{
+		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, locks: &e.locks,
+		changes: &e.changes, events: &e.events, stats: &e.stats, pauses: &e.pauses, reads: &e.reads,
+	}
+	e.promises = promises{entry: &e.entry}
+	e.scripting = scripting{scripts: &e.scripts}
+	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
+	e.prefetched = prefetched{data: &e.data}
+	e.reads = reads{config: &e.config}
+	e.works[0].Config, e.works[1].Config = &e.config, &e.config
+}
+
 // Applied returns the index of the last applied entry.
-func (e *Engine) Applied() uint64 { return e.applied }
+func (e *Engine) Applied() uint64 { return e.entry.applied }
 
 // ClockMs returns the engine's time, which is the latest time of all entries so far.
-func (e *Engine) ClockMs() int64 { return e.clockMs }
+func (e *Engine) ClockMs() int64 { return e.entry.clockMs }
 
 // dueMax bounds the expired keys that one entry removes. The others are removed by later
 // entries, which Deadline asks for; no command sees them any more.
@@ -165,72 +161,72 @@ const dueMax = 20_000
 // Apply executes the operations of an entry. It fails only if this version can't decode the
 // entry; then the node must stop. Nothing that a client sends makes it fail.
 func (e *Engine) Apply(entry Entry, sink Sink) error {
-	if entry.Index <= e.applied {
-		return fmt.Errorf("entry %d: %d is applied already", entry.Index, e.applied)
+	if entry.Index <= e.entry.applied {
+		return fmt.Errorf("entry %d: %d is applied already", entry.Index, e.entry.applied)
 	}
-	r := &e.reader
+	r := &e.entry.reader
 	r.begin(entry.Data)
-	e.raise(r)
-	e.notePromises(r.synced)
+	e.entry.raise(r)
+	e.promises.note(r.synced)
 	e.begin(entry)
-	e.expireDue(dueMax)
-	e.addChanges()
-	e.timeOutBlocked(sink)
-	e.blocked.signalAgain(e.clockMs)
+	e.expiry.removeDue(dueMax)
+	e.changes.addNoted()
+	e.blocked.timeOut(sink)
+	e.blocked.signalAgain(e.entry.clockMs)
 	e.blocked.markPresent(entry.Origin)
 	e.serve(sink)
-	e.endOperation(false)
+	e.feed.endOperation(false)
 	for op := 0; e.prefetched.waiting() || r.more(); op++ {
 		e.applyOp(r, sink, op)
 		if len(e.blocked.ready) > 0 {
 			e.serve(sink)
 		}
-		e.endOperation(true)
-		e.mayPause(true)
+		e.feed.endOperation(true)
+		e.pauses.ifDue(true)
 	}
 	r.data = nil
 	if r.err != nil {
 		return fmt.Errorf("entry %d: %w", entry.Index, r.err)
 	}
-	e.applied = entry.Index
+	e.entry.applied = entry.Index
 	sink.Done()
 	return nil
 }
 
 func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
-	e.user, e.full, e.soon = "", false, false
+	e.entry.user, e.entry.full, e.entry.soon = "", false, false
 	if e.prefetched.waiting() {
 		e.applyCommand(sink, op)
 		return
 	}
 	kind := r.kind()
 	if kind >= opAs {
-		kind = e.readOpAttrs(r, kind)
+		kind = e.entry.readOpAttrs(r, kind)
 	}
 	switch kind {
 	case opCommand:
-		e.prefetch(r)
+		e.prefetched.decode(r)
 		if e.prefetched.waiting() {
 			e.applyCommand(sink, op)
 		}
 	case opExec:
 		e.applyExec(r, sink, op)
 	case opUnblock:
-		e.applyUnblock(r, sink, op)
+		e.blocked.applyUnblock(r, sink, op)
 	case opAbsent:
-		e.applyAbsent(r, sink, op)
+		e.blocked.applyAbsent(r, sink, op)
 	case opUsers:
 		e.applyUsers(r, sink, op)
 	case opDecide:
 		r.decision() // it took effect when the entry was committed
 	case opEvict:
-		e.applyEvict(r, sink, op)
+		e.eviction.apply(r, sink, op)
 	case opFollow:
-		e.applyFollow(r, sink, op)
+		e.source.apply(r, sink, op)
 	case opMove:
-		e.applyMove(r, sink, op)
+		e.moves.apply(r, sink, op)
 	case opGap:
-		e.applyGap()
+		e.changes.applyGap()
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))
 	}
@@ -238,49 +234,29 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 
 // begin sets the engine to the entry's time, term and seed.
 func (e *Engine) begin(entry Entry) {
-	e.index, e.origin = entry.Index, entry.Origin
-	e.entrySeed, e.rng, e.longScripts = entry.Seed, nil, 0
-	e.immutableMin = 0
+	e.entry.index, e.entry.origin = entry.Index, entry.Origin
+	e.entry.seed, e.entry.rng, e.long.count = entry.Seed, nil, 0
+	e.entry.immutableMin = 0
 	if entry.Immutable { // the whole entry stays in memory with a value, so only a large one may refer to it
-		e.immutableMin = max(len(entry.Data)/2, 1)
+		e.entry.immutableMin = max(len(entry.Data)/2, 1)
 	}
-	if entry.SetsClock && entry.UnixMs < e.clockMs {
+	if entry.SetsClock && entry.UnixMs < e.entry.clockMs {
 		e.setClockBack(entry.UnixMs)
 	}
-	e.clockMs = max(e.clockMs, entry.UnixMs)
-	e.dueMs = e.clockMs
-	if entry.Term != e.term {
-		e.term = entry.Term
-		e.blocked.allAbsent(e.clockMs)
-		e.renewFeed()
+	e.entry.clockMs = max(e.entry.clockMs, entry.UnixMs)
+	e.entry.dueMs = e.entry.clockMs
+	if entry.Term != e.entry.term {
+		e.entry.term = entry.Term
+		e.blocked.allAbsent(e.entry.clockMs)
+		e.feed.renew()
 	}
-	e.indexTimes.note(e.index, e.clockMs)
+	e.entry.indexTimes.note(e.entry.index, e.entry.clockMs)
 	if e.config.Seed == ([4]uint64{}) {
 		first := rand.NewPCG(entry.Seed, entry.Index)
 		for i := range e.config.Seed {
 			e.config.Seed[i] = first.Uint64()
 		}
 	}
-}
-
-// readOpAttrs reads the attributes of the next operation, and returns its kind.
-func (e *Engine) readOpAttrs(r *batchReader, kind byte) byte {
-	for kind == opAs || kind == opFull || kind == opSoon {
-		switch kind {
-		case opAs:
-			e.user = string(r.bytes())
-		case opFull:
-			e.full = true
-		default:
-			e.soon = true
-		}
-		if !r.more() {
-			r.fail("an attribute without an operation")
-			return 0
-		}
-		kind = r.kind()
-	}
-	return kind
 }
 
 // applyCommand runs the next command that prefetch has decoded.
@@ -309,7 +285,7 @@ func forget[T any](list []T) []T {
 func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 	e.write.waitID = 0
 	cmd, fault := e.resolve(args)
-	if fault == "" && db >= len(e.dbs) {
+	if fault == "" && db >= len(e.data.dbs) {
 		fault = ErrDBRange
 	}
 	if fault != "" {
@@ -320,29 +296,30 @@ func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 		reply.Err(errArity(cmd)) // a container command without its subcommand
 		return
 	}
-	if e.protected {
-		if fault = e.refuses(cmd); fault != "" {
+	if e.source.protected {
+		if fault = e.source.refuses(cmd); fault != "" {
 			reply.Err(fault)
 			return
 		}
 	}
-	if e.owned.isPartial() && !e.obeys {
-		if db, fault = e.enter(db, cmd, args); fault != "" {
+	if e.data.owned.isPartial() && !e.source.obeys {
+		if db, fault = e.data.enter(db, cmd, args); fault != "" {
 			reply.Err(fault)
 			return
 		}
-		if db >= PartsFrom && e.isDividing() {
-			e.divideFor(cmd, args)
+		if db >= PartsFrom && e.data.isDividing() {
+			e.data.divideFor(cmd, args)
 		}
 	}
 	c := &e.write
 	*c = Call{
 		Reply: reply, Args: args, e: e, cmd: cmd, db: db,
-		nowMs: e.clockMs, shownMs: e.clockMs, dueMs: e.dueMs, applying: true, inExec: inExec, mayBlock: !inExec, immutableMin: e.immutableMin,
+		nowMs: e.entry.clockMs, shownMs: e.entry.clockMs, dueMs: e.entry.dueMs,
+		applying: true, inExec: inExec, mayBlock: !inExec, immutableMin: e.entry.immutableMin,
 	}
 	c.run()
 	c.Reply, c.Args = nil, nil
-	e.worked(cmd)
+	e.pauses.worked(cmd)
 }
 
 // resolve is Resolve, but quicker for the command that ran last.
@@ -357,71 +334,16 @@ func (e *Engine) resolve(args [][]byte) (*Command, Error) {
 	return cmd, fault
 }
 
-// View runs a read-only command on the state of the last applied entry, whose time also
-// decides which keys have expired. nowMs is this node's clock, which only shows in remaining
-// times.
-//
-// budget is how much work the reply may be, in elements; 0: any. If it is too much, View returns
-// false and replies nothing: the read is one for a ReadView, or for the log if it runs a script.
-//
-// REQUIRES: the number of arguments fits the command, and if there is a budget, the command can
-// run in the background.
-func (e *Engine) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply, budget int) (done bool) {
-	if cmd.Do == nil || db < 0 || db >= len(e.dbs) {
-		r.Err(ErrDBRange)
-		return true
-	}
-	if cmd.Flags.Logged() {
-		panic("engine: View of the write command " + cmd.Name)
-	}
-	if e.copying {
-		r.Err(ErrCopying)
-		return true
-	}
-	if e.owned.isPartial() {
-		var fault Error
-		if db, fault = e.enter(db, cmd, args); fault != "" {
-			r.Err(fault)
-			return true
-		}
-	}
-	if budget > 0 && len(args) > budget {
-		return false
-	}
-	c := &e.read
-	*c = Call{
-		Reply: r, Args: args, e: e, cmd: cmd, db: db,
-		nowMs: e.clockMs, shownMs: max(nowMs, e.clockMs), dueMs: e.clockMs, budget: budget,
-	}
-	cmd.Do(c)
-	c.Reply, c.Args = nil, nil
-	return !c.long
-}
-
-// entryRand is seeded by the entry that is being applied, so that all replicas choose alike.
-func (e *Engine) entryRand() *rand.Rand {
-	if e.rng == nil {
-		e.rng = rand.New(rand.NewPCG(e.entrySeed, e.index))
-	}
-	return e.rng
-}
-
-// readRand is for reads, which may choose differently on each node.
-func (e *Engine) readRand() *rand.Rand {
-	if e.readRNG == nil {
-		e.readRNG = rand.New(rand.NewPCG(e.config.Seed[0], e.config.Seed[1]))
-	}
-	return e.readRNG
-}
-
 // scratchBytesMax is how much memory the engine keeps between commands.
 const (
 	scratchBytesMin = 64
 	scratchBytesMax = 64 << 10
 )
 
-func (e *Engine) trimScratch() {
-	if cap(e.scratch) > scratchBytesMax {
-		e.scratch = make([]byte, 0, scratchBytesMin)
+// trimmed returns a buffer for the next command: this one, unless it has grown large.
+func trimmed(scratch []byte) []byte {
+	if cap(scratch) > scratchBytesMax {
+		return make([]byte, 0, scratchBytesMin)
 	}
+	return scratch
 }

@@ -1,5 +1,7 @@
 package engine
 
+import "math/rand/v2"
+
 // Entry is one committed log entry, as the engine sees it.
 type Entry struct {
 	Index, Term uint64
@@ -38,3 +40,58 @@ func (noClients) Reply(int) Reply      { return Discard }
 func (noClients) Done()                {}
 func (noClients) Blocked(int, uint64)  {}
 func (noClients) Unblock(uint64) Reply { return Discard }
+
+// currentEntry is the entry that is being applied, or was last, and how far the log has come with it. It is where
+// all components get time, index and randomness.
+type currentEntry struct {
+	// These are state.
+	applied    uint64 // the index of the last entry that has ended
+	level      int
+	term       uint64
+	clockMs    int64
+	lastMicros int64 // Call.micros
+	indexTimes indexTimes
+
+	index        uint64
+	origin       uint64
+	dueMs        int64 // what expires up to then is absent
+	seed         uint64
+	immutableMin int        // values of this size and more stay in the entry's data; 0: none do
+	rng          *rand.Rand // nil until a command asks
+	reader       batchReader
+
+	// These are attributes of the current operation.
+	full bool   // memory was above maxmemory when it was proposed
+	soon bool   // its scripts have always ended soon
+	user string // whose rights apply to its scripts; "": they may do everything
+
+	levelMax int // Options.Level
+}
+
+// readOpAttrs reads the attributes of the next operation, and returns its kind.
+func (en *currentEntry) readOpAttrs(r *batchReader, kind byte) byte {
+	for kind == opAs || kind == opFull || kind == opSoon {
+		switch kind {
+		case opAs:
+			en.user = string(r.bytes())
+		case opFull:
+			en.full = true
+		default:
+			en.soon = true
+		}
+		if !r.more() {
+			r.fail("an attribute without an operation")
+			return 0
+		}
+		kind = r.kind()
+	}
+	return kind
+}
+
+// rand is seeded by the entry that is being applied, so that all replicas choose alike.
+func (en *currentEntry) rand() *rand.Rand {
+	if en.rng == nil {
+		en.rng = rand.New(rand.NewPCG(en.seed, en.index))
+	}
+	return en.rng
+}

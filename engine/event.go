@@ -1,5 +1,7 @@
 package engine
 
+import "slices"
+
 // NotifyClass is a class of keyspace notifications (notify-keyspace-events).
 type NotifyClass uint16
 
@@ -34,39 +36,51 @@ type Listener interface {
 	Event(ev Event)
 }
 
+// events takes the changes of keys to the listener, the feed and the change streams. It has no state.
+type events struct {
+	listener Listener
+	extra    NotifyClass   // the classes that the listener gets only on request
+	observed bool          // the feed or a change stream wants all changes
+	publish  func(Message) // OnPublish; may be nil
+
+	data    *dataset
+	feed    *feed
+	changes *changeStreams
+}
+
 // Listen sets the listener; nil for none, which costs nothing. It gets NotifyKeyMiss,
 // NotifyNew and NotifyRead only if they are among extra, because these cost time with each
 // command.
 func (e *Engine) Listen(l Listener, extra ...NotifyClass) {
-	e.listener, e.extra = l, 0
+	e.events.listener, e.events.extra = l, 0
 	for _, class := range extra {
-		e.extra |= class
+		e.events.extra |= class
 	}
 }
 
-func (e *Engine) notify(db int, class NotifyClass, name string, key []byte) {
-	if e.observed {
-		e.observe(db, class, name, key)
+func (ev *events) notify(db int, class NotifyClass, name string, key []byte) {
+	if ev.observed {
+		ev.observe(db, class, name, key)
 	}
-	e.announce(db, class, name, key)
+	ev.announce(db, class, name, key)
 }
 
 // announce notifies the listener alone.
-func (e *Engine) announce(db int, class NotifyClass, name string, key []byte) {
-	if e.listener != nil && e.IsHere(db) {
-		e.listener.Event(Event{Class: class, Name: name, DB: shown(db), Key: key})
+func (ev *events) announce(db int, class NotifyClass, name string, key []byte) {
+	if ev.listener != nil && ev.data.isHere(db) {
+		ev.listener.Event(Event{Class: class, Name: name, DB: shown(db), Key: key})
 	}
 }
 
-// wantsEvent reports whether the listener asked for one of the extra classes.
-func (e *Engine) wantsEvent(class NotifyClass) bool { return e.extra&class != 0 && e.listener != nil }
+// wants reports whether the listener asked for one of the extra classes.
+func (ev *events) wants(class NotifyClass) bool { return ev.extra&class != 0 && ev.listener != nil }
 
 // beforeAdd sends NotifyNew if the key that is about to be stored is new.
 func (c *Call) beforeAdd(db int, key []byte) {
-	if !c.e.wantsEvent(NotifyNew) {
+	if !c.e.events.wants(NotifyNew) {
 		return
 	}
-	if space := c.e.dbs[db].space; space != nil {
+	if space := c.e.data.dbs[db].space; space != nil {
 		if _, found := space.Get(key); found {
 			return
 		}
@@ -77,7 +91,21 @@ func (c *Call) beforeAdd(db int, key []byte) {
 // replaced is beforeAdd for commands that delete the key first, as RENAME does in Redis:
 // the key is always new.
 func (c *Call) replaced(db int, key []byte) {
-	if c.e.wantsEvent(NotifyNew) {
+	if c.e.events.wants(NotifyNew) {
 		c.notifyIn(db, NotifyNew, "new", key)
 	}
+}
+
+// observe notes a change for the feed and the change streams.
+func (ev *events) observe(db int, class NotifyClass, event string, key []byte) {
+	if ev.feed.on {
+		ev.feed.note(db, class, event, key)
+	}
+	ev.changes.note(db, class, event, key)
+}
+
+// setObserved must be called when the feed begins or ends, or a change stream. Who uses neither pays for one question.
+func (ev *events) setObserved() {
+	ev.observed = ev.feed.on ||
+		slices.ContainsFunc(ev.data.dbs, func(d database) bool { return len(d.changeStreams) > 0 })
 }

@@ -10,6 +10,22 @@ import (
 // Eviction makes room when the keys take more than maxmemory. The leader chooses keys by what it knows of
 // their use, which is not part of the state, and an entry of the log removes them on all nodes.
 
+// evictor chooses keys for eviction, and removes those that an entry names.
+type evictor struct {
+	use *keyUse // nil: no policy asks for it
+
+	entry   *currentEntry
+	data    *dataset
+	blocked *blockedCalls
+	source  *source
+	locks   *locks
+	changes *changeStreams
+	events  *events
+	stats   *counters
+	pauses  *pauses
+	reads   *reads
+}
+
 // opEvict removes keys, from level 2 on: index db n key{n}. A key that has changed since that entry stays.
 const opEvict = 12
 
@@ -35,9 +51,9 @@ const (
 func (e *Engine) TrackUse(on bool) {
 	switch {
 	case !on:
-		e.use = nil
-	case e.use == nil:
-		e.use = &keyUse{}
+		e.eviction.use = nil
+	case e.eviction.use == nil:
+		e.eviction.use = &keyUse{}
 	}
 }
 
@@ -111,7 +127,7 @@ func (u *keyUse) grow(to int) {
 
 // used notes that a call looks a key up or changes it.
 func (c *Call) used(key []byte) {
-	if u := c.e.use; u != nil {
+	if u := c.e.eviction.use; u != nil {
 		u.makeRoom(c.space().Len())
 		u.note(c.space().Hash(key), uint32(max(c.nowMs, c.shownMs)/useTickMs), !c.applying)
 	}
@@ -119,35 +135,37 @@ func (c *Call) used(key []byte) {
 
 // TakeUsed returns the hashes of the keys that were read here since the last call.
 func (e *Engine) TakeUsed() (hashes []uint32) {
-	if e.use != nil {
-		hashes, e.use.news = e.use.news, nil
+	if e.eviction.use != nil {
+		hashes, e.eviction.use.news = e.eviction.use.news, nil
 	}
 	return hashes
 }
 
 // Used notes that another node has read keys.
 func (e *Engine) Used(hashes []uint32, nowMs int64) {
-	if e.use != nil {
-		e.use.makeRoom(0)
+	if e.eviction.use != nil {
+		e.eviction.use.makeRoom(0)
 		for _, h := range hashes {
-			e.use.note(h, uint32(nowMs/useTickMs), false)
+			e.eviction.use.note(h, uint32(nowMs/useTickMs), false)
 		}
 	}
 }
 
 // CanEvict reports whether there is a key that the policy permits to remove.
-func (e *Engine) CanEvict(p Eviction) bool {
-	if p.By == EvictNone || e.protected {
+func (e *Engine) CanEvict(p Eviction) bool { return e.eviction.canEvict(p) }
+
+func (ev *evictor) canEvict(p Eviction) bool {
+	if p.By == EvictNone || ev.source.protected {
 		return false
 	}
-	keys := -e.locks.len()
-	for db := range e.dbs {
-		switch space := e.dbs[db].space; {
-		case space == nil || !e.IsHere(db):
+	keys := -ev.locks.len()
+	for db := range ev.data.dbs {
+		switch space := ev.data.dbs[db].space; {
+		case space == nil || !ev.data.isHere(db):
 		case p.Volatile:
 			keys += space.Expires()
 		default:
-			keys += space.Len() - len(e.dbs[db].changeStreams)
+			keys += space.Len() - len(ev.data.dbs[db].changeStreams)
 		}
 	}
 	return keys > 0
@@ -160,19 +178,23 @@ const evictionsMax = 1 << 16
 // Evict adds operations to b that free about so many bytes, and returns how many. Of so many keys, it
 // removes one.
 func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
-	all := e.MemoryUsed()
-	for db := range e.dbs {
-		space := e.dbs[db].space
-		if space == nil || space.Len() == 0 || !e.IsHere(db) {
+	return e.eviction.choose(b, p, bytes, oneOf, nowMs)
+}
+
+func (ev *evictor) choose(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
+	all := ev.blocked.bytes + ev.data.memoryUsed()
+	for db := range ev.data.dbs {
+		space := ev.data.dbs[db].space
+		if space == nil || space.Len() == 0 || !ev.data.isHere(db) {
 			continue
 		}
 		n := int(float64(space.Len())*float64(bytes)/float64(all)) + 1
-		victims := e.victims(space, p, min(n, evictionsMax), oneOf, uint32(nowMs/useTickMs))
+		victims := ev.victims(space, p, min(n, evictionsMax), oneOf, uint32(nowMs/useTickMs))
 		if len(victims) == 0 {
 			continue
 		}
 		b.begin(opEvict)
-		b.uint(e.applied)
+		b.uint(ev.entry.applied)
 		b.uint(uint64(db))
 		b.uint(uint64(len(victims)))
 		for _, v := range victims {
@@ -188,14 +210,14 @@ const rankSamples = 1000
 
 // victims chooses up to n keys, out of oneOf times as many, that have a low rank: they have been idle for
 // longest, or are used least.
-func (e *Engine) victims(space *keyspace.Space, p Eviction, n, oneOf int, tick uint32) (victims []keyspace.Ref) {
+func (ev *evictor) victims(space *keyspace.Space, p Eviction, n, oneOf int, tick uint32) (victims []keyspace.Ref) {
 	add := func(r keyspace.Ref) bool {
-		if !e.locks.has(space.At(r)) {
+		if !ev.locks.has(space.At(r)) {
 			victims = append(victims, r)
 		}
 		return len(victims) < n
 	}
-	seed := e.readRand().Uint64()
+	seed := ev.reads.rand().Uint64()
 	switch p.By {
 	case EvictTTL:
 		space.EachExpiring(add)
@@ -206,7 +228,7 @@ func (e *Engine) victims(space *keyspace.Space, p Eviction, n, oneOf int, tick u
 	}
 	ranks := make([]uint64, 0, rankSamples)
 	eachCandidate(space, p, seed, min(n*oneOf, rankSamples), func(r keyspace.Ref) bool {
-		ranks = append(ranks, e.rank(space, r, p.By, tick))
+		ranks = append(ranks, ev.rank(space, r, p.By, tick))
 		return true
 	})
 	if len(ranks) == 0 {
@@ -215,7 +237,7 @@ func (e *Engine) victims(space *keyspace.Space, p Eviction, n, oneOf int, tick u
 	slices.Sort(ranks)
 	low := ranks[len(ranks)/oneOf]
 	eachCandidate(space, p, seed, 2*n*oneOf, func(r keyspace.Ref) bool {
-		return e.rank(space, r, p.By, tick) > low || add(r)
+		return ev.rank(space, r, p.By, tick) > low || add(r)
 	})
 	return victims
 }
@@ -244,8 +266,8 @@ func eachCandidate(space *keyspace.Space, p Eviction, seed uint64, n int, f func
 }
 
 // rank is low for keys that are to go first.
-func (e *Engine) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder, tick uint32) uint64 {
-	u := e.use
+func (ev *evictor) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder, tick uint32) uint64 {
+	u := ev.use
 	switch {
 	case by == EvictLRM:
 		return space.At(r).Version()
@@ -260,30 +282,30 @@ func (e *Engine) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder, t
 	return used
 }
 
-func (e *Engine) applyEvict(r *batchReader, sink Sink, op int) {
+func (ev *evictor) apply(r *batchReader, sink Sink, op int) {
 	since, db := r.uint(), r.db()
-	if db >= len(e.dbs) {
+	if db >= len(ev.data.dbs) {
 		r.fail("eviction from a database that does not exist")
 		return
 	}
 	reply := sink.Reply(op)
 	for n := r.count(); n > 0 && r.err == nil; n-- {
-		key, space := r.bytes(), e.dbs[db].space
-		e.work++
-		e.mayPause(false)
-		if space == nil || e.protected || !e.IsHere(db) {
+		key, space := r.bytes(), ev.data.dbs[db].space
+		ev.pauses.work++
+		ev.pauses.ifDue(false)
+		if space == nil || ev.source.protected || !ev.data.isHere(db) {
 			continue
 		}
-		if rec, found := space.Get(key); !found || rec.Version() > since || e.dbs[db].changeStreamAt(key) >= 0 {
+		if rec, found := space.Get(key); !found || rec.Version() > since || ev.data.dbs[db].changeStreamAt(key) >= 0 {
 			continue
 		}
-		space.Delete(key, e.index)
-		if e.blocked.len() > 0 {
-			e.blocked.signal(db, key)
+		space.Delete(key, ev.entry.index)
+		if ev.blocked.len() > 0 {
+			ev.blocked.signal(db, key)
 		}
-		e.stats.evicted++
-		e.notify(db, NotifyEvicted, "evicted", key)
+		ev.stats.evicted++
+		ev.events.notify(db, NotifyEvicted, "evicted", key)
 	}
-	e.addChanges()
+	ev.changes.addNoted()
 	reply.OK()
 }

@@ -2,15 +2,22 @@ package engine
 
 import "github.com/laurocaetano/foxtail/engine/value"
 
+// multiRoom is the memory for a decoded MULTI block, used again by the next one.
+type multiRoom struct {
+	watches []Watch
+	queued  []Queued
+	args    [][]byte
+}
+
 // applyExec runs a MULTI block, or nothing if a watched key has changed. It decodes the whole
 // block before it runs the first command.
 func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	r.db()
-	watches := e.keys[:0]
+	watches := e.multi.watches[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
 	}
-	queued, args := e.queued[:0], e.args[:0]
+	queued, args := e.multi.queued[:0], e.multi.args[:0]
 	for n := r.count(); n > 0 && r.err == nil; n-- {
 		from := len(args)
 		var db int
@@ -20,7 +27,7 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	if r.err == nil {
 		e.exec(watches, queued, sink.Reply(op))
 	}
-	e.keys, e.queued, e.args = forget(watches), forget(queued), forget(args)
+	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
 }
 
 func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
@@ -32,7 +39,7 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 		reply.NullArray()
 		return
 	}
-	if e.owned.isPartial() && !e.obeys {
+	if e.data.owned.isPartial() && !e.source.obeys {
 		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return
@@ -49,27 +56,30 @@ func (e *Engine) execAll(queued []Queued, reply Reply) {
 		if counts {
 			counter.CommandDone()
 		}
-		e.mayPause(false)
+		e.pauses.ifDue(false)
 	}
 }
 
 // Unchanged reports whether no key has changed since its WATCH. A key past its deadline has
 // changed, even if it is not removed yet, and so has a hash with such a field.
-func (e *Engine) Unchanged(watches []Watch) bool {
+func (e *Engine) Unchanged(watches []Watch) bool { return e.data.unchanged(watches) }
+
+func (ds *dataset) unchanged(watches []Watch) bool {
 	for _, w := range watches {
-		if w.DB >= len(e.dbs) {
+		if w.DB >= len(ds.dbs) {
 			return false
 		}
-		db := e.numberOf(w.DB, w.Key)
-		if !e.IsHere(db) || e.dbs[db].swappedAt > w.Index || e.hasChanged(db, w) || db >= PartsFrom && e.hasChanged(0, w) {
+		db := ds.numberOf(w.DB, w.Key)
+		if !ds.isHere(db) || ds.dbs[db].swappedAt > w.Index ||
+			ds.hasChanged(db, w) || db >= PartsFrom && ds.hasChanged(0, w) {
 			return false
 		}
 	}
 	return true
 }
 
-func (e *Engine) hasChanged(db int, w Watch) bool {
-	space := e.dbs[db].space
+func (ds *dataset) hasChanged(db int, w Watch) bool {
+	space := ds.dbs[db].space
 	if space == nil {
 		return false
 	}
@@ -77,5 +87,5 @@ func (e *Engine) hasChanged(db int, w Watch) bool {
 		return true
 	}
 	rec, found := space.Get(w.Key)
-	return found && (e.due(rec, e.clockMs) || value.HasDue(rec, e.clockMs))
+	return found && (isDue(rec, ds.entry.clockMs) || value.HasDue(rec, ds.entry.clockMs))
 }

@@ -6,101 +6,133 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// due reports whether a key is past its deadline.
-func (e *Engine) due(rec record, nowMs int64) bool {
+// expiry removes keys and fields that are past their deadline, and knows when the next one is.
+type expiry struct {
+	removals uint64 // how often it has; a script that is undone compares it
+	work     *value.Workspace
+
+	entry   *currentEntry
+	data    *dataset
+	blocked *blockedCalls
+	source  *source
+	feed    *feed
+	events  *events
+	stats   *counters
+}
+
+// isDue reports whether a key is past its deadline.
+func isDue(rec record, nowMs int64) bool {
 	ms, has := rec.DeadlineMs()
 	return has && ms <= nowMs
 }
 
-// expireDue removes at most budget keys and fields of hashes that are past their deadline.
-func (e *Engine) expireDue(budget int) {
-	if e.protected {
+// removeDue removes at most budget keys and fields of hashes that are past their deadline.
+func (x *expiry) removeDue(budget int) {
+	if x.source.protected {
 		return
 	}
-	for db := range e.dbs {
-		space := e.dbs[db].space
-		if space == nil || !e.IsHere(db) {
+	for db := range x.data.dbs {
+		space := x.data.dbs[db].space
+		if space == nil || !x.data.isHere(db) {
 			continue
 		}
-		if ms, ok := space.NextDeadline(); ok && ms <= e.clockMs {
-			budget -= space.PopDue(e.clockMs, budget, e.index, func(rec record) { e.expired(db, rec.Key()) })
+		if ms, ok := space.NextDeadline(); ok && ms <= x.entry.clockMs {
+			expired := func(rec record) { x.expired(db, rec.Key()) }
+			budget -= space.PopDue(x.entry.clockMs, budget, x.entry.index, expired)
 		}
 		for budget > 0 {
 			rec, ms, ok := space.NextPart()
-			if !ok || ms > e.clockMs {
+			if !ok || ms > x.entry.clockMs {
 				break
 			}
 			if _, isStream := rec.Object().(*value.Stream); isStream {
-				budget -= e.forgetSent(db, bytes.Clone(rec.Key()), budget)
+				budget -= x.forgetSent(db, bytes.Clone(rec.Key()), budget)
 				continue
 			}
-			budget -= e.expireFields(db, bytes.Clone(rec.Key()), budget)
+			budget -= x.expireFields(db, bytes.Clone(rec.Key()), budget)
 		}
 	}
 }
 
 // forgetSent removes at most limit IDs of producers that a stream need not remember any more, and
 // returns how many.
-func (e *Engine) forgetSent(db int, key []byte, limit int) int {
-	space := e.dbs[db].space
-	obj, _ := space.Mutate(key, e.index)
-	n := obj.(*value.Stream).ForgetDue(e.clockMs, limit)
+func (x *expiry) forgetSent(db int, key []byte, limit int) int {
+	space := x.data.dbs[db].space
+	obj, _ := space.Mutate(key, x.entry.index)
+	n := obj.(*value.Stream).ForgetDue(x.entry.clockMs, limit)
 	space.PartsChanged(key)
 	return n
 }
 
 // expireFields removes at most limit fields of a hash that are past their deadline, and the key if
 // no field is left. It returns how many it removed. REQUIRES: there is such a field.
-func (e *Engine) expireFields(db int, key []byte, limit int) int {
-	space := e.dbs[db].space
-	e.removals++
-	obj, _ := space.Mutate(key, e.index)
-	h := e.works[0].Hash(record{}, true, obj)
-	n := h.DeleteDue(e.clockMs, limit, func(field []byte) {
-		if e.feed.on {
-			e.feed.send(db, "HDEL", key, field)
+func (x *expiry) expireFields(db int, key []byte, limit int) int {
+	space := x.data.dbs[db].space
+	x.removals++
+	obj, _ := space.Mutate(key, x.entry.index)
+	h := x.work.Hash(record{}, true, obj)
+	n := h.DeleteDue(x.entry.clockMs, limit, func(field []byte) {
+		if x.feed.on {
+			x.feed.send(db, "HDEL", key, field)
 		}
 	})
-	e.notify(db, NotifyHash, "hexpired", key)
+	x.events.notify(db, NotifyHash, "hexpired", key)
 	if h.Stored().Len > 0 {
 		space.PartsChanged(key)
 		return n
 	}
-	space.Delete(key, e.index)
-	e.notify(db, NotifyGeneric, "del", key)
+	space.Delete(key, x.entry.index)
+	x.events.notify(db, NotifyGeneric, "del", key)
 	return n
 }
 
 // expired counts a key that was removed because of its deadline, and notifies the listener and blocked calls.
-func (e *Engine) expired(db int, key []byte) {
-	if e.level >= 2 && e.blocked.len() > 0 {
-		e.blocked.signal(db, key)
+func (x *expiry) expired(db int, key []byte) {
+	if x.entry.level >= 2 && x.blocked.len() > 0 {
+		x.blocked.signal(db, key)
 	}
-	e.stats.expired++
-	e.removals++
-	e.notify(db, NotifyExpired, "expired", key)
+	x.stats.expired++
+	x.removals++
+	x.events.notify(db, NotifyExpired, "expired", key)
 }
 
 // Deadline returns the earliest time at which a key or field expires or a blocked call times out.
 // This takes effect with the next entry after that time, so one must be proposed, without
 // data if there is nothing else.
-func (e *Engine) Deadline() (unixMs int64, ok bool) {
-	if e.protected {
-		return e.deadlineFollowing()
+func (e *Engine) Deadline() (unixMs int64, ok bool) { return e.expiry.deadline() }
+
+func (x *expiry) deadline() (unixMs int64, ok bool) {
+	if x.source.protected {
+		return x.deadlineFollowing()
 	}
-	for i := range e.dbs {
-		if e.dbs[i].space == nil || !e.IsHere(i) {
+	for i := range x.data.dbs {
+		if x.data.dbs[i].space == nil || !x.data.isHere(i) {
 			continue
 		}
-		if ms, has := e.dbs[i].space.NextDeadline(); has && (!ok || ms < unixMs) {
+		if ms, has := x.data.dbs[i].space.NextDeadline(); has && (!ok || ms < unixMs) {
 			unixMs, ok = ms, true
 		}
-		if _, ms, has := e.dbs[i].space.NextPart(); has && (!ok || ms < unixMs) {
+		if _, ms, has := x.data.dbs[i].space.NextPart(); has && (!ok || ms < unixMs) {
 			unixMs, ok = ms, true
 		}
 	}
-	if ms, has := e.blocked.deadline(); has && (!ok || ms < unixMs) {
+	if ms, has := x.blocked.deadline(); has && (!ok || ms < unixMs) {
 		unixMs, ok = ms, true
+	}
+	return unixMs, ok
+}
+
+// deadlineFollowing is Deadline while the cluster follows a source: keys and fields past their deadline stay until the
+// source removes them, and reads stop to find the next ones when an entry sets the time.
+func (x *expiry) deadlineFollowing() (unixMs int64, ok bool) {
+	unixMs, ok = x.blocked.deadline()
+	for i := range x.data.dbs {
+		if x.data.dbs[i].space == nil {
+			continue
+		}
+		if ms, has := x.data.dbs[i].space.NextDeadlineAfter(x.entry.clockMs); has && (!ok || ms < unixMs) {
+			unixMs, ok = ms, true
+		}
 	}
 	return unixMs, ok
 }

@@ -26,7 +26,7 @@ func TestExpiryBacklog(t *testing.T) {
 	before := n.e.Applied()
 	n.nowMs = at
 	n.apply()
-	left := n.e.dbs[0].len() + n.e.dbs[1].len()
+	left := n.e.data.dbs[0].len() + n.e.data.dbs[1].len()
 	if left != keys-dueMax {
 		t.Errorf("%d keys left after one entry, want %d", left, keys-dueMax)
 	}
@@ -54,7 +54,7 @@ func TestExpiryBacklog(t *testing.T) {
 			t.Fatalf("Deadline = %d %v with %d keys left to remove", at, ok, left)
 		}
 		n.apply()
-		left = n.e.dbs[0].len() + n.e.dbs[1].len()
+		left = n.e.data.dbs[0].len() + n.e.data.dbs[1].len()
 	}
 	if _, ok := n.e.Deadline(); ok || n.e.Stats().ExpiredKeys != keys {
 		t.Errorf("a deadline is left, or %d keys counted as expired", n.e.Stats().ExpiredKeys)
@@ -117,8 +117,8 @@ func TestAgesFollowTheClock(t *testing.T) {
 		n.nowMs += 1000
 		n.do(args(fmt.Sprintf("SET k%d 1", i%50)))
 	}
-	if len(n.e.indexTimes.marks) > ageMarksMax {
-		t.Errorf("%d marks", len(n.e.indexTimes.marks))
+	if len(n.e.entry.indexTimes.marks) > ageMarksMax {
+		t.Errorf("%d marks", len(n.e.entry.indexTimes.marks))
 	}
 	n.want("OBJECT IDLETIME k43", ":0")
 	n.want("OBJECT IDLETIME k40", ":3")

@@ -34,6 +34,9 @@ type feed struct {
 	touched  []touched // keys that it has changed
 	keys     []byte    // their names
 	log      FeedLog
+
+	entry *currentEntry
+	data  *dataset
 }
 
 // formerFeed is an ID that the stream had before, and up to where. Each term of the log has its own, as those before may have
@@ -67,24 +70,26 @@ const (
 // Feed adds a wish about the feed.
 func (b *BatchWriter) Feed(w FeedWish) { b.users("feed", string(w), nil, nil) }
 
-func (e *Engine) applyFeed(w FeedWish) {
-	f := &e.feed
-	defer e.setObserved()
+func (f *feed) apply(w FeedWish) {
 	switch {
 	case w == FeedOff:
-		*f = feed{}
+		f.reset()
 		return
 	case !f.on:
-		*f = feed{on: true, id: e.newFeedID(), db: -1, brief: true}
+		f.reset()
+		f.on, f.id, f.db, f.brief = true, f.newID(), -1, true
 	case w != FeedOn:
 		f.append("PING")
 	}
-	f.askedMs, f.brief = e.clockMs, f.brief && w == FeedMove
+	f.askedMs, f.brief = f.entry.clockMs, f.brief && w == FeedMove
 }
 
-// newFeedID draws from a source of its own, as the commands of the entry draw from the entry's.
-func (e *Engine) newFeedID() string {
-	r := rand.New(rand.NewPCG(e.entrySeed, ^e.index))
+// reset turns the feed off, and forgets its stream.
+func (f *feed) reset() { *f = feed{entry: f.entry, data: f.data} }
+
+// newID draws from a source of its own, as the commands of the entry draw from the entry's.
+func (f *feed) newID() string {
+	r := rand.New(rand.NewPCG(f.entry.seed, ^f.entry.index))
 	var id [20]byte
 	for i := range id {
 		id[i] = byte(r.Uint32())
@@ -92,15 +97,14 @@ func (e *Engine) newFeedID() string {
 	return hex.EncodeToString(id[:])
 }
 
-// renewFeed begins another ID, with a new term.
-func (e *Engine) renewFeed() {
-	f := &e.feed
+// renew begins another ID, with a new term.
+func (f *feed) renew() {
 	if !f.on {
 		return
 	}
 	f.former = append(slices.Clone(f.former), formerFeed{f.id, f.log.last}) // a snapshot may have the old list
 	f.former = f.former[max(0, len(f.former)-formerFeedsMax):]
-	f.id = e.newFeedID()
+	f.id = f.newID()
 }
 
 // FeedGoesOn reports whether the log has all that follows an offset of a stream, by any ID that it had.
@@ -137,7 +141,7 @@ func (c *Command) verbatim() *Command { return c.sentBy((*Call).sendsItself) }
 // run runs the command, and tells the feed and the change streams what it has done.
 func (c *Call) run() {
 	switch {
-	case !c.e.observed || !c.applying:
+	case !c.e.events.observed || !c.applying:
 		c.cmd.Do(c)
 		return
 	case c.e.feed.on:
@@ -145,12 +149,12 @@ func (c *Call) run() {
 	default:
 		c.cmd.Do(c)
 	}
-	c.e.addChanges()
+	c.e.changes.addNoted()
 }
 
 func (c *Call) runForFeed() {
 	f := &c.e.feed
-	c.e.sendTouched() // what a script has done before
+	c.e.feed.sendTouched() // what a script has done before
 	f.said = false
 	c.cmd.Do(c)
 	if c.cmd.send != nil && !f.said && len(f.touched) > 0 {
@@ -159,7 +163,7 @@ func (c *Call) runForFeed() {
 	if f.said {
 		f.forgetTouched()
 	}
-	c.e.sendTouched()
+	c.e.feed.sendTouched()
 	f.said = false
 }
 
@@ -237,14 +241,14 @@ func (c *Call) sendsTrim(key []byte, s *value.Stream, t *value.StreamTrim) {
 func (c *Call) sendsValue(key []byte) {
 	if f := &c.e.feed; f.on {
 		f.said = true
-		c.e.sendValue(c.db, key)
+		c.e.feed.sendValue(c.db, key)
 	}
 }
 
 // sendsFunctions sends all libraries, as a change of one is rare.
 func (c *Call) sendsFunctions() {
 	if c.e.feed.on {
-		c.sends("FUNCTION", []byte("RESTORE"), c.e.functionDump(), []byte("FLUSH"))
+		c.sends("FUNCTION", []byte("RESTORE"), c.e.scripts.functionDump(), []byte("FLUSH"))
 	}
 }
 
@@ -266,11 +270,10 @@ func (f *feed) forgetTouched() {
 }
 
 // sendTouched sends the new values of the keys that were changed.
-func (e *Engine) sendTouched() {
-	f := &e.feed
+func (f *feed) sendTouched() {
 	for i := range f.touched {
 		if t := f.touched[i]; !t.isDB() && !f.isRepeated(i) {
-			e.sendValue(t.db, f.key(i))
+			f.sendValue(t.db, f.key(i))
 		}
 	}
 	f.forgetTouched()
@@ -286,10 +289,9 @@ func (f *feed) isRepeated(i int) bool {
 	return next < len(f.touched) && f.touched[i].db == f.touched[next].db && string(f.key(i)) == string(f.key(next))
 }
 
-func (e *Engine) sendValue(db int, key []byte) {
-	f := &e.feed
+func (f *feed) sendValue(db int, key []byte) {
 	rec, found := record{}, false
-	if space := e.dbs[db].space; space != nil {
+	if space := f.data.dbs[db].space; space != nil {
 		rec, found = space.Get(key)
 	}
 	if !found {
@@ -330,10 +332,10 @@ func appendBulkHead(dst []byte, n int) []byte {
 	return append(strconv.AppendInt(append(dst, '$'), int64(n), 10), '\r', '\n')
 }
 
-func (e *Engine) endOperation(atomic bool) {
-	if e.feed.on {
-		e.sendTouched()
-		e.feed.end(atomic)
+func (f *feed) endOperation(atomic bool) {
+	if f.on {
+		f.sendTouched()
+		f.end(atomic)
 	}
 }
 
@@ -429,22 +431,22 @@ func (f *feed) write(b *blockWriter) {
 	b.block(blockFeed, dst, nil)
 }
 
-// restoreFeed reads the block of the feed, if b is at one.
-func (e *Engine) restoreFeed(b *blockReader) {
+// restore reads the block of the feed, if b is at one.
+func (f *feed) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockFeed {
 		return
 	}
 	d := payload{b: b}
-	e.feed = feed{on: true, id: hex.EncodeToString(d.take(20))}
+	f.on, f.id = true, hex.EncodeToString(d.take(20))
 	offset := int64(min(d.uint(), math.MaxInt64/2))
-	e.feed.log.first, e.feed.log.last = offset, offset
-	e.feed.db = int(min(d.uint(), math.MaxInt32)) - 1
-	e.feed.askedMs = int64(d.uint())
+	f.log.first, f.log.last = offset, offset
+	f.db = int(min(d.uint(), math.MaxInt32)) - 1
+	f.askedMs = int64(d.uint())
 	for n := d.count(); n > 0 && b.err == nil; n-- {
-		e.feed.former = append(e.feed.former, formerFeed{hex.EncodeToString(d.take(20)), int64(min(d.uint(), math.MaxInt64/2))})
+		f.former = append(f.former, formerFeed{hex.EncodeToString(d.take(20)), int64(min(d.uint(), math.MaxInt64/2))})
 	}
 	if d.pos < len(b.payload) {
-		e.feed.brief = d.uint() != 0
+		f.brief = d.uint() != 0
 	}
 	d.done()
 	b.next()

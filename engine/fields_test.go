@@ -153,8 +153,8 @@ func TestFieldsAgainstMap(t *testing.T) {
 			t.Fatalf("command %d: the engines differ", i)
 		}
 	}
-	if held.Release(); n.e.dbs[0].len() != len(m.hashes) {
-		t.Errorf("%d keys, want %d", n.e.dbs[0].len(), len(m.hashes))
+	if held.Release(); n.e.data.dbs[0].len() != len(m.hashes) {
+		t.Errorf("%d keys, want %d", n.e.data.dbs[0].len(), len(m.hashes))
 	}
 }
 

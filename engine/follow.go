@@ -24,6 +24,34 @@ import (
 // lead. They have an effect only if the stream was applied exactly up to there. So an entry of unknown outcome can be
 // proposed again, and a leader that was replaced does no harm.
 
+// source is the server whose commands the engine takes: a Redis, or the shard from which a database moves here.
+type source struct {
+	state Following
+
+	// While the cluster follows a Redis, these are set but for the commands of that.
+	protected bool // writes are refused
+	copying   bool // and so are reads
+
+	obeys bool // the commands come from a server that has run them, and may have forms that are errors for clients
+
+	runner sourceRunner
+
+	entry   *currentEntry
+	data    *dataset
+	blocked *blockedCalls
+	once    *once
+	moves   *moves
+	events  *events
+}
+
+// sourceRunner runs commands for a source.
+type sourceRunner interface {
+	// applyFromSource applies the operations of the entry after op.
+	applyFromSource(r *batchReader, sink Sink, op int)
+	// flushForCopy removes all keys and functions.
+	flushForCopy()
+}
+
 // Following is what the cluster is a replica of.
 type Following struct {
 	Host string
@@ -73,14 +101,14 @@ const (
 
 // Following returns what the cluster is a replica of.
 func (e *Engine) Following() Following {
-	if e.following.Move != 0 {
+	if e.source.state.Move != 0 {
 		return Following{}
 	}
-	return e.following
+	return e.source.state
 }
 
 // Followed is Following, or the database that is moving here.
-func (e *Engine) Followed() Following { return e.following }
+func (e *Engine) Followed() Following { return e.source.state }
 
 // Follow adds REPLICAOF; no host: NO ONE. A power cut must not make the cluster a replica again whose clients write here since.
 func (b *BatchWriter) Follow(host string, port int) {
@@ -214,39 +242,40 @@ const errSeveralShards Error = "ERR REPLICAOF works while all databases are on o
 // Detach makes the state one for another cluster: it follows no source, no replica of the old one can go on here, and there are
 // no other shards.
 func (e *Engine) Detach() {
-	if f := &e.following; f.Move != 0 && !f.MustArrive { // the other shard has it all
-		e.dbs[f.Into].space = nil
+	if f := &e.source.state; f.Move != 0 && !f.MustArrive { // the other shard has it all
+		e.data.dbs[f.Into].space = nil
 	}
-	e.join()
-	e.following, e.feed, e.owned = Following{}, feed{}, ownership{}
-	e.common = common{changed: e.applied}
-	e.setObserved()
-	e.protect()
+	e.data.join()
+	e.source.state, e.data.owned = Following{}, ownership{}
+	e.feed.reset()
+	e.shared.taken, e.shared.changed, e.shared.flushed = 0, e.entry.applied, 0
+	e.events.setObserved()
+	e.source.protect()
 }
 
-func (e *Engine) applyFollow(r *batchReader, sink Sink, op int) {
-	f := &e.following
+func (s *source) apply(r *batchReader, sink Sink, op int) {
+	f := &s.state
 	what := byte(0)
 	if r.more() {
 		what = r.kind()
 	}
-	if e.obeys != (what == followMessage) {
+	if s.obeys != (what == followMessage) {
 		r.fail("a change of what is followed among the source's commands")
 		return
 	}
 	if what == followMessage {
-		if m := (Message{r.uint() != 0, r.bytes(), r.bytes()}); r.err == nil && e.publish != nil {
-			e.publish(m)
+		if m := (Message{r.uint() != 0, r.bytes(), r.bytes()}); r.err == nil && s.events.publish != nil {
+			s.events.publish(m)
 		}
 		return
 	}
 	if what == followSource {
 		switch port, host := int(r.uint()), string(r.bytes()); {
 		case r.err != nil:
-		case host != "" && (f.Move != 0 || e.owned.isPartial()):
+		case host != "" && (f.Move != 0 || s.data.owned.isPartial()):
 			sink.Reply(op).Err(errSeveralShards)
 		default:
-			e.setSource(host, port, sink)
+			s.set(host, port, sink)
 			sink.Reply(op).OK()
 		}
 		return
@@ -254,15 +283,15 @@ func (e *Engine) applyFollow(r *batchReader, sink Sink, op int) {
 	if what == followData {
 		if began, before, after, db := r.fixed(), int64(r.fixed()), int64(r.fixed()), int(r.fixed()); r.err == nil && f.isAt(began, before) {
 			f.Offset, f.DB = after, db
-			e.applyFromSource(r, sink, op)
+			s.runner.applyFromSource(r, sink, op)
 		}
 	} else {
-		e.applyStep(r, what, sink)
+		s.applyStep(r, what, sink)
 	}
 	if r.err == nil {
 		r.pos = len(r.data) // what is left is of another source, or was applied before
 	}
-	e.protect()
+	s.protect()
 }
 
 // isAt reports whether what comes next begins at an offset.
@@ -275,8 +304,8 @@ func (f *Following) isCurrent(began uint64) bool {
 }
 
 // applyStep applies what the connection to the source proposes besides data.
-func (e *Engine) applyStep(r *batchReader, what byte, sink Sink) {
-	f, began := &e.following, r.uint()
+func (s *source) applyStep(r *batchReader, what byte, sink Sink) {
+	f, began := &s.state, r.uint()
 	records, after, text := int64(0), int64(0), ""
 	if what == followCopied || what == followArrived {
 		records, after = int64(r.uint()), int64(r.uint())
@@ -289,102 +318,101 @@ func (e *Engine) applyStep(r *batchReader, what byte, sink Sink) {
 		r.fail("a change of what is followed")
 	case r.err != nil || !f.isCurrent(began):
 	case what == followCopy:
-		e.beginCopy(sink)
+		s.beginCopy(sink)
 	case what == followCopied && f.isAt(began, records) && f.Copying:
 		f.Copying, f.ID, f.Offset = false, text, after // and DB is what the copy's last data said
 	case what == followID:
-		f.ID, f.Began = text, e.index
+		f.ID, f.Began = text, s.entry.index
 	case what == followFault:
 		f.Fault = text
 	case what == followEnd && f.Move == 0:
-		e.stopFollowing()
+		s.stop()
 	case what == followArrived && f.isAt(began, records) && f.Move != 0 && !f.Copying:
-		e.arrive(after)
+		s.moves.arrive(after)
 	}
 }
 
-// setSource begins to follow a server. If there is none, what has been received from the last one is applied first.
-func (e *Engine) setSource(host string, port int, sink Sink) {
-	f := &e.following
+// set begins to follow a server. If there is none, what has been received from the last one is applied first.
+func (s *source) set(host string, port int, sink Sink) {
+	f := &s.state
 	switch {
 	case f.Move != 0: // NO ONE has nothing to end
 		return
 	case host != "":
 		switch {
 		case f.Fault != "": // only a full copy leads past it
-			*f = Following{Host: host, Port: port, Began: e.index, Copying: f.Copying}
+			*f = Following{Host: host, Port: port, Began: s.entry.index, Copying: f.Copying}
 		case f.Host != host || f.Port != port || f.Ending: // another server may have the same stream: it was a replica of the last one
-			*f = Following{Host: host, Port: port, Began: e.index, ID: f.ID, Offset: f.Offset, DB: f.DB, Copying: f.Copying}
+			*f = Following{Host: host, Port: port, Began: s.entry.index,
+				ID: f.ID, Offset: f.Offset, DB: f.DB, Copying: f.Copying}
 		}
-		e.unblockAll(sink)
+		s.blocked.endAll(sink)
 	case f.Fault != "":
-		e.stopFollowing()
+		s.stop()
 	case f.Began != 0:
 		f.Ending = true
 	}
-	e.protect()
+	s.protect()
 }
 
-// stopFollowing makes the cluster one of its own. Replies that the source has kept for ONCE are not here, so its sessions end.
-func (e *Engine) stopFollowing() {
-	e.following = Following{}
-	e.endSessions()
+// stop makes the cluster one of its own. Replies that the source has kept for ONCE are not here, so its sessions end.
+func (s *source) stop() {
+	s.state = Following{}
+	s.once.endSessions()
 }
 
 // beginCopy removes all that a copy brings.
-func (e *Engine) beginCopy(sink Sink) {
-	f := &e.following
-	f.Began, f.ID, f.Offset, f.DB, f.Copying, f.Fault = e.index, "", 0, 0, true, ""
+func (s *source) beginCopy(sink Sink) {
+	f := &s.state
+	f.Began, f.ID, f.Offset, f.DB, f.Copying, f.Fault = s.entry.index, "", 0, 0, true, ""
 	if f.Move != 0 {
-		e.empty(f.Into)
+		s.moves.empty(f.Into)
 		return
 	}
-	e.unblockAll(sink)
-	e.protected = false
+	s.blocked.endAll(sink)
+	s.protected = false
+	s.runner.flushForCopy()
+}
+
+// flushForCopy implements sourceRunner.
+func (e *Engine) flushForCopy() {
 	e.execute(0, [][]byte{[]byte("flushall")}, Discard, true)
 	e.execute(0, [][]byte{[]byte("function"), []byte("flush")}, Discard, true)
 }
 
 // protect refuses the writes of clients if there is a source.
-func (e *Engine) protect() {
-	f := &e.following
-	e.protected, e.copying = f.Began != 0 && f.Move == 0, f.Copying && f.Move == 0
-	e.dueMs, e.obeys = e.clockMs, false
+func (s *source) protect() {
+	f := &s.state
+	s.protected, s.copying = f.Began != 0 && f.Move == 0, f.Copying && f.Move == 0
+	s.entry.dueMs, s.obeys = s.entry.clockMs, false
 }
 
 // refuses returns why a command of a client can't run while the cluster follows a source; "": it can.
-func (e *Engine) refuses(cmd *Command) Error {
+func (s *source) refuses(cmd *Command) Error {
 	switch {
 	case cmd.Flags&Write != 0:
 		return ErrReadOnly
-	case e.copying:
+	case s.copying:
 		return ErrCopying
 	}
 	return ""
 }
 
-// unblockAll ends all blocked calls: other clients don't add elements any more.
-func (e *Engine) unblockAll(sink Sink) {
-	for len(e.blocked.origins) > 0 {
-		e.dropOrigin(e.blocked.origins[0].id, sink)
-	}
-}
-
 // applyFromSource applies the rest of the entry. A command that fails shows that the source has something that is
 // different here: it ends the entry, and the cluster goes no further until REPLICAOF is called again.
 func (e *Engine) applyFromSource(r *batchReader, sink Sink, op int) {
-	s := &sourceSink{Sink: sink, e: e}
-	e.protected, e.copying, e.dueMs, e.obeys = false, false, 0, true
+	s := &sourceSink{Sink: sink, call: &e.write}
+	e.source.protected, e.source.copying, e.entry.dueMs, e.source.obeys = false, false, 0, true
 	for op++; s.fault == "" && (e.prefetched.waiting() || r.more()); op++ {
 		e.applyOp(r, s, op)
 		if len(e.blocked.ready) > 0 {
 			e.serve(sink)
 		}
-		e.mayPause(true)
+		e.pauses.ifDue(true)
 	}
 	if s.fault != "" {
 		e.prefetched.drop()
-		e.following.Fault, e.following.ID = s.fault, ""
+		e.source.state.Fault, e.source.state.ID = s.fault, ""
 	}
 }
 
@@ -392,7 +420,7 @@ func (e *Engine) applyFromSource(r *batchReader, sink Sink, op int) {
 type sourceSink struct {
 	Sink
 	discard
-	e     *Engine
+	call  *Call // that replies
 	fault string
 }
 
@@ -405,24 +433,9 @@ func (s *sourceSink) Err(fault Error) {
 		return
 	}
 	s.fault = "a command of the source failed: " + string(fault)
-	if args := s.e.write.Args; len(args) > 1 {
+	if args := s.call.Args; len(args) > 1 {
 		s.fault = fmt.Sprintf("%s of the source failed for %q: %s", strings.ToUpper(string(cut(args[0], NameMax))), cut(args[1], 64), fault)
 	}
-}
-
-// deadlineFollowing is Deadline while the cluster follows a source: keys and fields past their deadline stay until the
-// source removes them, and reads stop to find the next ones when an entry sets the time.
-func (e *Engine) deadlineFollowing() (unixMs int64, ok bool) {
-	unixMs, ok = e.blocked.deadline()
-	for i := range e.dbs {
-		if e.dbs[i].space == nil {
-			continue
-		}
-		if ms, has := e.dbs[i].space.NextDeadlineAfter(e.clockMs); has && (!ok || ms < unixMs) {
-			unixMs, ok = ms, true
-		}
-	}
-	return unixMs, ok
 }
 
 func (f *Following) write(b *blockWriter) {
@@ -448,8 +461,8 @@ func appendBool(dst []byte, is bool) []byte {
 	return append(dst, 0)
 }
 
-// restoreFollowing reads the block of Following, if b is at one.
-func (e *Engine) restoreFollowing(b *blockReader) {
+// restore reads the block of Following, if b is at one.
+func (s *source) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockFollowing {
 		return
 	}
@@ -462,8 +475,8 @@ func (e *Engine) restoreFollowing(b *blockReader) {
 	if d.pos < len(b.payload) {
 		f.Move, f.Into, f.MustArrive = d.uint(), int(d.uint()), d.uint() != 0
 	}
-	e.following = f
-	e.protect()
+	s.state = f
+	s.protect()
 	d.done()
 	b.next()
 }

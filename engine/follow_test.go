@@ -150,13 +150,13 @@ func TestSourceDecidesWhatExpires(t *testing.T) {
 	n.want("GET kept", "$1 2")
 	n.want("HGET h f", "$1 1")
 	n.want("HGET h g", "$-1")
-	if n.e.dbs[0].len() != 4 {
-		t.Errorf("%d keys are there, want all 4", n.e.dbs[0].len())
+	if n.e.data.dbs[0].len() != 4 {
+		t.Errorf("%d keys are there, want all 4", n.e.data.dbs[0].len())
 	}
 	n.leave()
 	n.apply()
-	if n.e.dbs[0].len() != 2 {
-		t.Errorf("%d keys are there after REPLICAOF NO ONE, want 2", n.e.dbs[0].len())
+	if n.e.data.dbs[0].len() != 2 {
+		t.Errorf("%d keys are there after REPLICAOF NO ONE, want 2", n.e.data.dbs[0].len())
 	}
 	n.want("HLEN h", ":2")
 }
@@ -202,7 +202,8 @@ func TestFollowingIsInTheSnapshot(t *testing.T) {
 		step()
 		before := snapshotBytes(t, n.e)
 		e := mustRestore(t, before)
-		if e.Following() != n.e.Following() || e.protected != n.e.protected || e.copying != n.e.copying || !bytes.Equal(snapshotBytes(t, e), before) {
+		if e.Following() != n.e.Following() || e.source.protected != n.e.source.protected ||
+			e.source.copying != n.e.source.copying || !bytes.Equal(snapshotBytes(t, e), before) {
 			t.Errorf("%+v was stored, %+v restored", n.e.Following(), e.Following())
 		}
 		n.e = e

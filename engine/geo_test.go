@@ -20,7 +20,7 @@ func TestGeoSearchAgainstEveryPoint(t *testing.T) {
 		}
 		n.do(args(fmt.Sprintf("GEOADD g %v %v p%d", p.lon, p.lat, i)))
 	}
-	rec, found := n.e.dbs[0].space.Get([]byte("g"))
+	rec, found := n.e.data.dbs[0].space.Get([]byte("g"))
 	s := value.ReadZset(rec, found)
 	for range 300 {
 		g := geoSearch{unit: 1, area: geoArea{center: geoPoint{r.Float64()*360 - 180, r.Float64()*170 - 85}}}

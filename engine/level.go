@@ -29,25 +29,26 @@ const Level = 3
 func LevelBatch(level int) []byte { return []byte{byte(level)} }
 
 // raise checks a batch's level, and uses it from now on.
-func (e *Engine) raise(r *batchReader) {
+func (en *currentEntry) raise(r *batchReader) {
 	switch {
-	case r.level > e.opt.Level:
-		r.fail(e.tooNew(r.level))
-	case r.level > e.level:
-		e.level = r.level
+	case r.level > en.levelMax:
+		r.fail(en.tooNew(r.level))
+	case r.level > en.level:
+		en.level = r.level
 	}
 }
 
-func (e *Engine) tooNew(level int) string {
-	return fmt.Sprintf("its level is %d, and this version of the program knows %d: install the newer one again", level, e.opt.Level)
+func (en *currentEntry) tooNew(level int) string {
+	return fmt.Sprintf("its level is %d, and this version of the program knows %d: install the newer one again",
+		level, en.levelMax)
 }
 
 // Level returns the highest level that a batch has had.
-func (e *Engine) Level() int { return e.level }
+func (e *Engine) Level() int { return e.entry.level }
 
 // lookup finds a command that is in use by its name in any case.
-func (e *Engine) lookup(name []byte) *Command {
-	if cmd := Lookup(name); cmd != nil && cmd.level <= e.level {
+func (en *currentEntry) lookup(name []byte) *Command {
+	if cmd := Lookup(name); cmd != nil && cmd.level <= en.level {
 		return cmd
 	}
 	return nil

@@ -25,7 +25,7 @@ func TestOlderVersionStops(t *testing.T) {
 	if _, err := Restore(Options{Level: 2}, bytes.NewReader(data)); !errors.Is(err, ErrSnapshot) || !strings.Contains(err.Error(), reason) {
 		t.Errorf("the snapshot: %v", err)
 	}
-	if again, err := Restore(Options{Level: 3}, bytes.NewReader(data)); err != nil || again.level != 3 {
+	if again, err := Restore(Options{Level: 3}, bytes.NewReader(data)); err != nil || again.entry.level != 3 {
 		t.Errorf("the snapshot, with the newer version: %v", err)
 	}
 }

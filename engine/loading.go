@@ -10,13 +10,13 @@ import (
 // a later command of its log. EndLoading sets the time once all is there.
 
 // BeginLoading makes the engine take commands as a server has written them to its log.
-func (e *Engine) BeginLoading() { e.loading, e.obeys = true, true }
+func (e *Engine) BeginLoading() { e.data.loading, e.source.obeys = true, true }
 
 // LoadRDB takes the values of an RDB file, as one entry. each gets every record first, and says whether it is a key to be taken.
 // background starts what reads the file meanwhile.
 func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()), each func(r *value.RDBRecord) (take bool, err error)) error {
-	e.level = e.opt.Level
-	e.begin(Entry{Index: e.applied + 1, Term: 1, Seed: seed})
+	e.entry.level = e.opt.Level
+	e.begin(Entry{Index: e.entry.applied + 1, Term: 1, Seed: seed})
 	e.write.cmd = Lookup([]byte("restore"))
 	err := f.EachParsed(&e.config, background, func(records []value.RDBRecord) error {
 		for i := range records {
@@ -33,16 +33,16 @@ func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
 		}
 		return nil
 	})
-	e.applied = e.index
+	e.entry.applied = e.entry.index
 	return err
 }
 
 func (e *Engine) loadRecord(r *value.RDBRecord) error {
-	if r.DB >= len(e.dbs) {
-		return fmt.Errorf("key %q is in database %d, and there are %d", r.Key, r.DB, len(e.dbs))
+	if r.DB >= len(e.data.dbs) {
+		return fmt.Errorf("key %q is in database %d, and there are %d", r.Key, r.DB, len(e.data.dbs))
 	}
-	if e.dbs[r.DB].space == nil {
-		e.space(r.DB).Expect(r.Keys)
+	if e.data.dbs[r.DB].space == nil {
+		e.data.space(r.DB).Expect(r.Keys)
 	}
 	c := &e.write
 	*c = Call{Reply: Discard, e: e, cmd: c.cmd, db: r.DB, applying: true}
@@ -65,11 +65,11 @@ func (e *Engine) prefetchRecords(records []value.RDBRecord) {
 
 // EndLoading sets the time.
 func (e *Engine) EndLoading(unixMs int64) {
-	e.clockMs, e.loading, e.obeys = unixMs, false, false
-	for db := range e.dbs {
-		if space := e.dbs[db].space; space != nil {
+	e.entry.clockMs, e.data.loading, e.source.obeys = unixMs, false, false
+	for db := range e.data.dbs {
+		if space := e.data.dbs[db].space; space != nil {
 			space.SortLater(false)
 		}
 	}
-	e.indexTimes = indexTimes{marks: []ageMark{{index: 1, unixMs: unixMs}}}
+	e.entry.indexTimes = indexTimes{marks: []ageMark{{index: 1, unixMs: unixMs}}}
 }

@@ -22,6 +22,14 @@ import (
 // first write. That costs as much as two short scripts. So a script that has always ended soon
 // gets its savepoint only when its budget is spent, and what it wrote before that stays.
 
+// longScripts is how the engine asks the node about long scripts.
+type longScripts struct {
+	decide func(s LongScript, ended bool) Verdict // OnLong
+	undo   func(undone bool)                      // OnUndo
+	budget int                                    // steps of a script that is not long; 0: the usual
+	count  int                                    // of long scripts in the current entry
+}
+
 // LongScript names a script that has spent its budget: the N-th of an entry, from 0 on.
 type LongScript struct {
 	Entry uint64
@@ -45,7 +53,7 @@ const (
 // Undecided, and at its end, when it must not be. Without such a function, scripts end when they have
 // spent their budget. That has so many steps on all nodes; 0: ten million.
 func (e *Engine) OnLong(steps int, f func(s LongScript, ended bool) Verdict) {
-	e.budget, e.decide = steps, f
+	e.long.budget, e.long.decide = steps, f
 }
 
 // ReadDecision returns the decision in an entry's data, if that is what the entry is for.
@@ -79,7 +87,7 @@ type savepoint struct {
 	keys     *Snapshot
 	micros   int64
 	ready    int    // len(blockedCalls.ready)
-	removals uint64 // Engine.removals
+	removals uint64 // expiry.removals
 	written  bool   // the script has written since
 	commands int    // bytes of the feed
 	count    int
@@ -88,49 +96,49 @@ type savepoint struct {
 }
 
 func (e *Engine) save() *savepoint {
-	p := &savepoint{keys: &Snapshot{level: e.level, seed: e.config.Seed, changesEndedMs: e.changesEndedMs}, micros: e.lastMicros, ready: len(e.blocked.ready), removals: e.removals}
-	p.keys.dbs, p.locks = e.snapshotDBs(), e.locks.copy()
+	p := &savepoint{micros: e.entry.lastMicros, ready: len(e.blocked.ready), removals: e.expiry.removals}
+	p.keys = &Snapshot{level: e.entry.level, seed: e.config.Seed, changesEndedMs: e.changes.endedMs}
+	p.keys.dbs, p.locks = e.data.snapshot(), e.locks.copy()
 	p.commands, p.count, p.feedDB = len(e.feed.commands), e.feed.count, e.feed.db
-	if e.undo != nil {
-		e.undo(false)
+	if e.long.undo != nil {
+		e.long.undo(false)
 	}
 	return p
 }
 
 // restore brings back what the savepoint has. It may be suspended.
 func (e *Engine) restore(p *savepoint) {
-	e.lastMicros, e.rng, e.locks = p.micros, nil, p.locks
+	e.entry.lastMicros, e.entry.rng, e.locks = p.micros, nil, p.locks
 	for _, k := range e.blocked.ready[p.ready:] {
 		delete(e.blocked.readySet, k)
 	}
 	e.blocked.ready = e.blocked.ready[:p.ready]
 	e.feed.commands, e.feed.count, e.feed.db = e.feed.commands[:p.commands], p.count, p.feedDB
-	if e.undo != nil {
-		e.undo(true)
+	if e.long.undo != nil {
+		e.long.undo(true)
 	}
-	if !p.written && p.removals == e.removals {
+	if !p.written && p.removals == e.expiry.removals {
 		return
 	}
-	var b pausingBuffer
-	b.e = e
+	b := pausingBuffer{pauses: &e.pauses}
 	_, err := p.keys.WriteTo(&b)
 	if err == nil {
-		clear(e.dbs) // their memory may be needed
+		clear(e.data.dbs) // their memory may be needed
 		p.keys.Release()
 		var old *Engine
 		if old, err = Restore(e.opt, &b); err == nil {
-			e.dbs, e.changesEndedMs = old.dbs, old.changesEndedMs
-			e.setObserved()
+			e.data.dbs, e.changes.endedMs = old.data.dbs, old.changes.endedMs
+			e.events.setObserved()
 		}
 	}
 	if err != nil {
-		e.reader.err = err // the node stops
+		e.entry.reader.err = err // the node stops
 	}
 }
 
 // pausingBuffer lets the entry be suspended while a snapshot is written and read.
 type pausingBuffer struct {
-	e      *Engine
+	pauses *pauses
 	blocks []*bytes.Buffer
 }
 
@@ -140,7 +148,7 @@ func (b *pausingBuffer) Write(p []byte) (int, error) {
 	if n := len(b.blocks); n == 0 || b.blocks[n-1].Len() >= pausingBlock {
 		b.blocks = append(b.blocks, &bytes.Buffer{})
 	}
-	b.e.pauseNow()
+	b.pauses.now()
 	return b.blocks[len(b.blocks)-1].Write(p)
 }
 
@@ -152,19 +160,13 @@ func (b *pausingBuffer) Read(p []byte) (int, error) {
 	if len(b.blocks) == 0 {
 		return 0, io.EOF
 	}
-	b.e.pauseNow()
+	b.pauses.now()
 	return b.blocks[0].Read(p)
-}
-
-func (e *Engine) pauseNow() {
-	if e.pause != nil {
-		e.pause(false)
-	}
 }
 
 // OnUndo sets a function that is called with false at a savepoint, and with true when all since then is
 // undone: events and messages, too.
-func (e *Engine) OnUndo(f func(undone bool)) { e.undo = f }
+func (e *Engine) OnUndo(f func(undone bool)) { e.long.undo = f }
 
 // RunsFunction reports whether the script that is being applied is a function of a library.
 func (e *Engine) RunsFunction() bool {
@@ -178,8 +180,8 @@ func (e *Engine) RunningScript() (number uint64, running bool) {
 
 // Unbounded implements lua.Host.
 func (h *scriptHost) Unbounded() (steps int, unbounded bool) {
-	if e := h.caller.e; e.level >= 2 && e.decide != nil {
-		return e.budget, true
+	if e := h.caller.e; e.entry.level >= 2 && e.long.decide != nil {
+		return e.long.budget, true
 	}
 	return 0, false
 }
@@ -187,7 +189,7 @@ func (h *scriptHost) Unbounded() (steps int, unbounded bool) {
 // beforeWrite takes the savepoint before the script's first write, unless it will end soon.
 func (h *scriptHost) beforeWrite() {
 	if h.saved == nil {
-		if _, unbounded := h.Unbounded(); h.caller.e.soon || !unbounded {
+		if _, unbounded := h.Unbounded(); h.caller.e.entry.soon || !unbounded {
 			h.partly = true
 			return
 		}
@@ -203,8 +205,8 @@ func (h *scriptHost) Long() {
 		h.caller.long = true
 		return
 	}
-	h.long = &LongScript{Entry: e.index, N: e.longScripts}
-	e.longScripts++
+	h.long = &LongScript{Entry: e.entry.index, N: e.long.count}
+	e.long.count++
 	if h.saved == nil {
 		h.saved = e.save()
 	}
@@ -215,11 +217,11 @@ func (h *scriptHost) Pause() (stopped string) {
 	if !h.caller.applying {
 		return h.tooLong()
 	}
-	h.caller.e.pauseNow()
+	h.caller.e.pauses.now()
 	if h.long == nil {
 		return ""
 	}
-	return h.stopped(h.caller.e.decide(*h.long, false))
+	return h.stopped(h.caller.e.long.decide(*h.long, false))
 }
 
 // tooLong ends the script of a read that has spent its budget.
@@ -238,7 +240,7 @@ func (h *scriptHost) Ended() (stopped string) {
 	if h.undone != "" {
 		return h.undone
 	}
-	return h.stopped(h.caller.e.decide(*h.long, true))
+	return h.stopped(h.caller.e.long.decide(*h.long, true))
 }
 
 // stopped undoes the script if that is the verdict, and returns why.
@@ -290,15 +292,15 @@ func (e *Engine) EndsSoon(cmd *Command, args [][]byte) bool {
 	if cmd.Flags&CatScripting == 0 || len(args) < 2 {
 		return true
 	}
-	if e.level < 2 {
+	if e.entry.level < 2 {
 		return false
 	}
-	return e.scripting.soon[e.scriptKey(cmd, args)] >= soonRuns
+	return e.scripting.soon[e.scripting.scriptKey(cmd, args)] >= soonRuns
 }
 
 // scriptKey returns the script that a command runs; zero if there is none.
-func (e *Engine) scriptKey(cmd *Command, args [][]byte) (k soonKey) {
-	script, function := e.findScript(cmd, args)
+func (s *scripting) scriptKey(cmd *Command, args [][]byte) (k soonKey) {
+	script, function := s.findScript(cmd, args)
 	if script != nil {
 		k.program = script.program
 	}
@@ -310,17 +312,17 @@ func (e *Engine) scriptKey(cmd *Command, args [][]byte) (k soonKey) {
 
 // findScript returns the script that a command runs, and its function if it is a library; nil if there is
 // none.
-func (e *Engine) findScript(cmd *Command, args [][]byte) (*compiled, *lua.FunctionInfo) {
+func (s *scripting) findScript(cmd *Command, args [][]byte) (*compiled, *lua.FunctionInfo) {
 	switch cmd.runs {
 	case scriptBySource:
-		return e.scriptOf(args[1]), nil
+		return s.scriptOf(args[1]), nil
 	case scriptBySHA:
-		if body, found := e.scripts.body(string(bytes.ToLower(args[1]))); found {
-			return e.compileScript(body), nil
+		if body, found := s.scripts.body(string(bytes.ToLower(args[1]))); found {
+			return s.compileScript(body), nil
 		}
 	case scriptByFunction:
-		if l := e.scripts.functions[string(bytes.ToLower(args[1]))]; l != nil {
-			return e.compileLibrary(l.code), l.function(string(args[1]))
+		if l := s.scripts.functions[string(bytes.ToLower(args[1]))]; l != nil {
+			return s.compileLibrary(l.code), l.function(string(args[1]))
 		}
 	}
 	return nil, nil
@@ -329,13 +331,17 @@ func (e *Engine) findScript(cmd *Command, args [][]byte) (*compiled, *lua.Functi
 // ChangesNoData reports whether a command that goes through the log loads a script, or runs one that declares
 // that it writes nothing.
 func (e *Engine) ChangesNoData(cmd *Command, args [][]byte) bool {
+	return e.scripting.changesNoData(cmd, args)
+}
+
+func (s *scripting) changesNoData(cmd *Command, args [][]byte) bool {
 	if cmd.Flags&CatScripting == 0 || cmd.Flags&Write != 0 || len(args) < 2 {
 		return false
 	}
 	if cmd.IsSub() {
 		return true
 	}
-	script, function := e.findScript(cmd, args)
+	script, function := s.findScript(cmd, args)
 	if function != nil {
 		return slices.Contains(function.Flags, noWrites)
 	}
@@ -345,14 +351,18 @@ func (e *Engine) ChangesNoData(cmd *Command, args [][]byte) bool {
 // ReadsThroughLog reports whether a read goes through the log: to cache its script on every node, for
 // EVALSHA_RO, or because the script took long the last time.
 func (e *Engine) ReadsThroughLog(cmd *Command, args [][]byte) bool {
+	return e.scripting.readsThroughLog(cmd, args)
+}
+
+func (s *scripting) readsThroughLog(cmd *Command, args [][]byte) bool {
 	if cmd.Flags&ReadOnly == 0 || cmd.Flags&CatScripting == 0 || len(args) < 2 {
 		return false
 	}
 	if cmd.source != 0 {
-		script := e.scriptOf(args[cmd.source])
-		if _, known := e.scripts.body(script.sha); !known && script.fault == "" {
+		script := s.scriptOf(args[cmd.source])
+		if _, known := s.scripts.body(script.sha); !known && script.fault == "" {
 			return true
 		}
 	}
-	return len(e.scripting.soon) > 0 && e.scripting.soon[e.scriptKey(cmd, args)] == wasLong
+	return len(s.soon) > 0 && s.soon[s.scriptKey(cmd, args)] == wasLong
 }

@@ -168,8 +168,8 @@ func TestAgainstMap(t *testing.T) {
 		if r.IntN(5000) == 0 {
 			n.e = mustRestore(t, snapshotBytes(t, n.e))
 		}
-		if n.e.Maintain(5); len(m.keys) != n.e.dbs[0].len() {
-			t.Fatalf("command %d: %d keys, want %d", i, n.e.dbs[0].len(), len(m.keys))
+		if n.e.Maintain(5); len(m.keys) != n.e.data.dbs[0].len() {
+			t.Fatalf("command %d: %d keys, want %d", i, n.e.data.dbs[0].len(), len(m.keys))
 		}
 	}
 }

@@ -31,6 +31,12 @@ type once struct {
 	last   int64     // the last order
 	newest int64     // the time in the last ID that was given
 	ended  sessionID // sessions up to this one have ended, if nothing is known of them
+
+	scratch []byte // for the value of a call
+
+	opt    *Options
+	config *value.Config
+	entry  *currentEntry
 }
 
 // sessionID is a time in microseconds and a random number, both with the highest byte first. Later sessions have higher ones.
@@ -52,6 +58,11 @@ type onceRun struct {
 	hash  xxh3.Hasher
 	reply keptReply
 	inner Call
+
+	withoutEffect bool // the last script was undone, or refused before it wrote anything
+
+	once     *once
+	promises *promises
 }
 
 func callKey(session sessionID, number uint64) []byte {
@@ -112,9 +123,9 @@ func (o *once) bytes() int {
 	return spaceUsed(o.calls)
 }
 
-func (e *Engine) beginOnce() {
-	if e.once.calls == nil {
-		e.once.calls, e.once.sessions = keyspace.New(e.config.Seed), keyspace.New(e.config.Seed)
+func (o *once) begin() {
+	if o.calls == nil {
+		o.calls, o.sessions = keyspace.New(o.config.Seed), keyspace.New(o.config.Seed)
 	}
 }
 
@@ -155,28 +166,27 @@ func (o *once) put(in *keyspace.Space, key, val []byte, version uint64) {
 }
 
 // keep adds a call, and drops the oldest ones.
-func (e *Engine) keep(call *onceCall) {
-	e.beginOnce()
-	o, w := &e.once, e.opt.onceWindow
-	e.scratch = call.value(e.scratch[:0])
-	o.put(o.calls, callKey(call.session, call.number), e.scratch, e.index)
-	e.trimScratch()
+func (o *once) keep(call *onceCall) {
+	o.begin()
+	w := o.opt.onceWindow
+	o.scratch = call.value(o.scratch[:0])
+	o.put(o.calls, callKey(call.session, call.number), o.scratch, o.entry.index)
+	o.scratch = trimmed(o.scratch)
 	for o.calls.Len() > w.calls || o.bytes() > w.bytes && o.calls.Len() > 0 {
 		o.calls.PopDue(math.MaxInt64, 1, 0, func(rec record) {
 			old := readCall(rec.Key(), rec.Value())
-			e.lose(old.session, old.number)
+			o.lose(old.session, old.number)
 		})
 	}
 }
 
 // lose notes that the reply to a number is gone. When too many sessions are known only by that, the one ends that has lost none for longest.
-func (e *Engine) lose(session sessionID, number uint64) {
-	e.beginOnce()
-	o := &e.once
+func (o *once) lose(session sessionID, number uint64) {
+	o.begin()
 	if rec, known := o.sessions.Get(session[:]); known {
 		number = max(number, binary.BigEndian.Uint64(rec.Value()))
 	}
-	o.put(o.sessions, session[:], binary.BigEndian.AppendUint64(nil, number), e.index)
+	o.put(o.sessions, session[:], binary.BigEndian.AppendUint64(nil, number), o.entry.index)
 	if o.sessions.Len() > onceSessionsMax {
 		o.sessions.PopDue(math.MaxInt64, 1, 0, func(rec record) { o.endUpTo(sessionID(rec.Key())) })
 	}
@@ -189,7 +199,7 @@ func (o *once) endUpTo(id sessionID) {
 }
 
 // endSessions ends those of other clusters, up to now: what they have done here, their replies have not come with it.
-func (e *Engine) endSessions() { e.once.endUpTo(newSessionID(e.clockMs*1000+999, math.MaxUint32)) }
+func (o *once) endSessions() { o.endUpTo(newSessionID(o.entry.clockMs*1000+999, math.MaxUint32)) }
 
 func newSessionID(micros int64, random uint32) (id sessionID) {
 	binary.BigEndian.PutUint64(id[:], uint64(micros))
@@ -276,19 +286,19 @@ func cmdOnce(c *Call) {
 }
 
 // asked reads which call it is. It returns false if it has replied: the call has run, or must not run.
-func (e *Engine) asked(args [][]byte, reply Reply, command uint64) (call onceCall, r *keptReply, mayRun bool) {
+func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCall, r *keptReply, mayRun bool) {
 	id, ok := parseSession(args[1])
 	n, isInt := value.ParseInt(args[2])
 	if !ok || !isInt || n < 1 {
 		reply.Err(errNoSession)
 		return call, nil, false
 	}
-	before, found, fault := e.once.find(id, uint64(n))
+	before, found, fault := o.once.find(id, uint64(n))
 	switch {
 	case fault != "":
 		reply.Err(fault)
 	case !found:
-		r = &e.onceRun.reply
+		r = &o.reply
 		*r = keptReply{Reply: reply, proto: 2, kept: r.kept[:0]}
 		if args[1][len(args[1])-1] == '3' {
 			r.proto = 3
@@ -299,7 +309,7 @@ func (e *Engine) asked(args [][]byte, reply Reply, command uint64) (call onceCal
 	case before.isLong:
 		reply.Err(errLongReply)
 	default:
-		e.promiseAgain()
+		o.promises.again()
 		playReply(before.reply, reply)
 	}
 	return call, nil, false
@@ -321,9 +331,9 @@ func (c *Call) runOnce(args [][]byte) {
 	if fault == "" && (cmd.Do == nil || cmd == c.cmd) {
 		fault = errOnceNested
 	}
-	if fault == "" && e.owned.isPartial() && !e.obeys {
-		if db, fault = e.enter(c.db, cmd, args); fault == "" && db >= PartsFrom && e.isDividing() {
-			e.divideFor(cmd, args)
+	if fault == "" && e.data.owned.isPartial() && !e.source.obeys {
+		if db, fault = e.data.enter(c.db, cmd, args); fault == "" && db >= PartsFrom && e.data.isDividing() {
+			e.data.divideFor(cmd, args)
 		}
 	}
 	if fault != "" {
@@ -333,7 +343,7 @@ func (c *Call) runOnce(args [][]byte) {
 	h := &e.onceRun.hash
 	h.Reset()
 	commandHash(h, c.db, args)
-	call, reply, mayRun := e.asked(c.Args, c.Reply, h.Sum64())
+	call, reply, mayRun := e.onceRun.asked(c.Args, c.Reply, h.Sum64())
 	if !mayRun {
 		return
 	}
@@ -345,31 +355,31 @@ func (c *Call) runOnce(args [][]byte) {
 	*inner = *c
 	inner.Reply, inner.Args, inner.cmd, inner.db = reply, args, cmd, db
 	inner.inExec, inner.mayBlock = true, false
-	e.withoutEffect = false
+	e.onceRun.withoutEffect = false
 	inner.run()
-	if !e.withoutEffect {
-		e.keepReply(call, reply, []Queued{{c.db, args}})
+	if !e.onceRun.withoutEffect {
+		e.once.keepReply(call, reply, []Queued{{c.db, args}})
 	}
-	e.withoutEffect = false
+	e.onceRun.withoutEffect = false
 	*inner = Call{}
 }
 
 // refusesNow returns why a command that has not run before can't run now; "": it can.
 func (e *Engine) refusesNow(cmd *Command) (fault Error) {
-	if e.protected {
-		fault = e.refuses(cmd)
+	if e.source.protected {
+		fault = e.source.refuses(cmd)
 	}
-	if fault == "" && e.full && cmd.Flags&DenyOOM != 0 {
+	if fault == "" && e.entry.full && cmd.Flags&DenyOOM != 0 {
 		fault = errOOM
 	}
 	return fault
 }
 
 // keepReply keeps the reply of a call beside the first key of its commands.
-func (e *Engine) keepReply(call onceCall, r *keptReply, commands []Queued) {
+func (o *once) keepReply(call onceCall, r *keptReply, commands []Queued) {
 	for _, q := range commands {
 		call.db = shown(q.DB)
-		cmd, fault := e.Resolve(q.Args)
+		cmd, fault := o.entry.resolve(q.Args)
 		if fault != "" {
 			continue
 		}
@@ -381,12 +391,12 @@ func (e *Engine) keepReply(call onceCall, r *keptReply, commands []Queued) {
 	if call.isLong = r.tooLong; !r.tooLong {
 		call.reply = r.kept
 	}
-	e.keep(&call)
+	o.keep(&call)
 }
 
 // execOnce runs a transaction that begins with ONCE, unless it has run before.
 func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
-	if e.owned.isPartial() && !e.obeys {
+	if e.data.owned.isPartial() && !e.source.obeys {
 		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return
@@ -400,7 +410,7 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 			refused = e.refusesNow(cmd)
 		}
 	}
-	call, r, mayRun := e.asked(queued[0].Args, reply, h.Sum64())
+	call, r, mayRun := e.onceRun.asked(queued[0].Args, reply, h.Sum64())
 	switch {
 	case !mayRun:
 	case refused != "":
@@ -409,6 +419,6 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 		reply.NullArray()
 	default:
 		e.execAll(queued, r)
-		e.keepReply(call, r, queued[1:])
+		e.once.keepReply(call, r, queued[1:])
 	}
 }

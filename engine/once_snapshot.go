@@ -48,12 +48,12 @@ func (s *onceSnapshot) write(b *blockWriter) (keys uint64) {
 	return b.database(Numbers, s.kept[0]) + b.database(Numbers+1, s.kept[1])
 }
 
-// restoreOnce reads what ONCE has kept, if b is at its first block.
-func (e *Engine) restoreOnce(b *blockReader) (keys uint64) {
+// restore reads what ONCE has kept, if b is at its first block.
+func (o *once) restore(b *blockReader) (keys uint64) {
 	if b.err != nil || b.kind != blockOnce {
 		return 0
 	}
-	o, d := &e.once, payload{b: b}
+	d := payload{b: b}
 	o.last, o.newest = int64(min(d.uint(), math.MaxInt64)), int64(min(d.uint(), math.MaxInt64))
 	copy(o.ended[:], d.take(len(o.ended)))
 	hasKept := d.pos < len(b.payload) && d.uint() != 0
@@ -63,7 +63,7 @@ func (e *Engine) restoreOnce(b *blockReader) (keys uint64) {
 	}
 	for i, to := range []**keyspace.Space{&o.calls, &o.sessions} {
 		b.expect(blockDatabase)
-		_, space, n := e.readDatabase(b, func(db uint64) bool { return db == uint64(Numbers+i) })
+		_, space, n := b.database(o.config.Seed, func(db uint64) bool { return db == uint64(Numbers+i) })
 		*to, keys = space, keys+n
 	}
 	return keys
@@ -80,7 +80,7 @@ func packItem(dst []byte, kind byte, rec record) []byte {
 }
 
 // pack implements belongings. All sessions go with the calls of a database, as a number whose reply is gone may have been for it.
-func (o *once) pack(_ *Engine, number int, yield func(piece []byte)) {
+func (o *once) pack(number int, yield func(piece []byte)) {
 	if o.calls == nil {
 		return
 	}
@@ -105,22 +105,22 @@ func (o *once) pack(_ *Engine, number int, yield func(piece []byte)) {
 }
 
 // unpack implements belongings.
-func (o *once) unpack(e *Engine, _ int, d *payload) {
+func (o *once) unpack(_ int, d *payload) {
 	kind := d.take(1)[0]
 	key, val := d.take(d.count()), d.take(d.count())
 	switch {
 	case kind == itemCall && len(key) == 20 && len(val) >= onceHeadBytes:
 		call := readCall(key, val)
-		e.keep(&call)
+		o.keep(&call)
 	case kind == itemSession && len(key) == 12 && len(val) == 8:
-		e.lose(sessionID(key), binary.BigEndian.Uint64(val))
+		o.lose(sessionID(key), binary.BigEndian.Uint64(val))
 	default:
 		d.b.fail("an item of ONCE")
 	}
 }
 
 // drop implements belongings.
-func (o *once) drop(e *Engine, number int) {
+func (o *once) drop(number int) {
 	if o.calls == nil {
 		return
 	}

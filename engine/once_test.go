@@ -136,9 +136,9 @@ func TestOnceWindow(t *testing.T) {
 func TestOnceSessionsEnd(t *testing.T) {
 	e := New(Options{})
 	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
-	e.keep(&onceCall{session: id(1), number: 9})
+	e.once.keep(&onceCall{session: id(1), number: 9})
 	for i := 1; i <= onceSessionsMax+2; i++ {
-		e.lose(id(i), 1)
+		e.once.lose(id(i), 1)
 	}
 	for session, want := range map[int]Error{2: errNoSession, 3: errNoReply, onceSessionsMax + 3: ""} {
 		if _, _, fault := e.once.find(id(session), 1); fault != want {
@@ -207,11 +207,11 @@ func TestOnceForATransaction(t *testing.T) {
 	if got := n.exec(watch, begin, Queued{0, args("INCR a")}); got != "*-1" {
 		t.Errorf("with a key that has changed: %q", got)
 	}
-	n.e.protected = true // as while the cluster follows a source
+	n.e.source.protected = true // as while the cluster follows a source
 	if got := n.exec(nil, begin, Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
 		t.Errorf("at a replica: %q", got)
 	}
-	n.e.protected = false
+	n.e.source.protected = false
 	for range 2 { // looked up before WATCH is judged
 		watch = []Watch{{0, []byte("a"), n.e.Applied()}}
 		for range 2 {

@@ -100,8 +100,8 @@ func TestDatabaseElsewhere(t *testing.T) {
 		t.Errorf("FLUSHALL in a transaction: %s", got)
 	}
 	n.wantIn(0, "FLUSHDB", "+OK")
-	if _, due := n.e.Deadline(); due || n.e.dbs[3].len() != 1 {
-		t.Errorf("the copy that has left has %d keys, and a deadline: %v", n.e.dbs[3].len(), due)
+	if _, due := n.e.Deadline(); due || n.e.data.dbs[3].len() != 1 {
+		t.Errorf("the copy that has left has %d keys, and a deadline: %v", n.e.data.dbs[3].len(), due)
 	}
 	n.batch.Forget(7, 3)
 	n.apply()
@@ -130,7 +130,7 @@ func TestStepsOfAMoveRepeated(t *testing.T) {
 			t.Errorf("step %d: %s, want %s", i, c.got, c.want)
 		}
 	}
-	if got := n.e.dbs[3].len(); got != 0 {
+	if got := n.e.data.dbs[3].len(); got != 0 {
 		t.Errorf("%d keys are left", got)
 	}
 }
@@ -183,12 +183,13 @@ func TestOwnershipInSnapshots(t *testing.T) {
 	for _, e := range []*Engine{empty, n.e} {
 		data := snapshotBytes(t, e)
 		again := mustRestore(t, data)
-		if again.owned.away != e.owned.away || !slices.Equal(again.owned.moves, e.owned.moves) || !bytes.Equal(data, snapshotBytes(t, again)) {
-			t.Errorf("restored: %+v, not %+v", again.owned, e.owned)
+		if again.data.owned.away != e.data.owned.away || !slices.Equal(again.data.owned.moves, e.data.owned.moves) ||
+			!bytes.Equal(data, snapshotBytes(t, again)) {
+			t.Errorf("restored: %+v, not %+v", again.data.owned, e.data.owned)
 		}
 	}
 	old, err := Restore(Options{NoDatabases: true}, bytes.NewReader(all))
 	if err != nil || !old.IsHere(0) || !old.IsHere(15) {
-		t.Errorf("a snapshot without ownership: %v, %+v", err, old.owned)
+		t.Errorf("a snapshot without ownership: %v, %+v", err, old.data.owned)
 	}
 }

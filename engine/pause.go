@@ -8,17 +8,26 @@ package engine
 //     Figures, users and blocked calls may be looked up.
 //   - L2 When and how often an entry is suspended depends on clocks, and changes nothing else.
 
+// pauses counts the work of an entry, and lets it be suspended.
+type pauses struct {
+	pause   func(between bool) // OnPause; may be nil
+	workMax int                // between two calls of it
+	work    int                // since the last one
+}
+
 // OnPause sets the function that Apply calls where the entry can be suspended: after each slow
 // command, after so many quick ones, and while a script runs. nil: it never is. between is true after
 // an operation, and false in the middle of one.
-func (e *Engine) OnPause(quick int, f func(between bool)) { e.pause, e.pauseWork = f, quick }
+func (e *Engine) OnPause(quick int, f func(between bool)) {
+	e.pauses.pause, e.pauses.workMax = f, quick
+}
 
 // worked counts a command that has run.
-func (e *Engine) worked(cmd *Command) {
+func (p *pauses) worked(cmd *Command) {
 	if cmd.Flags&(Fast|Cheap) != 0 {
-		e.work++
+		p.work++
 	} else {
-		e.work += e.pauseWork
+		p.work += p.workMax
 	}
 }
 
@@ -27,8 +36,8 @@ func (e *Engine) worked(cmd *Command) {
 // be suspended, since the reply goes to another client than that of the operation.
 func (c *Call) did(n int) {
 	if c.applying && c.serving == nil {
-		c.e.work += n
-		c.e.mayPause(false)
+		c.e.pauses.work += n
+		c.e.pauses.ifDue(false)
 	}
 }
 
@@ -48,10 +57,16 @@ func (r *pausingReply) Bulk(b []byte) {
 // changeMax is how many elements of a key one change removes, so that the entry can be suspended after it.
 const changeMax = 1024
 
-// mayPause lets the entry be suspended after enough work.
-func (e *Engine) mayPause(between bool) {
-	if e.pause != nil && e.work >= e.pauseWork {
-		e.work = 0
-		e.pause(between)
+// ifDue lets the entry be suspended after enough work.
+func (p *pauses) ifDue(between bool) {
+	if p.pause != nil && p.work >= p.workMax {
+		p.work = 0
+		p.pause(between)
+	}
+}
+
+func (p *pauses) now() {
+	if p.pause != nil {
+		p.pause(false)
 	}
 }

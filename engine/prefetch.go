@@ -22,6 +22,8 @@ type prefetched struct {
 	records keyspace.Prefetcher
 	nowhere *keyspace.Space // stands for the parts of database 0 that are elsewhere
 	fields  value.Prefetcher
+
+	data *dataset
 }
 
 type prefetchedCommand struct{ db, from, to int }
@@ -56,35 +58,34 @@ func (p *prefetched) init() {
 // Prefetch loads these keys into the CPU cache, so that the cache misses of the next reads overlap.
 // It takes the first PrefetchMax keys.
 func (e *Engine) Prefetch(db int, keys [][]byte) {
-	if len(keys) > 1 && db >= 0 && db < len(e.dbs) {
-		e.load(db, keys)
+	if len(keys) > 1 && db >= 0 && db < len(e.data.dbs) {
+		e.prefetched.load(db, keys)
 		e.prefetched.records.Done()
 	}
 }
 
 // load reports whether it has loaded the keys of a database. REQUIRES: there is one.
-func (e *Engine) load(db int, keys [][]byte) bool {
-	p := &e.prefetched.records
-	if p.In[0], p.Several = e.dbs[db].space, e.owned.cut && db == 0; p.Several {
+func (p *prefetched) load(db int, keys [][]byte) bool {
+	r := &p.records
+	if r.In[0], r.Several = p.data.dbs[db].space, p.data.owned.cut && db == 0; r.Several {
 		keys = keys[:min(len(keys), PrefetchMax)]
 		for i, key := range keys {
-			if p.In[i] = e.dbs[e.numberOf(0, key)].space; p.In[i] == nil {
-				p.In[i] = e.prefetched.nowhere
+			if r.In[i] = p.data.dbs[p.data.numberOf(0, key)].space; r.In[i] == nil {
+				r.In[i] = p.nowhere
 			}
 		}
 	}
-	if p.In[0] == nil {
+	if r.In[0] == nil {
 		return false
 	}
-	p.Load(keys)
+	r.Load(keys)
 	return true
 }
 
-// prefetch decodes the next commands of an entry and loads their keys into the CPU cache. It ends
+// decode decodes the next commands of an entry and loads their keys into the CPU cache. It ends
 // at an operation of another kind, and after PrefetchMax commands. If a command can't be decoded,
 // those before it still run. REQUIRES: r has read the kind of the first.
-func (e *Engine) prefetch(r *batchReader) {
-	p := &e.prefetched
+func (p *prefetched) decode(r *batchReader) {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for {
 		from := len(p.args)
@@ -103,10 +104,10 @@ func (e *Engine) prefetch(r *batchReader) {
 		}
 		r.pos++
 	}
-	if len(p.keys) < 2 || p.commands[0].db >= len(e.dbs) {
+	if len(p.keys) < 2 || p.commands[0].db >= len(p.data.dbs) {
 		return
 	}
-	if e.load(p.commands[0].db, p.keys) {
+	if p.load(p.commands[0].db, p.keys) {
 		for i := range p.keys {
 			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
 		}
@@ -132,6 +133,6 @@ func (c *Call) prefetch(arg, step int) {
 	for ; arg < len(c.Args) && len(keys) < PrefetchMax; arg += step {
 		keys = append(keys, c.Args[arg])
 	}
-	c.e.load(c.db, keys)
+	c.e.prefetched.load(c.db, keys)
 	c.e.prefetched.records.Done()
 }

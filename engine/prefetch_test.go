@@ -35,11 +35,11 @@ func TestRunsOfCommandsKeepTheirPlaces(t *testing.T) {
 			want += strconv.Itoa(i % 10)
 		}
 	}
-	if got, _ := whole.dbs[0].space.Get([]byte("s")); string(got.Value()) != want {
+	if got, _ := whole.data.dbs[0].space.Get([]byte("s")); string(got.Value()) != want {
 		t.Errorf("s is %q, want %q", got.Value(), want)
 	}
-	if whole.user != "" {
-		t.Errorf("the last command ran for %q", whole.user)
+	if whole.entry.user != "" {
+		t.Errorf("the last command ran for %q", whole.entry.user)
 	}
 	if whole.prefetched.waiting() {
 		t.Error("a command has not run")
@@ -56,7 +56,7 @@ func TestBrokenCommandInARun(t *testing.T) {
 	if err := e.Apply(Entry{Index: 1, Data: b.Bytes()[:b.Size()-1]}, oneReply{Discard}); !errors.Is(err, ErrBatch) {
 		t.Fatalf("%v", err)
 	}
-	if got, _ := e.dbs[0].space.Get([]byte("s")); string(got.Value()) != "xxxx" || e.prefetched.waiting() {
+	if got, _ := e.data.dbs[0].space.Get([]byte("s")); string(got.Value()) != "xxxx" || e.prefetched.waiting() {
 		t.Errorf("s is %q, want xxxx; waiting: %v", got.Value(), e.prefetched.waiting())
 	}
 }
@@ -68,7 +68,7 @@ func TestFlushedDatabaseIsFreed(t *testing.T) {
 		n.batch.Command(0, args("SET k"+strconv.Itoa(i)+" v"))
 	}
 	n.apply()
-	old := weak.Make(n.e.dbs[0].space)
+	old := weak.Make(n.e.data.dbs[0].space)
 	n.do(args("FLUSHALL"))
 	runtime.GC()
 	if old.Value() != nil {

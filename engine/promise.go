@@ -8,30 +8,34 @@ package engine
 type promises struct {
 	made  func(served bool) // OnPromise; may be nil
 	since uint64            // the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
+
+	serving bool // a call that was blocked runs again
+
+	entry *currentEntry
 }
 
 // OnPromise has f called when the client that the engine replies to must not get its reply before a later entry, which BatchWriter.Sync has
 // marked, is applied. served: it is one whose call was blocked, the last that Sink.Unblock was asked for.
 func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
 
-// notePromises notes that the entry that begins is synced, with all before it.
-func (e *Engine) notePromises(synced bool) {
+// note notes that the entry that begins is synced, with all before it.
+func (p *promises) note(synced bool) {
 	if synced {
-		e.promises.since = 0
+		p.since = 0
 	}
 }
 
 // promise notes that a client and others rely on what the call has done.
 func (c *Call) promise() {
 	p := &c.e.promises
-	if c.e.reader.synced {
+	if c.e.entry.reader.synced {
 		return
 	}
 	if p.since == 0 {
-		p.since = c.e.index
+		p.since = c.e.entry.index
 	}
 	if p.made != nil {
-		p.made(c.e.serving)
+		p.made(c.e.promises.serving)
 	}
 }
 
@@ -42,32 +46,32 @@ func (c *Call) promiseLock(key, token []byte) {
 	}
 }
 
-// promiseAgain is promise for a reply that the engine has kept.
-func (e *Engine) promiseAgain() {
-	if p := &e.promises; p.since != 0 && p.made != nil && !e.reader.synced {
+// again is promise for a reply that the engine has kept.
+func (p *promises) again() {
+	if p.since != 0 && p.made != nil && !p.entry.reader.synced {
 		p.made(false)
 	}
 }
 
 // ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show it.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
-	return cmd.lockOf != nil && (e.locks.len() > 0 || cmd.Flags&Blocking != 0) && cmd.lockOf(e, args)
+	return cmd.lockOf != nil && (e.locks.len() > 0 || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
 }
 
 // lock sets lockOf.
-func (c *Command) lock(of func(e *Engine, args [][]byte) bool) *Command {
+func (c *Command) lock(of func(l *locks, args [][]byte) bool) *Command {
 	c.lockOf = of
 	return c
 }
 
-func locksAlways(*Engine, [][]byte) bool { return true }
+func locksAlways(*locks, [][]byte) bool { return true }
 
-func locksLast(e *Engine, args [][]byte) bool { return e.locks.isGiven(args[1], args[len(args)-1]) }
+func locksLast(l *locks, args [][]byte) bool { return l.isGiven(args[1], args[len(args)-1]) }
 
 // locksIfEqual is for a command with the condition IFEQ.
-func locksIfEqual(e *Engine, args [][]byte) bool {
+func locksIfEqual(l *locks, args [][]byte) bool {
 	for i := 2; i+1 < len(args); i++ {
-		if EqualFold(args[i], "ifeq") && e.locks.isGiven(args[1], args[i+1]) {
+		if EqualFold(args[i], "ifeq") && l.isGiven(args[1], args[i+1]) {
 			return true
 		}
 	}

@@ -56,14 +56,16 @@ type ReadView struct {
 // ReadView returns the current state of some databases, for reads that were too much for View. Don't
 // call it during Apply.
 func (e *Engine) ReadView(dbs ...int) *ReadView {
-	v := &ReadView{e: Engine{opt: e.opt, dbs: make([]database, len(e.dbs)), applied: e.applied, clockMs: e.clockMs, config: e.config, owned: e.owned}}
-	v.e.works[1].Config = &v.e.config
+	v := &ReadView{e: Engine{opt: e.opt, config: e.config}}
+	v.e.connect()
+	v.e.entry.applied, v.e.entry.clockMs = e.entry.applied, e.entry.clockMs
+	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
 	for _, of := range dbs {
-		for db, space := range e.spaces(of) {
-			if v.e.dbs[db].space == nil {
+		for db, space := range e.data.spaces(of) {
+			if v.e.data.dbs[db].space == nil {
 				view := space.Snapshot()
 				v.views = append(v.views, view)
-				v.e.dbs[db].space = view.View()
+				v.e.data.dbs[db].space = view.View()
 			}
 		}
 	}

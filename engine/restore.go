@@ -27,33 +27,34 @@ func Restore(opt Options, r io.Reader) (*Engine, error) {
 	e.restoreHeader(b)
 	keys := uint64(0)
 	b.next()
-	e.restoreBlocked(b)
-	e.restoreUsers(b)
-	e.restoreSettings(b)
-	e.restoreFollowing(b)
-	e.restoreFeed(b)
-	e.restoreCommon(b)
-	e.restoreOwnership(b)
-	e.restoreLocks(b)
-	keys += e.restoreOnce(b)
-	e.restoreChangeStreams(b)
+	e.blocked.restore(b, len(e.data.dbs))
+	e.users.restore(b)
+	e.settings.restore(b)
+	e.settings.use()
+	e.source.restore(b)
+	e.feed.restore(b)
+	e.shared.restore(b)
+	e.data.restoreOwnership(b)
+	e.locks.restore(b)
+	keys += e.once.restore(b)
+	e.changes.restore(b)
 	for b.err == nil && b.kind == blockDatabase {
-		keys += e.restoreDatabase(b)
+		keys += e.data.restoreDatabase(b)
 	}
-	e.restoreScripts(b)
+	e.scripts.restore(b)
 	b.end(keys)
 	if b.err != nil {
 		return nil, b.err
 	}
-	e.setObserved()
+	e.events.setObserved()
 	return e, nil
 }
 
 func (e *Engine) restoreHeader(b *blockReader) {
 	b.expect(blockHeader)
 	d := payload{b: b}
-	e.applied, e.term, e.clockMs = d.uint(), d.uint(), int64(d.uint())
-	e.index = e.applied
+	e.entry.applied, e.entry.term, e.entry.clockMs = d.uint(), d.uint(), int64(d.uint())
+	e.entry.index = e.entry.applied
 	for i := range e.config.Seed {
 		e.config.Seed[i] = binary.LittleEndian.Uint64(d.take(8))
 	}
@@ -61,36 +62,38 @@ func (e *Engine) restoreHeader(b *blockReader) {
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		mark.index += d.uint()
 		mark.unixMs += int64(d.uint())
-		e.indexTimes.marks = append(e.indexTimes.marks, mark)
+		e.entry.indexTimes.marks = append(e.entry.indexTimes.marks, mark)
 	}
 	n := d.count()
-	if b.err == nil && n != len(e.dbs) && n != Numbers {
-		b.fail("it has %d databases, this node is configured for %d", n, len(e.dbs))
+	if b.err == nil && n != len(e.data.dbs) && n != Numbers {
+		b.fail("it has %d databases, this node is configured for %d", n, len(e.data.dbs))
 		return
 	}
-	e.dbs = make([]database, n)
+	e.data.dbs = make([]database, n)
 	for i := 0; i < n && b.err == nil; i++ {
-		e.dbs[i].swappedAt = d.uint()
+		e.data.dbs[i].swappedAt = d.uint()
 	}
 	if d.pos < len(b.payload) {
-		if e.level = int(min(d.uint(), math.MaxInt32)); e.level > e.opt.Level {
-			b.fail("%s", e.tooNew(e.level))
+		if e.entry.level = int(min(d.uint(), math.MaxInt32)); e.entry.level > e.opt.Level {
+			b.fail("%s", e.entry.tooNew(e.entry.level))
 		}
-		e.lastMicros = int64(d.uint())
+		e.entry.lastMicros = int64(d.uint())
 	}
 	d.done()
 }
 
-func (e *Engine) restoreDatabase(b *blockReader) (keys uint64) {
-	db, space, keys := e.readDatabase(b, func(db uint64) bool { return db < uint64(len(e.dbs)) && e.dbs[db].space == nil })
+func (ds *dataset) restoreDatabase(b *blockReader) (keys uint64) {
+	isNew := func(db uint64) bool { return db < uint64(len(ds.dbs)) && ds.dbs[db].space == nil }
+	db, space, keys := b.database(ds.config.Seed, isNew)
 	if space != nil {
-		e.dbs[db].space = space
+		ds.dbs[db].space = space
 	}
 	return keys
 }
 
-// readDatabase reads a database and the blocks of its keys; fits says whether its number can be there. After an error, space is nil.
-func (e *Engine) readDatabase(b *blockReader, fits func(db uint64) bool) (db uint64, space *keyspace.Space, keys uint64) {
+// database reads a database and the blocks of its keys; fits says whether its number can be there. After an error,
+// space is nil.
+func (b *blockReader) database(seed [4]uint64, fits func(uint64) bool) (db uint64, space *keyspace.Space, keys uint64) {
 	d := payload{b: b}
 	db, want := d.uint(), d.uint()
 	if b.err == nil && !fits(db) {
@@ -99,7 +102,7 @@ func (e *Engine) readDatabase(b *blockReader, fits func(db uint64) bool) (db uin
 	if b.err != nil {
 		return db, nil, 0
 	}
-	space = keyspace.New(e.config.Seed)
+	space = keyspace.New(seed)
 	if err := space.LoadDeletions(b.payload[d.pos:]); err != nil {
 		b.fail("database %d: %v", db, err)
 		return db, nil, 0

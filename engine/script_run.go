@@ -25,6 +25,10 @@ type scripting struct {
 
 	calls  uint64 // in database 0, before that is cut
 	strays string // see StrayingScript
+
+	onCall func(db int, args [][]byte) // OnScriptCall; may be nil
+
+	scripts *scriptStore
 }
 
 // compiled is a script with what its first line declares, or why it does not
@@ -50,24 +54,24 @@ type programKey struct {
 }
 
 // scriptOf is compileScript for an argument, which is copied only if the script is new.
-func (e *Engine) scriptOf(source []byte) *compiled {
-	if c := e.scripting.programs[programKey{source: string(source)}]; c != nil {
+func (s *scripting) scriptOf(source []byte) *compiled {
+	if c := s.programs[programKey{source: string(source)}]; c != nil {
 		return c
 	}
-	return e.compileScript(string(source))
+	return s.compileScript(string(source))
 }
 
 // compileScript compiles a script that EVAL or SCRIPT LOAD gave.
-func (e *Engine) compileScript(source string) *compiled {
-	return e.compile(programKey{source: source}, func() *compiled {
+func (s *scripting) compileScript(source string) *compiled {
+	return s.compile(programKey{source: source}, func() *compiled {
 		c := compileScript(source)
 		c.source, c.sha = source, lua.SHA1Hex(source)
 		return c
 	})
 }
 
-func (e *Engine) compile(key programKey, build func() *compiled) *compiled {
-	s, size := &e.scripting, len(key.source)
+func (s *scripting) compile(key programKey, build func() *compiled) *compiled {
+	size := len(key.source)
 	if c := s.programs[key]; c != nil {
 		return c
 	}
@@ -149,7 +153,7 @@ func (e *Engine) CheckScript(cmd *Command, args [][]byte) Error {
 	if _, ok := cmd.KeysOf(args, nil); !ok {
 		return "" // that error comes first
 	}
-	return e.scriptOf(args[cmd.source]).fault
+	return e.scripting.scriptOf(args[cmd.source]).fault
 }
 
 // machine is the VM of the call.
@@ -183,7 +187,7 @@ func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	c.machine().Run(p, run, h, scriptReply{c.Reply, c})
 	s.running, s.called, s.args = false, lua.Run{}, nil
 	s.noteRun(soonKey{p, run.Function}, h.long != nil)
-	c.e.withoutEffect = h.undone != "" && !h.partly || h.refused && h.firstWrite
+	c.e.onceRun.withoutEffect = h.undone != "" && !h.partly || h.refused && h.firstWrite
 	if h.saved != nil {
 		h.saved.keys.Release()
 	}
@@ -239,7 +243,7 @@ const (
 
 // Call implements lua.Host.
 func (h *scriptHost) Call(args [][]byte, a *lua.Answer) (fault string) {
-	cmd, name := h.caller.e.lookup(args[0]), ""
+	cmd, name := h.caller.e.entry.lookup(args[0]), ""
 	switch {
 	case cmd == nil:
 		if name, fault = h.sessionCommand(args, a); fault == errScriptUnknown {
@@ -270,7 +274,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 	switch {
 	case cmd.Flags.Logged() && h.readOnly:
 		return errScriptReadOnly
-	case cmd.Flags&Write != 0 && h.caller.e.protected:
+	case cmd.Flags&Write != 0 && h.caller.e.source.protected:
 		return string(ErrReadOnly)
 	case h.firstWrite && cmd.Flags&DenyOOM != 0:
 		h.refused = true
@@ -302,7 +306,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 	}
 	h.call.run()
 	h.call = Call{}
-	if cmd.Flags&ReadOnly != 0 && c.e.wantsEvent(NotifyRead) {
+	if cmd.Flags&ReadOnly != 0 && c.e.events.wants(NotifyRead) {
 		keys, _ := cmd.KeysOf(args, nil)
 		for _, key := range keys {
 			c.notifyIn(db, NotifyRead, "read", key)
@@ -317,22 +321,22 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 // locate returns where a call runs. Once database 0 is cut, a script has the keys of one slot there: those that it was called with.
 func (h *scriptHost) locate(cmd *Command, args [][]byte) (db int, fault Error) {
 	e := h.caller.e
-	if h.db != 0 || !e.owned.cut {
+	if h.db != 0 || !e.data.owned.cut {
 		if h.db == 0 && e.scripting.strays == "" {
 			h.noteStraying(cmd, args)
 		}
 		return h.db, ""
 	}
-	db, slot, fault := e.locate(h.db, cmd, args)
+	db, slot, fault := e.data.locate(h.db, cmd, args)
 	switch {
 	case fault != "":
 		return 0, fault
 	case slot >= 0 && slot != h.slot:
 		return 0, errOtherSlot
-	case cmd.needsAllParts() && e.lacksPart():
+	case cmd.needsAllParts() && e.data.lacksPart():
 		return 0, errApart
-	case slot >= 0 && h.caller.applying && e.isDividing():
-		e.divideFor(cmd, args)
+	case slot >= 0 && h.caller.applying && e.data.isDividing():
+		e.data.divideFor(cmd, args)
 	}
 	return db, ""
 }
@@ -355,7 +359,7 @@ func (h *scriptHost) noteStraying(cmd *Command, args [][]byte) {
 // Allowed implements lua.Host.
 func (h *scriptHost) Allowed(args [][]byte) (allowed, known bool) {
 	name := strings.ToLower(string(cut(args[0], NameMax)))
-	cmd := h.caller.e.lookup(args[0])
+	cmd := h.caller.e.entry.lookup(args[0])
 	switch {
 	case cmd == nil:
 		cmd = sessionCommands[name].row
@@ -365,7 +369,7 @@ func (h *scriptHost) Allowed(args [][]byte) (allowed, known bool) {
 		}
 	}
 	if cmd == nil { // unknown, or a session command that no script may call
-		return h.caller.e.user == "", refusedCommands[name]
+		return h.caller.e.entry.user == "", refusedCommands[name]
 	}
 	return h.denied(cmd, args) == "", true
 }
@@ -378,4 +382,4 @@ func (h *scriptHost) Log(int, string) {}
 func (h *scriptHost) Seed() uint64 { return h.caller.Rand().Uint64() }
 
 // Level implements lua.Host.
-func (h *scriptHost) Level() int { return h.caller.e.level }
+func (h *scriptHost) Level() int { return h.caller.e.entry.level }

@@ -51,7 +51,7 @@ func (h *scriptHost) sessionCommand(args [][]byte, a *lua.Answer) (name, fault s
 	switch {
 	case refusedCommands[name]:
 		return name, errScriptRefused
-	case cmd.row == nil || cmd.row.level > h.caller.e.level:
+	case cmd.row == nil || cmd.row.level > h.caller.e.entry.level:
 		return "", errScriptUnknown
 	case !cmd.row.ArityOK(len(args)):
 		return name, errScriptArity
@@ -66,8 +66,8 @@ func (h *scriptHost) sessionCommand(args [][]byte, a *lua.Answer) (name, fault s
 
 // announce reports a call, except for administrators' commands.
 func (h *scriptHost) announce(cmd *Command, args [][]byte) {
-	if e := h.caller.e; e.scriptCall != nil && cmd.Flags&Admin == 0 {
-		e.scriptCall(h.db, args)
+	if e := h.caller.e; e.scripting.onCall != nil && cmd.Flags&Admin == 0 {
+		e.scripting.onCall(h.db, args)
 	}
 }
 
@@ -140,7 +140,7 @@ func (h *scriptHost) selectDB(args [][]byte, a *lua.Answer) string {
 		a.Fail("ERR value is not an integer or out of range")
 	case db < 0 || db >= int64(h.caller.e.opt.Databases):
 		a.Fail(string(ErrDBRange))
-	case !h.caller.e.IsHere(int(db)):
+	case !h.caller.e.data.isHere(int(db)):
 		a.Fail(string(errApart))
 	default:
 		h.db = int(db)
@@ -172,8 +172,8 @@ func (h *scriptHost) send(m Message, a *lua.Answer) string {
 		a.Fail("ERR the script has published more than 64 MiB")
 		return ""
 	}
-	if e := h.caller.e; e.publish != nil {
-		e.publish(m)
+	if e := h.caller.e; e.events.publish != nil {
+		e.events.publish(m)
 	}
 	a.Int(0)
 	return ""
@@ -186,8 +186,8 @@ type Message struct {
 }
 
 // OnScriptCall sets the function that gets the calls of scripts with their database; nil: none.
-func (e *Engine) OnScriptCall(f func(db int, args [][]byte)) { e.scriptCall = f }
+func (e *Engine) OnScriptCall(f func(db int, args [][]byte)) { e.scripting.onCall = f }
 
 // OnPublish sets the function that gets the messages of scripts; nil drops them. They
 // never influence state.
-func (e *Engine) OnPublish(f func(Message)) { e.publish = f }
+func (e *Engine) OnPublish(f func(Message)) { e.events.publish = f }

@@ -71,8 +71,8 @@ func (s *snapshotScripts) write(b *blockWriter) {
 	b.block(blockScripts, dst, nil)
 }
 
-// restoreScripts reads the block of scripts and functions, if b is at one.
-func (e *Engine) restoreScripts(b *blockReader) {
+// restore reads the block of scripts and functions, if b is at one.
+func (s *scriptStore) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockScripts {
 		return
 	}
@@ -83,14 +83,14 @@ func (e *Engine) restoreScripts(b *blockReader) {
 	text := func() string { return string(d.take(d.count())) }
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		body := text()
-		e.scripts.load(lua.SHA1Hex(body), body)
+		s.load(lua.SHA1Hex(body), body)
 	}
 	var evals []string
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		evals = append(evals, text())
 	}
 	for i := len(evals) - 1; i >= 0; i-- {
-		e.scripts.keep(lua.SHA1Hex(evals[i]), evals[i])
+		s.keep(lua.SHA1Hex(evals[i]), evals[i])
 	}
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		l := &library{name: text(), code: text()}
@@ -101,7 +101,7 @@ func (e *Engine) restoreScripts(b *blockReader) {
 			}
 			l.functions = append(l.functions, f)
 		}
-		e.scripts.addLibrary(l)
+		s.addLibrary(l)
 	}
 	d.done()
 	b.next()

@@ -18,12 +18,12 @@ func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 	return cmd.price(h, cmd, args)
 }
 
-func keysPrice(h *scriptHost, _ *Command, _ [][]byte) int { return h.caller.e.lenOf(h.db) }
+func keysPrice(h *scriptHost, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
 
 func scanPrice(h *scriptHost, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
-			size := h.caller.e.lenOf(h.db)
+			size := h.caller.e.data.lenOf(h.db)
 			if len(cmd.Keys) > 0 {
 				size = h.sizeOf(args[1])
 			}
@@ -73,7 +73,7 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 
 // sizeOf is how much a key holds: elements, or 64 bytes of a string.
 func (h *scriptHost) sizeOf(key []byte) int {
-	space := h.caller.e.dbs[h.caller.e.numberOf(h.db, key)].space
+	space := h.caller.e.data.dbs[h.caller.e.data.numberOf(h.db, key)].space
 	if space == nil {
 		return 0
 	}

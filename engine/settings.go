@@ -19,6 +19,9 @@ const blockSettings = 9
 type settings struct {
 	values  map[string]string // never changed in place: a snapshot may have it
 	changed uint64            // index of the last change
+
+	opt   *Options
+	entry *currentEntry
 }
 
 // SetSettings gives all nodes these values, by the names of their directives.
@@ -35,26 +38,26 @@ func (e *Engine) Settings() (values map[string]string, changed uint64) {
 	return e.settings.values, e.settings.changed
 }
 
-func (e *Engine) applySettings(words []string) {
-	values := maps.Clone(e.settings.values)
+func (s *settings) apply(words []string) {
+	values := maps.Clone(s.values)
 	if values == nil {
 		values = map[string]string{}
 	}
 	for i := 0; i+1 < len(words); i += 2 {
 		values[words[i]] = words[i+1]
 	}
-	e.settings = settings{values, e.index}
-	e.useSettings()
+	s.values, s.changed = values, s.entry.index
+	s.use()
 }
 
-func (e *Engine) useSettings() {
-	for i, to := range []*int{&e.opt.Encoding.StreamNodeMaxEntries, &e.opt.Encoding.StreamNodeMaxBytes} {
-		if n, err := strconv.Atoi(e.settings.values[EngineSettings[i]]); err == nil {
+func (s *settings) use() {
+	for i, to := range []*int{&s.opt.Encoding.StreamNodeMaxEntries, &s.opt.Encoding.StreamNodeMaxBytes} {
+		if n, err := strconv.Atoi(s.values[EngineSettings[i]]); err == nil {
 			*to = n
 		}
 	}
-	if w, ok := parseOnceWindow(e.settings.values["once-window"]); ok {
-		e.opt.onceWindow = w
+	if w, ok := parseOnceWindow(s.values["once-window"]); ok {
+		s.opt.onceWindow = w
 	}
 }
 
@@ -70,18 +73,17 @@ func (s *settings) write(b *blockWriter) {
 	b.block(blockSettings, dst, nil)
 }
 
-// restoreSettings reads the block of settings, if b is at one.
-func (e *Engine) restoreSettings(b *blockReader) {
+// restore reads the block of settings, if b is at one.
+func (s *settings) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockSettings {
 		return
 	}
 	d := payload{b: b}
-	e.settings = settings{map[string]string{}, d.uint()}
+	s.values, s.changed = map[string]string{}, d.uint()
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		name := string(d.take(d.count()))
-		e.settings.values[name] = string(d.take(d.count()))
+		s.values[name] = string(d.take(d.count()))
 	}
-	e.useSettings()
 	d.done()
 	b.next()
 }

@@ -22,16 +22,16 @@ func (b *BatchWriter) Take(number uint64, db int) { b.move(moveTake, number, db)
 func (b *BatchWriter) Spare(number uint64, db int) { b.move(moveSpare, number, db) }
 
 // settle reports whether a database is now where group 0 says.
-func (e *Engine) settle(what byte, number uint64, db int, sink Sink) bool {
-	f := &e.following
+func (m *moves) settle(what byte, number uint64, db int, sink Sink) bool {
+	f := &m.source.state
 	arrives := f.Move != 0 && f.Into == db
-	if number < e.LastMove(db) || e.protected || e.owned.cut && (db == 0 || e.isDividing()) {
+	if number < m.data.lastMove(db) || m.source.protected || m.data.owned.cut && (db == 0 || m.data.isDividing()) {
 		return false
 	}
-	switch here := e.IsHere(db); {
+	switch here := m.data.isHere(db); {
 	case what == moveTake && !here:
-		e.owned.set(db, true, number, len(e.dbs))
-		e.dbs[db].swappedAt = e.index
+		m.data.owned.set(db, true, number, len(m.data.dbs))
+		m.data.dbs[db].swappedAt = m.entry.index
 		if arrives {
 			*f = Following{}
 		}
@@ -39,9 +39,9 @@ func (e *Engine) settle(what byte, number uint64, db int, sink Sink) bool {
 		return false
 	case what == moveSpare:
 		if here {
-			e.leave(number, db, sink)
+			m.leave(number, db, sink)
 		}
-		e.owned.spare.put(db, true)
+		m.data.owned.spare.put(db, true)
 	}
 	return true
 }
@@ -50,22 +50,22 @@ func (e *Engine) settle(what byte, number uint64, db int, sink Sink) bool {
 // one here, and returns the one that may have taken it to another shard. cut says that database 0 is cut, and has been divided. Disown is called
 // between entries.
 func (e *Engine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
-	if cut && !e.owned.cut && e.IsHere(0) {
-		changeStreams{}.drop(e, 0) // they would have prevented the cut
-		e.addParts(true)
+	if cut && !e.data.owned.cut && e.data.isHere(0) {
+		e.changes.drop(0) // they would have prevented the cut
+		e.data.addParts(true)
 	}
-	for cut && e.isDividing() {
-		e.divide(math.MaxUint16)
+	for cut && e.data.isDividing() {
+		e.data.divide(math.MaxUint16)
 	}
-	for db := range e.dbs {
-		if e.owned.cut && db == 0 || !e.IsHere(db) {
+	for db := range e.data.dbs {
+		if e.data.owned.cut && db == 0 || !e.data.isHere(db) {
 			continue
 		}
 		if number, mayBeElsewhere := of(db, e.LastMove(db)); mayBeElsewhere {
-			e.leave(max(number, e.LastMove(db)), db, NoClients)
+			e.moves.leave(max(number, e.LastMove(db)), db, NoClients)
 		}
 	}
 }
 
 // IsSpare reports whether the keys of a database are here for the case that the shard that has it loses them.
-func (e *Engine) IsSpare(db int) bool { return e.owned.spare.has(db) }
+func (e *Engine) IsSpare(db int) bool { return e.data.owned.spare.has(db) }

@@ -11,7 +11,8 @@ import (
 
 // The form of a snapshot, version 1:
 //
-//	snapshot = "FOXTAIL" version header [waits waiters*] [users] [settings] [following] [feed] [common] [ownership] [locks] [once] [changestreams] (database keys*)* [scripts] end
+//	snapshot = "FOXTAIL" version header [waits waiters*] [users] [settings] [following] [feed] [shared] [ownership]
+//	           [locks] [once] [changestreams] (database keys*)* [scripts] end
 //	block    = kind length(8) payload crc(4)
 //	header   = applied term clock seed(4*8) nmarks (index ms){nmarks} ndb swappedAt{ndb} [level micros]
 //	database = number keys deletions
@@ -58,7 +59,7 @@ type Snapshot struct {
 	settings      settings
 	following     Following
 	feed          feed
-	common        common
+	shared        shared
 	owned         ownership
 	locks         locks
 	once          onceSnapshot
@@ -80,24 +81,26 @@ type snapshotDB struct {
 // Apply.
 func (e *Engine) Snapshot() *Snapshot {
 	s := &Snapshot{
-		applied: e.applied, term: e.term, level: e.level, clockMs: e.clockMs, lastMicros: e.lastMicros, seed: e.config.Seed,
-		marks:   append([]ageMark(nil), e.indexTimes.marks...),
+		applied: e.entry.applied, term: e.entry.term, level: e.entry.level,
+		clockMs: e.entry.clockMs, lastMicros: e.entry.lastMicros, seed: e.config.Seed,
+		marks:   append([]ageMark(nil), e.entry.indexTimes.marks...),
 		blocked: e.blocked.snapshot(),
-		users:   e.users, settings: e.settings, following: e.following, feed: e.feed, common: e.common, owned: e.owned, locks: e.locks.copy(), once: e.once.snapshot(),
-		changesEndedMs: e.changesEndedMs,
-		dbs:            e.snapshotDBs(),
+		users:   e.users, settings: e.settings, following: e.source.state, feed: e.feed, shared: e.shared,
+		owned: e.data.owned, locks: e.locks.copy(), once: e.once.snapshot(),
+		changesEndedMs: e.changes.endedMs,
+		dbs:            e.data.snapshot(),
 
 		scripts: e.scripts.snapshot(),
 	}
 	return s
 }
 
-func (e *Engine) snapshotDBs() []snapshotDB {
-	dbs := make([]snapshotDB, len(e.dbs))
-	for i := range e.dbs {
-		dbs[i].swappedAt, dbs[i].changeStreams = e.dbs[i].swappedAt, e.dbs[i].changeStreams
-		if e.dbs[i].space != nil {
-			dbs[i].space = e.dbs[i].space.Snapshot()
+func (ds *dataset) snapshot() []snapshotDB {
+	dbs := make([]snapshotDB, len(ds.dbs))
+	for i := range ds.dbs {
+		dbs[i].swappedAt, dbs[i].changeStreams = ds.dbs[i].swappedAt, ds.dbs[i].changeStreams
+		if ds.dbs[i].space != nil {
+			dbs[i].space = ds.dbs[i].space.Snapshot()
 		}
 	}
 	return dbs
@@ -129,7 +132,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.settings.write(b)
 	s.following.write(b)
 	s.feed.write(b)
-	s.common.write(b)
+	s.shared.write(b)
 	s.owned.write(b)
 	s.locks.write(b)
 	keys := s.once.write(b)

@@ -211,7 +211,7 @@ func TestGoldenSnapshots(t *testing.T) {
 	if got := snapshotBytes(t, golden); !bytes.Equal(got, data) {
 		t.Error("the golden snapshot is read, but written anew it differs")
 	}
-	today.level = golden.level
+	today.entry.level = golden.entry.level
 	if !bytes.Equal(data, snapshotBytes(t, today)) {
 		t.Error("the same commands give another snapshot than when the golden one was written")
 	}

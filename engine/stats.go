@@ -103,16 +103,17 @@ type Stats struct {
 // Stats returns the figures for INFO. It does not go through the keys.
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
-	for db := range e.dbs {
-		space := e.dbs[db].space
+	for db := range e.data.dbs {
+		space := e.data.dbs[db].space
 		if space == nil {
 			continue
 		}
 		s.DataBytes += space.DataBytes()
 		s.MemoryBytes += space.MemoryUsage()
-		if space.Len() > 0 && e.IsHere(db) {
+		if space.Len() > 0 && e.data.isHere(db) {
 			s.DBs = append(s.DBs, DBStats{
-				DB: db, Keys: space.Len(), Bytes: spaceUsed(space), Expires: space.Expires(), AvgTTLMs: avgTTL(space, e.clockMs),
+				DB: db, Keys: space.Len(), Bytes: spaceUsed(space), Expires: space.Expires(),
+				AvgTTLMs: avgTTL(space, e.entry.clockMs),
 			})
 		}
 	}
@@ -121,13 +122,13 @@ func (e *Engine) Stats() Stats {
 
 // Arriving returns what there is of a database that moves here, and for how long it has been copied; ok false: none does.
 func (e *Engine) Arriving() (s DBStats, ms int64, ok bool) {
-	f := &e.following
+	f := &e.source.state
 	if f.Move == 0 {
 		return s, 0, false
 	}
-	ms = e.clockMs - e.indexTimes.timeOf(f.Began, e.clockMs)
+	ms = e.entry.clockMs - e.entry.indexTimes.timeOf(f.Began, e.entry.clockMs)
 	s.DB = f.Into
-	if space := e.dbs[f.Into].space; space != nil {
+	if space := e.data.dbs[f.Into].space; space != nil {
 		s.Keys, s.Bytes = space.Len(), space.DataBytes()
 	}
 	return s, ms, true
@@ -150,8 +151,9 @@ func avgTTL(space *keyspace.Space, nowMs int64) int64 {
 type ScriptStats struct{ Cached, Functions, Libraries, Bytes int }
 
 // ScriptStats returns the figures for INFO.
-func (e *Engine) ScriptStats() ScriptStats {
-	s := &e.scripts
+func (e *Engine) ScriptStats() ScriptStats { return e.scripts.stats() }
+
+func (s *scriptStore) stats() ScriptStats {
 	st := ScriptStats{Cached: len(s.bySHA), Functions: len(s.functions), Libraries: len(s.libraries)}
 	for _, el := range s.bySHA {
 		st.Bytes += len(el.Value.(*storedScript).body)
@@ -168,10 +170,11 @@ func (e *Engine) ResetStats() { e.stats = counters{} }
 // MemoryUsed is compared with maxmemory. A session does this before it proposes a command
 // with DenyOOM, because each replica must apply what is in the log, however much memory it
 // has.
-func (e *Engine) MemoryUsed() int {
-	n := e.blocked.bytes
-	for db := range e.dbs {
-		if space := e.dbs[db].space; space != nil {
+func (e *Engine) MemoryUsed() int { return e.blocked.bytes + e.data.memoryUsed() }
+
+func (ds *dataset) memoryUsed() (n int) {
+	for db := range ds.dbs {
+		if space := ds.dbs[db].space; space != nil {
 			n += spaceUsed(space)
 		}
 	}
@@ -188,8 +191,8 @@ const arenaOverhead = 16
 // Maintain reclaims memory, with work for about budget records, and reports whether there
 // is more to do. It changes no state.
 func (e *Engine) Maintain(budget int) (more bool) {
-	for db := range e.dbs {
-		if space := e.dbs[db].space; space != nil && space.Maintain(budget) {
+	for db := range e.data.dbs {
+		if space := e.data.dbs[db].space; space != nil && space.Maintain(budget) {
 			more = true
 		}
 	}

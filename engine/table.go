@@ -114,17 +114,19 @@ func LookupSub(parent *Command, name []byte) *Command {
 
 // Resolve finds the row that runs args, a subcommand's where there are any,
 // and judges the number of arguments. An empty Error means that it fits.
-func (e *Engine) Resolve(args [][]byte) (*Command, Error) {
+func (e *Engine) Resolve(args [][]byte) (*Command, Error) { return e.entry.resolve(args) }
+
+func (en *currentEntry) resolve(args [][]byte) (*Command, Error) {
 	if len(args) == 0 {
 		return nil, "ERR empty command"
 	}
-	cmd := e.lookup(args[0])
+	cmd := en.lookup(args[0])
 	if cmd == nil {
 		return nil, UnknownCommand(args)
 	}
 	if cmd.Sub != nil && len(args) > 1 {
 		sub := LookupSub(cmd, args[1])
-		if sub == nil || sub.level > e.level {
+		if sub == nil || sub.level > en.level {
 			return nil, UnknownSubcommand(cmd, args)
 		}
 		cmd = sub

@@ -22,6 +22,8 @@ const (
 type users struct {
 	list    []*ACLUser
 	changed uint64 // index of the last change
+
+	entry *currentEntry
 }
 
 // Users returns all users in the order of their names, without the default user if it was never
@@ -32,9 +34,11 @@ func (e *Engine) Users() []*ACLUser { return e.users.list }
 func (e *Engine) UsersChanged() uint64 { return e.users.changed }
 
 // User returns a user by name; nil if there is none.
-func (e *Engine) User(name string) *ACLUser {
-	if i, found := e.users.find(name); found {
-		return e.users.list[i]
+func (e *Engine) User(name string) *ACLUser { return e.users.named(name) }
+
+func (u *users) named(name string) *ACLUser {
+	if i, found := u.find(name); found {
+		return u.list[i]
 	}
 	return nil
 }
@@ -94,45 +98,46 @@ func (e *Engine) applyUsers(r *batchReader, sink Sink, op int) {
 		return
 	}
 	reply := sink.Reply(op)
-	if head[0] != "feed" && head[0] != "common" && !e.mayChangeCommon(reply) {
+	if head[0] != "feed" && head[0] != "common" && !e.shared.mayChange(reply) {
 		return
 	}
 	switch head[0] {
 	case "set":
-		e.setUser(head[1], base, words, reply)
+		e.users.set(head[1], base, words, reply)
 	case "del":
-		e.delUsers(words, reply)
+		e.users.delete(words, reply)
 	case "load":
-		e.loadUsers(words, reply)
+		e.users.load(words, reply)
 	case "import":
 		if e.users.changed != 0 {
 			reply.OK()
 			return
 		}
-		e.loadUsers(words, reply)
+		e.users.load(words, reply)
 	case "feed":
-		e.applyFeed(FeedWish(head[1]))
+		e.feed.apply(FeedWish(head[1]))
+		e.events.setObserved()
 		reply.OK()
 	case "common":
-		e.applyCommon(words, reply)
+		e.shared.apply(words, reply)
 	case "settings":
-		e.applySettings(words)
+		e.settings.apply(words)
 		reply.OK()
 	default:
 		r.fail("change of users " + head[0])
 	}
 }
 
-func (e *Engine) setUser(name string, base, rules []string, reply Reply) {
+func (u *users) set(name string, base, rules []string, reply Reply) {
 	if !ACLNameOK(name) {
 		reply.Err(ErrACLName)
 		return
 	}
-	if fault := e.tooNewRules(rules); fault != "" {
+	if fault := tooNewRules(u.entry.level, rules); fault != "" {
 		reply.Err(fault)
 		return
 	}
-	user, fault := e.User(name), Error("")
+	user, fault := u.named(name), Error("")
 	if user == nil {
 		user = newACLUser(name)
 		if name == "default" {
@@ -146,38 +151,38 @@ func (e *Engine) setUser(name string, base, rules []string, reply Reply) {
 		reply.Err(fault)
 		return
 	}
-	e.users.put(user, e.index)
+	u.put(user, u.entry.index)
 	reply.OK()
 }
 
-func (e *Engine) delUsers(names []string, reply Reply) {
+func (u *users) delete(names []string, reply Reply) {
 	n := 0
 	for _, name := range names {
-		if i, found := e.users.find(name); found && name != "default" {
-			e.users.list = slices.Delete(slices.Clone(e.users.list), i, i+1)
+		if i, found := u.find(name); found && name != "default" {
+			u.list = slices.Delete(slices.Clone(u.list), i, i+1)
 			n++
 		}
 	}
 	if n > 0 {
-		e.users.changed = e.index
+		u.changed = u.entry.index
 	}
 	reply.Int(int64(n))
 }
 
-func (e *Engine) loadUsers(lines []string, reply Reply) {
+func (u *users) load(lines []string, reply Reply) {
 	var fresh users
 	for _, line := range lines {
 		user, fault := ParseACLUser(line, nil)
 		if fault == "" {
-			fault = e.tooNewRules(aclWords(line)[2:])
+			fault = tooNewRules(u.entry.level, aclWords(line)[2:])
 		}
 		if fault != "" {
 			reply.Err(fault)
 			return
 		}
-		fresh.put(user, e.index)
+		fresh.put(user, u.entry.index)
 	}
-	e.users = users{fresh.list, e.index}
+	u.list, u.changed = fresh.list, u.entry.index
 	reply.OK()
 }
 
@@ -194,8 +199,8 @@ func (u *users) write(b *blockWriter) {
 	b.block(blockUsers, dst, nil)
 }
 
-// restoreUsers reads the block of users, if b is at one.
-func (e *Engine) restoreUsers(b *blockReader) {
+// restore reads the block of users, if b is at one.
+func (u *users) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockUsers {
 		return
 	}
@@ -203,14 +208,14 @@ func (e *Engine) restoreUsers(b *blockReader) {
 	if version := d.take(1)[0]; b.err == nil && version != usersVersion {
 		b.fail("the users' version is %d, this program reads %d", version, usersVersion)
 	}
-	e.users.changed = d.uint()
+	u.changed = d.uint()
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		user, fault := ParseACLUser(string(d.take(d.count())), nil)
 		if fault != "" {
 			b.fail("a user can't be read: %s", fault)
 			return
 		}
-		e.users.put(user, e.users.changed)
+		u.put(user, u.changed)
 	}
 	d.done()
 	b.next()

@@ -3,18 +3,19 @@ package planted
 var inEngine = []Mistake{
 	// Shards
 	{"old-owner-writes", true, "is not linearizable|two shards have|which is in no entry", []change{
-		{"engine", "Engine.leave", `e.owned.set(db, false, number, len(e.dbs))`, `e.owned.set(db, true, number, len(e.dbs))`},
+		{"engine", "moves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
+			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
 	}},
 	{"old-owner-reads", true, "is not linearizable|which is not so", []change{
-		{"engine", "Engine.View", `if e.owned.isPartial() {`, `if false {`},
+		{"engine", "Engine.View", `if e.data.owned.isPartial() {`, `if false {`},
 	}},
 	{"cut-leaves-key", false, "is not linearizable", []change{
-		{"engine", "Engine.divide", `if e.dbs[0].len() > 0 {`, `if e.dbs[0].len() > 1 {`},
+		{"engine", "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}},
 
 	// Updates
 	{"level-of-the-program", false, "is not that of", []change{
-		{"engine", "Engine.lookup", `cmd.level <= e.level`, `cmd.level <= e.opt.Level`},
+		{"engine", "currentEntry.lookup", `cmd.level <= en.level`, `cmd.level <= en.levelMax`},
 	}},
 
 	// The source of REPLICAOF
@@ -24,17 +25,19 @@ var inEngine = []Mistake{
 
 	// Change streams
 	{"expiry-unrecorded", true, "the stream has no entry|is not what the database was", []change{
-		{"engine", "Engine.Apply", `e.addChanges()`, ``},
+		{"engine", "Engine.Apply", `e.changes.addNoted()`, ``},
 	}},
 	{"recording-forgotten", true, "the state of node|the stream has no entry|is not what the database was", []change{
-		{"engine", "Engine.restoreChangeStreams", `e.dbs[db].changeStreams = append(e.dbs[db].changeStreams, readChangeStream(&d))`, `readChangeStream(&d)`},
+		{"engine", "changeStreams.restore", `cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))`,
+			`readChangeStream(&d)`},
 	}},
 	{"trimmed-unnoticed", false, "is not what the database was", []change{
-		{"engine", "Engine.trimChangeStream", `d.lostChanges(r.key, t.Last)`, ``},
+		{"engine", "changeStreams.trim", `d.lostChanges(r.key, t.Last)`, ``},
 	}},
-	{"everysec-gap-unheard", false, "the copy of the consumer is not what the database was|the consumer has all changes", []change{
-		{"engine", "Engine.applyGap", `for db := range e.dbs {`, `for db := range e.dbs[:0] {`},
-		{"engine", "Engine.isPlace", `return found`, `return found || true`},
+	{"everysec-gap-unheard", false, "the copy of the consumer is not what the database was|" +
+		"the consumer has all changes", []change{
+		{"engine", "changeStreams.applyGap", `for db := range cs.data.dbs {`, `for db := range cs.data.dbs[:0] {`},
+		{"engine", "changeStreams.isPlace", `return found`, `return found || true`},
 	}},
 
 	// Eviction
@@ -47,7 +50,7 @@ var inEngine = []Mistake{
 		{"engine", "Call.newToken", `max(l.last+1, uint64`, `max(0, uint64`},
 	}},
 	{"expired-lock-wakes-nobody", false, "all who wait for a lock get it", []change{
-		{"engine", "Engine.expired", `if e.level >= 2 && e.blocked.len() > 0 {`, `if false {`},
+		{"engine", "expiry.expired", `if x.entry.level >= 2 && x.blocked.len() > 0 {`, `if false {`},
 	}},
 	{"tokens-stay-at-shard", false, "has token|gives client", []change{
 		{"engine", "locks.pack", `if l.last == 0 {`, `if true {`},
@@ -67,21 +70,23 @@ var inEngine = []Mistake{
 	}},
 	{"multi-torn", true, "is not linearizable|the reply to RPUSH is", []change{
 		{"engine", "Engine.execAll", `for _, q := range queued {`, `for i, q := range queued {
-			if i > 0 && e.index%4 == 0 { reply.OK(); continue }`},
+			if i > 0 && e.entry.index%4 == 0 { reply.OK(); continue }`},
 	}},
 	{"watch-aba", true, "is not linearizable", []change{
-		{"engine", "Call.setString", `o.Immutable =`, `if _, there := c.find(key); !there { o.Version = 1 }; o.Immutable =`},
+		{"engine", "Call.setString", `o.Immutable =`,
+			`if _, there := c.find(key); !there { o.Version = 1 }; o.Immutable =`},
 	}},
 	{"killed-script-stays", false, "the state of node|is not linearizable|is not that of", []change{
-		{"engine", "Engine.restore", `if !p.written && p.removals == e.removals {`, `if true {`},
+		{"engine", "Engine.restore", `if !p.written && p.removals == e.expiry.removals {`, `if true {`},
 	}},
 	{"waits-dropped", false, "is well, and does not answer", []change{
-		{"engine", "Engine.begin", `e.blocked.allAbsent(e.clockMs)`, `e.blocked = blockedCalls{last: e.blocked.last}`},
+		{"engine", "Engine.begin", `e.blocked.allAbsent(e.entry.clockMs)`,
+			`e.blocked = blockedCalls{last: e.blocked.last, entry: &e.entry}`},
 	}},
 
 	// ONCE
 	{"once-runs-again", true, "is not linearizable", []change{
-		{"engine", "Engine.asked", `case !found:`, `case !found || true:`},
+		{"engine", "onceRun.asked", `case !found:`, `case !found || true:`},
 	}},
 	{"belongings-stay-behind", false, "is not linearizable|has changed keys", []change{
 		{"engine", "ReadBelongings", `if move == 0 ||`, `if true ||`},
@@ -90,20 +95,26 @@ var inEngine = []Mistake{
 	// Several keys, or lists: only the check of transactions finds these
 	{"transaction-in-part", true, "transactions is not linearizable", []change{
 		{"engine", "Engine.execAll", `e.execute(q.DB, q.Args, reply, true)`, `e.execute(q.DB, q.Args, reply, true)
-			if first := queued[0].Args; e.index%4 == 0 && string(q.Args[0]) == "RPUSH" && len(first) > 1 && string(first[1]) != string(q.Args[1]) {
+			if first := queued[0].Args; e.entry.index%4 == 0 && string(q.Args[0]) == "RPUSH" &&
+				len(first) > 1 && string(first[1]) != string(q.Args[1]) {
 				e.execute(q.DB, [][]byte{[]byte("RPOP"), q.Args[1]}, Discard, true)
 			}`},
 	}},
 	{"read-before-write", true, "transactions is not linearizable", []change{
-		{"engine", "cmdLrange", `if l == nil {`, `if at := c.e.dbs[c.db].space.Version(c.Args[1]); l != nil && c.inExec && c.applying && at == c.e.index && at%4 == 0 { end = int64(l.Len()) - 2 }
+		{"engine", "cmdLrange", `if l == nil {`,
+			`if at := c.e.data.dbs[c.db].space.Version(c.Args[1]); l != nil && c.inExec && c.applying &&
+				at == c.e.entry.index && at%4 == 0 { end = int64(l.Len()) - 2 }
 			if l == nil {`},
 	}},
 	{"transaction-runs-again", false, "transactions is not linearizable", []change{
-		{"engine", "Engine.execOnce", `case !mayRun:`, `case !mayRun && string(queued[len(queued)-1].Args[0]) == "RPUSH":
+		{"engine", "Engine.execOnce", `case !mayRun:`,
+			`case !mayRun && string(queued[len(queued)-1].Args[0]) == "RPUSH":
 				e.execAll(queued[1:], Discard)
 			case !mayRun:`},
 	}},
 	{"watch-misses-lists", true, "transactions is not linearizable", []change{
-		{"engine", "Engine.hasChanged", `if space.Version(w.Key) > w.Index {`, `if rec, found := space.Get(w.Key); space.Version(w.Key) > w.Index && !(found && rec.Type() == uint8(value.TypeList)) {`},
+		{"engine", "dataset.hasChanged", `if space.Version(w.Key) > w.Index {`,
+			`if rec, found := space.Get(w.Key); space.Version(w.Key) > w.Index &&
+				!(found && rec.Type() == uint8(value.TypeList)) {`},
 	}},
 }

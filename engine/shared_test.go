@@ -10,7 +10,8 @@ import (
 const testLibrary = "#!lua name=%s\nredis.register_function('%s', function() return '%s' end)"
 
 func library1(name, result string) [][]byte {
-	return [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), fmt.Appendf(nil, testLibrary, name, name, result)}
+	return [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"),
+		fmt.Appendf(nil, testLibrary, name, name, result)}
 }
 
 // take has a node take over what the shards have in common.
@@ -25,7 +26,8 @@ func (n *node) take(c Common) string {
 // Another shard has the users, settings, functions and loaded scripts of the first one, and changes none itself.
 func TestCommon(t *testing.T) {
 	first, other := newNode(t), newNode(t)
-	if c := first.e.Common(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 || other.e.CommonVersion(false) != 1 {
+	if c := first.e.Common(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
+		other.e.CommonVersion(false) != 1 {
 		t.Errorf("before any change: version %d", c.Version)
 	}
 	first.batch.SetUser("alice", nil, []string{"on", ">p", "~a*", "+get"})
@@ -59,7 +61,8 @@ func TestCommon(t *testing.T) {
 		n.want("EVALSHA "+cached+" 0", "$6 cached")
 	}
 	check(other)
-	for _, change := range [][][]byte{library1("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"), args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
+	for _, change := range [][][]byte{library1("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
+		args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
 		if got := other.do(change); got != "-"+string(ErrCommon)+"\r\n" {
 			t.Errorf("%s on another shard: %q", change[0], got)
 		}
@@ -102,10 +105,12 @@ func TestCommonNewestWins(t *testing.T) {
 	if left := len(other.e.scripts.bySHA); left != 0 {
 		t.Errorf("%d scripts are left after SCRIPT FLUSH", left)
 	}
-	// A node of the first shard that was restored does not know when the last change was. Its version is later, with the same data.
+	// A node of the first shard that was restored does not know when the last change was. Its version is later, with
+	// the same data.
 	first.do(args("SET x 1"))
 	restored := mustRestore(t, snapshotBytes(t, first.e))
-	if c := restored.Common(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 || !bytes.Equal(c.Data, flushed.Data) {
+	if c := restored.Common(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 ||
+		!bytes.Equal(c.Data, flushed.Data) {
 		t.Errorf("restored: version %d after %d", c.Version, flushed.Version)
 	}
 }
