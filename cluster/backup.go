@@ -217,14 +217,14 @@ type Replay struct{ g *group }
 
 // NewReplay returns a Replay that hands entries to sm, from the one after another on.
 func NewReplay(sm StateMachine, after wal.End) *Replay {
-	n := &Node{cfg: Config{PartsWaitMs: partsWaitMs}}
+	n := &Node{cfg: Config{PartsWaitMs: fragmentsWaitMs}}
 	return &Replay{&group{n: n, id: 1, sm: sm, applied: after.Index, appliedTerm: after.Term}}
 }
 
-// OnCut calls f for each large batch whose first parts came before the entries of the Replay. It is not applied.
+// OnCut calls f for each large batch whose first fragments came before the entries of the Replay. It is not applied.
 func (r *Replay) OnCut(f func(index uint64, unixMs int64, size uint64)) { r.g.onCut = f }
 
-// LoadUnfinished takes only the first parts of large batches from a snapshot, for entries that follow it.
+// LoadUnfinished takes only the first fragments of large batches from a snapshot, for entries after it.
 func (r *Replay) LoadUnfinished(snap *wal.SnapReader) (err error) {
 	r.g.lastMs, r.g.unfinished, err = readStateStart(snap, snap.Info().Path)
 	return err
@@ -287,7 +287,7 @@ func Restore(cfg Config, build func(*Replay) error) error {
 	return n.Close()
 }
 
-// readStateHeader reads the time of a state, and the version of what follows.
+// readStateHeader reads the time of a state, and the version of the rest.
 func readStateHeader(r io.Reader) (unixMs int64, version byte, err error) {
 	h := make([]byte, snapshotHeaderSize)
 	if _, err := io.ReadFull(r, h); err != nil {

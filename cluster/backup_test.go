@@ -89,15 +89,15 @@ func (b *copied) restore(fs wal.FS, last uint64) error {
 	})
 }
 
-// Each moment after a snapshot is restored, also between the parts of a large batch, and is the beginning of
+// Each moment after a snapshot is restored, also between the fragments of a large batch, and is the beginning of
 // another cluster.
 func TestBackupIsRestored(t *testing.T) {
-	c := newTestCluster(t, 301, 3, inParts)
+	c := newTestCluster(t, 301, 3, inFragments)
 	c.fill(20, "x")
 	from := c.node(2)
-	from.proposeLarge(strings.Repeat("v", 60*partBytesTest))
-	c.until("some parts are there", time.Second, func() bool {
-		return len(from.unfinished()) == 1 && len(from.unfinished()[0].data) > 5*partBytesTest
+	from.proposeLarge(strings.Repeat("v", 60*fragmentBytesTest))
+	c.until("some fragments are there", time.Second, func() bool {
+		return len(from.unfinished()) == 1 && len(from.unfinished()[0].data) > 5*fragmentBytesTest
 	})
 	b := &copied{}
 	var last wal.End

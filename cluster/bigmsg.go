@@ -12,16 +12,16 @@ import (
 // bigMessage is a message that goes in pieces. It refers to the data of the
 // entries in it rather than holding a copy, and each piece is made when the
 // socket has room for it: so a value of 500 MB is never copied in one go, which
-// would take the better part of an election timeout, for every peer.
+// would take the better span of an election timeout, for every peer.
 type bigMessage struct {
 	t     frameType
-	parts [][]byte // still to go; immutable
-	left  int      // bytes in parts
+	spans [][]byte // still to go; immutable
+	left  int      // bytes in spans
 }
 
-func newBigMessage(t frameType, parts ...[]byte) *bigMessage {
-	m := &bigMessage{t: t, parts: parts}
-	for _, p := range parts {
+func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
+	m := &bigMessage{t: t, spans: spans}
+	for _, p := range spans {
 		m.left += len(p)
 	}
 	return m
@@ -43,11 +43,11 @@ func (m *bigMessage) appendPiece(b []byte) []byte {
 	b = append(beginFrame(b, fPiece), byte(m.t))
 	b = binary.LittleEndian.AppendUint32(b, uint32(m.left))
 	for n > 0 {
-		k := min(n, len(m.parts[0]))
-		b = append(b, m.parts[0][:k]...)
+		k := min(n, len(m.spans[0]))
+		b = append(b, m.spans[0][:k]...)
 		n -= k
-		if m.parts[0] = m.parts[0][k:]; len(m.parts[0]) == 0 {
-			m.parts = m.parts[1:]
+		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
+			m.spans = m.spans[1:]
 		}
 	}
 	endFrame(b, at)
@@ -60,9 +60,9 @@ const (
 	entryData      = 4
 )
 
-// raftParts encodes a message with entries for a group. The entries come last,
+// raftSpans encodes a message with entries for a group. The entries come last,
 // which protobuf allows; only their data is not copied.
-func raftParts(group uint32, m *pb.Message) ([][]byte, error) {
+func raftSpans(group uint32, m *pb.Message) ([][]byte, error) {
 	entries := m.Entries
 	m.Entries = nil
 	b, err := proto.MarshalOptions{}.MarshalAppend(binary.LittleEndian.AppendUint32(nil, group), m)
@@ -70,7 +70,7 @@ func raftParts(group uint32, m *pb.Message) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var parts [][]byte
+	var spans [][]byte
 	var header []byte
 	for _, e := range entries {
 		// e itself may be read by another goroutine, which writes it to the log.
@@ -90,11 +90,11 @@ func raftParts(group uint32, m *pb.Message) ([][]byte, error) {
 			b = append(b, data...)
 			continue
 		}
-		parts = append(parts, b, data)
+		spans = append(spans, b, data)
 		b = nil
 	}
 	if len(b) > 0 {
-		parts = append(parts, b)
+		spans = append(spans, b)
 	}
-	return parts, nil
+	return spans, nil
 }

@@ -29,14 +29,14 @@ func TestBigMessages(t *testing.T) {
 			m.Entries = append(m.Entries, e)
 		}
 		want := proto.Clone(m)
-		parts, err := raftParts(5, m)
+		spans, err := raftSpans(5, m)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !proto.Equal(m, want) {
 			t.Fatalf("seed %d: the message was changed", seed)
 		}
-		big := newBigMessage(fRaft, parts...)
+		big := newBigMessage(fRaft, spans...)
 		size, sent := big.size(), 0
 		var got []byte
 		for last := false; !last; last = big.left == 0 {

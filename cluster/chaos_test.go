@@ -50,7 +50,7 @@ func TestRandomSchedules(t *testing.T) {
 func runChaos(t *testing.T, seed uint64, size int) {
 	x := &chaos{calls: map[string]*call{}}
 	x.testCluster = newTestCluster(t, seed, size, func(c *Config) {
-		c.SnapshotBytes, c.PartBytes, c.StateCheck = 32<<10, partBytesTest, time.Second
+		c.SnapshotBytes, c.PartBytes, c.StateCheck = 32<<10, fragmentBytesTest, time.Second
 	})
 	for x.net.now < 25*time.Second && !t.Failed() {
 		x.breakSomething()
@@ -87,7 +87,7 @@ func (x *chaos) load() {
 			x.n++
 			propose := d.propose
 			if x.rand.IntN(10) == 0 {
-				k += strings.Repeat("y", 1+x.rand.IntN(20*partBytesTest))
+				k += strings.Repeat("y", 1+x.rand.IntN(20*fragmentBytesTest))
 				propose = d.proposeLarge
 			}
 			o := propose(k)
@@ -233,7 +233,7 @@ func TestRandomReplacements(t *testing.T) {
 func runReplacements(t *testing.T, seed uint64) {
 	x := &chaos{calls: map[string]*call{}}
 	x.testCluster = newTestCluster(t, seed, 3+2*int(seed%2), func(c *Config) {
-		c.SnapshotBytes, c.PartBytes, c.InMemory = 32<<10, partBytesTest, seed%3 == 0
+		c.SnapshotBytes, c.PartBytes, c.InMemory = 32<<10, fragmentBytesTest, seed%3 == 0
 	})
 	numbers := map[uint64]string{}
 	for round := 0; round < 6 && !t.Failed(); round++ {

@@ -171,7 +171,7 @@ func (c *timeCall) Failed(err error) { c.done(err) }
 
 // SetTime sets the time of a group to the leader's clock, also if that means back.
 func (n *Node) SetTime(group uint32, done func(error)) {
-	n.Propose(group, &Proposal{Proposer: &timeCall{done}, part: part{setsTime: true}})
+	n.Propose(group, &Proposal{Proposer: &timeCall{done}, fragment: fragment{setsTime: true}})
 }
 
 // timeSet applies an entry that sets the time.

@@ -116,7 +116,8 @@ func checkLogs(t *testing.T, c *testCluster) {
 		seen[e] = true
 		var node, k int
 		if _, err := fmt.Sscanf(e, "%d-%d", &node, &k); err == nil {
-			from := fmt.Sprint(node, strings.HasSuffix(e, "y") && len(e) > partBytesTest) // others overtake large ones
+			// Others overtake large ones.
+			from := fmt.Sprint(node, strings.HasSuffix(e, "y") && len(e) > fragmentBytesTest)
 			if k < last[from] {
 				t.Errorf("%.20s was applied after %d of the same node", e, last[from])
 			}

@@ -44,7 +44,7 @@ func (a Addr) Bus() string { return net.JoinHostPort(a.Host, strconv.Itoa(a.BusP
 // Client is the address that clients dial.
 func (a Addr) Client() string { return net.JoinHostPort(a.Host, strconv.Itoa(a.Port)) }
 
-// ParseAddr reads HOST:PORT@BUSPORT. Without the last part peers are at PORT +
+// ParseAddr reads HOST:PORT@BUSPORT. Without @BUSPORT, peers are at PORT +
 // 10000.
 func ParseAddr(s string) (a Addr, err error) {
 	client, bus, hasBus := strings.Cut(s, "@")
@@ -138,8 +138,8 @@ type Config struct {
 	// when it hears its followers but their disks take nothing. 0: 256 MiB.
 	UncommittedBytes uint64
 
-	// PartBytes is how much of a large proposal is in one entry (parts.go); 0: 1 MiB.
-	// PartsWaitMs is how long the state keeps parts without the others; all nodes
+	// PartBytes is how much of a large proposal is in one entry (fragments.go); 0: 1 MiB.
+	// PartsWaitMs is how long the state keeps fragments without the others; all nodes
 	// must have the same. 0: a minute.
 	PartBytes   int
 	PartsWaitMs int64
@@ -193,7 +193,7 @@ func (c *Config) setDefaults() error {
 		c.Groups = 1
 	}
 	if c.PartsWaitMs == 0 {
-		c.PartsWaitMs = partsWaitMs
+		c.PartsWaitMs = fragmentsWaitMs
 	}
 	if c.SnapshotBytes == 0 {
 		c.SnapshotBytes = 64 << 20

@@ -73,9 +73,9 @@
 //
 // # Large batches
 //
-// A large batch is cut into entries of at most 1 MiB (parts.go), which small ones
+// A large batch is cut into entries of at most 1 MiB (fragments.go), which small ones
 // overtake. Logs of older versions have batches of any size in one entry; they are
-// read, and sent to others, as they are. A snapshot has another version only if it holds parts.
+// read, and sent to others, as they are. A snapshot has another version only if it holds fragments.
 //
 // # Versions of the program
 //

@@ -14,16 +14,16 @@ import (
 //
 //	version 3 | incarnation 8 | seq 8 | unixMs 8 | seed 8
 //
-// Version 3 sets the time (clock.go). Version 2 is a part of a large batch (parts.go). Version 1 is a batch, of any size:
-// programs before version 2 wrote large ones like that, too.
+// Version 3 sets the time (clock.go). Version 2 is a fragment of a large batch (fragments.go). Version 1 is a batch, of
+// any size: programs before version 2 wrote large ones like that, too.
 //
 // incarnation is drawn by each process at its start, so that (incarnation,
 // seq) names a proposal for ever. It begins as the node's ID (Proposed). 0, 0 is an entry that no client waits for. An entry
 // with no bytes at all is raft's own, written by a new leader.
 const (
-	entryVersion     = 1
-	partEntryVersion = 2
-	timeEntryVersion = 3
+	entryVersion         = 1
+	fragmentEntryVersion = 2
+	timeEntryVersion     = 3
 )
 
 // entryHeaderMax is the size of the longest header.
@@ -33,15 +33,15 @@ type entryHeader struct {
 	incarnation, seq uint64
 	unixMs           int64
 	seed             uint64
-	part             part
+	fragment         fragment
 }
 
 // appendEntry appends an entry to b.
 func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	version := byte(entryVersion)
-	if h.part.total != 0 {
-		version = partEntryVersion
-	} else if h.part.setsTime {
+	if h.fragment.total != 0 {
+		version = fragmentEntryVersion
+	} else if h.fragment.setsTime {
 		version = timeEntryVersion
 	}
 	b = append(b, version)
@@ -49,8 +49,8 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.seq)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.unixMs))
 	b = binary.LittleEndian.AppendUint64(b, h.seed)
-	if h.part.total != 0 {
-		b = h.part.append(b)
+	if h.fragment.total != 0 {
+		b = h.fragment.append(b)
 	}
 	return append(b, data...)
 }
@@ -61,18 +61,18 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 	f := fields{b: b}
 	version := f.u8()
 	h.incarnation, h.seq, h.unixMs, h.seed = f.u64(), f.u64(), int64(f.u64()), f.u64()
-	if version == partEntryVersion {
-		h.part = f.part()
+	if version == fragmentEntryVersion {
+		h.fragment = f.fragment()
 	}
-	h.part.setsTime = version == timeEntryVersion
+	h.fragment.setsTime = version == timeEntryVersion
 	switch {
 	case len(b) > 0 && (version < entryVersion || version > timeEntryVersion):
 		return h, nil, fmt.Errorf("entry version %d is not known to this version of the program", version)
 	case f.bad:
 		return h, nil, fmt.Errorf("entry of %d bytes is shorter than its header", len(b))
-	case version == partEntryVersion && h.part.total == 0:
-		return h, nil, errors.New("part of an empty batch")
-	case h.part.setsTime && len(f.b) > 0:
+	case version == fragmentEntryVersion && h.fragment.total == 0:
+		return h, nil, errors.New("fragment of an empty batch")
+	case h.fragment.setsTime && len(f.b) > 0:
 		return h, nil, errors.New("an entry that sets the time has data")
 	}
 	return h, f.b, nil

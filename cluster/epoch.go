@@ -94,8 +94,8 @@ func (n *Node) isSameEpoch(p *peer, group uint32) bool {
 	return p.epochs[group] == n.Epochs[group] && !n.Epochs[group].before(n.seek.epochs[group])
 }
 
-// followEpochs gives up this node's copy of each group that has a higher epoch. It runs once per tick.
-func (n *Node) followEpochs() {
+// adoptEpochs gives up this node's copy of each group that has a higher epoch. It runs once per tick.
+func (n *Node) adoptEpochs() {
 	if n.Former != nil && n.groups[0].applied > 0 {
 		n.Former = nil
 		n.afterWrite(n.keepIdentity)
@@ -109,10 +109,12 @@ func (n *Node) followEpochs() {
 		case !isNew && !g.departed || n.fatal != nil:
 		case n.writing || n.noSpace || g.snapTaking || g.check.busy || g.prepared != nil || g.incoming != nil && g.incoming.last: // the next tick sees to it
 		case g.id == 0 && isNew:
-			n.cfg.Log.Warn("an operator has let the list of members go on from another node: this one follows it", "last", g.applied)
+			n.cfg.Log.Warn("an operator has let the list of members go on from another node: this one takes it over",
+				"last", g.applied)
 			n.giveUpMeta(g, e)
 		case g.id == 0:
-			n.cfg.Log.Warn("the others have gone on with another list of members: this node follows it", "last", g.applied)
+			n.cfg.Log.Warn("the others have gone on with another list of members: this node takes it over",
+				"last", g.applied)
 			n.noteLost(0, wal.End{Term: g.term, Index: math.MaxUint64})
 			n.giveUpMeta(g, n.Epochs[0])
 		case g.applied == 0:

@@ -11,7 +11,7 @@ import (
 //
 //	length 4 | crc32c 4 | type 1 | version 1 | payload
 //
-// length counts what follows the checksum, which covers the length too. A
+// length counts what comes after the checksum, which covers the length too. A
 // message that is too big for a frame goes as several fPiece frames, one after
 // the other, between which frames of the urgent queue may pass.
 type frameType byte
@@ -30,18 +30,18 @@ const (
 	fRefuse                        // group 4 | term 8 | incarnation 8 | seq 8 | why 1
 	fPing                          // the reply is fPong on the same link
 	fPong
-	fSnapBegin   // group 4 | stream 8 | size 8 | raft message
-	fSnapChunk   // group 4 | stream 8 | offset 8 | bytes
-	fSnapAck     // group 4 | stream 8 | bytes received 8 | state 1
-	fBroadcast   // see broadcast.go
-	fState       // see statecheck.go
-	fDisk        // see slowdisk.go
-	fForwardPart // group 4 | term 8 | incarnation 8 | seq 8 | first 8 | offset 8 | total 8 | data
-	fForwardTime // group 4 | term 8 | incarnation 8 | seq 8: sets the time
-	fNews        // see ready.go
-	fPipes       // see pipes.go
-	fReach       // see reach.go
-	fUnlisted    // group 4 (0): see unlisted.go
+	fSnapBegin       // group 4 | stream 8 | size 8 | raft message
+	fSnapChunk       // group 4 | stream 8 | offset 8 | bytes
+	fSnapAck         // group 4 | stream 8 | bytes received 8 | state 1
+	fBroadcast       // see broadcast.go
+	fState           // see statecheck.go
+	fDisk            // see slowdisk.go
+	fForwardFragment // group 4 | term 8 | incarnation 8 | seq 8 | first 8 | offset 8 | total 8 | data
+	fForwardTime     // group 4 | term 8 | incarnation 8 | seq 8: sets the time
+	fNews            // see ready.go
+	fPipes           // see pipes.go
+	fReach           // see reach.go
+	fUnlisted        // group 4 (0): see unlisted.go
 )
 
 const (

@@ -37,8 +37,8 @@ func FuzzSplitFrame(f *testing.F) {
 
 func FuzzEntryHeader(f *testing.F) {
 	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, unixMs: 3, seed: 4}, []byte("data")))
-	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, part: part{first: 2, total: 9}}, []byte("data")))
-	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, part: part{setsTime: true}}, nil))
+	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{first: 2, total: 9}}, []byte("data")))
+	f.Add(appendEntry(nil, entryHeader{incarnation: 1, seq: 2, fragment: fragment{setsTime: true}}, nil))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, data, err := decodeEntry(b)

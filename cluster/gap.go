@@ -3,7 +3,8 @@ package cluster
 import "maps"
 
 // Entries that a group had committed may be lost for ever: with the power, where appendfsync is not always; if most nodes are gone, and one goes
-// on; or since the data is that of a backup. Who follows the state machine's changes has to hear of it. So an entry says it (GapEntry):
+// on; or since the data is that of a backup. Who reads the state machine's changes has to hear of it. So an entry says
+// it (GapEntry):
 //
 //   - G1 A node notes up to which term its log may lack entries (noteGap), and tells its peers, also when that has ended.
 //   - G2 A new leader proposes that entry before all else of its term if most voters may lack some, or might as far as it knows. Less than that
@@ -70,7 +71,7 @@ func (g *group) proposeGap() (done bool) {
 			return false
 		}
 		if g.n.meta.Known >= gapLevel && (g.hasReached(gapLevel) || !g.hasOlder(gapLevel)) { // the entry itself raises the level of the log
-			if !g.proposeEntry(0, 0, part{}, sm.GapEntry()) {
+			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
 				return false
 			}
 			g.n.cfg.Log.Warn("entries may be lost for ever: readers of changes will copy again", "group", g.id, "term", g.term)

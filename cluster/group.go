@@ -69,7 +69,7 @@ type group struct {
 	run       []Entry       // reused by apply
 
 	proposals
-	parts
+	fragments
 	direct
 	leveling
 	gaps
@@ -382,14 +382,14 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 }
 
 // addToRun adds a batch to those that the state machine gets next; a large one with
-// its last part.
+// its last fragment.
 func (g *group) addToRun(e *pb.Entry) error {
 	h, data, err := decodeEntry(e.GetData())
 	if err != nil {
 		return err
 	}
 	g.sawData(e.GetTerm())
-	if !h.part.setsTime {
+	if !h.fragment.setsTime {
 		g.lastMs = max(g.lastMs, h.unixMs)
 	}
 	if h.incarnation == 0 {
@@ -399,21 +399,22 @@ func (g *group) addToRun(e *pb.Entry) error {
 		g.dropAbandoned(h.unixMs)
 	}
 	own := g.takeLocal(h)
-	if h.part.setsTime {
+	if h.fragment.setsTime {
 		g.timeSet(h.unixMs, own)
 		own = nil
 	}
-	if h.part.total != 0 {
-		end := h.part.offset + uint64(len(data))
-		if data, own = g.joinPart(h, data, own); data == nil {
-			if end == h.part.total && g.onCut != nil {
-				g.onCut(e.GetIndex(), h.unixMs, h.part.total)
+	if h.fragment.total != 0 {
+		end := h.fragment.offset + uint64(len(data))
+		if data, own = g.joinFragment(h, data, own); data == nil {
+			if end == h.fragment.total && g.onCut != nil {
+				g.onCut(e.GetIndex(), h.unixMs, h.fragment.total)
 			}
 			return nil
 		}
 	}
 	g.run = append(g.run, Entry{
-		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data, Own: own, SetsTime: h.part.setsTime,
+		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,
+		Own: own, SetsTime: h.fragment.setsTime,
 	})
 	return nil
 }

@@ -64,9 +64,9 @@ const (
 
 func (n *Node) mac(role string, nonces, fields []byte) []byte {
 	h := hmac.New(sha256.New, []byte(n.Secret))
-	for _, part := range [][]byte{[]byte(role), []byte(n.ClusterID), nonces, fields} {
-		h.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(part))))
-		h.Write(part)
+	for _, field := range [][]byte{[]byte(role), []byte(n.ClusterID), nonces, fields} {
+		h.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(field))))
+		h.Write(field)
 	}
 	return h.Sum(nil)
 }

@@ -59,11 +59,11 @@ func (n *Node) makeKey() bool {
 // admissionOf signs the key of a new member.
 func (n *Node) admissionOf(number uint64, key []byte) []admission {
 	a := admission{Number: number, Key: key, By: n.Number}
-	a.Signature = ed25519.Sign(n.PrivateKey, n.signedPart(a))
+	a.Signature = ed25519.Sign(n.PrivateKey, n.signedBytes(a))
 	return append([]admission{a}, n.Admissions[:min(len(n.Admissions), admissionsMax-1)]...)
 }
 
-func (n *Node) signedPart(a admission) []byte {
+func (n *Node) signedBytes(a admission) []byte {
 	return n.mac("admission", a.Key, binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, a.Number), a.By))
 }
 
@@ -91,7 +91,7 @@ func (n *Node) keyOf(number uint64, shown []admission) []byte {
 		return a.Key // it is older than keys, and believed once
 	}
 	by := n.keyOf(a.By, shown[1:])
-	if by == nil || n.meta.isRemoved(a.By) || !ed25519.Verify(by, n.signedPart(a), a.Signature) {
+	if by == nil || n.meta.isRemoved(a.By) || !ed25519.Verify(by, n.signedBytes(a), a.Signature) {
 		return nil
 	}
 	return a.Key

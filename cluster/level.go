@@ -85,7 +85,7 @@ func (g *group) raiseLevel(sm Leveled, to int) {
 	if g.confWait != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
 		return
 	}
-	if g.proposeEntry(0, 0, part{}, sm.LevelEntry(to)) {
+	if g.proposeEntry(0, 0, fragment{}, sm.LevelEntry(to)) {
 		g.raisedTo, g.raisedIn = to, g.term
 	}
 }

@@ -205,10 +205,10 @@ func (l *Link) handle(t frameType, payload []byte) error {
 }
 
 // put queues a small frame, to be sent before the bulk.
-func (l *Link) put(t frameType, parts ...[]byte) {
+func (l *Link) put(t frameType, spans ...[]byte) {
 	at := len(l.urgent)
 	l.urgent = beginFrame(l.urgent, t)
-	for _, p := range parts {
+	for _, p := range spans {
 		l.urgent = append(l.urgent, p...)
 	}
 	endFrame(l.urgent, at)
@@ -267,9 +267,9 @@ func (l *Link) putRaft(group uint32, m *pb.Message) error {
 		return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.LittleEndian.AppendUint32(b, group), m)
 	}
 	if size > pieceBytes && len(m.GetEntries()) > 0 {
-		parts, err := raftParts(group, m)
+		spans, err := raftSpans(group, m)
 		if err == nil {
-			l.putBig(newBigMessage(fRaft, parts...))
+			l.putBig(newBigMessage(fRaft, spans...))
 		}
 		return err
 	}

@@ -154,11 +154,11 @@ func (m *meta) put(db int, shard uint32, move uint64) {
 // place is put where a part may have been the last one of its shard.
 func (m *meta) place(db int, shard uint32, move uint64) {
 	m.put(db, shard, move)
-	m.followParts(shard)
+	m.placeWithParts(shard)
 }
 
-// followParts has database 0 be where it has parts: its shard may have none left, and end.
-func (m *meta) followParts(last uint32) {
+// placeWithParts has database 0 be where it has parts: its shard may have none left, and end.
+func (m *meta) placeWithParts(last uint32) {
 	for part := maxDatabases; part < maxNumbers; part++ {
 		if m.shardOf(part) == m.shardOf(0) {
 			return

@@ -18,10 +18,10 @@ type Proposal struct {
 	Data     []byte
 	Proposer Proposer
 	// Large says that the proposal may be overtaken by later ones, and that Data is
-	// never changed: above Config.PartBytes it goes through the log in parts.
+	// never changed: above Config.PartBytes it goes through the log in fragments.
 	Large bool
 
-	part     part // of a large proposal; else zero
+	fragment fragment // of a large proposal; else zero
 	seq      uint64
 	sentTerm uint64        // the term it was handed to a leader for; 0: it never was, or it is proven dead
 	sentOver *Link         // over which it was forwarded
@@ -60,7 +60,7 @@ type proposals struct {
 type forwarded struct {
 	from             uint64 // node number
 	incarnation, seq uint64
-	part             part
+	fragment         fragment
 	data             []byte
 }
 
@@ -115,7 +115,7 @@ func (g *group) pump() {
 	for i := len(g.local) - 1; i >= 0 && g.local[i].since == undated; i-- {
 		g.local[i].since = g.n.now.Mono
 	}
-	g.cutPart()
+	g.cutFragment()
 	g.chooseDirect()
 	switch {
 	case g.leaderReady():
@@ -144,16 +144,16 @@ func (g *group) proposeOwn() {
 		if p.sentTerm != 0 {
 			continue
 		}
-		if !g.proposeEntry(g.n.incarnation, p.seq, p.part, p.Data) {
+		if !g.proposeEntry(g.n.incarnation, p.seq, p.fragment, p.Data) {
 			return
 		}
 		p.sentTerm = g.term
 	}
 }
 
-func (g *group) proposeEntry(incarnation, seq uint64, part part, data []byte) bool {
+func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []byte) bool {
 	defer g.guard("propose")
-	h := entryHeader{incarnation, seq, g.stamp(part.setsTime), g.n.cfg.Rand.Uint64(), part}
+	h := entryHeader{incarnation, seq, g.stamp(fragment.setsTime), g.n.cfg.Rand.Uint64(), fragment}
 	if g.isDirect {
 		g.appendDirect(appendEntry(make([]byte, 0, entryHeaderMax+len(data)), h, data))
 		return true
@@ -166,7 +166,7 @@ func (g *group) proposeEntry(incarnation, seq uint64, part part, data []byte) bo
 
 func (g *group) proposeDeadline() {
 	if at, ok := g.deadline(); ok && !g.deadlineProposed && g.n.wallMs() >= at && !g.n.noSpace {
-		g.deadlineProposed = g.proposeEntry(0, 0, part{}, nil)
+		g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
 	}
 }
 
@@ -223,7 +223,7 @@ const forwardedBytesMax = 64 << 20
 
 func (g *group) proposeForwarded() {
 	for i, f := range g.forwarded {
-		if !g.proposeEntry(f.incarnation, f.seq, f.part, f.data) {
+		if !g.proposeEntry(f.incarnation, f.seq, f.fragment, f.data) {
 			n := copy(g.forwarded, g.forwarded[i:])
 			clear(g.forwarded[n:])
 			g.forwarded = g.forwarded[:n]

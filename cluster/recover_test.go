@@ -172,8 +172,8 @@ func TestQuarantinedSurvivor(t *testing.T) {
 
 // The log ends in the middle of a large batch, and of a change of members.
 func TestSurvivorWithAnUnfinishedTail(t *testing.T) {
-	c, d := survivor(t, 207, inParts)
-	d.proposeLarge(strings.Repeat("y", 30*partBytesTest))
+	c, d := survivor(t, 207, inFragments)
+	d.proposeLarge(strings.Repeat("y", 30*fragmentBytesTest))
 	c.run(100 * time.Millisecond)
 	g := d.n.groups[1]
 	if g.isLeader() {

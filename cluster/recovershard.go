@@ -15,8 +15,8 @@ import (
 
 // Where there are several shards, a group may have lost its majority for ever while the others go on: a shard, or group 0, or both with the
 // same machines. One survivor can then be made the only voter of these groups. It keeps its whole log of them, as in recover.go, and
-// stays the same member of the same cluster. So do all others: they follow it, as its copy begins an epoch (epoch.go). Of group 0, each node has a
-// copy, so that any can be the survivor.
+// stays the same member of the same cluster. So do all others: they take its log over, as its copy begins an epoch
+// (epoch.go). Of group 0, each node has a copy, so that any can be the survivor.
 
 // GroupInfo says what a node knows of a group that it has.
 type GroupInfo struct {

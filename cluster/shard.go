@@ -98,7 +98,7 @@ func (m *meta) foundShard(r *NodeRecord) error {
 
 // beginShard begins this node's shard if it is the first node there. It runs once per tick.
 func (n *Node) beginShard() {
-	n.followEpochs()
+	n.adoptEpochs()
 	g, record := n.group(n.DataGroup()), n.meta.group(n.DataGroup())
 	if g == nil || record == nil || n.fatal != nil {
 		return

@@ -19,13 +19,13 @@ import (
 // machine wrote:
 //
 //	version 1 | highest time stamped into the entries it stands for 8
-//	version 2 | the same | the unfinished large batches (parts.go)
+//	version 2 | the same | the unfinished large batches (fragments.go)
 //
 // Version 2 is written only if there are such batches.
 const (
-	snapshotVersion      = 1
-	partsSnapshotVersion = 2
-	snapshotHeaderSize   = 9
+	snapshotVersion          = 1
+	fragmentsSnapshotVersion = 2
+	snapshotHeaderSize       = 9
 )
 
 // A snapshot leaves the last Config.TailEntries entries before it in the log, or tailBytes
@@ -145,7 +145,7 @@ func (n *Node) lostSnapshot(file string) error {
 type restored struct {
 	lastMs     int64
 	unfinished []unfinished
-	commit     func() // the state machine's part
+	commit     func() // switches the state machine
 }
 
 // readSnapshot builds a state from a file. It may run in the background.
@@ -178,7 +178,7 @@ func readStateStart(r io.Reader, path string) (unixMs int64, list []unfinished, 
 	}
 	switch version {
 	case snapshotVersion:
-	case partsSnapshotVersion:
+	case fragmentsSnapshotVersion:
 		if list, err = readUnfinished(r); err != nil {
 			return 0, nil, fmt.Errorf("%s: unfinished batches: %w", path, err)
 		}
@@ -234,7 +234,7 @@ func (g *group) takeSnapshot() {
 func (g *group) beginSnapshot() (state Snapshot, write func() (wal.SnapInfo, error), err error) {
 	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(g.lastMs))
 	if len(g.unfinished) > 0 {
-		header[0] = partsSnapshotVersion
+		header[0] = fragmentsSnapshotVersion
 	}
 	if state, err = g.freeze(); err != nil {
 		return nil, nil, err

@@ -37,7 +37,7 @@ type StateReport struct {
 	Differ []uint64      // members whose state was found to differ, by number
 }
 
-// stateCheckShare limits comparisons to one part in so many of a processor's time.
+// stateCheckShare limits comparisons to a processor's time divided by this.
 const stateCheckShare = 100
 
 // DivergedError says that a node's state is not what the log makes of it.

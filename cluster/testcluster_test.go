@@ -293,7 +293,7 @@ func (d *testNode) propose(data string) *call {
 	return o
 }
 
-// proposeLarge is propose for data that may go in parts.
+// proposeLarge is propose for data that may go in fragments.
 func (d *testNode) proposeLarge(data string) *call {
 	o := &call{}
 	d.n.Propose(1, &Proposal{Data: []byte(data), Proposer: o, Large: true})
@@ -301,8 +301,8 @@ func (d *testNode) proposeLarge(data string) *call {
 	return o
 }
 
-// partBytesTest is the Config.PartBytes of clusters that are to send many parts.
-const partBytesTest = 200
+// fragmentBytesTest is the Config.PartBytes of clusters that are to send many fragments.
+const fragmentBytesTest = 200
 
 func (d *testNode) read() *testRead {
 	r := &testRead{}

@@ -403,12 +403,13 @@ func (n *Node) sendForward(g *group, p *Proposal) bool {
 	if to == nil || !to.up() || to.link.unsent > unsentBytesMax {
 		return false
 	}
-	if p.part.total != 0 { // its data never changes
-		to.link.putBig(newBigMessage(fForwardPart, p.part.append(appendProposalID(nil, g.id, g.term, n.incarnation, p.seq)), p.Data))
+	if p.fragment.total != 0 { // its data never changes
+		to.link.putBig(newBigMessage(fForwardFragment,
+			p.fragment.append(appendProposalID(nil, g.id, g.term, n.incarnation, p.seq)), p.Data))
 		return true
 	}
 	t := fForward
-	if p.part.setsTime {
+	if p.fragment.setsTime {
 		t = fForwardTime
 	}
 	err := to.link.putBulk(t, 28+len(p.Data), func(b []byte) ([]byte, error) {
@@ -449,13 +450,13 @@ func (n *Node) received(p *peer, t frameType, payload []byte) error {
 	switch t {
 	case fRaft:
 		return n.receivedRaft(p, g, f)
-	case fForward, fForwardPart, fForwardTime:
+	case fForward, fForwardFragment, fForwardTime:
 		term, inc, seq := f.u64(), f.u64(), f.u64()
-		at := part{setsTime: t == fForwardTime}
-		if t == fForwardPart {
-			at = f.part()
+		at := fragment{setsTime: t == fForwardTime}
+		if t == fForwardFragment {
+			at = f.fragment()
 		}
-		if f.bad || inc == 0 || seq == 0 || t == fForwardPart && at.total == 0 {
+		if f.bad || inc == 0 || seq == 0 || t == fForwardFragment && at.total == 0 {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
 		n.clientsWait(p)

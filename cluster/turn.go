@@ -45,7 +45,7 @@ func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 	if n.fatal != nil {
 		return 0, n.fatal
 	}
-	if busy || len(n.nextTurnFuncs) > 0 || slices.ContainsFunc(n.groups, (*group).hasPartToSend) {
+	if busy || len(n.nextTurnFuncs) > 0 || slices.ContainsFunc(n.groups, (*group).hasFragmentToSend) {
 		return now.Mono, nil
 	}
 	return n.wake(), nil
@@ -223,7 +223,8 @@ func (g *group) mustSync(e *pb.Entry) bool {
 		return isConfChange(e)
 	}
 	h, data, err := decodeEntry(e.GetData())
-	return err == nil && h.part.total == 0 && g.n.cfg.MustSync(data) // a part of a large batch may begin anywhere in that
+	// A fragment of a large batch may begin anywhere in that.
+	return err == nil && h.fragment.total == 0 && g.n.cfg.MustSync(data)
 }
 
 func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }

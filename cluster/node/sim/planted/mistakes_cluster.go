@@ -29,7 +29,7 @@ var inCluster = []Mistake{
 		{"cluster", "group.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
 	}},
 	{"deadline-never", true, "liveness|is well, and does not answer", []change{
-		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, part{}, nil)`, ``},
+		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
 	}},
 
 	// Updates
@@ -47,27 +47,35 @@ var inCluster = []Mistake{
 	{"loser-not-filled", false, "liveness|is well, and does not answer", []change{
 		{"cluster", "group.newTermFor", `if p == nil`, `if true`},
 	}},
-	{"everysec-replaced-is-kept", false, "entries that were replaced|QUARANTINED|stopped|liveness|is not that of node|lost power soon after", []change{
-		{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
-	}},
+	{"everysec-replaced-is-kept", false,
+		"entries that were replaced|QUARANTINED|stopped|liveness|is not that of node|lost power soon after",
+		[]change{
+			{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
+		}},
 	{"everysec-durable-unnoticed", true, "all that is written is durable", []change{
 		{"cluster", "Node.syncSometimes", `max(g.durable, g.syncingUpTo)`, `g.durable`},
 	}},
 
-	// Large batches, in parts
+	// Large batches, in fragments
 	{"part-missing", true, "is not linearizable|can't be decoded", []change{
-		{"cluster", "group.cutPart", `g.local = append(g.local, p)`, `if l.cut == 0 || end == len(l.Data) || g.seq%8 != 0 { g.local = append(g.local, p) }`},
-		{"cluster", "group.joinPart", `if u.first != h.part.first ||`, `if gap := int(h.part.offset) - len(u.data); gap > 0 && u.first == h.part.first { u.data = append(u.data, make([]byte, gap)...) }
-			if u.first != h.part.first ||`},
+		{"cluster", "group.cutFragment", `g.local = append(g.local, p)`,
+			`if l.cut == 0 || end == len(l.Data) || g.seq%8 != 0 { g.local = append(g.local, p) }`},
+		{"cluster", "group.joinFragment", `if u.first != h.fragment.first ||`,
+			`if gap := int(h.fragment.offset) - len(u.data); gap > 0 && u.first == h.fragment.first {
+				u.data = append(u.data, make([]byte, gap)...)
+			}
+			if u.first != h.fragment.first ||`},
 	}},
 	{"parts-unknown-as-failed", true, "surely not applied|reported as not applied", []change{
 		{"cluster", "large.Failed", `if lacking &&`, `if`},
 	}},
 	{"parts-not-in-snapshot", true, `entry \d+ is \(term|the state of node`, []change{
-		{"cluster", "frozen.WriteTo", `for _, u := range s.unfinished {`, `for _, u := range s.unfinished { u.data = nil`},
+		{"cluster", "frozen.WriteTo", `for _, u := range s.unfinished {`,
+			`for _, u := range s.unfinished { u.data = nil`},
 	}},
 	{"parts-dropped-by-clock", true, `entry \d+ is \(term|applies entry|QUARANTINED`, []change{
-		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`, `unixMs = g.n.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
+		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`,
+			`unixMs = g.n.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
 	}},
 
 	// Starting and moving
@@ -83,18 +91,21 @@ var inCluster = []Mistake{
 	}},
 
 	// The disk
-	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|entry \d+ is \(term|others have skipped|does not start`, []change{
+	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
+		`entry \d+ is \(term|others have skipped|does not start`, []change{
 		{"cluster", "Node.persist", `n.sync()`, `true, func() error { n.synced(); return nil }()`},
 	}},
 	{"sync-error-ignored", false, "goes on after a failed sync", []change{
 		{"cluster", "Node.syncLog", `return err`, ``},
 	}},
 	{"vote-forgotten", false, "two leaders", []change{
-		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`, `u.HardState.Commit = m.Term, m.Commit`},
+		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,
+			`u.HardState.Commit = m.Term, m.Commit`},
 		{"cluster", "Node.start", `if restarted {`, `if false {`},
 	}},
 	{"unfinished-append-lost", false, "no leader without node", []change{
-		{"cluster/wal", "replay.stopped", `unwritten, valid := sc.unwritten(s.used)`, `unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
+		{"cluster/wal", "replay.stopped", `unwritten, valid := sc.unwritten(s.used)`,
+			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
 	}},
 	{"log-cut-too-far", true, "stopped|panic|does not start", []change{
 		{"cluster", "group.cutLog", `g.compactTo(info.Index)`, `g.lastWritten()`},
@@ -102,7 +113,8 @@ var inCluster = []Mistake{
 
 	// The state
 	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
-		{"cluster", "group.addToRun", `g.lastMs = max(g.lastMs, h.unixMs)`, `h.unixMs = g.n.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
+		{"cluster", "group.addToRun", `g.lastMs = max(g.lastMs, h.unixMs)`,
+			`h.unixMs = g.n.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
 	}},
 	{"clock-unchecked", false, "the time of a wrong clock", []change{
 		{"cluster", "Node.compareClocks", `c.aheadMs = -low`, ``},

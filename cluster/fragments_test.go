@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-func inParts(c *Config) { c.PartBytes, c.PartsWaitMs = partBytesTest, 4000 }
+func inFragments(c *Config) { c.PartBytes, c.PartsWaitMs = fragmentBytesTest, 4000 }
 
 func (d *testNode) unfinished() []unfinished { return d.n.groups[1].unfinished }
 
 // What is proposed while a large batch is under way does not wait for it, at the
 // leader nor at a follower.
 func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
-	c := newTestCluster(t, 21, 3, inParts)
-	value := strings.Repeat("v", 100*partBytesTest+7)
+	c := newTestCluster(t, 21, 3, inFragments)
+	value := strings.Repeat("v", 100*fragmentBytesTest+7)
 	for _, d := range c.nodes {
 		large := d.proposeLarge(value + d.addr.Host)
 		c.run(20 * time.Millisecond)
@@ -37,15 +37,15 @@ func TestSmallBatchesOvertakeLargeOnes(t *testing.T) {
 // have of it is in their snapshots, and in that of a node that joins, until all drop
 // it at the same entry.
 func TestAbandonedBatch(t *testing.T) {
-	c := newTestCluster(t, 22, 3, func(cfg *Config) { inParts(cfg); cfg.StateCheck = 500 * time.Millisecond })
+	c := newTestCluster(t, 22, 3, func(cfg *Config) { inFragments(cfg); cfg.StateCheck = 500 * time.Millisecond })
 	origin := c.node(1)
 	if origin == c.leader() {
 		origin = c.node(2)
 	}
-	large := origin.proposeLarge(strings.Repeat("v", 1000*partBytesTest))
-	c.until("some parts are everywhere", time.Second, func() bool {
+	large := origin.proposeLarge(strings.Repeat("v", 1000*fragmentBytesTest))
+	c.until("some fragments are everywhere", time.Second, func() bool {
 		for _, d := range c.nodes {
-			if len(d.unfinished()) != 1 || len(d.unfinished()[0].data) < 10*partBytesTest {
+			if len(d.unfinished()) != 1 || len(d.unfinished()[0].data) < 10*fragmentBytesTest {
 				return false
 			}
 		}
@@ -60,32 +60,34 @@ func TestAbandonedBatch(t *testing.T) {
 	c.addNode()
 	c.join(4, lead.i)
 	joined := c.node(4)
-	c.until("the new node has the parts", 2*time.Second, func() bool { return len(joined.unfinished()) == 1 })
-	if a, b := joined.unfinished()[0], lead.unfinished()[0]; string(a.data) != string(b.data) || a.total != b.total || a.dueMs != b.dueMs {
-		t.Errorf("the new node has %d bytes until %d, the leader %d until %d", len(a.data), a.dueMs, len(b.data), b.dueMs)
+	c.until("the new node has the fragments", 2*time.Second, func() bool { return len(joined.unfinished()) == 1 })
+	if a, b := joined.unfinished()[0], lead.unfinished()[0]; string(a.data) != string(b.data) || a.total != b.total ||
+		a.dueMs != b.dueMs {
+		t.Errorf("the new node has %d bytes until %d, the leader %d until %d", len(a.data), a.dueMs, len(b.data),
+			b.dueMs)
 	}
 	c.crash(joined.i)
 	c.restart(joined.i)
 	if len(joined.unfinished()) != 1 {
-		t.Error("the parts are gone after a restart")
+		t.Error("the fragments are gone after a restart")
 	}
 	c.until("all drop them", 6*time.Second, func() bool { return len(lead.unfinished())+len(joined.unfinished()) == 0 })
 	checkLogs(t, c)
 	if large.applied != 0 || len(lead.sm.entries) != 0 {
-		t.Error("a batch that lacks parts was applied")
+		t.Error("a batch that lacks fragments was applied")
 	}
 }
 
-// A leader's clock jumps ahead by more than abandoned parts are kept: the batch that
+// A leader's clock jumps ahead by more than abandoned fragments are kept: the batch that
 // is under way is not lost.
 func TestClockJumpsDuringLargeBatch(t *testing.T) {
-	c := newTestCluster(t, 23, 1, inParts)
+	c := newTestCluster(t, 23, 1, inFragments)
 	d := c.node(1)
 	jump := int64(0)
-	large := d.proposeLarge(strings.Repeat("v", 200*partBytesTest))
+	large := d.proposeLarge(strings.Repeat("v", 200*fragmentBytesTest))
 	for range 1000 {
 		c.net.now += time.Millisecond
-		if len(d.unfinished()) > 0 && len(d.unfinished()[0].data) > 50*partBytesTest {
+		if len(d.unfinished()) > 0 && len(d.unfinished()[0].data) > 50*fragmentBytesTest {
 			jump = 60_000
 		}
 		if _, err := d.n.Turn(Instant{Mono: c.net.now, UnixMs: int64(c.net.now/time.Millisecond) + jump}); err != nil {
@@ -97,39 +99,41 @@ func TestClockJumpsDuringLargeBatch(t *testing.T) {
 	}
 }
 
-// Parts of a broken process take no memory that is not theirs, and make no batch.
-func TestStrangeParts(t *testing.T) {
-	c := newTestCluster(t, 24, 1, inParts)
+// Fragments of a broken process take no memory that is not theirs, and make no batch.
+func TestStrangeFragments(t *testing.T) {
+	c := newTestCluster(t, 24, 1, inFragments)
 	g := c.node(1).n.groups[1]
-	join := func(origin uint64, p part, data string) string {
-		b, _ := g.joinPart(entryHeader{incarnation: origin, part: p}, []byte(data), nil)
+	join := func(origin uint64, p fragment, data string) string {
+		b, _ := g.joinFragment(entryHeader{incarnation: origin, fragment: p}, []byte(data), nil)
 		return string(b)
 	}
-	if got := join(1, part{5, 0, 4, false}, "ab") + join(1, part{5, 2, 4, false}, "cd"); got != "abcd" {
-		t.Errorf("two parts make %q", got)
+	if got := join(1, fragment{5, 0, 4, false}, "ab") + join(1, fragment{5, 2, 4, false}, "cd"); got != "abcd" {
+		t.Errorf("two fragments make %q", got)
 	}
 	for _, next := range []struct {
-		part part
-		data string
+		fragment fragment
+		data     string
 	}{
-		{part{5, 1, 4, false}, "cd"}, {part{5, 3, 4, false}, "d"}, {part{6, 2, 4, false}, "cd"}, {part{5, 2, 5, false}, "cde"}, {part{5, 2, 4, false}, "cde"}, {part{5, 0, proposalBytesMax + 1, false}, "ab"},
+		{fragment{5, 1, 4, false}, "cd"}, {fragment{5, 3, 4, false}, "d"}, {fragment{6, 2, 4, false}, "cd"},
+		{fragment{5, 2, 5, false}, "cde"}, {fragment{5, 2, 4, false}, "cde"},
+		{fragment{5, 0, proposalBytesMax + 1, false}, "ab"},
 	} {
-		join(1, part{5, 0, 4, false}, "ab")
-		if got := join(1, next.part, next.data); got != "" || len(g.unfinished) != 0 {
+		join(1, fragment{5, 0, 4, false}, "ab")
+		if got := join(1, next.fragment, next.data); got != "" || len(g.unfinished) != 0 {
 			t.Errorf("%+v: %q, %d unfinished", next, got, len(g.unfinished))
 		}
 	}
 	for origin := range uint64(5) {
-		join(origin, part{1, 0, proposalBytesMax, false}, "a")
+		join(origin, fragment{1, 0, proposalBytesMax, false}, "a")
 	}
-	join(3, part{1, 1, proposalBytesMax, false}, "b")
-	join(9, part{1, 0, 9, false}, "a")
+	join(3, fragment{1, 1, proposalBytesMax, false}, "b")
+	join(9, fragment{1, 0, 9, false}, "a")
 	var kept []uint64
 	for _, u := range g.unfinished {
 		kept = append(kept, u.origin)
 	}
 	if !slices.Equal(kept, []uint64{4, 3, 9}) {
-		t.Errorf("the unfinished batches are of %v, want those with the newest parts", kept)
+		t.Errorf("the unfinished batches are of %v, want those with the newest fragments", kept)
 	}
 }
 

@@ -9,86 +9,88 @@ import (
 	"unsafe"
 )
 
-// A large batch, one of more than Config.PartBytes, goes through the log in parts,
+// A large batch, one of more than Config.PartBytes, goes through the log in fragments,
 // so that the log, links, disks and raft know small entries only, and what is
-// proposed after it overtakes it. Each part is a proposal with a number of its own,
-// to which I5 and I6 apply. Every replica puts the parts together, and the state
-// machine gets the batch as if the last part's entry had brought all of it.
+// proposed after it overtakes it. Each fragment is a proposal with a number of its own,
+// to which I5 and I6 apply. Every replica puts the fragments together, and the state
+// machine gets the batch as if the last fragment's entry had brought all of it.
 //
-//	P1  A replica takes a part only if it begins where the parts before it end.
-//	    So a batch that lacks a part never runs, and fails with ErrDropped as
-//	    soon as one part is lost for certain or was never sent.
-//	P2  Unfinished batches are part of a group's state: snapshots have them, and
-//	    the nodes compare them. So a snapshot may fall between two parts.
+//	P1  A replica takes a fragment only if it begins where the fragments before it end.
+//	    So a batch that lacks a fragment never runs, and fails with ErrDropped as
+//	    soon as one fragment is lost for certain or was never sent.
+//	P2  Unfinished batches belong to a group's state: snapshots have them, and
+//	    the nodes compare them. So a snapshot may fall between two fragments.
 //	P3  Replicas drop an unfinished batch at the same entry: when the same process
 //	    begins another one, when the unfinished ones would take too much memory, or
-//	    when no part has come for Config.PartsWaitMs, by the times of the entries.
+//	    when no fragment has come for Config.PartsWaitMs, by the times of the entries.
 //
 // One step stays long: a command that changes or builds a large value (APPEND,
 // SETRANGE, RESTORE) runs in one turn. Followers bear with a leader that may be at it
 // (busyTicks).
 
-// part says where in its batch the data of an entry lies. Its zero value says that
+// fragment says where in its batch the data of an entry lies. Its zero value says that
 // the data is a whole batch.
-type part struct {
-	first  uint64 // number of the proposal with the first part
+type fragment struct {
+	first  uint64 // number of the proposal with the first fragment
 	offset uint64
 	total  uint64 // size of the batch
 
 	setsTime bool // there is no batch: the entry sets the time (clock.go)
 }
 
-func (p part) append(b []byte) []byte {
+func (p fragment) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, p.first)
 	b = binary.LittleEndian.AppendUint64(b, p.offset)
 	return binary.LittleEndian.AppendUint64(b, p.total)
 }
 
-func (f *fields) part() part { return part{first: f.u64(), offset: f.u64(), total: f.u64()} }
+func (f *fields) fragment() fragment {
+	return fragment{first: f.u64(), offset: f.u64(), total: f.u64()}
+}
 
-// large is a large proposal on its way, and the Proposer of its parts.
+// large is a large proposal on its way, and the Proposer of its fragments.
 type large struct {
 	*Proposal
 	g     *group
-	first uint64 // number of the first part
-	cut   int    // so many bytes of Data are in parts
+	first uint64 // number of the first fragment
+	cut   int    // so many bytes of Data are in fragments
 	over  bool   // its proposer knows the outcome, or is about to
 }
 
-// unfinished is a batch of which some parts are applied.
+// unfinished is a batch of which some fragments are applied.
 type unfinished struct {
 	origin uint64 // the incarnation of the process that proposed it
 	first  uint64
 	total  int
-	dueMs  int64  // when it counts as abandoned, unless another part comes
+	dueMs  int64  // when it counts as abandoned, unless another fragment comes
 	warned bool   // it was due once: a leader's clock that jumps ahead costs no batch
-	data   []byte // the parts so far; its memory has room for all
+	data   []byte // the fragments so far; its memory has room for all
 }
 
-// parts is a group's large batches.
-type parts struct {
-	large      []*large     // of this process, not all in parts yet; the first one is under way
-	unfinished []unfinished // of all processes; the one whose last part is the newest comes last
-	partTurn   uint64       // the turn in which a part was last made
+// fragments is a group's large batches.
+type fragments struct {
+	large        []*large     // of this process, not all in fragments yet; the first one is under way
+	unfinished   []unfinished // of all processes; the one whose last fragment is the newest comes last
+	fragmentTurn uint64       // the turn in which a fragment was last made
 
 	onCut func(index uint64, unixMs int64, size uint64) // of a Replay; may be nil
 }
 
 const (
-	partsInFlight   = 16      // of one process
-	appliedPerTick  = 8 << 20 // bytes that even a slow node applies in a tick
-	unfinishedBytes = 2 << 30 // see P3; at least one of the largest size fits
-	partsWaitMs     = 60_000
+	fragmentsInFlight = 16      // of one process
+	appliedPerTick    = 8 << 20 // bytes that even a slow node applies in a tick
+	unfinishedBytes   = 2 << 30 // see P3; at least one of the largest size fits
+	fragmentsWaitMs   = 60_000
 )
 
-// cutPart makes the next part of a large batch a proposal. It makes none in every
-// other turn: requests that arrived while a part was being written are served before
-// the next part.
-func (g *group) cutPart() {
-	if g.n.turn < g.partTurn+2 || !g.hasPartToSend() {
+// cutFragment makes the next fragment of a large batch a proposal. It makes none in every
+// other turn: requests that arrived while a fragment was being written are served before
+// the next fragment.
+func (g *group) cutFragment() {
+	if g.n.turn < g.fragmentTurn+2 || !g.hasFragmentToSend() {
 		return
 	}
-	g.partTurn = g.n.turn
+	g.fragmentTurn = g.n.turn
 	l := g.large[0]
 	g.seq++
 	if l.cut == 0 {
@@ -96,28 +98,28 @@ func (g *group) cutPart() {
 	}
 	end := min(l.cut+g.n.cfg.PartBytes, len(l.Data))
 	p := &Proposal{Data: l.Data[l.cut:end], Proposer: l, seq: g.seq, since: g.n.now.Mono}
-	p.part = part{first: l.first, offset: uint64(l.cut), total: uint64(len(l.Data))}
+	p.fragment = fragment{first: l.first, offset: uint64(l.cut), total: uint64(len(l.Data))}
 	g.local = append(g.local, p)
 	if l.cut = end; end == len(l.Data) {
 		g.large = g.large[1:]
 	}
 }
 
-func (g *group) hasPartToSend() bool {
-	return len(g.large) > 0 && len(g.local)-g.ordinary() < partsInFlight
+func (g *group) hasFragmentToSend() bool {
+	return len(g.large) > 0 && len(g.local)-g.ordinary() < fragmentsInFlight
 }
 
-// ordinary is the number of own proposals under way that are not parts.
+// ordinary is the number of own proposals under way that are not fragments.
 func (g *group) ordinary() (n int) {
 	for _, p := range g.local {
-		if p.part.total == 0 {
+		if p.fragment.total == 0 {
 			n++
 		}
 	}
 	return n
 }
 
-// Failed implements Proposer for a part. The others will not be sent (P1).
+// Failed implements Proposer for a fragment. The others will not be sent (P1).
 func (l *large) Failed(err error) {
 	if l.over {
 		return
@@ -135,7 +137,7 @@ func (l *large) Failed(err error) {
 	l.fail(err)
 }
 
-// failLarge fails the large proposals that match and are not all in parts yet.
+// failLarge fails the large proposals that match and are not all in fragments yet.
 func (g *group) failLarge(match func(l *large) bool, err error) {
 	for _, l := range slices.Clone(g.large) {
 		if match(l) {
@@ -144,9 +146,9 @@ func (g *group) failLarge(match func(l *large) bool, err error) {
 	}
 }
 
-// joinPart adds an applied part to its batch. own is its proposal, if it is of this
-// process. It returns the batch if that was the last part, with its proposal.
-func (g *group) joinPart(h entryHeader, data []byte, own *Proposal) (batch []byte, p *Proposal) {
+// joinFragment adds an applied fragment to its batch. own is its proposal, if it is of this
+// process. It returns the batch if that was the last fragment, with its proposal.
+func (g *group) joinFragment(h entryHeader, data []byte, own *Proposal) (batch []byte, p *Proposal) {
 	var l *large
 	if own != nil {
 		l, _ = own.Proposer.(*large)
@@ -156,16 +158,17 @@ func (g *group) joinPart(h entryHeader, data []byte, own *Proposal) (batch []byt
 		u = g.unfinished[i]
 		g.unfinished = slices.Delete(g.unfinished, i, i+1)
 	}
-	if h.part.offset == 0 && h.part.total <= proposalBytesMax {
-		u = unfinished{origin: h.incarnation, first: h.part.first, total: int(h.part.total)}
+	if h.fragment.offset == 0 && h.fragment.total <= proposalBytesMax {
+		u = unfinished{origin: h.incarnation, first: h.fragment.first, total: int(h.fragment.total)}
 		if l != nil {
-			u.data = l.Data[:0:u.total] // the parts are written over what they were made of
+			u.data = l.Data[:0:u.total] // the fragments are written over what they were made of
 		} else {
 			u.data = unclearedBytes(u.total)
 		}
 		g.makeRoom(u.total)
 	}
-	if u.first != h.part.first || uint64(u.total) != h.part.total || uint64(len(u.data)) != h.part.offset || len(data) > u.total-len(u.data) {
+	if u.first != h.fragment.first || uint64(u.total) != h.fragment.total || uint64(len(u.data)) != h.fragment.offset ||
+		len(data) > u.total-len(u.data) {
 		if l != nil {
 			l.Failed(ErrDropped) // P1
 		}
@@ -192,7 +195,7 @@ func unclearedBytes(size int) []byte {
 	return unsafe.Slice(unsafe.StringData(b.String()), size)[:0]
 }
 
-// makeRoom drops the unfinished batches that have waited the longest for a part
+// makeRoom drops the unfinished batches that have waited the longest for a fragment
 // until there is room for another one (P3).
 func (g *group) makeRoom(bytes int) {
 	for i := len(g.unfinished) - 1; i >= 0; i-- {
@@ -203,7 +206,7 @@ func (g *group) makeRoom(bytes int) {
 	}
 }
 
-// dropAbandoned drops the unfinished batches that get no parts any more (P3).
+// dropAbandoned drops the unfinished batches that get no fragments any more (P3).
 func (g *group) dropAbandoned(unixMs int64) {
 	g.unfinished = slices.DeleteFunc(g.unfinished, func(u unfinished) bool { return u.warned && unixMs >= u.dueMs })
 	for i := range g.unfinished {
@@ -214,10 +217,10 @@ func (g *group) dropAbandoned(unixMs int64) {
 }
 
 // busyTicks is how much longer than usual the leader may be silent: it may be applying
-// a large batch whose last parts are on their way here. It sends nothing meanwhile (I8).
+// a large batch whose last fragments are on their way here. It sends nothing meanwhile (I8).
 func (g *group) busyTicks() (ticks int) {
 	for i := range g.unfinished {
-		if u := &g.unfinished[i]; u.total-len(u.data) <= partsInFlight*g.n.cfg.PartBytes {
+		if u := &g.unfinished[i]; u.total-len(u.data) <= fragmentsInFlight*g.n.cfg.PartBytes {
 			ticks += u.total / appliedPerTick
 		}
 	}
@@ -255,7 +258,7 @@ const unfinishedFields = 6
 
 // WriteTo writes, before the state machine's state,
 //
-//	count 4 | (origin 8 | first 8 | total 8 | due 8 | warned 8 | size 8 | parts){count}
+//	count 4 | (origin 8 | first 8 | total 8 | due 8 | warned 8 | size 8 | fragments){count}
 func (s frozen) WriteTo(w io.Writer) (written int64, err error) {
 	put := func(b []byte) {
 		if err == nil {
@@ -270,7 +273,8 @@ func (s frozen) WriteTo(w io.Writer) (written int64, err error) {
 		if u.warned {
 			warned = 1
 		}
-		for _, v := range [unfinishedFields]uint64{u.origin, u.first, uint64(u.total), uint64(u.dueMs), warned, uint64(len(u.data))} {
+		for _, v := range [unfinishedFields]uint64{u.origin, u.first, uint64(u.total), uint64(u.dueMs), warned,
+			uint64(len(u.data))} {
 			put(binary.LittleEndian.AppendUint64(nil, v))
 		}
 		put(u.data)
@@ -291,7 +295,9 @@ func readUnfinished(r io.Reader) (list []unfinished, err error) {
 			return nil, err
 		}
 		f := fields{b: h}
-		u := unfinished{origin: f.u64(), first: f.u64(), total: int(f.u64()), dueMs: int64(f.u64()), warned: f.u64() != 0}
+		u := unfinished{
+			origin: f.u64(), first: f.u64(), total: int(f.u64()), dueMs: int64(f.u64()), warned: f.u64() != 0,
+		}
 		size := f.u64()
 		if u.total < 0 || u.total > proposalBytesMax || size > uint64(u.total) {
 			return nil, errors.New("impossible sizes")
