@@ -11,7 +11,8 @@ import (
 // A further shard that has lost all its data begins anew, empty, in a new epoch (epoch.go). Its databases then work again. It must never do so while
 // a node with data may come back. So each node whose copy is empty says so in group 0:
 //
-//   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster does (found.go).
+//   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster
+//     does (ballot.go).
 //   - On disk, the data may still be somewhere. An operator says that it is lost (Abandon).
 //
 // A member could say that it is empty, and then get the data from another one, which then loses it. So what was said counts only until
@@ -43,12 +44,14 @@ func (n *Node) LostShards() (list []uint32) {
 }
 
 // sayEmpty tells group 0 that this node has nothing of its shard, and finds no leader that would fill it.
-func (n *Node) sayEmpty(g *group, record *GroupRecord) {
-	if n.meta.Level < epochLevel || !n.every(lostTicks) || g.applied != 0 || g.lead != raft.None || record.Founder == 0 || record.Founder == n.Number || record.isEmptyAt(n.Number) ||
-		n.group(0).lead == raft.None {
+func (f *founder) sayEmpty(g *group, record *GroupRecord) {
+	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || g.applied != 0 || g.lead != raft.None ||
+		record.Founder == 0 || record.Founder == f.id.Number || record.isEmptyAt(f.id.Number) ||
+		f.groups.byID(0).lead == raft.None {
 		return
 	}
-	n.proposeMeta(metaOp{Kind: "empty", NodeID: n.NodeID, InMemory: n.cfg.InMemory, Seen: n.meta.NextNumber}, func(uint64, error) {}) // a later tick says it again
+	op := metaOp{Kind: "empty", NodeID: f.id.NodeID, InMemory: f.cfg.InMemory, Seen: f.meta.NextNumber}
+	f.roster.proposeMeta(op, func(uint64, error) {}) // a later tick says it again
 }
 
 func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
@@ -81,12 +84,12 @@ func (m *meta) beginAnew(g *GroupRecord, founder uint64) {
 // Abandon gives up what a further shard had, as an operator says that it is lost. The shard begins anew if one of its nodes is there, and keeps its
 // databases. Else they go to the first shard. done is called with the shard that has them, empty.
 func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
-	founder, err := n.mayAbandon(shard)
+	founder, err := n.roster.mayAbandon(shard)
 	if err != nil {
-		n.nextTurn(func() { done(0, err) })
+		n.proc.nextTurn(func() { done(0, err) })
 		return
 	}
-	n.proposeMeta(metaOp{Kind: "abandon", Shard: shard, NodeID: founder}, func(_ uint64, err error) {
+	n.roster.proposeMeta(metaOp{Kind: "abandon", Shard: shard, NodeID: founder}, func(_ uint64, err error) {
 		if founder == "" {
 			shard = homeShard
 		}
@@ -94,12 +97,12 @@ func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
 	})
 }
 
-func (n *Node) mayAbandon(shard uint32) (founder string, err error) {
-	g := n.meta.group(shard)
+func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
+	g := ro.meta.group(shard)
 	switch {
-	case n.Number == 0 || n.meta.ClusterID == "":
+	case ro.id.Number == 0 || ro.meta.ClusterID == "":
 		return "", ErrNotMember
-	case n.meta.Level < epochLevel:
+	case ro.meta.Level < epochLevel:
 		return "", fmt.Errorf("%w: this works once all nodes have this version of the program", ErrRefused)
 	case g == nil || g.ID != homeShard && !g.Shard:
 		return "", fmt.Errorf("%w: there is no shard %d", ErrRefused, shard)
@@ -107,10 +110,10 @@ func (n *Node) mayAbandon(shard uint32) (founder string, err error) {
 		return "", fmt.Errorf("%w: shard %d has what all shards have in common, and can't be given up", ErrRefused, shard)
 	}
 	var with []string
-	for i := range n.meta.Nodes {
-		r := &n.meta.Nodes[i]
+	for i := range ro.meta.Nodes {
+		r := &ro.meta.Nodes[i]
 		switch {
-		case !g.isFor(r) || !n.active(r.Number):
+		case !g.isFor(r) || !ro.peers.active(r.Number):
 		case !g.isEmptyAt(r.Number):
 			with = append(with, r.Addr.Client())
 		case founder == "":
@@ -141,9 +144,11 @@ func (m *meta) wantAbandon(op metaOp) error {
 }
 
 // tellEpoch notes in group 0 that this shard goes on from here, so that all nodes tell it to those that come back.
-func (n *Node) tellEpoch(g *group, record *GroupRecord) {
-	if e := n.Epochs[g.id]; n.meta.Level >= epochLevel && g.leaderReady() && record.Epoch.before(e) && n.every(lostTicks) {
-		n.proposeMeta(metaOp{Kind: "epoch", Shard: g.id, Epoch: e}, func(uint64, error) {}) // a later tick says it again
+func (f *founder) tellEpoch(g *group, record *GroupRecord) {
+	if e := f.id.Epochs[g.id]; f.meta.Level >= epochLevel && g.leaderReady() && record.Epoch.before(e) &&
+		f.proc.every(lostTicks) {
+		// A later tick says it again.
+		f.roster.proposeMeta(metaOp{Kind: "epoch", Shard: g.id, Epoch: e}, func(uint64, error) {})
 	}
 }
 

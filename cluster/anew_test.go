@@ -15,7 +15,8 @@ func (c *testCluster) loseAll(via int, nodes ...int) {
 	}
 	for _, i := range nodes {
 		c.node(i).fs = wipedDisk()
-		c.until("its link is gone", 20*time.Second, func() bool { return !c.node(via).n.active(c.node(via).n.meta.at(c.node(i).addr)) })
+		c.until("its link is gone", 20*time.Second,
+			func() bool { return !c.node(via).n.peers.active(c.node(via).n.meta.at(c.node(i).addr)) })
 		c.join(i, via)
 	}
 }

@@ -29,44 +29,45 @@ const (
 )
 
 // setAside makes this node an empty one that knows the others, and keeps what it had.
-func (n *Node) setAside() error {
-	why := *n.Quarantined
-	to := filepath.Join(n.cfg.Dir, "history-"+n.NodeID[:nodePrefix])
-	n.Aside = append(n.Aside, Aside{to, why.Group, why.First, why.Last, true})
-	err := errors.Join(n.saveMembers(), n.log.Close(), n.saveAsides())
-	n.identity = identity{}
+func (st *store) setAside() error {
+	why := *st.id.Quarantined
+	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
+	*st.asides = append(*st.asides, Aside{to, why.Group, why.First, why.Last, true})
+	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveAsides())
+	*st.id = identity{}
 	if err == nil {
-		err = n.openDisk()
+		err = st.open()
 	}
 	if err != nil {
 		return fmt.Errorf("set a history aside that the others have not: %w", err)
 	}
-	n.cfg.Log.Warn("this node had entries that no other has. Its files are kept, and it joins again", "kept", to, "group", why.Group, "first", why.First, "last", why.Last)
+	st.cfg.Log.Warn("this node had entries that no other has. Its files are kept, and it joins again", "kept", to,
+		"group", why.Group, "first", why.First, "last", why.Last)
 	return nil
 }
 
-func (n *Node) saveAsides() error {
-	return writeNote(n.cfg.FS, filepath.Join(n.cfg.Dir, asidesFile), asidesMagic, n.Aside)
+func (st *store) saveAsides() error {
+	return writeNote(st.cfg.FS, filepath.Join(st.cfg.Dir, asidesFile), asidesMagic, *st.asides)
 }
 
 // loadAsides reads what was set aside, and first moves the files that a former process has not moved.
-func (n *Node) loadAsides() error {
-	name := filepath.Join(n.cfg.Dir, asidesFile)
-	n.Aside = nil
-	err := readNote(n.cfg.FS, name, asidesMagic, &n.Aside)
+func (st *store) loadAsides() error {
+	name := filepath.Join(st.cfg.Dir, asidesFile)
+	*st.asides = nil
+	err := readNote(st.cfg.FS, name, asidesMagic, st.asides)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	for i := range n.Aside {
-		if a := &n.Aside[i]; a.Moving {
-			if err := moveFiles(n.cfg.FS, n.cfg.Dir, a.Dir); err != nil {
+	for i := range *st.asides {
+		if a := &(*st.asides)[i]; a.Moving {
+			if err := moveFiles(st.cfg.FS, st.cfg.Dir, a.Dir); err != nil {
 				return err
 			}
 			a.Moving = false
-			return n.saveAsides()
+			return st.saveAsides()
 		}
 	}
 	return nil
@@ -100,18 +101,18 @@ func moveFiles(disk wal.FS, from, to string) error {
 const asideTicks = 200
 
 // forgetAsides forgets histories whose directories an operator has removed.
-func (n *Node) forgetAsides() {
+func (st *store) forgetAsides() {
 	var left []Aside
-	for _, a := range n.Aside {
-		if names, err := n.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
+	for _, a := range *st.asides {
+		if names, err := st.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
 			left = append(left, a)
 		}
 	}
-	if len(left) == len(n.Aside) {
+	if len(left) == len(*st.asides) {
 		return
 	}
-	n.Aside = left
-	if err := n.saveAsides(); err != nil {
-		n.cfg.Log.Warn("a history that is gone is still listed", "error", err)
+	*st.asides = left
+	if err := st.saveAsides(); err != nil {
+		st.cfg.Log.Warn("a history that is gone is still listed", "error", err)
 	}
 }

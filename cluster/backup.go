@@ -33,15 +33,15 @@ type exported struct {
 // OpenSnapshot opens a snapshot for ReadSnapshot that has all entries applied so far, and writes one if
 // there is none. unixMs is the time of its last entry.
 func (n *Node) OpenSnapshot(group uint32, done func(info wal.SnapInfo, unixMs int64, err error)) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	if g == nil || g.applied <= bootstrapIndex {
-		n.nextTurn(func() { done(wal.SnapInfo{}, 0, ErrNotMember) })
+		n.proc.nextTurn(func() { done(wal.SnapInfo{}, 0, ErrNotMember) })
 		return
 	}
 	least := g.applied
 	var try func(error)
 	try = func(err error) {
-		list := n.snaps.List(group)
+		list := n.store.snaps.List(group)
 		i := slices.IndexFunc(list, func(s wal.SnapInfo) bool { return s.Index >= least })
 		if i < 0 && err == nil {
 			g.snapDone = append(g.snapDone, try)
@@ -55,11 +55,11 @@ func (n *Node) OpenSnapshot(group uint32, done func(info wal.SnapInfo, unixMs in
 		unixMs, err := g.export(list[i])
 		done(list[i], unixMs, err)
 	}
-	n.nextTurn(func() { try(nil) })
+	n.proc.nextTurn(func() { try(nil) })
 }
 
 func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
-	r, err := g.n.snaps.Open(info)
+	r, err := g.n.store.snaps.Open(info)
 	if err != nil {
 		return 0, err
 	}
@@ -69,7 +69,7 @@ func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
 	}
 	at := wal.End{Term: info.Term, Index: info.Index}
 	if g.exports[at] == nil {
-		f, err := g.n.snaps.OpenRaw(info)
+		f, err := g.n.store.snaps.OpenRaw(info)
 		if err != nil {
 			return 0, err
 		}
@@ -78,16 +78,16 @@ func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
 		}
 		g.exports[at] = &exported{file: f}
 	}
-	g.exports[at].heard = g.n.ticks
+	g.exports[at].heard = g.n.proc.ticks
 	return unixMs, nil
 }
 
 // ReadSnapshot reads up to size bytes of the file of an open snapshot. At its end there are fewer. A
 // snapshot that is not read for some time is closed.
 func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done func([]byte, error)) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	if g == nil || g.exports[at] == nil {
-		n.nextTurn(func() { done(nil, fmt.Errorf("%w: no snapshot of it is open", ErrCompacted)) })
+		n.proc.nextTurn(func() { done(nil, fmt.Errorf("%w: no snapshot of it is open", ErrCompacted)) })
 		return
 	}
 	x := g.exports[at]
@@ -102,7 +102,7 @@ func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done 
 		b = b[:got]
 	}, func() {
 		x.reading--
-		x.heard = n.ticks
+		x.heard = n.proc.ticks
 		done(b, err)
 	})
 }
@@ -110,7 +110,7 @@ func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done 
 // closeExports closes the snapshots that no backup reads any more.
 func (g *group) closeExports() {
 	for at, x := range maps.Clone(g.exports) {
-		if x.reading == 0 && g.n.ticks-x.heard > snapStallTicks {
+		if x.reading == 0 && g.n.proc.ticks-x.heard > snapStallTicks {
 			_ = x.file.Close() // read only
 			delete(g.exports, at)
 		}
@@ -121,7 +121,7 @@ func (g *group) closeExports() {
 // maxBytes of them. It returns ErrCompacted if the log does not have that other one. After the zero End come the
 // first that there are.
 func (n *Node) EntriesAfter(group uint32, at wal.End, maxBytes uint64) ([]*pb.Entry, error) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	if g == nil {
 		return nil, ErrNotMember
 	}
@@ -139,7 +139,7 @@ func (n *Node) EntriesAfter(group uint32, at wal.End, maxBytes uint64) ([]*pb.En
 	if err != nil {
 		return nil, err
 	}
-	if g.readFrom, g.readAt = at.Index, n.now.Mono; at.Index >= g.applied {
+	if g.readFrom, g.readAt = at.Index, n.proc.now.Mono; at.Index >= g.applied {
 		return nil, nil
 	}
 	ents, err := g.st.Entries(at.Index+1, g.applied+1, maxBytes)
@@ -191,7 +191,8 @@ func (g *group) keepForBackup(to uint64) uint64 {
 	if g.n.cfg.InMemory {
 		limit = min(limit, memLogBytes)
 	}
-	if g.readFrom == 0 || g.n.noSpace || g.n.now.Mono-g.readAt > backupPatience || g.n.log.Size(g.id) > tailPatience*limit {
+	if g.readFrom == 0 || g.n.writer.noSpace || g.n.proc.now.Mono-g.readAt > backupPatience ||
+		g.n.store.log.Size(g.id) > tailPatience*limit {
 		return to
 	}
 	return min(to, g.readFrom)
@@ -268,18 +269,18 @@ func Restore(cfg Config, build func(*Replay) error) error {
 		}
 		n.makeID()
 		n.Restoring = true
-		n.makeKey()
-		if err := n.saveIdentity(); err != nil {
+		n.keys.makeKey()
+		if err := n.store.saveIdentity(); err != nil {
 			return err
 		}
-		if err := n.prepareBeginnings(); err != nil {
+		if err := n.founder.prepareBeginnings(); err != nil {
 			return err
 		}
 		n.Restoring = false
 		for id := uint32(1); id <= n.cfg.Groups; id++ {
 			n.noteGap(id, bootstrapTerm)
 		}
-		return n.found()
+		return n.founder.found()
 	})
 	if err != nil {
 		return err

@@ -190,7 +190,7 @@ func TestBackupIsTooLate(t *testing.T) {
 	c := newTestCluster(t, 303, 3, func(cfg *Config) { cfg.TailEntries = 5 })
 	c.fill(20, "x")
 	d := c.node(1)
-	g := d.n.groups[1]
+	g := d.n.groups.all[1]
 	early := wal.End{Term: g.term, Index: g.applied - 15}
 	if got := d.entriesAfter(early); len(got) != 15 {
 		t.Fatalf("%d entries after the last 15th", len(got))

@@ -18,55 +18,69 @@ import (
 // since Raft's messages have to wait for it.
 const broadcastUnsentMax = 16 << 20
 
+// broadcasts numbers the broadcasts of this process, and takes those of others.
+type broadcasts struct {
+	seq     uint64 // number of the last one
+	dropped uint64 // those that a peer did not get
+
+	cfg   *Config
+	proc  *process
+	peers *peers
+}
+
 // Broadcast sends data to all other nodes. The caller may reuse data.
-func (n *Node) Broadcast(data []byte) {
-	n.castSeq++
-	for _, number := range n.order {
-		p := n.peers[number]
-		if !n.cast(p, data) {
-			n.castDropped++
+func (n *Node) Broadcast(data []byte) { n.broadcasts.sendToAll(data) }
+
+func (bc *broadcasts) sendToAll(data []byte) {
+	bc.seq++
+	for _, number := range bc.peers.order {
+		p := bc.peers.byNumber[number]
+		if !bc.cast(p, data) {
+			bc.dropped++
 			p.castMissed = true
 		}
 	}
 }
 
 // SendTo is Broadcast to one node. It returns false if that can't be reached now.
-func (n *Node) SendTo(number uint64, data []byte) bool {
-	p := n.peers[number]
+func (n *Node) SendTo(number uint64, data []byte) bool { return n.broadcasts.sendTo(number, data) }
+
+func (bc *broadcasts) sendTo(number uint64, data []byte) bool {
+	p := bc.peers.byNumber[number]
 	if p == nil {
 		return false
 	}
-	n.castSeq++
-	return n.cast(p, data)
+	bc.seq++
+	return bc.cast(p, data)
 }
 
-// cast sends the broadcast castSeq to p, unless its link is down or slow.
-func (n *Node) cast(p *peer, data []byte) bool {
+// cast sends the latest broadcast to p, unless its link is down or slow.
+func (bc *broadcasts) cast(p *peer, data []byte) bool {
 	if !p.up() || p.link.unsent > broadcastUnsentMax {
 		return false
 	}
 	err := p.link.putBulk(fBroadcast, 20+len(data), func(b []byte) ([]byte, error) {
 		b = binary.LittleEndian.AppendUint32(b, 0)
-		b = binary.LittleEndian.AppendUint64(b, n.incarnation)
-		b = binary.LittleEndian.AppendUint64(b, n.castSeq)
+		b = binary.LittleEndian.AppendUint64(b, bc.proc.incarnation)
+		b = binary.LittleEndian.AppendUint64(b, bc.seq)
 		return append(b, data...), nil
 	})
 	if err != nil { // appending can't fail
-		n.fail(fmt.Errorf("broadcast: %w", err))
+		bc.proc.fail(fmt.Errorf("broadcast: %w", err))
 	}
 	return true
 }
 
 // castAgain reports once that a peer can get broadcasts again, after it has missed some.
-func (n *Node) castAgain(p *peer) {
+func (bc *broadcasts) castAgain(p *peer) {
 	if p.castMissed && p.link.unsent <= broadcastUnsentMax/2 {
 		p.castMissed = false
-		n.cfg.Reached()
+		bc.cfg.Reached()
 	}
 }
 
-// receivedBroadcast hands a new broadcast to Config.Received.
-func (n *Node) receivedBroadcast(p *peer, f fields) error {
+// received hands a new broadcast to Config.Received.
+func (bc *broadcasts) received(p *peer, f fields) error {
 	inc, seq := f.u64(), f.u64()
 	if f.bad || seq == 0 {
 		return fmt.Errorf("%w: broadcast", errFrame)
@@ -78,6 +92,6 @@ func (n *Node) receivedBroadcast(p *peer, f fields) error {
 		return nil
 	}
 	p.castFrom, p.castSeq = inc, seq
-	n.cfg.Received(f.b)
+	bc.cfg.Received(f.b)
 	return nil
 }

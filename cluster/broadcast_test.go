@@ -26,7 +26,8 @@ func TestBroadcast(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 1, 3, heard(&got))
 	from := c.node(2).n
-	c.until("the links are up", 10*time.Second, func() bool { return from.peers[1].up() && from.peers[3].up() })
+	c.until("the links are up", 10*time.Second,
+		func() bool { return from.peers.byNumber[1].up() && from.peers.byNumber[3].up() })
 	var want []string
 	for i := range 200 {
 		data := fmt.Appendf(nil, "%016d", i)
@@ -55,7 +56,8 @@ func TestSendTo(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 4, 3, heard(&got))
 	n := c.node(1).n
-	c.until("the links are up", 10*time.Second, func() bool { return n.peers[2].up() && n.peers[3].up() })
+	c.until("the links are up", 10*time.Second,
+		func() bool { return n.peers.byNumber[2].up() && n.peers.byNumber[3].up() })
 	if !n.SendTo(3, []byte("a")) || n.SendTo(1, []byte("b")) || n.SendTo(9, []byte("c")) {
 		t.Error("want only the message to node 3 to be sent")
 	}
@@ -76,13 +78,13 @@ func TestBroadcastIsNotWaitedFor(t *testing.T) {
 	n := c.node(1).n
 	c.kill(3)
 	c.run(time.Second)
-	before := n.castDropped
+	before := n.broadcasts.dropped
 	n.Broadcast([]byte("lost"))
-	if n.castDropped != before+1 {
-		t.Errorf("%d broadcasts counted as dropped, want 1", n.castDropped-before)
+	if n.broadcasts.dropped != before+1 {
+		t.Errorf("%d broadcasts counted as dropped, want 1", n.broadcasts.dropped-before)
 	}
 	c.restart(3)
-	c.until("node 3 is back", 20*time.Second, func() bool { return n.peers[3].up() })
+	c.until("node 3 is back", 20*time.Second, func() bool { return n.peers.byNumber[3].up() })
 	n.Broadcast([]byte("found"))
 	c.until("node 3 hears again", 10*time.Second, func() bool { return len(*got[3]) > 0 })
 	if !slices.Equal(*got[3], []string{"found/5"}) {
@@ -93,13 +95,13 @@ func TestBroadcastIsNotWaitedFor(t *testing.T) {
 	for range 100 {
 		n.Broadcast(big)
 	}
-	for _, number := range n.order {
-		if unsent := n.peers[number].link.unsent; unsent > broadcastUnsentMax+len(big)+4096 {
+	for _, number := range n.peers.order {
+		if unsent := n.peers.byNumber[number].link.unsent; unsent > broadcastUnsentMax+len(big)+4096 {
 			t.Errorf("%d bytes wait for node %d", unsent, number)
 		}
 	}
-	if n.castDropped < 100 {
-		t.Errorf("%d dropped, want most", n.castDropped)
+	if n.broadcasts.dropped < 100 {
+		t.Errorf("%d dropped, want most", n.broadcasts.dropped)
 	}
 }
 
@@ -108,7 +110,7 @@ func TestBroadcastDropsWhatComesLate(t *testing.T) {
 	var got []*[]string
 	c := newTestCluster(t, 3, 2, heard(&got))
 	n := c.node(1).n
-	p := n.peers[2]
+	p := n.peers.byNumber[2]
 	cast := func(inc, seq uint64, data string) []byte {
 		b := binary.LittleEndian.AppendUint32(nil, 0)
 		b = binary.LittleEndian.AppendUint64(b, inc)
@@ -117,7 +119,7 @@ func TestBroadcastDropsWhatComesLate(t *testing.T) {
 	}
 	inc := p.incarnation
 	for _, payload := range [][]byte{cast(inc, 5, "a"), cast(inc, 4, "late"), cast(inc, 5, "again"), cast(inc+2, 9, "from before"), cast(inc, 6, "b")} {
-		if err := n.received(p, fBroadcast, payload); err != nil {
+		if err := n.onMessage(p, fBroadcast, payload); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -125,12 +127,12 @@ func TestBroadcastDropsWhatComesLate(t *testing.T) {
 		t.Errorf("heard %v, want %v", *got[0], want)
 	}
 	for _, payload := range [][]byte{cast(inc, 0, ""), cast(inc, 7, "")[:19]} {
-		if n.received(p, fBroadcast, payload) == nil {
+		if n.onMessage(p, fBroadcast, payload) == nil {
 			t.Errorf("%v is accepted", payload)
 		}
 	}
 	// A node that does not know a type passes over it.
-	if err := n.received(p, fBroadcast+100, cast(inc, 8, "")); err != nil {
+	if err := n.onMessage(p, fBroadcast+100, cast(inc, 8, "")); err != nil {
 		t.Error(err)
 	}
 }

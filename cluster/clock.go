@@ -27,6 +27,12 @@ type clocks struct {
 	log    trouble // the time in the log is far ahead
 
 	apartMs, lateMs int64 // as in ClockStatus
+
+	cfg    *Config
+	id     *identity
+	proc   *process
+	groups *replicas
+	peers  *peers
 }
 
 // ClockStatus is what a node has found when it compared the clocks. Differences of less than a minute are 0.
@@ -36,8 +42,7 @@ type ClockStatus struct {
 	LateMs  int64            // by how much the time in the log is ahead
 }
 
-func (n *Node) clockStatus() ClockStatus {
-	c := &n.clocks
+func (c *clocks) status() ClockStatus {
 	s := ClockStatus{ApartMs: c.apartMs, LateMs: c.lateMs}
 	note := func(number uint64, aheadMs int64) {
 		if s.Wrong == nil {
@@ -46,10 +51,10 @@ func (n *Node) clockStatus() ClockStatus {
 		s.Wrong[number] = aheadMs
 	}
 	if c.aheadMs != 0 {
-		note(n.Number, c.aheadMs)
+		note(c.id.Number, c.aheadMs)
 	}
-	for _, number := range n.order {
-		if p := n.peers[number]; p.up() && !n.hasRightClock(number) {
+	for _, number := range c.peers.order {
+		if p := c.peers.byNumber[number]; p.up() && !c.isRight(number) {
 			note(number, p.clock.base-c.base+c.aheadMs)
 		}
 	}
@@ -64,27 +69,26 @@ type peerClock struct {
 }
 
 // wallMs returns the time for entries.
-func (n *Node) wallMs() int64 { return n.now.UnixMs - n.clocks.aheadMs }
+func (c *clocks) wallMs() int64 { return c.proc.now.UnixMs - c.aheadMs }
 
 func isFar(ms int64) bool { return max(ms, -ms) > clockFar.Milliseconds() }
 
-// checkClock begins each turn. It compares the clocks if this node's has jumped.
-func (n *Node) checkClock() {
-	base := n.now.UnixMs - n.now.Mono.Milliseconds()
-	if jump := base - n.clocks.base; max(jump, -jump) > 1000 {
-		n.compareClocks()
+// check begins each turn. It compares the clocks if this node's has jumped.
+func (c *clocks) check() {
+	base := c.proc.now.UnixMs - c.proc.now.Mono.Milliseconds()
+	if jump := base - c.base; max(jump, -jump) > 1000 {
+		c.compare()
 	}
 }
 
-// compareClocks finds out whether this node's clock is far from the median.
-func (n *Node) compareClocks() {
-	c := &n.clocks
-	c.base = n.now.UnixMs - n.now.Mono.Milliseconds()
+// compare finds out whether this node's clock is far from the median.
+func (c *clocks) compare() {
+	c.base = c.proc.now.UnixMs - c.proc.now.Mono.Milliseconds()
 	c.diffs = append(c.diffs[:0], 0)
-	for _, number := range n.order {
-		p := n.peers[number]
+	for _, number := range c.peers.order {
+		p := c.peers.byNumber[number]
 		if p.clock.unixMs != 0 {
-			p.clock = peerClock{base: p.clock.unixMs - n.now.Mono.Milliseconds(), known: true}
+			p.clock = peerClock{base: p.clock.unixMs - c.proc.now.Mono.Milliseconds(), known: true}
 		}
 		if p.clock.known {
 			c.diffs = append(c.diffs, p.clock.base-c.base)
@@ -98,45 +102,45 @@ func (n *Node) compareClocks() {
 	}
 }
 
-// hasRightClock reports whether a peer's clock is near the median, as far as this node knows.
-func (n *Node) hasRightClock(number uint64) bool {
-	p := n.peers[number]
-	return p == nil || !p.clock.known || n.clocks.aheadMs == 0 && len(n.clocks.diffs) < 3 || !isFar(p.clock.base-n.clocks.base+n.clocks.aheadMs)
+// isRight reports whether a peer's clock is near the median, as far as this node knows.
+func (c *clocks) isRight(number uint64) bool {
+	p := c.peers.byNumber[number]
+	return p == nil || !p.clock.known || c.aheadMs == 0 && len(c.diffs) < 3 || !isFar(p.clock.base-c.base+c.aheadMs)
 }
 
-// clockTick compares the clocks once per tick, and gives leadership away if this one is wrong.
-func (n *Node) clockTick() {
-	n.compareClocks()
-	c := &n.clocks
+// tick compares the clocks once per tick, and gives leadership away if this one is wrong.
+func (c *clocks) tick() {
+	c.compare()
 	if c.aheadMs != 0 {
-		for _, g := range n.groups {
+		for _, g := range c.groups.all {
 			if g.leaderReady() && !g.isSoleVoter() {
-				g.transferLeadershipTo(n.hasRightClock)
+				g.transferLeadershipTo(c.isRight)
 			}
 		}
 	}
-	n.logClock(&c.wrong, c.aheadMs, "the clock of this node is wrong: it does not lead the others")
+	c.logClock(&c.wrong, c.aheadMs, "the clock of this node is wrong: it does not lead the others")
 	c.apartMs = 0
 	if len(c.diffs) == 2 && isFar(c.diffs[0]+c.diffs[1]) {
 		c.apartMs = -c.diffs[0] - c.diffs[1]
 	}
-	n.logClock(&c.differ, c.apartMs, "the clocks of the two nodes differ: one of them is wrong")
+	c.logClock(&c.differ, c.apartMs, "the clocks of the two nodes differ: one of them is wrong")
 	c.lateMs = 0
-	for _, g := range n.groups[1:] {
-		if ahead := g.lastMs - n.wallMs(); g.leaderReady() && isFar(ahead) && ahead > 0 {
+	for _, g := range c.groups.all[1:] {
+		if ahead := g.lastMs - c.wallMs(); g.leaderReady() && isFar(ahead) && ahead > 0 {
 			c.lateMs = ahead
 		}
 	}
-	n.logClock(&c.log, c.lateMs, "a wrong clock has set the time of the data ahead: nothing expires until then. RAFT TIME RESET sets it back")
+	c.logClock(&c.log, c.lateMs, "a wrong clock has set the time of the data ahead: nothing expires until then. "+
+		"RAFT TIME RESET sets it back")
 }
 
-func (n *Node) logClock(t *trouble, aheadMs int64, what string) {
+func (c *clocks) logClock(t *trouble, aheadMs int64, what string) {
 	if aheadMs == 0 {
-		if took, logged := t.ends(n); logged {
-			n.cfg.Log.Info("the clocks agree again", "after", took)
+		if took, logged := t.ends(c.proc); logged {
+			c.cfg.Log.Info("the clocks agree again", "after", took)
 		}
-	} else if t.lasts(n, what) {
-		n.cfg.Log.Warn(what, "ahead", time.Duration(aheadMs)*time.Millisecond)
+	} else if t.lasts(c.proc, c.cfg.TickMs, what) {
+		c.cfg.Log.Warn(what, "ahead", time.Duration(aheadMs)*time.Millisecond)
 	}
 }
 
@@ -160,7 +164,7 @@ func (g *group) stamp(sets bool) int64 {
 	if sets {
 		g.stampedMs = 0
 	}
-	g.stampedMs = max(g.stampedMs, g.n.wallMs())
+	g.stampedMs = max(g.stampedMs, g.n.clocks.wallMs())
 	return g.stampedMs
 }
 
@@ -181,6 +185,6 @@ func (g *group) timeSet(unixMs int64, own *Proposal) {
 	}
 	g.lastMs = unixMs
 	if own != nil {
-		g.n.nextTurn(func() { own.Proposer.(*timeCall).done(nil) })
+		g.n.proc.nextTurn(func() { own.Proposer.(*timeCall).done(nil) })
 	}
 }

@@ -70,7 +70,7 @@ func TestTimeIsSetBack(t *testing.T) {
 	l.propose("now")
 	c.until("all entries", 5*time.Second, func() bool { return len(other.sm.entries) == 3 })
 	for _, d := range c.nodes {
-		if now := c.net.now.Milliseconds(); d.sm.lastMs > now || d.n.groups[1].lastMs != d.sm.lastMs {
+		if now := c.net.now.Milliseconds(); d.sm.lastMs > now || d.n.groups.all[1].lastMs != d.sm.lastMs {
 			t.Errorf("node %d: the last entry is of %d ms, at %d ms", d.i, d.sm.lastMs, now)
 		}
 	}

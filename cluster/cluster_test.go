@@ -11,7 +11,7 @@ import (
 func TestThreeNodesForm(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
-	if got := len(l.n.groups[1].conf.GetVoters()); got != 3 {
+	if got := len(l.n.groups.all[1].conf.GetVoters()); got != 3 {
 		t.Fatalf("voters: got %d, want 3\n%s", got, c)
 	}
 	var calls []*call
@@ -97,7 +97,7 @@ func checkLogs(t *testing.T, c *testCluster) {
 	t.Helper()
 	var log []string
 	for _, d := range c.nodes {
-		if !d.live() || d.n.removedAnywhere() {
+		if !d.live() || d.n.groups.removedAnywhere() {
 			continue
 		}
 		if log == nil {
@@ -134,12 +134,12 @@ func TestCommitsRideOnOtherMessages(t *testing.T) {
 	l := c.leader()
 	c.run(2 * time.Second) // nobody is eager any more
 	const writes = 200
-	before := l.n.sent
+	before := l.n.outbox.sent
 	for range writes {
-		o := l.propose(fmt.Sprint("a", l.n.groups[1].seq))
+		o := l.propose(fmt.Sprint("a", l.n.groups.all[1].seq))
 		c.until("applied", time.Second, func() bool { return o.applied == 1 })
 	}
-	got := l.n.sent - before
+	got := l.n.outbox.sent - before
 	t.Logf("%d writes took %d messages to two followers", writes, got)
 	if got > writes*2*115/100+60 {
 		t.Errorf("commits travel alone")
@@ -148,7 +148,7 @@ func TestCommitsRideOnOtherMessages(t *testing.T) {
 	var waited time.Duration
 	for range 20 {
 		at := c.net.now
-		o := f.propose(fmt.Sprint("b", f.n.groups[1].seq))
+		o := f.propose(fmt.Sprint("b", f.n.groups.all[1].seq))
 		c.until("applied", time.Second, func() bool { return o.applied == 1 })
 		waited += c.net.now - at
 	}
@@ -203,7 +203,7 @@ func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 	c.run(100 * time.Millisecond)
 	c.restart(a.i)
 	c.until("settled", 300*time.Millisecond, c.settled)
-	if a.n.muteTicks == 0 {
+	if a.n.proc.muteTicks == 0 {
 		t.Fatal("the restarted node is not mute any more: nothing is tested")
 	}
 	c.kill(b.i)
@@ -248,18 +248,18 @@ func TestForwardedInOrderOverANewLink(t *testing.T) {
 	c := newTestCluster(t, 136, 3, nil)
 	l := c.leader()
 	f := c.node(1 + l.i%3)
-	term := f.n.groups[1].term
+	term := f.n.groups.all[1].term
 	first := f.propose("first")
 	f.turn()
 	c.breakLink(f, l)
-	broken := f.n.peers[l.n.Number].link
+	broken := f.n.peers.byNumber[l.n.Number].link
 	c.until("another link is up, and no leader known", time.Second, func() bool {
-		f.n.groups[1].forgetLeader()
-		p := f.n.peers[l.n.Number]
+		f.n.groups.all[1].forgetLeader()
+		p := f.n.peers.byNumber[l.n.Number]
 		return p.link != broken && p.up()
 	})
-	c.until("the leader is known again", time.Second, func() bool { return f.n.groups[1].lead == l.n.Number })
-	if got := f.n.groups[1].term; got != term {
+	c.until("the leader is known again", time.Second, func() bool { return f.n.groups.all[1].lead == l.n.Number })
+	if got := f.n.groups.all[1].term; got != term {
 		t.Fatalf("term %d after %d: this tests nothing", got, term)
 	}
 	second := f.propose("second")

@@ -43,7 +43,7 @@ type groupMessage struct {
 // delay keeps m for later, and returns true, if no client waits for what it brings to
 // p. Otherwise it puts the messages that were kept for p on the link, and the caller
 // must send m after them.
-func (n *Node) delay(g *group, p *peer, m *pb.Message) bool {
+func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
 	may := g.mayDelay(p, m, size)
@@ -51,14 +51,14 @@ func (n *Node) delay(g *group, p *peer, m *pb.Message) bool {
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
 	} else if i >= 0 {
-		n.release(p)
+		o.release(p)
 	}
 	if !may || d.bytes+size > delayedBytesMax {
-		n.release(p)
+		o.release(p)
 		return false
 	}
 	if d.since == 0 {
-		d.since = max(n.now.Mono, 1)
+		d.since = max(o.proc.now.Mono, 1)
 	}
 	d.bytes += size
 	d.messages = append(d.messages, groupMessage{g, m})
@@ -66,7 +66,8 @@ func (n *Node) delay(g *group, p *peer, m *pb.Message) bool {
 }
 
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
-	if g.n.ticks < p.clientsWaitingUntil || g.confWait != 0 || len(g.conf.GetVotersOutgoing()) > 0 { // a node that is being removed may get no later message
+	if g.n.proc.ticks < p.clientsWaitingUntil || g.confWait != 0 || len(g.conf.GetVotersOutgoing()) > 0 {
+		// A node that is being removed may get no later message.
 		return false
 	}
 	switch m.GetType() {
@@ -91,14 +92,14 @@ func join(old, m *pb.Message) bool {
 }
 
 // release puts the delayed messages on the link to p.
-func (n *Node) release(p *peer) {
+func (o *outbox) release(p *peer) {
 	if !p.up() || p.link.delayed.since == 0 {
 		return
 	}
 	d := &p.link.delayed
 	d.since, d.bytes = 0, 0
 	for _, e := range d.messages {
-		n.putRaft(e.g, p, e.m)
+		o.putRaft(e.g, p, e.m)
 	}
 	clear(d.messages)
 	d.messages = d.messages[:0]
@@ -106,32 +107,32 @@ func (n *Node) release(p *peer) {
 
 // releaseDue releases the messages to p that have waited for delayMax, or notes in
 // releaseAt when they will have.
-func (n *Node) releaseDue(p *peer) {
+func (o *outbox) releaseDue(p *peer) {
 	switch due := p.link.delayed.since + delayMax; {
 	case due == delayMax:
-	case due <= n.now.Mono:
-		n.release(p)
-	case n.releaseAt == 0 || due < n.releaseAt:
-		n.releaseAt = due
+	case due <= o.proc.now.Mono:
+		o.release(p)
+	case o.releaseAt == 0 || due < o.releaseAt:
+		o.releaseAt = due
 	}
 }
 
 // clientsWait notes that clients of p wait for entries, or did a moment ago.
-func (n *Node) clientsWait(p *peer) {
-	p.clientsWaitingUntil = n.ticks + clientsWaitingTicks
-	n.release(p)
+func (o *outbox) clientsWait(p *peer) {
+	p.clientsWaitingUntil = o.proc.ticks + clientsWaitingTicks
+	o.release(p)
 }
 
 // chooseDelayable chooses, once per tick, the followers that no majority needs.
-func (n *Node) chooseDelayable() {
+func (o *outbox) chooseDelayable() {
 	needed := map[*peer]bool{}
-	for _, g := range n.groups {
+	for _, g := range o.groups.all {
 		if g.isLeader() {
 			g.chooseQuorum(needed)
 		}
 	}
-	for _, number := range n.order {
-		p := n.peers[number]
+	for _, number := range o.peers.order {
+		p := o.peers.byNumber[number]
 		p.delayable = !needed[p]
 	}
 }
@@ -146,15 +147,16 @@ func (g *group) chooseQuorum(needed map[*peer]bool) {
 	}
 	var voters []voter
 	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		p := g.n.peers[id]
+		p := g.n.peers.byNumber[id]
 		switch {
 		case p == nil:
 		case pr.State != tracker.StateReplicate:
 			needed[p] = true
 		case !pr.IsLearner:
 			v := voter{p: p}
-			replies := g.n.ticks-p.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
-			for _, good := range []bool{replies, pr.Match >= g.commit, g.n.ticks < p.clientsWaitingUntil, !p.delayable} {
+			replies := g.n.proc.ticks-p.heardTick <= uint64(g.n.cfg.HeartbeatTicks)+1
+			merits := []bool{replies, pr.Match >= g.commit, g.n.proc.ticks < p.clientsWaitingUntil, !p.delayable}
+			for _, good := range merits {
 				v.rank *= 2
 				if good {
 					v.rank++

@@ -12,7 +12,7 @@ func delayablePeer(t *testing.T, c *testCluster) (lead, quick, delayable *testNo
 	lead = c.leader()
 	c.run(200 * time.Millisecond)
 	for _, d := range c.nodes {
-		switch p := lead.n.peers[d.n.Number]; {
+		switch p := lead.n.peers.byNumber[d.n.Number]; {
 		case p == nil:
 		case p.delayable:
 			delayable = d
@@ -41,7 +41,8 @@ func TestDelayableFollowerSyncsSeldom(t *testing.T) {
 		t.Errorf("the delayable follower synced %d times, the other %d times", s, q)
 	}
 	c.until("the last write is everywhere", delayMax+10*time.Millisecond, func() bool {
-		return lead.n.InFlight(1) == 0 && delayable.n.group(1).lastWritten() == lead.n.group(1).lastWritten()
+		return lead.n.InFlight(1) == 0 &&
+			delayable.n.groups.byID(1).lastWritten() == lead.n.groups.byID(1).lastWritten()
 	})
 }
 
@@ -119,8 +120,8 @@ func TestDelayableFollowerOfANewLeader(t *testing.T) {
 	moved := false
 	old.n.Transfer(1, next.n.NodeID, func(err error) { moved = err == nil })
 	old.kicked = true
-	c.until("it leads", time.Second, func() bool { return next.n.group(1).isLeader() })
-	for number, p := range next.n.peers {
+	c.until("it leads", time.Second, func() bool { return next.n.groups.byID(1).isLeader() })
+	for number, p := range next.n.peers.byNumber {
 		if p.delayable {
 			t.Errorf("node %d is delayable for a leader that has heard from no follower", number)
 		}

@@ -20,7 +20,7 @@ type direct struct {
 
 // chooseDirect begins or ends the direct way.
 func (g *group) chooseDirect() {
-	alone := len(g.n.order) == 0 && g.isSoleMember()
+	alone := len(g.n.peers.order) == 0 && g.isSoleMember()
 	if g.isDirect && !alone {
 		g.endDirect()
 	}
@@ -37,7 +37,7 @@ func (g *group) endDirect() {
 	g.direct = direct{}
 	g.appends, g.appended, g.applies, g.gathered = nil, nil, nil, nil
 	if err := g.startRaft(); err != nil {
-		g.n.fail(err)
+		g.n.proc.fail(err)
 	}
 }
 

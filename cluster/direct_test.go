@@ -25,9 +25,10 @@ func TestDirectWayEndsWithTheFirstPeer(t *testing.T) {
 		}
 		write()
 		c.run(time.Second)
-		g := d.n.groups[1]
-		if !d.n.groups[0].isDirect || !g.isDirect || d.n.syncLatency.slow != (sync > 0) {
-			t.Fatalf("sync %v: direct: %v and %v, slow disk: %v", sync, d.n.groups[0].isDirect, g.isDirect, d.n.syncLatency.slow)
+		g := d.n.groups.all[1]
+		if !d.n.groups.all[0].isDirect || !g.isDirect || d.n.writer.latency.slow != (sync > 0) {
+			t.Fatalf("sync %v: direct: %v and %v, slow disk: %v", sync, d.n.groups.all[0].isDirect, g.isDirect,
+				d.n.writer.latency.slow)
 		}
 		term := g.term
 		c.addNode()

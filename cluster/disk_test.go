@@ -102,15 +102,16 @@ func TestVotesAreDurableWhateverAppendfsyncSays(t *testing.T) {
 			l := c.leader()
 			term := uint64(0)
 			for _, d := range c.nodes {
-				term = max(term, d.n.groups[1].term)
+				term = max(term, d.n.groups.all[1].term)
 			}
 			c.kill(l.i)
-			c.until("a leader of a higher term", 5*time.Second, func() bool { return c.leader() != nil && c.leader().n.groups[1].term > term })
+			c.until("a leader of a higher term", 5*time.Second,
+				func() bool { return c.leader() != nil && c.leader().n.groups.all[1].term > term })
 			now := c.leader()
-			terms, votes := now.n.groups[1].term, now.n.groups[1].vote
+			terms, votes := now.n.groups.all[1].term, now.n.groups.all[1].vote
 			c.crash(now.i)
 			c.restart(now.i)
-			if g := now.n.groups[1]; g.term < terms || g.term == terms && g.vote != votes {
+			if g := now.n.groups.all[1]; g.term < terms || g.term == terms && g.vote != votes {
 				t.Fatalf("mode %d: after a power cut: term %d vote %d, before it %d and %d", mode, g.term, g.vote, terms, votes)
 			}
 			c.restart(l.i)
@@ -194,8 +195,9 @@ func TestRestartedVoterIsMute(t *testing.T) {
 	mute := time.Duration(f.n.cfg.TickMs*f.n.cfg.ElectionTicks) * time.Millisecond
 	for c.net.now < started+mute-time.Duration(f.n.cfg.TickMs)*time.Millisecond {
 		c.step()
-		if c.leader() != nil || f.n.groups[1].role != raft.StateFollower {
-			t.Fatalf("at %v after the restart: leader %v, role %v", c.net.now-started, c.leader(), f.n.groups[1].role)
+		if c.leader() != nil || f.n.groups.all[1].role != raft.StateFollower {
+			t.Fatalf("at %v after the restart: leader %v, role %v", c.net.now-started, c.leader(),
+				f.n.groups.all[1].role)
 		}
 	}
 	c.until("a leader afterwards", 3*time.Second, func() bool { return c.leader() != nil })
@@ -220,7 +222,7 @@ func TestSingleVoterLeadsFromTheFirstTurn(t *testing.T) {
 // no follower loses its leader.
 func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
 	c := newTestCluster(t, 10, 3, nil)
-	term := c.leader().n.groups[1].term
+	term := c.leader().n.groups.all[1].term
 	c.net.delay = 5 * time.Millisecond // a socket buffer per 5 ms: 200 MB/s
 	for i := 1; i <= 3; i++ {
 		o := c.node(i).propose(fmt.Sprint(i, strings.Repeat("v", 12<<20)))
@@ -229,7 +231,7 @@ func TestBigValuesDoNotStopHeartbeats(t *testing.T) {
 			t.Fatalf("node %d: %v", i, o.err)
 		}
 	}
-	if got := c.leader().n.groups[1].term; got != term {
+	if got := c.leader().n.groups.all[1].term; got != term {
 		t.Errorf("term went from %d to %d", term, got)
 	}
 	c.until("settled", 10*time.Second, c.settled)
@@ -303,7 +305,7 @@ func TestMembersChangeOnlyOnceTheDiskKnows(t *testing.T) {
 	d := c.node(1)
 	changes := uint64(0)
 	d.fs.OnSync = func(string) error {
-		for _, g := range d.n.groups {
+		for _, g := range d.n.groups.all {
 			if g.confIndex > g.commitDurable {
 				t.Errorf("group %d: the members of entry %d are in effect; the disk knows that %d is committed", g.id, g.confIndex, g.commitDurable)
 			}

@@ -16,16 +16,16 @@ type whereabouts struct {
 	Divided   bool    `json:"divided,omitempty"`
 }
 
-func (n *Node) whereabouts() *whereabouts {
-	m := n.meta
-	return &whereabouts{n.MetaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
+func (rs *replicas) whereabouts() *whereabouts {
+	m := rs.meta
+	return &whereabouts{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
 }
 
 // disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of these after they had
 // ended. This node may have missed that, so the newest copy counts that another one has. What the shard lacks, its leader finds when it runs.
-func (n *Node) disown(g *group) {
-	m := *n.meta
-	if w := n.seek.where; w != nil && w.Applied > n.MetaIndex() {
+func (s *survivor) disown(g *group) {
+	m := *s.meta
+	if w := s.where; w != nil && w.Applied > s.groups.metaIndex() {
 		m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided = w.Places, w.Moves, w.Kept, w.LastMove, w.FirstKept, w.Divided
 	}
 	if d, ok := g.sm.(disowner); ok {

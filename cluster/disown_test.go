@@ -44,7 +44,7 @@ func TestSurvivorWasCutOffDuringAMove(t *testing.T) {
 		t.Fatal("it knows that already")
 	}
 	sm := &disowning{}
-	n.group(1).sm = sm
+	n.groups.byID(1).sm = sm
 	if err := errors.Join(n.Recover(), n.Close()); err != nil {
 		t.Fatal(err)
 	}

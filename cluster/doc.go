@@ -16,6 +16,37 @@
 // share one log on disk, one clock and one link per pair of nodes. Further data
 // groups are on some nodes only (shard.go). Group 0 knows which databases they have (places.go).
 //
+// # Components
+//
+// Node opens and closes (node.go), says the order of a turn and of a tick (turn.go), and hands what happens on links
+// to those whom it concerns (events.go). Its components do the rest. Each is a struct with its own state first, and
+// then what it needs of the others. None knows the Node: what only that can do is a function or a small interface.
+//
+//	process     process.go    time, work for the next turn, the error that ends the node
+//	replicas    replicas.go   the groups that this node has
+//	store       store.go      the directory: log, snapshots, identity, notes
+//	writer      writer.go     appends and syncs; full and slow disks; appendfsync everysec
+//	losses      lost.go       disks that lack what they had
+//	peers       peers.go      the other members and their addresses
+//	transport   transport.go  accepting, dialling and watching links, and their handshake
+//	keyring     keys.go       proofs of membership
+//	outbox      outbox.go     the groups' messages on their way to links
+//	broadcasts  broadcast.go  messages that are not in the log
+//	clocks      clock.go      wrong clocks
+//	readiness   ready.go      when a node may serve, and when it may stop
+//	seeker      seek.go       who is at which address; asking to join, or to begin
+//	founder     found.go      beginning a cluster or a shard; adopting a ticket
+//	roster      join.go       proposals to group 0 about members
+//	epochs      epoch.go      groups that have gone on elsewhere
+//	survivor    recover.go    going on without a majority
+//	troubles    trouble.go    what the log says of all that
+//
+// A group (group.go) points back to the whole Node, since it needs most of these. So does Places, by a small interface.
+//
+// To add a feature, write its struct in a file of its own, give Node a field, and connect it in newNode
+// (components.go). Call it from housekeep if once per tick is enough, since each write pays for what Turn calls. A new
+// message needs a type (frame.go) and a case in onMessage.
+//
 // # Members
 //
 // A new node asks any member to admit it (Admit). It gets a number that no node had
@@ -35,7 +66,7 @@
 // All nodes may have the same Config.Join, which lists all of them (seek.go). An empty node
 // asks each address who is there, finds itself by its node id, and joins the cluster that any
 // of the others belongs to. If there is none, the first node of the list begins one, after a
-// majority of the others has agreed (found.go).
+// majority of the others has agreed (ballot.go).
 //
 // Two nodes never both begin a cluster from one list. The list of the others has the same
 // nodes for both, as only the first address begins: the second founder is there because the

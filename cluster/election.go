@@ -59,7 +59,9 @@ func (g *group) forgetLeader() {
 func (g *group) campaign() {
 	e := g.n.cfg.ElectionTicks
 	g.elapsed, g.timeout = 0, e/2+1+g.n.cfg.Rand.IntN(e)
-	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() || (g.n.stopping || g.n.muteTicks > 0) && !g.isSoleVoter() || g.yieldsToClocks() || !g.mayElect(g.n.Number, g.end()) {
+	if !g.isVoter() || g.removed || g.isSoleVoter() && !g.mayLeadAlone() ||
+		(g.n.proc.stopping || g.n.proc.muteTicks > 0) && !g.isSoleVoter() || g.yieldsToClocks() ||
+		!g.mayElect(g.n.Number, g.end()) {
 		return
 	}
 	defer g.guard("campaign")
@@ -84,9 +86,9 @@ func (g *group) campaignAlone() {
 func (g *group) muted(m *pb.Message) bool {
 	switch m.GetType() {
 	case pb.MsgTimeoutNow:
-		return g.n.stopping || g.removed || g.n.clocks.aheadMs != 0 || !g.mayElect(g.n.Number, g.end())
+		return g.n.proc.stopping || g.removed || g.n.clocks.aheadMs != 0 || !g.mayElect(g.n.Number, g.end())
 	case pb.MsgVote, pb.MsgPreVote:
-		return g.n.muteTicks > 0 && m.GetFrom() != g.heardLeader || g.n.meta.isGone(m.GetFrom()) ||
+		return g.n.proc.muteTicks > 0 && m.GetFrom() != g.heardLeader || g.n.meta.isGone(m.GetFrom()) ||
 			!g.mayElect(m.GetFrom(), wal.End{Term: m.GetLogTerm(), Index: m.GetIndex()})
 	}
 	return false
@@ -106,7 +108,7 @@ func (g *group) heard(m *pb.Message) {
 		}
 	case pb.MsgHeartbeatResp:
 		if g.isLeader() {
-			g.newTermFor(g.n.peers[m.GetFrom()])
+			g.newTermFor(g.n.peers.byNumber[m.GetFrom()])
 		}
 	}
 }
@@ -124,11 +126,11 @@ func (g *group) leaderDied() {
 
 func (g *group) fastAfter(ticks int) {
 	d := time.Duration(g.n.cfg.TickMs) * time.Millisecond
-	g.fastAt = g.n.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
+	g.fastAt = g.n.proc.now.Mono + 1 + time.Duration(g.n.cfg.Rand.Int64N(int64(ticks)*int64(d)))
 }
 
 func (g *group) fastFailover() {
-	if g.fastAt == 0 || g.n.now.Mono < g.fastAt {
+	if g.fastAt == 0 || g.n.proc.now.Mono < g.fastAt {
 		return
 	}
 	g.fastAt = 0

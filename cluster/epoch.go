@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -36,47 +37,63 @@ func (e epoch) before(o epoch) bool {
 // epochLevel is the level from which on all members know epochs.
 const epochLevel = 3
 
-// knownEpochs returns the highest epochs that this node knows, by group.
-func (n *Node) knownEpochs() map[uint32]epoch {
-	known := maps.Clone(n.Epochs)
+// epochs compares the epochs of this node's groups with those that peers know.
+type epochs struct {
+	heard map[uint32]epoch // by group: the highest that a peer knows
+
+	cfg      *Config
+	id       *identity
+	meta     *meta
+	proc     *process
+	groups   *replicas
+	store    *store
+	writer   *writer
+	losses   *losses
+	peers    *peers
+	newGroup func(id uint32, st raft.Storage, sm StateMachine, m *pb.SnapshotMetadata) (*group, error)
+}
+
+// known returns the highest epochs that this node knows, by group.
+func (es *epochs) known() map[uint32]epoch {
+	known := maps.Clone(es.id.Epochs)
 	if known == nil {
 		known = map[uint32]epoch{}
 	}
-	for i := range n.meta.Groups {
-		if g := &n.meta.Groups[i]; known[g.ID].before(g.Epoch) {
+	for i := range es.meta.Groups {
+		if g := &es.meta.Groups[i]; known[g.ID].before(g.Epoch) {
 			known[g.ID] = g.Epoch
 		}
 	}
 	return known
 }
 
-func (n *Node) nextEpoch(group uint32) epoch {
-	number := max(n.knownEpochs()[group].Number, n.seek.epochs[group].Number) + 1
-	return epoch{max(number, uint64(max(n.now.UnixMs, 0))/1000), randomHex(n.cfg.Rand, 8)}
+func (es *epochs) next(group uint32) epoch {
+	number := max(es.known()[group].Number, es.heard[group].Number) + 1
+	return epoch{max(number, uint64(max(es.proc.now.UnixMs, 0))/1000), randomHex(es.cfg.Rand, 8)}
 }
 
-// setEpoch notes that this node's copy of a group is of another epoch.
-func (n *Node) setEpoch(group uint32, e epoch) {
-	n.Epochs = maps.Clone(n.Epochs) // a recovery may have the old one
-	if n.Epochs == nil {
-		n.Epochs = map[uint32]epoch{}
+// set notes that this node's copy of a group is of another epoch.
+func (es *epochs) set(group uint32, e epoch) {
+	es.id.Epochs = maps.Clone(es.id.Epochs) // a recovery may have the old one
+	if es.id.Epochs == nil {
+		es.id.Epochs = map[uint32]epoch{}
 	}
-	n.Epochs[group] = e
+	es.id.Epochs[group] = e
 }
 
-// hearEpochs notes which epochs a peer knows.
-func (n *Node) hearEpochs(p *peer, epochs map[uint32]epoch) {
+// hear notes which epochs a peer knows.
+func (es *epochs) hear(p *peer, epochs map[uint32]epoch) {
 	p.epochs = epochs
-	n.noteEpochs(epochs)
+	es.note(epochs)
 }
 
-func (n *Node) noteEpochs(epochs map[uint32]epoch) {
+func (es *epochs) note(epochs map[uint32]epoch) {
 	for group, e := range epochs {
-		if n.seek.epochs[group].before(e) {
-			if n.seek.epochs == nil {
-				n.seek.epochs = map[uint32]epoch{}
+		if es.heard[group].before(e) {
+			if es.heard == nil {
+				es.heard = map[uint32]epoch{}
 			}
-			n.seek.epochs[group] = e
+			es.heard[group] = e
 		}
 	}
 }
@@ -86,100 +103,95 @@ func (t frameType) isOfGroup() bool {
 	return t != fDisk && t != fBroadcast && t != fNews && t != fPipes
 }
 
-// isSameEpoch reports whether this node takes a peer's messages for a group.
-func (n *Node) isSameEpoch(p *peer, group uint32) bool {
-	if len(n.seek.epochs) == 0 && len(n.Epochs) == 0 {
+// isSame reports whether this node takes a peer's messages for a group.
+func (es *epochs) isSame(p *peer, group uint32) bool {
+	if len(es.heard) == 0 && len(es.id.Epochs) == 0 {
 		return true
 	}
-	return p.epochs[group] == n.Epochs[group] && !n.Epochs[group].before(n.seek.epochs[group])
+	return p.epochs[group] == es.id.Epochs[group] && !es.id.Epochs[group].before(es.heard[group])
 }
 
-// adoptEpochs gives up this node's copy of each group that has a higher epoch. It runs once per tick.
-func (n *Node) adoptEpochs() {
-	if n.Former != nil && n.groups[0].applied > 0 {
-		n.Former = nil
-		n.afterWrite(n.keepIdentity)
+// tick gives up this node's copy of each group that has a higher epoch. It runs once per tick.
+func (es *epochs) tick() {
+	if es.id.Former != nil && es.groups.all[0].applied > 0 {
+		es.id.Former = nil
+		es.writer.afterWrite(es.store.keepIdentity)
 	}
-	for _, g := range slices.Clone(n.groups) {
-		e := n.seek.epochs[g.id]
-		if of := n.meta.group(g.id); of != nil && e.before(of.Epoch) {
+	for _, g := range slices.Clone(es.groups.all) {
+		e := es.heard[g.id]
+		if of := es.meta.group(g.id); of != nil && e.before(of.Epoch) {
 			e = of.Epoch
 		}
-		switch isNew := n.Epochs[g.id].before(e); {
-		case !isNew && !g.departed || n.fatal != nil:
-		case n.writing || n.noSpace || g.snapTaking || g.check.busy || g.prepared != nil || g.incoming != nil && g.incoming.last: // the next tick sees to it
+		switch isNew := es.id.Epochs[g.id].before(e); {
+		case !isNew && !g.departed || es.proc.fatal != nil:
+		case es.writer.writing || es.writer.noSpace || g.snapTaking || g.check.busy || g.prepared != nil ||
+			g.incoming != nil && g.incoming.last:
+			// The next tick sees to it.
 		case g.id == 0 && isNew:
-			n.cfg.Log.Warn("an operator has let the list of members go on from another node: this one takes it over",
+			es.cfg.Log.Warn("an operator has let the list of members go on from another node: this one takes it over",
 				"last", g.applied)
-			n.giveUpMeta(g, e)
+			es.giveUpMeta(g, e)
 		case g.id == 0:
-			n.cfg.Log.Warn("the others have gone on with another list of members: this node takes it over",
+			es.cfg.Log.Warn("the others have gone on with another list of members: this node takes it over",
 				"last", g.applied)
-			n.noteLost(0, wal.End{Term: g.term, Index: math.MaxUint64})
-			n.giveUpMeta(g, n.Epochs[0])
+			es.losses.note(0, wal.End{Term: g.term, Index: math.MaxUint64})
+			es.giveUpMeta(g, es.id.Epochs[0])
 		case g.applied == 0:
-			n.setEpoch(g.id, e)
-			n.keepIdentity()
-			n.dialAgain()
+			es.set(g.id, e)
+			es.store.keepIdentity()
+			es.peers.dialAgain()
 		default:
-			n.cfg.Log.Warn("an operator has let this shard go on without this node: it is filled again", "shard", g.id, "last", g.applied)
-			n.quarantine(&DivergedError{Group: g.id, Index: g.commit, Replaced: true, Last: g.lastWritten()})
+			es.cfg.Log.Warn("an operator has let this shard go on without this node: it is filled again", "shard", g.id,
+				"last", g.applied)
+			es.store.quarantine(&DivergedError{Group: g.id, Index: g.commit, Replaced: true, Last: g.lastWritten()})
 		}
 	}
 }
 
 // giveUpMeta makes this node's copy of group 0 an empty one of an epoch, while the node goes on. What group 0 has said stays in use
 // until its leader has sent the new state, also after a restart.
-func (n *Node) giveUpMeta(g *group, e epoch) {
+func (es *epochs) giveUpMeta(g *group, e epoch) {
 	var former bytes.Buffer
-	state, err := n.meta.Snapshot()
+	state, err := es.meta.Snapshot()
 	if err == nil {
 		_, err = state.WriteTo(&former)
 	}
 	if err == nil {
-		err = n.log.Append([]wal.Update{{Group: 0, Remove: true, HardState: &pb.HardState{Term: &g.term, Vote: &g.vote, Commit: new(uint64)}}})
+		hs := &pb.HardState{Term: &g.term, Vote: &g.vote, Commit: new(uint64)}
+		err = es.store.log.Append([]wal.Update{{Group: 0, Remove: true, HardState: hs}})
 	}
 	if err == nil {
-		n.setEpoch(0, e)
-		n.Former = former.Bytes()
-		err = n.saveIdentity()
+		es.set(0, e)
+		es.id.Former = former.Bytes()
+		err = es.store.saveIdentity()
 	}
 	if err == nil {
-		err = n.snaps.RemoveGroup(0)
+		err = es.store.snaps.RemoveGroup(0)
 	}
 	var next *group
 	if err == nil {
-		next, err = newGroup(n, 0, n.log.Storage(0), n.meta, &pb.SnapshotMetadata{ConfState: &pb.ConfState{}})
+		next, err = es.newGroup(0, es.store.log.Storage(0), es.meta, &pb.SnapshotMetadata{ConfState: &pb.ConfState{}})
 	}
 	if err != nil {
-		n.fail(fmt.Errorf("group 0: a new epoch: %w", err))
+		es.proc.fail(fmt.Errorf("group 0: a new epoch: %w", err))
 		return
 	}
-	for _, number := range n.order {
+	for _, number := range es.peers.order {
 		g.abortOutgoing(number)
 		g.abortIncoming(number)
 	}
 	next.seq = g.seq
 	g.failWhere(func(*Proposal) bool { return true }, ErrUncertain)
-	n.groups[0] = next
-	n.dialAgain()
+	es.groups.all[0] = next
+	es.peers.dialAgain()
 }
 
 // restoreFormer gives this node the state of group 0 that it had before a new epoch, as it has no other yet.
-func (n *Node) restoreFormer() error {
-	commit, err := n.meta.Restore(bytes.NewReader(n.Former))
+func (es *epochs) restoreFormer() error {
+	commit, err := es.meta.Restore(bytes.NewReader(es.id.Former))
 	if err != nil {
 		return fmt.Errorf("group 0: the state before a new epoch: %w", err)
 	}
 	commit()
 	return nil
-}
-
-// dialAgain replaces the links to the peers: the new ones say which epochs this node has now.
-func (n *Node) dialAgain() {
-	for _, number := range n.order {
-		if p := n.peers[number]; p.link != nil {
-			p.link.close(nil)
-		}
-	}
 }

@@ -87,10 +87,10 @@ func TestMetaGoesOnFromASurvivor(t *testing.T) {
 		if err := errors.Join(n.Recover(), n.Close()); err != nil {
 			t.Fatal(err)
 		}
-		turns := other.n.turn
+		turns := other.n.proc.turn
 		c.restart(survivor)
 		c.until("both agree on group 0", 20*time.Second, c.agreesOnMeta)
-		if other.n.turn < turns {
+		if other.n.proc.turn < turns {
 			t.Error("the other node has started again")
 		}
 		if err := d.recoverAgain(); !errors.Is(err, ErrNothingToRecover) && survivor == 1 {

@@ -21,51 +21,51 @@ type ahead struct {
 }
 
 // noteAhead notes that there is something to sync.
-func (n *Node) noteAhead() {
-	if a := &n.syncLatency.ahead; a.since == 0 {
-		a.since = max(n.now.Mono, 1)
+func (w *writer) noteAhead() {
+	if a := &w.latency.ahead; a.since == 0 {
+		a.since = max(w.proc.now.Mono, 1)
 	}
 }
 
 // isAhead reports whether no entry may be confirmed before a sync.
-func (n *Node) isAhead() bool {
-	a := &n.syncLatency.ahead
+func (w *writer) isAhead() bool {
+	a := &w.latency.ahead
 	oldest := a.since
 	if a.syncing != 0 {
 		oldest = a.syncing
 	}
-	return n.cfg.Sync == EverySec && oldest != 0 && n.now.Mono-oldest > aheadMax
+	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > aheadMax
 }
 
 // syncSometimes syncs the log in the background, some time after the first write that needs that.
-func (n *Node) syncSometimes() {
-	if n.cfg.Sync != EverySec || n.syncing || n.writing || !n.log.Unsynced() {
+func (w *writer) syncSometimes() {
+	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
 		return
 	}
-	n.noteAhead() // also what is no entry has to be on disk some time
-	a := &n.syncLatency.ahead
-	if n.now.Mono-a.since < syncPause {
+	w.noteAhead() // also what is no entry has to be on disk some time
+	a := &w.latency.ahead
+	if w.proc.now.Mono-a.since < syncPause {
 		return
 	}
-	n.syncing, a.since, a.syncing = true, 0, a.since
-	begin := max(n.cfg.Clock(), 1)
+	w.syncing, a.since, a.syncing = true, 0, a.since
+	begin := max(w.cfg.Clock(), 1)
 	a.began = begin
-	run, done := n.log.StartSync()
-	for _, g := range n.groups {
+	run, done := w.store.log.StartSync()
+	for _, g := range w.groups.all {
 		g.syncingUpTo = g.lastWritten()
 	}
 	var err error
-	n.cfg.Background(func() { err = run() }, func() {
-		n.syncing, a.syncing, a.began = false, 0, 0
+	w.cfg.Background(func() { err = run() }, func() {
+		w.syncing, a.syncing, a.began = false, 0, 0
 		if err := done(err); err != nil {
-			n.fail(err)
+			w.proc.fail(err)
 			return
 		}
-		for _, g := range n.groups {
+		for _, g := range w.groups.all {
 			g.durable = max(g.durable, g.syncingUpTo) // another sync may have gone further meanwhile
 		}
-		if n.syncLatency.slow || n.syncLatency.mean == 0 { // else, a sync of much data says little about the disk
-			n.tookSync(n.cfg.Clock() - begin)
+		if w.latency.slow || w.latency.mean == 0 { // else, a sync of much data says little about the disk
+			w.tookSync(w.cfg.Clock() - begin)
 		}
 	})
 }

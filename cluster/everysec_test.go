@@ -55,7 +55,7 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 	}
 	c.acknowledged(time.Second)
 	l, all := c.leader(), hang == nodes
-	term := l.n.groups[1].term
+	term := l.n.groups.all[1].term
 	l.delay = true
 	for _, d := range c.nodes {
 		if hang > 1 && d != l {
@@ -63,7 +63,7 @@ func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) 
 		}
 	}
 	at := c.acknowledged(4 * time.Second)
-	if now := c.leader(); all && (now != l || l.n.groups[1].term != term) {
+	if now := c.leader(); all && (now != l || l.n.groups.all[1].term != term) {
 		t.Errorf("leadership moved, though all disks are alike\n%s", c)
 	}
 	r := c.leader().read()
@@ -110,9 +110,10 @@ func TestCommittedEntriesAreSynced(t *testing.T) {
 	c.kill(away.i)
 	c.acknowledged(100 * time.Millisecond)
 	c.restart(away.i)
-	last := l.n.groups[1].lastWritten()
-	c.until("the node has everything", 5*time.Second, func() bool { return l.n.groups[1].rn.Status().Progress[away.n.Number].Match >= last })
-	if got := away.n.groups[1].durable; got < last {
+	last := l.n.groups.all[1].lastWritten()
+	c.until("the node has everything", 5*time.Second,
+		func() bool { return l.n.groups.all[1].rn.Status().Progress[away.n.Number].Match >= last })
+	if got := away.n.groups.all[1].durable; got < last {
 		t.Errorf("it has confirmed entry %d, and has %d on disk", last, got)
 	}
 }

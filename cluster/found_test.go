@@ -36,7 +36,8 @@ func TestOneFounderAtATime(t *testing.T) {
 		{founder: "c", round: 1, present: map[string]string{at("b"): "b"}},
 		{founder: "c", round: 1, present: map[string]string{at("b"): "new"}, agrees: true},
 	} {
-		err := d.n.agree(ballot{Founder: x.founder, At: at(x.founder), Round: x.round, Present: x.present, GivenUp: x.givenUp})
+		err := d.n.founder.agree(ballot{Founder: x.founder, At: at(x.founder), Round: x.round, Present: x.present,
+			GivenUp: x.givenUp})
 		if x.agrees != (err == nil) || err != nil && !errors.Is(err, ErrRefused) {
 			t.Errorf("ballot %d: %v, want agreement %v", i, err, x.agrees)
 		}

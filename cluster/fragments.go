@@ -87,17 +87,17 @@ const (
 // other turn: requests that arrived while a fragment was being written are served before
 // the next fragment.
 func (g *group) cutFragment() {
-	if g.n.turn < g.fragmentTurn+2 || !g.hasFragmentToSend() {
+	if g.n.proc.turn < g.fragmentTurn+2 || !g.hasFragmentToSend() {
 		return
 	}
-	g.fragmentTurn = g.n.turn
+	g.fragmentTurn = g.n.proc.turn
 	l := g.large[0]
 	g.seq++
 	if l.cut == 0 {
 		l.first = g.seq
 	}
 	end := min(l.cut+g.n.cfg.PartBytes, len(l.Data))
-	p := &Proposal{Data: l.Data[l.cut:end], Proposer: l, seq: g.seq, since: g.n.now.Mono}
+	p := &Proposal{Data: l.Data[l.cut:end], Proposer: l, seq: g.seq, since: g.n.proc.now.Mono}
 	p.fragment = fragment{first: l.first, offset: uint64(l.cut), total: uint64(len(l.Data))}
 	g.local = append(g.local, p)
 	if l.cut = end; end == len(l.Data) {

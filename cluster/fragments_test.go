@@ -9,7 +9,7 @@ import (
 
 func inFragments(c *Config) { c.PartBytes, c.PartsWaitMs = fragmentBytesTest, 4000 }
 
-func (d *testNode) unfinished() []unfinished { return d.n.groups[1].unfinished }
+func (d *testNode) unfinished() []unfinished { return d.n.groups.all[1].unfinished }
 
 // What is proposed while a large batch is under way does not wait for it, at the
 // leader nor at a follower.
@@ -102,7 +102,7 @@ func TestClockJumpsDuringLargeBatch(t *testing.T) {
 // Fragments of a broken process take no memory that is not theirs, and make no batch.
 func TestStrangeFragments(t *testing.T) {
 	c := newTestCluster(t, 24, 1, inFragments)
-	g := c.node(1).n.groups[1]
+	g := c.node(1).n.groups.all[1]
 	join := func(origin uint64, p fragment, data string) string {
 		b, _ := g.joinFragment(entryHeader{incarnation: origin, fragment: p}, []byte(data), nil)
 		return string(b)
@@ -141,15 +141,15 @@ func TestStrangeFragments(t *testing.T) {
 func TestFollowersWaitForLargeBatch(t *testing.T) {
 	c := newTestCluster(t, 26, 3, func(cfg *Config) { cfg.PartBytes = 32 << 20 })
 	lead := c.leader()
-	term := lead.n.groups[1].term
+	term := lead.n.groups.all[1].term
 	for _, d := range c.nodes {
-		d.n.groups[1].unfinished = []unfinished{{origin: 1, total: 512 << 20, dueMs: 1 << 60}}
+		d.n.groups.all[1].unfinished = []unfinished{{origin: 1, total: 512 << 20, dueMs: 1 << 60}}
 	}
 	lead.paused = true
 	c.run(2 * time.Second)
 	lead.paused = false
 	c.run(time.Second)
-	if g := lead.n.groups[1]; !g.isLeader() || g.term != term {
+	if g := lead.n.groups.all[1]; !g.isLeader() || g.term != term {
 		t.Errorf("the leader was given up\n%s", c)
 	}
 }

@@ -98,11 +98,13 @@ func FuzzLink(f *testing.F) {
 		stranger := &testSocket{net: net, readable: raw}
 		stranger.other = &testSocket{net: net, other: stranger}
 		n.Accept(stranger).Readable()
-		if len(n.inbound) != 0 {
+		if len(n.peers.inbound) != 0 {
 			t.Fatal("a stranger became a peer")
 		}
-		l := &Link{n: n, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}}}
-		n.peers[2] = l.peer
+		l := &Link{
+			t: &n.transport, sock: stranger, state: linkUp, peer: &peer{number: 2, addr: Addr{Host: "b", BusPort: 2}},
+		}
+		n.peers.byNumber[2] = l.peer
 		err = l.handle(frameType(ft), payload)
 		if err != nil && !errors.Is(err, errFrame) {
 			t.Fatalf("got %v, want a frame error", err)

@@ -47,14 +47,14 @@ func (g *group) sawData(term uint64) {
 	if gap, has := g.n.Gaps[g.id]; !has || gap >= term {
 		return
 	}
-	g.n.nextTurn(func() { g.n.afterWrite(func() { g.n.forgetGap(g.id, term) }) })
+	g.n.proc.nextTurn(func() { g.n.writer.afterWrite(func() { g.n.forgetGap(g.id, term) }) })
 }
 
 func (n *Node) forgetGap(group uint32, term uint64) {
 	if gap, has := n.Gaps[group]; has && gap < term {
 		delete(n.Gaps, group)
-		n.keepIdentity()
-		n.sendNews()
+		n.store.keepIdentity()
+		n.readiness.sendNews()
 	}
 }
 
@@ -86,7 +86,7 @@ func (g *group) mayLack() bool {
 	for _, voters := range [][]uint64{g.conf.GetVoters(), g.conf.GetVotersOutgoing()} {
 		some, unknown := 0, 0
 		for _, v := range voters {
-			p := g.n.peers[v]
+			p := g.n.peers.byNumber[v]
 			switch {
 			case v == g.n.Number:
 				if gap, has := g.n.Gaps[g.id]; has && gap >= g.dataTerm {

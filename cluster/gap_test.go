@@ -148,15 +148,16 @@ func TestGapOfAnEarlierTerm(t *testing.T) {
 	}
 	lose(1)
 	c.insist("without it")
-	term := c.leader().n.group(1).term
+	term := c.leader().n.groups.byID(1).term
 	c.leader().n.Transfer(1, "", func(error) {})
-	c.until("a later term", 5*time.Second, func() bool { return c.leader() != nil && c.leader().n.group(1).term > term })
+	c.until("a later term", 5*time.Second,
+		func() bool { return c.leader() != nil && c.leader().n.groups.byID(1).term > term })
 	c.insist("in a later term")
 	c.run(2 * time.Second)
 	lose(2)
 	c.restart(2)
 	c.until("node 3 has said that it lacks nothing", 5*time.Second, func() bool {
-		p := c.node(2).n.peers[c.node(3).n.Number]
+		p := c.node(2).n.peers.byNumber[c.node(3).n.Number]
 		return p != nil && p.incarnation != 0
 	})
 	c.kill(3)
@@ -181,7 +182,7 @@ func TestGapWhileARemovedNodeHasItsVote(t *testing.T) {
 	c.until("it is removed", 5*time.Second, func() bool {
 		return c.node(1).n.meta.isGone(removed) && c.node(2).n.meta.isGone(removed)
 	})
-	if !slices.Contains(c.leader().n.group(1).conf.GetVoters(), removed) {
+	if !slices.Contains(c.leader().n.groups.byID(1).conf.GetVoters(), removed) {
 		t.Fatal("it has no vote any more")
 	}
 	for i := range c.nodes {

@@ -83,7 +83,7 @@ type group struct {
 }
 
 // newGroup makes a replica whose state machine is at the snapshot m.
-func newGroup(n *Node, id uint32, st raft.Storage, sm StateMachine, m *pb.SnapshotMetadata) (g *group, err error) {
+func (n *Node) newGroup(id uint32, st raft.Storage, sm StateMachine, m *pb.SnapshotMetadata) (g *group, err error) {
 	g = &group{n: n, id: id, st: st, sm: sm, applied: m.GetIndex(), appliedTerm: m.GetTerm()}
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.snapIndex = m.GetIndex()
@@ -168,7 +168,7 @@ func (g *group) leaderChanged(term, lead uint64, role raft.StateType) {
 		g.heardLeader, g.outgrown = lead, false
 	}
 	if role == raft.StateLeader {
-		g.n.chooseDelayable() // none, until raft knows the followers' logs
+		g.n.outbox.chooseDelayable() // none, until raft knows the followers' logs
 	}
 	g.reissueReads()
 }
@@ -250,11 +250,11 @@ func (g *group) guardStep(m *pb.Message) {
 
 func (g *group) panicked(what string, r any) {
 	if err, ok := r.(error); ok && wal.IsDamage(err) { // see groupStorage
-		g.n.fail(fmt.Errorf("group %d: %s: %w", g.id, what, err))
+		g.n.proc.fail(fmt.Errorf("group %d: %s: %w", g.id, what, err))
 		return
 	}
 	g.n.cfg.Log.Error("raft panicked", "group", g.id, "doing", what, "panic", r, "stack", string(debug.Stack()))
-	g.n.fail(fmt.Errorf("group %d: %s: %v", g.id, what, r))
+	g.n.proc.fail(fmt.Errorf("group %d: %s: %v", g.id, what, r))
 }
 
 // hasReady reports whether raft has new messages or replies.
@@ -288,7 +288,7 @@ func (g *group) collect() bool {
 func (g *group) send() {
 	for i, m := range g.out {
 		g.out[i] = nil
-		g.n.sendRaft(g, m)
+		g.n.outbox.sendRaft(g, m)
 	}
 	g.out = g.out[:0]
 }
@@ -377,7 +377,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 		}
 	}
 	g.logBytes += entriesBytes(ents)
-	g.progressAt = g.n.now.Mono
+	g.progressAt = g.n.proc.now.Mono
 	return g.applyRun()
 }
 
@@ -445,7 +445,7 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 
 func (g *group) confChanged() {
 	g.removed = !g.isMember()
-	g.confWait, g.confTick = 0, g.n.ticks
+	g.confWait, g.confTick = 0, g.n.proc.ticks
 	g.refresh()
 }
 
@@ -461,9 +461,9 @@ func entriesBytes(ents []*pb.Entry) (n int64) {
 // transferred), and the next tick tries again.
 func (g *group) deadlineWake() (time.Duration, bool) {
 	at, ok := g.deadline()
-	if !ok || at <= g.n.wallMs() || !g.leaderReady() || g.deadlineProposed {
+	if !ok || at <= g.n.clocks.wallMs() || !g.leaderReady() || g.deadlineProposed {
 		return 0, false
 	}
-	ms := min(at-g.n.wallMs(), quiescentWake.Milliseconds()) // a Duration has room for 292 years only
+	ms := min(at-g.n.clocks.wallMs(), quiescentWake.Milliseconds()) // a Duration has room for 292 years only
 	return time.Duration(ms) * time.Millisecond, true
 }

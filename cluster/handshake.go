@@ -62,26 +62,11 @@ const (
 	linkClosed
 )
 
-func (n *Node) mac(role string, nonces, fields []byte) []byte {
-	h := hmac.New(sha256.New, []byte(n.Secret))
-	for _, field := range [][]byte{[]byte(role), []byte(n.ClusterID), nonces, fields} {
-		h.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(field))))
-		h.Write(field)
-	}
-	return h.Sum(nil)
-}
-
-func (n *Node) nonce() []byte {
-	b := make([]byte, 0, nonceBytes)
-	b = binary.LittleEndian.AppendUint64(b, n.cfg.Rand.Uint64())
-	return binary.LittleEndian.AppendUint64(b, n.cfg.Rand.Uint64())
-}
-
 // shake takes one frame of the handshake.
 func (l *Link) shake(t frameType, payload []byte) error {
 	switch {
 	case l.state == linkHello && t == fHello && len(payload) == nonceBytes:
-		nonce := l.n.nonce()
+		nonce := l.t.keys.nonce()
 		l.nonces = append(append([]byte(nil), payload...), nonce...)
 		l.state = linkAuth
 		l.put(fChallenge, nonce)
@@ -98,17 +83,20 @@ func (l *Link) shake(t frameType, payload []byte) error {
 
 func (l *Link) authenticate(nonce []byte) error {
 	l.nonces = append(l.nonces, nonce...)
-	self, err := json.Marshal(announcement{l.n.cfg.Announce, l.n.ClusterID, l.n.ends(), l.n.Lost, l.n.Admissions, l.n.Epochs, l.n.Gaps})
+	id := l.t.id
+	self, err := json.Marshal(announcement{
+		l.t.cfg.Announce, id.ClusterID, l.t.groups.ends(), id.Lost, id.Admissions, id.Epochs, id.Gaps,
+	})
 	if err != nil {
 		return err
 	}
 	var ids []byte
-	for _, v := range []uint64{l.n.Number, l.peer.number, l.n.incarnation} {
+	for _, v := range []uint64{l.t.id.Number, l.peer.number, l.t.proc.incarnation} {
 		ids = binary.LittleEndian.AppendUint64(ids, v)
 	}
-	mac := l.n.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
+	mac := l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
 	l.state = linkWelcome
-	l.put(fAuth, ids, mac, ed25519.Sign(l.n.PrivateKey, mac), self)
+	l.put(fAuth, ids, mac, ed25519.Sign(l.t.id.PrivateKey, mac), self)
 	return nil
 }
 
@@ -119,7 +107,8 @@ func (l *Link) verify(payload []byte) error {
 	}
 	f := fields{b: payload}
 	ids, mac, signature := f.take(3*8), f.take(macBytes), f.take(ed25519.SignatureSize)
-	isMember := l.n.Number != 0 && hmac.Equal(mac, l.n.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.b...)))
+	isMember := l.t.id.Number != 0 &&
+		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.b...)))
 	var peer announcement
 	if err := json.Unmarshal(f.b, &peer); err != nil || f.bad {
 		return fmt.Errorf("%w: announcement: %v", errFrame, err)
@@ -127,25 +116,25 @@ func (l *Link) verify(payload []byte) error {
 	id := fields{b: ids}
 	from, to, incarnation := id.u64(), id.u64(), id.u64()
 	if !isMember {
-		l.n.onClaimed(to, peer)
+		l.t.founder.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
-	v := l.n.checkPeer(from, to, incarnation)
-	if v == welcome && !l.n.hasSigned(from, peer.Admissions, mac, signature) {
+	v := l.t.checkPeer(from, to, incarnation)
+	if v == welcome && !l.t.keys.hasSigned(from, peer.Admissions, mac, signature) {
 		v = unprovenNode
 	}
-	own, err := json.Marshal(l.n.Admissions)
+	own, err := json.Marshal(l.t.id.Admissions)
 	if err != nil {
 		return err
 	}
-	mac = l.n.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
-	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.n.PrivateKey, mac), own)
+	mac = l.t.keys.mac("acceptor", l.nonces, append([]byte{byte(v)}, own...))
+	l.put(fWelcome, []byte{byte(v)}, mac, ed25519.Sign(l.t.id.PrivateKey, mac), own)
 	if v != welcome {
 		l.closeWhenSent = true
 		return nil
 	}
 	l.state = linkUp
-	l.n.onAccepted(l, from, incarnation, peer)
+	l.t.events.onAccepted(l, from, incarnation, peer)
 	return nil
 }
 
@@ -156,23 +145,23 @@ var errUnsigned = errors.New("it has an older version, which can't work with thi
 func (l *Link) unsigned(payload []byte) *peer {
 	f := fields{b: payload}
 	ids, mac := f.take(3*8), f.take(macBytes)
-	if f.bad || l.n.Number == 0 || !hmac.Equal(mac, l.n.mac("dialler", l.nonces, slices.Concat(ids, f.b))) {
+	if f.bad || l.t.id.Number == 0 || !hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.b))) {
 		return nil
 	}
-	return l.n.peers[binary.LittleEndian.Uint64(ids)]
+	return l.t.peers.byNumber[binary.LittleEndian.Uint64(ids)]
 }
 
 // checkPeer decides whether a node that knows the secret may be linked to this one, if it is
 // the member that it says it is.
-func (n *Node) checkPeer(from, to, incarnation uint64) verdict {
+func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 	switch {
-	case to != n.Number:
+	case to != t.id.Number:
 		return wrongNode
-	case n.meta.isRemoved(from) && !n.named(from):
+	case t.meta.isRemoved(from) && !t.groups.named(from):
 		return removedNode
 	}
-	for l := range n.inbound {
-		if l.peer.number == from && l.peer.incarnation != incarnation && n.ticks-l.heard <= silentTicks {
+	for l := range t.peers.inbound {
+		if l.peer.number == from && l.peer.incarnation != incarnation && t.proc.ticks-l.heard <= silentTicks {
 			return secondNode
 		}
 	}
@@ -188,30 +177,23 @@ func (l *Link) welcomed(payload []byte) error {
 	}
 	number := l.peer.number
 	switch {
-	case !hmac.Equal(mac, l.n.mac("acceptor", l.nonces, slices.Concat(v, f.b))):
+	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.b))):
 		return fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
 	case verdict(v[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())
-	case !l.n.hasSigned(number, shown, mac, signature):
+	case !l.t.keys.hasSigned(number, shown, mac, signature):
 		return fmt.Errorf("who is at %s does not prove to be node %d", l.sock.RemoteAddr(), number)
 	}
 	switch verdict(v[0]) {
 	case welcome:
 		l.state = linkUp
-		l.n.onDialled(l)
+		l.t.events.onDialled(l)
 		return nil
 	case removedNode:
-		l.n.onRemoved()
+		l.t.events.onRemoved()
 		return fmt.Errorf("node %d says that this node was removed from the cluster", number)
 	case secondNode:
 		return errors.New("another process that began with a copy of this node's directory is running. Stop one of them, and remove its directory")
 	}
 	return errUnproven
-}
-
-// onRemoved notes that this node was removed from the cluster, as a member says.
-func (n *Node) onRemoved() {
-	for _, g := range n.groups {
-		g.removed = true
-	}
 }

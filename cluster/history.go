@@ -36,7 +36,8 @@ func (g *group) departs(first uint64) {
 		g.departed = true
 		return
 	}
-	g.n.quarantine(&DivergedError{Group: g.id, Index: g.commit, Replaced: true, First: first, Last: g.lastWritten()})
+	g.n.store.quarantine(&DivergedError{Group: g.id, Index: g.commit, Replaced: true, First: first,
+		Last: g.lastWritten()})
 }
 
 // dateTerm begins a term with the number of the present millisecond, if this node has won an election without hearing a leader before. Then all
@@ -47,7 +48,7 @@ func (g *group) dateTerm() {
 		return
 	}
 	g.undated = false
-	if now := uint64(max(g.n.now.UnixMs, 0)); now > g.term+1 {
+	if now := uint64(max(g.n.proc.now.UnixMs, 0)); now > g.term+1 {
 		g.beginTerm(now, g.n.Number)
 		g.undated = g.role == raft.StateFollower // raft has changes of members to apply before
 	}
@@ -157,8 +158,8 @@ func (g *group) believes(m *pb.Message) {
 		g.foundGap()
 	}
 	match, next := g.progress(m.GetFrom())
-	if p := g.n.peers[m.GetFrom()]; match > 0 && p != nil {
-		g.n.lostAll(p) // another history had begun there: the next term forgets what it was
+	if p := g.n.peers.byNumber[m.GetFrom()]; match > 0 && p != nil {
+		g.n.losses.lostAll(p) // another history had begun there: the next term forgets what it was
 		g.newTermFor(p)
 	}
 	m.Reject, m.RejectHint, m.Index = new(true), new(min(i, last)), new(max(next, 1)-1)

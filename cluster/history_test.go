@@ -93,9 +93,9 @@ func TestNewestCopyDecides(t *testing.T) {
 			c.restart(d.i)
 		}
 		newest := c.node(order[2] + 1)
-		had := newest.n.groups[1].end()
+		had := newest.n.groups.all[1].end()
 		c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
-		if term, err := c.leader().n.groups[1].st.Term(had.Index); err != nil || term != had.Term {
+		if term, err := c.leader().n.groups.all[1].st.Term(had.Index); err != nil || term != had.Term {
 			t.Errorf("seed %d: node %d leads without entry %d, which node %d has", seed, c.leader().i, had.Index, newest.i)
 		}
 		c.until("settled", 10*time.Second, c.settled)
@@ -188,13 +188,14 @@ func TestOldCopyDoesNotVoteAgain(t *testing.T) {
 	l.n.Transfer(1, other.n.NodeID, func(error) {})
 	l.kicked = true
 	c.until("another term begins", time.Second, func() bool { return c.leader() == other })
-	term := other.n.groups[1].term
+	term := other.n.groups.all[1].term
 	c.run(time.Duration(2*pingTicks*f.n.cfg.TickMs) * time.Millisecond)
 	c.kill(other.i)
 	c.kill(f.i)
 	f.fs = old
 	c.restart(f.i)
-	c.until("it knows that there was a later term, before anyone asks for its vote", 50*time.Millisecond, func() bool { return f.n.groups[1].term > term })
+	c.until("it knows that there was a later term, before anyone asks for its vote", 50*time.Millisecond,
+		func() bool { return f.n.groups.all[1].term > term })
 }
 
 // A follower with another history confirms entries that the leader has not, or that are others there. It gets no credit for them.
@@ -207,7 +208,7 @@ func TestLeaderBelievesNoAnswerFromAnotherHistory(t *testing.T) {
 		c.load(100 * time.Millisecond)
 		c.kill(f.i)
 		c.load(100 * time.Millisecond)
-		g := l.n.groups[1]
+		g := l.n.groups.all[1]
 		match, _ := g.progress(number)
 		said := g.lastWritten() + ahead
 		if match == 0 || match >= said {
@@ -228,12 +229,13 @@ func TestHeartbeatCommitsOnlyWhatWasCompared(t *testing.T) {
 	c.load(100 * time.Millisecond)
 	c.kill(f.i)
 	c.restart(f.i)
-	g := f.n.groups[1]
+	g := f.n.groups.all[1]
 	commit, last := g.commit, g.lastWritten()
 	if commit == last {
 		t.Fatal("the disk knows that all entries are committed: nothing is tested")
 	}
-	g.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &l.n.Number, To: &f.n.Number, Term: new(l.n.groups[1].term), Commit: &last})
+	g.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), From: &l.n.Number, To: &f.n.Number,
+		Term: new(l.n.groups.all[1].term), Commit: &last})
 	if g.commit != commit {
 		t.Errorf("entries up to %d are committed, and only %d were compared", g.commit, commit)
 	}
@@ -285,20 +287,21 @@ func TestCopyFromBeforeTheOthersJoined(t *testing.T) {
 	c.kill(3)
 	first.fs = old
 	c.restart(1)
-	c.until("it hears of the others", time.Second, func() bool { return first.n.groups[1].outgrown })
+	c.until("it hears of the others", time.Second, func() bool { return first.n.groups.all[1].outgrown })
 	c.run(time.Second)
 	if c.leader() != nil {
 		t.Fatal("the node leads alone, with what it had before")
 	}
 	c.restart(3)
-	c.until("it follows the others", 10*time.Second, func() bool { return len(first.n.groups[1].conf.GetVoters()) == 3 && c.settled() })
+	c.until("it follows the others", 10*time.Second,
+		func() bool { return len(first.n.groups.all[1].conf.GetVoters()) == 3 && c.settled() })
 	checkLogs(t, c)
 }
 
 func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 	c := newTestCluster(t, 517, 1, nil)
 	n := c.node(1).n
-	g := n.groups[1]
+	g := n.groups.all[1]
 	n.cfg.Join, n.cfg.Ask = []string{n.cfg.Announce.Client(), "n2:1"}, func(string, Question, []byte, func([]byte, error)) {}
 	member := seen{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
 	for _, test := range []struct {

@@ -117,7 +117,7 @@ func TestMissingSnapshotIsNamed(t *testing.T) {
 	done := false
 	d.n.Snapshot(1, func(err error) { done = err == nil })
 	c.until("snapshot", 5*time.Second, func() bool { d.kicked = true; return done })
-	info := d.n.snaps.List(1)[0]
+	info := d.n.store.snaps.List(1)[0]
 	cfg := d.n.cfg
 	c.kill(2)
 	if err := d.fs.Remove(info.Path); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 )
 
 // JoinRequest is what a new node sends to any member.
@@ -34,9 +35,32 @@ type JoinTicket struct {
 	Epochs map[uint32]epoch `json:"epochs,omitempty"` // of the groups (epoch.go)
 }
 
+// roster proposes to group 0 who the members are, and what this node says of itself.
+type roster struct {
+	announcing bool     // a proposal with this node's new address is pending
+	votesGo    []func() // wait until no group counts a node's vote (afterVotes)
+
+	cfg     *Config
+	id      *identity
+	meta    *meta
+	proc    *process
+	groups  *replicas
+	losses  *losses
+	peers   *peers
+	keys    *keyring
+	seek    *seeker
+	epochs  *epochs
+	propose func(group uint32, p *Proposal)
+}
+
 // JoinRequest returns the request with which this node asks a member for a ticket.
-func (n *Node) JoinRequest(nonVoter bool) JoinRequest {
-	return JoinRequest{NodeID: n.NodeID, Addr: n.cfg.Announce, NonVoter: nonVoter, Key: n.publicKey(), Level: n.cfg.Level, Shard: n.cfg.Shard, Zone: n.cfg.Zone}
+func (n *Node) JoinRequest(nonVoter bool) JoinRequest { return n.seek.joinRequest(nonVoter) }
+
+func (s *seeker) joinRequest(nonVoter bool) JoinRequest {
+	return JoinRequest{
+		NodeID: s.id.NodeID, Addr: s.cfg.Announce, NonVoter: nonVoter, Key: s.id.publicKey(), Level: s.cfg.Level,
+		Shard: s.cfg.Shard, Zone: s.cfg.Zone,
+	}
 }
 
 // Joining reports whether the node waits for Adopt.
@@ -50,62 +74,66 @@ func (n *Node) Joining() bool { return n.Number == 0 }
 // id and a new number, since it has lost its votes and its log (I9). The groups change
 // by an ordinary joint step, so it is safe at any time. But a mistyped address must not
 // replace a live node, so Admit refuses while the old member has a link to this one.
-func (n *Node) Admit(req JoinRequest, done func(JoinTicket, error)) {
-	if err := n.checkJoin(req); err != nil {
-		n.nextTurn(func() { done(JoinTicket{}, err) })
+func (n *Node) Admit(req JoinRequest, done func(JoinTicket, error)) { n.roster.admit(req, done) }
+
+func (ro *roster) admit(req JoinRequest, done func(JoinTicket, error)) {
+	if err := ro.checkJoin(req); err != nil {
+		ro.proc.nextTurn(func() { done(JoinTicket{}, err) })
 		return
 	}
 	op := metaOp{
-		Kind: "admit", NodeID: req.NodeID, Addr: n.knownAddr(req.Addr), NonVoter: req.NonVoter, Key: req.Key, Level: req.Level, Replaces: n.meta.at(req.Addr), Shard: req.Shard,
+		Kind: "admit", NodeID: req.NodeID, Addr: ro.knownAddr(req.Addr), NonVoter: req.NonVoter, Key: req.Key,
+		Level: req.Level, Replaces: ro.meta.at(req.Addr), Shard: req.Shard,
 	}
 	if op.Key == nil {
 		op.Key = noKey
 	}
-	if n.meta.Level >= zoneLevel {
+	if ro.meta.Level >= zoneLevel {
 		op.Zone = req.Zone
 	}
-	if highest := n.highestNumber(); n.meta.Level >= aboveLevel && highest >= n.meta.NextNumber {
+	if highest := ro.highestNumber(); ro.meta.Level >= aboveLevel && highest >= ro.meta.NextNumber {
 		op.Above = highest
 	}
-	n.proposeMeta(op, func(number uint64, err error) {
+	ro.proposeMeta(op, func(number uint64, err error) {
 		if err != nil {
 			done(JoinTicket{}, err)
 			return
 		}
 		t := JoinTicket{
-			ClusterID: n.ClusterID, Secret: n.Secret, Number: number, Groups: n.Groups, Shard: req.Shard, Peers: map[uint64]Addr{},
-			Keys: n.Keys, Admissions: n.admissionOf(number, req.Key), Epochs: n.knownEpochs(),
+			ClusterID: ro.id.ClusterID, Secret: ro.id.Secret, Number: number, Groups: ro.id.Groups, Shard: req.Shard,
+			Peers: map[uint64]Addr{},
+			Keys:  ro.id.Keys, Admissions: ro.keys.admissionOf(number, req.Key), Epochs: ro.epochs.known(),
 		}
-		for _, r := range n.meta.Nodes {
+		for _, r := range ro.meta.Nodes {
 			t.Peers[r.Number] = r.Addr
 		}
 		done(t, nil)
 	})
 }
 
-func (n *Node) checkJoin(req JoinRequest) error {
+func (ro *roster) checkJoin(req JoinRequest) error {
 	id, err := hex.DecodeString(req.NodeID)
 	switch {
 	case err != nil || len(id) != 20:
 		return fmt.Errorf("%w: a node id has 40 hex digits", ErrRefused)
 	case req.Addr.Host == "" || req.Addr.BusPort <= 0 || req.Addr.BusPort > 65535 || req.Addr.Port < 0 || req.Addr.Port > 65535:
 		return fmt.Errorf("%w: the announced address %+v is not one", ErrRefused, req.Addr)
-	case n.Number == 0 || n.removedAnywhere():
+	case ro.id.Number == 0 || ro.groups.removedAnywhere():
 		return ErrNotMember
-	case n.meta.ClusterID == "":
+	case ro.meta.ClusterID == "":
 		return ErrNoLeader
 	}
 	if ip := net.ParseIP(req.Addr.Host); ip != nil && ip.IsUnspecified() {
 		return fmt.Errorf("%w: peers cannot dial %s: announce another address", ErrRefused, req.Addr.Host)
 	}
-	for _, r := range n.meta.Nodes {
+	for _, r := range ro.meta.Nodes {
 		if r.ID == req.NodeID || r.Addr.Bus() != req.Addr.Bus() {
 			continue
 		}
-		if p := n.peers[r.Number]; r.Number == n.Number || p != nil && p.up() {
+		if p := ro.peers.byNumber[r.Number]; r.Number == ro.id.Number || p != nil && p.up() {
 			return fmt.Errorf("%w: node %s at %s", ErrAddressInUse, r.ID, req.Addr.Bus())
 		} else if p != nil {
-			n.lostAll(p) // a node without its log is there now
+			ro.losses.lostAll(p) // a node without its log is there now
 		}
 	}
 	return nil
@@ -113,86 +141,122 @@ func (n *Node) checkJoin(req JoinRequest) error {
 
 // Adopt makes this node the member that the ticket names. Its groups begin empty; their
 // leaders send them the data.
-func (n *Node) Adopt(t JoinTicket) error {
+func (n *Node) Adopt(t JoinTicket) error { return n.founder.adopt(t) }
+
+func (f *founder) adopt(t JoinTicket) error {
 	switch {
-	case n.Number != 0:
+	case f.id.Number != 0:
 		return fmt.Errorf("%w: this node is a member already", ErrRefused)
 	case t.Number == 0 || t.ClusterID == "" || t.Secret == "" || t.Groups == 0 || len(t.Peers) == 0 || len(t.Admissions) == 0:
 		return fmt.Errorf("%w: the ticket is incomplete", ErrRefused)
-	case t.Shard != n.cfg.Shard:
+	case t.Shard != f.cfg.Shard:
 		return fmt.Errorf("%w: a member with an older version of the program replied, which knows no shards", ErrRefused)
 	}
-	n.Shard = t.Shard
-	n.Number, n.ClusterID, n.Secret, n.Groups, n.Peers = t.Number, t.ClusterID, t.Secret, t.Groups, maps.Clone(t.Peers)
-	n.Keys, n.Admissions, n.Epochs = maps.Clone(t.Keys), t.Admissions, t.Epochs
-	n.Agreed, n.Filling = ballot{}, true
-	if err := n.saveIdentity(); err != nil {
-		n.Number = 0
+	f.id.Number, f.id.ClusterID, f.id.Secret = t.Number, t.ClusterID, t.Secret
+	f.id.Shard, f.id.Groups, f.id.Peers = t.Shard, t.Groups, maps.Clone(t.Peers)
+	f.id.Keys, f.id.Admissions, f.id.Epochs = maps.Clone(t.Keys), t.Admissions, t.Epochs
+	f.id.Agreed, f.id.Filling = ballot{}, true
+	if err := f.store.saveIdentity(); err != nil {
+		f.id.Number = 0
 		return err
 	}
-	return n.start(false)
-}
-
-func (n *Node) removedAnywhere() bool {
-	for _, g := range n.groups {
-		if g.removed {
-			return true
-		}
-	}
-	return false
+	return f.start(false)
 }
 
 // RemoveMember takes a node out of the cluster for good.
 func (n *Node) RemoveMember(nodeID string, done func(error)) {
-	n.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, n.afterVotes(nodeID, done))
+	n.roster.changeMember(metaOp{Kind: "remove", NodeID: nodeID}, n.roster.afterVotes(nodeID, done))
 }
 
 // Promote gives a node a vote, even if that makes the number of voters even.
 func (n *Node) Promote(nodeID string, done func(error)) {
-	n.changeMember(metaOp{Kind: "voter", NodeID: nodeID}, done)
+	n.roster.changeMember(metaOp{Kind: "voter", NodeID: nodeID}, done)
 }
 
 // Demote takes a node's vote away until Promote gives it back.
 func (n *Node) Demote(nodeID string, done func(error)) {
-	n.changeMember(metaOp{Kind: "voter", NodeID: nodeID, NonVoter: true}, n.afterVotes(nodeID, done))
+	n.roster.changeMember(metaOp{Kind: "voter", NodeID: nodeID, NonVoter: true}, n.roster.afterVotes(nodeID, done))
 }
 
-func (n *Node) changeMember(op metaOp, done func(error)) {
-	if n.Number == 0 || n.meta.ClusterID == "" {
-		n.nextTurn(func() { done(ErrNotMember) })
+func (ro *roster) changeMember(op metaOp, done func(error)) {
+	if ro.id.Number == 0 || ro.meta.ClusterID == "" {
+		ro.proc.nextTurn(func() { done(ErrNotMember) })
 		return
 	}
-	n.proposeMeta(op, func(_ uint64, err error) { done(err) })
+	ro.proposeMeta(op, func(_ uint64, err error) { done(err) })
 }
 
-func (n *Node) proposeMeta(op metaOp, done func(number uint64, err error)) {
-	n.Propose(0, &Proposal{Data: encodeMetaOp(op), Proposer: &metaCall{done}})
+func (ro *roster) proposeMeta(op metaOp, done func(number uint64, err error)) {
+	ro.propose(0, &Proposal{Data: encodeMetaOp(op), Proposer: &metaCall{done}})
 }
 
 // initMeta writes the first entry of a new cluster's metadata.
-func (n *Node) initMeta() {
-	if g := n.group(0); g == nil || n.Number != 1 || !g.leaderReady() || len(g.local) > 0 {
+func (ro *roster) initMeta() {
+	if g := ro.groups.byID(0); g == nil || ro.id.Number != 1 || !g.leaderReady() || len(g.local) > 0 {
 		return
 	}
-	n.proposeMeta(metaOp{
-		Kind: "init", ClusterID: n.ClusterID, MaxVoters: n.cfg.MaxVoters, Groups: n.Groups, NodeID: n.NodeID, Addr: n.cfg.Announce, Key: n.publicKey(), Level: n.cfg.Level,
+	ro.proposeMeta(metaOp{
+		Kind: "init", ClusterID: ro.id.ClusterID, MaxVoters: ro.cfg.MaxVoters, Groups: ro.id.Groups,
+		NodeID: ro.id.NodeID, Addr: ro.cfg.Announce, Key: ro.id.publicKey(), Level: ro.cfg.Level,
 	}, func(uint64, error) {})
 }
 
 // announce writes this node's address, level, memory and zone to group 0 if they have changed, and its key if that is not there.
-func (n *Node) announce() {
-	r := n.meta.byNumber(n.Number)
-	if n.cfg.Ask != nil && len(n.cfg.Join) > 0 && !n.seek.named && n.seek.wait == 0 {
+func (ro *roster) announce() {
+	r := ro.meta.byNumber(ro.id.Number)
+	if ro.cfg.Ask != nil && len(ro.cfg.Join) > 0 && !ro.seek.named && ro.seek.wait == 0 {
 		return // its name may be in Config.Join
 	}
-	memory, zone := n.cfg.Memory, n.cfg.Zone
-	if n.meta.Level < memoryLevel {
+	memory, zone := ro.cfg.Memory, ro.cfg.Zone
+	if ro.meta.Level < memoryLevel {
 		memory, zone = 0, ""
 	}
-	addr := n.knownAddr(n.cfg.Announce)
-	if r == nil || r.Addr == addr && r.Level == n.cfg.Level && r.Memory == memory && r.Zone == zone && isKey(r.Key) || n.announcing || n.groups[0].lead == 0 || n.cfg.Announce == (Addr{}) {
+	addr := ro.knownAddr(ro.cfg.Announce)
+	if r == nil || r.Addr == addr && r.Level == ro.cfg.Level && r.Memory == memory && r.Zone == zone && isKey(r.Key) ||
+		ro.announcing || ro.groups.all[0].lead == 0 || ro.cfg.Announce == (Addr{}) {
 		return
 	}
-	n.announcing = true
-	n.proposeMeta(metaOp{Kind: "addr", NodeID: n.NodeID, Addr: addr, Key: n.publicKey(), Level: n.cfg.Level, Memory: memory, Zone: zone}, func(uint64, error) { n.announcing = false })
+	ro.announcing = true
+	ro.proposeMeta(metaOp{
+		Kind: "addr", NodeID: ro.id.NodeID, Addr: addr, Key: ro.id.publicKey(), Level: ro.cfg.Level, Memory: memory,
+		Zone: zone,
+	}, func(uint64, error) { ro.announcing = false })
+}
+
+// afterVotes returns what waits until this node knows that no group counts a node's vote any more, and then calls done:
+// whoever took the vote away may end the node at once. It does not wait for longer than HoldMs, as others may have to
+// get their votes first.
+func (ro *roster) afterVotes(nodeID string, done func(error)) func(error) {
+	r := ro.meta.byID(nodeID)
+	if r == nil || r.Number == ro.id.Number {
+		return done
+	}
+	number, until := r.Number, ro.proc.ticks+uint64(ro.cfg.HoldMs/ro.cfg.TickMs)
+	var look func()
+	look = func() {
+		votes := slices.ContainsFunc(ro.groups.all, func(g *group) bool {
+			return slices.Contains(g.conf.GetVoters(), number) || slices.Contains(g.conf.GetVotersOutgoing(), number)
+		})
+		if votes && ro.proc.ticks < until && ro.proc.fatal == nil {
+			ro.votesGo = append(ro.votesGo, look)
+			return
+		}
+		done(nil)
+	}
+	return func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		look()
+	}
+}
+
+// lookForVotes runs what afterVotes has left waiting.
+func (ro *roster) lookForVotes() {
+	waiting := ro.votesGo
+	ro.votesGo = nil
+	for _, look := range waiting {
+		look()
+	}
 }

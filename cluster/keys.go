@@ -3,6 +3,8 @@ package cluster
 import (
 	"bytes"
 	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/binary"
 	"math/rand/v2"
 )
@@ -46,40 +48,49 @@ func newPrivateKey(r *rand.Rand) ed25519.PrivateKey {
 
 func (id *identity) publicKey() []byte { return id.PrivateKey.Public().(ed25519.PublicKey) }
 
+// keyring signs and verifies with the keys and the secret that the identity keeps.
+type keyring struct {
+	cfg    *Config
+	id     *identity
+	meta   *meta
+	groups *replicas
+}
+
 // makeKey gives the node a key if it has none: it is new, or its directory is older than keys.
-func (n *Node) makeKey() bool {
-	if n.PrivateKey != nil {
+func (k *keyring) makeKey() bool {
+	if k.id.PrivateKey != nil {
 		return false
 	}
-	n.PrivateKey = newPrivateKey(n.cfg.Rand)
-	n.Admissions = []admission{{Number: n.Number, Key: n.publicKey()}}
+	k.id.PrivateKey = newPrivateKey(k.cfg.Rand)
+	k.id.Admissions = []admission{{Number: k.id.Number, Key: k.id.publicKey()}}
 	return true
 }
 
 // admissionOf signs the key of a new member.
-func (n *Node) admissionOf(number uint64, key []byte) []admission {
-	a := admission{Number: number, Key: key, By: n.Number}
-	a.Signature = ed25519.Sign(n.PrivateKey, n.signedBytes(a))
-	return append([]admission{a}, n.Admissions[:min(len(n.Admissions), admissionsMax-1)]...)
+func (k *keyring) admissionOf(number uint64, key []byte) []admission {
+	a := admission{Number: number, Key: key, By: k.id.Number}
+	a.Signature = ed25519.Sign(k.id.PrivateKey, k.signedBytes(a))
+	return append([]admission{a}, k.id.Admissions[:min(len(k.id.Admissions), admissionsMax-1)]...)
 }
 
-func (n *Node) signedBytes(a admission) []byte {
-	return n.mac("admission", a.Key, binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, a.Number), a.By))
+func (k *keyring) signedBytes(a admission) []byte {
+	return k.mac("admission", a.Key,
+		binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, a.Number), a.By))
 }
 
 // hasSigned reports whether the signature is that of a member, which shows its admissions.
-func (n *Node) hasSigned(number uint64, shown []admission, mac, signature []byte) bool {
-	key := n.keyOf(number, shown)
+func (k *keyring) hasSigned(number uint64, shown []admission, mac, signature []byte) bool {
+	key := k.keyOf(number, shown)
 	if key == nil || !ed25519.Verify(key, mac, signature) {
 		return false
 	}
-	n.Keys[number] = key
+	k.id.Keys[number] = key
 	return true
 }
 
 // keyOf returns the key of a member, or nil if this node neither knows nor believes it.
-func (n *Node) keyOf(number uint64, shown []admission) []byte {
-	known := n.Keys[number]
+func (k *keyring) keyOf(number uint64, shown []admission) []byte {
+	known := k.id.Keys[number]
 	switch {
 	case isKey(known):
 		return known
@@ -87,32 +98,47 @@ func (n *Node) keyOf(number uint64, shown []admission) []byte {
 		return nil
 	}
 	a := shown[0]
-	if _, isMember := n.Peers[number]; isMember && known == nil {
+	if _, isMember := k.id.Peers[number]; isMember && known == nil {
 		return a.Key // it is older than keys, and believed once
 	}
-	by := n.keyOf(a.By, shown[1:])
-	if by == nil || n.meta.isRemoved(a.By) || !ed25519.Verify(by, n.signedBytes(a), a.Signature) {
+	by := k.keyOf(a.By, shown[1:])
+	if by == nil || k.meta.isRemoved(a.By) || !ed25519.Verify(by, k.signedBytes(a), a.Signature) {
 		return nil
 	}
 	return a.Key
 }
 
-// setKeys takes the members' keys from group 0, and reports whether any has changed.
-func (n *Node) setKeys() (changed bool) {
-	if n.Keys == nil {
-		n.Keys = map[uint64][]byte{}
+// update takes the members' keys from group 0, and reports whether any has changed.
+func (k *keyring) update() (changed bool) {
+	if k.id.Keys == nil {
+		k.id.Keys = map[uint64][]byte{}
 	}
-	for _, r := range n.meta.Nodes {
-		if r.Key != nil && !bytes.Equal(r.Key, n.Keys[r.Number]) {
-			n.Keys[r.Number] = r.Key
+	for _, r := range k.meta.Nodes {
+		if r.Key != nil && !bytes.Equal(r.Key, k.id.Keys[r.Number]) {
+			k.id.Keys[r.Number] = r.Key
 			changed = true
 		}
 	}
-	for number := range n.Keys {
-		if n.meta.isRemoved(number) && !n.named(number) {
-			delete(n.Keys, number)
+	for number := range k.id.Keys {
+		if k.meta.isRemoved(number) && !k.groups.named(number) {
+			delete(k.id.Keys, number)
 			changed = true
 		}
 	}
 	return changed
+}
+
+func (k *keyring) mac(role string, nonces, fields []byte) []byte {
+	h := hmac.New(sha256.New, []byte(k.id.Secret))
+	for _, field := range [][]byte{[]byte(role), []byte(k.id.ClusterID), nonces, fields} {
+		h.Write(binary.LittleEndian.AppendUint32(nil, uint32(len(field))))
+		h.Write(field)
+	}
+	return h.Sum(nil)
+}
+
+func (k *keyring) nonce() []byte {
+	b := make([]byte, 0, nonceBytes)
+	b = binary.LittleEndian.AppendUint64(b, k.cfg.Rand.Uint64())
+	return binary.LittleEndian.AppendUint64(b, k.cfg.Rand.Uint64())
 }

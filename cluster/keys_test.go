@@ -15,8 +15,8 @@ func (c *testCluster) isHeard(d *testNode) bool {
 		if o == d || !o.live() {
 			continue
 		}
-		for l := range o.n.inbound {
-			if l.peer.incarnation == d.n.incarnation {
+		for l := range o.n.peers.inbound {
+			if l.peer.incarnation == d.n.proc.incarnation {
 				return true
 			}
 		}
@@ -38,7 +38,7 @@ func TestRemovedNodeCantSpeak(t *testing.T) {
 		spy.n.Number = number
 		if number == 4 {
 			spy.n.Number = 3
-			spy.n.Admissions = spy.n.admissionOf(4, spy.n.publicKey())
+			spy.n.Admissions = spy.n.keys.admissionOf(4, spy.n.publicKey())
 			spy.n.Number = 4
 		}
 		for range 3000 {
@@ -54,7 +54,7 @@ func TestRemovedNodeCantSpeak(t *testing.T) {
 	spy.addr, c.node(2).addr.Host = c.node(2).addr, "elsewhere"
 	c.restart(3)
 	spy.n.Number = 2
-	p := c.node(1).n.peers[2]
+	p := c.node(1).n.peers.byNumber[2]
 	c.until("the member is gone", time.Second, func() bool { return !p.up() })
 	c.until("the removed node is found out", 5*time.Second, func() bool {
 		if p.up() {
@@ -75,7 +75,7 @@ func TestMemberMeetsNewMembers(t *testing.T) {
 		c.until("the new member has group 0", 20*time.Second, func() bool { return next.n.meta.byNumber(next.n.Number) != nil })
 		next.n.RemoveMember(c.node(x.old).n.NodeID, func(error) {})
 		c.until("the new member has the old one's vote", 20*time.Second, func() bool {
-			return next.n.MayServe() && len(next.n.meta.Nodes) == 3 && !next.n.named(uint64(x.old))
+			return next.n.MayServe() && len(next.n.meta.Nodes) == 3 && !next.n.groups.named(uint64(x.old))
 		})
 		c.kill(x.old)
 	}
@@ -119,16 +119,16 @@ func TestMemberOlderThanKeys(t *testing.T) {
 	seed := uint64(0)
 	member := func(number uint64) *Node {
 		seed++
-		n := &Node{meta: newMeta(1, &number), identity: identity{Number: number, ClusterID: "c", Secret: "s", Peers: map[uint64]Addr{1: {}, 2: {}}}}
-		n.cfg.Rand = rand.New(rand.NewPCG(seed, 1))
-		n.makeKey()
-		n.setKeys()
+		n := newNode(Config{Level: 1, Rand: rand.New(rand.NewPCG(seed, 1))})
+		n.identity = identity{Number: number, ClusterID: "c", Secret: "s", Peers: map[uint64]Addr{1: {}, 2: {}}}
+		n.keys.makeKey()
+		n.keys.update()
 		return n
 	}
 	a, b, thief := member(1), member(2), member(2)
 	proof := []byte("proof")
 	show := func(o *Node, number uint64) bool {
-		return a.hasSigned(number, o.Admissions, proof, ed25519.Sign(o.PrivateKey, proof))
+		return a.keys.hasSigned(number, o.Admissions, proof, ed25519.Sign(o.PrivateKey, proof))
 	}
 	if show(member(3), 3) {
 		t.Error("a node that is not a member is believed")

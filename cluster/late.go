@@ -22,7 +22,7 @@ func (g *group) noteLate(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return
 	}
-	a, now, ents := &g.arrivals, g.n.ticks, m.GetEntries()
+	a, now, ents := &g.arrivals, g.n.proc.ticks, m.GetEntries()
 	if a.told[1].tick != now {
 		a.told = [2]heardCommit{a.told[1], {now, m.GetCommit()}}
 	}

@@ -22,10 +22,11 @@ func TestLateEntriesAreSynced(t *testing.T) {
 		l.propose("x")
 		c.run(time.Millisecond)
 	}
-	committed := l.n.groups[1].commit
+	committed := l.n.groups.all[1].commit
 	c.restart(late.i)
-	c.until("it has all", time.Second, func() bool { return len(late.n.groups) > 1 && late.n.groups[1].lastWritten() >= committed })
-	if got := late.n.groups[1].durable; got < committed {
+	c.until("it has all", time.Second,
+		func() bool { return len(late.n.groups.all) > 1 && late.n.groups.all[1].lastWritten() >= committed })
+	if got := late.n.groups.all[1].durable; got < committed {
 		t.Errorf("entry %d is the last one on its disk, and it has confirmed %d", got, committed)
 	}
 }

@@ -46,7 +46,7 @@ type leveling struct {
 func (n *Node) Level() int {
 	if n.level < n.meta.Known {
 		level, empty := n.meta.Known, false
-		for _, g := range n.groups {
+		for _, g := range n.groups.all {
 			if empty = empty || g.applied == 0; g.applied == 0 {
 				continue // it has no log yet, and may never get one if its shard is lost
 			}
@@ -67,7 +67,7 @@ func (n *Node) raiseLevels() {
 	if n.level == n.meta.Known || n.Level() == n.meta.Known {
 		return
 	}
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		to := n.meta.Level
 		if g.id == 0 {
 			to = n.meta.Known
@@ -79,7 +79,7 @@ func (n *Node) raiseLevels() {
 }
 
 func (g *group) raiseLevel(sm Leveled, to int) {
-	if !g.leaderReady() || g.n.noSpace || g.raisedTo == to && g.raisedIn == g.term {
+	if !g.leaderReady() || g.n.writer.noSpace || g.raisedTo == to && g.raisedIn == g.term {
 		return
 	}
 	if g.confWait != 0 || g.hasOlder(to) { // a change of members may be in the log, and not applied
@@ -123,7 +123,7 @@ func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	if n.Level() >= n.meta.Known {
 		return 0, nil
 	}
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		for _, number := range g.members() {
 			if n.meta.isOlder(number, n.meta.Known) && !slices.Contains(nodes, number) {
 				nodes = append(nodes, number)
@@ -135,8 +135,8 @@ func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 }
 
 // knownAddr returns what all members know of an address.
-func (n *Node) knownAddr(a Addr) Addr {
-	if n.meta.Level < portsLevel {
+func (ro *roster) knownAddr(a Addr) Addr {
+	if ro.meta.Level < portsLevel {
 		a.ClusterPort, a.SentinelPort = 0, 0
 	}
 	return a

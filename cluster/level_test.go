@@ -78,7 +78,7 @@ func TestRemoveOlderNode(t *testing.T) {
 				continue
 			}
 			count++
-			for _, g := range d.n.groups {
+			for _, g := range d.n.groups.all {
 				if slices.Contains(g.members(), number) {
 					t.Fatalf("%s uses level 2, and group %d still has the old node", d.n.cfg.Announce.Host, g.id)
 				}
@@ -86,11 +86,11 @@ func TestRemoveOlderNode(t *testing.T) {
 		}
 		return count == 2
 	})
-	c.until("the old node knows that it was removed", 10*time.Second, old.n.removedAnywhere)
+	c.until("the old node knows that it was removed", 10*time.Second, old.n.groups.removedAnywhere)
 	c.kill(3)
 	c.restart(3)
 	c.run(time.Second)
-	if old.err != nil || !old.n.removedAnywhere() {
+	if old.err != nil || !old.n.groups.removedAnywhere() {
 		t.Errorf("restarted: %v", old.err)
 	}
 }
@@ -179,9 +179,9 @@ func TestLevelWaitsForTheLeader(t *testing.T) {
 			})
 			number := old.n.Number
 			c.until("the follower does without the old node", 10*time.Second, func() bool {
-				return !follower.n.named(number)
+				return !follower.n.groups.named(number)
 			})
-			if !leader.n.named(number) {
+			if !leader.n.groups.named(number) {
 				t.Fatal("the leader knows it, too")
 			}
 			wrote := follower.write()

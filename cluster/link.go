@@ -1,12 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -30,7 +28,7 @@ const (
 // receives on links that it accepted (except for the handshake and replies to pings), so
 // that each direction has one ordered stream.
 type Link struct {
-	n             *Node
+	t             *transport
 	sock          Socket
 	state         linkState
 	peer          *peer // dialled, or authenticated
@@ -61,41 +59,6 @@ type Link struct {
 type chunk struct {
 	frames []byte
 	big    *bigMessage
-}
-
-// Accept handles a new connection to the peers' port.
-func (n *Node) Accept(s Socket) *Link {
-	l := &Link{n: n, sock: s, state: linkHello, born: n.ticks, heard: n.ticks}
-	if n.Number == 0 && !n.alone {
-		l.close(nil)
-		return l
-	}
-	if len(n.unauthenticated) >= unauthenticatedMax {
-		n.closeOldestUnauthenticated()
-	}
-	n.accepts++
-	l.number = n.accepts
-	n.unauthenticated[l] = struct{}{}
-	_ = s.SetKeepAlive(10)
-	return l
-}
-
-// closeOldestUnauthenticated makes room for members: idle connections must not lock them
-// out.
-func (n *Node) closeOldestUnauthenticated() {
-	var oldest *Link
-	for l := range n.unauthenticated {
-		if oldest == nil || l.number < oldest.number {
-			oldest = l
-		}
-	}
-	oldest.close(nil)
-}
-
-// inOrder returns links in the order in which they were accepted. The order of a map would
-// make simulations differ.
-func inOrder(links map[*Link]struct{}) []*Link {
-	return slices.SortedFunc(maps.Keys(links), func(a, b *Link) int { return cmp.Compare(a.number, b.number) })
 }
 
 // Readable reads from the socket and handles the complete frames.
@@ -150,7 +113,7 @@ func (l *Link) handleFrames() error {
 			break
 		}
 		at += k
-		l.heard = l.n.ticks
+		l.heard = l.t.proc.ticks
 		if l.state != linkUp {
 			err = l.shake(t, payload)
 		} else {
@@ -201,7 +164,7 @@ func (l *Link) handle(t frameType, payload []byte) error {
 	case l.isDialled:
 		return fmt.Errorf("%w: type %d on a dialled link", errFrame, t)
 	}
-	return l.n.received(l.peer, t, payload)
+	return l.t.events.onMessage(l.peer, t, payload)
 }
 
 // put queues a small frame, to be sent before the bulk.
@@ -355,7 +318,7 @@ func (l *Link) close(err error) {
 	_ = l.sock.Close()
 	l.in, l.pieces, l.out, l.urgent, l.bulk, l.freeChunk = nil, nil, nil, nil, nil, nil
 	if err != nil {
-		l.n.cfg.Log.Debug("link closed", "remote", l.sock.RemoteAddr(), "err", err)
+		l.t.cfg.Log.Debug("link closed", "remote", l.sock.RemoteAddr(), "err", err)
 	}
-	l.n.linkClosed(l, was == linkUp)
+	l.t.events.onClosed(l, was == linkUp)
 }

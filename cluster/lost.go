@@ -31,52 +31,67 @@ import (
 //	    knows it to be committed, has another history then (history.go).
 //	L4  No node serves reads before it has applied an entry of the leader's term (finishReads).
 
-// findLost notes what this node may have lost since its last process ended.
-func (n *Node) findLost() error {
-	power := n.Boot != "" && n.Boot != n.cfg.Boot
-	if n.Boot == n.unsyncedBoot() && len(n.torn) == 0 {
+// losses finds out what this node's disk, or a peer's, has lost (also reach.go, unlisted.go). The identity keeps it.
+type losses struct {
+	unlistedAt uint64 // tick since which the others say that they don't know this node; 0: they don't
+
+	cfg    *Config
+	id     *identity
+	meta   *meta
+	proc   *process
+	groups *replicas
+	store  *store
+	writer *writer
+	peers  *peers
+}
+
+// find notes what this node may have lost since its last process ended.
+func (ls *losses) find() error {
+	power := ls.id.Boot != "" && ls.id.Boot != ls.cfg.Boot
+	if ls.id.Boot == ls.unsyncedBoot() && len(ls.store.torn) == 0 {
 		return nil
 	}
-	n.Boot = n.unsyncedBoot()
-	for _, id := range n.held() {
-		end, ok := n.torn[id]
+	ls.id.Boot = ls.unsyncedBoot()
+	for _, id := range ls.groups.held() {
+		end, ok := ls.store.torn[id]
 		if power && id != 0 {
-			hs, _, err := n.log.Storage(id).InitialState()
+			hs, _, err := ls.store.log.Storage(id).InitialState()
 			if err != nil {
 				return err
 			}
 			end, ok = wal.End{Term: hs.GetTerm(), Index: math.MaxUint64}, true
-			if err := n.lowerCommit(id, hs); err != nil {
+			if err := ls.lowerCommit(id, hs); err != nil {
 				return fmt.Errorf("group %d: entries that may have been replaced: %w", id, err)
 			}
 		}
 		if ok {
-			n.noteLost(id, end)
+			ls.note(id, end)
 		}
 	}
-	if len(n.Lost) > 0 && len(n.Peers) > 1 {
-		n.cfg.Log.Warn("the log may lack entries that this node has acknowledged: it votes again when the others have filled it", "power", power)
+	if len(ls.id.Lost) > 0 && len(ls.id.Peers) > 1 {
+		ls.cfg.Log.Warn("the log may lack entries that this node has acknowledged: "+
+			"it votes again when the others have filled it", "power", power)
 	}
-	return n.saveIdentity()
+	return ls.store.saveIdentity()
 }
 
-// noteLost notes that a group may lack entries up to this one.
-func (n *Node) noteLost(id uint32, end wal.End) {
-	if n.Lost == nil {
-		n.Lost = map[uint32]wal.End{}
+// note notes that a group may lack entries up to this one.
+func (ls *losses) note(id uint32, end wal.End) {
+	if ls.id.Lost == nil {
+		ls.id.Lost = map[uint32]wal.End{}
 	}
-	if n.Lost[id].Less(end) {
-		n.Lost[id] = end
+	if ls.id.Lost[id].Less(end) {
+		ls.id.Lost[id] = end
 	}
-	n.noteGap(id, end.Term)
+	ls.id.noteGap(id, end.Term)
 }
 
 // unsyncedBoot returns what identity.Boot is while this process runs.
-func (n *Node) unsyncedBoot() string {
-	if n.cfg.Sync == Always {
+func (ls *losses) unsyncedBoot() string {
+	if ls.cfg.Sync == Always {
 		return ""
 	}
-	return n.cfg.Boot
+	return ls.cfg.Boot
 }
 
 // syncsAll reports whether entries are on disk before they are acknowledged. Those of group 0 always
@@ -86,8 +101,8 @@ func (g *group) syncsAll() bool { return g.id == 0 || g.n.cfg.Sync == Always }
 // lowerCommit makes a group forget that entries are committed: others may have lost them, too,
 // and have replaced them since. The leader will say what is committed. A change of members stays, as
 // no node applied it before it was on its disk (I10).
-func (n *Node) lowerCommit(id uint32, hs *pb.HardState) error {
-	st := n.log.Storage(id)
+func (ls *losses) lowerCommit(id uint32, hs *pb.HardState) error {
+	st := ls.store.log.Storage(id)
 	snap, err := st.Snapshot()
 	if err != nil {
 		return err
@@ -106,19 +121,20 @@ func (n *Node) lowerCommit(id uint32, hs *pb.HardState) error {
 		next += uint64(len(ents))
 	}
 	hs.Commit = &commit
-	return n.log.Append([]wal.Update{{Group: id, HardState: hs}})
+	return ls.store.log.Append([]wal.Update{{Group: id, HardState: hs}})
 }
 
 // closedWell notes that the log is complete, and so loses nothing with the power.
-func (n *Node) closedWell() error {
-	if n.Boot == "" || n.Boot != n.unsyncedBoot() || n.writing || n.syncing || n.noSpace {
+func (ls *losses) closedWell() error {
+	if ls.id.Boot == "" || ls.id.Boot != ls.unsyncedBoot() || ls.writer.writing || ls.writer.syncing ||
+		ls.writer.noSpace {
 		return nil
 	}
-	if err := n.syncLog(); err != nil {
+	if err := ls.writer.syncLog(); err != nil {
 		return err
 	}
-	n.Boot = ""
-	return n.saveIdentity()
+	ls.id.Boot = ""
+	return ls.store.saveIdentity()
 }
 
 // end returns the last entry in the log.
@@ -128,33 +144,22 @@ func (g *group) end() wal.End {
 	return wal.End{Term: term, Index: i}
 }
 
-// ends returns the last entry of each group that this node has, by group.
-func (n *Node) ends() (list []wal.End) {
-	for _, g := range n.groups {
-		for int(g.id) >= len(list) {
-			list = append(list, wal.End{})
-		}
-		list[g.id] = g.end()
-	}
-	return list
-}
-
-// forgetLost notes that groups are filled again. A log with an entry of a later term is
+// forget notes that groups are filled again. A log with an entry of a later term is
 // that of a leader which has everything.
-func (n *Node) forgetLost() {
+func (ls *losses) forget() {
 	filled := false
-	for _, g := range n.groups {
-		if lost, ok := n.Lost[g.id]; ok && !g.end().Less(lost) {
-			delete(n.Lost, g.id)
+	for _, g := range ls.groups.all {
+		if lost, ok := ls.id.Lost[g.id]; ok && !g.end().Less(lost) {
+			delete(ls.id.Lost, g.id)
 			filled = true
 		}
 	}
 	if !filled {
 		return
 	}
-	n.keepIdentity()
-	if len(n.Lost) == 0 && len(n.Peers) > 1 {
-		n.cfg.Log.Info("the log is complete again: this node votes")
+	ls.store.keepIdentity()
+	if len(ls.id.Lost) == 0 && len(ls.id.Peers) > 1 {
+		ls.cfg.Log.Info("the log is complete again: this node votes")
 	}
 }
 
@@ -179,7 +184,7 @@ func (g *group) mayElect(candidate uint64, end wal.End) bool {
 	for _, voters := range [][]uint64{voters, g.conf.GetVotersOutgoing()} {
 		losers, unknown := 0, 0
 		for _, v := range voters {
-			p := g.n.peers[v]
+			p := g.n.peers.byNumber[v]
 			more := v != candidate && v != g.n.Number && (p == nil || int(g.id) >= len(p.ends) || end.Less(p.ends[g.id]))
 			switch {
 			case g.n.meta.isGone(v): // it never votes again, though it may still be there
@@ -202,11 +207,11 @@ func (g *group) mayElect(candidate uint64, end wal.End) bool {
 // isOutdone reports whether another voter is there that has more than the candidate. It counts for some time after all nodes have started, as
 // their disks may be copies from different times: the newest one is to win, not the quickest.
 func (g *group) isOutdone(candidate uint64, end wal.End) bool {
-	if g.heardLeader != 0 || g.n.ticks > uint64(outdoneTimeouts*g.n.cfg.ElectionTicks) {
+	if g.heardLeader != 0 || g.n.proc.ticks > uint64(outdoneTimeouts*g.n.cfg.ElectionTicks) {
 		return false
 	}
 	return slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool {
-		p := g.n.peers[v]
+		p := g.n.peers.byNumber[v]
 		return v != candidate && p != nil && p.up() && !g.n.meta.isGone(v) && int(g.id) < len(p.ends) && end.Less(p.ends[g.id])
 	})
 }
@@ -214,18 +219,18 @@ func (g *group) isOutdone(candidate uint64, end wal.End) bool {
 const outdoneTimeouts = 4
 
 // checkEnds notes what a peer lost without knowing it: this leader has seen more of its log.
-func (n *Node) checkEnds(p *peer) {
-	for _, g := range n.groups {
+func (ls *losses) checkEnds(p *peer) {
+	for _, g := range ls.groups.all {
 		if g.isLeader() && int(g.id) < len(p.ends) && g.rn.Status().Progress[p.number].Match > p.ends[g.id].Index {
-			n.lostAll(p)
+			ls.lostAll(p)
 		}
 	}
 }
 
 // lostAll notes that a peer has lost any entries of the present terms.
-func (n *Node) lostAll(p *peer) {
+func (ls *losses) lostAll(p *peer) {
 	p.lost = map[uint32]wal.End{}
-	for _, g := range n.groups {
+	for _, g := range ls.groups.all {
 		p.lost[g.id] = wal.End{Term: g.term, Index: math.MaxUint64}
 	}
 }

@@ -109,14 +109,14 @@ func TestRemovedNodeGetsNoVotes(t *testing.T) {
 	f := c.node(1 + l.i%3)
 	number, id := f.n.Number, f.n.NodeID
 	vote := &pb.Message{Type: pb.MsgPreVote.Enum(), From: &number, LogTerm: new(uint64(99)), Index: new(uint64(99))}
-	if l.n.groups[1].muted(vote) {
+	if l.n.groups.all[1].muted(vote) {
 		t.Fatal("a member gets no vote")
 	}
 	c.kill(f.i)
 	l.n.RemoveMember(id, func(error) {})
 	l.kicked = true
 	c.until("it is removed", 5*time.Second, func() bool { return l.n.meta.isRemoved(number) })
-	if !l.n.groups[1].muted(vote) {
+	if !l.n.groups.all[1].muted(vote) {
 		t.Error("a removed node gets a vote")
 	}
 }
@@ -127,11 +127,11 @@ func TestNobodyWaitsForARemovedNode(t *testing.T) {
 	c := newTestCluster(t, 175, 3, nil)
 	l := c.leader()
 	other, more := c.node(1+l.i%3).n.Number, c.node(1+(l.i+1)%3).n.Number
-	g := l.n.groups[1]
+	g := l.n.groups.all[1]
 	end := g.end()
 	lost := map[uint32]wal.End{1: {Term: end.Term, Index: end.Index + 5}}
-	l.n.Lost, l.n.peers[other].lost, g.heardLeader = lost, lost, 0
-	l.n.peers[more].ends = []wal.End{{}, lost[1]}
+	l.n.Lost, l.n.peers.byNumber[other].lost, g.heardLeader = lost, lost, 0
+	l.n.peers.byNumber[more].ends = []wal.End{{}, lost[1]}
 	if g.mayElect(l.n.Number, end) {
 		t.Error("it does not wait for the node that has more")
 	}

@@ -20,19 +20,19 @@ const (
 // ever, is removed here.
 func (g *group) reconcile() {
 	m := g.n.meta
-	if !g.leaderReady() || m.ClusterID == "" || g.n.noSpace || g.n.ticks < g.confWait {
+	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < g.confWait {
 		return
 	}
 	if len(g.conf.GetVotersOutgoing()) > 0 {
 		// Raft leaves a joint configuration when it has applied an entry. But it can't while leadership is
 		// being transferred, and if that fails, there may be no other entry for long.
-		if g.n.ticks >= g.confTick+confWaitTicks {
+		if g.n.proc.ticks >= g.confTick+confWaitTicks {
 			g.change()
 		}
 		return
 	}
 	for _, r := range m.Nodes {
-		p := g.n.peers[r.Number]
+		p := g.n.peers.byNumber[r.Number]
 		if m.holds(g.id, &r) && !slices.Contains(g.members(), r.Number) && p != nil && p.up() {
 			g.change(single(pb.ConfChangeAddLearnerNode, r.Number))
 			return
@@ -60,7 +60,7 @@ func (g *group) changeVoters(want []uint64) {
 	for _, v := range want {
 		switch {
 		case slices.Contains(voters, v):
-		case g.caughtUp(progress[v]) && g.n.active(v):
+		case g.caughtUp(progress[v]) && g.n.peers.active(v):
 			add = append(add, v)
 		default:
 			missing++
@@ -97,7 +97,7 @@ func (g *group) changeVoters(want []uint64) {
 	for _, v := range slices.Concat(voters, add) {
 		if !slices.Contains(drop, v) {
 			next++
-			if v == g.n.Number || progress[v].RecentActive && g.n.active(v) {
+			if v == g.n.Number || progress[v].RecentActive && g.n.peers.active(v) {
 				alive++
 			}
 		}
@@ -137,7 +137,7 @@ func (g *group) change(changes ...*pb.ConfChangeSingle) {
 		return // a transfer of leadership is under way
 	}
 	g.n.cfg.Log.Info("changing members", "group", g.id, "change", pb.ConfChangesToString(changes))
-	g.confWait = g.n.ticks + confWaitTicks // unless it is applied before
+	g.confWait = g.n.proc.ticks + confWaitTicks // unless it is applied before
 }
 
 // refuseAll fails the proposals that a leader with a full disk has not proposed yet.
@@ -148,14 +148,14 @@ func (g *group) refuseAll() {
 	g.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 }, ErrNoSpace)
 	g.failLarge(func(*large) bool { return true }, ErrNoSpace)
 	for _, f := range g.forwarded {
-		g.n.sendRefusal(g, f, refusedNoSpace)
+		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
 	}
 	g.forwarded, g.forwardedBytes = nil, 0
 }
 
 // Idle reports whether every proposal of this node was applied or has failed.
 func (n *Node) Idle() bool {
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		if len(g.local) > 0 || len(g.large) > 0 {
 			return false
 		}

@@ -12,7 +12,7 @@ func TestChangeOfVotersEnds(t *testing.T) {
 	c.addNode()
 	c.join(4, 1)
 	c.until("a fourth node is there", 10*time.Second, c.settled)
-	g := c.node(1).n.group(0)
+	g := c.node(1).n.groups.byID(0)
 	if !g.isLeader() {
 		t.Fatal("node 1 does not lead group 0")
 	}

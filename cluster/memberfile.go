@@ -27,28 +27,28 @@ func membersFile(own Addr) string {
 
 // SavedMembers returns the client addresses of the members that a node without a log
 // knew before, by number.
-func (n *Node) SavedMembers() []string { return n.savedMembers }
+func (n *Node) SavedMembers() []string { return n.store.savedMembers }
 
 // saveMembers writes the file, or removes it if the node is alone or was removed.
-func (n *Node) saveMembers() error {
-	if n.Number == 0 || n.cfg.Dir == "" {
+func (st *store) saveMembers() error {
+	if st.id.Number == 0 || st.cfg.Dir == "" {
 		return nil
 	}
 	var others []Addr
-	for _, number := range slices.Sorted(maps.Keys(n.Peers)) {
-		if number != n.Number {
-			others = append(others, n.Peers[number])
+	for _, number := range slices.Sorted(maps.Keys(st.id.Peers)) {
+		if number != st.id.Number {
+			others = append(others, st.id.Peers[number])
 		}
 	}
-	name := filepath.Join(n.cfg.Dir, n.membersFile)
-	if len(others) == 0 || n.removedAnywhere() {
-		err := n.cfg.FS.Remove(name)
+	name := filepath.Join(st.cfg.Dir, st.membersFile)
+	if len(others) == 0 || st.groups.removedAnywhere() {
+		err := st.cfg.FS.Remove(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
 	}
-	return writeNote(n.cfg.FS, name, membersMagic, others)
+	return writeNote(st.cfg.FS, name, membersMagic, others)
 }
 
 // loadMembers reads the file. Without one it returns no members and no error.
@@ -66,4 +66,26 @@ func loadMembers(disk wal.FS, dir string, own Addr) (members []Addr, err error) 
 
 func parseMembers(b []byte) (members []Addr, err error) {
 	return members, parseNote(b, membersMagic, &members)
+}
+
+// forgetIfRemoved removes the file once this node knows that it was removed from its cluster.
+func (st *store) forgetIfRemoved() {
+	if st.groups.removedAnywhere() && !st.forgot {
+		st.forgot = true
+		if err := st.saveMembers(); err != nil {
+			st.cfg.Log.Error("the members of the cluster this node was removed from are still remembered", "err", err)
+		}
+	}
+}
+
+// forgetMembers removes the files that list other members. Their names contain the address
+// that the node is started with, which foxtail recover does not know.
+func (st *store) forgetMembers() error {
+	names, err := st.cfg.FS.List(st.cfg.Dir)
+	for _, name := range names {
+		if strings.HasPrefix(name, "members-") {
+			err = errors.Join(err, st.cfg.FS.Remove(filepath.Join(st.cfg.Dir, name)))
+		}
+	}
+	return err
 }

@@ -49,11 +49,12 @@ func TestVoteIsNotTakenWhileAnotherNodeIsDead(t *testing.T) {
 	lead.kicked = true
 	c.until("the wish is noted", 3*time.Second, func() bool { return done })
 	c.run(time.Second)
-	if voters := lead.n.group(1).conf.GetVoters(); len(voters) != 3 {
+	if voters := lead.n.groups.byID(1).conf.GetVoters(); len(voters) != 3 {
 		t.Fatalf("voters %v, of which one is dead\n%s", voters, c)
 	}
 	c.restart(dead.i)
-	c.until("the vote is taken away", 5*time.Second, func() bool { return len(c.leader().n.group(1).conf.GetVoters()) == 2 })
+	c.until("the vote is taken away", 5*time.Second,
+		func() bool { return len(c.leader().n.groups.byID(1).conf.GetVoters()) == 2 })
 }
 
 // Votes go to nodes in different zones, and then on different machines.

@@ -12,7 +12,7 @@ const pipesUnsentMax = 4 << 20
 
 // PipesRoom returns how much a node takes now.
 func (n *Node) PipesRoom(to uint64) int {
-	p := n.peers[to]
+	p := n.peers.byNumber[to]
 	if p == nil || !p.up() {
 		return 0
 	}
@@ -21,7 +21,7 @@ func (n *Node) PipesRoom(to uint64) int {
 
 // SendPipes sends data to a node. The caller may reuse data, unless the link to the node is not open: it is not sent then.
 func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
-	p := n.peers[to]
+	p := n.peers.byNumber[to]
 	if p == nil || !p.up() {
 		return false
 	}
@@ -29,7 +29,7 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 		return append(append(b, 0, 0, 0, 0), data...), nil
 	})
 	if err != nil { // appending can't fail
-		n.fail(fmt.Errorf("pipes: %w", err))
+		n.proc.fail(fmt.Errorf("pipes: %w", err))
 	}
 	return true
 }
@@ -41,8 +41,8 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 		if max(r.Shard, homeShard) != shard || r.Number == n.Number {
 			continue
 		}
-		p := n.peers[r.Number]
-		if p == nil || !p.up() || p.phase != ready || !n.hears(p) {
+		p := n.peers.byNumber[r.Number]
+		if p == nil || !p.up() || p.phase != ready || !n.peers.hears(p) {
 			continue
 		}
 		if p.leads {

@@ -117,11 +117,11 @@ func (p Places) Cut() (wanted, divided bool) { return p.m.Cut, p.m.Divided }
 func (n *Node) changePlaces(op metaOp, done func(number uint64, err error)) {
 	switch {
 	case n.Number == 0 || n.meta.ClusterID == "":
-		n.nextTurn(func() { done(0, ErrNotMember) })
+		n.proc.nextTurn(func() { done(0, ErrNotMember) })
 	case n.Level() < shardLevel: // the others could not read the entry
-		n.nextTurn(func() { done(0, errNoShards) })
+		n.proc.nextTurn(func() { done(0, errNoShards) })
 	default:
-		n.proposeMeta(op, done)
+		n.roster.proposeMeta(op, done)
 	}
 }
 

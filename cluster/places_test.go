@@ -56,7 +56,8 @@ func TestPlaces(t *testing.T) {
 	c.until("all nodes know the leaders of both", 5*time.Second, func() bool {
 		for _, d := range c.nodes {
 			for _, s := range d.n.Shards() {
-				if i := slices.IndexFunc(s.Members, func(m MemberStatus) bool { return m.Leads }); i < 0 || !c.node(int(s.Members[i].Number)).n.group(s.Number).isLeader() {
+				if i := slices.IndexFunc(s.Members, func(m MemberStatus) bool { return m.Leads }); i < 0 ||
+					!c.node(int(s.Members[i].Number)).n.groups.byID(s.Number).isLeader() {
 					return false
 				}
 			}

@@ -74,16 +74,16 @@ const proposalBytesMax = 1<<30 - 4096
 // Propose hands a proposal to a group. It goes out, with all others of the
 // turn, in the next Turn.
 func (n *Node) Propose(group uint32, p *Proposal) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	switch {
 	case g == nil || g.removed:
-		n.nextTurn(func() { p.fail(ErrNotMember) })
+		n.proc.nextTurn(func() { p.fail(ErrNotMember) })
 	case len(p.Data) > proposalBytesMax:
-		n.nextTurn(func() { p.fail(ErrTooBig) })
-	case n.noSpace: // a follower with a full disk could not apply it, and so not reply
-		n.nextTurn(func() { p.fail(ErrNoSpace) })
+		n.proc.nextTurn(func() { p.fail(ErrTooBig) })
+	case n.writer.noSpace: // a follower with a full disk could not apply it, and so not reply
+		n.proc.nextTurn(func() { p.fail(ErrNoSpace) })
 	case p.Large && len(p.Data) > n.cfg.PartBytes:
-		p.since = n.now.Mono
+		p.since = n.proc.now.Mono
 		g.large = append(g.large, &large{Proposal: p, g: g})
 	default:
 		g.seq++
@@ -95,7 +95,7 @@ func (n *Node) Propose(group uint32, p *Proposal) {
 // InFlight is the number of own proposals neither applied nor failed, but for large
 // ones.
 func (n *Node) InFlight(group uint32) int {
-	if g := n.group(group); g != nil {
+	if g := n.groups.byID(group); g != nil {
 		return g.ordinary()
 	}
 	return 0
@@ -113,7 +113,7 @@ const undated = -1
 // pump moves proposals on: into raft at the leader, to the leader elsewhere.
 func (g *group) pump() {
 	for i := len(g.local) - 1; i >= 0 && g.local[i].since == undated; i-- {
-		g.local[i].since = g.n.now.Mono
+		g.local[i].since = g.n.proc.now.Mono
 	}
 	g.cutFragment()
 	g.chooseDirect()
@@ -144,7 +144,7 @@ func (g *group) proposeOwn() {
 		if p.sentTerm != 0 {
 			continue
 		}
-		if !g.proposeEntry(g.n.incarnation, p.seq, p.fragment, p.Data) {
+		if !g.proposeEntry(g.n.proc.incarnation, p.seq, p.fragment, p.Data) {
 			return
 		}
 		p.sentTerm = g.term
@@ -158,14 +158,14 @@ func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []
 		g.appendDirect(appendEntry(make([]byte, 0, entryHeaderMax+len(data)), h, data))
 		return true
 	}
-	e := g.n.proposal.Entries[0]
+	e := g.n.groups.proposal.Entries[0]
 	e.Data = appendEntry(e.Data[:0], h, data)
 	// Raft copies the entry. An error: a transfer of leadership is under way; or it is the log's last moment here.
-	return g.rn.Step(g.n.proposal) == nil
+	return g.rn.Step(g.n.groups.proposal) == nil
 }
 
 func (g *group) proposeDeadline() {
-	if at, ok := g.deadline(); ok && !g.deadlineProposed && g.n.wallMs() >= at && !g.n.noSpace {
+	if at, ok := g.deadline(); ok && !g.deadlineProposed && g.n.clocks.wallMs() >= at && !g.n.writer.noSpace {
 		g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
 	}
 }
@@ -174,7 +174,7 @@ func (g *group) proposeDeadline() {
 // that is gone goes again over the next one, and before what is new: the leader
 // takes each once, and none that is older than one it has taken.
 func (g *group) forwardLocal() {
-	leader := g.n.peers[g.lead]
+	leader := g.n.peers.byNumber[g.lead]
 	if leader == nil || g.oldOutstanding() {
 		return
 	}
@@ -182,7 +182,7 @@ func (g *group) forwardLocal() {
 		if p.sentTerm != 0 && p.sentOver == leader.link {
 			continue
 		}
-		if !g.n.sendForward(g, p) {
+		if !g.n.outbox.sendForward(g, p) {
 			return
 		}
 		p.sentTerm, p.sentOver = g.term, leader.link
@@ -201,10 +201,10 @@ func (g *group) acceptForwarded(term uint64, f forwarded) {
 	}
 	g.acceptedSeq[f.incarnation] = f.seq
 	switch {
-	case g.n.noSpace:
-		g.n.sendRefusal(g, f, refusedNoSpace)
+	case g.n.writer.noSpace:
+		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
 	case g.forwardedBytes > forwardedBytesMax:
-		g.n.sendRefusal(g, f, refusedBusy)
+		g.n.outbox.sendRefusal(g, f, refusedBusy)
 	default:
 		g.forwarded = append(g.forwarded, f)
 		g.forwardedBytes += len(f.data)
@@ -255,7 +255,7 @@ func (g *group) onRefused(term, seq uint64, err error) {
 
 // takeLocal finds the proposal an applied entry came from.
 func (g *group) takeLocal(h entryHeader) *Proposal {
-	if h.incarnation != g.n.incarnation {
+	if h.incarnation != g.n.proc.incarnation {
 		return nil
 	}
 	for i, p := range g.local {
@@ -303,13 +303,13 @@ func (g *group) failWhere(match func(p *Proposal) bool, err error) {
 // expire gives up proposals that have waited too long.
 func (g *group) expire() {
 	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
-	if g.n.writing {
-		g.progressAt = g.n.now.Mono // a slow disk is at work
+	if g.n.writer.writing {
+		g.progressAt = g.n.proc.now.Mono // a slow disk is at work
 	}
 	for len(g.local) > 0 {
 		p := g.local[0]
-		waited := g.n.now.Mono - p.since
-		still := g.n.now.Mono - max(p.since, g.progressAt)
+		waited := g.n.proc.now.Mono - p.since
+		still := g.n.proc.now.Mono - max(p.since, g.progressAt)
 		if still <= hold && waited <= holdMaxFactor*hold {
 			break
 		}
@@ -322,5 +322,5 @@ func (g *group) expire() {
 		}
 	}
 	// Large ones wait for each other, however long that takes.
-	g.failLarge(func(l *large) bool { return g.n.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
+	g.failLarge(func(l *large) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
 }

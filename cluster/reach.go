@@ -57,15 +57,15 @@ func (g *group) reach() reach {
 }
 
 // sendReach tells a peer how far this node is.
-func (n *Node) sendReach(p *peer) {
-	for _, g := range n.groups {
+func (ls *losses) sendReach(p *peer) {
+	for _, g := range ls.groups.all {
 		g.putReach(p, 0, g.reach())
 	}
 }
 
 // remind tells a peer how far it was.
-func (n *Node) remind(p *peer) {
-	for _, g := range n.groups {
+func (ls *losses) remind(p *peer) {
+	for _, g := range ls.groups.all {
 		g.putReach(p, p.incarnation, p.reaches.now[g.id])
 		g.putReach(p, formerLife, p.reaches.before[g.id])
 	}
@@ -89,7 +89,7 @@ func (g *group) receivedReach(p *peer, f fields) error {
 		return fmt.Errorf("%w: how far a log is", errFrame)
 	case whose == 0 && p.reaches.now != nil:
 		p.reaches.now[g.id] = p.reaches.now[g.id].max(r)
-	case whose != 0 && whose != g.n.incarnation:
+	case whose != 0 && whose != g.n.proc.incarnation:
 		g.wasAt(p.number, r)
 	}
 	return nil
@@ -101,9 +101,9 @@ func (g *group) wasAt(peer uint64, r reach) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("this node's disk is older than its last life: it votes again when the others have filled it", "group", g.id, "last", g.lastWritten(), "was", r.end.Index)
-			g.n.noteLost(g.id, lost)
-			g.n.afterWrite(g.n.keepIdentity)
-			g.n.sendNews()
+			g.n.losses.note(g.id, lost)
+			g.n.writer.afterWrite(g.n.store.keepIdentity)
+			g.n.readiness.sendNews()
 		}
 	}
 	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) || g.outgrown && g.isLeader() {
@@ -121,14 +121,15 @@ func (g *group) mayLeadAlone() bool {
 		return !g.outgrown
 	}
 	return n.seek.wait > 0 && !slices.ContainsFunc(n.seek.seen, func(at seen) bool {
-		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID && !n.hasAdmitted(at.info)
+		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID &&
+			!n.groups.hasAdmitted(at.info)
 	})
 }
 
 // hasAdmitted reports whether this node knows a member, or is that itself. If the last process ended right after an admission, that is in the log,
 // and only a leader finds out that it is committed.
-func (n *Node) hasAdmitted(o NodeInfo) bool {
-	g, knows := n.group(0), o.NodeID == n.NodeID || n.Peers[o.Number] != (Addr{})
+func (rs *replicas) hasAdmitted(o NodeInfo) bool {
+	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	if knows || g.applied >= g.lastWritten() {
 		return knows
 	}

@@ -19,7 +19,7 @@ func TestOnlyVoterDiesAfterAnAdmission(t *testing.T) {
 	c.until("another one is admitted", 5*time.Second, func() bool { return second.n.Number != 0 })
 	c.kill(1)
 	c.start(first, all)
-	if g := first.n.group(0); g.applied == g.lastWritten() || len(first.n.Peers) != 1 {
+	if g := first.n.groups.byID(0); g.applied == g.lastWritten() || len(first.n.Peers) != 1 {
 		t.Fatalf("it knows that already: %v", first.n.Peers)
 	}
 	c.until("both are members", 10*time.Second, func() bool { return c.settled() && len(first.n.meta.Nodes) == 2 })

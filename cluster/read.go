@@ -32,13 +32,13 @@ func (r *reads) init() { r.gather = 1 }
 // Read reports whether a linearizable read may run at once. If not, it may when
 // ReadsReady gets the ticket.
 func (n *Node) Read(group uint32) (ticket uint64, now bool) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	if g == nil || g.removed {
 		ticket := uint64(0)
 		if g != nil {
 			ticket = g.gather
 		}
-		n.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
+		n.proc.nextTurn(func() { n.cfg.ReadsFailed(group, ticket, ErrNotMember) })
 		return ticket, false
 	}
 	if g.readable() {
@@ -71,14 +71,14 @@ func (g *group) answerEarly() {
 func (g *group) startRead() {
 	g.answerEarly()
 	if g.inFlight == 0 && g.waiting {
-		g.inFlight, g.begun, g.asked, g.indexed = g.gather, g.n.now.Mono, -1, false
+		g.inFlight, g.begun, g.asked, g.indexed = g.gather, g.n.proc.now.Mono, -1, false
 		g.gather, g.waiting = g.gather+1, false
 	}
 	if g.inFlight == 0 || g.indexed || g.lead == raft.None {
 		return
 	}
 	again := time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2) * time.Millisecond
-	if g.asked >= 0 && g.n.now.Mono-g.asked < again {
+	if g.asked >= 0 && g.n.proc.now.Mono-g.asked < again {
 		return
 	}
 	// Until a leader has committed an entry of its own term, it may not know all that is committed.
@@ -89,9 +89,9 @@ func (g *group) startRead() {
 		g.index, g.reads.term, g.indexed = g.commit, g.term, true
 		return
 	}
-	g.asked = g.n.now.Mono
+	g.asked = g.n.proc.now.Mono
 	ctx := make([]byte, 16)
-	binary.LittleEndian.PutUint64(ctx, g.n.incarnation)
+	binary.LittleEndian.PutUint64(ctx, g.n.proc.incarnation)
 	binary.LittleEndian.PutUint64(ctx[8:], g.inFlight)
 	defer g.guard("read index")
 	g.rn.ReadIndex(ctx)
@@ -100,7 +100,7 @@ func (g *group) startRead() {
 // readConfirmed notes raft's reply. It contains the incarnation, so that a reply to this
 // node's process before a restart confirms no new round.
 func (g *group) readConfirmed(rs raft.ReadState) {
-	if len(rs.RequestCtx) != 16 || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.incarnation ||
+	if len(rs.RequestCtx) != 16 || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation ||
 		binary.LittleEndian.Uint64(rs.RequestCtx[8:]) != g.inFlight || g.inFlight == 0 || g.indexed {
 		return
 	}
@@ -128,7 +128,7 @@ func (g *group) finishReads() bool {
 // expireReads fails the reads of a round that was not confirmed in time.
 func (g *group) expireReads() {
 	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
-	if g.inFlight != 0 && g.n.now.Mono-g.begun > hold {
+	if g.inFlight != 0 && g.n.proc.now.Mono-g.begun > hold {
 		ticket := g.inFlight
 		g.inFlight = 0
 		g.n.cfg.ReadsFailed(g.id, ticket, ErrNoLeader)

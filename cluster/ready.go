@@ -36,32 +36,42 @@ type readiness struct {
 	endingTick uint64
 	saidLeads  bool // the others were told that this node leads
 	yields     bool // its votes are to go to others
-	votesGo    []func()
+
+	cfg    *Config
+	id     *identity
+	meta   *meta
+	proc   *process
+	groups *replicas
+	store  *store
+	writer *writer
+	peers  *peers
 }
 
 // MayServe reports whether clients may come. A new member is filled first, and gets the vote
 // that group 0 wants for it: whoever restarts the nodes one after the other takes a node that
 // serves for a replacement of the one before. Once true, it stays so.
-func (n *Node) MayServe() bool {
-	if n.serves || n.Number == 0 || n.Filling && !n.isFilled() {
-		return n.serves
+func (n *Node) MayServe() bool { return n.readiness.mayServe() }
+
+func (r *readiness) mayServe() bool {
+	if r.serves || r.id.Number == 0 || r.id.Filling && !r.isFilled() {
+		return r.serves
 	}
-	n.serves = true
-	if n.Filling {
-		n.Filling = false
-		n.afterWrite(n.keepIdentity)
+	r.serves = true
+	if r.id.Filling {
+		r.id.Filling = false
+		r.writer.afterWrite(r.store.keepIdentity)
 	}
 	return true
 }
 
 // isFilled reports whether this new member has the data, and its votes.
-func (n *Node) isFilled() bool {
-	if n.meta.byNumber(n.Number) == nil {
+func (r *readiness) isFilled() bool {
+	if r.meta.byNumber(r.id.Number) == nil {
 		return false
 	}
-	for _, g := range n.groups {
-		wantsVote := slices.Contains(n.meta.wanted(g.id), n.Number)
-		if !g.isMember() || !g.isLevel() || wantsVote && !slices.Contains(g.conf.GetVoters(), n.Number) {
+	for _, g := range r.groups.all {
+		wantsVote := slices.Contains(r.meta.wanted(g.id), r.id.Number)
+		if !g.isMember() || !g.isLevel() || wantsVote && !slices.Contains(g.conf.GetVoters(), r.id.Number) {
 			return false
 		}
 	}
@@ -74,42 +84,42 @@ func (g *group) isLevel() bool {
 	return g.lead != 0 && g.applied == g.commit && (!g.isLeader() || g.leaderReady())
 }
 
-func (n *Node) phase() phase {
+func (r *readiness) phase() phase {
 	switch {
-	case n.ending:
+	case r.ending:
 		return stopping
-	case n.serves && n.caughtUp:
+	case r.serves && r.caughtUp:
 		return ready
 	}
 	return starting
 }
 
-// readyTick notes that this node has caught up, and tells the others.
-func (n *Node) readyTick() {
-	n.lookForVotes()
-	if !n.caughtUp && !slices.ContainsFunc(n.groups, func(g *group) bool { return !g.isLevel() }) {
-		n.caughtUp = true
-		n.sendNews()
+// tick notes that this node has caught up, and tells the others.
+func (r *readiness) tick() {
+	if !r.caughtUp && !slices.ContainsFunc(r.groups.all, func(g *group) bool { return !g.isLevel() }) {
+		r.caughtUp = true
+		r.sendNews()
 	}
-	_, leads := n.Leads(n.DataGroup())
-	if yields := n.mustYield(); leads != n.saidLeads || yields != n.yields {
-		n.saidLeads, n.yields = leads, yields
-		n.sendNews()
+	data := r.groups.byID(r.groups.dataID())
+	leads := data != nil && data.isLeader()
+	if yields := r.mustYield(); leads != r.saidLeads || yields != r.yields {
+		r.saidLeads, r.yields = leads, yields
+		r.sendNews()
 	}
 }
 
-func (n *Node) sendNews() {
-	for _, number := range n.order {
-		if p := n.peers[number]; p.up() {
-			n.sendNewsTo(p)
+func (r *readiness) sendNews() {
+	for _, number := range r.peers.order {
+		if p := r.peers.byNumber[number]; p.up() {
+			r.sendNewsTo(p)
 		}
 	}
 }
 
-func (n *Node) sendNewsTo(to *peer) {
-	say := news{Phase: n.phase(), Yield: n.yields, Leads: n.saidLeads, Gaps: n.Gaps}
-	for _, number := range n.order {
-		if p := n.peers[number]; p != to && p.up() && p.addr != n.metaAddr[number] {
+func (r *readiness) sendNewsTo(to *peer) {
+	say := news{Phase: r.phase(), Yield: r.yields, Leads: r.saidLeads, Gaps: r.id.Gaps}
+	for _, number := range r.peers.order {
+		if p := r.peers.byNumber[number]; p != to && p.up() && p.addr != r.peers.metaAddr[number] {
 			if say.Moved == nil {
 				say.Moved = map[uint64]Addr{}
 			}
@@ -118,13 +128,13 @@ func (n *Node) sendNewsTo(to *peer) {
 	}
 	b, err := json.Marshal(say)
 	if err != nil {
-		n.fail(err)
+		r.proc.fail(err)
 		return
 	}
 	to.link.put(fNews, make([]byte, 4), b)
 }
 
-func (n *Node) receivedNews(p *peer, f fields) error {
+func (r *readiness) receivedNews(p *peer, f fields) error {
 	var say news
 	if err := json.Unmarshal(f.b, &say); err != nil {
 		return fmt.Errorf("%w: news: %v", errFrame, err)
@@ -132,29 +142,31 @@ func (n *Node) receivedNews(p *peer, f fields) error {
 	if p.phase, p.leads, p.gaps = say.Phase, say.Leads, say.Gaps; say.Yield {
 		p.phase = yielding
 	}
-	for _, number := range n.order {
+	for _, number := range r.peers.order {
 		if a, ok := say.Moved[number]; ok {
-			n.learn(number, a)
+			r.peers.learn(number, a)
 		}
 	}
 	return nil
 }
 
 // PrepareStop tells the others that this node is about to end. MayStop then says when.
-func (n *Node) PrepareStop() {
-	n.ending, n.endingTick = true, n.ticks
-	for _, number := range n.order { // look again who is there
-		if p := n.peers[number]; !p.up() {
+func (n *Node) PrepareStop() { n.readiness.prepareStop() }
+
+func (r *readiness) prepareStop() {
+	r.ending, r.endingTick = true, r.proc.ticks
+	for _, number := range r.peers.order { // look again who is there
+		if p := r.peers.byNumber[number]; !p.up() {
 			p.wait, p.nextAt, p.unsure = 0, 0, true
 		}
 	}
-	n.sendNews()
+	r.sendNews()
 }
 
 // AbortStop takes PrepareStop back.
 func (n *Node) AbortStop() {
-	n.ending = false
-	n.sendNews()
+	n.readiness.ending = false
+	n.readiness.sendNews()
 }
 
 // MayStop reports whether this node can end without taking the majority from a group that has
@@ -163,7 +175,7 @@ func (n *Node) AbortStop() {
 // too, of which some may be gone for ever: it stays until the others know the new ones. In memory, it
 // also stays until it has given up a vote that the others can't do without (yield.go).
 func (n *Node) MayStop() bool {
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		if g.isVoter() && (!g.isSoleVoter() && g.needsThisNode() || g.hasToYield()) {
 			return false
 		}
@@ -176,15 +188,16 @@ func (g *group) needsThisNode() bool {
 	majority := len(voters)/2 + 1
 	able, coming, unsure := g.otherVoters()
 	for _, v := range g.n.meta.wanted(g.id) { // new members, in the place of old ones
-		if p := g.n.peers[v]; p != nil && !slices.Contains(voters, v) && p.isComing() {
+		if p := g.n.peers.byNumber[v]; p != nil && !slices.Contains(voters, v) && p.isComing() {
 			coming++
 		}
 	}
-	changing := len(g.conf.GetVotersOutgoing()) > 0 || g.n.ticks <= g.confTick+uint64(g.n.cfg.HeartbeatTicks)
+	changing := len(g.conf.GetVotersOutgoing()) > 0 || g.n.proc.ticks <= g.confTick+uint64(g.n.cfg.HeartbeatTicks)
 	switch {
 	case able >= majority && !changing:
 		return false
-	case g.n.ticks <= g.n.endingTick+1, unsure && g.n.ticks <= g.n.endingTick+handshakeTicks:
+	case g.n.proc.ticks <= g.n.readiness.endingTick+1,
+		unsure && g.n.proc.ticks <= g.n.readiness.endingTick+handshakeTicks:
 		return true // until it is known who is there
 	case !g.isMajorityUp(voters) || !g.isMajorityUp(g.conf.GetVotersOutgoing()):
 		return false // there is none to keep
@@ -195,7 +208,7 @@ func (g *group) needsThisNode() bool {
 // otherVoters returns how many of the other voters can go on without this node, and how many will be able to. unsure: it may be more.
 func (g *group) otherVoters() (able, coming int, unsure bool) {
 	for _, v := range g.conf.GetVoters() {
-		p := g.n.peers[v]
+		p := g.n.peers.byNumber[v]
 		if v == g.n.Number || p == nil {
 			continue
 		}
@@ -214,7 +227,7 @@ func (g *group) otherVoters() (able, coming int, unsure bool) {
 func (g *group) isMajorityUp(voters []uint64) bool {
 	up := 0
 	for _, v := range voters {
-		if p := g.n.peers[v]; v == g.n.Number || p != nil && p.up() {
+		if p := g.n.peers.byNumber[v]; v == g.n.Number || p != nil && p.up() {
 			up++
 		}
 	}

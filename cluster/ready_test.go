@@ -25,9 +25,9 @@ func TestNodeStaysUntilVotersHaveChanged(t *testing.T) {
 	other := c.node(gone.i%3 + 1)
 	c.kill(gone.i)
 	l.n.PrepareStop()
-	c.until("the address is free", 5*time.Second, func() bool { return !l.n.peers[number].up() })
+	c.until("the address is free", 5*time.Second, func() bool { return !l.n.peers.byNumber[number].up() })
 	c.join(gone.i, l.i)
-	g := l.n.group(1)
+	g := l.n.groups.byID(1)
 	c.until("voters change", 5*time.Second, func() bool { gone.n.MayServe(); return len(g.conf.GetVotersOutgoing()) > 0 })
 	c.net.cut(l.addr.Bus(), other.addr.Bus())
 	for end := c.net.now + 300*time.Millisecond; c.net.now < end && !l.n.MayStop(); c.step() {
@@ -44,7 +44,7 @@ func TestNodeStaysUntilVotersHaveChanged(t *testing.T) {
 func TestNodeThatDoesNotStopIsReadyAgain(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()
-	seen := c.node(l.i%3 + 1).n.peers[l.n.Number]
+	seen := c.node(l.i%3 + 1).n.peers.byNumber[l.n.Number]
 	before := seen.phase
 	l.n.PrepareStop()
 	c.until("another node knows that it stops", time.Second, func() bool { return seen.phase == stopping })
@@ -62,7 +62,7 @@ func TestStopWaitsUntilOthersAreFound(t *testing.T) {
 	c.until("all serve", 5*time.Second, func() bool { return l.n.MayServe() && gone.n.MayServe() })
 	c.kill(gone.i)
 	gone.fs = wipedDisk()
-	c.until("the link is gone", 5*time.Second, func() bool { return !l.n.active(number) })
+	c.until("the link is gone", 5*time.Second, func() bool { return !l.n.peers.active(number) })
 	c.slow = 300 * time.Millisecond
 	c.start(gone, l.addr.Client())
 	l.n.PrepareStop()

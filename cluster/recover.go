@@ -3,9 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -79,39 +77,54 @@ var ErrNothingToRecover = errors.New("nothing has lost its majority: this node w
 // memory only. Call Recover or Close next. Config.Announce does not matter.
 func OpenRemains(cfg Config) (n *Node, r Remains, err error) {
 	n, err = openWith(cfg, func(n *Node) error {
-		n.now.UnixMs = cfg.UnixMs
+		n.proc.now.UnixMs = cfg.UnixMs
 		if n.Number == 0 {
 			return fmt.Errorf("%w: there is nothing to recover", ErrNotMember)
 		}
 		if err := n.start(false); err != nil {
 			return err
 		}
-		r, err = n.remains()
+		r, err = n.survivor.remains()
 		return err
 	})
 	return n, r, err
 }
 
+// survivor lets groups that have lost their majority go on from this node (also recovershard.go).
+type survivor struct {
+	lacking []uint32     // groups that have lost their majority, as remains has found
+	where   *whereabouts // the newest that another member has told it (disown.go)
+
+	cfg    *Config
+	id     *identity
+	meta   *meta
+	proc   *process
+	groups *replicas
+	store  *store
+	peers  *peers
+	epochs *epochs
+}
+
 // remains applies all entries that the log has, and says what there is.
-func (n *Node) remains() (r Remains, err error) {
-	r.NodeID = n.NodeID
-	if n.Quarantined != nil {
-		r.Quarantined = n.Quarantined
+func (s *survivor) remains() (r Remains, err error) {
+	r.NodeID = s.id.NodeID
+	if s.id.Quarantined != nil {
+		r.Quarantined = s.id.Quarantined
 	}
-	if n.cfg.InMemory && n.HasShards() { // it runs, and only what is recovered may be applied here
-		return n.remainsOfShards(r, n.linkedMembers())
+	if s.cfg.InMemory && s.groups.hasShards() { // it runs, and only what is recovered may be applied here
+		return s.remainsOfShards(r, s.linkedMembers())
 	}
-	if err := n.groups[0].applyCommitted(); err != nil { // it says whether there are shards
+	if err := s.groups.all[0].applyCommitted(); err != nil { // it says whether there are shards
 		return r, err
 	}
-	if n.HasShards() {
-		if err := n.group(n.DataGroup()).applyCommitted(); err != nil {
+	if s.groups.hasShards() {
+		if err := s.groups.byID(s.groups.dataID()).applyCommitted(); err != nil {
 			return r, err
 		}
-		return n.remainsOfShards(r, n.askMembers())
+		return s.remainsOfShards(r, s.askMembers())
 	}
 	alone := true
-	for _, g := range n.groups {
+	for _, g := range s.groups.all {
 		if g.applied == 0 {
 			return r, fmt.Errorf("group %d: %w: the others had not sent their data yet", g.id, ErrNotMember)
 		}
@@ -122,8 +135,8 @@ func (n *Node) remains() (r Remains, err error) {
 		r.Voter, r.Last, r.LastMs = g.isVoter(), g.applied, g.lastMs
 		alone = alone && g.isSoleMember()
 	}
-	for _, m := range n.meta.Nodes {
-		if m.Number != n.Number {
+	for _, m := range s.meta.Nodes {
+		if m.Number != s.id.Number {
 			r.Others = append(r.Others, m.Addr)
 		}
 	}
@@ -172,48 +185,50 @@ func withoutMembers(ents []*pb.Entry) []*pb.Entry {
 // Recover makes this node the only member of a new cluster. After OpenRemains, the node must
 // be closed then. If it runs, in memory, it goes on. An error other than a *wal.FatalError
 // leaves everything as it was. If there are several shards, the cluster stays (recovershard.go).
-func (n *Node) Recover() error {
-	if n.HasShards() {
-		return n.recoverGroups()
+func (n *Node) Recover() error { return n.survivor.goOn() }
+
+func (s *survivor) goOn() error {
+	if s.groups.hasShards() {
+		return s.recoverGroups()
 	}
 	next := identity{
-		NodeID: randomHex(n.cfg.Rand, 20), Number: max(n.meta.NextNumber, n.Number+1), Groups: n.Groups,
-		ClusterID: randomHex(n.cfg.Rand, 20), Secret: randomHex(n.cfg.Rand, 32),
+		NodeID: randomHex(s.cfg.Rand, 20), Number: max(s.meta.NextNumber, s.id.Number+1), Groups: s.id.Groups,
+		ClusterID: randomHex(s.cfg.Rand, 20), Secret: randomHex(s.cfg.Rand, 32),
 	}
-	next.PrivateKey = newPrivateKey(n.cfg.Rand)
+	next.PrivateKey = newPrivateKey(s.cfg.Rand)
 	next.Admissions = []admission{{Number: next.Number, Key: next.publicKey()}}
-	addr := n.Peers[n.Number]
-	if r := n.meta.byNumber(n.Number); r != nil {
+	addr := s.id.Peers[s.id.Number]
+	if r := s.meta.byNumber(s.id.Number); r != nil {
 		addr = r.Addr
 	}
 	next.Peers = map[uint64]Addr{next.Number: addr}
-	n.meta.refound(next)
+	s.meta.refound(next)
 	plan := recovery{Identity: next}
 	conf := &pb.ConfState{Voters: []uint64{next.Number}}
-	for _, g := range n.groups {
+	for _, g := range s.groups.all {
 		plan.Snapshots = append(plan.Snapshots, g.endFor(conf))
 	}
-	return n.goOnWith(plan)
+	return s.goOnWith(plan)
 }
 
 // goOnWith begins the groups of a recovery anew, each with its last state.
-func (n *Node) goOnWith(plan recovery) error {
+func (s *survivor) goOnWith(plan recovery) error {
 	for i, id := range plan.groups() {
 		plan.Identity.noteGap(id, plan.Snapshots[i].Term)
 	}
-	if n.cfg.InMemory {
-		return n.refoundInMemory(plan)
+	if s.cfg.InMemory {
+		return s.refoundInMemory(plan)
 	}
 	for _, id := range plan.groups() {
-		if err := n.group(id).writeEnd(); err != nil {
+		if err := s.groups.byID(id).writeEnd(); err != nil {
 			return err
 		}
 	}
-	n.Recovery = &plan
-	if err := n.saveIdentity(); err != nil {
+	s.id.Recovery = &plan
+	if err := s.store.saveIdentity(); err != nil {
 		return err
 	}
-	return n.completeRecovery()
+	return s.complete()
 }
 
 // endFor ends the group's log with an entry that no other node has, from which on it has other voters.
@@ -236,62 +251,50 @@ func (g *group) writeEnd() error {
 	return nil
 }
 
-// completeRecovery lets the log begin with the snapshots of a recovery that has begun.
-func (n *Node) completeRecovery() error {
-	if n.Recovery == nil {
+// complete lets the log begin with the snapshots of a recovery that has begun.
+func (s *survivor) complete() error {
+	if s.id.Recovery == nil {
 		return nil
 	}
 	var metas []*pb.SnapshotMetadata
-	groups := n.Recovery.groups()
-	for i, at := range n.Recovery.Snapshots {
+	groups := s.id.Recovery.groups()
+	for i, at := range s.id.Recovery.Snapshots {
 		group := groups[i]
-		info, ok := n.snaps.Find(group, at.Term, at.Index)
+		info, ok := s.store.snaps.Find(group, at.Term, at.Index)
 		if !ok {
-			return fmt.Errorf("recovery: %w", n.lostSnapshot(wal.SnapFile(n.cfg.Dir, group, at.Term, at.Index)))
+			return fmt.Errorf("recovery: %w", s.store.lostSnapshot(wal.SnapFile(s.cfg.Dir, group, at.Term, at.Index)))
 		}
 		metas = append(metas, info.Meta())
 	}
-	if err := n.beginLogs(groups, metas); err != nil {
+	if err := s.beginLogs(groups, metas); err != nil {
 		return err
 	}
-	others := !n.Recovery.isNewCluster()
-	n.identity = n.Recovery.Identity
+	others := !s.id.Recovery.isNewCluster()
+	*s.id = s.id.Recovery.Identity
 	if !others {
-		if err := n.forgetMembers(); err != nil {
+		if err := s.store.forgetMembers(); err != nil {
 			return err
 		}
 	}
-	if err := n.saveIdentity(); err != nil {
+	if err := s.store.saveIdentity(); err != nil {
 		return err
 	}
 	for i, at := range metas {
-		if err := n.snaps.Prune(groups[i], at.GetIndex()); err != nil {
-			n.cfg.Log.Error("old snapshots stay", "group", groups[i], "err", err)
+		if err := s.store.snaps.Prune(groups[i], at.GetIndex()); err != nil {
+			s.cfg.Log.Error("old snapshots stay", "group", groups[i], "err", err)
 		}
 	}
 	return nil
 }
 
-// forgetMembers removes the files that list other members. Their names contain the address
-// that the node is started with, which foxtail recover does not know.
-func (n *Node) forgetMembers() error {
-	names, err := n.cfg.FS.List(n.cfg.Dir)
-	for _, name := range names {
-		if strings.HasPrefix(name, "members-") {
-			err = errors.Join(err, n.cfg.FS.Remove(filepath.Join(n.cfg.Dir, name)))
-		}
-	}
-	return err
-}
-
 // beginLogs replaces the log of each group by a snapshot.
-func (n *Node) beginLogs(groups []uint32, metas []*pb.SnapshotMetadata) error {
+func (s *survivor) beginLogs(groups []uint32, metas []*pb.SnapshotMetadata) error {
 	var ups []wal.Update
 	for i, m := range metas {
 		hs := &pb.HardState{Term: m.Term, Vote: new(uint64), Commit: m.Index}
 		ups = append(ups, wal.Update{Group: groups[i], Snapshot: m, HardState: hs})
 	}
-	if err := n.log.Append(ups); err != nil {
+	if err := s.store.log.Append(ups); err != nil {
 		return fmt.Errorf("recovery: %w", err)
 	}
 	return nil
@@ -299,46 +302,50 @@ func (n *Node) beginLogs(groups []uint32, metas []*pb.SnapshotMetadata) error {
 
 // RecoverInMemory is Recover for a running node whose log is in memory. It refuses while
 // the other members could still elect a leader.
-func (n *Node) RecoverInMemory(done func(Remains, error)) {
-	n.nextTurn(func() {
-		err := n.mayRecover()
+func (n *Node) RecoverInMemory(done func(Remains, error)) { n.survivor.goOnInMemory(done) }
+
+func (s *survivor) goOnInMemory(done func(Remains, error)) {
+	s.proc.nextTurn(func() {
+		err := s.mayRecover()
 		if err != nil {
 			done(Remains{}, err)
 			return
 		}
-		r, err := n.remains()
+		r, err := s.remains()
 		if errors.Is(err, ErrNothingToRecover) || errors.Is(err, ErrRefused) { // nothing has changed
 			done(r, err)
 			return
 		}
 		if err == nil {
-			err = n.Recover()
+			err = s.goOn()
 		}
 		if err != nil {
-			n.fail(err) // it is neither the old member any more, nor the new one
+			s.proc.fail(err) // it is neither the old member any more, nor the new one
 		} else {
-			n.cfg.Log.Warn("an operator lets what has lost its majority go on from this node", "cluster", n.ClusterID, "last", r.Last)
+			s.cfg.Log.Warn("an operator lets what has lost its majority go on from this node",
+				"cluster", s.id.ClusterID, "last", r.Last)
 		}
 		done(r, err)
 	})
 }
 
-func (n *Node) mayRecover() error {
+func (s *survivor) mayRecover() error {
 	switch {
-	case n.Number == 0:
+	case s.id.Number == 0:
 		return ErrNotMember
-	case !n.cfg.InMemory:
-		return fmt.Errorf("%w: the data of this node are on disk: stop it, and run foxtail recover %s", ErrRefused, n.cfg.Dir)
+	case !s.cfg.InMemory:
+		return fmt.Errorf("%w: the data of this node are on disk: stop it, and run foxtail recover %s", ErrRefused,
+			s.cfg.Dir)
 	}
-	for _, g := range n.groups {
+	for _, g := range s.groups.all {
 		up := 0
 		for _, v := range g.conf.GetVoters() {
-			if n.active(v) {
+			if s.peers.active(v) {
 				up++
 			}
 		}
 		switch {
-		case n.HasShards() && g.incoming == nil && g.prepared == nil: // remainsOfShards looks at the rest
+		case s.groups.hasShards() && g.incoming == nil && g.prepared == nil: // remainsOfShards looks at the rest
 		case g.applied == 0:
 			return fmt.Errorf("%w: this node had not got the data yet", ErrRefused)
 		case g.isSoleMember():
@@ -352,27 +359,27 @@ func (n *Node) mayRecover() error {
 	return nil
 }
 
-func (n *Node) refoundInMemory(plan recovery) error {
+func (s *survivor) refoundInMemory(plan recovery) error {
 	var metas []*pb.SnapshotMetadata
 	groups := plan.groups()
 	for i, id := range groups {
 		at := &plan.Snapshots[i]
-		metas = append(metas, &pb.SnapshotMetadata{Index: &at.Index, Term: &at.Term, ConfState: n.group(id).conf})
+		metas = append(metas, &pb.SnapshotMetadata{Index: &at.Index, Term: &at.Term, ConfState: s.groups.byID(id).conf})
 	}
-	if err := n.beginLogs(groups, metas); err != nil {
+	if err := s.beginLogs(groups, metas); err != nil {
 		return err
 	}
-	n.identity = plan.Identity
+	*s.id = plan.Identity
 	if plan.isNewCluster() {
-		for _, l := range inOrder(n.inbound) {
+		for _, l := range inOrder(s.peers.inbound) {
 			l.close(nil)
 		}
 	} else {
-		n.dialAgain()
+		s.peers.dialAgain()
 	}
 	for _, id := range groups {
-		g := n.group(id)
-		for _, number := range n.order {
+		g := s.groups.byID(id)
+		for _, number := range s.peers.order {
 			g.abortOutgoing(number)
 			g.abortIncoming(number)
 		}
@@ -384,8 +391,8 @@ func (n *Node) refoundInMemory(plan recovery) error {
 			return fmt.Errorf("group %d: %w", g.id, err)
 		}
 	}
-	n.setPeers()
-	return n.saveIdentity()
+	s.peers.update()
+	return s.store.saveIdentity()
 }
 
 // refound makes a node the only member ever of a new cluster.

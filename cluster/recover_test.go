@@ -46,9 +46,9 @@ func (d *testNode) recover() error {
 	return errors.Join(n.Recover(), n.Close())
 }
 
-// survivor returns a cluster with one node left, whose log has ten entries that the others
+// loseMajority returns a cluster with one node left, whose log has ten entries that the others
 // never got.
-func survivor(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, *testNode) {
+func loseMajority(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, *testNode) {
 	c := newTestCluster(t, seed, 3, edit)
 	c.fill(40, strings.Repeat("x", 200))
 	d := c.leader()
@@ -65,7 +65,7 @@ func survivor(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, *tes
 }
 
 func TestSurvivorGoesOnAlone(t *testing.T) {
-	c, d := survivor(t, 201, nil)
+	c, d := loseMajority(t, 201, nil)
 	former, number := d.n.ClusterID, d.n.Number
 	c.kill(d.i)
 	n, r, err := d.openRemains()
@@ -109,7 +109,7 @@ func TestSurvivorGoesOnAlone(t *testing.T) {
 // Power is cut at each step of a recovery. The directory then opens, as that of the old cluster
 // or of the new one, with all data, and the next attempt ends well.
 func TestRecoverySurvivesACrash(t *testing.T) {
-	c, d := survivor(t, 202, nil)
+	c, d := loseMajority(t, 202, nil)
 	c.kill(d.i)
 	whole := d.fs
 	before, after := 0, 0
@@ -146,9 +146,9 @@ func TestRecoverySurvivesACrash(t *testing.T) {
 
 // A quarantined survivor may be all there is. It says so, and can be recovered.
 func TestQuarantinedSurvivor(t *testing.T) {
-	c, d := survivor(t, 206, nil)
+	c, d := loseMajority(t, 206, nil)
 	d.n.Quarantined = &DivergedError{Group: 1, Index: 9}
-	if err := d.n.saveIdentity(); err != nil {
+	if err := d.n.store.saveIdentity(); err != nil {
 		t.Fatal(err)
 	}
 	c.kill(d.i)
@@ -172,10 +172,10 @@ func TestQuarantinedSurvivor(t *testing.T) {
 
 // The log ends in the middle of a large batch, and of a change of members.
 func TestSurvivorWithAnUnfinishedTail(t *testing.T) {
-	c, d := survivor(t, 207, inFragments)
+	c, d := loseMajority(t, 207, inFragments)
 	d.proposeLarge(strings.Repeat("y", 30*fragmentBytesTest))
 	c.run(100 * time.Millisecond)
-	g := d.n.groups[1]
+	g := d.n.groups.all[1]
 	if g.isLeader() {
 		g.change(single(pb.ConfChangeAddLearnerNode, 9))
 	}
@@ -187,13 +187,13 @@ func TestSurvivorWithAnUnfinishedTail(t *testing.T) {
 	c.restart(d.i)
 	after := d.propose("after")
 	c.until("a write", 5*time.Second, func() bool { return after.applied > 0 })
-	if got := len(d.sm.entries); got != 51 || len(d.n.groups[1].members()) != 1 {
-		t.Errorf("%d entries, want 51; members %v", got, d.n.groups[1].members())
+	if got := len(d.sm.entries); got != 51 || len(d.n.groups.all[1].members()) != 1 {
+		t.Errorf("%d entries, want 51; members %v", got, d.n.groups.all[1].members())
 	}
 }
 
 func TestRecoveryWithAFullDisk(t *testing.T) {
-	c, d := survivor(t, 203, nil)
+	c, d := loseMajority(t, 203, nil)
 	c.kill(d.i)
 	d.fs.SetQuota(d.fs.UsedBytes() + 2000)
 	if err := d.recover(); !errors.Is(err, wal.ErrNoSpace) {

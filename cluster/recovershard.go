@@ -28,10 +28,13 @@ type GroupInfo struct {
 	Last   uint64   `json:"last"`
 }
 
-func (n *Node) groupInfos() (list []GroupInfo) {
-	for _, g := range n.groups {
+func (rs *replicas) infos() (list []GroupInfo) {
+	for _, g := range rs.all {
 		end := g.end()
-		list = append(list, GroupInfo{Group: g.id, Epoch: n.Epochs[g.id], Conf: g.confIndex, Voters: g.conf.GetVoters(), Term: end.Term, Last: end.Index})
+		list = append(list, GroupInfo{
+			Group: g.id, Epoch: rs.id.Epochs[g.id], Conf: g.confIndex, Voters: g.conf.GetVoters(), Term: end.Term,
+			Last: end.Index,
+		})
 	}
 	return list
 }
@@ -40,28 +43,29 @@ func (n *Node) groupInfos() (list []GroupInfo) {
 var ErrSilent = errors.New("the node does not say who it is")
 
 // askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done before it returns.
-func (n *Node) askMembers() (there []NodeInfo) {
-	if n.cfg.Ask == nil {
+func (s *survivor) askMembers() (there []NodeInfo) {
+	if s.cfg.Ask == nil {
 		return nil
 	}
-	for i := range n.meta.Nodes {
-		r := &n.meta.Nodes[i]
-		if r.Number == n.Number {
+	for i := range s.meta.Nodes {
+		r := &s.meta.Nodes[i]
+		if r.Number == s.id.Number {
 			continue
 		}
-		n.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
-			info := NodeInfo{Number: r.Number, ClusterID: n.ClusterID, State: hasData, Addr: r.Addr}
+		s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
+			info := NodeInfo{Number: r.Number, ClusterID: s.id.ClusterID, State: hasData, Addr: r.Addr}
 			if errors.Is(err, ErrSilent) {
 				err = nil
 			} else if err == nil {
 				info = NodeInfo{}
 				err = json.Unmarshal(reply, &info)
 			}
-			if err == nil && info.ClusterID == n.ClusterID && info.State == hasData {
+			if err == nil && info.ClusterID == s.id.ClusterID && info.State == hasData {
 				there = append(there, info)
-				n.noteEpochs(info.Epochs)
-				if w := info.Where; w != nil && !info.Epochs[0].before(n.knownEpochs()[0]) && (n.seek.where == nil || n.seek.where.Applied < w.Applied) {
-					n.seek.where = w
+				s.epochs.note(info.Epochs)
+				if w := info.Where; w != nil && !info.Epochs[0].before(s.epochs.known()[0]) &&
+					(s.where == nil || s.where.Applied < w.Applied) {
+					s.where = w
 				}
 			}
 		})
@@ -70,9 +74,9 @@ func (n *Node) askMembers() (there []NodeInfo) {
 }
 
 // linkedMembers returns the other members that this node has a link to.
-func (n *Node) linkedMembers() (there []NodeInfo) {
-	for i := range n.meta.Nodes {
-		if r := &n.meta.Nodes[i]; r.Number != n.Number && n.active(r.Number) {
+func (s *survivor) linkedMembers() (there []NodeInfo) {
+	for i := range s.meta.Nodes {
+		if r := &s.meta.Nodes[i]; r.Number != s.id.Number && s.peers.active(r.Number) {
 			there = append(there, NodeInfo{Number: r.Number, Addr: r.Addr, Level: r.Level})
 		}
 	}
@@ -80,10 +84,10 @@ func (n *Node) linkedMembers() (there []NodeInfo) {
 }
 
 // hasMajority reports whether this node and those that are there can elect a leader of a group.
-func (n *Node) hasMajority(group uint32, there []NodeInfo) bool {
-	g := n.group(group)
-	now := GroupInfo{Epoch: n.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
-	up := []uint64{n.Number}
+func (s *survivor) hasMajority(group uint32, there []NodeInfo) bool {
+	g := s.groups.byID(group)
+	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
+	up := []uint64{s.id.Number}
 	for _, info := range there {
 		up = append(up, info.Number)
 		for _, o := range info.Groups {
@@ -94,7 +98,7 @@ func (n *Node) hasMajority(group uint32, there []NodeInfo) bool {
 	}
 	voters := 0
 	for _, v := range now.Voters {
-		if slices.Contains(up, v) && (v != n.Number || now.Epoch == n.Epochs[group]) {
+		if slices.Contains(up, v) && (v != s.id.Number || now.Epoch == s.id.Epochs[group]) {
 			voters++
 		}
 	}
@@ -103,23 +107,23 @@ func (n *Node) hasMajority(group uint32, there []NodeInfo) bool {
 
 // remainsOfShards says which of this node's groups have lost their majority, as only these other members are there, and applies all entries
 // of these groups.
-func (n *Node) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
-	g := n.group(n.DataGroup())
-	r.Meta = !n.hasMajority(0, there)
-	if g.applied > 0 && !n.hasMajority(g.id, there) {
+func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
+	g := s.groups.byID(s.groups.dataID())
+	r.Meta = !s.hasMajority(0, there)
+	if g.applied > 0 && !s.hasMajority(g.id, there) {
 		r.Shard = g.id
 	}
-	for i := range n.meta.Nodes {
-		m := &n.meta.Nodes[i]
+	for i := range s.meta.Nodes {
+		m := &s.meta.Nodes[i]
 		at := slices.IndexFunc(there, func(info NodeInfo) bool { return info.Number == m.Number })
 		switch {
-		case m.Number == n.Number:
+		case m.Number == s.id.Number:
 		case at < 0:
 			r.Others, r.IDs = append(r.Others, m.Addr), append(r.IDs, m.ID)
 		default:
 			r.There = append(r.There, m.Addr)
 			for _, o := range there[at].Groups {
-				if o.Group == r.Shard && r.Shard != 0 && o.Epoch == n.Epochs[g.id] && g.end().Less(endOf(o)) {
+				if o.Group == r.Shard && r.Shard != 0 && o.Epoch == s.id.Epochs[g.id] && g.end().Less(endOf(o)) {
 					r.Newer = append(r.Newer, m.Addr)
 				}
 			}
@@ -128,8 +132,8 @@ func (n *Node) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
 	switch {
 	case !r.Meta && r.Shard == 0:
 		return r, ErrNothingToRecover
-	case n.meta.Level < epochLevel:
-		if err := n.mayRaise(r, there); err != nil {
+	case s.meta.Level < epochLevel:
+		if err := s.mayRaise(r, there); err != nil {
 			return r, err
 		}
 	}
@@ -140,17 +144,17 @@ func (n *Node) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
 		}
 	}
 	if r.Meta {
-		if err := n.groups[0].applyAll(); err != nil {
+		if err := s.groups.all[0].applyAll(); err != nil {
 			return r, err
 		}
 	}
 	r.Voter, r.Last, r.LastMs = g.isVoter(), g.applied, g.lastMs
-	n.seek.lacking = r.groups()
+	s.lacking = r.groups()
 	return r, nil
 }
 
 // mayRaise refuses what nodes with an older program would not understand.
-func (n *Node) mayRaise(r Remains, there []NodeInfo) error {
+func (s *survivor) mayRaise(r Remains, there []NodeInfo) error {
 	var left []string
 	if r.Meta {
 		for _, info := range there {
@@ -163,8 +167,8 @@ func (n *Node) mayRaise(r Remains, there []NodeInfo) error {
 		}
 		return nil
 	}
-	for _, v := range n.group(r.Shard).members() {
-		if m := n.meta.byNumber(v); v != n.Number && m != nil {
+	for _, v := range s.groups.byID(r.Shard).members() {
+		if m := s.meta.byNumber(v); v != s.id.Number && m != nil {
 			left = append(left, m.Addr.Client())
 		}
 	}
@@ -187,22 +191,22 @@ func (r *Remains) groups() (list []uint32) {
 }
 
 // recoverGroups makes this node the only voter of the groups that have lost their majority.
-func (n *Node) recoverGroups() error {
-	plan := recovery{Groups: n.seek.lacking}
+func (s *survivor) recoverGroups() error {
+	plan := recovery{Groups: s.lacking}
 	for _, id := range plan.Groups {
-		g := n.group(id)
+		g := s.groups.byID(id)
 		if id == 0 {
-			n.meta.goOnFrom(n.Number, n.cfg.Rand)
+			s.meta.goOnFrom(s.id.Number, s.cfg.Rand)
 		} else {
-			n.disown(g)
+			s.disown(g)
 		}
-		plan.Snapshots = append(plan.Snapshots, g.endFor(&pb.ConfState{Voters: []uint64{n.Number}}))
-		if n.meta.Level >= epochLevel {
-			n.setEpoch(id, n.nextEpoch(id))
+		plan.Snapshots = append(plan.Snapshots, g.endFor(&pb.ConfState{Voters: []uint64{s.id.Number}}))
+		if s.meta.Level >= epochLevel {
+			s.epochs.set(id, s.epochs.next(id))
 		}
 	}
-	plan.Identity = n.identity
-	return n.goOnWith(plan)
+	plan.Identity = *s.id
+	return s.goOnWith(plan)
 }
 
 // numbersSkipped is a multiple of what the last digits of a client's ID can tell of a node's number.

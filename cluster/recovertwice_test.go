@@ -45,7 +45,8 @@ func TestTwoSurvivorsAreRecovered(t *testing.T) {
 			}
 		}
 		c.restart(6)
-		c.until("one group 0 rules", 20*time.Second, func() bool { return c.agreesOnMeta() && len(c.node(3).n.group(0).members()) == 2 })
+		c.until("one group 0 rules", 20*time.Second,
+			func() bool { return c.agreesOnMeta() && len(c.node(3).n.groups.byID(0).members()) == 2 })
 		c.writeTo(1, "three", 3)
 		c.writeTo(2, "four", 6)
 		for _, i := range []int{1, 2, 4, 5} {
@@ -134,5 +135,7 @@ func TestSurvivorsOfShardsInMemory(t *testing.T) {
 		t.Error(got)
 	}
 	c.loseAll(1, 3, 4)
-	c.until("the shard has three voters again", 20*time.Second, func() bool { g := c.node(5).n.group(2); return len(g.conf.GetVoters()) == 3 })
+	c.until("the shard has three voters again", 20*time.Second, func() bool {
+		return len(c.node(5).n.groups.byID(2).conf.GetVoters()) == 3
+	})
 }

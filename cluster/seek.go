@@ -17,7 +17,7 @@ type Question string
 
 const (
 	Who   Question = "WHO"   // replied to with a NodeInfo; needs no password, as nothing in it is secret
-	Found Question = "FOUND" // a ballot (found.go); the reply is empty
+	Found Question = "FOUND" // a ballot (ballot.go); the reply is empty
 	Join  Question = "JOIN"  // a JoinRequest, replied to with a JoinTicket
 )
 
@@ -50,14 +50,14 @@ const (
 func (n *Node) Info() NodeInfo {
 	i := NodeInfo{NodeID: n.NodeID, ClusterID: n.ClusterID, Number: n.Number, Addr: n.cfg.Announce, State: hasData, Level: n.cfg.Level}
 	if n.HasShards() {
-		i.Groups, i.Epochs, i.Where = n.groupInfos(), n.knownEpochs(), n.whereabouts()
+		i.Groups, i.Epochs, i.Where = n.groups.infos(), n.epochs.known(), n.groups.whereabouts()
 	}
 	switch {
-	case n.Number == 0 && len(n.savedMembers) > 0:
+	case n.Number == 0 && len(n.store.savedMembers) > 0:
 		i.State = hasLost
 	case n.Number == 0:
 		i.State = isEmpty
-	case n.removedAnywhere():
+	case n.groups.removedAnywhere():
 		i.State = isRemoved
 	}
 	return i
@@ -82,7 +82,7 @@ func (n *Node) Answer(q Question, body []byte, done func(reply []byte, err error
 			done(nil, fmt.Errorf("%w: the ballot can't be read: %v", ErrRefused, err))
 			return
 		}
-		reply(struct{}{}, n.agree(b))
+		reply(struct{}{}, n.founder.agree(b))
 	case Join:
 		if err := json.Unmarshal(body, &req); err != nil {
 			done(nil, fmt.Errorf("%w: the request to join can't be read: %v", ErrRefused, err))
@@ -100,10 +100,10 @@ const (
 	lostTicks = 20 // without a link to a peer, after which this node asks where it is
 )
 
-// seek asks the nodes at known addresses who they are, in rounds. So an empty node finds
+// seeker asks the nodes at known addresses who they are, in rounds. So an empty node finds
 // its cluster, a member finds peers that have moved, and both find the name under which
 // others know them.
-type seek struct {
+type seeker struct {
 	seen    []seen // of this round
 	pending int    // questions without a reply
 	busy    bool   // after the questions: a request to join, or ballots
@@ -114,9 +114,13 @@ type seek struct {
 	said    string        // last logged
 	lost    uint64        // ticks during which some peer had no link
 
-	epochs  map[uint32]epoch // by group: the highest that a peer knows (epoch.go)
-	lacking []uint32         // groups that have lost their majority, as OpenRemains has found (recovershard.go)
-	where   *whereabouts     // the newest that another member has told it (disown.go)
+	cfg     *Config
+	id      *identity
+	proc    *process
+	groups  *replicas
+	store   *store
+	peers   *peers
+	founder *founder
 }
 
 // seen is what is known of the node at an address.
@@ -128,11 +132,11 @@ type seen struct {
 
 var errNoReplyYet = errors.New("no reply yet")
 
-// seekAddresses returns where to ask, in order: the configured addresses, then those of the
+// addresses returns where to ask, in order: the configured addresses, then those of the
 // members that this node knew before.
-func (n *Node) seekAddresses() []string {
-	list := slices.Clone(n.cfg.Join)
-	for _, a := range n.savedMembers {
+func (s *seeker) addresses() []string {
+	list := slices.Clone(s.cfg.Join)
+	for _, a := range s.store.savedMembers {
 		if !slices.Contains(list, a) {
 			list = append(list, a)
 		}
@@ -140,78 +144,76 @@ func (n *Node) seekAddresses() []string {
 	return list
 }
 
-// seekTurn begins a round of questions if one is due, and reports when the next one is.
-func (n *Node) seekTurn() {
-	s := &n.seek
-	if n.cfg.Ask == nil || s.pending > 0 || s.busy || n.now.Mono < s.nextAt || !n.mustSeek() {
+// turn begins a round of questions if one is due.
+func (s *seeker) turn() {
+	if s.cfg.Ask == nil || s.pending > 0 || s.busy || s.proc.now.Mono < s.nextAt || !s.mustSeek() {
 		return
 	}
 	if s.since == 0 {
-		s.since = n.now.Mono
+		s.since = s.proc.now.Mono
 	}
 	s.seen = nil
-	for _, addr := range n.seekAddresses() {
+	for _, addr := range s.addresses() {
 		s.seen = append(s.seen, seen{addr: addr, err: errNoReplyYet})
 	}
 	s.pending = len(s.seen)
 	for i, at := range s.seen {
-		n.cfg.Ask(at.addr, Who, nil, func(reply []byte, err error) {
+		s.cfg.Ask(at.addr, Who, nil, func(reply []byte, err error) {
 			if err == nil {
 				err = json.Unmarshal(reply, &s.seen[i].info)
 			}
 			s.seen[i].err = err
 			s.pending--
-			n.onSeen(&s.seen[i])
+			s.onSeen(&s.seen[i])
 		})
 	}
 }
 
 // mustSeek reports whether this node has a reason to ask who is where.
-func (n *Node) mustSeek() bool {
+func (s *seeker) mustSeek() bool {
 	switch {
-	case n.fatal != nil || n.stopping || n.alone || n.founding:
+	case s.proc.fatal != nil || s.proc.stopping || s.founder.alone || s.founder.founding:
 		return false
-	case n.Number == 0:
+	case s.id.Number == 0:
 		return true
 	}
-	return len(n.cfg.Join) > 0 && (!n.seek.named || n.seek.lost > lostTicks) && !n.removedAnywhere()
+	return len(s.cfg.Join) > 0 && (!s.named || s.lost > lostTicks) && !s.groups.removedAnywhere()
 }
 
-// seekWake returns when the next round is due.
-func (n *Node) seekWake() (time.Duration, bool) {
-	return n.seek.nextAt, n.cfg.Ask != nil && n.seek.pending == 0 && !n.seek.busy && n.mustSeek()
+// wake returns when the next round is due.
+func (s *seeker) wake() (time.Duration, bool) {
+	return s.nextAt, s.cfg.Ask != nil && s.pending == 0 && !s.busy && s.mustSeek()
 }
 
-func (n *Node) onSeen(at *seen) {
-	s := &n.seek
-	if at.err == nil && at.info.NodeID == n.NodeID {
-		n.takeName(at.addr)
+func (s *seeker) onSeen(at *seen) {
+	if at.err == nil && at.info.NodeID == s.id.NodeID {
+		s.takeName(at.addr)
 	}
-	if at.err == nil && n.Number != 0 && at.info.ClusterID == n.ClusterID {
-		n.learn(at.info.Number, at.info.Addr)
+	if at.err == nil && s.id.Number != 0 && at.info.ClusterID == s.id.ClusterID {
+		s.peers.learn(at.info.Number, at.info.Addr)
 	}
-	if n.Number != 0 {
+	if s.id.Number != 0 {
 		if s.pending == 0 {
 			s.named = s.named || !slices.ContainsFunc(s.seen, func(o seen) bool { return o.err != nil })
-			n.endRound(nil)
+			s.endRound(nil)
 		}
 		return
 	}
 	// The name comes first: a node that lost its data takes the place of the one that had it.
 	if !s.busy && (s.named || s.pending == 0) {
-		n.enter()
+		s.enter()
 	}
 }
 
 // takeName makes the address at which this node has found itself the one that it
 // announces.
-func (n *Node) takeName(addr string) {
-	n.seek.named = true
+func (s *seeker) takeName(addr string) {
+	s.named = true
 	a, err := ParseAddr(addr)
-	if err != nil || n.cfg.NameGiven || isLoopback(a.Host) && !isLoopback(n.cfg.Announce.Host) {
+	if err != nil || s.cfg.NameGiven || isLoopback(a.Host) && !isLoopback(s.cfg.Announce.Host) {
 		return
 	}
-	n.cfg.Announce.Host, n.cfg.Announce.Port = a.Host, a.Port
+	s.cfg.Announce.Host, s.cfg.Announce.Port = a.Host, a.Port
 }
 
 func isLoopback(host string) bool {
@@ -221,8 +223,7 @@ func isLoopback(host string) bool {
 
 // enter joins the cluster that one of the nodes seen belongs to. If all have replied and
 // there is none, this node may begin one.
-func (n *Node) enter() {
-	s := &n.seek
+func (s *seeker) enter() {
 	var via []seen
 	clusters := map[string]string{}
 	for _, at := range s.seen {
@@ -234,53 +235,53 @@ func (n *Node) enter() {
 	switch {
 	case len(clusters) > 1:
 		if s.pending == 0 {
-			n.endRound(fmt.Errorf("these nodes belong to different clusters: %s", strings.Join(slices.Sorted(maps.Values(clusters)), ", ")))
+			s.endRound(fmt.Errorf("these nodes belong to different clusters: %s",
+				strings.Join(slices.Sorted(maps.Values(clusters)), ", ")))
 		}
 	case len(via) > 0:
 		s.busy = true
-		n.askToJoin(via, nil)
+		s.askToJoin(via, nil)
 	case s.pending == 0:
-		n.tryToFound()
+		s.tryToFound()
 	}
 }
 
 // askToJoin asks one member after the other for a ticket.
-func (n *Node) askToJoin(via []seen, failed error) {
+func (s *seeker) askToJoin(via []seen, failed error) {
 	if len(via) == 0 {
-		n.endRound(failed)
+		s.endRound(failed)
 		return
 	}
-	body, err := json.Marshal(n.JoinRequest(false))
+	body, err := json.Marshal(s.joinRequest(false))
 	if err != nil {
-		n.fail(err)
+		s.proc.fail(err)
 		return
 	}
-	n.cfg.Ask(via[0].addr, Join, body, func(reply []byte, err error) {
+	s.cfg.Ask(via[0].addr, Join, body, func(reply []byte, err error) {
 		var t JoinTicket
 		if err == nil {
 			err = json.Unmarshal(reply, &t)
 		}
 		if err != nil {
-			n.askToJoin(via[1:], errors.Join(failed, fmt.Errorf("%s: %w", via[0].addr, err)))
+			s.askToJoin(via[1:], errors.Join(failed, fmt.Errorf("%s: %w", via[0].addr, err)))
 			return
 		}
-		if err := n.Adopt(t); err != nil {
-			n.fail(err)
+		if err := s.founder.adopt(t); err != nil {
+			s.proc.fail(err)
 		}
-		n.seek.since = 0
-		n.endRound(nil)
+		s.since = 0
+		s.endRound(nil)
 	})
 }
 
 // endRound lets the next round begin after a while. An empty node says why it is still
 // one, unless that is normal, as while a cluster starts.
-func (n *Node) endRound(why error) {
+func (s *seeker) endRound(why error) {
 	const normal = 500 * time.Millisecond
-	s := &n.seek
 	s.busy = false
 	s.wait = min(max(seekMin, 2*s.wait), seekMax)
-	s.nextAt = n.now.Mono + s.wait/2 + time.Duration(n.cfg.Rand.Int64N(int64(s.wait)))
-	if n.Number != 0 || why == nil || n.now.Mono-s.since < normal {
+	s.nextAt = s.proc.now.Mono + s.wait/2 + time.Duration(s.cfg.Rand.Int64N(int64(s.wait)))
+	if s.id.Number != 0 || why == nil || s.proc.now.Mono-s.since < normal {
 		return
 	}
 	for _, at := range s.seen {
@@ -290,23 +291,14 @@ func (n *Node) endRound(why error) {
 	}
 	if why.Error() != s.said {
 		s.said = why.Error()
-		n.cfg.Log.Warn("can't join yet", "reason", strings.ReplaceAll(s.said, "\n", "; "))
+		s.cfg.Log.Warn("can't join yet", "reason", strings.ReplaceAll(s.said, "\n", "; "))
 	}
 }
 
-// learn notes where a peer says that it is now. Whoever is there has to prove itself in the
-// handshake.
-func (n *Node) learn(number uint64, a Addr) {
-	if p := n.peers[number]; p != nil && !p.up() && p.addr.Bus() != a.Bus() && a.BusPort != 0 {
-		n.cfg.Log.Info("a member has moved", "number", number, "from", p.addr.Bus(), "to", a.Bus())
-		n.readdress(p, a)
-	}
-}
-
-// seekTick counts how long some peer is out of reach.
-func (n *Node) seekTick() {
-	n.seek.lost++
-	if !slices.ContainsFunc(n.order, func(number uint64) bool { return !n.peers[number].up() }) {
-		n.seek.lost = 0
+// tick counts how long some peer is out of reach.
+func (s *seeker) tick() {
+	s.lost++
+	if !slices.ContainsFunc(s.peers.order, func(number uint64) bool { return !s.peers.byNumber[number].up() }) {
+		s.lost = 0
 	}
 }

@@ -34,7 +34,7 @@ func (p Places) HasEnded(number uint64) bool {
 
 // MaySettle reports whether this node leads its shard, has applied all that its last leader has, and may use what is new in settleLevel.
 func (n *Node) MaySettle() bool {
-	g := n.group(n.DataGroup())
+	g := n.groups.byID(n.DataGroup())
 	return g != nil && g.leaderReady() && n.Level() >= settleLevel
 }
 
@@ -70,7 +70,7 @@ func (n *Node) Awaits(v Move) string {
 	}
 	need, up, down := n.meta.neededFor(v), 0, []string(nil)
 	for i := range n.meta.Nodes {
-		if r := &n.meta.Nodes[i]; g.isFor(r) && n.active(r.Number) {
+		if r := &n.meta.Nodes[i]; g.isFor(r) && n.peers.active(r.Number) {
 			up++
 		} else if g.isFor(r) && slices.Contains(g.Voters, r.Number) {
 			down = append(down, r.Addr.Client())
@@ -89,7 +89,7 @@ func (n *Node) Awaits(v Move) string {
 // EnoughHave reports whether so many nodes have a database that the old shard need not keep it. It has arrived in the shard that this node
 // leads, up to an entry.
 func (n *Node) EnoughHave(v Move, index uint64) bool {
-	g := n.group(v.To)
+	g := n.groups.byID(v.To)
 	if g == nil || !g.leaderReady() || v.To != n.DataGroup() {
 		return false
 	}

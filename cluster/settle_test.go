@@ -156,7 +156,7 @@ func TestMoveGoesOnAfterAVote(t *testing.T) {
 			if waits := d.n.Awaits(v); waits != "" {
 				t.Errorf("node %d: the move of database %d %s", d.i, v.DB, waits)
 			}
-			if g := d.n.group(2); g != nil && g.isLeader() && !d.n.EnoughHave(v, g.applied) {
+			if g := d.n.groups.byID(2); g != nil && g.isLeader() && !d.n.EnoughHave(v, g.applied) {
 				t.Errorf("database %d has arrived, and its old shard keeps it", v.DB)
 			}
 		}
@@ -266,8 +266,8 @@ func TestMoveWaitsForEachNode(t *testing.T) {
 	c.run(2 * time.Second)
 	enough := func() bool {
 		for _, d := range c.nodes[3:] {
-			if d.live() && d.n.group(2).isLeader() {
-				return d.n.EnoughHave(v, d.n.group(2).applied)
+			if d.live() && d.n.groups.byID(2).isLeader() {
+				return d.n.EnoughHave(v, d.n.groups.byID(2).applied)
 			}
 		}
 		return false

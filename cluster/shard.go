@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -21,29 +20,10 @@ import (
 func (n *Node) DataGroup() uint32 { return max(n.Shard, 1) }
 
 // HasShards reports whether the cluster has more data groups than those of its creation.
-func (n *Node) HasShards() bool {
-	return n.Shard != 0 || slices.ContainsFunc(n.meta.Groups, func(g GroupRecord) bool { return g.Shard })
-}
+func (n *Node) HasShards() bool { return n.groups.hasShards() }
 
 // MetaIndex returns the index of the last entry of group 0 that this node has applied.
-func (n *Node) MetaIndex() uint64 {
-	if g := n.group(0); g != nil {
-		return g.applied
-	}
-	return 0
-}
-
-// held returns the groups that this node has.
-func (n *Node) held() []uint32 {
-	if n.Shard != 0 {
-		return []uint32{0, n.Shard}
-	}
-	ids := make([]uint32, n.Groups+1)
-	for i := range ids {
-		ids[i] = uint32(i)
-	}
-	return ids
-}
+func (n *Node) MetaIndex() uint64 { return n.groups.metaIndex() }
 
 // isFor reports whether a node is to be a member of the group.
 func (g *GroupRecord) isFor(r *NodeRecord) bool {
@@ -97,45 +77,44 @@ func (m *meta) foundShard(r *NodeRecord) error {
 }
 
 // beginShard begins this node's shard if it is the first node there. It runs once per tick.
-func (n *Node) beginShard() {
-	n.adoptEpochs()
-	g, record := n.group(n.DataGroup()), n.meta.group(n.DataGroup())
-	if g == nil || record == nil || n.fatal != nil {
+func (f *founder) beginShard() {
+	g, record := f.groups.byID(f.groups.dataID()), f.meta.group(f.groups.dataID())
+	if g == nil || record == nil || f.proc.fatal != nil {
 		return
 	}
-	n.tellEpoch(g, record)
-	if n.Shard == 0 || n.Founded || n.founding {
+	f.tellEpoch(g, record)
+	if f.id.Shard == 0 || f.id.Founded || f.founding {
 		return
 	}
 	switch {
 	case g.lead != raft.None && g.applied == 0: // it waits for the data
 	case g.applied != 0:
-		n.Founded = true
-		n.afterWrite(n.keepIdentity)
-	case n.Epochs[g.id] != record.Epoch: // the next tick sees to it
-	case record.Founder == n.Number:
-		n.afterWrite(func() { n.foundShard(g) })
-	case record.Founder == 0 && n.group(0).lead != raft.None:
-		n.founding = true
-		n.proposeMeta(metaOp{Kind: "found", NodeID: n.NodeID}, func(uint64, error) { n.founding = false })
+		f.id.Founded = true
+		f.writer.afterWrite(f.store.keepIdentity)
+	case f.id.Epochs[g.id] != record.Epoch: // the next tick sees to it
+	case record.Founder == f.id.Number:
+		f.writer.afterWrite(func() { f.foundShard(g) })
+	case record.Founder == 0 && f.groups.byID(0).lead != raft.None:
+		f.founding = true
+		f.roster.proposeMeta(metaOp{Kind: "found", NodeID: f.id.NodeID}, func(uint64, error) { f.founding = false })
 	default:
-		n.sayEmpty(g, record)
+		f.sayEmpty(g, record)
 	}
 }
 
 // foundShard makes this node the only voter of an empty group.
-func (n *Node) foundShard(g *group) {
-	if n.Founded || n.fatal != nil {
+func (f *founder) foundShard(g *group) {
+	if f.id.Founded || f.proc.fatal != nil {
 		return
 	}
-	index, term, conf := uint64(bootstrapIndex), uint64(bootstrapTerm), &pb.ConfState{Voters: []uint64{n.Number}}
-	err := n.log.Append([]wal.Update{{
+	index, term, conf := uint64(bootstrapIndex), uint64(bootstrapTerm), &pb.ConfState{Voters: []uint64{f.id.Number}}
+	err := f.store.log.Append([]wal.Update{{
 		Group: g.id, Snapshot: &pb.SnapshotMetadata{Index: &index, Term: &term, ConfState: conf},
 		HardState: &pb.HardState{Term: &term, Vote: new(uint64), Commit: &index},
 	}})
 	if err == nil {
-		n.Founded = true
-		err = n.saveIdentity() // synced: the others may have the group's entries from now on
+		f.id.Founded = true
+		err = f.store.saveIdentity() // synced: the others may have the group's entries from now on
 	}
 	if err == nil {
 		g.conf, g.confIndex, g.applied, g.appliedTerm, g.snapIndex = conf, index, index, term, index
@@ -143,15 +122,15 @@ func (n *Node) foundShard(g *group) {
 	}
 	switch {
 	case errors.Is(err, wal.ErrNoSpace):
-		n.Founded = false // the next tick tries again
+		f.id.Founded = false // the next tick tries again
 		return
 	case err != nil:
-		n.fail(fmt.Errorf("shard %d: %w", n.Shard, err))
+		f.proc.fail(fmt.Errorf("shard %d: %w", f.id.Shard, err))
 		return
 	}
-	if n.Epochs[g.id].Number > 0 {
-		n.cfg.Log.Warn("ALL DATA OF THIS SHARD IS LOST: it begins anew, empty", "shard", n.Shard)
+	if f.id.Epochs[g.id].Number > 0 {
+		f.cfg.Log.Warn("ALL DATA OF THIS SHARD IS LOST: it begins anew, empty", "shard", f.id.Shard)
 		return
 	}
-	n.cfg.Log.Info("this node has begun a shard", "shard", n.Shard)
+	f.cfg.Log.Info("this node has begun a shard", "shard", f.id.Shard)
 }

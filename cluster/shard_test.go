@@ -29,7 +29,7 @@ func newShards(t *testing.T, seed uint64) *testCluster {
 func (c *testCluster) hasVoters(group uint32, want ...uint64) bool {
 	for _, d := range c.nodes {
 		if d.live() && d.n.Number != 0 {
-			if g := d.n.group(group); g != nil && g.leaderReady() {
+			if g := d.n.groups.byID(group); g != nil && g.leaderReady() {
 				return slices.Equal(g.members(), want) && len(g.conf.GetVoters()) == len(want)
 			}
 		}
@@ -61,18 +61,18 @@ func TestShards(t *testing.T) {
 	c.run(time.Second)
 	for i, d := range c.nodes {
 		want := []string{"one", "two"}[i/3]
-		if !slices.Equal(d.sm.entries, []string{want}) || len(d.n.groups) != 2 {
-			t.Errorf("node %d has %q and %d groups", d.i, d.sm.entries, len(d.n.groups))
+		if !slices.Equal(d.sm.entries, []string{want}) || len(d.n.groups.all) != 2 {
+			t.Errorf("node %d has %q and %d groups", d.i, d.sm.entries, len(d.n.groups.all))
 		}
 	}
 	// A leader dies: its shard goes on, and the other one does not notice.
 	for i := 4; i <= 6; i++ {
-		if c.node(i).n.group(2).isLeader() {
-			term := c.node(1).n.group(1).term
+		if c.node(i).n.groups.byID(2).isLeader() {
+			term := c.node(1).n.groups.byID(1).term
 			c.kill(i)
 			c.writeTo(2, "three", 4, 5, 6)
 			c.restart(i)
-			if now := c.node(1).n.group(1).term; now != term {
+			if now := c.node(1).n.groups.byID(1).term; now != term {
 				t.Errorf("shard 1 has elected, too: term %d, then %d", term, now)
 			}
 			break
@@ -105,7 +105,7 @@ func TestShardBeginsOnce(t *testing.T) {
 	c.writeTo(2, "two", 4)
 	c.kill(4)
 	c.node(4).fs = wipedDisk()
-	c.until("its link is gone", 20*time.Second, func() bool { return !c.node(1).n.active(4) })
+	c.until("its link is gone", 20*time.Second, func() bool { return !c.node(1).n.peers.active(4) })
 	c.join(4, 1)
 	c.run(10 * time.Second)
 	if c.node(4).n.HasLeader(2) || c.node(4).n.MayServe() {

@@ -37,26 +37,26 @@ const (
 )
 
 // tookSync notes how long a sync of the log took.
-func (n *Node) tookSync(d time.Duration) {
-	p := &n.syncLatency
-	if n.now.Mono >= p.spanUntil {
+func (w *writer) tookSync(d time.Duration) {
+	p := &w.latency
+	if w.proc.now.Mono >= p.spanUntil {
 		p.worst = [2]time.Duration{0, p.worst[0]}
-		p.spanUntil = n.now.Mono + paceSpan
+		p.spanUntil = w.proc.now.Mono + paceSpan
 	}
 	weight := time.Duration(8)
-	if d < p.mean && n.now.Mono-p.tookAt > paceOld { // else, a disk with few syncs would be called slow for long
+	if d < p.mean && w.proc.now.Mono-p.tookAt > paceOld { // else, a disk with few syncs would be called slow for long
 		weight = 2
 	}
-	p.worst[0], p.tookAt = max(p.worst[0], d), n.now.Mono
+	p.worst[0], p.tookAt = max(p.worst[0], d), w.proc.now.Mono
 	p.mean += (d - p.mean) / weight
-	tick := time.Duration(n.cfg.TickMs) * time.Millisecond
+	tick := time.Duration(w.cfg.TickMs) * time.Millisecond
 	switch {
 	case !p.slow && p.mean > tick/2:
 		p.slow = true
-		n.cfg.Log.Warn("the disk is slow", "sync", p.mean, "worst", p.worstLately(), "others", n.onPeerSyncLatency())
+		w.cfg.Log.Warn("the disk is slow", "sync", p.mean, "worst", p.worstLately(), "others", w.peerLatencies())
 	case p.slow && p.mean < tick/4:
 		p.slow = false
-		n.cfg.Log.Info("the disk is quick again", "sync", p.mean)
+		w.cfg.Log.Info("the disk is quick again", "sync", p.mean)
 	}
 }
 
@@ -69,12 +69,12 @@ func (p *latency) isSlow(now time.Duration) bool {
 }
 
 // syncTime returns how long a sync takes: the mean, or the present one if that takes longer already.
-func (n *Node) syncTime() time.Duration {
-	p := &n.syncLatency
+func (w *writer) syncTime() time.Duration {
+	p := &w.latency
 	took := p.mean
 	for _, began := range [2]time.Duration{p.began, p.ahead.began} {
 		if began != 0 {
-			took = max(took, n.cfg.Clock()-began)
+			took = max(took, w.cfg.Clock()-began)
 		}
 	}
 	return took
@@ -82,63 +82,63 @@ func (n *Node) syncTime() time.Duration {
 
 func (p *latency) worstLately() time.Duration { return max(p.worst[0], p.worst[1]) }
 
-func (n *Node) onPeerSyncLatency() string {
+func (w *writer) peerLatencies() string {
 	s := ""
-	for _, number := range n.order {
-		s += fmt.Sprintf("node %d: %v ", number, n.peers[number].syncMean)
+	for _, number := range w.peers.order {
+		s += fmt.Sprintf("node %d: %v ", number, w.peers.byNumber[number].syncMean)
 	}
 	return s
 }
 
 // sync makes the log durable. On a slow disk it does so in the background, and also while another sync is under way, which may
 // hang. Then done is false, and until it has ended, nothing is written to the log.
-func (n *Node) sync() (done bool, err error) {
-	if n.cfg.BeforeSync != nil {
-		n.cfg.BeforeSync()
+func (w *writer) sync() (done bool, err error) {
+	if w.cfg.BeforeSync != nil {
+		w.cfg.BeforeSync()
 	}
-	begin := n.cfg.Clock()
-	if !n.syncLatency.slow && !n.syncing {
-		err := n.syncLog()
-		n.tookSync(n.cfg.Clock() - begin)
+	begin := w.cfg.Clock()
+	if !w.latency.slow && !w.syncing {
+		err := w.syncLog()
+		w.tookSync(w.cfg.Clock() - begin)
 		return true, err
 	}
-	n.syncInBackground(begin)
+	w.syncInBackground(begin)
 	return false, nil
 }
 
-func (n *Node) syncInBackground(begin time.Duration) {
-	run, settle := n.log.StartSync()
-	n.writing, n.syncLatency.began = true, max(begin, 1)
+func (w *writer) syncInBackground(begin time.Duration) {
+	run, settle := w.store.log.StartSync()
+	w.writing, w.latency.began = true, max(begin, 1)
 	var err error // of a function that returns nothing: a named result would be set by both goroutines
-	n.cfg.Background(func() { err = run() }, func() {
-		n.writing, n.syncLatency.began = false, 0
-		n.tookSync(n.cfg.Clock() - begin)
+	w.cfg.Background(func() { err = run() }, func() {
+		w.writing, w.latency.began = false, 0
+		w.tookSync(w.cfg.Clock() - begin)
 		if err = settle(err); err == nil {
-			n.synced()
-			err = n.storedAll()
+			w.synced()
+			err = w.storedAll()
 		}
 		if err != nil {
-			n.fail(err)
+			w.proc.fail(err)
 		}
-		n.runUnwritten()
+		w.runUnwritten()
 	})
 }
 
 // afterWrite runs f once no sync is under way in the background: what f writes to
 // the log would have to wait for it, and the whole loop with it.
-func (n *Node) afterWrite(f func()) {
-	if n.writing {
-		n.unwritten = append(n.unwritten, f)
+func (w *writer) afterWrite(f func()) {
+	if w.writing {
+		w.unwritten = append(w.unwritten, f)
 		return
 	}
 	f()
 }
 
-func (n *Node) runUnwritten() {
-	fs := n.unwritten
-	n.unwritten = nil
+func (w *writer) runUnwritten() {
+	fs := w.unwritten
+	w.unwritten = nil
 	for _, f := range fs {
-		if n.fatal == nil {
+		if w.proc.fatal == nil {
 			f()
 		}
 	}
@@ -148,29 +148,30 @@ func (n *Node) runUnwritten() {
 // this node's. It does not come back soon, since the other disk would have to be much
 // slower first. Without this, a leader whose disk hangs would stay leader: heartbeats
 // need no disk.
-func (n *Node) transferFromSlowDisk() {
-	p := &n.syncLatency
-	took, wait := n.syncTime(), uint64(paceMoveWait)
-	if !p.slow && took < paceHangs || n.ticks < p.stayUntil {
+func (w *writer) transferFromSlowDisk() {
+	p := &w.latency
+	took, wait := w.syncTime(), uint64(paceMoveWait)
+	if !p.slow && took < paceHangs || w.proc.ticks < p.stayUntil {
 		return
 	}
-	if took > time.Duration(n.cfg.ElectionTicks*n.cfg.TickMs)*time.Millisecond {
-		wait = 2 * uint64(n.cfg.ElectionTicks)
+	if took > time.Duration(w.cfg.ElectionTicks*w.cfg.TickMs)*time.Millisecond {
+		wait = 2 * uint64(w.cfg.ElectionTicks)
 	}
-	for _, g := range n.groups {
+	for _, g := range w.groups.all {
 		if !g.leaderReady() || g.isSoleVoter() || g.rn.BasicStatus().LeadTransferee != raft.None {
 			continue
 		}
 		quicker := func(v uint64) bool {
-			peer := n.peers[v]
+			peer := w.peers.byNumber[v]
 			return peer != nil && peer.syncMean > 0 && peer.syncMean*paceQuicker < took
 		}
 		if voters := g.conf.GetVoters(); countOf(voters, quicker) <= len(voters)/2 {
 			continue // the next leader could not be elected, or would be no quicker
 		}
 		if g.transferLeadershipTo(quicker) {
-			p.stayUntil = n.ticks + wait
-			n.cfg.Log.Warn("leadership goes to a node with a quicker disk", "group", g.id, "to", g.rn.BasicStatus().LeadTransferee, "sync", took, "others", n.onPeerSyncLatency())
+			p.stayUntil = w.proc.ticks + wait
+			w.cfg.Log.Warn("leadership goes to a node with a quicker disk", "group", g.id,
+				"to", g.rn.BasicStatus().LeadTransferee, "sync", took, "others", w.peerLatencies())
 		}
 	}
 }
@@ -185,17 +186,17 @@ func countOf[T any](list []T, is func(T) bool) (n int) {
 }
 
 // sendSyncLatency sends how long syncs take, after a ping.
-func (n *Node) sendSyncLatency(l *Link) {
+func (w *writer) sendSyncLatency(l *Link) {
 	b := binary.LittleEndian.AppendUint32(nil, 0)
-	b = binary.LittleEndian.AppendUint64(b, uint64(n.syncTime()/time.Microsecond))
+	b = binary.LittleEndian.AppendUint64(b, uint64(w.syncTime()/time.Microsecond))
 	waiting, full := byte(0), byte(0)
-	if n.cfg.ClientsWaiting != nil && n.cfg.ClientsWaiting() {
+	if w.cfg.ClientsWaiting != nil && w.cfg.ClientsWaiting() {
 		waiting = 1
 	}
-	if n.noSpace {
+	if w.noSpace {
 		full = 1
 	}
-	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(n.now.UnixMs)), full))
+	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(w.proc.now.UnixMs)), full))
 }
 
 func (n *Node) receivedSyncLatency(p *peer, f fields) error {
@@ -205,7 +206,7 @@ func (n *Node) receivedSyncLatency(p *peer, f fields) error {
 	}
 	p.syncMean = time.Duration(us) * time.Microsecond
 	if len(f.b) > 0 && f.u8() == 1 {
-		n.clientsWait(p)
+		n.outbox.clientsWait(p)
 	}
 	if len(f.b) >= 8 {
 		p.clock.unixMs = int64(f.u64())

@@ -107,7 +107,7 @@ func TestFailedSyncOfASlowDisk(t *testing.T) {
 	if !d.n.Status().SlowDisk {
 		t.Fatal("the disk is not slow")
 	}
-	c.until("no sync is under way", 5*time.Second, func() bool { return !d.n.writing })
+	c.until("no sync is under way", 5*time.Second, func() bool { return !d.n.writer.writing })
 	d.n.cfg.Background = func(work, done func()) {
 		work()
 		d.posts = append(d.posts, done)
@@ -128,15 +128,15 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 	c := newTestCluster(t, 133, 1, nil)
 	c.load(time.Second)
 	n := c.leader().n
-	g, before := n.groups[1], n.groups[1].snapIndex
-	n.writing = true
+	g, before := n.groups.all[1], n.groups.all[1].snapIndex
+	n.writer.writing = true
 	g.takeSnapshot()
 	c.run(100 * time.Millisecond)
-	if !g.snapTaking || g.snapIndex != before || len(n.unwritten) != 1 {
-		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapIndex, g.snapTaking, len(n.unwritten))
+	if !g.snapTaking || g.snapIndex != before || len(n.writer.unwritten) != 1 {
+		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapIndex, g.snapTaking, len(n.writer.unwritten))
 	}
-	n.writing = false
-	n.runUnwritten()
+	n.writer.writing = false
+	n.writer.runUnwritten()
 	if g.snapTaking || g.snapIndex <= before || g.snapError != nil {
 		t.Errorf("snapshot at %d, taking %v, error %v", g.snapIndex, g.snapTaking, g.snapError)
 	}

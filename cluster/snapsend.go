@@ -50,18 +50,21 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 		return // raft gets a report when that one ends
 	}
 	meta := m.GetSnapshot().GetMetadata()
-	info, ok := g.n.snaps.Find(g.id, meta.GetTerm(), meta.GetIndex())
+	info, ok := g.n.store.snaps.Find(g.id, meta.GetTerm(), meta.GetIndex())
 	if !ok || p == nil || !p.up() {
 		g.rn.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 		return
 	}
-	f, err := g.n.snaps.OpenRaw(info)
+	f, err := g.n.store.snaps.OpenRaw(info)
 	if err != nil {
 		g.n.cfg.Log.Error("cannot read a snapshot", "group", g.id, "err", err)
 		g.rn.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 		return
 	}
-	o := &outgoing{to: m.GetTo(), stream: g.n.cfg.Rand.Uint64(), index: info.Index, file: f, size: info.FileBytes, heard: g.n.ticks}
+	o := &outgoing{
+		to: m.GetTo(), stream: g.n.cfg.Rand.Uint64(), index: info.Index, file: f, size: info.FileBytes,
+		heard: g.n.proc.ticks,
+	}
 	if g.outgoing == nil {
 		g.outgoing = map[uint64]*outgoing{}
 	}
@@ -73,7 +76,7 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)
 	})
 	if err != nil {
-		g.n.fail(fmt.Errorf("group %d: encode a snapshot's head: %w", g.id, err))
+		g.n.proc.fail(fmt.Errorf("group %d: encode a snapshot's head: %w", g.id, err))
 		return
 	}
 	g.n.cfg.Log.Info("sending a snapshot", "group", g.id, "to", o.to, "index", info.Index, "bytes", o.size)
@@ -82,7 +85,7 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 
 // pumpSnapshot reads the next chunk, if the window allows it.
 func (g *group) pumpSnapshot(o *outgoing) {
-	p := g.n.peers[o.to]
+	p := g.n.peers.byNumber[o.to]
 	if o.end || o.reading || o.off == o.size || o.off-o.acked >= snapWindowBytes {
 		return
 	}
@@ -162,7 +165,7 @@ func (g *group) snapshotFrame(p *peer, t frameType, f fields) error {
 }
 
 func (g *group) snapshotAck(o *outgoing, got int64, state byte) {
-	o.heard = g.n.ticks
+	o.heard = g.n.proc.ticks
 	switch state {
 	case snapAccepted:
 		g.endSnapshot(o, raft.SnapshotFinish)
@@ -189,7 +192,7 @@ type incoming struct {
 }
 
 func (g *group) ackSnapshot(in *incoming, state byte) {
-	if p := g.n.peers[in.from]; p != nil && p.up() {
+	if p := g.n.peers.byNumber[in.from]; p != nil && p.up() {
 		b := binary.LittleEndian.AppendUint32(nil, g.id)
 		b = binary.LittleEndian.AppendUint64(b, in.stream)
 		b = binary.LittleEndian.AppendUint64(b, uint64(in.got-int64(len(in.queue))))
@@ -213,7 +216,7 @@ func (g *group) beginIncoming(p *peer, stream uint64, size int64, m *pb.Message)
 		g.dropIncoming(g.incoming)
 	}
 	var err error
-	in.rcv, err = g.n.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
+	in.rcv, err = g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
 	if err != nil {
 		g.incomingFailed(in, err)
 		return
@@ -262,7 +265,7 @@ func (g *group) restoreIncoming(in *incoming) {
 	var err error
 	g.n.cfg.Background(func() {
 		if p.info, err = in.rcv.Install(); err == nil {
-			p.restored, err = g.n.readSnapshot(p.info, g.sm)
+			p.restored, err = g.n.store.readSnapshot(p.info, g.sm)
 		}
 	}, func() {
 		in.busy = false
@@ -290,7 +293,7 @@ func (g *group) incomingFailed(in *incoming, err error) {
 	}
 	var fatal *wal.FatalError
 	if errors.As(err, &fatal) {
-		g.n.fail(err)
+		g.n.proc.fail(err)
 	}
 }
 
@@ -317,24 +320,24 @@ func (g *group) inFlightSnapshots() bool {
 // snapshotTick takes a snapshot if one is due, and gives up transfers that have stalled.
 func (g *group) snapshotTick() {
 	switch {
-	case !g.snapshotDue() || g.snapFailed != 0 && g.n.ticks-g.snapFailed < snapRetryTicks:
+	case !g.snapshotDue() || g.snapFailed != 0 && g.n.proc.ticks-g.snapFailed < snapRetryTicks:
 	case g.n.cfg.InMemory && !g.snapWanted:
 		g.forgetLog()
 	default:
 		g.takeSnapshot()
 	}
-	if in := g.incoming; in != nil && g.n.every(snapAckTicks) {
+	if in := g.incoming; in != nil && g.n.proc.every(snapAckTicks) {
 		g.ackSnapshot(in, snapProgress)
 	}
 	if g.prepared != nil && g.applied >= g.prepared.info.Index {
 		g.prepared = nil // raft did not want it
 	}
 	for _, to := range slices.Sorted(maps.Keys(g.outgoing)) {
-		if o := g.outgoing[to]; g.n.ticks-o.heard > snapStallTicks {
+		if o := g.outgoing[to]; g.n.proc.ticks-o.heard > snapStallTicks {
 			g.endSnapshot(o, raft.SnapshotFailure)
 		}
 	}
-	if g.n.every(snapRetryTicks) {
+	if g.n.proc.every(snapRetryTicks) {
 		g.dropFiles()
 		g.closeExports()
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -94,7 +93,7 @@ func (s groupStorage) Snapshot() (*pb.Snapshot, error) {
 		return nil, err
 	}
 	m := snap.GetMetadata()
-	_, ok := s.g.n.snaps.Find(s.g.id, m.GetTerm(), m.GetIndex())
+	_, ok := s.g.n.store.snaps.Find(s.g.id, m.GetTerm(), m.GetIndex())
 	isOld := m.GetIndex() < s.g.confIndex
 	s.g.snapWanted = s.g.snapWanted || !ok || isOld
 	if !ok || isOld && !s.g.isBehind() {
@@ -106,23 +105,24 @@ func (s groupStorage) Snapshot() (*pb.Snapshot, error) {
 // restoreGroup restores a state machine from the snapshot before the log's first entry.
 // In a new cluster that is its Beginning, or an empty state at entry 1, without a file.
 func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata, s restored, err error) {
-	snap, err := n.log.Storage(id).Snapshot()
+	snap, err := n.store.log.Storage(id).Snapshot()
 	if err != nil {
 		return nil, s, fmt.Errorf("group %d: %w", id, err)
 	}
 	m = snap.GetMetadata()
-	if b := n.beginnings[id]; b != nil {
+	if b := n.founder.beginnings[id]; b != nil {
 		b.Commit()
 		return m, restored{lastMs: b.UnixMs}, nil
 	}
 	if m.GetIndex() <= bootstrapIndex {
 		return m, s, nil
 	}
-	info, ok := n.snaps.Find(id, m.GetTerm(), m.GetIndex())
+	info, ok := n.store.snaps.Find(id, m.GetTerm(), m.GetIndex())
 	if !ok {
-		return nil, s, fmt.Errorf("group %d: %w", id, n.lostSnapshot(wal.SnapFile(n.cfg.Dir, id, m.GetTerm(), m.GetIndex())))
+		return nil, s, fmt.Errorf("group %d: %w", id,
+			n.store.lostSnapshot(wal.SnapFile(n.cfg.Dir, id, m.GetTerm(), m.GetIndex())))
 	}
-	s, err = n.readSnapshot(info, sm)
+	s, err = n.store.readSnapshot(info, sm)
 	if err != nil {
 		return nil, s, fmt.Errorf("group %d: restore snapshot %d: %w", id, m.GetIndex(), err)
 	}
@@ -130,32 +130,11 @@ func (n *Node) restoreGroup(id uint32, sm StateMachine) (m *pb.SnapshotMetadata,
 	return m, s, nil
 }
 
-// lostSnapshot returns why a snapshot can't be used.
-func (n *Node) lostSnapshot(file string) error {
-	for _, err := range n.damaged {
-		var d *wal.DamageError
-		if errors.As(err, &d) && d.File == file {
-			return err
-		}
-	}
-	return missingSnapshot(file)
-}
-
 // restored is a group's state from a snapshot, until the group switches to it.
 type restored struct {
 	lastMs     int64
 	unfinished []unfinished
 	commit     func() // switches the state machine
-}
-
-// readSnapshot builds a state from a file. It may run in the background.
-func (n *Node) readSnapshot(info wal.SnapInfo, sm StateMachine) (s restored, err error) {
-	r, err := n.snaps.Open(info)
-	if err != nil {
-		return s, err
-	}
-	defer r.Close()
-	return readState(r, info.Path, sm)
 }
 
 // readState builds a state from the contents of a snapshot.
@@ -222,7 +201,7 @@ func (g *group) takeSnapshot() {
 	var info wal.SnapInfo
 	g.n.cfg.Background(func() { info, err = write() }, func() {
 		state.Release()
-		g.n.afterWrite(func() {
+		g.n.writer.afterWrite(func() {
 			g.snapTaking = false
 			g.snapshotTaken(info, logBytes, err)
 		})
@@ -239,7 +218,7 @@ func (g *group) beginSnapshot() (state Snapshot, write func() (wal.SnapInfo, err
 	if state, err = g.freeze(); err != nil {
 		return nil, nil, err
 	}
-	w, err := g.n.snaps.Create(g.id, g.appliedTerm, g.applied, g.conf)
+	w, err := g.n.store.snaps.Create(g.id, g.appliedTerm, g.applied, g.conf)
 	if err != nil {
 		state.Release()
 		return nil, nil, err
@@ -267,12 +246,12 @@ func (g *group) snapshotTaken(info wal.SnapInfo, logBytes int64, err error) {
 		err = g.cutLog(info, logBytes)
 	}
 	if fatal := (*wal.FatalError)(nil); errors.As(err, &fatal) {
-		g.n.fail(err)
+		g.n.proc.fail(err)
 	}
 	if g.snapError = err; err == nil {
-		g.snapUnixMs = g.n.now.UnixMs
+		g.snapUnixMs = g.n.proc.now.UnixMs
 	} else {
-		g.snapFailed, g.snapWanted = g.n.ticks, true
+		g.snapFailed, g.snapWanted = g.n.proc.ticks, true
 		g.n.cfg.Log.Error("snapshot failed", "group", g.id, "err", err)
 	}
 	done := g.snapDone
@@ -283,7 +262,7 @@ func (g *group) snapshotTaken(info wal.SnapInfo, logBytes int64, err error) {
 }
 
 func (g *group) cutLog(info wal.SnapInfo, logBytes int64) error {
-	log := g.n.log
+	log := g.n.store.log
 	if err := log.SetSnapshot(g.id, info.Meta()); err != nil {
 		return err
 	}
@@ -293,10 +272,10 @@ func (g *group) cutLog(info wal.SnapInfo, logBytes int64) error {
 	if err := log.Compact(g.id, g.keepForBackup(g.compactTo(info.Index))); err != nil {
 		return err
 	}
-	if err := g.n.syncLog(); err != nil {
+	if err := g.n.writer.syncLog(); err != nil {
 		return err
 	}
-	return g.n.snaps.Prune(g.id, info.Index)
+	return g.n.store.snaps.Prune(g.id, info.Index)
 }
 
 // compactTo returns the last entry that the log can drop, given a snapshot.
@@ -308,7 +287,7 @@ func (g *group) compactTo(snapIndex uint64) uint64 {
 	if g.n.cfg.InMemory && g.isSoleMember() {
 		return snapIndex // a node that joins gets a snapshot
 	}
-	bytes := g.n.log.Size(g.id)
+	bytes := g.n.store.log.Size(g.id)
 	tail := min(g.n.cfg.TailEntries, tailBytes/uint64(bytes/int64(g.applied-first+1)+1))
 	if !g.isLeader() || bytes > tailPatience*g.n.cfg.SnapshotBytes {
 		return snapIndex - min(tail, snapIndex)
@@ -326,25 +305,13 @@ func (g *group) compactTo(snapIndex uint64) uint64 {
 	return to
 }
 
-// limitTail limits the entries that the log keeps in memory if there are no followers to
-// read them.
-func (n *Node) limitTail() {
-	limit := int64(aloneLogBytes)
-	for _, g := range n.groups {
-		if !g.isSoleMember() {
-			limit = math.MaxInt64
-		}
-	}
-	n.log.LimitTail(limit)
-}
-
 // forgetLog cuts a log in memory without writing a snapshot. No node restarts from one,
 // and a peer that needs one gets it then.
 func (g *group) forgetLog() {
 	index, term := g.applied, g.appliedTerm
 	info := wal.SnapInfo{Group: g.id, Term: term, Index: index, Conf: g.conf}
 	if err := g.cutLog(info, g.logBytes); err != nil {
-		g.n.fail(err)
+		g.n.proc.fail(err)
 	}
 }
 
@@ -353,25 +320,25 @@ func (g *group) dropFiles() {
 	if !g.n.cfg.InMemory || len(g.outgoing) > 0 || g.snapTaking || g.incoming != nil || g.prepared != nil {
 		return
 	}
-	if err := g.n.snaps.RemoveGroup(g.id); err != nil {
-		g.n.fail(err)
+	if err := g.n.store.snaps.RemoveGroup(g.id); err != nil {
+		g.n.proc.fail(err)
 	}
 }
 
 // Snapshots lists the snapshots of a group on this node, oldest first.
-func (n *Node) Snapshots(group uint32) []wal.SnapInfo { return n.snaps.List(group) }
+func (n *Node) Snapshots(group uint32) []wal.SnapInfo { return n.store.snaps.List(group) }
 
 // Snapshot takes a snapshot of a group, unless the newest one is up to date.
 func (n *Node) Snapshot(group uint32, done func(error)) {
-	g := n.group(group)
+	g := n.groups.byID(group)
 	switch {
 	case g == nil:
-		n.nextTurn(func() { done(ErrNotMember) })
+		n.proc.nextTurn(func() { done(ErrNotMember) })
 	case n.cfg.InMemory && g.applied > g.snapIndex:
 		g.forgetLog()
-		n.nextTurn(func() { done(nil) })
+		n.proc.nextTurn(func() { done(nil) })
 	case g.applied <= g.snapIndex && !g.snapTaking:
-		n.nextTurn(func() { done(nil) })
+		n.proc.nextTurn(func() { done(nil) })
 	default:
 		g.snapDone = append(g.snapDone, done)
 		g.takeSnapshot()
@@ -400,7 +367,7 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	g.snapIndex, g.snapBytes, g.logBytes = p.info.Index, p.info.FileBytes, 0
 	g.skipped()
 	g.confChanged()
-	if err := g.n.snaps.Prune(g.id, m.GetIndex()); err != nil {
+	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
 		g.n.cfg.Log.Error("old snapshots stay", "group", g.id, "err", err)
 	}
 	return nil

@@ -28,7 +28,7 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			for _, s := range c.net.socks { // nothing on its way survives
 				s.reset = s.reset || s.host == f.addr.Bus() || s.peer == f.addr.Bus()
 			}
-			was := f.n.groups[1].applied
+			was := f.n.groups.all[1].applied
 			k := 0
 			write := func() {
 				k++
@@ -37,24 +37,28 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			}
 			c.until("the log is cut", 30*time.Second, func() bool { write(); return l.n.Status().Groups[1].First > was+1 })
 			clear(c.net.cuts)
-			c.until("a stream begins", 20*time.Second, func() bool { write(); return f.n.groups[1].incoming != nil && f.n.groups[1].incoming.got > 1<<20 })
+			c.until("a stream begins", 20*time.Second, func() bool {
+				write()
+				return f.n.groups.all[1].incoming != nil && f.n.groups.all[1].incoming.got > 1<<20
+			})
 			for _, s := range c.net.socks {
 				if s.host == f.addr.Bus() {
 					s.reset, s.other.reset = true, true
 				}
 			}
-			c.until("the stream is given up", time.Second, func() bool { write(); return f.n.groups[1].incoming == nil })
+			c.until("the stream is given up", time.Second,
+				func() bool { write(); return f.n.groups.all[1].incoming == nil })
 			worst := time.Duration(0)
 			c.until("caught up", 30*time.Second, func() bool {
 				at := c.net.now
 				write()
 				worst = max(worst, c.net.now-at)
-				return l.n.groups[1].applied-f.n.groups[1].applied < 5
+				return l.n.groups.all[1].applied-f.n.groups.all[1].applied < 5
 			})
 			if worst > 100*time.Millisecond {
 				t.Errorf("a write took %v while a snapshot was sent", worst)
 			}
-			if f.n.groups[1].snapIndex < 100 {
+			if f.n.groups.all[1].snapIndex < 100 {
 				t.Error("no snapshot was installed")
 			}
 			c.until("settled", 5*time.Second, c.settled)
@@ -62,7 +66,7 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			if inMemory {
 				c.run(5 * time.Second)
 				for _, d := range c.nodes {
-					if got := d.n.snaps.List(1); len(got) != 0 {
+					if got := d.n.store.snaps.List(1); len(got) != 0 {
 						t.Errorf("node %d keeps %d snapshots in memory", d.i, len(got))
 					}
 				}
@@ -127,10 +131,10 @@ func (c *testCluster) fallBehind() (leader, follower *testNode) {
 func TestLostAnswerToASnapshotIsMadeUpFor(t *testing.T) {
 	c := newTestCluster(t, 62, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
-	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups[1].outgoing[f.n.Number] != nil })
-	was := f.n.groups[1].snapIndex
-	c.until("it is installed", 10*time.Second, func() bool { return f.n.groups[1].snapIndex > was })
-	if l.n.groups[1].outgoing[f.n.Number] == nil {
+	c.until("a snapshot is sent", 10*time.Second, func() bool { return l.n.groups.all[1].outgoing[f.n.Number] != nil })
+	was := f.n.groups.all[1].snapIndex
+	c.until("it is installed", 10*time.Second, func() bool { return f.n.groups.all[1].snapIndex > was })
+	if l.n.groups.all[1].outgoing[f.n.Number] == nil {
 		t.Fatal("the answer has arrived already")
 	}
 	c.breakLink(f, l)
@@ -168,11 +172,11 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 	c := newTestCluster(t, 134, 3, nil)
 	c.load(time.Second)
 	l := c.leader()
-	g := c.node(1 + l.i%3).n.groups[1]
+	g := c.node(1 + l.i%3).n.groups.all[1]
 	begin := func() bool {
 		m := &pb.Message{Type: pb.MsgSnap.Enum(), Term: new(g.term), Snapshot: &pb.Snapshot{Metadata: &pb.SnapshotMetadata{
 			Index: new(g.applied + 100), Term: new(g.term), ConfState: g.conf}}}
-		g.beginIncoming(g.n.peers[l.n.Number], 1, 1000, m)
+		g.beginIncoming(g.n.peers.byNumber[l.n.Number], 1, 1000, m)
 		defer func() { g.incoming = nil }()
 		return g.incoming != nil
 	}
@@ -190,7 +194,7 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 func TestSnapshotOfAnOldLeaderIsForgotten(t *testing.T) {
 	c := newTestCluster(t, 63, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 4<<10, 4 })
 	l, f := c.fallBehind()
-	g := f.n.groups[1]
+	g := f.n.groups.all[1]
 	c.until("all of a snapshot has arrived", 10*time.Second, func() bool { return g.incoming != nil && g.incoming.got == g.incoming.size })
 	g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: new(l.n.Number), To: new(f.n.Number), Term: new(g.term + 5)})
 	c.until("it is refused", time.Second, func() bool { return g.incoming == nil })
@@ -206,7 +210,7 @@ func TestSnapshotOfAnOldLeaderIsForgotten(t *testing.T) {
 func TestSnapshotOvertakesWaitingEntries(t *testing.T) {
 	c := newTestCluster(t, 135, 3, nil)
 	c.load(time.Second)
-	g := c.node(1 + c.leader().i%3).n.groups[1]
+	g := c.node(1 + c.leader().i%3).n.groups.all[1]
 	old, err := g.st.Entries(g.applied-3, g.applied+1, 1<<20)
 	if err != nil {
 		t.Fatal(err)
@@ -231,5 +235,8 @@ func TestFailedSnapshotIsTriedAgain(t *testing.T) {
 		t.Fatal("a snapshot was written to a full disk")
 	}
 	d.fs.SetQuota(0)
-	c.until("the snapshot is there", 10*time.Second, func() bool { g := d.n.groups[1]; return g.snapError == nil && g.snapIndex == g.applied })
+	c.until("the snapshot is there", 10*time.Second, func() bool {
+		g := d.n.groups.all[1]
+		return g.snapError == nil && g.snapIndex == g.applied
+	})
 }

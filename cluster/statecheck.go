@@ -69,7 +69,7 @@ func (e *DivergedError) Error() string {
 // stateCheckTick begins a comparison when one is due. A state that has not
 // changed since the last one is not compared again.
 func (g *group) stateCheckTick() {
-	c, now := &g.check, g.n.now.Mono
+	c, now := &g.check, g.n.proc.now.Mono
 	if c.nextAt == 0 {
 		c.nextAt = now + g.n.cfg.StateCheck
 	}
@@ -83,14 +83,14 @@ func (g *group) stateCheckTick() {
 func (g *group) beginStateCheck(at uint64) {
 	c := &g.check
 	c.at, c.hashes = at, map[uint64]stateHash{}
-	c.nextAt = g.n.now.Mono + max(g.n.cfg.StateCheck, stateCheckShare*c.report.Took)
+	c.nextAt = g.n.proc.now.Mono + max(g.n.cfg.StateCheck, stateCheckShare*c.report.Took)
 }
 
 func (g *group) sendState(hash []byte) {
 	b := binary.LittleEndian.AppendUint32(nil, g.id)
 	b = binary.LittleEndian.AppendUint64(b, g.check.at)
 	for _, number := range g.members() {
-		if p := g.n.peers[number]; p != nil && p.up() {
+		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
 			p.link.put(fState, b, hash)
 		}
 	}
@@ -128,7 +128,7 @@ func (g *group) hashState() error {
 	}
 	at := c.at
 	var sum stateHash
-	c.busy, c.began = true, g.n.now.Mono
+	c.busy, c.began = true, g.n.proc.now.Mono
 	g.n.cfg.Background(func() {
 		h := sha256.New()
 		_, err = state.WriteTo(h)
@@ -136,7 +136,7 @@ func (g *group) hashState() error {
 	}, func() {
 		state.Release()
 		c.busy = false
-		c.report.Took = g.n.now.Mono - c.began
+		c.report.Took = g.n.proc.now.Mono - c.began
 		c.nextAt = max(c.nextAt, c.began+stateCheckShare*c.report.Took)
 		if err != nil {
 			g.n.cfg.Log.Error("the state can't be hashed", "group", g.id, "err", err)
@@ -156,7 +156,7 @@ func (g *group) hashState() error {
 func (g *group) judgeState() {
 	c := &g.check
 	own, ok := c.hashes[g.n.Number]
-	if !ok || g.n.fatal != nil {
+	if !ok || g.n.proc.fatal != nil {
 		return
 	}
 	votes, silent, most := map[stateHash]int{}, 0, 0
@@ -173,9 +173,9 @@ func (g *group) judgeState() {
 	case votes[own] > len(voters)/2:
 		g.stateAgreed(own)
 	case most > len(voters)/2:
-		g.n.quarantine(&DivergedError{Group: g.id, Index: c.at, Agree: most})
+		g.n.store.quarantine(&DivergedError{Group: g.id, Index: c.at, Agree: most})
 	case most+silent <= len(voters)/2:
-		g.n.quarantine(&DivergedError{Group: g.id, Index: c.at})
+		g.n.store.quarantine(&DivergedError{Group: g.id, Index: c.at})
 	}
 }
 
@@ -218,11 +218,11 @@ func (g *group) stateReport() StateReport {
 
 // quarantine stops this node, and writes down that it must not start again from its
 // directory: its state is wrong.
-func (n *Node) quarantine(e *DivergedError) {
-	n.cfg.Log.Error("this node is quarantined: it must be refilled from the others", "reason", e)
-	n.Quarantined = e
-	if err := n.saveIdentity(); err != nil {
-		n.cfg.Log.Error("that this node is quarantined is not on its disk", "err", err)
+func (st *store) quarantine(e *DivergedError) {
+	st.cfg.Log.Error("this node is quarantined: it must be refilled from the others", "reason", e)
+	st.id.Quarantined = e
+	if err := st.saveIdentity(); err != nil {
+		st.cfg.Log.Error("that this node is quarantined is not on its disk", "err", err)
 	}
-	n.fail(e)
+	st.proc.fail(e)
 }

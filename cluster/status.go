@@ -89,13 +89,15 @@ type ReplicaStatus struct {
 func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.NodeID, Number: n.Number, ClusterID: n.ClusterID, Announce: n.cfg.Announce, Level: n.Level(),
-		Log: n.log.Stats(), Joining: n.Number == 0, NoSpace: n.noSpace, Ready: len(n.groups) > 0,
-		SyncMean: n.syncLatency.mean, SyncWorst: n.syncLatency.worstLately(), SlowDisk: n.syncLatency.isSlow(n.now.Mono), Clocks: n.clockStatus(), Files: n.lostFiles(), Stopping: n.ending || n.stopping, Asides: n.Aside,
+		Log: n.store.log.Stats(), Joining: n.Number == 0, NoSpace: n.writer.noSpace, Ready: len(n.groups.all) > 0,
+		SyncMean: n.writer.latency.mean, SyncWorst: n.writer.latency.worstLately(),
+		SlowDisk: n.writer.latency.isSlow(n.proc.now.Mono), Clocks: n.clocks.status(), Files: n.writer.lostFiles(),
+		Stopping: n.readiness.ending || n.proc.stopping, Asides: n.Aside,
 	}
 	for i := range n.meta.Nodes {
 		s.Members = append(s.Members, n.memberStatus(&n.meta.Nodes[i]))
 	}
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		gs := g.status()
 		s.Groups = append(s.Groups, gs)
 		s.Removed = s.Removed || g.removed
@@ -105,12 +107,15 @@ func (n *Node) Status() Status {
 }
 
 func (n *Node) memberStatus(r *NodeRecord) MemberStatus {
-	m := MemberStatus{ID: r.ID, Number: r.Number, Addr: r.Addr, NonVoter: r.NonVoter, Level: r.Level, Memory: r.Memory, Zone: r.Zone, Active: n.active(r.Number), SyncMean: n.syncLatency.mean}
+	m := MemberStatus{
+		ID: r.ID, Number: r.Number, Addr: r.Addr, NonVoter: r.NonVoter, Level: r.Level, Memory: r.Memory, Zone: r.Zone,
+		Active: n.peers.active(r.Number), SyncMean: n.writer.latency.mean,
+	}
 	if r.Number == n.Number {
 		_, m.Leads = n.Leads(n.DataGroup())
 	}
-	if p := n.peers[r.Number]; p != nil {
-		m.SyncMean, m.Trouble, m.NoSpace = p.syncMean, n.peerTrouble(p), p.noSpace
+	if p := n.peers.byNumber[r.Number]; p != nil {
+		m.SyncMean, m.Trouble, m.NoSpace = p.syncMean, n.troubles.ofPeer(p), p.noSpace
 		if p.up() {
 			m.Serves, m.Since, m.Leads = p.phase == ready, p.link.born, p.leads
 		}
@@ -120,7 +125,7 @@ func (n *Node) memberStatus(r *NodeRecord) MemberStatus {
 
 // Leads reports whether this node leads a group, and the group's term.
 func (n *Node) Leads(group uint32) (term uint64, leads bool) {
-	if g := n.group(group); g != nil {
+	if g := n.groups.byID(group); g != nil {
 		return g.term, g.isLeader()
 	}
 	return 0, false
@@ -128,7 +133,7 @@ func (n *Node) Leads(group uint32) (term uint64, leads bool) {
 
 // Leader returns the number of a group's leader, 0 if this node knows none.
 func (n *Node) Leader(group uint32) uint64 {
-	if g := n.group(group); g != nil && !g.removed {
+	if g := n.groups.byID(group); g != nil && !g.removed {
 		return g.lead
 	}
 	return 0
@@ -159,13 +164,17 @@ func (g *group) status() GroupStatus {
 	}
 	st := g.rn.Status()
 	for _, number := range g.members() {
-		r := ReplicaStatus{Number: number, Voter: slices.Contains(g.conf.GetVoters(), number), Leaves: slices.Contains(g.conf.GetVotersOutgoing(), number), Active: g.n.active(number), Other: slices.Contains(g.others, number)}
+		r := ReplicaStatus{
+			Number: number, Voter: slices.Contains(g.conf.GetVoters(), number),
+			Leaves: slices.Contains(g.conf.GetVotersOutgoing(), number), Active: g.n.peers.active(number),
+			Other: slices.Contains(g.others, number),
+		}
 		if m := g.n.meta.byNumber(number); m != nil {
 			r.ID, r.Addr = m.ID, m.Addr
 		}
 		r.Joins = !r.Voter && slices.Contains(g.n.meta.wanted(g.id), number)
-		if p := g.n.peers[number]; p != nil && p.up() {
-			r.Silent = g.n.ticks-p.heardTick > 2*silentTicks
+		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
+			r.Silent = g.n.proc.ticks-p.heardTick > 2*silentTicks
 		}
 		if pr, ok := st.Progress[number]; ok {
 			if g.isDirect {
@@ -197,10 +206,4 @@ func (g *group) members() []uint64 {
 	ms := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing(), g.conf.GetLearners(), g.conf.GetLearnersNext())
 	slices.Sort(ms)
 	return slices.Compact(ms)
-}
-
-// active reports whether the node is this one, or a peer that this node has a link to.
-func (n *Node) active(number uint64) bool {
-	p := n.peers[number]
-	return number == n.Number || p != nil && p.up()
 }

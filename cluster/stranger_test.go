@@ -25,11 +25,11 @@ func TestUnauthenticatedLinksLeaveRoomForMembers(t *testing.T) {
 		idle(20)
 		return c.settled()
 	})
-	if first[0].state != linkClosed || len(l.n.unauthenticated) > unauthenticatedMax {
-		t.Fatalf("%d connections of strangers are held", len(l.n.unauthenticated))
+	if first[0].state != linkClosed || len(l.n.transport.unauthenticated) > unauthenticatedMax {
+		t.Fatalf("%d connections of strangers are held", len(l.n.transport.unauthenticated))
 	}
 	c.run(2 * handshakeTicks * 50 * time.Millisecond)
-	if n := len(l.n.unauthenticated); n != 0 {
+	if n := len(l.n.transport.unauthenticated); n != 0 {
 		t.Fatalf("%d strangers are still there", n)
 	}
 }

@@ -340,7 +340,7 @@ func (c *testCluster) settled() bool {
 	if l == nil {
 		return false
 	}
-	for _, g := range l.n.groups {
+	for _, g := range l.n.groups.all {
 		want := l.n.meta.wanted(g.id)
 		if len(g.conf.GetVoters()) != len(want) || len(g.conf.GetVotersOutgoing()) > 0 || len(g.members()) != len(l.n.meta.Nodes) {
 			return false

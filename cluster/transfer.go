@@ -16,14 +16,15 @@ func (g *group) transferLeadership() bool {
 // reports whether there is one. Raft gives up a transfer after an election timeout.
 // The next call then tries another voter, since the first may be about to stop.
 func (g *group) transferLeadershipTo(ok func(uint64) bool) bool {
-	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ok(to) && g.n.active(to) {
+	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ok(to) && g.n.peers.active(to) {
 		return true // under way
 	}
 	progress := g.rn.Status().Progress
 	var best, match uint64
 	for _, v := range g.conf.GetVoters() {
 		pr := progress[v]
-		if v == g.n.Number || !ok(v) || !g.n.hasRightClock(v) || pr.State != tracker.StateReplicate || !g.n.active(v) {
+		if v == g.n.Number || !ok(v) || !g.n.clocks.isRight(v) || pr.State != tracker.StateReplicate ||
+			!g.n.peers.active(v) {
 			continue
 		}
 		if best == 0 || best == g.handedTo || v != g.handedTo && pr.Match >= match {
@@ -50,8 +51,8 @@ type transfer struct {
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
 // is empty. done gets nil once that node leads.
 func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
-	g := n.group(group)
-	fail := func(err error) { n.nextTurn(func() { done(err) }) }
+	g := n.groups.byID(group)
+	fail := func(err error) { n.proc.nextTurn(func() { done(err) }) }
 	if g == nil || g.removed {
 		fail(ErrNotMember)
 		return
@@ -87,7 +88,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	} else {
 		g.rn.TransferLeader(to)
 	}
-	g.transfer.to, g.transfer.done, g.transfer.until = to, done, n.ticks+2*uint64(n.cfg.ElectionTicks)
+	g.transfer.to, g.transfer.done, g.transfer.until = to, done, n.proc.ticks+2*uint64(n.cfg.ElectionTicks)
 }
 
 func (g *group) transferTick() {
@@ -96,7 +97,7 @@ func (g *group) transferTick() {
 		return
 	}
 	there := g.lead != raft.None && (g.lead == t.to || t.to == 0 && g.lead != g.n.Number)
-	if !there && g.n.ticks < t.until {
+	if !there && g.n.proc.ticks < t.until {
 		return
 	}
 	done := t.done
@@ -111,13 +112,13 @@ func (g *group) transferTick() {
 // Shutdown prepares the end of the process: the node gives leadership away and
 // takes no more of it. It serves its clients until it is closed.
 func (n *Node) Shutdown() {
-	n.stopping = true
-	n.transferAllLeadership()
+	n.proc.stopping = true
+	n.groups.transferAllLeadership()
 }
 
 // transferAllLeadership gives away the leadership of each group with other voters.
-func (n *Node) transferAllLeadership() {
-	for _, g := range n.groups {
+func (rs *replicas) transferAllLeadership() {
+	for _, g := range rs.all {
 		if !g.isLeader() || g.isSoleVoter() {
 			continue
 		}
@@ -128,10 +129,10 @@ func (n *Node) transferAllLeadership() {
 // LeadershipTransferred reports whether, after Shutdown, this node leads no group
 // that another voter could lead.
 func (n *Node) LeadershipTransferred() bool {
-	for _, g := range n.groups {
+	for _, g := range n.groups.all {
 		if g.isLeader() && !g.isSoleVoter() {
 			return false
 		}
 	}
-	return n.stopping
+	return n.proc.stopping
 }

@@ -21,14 +21,14 @@ func TestProbesDoNotPileUpOnALink(t *testing.T) {
 	c.net.cut(f.addr.Bus(), next.addr.Bus())
 	l.n.Transfer(1, next.n.NodeID, func(error) {})
 	c.until("the other leads", 5*time.Second, func() bool { return c.leader() == next })
-	g, link := next.n.groups[1], next.n.peers[f.n.Number].link
+	g, link := next.n.groups.all[1], next.n.peers.byNumber[f.n.Number].link
 	if !g.probing(f.n.Number) {
 		t.Fatal("a new leader knows already where a silent follower is")
 	}
 	guess := func() int {
 		before := link.unsent
 		index := g.commit
-		next.n.sendRaft(g, &pb.Message{
+		next.n.outbox.sendRaft(g, &pb.Message{
 			Type: pb.MsgApp.Enum(), From: &next.n.Number, To: &f.n.Number, Term: &g.term, Index: &index, LogTerm: &g.term, Commit: &index,
 			Entries: []*pb.Entry{{Data: make([]byte, 100<<10)}},
 		})
@@ -46,9 +46,9 @@ func TestProbesDoNotPileUpOnALink(t *testing.T) {
 func TestAppendsThatWaitAreNotRepeated(t *testing.T) {
 	c := newTestCluster(t, 47, 3, nil)
 	l := c.leader()
-	g := l.n.groups[1]
+	g := l.n.groups.all[1]
 	to := uint64(l.i%3 + 1)
-	link := l.n.peers[to].link
+	link := l.n.peers.byNumber[to].link
 	link.blocked = true
 	app := func(index uint64) *pb.Message {
 		term := g.term
@@ -58,15 +58,15 @@ func TestAppendsThatWaitAreNotRepeated(t *testing.T) {
 		}
 	}
 	at := g.commit
-	l.n.sendRaft(g, app(at))
+	l.n.outbox.sendRaft(g, app(at))
 	once := link.unsent
 	for range 10 {
-		l.n.sendRaft(g, app(at))
+		l.n.outbox.sendRaft(g, app(at))
 	}
 	if link.unsent != once || once < 100<<10 {
 		t.Errorf("%d bytes wait after one append, %d after eleven", once, link.unsent)
 	}
-	if l.n.sendRaft(g, app(at+1)); link.unsent < 2*once {
+	if l.n.outbox.sendRaft(g, app(at+1)); link.unsent < 2*once {
 		t.Errorf("%d bytes wait: the next entry was left out", link.unsent)
 	}
 }
@@ -78,13 +78,14 @@ func TestOldAddressesInTheLog(t *testing.T) {
 	for i := range n.meta.Nodes {
 		n.meta.Nodes[i].Addr.Host = "gone"
 	}
-	n.setPeers()
-	for _, p := range n.peers {
+	n.peers.update()
+	for _, p := range n.peers.byNumber {
 		if p.up() || p.addr.Host != "gone" {
 			t.Fatalf("node %d: %+v", p.number, p)
 		}
 	}
-	c.until("links to where the members are", 5*time.Second, func() bool { return n.peers[2].up() && n.peers[3].up() })
+	c.until("links to where the members are", 5*time.Second,
+		func() bool { return n.peers.byNumber[2].up() && n.peers.byNumber[3].up() })
 }
 
 // After an election, a node may still get a question about the log's end that is for the leader.
@@ -98,17 +99,17 @@ func TestReadAtAFormerLeader(t *testing.T) {
 		}
 	}
 	from, to := others[0].n, others[1].n
-	link := to.peers[leader.n.Number].link
+	link := to.peers.byNumber[leader.n.Number].link
 	m := &pb.Message{Type: pb.MsgReadIndex.Enum(), From: &from.Number, To: &to.Number, Entries: []*pb.Entry{{Data: make([]byte, 16)}}}
 	b, err := proto.Marshal(m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := to.received(to.peers[from.Number], fRaft, append([]byte{1, 0, 0, 0}, b...)); err != nil {
+	if err := to.onMessage(to.peers.byNumber[from.Number], fRaft, append([]byte{1, 0, 0, 0}, b...)); err != nil {
 		t.Fatal(err)
 	}
 	c.run(time.Second)
-	if to.peers[leader.n.Number].link != link {
+	if to.peers.byNumber[leader.n.Number].link != link {
 		t.Error("the link to the leader was closed")
 	}
 }
@@ -119,7 +120,7 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c.until("the cluster settles", 10*time.Second, c.settled)
 	from, to := c.node(1), c.node(2)
 	links := func() (of []*Link) {
-		for _, l := range inOrder(to.n.inbound) {
+		for _, l := range inOrder(to.n.peers.inbound) {
 			if l.peer.number == from.n.Number {
 				of = append(of, l)
 			}
@@ -144,14 +145,14 @@ func TestHandshakeOfFirstVersion(t *testing.T) {
 	c := newTestCluster(t, 331, 3, nil)
 	n, old := c.node(1).n, c.node(2).n.Number
 	c.kill(2)
-	l := &Link{n: n, state: linkAuth, nonces: []byte("nonces")}
+	l := &Link{t: &n.transport, state: linkAuth, nonces: []byte("nonces")}
 	ids := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, old), n.Number), 7)
 	address := []byte(`{"host":"n2"}`)
-	payload := slices.Concat(ids, n.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
+	payload := slices.Concat(ids, n.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
 	if err := l.verify(payload); !errors.Is(err, errUnsigned) {
 		t.Fatalf("%v", err)
 	}
-	dialled := &Link{n: n, isDialled: true, state: linkWelcome, peer: n.peers[old]}
+	dialled := &Link{t: &n.transport, isDialled: true, state: linkWelcome, peer: n.peers.byNumber[old]}
 	dialled.noteFailure(nil)
 	if got := dialled.peer.failure; !errors.Is(got, errUnsigned) {
 		t.Errorf("%v", got)

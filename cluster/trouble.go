@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -12,8 +11,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
-
-	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // The log says what keeps a node from its work: one line when the trouble has lasted for
@@ -36,138 +33,117 @@ type trouble struct {
 }
 
 // lasts notes that there is trouble, and reports whether the log is to know the reason.
-func (t *trouble) lasts(n *Node, reason string) bool {
+func (t *trouble) lasts(p *process, tickMs int, reason string) bool {
 	if t.ticks == 0 {
-		t.ticks, t.began = max(n.ticks, 1), n.now.Mono
+		t.ticks, t.began = max(p.ticks, 1), p.now.Mono
 	}
-	switch silent := n.now.Mono - t.saidAt; {
-	case time.Duration(n.ticks-t.ticks)*time.Duration(n.cfg.TickMs)*time.Millisecond < troubleAfter:
+	switch silent := p.now.Mono - t.saidAt; {
+	case time.Duration(p.ticks-t.ticks)*time.Duration(tickMs)*time.Millisecond < troubleAfter:
 		return false
 	case t.reason != "" && (silent < troubleAgain || reason == t.reason && silent < troubleRemind):
 		return false
 	}
-	t.reason, t.saidAt = reason, n.now.Mono
+	t.reason, t.saidAt = reason, p.now.Mono
 	return true
 }
 
 // ends notes that all is well, and returns how long it was not, if the log knows of it.
-func (t *trouble) ends(n *Node) (took time.Duration, logged bool) {
+func (t *trouble) ends(p *process) (took time.Duration, logged bool) {
 	was := *t
 	*t = trouble{}
-	return (n.now.Mono - was.began).Round(time.Millisecond), was.reason != ""
+	return (p.now.Mono - was.began).Round(time.Millisecond), was.reason != ""
 }
 
-// lostFiles says what has happened to the files of the log, once this node takes no writes for that reason.
-func (n *Node) lostFiles() string {
-	if !n.noSpace {
-		return ""
-	}
-	return n.filesTrouble()
+// troubles logs what keeps this node from its work.
+type troubles struct {
+	outcast    trouble // this node was removed from the cluster
+	leaderless trouble
+
+	cfg    *Config
+	id     *identity
+	proc   *process
+	groups *replicas
+	peers  *peers
 }
 
-// filesTrouble says what has happened to the files of the log; "": nothing.
-func (n *Node) filesTrouble() string {
-	if disk, ok := n.cfg.FS.(wal.Named); ok && !n.cfg.InMemory {
-		return disk.Trouble()
-	}
-	return ""
-}
-
-// checkFiles has this node take no writes while its files can't be found by their names: what it wrote would be gone at the next start. As
-// with a full disk, others lead, reads go on, and so does all the rest when the files are back.
-func (n *Node) checkFiles() {
-	what := n.filesTrouble()
-	if what == "" {
+// tick runs once per tick.
+func (ts *troubles) tick() {
+	if ts.proc.stopping {
 		return
 	}
-	if !n.noSpace {
-		n.cfg.Log.Error("what this node writes would be lost: do not stop it before foxtail status says that others have the data", "because", what)
-	}
-	n.setNoSpace(true)
-}
-
-// refusal says why this node takes no writes.
-func (n *Node) refusal() string {
-	return cmp.Or(n.lostFiles(), "the disk is full")
-}
-
-// logTrouble runs once per tick.
-func (n *Node) logTrouble() {
-	n.checkFiles()
-	if n.stopping {
-		return
-	}
-	if n.removedAnywhere() {
-		if n.outcast.reason == "" && n.outcast.lasts(n, "removed") {
-			n.cfg.Log.Error("this node was removed from its cluster, and serves nothing. To join again it has to be a new node: "+n.startAnew(), "node", n.NodeID)
+	if ts.groups.removedAnywhere() {
+		if ts.outcast.reason == "" && ts.outcast.lasts(ts.proc, ts.cfg.TickMs, "removed") {
+			ts.cfg.Log.Error("this node was removed from its cluster, and serves nothing. "+
+				"To join again it has to be a new node: "+startAnew(ts.cfg), "node", ts.id.NodeID)
 		}
 		return
 	}
-	for _, number := range n.order {
-		n.logPeer(n.peers[number])
+	for _, number := range ts.peers.order {
+		ts.logPeer(ts.peers.byNumber[number])
 	}
-	for _, g := range n.groups {
+	for _, g := range ts.groups.all {
 		if g.lead == raft.None {
-			if missing := n.missingVoters(g); n.leaderless.lasts(n, missing) {
-				n.cfg.Log.Warn("no leader: reads and writes wait", "for", (n.now.Mono - n.leaderless.began).Round(time.Millisecond), "because", missing)
+			if missing := ts.missingVoters(g); ts.leaderless.lasts(ts.proc, ts.cfg.TickMs, missing) {
+				ts.cfg.Log.Warn("no leader: reads and writes wait",
+					"for", (ts.proc.now.Mono - ts.leaderless.began).Round(time.Millisecond), "because", missing)
 			}
 			return
 		}
 	}
-	if took, logged := n.leaderless.ends(n); logged {
-		n.cfg.Log.Info("there is a leader again", "after", took)
+	if took, logged := ts.leaderless.ends(ts.proc); logged {
+		ts.cfg.Log.Info("there is a leader again", "after", took)
 	}
 }
 
 // startAnew says how a node without a place in its cluster gets one.
-func (n *Node) startAnew() string {
-	if n.cfg.InMemory {
+func startAnew(cfg *Config) string {
+	if cfg.InMemory {
 		return "restart it with --join"
 	}
-	return "stop it, remove its directory " + n.cfg.Dir + " or set it aside, and start it with --join"
+	return "stop it, remove its directory " + cfg.Dir + " or set it aside, and start it with --join"
 }
 
-func (n *Node) logPeer(p *peer) {
-	reason := n.peerTrouble(p)
+func (ts *troubles) logPeer(p *peer) {
+	reason := ts.ofPeer(p)
 	if reason == "" {
-		if took, logged := p.trouble.ends(n); logged {
-			n.cfg.Log.Info("a node is back", "node", p.number, "address", p.addr.Bus(), "after", took)
+		if took, logged := p.trouble.ends(ts.proc); logged {
+			ts.cfg.Log.Info("a node is back", "node", p.number, "address", p.addr.Bus(), "after", took)
 		}
 		return
 	}
-	if !p.trouble.lasts(n, reason) {
+	if !p.trouble.lasts(ts.proc, ts.cfg.TickMs, reason) {
 		return
 	}
-	log := n.cfg.Log.Warn
+	log := ts.cfg.Log.Warn
 	if p.link == nil && passes(p.failure) {
-		log = n.cfg.Log.Info // it may just be restarting
+		log = ts.cfg.Log.Info // it may just be restarting
 	}
 	log("can't reach a node", "node", p.number, "address", p.addr.Bus(), "because", reason)
 }
 
-// peerTrouble returns why p and this node can't speak to each other, or nothing.
-func (n *Node) peerTrouble(p *peer) string {
+// ofPeer returns why p and this node can't speak to each other, or nothing.
+func (ts *troubles) ofPeer(p *peer) string {
 	switch {
 	case !p.up() && p.failure != nil:
 		return why(p.failure)
-	case !p.up() || n.ticks-p.link.heard > silentTicks:
+	case !p.up() || ts.proc.ticks-p.link.heard > silentTicks:
 		return "it does not reply"
 	}
-	for l := range n.inbound {
+	for l := range ts.peers.inbound {
 		if l.peer == p {
 			return ""
 		}
 	}
-	return "it has no link to this node: it may not reach " + n.cfg.Announce.Bus()
+	return "it has no link to this node: it may not reach " + ts.cfg.Announce.Bus()
 }
 
 // missingVoters says what keeps a group from electing a leader.
-func (n *Node) missingVoters(g *group) string {
+func (ts *troubles) missingVoters(g *group) string {
 	var missing []string
 	voters := g.conf.GetVoters()
 	for _, v := range voters {
-		if p := n.peers[v]; p != nil && n.peerTrouble(p) != "" {
-			missing = append(missing, fmt.Sprintf("node %d at %s: %s", v, p.addr.Bus(), n.peerTrouble(p)))
+		if p := ts.peers.byNumber[v]; p != nil && ts.ofPeer(p) != "" {
+			missing = append(missing, fmt.Sprintf("node %d at %s: %s", v, p.addr.Bus(), ts.ofPeer(p)))
 		}
 	}
 	switch have := len(voters) - len(missing); {
@@ -192,7 +168,8 @@ func (l *Link) noteFailure(err error) {
 	case l.state == linkWelcome && l.peer.isUnsigned:
 		l.peer.failure = errUnsigned
 	case l.state == linkWelcome:
-		l.peer.failure = errors.New("it belongs to another cluster. If that went on without this node: " + l.n.startAnew())
+		l.peer.failure = errors.New("it belongs to another cluster. " +
+			"If that went on without this node: " + startAnew(l.t.cfg))
 	}
 }
 

@@ -18,46 +18,47 @@ const aboveLevel = 3
 const unlistedTicks = 5 * pingTicks
 
 // tellUnlisted tells a peer that group 0 does not know it, if this node knows all of that.
-func (n *Node) tellUnlisted(p *peer) {
-	if n.group(0).isLevel() && n.meta.byNumber(p.number) == nil && !n.meta.isRemoved(p.number) {
+func (ls *losses) tellUnlisted(p *peer) {
+	if ls.groups.byID(0).isLevel() && ls.meta.byNumber(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
 }
 
 // onUnlisted notes that a peer does not know this node. Only a majority of those that decided in this node's history can have gone back to
 // before it: a single one just has an old disk.
-func (n *Node) onUnlisted(p *peer) {
-	p.deniedAt = n.ticks
-	g := n.group(0)
+func (ls *losses) onUnlisted(p *peer) {
+	p.deniedAt = ls.proc.ticks
+	g := ls.groups.byID(0)
 	voters := g.conf.GetVoters()
 	if len(voters) == 0 { // it never got anything
-		voters = slices.Collect(maps.Keys(n.Peers))
+		voters = slices.Collect(maps.Keys(ls.id.Peers))
 	}
 	deny := 0
 	for _, v := range voters {
-		if o := n.peers[v]; o != nil && o.deniedAt != 0 && n.ticks-o.deniedAt <= 2*pingTicks {
+		if o := ls.peers.byNumber[v]; o != nil && o.deniedAt != 0 && ls.proc.ticks-o.deniedAt <= 2*pingTicks {
 			deny++
 		}
 	}
 	switch {
 	case g.lead != raft.None || deny <= len(voters)/2:
-		n.unlistedAt = 0
-	case n.unlistedAt == 0:
-		n.unlistedAt = n.ticks
-	case n.ticks-n.unlistedAt > unlistedTicks:
-		n.quarantine(&DivergedError{Group: n.DataGroup(), Index: n.group(n.DataGroup()).lastWritten(), Replaced: true})
+		ls.unlistedAt = 0
+	case ls.unlistedAt == 0:
+		ls.unlistedAt = ls.proc.ticks
+	case ls.proc.ticks-ls.unlistedAt > unlistedTicks:
+		data := ls.groups.byID(ls.groups.dataID())
+		ls.store.quarantine(&DivergedError{Group: data.id, Index: data.lastWritten(), Replaced: true})
 	}
 }
 
 // highestNumber returns the highest number that this node knows any member to have had. No new one may get it: group 0 may be from before, and a
 // group of data from after that member's admission.
-func (n *Node) highestNumber() (highest uint64) {
-	for _, g := range n.groups {
+func (ro *roster) highestNumber() (highest uint64) {
+	for _, g := range ro.groups.all {
 		for _, number := range g.members() {
 			highest = max(highest, number)
 		}
 	}
-	for number := range n.peers {
+	for number := range ro.peers.byNumber {
 		highest = max(highest, number)
 	}
 	return highest

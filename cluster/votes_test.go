@@ -66,7 +66,7 @@ func TestVotesMoveWithTheProgram(t *testing.T) {
 		c.join(i, 1)
 	}
 	c.until("all shards have three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) && c.hasVoters(3, 7, 8, 9) })
-	voters := func() []uint64 { return c.node(1).n.group(0).conf.GetVoters() }
+	voters := func() []uint64 { return c.node(1).n.groups.byID(0).conf.GetVoters() }
 	if got := voters(); !slices.Equal(got, []uint64{1, 2, 3, 4, 5}) {
 		t.Fatalf("nodes %v vote", got)
 	}

@@ -13,13 +13,13 @@ import "slices"
 const yieldTicks = 20
 
 // mustYield reports whether this node is to give its votes up.
-func (n *Node) mustYield() bool {
-	if !n.ending || !n.cfg.InMemory || n.ticks <= n.endingTick+1 {
+func (r *readiness) mustYield() bool {
+	if !r.ending || !r.cfg.InMemory || r.proc.ticks <= r.endingTick+1 {
 		return false
 	}
-	return slices.ContainsFunc(n.groups, func(g *group) bool {
+	return slices.ContainsFunc(r.groups.all, func(g *group) bool {
 		_, coming, _ := g.otherVoters()
-		return g.hasToYield() && (coming == 0 || n.ticks > n.endingTick+yieldTicks)
+		return g.hasToYield() && (coming == 0 || r.proc.ticks > r.endingTick+yieldTicks)
 	})
 }
 
@@ -30,26 +30,26 @@ func (g *group) hasToYield() bool {
 	}
 	able, _, _ := g.otherVoters()
 	return able <= len(g.conf.GetVoters())/2 && slices.ContainsFunc(g.members(), func(v uint64) bool {
-		p := g.n.peers[v]
+		p := g.n.peers.byNumber[v]
 		return p != nil && p.up() && p.phase < stopping
 	})
 }
 
-func (n *Node) isYielding(number uint64) bool {
-	p := n.peers[number]
-	return number == n.Number && n.yields || p != nil && p.up() && p.phase == yielding
+func (r *readiness) isYielding(number uint64) bool {
+	p := r.peers.byNumber[number]
+	return number == r.id.Number && r.yields || p != nil && p.up() && p.phase == yielding
 }
 
 // voters returns the voters that the group should have now. They are those that group 0 wants, unless one of them gives its vote up:
 // then they are those that are left, or else another member that has everything.
 func (g *group) voters() []uint64 {
 	want := g.n.meta.wanted(g.id)
-	if !slices.ContainsFunc(want, g.n.isYielding) {
+	if !slices.ContainsFunc(want, g.n.readiness.isYielding) {
 		return want
 	}
 	progress := g.rn.Status().Progress
 	stays := func(v uint64) bool {
-		return !g.n.isYielding(v) && (v == g.n.Number || g.n.active(v) && g.caughtUp(progress[v]))
+		return !g.n.readiness.isYielding(v) && (v == g.n.Number || g.n.peers.active(v) && g.caughtUp(progress[v]))
 	}
 	var left []uint64
 	for _, v := range want {
@@ -61,41 +61,4 @@ func (g *group) voters() []uint64 {
 		left = append(left, g.members()[i])
 	}
 	return left
-}
-
-// afterVotes returns what waits until this node knows that no group counts a node's vote any more, and then calls done: whoever took the
-// vote away may end the node at once. It does not wait for longer than HoldMs, as others may have to get their votes first.
-func (n *Node) afterVotes(nodeID string, done func(error)) func(error) {
-	r := n.meta.byID(nodeID)
-	if r == nil || r.Number == n.Number {
-		return done
-	}
-	number, until := r.Number, n.ticks+uint64(n.cfg.HoldMs/n.cfg.TickMs)
-	var look func()
-	look = func() {
-		votes := slices.ContainsFunc(n.groups, func(g *group) bool {
-			return slices.Contains(g.conf.GetVoters(), number) || slices.Contains(g.conf.GetVotersOutgoing(), number)
-		})
-		if votes && n.ticks < until && n.fatal == nil {
-			n.votesGo = append(n.votesGo, look)
-			return
-		}
-		done(nil)
-	}
-	return func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		look()
-	}
-}
-
-// lookForVotes runs what afterVotes has left waiting.
-func (n *Node) lookForVotes() {
-	waiting := n.votesGo
-	n.votesGo = nil
-	for _, look := range waiting {
-		look()
-	}
 }

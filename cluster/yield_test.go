@@ -19,7 +19,8 @@ func (c *testCluster) restartInMemory(i int) {
 		via = via%len(c.nodes) + 1
 	}
 	c.until("the address is free, and there is a leader", 5*time.Second, func() bool {
-		return c.leader() != nil && !slices.ContainsFunc(c.nodes, func(o *testNode) bool { return o.n != nil && o.n.active(d.number) })
+		return c.leader() != nil && !slices.ContainsFunc(c.nodes,
+			func(o *testNode) bool { return o.n != nil && o.n.peers.active(d.number) })
 	})
 	c.join(i, via)
 	c.until(fmt.Sprintf("node %d serves", i), 10*time.Second, func() bool { return d.n.MayServe() })

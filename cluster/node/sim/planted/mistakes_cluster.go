@@ -23,7 +23,7 @@ var inCluster = []Mistake{
 		{"cluster", "group.skipped", `g.failWhere(`, `return; g.failWhere(`},
 	}},
 	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
-		{"cluster", "group.takeLocal", `if h.incarnation != g.n.incarnation {`, `if false {`},
+		{"cluster", "group.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
 	}},
 	{"unknown-as-failed", true, "reported as not applied|surely not applied", []change{
 		{"cluster", "group.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
@@ -53,7 +53,7 @@ var inCluster = []Mistake{
 			{"cluster", "group.step", `first > 0 {`, `first > 0 && false {`},
 		}},
 	{"everysec-durable-unnoticed", true, "all that is written is durable", []change{
-		{"cluster", "Node.syncSometimes", `max(g.durable, g.syncingUpTo)`, `g.durable`},
+		{"cluster", "writer.syncSometimes", `max(g.durable, g.syncingUpTo)`, `g.durable`},
 	}},
 
 	// Large batches, in fragments
@@ -75,28 +75,28 @@ var inCluster = []Mistake{
 	}},
 	{"parts-dropped-by-clock", true, `entry \d+ is \(term|applies entry|QUARANTINED`, []change{
 		{"cluster", "group.dropAbandoned", `g.unfinished = slices.DeleteFunc(`,
-			`unixMs = g.n.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
+			`unixMs = g.n.proc.now.UnixMs; g.unfinished = slices.DeleteFunc(`},
 	}},
 
 	// Starting and moving
 	{"serves-without-vote", false, "liveness|never|waited", []change{
-		{"cluster", "Node.MayServe", `n.Filling && !n.isFilled()`, `false`},
+		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
 	}},
 	{"two-founders", false, "two leaders|is \\(term|liveness", []change{
-		{"cluster", "Node.mayFound", `n.seek.seen[0].err != nil || first != n.NodeID`, `false`},
-		{"cluster", "Node.agree", `case now.Founder == "":`, `case true:`},
+		{"cluster", "seeker.mayFound", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
+		{"cluster", "founder.agree", `case now.Founder == "":`, `case true:`},
 	}},
 	{"moved-unknown", false, "liveness", []change{
-		{"cluster", "Node.learn", `p != nil &&`, `false &&`},
+		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
 	}},
 
 	// The disk
 	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
 		`entry \d+ is \(term|others have skipped|does not start`, []change{
-		{"cluster", "Node.persist", `n.sync()`, `true, func() error { n.synced(); return nil }()`},
+		{"cluster", "writer.persist", `w.sync()`, `true, func() error { w.synced(); return nil }()`},
 	}},
 	{"sync-error-ignored", false, "goes on after a failed sync", []change{
-		{"cluster", "Node.syncLog", `return err`, ``},
+		{"cluster", "writer.syncLog", `return err`, ``},
 	}},
 	{"vote-forgotten", false, "two leaders", []change{
 		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,
@@ -114,13 +114,13 @@ var inCluster = []Mistake{
 	// The state
 	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
 		{"cluster", "group.addToRun", `g.lastMs = max(g.lastMs, h.unixMs)`,
-			`h.unixMs = g.n.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
+			`h.unixMs = g.n.proc.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
 	}},
 	{"clock-unchecked", false, "the time of a wrong clock", []change{
-		{"cluster", "Node.compareClocks", `c.aheadMs = -low`, ``},
+		{"cluster", "clocks.compare", `c.aheadMs = -low`, ``},
 	}},
 	{"removal-untold", false, "liveness|is well, and does not answer|ends at entry", []change{
-		{"cluster", "Node.checkPeer", `return removedNode`, `return welcome`},
+		{"cluster", "transport.checkPeer", `return removedNode`, `return welcome`},
 	}},
 	{"snapshot-time-forgotten", false, "the one before it", []change{
 		{"cluster", "Node.restoreGroup", `s.commit()`, `s.commit(); s.lastMs = 0`},
@@ -136,7 +136,7 @@ var inCluster = []Mistake{
 
 	// The weaker modes
 	{"everysec-ahead", false, "everysec loses a second", []change{
-		{"cluster", "Node.isAhead", `return n.cfg.Sync == EverySec &&`, `return false &&`},
+		{"cluster", "writer.isAhead", `return w.cfg.Sync == EverySec &&`, `return false &&`},
 	}},
 	{"memory-votes-kept", false, "liveness|is well, and does not answer", []change{
 		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},

@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// ballot asks a node without data to agree that another begins their cluster. A node agrees
+// to one founder at a time. It is free again if that one gives up, or is gone.
+type ballot struct {
+	Founder string            `json:"founder"` // node id
+	At      string            `json:"at"`      // its address for clients
+	Round   uint64            `json:"round"`   // counts the founder's attempts
+	Present map[string]string `json:"present,omitempty"`
+	GivenUp bool              `json:"given_up,omitempty"`
+}
+
+// Present, of a founder that has a reply from every address it knows, has the node id at
+// each. If another node is at a former founder's address now, then that founder is gone.
+
+// agree replies to a ballot.
+func (f *founder) agree(b ballot) error {
+	now := f.id.Agreed
+	switch {
+	case f.id.Number != 0 && b.GivenUp:
+		return nil
+	case f.id.Number != 0:
+		return fmt.Errorf("%w: this node belongs to a cluster already", ErrRefused)
+	case f.alone:
+		return fmt.Errorf("%w: this node has no --join, and is about to begin a cluster of its own", ErrRefused)
+	case b.GivenUp:
+		if now.Founder != b.Founder || now.Round != b.Round {
+			return nil
+		}
+		b = ballot{}
+	case now.Founder == "":
+	case now.Founder == b.Founder && now.Round <= b.Round:
+	case now.Founder != b.Founder && b.Present[now.At] != "" && b.Present[now.At] != now.Founder:
+	default:
+		return fmt.Errorf("%w: this node has agreed that node %s at %s begins the cluster", ErrRefused, now.Founder,
+			now.At)
+	}
+	b.Present = nil
+	f.id.Agreed = b
+	err := f.store.saveIdentity()
+	if err != nil {
+		f.id.Agreed = now
+		if !errors.Is(err, wal.ErrNoSpace) {
+			f.proc.fail(err)
+		}
+	}
+	return err
+}
+
+// founding says whom this node must ask before it begins a cluster.
+type founding struct {
+	others  []seen
+	need    int // of them must agree
+	present map[string]string
+}
+
+// tryToFound begins a cluster if this node may, as doc.go says. All addresses were asked,
+// and no node there is a member.
+func (s *seeker) tryToFound() {
+	f, err := s.mayFound()
+	if err != nil {
+		s.endRound(err)
+		return
+	}
+	if len(f.others) == 0 { // Config.Join names this node only
+		s.founder.alone = true
+		return
+	}
+	b := ballot{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.id.Agreed.Round + 1, Present: f.present}
+	if err := s.founder.agree(b); err != nil {
+		s.endRound(err)
+		return
+	}
+	s.busy = true
+	pending, agreed := len(f.others), 0
+	var refused error
+	s.sendBallot(f.others, b, func(at seen, err error) {
+		if pending--; err == nil {
+			agreed++
+		} else {
+			refused = errors.Join(refused, fmt.Errorf("%s: %w", at.addr, err))
+		}
+		switch {
+		case pending > 0:
+		case agreed >= f.need && s.id.Number == 0 && s.id.Agreed.Founder == s.id.NodeID && s.id.Agreed.Round == b.Round:
+			s.founder.begin()
+			s.endRound(nil)
+		default:
+			b.GivenUp, b.Present = true, nil
+			s.sendBallot(f.others, b, func(seen, error) {})
+			s.endRound(errors.Join(s.founder.agree(b), refused))
+		}
+	})
+}
+
+func (s *seeker) sendBallot(to []seen, b ballot, done func(at seen, err error)) {
+	body, err := json.Marshal(b)
+	if err != nil {
+		s.proc.fail(err)
+		return
+	}
+	for _, at := range to {
+		s.cfg.Ask(at.addr, Found, body, func(_ []byte, err error) { done(at, err) })
+	}
+}
+
+func (s *seeker) mayFound() (f founding, err error) {
+	lost, first, missing := []string{}, "", []string{}
+	ids := map[string]bool{s.id.NodeID: true}
+	f.present = map[string]string{}
+	total := 0 // addresses in Join of other nodes
+	if len(s.store.savedMembers) > 0 {
+		lost = append(lost, s.id.NodeID)
+	}
+	for i, at := range s.seen {
+		configured := i < len(s.cfg.Join)
+		switch {
+		case at.err != nil:
+			missing = append(missing, at.addr)
+			if configured {
+				total++
+			}
+			continue
+		case at.info.State == isRemoved:
+			return f, fmt.Errorf("node %s was removed from a cluster, and has its old data: "+
+				"stop it and remove its directory", at.addr)
+		}
+		if configured && first == "" {
+			first = at.info.NodeID
+		}
+		f.present[at.info.Addr.Client()] = at.info.NodeID
+		if ids[at.info.NodeID] {
+			continue
+		}
+		ids[at.info.NodeID] = true
+		if at.info.State == hasLost {
+			lost = append(lost, at.info.NodeID)
+		}
+		f.others = append(f.others, at)
+		if configured {
+			total++
+		}
+	}
+	if len(missing) > 0 {
+		f.present = nil
+	}
+	if len(lost) > 0 {
+		return s.mayBeginAnew(f, lost, missing)
+	}
+	f.need = total/2 + 1
+	switch {
+	case s.cfg.Shard != 0:
+		return f, errors.New("no member of a cluster is there. A node of a further shard begins none")
+	case !s.named:
+		return f, errors.New("no member of a cluster is there")
+	case s.seen[0].err != nil || first != s.id.NodeID:
+		return f, fmt.Errorf("no member of a cluster is there. The first address, %s, is to begin one", s.cfg.Join[0])
+	case total > 0 && len(f.others) < f.need:
+		return f, fmt.Errorf("no member of a cluster is there. This node begins one as soon as "+
+			"a majority of the others is there: %d of %d", f.need, total)
+	}
+	return f, nil
+}
+
+// mayBeginAnew says whether this node begins a cluster after all members have lost their
+// data, which those in memory do if none of them is left.
+func (s *seeker) mayBeginAnew(f founding, lost, missing []string) (founding, error) {
+	f.need = len(f.others)
+	switch {
+	case len(missing) > 0:
+		return f, fmt.Errorf("no member with data is there. The data may be at %s: start what is missing",
+			strings.Join(missing, ", "))
+	case !s.cfg.InMemory:
+		return f, errors.New("all members are there, and none has data. If it is lost, " +
+			"remove the files members-* from the directory of each node")
+	case slices.Min(lost) != s.id.NodeID:
+		return f, fmt.Errorf("all members are there, and none has data: node %s begins anew", slices.Min(lost))
+	}
+	return f, nil
+}

@@ -1,0 +1,251 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// linkEvents is what happens on links. Node hands each event to the components and groups that it concerns, in order.
+type linkEvents interface {
+	onDialled(l *Link)
+	onAccepted(l *Link, from, incarnation uint64, a announcement)
+	onPinged(l *Link)
+	onClosed(l *Link, wasUp bool)
+	onDied(p *peer)
+	onRemoved()
+	onMessage(p *peer, t frameType, payload []byte) error
+}
+
+// onDialled handles a new link to a peer. Pending proposals are its first messages.
+func (n *Node) onDialled(l *Link) {
+	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
+	l.peer.heardTick = n.proc.ticks
+	n.losses.remind(l.peer)     // it must know before this node asks for its vote
+	n.writer.sendSyncLatency(l) // its clock must be known before it is elected
+	n.readiness.sendNewsTo(l.peer)
+	l.peer.castMissed = true
+	n.broadcasts.castAgain(l.peer)
+	for _, g := range n.groups.all {
+		if g.lead == l.peer.number && !g.isLeader() {
+			g.forwardLocal()
+		}
+	}
+}
+
+// onAccepted handles a new link from a peer. The address that the peer announces is newer
+// than the one in group 0.
+func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
+	addr := a.Addr
+	delete(n.transport.unauthenticated, l)
+	p := n.peers.byNumber[from]
+	if p == nil {
+		p = &peer{number: from, addr: addr}
+		n.peers.byNumber[from] = p
+		n.peers.order = append(n.peers.order, from)
+		slices.Sort(n.peers.order)
+	}
+	l.peer = p
+	n.peers.inbound[l] = struct{}{}
+	for _, o := range inOrder(n.peers.inbound) {
+		if o != l && o.peer == p {
+			o.close(nil) // p has given it up. What comes on the new link must not be cut when that is seen here
+		}
+	}
+	if p.incarnation != incarnation {
+		p.phase = starting
+		p.reaches.restarted()
+	}
+	p.said = addr
+	p.isUnsigned = false
+	p.heardTick, p.incarnation, p.ends, p.lost, p.gaps = n.proc.ticks, incarnation, a.Ends, a.Lost, a.Gaps
+	n.epochs.hear(p, a.Epochs)
+	n.losses.checkEnds(p)
+	for _, o := range n.peers.byNumber {
+		if o != p && !o.up() && o.addr.Bus() == addr.Bus() {
+			n.losses.lostAll(o) // p has replaced it there
+		}
+	}
+	if addr.Bus() != p.addr.Bus() && addr.BusPort != 0 {
+		n.peers.readdress(p, addr)
+	}
+	if !p.up() {
+		p.nextAt = 0 // it is alive: dial it now
+	}
+	for _, g := range n.groups.all {
+		g.abortOutgoing(from) // its last reply about a snapshot may be lost with the old link
+	}
+}
+
+// onPinged sends what a peer is told with every ping.
+func (n *Node) onPinged(l *Link) {
+	p := l.peer
+	n.readiness.sendNewsTo(p)
+	n.writer.sendSyncLatency(l)
+	n.losses.sendReach(p)
+	n.losses.tellUnlisted(p)
+	n.broadcasts.castAgain(p)
+}
+
+func (n *Node) onClosed(l *Link, wasUp bool) {
+	delete(n.transport.unauthenticated, l)
+	delete(n.peers.inbound, l)
+	p := l.peer
+	if p == nil {
+		return
+	}
+	if wasUp {
+		n.cfg.Cut(p.number)
+	}
+	if !l.isDialled {
+		for _, g := range n.groups.all {
+			g.abortIncoming(p.number)
+		}
+		if !n.peers.hears(p) {
+			n.cfg.Lost(p.number)
+		}
+		return
+	}
+	if p.link != l {
+		return
+	}
+	p.link = nil
+	p.unsure = false
+	if p.opening = !wasUp; wasUp {
+		p.nextAt = 0
+	} else {
+		n.peers.tryElsewhere(p)
+	}
+	for _, g := range n.groups.all {
+		g.unreachable(p.number)
+		g.abortOutgoing(p.number)
+	}
+}
+
+// onDied lets the followers of p campaign soon: its port refuses connections.
+func (n *Node) onDied(p *peer) {
+	for _, g := range n.groups.all {
+		if g.lead == p.number {
+			g.leaderDied()
+		}
+	}
+}
+
+// onRemoved notes that this node was removed from the cluster, as a member says.
+func (n *Node) onRemoved() {
+	for _, g := range n.groups.all {
+		g.removed = true
+	}
+}
+
+// onMessage takes a message from an authenticated peer. payload is valid during the call.
+func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
+	p.heardTick = n.proc.ticks
+	f := fields{b: payload}
+	g := n.groups.byID(f.u32())
+	if f.bad {
+		return fmt.Errorf("%w: type %d of %d bytes", errFrame, t, len(payload))
+	}
+	if g == nil {
+		return nil // this node does not have the group yet; raft will send it again
+	}
+	if t.isOfGroup() && !n.epochs.isSame(p, g.id) {
+		return nil
+	}
+	switch t {
+	case fRaft:
+		return n.receivedRaft(p, g, f)
+	case fForward, fForwardFragment, fForwardTime:
+		term, inc, seq := f.u64(), f.u64(), f.u64()
+		at := fragment{setsTime: t == fForwardTime}
+		if t == fForwardFragment {
+			at = f.fragment()
+		}
+		if f.bad || inc == 0 || seq == 0 || t == fForwardFragment && at.total == 0 {
+			return fmt.Errorf("%w: forwarded proposal", errFrame)
+		}
+		n.outbox.clientsWait(p)
+		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, slices.Clone(f.b)})
+	case fRefuse:
+		term, inc, seq := f.u64(), f.u64(), f.u64()
+		if !f.bad && inc == n.proc.incarnation {
+			err := ErrNoSpace
+			if len(f.b) > 0 && f.b[0] == refusedBusy {
+				err = ErrDropped
+			}
+			g.onRefused(term, seq, err)
+		}
+	case fSnapBegin, fSnapChunk, fSnapAck:
+		return g.snapshotFrame(p, t, f)
+	case fDisk:
+		return n.receivedSyncLatency(p, f)
+	case fState:
+		return g.receivedState(p, f)
+	case fBroadcast:
+		return n.broadcasts.received(p, f)
+	case fUnlisted:
+		n.losses.onUnlisted(p)
+	case fReach:
+		return g.receivedReach(p, f)
+	case fNews:
+		return n.readiness.receivedNews(p, f)
+	case fPipes:
+		n.cfg.Pipes(p.number, f.b)
+	}
+	return nil // a type of a later version, which may be ignored
+}
+
+// receivedRaft hands a message of a peer's raft to this node's.
+func (n *Node) receivedRaft(p *peer, g *group, f fields) error {
+	m := &pb.Message{}
+	if err := proto.Unmarshal(f.b, m); err != nil {
+		return fmt.Errorf("%w: raft message: %v", errFrame, err)
+	}
+	if err := checkMessage(m, p.number, n.Number); err != nil {
+		return err
+	}
+	if m.GetType() == pb.MsgReadIndex {
+		n.outbox.clientsWait(p)
+		if !g.isLeader() {
+			// Raft would send it on as a message of p, which no node takes from this one. p will ask again.
+			return nil
+		}
+		if !g.leaderReady() { // see startRead
+			g.early = append(slices.DeleteFunc(g.early, func(e *pb.Message) bool { return e.GetFrom() == p.number }), m)
+			return nil
+		}
+	}
+	g.step(m)
+	return nil
+}
+
+// checkMessage returns an error for a message that no correct peer sends to this node.
+// Raft could panic on it.
+func checkMessage(m *pb.Message, from, to uint64) error {
+	bad := m.GetTo() != to || m.GetFrom() != from && m.GetType() != pb.MsgTransferLeader || raft.IsLocalMsg(m.GetType())
+	switch m.GetType() {
+	case pb.MsgProp, pb.MsgSnap, pb.MsgStorageAppend, pb.MsgStorageApply, pb.MsgStorageAppendResp,
+		pb.MsgStorageApplyResp, pb.MsgForgetLeader, pb.MsgHup, pb.MsgBeat, pb.MsgUnreachable, pb.MsgSnapStatus,
+		pb.MsgCheckQuorum:
+		bad = true
+	case pb.MsgHeartbeat, pb.MsgHeartbeatResp:
+		bad = bad || len(m.GetContext()) != 0 && len(m.GetContext()) != 8
+	case pb.MsgReadIndex, pb.MsgReadIndexResp:
+		bad = bad || len(m.GetEntries()) != 1
+	case pb.MsgApp:
+		for i, e := range m.GetEntries() {
+			bad = bad || e.GetIndex() != m.GetIndex()+1+uint64(i) || e.GetTerm() == 0
+		}
+	}
+	if m.GetType() != pb.MsgReadIndex && m.GetTerm() == 0 {
+		bad = true
+	}
+	if bad {
+		return fmt.Errorf("%w: raft message %v from %d to %d", errFrame, m.GetType(), m.GetFrom(), m.GetTo())
+	}
+	return nil
+}

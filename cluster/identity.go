@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"crypto/ed25519"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// identity says who the node is. The log's metadata hold it.
+type identity struct {
+	NodeID    string          `json:"node_id"` // 40 hex digits, for ever
+	Number    uint64          `json:"number"`  // its raft id in all groups; 0: not a member yet
+	ClusterID string          `json:"cluster_id"`
+	Secret    string          `json:"secret"`            // hex; proves membership on the peers' port
+	Groups    uint32          `json:"groups"`            // data groups of the creation
+	Shard     uint32          `json:"shard,omitempty"`   // the data group that this node has instead; 0: none
+	Founded   bool            `json:"founded,omitempty"` // the shard has begun: never again here
+	Peers     map[uint64]Addr `json:"peers"`             // last known addresses
+
+	Epochs map[uint32]epoch `json:"epochs,omitempty"` // of this node's copies, by group (epoch.go)
+	Former []byte           `json:"former,omitempty"` // the last state of group 0, until that of a new epoch is here
+
+	PrivateKey ed25519.PrivateKey `json:"private_key"`
+	Keys       map[uint64][]byte  `json:"keys"`       // public ones, of the members as last known
+	Admissions []admission        `json:"admissions"` // this node's own first (keys.go)
+
+	Quarantined *DivergedError  `json:"quarantined,omitempty"` // the state here must not be served
+	Elsewhere   *ElsewhereError `json:"elsewhere,omitempty"`   // so must that of a cluster that should not have begun
+	Recovery    *recovery       `json:"recovery,omitempty"`    // has begun, and is to be completed
+	Started     string          `json:"password,omitempty"`    // what sessions keep of the last start (SaveStart)
+	Filling     bool            `json:"filling,omitempty"`     // a new member that has not served yet
+	Restoring   bool            `json:"restoring,omitempty"`   // Restore has not ended here
+	Agreed      ballot          `json:"agreed,omitzero"`       // to whom this node has left it to begin a cluster
+
+	// Boot is the Config.Boot at which the log may lack a sync; empty: all is on disk. Lost
+	// is what each group may have lost (lost.go): entries up to this one.
+	Boot string             `json:"boot,omitempty"`
+	Lost map[uint32]wal.End `json:"lost,omitempty"`
+	// By group: up to this term, committed entries may be missing (gap.go).
+	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
+}
+
+// The identity is a version byte and JSON, in the log's own checked record.
+const identityVersion = 1
+
+func (st *store) loadIdentity() (err error) {
+	*st.id, err = readIdentity(st.log)
+	return err
+}
+
+func readIdentity(log *wal.Log) (id identity, err error) {
+	b := log.Meta(wal.NodeMeta)
+	if len(b) == 0 {
+		return id, nil
+	}
+	if b[0] != identityVersion {
+		return id, fmt.Errorf("cluster: identity of version %d is not known to this version of the program", b[0])
+	}
+	if err := json.Unmarshal(b[1:], &id); err != nil {
+		return id, fmt.Errorf("cluster: identity: %w", err)
+	}
+	return id, nil
+}
+
+// SaveStart keeps in the node's identity with what it was started. Started, its field, has it after the next
+// start.
+func (n *Node) SaveStart(with string) {
+	n.Started = with
+	n.store.keepIdentity()
+}
+
+func (st *store) saveIdentity() error {
+	b, err := json.Marshal(*st.id)
+	if err != nil {
+		return fmt.Errorf("cluster: identity: %w", err)
+	}
+	if err := st.log.SetMeta(wal.NodeMeta, append([]byte{identityVersion}, b...)); err != nil {
+		return fmt.Errorf("cluster: identity: %w", err)
+	}
+	if err := st.writer.syncLog(); err != nil {
+		return fmt.Errorf("cluster: identity: %w", err)
+	}
+	if err := st.saveMembers(); err != nil {
+		return fmt.Errorf("cluster: members: %w", err)
+	}
+	return nil
+}
+
+// keepIdentity is saveIdentity for what is not needed at once: while the disk is full, the next one has it.
+func (st *store) keepIdentity() {
+	if err := st.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
+		st.proc.fail(err)
+	}
+}

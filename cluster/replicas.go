@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// replicas are the groups that this node has, and what is asked of all of them.
+type replicas struct {
+	all      []*group    // by number; empty until the node is a member
+	proposal *pb.Message // to raft, with one entry; all groups use it again and again
+
+	id   *identity
+	meta *meta
+}
+
+func (rs *replicas) byID(id uint32) *group {
+	for _, g := range rs.all {
+		if g.id == id {
+			return g
+		}
+	}
+	return nil
+}
+
+// held returns the groups that this node has.
+func (rs *replicas) held() []uint32 {
+	if rs.id.Shard != 0 {
+		return []uint32{0, rs.id.Shard}
+	}
+	ids := make([]uint32, rs.id.Groups+1)
+	for i := range ids {
+		ids[i] = uint32(i)
+	}
+	return ids
+}
+
+// dataID returns the group that has this node's data.
+func (rs *replicas) dataID() uint32 { return max(rs.id.Shard, 1) }
+
+func (rs *replicas) hasShards() bool {
+	return rs.id.Shard != 0 || slices.ContainsFunc(rs.meta.Groups, func(g GroupRecord) bool { return g.Shard })
+}
+
+func (rs *replicas) metaIndex() uint64 {
+	if g := rs.byID(0); g != nil {
+		return g.applied
+	}
+	return 0
+}
+
+func (rs *replicas) removedAnywhere() bool {
+	for _, g := range rs.all {
+		if g.removed {
+			return true
+		}
+	}
+	return false
+}
+
+// named reports whether some group's configuration contains the node. Then its vote still
+// counts, even if it was removed from the cluster.
+func (rs *replicas) named(number uint64) bool {
+	for _, g := range rs.all {
+		if slices.Contains(g.members(), number) {
+			return true
+		}
+	}
+	return false
+}
+
+// ends returns the last entry of each group that this node has, by group.
+func (rs *replicas) ends() (list []wal.End) {
+	for _, g := range rs.all {
+		for int(g.id) >= len(list) {
+			list = append(list, wal.End{})
+		}
+		list[g.id] = g.end()
+	}
+	return list
+}

@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"errors"
+	"math"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// store is the node's directory: log, snapshots, identity, and the notes beside them (memberfile.go, aside.go).
+type store struct {
+	log     *wal.Log
+	snaps   *wal.SnapStore
+	damaged []error            // of snapshots that were damaged when the node started
+	torn    map[uint32]wal.End // what an append held that was unfinished when the node started
+	asides  *[]Aside           // Node.Aside
+
+	membersFile  string
+	savedMembers []string // as that file had them when a node without a log started
+	forgot       bool     // the node was removed, and has removed that file
+
+	cfg    *Config
+	id     *identity
+	proc   *process
+	groups *replicas
+	writer *writer
+}
+
+func (st *store) open() (err error) {
+	if st.cfg.InMemory {
+		st.log = wal.OpenMemory()
+		st.snaps, _, err = wal.OpenSnaps(wal.NewMemFS(), "snapshots", st.cfg.Rand.Uint64)
+		return err
+	}
+	if err := st.loadAsides(); err != nil {
+		return err
+	}
+	opt := st.cfg.WAL
+	opt.Rand = st.cfg.Rand.Uint64
+	var found *wal.Recovered
+	if st.log, found, err = wal.Open(st.cfg.FS, st.cfg.Dir, opt); err != nil {
+		return err
+	}
+	if st.snaps, st.damaged, err = wal.OpenSnaps(st.cfg.FS, st.cfg.Dir, st.cfg.Rand.Uint64); err != nil {
+		_ = st.log.Close() // the error that matters is the first
+		return err
+	}
+	for _, d := range st.damaged {
+		st.cfg.Log.Error("damaged snapshot", "err", d)
+	}
+	st.torn = found.Torn
+	return nil
+}
+
+// limitTail limits the entries that the log keeps in memory if there are no followers to
+// read them.
+func (st *store) limitTail() {
+	limit := int64(aloneLogBytes)
+	for _, g := range st.groups.all {
+		if !g.isSoleMember() {
+			limit = math.MaxInt64
+		}
+	}
+	st.log.LimitTail(limit)
+}
+
+// readSnapshot builds a state from a file. It may run in the background.
+func (st *store) readSnapshot(info wal.SnapInfo, sm StateMachine) (s restored, err error) {
+	r, err := st.snaps.Open(info)
+	if err != nil {
+		return s, err
+	}
+	defer r.Close()
+	return readState(r, info.Path, sm)
+}
+
+// lostSnapshot returns why a snapshot can't be used.
+func (st *store) lostSnapshot(file string) error {
+	for _, err := range st.damaged {
+		var d *wal.DamageError
+		if errors.As(err, &d) && d.File == file {
+			return err
+		}
+	}
+	return missingSnapshot(file)
+}
