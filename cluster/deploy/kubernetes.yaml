@@ -67,7 +67,7 @@ spec:
             matchLabels: {app: foxtail}
       containers:
         - name: foxtail
-          image: foxtail:0.1.0
+          image: foxtail:VERSION # the name and tag that you have given the image
           args: [--join, "foxtail-0.foxtail-nodes:6379,foxtail-1.foxtail-nodes:6379,foxtail-2.foxtail-nodes:6379"]
           env:
             - name: FOXTAIL_REQUIREPASS
