@@ -14,6 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/node/torture"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/demo"
 	"github.com/laurocaetano/foxtail/resp/importer"
@@ -33,56 +34,77 @@ var subcommands = map[string]func(args []string) int{
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
-	refill := false
-	if len(args) > 0 {
-		switch args[0] {
-		case "--help", "-h", "help":
-			return help(args[1:])
-		case "--version", "-v", "version":
-			fmt.Println("foxtail", version)
-			return 0
-		case "refill":
-			refill, args = true, args[1:]
-		case "serve":
-			args = args[1:]
-		default:
-			if command := subcommands[args[0]]; command != nil {
-				return command(args[1:])
-			}
-		}
+	if len(args) == 0 {
+		return serve(nil, false)
 	}
-	var err error
-	for again := true; again; again, refill = node.MustRestart(err), false {
-		var cfg *config.Config
-		cfg, err = config.Load(args, os.Environ())
-		if err == nil && refill {
+	switch name, rest := args[0], args[1:]; {
+	case name == "help" || isHelp(name):
+		return help(rest)
+	case subcommands[name] != nil:
+		return subcommands[name](rest)
+	case len(rest) == 1 && isHelp(rest[0]) && topics[name] != "":
+		return help(args[:1])
+	case name == "version" || name == "--version" || name == "-v":
+		if len(rest) > 0 {
+			fmt.Fprint(os.Stderr, topics["version"])
+			return access.ExitUsage
+		}
+		fmt.Println("foxtail", version)
+		return 0
+	case name == "serve" || name == "refill":
+		return serve(rest, name == "refill")
+	}
+	return serve(args, false)
+}
+
+func isHelp(arg string) bool { return arg == "--help" || arg == "-h" }
+
+// serve runs a node until it stops for good, and returns the exit code.
+func serve(args []string, refill bool) int {
+	for ; ; refill = false {
+		cfg, err := config.Load(args, os.Environ())
+		if err != nil {
+			fmt.Fprintln(os.Stderr, "foxtail:", err)
+			return access.ExitUsage
+		}
+		if refill {
 			err = node.Refill(cfg)
 		}
 		if err == nil {
 			err = node.Serve(cfg, version)
 		}
+		if err == nil {
+			return 0
+		}
+		if !node.MustRestart(err) {
+			fmt.Fprintln(os.Stderr, "foxtail:", err)
+			return 1
+		}
 	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "foxtail:", err)
-		return 1
-	}
-	return 0
+}
+
+// topics has the help of the subcommands that run handles itself.
+var topics = map[string]string{
+	"refill":  node.RefillUsage,
+	"version": "foxtail version prints the version of Foxtail.\n",
+	"serve": "foxtail serve [FILE.conf] [--directive value ...] runs a node, as foxtail does without that word.\n" +
+		"foxtail help directives lists the directives.\n",
 }
 
 // help prints what there is, the list of directives, or what a command does: one of the program, of clients, or both.
 func help(topic []string) int {
-	switch name := strings.Join(topic, " "); name {
-	case "", "help":
+	switch name := strings.Join(topic, " "); {
+	case name == "" || name == "help" || isHelp(name):
 		fmt.Print(config.Usage)
-	case "directives":
+	case name == "directives":
 		fmt.Print(config.Directives())
-	case "refill":
-		fmt.Print(node.RefillUsage)
+	case topics[name] != "":
+		fmt.Print(topics[name])
 	default:
-		command, text := subcommands[name], engine.Help(topic)
+		command, text := subcommands[name], engine.Help(strings.Fields(name))
 		if command == nil && text == "" {
 			fmt.Fprintln(os.Stderr, "foxtail help: no such topic; there are: directives, commands, each command, and what foxtail help lists")
-			return 2
+			return access.ExitUsage
 		}
 		if command != nil {
 			os.Stderr = os.Stdout // for a pager

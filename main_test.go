@@ -371,15 +371,6 @@ var importRules = []struct {
 	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
 }
 
-func TestHelpHasEachSubcommand(t *testing.T) {
-	for _, m := range regexp.MustCompile(`(?m)^  foxtail ([a-z]+) `).FindAllStringSubmatch(config.Usage, -1) {
-		out, err := exec.Command(harness.Binary(t), "help", m[1]).Output()
-		if err != nil || !strings.Contains(string(out), "foxtail "+m[1]) {
-			t.Errorf("foxtail help %s: %v\n%s", m[1], err, out)
-		}
-	}
-}
-
 func TestVersionNamesTheLevel(t *testing.T) {
 	if want := fmt.Sprintf("0.%d.", engine.Level); !strings.HasPrefix(version, want) {
 		t.Errorf("version %s, want %s0 or a later one", version, want)

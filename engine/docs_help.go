@@ -12,7 +12,7 @@ func cmdHelp(c *Call) { ReplyHelp(c, c.Args[0]) }
 func ReplyHelp(r Reply, name []byte) {
 	lines := []string{strings.ToUpper(string(name)) + " has these subcommands:"}
 	for _, d := range Docs() {
-		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && EqualFold(name, parent) {
+		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && !d.Internal && EqualFold(name, parent) {
 			_, syntax, _ := strings.Cut(d.Syntax, " ")
 			lines = append(lines, wrap(syntax, "", "        ")...)
 			lines = append(lines, wrap(d.Summary, "    ", "    ")...)
@@ -53,7 +53,7 @@ func Help(words []string) string {
 		fact(d.DeprecatedSince, "Deprecated: use "+d.ReplacedBy)
 	}
 	for _, sub := range Docs() {
-		if strings.HasPrefix(sub.Name, name+"|") {
+		if strings.HasPrefix(sub.Name, name+"|") && !sub.Internal {
 			lines = append(lines, wrap(sub.Syntax, "    ", "            ")...)
 		}
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
@@ -29,7 +31,8 @@ func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
 
 const checkUsage = `foxtail check [DIR] verifies a backup, or the directory of a stopped node (./foxtail-data), and changes nothing.
 
-Exit codes: 0 it is good, 1 it is damaged, 2 that could not be found out.`
+Exit codes: 0 it is good, 1 it is damaged, 2 that could not be found out.
+`
 
 // RefillUsage is the text of foxtail help refill.
 const RefillUsage = `foxtail refill [--directive value ...] starts a node whose files are damaged, with the arguments that it always has.
@@ -37,19 +40,18 @@ const RefillUsage = `foxtail refill [--directive value ...] starts a node whose 
 The files are set aside, and the other members of its cluster fill it again. If the files are good, it refuses.
 `
 
-func isHelp(arg string) bool { return arg == "--help" || arg == "-help" || arg == "-h" }
-
 // Check is foxtail check [DIR]: it verifies everything in a backup, or in a stopped node's
 // directory, prints what it found, and returns the exit code: 0 if a node can
 // start from it, 1 if it is damaged, 2 if that could not be found out.
 func Check(args []string) int {
+	flags := flag.NewFlagSet("foxtail check", flag.ContinueOnError)
+	words, code := access.Arguments(flags, checkUsage, args, func(words int) bool { return words <= 1 })
+	if code >= 0 {
+		return code
+	}
 	dir := "./foxtail-data"
-	if len(args) > 0 {
-		if dir = args[0]; isHelp(dir) {
-			fmt.Fprintln(os.Stderr, checkUsage)
-			return 0
-		}
-		if !backup.IsNode(dir) && backup.IsBackup(dir) {
+	if len(words) > 0 {
+		if dir = words[0]; !backup.IsNode(dir) && backup.IsBackup(dir) {
 			return backup.Check(dir)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	cryptorand "crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,36 +16,29 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const recoverUsage = "usage: foxtail recover [--yes] DIR\n" +
-	"goes on from the stopped node in DIR when most others are lost for ever. It becomes the only member of a new cluster, with all its data.\n" +
-	"If there are several shards, the cluster stays, and only what has lost its majority goes on from there"
+const recoverUsage = `foxtail recover [--yes] DIR goes on from the stopped node in DIR when most others are lost
+for ever. It becomes the only member of a new cluster, with all its data. If there are several
+shards, the cluster stays, and only what has lost its majority goes on from there.
+
+Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not yes.
+
+`
 
 // Recover is foxtail recover [--yes] DIR: it says what a stopped survivor has, asks, and makes
 // it the only member of a new cluster, or lets what has lost its majority go on from there. It returns the exit code: 0 if the node can start alone,
 // 1 if it can't be recovered, 2 if nothing was done.
 func Recover(args []string) int {
-	dir, yes := "", false
-	for _, a := range args {
-		switch {
-		case a == "--yes":
-			yes = true
-		case isHelp(a):
-			fmt.Fprintln(os.Stderr, recoverUsage)
-			return 0
-		case strings.HasPrefix(a, "-") || dir != "":
-			fmt.Fprintln(os.Stderr, recoverUsage)
-			return 2
-		default:
-			dir = a
-		}
+	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
+	yes := flags.Bool("yes", false, "do not ask before the directory is changed")
+	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool { return words == 1 })
+	if code >= 0 {
+		return code
 	}
-	if dir == "" {
-		fmt.Fprintln(os.Stderr, recoverUsage)
-		return 2
-	}
-	err := recoverDir(dir, os.Stdout, func(question string) bool { return yes || confirmed(os.Stdin, question) })
+	dir := words[0]
+	err := recoverDir(dir, os.Stdout, func(question string) bool { return *yes || confirmed(os.Stdin, question) })
 	switch {
 	case errors.Is(err, cluster.ErrNothingToRecover):
 		fmt.Println("nothing to do:", err)

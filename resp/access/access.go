@@ -51,6 +51,15 @@ func Parse(flags *flag.FlagSet, args []string) (words []string, err error) {
 	}
 }
 
+// ExitUsage is the exit code of every command for a wrong command line: EX_USAGE of sysexits.h. Lower codes tell
+// scripts what a command has found.
+const ExitUsage = 64
+
+// UsageError is a mistake in the command line. Run returns ExitUsage for it.
+type UsageError string
+
+func (e UsageError) Error() string { return string(e) }
+
 // Arguments parses the arguments of a command, among which fits words are wanted. code is the exit code if it ends here,
 // else -1.
 func Arguments(flags *flag.FlagSet, usage string, args []string, fits func(words int) bool) (words []string, code int) {
@@ -60,10 +69,10 @@ func Arguments(flags *flag.FlagSet, usage string, args []string, fits func(words
 	case errors.Is(err, flag.ErrHelp):
 		return nil, 0
 	case err != nil:
-		return nil, 2
+		return nil, ExitUsage
 	case !fits(len(words)):
 		flags.Usage()
-		return nil, 2
+		return nil, ExitUsage
 	}
 	return words, -1
 }
@@ -78,6 +87,9 @@ func Run(name string, do func(context.Context) error) int {
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "foxtail %s: %v\n", name, err)
+		if errors.As(err, new(UsageError)) {
+			return ExitUsage
+		}
 		return 1
 	}
 	return 0

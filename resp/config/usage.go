@@ -36,6 +36,7 @@ Back up and restore:
 
 And with redis-cli at any node:
   RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE ID, RAFT TRANSFER [ID], RAFT SNAPSHOT NOW
+  RAFT STATUS, FOXTAIL SHARDS; RAFT HELP and FOXTAIL HELP list all
 
 Look after a stopped node:
   foxtail check [DIR]                        verifies its data
@@ -44,7 +45,10 @@ Look after a stopped node:
 
   foxtail help directives                    all directives, a line each
   foxtail help commands                      all commands; foxtail help SET tells more of one
+  foxtail help backup                        the flags of backup, or of any other word above
   foxtail --version
+
+A wrong command line or directive ends with exit code 64.
 `
 
 // Directives is what `foxtail help directives` prints: the table, a line each.

@@ -18,25 +18,27 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
+
+const usage = `foxtail demo runs a cluster on this machine until Ctrl-C, and says how to talk to it.
+
+`
 
 // Command runs `foxtail demo` until it is interrupted and returns the exit code.
 func Command(args []string) int {
 	flags := flag.NewFlagSet("foxtail demo", flag.ContinueOnError)
 	nodes := flags.Int("nodes", 3, "number of nodes")
-	shards := flags.Int("shards", 1, "number of shards, which have as many nodes each")
+	shards := flags.Int("shards", 1, "number of shards, among which the nodes are divided evenly")
 	port := flags.Int("port", 7001, "the first node's port; the others follow")
 	dir := flags.String("dir", "", "where the nodes keep their data (default: a temporary directory, removed at the end)")
-	if err := flags.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return 0
-		}
-		return 2
+	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
+		return code
 	}
-	if *nodes < 1 || *nodes > 9 || *shards < 1 || *nodes%*shards != 0 || *port < 1 || *port+*nodes > 55535 || flags.NArg() > 0 {
+	if *nodes < 1 || *nodes > 9 || *shards < 1 || *nodes%*shards != 0 || *port < 1 || *port+*nodes > 55535 {
 		fmt.Fprintln(os.Stderr, "foxtail demo: 1 to 9 nodes, as many for each shard, and ports with room for port + 10000")
-		return 2
+		return access.ExitUsage
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -32,7 +32,7 @@ func Export(args []string) int {
 			return err
 		}
 		if *reader != "redis" && *reader != "valkey" {
-			return errors.New("--for takes redis or valkey")
+			return access.UsageError("--for takes redis or valkey")
 		}
 		to := node.Source()
 		to.CopyOnly, to.Valkey = true, *reader == "valkey"

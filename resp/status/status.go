@@ -23,7 +23,7 @@ const (
 	exitWell    = int(health.Well)
 	exitWarning = int(health.Warning)
 	exitFailure = int(health.Failure) // also: nobody replies
-	exitUsage   = 64
+	exitUsage   = access.ExitUsage
 )
 
 const usage = `foxtail status [HOST:PORT] shows the cluster as the node there sees it (127.0.0.1:6379).

@@ -122,7 +122,7 @@ func TestRecoverRefusesWhatIsNoSurvivor(t *testing.T) {
 	t.Parallel()
 	n := harness.NewNode(t, "single")
 	for _, args := range [][]string{{}, {"--nosuch", n.Dir}, {n.Dir, n.Dir}} {
-		recoverDir(t, 2, args...)
+		recoverDir(t, 64, args...)
 	}
 	recoverDir(t, 1, "--yes", t.TempDir())
 	recoverDir(t, 1, "--yes", t.TempDir()+"/missing")

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -33,7 +32,7 @@ func Backup(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail backup", flag.ContinueOnError)
 	from := flags.String("from", "", "a `node` of the cluster (default: of each shard a follower that 127.0.0.1:6379 knows)")
-	keep := flags.String("keep", "", "remove what only moments need that are `older` than this: 7d, 4w, 12h")
+	keep := flags.String("keep", "", "keep only what restores the moments of this last `period`: 7d, 4w, 12h")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, backupUsage, args, one)
 	if code >= 0 {
@@ -49,7 +48,7 @@ func Backup(args []string) int {
 		older := time.Duration(0)
 		if *keep != "" {
 			if older, err = parseKeep(*keep); err != nil {
-				return err
+				return access.UsageError(err.Error())
 			}
 		}
 		nodes, err := chooseNodes(ctx, &reach, *from)
@@ -121,10 +120,10 @@ func Restore(args []string) int {
 	return access.Run("restore", func(ctx context.Context) error {
 		at, err := parseMoment(*when, time.Now())
 		if err != nil {
-			return err
+			return access.UsageError(err.Error())
 		}
 		if (*dir == "") != (*keys != "" && *to != "") || (*keys == "") != (*to == "") {
-			return errors.New("give --dir for a new cluster, or --keys and --to for keys of a running one")
+			return access.UsageError("give --dir for a new cluster, or --keys and --to for keys of a running one")
 		}
 		from, err := openStore(words[0])
 		if err != nil {

@@ -37,7 +37,9 @@ func Log(args []string) int {
 	key := flags.String("keys", "", "only what concerns keys that match this `pattern`")
 	node := flags.String("from", "", "a running node")
 	reach.Add(flags)
-	words, code := access.Arguments(flags, logUsage, args, func(words int) bool { return words == 1 != (*node != "") })
+	words, code := access.Arguments(flags, logUsage, args, func(words int) bool {
+		return words == 1 && *node == "" || words == 0 && *node != ""
+	})
 	if code >= 0 {
 		return code
 	}
@@ -47,7 +49,7 @@ func Log(args []string) int {
 		if *since != "" {
 			t, err := parseTime(*since, time.Now())
 			if err != nil {
-				return err
+				return access.UsageError(err.Error())
 			}
 			p.sinceMs = t.UnixMilli()
 		}

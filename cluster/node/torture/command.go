@@ -2,7 +2,6 @@ package torture
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -14,7 +13,15 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/sim"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
+	"github.com/laurocaetano/foxtail/resp/access"
 )
+
+const usage = `foxtail torture starts a cluster on this machine, breaks it while clients use it, and checks
+that it keeps its promises.
+
+Exit codes: 0 PASS, 1 FAIL, 2 it can't run here.
+
+`
 
 // Command runs foxtail torture and returns the exit code: 0 for PASS.
 func Command(args []string) int {
@@ -32,25 +39,29 @@ func Command(args []string) int {
 	sims := flags.Int("sim", 0, "simulate this many seeds without processes, from --seed (or 1) on; all other flags but --mode are ignored")
 	flags.TextVar(&opt.Mode, "mode", sim.Any, "of the nodes: always, everysec, no (as in appendfsync), memory, or any, which the seed decides")
 	keep := flags.Bool("keep", false, "keep the directory also after PASS")
-	if err := flags.Parse(args); err != nil {
-		if errors.Is(err, flag.ErrHelp) {
-			return 0
-		}
-		return 2
+	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
+		return code
 	}
 	if *list {
 		printFaults()
 		return 0
 	}
-	if opt.Nodes != 3 && opt.Nodes != 5 || opt.Rate < 1 || opt.Shards < 1 || opt.Shards > 2 || opt.Shards == 2 && opt.Netns || *sims < 0 || flags.NArg() > 0 {
-		fmt.Fprintln(os.Stderr, "foxtail torture: 3 or 5 nodes, 1 shard or 2 (without --netns), a rate above 0, and no further arguments")
-		return 2
+	if opt.Nodes != 3 && opt.Nodes != 5 || opt.Rate < 1 ||
+		opt.Shards < 1 || opt.Shards > 2 || opt.Shards == 2 && opt.Netns || *sims < 0 {
+		fmt.Fprintln(os.Stderr, "foxtail torture: 3 or 5 nodes, 1 shard or 2 (without --netns), and a rate above 0")
+		return access.ExitUsage
 	}
 	if *sims > 0 {
 		return simulate(sim.Options{Seed: max(opt.Seed, 1), Mode: opt.Mode}, *sims)
 	}
 	if *names != "" {
 		opt.Faults = strings.Split(*names, ",")
+	}
+	for _, name := range opt.Faults {
+		if _, ok := find(name); !ok {
+			fmt.Fprintf(os.Stderr, "foxtail torture: there is no fault %q; --list shows all\n", name)
+			return access.ExitUsage
+		}
 	}
 	if opt.Seed == 0 {
 		opt.Seed = uint64(time.Now().UnixNano() % 1e9)

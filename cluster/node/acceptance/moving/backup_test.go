@@ -245,8 +245,8 @@ func TestKeysAreRestored(t *testing.T) {
 		t.Errorf("the list in database 3 ends with %q", got)
 	}
 	foxtail(t, 1, "restore", dest, "--keys", "nosuch", "--to", n.Addr())
-	foxtail(t, 1, "restore", dest, "--keys", "user:*")
-	foxtail(t, 1, "restore", dest, "--keys", "user:*", "--to", n.Addr(), "--dir", t.TempDir())
+	foxtail(t, 64, "restore", dest, "--keys", "user:*")
+	foxtail(t, 64, "restore", dest, "--keys", "user:*", "--to", n.Addr(), "--dir", t.TempDir())
 }
 
 // The leader archives, and dies. The next one goes on, so that each moment can be restored.

@@ -1,0 +1,115 @@
+package acceptance
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/redis/go-redis/v9"
+)
+
+// commandLine runs the program in an empty directory, checks its exit code, and returns what it has printed.
+func commandLine(t *testing.T, wantCode int, line string) (stdout, stderr string) {
+	t.Helper()
+	exe := harness.Binary(t)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.WaitMax)
+	defer cancel()
+	var out, errs strings.Builder
+	cmd := exec.CommandContext(ctx, exe, strings.Fields(line)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), &out, &errs
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != wantCode {
+		t.Errorf("foxtail %s: %v, want exit code %d\n%s%s", line, err, wantCode, &out, &errs)
+	}
+	return out.String(), errs.String()
+}
+
+func TestHelpHasEachSubcommand(t *testing.T) {
+	t.Parallel()
+	names := map[string]bool{"serve": true, "version": true}
+	for _, m := range regexp.MustCompile(`(?m)^  foxtail ([a-z]+) `).FindAllStringSubmatch(config.Usage, -1) {
+		names[m[1]] = true
+	}
+	for name := range names {
+		help, _ := commandLine(t, 0, "help "+name)
+		if name != "help" && !strings.HasPrefix(help, "foxtail "+name+" ") {
+			t.Errorf("foxtail help %s does not say what that does:\n%s", name, help)
+		}
+		if out, errs := commandLine(t, 0, name+" --help"); out+errs == "" || !strings.HasPrefix(help, out+errs) {
+			t.Errorf("foxtail %s --help says something else:\n%s", name, out+errs)
+		}
+		commandLine(t, 64, name+" --nosuch")
+	}
+}
+
+func TestWrongUsageHasOneExitCode(t *testing.T) {
+	t.Parallel()
+	addr := fmt.Sprint("127.0.0.1:", harness.FreePort(t))
+	for _, line := range []string{
+		"nosuch", "--port x", "check a b", "recover", "import", "demo --nodes 0",
+		"torture --nodes 4", "torture --faults nosuch", "restore a", "restore a --dir b --at x", "log a --since x",
+		"log a b --from " + addr, "backup a --keep x --from " + addr, "export a --for x --from " + addr,
+		"status " + addr + " more",
+	} {
+		if _, errs := commandLine(t, 64, line); errs == "" {
+			t.Errorf("foxtail %s does not say what is wrong", line)
+		}
+	}
+}
+
+func TestHelpNamesVersionsThatExist(t *testing.T) {
+	t.Parallel()
+	out, _ := commandLine(t, 0, "--version")
+	versions := []string{strings.TrimSpace(strings.TrimPrefix(out, "foxtail "))}
+	for _, r := range releases {
+		versions = append(versions, fmt.Sprintf("0.%d.0", r.level))
+	}
+	for _, d := range engine.Docs() {
+		if strings.HasPrefix(d.Since, "0.") && !slices.Contains(versions, d.Since) {
+			t.Errorf("%s is there since %s, want one of %v", d.Name, d.Since, versions)
+		}
+	}
+}
+
+func TestHelpAgreesWithANode(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, 1, "--appendonly", "no", "--cluster-enabled", "yes").Nodes[0]
+	db := redis.NewClient(&redis.Options{Addr: n.Addr()})
+	defer db.Close()
+
+	printed, _ := commandLine(t, 0, "help FOXTAIL")
+	for _, list := range []string{printed, db.Do(t.Context(), "FOXTAIL", "HELP").String()} {
+		if !strings.Contains(list, "DRAIN SHARD") || regexp.MustCompile(`FOUND|JOIN|WHO`).MatchString(list) {
+			t.Errorf("want what users send, and nothing that only nodes send:\n%s", list)
+		}
+	}
+
+	info := harness.Do(t, n, "INFO", "everything")
+	for _, words := range [][2]string{{"RAFT", "STATUS"}, {"FOXTAIL", "SHARDS"}} {
+		help, _ := commandLine(t, 0, "help "+words[0]+" "+words[1])
+		maps, err := db.Do(t.Context(), words[0], words[1]).Slice()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for field := range maps[0].(map[any]any) {
+			name := strings.TrimRight(field.(string), "0123456789")
+			if !strings.Contains(help, " "+name) && !strings.Contains(info, "\n"+name+":") {
+				t.Errorf("the help of %v lacks %s", words, field)
+			}
+		}
+	}
+
+	for _, d := range engine.Docs() {
+		if sub, ok := strings.CutPrefix(d.Name, "cluster|"); ok && len(d.Args) == 0 {
+			if err := db.Do(t.Context(), "CLUSTER", sub).Err(); err != nil != strings.HasPrefix(d.Summary, "An error") {
+				t.Errorf("%s: error %v, and its help says: %s", d.Name, err, d.Summary)
+			}
+		}
+	}
+}
