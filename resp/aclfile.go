@@ -32,11 +32,11 @@ func (s *Server) readACLFile() (lines []string, err error) {
 // SetLoading says whether the state is being restored: until then data commands get
 // -LOADING. Afterwards the users are known, and clients that connected earlier are checked.
 func (s *Server) SetLoading(on bool) {
-	if !on && !s.isHome() && s.engine().CommonVersion(false) == 0 {
+	if !on && !s.layout.isHome() && s.engine().CommonVersion(false) == 0 {
 		s.common.lacking = true
 		return
 	}
-	if !on && s.isHome() && s.aclPath() != "" {
+	if !on && s.layout.isHome() && s.aclPath() != "" {
 		if s.engine().UsersChanged() == 0 {
 			s.imports.pending = true
 			return

@@ -84,16 +84,16 @@ func (b *Batch) args(o *op) (args, once [][]byte) {
 	return engine.SplitOnce(b.enc.ArgsAt(int(o.argsAt)))
 }
 
-// logCall is Server.logCall for an operation.
+// logCall is meter.logCall for an operation.
 func (b *Batch) logCall(log int, o *op, value int64) {
 	args, _ := b.args(o)
-	b.srv.logCall(log, o.cmd, value, args, o.conn)
+	b.srv.meter.logCall(log, o.cmd, value, args, o.conn)
 }
 
 // begin starts the clock for an operation.
 func (b *Batch) begin(i int) {
 	s := b.srv
-	b.current, s.blamed = i+1, s.stats.Errors
+	b.current, s.meter.blamed = i+1, s.stats.Errors
 	if b.timing = s.clock != nil && b.ops[i].cmd.stats.NextIsTimed(); b.timing {
 		b.began = s.clock()
 	}
@@ -107,9 +107,9 @@ func (b *Batch) end() {
 	}
 	s, o := b.srv, &b.ops[b.current-1]
 	b.current = 0
-	s.blame(o.cmd)
+	s.meter.blame(o.cmd)
 	if b.timing {
-		if ns := int64(s.clock() - b.began); s.recordTime(o.cmd, ns) {
+		if ns := int64(s.clock() - b.began); s.meter.recordTime(o.cmd, ns) {
 			b.logCall(stats.SlowCalls, o, ns/1000)
 		}
 	}
@@ -125,7 +125,7 @@ func (b *Batch) end() {
 	}
 	if c.queue.front().kind == requestWrite {
 		c.queue.pop()
-		if size := c.out.Len() - b.mark; s.isLargeReply(size) {
+		if size := c.out.Len() - b.mark; s.meter.isLargeReply(size) {
 			b.logCall(stats.LargeReplies, o, int64(size))
 		}
 	}
@@ -245,7 +245,7 @@ func (c *Conn) write(cmd *command, args [][]byte) {
 	if len(c.srv.monitors) > 0 {
 		c.srv.feed(c, cmd, c.db, args)
 	}
-	if db := c.db; c.srv.spreads(cmd) {
+	if db := c.db; c.srv.layout.spreads(cmd) {
 		c.changeCommon(func(b *engine.BatchWriter) { b.Command(db, args) })
 		return
 	}

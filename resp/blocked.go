@@ -55,7 +55,7 @@ func (r *failingReply) Err(e engine.Error) {
 	}
 	r.replyWriter.Err(e)
 	r.srv.misplaced = false
-	r.srv.blamed++
+	r.srv.meter.blamed++
 	r.cmd.stats.Failed++
 }
 
@@ -109,7 +109,7 @@ func (b *Batch) Blocked(i int, id uint64) {
 			call.took = int64(s.clock() - b.began)
 		}
 		r := c.queue.nextOf(b)
-		if call.db = int(r.db); s.places.Shards || s.commandLogs[stats.SlowCalls].TimesAll() {
+		if call.db = int(r.db); s.layout.places.Shards || s.meter.logs[stats.SlowCalls].TimesAll() {
 			args, _ := b.args(&b.ops[i])
 			call.args = engine.CloneArgs(args)
 		}
@@ -140,7 +140,7 @@ func (s *Server) unblock(id uint64) engine.Reply {
 func (call *blockedCall) end() engine.Reply {
 	c := call.conn
 	if call.took > 0 {
-		c.srv.recordCall(c.last, call.took, call.args, c)
+		c.srv.meter.recordCall(c.last, call.took, call.args, c)
 	}
 	silent, cmd, out := c.queue.front().silent, c.queue.front().cmd, &c.out
 	if r := c.queue.ofCall(call); r == c.queue.front() {

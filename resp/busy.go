@@ -51,7 +51,7 @@ type busy struct {
 	reply     wire.Writer   // what its operation has replied so far: pushes must not get into it (P1)
 	pushes    pendingPushes // of its operation
 	errors    uint64        // Server.stats.Errors
-	blamed    uint64        // Server.blamed
+	blamed    uint64        // meter.blamed
 	waiting   []*Conn       // their queues go on when the engine does
 }
 
@@ -63,7 +63,7 @@ func (s *Server) Suspend(b *Batch, between bool) {
 	if w.since == 0 {
 		w.since = max(s.now.Mono, 1)
 	}
-	w.suspended, w.batch, w.errors, w.blamed = true, b, s.stats.Errors, s.blamed
+	w.suspended, w.batch, w.errors, w.blamed = true, b, s.stats.Errors, s.meter.blamed
 	if between {
 		if b != nil {
 			b.end()
@@ -88,7 +88,7 @@ func (s *Server) Resume() {
 	if w.batch == nil {
 		return
 	}
-	s.blamed = w.blamed + s.stats.Errors - w.errors
+	s.meter.blamed = w.blamed + s.stats.Errors - w.errors
 	if c := w.batch.replying(); c != nil {
 		w.batch.mark = c.out.Mark()
 		c.out.Take(&w.reply)

@@ -38,7 +38,7 @@ func changeUsers(c *Conn, r engine.Reply, add func(b *engine.BatchWriter)) {
 		r.Err(fault)
 		return
 	}
-	if c.srv.spreads(c.last) {
+	if c.srv.layout.spreads(c.last) {
 		c.changeCommon(add)
 		return
 	}
@@ -250,8 +250,8 @@ func cmdACLLog(c *Conn, args [][]byte, r engine.Reply) {
 		all := c.srv.lastDenials(count)
 		for _, other := range replies {
 			for _, text := range other {
-				if d, ok := decodeDenial(text); ok {
-					all = append(all, d)
+				if d := (denialRecord{}); decodeRecord(text, &d) {
+					all = append(all, acl.Denial(d))
 				}
 			}
 		}
@@ -274,7 +274,7 @@ func answerACLLog(s *Server, args [][]byte) (texts []string) {
 		return nil
 	}
 	for _, d := range s.lastDenials(count) {
-		texts = append(texts, encodeDenial(&d))
+		texts = append(texts, encodeRecord((*denialRecord)(&d)))
 	}
 	return texts
 }
@@ -304,16 +304,10 @@ func (s *Server) lastDenials(count int64) []acl.Denial {
 	return all
 }
 
-func encodeDenial(d *acl.Denial) string {
-	return encodeRecord([]int64{d.ID, d.Count, d.CreatedMs, d.UpdatedMs}, d.Reason, d.Context, d.Object, d.User, d.Client)
-}
+type denialRecord acl.Denial
 
-func decodeDenial(text string) (d acl.Denial, ok bool) {
-	texts, ok := decodeRecord(text, 5, &d.ID, &d.Count, &d.CreatedMs, &d.UpdatedMs)
-	if ok {
-		d.Reason, d.Context, d.Object, d.User, d.Client = texts[0], texts[1], texts[2], texts[3], texts[4]
-	}
-	return d, ok
+func (d *denialRecord) values() []any {
+	return []any{&d.ID, &d.Count, &d.CreatedMs, &d.UpdatedMs, &d.Reason, &d.Context, &d.Object, &d.User, &d.Client}
 }
 
 func replyDenial(r engine.Reply, d *acl.Denial, nowMs int64) {
@@ -342,7 +336,7 @@ func cmdACLLoad(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(errNoACLFile)
 		return
 	}
-	if !c.srv.isHome() {
+	if !c.srv.layout.isHome() {
 		r.Err(errNotHome)
 		return
 	}

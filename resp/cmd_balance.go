@@ -37,23 +37,23 @@ func cmdFoxtailBalance(c *Conn, args [][]byte, r engine.Reply) {
 			return
 		}
 	}
-	c.plan(r, dryRun, func(list []shardView) (wanted, engine.Error) { return c.srv.planBalance(list, cut) })
+	c.plan(r, dryRun, func(list []shardView) (wanted, engine.Error) { return c.srv.layout.planBalance(list, cut) })
 }
 
 // planBalance moves whole databases. Where that can't make the shards even, as database 0 is too large, it cuts that, unless a client would get
 // errors then. mustCut: it does so in any case.
-func (s *Server) planBalance(list []shardView, mustCut bool) (w wanted, e engine.Error) {
+func (l *layout) planBalance(list []shardView, mustCut bool) (w wanted, e engine.Error) {
 	for _, v := range list {
 		if !v.heard {
 			return w, engine.Error(fmt.Sprintf("ERR no node of shard %d has replied: try again once it is up", v.Number))
 		}
 	}
-	shards, dbs := balanceShards(list), s.balanceDatabases(list, s.places.Cut)
+	shards, dbs := balanceShards(list), l.balanceDatabases(list, l.places.Cut)
 	w.moves = balance.Plan(shards, dbs)
-	if s.places.Cut || !mustCut && balance.IsEven(shards, dbs, w.moves) {
+	if l.places.Cut || !mustCut && balance.IsEven(shards, dbs, w.moves) {
 		return w, ""
 	}
-	moves := balance.Plan(shards, s.balanceDatabases(list, true))
+	moves := balance.Plan(shards, l.balanceDatabases(list, true))
 	for _, v := range list {
 		if i := slices.IndexFunc(v.crossings, func(x crossing) bool { return x.command == changesCommand }); mustCut && i >= 0 {
 			return w, engine.Error("ERR " + v.crossings[i].client + ", and can't be cut while it does: delete the stream first")
@@ -127,7 +127,7 @@ func cmdFoxtailDrain(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	c.plan(r, dryRun, func(list []shardView) (w wanted, e engine.Error) {
-		shards, dbs := balanceShards(list), c.srv.balanceDatabases(list, c.srv.places.Cut)
+		shards, dbs := balanceShards(list), c.srv.layout.balanceDatabases(list, c.srv.layout.places.Cut)
 		i := slices.IndexFunc(shards, func(s balance.Shard) bool { return int64(s.Number) == number })
 		if i < 0 {
 			return w, engine.Error(fmt.Sprintf("ERR there is no shard %d", number))
@@ -149,12 +149,12 @@ func cmdFoxtailDrain(c *Conn, args [][]byte, r engine.Reply) {
 // plan asks all nodes how much there is, has make say what should move, and wants that, unless it is only to be shown.
 func (c *Conn) plan(r engine.Reply, dryRun bool, make func([]shardView) (wanted, engine.Error)) {
 	s := c.srv
-	if len(s.allShards()) < 2 {
+	if len(s.layout.allShards()) < 2 {
 		r.Err(errOneShard)
 		return
 	}
-	c.askOthers([][]byte{[]byte("FOXTAIL"), []byte("SHARDS")}, r, func(r engine.Reply, replies [][]string) {
-		w, e := make(s.viewShards(replies))
+	c.askShards(r, func(r engine.Reply, list []shardView) {
+		w, e := make(list)
 		if e != "" {
 			r.Err(e)
 			return
@@ -174,14 +174,14 @@ func (c *Conn) plan(r engine.Reply, dryRun bool, make func([]shardView) (wanted,
 			})
 		}
 		if w.cut == "" {
-			s.wantMoves(w.moves, done)
+			s.layout.wantMoves(w.moves, done)
 			return
 		}
-		s.shards.Cut(func(err error) {
+		s.layout.shards.Cut(func(err error) {
 			if err != nil {
 				done(err)
 			} else {
-				s.wantMoves(w.moves, done)
+				s.layout.wantMoves(w.moves, done)
 			}
 		})
 	})
@@ -206,7 +206,7 @@ func balanceShards(list []shardView) (shards []balance.Shard) {
 }
 
 // balanceDatabases returns all databases with their bytes. One that is moving counts where it goes. cut: the parts of database 0 take its place.
-func (s *Server) balanceDatabases(list []shardView, cut bool) (dbs []balance.Database) {
+func (l *layout) balanceDatabases(list []shardView, cut bool) (dbs []balance.Database) {
 	var loads [engine.Numbers]int64
 	for _, v := range list {
 		for _, db := range v.dbs {
@@ -216,13 +216,13 @@ func (s *Server) balanceDatabases(list []shardView, cut bool) (dbs []balance.Dat
 	if cut {
 		levelParts(&loads)
 	}
-	moves := s.moves()
+	moves := l.moves()
 	for n := range loads {
 		isPart := n >= engine.PartsFrom
-		if isPart != cut && (isPart || n == 0) || !isPart && n >= s.lim.databases {
+		if isPart != cut && (isPart || n == 0) || !isPart && n >= l.lim.databases {
 			continue
 		}
-		db := balance.Database{DB: n, Shard: s.shardOf(n), Load: loads[n]}
+		db := balance.Database{DB: n, Shard: l.shardOf(n), Load: loads[n]}
 		if i := slices.IndexFunc(moves, func(m balance.Move) bool { return m.DB == n || m.DB == 0 && isPart }); i >= 0 {
 			db.Shard, db.Fixed = moves[i].To, true
 		}

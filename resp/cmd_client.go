@@ -341,7 +341,7 @@ func cmdClientPause(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	c.srv.startPause(d, all)
+	c.srv.pause.start(d, all)
 	c.askOthers(args, r, replyOK)
 }
 
@@ -350,7 +350,7 @@ func replyOK(r engine.Reply, _ [][]string) { r.OK() }
 
 func answerClientPause(s *Server, args [][]byte) []string {
 	if d, all, e := parseClientPause(args); e == "" {
-		s.startPause(d, all)
+		s.pause.start(d, all)
 	}
 	return nil
 }
@@ -379,11 +379,11 @@ func parseClientPause(args [][]byte) (d time.Duration, all bool, e engine.Error)
 var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).onAllNodes(answerClientUnpause)
 
 func cmdClientUnpause(c *Conn, args [][]byte, r engine.Reply) {
-	c.srv.endPause()
+	c.srv.pause.end()
 	c.askOthers(args, r, replyOK)
 }
 
 func answerClientUnpause(s *Server, _ [][]byte) []string {
-	s.endPause()
+	s.pause.end()
 	return nil
 }

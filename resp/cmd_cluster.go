@@ -102,13 +102,13 @@ func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
 	if len(cmd.row.Keys) == 0 {
 		return ""
 	}
-	number, fault := c.srv.places.numberOf(0, cmd, args)
-	if fault != "" || number == anyPart || c.srv.places.Moving[number] { // the nodes learn one after the other where it is: clients would be sent to and fro
+	number, fault := c.srv.layout.places.numberOf(0, cmd, args)
+	if fault != "" || number == anyPart || c.srv.layout.places.Moving[number] { // the nodes learn one after the other where it is: clients would be sent to and fro
 		return fault
 	}
-	shard := c.srv.shardOf(number)
-	isHere := shard == c.srv.ownShard()
-	if isHere && (c.srv.leads() || c.readsHere && cmd.kind == kindRead && !cmd.row.Blocks(args)) {
+	shard := c.srv.layout.shardOf(number)
+	isHere := shard == c.srv.layout.ownShard()
+	if isHere && (c.srv.layout.leads() || c.readsHere && cmd.kind == kindRead && !cmd.row.Blocks(args)) {
 		return ""
 	}
 	keys, _ := cmd.row.KeysOf(args, nil)
@@ -116,7 +116,7 @@ func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
 		return ""
 	}
 	// A leader that has just died is no place to go: here, the command waits for the next one. Another shard's nodes say which of them leads.
-	if nodes, st := c.srv.leaderFirst(shard, c.sees()); nodes[0].Number != st.Number && nodes[0].Active && (isHere || nodes[0].Leads) && c.srv.slotsLeaders[number].isSettled(nodes[0].Number, c.srv.now.Mono) {
+	if nodes, st := c.srv.layout.leaderFirst(shard, c.sees()); nodes[0].Number != st.Number && nodes[0].Active && (isHere || nodes[0].Leads) && c.srv.layout.slotsLeaders[number].isSettled(nodes[0].Number, c.srv.now.Mono) {
 		m := &nodes[0]
 		return engine.Error(fmt.Sprintf("MOVED %d %s:%d", engine.SlotOf(keys[0]), m.Host, m.ClusterPort)) // no brackets around IPv6: clients expect none
 	}
@@ -146,7 +146,7 @@ func (l *slotsLeader) isSettled(node uint64, now time.Duration) bool {
 
 // shard returns the nodes of this shard that this client may go to, the leader first.
 func (c *Conn) shard() (nodes []MemberStatus, st Status) {
-	return c.srv.leaderFirst(c.srv.ownShard(), c.sees())
+	return c.srv.layout.leaderFirst(c.srv.layout.ownShard(), c.sees())
 }
 
 // sees keeps the nodes that have a port for this client, with that.
@@ -170,17 +170,17 @@ type clusterShard struct {
 
 // clusterShards returns all shards, in the same order at all nodes.
 func (c *Conn) clusterShards() (list []clusterShard, st Status) {
-	all := c.srv.allShards()
+	all := c.srv.layout.allShards()
 	if len(all) < 2 {
 		nodes, st := c.shard()
-		return []clusterShard{{nodes, c.srv.slotsOf(homeShard), st.data().Term}}, st
+		return []clusterShard{{nodes, c.srv.layout.slotsOf(homeShard), st.data().Term}}, st
 	}
 	st = c.srv.replica.Status()
 	epoch := st.group(0).Term // all nodes know this one
 	for _, shard := range all {
-		slots, nodes := c.srv.slotsOf(shard.Number), c.srv.nodesOf(shard.Number, &st, c.sees())
+		slots, nodes := c.srv.layout.slotsOf(shard.Number), c.srv.layout.nodesOf(shard.Number, &st, c.sees())
 		if len(nodes) == 0 && len(slots) > 0 {
-			nodes, _ = c.srv.leaderFirst(shard.Number, c.sees())
+			nodes, _ = c.srv.layout.leaderFirst(shard.Number, c.sees())
 		}
 		if len(nodes) > 0 {
 			list = append(list, clusterShard{nodes, slots, epoch})
@@ -190,7 +190,7 @@ func (c *Conn) clusterShards() (list []clusterShard, st Status) {
 }
 
 // followsHere reports whether this client sees a replica in this node.
-func (c *Conn) followsHere() bool { return c.face == Cluster && !c.srv.leads() }
+func (c *Conn) followsHere() bool { return c.face == Cluster && !c.srv.layout.leads() }
 
 func clusterSlots(c *Conn, _ [][]byte, r engine.Reply) {
 	list, _ := c.clusterShards()
@@ -333,7 +333,7 @@ func clusterMyID(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.srv.repli
 // clusterMyShardID replies with the ID of the cluster, whose last digits tell further shards apart.
 func clusterMyShardID(c *Conn, _ [][]byte, r engine.Reply) {
 	id := c.srv.replica.Status().ClusterID
-	if own := c.srv.ownShard(); own != homeShard && len(id) > 4 {
+	if own := c.srv.layout.ownShard(); own != homeShard && len(id) > 4 {
 		last, _ := strconv.ParseUint(id[len(id)-4:], 16, 16) // they are digits
 		id = fmt.Sprintf("%s%04x", id[:len(id)-4], last^uint64(own-1))
 	}

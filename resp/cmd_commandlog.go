@@ -25,11 +25,11 @@ func cmdCommandlogGet(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		all := c.srv.loggedCalls(log, count)
+		all := c.srv.meter.loggedCalls(log, count)
 		for _, other := range replies {
 			for _, text := range other {
-				if call, ok := decodeLoggedCall(text); ok {
-					all = append(all, call)
+				if call := (callRecord{}); decodeRecord(text, &call) {
+					all = append(all, stats.LoggedCall(call))
 				}
 			}
 		}
@@ -47,8 +47,8 @@ func answerCommandlogGet(s *Server, args [][]byte) (texts []string) {
 	if e != "" {
 		return nil
 	}
-	for _, call := range s.loggedCalls(log, count) {
-		texts = append(texts, encodeLoggedCall(&call))
+	for _, call := range s.meter.loggedCalls(log, count) {
+		texts = append(texts, encodeRecord((*callRecord)(&call)))
 	}
 	return texts
 }
@@ -87,12 +87,12 @@ func parseLog(args [][]byte, i int) (log int, e engine.Error) {
 
 // loggedCalls returns the last calls in a log of this node, the newest first. Their IDs are unique in the
 // cluster.
-func (s *Server) loggedCalls(log, count int) []stats.LoggedCall {
-	all := s.commandLogs[log].Entries()
+func (m *meter) loggedCalls(log, count int) []stats.LoggedCall {
+	all := m.logs[log].Entries()
 	all = slices.Clone(all[len(all)-min(len(all), count):])
 	slices.Reverse(all)
 	for i := range all {
-		all[i].ID = int64(s.ids.unique(uint64(all[i].ID)))
+		all[i].ID = int64(m.ids.unique(uint64(all[i].ID)))
 	}
 	return all
 }
@@ -110,16 +110,10 @@ func replyLoggedCall(call *stats.LoggedCall, r engine.Reply) {
 	r.BulkString(call.Name)
 }
 
-func encodeLoggedCall(call *stats.LoggedCall) string {
-	return encodeRecord([]int64{call.ID, call.UnixSec, call.Value}, append([]string{call.Addr, call.Name}, call.Args...)...)
-}
+type callRecord stats.LoggedCall
 
-func decodeLoggedCall(text string) (call stats.LoggedCall, ok bool) {
-	texts, ok := decodeRecord(text, 2, &call.ID, &call.UnixSec, &call.Value)
-	if ok {
-		call.Addr, call.Name, call.Args = texts[0], texts[1], texts[2:]
-	}
-	return call, ok
+func (c *callRecord) values() []any {
+	return []any{&c.ID, &c.UnixSec, &c.Value, &c.Addr, &c.Name, &c.Args}
 }
 
 var _ = sessionCommand("commandlog|len", 3, anytime|engine.Admin, cmdCommandlogLen).onAllNodes(answerCommandlogLen)
@@ -132,7 +126,7 @@ func cmdCommandlogLen(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		n := len(c.srv.commandLogs[log].Entries())
+		n := len(c.srv.meter.logs[log].Entries())
 		for _, other := range replies {
 			n += sum(other)
 		}
@@ -145,7 +139,7 @@ func answerCommandlogLen(s *Server, args [][]byte) []string {
 	if e != "" {
 		return nil
 	}
-	return []string{strconv.Itoa(len(s.commandLogs[log].Entries()))}
+	return []string{strconv.Itoa(len(s.meter.logs[log].Entries()))}
 }
 
 var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
@@ -157,13 +151,13 @@ func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	c.srv.commandLogs[log].Reset()
+	c.srv.meter.logs[log].Reset()
 	c.askOthers(args, r, replyOK)
 }
 
 func answerCommandlogReset(s *Server, args [][]byte) []string {
 	if log, e := parseLog(args, 2); e == "" {
-		s.commandLogs[log].Reset()
+		s.meter.logs[log].Reset()
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func cmdConfigGet(c *Conn, args [][]byte, r engine.Reply) {
 var _ = sessionCommand("config|resetstat", 2, admin, cmdConfigResetstat)
 
 func cmdConfigResetstat(c *Conn, _ [][]byte, r engine.Reply) {
-	c.srv.resetStats()
+	c.srv.meter.reset()
 	r.OK()
 }
 
@@ -73,7 +73,7 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(fault)
 		return
 	}
-	if ofNode, ofAll, ok := c.srv.splitSettings(args); ok && ofAll && ofNode && !c.srv.isHome() {
+	if ofNode, ofAll, ok := splitSettings(c.srv.cfg, args); ok && ofAll && ofNode && !c.srv.layout.isHome() {
 		r.Err("ERR some of these settings are those of all nodes, and some of this one: set them one after the other")
 		return
 	}
@@ -106,4 +106,16 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		change = func(b *engine.BatchWriter) { b.SetSettings(shared) }
 	}
 	changeUsers(c, r, change)
+}
+
+// splitSettings reports whether CONFIG SET changes settings of this node, and what all nodes share.
+func splitSettings(cfg *config.Config, args [][]byte) (own, shared, ok bool) {
+	var pairs []config.Pair
+	for i := 2; i+1 < len(args); i += 2 {
+		pairs = append(pairs, config.Pair{Name: string(args[i]), Value: string(args[i+1])})
+	}
+	mine, all, err := cfg.Split(pairs)
+	isPassword := func(p config.Pair) bool { return strings.EqualFold(p.Name, "requirepass") }
+	changesUser := slices.ContainsFunc(mine, isPassword)
+	return slices.ContainsFunc(mine, func(p config.Pair) bool { return !isPassword(p) }), changesUser || len(all) > 0, err == nil && len(args)%2 == 0
 }

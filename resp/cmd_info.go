@@ -114,9 +114,9 @@ func cmdInfo(c *Conn, args [][]byte, r engine.Reply) {
 	sections = slices.DeleteFunc(sections, func(section infoSection) bool {
 		return !all && !(usual && section.isDefault) && !slices.Contains(wanted, strings.ToLower(section.title))
 	})
-	if c.srv.places.Shards && c.face == Standalone && slices.ContainsFunc(sections, func(section infoSection) bool { return section.title == "Keyspace" }) {
-		c.askOthers([][]byte{[]byte("foxtail"), []byte("shards")}, r, func(r engine.Reply, replies [][]string) {
-			source.data.DBs = c.srv.allDatabases(replies)
+	if c.srv.layout.places.Shards && c.face == Standalone && slices.ContainsFunc(sections, func(section infoSection) bool { return section.title == "Keyspace" }) {
+		c.askShards(r, func(r engine.Reply, list []shardView) {
+			source.data.DBs = allDatabases(list)
 			source.write(sections, r)
 		})
 		return
@@ -187,7 +187,7 @@ func infoClients(s *infoSource) []infoField {
 		{"maxclients", s.lim.maxClients},
 		{"client_recent_max_input_buffer", in},
 		{"client_recent_max_output_buffer", out},
-		{"blocked_clients", len(s.blocked) + s.paused()},
+		{"blocked_clients", len(s.blocked) + s.pause.waiting()},
 		{"pubsub_clients", s.pubsub.Clients()},
 		{"cluster_blocked_clients", s.engine().Blocked()}, // on all nodes
 		{"cluster_blocked_absent", s.engine().BlockedAbsent()},
@@ -199,8 +199,8 @@ func infoClients(s *infoSource) []infoField {
 }
 
 func infoMemory(s *infoSource) []infoField {
-	s.memory.Read()
-	m, data, scripts := &s.memory, s.data.MemoryBytes, s.engine().ScriptStats()
+	s.meter.memory.Read()
+	m, data, scripts := &s.meter.memory, s.data.MemoryBytes, s.engine().ScriptStats()
 	return []infoField{
 		{"used_memory", humanBytes(m.Heap)},
 		{"used_memory_rss", humanBytes(m.Resident)},
@@ -247,7 +247,7 @@ func infoPersistence(s *infoSource) []infoField {
 		{"async_loading", 0},
 		{"rdb_changes_since_last_save", g.Applied - min(g.Applied, max(g.FirstIndex, 1)-1)}, // entries that no snapshot holds
 		{"rdb_bgsave_in_progress", s.save.running},
-		{"rdb_last_save_time", s.lastSave() / 1000},
+		{"rdb_last_save_time", s.save.last() / 1000},
 		{"rdb_last_bgsave_status", status(s.save.failed || st.SnapshotLastError != "")},
 		{"aof_enabled", st.AppendOnly},
 		{"aof_rewrite_in_progress", st.SnapshotInProgress},
@@ -377,7 +377,7 @@ func infoErrorstats(s *infoSource) (fields []infoField) {
 // infoReplyTimes tells how long clients waited: the number of replies, the sum, and how many came within so
 // many microseconds.
 func infoReplyTimes(s *infoSource) infoField {
-	w, seen := &s.waits, uint64(0)
+	w, seen := &s.meter.waits, uint64(0)
 	text := fmt.Sprintf("count=%d,sum=%d", w.Total, w.Sum.Microseconds())
 	for i, n := range w.Counts {
 		seen += n
@@ -413,9 +413,9 @@ func infoLatencystats(s *infoSource) (fields []infoField) {
 
 func infoCluster(s *infoSource) []infoField {
 	fields := []infoField{{"cluster_enabled", s.face() == Cluster}}
-	if s.places.Cut {
+	if s.layout.places.Cut {
 		slots := 0
-		for _, r := range s.slotsOf(s.ownShard()) {
+		for _, r := range s.layout.slotsOf(s.layout.ownShard()) {
 			slots += r.last - r.first + 1
 		}
 		fields = append(fields, infoField{"cluster_slots", slots})

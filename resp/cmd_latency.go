@@ -11,10 +11,10 @@ var _ = sessionCommand("latency|help", 2, anytime, cmdHelp)
 var _ = sessionCommand("latency|latest", 2, admin, cmdLatencyLatest)
 
 func cmdLatencyLatest(c *Conn, _ [][]byte, r engine.Reply) {
-	events := c.srv.latency.Events()
+	events := c.srv.meter.latency.Events()
 	r.Array(len(events))
 	for _, event := range events {
-		s := c.srv.latency.Spikes(event)
+		s := c.srv.meter.latency.Spikes(event)
 		last := s.Last[len(s.Last)-1]
 		r.Array(4)
 		r.BulkString(event)
@@ -27,7 +27,7 @@ func cmdLatencyLatest(c *Conn, _ [][]byte, r engine.Reply) {
 var _ = sessionCommand("latency|history", 3, admin, cmdLatencyHistory)
 
 func cmdLatencyHistory(c *Conn, args [][]byte, r engine.Reply) {
-	s := c.srv.latency.Spikes(string(args[2]))
+	s := c.srv.meter.latency.Spikes(string(args[2]))
 	if s == nil {
 		r.Array(0)
 		return
@@ -47,14 +47,14 @@ func cmdLatencyReset(c *Conn, args [][]byte, r engine.Reply) {
 	for _, a := range args[2:] {
 		events = append(events, string(a))
 	}
-	r.Int(int64(c.srv.latency.Reset(events...)))
+	r.Int(int64(c.srv.meter.latency.Reset(events...)))
 }
 
 var _ = sessionCommand("latency|graph", 3, admin, cmdLatencyGraph)
 
 func cmdLatencyGraph(c *Conn, args [][]byte, r engine.Reply) {
 	event := string(args[2])
-	s := c.srv.latency.Spikes(event)
+	s := c.srv.meter.latency.Spikes(event)
 	if s == nil {
 		r.Err(engine.Error(oneLine(fmt.Sprintf("ERR No samples available for event '%s'", clip(args[2])))))
 		return
@@ -65,7 +65,7 @@ func cmdLatencyGraph(c *Conn, args [][]byte, r engine.Reply) {
 var _ = sessionCommand("latency|doctor", 2, admin, cmdLatencyDoctor)
 
 func cmdLatencyDoctor(c *Conn, _ [][]byte, r engine.Reply) {
-	r.Verbatim("txt", []byte(c.srv.latency.Report(c.srv.now.UnixMs/1000)))
+	r.Verbatim("txt", []byte(c.srv.meter.latency.Report(c.srv.now.UnixMs/1000)))
 }
 
 var _ = sessionCommand("latency|histogram", -2, admin, cmdLatencyHistogram)

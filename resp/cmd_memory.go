@@ -29,8 +29,8 @@ var _ = sessionCommand("memory|stats", 2, 0, cmdMemoryStats)
 // describe Go's.
 func cmdMemoryStats(c *Conn, _ [][]byte, r engine.Reply) {
 	s := c.srv
-	s.memory.Read()
-	m, engineStats, keys := &s.memory, s.engine().Stats(), 0
+	s.meter.memory.Read()
+	m, engineStats, keys := &s.meter.memory, s.engine().Stats(), 0
 	data := engineStats.MemoryBytes
 	for _, db := range engineStats.DBs {
 		keys += db.Keys
@@ -90,8 +90,8 @@ var _ = sessionCommand("memory|doctor", 2, 0, cmdMemoryDoctor)
 
 func cmdMemoryDoctor(c *Conn, _ [][]byte, r engine.Reply) {
 	s := c.srv
-	s.memory.Read()
-	m, clients := &s.memory, s.clients.memory()
+	s.meter.memory.Read()
+	m, clients := &s.meter.memory, s.clients.memory()
 	var b strings.Builder
 	if m.Heap < doctorHeapMin {
 		b.WriteString("This node holds little data: there is nothing to judge yet.\n")

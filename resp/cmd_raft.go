@@ -151,8 +151,8 @@ func cmdRaftServer(c *Conn, args [][]byte, r engine.Reply) {
 func replyMembers(c *Conn, r engine.Reply) {
 	st := c.srv.replica.Status()
 	g := *st.data()
-	for _, shard := range c.srv.allShards() { // after a recovery, the group has only those members that are there
-		if shard.Number != c.srv.ownShard() {
+	for _, shard := range c.srv.layout.allShards() { // after a recovery, the group has only those members that are there
+		if shard.Number != c.srv.layout.ownShard() {
 			continue
 		}
 		for _, m := range shard.Members {

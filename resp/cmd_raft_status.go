@@ -39,27 +39,27 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	if len(g.Members) == 0 { // it has no cluster yet
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
-	shards := s.otherShards()
+	shards := s.layout.otherShards()
 	for i := range g.Members {
 		fields := mergeStatus(g, &g.Members[i], parts)
 		if len(shards) > 0 {
-			fields = append(fields, s.shardFields(s.ownShard())...)
+			fields = append(fields, s.layout.shardFields(s.layout.ownShard())...)
 		}
 		members = append(members, fields)
 	}
 	for _, shard := range shards {
 		for i := range shard.Members {
-			members = append(members, append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.shardFields(shard.Number)...))
+			members = append(members, append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.layout.shardFields(shard.Number)...))
 		}
 	}
 	return members
 }
 
 // shardFields returns a shard's number and, once database 0 is cut, its slots.
-func (s *Server) shardFields(number uint32) []string {
+func (l *layout) shardFields(number uint32) []string {
 	fields := []string{"shard", fmt.Sprint(number)}
-	if s.places.Cut {
-		fields = append(fields, "slots", strings.ReplaceAll(slotsText(s.slotsOf(number)), " ", ","))
+	if l.places.Cut {
+		fields = append(fields, "slots", strings.ReplaceAll(slotsText(l.slotsOf(number)), " ", ","))
 	}
 	return fields
 }

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Clients that are set to Redis Sentinel ask there for the address of the master, go to it, and hear of the next one. Every node takes
@@ -35,10 +37,18 @@ const subscriptionsMax = 64 << 10
 
 // sentinel is what a server has for these clients.
 type sentinel struct {
+	*env
+	layout *layout
+
 	table   *table
 	hub     pubsub.Hub // apart from the users' channels
 	told    uint64     // the leader that the last message was about
 	address string     // its address
+}
+
+func (n *sentinel) init(e *env, layout *layout) {
+	n.env, n.layout = e, layout
+	n.hub.OnNews = e.flushing.AddIdle(n.turn).Ring
 }
 
 // sentinelTable returns the commands for clients of Sentinel.
@@ -87,11 +97,11 @@ var (
 	_ = sentinelCommand("get-master-addr-by-name", 3, sentinelGetMaster)
 	_ = sentinelCommand("help", 2, sentinelHelp)
 	_ = sentinelCommand("master", 3, ofMaster(func(c *Conn, _ [][]byte, r engine.Reply) {
-		nodes, _ := c.srv.present()
+		nodes, _ := c.srv.layout.present()
 		c.replyMaster(nodes, r)
 	}))
 	_ = sentinelCommand("masters", 2, func(c *Conn, _ [][]byte, r engine.Reply) {
-		nodes, _ := c.srv.present()
+		nodes, _ := c.srv.layout.present()
 		r.Array(1)
 		c.replyMaster(nodes, r)
 	})
@@ -102,10 +112,10 @@ var (
 )
 
 // present returns the nodes that are there, the leader first. Who asks without TLS is sent to a port without it.
-func (s *Server) present() (nodes []MemberStatus, st Status) {
-	own, plain := s.cfg.Announce().Port, int(s.cfg.Int("port"))
-	return s.leaderFirst(s.shardOf(0), func(m *MemberStatus) bool {
-		if plain != 0 && s.cfg.PeersUseTLS() {
+func (l *layout) present() (nodes []MemberStatus, st Status) {
+	own, plain := l.cfg.Announce().Port, int(l.cfg.Int("port"))
+	return l.leaderFirst(l.shardOf(0), func(m *MemberStatus) bool {
+		if plain != 0 && l.cfg.PeersUseTLS() {
 			m.Port = sibling(plain, m.Port, own)
 		}
 		return m.Active
@@ -117,7 +127,7 @@ func sentinelGetMaster(c *Conn, args [][]byte, r engine.Reply) {
 		r.NullArray()
 		return
 	}
-	nodes, _ := c.srv.present()
+	nodes, _ := c.srv.layout.present()
 	r.Array(2)
 	r.BulkString(nodes[0].Host)
 	r.BulkString(strconv.Itoa(nodes[0].Port))
@@ -147,7 +157,7 @@ func (c *Conn) replyMaster(nodes []MemberStatus, r engine.Reply) {
 }
 
 func sentinelReplicas(c *Conn, _ [][]byte, r engine.Reply) {
-	nodes, _ := c.srv.present()
+	nodes, _ := c.srv.layout.present()
 	r.Array(len(nodes) - 1)
 	for _, m := range nodes[1:] {
 		port := strconv.Itoa(m.Port)
@@ -157,7 +167,7 @@ func sentinelReplicas(c *Conn, _ [][]byte, r engine.Reply) {
 }
 
 func sentinelSentinels(c *Conn, _ [][]byte, r engine.Reply) {
-	nodes, st := c.srv.present()
+	nodes, st := c.srv.layout.present()
 	nodes = slices.DeleteFunc(nodes, func(m MemberStatus) bool { return m.Number == st.Number || m.SentinelPort == 0 })
 	r.Array(len(nodes))
 	for _, m := range nodes {
@@ -166,7 +176,7 @@ func sentinelSentinels(c *Conn, _ [][]byte, r engine.Reply) {
 }
 
 func sentinelCkquorum(c *Conn, _ [][]byte, r engine.Reply) {
-	nodes, _ := c.srv.present()
+	nodes, _ := c.srv.layout.present()
 	if c.srv.replica.IsCutOff(c.srv.now.Mono) {
 		r.Err(engine.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", len(nodes))))
 		return
@@ -174,27 +184,31 @@ func sentinelCkquorum(c *Conn, _ [][]byte, r engine.Reply) {
 	r.Status(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", len(nodes)))
 }
 
-// tellLeader tells these clients that another node leads.
-func (s *Server) tellLeader() {
-	if s.sentinel.hub.Clients() == 0 {
-		s.sentinel.told = 0
-		return
+// turn tells these clients that another node leads.
+func (n *sentinel) turn(time.Duration) turn.Wake {
+	if n.hub.HasNews() {
+		n.hub.News(0, false, func([]byte) {}) // no other node wants them, and they must not pile up
 	}
-	number, _ := s.replica.Leader()
-	if number == 0 || number == s.sentinel.told {
-		return
+	if n.hub.Clients() == 0 {
+		n.told = 0
+		return turn.Idle()
 	}
-	nodes, _ := s.present()
+	number, _ := n.replica.Leader()
+	if number == 0 || number == n.told {
+		return turn.Each(turn.Never)
+	}
+	nodes, _ := n.layout.present()
 	address := fmt.Sprintf("%s %d", nodes[0].Host, nodes[0].Port)
-	if s.sentinel.told != 0 {
-		text := strings.Join([]string{s.cfg.Str("sentinel-master-name"), s.sentinel.address, address}, " ")
-		s.sentinel.hub.Deliver(pubsub.Channel, []byte("+switch-master"), []byte(text))
+	if n.told != 0 {
+		text := strings.Join([]string{n.cfg.Str("sentinel-master-name"), n.address, address}, " ")
+		n.hub.Deliver(pubsub.Channel, []byte("+switch-master"), []byte(text))
 	}
-	s.sentinel.told, s.sentinel.address = number, address
+	n.told, n.address = number, address
+	return turn.Each(turn.Never)
 }
 
 func infoSentinel(s *infoSource) []infoField {
-	nodes, _ := s.present()
+	nodes, _ := s.layout.present()
 	m := &nodes[0]
 	return []infoField{{"sentinel_masters", 1}, {"master0", fmt.Sprintf("name=%s,status=ok,address=%s:%d,slaves=%d,sentinels=%d",
 		s.cfg.Str("sentinel-master-name"), m.Host, m.Port, len(nodes)-1, len(nodes))}}

@@ -1,8 +1,9 @@
 package resp
 
 import (
-	"github.com/laurocaetano/foxtail/engine"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 var _ = sessionCommand("role", 1, anytime|engine.NoScript|engine.Fast|engine.CatAdmin|engine.CatDangerous, cmdRole)
@@ -52,7 +53,7 @@ func cmdRole(c *Conn, _ [][]byte, r engine.Reply) {
 
 var _ = sessionCommand("lastsave", 1, anytime|engine.Fast|engine.CatAdmin|engine.CatDangerous, cmdLastsave)
 
-func cmdLastsave(c *Conn, _ [][]byte, r engine.Reply) { r.Int(c.srv.lastSave() / 1000) }
+func cmdLastsave(c *Conn, _ [][]byte, r engine.Reply) { r.Int(c.srv.save.last() / 1000) }
 
 var _ = sessionCommand("bgrewriteaof", 1, engine.Admin|engine.NoScript|engine.NoAsyncLoading, cmdBgrewriteaof)
 

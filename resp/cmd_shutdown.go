@@ -50,7 +50,7 @@ func (s *Server) saveAndShutdown(save, now, force bool) {
 		s.acks.refuseShutdown()
 		return
 	}
-	s.saveNow(func(err error) {
+	s.save.begin(func(err error) {
 		if err != nil && !force {
 			s.acks.refuseShutdown()
 			return

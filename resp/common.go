@@ -2,14 +2,11 @@ package resp
 
 import (
 	"encoding/binary"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/balance"
-	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -28,37 +25,6 @@ const (
 	commonWants
 	commonHas
 )
-
-// Shards are those of the cluster. Places says which databases they have.
-type Shards interface {
-	// All returns all shards, by number. It allocates.
-	All() []Shard
-	// Moves returns the moves that are wanted and have not ended.
-	Moves() []balance.Move
-	// Move wants a database to go to another shard. done is called when the cluster knows that.
-	Move(db int, to uint32, done func(error))
-	// Cut wants database 0 to be cut. done is called when the cluster knows that.
-	Cut(done func(error))
-	// Lost returns the shards that have lost all their data, and wait for FOXTAIL ABANDON. It may allocate.
-	Lost() []uint32
-}
-
-// Shard is one of them, as this node sees it.
-type Shard struct {
-	Number  uint32
-	Voters  int
-	Members []MemberStatus
-	Waiting []WaitingMove // of databases that leave it
-}
-
-// WaitingMove is one that does not go on, or whose database is there while its old shard keeps a copy.
-type WaitingMove struct {
-	balance.Move
-	Why string // and what an operator can do
-}
-
-// homeShard is where what all shards have in common is changed.
-const homeShard = 1
 
 // commonCommands change what all shards have in common. CONFIG SET may. REPLICAOF changes all databases, which are on the first shard then.
 var commonCommands = []string{
@@ -97,41 +63,21 @@ type commonChange struct {
 	until   time.Duration // when to reply without the others
 }
 
-// ownShard returns the number of this node's shard.
-func (s *Server) ownShard() uint32 { return max(s.places.Own, homeShard) }
-
-// shardOf returns the shard that has a database, as far as this node knows.
-func (s *Server) shardOf(db int) uint32 { return max(s.places.Of[db], homeShard) }
-
-func (s *Server) isHome() bool { return s.ownShard() == homeShard }
-
 // changesCommon reports whether a command has to run on the first shard, as it changes what all have in common.
-func (s *Server) changesCommon(cmd *command, args [][]byte) bool {
+func (l *layout) changesCommon(cmd *command, args [][]byte) bool {
 	if !cmd.common || cmd.name == "acl|load" { // which reads a file of this node
 		return false
 	}
 	if cmd.name != "config|set" {
 		return true
 	}
-	own, shared, ok := s.splitSettings(args)
+	own, shared, ok := splitSettings(l.cfg, args)
 	return ok && shared && !own
 }
 
-// splitSettings reports whether CONFIG SET changes settings of this node, and what all nodes share.
-func (s *Server) splitSettings(args [][]byte) (own, shared, ok bool) {
-	var pairs []config.Pair
-	for i := 2; i+1 < len(args); i += 2 {
-		pairs = append(pairs, config.Pair{Name: string(args[i]), Value: string(args[i+1])})
-	}
-	mine, all, err := s.cfg.Split(pairs)
-	isPassword := func(p config.Pair) bool { return strings.EqualFold(p.Name, "requirepass") }
-	changesUser := slices.ContainsFunc(mine, isPassword)
-	return slices.ContainsFunc(mine, func(p config.Pair) bool { return !isPassword(p) }), changesUser || len(all) > 0, err == nil && len(args)%2 == 0
-}
-
 // spreads reports whether a change has to be brought to other shards before it is replied to.
-func (s *Server) spreads(cmd *command) bool {
-	return cmd.common && s.shards != nil && s.isHome() && len(s.shards.All()) > 1
+func (l *layout) spreads(cmd *command) bool {
+	return cmd.common && l.shards != nil && l.isHome() && len(l.shards.All()) > 1
 }
 
 // changeCommon proposes a change, and replies when all shards have it.
@@ -172,7 +118,7 @@ func (change *commonChange) end(without []string) {
 // without returns the shards that do not have a change, as far as their nodes can be reached.
 func (s *Server) without(change *commonChange) (list []string) {
 	own := s.replica.Status().Number
-	for _, shard := range s.shards.All() {
+	for _, shard := range s.layout.shards.All() {
 		has, lacks := shard.Number == homeShard, false
 		for _, m := range shard.Members {
 			if m.Number == own {
@@ -212,16 +158,16 @@ func (s *Server) endCommonChanges() (wake time.Duration) {
 // called again.
 func (s *Server) followCommon() (wake time.Duration) {
 	m := &s.common
-	if !s.places.Shards && len(m.changes) == 0 || s.busy.on { // the engine is in the middle of an entry
+	if !s.layout.places.Shards && len(m.changes) == 0 || s.busy.on { // the engine is in the middle of an entry
 		return maxTimeout
 	}
-	version := s.engine().CommonVersion(s.isHome())
+	version := s.engine().CommonVersion(s.layout.isHome())
 	if version != m.told {
-		if m.told = version; len(s.allShards()) > 1 {
-			s.peers.cast(s.commonMessage(commonSays, uint64(s.ownShard()), version))
+		if m.told = version; len(s.layout.allShards()) > 1 {
+			s.peers.cast(s.commonMessage(commonSays, uint64(s.layout.ownShard()), version))
 		}
 	}
-	if s.isHome() {
+	if s.layout.isHome() {
 		wake = s.endCommonChanges()
 		if _, leads := s.replica.Leader(); leads && version == 0 { // others wait for what the first entry draws, and no client has written yet
 			if s.now.Mono >= m.askAt {
@@ -265,7 +211,7 @@ func (s *Server) commonMessage(kind byte, numbers ...uint64) []byte {
 
 // deliverCommon takes a message of another node.
 func (s *Server) deliverCommon(data []byte) error {
-	if len(data) == 0 || s.shards == nil {
+	if len(data) == 0 || s.layout.shards == nil {
 		return errNotWhole
 	}
 	kind, data, bad := data[0], data[1:], false
@@ -286,10 +232,10 @@ func (s *Server) deliverCommon(data []byte) error {
 		}
 		s.common.said[from] = commonNode{uint32(first), number()}
 	case s.busy.on: // the engine is in the middle of an entry. The other node asks again
-	case kind == commonWants && s.isHome() && first < s.engine().CommonVersion(true):
+	case kind == commonWants && s.layout.isHome() && first < s.engine().CommonVersion(true):
 		c := s.engine().Common()
 		s.peers.sendTo(from, append(s.commonMessage(commonHas, c.Version, c.Flushed), c.Data...))
-	case kind == commonHas && !s.isHome() && leads:
+	case kind == commonHas && !s.layout.isHome() && leads:
 		if c := (engine.Common{Version: first, Flushed: number(), Data: data}); !bad && c.Version > s.engine().CommonVersion(false) {
 			s.batch.enc.TakeCommon(c)
 			s.propose(op{})

@@ -60,7 +60,7 @@ func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
-		h.srv.shards, h.rep.places.Own, h.rep.places.Shards = shards, uint32(i+1), true
+		h.srv.layout.shards, h.rep.places.Own, h.rep.places.Shards = shards, uint32(i+1), true
 		for db := range h.rep.places.Of {
 			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
 		}
@@ -166,11 +166,11 @@ func TestChangesCommon(t *testing.T) {
 		if problem != "" {
 			t.Fatal(line, problem)
 		}
-		if got := s.changesCommon(cmd, args); got != want {
+		if got := s.layout.changesCommon(cmd, args); got != want {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
-	l.nodes[0].srv.shards.(*stubShards).put(3, 2)
+	l.nodes[0].srv.layout.shards.(*stubShards).put(3, 2)
 	l.nodes[0].dial().expect("-ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are\r\n", "REPLICAOF", "host", "1")
 	if got := c.do("CONFIG", "SET", "notify-keyspace-events", "KEA", "maxclients", "10"); !strings.HasPrefix(got, "-ERR some of these settings") {
 		t.Errorf("%q", got)

@@ -46,15 +46,15 @@ type Conn struct {
 	isMonitor bool     // in Server.monitors
 	feeding   *feeding // of a server that replicates from this node; nil: it is none
 
-	told      bool          // that this node stops, and where to go
-	promises  int           // that its replies wait for (promises.go)
-	dropUntil time.Duration // the end was sent: what comes is dropped until then; 0: it was not
-	renames   *renames      // nil: there are none
+	redirected bool          // it was told that this node stops, and where to go
+	promises   int           // that its replies wait for (promises.go)
+	dropUntil  time.Duration // the end was sent: what comes is dropped until then; 0: it was not
+	renames    *renames      // nil: there are none
 
 	fars       []*farSession
-	placesSeen uint64 // Server.placesChanged, as of the last command
+	placesSeen uint64 // layout.changes, as of the last command
 	unsent     int    // requests for other shards that are to be sent again
-	farWaits   bool   // in Server.farWaiting
+	farWaits   bool   // in farRetries
 
 	session
 }
@@ -112,7 +112,7 @@ func (s *Server) admit(sock Socket, face Face) *Conn {
 	c.in = wire.NewInput(s.scratch)
 	c.out.init(s)
 	c.side.init(s)
-	c.queue.waits = &s.waits
+	c.queue.waits = &s.meter.waits
 	c.session = s.newSession()
 	c.bind("default")
 	c.created = s.now.Mono
@@ -380,7 +380,7 @@ func (c *Conn) flush() {
 		return
 	}
 	if c.srv.leaving.on {
-		c.tell()
+		c.redirect()
 		c.sock.Cork(true)
 	}
 	replied := c.out.Len() > 0

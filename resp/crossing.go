@@ -23,7 +23,7 @@ func mayCross(row *engine.Command) bool {
 // noteCrossing notes a command that has keys of several slots.
 func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 	switch {
-	case c.srv.places.Cut:
+	case c.srv.layout.places.Cut:
 		cmd.mayCross = false
 		return
 	case cmd.kind == kindSession, len(args) < 3: // EXEC counts the keys of WATCH
@@ -70,6 +70,8 @@ const changesCommand = "FOXTAIL CHANGES"
 
 // crossing is a command by which a client has needed several slots.
 type crossing struct{ command, client string }
+
+func (x *crossing) values() []any { return []any{&x.command, &x.client} }
 
 func (s *Server) crossings() (list []crossing) {
 	s.table.each(func(cmd *command) {

@@ -51,7 +51,7 @@ func (c *Conn) dispatch(args [][]byte) {
 	if cmd.mayCross && c.db == 0 && c.multi == nil {
 		c.noteCrossing(cmd, args)
 	}
-	if s.places.Shards && c.multi == nil && c.face != Far && c.goesElsewhere(cmd, args) {
+	if s.layout.places.Shards && c.multi == nil && c.face != Far && c.goesElsewhere(cmd, args) {
 		return
 	}
 	switch cmd.kind {
@@ -103,7 +103,7 @@ func (c *Conn) scriptThroughLog(cmd *command, args [][]byte) bool {
 // runWrite adds a write to the batch, as soon as it may be there.
 func (c *Conn) runWrite(cmd *command, args [][]byte) {
 	if c.queue.tickets > 0 || // S3
-		(c.in.CommandSize() > c.srv.batchMax || c.srv.spreads(cmd)) && !c.queue.empty() { // other writes overtake it
+		(c.in.CommandSize() > c.srv.batchMax || c.srv.layout.spreads(cmd)) && !c.queue.empty() { // other writes overtake it
 		c.postpone(cmd, args)
 		return
 	}
@@ -152,11 +152,11 @@ func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
 
 // runsHere reports whether a command runs at this shard. Else, another one refuses what it can't do.
 func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
-	if !c.srv.places.Shards || !cmd.data {
+	if !c.srv.layout.places.Shards || !cmd.data {
 		return true
 	}
-	shard, _ := c.srv.placeOf(c.db, cmd, args)
-	return shard == 0 || shard == c.srv.places.Own
+	shard, _ := c.srv.layout.placeOf(c.db, cmd, args)
+	return shard == 0 || shard == c.srv.layout.places.Own
 }
 
 // looksLikeHTTP disconnects a browser that was tricked into talking to this server.
@@ -177,8 +177,8 @@ func (c *Conn) runSession(cmd *command, args [][]byte) {
 	c.calls(cmd, c.in.CommandSize(), args)
 	w, mark := c.replyTo()
 	c.callSession(cmd, args, w)
-	if size := w.Len() - mark; s.isLargeReply(size) {
-		s.logCall(stats.LargeReplies, cmd, int64(size), args, c)
+	if size := w.Len() - mark; s.meter.isLargeReply(size) {
+		s.meter.logCall(stats.LargeReplies, cmd, int64(size), args, c)
 	}
 	if cmd.row.Flags&repliesByPush == 0 {
 		c.replied(w, mark)
@@ -194,15 +194,15 @@ func (c *Conn) runSession(cmd *command, args [][]byte) {
 // callSession runs the handler of a session command.
 func (c *Conn) callSession(cmd *command, args [][]byte, r engine.Reply) {
 	s := c.srv
-	s.blamed = s.stats.Errors
+	s.meter.blamed = s.stats.Errors
 	if s.clock != nil && cmd.stats.NextIsTimed() {
 		began := s.clock()
 		cmd.run(c, args, r)
 		if call := c.blockedCall(); call == nil || call.acks != nil { // a sleep counts when it is over
-			s.recordCall(cmd, int64(s.clock()-began), args, c)
+			s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
 		}
 	} else {
 		cmd.run(c, args, r)
 	}
-	s.blame(cmd)
+	s.meter.blame(cmd)
 }

@@ -88,7 +88,7 @@ func (s *Server) onPublish(m engine.Message) {
 
 // tellsShards reports whether subscribers at the nodes of other shards get from this node what its shard has logged.
 func (s *Server) tellsShards() bool {
-	if !s.places.Shards {
+	if !s.layout.places.Shards {
 		return false
 	}
 	_, leads := s.replica.Leader()
@@ -98,7 +98,7 @@ func (s *Server) tellsShards() bool {
 // tellShards sends a message to those subscribers.
 func (s *Server) tellShards(k pubsub.Kind, channel, message []byte) {
 	for _, number := range s.peers.others.Nodes() {
-		if s.common.said[number].shard != s.places.Own && s.peers.others.Receives(number, k, channel) {
+		if s.common.said[number].shard != s.layout.places.Own && s.peers.others.Receives(number, k, channel) {
 			s.peers.sendTo(number, pubsub.AppendMessage([]byte{castVersion}, k, channel, message))
 		}
 	}

@@ -98,29 +98,29 @@ func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
 	if !cmd.data && !cmd.common {
 		return false
 	}
-	if cmd.whole != nil && cmd.whole.none != nil && c.face == Cluster && s.places.Cut {
+	if cmd.whole != nil && cmd.whole.none != nil && c.face == Cluster && s.layout.places.Cut {
 		return c.speaksForShard(cmd, args)
 	}
-	shard, problem := s.placeOf(c.db, cmd, args)
+	shard, problem := s.layout.placeOf(c.db, cmd, args)
 	all := []uint32(nil)
 	if cmd.whole != nil {
-		if all = s.shardsFor(c.db, cmd); len(all) > 0 {
+		if all = s.layout.shardsFor(c.db, cmd); len(all) > 0 {
 			shard, all = all[0], all[1:]
 		}
 	}
 	if shard == 0 {
-		shard = s.places.withPart()
+		shard = s.layout.places.withPart()
 	}
 	switch {
 	case problem != "":
 		c.reject(cmd, problem)
 		return true
-	case (c.placesSeen != s.placesChanged || c.unsent > 0 || len(all) > 0) && !c.queue.empty(): // this command must not overtake those before it
+	case (c.placesSeen != s.layout.changes || c.unsent > 0 || len(all) > 0) && !c.queue.empty(): // this command must not overtake those before it
 		c.postpone(cmd, args)
 		return true
 	}
-	c.placesSeen = s.placesChanged
-	if shard == s.places.Own && len(all) == 0 {
+	c.placesSeen = s.layout.changes
+	if shard == s.layout.places.Own && len(all) == 0 {
 		return false
 	}
 	if len(s.monitors) > 0 {
@@ -135,7 +135,7 @@ func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
 	}
 	f := c.farAt(shard)
 	if cmd.name == "watch" {
-		number := s.places.numberAt(c.db, args[1]) // all keys are there
+		number := s.layout.places.numberAt(c.db, args[1]) // all keys are there
 		call.then = func(bool) {
 			call.at.watches[number], call.at.isWatch = true, true
 			c.watchLost = c.watchLost || call.at.retired
@@ -149,7 +149,7 @@ func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
 func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) bool {
 	s := c.srv
 	at, problem := uint32(0), engine.Error("")
-	if s.places.Cut && ex.crossesSlots(watches) {
+	if s.layout.places.Cut && ex.crossesSlots(watches) {
 		problem = engine.ErrCrossSlot
 	}
 	need := func(shard uint32) {
@@ -159,10 +159,10 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		at = cmp.Or(shard, at)
 	}
 	for i := range ex.steps {
-		if st := &ex.steps[i]; st.cmd.whole != nil && st.cmd.kind != kindSession && len(s.shardsFor(st.db, st.cmd)) > 1 {
+		if st := &ex.steps[i]; st.cmd.whole != nil && st.cmd.kind != kindSession && len(s.layout.shardsFor(st.db, st.cmd)) > 1 {
 			problem = errCrossShard
 		} else if st.cmd.data || st.cmd.common {
-			shard, e := s.placeOf(st.db, st.cmd, st.args)
+			shard, e := s.layout.placeOf(st.db, st.cmd, st.args)
 			if e != "" {
 				problem = e
 			}
@@ -170,21 +170,21 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		}
 	}
 	for i := range watches {
-		if s.places.Of[s.places.numberAt(watches[i].DB, watches[i].Key)] != s.places.Own { // it has moved, which counts as a change
+		if s.layout.places.Of[s.layout.places.numberAt(watches[i].DB, watches[i].Key)] != s.layout.places.Own { // it has moved, which counts as a change
 			c.watchLost = true
 		} else {
-			need(s.places.Own)
+			need(s.layout.places.Own)
 		}
 	}
 	looped := false // keys are watched by a session at this shard, as their database has come here meanwhile
 	for _, f := range c.fars {
-		for number, shard := range s.places.Of {
+		for number, shard := range s.layout.places.Of {
 			if f.watches[number] {
 				if need(f.shard); number >= engine.PartsFrom && problem == errCrossShard {
 					problem = engine.ErrCrossSlot
 				}
-				looped = looped || f.shard == s.places.Own
-				c.watchLost = c.watchLost || shard != f.shard || number == 0 && s.places.Cut // it has moved, too, or part of it may have
+				looped = looped || f.shard == s.layout.places.Own
+				c.watchLost = c.watchLost || shard != f.shard || number == 0 && s.layout.places.Cut // it has moved, too, or part of it may have
 			}
 		}
 	}
@@ -200,7 +200,7 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		c.unwatchElsewhere()
 		r.Err(problem)
 		return true
-	case at == 0, at == s.places.Own && !looped:
+	case at == 0, at == s.layout.places.Own && !looped:
 		return false
 	}
 	f := c.farAt(at)
@@ -361,7 +361,7 @@ func (f *farSession) lost() {
 	}
 	if c.track != nil && !c.closed {
 		c.srv.tracking.Tell(c.track, nil) // it may miss some
-		c.srv.waitFar(c)
+		c.srv.farRetries.add(c)
 	}
 	again := false // a read before it is asked again, and must not see what it has done
 	for _, call := range calls {
@@ -386,39 +386,7 @@ func (call *farCall) sendAgain(c *Conn) {
 	if call.until == 0 {
 		call.until = s.now.Mono + farPatience
 	}
-	s.waitFar(c)
-}
-
-// waitFar has retryFar look at a connection.
-func (s *Server) waitFar(c *Conn) {
-	if !c.farWaits {
-		c.farWaits = true
-		s.farWaiting = append(s.farWaiting, c)
-	}
-}
-
-// retryFar sends what has waited for that.
-func (s *Server) retryFar() (wake time.Duration) {
-	wake = maxTimeout
-	waiting := s.farWaiting
-	s.farWaiting = nil
-	for _, c := range waiting {
-		c.farWaits = false
-		for _, f := range c.fars {
-			f.listen()
-		}
-		if c.closed || c.queue.empty() || c.queue.front().kind != requestFar || c.queue.front().far.at != nil {
-			continue // takeFar looks at the others when it is their turn
-		}
-		if call := c.queue.front().far; s.now.Mono < call.retryAt {
-			wake = min(wake, call.retryAt)
-			s.waitFar(c)
-			continue
-		}
-		c.drain()
-		c.queueFlush()
-	}
-	return wake
+	s.farRetries.add(c)
 }
 
 // takeFar replies to the request at the front of the queue, which another shard has. It returns false if that has to wait.
@@ -426,16 +394,16 @@ func (c *Conn) takeFar() (done bool) {
 	r, s := c.queue.front(), c.srv
 	call := r.far
 	if call.at == nil {
-		call.beginAnew(s)
+		call.beginAnew(&s.layout)
 		switch {
 		case s.now.Mono >= call.until:
-			c.queue.failFar(call, call.fault(s))
+			c.queue.failFar(call, call.fault(&s.layout))
 			c.unsent--
 			return true
 		case s.now.Mono < call.retryAt:
-			s.waitFar(c)
+			s.farRetries.add(c)
 			return false
-		case !c.farAgain(call.place(s)).send(call):
+		case !c.farAgain(call.place(&s.layout)).send(call):
 			c.unsent--
 			call.sendAgain(c)
 			return false

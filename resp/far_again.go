@@ -2,16 +2,62 @@ package resp
 
 import (
 	"bytes"
+	"slices"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
+// farRetries are the connections that may have a request to send to another shard again.
+type farRetries struct {
+	bell    *turn.Bell
+	waiting []*Conn
+}
+
+func (l *farRetries) init(e *env) { l.bell = e.flushing.AddIdle(l.turn) }
+
+func (l *farRetries) add(c *Conn) {
+	if c.farWaits {
+		return
+	}
+	if len(l.waiting) == 0 { // never during the turn, which would follow itself without a pause
+		l.bell.Ring()
+	}
+	c.farWaits, l.waiting = true, append(l.waiting, c)
+}
+
+// turn sends what has waited for that.
+func (l *farRetries) turn(now time.Duration) turn.Wake {
+	wake, looked := now+farPauseFirst, len(l.waiting)
+	for _, c := range l.waiting[:looked] {
+		c.farWaits = false
+		for _, f := range c.fars {
+			f.listen()
+		}
+		if c.closed || c.queue.empty() || c.queue.front().kind != requestFar || c.queue.front().far.at != nil {
+			continue // takeFar looks at the others when it is their turn
+		}
+		if call := c.queue.front().far; now < call.retryAt {
+			wake = min(wake, call.retryAt)
+			l.add(c)
+			continue
+		}
+		c.drain()
+		c.queueFlush()
+	}
+	if l.waiting = slices.Delete(l.waiting, 0, looked); len(l.waiting) == 0 {
+		return turn.Idle()
+	}
+	return turn.Each(wake)
+}
+
 // beginAnew has a command for several shards run at all of them again: a database may have moved to one where it was before.
-func (call *farCall) beginAnew(s *Server) {
+func (call *farCall) beginAnew(l *layout) {
 	if !call.isWhole() {
 		return
 	}
-	if all := s.shardsFor(call.db, call.cmd); len(all) > 0 {
+	if all := l.shardsFor(call.db, call.cmd); len(all) > 0 {
 		call.shard, call.after, call.sofar = all[0], all[1:], nil
 	}
 }
@@ -19,7 +65,7 @@ func (call *farCall) beginAnew(s *Server) {
 func (call *farCall) isWhole() bool { return call.steps == nil && call.cmd.whole != nil }
 
 // place returns the shard with all that a request needs, as far as this node knows.
-func (call *farCall) place(s *Server) uint32 {
+func (call *farCall) place(l *layout) uint32 {
 	if call.shard != 0 {
 		return call.shard
 	}
@@ -29,12 +75,12 @@ func (call *farCall) place(s *Server) uint32 {
 	}
 	for i := range steps {
 		if st := &steps[i]; st.cmd.data || st.cmd.common {
-			if shard, _ := s.placeOf(st.db, st.cmd, st.args); shard != 0 { // the shard refuses what can't be
+			if shard, _ := l.placeOf(st.db, st.cmd, st.args); shard != 0 { // the shard refuses what can't be
 				return shard
 			}
 		}
 	}
-	return s.places.withPart()
+	return l.places.withPart()
 }
 
 // farAgain returns a session for a request that is sent again. If others wait there, which come after it, it is a new one: their replies would
@@ -63,7 +109,7 @@ func (c *Conn) sendRest(found *farCall) {
 	q := &c.queue
 	for i := q.head; i < len(q.requests); i++ {
 		r := &q.requests[i]
-		if r.kind != requestFar || r.far.place(c.srv) != found.at.shard || r.far.isWhole() {
+		if r.kind != requestFar || r.far.place(&c.srv.layout) != found.at.shard || r.far.isWhole() {
 			return
 		}
 		call := r.far

@@ -28,9 +28,9 @@ func trackingCommand(m tracking.Mode) []string {
 // trackElsewhere has all shards track the client anew.
 func (c *Conn) trackElsewhere() {
 	c.endFars()
-	if c.track != nil && c.track.Broadcast && c.face != Far && c.srv.places.Shards {
-		for _, shard := range c.srv.places.shards() {
-			if shard != c.srv.places.Own {
+	if c.track != nil && c.track.Broadcast && c.face != Far && c.srv.layout.places.Shards {
+		for _, shard := range c.srv.layout.places.shards() {
+			if shard != c.srv.layout.places.Own {
 				c.farAt(shard).listen()
 			}
 		}
@@ -43,7 +43,7 @@ func (f *farSession) listen() {
 		if f.connect() {
 			f.Writable()
 		} else {
-			c.srv.waitFar(c)
+			c.srv.farRetries.add(c)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (s *Server) SetSource(l SourceLink) {
 		known.SourceLink = l
 		return
 	}
-	l.Node, l.Shard = s.replica.Status().Number, s.places.Own
+	l.Node, l.Shard = s.replica.Status().Number, s.layout.places.Own
 	known.SourceLink, known.at, known.isHere = l, s.now.Mono, true
 	if text, err := json.Marshal(l); err == nil {
 		s.peers.cast(append([]byte{castVersion, castSource}, text...))
@@ -72,7 +72,7 @@ func (s *Server) OtherNodeFollows() bool {
 
 func (s *Server) deliverSource(text []byte) error {
 	var l SourceLink
-	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != s.places.Own {
+	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != s.layout.places.Own {
 		return err
 	}
 	s.source.SourceLink, s.source.at, s.source.isHere = l, s.now.Mono, false
@@ -129,7 +129,7 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(errLoading)
 	case !s.sharesSettings():
 		r.Err("ERR REPLICAOF works once all nodes have this version of the program")
-	case !leaves && s.hasMoved():
+	case !leaves && s.layout.hasMoved():
 		r.Err("ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are")
 	case leaves:
 		s.batch.enc.Follow("", 0)

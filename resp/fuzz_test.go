@@ -43,7 +43,7 @@ func FuzzSession(f *testing.F) {
 			return // the client lowered maxclients
 		}
 		if h.srv.pause.on {
-			h.srv.endPause()
+			h.srv.pause.end()
 		}
 		other.in = []byte("PING\r\n")
 		h.turn(&testConn{Conn: o, h: h, sock: other})

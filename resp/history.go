@@ -41,6 +41,8 @@ type event struct {
 	detail string
 }
 
+func (e *event) values() []any { return []any{&e.unixMs, &e.kind, &e.node, &e.detail} }
+
 // Kinds of events, as RAFT HISTORY has them.
 const (
 	eventDown       = "down"
@@ -70,31 +72,19 @@ type leaderSeen struct {
 	since        int64
 }
 
-// endWaits counts the replies of this turn.
-func (s *Server) endWaits() {
-	if !s.waits.HasReplies() {
-		return
-	}
-	now := s.now.Mono
-	if s.clock != nil {
-		now = s.clock()
-	}
-	s.waits.End(now)
-}
-
 // takeSample adds a sample when one is due, at the same time at all nodes, and returns when the next one is.
 func (s *Server) takeSample() (wake time.Duration) {
 	h := &s.history
 	if s.now.Mono < h.next {
 		return h.next
 	}
-	now := sampleCounters{requests: s.stats.Commands, pages: s.pageWaits.Total, errors: s.stats.Errors, evicted: uint64(s.engine().Stats().EvictedKeys)}
+	now := sampleCounters{requests: s.stats.Commands, pages: s.meter.pageWaits.Total, errors: s.stats.Errors, evicted: uint64(s.engine().Stats().EvictedKeys)}
 	s.table.each(func(c *command) {
 		if c.kind == kindWrite {
 			now.writes += c.stats.Calls
 		}
 	})
-	sample := stats.Sample{Clients: uint32(len(s.clients.byID)), Memory: uint64(s.engine().MemoryUsed()), Waits: s.waits.Take()}
+	sample := stats.Sample{Clients: uint32(len(s.clients.byID)), Memory: uint64(s.engine().MemoryUsed()), Waits: s.meter.waits.Take()}
 	h.add(s.now, now, sample, s.now.Mono-s.started.Mono < time.Second)
 	return h.next
 }
@@ -258,7 +248,7 @@ func (h *history) encode(now Instant, sinceSec int64) (texts []string) {
 	oldest := max(sinceSec*1000, now.UnixMs-historyTime.Milliseconds())
 	for _, x := range h.events {
 		if x.unixMs >= oldest {
-			texts = append(texts, "e"+encodeRecord([]int64{x.unixMs}, x.kind, x.node, x.detail))
+			texts = append(texts, "e"+encodeRecord(&x))
 		}
 	}
 	return texts
@@ -282,9 +272,8 @@ func (h *historySum) add(part []string) {
 		case text[0] == 's':
 			h.addSample(text[1:])
 		case text[0] == 'e':
-			at := int64(0)
-			if texts, ok := decodeRecord(text[1:], 3, &at); ok {
-				h.events = append(h.events, event{at, texts[0], texts[1], texts[2]})
+			if x := (event{}); decodeRecord(text[1:], &x) {
+				h.events = append(h.events, x)
 			}
 		}
 	}

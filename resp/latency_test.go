@@ -20,8 +20,8 @@ func TestLatencyMonitor(t *testing.T) {
 	h.srv.RecordLatency("aof-fsync-always", 150*time.Millisecond)
 	h.srv.RecordLatency("aof-fsync-always", 300*time.Millisecond) // the same second: the worse one is kept
 	h.srv.RecordLatency("aof-fsync-always", 200*time.Millisecond)
-	h.srv.recordCall(h.srv.table.find([]byte("keys")), int64(time.Second), nil, nil)
-	h.srv.recordCall(h.srv.table.find([]byte("get")), int64(time.Second), nil, nil)
+	h.srv.meter.recordCall(h.srv.table.find([]byte("keys")), int64(time.Second), nil, nil)
+	h.srv.meter.recordCall(h.srv.table.find([]byte("get")), int64(time.Second), nil, nil)
 	c.expect("*3\r\n*4\r\n$16\r\naof-fsync-always\r\n:1700000000\r\n:300\r\n:300\r\n"+
 		"*4\r\n$7\r\ncommand\r\n:1700000000\r\n:1000\r\n:1000\r\n*4\r\n$12\r\nfast-command\r\n:1700000000\r\n:1000\r\n:1000\r\n", "LATENCY", "LATEST")
 	c.expect("*1\r\n*2\r\n:1700000000\r\n:300\r\n", "LATENCY", "HISTORY", "aof-fsync-always")
@@ -46,8 +46,8 @@ func TestSlowlogRedacts(t *testing.T) {
 		for _, w := range strings.Fields(line[0]) {
 			args = append(args, []byte(w))
 		}
-		h.srv.logCall(stats.SlowCalls, h.srv.table.named([]byte(name)), 1, args, nil)
-		entries := h.srv.commandLogs[stats.SlowCalls].Entries()
+		h.srv.meter.logCall(stats.SlowCalls, h.srv.table.named([]byte(name)), 1, args, nil)
+		entries := h.srv.meter.logs[stats.SlowCalls].Entries()
 		if got := strings.Join(entries[len(entries)-1].Args, " "); got != line[1] {
 			t.Errorf("got %s, want %s", got, line[1])
 		}

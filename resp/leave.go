@@ -1,14 +1,15 @@
 package resp
 
 import (
-	"math"
 	"slices"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // leaving is the server while it shuts down. Each connection ends where its client notices least:
 //
-//   - A client that is told another address goes by itself (moving.go).
+//   - A client that is told another address goes by itself (redirect.go).
 //   - Others get the end of the connection in one packet with the reply to their next request, so that no request
 //     crosses it. A client that has sent nothing for a while will hardly do so in this very moment.
 //   - MULTI and WATCH get time to come to EXEC.
@@ -17,10 +18,18 @@ import (
 // The end is a half close. What a client sends all the same is read and dropped: it is not executed, and the
 // client's system does not throw away replies that wait there, as it would after a reset.
 type leaving struct {
+	*env
+	clients *clients
+	ids     *ids
+	bell    *turn.Bell
+
 	on    bool          // no connection begins, and all end
 	since time.Duration // of the server's clock
-	next  time.Duration // when all connections are looked at again
 	to    destination
+}
+
+func (l *leaving) init(e *env, clients *clients, ids *ids) {
+	*l = leaving{env: e, clients: clients, ids: ids, bell: e.flushing.AddIdle(l.turn)}
 }
 
 const (
@@ -33,11 +42,13 @@ const (
 // BeginShutdown ends all connections, within some seconds. Blocked calls end through the log, so that no element
 // that was popped for one is lost.
 func (s *Server) BeginShutdown() {
-	if s.leaving.on {
+	l := &s.leaving
+	if l.on {
 		return
 	}
-	s.leaving = leaving{on: true, since: s.now.Mono, to: s.destination()}
-	s.endPause()
+	l.on, l.since, l.to = true, s.now.Mono, l.destination()
+	l.bell.Ring()
+	s.pause.end()
 	for _, c := range slices.Clone(s.clients.order) { // closing takes some out
 		if c.closed {
 			continue
@@ -53,23 +64,18 @@ func (s *Server) BeginShutdown() {
 	}
 }
 
-// leave has the connections end whose time has come. wake is when it wants to be called again.
-func (s *Server) leave() (wake time.Duration) {
-	l := &s.leaving
-	switch {
-	case !l.on || len(s.clients.byID) == 0:
-		return math.MaxInt64
-	case s.now.Mono < l.next:
-		return l.next
+// turn has the connections end whose time has come.
+func (l *leaving) turn(now time.Duration) turn.Wake {
+	if len(l.clients.byID) == 0 {
+		return turn.Idle()
 	}
-	l.next = s.now.Mono + leavePause
-	s.clients.each(func(c *Conn) {
-		if s.now.Mono-l.since >= leaveMax {
+	l.clients.each(func(c *Conn) {
+		if now-l.since >= leaveMax {
 			c.inputClosed = true
 		}
 		c.queueFlush()
 	})
-	return l.next
+	return turn.At(now + leavePause)
 }
 
 // leaves reports whether the connection ends now, when all that was read has its replies. replied: the last of
@@ -84,8 +90,8 @@ func (c *Conn) leaves(replied bool) bool {
 		return true
 	case c.multi != nil || len(c.watches.list) > 0 || c.in.Buffered() > 0:
 		return false
-	case c.told:
-		return idle >= movingIdle
+	case c.redirected:
+		return idle >= redirectIdle
 	}
 	return replied || idle >= leaveIdle
 }

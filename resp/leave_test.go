@@ -158,7 +158,7 @@ func TestMoving(t *testing.T) {
 	if got := watch.do("UNWATCH"); !strings.Contains(got, "MOVING") {
 		t.Errorf("after UNWATCH, a client gets %q", got)
 	}
-	h.leaveFor(movingIdle, all...)
+	h.leaveFor(redirectIdle, all...)
 	if !told.sock.closed {
 		t.Error("a connection that is not used any more goes on")
 	}

@@ -180,10 +180,10 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	if c.last.mayCross && !s.places.Cut && ex.crossesSlots(watches) {
+	if c.last.mayCross && !s.layout.places.Cut && ex.crossesSlots(watches) {
 		c.crosses(c.last)
 	}
-	if s.places.Shards && c.face != Far && c.execElsewhere(ex, watches, r) {
+	if s.layout.places.Shards && c.face != Far && c.execElsewhere(ex, watches, r) {
 		return
 	}
 	for i := range ex.steps {
@@ -374,7 +374,7 @@ type countingReply struct {
 
 // CommandDone is called by the engine.
 func (r *countingReply) CommandDone() {
-	r.srv.blame(r.steps[0].cmd)
+	r.srv.meter.blame(r.steps[0].cmd)
 	r.steps = r.steps[1:]
 }
 
@@ -394,7 +394,7 @@ func (x *execReply) element() {
 		top := len(x.open) - 1
 		x.open[top]--
 		if top == 0 {
-			x.conn.srv.blame(x.ex.steps[x.next].cmd)
+			x.conn.srv.meter.blame(x.ex.steps[x.next].cmd)
 			x.next++
 			x.session()
 			return

@@ -74,11 +74,11 @@ func (call *farCall) isOnce() bool {
 }
 
 // fault is the reply when no node can be asked any more.
-func (call *farCall) fault(s *Server) engine.Error {
+func (call *farCall) fault(l *layout) engine.Error {
 	if call.ran {
 		return errUncertain
 	}
-	return s.errDown(call.place(s))
+	return l.errDown(call.place(l))
 }
 
 // refusals are the codes of replies to a write that has not run.

@@ -4,13 +4,30 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // pause is CLIENT PAUSE: clients, or only their writes, wait until a time.
 type pause struct {
+	*env
+	clients *clients
+	bell    *turn.Bell
+
 	on    bool
 	all   bool
 	until time.Duration
+}
+
+func (p *pause) init(e *env, clients *clients) {
+	*p = pause{env: e, clients: clients, bell: e.flushing.AddIdle(p.turn)}
+}
+
+func (p *pause) turn(now time.Duration) turn.Wake {
+	if now < p.until {
+		return turn.At(p.until)
+	}
+	p.end()
+	return turn.Idle()
 }
 
 // stops reports whether a command has to wait. CLIENT goes through, or no client could end the
@@ -33,12 +50,12 @@ func (p *pause) stops(c *Conn, cmd *command, args [][]byte) bool {
 	return cmd.row.Flags&(publishes|engine.MayReplicate) != 0
 }
 
-// paused counts the clients that wait for the end of the pause.
-func (s *Server) paused() (n int) {
-	if s.pause.on {
-		s.clients.each(func(c *Conn) {
+// waiting counts the clients that wait for the end of the pause.
+func (p *pause) waiting() (n int) {
+	if p.on {
+		p.clients.each(func(c *Conn) {
 			if !c.queue.empty() {
-				if r := &c.queue.requests[len(c.queue.requests)-1]; r.kind == requestPostponed && s.pause.stops(c, r.cmd, c.queue.postponed) {
+				if r := &c.queue.requests[len(c.queue.requests)-1]; r.kind == requestPostponed && p.stops(c, r.cmd, c.queue.postponed) {
 					n++
 				}
 			}
@@ -47,18 +64,18 @@ func (s *Server) paused() (n int) {
 	return n
 }
 
-func (s *Server) endPause() {
-	if s.pause.on {
-		s.pause = pause{}
-		s.clients.retryPostponed()
+func (p *pause) end() {
+	if p.on {
+		p.on, p.all, p.until = false, false, 0
+		p.clients.retryPostponed()
 	}
 }
 
-// startPause begins a pause or prolongs the one that is on; the stricter kind stays, as in
+// start begins a pause or prolongs the one that is on; the stricter kind stays, as in
 // Redis.
-func (s *Server) startPause(d time.Duration, all bool) {
-	p := &s.pause
+func (p *pause) start(d time.Duration, all bool) {
 	p.all = p.on && p.all || all
-	p.until = max(p.until, s.now.Mono+d)
+	p.until = max(p.until, p.now.Mono+d)
 	p.on = true
+	p.bell.Ring()
 }

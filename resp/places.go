@@ -19,33 +19,33 @@ type Places struct {
 
 // followPlaces notes where the databases are.
 func (s *Server) followPlaces() {
-	if p := s.replica.Places(); p != s.places {
-		s.places = p
-		s.placesChanged++
+	if p := s.replica.Places(); p != s.layout.places {
+		s.layout.places = p
+		s.layout.changes++
 	}
 }
 
 // placeOf returns the shard that has all that a command needs; 0: each one with a part of database 0 can run it.
-func (s *Server) placeOf(db int, cmd *command, args [][]byte) (shard uint32, problem engine.Error) {
+func (l *layout) placeOf(db int, cmd *command, args [][]byte) (shard uint32, problem engine.Error) {
 	switch {
-	case s.changesCommon(cmd, args):
+	case l.changesCommon(cmd, args):
 		return homeShard, ""
 	case !cmd.data:
-		return s.places.Own, ""
+		return l.places.Own, ""
 	}
-	number, problem := s.places.numberOf(db, cmd, args)
+	number, problem := l.places.numberOf(db, cmd, args)
 	if problem != "" {
 		return 0, problem
 	}
-	shard = s.places.shardOf(number)
+	shard = l.places.shardOf(number)
 	for _, i := range namedDatabases(cmd, args) {
 		other, e := parseDB(args[i])
-		if e != "" || other >= s.lim.databases {
+		if e != "" || other >= l.lim.databases {
 			continue
 		}
-		at := s.places.Of[other]
+		at := l.places.Of[other]
 		if cmd.name != "swapdb" {
-			at = s.places.Of[s.places.numberAt(other, args[min(2, i-1)])] // MOVE has its key there, and COPY the new one
+			at = l.places.Of[l.places.numberAt(other, args[min(2, i-1)])] // MOVE has its key there, and COPY the new one
 		}
 		if shard != 0 && at != shard {
 			return 0, errCrossShard
@@ -113,15 +113,15 @@ func (p *Places) withPart() uint32 {
 type slotRange struct{ first, last int }
 
 // slotsOf returns the slots of Redis Cluster that a shard has: all, some or none.
-func (s *Server) slotsOf(shard uint32) (list []slotRange) {
-	if !s.places.Cut {
-		if s.shardOf(0) == shard {
+func (l *layout) slotsOf(shard uint32) (list []slotRange) {
+	if !l.places.Cut {
+		if l.shardOf(0) == shard {
 			list = []slotRange{{0, engine.Slots - 1}}
 		}
 		return list
 	}
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
-		if s.shardOf(part) != shard {
+		if l.shardOf(part) != shard {
 			continue
 		}
 		first, last := engine.SlotsOf(part)

@@ -3,7 +3,6 @@ package resp
 import (
 	"encoding/binary"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -218,8 +217,8 @@ func (q *question) finish() {
 		replies = append(replies, a.reply)
 	}
 	q.end(r, replies)
-	if size := c.out.Len() - mark; c.srv.isLargeReply(size) {
-		c.srv.logCall(stats.LargeReplies, cmd, int64(size), nil, c)
+	if size := c.out.Len() - mark; c.srv.meter.isLargeReply(size) {
+		c.srv.meter.logCall(stats.LargeReplies, cmd, int64(size), nil, c)
 	}
 	c.drain()
 	c.queueFlush()
@@ -231,47 +230,4 @@ const headSize = 16
 func appendHead(kind byte, id, node uint64) []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{castVersion, kind}, id)
 	return binary.LittleEndian.AppendUint64(b, node)
-}
-
-func appendText[T string | []byte](b []byte, text T) []byte {
-	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
-}
-
-// splitTexts decodes what appendText has encoded.
-func splitTexts(s string) (texts []string, err error) {
-	for len(s) > 0 {
-		size, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
-		if n <= 0 || size > uint64(len(s)-n) {
-			return nil, errNotWhole
-		}
-		texts = append(texts, s[n:n+int(size)])
-		s = s[n+int(size):]
-	}
-	return texts, nil
-}
-
-// encodeRecord makes a text of a reply from numbers and texts.
-func encodeRecord(numbers []int64, texts ...string) string {
-	var b []byte
-	for _, n := range numbers {
-		b = appendText(b, strconv.FormatInt(n, 10))
-	}
-	for _, text := range texts {
-		b = appendText(b, text)
-	}
-	return string(b)
-}
-
-// decodeRecord reads the numbers of a record, and returns its texts: so many at least.
-func decodeRecord(text string, least int, numbers ...*int64) (texts []string, ok bool) {
-	texts, err := splitTexts(text)
-	if err != nil || len(texts) < len(numbers)+least {
-		return nil, false
-	}
-	for i, to := range numbers {
-		if *to, err = strconv.ParseInt(texts[i], 10, 64); err != nil {
-			return nil, false
-		}
-	}
-	return texts[len(numbers):], true
 }

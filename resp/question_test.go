@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
 // linked are the session layers of several nodes. What they send to each other arrives with deliver.
@@ -421,7 +420,7 @@ func FuzzQuestion(f *testing.F) {
 		}
 		f.Add(question, appendText([]byte{0}, "7"), "CLIENT LIST")
 	}
-	f.Add([]byte{}, appendText([]byte{1}, encodeLoggedCall(&stats.LoggedCall{Args: []string{"GET"}})), "SLOWLOG GET")
+	f.Add([]byte{}, appendText([]byte{1}, encodeRecord(&callRecord{Args: []string{"GET"}})), "SLOWLOG GET")
 	f.Add([]byte{9}, []byte{0, 200}, "CLIENT UNBLOCK 1")
 	f.Fuzz(func(t *testing.T, question, reply []byte, words string) {
 		l := newLinked(t, 2)

@@ -195,7 +195,7 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 			s.reader = c
 		}
 	}
-	s.blamed = s.stats.Errors
+	s.meter.blamed = s.stats.Errors
 	mark, began := c.out.Mark(), time.Duration(0)
 	timed := s.clock != nil && cmd.stats.NextIsTimed()
 	if timed {
@@ -209,12 +209,12 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 		done = !c.out.EndLimited() && done
 	}
 	if done && timed {
-		s.recordCall(cmd, int64(s.clock()-began), args, c)
+		s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
 	}
-	if size := c.out.Len() - mark; s.isLargeReply(size) {
-		s.logCall(stats.LargeReplies, cmd, int64(size), args, c)
+	if size := c.out.Len() - mark; s.meter.isLargeReply(size) {
+		s.meter.logCall(stats.LargeReplies, cmd, int64(size), args, c)
 	}
-	s.blame(cmd)
+	s.meter.blame(cmd)
 	return done
 }
 
@@ -289,10 +289,10 @@ func (b backgroundRead) start() {
 		state.Release()
 		s.backgroundReads.running--
 		if s.clock != nil {
-			s.recordCall(cmd, int64(s.clock()-began), args, c)
+			s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
 		}
-		if s.isLargeReply(out.Len()) {
-			s.logCall(stats.LargeReplies, cmd, int64(out.Len()), args, c)
+		if s.meter.isLargeReply(out.Len()) {
+			s.meter.logCall(stats.LargeReplies, cmd, int64(out.Len()), args, c)
 		}
 		c.finish(func(engine.Reply) { c.out.Take(&out) })
 		s.startBackgroundReads()

@@ -13,6 +13,7 @@ import (
 
 // saving is the RDB file that is written, or was last.
 type saving struct {
+	*env
 	running bool
 	lastMs  int64 // when the last one was complete; 0: there was none
 	failed  bool
@@ -20,26 +21,26 @@ type saving struct {
 
 const errSaving engine.Error = "ERR Background save already in progress"
 
-// lastSave returns when the last file was complete, or else when the process began, in unix milliseconds.
-func (s *Server) lastSave() int64 {
-	if s.save.lastMs == 0 {
-		return s.started.UnixMs
+// last returns when the last file was complete, or else when the process began, in unix milliseconds.
+func (v *saving) last() int64 {
+	if v.lastMs == 0 {
+		return v.started.UnixMs
 	}
-	return s.save.lastMs
+	return v.lastMs
 }
 
-// saveNow writes the data of this moment. REQUIRES: no file is being written.
-func (s *Server) saveNow(done func(error)) {
-	state, dir, name := s.engine().Snapshot(), s.cfg.Str("dir"), s.cfg.Str("dbfilename")
-	s.save.running = true
+// begin writes the data of this moment. REQUIRES: no file is being written.
+func (v *saving) begin(done func(error)) {
+	state, dir, name := v.engine().Snapshot(), v.cfg.Str("dir"), v.cfg.Str("dbfilename")
+	v.running = true
 	var err error
-	s.inBackground(func() { err = writeRDB(state, dir, name) }, func() {
+	v.inBackground(func() { err = writeRDB(state, dir, name) }, func() {
 		state.Release()
-		if s.save.running, s.save.failed = false, err != nil; err == nil {
-			s.save.lastMs = s.now.UnixMs
-			s.log.Info("saved", "dir", dir, "file", name)
+		if v.running, v.failed = false, err != nil; err == nil {
+			v.lastMs = v.now.UnixMs
+			v.log.Info("saved", "dir", dir, "file", name)
 		} else {
-			s.log.Error("the RDB file can't be written", "error", err)
+			v.log.Error("the RDB file can't be written", "error", err)
 		}
 		done(err)
 	})
@@ -71,7 +72,7 @@ var _ = sessionCommand("save", 1, engine.Admin|engine.NoScript|engine.NoMulti|en
 
 func cmdSave(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.srv.maySave(r) {
-		c.srv.saveNow(c.awaitOutcome())
+		c.srv.save.begin(c.awaitOutcome())
 	}
 }
 
@@ -83,7 +84,7 @@ func cmdBgsave(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if c.srv.maySave(r) {
-		c.srv.saveNow(func(error) {}) // LASTSAVE and INFO tell the outcome
+		c.srv.save.begin(func(error) {}) // LASTSAVE and INFO tell the outcome
 		r.Status("Background saving started")
 	}
 }

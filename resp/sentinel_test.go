@@ -80,3 +80,15 @@ func TestSentinelNeedsNoPassword(t *testing.T) {
 	h.dial().expect("-"+string(errNoAuth)+"\r\n", "PING")
 	h.dial().expect("-"+string(errNoAuth)+"\r\n", "SUBSCRIBE", "a")
 }
+
+// A client needs no password to subscribe there, and may do so for ever.
+func TestSentinelForgetsSubscriptionsThatHaveEnded(t *testing.T) {
+	h := newHarness(t)
+	h.face = Sentinel
+	c := h.dial()
+	c.do("SUBSCRIBE", "channel")
+	c.do("UNSUBSCRIBE")
+	if h.srv.sentinel.hub.HasNews() {
+		t.Error("the name of the channel is kept")
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/laurocaetano/foxtail/resp/acl"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
-	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/tracking"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
@@ -139,21 +138,13 @@ type Server struct {
 	scratch       *wire.Scratch
 	table         *table
 	renames       *renames
-	blamed        uint64 // errors in stats for which calls have been counted as failed, or never will be
-	commandLogs   [stats.LogKinds]stats.CommandLog
-	waits         stats.Waits
-	pageWaits     stats.Waits // of the node's own pages, which are no clients: only their number counts
 	history       history
-	latency       stats.Latency
-	memory        stats.Memory
 	users         acl.Users
 	followedUsers followedUsers
 	aclLog        acl.Log
 	knownRule     engine.ACLKnown // for rules about commands
 	pubsub        pubsub.Hub
 	sentinel      sentinel
-
-	slotsLeaders [engine.Numbers]slotsLeader // by database, or part
 
 	reached       bool          // a node must be told all subscriptions
 	evicting      bool          // an eviction is proposed
@@ -177,7 +168,6 @@ type Server struct {
 
 	followedSettings uint64 // index of their last change
 	source           followedSource
-	shards           Shards // nil: there is one only
 	common           common
 
 	subscribedTo *engine.Engine // whose events subscribeToEngine has asked for
@@ -188,11 +178,8 @@ type Server struct {
 	ids ids
 	blockedCalls
 
-	places        *Places
-	placesChanged uint64 // how often
-	misplaced     bool   // the operation just run has done nothing, as its database is elsewhere
-	quiet         quietReply
-	farWaiting    []*Conn // that may have a request to send again
+	misplaced bool // the operation just run has done nothing, as its database is elsewhere
+	quiet     quietReply
 
 	batchMax int      // Options.BatchMax
 	sealed   []*Batch // to be proposed before batch
@@ -219,6 +206,9 @@ type Server struct {
 	prefetchKeys [][]byte        // of prefetch
 	queued       []engine.Queued // the transaction being encoded
 	clients      clients
+	meter        meter
+	layout       layout
+	farRetries   farRetries
 }
 
 type readWaiter struct {
@@ -234,7 +224,7 @@ func NewServer(opt Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{
-		env: newEnv(&opt), version: opt.Version, multiplexing: opt.Multiplexing, shards: opt.Shards,
+		env: newEnv(&opt), version: opt.Version, multiplexing: opt.Multiplexing,
 		table: t, blockedCalls: blockedCalls{blocked: map[uint64]*blockedCall{}},
 	}
 	if s.sentinel.table, err = t.sentinelTable(); err != nil {
@@ -247,9 +237,9 @@ func NewServer(opt Options) (*Server, error) {
 		return nil, err
 	}
 	s.runID = hexID(s.rand)
-	s.initParts()
+	s.initParts(&opt)
 	s.scratch = wire.NewScratch(wire.DefaultLimits)
-	s.quiet, s.places = quietReply{engine.Discard, s}, &Places{}
+	s.quiet = quietReply{engine.Discard, s}
 	s.tracking = tracking.NewTable(s.clients.invalidationReceiver, func(key string) { s.pendingPushes.add(pendingPush{kind: pushEvicted}, []byte(key), nil) })
 	s.users.Engine = s.engine
 	s.knownRule = acl.KnownRules(func(name string) *engine.Command {
@@ -271,7 +261,7 @@ func NewServer(opt Options) (*Server, error) {
 }
 
 // initParts gives each part what it needs. Their turns come in this order.
-func (s *Server) initParts() {
+func (s *Server) initParts(opt *Options) {
 	e := &s.env
 	s.peers.onMessage(castUsed, s.deliverUsed)
 	s.peers.onMessage(castSubscriptions, s.peers.others.Learn)
@@ -281,6 +271,13 @@ func (s *Server) initParts() {
 	s.acks.init(e)
 	s.questions.init(e, s.answer)
 	s.clients.init(e)
+	s.meter = meter{env: e, table: s.table, ids: &s.ids}
+	s.layout = layout{env: e, shards: opt.Shards, places: &Places{}}
+	s.pause.init(e, &s.clients)
+	s.sentinel.init(e, &s.layout)
+	s.leaving.init(e, &s.clients, &s.ids)
+	s.farRetries.init(e)
+	s.save.env = e
 }
 
 // Begin begins a turn at a time.
@@ -288,7 +285,7 @@ func (s *Server) Begin(now Instant) {
 	s.now = now
 	s.followPlaces()
 	s.stats.Sample(now.Mono)
-	s.waits.Begin(now.Mono)
+	s.meter.waits.Begin(now.Mono)
 	if s.engine() != s.subscribedTo {
 		s.subscribeToEngine()
 	}
@@ -393,25 +390,18 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.followSource()
 	s.followMemory()
 	s.recycle()
-	if now.Mono >= s.pause.until {
-		s.endPause()
-	}
 	s.clients.process()
 	s.tracking.Broadcast()
-	s.tellLeader()
 	s.flushing.Run(now.Mono)
 	wake = s.periodic()
 	s.clients.flush()
-	s.endWaits()
+	s.meter.endWaits()
 
 	s.tellSubscriptions()
 	s.tellUsed()
 	wake = min(wake, s.flushing.Due())
 	if (s.imports.pending && !s.imports.proposed || s.isStartDue()) && s.replica.InFlight() < batchesInFlight {
 		wake = min(wake, max(now.Mono, s.retryAt))
-	}
-	if len(s.farWaiting) > 0 {
-		wake = min(wake, now.Mono+farPauseFirst)
 	}
 	if len(s.clients.flushQueue) > 0 && !s.isThrottling() ||
 		(s.batch.Len() > 0 || len(s.sealed) > 0 || s.mustRenew() || s.mustKeepPromises()) && s.replica.InFlight() < batchesInFlight {
@@ -423,10 +413,7 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 // periodic does what is due by time.
 func (s *Server) periodic() (wake time.Duration) {
 	wake = math.MaxInt64
-	if s.pause.on {
-		wake = s.pause.until
-	}
-	wake = min(wake, s.endPatience(), s.leave(), s.feedAll(), s.followCommon(), s.retryFar())
+	wake = min(wake, s.endPatience(), s.feedAll(), s.followCommon())
 	if s.retryAt > s.now.Mono {
 		wake = min(wake, s.retryAt)
 	}

@@ -8,24 +8,24 @@ import (
 
 // session is the part of a connection that RESET resets.
 type session struct {
-	db           int
-	authed       bool
-	loggedIn     bool // by a password, rather than because none is needed
-	userName     string
-	user         *engine.ACLUser // nil: may do everything
-	name         string
-	libName      string
-	libVer       string
-	noEvict      bool
-	noTouch      bool
-	replyOff     bool
-	readsHere    bool // READONLY
-	skip         skipState
-	moves        bool // CLIENT MAINT_NOTIFICATIONS: it goes where it is told (moving.go)
-	movesNowhere bool // it wants no address
-	multi        *multi
-	watches      watchList
-	watchLost    bool // what was watched at another shard: the next transaction must not run
+	db             int
+	authed         bool
+	loggedIn       bool // by a password, rather than because none is needed
+	userName       string
+	user           *engine.ACLUser // nil: may do everything
+	name           string
+	libName        string
+	libVer         string
+	noEvict        bool
+	noTouch        bool
+	replyOff       bool
+	readsHere      bool // READONLY
+	skip           skipState
+	takesRedirects bool // CLIENT MAINT_NOTIFICATIONS: it goes where it is told (redirect.go)
+	wantsNoAddress bool // it wants no address
+	multi          *multi
+	watches        watchList
+	watchLost      bool // what was watched at another shard: the next transaction must not run
 
 	created time.Duration
 	active  time.Duration // last interaction

@@ -97,8 +97,7 @@ func (s *Server) readConfig() error {
 	if output.hard > 0 {
 		s.scratch.Limits.UnsentMax = int(min(int64(s.scratch.Limits.UnsentMax), output.hard))
 	}
-	s.latency.Threshold = time.Duration(c.Int("latency-monitor-threshold")) * time.Millisecond
-	s.configureLogs()
+	s.meter.configure()
 	s.subscribeToEngine()
 	s.followMemory()
 	s.tracking.SetKeysMax(int(c.Int("tracking-table-max-keys")))

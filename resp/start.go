@@ -37,7 +37,7 @@ func (s *Server) followStart() {
 	if !s.isStartDue() || s.now.Mono < s.retryAt {
 		return
 	}
-	if !s.isHome() { // the first shard's nodes bring theirs
+	if !s.layout.isHome() { // the first shard's nodes bring theirs
 		s.endStart()
 		return
 	}

@@ -176,25 +176,25 @@ func TestWaitsOfClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.turn(c)
-	if w := &h.srv.waits; w.Total != 2 || w.Sum != 80*time.Millisecond {
+	if w := &h.srv.meter.waits; w.Total != 2 || w.Sum != 80*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total, w.Sum)
 	}
 	h.rep.atOnce = true
 	d := h.dial()
 	d.do("CLIENT", "PAUSE", "50")
-	before := h.srv.waits
+	before := h.srv.meter.waits
 	c.send("SET", "k", "v")
 	h.turn(c)
 	h.now.Mono += 60 * time.Millisecond
 	h.rest(c)
-	if w := &h.srv.waits; w.Total != before.Total+1 || w.Sum-before.Sum != 60*time.Millisecond {
+	if w := &h.srv.meter.waits; w.Total != before.Total+1 || w.Sum-before.Sum != 60*time.Millisecond {
 		t.Errorf("%d replies in %v", w.Total-before.Total, w.Sum-before.Sum)
 	}
 	own := h.dial()
 	own.ServePage()
 	own.do("PING")
 	d.do("BLPOP", "none", "0")
-	if total := h.srv.waits.Total; total != before.Total+1 {
+	if total := h.srv.meter.waits.Total; total != before.Total+1 {
 		t.Errorf("a blocked client, or the node's own page, was counted: %d", total)
 	}
 }

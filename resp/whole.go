@@ -112,16 +112,16 @@ func joinNumbers(of func(a, b int64) int64) joinFunc {
 }
 
 // shardsFor returns the shards at which a command for a whole database runs; nil: it runs where that is.
-func (s *Server) shardsFor(db int, cmd *command) []uint32 {
+func (l *layout) shardsFor(db int, cmd *command) []uint32 {
 	switch {
 	case cmd.name == "flushall":
-		return s.places.shards()
-	case cmd.whole.join == nil || db != 0 || !s.places.Cut:
+		return l.places.shards()
+	case cmd.whole.join == nil || db != 0 || !l.places.Cut:
 		return nil
 	}
-	list := s.places.ofParts()
+	list := l.places.ofParts()
 	if cmd.name == "randomkey" { // the parts have about as many keys
-		at := s.places.Of[engine.PartsFrom+s.rand.IntN(engine.Parts)]
+		at := l.places.Of[engine.PartsFrom+l.rand.IntN(engine.Parts)]
 		list = slices.Insert(slices.DeleteFunc(list, func(shard uint32) bool { return shard == at }), 0, at)
 	}
 	return list
@@ -130,7 +130,7 @@ func (s *Server) shardsFor(db int, cmd *command) []uint32 {
 // speaksForShard has a command of a client of Redis Cluster speak for this shard, once database 0 is cut. It returns true if the command is
 // replied to, as the shard has nothing of it.
 func (c *Conn) speaksForShard(cmd *command, args [][]byte) (done bool) {
-	if c.srv.places.withPart() != c.srv.places.Own {
+	if c.srv.layout.places.withPart() != c.srv.layout.places.Own {
 		c.reply(cmd.whole.none)
 		return true
 	}

@@ -20,6 +20,12 @@ type change struct {
 	name string
 }
 
+func (h *Hub) note(c change) {
+	if h.changed = append(h.changed, c); h.OnNews != nil {
+		h.OnNews()
+	}
+}
+
 // newsSize is the size of a message from which the rest goes into another one.
 const newsSize = 256 << 10
 

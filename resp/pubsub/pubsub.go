@@ -44,6 +44,9 @@ type topic struct {
 
 // Hub holds the subscriptions of this node. The zero value is ready.
 type Hub struct {
+	// OnNews, if it is set, is called when a subscription begins or ends.
+	OnNews func()
+
 	topics   [kinds]map[string]*topic
 	patterns []*topic // the values of topics[Pattern], in an order that is the same in every run
 	clients  int
@@ -122,7 +125,7 @@ func (c *Client) Subscribe(k Kind, name []byte) {
 	c.indexes[k][t.name] = len(t.clients)
 	c.bytes += len(t.name) + subscriptionBytes
 	t.clients = append(t.clients, c)
-	h.changed = append(h.changed, change{k, t.name})
+	h.note(change{k, t.name})
 }
 
 // Unsubscribe removes the client from a topic, if it subscribes to it.

@@ -25,12 +25,12 @@ import (
 // After null they go to their own address again, when half of the seconds are over.
 
 const (
-	movingSeconds = 15 // for which the address holds: by then, a restarted node is back
-	movingNowhere = 2  // the same without one
+	redirectSeconds        = 15 // for which the address holds: by then, a restarted node is back
+	redirectNowhereSeconds = 2  // the same without one
 
-	// movingIdle is how long a client that was told has for the way, if it sends nothing more. Those in the pool of
+	// redirectIdle is how long a client that was told has for the way, if it sends nothing more. Those in the pool of
 	// go-redis do not read.
-	movingIdle = time.Second
+	redirectIdle = time.Second
 )
 
 var _ = sessionCommand("client|maint_notifications", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientMaintNotifications)
@@ -41,10 +41,10 @@ func cmdClientMaintNotifications(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.ErrSyntax)
 		return
 	}
-	c.moves, c.movesNowhere = on, false
+	c.takesRedirects, c.wantsNoAddress = on, false
 	for i := 3; i < len(args); i += 2 {
 		if engine.EqualFold(args[i], "moving-endpoint-type") {
-			c.movesNowhere = engine.EqualFold(args[i+1], "none")
+			c.wantsNoAddress = engine.EqualFold(args[i+1], "none")
 		}
 	}
 	r.OK()
@@ -60,14 +60,14 @@ type destination struct {
 
 // destination returns what moving-endpoint says, or else the node that was reached last: where nodes are restarted
 // one after the other, its turn is over.
-func (s *Server) destination() destination {
-	d := destination{seq: s.ids.next()}
-	if host, port, err := net.SplitHostPort(s.cfg.Str("moving-endpoint")); err == nil {
+func (l *leaving) destination() destination {
+	d := destination{seq: l.ids.next()}
+	if host, port, err := net.SplitHostPort(l.cfg.Str("moving-endpoint")); err == nil {
 		d.host, d.isService = host, true
 		d.port, _ = strconv.Atoi(port) // it was checked
 		return d
 	}
-	st := s.replica.Status()
+	st := l.replica.Status()
 	since := uint64(0)
 	for _, m := range st.data().Members {
 		if m.Serves && m.Number != st.Number && m.Since >= since {
@@ -77,32 +77,32 @@ func (s *Server) destination() destination {
 	return d
 }
 
-// tell sends MOVING once the connection has nothing that would stay behind.
-func (c *Conn) tell() {
+// redirect sends MOVING once the connection has nothing that would stay behind.
+func (c *Conn) redirect() {
 	to := &c.srv.leaving.to
 	switch {
-	case c.told || !c.moves || c.out.Proto() == 2 || c.closeAfterReply || c.inputClosed:
+	case c.redirected || !c.takesRedirects || c.out.Proto() == 2 || c.closeAfterReply || c.inputClosed:
 		return
 	case c.face != Standalone: // it finds the others by itself, and might not understand a port for others
 		return
 	case c.multi != nil || len(c.watches.list) > 0 || c.receivesPushes() || c.track != nil:
 		return
-	case !c.movesNowhere && (to.host == "" || strings.Contains(to.host, ":")): // most can't read IPv6 addresses
+	case !c.wantsNoAddress && (to.host == "" || strings.Contains(to.host, ":")): // most can't read IPv6 addresses
 		return
-	case !c.movesNowhere && !to.isService && c.staysThere():
+	case !c.wantsNoAddress && !to.isService && c.staysThere():
 		return
 	}
-	c.told = true
+	c.redirected = true
 	c.active = c.srv.now.Mono
 	c.out.Push(4)
 	c.out.BulkString("MOVING")
 	c.out.Int(int64(to.seq))
-	if c.movesNowhere {
-		c.out.Int(movingNowhere)
+	if c.wantsNoAddress {
+		c.out.Int(redirectNowhereSeconds)
 		c.out.Null()
 		return
 	}
-	c.out.Int(movingSeconds)
+	c.out.Int(redirectSeconds)
 	c.out.BulkString(net.JoinHostPort(to.host, strconv.Itoa(c.portThere())))
 }
 

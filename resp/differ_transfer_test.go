@@ -25,17 +25,17 @@ func TestRandomDatabasesMove(t *testing.T) {
 	if *longFlag {
 		count = 1000
 	}
-	first, last := newMovingRedis(t), newMovingRedis(t)
+	first, last := newDataServer(t), newDataServer(t)
 	node := nodes.Start(t, 1, "--appendonly", "no").Nodes[0]
 	here, err := nodes.Dial(node.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer here.Close()
-	through := &movingRedis{t: t, Conn: here}
+	through := &dataServer{t: t, Conn: here}
 	through.follow(first.Conn)
 	last.follow(here)
-	loaded := newMovingRedis(t)
+	loaded := newDataServer(t)
 	keys := 0
 	for seed := *differSeed; seed < *differSeed+uint64(count); seed++ {
 		first.fill(seed)
@@ -60,14 +60,14 @@ func TestRandomDatabasesMove(t *testing.T) {
 	}
 }
 
-// movingRedis is a server that data is moved from or to.
-type movingRedis struct {
+// dataServer is a server that data is moved from or to.
+type dataServer struct {
 	t *testing.T
 	*nodes.Conn
 	dir string
 }
 
-func newMovingRedis(t *testing.T) *movingRedis {
+func newDataServer(t *testing.T) *dataServer {
 	t.Helper()
 	redis := startOracle(t, "--enable-debug-command", "yes", "--repl-diskless-sync-delay", "0")
 	c, err := nodes.Dial(redis.conn.RemoteAddr().String())
@@ -75,12 +75,12 @@ func newMovingRedis(t *testing.T) *movingRedis {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	s := &movingRedis{t: t, Conn: c}
+	s := &dataServer{t: t, Conn: c}
 	s.dir = s.ask("CONFIG", "GET", "dir").Elems[1].Str
 	return s
 }
 
-func (s *movingRedis) ask(args ...string) client.Value {
+func (s *dataServer) ask(args ...string) client.Value {
 	s.t.Helper()
 	v, err := s.Do(args...)
 	if err != nil || v.IsError() {
@@ -90,7 +90,7 @@ func (s *movingRedis) ask(args ...string) client.Value {
 }
 
 // waitFor asks until the reply has a text.
-func (s *movingRedis) waitFor(what, command, arg, text string) {
+func (s *dataServer) waitFor(what, command, arg, text string) {
 	s.t.Helper()
 	nodes.Within(s.t, nodes.WaitMax, what, func() error {
 		v, err := s.Do(command, arg)
@@ -101,7 +101,7 @@ func (s *movingRedis) waitFor(what, command, arg, text string) {
 	})
 }
 
-func (s *movingRedis) follow(source *nodes.Conn) {
+func (s *dataServer) follow(source *nodes.Conn) {
 	s.t.Helper()
 	host, port, _ := strings.Cut(source.RemoteAddr().String(), ":")
 	s.ask("REPLICAOF", host, port)
@@ -109,7 +109,7 @@ func (s *movingRedis) follow(source *nodes.Conn) {
 }
 
 // fill makes a database by random commands of one client.
-func (s *movingRedis) fill(seed uint64) {
+func (s *dataServer) fill(seed uint64) {
 	s.t.Helper()
 	db, multi := 0, false
 	s.ask("SELECT", "0")
@@ -155,7 +155,7 @@ func (s *movingRedis) fill(seed uint64) {
 }
 
 // load takes the other's RDB file through Foxtail.
-func (s *movingRedis) load(from *movingRedis) {
+func (s *dataServer) load(from *dataServer) {
 	s.t.Helper()
 	from.ask("SAVE")
 	n := nodes.NewNode(s.t, "files", "--appendonly", "no")
@@ -171,7 +171,7 @@ func (s *movingRedis) load(from *movingRedis) {
 }
 
 // contents returns a line for each key: the digest of its value and its deadline.
-func (s *movingRedis) contents() (lines []string) {
+func (s *dataServer) contents() (lines []string) {
 	s.t.Helper()
 	for db := range differDBs {
 		s.ask("SELECT", strconv.Itoa(db))

@@ -1,0 +1,121 @@
+package resp
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/stats"
+)
+
+// meter measures and logs calls, for INFO, COMMANDLOG and LATENCY.
+type meter struct {
+	*env
+	table *table
+	ids   *ids
+
+	blamed    uint64 // errors in stats for which calls have been counted as failed, or never will be
+	logs      [stats.LogKinds]stats.CommandLog
+	waits     stats.Waits
+	pageWaits stats.Waits // of the node's own pages, which are no clients: only their number counts
+	latency   stats.Latency
+	memory    stats.Memory
+}
+
+// calls counts a call that is about to run. Its request had so many bytes.
+func (c *Conn) calls(cmd *command, size int, args [][]byte) {
+	s := c.srv
+	s.stats.Commands++
+	cmd.stats.Calls++
+	if s.meter.logs[stats.LargeRequests].Wants(int64(size)) {
+		s.meter.logCall(stats.LargeRequests, cmd, int64(size), args, c)
+	}
+}
+
+// blame counts a call as failed if it has replied with errors that no other call is blamed for. Before the call,
+// m.blamed was m.stats.Errors.
+func (m *meter) blame(cmd *command) {
+	if m.stats.Errors != m.blamed {
+		m.blamed = m.stats.Errors
+		cmd.stats.Failed++
+	}
+}
+
+// isLargeReply reports whether the command of a reply of so many bytes is to be logged.
+func (m *meter) isLargeReply(size int) bool {
+	return size > 0 && m.logs[stats.LargeReplies].Wants(int64(size))
+}
+
+// recordCall records the time of one call. args may be nil; c is the client that waited, or nil.
+func (m *meter) recordCall(cmd *command, ns int64, args [][]byte, c *Conn) {
+	if m.recordTime(cmd, ns) {
+		m.logCall(stats.SlowCalls, cmd, ns/1000, args, c)
+	}
+}
+
+// recordTime is recordCall without the log, into which a slow call belongs.
+func (m *meter) recordTime(cmd *command, ns int64) (slow bool) {
+	ns = max(ns, 0)
+	cmd.stats.Took(uint64(ns))
+	if m.latency.Threshold > 0 {
+		event := "command"
+		if cmd.row.Flags&engine.Fast != 0 {
+			event = "fast-command"
+		}
+		m.latency.Record(event, m.now.UnixMs/1000, time.Duration(ns))
+	}
+	return m.logs[stats.SlowCalls].Wants(ns / 1000)
+}
+
+// RecordLatency passes the time of an event to the latency monitor: "aof-fsync-always" for a
+// sync of the log, "expire-cycle" for the entries that remove what is due.
+func (s *Server) RecordLatency(event string, took time.Duration) {
+	s.meter.latency.Record(event, s.now.UnixMs/1000, took)
+}
+
+// logCall adds a call to a log of COMMANDLOG.
+func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Conn) {
+	if cmd.row.Flags&engine.SkipSlowlog != 0 {
+		return
+	}
+	call := stats.LoggedCall{UnixSec: m.now.UnixMs / 1000, Value: value, Args: []string{cmd.name}}
+	if args != nil {
+		call.Args = stats.LogArgs(args, func(i int) bool { return cmd.isSecret(args, i) })
+	}
+	if c != nil && !c.closed {
+		call.Addr, call.Name = c.sock.RemoteAddr(), c.name
+	}
+	m.logs[log].Add(call)
+}
+
+// configure applies the directives. A low threshold has even cheap commands timed each time.
+func (m *meter) configure() {
+	m.latency.Threshold = time.Duration(m.cfg.Int("latency-monitor-threshold")) * time.Millisecond
+	for log, names := range [stats.LogKinds][2]string{
+		stats.SlowCalls:     {"slowlog-log-slower-than", "slowlog-max-len"},
+		stats.LargeRequests: {"commandlog-request-larger-than", "commandlog-large-request-max-len"},
+		stats.LargeReplies:  {"commandlog-reply-larger-than", "commandlog-large-reply-max-len"},
+	} {
+		m.logs[log].Configure(m.cfg.Int(names[0]), m.cfg.Int(names[1]))
+	}
+	timesAll := m.logs[stats.SlowCalls].TimesAll()
+	m.table.each(func(c *command) { c.stats.Cheap = isCheap(c.row) && !timesAll })
+}
+
+// reset is CONFIG RESETSTAT.
+func (m *meter) reset() {
+	m.stats.Reset(m.now.Mono)
+	m.table.each(func(c *command) { c.stats.Reset() })
+	m.engine().ResetStats()
+}
+
+// endWaits counts the replies of this turn.
+func (m *meter) endWaits() {
+	if !m.waits.HasReplies() {
+		return
+	}
+	now := m.now.Mono
+	if m.clock != nil {
+		now = m.clock()
+	}
+	m.waits.End(now)
+}

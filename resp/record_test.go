@@ -1,0 +1,37 @@
+package resp
+
+import (
+	"reflect"
+	"testing"
+)
+
+// These are the bytes that released versions send and read.
+func TestRecordsKeepTheirForm(t *testing.T) {
+	for text, want := range map[string]record{
+		"\x013\x012\x011\x0240\x0250": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50},
+		"\x011\x012\x013\x014\x015":   &databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5},
+		"\x011\x012\x013\x014\x016":   &arrivingRecord{db: 1, keys: 2, bytes: 3, expires: 4, ageMs: 6},
+		"\x04MGET\x03a:1":             &crossing{command: "MGET", client: "a:1"},
+		"\x017\x04down\x01n\x00":      &event{unixMs: 7, kind: eventDown, node: "n"},
+		"\x011\x012\x013\x01a\x01n\x03GET\x01k": &callRecord{
+			ID: 1, UnixSec: 2, Value: 3, Addr: "a", Name: "n", Args: []string{"GET", "k"},
+		},
+		"\x011\x012\x013\x014\x01r\x01x\x01o\x01u\x01c": &denialRecord{
+			ID: 1, Count: 2, CreatedMs: 3, UpdatedMs: 4, Reason: "r", Context: "x", Object: "o", User: "u", Client: "c",
+		},
+	} {
+		if got := encodeRecord(want); got != text {
+			t.Errorf("%+v is encoded as %q, want %q", want, got, text)
+		}
+		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(record)
+		if !decodeRecord(text, got) || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q is decoded as %+v, want %+v", text, got, want)
+		}
+		if !decodeRecord(text+"\x03new", got) {
+			t.Errorf("%T: a further value of a later version is refused", got)
+		}
+		if decodeRecord(text[:len(text)-1], got) || decodeRecord("", got) {
+			t.Errorf("%T: a record that is not whole is taken", got)
+		}
+	}
+}
