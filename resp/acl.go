@@ -1,29 +1,47 @@
 package resp
 
 import (
+	"slices"
+
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/acl"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
-// followedUsers is the state of the engine's users that all connections follow.
-type followedUsers struct {
-	engine  *engine.Engine
+// access knows who may log in and do what, and who was denied.
+type access struct {
+	*env
+	clients *clients
+	ids     *ids
+
+	users     acl.Users
+	denials   acl.Log
+	knownRule engine.ACLKnown // for rules about commands
+
+	// The connections are checked against the users of this engine, as of this change.
+	of      *engine.Engine
 	changed uint64
 }
 
-// followUsers applies changes of users to the connections. It runs after entries were applied and
-// before commands are dispatched.
-func (s *Server) followUsers() {
-	e := s.engine()
-	if now := (followedUsers{e, e.UsersChanged()}); now != s.followedUsers {
-		s.followedUsers = now
-		s.checkUsers(e)
-	}
+func (a *access) init(e *env, clients *clients, ids *ids, t *table) {
+	*a = access{env: e, clients: clients, ids: ids, users: acl.Users{Engine: e.engine}}
+	a.knownRule = acl.KnownRules(func(name string) *engine.Command {
+		if cmd := t.named([]byte(name)); cmd != nil {
+			return cmd.row
+		}
+		return nil
+	})
 }
 
-func (s *Server) checkUsers(e *engine.Engine) {
-	for _, c := range s.clients.order {
+// adopt applies changes of users to the connections. It runs after entries were applied and before commands are
+// dispatched.
+func (a *access) adopt() {
+	e := a.engine()
+	if e == a.of && e.UsersChanged() == a.changed {
+		return
+	}
+	a.of, a.changed = e, e.UsersChanged()
+	for _, c := range a.clients.order {
 		if c.closed || c.actsForNode() {
 			continue
 		}
@@ -89,9 +107,8 @@ func (c *Conn) checkBlockedACL() {
 	case engine.DeniedCommand:
 		mode = engine.UnblockNoCommand
 	}
-	s.noteDenial(c, d.String(), "toplevel", object, c.userName)
-	s.batch.enc.Unblock(call.id, mode)
-	s.propose(op{ends: call.id})
+	s.access.noteDenial(c, d.String(), "toplevel", object, c.userName)
+	s.blocked.end(call.id, mode)
 }
 
 // bind has the connection's commands checked against a user that exists.
@@ -122,30 +139,54 @@ func (c *Conn) deniedNow(cmd *command, args [][]byte) engine.Error {
 func (c *Conn) denied(db int, cmd *command, args [][]byte, context string) engine.Error {
 	d, object := c.user.Check(db, cmd.row, args)
 	if d != engine.Allowed {
-		c.srv.noteDenial(c, d.String(), context, object, c.userName)
+		c.srv.access.noteDenial(c, d.String(), context, object, c.userName)
 	}
 	return d.Reply(c.userName, cmd.row, object)
 }
 
 // noteDenial adds a denial to ACL LOG.
-func (s *Server) noteDenial(c *Conn, reason, context, object, user string) {
-	s.aclLog.Add(acl.Denial{Reason: reason, Context: context, Object: object, User: user, Client: c.describe()}, s.now.UnixMs, int(s.cfg.Int("acllog-max-len")))
+func (a *access) noteDenial(c *Conn, reason, context, object, user string) {
+	a.denials.Add(acl.Denial{Reason: reason, Context: context, Object: object, User: user, Client: c.describe()}, a.now.UnixMs, int(a.cfg.Int("acllog-max-len")))
 }
 
 // login makes the connection the user's if the password is right. While the state is being loaded
 // only the configured default user is known, and only with a password.
 func (c *Conn) login(user string, password []byte) engine.Error {
 	s := c.srv
-	ok := s.users.CanLogin(user, password)
-	if s.loading && (!ok || s.engine().User(user) == nil && !s.users.NeedPassword()) {
+	ok := s.access.users.CanLogin(user, password)
+	if s.loading.on && (!ok || s.engine().User(user) == nil && !s.access.users.NeedPassword()) {
 		return errLoading
 	}
 	if !ok {
-		s.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(user))))
+		s.access.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(user))))
 		return errWrongPass
 	}
 	c.authed, c.loggedIn = true, true
 	c.bind(user)
 	c.endFars() // they are sessions of the user before
 	return ""
+}
+
+// closeUnauthenticated disconnects the clients that got in without a password, if the
+// cluster's users need one.
+func (a *access) closeUnauthenticated() {
+	a.adopt()
+	if !a.users.NeedPassword() {
+		return
+	}
+	for _, c := range slices.Clone(a.clients.order) {
+		if !c.closed && c.authed && !c.loggedIn {
+			c.kill()
+		}
+	}
+}
+
+// setPassword gives the default user the password requirepass, or none.
+func (a *access) setPassword(b *engine.BatchWriter) {
+	rules := [][]byte{[]byte("resetpass"), []byte("nopass")}
+	if password := a.cfg.Str("requirepass"); password != "" {
+		rules[1] = []byte(">" + password)
+	}
+	base, hashed, _ := a.users.SetuserRules("default", rules, false, a.knownRule) // these rules have no errors
+	b.SetUser("default", base, hashed)
 }

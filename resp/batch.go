@@ -17,7 +17,9 @@ type Batch struct {
 	enc engine.BatchWriter
 	ops []op
 
-	execs []ownedExec // the transactions with session commands
+	execs    []ownedExec          // the transactions with session commands
+	whenDone []func(failed bool)  // writes.whenDone
+	held     map[int]engine.Reply // by operation: where the reply to one of the server's own is kept
 
 	began   time.Duration // when the operation under way began
 	current int           // its number plus 1; 0: none
@@ -25,9 +27,7 @@ type Batch struct {
 	timing  bool
 	waits   bool         // it has begun to wait in the engine
 	aside   *replyWriter // where it is replied to if others before it wait for another shard; nil: in the output
-	large   bool         // it has one operation, and may go through the log in parts
-	renews  bool         // it shows that this process is there, even if it is empty
-	keeps   int          // so many promises are kept once it is applied (promises.go)
+	large   bool         // it has one operation, and may go through the log in fragments
 }
 
 // op is the owner of one operation.
@@ -35,13 +35,6 @@ type op struct {
 	conn   *Conn // nil: the server itself
 	cmd    *command
 	argsAt int32 // size of the batch before it; -1: it is no command of a client
-
-	ends, absent uint64 // of the server's own: the call it ends, the origin it makes absent
-	imports      bool   // aclfile
-	start        bool   // nodeStart
-	evicts       bool
-	leaves       func(reply func(engine.Reply)) // of a client that waits for REPLICAOF NO ONE
-	change       *commonChange
 }
 
 // ownedExec is a transaction of the batch.
@@ -52,29 +45,30 @@ type ownedExec struct {
 
 var _ engine.Sink = (*Batch)(nil)
 
-func (s *Server) newBatch() *Batch {
-	if n := len(s.free); n > 0 {
-		b := s.free[n-1]
-		s.free[n-1] = nil
-		s.free = s.free[:n-1]
-		return b
-	}
-	return &Batch{srv: s}
-}
-
 func (b *Batch) reset() {
 	b.enc.Reset()
 	clear(b.ops)
 	b.ops = b.ops[:0]
 	clear(b.execs)
 	b.execs = b.execs[:0]
-	b.large = false
+	b.large, b.held = false, nil
 }
 
 // own notes the owner of the operation just encoded.
 func (b *Batch) own(c *Conn, cmd *command, argsAt int) {
 	b.ops = append(b.ops, op{conn: c, cmd: cmd, argsAt: int32(argsAt)})
 }
+
+// holdReply has the operation just added, which is the server's own, reply to r.
+func (b *Batch) holdReply(r engine.Reply) {
+	if b.held == nil {
+		b.held = map[int]engine.Reply{}
+	}
+	b.held[len(b.ops)-1] = r
+}
+
+// isEmpty reports whether nobody waits for the batch.
+func (b *Batch) isEmpty() bool { return b.Len() == 0 && len(b.whenDone) == 0 }
 
 // args returns the arguments of an operation, and the words of ONCE that were before them; nil if it is no command. They are valid until Done.
 func (b *Batch) args(o *op) (args, once [][]byte) {
@@ -113,8 +107,8 @@ func (b *Batch) end() {
 			b.logCall(stats.SlowCalls, o, ns/1000)
 		}
 	}
-	c, misplaced, waits := o.conn, s.misplaced, b.waits
-	s.misplaced, b.waits = false, false
+	c, misplaced, waits := o.conn, s.running.misplaced, b.waits
+	s.running.misplaced, b.waits = false, false
 	if c == nil || c.closed || waits {
 		b.aside = nil // the client may have gone while a script was suspended
 		return
@@ -155,11 +149,11 @@ func (b *Batch) Reply(i int) engine.Reply {
 		panic("resp: the entry has more operations than its batch")
 	}
 	b.end()
-	if len(b.srv.pendingPushes.items) > 0 {
-		b.srv.deliverPushes()
+	if len(b.srv.pushes.pending.items) > 0 {
+		b.srv.pushes.deliver()
 	}
 	c := b.ops[i].conn
-	b.srv.caller, b.srv.reader = c, nil
+	b.srv.running.caller, b.srv.running.reader = c, nil
 	if c == nil || c.closed {
 		b.begin(i)
 		return b.orphan(i)
@@ -173,7 +167,7 @@ func (b *Batch) Reply(i int) engine.Reply {
 	}
 	b.mark = out.Mark()
 	if r.tracks || r.exec != nil && r.exec.tracks {
-		b.srv.reader = c
+		b.srv.running.reader = c
 	}
 	b.begin(i)
 	switch {
@@ -181,7 +175,7 @@ func (b *Batch) Reply(i int) engine.Reply {
 		r.exec.note(c)
 		return r.exec.reply(c, out, r.silent)
 	case r.silent:
-		return b.srv.quiet
+		return b.srv.running.quiet
 	}
 	return out
 }
@@ -189,8 +183,8 @@ func (b *Batch) Reply(i int) engine.Reply {
 // orphan returns where an operation of a client that has gone is replied to. What its transaction
 // publishes is published all the same.
 func (b *Batch) orphan(i int) engine.Reply {
-	if change := b.ops[i].change; change != nil {
-		return &change.reply
+	if r := b.held[i]; r != nil {
+		return r
 	}
 	for _, o := range b.execs {
 		if o.op == i {
@@ -203,16 +197,15 @@ func (b *Batch) orphan(i int) engine.Reply {
 // Done implements engine.Sink.
 func (b *Batch) Done() {
 	b.end()
-	b.srv.caller, b.srv.reader = nil, nil
-	b.srv.deliverPushes()
+	b.srv.running.caller, b.srv.running.reader = nil, nil
+	b.srv.pushes.deliver()
 	for i := range b.ops {
 		if c := b.ops[i].conn; c != nil && !c.closed {
 			c.drain()
 			c.queueFlush()
 		}
 	}
-	b.endInternal(false)
-	b.srv.retired = append(b.srv.retired, b)
+	b.srv.writes.retire(b, false)
 }
 
 // Failed replies to the owners of a batch that will not be applied (ErrDropped, a Refusal), or whose
@@ -236,17 +229,16 @@ func (b *Batch) Failed(err error) {
 		c.drain()
 		c.queueFlush()
 	}
-	b.endInternal(true)
-	b.srv.retired = append(b.srv.retired, b)
+	b.srv.writes.retire(b, true)
 }
 
 // write adds a write of a connection to the batch being gathered, or to one of its own.
 func (c *Conn) write(cmd *command, args [][]byte) {
-	if len(c.srv.monitors) > 0 {
-		c.srv.feed(c, cmd, c.db, args)
+	if len(c.srv.monitors.conns) > 0 {
+		c.srv.monitors.show(c, cmd, c.db, args)
 	}
 	if db := c.db; c.srv.layout.spreads(cmd) {
-		c.changeCommon(func(b *engine.BatchWriter) { b.Command(db, args) })
+		c.changeShared(func(b *engine.BatchWriter) { b.Command(db, args) })
 		return
 	}
 	size, held := c.in.CommandSize(), 0
@@ -263,9 +255,9 @@ func (c *Conn) write(cmd *command, args [][]byte) {
 // encode adds a command of so many bytes to the batch that it returns.
 func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	s := c.srv
-	b := s.batch
-	if size > s.batchMax/4 {
-		b = s.batchFor(size)
+	b := s.writes.batch
+	if size > s.writes.max/4 {
+		b = s.writes.batchFor(size)
 	}
 	argsAt, concernsLock := b.enc.Size(), s.engine().ConcernsLock(cmd.row, args)
 	if c.runsScriptAsUser(cmd) {
@@ -274,7 +266,7 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	if c.once != nil {
 		args = engine.OnceArgs(append(c.once[:3:3], args...), c.userName, c.out.Proto())
 	}
-	if s.isFull && (c.once != nil || cmd.row.Flags&engine.CatScripting != 0) {
+	if s.memory.isFull && (c.once != nil || cmd.row.Flags&engine.CatScripting != 0) {
 		b.enc.OverMaxMemory()
 	}
 	if cmd.row.Flags&engine.CatScripting != 0 {
@@ -305,19 +297,6 @@ func (c *Conn) proposeFront() {
 	c.queue.becomesWrite(c.encode(r.cmd, int(r.db), c.queue.frontArgs(nil), r.size))
 }
 
-// batchFor returns the batch for an operation of so many bytes.
-func (s *Server) batchFor(size int) *Batch {
-	if size > s.batchMax {
-		b := s.newBatch()
-		b.large = true
-		return b
-	}
-	if s.batch.Size()+size > s.batchMax {
-		s.closeBatch()
-	}
-	return s.batch
-}
-
 // writeLarge adds a large command to a batch of its own. The arguments stay where they
 // are: the connection, whose buffer they are in, waits.
 func (c *Conn) writeLarge(b *Batch, size, db int, args [][]byte) {
@@ -333,7 +312,6 @@ func (c *Conn) proposeLarge(b *Batch, size int, encode func()) {
 		encode()
 	}, func() {
 		c.in.Park() // the arguments were copied: let their buffer go
-		c.srv.stats.Batches++
-		c.srv.replica.Propose(b)
+		c.srv.writes.propose(b)
 	})
 }

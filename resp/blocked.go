@@ -3,12 +3,11 @@ package resp
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // blockedCall is a call that may wait for ever: for an element that another client adds
@@ -54,35 +53,39 @@ func (r *failingReply) Err(e engine.Error) {
 		return
 	}
 	r.replyWriter.Err(e)
-	r.srv.misplaced = false
+	r.srv.running.misplaced = false
 	r.srv.meter.blamed++
 	r.cmd.stats.Failed++
 }
 
 // blockedCalls are those that wait in the engine, and what the server does on its own for them.
 type blockedCalls struct {
-	blocked map[uint64]*blockedCall // by the engine's id
-	origin  uint64                  // this process, as the entries it proposes name it
+	*env
+	writes               *writes
+	running              *running
+	leaving              *leaving
+	renewBell, retryBell *turn.Bell
 
-	retry         []uint64 // calls to be ended, whose first try failed
+	byID   map[uint64]*blockedCall // by the engine's id
+	origin uint64                  // this process, as the entries it proposes name it
+
+	failedEnds    []uint64 // calls to be ended, whose first try failed
 	markingAbsent []uint64 // origins with an Absent under way
 	renewing      bool     // an entry that shows this process to be there is under way
-	retryAt       time.Duration
+}
+
+func (l *blockedCalls) init(e *env, writes *writes, running *running, leaving *leaving) {
+	*l = blockedCalls{env: e, writes: writes, running: running, leaving: leaving, byID: map[uint64]*blockedCall{}}
+	l.renewBell, l.retryBell = e.flushing.AddIdle(l.renew), e.proposing.AddIdle(l.retryEnds)
 }
 
 const errUnblocked engine.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
-// retryPause is the pause after one of the server's own operations has failed.
-const retryPause = time.Second
-
-// internalCommand is the command of operations that the server proposes on its own.
-var internalCommand = &command{name: "client|unblock", row: &engine.Command{Name: "unblock"}, stats: stats.Command{Cheap: true}}
-
 // SetOrigin sets the Origin of the entries that this process proposes.
-func (s *Server) SetOrigin(origin uint64) { s.origin = origin }
+func (s *Server) SetOrigin(origin uint64) { s.blocked.origin = origin }
 
 // Blocked returns the number of blocked clients.
-func (s *Server) Blocked() int { return len(s.blocked) + len(s.acks.waiting) }
+func (s *Server) Blocked() int { return len(s.blocked.byID) + len(s.acks.waiting) }
 
 // blockedCall returns the connection's blocked call; nil if it has none.
 func (c *Conn) blockedCall() *blockedCall {
@@ -97,9 +100,9 @@ func (b *Batch) Blocked(i int, id uint64) {
 	s, c := b.srv, b.ops[i].conn
 	switch {
 	case c.closed:
-		s.dropBlocked(id)
+		s.blocked.drop(id)
 	case c.inputClosed && !s.leaving.on: // a client that has gone would wait for ever
-		s.dropBlocked(id)
+		s.blocked.drop(id)
 		c.closeAfterReply = true
 		c.queueFlush()
 	default:
@@ -114,25 +117,26 @@ func (b *Batch) Blocked(i int, id uint64) {
 			call.args = engine.CloneArgs(args)
 		}
 		r.kind, r.blocked, b.waits, b.aside = requestBlocked, call, true, nil
-		s.blocked[id] = call
+		s.blocked.byID[id] = call
+		s.blocked.renewBell.Ring()
 		c.queueFlush() // its socket is read again
 		if s.leaving.on {
-			s.dropBlocked(id)
+			s.blocked.drop(id)
 		}
 	}
 }
 
 // Unblock implements engine.Sink.
-func (b *Batch) Unblock(id uint64) engine.Reply { return b.srv.unblock(id) }
+func (b *Batch) Unblock(id uint64) engine.Reply { return b.srv.blocked.unblock(id) }
 
 // unblock returns where a call that waited in the engine is replied to.
-func (s *Server) unblock(id uint64) engine.Reply {
-	call := s.blocked[id]
-	if s.promises.served = nil; call == nil {
+func (l *blockedCalls) unblock(id uint64) engine.Reply {
+	call := l.byID[id]
+	if l.running.served = nil; call == nil {
 		return engine.Discard
 	}
-	delete(s.blocked, id)
-	s.promises.served = call.conn
+	delete(l.byID, id)
+	l.running.served = call.conn
 	return call.end()
 }
 
@@ -166,8 +170,8 @@ func (call *blockedCall) forget() {
 		s.acks.waiting = slices.DeleteFunc(s.acks.waiting, func(x *blockedCall) bool { return x == call })
 		return
 	}
-	delete(s.blocked, call.id)
-	s.dropBlocked(call.id)
+	delete(s.blocked.byID, call.id)
+	s.blocked.drop(call.id)
 }
 
 // Foreign is the sink of entries that other nodes proposed: they may serve calls
@@ -177,10 +181,10 @@ func (s *Server) Foreign() engine.Sink { return foreign{s} }
 type foreign struct{ srv *Server }
 
 func (f foreign) Reply(int) engine.Reply { return engine.Discard }
-func (f foreign) Done()                  { f.srv.deliverPushes() }
+func (f foreign) Done()                  { f.srv.pushes.deliver() }
 func (f foreign) Blocked(int, uint64)    {}
 func (f foreign) Unblock(id uint64) engine.Reply {
-	return f.srv.unblock(id)
+	return f.srv.blocked.unblock(id)
 }
 
 // Orphan is the sink of entries that this process proposed, but whose clients have got an error
@@ -189,214 +193,68 @@ func (s *Server) Orphan() engine.Sink { return orphan{foreign{s}} }
 
 type orphan struct{ foreign }
 
-func (o orphan) Blocked(_ int, id uint64) { o.srv.dropBlocked(id) }
+func (o orphan) Blocked(_ int, id uint64) { o.srv.blocked.drop(id) }
 
-// propose adds an operation of the server itself to the batch, whose encoder has just taken it.
-func (s *Server) propose(o op) {
-	o.cmd, o.argsAt = internalCommand, -1
-	s.batch.ops = append(s.batch.ops, o)
-}
+// drop proposes to end a call as at its timeout.
+func (l *blockedCalls) drop(id uint64) { l.end(id, engine.UnblockTimeout) }
 
-// dropBlocked proposes to end a call as at its timeout.
-func (s *Server) dropBlocked(id uint64) {
-	s.batch.enc.Unblock(id, engine.UnblockTimeout)
-	s.propose(op{ends: id})
+// end proposes to end a call. If that fails, it is dropped (S6).
+func (l *blockedCalls) end(id uint64, mode engine.UnblockMode) {
+	l.writes.batch.enc.Unblock(id, mode)
+	l.writes.own(func(failed bool) {
+		if failed {
+			l.failedEnds = append(l.failedEnds, id)
+			l.retryBell.Ring()
+		}
+	})
 }
 
 // MarkAbsent proposes to serve no calls of a silent process until it proposes an entry again.
 func (s *Server) MarkAbsent(origin uint64) {
-	if s.now.Mono < s.retryAt || slices.Contains(s.markingAbsent, origin) {
+	if !s.writes.mayRetry() || slices.Contains(s.blocked.markingAbsent, origin) {
 		return
 	}
-	s.markingAbsent = append(s.markingAbsent, origin)
-	s.batch.enc.Absent(origin)
-	s.propose(op{absent: origin})
+	s.blocked.markingAbsent = append(s.blocked.markingAbsent, origin)
+	s.writes.batch.enc.Absent(origin)
+	s.writes.own(func(bool) {
+		s.blocked.markingAbsent = slices.DeleteFunc(s.blocked.markingAbsent, func(o uint64) bool { return o == origin })
+	})
 }
 
-// mustRenew reports whether clients wait here while the cluster does not know whether this
-// process still lives. Any entry of ours says so.
-func (s *Server) mustRenew() bool {
-	return len(s.blocked) > 0 && !s.renewing && s.now.Mono >= s.retryAt && !s.engine().Present(s.origin)
+// renew proposes an entry if clients wait here while the cluster does not know whether this process still lives. Any
+// entry of ours says so.
+func (l *blockedCalls) renew(time.Duration) turn.Wake {
+	if len(l.byID) == 0 {
+		return turn.Idle()
+	}
+	if !l.renewing && l.writes.mayRetry() && !l.engine().Present(l.origin) {
+		l.renewing = true
+		l.writes.whenDone(func(bool) { l.renewing = false })
+	}
+	return turn.Each(turn.Never)
 }
 
-// renew makes the batch one that is proposed even if it is empty.
-func (s *Server) renew() {
-	if s.mustRenew() {
-		s.renewing = true
-		s.batch.renews = true
-	}
-}
-
-// endInternal notes the outcome of the server's own operations in a batch.
-func (b *Batch) endInternal(failed bool) {
-	s := b.srv
-	if b.renews {
-		s.renewing, b.renews = false, false
-		if failed {
-			s.retryAt = s.now.Mono + retryPause
+// retryEnds proposes again what has failed. While the server shuts down, there is no majority to wait for.
+func (l *blockedCalls) retryEnds(time.Duration) turn.Wake {
+	for _, id := range l.failedEnds {
+		if l.leaving.on {
+			l.unblock(id).Err(errUncertain)
+		} else {
+			l.drop(id)
 		}
 	}
-	b.endPromises(failed)
-	for i := range b.ops {
-		o := &b.ops[i]
-		if o.conn != nil {
-			continue
-		}
-		if o.absent != 0 {
-			s.markingAbsent = slices.DeleteFunc(s.markingAbsent, func(id uint64) bool { return id == o.absent })
-		}
-		if o.imports {
-			s.imports.proposed = !failed
-		}
-		if o.leaves != nil {
-			s.endReplicaof(o.leaves, failed)
-		}
-		if o.change != nil {
-			s.onCommonChange(o.change, failed)
-		}
-		if o.evicts {
-			s.evicting = false
-		}
-		if o.start && s.start.proposed {
-			if s.start.proposed = false; !failed {
-				s.endStart()
-			}
-		}
-		if failed {
-			s.retryAt = s.now.Mono + retryPause
-			if o.ends != 0 {
-				s.retry = append(s.retry, o.ends)
-			}
-		}
-	}
-}
-
-// retryEnds proposes again what has failed. While the server shuts down, there is no majority to
-// wait for.
-func (s *Server) retryEnds() {
-	if len(s.retry) == 0 || s.now.Mono < s.retryAt {
-		return
-	}
-	for _, id := range s.retry {
-		if s.leaving.on {
-			s.unblock(id).Err(errUncertain)
-			continue
-		}
-		s.dropBlocked(id)
-	}
-	s.retry = s.retry[:0]
+	l.failedEnds = l.failedEnds[:0]
+	return turn.Idle()
 }
 
 // Restored is called when the engine was replaced by one from a snapshot. Calls that do not wait in
 // it any more have ended in entries that this node never saw, so their outcome is unknown.
 func (s *Server) Restored() {
 	s.subscribeToEngine()
-	s.tracking.InvalidateAll() // this node does not know what has changed
-	for _, id := range slices.Sorted(maps.Keys(s.blocked)) {
+	s.pushes.tracking.InvalidateAll() // this node does not know what has changed
+	for _, id := range slices.Sorted(maps.Keys(s.blocked.byID)) {
 		if !s.engine().IsBlocked(id) {
-			s.unblock(id).Err(errUncertain)
+			s.blocked.unblock(id).Err(errUncertain)
 		}
-	}
-}
-
-var _ = sessionCommand("client|help", 2, anytime|engine.CatConnection|duringPause, cmdHelp)
-var _ = sessionCommand("client|unblock", -3, admin|engine.CatConnection|duringPause, cmdClientUnblock).onAllNodes(answerClientUnblock)
-
-// cmdClientUnblock ends the call of a client. If the call waits in the engine, only the log knows
-// whether this came before the element.
-func cmdClientUnblock(c *Conn, args [][]byte, r engine.Reply) {
-	id, mode, e := parseClientUnblock(args)
-	switch {
-	case e != "":
-		r.Err(e)
-	case c.srv.clients.byID[id] != nil:
-		ended, waits := c.srv.clients.unblock(id, mode)
-		c.replyUnblocked(ended, waits, mode, r)
-	default:
-		c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-			ended, waits := false, uint64(0)
-			for _, other := range replies {
-				if len(other) == 1 { // the one that has the client
-					var err error
-					waits, err = strconv.ParseUint(other[0], 10, 64)
-					ended = err == nil && waits == 0
-				}
-			}
-			c.replyUnblocked(ended, waits, mode, r)
-		})
-	}
-}
-
-// answerClientUnblock returns the engine's ID of a call that waits there, 0 if it has ended another call, and
-// nothing without a call.
-func answerClientUnblock(s *Server, args [][]byte) []string {
-	id, mode, e := parseClientUnblock(args)
-	if e != "" {
-		return nil
-	}
-	ended, waits := s.clients.unblock(id, mode)
-	if !ended && waits == 0 {
-		return nil
-	}
-	return []string{strconv.FormatUint(waits, 10)}
-}
-
-func parseClientUnblock(args [][]byte) (id uint64, mode engine.UnblockMode, e engine.Error) {
-	mode = engine.UnblockTimeout
-	if len(args) == 4 {
-		switch {
-		case engine.EqualFold(args[3], "error"):
-			mode = engine.UnblockError
-		case !engine.EqualFold(args[3], "timeout"):
-			return 0, mode, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
-		}
-	}
-	n, ok := value.ParseInt(args[2])
-	if !ok {
-		return 0, mode, engine.ErrNotInt
-	}
-	return uint64(n), mode, ""
-}
-
-// unblock ends the call of a client of this node, unless it waits in the engine: then it returns the
-// engine's ID.
-func (l *clients) unblock(id uint64, mode engine.UnblockMode) (ended bool, waits uint64) {
-	c := l.byID[id]
-	if c == nil {
-		return false, 0
-	}
-	call := c.blockedCall()
-	switch {
-	case call == nil:
-		return c.unblockFar(mode), 0
-	case call.shutdown:
-		return false, 0
-	case call.id != 0:
-		return false, call.id
-	case mode == engine.UnblockError:
-		call.finish(errUnblocked)
-	default:
-		call.finish("")
-	}
-	return true, 0
-}
-
-// replyUnblocked replies to CLIENT UNBLOCK, after it has ended a call that waits in the engine, if there is
-// one.
-func (c *Conn) replyUnblocked(ended bool, waits uint64, mode engine.UnblockMode, r engine.Reply) {
-	s := c.srv
-	switch {
-	case ended:
-		r.Int(1)
-	case waits == 0:
-		r.Int(0)
-	case c.inExec: // its place in the reply is now
-		s.batch.enc.Unblock(waits, mode)
-		s.propose(op{})
-		r.Int(1)
-	default:
-		s.batch.enc.Unblock(waits, mode)
-		s.batch.own(c, c.last, -1)
-		c.queue.push(request{kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: c.last, batch: s.batch, barrier: true})
 	}
 }

@@ -232,13 +232,13 @@ func TestDoubt(t *testing.T) {
 	h.srv.MarkAbsent(9)
 	h.turn()
 	h.srv.MarkAbsent(9)
-	if len(h.rep.queue) != 1 || h.rep.queue[0].Len() != 1 || h.srv.batch.Len() != 0 {
+	if len(h.rep.queue) != 1 || h.rep.queue[0].Len() != 1 || h.srv.writes.batch.Len() != 0 {
 		t.Errorf("%d batches, the first of %d", len(h.rep.queue), h.rep.queue[0].Len())
 	}
 	if err := h.rep.applyOne(); err != nil {
 		t.Fatal(err)
 	}
-	if len(h.srv.markingAbsent) != 0 {
+	if len(h.srv.blocked.markingAbsent) != 0 {
 		t.Error("it is still under way")
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -28,7 +29,7 @@ func cmdFunctionStats(c *Conn, _ [][]byte, r engine.Reply) {
 func cmdScriptKill(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	if _, running := s.engine().RunningScript(); running && engine.EqualFold(args[0], "function") != s.engine().RunsFunction() {
-		r.Err(s.errBusy())
+		r.Err(s.busy.err())
 		return
 	}
 	if !s.replica.KillScript() {
@@ -42,6 +43,21 @@ func cmdScriptKill(c *Conn, args [][]byte, r engine.Reply) {
 // (cluster/node/backlog.go). What sessions do by themselves goes on. Commands that need keys wait, and
 // after busy-reply-threshold they get an error.
 type busy struct {
+	*env
+	clients *clients
+	writes  *writes
+	reads   *reads
+	bell    *turn.Bell
+
+	busyState
+}
+
+func (w *busy) init(e *env, clients *clients, writes *writes, reads *reads) {
+	*w = busy{env: e, clients: clients, writes: writes, reads: reads, bell: e.flushing.AddIdle(w.turn)}
+}
+
+// busyState is zero when the engine has caught up.
+type busyState struct {
 	on    bool          // until the engine has applied all that is committed
 	since time.Duration // when the entry was suspended for the first time
 	late  bool          // the threshold has passed
@@ -62,16 +78,17 @@ func (s *Server) Suspend(b *Batch, between bool) {
 	w.on = true
 	if w.since == 0 {
 		w.since = max(s.now.Mono, 1)
+		w.bell.Ring()
 	}
 	w.suspended, w.batch, w.errors, w.blamed = true, b, s.stats.Errors, s.meter.blamed
 	if between {
 		if b != nil {
 			b.end()
 		}
-		s.deliverPushes()
+		s.pushes.deliver()
 		return
 	}
-	w.pushes, s.pendingPushes = s.pendingPushes, pendingPushes{}
+	w.pushes, s.pushes.pending = s.pushes.pending, pendingPushes{}
 	if c := b.replying(); c != nil {
 		w.reply = wire.NewWriter(nil, c.out.Proto())
 		c.out.MoveSince(b.mark, &w.reply)
@@ -83,7 +100,7 @@ func (s *Server) Resume() {
 	w := &s.busy
 	w.suspended = false
 	if len(w.pushes.items) > 0 {
-		s.pendingPushes, w.pushes = w.pushes, pendingPushes{}
+		s.pushes.pending, w.pushes = w.pushes, pendingPushes{}
 	}
 	if w.batch == nil {
 		return
@@ -110,7 +127,7 @@ func (s *Server) EntryDone() { s.busy.since, s.busy.late = 0, false }
 // CaughtUp is called when the engine has applied all that is committed.
 func (s *Server) CaughtUp() {
 	waiting := s.busy.waiting
-	s.busy = busy{}
+	s.busy.busyState = busyState{}
 	for _, c := range waiting {
 		if !c.closed {
 			c.drain()
@@ -118,12 +135,12 @@ func (s *Server) CaughtUp() {
 		}
 	}
 	s.clients.retryPostponed()
-	s.startBackgroundReads()
+	s.backgroundReads.start()
 }
 
-// errBusy is the error that says how to end the running script.
-func (s *Server) errBusy() engine.Error {
-	if s.engine().RunsFunction() {
+// err is the error that says how to end the running script.
+func (w *busy) err() engine.Error {
+	if w.engine().RunsFunction() {
 		return errBusyFunction
 	}
 	return errBusy
@@ -163,31 +180,20 @@ func (c *Conn) needsKeys(cmd *command) bool {
 	return false
 }
 
-// endPatience refuses commands after busy-reply-threshold: those that come, and those that wait and
-// are not applied for sure. wake is when it wants to be called again.
-func (s *Server) endPatience() (wake time.Duration) {
-	w := &s.busy
-	if !w.on || w.late || w.since == 0 {
-		return math.MaxInt64
-	}
-	limit := time.Duration(s.cfg.Int("busy-reply-threshold")) * time.Millisecond
-	if limit <= 0 {
-		return math.MaxInt64
-	}
-	if at := w.since + limit; s.now.Mono < at {
-		return at
+// turn refuses commands after busy-reply-threshold: those that come, and those that wait and are not applied for sure.
+func (w *busy) turn(now time.Duration) turn.Wake {
+	limit := time.Duration(w.cfg.Int("busy-reply-threshold")) * time.Millisecond // it may change in any turn
+	switch {
+	case w.late || w.since == 0:
+		return turn.Idle()
+	case limit <= 0:
+		return turn.Each(turn.Never)
+	case now < w.since+limit:
+		return turn.Each(w.since + limit)
 	}
 	w.late = true
-	for _, b := range s.sealed {
-		b.Failed(Refusal(s.errBusy()))
-	}
-	clear(s.sealed)
-	s.sealed = s.sealed[:0]
-	if b := s.batch; b.Len() > 0 {
-		s.batch = s.newBatch()
-		b.Failed(Refusal(s.errBusy()))
-	}
-	s.endReads(math.MaxUint64, func(c *Conn) { c.queue.failReads(math.MaxUint64, s.errBusy()) })
-	s.clients.retryPostponed()
-	return math.MaxInt64
+	w.writes.refuseAll(w.err())
+	w.reads.end(math.MaxUint64, func(c *Conn) { c.queue.failReads(math.MaxUint64, w.err()) })
+	w.clients.retryPostponed()
+	return turn.Idle()
 }

@@ -25,7 +25,7 @@ func (c *Conn) canChangeUsers() (fault engine.Error) {
 	switch {
 	case c.inExec:
 		return errACLExec
-	case c.srv.loading:
+	case c.srv.loading.on:
 		return errLoading
 	}
 	return ""
@@ -39,10 +39,10 @@ func changeUsers(c *Conn, r engine.Reply, add func(b *engine.BatchWriter)) {
 		return
 	}
 	if c.srv.layout.spreads(c.last) {
-		c.changeCommon(add)
+		c.changeShared(add)
 		return
 	}
-	b := c.srv.batch
+	b := c.srv.writes.batch
 	add(&b.enc)
 	b.own(c, c.last, -1)
 	// A barrier, since the next commands are checked against the changed users.
@@ -58,7 +58,7 @@ func cmdACLSetuser(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.ErrACLName)
 		return
 	}
-	base, rules, fault := s.users.SetuserRules(name, args[3:], s.cfg.Str("acl-pubsub-default") == "allchannels", s.knownRule)
+	base, rules, fault := s.access.users.SetuserRules(name, args[3:], s.cfg.Str("acl-pubsub-default") == "allchannels", s.access.knownRule)
 	if fault != "" {
 		r.Err(fault)
 		return
@@ -82,13 +82,13 @@ func cmdACLDeluser(c *Conn, args [][]byte, r engine.Reply) {
 
 var _ = sessionCommand("acl|list", 2, admin, cmdACLList)
 
-func cmdACLList(c *Conn, _ [][]byte, r engine.Reply) { replyStrings(r, c.srv.users.Describe()) }
+func cmdACLList(c *Conn, _ [][]byte, r engine.Reply) { replyStrings(r, c.srv.access.users.Describe()) }
 
 var _ = sessionCommand("acl|users", 2, admin, cmdACLUsers)
 
 func cmdACLUsers(c *Conn, _ [][]byte, r engine.Reply) {
 	var names []string
-	for _, u := range c.srv.users.All() {
+	for _, u := range c.srv.access.users.All() {
 		names = append(names, u.Name)
 	}
 	replyStrings(r, names)
@@ -108,7 +108,7 @@ func cmdACLWhoami(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.userName
 var _ = sessionCommand("acl|getuser", 3, admin, cmdACLGetuser)
 
 func cmdACLGetuser(c *Conn, args [][]byte, r engine.Reply) {
-	u := c.srv.users.Named(string(args[2]))
+	u := c.srv.access.users.Named(string(args[2]))
 	if u == nil {
 		r.Null()
 		return
@@ -209,7 +209,7 @@ var _ = sessionCommand("acl|dryrun", -4, admin, cmdACLDryrun)
 
 func cmdACLDryrun(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
-	u := s.users.Named(string(args[2]))
+	u := s.access.users.Named(string(args[2]))
 	if u == nil {
 		r.Err(engine.Error(oneLine(fmt.Sprintf("ERR User '%s' not found", clip(args[2])))))
 		return
@@ -242,12 +242,12 @@ func cmdACLLog(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if reset {
-		c.srv.aclLog.Reset()
+		c.srv.access.denials.Reset()
 		c.askOthers(args, r, replyOK)
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		all := c.srv.lastDenials(count)
+		all := c.srv.access.lastDenials(count)
 		for _, other := range replies {
 			for _, text := range other {
 				if d := (denialRecord{}); decodeRecord(text, &d) {
@@ -270,10 +270,10 @@ func answerACLLog(s *Server, args [][]byte) (texts []string) {
 		return nil
 	}
 	if reset {
-		s.aclLog.Reset()
+		s.access.denials.Reset()
 		return nil
 	}
-	for _, d := range s.lastDenials(count) {
+	for _, d := range s.access.lastDenials(count) {
 		texts = append(texts, encodeRecord((*denialRecord)(&d)))
 	}
 	return texts
@@ -296,10 +296,10 @@ func parseACLLog(args [][]byte) (count int64, reset bool, e engine.Error) {
 }
 
 // lastDenials returns the last denials of this node, with IDs that are unique in the cluster.
-func (s *Server) lastDenials(count int64) []acl.Denial {
-	all := slices.Clone(s.aclLog.Last(count))
+func (a *access) lastDenials(count int64) []acl.Denial {
+	all := slices.Clone(a.denials.Last(count))
 	for i := range all {
-		all[i].ID = int64(s.ids.unique(uint64(all[i].ID)))
+		all[i].ID = int64(a.ids.unique(uint64(all[i].ID)))
 	}
 	return all
 }
@@ -332,7 +332,7 @@ var _ = sessionCommand("acl|load", 2, admin, cmdACLLoad)
 // cmdACLLoad replaces the users of the whole cluster by those in this node's
 // file.
 func cmdACLLoad(c *Conn, _ [][]byte, r engine.Reply) {
-	if c.srv.aclPath() == "" {
+	if c.srv.access.path() == "" {
 		r.Err(errNoACLFile)
 		return
 	}
@@ -340,7 +340,7 @@ func cmdACLLoad(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(errNotHome)
 		return
 	}
-	lines, err := c.srv.readACLFile()
+	lines, err := c.srv.access.readFile()
 	if err != nil {
 		r.Err(engine.Error(oneLine("ERR " + err.Error())))
 		return
@@ -351,12 +351,12 @@ func cmdACLLoad(c *Conn, _ [][]byte, r engine.Reply) {
 var _ = sessionCommand("acl|save", 2, admin, cmdACLSave)
 
 func cmdACLSave(c *Conn, _ [][]byte, r engine.Reply) {
-	path := c.srv.aclPath()
+	path := c.srv.access.path()
 	if path == "" {
 		r.Err(errNoACLFile)
 		return
 	}
-	if err := acl.WriteFile(path, c.srv.users.Describe()); err != nil {
+	if err := acl.WriteFile(path, c.srv.access.users.Describe()); err != nil {
 		c.srv.log.Error("ACL SAVE", "error", err)
 		r.Err("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
 		return

@@ -257,7 +257,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte) engine.Error {
 			}
 			f.of = of
 		case "user":
-			if f.user = string(v); s.users.Named(f.user) == nil {
+			if f.user = string(v); s.access.users.Named(f.user) == nil {
 				return engine.Error(oneLine(fmt.Sprintf("ERR No such user '%s'", clip(v))))
 			}
 		case "maxage":

@@ -78,7 +78,7 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	own, shared, err := c.srv.cfg.Split(pairs)
-	if c.srv.loading || !c.srv.sharesSettings() {
+	if c.srv.loading.on || !c.srv.sharesSettings() {
 		own, shared = pairs, nil
 	}
 	if err == nil && len(shared) > 0 && c.inExec {
@@ -96,12 +96,12 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		r.OK()
 		return
 	}
-	change := c.srv.setPassword // the default user belongs to the cluster, too
+	change := c.srv.access.setPassword // the default user belongs to the cluster, too
 	switch {
 	case len(shared) == 0:
 	case changesUser:
-		c.srv.batch.enc.SetSettings(shared)
-		c.srv.propose(op{})
+		c.srv.writes.batch.enc.SetSettings(shared)
+		c.srv.writes.own(nil)
 	default:
 		change = func(b *engine.BatchWriter) { b.SetSettings(shared) }
 	}

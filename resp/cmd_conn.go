@@ -113,7 +113,7 @@ func cmdAuth(c *Conn, args [][]byte, r engine.Reply) {
 	user, password := []byte("default"), args[len(args)-1]
 	if len(args) == 3 {
 		user = args[1]
-	} else if !c.srv.users.NeedPassword() && !c.srv.loading {
+	} else if !c.srv.access.users.NeedPassword() && !c.srv.loading.on {
 		r.Err(errNoPassword)
 		return
 	}
@@ -249,6 +249,6 @@ var _ = sessionCommand("lolwut", -1, engine.ReadOnly|engine.Fast|light, cmdLolwu
 func cmdLolwut(c *Conn, _ [][]byte, r engine.Reply) {
 	var b strings.Builder
 	b.WriteString(foxtail)
-	fmt.Fprintf(&b, "\nFoxtail ver. %s (Redis %s)\n", c.srv.version, redisVersion)
+	fmt.Fprintf(&b, "\nFoxtail ver. %s (Redis %s)\n", c.srv.process.version, redisVersion)
 	r.Verbatim("txt", []byte(b.String()))
 }

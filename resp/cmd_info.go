@@ -147,7 +147,7 @@ func infoServer(s *infoSource) []infoField {
 	uptime := int64((s.now.Mono - s.started.Mono).Seconds())
 	fields := []infoField{
 		{"redis_version", redisVersion},
-		{"foxtail_version", s.version},
+		{"foxtail_version", s.process.version},
 		{"redis_git_sha1", "00000000"},
 		{"redis_git_dirty", 0},
 		{"redis_build_id", 0},
@@ -155,11 +155,11 @@ func infoServer(s *infoSource) []infoField {
 		{"os", runtime.GOOS + " " + runtime.GOARCH},
 		{"arch_bits", 32 << (^uint(0) >> 63)},
 		{"monotonic_clock", "go"},
-		{"multiplexing_api", cmp.Or(s.multiplexing, "go")},
+		{"multiplexing_api", cmp.Or(s.process.multiplexing, "go")},
 		{"go_version", runtime.Version()},
 		{"process_supervised", "no"},
 		{"process_id", os.Getpid()},
-		{"run_id", s.runID},
+		{"run_id", s.process.runID},
 		{"tcp_port", s.cfg.Int("port")},
 		{"server_time_usec", s.now.UnixMs * 1000},
 		{"uptime_in_seconds", uptime},
@@ -187,11 +187,11 @@ func infoClients(s *infoSource) []infoField {
 		{"maxclients", s.lim.maxClients},
 		{"client_recent_max_input_buffer", in},
 		{"client_recent_max_output_buffer", out},
-		{"blocked_clients", len(s.blocked) + s.pause.waiting()},
-		{"pubsub_clients", s.pubsub.Clients()},
+		{"blocked_clients", len(s.blocked.byID) + s.pause.waiting()},
+		{"pubsub_clients", s.pushes.pubsub.Clients()},
 		{"cluster_blocked_clients", s.engine().Blocked()}, // on all nodes
 		{"cluster_blocked_absent", s.engine().BlockedAbsent()},
-		{"tracking_clients", s.tracking.Clients()},
+		{"tracking_clients", s.pushes.tracking.Clients()},
 		{"clients_in_timeout_table", 0},
 		{"total_blocking_keys", keys},
 		{"total_blocking_keys_on_nokey", gone},
@@ -243,7 +243,7 @@ func infoPersistence(s *infoSource) []infoField {
 	}
 	snapshot := status(st.SnapshotLastError != "")
 	fields := []infoField{
-		{"loading", s.loading || s.engine().Following().Copying},
+		{"loading", s.loading.on || s.engine().Following().Copying},
 		{"async_loading", 0},
 		{"rdb_changes_since_last_save", g.Applied - min(g.Applied, max(g.FirstIndex, 1)-1)}, // entries that no snapshot holds
 		{"rdb_bgsave_in_progress", s.save.running},
@@ -293,19 +293,19 @@ func infoStats(s *infoSource) []infoField {
 		{"evicted_clients", st.Evicted},
 		{"keyspace_hits", s.data.Hits},
 		{"keyspace_misses", s.data.Misses},
-		{"pubsub_channels", s.pubsub.TopicCount(pubsub.Channel)},
-		{"pubsub_patterns", s.pubsub.TopicCount(pubsub.Pattern)},
-		{"pubsubshard_channels", s.pubsub.TopicCount(pubsub.ShardChannel)},
-		{"tracking_total_keys", s.tracking.Keys()},
-		{"tracking_total_items", s.tracking.Items()},
-		{"tracking_total_prefixes", s.tracking.Prefixes()},
+		{"pubsub_channels", s.pushes.pubsub.TopicCount(pubsub.Channel)},
+		{"pubsub_patterns", s.pushes.pubsub.TopicCount(pubsub.Pattern)},
+		{"pubsubshard_channels", s.pushes.pubsub.TopicCount(pubsub.ShardChannel)},
+		{"tracking_total_keys", s.pushes.tracking.Keys()},
+		{"tracking_total_items", s.pushes.tracking.Items()},
+		{"tracking_total_prefixes", s.pushes.tracking.Prefixes()},
 		{"client_query_buffer_limit_disconnections", st.QueryLimit},
 		{"client_output_buffer_limit_disconnections", st.OutputLimit},
 		{"total_error_replies", st.Errors},
-		{"acl_access_denied_auth", s.aclLog.Count("auth")},
-		{"acl_access_denied_cmd", s.aclLog.Count("command")},
-		{"acl_access_denied_key", s.aclLog.Count("key")},
-		{"acl_access_denied_channel", s.aclLog.Count("channel")},
+		{"acl_access_denied_auth", s.access.denials.Count("auth")},
+		{"acl_access_denied_cmd", s.access.denials.Count("command")},
+		{"acl_access_denied_key", s.access.denials.Count("key")},
+		{"acl_access_denied_channel", s.access.denials.Count("channel")},
 		{"proposed_batches", st.Batches},
 	}
 }
@@ -321,13 +321,13 @@ func infoReplication(s *infoSource) []infoField {
 		leader := &nodes[0]
 		fields = []infoField{{"role", "slave"}, {"master_host", leader.Host}, {"master_port", leader.ClusterPort}, {"master_link_status", "up"}}
 	}
-	fields = append(fields, infoField{"connected_slaves", len(s.fed)})
-	for i, c := range s.fed {
+	fields = append(fields, infoField{"connected_slaves", len(s.feeds.conns)})
+	for i, c := range s.feeds.conns {
 		f := c.feeding
 		fields = append(fields, infoField{fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%s,state=%s,offset=%d,lag=%d",
 			c.host(), f.port, feedingNames[f.state], f.acked, (s.now.Mono-f.heard)/time.Second)})
 	}
-	id, offset := s.feedAt()
+	id, offset := s.feeds.at()
 	active, size, first, length := id != s.status.NodeID, int64(0), int64(0), int64(0)
 	if active {
 		size = s.cfg.Int("repl-backlog-size")

@@ -59,7 +59,7 @@ func subscribe(c *Conn, k pubsub.Kind, names [][]byte) {
 			return // the client left during its transaction
 		}
 		if c.subs == nil {
-			hub := &c.srv.pubsub
+			hub := &c.srv.pushes.pubsub
 			if c.face == Sentinel {
 				hub = &c.srv.sentinel.hub
 			}
@@ -123,21 +123,21 @@ var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishe
 func cmdSpublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.ShardChannel, args, r) }
 
 // publish replies with the number of receivers on all nodes. The message is copied
-// in this turn for each receiver and each other node: only writes travel in parts. So a message
+// in this turn for each receiver and each other node: only writes travel in fragments. So a message
 // that no subscriber's output limit admits is left out, and they are disconnected at once. Without
 // that limit, hundreds of megabytes can delay all clients for seconds.
 func publish(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 	s := c.srv
-	n := s.pubsub.Receivers(k, args[1])
+	n := s.pushes.pubsub.Receivers(k, args[1])
 	r.Int(int64(n + s.peers.others.Receivers(k, args[1])))
 	it, message := pendingPush{topic: k}, args[2]
-	if s.isOverPubsubLimit(len(message)) {
+	if s.lim.isOverPubsubLimit(len(message)) {
 		it.kind, message = pushOverflow, nil
 	}
 	if n > 0 {
-		s.pendingPushes.add(it, args[1], message)
+		s.pushes.pending.add(it, args[1], message)
 	}
-	s.broadcast(it, args[1], message)
+	s.pushes.broadcast(it, args[1], message)
 }
 
 var _ = sessionCommand("pubsub|help", 2, anytime, cmdHelp)
@@ -159,7 +159,7 @@ func listTopics(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 		return
 	}
 	var names []string
-	for _, name := range c.srv.peers.others.Topics(k, c.srv.pubsub.Topics(k)) {
+	for _, name := range c.srv.peers.others.Topics(k, c.srv.pushes.pubsub.Topics(k)) {
 		if len(args) == 2 || engine.Match(args[2], []byte(name)) {
 			names = append(names, name)
 		}
@@ -177,7 +177,7 @@ func errSubcommandOrArity(container string, sub []byte) engine.Error {
 var _ = sessionCommand("pubsub|numpat", 2, anytime|engine.PubSub, cmdPubsubNumpat)
 
 func cmdPubsubNumpat(c *Conn, _ [][]byte, r engine.Reply) {
-	r.Int(int64(len(c.srv.peers.others.Topics(pubsub.Pattern, c.srv.pubsub.Topics(pubsub.Pattern)))))
+	r.Int(int64(len(c.srv.peers.others.Topics(pubsub.Pattern, c.srv.pushes.pubsub.Topics(pubsub.Pattern)))))
 }
 
 var _ = sessionCommand("pubsub|numsub", -2, anytime|engine.PubSub, cmdPubsubNumsub)
@@ -194,7 +194,7 @@ func countTopics(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 	r.Array(2 * (len(args) - 2))
 	for _, name := range args[2:] {
 		r.Bulk(name)
-		r.Int(int64(c.srv.pubsub.Subscribers(k, name) + c.srv.peers.others.Subscribers(k, name)))
+		r.Int(int64(c.srv.pushes.pubsub.Subscribers(k, name) + c.srv.peers.others.Subscribers(k, name)))
 	}
 }
 

@@ -281,7 +281,7 @@ func cmdRaftTime(c *Conn, args [][]byte, r engine.Reply) {
 var _ = sessionCommand("foxtail|help", 2, admin|engine.NoMulti, cmdHelp)
 var _ = sessionCommand("foxtail|version", 2, admin|engine.NoMulti, cmdFoxtailVersion)
 
-func cmdFoxtailVersion(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.srv.version) }
+func cmdFoxtailVersion(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.srv.process.version) }
 
 // Questions of other nodes, which the cluster answers. Nodes ask who another is before they know
 // its password, and agree on who begins a cluster before there are users.

@@ -104,7 +104,7 @@ func (s *Server) NodeStatus() (texts []string) {
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
-	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()), "memory_full", fmt.Sprint(b2i(s.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
+	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()), "memory_full", fmt.Sprint(b2i(s.memory.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
 		texts = append(texts, "container_memory", fmt.Sprint(m.Memory))
 	}

@@ -22,11 +22,11 @@ func cmdRole(c *Conn, _ [][]byte, r engine.Reply) {
 		r.BulkString("slave")
 		r.BulkString(f.Host)
 		r.Int(int64(f.Port))
-		r.BulkString(c.srv.sourceLink().Status)
+		r.BulkString(c.srv.source.link().Status)
 		r.Int(f.Offset)
 		return
 	}
-	_, offset := c.srv.feedAt()
+	_, offset := c.srv.feeds.at()
 	if c.followsHere() {
 		nodes, _ := c.shard()
 		leader := &nodes[0]
@@ -41,8 +41,8 @@ func cmdRole(c *Conn, _ [][]byte, r engine.Reply) {
 	r.Array(3)
 	r.BulkString("master")
 	r.Int(offset)
-	r.Array(len(c.srv.fed))
-	for _, replica := range c.srv.fed {
+	r.Array(len(c.srv.feeds.conns))
+	for _, replica := range c.srv.feeds.conns {
 		f := replica.feeding
 		r.Array(3)
 		r.BulkString(replica.host())

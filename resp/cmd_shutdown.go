@@ -34,7 +34,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 		}
 		replyOutcome(r, err)
 	case s.IsBusy() && !given["nosave"]:
-		r.Err(s.errBusy())
+		r.Err(s.busy.err())
 	default:
 		c.block(&blockedCall{shutdown: true}, 0)
 		s.saveAndShutdown(given["save"] && !s.cfg.Bool("appendonly"), given["now"], given["force"])

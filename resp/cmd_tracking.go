@@ -27,7 +27,8 @@ func cmdClientTracking(c *Conn, args [][]byte, r engine.Reply) {
 			r.Err(e)
 			return
 		}
-		c.track = c.srv.tracking.Enable(c.track, c.id, c, m)
+		c.track = c.srv.pushes.tracking.Enable(c.track, c.id, c, m)
+		c.srv.pushes.bell.Ring()
 		c.srv.subscribeToEngine()
 	}
 	c.trackElsewhere()
@@ -39,9 +40,9 @@ func (c *Conn) endTracking() {
 	if c.track == nil {
 		return
 	}
-	c.srv.tracking.Disable(c.track)
+	c.srv.pushes.tracking.Disable(c.track)
 	c.track = nil
-	if c.srv.tracking.Clients() == 0 {
+	if c.srv.pushes.tracking.Clients() == 0 {
 		c.srv.subscribeToEngine()
 	}
 }
@@ -62,7 +63,7 @@ func (c *Conn) tracks() bool { return c.track != nil && c.track.CachesNext() }
 // noted while it runs.
 func (c *Conn) noteRead(cmd *command, args [][]byte) {
 	if c.track != nil && cmd.row != nil && cmd.row.Flags&engine.CatScripting == 0 {
-		c.srv.tracking.NoteRead(c.track, cmd.row, args)
+		c.srv.pushes.tracking.NoteRead(c.track, cmd.row, args)
 	}
 }
 

@@ -85,7 +85,7 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 		s.turnAway(sock, errMaxClients)
 		return nil
 	}
-	if s.lim.protected && !s.users.NeedPassword() && !isLoopback(sock) {
+	if s.lim.protected && !s.access.users.NeedPassword() && !isLoopback(sock) {
 		s.stats.Rejected++
 		s.turnAway(sock, deniedText+s.introduction())
 		return nil
@@ -121,7 +121,7 @@ func (s *Server) admit(sock Socket, face Face) *Conn {
 }
 
 func (s *Server) newSession() session {
-	return session{authed: !s.users.NeedPassword(), userName: "default", active: s.now.Mono}
+	return session{authed: !s.access.users.NeedPassword(), userName: "default", active: s.now.Mono}
 }
 
 // turnAway sends an error, if the socket takes it at once, and closes.
@@ -375,7 +375,7 @@ func (c *Conn) flush() {
 	case c.out.Overflowed():
 		c.outputTooLarge()
 		return
-	case c.promises > 0: // nothing is written until keepPromises
+	case c.promises > 0: // nothing is written until they are kept
 		c.watch(false)
 		return
 	}

@@ -166,7 +166,7 @@ func sameReply(words []string, queued [][]string, got, want string) bool {
 	g, gotRest := parseReply(got)
 	w, wantRest := parseReply(want)
 	if gotRest != "" || wantRest != "" {
-		return slices.Equal(pushes(got), pushes(want))
+		return slices.Equal(pushesIn(got), pushesIn(want))
 	}
 	if strings.EqualFold(words[0], "exec") && g.kind == '*' && w.kind == '*' {
 		if len(g.sub) != len(queued) || len(w.sub) != len(queued) {
@@ -197,9 +197,9 @@ func unsubscribed(s string) (channels []string) {
 	return append(channels, counts...)
 }
 
-// pushes are what a client received beside or instead of one answer, in an order
+// pushesIn are what a client received beside or instead of one answer, in an order
 // that does not depend on that of the patterns that a channel matches.
-func pushes(s string) (all []string) {
+func pushesIn(s string) (all []string) {
 	for s != "" {
 		var v reply
 		v, s = parseReply(s)

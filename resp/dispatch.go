@@ -103,7 +103,7 @@ func (c *Conn) scriptThroughLog(cmd *command, args [][]byte) bool {
 // runWrite adds a write to the batch, as soon as it may be there.
 func (c *Conn) runWrite(cmd *command, args [][]byte) {
 	if c.queue.tickets > 0 || // S3
-		(c.in.CommandSize() > c.srv.batchMax || c.srv.layout.spreads(cmd)) && !c.queue.empty() { // other writes overtake it
+		(c.in.CommandSize() > c.srv.writes.max || c.srv.layout.spreads(cmd)) && !c.queue.empty() { // other writes overtake it
 		c.postpone(cmd, args)
 		return
 	}
@@ -136,14 +136,14 @@ func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
 		return errNoAuth
 	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
 		return errSubscribed(cmd)
-	case s.loading && (flags&engine.Loading == 0 || flags&engine.Admin != 0 && !c.loggedIn):
+	case s.loading.on && (flags&engine.Loading == 0 || flags&engine.Admin != 0 && !c.loggedIn):
 		// Until the users are loaded, only a password shows who is an administrator.
 		return errLoading
 	case s.busy.late && c.multi == nil && cmd.kind != kindSession && cmd.run == nil && c.runsHere(cmd, args):
-		return s.errBusy()
+		return s.busy.err()
 	case c.multi != nil && flags&engine.NoMulti != 0:
 		return errNoMulti
-	case s.isFull && flags&engine.DenyOOM != 0 && !c.isOnce() && c.runsHere(cmd, args):
+	case s.memory.isFull && flags&engine.DenyOOM != 0 && !c.isOnce() && c.runsHere(cmd, args):
 		// Checked before the log: what is in it is applied by every node.
 		return errOOM
 	}
@@ -183,11 +183,11 @@ func (c *Conn) runSession(cmd *command, args [][]byte) {
 	if cmd.row.Flags&repliesByPush == 0 {
 		c.replied(w, mark)
 	}
-	if len(s.monitors) > 0 {
-		s.feed(c, cmd, c.db, args)
+	if len(s.monitors.conns) > 0 {
+		s.monitors.show(c, cmd, c.db, args)
 	}
-	if len(s.pendingPushes.items) > 0 {
-		s.deliverPushes()
+	if len(s.pushes.pending.items) > 0 {
+		s.pushes.deliver()
 	}
 }
 

@@ -155,7 +155,7 @@ func TestNoListenerWithoutEvents(t *testing.T) {
 	for i := range 100 {
 		w.do("SET", fmt.Sprint(i), "x")
 	}
-	if cap(h.srv.pendingPushes.items) != 0 {
+	if cap(h.srv.pushes.pending.items) != 0 {
 		t.Error("there was news")
 	}
 }

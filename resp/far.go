@@ -123,8 +123,8 @@ func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
 	if shard == s.layout.places.Own && len(all) == 0 {
 		return false
 	}
-	if len(s.monitors) > 0 {
-		s.feed(c, cmd, c.db, args)
+	if len(s.monitors.conns) > 0 {
+		s.monitors.show(c, cmd, c.db, args)
 	}
 	call := &farCall{db: c.db, cmd: cmd, args: engine.CloneArgs(args), after: all, reads: cmd.kind != kindWrite && !cmd.common && !cmd.row.Blocks(args)}
 	if c.once != nil {
@@ -360,7 +360,7 @@ func (f *farSession) lost() {
 		c.watchLost = true
 	}
 	if c.track != nil && !c.closed {
-		c.srv.tracking.Tell(c.track, nil) // it may miss some
+		c.srv.pushes.tracking.Tell(c.track, nil) // it may miss some
 		c.srv.farRetries.add(c)
 	}
 	again := false // a read before it is asked again, and must not see what it has done
@@ -470,25 +470,6 @@ func (c *Conn) resumeFar() {
 	}
 }
 
-// noteMisplaced notes that the operation under way needs a database that is elsewhere.
-func (s *Server) noteMisplaced(e engine.Error) { s.misplaced = s.misplaced || e == engine.ErrElsewhere }
-
-// isMisplaced reports whether the operation just run has to run at another shard. If this is a session of another node, that looks for the shard.
-func (c *Conn) isMisplaced() bool {
-	misplaced := c.srv.misplaced
-	c.srv.misplaced = false
-	return misplaced && c.face != Far
-}
-
-// quietReply is for those who want no reply.
-type quietReply struct {
-	engine.Reply
-	srv *Server
-}
-
-// Err implements engine.Reply.
-func (q quietReply) Err(e engine.Error) { q.srv.noteMisplaced(e) }
-
 // newAside returns a writer for the reply to a request that is not the first, as those before it wait for other shards.
 func (c *Conn) newAside() *replyWriter {
 	return &replyWriter{wire.NewWriter(c.srv.scratch.Apart(), c.out.Proto()), c.srv}
@@ -557,8 +538,8 @@ func (c *Conn) unblockFar(mode engine.UnblockMode) bool {
 // Interrupted is called when CLIENT UNBLOCK concerns the client for whom the session is.
 func (c *Conn) Interrupted(mode engine.UnblockMode) {
 	if _, waits := c.srv.clients.unblock(c.id, mode); waits != 0 {
-		c.srv.batch.enc.Unblock(waits, mode)
-		c.srv.propose(op{})
+		c.srv.writes.batch.enc.Unblock(waits, mode)
+		c.srv.writes.own(nil)
 	}
 }
 

@@ -289,7 +289,7 @@ func TestUserAtOtherShard(t *testing.T) {
 	}
 }
 
-// A change of what all shards have in common may have been made when its session breaks.
+// A change of what all shards share may have been made when its session breaks.
 func TestBrokenCommonChange(t *testing.T) {
 	s := newShardPair(t)
 	s.far.rep.open = s.here.rep.open

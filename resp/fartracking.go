@@ -67,8 +67,8 @@ func (f *farSession) push(message []byte) {
 	switch {
 	case !ok || c.track == nil: // nothing else comes
 	case keys[0] == '_':
-		c.srv.tracking.Tell(c.track, nil)
+		c.srv.pushes.tracking.Tell(c.track, nil)
 	default:
-		c.srv.tracking.Tell(c.track, keys)
+		c.srv.pushes.tracking.Tell(c.track, keys)
 	}
 }

@@ -1,18 +1,16 @@
 package resp
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Servers of Redis and Valkey, and tools that read what a replica gets, follow any node: first they get all data as an RDB
@@ -20,6 +18,23 @@ import (
 //
 // A replica needs no buffer of its own: the feed keeps what the slowest one has not got yet. One that is too slow is
 // disconnected, and can come back for as long as the feed has what it lacks.
+
+// feeds serves the replicas of this node, and keeps the engine's feed going while some node has one.
+type feeds struct {
+	*env
+	writes  *writes
+	loading *loading
+	bell    *turn.Bell
+
+	conns   []*Conn
+	wishAt  time.Duration // when the next wish may be proposed
+	asked   feedAsked
+	askedAt time.Duration // when this node saw that
+}
+
+func (l *feeds) init(e *env, writes *writes, loading *loading) {
+	*l = feeds{env: e, writes: writes, loading: loading, bell: e.flushing.AddIdle(l.turn)}
+}
 
 // feeding is a connection that follows, from PSYNC or SYNC on, or tells of itself by REPLCONF before that.
 type feeding struct {
@@ -133,8 +148,8 @@ func (c *Conn) followDatabase(what string, n int64) (ok bool) {
 	case what == "selected":
 		f.only.Selected = int(n)
 	case what == "leave":
-		s.batch.enc.Leave(uint64(n), f.only.DB)
-		s.propose(op{})
+		s.writes.batch.enc.Leave(uint64(n), f.only.DB)
+		s.writes.own(nil)
 	default:
 		return false
 	}
@@ -169,7 +184,8 @@ func (c *Conn) beginFeeding(id string, offset int64) {
 		f.ticket, _ = s.replica.Read()
 	}
 	c.replyOff, c.noEvict = true, true
-	s.fed = append(s.fed, c)
+	s.feeds.conns = append(s.feeds.conns, c)
+	s.feeds.bell.Ring()
 }
 
 // feedAsked is when the cluster last heard that the feed is wanted. How long ago that is, each node measures for itself: wall clocks differ.
@@ -178,32 +194,35 @@ type feedAsked struct {
 	unixMs int64
 }
 
-// feedAll gives each replica what is new, and keeps the feed going.
-func (s *Server) feedAll() (wake time.Duration) {
-	e := s.engine()
+// turn gives each replica what is new, and keeps the feed going.
+func (l *feeds) turn(now time.Duration) turn.Wake {
+	e := l.engine()
 	id, askedMs := e.FeedState()
-	if id == "" && len(s.fed) == 0 || s.loading {
-		return maxTimeout
+	if id == "" && len(l.conns) == 0 {
+		return turn.Idle()
 	}
-	s.fed = slices.DeleteFunc(s.fed, func(c *Conn) bool { return c.closed })
+	if l.loading.on {
+		return turn.Each(turn.Never)
+	}
+	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool { return c.closed })
 	needed, follows, lasting, more := int64(-1), false, false, false
-	next := s.now.Mono + feedRetry
-	for _, c := range s.fed {
+	next := now + feedRetry
+	for _, c := range l.conns {
 		switch f := c.feeding; {
 		case f.state == feedingWaits:
 			c.startFeeding(id)
 		case f.rdbOnly: // no feed follows its file
 		case !e.FeedGoesOn(f.id, f.offset):
-			s.log.Warn("a replica is too slow for the feed, or it has ended", "client", c.describe())
+			l.log.Warn("a replica is too slow for the feed, or it has ended", "client", c.describe())
 			c.kill()
 			continue
 		case f.state == feedingLive && f.id != id:
-			s.log.Info("a replica has to connect again, to learn the feed's new ID", "client", c.describe())
+			l.log.Info("a replica has to connect again, to learn the feed's new ID", "client", c.describe())
 			c.kill()
 			continue
 		}
 		more = c.feedMore() || more
-		if at := c.feeding.nextAt; at > s.now.Mono {
+		if at := c.feeding.nextAt; at > now {
 			next = min(next, at)
 		}
 		if f := c.feeding; !f.rdbOnly {
@@ -213,50 +232,50 @@ func (s *Server) feedAll() (wake time.Duration) {
 			}
 		}
 	}
-	limit := s.lim.replica
+	limit := l.lim.replica
 	if last := e.FeedLog().Last(); limit.hard > 0 && needed >= 0 {
 		needed = max(needed, last-limit.hard) // those behind it are ended above, the next time
 	}
-	e.FeedLog().Keep(s.cfg.Int("repl-backlog-size"), needed)
-	ping, ttl := s.cfg.Int("repl-ping-replica-period")*1000, s.cfg.Int("repl-backlog-ttl")*1000
-	if asked := (feedAsked{id, askedMs}); asked != s.feedAsked {
-		s.feedAsked, s.feedAskedAt = asked, s.now.Mono
+	e.FeedLog().Keep(l.cfg.Int("repl-backlog-size"), needed)
+	ping, ttl := l.cfg.Int("repl-ping-replica-period")*1000, l.cfg.Int("repl-backlog-ttl")*1000
+	if asked := (feedAsked{id, askedMs}); asked != l.asked {
+		l.asked, l.askedAt = asked, now
 	}
-	silent := (s.now.Mono - s.feedAskedAt).Milliseconds()
+	silent := (now - l.askedAt).Milliseconds()
 	if e.FeedIsBrief() && ttl > 0 { // the feed costs time with each write
 		ttl = min(ttl, feedBriefMs)
 	}
 	switch {
 	case follows && !lasting && (id == "" || silent >= ping):
-		s.wishFeed(engine.FeedMove)
+		l.wish(engine.FeedMove)
 	case follows && id == "":
-		s.wishFeed(engine.FeedOn)
+		l.wish(engine.FeedOn)
 	case follows && (silent >= ping || lasting && e.FeedIsBrief()):
-		s.wishFeed(engine.FeedPing)
+		l.wish(engine.FeedPing)
 	case id != "" && ttl > 0 && silent >= max(ttl, 2*ping):
-		s.wishFeed(engine.FeedOff)
+		l.wish(engine.FeedOff)
 	}
 	if more {
-		return s.now.Mono
+		next = now
 	}
-	return next
+	return turn.Each(next)
 }
 
-// wishFeed proposes a wish, unless it has just done so.
-func (s *Server) wishFeed(w engine.FeedWish) {
-	if s.now.Mono >= s.feedWishAt {
-		s.feedWishAt = s.now.Mono + feedRetry
-		s.batch.enc.Feed(w)
-		s.propose(op{})
+// wish proposes a wish, unless it has just done so.
+func (l *feeds) wish(w engine.FeedWish) {
+	if l.now.Mono >= l.wishAt {
+		l.wishAt = l.now.Mono + feedRetry
+		l.writes.batch.enc.Feed(w)
+		l.writes.own(nil)
 	}
 }
 
-// feedAt returns the feed's ID and its end. Before there is one, they are the node and the log's.
-func (s *Server) feedAt() (id string, offset int64) {
-	if id, _ = s.engine().FeedState(); id != "" {
-		return id, s.engine().FeedLog().Last()
+// at returns the feed's ID and its end. Before there is one, they are the node and the log's.
+func (l *feeds) at() (id string, offset int64) {
+	if id, _ = l.engine().FeedState(); id != "" {
+		return id, l.engine().FeedLog().Last()
 	}
-	st := s.replica.Status()
+	st := l.replica.Status()
 	return st.NodeID, int64(st.data().Commit)
 }
 
@@ -270,7 +289,7 @@ func (c *Conn) host() string {
 func (c *Conn) startFeeding(id string) {
 	s, f := c.srv, c.feeding
 	switch {
-	case f.ticket > s.readyTicket: // this node may not know yet that database 0 is cut, say
+	case f.ticket > s.reads.readyTicket: // this node may not know yet that database 0 is cut, say
 		if s.now.Mono-f.since >= feedAheadMax {
 			c.kill() // it is cut off from its shard, and the other one tries another node
 		}
@@ -288,7 +307,7 @@ func (c *Conn) startFeeding(id string) {
 		if f.state = feedingCopies; len(f.id) > 1 { // not PSYNC ? -1
 			s.stats.PartialRefused++
 		}
-		f.id, f.offset = s.feedAt()
+		f.id, f.offset = s.feeds.at()
 		f.told = f.offset
 		if f.psync {
 			c.out.Raw(fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", f.id, f.offset))
@@ -363,113 +382,9 @@ func (c *Conn) feedDatabase(log *engine.FeedLog) (more bool) {
 	return false
 }
 
-// copying is an RDB file on its way from the goroutine that writes it to the connection.
-type copying struct {
-	wait func(*sync.Cond)
-
-	mu      sync.Mutex
-	changed *sync.Cond
-	piece   []byte // nil: none is there
-	ended   bool
-	gone    bool // the connection has ended before
-
-	taking bool // the loop's: a piece is waited for
-}
-
-var errGone = errors.New("the client is gone")
-
-// Write implements io.Writer.
-func (w *copying) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for w.piece != nil && !w.gone {
-		w.wait(w.changed)
-	}
-	if w.gone {
-		return 0, errGone
-	}
-	w.piece = slices.Clone(p)
-	w.changed.Broadcast()
-	return len(p), nil
-}
-
-// next waits for the next piece; nil: that was all.
-func (w *copying) next() []byte {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for w.piece == nil && !w.ended && !w.gone {
-		w.wait(w.changed)
-	}
-	piece := w.piece
-	w.piece = nil
-	w.changed.Broadcast()
-	return piece
-}
-
-// end says that nothing more is written, or taken.
-func (w *copying) end(gone bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ended, w.gone = true, w.gone || gone
-	w.changed.Broadcast()
-}
-
-// sendCopy sends a state as an RDB file.
-func (c *Conn) sendCopy(state *engine.Snapshot) {
-	w, byMark, mark := &copying{wait: c.srv.waitFor}, c.feeding.byMark, hexID(c.srv.rand)
-	w.changed = sync.NewCond(&w.mu)
-	c.feeding.file = w
-	write := func(w io.Writer) (int64, error) { return state.WriteRDBForFeed(w, c.feeding.valkey) }
-	if only := c.feeding.only; only != nil {
-		only.Selected = state.FeedDB()
-		state.Keep(only.DB)
-		write = func(w io.Writer) (int64, error) { return state.WriteRDBOf(only.DB, w) }
-	}
-	c.srv.background(func() {
-		defer w.end(false)
-		head := "$EOF:" + mark + "\r\n"
-		if !byMark {
-			size, _ := write(io.Discard) // which takes everything
-			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
-		}
-		_, err := w.Write([]byte(head))
-		if err == nil {
-			_, err = write(w)
-		}
-		if err == nil && byMark {
-			_, _ = w.Write([]byte(mark)) // the only error is errGone
-		}
-	}, state.Release)
-}
-
-func (c *Conn) takePiece(w *copying) {
-	var piece []byte
-	began := c.srv.now.Mono
-	w.taking = true
-	c.srv.background(func() { piece = w.next() }, func() {
-		switch w.taking = false; {
-		case c.closed:
-			return
-		case piece != nil:
-			c.out.Raw(piece)
-			c.srv.stats.ReplicaBytes += uint64(len(piece))
-			if c.feeding.only != nil {
-				c.feeding.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
-			}
-		default:
-			c.feeding.state, c.feeding.file = feedingLive, nil
-			if c.feeding.byMark {
-				c.feeding.state = feedingLoads
-			}
-			c.closeAfterReply = c.feeding.rdbOnly
-		}
-		c.queueFlush()
-	})
-}
-
 // Close ends what waits in the background. The server must not be used after it.
 func (s *Server) Close() {
-	for _, c := range s.fed {
+	for _, c := range s.feeds.conns {
 		c.endFeeding()
 	}
 }

@@ -25,8 +25,8 @@ type followerSeen struct {
 	since  time.Duration // when that was committed
 }
 
-// followMembers sets a target for each member that has reached its last one, and notes which groups have no leader.
-func (h *history) followMembers(st *Status, now time.Duration) {
+// watchMembers sets a target for each member that has reached its last one, and notes which groups have no leader.
+func (h *history) watchMembers(st *Status, now time.Duration) {
 	seen, leaderless := map[followerID]followerSeen{}, map[uint32]time.Duration{}
 	for i := range st.Groups {
 		g := &st.Groups[i]

@@ -45,13 +45,13 @@ func TestLeaderSeesWhoFollows(t *testing.T) {
 func TestGroupWithoutLeader(t *testing.T) {
 	h := history{}
 	st := Status{Groups: []GroupStatus{{Group: 1}}}
-	h.followMembers(&st, time.Second)
-	h.followMembers(&st, 9*time.Second)
+	h.watchMembers(&st, time.Second)
+	h.watchMembers(&st, 9*time.Second)
 	if since := h.leaderless[1]; since != time.Second {
 		t.Errorf("it has no leader since %v", since)
 	}
 	st.Groups[0].Leader = 2
-	if h.followMembers(&st, 10*time.Second); len(h.leaderless) > 0 {
+	if h.watchMembers(&st, 10*time.Second); len(h.leaderless) > 0 {
 		t.Errorf("it has one: %v", h.leaderless)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // A cluster that follows a running Redis (engine/follow.go) is a replica as a whole: INFO and ROLE say so at every node.
@@ -25,10 +26,24 @@ type SourceLink struct {
 
 // followedSource is what this node knows of the connection.
 type followedSource struct {
+	*env
+	layout *layout
+	bell   *turn.Bell
+
 	SourceLink
 	at      time.Duration // when its node said so
 	isHere  bool          // that is this one
 	leaving []leavingClient
+}
+
+func (o *followedSource) init(e *env, layout *layout) {
+	*o = followedSource{env: e, layout: layout, bell: e.flushing.AddIdle(o.turn)}
+	e.peers.onMessage(castSource, o.onMessage)
+	e.peers.onLost(func(node uint64) {
+		if o.Node == node {
+			o.SourceLink = SourceLink{}
+		}
+	})
 }
 
 // leavingClient waits for the end of REPLICAOF NO ONE.
@@ -67,52 +82,54 @@ func (s *Server) CountSource(bytes int64, full, goesOn bool) {
 
 // OtherNodeFollows reports whether another node, which led before, still has the connection.
 func (s *Server) OtherNodeFollows() bool {
-	return !s.source.isHere && s.sourceLink().Status != "connect"
+	return !s.source.isHere && s.source.link().Status != "connect"
 }
 
-func (s *Server) deliverSource(text []byte) error {
+func (o *followedSource) onMessage(text []byte) error {
 	var l SourceLink
-	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != s.layout.places.Own {
+	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != o.layout.places.Own {
 		return err
 	}
-	s.source.SourceLink, s.source.at, s.source.isHere = l, s.now.Mono, false
+	o.SourceLink, o.at, o.isHere = l, o.now.Mono, false
 	return nil
 }
 
-// sourceLink returns the connection as far as it is known.
-func (s *Server) sourceLink() SourceLink {
-	if s.source.Status == "" || s.now.Mono-s.source.at > sourceKnown {
+// link returns the connection as far as it is known.
+func (o *followedSource) link() SourceLink {
+	if o.Status == "" || o.now.Mono-o.at > sourceKnown {
 		return SourceLink{Status: "connect"}
 	}
-	return s.source.SourceLink
+	return o.SourceLink
 }
 
-// followSource replies to REPLICAOF NO ONE when the cluster takes writes again. It runs after entries were applied.
-func (s *Server) followSource() {
-	if len(s.source.leaving) == 0 {
-		return
-	}
-	waiting, done := s.source.leaving, s.engine().Following().Began == 0
-	s.source.leaving = nil
+// turn replies to REPLICAOF NO ONE when the cluster takes writes again.
+func (o *followedSource) turn(now time.Duration) turn.Wake {
+	waiting, done := o.leaving, o.engine().Following().Began == 0
+	o.leaving = nil
 	for _, w := range waiting {
 		switch {
 		case done:
 			w.reply(func(r engine.Reply) { r.OK() })
-		case s.now.Mono > w.until:
+		case now >= w.until:
 			w.reply(func(r engine.Reply) { r.Err(errUncertain) })
 		default:
-			s.source.leaving = append(s.source.leaving, w)
+			o.leaving = append(o.leaving, w)
 		}
 	}
+	if len(o.leaving) == 0 {
+		return turn.Idle()
+	}
+	return turn.Each(o.leaving[0].until)
 }
 
-// endReplicaof is called when REPLICAOF NO ONE is applied or has failed.
-func (s *Server) endReplicaof(reply func(func(engine.Reply)), failed bool) {
+// onLeft is called when REPLICAOF NO ONE is applied or has failed.
+func (o *followedSource) onLeft(reply func(func(engine.Reply)), failed bool) {
 	if failed {
 		reply(func(r engine.Reply) { r.Err(errUncertain) })
 		return
 	}
-	s.source.leaving = append(s.source.leaving, leavingClient{reply, s.now.Mono + leavingMax})
+	o.leaving = append(o.leaving, leavingClient{reply, o.now.Mono + leavingMax})
+	o.bell.Ring()
 }
 
 var _ = sessionCommand("replicaof", 3, engine.Admin|engine.NoScript|engine.Stale|engine.NoAsyncLoading, cmdReplicaof)
@@ -125,15 +142,16 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 	switch {
 	case c.inExec:
 		r.Err(errNoMulti)
-	case s.loading:
+	case s.loading.on:
 		r.Err(errLoading)
 	case !s.sharesSettings():
 		r.Err("ERR REPLICAOF works once all nodes have this version of the program")
 	case !leaves && s.layout.hasMoved():
 		r.Err("ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are")
 	case leaves:
-		s.batch.enc.Follow("", 0)
-		s.propose(op{leaves: c.await()})
+		s.writes.batch.enc.Follow("", 0)
+		reply := c.await()
+		s.writes.own(func(failed bool) { s.source.onLeft(reply, failed) })
 	case !ok || port <= 0 || port > 65535:
 		r.Err("ERR Invalid master port")
 	default:
@@ -144,7 +162,7 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 
 // infoOfReplica has the fields by which Redis' tools know a replica.
 func infoOfReplica(s *infoSource, f engine.Following) []infoField {
-	l := s.sourceLink()
+	l := s.source.link()
 	status, heard := "down", int64(-1)
 	if l.Status == "connected" {
 		status = "up"

@@ -11,11 +11,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// history is the last hour of this node: what it did, in steps of ten seconds, and what happened. Server hands it the counters (takeSample) and, each
-// second, the cluster's status (follow). It asks for nothing.
+// history is the last hour of this node: what it did, in steps of ten seconds, and what happened.
 type history struct {
+	*env
+	meter   *meter
+	clients *clients
+
 	samples stats.History
 	next    time.Duration // when the next sample is due
 	last    sampleCounters
@@ -28,6 +32,16 @@ type history struct {
 
 	followers  map[followerID]followerSeen // of the groups that this node leads
 	leaderless map[uint32]time.Duration    // since when a group has had no leader
+}
+
+func (h *history) init(e *env, meter *meter, clients *clients, memory *maxMemory) {
+	*h = history{env: e, meter: meter, clients: clients}
+	e.flushing.Add(func(now time.Duration) turn.Wake {
+		st := e.replica.Status()
+		h.look(e.now, &st, memory.isFull, e.replica.Operator())
+		return turn.After(now + time.Second)
+	})
+	e.flushing.Add(func(time.Duration) turn.Wake { return turn.At(h.takeSample()) })
 }
 
 // sampleCounters are counters at the last sample.
@@ -73,19 +87,18 @@ type leaderSeen struct {
 }
 
 // takeSample adds a sample when one is due, at the same time at all nodes, and returns when the next one is.
-func (s *Server) takeSample() (wake time.Duration) {
-	h := &s.history
-	if s.now.Mono < h.next {
+func (h *history) takeSample() (wake time.Duration) {
+	if h.now.Mono < h.next {
 		return h.next
 	}
-	now := sampleCounters{requests: s.stats.Commands, pages: s.meter.pageWaits.Total, errors: s.stats.Errors, evicted: uint64(s.engine().Stats().EvictedKeys)}
-	s.table.each(func(c *command) {
+	now := sampleCounters{requests: h.stats.Commands, pages: h.meter.pageWaits.Total, errors: h.stats.Errors, evicted: uint64(h.engine().Stats().EvictedKeys)}
+	h.meter.table.each(func(c *command) {
 		if c.kind == kindWrite {
 			now.writes += c.stats.Calls
 		}
 	})
-	sample := stats.Sample{Clients: uint32(len(s.clients.byID)), Memory: uint64(s.engine().MemoryUsed()), Waits: s.meter.waits.Take()}
-	h.add(s.now, now, sample, s.now.Mono-s.started.Mono < time.Second)
+	sample := stats.Sample{Clients: uint32(len(h.clients.byID)), Memory: uint64(h.engine().MemoryUsed()), Waits: h.meter.waits.Take()}
+	h.add(h.now, now, sample, h.now.Mono-h.started.Mono < time.Second)
 	return h.next
 }
 
@@ -107,8 +120,8 @@ func (h *history) add(at Instant, now sampleCounters, sample stats.Sample, isSta
 	}
 }
 
-// follow notes what has happened since it last looked, a second ago or so. disk may be nil.
-func (h *history) follow(now Instant, st *Status, isFull bool, disk interface{ Snapshots() []SnapshotInfo }) {
+// look notes what has happened since it last looked, a second ago or so. disk may be nil.
+func (h *history) look(now Instant, st *Status, isFull bool, disk interface{ Snapshots() []SnapshotInfo }) {
 	g := st.data()
 	if h.members == nil {
 		h.members, h.flags = map[uint64]*memberSeen{}, map[string]int64{}
@@ -141,9 +154,9 @@ func (h *history) follow(now Instant, st *Status, isFull bool, disk interface{ S
 		}
 		h.leader = leaderSeen{g.Leader, term, now.UnixMs}
 	}
-	h.followMembers(st, now.Mono)
-	h.followFlag(now, eventDiskFull, eventDiskFree, st.NodeID, st.DiskError != "")
-	h.followFlag(now, eventMemoryFull, eventMemoryFree, st.NodeID, isFull)
+	h.watchMembers(st, now.Mono)
+	h.noteFlag(now, eventDiskFull, eventDiskFree, st.NodeID, st.DiskError != "")
+	h.noteFlag(now, eventMemoryFull, eventMemoryFree, st.NodeID, isFull)
 	if st.SnapshotLastUnixMs != h.saved {
 		h.saved = st.SnapshotLastUnixMs
 		size := ""
@@ -156,8 +169,8 @@ func (h *history) follow(now Instant, st *Status, isFull bool, disk interface{ S
 	}
 }
 
-// followFlag notes when something begins, and when it ends.
-func (h *history) followFlag(now Instant, begins, ends, node string, on bool) {
+// noteFlag notes when something begins, and when it ends.
+func (h *history) noteFlag(now Instant, begins, ends, node string, on bool) {
 	switch was := h.flags[begins] != 0; {
 	case on && !was:
 		h.flags[begins] = now.UnixMs
@@ -228,7 +241,7 @@ func answerRaftHistory(s *Server, args [][]byte) []string {
 	if e != "" {
 		return nil
 	}
-	s.takeSample()
+	s.history.takeSample()
 	return s.history.encode(s.now, since)
 }
 

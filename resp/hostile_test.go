@@ -339,7 +339,7 @@ func TestHeldCommandsComeBatchByBatch(t *testing.T) {
 	var conns []*testConn
 	for i := range 6 {
 		c := h.dial()
-		c.send("SET", fmt.Sprint("k", i), strings.Repeat("x", h.srv.batchMax/2))
+		c.send("SET", fmt.Sprint("k", i), strings.Repeat("x", h.srv.writes.max/2))
 		c.send("SET", fmt.Sprint("small", i), "1")
 		c.sock.eof = i%2 == 0 // some have said all they had to say
 		for len(c.sock.in) > 0 && c.sock.readOn {
@@ -351,7 +351,7 @@ func TestHeldCommandsComeBatchByBatch(t *testing.T) {
 	for range 200 {
 		h.turn(append(conns, admin)...)
 		if len(h.rep.queue) == batchesInFlight {
-			if n := h.rep.queue[0].Size(); n > h.srv.batchMax {
+			if n := h.rep.queue[0].Size(); n > h.srv.writes.max {
 				t.Fatalf("a batch of %d bytes", n)
 			}
 			if err := h.rep.applyOne(); err != nil {
@@ -359,7 +359,7 @@ func TestHeldCommandsComeBatchByBatch(t *testing.T) {
 			}
 		}
 	}
-	for len(h.rep.queue) > 0 || h.srv.batch.Len() > 0 {
+	for len(h.rep.queue) > 0 || h.srv.writes.batch.Len() > 0 {
 		for len(h.rep.queue) > 0 {
 			if err := h.rep.applyOne(); err != nil {
 				t.Fatal(err)

@@ -12,7 +12,7 @@ func TestLargeCommandsKeepTheirOrder(t *testing.T) {
 	h := newHarness(t)
 	h.rep.atOnce = false
 	c, other := h.dial(), h.dial()
-	value := strings.Repeat("v", h.srv.batchMax+1)
+	value := strings.Repeat("v", h.srv.writes.max+1)
 	c.send("SET", "a", "1")
 	c.send("SET", "b", value)
 	c.send("APPEND", "b", "x")

@@ -45,7 +45,7 @@ type WaitingMove struct {
 	Why string // and what an operator can do
 }
 
-// homeShard is where what all shards have in common is changed.
+// homeShard is where what all shards share is changed.
 const homeShard = 1
 
 // ownShard returns the number of this node's shard.

@@ -59,7 +59,7 @@ func (s *Server) BeginShutdown() {
 			c.closeAfterReply = call.shutdown
 			call.finish("")
 		default:
-			s.dropBlocked(call.id)
+			s.blocked.drop(call.id)
 		}
 	}
 }

@@ -6,7 +6,42 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
+
+// maxMemory keeps the data within its limit: it evicts keys, or has writes refused.
+type maxMemory struct {
+	*env
+	readConfig func() error // makes lim anew
+	usedBell   *turn.Bell
+
+	evicting  bool // an eviction is proposed
+	isFull    bool // writes that need memory are refused
+	container int  // bytes of the smallest container that a node runs in; 0: none has a limit
+}
+
+func (x *maxMemory) init(e *env, readConfig func() error) {
+	*x = maxMemory{env: e, readConfig: readConfig, usedBell: e.flushing.AddIdle(x.tellUsed)}
+	e.flushing.Add(func(now time.Duration) turn.Wake {
+		x.checkContainers() // also without clients: the leader evicts what those of other nodes add
+		return turn.After(now + time.Second)
+	})
+	e.peers.onMessage(castUsed, x.onUsed)
+}
+
+// configure is called when lim was made anew.
+func (x *maxMemory) configure() {
+	if x.lim.maxMemory == 0 {
+		x.lim.maxMemory = dataWithin(x.container)
+	}
+	x.check()
+	x.usedBell.Ring()
+}
+
+// evictsByUse reports whether it matters which keys are read.
+func (l *limits) evictsByUse() bool {
+	return l.maxMemory > 0 && (l.eviction.By == engine.EvictLRU || l.eviction.By == engine.EvictLFU)
+}
 
 // parseEviction reads a maxmemory-policy.
 func parseEviction(policy string) engine.Eviction {
@@ -17,14 +52,14 @@ func parseEviction(policy string) engine.Eviction {
 }
 
 // canEvict reports whether keys can go to make room. The entries that remove them need level 2.
-func (s *Server) canEvict() bool {
-	return s.lim.eviction.By != engine.EvictNone && s.engine().Level() >= 2 && s.engine().CanEvict(s.lim.eviction)
+func (x *maxMemory) canEvict() bool {
+	return x.lim.eviction.By != engine.EvictNone && x.engine().Level() >= 2 && x.engine().CanEvict(x.lim.eviction)
 }
 
-// followMemory notes whether memory is above maxmemory, and no key can go. It runs after entries were
+// check notes whether memory is above maxmemory, and no key can go. It runs after entries were
 // applied: nothing else changes that.
-func (s *Server) followMemory() {
-	s.isFull = s.lim.maxMemory > 0 && s.engine().Following().Began == 0 && emptyBytes+s.engine().MemoryUsed() > s.lim.maxMemory && !s.canEvict()
+func (x *maxMemory) check() {
+	x.isFull = x.lim.maxMemory > 0 && x.engine().Following().Began == 0 && emptyBytes+x.engine().MemoryUsed() > x.lim.maxMemory && !x.canEvict()
 }
 
 // emptyBytes counts as used by a node without keys. With maxmemory 1, as tests of applications set it, not
@@ -37,43 +72,43 @@ const containerSpare = 128 << 20
 // dataWithin returns how much data a node can hold in a container of so many bytes; 0: any number.
 func dataWithin(container int) int { return max((container-containerSpare)/5*4, container/4) }
 
-// followContainers limits the data to what fits into the smallest container of all nodes, unless maxmemory
+// checkContainers limits the data to what fits into the smallest container of all nodes, unless maxmemory
 // does: each node holds all data, and the system kills the one that takes too much.
-func (s *Server) followContainers() {
+func (x *maxMemory) checkContainers() {
 	smallest, of := 0, ""
-	st := s.replica.Status()
+	st := x.replica.Status()
 	for _, m := range st.data().Members {
 		if m.Memory > 0 && (smallest == 0 || int(m.Memory) < smallest) {
 			smallest, of = int(m.Memory), m.addr()
 		}
 	}
-	if smallest == s.container {
+	if smallest == x.container {
 		return
 	}
-	s.container = smallest
-	if err := s.readConfig(); err != nil {
-		s.log.Error("settings can't be read", "error", err)
+	x.container = smallest
+	if err := x.readConfig(); err != nil {
+		x.log.Error("settings can't be read", "error", err)
 	}
-	if s.cfg.Int("maxmemory") == 0 {
-		s.log.Info("the smallest container limits the data", "node", of, "container", smallest, "data", s.lim.maxMemory)
+	if x.cfg.Int("maxmemory") == 0 {
+		x.log.Info("the smallest container limits the data", "node", of, "container", smallest, "data", x.lim.maxMemory)
 	}
 }
 
 // EvictKeys removes keys if memory is above maxmemory. It is called at the leader in each turn, so that
 // memory exceeds the limit only by what arrives while an entry is under way.
 func (s *Server) EvictKeys() {
-	if s.lim.maxMemory == 0 || s.evicting || s.lim.eviction.By == engine.EvictNone || s.now.Mono < s.retryAt {
+	if s.lim.maxMemory == 0 || s.memory.evicting || s.lim.eviction.By == engine.EvictNone || !s.writes.mayRetry() {
 		return
 	}
 	e := s.engine()
 	over := e.MemoryUsed() - s.lim.maxMemory
-	if over <= 0 || !s.canEvict() {
+	if over <= 0 || !s.memory.canEvict() {
 		return
 	}
 	const spare = 500 // one part in so many is freed besides
-	for range e.Evict(&s.batch.enc, s.lim.eviction, over+s.lim.maxMemory/spare, 2*s.lim.samples, s.now.UnixMs) {
-		s.evicting = true
-		s.propose(op{evicts: true})
+	for range e.Evict(&s.writes.batch.enc, s.lim.eviction, over+s.lim.maxMemory/spare, 2*s.lim.samples, s.now.UnixMs) {
+		s.memory.evicting = true
+		s.writes.own(func(bool) { s.memory.evicting = false })
 	}
 }
 
@@ -82,27 +117,25 @@ const usedPause = 100 * time.Millisecond
 
 // tellUsed tells the other nodes which keys were read here: any of them may be the leader that chooses
 // what goes.
-func (s *Server) tellUsed() {
-	if s.now.Mono < s.usedAt {
-		return
+func (x *maxMemory) tellUsed(now time.Duration) turn.Wake {
+	if !x.lim.evictsByUse() {
+		return turn.Idle()
 	}
-	s.usedAt = s.now.Mono + usedPause
-	hashes := s.engine().TakeUsed()
-	if len(hashes) == 0 {
-		return
+	if hashes := x.engine().TakeUsed(); len(hashes) > 0 {
+		b := []byte{castVersion, castUsed}
+		for _, h := range hashes {
+			b = binary.LittleEndian.AppendUint32(b, h)
+		}
+		x.peers.cast(b)
 	}
-	b := []byte{castVersion, castUsed}
-	for _, h := range hashes {
-		b = binary.LittleEndian.AppendUint32(b, h)
-	}
-	s.peers.cast(b)
+	return turn.After(now + usedPause)
 }
 
-func (s *Server) deliverUsed(b []byte) error {
+func (x *maxMemory) onUsed(b []byte) error {
 	var hashes []uint32
 	for ; len(b) >= 4; b = b[4:] {
 		hashes = append(hashes, binary.LittleEndian.Uint32(b))
 	}
-	s.engine().Used(hashes, s.now.UnixMs)
+	x.engine().Used(hashes, x.now.UnixMs)
 	return nil
 }

@@ -12,6 +12,13 @@ import (
 // MONITOR shows a connection what the clients of this node ask for. A monitor that
 // does not read is disconnected at the output limit of class pubsub: ordinary clients
 // have none by default, but they can't get more than they ask for.
+type monitors struct {
+	*env
+	running *running
+
+	conns []*Conn
+	line  []byte // scratch
+}
 
 var _ = sessionCommand("monitor", 1, admin, cmdMonitor)
 
@@ -22,7 +29,7 @@ func cmdMonitor(c *Conn, _ [][]byte, r engine.Reply) {
 	}
 	if !c.isMonitor {
 		c.isMonitor = true
-		c.srv.monitors = append(c.srv.monitors, c)
+		c.srv.monitors.conns = append(c.srv.monitors.conns, c)
 		c.srv.subscribeToEngine()
 	}
 	r.OK()
@@ -33,33 +40,33 @@ func (c *Conn) endMonitor() {
 	if c.isMonitor {
 		c.isMonitor = false
 		s := c.srv
-		s.monitors = slices.DeleteFunc(s.monitors, func(x *Conn) bool { return x == c })
+		s.monitors.conns = slices.DeleteFunc(s.monitors.conns, func(x *Conn) bool { return x == c })
 		s.subscribeToEngine()
 	}
 }
 
-// feed shows a command to the monitors, except for administrators' commands, which may
+// show shows a command to the monitors, except for administrators' commands, which may
 // hold secrets.
-func (s *Server) feed(c *Conn, cmd *command, db int, args [][]byte) {
+func (l *monitors) show(c *Conn, cmd *command, db int, args [][]byte) {
 	if cmd.row != nil && cmd.row.Flags&engine.Admin == 0 {
-		s.showMonitors(nil, c.sock.RemoteAddr(), db, args, func(i int) bool { return cmd.isSecret(args, i) })
+		l.showAll(nil, c.sock.RemoteAddr(), db, args, func(i int) bool { return cmd.isSecret(args, i) })
 	}
 }
 
 // onScriptCall shows the monitors what a script of this node's clients calls. The script's own client may be a
 // monitor, but its reply must not be interrupted (P1).
-func (s *Server) onScriptCall(db int, args [][]byte) {
-	if s.caller != nil {
-		s.showMonitors(s.caller, "lua", db, args, func(int) bool { return false })
+func (l *monitors) onScriptCall(db int, args [][]byte) {
+	if l.running.caller != nil {
+		l.showAll(l.running.caller, "lua", db, args, func(int) bool { return false })
 	}
 }
 
-// showMonitors shows a command to all monitors but one.
-func (s *Server) showMonitors(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
-	b := append(s.monitorLine[:0], '+')
-	b = strconv.AppendInt(b, s.now.UnixMs/1000, 10)
+// showAll shows a command to all monitors but one.
+func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isSecret func(i int) bool) {
+	b := append(l.line[:0], '+')
+	b = strconv.AppendInt(b, l.now.UnixMs/1000, 10)
 	b = append(b, '.')
-	micros := strconv.AppendInt(nil, 1_000_000+s.now.UnixMs%1000*1000, 10)
+	micros := strconv.AppendInt(nil, 1_000_000+l.now.UnixMs%1000*1000, 10)
 	b = append(append(b, micros[1:]...), " ["...)
 	b = strconv.AppendInt(b, int64(db), 10)
 	b = append(append(append(b, ' '), from...), ']')
@@ -71,13 +78,13 @@ func (s *Server) showMonitors(except *Conn, from string, db int, args [][]byte, 
 		b = wire.AppendQuoted(b, a)
 	}
 	b = append(b, '\r', '\n')
-	for _, m := range s.monitors {
+	for _, m := range l.conns {
 		if m != except {
 			m.Push(b)
 		}
 	}
 	if cap(b) <= castBufferKept {
-		s.monitorLine = b[:0]
+		l.line = b[:0]
 	}
 }
 

@@ -83,7 +83,7 @@ func TestSlowMonitorIsCutOff(t *testing.T) {
 	for range 20 {
 		c.do("SET", "a", strings.Repeat("x", 1000))
 	}
-	if !m.sock.closed || len(h.srv.monitors) != 0 {
+	if !m.sock.closed || len(h.srv.monitors.conns) != 0 {
 		t.Error("the slow monitor is still there")
 	}
 }

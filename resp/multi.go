@@ -103,7 +103,7 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(errWatchInside)
 		return
 	}
-	if c.srv.loading { // Redis allows it; here there is no log yet to watch
+	if c.srv.loading.on { // Redis allows it; here there is no log yet to watch
 		r.Err(errLoading)
 		return
 	}
@@ -114,7 +114,7 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 	}
 	// The queue is empty and nothing was written into r, so the reply can come from the queue.
 	c.pushRead(request{cmd: watchCommand, ticket: ticket, barrier: true}, args)
-	c.srv.wait(ticket, c)
+	c.srv.reads.wait(ticket, c)
 }
 
 // watchCommand is WATCH when its ticket is ready.
@@ -189,8 +189,8 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 	for i := range ex.steps {
 		st := &ex.steps[i]
 		c.calls(st.cmd, st.size, st.args)
-		if len(s.monitors) > 0 {
-			s.feed(c, st.cmd, st.db, st.args)
+		if len(s.monitors.conns) > 0 {
+			s.monitors.show(c, st.cmd, st.db, st.args)
 		}
 	}
 	if ex.writes || len(watches) > 0 {
@@ -204,7 +204,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		if now {
 			c.runQueuedRead()
 		} else {
-			s.wait(ticket, c)
+			s.reads.wait(ticket, c)
 		}
 	}
 }
@@ -257,8 +257,8 @@ func (c *Conn) writeExec(ex *exec, watches []engine.Watch) {
 
 // encodeExec adds a transaction to the batch that it returns.
 func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
-	b := c.srv.batchFor(ex.size)
-	queued := c.srv.queued[:0]
+	b := c.srv.writes.batchFor(ex.size)
+	queued := c.srv.writes.queued[:0]
 	concernsLock := false
 	for i := range ex.steps {
 		if st := &ex.steps[i]; st.cmd.kind != kindSession {
@@ -269,14 +269,14 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 	if ex.asUser {
 		b.enc.AsUser(c.userName)
 	}
-	if (ex.scripts || ex.once) && c.srv.isFull {
+	if (ex.scripts || ex.once) && c.srv.memory.isFull {
 		b.enc.OverMaxMemory()
 	}
 	if ex.scripts && !slices.ContainsFunc(ex.steps, func(st queuedCommand) bool { return !c.srv.engine().EndsSoon(st.cmd.row, st.args) }) {
 		b.enc.EndsSoon()
 	}
 	if b.large {
-		c.srv.queued = nil
+		c.srv.writes.queued = nil
 		db := c.db
 		c.proposeLarge(b, ex.size, func() { b.enc.Exec(db, watches, queued) })
 	} else {
@@ -285,7 +285,7 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 			b.enc.Sync()
 		}
 		clear(queued)
-		c.srv.queued = queued[:0]
+		c.srv.writes.queued = queued[:0]
 	}
 	b.own(c, c.last, -1)
 	if ex.session {
@@ -354,7 +354,7 @@ func (ex *exec) note(c *Conn) {
 func (ex *exec) reply(c *Conn, out *replyWriter, silent bool) engine.Reply {
 	var to engine.Reply = out
 	if silent {
-		to = c.srv.quiet
+		to = c.srv.running.quiet
 	} else if !ex.session {
 		ex.counts = countingReply{replyWriter: out, steps: ex.steps}
 		return &ex.counts

@@ -53,7 +53,7 @@ func TestOnce(t *testing.T) {
 	if got := c.got(); got != ":8\r\n" {
 		t.Errorf("after CLIENT PAUSE: %q", got)
 	}
-	h.srv.isFull = true
+	h.srv.memory.isFull = true
 	c.expect(":8\r\n", "ONCE", id, "4", "INCR", "a")
 }
 

@@ -23,7 +23,7 @@ const (
 	castReply    = 22
 
 	castSource = 23 // SourceLink as JSON
-	castCommon = 24 // see shared.go
+	castShared = 24 // see shared.go
 )
 
 var errNotWhole = errors.New("the message is not whole")
@@ -58,7 +58,6 @@ func (p *peers) onLost(f func(node uint64)) { p.lost = append(p.lost, f) }
 
 // Reached tells that broadcasts get to a node that may have missed earlier ones.
 func (s *Server) Reached() {
-	s.reached, s.common.told = true, 0
 	for _, f := range s.peers.reached {
 		f()
 	}
@@ -67,10 +66,6 @@ func (s *Server) Reached() {
 // Lost tells that a node's broadcasts don't get here any more.
 func (s *Server) Lost(node uint64) {
 	s.peers.others.Forget(node)
-	if s.source.Node == node {
-		s.source.SourceLink = SourceLink{}
-	}
-	delete(s.common.said, node)
 	for _, f := range s.peers.lost {
 		f(node)
 	}
@@ -86,7 +81,7 @@ func (s *Server) Deliver(data []byte) {
 	if receive := s.peers.receivers[data[1]]; receive != nil {
 		err = receive(data[2:])
 	} else {
-		err = s.deliverMessage(data[1:])
+		err = s.pushes.onMessage(data[1:])
 	}
 	if err != nil {
 		s.log.Debug("broadcast that can't be read", "error", err)

@@ -17,18 +17,10 @@ type Places struct {
 	Cut    bool                   // database 0 is cut, or soon will be
 }
 
-// followPlaces notes where the databases are.
-func (s *Server) followPlaces() {
-	if p := s.replica.Places(); p != s.layout.places {
-		s.layout.places = p
-		s.layout.changes++
-	}
-}
-
 // placeOf returns the shard that has all that a command needs; 0: each one with a part of database 0 can run it.
 func (l *layout) placeOf(db int, cmd *command, args [][]byte) (shard uint32, problem engine.Error) {
 	switch {
-	case l.changesCommon(cmd, args):
+	case l.changesShared(cmd, args):
 		return homeShard, ""
 	case !cmd.data:
 		return l.places.Own, ""

@@ -1,54 +1,61 @@
 package resp
 
-// What a client relies on must not get lost with the power, whatever appendfsync says: that it holds a lock. If the entry that has given the
-// lock is not on the disks of most nodes by then (engine.OnPromise), the client's replies wait for another entry that is.
+import (
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// What a client relies on must not get lost with the power, whatever appendfsync says: that it holds a lock. If the
+// entry that has given the lock is not on the disks of most nodes by then (engine.OnPromise), the client's replies wait
+// for another entry that is.
 type promises struct {
+	writes  *writes
+	running *running
+	bell    *turn.Bell
+
 	waiting  []*Conn // a connection stands here once for each promise
-	underWay bool    // the entry that they wait for
-	served   *Conn   // whose blocked call was served last; nil: another node's
+	underWay int     // so many of them wait for the entry that is under way; 0: none is
+}
+
+func (p *promises) init(e *env, writes *writes, running *running) {
+	*p = promises{writes: writes, running: running, bell: e.proposing.AddIdle(p.turn)}
 }
 
 // onPromise holds back the replies of the client whose call makes the promise.
-func (s *Server) onPromise(served bool) {
-	c := s.caller
+func (p *promises) onPromise(served bool) {
+	c := p.running.caller
 	if served {
-		c = s.promises.served
+		c = p.running.served
 	}
 	if c != nil && !c.closed {
 		c.promises++
-		s.promises.waiting = append(s.promises.waiting, c)
+		p.waiting = append(p.waiting, c)
+		p.bell.Ring()
 	}
 }
 
-func (s *Server) mustKeepPromises() bool {
-	return len(s.promises.waiting) > 0 && !s.promises.underWay && s.now.Mono >= s.retryAt
+// turn makes the batch the entry that replies wait for.
+func (p *promises) turn(time.Duration) turn.Wake {
+	if p.underWay == 0 && len(p.waiting) > 0 {
+		p.underWay = len(p.waiting)
+		p.writes.batch.enc.Sync()
+		p.writes.whenDone(p.onDone)
+	}
+	return turn.Idle()
 }
 
-// keepPromises makes the batch the entry that replies wait for.
-func (s *Server) keepPromises() {
-	if s.mustKeepPromises() {
-		s.promises.underWay = true
-		s.batch.keeps = len(s.promises.waiting)
-		s.batch.enc.Sync()
+// onDone lets the replies go that have waited for that entry. If it has failed, another one follows.
+func (p *promises) onDone(failed bool) {
+	if !failed {
+		for _, c := range p.waiting[:p.underWay] {
+			c.promises--
+			c.queueFlush()
+		}
+		p.waiting = slices.Delete(p.waiting, 0, p.underWay)
 	}
-}
-
-// endPromises lets the replies go that have waited for this batch. If it has failed, another one follows.
-func (b *Batch) endPromises(failed bool) {
-	if b.keeps == 0 {
-		return
+	if p.underWay = 0; len(p.waiting) > 0 {
+		p.bell.Ring()
 	}
-	p, kept := &b.srv.promises, b.keeps
-	p.underWay, b.keeps = false, 0
-	if failed {
-		b.srv.retryAt = b.srv.now.Mono + retryPause
-		return
-	}
-	for _, c := range p.waiting[:kept] {
-		c.promises--
-		c.queueFlush()
-	}
-	left := copy(p.waiting, p.waiting[kept:])
-	clear(p.waiting[left:])
-	p.waiting = p.waiting[:left]
 }

@@ -203,7 +203,7 @@ func TestTransactionOfADeadClientIsPublished(t *testing.T) {
 	if got := sub.got(); !strings.Contains(got, "message") {
 		t.Errorf("received %q", got)
 	}
-	if n := h.srv.pubsub.TopicCount(pubsub.Channel); n != 1 {
+	if n := h.srv.pushes.pubsub.TopicCount(pubsub.Channel); n != 1 {
 		t.Errorf("%d channels, want 1", n)
 	}
 }
@@ -257,7 +257,7 @@ func TestSubscribersComeAndGo(t *testing.T) {
 			c.do("PUNSUBSCRIBE")
 		}
 	}
-	p := &h.srv.pubsub
+	p := &h.srv.pushes.pubsub
 	if p.TopicCount(pubsub.Channel)+p.TopicCount(pubsub.Pattern)+p.Clients() != 0 {
 		t.Errorf("left behind: %d channels, %d patterns, %d clients", p.TopicCount(pubsub.Channel), p.TopicCount(pubsub.Pattern), p.Clients())
 	}
@@ -305,7 +305,7 @@ func TestMessageAboveTheOutputLimit(t *testing.T) {
 	if !here.sock.closed || !there.sock.closed || elsewhere.sock.closed {
 		t.Errorf("closed: %v here, %v there, %v on another channel; want the first two", here.sock.closed, there.sock.closed, elsewhere.sock.closed)
 	}
-	if n := cap(h.srv.pendingPushes.bytes); n > 1000 {
+	if n := cap(h.srv.pushes.pending.bytes); n > 1000 {
 		t.Errorf("%d bytes were copied", n)
 	}
 	pub.expect(":0\r\n", "PUBLISH", "a", "x")

@@ -1,19 +1,65 @@
 package resp
 
 import (
+	"time"
+
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 	"github.com/laurocaetano/foxtail/resp/tracking"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Push messages are what a client gets without having asked at that moment:
 //
 //	P1 A push is never put into the middle of a reply. What happens while a command
-//	   may be replying waits in Server.pendingPushes until that command is done.
+//	   may be replying waits in pushes.pending until that command is done.
 //	P2 Messages of one connection to one channel reach every subscriber in the
 //	   order in which they were published, whether inside MULTI or not.
 //	P3 A subscriber that does not take its messages is disconnected at its output
 //	   limit; no other client waits for it.
+
+// pushes serves the clients that subscribe to channels, or track keys.
+type pushes struct {
+	*env
+	layout  *layout
+	shared  *shared
+	running *running
+	bell    *turn.Bell
+
+	pending    pendingPushes
+	pubsub     pubsub.Hub
+	tracking   *tracking.Table
+	reached    bool // a node must be told all subscriptions
+	castBuffer []byte
+}
+
+func (p *pushes) init(e *env, clients *clients, layout *layout, shared *shared, running *running) {
+	*p = pushes{env: e, layout: layout, shared: shared, running: running, bell: e.flushing.AddIdle(p.turn)}
+	p.pubsub.OnNews = p.bell.Ring
+	p.tracking = tracking.NewTable(clients.invalidationReceiver, func(key string) {
+		p.pending.add(pendingPush{kind: pushEvicted}, []byte(key), nil)
+	})
+	e.peers.onMessage(castSubscriptions, e.peers.others.Learn)
+	e.peers.onReached(func() {
+		p.reached = true
+		p.bell.Ring()
+	})
+}
+
+// turn tells the other nodes who subscribes here, and the clients that track prefixes what has changed.
+func (p *pushes) turn(time.Duration) turn.Wake {
+	if p.reached || p.pubsub.HasNews() {
+		all := p.reached
+		p.reached = false
+		p.pubsub.News(p.replica.Status().Number, all, func(news []byte) {
+			p.peers.cast(append([]byte{castVersion, castSubscriptions}, news...))
+		})
+	}
+	if p.tracking.Broadcast(); p.tracking.Clients() > 0 {
+		return turn.Each(turn.Never)
+	}
+	return turn.Idle()
+}
 
 // pendingPushes holds the pushes that must follow the current reply (P1): messages
 // published inside a transaction, keyspace events, invalidations. It is empty between
@@ -90,11 +136,11 @@ func (n *pendingPushes) addAllInvalid() {
 	}
 }
 
-// deliverPushes delivers what is pending.
+// deliver delivers what is pending.
 //
 // REQUIRES: no connection is in the middle of a reply.
-func (s *Server) deliverPushes() {
-	n := &s.pendingPushes
+func (p *pushes) deliver() {
+	n := &p.pending
 	if len(n.items) == 0 {
 		return
 	}
@@ -103,18 +149,18 @@ func (s *Server) deliverPushes() {
 		first := n.bytes[it.at:it.mid]
 		switch it.kind {
 		case pushMessage:
-			s.pubsub.Deliver(it.topic, first, n.bytes[it.mid:it.end])
-			if it.logged && s.tellsShards() {
-				s.tellShards(it.topic, first, n.bytes[it.mid:it.end])
+			p.pubsub.Deliver(it.topic, first, n.bytes[it.mid:it.end])
+			if it.logged && p.tellsShards() {
+				p.tellShards(it.topic, first, n.bytes[it.mid:it.end])
 			}
 		case pushOverflow:
-			s.pubsub.Overflow(it.topic, first)
+			p.pubsub.Overflow(it.topic, first)
 		case pushInvalid:
-			s.tracking.Invalidate(first, it.writer)
+			p.tracking.Invalidate(first, it.writer)
 		case pushEvicted:
-			s.tracking.Evict(first)
+			p.tracking.Evict(first)
 		case pushAllInvalid:
-			s.tracking.InvalidateAll()
+			p.tracking.InvalidateAll()
 		}
 	}
 	clear(n.items)
@@ -132,7 +178,7 @@ func (c *Conn) Push(b []byte) {
 		return
 	}
 	c.queueFlush()
-	if c.srv.isOverPubsubLimit(c.out.Len() + len(b)) {
+	if c.srv.lim.isOverPubsubLimit(c.out.Len() + len(b)) {
 		c.out.Overflow()
 		return
 	}
@@ -152,8 +198,8 @@ func (c *Conn) Overflow() {
 }
 
 // isOverPubsubLimit reports whether a subscriber with so many unsent bytes is disconnected.
-func (s *Server) isOverPubsubLimit(unsent int) bool {
-	return s.lim.pubsub.hard > 0 && int64(unsent) > s.lim.pubsub.hard
+func (l *limits) isOverPubsubLimit(unsent int) bool {
+	return l.pubsub.hard > 0 && int64(unsent) > l.pubsub.hard
 }
 
 // receivesPushes reports whether the stricter output limit holds, that of class pubsub.

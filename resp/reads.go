@@ -1,12 +1,10 @@
 package resp
 
 import (
-	"runtime"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/stats"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // A read runs on the loop within a budget. If it would take more, it replies nothing there, and
@@ -20,22 +18,72 @@ const (
 	readTimeMax = time.Millisecond
 )
 
+// reads are those that wait for a ticket.
+type reads struct {
+	waiting     []readWaiter // by ascending ticket
+	readyTicket uint64       // reads with a ticket up to this one may run
+
+	args         [][]byte                   // scratch: the arguments of the waiting read being run
+	prefetchKeys [engine.PrefetchMax][]byte // scratch of prefetch
+}
+
+type readWaiter struct {
+	ticket uint64
+	conn   *Conn
+}
+
+// ReadsReady tells that reads with a ticket up to this one may run.
+func (s *Server) ReadsReady(ticket uint64) {
+	s.reads.readyTicket = max(s.reads.readyTicket, ticket)
+	s.reads.end(ticket, func(*Conn) {})
+	s.loading.onRead(ticket, false)
+}
+
+// ReadsFailed tells that reads with a ticket up to this one will not become possible.
+func (s *Server) ReadsFailed(ticket uint64) {
+	s.reads.end(ticket, func(c *Conn) { c.queue.failReads(ticket, errMasterDown) })
+	s.loading.onRead(ticket, true)
+}
+
+// end has the queues go on in which reads wait for a ticket up to this one.
+func (l *reads) end(ticket uint64, mark func(c *Conn)) {
+	n := 0
+	for ; n < len(l.waiting) && l.waiting[n].ticket <= ticket; n++ {
+		if c := l.waiting[n].conn; !c.closed {
+			mark(c)
+			c.drain()
+			c.queueFlush()
+		}
+	}
+	left := copy(l.waiting, l.waiting[n:])
+	clear(l.waiting[left:])
+	l.waiting = l.waiting[:left]
+}
+
+// wait has the connection's queue go on when a ticket is ready. The reads of a pipeline have the
+// same one.
+func (l *reads) wait(ticket uint64, c *Conn) {
+	if n := len(l.waiting); n == 0 || l.waiting[n-1] != (readWaiter{ticket, c}) {
+		l.waiting = append(l.waiting, readWaiter{ticket, c})
+	}
+}
+
 // read replies to a read at once if the state allows it, else it puts it into the queue (S2).
 func (c *Conn) read(cmd *command, args [][]byte) {
 	s := c.srv
-	if len(s.monitors) > 0 {
-		s.feed(c, cmd, c.db, args)
+	if len(s.monitors.conns) > 0 {
+		s.monitors.show(c, cmd, c.db, args)
 	}
 	c.calls(cmd, c.in.CommandSize(), args)
-	if c.queue.canPiggyback(s.batch) {
-		c.pushRead(request{cmd: cmd, batch: s.batch}, args)
+	if c.queue.canPiggyback(s.writes.batch) {
+		c.pushRead(request{cmd: cmd, batch: s.writes.batch}, args)
 		return
 	}
 	ticket, now := s.replica.Read()
 	if !now || !c.queue.empty() {
 		c.pushRead(request{cmd: cmd, ticket: ticket}, args)
 		if !now {
-			s.wait(ticket, c)
+			s.reads.wait(ticket, c)
 		}
 		return
 	}
@@ -43,7 +91,7 @@ func (c *Conn) read(cmd *command, args [][]byte) {
 		c.prefetch(args)
 	}
 	mark := c.out.Mark()
-	if !c.view(cmd, c.db, args, c.tracks(), s.readBudget(cmd)) {
+	if !c.view(cmd, c.db, args, c.tracks(), s.backgroundReads.budget(cmd)) {
 		if cmd.row.Flags&engine.CatScripting != 0 {
 			c.pushRead(request{cmd: cmd}, args)
 			c.proposeFront()
@@ -64,8 +112,8 @@ func (c *Conn) read(cmd *command, args [][]byte) {
 	if c.tracks() {
 		c.noteRead(cmd, args)
 	}
-	if len(s.pendingPushes.items) > 0 {
-		s.deliverPushes()
+	if len(s.pushes.pending.items) > 0 {
+		s.pushes.deliver()
 	}
 }
 
@@ -75,7 +123,7 @@ func (c *Conn) prefetch(args [][]byte) {
 		c.prefetched = 0
 		return
 	}
-	keys := c.in.PeekKeys(append(c.srv.prefetchKeys[:0], args[1]))
+	keys := c.in.PeekKeys(append(c.srv.reads.prefetchKeys[:0], args[1]))
 	c.srv.engine().Prefetch(c.db, keys)
 	c.prefetched = len(keys) - 1
 	clear(keys)
@@ -97,8 +145,8 @@ func (c *Conn) pushRead(r request, args [][]byte) {
 func (c *Conn) runQueuedRead() (done bool) {
 	if done = c.runFrontRead(); done {
 		c.queue.pop()
-		if len(c.srv.pendingPushes.items) > 0 {
-			c.srv.deliverPushes()
+		if len(c.srv.pushes.pending.items) > 0 {
+			c.srv.pushes.deliver()
 		}
 	}
 	return done
@@ -134,7 +182,7 @@ func (c *Conn) runFrontRead() (done bool) {
 		mayTakeLong = r.exec.mayTakeLong()
 	}
 	if mayTakeLong && !c.queue.writesWait() {
-		budget = s.readBudget(r.cmd)
+		budget = s.backgroundReads.budget(r.cmd)
 	}
 	if r.exec != nil {
 		if done = r.exec.runReads(c, r.silent, budget); !done && r.exec.scripts {
@@ -143,14 +191,14 @@ func (c *Conn) runFrontRead() (done bool) {
 			c.readInBackground(r.exec)
 		}
 	} else {
-		args := c.queue.frontArgs(s.argScratch[:0])
+		args := c.queue.frontArgs(s.reads.args[:0])
 		if done = c.runOneRead(r, args, budget); !done && r.cmd.row.Flags&engine.CatScripting != 0 {
 			c.proposeFront()
 		} else if !done {
 			c.readInBackground(&exec{steps: []queuedCommand{{cmd: r.cmd, args: engine.CloneArgs(args), db: int(r.db)}}, tracks: r.tracks, single: true})
 		}
 		clear(args)
-		s.argScratch = args[:0]
+		s.reads.args = args[:0]
 	}
 	if c.isMisplaced() {
 		c.frontIsMisplaced(mark)
@@ -176,23 +224,15 @@ func (c *Conn) runOneRead(r *request, args [][]byte, budget int) (done bool) {
 	return true
 }
 
-// readBudget is how much work a read may be on the loop; 0: any, as it can't run elsewhere.
-func (s *Server) readBudget(cmd *command) int {
-	if s.background == nil || !cmd.row.CanRunInBackground() {
-		return 0
-	}
-	return engine.ShortRead
-}
-
 // view runs one read on the state of now. If it takes more than the budget it replies nothing, and
 // view returns false. tracks: the keys that a script reads are noted.
 func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int) (done bool) {
 	s := c.srv
 	if cmd.row.Flags&(engine.CatScripting|engine.FiltersKeys) != 0 {
 		s.engine().ReadAs(c.user)
-		defer func(caller *Conn) { s.caller, s.reader = caller, nil }(s.caller)
-		if s.caller = c; tracks {
-			s.reader = c
+		defer func(caller *Conn) { s.running.caller, s.running.reader = caller, nil }(s.running.caller)
+		if s.running.caller = c; tracks {
+			s.running.reader = c
 		}
 	}
 	s.meter.blamed = s.stats.Errors
@@ -216,85 +256,4 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 	}
 	s.meter.blame(cmd)
 	return done
-}
-
-// backgroundReads are the reads that run in the background, and those that wait for that. There
-// are never more at a time than leave the loop a processor. One that waits has no view of the
-// state yet: it reads what is true when it begins (S2 asks for no more).
-type backgroundReads struct {
-	running int
-	waiting []backgroundRead
-}
-
-type backgroundRead struct {
-	conn  *Conn
-	reads *exec
-}
-
-// readInBackground runs reads, which are at the front of the queue, on another goroutine. Nothing
-// behind them is parsed until they are replied to.
-func (c *Conn) readInBackground(reads *exec) {
-	c.queue.runsInBackground()
-	s := c.srv
-	s.backgroundReads.waiting = append(s.backgroundReads.waiting, backgroundRead{c, reads})
-	s.startBackgroundReads()
-}
-
-// startBackgroundReads starts as many of the waiting reads as may run now.
-func (s *Server) startBackgroundReads() {
-	b := &s.backgroundReads
-	for !s.busy.on && len(b.waiting) > 0 && b.running < max(1, runtime.NumCPU()/2) {
-		next := b.waiting[0]
-		b.waiting[0] = backgroundRead{}
-		b.waiting = b.waiting[1:]
-		if !next.conn.closed {
-			next.start()
-		}
-	}
-}
-
-// start runs the reads on the state of now.
-func (b backgroundRead) start() {
-	c, reads, s := b.conn, b.reads, b.conn.srv
-	if s.engine().Misplaced(reads.reads) == engine.ErrElsewhere && c.face != Far {
-		c.frontIsMisplaced(c.out.Mark())
-		return
-	}
-	s.backgroundReads.running++
-	cmd, args := c.queue.front().cmd, [][]byte(nil)
-	if reads.single {
-		args = reads.steps[0].args
-	}
-	reads.note(c)
-	dbs := make([]int, len(reads.steps))
-	for i := range reads.steps {
-		dbs[i] = reads.steps[i].db
-	}
-	state, nowMs := s.engine().ReadView(dbs...), s.now.UnixMs
-	state.ReadAs(c.user)
-	out := wire.NewWriter(s.scratch.Apart(), c.out.Proto())
-	began := time.Duration(0)
-	if s.clock != nil {
-		began = s.clock()
-	}
-	s.background(func() {
-		if !reads.single {
-			out.Array(len(reads.steps))
-		}
-		for i := range reads.steps {
-			st := &reads.steps[i]
-			state.View(st.db, st.cmd.row, st.args, nowMs, &out)
-		}
-	}, func() {
-		state.Release()
-		s.backgroundReads.running--
-		if s.clock != nil {
-			s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
-		}
-		if s.meter.isLargeReply(out.Len()) {
-			s.meter.logCall(stats.LargeReplies, cmd, int64(out.Len()), args, c)
-		}
-		c.finish(func(engine.Reply) { c.out.Take(&out) })
-		s.startBackgroundReads()
-	})
 }

@@ -20,7 +20,7 @@ func (w *replyWriter) init(s *Server) {
 
 // Err appends an error and counts it by its code.
 func (w *replyWriter) Err(e engine.Error) {
-	w.srv.noteMisplaced(e)
+	w.srv.running.noteMisplaced(e)
 	w.srv.stats.CountError(string(e))
 	w.Writer.Err(e)
 }
@@ -89,7 +89,7 @@ func (c *Conn) drain() {
 				c.out.Err(e)
 			}
 		case requestRead:
-			if s.ticket > c.srv.readyTicket {
+			if s.ticket > c.srv.reads.readyTicket {
 				return
 			}
 			if c.srv.busy.suspended { // B1
@@ -104,7 +104,7 @@ func (c *Conn) drain() {
 			c.queue.pop()
 			c.out.Take(&aside.Writer)
 			if tracks && c.track != nil { // the client has heard of later changes before
-				c.srv.tracking.Tell(c.track, nil)
+				c.srv.pushes.tracking.Tell(c.track, nil)
 			}
 		case requestFar:
 			if !c.takeFar() {

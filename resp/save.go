@@ -94,7 +94,7 @@ func (s *Server) maySave(r engine.Reply) bool {
 	case s.save.running:
 		r.Err(errSaving)
 	case s.busy.on:
-		r.Err(s.errBusy())
+		r.Err(s.busy.err())
 	default:
 		return true
 	}

@@ -3,16 +3,12 @@ package resp
 import (
 	"errors"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/acl"
 	"github.com/laurocaetano/foxtail/resp/config"
-	"github.com/laurocaetano/foxtail/resp/pubsub"
-	"github.com/laurocaetano/foxtail/resp/tracking"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -88,14 +84,11 @@ const (
 
 // Limits of a turn and of a connection.
 const (
-	batchesInFlight = 2
-	batchMaxDefault = 1 << 20   // see Options.BatchMax
-	unsentParseMax  = 1 << 20   // more unsent replies stop the parsing of a connection
-	unsentReadMax   = 256 << 10 // more unsent replies stop its reading
-	queueSizeMax    = 1 << 20   // more bytes of waiting requests stop its parsing
-	inputSizeKept   = 64 << 10  // a larger input buffer is given up once it is empty
-	writeSizeMax    = 512 << 10 // written to a connection in one turn
-	freeBatches     = 4
+	unsentParseMax = 1 << 20   // more unsent replies stop the parsing of a connection
+	unsentReadMax  = 256 << 10 // more unsent replies stop its reading
+	queueSizeMax   = 1 << 20   // more bytes of waiting requests stop its parsing
+	inputSizeKept  = 64 << 10  // a larger input buffer is given up once it is empty
+	writeSizeMax   = 512 << 10 // written to a connection in one turn
 )
 
 // Options are what a server is made of.
@@ -126,134 +119,77 @@ type Options struct {
 	Shards Shards // nil: there is one only
 }
 
-// Server is the session layer of one node.
+// Server is the session layer of one node. It is a list of parts, each with its own state and file: see the package's
+// comment.
 type Server struct {
 	env
+	process process
+	table   *table
+	renames *renames
+	scratch *wire.Scratch
+	seen    seenState
 
-	version string
-	runID   string
+	// The way of each request.
+	clients clients
+	ids     ids
+	access  access
+	writes  writes
+	reads   reads
+	running running
+	meter   meter
 
-	multiplexing string
-
-	scratch       *wire.Scratch
-	table         *table
-	renames       *renames
-	history       history
-	users         acl.Users
-	followedUsers followedUsers
-	aclLog        acl.Log
-	knownRule     engine.ACLKnown // for rules about commands
-	pubsub        pubsub.Hub
-	sentinel      sentinel
-
-	reached       bool          // a node must be told all subscriptions
-	evicting      bool          // an eviction is proposed
-	isFull        bool          // writes that need memory are refused
-	container     int           // bytes of the smallest container that a node runs in; 0: none has a limit
-	usedAt        time.Duration // when the other nodes are told which keys were read
-	pendingPushes pendingPushes
-
-	tracking    *tracking.Table
-	caller      *Conn   // of the operation being applied or of the script of a read; nil: another node's, or none
-	reader      *Conn   // the same, if what its script reads is to be tracked
-	monitors    []*Conn // MONITOR
-	monitorLine []byte  // scratch
-	fed         []*Conn // replicas of Redis
-	feedWishAt  time.Duration
-	feedAsked   feedAsked
-	feedAskedAt time.Duration
-	save        saving
-
+	// What makes requests wait.
 	backgroundReads backgroundReads
+	blocked         blockedCalls
+	acks            acks
+	promises        promises
+	busy            busy
+	pause           pause
 
-	followedSettings uint64 // index of their last change
-	source           followedSource
-	common           common
+	// What clients get without asking.
+	pushes   pushes
+	monitors monitors
+	sentinel sentinel
 
-	subscribedTo *engine.Engine // whose events subscribeToEngine has asked for
+	// Other nodes, shards, and servers of Redis.
+	questions  questions
+	layout     layout
+	shared     shared
+	farRetries farRetries
+	feeds      feeds
+	source     followedSource
 
-	castBuffer []byte
-	questions  questions // to other nodes
-
-	ids ids
-	blockedCalls
-
-	misplaced bool // the operation just run has done nothing, as its database is elsewhere
-	quiet     quietReply
-
-	batchMax int      // Options.BatchMax
-	sealed   []*Batch // to be proposed before batch
-	batch    *Batch   // being gathered
-	free     []*Batch
-	retired  []*Batch // applied or failed this turn; free after it
-	acks     acks
-	promises promises
-
-	waiting     []readWaiter // reads by ascending ticket
-	readyTicket uint64       // reads with a ticket up to this one may run
-
-	loading  bool
-	imports  userImport
-	upToDate upToDate
-	start    nodeStart
-	leaving  leaving
-	pause    pause
-	busy     busy
-
-	nextSweep time.Duration
-
-	argScratch   [][]byte        // arguments of the waiting read being run
-	prefetchKeys [][]byte        // of prefetch
-	queued       []engine.Queued // the transaction being encoded
-	clients      clients
-	meter        meter
-	layout       layout
-	farRetries   farRetries
+	// The node's own life.
+	loading loading
+	start   nodeStart
+	memory  maxMemory
+	save    saving
+	history history
+	leaving leaving
 }
 
-type readWaiter struct {
-	ticket uint64
-	conn   *Conn
-}
+// process is what INFO says of this one.
+type process struct{ version, runID, multiplexing string }
 
 // NewServer returns a server without connections. It fails if a command's name
 // is taken twice.
 func NewServer(opt Options) (*Server, error) {
-	t, err := newTable()
-	if err != nil {
+	s := &Server{env: newEnv(&opt), scratch: wire.NewScratch(wire.DefaultLimits)}
+	s.process = process{version: opt.Version, runID: hexID(s.rand), multiplexing: opt.Multiplexing}
+	var err error
+	if s.table, err = newTable(); err != nil {
 		return nil, err
 	}
-	s := &Server{
-		env: newEnv(&opt), version: opt.Version, multiplexing: opt.Multiplexing,
-		table: t, blockedCalls: blockedCalls{blocked: map[uint64]*blockedCall{}},
-	}
-	if s.sentinel.table, err = t.sentinelTable(); err != nil {
+	if s.renames, err = newRenames(s.table, s.cfg.Words("rename-command")); err != nil {
 		return nil, err
 	}
-	if s.batchMax = opt.BatchMax; s.batchMax == 0 {
-		s.batchMax = batchMaxDefault
-	}
-	if s.renames, err = newRenames(t, s.cfg.Words("rename-command")); err != nil {
-		return nil, err
-	}
-	s.runID = hexID(s.rand)
 	s.initParts(&opt)
-	s.scratch = wire.NewScratch(wire.DefaultLimits)
-	s.quiet = quietReply{engine.Discard, s}
-	s.tracking = tracking.NewTable(s.clients.invalidationReceiver, func(key string) { s.pendingPushes.add(pendingPush{kind: pushEvicted}, []byte(key), nil) })
-	s.users.Engine = s.engine
-	s.knownRule = acl.KnownRules(func(name string) *engine.Command {
-		if cmd := s.table.named([]byte(name)); cmd != nil {
-			return cmd.row
-		}
-		return nil
-	})
-	s.followConfig()
-	s.batch = s.newBatch()
-	s.prefetchKeys = make([][]byte, 0, engine.PrefetchMax)
-	s.nextSweep = opt.Now.Mono
-	if s.aclPath() != "" {
-		if s.imports.lines, err = s.readACLFile(); err != nil {
+	if s.sentinel.table, err = s.table.sentinelTable(); err != nil {
+		return nil, err
+	}
+	s.watchConfig()
+	if s.access.path() != "" {
+		if s.loading.fileUsers, err = s.access.readFile(); err != nil {
 			return nil, err
 		}
 	}
@@ -263,181 +199,95 @@ func NewServer(opt Options) (*Server, error) {
 // initParts gives each part what it needs. Their turns come in this order.
 func (s *Server) initParts(opt *Options) {
 	e := &s.env
-	s.peers.onMessage(castUsed, s.deliverUsed)
-	s.peers.onMessage(castSubscriptions, s.peers.others.Learn)
-	s.peers.onMessage(castSource, s.deliverSource)
-	s.peers.onMessage(castCommon, s.deliverCommon)
-	s.ids.init(e)
-	s.acks.init(e)
-	s.questions.init(e, s.answer)
-	s.clients.init(e)
-	s.meter = meter{env: e, table: s.table, ids: &s.ids}
 	s.layout = layout{env: e, shards: opt.Shards, places: &Places{}}
+	s.meter = meter{env: e, table: s.table, ids: &s.ids}
+	s.monitors = monitors{env: e, running: &s.running}
+	s.backgroundReads = backgroundReads{env: e, busy: &s.busy}
+	s.save = saving{env: e}
+	s.ids.init(e)
+	s.running.init()
+	s.writes.init(s, opt.BatchMax)
+	s.access.init(e, &s.clients, &s.ids, s.table)
+
+	s.source.init(e, &s.layout)
 	s.pause.init(e, &s.clients)
+	s.shared.init(e, &s.layout, &s.writes, &s.busy)
+	s.pushes.init(e, &s.clients, &s.layout, &s.shared, &s.running)
 	s.sentinel.init(e, &s.layout)
+	s.acks.init(e)
+	s.busy.init(e, &s.clients, &s.writes, &s.reads)
+	s.questions.init(e, s.answer)
 	s.leaving.init(e, &s.clients, &s.ids)
+	s.feeds.init(e, &s.writes, &s.loading)
 	s.farRetries.init(e)
-	s.save.env = e
+	s.memory.init(e, s.readConfig)
+	s.history.init(e, &s.meter, &s.clients, &s.memory)
+	s.clients.init(e)
+	s.blocked.init(e, &s.writes, &s.running, &s.leaving)
+	s.loading.init(e, &s.access, &s.layout, &s.writes, &s.busy, s.start.wake)
+	s.start.init(e, &s.access, &s.layout, &s.writes, &s.loading)
+	s.promises.init(e, &s.writes, &s.running)
 }
 
 // Begin begins a turn at a time.
 func (s *Server) Begin(now Instant) {
 	s.now = now
-	s.followPlaces()
 	s.stats.Sample(now.Mono)
 	s.meter.waits.Begin(now.Mono)
-	if s.engine() != s.subscribedTo {
-		s.subscribeToEngine()
+	if p := s.replica.Places(); p != s.layout.places {
+		s.layout.places = p
+		s.layout.changes++
+		s.shared.bell.Ring()
 	}
-	s.followUsers()
-	s.followSettings()
-	s.followSource()
-	s.followMemory()
-}
-
-// ProposeBatch proposes what the turn gathered, unless enough is in flight: then the
-// batch keeps growing. Batches need no timer and no minimum size, since they grow by
-// themselves with the time an entry takes.
-func (s *Server) ProposeBatch() {
-	for len(s.sealed) > 0 && s.replica.InFlight() < batchesInFlight {
-		b := s.sealed[0]
-		s.sealed[0] = nil
-		s.sealed = s.sealed[1:]
-		s.stats.Batches++
-		s.replica.Propose(b)
-	}
-	if s.replica.InFlight() >= batchesInFlight {
-		return
-	}
-	s.retryEnds()
-	s.importUsers()
-	s.catchUp()
-	s.followStart()
-	s.renew()
-	s.keepPromises()
-	if s.batch.Len() == 0 && !s.batch.renews && s.batch.keeps == 0 {
-		return
-	}
-	b := s.batch
-	s.batch = s.newBatch()
-	s.stats.Batches++
-	s.replica.Propose(b)
-}
-
-// isThrottling reports whether clients are not read for now: their writes would only pile
-// up in a batch that can't be proposed yet.
-func (s *Server) isThrottling() bool {
-	return !s.busy.on && (s.batch.Size() > s.batchMax/4*3 || len(s.sealed) > 0)
-}
-
-// closeBatch lets nothing more into the batch.
-func (s *Server) closeBatch() {
-	if s.batch.Len() > 0 {
-		s.sealed = append(s.sealed, s.batch)
-		s.batch = s.newBatch()
-	}
+	s.adoptState()
 }
 
 // ClientsWaiting reports whether a client waits for writes of others: it blocks, subscribes,
 // tracks or monitors.
 func (s *Server) ClientsWaiting() bool {
-	return len(s.blocked) > 0 || len(s.fed) > 0 || s.pubsub.Clients() > 0 || s.tracking.Clients() > 0 || len(s.monitors) > 0
+	return len(s.blocked.byID) > 0 || len(s.feeds.conns) > 0 || s.pushes.pubsub.Clients() > 0 || s.pushes.tracking.Clients() > 0 || len(s.monitors.conns) > 0
 }
 
-// ReadsReady tells that reads with a ticket up to this one may run.
-func (s *Server) ReadsReady(ticket uint64) {
-	s.readyTicket = max(s.readyTicket, ticket)
-	s.endReads(ticket, func(*Conn) {})
-	s.caughtUp(ticket, false)
-}
-
-// ReadsFailed tells that reads with a ticket up to this one will not become possible.
-func (s *Server) ReadsFailed(ticket uint64) {
-	s.endReads(ticket, func(c *Conn) { c.queue.failReads(ticket, errMasterDown) })
-	s.caughtUp(ticket, true)
-}
-
-// endReads has the queues go on in which reads wait for a ticket up to this one.
-func (s *Server) endReads(ticket uint64, mark func(c *Conn)) {
-	n := 0
-	for ; n < len(s.waiting) && s.waiting[n].ticket <= ticket; n++ {
-		if c := s.waiting[n].conn; !c.closed {
-			mark(c)
-			c.drain()
-			c.queueFlush()
-		}
-	}
-	left := copy(s.waiting, s.waiting[n:])
-	clear(s.waiting[left:])
-	s.waiting = s.waiting[:left]
-}
-
-// wait has the connection's queue go on when a ticket is ready. The reads of a pipeline have the
-// same one.
-func (s *Server) wait(ticket uint64, c *Conn) {
-	if n := len(s.waiting); n == 0 || s.waiting[n-1] != (readWaiter{ticket, c}) {
-		s.waiting = append(s.waiting, readWaiter{ticket, c})
-	}
-}
-
-// Flush ends the turn: connections go on as far as they can, every one with replies gets one
-// write, periodic work is done. wake is the Mono time of the next turn that the server needs by
-// itself.
+// Flush ends the turn: connections go on as far as they can, parts have their turns, and every connection with replies
+// gets one write. wake is the Mono time of the next turn that the server needs by itself.
 func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.now = now
-	s.followUsers()
-	s.followSettings()
-	s.followSource()
-	s.followMemory()
-	s.recycle()
+	s.adoptState()
+	s.writes.recycle()
 	s.clients.process()
-	s.tracking.Broadcast()
 	s.flushing.Run(now.Mono)
-	wake = s.periodic()
 	s.clients.flush()
 	s.meter.endWaits()
-
-	s.tellSubscriptions()
-	s.tellUsed()
-	wake = min(wake, s.flushing.Due())
-	if (s.imports.pending && !s.imports.proposed || s.isStartDue()) && s.replica.InFlight() < batchesInFlight {
-		wake = min(wake, max(now.Mono, s.retryAt))
-	}
-	if len(s.clients.flushQueue) > 0 && !s.isThrottling() ||
-		(s.batch.Len() > 0 || len(s.sealed) > 0 || s.mustRenew() || s.mustKeepPromises()) && s.replica.InFlight() < batchesInFlight {
+	if len(s.clients.flushQueue) > 0 && !s.isThrottling() {
 		return now.Mono
 	}
-	return wake
+	return max(now.Mono, min(s.flushing.Due(), s.writes.due()))
 }
 
-// periodic does what is due by time.
-func (s *Server) periodic() (wake time.Duration) {
-	wake = math.MaxInt64
-	wake = min(wake, s.endPatience(), s.feedAll(), s.followCommon())
-	if s.retryAt > s.now.Mono {
-		wake = min(wake, s.retryAt)
-	}
-	if s.now.Mono >= s.nextSweep {
-		s.followContainers() // also without clients: the leader evicts what those of other nodes add
-		st := s.replica.Status()
-		s.history.follow(s.now, &st, s.isFull, s.replica.Operator())
-
-		s.nextSweep = s.now.Mono + time.Second
-	}
-	wake = min(wake, s.takeSample())
-	return wake
+// seenState is what entries change in the engine, and parts have to hear of.
+type seenState struct {
+	engine          *engine.Engine
+	users, settings uint64 // the entries that have changed them last
+	isFeeding       bool
 }
 
-// recycle keeps some of the batches that are done for the next ones.
-func (s *Server) recycle() {
-	for i, b := range s.retired {
-		s.retired[i] = nil
-		if len(s.free) < freeBatches && !b.large {
-			b.reset()
-			s.free = append(s.free, b)
+// adoptState takes over what entries have changed. It runs after they were applied, and before commands are dispatched.
+func (s *Server) adoptState() {
+	e := s.engine()
+	settings, changed := e.Settings()
+	feed, _ := e.FeedState()
+	if was, is := s.seen, (seenState{e, e.UsersChanged(), changed, feed != ""}); is != was {
+		if s.seen = is; is.engine != was.engine {
+			s.subscribeToEngine()
 		}
+		if s.access.adopt(); is.settings != was.settings {
+			s.adoptSettings(settings)
+		}
+		s.feeds.bell.Ring()
 	}
-	s.retired = s.retired[:0]
+	if s.lim.maxMemory > 0 {
+		s.memory.check()
+	}
 }
 
 func hexID(r *rand.Rand) string {

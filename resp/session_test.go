@@ -271,7 +271,7 @@ func TestHold(t *testing.T) {
 		}
 		h.turn(conns...)
 	}
-	if n := h.srv.batch.Size(); n > h.srv.batchMax {
+	if n := h.srv.writes.batch.Size(); n > h.srv.writes.max {
 		t.Errorf("the waiting batch has %d bytes", n)
 	}
 	for i, c := range conns {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
@@ -36,8 +37,8 @@ type outputLimit struct {
 	softFor    time.Duration
 }
 
-// followConfig reads the settings, now and whenever CONFIG SET changes them.
-func (s *Server) followConfig() {
+// watchConfig reads the settings, now and whenever CONFIG SET changes them.
+func (s *Server) watchConfig() {
 	c := s.cfg
 	for _, name := range []string{
 		"maxclients", "timeout", "tcp-keepalive", "client-query-buffer-limit", "client-output-buffer-limit", "requirepass",
@@ -53,6 +54,18 @@ func (s *Server) followConfig() {
 		// Package config has checked every value.
 		panic("resp: configuration: " + err.Error())
 	}
+}
+
+// adoptSettings takes over the settings that all nodes share.
+func (s *Server) adoptSettings(values map[string]string) {
+	for _, p := range s.cfg.Shared() {
+		if v, ok := values[p.Name]; ok && v != p.Value {
+			if err := s.cfg.Set([]config.Pair{{Name: p.Name, Value: v}}); err != nil {
+				s.log.Warn("a setting of the cluster can't be used here", "name", p.Name, "value", v, "error", err)
+			}
+		}
+	}
+	s.pushes.deliver() // a lower tracking-table-max-keys evicts
 }
 
 func (s *Server) readConfig() error {
@@ -86,10 +99,8 @@ func (s *Server) readConfig() error {
 		samples:     int(c.Int("maxmemory-samples")),
 		clientBytes: int(c.Int("maxmemory-clients")),
 	}
-	if s.lim.maxMemory == 0 {
-		s.lim.maxMemory = dataWithin(s.container)
-	}
-	s.users.SetPassword(c.Str("requirepass"))
+	s.memory.configure()
+	s.access.users.SetPassword(c.Str("requirepass"))
 	s.clients.recount()
 	s.clients.bell.Ring()
 	s.scratch.Limits.BulkSizeMax = c.Int("proto-max-bulk-len")
@@ -99,14 +110,13 @@ func (s *Server) readConfig() error {
 	}
 	s.meter.configure()
 	s.subscribeToEngine()
-	s.followMemory()
-	s.tracking.SetKeysMax(int(c.Int("tracking-table-max-keys")))
+	s.pushes.tracking.SetKeysMax(int(c.Int("tracking-table-max-keys")))
 	return nil
 }
 
 // encodingLimits are the sizes by which OBJECT ENCODING names a value.
-func (s *Server) encodingLimits() value.Limits {
-	n := func(name string) int { return int(s.cfg.Int(name)) }
+func encodingLimits(cfg *config.Config) value.Limits {
+	n := func(name string) int { return int(cfg.Int(name)) }
 	return value.Limits{
 		ListMaxListpackSize:    n("list-max-listpack-size"),
 		HashMaxListpackEntries: n("hash-max-listpack-entries"), HashMaxListpackValue: n("hash-max-listpack-value"),

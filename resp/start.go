@@ -2,24 +2,39 @@ package resp
 
 import (
 	"strings"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // nodeStart brings what this node was started with into the cluster, as a CONFIG SET would: requirepass and the settings
 // that all nodes share, each if it differs from that of the node's last start. Else a restarted node would put back what
 // was changed in the meantime.
 type nodeStart struct {
+	*env
+	access  *access
+	layout  *layout
+	writes  *writes
+	loading *loading
+	bell    *turn.Bell
+
 	given, last []string           // the password's hash, and "name value" of each shared setting; last is empty if it is not known
 	save        func(given string) // keeps given for the next start; nil: there is nothing left to do
 	proposed    bool
 }
 
+func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes, loading *loading) {
+	*p = nodeStart{env: e, access: access, layout: layout, writes: writes, loading: loading}
+	p.bell = e.proposing.AddIdle(p.turn)
+}
+
 // SetStart is called before the state is loaded. last is what save was given at the last start of this node,
 // "" if there was none: then what the cluster has stays.
 func (s *Server) SetStart(last string, save func(given string)) {
-	s.start = nodeStart{given: []string{engine.HashPassword([]byte(s.cfg.Str("requirepass")))}, save: save}
+	s.start.given = []string{engine.HashPassword([]byte(s.cfg.Str("requirepass")))}
+	s.start.last, s.start.save, s.start.proposed = nil, save, false
+	s.start.wake()
 	for _, p := range s.cfg.Shared() {
 		s.start.given = append(s.start.given, p.Name+" "+p.Value)
 	}
@@ -28,40 +43,51 @@ func (s *Server) SetStart(last string, save func(given string)) {
 	}
 }
 
-// isStartDue reports whether the start's settings can be looked at: the users are those of now.
-func (s *Server) isStartDue() bool {
-	return s.start.save != nil && !s.start.proposed && !s.loading && s.upToDate.done
+func (p *nodeStart) wake() { p.bell.Ring() }
+
+// turn proposes what has changed, once the users are those of now.
+func (p *nodeStart) turn(time.Duration) turn.Wake {
+	if p.save != nil && !p.proposed && !p.loading.on && p.loading.upToDate {
+		p.propose()
+	}
+	return turn.Idle()
 }
 
-func (s *Server) followStart() {
-	if !s.isStartDue() || s.now.Mono < s.retryAt {
+// onDone is called for each operation that propose has added.
+func (p *nodeStart) onDone(failed bool) {
+	if p.proposed && !failed {
+		p.end()
+	}
+	p.proposed = false
+	p.wake()
+}
+
+func (p *nodeStart) propose() {
+	if !p.layout.isHome() { // the first shard's nodes bring theirs
+		p.end()
 		return
 	}
-	if !s.layout.isHome() { // the first shard's nodes bring theirs
-		s.endStart()
-		return
-	}
-	p, b := &s.start, &s.batch.enc
+	b := &p.writes.batch.enc
 	settings := p.changed()
-	known, _ := s.engine().Settings()
+	known, _ := p.engine().Settings()
 	for _, name := range engine.EngineSettings {
-		if _, set := known[name]; !set && s.cfg.Given(name) {
-			settings[name] = s.cfg.Str(name)
+		if _, set := known[name]; !set && p.cfg.Given(name) {
+			settings[name] = p.cfg.Str(name)
 		}
 	}
-	if len(settings) > 0 && s.sharesSettings() {
+	if len(settings) > 0 && p.sharesSettings() {
 		p.proposed = true
 		b.SetSettings(settings)
-		s.propose(op{start: true})
+		p.writes.own(p.onDone)
 	}
 	// As in Redis, aclfile has the last word.
-	if len(p.last) > 0 && p.last[0] != p.given[0] && s.aclPath() == "" && s.engine().User("default") != nil {
+	if len(p.last) > 0 && p.last[0] != p.given[0] && p.access.path() == "" && p.engine().User("default") != nil {
 		p.proposed = true
-		s.setPassword(b)
-		s.propose(op{start: true})
+		p.access.setPassword(b)
+		p.writes.own(p.onDone)
 	}
 	if !p.proposed {
-		s.endStart()
+		p.end()
 	}
 }
 
@@ -83,36 +109,9 @@ func (p *nodeStart) changed() map[string]string {
 	return settings
 }
 
-func (s *Server) endStart() {
-	if given := strings.Join(s.start.given, "\n"); given != strings.Join(s.start.last, "\n") {
-		s.start.save(given)
+func (p *nodeStart) end() {
+	if given := strings.Join(p.given, "\n"); given != strings.Join(p.last, "\n") {
+		p.save(given)
 	}
-	s.start = nodeStart{}
-}
-
-// setPassword gives the default user the password requirepass, or none.
-func (s *Server) setPassword(b *engine.BatchWriter) {
-	rules := [][]byte{[]byte("resetpass"), []byte("nopass")}
-	if password := s.cfg.Str("requirepass"); password != "" {
-		rules[1] = []byte(">" + password)
-	}
-	base, hashed, _ := s.users.SetuserRules("default", rules, false, s.knownRule) // these rules have no errors
-	b.SetUser("default", base, hashed)
-}
-
-// followSettings takes over the settings that all nodes share. It runs after entries were applied.
-func (s *Server) followSettings() {
-	values, changed := s.engine().Settings()
-	if changed == s.followedSettings {
-		return
-	}
-	s.followedSettings = changed
-	for _, p := range s.cfg.Shared() {
-		if v, ok := values[p.Name]; ok && v != p.Value {
-			if err := s.cfg.Set([]config.Pair{{Name: p.Name, Value: v}}); err != nil {
-				s.log.Warn("a setting of the cluster can't be used here", "name", p.Name, "value", v, "error", err)
-			}
-		}
-	}
-	s.deliverPushes() // a lower tracking-table-max-keys evicts
+	p.given, p.last, p.save = nil, nil, nil
 }

@@ -60,14 +60,14 @@ func TestPasswordOfStart(t *testing.T) {
 			}
 			h.srv.SetStart(last, func(given string) { saved = given })
 			h.srv.SetLoading(true)
-			h.srv.batch.enc.SetUser("default", nil, []string{"resetpass", "#" + hash("cluster")})
-			h.srv.propose(op{})
+			h.srv.writes.batch.enc.SetUser("default", nil, []string{"resetpass", "#" + hash("cluster")})
+			h.srv.writes.own(nil)
 			h.rest()
 			h.srv.SetLoading(false)
 			h.rest()
 			h.turn()
 			for _, password := range []string{"old", "new", "cluster"} {
-				if got, want := h.srv.users.CanLogin("default", []byte(password)), test.works == "" || password == test.works; got != want {
+				if got, want := h.srv.access.users.CanLogin("default", []byte(password)), test.works == "" || password == test.works; got != want {
 					t.Errorf("login with %q: %v, want %v", password, got, want)
 				}
 			}
@@ -81,7 +81,7 @@ func TestPasswordOfStart(t *testing.T) {
 // While nothing can be proposed, the password of a start waits without asking for turns.
 func TestPasswordOfStartWaitsItsTurn(t *testing.T) {
 	h := newHarness(t, "--requirepass", "new")
-	h.srv.upToDate.done = true
+	h.srv.loading.upToDate = true
 	h.srv.SetStart("old", func(string) {})
 	h.rep.queue = make([]*Batch, batchesInFlight)
 	h.srv.Begin(h.now)

@@ -77,7 +77,7 @@ type command struct {
 	run    handler    // kindSession
 	secret func(args [][]byte, i int) bool
 	answer answerFunc
-	common bool          // it changes what all shards have in common (common.go)
+	common bool          // it changes what all shards share (shared.go)
 	data   bool          // it runs where the selected database is
 	once   bool          // it is ONCE
 	whole  *wholeCommand // nil: it speaks for no whole database

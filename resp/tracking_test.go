@@ -245,7 +245,7 @@ func TestTrackingTableIsBounded(t *testing.T) {
 	pushed := 0
 	for i := range 50 {
 		pushed += strings.Count(c.do("GET", fmt.Sprint(i)), "invalidate")
-		if n := h.srv.tracking.Keys(); n > 10 {
+		if n := h.srv.pushes.tracking.Keys(); n > 10 {
 			t.Fatalf("%d keys are tracked", n)
 		}
 	}
@@ -273,14 +273,14 @@ func TestTrackingForgetsWhoHasGone(t *testing.T) {
 		c.do("GET", "hot")
 		c.Closed()
 	}
-	if n := h.srv.tracking.Items(); n > 20 {
+	if n := h.srv.pushes.tracking.Items(); n > 20 {
 		t.Errorf("%d clients of one key are remembered, one is there", n)
 	}
-	if h.srv.tracking.Clients() != 1 {
-		t.Errorf("%d clients", h.srv.tracking.Clients())
+	if h.srv.pushes.tracking.Clients() != 1 {
+		t.Errorf("%d clients", h.srv.pushes.tracking.Clients())
 	}
 	stays.do("CLIENT", "TRACKING", "OFF")
-	if tr := h.srv.tracking; tr.Keys()+tr.Items()+tr.Clients() != 0 {
+	if tr := h.srv.pushes.tracking; tr.Keys()+tr.Items()+tr.Clients() != 0 {
 		t.Errorf("%d keys, %d items, %d clients are left", tr.Keys(), tr.Items(), tr.Clients())
 	}
 }

@@ -145,7 +145,7 @@ func (c *Client) Unsubscribe(k Kind, name string) {
 	t.clients = t.clients[:last]
 	delete(c.indexes[k], name)
 	c.bytes -= len(name) + subscriptionBytes
-	c.hub.changed = append(c.hub.changed, change{k, name})
+	c.hub.note(change{k, name})
 	if last == 0 {
 		c.hub.remove(k, t)
 	}

@@ -29,15 +29,15 @@ var inResp = []Mistake{
 		{"resp", "Conn.replyTo", `if c.queue.empty() {`, `if true {`},
 	}},
 	{"pop-answer-lost", false, "is well, and does not answer", []change{
-		{"resp", "foreign.Unblock", `return f.srv.unblock(id)`, `return engine.Discard`},
+		{"resp", "foreign.Unblock", `return f.srv.blocked.unblock(id)`, `return engine.Discard`},
 	}},
 	{"watch-at-proposal", true, "is not linearizable", []change{
-		{"resp", "Conn.encodeExec", `queued := c.srv.queued[:0]`, `if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.queued[:0]`},
+		{"resp", "Conn.encodeExec", `queued := c.srv.writes.queued[:0]`, `if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.writes.queued[:0]`},
 	}},
 
 	// The weaker modes
 	{"everysec-locks", false, "ms left|has token", []change{
 		{"resp", "Conn.encode", `if concernsLock {`, `if concernsLock && false {`},
-		{"resp", "Server.onPromise", `if c != nil && !c.closed {`, `if false {`},
+		{"resp", "promises.onPromise", `if c != nil && !c.closed {`, `if false {`},
 	}},
 }

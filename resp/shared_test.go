@@ -60,7 +60,7 @@ func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
-		h.srv.layout.shards, h.rep.places.Own, h.rep.places.Shards = shards, uint32(i+1), true
+		h.srv.layout.shards, h.rep.places = shards, &Places{Own: uint32(i + 1), Shards: true}
 		for db := range h.rep.places.Of {
 			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
 		}
@@ -84,7 +84,7 @@ func (l *linked) settle(d time.Duration) {
 }
 
 // A change on the first shard is replied to when the others have it. A user who was removed gets in nowhere.
-func TestCommonChanges(t *testing.T) {
+func TestSharedChanges(t *testing.T) {
 	l := newSharded(t, 3)
 	first, other := l.nodes[0].dial(), l.nodes[2].dial()
 	other.expect("-"+string(errLoading)+"\r\n", "GET", "x") // it has no users yet
@@ -127,7 +127,7 @@ func shaOf(t *testing.T, script string) string {
 }
 
 // The reply names the shards that can't be reached. They get the change later.
-func TestCommonChangeIsLate(t *testing.T) {
+func TestSharedChangeIsLate(t *testing.T) {
 	l := newSharded(t, 3)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
@@ -148,7 +148,7 @@ func TestCommonChangeIsLate(t *testing.T) {
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
 
-// changesCommon is how sessions tell which commands go to the first shard.
+// changesShared is how sessions tell which commands go to the first shard.
 func TestChangesCommon(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
@@ -166,7 +166,7 @@ func TestChangesCommon(t *testing.T) {
 		if problem != "" {
 			t.Fatal(line, problem)
 		}
-		if got := s.layout.changesCommon(cmd, args); got != want {
+		if got := s.layout.changesShared(cmd, args); got != want {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
@@ -178,7 +178,7 @@ func TestChangesCommon(t *testing.T) {
 }
 
 // A node whose engine is in the middle of an entry still hears of a newer version.
-func TestCommonDuringLongScript(t *testing.T) {
+func TestSharedDuringLongScript(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
@@ -195,7 +195,7 @@ func TestCommonDuringLongScript(t *testing.T) {
 
 // Messages get lost, and nodes can't be reached for a while. What is replied to with OK is there at all nodes, and in the end all have the
 // same.
-func TestCommonWithLostMessages(t *testing.T) {
+func TestSharedWithLostMessages(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
 	l := newSharded(t, 4)
@@ -248,7 +248,7 @@ func TestCommonWithLostMessages(t *testing.T) {
 	}
 	l.settle(time.Second)
 	for j, h := range l.nodes {
-		if got, want := fmt.Sprint(h.srv.users.Describe()), fmt.Sprint(l.nodes[0].srv.users.Describe()); got != want {
+		if got, want := fmt.Sprint(h.srv.access.users.Describe()), fmt.Sprint(l.nodes[0].srv.access.users.Describe()); got != want {
 			t.Errorf("seed %d: shard %d has\n%s, not\n%s", seed, j+1, got, want)
 		}
 	}

@@ -1,0 +1,115 @@
+package resp
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// copying is an RDB file on its way from the goroutine that writes it to the connection.
+type copying struct {
+	wait func(*sync.Cond)
+
+	mu      sync.Mutex
+	changed *sync.Cond
+	piece   []byte // nil: none is there
+	ended   bool
+	gone    bool // the connection has ended before
+
+	taking bool // the loop's: a piece is waited for
+}
+
+var errGone = errors.New("the client is gone")
+
+// Write implements io.Writer.
+func (w *copying) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.piece != nil && !w.gone {
+		w.wait(w.changed)
+	}
+	if w.gone {
+		return 0, errGone
+	}
+	w.piece = slices.Clone(p)
+	w.changed.Broadcast()
+	return len(p), nil
+}
+
+// next waits for the next piece; nil: that was all.
+func (w *copying) next() []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.piece == nil && !w.ended && !w.gone {
+		w.wait(w.changed)
+	}
+	piece := w.piece
+	w.piece = nil
+	w.changed.Broadcast()
+	return piece
+}
+
+// end says that nothing more is written, or taken.
+func (w *copying) end(gone bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.ended, w.gone = true, w.gone || gone
+	w.changed.Broadcast()
+}
+
+// sendCopy sends a state as an RDB file.
+func (c *Conn) sendCopy(state *engine.Snapshot) {
+	w, byMark, mark := &copying{wait: c.srv.waitFor}, c.feeding.byMark, hexID(c.srv.rand)
+	w.changed = sync.NewCond(&w.mu)
+	c.feeding.file = w
+	write := func(w io.Writer) (int64, error) { return state.WriteRDBForFeed(w, c.feeding.valkey) }
+	if only := c.feeding.only; only != nil {
+		only.Selected = state.FeedDB()
+		state.Keep(only.DB)
+		write = func(w io.Writer) (int64, error) { return state.WriteRDBOf(only.DB, w) }
+	}
+	c.srv.background(func() {
+		defer w.end(false)
+		head := "$EOF:" + mark + "\r\n"
+		if !byMark {
+			size, _ := write(io.Discard) // which takes everything
+			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
+		}
+		_, err := w.Write([]byte(head))
+		if err == nil {
+			_, err = write(w)
+		}
+		if err == nil && byMark {
+			_, _ = w.Write([]byte(mark)) // the only error is errGone
+		}
+	}, state.Release)
+}
+
+func (c *Conn) takePiece(w *copying) {
+	var piece []byte
+	began := c.srv.now.Mono
+	w.taking = true
+	c.srv.background(func() { piece = w.next() }, func() {
+		switch w.taking = false; {
+		case c.closed:
+			return
+		case piece != nil:
+			c.out.Raw(piece)
+			c.srv.stats.ReplicaBytes += uint64(len(piece))
+			if c.feeding.only != nil {
+				c.feeding.nextAt = c.srv.now.Mono + c.srv.PauseAfter(c.srv.now.Mono-began)
+			}
+		default:
+			c.feeding.state, c.feeding.file = feedingLive, nil
+			if c.feeding.byMark {
+				c.feeding.state = feedingLoads
+			}
+			c.closeAfterReply = c.feeding.rdbOnly
+		}
+		c.queueFlush()
+	})
+}

@@ -1,0 +1,101 @@
+package resp
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// backgroundReads are the reads that run in the background, and those that wait for that. There
+// are never more at a time than leave the loop a processor. One that waits has no view of the
+// state yet: it reads what is true when it begins (S2 asks for no more).
+type backgroundReads struct {
+	*env
+	busy *busy
+
+	running int
+	waiting []backgroundRead
+}
+
+type backgroundRead struct {
+	conn  *Conn
+	reads *exec
+}
+
+// budget is how much work a read may be on the loop; 0: any, as it can't run elsewhere.
+func (b *backgroundReads) budget(cmd *command) int {
+	if b.background == nil || !cmd.row.CanRunInBackground() {
+		return 0
+	}
+	return engine.ShortRead
+}
+
+// readInBackground runs reads, which are at the front of the queue, on another goroutine. Nothing
+// behind them is parsed until they are replied to.
+func (c *Conn) readInBackground(reads *exec) {
+	c.queue.runsInBackground()
+	s := c.srv
+	s.backgroundReads.waiting = append(s.backgroundReads.waiting, backgroundRead{c, reads})
+	s.backgroundReads.start()
+}
+
+// start starts as many of the waiting reads as may run now.
+func (b *backgroundReads) start() {
+	for !b.busy.on && len(b.waiting) > 0 && b.running < max(1, runtime.NumCPU()/2) {
+		next := b.waiting[0]
+		b.waiting[0] = backgroundRead{}
+		b.waiting = b.waiting[1:]
+		if !next.conn.closed {
+			next.start()
+		}
+	}
+}
+
+// start runs the reads on the state of now.
+func (b backgroundRead) start() {
+	c, reads, s := b.conn, b.reads, b.conn.srv
+	if s.engine().Misplaced(reads.reads) == engine.ErrElsewhere && c.face != Far {
+		c.frontIsMisplaced(c.out.Mark())
+		return
+	}
+	s.backgroundReads.running++
+	cmd, args := c.queue.front().cmd, [][]byte(nil)
+	if reads.single {
+		args = reads.steps[0].args
+	}
+	reads.note(c)
+	dbs := make([]int, len(reads.steps))
+	for i := range reads.steps {
+		dbs[i] = reads.steps[i].db
+	}
+	state, nowMs := s.engine().ReadView(dbs...), s.now.UnixMs
+	state.ReadAs(c.user)
+	out := wire.NewWriter(s.scratch.Apart(), c.out.Proto())
+	began := time.Duration(0)
+	if s.clock != nil {
+		began = s.clock()
+	}
+	s.background(func() {
+		if !reads.single {
+			out.Array(len(reads.steps))
+		}
+		for i := range reads.steps {
+			st := &reads.steps[i]
+			state.View(st.db, st.cmd.row, st.args, nowMs, &out)
+		}
+	}, func() {
+		state.Release()
+		s.backgroundReads.running--
+		if s.clock != nil {
+			s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
+		}
+		if s.meter.isLargeReply(out.Len()) {
+			s.meter.logCall(stats.LargeReplies, cmd, int64(out.Len()), args, c)
+		}
+		c.finish(func(engine.Reply) { c.out.Take(&out) })
+		s.backgroundReads.start()
+	})
+}

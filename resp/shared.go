@@ -1,0 +1,264 @@
+package resp
+
+import (
+	"encoding/binary"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// All shards have the same users, settings, functions and loaded scripts (engine/shared.go). The commands that change them run on the first
+// shard, whatever node got them. Each node tells all others which version its shard has, as far as it has applied the log. The leaders
+// of the other shards ask for a newer one, and a change is replied to when all have it: so a user who was removed has no access
+// anywhere. A shard that has just begun takes no clients before it has what all share.
+//
+// The messages begin with what they are, and a node's number:
+//
+//	says  = shard version   to all nodes
+//	wants = version         to a node of the first shard: what the leader's shard has
+//	has   = version flushed data    the reply, if there is a newer one
+const (
+	sharedSays = iota
+	sharedWants
+	sharedHas
+)
+
+// commonCommands change what all shards share. CONFIG SET may. REPLICAOF changes all databases, which are on the first shard then.
+var commonCommands = []string{
+	"acl|deluser", "acl|load", "acl|setuser", "config|set", "function|delete", "function|flush", "function|load", "function|restore", "replicaof", "script|flush",
+	"script|load", "slaveof",
+}
+
+const errNotHome engine.Error = "ERR the users are those of the first shard: ACL LOAD works at its nodes"
+
+// sharedAgain is after how long the leader of another shard asks again.
+const sharedAgain = 200 * time.Millisecond
+
+// shared is the work at what all shards share.
+type shared struct {
+	*env
+	layout *layout
+	writes *writes
+	busy   *busy
+	bell   *turn.Bell
+
+	told    uint64                // the version that the other nodes know of
+	said    map[uint64]sharedNode // what they have said, by their numbers
+	asked   uint64                // the version that this node has asked for
+	silent  uint64                // the node that could not be asked last time; 0: it could
+	askAt   time.Duration         // when to ask again
+	changes []*sharedChange       // that wait for other shards
+}
+
+func (h *shared) init(e *env, layout *layout, writes *writes, busy *busy) {
+	*h = shared{env: e, layout: layout, writes: writes, busy: busy, said: map[uint64]sharedNode{}}
+	h.bell = e.flushing.Add(h.turn)
+	e.peers.onMessage(castShared, h.onMessage)
+	e.peers.onReached(func() { h.told = 0 })
+	e.peers.onLost(func(node uint64) { delete(h.said, node) })
+}
+
+type sharedNode struct {
+	shard   uint32
+	version uint64
+}
+
+// sharedChange is a command on the first shard that is replied to when all shards have its change.
+type sharedChange struct {
+	conn    *Conn
+	reply   wire.Writer
+	finish  func(reply func(r engine.Reply))
+	ofNodes bool          // all nodes must have it, as they look at the users and settings without asking their leader
+	version uint64        // once it is applied
+	until   time.Duration // when to reply without the others
+}
+
+// changesShared reports whether a command has to run on the first shard, as it changes what all share.
+func (l *layout) changesShared(cmd *command, args [][]byte) bool {
+	if !cmd.common || cmd.name == "acl|load" { // which reads a file of this node
+		return false
+	}
+	if cmd.name != "config|set" {
+		return true
+	}
+	own, shared, ok := splitSettings(l.cfg, args)
+	return ok && shared && !own
+}
+
+// spreads reports whether a change has to be brought to other shards before it is replied to.
+func (l *layout) spreads(cmd *command) bool {
+	return cmd.common && l.shards != nil && l.isHome() && len(l.shards.All()) > 1
+}
+
+// changeShared proposes a change, and replies when all shards have it.
+//
+// REQUIRES: c.queue is empty.
+func (c *Conn) changeShared(add func(b *engine.BatchWriter)) {
+	s := c.srv
+	ofNodes := strings.HasPrefix(c.last.name, "acl|") || c.last.name == "config|set"
+	change := &sharedChange{conn: c, reply: wire.NewWriter(s.scratch.Apart(), c.out.Proto()), finish: c.await(), ofNodes: ofNodes}
+	add(&s.writes.batch.enc)
+	s.writes.own(func(failed bool) { s.shared.onChange(change, failed) })
+	s.writes.batch.holdReply(&change.reply)
+}
+
+// onChange is called when a change is applied or has failed.
+func (h *shared) onChange(change *sharedChange, failed bool) {
+	switch {
+	case failed:
+		change.finish(func(r engine.Reply) { r.Err(errUncertain) })
+	case change.reply.Pending()[0] == '-':
+		change.end(nil)
+	default:
+		change.version, change.until = h.engine().CommonVersion(true), h.now.Mono+time.Duration(h.cfg.Int("failover-hold"))*time.Millisecond
+		h.changes = append(h.changes, change)
+		h.bell.Ring()
+	}
+}
+
+// end replies to the client. without are the shards that do not have the change.
+func (change *sharedChange) end(without []string) {
+	change.finish(func(r engine.Reply) {
+		if len(without) == 0 {
+			change.conn.out.Take(&change.reply)
+			return
+		}
+		r.Err(engine.Error("UNCERTAIN the change is made, but not all nodes of shard " + strings.Join(without, " and ") + " have it yet: they get it as soon as they can"))
+	})
+}
+
+// without returns the shards that do not have a change, as far as their nodes can be reached.
+func (h *shared) without(change *sharedChange) (list []string) {
+	own := h.replica.Status().Number
+	for _, shard := range h.layout.shards.All() {
+		has, lacks := shard.Number == homeShard, false
+		for _, m := range shard.Members {
+			if m.Number == own {
+				continue
+			}
+			if h.said[m.Number].version >= change.version {
+				has = true
+			} else if m.Serves && change.ofNodes {
+				lacks = true
+			}
+		}
+		if !has || lacks {
+			list = append(list, strconv.Itoa(int(shard.Number)))
+		}
+	}
+	return list
+}
+
+// endChanges replies to the changes that all shards have. wake is when it wants to be called again.
+func (h *shared) endChanges() (wake time.Duration) {
+	wake = turn.Never
+	waiting := h.changes
+	h.changes = nil
+	for _, change := range waiting {
+		without := h.without(change)
+		if len(without) > 0 && h.now.Mono < change.until {
+			wake = min(wake, change.until)
+			h.changes = append(h.changes, change)
+			continue
+		}
+		change.end(without)
+	}
+	return wake
+}
+
+// turn tells the other nodes which version this shard has, and has it take over a newer one.
+func (h *shared) turn(now time.Duration) turn.Wake {
+	switch {
+	case !h.layout.places.Shards && len(h.changes) == 0:
+		return turn.Idle()
+	case h.busy.on: // the engine is in the middle of an entry
+		return turn.Each(turn.Never)
+	}
+	version := h.engine().CommonVersion(h.layout.isHome())
+	if version != h.told {
+		if h.told = version; len(h.layout.allShards()) > 1 {
+			h.peers.cast(h.message(sharedSays, uint64(h.layout.ownShard()), version))
+		}
+	}
+	if !h.layout.isHome() {
+		return turn.Each(h.askForNewer(now, version))
+	}
+	wake := h.endChanges()
+	// Other shards wait for what the first entry draws, and no client may have written yet.
+	if _, leads := h.replica.Leader(); leads && version == 0 {
+		if now >= h.askAt {
+			h.askAt = now + sharedAgain
+			h.writes.whenDone(nil)
+		}
+		wake = min(wake, h.askAt)
+	}
+	return turn.Each(wake)
+}
+
+// askForNewer has the leader ask a node of the first shard that has a newer version. It returns when to ask again.
+func (h *shared) askForNewer(now time.Duration, version uint64) (wake time.Duration) {
+	from, newest := uint64(0), version
+	for number, said := range h.said {
+		isBetter := from != 0 && number != h.silent && (number < from || from == h.silent)
+		if said.shard == homeShard && (said.version > newest || said.version == newest && isBetter) {
+			from, newest = number, said.version
+		}
+	}
+	if _, leads := h.replica.Leader(); !leads || from == 0 {
+		return turn.Never
+	}
+	if newest != h.asked || now >= h.askAt {
+		h.asked, h.askAt = newest, now+sharedAgain
+		if h.silent = 0; !h.peers.sendTo(from, h.message(sharedWants, version)) {
+			h.silent = from
+		}
+	}
+	return h.askAt
+}
+
+func (h *shared) message(kind byte, numbers ...uint64) []byte {
+	b := binary.AppendUvarint([]byte{castVersion, castShared, kind}, h.replica.Status().Number)
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+// onMessage takes a message of another node.
+func (h *shared) onMessage(data []byte) error {
+	if len(data) == 0 || h.layout.shards == nil {
+		return errNotWhole
+	}
+	kind, data, bad := data[0], data[1:], false
+	number := func() uint64 {
+		n, size := binary.Uvarint(data)
+		if bad = bad || size <= 0; bad {
+			return 0
+		}
+		data = data[size:]
+		return n
+	}
+	from, first := number(), number()
+	_, leads := h.replica.Leader()
+	switch {
+	case kind == sharedSays:
+		h.said[from] = sharedNode{uint32(first), number()}
+	case h.busy.on: // the engine is in the middle of an entry. The other node asks again
+	case kind == sharedWants && h.layout.isHome() && first < h.engine().CommonVersion(true):
+		c := h.engine().Common()
+		h.peers.sendTo(from, append(h.message(sharedHas, c.Version, c.Flushed), c.Data...))
+	case kind == sharedHas && !h.layout.isHome() && leads:
+		if c := (engine.Common{Version: first, Flushed: number(), Data: data}); !bad && c.Version > h.engine().CommonVersion(false) {
+			h.writes.batch.enc.TakeCommon(c)
+			h.writes.own(nil)
+		}
+	}
+	if bad {
+		return errNotWhole
+	}
+	return nil
+}

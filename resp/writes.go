@@ -1,0 +1,172 @@
+package resp
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+const (
+	batchesInFlight = 2
+	batchMaxDefault = 1 << 20 // see Options.BatchMax
+	freeBatches     = 4
+)
+
+// writes gathers operations into batches, and proposes these.
+type writes struct {
+	*env
+	srv *Server // for its batches, which reply to clients
+
+	max     int      // Options.BatchMax
+	sealed  []*Batch // to be proposed before batch
+	batch   *Batch   // being gathered
+	free    []*Batch
+	retired []*Batch        // applied or failed this turn; free after it
+	queued  []engine.Queued // scratch: the transaction being encoded
+
+	retryAt time.Duration // until then, the server proposes nothing again on its own
+}
+
+func (w *writes) init(s *Server, batchMax int) {
+	*w = writes{env: &s.env, srv: s, max: cmp.Or(batchMax, batchMaxDefault)}
+	w.batch = w.newBatch()
+}
+
+// ProposeBatch proposes what the turn gathered, unless enough is in flight: then the
+// batch keeps growing. Batches need no timer and no minimum size, since they grow by
+// themselves with the time an entry takes.
+func (s *Server) ProposeBatch() {
+	w := &s.writes
+	for len(w.sealed) > 0 && w.hasRoom() {
+		b := w.sealed[0]
+		w.sealed[0] = nil
+		w.sealed = w.sealed[1:]
+		w.propose(b)
+	}
+	if !w.hasRoom() {
+		return
+	}
+	if w.mayRetry() {
+		s.proposing.Run(s.now.Mono)
+	}
+	if b := w.batch; !b.isEmpty() {
+		w.batch = w.newBatch()
+		w.propose(b)
+	}
+}
+
+func (w *writes) propose(b *Batch) {
+	w.stats.Batches++
+	w.replica.Propose(b)
+}
+
+func (w *writes) hasRoom() bool { return w.replica.InFlight() < batchesInFlight }
+
+// due returns when ProposeBatch has to be called at the latest. Room for a batch comes with a turn anyway.
+func (w *writes) due() time.Duration {
+	switch {
+	case (len(w.sealed) > 0 || !w.batch.isEmpty()) && w.hasRoom():
+		return w.now.Mono
+	case !w.mayRetry():
+		return w.retryAt
+	case w.proposing.Due() != turn.Never && w.hasRoom():
+		return w.proposing.Due()
+	}
+	return turn.Never
+}
+
+// isThrottling reports whether clients are not read for now: their writes would only pile
+// up in a batch that can't be proposed yet.
+func (s *Server) isThrottling() bool {
+	w := &s.writes
+	return !s.busy.on && (w.batch.Size() > w.max/4*3 || len(w.sealed) > 0)
+}
+
+// own notes that the operation just encoded is the server's own. done is as for whenDone.
+func (w *writes) own(done func(failed bool)) {
+	w.batch.own(nil, internalCommand, -1)
+	w.whenDone(done)
+}
+
+// whenDone has the batch proposed even without operations, and done called when it is applied or has failed. done may
+// be nil.
+func (w *writes) whenDone(done func(failed bool)) { w.batch.whenDone = append(w.batch.whenDone, done) }
+
+// retire ends a batch whose clients have their replies.
+func (w *writes) retire(b *Batch, failed bool) {
+	for _, done := range b.whenDone {
+		if failed {
+			w.pauseRetries()
+		}
+		if done != nil {
+			done(failed)
+		}
+	}
+	b.whenDone = nil
+	w.retired = append(w.retired, b)
+}
+
+func (w *writes) pauseRetries()  { w.retryAt = w.now.Mono + retryPause }
+func (w *writes) mayRetry() bool { return w.now.Mono >= w.retryAt }
+
+// refuseAll fails what is not proposed yet.
+func (w *writes) refuseAll(e engine.Error) {
+	w.closeBatch()
+	refused := w.sealed
+	w.sealed = nil
+	for _, b := range refused {
+		b.Failed(Refusal(e))
+	}
+}
+
+// retryPause is the pause after one of the server's own operations has failed.
+const retryPause = time.Second
+
+// internalCommand is the command of operations that the server proposes on its own.
+var internalCommand = &command{name: "client|unblock", row: &engine.Command{Name: "unblock"}, stats: stats.Command{Cheap: true}}
+
+func (w *writes) newBatch() *Batch {
+	if n := len(w.free); n > 0 {
+		b := w.free[n-1]
+		w.free[n-1] = nil
+		w.free = w.free[:n-1]
+		return b
+	}
+	return &Batch{srv: w.srv}
+}
+
+// batchFor returns the batch for an operation of so many bytes.
+func (w *writes) batchFor(size int) *Batch {
+	if size > w.max {
+		b := w.newBatch()
+		b.large = true
+		return b
+	}
+	if w.batch.Size()+size > w.max {
+		w.closeBatch()
+	}
+	return w.batch
+}
+
+// closeBatch lets nothing more into the batch.
+func (w *writes) closeBatch() {
+	if w.batch.Len() > 0 {
+		w.sealed = append(w.sealed, w.batch)
+		w.batch = w.newBatch()
+	}
+}
+
+// recycle keeps some of the batches that are done for the next ones.
+func (w *writes) recycle() {
+	for i, b := range w.retired {
+		w.retired[i] = nil
+		if len(w.free) < freeBatches && !b.large {
+			b.reset()
+			w.free = append(w.free, b)
+		}
+	}
+	w.retired = w.retired[:0]
+}
