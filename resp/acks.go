@@ -53,7 +53,7 @@ const (
 	errTimeoutNegative engine.Error = "ERR timeout is negative"
 )
 
-var _ = sessionCommand("wait", 3, engine.CatConnection, cmdWait).ofDatabase()
+var _ = sessionCommand("wait", 3, engine.CatConnection, cmdWait).forWholeDB(engine.JoinMin)
 
 // cmdWait replies with the number of other nodes that hold the client's writes.
 func cmdWait(c *Conn, args [][]byte, r engine.Reply) {
@@ -65,7 +65,7 @@ func cmdWait(c *Conn, args [][]byte, r engine.Reply) {
 	waitForAcks(c, &acksWanted{replicas: replicas}, args[2], r)
 }
 
-var _ = sessionCommand("waitaof", 4, engine.NoScript|engine.CatConnection, cmdWaitaof).ofDatabase()
+var _ = sessionCommand("waitaof", 4, engine.NoScript|engine.CatConnection, cmdWaitaof).forWholeDB(engine.JoinMin)
 
 // cmdWaitaof replies with the number of disks that hold the client's writes: this node's, and
 // those of others.

@@ -234,14 +234,15 @@ func (b *Batch) Failed(err error) {
 
 // write adds a write of a connection to the batch being gathered, or to one of its own.
 func (c *Conn) write(cmd *command, args [][]byte) {
+	size, held := c.in.CommandSize(), 0
+	c.calls(cmd, size, args)
 	if len(c.srv.monitors.conns) > 0 {
 		c.srv.monitors.show(c, cmd, c.db, args)
 	}
-	if db := c.db; c.srv.layout.spreads(cmd) {
+	if db := c.db; cmd.shared && c.srv.layout.spreads(cmd) {
 		c.changeShared(func(b *engine.BatchWriter) { b.Command(db, args) })
 		return
 	}
-	size, held := c.in.CommandSize(), 0
 	b := c.encode(cmd, c.db, args, size)
 	if b.large {
 		held = size

@@ -14,9 +14,6 @@ const (
 	errBusyFunction engine.Error = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE."
 )
 
-// whileBusy are the engine's commands that sessions run, since they are for a running script.
-var whileBusy = map[string]handler{"script|kill": cmdScriptKill, "function|kill": cmdScriptKill}
-
 // cmdFunctionStats is FUNCTION STATS, a read, at a time when other reads wait for a script.
 func cmdFunctionStats(c *Conn, _ [][]byte, r engine.Reply) {
 	running := time.Duration(0)
@@ -162,7 +159,7 @@ func (b *Batch) replying() *Conn {
 
 // stops reports whether a command has to wait: for the end of a pause, or for the engine.
 func (s *Server) stops(c *Conn, cmd *command, args [][]byte) bool {
-	return s.pause.stops(c, cmd, args) || s.busy.on && !s.busy.late && c.needsKeys(cmd)
+	return s.pause.on && s.pause.stops(c, cmd, args) || s.busy.on && !s.busy.late && c.needsKeys(cmd)
 }
 
 // needsKeys reports whether a command reads or changes keys now.

@@ -9,6 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/acl"
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 const (
@@ -49,8 +50,10 @@ func changeUsers(c *Conn, r engine.Reply, add func(b *engine.BatchWriter)) {
 	c.queue.push(request{kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: c.last, batch: b, barrier: true})
 }
 
-var _ = sessionCommand("acl|help", 2, anytime, cmdHelp)
-var _ = sessionCommand("acl|setuser", -3, admin, cmdACLSetuser).hiding(func(_ [][]byte, i int) bool { return i >= 2 })
+var _ = sessionCommand("acl|help", 2, anytime, cmdHelp).atSentinel(forUsers)
+var _ = sessionCommand("acl|setuser", -3, admin, cmdACLSetuser).
+	changingAllNodes(nil).
+	hiding(func(_ [][]byte, i int) bool { return i >= 2 })
 
 func cmdACLSetuser(c *Conn, args [][]byte, r engine.Reply) {
 	s, name := c.srv, string(args[2])
@@ -66,7 +69,7 @@ func cmdACLSetuser(c *Conn, args [][]byte, r engine.Reply) {
 	changeUsers(c, r, func(b *engine.BatchWriter) { b.SetUser(name, base, rules) })
 }
 
-var _ = sessionCommand("acl|deluser", -3, admin, cmdACLDeluser)
+var _ = sessionCommand("acl|deluser", -3, admin, cmdACLDeluser).changingAllNodes(nil)
 
 func cmdACLDeluser(c *Conn, args [][]byte, r engine.Reply) {
 	var names []string
@@ -327,7 +330,8 @@ func replyDenial(r engine.Reply, d *acl.Denial, nowMs int64) {
 	number("timestamp-last-updated", d.UpdatedMs)
 }
 
-var _ = sessionCommand("acl|load", 2, admin, cmdACLLoad)
+var _ = sessionCommand("acl|load", 2, admin, cmdACLLoad).
+	changingAllNodes(func(*config.Config, [][]byte) bool { return true }) // it reads a file of this node
 
 // cmdACLLoad replaces the users of the whole cluster by those in this node's
 // file.

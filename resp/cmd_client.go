@@ -32,7 +32,8 @@ func cmdClientGetname(c *Conn, _ [][]byte, r engine.Reply) {
 	r.BulkString(c.name)
 }
 
-var _ = sessionCommand("client|setname", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetname)
+var _ = sessionCommand("client|setname", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetname).
+	atSentinel(forAll)
 
 func cmdClientSetname(c *Conn, args [][]byte, r engine.Reply) {
 	if !validName(args[2]) {
@@ -43,7 +44,8 @@ func cmdClientSetname(c *Conn, args [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("client|setinfo", 4, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetinfo)
+var _ = sessionCommand("client|setinfo", 4, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetinfo).
+	atSentinel(forAll)
 
 func cmdClientSetinfo(c *Conn, args [][]byte, r engine.Reply) {
 	var field *string

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // Clients of Redis Cluster see database 0 only. Until that is cut, it lies whole on one shard, which so has all slots, and a command may have keys of
@@ -85,22 +83,8 @@ func clusterReadwrite(c *Conn, _ [][]byte, r engine.Reply) {
 // notHere returns why a client of the cluster has to take a command elsewhere, or may not have it at all; "": it runs here. It never
 // has begun to run then, so that the client may send it again.
 func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
-	switch cmd.name {
-	case "select":
-		if db, ok := value.ParseInt(args[1]); ok && db != 0 {
-			return "ERR SELECT is not allowed in cluster mode"
-		}
-	case "copy":
-		for i := 3; i+1 < len(args); i++ {
-			if db, ok := value.ParseInt(args[i+1]); ok && db != 0 && engine.EqualFold(args[i], "db") {
-				return "ERR Copying to another database is not allowed in cluster mode"
-			}
-		}
-	case "swapdb", "move":
-		return engine.Error("ERR " + strings.ToUpper(cmd.name) + " is not allowed in cluster mode")
-	}
-	if len(cmd.row.Keys) == 0 {
-		return ""
+	if refused := cmd.row.RefusedInCluster(args); refused != "" || len(cmd.row.Keys) == 0 {
+		return refused
 	}
 	number, fault := c.srv.layout.places.numberOf(0, cmd, args)
 	if fault != "" || number == anyPart || c.srv.layout.places.Moving[number] { // the nodes learn one after the other where it is: clients would be sent to and fro

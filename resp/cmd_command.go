@@ -6,7 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand)
+var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand).atSentinel(forUsers)
 
 func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 	list := c.srv.table.list

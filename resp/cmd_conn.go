@@ -19,7 +19,7 @@ const (
 	errNameChars  engine.Error = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
-var _ = sessionCommand("ping", -1, engine.Fast|engine.CatConnection|light|whileSubscribed, cmdPing)
+var _ = sessionCommand("ping", -1, engine.Fast|engine.CatConnection|light|whileSubscribed, cmdPing).atSentinel(forAll)
 
 // cmdPing replies with an error where a load balancer should choose another node.
 func cmdPing(c *Conn, args [][]byte, r engine.Reply) {
@@ -48,7 +48,8 @@ var _ = sessionCommand("echo", 2, anytime|engine.Fast|engine.CatConnection|light
 
 func cmdEcho(_ *Conn, args [][]byte, r engine.Reply) { r.Bulk(args[1]) }
 
-var _ = sessionCommand("quit", -1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdQuit)
+var _ = sessionCommand("quit", -1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdQuit).
+	atSentinel(forUsers)
 
 // cmdQuit replies and closes the connection. What the client has sent after
 // QUIT is not read.
@@ -57,7 +58,8 @@ func cmdQuit(c *Conn, _ [][]byte, r engine.Reply) {
 	c.closeAfterReply = true
 }
 
-var _ = sessionCommand("reset", 1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdReset)
+var _ = sessionCommand("reset", 1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdReset).
+	atSentinel(forUsers)
 
 // cmdReset puts the session back into its first state.
 func cmdReset(c *Conn, _ [][]byte, r engine.Reply) {
@@ -73,7 +75,8 @@ func cmdReset(c *Conn, _ [][]byte, r engine.Reply) {
 	r.Status("RESET")
 }
 
-var _ = sessionCommand("select", 2, anytime|engine.Fast|engine.CatConnection|light|selectsDB, cmdSelect)
+var _ = sessionCommand("select", 2, anytime|engine.Fast|engine.CatConnection|light|selectsDB, cmdSelect).
+	namingDBs(engine.DBSpec{From: 1, InCluster: "ERR SELECT is not allowed in cluster mode", AllowsZero: true})
 
 func cmdSelect(c *Conn, args [][]byte, r engine.Reply) {
 	db, e := parseDB(args[1])
@@ -103,6 +106,7 @@ func parseDB(arg []byte) (int, engine.Error) {
 }
 
 var _ = sessionCommand("auth", -2, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection, cmdAuth).
+	atSentinel(forUsers).
 	hiding(func(_ [][]byte, i int) bool { return i >= 1 })
 
 func cmdAuth(c *Conn, args [][]byte, r engine.Reply) {
@@ -125,6 +129,7 @@ func cmdAuth(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 var _ = sessionCommand("hello", -1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection, cmdHello).
+	atSentinel(forAll).
 	hiding(func(args [][]byte, i int) bool { return i >= 3 && isAfter(args, i, "auth", 2) })
 
 // cmdHello checks all options before it changes anything.

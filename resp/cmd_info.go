@@ -97,7 +97,7 @@ func b2i(b bool) int {
 	return 0
 }
 
-var _ = sessionCommand("info", -1, anytime|engine.CatDangerous, cmdInfo)
+var _ = sessionCommand("info", -1, anytime|engine.CatDangerous, cmdInfo).atSentinel(forUsers)
 
 func cmdInfo(c *Conn, args [][]byte, r engine.Reply) {
 	var wanted []string

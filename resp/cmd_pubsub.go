@@ -15,15 +15,20 @@ var confirmed = [...]struct{ on, off string }{
 	pubsub.Pattern:      {"psubscribe", "punsubscribe"},
 }
 
-var _ = sessionCommand("subscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSubscribe)
+var _ = sessionCommand("subscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSubscribe).
+	with(engine.NamesChannels).
+	atSentinel(forAll)
 
 func cmdSubscribe(c *Conn, args [][]byte, _ engine.Reply) { subscribe(c, pubsub.Channel, args[1:]) }
 
-var _ = sessionCommand("psubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPsubscribe)
+var _ = sessionCommand("psubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPsubscribe).
+	with(engine.NamesPatterns).
+	atSentinel(forAll)
 
 func cmdPsubscribe(c *Conn, args [][]byte, _ engine.Reply) { subscribe(c, pubsub.Pattern, args[1:]) }
 
-var _ = sessionCommand("ssubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSsubscribe, engine.KeysFrom(1, engine.KeyNotKey))
+var _ = sessionCommand("ssubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSsubscribe, engine.KeysFrom(1, engine.KeyNotKey)).
+	with(engine.NamesChannels)
 
 func cmdSsubscribe(c *Conn, args [][]byte, r engine.Reply) {
 	if c.inExec {
@@ -33,13 +38,15 @@ func cmdSsubscribe(c *Conn, args [][]byte, r engine.Reply) {
 	subscribe(c, pubsub.ShardChannel, args[1:])
 }
 
-var _ = sessionCommand("unsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdUnsubscribe)
+var _ = sessionCommand("unsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdUnsubscribe).
+	atSentinel(forAll)
 
 func cmdUnsubscribe(c *Conn, args [][]byte, _ engine.Reply) {
 	unsubscribe(c, pubsub.Channel, args[1:])
 }
 
-var _ = sessionCommand("punsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPunsubscribe)
+var _ = sessionCommand("punsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPunsubscribe).
+	atSentinel(forAll)
 
 func cmdPunsubscribe(c *Conn, args [][]byte, _ engine.Reply) {
 	unsubscribe(c, pubsub.Pattern, args[1:])
@@ -114,11 +121,12 @@ func confirm(c *Conn, what string, k pubsub.Kind, name []byte) {
 	}
 }
 
-var _ = sessionCommand("publish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdPublish)
+var _ = sessionCommand("publish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdPublish).with(engine.NamesChannel)
 
 func cmdPublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.Channel, args, r) }
 
-var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdSpublish, engine.KeyAt(1, engine.KeyNotKey))
+var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdSpublish, engine.KeyAt(1, engine.KeyNotKey)).
+	with(engine.NamesChannel)
 
 func cmdSpublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.ShardChannel, args, r) }
 

@@ -18,18 +18,23 @@ import (
 
 const errNoMaster engine.Error = "ERR No such master with that name"
 
-// sentinelRows are the commands that exist only there, and sentinelKeeps the others.
+// sentinelRows are the commands that exist only there.
 var sentinelRows []*sessionRow
 
-var sentinelKeeps = []string{"acl", "auth", "client", "command", "hello", "info", "ping", "psubscribe", "punsubscribe", "quit", "reset", "role", "subscribe", "unsubscribe"}
+// sentinelAccess says who has a command there. A subcommand that is there brings the others of its command, forUsers.
+type sentinelAccess uint8
 
-// sentinelOpen needs neither a password nor rights there. Redis Sentinel has its own, most often none, so that clients may know none. It
-// shows only where the nodes are.
-var sentinelOpen = []string{"client|maint_notifications", "client|setinfo", "client|setname", "hello", "ping", "psubscribe", "punsubscribe", "role", "subscribe", "unsubscribe"}
+const (
+	forNobody sentinelAccess = iota
+	forUsers
+	// forAll needs neither a password nor rights. Redis Sentinel has its own, most often none, so that clients may know
+	// none. Such a command shows only where the nodes are.
+	forAll
+)
 
 // isOpen reports whether a command is for all clients, whoever they are.
 func (c *Conn) isOpen(cmd *command) bool {
-	return cmd.row.Flags&engine.NoAuth != 0 || c.face == Sentinel && (strings.HasPrefix(cmd.name, "sentinel|") || slices.Contains(sentinelOpen, cmd.name))
+	return cmd.row.Flags&engine.NoAuth != 0 || c.face == Sentinel && cmd.sentinel == forAll
 }
 
 // subscriptionsMax is how many bytes the subscriptions of a client without a password may take.
@@ -58,8 +63,11 @@ func (t *table) sentinelTable() (*table, error) {
 		out.names.Add(c.name, c)
 		out.list = append(out.list, c)
 	}
-	for _, name := range sentinelKeeps {
-		add(t.find([]byte(name)))
+	isThere := func(c *command) bool { return c.sentinel != forNobody }
+	for _, c := range t.list {
+		if isThere(c) || slices.ContainsFunc(c.subs, isThere) {
+			add(c)
+		}
 	}
 	sessions := map[string]*sessionRow{}
 	var rows []*engine.Command
@@ -75,7 +83,8 @@ func (t *table) sentinelTable() (*table, error) {
 }
 
 func sentinelCommand(name string, arity int, run handler) *sessionRow {
-	s := &sessionRow{Command: engine.NewCommand("sentinel|"+name, arity, anytime|engine.Fast|engine.CatConnection), run: run}
+	s := &sessionRow{Command: engine.NewCommand("sentinel|"+name, arity, anytime|engine.Fast|engine.CatConnection)}
+	s.run, s.sentinel = run, forAll
 	sentinelRows = append(sentinelRows, s)
 	return s
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("role", 1, anytime|engine.NoScript|engine.Fast|engine.CatAdmin|engine.CatDangerous, cmdRole)
+var _ = sessionCommand("role", 1, anytime|engine.NoScript|engine.Fast|engine.CatAdmin|engine.CatDangerous, cmdRole).
+	atSentinel(forAll)
 
 // cmdRole replies as a master on every node (see infoReplication).
 func cmdRole(c *Conn, _ [][]byte, r engine.Reply) {

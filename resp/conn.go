@@ -51,6 +51,7 @@ type Conn struct {
 	dropUntil  time.Duration // the end was sent: what comes is dropped until then; 0: it was not
 	renames    *renames      // nil: there are none
 
+	route      route // of the request just admitted to other shards
 	fars       []*farSession
 	placesSeen uint64 // layout.changes, as of the last command
 	unsent     int    // requests for other shards that are to be sent again
@@ -95,11 +96,11 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 			s.log.Debug("keepalive not set", "client", sock.RemoteAddr(), "error", err)
 		}
 	}
-	return s.admit(sock, face)
+	return s.newConn(sock, face)
 }
 
-// admit begins a session.
-func (s *Server) admit(sock Socket, face Face) *Conn {
+// newConn begins a session.
+func (s *Server) newConn(sock Socket, face Face) *Conn {
 	c := &Conn{srv: s, sock: sock, face: face, id: s.ids.next(), watched: readable, renames: s.renames}
 	switch face {
 	case Sentinel:

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -17,7 +18,12 @@ func mayCross(row *engine.Command) bool {
 			return true
 		}
 	}
-	return row.Name == "exec" || row.Name == "swapdb"
+	return row.Flags&runsQueued != 0 || takesWholeDBs(row)
+}
+
+// takesWholeDBs reports whether a command of the engine works on all keys of the databases that it names.
+func takesWholeDBs(row *engine.Command) bool {
+	return row.Do != nil && row.DBs != nil && row.DBs.Key == 0
 }
 
 // noteCrossing notes a command that has keys of several slots.
@@ -29,7 +35,9 @@ func (c *Conn) noteCrossing(cmd *command, args [][]byte) {
 	case cmd.kind == kindSession, len(args) < 3: // EXEC counts the keys of WATCH
 		return
 	}
-	if _, fault := engine.SlotFor(cmd.row, args); fault != "" || cmd.name == "swapdb" && (string(args[1]) == "0" || string(args[2]) == "0") {
+	isZero := func(db []byte) bool { return string(db) == "0" }
+	_, fault := engine.SlotFor(cmd.row, args)
+	if fault != "" || takesWholeDBs(cmd.row) && slices.ContainsFunc(cmd.row.DBsOf(args), isZero) {
 		c.crosses(cmd)
 	}
 }

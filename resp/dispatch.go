@@ -7,77 +7,34 @@ import (
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
-const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
-
-// dispatch runs one command: at once, through the batch or through the queue.
+// dispatch runs one command, in the way that admit finds for it.
 func (c *Conn) dispatch(args [][]byte) {
-	s := c.srv
 	cmd, problem := c.table.resolve(args, c.last)
 	if problem != "" {
 		c.rejectUnresolved(cmd, args[0], problem)
 		return
 	}
-	c.last = cmd
-	if cmd.once {
+	if c.last = cmd; cmd.once {
 		c.dispatchOnce(cmd, args)
 		return
 	}
-	if problem = c.refuses(cmd, args); problem != "" {
-		c.reject(cmd, problem)
-		return
-	}
-	if c.user != nil && !c.isOpen(cmd) {
-		problem = c.deniedNow(cmd, args)
-	}
-	if problem == "" && c.face == Cluster {
-		problem = c.notHere(cmd, args)
-	}
-	if problem != "" {
-		c.reject(cmd, problem)
-		return
-	}
-	if s.busy.on && cmd.run != nil && cmd.kind == kindRead && c.multi == nil && c.queue.empty() {
+	switch way, problem := c.admit(cmd, args); way {
+	case wayWrite:
+		c.write(cmd, args)
+	case wayRead:
+		c.read(cmd, args)
+	case waySession:
 		c.runSession(cmd, args)
-		return
-	}
-	if s.stops(c, cmd, args) {
-		c.postpone(cmd, args)
-		return
-	}
-	if c.multi != nil && cmd.row.Flags&notQueued == 0 {
+	case wayQueued:
 		c.addToMulti(cmd, args)
-		return
-	}
-	if cmd.mayCross && c.db == 0 && c.multi == nil {
-		c.noteCrossing(cmd, args)
-	}
-	if s.layout.places.Shards && c.multi == nil && c.face != Far && c.goesElsewhere(cmd, args) {
-		return
-	}
-	switch cmd.kind {
-	case kindRead:
-		switch {
-		case c.once != nil || cmd.row.Blocks(args):
-			c.runWrite(cmd, args)
-		case cmd.row.Flags&engine.CatScripting != 0 && c.scriptThroughLog(cmd, args):
-			c.runWrite(cmd, args)
-		case cmd.row.Flags&engine.Slow != 0 && !c.queue.empty():
-			c.postpone(cmd, args) // at the front it can run in the background
-		default:
-			c.read(cmd, args)
-		}
-	case kindWrite:
-		if fault := c.srv.engine().CheckScript(cmd.row, args); fault != "" {
-			c.reject(cmd, fault)
-			return
-		}
-		c.runWrite(cmd, args)
-	default:
-		if cmd.row.Flags&light == 0 && !c.queue.empty() {
-			c.postpone(cmd, args)
-			return
-		}
-		c.runSession(cmd, args)
+	case wayPostponed:
+		c.postpone(cmd, args)
+	case wayElsewhere:
+		c.sendElsewhere(cmd, args)
+	case wayEmpty:
+		c.reply(cmd.row.Spread.Empty)
+	case wayRefused:
+		c.reject(cmd, problem)
 	}
 }
 
@@ -91,24 +48,6 @@ func (c *Conn) rejectUnresolved(cmd *command, name []byte, problem engine.Error)
 	default:
 		c.reject(nil, problem)
 	}
-}
-
-// scriptThroughLog reports whether the script of a read runs through the log: because of the script, for
-// the engine to check its user's rights, or behind a write, as it may take long and no write of the
-// connection may be proposed between the two (proposeFront).
-func (c *Conn) scriptThroughLog(cmd *command, args [][]byte) bool {
-	return !c.queue.empty() && c.queue.tickets == 0 || c.runsScriptAsUser(cmd) || c.srv.engine().ReadsThroughLog(cmd.row, args)
-}
-
-// runWrite adds a write to the batch, as soon as it may be there.
-func (c *Conn) runWrite(cmd *command, args [][]byte) {
-	if c.queue.tickets > 0 || // S3
-		(c.in.CommandSize() > c.srv.writes.max || c.srv.layout.spreads(cmd)) && !c.queue.empty() { // other writes overtake it
-		c.postpone(cmd, args)
-		return
-	}
-	c.calls(cmd, c.in.CommandSize(), args)
-	c.write(cmd, args)
 }
 
 // abortExec replies to an EXEC that will not run, and ends its transaction.
@@ -126,37 +65,6 @@ func (c *Conn) reject(cmd *command, e engine.Error) {
 		c.multi.dirty = true
 	}
 	c.fail(e)
-}
-
-// refuses returns why a well-formed command may not run on this connection now; "": it may.
-func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
-	s, flags := c.srv, cmd.row.Flags
-	switch {
-	case !c.authed && !c.isOpen(cmd):
-		return errNoAuth
-	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
-		return errSubscribed(cmd)
-	case s.loading.on && (flags&engine.Loading == 0 || flags&engine.Admin != 0 && !c.loggedIn):
-		// Until the users are loaded, only a password shows who is an administrator.
-		return errLoading
-	case s.busy.late && c.multi == nil && cmd.kind != kindSession && cmd.run == nil && c.runsHere(cmd, args):
-		return s.busy.err()
-	case c.multi != nil && flags&engine.NoMulti != 0:
-		return errNoMulti
-	case s.memory.isFull && flags&engine.DenyOOM != 0 && !c.isOnce() && c.runsHere(cmd, args):
-		// Checked before the log: what is in it is applied by every node.
-		return errOOM
-	}
-	return ""
-}
-
-// runsHere reports whether a command runs at this shard. Else, another one refuses what it can't do.
-func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
-	if !c.srv.layout.places.Shards || !cmd.data {
-		return true
-	}
-	shard, _ := c.srv.layout.placeOf(c.db, cmd, args)
-	return shard == 0 || shard == c.srv.layout.places.Own
 }
 
 // looksLikeHTTP disconnects a browser that was tricked into talking to this server.

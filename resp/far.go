@@ -92,49 +92,21 @@ type farCall struct {
 	pause, retryAt, until time.Duration
 }
 
-// goesElsewhere has a command run at another shard, if its database is there. REQUIRES: no transaction is open.
-func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
-	s := c.srv
-	if !cmd.data && !cmd.common {
-		return false
-	}
-	if cmd.whole != nil && cmd.whole.none != nil && c.face == Cluster && s.layout.places.Cut {
-		return c.speaksForShard(cmd, args)
-	}
-	shard, problem := s.layout.placeOf(c.db, cmd, args)
-	all := []uint32(nil)
-	if cmd.whole != nil {
-		if all = s.layout.shardsFor(c.db, cmd); len(all) > 0 {
-			shard, all = all[0], all[1:]
-		}
-	}
-	if shard == 0 {
-		shard = s.layout.places.withPart()
-	}
-	switch {
-	case problem != "":
-		c.reject(cmd, problem)
-		return true
-	case (c.placesSeen != s.layout.changes || c.unsent > 0 || len(all) > 0) && !c.queue.empty(): // this command must not overtake those before it
-		c.postpone(cmd, args)
-		return true
-	}
-	c.placesSeen = s.layout.changes
-	if shard == s.layout.places.Own && len(all) == 0 {
-		return false
-	}
+// sendElsewhere has a command run at the shards that admit has found.
+func (c *Conn) sendElsewhere(cmd *command, args [][]byte) {
+	s, shard, all := c.srv, c.route.first, c.route.after
 	if len(s.monitors.conns) > 0 {
 		s.monitors.show(c, cmd, c.db, args)
 	}
-	call := &farCall{db: c.db, cmd: cmd, args: engine.CloneArgs(args), after: all, reads: cmd.kind != kindWrite && !cmd.common && !cmd.row.Blocks(args)}
+	call := &farCall{db: c.db, cmd: cmd, args: engine.CloneArgs(args), after: all, reads: cmd.kind != kindWrite && !cmd.shared && !cmd.row.Blocks(args)}
 	if c.once != nil {
 		call.once, call.reads = engine.CloneArgs(c.once), true
 	}
-	if cmd.common || len(all) > 0 {
+	if cmd.shared || len(all) > 0 {
 		call.shard = shard
 	}
 	f := c.farAt(shard)
-	if cmd.name == "watch" {
+	if cmd.watches {
 		number := s.layout.places.numberAt(c.db, args[1]) // all keys are there
 		call.then = func(bool) {
 			call.at.watches[number], call.at.isWatch = true, true
@@ -142,7 +114,6 @@ func (c *Conn) goesElsewhere(cmd *command, args [][]byte) bool {
 		}
 	}
 	c.pushFar(f, call, cmd, argsMemory(args), cmd.kind == kindSession || len(all) > 0 || cmd.row.Blocks(args))
-	return true
 }
 
 // execElsewhere has a transaction run at another shard, if its databases are there.
@@ -159,9 +130,9 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		at = cmp.Or(shard, at)
 	}
 	for i := range ex.steps {
-		if st := &ex.steps[i]; st.cmd.whole != nil && st.cmd.kind != kindSession && len(s.layout.shardsFor(st.db, st.cmd)) > 1 {
+		if st := &ex.steps[i]; st.cmd.row.Spread != nil && st.cmd.kind != kindSession && len(s.layout.shardsFor(st.db, st.cmd)) > 1 {
 			problem = errCrossShard
-		} else if st.cmd.data || st.cmd.common {
+		} else if st.cmd.data || st.cmd.shared {
 			shard, e := s.layout.placeOf(st.db, st.cmd, st.args)
 			if e != "" {
 				problem = e
@@ -550,7 +521,7 @@ func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 		sock.Close()
 		return nil
 	}
-	c := s.admit(farSocket{sock, g.Addr}, Far)
+	c := s.newConn(farSocket{sock, g.Addr}, Far)
 	c.authed, c.loggedIn, c.name = true, true, g.Name
 	if g.User == "" {
 		c.userName, c.user = "", nil

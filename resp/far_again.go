@@ -62,7 +62,7 @@ func (call *farCall) beginAnew(l *layout) {
 	}
 }
 
-func (call *farCall) isWhole() bool { return call.steps == nil && call.cmd.whole != nil }
+func (call *farCall) isWhole() bool { return call.steps == nil && call.cmd.row.Spread != nil }
 
 // place returns the shard with all that a request needs, as far as this node knows.
 func (call *farCall) place(l *layout) uint32 {
@@ -74,7 +74,7 @@ func (call *farCall) place(l *layout) uint32 {
 		steps = []queuedCommand{{cmd: call.cmd, args: call.args, db: call.db}}
 	}
 	for i := range steps {
-		if st := &steps[i]; st.cmd.data || st.cmd.common {
+		if st := &steps[i]; st.cmd.data || st.cmd.shared {
 			if shard, _ := l.placeOf(st.db, st.cmd, st.args); shard != 0 { // the shard refuses what can't be
 				return shard
 			}

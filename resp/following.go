@@ -132,8 +132,11 @@ func (o *followedSource) onLeft(reply func(func(engine.Reply)), failed bool) {
 	o.bell.Ring()
 }
 
-var _ = sessionCommand("replicaof", 3, engine.Admin|engine.NoScript|engine.Stale|engine.NoAsyncLoading, cmdReplicaof)
-var _ = sessionCommand("slaveof", 3, engine.Admin|engine.NoScript|engine.Stale|engine.NoAsyncLoading, cmdReplicaof)
+// REPLICAOF changes all databases, which are on the first shard then.
+var _ = sessionCommand("replicaof", 3, engine.Admin|engine.NoScript|engine.Stale|engine.NoAsyncLoading, cmdReplicaof).
+	with(engine.ChangesShared)
+var _ = sessionCommand("slaveof", 3, engine.Admin|engine.NoScript|engine.Stale|engine.NoAsyncLoading, cmdReplicaof).
+	with(engine.ChangesShared)
 
 func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv

@@ -94,7 +94,8 @@ func cmdUnwatch(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("watch", -2, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdWatch, engine.KeysFrom(1, engine.KeyRO)).ofDatabase()
+var _ = sessionCommand("watch", -2, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdWatch, engine.KeysFrom(1, engine.KeyRO)).
+	watching().ofDatabase()
 
 // cmdWatch notes the applied index at which the keys were still unchanged. It is a read that never
 // rides on a write, and a barrier, as all that follows depends on it.
@@ -118,7 +119,7 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 // watchCommand is WATCH when its ticket is ready.
-var watchCommand = &command{name: "watch", run: watchKeys}
+var watchCommand = &command{name: "watch", sessionFacts: sessionFacts{run: watchKeys}}
 
 func watchKeys(c *Conn, args [][]byte, r engine.Reply) {
 	index := c.srv.engine().Applied()

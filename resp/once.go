@@ -40,8 +40,10 @@ func (c *Conn) dispatchOnce(cmd *command, args [][]byte) {
 	case c.multi != nil:
 		c.multi.once = c.multi.once || !begins
 		c.addToMulti(cmd, engine.OnceArgs(args, c.userName, c.out.Proto()))
+	case !c.queue.empty() && c.writeMustWait(cmd):
+		c.postpone(cmd, engine.OnceArgs(args, c.userName, c.out.Proto()))
 	default:
-		c.runWrite(cmd, engine.OnceArgs(args, c.userName, c.out.Proto()))
+		c.write(cmd, engine.OnceArgs(args, c.userName, c.out.Proto()))
 	}
 }
 
@@ -63,7 +65,7 @@ func (c *Conn) checkOnce(args [][]byte) engine.Error {
 }
 
 // mayRunOnce reports whether the engine can keep the reply to a command.
-func (c *command) mayRunOnce() bool { return c.kind != kindSession && !c.common && c.name != "once" }
+func (c *command) mayRunOnce() bool { return c.kind != kindSession && !c.shared && !c.once }
 
 // isOnce reports whether the command that is dispatched may have run before.
 func (c *Conn) isOnce() bool { return c.once != nil || c.multi != nil && c.multi.once }

@@ -30,14 +30,14 @@ func (l *layout) placeOf(db int, cmd *command, args [][]byte) (shard uint32, pro
 		return 0, problem
 	}
 	shard = l.places.shardOf(number)
-	for _, i := range namedDatabases(cmd, args) {
-		other, e := parseDB(args[i])
+	for _, named := range cmd.row.DBsOf(args) {
+		other, e := parseDB(named)
 		if e != "" || other >= l.lim.databases {
 			continue
 		}
 		at := l.places.Of[other]
-		if cmd.name != "swapdb" {
-			at = l.places.Of[l.places.numberAt(other, args[min(2, i-1)])] // MOVE has its key there, and COPY the new one
+		if key := cmd.row.DBs.Key; key != 0 {
+			at = l.places.Of[l.places.numberAt(other, args[key])]
 		}
 		if shard != 0 && at != shard {
 			return 0, errCrossShard
@@ -45,6 +45,25 @@ func (l *layout) placeOf(db int, cmd *command, args [][]byte) (shard uint32, pro
 		shard = at
 	}
 	return shard, ""
+}
+
+// route is the shards that run a command, one after the other.
+type route struct {
+	first uint32
+	after []uint32
+}
+
+func (l *layout) routeOf(db int, cmd *command, args [][]byte) (to route, problem engine.Error) {
+	to.first, problem = l.placeOf(db, cmd, args)
+	if cmd.row.Spread != nil {
+		if all := l.shardsFor(db, cmd); len(all) > 0 {
+			to = route{all[0], all[1:]}
+		}
+	}
+	if to.first == 0 {
+		to.first = l.places.withPart()
+	}
+	return to, problem
 }
 
 // anyPart is the number of database 0 for commands without keys, once it is cut.
@@ -55,7 +74,7 @@ func (p *Places) numberOf(db int, cmd *command, args [][]byte) (number int, prob
 	if db != 0 || !p.Cut {
 		return db, ""
 	}
-	if cmd.name == "scan" {
+	if cmd.row.Has(engine.ByCursor) {
 		return engine.ScanPart(args[1]), ""
 	}
 	slot, problem := engine.SlotFor(cmd.row, args)
@@ -124,23 +143,6 @@ func (l *layout) slotsOf(shard uint32) (list []slotRange) {
 		}
 	}
 	return list
-}
-
-// namedDatabases returns which arguments are databases.
-func namedDatabases(cmd *command, args [][]byte) []int {
-	switch cmd.name {
-	case "swapdb":
-		return []int{1, 2}
-	case "move":
-		return []int{2}
-	case "copy":
-		for i := 3; i+1 < len(args); i++ {
-			if engine.EqualFold(args[i], "db") {
-				return []int{i + 1}
-			}
-		}
-	}
-	return nil
 }
 
 // slotsText shows ranges as CLUSTER NODES does.

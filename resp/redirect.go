@@ -33,7 +33,8 @@ const (
 	redirectIdle = time.Second
 )
 
-var _ = sessionCommand("client|maint_notifications", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientMaintNotifications)
+var _ = sessionCommand("client|maint_notifications", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientMaintNotifications).
+	atSentinel(forAll)
 
 func cmdClientMaintNotifications(c *Conn, args [][]byte, r engine.Reply) {
 	on, ok := onOff(args[2])

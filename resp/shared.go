@@ -27,12 +27,6 @@ const (
 	sharedHas
 )
 
-// commonCommands change what all shards share. CONFIG SET may. REPLICAOF changes all databases, which are on the first shard then.
-var commonCommands = []string{
-	"acl|deluser", "acl|load", "acl|setuser", "config|set", "function|delete", "function|flush", "function|load", "function|restore", "replicaof", "script|flush",
-	"script|load", "slaveof",
-}
-
 const errNotHome engine.Error = "ERR the users are those of the first shard: ACL LOAD works at its nodes"
 
 // sharedAgain is after how long the leader of another shard asks again.
@@ -79,19 +73,12 @@ type sharedChange struct {
 
 // changesShared reports whether a command has to run on the first shard, as it changes what all share.
 func (l *layout) changesShared(cmd *command, args [][]byte) bool {
-	if !cmd.common || cmd.name == "acl|load" { // which reads a file of this node
-		return false
-	}
-	if cmd.name != "config|set" {
-		return true
-	}
-	own, shared, ok := splitSettings(l.cfg, args)
-	return ok && shared && !own
+	return cmd.shared && (cmd.staysHere == nil || !cmd.staysHere(l.cfg, args))
 }
 
 // spreads reports whether a change has to be brought to other shards before it is replied to.
 func (l *layout) spreads(cmd *command) bool {
-	return cmd.common && l.shards != nil && l.isHome() && len(l.shards.All()) > 1
+	return cmd.shared && l.shards != nil && l.isHome() && len(l.shards.All()) > 1
 }
 
 // changeShared proposes a change, and replies when all shards have it.
@@ -99,8 +86,8 @@ func (l *layout) spreads(cmd *command) bool {
 // REQUIRES: c.queue is empty.
 func (c *Conn) changeShared(add func(b *engine.BatchWriter)) {
 	s := c.srv
-	ofNodes := strings.HasPrefix(c.last.name, "acl|") || c.last.name == "config|set"
-	change := &sharedChange{conn: c, reply: wire.NewWriter(s.scratch.Apart(), c.out.Proto()), finish: c.await(), ofNodes: ofNodes}
+	change := &sharedChange{conn: c, reply: wire.NewWriter(s.scratch.Apart(), c.out.Proto()), finish: c.await()}
+	change.ofNodes = c.last.ofNodes
 	add(&s.writes.batch.enc)
 	s.writes.own(func(failed bool) { s.shared.onChange(change, failed) })
 	s.writes.batch.holdReply(&change.reply)

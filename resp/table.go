@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
@@ -31,10 +32,21 @@ type handler func(c *Conn, args [][]byte, r engine.Reply)
 // sessionRow is the row of a command that sessions run.
 type sessionRow struct {
 	*engine.Command
-	run    handler
-	secret func(args [][]byte, i int) bool // whether argument i is a password, or what goes with one; nil: none is
-	answer answerFunc                      // what the other nodes do for it; nil: nothing
-	data   bool                            // it concerns the selected database, and runs where that is
+	sessionFacts
+}
+
+// sessionFacts is what such a row says beyond a row of the engine.
+type sessionFacts struct {
+	run      handler
+	secret   func(args [][]byte, i int) bool // whether argument i is a password, or goes with one; nil: none is
+	answer   answerFunc                      // what the other nodes do for it; nil: nothing
+	data     bool                            // it concerns the selected database, and runs where that is
+	watches  bool                            // its keys are watched afterwards
+	sentinel sentinelAccess
+
+	// Of a command with engine.ChangesShared:
+	ofNodes   bool                                         // all nodes must have the change before the reply
+	staysHere func(cfg *config.Config, args [][]byte) bool // whether it is not sent to the first shard; nil: it is
 }
 
 var sessionRows []*sessionRow
@@ -44,7 +56,7 @@ var sessionRows []*sessionRow
 //
 //	var _ = sessionCommand("echo", 2, anytime|engine.Fast|engine.CatConnection|light, cmdEcho)
 func sessionCommand(name string, arity int, flags engine.Flags, run handler, keys ...engine.KeySpec) *sessionRow {
-	s := &sessionRow{Command: engine.NewCommand(name, arity, flags, keys...), run: run}
+	s := &sessionRow{Command: engine.NewCommand(name, arity, flags, keys...), sessionFacts: sessionFacts{run: run}}
 	sessionRows = append(sessionRows, s)
 	return s
 }
@@ -67,6 +79,40 @@ func (s *sessionRow) ofDatabase() *sessionRow {
 	return s
 }
 
+// watching sets watches.
+func (s *sessionRow) watching() *sessionRow {
+	s.watches = true
+	return s
+}
+
+// atSentinel sets sentinel.
+func (s *sessionRow) atSentinel(access sentinelAccess) *sessionRow {
+	s.sentinel = access
+	return s
+}
+
+// changingAllNodes marks a change of users or settings, at which each node looks without asking its leader.
+func (s *sessionRow) changingAllNodes(staysHere func(cfg *config.Config, args [][]byte) bool) *sessionRow {
+	s.ofNodes, s.staysHere = true, staysHere
+	return s.with(engine.ChangesShared)
+}
+
+// with, namingDBs and forWholeDB are as for rows of the engine.
+func (s *sessionRow) with(traits engine.Traits) *sessionRow {
+	s.With(traits)
+	return s
+}
+
+func (s *sessionRow) namingDBs(spec engine.DBSpec) *sessionRow {
+	s.NamingDBs(spec)
+	return s
+}
+
+func (s *sessionRow) forWholeDB(join engine.Join) *sessionRow {
+	s.ForWholeDB(join, nil)
+	return s.ofDatabase()
+}
+
 // command is a row as one server runs it, with its statistics.
 type command struct {
 	row    *engine.Command
@@ -74,13 +120,9 @@ type command struct {
 	kind   commandKind
 	isSub  bool
 	subs   []*command // by name
-	run    handler    // kindSession
-	secret func(args [][]byte, i int) bool
-	answer answerFunc
-	common bool          // it changes what all shards share (shared.go)
-	data   bool          // it runs where the selected database is
-	once   bool          // it is ONCE
-	whole  *wholeCommand // nil: it speaks for no whole database
+	shared bool       // engine.ChangesShared
+	once   bool       // engine.Wraps
+	sessionFacts
 
 	mayCross bool   // no client has needed several slots of database 0 by it yet, but one could (crossing.go)
 	crosses  string // the first client that has
@@ -123,23 +165,19 @@ func newTable() (*table, error) {
 }
 
 func newCommand(row *engine.Command, sessions map[string]*sessionRow) *command {
-	c := &command{row: row, name: row.Name, isSub: row.IsSub(), common: slices.Contains(commonCommands, row.Name)}
-	c.stats.Cheap = isCheap(row)
+	c := &command{row: row, name: row.Name, isSub: row.IsSub(), mayCross: mayCross(row)}
+	c.shared, c.once, c.stats.Cheap = row.Has(engine.ChangesShared), row.Has(engine.Wraps), isCheap(row)
 	switch s := sessions[row.Name]; {
 	case s != nil:
-		c.run, c.secret, c.answer, c.data = s.run, s.secret, s.answer, s.data
+		c.sessionFacts = s.sessionFacts
+	case row.Has(engine.KillsScript):
+		c.run = cmdScriptKill
+	case row.Has(engine.ShowsScript):
+		c.kind, c.data, c.run = kindRead, true, cmdFunctionStats
 	case row.Flags.Logged():
-		c.kind = kindWrite
+		c.kind, c.data = kindWrite, true
 	default:
-		c.kind = kindRead
-	}
-	if run := whileBusy[row.Name]; run != nil {
-		c.kind, c.run = kindSession, run
-	}
-	c.data, c.once = c.data || c.kind != kindSession, row.Name == "once"
-	c.whole, c.mayCross = wholeCommands[row.Name], mayCross(row)
-	if row.Name == "function|stats" {
-		c.run = cmdFunctionStats
+		c.kind, c.data = kindRead, true
 	}
 	for _, sub := range row.Sub {
 		c.subs = append(c.subs, newCommand(sub, sessions))

@@ -12,31 +12,15 @@ import (
 // Some commands speak for a whole database. Once database 0 is cut and its parts are on several shards, they run at each of these, one after the
 // other, and the client gets one reply. Clients of Redis Cluster add the masters up themselves: to them, a node speaks for its own shard.
 
-// wholeCommand is such a command.
-type wholeCommand struct {
-	join joinFunc             // makes one reply of two; nil: it runs at one shard at a time
-	none func(r engine.Reply) // replies for a shard without any part; nil: clients of Redis Cluster get what all do
-}
-
 // joinFunc makes one reply of two to a command.
 type joinFunc func(args [][]byte, a, b []byte) []byte
 
-var wholeCommands = map[string]*wholeCommand{
-	"dbsize":    {joinNumbers(func(a, b int64) int64 { return a + b }), func(r engine.Reply) { r.Int(0) }},
-	"flushall":  {joinFirst, nil},
-	"flushdb":   {joinFirst, engine.Reply.OK},
-	"keys":      {joinArrays, func(r engine.Reply) { r.Array(0) }},
-	"randomkey": {joinFirst, engine.Reply.Null},
-	"range":     {joinRanges, nil},
-	"scan":      {nil, replyEndOfScan},
-	"wait":      {joinNumbers(func(a, b int64) int64 { return min(a, b) }), nil},
-	"waitaof":   {joinNumbers(func(a, b int64) int64 { return min(a, b) }), nil},
-}
-
-func replyEndOfScan(r engine.Reply) {
-	r.Array(2)
-	r.BulkString("0")
-	r.Array(0)
+var joins = [...]joinFunc{
+	engine.JoinFirst:  joinFirst,
+	engine.JoinSum:    joinNumbers(func(a, b int64) int64 { return a + b }),
+	engine.JoinMin:    joinNumbers(func(a, b int64) int64 { return min(a, b) }),
+	engine.JoinArrays: joinArrays,
+	engine.JoinRanges: joinRanges,
 }
 
 // joinFirst keeps the first reply that is not null.
@@ -114,30 +98,17 @@ func joinNumbers(of func(a, b int64) int64) joinFunc {
 // shardsFor returns the shards at which a command for a whole database runs; nil: it runs where that is.
 func (l *layout) shardsFor(db int, cmd *command) []uint32 {
 	switch {
-	case cmd.name == "flushall":
+	case cmd.row.Has(engine.AllDBs):
 		return l.places.shards()
-	case cmd.whole.join == nil || db != 0 || !l.places.Cut:
+	case cmd.row.Spread.Join == engine.JoinNone || db != 0 || !l.places.Cut:
 		return nil
 	}
 	list := l.places.ofParts()
-	if cmd.name == "randomkey" { // the parts have about as many keys
+	if cmd.row.Has(engine.AnyShard) { // the parts have about as many keys
 		at := l.places.Of[engine.PartsFrom+l.rand.IntN(engine.Parts)]
 		list = slices.Insert(slices.DeleteFunc(list, func(shard uint32) bool { return shard == at }), 0, at)
 	}
 	return list
-}
-
-// speaksForShard has a command of a client of Redis Cluster speak for this shard, once database 0 is cut. It returns true if the command is
-// replied to, as the shard has nothing of it.
-func (c *Conn) speaksForShard(cmd *command, args [][]byte) (done bool) {
-	if c.srv.layout.places.withPart() != c.srv.layout.places.Own {
-		c.reply(cmd.whole.none)
-		return true
-	}
-	if cmd.name == "scan" && string(args[1]) == "0" {
-		args[1] = []byte(engine.ScanOwn)
-	}
-	return false
 }
 
 // addReply adds what a shard has replied.
@@ -145,6 +116,6 @@ func (call *farCall) addReply(message []byte) {
 	if call.sofar == nil {
 		call.sofar = bytes.Clone(message)
 	} else {
-		call.sofar = call.cmd.whole.join(call.args, call.sofar, message)
+		call.sofar = joins[call.cmd.row.Spread.Join](call.args, call.sofar, message)
 	}
 }

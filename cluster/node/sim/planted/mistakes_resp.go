@@ -23,7 +23,7 @@ var inResp = []Mistake{
 			c.out.OK(); c.queueFlush(); return true }()`},
 	}},
 	{"write-overtakes-read", true, "not the connection's next", []change{
-		{"resp", "Conn.runWrite", `c.queue.tickets > 0 ||`, ``},
+		{"resp", "Conn.writeMustWait", `c.queue.tickets > 0 ||`, ``},
 	}},
 	{"reply-order", true, "out of order|answers", []change{
 		{"resp", "Conn.replyTo", `if c.queue.empty() {`, `if true {`},

@@ -1,0 +1,146 @@
+package resp
+
+import "github.com/laurocaetano/foxtail/engine"
+
+// way is what becomes of a request.
+type way uint8
+
+const (
+	wayOn        way = iota // not known yet: admit looks further
+	wayRefused              // it gets an error
+	wayPostponed            // it is admitted anew when those before it have their replies, and nothing stops it
+	wayQueued               // it joins the open transaction
+	wayElsewhere            // the shards of Conn.route run it
+	wayEmpty                // it is for this shard's keys of database 0, and there are none
+	waySession              // its handler runs now
+	wayRead
+	wayWrite
+)
+
+// admit finds out whether a request may run, here and now: from its row, its session and the state of the node. It
+// replies nothing. The error is that of wayRefused.
+func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
+	s := c.srv
+	problem := c.refuses(cmd, args)
+	if c.user != nil && problem == "" && !c.isOpen(cmd) {
+		problem = c.deniedNow(cmd, args)
+	}
+	if c.face == Cluster && problem == "" {
+		problem = c.notHere(cmd, args)
+	}
+	switch {
+	case problem != "":
+		return wayRefused, problem
+	case s.busy.on && cmd.row.Has(engine.ShowsScript) && c.multi == nil && c.queue.empty():
+		return waySession, ""
+	case s.stops(c, cmd, args):
+		return wayPostponed, ""
+	case c.multi != nil:
+		if cmd.row.Flags&notQueued == 0 {
+			return wayQueued, ""
+		}
+	case cmd.mayCross || s.layout.places.Shards:
+		if way, problem := c.admitToShard(cmd, args); way != wayOn {
+			return way, problem
+		}
+	}
+	switch flags := cmd.row.Flags; {
+	case cmd.kind == kindWrite:
+		if fault := s.engine().CheckScript(cmd.row, args); fault != "" {
+			return wayRefused, fault
+		}
+	case cmd.kind == kindSession && (flags&light != 0 || c.queue.empty()):
+		return waySession, ""
+	case cmd.kind == kindSession:
+		return wayPostponed, ""
+	case c.once != nil || cmd.row.Blocks(args), flags&engine.CatScripting != 0 && c.scriptThroughLog(cmd, args):
+		// This read goes through the log.
+	case flags&engine.Slow != 0 && !c.queue.empty(): // at the front it can run in the background
+		return wayPostponed, ""
+	default:
+		return wayRead, ""
+	}
+	if !c.queue.empty() && c.writeMustWait(cmd) {
+		return wayPostponed, ""
+	}
+	return wayWrite, ""
+}
+
+// writeMustWait reports whether a write must wait for the requests before it: it would overtake a read (S3), or other
+// writes would overtake it.
+func (c *Conn) writeMustWait(cmd *command) bool {
+	return c.queue.tickets > 0 || c.in.CommandSize() > c.srv.writes.max || cmd.shared && c.srv.layout.spreads(cmd)
+}
+
+// admitToShard finds the shard of a request outside a transaction. It returns wayOn if that is this one, and nothing
+// has to be waited for.
+func (c *Conn) admitToShard(cmd *command, args [][]byte) (way, engine.Error) {
+	l, spread := &c.srv.layout, cmd.row.Spread
+	if cmd.mayCross && c.db == 0 {
+		c.noteCrossing(cmd, args)
+	}
+	if !l.places.Shards || c.face == Far || !cmd.data && !cmd.shared {
+		return wayOn, ""
+	}
+	if spread != nil && spread.Empty != nil && c.face == Cluster && l.places.Cut { // it speaks for this shard
+		if l.places.withPart() != l.places.Own {
+			return wayEmpty, ""
+		}
+		if cmd.row.Has(engine.ByCursor) && string(args[1]) == "0" {
+			args[1] = []byte(engine.ScanOwn)
+		}
+		return wayOn, ""
+	}
+	to, problem := l.routeOf(c.db, cmd, args)
+	switch mayOvertake := c.placesSeen != l.changes || c.unsent > 0 || len(to.after) > 0; {
+	case problem != "":
+		return wayRefused, problem
+	case mayOvertake && !c.queue.empty():
+		return wayPostponed, ""
+	}
+	if c.placesSeen = l.changes; to.first == l.places.Own && len(to.after) == 0 {
+		return wayOn, ""
+	}
+	c.route = to
+	return wayElsewhere, ""
+}
+
+const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
+
+// refuses returns why a well-formed command may not run on this connection now; "": it may.
+func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
+	s, flags := c.srv, cmd.row.Flags
+	switch {
+	case !c.authed && !c.isOpen(cmd):
+		return errNoAuth
+	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
+		return errSubscribed(cmd)
+	case s.loading.on && (flags&engine.Loading == 0 || flags&engine.Admin != 0 && !c.loggedIn):
+		// Until the users are loaded, only a password shows who is an administrator.
+		return errLoading
+	case s.busy.late && c.multi == nil && cmd.kind != kindSession && cmd.run == nil && c.runsHere(cmd, args):
+		return s.busy.err()
+	case c.multi != nil && flags&engine.NoMulti != 0:
+		return errNoMulti
+	case s.memory.isFull && flags&engine.DenyOOM != 0 && !c.isOnce() && c.runsHere(cmd, args):
+		// Checked before the log: what is in it is applied by every node.
+		return errOOM
+	}
+	return ""
+}
+
+// runsHere reports whether a command runs at this shard. Else, another one refuses what it can't do.
+func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
+	if !c.srv.layout.places.Shards || !cmd.data {
+		return true
+	}
+	shard, _ := c.srv.layout.placeOf(c.db, cmd, args)
+	return shard == 0 || shard == c.srv.layout.places.Own
+}
+
+// scriptThroughLog reports whether the script of a read runs through the log: because of the script, for
+// the engine to check its user's rights, or behind a write, as it may take long and no write of the
+// connection may be proposed between the two (proposeFront).
+func (c *Conn) scriptThroughLog(cmd *command, args [][]byte) bool {
+	return !c.queue.empty() && c.queue.tickets == 0 || c.runsScriptAsUser(cmd) || c.srv.engine().ReadsThroughLog(cmd.row, args)
+}

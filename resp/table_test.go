@@ -1,0 +1,55 @@
+package resp
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// What a row forgets to say, nothing else knows. So its facts are compared with what its other facts imply.
+func TestRowsSayWhatFollowsFromThem(t *testing.T) {
+	const channels = engine.NamesChannel | engine.NamesChannels | engine.NamesPatterns
+	newHarness(t).srv.table.each(func(cmd *command) {
+		row := cmd.row
+		subscribes := row.Flags&engine.PubSub != 0 && row.Flags&repliesByPush != 0 && !row.ArityOK(1)
+		if (subscribes || row.Flags&publishes != 0) != row.Has(channels) {
+			t.Errorf("%s: a user's rights must be checked for the channels that it names, and only these", cmd.name)
+		}
+		if row.Flags&selectsDB != 0 && row.DBs == nil {
+			t.Errorf("%s does not say which database it names", cmd.name)
+		}
+		if row.DBs != nil && row.DBs.InCluster == "" {
+			t.Errorf("%s has no reply for clients of Redis Cluster", cmd.name)
+		}
+		if row.Spread != nil && (!cmd.data || joins[row.Spread.Join] == nil && !row.Has(engine.ByCursor)) {
+			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
+		}
+		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&
+			!cmd.data && row.Flags&engine.Write == 0 { // a session only refuses writes
+			t.Errorf("%s has keys, and does not run where they are", cmd.name)
+		}
+	})
+}
+
+// Whoever reaches Sentinel's port has these, so a further one is a decision.
+func TestCommandsAtSentinel(t *testing.T) {
+	var there, open []string
+	newHarness(t).srv.sentinel.table.each(func(cmd *command) {
+		if !cmd.isSub {
+			there = append(there, cmd.name)
+		}
+		if cmd.sentinel == forAll && !strings.HasPrefix(cmd.name, "sentinel|") {
+			open = append(open, cmd.name)
+		}
+	})
+	want := "acl auth client command hello info ping psubscribe punsubscribe quit reset role subscribe unsubscribe"
+	if got := strings.Join(there, " "); got != want+" sentinel" {
+		t.Errorf("there are %s", got)
+	}
+	want = "client|maint_notifications client|setinfo client|setname hello ping psubscribe punsubscribe role"
+	if got := strings.Join(open, " "); got != want+" subscribe unsubscribe" {
+		t.Errorf("no password is needed for %s", got)
+	}
+}
