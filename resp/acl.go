@@ -146,7 +146,8 @@ func (c *Conn) denied(db int, cmd *command, args [][]byte, context string) engin
 
 // noteDenial adds a denial to ACL LOG.
 func (a *access) noteDenial(c *Conn, reason, context, object, user string) {
-	a.denials.Add(acl.Denial{Reason: reason, Context: context, Object: object, User: user, Client: c.describe()}, a.now.UnixMs, int(a.cfg.Int("acllog-max-len")))
+	a.denials.Add(acl.Denial{Reason: reason, Context: context, Object: object, User: user, Client: c.describe()},
+		a.now.UnixMs, int(a.cfg.Int("acllog-max-len")))
 }
 
 // login makes the connection the user's if the password is right. While the state is being loaded

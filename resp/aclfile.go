@@ -29,6 +29,7 @@ func (a *access) compareFile(lines []string) {
 	file := slices.Sorted(slices.Values(lines))
 	slices.Sort(now)
 	if !slices.Equal(now, file) {
-		a.log.Warn("the users are those of the cluster, and aclfile has others: ACL LOAD would put the file's in force, ACL SAVE write the cluster's to it", "aclfile", a.path())
+		a.log.Warn("the users are those of the cluster, and aclfile has others: ACL LOAD would put the file's in "+
+			"force, ACL SAVE write the cluster's to it", "aclfile", a.path())
 	}
 }

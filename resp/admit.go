@@ -142,5 +142,6 @@ func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
 // the engine to check its user's rights, or behind a write, as it may take long and no write of the
 // connection may be proposed between the two (proposeFront).
 func (c *Conn) scriptThroughLog(cmd *command, args [][]byte) bool {
-	return !c.queue.empty() && c.queue.tickets == 0 || c.runsScriptAsUser(cmd) || c.srv.engine().ReadsThroughLog(cmd.row, args)
+	return !c.queue.empty() && c.queue.tickets == 0 || c.runsScriptAsUser(cmd) ||
+		c.srv.engine().ReadsThroughLog(cmd.row, args)
 }

@@ -70,7 +70,8 @@ func (b *Batch) holdReply(r engine.Reply) {
 // isEmpty reports whether nobody waits for the batch.
 func (b *Batch) isEmpty() bool { return b.Len() == 0 && len(b.whenDone) == 0 }
 
-// args returns the arguments of an operation, and the words of ONCE that were before them; nil if it is no command. They are valid until Done.
+// args returns the arguments of an operation, and the words of ONCE that were before them; nil if it is no command.
+// They are valid until Done.
 func (b *Batch) args(o *op) (args, once [][]byte) {
 	if o.argsAt < 0 {
 		return nil, nil

@@ -61,8 +61,8 @@ func (l *clients) each(f func(c *Conn)) {
 	}
 }
 
-// sweepOrder drops closed connections from the list by id. It makes a new list, as a loop over the old one may have closed
-// the last connection.
+// sweepOrder drops closed connections from the list by id. It makes a new list, as a loop over the old one may have
+// closed the last connection.
 func (l *clients) sweepOrder() {
 	kept := make([]*Conn, 0, len(l.byID)+1)
 	for _, c := range l.order {

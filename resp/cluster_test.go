@@ -181,7 +181,8 @@ func TestClusterMovedToIPv6(t *testing.T) {
 	h.dial().expect("-MOVED 15495 fd00::1:7000\r\n", "SET", "a", "1")
 }
 
-// Nodes on one machine have different ports. Who comes with TLS is sent to a port with TLS, and who comes without, to one without.
+// Nodes on one machine have different ports. Who comes with TLS is sent to a port with TLS, and who comes without, to
+// one without.
 func TestPortsWithAndWithoutTLS(t *testing.T) {
 	for _, test := range []struct {
 		peersTLS, local, moved string

@@ -61,7 +61,8 @@ func cmdACLSetuser(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.ErrACLName)
 		return
 	}
-	base, rules, fault := s.access.users.SetuserRules(name, args[3:], s.cfg.Str("acl-pubsub-default") == "allchannels", s.access.knownRule)
+	base, rules, fault := s.access.users.SetuserRules(name, args[3:], s.cfg.Str("acl-pubsub-default") == "allchannels",
+		s.access.knownRule)
 	if fault != "" {
 		r.Err(fault)
 		return

@@ -40,8 +40,8 @@ func cmdFoxtailBalance(c *Conn, args [][]byte, r engine.Reply) {
 	c.plan(r, dryRun, func(list []shardView) (wanted, engine.Error) { return c.srv.layout.planBalance(list, cut) })
 }
 
-// planBalance moves whole databases. Where that can't make the shards even, as database 0 is too large, it cuts that, unless a client would get
-// errors then. mustCut: it does so in any case.
+// planBalance moves whole databases. Where that can't make the shards even, as database 0 is too large, it cuts that,
+// unless a client would get errors then. mustCut: it does so in any case.
 func (l *layout) planBalance(list []shardView, mustCut bool) (w wanted, e engine.Error) {
 	for _, v := range list {
 		if !v.heard {
@@ -205,7 +205,8 @@ func balanceShards(list []shardView) (shards []balance.Shard) {
 	return shards
 }
 
-// balanceDatabases returns all databases with their bytes. One that is moving counts where it goes. cut: the parts of database 0 take its place.
+// balanceDatabases returns all databases with their bytes. One that is moving counts where it goes. cut: the parts of
+// database 0 take its place.
 func (l *layout) balanceDatabases(list []shardView, cut bool) (dbs []balance.Database) {
 	var loads [engine.Numbers]int64
 	for _, v := range list {
@@ -231,8 +232,8 @@ func (l *layout) balanceDatabases(list []shardView, cut bool) (dbs []balance.Dat
 	return dbs
 }
 
-// levelParts gives each part of database 0 its share of what is not divided yet. Parts that have about the mean get that, so that the plan keeps those
-// next to each other together. Empty ones count a little: they will have keys.
+// levelParts gives each part of database 0 its share of what is not divided yet. Parts that have about the mean get
+// that, so that the plan keeps those next to each other together. Empty ones count a little: they will have keys.
 func levelParts(loads *[engine.Numbers]int64) {
 	parts, sum := loads[engine.PartsFrom:], int64(0)
 	for i := range parts {

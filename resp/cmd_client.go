@@ -82,7 +82,8 @@ func clientType(arg []byte) (of func(c *Conn) bool, e engine.Error) {
 	return nil, engine.Error(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
 }
 
-var _ = sessionCommand("client|list", -2, admin|engine.CatConnection|duringPause, cmdClientList).onAllNodes(answerClientList)
+var _ = sessionCommand("client|list", -2, admin|engine.CatConnection|duringPause, cmdClientList).
+	onAllNodes(answerClientList)
 
 func cmdClientList(c *Conn, args [][]byte, r engine.Reply) {
 	wanted, e := parseClientList(args[2:])
@@ -163,7 +164,8 @@ func (f *clientFilter) matches(x, me *Conn) bool {
 	return true
 }
 
-var _ = sessionCommand("client|kill", -3, admin|engine.CatConnection|duringPause, cmdClientKill).onAllNodes(answerClientKill)
+var _ = sessionCommand("client|kill", -3, admin|engine.CatConnection|duringPause, cmdClientKill).
+	onAllNodes(answerClientKill)
 
 func cmdClientKill(c *Conn, args [][]byte, r engine.Reply) {
 	f, e := parseClientKill(c.srv, args[2:])
@@ -335,7 +337,8 @@ func cmdClientReply(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("client|pause", -3, admin|engine.CatConnection|duringPause, cmdClientPause).onAllNodes(answerClientPause)
+var _ = sessionCommand("client|pause", -3, admin|engine.CatConnection|duringPause, cmdClientPause).
+	onAllNodes(answerClientPause)
 
 func cmdClientPause(c *Conn, args [][]byte, r engine.Reply) {
 	d, all, e := parseClientPause(args)
@@ -378,7 +381,8 @@ func parseClientPause(args [][]byte) (d time.Duration, all bool, e engine.Error)
 	return time.Duration(ms) * time.Millisecond, all, ""
 }
 
-var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).onAllNodes(answerClientUnpause)
+var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).
+	onAllNodes(answerClientUnpause)
 
 func cmdClientUnpause(c *Conn, args [][]byte, r engine.Reply) {
 	c.srv.pause.end()

@@ -9,8 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Clients of Redis Cluster see database 0 only. Until that is cut, it lies whole on one shard, which so has all slots, and a command may have keys of
-// several ones: these clients find every command that they know to work there, and more. Other shards are masters without slots to them.
+// Clients of Redis Cluster see database 0 only. Until that is cut, it lies whole on one shard, which so has all slots,
+// and a command may have keys of several ones: these clients find every command that they know to work there, and more.
+// Other shards are masters without slots to them.
 
 const (
 	errNoCluster   engine.Error = "ERR This instance has cluster support disabled"
@@ -19,8 +20,8 @@ const (
 	errKeysOfSlot  engine.Error = "ERR Keys are not kept by slot here: SCAN finds them all"
 )
 
-// clusterCommand is sessionCommand for a command of Redis Cluster. Where its clients don't come, it replies as a Redis without cluster
-// support: some clients turn into cluster clients otherwise.
+// clusterCommand is sessionCommand for a command of Redis Cluster. Where its clients don't come, it replies as a Redis
+// without cluster support: some clients turn into cluster clients otherwise.
 func clusterCommand(name string, arity int, flags engine.Flags, run handler) *sessionRow {
 	return sessionCommand(name, arity, flags, func(c *Conn, args [][]byte, r engine.Reply) {
 		if c.face != Cluster {
@@ -80,14 +81,15 @@ func clusterReadwrite(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-// notHere returns why a client of the cluster has to take a command elsewhere, or may not have it at all; "": it runs here. It never
-// has begun to run then, so that the client may send it again.
+// notHere returns why a client of the cluster has to take a command elsewhere, or may not have it at all; "": it runs
+// here. It never has begun to run then, so that the client may send it again.
 func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
 	if refused := cmd.row.RefusedInCluster(args); refused != "" || len(cmd.row.Keys) == 0 {
 		return refused
 	}
 	number, fault := c.srv.layout.places.numberOf(0, cmd, args)
-	if fault != "" || number == anyPart || c.srv.layout.places.Moving[number] { // the nodes learn one after the other where it is: clients would be sent to and fro
+	// The nodes learn one after the other where a moving part is: clients would be sent to and fro.
+	if fault != "" || number == anyPart || c.srv.layout.places.Moving[number] {
 		return fault
 	}
 	shard := c.srv.layout.shardOf(number)
@@ -99,16 +101,19 @@ func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
 	if len(keys) == 0 {
 		return ""
 	}
-	// A leader that has just died is no place to go: here, the command waits for the next one. Another shard's nodes say which of them leads.
-	if nodes, st := c.srv.layout.leaderFirst(shard, c.sees()); nodes[0].Number != st.Number && nodes[0].Active && (isHere || nodes[0].Leads) && c.srv.layout.slotsLeaders[number].isSettled(nodes[0].Number, c.srv.now.Mono) {
+	// A leader that has just died is no place to go: here, the command waits for the next one. Another shard's nodes
+	// say which of them leads.
+	nodes, st := c.srv.layout.leaderFirst(shard, c.sees())
+	if nodes[0].Number != st.Number && nodes[0].Active &&
+		(isHere || nodes[0].Leads) && c.srv.layout.slotsLeaders[number].isSettled(nodes[0].Number, c.srv.now.Mono) {
 		m := &nodes[0]
 		return engine.Error(fmt.Sprintf("MOVED %d %s:%d", engine.SlotOf(keys[0]), m.Host, m.ClusterPort)) // no brackets around IPv6: clients expect none
 	}
 	return ""
 }
 
-// leaderSettles is for how long clients are not sent to a new leader. All nodes run all commands, and go-redis gives up at the fourth MOVED or node
-// that is gone.
+// leaderSettles is for how long clients are not sent to a new leader. All nodes run all commands, and go-redis gives up
+// at the fourth MOVED or node that is gone.
 const leaderSettles = time.Second
 
 // slotsLeader is where clients of Redis Cluster are sent for database 0, or a part of it.
@@ -248,8 +253,8 @@ func replyClusterNode(r engine.Reply, m *MemberStatus, isMaster bool, offset int
 	r.BulkString(health)
 }
 
-// nodeLines returns the lines of CLUSTER NODES for a shard. They are the same at all nodes but for "myself", as redis-cli --cluster check
-// expects.
+// nodeLines returns the lines of CLUSTER NODES for a shard. They are the same at all nodes but for "myself", as
+// redis-cli --cluster check expects.
 func (shard *clusterShard) nodeLines(own uint64) (lines []string) {
 	for i, m := range shard.nodes {
 		flags, of, link, has := "slave", shard.nodes[0].ID, "connected", ""

@@ -142,7 +142,8 @@ func answerCommandlogLen(s *Server, args [][]byte) []string {
 	return []string{strconv.Itoa(len(s.meter.logs[log].Entries()))}
 }
 
-var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
+var _ = sessionCommand("commandlog|reset", 3, anytime|engine.Admin, cmdCommandlogReset).
+	onAllNodes(answerCommandlogReset)
 var _ = sessionCommand("slowlog|reset", 2, anytime|engine.Admin, cmdCommandlogReset).onAllNodes(answerCommandlogReset)
 
 func cmdCommandlogReset(c *Conn, args [][]byte, r engine.Reply) {

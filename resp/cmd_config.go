@@ -58,7 +58,8 @@ func cmdConfigRewrite(c *Conn, _ [][]byte, r engine.Reply) {
 var _ = sessionCommand("config|set", -4, admin, cmdConfigSet).
 	changingAllNodes(setsOwn).
 	hiding(func(args [][]byte, i int) bool {
-		return i >= 3 && i%2 == 1 && (engine.EqualFold(args[i-1], "requirepass") || engine.EqualFold(args[i-1], "masterauth"))
+		return i >= 3 && i%2 == 1 &&
+			(engine.EqualFold(args[i-1], "requirepass") || engine.EqualFold(args[i-1], "masterauth"))
 	})
 
 func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
@@ -119,7 +120,8 @@ func splitSettings(cfg *config.Config, args [][]byte) (own, shared, ok bool) {
 	mine, all, err := cfg.Split(pairs)
 	isPassword := func(p config.Pair) bool { return strings.EqualFold(p.Name, "requirepass") }
 	changesUser := slices.ContainsFunc(mine, isPassword)
-	return slices.ContainsFunc(mine, func(p config.Pair) bool { return !isPassword(p) }), changesUser || len(all) > 0, err == nil && len(args)%2 == 0
+	own = slices.ContainsFunc(mine, func(p config.Pair) bool { return !isPassword(p) })
+	return own, changesUser || len(all) > 0, err == nil && len(args)%2 == 0
 }
 
 // setsOwn reports whether CONFIG SET is anything but a change of what all nodes share.

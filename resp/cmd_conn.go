@@ -48,7 +48,10 @@ var _ = sessionCommand("echo", 2, anytime|engine.Fast|engine.CatConnection|light
 
 func cmdEcho(_ *Conn, args [][]byte, r engine.Reply) { r.Bulk(args[1]) }
 
-var _ = sessionCommand("quit", -1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdQuit).
+// beforeLogin is the flags of the commands that every connection has at any time.
+const beforeLogin = anytime | engine.NoScript | engine.Fast | engine.NoAuth | engine.AllowBusy | engine.CatConnection
+
+var _ = sessionCommand("quit", -1, beforeLogin|whileSubscribed|notQueued, cmdQuit).
 	atSentinel(forUsers)
 
 // cmdQuit replies and closes the connection. What the client has sent after
@@ -58,7 +61,7 @@ func cmdQuit(c *Conn, _ [][]byte, r engine.Reply) {
 	c.closeAfterReply = true
 }
 
-var _ = sessionCommand("reset", 1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection|whileSubscribed|notQueued, cmdReset).
+var _ = sessionCommand("reset", 1, beforeLogin|whileSubscribed|notQueued, cmdReset).
 	atSentinel(forUsers)
 
 // cmdReset puts the session back into its first state.
@@ -105,7 +108,7 @@ func parseDB(arg []byte) (int, engine.Error) {
 	return int(n), ""
 }
 
-var _ = sessionCommand("auth", -2, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection, cmdAuth).
+var _ = sessionCommand("auth", -2, beforeLogin, cmdAuth).
 	atSentinel(forUsers).
 	hiding(func(_ [][]byte, i int) bool { return i >= 1 })
 
@@ -128,7 +131,7 @@ func cmdAuth(c *Conn, args [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("hello", -1, anytime|engine.NoScript|engine.Fast|engine.NoAuth|engine.AllowBusy|engine.CatConnection, cmdHello).
+var _ = sessionCommand("hello", -1, beforeLogin, cmdHello).
 	atSentinel(forAll).
 	hiding(func(args [][]byte, i int) bool { return i >= 3 && isAfter(args, i, "auth", 2) })
 

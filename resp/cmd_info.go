@@ -114,7 +114,8 @@ func cmdInfo(c *Conn, args [][]byte, r engine.Reply) {
 	sections = slices.DeleteFunc(sections, func(section infoSection) bool {
 		return !all && !(usual && section.isDefault) && !slices.Contains(wanted, strings.ToLower(section.title))
 	})
-	if c.srv.layout.places.Shards && c.face == Standalone && slices.ContainsFunc(sections, func(section infoSection) bool { return section.title == "Keyspace" }) {
+	if c.srv.layout.places.Shards && c.face == Standalone &&
+		slices.ContainsFunc(sections, func(section infoSection) bool { return section.title == "Keyspace" }) {
 		c.askShards(r, func(r engine.Reply, list []shardView) {
 			source.data.DBs = allDatabases(list)
 			source.write(sections, r)

@@ -39,7 +39,8 @@ func cmdMemoryStats(c *Conn, _ [][]byte, r engine.Reply) {
 		name string
 		n    int64
 	}{
-		{"peak.allocated", int64(m.Peak)}, {"total.allocated", int64(m.Heap)}, {"clients.normal", int64(s.clients.memory())},
+		{"peak.allocated", int64(m.Peak)}, {"total.allocated", int64(m.Heap)},
+		{"clients.normal", int64(s.clients.memory())},
 		{"overhead.total", m.Overhead(data)}, {"keys.count", int64(keys)}, {"keys.bytes-per-key", int64(data / max(keys, 1))},
 		{"dataset.bytes", int64(data)}, {"allocator.allocated", int64(m.Heap)},
 		{"allocator.active", int64(m.Held)}, {"allocator.resident", int64(m.Resident)}, {"fragmentation.bytes", int64(m.Resident) - int64(m.Heap)},

@@ -15,19 +15,22 @@ var confirmed = [...]struct{ on, off string }{
 	pubsub.Pattern:      {"psubscribe", "punsubscribe"},
 }
 
-var _ = sessionCommand("subscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSubscribe).
+// subscription is the flags of the commands that begin or end one.
+const subscription = anytime | engine.PubSub | engine.NoScript | repliesByPush | whileSubscribed
+
+var _ = sessionCommand("subscribe", -2, subscription, cmdSubscribe).
 	with(engine.NamesChannels).
 	atSentinel(forAll)
 
 func cmdSubscribe(c *Conn, args [][]byte, _ engine.Reply) { subscribe(c, pubsub.Channel, args[1:]) }
 
-var _ = sessionCommand("psubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPsubscribe).
+var _ = sessionCommand("psubscribe", -2, subscription, cmdPsubscribe).
 	with(engine.NamesPatterns).
 	atSentinel(forAll)
 
 func cmdPsubscribe(c *Conn, args [][]byte, _ engine.Reply) { subscribe(c, pubsub.Pattern, args[1:]) }
 
-var _ = sessionCommand("ssubscribe", -2, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSsubscribe, engine.KeysFrom(1, engine.KeyNotKey)).
+var _ = sessionCommand("ssubscribe", -2, subscription, cmdSsubscribe, engine.KeysFrom(1, engine.KeyNotKey)).
 	with(engine.NamesChannels)
 
 func cmdSsubscribe(c *Conn, args [][]byte, r engine.Reply) {
@@ -38,21 +41,21 @@ func cmdSsubscribe(c *Conn, args [][]byte, r engine.Reply) {
 	subscribe(c, pubsub.ShardChannel, args[1:])
 }
 
-var _ = sessionCommand("unsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdUnsubscribe).
+var _ = sessionCommand("unsubscribe", -1, subscription, cmdUnsubscribe).
 	atSentinel(forAll)
 
 func cmdUnsubscribe(c *Conn, args [][]byte, _ engine.Reply) {
 	unsubscribe(c, pubsub.Channel, args[1:])
 }
 
-var _ = sessionCommand("punsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdPunsubscribe).
+var _ = sessionCommand("punsubscribe", -1, subscription, cmdPunsubscribe).
 	atSentinel(forAll)
 
 func cmdPunsubscribe(c *Conn, args [][]byte, _ engine.Reply) {
 	unsubscribe(c, pubsub.Pattern, args[1:])
 }
 
-var _ = sessionCommand("sunsubscribe", -1, anytime|engine.PubSub|engine.NoScript|repliesByPush|whileSubscribed, cmdSunsubscribe, engine.KeysFrom(1, engine.KeyNotKey))
+var _ = sessionCommand("sunsubscribe", -1, subscription, cmdSunsubscribe, engine.KeysFrom(1, engine.KeyNotKey))
 
 func cmdSunsubscribe(c *Conn, args [][]byte, _ engine.Reply) {
 	unsubscribe(c, pubsub.ShardChannel, args[1:])
@@ -125,7 +128,8 @@ var _ = sessionCommand("publish", 3, anytime|engine.PubSub|engine.Fast|publishes
 
 func cmdPublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.Channel, args, r) }
 
-var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdSpublish, engine.KeyAt(1, engine.KeyNotKey)).
+var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdSpublish,
+	engine.KeyAt(1, engine.KeyNotKey)).
 	with(engine.NamesChannel)
 
 func cmdSpublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.ShardChannel, args, r) }

@@ -151,7 +151,8 @@ func cmdRaftServer(c *Conn, args [][]byte, r engine.Reply) {
 func replyMembers(c *Conn, r engine.Reply) {
 	st := c.srv.replica.Status()
 	g := *st.data()
-	for _, shard := range c.srv.layout.allShards() { // after a recovery, the group has only those members that are there
+	// After a recovery, the group has only those members that are there.
+	for _, shard := range c.srv.layout.allShards() {
 		if shard.Number != c.srv.layout.ownShard() {
 			continue
 		}

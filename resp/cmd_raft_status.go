@@ -26,7 +26,8 @@ func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
 	})
 }
 
-// ClusterStatus returns what RAFT STATUS replies: names and values for each member. replies are the NodeStatus of other nodes.
+// ClusterStatus returns what RAFT STATUS replies: names and values for each member. replies are the NodeStatus of other
+// nodes.
 func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	parts := [][]string{s.NodeStatus()}
 	for _, texts := range replies {
@@ -49,7 +50,8 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	}
 	for _, shard := range shards {
 		for i := range shard.Members {
-			members = append(members, append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.layout.shardFields(shard.Number)...))
+			members = append(members,
+				append(mergeStatus(&GroupStatus{}, &shard.Members[i], parts), s.layout.shardFields(shard.Number)...))
 		}
 	}
 	return members
@@ -104,7 +106,8 @@ func (s *Server) NodeStatus() (texts []string) {
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
-	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()), "memory_full", fmt.Sprint(b2i(s.memory.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
+	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
+		"memory_full", fmt.Sprint(b2i(s.memory.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
 		texts = append(texts, "container_memory", fmt.Sprint(m.Memory))
 	}

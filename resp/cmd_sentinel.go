@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Clients that are set to Redis Sentinel ask there for the address of the master, go to it, and hear of the next one. Every node takes
-// every command, so that any would do; what they gain is that they leave a dead one at once.
+// Clients that are set to Redis Sentinel ask there for the address of the master, go to it, and hear of the next one.
+// Every node takes every command, so that any would do; what they gain is that they leave a dead one at once.
 
 const errNoMaster engine.Error = "ERR No such master with that name"
 

@@ -112,7 +112,9 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 		return ": " + from.Waiting[i].Why
 	}
 	isOfGroup := func(db int) bool { return g.DB <= db && db <= g.last }
-	to := slices.IndexFunc(all, func(v shardView) bool { return v.Number == g.To && isOfGroup(v.arriving.db) && v.arriving.keys > 0 })
+	to := slices.IndexFunc(all, func(v shardView) bool {
+		return v.Number == g.To && isOfGroup(v.arriving.db) && v.arriving.keys > 0
+	})
 	keys := 0
 	for _, db := range from.dbs {
 		if isOfGroup(db.DB) {
@@ -216,10 +218,12 @@ func (l *layout) lacksRoom(list []shardView, numbers []int, to uint32) engine.Er
 			}
 		}
 	}
-	if limit := l.lim.maxMemory; limit == 0 || bytes == 0 || there+bytes <= limit || l.lim.eviction.By != engine.EvictNone {
+	limit := l.lim.maxMemory
+	if limit == 0 || bytes == 0 || there+bytes <= limit || l.lim.eviction.By != engine.EvictNone {
 		return ""
 	}
-	return engine.Error(fmt.Sprintf("ERR %s has %d bytes, and shard %d has %d: that is more than maxmemory (%d)", nameOf(numbers[0], numbers[len(numbers)-1]), bytes, to, there, l.lim.maxMemory))
+	return engine.Error(fmt.Sprintf("ERR %s has %d bytes, and shard %d has %d: that is more than maxmemory (%d)",
+		nameOf(numbers[0], numbers[len(numbers)-1]), bytes, to, there, l.lim.maxMemory))
 }
 
 // wantMoves wants one move after the other, as group 0 may refuse one.

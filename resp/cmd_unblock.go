@@ -8,7 +8,8 @@ import (
 )
 
 var _ = sessionCommand("client|help", 2, anytime|engine.CatConnection|duringPause, cmdHelp)
-var _ = sessionCommand("client|unblock", -3, admin|engine.CatConnection|duringPause, cmdClientUnblock).onAllNodes(answerClientUnblock)
+var _ = sessionCommand("client|unblock", -3, admin|engine.CatConnection|duringPause, cmdClientUnblock).
+	onAllNodes(answerClientUnblock)
 
 // cmdClientUnblock ends the call of a client. If the call waits in the engine, only the log knows
 // whether this came before the element.
@@ -105,6 +106,7 @@ func (c *Conn) replyUnblocked(ended bool, waits uint64, mode engine.UnblockMode,
 	default:
 		s.writes.batch.enc.Unblock(waits, mode)
 		s.writes.batch.own(c, c.last, -1)
-		c.queue.push(request{kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: c.last, batch: s.writes.batch, barrier: true})
+		c.queue.push(request{kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: c.last,
+			batch: s.writes.batch, barrier: true})
 	}
 }

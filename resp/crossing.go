@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Once database 0 is cut, a command, a transaction or a script there has keys of one slot only. So each node notes who has needed several, before an
-// operator cuts it.
+// Once database 0 is cut, a command, a transaction or a script there has keys of one slot only. So each node notes who
+// has needed several, before an operator cuts it.
 
 // mayCross reports whether a command can have keys of several slots. EXEC has those of its commands.
 func mayCross(row *engine.Command) bool {

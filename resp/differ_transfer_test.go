@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m)) }
 
-// Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication streams, and
-// are the same there. -long takes a thousand, from -differ-seed on.
+// Random databases go from a redis-server to Foxtail and on to another redis-server, as files and as replication
+// streams, and are the same there. -long takes a thousand, from -differ-seed on.
 func TestRandomDatabasesMove(t *testing.T) {
 	count := 3
 	if *longFlag {
@@ -126,10 +126,13 @@ func (s *dataServer) fill(seed uint64) {
 	for range 300 {
 		m := g.next()
 		name := strings.ToLower(m.words[0])
-		if cmd := engine.Lookup([]byte(name)); cmd != nil && cmd.Flags&engine.Blocking != 0 || strings.Contains(name, "subscribe") || name == "client" {
+		cmd := engine.Lookup([]byte(name))
+		if cmd != nil && cmd.Flags&engine.Blocking != 0 || strings.Contains(name, "subscribe") || name == "client" {
 			continue
 		}
-		if text := strings.ToLower(strings.Join(m.words, " ")); strings.Contains(text, "bitfield") && strings.Contains(text, "fail") { // it makes a string longer, and Redis does not tell its replicas
+		// It makes a string longer, and Redis does not tell its replicas.
+		text := strings.ToLower(strings.Join(m.words, " "))
+		if strings.Contains(text, "bitfield") && strings.Contains(text, "fail") {
 			continue
 		}
 		v, err := s.Do(m.words...)
@@ -162,7 +165,8 @@ func (s *dataServer) load(from *dataServer) {
 	n.Dir = from.dir
 	n.Start()
 	n.WaitReady()
-	out, err := osexec.Command(nodes.Binary(s.t), "export", filepath.Join(s.dir, "dump.rdb"), "--from", n.Addr()).CombinedOutput()
+	out, err := osexec.Command(nodes.Binary(s.t), "export", filepath.Join(s.dir, "dump.rdb"), "--from",
+		n.Addr()).CombinedOutput()
 	n.Kill()
 	if err != nil {
 		s.t.Fatalf("export: %v\n%s", err, out)
@@ -183,7 +187,8 @@ func (s *dataServer) contents() (lines []string) {
 				digest = s.ask("DEBUG", "DIGEST-VALUE", k.Str).Elems[0].Str
 			}
 			if ms := s.ask("PTTL", k.Str).Int; ms == -1 || ms > 60_000 { // it may go in the middle of this
-				lines = append(lines, fmt.Sprintf("%d %q %s until %d", db, k.Str, digest, s.ask("PEXPIRETIME", k.Str).Int))
+				lines = append(lines,
+					fmt.Sprintf("%d %q %s until %d", db, k.Str, digest, s.ask("PEXPIRETIME", k.Str).Int))
 			}
 		}
 	}
@@ -195,7 +200,9 @@ func (s *dataServer) contents() (lines []string) {
 func differenceOf(got, want []string) string {
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {
-			return fmt.Sprintf("line %d of %d and %d:\ngot  %s\nwant %s", i, len(got), len(want), strings.Join(got[min(i, len(got)):min(i+1, len(got))], ""), strings.Join(want[min(i, len(want)):min(i+1, len(want))], ""))
+			return fmt.Sprintf("line %d of %d and %d:\ngot  %s\nwant %s", i, len(got), len(want),
+				strings.Join(got[min(i, len(got)):min(i+1, len(got))], ""),
+				strings.Join(want[min(i, len(want)):min(i+1, len(want))], ""))
 		}
 	}
 	return ""

@@ -16,7 +16,8 @@
 //
 // # The life of a request
 //
-//  1. Conn.process parses it, and dispatch finds its row and checks that the session may run it.
+//  1. Conn.process parses it, and dispatch finds its row (table.go). The row says all that is special about
+//     the command: nothing else knows it by name. admit finds out whether it may run, here and now (admit.go).
 //  2. A write joins the turn's batch (batch.go). A read runs at once if the state allows it
 //     (reads.go), and so does a session command (cmd_*.go).
 //  3. What can't be replied to at once is a request in the connection's queue (queue.go). Its kind
@@ -26,6 +27,21 @@
 //
 // Whether a connection is parsed, read or closed follows from its queue and its unsent output
 // (Conn.canContinue, Conn.watch).
+//
+// # Parts
+//
+// Server is a list of parts. A part is a struct in a file of its own, with its state, its commands, and pointers to
+// the few other parts that it needs. It embeds env: the settings, the engine, the replica, the other nodes and the
+// time. pause.go is a small one to copy. A new part needs a field of Server and a line in Server.initParts. Its init
+// says the rest:
+//
+//   - env.flushing and env.proposing give it turns (package turn). It says when it wants the next one, and rings its
+//     bell when it gets work. Until then it costs nothing.
+//   - peers.onMessage brings it the messages of other nodes, and Conn.askOthers their answers, as records (record.go).
+//   - writes.own puts an operation of its own into the log, and tells it the outcome.
+//
+// Conn and Batch point to the whole Server: a request may concern any part, and a list of their needs would be that of
+// its fields. For the same reason, INFO, Server.readConfig and Server.subscribeToEngine belong to no part.
 //
 // # Order and linearizability
 //

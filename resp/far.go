@@ -13,12 +13,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// A database lies on one shard, and a client may use any of them at any node. What its node does not have is done by a session at a node
-// that has it (face Far), which acts for the client, with the same user and protocol. So transactions, scripts and blocking calls work
-// there as they do here. The replies go to the client in the order of its requests.
+// A database lies on one shard, and a client may use any of them at any node. What its node does not have is done by a
+// session at a node that has it (face Far), which acts for the client, with the same user and protocol. So
+// transactions, scripts and blocking calls work there as they do here. The replies go to the client in the order of its
+// requests.
 //
-// Commands for several shards in one pipeline run side by side. Those for one database run in their order, also while it moves: what the old
-// shard refuses, as it has the data no more, is sent again, the first request first, to wherever the database is then.
+// Commands for several shards in one pipeline run side by side. Those for one database run in their order, also while
+// it moves: what the old shard refuses, as it has the data no more, is sent again, the first request first, to wherever
+// the database is then.
 
 // SocketOwner is told what happens to a socket.
 type SocketOwner interface {
@@ -98,7 +100,8 @@ func (c *Conn) sendElsewhere(cmd *command, args [][]byte) {
 	if len(s.monitors.conns) > 0 {
 		s.monitors.show(c, cmd, c.db, args)
 	}
-	call := &farCall{db: c.db, cmd: cmd, args: engine.CloneArgs(args), after: all, reads: cmd.kind != kindWrite && !cmd.shared && !cmd.row.Blocks(args)}
+	call := &farCall{db: c.db, cmd: cmd, args: engine.CloneArgs(args), after: all,
+		reads: cmd.kind != kindWrite && !cmd.shared && !cmd.row.Blocks(args)}
 	if c.once != nil {
 		call.once, call.reads = engine.CloneArgs(c.once), true
 	}
@@ -130,7 +133,8 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		at = cmp.Or(shard, at)
 	}
 	for i := range ex.steps {
-		if st := &ex.steps[i]; st.cmd.row.Spread != nil && st.cmd.kind != kindSession && len(s.layout.shardsFor(st.db, st.cmd)) > 1 {
+		if st := &ex.steps[i]; st.cmd.row.Spread != nil && st.cmd.kind != kindSession &&
+			len(s.layout.shardsFor(st.db, st.cmd)) > 1 {
 			problem = errCrossShard
 		} else if st.cmd.data || st.cmd.shared {
 			shard, e := s.layout.placeOf(st.db, st.cmd, st.args)
@@ -141,7 +145,8 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 		}
 	}
 	for i := range watches {
-		if s.layout.places.Of[s.layout.places.numberAt(watches[i].DB, watches[i].Key)] != s.layout.places.Own { // it has moved, which counts as a change
+		// A key that has moved counts as a change.
+		if s.layout.places.Of[s.layout.places.numberAt(watches[i].DB, watches[i].Key)] != s.layout.places.Own {
 			c.watchLost = true
 		} else {
 			need(s.layout.places.Own)
@@ -155,7 +160,8 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 					problem = engine.ErrCrossSlot
 				}
 				looped = looped || f.shard == s.layout.places.Own
-				c.watchLost = c.watchLost || shard != f.shard || number == 0 && s.layout.places.Cut // it has moved, too, or part of it may have
+				// It has moved, too, or part of it may have.
+				c.watchLost = c.watchLost || shard != f.shard || number == 0 && s.layout.places.Cut
 			}
 		}
 	}
@@ -360,7 +366,8 @@ func (call *farCall) sendAgain(c *Conn) {
 	s.farRetries.add(c)
 }
 
-// takeFar replies to the request at the front of the queue, which another shard has. It returns false if that has to wait.
+// takeFar replies to the request at the front of the queue, which another shard has. It returns false if that has to
+// wait.
 func (c *Conn) takeFar() (done bool) {
 	r, s := c.queue.front(), c.srv
 	call := r.far
@@ -462,7 +469,8 @@ func (b *Batch) settle(c *Conn, o *op, misplaced bool) {
 	r.kind, r.batch, r.aside = requestAside, nil, aside
 }
 
-// frontIsMisplaced has the read at the front of the queue run where its database is. What it has replied since mark is dropped.
+// frontIsMisplaced has the read at the front of the queue run where its database is. What it has replied since mark is
+// dropped.
 func (c *Conn) frontIsMisplaced(mark int) {
 	c.out.Rollback(mark)
 	r := c.queue.front()
@@ -476,7 +484,8 @@ func (c *Conn) frontIsMisplaced(mark int) {
 	c.becomesFar(r, nil, args)
 }
 
-// becomesFar has a request run where its database is. args are nil for a transaction, and once if it is not inside ONCE.
+// becomesFar has a request run where its database is. args are nil for a transaction, and once if it is not inside
+// ONCE.
 func (c *Conn) becomesFar(r *request, once, args [][]byte) {
 	call := &farCall{db: int(r.db), cmd: r.cmd, args: engine.CloneArgs(args), reads: r.kind != requestWrite || once != nil}
 	if once != nil {
@@ -514,7 +523,8 @@ func (c *Conn) Interrupted(mode engine.UnblockMode) {
 	}
 }
 
-// AcceptFar takes over a session that acts for a client of another node. It returns nil if that can't be; the socket is closed then.
+// AcceptFar takes over a session that acts for a client of another node. It returns nil if that can't be; the socket is
+// closed then.
 func (s *Server) AcceptFar(sock Socket, greeting []byte) *Conn {
 	var g Greeting
 	if err := json.Unmarshal(greeting, &g); err != nil || s.leaving.on || g.User != "" && g.User != "default" && s.engine().User(g.User) == nil {

@@ -52,7 +52,8 @@ func (l *farRetries) turn(now time.Duration) turn.Wake {
 	return turn.Each(wake)
 }
 
-// beginAnew has a command for several shards run at all of them again: a database may have moved to one where it was before.
+// beginAnew has a command for several shards run at all of them again: a database may have moved to one where it was
+// before.
 func (call *farCall) beginAnew(l *layout) {
 	if !call.isWhole() {
 		return
@@ -83,8 +84,8 @@ func (call *farCall) place(l *layout) uint32 {
 	return l.places.withPart()
 }
 
-// farAgain returns a session for a request that is sent again. If others wait there, which come after it, it is a new one: their replies would
-// come first, and have to be kept.
+// farAgain returns a session for a request that is sent again. If others wait there, which come after it, it is a new
+// one: their replies would come first, and have to be kept.
 func (c *Conn) farAgain(shard uint32) *farSession {
 	f := c.farAt(shard)
 	if len(f.calls) == 0 {
@@ -100,8 +101,8 @@ func isElsewhere(message []byte) bool {
 	return string(message[1:min(len(message), 1+len(engine.ErrElsewhere))]) == string(engine.ErrElsewhere)
 }
 
-// sendRest sends what waited behind a request that had to follow its database, or was refused with it. The database is found now, so they need
-// not wait for each other.
+// sendRest sends what waited behind a request that had to follow its database, or was refused with it. The database is
+// found now, so they need not wait for each other.
 func (c *Conn) sendRest(found *farCall) {
 	if found.until == 0 || found.at == nil || found.at.retired || len(found.at.calls) > 0 { // it was sent once, or what comes later was sent before
 		return

@@ -54,8 +54,8 @@ func (f *farSession) next() (message []byte, ok bool) {
 	return nil, false
 }
 
-// replyTo takes the next message, and returns it if it is the reply to a call; nil: it was something else. REQUIRES: the call is the next one of the
-// session.
+// replyTo takes the next message, and returns it if it is the reply to a call; nil: it was something else. REQUIRES:
+// the call is the next one of the session.
 func (f *farSession) replyTo(call *farCall) (message []byte, ok bool) {
 	if call.reply != nil {
 		message, call.reply = call.reply, nil

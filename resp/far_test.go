@@ -194,7 +194,8 @@ func TestPipelineOverShards(t *testing.T) {
 	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n+OK\r\n$4\r\nhere\r\n+OK\r\n$3\r\nfar\r\n+OK\r\n:1\r\n$3\r\nend\r\n")
 }
 
-// Writes are applied before another shard has replied to what the client sent first, also while it does. Its reads see none that came later.
+// Writes are applied before another shard has replied to what the client sent first, also while it does. Its reads see
+// none that came later.
 func TestWritesWhileAnotherShardReplies(t *testing.T) {
 	s := newShardPair(t)
 	s.here.rep.atOnce = false
@@ -395,7 +396,8 @@ func TestRepliesAfterRefusedRequest(t *testing.T) {
 	}
 }
 
-// A client may go while its script is suspended, and others before that wait for another shard. Its reply is for nobody else.
+// A client may go while its script is suspended, and others before that wait for another shard. Its reply is for nobody
+// else.
 func TestReplyOfAClientThatHasGone(t *testing.T) {
 	s := newShardPair(t)
 	s.here.rep.atOnce = false

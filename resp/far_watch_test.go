@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What was watched at another shard is forgotten there when the session breaks, or when the database leaves. No transaction runs without it.
+// What was watched at another shard is forgotten there when the session breaks, or when the database leaves. No
+// transaction runs without it.
 func TestWatchAtBrokenSession(t *testing.T) {
 	for _, c := range []struct {
 		name, want string

@@ -8,7 +8,8 @@ import (
 
 // A client that tracks keys gets the invalidations of other shards by its sessions there (far.go).
 
-// trackingCommand has another shard track the keys of a client. Whatever redirects them, the invalidations come here first.
+// trackingCommand has another shard track the keys of a client. Whatever redirects them, the invalidations come here
+// first.
 func trackingCommand(m tracking.Mode) []string {
 	words := []string{"CLIENT", "TRACKING", "ON"}
 	for _, option := range []struct {

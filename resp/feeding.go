@@ -13,8 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Servers of Redis and Valkey, and tools that read what a replica gets, follow any node: first they get all data as an RDB
-// file, then the engine's feed. That is the same at all nodes, so that a replica can go on at another one.
+// Servers of Redis and Valkey, and tools that read what a replica gets, follow any node: first they get all data as an
+// RDB file, then the engine's feed. That is the same at all nodes, so that a replica can go on at another one.
 //
 // A replica needs no buffer of its own: the feed keeps what the slowest one has not got yet. One that is too slow is
 // disconnected, and can come back for as long as the feed has what it lacks.
@@ -168,8 +168,8 @@ var _ = sessionCommand("psync", -3, engine.Admin|engine.NoScript|engine.NoMulti|
 	c.beginFeeding(string(args[1]), next-1)
 })
 
-// beginFeeding begins to feed the connection what follows an offset of a stream; id "": all data first. Nothing else is replied
-// to it any more.
+// beginFeeding begins to feed the connection what follows an offset of a stream; id "": all data first. Nothing else is
+// replied to it any more.
 func (c *Conn) beginFeeding(id string, offset int64) {
 	s, f := c.srv, c.follow()
 	switch {
@@ -188,7 +188,8 @@ func (c *Conn) beginFeeding(id string, offset int64) {
 	s.feeds.bell.Ring()
 }
 
-// feedAsked is when the cluster last heard that the feed is wanted. How long ago that is, each node measures for itself: wall clocks differ.
+// feedAsked is when the cluster last heard that the feed is wanted. How long ago that is, each node measures for
+// itself: wall clocks differ.
 type feedAsked struct {
 	id     string
 	unixMs int64
@@ -394,7 +395,8 @@ const (
 	pauseMax = 50 * time.Millisecond // or else the move would take for ever on a machine that is too busy
 )
 
-// PauseAfter returns how long a database that moves has to wait after a piece of work for it, so that it takes a nineteenth of the time from clients.
+// PauseAfter returns how long a database that moves has to wait after a piece of work for it, so that it takes a
+// nineteenth of the time from clients.
 func (s *Server) PauseAfter(took time.Duration) time.Duration {
 	if s.stats.InPerSec() < busyFrom {
 		return 0

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Raft counts a member as a voter whether or not it follows. So a leader looks each second how far the others are: one that soon has what was
-// committed follows. RAFT STATUS has what it finds, and package health says from that how many nodes may fail.
+// Raft counts a member as a voter whether or not it follows. So a leader looks each second how far the others are: one
+// that soon has what was committed follows. RAFT STATUS has what it finds, and package health says from that how many
+// nodes may fail.
 
 // followerID names a member of a group.
 type followerID struct {
@@ -64,9 +65,10 @@ func (h *history) behindSeconds(g *GroupStatus, m *MemberStatus, now time.Durati
 //	term=3,leader=1,commit=120,voters=1:120:0+2:118:0+3:12:40,leaving=4:120:0
 //	term=3,leader=0,commit=120,voters=1+2+3,leaderless=12
 //
-// Voters have their number, and at the leader their last entry and for how many seconds they have lacked what was committed; "silent" follows
-// if they don't reply, and "other" if they had another history. leaving are the voters before a change that is under way. leaderless is in seconds. lacks=1: this node may have lost
-// entries, and does not vote for everyone.
+// Voters have their number, and at the leader their last entry and for how many seconds they have lacked what was
+// committed; "silent" follows if they don't reply, and "other" if they had another history. leaving are the voters
+// before a change that is under way. leaderless is in seconds. lacks=1: this node may have lost entries, and does not
+// vote for everyone.
 const groupPrefix = "raft_group_"
 
 func (h *history) groupFields(now Instant, st *Status) (texts []string) {

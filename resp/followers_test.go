@@ -9,7 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// A leader sees each second how far the others are. One that is always a little behind follows, one that stands still does not.
+// A leader sees each second how far the others are. One that is always a little behind follows, one that stands still
+// does not.
 func TestLeaderSeesWhoFollows(t *testing.T) {
 	l := newLinked(t, 3)
 	l.cluster(1, false)

@@ -91,13 +91,15 @@ func (h *history) takeSample() (wake time.Duration) {
 	if h.now.Mono < h.next {
 		return h.next
 	}
-	now := sampleCounters{requests: h.stats.Commands, pages: h.meter.pageWaits.Total, errors: h.stats.Errors, evicted: uint64(h.engine().Stats().EvictedKeys)}
+	now := sampleCounters{requests: h.stats.Commands, pages: h.meter.pageWaits.Total, errors: h.stats.Errors,
+		evicted: uint64(h.engine().Stats().EvictedKeys)}
 	h.meter.table.each(func(c *command) {
 		if c.kind == kindWrite {
 			now.writes += c.stats.Calls
 		}
 	})
-	sample := stats.Sample{Clients: uint32(len(h.clients.byID)), Memory: uint64(h.engine().MemoryUsed()), Waits: h.meter.waits.Take()}
+	sample := stats.Sample{Clients: uint32(len(h.clients.byID)), Memory: uint64(h.engine().MemoryUsed()),
+		Waits: h.meter.waits.Take()}
 	h.add(h.now, now, sample, h.now.Mono-h.started.Mono < time.Second)
 	return h.next
 }

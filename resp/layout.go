@@ -91,8 +91,8 @@ func (l *layout) leads() bool {
 	return here || leader == 0
 }
 
-// leaderFirst returns the nodes of a shard that keep accepts, the leader first. This node takes the place of a leader that there is not, or that keep
-// has left out: every node takes every command.
+// leaderFirst returns the nodes of a shard that keep accepts, the leader first. This node takes the place of a leader
+// that there is not, or that keep has left out: every node takes every command.
 func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes []MemberStatus, st Status) {
 	st = l.replica.Status()
 	if nodes = l.nodesOf(shard, &st, keep); len(nodes) == 0 {
@@ -104,7 +104,8 @@ func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes
 // self returns this node as others are to see it. They may not know yet what is new.
 func (l *layout) self(st *Status) MemberStatus {
 	a := l.cfg.Announce()
-	return MemberStatus{ID: st.NodeID, Number: st.Number, Host: a.Host, Port: a.Port, BusPort: a.BusPort, ClusterPort: a.ClusterPort, SentinelPort: a.SentinelPort, Active: true, Serves: true}
+	return MemberStatus{ID: st.NodeID, Number: st.Number, Host: a.Host, Port: a.Port, BusPort: a.BusPort,
+		ClusterPort: a.ClusterPort, SentinelPort: a.SentinelPort, Active: true, Serves: true}
 }
 
 // nodesOf returns the nodes of a shard that keep accepts, the leader first, or what takes its place.

@@ -59,7 +59,8 @@ func (x *maxMemory) canEvict() bool {
 // check notes whether memory is above maxmemory, and no key can go. It runs after entries were
 // applied: nothing else changes that.
 func (x *maxMemory) check() {
-	x.isFull = x.lim.maxMemory > 0 && x.engine().Following().Began == 0 && emptyBytes+x.engine().MemoryUsed() > x.lim.maxMemory && !x.canEvict()
+	x.isFull = x.lim.maxMemory > 0 && x.engine().Following().Began == 0 &&
+		emptyBytes+x.engine().MemoryUsed() > x.lim.maxMemory && !x.canEvict()
 }
 
 // emptyBytes counts as used by a node without keys. With maxmemory 1, as tests of applications set it, not

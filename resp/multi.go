@@ -94,7 +94,9 @@ func cmdUnwatch(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("watch", -2, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdWatch, engine.KeysFrom(1, engine.KeyRO)).
+var _ = sessionCommand("watch", -2,
+	anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdWatch,
+	engine.KeysFrom(1, engine.KeyRO)).
 	watching().ofDatabase()
 
 // cmdWatch notes the applied index at which the keys were still unchanged. It is a read that never

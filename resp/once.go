@@ -8,9 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// ONCE session number COMMAND ... runs as COMMAND does: that decides about rights, places and time. Only what goes to the log, or to another
-// shard, begins with the first three words. The engine has the replies that were given before, so a command that it might know is not
-// refused for a full memory here.
+// ONCE session number COMMAND ... runs as COMMAND does: that decides about rights, places and time. Only what goes to
+// the log, or to another shard, begins with the first three words. The engine has the replies that were given before,
+// so a command that it might know is not refused for a full memory here.
 
 const (
 	errOnceAlone engine.Error = "ERR ONCE needs a command, or must be the first one after MULTI"
@@ -86,7 +86,8 @@ func (call *farCall) fault(l *layout) engine.Error {
 // refusals are the codes of replies to a write that has not run.
 var refusals = []string{"-MASTERDOWN", "-LOADING", "-BUSY", "-NOSPACE", "-OOM", "-READONLY", "-EXECABORT"}
 
-// result returns the reply for the client. If another shard refuses a write that may have run before, its outcome is unknown.
+// result returns the reply for the client. If another shard refuses a write that may have run before, its outcome is
+// unknown.
 func (call *farCall) result(message []byte) []byte {
 	if code, _, _ := bytes.Cut(message, []byte(" ")); call.ran && slices.Contains(refusals, string(code)) {
 		return []byte("-" + errUncertain + "\r\n")

@@ -154,7 +154,8 @@ func TestOnceAtOtherShard(t *testing.T) {
 	s.expect(c, ":1\r\n", "ONCE "+id+" 4 INCR a")
 }
 
-// The connection to another shard breaks before the reply to a write. It is sent again, and refused: that says nothing of the first attempt.
+// The connection to another shard breaks before the reply to a write. It is sent again, and refused: that says nothing
+// of the first attempt.
 func TestOnceIsRefusedAfterItHasRun(t *testing.T) {
 	s := newShardPair(t)
 	c := s.here.dial()

@@ -10,7 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/balance"
 )
 
-// cut cuts database 0: the first shard has the slots up to 8191, with b and c, and the second one the others, with a and d.
+// cut cuts database 0: the first shard has the slots up to 8191, with b and c, and the second one the others, with a
+// and d.
 func (s *shardPair) cut() {
 	s.t.Helper()
 	for i, h := range []*harness{s.here, s.far} {

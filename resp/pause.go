@@ -55,7 +55,9 @@ func (p *pause) waiting() (n int) {
 	if p.on {
 		p.clients.each(func(c *Conn) {
 			if !c.queue.empty() {
-				if r := &c.queue.requests[len(c.queue.requests)-1]; r.kind == requestPostponed && p.stops(c, r.cmd, c.queue.postponed) {
+				r := &c.queue.requests[len(c.queue.requests)-1]
+				if r.kind == requestPostponed &&
+					p.stops(c, r.cmd, c.queue.postponed) {
 					n++
 				}
 			}

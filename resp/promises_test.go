@@ -92,7 +92,8 @@ func TestLocksInTransactionsAreSynced(t *testing.T) {
 	}
 }
 
-// A lock that an entry gives without saying so is told to its client when a later entry is on the disks. If that fails, another one follows.
+// A lock that an entry gives without saying so is told to its client when a later entry is on the disks. If that fails,
+// another one follows.
 func TestReplyWithALockWaitsForTheDisks(t *testing.T) {
 	for name, lock := range map[string]func(h *harness, c *testConn){
 		"by a script": func(h *harness, c *testConn) {

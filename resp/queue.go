@@ -218,7 +218,8 @@ func (q *queue) failReads(ticket uint64, e engine.Error) {
 	}
 }
 
-// nextOf returns the request of the connection's next operation, which is in a batch. It is the first one, unless that waits for another shard.
+// nextOf returns the request of the connection's next operation, which is in a batch. It is the first one, unless that
+// waits for another shard.
 func (q *queue) nextOf(b *Batch) *request {
 	for i := q.head; i < len(q.requests); i++ {
 		if r := &q.requests[i]; r.kind == requestWrite && r.batch == b {

@@ -152,8 +152,8 @@ func (c *Conn) runQueuedRead() (done bool) {
 	return done
 }
 
-// readsAside runs the reads before a write that is about to be applied, though others before them wait for another shard. What they reply
-// waits, too.
+// readsAside runs the reads before a write that is about to be applied, though others before them wait for another
+// shard. What they reply waits, too.
 func (c *Conn) readsAside(write *request) {
 	q := &c.queue
 	head, taken, out := q.head, q.taken, c.out

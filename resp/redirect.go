@@ -33,7 +33,8 @@ const (
 	redirectIdle = time.Second
 )
 
-var _ = sessionCommand("client|maint_notifications", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientMaintNotifications).
+var _ = sessionCommand("client|maint_notifications", -3, anytime|engine.NoScript|engine.CatConnection|duringPause,
+	cmdClientMaintNotifications).
 	atSentinel(forAll)
 
 func cmdClientMaintNotifications(c *Conn, args [][]byte, r engine.Reply) {
@@ -121,8 +122,8 @@ func (c *Conn) portThere() int {
 	return c.portLike(c.srv.leaving.to.port, c.srv.cfg.Announce().Port)
 }
 
-// portLike returns the port of another node that this client uses here. Members know one port of each other, known, which is own
-// at this node.
+// portLike returns the port of another node that this client uses here. Members know one port of each other, known,
+// which is own at this node.
 func (c *Conn) portLike(known, own int) int {
 	cfg := c.srv.cfg
 	_, port, err := net.SplitHostPort(c.sock.LocalAddr())
@@ -137,8 +138,8 @@ func (c *Conn) portLike(known, own int) int {
 	return known
 }
 
-// sibling returns another node's port for what is at port here. Nodes are configured alike: each has the same ports, or they are as far
-// apart, as on one machine.
+// sibling returns another node's port for what is at port here. Nodes are configured alike: each has the same ports, or
+// they are as far apart, as on one machine.
 func sibling(here, known, own int) int {
 	if there := here + known - own; there > 0 && there < 1<<16 {
 		return there

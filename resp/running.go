@@ -18,7 +18,8 @@ func (o *running) noteMisplaced(e engine.Error) {
 	o.misplaced = o.misplaced || e == engine.ErrElsewhere
 }
 
-// isMisplaced reports whether the operation just run has to run at another shard. If this is a session of another node, that looks for the shard.
+// isMisplaced reports whether the operation just run has to run at another shard. If this is a session of another node,
+// that looks for the shard.
 func (c *Conn) isMisplaced() bool {
 	misplaced := c.srv.running.misplaced
 	c.srv.running.misplaced = false

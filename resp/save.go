@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// SAVE and BGSAVE write an RDB file, for whoever copies it from there, and for servers of Redis. The node itself does not need
-// it: it has its log and its snapshots.
+// SAVE and BGSAVE write an RDB file, for whoever copies it from there, and for servers of Redis. The node itself does
+// not need it: it has its log and its snapshots.
 
 // saving is the RDB file that is written, or was last.
 type saving struct {

@@ -45,7 +45,8 @@ type Replica interface {
 	Status() Status
 	// Places returns the same as before unless something has changed.
 	Places() *Places
-	// OpenSession opens a session at a node of a shard, which may be this one, with an encoded Greeting. nil: none can be reached now.
+	// OpenSession opens a session at a node of a shard, which may be this one, with an encoded Greeting. nil: none can
+	// be reached now.
 	OpenSession(shard uint32, greeting []byte, owner SocketOwner) FarSocket
 	// Leader returns the number of the node that leads, 0 if it is unknown, and whether it is this one.
 	Leader() (number uint64, here bool)
@@ -245,7 +246,8 @@ func (s *Server) Begin(now Instant) {
 // ClientsWaiting reports whether a client waits for writes of others: it blocks, subscribes,
 // tracks or monitors.
 func (s *Server) ClientsWaiting() bool {
-	return len(s.blocked.byID) > 0 || len(s.feeds.conns) > 0 || s.pushes.pubsub.Clients() > 0 || s.pushes.tracking.Clients() > 0 || len(s.monitors.conns) > 0
+	return len(s.blocked.byID) > 0 || len(s.feeds.conns) > 0 || s.pushes.pubsub.Clients() > 0 ||
+		s.pushes.tracking.Clients() > 0 || len(s.monitors.conns) > 0
 }
 
 // Flush ends the turn: connections go on as far as they can, parts have their turns, and every connection with replies

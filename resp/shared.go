@@ -11,10 +11,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// All shards have the same users, settings, functions and loaded scripts (engine/shared.go). The commands that change them run on the first
-// shard, whatever node got them. Each node tells all others which version its shard has, as far as it has applied the log. The leaders
-// of the other shards ask for a newer one, and a change is replied to when all have it: so a user who was removed has no access
-// anywhere. A shard that has just begun takes no clients before it has what all share.
+// All shards have the same users, settings, functions and loaded scripts (engine/shared.go). The commands that change
+// them run on the first shard, whatever node got them. Each node tells all others which version its shard has, as far
+// as it has applied the log. The leaders of the other shards ask for a newer one, and a change is replied to when all
+// have it: so a user who was removed has no access anywhere. A shard that has just begun takes no clients before it has
+// what all share.
 //
 // The messages begin with what they are, and a node's number:
 //
@@ -101,7 +102,8 @@ func (h *shared) onChange(change *sharedChange, failed bool) {
 	case change.reply.Pending()[0] == '-':
 		change.end(nil)
 	default:
-		change.version, change.until = h.engine().CommonVersion(true), h.now.Mono+time.Duration(h.cfg.Int("failover-hold"))*time.Millisecond
+		change.version = h.engine().CommonVersion(true)
+		change.until = h.now.Mono + time.Duration(h.cfg.Int("failover-hold"))*time.Millisecond
 		h.changes = append(h.changes, change)
 		h.bell.Ring()
 	}
@@ -114,7 +116,8 @@ func (change *sharedChange) end(without []string) {
 			change.conn.out.Take(&change.reply)
 			return
 		}
-		r.Err(engine.Error("UNCERTAIN the change is made, but not all nodes of shard " + strings.Join(without, " and ") + " have it yet: they get it as soon as they can"))
+		r.Err(engine.Error("UNCERTAIN the change is made, but not all nodes of shard " +
+			strings.Join(without, " and ") + " have it yet: they get it as soon as they can"))
 	})
 }
 
@@ -239,7 +242,8 @@ func (h *shared) onMessage(data []byte) error {
 		c := h.engine().Common()
 		h.peers.sendTo(from, append(h.message(sharedHas, c.Version, c.Flushed), c.Data...))
 	case kind == sharedHas && !h.layout.isHome() && leads:
-		if c := (engine.Common{Version: first, Flushed: number(), Data: data}); !bad && c.Version > h.engine().CommonVersion(false) {
+		c := (engine.Common{Version: first, Flushed: number(), Data: data})
+		if !bad && c.Version > h.engine().CommonVersion(false) {
 			h.writes.batch.enc.TakeCommon(c)
 			h.writes.own(nil)
 		}

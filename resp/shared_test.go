@@ -50,7 +50,8 @@ func (s *stubShards) Cut(done func(error)) {
 
 func (s *stubShards) All() (list []Shard) {
 	for i := range s.nodes {
-		list = append(list, Shard{Number: uint32(i + 1), Voters: 1, Members: []MemberStatus{{Number: uint64(i + 1), Host: "fox" + strconv.Itoa(i+1), Port: 6379, Active: true, Serves: true}}})
+		list = append(list, Shard{Number: uint32(i + 1), Voters: 1, Members: []MemberStatus{{Number: uint64(i + 1),
+			Host: "fox" + strconv.Itoa(i+1), Port: 6379, Active: true, Serves: true}}})
 	}
 	return list
 }
@@ -94,7 +95,8 @@ func TestSharedChanges(t *testing.T) {
 	for _, test := range []struct{ command, want, at3, sees string }{
 		{"ACL SETUSER alice on >p ~* +@all", "+OK\r\n", "AUTH alice p", "+OK\r\n"},
 		{"SCRIPT LOAD return{1}", "$40\r\n", "SCRIPT EXISTS " + shaOf(t, "return{1}"), "*1\r\n:1\r\n"},
-		{"CONFIG SET notify-keyspace-events KEA", "+OK\r\n", "CONFIG GET notify-keyspace-events", "*2\r\n$22\r\nnotify-keyspace-events\r\n$3\r\nAKE\r\n"},
+		{"CONFIG SET notify-keyspace-events KEA", "+OK\r\n", "CONFIG GET notify-keyspace-events",
+			"*2\r\n$22\r\nnotify-keyspace-events\r\n$3\r\nAKE\r\n"},
 		{"SCRIPT FLUSH", "+OK\r\n", "SCRIPT EXISTS " + shaOf(t, "return{1}"), "*1\r\n:0\r\n"},
 		{"FUNCTION DELETE none", "-ERR Library not found\r\n", "FUNCTION LIST", "*0\r\n"},
 		{"ACL DELUSER alice", ":1\r\n", "PING", "closed"},
@@ -143,7 +145,8 @@ func TestSharedChangeIsLate(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	other.expect("-"+string(errWrongPass)+"\r\n", "AUTH", "bob", "p")
-	l.nodes[1].srv.peers.sendTo = send // the first node was heard all the time, and has no reason to tell its version again
+	// The first node was heard all the time, and has no reason to tell its version again.
+	l.nodes[1].srv.peers.sendTo = send
 	l.settle(time.Second)
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
@@ -154,8 +157,10 @@ func TestChangesCommon(t *testing.T) {
 	l.settle(time.Second)
 	s, c := l.nodes[1].srv, l.nodes[1].dial()
 	for line, want := range map[string]bool{
-		"ACL SETUSER x": true, "ACL DELUSER x": true, "ACL LIST": false, "REPLICAOF no one": true, "FUNCTION LOAD x": true, "FUNCTION LIST": false, "SCRIPT LOAD x": true, "SCRIPT EXISTS x": false,
-		"CONFIG SET maxclients 10": false, "CONFIG SET requirepass x": true, "CONFIG SET notify-keyspace-events KEA": true, "CONFIG SET notify-keyspace-events KEA maxclients 10": false,
+		"ACL SETUSER x": true, "ACL DELUSER x": true, "ACL LIST": false, "REPLICAOF no one": true,
+		"FUNCTION LOAD x": true, "FUNCTION LIST": false, "SCRIPT LOAD x": true, "SCRIPT EXISTS x": false,
+		"CONFIG SET maxclients 10": false, "CONFIG SET requirepass x": true,
+		"CONFIG SET notify-keyspace-events KEA": true, "CONFIG SET notify-keyspace-events KEA maxclients 10": false,
 		"CONFIG SET nonsense 1": false, "CONFIG SET requirepass x y": false, "ACL LOAD": false, "SET a b": false,
 	} {
 		args := [][]byte{}
@@ -171,8 +176,10 @@ func TestChangesCommon(t *testing.T) {
 		}
 	}
 	l.nodes[0].srv.layout.shards.(*stubShards).put(3, 2)
-	l.nodes[0].dial().expect("-ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are\r\n", "REPLICAOF", "host", "1")
-	if got := c.do("CONFIG", "SET", "notify-keyspace-events", "KEA", "maxclients", "10"); !strings.HasPrefix(got, "-ERR some of these settings") {
+	l.nodes[0].dial().expect("-ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are\r\n",
+		"REPLICAOF", "host", "1")
+	got := c.do("CONFIG", "SET", "notify-keyspace-events", "KEA", "maxclients", "10")
+	if !strings.HasPrefix(got, "-ERR some of these settings") {
 		t.Errorf("%q", got)
 	}
 }
@@ -193,8 +200,8 @@ func TestSharedDuringLongScript(t *testing.T) {
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
 }
 
-// Messages get lost, and nodes can't be reached for a while. What is replied to with OK is there at all nodes, and in the end all have the
-// same.
+// Messages get lost, and nodes can't be reached for a while. What is replied to with OK is there at all nodes, and in
+// the end all have the same.
 func TestSharedWithLostMessages(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
@@ -230,7 +237,8 @@ func TestSharedWithLostMessages(t *testing.T) {
 		}
 		ok++
 		for j, h := range l.nodes {
-			if got, want := h.rep.eng.User(name), l.nodes[0].rep.eng.User(name); (got == nil) != removes || got != nil && got.Describe() != want.Describe() {
+			got, want := h.rep.eng.User(name), l.nodes[0].rep.eng.User(name)
+			if (got == nil) != removes || got != nil && got.Describe() != want.Describe() {
 				t.Fatalf("seed %d, change %d: after %q, shard %d has %v", seed, i, reply, j+1, got)
 			}
 		}
@@ -248,7 +256,8 @@ func TestSharedWithLostMessages(t *testing.T) {
 	}
 	l.settle(time.Second)
 	for j, h := range l.nodes {
-		if got, want := fmt.Sprint(h.srv.access.users.Describe()), fmt.Sprint(l.nodes[0].srv.access.users.Describe()); got != want {
+		got, want := fmt.Sprint(h.srv.access.users.Describe()), fmt.Sprint(l.nodes[0].srv.access.users.Describe())
+		if got != want {
 			t.Errorf("seed %d: shard %d has\n%s, not\n%s", seed, j+1, got, want)
 		}
 	}

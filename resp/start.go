@@ -8,9 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// nodeStart brings what this node was started with into the cluster, as a CONFIG SET would: requirepass and the settings
-// that all nodes share, each if it differs from that of the node's last start. Else a restarted node would put back what
-// was changed in the meantime.
+// nodeStart brings what this node was started with into the cluster, as a CONFIG SET would: requirepass and the
+// settings that all nodes share, each if it differs from that of the node's last start. Else a restarted node would put
+// back what was changed in the meantime.
 type nodeStart struct {
 	*env
 	access  *access

@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// requirepass and the rules of the default user change the same passwords, in any order, as in redis-server. But that does
-// nothing if requirepass has the value already, though the user may have other passwords by now.
+// requirepass and the rules of the default user change the same passwords, in any order, as in redis-server. But that
+// does nothing if requirepass has the value already, though the user may have other passwords by now.
 func TestRequirepassAndACLAsRedis(t *testing.T) {
 	o := startOracle(t)
 	c := newHarness(t).dial()
@@ -67,7 +67,8 @@ func TestPasswordOfStart(t *testing.T) {
 			h.rest()
 			h.turn()
 			for _, password := range []string{"old", "new", "cluster"} {
-				if got, want := h.srv.access.users.CanLogin("default", []byte(password)), test.works == "" || password == test.works; got != want {
+				if got, want := h.srv.access.users.CanLogin("default", []byte(password)), test.works == "" ||
+					password == test.works; got != want {
 					t.Errorf("login with %q: %v, want %v", password, got, want)
 				}
 			}

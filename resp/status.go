@@ -47,7 +47,8 @@ type Aside struct {
 	First, Last uint64
 }
 
-// Clocks is what a node has found when it compared its clock with those of the others. Differences of less than a minute are 0.
+// Clocks is what a node has found when it compared its clock with those of the others. Differences of less than a
+// minute are 0.
 type Clocks struct {
 	Wrong   map[uint64]int64 // by number: by how many ms a node's clock is ahead of most others
 	ApartMs int64            // of two nodes: by how much this one's is ahead, and it is unknown which is right

@@ -69,7 +69,8 @@ func (w *watchList) memory() int {
 	return n
 }
 
-// loseWatch replies to a transaction that can't run, as nobody knows any more whether the watched keys have changed: the reply is as if they had.
+// loseWatch replies to a transaction that can't run, as nobody knows any more whether the watched keys have changed:
+// the reply is as if they had.
 func (c *Conn) loseWatch(r *request, once bool) {
 	if r == nil {
 		return

@@ -9,8 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Some commands speak for a whole database. Once database 0 is cut and its parts are on several shards, they run at each of these, one after the
-// other, and the client gets one reply. Clients of Redis Cluster add the masters up themselves: to them, a node speaks for its own shard.
+// Some commands speak for a whole database. Once database 0 is cut and its parts are on several shards, they run at
+// each of these, one after the other, and the client gets one reply. Clients of Redis Cluster add the masters up
+// themselves: to them, a node speaks for its own shard.
 
 // joinFunc makes one reply of two to a command.
 type joinFunc func(args [][]byte, a, b []byte) []byte

@@ -126,7 +126,8 @@ func (w *writes) refuseAll(e engine.Error) {
 const retryPause = time.Second
 
 // internalCommand is the command of operations that the server proposes on its own.
-var internalCommand = &command{name: "client|unblock", row: &engine.Command{Name: "unblock"}, stats: stats.Command{Cheap: true}}
+var internalCommand = &command{name: "client|unblock", row: &engine.Command{Name: "unblock"},
+	stats: stats.Command{Cheap: true}}
 
 func (w *writes) newBatch() *Batch {
 	if n := len(w.free); n > 0 {

@@ -32,7 +32,8 @@ var inResp = []Mistake{
 		{"resp", "foreign.Unblock", `return f.srv.blocked.unblock(id)`, `return engine.Discard`},
 	}},
 	{"watch-at-proposal", true, "is not linearizable", []change{
-		{"resp", "Conn.encodeExec", `queued := c.srv.writes.queued[:0]`, `if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.writes.queued[:0]`},
+		{"resp", "Conn.encodeExec", `queued := c.srv.writes.queued[:0]`,
+			`if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.writes.queued[:0]`},
 	}},
 
 	// The weaker modes
