@@ -1,5 +1,5 @@
 # What golangci-lint runs for those who use it. CI runs go vet, staticcheck and
-# the module's own lint tests (main_test.go), which are what counts.
+# the module's own lint tests (cluster/node/acceptance/lint), which are what counts.
 version: "2"
 linters:
   default: none

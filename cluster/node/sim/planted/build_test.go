@@ -16,7 +16,8 @@ func TestRowsFit(t *testing.T) {
 	}
 	sources, err := plant(root)
 	if err != nil {
-		t.Errorf("%v\nMend these rows in cluster/node/sim/planted: plant the mistake where the code does the same now. "+
+		t.Errorf("%v\nMend these rows in cluster/node/sim/planted: "+
+			"plant the mistake where the code does the same now. "+
 			"Then see that it is caught: go test ./cluster/node/sim -run TestPlanted/NAME -long", err)
 	}
 	// A mistake chooses one body of a function, so that all of its changes there are in that one.

@@ -1,0 +1,88 @@
+package lint
+
+import (
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Imports point one way. Each rule says what a package may not need, directly or
+// through others, and what it may not import itself. The rule for the longest
+// path counts.
+var importRules = []struct {
+	below           string
+	needs, mentions []string
+}{
+	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net", "log"},
+		[]string{"os", "syscall", "crypto/rand"}},
+	{"engine/transcript", []string{"/cluster", "/bench"}, nil}, // runs sessions against any server
+	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
+	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
+	// Users import the client.
+	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},
+	{"cluster", []string{"/engine", "/resp", "/bench", "tidwall/"}, nil},
+	{"cluster/node", []string{"/bench"}, nil}, // joins the three
+	{"bench", []string{"/engine", "/cluster"}, nil},
+	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
+}
+
+func TestImportsPointOneWay(t *testing.T) {
+	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	const form = `{{.ImportPath}}|{{join .Imports " "}}|{{join .Deps " "}}`
+	out, err := exec.Command("go", "list", "-f", form, "./...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const module = "github.com/laurocaetano/foxtail"
+	used := map[string]bool{}
+	for line := range strings.Lines(string(out)) {
+		parts := strings.Split(strings.TrimSpace(line), "|")
+		pkg := strings.TrimPrefix(strings.TrimPrefix(parts[0], module), "/")
+		rule := importRules[len(importRules)-1]
+		for _, r := range importRules {
+			if below(pkg, r.below) && len(r.below) > len(rule.below) {
+				rule = r
+			}
+		}
+		used[rule.below] = true
+		forbid(t, pkg, module, strings.Fields(parts[1]), rule.mentions)
+		forbid(t, pkg, module, strings.Fields(parts[2]), rule.needs)
+	}
+	if len(used) != len(importRules) {
+		t.Errorf("only the rules for %v were used", slices.Sorted(maps.Keys(used)))
+	}
+}
+
+func below(pkg string, dirs ...string) bool {
+	for _, d := range dirs {
+		if pkg == d || strings.HasPrefix(pkg, d+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+// forbid reports imports that a pattern names: "/x" is a directory of the
+// module, "x/" a prefix or an element of others, "x" the package itself.
+func forbid(t *testing.T, pkg, module string, imports, patterns []string) {
+	t.Helper()
+	for _, p := range patterns {
+		for _, imp := range imports {
+			switch {
+			case strings.HasPrefix(p, "/"):
+				if !below(strings.TrimPrefix(imp, module), p) {
+					continue
+				}
+			case strings.Contains(p, "/"):
+				if !strings.Contains(imp+"/", p) {
+					continue
+				}
+			case imp != p:
+				continue
+			}
+			t.Errorf("%s must not depend on %s", pkg, imp)
+		}
+	}
+}

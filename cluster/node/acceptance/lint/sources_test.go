@@ -1,0 +1,106 @@
+package lint
+
+import (
+	"flag"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var long = flag.Bool("long", false, "run go vet and staticcheck as well")
+
+// root is the directory of the module.
+const root = "../../../.."
+
+// goFiles returns the parsed sources of the module by path, and lets the test go on at its root.
+func goFiles(t *testing.T) (*token.FileSet, map[string]*ast.File) {
+	t.Helper()
+	t.Chdir(root)
+	files, err := parseAll()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return positions, files
+}
+
+var positions = token.NewFileSet()
+
+var parseAll = sync.OnceValues(func() (map[string]*ast.File, error) {
+	files := map[string]*ast.File{}
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && len(path) > 1 && strings.HasPrefix(d.Name(), "."):
+			return filepath.SkipDir
+		case d.IsDir() || !strings.HasSuffix(path, ".go"):
+			return nil
+		}
+		files[path], err = parser.ParseFile(positions, path, nil, parser.ParseComments)
+		return err
+	})
+	return files, err
+})
+
+func TestSourcesAreFormatted(t *testing.T) {
+	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	tools := [][]string{{"gofmt", "-l", "."}}
+	if *long { // as .ci/run does
+		tools = append(tools, []string{"go", "vet", "./..."},
+			[]string{"go", "tool", "staticcheck", "-checks", "inherit,-ST1005", "./..."})
+	}
+	for _, tool := range tools {
+		if out, err := exec.Command(tool[0], tool[1:]...).CombinedOutput(); err != nil || len(out) > 0 {
+			t.Errorf("%s: %v\n%s", strings.Join(tool, " "), err, out)
+		}
+	}
+}
+
+// Limits of size. What outgrows them holds two ideas.
+const (
+	fileLinesMax     = 700
+	functionLinesMax = 70
+	testLinesMax     = 150 // flat lists of calls and answers
+)
+
+func TestSourcesAreShort(t *testing.T) {
+	fset, files := goFiles(t)
+	for path, f := range files {
+		if n := fset.Position(f.FileEnd).Line; n > fileLinesMax {
+			t.Errorf("%s has %d lines, at most %d", path, n, fileLinesMax)
+		}
+		for _, d := range f.Decls {
+			fn, ok := d.(*ast.FuncDecl)
+			if !ok {
+				continue
+			}
+			limit := functionLinesMax
+			if strings.HasSuffix(path, "_test.go") {
+				limit = testLinesMax
+			}
+			if n := fset.Position(fn.End()).Line - fset.Position(fn.Pos()).Line + 1; n > limit {
+				t.Errorf("%s: %s has %d lines, at most %d", path, fn.Name.Name, n, limit)
+			}
+		}
+	}
+}
+
+func TestPackagesSayWhatTheyAre(t *testing.T) {
+	_, files := goFiles(t)
+	said := map[string]bool{}
+	for path, f := range files {
+		dir := filepath.Dir(path)
+		said[dir] = said[dir] || f.Doc != nil && !strings.HasSuffix(path, "_test.go")
+	}
+	for dir, ok := range said {
+		if !ok {
+			t.Errorf("%s: no package comment", dir)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package lint
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// ceilings hold the three types that each feature is tempted to add to. A feature gets a type of its own instead, as
+// the doc.go of its package tells. The numbers only go down.
+var ceilings = []struct {
+	dir, name       string
+	methods, fields int
+}{
+	{"resp", "Server", 209, 93},
+	{"engine", "Engine", 240, 67},
+	{"cluster", "Node", 260, 54},
+}
+
+func TestBigTypesDoNotGrow(t *testing.T) {
+	_, files := goFiles(t)
+	for _, c := range ceilings {
+		var decls []ast.Decl
+		for path, f := range files {
+			if filepath.Dir(path) == c.dir && !strings.HasSuffix(path, "_test.go") {
+				decls = append(decls, f.Decls...)
+			}
+		}
+		methods, fields := countMethods(decls, c.name), countFields(decls, c.name)
+		t.Logf("%s.%s has %d methods and %d fields", c.dir, c.name, methods, fields)
+		if methods == 0 || fields == 0 || methods > c.methods || fields > c.fields {
+			t.Errorf("%s.%s: want 1 to %d methods, and 1 to %d fields", c.dir, c.name, c.methods, c.fields)
+		}
+	}
+}
+
+// countMethods counts the functions that have a type, or a pointer to it, as their receiver or as a parameter.
+func countMethods(decls []ast.Decl, name string) (n int) {
+	takes := func(list *ast.FieldList) bool {
+		return list != nil && slices.ContainsFunc(list.List, func(f *ast.Field) bool {
+			return strings.TrimPrefix(types.ExprString(f.Type), "*") == name
+		})
+	}
+	for _, d := range decls {
+		if fn, ok := d.(*ast.FuncDecl); ok && (takes(fn.Recv) || takes(fn.Type.Params)) {
+			n++
+		}
+	}
+	return n
+}
+
+// countFields counts the names of a struct's fields. An embedded type is one.
+func countFields(decls []ast.Decl, name string) (n int) {
+	for _, d := range decls {
+		ast.Inspect(d, func(node ast.Node) bool {
+			if spec, ok := node.(*ast.TypeSpec); ok && spec.Name.Name == name {
+				n = spec.Type.(*ast.StructType).Fields.NumFields()
+			}
+			_, isGroup := node.(*ast.GenDecl)
+			return isGroup
+		})
+	}
+	return n
+}
+
+func TestWhatCountsForAType(t *testing.T) {
+	f, err := parser.ParseFile(token.NewFileSet(), "", `package p
+		type T struct { a, b int; U }
+		type U struct { c int }
+		func (t *T) method(other *T) {}
+		func function(int, T) {}
+		func (u *U) takes(t *T) {}
+		func (u *U) returns() *T { return nil }`, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if methods, fields := countMethods(f.Decls, "T"), countFields(f.Decls, "T"); methods != 3 || fields != 3 {
+		t.Errorf("got %d methods and %d fields, want 3 of each", methods, fields)
+	}
+}
