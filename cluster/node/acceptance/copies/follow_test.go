@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"errors"
@@ -84,8 +84,8 @@ func waitForSource(t *testing.T, n *harness.Node) {
 	})
 }
 
-// A cluster follows a redis-server under load through the death of its leader and broken connections, and takes over with
-// all that was written.
+// A cluster follows a redis-server under load through the death of its leader and broken connections, and takes over
+// with all that was written.
 func TestFollowRedis(t *testing.T) {
 	t.Parallel()
 	const password = "of the source"
@@ -121,7 +121,8 @@ func TestFollowRedis(t *testing.T) {
 	}
 	for _, n := range c.Nodes {
 		n.WaitFor("the copy", func() error {
-			if v, err := harness.Ask(n.Addr(), "INFO", "replication"); err != nil || !strings.Contains(v.Str, "master_link_status:up") {
+			v, err := harness.Ask(n.Addr(), "INFO", "replication")
+			if err != nil || !strings.Contains(v.Str, "master_link_status:up") {
 				return errors.Join(err, errors.New(v.Str))
 			}
 			return nil
@@ -189,7 +190,8 @@ func TestFollowRedis(t *testing.T) {
 	}
 }
 
-// The session scripts of package engine are run at a redis-server. What they leave there is the same at a node that follows.
+// The session scripts of package engine are run at a redis-server. What they leave there is the same at a node that
+// follows.
 func TestFollowedCommands(t *testing.T) {
 	t.Parallel()
 	addr, _ := redisServer(t)
@@ -223,7 +225,8 @@ func TestFollowedCommands(t *testing.T) {
 		for line := range strings.Lines(string(text)) {
 			line, isCommand := strings.CutPrefix(strings.TrimSpace(line), "> ")
 			args, ok := wire.SplitArgs([]byte(line), nil)
-			if !isCommand || !ok || len(args) == 0 || changesSession.MatchString(line) || isOld && notOld.MatchString(line) {
+			if !isCommand || !ok || len(args) == 0 || changesSession.MatchString(line) ||
+				isOld && notOld.MatchString(line) {
 				continue
 			}
 			if _, err := redis.Do(words(args)...); err != nil {
@@ -253,7 +256,8 @@ func TestFollowedCommands(t *testing.T) {
 // changesSession matches what waits for other clients, or ends or changes the connection, and notOld what makes a Redis
 // before 7.0 crash, forget a deadline in its own replicas, or compute a wrong one.
 var notOld = regexp.MustCompile(`(?i)^(restore bad|incrbyfloat d|[a-z]+ .*9223372036854)`)
-var changesSession = regexp.MustCompile(`(?i)^(b[lrz]\w*|quit|reset|client|hello|debug|monitor|p?subscribe)\b|\bblock\b`)
+var changesSession = regexp.MustCompile(
+	`(?i)^(b[lrz]\w*|quit|reset|client|hello|debug|monitor|p?subscribe)\b|\bblock\b`)
 
 func words(args [][]byte) (out []string) {
 	for _, a := range args {
@@ -262,14 +266,16 @@ func words(args [][]byte) (out []string) {
 	return out
 }
 
-// A full copy goes on when its entries fail, as there was no leader for some seconds, and the next one knows nothing of it.
+// A full copy goes on when its entries fail, as there was no leader for some seconds, and the next one knows nothing of
+// it.
 func TestCopySurvivesPause(t *testing.T) {
 	t.Parallel()
 	const keys = 200_000
 	addr, _ := redisServer(t)
 	redis := dial(t, addr)
 	for i := range 20 {
-		ask(t, redis, "EVAL", "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, ('v'):rep(i % 100)) end", "0", strconv.Itoa(i)+":")
+		ask(t, redis, "EVAL", "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, ('v'):rep(i % 100)) end", "0",
+			strconv.Itoa(i)+":")
 	}
 	c := harness.Start(t, 3)
 	first, others := c.Leader(), c.Followers()

@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"crypto/sha1"
@@ -16,8 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-// keptFiles has files that servers of several versions have written in TestAllForms, and a line for each value that one of
-// them had.
+// keptFiles has files that servers of several versions have written in TestAllForms, and a line for each value that one
+// of them had.
 const keptFiles = "testdata/files"
 
 var keep = flag.String("keep", "", "where TestAllForms leaves the server's files, for "+keptFiles)
@@ -47,7 +47,8 @@ func TestFilesOfOthers(t *testing.T) {
 	t.Parallel()
 	want := keptListing(t)
 	for dir, keys := range map[string]int{
-		"redis-5.0/rdb": 40, "redis-5.0/rewritten": 39, "redis-6.2/rdb": 40, "redis-7.0/rdb": 41, "redis-7.4/rdb": 41, "redis-8.0/rdb": 41,
+		"redis-5.0/rdb": 40, "redis-5.0/rewritten": 39, "redis-6.2/rdb": 40, "redis-7.0/rdb": 41,
+		"redis-7.4/rdb": 41, "redis-8.0/rdb": 41,
 		"valkey-8.0/rdb": 41, "valkey-9.1/rdb": 41, "valkey-9.1/rewritten": 40,
 	} {
 		t.Run(dir, func(t *testing.T) {
@@ -96,7 +97,8 @@ func fill(t *testing.T, c *harness.Conn, lines []string) (known []string) {
 			t.Fatal(line, err)
 		case !v.IsError():
 			known = append(known, line)
-		case strings.Contains(v.Str, "unknown command"), strings.Contains(line, "hash:timesLast"): // only Valkey has such a time
+		// Only Valkey has such a time.
+		case strings.Contains(v.Str, "unknown command"), strings.Contains(line, "hash:timesLast"):
 		default:
 			t.Fatal(line, v)
 		}
@@ -139,7 +141,8 @@ func waitForInfo(t *testing.T, c *harness.Conn, texts ...string) {
 }
 
 // smallForms are settings by which a few elements are enough for each form. Their names are those of Redis 5.
-var smallForms = strings.Fields(`--hash-max-ziplist-entries 8 --zset-max-ziplist-entries 8 --set-max-intset-entries 8 --list-max-ziplist-size 8
+var smallForms = strings.Fields(`--hash-max-ziplist-entries 8 --zset-max-ziplist-entries 8 --set-max-intset-entries 8
+	--list-max-ziplist-size 8
 	--stream-node-max-entries 8 --hll-sparse-max-bytes 100 --aof-use-rdb-preamble no --appendfsync always`)
 
 // Each value in each form goes from a server into Foxtail by all ways, and back.
@@ -154,7 +157,8 @@ func TestAllForms(t *testing.T) {
 		files = *keep
 		all := slices.Concat(keptListing(t), short(want))
 		slices.Sort(all)
-		if err := os.WriteFile(keptFiles+"/listing.txt", []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644); err != nil {
+		err := os.WriteFile(keptFiles+"/listing.txt", []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -195,7 +199,9 @@ const lostByRewriting = "stream:gone"
 
 // without leaves out a key of the first database.
 func without(listing []string, key string) []string {
-	return slices.DeleteFunc(slices.Clone(listing), func(line string) bool { return strings.HasPrefix(line, fmt.Sprintf("0 %q ", key)) })
+	return slices.DeleteFunc(slices.Clone(listing), func(line string) bool {
+		return strings.HasPrefix(line, fmt.Sprintf("0 %q ", key))
+	})
 }
 
 // copyAll copies a file or a directory.

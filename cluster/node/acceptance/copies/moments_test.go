@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"errors"
@@ -16,8 +16,8 @@ import (
 
 var long = flag.Bool("long", false, "restore 20 moments")
 
-// Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the leader,
-// which archives.
+// Random moments are restored as a client saw them, while others wrote, and the nodes were killed: most often the
+// leader, which archives.
 func TestMomentsUnderLoad(t *testing.T) {
 	t.Parallel()
 	moments := 3
@@ -63,7 +63,8 @@ func TestMomentsUnderLoad(t *testing.T) {
 	stop()
 	do(t, reader, "SET", "last", "1")
 	within(t, harness.WaitMax, "the archive", func() error {
-		if out, err := exec.Command(harness.Binary(t), "log", dest, "--keys", "last").CombinedOutput(); err != nil || len(out) == 0 {
+		out, err := exec.Command(harness.Binary(t), "log", dest, "--keys", "last").CombinedOutput()
+		if err != nil || len(out) == 0 {
 			return fmt.Errorf("it lacks the last write: %v\n%s", err, out)
 		}
 		return nil

@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"errors"
@@ -22,7 +22,9 @@ func redisServer(t *testing.T, args ...string) (addr, dir string) {
 		t.Skipf("%s is not installed", *server)
 	}
 	dir, port := t.TempDir(), strconv.Itoa(harness.FreePort(t))
-	redis := exec.Command(exe, append([]string{"--port", port, "--dir", dir, "--appendonly", "yes", "--save", "", "--repl-diskless-sync-delay", "0"}, args...)...)
+	usual := []string{"--bind", "127.0.0.1", "--port", port, "--dir", dir, "--appendonly", "yes", "--save", "",
+		"--repl-diskless-sync-delay", "0"}
+	redis := exec.Command(exe, append(usual, args...)...)
 	if err := redis.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +97,8 @@ func TestImport(t *testing.T) {
 		if !strings.Contains(file, "://") {
 			file = filepath.Join(dir, file)
 		}
-		out, err := exec.Command(harness.Binary(t), append([]string{"import", file, "--to", n.Addr()}, args...)...).CombinedOutput()
+		args = append([]string{"import", file, "--to", n.Addr()}, args...)
+		out, err := exec.Command(harness.Binary(t), args...).CombinedOutput()
 		if !strings.Contains(string(out), want) {
 			t.Fatalf("import of %s: %v\n%s\nwhich lacks %q", file, err, out, want)
 		}

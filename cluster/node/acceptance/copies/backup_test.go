@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"errors"
@@ -99,8 +99,10 @@ func randomWrite(r *rand.Rand) []string {
 		return []string{"SET", "large", strings.Repeat(key, 1<<20)}
 	}
 	return [][]string{
-		{"INCR", "n" + key}, {"RPUSH", "l" + key, key, "x"}, {"LPOP", "l" + key}, {"DEL", "l" + key}, {"SADD", "s" + key, fmt.Sprint(r.IntN(99))},
-		{"SETEX", "t" + key, "100000", fmt.Sprint(r.IntN(99))}, {"EVAL", "redis.call('incr', KEYS[1]) redis.call('append', KEYS[2], 'y')", "2", "n" + key, "a" + key},
+		{"INCR", "n" + key}, {"RPUSH", "l" + key, key, "x"}, {"LPOP", "l" + key}, {"DEL", "l" + key},
+		{"SADD", "s" + key, fmt.Sprint(r.IntN(99))},
+		{"SETEX", "t" + key, "100000", fmt.Sprint(r.IntN(99))},
+		{"EVAL", "redis.call('incr', KEYS[1]) redis.call('append', KEYS[2], 'y')", "2", "n" + key, "a" + key},
 	}[r.IntN(7)]
 }
 
@@ -201,7 +203,8 @@ func TestBackupByItsUser(t *testing.T) {
 	if err := os.WriteFile(password, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	foxtail(t, 0, "backup", "--from", n.Addr(), "--user", "backup", "--password-file", password, filepath.Join(t.TempDir(), "backup"))
+	foxtail(t, 0, "backup", "--from", n.Addr(), "--user", "backup", "--password-file", password,
+		filepath.Join(t.TempDir(), "backup"))
 }
 
 // Keys that were lost go back into the running cluster, and others stay as they are.
@@ -237,7 +240,8 @@ func TestKeysAreRestored(t *testing.T) {
 		t.Errorf("database 0 has\n%s\nwant\n%s", got, want)
 	}
 	for _, tc := range [][2]string{{"other", "new"}, {"user:3", "new"}} {
-		if got := do(t, n, "EVAL", "redis.call('select', 3) return redis.call('get', KEYS[1])", "1", tc[0]); got != tc[1] {
+		got := do(t, n, "EVAL", "redis.call('select', 3) return redis.call('get', KEYS[1])", "1", tc[0])
+		if got != tc[1] {
 			t.Errorf("%s is %q, want %q", tc[0], got, tc[1])
 		}
 	}
@@ -281,7 +285,8 @@ func TestArchiveSurvivesItsNode(t *testing.T) {
 	l.look(others[0], leader)
 	archived("last")
 	for _, n := range others {
-		if lag := field(do(t, n, "INFO", "persistence"), "archive_lag_seconds"); (lag == "0") != (n == leader) || lag != "0" && lag != "" {
+		lag := field(do(t, n, "INFO", "persistence"), "archive_lag_seconds")
+		if (lag == "0") != (n == leader) || lag != "0" && lag != "" {
 			t.Errorf("the archive's lag at %s is %q", n.Name, lag)
 		}
 	}

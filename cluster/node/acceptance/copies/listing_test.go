@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"fmt"
@@ -15,7 +15,8 @@ import (
 
 // readByType reads all of a key.
 var readByType = map[string][]string{
-	"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"}, "hash": {"HGETALL"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"},
+	"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "set": {"SMEMBERS"}, "hash": {"HGETALL"},
+	"zset": {"ZRANGE", "0", "-1", "WITHSCORES"}, "stream": {"XRANGE", "-", "+"},
 }
 
 // listing returns all that a server holds, a line for each library and key: the same for all versions of Redis, Valkey
@@ -51,7 +52,8 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 			kind := ask("TYPE", key).Str
 			all := ask(slices.Insert(slices.Clone(readByType[kind]), 1, key)...)
 			text := contentOf(kind, all)
-			if v, err := c.Do("PFCOUNT", key); kind == "string" && err == nil && !v.IsError() { // a HyperLogLog has two forms
+			// A HyperLogLog has two forms.
+			if v, err := c.Do("PFCOUNT", key); kind == "string" && err == nil && !v.IsError() {
 				text = fmt.Sprint("about ", v.Int)
 			}
 			if kind == "stream" {
@@ -82,7 +84,8 @@ func contentOf(kind string, v client.Value) string {
 		return texts(v.Elems)
 	default:
 		for g := range slices.Chunk(v.Elems, size) {
-			if f, err := strconv.ParseFloat(g[size-1].Str, 64); err == nil && kind == "zset" { // Redis 7.0 writes numbers in another way
+			// Redis 7.0 writes numbers in another way.
+			if f, err := strconv.ParseFloat(g[size-1].Str, 64); err == nil && kind == "zset" {
 				g[1].Str = strconv.FormatFloat(f, 'g', -1, 64)
 			}
 			parts = append(parts, texts(g))
@@ -136,7 +139,8 @@ func deadlinesOf(ask func(...string) client.Value, key string, all client.Value)
 	for i := 0; i < len(all.Elems); i += 2 {
 		fields = append(fields, all.Elems[i].Str)
 	}
-	for i, v := range ask(append([]string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(fields))}, fields...)...).Elems {
+	command := append([]string{"HPEXPIRETIME", key, "FIELDS", strconv.Itoa(len(fields))}, fields...)
+	for i, v := range ask(command...).Elems {
 		const latest = 1<<46 - 1 // here and in Redis, and not in Valkey
 		if v.Int >= 0 {
 			parts = append(parts, fmt.Sprintf(" %q until %d", fields[i], min(v.Int, latest)))
@@ -174,7 +178,8 @@ func sameListing(t *testing.T, got, want []string) {
 
 var untilPattern = regexp.MustCompile(`^(\d+ "(?:[^"\\]|\\.)*" \w+ until )(\d+)`)
 
-// withDeadlinesOf returns a listing with the deadlines of another one, where they are ten seconds apart: what is rounded may be so after a millisecond.
+// withDeadlinesOf returns a listing with the deadlines of another one, where they are ten seconds apart: what is
+// rounded may be so after a millisecond.
 func withDeadlinesOf(lines, others []string) []string {
 	known := map[string]string{}
 	for _, line := range others {

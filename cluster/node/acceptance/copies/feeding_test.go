@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"fmt"
@@ -10,12 +10,13 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// redis-server follows a node while clients change data of all kinds, by commands whose outcome depends on the moment. It
-// goes on at another node after the first has died, without a new copy, and then has the same data.
+// redis-server follows a node while clients change data of all kinds, by commands whose outcome depends on the moment.
+// It goes on at another node after the first has died, without a new copy, and then has the same data.
 func TestRedisFollowsTheCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")
-	do(t, c.Nodes[0], "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(keys) return redis.call('incr', keys[1]) end)")
+	do(t, c.Nodes[0], "FUNCTION", "LOAD",
+		"#!lua name=l\nredis.register_function('f', function(keys) return redis.call('incr', keys[1]) end)")
 	do(t, c.Nodes[0], "EVAL", "for i = 1, 20000 do redis.call('hset', 'old' .. i % 100, i, ('v'):rep(i % 99)) end", "0")
 	replica, _ := redisServer(t)
 	if !canFollow(t, dial(t, replica)) {
@@ -47,7 +48,9 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 					passed()
 				}
 				for _, line := range changes {
-					if v, err := conn.Do(strings.Fields(strings.NewReplacer("$k", fmt.Sprint(i, "-", j%7), "$n", strconv.Itoa(j)).Replace(line))...); err != nil || v.IsError() && !strings.HasPrefix(v.Str, "BUSYGROUP") {
+					line = strings.NewReplacer("$k", fmt.Sprint(i, "-", j%7), "$n", strconv.Itoa(j)).Replace(line)
+					v, err := conn.Do(strings.Fields(line)...)
+					if err != nil || v.IsError() && !strings.HasPrefix(v.Str, "BUSYGROUP") {
 						t.Errorf("%s: %v %v", line, v, err)
 						return
 					}
@@ -57,15 +60,18 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 	}
 	half.Wait()
 	followed.WaitFor("the replica has its copy", func() error {
-		if v, err := harness.Ask(replica, "INFO", "replication"); err != nil || field(v.Str, "master_link_status") != "up" {
+		v, err := harness.Ask(replica, "INFO", "replication")
+		if err != nil || field(v.Str, "master_link_status") != "up" {
 			return fmt.Errorf("%v %v", v, err)
 		}
 		return nil
 	})
 	do(t, c.Nodes[0], "RAFT", "TRANSFER") // the replica connects again, and goes on
 	followed.WaitFor("the replica goes on after a change of the leader", func() error {
-		if v, err := harness.Ask(followed.Addr(), "INFO", "stats"); err != nil || field(v.Str, "sync_partial_ok") == "0" || field(v.Str, "sync_full") != "1" {
-			return fmt.Errorf("%s full, %s partial, %v", field(v.Str, "sync_full"), field(v.Str, "sync_partial_ok"), err)
+		v, err := harness.Ask(followed.Addr(), "INFO", "stats")
+		if err != nil || field(v.Str, "sync_partial_ok") == "0" || field(v.Str, "sync_full") != "1" {
+			return fmt.Errorf("%s full, %s partial, %v", field(v.Str, "sync_full"), field(v.Str, "sync_partial_ok"),
+				err)
 		}
 		return nil
 	})
@@ -88,12 +94,15 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 		here, err := harness.Ask(next.Addr(), "INFO", "replication")
 		there, err2 := harness.Ask(replica, "INFO", "replication")
 		offset = field(here.Str, "master_repl_offset")
-		if got := field(there.Str, "slave_repl_offset"); got != offset || got == "" || field(there.Str, "master_link_status") != "up" {
+		got := field(there.Str, "slave_repl_offset")
+		if got != offset || got == "" || field(there.Str, "master_link_status") != "up" {
 			return fmt.Errorf("%s of %s (%v, %v)", got, offset, err, err2)
 		}
 		return nil
 	})
-	if v, err := harness.Ask(next.Addr(), "INFO", "stats"); field(v.Str, "sync_full") != "0" || field(v.Str, "sync_partial_ok") == "0" || field(v.Str, "total_net_repl_output_bytes") == "0" {
+	v, err := harness.Ask(next.Addr(), "INFO", "stats")
+	if field(v.Str, "sync_full") != "0" || field(v.Str, "sync_partial_ok") == "0" ||
+		field(v.Str, "total_net_repl_output_bytes") == "0" {
 		t.Errorf("the replica did not just go on: %v %v", v, err)
 	}
 	here, err := harness.Dial(next.Addr())
@@ -122,9 +131,15 @@ func field(info, name string) string {
 }
 
 var changes = []string{
-	"SET s$k $n EX 1000", "INCRBYFLOAT f$k 0.1", "SETEX gone 1 $n", "APPEND a$k $n", "GETEX s$k PERSIST", "EXPIRE s$k 5000",
-	"SADD t$k $n a b c d e", "SPOP t$k 2", "SRANDMEMBER t$k", "RPUSH l$k $n $n $n", "BLPOP l$k 1", "BLMOVE l$k m$k LEFT RIGHT 1", "BLMPOP 1 2 none l$k RIGHT COUNT 2", "LTRIM m$k -9 -1",
-	"ZADD z$k $n a $n.5 $n", "BZPOPMIN z$k 1", "ZINCRBY z$k 0.3 a", "HSET h$k f $n $n 1", "HINCRBYFLOAT h$k f 0.7", "HDEL h$k $n", "PFADD p$k $n", "GEOADD g$k 13.361389 38.115556 $n",
-	"XGROUP CREATE x$k g 0 MKSTREAM", "XADD x$k MAXLEN ~ 100 * f $n", "XADD x$k * f $n", "XREADGROUP GROUP g c COUNT 1 STREAMS x$k >", "XAUTOCLAIM x$k g d 0 0 COUNT 1", "XREADGROUP GROUP g c NOACK STREAMS x$k >",
-	"SORT t$k ALPHA STORE o$k", "GEOSEARCHSTORE q$k g$k FROMLONLAT 15 37 BYRADIUS 200 km", "FCALL f 1 fn$k", "COPY h$k hcopy REPLACE", "SETBIT b$k $n 1", "SETRANGE r$k $n x",
+	"SET s$k $n EX 1000", "INCRBYFLOAT f$k 0.1", "SETEX gone 1 $n", "APPEND a$k $n", "GETEX s$k PERSIST",
+	"EXPIRE s$k 5000",
+	"SADD t$k $n a b c d e", "SPOP t$k 2", "SRANDMEMBER t$k", "RPUSH l$k $n $n $n", "BLPOP l$k 1",
+	"BLMOVE l$k m$k LEFT RIGHT 1", "BLMPOP 1 2 none l$k RIGHT COUNT 2", "LTRIM m$k -9 -1",
+	"ZADD z$k $n a $n.5 $n", "BZPOPMIN z$k 1", "ZINCRBY z$k 0.3 a", "HSET h$k f $n $n 1", "HINCRBYFLOAT h$k f 0.7",
+	"HDEL h$k $n", "PFADD p$k $n", "GEOADD g$k 13.361389 38.115556 $n",
+	"XGROUP CREATE x$k g 0 MKSTREAM", "XADD x$k MAXLEN ~ 100 * f $n", "XADD x$k * f $n",
+	"XREADGROUP GROUP g c COUNT 1 STREAMS x$k >", "XAUTOCLAIM x$k g d 0 0 COUNT 1",
+	"XREADGROUP GROUP g c NOACK STREAMS x$k >",
+	"SORT t$k ALPHA STORE o$k", "GEOSEARCHSTORE q$k g$k FROMLONLAT 15 37 BYRADIUS 200 km", "FCALL f 1 fn$k",
+	"COPY h$k hcopy REPLACE", "SETBIT b$k $n 1", "SETRANGE r$k $n x",
 }

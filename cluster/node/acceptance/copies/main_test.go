@@ -1,4 +1,4 @@
-package moving
+package copies
 
 import (
 	"flag"
@@ -10,7 +10,7 @@ import (
 
 // server is what data is moved from and to. The tests pass with Redis 5.0 to 8.0, and with Valkey 8 and 9:
 //
-//	go test ./cluster/node/acceptance/moving -server /usr/bin/valkey-server
+//	go test ./cluster/node/acceptance/copies -server /usr/bin/valkey-server
 var server = flag.String("server", "redis-server", "the program of a Redis or Valkey")
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
