@@ -39,11 +39,18 @@
 //
 //	@unordered [n]     the elements of the outermost array come in any order; with n
 //	                   they move in groups of n (2 for a flat list of pairs)
-//	@approx N          each integer may differ by up to N; on servers, TTL and HTTL may by 10
+//	@approx N          each integer that is not negative may differ by up to N
 //	@regexp            each line is a regular expression for the whole line
 //	@noredis reason    not run against redis-server, for the reason given
 //	@noredis-file reason   (before the first command) the whole file is not
 //	@server reason     not run on a bare engine: a matter of sessions
+//
+// # Real time
+//
+// On a server, seconds may pass between any two steps. So the times that TTL and its kin reply may differ by ten
+// seconds there, and so may idle times that are marked with @approx. Apart from that, a script may count on time
+// having passed, and never on time not having passed: what must see a short-lived key does so in the same MULTI, or
+// behind a sleep that ends the script on servers. TestScriptsBearAStall holds the engine's scripts to that.
 //
 // The package starts no goroutine, knows no network and no file: a Backend is
 // handed in.

@@ -70,9 +70,10 @@ func sortedGroups(text string, n int) []string {
 	return groups
 }
 
-var number = regexp.MustCompile(`\(integer\) -?[0-9]+`)
+var number = regexp.MustCompile(`\(integer\) [0-9]+`)
 
-// nearly compares texts that may differ in integers by up to within each.
+// nearly compares texts that may differ in integers by up to within each. Negative ones must be the same: they
+// are codes, such as TTL's for a key without a deadline.
 func nearly(want, got string, within int64) bool {
 	if number.ReplaceAllString(want, "N") != number.ReplaceAllString(got, "N") {
 		return false

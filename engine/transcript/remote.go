@@ -44,7 +44,6 @@ type Remote struct {
 	proto   int // asked for by the script; 0: server.Proto
 	conns   map[string]*remoteConn
 	control map[string]*remoteConn // ask the server of a connection about blocked clients
-	waiting map[string]int         // connections with a blocked command, by the server's run_id
 }
 
 type remoteConn struct {
@@ -61,7 +60,7 @@ func NewRemote(s Server) *Remote {
 	if s.Proto == 0 {
 		s.Proto = 2
 	}
-	return &Remote{server: s, conns: map[string]*remoteConn{}, control: map[string]*remoteConn{}, waiting: map[string]int{}}
+	return &Remote{server: s, conns: map[string]*remoteConn{}, control: map[string]*remoteConn{}}
 }
 
 // Close closes all connections.
@@ -74,7 +73,6 @@ func (b *Remote) Close() {
 		c.stream.Close()
 		delete(b.control, name)
 	}
-	clear(b.waiting)
 }
 
 // Reconnect closes all connections; each opens again at its next use, with
@@ -132,13 +130,17 @@ func (c *remoteConn) roundTrip(args [][]byte) (Value, error) {
 	return c.read(replyWait)
 }
 
-func (c *remoteConn) read(wait time.Duration) (Value, error) {
+// peek waits for the first byte of a reply. That keeps the stream in order: a deadline that passes has taken nothing.
+func (c *remoteConn) peek(wait time.Duration) error {
 	if err := c.stream.SetReadDeadline(time.Now().Add(wait)); err != nil {
-		return Value{}, err
+		return err
 	}
-	// Waiting for the first byte alone keeps the stream in order: a deadline
-	// that passes has taken nothing from it.
-	if _, err := c.r.Peek(1); err != nil {
+	_, err := c.r.Peek(1)
+	return err
+}
+
+func (c *remoteConn) read(wait time.Duration) (Value, error) {
+	if err := c.peek(wait); err != nil {
 		return Value{}, err
 	}
 	if err := c.stream.SetReadDeadline(time.Now().Add(replyWait)); err != nil {
@@ -170,19 +172,31 @@ func (b *Remote) Do(name string, args [][]byte) (Value, bool, error) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return v, false, err
 		}
+		others := b.stillWaiting() // before the server counts, so that these are not too few
 		runID, n, err := b.blocked(name)
 		if err != nil {
 			return v, false, err
 		}
-		if n > b.waiting[runID] {
+		if n > others[runID] {
 			c.waiting, c.runID = true, runID
-			b.waiting[runID]++
 			return v, true, nil
 		}
 		if time.Now().After(giveUp) {
 			return v, false, fmt.Errorf("no reply within %v, and the server counts no blocked client", replyWait)
 		}
 	}
+}
+
+// stillWaiting counts the blocked commands that have no reply yet, by the run_id of their servers. The timeout of a
+// command may pass long before the script takes its reply.
+func (b *Remote) stillWaiting() map[string]int {
+	counts := map[string]int{}
+	for _, c := range b.conns {
+		if c.waiting && c.peek(time.Millisecond) != nil { // Next reports a broken connection
+			counts[c.runID]++
+		}
+	}
+	return counts
 }
 
 func (b *Remote) noteDB(c *remoteConn, args [][]byte, v Value) {
@@ -199,7 +213,7 @@ var (
 // blocked asks the server of a connection who it is, and how many of its
 // clients are blocked.
 func (b *Remote) blocked(name string) (runID string, n int, err error) {
-	v, err := b.ask(name, "INFO", "everything")
+	v, err := b.ask(name, "INFO", "server", "clients")
 	if err != nil {
 		return "", 0, err
 	}
@@ -237,10 +251,7 @@ func (b *Remote) Next(name string) (Value, error) {
 		return Value{}, fmt.Errorf("connection %q has asked nothing", name)
 	}
 	v, err := c.read(replyWait)
-	if c.waiting {
-		c.waiting = false
-		b.waiting[c.runID]--
-	}
+	c.waiting = false
 	return v, err
 }
 

@@ -72,7 +72,7 @@ type Report struct {
 // Run runs a script. The error is about the backend or the script, not about
 // replies: these are in the Report.
 func (f *File) Run(b Backend, opt Options) (Report, error) {
-	r := run{opt: opt, open: map[string]bool{}}
+	r := run{opt: opt, open: map[string]bool{}, early: map[string]Value{}}
 	if opt.Redis && f.NoRedis != "" {
 		r.report.Skipped = len(f.Steps)
 		return r.report, nil
@@ -104,8 +104,9 @@ func (f *File) Run(b Backend, opt Options) (Report, error) {
 type run struct {
 	opt    Options
 	report Report
-	raw    bool            // replies are shown in the protocol's own form
-	open   map[string]bool // connections with something open
+	raw    bool             // replies are shown in the protocol's own form
+	open   map[string]bool  // connections with something open
+	early  map[string]Value // replies of blocked commands that came before the script asks for them
 }
 
 func (r *run) step(f *File, b Backend, s *Step) error {
@@ -124,16 +125,7 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 		r.raw = s.Proto == 3
 		return b.Proto(s.Proto)
 	}
-	var v Value
-	var waiting bool
-	var err error
-	if s.Op == OpNext {
-		v, err = b.Next(s.Conn)
-		delete(r.open, s.Conn)
-	} else {
-		v, waiting, err = b.Do(s.Conn, s.Args)
-		r.note(s, v, waiting)
-	}
+	v, waiting, err := r.reply(b, s)
 	if err != nil {
 		return err
 	}
@@ -148,9 +140,9 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 		r.opt.Record[s.Line] = got
 		return nil
 	}
-	if !r.opt.Bare && s.Approx == 0 && s.asksTimeLeft() {
+	if !r.opt.Bare && s.drift() > s.Approx {
 		late := *s
-		late.Approx = slowMax
+		late.Approx = s.drift()
 		s = &late
 	}
 	ok, err := s.judge(got)
@@ -166,12 +158,46 @@ func (r *run) step(f *File, b Backend, s *Step) error {
 	return err
 }
 
+// timeoutMin is the shortest time for which a script lets a command block.
+const timeoutMin = 50 * time.Millisecond
+
+// reply runs a command, or takes what its connection receives next. On a busy machine the timeout of a command may
+// pass before the server has said that it blocks. Its reply is then kept for the step that expects it.
+func (r *run) reply(b Backend, s *Step) (v Value, waiting bool, err error) {
+	v, isEarly := r.early[s.Conn]
+	if s.Op == OpNext {
+		delete(r.open, s.Conn)
+		delete(r.early, s.Conn)
+		if !isEarly {
+			v, err = b.Next(s.Conn)
+		}
+		return v, false, err
+	}
+	began := time.Now()
+	v, waiting, err = b.Do(s.Conn, s.Args)
+	mayHaveBlocked := !r.opt.Bare && r.opt.Record == nil && time.Since(began) >= timeoutMin
+	if err == nil && !waiting && s.Want == "" && mayHaveBlocked && v.String() == "(nil)\n" {
+		r.early[s.Conn], waiting = v, true
+	}
+	r.note(s, v, waiting)
+	return v, waiting, err
+}
+
 // slowMax is how many seconds may pass on a busy machine between the steps of a script.
 const slowMax = 10
 
-// asksTimeLeft reports whether the reply has seconds that go by. On a bare engine, time stands still.
-func (s *Step) asksTimeLeft() bool {
-	return len(s.Args) > 0 && (strings.EqualFold(string(s.Args[0]), "TTL") || strings.EqualFold(string(s.Args[0]), "HTTL"))
+// drift returns by how much the integers of a reply may differ where time goes by. On a bare engine it stands still.
+func (s *Step) drift() int64 {
+	if len(s.Args) < 2 {
+		return 0
+	}
+	switch name := strings.ToUpper(string(s.Args[0])); {
+	case name == "TTL", name == "HTTL", name == "OBJECT" && strings.EqualFold(string(s.Args[1]), "IDLETIME"):
+		return slowMax
+	case name == "PTTL", name == "HPTTL", strings.HasPrefix(name, "X") && s.Approx > 0: // idle times in streams
+		return slowMax * 1000
+	}
+	return 0
 }
 
 // note keeps track of what a connection has open, from what it was asked.
