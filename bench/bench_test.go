@@ -19,7 +19,11 @@ import (
 // smallest are options of a run that needs nothing but Go.
 func smallest(t *testing.T) options {
 	t.Helper()
-	return options{alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(), port: 21000, rounds: 1, reading: 20 * time.Millisecond, keys: 1000, limit: time.Minute}
+	return options{
+		alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(),
+		port:   18000, // below those that other tests reserve
+		rounds: 1, reading: 20 * time.Millisecond, keys: 1000, limit: 5 * time.Minute,
+	}
 }
 
 // One failed measurement, and real ones on a node built from this tree.

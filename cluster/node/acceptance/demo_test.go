@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -11,16 +12,31 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
+
+// demoPorts reserves all ports of a demo's nodes, for clients, pages and peers, and returns the first.
+func demoPorts(t *testing.T, nodes int) int {
+	t.Helper()
+	var err error
+	for first := 20000; first < 22000; first += nodes {
+		err = nil
+		for port := first; port < first+nodes && err == nil; port++ {
+			err = errors.Join(process.Reserve(port), process.Reserve(port+1000), process.Reserve(port+10000))
+		}
+		if err == nil {
+			return first
+		}
+	}
+	t.Fatalf("no free ports: %v", err)
+	return 0
+}
 
 // The demo says how to start a node again that died, and a second one does not
 // take the first one's nodes for its own.
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	port := harness.FreePort(t)
-	for port+10002 >= 32768 { // where outgoing connections get theirs
-		port = harness.FreePort(t)
-	}
+	port := demoPorts(t, 6)
 	demo := func() *exec.Cmd {
 		return exec.Command(harness.Binary(t), "demo", "--nodes", "6", "--shards", "2", "--port", fmt.Sprint(port))
 	}

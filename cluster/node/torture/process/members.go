@@ -3,10 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -115,39 +112,4 @@ func (n *Node) leads() error {
 		}
 	}
 	return nil
-}
-
-// A node that was killed must find its ports free when it starts again. So they are
-// below 32768, where the ports of outgoing connections begin.
-const (
-	portMin = 20000
-	portMax = 32000
-)
-
-var handedOut struct {
-	sync.Mutex
-	ports map[int]bool
-}
-
-// FreePort returns an unused port of 127.0.0.1, each only once.
-func FreePort() (int, error) {
-	handedOut.Lock()
-	defer handedOut.Unlock()
-	if handedOut.ports == nil {
-		handedOut.ports = map[int]bool{}
-	}
-	for range 1000 {
-		p := portMin + rand.IntN(portMax-portMin)
-		if handedOut.ports[p] {
-			continue
-		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-		if err != nil {
-			continue
-		}
-		l.Close()
-		handedOut.ports[p] = true
-		return p, nil
-	}
-	return 0, errors.New("no free port")
 }
