@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -152,7 +153,7 @@ type consumerProcess struct{ *exec.Cmd }
 
 func startConsumer(t *testing.T, path string, c *harness.Cluster) consumerProcess {
 	t.Helper()
-	cmd := exec.Command(os.Args[0], "-test.run=^TestConsumer$")
+	cmd := child.Command(os.Args[0], "-test.run=^TestConsumer$")
 	cmd.Env = append(os.Environ(), consumerFile+"="+path, consumerNodes+"="+strings.Join(c.Addrs(), " "))
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	if err := cmd.Start(); err != nil {

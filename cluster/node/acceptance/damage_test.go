@@ -3,13 +3,13 @@ package acceptance
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -37,7 +37,7 @@ func flip(t *testing.T, n *harness.Node, pattern string) (file string) {
 // check runs foxtail check on a stopped node.
 func check(t *testing.T, n *harness.Node, wantCode int) string {
 	t.Helper()
-	cmd := exec.Command(harness.Binary(t), "check", n.Dir)
+	cmd := child.Command(harness.Binary(t), "check", n.Dir)
 	out, _ := cmd.CombinedOutput() // the exit code is looked at
 	if code := cmd.ProcessState.ExitCode(); code != wantCode {
 		t.Errorf("foxtail check: exit code %d, want %d:\n%s", code, wantCode, out)

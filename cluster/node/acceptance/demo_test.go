@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
@@ -38,7 +39,7 @@ func TestDemo(t *testing.T) {
 	t.Parallel()
 	port := demoPorts(t, 6)
 	demo := func() *exec.Cmd {
-		return exec.Command(harness.Binary(t), "demo", "--nodes", "6", "--shards", "2", "--port", fmt.Sprint(port))
+		return child.Command(harness.Binary(t), "demo", "--nodes", "6", "--shards", "2", "--port", fmt.Sprint(port))
 	}
 	first := demo()
 	out, err := first.StdoutPipe()
@@ -72,12 +73,12 @@ func TestDemo(t *testing.T) {
 	if said, err := demo().CombinedOutput(); err == nil || !strings.Contains(string(said), "another demo?") {
 		t.Errorf("a second demo: %v, %q", err, said)
 	}
-	if err := exec.Command("kill", "-9", pid).Run(); err != nil {
+	if err := child.Command("kill", "-9", pid).Run(); err != nil {
 		t.Fatal(err)
 	}
 	until("has ended: signal: killed")
 	words := strings.Fields(until(`^  (\S+ --port .*)$`)[1])
-	again := exec.Command(words[0], words[1:]...)
+	again := child.Command(words[0], words[1:]...)
 	if err := again.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -4,18 +4,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // recoverDir runs foxtail recover, without a terminal.
 func recoverDir(t *testing.T, wantCode int, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(harness.Binary(t), append([]string{"recover"}, args...)...)
+	cmd := child.Command(harness.Binary(t), append([]string{"recover"}, args...)...)
 	out, _ := cmd.CombinedOutput() // the exit code is looked at
 	if code := cmd.ProcessState.ExitCode(); code != wantCode {
 		t.Errorf("foxtail recover %q: exit code %d, want %d:\n%s", args, code, wantCode, out)

@@ -3,13 +3,13 @@ package sim
 import (
 	"flag"
 	"os"
-	"os/exec"
 	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 )
 
@@ -35,7 +35,8 @@ func TestPlanted(t *testing.T) {
 		}
 		for _, first := range firsts {
 			t.Run(m.Name+"/"+first, func(t *testing.T) {
-				cmd := exec.Command(bin, "-test.run=^TestHunt$", "-test.v", "-seed", first, "-planted", plantedMax.String())
+				cmd := child.Command(bin, "-test.run=^TestHunt$", "-test.v", "-seed", first,
+					"-planted", plantedMax.String())
 				cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+m.Name)
 				out, err := cmd.CombinedOutput()
 				_, caught, ok := strings.Cut(string(out), "caught: ")

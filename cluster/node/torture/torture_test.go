@@ -3,10 +3,10 @@ package torture_test
 import (
 	"flag"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 )
@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 // torture runs the command of the binary bin and returns what it printed.
 func torture(t *testing.T, bin string, args ...string) (string, error) {
 	t.Helper()
-	cmd := exec.Command(bin, append([]string{"torture", "--dir", t.TempDir() + "/data"}, args...)...)
+	cmd := child.Command(bin, append([]string{"torture", "--dir", t.TempDir() + "/data"}, args...)...)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

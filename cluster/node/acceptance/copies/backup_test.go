@@ -5,20 +5,20 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // foxtail runs a command of the program, which must end with an exit code.
 func foxtail(t *testing.T, code int, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(harness.Binary(t), args...)
+	cmd := child.Command(harness.Binary(t), args...)
 	out, _ := cmd.CombinedOutput() // the exit code is looked at
 	if got := cmd.ProcessState.ExitCode(); got != code {
 		t.Fatalf("foxtail %q: exit code %d, want %d:\n%s", args, got, code, out)
@@ -264,7 +264,7 @@ func TestArchiveSurvivesItsNode(t *testing.T) {
 		t.Helper()
 		within(t, harness.WaitMax, "the archive", func() error {
 			do(t, others[0], "SET", "mark", mark) // the first ones may be in its snapshot
-			out, err := exec.Command(harness.Binary(t), "log", dest, "--keys", "mark").CombinedOutput()
+			out, err := child.Command(harness.Binary(t), "log", dest, "--keys", "mark").CombinedOutput()
 			if !strings.Contains(string(out), mark) {
 				return fmt.Errorf("it lacks a write: %v\n%s", err, out)
 			}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -24,7 +25,7 @@ func redisServer(t *testing.T, args ...string) (addr, dir string) {
 	dir, port := t.TempDir(), strconv.Itoa(harness.FreePort(t))
 	usual := []string{"--bind", "127.0.0.1", "--port", port, "--dir", dir, "--appendonly", "yes", "--save", "",
 		"--repl-diskless-sync-delay", "0"}
-	redis := exec.Command(exe, append(usual, args...)...)
+	redis := child.Command(exe, append(usual, args...)...)
 	if err := redis.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +99,7 @@ func TestImport(t *testing.T) {
 			file = filepath.Join(dir, file)
 		}
 		args = append([]string{"import", file, "--to", n.Addr()}, args...)
-		out, err := exec.Command(harness.Binary(t), args...).CombinedOutput()
+		out, err := child.Command(harness.Binary(t), args...).CombinedOutput()
 		if !strings.Contains(string(out), want) {
 			t.Fatalf("import of %s: %v\n%s\nwhich lacks %q", file, err, out, want)
 		}
@@ -129,7 +130,7 @@ func TestImport(t *testing.T) {
 	run("dump.rdb", "key \"l7\" in database 0 has another value", "--verify")
 
 	out := filepath.Join(dir, "out.rdb")
-	if said, err := exec.Command(harness.Binary(t), "export", out, "--from", n.Addr()).CombinedOutput(); err != nil {
+	if said, err := child.Command(harness.Binary(t), "export", out, "--from", n.Addr()).CombinedOutput(); err != nil {
 		t.Fatalf("export: %v\n%s", err, said)
 	}
 	run("out.rdb", "the same: 1003; different: 0", "--verify")

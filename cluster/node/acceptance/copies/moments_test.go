@@ -5,11 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -63,7 +63,7 @@ func TestMomentsUnderLoad(t *testing.T) {
 	stop()
 	do(t, reader, "SET", "last", "1")
 	within(t, harness.WaitMax, "the archive", func() error {
-		out, err := exec.Command(harness.Binary(t), "log", dest, "--keys", "last").CombinedOutput()
+		out, err := child.Command(harness.Binary(t), "log", dest, "--keys", "last").CombinedOutput()
 		if err != nil || len(out) == 0 {
 			return fmt.Errorf("it lacks the last write: %v\n%s", err, out)
 		}

@@ -2,10 +2,12 @@ package harness
 
 import (
 	"errors"
+	"os/exec"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
@@ -22,6 +24,10 @@ func NewNode(t testing.TB, name string, args ...string) *Node {
 	p, err := process.New(name, Binary(t), t.TempDir(), args...)
 	if err != nil {
 		t.Fatal(err)
+	}
+	p.Starter = func(cmd *exec.Cmd) error {
+		child.Tie(cmd)
+		return cmd.Start()
 	}
 	n := &Node{t: t, Node: p}
 	t.Cleanup(n.cleanup)
