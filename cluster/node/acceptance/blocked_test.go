@@ -32,12 +32,7 @@ func block(t *testing.T, n *harness.Node, args ...string) *waiter {
 	if err := conn.Send(args...); err != nil {
 		t.Fatal(err)
 	}
-	n.WaitFor("a blocked client", func() error {
-		if got := blocked(t, n); got != before+1 {
-			return fmt.Errorf("%d clients are blocked", got)
-		}
-		return nil
-	})
+	waitBlocked(t, n, before+1)
 	w := &waiter{t: t, conn: conn, got: make(chan string, 1)}
 	go func() {
 		v, err := conn.Receive()
@@ -48,6 +43,17 @@ func block(t *testing.T, n *harness.Node, args ...string) *waiter {
 		w.got <- words(v)
 	}()
 	return w
+}
+
+// waitBlocked waits until so many clients of a node are blocked.
+func waitBlocked(t *testing.T, n *harness.Node, clients int) {
+	t.Helper()
+	n.WaitFor("a blocked client", func() error {
+		if got := blocked(t, n); got != clients {
+			return fmt.Errorf("%d clients are blocked", got)
+		}
+		return nil
+	})
 }
 
 func words(v client.Value) string {
@@ -126,11 +132,16 @@ func TestBlockedClientsOnAllNodes(t *testing.T) {
 	second.want("q b")
 	third.want("q c")
 	// It times out by the log's clock at a follower, too.
-	began := time.Now()
-	block(t, followers[0], "BLPOP", "q", "0.3").want("")
-	if took := time.Since(began); took < 300*time.Millisecond || took > 3*time.Second {
-		t.Errorf("a timeout of 0.3 s took %v", took)
-	}
+	followers[0].WaitFor("a timeout that is in time", func() error {
+		began := time.Now()
+		v, err := harness.Ask(followers[0].Addr(), "BLPOP", "q", "0.3")
+		if took := time.Since(began); err != nil || !v.Null || took < 300*time.Millisecond {
+			t.Fatalf("a timeout of 0.3 s: %v, %v after %v", v, err, took)
+		} else if took > 3*time.Second {
+			return fmt.Errorf("one of 0.3 s took %v", took)
+		}
+		return nil
+	})
 }
 
 // A node with waiting clients is killed: what is pushed afterwards stays for

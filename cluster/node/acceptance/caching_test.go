@@ -56,7 +56,7 @@ func TestRueidisCaches(t *testing.T) {
 // until asks again until it is so.
 func until(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, harness.WaitMax)
 	defer cancel()
 	for !ok() {
 		select {

@@ -103,12 +103,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 	if r := says(t, c.Followers()[0], "has lost its files"); !strings.Contains(r.Detail, "was removed") {
 		t.Errorf("%+v", r)
 	}
-	within(t, harness.WaitMax, "another leader", func() error {
-		if c.Leader() == l {
-			return errors.New("it still leads")
-		}
-		return nil
-	})
+	waitReplaced(t, c, l)
 	do(t, c.Leader(), "SET", "after", "1")
 	if r := says(t, c.Leader(), "has lost its files"); r.MayFail > 0 {
 		t.Errorf("one of three takes no writes, and %d may fail", r.MayFail)
@@ -149,4 +144,15 @@ func TestDirectoryIsRemovedUnderASingleNode(t *testing.T) {
 	}
 	says(t, n, "Nothing is wrong")
 	do(t, n, "SET", "after", "1")
+}
+
+// waitReplaced waits until another node leads.
+func waitReplaced(t *testing.T, c *harness.Cluster, old *harness.Node) {
+	t.Helper()
+	within(t, harness.WaitMax, "another leader", func() error {
+		if c.Leader() == old {
+			return errors.New("it still leads")
+		}
+		return nil
+	})
 }

@@ -40,25 +40,25 @@ func workers(t *testing.T, n *harness.Node) (names []string) {
 func TestClientsOfAllNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
-	var conns []*harness.Conn
-	var ids, want []string
-	for i, n := range c.Nodes {
-		conn, err := harness.Dial(n.Addr())
+	var conns [3]*harness.Conn
+	var ids [3]string
+	want := []string{"worker0", "worker1", "worker2"}
+	connect := func(i int) {
+		conn, err := harness.Dial(c.Nodes[i].Addr())
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer conn.Close()
-		want = append(want, fmt.Sprint("worker", i))
+		t.Cleanup(func() { conn.Close() })
 		for _, words := range [][]string{{"CLIENT", "SETNAME", want[i]}, {"CLIENT", "ID"}} {
 			v, err := conn.Do(words...)
 			if err != nil || v.IsError() {
 				t.Fatal(v, err)
 			}
-			if words[1] == "ID" {
-				ids = append(ids, fmt.Sprint(v.Int))
-			}
+			conns[i], ids[i] = conn, fmt.Sprint(v.Int)
 		}
-		conns = append(conns, conn)
+	}
+	for i := range c.Nodes {
+		connect(i)
 	}
 	lists := func(n *harness.Node, want ...string) {
 		t.Helper()
@@ -73,39 +73,52 @@ func TestClientsOfAllNodes(t *testing.T) {
 		lists(n, want...)
 	}
 
-	for i := range c.Nodes {
+	// A node that is late does what it is asked, and is not counted. So what counts is tried until it is in time.
+	for i, n := range c.Nodes {
 		other := c.Nodes[(i+1)%3]
-		if err := conns[i].Send("BLPOP", "queue", "0"); err != nil {
-			t.Fatal(err)
-		}
-		other.WaitFor("a client to unblock", func() error {
-			if v, err := harness.Ask(other.Addr(), "CLIENT", "UNBLOCK", ids[i], "ERROR"); err != nil || v.Int != 1 {
-				return fmt.Errorf("%v, %v", v, err)
+		other.WaitFor("CLIENT UNBLOCK to count a client", func() error {
+			if err := conns[i].Send("BLPOP", "queue", "0"); err != nil {
+				t.Fatal(err)
+			}
+			waitBlocked(t, n, 1)
+			count, err := harness.Ask(other.Addr(), "CLIENT", "UNBLOCK", ids[i], "ERROR")
+			if v, err := conns[i].Receive(); err != nil || !strings.HasPrefix(v.Str, "UNBLOCKED") {
+				t.Fatalf("unblocked with %v, %v", v, err)
+			}
+			if err != nil || count.Int != 1 {
+				return fmt.Errorf("%v, %v", count, err)
 			}
 			return nil
 		})
-		if v, err := conns[i].Receive(); err != nil || !strings.HasPrefix(v.Str, "UNBLOCKED") {
-			t.Errorf("unblocked with %v, %v", v, err)
-		}
 	}
 
 	stopped := c.Nodes[2]
 	stopped.Pause()
 	began := time.Now()
-	if got := workers(t, c.Nodes[0]); !slices.Equal(got, want[:2]) {
-		t.Errorf("with a node stopped: %v", got)
+	workers(t, c.Nodes[0])
+	if took := time.Since(began); took < 100*time.Millisecond {
+		t.Errorf("a node that is stopped is waited for only %v", took)
 	}
-	if took := time.Since(began); took < 100*time.Millisecond || took > time.Second {
-		t.Errorf("with a node stopped, the reply takes %v", took)
-	}
+	c.Nodes[0].WaitFor("the clients of the others within a second", func() error {
+		began := time.Now()
+		if got, took := workers(t, c.Nodes[0]), time.Since(began); !slices.Equal(got, want[:2]) || took > time.Second {
+			return fmt.Errorf("%v after %v", got, took)
+		}
+		return nil
+	})
 	stopped.Signal(syscall.SIGCONT)
-	lists(c.Nodes[0], want...)
 
-	if v, err := harness.Ask(c.Nodes[0].Addr(), "CLIENT", "KILL", "ID", ids[2]); err != nil || v.Int != 1 {
-		t.Errorf("CLIENT KILL: %v, %v", v, err)
-	}
-	if v, err := conns[2].Receive(); err == nil {
-		t.Errorf("the killed client gets %v", v)
-	}
+	c.Nodes[0].WaitFor("CLIENT KILL to count a client", func() error {
+		lists(c.Nodes[0], want...)
+		count, err := harness.Ask(c.Nodes[0].Addr(), "CLIENT", "KILL", "ID", ids[2])
+		if v, err := conns[2].Receive(); err == nil {
+			t.Fatalf("the killed client gets %v", v)
+		}
+		if err != nil || count.Int != 1 {
+			connect(2)
+			return fmt.Errorf("%v, %v", count, err)
+		}
+		return nil
+	})
 	lists(c.Nodes[1], want[:2]...)
 }

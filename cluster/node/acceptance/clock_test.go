@@ -25,9 +25,7 @@ func TestWrongClockOfALeader(t *testing.T) {
 		}
 		return nil
 	})
-	if c.Leader() == l {
-		t.Error("it still leads")
-	}
+	waitReplaced(t, c, l)
 	for _, n := range c.Nodes {
 		if got := do(t, n, "GET", "session"); got != "1" {
 			t.Errorf("%s: session is %q", n.Name, got)

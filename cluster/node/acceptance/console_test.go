@@ -106,12 +106,7 @@ func TestConsole(t *testing.T) {
 
 	old := c.Leader()
 	b.do(chromedp.Click(chromedp.CSS("[data-do=transfer]")))
-	within(t, harness.WaitMax, "another leader", func() error {
-		if c.Leader() == old {
-			return errors.New("it is still the old one")
-		}
-		return nil
-	})
+	waitReplaced(t, c, old)
 
 	c.Nodes[2].Kill()
 	down := "node " + c.Nodes[2].Addr()[len("127.0.0.1:"):] + " is down"

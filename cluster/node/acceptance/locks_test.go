@@ -31,6 +31,12 @@ func (g *guarded) write(token int64) {
 	g.highest = max(g.highest, token)
 }
 
+func (g *guarded) refusals() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.refused
+}
+
 // locker is a client that takes one lock again and again.
 type locker struct {
 	t     *testing.T
@@ -137,6 +143,9 @@ func TestLocksHold(t *testing.T) {
 			}
 		}
 		c.WaitReady()
+	}
+	for tries := 0; store.refusals() == 0 && tries < 100; tries++ { // chance decides when a holder is paused
+		progress(20)
 	}
 	done.Store(true)
 	wg.Wait()

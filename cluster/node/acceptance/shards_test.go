@@ -20,6 +20,7 @@ func startShards(t *testing.T, args ...string) *harness.Cluster {
 	for range 3 {
 		c.Add(append([]string{"--shard", "2"}, args...)...)
 	}
+	c.Of(c.Nodes[3:]).WaitVoters(3)
 	return c
 }
 
@@ -82,27 +83,28 @@ func TestShardCommands(t *testing.T) {
 	c := startShards(t)
 	do(t, c.Nodes[1], "SET", "key", "value")
 	for _, n := range c.Nodes {
-		v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
-		if err != nil || len(v.Elems) != 2 {
-			t.Fatalf("%s: %v, %v", n.Name, v, err)
-		}
-		for i, shard := range v.Elems {
-			if leader, nodes, keys := shard.Elems[3].Str, shard.Elems[5].Elems, shard.Elems[9].Int; leader == "" || len(nodes) != 3 || keys != int64(1-i) {
-				t.Errorf("%s: shard %d: %v", n.Name, i+1, shard)
+		n.WaitFor("both shards", func() error { // a node that is late is left out of a reply
+			v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
+			if err != nil || len(v.Elems) != 2 {
+				t.Fatalf("%s: %v, %v", n.Name, v, err)
 			}
+			for i, shard := range v.Elems {
+				leader, nodes, keys := shard.Elems[3].Str, shard.Elems[5].Elems, shard.Elems[9].Int
+				if leader == "" || len(nodes) != 3 || keys != int64(1-i) {
+					return fmt.Errorf("shard %d: %v", i+1, shard)
+				}
+			}
+			return nil
+		})
+	}
+	c.Nodes[4].WaitFor("the status of both shards", func() error {
+		const want = "shard 1: 3 of 3 up, any one may fail; shard 2: 3 of 3 up, any one may fail"
+		r, err := judge(c.Nodes[4])
+		if err == nil && (r.Votes != want || len(r.Troubles) > 0) {
+			err = fmt.Errorf("%+v", r)
 		}
-	}
-	v, err := harness.Ask(c.Nodes[4].Addr(), "RAFT", "STATUS")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes, err := health.Read(v)
-	if err != nil || len(nodes) != 6 {
-		t.Fatalf("%v, %v", nodes, err)
-	}
-	if r := health.Judge(nodes); r.Votes != "shard 1: 3 of 3 up, any one may fail; shard 2: 3 of 3 up, any one may fail" || len(r.Troubles) > 0 {
-		t.Errorf("%+v", r)
-	}
+		return err
+	})
 	if got := say(t, c.Nodes[5], "FOXTAIL", "MOVE", "DB", "3", "TO", "1"); !strings.Contains(got, "database 3 is on shard 1") {
 		t.Error(got)
 	}

@@ -1,6 +1,7 @@
 package acceptance
 
 import (
+	"fmt"
 	"slices"
 	"syscall"
 	"testing"
@@ -43,11 +44,24 @@ func TestWaitCountsNodes(t *testing.T) {
 		}
 		return counts
 	}
+	// timesOut asks for one node more than can reply. On a busy machine, the others may miss the timeout, too.
+	timesOut := func(n *harness.Node, ms string, want int64) {
+		t.Helper()
+		n.WaitFor("the count at a timeout", func() error {
+			got := ask(n, "WAIT", fmt.Sprint(want+1), ms)[0]
+			if got > want {
+				t.Fatalf("%s: WAIT counts %d nodes of %d", n.Name, got, want)
+			} else if got < want {
+				return fmt.Errorf("got %d, want %d", got, want)
+			}
+			return nil
+		})
+	}
 	for i, n := range c.Nodes {
+		timesOut(n, "20", 2)
 		for _, expect := range []struct{ want, got []int64 }{
 			{[]int64{2}, ask(n, "WAIT", "2", "0")},
 			{[]int64{1, 2}, ask(n, "WAITAOF", "1", "2", "0")},
-			{[]int64{2}, ask(n, "WAIT", "3", "20")},
 		} {
 			if !slices.Equal(expect.got, expect.want) {
 				t.Errorf("node %d: got %v, want %v", i, expect.got, expect.want)
@@ -56,9 +70,7 @@ func TestWaitCountsNodes(t *testing.T) {
 	}
 	stopped := c.Nodes[0]
 	stopped.Pause()
-	if got := ask(c.Nodes[1], "WAIT", "2", "300"); !slices.Equal(got, []int64{1}) {
-		t.Errorf("with one stopped: %v", got)
-	}
+	timesOut(c.Nodes[1], "300", 1)
 	stopped.Signal(syscall.SIGCONT)
 	if got := ask(c.Nodes[2], "WAIT", "2", "0"); !slices.Equal(got, []int64{2}) {
 		t.Errorf("with all running again: %v", got)

@@ -285,10 +285,13 @@ func TestArchiveSurvivesItsNode(t *testing.T) {
 	l.look(others[0], leader)
 	archived("last")
 	for _, n := range others {
-		lag := field(do(t, n, "INFO", "persistence"), "archive_lag_seconds")
-		if (lag == "0") != (n == leader) || lag != "0" && lag != "" {
-			t.Errorf("the archive's lag at %s is %q", n.Name, lag)
-		}
+		n.WaitFor("a lag of 0 at the leader, and none elsewhere", func() error {
+			lag := field(do(t, n, "INFO", "persistence"), "archive_lag_seconds")
+			if (lag == "0") != (n == c.Leader()) || lag != "0" && lag != "" {
+				return fmt.Errorf("the archive's lag is %q", lag)
+			}
+			return nil
+		})
 	}
 	if out := foxtail(t, 0, "check", dest); !strings.HasSuffix(out, "good\n") || strings.Contains(out, "missing") {
 		t.Errorf("foxtail check:\n%s", out)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // Conn is one connection to one node.
@@ -14,8 +15,11 @@ type Conn = process.Conn
 // Dial connects to an address.
 func Dial(addr string) (*Conn, error) { return process.Dial(addr) }
 
-// Ask connects, sends one command and reads its reply.
-var Ask = process.Ask
+// Ask connects, sends one command and reads its reply. It waits long enough for a busy machine, and so that a wait
+// for a state can still ask again.
+var Ask = func(addr string, args ...string) (client.Value, error) {
+	return process.AskWithin(WaitMax/3, addr, args...)
+}
 
 // WaitMax bounds every wait for a state.
 const WaitMax = process.WaitMax
@@ -81,6 +85,9 @@ func (c *Cluster) WaitVoters(want int) {
 		c.t.Fatal(err)
 	}
 }
+
+// Of returns some of the nodes, such as those of a shard, as a cluster.
+func (c *Cluster) Of(nodes []*Node) *Cluster { return &Cluster{Nodes: nodes, t: c.t} }
 
 // Leader returns the leader, and waits until there is one.
 func (c *Cluster) Leader() *Node {

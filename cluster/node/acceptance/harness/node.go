@@ -9,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // Node is a process whose failures fail the test.
@@ -116,7 +117,8 @@ func Within(t testing.TB, limit time.Duration, what string, ask func() error) {
 	}
 }
 
-// Do runs a command that must succeed, however busy the machine is.
+// Do runs a command that must succeed, however busy the machine is. There an election may come at any time, and
+// take longer than requests wait for it: a command that was refused for that is sent again.
 func Do(t testing.TB, n *Node, args ...string) string {
 	t.Helper()
 	conn, err := Dial(n.Addr())
@@ -125,7 +127,13 @@ func Do(t testing.TB, n *Node, args ...string) string {
 	}
 	defer conn.Close()
 	conn.Timeout = WaitMax
-	v, err := conn.Do(args...)
+	var v client.Value
+	Within(t, WaitMax, n.Name+" to know a leader", func() error {
+		if v, err = conn.Do(args...); v.IsError() && client.ReplyError(v.Str).Code() == "MASTERDOWN" {
+			return errors.New(v.Str)
+		}
+		return nil
+	})
 	if err != nil || v.IsError() {
 		t.Fatalf("%s: %q: %v %v", n.Name, args, v, err)
 	}

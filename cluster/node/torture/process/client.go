@@ -60,12 +60,17 @@ func (c *Conn) renewDeadline() error {
 
 // Ask connects, sends one command and reads its reply.
 func Ask(addr string, args ...string) (client.Value, error) {
+	return AskWithin(2*time.Second, addr, args...)
+}
+
+// AskWithin is Ask with another timeout than its two seconds.
+func AskWithin(timeout time.Duration, addr string, args ...string) (client.Value, error) {
 	c, err := Dial(addr)
 	if err != nil {
 		return client.Value{}, err
 	}
 	defer c.Close()
-	c.Timeout = 2 * time.Second
+	c.Timeout = timeout
 	v, err := c.Do(args...)
 	if err == nil && v.IsError() {
 		return v, fmt.Errorf("%s: %s", args[0], v.Str)
