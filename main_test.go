@@ -35,6 +35,9 @@ import (
 
 var long = flag.Bool("long", false, "run everything there is")
 
+// isThorough reports whether -thorough or -long is set.
+func isThorough() bool { return *harness.Thorough || *long }
+
 func TestMain(m *testing.M) {
 	flag.Parse()
 	os.Exit(harness.Main(m))
@@ -139,8 +142,11 @@ func TestSessionsOnOneNode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	node := func(string) *harness.Node { return c.Nodes[0] }
-	t.Run("RESP2", func(t *testing.T) { runSessions(t, server(c, 2, node), every, nil) })
 	t.Run("RESP3", func(t *testing.T) { runSessions(t, server(c, 3, node), quick, nil) })
+	if !isThorough() { // TestSessionsAcrossRestarts speaks RESP2, and takes snapshots
+		return
+	}
+	t.Run("RESP2", func(t *testing.T) { runSessions(t, server(c, 2, node), every, nil) })
 	t.Run("snapshots", func(t *testing.T) {
 		s := server(c, 2, node)
 		runSessions(t, s, quick, func(*transcript.Remote) func() error { return eachOf(20, s.Snapshot) })
@@ -164,11 +170,14 @@ func TestSessionsAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	s := server(c, 2, func(string) *harness.Node { return c.Nodes[0] })
-	often := 40
+	often, run := 40, quick
 	if *long {
 		often = 5
 	}
-	runSessions(t, s, every, func(b *transcript.Remote) func() error {
+	if isThorough() {
+		run = every
+	}
+	runSessions(t, s, run, func(b *transcript.Remote) func() error {
 		kills := 0
 		return eachOf(often, func() error {
 			if kills++; kills%2 == 0 {
@@ -184,26 +193,32 @@ func TestSessionsAcrossRestarts(t *testing.T) {
 	})
 }
 
+// Each named connection is at another node, and the unnamed one at a follower: all must see one database.
 func TestSessionsOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
-	leader := c.Leader()
-	follower := c.Followers()[0]
+	nodes := append(c.Followers(), c.Leader())
+	runSessions(t, server(c, 2, func(conn string) *harness.Node {
+		sum := 0
+		for _, r := range conn {
+			sum += int(r)
+		}
+		return nodes[sum%len(nodes)]
+	}), every, nil)
+}
+
+func TestSessionsAtOneOfThreeNodes(t *testing.T) {
+	if !isThorough() {
+		t.Skip("further variants: -thorough")
+	}
+	t.Parallel()
+	c := harness.Start(t, 3)
+	leader, follower := c.Leader(), c.Followers()[0]
 	t.Run("leader", func(t *testing.T) {
 		runSessions(t, server(c, 3, func(string) *harness.Node { return leader }), quick, nil)
 	})
 	t.Run("follower", func(t *testing.T) {
 		runSessions(t, server(c, 2, func(string) *harness.Node { return follower }), quick, nil)
-	})
-	// Each named connection at another node: all must see one database.
-	t.Run("spread", func(t *testing.T) {
-		runSessions(t, server(c, 2, func(conn string) *harness.Node {
-			sum := 0
-			for _, r := range conn {
-				sum += int(r)
-			}
-			return c.Nodes[sum%len(c.Nodes)]
-		}), every, nil)
 	})
 }
 
@@ -248,6 +263,7 @@ func TestGoClient(t *testing.T) {
 // COMMAND COUNT, COMMAND LIST (with subcommands as "config|get") and COMMAND
 // agree: clients build tables from them.
 func TestCommandTableIsWhole(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, 1)
 	ask := func(args ...string) client.Value {
 		t.Helper()

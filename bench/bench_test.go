@@ -14,13 +14,14 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 // smallest are options of a run that needs nothing but Go.
 func smallest(t *testing.T) options {
 	t.Helper()
 	return options{
-		alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(),
+		alone: true, out: filepath.Join(t.TempDir(), "out"), tmp: t.TempDir(), foxtail: harness.Binary(t),
 		port:   18000, // below those that other tests reserve
 		rounds: 1, reading: 20 * time.Millisecond, keys: 1000, limit: 5 * time.Minute,
 	}
@@ -29,6 +30,9 @@ func smallest(t *testing.T) options {
 // One failed measurement, and real ones on a node built from this tree.
 func TestARunKeepsWhatItFound(t *testing.T) {
 	opt := smallest(t)
+	if *harness.Thorough {
+		opt.foxtail = "" // it builds its own
+	}
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
 	chosen := []measurement{broken}
 	for _, m := range measurements {
@@ -61,9 +65,15 @@ func TestComparisonsAreRatios(t *testing.T) {
 	}
 	opt := smallest(t)
 	opt.alone = false
+	names, rows, charts := []string{"commands"}, []string{"MSET P16"}, []string{"commands-p16"}
+	if *harness.Thorough {
+		names = append(names, "fsync", "latency", "clients")
+		rows = append(rows, "three nodes, at a follower: SET P64", "GET, 1000 clients")
+		charts = append(charts, "fsync", "latency-fsync", "clients")
+	}
 	var chosen []measurement
 	for _, m := range measurements {
-		if slices.Contains([]string{"commands", "fsync", "latency", "clients"}, m.name) {
+		if slices.Contains(names, m.name) {
 			chosen = append(chosen, m)
 		}
 	}
@@ -78,12 +88,12 @@ func TestComparisonsAreRatios(t *testing.T) {
 		t.Errorf("rows failed:\n%s", text)
 	}
 	ratio := `\| [0-9.]+ \| [0-9.]+ \| (yes|no|stretch|) \| \S+/s(, \S+ µs CPU)? \| redis \S+/s(, \S+ µs CPU)? \| [0-9.]+–[0-9.]+ \| (server|client|both)(, redis: [a-z]+)? \|`
-	for _, row := range []string{"MSET P16", "three nodes, at a follower: SET P64", "GET, 1000 clients"} {
+	for _, row := range rows {
 		if !regexp.MustCompile(`\| ` + row + ` \| [^|]*\| [^|]*` + ratio).Match(text) {
 			t.Errorf("no ratio for %s in\n%s", row, text)
 		}
 	}
-	for _, chart := range []string{"commands-p16", "fsync", "latency-fsync", "clients"} {
+	for _, chart := range charts {
 		if _, err := os.Stat(filepath.Join(opt.out, chart+".svg")); err != nil {
 			t.Error(err)
 		}

@@ -119,9 +119,7 @@ func list(t *testing.T, n *harness.Node, key string) string {
 }
 
 // The longest waiting is served first, whatever nodes the clients are at.
-func TestBlockedClientsOnAllNodes(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 3)
+func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 	leader, followers := c.Leader(), c.Followers()
 	first := block(t, followers[0], "BLPOP", "q", "0")
 	second := block(t, leader, "BLPOP", "q", "0")

@@ -13,9 +13,7 @@ import (
 
 // rueidis with its defaults keeps what it reads, in OPTIN mode, and trusts the
 // server to tell it of every change, also of those made through other nodes.
-func TestRueidisCaches(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 3)
+func testRueidisCaches(t *testing.T, c *harness.Cluster) {
 	ctx := t.Context()
 	for _, n := range c.Nodes {
 		client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{n.Addr()}})

@@ -77,7 +77,7 @@ func TestConsumer(t *testing.T) {
 func TestChangesArriveOnce(t *testing.T) {
 	t.Parallel()
 	const writers = 8
-	writes, consumers, leaders := rounds(6_000, 100_000), rounds(3, 20), rounds(2, 5)
+	writes, consumers, leaders := rounds(2_000, 6_000, 100_000), rounds(1, 3, 20), rounds(1, 2, 5)
 	c := harness.Start(t, 3)
 	path := filepath.Join(t.TempDir(), "received")
 	first := do(t, c.Nodes[0], "FOXTAIL", "CHANGES", "changes", "MATCH", "k:*")

@@ -45,7 +45,7 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 func TestStatusIsTakenAtItsWord(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
-	for i, n := range c.Nodes {
+	for i, n := range c.Nodes[:rounds(1, 3, 3)] {
 		other := c.Nodes[(i+1)%3]
 		if r := says(t, other, "All is well"); r.MayFail != 1 || !strings.Contains(r.Votes, "any one may fail") {
 			t.Fatalf("all is well, and %d may fail: %s", r.MayFail, r.Votes)

@@ -20,16 +20,14 @@ import (
 
 // eachNode runs a client library's smoke at the leader and at a follower.
 // Libraries of other languages are in bench/smoke.
-func eachNode(t *testing.T, smoke func(t *testing.T, addr string)) {
+func eachNode(t *testing.T, c *harness.Cluster, smoke func(t *testing.T, addr string)) {
 	t.Helper()
-	c := harness.Start(t, 3)
 	t.Run("leader", func(t *testing.T) { smoke(t, c.Leader().Addr()) })
 	t.Run("follower", func(t *testing.T) { smoke(t, c.Followers()[0].Addr()) })
 }
 
-func TestGoRedis(t *testing.T) {
-	t.Parallel()
-	eachNode(t, func(t *testing.T, addr string) {
+func testGoRedis(t *testing.T, c *harness.Cluster) {
+	eachNode(t, c, func(t *testing.T, addr string) {
 		rdb := redis.NewClient(&redis.Options{Addr: addr})
 		defer rdb.Close()
 		ctx := t.Context()
@@ -100,9 +98,8 @@ func TestGoRedis(t *testing.T) {
 	})
 }
 
-func TestRueidis(t *testing.T) {
-	t.Parallel()
-	eachNode(t, func(t *testing.T, addr string) {
+func testRueidis(t *testing.T, c *harness.Cluster) {
+	eachNode(t, c, func(t *testing.T, addr string) {
 		c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
 		if err != nil {
 			t.Fatal(err)

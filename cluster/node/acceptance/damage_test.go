@@ -91,7 +91,7 @@ func TestDamagedNodeIsRefilled(t *testing.T) {
 	l := startLoad(t, c)
 	fill(t, c.Leader(), "lag", 500)
 	n := c.Followers()[0]
-	for _, pattern := range []string{"wal-*.seg", "snap-00000001-*"}[:rounds(1, 2)] {
+	for _, pattern := range []string{"wal-*.seg", "snap-00000001-*"}[:rounds(1, 1, 2)] {
 		do(t, n, "RAFT", "SNAPSHOT", "NOW")
 		n.Kill()
 		file := flip(t, n, pattern)

@@ -2,6 +2,10 @@
 // files, real faults. It has no code of its own. Histories of what clients saw
 // are proven linearizable, and a ledger of what was acknowledged is read back.
 //
-//	go test ./cluster/node/acceptance           a few rounds of each fault
-//	go test ./cluster/node/acceptance -long     as many as a release takes
+//	go test ./cluster/node/acceptance              each fault once or twice
+//	go test ./cluster/node/acceptance -thorough    a few rounds of each, as in CI; needs a quiet machine
+//	go test ./cluster/node/acceptance -long        as many as a release takes
+//
+// A test that hurts no node joins TestHealthyCluster. Each test must pass on a busy machine: it waits for states, and
+// tries again what has to be quick.
 package acceptance

@@ -52,7 +52,8 @@ func TestSameArgumentsForEver(t *testing.T) {
 	t.Parallel()
 	c := alike(t, 3)
 	launch(t, c)
-	for i, n := range c.Nodes {
+	losers := c.Nodes[:rounds(1, 3, 3)]
+	for i, n := range losers {
 		do(t, c.Nodes[(i+1)%3], "SET", "k", n.Name)
 		n.Kill()
 		if err := os.RemoveAll(n.Dir); err != nil {
@@ -68,7 +69,7 @@ func TestSameArgumentsForEver(t *testing.T) {
 		n.Kill()
 	}
 	launch(t, c)
-	if got := do(t, c.Nodes[0], "GET", "k"); got != "node 3" {
+	if got := do(t, c.Nodes[0], "GET", "k"); got != losers[len(losers)-1].Name {
 		t.Errorf("after a restart of all: %q", got)
 	}
 }
@@ -90,7 +91,7 @@ func TestRollingRestartInMemory(t *testing.T) {
 	c := alike(t, 3, "--appendonly", "no")
 	launch(t, c)
 	do(t, c.Nodes[0], "SET", "precious", "1")
-	for range 2 {
+	for range rounds(1, 2, 2) {
 		for _, n := range c.Nodes {
 			if err := n.Stop(); err != nil {
 				t.Fatalf("%s: %v", n.Name, err)

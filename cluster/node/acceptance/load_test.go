@@ -22,7 +22,8 @@ func startLoad(t *testing.T, c *harness.Cluster) *underLoad {
 	t.Helper()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	return &underLoad{load.Start(load.Options{Addrs: c.Addrs(), Seed: seed, Pages: t.ArtifactDir()}), t}
+	opt := load.Options{Addrs: c.Addrs(), Seed: seed, Rate: rounds(500, 2000, 2000), Pages: t.ArtifactDir()}
+	return &underLoad{load.Start(opt), t}
 }
 
 // waitProgress waits until n more writes of a client that retries came through.

@@ -128,8 +128,8 @@ func TestLocksHold(t *testing.T) {
 			}
 		}
 	}
-	for i := range rounds(2, 20) {
-		progress(100)
+	for i := range rounds(2, 2, 20) {
+		progress(int64(rounds(30, 100, 100)))
 		leader := c.Leader()
 		if i%2 == 0 {
 			leader.Kill()

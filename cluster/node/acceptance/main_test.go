@@ -15,12 +15,18 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(m))
 }
 
-// rounds is how often a fault is repeated.
-func rounds(short, all int) int {
-	if *long {
+// rounds returns how often a fault is repeated: without a flag, with -thorough, and with -long.
+func rounds(few, more, all int) int {
+	switch {
+	case *long:
 		return all
+	case *harness.Thorough:
+		return more
 	}
-	return short
+	return few
 }
+
+// isThorough reports whether -thorough or -long is set.
+func isThorough() bool { return *harness.Thorough || *long }
 
 var do, within = harness.Do, harness.Within

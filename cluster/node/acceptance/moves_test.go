@@ -128,7 +128,7 @@ func TestDatabaseMoves(t *testing.T) {
 	c := startShards(t)
 	writers, stop := writeWhileMoving(c)
 	began := time.Now()
-	for i := range 4 {
+	for i := range rounds(2, 4, 4) {
 		moveDB(t, c.Nodes[i], 2-i%2)
 		t.Logf("move %d ended after %v", i+1, time.Since(began))
 	}
@@ -179,14 +179,15 @@ func TestDatabaseMovesUnderLoad(t *testing.T) {
 	needsSpeed(t)
 	c := harness.Start(t, 1)
 	n := c.Add("--shard", "2")
-	inMovingDB(t, n, manyKeys(40_000)...)
+	keys := rounds(10_000, 40_000, 40_000)
+	inMovingDB(t, n, manyKeys(keys)...)
 	var stop atomic.Bool
 	var all sync.WaitGroup
 	var written, longest atomic.Int64
 	for i := range 6 { // the last two write to a database that stays, which the move must leave out
 		all.Go(func() { writeBatches(t, c.Nodes[i%2], []string{movingDB, "5"}[i/4], i, &stop, &written, &longest) })
 	}
-	for i := range 4 {
+	for i := range rounds(2, 4, 4) {
 		before, began := written.Load(), time.Now()
 		longest.Store(0)
 		moveDB(t, n, 2-i%2)
@@ -200,7 +201,7 @@ func TestDatabaseMovesUnderLoad(t *testing.T) {
 	}
 	n.Start()
 	n.WaitReady()
-	if v := inMovingDB(t, c.Nodes[0], []string{"DBSIZE"}); v.Int != 40_000+4 {
+	if v := inMovingDB(t, c.Nodes[0], []string{"DBSIZE"}); v.Int != int64(keys)+4 {
 		t.Errorf("there are %d keys", v.Int)
 	}
 }
@@ -255,12 +256,13 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 // TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no acknowledged write is lost.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	needsSpeed(t)
+	t.Parallel()
 	c := startShards(t)
 	const keys = 10_000
 	inMovingDB(t, c.Nodes[0], manyKeys(keys)...)
 	writers, stop := writeWhileMoving(c)
 	began := time.Now()
-	for i := range 6 {
+	for i := range rounds(2, 6, 6) {
 		harness.Within(t, harness.WaitMax, "a move begins", func() error {
 			_, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "MOVE", "DB", movingDB, "TO", strconv.Itoa(2-i%2))
 			if err != nil && (strings.Contains(err.Error(), "is moving") || strings.Contains(err.Error(), "is on shard")) { // the try before, of unknown outcome, has begun it

@@ -34,7 +34,7 @@ func TestOneNodeKilled(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
 	l := startLoad(t, c)
-	for range rounds(3, 20) {
+	for range rounds(1, 3, 20) {
 		l.waitProgress(50)
 		c.Nodes[0].Kill()
 		c.Nodes[0].Start()
@@ -81,7 +81,7 @@ func TestMemoryModeNodeComesBackAsNewMember(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3, "--appendonly", "no")
 	l := startLoad(t, c)
-	for range rounds(1, 5) {
+	for range rounds(1, 1, 5) {
 		l.waitProgress(50)
 		gone := c.Followers()[0]
 		gone.Kill()

@@ -105,7 +105,7 @@ func TestRetriesRunOnce(t *testing.T) {
 		for from := calls.Load(); !t.Failed() && calls.Load() < from+n; time.Sleep(time.Millisecond) {
 		}
 	}
-	for range rounds(3, 30) {
+	for i := 0; i < rounds(1, 3, 30) || again.Load() == 0 && i < 10; i++ { // a kill may meet no call
 		progress(200)
 		leader := c.Leader()
 		leader.Kill()

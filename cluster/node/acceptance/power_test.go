@@ -22,7 +22,7 @@ func TestPowerCutsWithEverysec(t *testing.T) {
 		}
 		c.WaitReady()
 	}
-	for round := range rounds(3, 30) {
+	for round := range rounds(2, 3, 30) {
 		conn, err := harness.Dial(c.Leader().Addr())
 		if err != nil {
 			t.Fatal(err)
@@ -39,7 +39,7 @@ func TestPowerCutsWithEverysec(t *testing.T) {
 			}
 		}
 		conn.Close()
-		if round%3 < 2 {
+		if round%3 != 1 {
 			cut(c.Nodes...)
 		} else {
 			cut(c.Followers()[0])

@@ -97,9 +97,7 @@ func TestPublishAcrossNodes(t *testing.T) {
 }
 
 // A subscriber that does not read neither stops nor slows the others.
-func TestSlowSubscriberIsCutOff(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 3)
+func testSlowSubscriberIsCutOff(t *testing.T, c *harness.Cluster) {
 	if got := do(t, c.Nodes[0], "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1mb 0 0"); got != "OK" {
 		t.Fatal(got)
 	}
@@ -126,9 +124,7 @@ func TestSlowSubscriberIsCutOff(t *testing.T) {
 }
 
 // Subscribers at every node receive once what a script publishes at any node.
-func TestScriptsPublishAcrossNodes(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 3)
+func testScriptsPublishAcrossNodes(t *testing.T, c *harness.Cluster) {
 	var subs []subscriber
 	for _, n := range c.Nodes {
 		subs = append(subs, subscribe(t, n, "SUBSCRIBE", "news"))

@@ -34,10 +34,15 @@ func say(t *testing.T, n *harness.Node, args ...string) string {
 	return v.Str
 }
 
-// A user who was made has access at all nodes of all shards when the reply is there, and one who was removed at none.
-func TestUsersOfAllShards(t *testing.T) {
+func TestTwoShards(t *testing.T) {
 	t.Parallel()
 	c := startShards(t)
+	c.Run(t, "commands", testShardCommands)
+	c.Run(t, "users", testUsersOfAllShards) // the last, as it leaves a password
+}
+
+// A user who was made has access at all nodes of all shards when the reply is there, and one who was removed at none.
+func testUsersOfAllShards(t *testing.T, c *harness.Cluster) {
 	for i := range 5 {
 		name := fmt.Sprint("user", i)
 		for _, change := range [][]string{{"ACL", "SETUSER", name, "on", ">secret", "~*", "+@all"}, {"ACL", "DELUSER", name}} {
@@ -78,9 +83,7 @@ func TestUsersOfAllShards(t *testing.T) {
 }
 
 // FOXTAIL commands see all shards from any node.
-func TestShardCommands(t *testing.T) {
-	t.Parallel()
-	c := startShards(t)
+func testShardCommands(t *testing.T, c *harness.Cluster) {
 	do(t, c.Nodes[1], "SET", "key", "value")
 	for _, n := range c.Nodes {
 		n.WaitFor("both shards", func() error { // a node that is late is left out of a reply

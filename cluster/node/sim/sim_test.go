@@ -25,7 +25,7 @@ var (
 	skip   = flag.String("skip", "", "numbers of faults to leave out, with commas")
 	shrink = flag.Int("shrink", 0, "after a failure, make so many runs to find one with fewer faults")
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
-	repeat = flag.Int("repeat", 5, "how many more times TestSameSeedSameRun runs each seed")
+	repeat = flag.Int("repeat", 1, "how many more times TestSameSeedSameRun runs each seed")
 	follow = flag.Bool("follow", false, "print the whole trace")
 )
 
@@ -84,8 +84,8 @@ func report(t *testing.T, opt Options, r Result) {
 	t.Errorf("the end of the trace:\n%s\n%s\nseed %d: %v\nrepeat it with: %s", strings.Join(r.Tail, "\n"), r, r.Seed, r.Err, again)
 }
 
-// Each seed runs several times: a map with two elements has its usual order more
-// often than not.
+// CI runs each seed several times, with -repeat: a map with two elements has its usual order more often
+// than not.
 func TestSameSeedSameRun(t *testing.T) {
 	was := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(was) })
@@ -105,6 +105,7 @@ func TestSameSeedSameRun(t *testing.T) {
 
 // TestNothingIsLeft: a coroutine that stays keeps all memory of its run.
 func TestNothingIsLeft(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	before := runtime.NumGoroutine()
 	for s := range uint64(6) {
 		Run(Options{Seed: s, Faulty: time.Second, fail: func(*world) bool { return s == 0 }})

@@ -28,13 +28,20 @@ func torture(t *testing.T, bin string, args ...string) (string, error) {
 
 // A cluster that keeps its promises passes.
 func TestShortRun(t *testing.T) {
+	t.Parallel()
 	runs := [][]string{
-		{"--seed", "3", "--time", "6s", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
-		{"--seed", "3", "--time", "3s", "--faults", "kill-leader,rolling-restart", "--mode", "memory"},
-		{"--seed", "3", "--time", "1s", "--faults", "old-copies"},
-		{"--seed", "3", "--time", "1s", "--faults", "recover"},
-		{"--seed", "3", "--time", "3s", "--faults", "kill-moving,kill-leader", "--shards", "2"},
-		{"--seed", "4", "--time", "6s", "--faults", "kill-moving,move-database,kill-leader", "--shards", "2"},
+		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
+		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-moving", "--shards", "2"},
+	}
+	if *harness.Thorough {
+		runs = [][]string{
+			{"--seed", "3", "--time", "6s", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
+			{"--seed", "3", "--time", "3s", "--faults", "kill-leader,rolling-restart", "--mode", "memory"},
+			{"--seed", "3", "--time", "1s", "--faults", "old-copies"},
+			{"--seed", "3", "--time", "1s", "--faults", "recover"},
+			{"--seed", "3", "--time", "3s", "--faults", "kill-moving,kill-leader", "--shards", "2"},
+			{"--seed", "4", "--time", "6s", "--faults", "kill-moving,move-database,kill-leader", "--shards", "2"},
+		}
 	}
 	if *long {
 		runs = [][]string{{"--seed", "4", "--time", "100s"}, {"--seed", "5", "--time", "100s", "--nodes", "5"}}
@@ -53,6 +60,7 @@ func TestShortRun(t *testing.T) {
 
 // The same in network namespaces, for whom may make them.
 func TestNamespaces(t *testing.T) {
+	t.Parallel()
 	if err := network.Supported(); err != nil {
 		t.Skip(err)
 	}
@@ -70,6 +78,7 @@ func TestNamespaces(t *testing.T) {
 }
 
 func TestSimulation(t *testing.T) {
+	t.Parallel()
 	out, err := torture(t, harness.Binary(t), "--sim", "2", "--seed", "8")
 	if err != nil || !strings.Contains(out, "2 seeds: ") || !strings.Contains(out, "PASS") {
 		t.Errorf("%v\n%s", err, out)
@@ -80,6 +89,7 @@ func TestSimulation(t *testing.T) {
 }
 
 func TestBadArguments(t *testing.T) {
+	t.Parallel()
 	for _, args := range [][]string{{"--nodes", "4"}, {"--faults", "earthquake"}, {"--faults", "vanish"}, {"--mode", "memory", "--faults", "kill-all"}, {"--rate", "0"}, {"--shards", "3"}, {"--faults", "kill-other"}, {"--sim", "-1"}, {"more"}} {
 		if out, err := torture(t, harness.Binary(t), args...); err == nil || strings.Contains(out, "PASS") {
 			t.Errorf("%q: %v\n%s", args, err, out)

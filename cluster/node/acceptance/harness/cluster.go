@@ -86,6 +86,18 @@ func (c *Cluster) WaitVoters(want int) {
 	}
 }
 
+// Run empties the cluster and lends it to a subtest, which leaves all nodes running. Failures are the subtest's.
+func (c *Cluster) Run(t *testing.T, name string, test func(*testing.T, *Cluster)) {
+	t.Run(name, func(t *testing.T) {
+		lent := &Cluster{t: t}
+		for _, n := range c.Nodes {
+			lent.Nodes = append(lent.Nodes, &Node{Node: n.Node, t: t})
+		}
+		Do(t, lent.Nodes[0], "FLUSHALL")
+		test(t, lent)
+	})
+}
+
 // Of returns some of the nodes, such as those of a shard, as a cluster.
 func (c *Cluster) Of(nodes []*Node) *Cluster { return &Cluster{Nodes: nodes, t: c.t} }
 

@@ -1,0 +1,19 @@
+package acceptance
+
+import (
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// Tests that hurt no node take turns on one cluster. Each finds it empty.
+func TestHealthyCluster(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3)
+	c.Run(t, "BlockedClientsOnAllNodes", testBlockedClientsOnAllNodes)
+	c.Run(t, "GoRedis", testGoRedis)
+	c.Run(t, "Rueidis", testRueidis)
+	c.Run(t, "RueidisCaches", testRueidisCaches)
+	c.Run(t, "ScriptsPublishAcrossNodes", testScriptsPublishAcrossNodes)
+	c.Run(t, "SlowSubscriberIsCutOff", testSlowSubscriberIsCutOff)
+}
