@@ -11,6 +11,7 @@ const (
 	channels      = 2
 	subscribers   = 3
 	subscribedFor = 15 * time.Second
+	silenceMax    = 10 * time.Second // without any message; then another node is tried
 )
 
 func channel(i int) string { return fmt.Sprint("channel:", i) }
@@ -24,23 +25,34 @@ func (l *Load) subscribe(id int) {
 			l.pause(10 * time.Millisecond)
 			continue
 		}
-		last := map[string]int{}
-		c.conn.Timeout = 0
-		err := c.conn.Send("SUBSCRIBE", channel(1))
-		for until := time.Now().Add(subscribedFor); err == nil && time.Now().Before(until) && !l.stopped(); {
-			err = l.receive(c, last)
+		l.listen(c)
+	}
+}
+
+// listen receives messages for some time, or until Stop, and closes the connection.
+func (l *Load) listen(c *client) {
+	defer c.close()
+	conn, ended := c.conn, make(chan struct{})
+	defer close(ended)
+	go func() {
+		select {
+		case <-l.stop: // nothing is published any more, so that only this ends the wait for a message
+			conn.Close()
+		case <-ended:
 		}
-		c.close()
+	}()
+	last := map[string]int{}
+	conn.Timeout = silenceMax
+	err := conn.Send("SUBSCRIBE", channel(1))
+	for until := time.Now().Add(subscribedFor); err == nil && time.Now().Before(until); {
+		err = l.receive(c, last)
 	}
 }
 
 func (l *Load) receive(c *client, last map[string]int) error {
-	if err := c.conn.SetDeadline(time.Now().Add(time.Second)); err != nil {
-		return err
-	}
 	v, err := c.conn.Receive()
 	if err != nil {
-		return err // also without any message for a second: then another node is tried
+		return err
 	}
 	if len(v.Elems) != 3 || v.Elems[0].Str != "message" {
 		return nil

@@ -1,8 +1,10 @@
 package load
 
 import (
+	"net"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestInOrder(t *testing.T) {
@@ -23,5 +25,23 @@ func TestInOrder(t *testing.T) {
 		if ok != c.ok {
 			t.Errorf("%s: %v", c.name, ok)
 		}
+	}
+}
+
+func TestSubscriberEndsWithTheLoad(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, and sends nothing
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	l := &Load{opt: Options{Addrs: []string{silent.Addr().String()}}, stop: make(chan struct{})}
+	c := l.newClient(subscriberID)
+	if !c.connect() {
+		t.Fatal("no connection")
+	}
+	began := time.Now()
+	time.AfterFunc(20*time.Millisecond, func() { close(l.stop) })
+	if l.listen(c); time.Since(began) >= silenceMax {
+		t.Error("it has waited for a message after the end")
 	}
 }
