@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	nodes "github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -29,12 +30,7 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 	if err != nil {
 		t.Skip("redis-server is not installed")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := nodes.FreePort(t)
 	args := []string{"--port", fmt.Sprint(port), "--save", "", "--dir", t.TempDir(), "--bind", "127.0.0.1"}
 	cmd := child.Command(path, append(args, directives...)...)
 	out, err := cmd.StdoutPipe()
@@ -65,7 +61,7 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	return &oracle{t: t, conn: conn, r: bufio.NewReader(conn)}
