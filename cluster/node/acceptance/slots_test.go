@@ -81,7 +81,11 @@ func TestSlotsMove(t *testing.T) {
 		all.Go(func() { w.run(t.Context(), &stop) })
 	}
 	do(t, c.Nodes[4], "FOXTAIL", "BALANCE", "CUT")
-	for i, slots := range []string{"0-8191", "0-4095", "8192-16383", "0-16383"}[:rounds(2, 4, 4)] {
+	ranges := []string{"0-1023", "0-511"}
+	if isThorough() {
+		ranges = []string{"0-8191", "0-4095", "8192-16383", "0-16383"}
+	}
+	for i, slots := range ranges {
 		moveSlots(t, c.Nodes[0], slots, 2-i%2)
 		if n := leaderOf(c.Nodes, 1+i%2); n != nil {
 			n.Kill()

@@ -32,6 +32,7 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 
 	var half, all sync.WaitGroup
 	half.Add(4)
+	rounds := amount(20, 100)
 	for i := range 4 {
 		all.Go(func() {
 			passed := sync.OnceFunc(half.Done)
@@ -43,8 +44,8 @@ func TestRedisFollowsTheCluster(t *testing.T) {
 				return
 			}
 			defer conn.Close()
-			for j := range 100 {
-				if j == 50 {
+			for j := range rounds {
+				if j == rounds/2 {
 					passed()
 				}
 				for _, line := range changes {

@@ -270,10 +270,10 @@ func words(args [][]byte) (out []string) {
 // it.
 func TestCopySurvivesPause(t *testing.T) {
 	t.Parallel()
-	const keys = 200_000
+	keys := amount(100_000, 200_000)
 	addr, _ := redisServer(t)
 	redis := dial(t, addr)
-	for i := range 20 {
+	for i := range keys / 10_000 {
 		ask(t, redis, "EVAL", "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, ('v'):rep(i % 100)) end", "0",
 			strconv.Itoa(i)+":")
 	}
@@ -315,7 +315,7 @@ func TestCopySurvivesPause(t *testing.T) {
 		return errors.Join(errors.New(info), err)
 	})
 	waitForInfo(t, redis, "connected_slaves:1\r") // another node may have missed that the first one is connected
-	if v, err := connected.Do("DBSIZE"); err != nil || v.Int != keys {
+	if v, err := connected.Do("DBSIZE"); err != nil || v.Int != int64(keys) {
 		t.Errorf("%v keys, %v", v, err)
 	}
 }

@@ -35,7 +35,7 @@ func redisServer(t *testing.T, args ...string) (addr, dir string) {
 	})
 	addr = "127.0.0.1:" + port
 	deadline := time.Now().Add(harness.WaitMax)
-	for {
+	for ; ; time.Sleep(5 * time.Millisecond) { // between questions; the answer decides
 		if v, err := harness.Ask(addr, "PING"); err == nil && v.Str == "PONG" {
 			return addr, dir
 		} else if time.Now().After(deadline) {
@@ -75,14 +75,14 @@ func TestImport(t *testing.T) {
 	}
 	const fill = `for i = 1, 200 do
 		redis.call('set', 's'..i, i, 'ex', 1000 + i)
-		for j = 1, i do
+		for j = 1, i % ARGV[1] == 0 and i or 1 do
 			redis.call('rpush', 'l'..i, j, ('x'):rep(i))
 			redis.call('sadd', 't'..i, j * i)
 			redis.call('hset', 'h'..i, j, 'v'..j)
 			redis.call('zadd', 'z'..i, j / 4, j)
 		end
 	end`
-	ask(from, "EVAL", fill, "0")
+	ask(from, "EVAL", fill, "0", strconv.Itoa(amount(10, 1))) // one of so many values has many elements
 	ask(from, "XADD", "x", "1-1", "f", "v")
 	ask(from, "XGROUP", "CREATE", "x", "g", "0")
 	ask(from, "SAVE")

@@ -16,3 +16,11 @@ var server = flag.String("server", "redis-server", "the program of a Redis or Va
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 var do, within = harness.Do, harness.Within
+
+// amount returns how much data a test uses: without a flag, and with -thorough or -long.
+func amount(little, much int) int {
+	if *harness.Thorough || *long {
+		return much
+	}
+	return little
+}

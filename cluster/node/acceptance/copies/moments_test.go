@@ -20,11 +20,9 @@ var long = flag.Bool("long", false, "restore 20 moments")
 // leader, which archives.
 func TestMomentsUnderLoad(t *testing.T) {
 	t.Parallel()
-	moments := 1
+	moments := amount(1, 3)
 	if *long {
 		moments = 20
-	} else if *harness.Thorough {
-		moments = 3
 	}
 	dest, r := filepath.Join(t.TempDir(), "archive"), rand.New(rand.NewPCG(2, 2))
 	c := harness.Start(t, 4, "--archive", dest)
