@@ -1,16 +1,27 @@
-// These are the tests of the whole program. `go test ./...` leaves out
-// what takes long:
+// These are the tests of the whole program. `go test ./...` runs each check once or twice, and passes on a busy
+// machine. It leaves out these runs, of which the first has all further rounds and variants (-thorough):
 //
-//	go test ./cluster/node/acceptance -long              thirty leaders killed, fifty paused; an update from the version before; two processors
-//	go test ./cluster/wal -run EveryByte -long           each byte of a log and of a snapshot flipped in turn
-//	go test ./cluster/node/torture -long                 100 s on three nodes, and on five; as root also with --netns
-//	go test ./resp -run Battery -long                    hostile clients: gigabytes, a million commands, half-open connections
-//	go test ./engine -run Fused -long                    no result depends on the processor's rounding
-//	go test ./engine -run '^$' -fuzz FuzzRestorePayload  every decoder has a fuzzer
-//	go test ./resp -run Differ -differ-commands 100000 -differ-seed 3    random commands, compared with redis-server
-//	go test ./resp -run RandomDatabases -long -timeout 1h                a thousand random databases go from redis-server through Foxtail to another one
-//	go test ./cluster/node/sim ./cluster/node/torture -run TestPlanted -long -timeout 2h    mistakes made on purpose, each to be caught
-//	.ci/run                                              what CI does
+//	.ci/run                                      what CI does
+//	go test . -long                              all session scripts in all variants, with many restarts
+//	go test ./cluster/node/acceptance -long      thirty leaders killed, fifty paused; an update; two processors
+//	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
+//	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
+//	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
+//	go test ./cluster -long                      more and longer random schedules
+//	go test ./cluster/wal -run EveryByte -long   each byte of a log and of a snapshot flipped in turn
+//	go test ./resp -run Battery -long            hostile clients: gigabytes, a million commands, half-open connections
+//	go test ./engine -run 'Fused|Processors' -long         no result depends on the processor's rounding
+//	go test ./engine -run '^$' -fuzz FuzzRestorePayload    every decoder has a fuzzer
+//
+// Random commands are compared with redis-server, and a thousand random databases go from one redis-server through
+// Foxtail to another:
+//
+//	go test ./resp -run Differ -differ-commands 100000 -differ-seed 3
+//	go test ./resp -run RandomDatabases -long -timeout 1h
+//
+// Mistakes are made on purpose, each to be caught:
+//
+//	go test ./cluster/node/sim ./cluster/node/torture -run TestPlanted -long -timeout 2h
 package main
 
 import (
