@@ -203,7 +203,7 @@ func (c *Core) Turn(now cluster.Instant) (wake time.Duration, err error) {
 			return 0, err
 		}
 		wake = min(wake, w)
-		c.followLeader(now.Mono)
+		c.watchLeader(now.Mono)
 		if c.follower.isDue() || c.mover.divider.isDue {
 			wake = now.Mono
 		}
@@ -227,7 +227,7 @@ const (
 	maintainBudget = 16
 )
 
-func (c *Core) followLeader(now time.Duration) {
+func (c *Core) watchLeader(now time.Duration) {
 	switch {
 	case c.node.HasLeader(c.node.DataGroup()):
 		c.lostAt = 0

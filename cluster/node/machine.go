@@ -138,3 +138,17 @@ func (m *machine) bytes() ([]byte, error) {
 	_, err := s.WriteTo(&b)
 	return b.Bytes(), err
 }
+
+// GapEntry implements cluster.Gapped.
+func (m *machine) GapEntry() []byte { return engine.GapBatch() }
+
+// LogLevel implements cluster.Leveled.
+func (m *machine) LogLevel() int { return m.engine.Level() }
+
+// LevelEntry implements cluster.Leveled.
+func (m *machine) LevelEntry(level int) []byte { return engine.LevelBatch(level) }
+
+// Disown lets go of what other shards may have. The cluster calls it when it makes this node the only one of its shard.
+func (m *machine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
+	m.between(func() { m.engine.Disown(cut, of) })
+}

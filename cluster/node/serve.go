@@ -80,7 +80,7 @@ func Serve(cfg *config.Config, version string) error {
 		return err
 	}
 	db.followSources()
-	if err := db.security.follow(cfg); err != nil {
+	if err := db.security.configure(cfg); err != nil {
 		return err
 	}
 	if err := db.listen(); err != nil {

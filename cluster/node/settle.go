@@ -156,8 +156,3 @@ func (c *Core) isNumber(db int) bool {
 	_, divided := c.node.Places().Cut()
 	return db != 0 && db < engine.PartsFrom || (db == 0) != divided
 }
-
-// Disown lets go of what other shards may have. The cluster calls it when it makes this node the only one of its shard.
-func (m *machine) Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool)) {
-	m.between(func() { m.engine.Disown(cut, of) })
-}

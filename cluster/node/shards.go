@@ -70,3 +70,11 @@ func member(m *cluster.MemberStatus) resp.MemberStatus {
 		Voter: !m.NonVoter, Active: m.Active, SyncMean: m.SyncMean, Trouble: m.Trouble, Level: m.Level, Memory: m.Memory, Zone: m.Zone, Serves: m.Serves, Leads: m.Leads, Since: m.Since,
 	}
 }
+
+// Lost implements resp.Shards.
+func (s shards) Lost() []uint32 {
+	if s.node == nil {
+		return nil
+	}
+	return s.node.LostShards()
+}

@@ -49,10 +49,10 @@ func (db *Node) timeSyncs() {
 	db.disk.tell = func(event string, d time.Duration) {
 		db.reactor.Post(func() { db.server.RecordLatency(event, d) })
 	}
-	follow := func(string) error {
+	update := func(string) error {
 		db.disk.slow.Store(int64(time.Duration(db.cfg.Int("latency-monitor-threshold")) * time.Millisecond))
 		return nil
 	}
-	db.cfg.OnChange("latency-monitor-threshold", follow)
-	_ = follow("") // it never fails
+	db.cfg.OnChange("latency-monitor-threshold", update)
+	_ = update("") // it never fails
 }

@@ -17,8 +17,8 @@ type security struct {
 	peers   bool                       // nodes speak TLS with each other
 }
 
-// follow reads the directives, now and whenever one of them changes.
-func (s *security) follow(cfg *config.Config) error {
+// configure reads the directives, now and whenever one of them changes.
+func (s *security) configure(cfg *config.Config) error {
 	s.cfg, s.peers = cfg, cfg.PeersUseTLS()
 	for _, name := range config.TLSDirectives {
 		cfg.OnChange(name, func(string) error { return s.read() })

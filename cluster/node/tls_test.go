@@ -46,7 +46,7 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var s security
-	if err := s.follow(cfg); err != nil {
+	if err := s.configure(cfg); err != nil {
 		t.Fatal(err)
 	}
 	var changes atomic.Int32

@@ -8,7 +8,8 @@ var inNode = []Mistake{
 
 	// Shards
 	{"part-lacks-transactions", false, "is not linearizable", []change{
-		{"cluster/node", "stream.isForOthers", `from.Move != 0 && (`, `from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
+		{"cluster/node", "stream.isForOthers", `from.Move != 0 && (`,
+			`from.Move != 0 && (from.Into >= engine.PartsFrom && s.inside || `},
 	}},
 
 	// The state
