@@ -153,10 +153,10 @@ func (m *machine) isSliceOver(between bool) bool {
 	if m.mustStop != nil {
 		return m.mustStop()
 	}
-	if m.core.clock == nil {
+	if m.core.clock.read == nil {
 		return false
 	}
-	now, limit := m.core.clock(), sliceMax
+	now, limit := m.core.clock.read(), sliceMax
 	if between {
 		limit = quickRunsMax
 	}
@@ -166,9 +166,9 @@ func (m *machine) isSliceOver(between bool) bool {
 	return now-m.since > limit
 }
 
-// catchUp goes on with the suspended entry and those after it, for a slice.
+// catchUp goes on with the suspended entry and those after it, for a slice. REQUIRES: the machine is behind.
 func (m *machine) catchUp() error {
-	if !m.isBehind() || !m.mayGoOn() {
+	if !m.mayGoOn() {
 		return nil
 	}
 	m.beginSlice()

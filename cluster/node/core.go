@@ -13,6 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Core is a node without a process: the sessions, the replicated groups and the state. It
@@ -34,13 +35,20 @@ type Core struct {
 	foreign  engine.Sink // of entries that other nodes proposed
 	orphan   engine.Sink // of entries from here whose clients are gone
 	propose  func(*cluster.Proposal)
-	follower follower
-	mover    mover
+	log      *slog.Logger
 	places   *resp.Places
 	placesAt uint64 // entry of group 0 after which places was made
-	pipes    pipes
 
-	clock       func() time.Duration
+	tasks     turn.List // tasks.go
+	view      view
+	pipes     pipes
+	mover     mover
+	divider   divider
+	settler   settler
+	follower  follower
+	leaveBell *turn.Bell
+
+	clock       loopClock
 	clockOffset int64 // ms, set by DEBUG CLOCK-OFFSET; the caller adds it to the wall clock
 
 	serves   bool          // clients get replies from the state
@@ -99,8 +107,11 @@ type Stopper interface {
 // NewCore returns a node whose log is not opened yet: commands that need data
 // get -LOADING.
 func NewCore(opt CoreOptions) (*Core, error) {
-	c := &Core{cfg: opt.Config, empty: engine.New(engine.DefaultOptions()), shutdown: opt.Shutdown, syncUsec: opt.SyncUsec, diskFree: opt.DiskFree, propose: opt.Propose, clock: opt.Clock}
-	c.mover = mover{core: c, divider: divider{core: c, keys: cmp.Or(opt.DivideKeys, divideKeys)}, taken: map[string]time.Duration{}}
+	c := &Core{
+		cfg: opt.Config, log: opt.Log, empty: engine.New(engine.DefaultOptions()),
+		shutdown: opt.Shutdown, syncUsec: opt.SyncUsec, diskFree: opt.DiskFree, propose: opt.Propose,
+		clock: loopClock{read: opt.Clock}, divider: divider{keys: cmp.Or(opt.DivideKeys, divideKeys)},
+	}
 	if opt.Level == 0 {
 		opt.Level = engine.Level
 	}
@@ -122,7 +133,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.places, c.pipes = &resp.Places{}, pipes{core: c, all: map[pipeID]*pipe{}}
+	c.places, c.pipes = &resp.Places{}, pipes{acceptFar: c.server.AcceptFar, all: map[pipeID]*pipe{}}
 	c.foreign, c.orphan = c.server.Foreign(), c.server.Orphan()
 	c.server.SetLoading(true)
 	return c, nil
@@ -149,14 +160,14 @@ func (c *Core) Connect(cfg *cluster.Config) {
 // Opened gives the Core the node that was opened with the Config of Connect.
 func (c *Core) Opened(n *cluster.Node) {
 	c.node, c.machine.opening = n, false
-	c.pipes.last = n.Incarnation()
+	c.addTasks()
 	c.server.SetOrigin(n.Incarnation())
 	c.server.SetStart(n.Started, n.SaveStart)
 }
 
 // Begin begins a turn and sets its time.
 func (c *Core) Begin(now cluster.Instant) {
-	c.follower.now = now.Mono
+	c.clock.turn = now.Mono
 	c.server.Begin(resp.Instant(now))
 }
 
@@ -179,47 +190,45 @@ func (c *Core) AcceptPeer(sock cluster.Socket) *cluster.Link {
 // with one write. Only the disk can block it. wake is when the next turn is due if there are
 // no events before.
 func (c *Core) Turn(now cluster.Instant) (wake time.Duration, err error) {
-	wake = quiescentWake + now.Mono
-	if c.leaving && c.node != nil && c.node.LeadershipTransferred() {
-		c.server.BeginShutdown()
+	if c.node == nil {
+		return min(now.Mono+quiescentWake, c.server.Flush(resp.Instant(now))), nil
 	}
-	if c.node != nil {
-		if !c.serves && c.node.MayServe() {
-			c.serves = true
-			c.server.SetLoading(false)
-		}
+	if c.machine.isBehind() {
 		if err := c.machine.catchUp(); err != nil {
 			return 0, err
 		}
-		if c.pipes.deliver() {
-			wake = now.Mono
-		}
-		c.machine.proposeVerdict(now.Mono)
-		c.lead()
-		wake = min(wake, c.mover.turn(now.Mono), c.follower.turn(now.Mono))
-		c.server.ProposeBatch()
-		w, err := c.node.Turn(now)
-		if err != nil {
-			return 0, err
-		}
-		wake = min(wake, w)
-		c.watchLeader(now.Mono)
-		if c.follower.isDue() || c.mover.divider.isDue {
-			wake = now.Mono
-		}
-		if c.machine.isBehind() && c.machine.mayGoOn() || !c.machine.isBehind() && c.machine.engine.Maintain(maintainBudget) {
-			wake = now.Mono
-		}
+		c.follower.bell.Ring() // isDue sees nothing if each turn ends in the middle of an entry
 	}
+	shard := c.node.DataGroup()
+	term, leads := c.node.Leads(shard)
+	c.view.set(standing{term, leads, c.node.MetaIndex()})
+	c.tasks.Run(now.Mono)
+	if leads && !c.machine.isBehind() {
+		c.lead()
+	}
+	c.server.ProposeBatch()
+	if wake, err = c.node.Turn(now); err != nil {
+		return 0, err
+	}
+	if c.node.HasLeader(shard) {
+		c.lostAt = 0
+	} else if c.lostAt == 0 {
+		c.lostAt = now.Mono
+	}
+	if c.follower.isDue() {
+		c.follower.bell.Ring()
+	}
+	hasWork := c.machine.maintain()
 	c.unsent = false
 	wake = min(wake, c.server.Flush(resp.Instant(now)))
-	if c.pipes.flush() {
-		wake = now.Mono
-	}
-	if c.unsent {
+	sent, own := c.pipes.flush()
+	if sent || c.unsent {
 		c.node.Flush()
 	}
-	return wake, nil
+	if hasWork || own {
+		return now.Mono, nil
+	}
+	return max(now.Mono, min(wake, c.tasks.Due(), now.Mono+quiescentWake)), nil
 }
 
 const (
@@ -227,21 +236,9 @@ const (
 	maintainBudget = 16
 )
 
-func (c *Core) watchLeader(now time.Duration) {
-	switch {
-	case c.node.HasLeader(c.node.DataGroup()):
-		c.lostAt = 0
-	case c.lostAt == 0:
-		c.lostAt = now
-	}
-}
-
 // lead does what only the leader does in a turn. It makes room in a full memory. And blocked calls
 // of a node that is silent get no elements, as its clients may be gone.
 func (c *Core) lead() {
-	if _, leads := c.node.Leads(c.node.DataGroup()); !leads || c.machine.isBehind() {
-		return
-	}
 	c.server.EvictKeys()
 	c.machine.engine.EachPresent(func(origin uint64) {
 		if !c.node.Alive(origin) {
@@ -255,6 +252,7 @@ func (c *Core) lead() {
 func (c *Core) BeginShutdown() {
 	c.leaving = true
 	if c.node != nil {
+		c.leaveBell.Ring()
 		c.node.Shutdown()
 	}
 }

@@ -33,26 +33,63 @@
 // A read is as quick as a round of messages, which shows that the leader still is one: one round for all reads of a turn. Then the command runs on
 // the state of this node, once that has all entries up to there (cluster/read.go). A cluster of one voter needs no round.
 //
+// # Tasks
+//
+// What a node does beside the requests of clients is a list of tasks (tasks.go, package resp/turn). To add one, write a
+// struct in a file of its own, with its state, the few things that it needs, and a method turn that says when it wants
+// the next one. Give it a place in Core.addTasks. A task that is idle costs nothing, so whatever gives it work must
+// ring its bell: the view does that for a new leader and for changes in group 0. A task that waits for something
+// without a bell asks for each turn meanwhile.
+//
+// Core.Turn itself looks at what any entry may change: the backlog, the memory, blocked calls, and whether the shard
+// follows a source. The machine keeps a pointer to the Core, as it is there before the node and uses most of it.
+//
 // # Files
 //
-//	core.go       the three parts, and the order of a turn
-//	turn.go       the loop: sockets with events, then the turn
-//	serve.go      the process: ports, opening, shutting down
-//	machine.go    the engine as the replicated state machine
-//	backlog.go    what waits while an entry takes long
-//	verdict.go    scripts without an end
-//	space.go      the free space of the disk
-//	move.go       databases go to other shards
-//	cut.go        database 0 is cut into parts, which can be on several shards
-//	replica.go    the node for the sessions
-//	operator.go   what operators ask of the cluster
-//	directory.go  commands that check and refill a stopped node's directory
-//	recover.go    a survivor goes on without the others
-//	begin.go      a cluster begins with what Redis has left
-//	follow.go     the cluster as a replica of a Redis: follow_link.go receives, follow_stream.go makes operations of it
-//	join.go       how the cluster asks other nodes who and where they are
-//	systemd.go    what systemd is told
-//	pprof.go      profiles for operators
-//	http.go       how monitoring (package web) asks the loop
-//	archive.go    how the archive (package backup) asks it
+// The core, which the simulator drives, too:
+//
+//	core.go           sessions, groups and state, and the order of a turn
+//	tasks.go          the list of tasks, and what wakes them
+//	machine.go        the engine as the replicated state machine
+//	backlog.go        what waits while an entry takes long
+//	replica.go        the node for the sessions
+//	operator.go       what operators ask of the cluster
+//	shards.go         what they ask of shards
+//
+// Its tasks:
+//
+//	verdict.go        scripts without an end
+//	pipes.go          sessions at nodes of other shards
+//	move.go           databases go to other shards
+//	settle.go         a shard and group 0 agree where databases are
+//	move_steps.go     what these two propose
+//	cut.go            database 0 is cut into parts, which can be on several shards
+//	follow.go         the cluster as a replica of a Redis
+//	follow_link.go    its connection
+//	follow_stream.go  operations from what it receives
+//	follow_shard.go   another shard in the place of that Redis
+//	shardconn.go      a pipe as the net.Conn to that shard
+//
+// The process:
+//
+//	serve.go          ports, opening, shutting down
+//	turn.go           the loop: sockets with events, then the turn
+//	begin.go          a cluster begins with what Redis has left
+//	join.go           how the cluster asks other nodes who and where they are
+//	tls.go            certificates
+//	files.go          the limit of open files
+//	disk.go           the file system, with a quota
+//	space.go          its free space
+//	synctime.go       how long its syncs take
+//	names.go          files of the log that are removed under the node
+//	systemd.go        what systemd is told
+//	pprof.go          profiles for operators
+//	http.go           how monitoring (package web) asks the loop
+//	archive.go        how the archive (package backup) asks it
+//
+// Commands for a stopped node:
+//
+//	directory.go      check and refill
+//	recover.go        a survivor goes on without the others
+//	askmembers.go     it asks them first who is there
 package node

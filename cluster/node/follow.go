@@ -14,7 +14,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/source"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // A cluster that follows a running Redis (engine/follow.go) has one connection to it. Its goroutine (follow_link.go)
@@ -30,11 +32,20 @@ import (
 
 // follower is the loop's part of it.
 type follower struct {
-	core    *Core
+	node        *cluster.Node
+	machine     *machine
+	server      *resp.Server
+	mover       *mover
+	cfg         *config.Config
+	clock       *loopClock
+	propose     func(*cluster.Proposal)
+	openSession func(shard uint32, greeting []byte, owner resp.SocketOwner) resp.FarSocket
+	onBegan     func() // the shard follows something else, or nothing any more
+	bell        *turn.Bell
+
 	sources Sources // nil: the node can't connect to any
 	dir     string
 	log     *slog.Logger
-	now     time.Duration
 
 	link    *sourceLink
 	pause   time.Duration // after the next failure
@@ -88,12 +99,25 @@ type SourceConn interface {
 	Close()
 }
 
-// turn begins and ends the connection, and proposes what it has received. wake is when it wants to be called again.
-func (f *follower) turn(now time.Duration) (wake time.Duration) {
-	wake = quiescentWake + now
+// turn works in each turn while the shard follows a source. Else it needs one when isDue says so.
+func (f *follower) turn(now time.Duration) turn.Wake {
 	if f.sources == nil {
-		return wake
+		return turn.Idle()
 	}
+	began := f.began
+	wake := f.work(now)
+	if f.began != began {
+		f.onBegan()
+	}
+	if f.began == 0 { // so there is no link
+		return turn.Idle()
+	}
+	return turn.Each(wake)
+}
+
+// work begins and ends the connection, and proposes what it has received. wake is when it wants to be called again.
+func (f *follower) work(now time.Duration) (wake time.Duration) {
+	wake = turn.Never
 	if f.link != nil && f.link.waitsUp.Load() && f.link.enoughUp.Load() {
 		f.link.waitsUp.Store(false)
 		f.link.close(errOvertaken) // the next one goes on from there
@@ -102,8 +126,8 @@ func (f *follower) turn(now time.Duration) (wake time.Duration) {
 		f.link.acknowledgeEach(now, time.Second)
 		wake = now + sourceTell
 	}
-	state := f.core.machine.engine.Followed()
-	if state.Began == 0 && f.began == 0 || f.core.machine.isBehind() {
+	state := f.machine.engine.Followed()
+	if state.Began == 0 && f.began == 0 || f.machine.isBehind() {
 		return wake
 	}
 	if f.began = state.Began; state.Ending && !f.ending {
@@ -122,16 +146,16 @@ func (f *follower) turn(now time.Duration) (wake time.Duration) {
 	}
 	move := (*cluster.Move)(nil)
 	if state.Move != 0 {
-		move = f.core.mover.wanted(state.Move)
+		move = f.mover.wanted(state.Move)
 	}
 	if f.link == nil {
-		_, leads := f.core.node.Leads(f.core.node.DataGroup())
+		_, leads := f.node.Leads(f.node.DataGroup())
 		switch {
 		case !leads, state.Move != 0 && move == nil:
 			return wake
 		case now < f.retryAt:
 			return f.retryAt
-		case f.core.server.OtherNodeFollows():
+		case f.server.OtherNodeFollows():
 			return now + sourceTell
 		}
 		f.connect(state)
@@ -140,11 +164,11 @@ func (f *follower) turn(now time.Duration) (wake time.Duration) {
 		f.link.finish(now)
 	}
 	if move != nil {
-		f.link.enoughUp.Store(f.core.node.Awaits(*move) == "")
+		f.link.enoughUp.Store(f.node.Awaits(*move) == "")
 	}
 	f.link.propose()
 	f.link.count()
-	f.core.server.SetSource(f.link.status())
+	f.server.SetSource(f.link.status())
 	if len(f.link.failed) > 0 {
 		return now + againPause
 	}
@@ -154,20 +178,12 @@ func (f *follower) turn(now time.Duration) (wake time.Duration) {
 	return now + sourceTell
 }
 
-// clock returns the time within a turn, if that can be known.
-func (f *follower) clock() time.Duration {
-	if f.core.clock == nil {
-		return f.now
-	}
-	return f.core.clock()
-}
-
 // isDue reports whether the next turn has something to do at once.
 func (f *follower) isDue() bool {
-	if f.sources == nil || f.core.machine.isBehind() {
+	if f.sources == nil || f.machine.isBehind() {
 		return false
 	}
-	state := f.core.machine.engine.Followed()
+	state := f.machine.engine.Followed()
 	return state.Began != f.began || state.Ending != f.ending || f.link != nil && f.link.canPropose()
 }
 
@@ -184,14 +200,14 @@ func (f *follower) drop() {
 		f.link.count()
 		f.link.close(errors.New("it is not needed any more"))
 		f.link = nil
-		f.core.server.SetSource(resp.SourceLink{Status: "connect"})
+		f.server.SetSource(resp.SourceLink{Status: "connect"})
 	}
 }
 
 func (f *follower) connect(state engine.Following) {
 	l := newSourceLink(f, state)
-	l.hasKeys = state.Move == 0 && len(f.core.machine.engine.Stats().DBs) > 0
-	l.endOnly = state.Ending && (f.now >= f.endAt || state.Copying || state.ID == "")
+	l.hasKeys = state.Move == 0 && len(f.machine.engine.Stats().DBs) > 0
+	l.endOnly = state.Ending && (f.clock.turn >= f.endAt || state.Copying || state.ID == "")
 	f.link = l
 	f.sources.Go(func() {
 		err := l.serve()
@@ -206,14 +222,14 @@ func (f *follower) ended(l *sourceLink, err error) {
 	}
 	l.count()
 	f.link = nil
-	if err == nil || f.core.machine.engine.Followed().Fault != "" {
+	if err == nil || f.machine.engine.Followed().Fault != "" {
 		return
 	}
 	if errors.Is(err, errOtherCopies) {
-		f.retryAt = f.now + 2*sourceTell // the other one is heard of by then
+		f.retryAt = f.clock.turn + 2*sourceTell // the other one is heard of by then
 		return
 	}
-	f.core.server.SetSource(resp.SourceLink{Status: "connect", Error: err.Error()})
+	f.server.SetSource(resp.SourceLink{Status: "connect", Error: err.Error()})
 	if errors.Is(err, errOvertaken) {
 		f.retryAt = 0
 		return
@@ -224,7 +240,7 @@ func (f *follower) ended(l *sourceLink, err error) {
 	if f.pause = min(max(2*f.pause, sourcePauseMin), sourcePauseMax); l.from.Move != 0 { // clients may wait for the database
 		f.pause = shardPause
 	}
-	if f.retryAt = f.now + f.pause; l.isFinishing() && !l.endOnly {
+	if f.retryAt = f.clock.turn + f.pause; l.isFinishing() && !l.endOnly {
 		f.retryAt = 0
 		if !l.wasUp { // the source can't be reached: what it still has can't be waited for
 			f.endAt = 0
@@ -281,12 +297,12 @@ func (l *sourceLink) propose() {
 		} else {
 			s.Leads(l.began, s.before, s.after, s.db)
 		}
-		s.SetLevel(l.f.core.node.Level())
+		s.SetLevel(l.f.node.Level())
 		s.proposal = cluster.Proposal{Data: s.Bytes(), Proposer: s, Large: s.Size() > 2*stretchMax}
-		s.proposedAt = l.f.clock()
+		s.proposedAt = l.f.clock.now()
 		l.inFlight++
 		l.largeInFlight = s.proposal.Large
-		l.f.core.propose(&s.proposal)
+		l.f.propose(&s.proposal)
 	}
 }
 
@@ -300,12 +316,12 @@ const againPause = 100 * time.Millisecond
 // keep keeps what has had no effect yet.
 func (l *sourceLink) keep(s *stretch) {
 	s.again = true
-	l.failed, l.againAt = append(l.failed, s), l.f.now+againPause
+	l.failed, l.againAt = append(l.failed, s), l.f.clock.turn+againPause
 }
 
 // proposeAgain puts what has failed before all that waits.
 func (l *sourceLink) proposeAgain() {
-	if len(l.failed) == 0 || l.inFlight > 0 || l.f.now < l.againAt {
+	if len(l.failed) == 0 || l.inFlight > 0 || l.f.clock.turn < l.againAt {
 		return
 	}
 	slices.SortFunc(l.failed, func(a, b *stretch) int { return a.number - b.number })
@@ -327,7 +343,7 @@ func (s *stretch) Failed(err error) {
 
 // applied is called when the entry was applied.
 func (s *stretch) applied(index uint64) {
-	l, f := s.link, s.link.f.core.machine.engine.Followed()
+	l, f := s.link, s.link.f.machine.engine.Followed()
 	l.inFlight, l.largeInFlight = l.inFlight-1, false
 	isCurrent := f.Began == l.began && f.Fault == ""
 	worked := isCurrent && (f.Offset == s.after || s.again && f.Offset > s.after)
@@ -347,8 +363,8 @@ func (s *stretch) applied(index uint64) {
 	if !f.Copying {
 		l.applied.Store(f.Offset)
 	} else if l.copiesShard() {
-		now := l.f.clock()
-		l.nextAt = now + l.f.core.server.PauseAfter(now-s.proposedAt)
+		now := l.f.clock.now()
+		l.nextAt = now + l.f.server.PauseAfter(now-s.proposedAt)
 	}
 	l.done(s)
 }
@@ -358,7 +374,7 @@ func (db *Node) followSources() { db.Follow(servers{db}, db.cfg.Str("dir"), db.l
 
 // Follow makes the node able to connect to the source of REPLICAOF. Copies of it are in files without a name in dir.
 func (c *Core) Follow(s Sources, dir string, log *slog.Logger) {
-	c.follower = follower{core: c, sources: s, dir: dir, log: log}
+	c.follower.sources, c.follower.dir, c.follower.log = s, dir, log
 }
 
 // servers are real sources, and server is one of them.

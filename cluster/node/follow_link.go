@@ -73,10 +73,11 @@ type sourceLink struct {
 const sourceBytesMax = 16 << 20
 
 func newSourceLink(f *follower, from engine.Following) *sourceLink {
-	l := &sourceLink{f: f, from: from, began: from.Began, databases: int(f.core.cfg.Int("databases")), stretchMax: stretchMax}
+	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
+	l.databases = int(f.cfg.Int("databases"))
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax
-		s := f.core.shardSource(l)
+		s := f.shardSource(l)
 		l.source, l.addr = s, fmt.Sprint("shard ", s.shard)
 		l.mayLeave.Store(from.MustArrive)
 	} else {
@@ -160,7 +161,7 @@ func (l *sourceLink) count() {
 	defer l.mu.Unlock()
 	if l.conn != nil {
 		bytes := l.conn.Received()
-		l.f.core.server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
+		l.f.server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
 		l.isCounted, l.counted = true, bytes
 	}
 }
@@ -315,7 +316,7 @@ func (l *sourceLink) canPropose() bool {
 	if len(l.waiting) == 0 || len(l.failed) > 0 || l.largeInFlight || l.ctx.Err() != nil {
 		return false
 	}
-	if l.copiesShard() && (l.inFlight > 0 || l.f.now < l.nextAt) {
+	if l.copiesShard() && (l.inFlight > 0 || l.f.clock.turn < l.nextAt) {
 		return false
 	}
 	size := l.waiting[0].Size()
@@ -445,13 +446,14 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	}
 	err = l.step(
 		func(b *engine.BatchWriter, began uint64) {
-			if f := l.f.core.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset || f.Copying != l.from.Copying {
+			if f := l.f.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
+				f.Copying != l.from.Copying {
 				l.close(errOtherCopies)
 			}
 			b.BeginCopy(began)
 		},
 		func(f engine.Following, index uint64) bool {
-			l.copyAt = l.f.now
+			l.copyAt = l.f.clock.turn
 			return f.Began == index
 		})
 	if err != nil {
@@ -464,7 +466,8 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	}
 	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
 		func(f engine.Following, _ uint64) bool {
-			l.f.log.Info("the copy of the source is loaded", "source", l.addr, "bytes", len(data), "keys", records, "took", (l.f.now - l.copyAt).Round(time.Millisecond))
+			l.f.log.Info("the copy of the source is loaded", "source", l.addr, "bytes", len(data), "keys", records,
+				"took", (l.f.clock.turn - l.copyAt).Round(time.Millisecond))
 			return !f.Copying && f.ID == id && f.Offset == offset
 		})
 	return db, err

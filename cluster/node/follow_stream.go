@@ -89,7 +89,7 @@ func (s *stream) prepareArrival() error {
 		return nil
 	}
 	if !l.enoughUp.Load() {
-		l.waitsUp.Store(true) // follower.turn ends the link when they are
+		l.waitsUp.Store(true) // follower.work ends the link when they are
 		return nil
 	}
 	err := l.step(func(b *engine.BatchWriter, _ uint64) { b.MustArrive(l.from.Move, l.from.Into) },
@@ -106,7 +106,7 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	if err == nil {
 		err = l.step(func(b *engine.BatchWriter, began uint64) { b.Arrive(began, to, unixMs) },
 			func(f engine.Following, _ uint64) bool {
-				return l.f.core.machine.engine.LastMove(l.from.Into) == l.from.Move
+				return l.f.machine.engine.LastMove(l.from.Into) == l.from.Move
 			})
 	}
 	s.arrived = err == nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // machine is the engine as the replicated state machine of group 1.
@@ -17,6 +18,8 @@ type machine struct {
 	level   int  // as in CoreOptions
 	opening bool // restored in the background: the sessions don't see the engine yet
 	backlog
+
+	verdictBell *turn.Bell // nil while opening
 }
 
 // firstState returns the state with which the log of a shard begins. The first shard has all databases, until they move.
@@ -41,15 +44,13 @@ func (m *machine) Apply(run []cluster.Entry) error {
 
 // applyNow applies an entry. It runs in the coroutine.
 func (m *machine) applyNow(e *cluster.Entry) error {
-	sink := m.core.foreign
-	own, isBatch := (*proposer)(nil), false
 	if e.Own != nil {
-		own, isBatch = e.Own.Proposer.(*proposer)
+		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {
+			return m.engine.Apply(engineEntry(e), own.batch)
+		}
 	}
-	switch {
-	case isBatch:
-		sink = own.batch
-	case m.core.node != nil && e.Origin == m.core.node.Incarnation():
+	sink := m.core.foreign
+	if m.core.node != nil && e.Origin == m.core.node.Incarnation() {
 		sink = m.core.orphan
 	}
 	ticks := len(e.Data) == 0 && !m.opening // the entry only makes due keys expire
@@ -102,6 +103,14 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 		return 0, false
 	}
 	return m.engine.Deadline()
+}
+
+// maintain reclaims some memory between two entries, and reports whether the machine has work for the next turn.
+func (m *machine) maintain() (more bool) {
+	if m.isBehind() {
+		return m.mayGoOn()
+	}
+	return m.engine.Maintain(maintainBudget)
 }
 
 // reload writes a snapshot of the state and replaces the state by it (DEBUG RELOAD).

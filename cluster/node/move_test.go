@@ -64,7 +64,7 @@ func (l *lone) leave() {
 		if err != nil {
 			l.t.Error(err)
 		}
-		l.mover.propose(l.now.Mono, "leave", func(b *engine.BatchWriter) { b.Leave(v.Number, 3) })
+		l.mover.steps.propose(l.now.Mono, "leave", func(b *engine.BatchWriter) { b.Leave(v.Number, 3) })
 	})
 	l.until("the database has left", time.Second, func() bool { return !l.State().IsHere(3) })
 }
@@ -76,7 +76,7 @@ func TestBusyShardWantsItsDatabaseBack(t *testing.T) {
 	l.leave()
 	l.until("it is wanted back", leftMax+time.Second, func() bool {
 		l.machine.running = true // as while a long command is suspended
-		l.mover.turn(l.now.Mono)
+		l.settler.turn(l.now.Mono)
 		l.machine.running = false
 		return l.node.Places().Moves()[0].Cancelled
 	})

@@ -7,9 +7,12 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // A pipe is a connection from one node to another that lies in the link between them, so that it needs no port, no password and no
@@ -48,9 +51,15 @@ type pipeID struct {
 
 // pipes are those of a node.
 type pipes struct {
-	core    *Core
-	all     map[pipeID]*pipe
-	last    uint64 // number of the last one that was opened here. The first follows the process' own, so that none is like one of the process before
+	node      *cluster.Node
+	acceptFar func(sock resp.Socket, greeting []byte) *resp.Conn
+	bell      *turn.Bell
+
+	isAsleep bool // it has no turn until the bell rings
+	all      map[pipeID]*pipe
+	// last is the number of the last one that was opened here. The first comes after the process' own, so that none is
+	// like one of the process before.
+	last    uint64
 	ready   []*pipe
 	full    []*pipe // that wait for room in the link
 	sending []sending
@@ -110,25 +119,26 @@ func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
 }
 
 // flush sends what the turn has, or keeps it if the link is not open yet: the node that accepts a link uses it before the one that dials it.
-// It returns whether some of that is for this node itself, which sessions use whose database has come here.
-func (t *pipes) flush() (own bool) {
+// sent: the node has messages to flush. own: something is for this node itself, which sessions use whose database has
+// come here.
+func (t *pipes) flush() (sent, own bool) {
 	for i := range t.sending {
 		if o := &t.sending[i]; len(o.data) > 0 {
-			if o.peer == t.core.node.Number {
+			if o.peer == t.node.Number {
 				own = true
 				t.loop(o)
 				continue
 			}
-			if !t.core.node.SendPipes(o.peer, o.data) {
+			if !t.node.SendPipes(o.peer, o.data) {
 				continue
 			}
-			t.core.unsent = true
+			sent = true
 			if o.data = o.data[:0]; cap(o.data) > pipeWindow {
 				o.data = nil
 			}
 		}
 	}
-	return own
+	return sent, own
 }
 
 // loop hands to this node what it has sent to itself. REQUIRES: the turn ends.
@@ -140,10 +150,10 @@ func (t *pipes) loop(o *sending) {
 
 // roomFor returns how much the link with a node takes in this turn.
 func (t *pipes) roomFor(peer uint64) int {
-	if peer == t.core.node.Number {
+	if peer == t.node.Number {
 		return pipeWindow
 	}
-	size := t.core.node.PipesRoom(peer)
+	size := t.node.PipesRoom(peer)
 	for i := range t.sending {
 		if t.sending[i].peer == peer {
 			size = max(size-len(t.sending[i].data), 0)
@@ -190,7 +200,7 @@ func (t *pipes) receive(from uint64, b []byte) {
 
 func (t *pipes) accept(id pipeID, greeting []byte) {
 	s := t.add(id)
-	if c := t.core.server.AcceptFar(s, greeting); c != nil {
+	if c := t.acceptFar(s, greeting); c != nil {
 		s.owner = c
 	}
 }
@@ -220,6 +230,25 @@ func b2i(b bool) int {
 		return 1
 	}
 	return 0
+}
+
+// turn serves the pipes that have news, or wait for room. It falls asleep only after a turn without any, so that a pipe
+// that finds the link full again and again does not keep the loop turning.
+func (t *pipes) turn(now time.Duration) turn.Wake {
+	if t.isAsleep = len(t.ready) == 0 && len(t.full) == 0; t.isAsleep {
+		return turn.Idle()
+	}
+	if t.deliver() {
+		return turn.At(now)
+	}
+	return turn.Each(turn.Never)
+}
+
+func (t *pipes) wakeUp() {
+	if t.isAsleep {
+		t.isAsleep = false
+		t.bell.Ring()
+	}
 }
 
 // deliver tells the sessions what has come, and where there is room again. It returns whether there is more to tell.
@@ -260,6 +289,7 @@ func (s *pipe) wake() {
 	if !s.isReady {
 		s.isReady = true
 		s.of.ready = append(s.of.ready, s)
+		s.of.wakeUp()
 	}
 }
 
@@ -268,6 +298,7 @@ func (s *pipe) waitForLink() {
 	if !s.isFull {
 		s.isFull = true
 		s.of.full = append(s.of.full, s)
+		s.of.wakeUp()
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/reactor"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // Node is one running node: a Core, and the process that drives it with the
@@ -43,7 +44,8 @@ type Node struct {
 	stopBy   time.Duration // when the process ends at the latest; 0: it was not asked to
 	fatal    error
 
-	supervisor supervisor
+	afterTurn   turn.List // tasks of the process
+	systemdBell *turn.Bell
 
 	signalled atomic.Bool // a signal has asked it to stop
 }
@@ -393,6 +395,7 @@ func (db *Node) mayStop() bool {
 			l.Close()
 		}
 		db.BeginShutdown()
+		db.systemdBell.Ring()
 	}
 	return db.ShutdownDone() || db.now().Mono >= db.stopBy
 }

@@ -2,62 +2,84 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// settle makes the shard agree with group 0 about what is here (engine/settle.go). The state of either may lack what it once had, as nodes were
-// lost, so that all steps follow from what the two say now.
-func (m *mover) settle(now time.Duration) (wake time.Duration) {
-	c := m.core
-	e, node := c.machine.engine, c.node
-	if now < m.settleAt && node.MetaIndex() == m.settledAt {
-		return m.settleWake
+// settler makes the shard agree with group 0 about what is here (engine/settle.go). The state of either may lack what
+// it once had, as nodes were lost, so that all steps follow from what the two say now.
+type settler struct {
+	node    *cluster.Node
+	machine *machine
+	steps   *steps
+	log     *slog.Logger
+	places  func() *resp.Places
+
+	// These are nil while another node leads.
+	left     map[uint64]time.Duration // moves whose database has left this shard, and since when
+	arrived  map[uint64]uint64        // moves that are kept, and an entry after their database had arrived
+	unserved map[int]time.Duration    // databases that should be on this shard, and since when they are not
+}
+
+// turn compares the two. It needs a turn when the view changes, and looks for changes of the state by itself.
+func (s *settler) turn(now time.Duration) turn.Wake {
+	if !leadsAmongShards(s.node) {
+		s.left, s.arrived, s.unserved = nil, nil, nil
+		return turn.Idle()
 	}
-	wake = now + quiescentWake
+	if s.machine.isBehind() { // what waits since some time still does
+		return turn.Each(turn.Never)
+	}
+	e, node := s.machine.engine, s.node
+	wake := turn.Never
 	for db := range e.Left {
 		wake = now + moveLook
 		if number := e.LastMove(db); node.Places().HasEnded(number) && !node.Places().IsMoving(db) && !node.Places().IsKept(db) && node.Places().ShardOf(db) != node.DataGroup() {
-			m.propose(now, fmt.Sprint("forget ", number, " ", db), func(b *engine.BatchWriter) { b.Forget(number, db) })
+			s.steps.propose(now, fmt.Sprint("forget ", number, " ", db), func(b *engine.BatchWriter) {
+				b.Forget(number, db)
+			})
 		}
 	}
 	if node.MaySettle() {
-		wake = min(wake, m.wantBack(now), m.keep(now), m.compare(now))
+		wake = min(wake, s.wantBack(now), s.keep(now), s.compare(now))
 	}
-	m.settleAt, m.settleWake, m.settledAt = min(wake, now+moveLook), wake, node.MetaIndex()
-	return wake
+	return turn.At(wake).Or(turn.After(now + moveLook))
 }
 
 // wantBack cancels the moves whose database has left this shard, and does not arrive at the other one.
-func (m *mover) wantBack(now time.Duration) (wake time.Duration) {
-	wake, left := now+quiescentWake, map[uint64]time.Duration{}
-	for _, v := range m.core.node.Places().Moves() {
-		if v.From != m.core.node.DataGroup() || m.core.machine.engine.IsHere(v.DB) {
+func (s *settler) wantBack(now time.Duration) (wake time.Duration) {
+	wake, left := turn.Never, map[uint64]time.Duration{}
+	for _, v := range s.node.Places().Moves() {
+		if v.From != s.node.DataGroup() || s.machine.engine.IsHere(v.DB) {
 			continue
 		}
-		since, known := m.left[v.Number]
+		since, known := s.left[v.Number]
 		if !known {
 			since = now
 		}
 		left[v.Number], wake = since, now+moveLook
 		if now >= since+leftMax && !v.Cancelled {
-			m.step(now, fmt.Sprint("want back ", v.Number), func() {
-				m.core.follower.log.Warn("a database has left this shard, and does not arrive at the other one: it is to return", "database", v.DB, "shard", v.To)
-				m.core.node.Places().CancelMove(v.Number, m.told)
+			s.steps.take(now, fmt.Sprint("want back ", v.Number), func() {
+				s.log.Warn("a database has left this shard, and does not arrive at the other one: it is to return",
+					"database", v.DB, "shard", v.To)
+				s.node.Places().CancelMove(v.Number, s.told)
 			})
 		}
 	}
-	m.left = left
+	s.left = left
 	return wake
 }
 
 // told is called when group 0 has a step, or does not take it. Then that is tried again.
-func (m *mover) told(err error) {
+func (s *settler) told(err error) {
 	if err != nil {
-		m.core.follower.log.Warn("group 0 does not know yet where a database is", "error", err)
+		s.log.Warn("group 0 does not know yet where a database is", "error", err)
 	}
 }
 
@@ -65,48 +87,48 @@ func (m *mover) told(err error) {
 const keepLook = 10 * time.Millisecond
 
 // keep goes on with moves whose database has arrived, and whose old shard still has a copy.
-func (m *mover) keep(now time.Duration) (wake time.Duration) {
-	c := m.core
-	e, node := c.machine.engine, c.node
-	wake = now + quiescentWake
+func (s *settler) keep(now time.Duration) (wake time.Duration) {
+	e, node := s.machine.engine, s.node
+	wake = turn.Never
 	arrived := map[uint64]uint64{}
 	for _, v := range node.Places().Kept() {
 		last, isHere := e.LastMove(v.DB), e.IsHere(v.DB)
-		if arrived[v.Number] = e.Applied(); m.arrived[v.Number] != 0 {
-			arrived[v.Number] = m.arrived[v.Number]
+		if arrived[v.Number] = e.Applied(); s.arrived[v.Number] != 0 {
+			arrived[v.Number] = s.arrived[v.Number]
 		}
 		switch {
 		case v.From == node.DataGroup() && !e.IsSpare(v.DB):
-			m.propose(now, fmt.Sprint("spare ", v.Number), func(b *engine.BatchWriter) { b.Spare(v.Number, v.DB) })
+			s.steps.propose(now, fmt.Sprint("spare ", v.Number), func(b *engine.BatchWriter) {
+				b.Spare(v.Number, v.DB)
+			})
 		case v.To != node.DataGroup():
 		case isHere && node.EnoughHave(v, arrived[v.Number]), !isHere && last > v.Number: // it has gone on from here
-			m.step(now, fmt.Sprint("settle ", v.Number), func() { node.Places().SettleMove(v.Number, m.told) })
+			s.steps.take(now, fmt.Sprint("settle ", v.Number), func() { node.Places().SettleMove(v.Number, s.told) })
 		case isHere && node.Awaits(v) == "":
 			wake = now + keepLook
 		case !isHere && last < v.Number: // the nodes that had it are lost
-			m.propose(now, fmt.Sprint("cancel ", v.Number), func(b *engine.BatchWriter) { b.CancelMove(v.Number, v.DB) })
+			s.steps.cancel(now, v.Number, v.DB)
 		case !isHere && last == v.Number:
-			m.end(now, v, false)
+			s.steps.end(now, v, false)
 		}
 	}
-	m.arrived = arrived
+	s.arrived = arrived
 	return wake
 }
 
 // compare finds databases that only group 0 or only the shard's state has here.
-func (m *mover) compare(now time.Duration) (wake time.Duration) {
-	c := m.core
-	e, node := c.machine.engine, c.node
-	places, unserved := replica{c}.Places(), map[int]time.Duration(nil)
-	wake = now + quiescentWake
+func (s *settler) compare(now time.Duration) (wake time.Duration) {
+	e, node := s.machine.engine, s.node
+	places, unserved := s.places(), map[int]time.Duration(nil)
+	wake = turn.Never
 	for db, of := range places.Of {
 		isHere := e.IsHere(db)
-		if isHere == (of == places.Own) || !c.isNumber(db) {
+		if isHere == (of == places.Own) || !s.isNumber(db) {
 			continue
 		}
 		wake = now + moveLook
 		if !isHere {
-			since, known := m.unserved[db]
+			since, known := s.unserved[db]
 			if !known {
 				since = now
 			}
@@ -119,20 +141,20 @@ func (m *mover) compare(now time.Duration) (wake time.Duration) {
 		leaves := func(v cluster.Move) bool { return v.DB == db && v.Number <= max(last, placed) } // a later one has not begun here
 		switch {
 		case isHere && last > placed:
-			m.step(now, fmt.Sprint("has ", db), func() { node.Places().HasPlace(db, last, m.told) })
+			s.steps.take(now, fmt.Sprint("has ", db), func() { node.Places().HasPlace(db, last, s.told) })
 		case !isHere && last <= placed && !node.Places().IsKept(db) && !slices.ContainsFunc(node.Places().Moves(), leaves):
-			m.propose(now, fmt.Sprint("take ", db), func(b *engine.BatchWriter) {
-				c.follower.log.Warn("a database is on no shard: this one takes it, with the keys that it has", "database", db)
+			s.steps.propose(now, fmt.Sprint("take ", db), func(b *engine.BatchWriter) {
+				s.log.Warn("a database is on no shard: this one takes it, with the keys that it has", "database", db)
 				b.Take(placed, db)
 			})
 		case node.Places().IsMoving(db) || node.Places().IsKept(db):
 		case isHere && last < placed:
-			m.propose(now, fmt.Sprint("let go ", db), func(b *engine.BatchWriter) { b.Spare(placed, db) })
+			s.steps.propose(now, fmt.Sprint("let go ", db), func(b *engine.BatchWriter) { b.Spare(placed, db) })
 		case !isHere:
-			m.step(now, fmt.Sprint("back ", db), func() { node.Places().WantBack(db, last, m.told) })
+			s.steps.take(now, fmt.Sprint("back ", db), func() { node.Places().WantBack(db, last, s.told) })
 		}
 	}
-	m.unserved = unserved
+	s.unserved = unserved
 	return wake
 }
 
@@ -142,8 +164,8 @@ const unservedMin = 3 * time.Second
 // Unserved returns the databases that should be on this node's shard, and have been on none for some seconds, by number. Only the leader of the
 // shard knows of any.
 func (c *Core) Unserved() (dbs []int) {
-	for db, since := range c.mover.unserved {
-		if c.follower.now >= since+unservedMin {
+	for db, since := range c.settler.unserved {
+		if c.clock.turn >= since+unservedMin {
 			dbs = append(dbs, db)
 		}
 	}
@@ -152,7 +174,7 @@ func (c *Core) Unserved() (dbs []int) {
 }
 
 // isNumber reports whether a database can be on a shard of its own: that is database 0, or its parts once it is divided.
-func (c *Core) isNumber(db int) bool {
-	_, divided := c.node.Places().Cut()
+func (s *settler) isNumber(db int) bool {
+	_, divided := s.node.Places().Cut()
 	return db != 0 && db < engine.PartsFrom || (db == 0) != divided
 }

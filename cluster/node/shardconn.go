@@ -33,11 +33,11 @@ const shardConnMax = 1 << 20
 var errNoNode = errors.New("no node of the shard can be reached")
 
 // dialShard connects to a node of another shard: the leader if possible. If there is none, Read and Write fail. Any goroutine may call it.
-func (c *Core) dialShard(shard uint32) net.Conn {
-	s := &shardConn{sources: c.follower.sources}
+func (f *follower) dialShard(shard uint32) net.Conn {
+	s := &shardConn{sources: f.sources}
 	s.changed = sync.NewCond(&s.mu)
 	s.sources.Post(func() {
-		if s.sock = (replica{c}).OpenSession(shard, []byte(`{"proto":2}`), s); s.sock == nil {
+		if s.sock = f.openSession(shard, []byte(`{"proto":2}`), s); s.sock == nil {
 			s.end(errNoNode)
 		}
 	})

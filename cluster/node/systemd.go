@@ -1,28 +1,33 @@
 package node
 
 import (
+	"log/slog"
 	"os"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // supervisor tells systemd how the node is, as sd_notify(3) describes it. It belongs to the loop.
 type supervisor struct {
+	state func() string
+	log   *slog.Logger
+
 	on     bool
-	served bool          // as of the last message
 	said   string        // the last message
 	every  time.Duration // between two signs of life
-	nextAt time.Duration
-	watch  bool // systemd waits for signs of life
-	failed bool // the last message was not sent
+	watch  bool          // systemd waits for signs of life
+	failed bool          // the last message was not sent
 }
 
 // statusPause is the time between two looks at what a node waits for.
 const statusPause = time.Second
 
 func (db *Node) startSupervisor() {
-	s, wanted := &db.supervisor, db.cfg.Str("supervised")
+	s, wanted := &supervisor{state: db.systemdState, log: db.log}, db.cfg.Str("supervised")
+	db.systemdBell = db.afterTurn.Add(s.turn)
 	s.on = (wanted == "systemd" || wanted == "auto") && os.Getenv("NOTIFY_SOCKET") != ""
 	if wanted == "systemd" && !s.on {
 		db.log.Warn("supervised is systemd, but NOTIFY_SOCKET is not set: the unit needs Type=notify")
@@ -37,33 +42,28 @@ func (db *Node) startSupervisor() {
 	}
 }
 
-// notifySystemd runs after each turn. wake is when it wants to be called again.
-func (db *Node) notifySystemd() (wake time.Duration) {
-	s, now := &db.supervisor, db.now().Mono
+// turn sends the state if that has changed, or else a sign of life. Its bell rings when the node is ready, or leaves.
+func (s *supervisor) turn(now time.Duration) turn.Wake {
 	if !s.on {
-		return quiescentWake + now
+		return turn.Idle()
 	}
-	if now < s.nextAt && s.served == db.serves && !db.leaving {
-		return s.nextAt
-	}
-	s.nextAt, s.served = now+s.every, db.serves
-	message := db.systemdState()
+	message := s.state()
 	switch {
 	case message != s.said:
 		s.said = message
 	case s.watch:
 		message = daemon.SdNotifyWatchdog
 	default:
-		return s.nextAt
+		return turn.At(now + s.every)
 	}
 	_, err := daemon.SdNotify(false, message)
 	if err != nil && !s.failed {
-		db.log.Warn("systemd can't be told how the node is; trying again", "error", err)
+		s.log.Warn("systemd can't be told how the node is; trying again", "error", err)
 	}
 	if s.failed = err != nil; s.failed {
 		s.said = "" // the next message has it
 	}
-	return s.nextAt
+	return turn.At(now + s.every)
 }
 
 // systemdState returns the node's state. systemd takes nothing back: STOPPING=1 waits until the shutdown can't be

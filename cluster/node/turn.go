@@ -12,14 +12,13 @@ import (
 func (db *Node) loop() error {
 	wake := time.Duration(0)
 	for db.fatal == nil && !db.mayStop() {
-		events, err := db.reactor.Wait(db.started.Add(wake))
+		events, err := db.reactor.Wait(db.started.Add(min(wake, db.afterTurn.Due())))
 		if err != nil {
 			return err
 		}
 		wake = db.turn(events)
-		wake = min(wake, db.notifySystemd())
 	}
-	db.notifySystemd()
+	db.afterTurn.Run(db.now().Mono)
 	if db.node != nil {
 		if err := db.node.Close(); db.fatal == nil { // else that is the error that matters
 			db.fatal = err
@@ -61,7 +60,9 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 	}
 	if db.serves && !served {
 		db.logReady()
+		db.systemdBell.Ring()
 	}
+	db.afterTurn.Run(now.Mono)
 	return wake
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // verdicts is the node's part in deciding what becomes of long scripts (engine/long.go). The leader
@@ -71,6 +72,9 @@ func (m *machine) decide(s engine.LongScript, ended bool) engine.Verdict {
 		}
 		if !m.isLong {
 			m.verdicts = verdicts{known: m.known, killed: m.killed, killNext: m.killNext, script: s, isLong: true, heap: liveHeap()}
+			if !m.opening { // else the bell is not there yet, and the first turn is still to come
+				m.verdictBell.Ring()
+			}
 		}
 		if m.looks++; !ended && m.mustStop == nil && m.looks%16 == 0 {
 			m.tooLarge = m.tooLarge || liveHeap() > m.heap+max(heapMin, stats.SystemMemory()/heapShare)
@@ -99,9 +103,18 @@ func liveHeap() uint64 {
 	return sample[0].Value.Uint64()
 }
 
+// verdictTurn works in each turn while a long script has no verdict.
+func (m *machine) verdictTurn(now time.Duration) turn.Wake {
+	if !m.isLong {
+		return turn.Idle()
+	}
+	m.proposeVerdict(now)
+	return turn.Each(turn.Never)
+}
+
 // proposeVerdict proposes what this node has to say on the long script, if anything.
 func (m *machine) proposeVerdict(now time.Duration) {
-	if !m.isLong || m.proposed || now < m.retryAt || m.known[m.script] != engine.Undecided {
+	if m.proposed || now < m.retryAt || m.known[m.script] != engine.Undecided {
 		return
 	}
 	running, _ := m.engine.RunningScript()

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/source"
+)
+
+// shardSource is a shard that has the database that moves here.
+type shardSource struct {
+	shard uint32
+	from  engine.Following
+	link  *sourceLink
+}
+
+func (f *follower) shardSource(l *sourceLink) shardSource {
+	from := l.from
+	s := shardSource{shard: f.node.Places().ShardOf(from.Into), from: from, link: l}
+	if move := f.mover.wanted(from.Move); move != nil {
+		s.shard = move.From
+	}
+	return s
+}
+
+// Dial implements Source.
+func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceConn, error) {
+	conn := s.link.f.dialShard(s.shard)
+	s.link.dials(conn)
+	l, err := source.FollowDatabase(conn, s.from.Into, s.from.DB, id, offset)
+	if err != nil {
+		return nil, err
+	}
+	l.Go, l.Wait = s.link.f.sources.Go, s.link.f.sources.Wait
+	return movingConn{serverConn{l}, s}, nil
+}
+
+// End implements Source. REPLICAOF NO ONE does not concern a database that moves.
+func (s shardSource) End(context.Context) (offset int64, err error) {
+	return 0, errors.New("the stream of a database ends where that leaves its shard")
+}
+
+// movingConn is a connection to a shard that has a database.
+type movingConn struct {
+	serverConn
+	source shardSource
+}
+
+// Close implements SourceConn.
+func (c movingConn) Close() { c.Link.Close() }
+
+// Next implements SourceConn. The offset follows what the stream leaves out.
+func (c movingConn) Next() ([][]byte, error) {
+	args, err := c.Link.Next()
+	if offset, _, skips := source.Skip(args); skips {
+		c.Link.Offset = offset
+	}
+	return args, err
+}
+
+// Acknowledge implements SourceConn. It asks the other shard to leave the database, again and again, once that may be.
+func (c movingConn) Acknowledge(offset int64) error {
+	err := c.Link.Acknowledge(offset)
+	if err == nil && c.source.link.mayLeave.Load() {
+		err = c.Link.Leave(c.source.from.Move)
+	}
+	return err
+}
