@@ -188,3 +188,20 @@ func TestReadRefusesOtherReplies(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatIsSaidOfMissingNodes(t *testing.T) {
+	for want, lines := range map[string][]string{
+		"Acknowledged writes are safe.":     {up + "raft_leader=", down, down},
+		"safe, but for the last ones":       {up + "raft_leader= appendfsync=everysec", down, down},
+		"in memory only: do not stop fox1.": {up + "raft_leader= aof_enabled=0", down, down},
+		"fox3: older version: update it.":   {up, up, down + "trouble=older~version:~update~it"},
+	} {
+		nodes, err := Read(reply(strings.Join(lines, "\n")))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := Judge(nodes).Troubles[0].Detail; !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}

@@ -45,9 +45,25 @@ func noMajority(v *view) []Trouble {
 	}
 	return []Trouble{{
 		Kind: "no-majority", Level: Failure, Headline: "Reads and writes have stopped", Seconds: least(here, "leader_seconds"), Nodes: ids(down), Steps: steps,
-		Detail: fmt.Sprintf("%d nodes of %d are needed, but %s %s down or out of reach. %sClients get -MASTERDOWN. Acknowledged writes are safe.",
-			v.needed, v.voters, names(down), verb(down, "is", "are"), whyUnreached(down)),
+		Detail: fmt.Sprintf("%d nodes of %d are needed, but %s %s down or out of reach. %sClients get -MASTERDOWN. %s",
+			v.needed, v.voters, names(down), verb(down, "is", "are"), whyUnreached(down), whatIsSafe(here)),
 	}}
+}
+
+// whatIsSafe says what has become of the data while most nodes are missing. They are taken to be like those here.
+func whatIsSafe(here []*Node) string {
+	weakest := syncsAlways
+	for _, n := range here {
+		weakest = min(weakest, n.mode())
+	}
+	switch weakest {
+	case syncsAlways:
+		return "Acknowledged writes are safe."
+	case inMemory:
+		return "The data is in memory only: do not stop " + either(here) + ". If the others have ended, a start " +
+			"does not bring them back: RAFT RECOVER goes on with what is here."
+	}
+	return "Acknowledged writes are safe, but for the last ones if those machines have lost their power."
 }
 
 // whyUnreached says why nodes can't be reached, where it is not just that no process replies.
@@ -108,7 +124,7 @@ func nodeDown(v *view) (found []Trouble) {
 	if len(down) == 0 {
 		return nil
 	}
-	detail := "Reads and writes go on, and no acknowledged write is lost. "
+	detail := whyUnreached(down) + "Reads and writes go on, and no acknowledged write is lost. "
 	spare := v.up - v.needed
 	if text, _ := v.unknown(); text == "" {
 		spare = v.spare()
