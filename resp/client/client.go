@@ -145,12 +145,28 @@ func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 }
 
 func (c *Client) runPlain(ctx context.Context, name string, words []string) (Value, error) {
-	read := readCommands[name]
-	v, uncertain, err := c.run(ctx, name, AppendCommand(nil, words...), read)
-	if uncertain && !read {
+	read, request := readCommands[name], AppendCommand(nil, words...)
+	v, uncertain, err := c.run(ctx, name, request, read)
+	switch {
+	case !uncertain || read:
+	case c.isRead(ctx, name):
+		v, _, err = c.run(ctx, name, request, true)
+	default:
 		err = &UncertainError{name, err}
 	}
 	return v, err
+}
+
+// isRead asks a node whether a command changes nothing. It is false if that does not say so at once.
+func (c *Client) isRead(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.opt.DialTimeout)
+	defer cancel()
+	const flags = 2 // after name and arity
+	v, _, err := c.attempt(ctx, AppendCommand(nil, "COMMAND", "INFO", name), false)
+	if err != nil || len(v.Elems) != 1 || len(v.Elems[0].Elems) <= flags {
+		return false
+	}
+	return slices.ContainsFunc(v.Elems[0].Elems[flags].Elems, func(flag Value) bool { return flag.Str == "readonly" })
 }
 
 // Pauses between attempts: long enough not to keep a core busy, short compared with an
@@ -239,8 +255,8 @@ func set(names string) map[string]bool {
 var sessionCommands = set(`SELECT MULTI EXEC DISCARD WATCH UNWATCH SUBSCRIBE PSUBSCRIBE SSUBSCRIBE
 	UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE MONITOR HELLO AUTH RESET QUIT CLIENT READONLY READWRITE ASKING SYNC PSYNC`)
 
-// readCommands change nothing, so that they may be sent again. All others count
-// as writes.
+// readCommands change nothing, so that they may be sent again. The list need not grow: isRead asks the server about
+// any other command. These do not depend on that, as a user may lack the right to ask.
 var readCommands = set(`PING ECHO
 	DUMP EXISTS EXPIRETIME KEYS OBJECT PEXPIRETIME PTTL RANDOMKEY SCAN SORT_RO TOUCH TTL TYPE DBSIZE MEMORY
 	GET GETRANGE LCS MGET STRLEN SUBSTR BITCOUNT BITFIELD_RO BITPOS GETBIT PFCOUNT

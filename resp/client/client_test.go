@@ -5,9 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -416,8 +414,36 @@ func TestReadCommandsAreThoseOfTheEngine(t *testing.T) {
 			t.Errorf("%s would not wait inside ONCE", c.Name)
 		}
 	}
-	if !maps.Equal(reads, readCommands) {
-		t.Errorf("got %v, want %v", slices.Sorted(maps.Keys(readCommands)), slices.Sorted(maps.Keys(reads)))
+	for name := range readCommands {
+		if !reads[name] {
+			t.Errorf("%s is no read", name)
+		}
+	}
+}
+
+func TestNewCommandIsSentAgainIfTheServerCallsItARead(t *testing.T) {
+	for info, again := range map[string]bool{
+		"*1\r\n*3\r\n+new\r\n:2\r\n*2\r\n+fast\r\n+readonly\r\n": true,
+		"*1\r\n*3\r\n+new\r\n:2\r\n*1\r\n+write\r\n":             false,
+		"*1\r\n*-1\r\n": false,
+		"-NOPERM\r\n":   false,
+		"close":         false,
+	} {
+		var calls atomic.Int32
+		c := dialPeers(t, Options{}, startPeer(t, newPeerStore(), func(name string) string {
+			switch {
+			case name == "COMMAND":
+				return info
+			case name == "NEW" && calls.Add(1) == 1:
+				return "close"
+			}
+			return "+OK\r\n"
+		}))
+		_, err := c.Do(t.Context(), "NEW", "key")
+		var uncertain *UncertainError
+		if (err == nil) != again || errors.As(err, &uncertain) == again || (calls.Load() == 2) != again {
+			t.Errorf("%q: sent %d times, and got %v", info, calls.Load(), err)
+		}
 	}
 }
 

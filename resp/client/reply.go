@@ -47,6 +47,16 @@ type Value struct {
 // IsError tells whether the reply is an error; Str is its text.
 func (v Value) IsError() bool { return v.Kind == ErrorKind || v.Kind == BulkError }
 
+// Field returns what follows a name in a map, or in an array of names and values. It is Null if there is no such name.
+func (v Value) Field(name string) Value {
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if v.Elems[i].Str == name {
+			return v.Elems[i+1]
+		}
+	}
+	return Value{Null: true}
+}
+
 // Limits of a decoded reply.
 const (
 	replyDepthMax = 64

@@ -80,3 +80,10 @@ func FuzzReadReply(f *testing.F) {
 		}
 	})
 }
+
+func TestField(t *testing.T) {
+	v := Value{Elems: []Value{{Str: "a"}, {Str: "b"}, {Str: "b"}, {Int: 2}, {Str: "odd"}}}
+	if v.Field("b").Int != 2 || !v.Field("odd").Null || !v.Field("none").Null {
+		t.Errorf("got %v, %v and %v", v.Field("b"), v.Field("odd"), v.Field("none"))
+	}
+}
