@@ -1,6 +1,7 @@
 package acceptance
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -47,6 +48,7 @@ func TestUpdate(t *testing.T) {
 			if err := uses(n, before.level); err != nil {
 				t.Errorf("before all nodes know the new one: %v", err)
 			}
+			n.WaitFor("answers of all nodes", func() error { return hearsAll(n, c.Nodes) })
 		}
 	}
 	run(first, newer)
@@ -65,6 +67,39 @@ func TestUpdate(t *testing.T) {
 	if got := do(t, last, "GET", "writes"); got != "5" {
 		t.Errorf("writes: %q", got)
 	}
+}
+
+// hearsAll reports whether a node understands what the others answer to its questions, whatever their versions.
+func hearsAll(n *harness.Node, all []*harness.Node) error {
+	for _, other := range all {
+		conn, err := harness.Dial(other.Addr())
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if _, err := conn.Do("CLIENT", "SETNAME", other.Addr()); err != nil {
+			return err
+		}
+	}
+	clients, clientsErr := harness.Ask(n.Addr(), "CLIENT", "LIST")
+	status, statusErr := harness.Ask(n.Addr(), "RAFT", "STATUS")
+	shards, shardsErr := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
+	if err := errors.Join(clientsErr, statusErr, shardsErr); err != nil {
+		return err
+	}
+	for i, other := range all {
+		if !strings.Contains(clients.Str, " name="+other.Addr()+" ") {
+			return fmt.Errorf("CLIENT LIST lacks the client of %s: %s", other.Name, clients.Str)
+		}
+		if len(status.Elems) != len(all) || status.Elems[i].Field("keys").Str != "2" {
+			return fmt.Errorf("RAFT STATUS lacks the keys of a node: %v", status)
+		}
+	}
+	// Only the leader's own answer says who leads, and its keys count.
+	if len(shards.Elems) != 1 || shards.Elems[0].Field("leader").Null || shards.Elems[0].Field("keys").Int != 2 {
+		return fmt.Errorf("FOXTAIL SHARDS lacks the leader's answer: %v", shards)
+	}
+	return nil
 }
 
 // uses reports whether a node writes entries of a level.
