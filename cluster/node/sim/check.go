@@ -33,6 +33,8 @@ const checkLimit = 60 * time.Second
 // element at any later time.
 func (k *key) check() {
 	w := k.checker.w
+	// For these types, nothing but a read of its value shows that a write has happened.
+	onlyReadsShow := k.Type == history.Text || k.Type == history.Pair || k.Type == history.Expiring
 	var replies strings.Builder
 	for _, o := range k.ops {
 		if o.state == done {
@@ -52,7 +54,7 @@ func (k *key) check() {
 		case o.state == done:
 		case o.state == void, c.Unknown && o.traced() && entry == 0:
 			continue
-		case c.Unknown && strings.ContainsRune("ape", rune(k.Type)) && !strings.Contains(replies.String(), c.Arg):
+		case c.Unknown && onlyReadsShow && !strings.Contains(replies.String(), c.Arg):
 			continue // it makes no difference: no client has seen the value
 		case c.Unknown && w.shards: // the entry may have come after the database had left
 			c.End = history.Never
