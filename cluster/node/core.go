@@ -167,7 +167,7 @@ func (c *Core) Opened(n *cluster.Node) {
 
 // Begin begins a turn and sets its time.
 func (c *Core) Begin(now cluster.Instant) {
-	c.clock.turn = now.Mono
+	c.clock.turn, c.clock.unixMs = now.Mono, now.UnixMs
 	c.server.Begin(resp.Instant(now))
 }
 

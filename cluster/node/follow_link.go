@@ -36,6 +36,7 @@ type sourceLink struct {
 	received  atomic.Int64 // offset in the stream
 	applied   atomic.Int64 // the same, as replicated; negative before the copy is complete
 	until     atomic.Int64 // where the stream ends for REPLICAOF NO ONE; 0: nowhere
+	grewMs    atomic.Int64 // when a turn last found that more has come, in unix milliseconds
 	mayLeave  atomic.Bool  // the other shard may leave its database to this one
 	enoughUp  atomic.Bool  // of the nodes here, for that
 	waitsUp   atomic.Bool  // all else is ready
@@ -88,6 +89,7 @@ func newSourceLink(f *follower, from engine.Following) *sourceLink {
 	l.changed = sync.NewCond(&l.mu)
 	l.state.Store("connecting")
 	l.applied.Store(-1)
+	l.grewMs.Store(f.clock.unixMs)
 	return l
 }
 
@@ -161,6 +163,9 @@ func (l *sourceLink) count() {
 	defer l.mu.Unlock()
 	if l.conn != nil {
 		bytes := l.conn.Received()
+		if bytes != l.counted {
+			l.grewMs.Store(l.f.clock.unixMs)
+		}
 		l.f.server.CountSource(bytes-l.counted, l.full && !l.isCounted, !l.full && !l.isCounted)
 		l.isCounted, l.counted = true, bytes
 	}

@@ -50,6 +50,9 @@ type movingConn struct {
 // Close implements SourceConn.
 func (c movingConn) Close() { c.Link.Close() }
 
+// HeardAt implements SourceConn by the time of turns, as a simulated move must not depend on the machine's clock.
+func (c movingConn) HeardAt() int64 { return c.source.link.grewMs.Load() }
+
 // Next implements SourceConn. The offset follows what the stream leaves out.
 func (c movingConn) Next() ([][]byte, error) {
 	args, err := c.Link.Next()

@@ -86,8 +86,9 @@ func (v *view) set(s standing) {
 
 // loopClock is the time for what happens outside a task's own turn.
 type loopClock struct {
-	turn time.Duration        // when the present turn began
-	read func() time.Duration // CoreOptions.Clock
+	turn   time.Duration        // when the present turn began
+	unixMs int64                // the same by the wall clock
+	read   func() time.Duration // CoreOptions.Clock
 }
 
 // now returns the time within a turn, if that can be known.
