@@ -33,7 +33,8 @@ type migration struct {
 
 func migrate(ctx context.Context, b *bench, faults bool) error {
 	keys := b.size(100_000, 5_000_000)
-	redis, err := b.fleet.StartRedis(ctx, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "512mb", "--client-output-buffer-limit", "replica 0 0 0")
+	redis, err := b.fleet.StartRedis(ctx, "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "512mb",
+		"--client-output-buffer-limit", "replica 0 0 0")
 	if err != nil {
 		return err
 	}
@@ -46,7 +47,10 @@ func migrate(ctx context.Context, b *bench, faults bool) error {
 	if m.nodes, err = b.fleet.StartThree(ctx); err != nil {
 		return err
 	}
-	steps := []func(context.Context) error{m.followRedis, m.lag, m.compare, m.takeOver, m.checkWrites, m.followCluster, m.compare, m.giveBack, m.checkWrites}
+	steps := []func(context.Context) error{
+		m.followRedis, m.lag, m.compare, m.takeOver, m.checkWrites,
+		m.followCluster, m.compare, m.giveBack, m.checkWrites,
+	}
 	if faults {
 		steps = slices.Insert(steps, 1, m.killLeader, m.restartSource)
 	}
@@ -212,7 +216,8 @@ func (m *migration) compare(ctx context.Context) error {
 		}
 		sizes[i], _, _ = strings.Cut(info[strings.Index(info, "db0:"):], ",")
 	}
-	out, err := exec.CommandContext(ctx, m.fleet.Foxtail, "import", "redis://"+m.redis.Addr, "--verify", "--to", m.nodes[1].Addr).CombinedOutput()
+	out, err := exec.CommandContext(ctx, m.fleet.Foxtail,
+		"import", "redis://"+m.redis.Addr, "--verify", "--to", m.nodes[1].Addr).CombinedOutput()
 	if err != nil || sizes[0] != sizes[1] {
 		return fmt.Errorf("the data differs: %s and %s, %w\n%s", sizes[0], sizes[1], err, out)
 	}
@@ -227,7 +232,8 @@ func (m *migration) level(ctx context.Context) error {
 		source, replica = replica, source
 	}
 	end := ""
-	if err := waitInfo(ctx, source, func(field func(string) string) bool { end = field("master_repl_offset"); return end != "" }); err != nil {
+	hasEnd := func(field func(string) string) bool { end = field("master_repl_offset"); return end != "" }
+	if err := waitInfo(ctx, source, hasEnd); err != nil {
 		return err
 	}
 	want, err := strconv.ParseInt(end, 10, 64)
@@ -293,6 +299,7 @@ func (m *migration) checkWrites(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.row(report.Row{Name: fmt.Sprintf("acknowledged writes that are lost, of %s", report.Count(float64(written))), Value: float64(lost), Goal: atMost(0, 0)})
+	m.row(report.Row{Name: fmt.Sprintf("acknowledged writes that are lost, of %s", report.Count(float64(written))),
+		Value: float64(lost), Goal: atMost(0, 0)})
 	return nil
 }

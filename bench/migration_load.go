@@ -83,7 +83,8 @@ func (l *migrationLoad) begin() {
 	}
 }
 
-// longest returns the longest time since begin that a client went without an acknowledged write, once all have one again.
+// longest returns the longest time since begin that a client went without an acknowledged write, once all have one
+// again.
 func (l *migrationLoad) longest(ctx context.Context) (longest time.Duration, err error) {
 	now := time.Now()
 	for _, w := range l.writers {
@@ -121,7 +122,8 @@ func (w *migrationWriter) run(ctx context.Context) {
 		for try := 0; ctx.Err() == nil; try++ {
 			w.load.paused.RLock()
 			servers := *w.load.servers.Load()
-			if want := servers[(w.id+try)%len(servers)]; conn == nil || want != addr && try > 0 || len(servers) == 1 && want != addr {
+			want := servers[(w.id+try)%len(servers)]
+			if conn == nil || want != addr && try > 0 || len(servers) == 1 && want != addr {
 				if conn != nil {
 					conn.Close()
 				}
@@ -171,9 +173,12 @@ func sharedWrite(rnd *rand.Rand, value string) []byte {
 	n := rnd.IntN(100_000)
 	key := strconv.Itoa(n / 10 * 10)
 	command := [][]string{
-		{"HINCRBY", "h" + key, "age", "1"}, {"RPUSH", "l" + strconv.Itoa(n/10*10+1), value}, {"LPOP", "l" + strconv.Itoa(n/10*10+1)},
-		{"SADD", "t" + strconv.Itoa(n/10*10+2), value}, {"SPOP", "t" + strconv.Itoa(n/10*10+2)}, {"ZINCRBY", "z" + strconv.Itoa(n/10*10+3), "0.5", "a"},
-		{"SET", "s" + strconv.Itoa(n/10*10+5), value, "EX", "100000"}, {"INCR", "n" + key}, {"DEL", "n" + key}, {"XADD", "x" + key, "MAXLEN", "10", "*", "f", value},
+		{"HINCRBY", "h" + key, "age", "1"},
+		{"RPUSH", "l" + strconv.Itoa(n/10*10+1), value}, {"LPOP", "l" + strconv.Itoa(n/10*10+1)},
+		{"SADD", "t" + strconv.Itoa(n/10*10+2), value}, {"SPOP", "t" + strconv.Itoa(n/10*10+2)},
+		{"ZINCRBY", "z" + strconv.Itoa(n/10*10+3), "0.5", "a"},
+		{"SET", "s" + strconv.Itoa(n/10*10+5), value, "EX", "100000"}, {"INCR", "n" + key}, {"DEL", "n" + key},
+		{"XADD", "x" + key, "MAXLEN", "10", "*", "f", value},
 	}[rnd.IntN(10)]
 	return client.AppendCommand(nil, command...)
 }
