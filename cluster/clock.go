@@ -73,12 +73,10 @@ func (c *clocks) wallMs() int64 { return c.proc.now.UnixMs - c.aheadMs }
 
 func isFar(ms int64) bool { return max(ms, -ms) > clockFar.Milliseconds() }
 
-// check begins each turn. It compares the clocks if this node's has jumped.
-func (c *clocks) check() {
-	base := c.proc.now.UnixMs - c.proc.now.Mono.Milliseconds()
-	if jump := base - c.base; max(jump, -jump) > 1000 {
-		c.compare()
-	}
+// hasJumped reports whether this node's clock was set since the last comparison.
+func (c *clocks) hasJumped() bool {
+	jump := c.proc.now.UnixMs - c.proc.now.Mono.Milliseconds() - c.base
+	return max(jump, -jump) > 1000
 }
 
 // compare finds out whether this node's clock is far from the median.

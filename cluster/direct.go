@@ -32,6 +32,14 @@ func (g *group) chooseDirect() {
 	}
 }
 
+// onlyWrites reports whether the group stays on the direct way, and has nothing to do but to propose small batches of
+// its own: no election, no read that waits, no gap to tell of. A round then asks for nothing else.
+func (g *group) onlyWrites() bool {
+	return g.isDirect && len(g.n.peers.order) == 0 && g.isSoleMember() && g.leaderReady() &&
+		g.fastAt == 0 && g.gapTerm == g.term && !g.isFound && len(g.large) == 0 && len(g.forwarded) == 0 &&
+		!g.waiting && g.inFlight == 0 && len(g.early) == 0
+}
+
 // endDirect lets raft begin with the log as it is. What is not in the log yet is proposed again in the next term (I5).
 func (g *group) endDirect() {
 	g.direct = direct{}

@@ -44,8 +44,9 @@
 // A group (group.go) points back to the whole Node, since it needs most of these. So does Places, by a small interface.
 //
 // To add a feature, write its struct in a file of its own, give Node a field, and connect it in newNode
-// (components.go). Call it from housekeep if once per tick is enough, since each write pays for what Turn calls. A new
-// message needs a type (frame.go) and a case in onMessage.
+// (components.go). Call it from housekeep if once per tick is enough, since each write pays for what Turn calls. What
+// can't wait for a tick goes into doChores, and its condition into hasChores. A new message needs a type (frame.go) and
+// a case in onMessage.
 //
 // # Members
 //

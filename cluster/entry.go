@@ -26,8 +26,11 @@ const (
 	timeEntryVersion     = 3
 )
 
-// entryHeaderMax is the size of the longest header.
-const entryHeaderMax = 1 + 7*8
+// The sizes of the shortest header and of the longest.
+const (
+	entryHeaderMin = 1 + 4*8
+	entryHeaderMax = 1 + 7*8
+)
 
 type entryHeader struct {
 	incarnation, seq uint64
@@ -38,19 +41,17 @@ type entryHeader struct {
 
 // appendEntry appends an entry to b.
 func appendEntry(b []byte, h entryHeader, data []byte) []byte {
-	version := byte(entryVersion)
-	if h.fragment.total != 0 {
-		version = fragmentEntryVersion
-	} else if h.fragment.setsTime {
-		version = timeEntryVersion
-	}
-	b = append(b, version)
+	at := len(b)
+	b = append(b, entryVersion)
 	b = binary.LittleEndian.AppendUint64(b, h.incarnation)
 	b = binary.LittleEndian.AppendUint64(b, h.seq)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.unixMs))
 	b = binary.LittleEndian.AppendUint64(b, h.seed)
 	if h.fragment.total != 0 {
+		b[at] = fragmentEntryVersion
 		b = h.fragment.append(b)
+	} else if h.fragment.setsTime {
+		b[at] = timeEntryVersion
 	}
 	return append(b, data...)
 }
@@ -58,6 +59,12 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 // decodeEntry splits an entry. An entry that this version cannot read must
 // stop the node: skipping it would let the replicas drift apart.
 func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
+	if len(b) >= entryHeaderMin && b[0] == entryVersion { // as nearly all are
+		le := binary.LittleEndian
+		h.incarnation, h.seq = le.Uint64(b[1:]), le.Uint64(b[9:])
+		h.unixMs, h.seed = int64(le.Uint64(b[17:])), le.Uint64(b[25:])
+		return h, b[entryHeaderMin:], nil
+	}
 	f := fields{b: b}
 	version := f.u8()
 	h.incarnation, h.seq, h.unixMs, h.seed = f.u64(), f.u64(), int64(f.u64()), f.u64()

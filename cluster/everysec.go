@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // With appendfsync everysec, a node confirms entries before its disk has them. What it has confirmed and a loss of power would
 // take was written within aheadMax: once the oldest such entry is older, all others wait for a sync. So a disk that hangs
@@ -21,19 +24,12 @@ type ahead struct {
 }
 
 // noteAhead notes that there is something to sync.
-func (w *writer) noteAhead() {
-	if a := &w.latency.ahead; a.since == 0 {
-		a.since = max(w.proc.now.Mono, 1)
-	}
-}
+func (w *writer) noteAhead() { w.latency.since = cmp.Or(w.latency.since, max(w.proc.now.Mono, 1)) }
 
 // isAhead reports whether no entry may be confirmed before a sync.
 func (w *writer) isAhead() bool {
 	a := &w.latency.ahead
-	oldest := a.since
-	if a.syncing != 0 {
-		oldest = a.syncing
-	}
+	oldest := cmp.Or(a.syncing, a.since)
 	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > aheadMax
 }
 

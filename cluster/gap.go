@@ -38,11 +38,8 @@ func (id *identity) noteGap(group uint32, term uint64) {
 	id.Gaps[group] = max(id.Gaps[group], term)
 }
 
-// sawData notes the term of an entry that somebody has proposed.
+// sawData notes the first entry of a term that somebody has proposed.
 func (g *group) sawData(term uint64) {
-	if term == g.dataTerm {
-		return
-	}
 	g.dataTerm = term
 	if gap, has := g.n.Gaps[g.id]; !has || gap >= term {
 		return

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -87,7 +88,7 @@ func (n *Node) newGroup(id uint32, st raft.Storage, sm StateMachine, m *pb.Snaps
 	g = &group{n: n, id: id, st: st, sm: sm, applied: m.GetIndex(), appliedTerm: m.GetTerm()}
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.snapIndex = m.GetIndex()
-	g.reads.init()
+	g.gather = 1
 	g.resetTimeout()
 	if err := g.startRaft(); err != nil {
 		return nil, fmt.Errorf("group %d: %w", id, err)
@@ -317,7 +318,7 @@ func (g *group) apply() (bytes int, err error) {
 		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
 			ents = nil // while they waited, a snapshot that contains them was installed
 		}
-		if _, full := g.n.cfg.Behind(g.id); full || g.delayConfChange(ents) {
+		if _, full := g.n.cfg.Behind(g.id); full || !g.isDirect && g.delayConfChange(ents) {
 			return bytes, nil
 		}
 		g.applies = slices.Delete(g.applies, 0, 1)
@@ -346,11 +347,13 @@ func (g *group) delayConfChange(ents []*pb.Entry) bool {
 
 func (g *group) applyEntries(ents []*pb.Entry) error {
 	g.run = g.run[:0]
+	var bytes int64
 	for _, e := range ents {
 		if e.GetIndex() != g.applied+1 {
 			return fmt.Errorf("group %d: entry %d handed out after %d", g.id, e.GetIndex(), g.applied)
 		}
 		g.applied = e.GetIndex()
+		bytes += int64(len(e.GetData())) + entryOverhead
 		if e.GetTerm() > g.appliedTerm {
 			g.appliedTerm = e.GetTerm()
 			g.requeue(e.GetTerm()) // I5
@@ -376,7 +379,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 			}
 		}
 	}
-	g.logBytes += entriesBytes(ents)
+	g.logBytes += bytes
 	g.progressAt = g.n.proc.now.Mono
 	return g.applyRun()
 }
@@ -388,13 +391,13 @@ func (g *group) addToRun(e *pb.Entry) error {
 	if err != nil {
 		return err
 	}
-	g.sawData(e.GetTerm())
+	if e.GetTerm() != g.dataTerm {
+		g.sawData(e.GetTerm())
+	}
 	if !h.fragment.setsTime {
 		g.lastMs = max(g.lastMs, h.unixMs)
 	}
-	if h.incarnation == 0 {
-		g.deadlineProposed = false
-	}
+	g.deadlineProposed = g.deadlineProposed && h.incarnation != 0
 	if len(g.unfinished) > 0 {
 		g.dropAbandoned(h.unixMs)
 	}
@@ -402,8 +405,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 	if h.fragment.setsTime {
 		g.timeSet(h.unixMs, own)
 		own = nil
-	}
-	if h.fragment.total != 0 {
+	} else if h.fragment.total != 0 {
 		end := h.fragment.offset + uint64(len(data))
 		if data, own = g.joinFragment(h, data, own); data == nil {
 			if end == h.fragment.total && g.onCut != nil {
@@ -449,21 +451,24 @@ func (g *group) confChanged() {
 	g.refresh()
 }
 
+// entryOverhead is about what an entry takes besides its data.
+const entryOverhead = 32
+
 func entriesBytes(ents []*pb.Entry) (n int64) {
 	for _, e := range ents {
-		n += int64(len(e.GetData())) + 32
+		n += int64(len(e.GetData())) + entryOverhead
 	}
 	return n
 }
 
-// deadlineWake returns how long it is until the state machine's deadline. If that has
+// wake returns at, or what comes before: an early campaign, or the state machine's deadline. If that has
 // passed, this turn could not propose the entry (the disk is full, or leadership is being
 // transferred), and the next tick tries again.
-func (g *group) deadlineWake() (time.Duration, bool) {
-	at, ok := g.deadline()
-	if !ok || at <= g.n.clocks.wallMs() || !g.leaderReady() || g.deadlineProposed {
-		return 0, false
+func (g *group) wake(at time.Duration) time.Duration {
+	nowMs := g.n.clocks.wallMs()
+	if dueMs, ok := g.deadline(); ok && dueMs > nowMs && g.leaderReady() && !g.deadlineProposed {
+		ms := min(dueMs-nowMs, quiescentWake.Milliseconds()) // a Duration has room for 292 years only
+		at = min(at, g.n.proc.now.Mono+time.Duration(ms)*time.Millisecond)
 	}
-	ms := min(at-g.n.clocks.wallMs(), quiescentWake.Milliseconds()) // a Duration has room for 292 years only
-	return time.Duration(ms) * time.Millisecond, true
+	return min(at, cmp.Or(g.fastAt, at))
 }

@@ -192,7 +192,8 @@ func (ro *roster) proposeMeta(op metaOp, done func(number uint64, err error)) {
 
 // initMeta writes the first entry of a new cluster's metadata.
 func (ro *roster) initMeta() {
-	if g := ro.groups.byID(0); g == nil || ro.id.Number != 1 || !g.leaderReady() || len(g.local) > 0 {
+	g := ro.groups.byID(0)
+	if ro.meta.ClusterID != "" || g == nil || ro.id.Number != 1 || !g.leaderReady() || len(g.local) > 0 {
 		return
 	}
 	ro.proposeMeta(metaOp{

@@ -112,9 +112,6 @@ const undated = -1
 
 // pump moves proposals on: into raft at the leader, to the leader elsewhere.
 func (g *group) pump() {
-	for i := len(g.local) - 1; i >= 0 && g.local[i].since == undated; i-- {
-		g.local[i].since = g.n.proc.now.Mono
-	}
 	g.cutFragment()
 	g.chooseDirect()
 	switch {
@@ -152,12 +149,12 @@ func (g *group) proposeOwn() {
 }
 
 func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []byte) bool {
-	defer g.guard("propose")
 	h := entryHeader{incarnation, seq, g.stamp(fragment.setsTime), g.n.cfg.Rand.Uint64(), fragment}
 	if g.isDirect {
 		g.appendDirect(appendEntry(make([]byte, 0, entryHeaderMax+len(data)), h, data))
 		return true
 	}
+	defer g.guard("propose")
 	e := g.n.groups.proposal.Entries[0]
 	e.Data = appendEntry(e.Data[:0], h, data)
 	// Raft copies the entry. An error: a transfer of leadership is under way; or it is the log's last moment here.

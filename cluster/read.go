@@ -27,8 +27,6 @@ type reads struct {
 	early []*pb.Message // what followers asked before this leader had applied an entry of its term: each one's last
 }
 
-func (r *reads) init() { r.gather = 1 }
-
 // Read reports whether a linearizable read may run at once. If not, it may when
 // ReadsReady gets the ticket.
 func (n *Node) Read(group uint32) (ticket uint64, now bool) {

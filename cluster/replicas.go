@@ -18,6 +18,9 @@ type replicas struct {
 }
 
 func (rs *replicas) byID(id uint32) *group {
+	if uint64(id) < uint64(len(rs.all)) && rs.all[id].id == id { // all but a further shard
+		return rs.all[id]
+	}
 	for _, g := range rs.all {
 		if g.id == id {
 			return g

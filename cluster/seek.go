@@ -169,15 +169,15 @@ func (s *seeker) turn() {
 	}
 }
 
-// mustSeek reports whether this node has a reason to ask who is where.
+// hasReason reports whether this node lacks a cluster, its name, or a peer that it could ask for.
+func (s *seeker) hasReason() bool {
+	return s.id.Number == 0 || len(s.cfg.Join) > 0 && (!s.named || s.lost > lostTicks)
+}
+
+// mustSeek reports whether this node is to ask who is where.
 func (s *seeker) mustSeek() bool {
-	switch {
-	case s.proc.fatal != nil || s.proc.stopping || s.founder.alone || s.founder.founding:
-		return false
-	case s.id.Number == 0:
-		return true
-	}
-	return len(s.cfg.Join) > 0 && (!s.named || s.lost > lostTicks) && !s.groups.removedAnywhere()
+	isOccupied := s.proc.fatal != nil || s.proc.stopping || s.founder.alone || s.founder.founding
+	return s.hasReason() && !isOccupied && !s.groups.removedAnywhere()
 }
 
 // wake returns when the next round is due.

@@ -22,11 +22,9 @@ const (
 func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 	n.proc.now = now
 	n.proc.turn++
-	n.clocks.check()
-	n.proc.runLater()
-	n.tick()
-	n.founder.aloneTurn()
-	n.seek.turn()
+	if n.hasChores() {
+		n.doChores()
+	}
 	applied, busy := 0, true
 	for round := 0; busy && n.proc.fatal == nil && round < turnRoundsMax && applied < turnBytesMax; round++ {
 		if busy, err = n.round(&applied); err != nil {
@@ -34,8 +32,10 @@ func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 		}
 	}
 	for _, g := range n.groups.all {
-		g.expire()
-		g.expireReads()
+		if len(g.local) > 0 || len(g.large) > 0 || g.inFlight != 0 || n.writer.writing {
+			g.expire()
+			g.expireReads()
+		}
 	}
 	n.outbox.flush()
 	if n.proc.fatal != nil {
@@ -47,15 +47,41 @@ func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 	return n.wake(), nil
 }
 
+// hasChores reports whether doChores may find work. Most turns of a busy node have none.
+func (n *Node) hasChores() bool {
+	p := &n.proc
+	return !p.ticking || p.now.Mono-p.lastTick >= time.Duration(n.cfg.TickMs)*time.Millisecond ||
+		len(p.nextTurnFuncs) > 0 || n.clocks.hasJumped() || n.seek.hasReason()
+}
+
+// doChores does what comes before the groups' work in a turn.
+func (n *Node) doChores() {
+	if n.clocks.hasJumped() {
+		n.clocks.compare()
+	}
+	n.proc.runLater()
+	n.tick()
+	n.founder.aloneTurn()
+	n.seek.turn()
+}
+
 // round handles what raft has ready, in the order that the invariants need: apply
 // (I8), messages to peers, one write and one sync for all groups, then the messages
 // that had to wait for the disk (I2).
 func (n *Node) round(applied *int) (busy bool, err error) {
-	if n.meta.ClusterID == "" {
+	if n.meta.ClusterID == "" || n.level != n.meta.Known {
 		n.roster.initMeta()
+		n.raiseLevels()
 	}
-	n.raiseLevels()
 	for _, g := range n.groups.all {
+		for i := len(g.local) - 1; i >= 0 && g.local[i].since == undated; i-- {
+			g.local[i].since = n.proc.now.Mono
+		}
+		if g.onlyWrites() {
+			g.proposeOwn()
+			g.proposeDeadline()
+			continue
+		}
 		g.campaignAlone()
 		g.fastFailover()
 		g.pump()
@@ -68,8 +94,11 @@ func (n *Node) round(applied *int) (busy bool, err error) {
 			return false, err
 		}
 		*applied += b
-		busy = g.finishReads() || b > 0 || busy // what was applied may have a deadline that has passed
-		g.send()
+		busy = busy || b > 0 // what was applied may have a deadline that has passed
+		if g.inFlight != 0 || len(g.out) > 0 {
+			busy = g.finishReads() || busy
+			g.send()
+		}
 	}
 	n.outbox.flush()
 	wrote, err := n.writer.persist()
@@ -77,8 +106,10 @@ func (n *Node) round(applied *int) (busy bool, err error) {
 		return false, err
 	}
 	for _, g := range n.groups.all {
-		g.send()
-		busy = busy || g.hasReady()
+		if !g.isDirect || len(g.out) > 0 {
+			g.send()
+			busy = busy || g.hasReady()
+		}
 	}
 	return busy || wrote, nil
 }
@@ -108,15 +139,32 @@ func (n *Node) tick() {
 	n.housekeep()
 }
 
+// wake returns when the next turn is due if nothing arrives.
 func (n *Node) wake() time.Duration {
+	at := n.proc.now.Mono + quiescentWake
+	if !n.isQuiescent() {
+		at = n.tickWake()
+	}
+	if n.seek.hasReason() || n.outbox.releaseAt != 0 {
+		at = n.componentsWake(at)
+	}
+	for _, g := range n.groups.all {
+		at = g.wake(at)
+	}
+	return at
+}
+
+// tickWake returns the time of the next tick that matters.
+func (n *Node) tickWake() time.Duration {
 	ticks := 1
 	if n.isSteady() {
 		ticks = min(n.cfg.HeartbeatTicks, ticksMax)
 	}
-	at := n.proc.lastTick + time.Duration(ticks*n.cfg.TickMs)*time.Millisecond
-	if n.isQuiescent() {
-		at = n.proc.now.Mono + quiescentWake
-	}
+	return n.proc.lastTick + time.Duration(ticks*n.cfg.TickMs)*time.Millisecond
+}
+
+// componentsWake returns at, or the time before it at which a component has work.
+func (n *Node) componentsWake(at time.Duration) time.Duration {
 	if next, ok := n.seek.wake(); ok {
 		at = min(at, next)
 	}
@@ -125,14 +173,6 @@ func (n *Node) wake() time.Duration {
 	}
 	if n.outbox.releaseAt != 0 {
 		at = min(at, n.outbox.releaseAt)
-	}
-	for _, g := range n.groups.all {
-		if d, ok := g.deadlineWake(); ok {
-			at = min(at, n.proc.now.Mono+d)
-		}
-		if g.fastAt != 0 {
-			at = min(at, g.fastAt)
-		}
 	}
 	return at
 }

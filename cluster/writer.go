@@ -61,7 +61,9 @@ func (w *writer) persist() (wrote bool, err error) {
 			wrote = true
 		}
 	}
-	w.setNoSpace(full)
+	if full || w.noSpace {
+		w.setNoSpace(full)
+	}
 	for _, g := range w.groups.all {
 		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
 	}
