@@ -112,7 +112,8 @@
 // # Versions of the program
 //
 // Nodes are updated one after the other. What is new in a log, in its results or in a
-// snapshot waits until all members know it (level.go).
+// snapshot waits until all members know it (level.go). Version 0.1 works with no later one, and
+// is told apart from a node of another cluster (older.go).
 //
 // # Why etcd's Raft
 //

@@ -24,7 +24,7 @@ type linkEvents interface {
 // onDialled handles a new link to a peer. Pending proposals are its first messages.
 func (n *Node) onDialled(l *Link) {
 	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
-	l.peer.heardTick = n.proc.ticks
+	l.peer.heardTick, l.peer.olderUntil = n.proc.ticks, 0
 	n.losses.remind(l.peer)     // it must know before this node asks for its vote
 	n.writer.sendSyncLatency(l) // its clock must be known before it is elected
 	n.readiness.sendNewsTo(l.peer)
@@ -61,7 +61,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		p.reaches.restarted()
 	}
 	p.said = addr
-	p.isUnsigned = false
+	p.olderUntil, p.mustProbe = 0, false
 	p.heardTick, p.incarnation, p.ends, p.lost, p.gaps = n.proc.ticks, incarnation, a.Ends, a.Lost, a.Gaps
 	n.epochs.hear(p, a.Epochs)
 	n.losses.checkEnds(p)
@@ -117,7 +117,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	p.unsure = false
 	if p.opening = !wasUp; wasUp {
 		p.nextAt = 0
-	} else {
+	} else if !p.mustProbe {
 		n.peers.tryElsewhere(p)
 	}
 	for _, g := range n.groups.all {

@@ -75,6 +75,8 @@ func (l *Link) shake(t frameType, payload []byte) error {
 		return l.authenticate(payload)
 	case l.state == linkAuth && t == fAuth:
 		return l.verify(payload)
+	case l.state == linkWelcome && t == fWelcome && l.isProbe:
+		return l.onProbed(payload)
 	case l.state == linkWelcome && t == fWelcome:
 		return l.welcomed(payload)
 	}
@@ -82,7 +84,11 @@ func (l *Link) shake(t frameType, payload []byte) error {
 }
 
 func (l *Link) authenticate(nonce []byte) error {
-	l.nonces = append(l.nonces, nonce...)
+	l.nonces, l.state = append(l.nonces, nonce...), linkWelcome
+	if l.isProbe {
+		l.probe()
+		return nil
+	}
 	id := l.t.id
 	self, err := json.Marshal(announcement{
 		l.t.cfg.Announce, id.ClusterID, l.t.groups.ends(), id.Lost, id.Admissions, id.Epochs, id.Gaps,
@@ -95,15 +101,13 @@ func (l *Link) authenticate(nonce []byte) error {
 		ids = binary.LittleEndian.AppendUint64(ids, v)
 	}
 	mac := l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), self...))
-	l.state = linkWelcome
 	l.put(fAuth, ids, mac, ed25519.Sign(l.t.id.PrivateKey, mac), self)
 	return nil
 }
 
 func (l *Link) verify(payload []byte) error {
 	if p := l.unsigned(payload); p != nil {
-		p.isUnsigned = true
-		return errUnsigned
+		return l.t.noteOlder(p)
 	}
 	f := fields{b: payload}
 	ids, mac, signature := f.take(3*8), f.take(macBytes), f.take(ed25519.SignatureSize)
@@ -138,19 +142,6 @@ func (l *Link) verify(payload []byte) error {
 	return nil
 }
 
-// errUnsigned is for a member with version 0.1, whose handshake has no signature.
-var errUnsigned = errors.New("it has an older version, which can't work with this one. Update it, too: its data stays")
-
-// unsigned returns the peer that dials if its handshake is that of version 0.1; nil: it is not.
-func (l *Link) unsigned(payload []byte) *peer {
-	f := fields{b: payload}
-	ids, mac := f.take(3*8), f.take(macBytes)
-	if f.bad || l.t.id.Number == 0 || !hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.b))) {
-		return nil
-	}
-	return l.t.peers.byNumber[binary.LittleEndian.Uint64(ids)]
-}
-
 // checkPeer decides whether a node that knows the secret may be linked to this one, if it is
 // the member that it says it is.
 func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
@@ -168,6 +159,8 @@ func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 	return welcome
 }
 
+var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
+
 func (l *Link) welcomed(payload []byte) error {
 	f := fields{b: payload}
 	v, mac, signature := f.take(1), f.take(macBytes), f.take(ed25519.SignatureSize)
@@ -178,7 +171,7 @@ func (l *Link) welcomed(payload []byte) error {
 	number := l.peer.number
 	switch {
 	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.b))):
-		return fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
+		return errStranger
 	case verdict(v[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())
 	case !l.t.keys.hasSigned(number, shown, mac, signature):

@@ -33,6 +33,7 @@ type Link struct {
 	state         linkState
 	peer          *peer // dialled, or authenticated
 	isDialled     bool
+	isProbe       bool   // it only finds out whether the peer has version 0.1 (older.go)
 	number        uint64 // counts accepted links
 	born, heard   uint64 // ticks
 	nonces        []byte
@@ -78,7 +79,7 @@ func (l *Link) Readable() {
 		}
 		switch {
 		case errors.Is(err, io.EOF):
-			l.close(nil)
+			l.Closed()
 			return
 		case err != nil:
 			l.close(err)
@@ -96,7 +97,12 @@ func (l *Link) Writable() {
 }
 
 // Closed notes that the connection is closed.
-func (l *Link) Closed() { l.close(nil) }
+func (l *Link) Closed() {
+	if l.state == linkWelcome {
+		l.onRefused()
+	}
+	l.close(nil)
+}
 
 func (l *Link) handleFrames() error {
 	at := 0

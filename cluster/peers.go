@@ -59,7 +59,8 @@ type peer struct {
 	epochs            map[uint32]epoch   // of its groups, when its last link began (epoch.go)
 	castFrom, castSeq uint64             // of its last broadcast: incarnation and number
 	castMissed        bool               // it has not got all of this node's broadcasts
-	isUnsigned        bool               // it had version 0.1 when it last dialled
+	olderUntil        time.Duration      // it has shown version 0.1 lately (older.go); 0: never
+	mustProbe         bool               // the next link is to find that out
 }
 
 // up reports whether messages can be sent to p.
@@ -163,7 +164,7 @@ func (ps *peers) readdress(p *peer, a Addr) {
 		p.addr = a
 		return
 	}
-	p.addr, p.wait, p.nextAt = a, 0, 0
+	p.addr, p.wait, p.nextAt, p.mustProbe = a, 0, 0, false
 	if p.link != nil {
 		p.link.close(nil)
 	}

@@ -286,7 +286,7 @@ func (s *seeker) endRound(why error) {
 	}
 	for _, at := range s.seen {
 		if at.err != nil {
-			why = errors.Join(why, fmt.Errorf("%s: %w", at.addr, at.err))
+			why = errors.Join(why, fmt.Errorf("%s: %w", at.addr, whyUnanswered(at.err)))
 		}
 	}
 	if why.Error() != s.said {

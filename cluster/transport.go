@@ -48,7 +48,8 @@ func (t *transport) dial() {
 }
 
 func (t *transport) dialDone(p *peer, s Socket, err error) *Link {
-	p.dialing = false
+	isProbe := p.mustProbe
+	p.dialing, p.mustProbe = false, false
 	p.wait = min(max(redialMin, 2*p.wait), redialMax)
 	p.nextAt = t.proc.now.Mono + p.wait
 	if err != nil {
@@ -66,7 +67,7 @@ func (t *transport) dialDone(p *peer, s Socket, err error) *Link {
 		return l
 	}
 	_ = s.SetKeepAlive(10)
-	p.link = l
+	p.link, l.isProbe = l, isProbe
 	l.nonces = t.keys.nonce()
 	l.put(fHello, l.nonces)
 	l.flush()

@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"encoding/binary"
-	"errors"
-	"slices"
 	"testing"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // A new leader probes for the end of a follower's log, and repeats the probe at each reply
@@ -137,28 +135,5 @@ func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c.until("there is a new link", 10*time.Second, func() bool { l := links(); return len(l) > 0 && l[len(l)-1] != old })
 	if l := links(); len(l) != 1 {
 		t.Errorf("%d links from one node", len(l))
-	}
-}
-
-// A node with version 0.1 proves that it is a member, without a signature. It must not be taken for one of another cluster, whose directory can go.
-func TestHandshakeOfFirstVersion(t *testing.T) {
-	c := newTestCluster(t, 331, 3, nil)
-	n, old := c.node(1).n, c.node(2).n.Number
-	c.kill(2)
-	l := &Link{t: &n.transport, state: linkAuth, nonces: []byte("nonces")}
-	ids := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, old), n.Number), 7)
-	address := []byte(`{"host":"n2"}`)
-	payload := slices.Concat(ids, n.keys.mac("dialler", l.nonces, slices.Concat(ids, address)), address)
-	if err := l.verify(payload); !errors.Is(err, errUnsigned) {
-		t.Fatalf("%v", err)
-	}
-	dialled := &Link{t: &n.transport, isDialled: true, state: linkWelcome, peer: n.peers.byNumber[old]}
-	dialled.noteFailure(nil)
-	if got := dialled.peer.failure; !errors.Is(got, errUnsigned) {
-		t.Errorf("%v", got)
-	}
-	payload[len(payload)-3]++
-	if err := l.verify(payload); errors.Is(err, errUnsigned) || err == nil {
-		t.Errorf("without a proof: %v", err)
 	}
 }

@@ -115,7 +115,7 @@ func (ts *troubles) logPeer(p *peer) {
 		return
 	}
 	log := ts.cfg.Log.Warn
-	if p.link == nil && passes(p.failure) {
+	if p.link == nil && passes(p.failure) && reason != errUnsigned.Error() {
 		log = ts.cfg.Log.Info // it may just be restarting
 	}
 	log("can't reach a node", "node", p.number, "address", p.addr.Bus(), "because", reason)
@@ -124,6 +124,8 @@ func (ts *troubles) logPeer(p *peer) {
 // ofPeer returns why p and this node can't speak to each other, or nothing.
 func (ts *troubles) ofPeer(p *peer) string {
 	switch {
+	case !p.up() && p.olderUntil != 0 && ts.proc.now.Mono < p.olderUntil:
+		return errUnsigned.Error()
 	case !p.up() && p.failure != nil:
 		return why(p.failure)
 	case !p.up() || ts.proc.ticks-p.link.heard > silentTicks:
@@ -165,11 +167,6 @@ func (l *Link) noteFailure(err error) {
 		l.peer.failure = err
 	case l.state == linkChallenge:
 		l.peer.failure = errStarting
-	case l.state == linkWelcome && l.peer.isUnsigned:
-		l.peer.failure = errUnsigned
-	case l.state == linkWelcome:
-		l.peer.failure = errors.New("it belongs to another cluster. " +
-			"If that went on without this node: " + startAnew(l.t.cfg))
 	}
 }
 

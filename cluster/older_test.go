@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const updateIt = "older version: update it"
+
+// firstVersion plays the accepting side of version 0.1's handshake on a socket.
+type firstVersion struct {
+	sock   *testSocket
+	keys   *keyring
+	nonces []byte
+}
+
+func (o *firstVersion) serve() {
+	t, payload, size, _ := splitFrame(o.sock.readable, helloBytesMax)
+	if size == 0 {
+		return
+	}
+	o.sock.readable = o.sock.readable[size:]
+	out := &Link{sock: o.sock}
+	switch {
+	case t == fHello:
+		o.nonces = slices.Concat(payload, o.keys.nonce())
+		out.put(fChallenge, o.nonces[nonceBytes:])
+	case hmac.Equal(payload[24:56], o.keys.mac("dialler", o.nonces, slices.Concat(payload[:24], payload[56:]))):
+		v := []byte{byte(wrongNode)}
+		out.put(fWelcome, v, o.keys.mac("acceptor", o.nonces, v))
+	default:
+		o.sock.Close()
+	}
+	out.flush()
+}
+
+// The older node does not dial, as when this one has got another address with its update.
+func TestDialledNodeHasFirstVersion(t *testing.T) {
+	logs := map[string]*bytes.Buffer{}
+	c := newTestCluster(t, 332, 3, logged(logs))
+	keys, bus := &c.node(2).n.keys, c.node(2).addr.Bus()
+	c.kill(2)
+	var links []*firstVersion
+	c.net.hosts[bus] = &testHost{bus, func(s *testSocket) { links = append(links, &firstVersion{sock: s, keys: keys}) }}
+	said := ""
+	for range 3000 {
+		for _, l := range links {
+			l.serve()
+		}
+		c.step()
+		if said = c.node(1).n.Status().Members[1].Trouble; strings.Contains(said, "directory") {
+			t.Fatalf("the status says: %s", said)
+		}
+	}
+	if log := logs["n1"].String(); !strings.Contains(said, updateIt) || !strings.Contains(log, updateIt) {
+		t.Errorf("the status says %q, and the log:\n%s", said, log)
+	}
+	c.net.die(bus)
+	c.restart(2)
+	c.until("it is back", 3*time.Second, func() bool { return c.node(1).n.Status().Members[1].Trouble == "" })
+}
+
+// The older node can't be dialled. What it shows counts only with a proof, and not for ever.
+func TestDiallingNodeHasFirstVersion(t *testing.T) {
+	c := newTestCluster(t, 331, 3, nil)
+	n := c.node(1).n
+	c.kill(2)
+	c.run(time.Second)
+	says := func(want string) {
+		t.Helper()
+		if got := n.Status().Members[1].Trouble; !strings.Contains(got, want) {
+			t.Errorf("the status says %q, want %q", got, want)
+		}
+	}
+	l := &Link{t: &n.transport, state: linkAuth, nonces: []byte("nonces")}
+	ids, address := []byte{0: 2, 8: 1, 16: 7, 23: 0}, []byte(`{"host":"n2"}`)
+	proof := n.keys.mac("dialler", l.nonces, slices.Concat(ids, address))
+	if err := l.verify(slices.Concat(ids, proof, []byte(`{"host":"n3"}`))); !errors.Is(err, errFrame) {
+		t.Errorf("with a wrong proof: %v", err)
+	}
+	says("connection refused")
+	if err := l.verify(slices.Concat(ids, proof, address)); !errors.Is(err, errUnsigned) {
+		t.Errorf("got %v, want %v", err, errUnsigned)
+	}
+	c.run(time.Second)
+	says(updateIt)
+	c.run(olderTime)
+	says("connection refused")
+}
+
+func TestJoiningFirstVersion(t *testing.T) {
+	logs := map[string]*bytes.Buffer{}
+	c := newTestCluster(t, 333, 1, nil)
+	d := c.addNode()
+	c.edit = func(cfg *Config) {
+		logged(logs)(cfg)
+		cfg.Ask = func(_ string, _ Question, _ []byte, done func([]byte, error)) {
+			err := errors.New("ERR unknown subcommand 'WHO'. Try FOXTAIL HELP.")
+			d.posts = append(d.posts, func() { done(nil, err) })
+		}
+	}
+	c.start(d, "old:1")
+	c.says(logs["n2"], 3*time.Second, updateIt)
+}
