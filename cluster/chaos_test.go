@@ -9,8 +9,9 @@ import (
 )
 
 var (
-	long = flag.Bool("long", false, "run more and longer random schedules")
-	seed = flag.Uint64("seed", 0, "run the random schedule of this seed only")
+	long      = flag.Bool("long", false, "repeat with more seeds, and also run what needs much memory")
+	schedules = flag.Uint64("schedules", 0, "run so many more random schedules of each kind")
+	seed      = flag.Uint64("seed", 0, "run the random schedule of this seed only")
 )
 
 // chaos loads a test cluster and breaks it at random, while it keeps the books:
@@ -32,12 +33,18 @@ type chaosRead struct {
 	node  int
 }
 
-func TestRandomSchedules(t *testing.T) {
-	seeds := []uint64{1, 2}
+// repeats returns how often a test repeats something: few times, or many with -long.
+func repeats(few, many uint64) uint64 {
 	if *long {
-		for s := range uint64(300) {
-			seeds = append(seeds, 100+s)
-		}
+		return many
+	}
+	return few
+}
+
+func TestRandomSchedules(t *testing.T) {
+	seeds := []uint64{2, 1}[:repeats(1, 2)]
+	for s := range *schedules {
+		seeds = append(seeds, 100+s)
 	}
 	if *seed != 0 {
 		seeds = []uint64{*seed}
@@ -219,11 +226,9 @@ func (x *chaos) check(t *testing.T) {
 // comes back as a new member in the old one's place, while others are killed,
 // paused and cut off. Nothing acknowledged is lost, and no number is used twice.
 func TestRandomReplacements(t *testing.T) {
-	seeds := []uint64{11, 12}
-	if *long {
-		for s := range uint64(100) {
-			seeds = append(seeds, 500+s)
-		}
+	seeds := []uint64{12, 11}[:repeats(1, 2)]
+	for s := range *schedules {
+		seeds = append(seeds, 500+s)
 	}
 	for _, s := range seeds {
 		t.Run(fmt.Sprint("seed", s), func(t *testing.T) { runReplacements(t, s) })

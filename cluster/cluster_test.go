@@ -216,6 +216,9 @@ func TestShutdownHandsOverToARestartedNode(t *testing.T) {
 }
 
 func TestTooBigProposalIsRefusedBeforeTheLog(t *testing.T) {
+	if !*long {
+		t.Skip("takes a gigabyte; run with -long")
+	}
 	c := newTestCluster(t, 42, 1, nil)
 	o := &call{}
 	c.node(1).n.Propose(1, &Proposal{Data: make([]byte, proposalBytesMax+1), Proposer: o})

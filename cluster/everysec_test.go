@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // acknowledged writes at the leader every few milliseconds, and returns when each write was acknowledged.
@@ -49,7 +51,10 @@ func TestEverySecLosesASecondOfWrites(t *testing.T) {
 
 func losesASecond(t *testing.T, seed uint64, nodes, hang, least int) (lost int) {
 	boot := "first"
-	c := newTestCluster(t, 141+seed, nodes, func(cfg *Config) { cfg.Sync, cfg.Boot = EverySec, boot })
+	c := newTestCluster(t, 141+seed, nodes, func(cfg *Config) {
+		cfg.Sync, cfg.Boot = EverySec, boot
+		cfg.WAL = wal.Options{} // with the usual sizes, these seeds lose writes
+	})
 	for _, d := range c.nodes {
 		d.slowDisk(time.Millisecond)
 	}

@@ -86,7 +86,7 @@ func TestNoGapWithoutALoss(t *testing.T) {
 // before they have done anything.
 func TestGapAfterALoss(t *testing.T) {
 	losses := 0
-	for seed := range uint64(30) {
+	for seed := range repeats(9, 30) {
 		size := 1 + 2*int(seed%2)
 		c, boots := everySecCluster(t, 2500+seed, size)
 		for _, d := range c.nodes {
@@ -132,7 +132,7 @@ func TestGapAfterALoss(t *testing.T) {
 			t.Errorf("seed %d: entries %d to %d are lost, and %q comes instead", seed, same, len(before)-1, after[same])
 		}
 	}
-	if losses < 10 {
+	if losses < int(repeats(3, 10)) {
 		t.Errorf("entries were lost in %d runs only", losses)
 	}
 }

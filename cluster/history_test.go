@@ -84,7 +84,7 @@ func TestDisksFromCopies(t *testing.T) {
 
 // All nodes start together from copies of different times: nothing is lost that any copy has.
 func TestNewestCopyDecides(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range repeats(3, 10) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)
 		c.copies(order[0]+1, order[1]+1, order[2]+1)

@@ -145,7 +145,7 @@ func TestNobodyWaitsForARemovedNode(t *testing.T) {
 // others have all that was acknowledged, and go on by themselves.
 func TestMajorityGoesOnAfterALossOfPower(t *testing.T) {
 	torn := 0
-	for seed := range uint64(20) {
+	for seed := range repeats(4, 20) {
 		c := newTestCluster(t, 1800+seed, 3, nil)
 		var calls []*call
 		for i := range 120 {
@@ -185,7 +185,7 @@ func TestMajorityGoesOnAfterALossOfPower(t *testing.T) {
 			}
 		}
 	}
-	if torn < 5 {
+	if torn < int(repeats(1, 5)) {
 		t.Errorf("only %d logs had an unfinished append", torn)
 	}
 }

@@ -12,7 +12,9 @@ import (
 // disks are back, each write is applied once or not at all.
 func TestDeadDisksBoundTheLog(t *testing.T) {
 	t.Run("small", func(t *testing.T) { deadDisks(t, 1<<20, 64<<10, 3000) })
-	t.Run("big", func(t *testing.T) { deadDisks(t, 8<<20, 1<<20, 3000) })
+	if *long {
+		t.Run("big", func(t *testing.T) { deadDisks(t, 8<<20, 1<<20, 3000) })
+	}
 }
 
 func deadDisks(t *testing.T, limit uint64, size, rounds int) {

@@ -57,7 +57,11 @@ type registerSnapshot []string
 
 func (s registerSnapshot) Release() {}
 func (s registerSnapshot) WriteTo(w io.Writer) (int64, error) {
-	var b []byte
+	size := 0
+	for _, e := range s {
+		size += binary.MaxVarintLen32 + len(e)
+	}
+	b := make([]byte, 0, size)
 	for _, e := range s {
 		b = binary.AppendUvarint(b, uint64(len(e)))
 		b = append(b, e...)

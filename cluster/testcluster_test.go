@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -138,6 +139,9 @@ func (c *testCluster) start(d *testNode, join string) {
 	if os.Getenv("TEST_LOG") != "" {
 		cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", d.i)
 	}
+	if !*long { // each start would write a megabyte of zeros
+		cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 64<<10, 32<<10
+	}
 	if c.edit != nil {
 		c.edit(&cfg)
 	}
@@ -212,7 +216,6 @@ func (c *testCluster) until(what string, limit time.Duration, ok func() bool) {
 }
 
 func (c *testCluster) step() {
-	c.t.Helper()
 	c.net.now += time.Millisecond
 	for _, s := range c.net.deliver() {
 		d := c.at(s.host)
@@ -326,8 +329,8 @@ func (c *testCluster) leader() (l *testNode) {
 	term := uint64(0)
 	for _, d := range c.nodes {
 		if d.live() && d.n.Number != 0 {
-			if g := d.n.Status().Groups[1]; g.Role == "leader" && g.Term > term {
-				l, term = d, g.Term
+			if g := d.n.groups.all[1]; g.roleName() == "leader" && g.term > term {
+				l, term = d, g.term
 			}
 		}
 	}
@@ -350,11 +353,12 @@ func (c *testCluster) settled() bool {
 		if !d.live() {
 			continue
 		}
-		if s := d.n.Status(); !s.Ready || len(s.Members) != len(l.n.meta.Nodes) || s.Groups[1].Applied != l.n.Status().Groups[1].Applied {
+		if d.n.Joining() || len(d.n.meta.Nodes) != len(l.n.meta.Nodes) ||
+			d.n.groups.all[1].applied != l.n.groups.all[1].applied {
 			return false
 		}
 	}
-	return true
+	return !slices.ContainsFunc(c.nodes, func(d *testNode) bool { return d.live() && !d.n.Status().Ready })
 }
 
 func (c *testCluster) String() string {
