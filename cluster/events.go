@@ -24,7 +24,7 @@ type linkEvents interface {
 // onDialled handles a new link to a peer. Pending proposals are its first messages.
 func (n *Node) onDialled(l *Link) {
 	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
-	l.peer.heardTick, l.peer.olderUntil = n.proc.ticks, 0
+	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
 	n.losses.remind(l.peer)     // it must know before this node asks for its vote
 	n.writer.sendSyncLatency(l) // its clock must be known before it is elected
 	n.readiness.sendNewsTo(l.peer)

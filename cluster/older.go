@@ -10,7 +10,7 @@ import (
 
 // Version 0.1 has a handshake without signatures, and can't work with later ones. It hangs up on them without a word,
 // as a node of another cluster does. But the operator must update the one, and may be told to remove a directory for
-// the other. So after such a refusal, the next link is a probe with the old handshake. It names node 0 at both ends, so
+// the other. So after two refusals, the next link is a probe with the old handshake. It names node 0 at both ends, so
 // that nobody takes the link. Only a member with version 0.1 replies, and proves with that that it knows the secret.
 //
 //	dialler   fAuth     from 8 | to 8 | incarnation 8 | mac 32 | address (JSON)
@@ -30,12 +30,15 @@ func (t *transport) noteOlder(p *peer) error {
 
 // onRefused notes that the peer has hung up instead of replying to this node's proof.
 func (l *Link) onRefused() {
-	if l.peer.mustProbe = !l.isProbe; l.peer.mustProbe {
-		l.peer.nextAt = 0
-		return
+	switch p := l.peer; {
+	case l.isProbe:
+		p.failure = errors.New("it belongs to another cluster. If that went on without this node: " +
+			startAnew(l.t.cfg))
+	case p.hasRefused:
+		p.mustProbe, p.nextAt = true, 0
+	default: // the connection may just have broken
+		p.hasRefused = true
 	}
-	l.peer.failure = errors.New("it belongs to another cluster. If that went on without this node: " +
-		startAnew(l.t.cfg))
 }
 
 // probe sends the proof of version 0.1.

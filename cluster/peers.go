@@ -61,6 +61,7 @@ type peer struct {
 	castMissed        bool               // it has not got all of this node's broadcasts
 	olderUntil        time.Duration      // it has shown version 0.1 lately (older.go); 0: never
 	mustProbe         bool               // the next link is to find that out
+	hasRefused        bool               // it has hung up in a handshake since its last link
 }
 
 // up reports whether messages can be sent to p.
