@@ -18,6 +18,7 @@ import (
 type blockedCalls struct {
 	last        uint64 // the last id; the order of ids is the order in which calls came
 	origins     []origin
+	count       int
 	bytes       int // of all calls
 	customReady int // blocked calls whose command has a Ready function
 
@@ -104,12 +105,7 @@ func lessKey(a, b blockedOnKey) bool {
 }
 
 // len returns the number of blocked calls.
-func (s *blockedCalls) len() int {
-	if s.byID == nil {
-		return 0
-	}
-	return s.byID.Len()
-}
+func (s *blockedCalls) len() int { return s.count }
 
 // blockedCallBytes estimates the memory of a call without its arguments.
 const blockedCallBytes = 256
@@ -128,6 +124,7 @@ func (s *blockedCalls) add(call *blockedCall) {
 		s.byID, s.byKey, s.byDeadline, s.byAgain = newTree(lessID), newTree(lessKey), newTree(lessDeadline), newTree(lessAgain)
 	}
 	s.last = call.id
+	s.count++
 	s.bytes += call.size()
 	if call.cmd.ready != nil {
 		s.customReady++
@@ -146,6 +143,7 @@ func (s *blockedCalls) add(call *blockedCall) {
 }
 
 func (s *blockedCalls) remove(call *blockedCall) {
+	s.count--
 	s.bytes -= call.size()
 	if call.cmd.ready != nil {
 		s.customReady--

@@ -133,6 +133,12 @@ func setKeyFlags(args [][]byte) KeyFlags {
 }
 
 func cmdSet(c *Call) {
+	if len(c.Args) == 3 { // the most frequent write of all
+		c.setString(c.Args[1], c.Args[2], value.StringCompact, noTTL, true)
+		c.Notify(NotifyString, "set", c.Args[1])
+		c.OK()
+		return
+	}
 	o, ok := c.parseSetOptions(3, false)
 	if !ok {
 		return

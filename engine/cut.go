@@ -119,6 +119,7 @@ func (ds *dataset) join() {
 		}
 	}
 	ds.dbs = ds.dbs[:min(len(ds.dbs), ds.selectable)]
+	ds.used = min(ds.used, len(ds.dbs))
 }
 
 // shown returns the database that clients select for a number.

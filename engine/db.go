@@ -10,6 +10,7 @@ import (
 // dataset has the keys of all databases, and knows which of these are on this shard (ownership.go, cut.go).
 type dataset struct {
 	dbs        []database // by number; the parts of database 0 come last, once that is cut
+	used       int        // no database from this number on has a keyspace
 	owned      ownership
 	selectable int  // Options.Databases
 	loading    bool // the keys come from another server, see BeginLoading
@@ -41,6 +42,7 @@ func (ds *dataset) space(db int) *keyspace.Space {
 	d := &ds.dbs[db]
 	if d.space == nil {
 		d.space = keyspace.New(ds.config.Seed)
+		ds.used = max(ds.used, db+1)
 		d.space.SortLater(ds.loading)
 	}
 	return d.space
@@ -77,6 +79,7 @@ func (c *Call) swap(a, b int) {
 	ofA := c.e.changes.takeOut(a, &dbs[b])
 	ofB := c.e.changes.takeOut(b, &dbs[a])
 	dbs[a].space, dbs[b].space = dbs[b].space, dbs[a].space
+	c.e.data.used = max(c.e.data.used, a+1, b+1)
 	c.e.changes.putBack(a, ofA)
 	c.e.changes.putBack(b, ofB)
 	for _, db := range []int{a, b} {

@@ -169,13 +169,9 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 	e.entry.raise(r)
 	e.promises.note(r.synced)
 	e.begin(entry)
-	e.expiry.removeDue(dueMax)
-	e.changes.addNoted()
-	e.blocked.timeOut(sink)
-	e.blocked.signalAgain(e.entry.clockMs)
-	e.blocked.markPresent(entry.Origin)
-	e.serve(sink)
-	e.feed.endOperation(false)
+	if e.blocked.len() > 0 || e.feed.on || len(e.changes.noted.list) > 0 || e.data.hasDeadlines() {
+		e.passTime(sink)
+	}
 	for op := 0; e.prefetched.waiting() || r.more(); op++ {
 		e.applyOp(r, sink, op)
 		if len(e.blocked.ready) > 0 {
@@ -191,6 +187,17 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 	e.entry.applied = entry.Index
 	sink.Done()
 	return nil
+}
+
+// passTime does what the time and the origin of an entry bring about, before its operations.
+func (e *Engine) passTime(sink Sink) {
+	e.expiry.removeDue(dueMax)
+	e.changes.addNoted()
+	e.blocked.timeOut(sink)
+	e.blocked.signalAgain(e.entry.clockMs)
+	e.blocked.markPresent(e.entry.origin)
+	e.serve(sink)
+	e.feed.endOperation(false)
 }
 
 func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {

@@ -26,12 +26,22 @@ func isDue(rec record, nowMs int64) bool {
 	return has && ms <= nowMs
 }
 
+// hasDeadlines reports whether anything in any database expires.
+func (ds *dataset) hasDeadlines() bool {
+	for db := range ds.used {
+		if space := ds.dbs[db].space; space != nil && space.HasDeadlines() {
+			return true
+		}
+	}
+	return false
+}
+
 // removeDue removes at most budget keys and fields of hashes that are past their deadline.
 func (x *expiry) removeDue(budget int) {
 	if x.source.protected {
 		return
 	}
-	for db := range x.data.dbs {
+	for db := range x.data.used {
 		space := x.data.dbs[db].space
 		if space == nil || !x.data.isHere(db) {
 			continue
@@ -102,10 +112,13 @@ func (x *expiry) expired(db int, key []byte) {
 func (e *Engine) Deadline() (unixMs int64, ok bool) { return e.expiry.deadline() }
 
 func (x *expiry) deadline() (unixMs int64, ok bool) {
+	if x.blocked.len() == 0 && !x.data.hasDeadlines() {
+		return 0, false
+	}
 	if x.source.protected {
 		return x.deadlineFollowing()
 	}
-	for i := range x.data.dbs {
+	for i := range x.data.used {
 		if x.data.dbs[i].space == nil || !x.data.isHere(i) {
 			continue
 		}
@@ -126,7 +139,7 @@ func (x *expiry) deadline() (unixMs int64, ok bool) {
 // source removes them, and reads stop to find the next ones when an entry sets the time.
 func (x *expiry) deadlineFollowing() (unixMs int64, ok bool) {
 	unixMs, ok = x.blocked.deadline()
-	for i := range x.data.dbs {
+	for i := range x.data.used {
 		if x.data.dbs[i].space == nil {
 			continue
 		}

@@ -126,3 +126,22 @@ func TestAgesFollowTheClock(t *testing.T) {
 	n.nowMs += 10_000
 	n.want("OBJECT IDLETIME k40", ":13")
 }
+
+// Expiry looks only at the databases that are in use, however one got its keys.
+func TestKeysExpireInAnyDatabase(t *testing.T) {
+	for _, line := range []string{"SWAPDB 0 9", "SWAPDB 9 0", "MOVE a 9"} {
+		for _, restored := range []bool{false, true} {
+			n := newNode(t)
+			n.in(0, "SET a 1 PX 100")
+			if n.in(0, line); restored {
+				n.restore()
+			}
+			ms, ok := n.e.Deadline()
+			n.nowMs += 200
+			n.in(0, "DEL other")
+			if left := n.e.data.dbs[9].len(); !ok || left != 0 {
+				t.Errorf("%s, restored %v: deadline %d %v, %d keys are left", line, restored, ms, ok, left)
+			}
+		}
+	}
+}

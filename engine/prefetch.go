@@ -86,7 +86,6 @@ func (p *prefetched) load(db int, keys [][]byte) bool {
 // at an operation of another kind, and after PrefetchMax commands. If a command can't be decoded,
 // those before it still run. REQUIRES: r has read the kind of the first.
 func (p *prefetched) decode(r *batchReader) {
-	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for {
 		from := len(p.args)
 		db, args := r.command(p.args)
@@ -95,14 +94,24 @@ func (p *prefetched) decode(r *batchReader) {
 		}
 		p.args = args
 		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
-		if args = args[from:]; len(args) > 1 && db == p.commands[0].db {
-			p.keys = append(p.keys, args[1])
-			p.args2, p.args3 = append(p.args2, nthOf(args, 2)), append(p.args3, nthOf(args, 3))
-		}
 		if len(p.commands) == PrefetchMax || len(p.args) >= roomKept || !r.more() || r.data[r.pos] != opCommand {
 			break
 		}
 		r.pos++
+	}
+	if len(p.commands) > 1 {
+		p.loadDecoded()
+	}
+}
+
+// loadDecoded loads the keys of the commands that are for the same database as the first.
+func (p *prefetched) loadDecoded() {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	for _, x := range p.commands {
+		if args := p.args[x.from:x.to]; len(args) > 1 && x.db == p.commands[0].db {
+			p.keys = append(p.keys, args[1])
+			p.args2, p.args3 = append(p.args2, nthOf(args, 2)), append(p.args3, nthOf(args, 3))
+		}
 	}
 	if len(p.keys) < 2 || p.commands[0].db >= len(p.data.dbs) {
 		return

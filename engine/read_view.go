@@ -60,6 +60,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.connect()
 	v.e.entry.applied, v.e.entry.clockMs = e.entry.applied, e.entry.clockMs
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
+	v.e.data.used = e.data.used
 	for _, of := range dbs {
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {

@@ -86,7 +86,7 @@ func (ds *dataset) restoreDatabase(b *blockReader) (keys uint64) {
 	isNew := func(db uint64) bool { return db < uint64(len(ds.dbs)) && ds.dbs[db].space == nil }
 	db, space, keys := b.database(ds.config.Seed, isNew)
 	if space != nil {
-		ds.dbs[db].space = space
+		ds.dbs[db].space, ds.used = space, max(ds.used, int(db)+1)
 	}
 	return keys
 }

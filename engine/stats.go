@@ -173,7 +173,7 @@ func (e *Engine) ResetStats() { e.stats = counters{} }
 func (e *Engine) MemoryUsed() int { return e.blocked.bytes + e.data.memoryUsed() }
 
 func (ds *dataset) memoryUsed() (n int) {
-	for db := range ds.dbs {
+	for db := range ds.used {
 		if space := ds.dbs[db].space; space != nil {
 			n += spaceUsed(space)
 		}
@@ -191,7 +191,7 @@ const arenaOverhead = 16
 // Maintain reclaims memory, with work for about budget records, and reports whether there
 // is more to do. It changes no state.
 func (e *Engine) Maintain(budget int) (more bool) {
-	for db := range e.data.dbs {
+	for db := range e.data.used {
 		if space := e.data.dbs[db].space; space != nil && space.Maintain(budget) {
 			more = true
 		}

@@ -77,6 +77,9 @@ func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs
 // Expires returns the number of keys with a deadline.
 func (s *Space) Expires() int { return s.deadlines.tree.Len() }
 
+// HasDeadlines reports whether a key or an element of one expires.
+func (s *Space) HasDeadlines() bool { return s.deadlines.tree.Len() > 0 || s.parts.tree.Len() > 0 }
+
 // DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average time to
 // live.
 func (s *Space) DeadlineSumMs() (hi, lo uint64) { return s.deadlines.sumHi, s.deadlines.sumLo }

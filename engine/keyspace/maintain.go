@@ -17,6 +17,9 @@ const compactMin = 1 << 20
 // Maintain frees the records that only released snapshots needed, then compacts the arena. It does work for about budget records,
 // and reports whether there is more to do. It changes no state, so that each replica can call it at other times.
 func (s *Space) Maintain(budget int) bool {
+	if s.limbo.n == 0 && !s.compact.running && s.arena.bytes-s.arena.used < compactMin {
+		return false
+	}
 	for ; budget > 0; budget-- {
 		h, ok := s.limbo.pop()
 		if !ok {

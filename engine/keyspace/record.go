@@ -19,6 +19,9 @@ const (
 	maskType   = 15
 	maskLayout = flagDeadline | flagSide | flagLong | flagKeySide
 
+	shortMax  = 255 // longer keys and values need flagLong
+	plainHead = 10  // bytes before the key of a record without any flag of maskLayout
+
 	keyInlineMax   = 4 << 10    // longer keys go to the side table
 	valueInlineMax = 64<<10 - 1 // longer values go to the side table
 
@@ -159,6 +162,21 @@ func (r Record) restamp(encoding uint8, version uint64) {
 	binary.LittleEndian.PutUint64(r.b, w)
 }
 
+// firstWord returns the first word of a record without flags.
+func firstWord(typ, encoding uint8, version uint64) uint64 {
+	return uint64(typ&15) | uint64(encoding&15)<<8 | version<<16
+}
+
+// writePlain writes all but the key of a record without any flag of maskLayout.
+func (r Record) writePlain(word uint64, keyLen int, value []byte) {
+	binary.LittleEndian.PutUint64(r.b, word)
+	r.b[8], r.b[9] = byte(keyLen), byte(len(value))
+	copy(r.b[plainHead+keyLen:], value)
+}
+
+// fits reports whether the slot has room for so many bytes, and wastes little then.
+func (r Record) fits(size int) bool { return size <= len(r.b) && len(r.b)-size <= max(16, len(r.b)/4) }
+
 // layout is what a record is to be, before a slot is found for it.
 type layout struct {
 	typ, enc  uint8
@@ -172,14 +190,14 @@ type layout struct {
 }
 
 func (l *layout) word() uint64 {
-	w := uint64(l.typ&15) | uint64(l.enc&15)<<8 | l.version<<16 | l.sideFlags
+	w := firstWord(l.typ, l.enc, l.version) | l.sideFlags
 	if l.deadline != 0 {
 		w |= flagDeadline
 	}
 	if l.side != 0 {
 		w |= flagSide
 	}
-	if l.keyLen() > 255 || l.valueLen > 255 {
+	if l.keyLen() > shortMax || l.valueLen > shortMax {
 		w |= flagLong
 	}
 	return w
@@ -194,8 +212,8 @@ func (l *layout) keyLen() int {
 
 // size returns the bytes the record needs.
 func (l *layout) size() int {
-	n := 10 + l.keyLen() + l.valueLen
-	if l.keyLen() > 255 || l.valueLen > 255 {
+	n := plainHead + l.keyLen() + l.valueLen
+	if l.keyLen() > shortMax || l.valueLen > shortMax {
 		n += 2
 	}
 	if l.deadline != 0 {

@@ -96,6 +96,9 @@ func (s *Space) Share(r Record) bool {
 func (s *Space) Set(key, value []byte, o SetOptions) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
+	if len(value) <= shortMax && len(key) <= shortMax && o.DeadlineMs == 0 && s.setPlain(hash, h, r, key, value, &o) {
+		return
+	}
 	l := s.layoutOf(key, h, r, o)
 	if len(value) <= valueInlineMax {
 		l.value, l.valueLen = value, len(value)
@@ -118,6 +121,31 @@ func (s *Space) Set(key, value []byte, o SetOptions) {
 		}
 	}
 	s.store(hash, &l, h, r)
+}
+
+// setPlain is Set for the most frequent record: a short key and a short value without a deadline. It does what store
+// does if the key is new, or has such a record that can be overwritten. Otherwise it returns false.
+func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *SetOptions) bool {
+	version, at := o.Version&versionMax, plainHead+len(key)
+	word := firstWord(o.Type, o.Encoding, version)
+	switch {
+	case h == 0:
+		h = s.arena.alloc(at + len(value))
+		r = Record{b: s.arena.at(h)}
+		copy(r.b[plainHead:], key)
+		r.writePlain(word, len(key), value)
+		s.latest = max(s.latest, version)
+		s.data += recordOverhead + len(key) + len(value)
+		s.index.insert(hash, h)
+		s.addUnsorted(r, h)
+		return true
+	case r.b[0]&maskLayout == 0 && r.fits(at+len(value)) && len(s.snapshots) == 0:
+		s.latest = max(s.latest, version)
+		s.data += len(value) - int(r.b[plainHead-1])
+		r.writePlain(word|r.word()&flagUnsorted, len(key), value)
+		return true
+	}
+	return false
 }
 
 // SetObject stores obj under key; the Space owns it from now on. One object never has two keys: an object of another record
@@ -201,8 +229,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	if r.x != nil && r.sideID() != l.side {
 		r.x.dirty = false // its object is counted no more
 	}
-	slack := len(r.b) - need
-	if slack >= 0 && slack <= max(16, len(r.b)/4) && (l.word()^r.word())&maskLayout == 0 && !s.pinned(r) {
+	if r.fits(need) && (l.word()^r.word())&maskLayout == 0 && !s.pinned(r) {
 		if r.x != nil {
 			if old := r.sideID(); old != l.side {
 				s.sides.release(old)

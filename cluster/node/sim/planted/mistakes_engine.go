@@ -25,7 +25,7 @@ var inEngine = []Mistake{
 
 	// Change streams
 	{"expiry-unrecorded", true, "the stream has no entry|is not what the database was", []change{
-		{"engine", "Engine.Apply", `e.changes.addNoted()`, ``},
+		{"engine", "Engine.passTime", `e.changes.addNoted()`, ``},
 	}},
 	{"recording-forgotten", true, "the state of node|the stream has no entry|is not what the database was", []change{
 		{"engine", "changeStreams.restore", `cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))`,
