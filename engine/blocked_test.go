@@ -358,14 +358,17 @@ func waitModelStep(c *crowd, m *waitModel, r *rand.Rand, i int, origin uint64, k
 		if r.IntN(2) == 0 {
 			timeout = 1 + r.IntN(300)
 			k.deadlineMs = c.nowMs + int64(timeout)
+			// Half a millisecond less is rounded up to this. A whole number, in binary, may be rounded up to the next.
+			timeout = 10*timeout - 5
 		}
 		line := map[bool]string{true: "BLPOP", false: "BRPOP"}[k.front]
 		if r.IntN(3) == 0 {
 			k.to = key()
-			line = fmt.Sprintf("BLMOVE %s %s %s RIGHT %de-3", k.keys[0], k.to, map[bool]string{true: "LEFT", false: "RIGHT"}[k.front], timeout)
+			line = fmt.Sprintf("BLMOVE %s %s %s RIGHT %de-4", k.keys[0], k.to,
+				map[bool]string{true: "LEFT", false: "RIGHT"}[k.front], timeout)
 		} else {
 			k.keys = append(k.keys, key(), key())
-			line = fmt.Sprintf("%s %s %de-3", line, strings.Join(k.keys, " "), timeout)
+			line = fmt.Sprintf("%s %s %de-4", line, strings.Join(k.keys, " "), timeout)
 		}
 		got := strings.ReplaceAll(c.do(origin, line), "\r\n", " ")
 		at := slices.IndexFunc(k.keys, func(key string) bool { return m.lists[key] != nil })
