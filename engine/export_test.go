@@ -3,5 +3,8 @@ package engine
 // For the tests outside of the package.
 var (
 	RandomArgs = randomArgs
+	Repeats    = repeats
+	Long       = long
+	StartRedis = startRedis
 	TestRand   = testRand
 )

@@ -19,6 +19,7 @@ import (
 // A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands still,
 // so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
 func TestSessionsOnAReplica(t *testing.T) {
+	t.Parallel()
 	for _, f := range sessions(t) {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewBare(1, reopen)
@@ -34,13 +35,14 @@ func TestSessionsOnAReplica(t *testing.T) {
 
 // The same with random commands, of all kinds and on few keys.
 func TestRandomCommandsOnAReplica(t *testing.T) {
+	t.Parallel()
 	rnd, writes := engine.TestRand(t), []*engine.Command(nil)
 	for _, c := range engine.Commands() {
 		if c.Flags&engine.Write != 0 && c.Do != nil {
 			writes = append(writes, c)
 		}
 	}
-	for range 30 {
+	for range engine.Repeats(6, 30) {
 		b := transcript.NewBare(1, reopen)
 		if err := b.Apply(func(w *engine.BatchWriter) { w.Feed(engine.FeedOn) }); err != nil {
 			t.Fatal(err)
@@ -49,6 +51,12 @@ func TestRandomCommandsOnAReplica(t *testing.T) {
 		var done []string
 		for client := range 300 { // a new one each time, as the last may be blocked
 			args := engine.RandomArgs(rnd, writes[rnd.IntN(len(writes))])
+			// These offsets make strings of hundreds of megabytes, which take long to compare after each command.
+			for i := range args {
+				if string(args[i]) == "1700000000" && !*engine.Long {
+					args[i] = []byte("17000")
+				}
+			}
 			if client%20 == 1 { // a stream of all changes
 				args = bytes.Fields(fmt.Appendf(nil, "FOXTAIL CHANGES k%d MATCH k* MAXLEN 100", rnd.IntN(5)))
 			}

@@ -111,12 +111,13 @@ func randomFieldCommand(r *rand.Rand) string {
 // TestFieldsAgainstMap runs random commands on hashes with fields that expire, on two engines,
 // one of which is restored on the way, and on maps. Snapshots are held meanwhile.
 func TestFieldsAgainstMap(t *testing.T) {
+	t.Parallel()
 	r := testRand(t)
 	n := newNode(t)
 	other := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
 	m := &fieldsModel{hashes: map[string]map[string]modelField{}}
 	n.do(args("DEL h0")) // new commands exist from the first batch on
-	rounds := 30_000
+	rounds := 10_000
 	if *long {
 		rounds = 2_000_000
 	}

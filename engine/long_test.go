@@ -16,7 +16,7 @@ local function change(i)
 end
 for i = 1, 200 do change(i) end
 redis.call("FLUSHDB") redis.call("SWAPDB", 1, 2)
-for i = 1, 900 do change(i) for j = 1, 15000 do end end
+for i = 1, 900 do change(i) for j = 1, ARGV[1] or 15000 do end end
 return "done"`
 
 // runLong applies the same entries, with the long script in one, and returns the state and the replies. The
@@ -24,7 +24,7 @@ return "done"`
 func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, replies string) {
 	t.Helper()
 	n := newNode(t)
-	n.e.OnLong(0, func(s LongScript, ended bool) Verdict {
+	n.e.OnLong(repeats(2_000_000, 0), func(s LongScript, ended bool) Verdict {
 		if asks--; asks >= 0 && !ended {
 			return Undecided
 		}
@@ -45,7 +45,8 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 	if soon {
 		n.batch.EndsSoon()
 	}
-	n.batch.Exec(0, nil, []Queued{{0, args("SET first 1")}, {0, [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0")}}, {0, args("SET last 1")}})
+	eval := [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0"), fmt.Append(nil, repeats(2000, 15000))}
+	n.batch.Exec(0, nil, []Queued{{0, args("SET first 1")}, {0, eval}, {0, args("SET last 1")}})
 	n.batch.Command(0, [][]byte{[]byte("EVAL"), []byte(`return redis.call("SET", "random", math.random() .. redis.call("TIME")[2])`), []byte("0")})
 	n.apply()
 	replies = string(n.reply.out)
@@ -59,6 +60,7 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 }
 
 func TestLongScriptsEndAlikeEverywhere(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		verdict Verdict
 		soon    bool

@@ -6,13 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 )
 
 // oracle is a connection to a real redis-server, the reference for replies.
@@ -25,42 +29,61 @@ type oracle struct {
 // newOracle starts a redis-server for the test, or skips where there is none.
 func newOracle(t testing.TB, proto int) *oracle {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("no redis-server to compare with")
-	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	conn, err := startRedis(t)()
 	if err != nil {
 		t.Fatal(err)
 	}
-	addr := l.Addr().String()
-	_ = l.Close()
-	_, port, _ := net.SplitHostPort(addr)
-	cmd := exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", t.TempDir())
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	o := &oracle{t: t}
-	t.Cleanup(func() {
-		if o.conn != nil {
-			_ = o.conn.Close()
-		}
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		if o.conn, err = net.Dial("tcp", addr); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("redis-server does not answer: %v", err)
-		}
-	}
-	o.in = bufio.NewReader(o.conn)
+	t.Cleanup(func() { conn.Close() })
+	o := &oracle{t: t, conn: conn, in: bufio.NewReader(conn)}
 	if proto == 3 {
 		o.do([][]byte{[]byte("HELLO"), []byte("3")})
 	}
 	return o
+}
+
+// startRedis starts a server that ends with the test, or skips where there is none.
+func startRedis(t testing.TB) (dial func() (net.Conn, error)) {
+	t.Helper()
+	path, err := exec.LookPath("redis-server")
+	if err != nil {
+		t.Skip("no redis-server to compare with")
+	}
+	// A socket's path is short by law, so not in t.TempDir.
+	dir, err := os.MkdirTemp("", "oracle")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sock := filepath.Join(dir, "s")
+	var out strings.Builder
+	cmd := child.Command(path, "--port", "0", "--unixsocket", sock, "--save", "", "--appendonly", "no", "--dir", dir)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // fails only if it is gone already
+		<-exited
+		os.RemoveAll(dir)
+	})
+	dial = func() (net.Conn, error) { return net.Dial("unix", sock) }
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
+		c, err := dial()
+		if err == nil {
+			c.Close()
+			return dial
+		}
+		select {
+		case err := <-exited:
+			exited <- err
+			t.Fatalf("redis-server ended: %v\n%s", err, out.String())
+		default:
+		}
+		if time.Now().After(deadline) {
+			t.Fatal(fmt.Errorf("redis-server does not listen: %w", err))
+		}
+	}
 }
 
 // send writes a command without waiting for its answer.

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
@@ -44,6 +45,9 @@ func TestState(t *testing.T) {
 
 // Replicas may run on different processors: one without fused multiply-add, and arm64, which fuses by itself.
 func TestSameStateOnAllProcessors(t *testing.T) {
+	if !*engine.Long {
+		t.Skip("-long builds the tests for other processors")
+	}
 	run := func(t *testing.T, args ...string) string {
 		t.Helper()
 		out, err := exec.Command(args[0], args[1:]...).CombinedOutput()

@@ -14,6 +14,14 @@ var (
 	seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
 )
 
+// repeats returns how often a test repeats itself: many times with -long.
+func repeats(few, many int) int {
+	if *long {
+		return many
+	}
+	return few
+}
+
 // testRand is a generator whose seed the test's output tells.
 func testRand(t testing.TB) *rand.Rand {
 	s := *seed

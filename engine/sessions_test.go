@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"flag"
-	"fmt"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
@@ -84,6 +80,7 @@ func TestSessions(t *testing.T) {
 // A snapshot and a restore between every two commands change nothing: all that
 // matters is in the snapshot. Nor may they change the snapshot itself.
 func TestSessionsRestoredBetweenCommands(t *testing.T) {
+	t.Parallel()
 	for _, f := range sessions(t) {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewBare(1, func(e *engine.Engine) (*engine.Engine, error) {
@@ -138,14 +135,11 @@ func snapshot(t *testing.T, e *engine.Engine) []byte {
 
 // What redis-server answers is what the scripts say, where it is installed.
 func TestSessionsOnRedis(t *testing.T) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("no redis-server to compare with")
-	}
+	t.Parallel() // it waits for real time to pass
 	if *rewrite {
 		t.Skip("rewriting")
 	}
-	dial := startRedis(t, path)
+	dial := engine.StartRedis(t)
 	for _, f := range sessions(t) {
 		t.Run(filepath.Base(f.Name), func(t *testing.T) {
 			b := transcript.NewRemote(transcript.Server{
@@ -159,47 +153,6 @@ func TestSessionsOnRedis(t *testing.T) {
 			rep, err := f.Run(b, transcript.Options{Redis: true})
 			report(t, rep, err)
 		})
-	}
-}
-
-// startRedis starts a server that ends with the test.
-func startRedis(t *testing.T, path string) (dial func() (net.Conn, error)) {
-	t.Helper()
-	// A socket's path is short by law, so not in t.TempDir.
-	dir, err := os.MkdirTemp("", "oracle")
-	if err != nil {
-		t.Fatal(err)
-	}
-	sock := filepath.Join(dir, "s")
-	var out strings.Builder
-	cmd := exec.Command(path, "--port", "0", "--unixsocket", sock, "--save", "", "--appendonly", "no", "--dir", dir)
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // fails only if it is gone already
-		<-exited
-		os.RemoveAll(dir)
-	})
-	dial = func() (net.Conn, error) { return net.Dial("unix", sock) }
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		c, err := dial()
-		if err == nil {
-			c.Close()
-			return dial
-		}
-		select {
-		case err := <-exited:
-			exited <- err
-			t.Fatalf("redis-server ended: %v\n%s", err, out.String())
-		default:
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(fmt.Errorf("redis-server does not listen: %w", err))
-		}
 	}
 }
 

@@ -70,7 +70,7 @@ func TestResultsAreRoundedCorrectly(t *testing.T) {
 	for _, f := range functions {
 		t.Run(f.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, 2))
-			for range 1000 {
+			for range repeats(60, 1000) {
 				x := argument(r, f.name, f.most)
 				want := f.reference(bigOf(x))
 				if off := unitsOff(f.f(x), want); !(off <= 0.5) {
@@ -96,7 +96,7 @@ func TestErrorBeforeRounding(t *testing.T) {
 		6381956970095103 * 0x1p797, // the float closest to a multiple of pi/2
 		1 - 0x1p-53, 1 + 0x1p-52, math.Pi, math.Pi / 2, math.Pi / arcs, 22, 355, 1e22, math.MaxFloat64,
 	}
-	for i := range 2000 {
+	for i := range repeats(120, 2000) {
 		x := argument(r, "Log", 1e300)
 		if i < len(hard) {
 			x = hard[i]

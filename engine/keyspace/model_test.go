@@ -460,7 +460,7 @@ var keyShapes = map[string]func(*rand.Rand) []byte{
 }
 
 func TestModel(t *testing.T) {
-	steps, seed := 6000, time.Now().UnixNano()
+	steps, seed := 2000, time.Now().UnixNano()
 	if *long {
 		steps = 60000
 	}

@@ -8,10 +8,12 @@ import (
 	"testing"
 )
 
-var long = flag.Bool("long", false, "run the budgets twice")
+var long = flag.Bool("long", false, "spend whole budgets, and each twice")
 
 // plainHost answers every command with its arguments.
-type plainHost struct{}
+type plainHost struct {
+	steps int // the budget; 0: the usual one
+}
 
 func (plainHost) Call(args [][]byte, a *Answer) string {
 	a.Array(len(args))
@@ -24,7 +26,7 @@ func (plainHost) Allowed([][]byte) (bool, bool) { return true, true }
 func (plainHost) Log(int, string)               {}
 func (plainHost) Pause() string                 { return "" }
 func (plainHost) Ended() string                 { return "" }
-func (plainHost) Unbounded() (int, bool)        { return 0, false }
+func (h plainHost) Unbounded() (int, bool)      { return h.steps, false }
 func (plainHost) Long()                         {}
 func (plainHost) Seed() uint64                  { return 1 }
 func (plainHost) Level() int                    { return math.MaxInt }
@@ -46,7 +48,9 @@ func (r *textReply) Map(n int)                   { fmt.Fprintf(r, "%%%d ", n) }
 func (r *textReply) Set(n int)                   { fmt.Fprintf(r, "~%d ", n) }
 
 // eval runs a script on a machine.
-func eval(vm *VM, src string, args ...string) string {
+func eval(vm *VM, src string, args ...string) string { return evalAt(plainHost{}, vm, src, args...) }
+
+func evalAt(host plainHost, vm *VM, src string, args ...string) string {
 	p, err := Compile("user_script", src)
 	if err != nil {
 		return "compile: " + err.Error()
@@ -56,7 +60,7 @@ func eval(vm *VM, src string, args ...string) string {
 		argv = append(argv, []byte(a))
 	}
 	var out textReply
-	vm.Run(p, Run{Name: "sha", Args: argv}, plainHost{}, &out)
+	vm.Run(p, Run{Name: "sha", Args: argv}, host, &out)
 	return strings.TrimSpace(out.String())
 }
 
@@ -122,14 +126,18 @@ func TestBudgets(t *testing.T) {
 		{`return cmsgpack.unpack(string.rep("\145", 1e6))`, "stack overflow"},
 		{`local t=setmetatable({},{__tostring=function() while true do end end}) return tostring(t)`, steps},
 	} {
-		got := eval(vm, tt.src)
+		var host plainHost
+		if i > 0 && tt.want != memory && !*long {
+			host.steps = stepsMax / 10
+		}
+		got := evalAt(host, vm, tt.src)
 		if !strings.HasPrefix(got, "-ERR") || !strings.Contains(got, tt.want) {
 			t.Errorf("%s\n got %.200s\nwant %s", tt.src, got, tt.want)
 		}
 		if i%4 != 0 && !*long {
 			continue
 		}
-		if again := eval(used, tt.src); again != got {
+		if again := evalAt(host, used, tt.src); again != got {
 			t.Errorf("%s: two machines differ:\n%.200s\n%.200s", tt.src, got, again)
 		}
 	}

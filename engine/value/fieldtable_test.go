@@ -81,7 +81,7 @@ func checkCodec(t *testing.T, what string, obj keyspace.Object, encode func([]by
 }
 
 func TestFieldTableAgainstMap(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(repeats(3, 12)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { tableModel(t, seed) })
 	}
 }
@@ -230,7 +230,7 @@ func TestIntsetAgainstMap(t *testing.T) {
 }
 
 func TestZsetAgainstSlice(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range uint64(repeats(3, 10)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { zsetModel(t, seed) })
 	}
 }

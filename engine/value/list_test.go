@@ -128,7 +128,7 @@ func checkList(t *testing.T, what string, l *List, want []string) {
 }
 
 func TestListAgainstSlice(t *testing.T) {
-	for seed := range uint64(15) {
+	for seed := range uint64(repeats(3, 15)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { listModel(t, seed) })
 	}
 }
