@@ -176,8 +176,8 @@ func (u *ACLUser) setRule(rule string, known ACLKnown) (problem string) {
 				return errACLSyntax // it could not be read again
 			}
 			s := ACLSelector{}
-			for _, part := range aclWords(rule[1 : len(rule)-1]) {
-				if problem := s.set(part, known); problem != "" {
+			for _, word := range aclWords(rule[1 : len(rule)-1]) {
+				if problem := s.set(word, known); problem != "" {
 					return problem
 				}
 			}

@@ -10,7 +10,8 @@ import (
 // The wire form of a batch, an entry's data:
 //
 //	batch   = level op*
-//	op      = 1 command | 2 exec | 3 unblock | 4 absent | 6 users | 7 as op | 8 op | 9 decide | 10 op | 12 evict | 13 follow | 14 move | 15 gap
+//	op      = 1 command | 2 exec | 3 unblock | 4 absent | 6 admin | 7 as op | 8 op | 9 decide | 10 op |
+//	          12 evict | 13 follow | 14 move | 15 gap
 //	command = db argc (length bytes){argc}
 //	exec    = db nwatch (db length bytes index){nwatch} ncommand command{ncommand}
 //	unblock = id mode
@@ -21,8 +22,8 @@ import (
 //	decide  = entry number verdict: of a long script (long.go)
 //	10      = the scripts of op have always ended soon
 //	follow  = what the cluster is a replica of, and what comes from there (follow.go)
-//	move    = what number db: a step of a database's way to another shard (ownership.go)
-//	users   = three lists of words: the change and the user, base rules, rules or names; or settings
+//	move    = what number db: a step of a database's way to another shard (move.go)
+//	admin   = three lists of words: a change of users, settings, the feed or what shards share (admin.go)
 //
 // Numbers are unsigned varints. Apply fails for a higher level than it knows, and for an unknown kind of operation,
 // which stops the node: if it skipped what others execute, the replicas would differ. The
@@ -149,7 +150,8 @@ const (
 // sync makes the batch one that MustSync names.
 func (b *BatchWriter) sync() { b.data[0] |= flagSync }
 
-// Sync makes the batch one that MustSync names, also if it is empty. REQUIRES: it does not go through the log in parts.
+// Sync makes the batch one that MustSync names, also if it is empty. REQUIRES: it does not go through the log in
+// pieces.
 func (b *BatchWriter) Sync() {
 	if len(b.data) == 0 {
 		b.data = append(b.data, Level)

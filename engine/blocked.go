@@ -229,7 +229,7 @@ func (c *Call) Block(want BlockOptions) bool {
 		}
 	}
 	e.blocked.add(call)
-	c.waitID = call.id
+	c.blockedID = call.id
 	return true
 }
 

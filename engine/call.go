@@ -49,11 +49,11 @@ type Call struct {
 	budget int
 	long   bool
 
-	// mayBlock: the call may use Block, which sets waitID. serving is the key that has become
+	// mayBlock: the call may use Block, which sets blockedID. serving is the key that has become
 	// ready when a blocked call runs again.
-	mayBlock bool
-	waitID   uint64
-	serving  [][]byte
+	mayBlock  bool
+	blockedID uint64
+	serving   [][]byte
 }
 
 // ArgInt parses argument i as an integer. If it returns false, it has replied with an error.

@@ -70,8 +70,8 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 			c.Args = append(c.Args, r.bytes())
 		}
 		return []Change{c}
-	case opUsers:
-		return r.userChange()
+	case opAdmin:
+		return r.adminChange()
 	case opFollow:
 		return r.followChange()
 	case opMove:
@@ -83,16 +83,18 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 	return list
 }
 
-func (r *batchReader) userChange() []Change {
+func (r *batchReader) adminChange() []Change {
 	head, _, words := r.words(), r.words(), r.words()
 	if len(head) != 2 {
 		r.fail("change of users cut off")
 		return nil
 	}
-	if head[0] == "feed" || head[0] == "common" {
+	if head[0] == adminFeed || head[0] == adminShared {
 		return nil // replicas come and go; the first shard's log has the change
 	}
-	command := map[string][]string{"set": {"ACL", "SETUSER", head[1]}, "del": {"ACL", "DELUSER"}, "settings": {"CONFIG", "SET"}}[head[0]]
+	command := map[string][]string{
+		adminSetUser: {"ACL", "SETUSER", head[1]}, adminDelUsers: {"ACL", "DELUSER"}, adminSettings: {"CONFIG", "SET"},
+	}[head[0]]
 	if command == nil {
 		command, words = []string{"ACL", "LOAD"}, nil
 	}

@@ -18,7 +18,7 @@ import (
 //   - C2 Changes of change streams are in none of them.
 //   - C3 Who reads on after an entry gets all changes since then, or an error, also if the entry belongs to a history that is gone (changeplace.go).
 //   - C4 The key of a change stream has that stream. What removes or replaces it ends the recording, but FLUSHDB, FLUSHALL, SWAPDB and eviction spare
-//     it: readers follow the database with this number, whatever is in it.
+//     it: readers get the changes of the database with this number, whatever is in it.
 type changeStream struct {
 	key, pattern []byte
 	maxLen       int64

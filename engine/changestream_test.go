@@ -10,20 +10,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// follower has a copy of the keys of database 0 that begin with k, as a program makes it that reads a change stream.
-type follower struct {
+// consumer has a copy of the keys of database 0 that begin with k, as a program makes it that reads a change stream.
+type consumer struct {
 	n     *node
 	after value.StreamID
 	keys  map[string]string // strings that are not too long; of others it knows that they are there
 }
 
-func (n *node) follower(t *testing.T) *follower {
+func (n *node) consumer(t *testing.T) *consumer {
 	t.Helper()
 	n.in(0, "DEL none") // the first batch has the level
 	if got := n.in(0, "FOXTAIL CHANGES changes MATCH k* MAXLEN 200"); !strings.HasPrefix(got, "$") {
 		t.Fatal(got)
 	}
-	f := &follower{n: n, after: n.changes().Last}
+	f := &consumer{n: n, after: n.changes().Last}
 	f.copyAll()
 	return f
 }
@@ -38,7 +38,7 @@ func (n *node) changes() *value.Stream {
 
 const unseen = "a value that is in no entry"
 
-func (f *follower) copyAll() {
+func (f *consumer) copyAll() {
 	f.keys = map[string]string{}
 	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec record) bool {
 		f.keys[string(rec.Key())] = unseen
@@ -50,7 +50,7 @@ func (f *follower) copyAll() {
 }
 
 // follow takes what is new.
-func (f *follower) follow() (entries []string) {
+func (f *consumer) follow() (entries []string) {
 	from, _ := f.after.Next()
 	f.n.changes().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
 		fields := map[string]string{}
@@ -76,7 +76,7 @@ func (f *follower) follow() (entries []string) {
 	return entries
 }
 
-func (f *follower) check(t *testing.T, after string) (entries []string) {
+func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	t.Helper()
 	entries = f.follow()
 	got := f.keys
@@ -86,9 +86,9 @@ func (f *follower) check(t *testing.T, after string) (entries []string) {
 	return entries
 }
 
-// Whoever follows the changes has what the database has after each operation, whatever commands clients send. So it is with an engine that was
-// restored on the way.
-func TestFollowerHasAllChanges(t *testing.T) {
+// Whoever reads the changes has what the database has after each operation, whatever commands clients send. So it is
+// with an engine that was restored on the way.
+func TestConsumerHasAllChanges(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
 	for _, c := range Commands() {
@@ -99,7 +99,7 @@ func TestFollowerHasAllChanges(t *testing.T) {
 	for range 20 {
 		n := newNode(t)
 		n.in(0, "SET k1 before")
-		f := n.follower(t)
+		f := n.consumer(t)
 		for i := range 500 {
 			c := writes[rnd.IntN(len(writes))]
 			a := randomArgs(rnd, c)
@@ -194,7 +194,7 @@ func TestKilledScriptIsNotRecorded(t *testing.T) {
 	n := newNode(t)
 	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
 	n.in(0, "SET k1 before")
-	f := n.follower(t)
+	f := n.consumer(t)
 	n.in(0, "SET k1 a")
 	want := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +")
 	n.do([][]byte{[]byte("EVAL"), []byte(`for i = 1, 300 do redis.call("SET", "k1", i) end redis.call("DEL", "changes") while true do end`), []byte("0")})
@@ -213,7 +213,7 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 	for i := range 100 {
 		n.in(0, fmt.Sprintf("SET k%d x", i))
 	}
-	f := n.follower(t)
+	f := n.consumer(t)
 	for rounds := 0; n.e.CanEvict(Eviction{By: EvictRandom}); rounds++ {
 		if rounds == 100 {
 			t.Fatalf("%d keys are left", n.e.data.dbs[0].len())
@@ -229,7 +229,7 @@ func TestEvictionSparesChangeStreams(t *testing.T) {
 // A stream has at least MAXLEN entries and not many more, and long keys do not make it take any memory.
 func TestChangeStreamIsBounded(t *testing.T) {
 	n := newNode(t)
-	f := n.follower(t)
+	f := n.consumer(t)
 	for i := range 1000 {
 		n.in(0, fmt.Sprintf("SET k %d", i))
 		if s := n.changes(); s.Length < min(i+1, 200) || s.Length > 300 {
@@ -278,7 +278,7 @@ func TestRightsToChanges(t *testing.T) {
 // Database 0 is cut or recorded, not both.
 func TestChangesOfCutDatabase(t *testing.T) {
 	n := newNode(t)
-	n.follower(t)
+	n.consumer(t)
 	n.batch.Cut()
 	n.apply()
 	if n.e.IsCut() {
@@ -296,7 +296,7 @@ func TestChangesOfCutDatabase(t *testing.T) {
 func TestChangesOfASource(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "SET k1 mine")
-	f := n.follower(t)
+	f := n.consumer(t)
 	n.follow("SET k2 1", "RPUSH k3 x", "SET k4 1 PX 100")
 	if entries := f.check(t, "the copy"); entries[0] != "flush " || len(entries) < 4 {
 		t.Errorf("the copy has made the entries %q", entries)

@@ -391,7 +391,7 @@ func (c *Call) fcall(readOnly bool) {
 	if !ok {
 		return
 	}
-	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.entry.full}
+	rights := scriptRights{readOnly: readOnly, refusesGrowth: c.e.entry.full}
 	fn := l.function(name)
 	if !c.declared(fn.Flags, &rights) {
 		return

@@ -98,7 +98,7 @@ func (c *Call) evalsha(readOnly bool) {
 }
 
 func (c *Call) runCompiled(s *compiled, run lua.Run, readOnly bool) {
-	rights := scriptRights{readOnly: readOnly, firstWrite: c.e.entry.full}
+	rights := scriptRights{readOnly: readOnly, refusesGrowth: c.e.entry.full}
 	if s.shebang && !c.declared(s.flags, &rights) {
 		return
 	}
@@ -107,8 +107,8 @@ func (c *Call) runCompiled(s *compiled, run lua.Run, readOnly bool) {
 
 // scriptRights are what a script may do.
 type scriptRights struct {
-	readOnly   bool
-	firstWrite bool // memory is full: it may not begin with what takes more
+	readOnly      bool
+	refusesGrowth bool // memory is full: it may not begin with what takes more
 }
 
 // declared applies the flags that a script or function declares. It returns
@@ -120,7 +120,7 @@ func (c *Call) declared(flags []string, r *scriptRights) bool {
 		c.Err(errScriptWrites)
 		return false
 	case reads || slices.Contains(flags, allowOOM):
-		r.firstWrite = false
+		r.refusesGrowth = false
 	case c.e.entry.full:
 		c.Err(errScriptFull)
 		return false

@@ -192,7 +192,7 @@ func cmdSpop(c *Call) {
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
-		if c.e.entry.level >= 2 { // in parts, others are picked
+		if c.e.entry.level >= 2 { // in steps, others are picked
 			some = min(left, changeMax)
 		}
 		s = c.editSet(key, rec, true)

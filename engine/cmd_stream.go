@@ -182,7 +182,7 @@ func cmdXadd(c *Call) {
 	s.Append(id, pairs, &c.e.opt.Encoding)
 	if o.producer != nil {
 		s.AddSent(o.producer, o.sentID)
-		c.space().PartsChanged(key)
+		c.space().ElementsChanged(key)
 	}
 	c.streamID(id)
 	c.Notify(NotifyStream, "xadd", key)

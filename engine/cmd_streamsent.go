@@ -115,7 +115,7 @@ func cmdXcfgset(c *Call) {
 	if perMax != 0 {
 		sent.PerMax = int(perMax)
 	}
-	c.space().PartsChanged(key)
+	c.space().ElementsChanged(key)
 	c.OK()
 }
 

@@ -85,7 +85,7 @@ func (c *Call) save(key []byte, s value.Stored) {
 	case s.Blob != nil:
 		c.Put(key, s.Type, s.Encoding, s.Blob)
 	case s.Timed:
-		c.space().PartsChanged(key)
+		c.space().ElementsChanged(key)
 	}
 }
 

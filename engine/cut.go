@@ -10,7 +10,7 @@ import (
 
 // How database 0 is cut (slots.go). Cut makes its parts, which are empty; their keys are still in the keyspace of database 0. Divide takes some
 // of these to their parts, again and again, and each command takes its own first. Reads look in both places. When none is left, each part
-// can move to another shard as a database does (ownership.go).
+// can move to another shard as a database does (move.go).
 //
 // From the cut on, no command, transaction or script may have keys of several slots there, wherever the parts are: so no later move
 // breaks a program. A shard that gets a part has its database 0 cut, too, with all other parts elsewhere.

@@ -10,33 +10,59 @@
 //
 // # Where things are
 //
-//   - engine.go applies entries and runs reads; batch.go is the form of an
-//     entry's data; exec.go is MULTI/EXEC with WATCH; expire.go is expiry.
-//   - cmd_*.go are the commands: a row, then its handler. commands.txt says what
-//     each does, for COMMAND DOCS and HELP (docs.go). command.go explains the rows,
-//     table.go finds them.
-//   - call.go is what a handler works with; collections.go reads and stores what keys
-//     hold, which is package value.
-//   - pause.go lets the node do other work while an entry takes long; long.go ends scripts that never do.
-//   - evict.go makes room in a full memory; level.go says what each version of the program has brought.
-//   - follow.go makes the cluster a replica of a running Redis; feed.go is for replicas of the cluster.
-//   - once.go keeps replies, so that a command that comes again does not run again; once_reply.go is their form.
-//   - belongings.go takes what is beside the keys of a database to another shard.
-//   - cmd_lock.go has locks whose tokens only rise, and what is known of them beside their keys.
-//   - ownership.go says which databases are on this shard of the cluster; common.go has what is the same on all. cut.go cuts database 0
-//     into parts, which can be on several shards.
-//   - prefetch.go loads what the next commands will read into the CPU cache.
-//   - changestream.go adds the changes of keys to streams; cmd_changestream.go is FOXTAIL CHANGES.
-//   - event.go reports changes of keys to a listener; snapshot.go and restore.go write
-//     and read the whole state; read_view.go is for reads that take long.
+// Engine runs commands: engine.go applies entries, whose data has the form of batch.go; exec.go is MULTI/EXEC with
+// WATCH; reads.go runs reads, and read_view.go those that take long; snapshot.go and restore.go write and read the
+// whole state; level.go says what each version of the program has brought.
+//
+// cmd_*.go are the commands: a row, then its handler. command.go and command_scope.go explain the rows, and table.go
+// finds them. commands.txt says what each does, for COMMAND DOCS and HELP (docs.go). call.go is what a handler works
+// with; collections.go reads and stores what keys hold, which is package value.
+//
+// All else is the work of components. Each is a struct with its own fields and, below these, pointers to the
+// components that it needs. Engine.connect sets the pointers, and so shows who needs whom.
+//
+//	currentEntry   entry.go         index, time, level and randomness of the entry that is applied
+//	dataset        db.go            the keys; which databases are here (ownership.go); parts of database 0 (cut.go)
+//	events         event.go         takes changes of keys to the listener, the feed and the change streams
+//	expiry         expire.go        removes what is past its deadline
+//	evictor        evict.go         makes room in a full memory
+//	blockedCalls   blocked*.go      BLPOP and the like
+//	changeStreams  changestream.go  adds the changes of keys to streams; changeplace.go has their IDs
+//	feed           feed.go          the commands that replicas of the cluster get
+//	source         follow.go        makes the cluster a replica of a running Redis
+//	moves          move.go          takes a database to another shard, with its belongings.go; settle.go repairs
+//	shared         shared.go        what is the same on all shards
+//	users          users.go         the users of ACL
+//	settings       settings.go      the directives that all nodes share
+//	scriptStore    script_store.go  cached scripts and libraries
+//	scripting      script_run.go    compiled programs and their machines
+//	longScripts    long.go          asks the node about scripts that may never end
+//	locks          cmd_lock.go      locks whose tokens only rise
+//	promises       promise.go       holds back the reply that gives a lock until that is on disk
+//	once           once*.go         keeps replies, so that a command that comes again does not run again
+//	pauses         pause.go         lets the node do other work while an entry takes long
+//	prefetched     prefetch.go      loads what the next commands will read into the CPU cache
+//
+// Only Call points to the whole engine, as a command may need anything; source runs commands through an interface.
+// Serving blocked calls, transactions and the savepoint of a script are methods of Engine for the same reason.
+//
+// # Adding a command or a feature
 //
 // A new command takes four things; tests tell if one is missing:
 //
 //  1. a row in the cmd_ file of its family: name, arity, flags, handler, keys, and the level from
 //     which on it exists (level.go);
-//  2. the handler below it, func cmdName(c *Call), which replies exactly once;
+//  2. the handler below it, func cmdName(c *Call), which replies exactly once, and calls Notify for each key that it
+//     has changed;
 //  3. an entry in commands.txt: syntax line, a sentence, "since" line;
 //  4. a few lines in a session script in testdata.
+//
+// Rights, shards, change streams and replicas then work without more. Replicas get the new values of its keys, unless
+// the row knows a shorter way (feed.go). A command without keys says in its row what it concerns (command_scope.go).
+//
+// A feature with state beside the keys is a new component: a field of Engine, a line in connect, and a block of the
+// snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If the state goes with a database, the component implements
+// belongings; if a script can change it, it is in the savepoint. Unused, it may cost a command one check at most.
 //
 // # Blocked calls
 //

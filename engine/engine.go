@@ -222,8 +222,8 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 		e.blocked.applyUnblock(r, sink, op)
 	case opAbsent:
 		e.blocked.applyAbsent(r, sink, op)
-	case opUsers:
-		e.applyUsers(r, sink, op)
+	case opAdmin:
+		e.applyAdmin(r, sink, op)
 	case opDecide:
 		r.decision() // it took effect when the entry was committed
 	case opEvict:
@@ -270,7 +270,7 @@ func (e *Engine) begin(entry Entry) {
 func (e *Engine) applyCommand(sink Sink, op int) {
 	db, args := e.prefetched.pop()
 	e.execute(db, args, sink.Reply(op), false)
-	if id := e.write.waitID; id != 0 {
+	if id := e.write.blockedID; id != 0 {
 		sink.Blocked(op, id)
 	}
 	e.prefetched.popped()
@@ -290,7 +290,7 @@ func forget[T any](list []T) []T {
 
 // execute runs one command of an entry. Unknown commands get an error.
 func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
-	e.write.waitID = 0
+	e.write.blockedID = 0
 	cmd, fault := e.resolve(args)
 	if fault == "" && db >= len(e.data.dbs) {
 		fault = ErrDBRange
@@ -309,7 +309,7 @@ func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 			return
 		}
 	}
-	if e.data.owned.isPartial() && !e.source.obeys {
+	if e.data.owned.isSharded() && !e.source.obeys {
 		if db, fault = e.data.enter(db, cmd, args); fault != "" {
 			reply.Err(fault)
 			return

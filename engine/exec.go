@@ -39,7 +39,7 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 		reply.NullArray()
 		return
 	}
-	if e.data.owned.isPartial() && !e.source.obeys {
+	if e.data.owned.isSharded() && !e.source.obeys {
 		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return

@@ -51,7 +51,7 @@ func (x *expiry) removeDue(budget int) {
 			budget -= space.PopDue(x.entry.clockMs, budget, x.entry.index, expired)
 		}
 		for budget > 0 {
-			rec, ms, ok := space.NextPart()
+			rec, ms, ok := space.NextElement()
 			if !ok || ms > x.entry.clockMs {
 				break
 			}
@@ -70,7 +70,7 @@ func (x *expiry) forgetSent(db int, key []byte, limit int) int {
 	space := x.data.dbs[db].space
 	obj, _ := space.Mutate(key, x.entry.index)
 	n := obj.(*value.Stream).ForgetDue(x.entry.clockMs, limit)
-	space.PartsChanged(key)
+	space.ElementsChanged(key)
 	return n
 }
 
@@ -88,7 +88,7 @@ func (x *expiry) expireFields(db int, key []byte, limit int) int {
 	})
 	x.events.notify(db, NotifyHash, "hexpired", key)
 	if h.Stored().Len > 0 {
-		space.PartsChanged(key)
+		space.ElementsChanged(key)
 		return n
 	}
 	space.Delete(key, x.entry.index)
@@ -125,7 +125,7 @@ func (x *expiry) deadline() (unixMs int64, ok bool) {
 		if ms, has := x.data.dbs[i].space.NextDeadline(); has && (!ok || ms < unixMs) {
 			unixMs, ok = ms, true
 		}
-		if _, ms, has := x.data.dbs[i].space.NextPart(); has && (!ok || ms < unixMs) {
+		if _, ms, has := x.data.dbs[i].space.NextElement(); has && (!ok || ms < unixMs) {
 			unixMs, ok = ms, true
 		}
 	}

@@ -68,7 +68,7 @@ const (
 )
 
 // Feed adds a wish about the feed.
-func (b *BatchWriter) Feed(w FeedWish) { b.users("feed", string(w), nil, nil) }
+func (b *BatchWriter) Feed(w FeedWish) { b.admin(adminFeed, string(w), nil, nil) }
 
 func (f *feed) apply(w FeedWish) {
 	switch {

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// FeedOf finds in the feed what a follower of one database, or of a part of database 0, needs: its commands, those that concern all databases,
-// and whole transactions with any of these.
+// FeedOf finds in the feed what a replica of one database, or of a part of database 0, needs: its commands, those that
+// concern all databases, and whole transactions with any of these.
 type FeedOf struct {
 	DB       int
-	Selected int // the database that the stream has selected at the follower's offset
+	Selected int // the database that the stream has selected at the replica's offset
 }
 
-// Next returns the first piece after an offset that the follower needs, and the database that is selected before it. If there
-// is none in the next limit bytes or more, the piece is empty. REQUIRES: the log has all from the offset on, which is the end
-// of a command outside a transaction.
+// Next returns the first piece after an offset that the replica needs, and the database that is selected before it. If
+// there is none in the next limit bytes or more, the piece is empty. REQUIRES: the log has all from the offset on,
+// which is the end of a command outside a transaction.
 func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int) {
 	r := feedReader{log: log, at: offset}
 	for r.at < log.last && r.at-offset < limit {
@@ -26,7 +26,7 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 	return r.at, r.at, f.Selected
 }
 
-// needs reads a command or a transaction, and reports whether the follower needs it.
+// needs reads a command or a transaction, and reports whether the replica needs it.
 func (f *FeedOf) needs(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()

@@ -18,7 +18,8 @@ import (
 //     find them, and reads don't;
 //   - no key is evicted.
 //
-// In the same way, a shard follows one database of another shard until it has that (ownership.go). Its clients go on meanwhile.
+// In the same way, a shard follows one database of another shard until it has that (move.go). Its clients go on
+// meanwhile.
 //
 // The source's commands come in entries that begin with opFollow, which says from where to where in the stream they
 // lead. They have an effect only if the stream was applied exactly up to there. So an entry of unknown outcome can be
@@ -272,7 +273,7 @@ func (s *source) apply(r *batchReader, sink Sink, op int) {
 	if what == followSource {
 		switch port, host := int(r.uint()), string(r.bytes()); {
 		case r.err != nil:
-		case host != "" && (f.Move != 0 || s.data.owned.isPartial()):
+		case host != "" && (f.Move != 0 || s.data.owned.isSharded()):
 			sink.Reply(op).Err(errSeveralShards)
 		default:
 			s.set(host, port, sink)

@@ -21,7 +21,7 @@ func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
 	err := f.EachParsed(&e.config, background, func(records []value.RDBRecord) error {
 		for i := range records {
 			if i%PrefetchMax == 0 {
-				e.prefetchRecords(records[i:])
+				e.prefetched.loadRecords(records[i:])
 			}
 			take, err := each(&records[i])
 			if take && err == nil {
@@ -54,13 +54,13 @@ func (e *Engine) loadRecord(r *value.RDBRecord) error {
 	return nil
 }
 
-// prefetchRecords loads what the keys of the next records need into the CPU cache.
-func (e *Engine) prefetchRecords(records []value.RDBRecord) {
-	keys := e.prefetched.keys[:0]
+// loadRecords loads what the keys of the next records need into the CPU cache.
+func (p *prefetched) loadRecords(records []value.RDBRecord) {
+	keys := p.keys[:0]
 	for i := range min(len(records), PrefetchMax) {
 		keys = append(keys, records[i].Key)
 	}
-	e.Prefetch(records[0].DB, keys)
+	p.loadKeys(records[0].DB, keys)
 }
 
 // EndLoading sets the time.

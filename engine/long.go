@@ -190,7 +190,7 @@ func (h *scriptHost) Unbounded() (steps int, unbounded bool) {
 func (h *scriptHost) beforeWrite() {
 	if h.saved == nil {
 		if _, unbounded := h.Unbounded(); h.caller.e.entry.soon || !unbounded {
-			h.partly = true
+			h.wroteBefore = true
 			return
 		}
 		h.saved = h.caller.e.save()
@@ -253,7 +253,7 @@ func (h *scriptHost) stopped(v Verdict) string {
 	default:
 		return ""
 	}
-	if h.partly {
+	if h.wroteBefore {
 		h.undone += " Its first writes stay, as it has always ended soon before."
 	}
 	h.caller.e.restore(h.saved)

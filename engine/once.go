@@ -331,7 +331,7 @@ func (c *Call) runOnce(args [][]byte) {
 	if fault == "" && (cmd.Do == nil || cmd == c.cmd) {
 		fault = errOnceNested
 	}
-	if fault == "" && e.data.owned.isPartial() && !e.source.obeys {
+	if fault == "" && e.data.owned.isSharded() && !e.source.obeys {
 		if db, fault = e.data.enter(c.db, cmd, args); fault == "" && db >= PartsFrom && e.data.isDividing() {
 			e.data.divideFor(cmd, args)
 		}
@@ -396,7 +396,7 @@ func (o *once) keepReply(call onceCall, r *keptReply, commands []Queued) {
 
 // execOnce runs a transaction that begins with ONCE, unless it has run before.
 func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
-	if e.data.owned.isPartial() && !e.source.obeys {
+	if e.data.owned.isSharded() && !e.source.obeys {
 		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return

@@ -27,8 +27,8 @@ type ownership struct {
 	cut   bool
 }
 
-// isPartial reports whether not each command can run here, in the database that it came for.
-func (o *ownership) isPartial() bool { return o.cut || o.away != numbers{} }
+// isSharded reports whether a database is elsewhere, or database 0 is cut: then each command has to be located.
+func (o *ownership) isSharded() bool { return o.cut || o.away != numbers{} }
 
 // numbers is a set of databases and parts.
 type numbers [2]uint64
@@ -77,7 +77,7 @@ func (e *Engine) Misplaced(commands iter.Seq2[*Command, Queued]) Error {
 }
 
 func (ds *dataset) misplaced(commands iter.Seq2[*Command, Queued]) Error {
-	if !ds.owned.isPartial() {
+	if !ds.owned.isSharded() {
 		return ""
 	}
 	here, elsewhere, slot := false, false, -1
@@ -132,7 +132,7 @@ const (
 )
 
 func (o *ownership) write(b *blockWriter) {
-	if !o.isPartial() && len(o.moves) == 0 {
+	if !o.isSharded() && len(o.moves) == 0 {
 		return
 	}
 	dst := binary.AppendUvarint(nil, o.away[0])

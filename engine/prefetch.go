@@ -57,10 +57,12 @@ func (p *prefetched) init() {
 
 // Prefetch loads these keys into the CPU cache, so that the cache misses of the next reads overlap.
 // It takes the first PrefetchMax keys.
-func (e *Engine) Prefetch(db int, keys [][]byte) {
-	if len(keys) > 1 && db >= 0 && db < len(e.data.dbs) {
-		e.prefetched.load(db, keys)
-		e.prefetched.records.Done()
+func (e *Engine) Prefetch(db int, keys [][]byte) { e.prefetched.loadKeys(db, keys) }
+
+func (p *prefetched) loadKeys(db int, keys [][]byte) {
+	if len(keys) > 1 && db >= 0 && db < len(p.data.dbs) {
+		p.load(db, keys)
+		p.records.Done()
 	}
 }
 

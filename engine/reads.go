@@ -37,7 +37,7 @@ func (e *Engine) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply,
 		r.Err(ErrCopying)
 		return true
 	}
-	if e.data.owned.isPartial() {
+	if e.data.owned.isSharded() {
 		var fault Error
 		if db, fault = e.data.enter(db, cmd, args); fault != "" {
 			r.Err(fault)

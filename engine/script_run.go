@@ -187,7 +187,7 @@ func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	c.machine().Run(p, run, h, scriptReply{c.Reply, c})
 	s.running, s.called, s.args = false, lua.Run{}, nil
 	s.noteRun(soonKey{p, run.Function}, h.long != nil)
-	c.e.onceRun.withoutEffect = h.undone != "" && !h.partly || h.refused && h.firstWrite
+	c.e.onceRun.withoutEffect = h.undone != "" && !h.wroteBefore || h.refused && h.refusesGrowth
 	if h.saved != nil {
 		h.saved.keys.Release()
 	}
@@ -226,10 +226,10 @@ type scriptHost struct {
 
 	published int // bytes of messages
 
-	saved  *savepoint  // nil: none yet
-	partly bool        // it had written before that
-	long   *LongScript // nil: it is within its budget
-	undone string      // why
+	saved       *savepoint  // nil: none yet
+	wroteBefore bool        // it had written before that
+	long        *LongScript // nil: it is within its budget
+	undone      string      // why
 
 	refused bool // a write, as memory is full
 }
@@ -276,7 +276,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		return errScriptReadOnly
 	case cmd.Flags&Write != 0 && h.caller.e.source.protected:
 		return string(ErrReadOnly)
-	case h.firstWrite && cmd.Flags&DenyOOM != 0:
+	case h.refusesGrowth && cmd.Flags&DenyOOM != 0:
 		h.refused = true
 		return string(errOOM)
 	case cmd.Flags&CatStream != 0 && cmd.ready != nil && asksToBlock(args):
@@ -288,7 +288,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		a.Fail(string(failure))
 		return ""
 	}
-	h.firstWrite = h.firstWrite && cmd.Flags&Write == 0 // after it, the script must not stop halfway
+	h.refusesGrowth = h.refusesGrowth && cmd.Flags&Write == 0 // after it, the script must not stop halfway
 	if cmd.Flags.Logged() {
 		h.beforeWrite()
 	}

@@ -30,7 +30,7 @@ func (b *BatchWriter) SetSettings(values map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		words = append(words, name, values[name])
 	}
-	b.users("settings", "", nil, words)
+	b.admin(adminSettings, "", nil, words)
 }
 
 // Settings returns the values that were set, and the index of the last change. They must not be changed.

@@ -10,7 +10,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A cluster may have several shards, each with an engine of its own (package cluster). They have in common: users,
+// A cluster may have several shards, each with an engine of its own (package cluster). They share users,
 // settings, function libraries, and the scripts of SCRIPT LOAD. These are changed on the first shard only. The others
 // take them over, with a version, so that the newest wins in whatever order they arrive. The cached scripts of EVAL are
 // each shard's own.
@@ -33,8 +33,8 @@ type shared struct {
 	once     *once
 }
 
-// Common is what all shards have in common.
-type Common struct {
+// Shared is what all shards share.
+type Shared struct {
 	Version uint64 // the index after the last change. It never falls
 	Flushed uint64 // that after the last SCRIPT FLUSH, if it is known
 	Data    []byte
@@ -43,14 +43,14 @@ type Common struct {
 // blockShared is a block of a snapshot: shared.taken, unless it is 0.
 const blockShared = 13
 
-// ErrCommon is the reply to a change of what all shards have in common, on one that takes it over.
-const ErrCommon Error = "ERR users, settings, functions and scripts are the same on all shards, " +
+// ErrShared is the reply to a change of what all shards share, on one that takes it over.
+const ErrShared Error = "ERR users, settings, functions and scripts are the same on all shards, " +
 	"and change on the first one: not inside MULTI here"
 
-// Common returns what all shards have in common. REQUIRES: this is the first shard.
-func (e *Engine) Common() Common { return e.shared.pack() }
+// Shared returns what all shards share. REQUIRES: this is the first shard.
+func (e *Engine) Shared() Shared { return e.shared.pack() }
 
-func (sh *shared) pack() Common {
+func (sh *shared) pack() Shared {
 	var out bytes.Buffer
 	for _, word := range sh.config.Seed {
 		out.Write(binary.LittleEndian.AppendUint64(nil, word))
@@ -62,22 +62,22 @@ func (sh *shared) pack() Common {
 	scripts.evals = nil
 	scripts.write(b)
 	b.block(blockEnd, binary.AppendUvarint(binary.AppendUvarint(nil, b.blocks), 0), nil)
-	return Common{Version: sh.changed + 1, Flushed: sh.flushed + 1, Data: out.Bytes()}
+	return Shared{Version: sh.changed + 1, Flushed: sh.flushed + 1, Data: out.Bytes()}
 }
 
-// CommonVersion returns the version that this shard has: home says that it is the first one. 0: it has taken over none
+// SharedVersion returns the version that this shard has: home says that it is the first one. 0: it has taken over none
 // yet, or applied nothing.
-func (e *Engine) CommonVersion(home bool) uint64 {
+func (e *Engine) SharedVersion(home bool) uint64 {
 	if home && e.config.Seed != [4]uint64{} {
 		return e.shared.changed + 1
 	}
 	return e.shared.taken
 }
 
-// TakeCommon adds the replacement of what all shards have in common, unless the shard has a newer version.
-func (b *BatchWriter) TakeCommon(c Common) {
+// TakeShared adds the replacement of what all shards share, unless the shard has a newer version.
+func (b *BatchWriter) TakeShared(c Shared) {
 	version, flushed := strconv.FormatUint(c.Version, 10), strconv.FormatUint(c.Flushed, 10)
-	b.users("common", "", nil, []string{version, flushed, string(c.Data)})
+	b.admin(adminShared, "", nil, []string{version, flushed, string(c.Data)})
 }
 
 func (sh *shared) apply(words []string, reply Reply) {
@@ -107,7 +107,7 @@ func (sh *shared) apply(words []string, reply Reply) {
 	reply.OK()
 }
 
-// What shards have in common begins with the seed of their hash tables: a SCAN goes on in the same order when its
+// What shards share begins with the seed of their hash tables: a SCAN goes on in the same order when its
 // database has moved.
 const seedBytes = 4 * 8
 
@@ -121,7 +121,7 @@ func (sh *shared) takeSeed(data string) {
 	}
 }
 
-// sharedData is what Common.Data has after the seed.
+// sharedData is what Shared.Data has after the seed.
 type sharedData struct {
 	users    users
 	settings settings
@@ -166,7 +166,7 @@ func (sh *shared) take(from *sharedData) {
 	}
 }
 
-// mayChange notes that what all shards have in common changes. On a shard that takes that over it replies, and returns
+// mayChange notes that what all shards share changes. On a shard that takes that over it replies, and returns
 // false: with an error, or, if the command comes from a server that this one follows, without any effect.
 func (sh *shared) mayChange(r Reply) bool {
 	switch {
@@ -176,7 +176,7 @@ func (sh *shared) mayChange(r Reply) bool {
 	case sh.source.obeys:
 		r.OK()
 	default:
-		r.Err(ErrCommon)
+		r.Err(ErrShared)
 	}
 	return false
 }
@@ -198,3 +198,18 @@ func (sh *shared) restore(b *blockReader) {
 	d.done()
 	b.next()
 }
+
+// Common is another name of Shared.
+type Common = Shared
+
+// ErrCommon is another name of ErrShared.
+const ErrCommon = ErrShared
+
+// Common is another name of Shared.
+func (e *Engine) Common() Shared { return e.Shared() }
+
+// CommonVersion is another name of SharedVersion.
+func (e *Engine) CommonVersion(home bool) uint64 { return e.SharedVersion(home) }
+
+// TakeCommon is another name of TakeShared.
+func (b *BatchWriter) TakeCommon(c Shared) { b.TakeShared(c) }

@@ -14,11 +14,11 @@ func library1(name, result string) [][]byte {
 		fmt.Appendf(nil, testLibrary, name, name, result)}
 }
 
-// take has a node take over what the shards have in common.
-func (n *node) take(c Common) string {
+// take has a node take over what the shards share.
+func (n *node) take(c Shared) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
-	n.batch.TakeCommon(c)
+	n.batch.TakeShared(c)
 	n.apply()
 	return strings.TrimSpace(string(n.reply.out))
 }
@@ -26,8 +26,8 @@ func (n *node) take(c Common) string {
 // Another shard has the users, settings, functions and loaded scripts of the first one, and changes none itself.
 func TestCommon(t *testing.T) {
 	first, other := newNode(t), newNode(t)
-	if c := first.e.Common(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
-		other.e.CommonVersion(false) != 1 {
+	if c := first.e.Shared(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
+		other.e.SharedVersion(false) != 1 {
 		t.Errorf("before any change: version %d", c.Version)
 	}
 	first.batch.SetUser("alice", nil, []string{"on", ">p", "~a*", "+get"})
@@ -37,8 +37,8 @@ func TestCommon(t *testing.T) {
 	first.do(library1("f", "one"))
 	sha := strings.Fields(first.do(args("SCRIPT LOAD return'loaded'")))[1]
 	first.do(args("SET x 1"))
-	now := first.e.Common()
-	if now.Version != first.e.Applied() || now.Version != first.e.CommonVersion(true) {
+	now := first.e.Shared()
+	if now.Version != first.e.Applied() || now.Version != first.e.SharedVersion(true) {
 		t.Errorf("version %d after entry %d", now.Version, first.e.Applied())
 	}
 
@@ -63,13 +63,13 @@ func TestCommon(t *testing.T) {
 	check(other)
 	for _, change := range [][][]byte{library1("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
 		args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
-		if got := other.do(change); got != "-"+string(ErrCommon)+"\r\n" {
+		if got := other.do(change); got != "-"+string(ErrShared)+"\r\n" {
 			t.Errorf("%s on another shard: %q", change[0], got)
 		}
 	}
 	other.reply.out = other.reply.out[:0]
 	other.batch.DelUsers([]string{"alice"})
-	if other.apply(); string(other.reply.out) != "-"+string(ErrCommon)+"\r\n" {
+	if other.apply(); string(other.reply.out) != "-"+string(ErrShared)+"\r\n" {
 		t.Errorf("a user is removed on another shard: %q", other.reply.out)
 	}
 	check(other)
@@ -86,21 +86,21 @@ func TestCommon(t *testing.T) {
 func TestCommonNewestWins(t *testing.T) {
 	first, other := newNode(t), newNode(t)
 	first.do(library1("f", "one"))
-	old := first.e.Common()
+	old := first.e.Shared()
 	first.do(library1("f", "two"))
-	now := first.e.Common()
+	now := first.e.Shared()
 	other.take(now)
 	other.take(old)
-	if got := other.take(Common{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
+	if got := other.take(Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
 		t.Errorf("damaged: %q", got)
 	}
 	other.want("FCALL f 0", "$3 two")
-	if got := other.e.CommonVersion(false); got != now.Version {
+	if got := other.e.SharedVersion(false); got != now.Version {
 		t.Errorf("it has version %d, not %d", got, now.Version)
 	}
 	other.do(args("EVAL return'cached' 0"))
 	first.do(args("SCRIPT FLUSH"))
-	flushed := first.e.Common()
+	flushed := first.e.Shared()
 	other.take(flushed)
 	if left := len(other.e.scripts.bySHA); left != 0 {
 		t.Errorf("%d scripts are left after SCRIPT FLUSH", left)
@@ -109,7 +109,7 @@ func TestCommonNewestWins(t *testing.T) {
 	// the same data.
 	first.do(args("SET x 1"))
 	restored := mustRestore(t, snapshotBytes(t, first.e))
-	if c := restored.Common(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 ||
+	if c := restored.Shared(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 ||
 		!bytes.Equal(c.Data, flushed.Data) {
 		t.Errorf("restored: version %d after %d", c.Version, flushed.Version)
 	}

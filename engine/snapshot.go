@@ -216,7 +216,7 @@ func (b *blockWriter) write(p []byte) {
 	b.err = err
 }
 
-// block writes one block, whose payload is in two parts.
+// block writes one block, whose payload is in two pieces.
 func (b *blockWriter) block(kind byte, payload, more []byte) {
 	var head [blockHeadBytes]byte
 	head[0] = kind

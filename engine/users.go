@@ -7,12 +7,11 @@ import (
 )
 
 // Users are part of the engine's state rather than of the cluster's list of members, which knows no
-// commands. They have operations of their own and, if there was ever a change, a block in the
+// commands. They are changed by opAdmin, and have, if there was ever a change, a block in the
 // snapshot:
 //
 //	users = version nusers (length line){nusers}
 const (
-	opUsers      = 6
 	blockUsers   = 8
 	usersVersion = 1
 )
@@ -60,73 +59,18 @@ func (u *users) put(user *ACLUser, index uint64) {
 
 // SetUser adds ACL SETUSER. base are the rules of the default user in the configuration. They apply
 // before its first change.
-func (b *BatchWriter) SetUser(name string, base, rules []string) { b.users("set", name, base, rules) }
+func (b *BatchWriter) SetUser(name string, base, rules []string) {
+	b.admin(adminSetUser, name, base, rules)
+}
 
 // DelUsers adds ACL DELUSER.
-func (b *BatchWriter) DelUsers(names []string) { b.users("del", "", nil, names) }
+func (b *BatchWriter) DelUsers(names []string) { b.admin(adminDelUsers, "", nil, names) }
 
 // LoadUsers replaces all users. Each line describes one, as in ACL LIST.
-func (b *BatchWriter) LoadUsers(lines []string) { b.users("load", "", nil, lines) }
+func (b *BatchWriter) LoadUsers(lines []string) { b.admin(adminLoadUsers, "", nil, lines) }
 
 // ImportUsers is LoadUsers, but does nothing if a user was ever changed.
-func (b *BatchWriter) ImportUsers(lines []string) { b.users("import", "", nil, lines) }
-
-func (b *BatchWriter) users(what, name string, base, words []string) {
-	b.begin(opUsers)
-	b.sync() // who has no right any more has none after a loss of power, and settings are the same on all nodes
-	for _, list := range [][]string{{what, name}, base, words} {
-		b.uint(uint64(len(list)))
-		for _, w := range list {
-			b.bytes([]byte(w))
-		}
-	}
-}
-
-func (r *batchReader) words() (list []string) {
-	for n := r.count(); n > 0 && r.err == nil; n-- {
-		list = append(list, string(r.bytes()))
-	}
-	return list
-}
-
-func (e *Engine) applyUsers(r *batchReader, sink Sink, op int) {
-	head, base, words := r.words(), r.words(), r.words()
-	if len(head) != 2 {
-		r.fail("change of users cut off")
-	}
-	if r.err != nil {
-		return
-	}
-	reply := sink.Reply(op)
-	if head[0] != "feed" && head[0] != "common" && !e.shared.mayChange(reply) {
-		return
-	}
-	switch head[0] {
-	case "set":
-		e.users.set(head[1], base, words, reply)
-	case "del":
-		e.users.delete(words, reply)
-	case "load":
-		e.users.load(words, reply)
-	case "import":
-		if e.users.changed != 0 {
-			reply.OK()
-			return
-		}
-		e.users.load(words, reply)
-	case "feed":
-		e.feed.apply(FeedWish(head[1]))
-		e.events.setObserved()
-		reply.OK()
-	case "common":
-		e.shared.apply(words, reply)
-	case "settings":
-		e.settings.apply(words)
-		reply.OK()
-	default:
-		r.fail("change of users " + head[0])
-	}
-}
+func (b *BatchWriter) ImportUsers(lines []string) { b.admin(adminImportUsers, "", nil, lines) }
 
 func (u *users) set(name string, base, rules []string, reply Reply) {
 	if !ACLNameOK(name) {

@@ -112,7 +112,7 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 		clone := r.x.obj.Clone()
 		s.putSide(&l, h, r)
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.partMs = clone, clone.Bytes(), r.x.partMs
+		x.obj, x.bytes, x.elementMs = clone, clone.Bytes(), r.x.elementMs
 		s.sides.objects += x.bytes
 		r = s.store(hash, &l, h, r)
 	}
@@ -144,7 +144,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		// sees the one pins the other.
 		x := s.sides.entries[l.side]
 		x.epoch = r.x.epoch
-		x.data, x.obj, x.bytes, x.partMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.partMs, r.x.shared
+		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes
 	}

@@ -53,7 +53,7 @@ func check(t *testing.T, s *Space) {
 	if order != s.order.bytes || leaves != s.order.leaves || len(seen) != s.index.n {
 		t.Fatalf("order: bytes %d counted %d, leaves %d counted %d, keys %d in index %d", order, s.order.bytes, leaves, s.order.leaves, len(seen), s.index.n)
 	}
-	n, slots, data, expires, parts := 0, 0, 0, 0, 0
+	n, slots, data, expires, elements := 0, 0, 0, 0, 0
 	s.recountDirty()
 	for d := 0; d < len(s.index.dir); {
 		g := s.index.dir[d]
@@ -77,13 +77,13 @@ func check(t *testing.T, s *Space) {
 					t.Fatalf("key %.40q is not in the deadlines", r.Key())
 				}
 			}
-			if ms := partMs(r.Object()); ms != 0 {
-				parts++
-				if _, next, _ := s.NextPart(); next > ms {
-					t.Fatalf("key %.40q: a part expires at %d, before the first one at %d", r.Key(), ms, next)
+			if ms := elementMs(r.Object()); ms != 0 {
+				elements++
+				if _, next, _ := s.NextElement(); next > ms {
+					t.Fatalf("key %.40q: an element expires at %d, before the first one at %d", r.Key(), ms, next)
 				}
-				if it, ok := s.parts.tree.Get(deadlineItem{ms, hash, h}); !ok || it.h != h || r.partMs() != ms {
-					t.Fatalf("key %.40q is not in the parts", r.Key())
+				if it, ok := s.elements.tree.Get(deadlineItem{ms, hash, h}); !ok || it.h != h || r.elementMs() != ms {
+					t.Fatalf("key %.40q is not in the elements", r.Key())
 				}
 			}
 		}
@@ -94,9 +94,11 @@ func check(t *testing.T, s *Space) {
 		slots += len(g.slots)
 		d += 1 << (s.index.bits - g.depth)
 	}
-	if n != s.index.n || slots != s.index.slots || data != s.data || expires != s.Expires() || parts != s.parts.tree.Len() {
-		t.Fatalf("keys %d counted %d, slots %d counted %d, data %d counted %d, expires %d counted %d, parts %d counted %d",
-			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.parts.tree.Len(), parts)
+	if n != s.index.n || slots != s.index.slots || data != s.data || expires != s.Expires() ||
+		elements != s.elements.tree.Len() {
+		t.Fatalf("keys %d counted %d, slots %d counted %d, data %d counted %d, expires %d counted %d, "+
+			"elements %d counted %d",
+			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.tree.Len(), elements)
 	}
 	checkArena(t, s)
 }

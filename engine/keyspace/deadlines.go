@@ -8,7 +8,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// deadlineItem is a key with a deadline, or with a part that has one. The order is (ms, hash, key) (K8); the key is read only if the rest is equal.
+// deadlineItem is a key with a deadline, or with an element that has one. The order is (ms, hash, key) (K8); the key is
+// read only if the rest is equal.
 type deadlineItem struct {
 	ms   int64
 	hash uint32
@@ -17,15 +18,15 @@ type deadlineItem struct {
 
 func (d deadlineItem) ref() Ref { return Ref(d.hash)<<32 | Ref(d.h) }
 
-// Timed is an Object with parts that expire before the key: a hash with such fields. After a change by Mutate, the caller calls
-// PartsChanged.
+// Timed is an Object with elements that expire before the key: a hash with such fields. After a change by Mutate, the
+// caller calls ElementsChanged.
 type Timed interface {
 	Object
-	NextDeadlineMs() int64 // of the part that expires first; 0: none does
+	NextDeadlineMs() int64 // of the element that expires first; 0: none does
 }
 
-// partMs returns when the first part of an object expires; 0: none does.
-func partMs(obj Object) int64 {
+// elementMs returns when the first element of an object expires; 0: none does.
+func elementMs(obj Object) int64 {
 	if t, ok := obj.(Timed); ok {
 		return t.NextDeadlineMs()
 	}
@@ -78,7 +79,7 @@ func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs
 func (s *Space) Expires() int { return s.deadlines.tree.Len() }
 
 // HasDeadlines reports whether a key or an element of one expires.
-func (s *Space) HasDeadlines() bool { return s.deadlines.tree.Len() > 0 || s.parts.tree.Len() > 0 }
+func (s *Space) HasDeadlines() bool { return s.deadlines.tree.Len() > 0 || s.elements.tree.Len() > 0 }
 
 // DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average time to
 // live.
@@ -90,9 +91,9 @@ func (s *Space) NextDeadline() (int64, bool) {
 	return d.ms, ok
 }
 
-// NextDeadlineAfter returns the earliest time after ms at which a key or a part of one expires.
+// NextDeadlineAfter returns the earliest time after ms at which a key or an element of one expires.
 func (s *Space) NextDeadlineAfter(ms int64) (next int64, ok bool) {
-	for _, d := range []*deadlines{&s.deadlines, &s.parts} {
+	for _, d := range []*deadlines{&s.deadlines, &s.elements} {
 		if at, has := d.after(ms); has && (!ok || at < next) {
 			next, ok = at, true
 		}
@@ -113,18 +114,18 @@ func (d *deadlines) after(ms int64) (int64, bool) {
 	return next.ms, ok
 }
 
-// PartsChanged must be called after a Timed object was changed by Mutate. REQUIRES: key is there and has an object.
-func (s *Space) PartsChanged(key []byte) {
+// ElementsChanged must be called after a Timed object was changed by Mutate. REQUIRES: key is there and has an object.
+func (s *Space) ElementsChanged(key []byte) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
-	ms := partMs(r.x.obj)
-	s.parts.change(hash, h, r.x.partMs, h, ms)
-	r.x.partMs = ms
+	ms := elementMs(r.x.obj)
+	s.elements.change(hash, h, r.x.elementMs, h, ms)
+	r.x.elementMs = ms
 }
 
-// NextPart returns the key whose object has the part that expires first, and when.
-func (s *Space) NextPart() (Record, int64, bool) {
-	d, ok := s.parts.tree.Min()
+// NextElement returns the key whose object has the element that expires first, and when.
+func (s *Space) NextElement() (Record, int64, bool) {
+	d, ok := s.elements.tree.Min()
 	if !ok {
 		return Record{}, 0, false
 	}
@@ -163,3 +164,9 @@ func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int
 	}
 	return n
 }
+
+// PartsChanged is another name of ElementsChanged.
+func (s *Space) PartsChanged(key []byte) { s.ElementsChanged(key) }
+
+// NextPart is another name of NextElement.
+func (s *Space) NextPart() (Record, int64, bool) { return s.NextElement() }

@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// deletions remembers when keys were deleted. To bound its size, it keeps the last index for each of 64 Ki parts of the hash only:
-// an absent key may seem to have changed because another one was deleted.
+// deletions remembers when keys were deleted. To bound its size, it keeps the last index for each of 64 Ki buckets of
+// the hash only: an absent key may seem to have changed because another one was deleted.
 type deletions struct {
 	floor uint64 // of all keys: a flush
 	pages [deletionPages]*deletionPage

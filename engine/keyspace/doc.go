@@ -9,7 +9,7 @@
 //		use(r.Value()) // valid until the next change of s
 //	}
 //
-// # Parts
+// # Structure
 //
 //	           hash (keyed)                       key order
 //	key ----> INDEX: directory -> segments       ORDER: B-tree of leaves of at most 256 keys
@@ -17,7 +17,7 @@
 //	                    \                          /
 //	           ARENA: handle = page<<8 | slot; a record = header, key, value; pages hold no pointers
 //	           DEADLINES: B-tree of (ms, hash, handle), only keys with a deadline
-//	           PARTS: the same for objects with parts that expire before the key, by the first of these
+//	           ELEMENTS: the same for objects with elements that expire before the key, by the first of these
 //	           SIDE TABLE: big values, big keys, objects; the record holds an id
 //
 // # Threads
@@ -29,7 +29,7 @@
 // # Invariants
 //
 //   - K1 Every live record is in the index once. It is in the order once, or waits to be sorted in (flagUnsorted). It is in the
-//     deadlines iff it has one, and in the parts iff a part of its object has one.
+//     deadlines iff it has one, and in the elements iff an element of its object has one.
 //   - K2 A record that a live snapshot may see is never written or freed: a change makes a new record, and the old one goes to
 //     the newest snapshot's limbo.
 //   - K3 When the oldest snapshot is released, its limbo is freed; that of another one goes to the next older snapshot.
@@ -39,7 +39,7 @@
 //     these, or on Memory: use DataBytes, Record.Size, Version and deadlines.
 //   - K6 The hash is keyed by four random words, the same on all replicas: same seed, same SCAN order.
 //   - K7 Compaction never moves a record into a page that it is emptying, and visits only the pages that existed when it began.
-//   - K8 Deadlines, also those of parts, come in the order (ms, hash, key), which is the same on all replicas.
+//   - K8 Deadlines, also those of elements, come in the order (ms, hash, key), which is the same on all replicas.
 //
 // # Cost
 //

@@ -53,7 +53,7 @@ func (b *loader) add(it *Item) {
 		l.sideFlags = flagObject
 		s.putSide(&l, 0, Record{})
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.partMs = it.Object, it.Object.Bytes(), partMs(it.Object)
+		x.obj, x.bytes, x.elementMs = it.Object, it.Object.Bytes(), elementMs(it.Object)
 		s.sides.objects += x.bytes
 	case len(it.Value) > valueInlineMax:
 		l.sideFlags = flagValSide
@@ -68,7 +68,7 @@ func (b *loader) add(it *Item) {
 	s.latest = max(s.latest, l.version)
 	s.data += s.record(h).settledSize()
 	s.deadlines.change(hash, 0, 0, h, l.deadline)
-	s.parts.change(hash, 0, 0, h, s.record(h).partMs())
+	s.elements.change(hash, 0, 0, h, s.record(h).elementMs())
 	b.append(it.Key, h)
 	b.note(uint64(hash)<<32 | uint64(h))
 	b.last = append(b.last[:0], it.Key...)

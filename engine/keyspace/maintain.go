@@ -116,7 +116,7 @@ func (s *Space) moveRecord(h handle) {
 	s.orderMove(key, h, to)
 	ms := r.deadline()
 	s.deadlines.change(hash, h, ms, to, ms)
-	s.parts.change(hash, h, r.partMs(), to, r.partMs())
+	s.elements.change(hash, h, r.elementMs(), to, r.elementMs())
 	s.arena.free(h)
 }
 

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// list is a test object: copied on Clone. The last item says when a part of it expires; there are few such times, so that keys
-// meet.
+// list is a test object: copied on Clone. The last item says when an element of it expires; there are few such times,
+// so that keys meet.
 type list struct{ items []int }
 
 func (l *list) Clone() Object { return &list{slices.Clone(l.items)} }
@@ -147,7 +147,7 @@ func (m *model) step() {
 			x := m.rnd.Int()
 			l := obj.(*list)
 			l.items = append(l.items, x)
-			m.s.PartsChanged(k)
+			m.s.ElementsChanged(k)
 			e.items = append(slices.Clone(e.items), x)
 			e.version = m.v
 			m.m[string(k)] = e

@@ -113,12 +113,12 @@ func (r Record) deadline() int64 {
 	return int64(binary.LittleEndian.Uint64(r.b[at:]))
 }
 
-// partMs returns when the first part of the object expires; 0: none does.
-func (r Record) partMs() int64 {
+// elementMs returns when the first element of the object expires; 0: none does.
+func (r Record) elementMs() int64 {
 	if r.x == nil {
 		return 0
 	}
-	return r.x.partMs
+	return r.x.elementMs
 }
 
 // Size estimates the memory of the key from lengths alone, so that it is equal on all replicas (K5).

@@ -1,7 +1,8 @@
 package keyspace
 
 // side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches refs,
-// bytes, partMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see them (K2).
+// bytes, elementMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see them
+// (K2).
 type side struct {
 	key   []byte // a long key, never changed
 	data  []byte // a big value
@@ -9,9 +10,9 @@ type side struct {
 	epoch uint32 // when it was made: a live snapshot as old or newer may see it
 	refs  int32  // records that hold its id; more than one only while a snapshot keeps an older record
 	bytes int    // of obj, as last counted
-	// partMs is when the first part of obj expires, as Space.parts has it; 0: none does.
-	partMs int64
-	dirty  bool // in Space.dirty: obj may have changed since
+	// elementMs is when the first element of obj expires, as Space.elements has it; 0: none does.
+	elementMs int64
+	dirty     bool // in Space.dirty: obj may have changed since
 
 	shared bool // others may refer to data, so it must never change
 }

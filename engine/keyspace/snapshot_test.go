@@ -102,7 +102,7 @@ func (m *model) mutate() {
 		if o, ok := m.s.Mutate(k, m.v); ok {
 			l := o.(*list)
 			l.items = append(l.items[:len(l.items)-1], m.rnd.Int(), m.rnd.Int())
-			m.s.PartsChanged(k)
+			m.s.ElementsChanged(k)
 		}
 	case 9:
 		m.s.SetDeadline(k, int64(m.rnd.Intn(1000)), m.v)

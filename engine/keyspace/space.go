@@ -10,7 +10,7 @@ type Space struct {
 	order     order
 	unsorted  unsorted
 	deadlines deadlines
-	parts     deadlines // of the parts of objects that expire first
+	elements  deadlines // of the elements of objects that expire first
 	sides     sideTable
 	deleted   deletions
 
@@ -32,7 +32,7 @@ func New(seed [4]uint64) *Space {
 	s.arena.init()
 	s.index.init()
 	s.order.init()
-	s.deadlines, s.parts = s.newDeadlines(), s.newDeadlines()
+	s.deadlines, s.elements = s.newDeadlines(), s.newDeadlines()
 	return s
 }
 
@@ -70,7 +70,7 @@ func (s *Space) Get(key []byte) (Record, bool) {
 }
 
 // Version returns the log index of the last change of key. For an absent key it is the index of the last deletion of any key
-// in the same one of 64 Ki parts by hash, or of DeleteAll: never less than the key's own deletion.
+// in the same one of 64 Ki buckets by hash, or of DeleteAll: never less than the key's own deletion.
 func (s *Space) Version(key []byte) uint64 {
 	hash := s.hashOf(key)
 	if h, r := s.lookup(hash, key); h != 0 {
@@ -157,7 +157,7 @@ func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	l.sideFlags = flagObject
 	s.putSide(&l, h, r)
 	x := s.sides.entries[l.side]
-	x.obj, x.bytes, x.partMs = obj, obj.Bytes(), partMs(obj)
+	x.obj, x.bytes, x.elementMs = obj, obj.Bytes(), elementMs(obj)
 	s.sides.objects += x.bytes
 	s.store(hash, &l, h, r)
 }
@@ -224,7 +224,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	if h == 0 {
 		return s.storeNew(hash, l)
 	}
-	need, oldMs, oldPartMs := l.size(), r.deadline(), r.partMs()
+	need, oldMs, oldElementMs := l.size(), r.deadline(), r.elementMs()
 	s.data -= r.settledSize()
 	if r.x != nil && r.sideID() != l.side {
 		r.x.dirty = false // its object is counted no more
@@ -240,7 +240,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 		r = s.record(h)
 		r.setUnsorted(unsorted)
 		s.deadlines.change(hash, h, oldMs, h, l.deadline)
-		s.parts.change(hash, h, oldPartMs, h, r.partMs())
+		s.elements.change(hash, h, oldElementMs, h, r.elementMs())
 		s.data += r.settledSize()
 		return r
 	}
@@ -253,7 +253,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	s.orderMove(l.key, h, to)
 	s.deadlines.change(hash, h, oldMs, to, l.deadline)
 	moved := s.record(to)
-	s.parts.change(hash, h, oldPartMs, to, moved.partMs())
+	s.elements.change(hash, h, oldElementMs, to, moved.elementMs())
 	s.retire(h, r)
 	s.data += moved.settledSize()
 	return moved
@@ -265,7 +265,7 @@ func (s *Space) storeNew(hash uint32, l *layout) Record {
 	s.index.insert(hash, h)
 	s.deadlines.change(hash, 0, 0, h, l.deadline)
 	r := s.record(h)
-	s.parts.change(hash, 0, 0, h, r.partMs())
+	s.elements.change(hash, 0, 0, h, r.elementMs())
 	s.data += r.settledSize()
 	s.addUnsorted(r, h)
 	return r
@@ -305,7 +305,7 @@ func (s *Space) remove(hash uint32, h handle, r Record, version uint64) {
 		r.x.dirty = false
 	}
 	s.deadlines.change(hash, h, r.deadline(), 0, 0)
-	s.parts.change(hash, h, r.partMs(), 0, 0)
+	s.elements.change(hash, h, r.elementMs(), 0, 0)
 	s.index.remove(hash, h)
 	s.orderRemove(r, h)
 	s.deleted.note(hash, version)

@@ -7,7 +7,7 @@ var inEngine = []Mistake{
 			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
 	}},
 	{"old-owner-reads", true, "is not linearizable|which is not so", []change{
-		{"engine", "Engine.View", `if e.data.owned.isPartial() {`, `if false {`},
+		{"engine", "Engine.View", `if e.data.owned.isSharded() {`, `if false {`},
 	}},
 	{"cut-leaves-key", false, "is not linearizable", []change{
 		{"engine", "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
