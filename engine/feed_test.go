@@ -51,12 +51,6 @@ func TestRandomCommandsOnAReplica(t *testing.T) {
 		var done []string
 		for client := range 300 { // a new one each time, as the last may be blocked
 			args := engine.RandomArgs(rnd, writes[rnd.IntN(len(writes))])
-			// These offsets make strings of hundreds of megabytes, which take long to compare after each command.
-			for i := range args {
-				if string(args[i]) == "1700000000" && !*engine.Long {
-					args[i] = []byte("17000")
-				}
-			}
 			if client%20 == 1 { // a stream of all changes
 				args = bytes.Fields(fmt.Appendf(nil, "FOXTAIL CHANGES k%d MATCH k* MAXLEN 100", rnd.IntN(5)))
 			}

@@ -85,7 +85,11 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 		case r.IntN(6) == 0:
 			key()
 		default:
-			add(words[r.IntN(len(words))])
+			word := words[r.IntN(len(words))]
+			if word == "1700000000" && c.Flags&CatBitmap != 0 && !*long {
+				word = "1700000" // the other offset makes a string of 200 MB, which takes seconds to compare
+			}
+			add(word)
 		}
 	}
 	return a
