@@ -49,8 +49,8 @@ func (f *consumer) copyAll() {
 	})
 }
 
-// follow takes what is new.
-func (f *consumer) follow() (entries []string) {
+// readOn takes what is new.
+func (f *consumer) readOn() (entries []string) {
 	from, _ := f.after.Next()
 	f.n.changes().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
 		fields := map[string]string{}
@@ -78,7 +78,7 @@ func (f *consumer) follow() (entries []string) {
 
 func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	t.Helper()
-	entries = f.follow()
+	entries = f.readOn()
 	got := f.keys
 	if f.copyAll(); fmt.Sprint(got) != fmt.Sprint(f.keys) {
 		t.Fatalf("after %s, with the entries %q\n the copy has %.2000q\nthe database has %.2000q", after, entries, got, f.keys)

@@ -189,7 +189,6 @@ func (c *Command) readsByPattern() bool {
 // NewCommand makes a row. MovableKeys follows from the keys.
 func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	c := &Command{Name: name, Arity: arity, Flags: flags, Keys: keys}
-	c.setSessionFacts()
 	for i := range keys {
 		if !keys[i].isRange() {
 			c.Flags |= MovableKeys

@@ -129,17 +129,3 @@ func (c *Command) channels(args [][]byte) (names [][]byte, patterns bool) {
 	}
 	return nil, false
 }
-
-// setSessionFacts gives the rows of package resp what they do not say themselves.
-func (c *Command) setSessionFacts() {
-	switch c.Name {
-	case "select":
-		c.NamingDBs(DBSpec{From: 1})
-	case "publish", "spublish":
-		c.With(NamesChannel)
-	case "subscribe", "ssubscribe":
-		c.With(NamesChannels)
-	case "psubscribe":
-		c.With(NamesPatterns)
-	}
-}

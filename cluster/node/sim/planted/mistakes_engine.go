@@ -28,7 +28,8 @@ var inEngine = []Mistake{
 		{"engine", "Engine.passTime", `e.changes.addNoted()`, ``},
 	}},
 	{"recording-forgotten", true, "the state of node|the stream has no entry|is not what the database was", []change{
-		{"engine", "changeStreams.restore", `cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))`,
+		{"engine", "changeStreams.restore",
+			`cs.data.dbs[db].changeStreams = append(cs.data.dbs[db].changeStreams, readChangeStream(&d))`,
 			`readChangeStream(&d)`},
 	}},
 	{"trimmed-unnoticed", false, "is not what the database was", []change{
