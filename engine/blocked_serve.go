@@ -56,6 +56,9 @@ func (e *Engine) serve(sink Sink) {
 		k := s.ready[i]
 		delete(s.readySet, k)
 		e.serveKey(sink, k.db, []byte(k.key))
+		if e.entry.level >= 3 { // the key may have expired when a call looked at it
+			e.changes.addNoted()
+		}
 	}
 	clear(s.ready)
 	s.ready = s.ready[:0]

@@ -318,3 +318,15 @@ func TestChangesOfASource(t *testing.T) {
 		t.Errorf("the stream that began later has %s entries", got)
 	}
 }
+
+// A key that is written with a deadline in the past expires when a blocked call looks at it. The same operation must
+// record that, as no snapshot has what is only noted.
+func TestExpiryBesideBlockedCallIsRecorded(t *testing.T) {
+	n := newNode(t)
+	f := n.consumer(t)
+	n.in(0, "BLPOP k 0")
+	n.in(0, "SET k 1 PXAT 10")
+	if got := f.check(t, "SET"); !slices.Contains(got, "expired k") {
+		t.Errorf("the stream has %q, want the expiry, too", got)
+	}
+}

@@ -16,7 +16,8 @@ import "fmt"
 //	   INFO, numbers as arguments of commands, where math.random begins, microseconds of TIME, table
 //	   constructors, SORT BY without an order; WATCH of an absent key and FLUSHDB; SPOP of many;
 //	   names of libraries in quotes, lines of unknown names in scripts; LOCK, RANGE, FOXTAIL CHANGES, ONCE
-//	3  in streams of FOXTAIL CHANGES: IDs that no other history has, and gaps
+//	3  in streams of FOXTAIL CHANGES: IDs that no other history has, and gaps; a key that expires when a blocked
+//	   call looks at it is recorded by the same operation
 //
 // A batch begins with the level that the log had reached when it was made. The engine's level is the highest that a batch has
 // had. It rises by an empty one (LevelBatch) once all nodes know the next level (package cluster). What has come with a
