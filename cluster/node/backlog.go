@@ -114,7 +114,6 @@ func (m *machine) work(yield func(struct{}) bool) {
 	m.engine.OnLong(m.budget, m.decide)
 	for more := true; more; more = yield(struct{}{}) {
 		m.err = m.applyNow(&m.entry)
-		m.forget(m.entry.Index)
 		m.entry, m.running = cluster.Entry{}, false
 		if m.suspended {
 			m.suspended = false
@@ -189,6 +188,7 @@ func (m *machine) catchUp() error {
 			next.run()
 			continue
 		}
+		m.forget(next.Index - 1) // each verdict that was noted comes by here, after its script
 		m.size -= len(next.Data) + entryBytes
 		if err := m.begin(next.Entry); err != nil {
 			return err

@@ -34,8 +34,7 @@ type Node struct {
 	logFile  *config.LogFile
 	started  time.Time
 	reactor  *reactor.Reactor
-	clients  map[*reactor.Listener]resp.Face
-	peers    map[*reactor.Listener]bool
+	clients  map[*reactor.Listener]resp.Face // all other listeners are for peers
 	security security
 	disk     timedFS
 	space    diskSpace
@@ -65,7 +64,9 @@ func Serve(cfg *config.Config, version string) error {
 	if err := limitClients(cfg, log); err != nil {
 		return err
 	}
-	db := &Node{version: version, log: log, logFile: logFile, started: time.Now(), clients: map[*reactor.Listener]resp.Face{}, peers: map[*reactor.Listener]bool{}}
+	db := &Node{
+		version: version, log: log, logFile: logFile, started: time.Now(), clients: map[*reactor.Listener]resp.Face{},
+	}
 	if db.reactor, err = newReactor(cfg, log); err != nil {
 		return err
 	}
@@ -112,6 +113,7 @@ func Serve(cfg *config.Config, version string) error {
 	paceCollector(cfg)
 	go db.open(db.nodeConfig())
 	go db.signals(asked)
+	db.afterTurn.Add(db.announceReady)
 	db.startSupervisor()
 	if db.security.current.Load() != nil {
 		ticker, done := time.NewTicker(certificatesPause), make(chan struct{})
@@ -200,12 +202,9 @@ func (db *Node) listenAt(network, host string) error {
 		}
 		db.clients[l] = at.face
 	}
-	l, err := db.reactor.ListenTLS(network, net.JoinHostPort(host, strconv.Itoa(db.cfg.BusPort())), db.security.listenPeers())
-	if err != nil {
-		return err
-	}
-	db.peers[l] = true
-	return nil
+	bus := net.JoinHostPort(host, strconv.Itoa(db.cfg.BusPort()))
+	_, err := db.reactor.ListenTLS(network, bus, db.security.listenPeers())
+	return err
 }
 
 func (db *Node) now() cluster.Instant {

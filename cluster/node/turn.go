@@ -6,6 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/reactor"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
 // loop turns until the node has stopped.
@@ -32,38 +33,46 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 	now := db.now()
 	db.Begin(now)
 	for i := range events { // peers first: heartbeats must not wait for clients
-		if ev := &events[i]; ev.Listener != nil && db.peers[ev.Listener] {
-			c := ev.Conn // not in the event any more if it is closed at once
-			if link := db.AcceptPeer(c); link != nil {
-				c.Data = link
-			}
-		} else if link, ok := dataOf(ev).(*cluster.Link); ok {
-			serveSocket(ev, link)
+		if link, ok := dataOf(&events[i]).(*cluster.Link); ok {
+			serveSocket(&events[i], link)
 		}
 	}
 	for i := range events {
 		ev := &events[i]
-		if face, ok := db.clients[ev.Listener]; ok {
-			c := ev.Conn
-			c.Gather()
-			if conn := db.Accept(c, face); conn != nil {
-				c.Data = conn
-			}
-		} else if conn, ok := dataOf(ev).(*resp.Conn); ok {
+		if conn, ok := dataOf(ev).(*resp.Conn); ok {
 			serveSocket(ev, conn)
+		} else if ev.Listener != nil {
+			db.accept(ev.Listener, ev.Conn)
 		}
 	}
-	served := db.serves
 	wake, err := db.Turn(now)
 	if err != nil {
 		db.fatal = explain(err)
 	}
-	if db.serves && !served {
-		db.logReady()
-		db.systemdBell.Ring()
-	}
 	db.afterTurn.Run(now.Mono)
 	return wake
+}
+
+// accept takes over the new connection of a client or a peer.
+func (db *Node) accept(at *reactor.Listener, c *reactor.Conn) {
+	if face, ok := db.clients[at]; ok {
+		c.Gather()
+		if conn := db.Accept(c, face); conn != nil {
+			c.Data = conn
+		}
+	} else if link := db.AcceptPeer(c); link != nil {
+		c.Data = link
+	}
+}
+
+// announceReady is a task that tells the log and systemd when the node begins to serve clients.
+func (db *Node) announceReady(time.Duration) turn.Wake {
+	if !db.serves {
+		return turn.Each(turn.Never)
+	}
+	db.logReady()
+	db.systemdBell.Ring()
+	return turn.Idle()
 }
 
 // socketUser is who a socket's events are for.
