@@ -131,7 +131,7 @@ func (s *Server) Foxtail(ctx context.Context, words ...string) error {
 	return s.waitFor(ctx, startTimeout, func(ctx context.Context) bool {
 		v, err := client.Ask(ctx, s.Addr, nil, []string{"FOXTAIL", "SHARDS"})
 		return err == nil && len(v.Elems) > 1 && !slices.ContainsFunc(v.Elems, func(shard client.Value) bool {
-			return len(shard.Elems) == 0 || len(shard.Elems[15].Elems) > 0 // its moves
+			return len(shard.Elems) == 0 || len(shard.Field("moves").Elems) > 0
 		})
 	})
 }
