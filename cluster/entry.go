@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // Each proposed entry begins with a header: who proposed it, and the time and
@@ -47,10 +49,12 @@ func appendEntry(b []byte, h entryHeader, data []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.seq)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.unixMs))
 	b = binary.LittleEndian.AppendUint64(b, h.seed)
-	if h.fragment.total != 0 {
+	switch {
+	case h.fragment == fragment{}:
+	case h.fragment.total != 0:
 		b[at] = fragmentEntryVersion
 		b = h.fragment.append(b)
-	} else if h.fragment.setsTime {
+	case h.fragment.setsTime:
 		b[at] = timeEntryVersion
 	}
 	return append(b, data...)
@@ -83,4 +87,12 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 		return h, nil, errors.New("an entry that sets the time has data")
 	}
 	return h, f.b, nil
+}
+
+// entry returns what the state machine gets for e, which has this header.
+func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal) Entry {
+	return Entry{
+		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,
+		Own: own, SetsTime: h.fragment.setsTime,
+	}
 }

@@ -359,16 +359,16 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 			g.requeue(e.GetTerm()) // I5
 		}
 		switch {
+		case e.GetType() == pb.EntryNormal && len(e.GetData()) > 0:
+			if err := g.addToRun(e); err != nil {
+				return fmt.Errorf("group %d: entry %d: %w", g.id, e.GetIndex(), err)
+			}
 		case e.GetType() == pb.EntryConfChangeV2:
 			if err := g.applyConfChange(e); err != nil {
 				return err
 			}
 		case e.GetType() != pb.EntryNormal:
 			return fmt.Errorf("group %d: entry %d: type %v is not known to this version of the program", g.id, e.GetIndex(), e.GetType())
-		case len(e.GetData()) > 0:
-			if err := g.addToRun(e); err != nil {
-				return fmt.Errorf("group %d: entry %d: %w", g.id, e.GetIndex(), err)
-			}
 		}
 		if g.applied == g.check.at {
 			if err := g.applyRun(); err != nil {
@@ -391,13 +391,18 @@ func (g *group) addToRun(e *pb.Entry) error {
 	if err != nil {
 		return err
 	}
+	g.deadlineProposed = g.deadlineProposed && h.incarnation != 0
+	if h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.dataTerm { // as nearly all are
+		g.lastMs = max(g.lastMs, h.unixMs)
+		g.run = append(g.run, h.entry(e, data, g.takeLocal(h)))
+		return nil
+	}
 	if e.GetTerm() != g.dataTerm {
 		g.sawData(e.GetTerm())
 	}
 	if !h.fragment.setsTime {
 		g.lastMs = max(g.lastMs, h.unixMs)
 	}
-	g.deadlineProposed = g.deadlineProposed && h.incarnation != 0
 	if len(g.unfinished) > 0 {
 		g.dropAbandoned(h.unixMs)
 	}
@@ -414,10 +419,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 			return nil
 		}
 	}
-	g.run = append(g.run, Entry{
-		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,
-		Own: own, SetsTime: h.fragment.setsTime,
-	})
+	g.run = append(g.run, h.entry(e, data, own))
 	return nil
 }
 

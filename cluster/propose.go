@@ -75,20 +75,21 @@ const proposalBytesMax = 1<<30 - 4096
 // turn, in the next Turn.
 func (n *Node) Propose(group uint32, p *Proposal) {
 	g := n.groups.byID(group)
+	isWhole := len(p.Data) <= proposalBytesMax && (!p.Large || len(p.Data) <= n.cfg.PartBytes)
 	switch {
+	case isWhole && g != nil && !g.removed && !n.writer.noSpace:
+		g.seq++
+		p.seq, p.sentTerm, p.since = g.seq, 0, undated
+		g.local = append(g.local, p)
 	case g == nil || g.removed:
 		n.proc.nextTurn(func() { p.fail(ErrNotMember) })
 	case len(p.Data) > proposalBytesMax:
 		n.proc.nextTurn(func() { p.fail(ErrTooBig) })
 	case n.writer.noSpace: // a follower with a full disk could not apply it, and so not reply
 		n.proc.nextTurn(func() { p.fail(ErrNoSpace) })
-	case p.Large && len(p.Data) > n.cfg.PartBytes:
+	default:
 		p.since = n.proc.now.Mono
 		g.large = append(g.large, &large{Proposal: p, g: g})
-	default:
-		g.seq++
-		p.seq, p.sentTerm, p.since = g.seq, 0, undated
-		g.local = append(g.local, p)
 	}
 }
 
@@ -252,6 +253,11 @@ func (g *group) onRefused(term, seq uint64, err error) {
 
 // takeLocal finds the proposal an applied entry came from.
 func (g *group) takeLocal(h entryHeader) *Proposal {
+	if h.incarnation == g.n.proc.incarnation && len(g.local) > 0 && g.local[0].seq == h.seq { // in order, as usual
+		p := g.local[0]
+		g.local = slices.Delete(g.local, 0, 1)
+		return p
+	}
 	if h.incarnation != g.n.proc.incarnation {
 		return nil
 	}

@@ -51,10 +51,11 @@ func (w *writer) tookSync(d time.Duration) {
 	p.mean += (d - p.mean) / weight
 	tick := time.Duration(w.cfg.TickMs) * time.Millisecond
 	switch {
-	case !p.slow && p.mean > tick/2:
+	case !p.slow && p.mean <= tick/2:
+	case !p.slow:
 		p.slow = true
 		w.cfg.Log.Warn("the disk is slow", "sync", p.mean, "worst", p.worstLately(), "others", w.peerLatencies())
-	case p.slow && p.mean < tick/4:
+	case p.mean < tick/4:
 		p.slow = false
 		w.cfg.Log.Info("the disk is quick again", "sync", p.mean)
 	}

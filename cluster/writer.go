@@ -45,27 +45,22 @@ func (w *writer) persist() (wrote bool, err error) {
 	}
 	sync, full := false, false
 	for !full {
-		must := w.gatherUpdates()
+		sync = w.gatherUpdates() || sync
 		if len(w.updates) == 0 {
 			break
 		}
-		sync = sync || must
 		err = w.store.log.Append(w.updates)
 		clear(w.updates)
 		switch full = errors.Is(err, wal.ErrNoSpace); {
-		case full:
-		case err != nil:
-			return false, err
-		default:
+		case err == nil:
 			w.updatesAppended()
 			wrote = true
+		case !full:
+			return false, err
 		}
 	}
 	if full || w.noSpace {
 		w.setNoSpace(full)
-	}
-	for _, g := range w.groups.all {
-		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
 	}
 	if sync {
 		if done, err := w.sync(); err != nil || !done {
@@ -75,11 +70,12 @@ func (w *writer) persist() (wrote bool, err error) {
 	return wrote, w.storedAll()
 }
 
-// gatherUpdates makes w.updates of the first message that each group has to
-// write.
+// gatherUpdates makes w.updates of the first message that each group has to write. It reports whether they need a
+// sync, or a commit index that is written already does (I10).
 func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
+		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
 		if g.gathered = nil; len(g.appends) > 0 {
 			g.gathered = g.appends[0]
 			u, must := g.update(g.appends[0])
@@ -125,7 +121,9 @@ func (w *writer) storedAll() error {
 	for _, g := range w.groups.all {
 		for i, m := range g.appended {
 			g.appended[i] = nil
-			if err := g.stored(m); err != nil {
+			if g.isDirect { // it has entries only
+				g.writtenDirect(m)
+			} else if err := g.stored(m); err != nil {
 				return err
 			}
 		}
@@ -151,20 +149,21 @@ func (g *group) update(m *pb.Message) (u wal.Update, mustSync bool) {
 	if len(u.Entries) > 0 { // they may replace entries that are durable
 		before := u.Entries[0].GetIndex() - 1
 		g.durable, g.syncingUpTo = min(g.durable, before), min(g.syncingUpTo, before)
+		mustSync = before < g.late || g.syncsAll() || slices.ContainsFunc(u.Entries, g.mustSync)
+	}
+	if m.Term == nil && m.Snapshot == nil {
+		return u, mustSync
 	}
 	if m.Term != nil {
 		u.HardState = &g.hardState
 		u.HardState.Term, u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit
-		mustSync = m.GetTerm() != g.savedTerm || m.GetVote() != g.savedVote
+		mustSync = mustSync || m.GetTerm() != g.savedTerm || m.GetVote() != g.savedVote
 	}
 	if !raft.IsEmptySnap(m.GetSnapshot()) {
 		u.Snapshot = m.GetSnapshot().GetMetadata()
 		mustSync = true
 	}
-	if len(u.Entries) > 0 && (u.Entries[0].GetIndex() <= g.late || g.syncsAll()) {
-		return u, true
-	}
-	return u, mustSync || slices.ContainsFunc(u.Entries, g.mustSync)
+	return u, mustSync
 }
 
 func (g *group) mustSync(e *pb.Entry) bool {

@@ -49,14 +49,8 @@ func (l *Log) measure(updates []Update) (size int64, urgent bool, err error) {
 	urgent = true
 	for i := range updates {
 		u := &updates[i]
-		if u.Remove {
-			size += recordSize(0)
-		}
-		if u.Snapshot != nil {
-			size += recordSize(int64(confSize(u.Snapshot.GetConfState())))
-		}
-		if u.HardState != nil {
-			size += recordSize(8)
+		if u.Remove || u.Snapshot != nil || u.HardState != nil {
+			size += u.stateSize()
 		}
 		if len(u.Entries) > 0 {
 			urgent = false
@@ -76,6 +70,20 @@ func (l *Log) measure(updates []Update) (size int64, urgent bool, err error) {
 	return size, urgent, nil
 }
 
+// stateSize returns the size of the records that are not entries.
+func (u *Update) stateSize() (size int64) {
+	if u.Remove {
+		size += recordSize(0)
+	}
+	if u.Snapshot != nil {
+		size += recordSize(int64(confSize(u.Snapshot.GetConfState())))
+	}
+	if u.HardState != nil {
+		size += recordSize(8)
+	}
+	return size
+}
+
 // checkFollows panics if the entries would leave a gap in the log.
 func (l *Log) checkFollows(u *Update) {
 	var base, last uint64
@@ -86,8 +94,8 @@ func (l *Log) checkFollows(u *Update) {
 		base = u.Snapshot.GetIndex()
 		last = base
 	}
-	for i, e := range u.Entries {
-		want := u.Entries[0].GetIndex() + uint64(i)
+	for i, e := range u.Entries[1:] {
+		want := u.Entries[0].GetIndex() + 1 + uint64(i)
 		if e.GetIndex() != want {
 			panic(fmt.Sprintf("wal: group %d: entry %d where %d was expected", u.Group, e.GetIndex(), want))
 		}

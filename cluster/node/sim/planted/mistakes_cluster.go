@@ -113,8 +113,7 @@ var inCluster = []Mistake{
 
 	// The state
 	{"local-clock", true, `entry \d+ is \(term|the one before it`, []change{
-		{"cluster", "group.addToRun", `g.lastMs = max(g.lastMs, h.unixMs)`,
-			`h.unixMs = g.n.proc.now.UnixMs; g.lastMs = max(g.lastMs, h.unixMs)`},
+		{"cluster", "group.addToRun", `g.deadlineProposed = `, `h.unixMs = g.n.proc.now.UnixMs; g.deadlineProposed = `},
 	}},
 	{"clock-unchecked", false, "the time of a wrong clock", []change{
 		{"cluster", "clocks.compare", `c.aheadMs = -low`, ``},
