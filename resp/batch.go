@@ -159,6 +159,16 @@ func (b *Batch) Reply(i int) engine.Reply {
 		b.begin(i)
 		return b.orphan(i)
 	}
+	if r := c.queue.front(); r.kind == requestWrite && r.batch == b && r.exec == nil && !r.tracks && !r.silent {
+		b.mark = c.out.Mark()
+		b.begin(i)
+		return &c.out
+	}
+	return b.replyInTurn(i, c)
+}
+
+// replyInTurn is Reply for all but a plain write at the front of its queue.
+func (b *Batch) replyInTurn(i int, c *Conn) engine.Reply {
 	c.drain()
 	r, out := c.queue.nextOf(b), &c.out
 	if r != c.queue.front() { // those before it wait for another shard
@@ -262,19 +272,8 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 		b = s.writes.batchFor(size)
 	}
 	argsAt, concernsLock := b.enc.Size(), s.engine().ConcernsLock(cmd.row, args)
-	if c.runsScriptAsUser(cmd) {
-		b.enc.AsUser(c.userName)
-	}
-	if c.once != nil {
-		args = engine.OnceArgs(append(c.once[:3:3], args...), c.userName, c.out.Proto())
-	}
-	if s.memory.isFull && (c.once != nil || cmd.row.Flags&engine.CatScripting != 0) {
-		b.enc.OverMaxMemory()
-	}
-	if cmd.row.Flags&engine.CatScripting != 0 {
-		if s.engine().EndsSoon(cmd.row, args) {
-			b.enc.EndsSoon()
-		}
+	if c.user != nil || c.once != nil || cmd.row.Flags&engine.CatScripting != 0 {
+		args = c.encodeAttributes(b, cmd, args)
 	}
 	if b.large {
 		c.writeLarge(b, size, db, args)
@@ -286,6 +285,24 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	}
 	b.own(c, cmd, argsAt)
 	return b
+}
+
+// encodeAttributes adds what the engine must know of the command that comes next, and returns the arguments for it.
+func (c *Conn) encodeAttributes(b *Batch, cmd *command, args [][]byte) [][]byte {
+	s := c.srv
+	if c.runsScriptAsUser(cmd) {
+		b.enc.AsUser(c.userName)
+	}
+	if c.once != nil {
+		args = engine.OnceArgs(append(c.once[:3:3], args...), c.userName, c.out.Proto())
+	}
+	if s.memory.isFull && (c.once != nil || cmd.row.Flags&engine.CatScripting != 0) {
+		b.enc.OverMaxMemory()
+	}
+	if cmd.row.Flags&engine.CatScripting != 0 && s.engine().EndsSoon(cmd.row, args) {
+		b.enc.EndsSoon()
+	}
+	return args
 }
 
 // proposeFront has the read at the front of the queue run through the log, as its script takes long. No

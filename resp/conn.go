@@ -61,12 +61,7 @@ type Conn struct {
 }
 
 // interest is what a socket is asked to report.
-type interest uint8
-
-const (
-	readable interest = 1 << iota
-	writable
-)
+type interest struct{ reads, writes bool }
 
 // deniedText is the reply to a client from another machine in protected mode.
 const deniedText = "DENIED This node is in protected mode: it has no password, so it takes clients from its own machine only. " +
@@ -101,7 +96,7 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 
 // newConn begins a session.
 func (s *Server) newConn(sock Socket, face Face) *Conn {
-	c := &Conn{srv: s, sock: sock, face: face, id: s.ids.next(), watched: readable, renames: s.renames}
+	c := &Conn{srv: s, sock: sock, face: face, id: s.ids.next(), watched: interest{reads: true}, renames: s.renames}
 	switch face {
 	case Sentinel:
 		c.table = s.sentinel.table
@@ -282,15 +277,9 @@ func (c *Conn) process() {
 			c.unparsed = false
 			break
 		}
-		c.advanceSkip()
-		if c.track != nil {
-			c.endCaching()
+		if c.skip == skipNone && c.track == nil && c.renames == nil || c.prepare(args) {
+			c.dispatchTimed(args)
 		}
-		if c.renames != nil && !c.renames.apply(args) {
-			c.rejectUnresolved(nil, args[0], engine.UnknownCommand(args))
-			continue
-		}
-		c.dispatchTimed(args)
 	}
 	if int64(c.in.Buffered()) > s.lim.queryBuffer && !c.closed {
 		s.stats.QueryLimit++
@@ -302,6 +291,20 @@ func (c *Conn) process() {
 		c.in.Park() // a large argument was consumed: let its buffer go
 	}
 	c.queueFlush()
+}
+
+// prepare ends what was for the last command only, and gives a renamed command its own name. It returns false if it
+// has refused the command.
+func (c *Conn) prepare(args [][]byte) bool {
+	c.advanceSkip()
+	if c.track != nil {
+		c.endCaching()
+	}
+	if c.renames != nil && !c.renames.apply(args) {
+		c.rejectUnresolved(nil, args[0], engine.UnknownCommand(args))
+		return false
+	}
+	return true
 }
 
 // canContinue reports whether the next command may run: the one that was postponed, or else the
@@ -361,131 +364,4 @@ func (c *Conn) protocolError(err error) {
 	c.srv.log.Debug("protocol error", "client", c.describe(), "error", perr.Reply)
 	c.reply(func(r engine.Reply) { r.Err(perr.Reply) })
 	c.closeAfterReply = true
-}
-
-// flush writes what the socket takes, and closes or reads on.
-func (c *Conn) flush() {
-	switch {
-	case c.closed:
-		return
-	case c.dropUntil != 0:
-		if c.srv.now.Mono >= c.dropUntil {
-			c.kill()
-		}
-		return
-	case c.out.Overflowed():
-		c.outputTooLarge()
-		return
-	case c.promises > 0: // nothing is written until they are kept
-		c.watch(false)
-		return
-	}
-	if c.srv.leaving.on {
-		c.redirect()
-		c.sock.Cork(true)
-	}
-	replied := c.out.Len() > 0
-	if replied {
-		if err := c.writeOut(); err != nil {
-			c.kill()
-			return
-		}
-	}
-	if c.missedInvalidations && c.out.Len() < missedInvalidationsMin/2 {
-		c.missedInvalidations = false
-		c.Invalidate(nil, true)
-	}
-	switch unsent := c.out.Len(); {
-	case unsent > 0:
-		if c.overLimit(unsent) {
-			return
-		}
-	case c.isFinished() && !c.srv.leaving.on:
-		c.kill()
-		return
-	case c.isFinished() || c.leaves(replied):
-		c.end(replied)
-		return
-	default:
-		c.softLimitSince = 0
-	}
-	if c.srv.leaving.on {
-		c.sock.Cork(false)
-	}
-	if c.feeding != nil {
-		c.feedMore()
-	}
-	c.resumeFar()
-	c.watch(c.out.Len() > 0)
-	if c.unparsed && c.canContinue() {
-		c.queueFlush()
-	}
-}
-
-// watch tells the socket what to report: also that there is room, if writes is set.
-func (c *Conn) watch(writes bool) {
-	var want interest
-	if c.canRead() {
-		want |= readable
-	}
-	if writes {
-		want |= writable
-	}
-	if want == c.watched {
-		return
-	}
-	c.watched = want
-	c.sock.WantRead(want&readable != 0)
-	c.sock.WantWrite(want&writable != 0)
-}
-
-// writeOut writes what the socket takes, up to writeSizeMax: the other clients wait meanwhile.
-func (c *Conn) writeOut() error {
-	for total := 0; total < writeSizeMax && c.out.Len() > 0; {
-		p := c.out.Pending()
-		p = p[:min(len(p), writeSizeMax)]
-		n, err := c.sock.Write(p)
-		if err != nil {
-			return err
-		}
-		if n > 0 {
-			c.srv.stats.BytesOut += uint64(n)
-			c.out.Sent(n)
-			c.active = c.srv.now.Mono
-			total += n
-		}
-		if n < len(p) {
-			break
-		}
-	}
-	return nil
-}
-
-// overLimit closes the connection of a client that does not read its replies, and reports whether it
-// did.
-func (c *Conn) overLimit(unsent int) bool {
-	lim := &c.srv.lim.output
-	if c.receivesPushes() {
-		lim = &c.srv.lim.pubsub
-	}
-	hard := lim.hard > 0 && int64(unsent) >= lim.hard
-	soft := lim.soft > 0 && int64(unsent) >= lim.soft
-	switch {
-	case !soft:
-		c.softLimitSince = 0
-	case c.softLimitSince == 0:
-		c.softLimitSince, c.srv.clients.overSoftLimit = max(c.srv.now.Mono, 1), true
-		c.srv.clients.bell.Ring()
-	}
-	if hard || soft && c.srv.now.Mono-c.softLimitSince >= lim.softFor && c.softLimitSince != c.srv.now.Mono {
-		c.outputTooLarge()
-		return true
-	}
-	return false
-}
-
-func (c *Conn) outputTooLarge() {
-	c.srv.stats.OutputLimit++
-	c.srv.log.Warn("client closed for overcoming of output buffer limits", "client", c.describe())
-	c.kill()
 }

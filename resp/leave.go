@@ -78,13 +78,27 @@ func (l *leaving) turn(now time.Duration) turn.Wake {
 	return turn.At(now + leavePause)
 }
 
+// flushLeaving is flush while the server shuts down: the end may leave in one packet with the last reply.
+func (c *Conn) flushLeaving() {
+	c.redirect()
+	c.sock.Cork(true)
+	switch replied := c.out.Len() > 0; {
+	case !c.send():
+	case c.isFinished() || c.out.Len() == 0 && c.leaves(replied):
+		c.end(replied)
+	default:
+		c.sock.Cork(false)
+		c.goOn()
+	}
+}
+
 // leaves reports whether the connection ends now, when all that was read has its replies. replied: the last of
 // them was sent just now.
 func (c *Conn) leaves(replied bool) bool {
 	// The transfer of leadership has held requests up: what was idle before it may be used now.
 	idle := c.srv.now.Mono - max(c.active, c.srv.leaving.since)
 	switch {
-	case !c.srv.leaving.on || !c.queue.empty() || c.unparsed:
+	case !c.queue.empty() || c.unparsed:
 		return false
 	case c.receivesPushes():
 		return true

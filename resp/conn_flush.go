@@ -1,0 +1,120 @@
+package resp
+
+// flush writes what the socket takes, and closes or reads on.
+func (c *Conn) flush() {
+	switch {
+	case c.closed || c.out.Overflowed() || c.promises > 0 || c.dropUntil != 0:
+		c.holdBack()
+	case c.srv.leaving.on:
+		c.flushLeaving()
+	case !c.send():
+	case c.isFinished():
+		c.kill()
+	default:
+		c.goOn()
+	}
+}
+
+// holdBack is flush for a connection to which nothing may be written.
+func (c *Conn) holdBack() {
+	switch {
+	case c.closed:
+	case c.dropUntil != 0:
+		if c.srv.now.Mono >= c.dropUntil {
+			c.kill()
+		}
+	case c.out.Overflowed():
+		c.outputTooLarge()
+	default: // its promises are not kept yet
+		c.watch(false)
+	}
+}
+
+// send writes replies. It returns false if the connection was closed, as it is broken or its client does not read.
+func (c *Conn) send() (open bool) {
+	if err := c.writeOut(); err != nil {
+		c.kill()
+		return false
+	}
+	if c.missedInvalidations && c.out.Len() < missedInvalidationsMin/2 {
+		c.missedInvalidations = false
+		c.Invalidate(nil, true)
+	}
+	if unsent := c.out.Len(); unsent > 0 {
+		return !c.overLimit(unsent)
+	}
+	c.softLimitSince = 0
+	return true
+}
+
+// goOn has what waited for room in the output go on.
+func (c *Conn) goOn() {
+	if c.feeding != nil {
+		c.feedMore()
+	}
+	c.resumeFar()
+	c.watch(c.out.Len() > 0)
+	if c.unparsed && c.canContinue() {
+		c.queueFlush()
+	}
+}
+
+// watch tells the socket what to report: also that there is room, if writes is set.
+func (c *Conn) watch(writes bool) {
+	if want := (interest{c.canRead(), writes}); want != c.watched {
+		c.watched = want
+		c.sock.WantRead(want.reads)
+		c.sock.WantWrite(want.writes)
+	}
+}
+
+// writeOut writes what the socket takes, up to writeSizeMax: the other clients wait meanwhile.
+func (c *Conn) writeOut() error {
+	for total := 0; total < writeSizeMax && c.out.Len() > 0; {
+		p := c.out.Pending()
+		p = p[:min(len(p), writeSizeMax)]
+		n, err := c.sock.Write(p)
+		if err != nil {
+			return err
+		}
+		if n > 0 {
+			c.srv.stats.BytesOut += uint64(n)
+			c.out.Sent(n)
+			c.active = c.srv.now.Mono
+			total += n
+		}
+		if n < len(p) {
+			break
+		}
+	}
+	return nil
+}
+
+// overLimit closes the connection of a client that does not read its replies, and reports whether it
+// did.
+func (c *Conn) overLimit(unsent int) bool {
+	lim := &c.srv.lim.output
+	if c.receivesPushes() {
+		lim = &c.srv.lim.pubsub
+	}
+	hard := lim.hard > 0 && int64(unsent) >= lim.hard
+	soft := lim.soft > 0 && int64(unsent) >= lim.soft
+	switch {
+	case !soft:
+		c.softLimitSince = 0
+	case c.softLimitSince == 0:
+		c.softLimitSince, c.srv.clients.overSoftLimit = max(c.srv.now.Mono, 1), true
+		c.srv.clients.bell.Ring()
+	}
+	if hard || soft && c.srv.now.Mono-c.softLimitSince >= lim.softFor && c.softLimitSince != c.srv.now.Mono {
+		c.outputTooLarge()
+		return true
+	}
+	return false
+}
+
+func (c *Conn) outputTooLarge() {
+	c.srv.stats.OutputLimit++
+	c.srv.log.Warn("client closed for overcoming of output buffer limits", "client", c.describe())
+	c.kill()
+}
