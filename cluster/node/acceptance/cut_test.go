@@ -51,8 +51,8 @@ func TestDatabaseIsCut(t *testing.T) {
 	c.Nodes[0].WaitFor("the parts have moved", func() error {
 		v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
 		for _, shard := range v.Elems {
-			if len(shard.Elems[15].Elems) > 0 {
-				err = errors.New(shard.Elems[15].Elems[0].Str)
+			if len(shard.Field("moves").Elems) > 0 {
+				err = errors.New(shard.Field("moves").Elems[0].Str)
 			}
 		}
 		return err

@@ -21,7 +21,7 @@ func movesFrom(t *testing.T, n *harness.Node, shard int) (text string) {
 	if err != nil || len(v.Elems) < shard {
 		t.Fatalf("%v, %v", v, err)
 	}
-	for _, move := range v.Elems[shard-1].Elems[15].Elems {
+	for _, move := range v.Elems[shard-1].Field("moves").Elems {
 		text += move.Str + "\n"
 	}
 	return text
@@ -34,7 +34,7 @@ func shardOfMoving(n *harness.Node) int {
 		return 0
 	}
 	for i, shard := range v.Elems {
-		for _, db := range shard.Elems[7].Elems {
+		for _, db := range shard.Field("databases").Elems {
 			if strconv.FormatInt(db.Int, 10) == movingDB {
 				return i + 1
 			}
@@ -56,15 +56,15 @@ func recoverLast(t *testing.T, c *harness.Cluster) {
 	}
 	for _, m := range v.Elems {
 		for _, n := range c.Nodes[3:5] {
-			if m.Elems[3].Str == n.Addr() {
-				do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", m.Elems[1].Str)
+			if m.Field("address").Str == n.Addr() {
+				do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", m.Field("id").Str)
 			}
 		}
 	}
 	last.Start()
 	last.WaitFor("it has heard of that", func() error {
 		v, err := harness.Ask(last.Addr(), "FOXTAIL", "SHARDS")
-		if err == nil && (len(v.Elems) < 2 || len(v.Elems[1].Elems[5].Elems) > 1) {
+		if err == nil && (len(v.Elems) < 2 || len(v.Elems[1].Field("nodes").Elems) > 1) {
 			err = errors.New("it has not")
 		}
 		return err

@@ -159,7 +159,7 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 	}
 	waitMoved(t, c.Nodes[0])
 	v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
-	if err != nil || len(v.Elems) != 2 || len(v.Elems[0].Elems[7].Elems) != 1 {
+	if err != nil || len(v.Elems) != 2 || len(v.Elems[0].Field("databases").Elems) != 1 {
 		t.Errorf("the database is not on shard 1: %v, %v", v, err)
 	}
 	if v := inMovingDB(t, c.Nodes[4], []string{"GET", "a"}); v.Str != "1" {
@@ -245,7 +245,8 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 		if err != nil || len(v.Elems) < shard {
 			continue
 		}
-		i := slices.IndexFunc(nodes, func(n *harness.Node) bool { return n.Addr() == v.Elems[shard-1].Elems[3].Str })
+		leader := v.Elems[shard-1].Field("leader").Str
+		i := slices.IndexFunc(nodes, func(n *harness.Node) bool { return n.Addr() == leader })
 		if i >= 0 {
 			return nodes[i]
 		}

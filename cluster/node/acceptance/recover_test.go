@@ -176,7 +176,8 @@ func TestSharedByAllShardsIsRecovered(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range v.Elems {
-			if id, addr := m.Elems[1].Str, m.Elems[3].Str; addr == c.Nodes[1].Addr() || addr == c.Nodes[3].Addr() {
+			id, addr := m.Field("id").Str, m.Field("address").Str
+			if addr == c.Nodes[1].Addr() || addr == c.Nodes[3].Addr() {
 				third.WaitFor("the member is removed", func() error { // its leaders may change meanwhile: then the reply is -UNCERTAIN
 					_, err := harness.Ask(third.Addr(), "RAFT", "SERVER", "REMOVE", id)
 					if err != nil && strings.Contains(err.Error(), cluster.ErrUnknownNode.Error()) { // the try before has done it
@@ -204,7 +205,7 @@ func TestShardWithoutDataIsAbandoned(t *testing.T) {
 	do(t, c.Nodes[0], "FOXTAIL", "MOVE", "DB", "0", "TO", "2")
 	n.WaitFor("the database is there", func() error {
 		v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
-		if err == nil && len(v.Elems[1].Elems[7].Elems) == 0 {
+		if err == nil && len(v.Elems[1].Field("databases").Elems) == 0 {
 			err = errors.New("it is not")
 		}
 		return err

@@ -92,7 +92,7 @@ func testShardCommands(t *testing.T, c *harness.Cluster) {
 				t.Fatalf("%s: %v, %v", n.Name, v, err)
 			}
 			for i, shard := range v.Elems {
-				leader, nodes, keys := shard.Elems[3].Str, shard.Elems[5].Elems, shard.Elems[9].Int
+				leader, nodes, keys := shard.Field("leader").Str, shard.Field("nodes").Elems, shard.Field("keys").Int
 				if leader == "" || len(nodes) != 3 || keys != int64(1-i) {
 					return fmt.Errorf("shard %d: %v", i+1, shard)
 				}
@@ -168,9 +168,9 @@ func TestBalanceAndDrain(t *testing.T) {
 			v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
 			counts = nil
 			for _, shard := range v.Elems {
-				counts = append(counts, len(shard.Elems[7].Elems))
-				if len(shard.Elems[15].Elems) > 0 {
-					err = errors.New(shard.Elems[15].Elems[0].Str)
+				counts = append(counts, len(shard.Field("databases").Elems))
+				if len(shard.Field("moves").Elems) > 0 {
+					err = errors.New(shard.Field("moves").Elems[0].Str)
 				}
 			}
 			return err
@@ -217,7 +217,7 @@ func TestRecoverShard(t *testing.T) {
 	last := c.Nodes[5]
 	last.WaitFor("the database is there", func() error {
 		v, err := harness.Ask(last.Addr(), "FOXTAIL", "SHARDS")
-		if err == nil && len(v.Elems[1].Elems[7].Elems) == 0 {
+		if err == nil && len(v.Elems[1].Field("databases").Elems) == 0 {
 			err = errors.New("it is not")
 		}
 		return err
@@ -230,13 +230,13 @@ func TestRecoverShard(t *testing.T) {
 		n.Kill()
 	}
 	for _, m := range v.Elems {
-		if id, addr := m.Elems[1].Str, m.Elems[3].Str; addr != last.Addr() {
+		if id, addr := m.Field("id").Str, m.Field("address").Str; addr != last.Addr() {
 			do(t, c.Nodes[0], "RAFT", "SERVER", "REMOVE", id)
 		}
 	}
 	last.WaitFor("it has heard of that", func() error {
 		v, err := harness.Ask(last.Addr(), "FOXTAIL", "SHARDS")
-		if err == nil && len(v.Elems[1].Elems[5].Elems) > 1 {
+		if err == nil && len(v.Elems[1].Field("nodes").Elems) > 1 {
 			err = errors.New("it has not")
 		}
 		return err

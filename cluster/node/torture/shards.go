@@ -171,7 +171,7 @@ func (r *run) place() (at int, err error) {
 			return err
 		}
 		for i, shard := range v.Elems {
-			for _, db := range shard.Elems[7].Elems {
+			for _, db := range shard.Field("databases").Elems {
 				if db.Int == 0 {
 					at = i + 1
 					return nil

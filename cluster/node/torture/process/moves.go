@@ -12,7 +12,7 @@ func WaitMoves(addr string) error {
 			}
 			moves := ""
 			for _, shard := range v.Elems {
-				for _, move := range shard.Elems[15].Elems {
+				for _, move := range shard.Field("moves").Elems {
 					moves += move.Str + "; "
 				}
 			}
