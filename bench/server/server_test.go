@@ -69,10 +69,17 @@ func TestTheBusiestServerIsFound(t *testing.T) {
 		return u
 	}
 	both, one := used(idle, busy), used(idle)
-	for end := one.at.Add(300 * time.Millisecond); time.Now().Before(end); { // this process is busy, too
-	}
-	if cpu, busiest, client := used(idle, busy).Since(both, 1); cpu <= 0 || busiest < 0.9 || client < 0.9 {
-		t.Errorf("%s of CPU, the busiest is busy for %.2f of the time, this process for %.2f", cpu, busiest, client)
+	// The kernel counts a wait for a core when it ends. The busier the machine, the longer that takes to even out.
+	for span := 300 * time.Millisecond; ; span *= 2 {
+		for time.Since(one.at) < span { // this process is busy, too
+		}
+		cpu, busiest, client := used(idle, busy).Since(both, 1)
+		if cpu > 0 && busiest >= 0.9 && client >= 0.9 {
+			break
+		}
+		if span > 15*time.Second {
+			t.Fatalf("%s of CPU, the busiest is busy for %.2f of the time, this process for %.2f", cpu, busiest, client)
+		}
 	}
 	if _, busiest, _ := used(idle).Since(one, 1); busiest > 0.5 { // it is just starting
 		t.Errorf("an idle process is busy for %.2f of the time", busiest)
