@@ -35,6 +35,7 @@ func TestPlanted(t *testing.T) {
 		}
 		for _, first := range firsts {
 			t.Run(m.Name+"/"+first, func(t *testing.T) {
+				t.Parallel() // a hunt keeps one core busy
 				cmd := child.Command(bin, "-test.run=^TestHunt$", "-test.v", "-seed", first,
 					"-planted", plantedMax.String())
 				cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+m.Name)

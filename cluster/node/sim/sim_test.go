@@ -89,10 +89,13 @@ func report(t *testing.T, opt Options, r Result) {
 func TestSameSeedSameRun(t *testing.T) {
 	was := debug.SetGCPercent(400)
 	t.Cleanup(func() { debug.SetGCPercent(was) })
-	for s := uint64(102); s < 104; s++ {
-		t.Run(strconv.FormatUint(s, 10), func(t *testing.T) {
+	for _, opt := range []Options{
+		{Seed: 102, Faulty: 4 * time.Second},
+		{Seed: 103, Faulty: 4 * time.Second},
+		{Seed: 400004, Mode: Always}, // databases move in it
+	} {
+		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {
 			t.Parallel()
-			opt := Options{Seed: s, Faulty: 4 * time.Second}
 			first := Run(opt)
 			for range *repeat {
 				if r := Run(opt); r.Hash != first.Hash {

@@ -31,7 +31,7 @@ func TestShortRun(t *testing.T) {
 	t.Parallel()
 	runs := [][]string{
 		{"--seed", "3", "--time", "3s", "--rate", "500", "--faults", "kill-all,damage,remove,wipe,disks-full,move"},
-		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-moving", "--shards", "2"},
+		{"--seed", "3", "--time", "1s", "--rate", "500", "--faults", "kill-leader", "--mode", "memory"},
 	}
 	if *harness.Thorough {
 		runs = [][]string{
@@ -91,7 +91,7 @@ func TestSimulation(t *testing.T) {
 func TestBadArguments(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{{"--nodes", "4"}, {"--faults", "earthquake"}, {"--faults", "vanish"}, {"--mode", "memory", "--faults", "kill-all"}, {"--rate", "0"}, {"--shards", "3"}, {"--faults", "kill-other"}, {"--sim", "-1"}, {"more"}} {
-		if out, err := torture(t, harness.Binary(t), args...); err == nil || strings.Contains(out, "PASS") {
+		if out, err := torture(t, harness.Binary(t), args...); err == nil || strings.Contains(out, "\nPASS") {
 			t.Errorf("%q: %v\n%s", args, err, out)
 		}
 	}
