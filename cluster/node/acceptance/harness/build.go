@@ -60,7 +60,8 @@ func buildBinary() error {
 	}
 	args := []string{"run", "-exec", "echo"}
 	if os.Getenv("TEST_RACE") == "1" {
-		args = append(args, "-race")
+		// Without the profile, it is made of the packages that go test -race has compiled.
+		args = append(args, "-race", "-pgo=off")
 		// A node with a data race ends, so that its test fails.
 		if err := os.Setenv("GORACE", "halt_on_error=1"); err != nil {
 			return err
