@@ -60,8 +60,7 @@ func buildBinary() error {
 	}
 	args := []string{"run", "-exec", "echo"}
 	if os.Getenv("TEST_RACE") == "1" {
-		// Without the profile, it is made of the packages that go test -race has compiled.
-		args = append(args, "-race", "-pgo=off")
+		args = append(args, "-race")
 		// A node with a data race ends, so that its test fails.
 		if err := os.Setenv("GORACE", "halt_on_error=1"); err != nil {
 			return err
