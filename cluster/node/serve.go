@@ -116,12 +116,19 @@ func Serve(cfg *config.Config, version string) error {
 	db.afterTurn.Add(db.announceReady)
 	db.startSupervisor()
 	if db.security.current.Load() != nil {
-		ticker, done := time.NewTicker(certificatesPause), make(chan struct{})
-		defer ticker.Stop()
-		defer close(done)
-		go db.security.watch(ticker.C, done, func() { db.reactor.Post(func() { db.security.reread(log) }) })
+		defer db.watchCertificates()()
 	}
 	return db.loop()
+}
+
+// watchCertificates has the loop read them again whenever their files change, until stop is called.
+func (db *Node) watchCertificates() (stop func()) {
+	ticker, done := time.NewTicker(certificatesPause), make(chan struct{})
+	go db.security.watch(ticker.C, done, func() { db.reactor.Post(func() { db.security.reread(db.log) }) })
+	return func() {
+		close(done)
+		ticker.Stop()
+	}
 }
 
 // newReactor makes what serves all sockets.
