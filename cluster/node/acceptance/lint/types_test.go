@@ -12,14 +12,14 @@ import (
 )
 
 // ceilings hold the three types that each feature is tempted to add to. A feature gets a type of its own instead, as
-// the doc.go of its package tells. The numbers only go down.
+// the doc.go of its package tells. That takes one field, and only this is a reason to raise a number.
 var ceilings = []struct {
 	dir, name       string
 	methods, fields int
 }{
-	{"resp", "Server", 209, 93},
-	{"engine", "Engine", 240, 67},
-	{"cluster", "Node", 260, 54},
+	{"resp", "Server", 75, 42},
+	{"engine", "Engine", 105, 33},
+	{"cluster", "Node", 100, 26},
 }
 
 func TestBigTypesDoNotGrow(t *testing.T) {
