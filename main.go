@@ -21,11 +21,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/status"
 )
 
-// version is Foxtail's own, raised with each release. The middle number is engine.Level, which says what nodes work together and which data can be
-// read. Clients see the version of Redis that it follows.
+// version is Foxtail's own, raised with each release. The middle number is engine.Level, which says what nodes work
+// together and which data can be read. Clients see the version of Redis that it follows.
 const version = "0.3.0"
 
-// subcommands are what the program does beside running a node. They return the exit code, and say what they do when they get --help.
+// subcommands are what the program does beside running a node. They return the exit code, and say what they do when
+// they get --help.
 var subcommands = map[string]func(args []string) int{
 	"demo": demo.Command, "torture": torture.Command, "import": importer.Command, "export": importer.Export, "status": status.Command,
 	"backup": backup.Backup, "restore": backup.Restore, "log": backup.Log, "check": node.Check, "recover": node.Recover,

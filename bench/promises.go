@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// measurePromises measures what retries that run once and a stream of changes cost, at nodes in memory: nothing else hides it there.
+// measurePromises measures what retries that run once and a stream of changes cost, at nodes in memory: nothing else
+// hides it there.
 func measurePromises(ctx context.Context, b *bench) error {
 	var nodes []contender
 	for range 2 {

@@ -13,7 +13,8 @@ import (
 	"github.com/laurocaetano/foxtail/bench/server"
 )
 
-// measureShards compares a database of another shard with one that the node has, two shards with one node, and the time of a move with others.
+// measureShards compares a database of another shard with one that the node has, two shards with one node, and the time
+// of a move with others.
 func measureShards(ctx context.Context, b *bench) error {
 	nodes, err := b.fleet.StartShards(ctx, "--appendonly", "no")
 	if err != nil {
@@ -81,7 +82,8 @@ func (b *bench) halves(ctx context.Context, c load.Closed, who contender) (load.
 	return sum, errors.Join(errs[:]...)
 }
 
-// moveUnderLoad moves database 1 to and fro, and compares the clients of both databases with those of the same time without a move.
+// moveUnderLoad moves database 1 to and fro, and compares the clients of both databases with those of the same time
+// without a move.
 func (b *bench) moveUnderLoad(ctx context.Context, nodes []*server.Server) error {
 	keys := b.size(100_000, 1_000_000)
 	if err := load.Each(ctx, nodes[1].Addr, keys+1, keysOfDatabase1(keys)); err != nil {
@@ -131,7 +133,8 @@ func keysOfDatabase1(keys int) func(buf []byte, i int) []byte {
 	}
 }
 
-// useBoth has 50 clients set as many keys of database 0 as they can, and ten 2000 a second of database 1, until during is done.
+// useBoth has 50 clients set as many keys of database 0 as they can, and ten 2000 a second of database 1, until during
+// is done.
 func (b *bench) useBoth(ctx, during context.Context, nodes []*server.Server, keys int) (others, moved load.Result, err error) {
 	errs := [2]error{}
 	var wg sync.WaitGroup

@@ -8,15 +8,16 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// A further shard that has lost all its data begins anew, empty, in a new epoch (epoch.go). Its databases then work again. It must never do so while
-// a node with data may come back. So each node whose copy is empty says so in group 0:
+// A further shard that has lost all its data begins anew, empty, in a new epoch (epoch.go). Its databases then work
+// again. It must never do so while a node with data may come back. So each node whose copy is empty says so in group 0:
 //
 //   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster
 //     does (ballot.go).
 //   - On disk, the data may still be somewhere. An operator says that it is lost (Abandon).
 //
-// A member could say that it is empty, and then get the data from another one, which then loses it. So what was said counts only until
-// another node is admitted (NextNumber): whoever has data after that is a member that has not said so.
+// A member could say that it is empty, and then get the data from another one, which then loses it. So what was said
+// counts only until another node is admitted (NextNumber): whoever has data after that is a member that has not said
+// so.
 
 // emptyCopy is a member of a shard without any of its data.
 type emptyCopy struct {
@@ -74,15 +75,16 @@ func (m *meta) beginLost() {
 	}
 }
 
-// beginAnew lets a node begin a shard; 0: the next one that has none of its data. It wins over a survivor that was recovered at the same time,
-// whose epoch is named by hexadecimal digits.
+// beginAnew lets a node begin a shard; 0: the next one that has none of its data. It wins over a survivor that was
+// recovered at the same time, whose epoch is named by hexadecimal digits.
 func (m *meta) beginAnew(g *GroupRecord, founder uint64) {
 	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.now, 0))), "new"}
 	g.Founder, g.Empty = founder, nil
 }
 
-// Abandon gives up what a further shard had, as an operator says that it is lost. The shard begins anew if one of its nodes is there, and keeps its
-// databases. Else they go to the first shard. done is called with the shard that has them, empty.
+// Abandon gives up what a further shard had, as an operator says that it is lost. The shard begins anew if one of its
+// nodes is there, and keeps its databases. Else they go to the first shard. done is called with the shard that has
+// them, empty.
 func (n *Node) Abandon(shard uint32, done func(at uint32, err error)) {
 	founder, err := n.roster.mayAbandon(shard)
 	if err != nil {

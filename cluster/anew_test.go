@@ -50,7 +50,8 @@ func TestShardInMemoryBeginsAnew(t *testing.T) {
 	})
 }
 
-// The first shard has a single node, and the other one has more. Their loss leaves group 0 as it is, so that they can join again.
+// The first shard has a single node, and the other one has more. Their loss leaves group 0 as it is, so that they can
+// join again.
 func TestLargerShardBeginsAnew(t *testing.T) {
 	c := newEpochs(t, 24, 1, 3)
 	edit := c.edit

@@ -11,8 +11,8 @@ type nothing struct{ register }
 
 func (*nothing) Apply([]Entry) error { return nil }
 
-// writeAlone returns a function that takes a write through a whole turn of a node without peers, whose log is in memory:
-// what cluster itself costs a batch.
+// writeAlone returns a function that takes a write through a whole turn of a node without peers, whose log is in
+// memory: what cluster itself costs a batch.
 func writeAlone(t testing.TB, sm StateMachine, data []byte) func() {
 	n, err := Open(Config{
 		Level: 1, InMemory: true, Rand: rand.New(rand.NewPCG(1, 2)), NewStateMachine: func(uint32) StateMachine { return sm },

@@ -9,9 +9,9 @@ import (
 )
 
 // direct is a group's way into the log without raft, while this node has no peers. All that its own log has is
-// committed then, and raft's steps would only cost time: a tenth of the processor time of a lone client's SET in memory, a
-// quarter on disk, and more as long as the heap grows. Raft stays the leader of its term, and does not hear of the new
-// entries. When the first peer comes, raft starts again with the log as it is, as after a restart.
+// committed then, and raft's steps would only cost time: a tenth of the processor time of a lone client's SET in
+// memory, a quarter on disk, and more as long as the heap grows. Raft stays the leader of its term, and does not hear
+// of the new entries. When the first peer comes, raft starts again with the log as it is, as after a restart.
 type direct struct {
 	isDirect bool
 	last     uint64      // the newest entry, in the log or on its way there

@@ -21,8 +21,9 @@ func (rs *replicas) whereabouts() *whereabouts {
 	return &whereabouts{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
 }
 
-// disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of these after they had
-// ended. This node may have missed that, so the newest copy counts that another one has. What the shard lacks, its leader finds when it runs.
+// disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of
+// these after they had ended. This node may have missed that, so the newest copy counts that another one has. What the
+// shard lacks, its leader finds when it runs.
 func (s *survivor) disown(g *group) {
 	m := *s.meta
 	if w := s.where; w != nil && w.Applied > s.groups.metaIndex() {
@@ -33,8 +34,8 @@ func (s *survivor) disown(g *group) {
 	}
 }
 
-// mayHaveLeft reports whether another shard may have a database that a shard has since a move, and returns the number of the one that may
-// have taken it there.
+// mayHaveLeft reports whether another shard may have a database that a shard has since a move, and returns the number
+// of the one that may have taken it there.
 func (m *meta) mayHaveLeft(db int, shard uint32, last uint64) (number uint64, mayBeElsewhere bool) {
 	for _, v := range m.Kept { // the next move has not begun
 		if v.DB == db {

@@ -86,7 +86,8 @@
 // know its address dial it, and it believes them for its first seconds (onClaimed).
 //
 // When most voters are gone for ever, an operator makes a survivor the only member of a new
-// cluster (recover.go). Where there are several shards, the cluster stays, and the group that had lost its majority goes on from there (epoch.go).
+// cluster (recover.go). Where there are several shards, the cluster stays, and the group that had lost its majority
+// goes on from there (epoch.go).
 //
 // # Clocks
 //
@@ -99,9 +100,10 @@
 // or no, after damage, or with an old copy of its directory. lost.go says what keeps the others safe then.
 // If the copy is old, the node can't know it. The others remember how far it was, and tell it (reach.go).
 //
-// Most disks may be put back from copies, each from another time. Then a node can have entries that the others have gone on without.
-// So what a node says of its past counts only as far as it was compared with the leader's log (history.go). Whoever has another history, or is
-// not known to the others any more (unlisted.go), sets its files aside and joins again (aside.go).
+// Most disks may be put back from copies, each from another time. Then a node can have entries that the others have
+// gone on without. So what a node says of its past counts only as far as it was compared with the leader's log
+// (history.go). Whoever has another history, or is not known to the others any more (unlisted.go), sets its files aside
+// and joins again (aside.go).
 //
 // # Large batches
 //

@@ -20,8 +20,8 @@ import (
 // any size: programs before version 2 wrote large ones like that, too.
 //
 // incarnation is drawn by each process at its start, so that (incarnation,
-// seq) names a proposal for ever. It begins as the node's ID (Proposed). 0, 0 is an entry that no client waits for. An entry
-// with no bytes at all is raft's own, written by a new leader.
+// seq) names a proposal for ever. It begins as the node's ID (Proposed). 0, 0 is an entry that no client waits for. An
+// entry with no bytes at all is raft's own, written by a new leader.
 const (
 	entryVersion         = 1
 	fragmentEntryVersion = 2

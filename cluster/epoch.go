@@ -14,15 +14,15 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Where there are several shards, the cluster outlives the majority of a group. An operator lets the group go on from one survivor, or
-// anew without any data (recovershard.go, anew.go). From there on its log has another history than the nodes that were lost, and those that did
-// not notice. So each such step begins an epoch of the group:
+// Where there are several shards, the cluster outlives the majority of a group. An operator lets the group go on from
+// one survivor, or anew without any data (recovershard.go, anew.go). From there on its log has another history than the
+// nodes that were lost, and those that did not notice. So each such step begins an epoch of the group:
 //
 //	E1  A node takes a group's messages only from peers whose copy of it is of the same epoch.
 //	E2  A node that hears of a higher epoch gives its copy up, and is filled again by those that have the new one.
 //
-// Hence a lost node that comes back can't bring the old group back, and of two survivors that were both recovered, one gives way. Only an
-// operator begins an epoch. Who says so has proved to be a member (handshake.go).
+// Hence a lost node that comes back can't bring the old group back, and of two survivors that were both recovered, one
+// gives way. Only an operator begins an epoch. Who says so has proved to be a member (handshake.go).
 
 // epoch names a history of a group's log. The zero value is the one with which the group began.
 type epoch struct {
@@ -148,8 +148,8 @@ func (es *epochs) tick() {
 	}
 }
 
-// giveUpMeta makes this node's copy of group 0 an empty one of an epoch, while the node goes on. What group 0 has said stays in use
-// until its leader has sent the new state, also after a restart.
+// giveUpMeta makes this node's copy of group 0 an empty one of an epoch, while the node goes on. What group 0 has said
+// stays in use until its leader has sent the new state, also after a restart.
 func (es *epochs) giveUpMeta(g *group, e epoch) {
 	var former bytes.Buffer
 	state, err := es.meta.Snapshot()

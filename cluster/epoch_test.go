@@ -65,8 +65,8 @@ func (c *testCluster) agreesOnMeta() bool {
 	return len(slices.Compact(epochs)) == 1
 }
 
-// The majority of group 0 is lost for ever with two nodes of the other shard, and one without data of its own. It goes on from any survivor, while the
-// others serve. Then so does that shard.
+// The majority of group 0 is lost for ever with two nodes of the other shard, and one without data of its own. It goes
+// on from any survivor, while the others serve. Then so does that shard.
 func TestMetaGoesOnFromASurvivor(t *testing.T) {
 	for _, survivor := range []int{1, 5} {
 		c := newEpochs(t, uint64(survivor), 2, 3)
@@ -127,7 +127,8 @@ func (d *testNode) recoverAgain() error {
 	return err
 }
 
-// The lost nodes have an older program, so that the level could not rise any more. Those that are left know the new one, and use it then.
+// The lost nodes have an older program, so that the level could not rise any more. Those that are left know the new
+// one, and use it then.
 func TestMetaGoesOnAfterAnUpdate(t *testing.T) {
 	knows := map[string]int{"n1": shardLevel, "n2": shardLevel, "n3": shardLevel, "n4": shardLevel}
 	c := newTestCluster(t, 61, 1, func(cfg *Config) {

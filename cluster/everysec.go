@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// With appendfsync everysec, a node confirms entries before its disk has them. What it has confirmed and a loss of power would
-// take was written within aheadMax: once the oldest such entry is older, all others wait for a sync. So a disk that hangs
-// stops writes, and reads, heartbeats and elections go on, as with any slow disk (slowdisk.go).
+// With appendfsync everysec, a node confirms entries before its disk has them. What it has confirmed and a loss of
+// power would take was written within aheadMax: once the oldest such entry is older, all others wait for a sync. So a
+// disk that hangs stops writes, and reads, heartbeats and elections go on, as with any slow disk (slowdisk.go).
 //
-// A write is acknowledged when a majority has confirmed it, so what all machines lose together was acknowledged within a second:
-// the rest of it is for the way of the confirmations.
+// A write is acknowledged when a majority has confirmed it, so what all machines lose together was acknowledged within
+// a second: the rest of it is for the way of the confirmations.
 const (
 	syncPause = 500 * time.Millisecond // from the first entry that is not on disk to the next sync
 	aheadMax  = 900 * time.Millisecond

@@ -63,8 +63,8 @@ func (f *founder) begin() {
 	}
 }
 
-// prepareBeginnings gets the state with which each data group begins, and puts it on the disk. Nothing refers to it there
-// before the cluster has begun, so that a crash leaves an empty directory.
+// prepareBeginnings gets the state with which each data group begins, and puts it on the disk. Nothing refers to it
+// there before the cluster has begun, so that a crash leaves an empty directory.
 func (f *founder) prepareBeginnings() error {
 	if f.cfg.Begin == nil {
 		return nil

@@ -2,14 +2,16 @@ package cluster
 
 import "maps"
 
-// Entries that a group had committed may be lost for ever: with the power, where appendfsync is not always; if most nodes are gone, and one goes
-// on; or since the data is that of a backup. Who reads the state machine's changes has to hear of it. So an entry says
-// it (GapEntry):
+// Entries that a group had committed may be lost for ever: with the power, where appendfsync is not always; if most
+// nodes are gone, and one goes on; or since the data is that of a backup. Who reads the state machine's changes has to
+// hear of it. So an entry says it (GapEntry):
 //
-//   - G1 A node notes up to which term its log may lack entries (noteGap), and tells its peers, also when that has ended.
-//   - G2 A new leader proposes that entry before all else of its term if most voters may lack some, or might as far as it knows. Less than that
-//     lose nothing, as lost.go says.
-//   - G3 Any later entry that somebody proposed in a higher term proves that its leader has done so. Then the note goes.
+//   - G1 A node notes up to which term its log may lack entries (noteGap), and tells its peers, also when that has
+//     ended.
+//   - G2 A new leader proposes that entry before all else of its term if most voters may lack some, or might as far as
+//     it knows. Less than that lose nothing, as lost.go says.
+//   - G3 Any later entry that somebody proposed in a higher term proves that its leader has done so. Then the note
+//     goes.
 //
 // One such entry too many does no harm to the data.
 
@@ -58,7 +60,8 @@ func (n *Node) forgetGap(group uint32, term uint64) {
 // foundGap is for a leader that hears of committed entries which it has not.
 func (g *group) foundGap() { g.isFound = true }
 
-// proposeGap says that entries may be missing, if that may be. It returns false as long as nothing else may be proposed.
+// proposeGap says that entries may be missing, if that may be. It returns false as long as nothing else may be
+// proposed.
 func (g *group) proposeGap() (done bool) {
 	if g.gapTerm == g.term && !g.isFound {
 		return true
@@ -102,7 +105,8 @@ func (g *group) mayLack() bool {
 	return false
 }
 
-// hasGap reports whether a peer's log may lack entries of a group. Later terms prove nothing: it may not have heard of them.
+// hasGap reports whether a peer's log may lack entries of a group. Later terms prove nothing: it may not have heard of
+// them.
 func (p *peer) hasGap(group uint32) bool {
 	_, has := p.gaps[group]
 	return has

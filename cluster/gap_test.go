@@ -82,8 +82,8 @@ func TestNoGapWithoutALoss(t *testing.T) {
 	}
 }
 
-// Where a majority has lost its power, and entries with it, an entry says so before any other that comes instead, also if the next leaders die
-// before they have done anything.
+// Where a majority has lost its power, and entries with it, an entry says so before any other that comes instead, also
+// if the next leaders die before they have done anything.
 func TestGapAfterALoss(t *testing.T) {
 	losses := 0
 	for seed := range repeats(9, 30) {
@@ -168,7 +168,8 @@ func TestGapOfAnEarlierTerm(t *testing.T) {
 	}
 }
 
-// A removed node that still has its vote keeps no entry from speaking of a gap, though nobody knows its program any more.
+// A removed node that still has its vote keeps no entry from speaking of a gap, though nobody knows its program any
+// more.
 func TestGapWhileARemovedNodeHasItsVote(t *testing.T) {
 	c, boots := everySecCluster(t, 2700, 3, func(cfg *Config) {
 		state := cfg.NewStateMachine
@@ -197,7 +198,8 @@ func TestGapWhileARemovedNodeHasItsVote(t *testing.T) {
 	}
 }
 
-// A restored backup, and a survivor that goes on alone, begin with an entry that speaks of a gap. Later starts have none.
+// A restored backup, and a survivor that goes on alone, begin with an entry that speaks of a gap. Later starts have
+// none.
 func TestGapAfterARestoreOrARecovery(t *testing.T) {
 	c, _ := everySecCluster(t, 2600, 3)
 	c.insist("kept")

@@ -9,17 +9,20 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// Raft believes what a node knows to be committed, also if it learned that in another life. But a disk may have been put back from a copy,
-// and then the node's past may not be that of the others: they have gone on without its last entries, or it has some that were never
-// committed. So what counts is what was compared in this process' life:
+// Raft believes what a node knows to be committed, also if it learned that in another life. But a disk may have been
+// put back from a copy, and then the node's past may not be that of the others: they have gone on without its last
+// entries, or it has some that were never committed. So what counts is what was compared in this process' life:
 //
 //	H1  A heartbeat commits only entries that were compared with the log of this leader, in its term (limitCommit).
-//	H2  A follower that has committed more than the leader sends replies with the end of that, without a comparison. So it adds the term there.
-//	    The leader believes it only if its own log has that entry (believes). Else it looks for the last entry that both have.
-//	H3  A follower whose committed entries are not those of the leader stops, sets its files aside, and is filled again (differs, aside.go).
+//	H2  A follower that has committed more than the leader sends replies with the end of that, without a comparison.
+//	    So it adds the term there. The leader believes it only if its own log has that entry (believes). Else it looks
+//	    for the last entry that both have.
+//	H3  A follower whose committed entries are not those of the leader stops, sets its files aside, and is filled
+//	    again (differs, aside.go).
 //	H4  A history that begins anew has higher terms than all before: they carry the time (dateTerm).
 //
-// Two logs with an entry of the same index and term have the same entries up to there, and terms in a log never go back. So one entry decides.
+// Two logs with an entry of the same index and term have the same entries up to there, and terms in a log never go
+// back. So one entry decides.
 
 // history is what was compared with the present leader's log.
 type history struct {
@@ -29,8 +32,9 @@ type history struct {
 	departed bool     // this copy of group 0 has another history, and is to be given up
 }
 
-// departs is called when a leader has not what this node knows to be committed, from an entry on. The node sets its files aside, and is filled again. But
-// where there are several shards, it may have the only copy of its shard's data. Then it gives up no more than group 0, of which all have a copy.
+// departs is called when a leader has not what this node knows to be committed, from an entry on. The node sets its
+// files aside, and is filled again. But where there are several shards, it may have the only copy of its shard's data.
+// Then it gives up no more than group 0, of which all have a copy.
 func (g *group) departs(first uint64) {
 	if g.id == 0 && g.n.HasShards() {
 		g.departed = true
@@ -40,9 +44,10 @@ func (g *group) departs(first uint64) {
 		Last: g.lastWritten()})
 }
 
-// dateTerm begins a term with the number of the present millisecond, if this node has won an election without hearing a leader before. Then all
-// nodes were down, and their disks may have been put back from copies, each from another time. With a term that came a second time,
-// different entries would look the same, and with a lower one than that of a copy, this would get the votes.
+// dateTerm begins a term with the number of the present millisecond, if this node has won an election without hearing a
+// leader before. Then all nodes were down, and their disks may have been put back from copies, each from another time.
+// With a term that came a second time, different entries would look the same, and with a lower one than that of a copy,
+// this would get the votes.
 func (g *group) dateTerm() {
 	if !g.undated || !g.isLeader() {
 		return
@@ -54,7 +59,8 @@ func (g *group) dateTerm() {
 	}
 }
 
-// beginTerm ends this node's leadership, and makes it a candidate of a later term. from is a voter that raft may take for the cause.
+// beginTerm ends this node's leadership, and makes it a candidate of a later term. from is a voter that raft may take
+// for the cause.
 func (g *group) beginTerm(term, from uint64) {
 	defer g.guard("begin a new term")
 	before := term - 1
@@ -64,7 +70,8 @@ func (g *group) beginTerm(term, from uint64) {
 	g.refresh()
 }
 
-// limitCommit lowers what a heartbeat commits to what was compared. The leader may remember more of this node's log than there is now.
+// limitCommit lowers what a heartbeat commits to what was compared. The leader may remember more of this node's log
+// than there is now.
 func (g *group) limitCommit(m *pb.Message) {
 	limit := g.commit
 	if m.GetTerm() == g.term {
@@ -90,8 +97,8 @@ func (g *group) replying(m *pb.Message) {
 	}
 }
 
-// differs compares what this node knows to be committed with what a leader sends, if that begins before. It returns the first entry found
-// that the leader has not; 0: there is none.
+// differs compares what this node knows to be committed with what a leader sends, if that begins before. It returns the
+// first entry found that the leader has not; 0: there is none.
 func (g *group) differs(m *pb.Message) uint64 {
 	begin, term, ents := m.GetIndex(), m.GetLogTerm(), m.GetEntries()
 	if m.GetType() == pb.MsgSnap {

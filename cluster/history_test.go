@@ -17,7 +17,8 @@ func isReplaced(err error) bool {
 	return errors.As(err, &e) && e.Replaced
 }
 
-// copies copies the disks of all nodes, one after the other, while clients write. Then all machines are lost, and get the copies.
+// copies copies the disks of all nodes, one after the other, while clients write. Then all machines are lost, and get
+// the copies.
 func (c *testCluster) copies(order ...int) {
 	for _, i := range order {
 		c.load(300 * time.Millisecond)
@@ -31,8 +32,8 @@ func (c *testCluster) copies(order ...int) {
 	}
 }
 
-// The disks of three nodes are put back from copies. The one with the last copy starts when the others have gone on without its last
-// entries: it counts for nothing until it has their history.
+// The disks of three nodes are put back from copies. The one with the last copy starts when the others have gone on
+// without its last entries: it counts for nothing until it has their history.
 func TestDisksFromCopies(t *testing.T) {
 	for _, size := range []int{3, 5} {
 		c := newTestCluster(t, 500+uint64(size), size, func(cfg *Config) { cfg.SnapshotBytes = 8 << 10 })
@@ -116,8 +117,8 @@ func checkAside(t *testing.T, d *testNode) {
 	}
 }
 
-// A leader dies with entries that nobody else has. Its disk is put back later from a copy of that moment. None of these entries comes to life,
-// and the node follows the others.
+// A leader dies with entries that nobody else has. Its disk is put back later from a copy of that moment. None of these
+// entries comes to life, and the node follows the others.
 func TestOldCopyOfADeadLeader(t *testing.T) {
 	c := newTestCluster(t, 511, 3, nil)
 	l := c.leader()
@@ -151,8 +152,8 @@ func TestOldCopyOfADeadLeader(t *testing.T) {
 	}
 }
 
-// A write is on two of three nodes. One of them dies, and the other's disk is put back from an older copy. The third one remembers that it had
-// more, so that the two don't go on without the write.
+// A write is on two of three nodes. One of them dies, and the other's disk is put back from an older copy. The third
+// one remembers that it had more, so that the two don't go on without the write.
 func TestOldCopyDoesNotVoteForOneThatLacksAsMuch(t *testing.T) {
 	c := newTestCluster(t, 512, 3, nil)
 	l := c.leader()
@@ -198,7 +199,8 @@ func TestOldCopyDoesNotVoteAgain(t *testing.T) {
 		func() bool { return f.n.groups.all[1].term > term })
 }
 
-// A follower with another history confirms entries that the leader has not, or that are others there. It gets no credit for them.
+// A follower with another history confirms entries that the leader has not, or that are others there. It gets no credit
+// for them.
 func TestLeaderBelievesNoAnswerFromAnotherHistory(t *testing.T) {
 	for name, ahead := range map[string]uint64{"beyond the leader's log": 50, "another entry": 0} {
 		c := newTestCluster(t, 518, 3, nil)
@@ -243,7 +245,8 @@ func TestHeartbeatCommitsOnlyWhatWasCompared(t *testing.T) {
 	checkLogs(t, c)
 }
 
-// Two of three disks are put back from copies that are older than the third member: its number is not theirs any more. It joins again.
+// Two of three disks are put back from copies that are older than the third member: its number is not theirs any more.
+// It joins again.
 func TestMemberThatOldCopiesDoNotKnow(t *testing.T) {
 	c := newTestCluster(t, 515, 3, func(cfg *Config) { cfg.Level = aboveLevel })
 	l := c.leader()
@@ -272,7 +275,8 @@ func TestMemberThatOldCopiesDoNotKnow(t *testing.T) {
 	}
 }
 
-// A disk is put back from a copy that is older than all other members. The node must not go on alone, also if there is no leader without it.
+// A disk is put back from a copy that is older than all other members. The node must not go on alone, also if there is
+// no leader without it.
 func TestCopyFromBeforeTheOthersJoined(t *testing.T) {
 	c := newTestCluster(t, 516, 1, nil)
 	first := c.node(1)
@@ -325,8 +329,8 @@ func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 	}
 }
 
-// The disk of one shard is put back from an older copy than that of the other, which has the only copy of its data. What all shards have in common goes
-// back, and the data stays.
+// The disk of one shard is put back from an older copy than that of the other, which has the only copy of its data.
+// What all shards have in common goes back, and the data stays.
 func TestShardKeepsItsDataWhenGroup0GoesBack(t *testing.T) {
 	c := newEpochs(t, 61, 1, 1)
 	c.writeTo(2, "before", 2)

@@ -202,7 +202,8 @@ func (ro *roster) initMeta() {
 	}, func(uint64, error) {})
 }
 
-// announce writes this node's address, level, memory and zone to group 0 if they have changed, and its key if that is not there.
+// announce writes this node's address, level, memory and zone to group 0 if they have changed, and its key if that is
+// not there.
 func (ro *roster) announce() {
 	r := ro.meta.byNumber(ro.id.Number)
 	if ro.cfg.Ask != nil && len(ro.cfg.Join) > 0 && !ro.seek.named && ro.seek.wait == 0 {

@@ -2,9 +2,10 @@ package cluster
 
 import pb "go.etcd.io/raft/v3/raftpb"
 
-// With appendfsync everysec or no, a node confirms entries that are not on its disk yet, so that all machines together lose what was acknowledged
-// lately. But a node that is filled gets entries that were acknowledged long ago, and then stands in for a disk that has them. So it syncs what comes
-// late. Any follower may be a moment behind the majority: that is not late.
+// With appendfsync everysec or no, a node confirms entries that are not on its disk yet, so that all machines together
+// lose what was acknowledged lately. But a node that is filled gets entries that were acknowledged long ago, and then
+// stands in for a disk that has them. So it syncs what comes late. Any follower may be a moment behind the majority:
+// that is not late.
 
 // arrivals tells entries that were committed long before they came from those that had just been.
 type arrivals struct {

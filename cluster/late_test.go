@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A follower that gets messages a moment after the majority syncs as seldom as the others. What it gets long after them is on its disk before it counts.
+// A follower that gets messages a moment after the majority syncs as seldom as the others. What it gets long after them
+// is on its disk before it counts.
 func TestLateEntriesAreSynced(t *testing.T) {
 	c := newTestCluster(t, 171, 3, func(cfg *Config) { cfg.Sync = EverySec })
 	l, _, late := delayablePeer(t, c)

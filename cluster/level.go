@@ -12,7 +12,8 @@ import "slices"
 // writes with the level that the log has reached, and so behind this entry. Only the group's leader
 // adds it, and only when its own configuration has no node with an older program: one that was removed
 // may stay there for a while. Such a node never gets the entry, whoever leads next: what brings the entry to a node
-// also says that the removal before it is committed, and raft lets no node lead that knows of a change of members and has not applied it.
+// also says that the removal before it is committed, and raft lets no node lead that knows of a change of members and
+// has not applied it.
 
 // From these levels on, group 0 heeds fields of metaOp.
 const (
@@ -23,8 +24,8 @@ const (
 	shardLevel    = 2 // Shard, and the kinds "move", "moved", "cut" and "divided"
 )
 
-// entryLevel is the first level that group 0 uses after an entry of kind "level". The versions that know the levels before
-// use them as soon as all members do.
+// entryLevel is the first level that group 0 uses after an entry of kind "level". The versions that know the levels
+// before use them as soon as all members do.
 const entryLevel = 3
 
 // Leveled is a StateMachine whose log rises to new levels by entries.
@@ -42,7 +43,8 @@ type leveling struct {
 	raisedIn uint64 // the term: what is proposed there comes into the log, or the term ends
 }
 
-// Level returns the level in use: that of whatever this node writes. It is the lowest that the log of one of its groups has reached.
+// Level returns the level in use: that of whatever this node writes. It is the lowest that the log of one of its groups
+// has reached.
 func (n *Node) Level() int {
 	if n.level < n.meta.Known {
 		level, empty := n.meta.Known, false
@@ -117,8 +119,8 @@ func (m *meta) isOlder(number uint64, level int) bool {
 	return r == nil || r.Level < level
 }
 
-// WaitingLevel returns a level that all members know and that is not in use yet, and the numbers of the nodes that it waits
-// for: a group still has them, and they were removed, or have gone back to an older program. 0: no level waits.
+// WaitingLevel returns a level that all members know and that is not in use yet, and the numbers of the nodes that it
+// waits for: a group still has them, and they were removed, or have gone back to an older program. 0: no level waits.
 func (n *Node) WaitingLevel() (level int, nodes []uint64) {
 	if n.Level() >= n.meta.Known {
 		return 0, nil

@@ -204,8 +204,8 @@ func (g *group) mayElect(candidate uint64, end wal.End) bool {
 	return true
 }
 
-// isOutdone reports whether another voter is there that has more than the candidate. It counts for some time after all nodes have started, as
-// their disks may be copies from different times: the newest one is to win, not the quickest.
+// isOutdone reports whether another voter is there that has more than the candidate. It counts for some time after all
+// nodes have started, as their disks may be copies from different times: the newest one is to win, not the quickest.
 func (g *group) isOutdone(candidate uint64, end wal.End) bool {
 	if g.heardLeader != 0 || g.n.proc.ticks > uint64(outdoneTimeouts*g.n.cfg.ElectionTicks) {
 		return false

@@ -397,7 +397,8 @@ func (m *meta) at(a Addr) uint64 {
 
 func (m *meta) isRemoved(number uint64) bool { return slices.Contains(m.Removed, number) }
 
-// isGone reports whether a number is no member's any more, and never will be: it was removed, or an older copy of group 0 does not know it.
+// isGone reports whether a number is no member's any more, and never will be: it was removed, or an older copy of group
+// 0 does not know it.
 func (m *meta) isGone(number uint64) bool {
 	return m.isRemoved(number) || number < m.NextNumber && m.byNumber(number) == nil
 }

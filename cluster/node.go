@@ -151,8 +151,8 @@ func (n *Node) beginIncarnation() {
 // nodePrefix is how many digits of a node's ID its entries have.
 const nodePrefix = 8
 
-// Proposed returns the beginning of the ID of the node that has proposed an entry with this Origin; "": the leader made it
-// of its own accord. In entries of older programs, it is a random number.
+// Proposed returns the beginning of the ID of the node that has proposed an entry with this Origin; "": the leader made
+// it of its own accord. In entries of older programs, it is a random number.
 func Proposed(origin uint64) string {
 	if origin == 0 {
 		return ""

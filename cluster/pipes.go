@@ -2,12 +2,14 @@ package cluster
 
 import "fmt"
 
-// Sessions reach other shards by pipes that lie in the links between nodes (package node makes them). Here, all that one node sends to
-// another in a turn is one message. It arrives, and in order, unless a link with the node closes: both sides are told then.
+// Sessions reach other shards by pipes that lie in the links between nodes (package node makes them). Here, all that
+// one node sends to another in a turn is one message. It arrives, and in order, unless a link with the node closes:
+// both sides are told then.
 //
 //	fPipes = group 4 (0) | data
 
-// pipesUnsentMax is how many unsent bytes a link may have to still take more, since Raft's messages have to wait for them.
+// pipesUnsentMax is how many unsent bytes a link may have to still take more, since Raft's messages have to wait for
+// them.
 const pipesUnsentMax = 4 << 20
 
 // PipesRoom returns how much a node takes now.
@@ -19,7 +21,8 @@ func (n *Node) PipesRoom(to uint64) int {
 	return max(pipesUnsentMax-p.link.unsent, 0)
 }
 
-// SendPipes sends data to a node. The caller may reuse data, unless the link to the node is not open: it is not sent then.
+// SendPipes sends data to a node. The caller may reuse data, unless the link to the node is not open: it is not sent
+// then.
 func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	p := n.peers.byNumber[to]
 	if p == nil || !p.up() {
@@ -34,7 +37,8 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 	return true
 }
 
-// NodeOf returns a node of another shard that serves clients and can be reached: the leader if possible. 0: there is none.
+// NodeOf returns a node of another shard that serves clients and can be reached: the leader if possible. 0: there is
+// none.
 func (n *Node) NodeOf(shard uint32) (number uint64) {
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// Each database is on one shard. Group 0 has which, and which moves are wanted. That is what an operator wants, and a hint where to ask: a
-// shard's own state says which databases it has. The shards themselves move the data, and say when that has ended.
+// Each database is on one shard. Group 0 has which, and which moves are wanted. That is what an operator wants, and a
+// hint where to ask: a shard's own state says which databases it has. The shards themselves move the data, and say when
+// that has ended.
 //
-// Database 0 can be cut into parts, so that several shards have it. The shard where it is does that, and says when it is done. Then its parts
-// move as databases do, and have numbers after those.
+// Database 0 can be cut into parts, so that several shards have it. The shard where it is does that, and says when it
+// is done. Then its parts move as databases do, and have numbers after those.
 
 // homeShard has all databases that have not been moved, and what all shards have in common.
 const homeShard = 1
 
-// maxDatabases is how many databases there are at most. The parts of database 0 have the numbers from there to maxNumbers.
+// maxDatabases is how many databases there are at most. The parts of database 0 have the numbers from there to
+// maxNumbers.
 const (
 	maxDatabases = 16
 	maxNumbers   = maxDatabases + 64
@@ -84,8 +86,8 @@ func (p Places) ShardOf(db int) uint32 { return p.m.shardOf(db) }
 // Moves returns the moves that are wanted and have not ended. The caller must not change them.
 func (p Places) Moves() []Move { return p.m.Moves }
 
-// WantMove notes in group 0 that a database is to go to another shard. That begins soon after. If the shard is the one that the database is
-// leaving, that move is cancelled.
+// WantMove notes in group 0 that a database is to go to another shard. That begins soon after. If the shard is the one
+// that the database is leaving, that move is cancelled.
 func (p Places) WantMove(db int, to uint32, done func(Move, error)) {
 	p.n.changePlaces(metaOp{Kind: "move", DB: db, Shard: to}, func(number uint64, err error) {
 		if err != nil {
@@ -139,7 +141,8 @@ func (m *meta) shardOf(db int) uint32 {
 	return homeShard
 }
 
-// put notes where a database is since a move, or a part. A later move may have ended before, which some shard knows of: the number never falls.
+// put notes where a database is since a move, or a part. A later move may have ended before, which some shard knows of:
+// the number never falls.
 func (m *meta) put(db int, shard uint32, move uint64) {
 	if move = max(move, m.placedBy(db)); m.Level < settleLevel {
 		move = 0

@@ -12,9 +12,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// The members remember how far each other's logs and terms were, and say so when one comes back. If its disk was put back from a copy, it can't
-// know by itself what it has acknowledged and whom it has voted for. Then the rules of lost.go hold for it, and it votes in no term of its
-// former life.
+// The members remember how far each other's logs and terms were, and say so when one comes back. If its disk was put
+// back from a copy, it can't know by itself what it has acknowledged and whom it has voted for. Then the rules of
+// lost.go hold for it, and it votes in no term of its former life.
 //
 //	fReach = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
 //
@@ -113,8 +113,8 @@ func (g *group) wasAt(peer uint64, r reach) {
 	}
 }
 
-// mayLeadAlone reports whether the only voter may lead without asking anyone. Its disk may be a copy from before others joined, and then they have
-// the votes. So it first asks those that it is configured with.
+// mayLeadAlone reports whether the only voter may lead without asking anyone. Its disk may be a copy from before others
+// joined, and then they have the votes. So it first asks those that it is configured with.
 func (g *group) mayLeadAlone() bool {
 	n := g.n
 	if g.outgrown || n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join, func(a string) bool { return a != n.cfg.Announce.Client() }) {
@@ -126,8 +126,8 @@ func (g *group) mayLeadAlone() bool {
 	})
 }
 
-// hasAdmitted reports whether this node knows a member, or is that itself. If the last process ended right after an admission, that is in the log,
-// and only a leader finds out that it is committed.
+// hasAdmitted reports whether this node knows a member, or is that itself. If the last process ended right after an
+// admission, that is in the log, and only a leader finds out that it is committed.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
 	if knows || g.applied >= g.lastWritten() {

@@ -205,7 +205,8 @@ func (g *group) needsThisNode() bool {
 	return changing || able+coming >= majority
 }
 
-// otherVoters returns how many of the other voters can go on without this node, and how many will be able to. unsure: it may be more.
+// otherVoters returns how many of the other voters can go on without this node, and how many will be able to. unsure:
+// it may be more.
 func (g *group) otherVoters() (able, coming int, unsure bool) {
 	for _, v := range g.conf.GetVoters() {
 		p := g.n.peers.byNumber[v]

@@ -52,8 +52,8 @@ func TestNodeThatDoesNotStopIsReadyAgain(t *testing.T) {
 	c.until("another node knows that it stays", time.Second, func() bool { return seen.phase == before })
 }
 
-// On a busy machine it takes a while to find out that a node's next process is there. The last node but one stays meanwhile: without it, the
-// members in memory would have lost everything.
+// On a busy machine it takes a while to find out that a node's next process is there. The last node but one stays
+// meanwhile: without it, the members in memory would have lost everything.
 func TestStopWaitsUntilOthersAreFound(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	l := c.leader()

@@ -13,10 +13,10 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// Where there are several shards, a group may have lost its majority for ever while the others go on: a shard, or group 0, or both with the
-// same machines. One survivor can then be made the only voter of these groups. It keeps its whole log of them, as in recover.go, and
-// stays the same member of the same cluster. So do all others: they take its log over, as its copy begins an epoch
-// (epoch.go). Of group 0, each node has a copy, so that any can be the survivor.
+// Where there are several shards, a group may have lost its majority for ever while the others go on: a shard, or group
+// 0, or both with the same machines. One survivor can then be made the only voter of these groups. It keeps its whole
+// log of them, as in recover.go, and stays the same member of the same cluster. So do all others: they take its log
+// over, as its copy begins an epoch (epoch.go). Of group 0, each node has a copy, so that any can be the survivor.
 
 // GroupInfo says what a node knows of a group that it has.
 type GroupInfo struct {
@@ -42,7 +42,8 @@ func (rs *replicas) infos() (list []GroupInfo) {
 // ErrSilent is Config.Ask's error for a node that is there and says nothing, as it wants a certificate.
 var ErrSilent = errors.New("the node does not say who it is")
 
-// askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done before it returns.
+// askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done
+// before it returns.
 func (s *survivor) askMembers() (there []NodeInfo) {
 	if s.cfg.Ask == nil {
 		return nil
@@ -105,8 +106,8 @@ func (s *survivor) hasMajority(group uint32, there []NodeInfo) bool {
 	return voters > len(now.Voters)/2
 }
 
-// remainsOfShards says which of this node's groups have lost their majority, as only these other members are there, and applies all entries
-// of these groups.
+// remainsOfShards says which of this node's groups have lost their majority, as only these other members are there, and
+// applies all entries of these groups.
 func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
 	g := s.groups.byID(s.groups.dataID())
 	r.Meta = !s.hasMajority(0, there)
@@ -212,8 +213,8 @@ func (s *survivor) recoverGroups() error {
 // numbersSkipped is a multiple of what the last digits of a client's ID can tell of a node's number.
 const numbersSkipped = 1000
 
-// goOnFrom makes a node the only voter of group 0. All members stay. Their numbers go on where no other survivor's do, and no node that this
-// copy of group 0 has not heard of has one.
+// goOnFrom makes a node the only voter of group 0. All members stay. Their numbers go on where no other survivor's do,
+// and no node that this copy of group 0 has not heard of has one.
 func (m *meta) goOnFrom(number uint64, r *rand.Rand) {
 	m.NextNumber += numbersSkipped * (1 + r.Uint64N(1<<20))
 	m.Known, m.Raised = max(m.Known, epochLevel), max(m.Raised, epochLevel)

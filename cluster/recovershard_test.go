@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Two nodes of a shard are lost for ever. The third goes on with all that it has, as the same member, and new nodes join it. The other shard
-// does not notice.
+// Two nodes of a shard are lost for ever. The third goes on with all that it has, as the same member, and new nodes
+// join it. The other shard does not notice.
 func TestSurvivorOfAShard(t *testing.T) {
 	for _, survivor := range []int{2, 4} {
 		c := newShards(t, uint64(survivor))

@@ -20,8 +20,8 @@ func (c *testCluster) refill(i, via int) {
 	c.loseAll(via, i)
 }
 
-// Two survivors are recovered, each without the other. Where they meet, one of the two groups 0 rules, and the lost nodes that come back with their
-// old directories follow it, too.
+// Two survivors are recovered, each without the other. Where they meet, one of the two groups 0 rules, and the lost
+// nodes that come back with their old directories follow it, too.
 func TestTwoSurvivorsAreRecovered(t *testing.T) {
 	for seed := range uint64(4) {
 		c := newEpochs(t, 30+seed, 3, 3)
@@ -100,7 +100,8 @@ func TestWrongSurvivorIsRecovered(t *testing.T) {
 	}
 }
 
-// In memory, the survivors go on without a restart: group 0 from one of the first shard, and the other shard from its own.
+// In memory, the survivors go on without a restart: group 0 from one of the first shard, and the other shard from its
+// own.
 func TestSurvivorsOfShardsInMemory(t *testing.T) {
 	c := newTestCluster(t, 51, 2, func(cfg *Config) {
 		cfg.Level, cfg.InMemory = epochLevel, true

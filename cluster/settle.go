@@ -6,14 +6,17 @@ import (
 	"strings"
 )
 
-// Any shard may lose most of its nodes, and go on with one that lacks the last entries, or begin anew. So a shard that a database has left
-// keeps its copy until enough nodes of the other one have it (Kept). And the leader of each shard compares what group 0 says with its
-// own state, and takes what is missing there, or lets go of what is elsewhere. The highest number of a move tells which of two is newer.
+// Any shard may lose most of its nodes, and go on with one that lacks the last entries, or begin anew. So a shard that
+// a database has left keeps its copy until enough nodes of the other one have it (Kept). And the leader of each shard
+// compares what group 0 says with its own state, and takes what is missing there, or lets go of what is elsewhere. The
+// highest number of a move tells which of two is newer.
 
-// settleLevel is the level from which on group 0 has Kept and the numbers of moves in Places, and knows the kinds "cancel", "settled", "has" and "back".
+// settleLevel is the level from which on group 0 has Kept and the numbers of moves in Places, and knows the kinds
+// "cancel", "settled", "has" and "back".
 const settleLevel = 3
 
-// Kept returns the moves whose database has arrived, and whose old shard still has its copy. The caller must not change them.
+// Kept returns the moves whose database has arrived, and whose old shard still has its copy. The caller must not change
+// them.
 func (p Places) Kept() []Move { return p.m.Kept }
 
 // IsKept reports whether a database has arrived, and its old shard still has a copy, as far as this node knows.
@@ -32,7 +35,8 @@ func (p Places) HasEnded(number uint64) bool {
 	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, isIt) && !slices.ContainsFunc(p.m.Kept, isIt)
 }
 
-// MaySettle reports whether this node leads its shard, has applied all that its last leader has, and may use what is new in settleLevel.
+// MaySettle reports whether this node leads its shard, has applied all that its last leader has, and may use what is
+// new in settleLevel.
 func (n *Node) MaySettle() bool {
 	g := n.groups.byID(n.DataGroup())
 	return g != nil && g.leaderReady() && n.Level() >= settleLevel
@@ -41,7 +45,8 @@ func (n *Node) MaySettle() bool {
 // PlacedBy returns the last move that could change on which shard a database is, as far as this node knows.
 func (p Places) PlacedBy(db int) uint64 { return p.m.placedBy(db) }
 
-// CancelMove notes that a database is to stay in its shard, or to return there, if it has not arrived. It may be repeated.
+// CancelMove notes that a database is to stay in its shard, or to return there, if it has not arrived. It may be
+// repeated.
 func (p Places) CancelMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "cancel", Move: number}, func(_ uint64, err error) { done(err) })
 }
@@ -51,18 +56,21 @@ func (p Places) SettleMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "settled", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
-// HasPlace notes that this node's shard has a database since a move, in case that group 0 does not know that. It may be repeated.
+// HasPlace notes that this node's shard has a database since a move, in case that group 0 does not know that. It may be
+// repeated.
 func (p Places) HasPlace(db int, number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number}, func(_ uint64, err error) { done(err) })
 }
 
-// WantBack notes that a database has left this node's shard by a move that group 0 does not know. It is to return. It may be repeated.
+// WantBack notes that a database has left this node's shard by a move that group 0 does not know. It is to return. It
+// may be repeated.
 func (p Places) WantBack(db int, number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number}, func(_ uint64, err error) { done(err) })
 }
 
-// Awaits returns what a move waits for, as this node sees it, in words for an operator; "": it goes on. A database goes where at least as many
-// nodes are up as have it, and its old shard keeps a copy until all that are to vote there have it.
+// Awaits returns what a move waits for, as this node sees it, in words for an operator; "": it goes on. A database goes
+// where at least as many nodes are up as have it, and its old shard keeps a copy until all that are to vote there have
+// it.
 func (n *Node) Awaits(v Move) string {
 	g := n.meta.group(v.To)
 	if g == nil {
@@ -86,8 +94,8 @@ func (n *Node) Awaits(v Move) string {
 	return fmt.Sprintf("waits for another node in shard %d: %d are there, and %d are needed, as in shard %d", v.To, up, need, v.From)
 }
 
-// EnoughHave reports whether so many nodes have a database that the old shard need not keep it. It has arrived in the shard that this node
-// leads, up to an entry.
+// EnoughHave reports whether so many nodes have a database that the old shard need not keep it. It has arrived in the
+// shard that this node leads, up to an entry.
 func (n *Node) EnoughHave(v Move, index uint64) bool {
 	g := n.groups.byID(v.To)
 	if g == nil || !g.leaderReady() || v.To != n.DataGroup() {
@@ -106,8 +114,9 @@ func (n *Node) EnoughHave(v Move, index uint64) bool {
 	return has >= max(len(wanted), n.meta.neededFor(v))
 }
 
-// needed returns how many nodes another shard needs to survive as much as this one. An even number of voters survives no more failures than the
-// odd one below it, and operators may give a vote while a database moves. But what two nodes have outlives one of them, and needs two.
+// needed returns how many nodes another shard needs to survive as much as this one. An even number of voters survives
+// no more failures than the odd one below it, and operators may give a vote while a database moves. But what two nodes
+// have outlives one of them, and needs two.
 func (m *meta) needed(shard uint32) int {
 	voters := len(m.wanted(shard))
 	if m.Level >= settleLevel && voters > 2 {
@@ -116,7 +125,8 @@ func (m *meta) needed(shard uint32) int {
 	return voters
 }
 
-// neededFor returns how many nodes a database needs where it goes. Once it has arrived, its old shard may grow without keeping its copy for that.
+// neededFor returns how many nodes a database needs where it goes. Once it has arrived, its old shard may grow without
+// keeping its copy for that.
 func (m *meta) neededFor(v Move) int {
 	need := m.needed(v.From)
 	if v.Nodes > 0 && m.move(v.Number) == nil {
@@ -142,8 +152,8 @@ func (m *meta) cancel(number uint64) {
 
 func (m *meta) settle(number uint64) { m.Kept = without(m.Kept, number) }
 
-// returnKept notes that the shard that had got a database has lost it, so that it returns to the one that still has a copy. The next move, which has
-// not begun, leads from there, or has nothing to do.
+// returnKept notes that the shard that had got a database has lost it, so that it returns to the one that still has a
+// copy. The next move, which has not begun, leads from there, or has nothing to do.
 func (m *meta) returnKept(number uint64) {
 	i := slices.IndexFunc(m.Kept, func(v Move) bool { return v.Number == number })
 	if i < 0 {
@@ -185,7 +195,8 @@ func (m *meta) placedBy(db int) uint64 {
 	return before
 }
 
-// hasPlace notes which shard has a database since a move, if group 0 knows of none that is later. It may lack its own last entries, after a recovery.
+// hasPlace notes which shard has a database since a move, if group 0 knows of none that is later. It may lack its own
+// last entries, after a recovery.
 func (m *meta) hasPlace(db int, shard uint32, number uint64) error {
 	v := m.move(number)
 	switch {
@@ -211,8 +222,9 @@ func (m *meta) hearMove(number uint64) {
 	m.LastMove = max(m.LastMove, number)
 }
 
-// wantBack returns a database to the shard where it is for group 0. It has left that by a move that group 0 has forgotten, as it goes on from an older
-// copy. Any other shard may be about to get it, so that all let go of it first, one after the other. One that has got it says so (hasPlace).
+// wantBack returns a database to the shard where it is for group 0. It has left that by a move that group 0 has
+// forgotten, as it goes on from an older copy. Any other shard may be about to get it, so that all let go of it first,
+// one after the other. One that has got it says so (hasPlace).
 func (m *meta) wantBack(db int, shard uint32, last uint64) error {
 	switch {
 	case db < 0 || db >= maxNumbers:
@@ -244,8 +256,8 @@ func (m *meta) askNext(number uint64) bool {
 	return next != 0
 }
 
-// abandon notes that all nodes of a shard have lost their data. Its databases are where another copy is left, or at another shard, which takes them
-// as they are there; the same shard, if that begins anew.
+// abandon notes that all nodes of a shard have lost their data. Its databases are where another copy is left, or at
+// another shard, which takes them as they are there; the same shard, if that begins anew.
 func (m *meta) abandon(shard, to uint32) {
 	for _, v := range slices.Concat(m.Moves, m.Kept) {
 		hasArrived := m.move(v.Number) == nil

@@ -130,7 +130,8 @@ func TestMayHaveLeft(t *testing.T) {
 	}
 }
 
-// An operator gives a fourth node its vote while a database leaves its shard. The other one has three, and survives as much: the move goes on.
+// An operator gives a fourth node its vote while a database leaves its shard. The other one has three, and survives as
+// much: the move goes on.
 func TestMoveGoesOnAfterAVote(t *testing.T) {
 	c := newEpochs(t, 31, 4, 3)
 	before, err := c.wantMove(1, 3, 2)
@@ -163,7 +164,8 @@ func TestMoveGoesOnAfterAVote(t *testing.T) {
 	}
 }
 
-// Group 0 goes on from a copy that lacks a move. The database returns to its old shard when all others have let go of it, unless one has got it.
+// Group 0 goes on from a copy that lacks a move. The database returns to its old shard when all others have let go of
+// it, unless one has got it.
 func TestForgottenMove(t *testing.T) {
 	back := metaOp{Kind: "back", DB: 3, Shard: 1, Move: 7}
 	ended := func(by uint32) metaOp { return metaOp{Kind: "moved", Move: 8, Shard: by} }
@@ -200,7 +202,8 @@ func TestForgottenMove(t *testing.T) {
 	}
 }
 
-// Two nodes join the old shard of a database that has arrived. It need not keep its copy until the other one has as many.
+// Two nodes join the old shard of a database that has arrived. It need not keep its copy until the other one has as
+// many.
 func TestOldShardGrows(t *testing.T) {
 	m := settled(t)
 	old := m.Moves[0]
@@ -244,7 +247,8 @@ func TestShardThatSurvivesLess(t *testing.T) {
 	}
 }
 
-// A database goes to a shard only when all its nodes are there, and the old shard has its copy until all of them have the database.
+// A database goes to a shard only when all its nodes are there, and the old shard has its copy until all of them have
+// the database.
 func TestMoveWaitsForEachNode(t *testing.T) {
 	c := newEpochs(t, 24, 3, 3)
 	c.kill(6)

@@ -10,13 +10,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A cluster grows past one machine by shards: data groups that only some nodes have. All nodes have group 0. A node with Config.Shard has
-// that data group alone, and the others have those of the cluster's creation. So more shards take no memory from the nodes of others.
+// A cluster grows past one machine by shards: data groups that only some nodes have. All nodes have group 0. A node
+// with Config.Shard has that data group alone, and the others have those of the cluster's creation. So more shards take
+// no memory from the nodes of others.
 //
-// The first node that joins with a new number begins the shard. Group 0 notes the founder before that begins, and a node that has lost its disk,
-// or its memory, comes back with another number. So a shard that has held data begins again only if all of that is lost (anew.go).
+// The first node that joins with a new number begins the shard. Group 0 notes the founder before that begins, and a
+// node that has lost its disk, or its memory, comes back with another number. So a shard that has held data begins
+// again only if all of that is lost (anew.go).
 
-// DataGroup returns the group that has this node's data. A node of a cluster without further shards, as package node makes it, has no other.
+// DataGroup returns the group that has this node's data. A node of a cluster without further shards, as package node
+// makes it, has no other.
 func (n *Node) DataGroup() uint32 { return max(n.Shard, 1) }
 
 // HasShards reports whether the cluster has more data groups than those of its creation.

@@ -9,14 +9,15 @@ import (
 )
 
 // latency is how long this node's syncs take. On a fast disk a turn waits for its sync: meanwhile requests
-// gather, and the next turn makes one batch of them. Syncs in the background let the node read and parse instead, but batches
-// get smaller, and goroutines wait for each other. With 50 clients on two cores, 0.7 times as many SETs went through one
-// by one, and 0.8 times in pipelines of 16 and of 64, for 2.3 to 1.3 times the processor time of each. On a slow disk, syncs run in the background, so that heartbeats,
-// reads and applying go on, and a leader transfers leadership to a voter whose disk is
-// much faster. With every ping, nodes tell each other how long theirs take, and whether their clients
-// wait for entries (delay.go):
+// gather, and the next turn makes one batch of them. Syncs in the background let the node read and parse instead, but
+// batches get smaller, and goroutines wait for each other. With 50 clients on two cores, 0.7 times as many SETs went
+// through one by one, and 0.8 times in pipelines of 16 and of 64, for 2.3 to 1.3 times the processor time of each. On a
+// slow disk, syncs run in the background, so that heartbeats, reads and applying go on, and a leader transfers
+// leadership to a voter whose disk is much faster. With every ping, nodes tell each other how long theirs take, and
+// whether their clients wait for entries (delay.go):
 //
-//	fDisk = group 4 (0) | time of a sync in microseconds 8 | 1: clients wait; else 0, or missing | wall clock 8, or missing | 1: the disk is full; else 0, or missing
+//	fDisk = group 4 (0) | time of a sync in microseconds 8 | 1: clients wait; else 0, or missing |
+//	        wall clock 8, or missing | 1: the disk is full; else 0, or missing
 type latency struct {
 	mean      time.Duration    // recent syncs weigh more
 	worst     [2]time.Duration // of the present span of time, and of the one before
@@ -61,7 +62,8 @@ func (w *writer) tookSync(d time.Duration) {
 	}
 }
 
-// syncedLately is how old the last sync may be by which a disk is called slow: while nobody writes, nothing is known of it.
+// syncedLately is how old the last sync may be by which a disk is called slow: while nobody writes, nothing is known of
+// it.
 const syncedLately = 5 * time.Second
 
 // isSlow reports whether syncs are slow now. It counts those that were measured: others are of much data, or of none.
@@ -91,8 +93,8 @@ func (w *writer) peerLatencies() string {
 	return s
 }
 
-// sync makes the log durable. On a slow disk it does so in the background, and also while another sync is under way, which may
-// hang. Then done is false, and until it has ended, nothing is written to the log.
+// sync makes the log durable. On a slow disk it does so in the background, and also while another sync is under way,
+// which may hang. Then done is false, and until it has ended, nothing is written to the log.
 func (w *writer) sync() (done bool, err error) {
 	if w.cfg.BeforeSync != nil {
 		w.cfg.BeforeSync()

@@ -62,8 +62,9 @@ type snapshots struct {
 }
 
 // groupStorage is the log that raft sees. A snapshot for a peer must contain a
-// configuration with that peer. If the newest one is older, a newer one is taken first. While that can't be done, as a long script waits for its
-// verdict, the old one is sent: nothing might be committed without those that are in it. Others ignore it.
+// configuration with that peer. If the newest one is older, a newer one is taken first. While that can't be done, as a
+// long script waits for its verdict, the old one is sent: nothing might be committed without those that are in it.
+// Others ignore it.
 type groupStorage struct {
 	raft.Storage
 	g *group

@@ -141,8 +141,8 @@ func TestLostAnswerToASnapshotIsMadeUpFor(t *testing.T) {
 	c.until("the follower is filled", 3*time.Second, c.settled)
 }
 
-// A leader can't take a snapshot while a long script waits for its verdict, and the verdict needs the follower that has to be filled. The newest
-// snapshot does, though another member has come since.
+// A leader can't take a snapshot while a long script waits for its verdict, and the verdict needs the follower that has
+// to be filled. The newest snapshot does, though another member has come since.
 func TestFollowerIsFilledWhileAScriptWaits(t *testing.T) {
 	var behind *testNode
 	c := newTestCluster(t, 64, 3, func(cfg *Config) {
@@ -223,7 +223,8 @@ func TestSnapshotOvertakesWaitingEntries(t *testing.T) {
 	checkLogs(t, c)
 }
 
-// An operator wants a snapshot, and the disk has no room for it. When it has, the snapshot comes by itself, so that the status does not go on to complain.
+// An operator wants a snapshot, and the disk has no room for it. When it has, the snapshot comes by itself, so that the
+// status does not go on to complain.
 func TestFailedSnapshotIsTriedAgain(t *testing.T) {
 	c := newTestCluster(t, 65, 1, nil)
 	c.fill(20, strings.Repeat("x", 1000))

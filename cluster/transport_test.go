@@ -112,7 +112,8 @@ func TestReadAtAFormerLeader(t *testing.T) {
 	}
 }
 
-// A node may dial again before the other one sees that the old link is closed. What comes on the new one must not be cut then.
+// A node may dial again before the other one sees that the old link is closed. What comes on the new one must not be
+// cut then.
 func TestNewLinkEndsTheOldOne(t *testing.T) {
 	c := newTestCluster(t, 1, 3, nil)
 	c.until("the cluster settles", 10*time.Second, c.settled)

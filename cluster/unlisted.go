@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// When disks are put back from copies that are older than a node's admission, the cluster does not know that node any more. Its key is good, as a
-// member has signed it, but no leader will ever send it anything. So the others tell it that it is not on their list. It then sets its
-// files aside, and joins again (aside.go).
+// When disks are put back from copies that are older than a node's admission, the cluster does not know that node any
+// more. Its key is good, as a member has signed it, but no leader will ever send it anything. So the others tell it
+// that it is not on their list. It then sets its files aside, and joins again (aside.go).
 
 // aboveLevel is the level from which on a new member's number can be higher than the next one.
 const aboveLevel = 3
@@ -24,8 +24,8 @@ func (ls *losses) tellUnlisted(p *peer) {
 	}
 }
 
-// onUnlisted notes that a peer does not know this node. Only a majority of those that decided in this node's history can have gone back to
-// before it: a single one just has an old disk.
+// onUnlisted notes that a peer does not know this node. Only a majority of those that decided in this node's history
+// can have gone back to before it: a single one just has an old disk.
 func (ls *losses) onUnlisted(p *peer) {
 	p.deniedAt = ls.proc.ticks
 	g := ls.groups.byID(0)
@@ -50,8 +50,8 @@ func (ls *losses) onUnlisted(p *peer) {
 	}
 }
 
-// highestNumber returns the highest number that this node knows any member to have had. No new one may get it: group 0 may be from before, and a
-// group of data from after that member's admission.
+// highestNumber returns the highest number that this node knows any member to have had. No new one may get it: group 0
+// may be from before, and a group of data from after that member's admission.
 func (ro *roster) highestNumber() (highest uint64) {
 	for _, g := range ro.groups.all {
 		for _, number := range g.members() {

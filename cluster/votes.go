@@ -2,17 +2,18 @@ package cluster
 
 import "slices"
 
-// Group 0 is on all nodes, and needs a majority of its voters as any group. Where there are several shards, a whole one may be lost, or have
-// restarted in memory. So the votes of group 0 are spread over the shards:
+// Group 0 is on all nodes, and needs a majority of its voters as any group. Where there are several shards, a whole one
+// may be lost, or have restarted in memory. So the votes of group 0 are spread over the shards:
 //
 //   - With three shards or more, none has half of them.
-//   - With two, one has the majority. That is the first shard, however few nodes it has: without it, what all shards have in common can't be
-//     changed in any case. So the loss of the other one takes nothing more along.
+//   - With two, one has the majority. That is the first shard, however few nodes it has: without it, what all shards
+//     have in common can't be changed in any case. So the loss of the other one takes nothing more along.
 
 // votesLevel is the level from which on the votes of group 0 are spread.
 const votesLevel = 3
 
-// spreadVotes chooses the voters of group 0. Those that have a vote keep it if possible. It reports false if there is one shard only.
+// spreadVotes chooses the voters of group 0. Those that have a vote keep it if possible. It reports false if there is
+// one shard only.
 func (m *meta) spreadVotes(g *GroupRecord) bool {
 	nodes := map[uint32][]*NodeRecord{}
 	eligible := 0

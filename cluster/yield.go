@@ -2,10 +2,11 @@ package cluster
 
 import "slices"
 
-// What a node in memory knows ends with its process, and so does its vote: the next process is a new member, which the others have to
-// admit. With two voters, as after Demote, they can't: one is no majority. So a node in memory that is about to stop, and without which
-// the other voters are no majority, gives its vote up first. The groups' leaders leave it out until it has gone (voters), and the next
-// process gets the vote that group 0 wants for it. So nodes can be restarted one after the other, whatever the number of voters is.
+// What a node in memory knows ends with its process, and so does its vote: the next process is a new member, which the
+// others have to admit. With two voters, as after Demote, they can't: one is no majority. So a node in memory that is
+// about to stop, and without which the other voters are no majority, gives its vote up first. The groups' leaders leave
+// it out until it has gone (voters), and the next process gets the vote that group 0 wants for it. So nodes can be
+// restarted one after the other, whatever the number of voters is.
 //
 // On disk, a node comes back with its vote, and until then the others don't acknowledge what is on fewer disks.
 
@@ -40,8 +41,8 @@ func (r *readiness) isYielding(number uint64) bool {
 	return number == r.id.Number && r.yields || p != nil && p.up() && p.phase == yielding
 }
 
-// voters returns the voters that the group should have now. They are those that group 0 wants, unless one of them gives its vote up:
-// then they are those that are left, or else another member that has everything.
+// voters returns the voters that the group should have now. They are those that group 0 wants, unless one of them gives
+// its vote up: then they are those that are left, or else another member that has everything.
 func (g *group) voters() []uint64 {
 	want := g.n.meta.wanted(g.id)
 	if !slices.ContainsFunc(want, g.n.readiness.isYielding) {

@@ -27,8 +27,8 @@ func (c *testCluster) restartInMemory(i int) {
 	d.number = d.n.Number
 }
 
-// In memory, nodes that are restarted politely, one after the other, end no service and lose nothing, also when operators have taken votes
-// away or removed nodes, and when a node has the only vote.
+// In memory, nodes that are restarted politely, one after the other, end no service and lose nothing, also when
+// operators have taken votes away or removed nodes, and when a node has the only vote.
 func TestPoliteRestartsInMemory(t *testing.T) {
 	for _, test := range []struct {
 		name            string

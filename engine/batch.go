@@ -159,7 +159,8 @@ func (b *BatchWriter) Sync() {
 	b.sync()
 }
 
-// MustSync reports whether an entry must be on the disks of most nodes before it takes effect, also with appendfsync everysec and no.
+// MustSync reports whether an entry must be on the disks of most nodes before it takes effect, also with appendfsync
+// everysec and no.
 func MustSync(data []byte) bool { return len(data) > 0 && data[0]&flagSync != 0 }
 
 func (b *BatchWriter) begin(kind byte) {

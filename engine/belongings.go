@@ -5,9 +5,10 @@ import (
 	"strconv"
 )
 
-// Some state belongs to a database and is none of its keys. When the database moves to another shard, or a part of database 0 does, its
-// keys come by the feed's commands. Its belongings come in one go, just before the mark that says that it has left: after that, nothing
-// changes them. As other replicas must take no notice, they are in PINGs, as the mark is.
+// Some state belongs to a database and is none of its keys. When the database moves to another shard, or a part of
+// database 0 does, its keys come by the feed's commands. Its belongings come in one go, just before the mark that says
+// that it has left: after that, nothing changes them. As other replicas must take no notice, they are in PINGs, as the
+// mark is.
 
 // belongings is one kind of them.
 type belongings interface {

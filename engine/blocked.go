@@ -57,8 +57,8 @@ type blockedOnKey struct {
 	call *blockedCall // nil in a pivot
 }
 
-// untilAbsent is in the turn of a call that is blocked until the key is absent (LOCK): these come after all others, so that a change of the
-// key looks at one of them only.
+// untilAbsent is in the turn of a call that is blocked until the key is absent (LOCK): these come after all others, so
+// that a change of the key looks at one of them only.
 const untilAbsent = 1 << 63
 
 // turn is the place of a call among those on a key.

@@ -14,7 +14,8 @@ import (
 //	waits   = version last norigins (origin absentMs){norigins}
 //	waiters = (id origin db type deadlineMs [againMs] argc (length bytes){argc} nkeys (length bytes){nkeys}){...}
 //
-// Version 2 has againMs, and is written if a call needs it. The first is one block. The calls follow in blocks of their own, in the order of their ids.
+// Version 2 has againMs, and is written if a call needs it. The first is one block. The calls follow in blocks of their
+// own, in the order of their ids.
 const (
 	waitsVersion      = 1
 	waitsVersionAgain = 2

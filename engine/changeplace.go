@@ -4,15 +4,17 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A place in a change stream is an ID after which somebody reads on. The entry with this ID may belong to a history that is gone: a backup was
-// restored, a node went on without the others, or the power took what was not on a disk. Then the reader has seen changes that never were.
-// From level 3 on, it hears of that:
+// A place in a change stream is an ID after which somebody reads on. The entry with this ID may belong to a history
+// that is gone: a backup was restored, a node went on without the others, or the power took what was not on a disk.
+// Then the reader has seen changes that never were. From level 3 on, it hears of that:
 //
-//   - P1 Where entries may have been lost, an entry of the log says so (GapBatch). All places of before are none any more. This is also right for
-//     readers whose last entry is still there, as they may have read keys that were changed later; and for groups, which may have read more.
-//   - P2 No two histories give the same ID, also if a clock was set back: what an ID adds to the one before depends on the seed of its entry in the
-//     log. So an ID that the stream does not have is one of another history, even if nobody knows of a loss, as after all disks were put back from
-//     copies. The last number of an ID is not 0: that is a time, from which on anybody may read.
+//   - P1 Where entries may have been lost, an entry of the log says so (GapBatch). All places of before are none any
+//     more. This is also right for readers whose last entry is still there, as they may have read keys that were
+//     changed later; and for groups, which may have read more.
+//   - P2 No two histories give the same ID, also if a clock was set back: what an ID adds to the one before depends on
+//     the seed of its entry in the log. So an ID that the stream does not have is one of another history, even if
+//     nobody knows of a loss, as after all disks were put back from copies. The last number of an ID is not 0: that is
+//     a time, from which on anybody may read.
 
 // opGap is an operation of level 3: before this entry, others may be missing.
 const opGap = 15

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// cutOff returns an engine that goes on where n was when it had applied so many entries, as after a restored backup. Its clock may be wrong.
+// cutOff returns an engine that goes on where n was when it had applied so many entries, as after a restored backup.
+// Its clock may be wrong.
 func (n *node) cutOff(entries int, clockMs int64, marked bool) *node {
 	n.t.Helper()
 	m := newNode(n.t)
@@ -42,8 +43,9 @@ func (n *node) other(line string) string {
 	return strings.ReplaceAll(string(n.reply.out), "\r\n", " ")
 }
 
-// Whoever has read what is gone hears of it, wherever the clock stands after the loss: also if new changes come at the same time as those that are gone,
-// and also if nobody knows of the loss. If an entry speaks of it, all hear of it, as they may have read keys that are changed back.
+// Whoever has read what is gone hears of it, wherever the clock stands after the loss: also if new changes come at the
+// same time as those that are gone, and also if nobody knows of the loss. If an entry speaks of it, all hear of it, as
+// they may have read keys that are changed back.
 func TestPlacesOfAHistoryThatIsGone(t *testing.T) {
 	for _, clock := range []int64{0, 3, 1000, 1_000_000} {
 		for _, known := range []bool{false, true} {

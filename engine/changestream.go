@@ -10,15 +10,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A change stream is an ordinary stream that gets an entry for each change of the keys in its database that match a pattern. The entry is
-// made with the change, by the same operation of the log: whoever reads the stream misses no change and sees none that was undone.
+// A change stream is an ordinary stream that gets an entry for each change of the keys in its database that match a
+// pattern. The entry is made with the change, by the same operation of the log: whoever reads the stream misses no
+// change and sees none that was undone.
 //
-//   - C1 A change is noted while the command runs, which may still use records, and added when the command has ended. So the value in the entry is
-//     that after the command.
+//   - C1 A change is noted while the command runs, which may still use records, and added when the command has ended.
+//     So the value in the entry is that after the command.
 //   - C2 Changes of change streams are in none of them.
-//   - C3 Who reads on after an entry gets all changes since then, or an error, also if the entry belongs to a history that is gone (changeplace.go).
-//   - C4 The key of a change stream has that stream. What removes or replaces it ends the recording, but FLUSHDB, FLUSHALL, SWAPDB and eviction spare
-//     it: readers get the changes of the database with this number, whatever is in it.
+//   - C3 Who reads on after an entry gets all changes since then, or an error, also if the entry belongs to a history
+//     that is gone (changeplace.go).
+//   - C4 The key of a change stream has that stream. What removes or replaces it ends the recording, but FLUSHDB,
+//     FLUSHALL, SWAPDB and eviction spare it: readers get the changes of the database with this number, whatever is in
+//     it.
 type changeStream struct {
 	key, pattern []byte
 	maxLen       int64
@@ -269,7 +272,8 @@ func (f *feed) sendChangeStreams() {
 	}
 }
 
-// blockChangeStreams is the block of a snapshot with the change streams, if there are any or were: changesEndedMs n (db stream){n}.
+// blockChangeStreams is the block of a snapshot with the change streams, if there are any or were: changesEndedMs n (db
+// stream){n}.
 const blockChangeStreams = 17
 
 func (s *Snapshot) writeChangeStreams(b *blockWriter) {

@@ -84,7 +84,8 @@ func (c *Call) record(r changeStream) {
 	} else {
 		s = c.editStream(r.key)
 	}
-	// What the stream had before is not all that has changed: an ID of its own divides the two. It is also above those of a stream that was here before.
+	// What the stream had before is not all that has changed: an ID of its own divides the two. It is also above those
+	// of a stream that was here before.
 	if r.since.Ms = max(r.since.Ms, uint64(c.e.changes.endedMs)); r.since.Ms == uint64(c.e.changes.endedMs) {
 		r.since.Seq = math.MaxUint64
 	}
@@ -120,8 +121,9 @@ func (c *Call) replyChangeStreams() {
 	}
 }
 
-// lacksChanges replies with an error if a change stream has not all changes after an ID: they were trimmed away, or they came before it began, or the ID is
-// of another stream that was here, or of a history that is gone. Reading from 0 means what there is, and from + the last entry.
+// lacksChanges replies with an error if a change stream has not all changes after an ID: they were trimmed away, or
+// they came before it began, or the ID is of another stream that was here, or of a history that is gone. Reading from 0
+// means what there is, and from + the last entry.
 func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
 	d, s, after := &c.e.data.dbs[c.db], src.s, src.after
 	i := d.changeStreamAt(src.key)
@@ -150,8 +152,8 @@ func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
 	return true
 }
 
-// readsAll reports whether the selector allows to read all keys that match a pattern: it has the same one, or one that ends with its only star
-// and begins as the pattern does.
+// readsAll reports whether the selector allows to read all keys that match a pattern: it has the same one, or one that
+// ends with its only star and begins as the pattern does.
 func (s *ACLSelector) readsAll(pattern []byte) bool {
 	return slices.ContainsFunc(s.Keys, func(k ACLKey) bool {
 		prefix, isPrefix := strings.CutSuffix(k.Pattern, "*")

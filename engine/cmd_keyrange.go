@@ -97,7 +97,8 @@ func cmdRange(c *Call) {
 	})
 }
 
-// ReadAs says for whom the next reads are, as far as their arguments do not show which keys they read; nil: for somebody who may read all.
+// ReadAs says for whom the next reads are, as far as their arguments do not show which keys they read; nil: for
+// somebody who may read all.
 func (e *Engine) ReadAs(u *ACLUser) { e.reads.user = u }
 
 // ReadAs is Engine.ReadAs.

@@ -10,17 +10,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A lock is an ordinary string that expires. It holds a fencing token: a number above those of all locks before. What the lock guards
-// remembers the highest token that it has seen, and refuses a lower one: so a holder that has slept past its time can do no harm.
+// A lock is an ordinary string that expires. It holds a fencing token: a number above those of all locks before. What
+// the lock guards remembers the highest token that it has seen, and refuses a lower one: so a holder that has slept
+// past its time can do no harm.
 //
-// DELIFEQ releases a lock, SET with IFEQ extends it. Whatever removes the key wakes the first of the calls that are blocked on it, on
-// whatever node they are.
+// DELIFEQ releases a lock, SET with IFEQ extends it. Whatever removes the key wakes the first of the calls that are
+// blocked on it, on whatever node they are.
 
 // locks is what the engine knows of locks beyond their strings.
 type locks struct {
 	last uint64 // the last token
-	// given has the tokens of locks that may still be held: eviction must not take these. Each LOCK adds one, and looks at two others, from
-	// next on, whether they are still there. So it has about twice as many as are held.
+	// given has the tokens of locks that may still be held: eviction must not take these. Each LOCK adds one, and looks
+	// at two others, from next on, whether they are still there. So it has about twice as many as are held.
 	given *btree.BTreeG[givenLock]
 	next  uint64
 
@@ -28,8 +29,8 @@ type locks struct {
 	data  *dataset
 }
 
-// givenLock says under which name a token was stored. The lock is held while a string of that name is the token, in whatever database:
-// SWAPDB takes it to another.
+// givenLock says under which name a token was stored. The lock is held while a string of that name is the token, in
+// whatever database: SWAPDB takes it to another.
 type givenLock struct {
 	token uint64
 	key   string
@@ -37,8 +38,8 @@ type givenLock struct {
 
 func lessToken(a, b givenLock) bool { return a.token < b.token }
 
-// Tokens are exact in doubles, as some clients have no other numbers. They follow the time in microseconds up to the year 2112, and then
-// count on, so that no clock can use them up.
+// Tokens are exact in doubles, as some clients have no other numbers. They follow the time in microseconds up to the
+// year 2112, and then count on, so that no clock can use them up.
 const tokenTimeMax = 1 << 52
 
 var _ = command("lock", -3, Write|DenyOOM|Blocking|Fast|CatString, cmdLock, KeyAt(1, KeyOW|KeyInsert)).from(2).readyWhen(readyLock).lock(locksAlways)
@@ -75,8 +76,8 @@ func cmdLock(c *Call) {
 	}
 }
 
-// hasLocker reports whether a LOCK is blocked on a key that can be served. It comes first, also if the key was deleted just now and
-// the call has not been served yet.
+// hasLocker reports whether a LOCK is blocked on a key that can be served. It comes first, also if the key was deleted
+// just now and the call has not been served yet.
 func (s *blockedCalls) hasLocker(db int, key []byte) bool {
 	if s.len() == 0 {
 		return false
@@ -241,7 +242,8 @@ func (l *locks) restore(b *blockReader) {
 	b.next()
 }
 
-// pack implements belongings: the locks that may be held. The last token comes first, with no key, as tokens must go on above it.
+// pack implements belongings: the locks that may be held. The last token comes first, with no key, as tokens must go on
+// above it.
 func (l *locks) pack(number int, yield func(piece []byte)) {
 	if l.last == 0 {
 		return

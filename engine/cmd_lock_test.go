@@ -17,7 +17,8 @@ func tokenOf(t *testing.T, reply string) int {
 	return n
 }
 
-// Those that wait for a lock get it in the order in which they came, on whatever node, and also when its holder has died.
+// Those that wait for a lock get it in the order in which they came, on whatever node, and also when its holder has
+// died.
 func TestLockIsFair(t *testing.T) {
 	c := newCrowd(t)
 	last := tokenOf(t, c.do(1, "LOCK l 1000"))
@@ -144,7 +145,8 @@ func TestTokensRiseWithAnyClock(t *testing.T) {
 	}
 }
 
-// What is known of locks goes with a database to another shard: those held there stay safe from eviction, and tokens rise.
+// What is known of locks goes with a database to another shard: those held there stay safe from eviction, and tokens
+// rise.
 func TestLocksMoveWithTheirDatabase(t *testing.T) {
 	from, to := newNode(t), newNode(t)
 	from.nowMs += 3_600_000 // its clock was ahead

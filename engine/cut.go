@@ -8,12 +8,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// How database 0 is cut (slots.go). Cut makes its parts, which are empty; their keys are still in the keyspace of database 0. Divide takes some
-// of these to their parts, again and again, and each command takes its own first. Reads look in both places. When none is left, each part
-// can move to another shard as a database does (move.go).
+// How database 0 is cut (slots.go). Cut makes its parts, which are empty; their keys are still in the keyspace of
+// database 0. Divide takes some of these to their parts, again and again, and each command takes its own first. Reads
+// look in both places. When none is left, each part can move to another shard as a database does (move.go).
 //
-// From the cut on, no command, transaction or script may have keys of several slots there, wherever the parts are: so no later move
-// breaks a program. A shard that gets a part has its database 0 cut, too, with all other parts elsewhere.
+// From the cut on, no command, transaction or script may have keys of several slots there, wherever the parts are: so
+// no later move breaks a program. A shard that gets a part has its database 0 cut, too, with all other parts elsewhere.
 
 const (
 	errOtherSlot Error = "ERR Script attempted to access keys that do not hash to the same slot"
@@ -59,8 +59,8 @@ func (ds *dataset) addParts(here bool) {
 	}
 }
 
-// divide takes keys to their parts. When the last one has gone, open transactions see a change: which keys were deleted before that is
-// not known any more.
+// divide takes keys to their parts. When the last one has gone, open transactions see a change: which keys were deleted
+// before that is not known any more.
 func (ds *dataset) divide(most uint64) {
 	if !ds.isDividing() {
 		return
@@ -199,8 +199,8 @@ func (ds *dataset) divideFor(cmd *Command, args [][]byte) {
 	}
 }
 
-// A cursor of SCAN in database 0, once that is cut, has the keyspace above the position in it: 0 is what is not divided yet, and 1 the first
-// part. So a scan misses nothing while parts move: it goes on wherever the next one is then.
+// A cursor of SCAN in database 0, once that is cut, has the keyspace above the position in it: 0 is what is not divided
+// yet, and 1 the first part. So a scan misses nothing while parts move: it goes on wherever the next one is then.
 const (
 	scanPositionBits = 33
 	scanOwn          = 1 << 40 // leaves out the parts that are elsewhere

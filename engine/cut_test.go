@@ -41,7 +41,8 @@ func (n *node) leavesPart(key string) (part int) {
 	return part
 }
 
-// Commands with keys of one slot do the same in a cut database as in a whole one, whether their keys are in their parts or not.
+// Commands with keys of one slot do the same in a cut database as in a whole one, whether their keys are in their parts
+// or not.
 func TestCutDoesTheSame(t *testing.T) {
 	rnd, key := testRand(t), regexp.MustCompile(`^k\d$`)
 	var all []*Command

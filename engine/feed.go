@@ -39,9 +39,9 @@ type feed struct {
 	data  *dataset
 }
 
-// formerFeed is an ID that the stream had before, and up to where. Each term of the log has its own, as those before may have
-// lost entries with their power (everysec, no), or with their nodes: a replica that has more than what is left of its ID
-// must not go on with what came instead.
+// formerFeed is an ID that the stream had before, and up to where. Each term of the log has its own, as those before
+// may have lost entries with their power (everysec, no), or with their nodes: a replica that has more than what is left
+// of its ID must not go on with what came instead.
 type formerFeed struct {
 	id    string
 	until int64
@@ -252,7 +252,8 @@ func (c *Call) sendsFunctions() {
 	}
 }
 
-// note notes an event. A key that expires or is evicted is gone before the command goes on; expireFields sends the fields.
+// note notes an event. A key that expires or is evicted is gone before the command goes on; expireFields sends the
+// fields.
 func (f *feed) note(db int, class NotifyClass, event string, key []byte) {
 	switch {
 	case class&(NotifyKeyMiss|NotifyNew|NotifyRead) != 0 || event == "hexpired":
@@ -409,7 +410,8 @@ func (l *FeedLog) append(p []byte) {
 	}
 }
 
-// blockFeed is the block of the feed in a snapshot, if it is on: id(20) offset db+1 askedMs nformer (id(20) until){nformer} [1, if it is brief].
+// blockFeed is the block of the feed in a snapshot, if it is on: id(20) offset db+1 askedMs nformer (id(20)
+// until){nformer} [1, if it is brief].
 const blockFeed = 11
 
 func (f *feed) write(b *blockWriter) {

@@ -73,8 +73,8 @@ func (r *feedReader) argument(i int) []byte {
 	return (&feedReader{log: r.log, at: r.arg[i].at}).bytes(r.arg[i].size)
 }
 
-// isForPart reports whether a command of database 0, once that is cut, is for a part. All its keys have the same slot, and the feed has no
-// command whose first key comes late.
+// isForPart reports whether a command of database 0, once that is cut, is for a part. All its keys have the same slot,
+// and the feed has no command whose first key comes late.
 func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	cmd := Lookup([]byte(name))
 	if cmd != nil && cmd.Sub != nil {
@@ -86,7 +86,8 @@ func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
 	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
 }
 
-// Concerns reports whether a command of the feed is for a database, or a part of database 0, while a database is selected.
+// Concerns reports whether a command of the feed is for a database, or a part of database 0, while a database is
+// selected.
 func Concerns(number, selected int, args [][]byte) bool {
 	if number < PartsFrom || selected != 0 || len(args) < 2 {
 		return selected == shown(number)

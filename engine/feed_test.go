@@ -16,8 +16,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-// A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands still,
-// so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
+// A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands
+// still, so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
 func TestSessionsOnAReplica(t *testing.T) {
 	t.Parallel()
 	for _, f := range sessions(t) {
@@ -71,8 +71,8 @@ func TestRandomCommandsOnAReplica(t *testing.T) {
 	}
 }
 
-// Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with what came
-// instead, and one that has not does. Nor does either at a cluster that was made of a backup.
+// Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with
+// what came instead, and one that has not does. Nor does either at a cluster that was made of a backup.
 func TestReplicaOfLostHistory(t *testing.T) {
 	at := uint64(0)
 	apply := func(e *engine.Engine, term uint64, fill func(*engine.BatchWriter)) (id string, end int64) {
@@ -207,8 +207,8 @@ func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 	return args, err
 }
 
-// contents returns what reads reply about every key that is there at a time, sorted where the order is open. A consumer's times are left out: each
-// node notes when it saw one.
+// contents returns what reads reply about every key that is there at a time, sorted where the order is open. A
+// consumer's times are left out: each node notes when it saw one.
 func contents(e *engine.Engine, nowMs int64) map[string]string {
 	all := map[string]string{}
 	ask := func(db int, args ...string) transcript.Value {

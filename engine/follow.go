@@ -111,7 +111,8 @@ func (e *Engine) Following() Following {
 // Followed is Following, or the database that is moving here.
 func (e *Engine) Followed() Following { return e.source.state }
 
-// Follow adds REPLICAOF; no host: NO ONE. A power cut must not make the cluster a replica again whose clients write here since.
+// Follow adds REPLICAOF; no host: NO ONE. A power cut must not make the cluster a replica again whose clients write
+// here since.
 func (b *BatchWriter) Follow(host string, port int) {
 	b.follow(followSource, uint64(port))
 	b.bytes([]byte(host))
@@ -128,16 +129,16 @@ func (b *BatchWriter) FromSource() {
 	b.data = append(b.data, make([]byte, 4*8)...)
 }
 
-// Leads says that the operations of a batch lead from one offset to another, where db is selected. REQUIRES: it was begun
-// by FromSource.
+// Leads says that the operations of a batch lead from one offset to another, where db is selected. REQUIRES: it was
+// begun by FromSource.
 func (b *BatchWriter) Leads(began uint64, before, after int64, db int) {
 	for i, n := range []uint64{began, uint64(before), uint64(after), uint64(db)} {
 		binary.LittleEndian.PutUint64(b.data[3+8*i:], n)
 	}
 }
 
-// EndCopy adds the end of a full copy of so many records. The stream with this ID goes on from after, where the database is selected that
-// the last Leads has named.
+// EndCopy adds the end of a full copy of so many records. The stream with this ID goes on from after, where the
+// database is selected that the last Leads has named.
 func (b *BatchWriter) EndCopy(began uint64, records, after int64, id string) {
 	b.follow(followCopied, began, uint64(records), uint64(after))
 	b.bytes([]byte(id))
@@ -240,8 +241,8 @@ func (r *batchReader) followChange() []Change {
 // errSeveralShards is the reply to REPLICAOF where it can't make the whole cluster a replica.
 const errSeveralShards Error = "ERR REPLICAOF works while all databases are on one shard, and none moves"
 
-// Detach makes the state one for another cluster: it follows no source, no replica of the old one can go on here, and there are
-// no other shards.
+// Detach makes the state one for another cluster: it follows no source, no replica of the old one can go on here, and
+// there are no other shards.
 func (e *Engine) Detach() {
 	if f := &e.source.state; f.Move != 0 && !f.MustArrive { // the other shard has it all
 		e.data.dbs[f.Into].space = nil

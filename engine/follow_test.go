@@ -121,8 +121,8 @@ func TestLateDeadlinesOfFields(t *testing.T) {
 	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
 }
 
-// TestSourceDecidesWhatExpires: clients don't see a key or field past its deadline, the source's commands do, and nothing
-// is removed before the source says so, or is left.
+// TestSourceDecidesWhatExpires: clients don't see a key or field past its deadline, the source's commands do, and
+// nothing is removed before the source says so, or is left.
 func TestSourceDecidesWhatExpires(t *testing.T) {
 	n := newNode(t)
 	n.batch.Command(0, args("SET x 1"))

@@ -6,14 +6,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Data of another server is loaded at time 0: a key that was past its deadline when the server stopped may have lost it by
-// a later command of its log. EndLoading sets the time once all is there.
+// Data of another server is loaded at time 0: a key that was past its deadline when the server stopped may have lost it
+// by a later command of its log. EndLoading sets the time once all is there.
 
 // BeginLoading makes the engine take commands as a server has written them to its log.
 func (e *Engine) BeginLoading() { e.data.loading, e.source.obeys = true, true }
 
-// LoadRDB takes the values of an RDB file, as one entry. each gets every record first, and says whether it is a key to be taken.
-// background starts what reads the file meanwhile.
+// LoadRDB takes the values of an RDB file, as one entry. each gets every record first, and says whether it is a key to
+// be taken. background starts what reads the file meanwhile.
 func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()), each func(r *value.RDBRecord) (take bool, err error)) error {
 	e.entry.level = e.opt.Level
 	e.begin(Entry{Index: e.entry.applied + 1, Term: 1, Seed: seed})

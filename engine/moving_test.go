@@ -46,8 +46,8 @@ func (s *shards) applyAt(index uint64, e *engine.Engine, fill func(b *engine.Bat
 	return s.reply.failed
 }
 
-// move takes a database from one shard to another, a step at a time, as the leaders of the other one do. They may forget at any time
-// what is not in the log.
+// move takes a database from one shard to another, a step at a time, as the leaders of the other one do. They may
+// forget at any time what is not in the log.
 type move struct {
 	*shards
 	number   uint64
@@ -217,8 +217,9 @@ func (m *move) take(f engine.Following, log *engine.FeedLog, from, to int64) {
 	}
 }
 
-// TestMovesChangeNothing: databases move to and fro between two shards while clients write, leaders die at any time, and entries come late and twice. Each
-// database is on one shard at most, and what is there is the same as on an engine that has never had another shard.
+// TestMovesChangeNothing: databases move to and fro between two shards while clients write, leaders die at any time,
+// and entries come late and twice. Each database is on one shard at most, and what is there is the same as on an engine
+// that has never had another shard.
 func TestMovesChangeNothing(t *testing.T) {
 	rnd, writes := engine.TestRand(t), []*engine.Command(nil)
 	for _, c := range engine.Commands() {
@@ -283,7 +284,8 @@ func TestMovesChangeNothing(t *testing.T) {
 	}
 }
 
-// write runs a random command on one of the shards, and if that can, on the engine that has all databases. endMove finishes the move, if there is one.
+// write runs a random command on one of the shards, and if that can, on the engine that has all databases. endMove
+// finishes the move, if there is one.
 func (s *shards) write(rnd *rand.Rand, writes []*engine.Command, all, a, b *engine.Engine, endMove func() bool) {
 	s.t.Helper()
 	s.nowMs += int64(rnd.IntN(20))
@@ -364,7 +366,8 @@ func (m *move) until(reached func(f engine.Following) bool) {
 	m.t.Fatalf("the move does not go on: %+v", m.to.Followed())
 }
 
-// TestMoveAfterRestarts: the shards are restored from snapshots after each step. The stream goes with all nodes that have it.
+// TestMoveAfterRestarts: the shards are restored from snapshots after each step. The stream goes with all nodes that
+// have it.
 func TestMoveAfterRestarts(t *testing.T) {
 	m := newMove(t)
 	steps := 0
@@ -396,8 +399,8 @@ func TestMoveAfterRestarts(t *testing.T) {
 	}
 }
 
-// TestCancelledMove: what has arrived goes, and the move can't begin again. Before level 3, nothing stops the move once the other shard may have
-// left the database.
+// TestCancelledMove: what has arrived goes, and the move can't begin again. Before level 3, nothing stops the move once
+// the other shard may have left the database.
 func TestCancelledMove(t *testing.T) {
 	m := newMove(t)
 	m.level = 2
@@ -422,8 +425,8 @@ func TestCancelledMove(t *testing.T) {
 	}
 }
 
-// TestExpiredKeysStayGone: the clock of the shard that gets a database may be behind, and the other one may not have removed all keys
-// that had expired for its clients.
+// TestExpiredKeysStayGone: the clock of the shard that gets a database may be behind, and the other one may not have
+// removed all keys that had expired for its clients.
 func TestExpiredKeysStayGone(t *testing.T) {
 	m := newMove(t)
 	m.write("SET gone v PX 500")

@@ -14,16 +14,18 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// A client that gets no reply to a write can't know whether it was applied. With ONCE it sends the write again, at any node: the reply of the
-// first time is kept in the state, beside the data that the write has changed.
+// A client that gets no reply to a write can't know whether it was applied. With ONCE it sends the write again, at any
+// node: the reply of the first time is kept in the state, beside the data that the write has changed.
 //
-// A session gives each of its calls another number. The oldest replies of all sessions go first, when there are more than once-window allows.
-// What is remembered of a session then is the highest number whose reply is gone: a call up to there may have run, and does not run again.
+// A session gives each of its calls another number. The oldest replies of all sessions go first, when there are more
+// than once-window allows. What is remembered of a session then is the highest number whose reply is gone: a call up to
+// there may have run, and does not run again.
 //
 //   - O1 A call whose reply was lost, or whose session is not known any more, is an error. It never runs a second time.
 //   - O2 Only what has run is kept: a command that was refused may come again with its number.
 
-// once has the replies that are kept, in keyspaces of their own: these have the order in which they came instead of deadlines.
+// once has the replies that are kept, in keyspaces of their own: these have the order in which they came instead of
+// deadlines.
 type once struct {
 	calls    *keyspace.Space // by callKey; nil: there was never one
 	sessions *keyspace.Space // those with replies that are gone, by ID: the highest number of these
@@ -39,7 +41,8 @@ type once struct {
 	entry  *currentEntry
 }
 
-// sessionID is a time in microseconds and a random number, both with the highest byte first. Later sessions have higher ones.
+// sessionID is a time in microseconds and a random number, both with the highest byte first. Later sessions have higher
+// ones.
 type sessionID [12]byte
 
 // onceCall is a call that has run, or is about to.
@@ -180,7 +183,8 @@ func (o *once) keep(call *onceCall) {
 	}
 }
 
-// lose notes that the reply to a number is gone. When too many sessions are known only by that, the one ends that has lost none for longest.
+// lose notes that the reply to a number is gone. When too many sessions are known only by that, the one ends that has
+// lost none for longest.
 func (o *once) lose(session sessionID, number uint64) {
 	o.begin()
 	if rec, known := o.sessions.Get(session[:]); known {
@@ -207,7 +211,8 @@ func newSessionID(micros int64, random uint32) (id sessionID) {
 	return id
 }
 
-// A session's ID is for one user: its last digits are a checksum of that and the others. So no state is needed until it is used.
+// A session's ID is for one user: its last digits are a checksum of that and the others. So no state is needed until it
+// is used.
 const (
 	sessionDigits = 22 // of a sessionID, whose first byte is 0
 	sessionLength = sessionDigits + 8
@@ -247,7 +252,8 @@ func CheckOnce(args [][]byte, user string) Error {
 	return ""
 }
 
-// In the log, the ID of a session is followed by the version of the client's protocol, as a kept reply has its form. After NEW comes the user.
+// In the log, the ID of a session is followed by the version of the client's protocol, as a kept reply has its form.
+// After NEW comes the user.
 
 // OnceArgs returns the arguments of ONCE for the log. What was in a log may be given, too.
 func OnceArgs(args [][]byte, user string, proto int) [][]byte {
@@ -258,7 +264,8 @@ func OnceArgs(args [][]byte, user string, proto int) [][]byte {
 	return append([][]byte{args[0], session}, args[2:]...)
 }
 
-// IsOnce reports whether a command has the form ONCE session number, with which a transaction begins, or a command follows.
+// IsOnce reports whether a command has the form ONCE session number, with which a transaction begins, or a command
+// follows.
 func IsOnce(args [][]byte) bool { return len(args) > 2 && EqualFold(args[0], "once") }
 
 // SplitOnce returns the command inside ONCE, and the words before it, if there are any.

@@ -10,7 +10,8 @@ import (
 
 // What ONCE has kept is in a snapshot, if there is any:
 //
-//	once = last newest ended(12) [1: calls and sessions follow, as two databases with the next numbers after all others]
+//	once = last newest ended(12)
+//	       [1: calls and sessions follow, as two databases with the next numbers after all others]
 const blockOnce = 15
 
 // onceSnapshot is the part of a Snapshot for it.
@@ -79,7 +80,8 @@ func packItem(dst []byte, kind byte, rec record) []byte {
 	return appendText(appendText(append(dst, kind), string(rec.Key())), string(rec.Value()))
 }
 
-// pack implements belongings. All sessions go with the calls of a database, as a number whose reply is gone may have been for it.
+// pack implements belongings. All sessions go with the calls of a database, as a number whose reply is gone may have
+// been for it.
 func (o *once) pack(number int, yield func(piece []byte)) {
 	if o.calls == nil {
 		return

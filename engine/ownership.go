@@ -5,9 +5,9 @@ import (
 	"iter"
 )
 
-// A cluster may have several shards, each with an engine and a log of its own. A database is on one of them, and moves as a
-// whole. The state of each shard says which databases it has: nothing else decides where a command may run. What comes for
-// a database that is elsewhere does nothing, and gets ErrElsewhere.
+// A cluster may have several shards, each with an engine and a log of its own. A database is on one of them, and moves
+// as a whole. The state of each shard says which databases it has: nothing else decides where a command may run. What
+// comes for a database that is elsewhere does nothing, and gets ErrElsewhere.
 //
 // move.go has the steps by which a database gets to another shard.
 
@@ -70,8 +70,8 @@ func (o *ownership) set(db int, here bool, number uint64, databases int) {
 	o.spare.put(db, false)
 }
 
-// Misplaced returns why commands can't run as one on this shard, each in its database; "": they can. They could on another one
-// after ErrElsewhere, and on none after another error.
+// Misplaced returns why commands can't run as one on this shard, each in its database; "": they can. They could on
+// another one after ErrElsewhere, and on none after another error.
 func (e *Engine) Misplaced(commands iter.Seq2[*Command, Queued]) Error {
 	return e.data.misplaced(commands)
 }
@@ -124,8 +124,8 @@ func (e *Engine) commandsOf(watches []Watch, queued []Queued) iter.Seq2[*Command
 	}
 }
 
-// blockOwnership is the block of a snapshot with ownership, unless all databases have always been here: away nmoves move{nmoves}, and
-// the second word of away if database 0 is cut. blockSpare follows if there are spare copies.
+// blockOwnership is the block of a snapshot with ownership, unless all databases have always been here: away nmoves
+// move{nmoves}, and the second word of away if database 0 is cut. blockSpare follows if there are spare copies.
 const (
 	blockOwnership = 12
 	blockSpare     = 18

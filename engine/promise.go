@@ -1,8 +1,9 @@
 package engine
 
-// What others rely on must not get lost with the power, whatever appendfsync says: who holds a lock, and until when. So a batch that gives,
-// extends or releases one is synced (ConcernsLock, BatchWriter.Sync). But a lock may also be given by an entry that does not say so: when
-// another one's time is over, or by a script. Then OnPromise tells the sessions, and the client gets its reply after another entry, which is synced.
+// What others rely on must not get lost with the power, whatever appendfsync says: who holds a lock, and until when. So
+// a batch that gives, extends or releases one is synced (ConcernsLock, BatchWriter.Sync). But a lock may also be given
+// by an entry that does not say so: when another one's time is over, or by a script. Then OnPromise tells the sessions,
+// and the client gets its reply after another entry, which is synced.
 
 // promises is not part of the state.
 type promises struct {
@@ -14,8 +15,9 @@ type promises struct {
 	entry *currentEntry
 }
 
-// OnPromise has f called when the client that the engine replies to must not get its reply before a later entry, which BatchWriter.Sync has
-// marked, is applied. served: it is one whose call was blocked, the last that Sink.Unblock was asked for.
+// OnPromise has f called when the client that the engine replies to must not get its reply before a later entry, which
+// BatchWriter.Sync has marked, is applied. served: it is one whose call was blocked, the last that Sink.Unblock was
+// asked for.
 func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
 
 // note notes that the entry that begins is synced, with all before it.
@@ -53,7 +55,8 @@ func (p *promises) again() {
 	}
 }
 
-// ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show it.
+// ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show
+// it.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
 	return cmd.lockOf != nil && (e.locks.given != nil || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
 }

@@ -15,8 +15,8 @@ func (s *Snapshot) WriteRDB(w io.Writer, valkey bool) (int64, error) {
 	return s.writeRDB(w, valkey, s.scripts.libraries, func(db int) bool { return !s.owned.away.has(db) })
 }
 
-// WriteRDBForFeed is WriteRDB for a replica that gets the feed after it. That has the changes of databases that are moving, too,
-// so that they are in the file as well.
+// WriteRDBForFeed is WriteRDB for a replica that gets the feed after it. That has the changes of databases that are
+// moving, too, so that they are in the file as well.
 func (s *Snapshot) WriteRDBForFeed(w io.Writer, valkey bool) (int64, error) {
 	return s.writeRDB(w, valkey, s.scripts.libraries, func(int) bool { return true })
 }

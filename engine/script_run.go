@@ -318,7 +318,8 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 	return ""
 }
 
-// locate returns where a call runs. Once database 0 is cut, a script has the keys of one slot there: those that it was called with.
+// locate returns where a call runs. Once database 0 is cut, a script has the keys of one slot there: those that it was
+// called with.
 func (h *scriptHost) locate(cmd *Command, args [][]byte) (db int, fault Error) {
 	e := h.caller.e
 	if h.db != 0 || !e.data.owned.cut {
@@ -341,8 +342,9 @@ func (h *scriptHost) locate(cmd *Command, args [][]byte) (db int, fault Error) {
 	return db, ""
 }
 
-// StrayingScript returns a command whose script has used keys of other slots than those that it was called with: it fails once database 0 is cut.
-// "": no script has, since this process began. Most calls are looked at, and one in 16 when there are many.
+// StrayingScript returns a command whose script has used keys of other slots than those that it was called with: it
+// fails once database 0 is cut. "": no script has, since this process began. Most calls are looked at, and one in 16
+// when there are many.
 func (e *Engine) StrayingScript() string { return e.scripting.strays }
 
 func (h *scriptHost) noteStraying(cmd *Command, args [][]byte) {

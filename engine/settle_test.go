@@ -16,8 +16,8 @@ func keysOf(e *engine.Engine, db int) int {
 	return 0
 }
 
-// A database that has left, and does not arrive, returns with all keys. Whatever comes late of the move has no effect. Group 0 may have forgotten
-// that, and cancel it by a later number.
+// A database that has left, and does not arrive, returns with all keys. Whatever comes late of the move has no effect.
+// Group 0 may have forgotten that, and cancel it by a later number.
 func TestDatabaseReturns(t *testing.T) {
 	for later := range uint64(2) {
 		m := newMove(t)

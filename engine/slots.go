@@ -2,11 +2,12 @@ package engine
 
 import "bytes"
 
-// Database 0 can be cut, so that it is on several shards. Each key has one of Redis Cluster's slots, and so many slots are a part. A part is a
-// database of its own, with a number after those that clients can select, and moves between shards as any other does.
+// Database 0 can be cut, so that it is on several shards. Each key has one of Redis Cluster's slots, and so many slots
+// are a part. A part is a database of its own, with a number after those that clients can select, and moves between
+// shards as any other does.
 
-// Slots is how many there are, Parts is into how many database 0 is cut, and PartsFrom the number of the first one as a database.
-// Numbers are all that databases and parts have.
+// Slots is how many there are, Parts is into how many database 0 is cut, and PartsFrom the number of the first one as a
+// database. Numbers are all that databases and parts have.
 const (
 	Slots     = 16384
 	Parts     = 64
@@ -34,7 +35,8 @@ func SlotOf(key []byte) int {
 	return int(crc % Slots)
 }
 
-// crc16 has what a byte adds to the CRC, by how many bytes follow it: each command needs this, and eight bytes at a time take a quarter of the time.
+// crc16 has what a byte adds to the CRC, by how many bytes follow it: each command needs this, and eight bytes at a
+// time take a quarter of the time.
 var crc16 = func() (table [8][256]uint16) {
 	for i := range 256 {
 		crc := uint16(i) << 8
@@ -61,8 +63,8 @@ func SlotsOf(part int) (first, last int) {
 	return first, first + Slots/Parts - 1
 }
 
-// SlotFor returns the slot of all keys that a command has; -1: it has none. Once database 0 is cut, a command with keys of several slots
-// can't run there.
+// SlotFor returns the slot of all keys that a command has; -1: it has none. Once database 0 is cut, a command with keys
+// of several slots can't run there.
 func SlotFor(cmd *Command, args [][]byte) (slot int, fault Error) {
 	var room [8][]byte
 	keys, _ := cmd.KeysOf(args, room[:0])

@@ -21,9 +21,9 @@ import (
 //
 // Fixed numbers are little endian, the others are unsigned varints. ms and index of a mark are
 // relative to the previous mark. key and value are a length and bytes; an object is in the form of
-// value.Codec. The level is left out if it is 1. The checksum is CRC-32C of the previous checksum (of the magic, for the first block)
-// and the block: so a block that is corrupted, lost, duplicated or out of order is found. Equal
-// states have equal snapshots.
+// value.Codec. The level is left out if it is 1. The checksum is CRC-32C of the previous checksum (of the magic, for
+// the first block) and the block: so a block that is corrupted, lost, duplicated or out of order is found. Equal states
+// have equal snapshots.
 const (
 	snapshotMagic   = "FOXTAIL"
 	snapshotVersion = 1
@@ -112,7 +112,8 @@ func (s *Snapshot) Applied() uint64 { return s.applied }
 // Release frees the snapshot. REQUIRES: no WriteTo is running.
 func (s *Snapshot) Release() { s.Keep(-1) }
 
-// Keep frees all databases but one, or part of database 0, whose changes then cost no more than without a snapshot. REQUIRES: no WriteTo is running.
+// Keep frees all databases but one, or part of database 0, whose changes then cost no more than without a snapshot.
+// REQUIRES: no WriteTo is running.
 func (s *Snapshot) Keep(db int) {
 	s.once.release()
 	for i := range s.dbs {

@@ -67,7 +67,8 @@ type DBStats struct {
 	AvgTTLMs      int64
 }
 
-// Whole adds the parts of database 0 up. The databases, and the parts after them, must be in the order of their numbers, as in Stats.
+// Whole adds the parts of database 0 up. The databases, and the parts after them, must be in the order of their
+// numbers, as in Stats.
 func Whole(dbs []DBStats) (whole []DBStats) {
 	sum := DBStats{}
 	for _, db := range dbs {
@@ -120,7 +121,8 @@ func (e *Engine) Stats() Stats {
 	return s
 }
 
-// Arriving returns what there is of a database that moves here, and for how long it has been copied; ok false: none does.
+// Arriving returns what there is of a database that moves here, and for how long it has been copied; ok false: none
+// does.
 func (e *Engine) Arriving() (s DBStats, ms int64, ok bool) {
 	f := &e.source.state
 	if f.Move == 0 {

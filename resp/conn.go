@@ -43,7 +43,7 @@ type Conn struct {
 	track               *tracking.Client // nil: off
 	missedInvalidations bool             // some were left out: one for all keys must follow
 
-	isMonitor bool     // in Server.monitors
+	isMonitor bool     // in monitors.conns
 	feeding   *feeding // of a server that replicates from this node; nil: it is none
 
 	redirected bool          // it was told that this node stops, and where to go

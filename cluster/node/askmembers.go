@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// A stopped node asks the other members who is there, before it is recovered. It has no configuration, and so no certificate.
+// A stopped node asks the other members who is there, before it is recovered. It has no configuration, and so no
+// certificate.
 
 // askBefore asks the nodes at these addresses who they are. It returns a function that has their replies.
 func askBefore(addrs []cluster.Addr) func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {

@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/importer"
 )
 
-// A node that begins a cluster where Redis or Valkey ran begins it with their data. Their files stay as they are. One that
-// joins a cluster gets the data of that one.
+// A node that begins a cluster where Redis or Valkey ran begins it with their data. Their files stay as they are. One
+// that joins a cluster gets the data of that one.
 
 // formerFiles returns what Redis has left where it would look for it, or SAVE here; "": nothing.
 func (db *Node) formerFiles() (path string, err error) {

@@ -263,7 +263,8 @@ func (c *Core) ShutdownDone() bool {
 	return c.leaving && (c.node == nil || c.node.LeadershipTransferred() && (c.server.IsBusy() || c.server.Clients() == 0 && c.node.Idle()))
 }
 
-// Close ends what is left of an entry that is suspended, and the connection to a source. The Core must not be used after it.
+// Close ends what is left of an entry that is suspended, and the connection to a source. The Core must not be used
+// after it.
 func (c *Core) Close() {
 	c.server.Close()
 	if c.follower.link != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// divider cuts database 0 when group 0 wants that. The leader of its shard proposes one step after the other, and pauses in between while
-// clients are at work. Any leader can go on, as the state says how many keys are left.
+// divider cuts database 0 when group 0 wants that. The leader of its shard proposes one step after the other, and
+// pauses in between while clients are at work. Any leader can go on, as the state says how many keys are left.
 type divider struct {
 	node       *cluster.Node
 	machine    *machine

@@ -20,18 +20,20 @@
 //
 //  1. Package resp/reactor finds that a socket has something to read, and resp/wire takes a request from it, as soon
 //     as all of it is there.
-//  2. resp looks up the command, checks arguments and rights, and adds the request to the batch of this turn (resp/batch.go).
-//     The connection remembers that it waits for a reply (resp/queue.go).
+//  2. resp looks up the command, checks arguments and rights, and adds the request to the batch of this turn
+//     (resp/batch.go). The connection remembers that it waits for a reply (resp/queue.go).
 //  3. cluster proposes the batch as one entry, to which the leader adds the time and a seed for random numbers
 //     (cluster/propose.go). At another node, the batch first travels to the leader.
-//  4. One message brings the entry to each node, and one write and one sync put it on the disk (cluster/turn.go). When a majority
-//     has it, it is committed.
-//  5. Every node applies it: due keys expire, and the commands run (engine.Engine.Apply). The node that the client is connected to keeps the reply.
+//  4. One message brings the entry to each node, and one write and one sync put it on the disk (cluster/turn.go). When
+//     a majority has it, it is committed.
+//  5. Every node applies it: due keys expire, and the commands run (engine.Engine.Apply). The node that the client is
+//     connected to keeps the reply.
 //  6. What waited for these keys goes on: blocked calls, subscribers, caches of clients.
 //  7. Each connection gets its replies in the order of its requests, with one write.
 //
-// A read is as quick as a round of messages, which shows that the leader still is one: one round for all reads of a turn. Then the command runs on
-// the state of this node, once that has all entries up to there (cluster/read.go). A cluster of one voter needs no round.
+// A read is as quick as a round of messages, which shows that the leader still is one: one round for all reads of a
+// turn. Then the command runs on the state of this node, once that has all entries up to there (cluster/read.go). A
+// cluster of one voter needs no round.
 //
 // # Tasks
 //

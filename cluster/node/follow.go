@@ -22,11 +22,12 @@ import (
 // A cluster that follows a running Redis (engine/follow.go) has one connection to it. Its goroutine (follow_link.go)
 // receives, and the loop proposes what has come: all that has gathered while the last entries were on their way.
 //
-// The leader of the data connects. It keeps the connection when another node leads, as any node can propose: a source under
-// load does not have for long what comes next, and a full copy may itself slow the disk so much that leadership moves.
+// The leader of the data connects. It keeps the connection when another node leads, as any node can propose: a source
+// under load does not have for long what comes next, and a full copy may itself slow the disk so much that leadership
+// moves.
 //
-// An entry that fails is proposed again. If one had no effect, as another node has proposed the same, the connection ends, and
-// the next one asks the source for all that comes after the replicated offset.
+// An entry that fails is proposed again. If one had no effect, as another node has proposed the same, the connection
+// ends, and the next one asks the source for all that comes after the replicated offset.
 
 // A shard that gets a database of another one follows that in the same way (move.go).
 
@@ -249,8 +250,8 @@ func (f *follower) ended(l *sourceLink, err error) {
 	f.log.Warn("the connection to the source has ended", "source", l.addr, "error", err)
 }
 
-// errOvertaken ends a link whose data was applied before, from the entries of the last leader. errOtherCopies ends one that was
-// to begin a full copy, while another node goes on with the last one: it was not heard of for some seconds.
+// errOvertaken ends a link whose data was applied before, from the entries of the last leader. errOtherCopies ends one
+// that was to begin a full copy, while another node goes on with the last one: it was not heard of for some seconds.
 var (
 	errOvertaken   = errors.New("another connection was quicker")
 	errOtherCopies = errors.New("another node has the connection")
@@ -306,9 +307,9 @@ func (l *sourceLink) propose() {
 	}
 }
 
-// An entry fails when its leader dies, say. It is proposed again, as a copy of millions of keys would else begin anew. Should the
-// first one be applied after all, the other has no effect. What came after a failed entry has none either, so it is kept as well
-// until nothing is on its way any more.
+// An entry fails when its leader dies, say. It is proposed again, as a copy of millions of keys would else begin anew.
+// Should the first one be applied after all, the other has no effect. What came after a failed entry has none either,
+// so it is kept as well until nothing is on its way any more.
 
 // againPause is how long a link waits before it proposes again what has failed.
 const againPause = 100 * time.Millisecond

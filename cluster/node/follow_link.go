@@ -19,8 +19,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
-// sourceLink is a connection to the source of REPLICAOF, or to a shard that has the database that moves here. Its goroutine receives, and waits while much of that is not
-// applied yet.
+// sourceLink is a connection to the source of REPLICAOF, or to a shard that has the database that moves here. Its
+// goroutine receives, and waits while much of that is not applied yet.
 type sourceLink struct {
 	f       *follower
 	addr    string
@@ -328,7 +328,8 @@ func (l *sourceLink) canPropose() bool {
 	return l.inFlight == 0 || size <= 2*stretchMax && (l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
 }
 
-// copiesShard reports whether a database that moves is being loaded. That goes on in small steps, with pauses while clients are at work.
+// copiesShard reports whether a database that moves is being loaded. That goes on in small steps, with pauses while
+// clients are at work.
 func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
 
 // take returns what is to be proposed next. REQUIRES: canPropose.
@@ -418,8 +419,8 @@ func (l *sourceLink) findEnd(c SourceConn) {
 // errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
 var errEmpty = errors.New("the source has lost all its data")
 
-// copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db is selected where the
-// stream goes on.
+// copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
+// is selected where the stream goes on.
 func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	id, offset, _ := c.Stream()
 	data, err := receiveCopy(c, l.f.dir)

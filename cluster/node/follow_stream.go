@@ -64,8 +64,8 @@ func (s *stream) isForOthers(args [][]byte) bool {
 	return from.Move != 0 && (!engine.Concerns(from.Into, s.db, args) || engine.EqualFold(args[0], "function"))
 }
 
-// Clients of a database wait while it leaves the other shard until all of the stream is applied here. So it leaves when little is left to be
-// done, or after some time if that never happens, as too much is written.
+// Clients of a database wait while it leaves the other shard until all of the stream is applied here. So it leaves when
+// little is left to be done, or after some time if that never happens, as too much is written.
 const (
 	lagMin    = 64 << 10
 	lagWaitMs = 10_000

@@ -22,7 +22,8 @@ type machine struct {
 	verdictBell *turn.Bell // nil while opening
 }
 
-// firstState returns the state with which the log of a shard begins. The first shard has all databases, until they move.
+// firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
+// move.
 func firstState(shard uint32, level int) *engine.Engine {
 	return engine.New(engine.Options{Level: level, NoDatabases: shard > 1})
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Databases move between shards as group 0 wants it. The leader of each shard compares that with what the shard's own state says, and takes one step at
-// a time; each can be repeated, and taken by the next leader (engine/move.go has them). The follower copies the
-// database, as it does with a Redis.
+// Databases move between shards as group 0 wants it. The leader of each shard compares that with what the shard's own
+// state says, and takes one step at a time; each can be repeated, and taken by the next leader (engine/move.go has
+// them). The follower copies the database, as it does with a Redis.
 
 // mover proposes the steps of moves.
 type mover struct {
@@ -73,8 +73,8 @@ func leadsAmongShards(n *cluster.Node) bool {
 	return leads && n.HasShards()
 }
 
-// mayCancel reports whether a move that is cancelled can end before its database has arrived. From level 3 on, the other shard takes back what has
-// left it.
+// mayCancel reports whether a move that is cancelled can end before its database has arrived. From level 3 on, the
+// other shard takes back what has left it.
 func (m *mover) mayCancel(move cluster.Move) bool {
 	f := m.machine.engine.Followed()
 	return f.Move != move.Number || !f.MustArrive || m.node.MaySettle()

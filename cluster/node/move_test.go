@@ -69,8 +69,8 @@ func (l *lone) leave() {
 	l.until("the database has left", time.Second, func() bool { return !l.State().IsHere(3) })
 }
 
-// A database has left its shard, and never arrives. The shard wants it back after some time, also if it is always in the middle of an entry when
-// its leader looks.
+// A database has left its shard, and never arrives. The shard wants it back after some time, also if it is always in
+// the middle of an entry when its leader looks.
 func TestBusyShardWantsItsDatabaseBack(t *testing.T) {
 	l := newLone(t)
 	l.leave()
@@ -82,7 +82,8 @@ func TestBusyShardWantsItsDatabaseBack(t *testing.T) {
 	})
 }
 
-// A database is to leave again as soon as it is to return. Its shard takes it first, as the other one gets it from there.
+// A database is to leave again as soon as it is to return. Its shard takes it first, as the other one gets it from
+// there.
 func TestDatabaseReturnsBeforeItLeavesAgain(t *testing.T) {
 	l := newLone(t)
 	l.leave()

@@ -20,8 +20,8 @@ import (
 // namesPause is the time between two looks at the names of the log's files.
 const namesPause = time.Second
 
-// names are those of the log's files, and which file each led to when the log was opened. A later look finds out whether they still do.
-// Safe for concurrent use.
+// names are those of the log's files, and which file each led to when the log was opened. A later look finds out
+// whether they still do. Safe for concurrent use.
 type names struct {
 	mu    sync.Mutex
 	dir   string // absolute: the working directory may be renamed as well
@@ -53,8 +53,9 @@ func (n *names) note(name string) {
 	}
 }
 
-// While there is no directory, the log must go on in memory: its process may have the only copy of the data. So a new file of the log waits
-// as if the disk were full, and what is to be removed is gone already. A snapshot makes the directory anew, as a backup needs one.
+// While there is no directory, the log must go on in memory: its process may have the only copy of the data. So a new
+// file of the log waits as if the disk were full, and what is to be removed is gone already. A snapshot makes the
+// directory anew, as a backup needs one.
 
 // Create implements wal.FS.
 func (f *timedFS) Create(name string) (wal.File, error) {

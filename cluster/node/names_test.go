@@ -69,8 +69,8 @@ func replaceByCopy(dir string) error {
 	return errors.Join(os.Rename(dir, dir+"-old"), os.CopyFS(dir, os.DirFS(dir+"-old")))
 }
 
-// A log whose directory is gone takes entries until it needs a new file, and then acts as with a full disk. It must not fail: its process may
-// have the only copy of the data.
+// A log whose directory is gone takes entries until it needs a new file, and then acts as with a full disk. It must not
+// fail: its process may have the only copy of the data.
 func TestLogOutlivesItsDirectory(t *testing.T) {
 	disk, dir := &timedFS{FS: wal.OS}, filepath.Join(t.TempDir(), "data")
 	log, _, err := wal.Open(disk, dir, wal.Options{SegmentBytes: 32 << 10, ExtendBytes: 4 << 10, ReserveBytes: 4 << 10})

@@ -15,9 +15,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// A pipe is a connection from one node to another that lies in the link between them, so that it needs no port, no password and no
-// certificate of its own. It is a socket for the sessions at both ends: that of a client at the node which has accepted it, and the one that acts
-// for it at a node of another shard.
+// A pipe is a connection from one node to another that lies in the link between them, so that it needs no port, no
+// password and no certificate of its own. It is a socket for the sessions at both ends: that of a client at the node
+// which has accepted it, and the one that acts for it at a node of another shard.
 //
 // What all pipes have for one node in a turn is one message of records:
 //
@@ -118,9 +118,9 @@ func (t *pipes) put(s *pipe, kind pipeKind, size int, data []byte) {
 	t.sending[i].data = append(b, data...)
 }
 
-// flush sends what the turn has, or keeps it if the link is not open yet: the node that accepts a link uses it before the one that dials it.
-// sent: the node has messages to flush. own: something is for this node itself, which sessions use whose database has
-// come here.
+// flush sends what the turn has, or keeps it if the link is not open yet: the node that accepts a link uses it before
+// the one that dials it. sent: the node has messages to flush. own: something is for this node itself, which sessions
+// use whose database has come here.
 func (t *pipes) flush() (sent, own bool) {
 	for i := range t.sending {
 		if o := &t.sending[i]; len(o.data) > 0 {
@@ -205,7 +205,8 @@ func (t *pipes) accept(id pipeID, greeting []byte) {
 	}
 }
 
-// cut ends all pipes with a node, and tells it: it may have seen the link close earlier, and have opened pipes since then.
+// cut ends all pipes with a node, and tells it: it may have seen the link close earlier, and have opened pipes since
+// then.
 func (t *pipes) cut(peer uint64) {
 	var of []*pipe
 	for s := range maps.Values(t.all) {

@@ -2,7 +2,8 @@ package node
 
 import "testing"
 
-// A node may have closed a pipe when it lost the link, while the other end has seen a new link only. It must learn that nobody replies.
+// A node may have closed a pipe when it lost the link, while the other end has seen a new link only. It must learn that
+// nobody replies.
 func TestDataForAClosedPipe(t *testing.T) {
 	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
 	s := here.add(pipeID{peer: 4, here: true, number: 7})
@@ -22,7 +23,8 @@ func (o *owner) Readable() {}
 func (o *owner) Writable() {}
 func (o *owner) Closed()   { o.closed = true }
 
-// A node may have opened a pipe after it saw the link close, and before the other one did. It must learn that this one has cut it.
+// A node may have opened a pipe after it saw the link close, and before the other one did. It must learn that this one
+// has cut it.
 func TestCutIsTold(t *testing.T) {
 	here, there := pipes{all: map[pipeID]*pipe{}}, pipes{all: map[pipeID]*pipe{}}
 	s, o := here.add(pipeID{peer: 4, here: true, number: 7}), &owner{}

@@ -28,8 +28,8 @@ Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not 
 `
 
 // Recover is foxtail recover [--yes] DIR: it says what a stopped survivor has, asks, and makes
-// it the only member of a new cluster, or lets what has lost its majority go on from there. It returns the exit code: 0 if the node can start alone,
-// 1 if it can't be recovered, 2 if nothing was done.
+// it the only member of a new cluster, or lets what has lost its majority go on from there. It returns the exit code: 0
+// if the node can start alone, 1 if it can't be recovered, 2 if nothing was done.
 func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask before the directory is changed")

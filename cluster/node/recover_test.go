@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// A stopped node knows what became of long scripts: a killed one leaves nothing, and another one all that it has written.
+// A stopped node knows what became of long scripts: a killed one leaves nothing, and another one all that it has
+// written.
 func TestRecoveredLongScripts(t *testing.T) {
 	for _, c := range []struct {
 		verdict engine.Verdict

@@ -161,8 +161,8 @@ func (s *settler) compare(now time.Duration) (wake time.Duration) {
 // unservedMin is for how long a database may be on its way before that is worth an alarm.
 const unservedMin = 3 * time.Second
 
-// Unserved returns the databases that should be on this node's shard, and have been on none for some seconds, by number. Only the leader of the
-// shard knows of any.
+// Unserved returns the databases that should be on this node's shard, and have been on none for some seconds, by
+// number. Only the leader of the shard knows of any.
 func (c *Core) Unserved() (dbs []int) {
 	for db, since := range c.settler.unserved {
 		if c.clock.turn >= since+unservedMin {
@@ -173,7 +173,8 @@ func (c *Core) Unserved() (dbs []int) {
 	return dbs
 }
 
-// isNumber reports whether a database can be on a shard of its own: that is database 0, or its parts once it is divided.
+// isNumber reports whether a database can be on a shard of its own: that is database 0, or its parts once it is
+// divided.
 func (s *settler) isNumber(db int) bool {
 	_, divided := s.node.Places().Cut()
 	return db != 0 && db < engine.PartsFrom || (db == 0) != divided

@@ -12,7 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// shardConn is a session at a node of another shard that may do everything. It is for goroutines other than the loop, as any net.Conn.
+// shardConn is a session at a node of another shard that may do everything. It is for goroutines other than the loop,
+// as any net.Conn.
 type shardConn struct {
 	sock    resp.Socket // the loop's
 	sources Sources     // whose goroutines use it
@@ -32,7 +33,8 @@ const shardConnMax = 1 << 20
 
 var errNoNode = errors.New("no node of the shard can be reached")
 
-// dialShard connects to a node of another shard: the leader if possible. If there is none, Read and Write fail. Any goroutine may call it.
+// dialShard connects to a node of another shard: the leader if possible. If there is none, Read and Write fail. Any
+// goroutine may call it.
 func (f *follower) dialShard(shard uint32) net.Conn {
 	s := &shardConn{sources: f.sources}
 	s.changed = sync.NewCond(&s.mu)

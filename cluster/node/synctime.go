@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// timedFS is the disk. It measures the syncs of the log, and notices when its files lose their names. Safe for concurrent use.
+// timedFS is the disk. It measures the syncs of the log, and notices when its files lose their names. Safe for
+// concurrent use.
 type timedFS struct {
 	wal.FS
 	names    names

@@ -117,8 +117,8 @@ func (a *arena) newPage(ci int) {
 	c.partial = append(c.partial, id)
 }
 
-// free frees a slot, and its page if that is empty and another page of the class has room. So a class whose pages are full does
-// not make and drop a page with each change.
+// free frees a slot, and its page if that is empty and another page of the class has room. So a class whose pages are
+// full does not make and drop a page with each change.
 func (a *arena) free(h handle) {
 	id := h >> 8
 	m := &a.meta[id]

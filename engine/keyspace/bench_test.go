@@ -180,8 +180,8 @@ func rss(t *testing.T) int {
 	return 0
 }
 
-// TestBytesPerKey prints what a key of 16 bytes with a value of 64 costs, inserted in random order, with the collector's
-// allowance fixed at max(64 MiB, live/8) as a server sets it:
+// TestBytesPerKey prints what a key of 16 bytes with a value of 64 costs, inserted in random order, with the
+// collector's allowance fixed at max(64 MiB, live/8) as a server sets it:
 //
 //	go test ./engine/keyspace -run BytesPerKey -v -long -keys 2000000
 func TestBytesPerKey(t *testing.T) {

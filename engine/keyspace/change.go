@@ -26,7 +26,8 @@ func (s *Space) Touch(key []byte, version uint64) bool {
 	return true
 }
 
-// SetDeadline sets the deadline of key, or removes it if ms is 0, and sets the version. It returns false if the key is absent.
+// SetDeadline sets the deadline of key, or removes it if ms is 0, and sets the version. It returns false if the key is
+// absent.
 func (s *Space) SetDeadline(key []byte, ms int64, version uint64) bool {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
@@ -37,9 +38,9 @@ func (s *Space) SetDeadline(key []byte, ms int64, version uint64) bool {
 	return true
 }
 
-// Extend returns the value bytes of key for writing in place, grown with zeros to newLen if they are shorter, and sets encoding
-// and version. Growth is amortized. It returns false if the key is absent or holds an object.
-// The bytes may be written until the next call of any method of s.
+// Extend returns the value bytes of key for writing in place, grown with zeros to newLen if they are shorter, and sets
+// encoding and version. Growth is amortized. It returns false if the key is absent or holds an object. The bytes may be
+// written until the next call of any method of s.
 func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) ([]byte, bool) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
@@ -97,8 +98,9 @@ func (s *Space) growBig(x *side, n int) {
 	s.data += n - old
 }
 
-// Mutate returns the object of key for change in place, cloned first if a live snapshot may see it, and sets the version. It
-// returns false if the key is absent or holds bytes. The object may be changed until the next call of any method of s.
+// Mutate returns the object of key for change in place, cloned first if a live snapshot may see it, and sets the
+// version. It returns false if the key is absent or holds bytes. The object may be changed until the next call of any
+// method of s.
 func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
@@ -120,8 +122,8 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	return r.x.obj, true
 }
 
-// Rename moves the value, type, encoding and deadline of from to to, replacing what is there, and sets the version. An object
-// is moved, not cloned. It returns false if from is absent.
+// Rename moves the value, type, encoding and deadline of from to to, replacing what is there, and sets the version. An
+// object is moved, not cloned. It returns false if from is absent.
 func (s *Space) Rename(from, to []byte, version uint64) bool {
 	hash := s.hashOf(from)
 	h, r := s.lookup(hash, from)
@@ -140,8 +142,8 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 	s.recountDirty()
 	s.putSide(&l, th, tr)
 	if r.x != nil && l.sideFlags&(flagValSide|flagObject) != 0 {
-		// The new entry has the key, if long, and shares what the old one has: as old as that one, so that a snapshot that
-		// sees the one pins the other.
+		// The new entry has the key, if long, and shares what the old one has: as old as that one, so that a snapshot
+		// that sees the one pins the other.
 		x := s.sides.entries[l.side]
 		x.epoch = r.x.epoch
 		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared

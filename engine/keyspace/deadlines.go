@@ -33,7 +33,8 @@ func elementMs(obj Object) int64 {
 	return 0
 }
 
-// deadlines keeps exactly the records with a deadline (K1). No snapshot copies its tree, so the comparison may read the arena.
+// deadlines keeps exactly the records with a deadline (K1). No snapshot copies its tree, so the comparison may read the
+// arena.
 type deadlines struct {
 	tree         *btree.BTreeG[deadlineItem]
 	sumHi, sumLo uint64
@@ -51,7 +52,8 @@ func (s *Space) newDeadlines() deadlines {
 	}, btree.Options{NoLocks: true})}
 }
 
-// change updates d when a record gets another handle or deadline (0: none). REQUIRES: both handles still hold the record.
+// change updates d when a record gets another handle or deadline (0: none). REQUIRES: both handles still hold the
+// record.
 func (d *deadlines) change(hash uint32, from handle, fromMs int64, to handle, toMs int64) {
 	if fromMs|toMs != 0 && (from != to || fromMs != toMs) {
 		d.move(hash, from, fromMs, to, toMs)
@@ -81,8 +83,8 @@ func (s *Space) Expires() int { return s.deadlines.tree.Len() }
 // HasDeadlines reports whether a key or an element of one expires.
 func (s *Space) HasDeadlines() bool { return s.deadlines.tree.Len() > 0 || s.elements.tree.Len() > 0 }
 
-// DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average time to
-// live.
+// DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average
+// time to live.
 func (s *Space) DeadlineSumMs() (hi, lo uint64) { return s.deadlines.sumHi, s.deadlines.sumLo }
 
 // NextDeadline returns the earliest deadline.
@@ -147,8 +149,8 @@ func (s *Space) EachExpiring(f func(Ref) bool) {
 	s.deadlines.tree.Scan(func(d deadlineItem) bool { return f(d.ref()) })
 }
 
-// PopDue removes at most max keys whose deadline is not after nowMs, in the order (ms, hash, key) (K8), and returns how many.
-// f, if not nil, sees each record before it is removed and must not change s.
+// PopDue removes at most max keys whose deadline is not after nowMs, in the order (ms, hash, key) (K8), and returns how
+// many. f, if not nil, sees each record before it is removed and must not change s.
 func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int {
 	n := 0
 	for ; n < max; n++ {

@@ -1,7 +1,7 @@
 // Package keyspace holds one logical database in memory: its keys, values, deadlines and versions.
 //
-// It knows nothing of commands, clocks, replication or disk. The caller passes the time, and the log index of each change. It
-// starts no goroutine.
+// It knows nothing of commands, clocks, replication or disk. The caller passes the time, and the log index of each
+// change. It starts no goroutine.
 //
 //	s := keyspace.New(seed)
 //	s.Set([]byte("a"), []byte("1"), keyspace.SetOptions{Version: 7})
@@ -22,29 +22,31 @@
 //
 // # Threads
 //
-// One goroutine, the owner, calls every method of Space, and makes and releases each Snapshot. Another goroutine may read the
-// Snapshot while the Space changes. The bytes of a Record of a Space are valid until the next change of the Space or the next
-// call of Maintain; those of a Record of a Snapshot are valid until its Release.
+// One goroutine, the owner, calls every method of Space, and makes and releases each Snapshot. Another goroutine may
+// read the Snapshot while the Space changes. The bytes of a Record of a Space are valid until the next change of the
+// Space or the next call of Maintain; those of a Record of a Snapshot are valid until its Release.
 //
 // # Invariants
 //
-//   - K1 Every live record is in the index once. It is in the order once, or waits to be sorted in (flagUnsorted). It is in the
-//     deadlines iff it has one, and in the elements iff an element of its object has one.
-//   - K2 A record that a live snapshot may see is never written or freed: a change makes a new record, and the old one goes to
-//     the newest snapshot's limbo.
+//   - K1 Every live record is in the index once. It is in the order once, or waits to be sorted in (flagUnsorted). It
+//     is in the deadlines iff it has one, and in the elements iff an element of its object has one.
+//   - K2 A record that a live snapshot may see is never written or freed: a change makes a new record, and the old one
+//     goes to the newest snapshot's limbo.
 //   - K3 When the oldest snapshot is released, its limbo is freed; that of another one goes to the next older snapshot.
-//   - K4 A scan cursor is a position in hash order: inserts, deletes, growth and restores never move a key across it, and keys
-//     of equal hash are never split over two calls.
-//   - K5 Handles, pages and segment sizes differ between replicas. Nothing that must be the same on all of them may depend on
-//     these, or on Memory: use DataBytes, Record.Size, Version and deadlines.
+//   - K4 A scan cursor is a position in hash order: inserts, deletes, growth and restores never move a key across it,
+//     and keys of equal hash are never split over two calls.
+//   - K5 Handles, pages and segment sizes differ between replicas. Nothing that must be the same on all of them may
+//     depend on these, or on Memory: use DataBytes, Record.Size, Version and deadlines.
 //   - K6 The hash is keyed by four random words, the same on all replicas: same seed, same SCAN order.
-//   - K7 Compaction never moves a record into a page that it is emptying, and visits only the pages that existed when it began.
+//   - K7 Compaction never moves a record into a page that it is emptying, and visits only the pages that existed when
+//     it began.
 //   - K8 Deadlines, also those of elements, come in the order (ms, hash, key), which is the same on all replicas.
 //
 // # Cost
 //
-// A key of 16 bytes with a value of 64 takes 110 bytes: record 90, index 10, order 10. Get, and Set of a value that fits its
-// slot, cost a search of the index and allocate nothing. A deletion and a value that changes its size class also cost a search of
-// the order. New keys enter it a thousand at a time, or when a snapshot or a walk in order needs them. TestBytesPerKey and the
-// benchmarks measure it. In a large space, nearly all of that time is cache misses; a Prefetcher lets those of several keys overlap.
+// A key of 16 bytes with a value of 64 takes 110 bytes: record 90, index 10, order 10. Get, and Set of a value that
+// fits its slot, cost a search of the index and allocate nothing. A deletion and a value that changes its size class
+// also cost a search of the order. New keys enter it a thousand at a time, or when a snapshot or a walk in order needs
+// them. TestBytesPerKey and the benchmarks measure it. In a large space, nearly all of that time is cache misses; a
+// Prefetcher lets those of several keys overlap.
 package keyspace

@@ -14,8 +14,8 @@ func mix(a, b uint64) uint64 {
 // Hash returns a hash of a key that is the same on all nodes, as their seeds are.
 func (s *Space) Hash(key []byte) uint32 { return s.hashOf(key) }
 
-// hashOf returns the upper 32 bits of a keyed hash of key in the wyhash construction. All four words of the seed are secret:
-// with public constants colliding keys can be built without knowing the seed (K6).
+// hashOf returns the upper 32 bits of a keyed hash of key in the wyhash construction. All four words of the seed are
+// secret: with public constants colliding keys can be built without knowing the seed (K6).
 func (s *Space) hashOf(key []byte) uint32 {
 	k0, k1, k2, k3 := s.seed[0], s.seed[1], s.seed[2], s.seed[3]
 	n := len(key)

@@ -2,9 +2,9 @@ package keyspace
 
 import "slices"
 
-// index is an extendible hash table by the top bits of the hash. A slot is hash<<32 | handle, 0 if empty. A segment is a
-// linear-probing table kept in hash order: its home is proportional to the hash, so growing, splitting and scanning read no
-// record and nothing but one segment is ever rehashed.
+// index is an extendible hash table by the top bits of the hash. A slot is hash<<32 | handle, 0 if empty. A segment is
+// a linear-probing table kept in hash order: its home is proportional to the hash, so growing, splitting and scanning
+// read no record and nothing but one segment is ever rehashed.
 type index struct {
 	dir     []*segment
 	bits    uint8 // len(dir) == 1<<bits
@@ -218,7 +218,8 @@ func (x *index) reserve(n int) {
 	}
 }
 
-// load builds the index from all n slots at once, given in chunks: by counting into the directory's entries, then sorting each.
+// load builds the index from all n slots at once, given in chunks: by counting into the directory's entries, then
+// sorting each.
 func (x *index) load(chunks [][]uint64, n int) {
 	x.n = n
 	x.bits = 0

@@ -9,9 +9,10 @@ import (
 //
 //	n u16 | cap u16 | prefix u32 | epoch u32 | sepLen u32 | sep, padded to 4 | heads cap x u32 | handles cap x u32
 //
-// sep is the leaf's place in the tree: not above its first key, above the last key of the leaf before, except in the first
-// leaf, which also has the keys below it. It never changes. All keys of the leaf begin with the first prefix bytes of sep; a
-// head is the next four bytes of a key, padded with zeros, as a number. So most comparisons read no record.
+// sep is the leaf's place in the tree: not above its first key, above the last key of the leaf before, except in the
+// first leaf, which also has the keys below it. It never changes. All keys of the leaf begin with the first prefix
+// bytes of sep; a head is the next four bytes of a key, padded with zeros, as a number. So most comparisons read no
+// record.
 type leaf []byte
 
 const (
@@ -118,8 +119,8 @@ func headOf(key []byte, prefix int) uint32 {
 	return h
 }
 
-// equalHeads returns the positions whose head is that of key: from lo, below hi. If key does not begin with the leaf's prefix,
-// both are 0 or n, as key is below or above all keys.
+// equalHeads returns the positions whose head is that of key: from lo, below hi. If key does not begin with the leaf's
+// prefix, both are 0 or n, as key is below or above all keys.
 func (l leaf) equalHeads(key []byte) (lo, hi int) {
 	n, p := l.n(), l.prefix()
 	if p > 0 {

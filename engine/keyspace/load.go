@@ -11,10 +11,12 @@ var ErrUnsorted = errors.New("keyspace: load: keys not strictly ascending")
 // ErrNotEmpty is returned by Load on a space that holds keys.
 var ErrNotEmpty = errors.New("keyspace: load: space is not empty")
 
-// loadLeaf is the block a loaded leaf fills: not the greatest one, so that the next insert grows it and does not split it.
+// loadLeaf is the block a loaded leaf fills: not the greatest one, so that the next insert grows it and does not split
+// it.
 const loadLeaf = 1792
 
-// loader builds a space from a sorted stream: leaves are appended, the index is built at the end from all hashes at once.
+// loader builds a space from a sorted stream: leaves are appended, the index is built at the end from all hashes at
+// once.
 type loader struct {
 	s     *Space
 	leaf  leaf
@@ -23,8 +25,8 @@ type loader struct {
 	n     int
 }
 
-// Load fills an empty space from a stream of strictly ascending keys, until next returns false. It copies keys and values; the
-// objects belong to the space. After an error the space must not be used.
+// Load fills an empty space from a stream of strictly ascending keys, until next returns false. It copies keys and
+// values; the objects belong to the space. After an error the space must not be used.
 func (s *Space) Load(next func() (Item, bool)) error {
 	if s.index.n > 0 || len(s.snapshots) > 0 {
 		return ErrNotEmpty

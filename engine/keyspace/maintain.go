@@ -2,8 +2,8 @@ package keyspace
 
 import "math/bits"
 
-// compaction empties pages that are less than three quarters full into others of their class, a few records at a time. It moves
-// records, so it never runs while there is a snapshot: K2 would copy them and free nothing.
+// compaction empties pages that are less than three quarters full into others of their class, a few records at a time.
+// It moves records, so it never runs while there is a snapshot: K2 would copy them and free nothing.
 type compaction struct {
 	running bool
 	next    uint32 // page to look at
@@ -14,8 +14,9 @@ type compaction struct {
 // compactMin is the waste that is not worth a pass.
 const compactMin = 1 << 20
 
-// Maintain frees the records that only released snapshots needed, then compacts the arena. It does work for about budget records,
-// and reports whether there is more to do. It changes no state, so that each replica can call it at other times.
+// Maintain frees the records that only released snapshots needed, then compacts the arena. It does work for about
+// budget records, and reports whether there is more to do. It changes no state, so that each replica can call it at
+// other times.
 func (s *Space) Maintain(budget int) bool {
 	if s.limbo.n == 0 && !s.compact.running && s.arena.bytes-s.arena.used < compactMin {
 		return false
@@ -45,7 +46,8 @@ func (s *Space) Maintain(budget int) bool {
 	return true
 }
 
-// beginCompaction starts a pass if more than a quarter of the arena is free slots and that changed much since the last pass.
+// beginCompaction starts a pass if more than a quarter of the arena is free slots and that changed much since the last
+// pass.
 func (s *Space) beginCompaction() bool {
 	waste := s.arena.bytes - s.arena.used
 	changed := max(s.arena.used, s.compact.usedAt) - min(s.arena.used, s.compact.usedAt)
@@ -64,7 +66,8 @@ func (s *Space) stopCompaction() {
 	s.compact = compaction{usedAt: s.compact.usedAt}
 }
 
-// compactSlice moves at most budget records out of one page. It returns what it did of the budget and whether the pass goes on.
+// compactSlice moves at most budget records out of one page. It returns what it did of the budget and whether the pass
+// goes on.
 func (s *Space) compactSlice(budget int) (used int, more bool) {
 	c, a := &s.compact, &s.arena
 	for a.evacuating == 0 {
@@ -120,8 +123,8 @@ func (s *Space) moveRecord(h handle) {
 	s.arena.free(h)
 }
 
-// evacuate takes a page out of use for new records if it is worth emptying: less than three quarters full, and the class's
-// other pages or a single new one can take what it holds.
+// evacuate takes a page out of use for new records if it is worth emptying: less than three quarters full, and the
+// class's other pages or a single new one can take what it holds.
 func (a *arena) evacuate(id uint32) {
 	m := &a.meta[id]
 	if a.pages[id].data == nil || m.at < 0 || m.live == 0 || int(m.live)*4 >= int(m.slots)*3 || len(a.classes[m.class].partial) < 2 {

@@ -2,11 +2,12 @@ package keyspace
 
 // Object is a value kept as an ordinary Go object: a big list, hash, set, sorted set or stream.
 //
-// A Space knows no more of it than these methods. It clones an object before the first change after a snapshot, so that the
-// snapshot's object never changes.
+// A Space knows no more of it than these methods. It clones an object before the first change after a snapshot, so that
+// the snapshot's object never changes.
 type Object interface {
-	// Clone returns a copy-on-write copy: later changes of either must not be seen in the other. It is called by the owner,
-	// possibly while another goroutine reads the receiver, so it must not change what a reader of the receiver touches.
+	// Clone returns a copy-on-write copy: later changes of either must not be seen in the other. It is called by the
+	// owner, possibly while another goroutine reads the receiver, so it must not change what a reader of the receiver
+	// touches.
 	Clone() Object
 	// Bytes estimates the memory by lengths alone, so that it is the same on all replicas. It must be O(1).
 	Bytes() int

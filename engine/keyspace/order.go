@@ -27,8 +27,8 @@ type order struct {
 	take  func(leafItem) bool
 }
 
-// leafItem is a leaf in the tree, with the first 32 bytes of its sep inline: nearly all comparisons stay inside the tree's node.
-// (With 16, keys like counter:000000123456 went to the leaves of all that begin alike, each in no cache.)
+// leafItem is a leaf in the tree, with the first 32 bytes of its sep inline: nearly all comparisons stay inside the
+// tree's node. (With 16, keys like counter:000000123456 went to the leaves of all that begin alike, each in no cache.)
 type leafItem struct {
 	h0, h1, h2, h3 uint64
 	l              leaf
@@ -160,8 +160,8 @@ func (s *Space) copyLeaf(l leaf, room int) leaf {
 	return c
 }
 
-// recycleLeaf puts the block of a removed leaf on the free list, unless a snapshot may read it (K2) or the list is full. So leaves
-// that grow make hardly any garbage.
+// recycleLeaf puts the block of a removed leaf on the free list, unless a snapshot may read it (K2) or the list is
+// full. So leaves that grow make hardly any garbage.
 func (s *Space) recycleLeaf(l leaf) {
 	o := &s.order
 	i := slices.Index(leafSteps[:], len(l))
@@ -252,12 +252,12 @@ func addKey(l leaf, i int, key []byte, h handle) {
 	l.insert(i, headOf(key, l.prefix()), h)
 }
 
-// sepOf returns the bytes of key that a leaf keeps as its place: all of it, but of a long key no more than tell it from the
-// key before, with which it has common bytes in common.
+// sepOf returns the bytes of key that a leaf keeps as its place: all of it, but of a long key no more than tell it from
+// the key before, with which it has common bytes in common.
 func sepOf(key []byte, common int) []byte { return key[:min(len(key), max(common+1, 64))] }
 
-// split makes two leaves of a full one and inserts key at what was position i. A key after the last of all starts a leaf of its
-// own, so that ascending keys leave full leaves behind.
+// split makes two leaves of a full one and inserts key at what was position i. A key after the last of all starts a
+// leaf of its own, so that ascending keys leave full leaves behind.
 func (s *Space) split(l leaf, i int, key []byte, h handle) {
 	l = s.relabel(l)
 	n := l.n()
@@ -316,8 +316,8 @@ func (s *Space) relabel(l leaf) leaf {
 
 func (s *Space) keyAt(l leaf, i int) []byte { return s.record(l.handles().at(i)).Key() }
 
-// tighten sets the prefix to what the keys have in common and computes the heads anew, if that is more than before: only then
-// does it read more records than the first and the last.
+// tighten sets the prefix to what the keys have in common and computes the heads anew, if that is more than before:
+// only then does it read more records than the first and the last.
 func (s *Space) tighten(l leaf) {
 	sep := l.sep()
 	p := min(commonPrefix(sep, s.keyAt(l, 0)), commonPrefix(sep, s.keyAt(l, l.n()-1)))

@@ -29,9 +29,10 @@ func (a *Prefetcher) space(i int) *Space {
 }
 
 // Load loads what is read for these keys. It changes nothing. In a large space,
-// each operation on a key has several cache misses, one after the other. Here the loads for different keys don't depend on each
-// other, so that the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join Performance through
-// Prefetching", 2004). Keys beyond PrefetchMax are ignored, and arguments that are no keys do no harm.
+// each operation on a key has several cache misses, one after the other. Here the loads for different keys don't depend
+// on each other, so that the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join
+// Performance through Prefetching", 2004). Keys beyond PrefetchMax are ignored, and arguments that are no keys do no
+// harm.
 func (a *Prefetcher) Load(keys [][]byte) {
 	n := min(len(keys), PrefetchMax)
 	keys = keys[:n]

@@ -2,8 +2,8 @@ package keyspace
 
 import "bytes"
 
-// Range calls f for the keys k with from <= k < to in ascending order, or descending if reverse, until f returns false. A nil
-// bound is open. f must not change s.
+// Range calls f for the keys k with from <= k < to in ascending order, or descending if reverse, until f returns false.
+// A nil bound is open. f must not change s.
 func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
 	s.sort()
 	if reverse {

@@ -4,7 +4,8 @@ import "encoding/binary"
 
 // A record in the arena is
 //
-//	type:4 flags:4 | encoding:4 flags:4 | version 6 bytes | lengths of key and value, 1+1 or 2+2 bytes | [deadline 8] | [side id 4] | key | value
+//	type:4 flags:4 | encoding:4 flags:4 | version 6 bytes | lengths of key and value, 1+1 or 2+2 bytes |
+//	[deadline 8] | [side id 4] | key | value
 //
 // The first eight bytes are one little-endian word. A length is 0 for a part that is in the side table.
 const (
@@ -225,8 +226,8 @@ func (l *layout) size() int {
 	return n
 }
 
-// write fills b, a slot of at least size bytes. If inPlace, b already holds this key in the same layout, and value may be its
-// own bytes.
+// write fills b, a slot of at least size bytes. If inPlace, b already holds this key in the same layout, and value may
+// be its own bytes.
 func (l *layout) write(b []byte, inPlace bool) {
 	w := l.word()
 	binary.LittleEndian.PutUint64(b, w)

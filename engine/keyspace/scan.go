@@ -1,8 +1,8 @@
 package keyspace
 
-// Scan calls f for about count keys from cursor on and returns the next cursor, 0 at the end. Start with 0. The cursor is a
-// position in hash order below 2^33: a key that is there during the whole scan is seen exactly once, whatever else changes
-// between the calls (K4). f must not change s.
+// Scan calls f for about count keys from cursor on and returns the next cursor, 0 at the end. Start with 0. The cursor
+// is a position in hash order below 2^33: a key that is there during the whole scan is seen exactly once, whatever else
+// changes between the calls (K4). f must not change s.
 func (s *Space) Scan(cursor uint64, count int, f func(Record)) uint64 {
 	return s.ScanRefs(cursor, count, func(r Ref) { f(s.At(r)) })
 }
@@ -51,8 +51,9 @@ func (s *Space) ScanRefs(cursor uint64, count int, f func(Ref)) uint64 {
 	}
 }
 
-// RandomKey returns a key chosen by the random number r, each with the same chance unless the table is nearly empty; false only
-// if there is none. The choice depends on this process' layout (K5): it is for reads, never for a replicated decision.
+// RandomKey returns a key chosen by the random number r, each with the same chance unless the table is nearly empty;
+// false only if there is none. The choice depends on this process' layout (K5): it is for reads, never for a replicated
+// decision.
 func (s *Space) RandomKey(r uint64) (Record, bool) {
 	x := &s.index
 	if x.n == 0 {

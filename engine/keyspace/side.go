@@ -1,8 +1,8 @@
 package keyspace
 
-// side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches refs,
-// bytes, elementMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see them
-// (K2).
+// side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches
+// refs, bytes, elementMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see
+// them (K2).
 type side struct {
 	key   []byte // a long key, never changed
 	data  []byte // a big value

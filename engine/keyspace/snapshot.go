@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Snapshot is the state of a Space at one moment. Len, Each and AppendDeletions may be called on any goroutine while the space
-// changes.
+// Snapshot is the state of a Space at one moment. Len, Each and AppendDeletions may be called on any goroutine while
+// the space changes.
 type Snapshot struct {
 	space   *Space
 	tree    *btree.BTreeG[leafItem]
@@ -52,8 +52,8 @@ func (sn *Snapshot) AppendDeletions(dst []byte) []byte { return sn.deleted.appen
 
 // Each calls f for every key in ascending order until f returns false. The Record is valid until Release.
 //
-// The records of neighbouring keys are anywhere in memory. Each loads all records of a leaf before it uses the first, so that
-// their cache misses overlap.
+// The records of neighbouring keys are anywhere in memory. Each loads all records of a leaf before it uses the first,
+// so that their cache misses overlap.
 func (sn *Snapshot) Each(f func(Record) bool) {
 	sn.tree.Scan(func(it leafItem) bool {
 		handles := it.l.handles()
@@ -79,8 +79,8 @@ func (sn *Snapshot) record(h handle) Record {
 	return r
 }
 
-// Release frees the snapshot. Maintain frees the records that only this one needed, a few at a time (K3). A second Release does
-// nothing. REQUIRES: the owner calls it, and no Each is running.
+// Release frees the snapshot. Maintain frees the records that only this one needed, a few at a time (K3). A second
+// Release does nothing. REQUIRES: the owner calls it, and no Each is running.
 func (sn *Snapshot) Release() {
 	s := sn.space
 	for i, o := range s.snapshots {

@@ -69,8 +69,8 @@ func (s *Space) Get(key []byte) (Record, bool) {
 	return r, h != 0
 }
 
-// Version returns the log index of the last change of key. For an absent key it is the index of the last deletion of any key
-// in the same one of 64 Ki buckets by hash, or of DeleteAll: never less than the key's own deletion.
+// Version returns the log index of the last change of key. For an absent key it is the index of the last deletion of
+// any key in the same one of 64 Ki buckets by hash, or of DeleteAll: never less than the key's own deletion.
 func (s *Space) Version(key []byte) uint64 {
 	hash := s.hashOf(key)
 	if h, r := s.lookup(hash, key); h != 0 {
@@ -82,8 +82,8 @@ func (s *Space) Version(key []byte) uint64 {
 // immutableMin is the size from which an immutable value is not copied.
 const immutableMin = 1 << 20
 
-// Share promises that the bytes of a big value will never change, so that the caller can keep them. It returns false for a small
-// value, whose bytes are valid until the next change.
+// Share promises that the bytes of a big value will never change, so that the caller can keep them. It returns false
+// for a small value, whose bytes are valid until the next change.
 func (s *Space) Share(r Record) bool {
 	if s.frozen || r.word()&flagValSide == 0 {
 		return false
@@ -148,8 +148,8 @@ func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *
 	return false
 }
 
-// SetObject stores obj under key; the Space owns it from now on. One object never has two keys: an object of another record
-// must be cloned first, or moved by Rename.
+// SetObject stores obj under key; the Space owns it from now on. One object never has two keys: an object of another
+// record must be cloned first, or moved by Rename.
 func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
@@ -210,15 +210,15 @@ func (s *Space) putSide(l *layout, h handle, r Record, data ...[]byte) {
 	l.side = s.sides.add(x)
 }
 
-// pinned reports whether a live snapshot may see r (K2). It may only err on the safe side: records that were there when the
-// snapshot was taken have versions up to its latest.
+// pinned reports whether a live snapshot may see r (K2). It may only err on the safe side: records that were there when
+// the snapshot was taken have versions up to its latest.
 func (s *Space) pinned(r Record) bool {
 	sn := s.newest()
 	return sn != nil && r.Version() <= sn.latest
 }
 
-// store makes the record of l.key what l says: in place if the old record h (0: none) has the same layout and room and no
-// snapshot may see it, else in a new slot. It returns the record.
+// store makes the record of l.key what l says: in place if the old record h (0: none) has the same layout and room and
+// no snapshot may see it, else in a new slot. It returns the record.
 func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	s.latest = max(s.latest, l.version)
 	if h == 0 {
@@ -271,7 +271,8 @@ func (s *Space) storeNew(hash uint32, l *layout) Record {
 	return r
 }
 
-// retire gives up a record that nothing live refers to any more: to the newest snapshot's limbo if a snapshot may see it (K2).
+// retire gives up a record that nothing live refers to any more: to the newest snapshot's limbo if a snapshot may see
+// it (K2).
 func (s *Space) retire(h handle, r Record) {
 	if s.pinned(r) {
 		s.newest().limbo.add(h)

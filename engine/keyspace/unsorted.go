@@ -7,19 +7,21 @@ import (
 	"slices"
 )
 
-// unsortedMax is how many new keys wait to enter the order, unless SortLater lets them all wait. Eight times as many gain nothing; 64 times as many
-// save a quarter of what a new key costs, but the next SCAN would wait for tens of milliseconds.
+// unsortedMax is how many new keys wait to enter the order, unless SortLater lets them all wait. Eight times as many
+// gain nothing; 64 times as many save a quarter of what a new key costs, but the next SCAN would wait for tens of
+// milliseconds.
 const unsortedMax = 1024
 
-// unsorted holds the new keys that are in no leaf yet (K1). A key that is soon deleted never enters one, and sorted keys enter with
-// fewer cache misses than one by one.
+// unsorted holds the new keys that are in no leaf yet (K1). A key that is soon deleted never enters one, and sorted
+// keys enter with fewer cache misses than one by one.
 type unsorted struct {
 	handles []handle // also of records that have gone or moved since: what is there now has no flagUnsorted, or is here itself
 	sorted  []unsortedKey
 	later   bool
 }
 
-// unsortedKey is a key while it is sorted: its first bytes, without those that all have in common, decide nearly every comparison.
+// unsortedKey is a key while it is sorted: its first bytes, without those that all have in common, decide nearly every
+// comparison.
 type unsortedKey struct {
 	h0, h1 uint64
 	h      handle
@@ -32,8 +34,8 @@ func (s *Space) Expect(n int) {
 	}
 }
 
-// SortLater lets all new keys wait until something needs their order: a fast way to fill a space, after which sorting a million keys
-// takes half a second.
+// SortLater lets all new keys wait until something needs their order: a fast way to fill a space, after which sorting a
+// million keys takes half a second.
 func (s *Space) SortLater(yes bool) {
 	if s.unsorted.later = yes; !yes {
 		s.sort()
@@ -89,8 +91,8 @@ func (s *Space) sort() {
 	}
 }
 
-// insertSorted puts sorted keys into leaves. Those above all others go first and in ascending order, so that they fill their
-// leaves. The others go in descending order: then a leaf's sep tells whether the next key is in it, too.
+// insertSorted puts sorted keys into leaves. Those above all others go first and in ascending order, so that they fill
+// their leaves. The others go in descending order: then a leaf's sep tells whether the next key is in it, too.
 func (s *Space) insertSorted(keys []unsortedKey) {
 	n := 0
 	if it, ok := s.order.tree.Max(); ok {
@@ -113,8 +115,8 @@ func (s *Space) insertSorted(keys []unsortedKey) {
 	}
 }
 
-// insertDescending inserts at most PrefetchMax sorted keys. It loads first all their records and then all their leaves, so that the
-// cache misses overlap, as in Prefetch.
+// insertDescending inserts at most PrefetchMax sorted keys. It loads first all their records and then all their leaves,
+// so that the cache misses overlap, as in Prefetch.
 func (s *Space) insertDescending(keys []unsortedKey) {
 	s.loadRecords(keys)
 	var leaves [PrefetchMax]leaf

@@ -1,7 +1,7 @@
 package keyspace
 
-// View returns the snapshot as a Space for Get, Len, Range and Prefix only. One goroutine at a time may call these, until Release,
-// while the space changes.
+// View returns the snapshot as a Space for Get, Len, Range and Prefix only. One goroutine at a time may call these,
+// until Release, while the space changes.
 func (sn *Snapshot) View() *Space {
 	v := &Space{seed: sn.seed, epoch: sn.epoch, frozen: true}
 	v.arena.pages, v.sides.entries = sn.pages, sn.sides

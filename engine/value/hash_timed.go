@@ -221,7 +221,8 @@ func (t *timedHash) complete() bool {
 	return ok
 }
 
-// deadlineMsMax is the latest deadline that a field can have, and FieldDeadlineMax the latest that it gets, as in Redis.
+// deadlineMsMax is the latest deadline that a field can have, and FieldDeadlineMax the latest that it gets, as in
+// Redis.
 const (
 	deadlineMsMax    = 1<<48 - 1
 	FieldDeadlineMax = 1<<46 - 1

@@ -2,8 +2,8 @@ package value
 
 import "io"
 
-// EachParsed hands over at most so many records at once, and no more after so many bytes of values: they may be large, and
-// compressed in the file.
+// EachParsed hands over at most so many records at once, and no more after so many bytes of values: they may be large,
+// and compressed in the file.
 const (
 	parsedMax      = 256
 	parsedBytesMax = 1 << 20
@@ -16,8 +16,9 @@ type parsedRecords struct {
 	err     error  // what came after them
 }
 
-// EachParsed hands all records to do, some at a time, until that returns an error. Their values are in the form that a Workspace
-// with this Config makes. It reads ahead in what background starts. What do gets is valid during the call only.
+// EachParsed hands all records to do, some at a time, until that returns an error. Their values are in the form that a
+// Workspace with this Config makes. It reads ahead in what background starts. What do gets is valid during the call
+// only.
 func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]RDBRecord) error) (err error) {
 	f.into = &Workspace{Config: config}
 	read, free := make(chan *parsedRecords), make(chan *parsedRecords, 2)

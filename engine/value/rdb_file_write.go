@@ -23,8 +23,8 @@ type RDBWriter struct {
 
 const rdbWriteBytes = 256 << 10
 
-// NewRDBWriter begins a file of a version, which must be the highest that RDBVersion returns for its values. Where it is
-// one with fields that expire, Valkey needs another file than Redis.
+// NewRDBWriter begins a file of a version, which must be the highest that RDBVersion returns for its values. Where it
+// is one with fields that expire, Valkey needs another file than Redis.
 func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
 	if valkey && version >= rdbVersion74 {
 		return &RDBWriter{w: w, buf: fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), valkey: true}

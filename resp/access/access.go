@@ -60,8 +60,8 @@ type UsageError string
 
 func (e UsageError) Error() string { return string(e) }
 
-// Arguments parses the arguments of a command, among which fits words are wanted. code is the exit code if it ends here,
-// else -1.
+// Arguments parses the arguments of a command, among which fits words are wanted. code is the exit code if it ends
+// here, else -1.
 func Arguments(flags *flag.FlagSet, usage string, args []string, fits func(words int) bool) (words []string, code int) {
 	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
 	words, err := Parse(flags, args)

@@ -1,5 +1,5 @@
-// Package balance decides which databases should go to other shards. It is a pure function of what there is: the same on every node,
-// and a second run after the moves wants no more.
+// Package balance decides which databases should go to other shards. It is a pure function of what there is: the same
+// on every node, and a second run after the moves wants no more.
 package balance
 
 import (
@@ -28,7 +28,8 @@ type Move struct {
 	From, To uint32
 }
 
-// Loads are even if each is within a tenth of the mean. A move must bring them closer to that by a hundredth of the mean.
+// Loads are even if each is within a tenth of the mean. A move must bring them closer to that by a hundredth of the
+// mean.
 const (
 	evenPart = 10
 	gainPart = 100
@@ -77,8 +78,8 @@ func Drain(shards []Shard, dbs []Database) []Move {
 	return s.moves()
 }
 
-// Plan returns the fewest moves after which the shards that stay have even loads, or as even as the databases' sizes permit. They come
-// in the order of the databases.
+// Plan returns the fewest moves after which the shards that stay have even loads, or as even as the databases' sizes
+// permit. They come in the order of the databases.
 func Plan(shards []Shard, dbs []Database) []Move {
 	s := newState(shards, dbs)
 	s.drain()
@@ -219,7 +220,8 @@ func (s *state) drain() {
 	}
 }
 
-// step moves one database from a shard with more to one with less, or swaps two. It returns false if that does not help.
+// step moves one database from a shard with more to one with less, or swaps two. It returns false if that does not
+// help.
 func (s *state) step() bool {
 	order := make([]int, 0, len(s.shards))
 	for i, shard := range s.shards {
@@ -277,8 +279,8 @@ func (s *state) bestSwap(from, to int) (db, back int) {
 	return db, back
 }
 
-// arrange has databases of one load that leave a shard go to the others in the order of their numbers. So parts of database 0 whose slots are next
-// to each other mostly stay together.
+// arrange has databases of one load that leave a shard go to the others in the order of their numbers. So parts of
+// database 0 whose slots are next to each other mostly stay together.
 func (s *state) arrange() {
 	type alike struct {
 		load int64

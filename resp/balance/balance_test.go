@@ -59,7 +59,8 @@ func check(t *testing.T, shards []Shard, dbs []Database) (moves []Move) {
 	return moves
 }
 
-// Clusters of 3 to 300 machines grow, lose shards, and their loads change. Databases of at most a tenth of a shard's load permit even loads.
+// Clusters of 3 to 300 machines grow, lose shards, and their loads change. Databases of at most a tenth of a shard's
+// load permit even loads.
 func TestPlanOfManySizes(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 1))
@@ -174,8 +175,8 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// Database 0 is cut into 64 parts, beside a few whole databases. Another shard joins again and again: each plan makes the loads even, in some
-// milliseconds and with few moves.
+// Database 0 is cut into 64 parts, beside a few whole databases. Another shard joins again and again: each plan makes
+// the loads even, in some milliseconds and with few moves.
 func TestPlanOfParts(t *testing.T) {
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 3))

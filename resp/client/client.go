@@ -47,9 +47,9 @@ type Options struct {
 	DialTimeout        time.Duration // per node; 1 s if 0
 	// Timeout bounds a call whose context has no deadline; 10 s if 0.
 	Timeout time.Duration
-	// Once sends each write with a number of its own, again and again until there is a reply. It runs once. Then an UncertainError
-	// only comes when the context ends, or when the server has forgotten the reply. Commands that wait for others, such as BLPOP, and
-	// those that concern no keys, are sent as without it.
+	// Once sends each write with a number of its own, again and again until there is a reply. It runs once. Then an
+	// UncertainError only comes when the context ends, or when the server has forgotten the reply. Commands that wait
+	// for others, such as BLPOP, and those that concern no keys, are sent as without it.
 	Once bool
 }
 

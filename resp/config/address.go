@@ -73,8 +73,8 @@ type Address struct {
 	Port, BusPort, ClusterPort, SentinelPort int
 }
 
-// Announce returns what cluster-announce-* say, or else what the node is bound to. cluster-announce-port is for cluster-client-port
-// if there is one.
+// Announce returns what cluster-announce-* say, or else what the node is bound to. cluster-announce-port is for
+// cluster-client-port if there is one.
 func (c *Config) Announce() Address {
 	a := Address{Host: c.Str("cluster-announce-ip"), BusPort: int(c.Int("cluster-announce-bus-port")), ClusterPort: int(c.Int("cluster-client-port")), SentinelPort: int(c.Int("sentinel-port"))}
 	plain, secure := int(c.Int("cluster-announce-port")), int(c.Int("cluster-announce-tls-port"))

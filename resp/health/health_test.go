@@ -10,8 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// reply makes a reply to RAFT STATUS from lines of fields: one line for each member. The first one that is up in each shard leads it, and tells
-// that all voters follow, unless its line has another view, or "old": it has an older version then.
+// reply makes a reply to RAFT STATUS from lines of fields: one line for each member. The first one that is up in each
+// shard leads it, and tells that all voters follow, unless its line has another view, or "old": it has an older version
+// then.
 func reply(text string) (v client.Value) {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

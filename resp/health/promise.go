@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// promises says what an acknowledged write has behind it, for each shard where they differ, and how a cluster with one vote gets safer.
+// promises says what an acknowledged write has behind it, for each shard where they differ, and how a cluster with one
+// vote gets safer.
 func promises(views []view) string {
 	var texts, single []string
 	for i := range views {
@@ -57,7 +58,8 @@ func (n *Node) mode() mode {
 	return syncsAlways
 }
 
-// promise is that of the weakest majority: any may have acknowledged a write. Nodes have different modes while these are changed.
+// promise is that of the weakest majority: any may have acknowledged a write. Nodes have different modes while these
+// are changed.
 func (v *view) promise() string {
 	voters := v.where(func(n *Node) bool { return n.Voter && n.State == Up })
 	if len(voters) == 0 {

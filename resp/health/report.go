@@ -31,7 +31,8 @@ type Report struct {
 	Troubles []Trouble `json:"troubles"` // the worst first
 	Votes    string    `json:"votes"`    // such as "3 of 3 up, any one may fail"
 	Needed   int       `json:"needed"`   // voters that make a majority; all nodes if there are several shards, each with its own
-	// MayFail is how many nodes may fail, whichever they are, without a group that loses its majority. Below 0, there is none now, or it is not known.
+	// MayFail is how many nodes may fail, whichever they are, without a group that loses its majority. Below 0, there
+	// is none now, or it is not known.
 	MayFail int `json:"mayFail"`
 	// Faults says why voters don't count, by the ID of the node.
 	Faults map[string]fault `json:"faults,omitempty"`

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// A node may fail if every group then still has a majority of voters that have all that was acknowledged. That follows from what each group's
-// leader has seen of its members' logs, and from what the nodes say of themselves: a process that runs is not enough.
+// A node may fail if every group then still has a majority of voters that have all that was acknowledged. That follows
+// from what each group's leader has seen of its members' logs, and from what the nodes say of themselves: a process
+// that runs is not enough.
 
 // group is a Raft group. Group 0 has what all nodes share, the others have data.
 type group struct {
@@ -45,7 +46,8 @@ const (
 	unheard  fault = "unheard"  // the leader is new, and has not heard from it yet
 )
 
-// behindMost is for how many seconds a voter that follows may lack an entry: its disk or its network may be slow for a moment.
+// behindMost is for how many seconds a voter that follows may lack an entry: its disk or its network may be slow for a
+// moment.
 const behindMost = 3
 
 // spare returns how many more voters may fail, whichever they are. It is negative if there is no majority now.

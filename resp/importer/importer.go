@@ -1,5 +1,5 @@
-// Package importer brings the files of Redis and Valkey into a running cluster, `foxtail import`, and writes one of its data,
-// `foxtail export`.
+// Package importer brings the files of Redis and Valkey into a running cluster, `foxtail import`, and writes one of its
+// data, `foxtail export`.
 //
 // A running cluster gets a RESTORE for each key, and judges it as that of any client. What an AOF holds is
 // first replayed here. A node that begins a cluster where Redis ran loads the files itself (Load).
@@ -134,8 +134,8 @@ func (o *options) run(ctx context.Context, reach *access.Flags, node *access.Nod
 
 func say(text string) { fmt.Println(text) }
 
-// replay turns the commands of an AOF into an RDB file of what they have made. A cluster that has other keys can get it, and
-// no key expires before a later command used it.
+// replay turns the commands of an AOF into an RDB file of what they have made. A cluster that has other keys can get
+// it, and no key expires before a later command used it.
 func (s source) replay(r report) (source, error) {
 	state, err := s.load(r)
 	if err != nil {

@@ -133,7 +133,8 @@ func readManifest(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// haveCommands reports whether a file is an AOF, maybe behind an RDB file, which itself ends with rdbEnd and a checksum.
+// haveCommands reports whether a file is an AOF, maybe behind an RDB file, which itself ends with rdbEnd and a
+// checksum.
 func (s source) haveCommands() bool {
 	const rdbEnd, checksum = 0xff, 8
 	return slices.ContainsFunc(s, func(f sourceFile) bool {

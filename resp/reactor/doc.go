@@ -51,10 +51,11 @@
 // Go's own poller instead took a tenth more processor time with one client, and up to
 // three times the latency with fifty. BenchmarkEcho* compares with plain net.)
 //
-// A short request costs little but the two system calls that read it and send its reply. UseRing lets connections that call Gather
-// share them by io_uring: epoll says who is ready, one call reads them all, and one sends all replies. With fifty clients that halves the
-// processor time of a request. Many containers forbid io_uring; there, and with a kernel before 6.3, each connection makes its own calls. A ring
-// that also waits, with buffers that the kernel chooses, gained nothing more.
+// A short request costs little but the two system calls that read it and send its reply. UseRing lets connections that
+// call Gather share them by io_uring: epoll says who is ready, one call reads them all, and one sends all replies. With
+// fifty clients that halves the processor time of a request. Many containers forbid io_uring; there, and with a kernel
+// before 6.3, each connection makes its own calls. A ring that also waits, with buffers that the kernel chooses, gained
+// nothing more.
 //
 // Everywhere else, and for TLS, a connection is served by goroutines of its own: one
 // reads a bounded chunk and waits until the loop has consumed it, so that back-pressure

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// gatherer makes the system calls of many connections in one, as a short request costs little else: one reads what has come for all
-// that epoll reports, and one sends all that was written since the last Wait.
+// gatherer makes the system calls of many connections in one, as a short request costs little else: one reads what has
+// come for all that epoll reports, and one sends all that was written since the last Wait.
 type gatherer struct {
 	ring    *ring
 	input   []byte       // a piece for each connection that is read
@@ -34,8 +34,8 @@ const (
 	gatherReadMax  = 4 << 10 // connections that get more are read one by one: there, the work for the bytes is what counts
 	gatherWriteMax = 8 << 10
 
-	// unsentMax is how long a closed connection has for what its socket had no room for, and unsentConns how many may use that
-	// time: others lose the rest, as each takes a file that no limit of clients counts.
+	// unsentMax is how long a closed connection has for what its socket had no room for, and unsentConns how many may
+	// use that time: others lose the rest, as each takes a file that no limit of clients counts.
 	unsentMax   = 10 * time.Second
 	unsentConns = 16
 )

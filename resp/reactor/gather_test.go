@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// What short writes have accepted arrives, in order, also if the peers read only after we have closed the connection, or our side of it.
+// What short writes have accepted arrives, in order, also if the peers read only after we have closed the connection,
+// or our side of it.
 func TestShortWritesToSlowReaders(t *testing.T) {
 	each(t, func(t *testing.T, r *Reactor) {
 		l := listen(t, r, "tcp", "127.0.0.1:0")

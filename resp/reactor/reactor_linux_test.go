@@ -213,8 +213,8 @@ func TestIdleMemory(t *testing.T) {
 	}
 }
 
-// Where the peer has ended its side, the owner closes as soon as Write has taken all. So Write must not take more than the socket does: a
-// slow reader would lose the end.
+// Where the peer has ended its side, the owner closes as soon as Write has taken all. So Write must not take more than
+// the socket does: a slow reader would lose the end.
 func TestWriteSaysWhatTheSocketHasTakenAtTheEnd(t *testing.T) {
 	r, err := newWithRing()
 	if errors.Is(err, errNoRingHere) {

@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring that makes several system calls in one. None of them may wait, so all are done when it returns: nothing is
-// under way while Go moves on. So no memory has to be pinned and nothing cancelled, and any thread may use the ring.
+// ring is an io_uring that makes several system calls in one. None of them may wait, so all are done when it returns:
+// nothing is under way while Go moves on. So no memory has to be pinned and nothing cancelled, and any thread may use
+// the ring.
 type ring struct {
 	fd            int
 	memory, calls []byte // shared with the kernel
@@ -25,7 +26,8 @@ type ring struct {
 	returned [ringSize]int32
 }
 
-// ringSize is how many calls can be made in one. Go's scheduler does not know of it, so a garbage collection may have to wait that long.
+// ringSize is how many calls can be made in one. Go's scheduler does not know of it, so a garbage collection may have
+// to wait that long.
 const ringSize = 128
 
 // ringCall is the kernel's io_uring_sqe.
@@ -123,8 +125,8 @@ func (g *ring) add(op uint8, fd int, data []byte) {
 	g.added++
 }
 
-// run makes the calls, and returns what each has returned: a size, or an error's number below zero. What the kernel had no memory for
-// looks as if the socket had not been ready, so that it is done by a call of its own.
+// run makes the calls, and returns what each has returned: a size, or an error's number below zero. What the kernel had
+// no memory for looks as if the socket had not been ready, so that it is done by a call of its own.
 func (g *ring) run() []int32 {
 	added, flags := g.added, uintptr(0)
 	if g.expected > 0 {

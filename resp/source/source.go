@@ -89,8 +89,8 @@ func (o *Options) login() [][]string {
 	return [][]string{{"AUTH", o.User, o.Password}, {"PING"}}
 }
 
-// Dial connects to a source, and asks for its stream from an offset on. If it does not have that any more, or id is empty,
-// a full copy comes first.
+// Dial connects to a source, and asks for its stream from an offset on. If it does not have that any more, or id is
+// empty, a full copy comes first.
 func Dial(ctx context.Context, o Options, id string, offset int64) (*Link, error) {
 	short, cancel := context.WithTimeout(ctx, dialMax) // a source that is busy with another copy replies to PSYNC later
 	defer cancel()
@@ -139,8 +139,8 @@ func newLink(conn net.Conn, in *bufio.Reader, id string, offset int64) *Link {
 	return &Link{Go: func(f func()) { go f() }, Wait: (*sync.Cond).Wait, conn: conn, in: in, input: wire.NewInput(wire.NewScratch(limits)), ID: id, Offset: offset, patience: Timeout}
 }
 
-// FollowDatabase is Dial for one database, by a connection to a node of Foxtail. selected is the database that the stream has selected at
-// the offset. Skip says where the stream leaves something out.
+// FollowDatabase is Dial for one database, by a connection to a node of Foxtail. selected is the database that the
+// stream has selected at the offset. Skip says where the stream leaves something out.
 func FollowDatabase(conn net.Conn, db, selected int, id string, offset int64) (*Link, error) {
 	l := newLink(conn, bufio.NewReader(conn), id, offset)
 	_, err := conn.Write(client.AppendCommand(nil, "REPLCONF", "capa", "eof", "capa", "psync2", "database", strconv.Itoa(db), "selected", strconv.Itoa(selected)))
@@ -171,8 +171,8 @@ func (l *Link) Leave(move uint64) error {
 	return l.send(client.AppendCommand(nil, "REPLCONF", "leave", strconv.FormatUint(move, 10)))
 }
 
-// sayVersion says that this is a Valkey. To others, it sends no fields of hashes that expire: since 9.1, it ends the connection.
-// A Redis replies with an error, which does not matter.
+// sayVersion says that this is a Valkey. To others, it sends no fields of hashes that expire: since 9.1, it ends the
+// connection. A Redis replies with an error, which does not matter.
 func (l *Link) sayVersion(version string) error {
 	_, err := l.conn.Write(client.AppendCommand(nil, "REPLCONF", "version", version))
 	if err == nil {
@@ -315,8 +315,8 @@ func (l *Link) Lag() int64 {
 	return lag + int64(l.in.Buffered())
 }
 
-// Acknowledge tells the source up to which offset its stream is here. The first one after a copy has the stream begin. A
-// negative offset only shows that this side is at work.
+// Acknowledge tells the source up to which offset its stream is here. The first one after a copy has the stream begin.
+// A negative offset only shows that this side is at work.
 func (l *Link) Acknowledge(offset int64) error {
 	message := []byte("\n")
 	if offset >= 0 {

@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// spool receives in the background what a source sends, into a file. A source disconnects a replica that does not read for
-// long, as one that loads a large copy.
+// spool receives in the background what a source sends, into a file. A source disconnects a replica that does not read
+// for long, as one that loads a large copy.
 type spool struct {
 	wait func(*sync.Cond)
 	file *os.File
@@ -20,8 +20,8 @@ type spool struct {
 	err     error // why nothing more comes
 }
 
-// Spool makes the link receive what comes next into a file, until it has so many bytes that Next has not returned. Close ends
-// it. It must be called before Next, and the file is the link's from then on.
+// Spool makes the link receive what comes next into a file, until it has so many bytes that Next has not returned.
+// Close ends it. It must be called before Next, and the file is the link's from then on.
 func (l *Link) Spool(file *os.File, max int64) {
 	s := &spool{wait: l.Wait, file: file, max: max}
 	s.changed = sync.NewCond(&s.mu)

@@ -1,7 +1,7 @@
 package wire
 
-// PeekKeys appends the first arguments of the next complete commands to keys, up to its capacity. It consumes nothing, and
-// stops at the first command that is incomplete, inline or without arguments.
+// PeekKeys appends the first arguments of the next complete commands to keys, up to its capacity. It consumes nothing,
+// and stops at the first command that is incomplete, inline or without arguments.
 func (in *Input) PeekKeys(keys [][]byte) [][]byte {
 	buf, at := in.buf, in.pos
 	if in.left != 0 {

@@ -19,13 +19,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// consumerFile is the variable that makes this program a consumer: the file where it keeps what it has received. consumerNodes are the nodes.
+// consumerFile is the variable that makes this program a consumer: the file where it keeps what it has received.
+// consumerNodes are the nodes.
 const (
 	consumerFile  = "FOXTAIL_TEST_CONSUMER"
 	consumerNodes = "FOXTAIL_TEST_NODES"
 )
 
-// TestConsumer is the process that TestChangesArriveOnce kills. It adds each change to its file, with its ID, and goes on after the last one that is there.
+// TestConsumer is the process that TestChangesArriveOnce kills. It adds each change to its file, with its ID, and goes
+// on after the last one that is there.
 func TestConsumer(t *testing.T) {
 	t.Parallel()
 	path := os.Getenv(consumerFile)
@@ -73,7 +75,8 @@ func TestConsumer(t *testing.T) {
 	}
 }
 
-// TestChangesArriveOnce kills consumers of a stream of changes, and leaders, while clients write: what was received is what was written, in order, once.
+// TestChangesArriveOnce kills consumers of a stream of changes, and leaders, while clients write: what was received is
+// what was written, in order, once.
 func TestChangesArriveOnce(t *testing.T) {
 	t.Parallel()
 	const writers = 8

@@ -91,7 +91,8 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 	says(t, l, "All is well")
 }
 
-// What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others do.
+// What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others
+// do.
 func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -165,7 +165,8 @@ func testRueidis(t *testing.T, c *harness.Cluster) {
 	})
 }
 
-// Clients of Redis Cluster and Sentinel find the leader, and the next one after its death. What was acknowledged is there.
+// Clients of Redis Cluster and Sentinel find the leader, and the next one after its death. What was acknowledged is
+// there.
 func TestClusterAndSentinelClients(t *testing.T) {
 	t.Parallel()
 	c, addr := harness.Start(t, 0), ""

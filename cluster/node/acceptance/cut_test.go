@@ -14,7 +14,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// Database 0 is cut, and half of it moves to another shard, while clients use it. They find all keys, whether they know of slots or not.
+// Database 0 is cut, and half of it moves to another shard, while clients use it. They find all keys, whether they know
+// of slots or not.
 func TestDatabaseIsCut(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 0)

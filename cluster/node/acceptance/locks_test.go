@@ -103,7 +103,8 @@ func (l *locker) once() {
 	l.do("DELIFEQ", "lock", token)
 }
 
-// TestLocksHold kills and pauses leaders while 50 clients take one lock. The log says who has held it: never two at a time, and with tokens that rise.
+// TestLocksHold kills and pauses leaders while 50 clients take one lock. The log says who has held it: never two at a
+// time, and with tokens that rise.
 func TestLocksHold(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)

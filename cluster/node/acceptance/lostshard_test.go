@@ -76,7 +76,8 @@ func recoverLast(t *testing.T, c *harness.Cluster) {
 	last.Start()
 }
 
-// A database has moved while one node of its new shard heard nothing. That node is the only one left, and the database returns with all keys.
+// A database has moved while one node of its new shard heard nothing. That node is the only one left, and the database
+// returns with all keys.
 func TestDatabaseReturnsFromALostShard(t *testing.T) {
 	t.Parallel()
 	c := startShards(t)
@@ -117,7 +118,8 @@ func askMoving(n *harness.Node, args ...string) (v client.Value, err error) {
 	return v, err
 }
 
-// The only node that is left has all keys, and lacks the last step of the move. Nothing that the old shard has acknowledged is lost.
+// The only node that is left has all keys, and lacks the last step of the move. Nothing that the old shard has
+// acknowledged is lost.
 func TestNodeWithoutTheLastStepIsLeft(t *testing.T) {
 	t.Parallel()
 	c := startShards(t)

@@ -122,7 +122,8 @@ func writeWhileMoving(c *harness.Cluster) (writers []movedWriter, stop func()) {
 	}
 }
 
-// TestDatabaseMoves: a database moves to and fro while clients write to it at all nodes. No write is lost, and none is refused.
+// TestDatabaseMoves: a database moves to and fro while clients write to it at all nodes. No write is lost, and none is
+// refused.
 func TestDatabaseMoves(t *testing.T) {
 	t.Parallel()
 	c := startShards(t)
@@ -167,7 +168,8 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// needsSpeed skips a test with the race detector: the shard that gets a database is so slow then that it takes minutes to catch up with writers.
+// needsSpeed skips a test with the race detector: the shard that gets a database is so slow then that it takes minutes
+// to catch up with writers.
 func needsSpeed(t *testing.T) {
 	if os.Getenv("TEST_RACE") == "1" {
 		t.Skip("it takes minutes with the race detector")
@@ -254,7 +256,8 @@ func leaderOf(nodes []*harness.Node, shard int) *harness.Node {
 	return nil
 }
 
-// TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no acknowledged write is lost.
+// TestDatabaseMovesWhileLeadersDie: a leader of either shard is killed at any point of a move. The move ends, and no
+// acknowledged write is lost.
 func TestDatabaseMovesWhileLeadersDie(t *testing.T) {
 	needsSpeed(t)
 	t.Parallel()

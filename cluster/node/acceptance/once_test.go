@@ -65,7 +65,8 @@ func (r *retrier) leave() {
 	r.conn, r.node = nil, (r.node+1+rand.IntN(len(r.addrs)-1))%len(r.addrs)
 }
 
-// TestRetriesRunOnce kills leaders while clients count. Whoever gets no reply asks another node again, and all get the same reply.
+// TestRetriesRunOnce kills leaders while clients count. Whoever gets no reply asks another node again, and all get the
+// same reply.
 func TestRetriesRunOnce(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)

@@ -25,8 +25,8 @@ type release struct {
 
 var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}}
 
-// testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The version had run
-// write1.txt and so on up to its own. In read1.txt or read2.txt are its replies after another start.
+// testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
+// version had run write1.txt and so on up to its own. In read1.txt or read2.txt are its replies after another start.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {

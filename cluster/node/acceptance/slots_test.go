@@ -56,8 +56,8 @@ func (w *cutWriter) check(t *testing.T, db redis.UniversalClient) {
 	}
 }
 
-// Database 0 is cut, and its slots go to and fro between two shards, while a client of Redis Cluster and a plain one write. The leaders of both
-// shards are killed meanwhile. No write is lost, and no key is there twice.
+// Database 0 is cut, and its slots go to and fro between two shards, while a client of Redis Cluster and a plain one
+// write. The leaders of both shards are killed meanwhile. No write is lost, and no key is there twice.
 func TestSlotsMove(t *testing.T) {
 	needsSpeed(t)
 	t.Parallel()

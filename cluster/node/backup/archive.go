@@ -98,8 +98,8 @@ func (a *Archive) Trouble() string {
 	return ""
 }
 
-// Lag returns for how long the store has lacked something that is committed. ok is false if another node archives. It may be
-// called on any goroutine.
+// Lag returns for how long the store has lacked something that is committed. ok is false if another node archives. It
+// may be called on any goroutine.
 func (a *Archive) Lag() (lag time.Duration, ok bool) {
 	ms := a.wholeMs.Load()
 	return max(time.Since(time.UnixMilli(ms)), 0), ms != 0

@@ -14,8 +14,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-// Check is `foxtail check` for a backup: it reads each file, says which moments can be restored, and builds the last state
-// in memory. It returns the exit code: 0 if all is well, 1 if something is damaged, 2 if that could not be found out.
+// Check is `foxtail check` for a backup: it reads each file, says which moments can be restored, and builds the last
+// state in memory. It returns the exit code: 0 if all is well, 1 if something is damaged, 2 if that could not be found
+// out.
 func Check(source string) int {
 	code := 2
 	failed := access.Run("check", func(ctx context.Context) error {

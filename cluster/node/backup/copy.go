@@ -163,8 +163,8 @@ func (h *history) loggedSince(snapshot file) (bytes int64) {
 	return bytes
 }
 
-// isSnapshotDue reports whether another snapshot is worth its size: what follows the newest one is much longer, which makes
-// restoring slow, or the newest one keeps old files from being removed.
+// isSnapshotDue reports whether another snapshot is worth its size: what follows the newest one is much longer, which
+// makes restoring slow, or the newest one keeps old files from being removed.
 func (c *copier) isSnapshotDue(newest *file, logged int64) bool {
 	return logged >= logFactor*max(newest.Size, snapshotLeast) || c.keep != 0 && time.Since(time.UnixMilli(newest.toMs)) > c.keep/2
 }

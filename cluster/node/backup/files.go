@@ -35,8 +35,8 @@ const (
 	timeFormat     = "20060102T150405.000Z"
 )
 
-// DataID names the data of a shard: by the cluster's ID, or one of the same length if it is not the first shard. So backups of all shards can
-// have one place.
+// DataID names the data of a shard: by the cluster's ID, or one of the same length if it is not the first shard. So
+// backups of all shards can have one place.
 func DataID(clusterID string, shard uint32) string {
 	if shard == 1 {
 		return clusterID

@@ -92,8 +92,8 @@ func (p *printer) printNode(ctx context.Context, at *access.Node) error {
 	}
 }
 
-// follow returns a function that takes entries one after the other, wherever they begin. begin prepares the Replay, and may
-// be nil.
+// follow returns a function that takes entries one after the other, wherever they begin. begin prepares the Replay, and
+// may be nil.
 func (p *printer) follow(ctx context.Context, begin func(*cluster.Replay) error) func(*pb.Entry) error {
 	var r *cluster.Replay
 	return func(e *pb.Entry) error {

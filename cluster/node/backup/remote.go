@@ -26,8 +26,8 @@ type remote struct {
 	known bool // it has replied once: its address and the login are right
 }
 
-// chooseNodes returns the node at an address. Without one, it is a follower of each shard that the node on this machine knows, as the
-// leader has more to do, or else that node for its shard.
+// chooseNodes returns the node at an address. Without one, it is a follower of each shard that the node on this machine
+// knows, as the leader has more to do, or else that node for its shard.
 func chooseNodes(ctx context.Context, reach *access.Flags, addr string) (chosen []*remote, err error) {
 	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
 	if err != nil {
@@ -76,8 +76,8 @@ func shardsOf(nodes []health.Node) (list []int64) {
 	return slices.Compact(list)
 }
 
-// firstReached returns a node of a shard, with a role, that can be reached from here; nil: there is none. A node may have an address that
-// only nodes can reach.
+// firstReached returns a node of a shard, with a role, that can be reached from here; nil: there is none. A node may
+// have an address that only nodes can reach.
 func firstReached(ctx context.Context, reach *access.Flags, nodes []health.Node, shard int64, role string) *access.Node {
 	for i := range nodes {
 		n := &nodes[i]

@@ -10,7 +10,8 @@ type actor interface {
 // casts make the actors of a run, each one, or nil if the run has none. A file adds its own when the program starts.
 var casts []func(w *world) actor
 
-// A witness remembers what was in the log of a group. It learns when the cluster goes on after an entry without those that followed it.
+// A witness remembers what was in the log of a group. It learns when the cluster goes on after an entry without those
+// that followed it.
 type witness interface {
 	cut(group uint32, to uint64)
 }

@@ -151,7 +151,8 @@ func (b *stateChecker) first(p *proc, e *cluster.Entry, got entry) {
 	r.index = e.Index
 }
 
-// entryOf returns the last entry that contains an op, and whose it is; 0: none does. An op that has followed its database is in several.
+// entryOf returns the last entry that contains an op, and whose it is; 0: none does. An op that has followed its
+// database is in several.
 func (k *key) entryOf(o *op) (b *stateChecker, index uint64) {
 	b = k.checker
 	for _, in := range o.proposals {

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
-// `foxtail status` is taken at its word. When it says that any one may fail, one does, and is off until writes have gone on at all others. And
-// when all faults are over, it soon says that nothing is wrong.
+// `foxtail status` is taken at its word. When it says that any one may fail, one does, and is off until writes have
+// gone on at all others. And when all faults are over, it soon says that nothing is wrong.
 
 func init() {
 	kinds = append(kinds, fault{"kill a node that may fail, as the status says", 20, takeAtItsWord})
@@ -51,14 +51,14 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 	return r, nodes
 }
 
-// isExplained reports whether a trouble is one that the simulation leaves: the memory of this machine, a maxmemory that clients have set, clocks that
-// no one sets right, and files that nobody removes.
+// isExplained reports whether a trouble is one that the simulation leaves: the memory of this machine, a maxmemory that
+// clients have set, clocks that no one sets right, and files that nobody removes.
 func (w *world) isExplained(t health.Trouble) bool {
 	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" || strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
 }
 
-// takeAtItsWord ends a process for as long as it takes, if a node says that any one may fail. What nobody can have seen yet ends before:
-// stalls and pauses that have just begun. A node that has just died must have its log when it is back.
+// takeAtItsWord ends a process for as long as it takes, if a node says that any one may fail. What nobody can have seen
+// yet ends before: stalls and pauses that have just begun. A node that has just died must have its log when it is back.
 func takeAtItsWord(f *faults, r *rand.Rand) bool {
 	by := f.follower(r)
 	if !f.w.sessions || by == nil || f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone ||

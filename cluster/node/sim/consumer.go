@@ -18,9 +18,9 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// consumer is a client that keeps a copy of the database, as FOXTAIL CHANGES promises that it can: it notes the last ID, copies all keys, and then
-// follows the stream. It asks any node, and goes on elsewhere when its connection breaks. After each reply, its copy must be what the database
-// was after one of the log's entries.
+// consumer is a client that keeps a copy of the database, as FOXTAIL CHANGES promises that it can: it notes the last
+// ID, copies all keys, and then follows the stream. It asks any node, and goes on elsewhere when its connection breaks.
+// After each reply, its copy must be what the database was after one of the log's entries.
 type consumer struct {
 	w      *world
 	rand   *rand.Rand
@@ -50,7 +50,8 @@ const (
 	changeMax  = 4096 // bytes of a value that is in an entry
 )
 
-// startConsumer adds a consumer to some runs. Where entries may be lost for ever, it may have seen some of them: then it hears of that.
+// startConsumer adds a consumer to some runs. Where entries may be lost for ever, it may have seen some of them: then
+// it hears of that.
 func (w *world) startConsumer() {
 	r := w.rng("consumer", 0)
 	if !w.sessions || w.updates || w.cuts {
@@ -80,7 +81,8 @@ func (w *world) endConsumer() {
 	w.trace.add(0, "consumer", "%d replies compared, %d copies begun anew", c.compared, c.trimmed)
 }
 
-// lastChange returns the last place in the stream: the ID of its last entry, or one after it since which changes may have been lost. ok: there is a stream.
+// lastChange returns the last place in the stream: the ID of its last entry, or one after it since which changes may
+// have been lost. ok: there is a stream.
 func lastChange(e *engine.Engine) (id string, ok bool) {
 	words := strings.Fields(view(e, "XINFO", "STREAM", changesKey))
 	i := slices.IndexFunc(words, func(word string) bool { return strings.HasSuffix(word, "last-generated-id") })

@@ -42,8 +42,8 @@
 // In some runs the cluster first follows a Redis (source.go), whose connections break, and which restarts with
 // another history, until REPLICAOF NO ONE.
 //
-// In others there is a second shard with as many nodes, and the database of all clients moves to and fro between the two
-// (shards.go). In half of these it is cut at some time, and then its parts do.
+// In others there is a second shard with as many nodes, and the database of all clients moves to and fro between the
+// two (shards.go). In half of these it is cut at some time, and then its parts do.
 //
 // Faults never go beyond what Foxtail promises to survive. Where disks are lost for ever or put
 // back from an old copy, or nothing is on disk, only a minority of voters is hit, and only when
@@ -52,9 +52,9 @@
 //
 // In one of ten runs there is a disaster (kinds_copies.go, kinds_operator.go), and -disaster brings
 // one to each. Either all machines lose power and get old copies of their disks, which were taken
-// one after the other while clients wrote and no database moved, and start in any order. Or all nodes but one are lost for
-// ever, an operator recovers that one, and new nodes join. Calm follows, so that what is written
-// afterwards is tested. Clocks are right in these runs.
+// one after the other while clients wrote and no database moved, and start in any order. Or all nodes but one are lost
+// for ever, an operator recovers that one, and new nodes join. Calm follows, so that what is written afterwards is
+// tested. Clocks are right in these runs.
 //
 // The checkers know of each disk since when it may lack something, by which act, and until when
 // (setback.go). What more than half of the voters lacked at one moment may be lost. Everything
@@ -89,11 +89,12 @@
 //	C14 All entries are soon durable at every node, as WAITAOF needs it.
 //	C15 While the cluster follows a Redis, each node has what that had at the same place of its stream, and all
 //	    of it after REPLICAOF NO ONE (source.go).
-//	C16 After each entry, one shard at most has the database, or each part of it, and in the end exactly one. Nothing is left at others.
-//	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has another last entry. A consumer that copies all keys and follows
-//	    it has what the database was after one of the log's entries (consumer.go).
-//	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its holder until that
-//	    releases it, or its time is over. Then all who wait for it get it (lockers.go).
+//	C16 After each entry, one shard at most has the database, or each part of it, and in the end exactly one. Nothing
+//	    is left at others.
+//	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has another last entry. A consumer that
+//	    copies all keys and follows it has what the database was after one of the log's entries (consumer.go).
+//	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
+//	    holder until that releases it, or its time is over. Then all who wait for it get it (lockers.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
 //
 // # What catches what
@@ -168,6 +169,7 @@
 // does not vote), a change of members applied before its commit is durable (I10, which the
 // scripts of package cluster check), and the time of a received snapshot forgotten.
 //
-// What a node believes of another one's past has several guards, and a status that claims too much rarely meets the failure that shows it. So tests
-// check each guard by itself: history_test.go, settle_test.go and recovershard_test.go of package cluster, and votes_test.go of resp/health.
+// What a node believes of another one's past has several guards, and a status that claims too much rarely meets the
+// failure that shows it. So tests check each guard by itself: history_test.go, settle_test.go and recovershard_test.go
+// of package cluster, and votes_test.go of resp/health.
 package sim

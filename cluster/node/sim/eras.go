@@ -8,8 +8,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history/serial"
 )
 
-// An era of transactions ends when the cluster goes on without some entries that it has had. Until then, all that clients have seen must fit one
-// order, also what is lost. What is left must be a state that was. New lists are used from then on.
+// An era of transactions ends when the cluster goes on without some entries that it has had. Until then, all that
+// clients have seen must fit one order, also what is lost. What is left must be a state that was. New lists are used
+// from then on.
 type era struct {
 	history []*serial.Transaction // that began and ended in it
 	late    []*serial.Transaction // that may have happened in it, or later

@@ -18,8 +18,8 @@ type copied struct {
 	alone  bool          // it was the only voter of a group
 }
 
-// mayReturn reports whether the others can tell the node in time what it does not know. An only voter leads at once, unless it has
-// a list of others to ask: after nodes have joined it, its old copies are of no use.
+// mayReturn reports whether the others can tell the node in time what it does not know. An only voter leads at once,
+// unless it has a list of others to ask: after nodes have joined it, its old copies are of no use.
 func (c *copied) mayReturn(p *proc) bool {
 	return p.stats.NodeID == c.nodeID && (!c.alone || p.w.lists || p.newest() == c.number)
 }
@@ -91,8 +91,8 @@ func (p *proc) putBack(c *copied) {
 	p.w.trace.add(p.i, "put back", "the copy of %v", c.at)
 }
 
-// oldCopy puts the disk of one node back to what it was a moment ago, at times with an end that was never committed. The others
-// have everything then, as when a disk is lost.
+// oldCopy puts the disk of one node back to what it was a moment ago, at times with an end that was never committed.
+// The others have everything then, as when a disk is lost.
 func oldCopy(f *faults, r *rand.Rand) bool {
 	p, wait := f.likelyLeader(r), time.Duration(0)
 	if f.w.mode == Memory || !p.member() {
@@ -125,8 +125,8 @@ func oldCopy(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// oldVote cuts the leader off. While the others elect a new one, a voter dies when it enters the new term, with the vote that it has given, and
-// comes back at once from a copy that knows nothing of that.
+// oldVote cuts the leader off. While the others elect a new one, a voter dies when it enters the new term, with the
+// vote that it has given, and comes back at once from a copy that knows nothing of that.
 func oldVote(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	p := f.follower(r, l)
@@ -168,8 +168,8 @@ func (w *world) newest() (number uint64) {
 	return number
 }
 
-// oldCopies copies the disks of all nodes, one after the other, while clients write and faults go on. Then all machines lose their power,
-// and some or all of them get their copies back. They start in any order.
+// oldCopies copies the disks of all nodes, one after the other, while clients write and faults go on. Then all machines
+// lose their power, and some or all of them get their copies back. They start in any order.
 func oldCopies(f *faults, r *rand.Rand) bool {
 	if f.w.mode == Memory || f.w.now < f.alone || !f.w.settled() {
 		return false

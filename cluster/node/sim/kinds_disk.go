@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// hangAndCut lets no sync end any more at most machines, or all. Some seconds later these lose their power. Meanwhile nothing is written that
-// needs a sync in each mode: that would stop all writes, whatever everysec does.
+// hangAndCut lets no sync end any more at most machines, or all. Some seconds later these lose their power. Meanwhile
+// nothing is written that needs a sync in each mode: that would stop all writes, whatever everysec does.
 func hangAndCut(f *faults, r *rand.Rand) bool {
 	if f.w.mode != EverySec || f.w.mixed || f.changing > 0 {
 		return false
@@ -70,7 +70,8 @@ func (w *world) isWhole() bool {
 	return w.led() && !slices.ContainsFunc(w.procs, func(p *proc) bool { return p.used && (!p.ready() || p.node.Joining()) })
 }
 
-// isSynced fails the run if a loss of power could take more than everysec says, at the worst: all that no disk is known to have.
+// isSynced fails the run if a loss of power could take more than everysec says, at the worst: all that no disk is known
+// to have.
 func (b *stateChecker) isSynced() {
 	const most = 1500 * time.Millisecond // all that can hold confirmations up has ended
 	synced := uint64(0)

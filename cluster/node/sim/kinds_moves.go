@@ -137,8 +137,9 @@ func (f *faults) restartNext(left []*proc) {
 	})
 }
 
-// restartVoters takes votes away until two are left, and then restarts all nodes in the same way, in memory. Each of the two is needed, until it
-// has handed its vote over. No other fault comes meanwhile: without the other voter, nobody could take the vote.
+// restartVoters takes votes away until two are left, and then restarts all nodes in the same way, in memory. Each of
+// the two is needed, until it has handed its vote over. No other fault comes meanwhile: without the other voter, nobody
+// could take the vote.
 func restartVoters(f *faults, r *rand.Rand) bool {
 	if f.w.shards {
 		return false

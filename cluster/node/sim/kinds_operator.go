@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// recoverSurvivor loses all nodes but one for ever, which may have been behind. An operator makes that one the only member of a new
-// cluster, and new nodes join it.
+// recoverSurvivor loses all nodes but one for ever, which may have been behind. An operator makes that one the only
+// member of a new cluster, and new nodes join it.
 func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	if f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone || !f.w.settled() {
 		return false
@@ -93,7 +93,8 @@ func (p *proc) askNow(addr string, q cluster.Question, body []byte, done func([]
 	done(nil, syscall.ECONNREFUSED)
 }
 
-// stopped is the state of a node that is being recovered. As in package node, it knows from the log what became of long scripts.
+// stopped is the state of a node that is being recovered. As in package node, it knows from the log what became of long
+// scripts.
 type stopped struct {
 	*machine
 	known map[engine.LongScript]engine.Verdict
@@ -117,7 +118,8 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return m.machine.Apply(run)
 }
 
-// refill does what foxtail refill does with a damaged directory. It returns false if nothing is known to be wrong with it.
+// refill does what foxtail refill does with a damaged directory. It returns false if nothing is known to be wrong with
+// it.
 func (p *proc) refill() bool {
 	p.stop(false)
 	d, err := cluster.Inspect(p.fs, "data", p.addr, func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
@@ -172,7 +174,8 @@ func (p *proc) recoverInMemory(then func()) {
 	})
 }
 
-// keeps begins or ends a time in which the log of this node is the one that counts, as an operator has chosen it. All of it stays.
+// keeps begins or ends a time in which the log of this node is the one that counts, as an operator has chosen it. All
+// of it stays.
 func (p *proc) keeps(begins bool) {
 	for _, b := range p.w.checkers {
 		if !p.has(b.group) {

@@ -10,8 +10,9 @@ func init() {
 	disasters = append(disasters, disaster{fault{"lose all nodes of a shard but one, and recover that", 1, loseShard}, true})
 }
 
-// loseShard loses all nodes of a shard but one for ever, at any point of a move. The one that is left may have been behind. An operator
-// recovers it, and new nodes join it. Then each part of the database must have one owner (endMoves).
+// loseShard loses all nodes of a shard but one for ever, at any point of a move. The one that is left may have been
+// behind. An operator recovers it, and new nodes join it. Then each part of the database must have one owner
+// (endMoves).
 func loseShard(f *faults, r *rand.Rand) bool {
 	w := f.w
 	if !w.shards || w.size < 3 || w.mode == Memory || f.changing > 0 || w.now-f.changedAt < time.Second || w.now < f.alone || !w.led() {
@@ -46,7 +47,8 @@ func loseShard(f *faults, r *rand.Rand) bool {
 	return true
 }
 
-// outlives reports whether group 0 keeps a majority without some nodes. It may still have the vote of one that was replaced before.
+// outlives reports whether group 0 keeps a majority without some nodes. It may still have the vote of one that was
+// replaced before.
 func (w *world) outlives(lost []*proc) bool {
 	voters, left := w.votersOf(0), 0
 	for _, o := range w.faults.others(lost...) {
@@ -57,7 +59,8 @@ func (w *world) outlives(lost []*proc) bool {
 	return 2*left > len(voters)
 }
 
-// recoverShard does the work of an operator: the last node of its shard goes on alone, and new ones take the places of the others.
+// recoverShard does the work of an operator: the last node of its shard goes on alone, and new ones take the places of
+// the others.
 func (w *world) recoverShard(p *proc, lost []*proc) {
 	if p.node == nil || p.paused > 0 {
 		w.after(100*time.Millisecond, func() { w.recoverShard(p, lost) })

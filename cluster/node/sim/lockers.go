@@ -16,8 +16,9 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// In some runs a few clients do nothing but take locks, hold and extend them, and give them back, or forget them. While they think that they hold one,
-// and at times later, they write to a store that refuses a token below the highest that it has seen.
+// In some runs a few clients do nothing but take locks, hold and extend them, and give them back, or forget them. While
+// they think that they hold one, and at times later, they write to a store that refuses a token below the highest that
+// it has seen.
 
 const (
 	lockersCount = 5
@@ -130,7 +131,8 @@ func (l *lockers) look(m *machine) {
 	}
 }
 
-// forget goes back to what clients knew of a lock when entries were lost with the power. What they have learnt since may be in later entries.
+// forget goes back to what clients knew of a lock when entries were lost with the power. What they have learnt since
+// may be in later entries.
 func (l *lockers) forget(k *lock, lost time.Duration) {
 	k.token, k.untilMs, k.highest = 0, 0, 0
 	if k.toldAt >= lost {
@@ -305,8 +307,8 @@ func (c *locker) store() {
 	c.on.stored = max(c.on.stored, c.token)
 }
 
-// refused fails the run if the state still has the token of a write that the store has refused. That is looked at later than a client gets its
-// reply, and not while no node runs.
+// refused fails the run if the state still has the token of a write that the store has refused. That is looked at later
+// than a client gets its reply, and not while no node runs.
 func (c *locker) refused(k *lock, token uint64, at time.Duration) {
 	c.l.w.after(time.Second, func() {
 		switch {

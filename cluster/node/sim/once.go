@@ -6,15 +6,16 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/history"
 )
 
-// once has what a client needs to send writes again when it got no reply to them. For its history, such a write is one call: it begins when
-// it is sent first, and ends with a reply, which must be there in the end.
+// once has what a client needs to send writes again when it got no reply to them. For its history, such a write is one
+// call: it begins when it is sent first, and ends with a reply, which must be there in the end.
 type once struct {
 	id     string // of its session; "": none has begun
 	number int
 	again  []*op // to be sent on the next connection
 }
 
-// use makes some writes ones that can be sent again. One inside a transaction that depends on a WATCH can't: the next connection has none.
+// use makes some writes ones that can be sent again. One inside a transaction that depends on a WATCH can't: the next
+// connection has none.
 func (x *once) use(o *op) {
 	if x.id == "" || o.reads() || o.Kind == history.Exec || o.Kind == history.BlockingPop || o.Kind == history.BlockingMove || o.session.rand.IntN(3) > 0 {
 		return

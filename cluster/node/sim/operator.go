@@ -108,8 +108,8 @@ func (w *world) member(but *proc) *proc {
 	return ms[w.net.rand.IntN(len(ms))]
 }
 
-// promote removes members that no process is any more, and gives the votes back that faults took. Of two nodes, one is to vote: if both do, neither
-// may fail, as the status says, and no database moves to a shard of one node.
+// promote removes members that no process is any more, and gives the votes back that faults took. Of two nodes, one is
+// to vote: if both do, neither may fail, as the status says, and no database moves to a shard of one node.
 func (w *world) promote() {
 	for _, p := range w.procs {
 		if !p.member() {

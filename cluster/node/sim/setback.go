@@ -7,9 +7,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 )
 
-// A setback takes a disk back to an earlier state: its machine loses power with appendfsync everysec or no, the disk is put back from a copy, or
-// it is lost for ever. What more than half of the voters lack at one moment may be gone, and then the cluster goes on without it. Everything
-// else must stay.
+// A setback takes a disk back to an earlier state: its machine loses power with appendfsync everysec or no, the disk is
+// put back from a copy, or it is lost for ever. What more than half of the voters lack at one moment may be gone, and
+// then the cluster goes on without it. Everything else must stay.
 type setback struct {
 	act         string
 	since       time.Duration // what was applied after that may be missing
@@ -76,8 +76,9 @@ func votersIn(g *cluster.GroupStatus) (n int) {
 	return n
 }
 
-// mayBeLost fails the run unless more than half of the voters lacked an entry at one moment. It returns when the entry was lost. Some may have
-// lacked it from the start: their disk had gone back before, and the others had not filled them yet.
+// mayBeLost fails the run unless more than half of the voters lacked an entry at one moment. It returns when the entry
+// was lost. Some may have lacked it from the start: their disk had gone back before, and the others had not filled them
+// yet.
 func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Duration) {
 	most, all := 0, never
 	moment = never
@@ -113,8 +114,8 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 	return min(moment, b.w.now)
 }
 
-// replacing is what a group's checker knows of entries that are lost, and that the cluster has replaced by others. Until a node learns of it,
-// its state is another one: it is stray.
+// replacing is what a group's checker knows of entries that are lost, and that the cluster has replaced by others.
+// Until a node learns of it, its state is another one: it is stray.
 type replacing struct {
 	all     []replacement
 	strays  map[*proc]uint64 // what these nodes have behind this entry may be replaced

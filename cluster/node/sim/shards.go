@@ -9,8 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// In some runs the cluster has a second shard. Clients go to the nodes of both, and the database that they all use moves to and fro between the
-// two, while all faults go on. In half of these runs it is cut at some time, and its parts move from then on.
+// In some runs the cluster has a second shard. Clients go to the nodes of both, and the database that they all use
+// moves to and fro between the two, while all faults go on. In half of these runs it is cut at some time, and its parts
+// move from then on.
 
 const otherShard = 2
 

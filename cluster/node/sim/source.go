@@ -18,8 +18,8 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// source is a Redis that the cluster follows for a while (REPLICAOF). Its clients write, connections to it break, and it
-// restarts with another history. Whatever a node has applied of it must be what the source had at that place of its
+// source is a Redis that the cluster follows for a while (REPLICAOF). Its clients write, connections to it break, and
+// it restarts with another history. Whatever a node has applied of it must be what the source had at that place of its
 // stream: then all has come once, and in order.
 type source struct {
 	w    *world

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// task is what would be a goroutine of a process: a coroutine that is resumed after each turn, and when something arrives.
+// task is what would be a goroutine of a process: a coroutine that is resumed after each turn, and when something
+// arrives.
 type task struct {
 	resume func() (struct{}, bool)
 	yield  func(struct{}) bool

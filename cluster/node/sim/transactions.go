@@ -13,8 +13,8 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// In some runs a few clients make transactions over several keys: lists that grow, and are read whole. In the end, there must be an order of all
-// transactions that explains every reply (package serial).
+// In some runs a few clients make transactions over several keys: lists that grow, and are read whole. In the end,
+// there must be an order of all transactions that explains every reply (package serial).
 
 func init() {
 	casts = append(casts, func(w *world) actor {

@@ -7,11 +7,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// In some runs all nodes begin with the Level of a released version, and are updated one after the other, some of them in
-// two steps.
+// In some runs all nodes begin with the Level of a released version, and are updated one after the other, some of them
+// in two steps.
 
-// guard is a script that leaves a key where DELIFEQ does not exist, which level 2 has brought, and returns its argument. So the
-// states differ if a node knows it before the others.
+// guard is a script that leaves a key where DELIFEQ does not exist, which level 2 has brought, and returns its
+// argument. So the states differ if a node knows it before the others.
 const guard = "redis.call('SET', KEYS[1], '') redis.pcall('DELIFEQ', KEYS[1], '') return ARGV[1]"
 
 func init() {

@@ -12,8 +12,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
-// A disaster takes acknowledged writes from a majority of the disks. What clients have seen before is checked before it, and other clients
-// begin after it: whatever they write must stay.
+// A disaster takes acknowledged writes from a majority of the disks. What clients have seen before is checked before
+// it, and other clients begin after it: whatever they write must stay.
 
 // startLoad lets clients work. Each life of the cluster has others.
 func (r *run) startLoad() {
@@ -59,8 +59,8 @@ func (s *step) newLife(disaster func() error) error {
 	return nil
 }
 
-// oldCopies copies all directories, one after the other, while clients write. Then all nodes are killed, and some or all start from
-// their copies, in any order.
+// oldCopies copies all directories, one after the other, while clients write. Then all nodes are killed, and some or
+// all start from their copies, in any order.
 func oldCopies(s *step, _ int) error {
 	order := s.rng.Perm(len(s.nodes))
 	saved := func(i int) string { return s.nodes[i].Dir + ".copy" }
@@ -99,7 +99,8 @@ func oldCopies(s *step, _ int) error {
 	})
 }
 
-// recoverOne loses all nodes but one for ever, makes that one the only member of a new cluster, and lets new nodes join it.
+// recoverOne loses all nodes but one for ever, makes that one the only member of a new cluster, and lets new nodes join
+// it.
 func recoverOne(s *step, i int) error {
 	n := s.nodes[i]
 	return s.newLife(func() error {

@@ -12,8 +12,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// With Options.Shards, as many nodes again are a second shard, and clients use all of them. The clients' database moves between the two
-// while either breaks. In runs with an even seed it is cut the first time, and its slots move from then on. Only the first shard has links that can be broken.
+// With Options.Shards, as many nodes again are a second shard, and clients use all of them. The clients' database moves
+// between the two while either breaks. In runs with an even seed it is cut the first time, and its slots move from then
+// on. Only the first shard has links that can be broken.
 
 // addShard prepares the nodes of the second shard, if there is to be one.
 func (r *run) addShard(args []string) error {

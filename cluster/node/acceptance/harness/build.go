@@ -66,7 +66,8 @@ func buildBinary() error {
 			return err
 		}
 	}
-	// go run keeps programs in its cache, so that one package links for all. Only from the second time on, it names the file there.
+	// go run keeps programs in its cache, so that one package links for all. Only from the second time on, it names the
+	// file there.
 	for range 2 {
 		var complaints bytes.Buffer
 		cmd := exec.Command("go", append(args, ".")...)

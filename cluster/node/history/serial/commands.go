@@ -79,7 +79,8 @@ func (op Op) Command() []string {
 	return []string{"RPUSH", op.Key, op.Append}
 }
 
-// Commands returns what a client sends. once is empty, or ONCE, a session and a number. The last reply is that of the transaction.
+// Commands returns what a client sends. once is empty, or ONCE, a session and a number. The last reply is that of the
+// transaction.
 func (t *Transaction) Commands(form Form, once []string) (commands [][]string) {
 	ops := t.Ops[t.Watched:]
 	switch form {

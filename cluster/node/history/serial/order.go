@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// graph has an edge to each transaction that came later. Nodes behind those of the transactions join many edges into one: each
-// stands for a moment, or for the longest read of a key.
+// graph has an edge to each transaction that came later. Nodes behind those of the transactions join many edges into
+// one: each stands for a moment, or for the longest read of a key.
 type graph struct {
 	transactions int
 	next         [][]int32
@@ -123,7 +123,8 @@ func (h *history) linkTimes(g *graph) {
 	}
 }
 
-// linkLines adds the order of the requests of a connection. One of unknown outcome may happen later than those behind it.
+// linkLines adds the order of the requests of a connection. One of unknown outcome may happen later than those behind
+// it.
 func (h *history) linkLines(g *graph) {
 	last := map[int]int{}
 	for i, t := range h.all {

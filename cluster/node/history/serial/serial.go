@@ -1,20 +1,21 @@
-// Package serial finds out whether transactions over several keys are strictly serializable: whether they can have happened one
-// after the other, each at one moment between its call and its reply.
+// Package serial finds out whether transactions over several keys are strictly serializable: whether they can have
+// happened one after the other, each at one moment between its call and its reply.
 //
 //	t := serial.Draw(rng, []string{"a", "b", "c"}, "1.7") // appends to some keys and reads others
 //	...                                                   // send t.Commands(form), then t.Replied(reply)
 //	err := serial.Check([]*serial.Transaction{t, u, v})   // names what contradicts itself
 //
-// The keys are lists that only grow, each element is unique, and a read returns the whole list. Thus a read says in which order
-// its key was changed, which transactions came before it, and which came later. These dependencies, the times of calls and
-// replies, and the order of a connection's requests are the edges of a graph. A cycle in it is a contradiction: each of its
-// transactions came before itself. Jepsen's Elle checks list-append in this way. It takes linear time.
+// The keys are lists that only grow, each element is unique, and a read returns the whole list. Thus a read says in
+// which order its key was changed, which transactions came before it, and which came later. These dependencies, the
+// times of calls and replies, and the order of a connection's requests are the edges of a graph. A cycle in it is a
+// contradiction: each of its transactions came before itself. Jepsen's Elle checks list-append in this way. It takes
+// linear time.
 //
 // # What it proves
 //
-// Without an error, and if all keys are read in the end, there is an order of the transactions that explains every reply and
-// keeps real time. So there is no lost update, no lost or repeated append, no read of a part of a transaction, no stale read, and
-// no transaction that was refused and happened all the same.
+// Without an error, and if all keys are read in the end, there is an order of the transactions that explains every
+// reply and keeps real time. So there is no lost update, no lost or repeated append, no read of a part of a
+// transaction, no stale read, and no transaction that was refused and happened all the same.
 //
 // It says nothing of appends that nobody has read and whose reply is unknown, nor of commands that are not used here.
 package serial
@@ -142,7 +143,8 @@ func (h *history) collect() error {
 	return nil
 }
 
-// arrange finds out which transactions have happened, and adds the appends that nobody has read to the order of their keys.
+// arrange finds out which transactions have happened, and adds the appends that nobody has read to the order of their
+// keys.
 func (h *history) arrange() error {
 	h.happened = make([]bool, len(h.all))
 	for i, t := range h.all {

@@ -102,8 +102,8 @@ func (m model) clone() model {
 	return m
 }
 
-// random returns what the model replies to n transactions of some clients, and a last read of all keys. The first one in the second half that
-// a mistake concerns is executed by that.
+// random returns what the model replies to n transactions of some clients, and a last read of all keys. The first one
+// in the second half that a mistake concerns is executed by that.
 func random(r *rand.Rand, n, clients int, mistake func(model, *Transaction) (made bool)) []*Transaction {
 	m, keys := model{}, []string{"a", "b", "c", "d", "e"}[:1+r.IntN(5)]
 	var all []*Transaction

@@ -69,7 +69,8 @@ func (l *Load) useKey(c *client, value string) {
 	l.call(c, k, in)
 }
 
-// onceKinds are the kinds of calls that may be sent again by ONCE: those that write, and neither wait nor depend on the connection.
+// onceKinds are the kinds of calls that may be sent again by ONCE: those that write, and neither wait nor depend on the
+// connection.
 var onceKinds = map[history.Kind]bool{
 	history.Write: true, history.Replace: true, history.Recreate: true, history.Add: true, history.Append: true, history.Push: true, history.Pop: true,
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// follower follows the changes of the counter that all clients share, by FOXTAIL CHANGES: each must be one more than the last (L7).
+// follower follows the changes of the counter that all clients share, by FOXTAIL CHANGES: each must be one more than
+// the last (L7).
 type follower struct {
 	after string // the last entry that it has; "": it has not begun
 	last  int    // value of the counter; -1: it has none yet

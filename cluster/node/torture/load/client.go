@@ -106,7 +106,8 @@ func (c *client) receive(args []string) (v respclient.Value, o outcome) {
 	return v, refused
 }
 
-// once sends a command until there is a reply, mostly to another node each time. It runs once, and its history is that of one call.
+// once sends a command until there is a reply, mostly to another node each time. It runs once, and its history is that
+// of one call.
 func (c *client) once(args ...string) (v respclient.Value, o outcome) {
 	prefix := c.nextOnce()
 	if prefix == nil {

@@ -22,11 +22,11 @@
 //	L5  A key does not expire before its time, unless clocks were moved (Moved).
 //	L6  Error replies are those that the README names.
 //	L7  Who follows the changes of that counter by FOXTAIL CHANGES gets each once, and in order.
-//	L8  The tokens of a lock only rise, and none is given twice. Nobody takes a lock from its holder before its time, unless clocks
-//	    were moved.
-//	L9  Transactions over several keys are strictly serializable (package serial): lists that grow and are read whole, in MULTI
-//	    and in scripts, some after WATCH, in pipelines, or sent again by ONCE. After some transactions, new keys take the place
-//	    of the old ones, which are read a last time and checked while the load goes on.
+//	L8  The tokens of a lock only rise, and none is given twice. Nobody takes a lock from its holder before its time,
+//	    unless clocks were moved.
+//	L9  Transactions over several keys are strictly serializable (package serial): lists that grow and are read whole,
+//	    in MULTI and in scripts, some after WATCH, in pipelines, or sent again by ONCE. After some transactions, new
+//	    keys take the place of the old ones, which are read a last time and checked while the load goes on.
 //
 // A call without a reply, or with -UNCERTAIN, may take effect at any later time. Every
 // other error reply means that the call was not applied, and is checked as such.

@@ -19,7 +19,8 @@ const (
 	perSetOfRate = 8 // of so many calls, one is a transaction
 )
 
-// set is keys that transactions use together (L9). Load.mu guards it. All have one hash tag, as they must in a database that is cut.
+// set is keys that transactions use together (L9). Load.mu guards it. All have one hash tag, as they must in a database
+// that is cut.
 type set struct {
 	keys  []string
 	all   []*serial.Transaction // those that have ended
