@@ -10,7 +10,8 @@ import (
 // disk that hangs stops writes, and reads, heartbeats and elections go on, as with any slow disk (slowdisk.go).
 //
 // A write is acknowledged when a majority has confirmed it, so what all machines lose together was acknowledged within
-// a second: the rest of it is for the way of the confirmations.
+// a second: the rest of it is for the way of the confirmations. If the network holds one up for longer, its write is
+// acknowledged later, and is still among those that were written in that second.
 const (
 	syncPause = 500 * time.Millisecond // from the first entry that is not on disk to the next sync
 	aheadMax  = 900 * time.Millisecond

@@ -252,7 +252,7 @@ func killVoters(f *faults, r *rand.Rand) bool {
 		for _, o := range f.others(l, p) {
 			if r.IntN(2) == 0 {
 				from, late := between(r, 300*time.Millisecond, d), between(r, 300*time.Millisecond, 1200*time.Millisecond)
-				f.later(from, func() { f.stallFor(o, p, late) })
+				f.stallLater(from, o, p, late)
 			}
 		}
 	}
@@ -365,7 +365,7 @@ func holdLeaderUp(f *faults, r *rand.Rand) bool {
 	for range 1 + r.IntN(4) {
 		at += between(r, 50*time.Millisecond, 300*time.Millisecond)
 		d := between(r, 10*time.Millisecond, 250*time.Millisecond)
-		f.later(at, func() { f.stallFor(l, p, d) })
+		f.stallLater(at, l, p, d)
 	}
 	return true
 }

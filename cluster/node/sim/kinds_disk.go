@@ -42,6 +42,16 @@ func hangAndCut(f *faults, r *rand.Rand) bool {
 	return true
 }
 
+// stallLater is stallFor after a time, unless hangAndCut has begun by then: isSynced measures by when entries are
+// applied, so no confirmation may hang in the network.
+func (f *faults) stallLater(after time.Duration, from, to *proc, d time.Duration) {
+	f.later(after, func() {
+		if f.w.now >= f.w.hung {
+			f.stallFor(from, to, d)
+		}
+	})
+}
+
 const (
 	calmMost  = 2 * time.Second
 	calmLeast = 500 * time.Millisecond // so that nobody has to catch up, or is elected
