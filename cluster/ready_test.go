@@ -72,3 +72,24 @@ func TestStopWaitsUntilOthersAreFound(t *testing.T) {
 		}
 	}
 }
+
+// All nodes stop at once, and one of them has just got one group from the leader. Neither takes the other's.
+func TestTwoLeadersThatStopDoNotWaitForEachOther(t *testing.T) {
+	c := newTestCluster(t, 1, 3, nil)
+	l := c.leader()
+	other := c.node(l.i%3 + 1)
+	l.n.Transfer(0, other.n.NodeID, func(error) {})
+	c.until("another node leads group 0", 5*time.Second, func() bool { return other.n.groups.byID(0).isLeader() })
+	other.n.PrepareStop()
+	if other.n.proc.stopping = true; other.n.LeadershipTransferred() {
+		t.Fatal("it may end, though others could lead its group")
+	}
+	c.kill(other.i%3 + 1)
+	for _, d := range []*testNode{l, other} {
+		d.n.PrepareStop()
+		d.n.Shutdown()
+	}
+	c.until("the leader of group 0 may end", 5*time.Second, other.n.LeadershipTransferred)
+	c.kill(other.i)
+	c.until("the leader of the data may end", 5*time.Second, l.n.LeadershipTransferred)
+}

@@ -127,12 +127,21 @@ func (rs *replicas) transferAllLeadership() {
 }
 
 // LeadershipTransferred reports whether, after Shutdown, this node leads no group
-// that another voter could lead.
+// that another voter could lead. If all stop, the leader of a shard stays until the others have ended, for their
+// clients. That of group 0 does not, or the two would wait for each other.
 func (n *Node) LeadershipTransferred() bool {
 	for _, g := range n.groups.all {
-		if g.isLeader() && !g.isSoleVoter() {
+		if g.isLeader() && !g.isSoleVoter() && (g.id != 0 || n.peers.anyStays(g.conf.GetVoters())) {
 			return false
 		}
 	}
 	return n.proc.stopping
+}
+
+// anyStays reports whether one of some nodes is a peer that is connected and does not stop.
+func (ps *peers) anyStays(numbers []uint64) bool {
+	return slices.ContainsFunc(numbers, func(number uint64) bool {
+		p := ps.byNumber[number]
+		return p != nil && p.up() && p.phase < stopping
+	})
 }
