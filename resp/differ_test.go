@@ -145,6 +145,7 @@ type answer struct {
 func newDiffer(t *testing.T, redis *oracle) *differ {
 	t.Helper()
 	d := &differ{t: t, ours: newHarness(t), redis: redis}
+	d.ours.rep.eng = newMixingEngine()
 	d.ours.rep.keepLog = true
 	d.tick()
 	for _, words := range [][]string{{"SELECT", "0"}, {"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"FUNCTION", "FLUSH"}} {
@@ -463,7 +464,7 @@ func subject(fault string) string {
 // sameWhenRestored feeds the log to a replica that is restored from its own
 // snapshot at random entries; in the end the two have the same snapshot.
 func sameWhenRestored(r *rand.Rand, rep *stubReplica) string {
-	replica := newEngine()
+	replica := newMixingEngine()
 	every := 1 + len(rep.log)/4
 	for i, entry := range rep.log {
 		if r.IntN(every) == 0 {
@@ -500,3 +501,10 @@ func (nobody) Reply(int) engine.Reply      { return engine.Discard }
 func (nobody) Done()                       {}
 func (nobody) Blocked(int, uint64)         {}
 func (nobody) Unblock(uint64) engine.Reply { return engine.Discard }
+
+// newMixingEngine is newEngine with a seed as nodes have it. With one of small numbers, the hashes of short keys are
+// neighbours, and WATCH takes the deletion of one for that of another.
+func newMixingEngine() *engine.Engine {
+	r := rand.New(rand.NewPCG(1, 1))
+	return engine.New(engine.Options{HashSeed: [4]uint64{r.Uint64(), r.Uint64(), r.Uint64(), r.Uint64()}})
+}
