@@ -49,7 +49,8 @@ func TestEviction(t *testing.T) {
 		}
 	}
 	before := stateChecks(t, c.Nodes[0])
-	c.Nodes[0].WaitFor("a comparison of the states", func() error {
+	// A node pauses for a hundred times as long as its last hash took, which is long on a busy machine.
+	harness.Within(t, 8*harness.WaitMax, "a comparison of the states", func() error {
 		do(t, c.Nodes[1], "INCR", "entries")
 		if got := stateChecks(t, c.Nodes[0]); got <= before {
 			return fmt.Errorf("%d", got)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
 var (
@@ -113,9 +115,13 @@ func TestNothingIsLeft(t *testing.T) {
 	for s := range uint64(6) {
 		Run(Options{Seed: s, Faulty: time.Second, fail: func(*world) bool { return s == 0 }})
 	}
-	if after := runtime.NumGoroutine(); after > before {
-		t.Errorf("there are %d goroutines, and were %d", after, before)
-	}
+	// One that has done its work may not have ended yet.
+	harness.Within(t, harness.WaitMax, "the end of all goroutines", func() error {
+		if after := runtime.NumGoroutine(); after > before {
+			return fmt.Errorf("there are %d, and were %d", after, before)
+		}
+		return nil
+	})
 }
 
 func TestClusterKnowsNothingOfTheSimulator(t *testing.T) {
