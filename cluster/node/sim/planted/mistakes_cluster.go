@@ -69,7 +69,7 @@ var inCluster = []Mistake{
 	{"parts-unknown-as-failed", true, "surely not applied|reported as not applied", []change{
 		{"cluster", "large.Failed", `if lacking &&`, `if`},
 	}},
-	{"parts-not-in-snapshot", true, `entry \d+ is \(term|the state of node`, []change{
+	{"parts-not-in-snapshot", true, `entry \d+ is \(term|applies entry|the state of node`, []change{
 		{"cluster", "frozen.WriteTo", `for _, u := range s.unfinished {`,
 			`for _, u := range s.unfinished { u.data = nil`},
 	}},

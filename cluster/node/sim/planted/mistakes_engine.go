@@ -69,7 +69,7 @@ var inEngine = []Mistake{
 			drop := space.Len() > 0
 			space.Each(func(rec keyspace.Record) bool { if drop { drop = false; return true }`},
 	}},
-	{"multi-torn", true, "is not linearizable|the reply to RPUSH is", []change{
+	{"multi-torn", true, "is not linearizable|the reply to (RPUSH|LRANGE) is", []change{
 		{"engine", "Engine.execAll", `for _, q := range queued {`, `for i, q := range queued {
 			if i > 0 && e.entry.index%4 == 0 { reply.OK(); continue }`},
 	}},
