@@ -284,6 +284,9 @@ func (g *gen) pubsub(client int) []string {
 			return []string{"PSUBSCRIBE", g.pick("c*", "c[01]", "?1")}
 		}
 	case 2:
+		if g.multi[client] { // several answers would come in the order of a hash table
+			return strings.Fields(g.pick("UNSUBSCRIBE c0", "PUNSUBSCRIBE c*", "SUNSUBSCRIBE c0"))
+		}
 		return []string{g.pick("UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE")}
 	case 3:
 		return []string{"PUBSUB", g.pick("NUMSUB", "SHARDNUMSUB"), channel(), channel()}
@@ -529,6 +532,8 @@ func (b *builder) unfit() bool {
 		return b.anyWatch()
 	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer", "xgroup|delconsumer": // not told to WATCH there: README
 		return b.anyWatch()
+	case "bitfield": // a write that fails still makes the string longer, which is not told to WATCH there
+		return has("FAIL") && b.anyWatch()
 	case "xadd": // an automatic ID is the time; 7.0 serves an entry that is trimmed at once as an empty list
 		return has("*") || b.anyBlocked() >= 0 && (has("MINID") || has("MAXLEN"))
 	case "xread", "xreadgroup":
