@@ -19,6 +19,9 @@ func (r *readiness) mustYield() bool {
 		return false
 	}
 	return slices.ContainsFunc(r.groups.all, func(g *group) bool {
+		if r.yields && !g.isVoter() { // or else the leader would give the vote back, just as this node ends
+			return true
+		}
 		_, coming, _ := g.otherVoters()
 		return g.hasToYield() && (coming == 0 || r.proc.ticks > r.endingTick+yieldTicks)
 	})

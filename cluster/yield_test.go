@@ -91,3 +91,19 @@ func TestPoliteRestartsInMemory(t *testing.T) {
 		})
 	}
 }
+
+// A node goes on for a while after MayStop, for its clients. If it got its vote back then, that would end with it.
+func TestVoteThatWasGivenUpDoesNotComeBack(t *testing.T) {
+	c := newTestCluster(t, 151, 2, func(cfg *Config) { cfg.InMemory = true })
+	voter, other := c.node(1).n, c.node(2).n
+	c.until("both serve", 10*time.Second, func() bool { return voter.MayServe() && other.MayServe() })
+	voter.PrepareStop()
+	c.until("the voter may stop", 5*time.Second, voter.MayStop)
+	for end := c.net.now + 3*time.Second; c.net.now < end; c.step() {
+		if slices.ContainsFunc(voter.groups.all, (*group).isVoter) {
+			t.Fatal("the node that stops has a vote")
+		}
+	}
+	voter.AbortStop()
+	c.until("it has its vote again, as it stays", 5*time.Second, voter.groups.byID(1).isVoter)
+}
