@@ -23,7 +23,7 @@ import (
 
 // version is Foxtail's own, raised with each release. The middle number is engine.Level, which says what nodes work
 // together and which data can be read. Clients see the version of Redis that it follows.
-const version = "0.3.0"
+const version = "0.4.0"
 
 // subcommands are what the program does beside running a node. They return the exit code, and say what they do when
 // they get --help.

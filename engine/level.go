@@ -18,12 +18,13 @@ import "fmt"
 //	   names of libraries in quotes, lines of unknown names in scripts; LOCK, RANGE, FOXTAIL CHANGES, ONCE
 //	3  in streams of FOXTAIL CHANGES: IDs that no other history has, and gaps; a key that expires when a blocked
 //	   call looks at it is recorded by the same operation
+//	4  version 0.4
 //
 // A batch begins with the level that the log had reached when it was made. The engine's level is the highest that a
 // batch has had. It rises by an empty one (LevelBatch) once all nodes know the next level (package cluster). What has
 // come with a higher one does not exist yet: see Command.from, and compare currentEntry.level where an old command has
 // got another result. So nodes can be updated one after the other, and old logs keep their meaning.
-const Level = 3
+const Level = 4
 
 // LevelBatch returns an entry's data that does nothing but raise the level.
 func LevelBatch(level int) []byte { return []byte{byte(level)} }

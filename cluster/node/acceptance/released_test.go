@@ -14,7 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
-var remake = flag.Bool("remake", false, "build the released versions, and write testdata/released with them")
+var remake = flag.Bool("remake", false, "build the last released version, and write its testdata/released")
 
 // release is a version that users have. Its data open with all later ones, as long as there are users.
 type release struct {
@@ -23,14 +23,14 @@ type release struct {
 	backups bool // it can make one
 }
 
-var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}}
+var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}}
 
 // testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
-// version had run write1.txt and so on up to its own. In read1.txt or read2.txt are its replies after another start.
+// version had run write1.txt and so on up to its own. In read1.txt and so on are its replies after another start.
 func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
-		if *remake {
+		if *remake && r == releases[len(releases)-1] {
 			r.make(t)
 		}
 		t.Run(fmt.Sprint("a directory of level ", r.level), func(t *testing.T) {
