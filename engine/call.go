@@ -77,6 +77,22 @@ func (c *Call) ArgFloat(i int) (float64, bool) {
 // ArgIs reports whether argument i is a word, in any case. REQUIRES: word is in lower case.
 func (c *Call) ArgIs(i int, word string) bool { return EqualFold(c.Args[i], word) }
 
+// endsWith reads the one option of a command that had n arguments, and no options, below level 4. If ok is false, it
+// has replied with an error: the same as then.
+func (c *Call) endsWith(n int, option string) (has, ok bool) {
+	switch {
+	case len(c.Args) == n:
+		return false, true
+	case len(c.Args) == n+1 && c.ArgIs(n, option) && c.e.entry.level >= 4:
+		return true, true
+	case c.inScript:
+		c.Err(errScriptArity)
+	default:
+		c.Err(errArity(c.cmd))
+	}
+	return false, false
+}
+
 // Rand is the same on all nodes for a command that goes through the log.
 func (c *Call) Rand() *rand.Rand {
 	if c.applying {

@@ -62,6 +62,30 @@ func (c *Call) argFields(i int, fault Error) (fields [][]byte, ok bool) {
 	return fields, true
 }
 
+// putFieldsLast moves options that follow the fields to before FIELDS, which is at argument i or later. Each field has
+// width arguments.
+func (c *Call) putFieldsLast(i, width int) {
+	for i < len(c.Args) && !c.ArgIs(i, "fields") {
+		i++
+	}
+	if c.e.entry.level < 4 || i+2 >= len(c.Args) {
+		return
+	}
+	n, _ := value.ParseInt(c.Args[i+1])
+	if n < 1 || n > int64(len(c.Args)) {
+		return
+	}
+	if end := i + 2 + width*int(n); end < len(c.Args) && isFieldOption(c.Args[end]) {
+		c.Args = slices.Concat(c.Args[:i], c.Args[end:], c.Args[i:end])
+	}
+}
+
+func isFieldOption(arg []byte) bool {
+	is := func(word string) bool { return EqualFold(arg, word) }
+	return expiryWord(arg) != expireNone ||
+		slices.ContainsFunc([]string{"nx", "xx", "gt", "lt", "fnx", "fxx", "keepttl", "persist"}, is)
+}
+
 // argFieldDeadline reads the deadline of a field. If it returns false, it has replied with an error.
 func (c *Call) argFieldDeadline(i int, unit expireUnit) (unixMs int64, ok bool) {
 	n, ok := c.ArgInt(i)
@@ -88,6 +112,7 @@ func (c *Call) hexpire(unit expireUnit) {
 	if !ok {
 		return
 	}
+	c.putFieldsLast(3, 1)
 	o := expireConditions{nx: c.ArgIs(3, "nx"), xx: c.ArgIs(3, "xx"), gt: c.ArgIs(3, "gt"), lt: c.ArgIs(3, "lt")}
 	at := 3
 	if o != (expireConditions{}) {
@@ -244,6 +269,7 @@ var _ = command("hgetex", -5, Write|Fast|CatHash, cmdHgetex, KeyAt(1, KeyRW|KeyA
 
 func cmdHgetex(c *Call) {
 	do := fieldChange{values: true, decide: func(*value.Hash, []byte) int64 { return fieldKept }}
+	c.putFieldsLast(2, 1)
 	at := 2
 	if unit := expiryWord(c.Args[2]); unit != expireNone {
 		unixMs, ok := c.argFieldDeadline(3, unit)
@@ -265,6 +291,7 @@ var _ = command("hsetex", -6, Write|DenyOOM|Fast|CatHash, cmdHsetex, KeyAt(1, Ke
 
 // hsetexOptions are what precedes the fields of HSETEX.
 type hsetexOptions struct {
+	nx, xx   bool // conditions on the key
 	fnx, fxx bool
 	expires  bool // at unixMs
 	unixMs   int64
@@ -279,6 +306,10 @@ func cmdHsetex(c *Call) {
 	key := c.Args[1]
 	rec, found, ok := c.findHash(key)
 	if !ok {
+		return
+	}
+	if found && o.nx || !found && o.xx {
+		c.Int(0)
 		return
 	}
 	h := value.ReadHash(rec, found)
@@ -313,12 +344,18 @@ func cmdHsetex(c *Call) {
 }
 
 func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {
+	c.putFieldsLast(2, 2)
 	for i := 2; i < len(c.Args); i++ {
 		unit := expiryWord(c.Args[i])
 		switch {
 		case c.ArgIs(i, "fields"):
 			pairs, ok = c.argPairs(i)
 			return o, pairs, ok
+		case c.e.entry.level >= 4 && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
+			if o.nx, o.xx = o.nx || c.ArgIs(i, "nx"), o.xx || c.ArgIs(i, "xx"); o.nx && o.xx {
+				c.Err(ErrSyntax)
+				return o, nil, false
+			}
 		case c.ArgIs(i, "fnx") || c.ArgIs(i, "fxx"):
 			if o.fnx || o.fxx {
 				c.Err("ERR Only one of FXX or FNX arguments can be specified")

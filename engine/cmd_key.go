@@ -110,11 +110,15 @@ func (c *Call) argDB(i int, key []byte) (db int, ok bool) {
 	return db, true
 }
 
-var _ = command("move", 3, Write|Fast|CatKeyspace, cmdMove,
+var _ = command("move", -3, Write|Fast|CatKeyspace, cmdMove,
 	KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).
-	NamingDBs(DBSpec{From: 2, Key: 1, InCluster: "ERR MOVE is not allowed in cluster mode"})
+	NamingDBs(DBSpec{From: 2, Count: 1, Key: 1, InCluster: "ERR MOVE is not allowed in cluster mode"})
 
 func cmdMove(c *Call) {
+	replace, ok := c.endsWith(3, "replace")
+	if !ok {
+		return
+	}
 	key := c.Args[1]
 	to, ok := c.argDB(2, key)
 	if !ok {
@@ -124,7 +128,7 @@ func cmdMove(c *Call) {
 		c.Err(ErrSameObject)
 		return
 	}
-	if !c.Exists(key) || c.existsIn(to, key) {
+	if !c.Exists(key) || c.existsIn(to, key) && !replace {
 		c.Int(0)
 		return
 	}

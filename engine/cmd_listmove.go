@@ -2,6 +2,8 @@ package engine
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -85,16 +87,25 @@ func (c *Call) pushMoved(l *value.List, vals [][]byte, fromFront, toFront bool) 
 	}
 }
 
-// lmovemOptions are the arguments of LMOVEM after the sides.
+// lmovemOptions are the arguments of LMOVEM after the keys.
 type lmovemOptions struct {
+	fromFront, toFront bool
+
 	count    int64
 	exactly  bool // move none if there are fewer
 	oneByOne bool // as LMOVE would; else they keep their order
 }
 
+// parseLmovem reads the sides, and the options from argument i on.
 func (c *Call) parseLmovem(i int) (o lmovemOptions, ok bool) {
-	if len(c.Args) == i {
-		return lmovemOptions{count: 1}, true
+	if o.fromFront, ok = c.argSide(3); !ok {
+		return o, false
+	}
+	if o.toFront, ok = c.argSide(4); !ok {
+		return o, false
+	}
+	if o.count = 1; len(c.Args) == i {
+		return o, true
 	}
 	if o.exactly = c.ArgIs(i, "exactly"); len(c.Args) != i+3 || !o.exactly && !c.ArgIs(i, "count") {
 		c.Err(ErrSyntax)
@@ -114,45 +125,72 @@ func (c *Call) parseLmovem(i int) (o lmovemOptions, ok bool) {
 var _ = command("lmovem", -5, Write|DenyOOM|CatList, cmdLmovem, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).from(2)
 
 func cmdLmovem(c *Call) {
-	fromFront, ok := c.argSide(3)
+	if o, ok := c.parseLmovem(5); ok && !c.lmovem(o) {
+		c.NullArray()
+	}
+}
+
+var _ = command("blmovem", -6, Write|DenyOOM|Blocking|CatList, cmdBlmovem,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).readyWhen(hasEnoughToMove).from(4)
+
+func cmdBlmovem(c *Call) {
+	o, ok := c.parseLmovem(6)
 	if !ok {
 		return
 	}
-	toFront, ok := c.argSide(4)
-	if !ok {
-		return
+	if deadline, ok := c.argTimeout(5); ok && !c.lmovem(o) {
+		c.wait(value.TypeList, c.Args[1:2], deadline)
 	}
-	o, ok := c.parseLmovem(5)
-	if !ok {
-		return
+}
+
+// hasEnoughToMove reports whether a list can serve a blocked BLMOVEM.
+func hasEnoughToMove(c *Call, _ []byte, rec record, found bool) (ready bool, againMs int64) {
+	least := int64(1)
+	if len(c.Args) > 7 && c.ArgIs(6, "exactly") {
+		least, _ = value.ParseInt(c.Args[7]) // it was checked before the call blocked
 	}
+	return found && value.TypeOf(rec) == value.TypeList && int64(value.Len(rec)) >= least, 0
+}
+
+// lmovem moves elements. It returns false, without a reply, if there are too few.
+func (c *Call) lmovem(o lmovemOptions) (replied bool) {
 	src, found, ok := c.Find(c.Args[1], value.TypeList)
 	if !ok {
-		return
+		return true
 	}
 	if _, _, ok := c.Find(c.Args[2], value.TypeList); !ok {
-		return
+		return true
 	}
 	if !found || o.exactly && int64(c.listOf(src).Len()) < o.count {
-		c.NullArray()
-		return
+		return false
 	}
 	l := c.editList(c.Args[1], src, true)
 	vals := make([][]byte, min(o.count, int64(l.Len())))
 	for i := range vals {
-		vals[i] = l.Pop(fromFront).Append(nil)
+		vals[i] = l.Pop(o.fromFront).Append(nil)
 	}
 	l.Shrink()
-	if !o.oneByOne && fromFront == toFront { // each push goes before or after the last one
+	if !o.oneByOne && o.fromFront == o.toFront { // each push goes before or after the last one
 		slices.Reverse(vals)
 	}
-	c.pushMoved(l, vals, fromFront, toFront)
-	if toFront {
+	c.pushMoved(l, vals, o.fromFront, o.toFront)
+	c.sendsMoved(vals, o)
+	if o.toFront {
 		slices.Reverse(vals)
 	}
 	c.Array(len(vals))
 	for _, val := range vals {
 		c.Bulk(val)
+	}
+	return true
+}
+
+// sendsMoved says what LMOVEM has done, by commands that each version of Redis has. For one list it says nothing, so
+// that the feed gets the value: a pop of all elements would remove the key's deadline.
+func (c *Call) sendsMoved(vals [][]byte, o lmovemOptions) {
+	if from, to := c.Args[1], c.Args[2]; c.e.feed.on && c.e.entry.level >= 4 && string(from) != string(to) {
+		c.sends(strings.ToUpper(popEvent(o.fromFront)), from, strconv.AppendInt(nil, int64(len(vals)), 10))
+		c.sends(strings.ToUpper(pushEvent(o.toFront)), append([][]byte{to}, vals...)...)
 	}
 }
 

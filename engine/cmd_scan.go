@@ -53,7 +53,7 @@ type scanOptions struct {
 	count    int
 	pattern  []byte // nil: everything
 	typeName []byte // nil: every type
-	noValues bool   // HSCAN: fields only
+	noValues bool   // HSCAN and ZSCAN: fields or members only
 }
 
 func (c *Call) parseScanOptions(i int) (o scanOptions, ok bool) {
@@ -78,7 +78,8 @@ func (c *Call) parseScanOptions(i int) (o scanOptions, ok bool) {
 			}
 		case more && EqualFold(a, "type") && len(c.cmd.Keys) == 0:
 			o.typeName = c.Args[i+1]
-		case c.cmd.Flags&CatHash != 0 && c.e.entry.level >= 2 && EqualFold(a, "novalues"):
+		case c.cmd.Flags&CatHash != 0 && c.e.entry.level >= 2 && EqualFold(a, "novalues"),
+			c.cmd.Flags&CatSortedSet != 0 && c.e.entry.level >= 4 && EqualFold(a, "noscores"):
 			o.noValues = true
 			i--
 		default:

@@ -100,15 +100,21 @@ func cmdSmove(c *Call) {
 	c.Int(1)
 }
 
-var _ = command("sismember", 3, ReadOnly|Fast|CatSet, cmdSismember, KeyAt(1, KeyRO))
+var _ = command("sismember", -3, ReadOnly|Fast|CatSet, cmdSismember, KeyAt(1, KeyRO))
 
 func cmdSismember(c *Call) {
-	if s, ok := c.readSet(c.Args[1]); ok {
-		if s.HasAny(c.Args[2:3]) {
-			c.Int(1)
-		} else {
-			c.Int(0)
-		}
+	needsKey, ok := c.endsWith(3, "xx")
+	if !ok {
+		return
+	}
+	switch s, ok := c.readSet(c.Args[1]); {
+	case !ok:
+	case s.HasAny(c.Args[2:3]):
+		c.Int(1)
+	case needsKey && s.Len() == 0:
+		c.Int(-1)
+	default:
+		c.Int(0)
 	}
 }
 

@@ -25,6 +25,7 @@ type zrange struct {
 
 	reverse, limited bool
 	offset, count    int64
+	needsKey         bool // XX: the reply for an absent key is null
 }
 
 // parseBounds reads the two bounds. lower is the argument with the lower one.
@@ -192,6 +193,8 @@ func (c *Call) zrangeOptions(key int, z *zrange, store, free bool) (withScores, 
 		switch {
 		case !store && c.ArgIs(i, "withscores"):
 			withScores = true
+		case !store && c.e.entry.level >= 4 && c.ArgIs(i, "xx"):
+			z.needsKey = true
 		case c.ArgIs(i, "limit") && i+2 < len(c.Args):
 			if z.offset, ok = c.ArgInt(i + 1); !ok {
 				return false, false
@@ -242,6 +245,10 @@ func (c *Call) zrangeParsed(key int, z zrange, store, free bool) {
 	}
 	s, ok := c.readZset(c.Args[key])
 	if !ok {
+		return
+	}
+	if z.needsKey && s.Len() == 0 {
+		c.NullArray()
 		return
 	}
 	from, n := z.ranks(&s)

@@ -434,7 +434,11 @@ func cmdZscan(c *Call) {
 	}
 	var hits []value.Element
 	keep := func(m value.ZsetEntry) bool {
-		if o.pattern == nil || Match(o.pattern, m.Member.Append(nil)) {
+		switch {
+		case o.pattern != nil && !Match(o.pattern, m.Member.Append(nil)):
+		case o.noValues:
+			hits = append(hits, m.Member)
+		default:
 			hits = append(hits, m.Member, value.Element{Str: s.AppendScanned(nil, m.Score)})
 		}
 		return true

@@ -75,6 +75,7 @@ func (c *Command) needsAllParts() bool { return c.Spread != nil && c.Do != nil &
 // DBSpec finds the numbers of databases among the arguments of a command.
 type DBSpec struct {
 	From    int    // the arguments from this one on are databases
+	Count   int    // if it is set, only so many are
 	Keyword string // if it is set, only those after this word are; in lower case
 	// Key is the argument that names a key in such a database. If it is 0, the command is for these databases as a
 	// whole, and does not use the selected one.
@@ -98,6 +99,9 @@ func (c *Command) DBsOf(args [][]byte) (dbs [][]byte) {
 		return nil
 	}
 	args = args[min(c.DBs.From, len(args)):]
+	if c.DBs.Count > 0 {
+		args = args[:min(c.DBs.Count, len(args))]
+	}
 	if c.DBs.Keyword == "" {
 		return args
 	}
