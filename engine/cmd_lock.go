@@ -21,7 +21,8 @@ import (
 type locks struct {
 	last uint64 // the last token
 	// given has the tokens of locks that may still be held: eviction must not take these. Each LOCK adds one, and looks
-	// at two others, from next on, whether they are still there. So it has about twice as many as are held.
+	// at two others, from next on, whether they are still there. So it has about twice as many as are held. A
+	// LOCK with a long name looks at more.
 	given *btree.BTreeG[givenLock]
 	next  uint64
 
@@ -35,6 +36,9 @@ type givenLock struct {
 	token uint64
 	key   string
 }
+
+// givenLockBytes is about what a givenLock takes beside its name.
+const givenLockBytes = 64
 
 func lessToken(a, b givenLock) bool { return a.token < b.token }
 
@@ -99,14 +103,20 @@ func (c *Call) newToken(key []byte) uint64 {
 		l.given = newTree(lessToken)
 	}
 	for range 2 {
-		c.e.locks.forgetNext()
+		l.forgetNext()
+	}
+	if c.e.entry.level >= 4 { // else long names of locks that are over could pile up behind many that are held
+		for bytes, left := len(key), l.len(); bytes > givenLockBytes && left > 0; left-- {
+			bytes -= givenLockBytes + l.forgetNext()
+		}
 	}
 	l.given.Set(givenLock{l.last, string(key)})
 	return l.last
 }
 
-// forgetNext looks at the next token that was given, and forgets it if the lock is gone.
-func (l *locks) forgetNext() {
+// forgetNext looks at the next token that was given, and forgets it if the lock is gone. It returns the length of the
+// name.
+func (l *locks) forgetNext() int {
 	var at givenLock
 	l.given.Ascend(givenLock{token: l.next}, func(g givenLock) bool {
 		at = g
@@ -117,6 +127,7 @@ func (l *locks) forgetNext() {
 	} else if l.spaceOf(at) == nil {
 		l.given.Delete(at)
 	}
+	return len(at.key)
 }
 
 // spaceOf returns where a lock is held, if only as a key past its deadline; nil: it is gone.
