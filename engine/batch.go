@@ -16,7 +16,7 @@ import (
 //	exec    = db nwatch (db length bytes index){nwatch} ncommand command{ncommand}
 //	unblock = id mode
 //	absent  = origin
-//	evict   = index db n (length bytes){n}: keys that go if they have not changed since
+//	evict   = index db n (length bytes){n}: keys that go if they have not changed since (evict.go)
 //	as      = length bytes: the user whose rights apply to scripts in op
 //	8       = memory was above maxmemory when op was proposed
 //	decide  = entry number verdict: of a long script (long.go)

@@ -220,9 +220,6 @@ func (c *Call) setString(key, val []byte, encoding uint8, ttl int64, isArg bool)
 	c.signal(c.db, key)
 	c.beforeAdd(c.db, key)
 	c.space().Set(key, val, o)
-	if c.e.eviction.use != nil {
-		c.used(key)
-	}
 }
 
 // AppendString appends tail to a string. REQUIRES: it is there and has size bytes.

@@ -99,14 +99,34 @@ func TestEvictionSparesLocks(t *testing.T) {
 			}
 			n.apply()
 		}
-		if keys := n.do(args("DBSIZE")); keys != ":75\r\n" && keys != ":100\r\n" {
-			t.Errorf("%+v leaves %s keys, want the 75 locks, or few more", policy, keys)
+		if keys := n.do(args("DBSIZE")); keys != ":75\r\n" {
+			t.Errorf("%+v leaves %s keys, want the 75 locks", policy, keys)
 		}
 		for i := range 100 {
 			if i%4 != 3 {
 				n.want(fmt.Sprintf("EXISTS l%d", i), ":1")
 			}
 		}
+	}
+}
+
+// Long names of locks that are over do not pile up while many others are held.
+func TestLongNamesOfLocksAreForgotten(t *testing.T) {
+	n := newNode(t)
+	n.want("DEL l", ":0")
+	for i := range 2000 {
+		n.batch.Command(0, args(fmt.Sprintf("LOCK held%d 1000000", i)))
+	}
+	n.apply()
+	most := 0
+	for i := range 300 {
+		name := fmt.Sprint(i) + strings.Repeat("x", 20_000)
+		tokenOf(t, n.do(args("LOCK "+name+" 1000000")))
+		n.want("DEL "+name, ":1")
+		most = max(most, n.e.locks.len()-2000)
+	}
+	if most > 20 {
+		t.Errorf("up to %d names of 20 kB are kept", most)
 	}
 }
 

@@ -25,7 +25,7 @@
 //	dataset        db.go            the keys; which databases are here (ownership.go); parts of database 0 (cut.go)
 //	events         event.go         takes changes of keys to the listener, the feed and the change streams
 //	expiry         expire.go        removes what is past its deadline
-//	evictor        evict.go         makes room in a full memory
+//	evictor        evict*.go        makes room in a full memory
 //	blockedCalls   blocked*.go      BLPOP and the like
 //	changeStreams  changestream.go  adds the changes of keys to streams; changeplace.go has their IDs
 //	feed           feed.go          the commands that replicas of the cluster get

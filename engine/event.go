@@ -75,8 +75,11 @@ func (ev *events) announce(db int, class NotifyClass, name string, key []byte) {
 // wants reports whether the listener asked for one of the extra classes.
 func (ev *events) wants(class NotifyClass) bool { return ev.extra&class != 0 && ev.listener != nil }
 
-// beforeAdd sends NotifyNew if the key that is about to be stored is new.
+// beforeAdd notes the use of a key that is about to be stored, and sends NotifyNew if it is new.
 func (c *Call) beforeAdd(db int, key []byte) {
+	if c.e.eviction.use != nil {
+		c.used(key)
+	}
 	if !c.e.events.wants(NotifyNew) {
 		return
 	}
@@ -91,6 +94,9 @@ func (c *Call) beforeAdd(db int, key []byte) {
 // replaced is beforeAdd for commands that delete the key first, as RENAME does in Redis:
 // the key is always new.
 func (c *Call) replaced(db int, key []byte) {
+	if c.e.eviction.use != nil {
+		c.used(key)
+	}
 	if c.e.events.wants(NotifyNew) {
 		c.notifyIn(db, NotifyNew, "new", key)
 	}

@@ -1,18 +1,25 @@
 package engine
 
 import (
-	"math/rand/v2"
-	"slices"
+	"math"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
 // Eviction makes room when the keys take more than maxmemory. The leader chooses keys by what it knows of
 // their use, which is not part of the state, and an entry of the log removes them on all nodes.
+//
+//   - V1 Locks that are held and change streams are spared. They are never chosen, so they can't stand in the way of
+//     keys that can go.
+//   - V2 CanEvict is true only if a key can go. Else the sessions refuse what needs memory.
+//   - V3 Eviction keeps up with any clients. If it falls behind, each entry removes twice as many keys as the one
+//     before (evict_choose.go). If the chosen keys change before they are removed, the next ones go all the same.
 
-// evictor chooses keys for eviction, and removes those that an entry names.
+// evictor chooses keys for eviction, and removes those that an entry names. None of it is state.
 type evictor struct {
-	use *keyUse // nil: no policy asks for it
+	use    *keyUse // evict_use.go; nil: no policy asks for it
+	choice choice
+	search search
 
 	entry   *currentEntry
 	data    *dataset
@@ -28,6 +35,12 @@ type evictor struct {
 
 // opEvict removes keys, from level 2 on: index db n key{n}. A key that has changed since that entry stays.
 const opEvict = 12
+
+// From level 4 on, these stand for the index if keys go whether they have changed or not.
+const (
+	evictAny      = math.MaxUint64
+	evictExpiring = math.MaxUint64 - 1 // those that still have a deadline
+)
 
 // Eviction is a maxmemory-policy.
 type Eviction struct {
@@ -47,110 +60,6 @@ const (
 	EvictRandom               //
 )
 
-// TrackUse makes the engine note when keys are used; on is false where no policy asks for it.
-func (e *Engine) TrackUse(on bool) {
-	switch {
-	case !on:
-		e.eviction.use = nil
-	case e.eviction.use == nil:
-		e.eviction.use = &keyUse{}
-	}
-}
-
-// keyUse knows when keys were last used, and how often, by their hashes. Keys may share a place.
-type keyUse struct {
-	bits   int      // of a hash, for its place
-	ticks  []uint32 // of useTickMs
-	counts []uint8  // logarithmic, as in Redis
-	news   []uint32 // hashes of the keys used here that the other nodes do not know of
-	state  uint64   // of the random numbers
-}
-
-const (
-	useBitsMin  = 12
-	useBitsMax  = 26
-	useNewsMax  = 1 << 17
-	countFirst  = 5   // of a new key
-	countFactor = 10  // the larger, the slower counts grow (lfu-log-factor)
-	countDecay  = 600 // ticks that take one from a count (lfu-decay-time is a minute)
-	useTickMs   = 100
-)
-
-// place returns where a key is kept. The order is that of hashes, as in a database.
-func (u *keyUse) place(hash uint32) uint32 { return hash >> (32 - u.bits) }
-
-// note notes the use of a key.
-func (u *keyUse) note(hash uint32, tick uint32, here bool) {
-	at := u.place(hash)
-	old := u.ticks[at]
-	if old != tick {
-		u.counts[at] = u.decayed(at, tick)
-		if here && len(u.news) < useNewsMax {
-			u.news = append(u.news, hash)
-		}
-	}
-	u.ticks[at] = tick
-	if old == 0 { // a new key
-		return
-	}
-	u.state = u.state*6364136223846793005 + 1442695040888963407
-	if above := max(int(u.counts[at])-countFirst, 0); u.counts[at] < 255 && int(u.state>>33)%(above*countFactor+1) == 0 {
-		u.counts[at]++
-	}
-}
-
-func (u *keyUse) decayed(at uint32, tick uint32) uint8 {
-	if u.ticks[at] == 0 {
-		return countFirst
-	}
-	return uint8(max(int(u.counts[at])-int(tick-u.ticks[at])/countDecay, 0))
-}
-
-// makeRoom has two to four times as many places as there are keys: where two share one, the colder one stays
-// as well.
-func (u *keyUse) makeRoom(keys int) {
-	if u.bits == 0 || keys>>(u.bits-1) > 0 && u.bits < useBitsMax {
-		u.grow(max(u.bits+1, useBitsMin))
-	}
-}
-
-// grow spreads what is known over more places.
-func (u *keyUse) grow(to int) {
-	ticks, counts := make([]uint32, 1<<to), make([]uint8, 1<<to)
-	for at := range ticks {
-		if u.bits > 0 {
-			ticks[at], counts[at] = u.ticks[at>>(to-u.bits)], u.counts[at>>(to-u.bits)]
-		}
-	}
-	u.bits, u.ticks, u.counts = to, ticks, counts
-}
-
-// used notes that a call looks a key up or changes it.
-func (c *Call) used(key []byte) {
-	if u := c.e.eviction.use; u != nil {
-		u.makeRoom(c.space().Len())
-		u.note(c.space().Hash(key), uint32(max(c.nowMs, c.shownMs)/useTickMs), !c.applying)
-	}
-}
-
-// TakeUsed returns the hashes of the keys that were read here since the last call.
-func (e *Engine) TakeUsed() (hashes []uint32) {
-	if e.eviction.use != nil {
-		hashes, e.eviction.use.news = e.eviction.use.news, nil
-	}
-	return hashes
-}
-
-// Used notes that another node has read keys.
-func (e *Engine) Used(hashes []uint32, nowMs int64) {
-	if e.eviction.use != nil {
-		e.eviction.use.makeRoom(0)
-		for _, h := range hashes {
-			e.eviction.use.note(h, uint32(nowMs/useTickMs), false)
-		}
-	}
-}
-
 // CanEvict reports whether there is a key that the policy permits to remove.
 func (e *Engine) CanEvict(p Eviction) bool { return e.eviction.canEvict(p) }
 
@@ -158,128 +67,70 @@ func (ev *evictor) canEvict(p Eviction) bool {
 	if p.By == EvictNone || ev.source.protected {
 		return false
 	}
-	keys := -ev.locks.len()
-	for db := range ev.data.dbs {
-		switch space := ev.data.dbs[db].space; {
-		case space == nil || !ev.data.isHere(db):
-		case p.Volatile:
-			keys += space.Expires()
-		default:
-			keys += space.Len() - len(ev.data.dbs[db].changeStreams)
+	keys, spared := 0, ev.locks.len()
+	for db := range ev.data.used {
+		keys += ev.permitted(db, p)
+		spared += len(ev.data.dbs[db].changeStreams)
+	}
+	return keys > spared || keys > 0 && ev.findsKey(p)
+}
+
+// permitted returns how many keys of a database the policy permits to remove, the spared ones included.
+func (ev *evictor) permitted(db int, p Eviction) int {
+	switch space := ev.data.dbs[db].space; {
+	case space == nil || !ev.data.isHere(db):
+		return 0
+	case p.Volatile:
+		return space.Expires()
+	default:
+		return space.Len()
+	}
+}
+
+// spares reports whether a key stays under any policy.
+func (ev *evictor) spares(db int, rec record) bool {
+	return ev.locks.has(rec) || ev.data.dbs[db].changeStreamAt(rec.Key()) >= 0
+}
+
+// search is what findsKey remembers, as it is asked in each turn and there may be a million locks.
+type search struct {
+	policy Eviction
+	db     int
+	key    []byte // that could go the last time; nil: none
+	pause  int    // how often the answer is still no, without a look
+}
+
+// searchKeys is how many keys a call of findsKey looks at, on average, while it finds none.
+const searchKeys = 256
+
+// findsKey looks for a key that can go. Counting does not tell, as it is not known how many locks are still held.
+func (ev *evictor) findsKey(p Eviction) bool {
+	s := &ev.search
+	if s.key != nil && s.db < len(ev.data.dbs) && ev.permitted(s.db, p) > 0 {
+		rec, found := ev.data.dbs[s.db].space.Get(s.key)
+		if found && (!p.Volatile || deadlineOf(rec) != 0) && !ev.spares(s.db, rec) {
+			return true
 		}
 	}
-	return keys > 0
-}
-
-// evictionsMax is how many keys one entry removes from a database. It is more than what the clients of a
-// few nodes can add in the meantime.
-const evictionsMax = 1 << 16
-
-// Evict adds operations to b that free about so many bytes, and returns how many. Of so many keys, it
-// removes one.
-func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
-	return e.eviction.choose(b, p, bytes, oneOf, nowMs)
-}
-
-func (ev *evictor) choose(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
-	all := ev.blocked.bytes + ev.data.memoryUsed()
-	for db := range ev.data.dbs {
+	if s.pause > 0 && s.policy == p {
+		s.pause--
+		return false
+	}
+	*s = search{policy: p}
+	looked := 0
+	for db := 0; db < ev.data.used && s.key == nil; db++ {
 		space := ev.data.dbs[db].space
-		if space == nil || space.Len() == 0 || !ev.data.isHere(db) {
-			continue
-		}
-		n := int(float64(space.Len())*float64(bytes)/float64(all)) + 1
-		victims := ev.victims(space, p, min(n, evictionsMax), oneOf, uint32(nowMs/useTickMs))
-		if len(victims) == 0 {
-			continue
-		}
-		b.begin(opEvict)
-		b.uint(ev.entry.applied)
-		b.uint(uint64(db))
-		b.uint(uint64(len(victims)))
-		for _, v := range victims {
-			b.bytes(space.At(v).Key())
-		}
-		ops++
-	}
-	return ops
-}
-
-// rankSamples is from how many keys the limit is taken up to which ranks are low.
-const rankSamples = 1000
-
-// victims chooses up to n keys, out of oneOf times as many, that have a low rank: they have been idle for
-// longest, or are used least.
-func (ev *evictor) victims(space *keyspace.Space, p Eviction, n, oneOf int, tick uint32) (victims []keyspace.Ref) {
-	add := func(r keyspace.Ref) bool {
-		if !ev.locks.has(space.At(r)) {
-			victims = append(victims, r)
-		}
-		return len(victims) < n
-	}
-	seed := ev.reads.rand().Uint64()
-	switch p.By {
-	case EvictTTL:
-		space.EachExpiring(add)
-		return victims
-	case EvictRandom:
-		eachCandidate(space, p, seed, n, add)
-		return victims
-	}
-	ranks := make([]uint64, 0, rankSamples)
-	eachCandidate(space, p, seed, min(n*oneOf, rankSamples), func(r keyspace.Ref) bool {
-		ranks = append(ranks, ev.rank(space, r, p.By, tick))
-		return true
-	})
-	if len(ranks) == 0 {
-		return nil
-	}
-	slices.Sort(ranks)
-	low := ranks[len(ranks)/oneOf]
-	eachCandidate(space, p, seed, 2*n*oneOf, func(r keyspace.Ref) bool {
-		return ev.rank(space, r, p.By, tick) > low || add(r)
-	})
-	return victims
-}
-
-// eachCandidate calls f for up to n keys that the policy permits to remove, until it returns false. A seed
-// gives the same keys again.
-func eachCandidate(space *keyspace.Space, p Eviction, seed uint64, n int, f func(keyspace.Ref) bool) {
-	if p.Volatile {
-		r := rand.NewPCG(seed, 0)
-		for range n {
-			if ref, ok := space.RandomExpiring(r.Uint64()); !ok || !f(ref) {
-				return
+		eachCandidate(space, p, ev.reads.rand().Uint64(), ev.permitted(db, p), func(r keyspace.Ref) bool {
+			if looked++; !ev.spares(db, space.At(r)) {
+				s.db, s.key = db, append([]byte{}, space.At(r).Key()...)
 			}
-		}
-		return
-	}
-	// Hashes are random, and their order is that of memory.
-	cursor, more := seed>>32, true
-	for left := min(n, space.Len()); more && left > 0; {
-		cursor = space.ScanRefs(cursor, min(left, rankSamples), func(r keyspace.Ref) {
-			if more = more && left > 0 && f(r); more {
-				left--
-			}
+			return s.key == nil
 		})
 	}
-}
-
-// rank is low for keys that are to go first.
-func (ev *evictor) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder, tick uint32) uint64 {
-	u := ev.use
-	switch {
-	case by == EvictLRM:
-		return space.At(r).Version()
-	case u == nil || u.bits == 0:
-		return 0
+	if s.key == nil {
+		s.pause = looked / searchKeys
 	}
-	at := u.place(r.Hash())
-	used := uint64(u.ticks[at])
-	if by == EvictLFU { // of many keys with the same count, those go first that were used longest ago
-		return uint64(u.decayed(at, tick))<<32 | used
-	}
-	return used
+	return s.key != nil
 }
 
 func (ev *evictor) apply(r *batchReader, sink Sink, op int) {
@@ -296,7 +147,12 @@ func (ev *evictor) apply(r *batchReader, sink Sink, op int) {
 		if space == nil || ev.source.protected || !ev.data.isHere(db) {
 			continue
 		}
-		if rec, found := space.Get(key); !found || rec.Version() > since || ev.data.dbs[db].changeStreamAt(key) >= 0 {
+		rec, found := space.Get(key)
+		if !found {
+			continue
+		}
+		if ev.stays(db, rec, since) {
+			ev.choice.stayed += bytesOf(rec)
 			continue
 		}
 		space.Delete(key, ev.entry.index)
@@ -309,3 +165,16 @@ func (ev *evictor) apply(r *batchReader, sink Sink, op int) {
 	ev.changes.addNoted()
 	reply.OK()
 }
+
+// stays reports whether a key that was chosen after the entry since is not removed after all.
+func (ev *evictor) stays(db int, rec record, since uint64) bool {
+	d := &ev.data.dbs[db]
+	if ev.entry.level < 4 {
+		return rec.Version() > since || d.changeStreamAt(rec.Key()) >= 0
+	}
+	return max(rec.Version(), d.swappedAt) > since || since == evictExpiring && deadlineOf(rec) == 0 ||
+		ev.spares(db, rec)
+}
+
+// bytesOf returns what a key counts for MemoryUsed.
+func bytesOf(rec record) int { return rec.Size() + keyOverhead + arenaOverhead }
