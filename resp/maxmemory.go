@@ -18,6 +18,7 @@ type maxMemory struct {
 	evicting  bool // an eviction is proposed
 	isFull    bool // writes that need memory are refused
 	container int  // bytes of the smallest container that a node runs in; 0: none has a limit
+	stall     stall
 }
 
 func (x *maxMemory) init(e *env, readConfig func() error) {
@@ -56,11 +57,42 @@ func (x *maxMemory) canEvict() bool {
 	return x.lim.eviction.By != engine.EvictNone && x.engine().Level() >= 2 && x.engine().CanEvict(x.lim.eviction)
 }
 
-// check notes whether memory is above maxmemory, and no key can go. It runs after entries were
+// check notes whether memory is above maxmemory, and no key can go, or none does. It runs after entries were
 // applied: nothing else changes that.
 func (x *maxMemory) check() {
-	x.isFull = x.lim.maxMemory > 0 && x.engine().Following().Began == 0 &&
-		emptyBytes+x.engine().MemoryUsed() > x.lim.maxMemory && !x.canEvict()
+	over := 0
+	if x.lim.maxMemory > 0 && x.engine().Following().Began == 0 {
+		over = emptyBytes + x.engine().MemoryUsed() - x.lim.maxMemory
+	}
+	x.isFull = over > 0 && !x.canEvict() || x.isStalled(over)
+}
+
+// stall says since when memory is far above the limit, and no key was evicted.
+type stall struct {
+	isFar   bool
+	since   time.Duration
+	applied uint64 // the last entry at that time
+	evicted uint64 // keys up to then
+}
+
+// Eviction has stalled after so much time and so many entries: one long script, or a burst of writes, is no reason.
+const (
+	stallTime    = 2 * time.Second
+	stallEntries = 32
+	stallOverMin = 16 << 20 // bytes above the limit that are far, or a quarter of it if that is more
+)
+
+// isStalled reports whether writes go on while nothing is evicted, as with a leader that is busy with old entries.
+func (x *maxMemory) isStalled(over int) bool {
+	if over <= max(stallOverMin, x.lim.maxMemory/4) {
+		x.stall.isFar = false
+		return false
+	}
+	e := x.engine()
+	if evicted := e.Stats().EvictedKeys; !x.stall.isFar || evicted != x.stall.evicted {
+		x.stall = stall{isFar: true, since: x.now.Mono, applied: e.Applied(), evicted: evicted}
+	}
+	return x.now.Mono-x.stall.since >= stallTime && e.Applied()-x.stall.applied >= stallEntries
 }
 
 // emptyBytes counts as used by a node without keys. With maxmemory 1, as tests of applications set it, not

@@ -25,6 +25,22 @@ func TestMaxMemory(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "b", "1")
 }
 
+// A cache refuses writes if the leader evicts nothing, for whatever reason, and takes them again as soon as it does.
+func TestWritesAreRefusedWhileEvictionStalls(t *testing.T) {
+	h := newHarness(t, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
+	c := h.dial()
+	c.expect(fmt.Sprintf(":%d\r\n", 2*stallOverMin+1), "SETRANGE", "big", fmt.Sprint(2*stallOverMin), "x")
+	h.now.Mono += stallTime
+	for range stallEntries {
+		c.expect("+OK\r\n", "SET", "a", "1")
+	}
+	c.expect("-"+string(errOOM)+"\r\n", "SET", "a", "1")
+	h.srv.EvictKeys()
+	c.expect("+PONG\r\n", "PING")
+	c.expect(":0\r\n", "EXISTS", "big")
+	c.expect("+OK\r\n", "SET", "a", "1")
+}
+
 // Without maxmemory, the smallest container of all nodes limits the data.
 func TestContainersLimitData(t *testing.T) {
 	h := newHarness(t)
