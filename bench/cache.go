@@ -7,11 +7,14 @@ import (
 
 	"github.com/laurocaetano/foxtail/bench/load"
 	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/bench/server"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // measureCache has three nodes and a redis-server evict keys, by the same policies and within the same
 // memory, while clients read keys by Zipf's law and store what is missing. Each node uses what it knows of
-// reads at the others. The nodes compare their states all the time; one that differs ends.
+// reads at the others. The nodes compare their states all the time; one that differs ends. Locks and change
+// streams are among their keys, and must stay.
 func measureCache(ctx context.Context, b *bench) error {
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
 		err := b.cache(ctx, policy)
@@ -38,6 +41,10 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 		return err
 	}
 	keys := 4 * memory / valueSize
+	spared, err := addSpared(ctx, nodes[0], keys/1000)
+	if err != nil {
+		return err
+	}
 	use := load.Cache{Clients: 50, Pipeline: 16, Keys: keys, Size: valueSize}
 	rate := func(who string, addrs ...string) (float64, error) {
 		use.Addrs, use.Requests = addrs, 3*keys
@@ -63,15 +70,42 @@ func (b *bench) cache(ctx context.Context, policy string) error {
 		row.Value, row.Goal, row.Theirs = beside-ours, atMost(2, 0), fmt.Sprintf("redis %.1f %%", beside)
 	}
 	b.row(row)
+	left, err := client.Ask(ctx, nodes[1].Addr, nil, append([]string{"EXISTS"}, spared...))
+	if err != nil {
+		return err
+	}
+	if int(left.Int) != len(spared) {
+		return fmt.Errorf("%d of %d locks and change streams are left", left.Int, len(spared))
+	}
 	largest := int64(0)
 	for _, n := range nodes {
-		size, err := n.RSS()
+		size, err := n.PeakRSS()
 		if err != nil {
 			return err
 		}
 		largest = max(largest, size)
 	}
-	b.row(report.Row{Name: fmt.Sprintf("%s: resident memory of the largest node with maxmemory %d MB", policy, memory/mb), Value: float64(largest) / mb, Unit: "MB",
-		Goal: atMost(1.15*float64(memory)/mb+50, 0)})
+	b.row(report.Row{
+		Name:  fmt.Sprintf("%s: peak of resident memory of the largest node with maxmemory %d MB", policy, memory/mb),
+		Value: float64(largest) / mb, Unit: "MB", Goal: atMost(1.25*float64(memory)/mb+128, 0), // as the README says
+	})
 	return nil
+}
+
+// addSpared adds what eviction must leave: locks, beside as many that are over, a change stream that stays empty, and
+// one with the last changes of all keys. It returns the keys that must stay.
+func addSpared(ctx context.Context, node *server.Server, changes int) (keys []string, err error) {
+	const locks = 500
+	keys = []string{"changes:none", "changes:all"}
+	commands := [][]string{
+		{"FOXTAIL", "CHANGES", keys[0], "MATCH", "none:*"},
+		{"FOXTAIL", "CHANGES", keys[1], "MATCH", "*", "MAXLEN", strconv.Itoa(changes)},
+	}
+	for i := range locks {
+		held := fmt.Sprint("held:", i)
+		keys = append(keys, held)
+		commands = append(commands, []string{"LOCK", held, "86400000"}, []string{"LOCK", "over:" + held, "1000"})
+	}
+	_, err = client.Ask(ctx, node.Addr, nil, commands...)
+	return keys, err
 }
