@@ -58,7 +58,7 @@ type ReadView struct {
 func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v := &ReadView{e: Engine{opt: e.opt, config: e.config}}
 	v.e.connect()
-	v.e.entry.applied, v.e.entry.clockMs = e.entry.applied, e.entry.clockMs
+	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
 	v.e.data.used = e.data.used
 	for _, of := range dbs {
