@@ -178,7 +178,7 @@ func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
 	}
 	d := DeniedCommand // if the user was deleted since it sent the script
 	if u := e.User(e.entry.user); u != nil {
-		d, _ = u.Check(h.db, cmd, args)
+		d, _ = u.Check(h.db, cmd.keysAt(e.entry.level), args)
 	}
 	if d == Allowed {
 		return ""

@@ -45,7 +45,7 @@ func cmdGeosearchstore(c *Call) {
 }
 
 var _ = command("georadius", -6, Write|DenyOOM|CatGeo, cmdGeoradius,
-	KeyAt(1, KeyRO|KeyAccess), keyOfOption("STORE", 6, KeyOW|KeyUpdate), keyOfOption("STOREDIST", 6, KeyOW|KeyUpdate)).walksKeys(1)
+	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 6), keyOfLastStore("STOREDIST", 6)).walksKeys(1)
 
 func cmdGeoradius(c *Call) { c.geoRadius(true) }
 
@@ -54,7 +54,7 @@ var _ = command("georadius_ro", -6, ReadOnly|CatGeo, cmdGeoradiusRo, KeyAt(1, Ke
 func cmdGeoradiusRo(c *Call) { c.geoRadius(false) }
 
 var _ = command("georadiusbymember", -5, Write|DenyOOM|CatGeo, cmdGeoradiusbymember,
-	KeyAt(1, KeyRO|KeyAccess), keyOfOption("STORE", 5, KeyOW|KeyUpdate), keyOfOption("STOREDIST", 5, KeyOW|KeyUpdate)).walksKeys(1)
+	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 5), keyOfLastStore("STOREDIST", 5)).walksKeys(1)
 
 func cmdGeoradiusbymember(c *Call) { c.geoRadiusByMember(true) }
 

@@ -117,6 +117,10 @@ type KeySpec struct {
 	KeyNumIndex, FirstKey int
 
 	depends func(args [][]byte) KeyFlags // if not nil: what it does for these arguments
+
+	// begins finds the first key as the command's handler does, in place of Keyword; 0: there is none. A search
+	// for a word can't tell an option from a name, nor which of two options counts.
+	begins func(args [][]byte) int
 }
 
 // Command is one row of the command table, the only truth about a command but

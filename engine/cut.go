@@ -170,7 +170,7 @@ func (ds *dataset) locate(db int, cmd *Command, args [][]byte) (number, slot int
 	if db != 0 || !ds.owned.cut {
 		return db, -1, ""
 	}
-	if slot, fault = SlotFor(cmd, args); slot >= 0 && fault == "" {
+	if slot, fault = SlotFor(cmd.keysAt(ds.entry.level), args); slot >= 0 && fault == "" {
 		db = PartOf(slot)
 	}
 	return db, slot, fault
@@ -193,7 +193,7 @@ func (ds *dataset) enter(db int, cmd *Command, args [][]byte) (number int, fault
 
 // divideFor takes the keys of a command to their part.
 func (ds *dataset) divideFor(cmd *Command, args [][]byte) {
-	keys, _ := cmd.KeysOf(args, nil)
+	keys, _ := cmd.keysAt(ds.entry.level).KeysOf(args, nil)
 	for _, key := range keys {
 		ds.toPart(key)
 	}

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -46,7 +48,55 @@ func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
 
 // keysOfStreams is the first half of what follows STREAMS; the other half are IDs.
 func keysOfStreams(from int, does KeyFlags) KeySpec {
-	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2}
+	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2, begins: streamsBegin}
+}
+
+// streamsBegin returns the position after the option STREAMS. A group or a consumer may have that name, too.
+func streamsBegin(args [][]byte) int {
+	for i := 1; i+1 < len(args); i++ {
+		switch {
+		case EqualFold(args[i], "streams"):
+			return i + 1
+		case EqualFold(args[i], "group"):
+			i += 2
+		case !EqualFold(args[i], "noack"):
+			i++ // all other options have one value
+		}
+	}
+	return 0
+}
+
+// keyOfLastStore is the key after STORE or STOREDIST among the options of GEORADIUS, which begin at argument from.
+// Only the last of these options counts.
+func keyOfLastStore(word string, from int) KeySpec {
+	k, lower := keyOfOption(word, from, KeyOW|KeyUpdate), strings.ToLower(word)
+	k.begins = func(args [][]byte) (at int) {
+		for i := from; i+1 < len(args); i++ {
+			if EqualFold(args[i], "store") || EqualFold(args[i], "storedist") {
+				i++
+				at = i
+			}
+		}
+		if at == 0 || !EqualFold(args[at-1], lower) {
+			return 0
+		}
+		return at
+	}
+	return k
+}
+
+// keysAt returns the row that finds the command's keys at a level. Rights in scripts and slots depend on them, and so
+// does the state: below level 4, only Keyword counts.
+func (c *Command) keysAt(level int) *Command {
+	if level >= 4 || !slices.ContainsFunc(c.Keys, func(k KeySpec) bool { return k.begins != nil }) {
+		return c
+	}
+	old := *c
+	old.Keys = slices.Clone(c.Keys)
+	for i := range old.Keys {
+		old.Keys[i].begins = nil
+	}
+	return &old
 }
 
 // dependingOn is a key for which a command may do less than it could: flags tells
@@ -127,6 +177,9 @@ func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
 
 // findKeyword returns the position after the keyword, or -1.
 func (k *KeySpec) findKeyword(args [][]byte) int {
+	if k.begins != nil {
+		return cmp.Or(k.begins(args), -1)
+	}
 	from, end, step := k.From, len(args)-1, 1
 	if from < 0 {
 		from, end, step = len(args)+from, 0, -1

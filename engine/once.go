@@ -390,7 +390,7 @@ func (o *once) keepReply(call onceCall, r *keptReply, commands []Queued) {
 		if fault != "" {
 			continue
 		}
-		if slot, _ := SlotFor(cmd, q.Args); slot >= 0 {
+		if slot, _ := SlotFor(cmd.keysAt(o.entry.level), q.Args); slot >= 0 {
 			call.slot = slot
 			break
 		}
