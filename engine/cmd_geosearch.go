@@ -12,7 +12,7 @@ import (
 type geoSearch struct {
 	area             geoArea
 	unit             float64
-	hasFrom, hasBy   bool
+	from, by         string // the options that have given center and shape; "": none has
 	coord, dist      bool
 	hash             bool
 	ascending        bool
@@ -23,6 +23,8 @@ type geoSearch struct {
 	storeDist        bool
 	radius, canStore bool // by GEORADIUS' syntax, and with STORE
 	searchStore      bool // GEOSEARCHSTORE
+
+	onPlace func() // is called for each place that is looked at; may be nil
 }
 
 // geoHit is a member that was found.
@@ -33,12 +35,12 @@ type geoHit struct {
 	metres float64
 }
 
-var _ = command("geosearch", -7, ReadOnly|CatGeo, cmdGeosearch, KeyAt(1, KeyRO|KeyAccess)).walksKeys(1)
+var _ = command("geosearch", -7, ReadOnly|CatGeo, cmdGeosearch, KeyAt(1, KeyRO|KeyAccess)).priced(geosearchPrice)
 
 func cmdGeosearch(c *Call) { c.geoSearch(1, geoSearch{}, 2) }
 
 var _ = command("geosearchstore", -8, Write|DenyOOM|CatGeo, cmdGeosearchstore,
-	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).walksKeys(1)
+	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(geosearchPrice)
 
 func cmdGeosearchstore(c *Call) {
 	c.geoSearch(2, geoSearch{searchStore: true, stored: true, store: c.Args[1]}, 3)
@@ -63,7 +65,7 @@ var _ = command("georadiusbymember_ro", -5, ReadOnly|CatGeo, cmdGeoradiusbymembe
 func cmdGeoradiusbymemberRo(c *Call) { c.geoRadiusByMember(false) }
 
 func (c *Call) geoRadius(canStore bool) {
-	g := geoSearch{radius: true, canStore: canStore, hasFrom: true, hasBy: true}
+	g := geoSearch{radius: true, canStore: canStore, from: "fromlonlat", by: "byradius"}
 	s, found, ok := c.geoSource(1)
 	if !ok {
 		return
@@ -77,7 +79,7 @@ func (c *Call) geoRadius(canStore bool) {
 }
 
 func (c *Call) geoRadiusByMember(canStore bool) {
-	g := geoSearch{radius: true, canStore: canStore, hasFrom: true, hasBy: true}
+	g := geoSearch{radius: true, canStore: canStore, from: "frommember", by: "byradius"}
 	s, found, ok := c.geoSource(1)
 	if !ok {
 		return
@@ -110,6 +112,64 @@ func (c *Call) argMember(g *geoSearch, s *value.Zset, i int) bool {
 	}
 	g.area.center = geoPointOf(score)
 	return true
+}
+
+// argPolygon reads the number of vertices at argument i, and these.
+func (c *Call) argPolygon(g *geoSearch, i int) bool {
+	n, ok := value.ParseInt(c.Args[i])
+	switch {
+	case !ok || n != int64(int32(n)):
+		c.Err("ERR invalid number of vertices")
+		return false
+	case n < 3 || n > int64(len(c.Args)-i-1)/2:
+		c.Err("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices")
+		return false
+	}
+	vertices := make([]geoPoint, n)
+	for v := range vertices {
+		if vertices[v], ok = c.argPoint(i + 1 + 2*v); !ok {
+			return false
+		}
+	}
+	g.unit, g.area.polygon = 1, newGeoPolygon(vertices)
+	return true
+}
+
+const (
+	edgesPerStep = 16      // so many edges of a polygon take as long as one element
+	edgeTestsMax = 1 << 32 // of one search: some seconds
+)
+
+// affordsPolygon looks at the work of a search, which grows with places times vertices. If it returns false, the
+// search must not run now; it has replied with an error if it never will.
+func (c *Call) affordsPolygon(g *geoSearch, s *value.Zset) bool {
+	vertices := len(g.area.polygon.vertices)
+	if c.tooSlow(vertices) {
+		return false
+	}
+	g.area.center = g.area.polygon.center()
+	below := func(score float64) int { return s.CountWhile(func(m value.ZsetEntry) bool { return m.Score < score }) }
+	places := s.Len() - below(1<<(2*geoSteps))
+	for _, cell := range g.area.cells() {
+		from, to := cell.scores()
+		places += below(to) - below(from)
+	}
+	if int64(places)*int64(vertices) > edgeTestsMax {
+		c.Err("ERR the polygon has too many vertices for so many places")
+		return false
+	}
+	steps := 1 + vertices/edgesPerStep
+	g.onPlace = func() { c.did(steps) }
+	return !c.tooSlow(cost(places, steps))
+}
+
+// geosearchPrice takes all arguments for vertices, if there are more than other shapes have.
+func geosearchPrice(h *scriptHost, cmd *Command, args [][]byte) int {
+	steps := 1
+	if h.Level() >= 4 {
+		steps += len(args) / 2 / edgesPerStep
+	}
+	return cost(h.sizeOfKeys(cmd, args), steps)
 }
 
 // argLength reads argument i as a length, which may not be negative.
@@ -190,6 +250,9 @@ func (c *Call) geoFind(g *geoSearch, s *value.Zset, found bool, i int) {
 		}
 		return
 	}
+	if g.by == "bypolygon" && !c.affordsPolygon(g, s) {
+		return
+	}
 	hits := g.find(s)
 	if g.stored {
 		c.geoStore(g, hits)
@@ -239,27 +302,37 @@ func (c *Call) geoOption(g *geoSearch, s *value.Zset, found bool, i int) int {
 		n = 2
 		g.store, g.stored, g.storeDist = c.Args[i+1], true, c.ArgIs(i, "storedist")
 	case g.radius:
-	case c.ArgIs(i, "frommember") && left >= 1 && !g.hasFrom:
+	case c.ArgIs(i, "frommember") && left >= 1 && c.chooses(&g.from, "frommember"):
 		n = 2
-		g.hasFrom = true
 		ok = !found || c.argMember(g, s, i+1)
-	case c.ArgIs(i, "fromlonlat") && left >= 2 && !g.hasFrom:
+	case c.ArgIs(i, "fromlonlat") && left >= 2 && c.chooses(&g.from, "fromlonlat"):
 		n = 3
-		g.hasFrom = true
 		g.area.center, ok = c.argPoint(i + 1)
-	case c.ArgIs(i, "byradius") && left >= 2 && !g.hasBy:
+	case c.ArgIs(i, "byradius") && left >= 2 && c.chooses(&g.by, "byradius"):
 		n = 3
-		g.hasBy = true
 		ok = c.argRadius(g, i+1)
-	case c.ArgIs(i, "bybox") && left >= 3 && !g.hasBy:
+	case c.ArgIs(i, "bybox") && left >= 3 && c.chooses(&g.by, "bybox"):
 		n = 4
-		g.hasBy = true
 		ok = c.argBox(g, i+1)
+	case c.ArgIs(i, "bypolygon") && left >= 2 && c.e.entry.level >= 4 &&
+		c.chooses(&g.from, "bypolygon") && c.chooses(&g.by, "bypolygon"):
+		ok = c.argPolygon(g, i+1)
+		n = 2 + 2*len(g.area.polygon.vertices)
 	}
 	if !ok {
 		return -1
 	}
 	return n
+}
+
+// chooses notes one of several options that exclude each other, and reports whether it may come. From level 4 on the
+// same one may come again, as go-redis sends it: the last one counts.
+func (c *Call) chooses(chosen *string, option string) bool {
+	if *chosen != "" && (*chosen != option || c.e.entry.level < 4) {
+		return false
+	}
+	*chosen = option
+	return true
 }
 
 // geoFault returns what is wrong with the combination of options, or "".
@@ -270,9 +343,9 @@ func (c *Call) geoFault(g *geoSearch) Error {
 			return "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 		}
 		return "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
-	case !g.hasFrom:
+	case g.from == "":
 		return Error("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for " + string(c.Args[0]))
-	case !g.hasBy:
+	case g.by == "":
 		return Error("ERR exactly one of BYRADIUS and BYBOX can be specified for " + string(c.Args[0]))
 	case g.any && g.count == 0:
 		return "ERR the ANY argument requires COUNT argument"
@@ -289,6 +362,9 @@ func (g *geoSearch) find(s *value.Zset) []geoHit {
 		s.Ascend(rank, func(m value.ZsetEntry) bool {
 			if m.Score >= to {
 				return false
+			}
+			if g.onPlace != nil {
+				g.onPlace()
 			}
 			point := geoPointOf(m.Score)
 			if metres, inside := g.area.distance(point); inside {

@@ -118,16 +118,23 @@ func geoDistance(a, b geoPoint) float64 {
 	return float64(2 * earthRadius * exactmath.Asin(math.Sqrt(h)))
 }
 
-// geoArea is what a search covers: a circle, or a box if width is set.
+// geoArea is what a search covers: a circle, a box, or a polygon if that has vertices.
 type geoArea struct {
 	center        geoPoint
 	radius        float64 // metres, as are the others
 	width, height float64
 	box           bool
+	polygon       geoPolygon
 }
 
 // distance of a point that lies in the area.
 func (a *geoArea) distance(p geoPoint) (metres float64, inside bool) {
+	if a.polygon.vertices != nil {
+		if !a.polygon.contains(p) {
+			return 0, false
+		}
+		return geoDistance(a.center, p), true
+	}
 	if !a.box {
 		d := geoDistance(a.center, p)
 		return d, d <= a.radius
@@ -152,6 +159,9 @@ func (a *geoArea) reach() float64 {
 // cells are a few cells that cover the area: the one of the center and those
 // around it, of a size that they reach far enough. Two by two are the world.
 func (a *geoArea) cells() []geoCell {
+	if a.polygon.vertices != nil {
+		return a.polygonCells()
+	}
 	reach := a.reach()
 	steps := a.steps(reach)
 	for steps > 1 && !a.covered(reach, steps) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -22,13 +23,22 @@ func TestGeoSearchAgainstEveryPoint(t *testing.T) {
 	}
 	rec, found := n.e.data.dbs[0].space.Get([]byte("g"))
 	s := value.ReadZset(rec, found)
-	for range 300 {
+	for range 450 {
 		g := geoSearch{unit: 1, area: geoArea{center: geoPoint{r.Float64()*360 - 180, r.Float64()*170 - 85}}}
 		size := []float64{1e5, 1e6, 5e6, 2e7}[r.IntN(4)] * r.Float64()
-		if g.area.box = r.IntN(2) == 0; g.area.box {
-			g.area.width, g.area.height = size, size*r.Float64()
-		} else {
+		switch r.IntN(3) {
+		case 0:
+			g.area.box, g.area.width, g.area.height = true, size, size*r.Float64()
+		case 1:
 			g.area.radius = size
+		default:
+			near := func(at, most float64) float64 { return min(max(at+(r.Float64()-0.5)*size/2e4, -most), most) }
+			vertices := make([]geoPoint, 3+r.IntN(5))
+			for i := range vertices {
+				vertices[i] = geoPoint{near(g.area.center.lon, geoLonMax), near(g.area.center.lat, geoLatMax)}
+			}
+			g.area.polygon = newGeoPolygon(vertices)
+			g.area.center = g.area.polygon.center()
 		}
 		var got, want []string
 		for _, h := range g.find(&s) {
@@ -45,5 +55,30 @@ func TestGeoSearchAgainstEveryPoint(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Fatalf("%+v: found %d points, want %d", g.area, len(got), len(want))
 		}
+	}
+}
+
+// The work for a polygon grows with places times vertices: it moves to the background, and has an end.
+func TestPolygonOfManyVertices(t *testing.T) {
+	n := newNode(t)
+	var add strings.Builder
+	for i := range 50_000 {
+		fmt.Fprintf(&add, " 3377699720527872 %d", i)
+	}
+	n.want("ZADD g"+add.String(), ":50000")
+	search := func(triangles int) string {
+		return fmt.Sprintf("GEOSEARCH g COUNT 1 ANY BYPOLYGON %d", 3*triangles) +
+			strings.Repeat(" -1 -1 1 -1 0 1", triangles)
+	}
+	n.want(search(30_001), "-ERR the polygon has too many vertices for so many places")
+	a := args(search(101))
+	if n.e.View(0, Lookup(a[0]), a, n.nowMs, Discard, ShortRead) {
+		t.Error("a long search ran as a short read")
+	}
+	view := n.e.ReadView(0)
+	defer view.Release()
+	reply := wireReply{proto: 2}
+	if view.View(0, Lookup(a[0]), a, n.nowMs, &reply); string(reply.out) != "*1\r\n$1\r\n0\r\n" {
+		t.Errorf("in the background: %q", reply.out)
 	}
 }
