@@ -100,16 +100,16 @@ type bitRange struct {
 }
 
 // argBitRange reads [start [end [BYTE|BIT]]] from argument i on. In an empty
-// range, from is above to. For BITCOUNT, needEnd makes a start without an end a
-// syntax error, and a range that ends before it starts is empty whatever the
+// range, from is above to. For BITCOUNT, counts makes a start without an end a
+// syntax error below level 4, and a range that ends before it starts is empty whatever the
 // string holds.
-func (c *Call) argBitRange(i, size int, needEnd bool) (r bitRange, ok bool) {
+func (c *Call) argBitRange(i, size int, counts bool) (r bitRange, ok bool) {
 	n := len(c.Args) - i
 	total := int64(size)
 	if n == 0 {
 		return bitRange{from: 0, to: total*8 - 1}, true
 	}
-	if n > 3 || needEnd && n < 2 {
+	if n > 3 || counts && n < 2 && c.e.entry.level < 4 {
 		c.Err(ErrSyntax)
 		return r, false
 	}
@@ -119,7 +119,7 @@ func (c *Call) argBitRange(i, size int, needEnd bool) (r bitRange, ok bool) {
 	}
 	asBits := n == 3 && c.ArgIs(i+2, "bit")
 	badUnit := n == 3 && !asBits && !c.ArgIs(i+2, "byte")
-	if badUnit && !needEnd {
+	if badUnit && !counts {
 		c.Err(ErrSyntax)
 		return r, false
 	}
@@ -132,7 +132,7 @@ func (c *Call) argBitRange(i, size int, needEnd bool) (r bitRange, ok bool) {
 			return r, false
 		}
 	}
-	if needEnd && start < 0 && end < 0 && start > end {
+	if counts && r.endGiven && start < 0 && end < 0 && start > end && (!badUnit || c.e.entry.level < 4) {
 		return bitRange{from: 1, to: 0}, true
 	}
 	if badUnit {
@@ -157,9 +157,22 @@ func (c *Call) argBitRange(i, size int, needEnd bool) (r bitRange, ok bool) {
 	return r, true
 }
 
+// isBitRange checks the arguments of a range before the key is looked at, from level 4 on: so they are wrong whatever
+// it holds. If it returns false, it has replied with an error.
+func (c *Call) isBitRange(i int, counts bool) bool {
+	if c.e.entry.level < 4 {
+		return true
+	}
+	_, ok := c.argBitRange(i, 0, counts)
+	return ok
+}
+
 var _ = command("bitcount", -2, ReadOnly|CatBitmap, cmdBitcount, KeyAt(1, KeyRO|KeyAccess)).walksKeys(1)
 
 func cmdBitcount(c *Call) {
+	if !c.isBitRange(2, true) {
+		return
+	}
 	val, found, ok := c.GetString(c.Args[1])
 	if !ok {
 		return
@@ -205,6 +218,9 @@ func cmdBitpos(c *Call) {
 	}
 	if bit != 0 && bit != 1 {
 		c.Err("ERR The bit argument must be 1 or 0.")
+		return
+	}
+	if !c.isBitRange(3, false) {
 		return
 	}
 	val, found, ok := c.GetString(c.Args[1])
