@@ -117,7 +117,11 @@ func (c *Call) infoProgress(s *value.Stream, g *value.StreamGroup) {
 		c.Null()
 	}
 	c.BulkString("lag")
-	if lag, ok := s.Lag(g); ok {
+	lagOf := s.ExactLag
+	if c.e.entry.level < 4 {
+		lagOf = s.Lag
+	}
+	if lag, ok := lagOf(g); ok {
 		c.Int(lag)
 	} else {
 		c.Null()

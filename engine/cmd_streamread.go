@@ -332,7 +332,11 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 // deliverNew replies with the next n entries, which begin at an ID, and delivers them.
 func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, from value.StreamID, left int) {
 	s.Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
-		s.Advance(g, e.ID)
+		if c.e.entry.level >= 4 {
+			s.AdvanceExactly(g, e.ID)
+		} else {
+			s.Advance(g, e.ID)
+		}
 		if o.claim {
 			c.entryWithHistory(e, 0, 0)
 		} else {

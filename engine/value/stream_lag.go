@@ -1,0 +1,92 @@
+package value
+
+// How far a group has read. Entries that were removed before the group got them count as read. Advance and Lag forget
+// those that were trimmed, and stay for old logs; AdvanceExactly and ExactLag are right, or say that they don't know.
+
+// AdvanceExactly updates Last and Read of a group that delivers an entry. REQUIRES: g is from MutableGroup.
+func (s *Stream) AdvanceExactly(g *StreamGroup, id StreamID) {
+	if !g.Last.Before(id) {
+		return
+	}
+	if s.canCountOn(g) {
+		g.Read++
+	} else {
+		g.Read = s.readUpTo(id)
+	}
+	g.Last = id
+}
+
+// ExactLag returns how many entries the group has not delivered yet; false if removed entries make it impossible to
+// say.
+func (s *Stream) ExactLag(g *StreamGroup) (int64, bool) {
+	switch {
+	case s.Length == 0:
+		return 0, true
+	case g.Last.Before(s.First):
+		return int64(s.Length), s.MaxRemoved.Before(s.First)
+	case s.canCountOn(g):
+		return s.Added - g.Read, true
+	}
+	read := s.readUpTo(g.Last)
+	return s.Added - read, read != ReadUnknown
+}
+
+// canCountOn reports whether Read is known, and all entries that were added after those are still there.
+func (s *Stream) canCountOn(g *StreamGroup) bool {
+	return g.Read != ReadUnknown && !g.Last.Before(s.First) && !s.gapsFrom(g.Last)
+}
+
+// Advance updates Last and Read of a group that delivers an entry. REQUIRES: g is from
+// MutableGroup.
+func (s *Stream) Advance(g *StreamGroup, id StreamID) {
+	if !g.Last.Before(id) {
+		return
+	}
+	if g.Read != ReadUnknown && !s.gapsFrom(id) {
+		g.Read++
+	} else if s.Added != 0 {
+		g.Read = s.readUpTo(id)
+	}
+	g.Last = id
+}
+
+// gapsFrom reports whether XDEL may have removed entries between an ID and the end: the
+// entries that are left can't be counted on then.
+func (s *Stream) gapsFrom(id StreamID) bool {
+	return s.Length > 0 && !s.MaxRemoved.IsZero() && !s.MaxRemoved.Before(s.First) && !s.MaxRemoved.Before(id)
+}
+
+// readUpTo returns how many entries were ever added up to an ID; ReadUnknown if removed
+// entries make it impossible to say.
+func (s *Stream) readUpTo(id StreamID) int64 {
+	switch {
+	case s.Added == 0:
+		return 0
+	case s.Length == 0 && !s.Last.Before(id):
+		return s.Added
+	case id == s.Last:
+		return s.Added
+	case s.Last.Before(id):
+		return ReadUnknown
+	case s.MaxRemoved.IsZero() || s.MaxRemoved.Before(s.First):
+		if id.Before(s.First) {
+			return s.Added - int64(s.Length)
+		} else if id == s.First {
+			return s.Added - int64(s.Length) + 1
+		}
+	}
+	return ReadUnknown
+}
+
+// Lag returns how many entries the group has not delivered yet; false if removed entries
+// make it impossible to say.
+func (s *Stream) Lag(g *StreamGroup) (int64, bool) {
+	if s.Added == 0 {
+		return 0, true
+	}
+	if g.Read != ReadUnknown && !s.gapsFrom(g.Last) {
+		return s.Added - g.Read, true
+	}
+	read := s.readUpTo(g.Last)
+	return s.Added - read, read != ReadUnknown
+}
