@@ -17,6 +17,10 @@ func cmdDump(c *Call) {
 	if c.tooSlow(rec.Size() / bytesPerStep) {
 		return
 	}
+	if s, isStream := rec.Object().(*value.Stream); isStream && c.e.entry.level >= 4 {
+		c.Bulk(value.AppendRDBStream(nil, s))
+		return
+	}
 	c.Bulk(value.AppendRDB(nil, rec))
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -40,6 +41,31 @@ func TestLagIsTrue(t *testing.T) {
 				read != last && (read != "-1" || !deletes && last != "0") {
 				t.Fatalf("%q: lag %s with %d left, entries-read %s at %s-0", history, lag, left, read, last)
 			}
+		}
+	}
+}
+
+// DUMP has when a consumer last got an entry, or that it never has. Without need, its version stays that of Redis 7.0.
+func TestDumpKeepsActiveTime(t *testing.T) {
+	n := newNode(t)
+	for _, step := range []struct {
+		line    string
+		version byte
+	}{
+		{"XADD s 1 f v", 10},
+		{"XGROUP CREATE s g 0", 10},
+		{"XREADGROUP GROUP g busy STREAMS s >", 10},
+		{"XREADGROUP GROUP g busy STREAMS s >", 11},
+		{"XGROUP DELCONSUMER s g busy", 10},
+		{"XGROUP CREATECONSUMER s g idle", 11},
+	} {
+		n.nowMs += 300
+		n.do(args(step.line))
+		_, payload, _ := strings.Cut(strings.TrimSuffix(n.do(args("DUMP s")), "\r\n"), "\r\n")
+		n.do([][]byte{[]byte("RESTORE"), []byte("t"), []byte("0"), []byte(payload), []byte("REPLACE")})
+		got, want := n.do(args("XINFO STREAM t FULL")), n.do(args("XINFO STREAM s FULL"))
+		if version := payload[len(payload)-10]; got != want || version != step.version {
+			t.Errorf("after %s: version %d\n got %q\nwant %q", step.line, version, got, want)
 		}
 	}
 }

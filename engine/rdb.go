@@ -12,22 +12,29 @@ import (
 // WriteRDB writes the databases and functions as a file that Redis reads, in the lowest version that has a form for all
 // of it; valkey: one that Valkey reads. Entries may be applied while it runs.
 func (s *Snapshot) WriteRDB(w io.Writer, valkey bool) (int64, error) {
-	return s.writeRDB(w, valkey, s.scripts.libraries, func(db int) bool { return !s.owned.away.has(db) })
+	return s.writeRDB(w, rdbFormat{valkey: valkey}, s.scripts.libraries, func(db int) bool { return !s.owned.away.has(db) })
 }
 
 // WriteRDBForFeed is WriteRDB for a replica that gets the feed after it. That has the changes of databases that are
 // moving, too, so that they are in the file as well.
 func (s *Snapshot) WriteRDBForFeed(w io.Writer, valkey bool) (int64, error) {
-	return s.writeRDB(w, valkey, s.scripts.libraries, func(int) bool { return true })
+	return s.writeRDB(w, rdbFormat{valkey: valkey}, s.scripts.libraries, func(int) bool { return true })
 }
 
 // WriteRDBOf writes nothing but one database, or a part of database 0, which may have left this shard.
 func (s *Snapshot) WriteRDBOf(db int, w io.Writer) (int64, error) {
-	return s.writeRDB(w, false, nil, func(other int) bool { return other == db })
+	whole := rdbFormat{versionMin: value.RDBVersion72} // no old Redis has to read it
+	return s.writeRDB(w, whole, nil, func(other int) bool { return other == db })
 }
 
-func (s *Snapshot) writeRDB(w io.Writer, valkey bool, libraries []*library, has func(db int) bool) (int64, error) {
-	f := value.NewRDBWriter(w, s.rdbVersion(has), valkey)
+// rdbFormat is what a file is like, beyond what its values need.
+type rdbFormat struct {
+	valkey     bool
+	versionMin uint16
+}
+
+func (s *Snapshot) writeRDB(w io.Writer, as rdbFormat, libraries []*library, has func(db int) bool) (int64, error) {
+	f := value.NewRDBWriter(w, max(as.versionMin, s.rdbVersion(has)), as.valkey)
 	f.Note("redis-ver", lua.RedisVersion)
 	f.Note("redis-bits", "64")
 	f.Note("ctime", strconv.FormatInt(s.clockMs/1000, 10))

@@ -87,6 +87,8 @@ func rdbVersionOf(kind byte) uint16 {
 	switch kind {
 	case rdbHashTimed:
 		return rdbVersion74
+	case rdbStream3:
+		return RDBVersion72
 	case rdbStream4:
 		return rdbVersion86
 	case rdbStream5:

@@ -19,6 +19,7 @@ type RDBWriter struct {
 	err     error
 	value   []byte
 	valkey  bool
+	version uint16
 }
 
 const rdbWriteBytes = 256 << 10
@@ -27,9 +28,9 @@ const rdbWriteBytes = 256 << 10
 // is one with fields that expire, Valkey needs another file than Redis.
 func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
 	if valkey && version >= rdbVersion74 {
-		return &RDBWriter{w: w, buf: fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), valkey: true}
+		return &RDBWriter{w: w, buf: fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), valkey: true, version: version}
 	}
-	return &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version)}
+	return &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version), version: version}
 }
 
 // Note adds a name with a value about the file.
@@ -56,6 +57,8 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	}
 	if t, ok := rec.Object().(*timedHash); ok && f.valkey {
 		f.value = appendRDBValkeyHash(f.value[:0], hashOf(t, nil))
+	} else if s, ok := rec.Object().(*Stream); ok && f.version >= RDBVersion72 {
+		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s))
 	} else {
 		f.value = AppendRDBValue(f.value[:0], rec)
 	}

@@ -24,7 +24,8 @@ func appendRawStreamID(dst []byte, id StreamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
 }
 
-// rdbStreamKind returns the oldest form that has all of a stream.
+// rdbStreamKind returns the oldest form that has all of a stream but when its consumers were active: Redis 7.0 would
+// refuse a whole file for that.
 func rdbStreamKind(s *Stream) byte {
 	switch {
 	case s.released() > 0:
@@ -35,8 +36,30 @@ func rdbStreamKind(s *Stream) byte {
 	return rdbStream2
 }
 
-func appendRDBStream(dst []byte, s *Stream) []byte {
+// rdbWholeStreamKind returns the oldest form that has all of a stream.
+func rdbWholeStreamKind(s *Stream) byte {
 	kind := rdbStreamKind(s)
+	s.Groups.Scan(func(g StreamGroupItem) bool {
+		g.Group.Consumers.Scan(func(u StreamConsumerItem) bool {
+			if u.Consumer.ActiveMs != u.Consumer.SeenMs {
+				kind = max(kind, rdbStream3)
+			}
+			return kind < rdbStream3
+		})
+		return kind < rdbStream3
+	})
+	return kind
+}
+
+// AppendRDBStream is AppendRDB for a stream. The payload also has when the consumers were active, for which it may need
+// the version of Redis 7.2.
+func AppendRDBStream(dst []byte, s *Stream) []byte {
+	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s)), len(dst))
+}
+
+func appendRDBStream(dst []byte, s *Stream) []byte { return appendRDBStreamAs(dst, s, rdbStreamKind(s)) }
+
+func appendRDBStreamAs(dst []byte, s *Stream, kind byte) []byte {
 	dst = appendRDBLen(append(dst, kind), s.Nodes.Len())
 	var pack []byte
 	s.Nodes.Scan(func(x streamNodeItem) bool {
