@@ -61,8 +61,8 @@ func (c *Call) eval(readOnly bool) {
 		return
 	}
 	script := c.e.scripting.scriptOf(c.Args[1])
-	if script.fault != "" {
-		c.Err(script.fault)
+	if fault := script.faultAt(c.e.entry.level); fault != "" {
+		c.Err(fault)
 		return
 	}
 	if c.applying {
@@ -90,8 +90,8 @@ func (c *Call) evalsha(readOnly bool) {
 		c.e.scripts.used(sha)
 	}
 	script := c.e.scripting.compileScript(body)
-	if script.fault != "" {
-		c.Err(script.fault)
+	if fault := script.faultAt(c.e.entry.level); fault != "" {
+		c.Err(fault)
 		return
 	}
 	c.runCompiled(script, lua.Run{Name: sha, Keys: keys, Args: args}, readOnly)
@@ -135,8 +135,8 @@ var _ = command("script|load", 3, NoScript|Stale|Log|CatScripting, cmdScriptLoad
 
 func cmdScriptLoad(c *Call) {
 	script := c.e.scripting.scriptOf(c.Args[2])
-	if script.fault != "" {
-		c.Err(script.fault)
+	if fault := script.faultAt(c.e.entry.level); fault != "" {
+		c.Err(fault)
 		return
 	}
 	if c.e.shared.mayChange(c.Reply) {

@@ -135,9 +135,17 @@ func (c *compiled) declare(words []string) Error {
 	return ""
 }
 
-// Flags that a script or function declares. allow-stale, no-cluster and
-// allow-cross-slot-keys are accepted and change nothing: no state is stale
-// here, and every node holds all keys.
+// faultAt returns why a script can't run at a level, or "".
+func (c *compiled) faultAt(level int) Error {
+	if level < 4 && slices.Contains(c.flags, lua.AllowKeyLocking) {
+		return "ERR Unexpected flag in script shebang: " + lua.AllowKeyLocking
+	}
+	return c.fault
+}
+
+// Flags that a script or function declares. allow-stale, no-cluster, allow-cross-slot-keys and
+// allow-key-locking are accepted and change nothing: no state is stale here, every node holds
+// all keys, and scripts run one after the other.
 const (
 	noWrites = "no-writes"
 	allowOOM = "allow-oom"
@@ -153,7 +161,7 @@ func (e *Engine) CheckScript(cmd *Command, args [][]byte) Error {
 	if _, ok := cmd.KeysOf(args, nil); !ok {
 		return "" // that error comes first
 	}
-	return e.scripting.scriptOf(args[cmd.source]).fault
+	return e.scripting.scriptOf(args[cmd.source]).faultAt(e.entry.level)
 }
 
 // machine is the VM of the call.
@@ -163,15 +171,15 @@ func (c *Call) machine() *lua.VM {
 		i = 0
 	}
 	vm := &c.e.scripting.vms[i]
-	if *vm == nil {
-		*vm = lua.New()
+	if level := c.e.entry.level; *vm == nil || (*vm).Level() != level {
+		*vm = lua.NewAt(level)
 	}
 	return *vm
 }
 
 // runScript runs a program as part of the call, and replies with its result.
 func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
-	may.readOnly = may.readOnly || !c.applying
+	may.readOnly, run.UnixMs = may.readOnly || !c.applying, c.nowMs
 	h := &scriptHost{caller: c, db: shown(c.db), slot: -1, scriptRights: may}
 	if c.db >= PartsFrom {
 		h.slot, _ = SlotFor(c.cmd, c.Args)
@@ -279,7 +287,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 	case h.refusesGrowth && cmd.Flags&DenyOOM != 0:
 		h.refused = true
 		return string(errOOM)
-	case cmd.Flags&CatStream != 0 && cmd.ready != nil && asksToBlock(args):
+	case h.Level() < 4 && cmd.Flags&CatStream != 0 && cmd.ready != nil && asksToBlock(args):
 		a.Fail("ERR " + oneLine(string(cut(args[0], NameMax))) + " command is not allowed with BLOCK option from scripts")
 		return ""
 	}
@@ -364,14 +372,16 @@ func (h *scriptHost) Allowed(args [][]byte) (allowed, known bool) {
 	cmd := h.caller.e.entry.lookup(args[0])
 	switch {
 	case cmd == nil:
-		cmd = sessionCommands[name].row
+		if cmd = sessionCommands[name].row; h.refuses(name) {
+			cmd = nil
+		}
 	case cmd.Sub != nil && len(args) > 1:
 		if cmd = LookupSub(cmd, args[1]); cmd == nil {
 			return false, false
 		}
 	}
 	if cmd == nil { // unknown, or a session command that no script may call
-		return h.caller.e.entry.user == "", refusedCommands[name]
+		return h.caller.e.entry.user == "", h.refuses(name)
 	}
 	return h.denied(cmd, args) == "", true
 }

@@ -31,6 +31,7 @@ var (
 		"spublish": {NewCommand("spublish", 3, Fast|CatPubSub).With(NamesChannel), (*scriptHost).spublish},
 		"info":     {NewCommand("info", -1, CatDangerous).from(2), (*scriptHost).info},
 		"wait":     {NewCommand("wait", 3, CatConnection), (*scriptHost).waitForNodes},
+		"waitaof":  {NewCommand("waitaof", 4, CatConnection).from(4), (*scriptHost).waitForDisks},
 	}
 	refusedCommands = func() map[string]bool {
 		m := map[string]bool{}
@@ -44,12 +45,18 @@ var (
 	}()
 )
 
+// refuses reports whether scripts may not call a session command. One that is in both lists is refused below its level.
+func (h *scriptHost) refuses(name string) bool {
+	row := sessionCommands[name].row
+	return refusedCommands[name] && (row == nil || row.level > h.Level())
+}
+
 // sessionCommand runs a command that is in no table of the engine.
 func (h *scriptHost) sessionCommand(args [][]byte, a *lua.Answer) (name, fault string) {
 	name = strings.ToLower(string(cut(args[0], NameMax)))
 	cmd := sessionCommands[name]
 	switch {
-	case refusedCommands[name]:
+	case h.refuses(name):
 		return name, errScriptRefused
 	case cmd.row == nil || cmd.row.level > h.caller.e.entry.level:
 		return "", errScriptUnknown
@@ -98,8 +105,9 @@ func (h *scriptHost) echo(args [][]byte, a *lua.Answer) string {
 
 // info replies with what is equal on all nodes.
 func (h *scriptHost) info(args [][]byte, a *lua.Answer) string {
+	version, _ := lua.RedisVersionAt(h.Level())
 	sections := []struct{ name, fields string }{
-		{"Server", "redis_version:" + lua.RedisVersion + "\r\nredis_mode:standalone\r\n"},
+		{"Server", "redis_version:" + version + "\r\nredis_mode:standalone\r\n"},
 		{"Replication", "role:master\r\n"},
 		{"Keyspace", h.keyspaceInfo()},
 	}
@@ -128,9 +136,37 @@ func (h *scriptHost) keyspaceInfo() string {
 }
 
 // waitForNodes does not wait: what the script writes is in no log yet.
-func (h *scriptHost) waitForNodes(_ [][]byte, a *lua.Answer) string {
+func (h *scriptHost) waitForNodes(args [][]byte, a *lua.Answer) string {
+	if h.Level() >= 4 {
+		c := h.argumentsOf(args, a)
+		if _, ok := c.ArgInt(1); !ok {
+			return ""
+		}
+		if _, ok := c.argTimeoutMs(2); !ok {
+			return ""
+		}
+	}
 	a.Int(0)
 	return ""
+}
+
+// waitForDisks is waitForNodes for WAITAOF.
+func (h *scriptHost) waitForDisks(args [][]byte, a *lua.Answer) string {
+	if local, ok := value.ParseInt(args[1]); !ok || local < 0 || local > 1 {
+		a.Fail("ERR value is out of range, value must between 0 and 1")
+	} else if others, ok := value.ParseInt(args[2]); !ok || others < 0 {
+		a.Fail(string(ErrNotPositive))
+	} else if _, ok := h.argumentsOf(args, a).argTimeoutMs(3); ok {
+		a.Array(2)
+		a.Int(0)
+		a.Int(0)
+	}
+	return ""
+}
+
+// argumentsOf returns a call that can do nothing but parse arguments.
+func (h *scriptHost) argumentsOf(args [][]byte, a *lua.Answer) *Call {
+	return &Call{Reply: commandReply{a}, Args: args, nowMs: h.caller.nowMs}
 }
 
 func (h *scriptHost) selectDB(args [][]byte, a *lua.Answer) string {

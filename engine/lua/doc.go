@@ -11,7 +11,7 @@
 //   - lex.go, parse.go and ast.go turn source into a syntax tree, and compile*.go the tree into Go
 //     closures; ops.go has the operators; vm.go has calls, errors, coroutines and the limits;
 //     table.go is Lua's table.
-//   - lib_*.go, pattern.go, format.go: base, table, string, math, coroutine.
+//   - lib_*.go, pattern.go, format.go: base, table, string, math, coroutine, os.
 //   - json_*.go, msgpack.go, struct.go, bit.go: cjson, cmsgpack, struct, bit.
 //   - redis.go has the functions of redis.*; reply.go converts between replies and Lua values;
 //     program.go has what the engine calls.
@@ -32,7 +32,7 @@
 // Effects and reply of a script depend on nothing but the program, its arguments and the host.
 // Tables have the layout of Lua's ltable.c, so that pairs, # and cjson.encode give the same results
 // as in Redis. Keys that are tables or functions are hashed by the order of their creation, not by
-// address. The host seeds math.random. Nothing is left after a run: the
+// address. The host seeds math.random, and os.clock counts steps. Nothing is left after a run: the
 // variables of a library are set by its code at each FCALL, while Redis keeps them in memory.
 //
 // math.exp, math.log and others come from package exactmath, with the same bits on every processor.

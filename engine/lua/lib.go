@@ -126,8 +126,11 @@ func number(f float64) []Value { return []Value{num(f)} }
 
 // New makes a VM with all libraries. It can run any number of scripts, one after the other: they can't
 // change the libraries.
-func New() *VM {
-	vm := &VM{steps: math.MaxInt, bytes: math.MaxInt}
+func New() *VM { return NewAt(math.MaxInt) }
+
+// NewAt is New with the libraries that a level of the engine has.
+func NewAt(level int) *VM {
+	vm := &VM{steps: math.MaxInt, bytes: math.MaxInt, level: level}
 	vm.th = &vm.main
 	vm.globals = vm.newTable(0, 64)
 	vm.openBase()
@@ -140,6 +143,10 @@ func New() *VM {
 	vm.openMsgpack()
 	vm.openStruct()
 	vm.openBit()
+	if level >= 4 {
+		vm.library("os", []entry{{"clock", osClock}})
+		vm.globals.setStr("server", vm.script.api)
+	}
 	guard := vm.newTable(0, 1)
 	guard.setStr("__index", vm.newFunction("__index", func(vm *VM, args []Value) []Value {
 		name, _ := toString(arg(args, 2))
@@ -150,12 +157,18 @@ func New() *VM {
 	s := &vm.script
 	s.runGlobals, s.loadGlobals = vm.globals, vm.newTable(0, 1)
 	s.loadGlobals.setStr("redis", s.loadAPI)
+	if level >= 4 {
+		s.loadGlobals.setStr("server", s.loadAPI)
+	}
 	s.loadGlobals.meta, s.loadAPI.meta = guard, guard
 	vm.protectTables(vm.globals)
 	vm.protectTables(s.loadGlobals)
 	vm.baseIDs = vm.ids
 	return vm
 }
+
+// Level returns the level that NewAt got.
+func (vm *VM) Level() int { return vm.level }
 
 // protectTables makes a table read-only, and all tables that can be reached from it.
 func (vm *VM) protectTables(t *Table) {
@@ -174,6 +187,7 @@ func (vm *VM) protectTables(t *Table) {
 // reset prepares the VM for a run: with full budgets, and without a trace of earlier runs.
 func (vm *VM) reset() {
 	vm.steps, vm.later, vm.slice, vm.bytes = 0, stepsMax, sliceSteps, bytesMax
+	vm.granted = stepsMax
 	vm.allocated, vm.unbounded, vm.long = 0, false, false
 	vm.beginSlice()
 	vm.ids, vm.depth = vm.baseIDs, 0

@@ -42,15 +42,18 @@ type Run struct {
 	Function string
 	Keys     [][]byte
 	Args     [][]byte
+	// UnixMs is the time at which os.clock begins.
+	UnixMs int64
 }
 
 // Run executes a program and writes its result to out.
 func (vm *VM) Run(p *Program, run Run, host Host, out Reply) {
 	vm.reset()
 	vm.script.begin(host, run.Name)
+	vm.script.unixMs = run.UnixMs
 	var steps int
 	if steps, vm.unbounded = host.Unbounded(); steps > 0 {
-		vm.steps, vm.later, vm.slice = 0, steps, min(sliceSteps, 1+steps/4)
+		vm.steps, vm.later, vm.slice, vm.granted = 0, steps, min(sliceSteps, 1+steps/4), steps
 		vm.beginSlice()
 	}
 	defer vm.finish()

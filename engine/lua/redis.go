@@ -33,10 +33,21 @@ type Host interface {
 	Level() int
 }
 
-// The version in redis.REDIS_VERSION.
+// RedisVersion is the version of Redis whose commands are all there.
+const RedisVersion = "7.4.0"
+
+// RedisVersionAt returns the version that scripts see at a level of the engine, as text and as a number.
+func RedisVersionAt(level int) (text string, number int) {
+	if level < 4 {
+		return "7.2.4", 7<<16 | 2<<8 | 4
+	}
+	return RedisVersion, 7<<16 | 4<<8
+}
+
+// The first version of Valkey, whose commands are all there, too.
 const (
-	RedisVersion    = "7.2.4"
-	redisVersionNum = 7<<16 | 2<<8 | 4
+	valkeyVersion    = "7.2.4"
+	valkeyVersionNum = 7<<16 | 2<<8 | 4
 )
 
 // scriptState is the state of the current run.
@@ -44,7 +55,8 @@ type scriptState struct {
 	host      Host
 	name      string
 	level     int
-	resp      int // redis.setresp
+	resp      int   // redis.setresp
+	unixMs    int64 // as in Run
 	loading   bool
 	functions []FunctionInfo
 
@@ -84,8 +96,14 @@ func (vm *VM) openRedis() {
 		for _, l := range logLevels {
 			t.setStr(l.name, num(l.level))
 		}
-		t.setStr("REDIS_VERSION", RedisVersion)
-		t.setStr("REDIS_VERSION_NUM", num(redisVersionNum))
+		version, versionNum := RedisVersionAt(vm.level)
+		t.setStr("REDIS_VERSION", version)
+		t.setStr("REDIS_VERSION_NUM", num(float64(versionNum)))
+		if vm.level >= 4 {
+			t.setStr("SERVER_NAME", "redis") // as HELLO says
+			t.setStr("VALKEY_VERSION", valkeyVersion)
+			t.setStr("VALKEY_VERSION_NUM", num(valkeyVersionNum))
+		}
 	}
 	for i, name := range []string{"REPL_NONE", "REPL_AOF", "REPL_REPLICA", "REPL_ALL"} {
 		s.api.setStr(name, num(float64(i)))
@@ -349,7 +367,12 @@ func ValidName(s string) bool {
 }
 
 // FunctionFlags are those that a function or a script may declare.
-var FunctionFlags = []string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
+var FunctionFlags = []string{
+	"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", AllowKeyLocking,
+}
+
+// AllowKeyLocking is a flag from level 4 on. At Upstash, it lets scripts on other keys run meanwhile.
+const AllowKeyLocking = "allow-key-locking"
 
 // registration parses the named arguments of redis.register_function.
 func (vm *VM) registration(v Value) (fn FunctionInfo) {
@@ -416,7 +439,7 @@ func (vm *VM) flagsOf(list *Table) (flags []string) {
 			known++
 		}
 	}
-	if known != len(given) {
+	if known != len(given) || given[AllowKeyLocking] && vm.script.level < 4 {
 		vm.throwError("unknown flag given")
 	}
 	return flags

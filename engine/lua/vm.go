@@ -55,9 +55,11 @@ type thread struct {
 type VM struct {
 	globals    *Table
 	stringMeta *Table
+	level      int // of the libraries
 
 	steps, bytes int  // what is left: of the present slice, and of the budget
 	later        int  // steps of the budget after this slice
+	granted      int  // steps that were spent, and those that are left
 	allocated    int  // bytes of budgets that are spent
 	slice        int  // steps in one
 	unbounded    bool // the run goes on when its budget is spent
@@ -112,7 +114,7 @@ func (vm *VM) exhausted(why abort) {
 // goBeyond lets a run go on that has spent its budget.
 func (vm *VM) goBeyond() {
 	tooLarge := vm.bytes < -textMax
-	vm.steps, vm.later = 0, math.MaxInt/2
+	vm.granted, vm.steps, vm.later = vm.stepsTaken()+math.MaxInt/2, 0, math.MaxInt/2
 	if vm.bytes < 0 {
 		vm.allocated += bytesMax - vm.bytes
 		vm.bytes = bytesMax
@@ -131,6 +133,9 @@ func (vm *VM) beginSlice() {
 	n := min(vm.later, vm.slice-vm.steps)
 	vm.steps, vm.later = vm.steps+n, vm.later-n
 }
+
+// stepsTaken returns how many steps the run has taken.
+func (vm *VM) stepsTaken() int { return vm.granted - vm.steps - vm.later }
 
 func (vm *VM) overBudget() bool { return vm.steps+vm.later < 0 || vm.bytes < 0 }
 

@@ -57,7 +57,9 @@ func AppendRDBStream(dst []byte, s *Stream) []byte {
 	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s)), len(dst))
 }
 
-func appendRDBStream(dst []byte, s *Stream) []byte { return appendRDBStreamAs(dst, s, rdbStreamKind(s)) }
+func appendRDBStream(dst []byte, s *Stream) []byte {
+	return appendRDBStreamAs(dst, s, rdbStreamKind(s))
+}
 
 func appendRDBStreamAs(dst []byte, s *Stream, kind byte) []byte {
 	dst = appendRDBLen(append(dst, kind), s.Nodes.Len())
