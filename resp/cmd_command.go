@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -9,17 +10,43 @@ import (
 var _ = sessionCommand("command", -1, anytime|engine.CatConnection|light, cmdCommand).atSentinel(forUsers)
 
 func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
-	list := c.srv.table.list
+	list := c.commands().list()
 	r.Array(len(list))
 	for _, cmd := range list {
 		cmd.row.ReplyInfo(r)
 	}
 }
 
+// offered is the commands that a client can use. As in Redis, it finds a renamed command by its new name, and replies
+// have the real one: the new name may be a secret.
+type offered struct {
+	table   *table
+	renames *renames // nil: there are none
+}
+
+func (c *Conn) commands() offered { return offered{c.srv.table, c.renames} }
+
+// list returns the commands, without subcommands.
+func (o offered) list() []*command {
+	if o.renames == nil {
+		return o.table.list
+	}
+	return slices.DeleteFunc(slices.Clone(o.table.list), func(c *command) bool { return o.renames.removes(c.name) })
+}
+
+// find returns the command that a client gets by a name, or nil.
+func (o offered) find(name []byte) *command {
+	request := [][]byte{name}
+	if o.renames != nil && !o.renames.apply(request) {
+		return nil
+	}
+	return o.table.find(request[0])
+}
+
 // named returns the command "get" or "config|set", or nil.
-func (t *table) named(name []byte) *command {
+func (o offered) named(name []byte) *command {
 	parent, sub, nested := strings.Cut(string(clip(name)), "|")
-	cmd := t.find([]byte(parent))
+	cmd := o.find([]byte(parent))
 	if cmd == nil || !nested {
 		return cmd
 	}
@@ -36,7 +63,7 @@ func cmdCommandInfo(c *Conn, args [][]byte, r engine.Reply) {
 	}
 	r.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if cmd := c.srv.table.named(name); cmd != nil {
+		if cmd := c.commands().named(name); cmd != nil {
 			cmd.row.ReplyInfo(r)
 		} else {
 			r.Null()
@@ -47,11 +74,11 @@ func cmdCommandInfo(c *Conn, args [][]byte, r engine.Reply) {
 var _ = sessionCommand("command|docs", -2, anytime|engine.CatConnection|light, cmdCommandDocs)
 
 func cmdCommandDocs(c *Conn, args [][]byte, r engine.Reply) {
-	list := c.srv.table.list
+	list := c.commands().list()
 	if len(args) > 2 {
 		list = nil
 		for _, name := range args[2:] {
-			if cmd := c.srv.table.named(name); cmd != nil {
+			if cmd := c.commands().named(name); cmd != nil {
 				list = append(list, cmd)
 			}
 		}
@@ -64,7 +91,7 @@ func cmdCommandDocs(c *Conn, args [][]byte, r engine.Reply) {
 
 var _ = sessionCommand("command|count", 2, anytime|engine.CatConnection|light, cmdCommandCount)
 
-func cmdCommandCount(c *Conn, _ [][]byte, r engine.Reply) { r.Int(int64(len(c.srv.table.list))) }
+func cmdCommandCount(c *Conn, _ [][]byte, r engine.Reply) { r.Int(int64(len(c.commands().list()))) }
 
 var _ = sessionCommand("command|list", -2, anytime|engine.CatConnection|light, cmdCommandList)
 
@@ -81,11 +108,13 @@ func cmdCommandList(c *Conn, args [][]byte, r engine.Reply) {
 		}
 	}
 	var names []string
-	c.srv.table.each(func(cmd *command) {
-		if match(cmd) {
-			names = append(names, cmd.name)
+	for _, parent := range c.commands().list() {
+		for _, cmd := range append([]*command{parent}, parent.subs...) {
+			if match(cmd) {
+				names = append(names, cmd.name)
+			}
 		}
-	})
+	}
 	r.Array(len(names))
 	for _, n := range names {
 		r.BulkString(n)
@@ -106,8 +135,8 @@ func commandFilter(kind, arg []byte) func(*command) bool {
 }
 
 // subject returns the command that COMMAND GETKEYS asks about.
-func (t *table) subject(args [][]byte) (*command, engine.Error) {
-	cmd := t.find(args[0])
+func (o offered) subject(args [][]byte) (*command, engine.Error) {
+	cmd := o.find(args[0])
 	if cmd != nil && cmd.subs != nil && len(args) > 1 {
 		cmd = cmd.sub(args[1])
 	}
@@ -122,8 +151,16 @@ func (t *table) subject(args [][]byte) (*command, engine.Error) {
 	return cmd, ""
 }
 
-func (t *table) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
-	cmd, e := t.subject(args)
+// withoutOnce returns the command that has the keys of a request.
+func (o offered) withoutOnce(args [][]byte) [][]byte {
+	if cmd := o.find(args[0]); cmd != nil && cmd.once && len(args) > 3 {
+		return args[3:]
+	}
+	return args
+}
+
+func (o offered) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
+	cmd, e := o.subject(args)
 	if e != "" {
 		return nil, nil, e
 	}
@@ -140,7 +177,7 @@ func (t *table) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
 var _ = sessionCommand("command|getkeys", -4, anytime|engine.CatConnection|light, cmdCommandGetkeys)
 
 func cmdCommandGetkeys(c *Conn, args [][]byte, r engine.Reply) {
-	_, keys, e := c.srv.table.keysOf(args[2:])
+	_, keys, e := c.commands().keysOf(c.commands().withoutOnce(args[2:]))
 	if e != "" {
 		r.Err(e)
 		return
@@ -154,7 +191,8 @@ func cmdCommandGetkeys(c *Conn, args [][]byte, r engine.Reply) {
 var _ = sessionCommand("command|getkeysandflags", -4, anytime|engine.CatConnection|light, cmdCommandGetkeysandflags)
 
 func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
-	cmd, all, e := c.srv.table.keysOf(args[2:])
+	args = c.commands().withoutOnce(args[2:])
+	cmd, all, e := c.commands().keysOf(args)
 	if e != "" {
 		r.Err(e)
 		return
@@ -167,9 +205,9 @@ func cmdCommandGetkeysandflags(c *Conn, args [][]byte, r engine.Reply) {
 	for i := range cmd.row.Keys {
 		one := *cmd.row
 		one.Keys = cmd.row.Keys[i : i+1]
-		keys, _ := one.KeysOf(args[2:], nil)
+		keys, _ := one.KeysOf(args, nil)
 		for _, k := range keys {
-			names := cmd.row.KeyFlags(i, args[2:]).Names()
+			names := cmd.row.KeyFlags(i, args).Names()
 			r.Array(2)
 			r.Bulk(k)
 			r.Set(len(names))

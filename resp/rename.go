@@ -12,7 +12,10 @@ import (
 type renames struct{ names engine.Names[*renamed] }
 
 // renamed is what a name means that rename-command has given or taken away.
-type renamed struct{ real []byte } // nil: nothing
+type renamed struct {
+	real    []byte // nil: nothing
+	removed bool   // the command of this name has got no other
+}
 
 // newRenames reads pairs of a command and its new name, which is "" if there is none. It returns nil if there
 // are no pairs.
@@ -27,14 +30,14 @@ func newRenames(t *table, pairs []string) (*renames, error) {
 		if known := r.names.Find([]byte(old)); cmd == nil || known != nil {
 			return nil, fmt.Errorf("rename-command: there is no command '%s'", old)
 		}
-		r.names.Add(cmd.name, &renamed{})
+		r.names.Add(cmd.name, &renamed{removed: now == `""`})
 		if now == `""` {
 			continue
 		}
 		if t.find([]byte(now)) != nil || r.names.Find([]byte(now)) != nil || len(now) > engine.NameMax {
 			return nil, fmt.Errorf("rename-command: '%s' is taken, or too long", now)
 		}
-		r.names.Add(now, &renamed{[]byte(cmd.name)})
+		r.names.Add(now, &renamed{real: []byte(cmd.name)})
 	}
 	return r, nil
 }
@@ -46,6 +49,12 @@ func (r *renames) apply(args [][]byte) bool {
 		args[0] = c.real
 	}
 	return c == nil || c.real != nil
+}
+
+// removes reports whether no name is left for a command.
+func (r *renames) removes(name string) bool {
+	c := r.names.Find([]byte(name))
+	return c != nil && c.removed
 }
 
 // ServePage says that the connection is one of the node's own pages, and not of a client. It uses the commands' real

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -27,6 +28,25 @@ func TestRenamedCommands(t *testing.T) {
 	own := h.dial()
 	own.ServePage()
 	own.expect("+OK\r\n", "SET", "a", "4")
+}
+
+func TestRenamedCommandsAreDescribed(t *testing.T) {
+	plain := newHarness(t).dial()
+	c := newHarness(t, "--rename-command", "FLUSHALL", "", "set", "Put", "config", "secret").dial()
+	for _, what := range []string{"INFO", "DOCS"} {
+		c.expect(plain.do("COMMAND", what, "set", "config|get"), "COMMAND", what, "PUT", "secret|get")
+		c.expect(plain.do("COMMAND", what, "x", "y", "z"), "COMMAND", what, "set", "config|get", "flushall")
+	}
+	c.expect("*1\r\n$7\r\nflushdb\r\n", "COMMAND", "LIST", "FILTERBY", "PATTERN", "flush*")
+	c.expect("*0\r\n", "COMMAND", "LIST", "FILTERBY", "PATTERN", "secret*")
+	c.expect("*1\r\n$1\r\na\r\n", "COMMAND", "GETKEYS", "put", "a", "1")
+	c.expect("*1\r\n$1\r\na\r\n", "COMMAND", "GETKEYS", "ONCE", "s", "1", "put", "a", "1")
+	c.expect("-ERR Invalid command specified\r\n", "COMMAND", "GETKEYS", "set", "a", "1")
+	all, _ := parseReply(plain.do("COMMAND"))
+	left, _ := parseReply(c.do("COMMAND"))
+	if c.expect(fmt.Sprintf(":%d\r\n", len(left.sub)), "COMMAND", "COUNT"); len(left.sub) != len(all.sub)-1 {
+		t.Errorf("%d of %d commands are left", len(left.sub), len(all.sub))
+	}
 }
 
 func TestBadNamesStopTheStart(t *testing.T) {
