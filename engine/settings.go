@@ -20,6 +20,8 @@ type settings struct {
 	values  map[string]string // never changed in place: a snapshot may have it
 	changed uint64            // index of the last change
 
+	onChange func(values map[string]string) // OnSettings; may be nil
+
 	opt   *Options
 	entry *currentEntry
 }
@@ -37,6 +39,10 @@ func (b *BatchWriter) SetSettings(values map[string]string) {
 func (e *Engine) Settings() (values map[string]string, changed uint64) {
 	return e.settings.values, e.settings.changed
 }
+
+// OnSettings sets the function that gets the values when an operation has changed them, before the next one runs; nil:
+// none. It may call Listen, and must not change the state.
+func (e *Engine) OnSettings(f func(values map[string]string)) { e.settings.onChange = f }
 
 func (s *settings) apply(words []string) {
 	values := maps.Clone(s.values)
@@ -58,6 +64,9 @@ func (s *settings) use() {
 	}
 	if w, ok := parseOnceWindow(s.values["once-window"]); ok {
 		s.opt.onceWindow = w
+	}
+	if s.onChange != nil {
+		s.onChange(s.values)
 	}
 }
 

@@ -17,6 +17,13 @@ func (s *Server) subscribeToEngine() {
 	if e == nil {
 		return
 	}
+	e.OnSettings(func(values map[string]string) {
+		// adoptState comes after all entries of a turn, which is too late for their events.
+		if classes, isSet := values["notify-keyspace-events"]; isSet {
+			s.lim.notify = pubsub.ParseEvents(classes)
+			s.subscribeToEngine()
+		}
+	})
 	e.OnPublish(s.pushes.onPublish)
 	e.OnPromise(s.promises.onPromise)
 	e.OnScriptCall(nil)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // TestKeyspaceEventsLikeRedis compares the events, their classes and their order. Left out
@@ -157,5 +159,26 @@ func TestNoListenerWithoutEvents(t *testing.T) {
 	}
 	if cap(h.srv.pushes.pending.items) != 0 {
 		t.Error("there was news")
+	}
+}
+
+// A node that is behind applies a change of the setting and the writes around it in one turn.
+func TestEventsBeginAndEndWithTheirSetting(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.do("SUBSCRIBE", "__keyevent@0__:set")
+	var b engine.BatchWriter
+	for _, classes := range []string{"AE", "", "$E", "lE"} {
+		b.SetSettings(map[string]string{"notify-keyspace-events": classes})
+		b.Command(0, [][]byte{[]byte("SET"), []byte("k" + classes), []byte("1")})
+	}
+	h.rep.index++
+	if err := h.rep.eng.Apply(h.rep.entry(b.Bytes()), h.srv.Foreign()); err != nil {
+		t.Fatal(err)
+	}
+	h.rest(c)
+	const message = "*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$3\r\n"
+	if got, want := c.got(), message+"kAE\r\n"+message+"k$E\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
