@@ -90,6 +90,10 @@ func (c *Conn) writeOut() error {
 	return nil
 }
 
+// unsentStrangerMax is the output limit of a client that has not logged in. Above it, the client would not be read any
+// more, and stay for ever.
+const unsentStrangerMax = unsentReadMax
+
 // overLimit closes the connection of a client that does not read its replies, and reports whether it
 // did.
 func (c *Conn) overLimit(unsent int) bool {
@@ -97,7 +101,8 @@ func (c *Conn) overLimit(unsent int) bool {
 	if c.receivesPushes() {
 		lim = &c.srv.lim.pubsub
 	}
-	hard := lim.hard > 0 && int64(unsent) >= lim.hard
+	// Who has not logged in gets only short replies, and may not keep memory by never reading them.
+	hard := lim.hard > 0 && int64(unsent) >= lim.hard || !c.authed && unsent > unsentStrangerMax
 	soft := lim.soft > 0 && int64(unsent) >= lim.soft
 	switch {
 	case !soft:
