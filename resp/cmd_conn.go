@@ -5,10 +5,11 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/lua"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-const redisVersion = "7.2.4"
+const redisVersion = lua.RedisVersion
 
 const (
 	errWrongPass  engine.Error = "WRONGPASS invalid username-password pair or user is disabled."
