@@ -44,6 +44,9 @@ func (o offered) find(name []byte) *command {
 }
 
 // named returns the command "get" or "config|set", or nil.
+func (t *table) named(name []byte) *command { return offered{table: t}.named(name) }
+
+// named is table.named by the client's names.
 func (o offered) named(name []byte) *command {
 	parent, sub, nested := strings.Cut(string(clip(name)), "|")
 	cmd := o.find([]byte(parent))

@@ -70,7 +70,7 @@ func cmdReset(c *Conn, _ [][]byte, r engine.Reply) {
 	before := c.session
 	c.session = c.srv.newSession()
 	c.bind("default")
-	c.created = before.created
+	c.created, c.wasAuthed = before.created, before.authed || before.wasAuthed
 	c.libName, c.libVer = before.libName, before.libVer // the client's library is still the same
 	c.subs.UnsubscribeAll()
 	c.endTracking()

@@ -90,8 +90,8 @@ func (c *Conn) writeOut() error {
 	return nil
 }
 
-// unsentStrangerMax is the output limit of a client that has not logged in. Above it, the client would not be read any
-// more, and stay for ever.
+// unsentStrangerMax is the output limit of a client that has never logged in. Above it, the client would not be read
+// any more, and keep its memory and its place among maxclients for ever.
 const unsentStrangerMax = unsentReadMax
 
 // overLimit closes the connection of a client that does not read its replies, and reports whether it
@@ -101,8 +101,8 @@ func (c *Conn) overLimit(unsent int) bool {
 	if c.receivesPushes() {
 		lim = &c.srv.lim.pubsub
 	}
-	// Who has not logged in gets only short replies, and may not keep memory by never reading them.
-	hard := lim.hard > 0 && int64(unsent) >= lim.hard || !c.authed && unsent > unsentStrangerMax
+	isStranger := !c.authed && !c.wasAuthed
+	hard := lim.hard > 0 && int64(unsent) >= lim.hard || isStranger && unsent > unsentStrangerMax
 	soft := lim.soft > 0 && int64(unsent) >= lim.soft
 	switch {
 	case !soft:

@@ -10,6 +10,7 @@ import (
 type session struct {
 	db             int
 	authed         bool
+	wasAuthed      bool // before a RESET
 	loggedIn       bool // by a password, rather than because none is needed
 	userName       string
 	user           *engine.ACLUser // nil: may do everything
