@@ -12,7 +12,8 @@ import (
 // WriteRDB writes the databases and functions as a file that Redis reads, in the lowest version that has a form for all
 // of it; valkey: one that Valkey reads. Entries may be applied while it runs.
 func (s *Snapshot) WriteRDB(w io.Writer, valkey bool) (int64, error) {
-	return s.writeRDB(w, rdbFormat{valkey: valkey}, s.scripts.libraries, func(db int) bool { return !s.owned.away.has(db) })
+	isHere := func(db int) bool { return !s.owned.away.has(db) }
+	return s.writeRDB(w, rdbFormat{valkey: valkey}, s.scripts.libraries, isHere)
 }
 
 // WriteRDBForFeed is WriteRDB for a replica that gets the feed after it. That has the changes of databases that are

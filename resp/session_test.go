@@ -562,7 +562,8 @@ func TestInfo(t *testing.T) {
 	c.do("GET")
 	all := c.do("INFO", "everything")
 	for _, want := range []string{
-		"# Server\r\nredis_version:7.4.0\r\n", "foxtail_version:0.0.0-test", "connected_clients:1\r\n", "keyspace_hits:1\r\n", "keyspace_misses:1\r\n",
+		"# Server\r\nredis_version:7.4.0\r\n", "foxtail_version:0.0.0-test", "connected_clients:1\r\n",
+		"keyspace_hits:1\r\n", "keyspace_misses:1\r\n",
 		"role:master\r\n", "cmdstat_get:calls=2,", "rejected_calls=1", "errorstat_ERR:count=2\r\n", "db0:keys=1,expires=0", "# Raft\r\n",
 		"raft_role:leader\r\n", "cluster_enabled:0\r\n", "loading:0\r\n", "aof_enabled:1\r\n",
 	} {
