@@ -89,11 +89,14 @@ func TestNewestCopyDecides(t *testing.T) {
 		c := newTestCluster(t, 520+seed, 3, nil)
 		order := c.rand.Perm(3)
 		c.copies(order[0]+1, order[1]+1, order[2]+1)
+		newest := c.node(order[2] + 1)
+		if seed%2 == 1 { // it has dialled before the other machines were there, and TCP tries again after a while
+			c.net.dialsFrom = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1500*time.Millisecond}
+		}
 		for _, d := range c.nodes {
 			d.expect = nil
 			c.restart(d.i)
 		}
-		newest := c.node(order[2] + 1)
 		had := newest.n.groups.all[1].end()
 		c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
 		if term, err := c.leader().n.groups.all[1].st.Term(had.Index); err != nil || term != had.Term {

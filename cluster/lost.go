@@ -206,13 +206,15 @@ func (g *group) mayElect(candidate uint64, end wal.End) bool {
 
 // isOutdone reports whether another voter is there that has more than the candidate. It counts for some time after all
 // nodes have started, as their disks may be copies from different times: the newest one is to win, not the quickest.
+// A voter says how much it has when it dials. If it runs, and its dial has not come through yet, it may have more.
 func (g *group) isOutdone(candidate uint64, end wal.End) bool {
 	if g.heardLeader != 0 || g.n.proc.ticks > uint64(outdoneTimeouts*g.n.cfg.ElectionTicks) {
 		return false
 	}
 	return slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool {
 		p := g.n.peers.byNumber[v]
-		return v != candidate && p != nil && p.up() && !g.n.meta.isGone(v) && int(g.id) < len(p.ends) && end.Less(p.ends[g.id])
+		return v != candidate && p != nil && p.up() && !g.n.meta.isGone(v) &&
+			(len(p.ends) == 0 || int(g.id) < len(p.ends) && end.Less(p.ends[g.id]))
 	})
 }
 

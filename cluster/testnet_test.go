@@ -18,7 +18,9 @@ type testNet struct {
 	hosts map[string]*testHost // by bus address
 	cuts  map[[2]string]bool
 	dials []*testDial
-	socks []*testSocket
+	// dialsFrom has, by host, the time before which none of its dials comes through.
+	dialsFrom map[string]time.Duration
+	socks     []*testSocket
 }
 
 type testHost struct {
@@ -82,7 +84,7 @@ func (t *testNet) die(host string) {
 }
 
 func (t *testNet) dial(from, to string, done func(*testSocket, error)) {
-	t.dials = append(t.dials, &testDial{from, to, t.now + t.delay, done})
+	t.dials = append(t.dials, &testDial{from, to, max(t.now+t.delay, t.dialsFrom[from]), done})
 }
 
 // deliver brings what is due, and returns the sockets with news, in order.
