@@ -67,7 +67,6 @@ func (g *group) campaign() {
 	defer g.guard("campaign")
 	_ = g.rn.Campaign()
 	g.refresh()
-	g.dateTerm()
 }
 
 // campaignAlone elects a sole voter without a timeout. All committed entries must be

@@ -40,7 +40,7 @@ type group struct {
 	commit           uint64
 	heardLeader      uint64 // the last one
 	began            reach  // what the disk had when this process started
-	undated          bool   // the term begins anew if this node leads (dateTerm)
+	undated          bool   // it has just become a candidate, and is to be one of another term (dateTerm)
 	outgrown         bool   // this only voter's disk is older than the others, who have votes, too (reach.go)
 
 	applied     uint64
@@ -163,7 +163,7 @@ func (g *group) leaderChanged(term, lead uint64, role raft.StateType) {
 	if term != g.term {
 		g.history, g.told = history{}, [2]heardCommit{}
 	}
-	g.undated = g.undated || role == raft.StateLeader && g.heardLeader == raft.None
+	g.undated = g.role == raft.StatePreCandidate && role == raft.StateCandidate && g.heardLeader == raft.None
 	g.term, g.lead, g.role = term, lead, role
 	if lead != raft.None {
 		g.heardLeader, g.outgrown = lead, false

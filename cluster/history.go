@@ -44,27 +44,26 @@ func (g *group) departs(first uint64) {
 		Last: g.lastWritten()})
 }
 
-// dateTerm begins a term with the number of the present millisecond, if this node has won an election without hearing a
+// dateTerm begins a term with the number of the present millisecond, if this node has won a pre-vote without hearing a
 // leader before. Then all nodes were down, and their disks may have been put back from copies, each from another time.
 // With a term that came a second time, different entries would look the same, and with a lower one than that of a copy,
-// this would get the votes.
+// this would get the votes. It must not lead before: even its first, empty entry could be taken for another one.
 func (g *group) dateTerm() {
-	if !g.undated || !g.isLeader() {
+	if !g.undated {
 		return
 	}
 	g.undated = false
 	if now := uint64(max(g.n.proc.now.UnixMs, 0)); now > g.term+1 {
 		g.beginTerm(now, g.n.Number)
-		g.undated = g.role == raft.StateFollower // raft has changes of members to apply before
 	}
 }
 
-// beginTerm ends this node's leadership, and makes it a candidate of a later term. from is a voter that raft may take
-// for the cause.
+// beginTerm makes this leader or candidate a candidate of a later term. from is a voter that raft may take for the
+// cause.
 func (g *group) beginTerm(term, from uint64) {
 	defer g.guard("begin a new term")
 	before := term - 1
-	for _, t := range []pb.MessageType{pb.MsgHeartbeatResp, pb.MsgTimeoutNow} { // the first ends this leadership
+	for _, t := range []pb.MessageType{pb.MsgHeartbeatResp, pb.MsgTimeoutNow} { // the first makes it a follower
 		_ = g.rn.Step(&pb.Message{Type: t.Enum(), From: &from, To: &g.n.Number, Term: &before}) // it is well formed
 	}
 	g.refresh()

@@ -107,6 +107,30 @@ func TestNewestCopyDecides(t *testing.T) {
 	}
 }
 
+// After all nodes were down, no entry has a term that another history may have had. A node with that history would take
+// it for its own, and so keep the entries before it.
+func TestNoTermComesTwice(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		c := newTestCluster(t, 540, size, nil)
+		c.copies(c.rand.Perm(size)[0] + 1)
+		c.run(time.Second)
+		for _, d := range c.nodes {
+			c.restart(d.i)
+		}
+		began := uint64(c.net.now / time.Millisecond)
+		var had wal.End
+		for _, d := range c.nodes {
+			if end := d.n.groups.byID(1).end(); had.Less(end) {
+				had = end
+			}
+		}
+		c.until("settled", 10*time.Second, c.settled)
+		if term, err := c.leader().n.groups.byID(1).st.Term(had.Index + 1); err != nil || term < began {
+			t.Errorf("%d nodes: the first new entry has term %d, want %d or more: %v", size, term, began, err)
+		}
+	}
+}
+
 // checkAside reads what was set aside: it ends with entries that no other node has.
 func checkAside(t *testing.T, d *testNode) {
 	t.Helper()

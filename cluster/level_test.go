@@ -56,11 +56,17 @@ func TestUpdateOneByOne(t *testing.T) {
 // The last node with the old program is removed instead of updated. The others use what is new,
 // and the node learns that it was removed, not that its program is too old.
 func TestRemoveOlderNode(t *testing.T) {
-	knows := map[string]int{"n1": 1, "n2": 1, "n3": 1}
-	c := newTestCluster(t, 322, 3, func(cfg *Config) { cfg.Level = knows[cfg.Announce.Host] })
+	for seed := range uint64(6) {
+		removeOlderNode(t, 320+seed)
+	}
+}
+
+func removeOlderNode(t *testing.T, seed uint64) {
+	knows := map[string]int{"n1": 2, "n2": 2, "n3": 2}
+	c := newTestCluster(t, seed, 3, levels(func(host string) int { return knows[host] }))
 	for i := 1; i <= 2; i++ {
 		c.kill(i)
-		knows[c.node(i).addr.Host] = 2
+		knows[c.node(i).addr.Host] = 3
 		c.restart(i)
 		c.until("all are there", 10*time.Second, c.settled)
 	}
@@ -71,16 +77,16 @@ func TestRemoveOlderNode(t *testing.T) {
 		}
 	})
 	number := old.n.Number
-	c.until("the others use level 2", 10*time.Second, func() bool {
+	c.until("the others use level 3", 10*time.Second, func() bool {
 		count := 0
 		for _, d := range c.nodes[:2] {
-			if d.n.Level() < 2 {
+			if d.n.Level() < 3 {
 				continue
 			}
 			count++
 			for _, g := range d.n.groups.all {
 				if slices.Contains(g.members(), number) {
-					t.Fatalf("%s uses level 2, and group %d still has the old node", d.n.cfg.Announce.Host, g.id)
+					t.Fatalf("%s uses level 3, and group %d still has the old node", d.n.cfg.Announce.Host, g.id)
 				}
 			}
 		}
