@@ -151,6 +151,9 @@ func (e *Engine) connect() {
 // Applied returns the index of the last applied entry.
 func (e *Engine) Applied() uint64 { return e.entry.applied }
 
+// Begun returns the index of the entry that is being applied; between entries, that of the last one.
+func (e *Engine) Begun() uint64 { return max(e.entry.index, e.entry.applied) }
+
 // ClockMs returns the engine's time, which is the latest time of all entries so far.
 func (e *Engine) ClockMs() int64 { return e.entry.clockMs }
 

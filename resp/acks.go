@@ -2,6 +2,7 @@ package resp
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 
@@ -25,6 +26,15 @@ type acks struct {
 	held    map[uint64]holding // by node number
 	ask     time.Duration      // when to ask again
 	pause   time.Duration      // until then; it grows
+
+	status   Status // statusOfEntry
+	statusAt statusMoment
+}
+
+// statusMoment is a turn, and an entry.
+type statusMoment struct {
+	now   time.Duration
+	entry uint64
 }
 
 func (a *acks) init(e *env) {
@@ -53,7 +63,8 @@ const (
 	errTimeoutNegative engine.Error = "ERR timeout is negative"
 )
 
-var _ = sessionCommand("wait", 3, engine.CatConnection, cmdWait).forWholeDB(engine.JoinMin)
+var _ = sessionCommand("wait", 3, engine.CatConnection, cmdWait).
+	forWholeDB(engine.JoinMin).withoutSession(wayOfWait)
 
 // cmdWait replies with the number of other nodes that hold the client's writes.
 func cmdWait(c *Conn, args [][]byte, r engine.Reply) {
@@ -65,7 +76,8 @@ func cmdWait(c *Conn, args [][]byte, r engine.Reply) {
 	waitForAcks(c, &acksWanted{replicas: replicas}, args[2], r)
 }
 
-var _ = sessionCommand("waitaof", 4, engine.NoScript|engine.CatConnection, cmdWaitaof).forWholeDB(engine.JoinMin)
+var _ = sessionCommand("waitaof", 4, engine.NoScript|engine.CatConnection, cmdWaitaof).
+	forWholeDB(engine.JoinMin).withoutSession(wayOfWait)
 
 // cmdWaitaof replies with the number of disks that hold the client's writes: this node's, and
 // those of others.
@@ -83,32 +95,74 @@ func cmdWaitaof(c *Conn, args [][]byte, r engine.Reply) {
 	waitForAcks(c, &acksWanted{aof: true, local: local, replicas: replicas}, args[3], r)
 }
 
+// wayOfWait is the wayFunc of WAIT and WAITAOF. One that asks for no more than each commit gives does not stop a
+// pipeline. Another one does, as what follows must not run before its reply.
+func wayOfWait(c *Conn, args [][]byte) way {
+	w := acksWanted{index: math.MaxUint64, aof: len(args) == 4} // an entry of which nothing else is known
+	w.replicas, _ = value.ParseInt(args[len(args)-2])           // if it is no number, it gets an error in its place
+	if w.aof {
+		w.local, _ = value.ParseInt(args[1])
+	}
+	if a := &c.srv.acks; w.replicas > 0 || w.local > 0 {
+		if !a.suffice(&w, a.statusOfEntry()) {
+			return wayPostponed
+		}
+	}
+	return inItsPlace(c, args)
+}
+
+// statusOfEntry returns the node's status, as it was when this turn first asked at the present entry. A status takes
+// long to make, and the requests of a batch can share it: what it says of logs stays true.
+func (a *acks) statusOfEntry() *Status {
+	if at := (statusMoment{a.now.Mono, a.engine().Begun()}); at != a.statusAt {
+		a.status, a.statusAt = a.replica.Status(), at
+	}
+	return &a.status
+}
+
 // waitForAcks blocks the client, if there is anything to wait for. All writes of the connection
 // are applied by now.
-func waitForAcks(c *Conn, w *acksWanted, timeout []byte, r engine.Reply) {
+func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 	s := c.srv
-	ms, ok := value.ParseInt(timeout)
-	switch {
-	case !ok || ms > int64(maxTimeout/time.Millisecond):
-		r.Err(errTimeoutNotInt)
-		return
-	case ms < 0:
-		r.Err(errTimeoutNegative)
+	timeout, e := parseTimeout(timeoutMs)
+	if e != "" {
+		r.Err(e)
 		return
 	}
-	st := s.replica.Status()
+	mayBlock := c.queue.empty() // else it is part of a transaction, or runs in its place
+	if mayBlock {
+		s.acks.statusAt = statusMoment{}
+	}
+	st := s.acks.statusOfEntry()
 	if w.local > 0 && !st.AppendOnly {
 		r.Err("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 		return
 	}
-	w.index, w.term = s.engine().Applied(), st.data().LastTerm
-	if c.inExec || s.acks.suffice(w, &st) {
-		s.acks.reply(w, &st, r)
+	w.index, w.term = s.engine().Begun(), st.data().LastTerm
+	if !mayBlock || s.acks.suffice(w, st) {
+		s.acks.reply(w, st, r)
 		return
 	}
-	c.block(&blockedCall{acks: w}, time.Duration(ms)*time.Millisecond)
+	c.block(&blockedCall{acks: w}, timeout)
 	s.acks.ask, s.acks.pause = s.now.Mono, askPauseFirst
 }
+
+// parseTimeout reads milliseconds. Centuries are cut to maxTimeout, which no process lives to see.
+func parseTimeout(arg []byte) (time.Duration, engine.Error) {
+	ms, ok := value.ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, errTimeoutNotInt
+	case ms < 0:
+		return 0, errTimeoutNegative
+	case ms > timeoutMsMax:
+		return 0, "ERR timeout is out of range"
+	}
+	return time.Duration(min(ms, maxTimeout.Milliseconds())) * time.Millisecond, ""
+}
+
+// timeoutMsMax leaves room for the time since 1970, which Redis adds to a timeout.
+const timeoutMsMax = math.MaxInt64 - 1<<41
 
 // block makes the connection wait for a call that does not wait in the engine; timeout 0: for
 // ever.
@@ -153,6 +207,9 @@ func (a *acks) count(w *acksWanted, st *Status) (local, others int64) {
 	// says so, on their disks.
 	if voters > 0 && (!w.aof || st.SyncsAlways) {
 		others = max(others, int64(voters/2+1-self))
+		if w.aof && voters == 1 {
+			local = max(local, int64(self))
+		}
 	}
 	return local, others
 }

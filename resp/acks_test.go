@@ -114,7 +114,7 @@ func TestWaitRefuses(t *testing.T) {
 	}{
 		{engine.ErrNotInt, []string{"WAIT", "x", "1"}},
 		{errTimeoutNotInt, []string{"WAIT", "1", "x"}},
-		{errTimeoutNotInt, []string{"WAIT", "1", "9223372036854775807"}},
+		{"ERR timeout is out of range", []string{"WAIT", "1", "9223372036854775807"}},
 		{errTimeoutNegative, []string{"WAIT", "1", "-1"}},
 		{"ERR value is out of range, value must between 0 and 1", []string{"WAITAOF", "2", "0", "0"}},
 		{"ERR value is out of range, must be positive", []string{"WAITAOF", "0", "-1", "0"}},

@@ -13,6 +13,7 @@ const (
 	wayElsewhere            // the shards of Conn.route run it
 	wayEmpty                // it is for this shard's keys of database 0, and there are none
 	waySession              // its handler runs now
+	wayInPlace              // its handler runs when those before it have their replies, and parsing goes on
 	wayRead
 	wayWrite
 )
@@ -51,6 +52,8 @@ func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
 		}
 	case cmd.kind == kindSession && (flags&light != 0 || c.queue.empty()):
 		return waySession, ""
+	case cmd.behindOthers != nil:
+		return cmd.behindOthers(c, args), ""
 	case cmd.kind == kindSession:
 		return wayPostponed, ""
 	case c.once != nil || cmd.row.Blocks(args), flags&engine.CatScripting != 0 && c.scriptThroughLog(cmd, args):
@@ -92,7 +95,7 @@ func (c *Conn) admitToShard(cmd *command, args [][]byte) (way, engine.Error) {
 		return wayOn, ""
 	}
 	to, problem := l.routeOf(c.db, cmd, args)
-	switch mayOvertake := c.placesSeen != l.changes || c.unsent > 0 || len(to.after) > 0; {
+	switch mayOvertake := c.mayOvertakeMoved() || len(to.after) > 0; {
 	case problem != "":
 		return wayRefused, problem
 	case mayOvertake && !c.queue.empty():

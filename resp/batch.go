@@ -112,6 +112,9 @@ func (b *Batch) end() {
 	s.running.misplaced, b.waits = false, false
 	if c == nil || c.closed || waits {
 		b.aside = nil // the client may have gone while a script was suspended
+		if c != nil && c.closed {
+			c.publishRest()
+		}
 		return
 	}
 	if b.aside != nil || misplaced && c.face != Far {
@@ -231,14 +234,16 @@ func (b *Batch) Failed(err error) {
 	}
 	for i := range b.ops {
 		c := b.ops[i].conn
-		if c == nil || c.closed {
+		if c == nil {
 			continue
 		}
-		b.ops[i].cmd.stats.Failed++
 		c.queue.failWrites(b, reply)
 		c.queue.failPiggybacked(b)
-		c.drain()
-		c.queueFlush()
+		if !c.closed {
+			b.ops[i].cmd.stats.Failed++
+			c.drain()
+			c.queueFlush()
+		}
 	}
 	b.srv.writes.retire(b, true)
 }

@@ -105,7 +105,7 @@ func replyStrings(r engine.Reply, list []string) {
 	}
 }
 
-var _ = sessionCommand("acl|whoami", 2, anytime|engine.NoScript, cmdACLWhoami)
+var _ = sessionCommand("acl|whoami", 2, anytime|engine.NoScript|light, cmdACLWhoami)
 
 func cmdACLWhoami(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.userName) }
 

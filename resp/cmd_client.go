@@ -12,7 +12,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = sessionCommand("client|id", 2, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientID)
+// ofOwnSession is the flags of the subcommands that concern nothing but the requests to come on their connection.
+const ofOwnSession = anytime | engine.NoScript | engine.CatConnection | duringPause | light
+
+var _ = sessionCommand("client|id", 2, ofOwnSession, cmdClientID).withoutSession(nil)
 
 func cmdClientID(c *Conn, _ [][]byte, r engine.Reply) { r.Int(int64(c.id)) }
 
@@ -22,7 +25,7 @@ func cmdClientInfo(c *Conn, _ [][]byte, r engine.Reply) {
 	r.Verbatim("txt", []byte(c.describe()+"\n"))
 }
 
-var _ = sessionCommand("client|getname", 2, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientGetname)
+var _ = sessionCommand("client|getname", 2, ofOwnSession, cmdClientGetname)
 
 func cmdClientGetname(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.name == "" {
@@ -32,7 +35,7 @@ func cmdClientGetname(c *Conn, _ [][]byte, r engine.Reply) {
 	r.BulkString(c.name)
 }
 
-var _ = sessionCommand("client|setname", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetname).
+var _ = sessionCommand("client|setname", 3, ofOwnSession, cmdClientSetname).
 	atSentinel(forAll)
 
 func cmdClientSetname(c *Conn, args [][]byte, r engine.Reply) {
@@ -44,7 +47,7 @@ func cmdClientSetname(c *Conn, args [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("client|setinfo", 4, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientSetinfo).
+var _ = sessionCommand("client|setinfo", 4, ofOwnSession, cmdClientSetinfo).
 	atSentinel(forAll)
 
 func cmdClientSetinfo(c *Conn, args [][]byte, r engine.Reply) {
@@ -291,13 +294,13 @@ func onOff(arg []byte) (on, ok bool) {
 	return engine.EqualFold(arg, "on"), engine.EqualFold(arg, "on") || engine.EqualFold(arg, "off")
 }
 
-var _ = sessionCommand("client|no-evict", 3, admin|engine.CatConnection|duringPause, cmdClientNoEvict)
+var _ = sessionCommand("client|no-evict", 3, ofOwnSession|engine.Admin, cmdClientNoEvict)
 
 func cmdClientNoEvict(c *Conn, args [][]byte, r engine.Reply) {
 	setSwitch(c, &c.noEvict, args[2], r)
 }
 
-var _ = sessionCommand("client|no-touch", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientNoTouch)
+var _ = sessionCommand("client|no-touch", 3, ofOwnSession, cmdClientNoTouch)
 
 func cmdClientNoTouch(c *Conn, args [][]byte, r engine.Reply) {
 	setSwitch(c, &c.noTouch, args[2], r)
@@ -313,12 +316,12 @@ func setSwitch(c *Conn, to *bool, arg []byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("client|capa", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientCapa)
+var _ = sessionCommand("client|capa", -3, ofOwnSession, cmdClientCapa)
 
 // cmdClientCapa needs to know none of the client's capabilities: no node sends redirections.
 func cmdClientCapa(_ *Conn, _ [][]byte, r engine.Reply) { r.OK() }
 
-var _ = sessionCommand("client|reply", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientReply)
+var _ = sessionCommand("client|reply", 3, ofOwnSession, cmdClientReply)
 
 // cmdClientReply replies OK to ON, and nothing to OFF and SKIP.
 func cmdClientReply(c *Conn, args [][]byte, r engine.Reply) {
@@ -370,15 +373,8 @@ func parseClientPause(args [][]byte) (d time.Duration, all bool, e engine.Error)
 			return 0, false, "ERR CLIENT PAUSE mode must be WRITE or ALL"
 		}
 	}
-	const msMax = 1 << 42
-	ms, ok := value.ParseInt(args[2])
-	switch {
-	case !ok || ms > msMax:
-		return 0, false, "ERR timeout is not an integer or out of range"
-	case ms < 0:
-		return 0, false, "ERR timeout is negative"
-	}
-	return time.Duration(ms) * time.Millisecond, all, ""
+	d, e = parseTimeout(args[2])
+	return d, all, e
 }
 
 var _ = sessionCommand("client|unpause", 2, admin|engine.CatConnection|duringPause, cmdClientUnpause).

@@ -124,13 +124,14 @@ func confirm(c *Conn, what string, k pubsub.Kind, name []byte) {
 	}
 }
 
-var _ = sessionCommand("publish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdPublish).with(engine.NamesChannel)
+var _ = sessionCommand("publish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdPublish).
+	with(engine.NamesChannel).withoutSession(inItsPlace)
 
 func cmdPublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.Channel, args, r) }
 
 var _ = sessionCommand("spublish", 3, anytime|engine.PubSub|engine.Fast|publishes, cmdSpublish,
 	engine.KeyAt(1, engine.KeyNotKey)).
-	with(engine.NamesChannel)
+	with(engine.NamesChannel).withoutSession(inItsPlace)
 
 func cmdSpublish(c *Conn, args [][]byte, r engine.Reply) { publish(c, pubsub.ShardChannel, args, r) }
 
@@ -192,11 +193,12 @@ func cmdPubsubNumpat(c *Conn, _ [][]byte, r engine.Reply) {
 	r.Int(int64(len(c.srv.peers.others.Topics(pubsub.Pattern, c.srv.pushes.pubsub.Topics(pubsub.Pattern)))))
 }
 
-var _ = sessionCommand("pubsub|numsub", -2, anytime|engine.PubSub, cmdPubsubNumsub)
+var _ = sessionCommand("pubsub|numsub", -2, anytime|engine.PubSub, cmdPubsubNumsub).withoutSession(inItsPlace)
 
 func cmdPubsubNumsub(c *Conn, args [][]byte, r engine.Reply) { countTopics(c, pubsub.Channel, args, r) }
 
-var _ = sessionCommand("pubsub|shardnumsub", -2, anytime|engine.PubSub, cmdPubsubShardnumsub)
+var _ = sessionCommand("pubsub|shardnumsub", -2, anytime|engine.PubSub, cmdPubsubShardnumsub).
+	withoutSession(inItsPlace)
 
 func cmdPubsubShardnumsub(c *Conn, args [][]byte, r engine.Reply) {
 	countTopics(c, pubsub.ShardChannel, args, r)

@@ -103,7 +103,7 @@ func parseTracking(c *Conn, args [][]byte) (m tracking.Mode, e engine.Error) {
 	return m, ""
 }
 
-var _ = sessionCommand("client|caching", 3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientCaching)
+var _ = sessionCommand("client|caching", 3, ofOwnSession, cmdClientCaching)
 
 func cmdClientCaching(c *Conn, args [][]byte, r engine.Reply) {
 	m := c.track
@@ -131,7 +131,7 @@ func (c *Conn) endCaching() {
 	}
 }
 
-var _ = sessionCommand("client|getredir", 2, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientGetredir)
+var _ = sessionCommand("client|getredir", 2, ofOwnSession, cmdClientGetredir)
 
 func cmdClientGetredir(c *Conn, _ [][]byte, r engine.Reply) { r.Int(c.redirection()) }
 

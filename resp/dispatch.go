@@ -25,6 +25,8 @@ func (c *Conn) dispatch(args [][]byte) {
 		c.read(cmd, args)
 	case waySession:
 		c.runSession(cmd, args)
+	case wayInPlace:
+		c.queueInPlace(cmd, args)
 	case wayQueued:
 		c.addToMulti(cmd, args)
 	case wayPostponed:

@@ -23,7 +23,8 @@
 //  3. What can't be replied to at once is a request in the connection's queue (queue.go). Its kind
 //     says what it waits for and how it is replied to: its entry, a ticket, other clients (BLPOP),
 //     other nodes (WAIT, and CLIENT LIST: question.go), a time, another goroutine, or the end of CLIENT PAUSE.
-//  4. Conn.drain replies from the front of the queue, in order.
+//  4. Conn.drain replies from the front of the queue, in order. Parsing goes on meanwhile, also behind transactions
+//     and messages: pipeline.go says how, and what stops it.
 //
 // Whether a connection is parsed, read or closed follows from its queue and its unsent output
 // (Conn.canContinue, Conn.watch).

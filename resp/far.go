@@ -85,6 +85,7 @@ type farCall struct {
 	after   []uint32        // the shards that come next, if it is for several
 	sofar   []byte          // what those before have replied, as one reply
 	reads   bool            // it may be sent again when its outcome is unknown, as it changes nothing, or is inside ONCE
+	tracks  bool            // CLIENT TRACKING: its keys are to be noted
 	ran     bool            // it is inside ONCE, and may have run before
 	skip    int             // replies before its own
 	watches bool            // it depends on keys that the session at watches, so that no other one can run it
@@ -184,7 +185,7 @@ func (c *Conn) execElsewhere(ex *exec, watches []engine.Watch, r engine.Reply) b
 	call := &farCall{db: c.db, cmd: c.last, reads: !ex.writes || ex.once && !f.isWatch, watches: f.isWatch}
 	f.unwatch()
 	call.runs(c, ex)
-	c.pushFar(f, call, c.last, ex.size, true)
+	c.pushFar(f, call, c.last, ex.size, ex.session || call.watches)
 	return true
 }
 
@@ -243,6 +244,7 @@ func (c *Conn) endFars() {
 
 // pushFar queues a request, and sends it.
 func (c *Conn) pushFar(f *farSession, call *farCall, cmd *command, size int, barrier bool) {
+	call.tracks = c.tracks()
 	c.queue.push(request{kind: requestFar, far: call, silent: c.silent(), db: int32(call.db), cmd: cmd, held: size, barrier: barrier})
 	if !f.send(call) {
 		call.until = c.srv.now.Mono + time.Duration(c.srv.cfg.Int("failover-hold"))*time.Millisecond
@@ -261,7 +263,7 @@ func (f *farSession) send(call *farCall) bool {
 		f.db = call.db
 		call.skip++
 	}
-	if t := f.conn.track; t != nil && t.Caching {
+	if t := f.conn.track; t != nil && (t.OptIn && call.tracks || t.OptOut && !call.tracks) {
 		f.out = client.AppendCommand(f.out, "CLIENT", "CACHING", map[bool]string{true: "YES", false: "NO"}[t.OptIn])
 		call.skip++
 	}
@@ -488,6 +490,7 @@ func (c *Conn) frontIsMisplaced(mark int) {
 // ONCE.
 func (c *Conn) becomesFar(r *request, once, args [][]byte) {
 	call := &farCall{db: int(r.db), cmd: r.cmd, args: engine.CloneArgs(args), reads: r.kind != requestWrite || once != nil}
+	call.tracks = r.tracks || r.exec != nil && r.exec.tracks
 	if once != nil {
 		call.once = engine.CloneArgs(once)
 	}

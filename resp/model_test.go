@@ -176,6 +176,7 @@ type model struct {
 func runModel(t *testing.T, seed uint64, steps int) {
 	m := &model{t: t, rnd: rand.New(rand.NewPCG(seed, 99))}
 	m.twin = newHarness(t)
+	m.twin.rep.eng = engine.New(engine.DefaultOptions()) // with a seed of small numbers, WATCH confuses similar keys
 	m.h = newHarness(t)
 	m.rep = &lagReplica{eng: engine.New(engine.DefaultOptions()), shadow: engine.New(engine.DefaultOptions()), ticket: 1, srv: m.h.srv, status: m.h.rep.status}
 	m.h.srv.replica = m.rep
@@ -273,7 +274,7 @@ func (m *model) send(c *modelClient) {
 
 func (m *model) words(c *modelClient) []string {
 	key := c.prefix + strconv.Itoa(m.rnd.IntN(3))
-	switch m.rnd.IntN(22) {
+	switch m.rnd.IntN(29) {
 	case 0, 1, 2:
 		return []string{"SET", key, strconv.Itoa(m.rnd.IntN(1000))}
 	case 3, 4, 5, 6:
@@ -290,9 +291,9 @@ func (m *model) words(c *modelClient) []string {
 		return []string{"NOSUCH"}
 	case 13:
 		return []string{"SELECT", strconv.Itoa(m.rnd.IntN(3))}
-	case 14:
+	case 14, 21:
 		return []string{"MULTI"}
-	case 15:
+	case 15, 22, 23:
 		return []string{"EXEC"}
 	case 16:
 		return []string{"DISCARD"}
@@ -302,6 +303,14 @@ func (m *model) words(c *modelClient) []string {
 		return []string{"HELLO", strconv.Itoa(2 + m.rnd.IntN(2))}
 	case 19:
 		return []string{"CLIENT", "GETNAME"}
+	case 24:
+		return []string{"CLIENT", "SETNAME", key}
+	case 25:
+		return []string{"PUBLISH", key, "message"}
+	case 26:
+		return []string{"WAIT", "0", "0"}
+	case 27:
+		return []string{"UNWATCH"}
 	case 20:
 		return []string{"GETSHARED"}
 	}

@@ -63,7 +63,10 @@ func argsMemory(args [][]byte) (n int) {
 	return n
 }
 
-var _ = sessionCommand("multi", 1, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|light|notQueued, cmdMulti)
+// ofTransaction is the flags of the commands that prepare one.
+const ofTransaction = anytime | engine.NoScript | engine.Fast | engine.AllowBusy | engine.CatTransaction
+
+var _ = sessionCommand("multi", 1, ofTransaction|light|notQueued, cmdMulti)
 
 func cmdMulti(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.multi != nil {
@@ -74,7 +77,7 @@ func cmdMulti(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("discard", 1, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdDiscard)
+var _ = sessionCommand("discard", 1, ofTransaction|notQueued, cmdDiscard).inPipeline(unlessWatchingElsewhere)
 
 func cmdDiscard(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.multi == nil {
@@ -86,7 +89,7 @@ func cmdDiscard(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("unwatch", 1, anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction, cmdUnwatch)
+var _ = sessionCommand("unwatch", 1, ofTransaction, cmdUnwatch).inPipeline(unlessWatchingElsewhere)
 
 func cmdUnwatch(c *Conn, _ [][]byte, r engine.Reply) {
 	c.watches = watchList{}
@@ -94,9 +97,7 @@ func cmdUnwatch(c *Conn, _ [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("watch", -2,
-	anytime|engine.NoScript|engine.Fast|engine.AllowBusy|engine.CatTransaction|notQueued, cmdWatch,
-	engine.KeysFrom(1, engine.KeyRO)).
+var _ = sessionCommand("watch", -2, ofTransaction|notQueued, cmdWatch, engine.KeysFrom(1, engine.KeyRO)).
 	watching().ofDatabase()
 
 // cmdWatch notes the applied index at which the keys were still unchanged. It is a read that never
@@ -136,8 +137,10 @@ func watchKeys(c *Conn, args [][]byte, r engine.Reply) {
 
 // exec is a transaction under way.
 type exec struct {
+	cmd     *command // EXEC; nil if it is single
 	steps   []queuedCommand
 	session bool // some steps are session commands, which this package runs in between
+	barrier bool // one of these uses the session, so that nothing behind it is parsed
 	writes  bool
 	scripts bool // some steps run scripts
 	once    bool // it begins with ONCE
@@ -151,7 +154,9 @@ type exec struct {
 	merge   execReply
 }
 
-var _ = sessionCommand("exec", 1, anytime|engine.NoScript|engine.SkipSlowlog|engine.CatTransaction|notQueued|runsQueued, cmdExec)
+var _ = sessionCommand("exec", 1,
+	anytime|engine.NoScript|engine.SkipSlowlog|engine.CatTransaction|notQueued|runsQueued, cmdExec).
+	inPipeline(wayOfExec)
 
 // cmdExec runs the transaction through the batch if it writes or watches, else as reads of one
 // state.
@@ -168,7 +173,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(errExecAbort)
 		return
 	}
-	ex := &exec{steps: m.steps, once: m.once, size: m.size, tracks: c.tracks()}
+	ex := &exec{cmd: c.last, steps: m.steps, once: m.once, size: m.size, tracks: c.tracks()}
 	ex.resolve(c.db, s.lim.databases)
 	for i := range ex.steps {
 		st := &ex.steps[i]
@@ -178,7 +183,9 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 			ex.writes = ex.writes || st.cmd.kind == kindRead && s.engine().ReadsThroughLog(st.cmd.row, st.args)
 		}
 	}
-	ex.writes = ex.writes || ex.asUser || ex.scripts && ex.session // no session command may run twice
+	// A script that takes long runs again, through the log. No session command may run twice, and no write of the
+	// connection be proposed in between.
+	ex.writes = ex.writes || ex.asUser || ex.scripts && (ex.session || !c.queue.empty())
 	if e := c.execRefused(ex); e != "" {
 		r.Err(e)
 		return
@@ -186,7 +193,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.last.mayCross && !s.layout.places.Cut && ex.crossesSlots(watches) {
 		c.crosses(c.last)
 	}
-	if s.layout.places.Shards && c.face != Far && c.execElsewhere(ex, watches, r) {
+	if c.placesSeen = s.layout.changes; s.layout.places.Shards && c.face != Far && c.execElsewhere(ex, watches, r) {
 		return
 	}
 	for i := range ex.steps {
@@ -199,16 +206,25 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 	if ex.writes || len(watches) > 0 {
 		c.writeExec(ex, watches)
 	} else {
-		ticket, now := uint64(0), true
-		if ex.data {
-			ticket, now = s.replica.Read()
-		}
-		c.pushRead(request{cmd: c.last, ticket: ticket, exec: ex, held: ex.size, barrier: ex.session}, nil)
-		if now {
-			c.runQueuedRead()
-		} else {
-			s.reads.wait(ticket, c)
-		}
+		c.readExec(ex)
+	}
+}
+
+// readExec runs a transaction that writes nothing at once if the state allows it, else it puts it into the queue (S2).
+func (c *Conn) readExec(ex *exec) {
+	s, isFirst, now := c.srv, c.queue.empty(), true
+	r := request{cmd: ex.cmd, exec: ex, held: ex.size, barrier: ex.barrier}
+	switch {
+	case !ex.data:
+	case c.queue.canPiggyback(s.writes.batch):
+		r.batch = s.writes.batch
+	default:
+		r.ticket, now = s.replica.Read()
+	}
+	if c.pushRead(r, nil); !now {
+		s.reads.wait(r.ticket, c)
+	} else if isFirst {
+		c.runQueuedRead()
 	}
 }
 
@@ -240,12 +256,12 @@ func (ex *exec) resolve(db, databases int) {
 			ex.data = true
 			ex.writes = ex.writes || st.cmd.kind == kindWrite
 		case st.cmd.row.Flags&selectsDB != 0:
-			ex.session = true
+			ex.session, ex.barrier = true, true
 			if n, e := parseDB(st.args[1]); e == "" && n < databases {
 				db = n
 			}
 		default:
-			ex.session = true
+			ex.session, ex.barrier = true, ex.barrier || !st.cmd.sessionless
 		}
 	}
 }
@@ -254,8 +270,10 @@ func (ex *exec) resolve(db, databases int) {
 func (c *Conn) writeExec(ex *exec, watches []engine.Watch) {
 	ex.watches = len(watches) > 0
 	b := c.encodeExec(ex, watches)
-	// What follows may depend on its session commands (SELECT).
-	c.queue.push(request{kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: c.last, batch: b, exec: ex, held: ex.size, barrier: b.large || ex.session})
+	c.queue.push(request{
+		kind: requestWrite, silent: c.silent(), db: int32(c.db), cmd: ex.cmd, batch: b, exec: ex, held: ex.size,
+		barrier: b.large || ex.barrier,
+	})
 }
 
 // encodeExec adds a transaction to the batch that it returns.
@@ -290,7 +308,7 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 		clear(queued)
 		c.srv.writes.queued = queued[:0]
 	}
-	b.own(c, c.last, -1)
+	b.own(c, ex.cmd, -1)
 	if ex.session {
 		b.execs = append(b.execs, ownedExec{len(b.ops) - 1, ex})
 	}

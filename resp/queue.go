@@ -14,7 +14,7 @@ import (
 type queue struct {
 	requests  []request
 	head      int
-	args      []byte   // arguments of the waiting reads, in order
+	args      []byte   // arguments of the waiting reads and session commands, in order
 	taken     int      // args[:taken] is consumed
 	postponed [][]byte // arguments of the requestPostponed, of which there is one at most
 	held      int      // bytes that requests hold elsewhere
@@ -32,6 +32,7 @@ const (
 	requestWrite      requestKind = iota // for its entry; the engine replies, through Batch.Reply
 	requestRead                          // for its ticket, if it has one; then it runs
 	requestReplied                       // for nothing else; the reply lies in Conn.side
+	requestInPlace                       // for nothing else; then the session command runs
 	requestFailed                        // for nothing else; the reply is an error
 	requestPostponed                     // for the end of CLIENT PAUSE, if that stops it; then it is dispatched
 	requestBlocked                       // for other clients, other nodes or a time
@@ -166,7 +167,7 @@ func (q *queue) becomesWrite(b *Batch) {
 	}
 }
 
-// pushArgs keeps the arguments of a read that is about to be pushed.
+// pushArgs keeps the arguments of a request that is about to be pushed.
 func (q *queue) pushArgs(args [][]byte) (size int) {
 	before := len(q.args)
 	q.args = binary.AppendUvarint(q.args, uint64(len(args)))
@@ -177,7 +178,7 @@ func (q *queue) pushArgs(args [][]byte) (size int) {
 	return len(q.args) - before
 }
 
-// frontArgs decodes the arguments of the read at the front into dst.
+// frontArgs decodes the arguments of the request at the front into dst.
 func (q *queue) frontArgs(dst [][]byte) [][]byte {
 	b := q.args[q.taken:]
 	n, k := binary.Uvarint(b)

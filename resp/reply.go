@@ -58,12 +58,12 @@ func (c *Conn) replyTo() (w *replyWriter, mark int) {
 
 // replied ends a reply that began with replyTo.
 func (c *Conn) replied(w *replyWriter, mark int) {
-	if c.silent() {
+	switch size := w.Len() - mark; {
+	case size <= 0: // it has no reply, or has joined the queue itself
+	case c.silent():
 		w.Rollback(mark)
-		return
-	}
-	if w == &c.side {
-		c.queue.push(request{kind: requestReplied, size: w.Len() - mark})
+	case w == &c.side:
+		c.queue.push(request{kind: requestReplied, size: size})
 	}
 }
 
@@ -79,6 +79,8 @@ func (c *Conn) drain() {
 			c.queue.pop()
 			c.out.Raw(c.side.Pending()[:n])
 			c.side.Sent(n)
+		case requestInPlace:
+			c.runInPlace()
 		case requestFailed:
 			e, silent := cmp.Or(s.err, errMasterDown), s.silent
 			c.queue.pop()

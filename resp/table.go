@@ -44,6 +44,10 @@ type sessionFacts struct {
 	watches  bool                            // its keys are watched afterwards
 	sentinel sentinelAccess
 
+	// In a pipeline (pipeline.go):
+	behindOthers wayFunc // nil: it is postponed, unless it is light
+	sessionless  bool    // it changes nothing of the session, and reads only what no light command changes
+
 	// Of a command with engine.ChangesShared:
 	ofNodes   bool                                         // all nodes must have the change before the reply
 	staysHere func(cfg *config.Config, args [][]byte) bool // whether it is not sent to the first shard; nil: it is
@@ -83,6 +87,18 @@ func (s *sessionRow) ofDatabase() *sessionRow {
 func (s *sessionRow) watching() *sessionRow {
 	s.watches = true
 	return s
+}
+
+// inPipeline sets behindOthers.
+func (s *sessionRow) inPipeline(behindOthers wayFunc) *sessionRow {
+	s.behindOthers = behindOthers
+	return s
+}
+
+// withoutSession sets sessionless, and behindOthers, which a light command needs not.
+func (s *sessionRow) withoutSession(behindOthers wayFunc) *sessionRow {
+	s.sessionless = true
+	return s.inPipeline(behindOthers)
 }
 
 // atSentinel sets sentinel.

@@ -1,0 +1,123 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Many clients put all requests of a process on one connection. If a request stopped the parsing until the writes
+// before it are committed, each would cost a commit of its own. So behind unanswered requests, a session command
+//
+//   - runs at once, if it is light: nothing before it can change its reply, and no other client notices it;
+//   - runs in its place, if its row says so: when the replies before it are given, and before the next write is
+//     applied, while parsing goes on. Those behind it may change the session meanwhile, so it must be sessionless;
+//   - is postponed otherwise, and nothing behind it is parsed. differences.md says which are, and why.
+//
+// A transaction joins the batch like any write, or waits in the queue like any read.
+
+// wayFunc returns the way of a session command that comes behind unanswered requests.
+type wayFunc func(c *Conn, args [][]byte) way
+
+// inItsPlace is the wayFunc of a command that never waits. A large one is not copied into the queue.
+func inItsPlace(c *Conn, _ [][]byte) way {
+	if c.in.CommandSize() > queueSizeMax {
+		return wayPostponed
+	}
+	return wayInPlace
+}
+
+// unlessWatchingElsewhere is the wayFunc of a command that ends a WATCH, of which another shard may have to hear.
+func unlessWatchingElsewhere(c *Conn, _ [][]byte) way {
+	if slices.ContainsFunc(c.fars, func(f *farSession) bool { return f.isWatch }) {
+		return wayPostponed
+	}
+	return waySession
+}
+
+// wayOfExec is the wayFunc of EXEC.
+func wayOfExec(c *Conn, args [][]byte) way {
+	if c.multi != nil && !c.multi.dirty && c.execMustWait() {
+		return wayPostponed
+	}
+	return unlessWatchingElsewhere(c, args)
+}
+
+// execMustWait reports whether the open transaction must wait for the requests before it. The reasons are those of a
+// single command.
+func (c *Conn) execMustWait() bool {
+	l := &c.srv.layout
+	isRouted := l.places.Shards && c.face != Far
+	if c.multi.size > c.srv.writes.max || isRouted && c.mayOvertakeMoved() {
+		return true
+	}
+	mayWrite := len(c.watches.list) > 0
+	for i := range c.multi.steps {
+		switch cmd := c.multi.steps[i].cmd; {
+		case cmd.kind == kindSession && (!cmd.sessionless || isRouted): // it might run before another shard's reply
+			return true
+		case cmd.row.Flags&engine.Slow != 0:
+			return true
+		case cmd.kind == kindWrite, cmd.row.Flags&engine.CatScripting != 0:
+			mayWrite = true
+		}
+	}
+	return mayWrite && c.queue.tickets > 0 // S3
+}
+
+// mayOvertakeMoved reports whether a request might reach a database before an earlier one that is following it.
+func (c *Conn) mayOvertakeMoved() bool { return c.placesSeen != c.srv.layout.changes || c.unsent > 0 }
+
+// queueInPlace has a session command run when the requests before it have their replies.
+func (c *Conn) queueInPlace(cmd *command, args [][]byte) {
+	c.calls(cmd, c.in.CommandSize(), args)
+	if len(c.srv.monitors.conns) > 0 {
+		c.srv.monitors.show(c, cmd, c.db, args)
+	}
+	c.queue.push(request{kind: requestInPlace, cmd: cmd, silent: c.silent(), size: c.queue.pushArgs(args)})
+}
+
+// runInPlace runs the session command at the front of the queue.
+func (c *Conn) runInPlace() {
+	s, r := c.srv, c.queue.front()
+	var to engine.Reply = &c.out
+	if r.silent || c.closed {
+		to = engine.Discard
+	}
+	args := c.queue.frontArgs(s.reads.args[:0])
+	c.callSession(r.cmd, args, to)
+	clear(args)
+	s.reads.args = args[:0]
+	c.queue.pop()
+	s.pushes.deliver()
+}
+
+// publishRest is called when a write of a client that has gone is applied. Its later writes will be, too, so what it
+// has published between them must not be missing.
+func (c *Conn) publishRest() {
+	if c.publishUntilWrite() {
+		c.queue.pop()
+		c.publishUntilWrite()
+	}
+}
+
+// publishUntilWrite empties the queue of a client that has gone, and reports whether it has stopped at a write.
+func (c *Conn) publishUntilWrite() bool {
+	for !c.queue.empty() {
+		switch r := c.queue.front(); {
+		case r.kind == requestWrite, r.kind == requestFar:
+			return r.kind == requestWrite
+		case r.kind == requestInPlace && r.cmd.row.Flags&publishes != 0:
+			c.runInPlace()
+			continue
+		case r.kind == requestRead && r.exec != nil:
+			for _, st := range r.exec.steps {
+				if st.cmd.row.Flags&publishes != 0 {
+					c.callSession(st.cmd, st.args, engine.Discard)
+				}
+			}
+		}
+		c.queue.pop()
+	}
+	return false
+}

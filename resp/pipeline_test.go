@@ -1,0 +1,210 @@
+package resp
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// sendAll sends commands, which are separated by |.
+func (c *testConn) sendAll(commands string) {
+	for line := range strings.SplitSeq(commands, "|") {
+		c.send(strings.Fields(line)...)
+	}
+}
+
+// commitAll runs turns, commits and rounds of reads until nothing is left, and returns the number of entries.
+func (h *harness) commitAll(conns ...*testConn) (entries int) {
+	h.t.Helper()
+	for idle := 0; idle < 3; idle++ {
+		h.rest(conns...)
+		for ; len(h.rep.queue) > 0; entries++ {
+			if err := h.rep.applyOne(); err != nil {
+				h.t.Fatal(err)
+			}
+			idle = 0
+		}
+		if len(h.srv.reads.waiting) > 0 {
+			h.rep.readsReady()
+			idle = 0
+		}
+	}
+	return entries
+}
+
+// Each of these stands between writes. The replies are those of a server that runs one command after the other.
+func TestPipelineTakesOneEntry(t *testing.T) {
+	for _, between := range []string{
+		"MULTI|INCR a|GET a|EXEC", "MULTI|GET n|EXEC", "MULTI|EXEC", "MULTI|INCR a|PUBLISH c m|WAIT 0 0|EXEC",
+		"MULTI|PUBLISH c m|GET n|EXEC", "MULTI|PUBLISH c m|EXEC", "MULTI|INCR a|DISCARD", "MULTI|NOSUCH|EXEC", "EXEC",
+		"MULTI|EVAL_RO return(1) 0|EXEC", "UNWATCH", "EVAL return(1) 0", "EVAL_RO return(1) 0",
+		"PUBLISH c m", "SPUBLISH c m", "PUBSUB NUMSUB c", "PUBSUB SHARDNUMSUB c",
+		"WAIT 0 0", "WAIT x 0", "WAITAOF 0 0 0", "WAITAOF 1 0 0",
+		"CLIENT ID", "CLIENT GETNAME|CLIENT SETNAME x|CLIENT GETNAME", "CLIENT SETINFO lib-name x", "ACL WHOAMI",
+		"CLIENT NO-TOUCH ON", "CLIENT NO-EVICT ON", "CLIENT CAPA redirect", "CLIENT GETREDIR",
+		"CLIENT REPLY SKIP|PUBLISH c m", "CLIENT REPLY OFF|MULTI|INCR a|EXEC|MULTI|GET a|EXEC|CLIENT REPLY ON",
+		"CLIENT CACHING YES|MULTI|PTTL n|GET n|EXEC",
+	} {
+		h, twin := newHarness(t), newHarness(t)
+		h.rep.status.SyncsAlways, twin.rep.status.SyncsAlways = true, true
+		c, one := h.dial(), twin.dial()
+		c.do("CLIENT", "TRACKING", "ON", "OPTIN")
+		one.do("CLIENT", "TRACKING", "ON", "OPTIN")
+		h.rep.atOnce = false
+		pipeline, want := strings.Repeat("INCR n|"+between+"|", 5)+"GET n", ""
+		for line := range strings.SplitSeq(pipeline, "|") {
+			want += one.do(strings.Fields(line)...)
+		}
+		c.sendAll(pipeline)
+		if entries := h.commitAll(c); entries != 1 {
+			t.Errorf("%s: %d entries", between, entries)
+		}
+		if got := c.got(); got != want {
+			t.Errorf("%s: got %q, want %q", between, got, want)
+		}
+	}
+}
+
+// What these do depends on the requests before them, or decides about those behind them.
+func TestWhatStopsAPipeline(t *testing.T) {
+	for between, want := range map[string]string{
+		"MULTI|SELECT 1|EXEC":                        "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:1\r\n",
+		"MULTI|CLIENT SETNAME x|EXEC|CLIENT GETNAME": "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nx\r\n:2\r\n",
+		"MULTI|CLIENT GETNAME|EXEC|CLIENT SETNAME x": "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n:2\r\n",
+		"WATCH n|MULTI|GET n|EXEC":                   "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n1\r\n:2\r\n",
+		"WAIT 1 0":                                   "", // there is no other node: the next write never runs
+	} {
+		h := newHarness(t)
+		h.rep.atOnce = false
+		c := h.dial()
+		c.sendAll("INCR n|" + between + "|INCR n")
+		h.commitAll(c)
+		if got := c.got(); got != ":1\r\n"+want {
+			t.Errorf("%s: got %q, want :1 and %q", between, got, want)
+		}
+	}
+}
+
+// A transaction that writes does not overtake a read that waits for its round (S3).
+func TestTransactionBehindARead(t *testing.T) {
+	h := newHarness(t)
+	h.rep.atOnce = false
+	c := h.dial()
+	c.sendAll("GET n|MULTI|GET n|EXEC|MULTI|INCR n|EXEC")
+	if h.rest(c); len(h.rep.queue) > 0 {
+		t.Fatal("the write is proposed before the reads have run")
+	}
+	h.commitAll(c)
+	if got, want := c.got(), "$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// messages returns the texts of those that a subscriber has got.
+func messages(c *testConn) (texts []string) {
+	for message := range strings.SplitSeq(c.got(), "*3\r\n$7\r\nmessage\r\n") {
+		if lines := strings.Fields(message); len(lines) > 0 {
+			texts = append(texts, lines[len(lines)-1])
+		}
+	}
+	return texts
+}
+
+// Who gets a message and reads a key sees the writes before it. Messages keep their order among those of transactions
+// and the events of writes, also if their sender has gone.
+func TestMessagesBetweenWrites(t *testing.T) {
+	for _, goes := range []bool{false, true} {
+		h := newHarness(t, "--notify-keyspace-events", "E$")
+		c, listener := h.dial(), h.dial()
+		listener.do("SUBSCRIBE", "c", "__keyevent@0__:set")
+		h.rep.atOnce = false
+		c.sendAll("SET 1 x|PUBLISH c 2|MULTI|SET 3 x|PUBLISH c 4|EXEC|PUBLISH c 5|MULTI|GET 1|PUBLISH c 6|EXEC|SET 7 x")
+		h.rest(c, listener)
+		c.sendAll("PUBLISH c 8|SET 9 x|PUBLISH c 10")
+		if h.rest(c, listener); listener.got() != "" {
+			t.Fatal("a message comes before the write that was sent before it")
+		}
+		if goes {
+			c.Closed()
+		}
+		h.commitAll(c, listener)
+		if got := messages(listener); !slices.Equal(got, strings.Fields("1 2 3 4 5 6 7 8 9 10")) {
+			t.Errorf("the client goes: %v; messages %v", goes, got)
+		}
+	}
+}
+
+func TestMessagesBetweenWritesThatFail(t *testing.T) {
+	h := newHarness(t)
+	c, listener := h.dial(), h.dial()
+	listener.do("SUBSCRIBE", "c")
+	h.rep.atOnce = false
+	c.sendAll("INCR n|PUBLISH c 1|MULTI|INCR n|PUBLISH c never|EXEC|MULTI|GET n|EXEC|PUBLISH c 2")
+	h.rest(c)
+	h.rep.failOne(ErrUncertain)
+	h.rest(c, listener)
+	uncertain, queued := "-"+string(errUncertain)+"\r\n", "+QUEUED\r\n"
+	want := uncertain + ":1\r\n+OK\r\n" + queued + queued + uncertain + "+OK\r\n" + queued +
+		"-" + string(errMasterDown) + "\r\n:1\r\n"
+	if got := c.got(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := messages(listener); !slices.Equal(got, []string{"1", "2"}) {
+		t.Errorf("messages %v", got)
+	}
+}
+
+// WAIT in the middle of an entry counts those who have that entry, not the one before.
+func TestWaitInItsPlace(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.do("SET", "a", "1")
+	g := &h.rep.status.Groups[0]
+	g.Members = append(g.Members, MemberStatus{Number: 2, Voter: true}, MemberStatus{Number: 3, Voter: true})
+	for _, m := range g.Members[1:] {
+		h.srv.acks.held[m.Number] = holding{index: h.rep.index, term: g.LastTerm}
+	}
+	h.rep.atOnce = false
+	c.sendAll("INCR a|WAIT 1 0|INCR a")
+	if entries, got := h.commitAll(c), c.got(); entries != 1 || got != ":2\r\n:1\r\n:3\r\n" {
+		t.Errorf("%d entries, and %q", entries, got)
+	}
+}
+
+func TestTransactionsInAPipelineToAnotherShard(t *testing.T) {
+	s := newShardPair(t)
+	c := s.here.dial()
+	s.expect(c, "+OK\r\n", "SELECT 3")
+	before := s.far.rep.index
+	lines, want := []string(nil), ""
+	for _, n := range []string{"1", "2", "3"} {
+		lines = append(lines, "MULTI", "INCR a", "EXEC", "PUBLISH c m")
+		want += "+OK\r\n+QUEUED\r\n*1\r\n:" + n + "\r\n:0\r\n"
+	}
+	if s.expect(c, want, lines...); s.far.rep.index != before+1 {
+		t.Errorf("%d entries", s.far.rep.index-before)
+	}
+}
+
+// A read that is sent again is tracked if the client had asked for that, whatever it has sent since.
+func TestCachingHoldsForARequestThatIsSentAgain(t *testing.T) {
+	s := newShardPair(t)
+	c, writer := s.here.dial(), s.far.dial()
+	c.do("HELLO", "3")
+	s.expect(c, "+OK\r\n+OK\r\n", "CLIENT TRACKING ON OPTIN", "SELECT 3")
+	c.sendAll("CLIENT CACHING YES|MULTI|GET a|EXEC|PING")
+	s.here.turn(c)
+	s.pipes[1].Close()
+	s.rest(c)
+	c.got()
+	s.expect(writer, "+OK\r\n+OK\r\n", "SELECT 3", "SET a 1")
+	s.expect(c, ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n")
+}
+
+func TestTimeoutsOfCenturies(t *testing.T) {
+	c := newHarness(t).dial()
+	c.expect(":0\r\n", "WAIT", "0", "9000000000000000000")
+	c.expect("-ERR timeout is out of range\r\n", "WAIT", "0", "9223372036854775807")
+	c.expect("+OK\r\n", "CLIENT", "PAUSE", "10000000000000", "WRITE")
+	c.expect("", "SET", "a", "1")
+}
