@@ -14,6 +14,7 @@ import (
 //     crosses it. A client that has sent nothing for a while will hardly do so in this very moment.
 //   - MULTI and WATCH get time to come to EXEC.
 //   - Blocked calls end as at their timeout; subscribers connect anew, and subscribe.
+//   - The clients of a node without others can go nowhere else. It waits only for those that are at work.
 //
 // The end is a half close. What a client sends all the same is read and dropped: it is not executed, and the
 // client's system does not throw away replies that wait there, as it would after a reset.
@@ -26,6 +27,8 @@ type leaving struct {
 	on    bool          // no connection begins, and all end
 	since time.Duration // of the server's clock
 	to    destination
+
+	isAlone bool // no other node could take the clients
 }
 
 func (l *leaving) init(e *env, clients *clients, ids *ids) {
@@ -35,6 +38,7 @@ func (l *leaving) init(e *env, clients *clients, ids *ids) {
 const (
 	leavePause   = 20 * time.Millisecond  // between two looks at all connections
 	leaveIdle    = 200 * time.Millisecond // without a request
+	leaveAlone   = 50 * time.Millisecond  // the same at a node without others
 	leaveMax     = 2500 * time.Millisecond
 	leaveDropFor = 200 * time.Millisecond // what is sent after the end: a bit more than a long round trip
 )
@@ -47,6 +51,8 @@ func (s *Server) BeginShutdown() {
 		return
 	}
 	l.on, l.since, l.to = true, s.now.Mono, l.destination()
+	st := l.replica.Status()
+	l.isAlone = len(st.data().Members) == 1 && !l.replica.Places().Shards && !l.to.isService
 	l.bell.Ring()
 	s.pause.end()
 	for _, c := range slices.Clone(s.clients.order) { // closing takes some out
@@ -104,6 +110,8 @@ func (c *Conn) leaves(replied bool) bool {
 		return true
 	case c.multi != nil || len(c.watches.list) > 0 || c.in.Buffered() > 0:
 		return false
+	case c.srv.leaving.isAlone:
+		return replied || c.srv.now.Mono-c.active >= leaveAlone
 	case c.redirected:
 		return idle >= redirectIdle
 	}

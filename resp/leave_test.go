@@ -163,3 +163,25 @@ func TestMoving(t *testing.T) {
 		t.Error("a connection that is not used any more goes on")
 	}
 }
+
+// A node without others waits for no idle client, and still ends a connection at work with a reply.
+func TestShutdownOfALoneNode(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Number = 1
+	h.rep.status.Groups = []GroupStatus{{Group: 1, Members: []MemberStatus{{Number: 1, Serves: true}}}}
+	idle, busy, told := h.dial(), h.dial(), h.dial()
+	told.do("HELLO", "3")
+	told.expect("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON", "moving-endpoint-type", "none")
+	h.leaveFor(leaveAlone, idle, busy, told)
+	busy.expect("+PONG\r\n", "PING")
+	h.srv.BeginShutdown()
+	h.rest(idle, busy, told)
+	if !idle.sock.closed || busy.sock.closed || busy.sock.ended {
+		t.Errorf("idle: closed %v; at work: closed %v, ended %v", idle.sock.closed, busy.sock.closed, busy.sock.ended)
+	}
+	busy.expect("+PONG\r\n", "PING")
+	h.leaveFor(leaveAlone, busy, told)
+	if !busy.sock.ended || !told.sock.ended && !told.sock.closed {
+		t.Errorf("at work: ended %v; told to come again: ended %v", busy.sock.ended, told.sock.ended)
+	}
+}
