@@ -255,11 +255,15 @@ func (r *Reactor) wake() {
 	if !r.asleep.CompareAndSwap(true, false) {
 		return
 	}
-	if r.poll != nil {
-		r.poll.wake()
+	if r.poll == nil {
+		r.portable.wake()
 		return
 	}
-	r.portable.wake()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.mu.closed { // or else the descriptor may be another's by now
+		r.poll.wake()
+	}
 }
 
 // Wait runs posted functions and returns the sockets that are ready, blocking
