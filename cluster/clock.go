@@ -22,6 +22,8 @@ type clocks struct {
 	aheadMs int64 // of the median, if that is far; else 0
 	diffs   []int64
 
+	forwardedMs int64 // Config.Forwarded, at the last comparison
+
 	wrong  trouble // this clock is far from the others
 	differ trouble // the clocks of two nodes differ
 	log    trouble // the time in the log is far ahead
@@ -71,6 +73,9 @@ type peerClock struct {
 // wallMs returns the time for entries.
 func (c *clocks) wallMs() int64 { return c.proc.now.UnixMs - c.aheadMs }
 
+// toldMs returns the time that other nodes are told.
+func (c *clocks) toldMs() int64 { return c.proc.now.UnixMs - c.forwardedMs }
+
 func isFar(ms int64) bool { return max(ms, -ms) > clockFar.Milliseconds() }
 
 // hasJumped reports whether this node's clock was set since the last comparison.
@@ -83,10 +88,15 @@ func (c *clocks) hasJumped() bool {
 func (c *clocks) compare() {
 	c.base = c.proc.now.UnixMs - c.proc.now.Mono.Milliseconds()
 	c.diffs = append(c.diffs[:0], 0)
+	before := c.forwardedMs
+	if c.cfg.Forwarded != nil {
+		c.forwardedMs = c.cfg.Forwarded()
+	}
 	for _, number := range c.peers.order {
 		p := c.peers.byNumber[number]
+		p.clock.base += c.forwardedMs - before
 		if p.clock.unixMs != 0 {
-			p.clock = peerClock{base: p.clock.unixMs - c.proc.now.Mono.Milliseconds(), known: true}
+			p.clock = peerClock{base: p.clock.unixMs + c.forwardedMs - c.proc.now.Mono.Milliseconds(), known: true}
 		}
 		if p.clock.known {
 			c.diffs = append(c.diffs, p.clock.base-c.base)

@@ -162,6 +162,12 @@ type Config struct {
 	// owner brings it the ticket for Adopt.
 	Ask func(addr string, q Question, body []byte, done func(reply []byte, err error))
 
+	// Forwarded returns by how many ms a test has turned the wall clocks of all nodes ahead, as of this turn. Nodes
+	// compare their clocks without it. nil: 0.
+	Forwarded func() int64
+	// Hurry returns the time between two steps towards a whole cluster (hurry.go). 0, or nil: a tick.
+	Hurry func() time.Duration
+
 	ReadsReady  func(group uint32, ticket uint64)
 	ReadsFailed func(group uint32, ticket uint64, err error)
 	// Behind reports whether a state machine has not finished all entries that Apply got, so that its

@@ -25,8 +25,8 @@ type linkEvents interface {
 func (n *Node) onDialled(l *Link) {
 	l.peer.wait, l.peer.failure, l.peer.opening, l.peer.unsure = 0, nil, false, false
 	l.peer.heardTick, l.peer.olderUntil, l.peer.hasRefused = n.proc.ticks, 0, false
-	n.losses.remind(l.peer)     // it must know before this node asks for its vote
-	n.writer.sendSyncLatency(l) // its clock must be known before it is elected
+	n.losses.remind(l.peer)                        // it must know before this node asks for its vote
+	n.writer.sendSyncLatency(l, n.clocks.toldMs()) // its clock must be known before it is elected
 	n.readiness.sendNewsTo(l.peer)
 	l.peer.castMissed = true
 	n.broadcasts.castAgain(l.peer)
@@ -85,7 +85,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 func (n *Node) onPinged(l *Link) {
 	p := l.peer
 	n.readiness.sendNewsTo(p)
-	n.writer.sendSyncLatency(l)
+	n.writer.sendSyncLatency(l, n.clocks.toldMs())
 	n.losses.sendReach(p)
 	n.losses.tellUnlisted(p)
 	n.broadcasts.castAgain(p)

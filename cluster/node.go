@@ -38,6 +38,7 @@ type Node struct {
 	epochs     epochs
 	survivor   survivor
 	troubles   troubles
+	hurry      hurry
 }
 
 // Open starts a node from its directory. If that has no log, the node looks for its cluster,

@@ -188,8 +188,8 @@ func countOf[T any](list []T, is func(T) bool) (n int) {
 	return n
 }
 
-// sendSyncLatency sends how long syncs take, after a ping.
-func (w *writer) sendSyncLatency(l *Link) {
+// sendSyncLatency sends how long syncs take, and this node's clock, after a ping.
+func (w *writer) sendSyncLatency(l *Link, unixMs int64) {
 	b := binary.LittleEndian.AppendUint32(nil, 0)
 	b = binary.LittleEndian.AppendUint64(b, uint64(w.syncTime()/time.Microsecond))
 	waiting, full := byte(0), byte(0)
@@ -199,7 +199,7 @@ func (w *writer) sendSyncLatency(l *Link) {
 	if w.noSpace {
 		full = 1
 	}
-	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(w.proc.now.UnixMs)), full))
+	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(unixMs)), full))
 }
 
 func (n *Node) receivedSyncLatency(p *peer, f fields) error {

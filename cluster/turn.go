@@ -51,7 +51,7 @@ func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 func (n *Node) hasChores() bool {
 	p := &n.proc
 	return !p.ticking || p.now.Mono-p.lastTick >= time.Duration(n.cfg.TickMs)*time.Millisecond ||
-		len(p.nextTurnFuncs) > 0 || n.clocks.hasJumped() || n.seek.hasReason()
+		len(p.nextTurnFuncs) > 0 || n.clocks.hasJumped() || n.seek.hasReason() || n.cfg.Hurry != nil
 }
 
 // doChores does what comes before the groups' work in a turn.
@@ -61,6 +61,7 @@ func (n *Node) doChores() {
 	}
 	n.proc.runLater()
 	n.tick()
+	n.hurry.turn()
 	n.founder.aloneTurn()
 	n.seek.turn()
 }
@@ -150,6 +151,9 @@ func (n *Node) wake() time.Duration {
 	}
 	for _, g := range n.groups.all {
 		at = g.wake(at)
+	}
+	if n.hurry.nextAt != 0 {
+		at = min(at, n.hurry.nextAt)
 	}
 	return at
 }
