@@ -12,6 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
+	"github.com/laurocaetano/foxtail/cluster/node/testserver"
 	"github.com/laurocaetano/foxtail/cluster/node/torture"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/access"
@@ -21,15 +22,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/status"
 )
 
-// version is Foxtail's own, raised with each release. The middle number is engine.Level, which says what nodes work
-// together and which data can be read. Clients see the version of Redis that it follows.
-const version = "0.4.0"
+const version = node.Version
 
 // subcommands are what the program does beside running a node. They return the exit code, and say what they do when
 // they get --help.
 var subcommands = map[string]func(args []string) int{
 	"demo": demo.Command, "torture": torture.Command, "import": importer.Command, "export": importer.Export, "status": status.Command,
 	"backup": backup.Backup, "restore": backup.Restore, "log": backup.Log, "check": node.Check, "recover": node.Recover,
+	"testserver": testserver.Command,
 }
 
 func main() { os.Exit(run(os.Args[1:])) }

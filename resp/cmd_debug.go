@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,8 @@ func cmdDebug(c *Conn, args [][]byte, r engine.Reply) {
 	switch sub := strings.ToLower(string(clip(args[1]))); {
 	case sub == "clock-offset" && len(args) == 3:
 		debugClockOffset(c, args[2], r)
+	case sub == "fast-forward" && len(args) == 3:
+		debugFastForward(c, args[2], r)
 	case sub == "sleep" && len(args) == 3:
 		debugSleep(c, args, r)
 	case sub == "reload":
@@ -87,6 +90,30 @@ func debugClockOffset(c *Conn, arg []byte, r engine.Reply) {
 	}
 	if op := c.operator(r); op != nil {
 		replyOutcome(r, op.SetClockOffset(ms))
+	}
+}
+
+// FastForwarder is an Operator that can turn the clocks of all nodes ahead.
+type FastForwarder interface {
+	// FastForward calls done, on the loop, when what was due by then has happened at every node.
+	FastForward(d time.Duration, done func(error))
+}
+
+// ErrRealClock is the reply to DEBUG FAST-FORWARD at a node that was not started for a test.
+const ErrRealClock Refusal = "ERR this node has the real clock: only that of foxtail testserver can be turned"
+
+func debugFastForward(c *Conn, arg []byte, r engine.Reply) {
+	ms, ok := value.ParseInt(arg)
+	if !ok || ms < 0 || ms > math.MaxInt64/int64(time.Millisecond) {
+		r.Err(engine.ErrNotInt)
+		return
+	}
+	switch op := c.operator(r).(type) {
+	case nil:
+	case FastForwarder:
+		op.FastForward(time.Duration(ms)*time.Millisecond, c.awaitOutcome())
+	default:
+		replyOutcome(r, ErrRealClock)
 	}
 }
 

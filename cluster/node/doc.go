@@ -75,6 +75,10 @@
 // The process:
 //
 //	serve.go          ports, opening, shutting down
+//	process.go        a node with a process of its own: signals, the garbage collector
+//	embed.go          a node in the process of another program, as package testserver starts it
+//	embed_wait.go     what that program waits for
+//	embed_disk.go     files that it must not be left with
 //	turn.go           the loop: sockets with events, then the turn
 //	begin.go          a cluster begins with what Redis has left
 //	join.go           how the cluster asks other nodes who and where they are

@@ -398,7 +398,7 @@ func (s servers) At(addr string) Source {
 }
 
 // Go implements Sources.
-func (s servers) Go(f func()) { go f() }
+func (s servers) Go(f func()) { s.db.others.Go(f) }
 
 // Wait implements Sources.
 func (s servers) Wait(c *sync.Cond) { c.Wait() }

@@ -21,7 +21,7 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 		var reply []byte
 		var err error
 		db.background(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), limit)
+			ctx, cancel := context.WithTimeout(db.life, limit)
 			defer cancel()
 			reply, err = resp.AskNode(ctx, addr, secret, secure, string(q), string(body))
 		}, func() { done(reply, err) })

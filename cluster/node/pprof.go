@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"runtime"
 	"time"
 )
 
@@ -14,7 +13,6 @@ import (
 // served, since it may hold a password.
 func servePprof(addr string) (stop func(), err error) {
 	if addr == "" {
-		runtime.MemProfileRate = 0 // no heap profile can be asked for
 		return func() {}, nil
 	}
 	l, err := net.Listen("tcp", addr)

@@ -1,31 +1,36 @@
 package node
 
 import (
+	"context"
 	cryptorand "crypto/rand"
 	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/signal"
+	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/resp"
-	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/reactor"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Node is one running node: a Core, and the process that drives it with the
-// sockets, the timers and the files of the system. All of it belongs to the
-// loop, the goroutine that calls turn.
+// Version is Foxtail's own, raised with each release. The middle number is engine.Level, which says what nodes work
+// together and which data can be read. Clients see the version of Redis that it follows.
+const Version = "0.4.0"
+
+// Node is one running node: a Core, and what drives it with the sockets, the timers and the files of the system. It
+// has a process of its own (process.go), or shares one (embed.go). All of it belongs to the loop, the goroutine that
+// calls turn.
 type Node struct {
 	*Core
 	version  string // Foxtail's own
@@ -40,46 +45,39 @@ type Node struct {
 	space    diskSpace
 	sayAt    time.Duration // when the log says that it waits for others; 0: it has
 	stayBy   time.Duration // when it leaves the cluster at the latest
-	stopBy   time.Duration // when the process ends at the latest; 0: it was not asked to
+	stopBy   time.Duration // when it ends at the latest; 0: it was not asked to
 	fatal    error
 
 	afterTurn   turn.List // tasks of the process
 	systemdBell *turn.Bell
 
+	embedded    *Embedded // nil: the process is the node's own
+	forwardedMs int64     // Host.Forwarded, when the turn began
+
+	life   context.Context // ends with release
+	undo   []func()        // what release does, from the last to the first
+	others sync.WaitGroup  // goroutines that work for the loop
+
 	signalled atomic.Bool // a signal has asked it to stop
 }
 
-// Serve runs a node until a signal or SHUTDOWN stops it. The
-// error says why it never served, or why it had to stop.
-func Serve(cfg *config.Config, version string) error {
-	asked := make(chan os.Signal, 8)
-	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer close(asked)
-	defer signal.Stop(asked)
-	log, logFile, err := cfg.OpenLog()
-	if err != nil {
+// prepare makes all that the loop needs, but for the log on the disk: that is for open. It changes nothing that the
+// whole process shares. The caller calls release at the end, also after an error.
+func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
+	var end context.CancelFunc
+	db.life, end = context.WithCancel(context.Background())
+	db.started, db.clients, db.undo = time.Now(), map[*reactor.Listener]resp.Face{}, []func(){end}
+	if db.log, db.logFile, err = cfg.OpenLogTo(stderr); err != nil {
 		return err
 	}
-	defer logFile.Close()
-	if err := limitClients(cfg, log); err != nil {
+	if err := limitClients(cfg, db.log); err != nil {
 		return err
 	}
-	db := &Node{
-		version: version, log: log, logFile: logFile, started: time.Now(), clients: map[*reactor.Listener]resp.Face{},
-	}
-	if db.reactor, err = newReactor(cfg, log); err != nil {
+	if db.reactor, err = newReactor(cfg, db.log); err != nil {
 		return err
 	}
-	defer db.reactor.Close()
-	seed, err := randomSeed()
-	if err != nil {
-		return err
-	}
-	db.Core, err = NewCore(CoreOptions{
-		Config: cfg, Log: log, Rand: rand.New(rand.NewChaCha8(seed)), Clock: func() time.Duration { return time.Since(db.started) },
-		Now: cluster.Instant{UnixMs: db.started.UnixMilli()}, Version: version, Multiplexing: db.reactor.API(), Shutdown: db, SyncUsec: db.disk.syncUsec.Load, DiskFree: db.diskFree, Background: db.background,
-	})
-	if err != nil {
+	db.undo = append(db.undo, func() { db.reactor.Close() })
+	if db.Core, err = db.newCore(cfg); err != nil {
 		return err
 	}
 	db.followSources()
@@ -89,42 +87,62 @@ func Serve(cfg *config.Config, version string) error {
 	if err := db.listen(); err != nil {
 		return err
 	}
-	stopPprof, err := servePprof(cfg.Str("pprof-bind"))
-	if err != nil {
-		return err
+	pprof := func() (func(), error) { return servePprof(cfg.Str("pprof-bind")) }
+	for _, start := range []func() (stop func(), err error){pprof, db.serveHTTP, db.startArchive} {
+		stop, err := start()
+		if err != nil {
+			return err
+		}
+		db.undo = append(db.undo, stop)
 	}
-	defer stopPprof()
-	stopHTTP, err := db.serveHTTP()
-	if err != nil {
-		return err
-	}
-	defer stopHTTP()
-	stopArchive, err := db.startArchive()
-	if err != nil {
-		return err
-	}
-	defer stopArchive()
-	defer cfg.WritePidFile(log)()
+	db.undo = append(db.undo, cfg.WritePidFile(db.log))
 	db.noteFormerFiles()
 	if db.disk.FS, err = openDisk(cfg); err != nil {
 		return err
 	}
 	db.timeSyncs()
-	paceCollector(cfg)
-	go db.open(db.nodeConfig())
-	go db.signals(asked)
 	db.afterTurn.Add(db.announceReady)
 	db.startSupervisor()
 	if db.security.current.Load() != nil {
-		defer db.watchCertificates()()
+		db.undo = append(db.undo, db.watchCertificates())
 	}
-	return db.loop()
+	return nil
+}
+
+func (db *Node) newCore(cfg *config.Config) (*Core, error) {
+	seed, err := randomSeed()
+	if err != nil {
+		return nil, err
+	}
+	return NewCore(CoreOptions{
+		Config: cfg, Log: db.log, Rand: rand.New(rand.NewChaCha8(seed)),
+		Clock: func() time.Duration { return time.Since(db.started) },
+		Now:   cluster.Instant{UnixMs: db.started.UnixMilli() + db.forwardedMs},
+
+		Version: db.version, Multiplexing: db.reactor.API(), Shutdown: db, SyncUsec: db.disk.syncUsec.Load,
+		DiskFree: db.diskFree, Background: db.background,
+	})
+}
+
+// release closes ports and connections, and ends what prepare has started.
+func (db *Node) release() {
+	for _, undo := range slices.Backward(db.undo) {
+		undo()
+	}
+}
+
+// closeLog closes the file of the log, if that was opened.
+func (db *Node) closeLog() {
+	if db.logFile != nil {
+		db.logFile.Close() // there is no place left to tell of an error
+	}
 }
 
 // watchCertificates has the loop read them again whenever their files change, until stop is called.
 func (db *Node) watchCertificates() (stop func()) {
 	ticker, done := time.NewTicker(certificatesPause), make(chan struct{})
-	go db.security.watch(ticker.C, done, func() { db.reactor.Post(func() { db.security.reread(db.log) }) })
+	changed := func() { db.reactor.Post(func() { db.security.reread(db.log) }) }
+	db.others.Go(func() { db.security.watch(ticker.C, done, changed) })
 	return func() {
 		close(done)
 		ticker.Stop()
@@ -140,17 +158,6 @@ func newReactor(cfg *config.Config, log *slog.Logger) (*reactor.Reactor, error) 
 		}
 	}
 	return r, err
-}
-
-// paceCollector tells the garbage collector of maxmemory.
-func paceCollector(cfg *config.Config) {
-	limit := func(string) error {
-		collector.SetMaxMemory(uint64(cfg.Int("maxmemory")))
-		return nil
-	}
-	_ = limit("") // it has no error
-	cfg.OnChange("maxmemory", limit)
-	collector.Pace()
 }
 
 func randomSeed() (seed [32]byte, err error) {
@@ -216,15 +223,15 @@ func (db *Node) listenAt(network, host string) error {
 
 func (db *Node) now() cluster.Instant {
 	t := time.Now()
-	return cluster.Instant{Mono: t.Sub(db.started), UnixMs: t.UnixMilli() + db.clockOffset}
+	return cluster.Instant{Mono: t.Sub(db.started), UnixMs: t.UnixMilli() + db.clockOffset + db.forwardedMs}
 }
 
 // background runs work on another goroutine, and then done on the loop.
 func (db *Node) background(work, done func()) {
-	go func() {
+	db.others.Go(func() {
 		work()
 		db.reactor.Post(done)
-	}()
+	})
 }
 
 // open makes the node from its data directory, in the background. Meanwhile the loop
@@ -269,7 +276,7 @@ func (db *Node) nodeConfig() cluster.Config {
 		Rand:          rand.New(rand.NewChaCha8(seed)),
 		Clock:         func() time.Duration { return time.Since(db.started) },
 		Log:           db.log, Background: db.background, Dial: db.dial,
-		Memory: containerMemory(db.log), Zone: db.cfg.Str("availability-zone"),
+		Zone: db.cfg.Str("availability-zone"),
 	}
 	if !db.cfg.OnlyLoopback() {
 		cfg.AloneWait = aloneWait
@@ -280,20 +287,6 @@ func (db *Node) nodeConfig() cluster.Config {
 	cfg.Begin = db.begin
 	db.Connect(&cfg)
 	return cfg
-}
-
-// containerMemory returns how many bytes the system lets this process take, 0 if any number, and has the
-// garbage collector keep them.
-func containerMemory(log *slog.Logger) int64 {
-	limit, err := memlimit.FromCgroup()
-	if err != nil {
-		log.Debug("no container limits the memory", "because", err)
-		return 0
-	}
-	if _, err := memlimit.Set(); err != nil {
-		log.Warn("the garbage collector does not know the container's memory", "error", err)
-	}
-	return int64(limit)
 }
 
 const (
@@ -315,30 +308,6 @@ func (db *Node) dial(addr string, done func(cluster.Socket, error) *cluster.Link
 
 // certificatesPause is the time between two looks at the files of certificates.
 const certificatesPause = 10 * time.Second
-
-// signals does what signals ask for. After the second request to stop, the process ends at once.
-func (db *Node) signals(asked <-chan os.Signal) {
-	for s := range asked {
-		switch {
-		case s == syscall.SIGHUP:
-			db.reactor.Post(db.reopen)
-		case db.signalled.Swap(true):
-			os.Exit(1)
-		default:
-			db.reactor.Post(func() { db.stop(s.String(), false) })
-		}
-	}
-}
-
-// reopen opens the files anew that others may have replaced: the log, and TLS certificates.
-func (db *Node) reopen() {
-	if err := db.logFile.Reopen(); err != nil {
-		db.log.Warn("the log goes on in the old file", "error", err)
-	} else {
-		db.log.Info("SIGHUP: the log file was opened anew")
-	}
-	db.security.reread(db.log)
-}
 
 // stop begins an orderly end. While another voter is starting or catching up, and the cluster
 // would have no majority without this node, it goes on as before.

@@ -21,7 +21,7 @@ func (db *Node) diskFree() int64 {
 	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.next && !s.measuring.Swap(true) {
 		s.next = now + spacePause
 		dir := db.cfg.Str("dir")
-		go func() {
+		db.others.Go(func() {
 			free, err := db.disk.FreeBytes(dir)
 			if err != nil {
 				db.log.Debug("the free space of the disk is unknown", "error", err)
@@ -29,7 +29,7 @@ func (db *Node) diskFree() int64 {
 			}
 			s.free.Store(free + 1)
 			s.measuring.Store(false)
-		}()
+		})
 	}
 	return s.free.Load() - 1
 }

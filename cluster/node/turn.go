@@ -9,7 +9,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// loop turns until the node has stopped.
+// loop turns until the node has stopped, or db.fatal is set. Its error is that of the reactor.
 func (db *Node) loop() error {
 	wake := time.Duration(0)
 	for db.fatal == nil && !db.mayStop() {
@@ -20,6 +20,11 @@ func (db *Node) loop() error {
 		wake = db.turn(events)
 	}
 	db.afterTurn.Run(db.now().Mono)
+	return nil
+}
+
+// closeNode closes the log on the disk after the loop, and returns why the node had to stop, if it had to.
+func (db *Node) closeNode() error {
 	if db.node != nil {
 		if err := db.node.Close(); db.fatal == nil { // else that is the error that matters
 			db.fatal = err
@@ -30,6 +35,9 @@ func (db *Node) loop() error {
 
 // turn takes in what peers and clients sent, and lets the Core do the rest.
 func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
+	if db.embedded != nil {
+		db.forwardedMs = db.embedded.host.Forwarded().Milliseconds()
+	}
 	now := db.now()
 	db.Begin(now)
 	for i := range events { // peers first: heartbeats must not wait for clients

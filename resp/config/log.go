@@ -1,6 +1,7 @@
 package config
 
 import (
+	"io"
 	"log/slog"
 	"log/syslog"
 	"math"
@@ -14,34 +15,31 @@ import (
 type LogFile struct {
 	path string // "": standard error
 	mu   sync.Mutex
-	file *os.File
-}
-
-func openLogFile(path string) (*os.File, error) {
-	if path == "" {
-		return os.Stderr, nil
-	}
-	return os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	to   io.Writer
+	file *os.File // nil: standard error
 }
 
 // Write implements io.Writer.
 func (f *LogFile) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.file.Write(p)
+	return f.to.Write(p)
 }
 
 // Reopen opens the file anew, as it was renamed or removed. After an error the log goes on in the old one.
 func (f *LogFile) Reopen() error {
-	file, err := openLogFile(f.path)
+	if f.path == "" {
+		return nil
+	}
+	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	f.mu.Lock()
 	old := f.file
-	f.file = file
+	f.to, f.file = file, file
 	f.mu.Unlock()
-	if f.path == "" {
+	if old == nil {
 		return nil
 	}
 	return old.Close()
@@ -57,18 +55,20 @@ func (f *LogFile) Close() error {
 
 // OpenLog makes the logger that loglevel, log-format, logfile and syslog-enabled ask for. Its first lines say which
 // settings have no effect.
-func (c *Config) OpenLog() (*slog.Logger, *LogFile, error) {
+func (c *Config) OpenLog() (*slog.Logger, *LogFile, error) { return c.OpenLogTo(os.Stderr) }
+
+// OpenLogTo is OpenLog with another writer in the place of standard error.
+func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 	level := map[string]slog.Level{
 		"debug": slog.LevelDebug, "verbose": slog.LevelInfo, "notice": slog.LevelInfo, "warning": slog.LevelWarn, "nothing": math.MaxInt32,
 	}
 	var now slog.LevelVar
 	now.Set(level[c.Str("loglevel")])
 	c.OnChange("loglevel", func(v string) error { now.Set(level[v]); return nil })
-	file, err := openLogFile(c.Str("logfile"))
-	if err != nil {
+	out := &LogFile{path: c.Str("logfile"), to: stderr}
+	if err := out.Reopen(); err != nil {
 		return nil, nil, err
 	}
-	out := &LogFile{path: c.Str("logfile"), file: file}
 	var handler slog.Handler = slog.NewTextHandler(out, &slog.HandlerOptions{Level: &now})
 	if c.Str("log-format") == "json" {
 		handler = slog.NewJSONHandler(out, &slog.HandlerOptions{Level: &now, ReplaceAttr: durationsAsText})

@@ -21,6 +21,9 @@ Try a cluster on this machine:
   foxtail torture [--time 60s] [--seed N]    breaks one, and checks that it keeps its promises
   foxtail torture --sim N                    the same with N simulated clusters
 
+Test a program of yours:
+  foxtail testserver [--nodes N]             on free ports, which it prints; it ends with its parent
+
 Look after a cluster:
   foxtail status [HOST:PORT] [--watch]       how it is, what is wrong, and what helps
 

@@ -56,6 +56,7 @@ func TestWrongUsageHasOneExitCode(t *testing.T) {
 		"torture --nodes 4", "torture --faults nosuch", "restore a", "restore a --dir b --at x", "log a --since x",
 		"log a b --from " + addr, "backup a --keep x --from " + addr, "export a --for x --from " + addr,
 		"status " + addr + " more",
+		"testserver --nodes 0", "testserver --nodes 10", "testserver --nodes", "testserver word",
 	} {
 		if _, errs := commandLine(t, 64, line); errs == "" {
 			t.Errorf("foxtail %s does not say what is wrong", line)

@@ -24,6 +24,9 @@ var importRules = []struct {
 	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},
 	{"cluster", []string{"/engine", "/resp", "/bench", "tidwall/"}, nil},
 	{"cluster/node", []string{"/bench"}, nil}, // joins the three
+	// Users import this one, too. It starts nodes, and needs none of the tools that break them.
+	{"cluster/foxtailtest", []string{"/bench", "/cluster/node/sim", "/cluster/node/torture", "/cluster/node/acceptance",
+		"testing"}, nil},
 	{"bench", []string{"/engine", "/cluster"}, nil},
 	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
 }

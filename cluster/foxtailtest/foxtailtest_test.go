@@ -1,0 +1,404 @@
+package foxtailtest_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+var long = flag.Bool("long", false, "measure how long nodes take to start and to end")
+
+// do sends one command, and returns its reply about as redis-cli prints it.
+func do(t *testing.T, addr string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	switch v, err := client.Ask(ctx, addr, nil, args); {
+	case err != nil:
+		return err.Error()
+	case v.Null:
+		return "(nil)"
+	case v.Kind == client.Integer:
+		return fmt.Sprint("(integer) ", v.Int)
+	case v.Elems != nil:
+		return fmt.Sprint(v.Elems)
+	default:
+		return strconv.Quote(v.Str)
+	}
+}
+
+func expect(t *testing.T, addr, want string, args ...string) {
+	t.Helper()
+	if got := do(t, addr, args...); !strings.Contains(got, want) {
+		t.Errorf("%v at %s: got %s, want %s", args, addr, got, want)
+	}
+}
+
+// eventually waits for what happens by itself.
+func eventually(t *testing.T, missing func() string) {
+	t.Helper()
+	for end := time.Now().Add(30 * time.Second); missing() != ""; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal(missing())
+		}
+	}
+}
+
+// fakeTest is a test that the real one ends and looks at.
+type fakeTest struct {
+	cleanups []func()
+	said     strings.Builder
+	failed   bool
+}
+
+func (f *fakeTest) Helper()                        {}
+func (f *fakeTest) Cleanup(c func())               { f.cleanups = append(f.cleanups, c) }
+func (f *fakeTest) Failed() bool                   { return f.failed }
+func (f *fakeTest) Logf(format string, a ...any)   { fmt.Fprintf(&f.said, format+"\n", a...) }
+func (f *fakeTest) Errorf(format string, a ...any) { f.failed = true; f.Logf(format, a...) }
+func (f *fakeTest) Fatalf(format string, a ...any) { f.Errorf(format, a...); runtime.Goexit() }
+
+// fake runs a test to its end, and returns what it has printed.
+func fake(test func(f *fakeTest)) (said string, failed bool) {
+	f, ended := &fakeTest{}, make(chan struct{})
+	go func() {
+		defer close(ended)
+		test(f)
+	}()
+	<-ended
+	for _, c := range slices.Backward(f.cleanups) {
+		c()
+	}
+	return f.said.String(), f.failed
+}
+
+func eachKind(t *testing.T, test func(t *testing.T, srv *foxtailtest.Server)) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		for _, durable := range []string{"no", "yes"} {
+			t.Run(fmt.Sprint(nodes, " nodes, appendonly ", durable), func(t *testing.T) {
+				t.Parallel()
+				test(t, foxtailtest.StartCluster(t, nodes, "--appendonly", durable))
+			})
+		}
+	}
+}
+
+func TestEachNodeIsReady(t *testing.T) {
+	eachKind(t, func(t *testing.T, srv *foxtailtest.Server) {
+		for i, addr := range srv.Addrs() {
+			expect(t, addr, fmt.Sprint("raft_voters:", len(srv.Addrs())), "INFO", "raft")
+			expect(t, addr, fmt.Sprint("(integer) ", i+1), "INCR", "n")
+		}
+	})
+}
+
+func TestFastForward(t *testing.T) {
+	eachKind(t, func(t *testing.T, srv *foxtailtest.Server) {
+		addrs := srv.Addrs()
+		first, last := addrs[0], addrs[len(addrs)-1]
+		// More keys than one entry removes.
+		expect(t, first, "nil", "EVAL", "for i = 1, 3000 do redis.call('SET', i, i, 'EX', 3600) end", "0")
+		expect(t, first, "OK", "SET", "stays", "1", "EX", "10800")
+		expect(t, first, "1", "HSETEX", "hash", "EX", "3600", "FIELDS", "1", "a", "1")
+		expect(t, first, "integer", "LOCK", "lock", "3600000")
+		popped := make(chan string)
+		go func() { popped <- do(t, last, "BLPOP", "list", "3600") }()
+		eventually(t, func() string {
+			if !strings.Contains(do(t, last, "INFO", "clients"), "blocked_clients:1") {
+				return "BLPOP does not block"
+			}
+			return ""
+		})
+
+		srv.FastForward(30 * time.Minute)
+		expect(t, last, "(integer) 3003", "DBSIZE")
+		srv.FastForward(30 * time.Minute)
+		for _, addr := range addrs { // INFO shows a node as it is, and waits for nothing
+			expect(t, addr, "db0:keys=1,", "INFO", "keyspace")
+			expect(t, addr, "blocked_clients:0", "INFO", "clients")
+		}
+		if got := <-popped; got != "(nil)" {
+			t.Errorf("BLPOP ends with %s", got)
+		}
+		expect(t, last, "integer", "LOCK", "lock", "1000")
+
+		expect(t, last, "OK", "DEBUG", "FAST-FORWARD", "3600000")
+		rdb := redis.NewClient(&redis.Options{Addr: first})
+		defer rdb.Close()
+		if ttl := rdb.TTL(t.Context(), "stays").Val(); ttl > time.Hour || ttl < 55*time.Minute {
+			t.Errorf("two of three hours have passed, and the TTL is %v", ttl)
+		}
+		before, now := srv.Now(), rdb.Time(t.Context()).Val()
+		if now.Before(before.Add(-time.Second)) || now.After(srv.Now()) || time.Until(now) < 119*time.Minute {
+			t.Errorf("TIME is %v, and Now %v", now, before)
+		}
+
+		srv.Nodes()[0].Restart()
+		if now := rdb.Time(t.Context()).Val(); time.Until(now) < 115*time.Minute {
+			t.Errorf("after a restart, TIME is %v", now)
+		}
+		for _, ms := range []string{"-1", "x", "9223372036854775807", "9000000000000"} {
+			expect(t, first, "ERR", "DEBUG", "FAST-FORWARD", ms)
+		}
+	})
+}
+
+// A node that took its turned clock for a wrong one would stamp entries with the old time, and give leadership away.
+func TestTurnedClocksAreNotWrong(t *testing.T) {
+	t.Parallel()
+	said, _ := fake(func(f *fakeTest) {
+		srv := foxtailtest.StartCluster(f, 3, "--cluster-node-timeout", "60000") // no ping tells the new time
+		leader := srv.Leader()
+		for range 20 {
+			expect(t, leader.Addr(), "OK", "SET", "a", "1", "EX", "3600")
+			srv.FastForward(time.Hour)
+			expect(t, leader.Addr(), "(integer) 0", "DBSIZE")
+		}
+		if srv.Leader() != leader {
+			t.Error("another node leads")
+		}
+	})
+	if said != "" {
+		t.Error(said)
+	}
+}
+
+func TestFailover(t *testing.T) {
+	t.Parallel()
+	for _, durable := range []string{"no", "yes"} {
+		t.Run("appendonly "+durable, func(t *testing.T) {
+			t.Parallel()
+			srv := foxtailtest.StartCluster(t, 3, "--appendonly", durable)
+			kill, stop := foxtailtest.Node.Kill, foxtailtest.Node.Stop
+			for i, end := range []func(foxtailtest.Node){kill, stop, kill} {
+				old := srv.Leader()
+				expect(t, old.Addr(), "OK", "SET", "ttl", "1", "EX", "3600")
+				end(old)
+				expect(t, old.Addr(), "refused", "PING")
+				srv.FastForward(time.Hour)
+				if srv.Leader() == old {
+					t.Fatalf("%v has ended, and leads", old)
+				}
+				expect(t, srv.Leader().Addr(), fmt.Sprint("(integer) ", i+1), "INCR", "n")
+				old.Restart()
+				expect(t, old.Addr(), "(integer) 1", "DBSIZE")
+				expect(t, old.Addr(), "raft_voters:3", "INFO", "raft")
+			}
+		})
+	}
+}
+
+func TestAllNodesRestart(t *testing.T) {
+	eachKind(t, func(t *testing.T, srv *foxtailtest.Server) {
+		want := "(nil)"
+		if strings.Contains(do(t, srv.Addr(), "CONFIG", "GET", "appendonly"), "yes") {
+			want = `"1"`
+		}
+		expect(t, srv.Addr(), "OK", "SET", "a", "1")
+		expect(t, srv.Addr(), "OK", "SET", "ttl", "1", "EX", "3600")
+		for _, n := range srv.Nodes() {
+			n.Kill()
+		}
+		srv.FastForward(time.Hour)
+		for _, n := range slices.Backward(srv.Nodes()) {
+			n.Restart()
+		}
+		expect(t, srv.Addr(), want, "GET", "a")
+		expect(t, srv.Addr(), "(nil)", "GET", "ttl")
+	})
+}
+
+func TestShutdownEndsOnlyTheNode(t *testing.T) {
+	t.Parallel()
+	srv := foxtailtest.Start(t)
+	expect(t, srv.Addr(), "EOF", "SHUTDOWN")
+	srv.Nodes()[0].Restart()
+	expect(t, srv.Addr(), "OK", "SET", "a", "1")
+}
+
+func TestDirectives(t *testing.T) {
+	t.Setenv("FOXTAIL_REQUIREPASS", "secret")
+	dir := t.TempDir()
+	srv := foxtailtest.StartCluster(t, 3, "--maxmemory", "10mb", "--appendonly", "yes", "--dir", dir,
+		"--sentinel-port", "free", "--cluster-client-port=free", "--http-port", "free")
+	expect(t, srv.Addr(), "10485760", "CONFIG", "GET", "maxmemory")
+	n := srv.Nodes()[2]
+	expect(t, n.AddrOf("sentinel-port"), "127.0.0.1", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+	expect(t, n.AddrOf("cluster-client-port"), "cluster_state:ok", "CLUSTER", "INFO")
+	r, err := http.Head("http://" + n.AddrOf("http-port") + "/readyz")
+	if err != nil || r.StatusCode != http.StatusOK {
+		t.Errorf("/readyz: %v, %v", r, err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "3")); err != nil || n.AddrOf("tls-port")+n.AddrOf("maxmemory") != "" {
+		t.Errorf("its directory: %v; tls-port: %q", err, n.AddrOf("tls-port"))
+	}
+}
+
+func TestWhatTheTestIsTold(t *testing.T) {
+	t.Parallel()
+	taken := t.TempDir()
+	foxtailtest.Start(t, "--appendonly", "yes", "--dir", taken)
+	for want, test := range map[string]func(f *fakeTest){
+		"":                  func(f *fakeTest) { foxtailtest.StartCluster(f, 3) },
+		"ready to accept":   func(f *fakeTest) { foxtailtest.Start(f); f.failed = true },
+		"unknown directive": func(f *fakeTest) { foxtailtest.Start(f, "--nosuch", "1") },
+		"is no flag":        func(f *fakeTest) { foxtailtest.Start(f, "maxmemory", "1") },
+		"of 0 nodes":        func(f *fakeTest) { foxtailtest.StartCluster(f, 0) },
+		"1 to 9 nodes":      func(f *fakeTest) { foxtailtest.StartCluster(f, 10) },
+		"have one port":     func(f *fakeTest) { foxtailtest.StartCluster(f, 3, "--port", "1") },
+		"needs a port":      func(f *fakeTest) { foxtailtest.Start(f, "--port", "0") },
+		"tls-cert-file":     func(f *fakeTest) { foxtailtest.Start(f, "--tls-port", "free") },
+		taken:               func(f *fakeTest) { foxtailtest.Start(f, "--appendonly", "yes", "--dir", taken) },
+		"ahead only":        func(f *fakeTest) { foxtailtest.Start(f).FastForward(-time.Second) },
+		"no node is running": func(f *fakeTest) {
+			srv := foxtailtest.Start(f)
+			srv.Leader().Kill()
+			srv.Leader()
+		},
+	} {
+		said, failed := fake(test)
+		if !strings.Contains(said, want) || failed != (want != "") || !failed && said != "" {
+			t.Errorf("want %q; it has failed: %v, and says: %s", want, failed, said)
+		}
+	}
+}
+
+// No test runs beside this one.
+func TestNothingIsLeft(t *testing.T) {
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close what is forgotten
+	process := func() string {
+		files, err := os.ReadDir("/dev/fd")
+		if err != nil {
+			t.Fatal(err)
+		}
+		left, _ := filepath.Glob(tmp + "/*") // the pattern is right
+		return fmt.Sprintf("%d descriptors, %d goroutines, files %v, GC %d %d, profile %d", len(files),
+			runtime.NumGoroutine(), left, debug.SetGCPercent(-1), debug.SetMemoryLimit(-1), runtime.MemProfileRate)
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0") // the runtime opens its poller
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+	before := process()
+	for _, durable := range []string{"no", "yes"} {
+		var conns []net.Conn
+		said, _ := fake(func(f *fakeTest) {
+			srv := foxtailtest.StartCluster(f, 3, "--appendonly", durable, "--maxmemory", "1gb", "--http-port", "free")
+			srv.Nodes()[1].Restart()
+			expect(t, srv.Addr(), "OK", "SAVE")
+			for _, request := range []string{"BLPOP q 0", "SUBSCRIBE c", "PSYNC ? -1", "EVAL 'while true do end' 0"} {
+				c, err := net.Dial("tcp", srv.Addr())
+				if err != nil {
+					f.Fatalf("%v", err)
+				}
+				fmt.Fprintf(c, "PING\r\n%s\r\n", request)
+				if _, err := c.Read(make([]byte, 1)); err != nil {
+					f.Fatalf("%v", err)
+				}
+				conns = append(conns, c)
+			}
+		})
+		if said != "" {
+			t.Error(said)
+		}
+		for _, c := range conns {
+			c.Close()
+		}
+	}
+	eventually(t, func() string { // a goroutine counts for a moment after its last statement
+		if after := process(); after != before {
+			stacks := make([]byte, 1<<16)
+			return fmt.Sprintf("before: %s\nafter: %s\n%s", before, after, stacks[:runtime.Stack(stacks, true)])
+		}
+		return ""
+	})
+}
+
+// Nodes in one process share no state, as the race detector shows.
+func TestManySideBySide(t *testing.T) {
+	t.Parallel()
+	ended := make(chan string)
+	const servers = 16
+	for i := range servers {
+		go func() {
+			said, _ := fake(func(f *fakeTest) {
+				srv := foxtailtest.Start(f)
+				at, n := srv.Addr(), fmt.Sprint(i)
+				expect(t, at, "OK", "SET", "a", n, "EX", "3600", "NX")
+				expect(t, at, n, "EVAL", "return cjson.encode({redis.call('GET', 'a')})", "0")
+				expect(t, at, "OK", "ACL", "SETUSER", "u"+n, "on", "+@read")
+				expect(t, at, "OK", "CONFIG", "SET", "maxmemory", fmt.Sprint(i+10, "mb"))
+				expect(t, at, "get", "COMMAND", "DOCS", "GET")
+				expect(t, at, "cmdstat_set:calls=1,", "INFO", "everything")
+				srv.FastForward(time.Hour)
+				expect(t, at, "(integer) 0", "DBSIZE")
+			})
+			ended <- said
+		}()
+	}
+	for range servers {
+		if said := <-ended; said != "" {
+			t.Error(said)
+		}
+	}
+}
+
+// go test ./cluster/foxtailtest -run TestHowLong -long -v
+func TestHowLongItTakes(t *testing.T) {
+	if !*long {
+		t.Skip("a measurement: -long")
+	}
+	for _, nodes := range []int{1, 3} {
+		for _, durable := range []string{"no", "yes"} {
+			var starts, turns, ends []time.Duration
+			for range 50 {
+				var began time.Time
+				var rdb *redis.Client
+				said, _ := fake(func(f *fakeTest) {
+					began = time.Now()
+					srv := foxtailtest.StartCluster(f, nodes, "--appendonly", durable)
+					rdb = redis.NewClient(&redis.Options{Addr: srv.Addr(), MaxRetries: -1})
+					if err := rdb.Set(t.Context(), "a", "1", time.Hour).Err(); err != nil {
+						f.Fatalf("%v", err)
+					}
+					starts, began = append(starts, time.Since(began)), time.Now()
+					srv.FastForward(time.Hour)
+					turns, began = append(turns, time.Since(began)), time.Now()
+				})
+				if ends = append(ends, time.Since(began)); said != "" {
+					t.Fatal(said)
+				}
+				rdb.Close()
+			}
+			median := func(all []time.Duration) time.Duration {
+				return slices.Sorted(slices.Values(all))[len(all)/2].Round(10 * time.Microsecond)
+			}
+			t.Logf("%d nodes, appendonly %-3s  start and first write %v (at most %v), FastForward %v, end %v", nodes,
+				durable, median(starts), slices.Max(starts).Round(time.Millisecond), median(turns), median(ends))
+			isSlow := median(starts) > 25*time.Millisecond || median(ends) > 5*time.Millisecond
+			if nodes == 1 && durable == "no" && isSlow {
+				t.Error("want a start in 25 ms, and an end in 5 ms")
+			}
+		}
+	}
+}

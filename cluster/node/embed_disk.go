@@ -1,0 +1,62 @@
+package node
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// openFiles is a disk that knows which files are open. A node that ends while it sends or receives a snapshot leaves
+// those to the end of its process, which an embedded one has not. Safe for concurrent use.
+type openFiles struct {
+	wal.FS
+	mu   sync.Mutex
+	open map[*openFile]struct{}
+}
+
+type openFile struct {
+	wal.File
+	of *openFiles
+}
+
+// Open implements wal.FS.
+func (d *openFiles) Open(name string) (wal.File, error) { return d.note(d.FS.Open(name)) }
+
+// OpenRead implements wal.FS.
+func (d *openFiles) OpenRead(name string) (wal.File, error) { return d.note(d.FS.OpenRead(name)) }
+
+// Create implements wal.FS.
+func (d *openFiles) Create(name string) (wal.File, error) { return d.note(d.FS.Create(name)) }
+
+func (d *openFiles) note(file wal.File, err error) (wal.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	f := &openFile{file, d}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.open[f] = struct{}{}
+	return f, nil
+}
+
+// Close implements wal.File.
+func (f *openFile) Close() error {
+	f.of.mu.Lock()
+	delete(f.of.open, f)
+	f.of.mu.Unlock()
+	return f.File.Close()
+}
+
+// close closes the files that are still open.
+func (d *openFiles) close() (err error) {
+	d.mu.Lock()
+	left := slices.Collect(maps.Keys(d.open))
+	d.mu.Unlock()
+	for _, f := range left {
+		err = errors.Join(err, f.Close())
+	}
+	return err
+}

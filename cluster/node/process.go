@@ -1,0 +1,90 @@
+package node
+
+import (
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/laurocaetano/foxtail/resp/collector"
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+// Serve runs a node until a signal or SHUTDOWN stops it. The error says why it never served, or why it had to stop.
+// The node takes the process for its own: it handles signals, and sets the garbage collector. Embed does neither.
+func Serve(cfg *config.Config, version string) error {
+	asked := make(chan os.Signal, 8)
+	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer close(asked)
+	defer signal.Stop(asked)
+	db := &Node{version: version}
+	defer db.closeLog()
+	defer db.release()
+	if err := db.prepare(cfg, os.Stderr); err != nil {
+		return err
+	}
+	if cfg.Str("pprof-bind") == "" {
+		runtime.MemProfileRate = 0 // no heap profile can be asked for
+	}
+	paceCollector(cfg)
+	nodeCfg := db.nodeConfig()
+	nodeCfg.Memory = containerMemory(db.log)
+	go db.open(nodeCfg)
+	go db.signals(asked)
+	if err := db.loop(); err != nil {
+		return err
+	}
+	return db.closeNode()
+}
+
+// paceCollector tells the garbage collector of maxmemory.
+func paceCollector(cfg *config.Config) {
+	limit := func(string) error {
+		collector.SetMaxMemory(uint64(cfg.Int("maxmemory")))
+		return nil
+	}
+	_ = limit("") // it has no error
+	cfg.OnChange("maxmemory", limit)
+	collector.Pace()
+}
+
+// containerMemory returns how many bytes the system lets this process take, 0 if any number, and has the
+// garbage collector keep them.
+func containerMemory(log *slog.Logger) int64 {
+	limit, err := memlimit.FromCgroup()
+	if err != nil {
+		log.Debug("no container limits the memory", "because", err)
+		return 0
+	}
+	if _, err := memlimit.Set(); err != nil {
+		log.Warn("the garbage collector does not know the container's memory", "error", err)
+	}
+	return int64(limit)
+}
+
+// signals does what signals ask for. After the second request to stop, the process ends at once.
+func (db *Node) signals(asked <-chan os.Signal) {
+	for s := range asked {
+		switch {
+		case s == syscall.SIGHUP:
+			db.reactor.Post(db.reopen)
+		case db.signalled.Swap(true):
+			os.Exit(1)
+		default:
+			db.reactor.Post(func() { db.stop(s.String(), false) })
+		}
+	}
+}
+
+// reopen opens the files anew that others may have replaced: the log, and TLS certificates.
+func (db *Node) reopen() {
+	if err := db.logFile.Reopen(); err != nil {
+		db.log.Warn("the log goes on in the old file", "error", err)
+	} else {
+		db.log.Info("SIGHUP: the log file was opened anew")
+	}
+	db.security.reread(db.log)
+}

@@ -1,0 +1,121 @@
+package testserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/access"
+)
+
+const usage = `foxtail testserver [--nodes N] [--directive value ...] runs a node, or a cluster, for your tests.
+
+It chooses free ports, and prints one line when it takes writes: HOST:PORT of each node, with commas.
+It ends with the process that has started it, also if that is killed, or by SIGTERM, and leaves no files.
+The data is in memory, unless you say --appendonly yes. FOXTAIL_ variables of the environment are ignored.
+
+  --nodes N                 1 to 9 nodes (default 1). SHUTDOWN ends one of them
+  --sentinel-port free      any further port can be chosen, too. A line follows for each: its name and the addresses
+  --loglevel notice         shows the log on standard error (default: warning)
+
+DEBUG FAST-FORWARD milliseconds, at any node, turns the clock of all ahead. Its reply comes when keys, fields and locks
+have expired, and blocked calls have timed out. No other node has this command.
+
+Go tests need no process: see package github.com/laurocaetano/foxtail/cluster/foxtailtest.
+`
+
+// Command runs `foxtail testserver`, and returns the exit code.
+func Command(args []string) int {
+	parent := os.Getppid()
+	if slices.Contains(args, "--help") || slices.Contains(args, "-h") {
+		fmt.Fprint(os.Stderr, usage)
+		return 0
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	signal.Ignore(syscall.SIGPIPE) // a line of the log after the parent's end must not keep files from being removed
+	opt, err := parseArgs(args)
+	if err == nil {
+		err = run(ctx, opt, parent)
+	}
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(os.Stderr, "foxtail testserver:", err)
+	if errors.Is(err, ErrOptions) {
+		return access.ExitUsage
+	}
+	return 1
+}
+
+// parseArgs takes --nodes out of the command line. The rest are directives.
+func parseArgs(args []string) (opt Options, err error) {
+	opt = Options{Log: os.Stderr}
+	for i := 0; i < len(args); i++ {
+		flag, value, isJoined := strings.Cut(args[i], "=")
+		if flag != "--nodes" {
+			opt.Directives = append(opt.Directives, args[i])
+			continue
+		}
+		if !isJoined && i+1 < len(args) {
+			i++
+			value = args[i]
+		}
+		if opt.Nodes, err = strconv.Atoi(value); err != nil || opt.Nodes < 1 {
+			return opt, fmt.Errorf("%w: --nodes takes a number from 1 to %d", ErrOptions, NodesMax)
+		}
+	}
+	if len(opt.Directives) == 0 || strings.HasPrefix(opt.Directives[0], "--") { // else Start says what is wrong
+		opt.Directives = append([]string{"--loglevel", "warning"}, opt.Directives...)
+	}
+	return opt, nil
+}
+
+// parentPause is the time between two looks at the parent. Linux can send a signal at its end, but does so when one of
+// its threads ends, too; and macOS can't.
+const parentPause = 50 * time.Millisecond
+
+// run serves until ctx, the parent or the last node ends.
+func run(ctx context.Context, opt Options, parent int) error {
+	s, err := Start(opt)
+	if err != nil {
+		return err
+	}
+	if _, err := fmt.Print(s.addresses()); err != nil {
+		return errors.Join(err, s.Close())
+	}
+	look := time.NewTicker(parentPause)
+	defer look.Stop()
+	for ctx.Err() == nil && os.Getppid() == parent && len(s.running()) > 0 {
+		select {
+		case <-ctx.Done():
+		case <-look.C:
+		}
+	}
+	return s.Close()
+}
+
+// addresses returns what the command prints.
+func (s *Server) addresses() string {
+	list := func(addr func(*Node) string) string {
+		var all []string
+		for _, n := range s.nodes {
+			all = append(all, addr(n))
+		}
+		return strings.Join(all, ",") + "\n"
+	}
+	text := list((*Node).Addr)
+	for _, name := range []string{"tls-port", "cluster-client-port", "sentinel-port", "http-port"} {
+		if s.nodes[0].AddrOf(name) != "" {
+			text += name + " " + list(func(n *Node) string { return n.AddrOf(name) })
+		}
+	}
+	return text
+}

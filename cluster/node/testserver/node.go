@@ -1,0 +1,155 @@
+package testserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+// Node is one node of a Server. It keeps its ports and its directory from one life to the next.
+type Node struct {
+	server    *Server
+	number    int            // from 1
+	args      []string       // its command line
+	cfg       *config.Config // as that has it; each life changes a copy of its own
+	announced string         // where the other nodes find it
+	ports     []*port
+	notes     wal.FS
+
+	life atomic.Pointer[node.Embedded] // the last one; nil: it never had one
+
+	buried *node.Embedded // the last life whose error was noted; guarded by server.mu
+}
+
+// String names the node as its lines in the log do.
+func (n *Node) String() string { return "node " + strconv.Itoa(n.number) }
+
+// Addr returns HOST:PORT for clients: that of port, or of tls-port if there is no other.
+func (n *Node) Addr() string {
+	if addr := n.AddrOf("port"); addr != "" {
+		return addr
+	}
+	return n.AddrOf("tls-port")
+}
+
+// AddrOf returns HOST:PORT of a directive such as "sentinel-port"; "": the node has no such port.
+func (n *Node) AddrOf(directive string) string {
+	for _, p := range n.cfg.Get(func(name string) bool { return name == directive && isPort(name) }) {
+		if p.Value != "0" {
+			return net.JoinHostPort(n.cfg.Announce().Host, p.Value)
+		}
+	}
+	return ""
+}
+
+// IsRunning reports whether the node was started, and has not ended since.
+func (n *Node) IsRunning() bool {
+	e := n.life.Load()
+	if e == nil {
+		return false
+	}
+	select {
+	case <-e.Done():
+		return false
+	default:
+		return true
+	}
+}
+
+// Kill ends the node as if its process had died: connections break, and the others elect a leader if they must.
+func (n *Node) Kill() { n.end((*node.Embedded).Kill) }
+
+// Stop ends the node as SIGTERM does: it hands leadership over, and closes connections between requests.
+func (n *Node) Stop() { n.end((*node.Embedded).Stop) }
+
+func (n *Node) end(how func(*node.Embedded)) {
+	n.server.mu.Lock()
+	defer n.server.mu.Unlock()
+	how(n.life.Load())
+	n.bury()
+}
+
+// bury waits until the node has ended, and notes why, if it had to.
+func (n *Node) bury() {
+	if e := n.life.Load(); e != n.buried {
+		if err := e.Wait(); err != nil {
+			n.server.failed = errors.Join(n.server.failed, fmt.Errorf("%v: %w", n, err))
+		}
+		n.buried = e
+	}
+}
+
+// Restart starts the node again at its address, after Kill if it is running. It returns when the node takes writes
+// and votes, or else as soon as it listens if that may need a node that is stopped. A node in memory comes back empty,
+// and the others fill it.
+func (n *Node) Restart() error {
+	s := n.server
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return errors.New("the server is closed")
+	}
+	n.life.Load().Kill()
+	n.bury()
+	err := s.start(n)
+	if errors.Is(err, context.DeadlineExceeded) && !s.durable {
+		err = fmt.Errorf("%w; nodes in memory can't come back once most of them were killed: with --appendonly yes, "+
+			"they can", err)
+	}
+	return err
+}
+
+// start begins a life, and returns when the node has read its log.
+func (n *Node) start(ctx context.Context) error {
+	s := n.server
+	host := node.Host{Log: nodeLog{n}, Notes: n.notes, Forwarded: s.ahead, FastForward: s.fastForward, Hurry: s.hurry}
+	for began := time.Now(); ; {
+		cfg, err := config.Load(n.args, nil)
+		if err != nil {
+			return err
+		}
+		e, err := node.Embed(cfg, host)
+		if errors.Is(err, syscall.EADDRINUSE) && time.Since(began) < time.Second {
+			// A child process that the test is just starting has copies of all sockets, until it runs its program.
+			time.Sleep(time.Millisecond)
+			continue
+		}
+		if err == nil {
+			n.life.Store(e)
+			if err = e.AwaitOpen(ctx); errors.Is(err, node.ErrEnded) {
+				err, n.buried = errors.Join(err, e.Wait()), e
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("%v: %w", n, err)
+		}
+		return nil
+	}
+}
+
+// nodeLog passes the lines of a node on to Options.Log.
+type nodeLog struct{ n *Node }
+
+// Write implements io.Writer.
+func (l nodeLog) Write(line []byte) (int, error) {
+	s := l.n.server
+	if s.log == nil {
+		return len(line), nil
+	}
+	s.logMu.Lock()
+	defer s.logMu.Unlock()
+	if len(s.nodes) == 1 {
+		return s.log.Write(line)
+	}
+	_, err := fmt.Fprintf(s.log, "%v: %s", l.n, line)
+	return len(line), err
+}
