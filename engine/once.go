@@ -363,12 +363,22 @@ func (c *Call) runOnce(args [][]byte) {
 	inner.Reply, inner.Args, inner.cmd, inner.db = reply, args, cmd, db
 	inner.inExec, inner.mayBlock = true, false
 	e.onceRun.withoutEffect = false
+	scripts := e.scripting.runs
 	inner.run()
+	if cmd.runs != 0 && e.entry.level >= 4 && isScriptRefused(reply, e.scripting.runs != scripts, e.source.protected) {
+		e.onceRun.withoutEffect = true
+	}
 	if !e.onceRun.withoutEffect {
 		e.once.keepReply(call, reply, []Queued{{c.db, args}})
 	}
 	e.onceRun.withoutEffect = false
 	*inner = Call{}
+}
+
+// isScriptRefused reports whether the call of a script has not run. It has not begun, as the script or function is
+// unknown or its flags forbid it. Or it has ended at its first write, as the cluster follows a source.
+func isScriptRefused(r *keptReply, began, readOnly bool) bool {
+	return !began || readOnly && r.isError("READONLY ")
 }
 
 // refusesNow returns why a command that has not run before can't run now; "": it can.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 )
@@ -43,6 +44,15 @@ func (r *keptReply) bytes(kind byte, format string, b []byte) {
 		r.kept = binary.AppendVarint(append(r.kept, kind), int64(len(format)+len(b)))
 		r.kept = append(append(r.kept, format...), b...)
 	}
+}
+
+// isError reports whether the reply is an error that begins with a code.
+func (r *keptReply) isError(code string) bool {
+	if len(r.kept) == 0 || r.kept[0] != keptErr {
+		return false
+	}
+	_, size := binary.Varint(r.kept[1:])
+	return bytes.HasPrefix(r.kept[1+size:], []byte(code))
 }
 
 // Proto implements Reply: it is the same on all nodes.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/lua"
 )
 
 // newSession begins a session of the default user.
@@ -196,6 +198,73 @@ func TestOnceKeepsOnlyWhatHasRun(t *testing.T) {
 			t.Errorf("after it was killed, the script gets %q", got)
 		}
 	}
+}
+
+// From level 4 on, so does a script that does not begin, or that may not write.
+func TestOnceKeepsNoRefusalOfAScript(t *testing.T) {
+	const body = "return(redis.call('INCR','a'))"
+	const library = "#!lua name=lib\nredis.register_function('f', function() return redis.call('INCR', 'a') end)"
+	for name, tt := range map[string]struct {
+		words         []string
+		refusal       string
+		before, after func(*node)
+	}{
+		"unknown script": {
+			words: []string{"EVALSHA", lua.SHA1Hex(body), "0"}, refusal: "-NOSCRIPT",
+			after: func(n *node) { n.do(args("SCRIPT LOAD " + body)) },
+		},
+		"unknown function": {
+			words: []string{"FCALL", "f", "0"}, refusal: "-ERR Function not found",
+			after: func(n *node) { n.do(append(args("FUNCTION LOAD"), []byte(library))) },
+		},
+		"flags in a full memory": {
+			words: []string{"EVAL", "#!lua\n" + body, "0"}, refusal: "-OOM",
+			before: func(n *node) { n.batch.OverMaxMemory() }, after: func(*node) {},
+		},
+		"write at a replica": {
+			words: []string{"EVAL", body, "0"}, refusal: "-READONLY",
+			before: func(n *node) { n.e.source.protected = true },
+			after:  func(n *node) { n.e.source.protected = false },
+		},
+	} {
+		for level, again := range map[int]string{3: tt.refusal, 4: ":1\r\n"} {
+			n := newNode(t)
+			call := args("ONCE " + n.newSession() + " 1")
+			for _, w := range tt.words {
+				call = append(call, []byte(w))
+			}
+			run := func() string {
+				n.reply.out, n.e.entry.level = n.reply.out[:0], level
+				n.batch.Command(0, OnceArgs(call, "default", 2))
+				n.batch.SetLevel(level)
+				n.apply()
+				return string(n.reply.out)
+			}
+			if tt.before != nil {
+				tt.before(n)
+			}
+			if got := run(); !strings.HasPrefix(got, tt.refusal) {
+				t.Errorf("%s, level %d: the first reply is %q", name, level, got)
+			}
+			tt.after(n)
+			for range 2 {
+				if got := run(); !strings.HasPrefix(got, again) {
+					t.Errorf("%s, level %d: then the reply is %q, want %q", name, level, got, again)
+				}
+			}
+		}
+	}
+}
+
+// A script that fails by itself has run.
+func TestOnceKeepsTheErrorOfAScript(t *testing.T) {
+	n := newNode(t)
+	s := n.newSession()
+	for range 2 {
+		n.wantOnce(s, 1, `EVAL redis.call('INCR','a');return{err='NOSCRIPT\32x'} 0`, "-NOSCRIPT x")
+		n.wantOnce(s, 2, `EVAL redis.call('INCR','a');return{err='READONLY\32x'} 0`, "-READONLY x")
+	}
+	n.want("GET a", "$1 2")
 }
 
 func TestOnceForATransaction(t *testing.T) {

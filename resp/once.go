@@ -83,13 +83,16 @@ func (call *farCall) fault(l *layout) engine.Error {
 	return l.errDown(call.place(l))
 }
 
-// refusals are the codes of replies to a write that has not run.
-var refusals = []string{"-MASTERDOWN", "-LOADING", "-BUSY", "-NOSPACE", "-OOM", "-READONLY", "-EXECABORT"}
+// refusals are the beginnings of replies to a write that has not run.
+var refusals = []string{
+	"-MASTERDOWN ", "-LOADING ", "-BUSY ", "-NOSPACE ", "-OOM ", "-READONLY ", "-EXECABORT ",
+	"-NOSCRIPT ", "-ERR Function not found",
+}
 
 // result returns the reply for the client. If another shard refuses a write that may have run before, its outcome is
 // unknown.
 func (call *farCall) result(message []byte) []byte {
-	if code, _, _ := bytes.Cut(message, []byte(" ")); call.ran && slices.Contains(refusals, string(code)) {
+	if call.ran && slices.ContainsFunc(refusals, func(r string) bool { return bytes.HasPrefix(message, []byte(r)) }) {
 		return []byte("-" + errUncertain + "\r\n")
 	}
 	return message
