@@ -43,13 +43,15 @@ func (e ReplyError) Code() string {
 type Options struct {
 	Username, Password string
 	DB                 int
-	ConnsMax           int           // connections in all; 16 if 0
+	ConnsMax           int           // calls at a time, also those that wait; 16 if 0
 	DialTimeout        time.Duration // per node; 1 s if 0
-	// Timeout bounds a call whose context has no deadline; 10 s if 0.
+	// Timeout bounds a call whose context has no deadline; 10 s if 0. The time for which the command waits at the
+	// server (BLPOP, XREAD BLOCK, LOCK BLOCK, WAIT) does not count, nor does that in which a request or a reply flows.
 	Timeout time.Duration
 	// Once sends each write with a number of its own, again and again until there is a reply. It runs once. Then an
-	// UncertainError only comes when the context ends, or when the server has forgotten the reply. Commands that wait
-	// for others, such as BLPOP, and those that concern no keys, are sent as without it.
+	// UncertainError only comes when the context ends, or when the server can't tell: it has forgotten the reply, or
+	// lacks the script. Calls that wait for others, such as BLPOP, and those that concern no keys, are sent as without
+	// it.
 	Once bool
 }
 
@@ -72,6 +74,7 @@ type Client struct {
 	pool    pool
 	opt     Options
 	session session
+	quiet   time.Duration // quietMax, but for tests
 }
 
 // Dial connects to one of the nodes at addrs ("host:port").
@@ -80,7 +83,7 @@ func Dial(ctx context.Context, addrs []string, opt Options) (*Client, error) {
 		return nil, errors.New("no address to connect to")
 	}
 	opt = opt.withDefaults()
-	c := &Client{opt: opt}
+	c := &Client{opt: opt, quiet: quietMax}
 	c.pool.init(slices.Clone(addrs), opt)
 	if _, err := c.Do(ctx, "PING"); err != nil {
 		c.Close()
@@ -133,36 +136,45 @@ func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 	if sessionCommands[name] {
 		return Value{}, fmt.Errorf("%s acts on a connection, and calls share connections", name)
 	}
+	cl := &call{name: name, words: words, wait: waitOf(name, words)}
 	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.opt.Timeout)
-		defer cancel()
+		cl.end = time.Now().Add(c.opt.Timeout)
 	}
-	if c.opt.Once && !readCommands[name] && !plainCommands[name] {
-		return c.runOnce(ctx, name, words)
+	if c.opt.Once && !readCommands[name] && name != "ONCE" && cl.wait.left == 0 { // inside ONCE, nothing waits
+		return c.runOnce(ctx, cl)
 	}
-	return c.runPlain(ctx, name, words)
+	return c.runPlain(ctx, cl)
 }
 
-func (c *Client) runPlain(ctx context.Context, name string, words []string) (Value, error) {
-	read, request := readCommands[name], AppendCommand(nil, words...)
-	v, uncertain, err := c.run(ctx, name, request, read)
+// call is a command, over all its attempts.
+type call struct {
+	name  string
+	words []string
+	wait  wait
+	end   time.Time // as in patience
+}
+
+func (c *Client) runPlain(ctx context.Context, cl *call) (Value, error) {
+	read := readCommands[cl.name]
+	v, uncertain, err := c.run(ctx, cl, read)
 	switch {
 	case !uncertain || read:
-	case c.isRead(ctx, name):
-		v, _, err = c.run(ctx, name, request, true)
+	case !cl.isOver() && c.isRead(ctx, cl.name):
+		v, _, err = c.run(ctx, cl, true)
 	default:
-		err = &UncertainError{name, err}
+		err = &UncertainError{cl.name, err}
 	}
 	return v, err
 }
+
+func (cl *call) isOver() bool { return !cl.end.IsZero() && !time.Now().Before(cl.end) }
 
 // isRead asks a node whether a command changes nothing. It is false if that does not say so at once.
 func (c *Client) isRead(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.opt.DialTimeout)
 	defer cancel()
 	const flags = 2 // after name and arity
-	v, _, err := c.attempt(ctx, AppendCommand(nil, "COMMAND", "INFO", name), false)
+	v, _, err := c.attempt(ctx, &call{}, AppendCommand(nil, "COMMAND", "INFO", name), 0)
 	if err != nil || len(v.Elems) != 1 || len(v.Elems[0].Elems) <= flags {
 		return false
 	}
@@ -176,16 +188,17 @@ const (
 	retryPauseMax = 100 * time.Millisecond
 )
 
-// readTimeout is how long one node may take for a read before the next node is
-// asked: longer than a node delays requests during an election.
-const readTimeout = 3 * time.Second
-
-// run sends the request until there is a reply, until the context ends, or, if it
+// run sends the command until there is a reply, until the time is over, or, if it
 // must not be sent again, until it may have been applied. After an error, uncertain
 // says whether it may have been.
-func (c *Client) run(ctx context.Context, name string, request []byte, again bool) (v Value, uncertain bool, err error) {
+func (c *Client) run(ctx context.Context, cl *call, again bool) (v Value, uncertain bool, err error) {
+	request, quiet := AppendCommand(nil, cl.words...), time.Duration(0)
+	if again && len(c.pool.addrs) > 1 {
+		quiet = c.quiet
+	}
 	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
-		v, sent, err := c.attempt(ctx, request, again)
+		began := time.Now()
+		v, sent, err := c.attempt(ctx, cl, request, quiet)
 		reply := ReplyError(v.Str)
 		switch {
 		case err == nil && !v.IsError():
@@ -194,26 +207,48 @@ func (c *Client) run(ctx context.Context, name string, request []byte, again boo
 			uncertain = uncertain || sent
 		case notServed(reply) || uncertain && refusals[reply.Code()]: // which says nothing of the attempts before
 			err, uncertain = reply, uncertain || reply.Code() == "UNCERTAIN"
-		default: // what the first attempt that was applied has got, unless the server has forgotten that
-			return v, uncertain && silent[reply.Code()], reply
+		default: // what the first attempt that was applied has got, unless the server can't tell
+			return v, uncertain && isSilent(reply), reply
 		}
 		if uncertain && !again || errors.Is(err, ErrClosed) {
 			return v, uncertain, err
 		}
-		select {
-		case <-ctx.Done():
-			return v, uncertain, fmt.Errorf("%s: %w, last: %w", name, ctx.Err(), err)
-		case <-time.After(pause):
+		if errors.Is(err, errSilent) {
+			quiet *= 2 // the command may take that long at any node
+		}
+		if ended := cl.pause(ctx, pause); ended != nil {
+			return v, uncertain, fmt.Errorf("%s: %w, last: %w", cl.name, ended, err)
+		}
+		if cl.wait.left > 0 {
+			cl.words = cl.wait.shorten(cl.words, time.Since(began))
+			request = AppendCommand(request[:0], cl.words...)
 		}
 	}
 }
 
+// pause waits between two attempts. It returns an error if the call is over.
+func (cl *call) pause(ctx context.Context, d time.Duration) error {
+	if !cl.end.IsZero() {
+		d = min(d, time.Until(cl.end))
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	if ctx.Err() == nil && cl.isOver() {
+		return context.DeadlineExceeded
+	}
+	return ctx.Err()
+}
+
 // refusals are the codes of replies to a write that can't run now. silent ones don't say either whether an earlier
-// attempt has run: the server has forgotten that, or does not tell this user.
+// attempt has run, or still will: the server has forgotten that, does not tell this user, or lacks the script so far.
 var (
 	refusals = set(`BUSY OOM NOSPACE READONLY`)
-	silent   = set(`NOSESSION NOREPLY NOPERM NOAUTH`)
+	silent   = set(`NOSESSION NOREPLY NOPERM NOAUTH NOSCRIPT`)
 )
+
+func isSilent(e ReplyError) bool { return silent[e.Code()] || e == "ERR Function not found" }
 
 // notServed reports whether an error reply is about the cluster's state rather
 // than the command. Only UNCERTAIN leaves open whether a write was applied.
@@ -225,21 +260,38 @@ func notServed(e ReplyError) bool {
 	return false
 }
 
-// attempt sends the request on one connection. sent reports whether any part of
-// it may have reached the server.
-func (c *Client) attempt(ctx context.Context, request []byte, read bool) (v Value, sent bool, err error) {
-	if read && len(c.pool.addrs) > 1 {
+// attempt sends the request on one connection. quiet is as in patience. sent reports
+// whether any part of it may have reached the server.
+func (c *Client) attempt(ctx context.Context, cl *call, request []byte, quiet time.Duration) (Value, bool, error) {
+	conn, err := c.take(ctx, cl.end, quiet)
+	if err != nil {
+		return Value{}, false, err
+	}
+	now := time.Now()
+	p := patience{
+		end: cl.end, quiet: quiet, period: c.quiet, waits: cl.wait.left, began: now, moved: now,
+		buffered: time.Duration(min(len(request), bufferedMax)/slowBytesPerSecond) * time.Second,
+		isAlive:  func() bool { return c.pool.isAlive(ctx, conn.node, c.quiet) },
+	}
+	v, sent, err := conn.roundTrip(ctx, request, &p)
+	c.pool.put(conn, err == nil && !(v.IsError() && notServed(ReplyError(v.Str))))
+	if !cl.end.IsZero() {
+		cl.end = cl.end.Add(p.excused())
+	}
+	return v, sent, err
+}
+
+// take gets a connection before the end, and within quiet; either may be zero.
+func (c *Client) take(ctx context.Context, end time.Time, quiet time.Duration) (*conn, error) {
+	if leaves := time.Now().Add(quiet); quiet > 0 && (end.IsZero() || leaves.Before(end)) {
+		end = leaves
+	}
+	if !end.IsZero() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, readTimeout)
+		ctx, cancel = context.WithDeadline(ctx, end)
 		defer cancel()
 	}
-	conn, err := c.pool.take(ctx)
-	if err != nil {
-		return v, false, err
-	}
-	v, sent, err = conn.roundTrip(ctx, request)
-	c.pool.put(conn, err == nil && !(v.IsError() && notServed(ReplyError(v.Str))))
-	return v, sent, err
+	return c.pool.take(ctx)
 }
 
 func set(names string) map[string]bool {
@@ -267,9 +319,6 @@ var readCommands = set(`PING ECHO
 	ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN ZSCORE ZUNION
 	GEODIST GEOHASH GEOPOS GEORADIUSBYMEMBER_RO GEORADIUS_RO GEOSEARCH
 	XINFO XLEN XPENDING XRANGE XREAD XREVRANGE EVALSHA_RO EVAL_RO FCALL_RO`)
-
-// plainCommands are sent as they are, also with Options.Once: they wait, and inside ONCE they would not.
-var plainCommands = set(`ONCE BLPOP BRPOP BLMOVE BLMPOP BRPOPLPUSH BZPOPMIN BZPOPMAX BZMPOP LOCK XREADGROUP WAIT WAITAOF`)
 
 func appendWords(words []string, args []any) ([]string, error) {
 	for _, a := range args {

@@ -344,7 +344,7 @@ func TestClientEndsWithItsContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	c := &Client{opt: Options{}.withDefaults()}
+	c := &Client{opt: Options{}.withDefaults(), quiet: quietMax}
 	c.pool.init([]string{silent.Addr().String()}, c.opt)
 	defer c.Close()
 	for name, ctxOf := range map[string]func() (context.Context, context.CancelFunc){
@@ -410,8 +410,8 @@ func TestReadCommandsAreThoseOfTheEngine(t *testing.T) {
 		} else if c.Flags.Logged() && readCommands[name] {
 			t.Errorf("%s writes", c.Name)
 		}
-		if c.Flags&engine.Blocking != 0 && !readCommands[name] && !plainCommands[name] {
-			t.Errorf("%s would not wait inside ONCE", c.Name)
+		if _, waits := waitingCommands[name]; c.Flags&engine.Blocking != 0 && !waits {
+			t.Errorf("the client does not know how long %s waits", c.Name)
 		}
 	}
 	for name := range readCommands {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // session numbers the writes of a client, so that the server can tell a write that comes again from a new one.
@@ -14,11 +15,11 @@ type session struct {
 }
 
 // next returns the session and the number for a new write.
-func (s *session) next(ctx context.Context, c *Client) (id string, number uint64, err error) {
+func (s *session) next(ctx context.Context, c *Client, end time.Time) (id string, number uint64, err error) {
 	s.Lock()
 	defer s.Unlock()
 	if s.id == "" {
-		v, _, err := c.run(ctx, "ONCE NEW", AppendCommand(nil, "ONCE", "NEW"), true)
+		v, _, err := c.run(ctx, &call{name: "ONCE NEW", words: []string{"ONCE", "NEW"}, end: end}, true)
 		if err != nil {
 			return "", 0, err
 		}
@@ -38,16 +39,17 @@ func (s *session) ended(id string) {
 }
 
 // runOnce sends a write until there is a reply. It runs once, however often it is sent.
-func (c *Client) runOnce(ctx context.Context, name string, words []string) (Value, error) {
+func (c *Client) runOnce(ctx context.Context, cl *call) (Value, error) {
+	words := cl.words
 	for {
-		id, number, err := c.session.next(ctx, c)
+		id, number, err := c.session.next(ctx, c, cl.end)
 		if err != nil {
 			return Value{}, err
 		}
-		request := AppendCommand(nil, append([]string{"ONCE", id, strconv.FormatUint(number, 10)}, words...)...)
-		v, uncertain, err := c.run(ctx, name, request, true)
+		cl.words = append([]string{"ONCE", id, strconv.FormatUint(number, 10)}, words...)
+		v, uncertain, err := c.run(ctx, cl, true)
 		if uncertain {
-			return v, &UncertainError{name, err}
+			return v, &UncertainError{cl.name, err}
 		}
 		code := ""
 		if err != nil && v.IsError() {
@@ -57,7 +59,8 @@ func (c *Client) runOnce(ctx context.Context, name string, words []string) (Valu
 		case "NOSESSION":
 			c.session.ended(id)
 		case "NOONCE":
-			return c.runPlain(ctx, name, words)
+			cl.words = words
+			return c.runPlain(ctx, cl)
 		default:
 			return v, err
 		}

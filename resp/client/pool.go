@@ -3,10 +3,8 @@ package client
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"sync"
 	"time"
@@ -39,6 +37,13 @@ type conn struct {
 	r        *bufio.Reader
 	node     int
 	lastUsed time.Time
+	patience *patience // of the attempt under way; nil: only a context ends it
+}
+
+func newConn(netConn net.Conn, node int) *conn {
+	c := &conn{Conn: netConn, node: node, lastUsed: time.Now()}
+	c.r = bufio.NewReader(c)
+	return c
 }
 
 func (p *pool) init(addrs []string, opt Options) {
@@ -170,9 +175,9 @@ func (p *pool) connect(ctx context.Context, node int) (*conn, error) {
 		p.leave(node)
 		return nil, err
 	}
-	c := &conn{Conn: netConn, r: bufio.NewReader(netConn), node: node, lastUsed: time.Now()}
+	c := newConn(netConn, node)
 	for _, words := range p.greeting() {
-		v, _, err := c.roundTrip(ctx, AppendCommand(nil, words...))
+		v, _, err := c.roundTrip(ctx, AppendCommand(nil, words...), nil)
 		if err == nil && v.IsError() {
 			err = fmt.Errorf("%s: %w", words[0], ReplyError(v.Str))
 		}
@@ -202,38 +207,42 @@ func (p *pool) greeting() (cmds [][]string) {
 var pingRequest = AppendCommand(nil, "PING")
 
 func (c *conn) alive(ctx context.Context) bool {
-	v, _, err := c.roundTrip(ctx, pingRequest)
+	v, _, err := c.roundTrip(ctx, pingRequest, nil)
 	return err == nil && v.Str == "PONG"
 }
 
-// roundTrip sends a request and reads its reply, no longer than the context
-// lasts. After an error the connection is of no more use.
-func (c *conn) roundTrip(ctx context.Context, request []byte) (v Value, sent bool, err error) {
+// roundTrip sends a request and reads its reply, no longer than the context and
+// the patience last; p may be nil. After an error the connection is of no more use.
+func (c *conn) roundTrip(ctx context.Context, request []byte, p *patience) (v Value, sent bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return v, false, err
 	}
-	deadline, _ := ctx.Deadline()
-	if err := c.SetDeadline(deadline); err != nil {
-		return v, false, err
-	}
-	// A context that is cancelled before its deadline ends the wait as well.
-	past := time.Unix(1, 0)
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(past) }) // fails only on a closed connection
-	defer func() {
-		if !stop() && err == nil {
-			// The deadline may be set after this: the connection ends here.
-			c.Close()
+	if c.patience = p; p == nil {
+		if err := c.SetDeadline(time.Time{}); err != nil {
+			return v, false, err
 		}
-	}()
+	}
+	stop := context.AfterFunc(ctx, func() { c.Close() })
 	n, err := c.Write(request)
 	if err == nil {
 		v, err = ReadReply(c.r, 0)
 	}
-	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-		// Every deadline of the connection is the context's, whose own timer may
-		// be a moment later.
-		<-ctx.Done()
+	if !stop() && err != nil {
 		err = ctx.Err()
 	}
+	c.patience = nil
 	return v, n > 0, err
+}
+
+// isAlive reports whether a node sends anything for a PING on a new connection, if only an error.
+func (p *pool) isAlive(ctx context.Context, node int, within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	netConn, err := dial(ctx, p.addrs[node], nil)
+	if err != nil {
+		return false
+	}
+	defer netConn.Close()
+	_, _, err = newConn(netConn, node).roundTrip(ctx, pingRequest, nil)
+	return err == nil
 }

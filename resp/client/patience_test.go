@@ -1,0 +1,247 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestWaitOf(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	for line, want := range map[string]time.Duration{
+		"BLPOP a b 1.5": 1500 * ms, "BRPOP a 0": forever, "BRPOPLPUSH a b 2": 2 * s, "BLMOVE a b LEFT LEFT 2": 2 * s,
+		"BLMOVEM a b LEFT LEFT 2 COUNT 3 BULK": 2 * s, "BLMPOP 2 1 a LEFT": 2 * s, "BZMPOP 2 1 a MIN": 2 * s,
+		"BZPOPMIN a 2": 2 * s, "BZPOPMAX a 1e30": forever, "BZMOVE a b MIN 2": 2 * s, "BLPOP a 0.00001": ms,
+		"WAIT 1 20": 20 * ms, "WAIT 1 0": forever, "WAITAOF 1 1 20": 20 * ms,
+		"XREAD COUNT 1 block 20 STREAMS a $": 20 * ms, "XREAD STREAMS block 20": 0, "XREAD BLOCK": 0,
+		"XREADGROUP GROUP block 7 STREAMS a >": 0, "XREADGROUP GROUP streams c BLOCK 0 STREAMS a >": forever,
+		"LOCK a 1000 BLOCK 20": 20 * ms, "LOCK block 1000": 0,
+		"BLPOP": 0, "BLPOP a -1": 0, "BLPOP a x": 0, "BLPOP a nan": 0, "BLMOVE a": 0, "GET 5": 0,
+	} {
+		words := strings.Fields(line)
+		if got := waitOf(words[0], words).left; got != want {
+			t.Errorf("%s waits for %v, want %v", line, got, want)
+		}
+	}
+}
+
+// A test's client leaves a silent node after testQuiet, and gives up after testTimeout, which is less than testLong.
+const (
+	testQuiet   = 250 * time.Millisecond
+	testTimeout = 750 * time.Millisecond
+	testLong    = time.Second
+)
+
+// dialImpatient returns a client that has not connected yet.
+func dialImpatient(t *testing.T, once bool, addrs ...string) *Client {
+	c := &Client{opt: Options{Timeout: testTimeout, Once: once}.withDefaults(), quiet: testQuiet}
+	c.pool.init(addrs, c.opt)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// skipIfLate ends a test whose machine was too busy for its limits. Call the result when the call has failed.
+func skipIfLate(t *testing.T) func() {
+	var late atomic.Bool
+	go func() {
+		for t.Context().Err() == nil {
+			began := time.Now()
+			if time.Sleep(10 * time.Millisecond); time.Since(began) > testQuiet/2 {
+				late.Store(true)
+			}
+		}
+	}()
+	return func() {
+		if late.Load() {
+			t.Skip("the machine is too busy")
+		}
+	}
+}
+
+func TestClientWaitsAsLongAsTheCommand(t *testing.T) {
+	t.Parallel()
+	var calls sync.WaitGroup
+	var failures sync.Map
+	excuse := skipIfLate(t)
+	for _, line := range []string{
+		"XREAD BLOCK 1000 STREAMS a $", "XREAD BLOCK 0 STREAMS a $", "XREADGROUP GROUP g c BLOCK 1000 STREAMS a >",
+		"BLPOP a 1", "BLPOP a 0", "LOCK a 5 BLOCK 1000", "WAIT 1 1000",
+	} {
+		for _, once := range []bool{false, true} {
+			var sent atomic.Int32
+			p := startPeer(t, newPeerStore(), func(name string) string {
+				if !strings.HasPrefix(line, name+" ") {
+					return ""
+				}
+				sent.Add(1)
+				time.Sleep(testLong)
+				return "*-1\r\n"
+			})
+			c := dialImpatient(t, once, p.addr(), p.addr())
+			var args []any
+			for _, word := range strings.Fields(line) {
+				args = append(args, word)
+			}
+			calls.Go(func() {
+				v, err := c.Do(t.Context(), args...)
+				if err != nil || !v.Null || sent.Load() != 1 || c.session.id != "" {
+					failures.Store(line+", Once "+strconv.FormatBool(once), err)
+				}
+			})
+		}
+	}
+	calls.Wait()
+	for call, err := range failures.Range {
+		excuse()
+		t.Errorf("%s is not sent once and as it is, or returns no nil: %v", call, err)
+	}
+}
+
+// listen serves each connection on a goroutine until the test ends.
+func listen(t *testing.T, serve func(net.Conn)) (addr string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup
+	all.Go(func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			context.AfterFunc(t.Context(), func() { c.Close() })
+			all.Go(func() { serve(c) })
+		}
+	})
+	t.Cleanup(func() { l.Close(); all.Wait() })
+	return l.Addr().String()
+}
+
+// slowLink passes bytes on in both directions, so many in testLong.
+func slowLink(t *testing.T, to string, bytes int) (addr string) {
+	pass := func(to, from net.Conn) {
+		defer to.Close()
+		buf := make([]byte, bytes/20)
+		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
+			time.Sleep(testLong * time.Duration(n) / time.Duration(bytes))
+			if _, err := to.Write(buf[:n]); err != nil {
+				return
+			}
+		}
+	}
+	return listen(t, func(c net.Conn) {
+		far, err := net.Dial("tcp", to)
+		if err != nil {
+			return // the test has ended
+		}
+		var back sync.WaitGroup
+		back.Go(func() { pass(c, far) })
+		pass(far, c)
+		back.Wait()
+	})
+}
+
+// One value fits into the buffers of the system, and the other one does not.
+func TestClientWaitsForASlowLink(t *testing.T) {
+	t.Parallel()
+	for name, size := range map[string]int{"small": 100 << 10, "large": 12 << 20} {
+		for _, once := range []bool{false, true} {
+			t.Run(name+"/once="+strconv.FormatBool(once), func(t *testing.T) {
+				t.Parallel()
+				excuse := skipIfLate(t)
+				link := slowLink(t, startPeer(t, newPeerStore(), nil).addr(), size)
+				c := dialImpatient(t, once, link, link)
+				err := c.Put(t.Context(), "a", make([]byte, size))
+				if err == nil && once {
+					_, err = c.Get(t.Context(), "a")
+				}
+				if err != nil {
+					excuse()
+					t.Error(err)
+				}
+			})
+		}
+	}
+}
+
+// A call that may be sent again leaves a node that has stopped, though silence would be in order. The next node gets
+// the rest of the time.
+func TestClientLeavesAStoppedNodeWhileItWaits(t *testing.T) {
+	t.Parallel()
+	excuse := skipIfLate(t)
+	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
+	next := listen(t, func(c net.Conn) {
+		if v, err := ReadReply(bufio.NewReader(c), 0); err == nil && len(v.Elems) > 2 {
+			_, _ = c.Write([]byte(":" + v.Elems[2].Str + "\r\n")) // if not, the call fails
+		}
+	})
+	v, err := dialImpatient(t, false, stopped, next).Do(t.Context(), "XREAD", "BLOCK", 600_000, "STREAMS", "a", "$")
+	if err != nil || v.Int < 500_000 || v.Int > 600_000-testQuiet.Milliseconds() {
+		excuse()
+		t.Errorf("the next node waits for %d ms: %v", v.Int, err)
+	}
+}
+
+// Without a reason to wait, Timeout ends a call.
+func TestClientGivesUpAtASilentNode(t *testing.T) {
+	t.Parallel()
+	stopped := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }) // it ends with the connection
+	var calls sync.WaitGroup
+	for _, args := range [][]any{
+		{"GET", "a"}, {"GET", make([]byte, 4<<20)}, {"SET", "a", make([]byte, 4<<20)}, {"BLPOP", "a", 0.1},
+		{"XREAD", "BLOCK", 100, "STREAMS", "a", "$"},
+	} {
+		c := dialImpatient(t, false, stopped, stopped)
+		calls.Go(func() {
+			began := time.Now()
+			_, err := c.Do(t.Context(), args...)
+			var uncertain *UncertainError
+			if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took < testTimeout ||
+				took > 30*testTimeout || errors.As(err, &uncertain) == readCommands[args[0].(string)] {
+				t.Errorf("%s ends after %v with %v", args[0], took, err)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+// A read that takes longer than a node may be silent gets more time at the next one.
+func TestClientWaitsForASlowRead(t *testing.T) {
+	t.Parallel()
+	p := startPeer(t, newPeerStore(), func(string) string {
+		time.Sleep(testQuiet * 3 / 2)
+		return ""
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if _, err := dialImpatient(t, false, p.addr(), p.addr()).Get(ctx, "a"); err != nil {
+		t.Error(err)
+	}
+}
+
+// An attempt that got no reply may still come, and find the script then.
+func TestMissingScriptSaysNothingOfEarlierAttempts(t *testing.T) {
+	for _, reply := range []string{"-NOSCRIPT No matching script\r\n", "-ERR Function not found\r\n"} {
+		var calls atomic.Int32
+		c := dialPeers(t, Options{Once: true}, startPeer(t, newPeerStore(), func(name string) string {
+			switch {
+			case name != "EVALSHA":
+				return ""
+			case calls.Add(1) == 1:
+				return "close"
+			}
+			return reply
+		}))
+		for _, want := range []bool{true, false} {
+			var uncertain *UncertainError
+			if _, err := c.Do(t.Context(), "EVALSHA", "sha", 0); err == nil || errors.As(err, &uncertain) != want {
+				t.Errorf("after %d attempts with %q: %v", calls.Load(), reply, err)
+			}
+		}
+	}
+}
