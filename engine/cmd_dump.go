@@ -95,6 +95,10 @@ func (c *Call) restore() {
 		c.Err("ERR DUMP payload version or checksum are wrong")
 		return
 	}
+	if level := c.e.entry.level; level >= 2 && level < 4 && value.IsTimedSetRDB(p, version) {
+		c.Err("ERR Bad data format: there are no sets whose members expire here")
+		return
+	}
 	v, ok := c.work().ReadRDB(p, version, c.e.opt.StringBytesMax)
 	if !ok {
 		c.badPayload(p, version)
@@ -119,8 +123,8 @@ func (c *Call) restore() {
 		c.SetDeadline(key, ttl)
 	}
 	c.Notify(NotifyGeneric, "restore", key)
-	if v.Type == value.TypeHash {
-		c.findHash(key) // removes fields that have expired since DUMP
+	if v.Type == value.TypeHash || v.Type == value.TypeSet && c.e.entry.level >= 4 {
+		c.findFields(key, v.Type) // removes fields that have expired since DUMP
 	}
 	c.OK()
 }

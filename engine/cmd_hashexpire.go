@@ -126,13 +126,12 @@ func (c *Call) hexpire(unit expireUnit) {
 }
 
 // expiry returns what decides how fields get a deadline.
-func (c *Call) expiry(unixMs int64, o expireConditions) func(h *value.Hash, field []byte) int64 {
-	return func(h *value.Hash, field []byte) int64 {
-		_, has := h.Get(field)
+func (c *Call) expiry(unixMs int64, o expireConditions) func(deadline int64) int64 {
+	return func(deadline int64) int64 {
 		switch {
-		case !has:
+		case deadline == fieldAbsent:
 			return fieldAbsent
-		case !o.allow(h.Deadline(field), unixMs):
+		case !o.allow(max(deadline, 0), unixMs):
 			return fieldKept
 		case unixMs <= c.dueMs:
 			return fieldDeleted
@@ -150,19 +149,19 @@ func cmdHpersist(c *Call) {
 }
 
 // persistence decides which fields lose their deadline.
-func persistence(h *value.Hash, field []byte) int64 {
-	if n := deadlineOfField(h, field); n < 0 {
-		return n
+func persistence(deadline int64) int64 {
+	if deadline < 0 {
+		return deadline
 	}
 	return fieldChanged
 }
 
-// fieldChange is what a command does with each of some fields.
+// fieldChange is what a command does with each of some fields, or members of a set.
 type fieldChange struct {
-	decide func(h *value.Hash, field []byte) int64 // one of the codes above
-	unixMs int64                                   // the deadline after fieldChanged; 0: none
-	event  string                                  // unless a field is deleted
-	values bool                                    // the reply has the values, not the codes
+	decide func(deadline int64) int64 // gets what deadlineOfField returns, and returns one of the codes above
+	unixMs int64                      // the deadline after fieldChanged; 0: none
+	event  string                     // unless a field is deleted
+	values bool                       // the reply has the values, not the codes
 }
 
 // changeFields changes fields of the hash at the first argument, and replies with an element for
@@ -174,13 +173,13 @@ func (c *Call) changeFields(fields [][]byte, do fieldChange) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	changes := slices.ContainsFunc(fields, func(field []byte) bool { return do.decide(&h, field) > 0 })
+	changes := slices.ContainsFunc(fields, func(field []byte) bool { return do.decide(deadlineOfField(&h, field)) > 0 })
 	if changes {
 		h = c.editHash(key, rec, true)
 	}
 	c.Array(len(fields))
 	for _, field := range fields {
-		n := do.decide(&h, field)
+		n := do.decide(deadlineOfField(&h, field))
 		if do.values {
 			c.fieldValue(&h, field)
 		} else {
@@ -216,24 +215,22 @@ func deadlineOfField(h *value.Hash, field []byte) int64 {
 
 var _ = command("httl", -5, ReadOnly|Fast|CatHash, cmdHttl, KeyAt(1, KeyRO|KeyAccess)).from(2)
 
-func cmdHttl(c *Call) {
-	c.fieldTimes(func(ms int64) int64 { return (max(ms-c.shownMs, 0) + 999) / 1000 })
-}
+func cmdHttl(c *Call) { c.fieldTimes(expireSeconds) }
 
 var _ = command("hpttl", -5, ReadOnly|Fast|CatHash, cmdHpttl, KeyAt(1, KeyRO|KeyAccess)).from(2)
 
-func cmdHpttl(c *Call) { c.fieldTimes(func(ms int64) int64 { return max(ms-c.shownMs, 0) }) }
+func cmdHpttl(c *Call) { c.fieldTimes(expireMs) }
 
 var _ = command("hexpiretime", -5, ReadOnly|Fast|CatHash, cmdHexpiretime, KeyAt(1, KeyRO|KeyAccess)).from(2)
 
-func cmdHexpiretime(c *Call) { c.fieldTimes(func(ms int64) int64 { return (ms + 999) / 1000 }) }
+func cmdHexpiretime(c *Call) { c.fieldTimes(expireUnixSeconds) }
 
 var _ = command("hpexpiretime", -5, ReadOnly|Fast|CatHash, cmdHpexpiretime, KeyAt(1, KeyRO|KeyAccess)).from(2)
 
-func cmdHpexpiretime(c *Call) { c.fieldTimes(func(ms int64) int64 { return ms }) }
+func cmdHpexpiretime(c *Call) { c.fieldTimes(expireUnixMs) }
 
 // fieldTimes replies for each field when it expires.
-func (c *Call) fieldTimes(show func(unixMs int64) int64) {
+func (c *Call) fieldTimes(unit expireUnit) {
 	fields, ok := c.argFields(2, errNumFields)
 	if !ok {
 		return
@@ -244,20 +241,27 @@ func (c *Call) fieldTimes(show func(unixMs int64) int64) {
 	}
 	c.Array(len(fields))
 	for _, field := range fields {
-		ms := deadlineOfField(&h, field)
-		if ms > 0 {
-			ms = show(ms)
-		}
-		c.Int(ms)
+		c.fieldTime(deadlineOfField(&h, field), unit)
 	}
+}
+
+// fieldTime replies with what deadlineOfField has returned. A part of a second counts as a whole one.
+func (c *Call) fieldTime(deadline int64, unit expireUnit) {
+	if deadline > 0 && (unit == expireSeconds || unit == expireMs) {
+		deadline = max(deadline-c.shownMs, 0)
+	}
+	if deadline > 0 && (unit == expireSeconds || unit == expireUnixSeconds) {
+		deadline = (deadline + 999) / 1000
+	}
+	c.Int(deadline)
 }
 
 var _ = command("hgetdel", -5, Write|Fast|CatHash, cmdHgetdel, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).from(2)
 
 func cmdHgetdel(c *Call) {
 	if fields, ok := c.argFields(2, errNumFields); ok {
-		c.changeFields(fields, fieldChange{values: true, decide: func(h *value.Hash, field []byte) int64 {
-			if _, has := h.Get(field); !has {
+		c.changeFields(fields, fieldChange{values: true, decide: func(deadline int64) int64 {
+			if deadline == fieldAbsent {
 				return fieldAbsent
 			}
 			return fieldDeleted
@@ -268,7 +272,7 @@ func cmdHgetdel(c *Call) {
 var _ = command("hgetex", -5, Write|Fast|CatHash, cmdHgetex, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).from(2)
 
 func cmdHgetex(c *Call) {
-	do := fieldChange{values: true, decide: func(*value.Hash, []byte) int64 { return fieldKept }}
+	do := fieldChange{values: true, decide: func(int64) int64 { return fieldKept }}
 	c.putFieldsLast(2, 1)
 	at := 2
 	if unit := expiryWord(c.Args[2]); unit != expireNone {
@@ -293,9 +297,39 @@ var _ = command("hsetex", -6, Write|DenyOOM|Fast|CatHash, cmdHsetex, KeyAt(1, Ke
 type hsetexOptions struct {
 	nx, xx   bool // conditions on the key
 	fnx, fxx bool
-	expires  bool // at unixMs
-	unixMs   int64
-	keepTTL  bool
+	newDeadline
+}
+
+// newDeadline says when the fields that HSETEX stores expire, or the members that SADDEX adds.
+type newDeadline struct {
+	expires bool // at unixMs
+	unixMs  int64
+	keepTTL bool
+}
+
+// argNewDeadline reads EX and the like, or KEEPTTL, at argument i, and returns how many arguments that are; 0: it has
+// replied with an error.
+func (c *Call) argNewDeadline(i int, d *newDeadline) int {
+	switch unit := expiryWord(c.Args[i]); {
+	case unit == expireNone && !c.ArgIs(i, "keepttl"):
+		c.Err(errUnknownArgument(c.Args[i]))
+	case d.expires || d.keepTTL:
+		c.Err("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
+	case unit == expireNone:
+		d.keepTTL = true
+		return 1
+	case i+1 == len(c.Args):
+		c.Err("ERR missing expire time")
+	default:
+		if d.unixMs, d.expires = c.argFieldDeadline(i+1, unit); d.expires {
+			return 2
+		}
+	}
+	return 0
+}
+
+func errUnknownArgument(arg []byte) Error {
+	return Error(oneLine("ERR unknown argument: " + string(cut(arg, len(arg)))))
 }
 
 func cmdHsetex(c *Call) {
@@ -346,7 +380,6 @@ func cmdHsetex(c *Call) {
 func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {
 	c.putFieldsLast(2, 2)
 	for i := 2; i < len(c.Args); i++ {
-		unit := expiryWord(c.Args[i])
 		switch {
 		case c.ArgIs(i, "fields"):
 			pairs, ok = c.argPairs(i)
@@ -362,23 +395,11 @@ func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {
 				return o, nil, false
 			}
 			o.fnx, o.fxx = c.ArgIs(i, "fnx"), c.ArgIs(i, "fxx")
-		case unit == expireNone && !c.ArgIs(i, "keepttl"):
-			c.Err(Error(oneLine("ERR unknown argument: " + string(cut(c.Args[i], len(c.Args[i]))))))
-			return o, nil, false
-		case o.expires || o.keepTTL:
-			c.Err("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
-			return o, nil, false
-		case unit == expireNone:
-			o.keepTTL = true
-		case i+1 == len(c.Args):
-			c.Err("ERR missing expire time")
-			return o, nil, false
 		default:
-			i++
-			if o.unixMs, ok = c.argFieldDeadline(i, unit); !ok {
+			n := c.argNewDeadline(i, &o.newDeadline)
+			if i += n - 1; n == 0 {
 				return o, nil, false
 			}
-			o.expires = true
 		}
 	}
 	c.Err(errNoFields)

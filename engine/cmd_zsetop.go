@@ -127,7 +127,7 @@ func (c *Call) readSource(s *zsource, key []byte) bool {
 	case value.TypeOf(rec) == value.TypeZset:
 		s.zset = value.ReadZset(rec, true)
 	case value.TypeOf(rec) == value.TypeSet:
-		s.set, s.isSet = value.ReadSet(rec, true), true
+		s.set, s.isSet = c.setOf(key, rec), true
 	default:
 		c.Err(ErrWrongType)
 		return false

@@ -21,17 +21,51 @@ func (c *Call) readHash(key []byte) (h value.Hash, ok bool) {
 
 // findHash is Find for a write to a hash. It removes fields that are past their deadline.
 func (c *Call) findHash(key []byte) (rec record, found, ok bool) {
-	rec, found, ok = c.Find(key, value.TypeHash)
+	return c.findFields(key, value.TypeHash)
+}
+
+// findSet is Find for a write to a set. It removes members that are past their deadline.
+func (c *Call) findSet(key []byte) (rec record, found, ok bool) {
+	return c.findFields(key, value.TypeSet)
+}
+
+func (c *Call) findFields(key []byte, t value.Type) (rec record, found, ok bool) {
+	rec, found, ok = c.Find(key, t)
 	if found && ok && value.HasDue(rec, c.dueMs) {
-		c.e.expiry.expireFields(c.db, key, math.MaxInt)
-		rec, found = c.findIn(c.db, key)
+		rec, found = c.withoutDue(key, t)
 	}
 	return rec, found, ok
 }
 
+// withoutDue removes the fields or members of a key that are past their deadline, and looks the key up again.
+func (c *Call) withoutDue(key []byte, t value.Type) (record, bool) {
+	f := &c.e.feed
+	touched := len(f.touched)
+	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
+	if t == value.TypeSet { // the command may still fail, and must not go into the feed for this
+		f.touched = f.touched[:touched]
+	}
+	return c.findIn(c.db, key)
+}
+
+// readSet leaves out members that are past their deadline.
 func (c *Call) readSet(key []byte) (s value.Set, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeSet)
-	return value.ReadSet(rec, found && ok), ok
+	if !found || !ok {
+		return value.ReadSet(rec, false), ok
+	}
+	return c.setOf(key, rec), true
+}
+
+// setOf returns the set of a key, to be read only, without members that are past their deadline. A write removes
+// these: a replica that runs the same command must not find them.
+func (c *Call) setOf(key []byte, rec record) value.Set {
+	if c.applying && c.cmd.Flags&Write != 0 && value.HasDue(rec, c.dueMs) {
+		return value.ReadSet(c.withoutDue(key, value.TypeSet))
+	}
+	s := value.ReadSet(rec, true)
+	s.Hide(c.dueMs)
+	return s
 }
 
 func (c *Call) readZset(key []byte) (s value.Zset, ok bool) {

@@ -61,7 +61,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) {
 }
 
 // Unchanged reports whether no key has changed since its WATCH. A key past its deadline has
-// changed, even if it is not removed yet, and so has a hash with such a field.
+// changed, even if it is not removed yet, and so has a hash or a set with such a field.
 func (e *Engine) Unchanged(watches []Watch) bool { return e.data.unchanged(watches) }
 
 func (ds *dataset) unchanged(watches []Watch) bool {

@@ -36,7 +36,7 @@ func (ds *dataset) hasDeadlines() bool {
 	return false
 }
 
-// removeDue removes at most budget keys and fields of hashes that are past their deadline.
+// removeDue removes at most budget keys, fields of hashes and members of sets that are past their deadline.
 func (x *expiry) removeDue(budget int) {
 	if x.source.protected {
 		return
@@ -59,7 +59,7 @@ func (x *expiry) removeDue(budget int) {
 				budget -= x.forgetSent(db, bytes.Clone(rec.Key()), budget)
 				continue
 			}
-			budget -= x.expireFields(db, bytes.Clone(rec.Key()), budget)
+			budget -= x.expireFields(db, bytes.Clone(rec.Key()), value.TypeOf(rec), budget)
 		}
 	}
 }
@@ -74,20 +74,30 @@ func (x *expiry) forgetSent(db int, key []byte, limit int) int {
 	return n
 }
 
-// expireFields removes at most limit fields of a hash that are past their deadline, and the key if
-// no field is left. It returns how many it removed. REQUIRES: there is such a field.
-func (x *expiry) expireFields(db int, key []byte, limit int) int {
+// expireFields removes at most limit fields of a hash, or members of a set, that are past their deadline, and the key
+// if none is left. It returns how many it removed. REQUIRES: there is such a field.
+func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int) (n int) {
 	space := x.data.dbs[db].space
 	x.removals++
 	obj, _ := space.Mutate(key, x.entry.index)
-	h := x.work.Hash(record{}, true, obj)
-	n := h.DeleteDue(x.entry.clockMs, limit, func(field []byte) {
-		if x.feed.on {
-			x.feed.send(db, "HDEL", key, field)
+	send := func(name string) func([]byte) {
+		return func(field []byte) {
+			if x.feed.on {
+				x.feed.send(db, name, key, field)
+			}
 		}
-	})
-	x.events.notify(db, NotifyHash, "hexpired", key)
-	if h.Stored().Len > 0 {
+	}
+	var left value.Stored
+	if t == value.TypeSet {
+		s := x.work.Set(record{}, true, obj)
+		n, left = s.DeleteDue(x.entry.clockMs, limit, send("SREM")), s.Stored()
+		x.events.notify(db, NotifySet, "sexpired", key)
+	} else {
+		h := x.work.Hash(record{}, true, obj)
+		n, left = h.DeleteDue(x.entry.clockMs, limit, send("HDEL")), h.Stored()
+		x.events.notify(db, NotifyHash, "hexpired", key)
+	}
+	if x.stats.expiredFields += uint64(n); left.Len > 0 {
 		space.ElementsChanged(key)
 		return n
 	}

@@ -256,7 +256,7 @@ func (c *Call) sendsFunctions() {
 // fields.
 func (f *feed) note(db int, class NotifyClass, event string, key []byte) {
 	switch {
-	case class&(NotifyKeyMiss|NotifyNew|NotifyRead) != 0 || event == "hexpired":
+	case class&(NotifyKeyMiss|NotifyNew|NotifyRead) != 0 || event == "hexpired" || event == "sexpired":
 	case class&(NotifyExpired|NotifyEvicted) != 0:
 		f.send(db, "DEL", key)
 	default:

@@ -71,6 +71,42 @@ func TestRandomCommandsOnAReplica(t *testing.T) {
 	}
 }
 
+// A replica sees members that are past their deadline, until the feed removes them. That comes before each write that
+// reads them, also while entries lag behind with it.
+func TestDueMembersOnAReplica(t *testing.T) {
+	e, r := engine.New(engine.DefaultOptions()), &replica{e: engine.New(engine.DefaultOptions())}
+	apply := func(unixMs int64, lines ...string) {
+		t.Helper()
+		var b engine.BatchWriter
+		b.Feed(engine.FeedOn)
+		for _, line := range lines {
+			b.Command(0, bytes.Fields([]byte(line)))
+		}
+		entry := engine.Entry{Index: e.Applied() + 1, UnixMs: unixMs, Data: b.Bytes()}
+		if err := e.Apply(entry, &replica{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lines := []string{"SET text x", "SADDEX all PXAT 11 MEMBERS 1 a"}
+	for i := range 21_000 {
+		lines = append(lines, fmt.Sprint("SADDEX first PXAT 10 MEMBERS 1 ", i))
+	}
+	for i := range 3 {
+		lines = append(lines, fmt.Sprintf("SADD s%d a b", i), fmt.Sprintf("SPEXPIREAT s%d 11 MEMBERS 1 a", i))
+	}
+	apply(1)
+	e.FeedLog().Keep(0, 0)
+	apply(1, lines...)
+	apply(20, "SUNIONSTORE d0 s0", "ZUNIONSTORE d1 1 s1", "SADD s2 a", "SUNIONSTORE d2 all text")
+	if at, ok := e.Deadline(); !ok || at != 10 {
+		t.Fatalf("Deadline = %d %v: entries don't lag", at, ok)
+	}
+	apply(20, "DEL first")
+	if err := r.follow(e); err != nil {
+		t.Error(err)
+	}
+}
+
 // Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with
 // what came instead, and one that has not does. Nor does either at a cluster that was made of a backup.
 func TestReplicaOfLostHistory(t *testing.T) {
@@ -230,7 +266,11 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 			v := until.String()
 			switch kind := string(ask(db, "TYPE", key).Str); kind {
 			case "set":
-				v += sorted(ask(db, "SMEMBERS", key).Elems, 1)
+				var members []transcript.Value
+				for _, m := range ask(db, "SMEMBERS", key).Elems {
+					members = append(members, m, ask(db, "SPEXPIRETIME", key, "MEMBERS", "1", string(m.Str)))
+				}
+				v += sorted(members, 2)
 			case "hash":
 				pairs := ask(db, "HGETALL", key).Elems
 				v += sorted(pairs, 2)

@@ -60,6 +60,13 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	for _, name := range strings.Split(c.Name, "|") {
 		add(name)
 	}
+	const collections = CatSet | CatHash | CatList | CatSortedSet
+	if c.Flags&collections != 0 && c.Flags&CatDangerous == 0 && r.IntN(2) == 0 {
+		if bySyntax(r, c.Doc().Args, add); c.ArityOK(len(a)) {
+			return a
+		}
+		a = a[:strings.Count(c.Name, "|")+1]
+	}
 	n := c.Arity
 	if n < 0 {
 		n = -n + r.IntN(4)
@@ -93,4 +100,32 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 		}
 	}
 	return a
+}
+
+// bySyntax makes arguments as the syntax asks for them, with few different values: words by chance seldom make
+// something like MEMBERS 1 a.
+func bySyntax(r *rand.Rand, as []Arg, add func(string)) {
+	for _, a := range as {
+		if a.Optional && r.IntN(2) == 0 {
+			continue
+		}
+		if a.Token != "" {
+			add(a.Token)
+		}
+		switch {
+		case a.Type == "pure-token":
+		case a.Type == "oneof":
+			bySyntax(r, a.Args[r.IntN(len(a.Args)):][:1], add)
+		case a.Type == "block":
+			bySyntax(r, a.Args, add)
+		case a.Type == "key":
+			add("k" + strconv.Itoa(r.IntN(5)))
+		case strings.HasPrefix(a.Name, "num"): // what it counts follows once
+			add("1")
+		case a.Name == "milliseconds":
+			add(strconv.Itoa(r.IntN(500)))
+		default:
+			add(strconv.Itoa(r.IntN(4)))
+		}
+	}
 }

@@ -39,7 +39,10 @@ func EncodingAt(rec keyspace.Record, kept, shown *Limits) string {
 		}
 		f.ints = s.kind == setTable && s.Len() <= shown.SetMaxIntsetEntries
 		name := f.name("hashtable", s.Len(), func(take func(Element) bool) { s.Each(take) })
-		if f.ints {
+		switch {
+		case s.timed != nil && name == "listpack":
+			return "listpackex"
+		case s.timed == nil && f.ints:
 			return "intset"
 		}
 		return name

@@ -352,7 +352,7 @@ func FuzzDecodeValue(f *testing.F) {
 		field := fmt.Append(nil, i)
 		h.Set(field, field)
 		if h.SetDeadline(field, int64(1000-i)); i == 9 || i == 200 || i == 599 {
-			f.Add(encodeHash(nil, h.Stored().Object))
+			f.Add(encodeFields(nil, h.Stored().Object))
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -366,7 +366,7 @@ func FuzzDecodeValue(f *testing.F) {
 			checkCodec(t, "zset", o, encodeZset, decodeZset)
 		}
 		if o, err := decodeHash(b); err == nil {
-			checkCodec(t, "hash", o, encodeHash, decodeHash)
+			checkCodec(t, "hash", o, encodeFields, decodeHash)
 		}
 	})
 }

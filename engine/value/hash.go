@@ -11,8 +11,8 @@ import (
 type Hash struct {
 	pack  []byte
 	table *fieldTable
-	timed *timedHash // has the deadlines of fields; nil: none ever had one
-	kept  bool       // the key has the table, or timed, already
+	timed *timedValue // has the deadlines of fields; nil: none ever had one
+	kept  bool        // the key has the table, or timed, already
 	work  *Workspace
 }
 
@@ -145,7 +145,7 @@ func hashOf(obj keyspace.Object, w *Workspace) Hash {
 	if t, ok := obj.(*fieldTable); ok {
 		return Hash{table: t, kept: true, work: w}
 	}
-	t := obj.(*timedHash)
+	t := obj.(*timedValue)
 	return Hash{pack: t.pack, table: t.table, timed: t, kept: true, work: w}
 }
 
@@ -165,10 +165,7 @@ func (w *Workspace) Hash(rec keyspace.Record, found bool, obj keyspace.Object) H
 func (h *Hash) Stored() Stored {
 	s := Stored{Type: TypeHash, Len: h.Len()}
 	if h.timed != nil {
-		h.timed.pack, h.timed.table = h.pack, h.table
-		if s.Timed = h.kept; !h.kept {
-			s.Object = h.timed
-		}
+		h.timed.store(&s, h.pack, h.table, h.kept)
 	} else if h.table == nil {
 		h.work.Keep(h.pack)
 		s.Blob = h.pack

@@ -28,7 +28,7 @@ func (p *Prefetcher) Add(obj keyspace.Object, arg2, arg3 []byte) {
 	switch obj := obj.(type) {
 	case *fieldTable:
 		t = obj
-	case *timedHash:
+	case *timedValue:
 		t = obj.table
 	case *bigZset:
 		t = obj.index

@@ -15,7 +15,8 @@ import (
 // versions above its own. Version 11 (Redis 7.2) adds sets as listpacks and a new form
 // of streams, and can be read, too. Version 12 (Redis 7.4) adds fields that expire: only
 // hashes with such fields are written in it. Version 13 (Redis 8.6) adds the IDs that producers give
-// to the entries of a stream, and version 14 (Redis 8.8) pending entries that were released.
+// to the entries of a stream, and version 14 (Redis 8.8) pending entries that were released. Version 17
+// (Redis 8.12) adds members of sets that expire.
 //
 // Valkey 9 begins with version 80. From type 22 on, the numbers of its types are others than those
 // of Redis.
@@ -25,6 +26,7 @@ const (
 	rdbVersion74     = 12
 	rdbVersion86     = 13
 	rdbVersion88     = 14
+	rdbVersion812    = 17
 	rdbVersionValkey = 80
 	RDBVersionMax    = math.MaxUint16 // new versions bring new types, and change no old ones
 	rdbFooter        = 10
@@ -54,6 +56,9 @@ const (
 	rdbHashListpackTimed = 25
 	rdbHashNamesListpack = 29 // first all names of fields, then the values as a listpack
 	rdbHashNames         = 31
+
+	rdbSetListpackTimed = 34 // with the deadlines of members
+	rdbSetTimed         = 35
 
 	rdbStream  = 15
 	rdbStream2 = 19 // with the IDs that a stream remembers
@@ -93,6 +98,8 @@ func rdbVersionOf(kind byte) uint16 {
 		return rdbVersion86
 	case rdbStream5:
 		return rdbVersion88
+	case rdbSetTimed:
+		return rdbVersion812
 	}
 	return RDBVersionMin
 }
@@ -121,8 +128,7 @@ func OpenRDB(p []byte, versionMax uint16, trusted bool) (value []byte, version u
 
 // rdbMissing has what the types hold that can't be restored here.
 var rdbMissing = map[byte]string{
-	6: "modules", 7: "modules", 28: "arrays", 33: "compressed bitmaps",
-	34: "sets whose members expire", 35: "sets whose members expire", 36: "rate limiters",
+	6: "modules", 7: "modules", 28: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
 }
 
 var rdbMissingValkey = map[byte]string{6: "modules", 7: "modules", 23: "path hashes", 24: "sets whose members expire"}
@@ -138,6 +144,11 @@ func MissingRDB(p []byte, version uint16) string {
 		return missingModule(d.number())
 	}
 	return missingRDB(p[0], version)
+}
+
+// IsTimedSetRDB reports whether a value from OpenRDB is a set whose members expire, in a form of Redis.
+func IsTimedSetRDB(p []byte, version uint16) bool {
+	return len(p) > 0 && version < rdbVersionValkey && (p[0] == rdbSetListpackTimed || p[0] == rdbSetTimed)
 }
 
 func missingRDB(kind byte, version uint16) string {

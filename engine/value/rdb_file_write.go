@@ -55,7 +55,11 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	if ms, has := rec.DeadlineMs(); has {
 		f.buf = binary.LittleEndian.AppendUint64(append(f.buf, rdbUntilMs), uint64(ms))
 	}
-	if t, ok := rec.Object().(*timedHash); ok && f.valkey {
+	if f.valkey && RDBVersion(rec) == rdbVersion812 {
+		f.err = fmt.Errorf("members of the set %.64q expire, and Valkey has no form for that", rec.Key())
+		return false
+	}
+	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		f.value = appendRDBValkeyHash(f.value[:0], hashOf(t, nil))
 	} else if s, ok := rec.Object().(*Stream); ok && f.version >= RDBVersion72 {
 		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s))

@@ -35,7 +35,7 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		} else {
 			w.list = workList{} // frees what was read so far
 		}
-	case rdbSet, rdbSetIntset, rdbSetListpack:
+	case rdbSet, rdbSetIntset, rdbSetListpack, rdbSetListpackTimed, rdbSetTimed:
 		s := w.Set(keyspace.Record{}, false, nil)
 		ok = d.set(kind, &s) && s.Len() > 0
 		v = s.Stored()
@@ -142,8 +142,38 @@ func (d *rdbReader) set(kind byte, v *Set) bool {
 		return true
 	case rdbSetListpack:
 		return eachListpack(d.string(), texts(func(s []byte) bool { return v.Add(s) }))
+	case rdbSetListpackTimed: // the earliest deadline, then members and deadlines in turn; 0: none
+		d.uint64()
+		add, complete := pairs(func(member, text []byte) bool {
+			unixMs, ok := ParseInt(text)
+			return ok && v.addUntil(member, uint64(unixMs))
+		})
+		return eachListpack(d.string(), add) && complete()
+	case rdbSetTimed: // as timedHash, without values
+		first := d.uint64()
+		return first <= deadlineMsMax && d.times(func() bool {
+			unixMs, member := d.deadline(first), d.string()
+			return !d.failed && v.addUntil(member, unixMs)
+		})
 	}
 	return d.times(func() bool { s := d.string(); return !d.failed && v.Add(s) })
+}
+
+// addUntil is Hash.setUntil for a member.
+func (s *Set) addUntil(member []byte, unixMs uint64) bool {
+	if unixMs > deadlineMsMax || !s.Add(member) {
+		return false
+	}
+	s.SetDeadline(member, int64(unixMs))
+	return true
+}
+
+// deadline reads a time that counts from one millisecond before first; 0: none.
+func (d *rdbReader) deadline(first uint64) (unixMs uint64) {
+	if unixMs = d.number(); unixMs != 0 {
+		unixMs += first - 1
+	}
+	return unixMs
 }
 
 func (d *rdbReader) hash(kind byte, v *Hash) bool {
@@ -170,15 +200,11 @@ func (d *rdbReader) hash(kind byte, v *Hash) bool {
 	})
 }
 
-// timedHash reads the earliest deadline, and then fields after the time from one millisecond
-// before that; 0: none.
+// timedHash reads the earliest deadline, and then each field after its own.
 func (d *rdbReader) timedHash(v *Hash) bool {
 	first := d.uint64()
 	return first <= deadlineMsMax && d.times(func() bool {
-		unixMs, field, value := d.number(), d.string(), d.string()
-		if unixMs != 0 {
-			unixMs += first - 1
-		}
+		unixMs, field, value := d.deadline(first), d.string(), d.string()
 		return !d.failed && v.setUntil(field, value, unixMs)
 	})
 }

@@ -37,8 +37,12 @@ func RDBVersion(rec keyspace.Record) uint16 {
 	switch obj := rec.Object().(type) {
 	case *Stream:
 		return rdbVersionOf(rdbStreamKind(obj))
-	case *timedHash:
-		if obj.deadlines.Len() > 0 {
+	case *timedValue:
+		switch {
+		case obj.deadlines.Len() == 0:
+		case TypeOf(rec) == TypeSet:
+			return rdbVersion812
+		default:
 			return rdbVersion74
 		}
 	}
@@ -97,6 +101,9 @@ func appendRDBList(dst []byte, rec keyspace.Record) []byte {
 
 func appendRDBSet(dst []byte, rec keyspace.Record) []byte {
 	s := ReadSet(rec, true)
+	if s.timed != nil && s.timed.deadlines.Len() > 0 {
+		return appendRDBTimedSet(dst, &s)
+	}
 	if s.kind == setInts {
 		return appendRDBRaw(append(dst, rdbSetIntset), s.blob)
 	}
@@ -108,6 +115,27 @@ func appendRDBSet(dst []byte, rec keyspace.Record) []byte {
 		return true
 	})
 	return dst
+}
+
+func appendRDBTimedSet(dst []byte, s *Set) []byte {
+	first := s.timed.NextDeadlineMs()
+	dst = binary.LittleEndian.AppendUint64(append(dst, rdbSetTimed), uint64(first))
+	dst = appendRDBLen(dst, s.Len())
+	var text []byte
+	s.Each(func(m Element) bool {
+		text = m.Append(text[:0])
+		dst = appendRDBString(appendRDBDeadline(dst, s.Deadline(text), first), text)
+		return true
+	})
+	return dst
+}
+
+// appendRDBDeadline appends what rdbReader.deadline reads.
+func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
+	if unixMs == 0 {
+		return appendRDBLen(dst, 0)
+	}
+	return appendRDBLen(dst, int(unixMs-first+1))
 }
 
 func appendRDBHash(dst []byte, rec keyspace.Record) []byte {
@@ -133,11 +161,7 @@ func appendRDBTimedHash(dst []byte, h *Hash) []byte {
 	var text []byte
 	h.Each(func(field, value Element) bool {
 		text = field.Append(text[:0])
-		after := 0
-		if ms := h.Deadline(text); ms != 0 {
-			after = int(ms - first + 1)
-		}
-		dst = appendRDBString(appendRDBLen(dst, after), text)
+		dst = appendRDBString(appendRDBDeadline(dst, h.Deadline(text), first), text)
 		text = value.Append(text[:0])
 		dst = appendRDBString(dst, text)
 		return true

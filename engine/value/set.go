@@ -8,7 +8,8 @@ type Set struct {
 	kind  uint8
 	blob  []byte // of setInts and setPack
 	table *fieldTable
-	kept  bool // the key has the table already
+	timed *timedValue // has the deadlines of members; nil: none ever had one
+	kept  bool        // the key has the table, or timed, already
 	work  *Workspace
 }
 
@@ -24,6 +25,14 @@ var emptyInts = intsetNew(nil)
 
 // Len returns the number of members.
 func (s *Set) Len() int {
+	if s.timed != nil {
+		return s.stored() - s.timed.due
+	}
+	return s.stored()
+}
+
+// stored returns the number of members, hidden ones included.
+func (s *Set) stored() int {
 	switch s.kind {
 	case setInts:
 		return intsetLen(s.blob)
@@ -35,6 +44,9 @@ func (s *Set) Len() int {
 
 // Has reports whether m is a member. It uses *buf for the text of a number.
 func (s *Set) Has(m Element, buf *[]byte) bool {
+	if s.hidesSome() && s.timed.isDue(m) {
+		return false
+	}
 	switch s.kind {
 	case setInts:
 		if !m.IsInt {
@@ -61,6 +73,15 @@ func (s *Set) Has(m Element, buf *[]byte) bool {
 
 // Each calls f for each member until it returns false.
 func (s *Set) Each(f func(Element) bool) {
+	if s.hidesSome() {
+		s.eachStored(func(m Element) bool { return s.timed.isDue(m) || f(m) })
+		return
+	}
+	s.eachStored(f)
+}
+
+// eachStored is Each with hidden members, too.
+func (s *Set) eachStored(f func(Element) bool) {
 	switch s.kind {
 	case setInts:
 		for i := range intsetLen(s.blob) {
@@ -80,7 +101,7 @@ func (s *Set) Each(f func(Element) bool) {
 	}
 }
 
-// at returns member number i in the order of Each. It is slow for a table.
+// at returns member number i in the order of eachStored. It is slow for a table.
 func (s *Set) at(i int) Element {
 	switch s.kind {
 	case setInts:
@@ -95,18 +116,31 @@ func (s *Set) at(i int) Element {
 
 // Random returns a random member. REQUIRES: s is not empty.
 func (s *Set) Random(r Rand) Element {
+	for {
+		if m := s.randomStored(r); !s.hidesSome() || !s.timed.isDue(m) {
+			return m
+		}
+	}
+}
+
+func (s *Set) randomStored(r Rand) Element {
 	if s.kind == setTable {
 		member, _ := s.table.random(r)
 		return Element{Str: member}
 	}
-	return s.at(int(r.Uint64N(uint64(s.Len()))))
+	return s.at(int(r.Uint64N(uint64(s.stored()))))
 }
 
 // RandomSome returns n different random members. REQUIRES: n <= s.Len().
 func (s *Set) RandomSome(r Rand, n int) []Element {
 	all := make([]Element, 0, n)
 	if s.kind == setTable && n*4 < s.Len() {
-		s.table.randomSome(r, n, func(member, _ []byte) { all = append(all, Element{Str: member}) })
+		for seen := make(map[string]bool, n); len(all) < n; {
+			if m := s.Random(r); !seen[string(m.Str)] {
+				seen[string(m.Str)] = true
+				all = append(all, m)
+			}
+		}
 		return all
 	}
 	chosen, i := sample(r, n, s.Len()), 0
@@ -121,7 +155,7 @@ func (s *Set) RandomSome(r Rand, n int) []Element {
 	return all
 }
 
-// Add adds a member and reports whether it is new. REQUIRES: s is from Workspace.Set.
+// Add adds a member and reports whether it is new; if not, it keeps its deadline. REQUIRES: s is from Workspace.Set.
 func (s *Set) Add(member []byte) bool {
 	limits := &s.work.Config.Limits
 	switch s.kind {
@@ -181,7 +215,7 @@ func (s *Set) spread() {
 		t.set(buf, nil)
 		return true
 	})
-	*s = Set{kind: setTable, table: t, work: s.work}
+	*s = Set{kind: setTable, table: t, timed: s.timed, kept: s.kept, work: s.work}
 }
 
 // Expect chooses the encoding as Redis does, before a command adds n members of which
@@ -199,6 +233,9 @@ func (s *Set) Expect(first []byte, n int) {
 // Remove removes a member and reports whether it was there. REQUIRES: s is from
 // Workspace.Set.
 func (s *Set) Remove(member []byte) bool {
+	if s.timed != nil {
+		s.SetDeadline(member, 0)
+	}
 	switch s.kind {
 	case setInts:
 		n, isInt := ParseInt(member)
@@ -225,16 +262,27 @@ func ReadSet(rec keyspace.Record, found bool) Set {
 		return Set{blob: emptyInts}
 	}
 	if obj := rec.Object(); obj != nil {
-		return Set{kind: setTable, table: obj.(*fieldTable), kept: true}
+		return setOf(obj, nil)
 	}
 	return Set{kind: rec.Encoding(), blob: rec.Value()}
+}
+
+func setOf(obj keyspace.Object, w *Workspace) Set {
+	if t, ok := obj.(*fieldTable); ok {
+		return Set{kind: setTable, table: t, kept: true, work: w}
+	}
+	t := obj.(*timedValue)
+	if t.table == nil {
+		return Set{kind: setPack, blob: t.pack, timed: t, kept: true, work: w}
+	}
+	return Set{kind: setTable, table: t.table, timed: t, kept: true, work: w}
 }
 
 // Set returns the set of a record, to be changed; an empty one if found is false. obj
 // is the record's object, if it has one, from keyspace.Space.Mutate.
 func (w *Workspace) Set(rec keyspace.Record, found bool, obj keyspace.Object) Set {
 	if obj != nil { // Mutate has made rec invalid
-		return Set{kind: setTable, table: obj.(*fieldTable), kept: true, work: w}
+		return setOf(obj, w)
 	}
 	s := ReadSet(rec, found)
 	s.blob, s.work = w.Copy(s.blob), w
@@ -245,7 +293,10 @@ func (w *Workspace) Set(rec keyspace.Record, found bool, obj keyspace.Object) Se
 // from Workspace.Set.
 func (s *Set) Stored() Stored {
 	o := Stored{Type: TypeSet, Len: s.Len(), Encoding: s.kind}
-	if s.table == nil {
+	if s.timed != nil {
+		o.Encoding = setTable // that of every object: the record stays as it is when the members spread
+		s.timed.store(&o, s.blob, s.table, s.kept)
+	} else if s.table == nil {
 		s.work.Keep(s.blob)
 		o.Blob = s.blob
 	} else if !s.kept {
@@ -305,5 +356,9 @@ func (s *Set) Scan(cursor uint64, count int, f func(Element) bool) uint64 {
 		s.Each(f)
 		return 0
 	}
-	return s.table.scan(cursor, count, func(member, _ []byte) { f(Element{Str: member}) })
+	return s.table.scan(cursor, count, func(member, _ []byte) {
+		if m := (Element{Str: member}); !s.hidesSome() || !s.timed.isDue(m) {
+			f(m)
+		}
+	})
 }

@@ -87,7 +87,7 @@ func EncodingOf(rec keyspace.Record) string {
 		return "skiplist"
 	case *fieldTable:
 		return "hashtable"
-	case *timedHash:
+	case *timedValue:
 		if o.table != nil {
 			return "hashtable"
 		}
@@ -121,9 +121,9 @@ func CodecOf(t Type) (Codec, bool) {
 	case TypeList:
 		return Codec{encodeList, decodeList}, true
 	case TypeSet:
-		return Codec{encodeTable, decodeTable}, true
+		return Codec{encodeFields, decodeSet}, true
 	case TypeHash:
-		return Codec{encodeHash, decodeHash}, true
+		return Codec{encodeFields, decodeHash}, true
 	case TypeZset:
 		return Codec{encodeZset, decodeZset}, true
 	case TypeStream:

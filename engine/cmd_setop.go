@@ -1,0 +1,207 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Intersections, unions and differences of sets. The members of a stored result have no deadlines.
+
+var _ = command("sinter", -2, ReadOnly|CatSet, cmdSinter, KeysFrom(1, KeyRO|KeyAccess)).walksKeys(1)
+
+func cmdSinter(c *Call) { c.setOperation(interSets, c.Args[1:]) }
+
+var _ = command("sunion", -2, ReadOnly|CatSet, cmdSunion, KeysFrom(1, KeyRO|KeyAccess)).walksKeys(1)
+
+func cmdSunion(c *Call) { c.setOperation(unionSets, c.Args[1:]) }
+
+var _ = command("sdiff", -2, ReadOnly|CatSet, cmdSdiff, KeysFrom(1, KeyRO|KeyAccess)).walksKeys(1)
+
+func cmdSdiff(c *Call) { c.setOperation(diffSets, c.Args[1:]) }
+
+var _ = command("sinterstore", -3, Write|DenyOOM|CatSet, cmdSinterstore,
+	KeyAt(1, KeyRW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+
+func cmdSinterstore(c *Call) { c.setStore(interSets, "sinterstore") }
+
+var _ = command("sunionstore", -3, Write|DenyOOM|CatSet, cmdSunionstore,
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+
+func cmdSunionstore(c *Call) { c.setStore(unionSets, "sunionstore") }
+
+var _ = command("sdiffstore", -3, Write|DenyOOM|CatSet, cmdSdiffstore,
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+
+func cmdSdiffstore(c *Call) { c.setStore(diffSets, "sdiffstore") }
+
+// setOp calls f once for each member of the result, until f returns false.
+type setOp func(c *Call, sets []value.Set, f func(value.Element) bool)
+
+func (c *Call) readSets(keys [][]byte) ([]value.Set, bool) {
+	sets := make([]value.Set, len(keys))
+	for i, key := range keys {
+		var ok bool
+		if sets[i], ok = c.readSet(key); !ok {
+			return nil, false
+		}
+	}
+	return sets, true
+}
+
+// setsTooSlow reports whether walking through these sets takes so long that the
+// call must run in the background.
+func (c *Call) setsTooSlow(sets []value.Set) bool {
+	n := 0
+	for i := range sets {
+		n += sets[i].Len()
+	}
+	return c.tooSlow(n)
+}
+
+func (c *Call) setOperation(op setOp, keys [][]byte) {
+	sets, ok := c.readSets(keys)
+	if !ok || c.setsTooSlow(sets) {
+		return
+	}
+	var all []value.Element
+	op(c, sets, func(m value.Element) bool {
+		all = append(all, m)
+		return true
+	})
+	c.Set(len(all))
+	for _, m := range all {
+		c.element(m)
+	}
+}
+
+func (c *Call) setStore(op setOp, event string) {
+	key := c.Args[1]
+	sets, ok := c.readSets(c.Args[2:])
+	if !ok {
+		return
+	}
+	result := c.work().Set(record{}, false, nil)
+	var buf []byte
+	op(c, sets, func(m value.Element) bool {
+		buf = m.Append(buf[:0])
+		result.Add(buf)
+		return true
+	})
+	existed := c.Delete(key)
+	n := result.Len()
+	if n > 0 {
+		c.save(key, result.Stored())
+		c.Notify(NotifySet, event, key)
+	} else if existed {
+		c.Notify(NotifyGeneric, "del", key)
+	}
+	c.Int(int64(n))
+}
+
+func interSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+	sets = slices.Clone(sets)
+	slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
+	var buf []byte
+	sets[0].Each(func(m value.Element) bool {
+		c.did(len(sets))
+		for i := range sets[1:] {
+			if !sets[1+i].Has(m, &buf) {
+				return true
+			}
+		}
+		return f(m)
+	})
+}
+
+func unionSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+	var buf []byte
+	for i := range sets {
+		more := true
+		sets[i].Each(func(m value.Element) bool {
+			c.did(1 + i)
+			for j := range sets[:i] {
+				if sets[j].Has(m, &buf) {
+					return true
+				}
+			}
+			more = f(m)
+			return more
+		})
+		if !more {
+			return
+		}
+	}
+}
+
+func diffSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+	var buf []byte
+	sets[0].Each(func(m value.Element) bool {
+		c.did(len(sets))
+		for j := range sets[1:] {
+			if sets[1+j].Has(m, &buf) {
+				return true
+			}
+		}
+		return f(m)
+	})
+}
+
+var _ = command("sintercard", -3, ReadOnly|CatSet, cmdSintercard, keysCounted(1, KeyRO|KeyAccess)).walksKeys(1)
+
+func cmdSintercard(c *Call) { c.setCard(interSets, false) }
+
+var _ = command("sunioncard", -3, ReadOnly|CatSet, cmdSunioncard, keysCounted(1, KeyRO|KeyAccess)).walksKeys(1).from(2)
+
+func cmdSunioncard(c *Call) { c.setCard(unionSets, true) }
+
+var _ = command("sdiffcard", -3, ReadOnly|CatSet, cmdSdiffcard, keysCounted(1, KeyRO|KeyAccess)).walksKeys(1).from(2)
+
+func cmdSdiffcard(c *Call) { c.setCard(diffSets, false) }
+
+// setCard replies with the number of members of a result. approx: the option APPROX is allowed,
+// which changes nothing, as the exact number costs no memory here.
+func (c *Call) setCard(op setOp, approx bool) {
+	keys, limit, ok := c.parseCard(approx)
+	if !ok {
+		return
+	}
+	sets, ok := c.readSets(keys)
+	if !ok || c.setsTooSlow(sets) {
+		return
+	}
+	n := int64(0)
+	op(c, sets, func(value.Element) bool {
+		n++
+		return n != limit
+	})
+	c.Int(n)
+}
+
+// parseCard reads the arguments of SINTERCARD and the like. A limit of 0 is none.
+func (c *Call) parseCard(approx bool) (keys [][]byte, limit int64, ok bool) {
+	n, isInt := value.ParseInt(c.Args[1])
+	if !isInt || n <= 0 {
+		c.Err("ERR numkeys should be greater than 0")
+		return nil, 0, false
+	}
+	if n > int64(len(c.Args)-2) {
+		c.Err("ERR Number of keys can't be greater than number of args")
+		return nil, 0, false
+	}
+	for i := 2 + int(n); i < len(c.Args); i++ {
+		if approx && c.ArgIs(i, "approx") {
+			continue
+		}
+		if i+1 == len(c.Args) || !c.ArgIs(i, "limit") {
+			c.Err(ErrSyntax)
+			return nil, 0, false
+		}
+		i++
+		if limit, isInt = value.ParseInt(c.Args[i]); !isInt || limit < 0 {
+			c.Err("ERR LIMIT can't be negative")
+			return nil, 0, false
+		}
+	}
+	return c.Args[2 : 2+n], limit, true
+}

@@ -1,0 +1,53 @@
+package value
+
+import "bytes"
+
+// Members of sets that expire. They are kept as fields of hashes are: see timedValue.
+
+func (s *Set) hidesSome() bool { return s.timed != nil && s.timed.due > 0 }
+
+// Hide hides members that are past their deadline. REQUIRES: s is from ReadSet.
+func (s *Set) Hide(nowMs int64) {
+	if s.timed != nil {
+		s.timed = s.timed.hiding(nowMs)
+	}
+}
+
+// Deadline returns when a member expires, in unix milliseconds; 0: never.
+func (s *Set) Deadline(member []byte) int64 { return s.timed.deadline(member) }
+
+// SetDeadline sets when a member expires; 0: never. REQUIRES: s is from Workspace.Set, and the member is there unless
+// unixMs is 0.
+func (s *Set) SetDeadline(member []byte, unixMs int64) {
+	switch {
+	case s.timed == nil && unixMs == 0:
+		return
+	case s.timed == nil:
+		s.beginDeadlines()
+	}
+	s.timed.setDeadline(s.work, member, unixMs)
+}
+
+// beginDeadlines gives s a form that has room for deadlines. An intset has none.
+func (s *Set) beginDeadlines() {
+	limits := &s.work.Config.Limits
+	switch {
+	case s.kind == setPack:
+		s.blob = bytes.Clone(s.blob) // it is in the memory of s.work
+	case s.kind == setTable:
+	case s.Len() <= limits.SetMaxListpackEntries && s.textMax() <= limits.SetMaxListpackValue:
+		s.toPack()
+	default:
+		s.spread()
+	}
+	s.timed, s.kept = newTimedValue(), false
+}
+
+// DeleteDue removes at most limit members that are past their deadline, those with the earliest first, and returns how
+// many. gone gets each. REQUIRES: s is from Workspace.Set, and has had a deadline.
+func (s *Set) DeleteDue(nowMs int64, limit int, gone func(member []byte)) int {
+	return s.timed.popDue(nowMs, limit, func(member []byte) {
+		s.Remove(member)
+		gone(member)
+	})
+}
