@@ -4,6 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // counters differ between nodes: they must not show in the reply of a command that goes
@@ -66,6 +67,7 @@ type DBStats struct {
 	Keys, Expires int
 	Bytes         int // that it counts for MemoryUsed
 	AvgTTLMs      int64
+	SubExpiry     int // hashes with a field that expires, and sets with such a member
 }
 
 // Whole adds the parts of database 0 up. The databases, and the parts after them, must be in the order of their
@@ -85,6 +87,7 @@ func Whole(dbs []DBStats) (whole []DBStats) {
 			sum.AvgTTLMs = int64(mean)
 		}
 		sum.Keys, sum.Expires, sum.Bytes = sum.Keys+db.Keys, sum.Expires+db.Expires, sum.Bytes+db.Bytes
+		sum.SubExpiry += db.SubExpiry
 	}
 	if sum.Keys > 0 {
 		whole = append([]DBStats{sum}, whole...)
@@ -118,6 +121,8 @@ func (e *Engine) Stats() Stats {
 			s.DBs = append(s.DBs, DBStats{
 				DB: db, Keys: space.Len(), Bytes: spaceUsed(space), Expires: space.Expires(),
 				AvgTTLMs: avgTTL(space, e.entry.clockMs),
+				SubExpiry: space.WithExpiringElements(uint8(value.TypeHash)) +
+					space.WithExpiringElements(uint8(value.TypeSet)),
 			})
 		}
 	}

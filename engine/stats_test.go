@@ -31,3 +31,29 @@ func TestStats(t *testing.T) {
 		t.Errorf("after FLUSHALL: %+v", s)
 	}
 }
+
+// A key counts once, as long as a field or member of it has a deadline. The IDs that a stream forgets don't count.
+func TestSubExpiry(t *testing.T) {
+	n := newNode(t)
+	n.do(args("SET other 1"))
+	for _, test := range []struct {
+		line string
+		want int
+	}{
+		{"HSETEX h EX 9 FIELDS 2 a 1 b 2", 1},
+		{"SADDEX s EX 9 MEMBERS 2 a b", 2},
+		{"XADD x IDMP p i * f v", 2},
+		{"COPY s t", 3},
+		{"RENAME h t", 2},
+		{"SPERSIST s MEMBERS 1 a", 2},
+		{"SREM s b", 1},
+		{"SET t text", 0},
+	} {
+		n.do(args(test.line))
+		for _, e := range []*Engine{n.e, mustRestore(t, snapshotBytes(t, n.e))} {
+			if got := Whole(e.Stats().DBs)[0].SubExpiry; got != test.want {
+				t.Errorf("after %s: %d, want %d", test.line, got, test.want)
+			}
+		}
+	}
+}

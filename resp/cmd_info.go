@@ -289,6 +289,7 @@ func infoStats(s *infoSource) []infoField {
 		{"sync_partial_err", st.PartialRefused},
 		{"source_sync_full", st.SourceFull},
 		{"source_sync_partial", st.SourceGoesOn},
+		{"expired_subkeys", s.data.ExpiredFields},
 		{"expired_keys", s.data.ExpiredKeys},
 		{"evicted_keys", s.data.EvictedKeys},
 		{"evicted_clients", st.Evicted},
@@ -426,7 +427,9 @@ func infoCluster(s *infoSource) []infoField {
 
 func infoKeyspace(s *infoSource) (fields []infoField) {
 	for _, db := range engine.Whole(s.data.DBs) {
-		fields = append(fields, infoField{fmt.Sprintf("db%d", db.DB), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", db.Keys, db.Expires, db.AvgTTLMs)})
+		counts := fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d,subexpiry=%d",
+			db.Keys, db.Expires, db.AvgTTLMs, db.SubExpiry)
+		fields = append(fields, infoField{fmt.Sprintf("db%d", db.DB), counts})
 	}
 	return fields
 }

@@ -53,7 +53,8 @@ func TestShardCommands(t *testing.T) {
 		{"FOXTAIL SHARDS", "shard 1 leader fox1:6379 nodes fox1:6379 databases 1 2 keys 2 bytes N commands_per_second N moves [] slots [] " +
 			"shard 2 leader fox2:6379 nodes fox2:6379 databases 4 keys 2 bytes N commands_per_second N moves [] slots [] " +
 			"shard 3 leader fox3:6379 nodes fox3:6379 databases [] keys 0 bytes 0 commands_per_second N moves [] slots []"},
-		{"INFO keyspace", "# Keyspace db1:keys=1,expires=0,avg_ttl=0 db2:keys=1,expires=0,avg_ttl=0 db4:keys=2,expires=0,avg_ttl=0"},
+		{"INFO keyspace", "# Keyspace db1:keys=1,expires=0,avg_ttl=0,subexpiry=0 " +
+			"db2:keys=1,expires=0,avg_ttl=0,subexpiry=0 db4:keys=2,expires=0,avg_ttl=0,subexpiry=0"},
 		{"FOXTAIL BALANCE DRYRUN", "database 2 from shard 1 to 3"},
 		{"FOXTAIL BALANCE NOW", string(errShardsSyntax)},
 		{"FOXTAIL DRAIN SHARD 2 DRYRUN", "database 4 from shard 2 to 3"},

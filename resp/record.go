@@ -13,9 +13,12 @@ import (
 // record is a struct that travels so.
 type record interface {
 	// values returns pointers to its fields, in their order: *int64, *int, *bool, *string, and last *[]string for
-	// all that follow.
+	// all that follow, or addedInt.
 	values() []any
 }
+
+// addedInt is a value that older versions don't send. It stays as it is then.
+type addedInt struct{ *int }
 
 func encodeRecord(r record) string {
 	var b []byte
@@ -25,6 +28,8 @@ func encodeRecord(r record) string {
 			b = appendText(b, strconv.FormatInt(*v, 10))
 		case *int:
 			b = appendText(b, strconv.Itoa(*v))
+		case addedInt:
+			b = appendText(b, strconv.Itoa(*v.int))
 		case *bool:
 			b = appendText(b, strconv.Itoa(b2i(*v)))
 		case *string:
@@ -47,6 +52,11 @@ func decodeRecord(text string, r record) bool {
 		if rest, ok := v.(*[]string); ok {
 			*rest = texts[i:]
 			break
+		}
+		if added, ok := v.(addedInt); ok {
+			if v = added.int; i == len(texts) {
+				break
+			}
 		}
 		if err != nil || i == len(texts) {
 			return false

@@ -9,10 +9,12 @@ import (
 func TestRecordsKeepTheirForm(t *testing.T) {
 	for text, want := range map[string]record{
 		"\x013\x012\x011\x0240\x0250": &nodeRecord{number: 3, shard: 2, leads: true, ops: 40, uptimeSec: 50},
-		"\x011\x012\x013\x014\x015":   &databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5},
-		"\x011\x012\x013\x014\x016":   &arrivingRecord{db: 1, keys: 2, bytes: 3, expires: 4, ageMs: 6},
-		"\x04MGET\x03a:1":             &crossing{command: "MGET", client: "a:1"},
-		"\x017\x04down\x01n\x00":      &event{unixMs: 7, kind: eventDown, node: "n"},
+		"\x011\x012\x013\x014\x015\x016": &databaseRecord{
+			DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5, SubExpiry: 6,
+		},
+		"\x011\x012\x013\x014\x016": &arrivingRecord{db: 1, keys: 2, bytes: 3, expires: 4, ageMs: 6},
+		"\x04MGET\x03a:1":           &crossing{command: "MGET", client: "a:1"},
+		"\x017\x04down\x01n\x00":    &event{unixMs: 7, kind: eventDown, node: "n"},
 		"\x011\x012\x013\x01a\x01n\x03GET\x01k": &callRecord{
 			ID: 1, UnixSec: 2, Value: 3, Addr: "a", Name: "n", Args: []string{"GET", "k"},
 		},
@@ -33,5 +35,13 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 		if decodeRecord(text[:len(text)-1], got) || decodeRecord("", got) {
 			t.Errorf("%T: a record that is not whole is taken", got)
 		}
+	}
+}
+
+func TestRecordOfAnOlderVersion(t *testing.T) {
+	var got databaseRecord
+	want := databaseRecord{DB: 1, Keys: 2, Bytes: 3, Expires: 4, AvgTTLMs: 5}
+	if !decodeRecord("\x011\x012\x013\x014\x015", &got) || got != want {
+		t.Errorf("%+v, want %+v", got, want)
 	}
 }

@@ -38,7 +38,7 @@ func (n *nodeRecord) values() []any {
 type databaseRecord engine.DBStats
 
 func (d *databaseRecord) values() []any {
-	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs}
+	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, addedInt{&d.SubExpiry}}
 }
 
 // arrivingRecord looks like a databaseRecord. A reader tells them apart by whether the node's shard has the database.

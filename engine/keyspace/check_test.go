@@ -54,6 +54,7 @@ func check(t *testing.T, s *Space) {
 		t.Fatalf("order: bytes %d counted %d, leaves %d counted %d, keys %d in index %d", order, s.order.bytes, leaves, s.order.leaves, len(seen), s.index.n)
 	}
 	n, slots, data, expires, elements := 0, 0, 0, 0, 0
+	var byType [16]int
 	s.recountDirty()
 	for d := 0; d < len(s.index.dir); {
 		g := s.index.dir[d]
@@ -79,6 +80,7 @@ func check(t *testing.T, s *Space) {
 			}
 			if ms := elementMs(r.Object()); ms != 0 {
 				elements++
+				byType[r.Type()]++
 				if _, next, _ := s.NextElement(); next > ms {
 					t.Fatalf("key %.40q: an element expires at %d, before the first one at %d", r.Key(), ms, next)
 				}
@@ -93,6 +95,9 @@ func check(t *testing.T, s *Space) {
 		n += count
 		slots += len(g.slots)
 		d += 1 << (s.index.bits - g.depth)
+	}
+	if byType != s.withElements {
+		t.Fatalf("keys with elements that expire, by type: %v, counted %v", s.withElements, byType)
 	}
 	if n != s.index.n || slots != s.index.slots || data != s.data || expires != s.Expires() ||
 		elements != s.elements.tree.Len() {

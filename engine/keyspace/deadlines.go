@@ -120,10 +120,43 @@ func (d *deadlines) after(ms int64) (int64, bool) {
 func (s *Space) ElementsChanged(key []byte) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
-	ms := elementMs(r.x.obj)
-	s.elements.change(hash, h, r.x.elementMs, h, ms)
-	r.x.elementMs = ms
+	before := r.firstElement()
+	r.x.elementMs = elementMs(r.x.obj)
+	s.changeElements(hash, h, before, h, r.firstElement())
 }
+
+// firstElement says when the first element of a record expires, and what type the record has. It is zero if none does.
+type firstElement struct {
+	ms   int64
+	kind uint8
+}
+
+func (r Record) firstElement() firstElement {
+	if ms := r.elementMs(); ms != 0 {
+		return firstElement{ms, r.Type()}
+	}
+	return firstElement{}
+}
+
+// changeElements is deadlines.change for the elements of a record.
+func (s *Space) changeElements(hash uint32, from handle, before firstElement, to handle, after firstElement) {
+	if before.ms|after.ms != 0 {
+		s.moveElements(hash, from, before, to, after)
+	}
+}
+
+func (s *Space) moveElements(hash uint32, from handle, before firstElement, to handle, after firstElement) {
+	s.elements.change(hash, from, before.ms, to, after.ms)
+	if before.ms != 0 {
+		s.withElements[before.kind]--
+	}
+	if after.ms != 0 {
+		s.withElements[after.kind]++
+	}
+}
+
+// WithExpiringElements returns the number of keys of a type that have an element with a deadline.
+func (s *Space) WithExpiringElements(kind uint8) int { return s.withElements[kind] }
 
 // NextElement returns the key whose object has the element that expires first, and when.
 func (s *Space) NextElement() (Record, int64, bool) {

@@ -70,7 +70,7 @@ func (b *loader) add(it *Item) {
 	s.latest = max(s.latest, l.version)
 	s.data += s.record(h).settledSize()
 	s.deadlines.change(hash, 0, 0, h, l.deadline)
-	s.elements.change(hash, 0, 0, h, s.record(h).elementMs())
+	s.changeElements(hash, 0, firstElement{}, h, s.record(h).firstElement())
 	b.append(it.Key, h)
 	b.note(uint64(hash)<<32 | uint64(h))
 	b.last = append(b.last[:0], it.Key...)

@@ -119,7 +119,7 @@ func (s *Space) moveRecord(h handle) {
 	s.orderMove(key, h, to)
 	ms := r.deadline()
 	s.deadlines.change(hash, h, ms, to, ms)
-	s.elements.change(hash, h, r.elementMs(), to, r.elementMs())
+	s.changeElements(hash, h, r.firstElement(), to, r.firstElement())
 	s.arena.free(h)
 }
 

@@ -11,8 +11,10 @@ type Space struct {
 	unsorted  unsorted
 	deadlines deadlines
 	elements  deadlines // of the elements of objects that expire first
-	sides     sideTable
-	deleted   deletions
+
+	withElements [16]int // number of the records in elements, by type
+	sides        sideTable
+	deleted      deletions
 
 	data  int     // sum of the keys' sizes, without changes of dirty objects
 	dirty []*side // whose objects may have changed since they were counted
@@ -224,7 +226,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	if h == 0 {
 		return s.storeNew(hash, l)
 	}
-	need, oldMs, oldElementMs := l.size(), r.deadline(), r.elementMs()
+	need, oldMs, oldElement := l.size(), r.deadline(), r.firstElement()
 	s.data -= r.settledSize()
 	if r.x != nil && r.sideID() != l.side {
 		r.x.dirty = false // its object is counted no more
@@ -240,7 +242,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 		r = s.record(h)
 		r.setUnsorted(unsorted)
 		s.deadlines.change(hash, h, oldMs, h, l.deadline)
-		s.elements.change(hash, h, oldElementMs, h, r.elementMs())
+		s.changeElements(hash, h, oldElement, h, r.firstElement())
 		s.data += r.settledSize()
 		return r
 	}
@@ -253,7 +255,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	s.orderMove(l.key, h, to)
 	s.deadlines.change(hash, h, oldMs, to, l.deadline)
 	moved := s.record(to)
-	s.elements.change(hash, h, oldElementMs, to, moved.elementMs())
+	s.changeElements(hash, h, oldElement, to, moved.firstElement())
 	s.retire(h, r)
 	s.data += moved.settledSize()
 	return moved
@@ -265,7 +267,7 @@ func (s *Space) storeNew(hash uint32, l *layout) Record {
 	s.index.insert(hash, h)
 	s.deadlines.change(hash, 0, 0, h, l.deadline)
 	r := s.record(h)
-	s.elements.change(hash, 0, 0, h, r.elementMs())
+	s.changeElements(hash, 0, firstElement{}, h, r.firstElement())
 	s.data += r.settledSize()
 	s.addUnsorted(r, h)
 	return r
@@ -306,7 +308,7 @@ func (s *Space) remove(hash uint32, h handle, r Record, version uint64) {
 		r.x.dirty = false
 	}
 	s.deadlines.change(hash, h, r.deadline(), 0, 0)
-	s.elements.change(hash, h, r.elementMs(), 0, 0)
+	s.changeElements(hash, h, r.firstElement(), 0, firstElement{})
 	s.index.remove(hash, h)
 	s.orderRemove(r, h)
 	s.deleted.note(hash, version)
