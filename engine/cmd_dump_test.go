@@ -8,6 +8,7 @@ import (
 	"math"
 	"math/bits"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -501,6 +502,37 @@ func TestFunctionDumpBothWays(t *testing.T) {
 		}
 		if got := way.do(args("FCALL f 0")); got != "$4\r\nhere\r\n" {
 			t.Errorf("%s: FCALL: %q", name, got)
+		}
+	}
+}
+
+// A file of Redis 8.10 has the names of fields once for many hashes. Their payloads have them again.
+func TestTemplatesInRDBFiles(t *testing.T) {
+	template := slices.Concat([]byte{242, 5, 2}, rdbText("f"), rdbText("gg"))
+	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisPack("5", "7", "v")),
+		[]byte{241, 32}, rdbText("big"), []byte{5, 0xC0, 7}, rdbText("v"), []byte{255}, make([]byte, 8))
+	n, restored := newNode(t), 0
+	load := func(records ...[]byte) error {
+		f, err := value.NewRDBFile(append([]byte("REDIS0015"), slices.Concat(records...)...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f.Each(func(r *value.RDBRecord) error {
+			n.do([][]byte{[]byte("RESTORE"), r.Key, []byte("0"), r.Value})
+			n.want("HGETALL "+string(r.Key), "*4 $1 f $1 7 $2 gg $1 v")
+			restored++
+			return nil
+		})
+	}
+	if err := load(template, keys); err != nil || restored != 2 {
+		t.Errorf("%d keys, %v", restored, err)
+	}
+	if err := load(keys); err == nil || !strings.Contains(err.Error(), "no template 5") {
+		t.Errorf("without the template: %v", err)
+	}
+	for end := range len(keys) {
+		if n = newNode(t); load(template, keys[:end]) == nil {
+			t.Errorf("a file that ends after %d bytes of its keys is read", end)
 		}
 	}
 }

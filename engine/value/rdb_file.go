@@ -23,6 +23,9 @@ type RDBFile struct {
 	keys int // of the database, by what the file says
 	work Workspace
 	into *Workspace // nil: values are for RESTORE
+
+	templates map[uint64]template
+	named     rdbReader // of a hash that has got the names of its template
 }
 
 // RDBValues says what RDBRecord.Value is.
@@ -51,6 +54,7 @@ type RDBRecord struct {
 const (
 	rdbModule = 7
 
+	rdbNoEvict      = 241 // the next key is one that Redis does not evict
 	rdbSlotInfo     = 244
 	rdbModuleData   = 247
 	rdbIdle         = 248
@@ -135,6 +139,9 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 			f.d.number()
 			f.d.number()
 			f.d.number()
+		case rdbTemplate:
+			f.readTemplate()
+		case rdbNoEvict:
 		case rdbIdle:
 			f.d.number()
 		case rdbFrequency:
@@ -237,15 +244,26 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) error {
 	if f.into != nil {
 		work = f.into
 	}
-	v, ok := work.readRDB(&f.d, kind, f.Version, int64(len(f.data))*lzfGain)
-	if !ok || f.d.failed {
+	d := &f.d
+	if kind == rdbHashTemplate || kind == rdbHashTemplateListpack {
+		d = &f.named
+		*d = rdbReader{}
+		var err error
+		if kind, d.b, err = f.withNames(kind); err != nil {
+			return fmt.Errorf("offset %d: key %q can't be read: %w", from, r.Key, err)
+		}
+	}
+	data := d.b
+	v, ok := work.readRDB(d, kind, f.Version, int64(len(f.data))*lzfGain)
+	if !ok || d.failed || f.d.failed {
 		return fmt.Errorf("offset %d: the value of key %q can't be read (type %d in a file of version %d)", from, r.Key, kind, f.Version)
 	}
 	if f.into != nil || f.Values == RDBNoValues {
 		r.Parsed = v
 		return nil
 	}
-	p := append(append(make([]byte, 0, f.at()-from+1+rdbFooter), kind), f.data[from:f.at()]...)
+	data = data[:len(data)-len(d.b)]
+	p := append(append(make([]byte, 0, len(data)+1+rdbFooter), kind), data...)
 	p = binary.LittleEndian.AppendUint16(p, f.Version)
 	sum := uint64(0)
 	if f.Values == RDBDumps {

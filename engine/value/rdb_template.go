@@ -1,0 +1,57 @@
+package value
+
+import "fmt"
+
+// Since 8.10, Redis keeps the names of fields once for many hashes. A file has each such template as a record, and the
+// hashes name it by a number. A payload of DUMP has the names itself.
+const (
+	rdbTemplate             = 242
+	rdbHashTemplateListpack = 30 // a listpack: the number, and the values
+	rdbHashTemplate         = 32 // the number, and the values
+)
+
+// template is the names of fields, as rdbReader.namesHash reads them.
+type template struct {
+	fields uint64
+	names  []byte
+}
+
+// readTemplate reads a record: the template's number, and names.
+func (f *RDBFile) readTemplate() {
+	id, from, t := f.d.number(), f.d.b, template{}
+	f.d.times(func() bool {
+		f.text()
+		t.fields++
+		return true
+	})
+	const plain = 1
+	if t.names = append([]byte{plain}, from[:len(from)-len(f.d.b)]...); f.templates == nil {
+		f.templates = map[uint64]template{}
+	}
+	f.templates[id] = t
+}
+
+// withNames reads a hash that names a template, and returns it in a form that has the names.
+func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) {
+	var id uint64
+	from := f.d.b
+	if kind == rdbHashTemplate {
+		namedKind, id = rdbHashNames, f.d.number()
+		from = f.d.b
+		for n := f.templates[id].fields; n > 0 && !f.d.failed; n-- {
+			f.text()
+		}
+	} else {
+		namedKind = rdbHashNamesListpack
+		eachListpack(f.text(), func(e Element) bool {
+			n, _ := ParseInt(e.Append(nil))
+			id = uint64(n)
+			return false
+		})
+	}
+	t, known := f.templates[id]
+	if !known {
+		return 0, nil, fmt.Errorf("the file has no template %d for its fields", id)
+	}
+	return namedKind, append(t.names[:len(t.names):len(t.names)], from[:len(from)-len(f.d.b)]...), nil
+}
