@@ -32,6 +32,8 @@ const (
 	NamesChannels
 	// NamesPatterns marks a command whose arguments are all patterns of channels.
 	NamesPatterns
+	// UsesFieldsets marks a command that reads or changes the fieldsets of its connection: see Fieldset.
+	UsesFieldsets
 )
 
 // With adds traits to a row.

@@ -122,6 +122,8 @@ func bySyntax(r *rand.Rand, as []Arg, add func(string)) {
 			add("k" + strconv.Itoa(r.IntN(5)))
 		case strings.HasPrefix(a.Name, "num"): // what it counts follows once
 			add("1")
+		case a.Name == "fieldset-name":
+			add(string(Fieldset([][]byte{[]byte("1")})))
 		case a.Name == "milliseconds":
 			add(strconv.Itoa(r.IntN(500)))
 		default:

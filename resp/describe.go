@@ -104,5 +104,6 @@ func (c *Conn) flags() string {
 // memory is about what the connection holds.
 func (c *Conn) memory() int {
 	const conn = 1024
-	return conn + c.subs.Size() + c.in.BufferSize() + c.out.BufferSize() + c.side.BufferSize() + c.queue.size() + c.multiMem() + c.watches.memory()
+	return conn + c.subs.Size() + c.in.BufferSize() + c.out.BufferSize() + c.side.BufferSize() + c.queue.size() +
+		c.multiMem() + c.watches.memory() + c.imports.memory()
 }

@@ -26,7 +26,8 @@ type session struct {
 	wantsNoAddress bool // it wants no address
 	multi          *multi
 	watches        watchList
-	watchLost      bool // what was watched at another shard: the next transaction must not run
+	watchLost      bool     // what was watched at another shard: the next transaction must not run
+	imports        *imports // nil: it has not used HIMPORT
 
 	created time.Duration
 	active  time.Duration // last interaction
@@ -57,7 +58,12 @@ func (s *session) advanceSkip() {
 func (s *session) silent() bool { return s.replyOff || s.skip == skipThis }
 
 // endMulti ends the transaction that is being queued, and what was watched for it.
-func (s *session) endMulti() { s.multi, s.watches = nil, watchList{} }
+func (s *session) endMulti() {
+	if s.imports != nil {
+		s.imports.endMulti(s.multi != nil && !s.multi.dirty && s.last.row.Flags&runsQueued != 0)
+	}
+	s.multi, s.watches = nil, watchList{}
+}
 
 // multiMem is the memory of the commands that a transaction has queued.
 func (s *session) multiMem() int {
