@@ -100,7 +100,7 @@ const LockName = "LOCK"
 // lockFile is the open LOCK file of a directory this process claimed.
 type lockFile struct{ f *os.File }
 
-func (l lockFile) Close() error { return l.f.Close() }
+func (l lockFile) Close() error { return errors.Join(unlock(l.f), l.f.Close()) }
 
 // Lock takes the system's advisory lock on LockName, which ends with the process in any
 // case. The file contains the process id, only for the text of the error.

@@ -16,6 +16,9 @@ func tryLock(f *os.File) error {
 	return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 }
 
+// unlock frees the lock also if a child process that is just being started has a copy of the descriptor.
+func unlock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }
+
 func isLocked(err error) bool {
 	return errors.Is(err, syscall.EWOULDBLOCK)
 }

@@ -34,6 +34,9 @@ func tryLock(f *os.File) error {
 	return nil
 }
 
+// unlock does nothing: the lock ends with the handle, which no child process gets.
+func unlock(*os.File) error { return nil }
+
 func isLocked(err error) bool { return errors.Is(err, errorLockViolation) }
 
 // syncDir does nothing: Windows has no such call, and its file system journals

@@ -1,0 +1,27 @@
+//go:build unix
+
+package wal
+
+import (
+	"syscall"
+	"testing"
+)
+
+// A child process has copies of all descriptors until it runs its program.
+func TestLockEndsThoughItsDescriptorHasACopy(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		lock, err := OS.Lock(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fd, err := syscall.Dup(int(lock.(lockFile).f.Fd()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer syscall.Close(fd)
+		if err := lock.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
