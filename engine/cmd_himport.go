@@ -35,6 +35,7 @@ func nextField(list []byte) (field, rest []byte, ok bool) {
 	return rest[:n], rest[n:], true
 }
 
+var _ = command("himport", -2, CatHash, nil).from(4)
 var _ = command("himport|help", 2, Loading|Stale|CatHash, cmdHelp).from(4)
 var _ = command("himport|set", -5, Write|DenyOOM|CatHash, cmdHimportSet,
 	KeyAt(2, KeyOW|KeyUpdate)).With(UsesFieldsets).from(4)

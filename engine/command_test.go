@@ -55,10 +55,13 @@ func TestArrange(t *testing.T) {
 	}
 }
 
+// isGroup reports whether a row has nothing to run but its subcommands.
+func isGroup(c *Command) bool { return c.Do == nil && !c.IsSub() && Lookup([]byte(c.Name)).Sub != nil }
+
 // TestRowsAreComplete holds what dispatch relies on.
 func TestRowsAreComplete(t *testing.T) {
 	for _, c := range Commands() {
-		if c.Do == nil || c.Arity == 0 {
+		if c.Do == nil && !isGroup(c) || c.Arity == 0 {
 			t.Errorf("%s: the row is not complete", c.Name)
 		}
 		if c.Flags.Logged() && c.Flags&ReadOnly != 0 {
@@ -74,6 +77,9 @@ func TestRowsAreComplete(t *testing.T) {
 func TestRowsForgetNothing(t *testing.T) {
 	namesDB := regexp.MustCompile(`(?i)\b(db|database|index1)\b`)
 	for _, c := range Commands() {
+		if isGroup(c) {
+			continue
+		}
 		hasKeys, isHelp := len(c.Keys) > 0, strings.HasSuffix(c.Name, "|help")
 		for problem, is := range map[string]bool{
 			"has no keys: it needs ForWholeDB, NamingDBs or IgnoresDB": !hasKeys && !isHelp &&

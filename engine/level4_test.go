@@ -27,6 +27,7 @@ func TestOptionsOfLevel4Wait(t *testing.T) {
 	for line, old := range map[string]string{
 		"SISMEMBER s a XX":            "-ERR wrong number of arguments for 'sismember' command",
 		"MOVE z 1 REPLACE":            "-ERR wrong number of arguments for 'move' command",
+		"HIMPORT HELP":                "-ERR unknown command 'HIMPORT', with args beginning with: 'HELP' ",
 		"ZRANGE z 0 1 XX":             "-ERR syntax error",
 		"ZSCAN z 0 NOSCORES":          "-ERR syntax error",
 		"HSETEX h NX FIELDS 1 a 1":    "-ERR unknown argument: NX",
