@@ -18,6 +18,9 @@ func (c *Conn) dispatch(args [][]byte) {
 		c.dispatchOnce(cmd, args)
 		return
 	}
+	if cmd.row.Has(engine.UsesFieldsets) {
+		c.useFieldsets(cmd, args)
+	}
 	switch way, problem := c.admit(cmd, args); way {
 	case wayWrite:
 		c.write(cmd, args)
