@@ -149,7 +149,7 @@ func (c *Call) sortInput(o *sortOptions) ([]sortItem, bool) {
 			slices.Reverse(items)
 		}
 	case value.TypeSet:
-		s := value.ReadSet(rec, true)
+		s := c.setOf(c.Args[1], rec)
 		s.Each(add)
 		if o.unsorted && (o.store != nil || c.inScript && c.e.entry.level >= 2) {
 			// What is stored, and what a script does, must not hang on the order inside a set.

@@ -164,6 +164,7 @@ func TestMemberBacklog(t *testing.T) {
 	n.want("SRANDMEMBER s 3", "*1 $1 b")
 	n.want("SSCAN s 0", "*2 $1 0 *1 $1 b")
 	n.want("STTL s MEMBERS 1 1", "*1 :-2")
+	n.want("SORT_RO s ALPHA", "*1 $1 b")
 	n.want("SINTER s t", "*1 $1 b")
 	n.want("SUNIONCARD 2 s big", ":6")
 	n.want("ZUNION 1 s", "*1 $1 b")

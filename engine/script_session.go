@@ -130,7 +130,11 @@ func (h *scriptHost) info(args [][]byte, a *lua.Answer) string {
 func (h *scriptHost) keyspaceInfo() string {
 	var b strings.Builder
 	for _, db := range Whole(h.caller.e.Stats().DBs) {
-		fmt.Fprintf(&b, "db%d:keys=%d,expires=%d,avg_ttl=%d\r\n", db.DB, db.Keys, db.Expires, db.AvgTTLMs)
+		fmt.Fprintf(&b, "db%d:keys=%d,expires=%d,avg_ttl=%d", db.DB, db.Keys, db.Expires, db.AvgTTLMs)
+		if h.caller.e.entry.level >= 4 {
+			fmt.Fprintf(&b, ",subexpiry=%d", db.SubExpiry)
+		}
+		b.WriteString("\r\n")
 	}
 	return b.String()
 }
