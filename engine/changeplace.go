@@ -24,6 +24,7 @@ func GapBatch() []byte {
 	var b BatchWriter
 	b.begin(opGap)
 	b.sync()
+	b.SetLevel(3) // the nodes may not all know a later one yet
 	return b.Bytes()
 }
 

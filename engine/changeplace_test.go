@@ -30,6 +30,14 @@ func (n *node) gap() {
 	}
 }
 
+// The entry is written as soon as all nodes know gaps, whatever else the leader's program knows.
+func TestGapDuringAnUpdate(t *testing.T) {
+	e := New(Options{Level: 3})
+	if err := e.Apply(Entry{Index: 1, Term: 1, Data: GapBatch()}, oneReply{Discard}); err != nil {
+		t.Error(err)
+	}
+}
+
 // other is in, but with another seed than the first history has.
 func (n *node) other(line string) string {
 	n.t.Helper()
