@@ -166,7 +166,7 @@ func (ls *losses) forget() {
 // mayElect reports whether this node may vote for a candidate, or be one, whose log ends at end.
 // It may if it has lost nothing, or if the candidate has what it lost, as the leader that
 // it heard since. Else it waits for a voter that may have more, unless a majority has lost
-// entries and that voter is not there.
+// entries and that voter is not there, or never campaigns: what only it has may say that it has no vote any more.
 func (g *group) mayElect(candidate uint64, end wal.End) bool {
 	lost, some := g.n.Lost[g.id]
 	switch {
@@ -189,7 +189,7 @@ func (g *group) mayElect(candidate uint64, end wal.End) bool {
 			switch {
 			case g.n.meta.isGone(v): // it never votes again, though it may still be there
 				losers++
-			case more && p != nil && p.up() && len(p.ends) > 0:
+			case more && p != nil && p.up() && len(p.ends) > 0 && !slices.Contains(p.learns, g.id):
 				return false
 			case v == g.n.Number || p != nil && p.lost[g.id] != wal.End{}:
 				losers++

@@ -189,3 +189,25 @@ func TestMajorityGoesOnAfterALossOfPower(t *testing.T) {
 		t.Errorf("only %d logs had an unfinished append", torn)
 	}
 }
+
+// All machines lose power, and two get copies of their disks. Only the third knows that its vote was taken: it has the
+// longest log, and can't be elected. The others do not wait for it.
+func TestLongestLogHasNoVote(t *testing.T) {
+	boot := "first"
+	c := newTestCluster(t, 177, 3, func(cfg *Config) { cfg.Sync, cfg.Boot = EverySec, boot })
+	c.load(2 * time.Second)
+	l := c.leader()
+	other, last := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
+	copies := []*wal.MemFS{l.fs.Clone(), other.fs.Clone()}
+	l.n.groups.byID(1).change(single(pb.ConfChangeAddLearnerNode, last.n.Number))
+	c.until("it has no vote", time.Second, func() bool { return !last.n.groups.byID(1).isVoter() })
+	for _, d := range c.nodes {
+		c.kill(d.i)
+	}
+	boot, last.expect = "second", isReplaced
+	l.fs, other.fs = copies[0], copies[1]
+	for _, d := range c.nodes {
+		c.restart(d.i)
+	}
+	c.until("a leader", 5*time.Second, func() bool { return c.leader() != nil })
+}

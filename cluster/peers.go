@@ -39,14 +39,15 @@ type peer struct {
 	failure error   // of the last attempt to reach it
 	trouble trouble // it can't be reached
 
-	heardTick           uint64 // when its last message arrived
-	clientsWaitingUntil uint64 // tick until which its clients are likely to wait for commits
-	delayable           bool   // the groups led here have a quorum without it: small messages to it may wait
-	incarnation         uint64 // of its process, as last authenticated
-	phase               phase  // as it says
-	leads               bool   // its data group, as it says
-	opening             bool   // its port is open, but it takes no links yet
-	unsure              bool   // it was not there, and this node looks again, as it is about to end (PrepareStop)
+	heardTick           uint64   // when its last message arrived
+	clientsWaitingUntil uint64   // tick until which its clients are likely to wait for commits
+	delayable           bool     // the groups led here have a quorum without it: small messages to it may wait
+	incarnation         uint64   // of its process, as last authenticated
+	phase               phase    // as it says
+	leads               bool     // its data group, as it says
+	learns              []uint32 // the groups in which it knows that it has no vote
+	opening             bool     // its port is open, but it takes no links yet
+	unsure              bool     // it was not there, and this node looks again, as it is about to end (PrepareStop)
 
 	clock             peerClock
 	ends              []wal.End          // of its log, by group, when its last link began

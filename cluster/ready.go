@@ -11,10 +11,11 @@ import (
 //
 //	fNews = group 4 (0) | news (JSON)
 type news struct {
-	Phase phase           `json:"phase"`
-	Yield bool            `json:"yield,omitempty"` // it stops, and gives its votes up before (yield.go)
-	Leads bool            `json:"leads,omitempty"` // its data group
-	Moved map[uint64]Addr `json:"moved,omitempty"` // peers that are not where group 0 has them
+	Phase  phase           `json:"phase"`
+	Yield  bool            `json:"yield,omitempty"`  // it stops, and gives its votes up before (yield.go)
+	Leads  bool            `json:"leads,omitempty"`  // its data group
+	Learns []uint32        `json:"learns,omitempty"` // the groups in which it has no vote, as far as its own log says
+	Moved  map[uint64]Addr `json:"moved,omitempty"`  // peers that are not where group 0 has them
 
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"` // as in identity
 }
@@ -34,8 +35,9 @@ type readiness struct {
 	caughtUp   bool // once since the start
 	ending     bool // PrepareStop was called
 	endingTick uint64
-	saidLeads  bool // the others were told that this node leads
-	yields     bool // its votes are to go to others
+	saidLeads  bool     // the others were told that this node leads
+	learns     []uint32 // as the others were told
+	yields     bool     // its votes are to go to others
 
 	cfg    *Config
 	id     *identity
@@ -102,8 +104,14 @@ func (r *readiness) tick() {
 	}
 	data := r.groups.byID(r.groups.dataID())
 	leads := data != nil && data.isLeader()
-	if yields := r.mustYield(); leads != r.saidLeads || yields != r.yields {
-		r.saidLeads, r.yields = leads, yields
+	learns := make([]uint32, 0, 4)
+	for _, g := range r.groups.all {
+		if !g.isVoter() {
+			learns = append(learns, g.id)
+		}
+	}
+	if yields := r.mustYield(); leads != r.saidLeads || yields != r.yields || !slices.Equal(learns, r.learns) {
+		r.saidLeads, r.yields, r.learns = leads, yields, slices.Clone(learns)
 		r.sendNews()
 	}
 }
@@ -117,7 +125,7 @@ func (r *readiness) sendNews() {
 }
 
 func (r *readiness) sendNewsTo(to *peer) {
-	say := news{Phase: r.phase(), Yield: r.yields, Leads: r.saidLeads, Gaps: r.id.Gaps}
+	say := news{Phase: r.phase(), Yield: r.yields, Leads: r.saidLeads, Learns: r.learns, Gaps: r.id.Gaps}
 	for _, number := range r.peers.order {
 		if p := r.peers.byNumber[number]; p != to && p.up() && p.addr != r.peers.metaAddr[number] {
 			if say.Moved == nil {
@@ -139,7 +147,7 @@ func (r *readiness) receivedNews(p *peer, f fields) error {
 	if err := json.Unmarshal(f.b, &say); err != nil {
 		return fmt.Errorf("%w: news: %v", errFrame, err)
 	}
-	if p.phase, p.leads, p.gaps = say.Phase, say.Leads, say.Gaps; say.Yield {
+	if p.phase, p.leads, p.learns, p.gaps = say.Phase, say.Leads, say.Learns, say.Gaps; say.Yield {
 		p.phase = yielding
 	}
 	for _, number := range r.peers.order {
