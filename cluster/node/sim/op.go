@@ -120,6 +120,10 @@ func (o *op) encode(b *engine.BatchWriter) {
 // request adds the request as a session sends it.
 func (o *op) request(b []byte) []byte {
 	multi, cmds := o.commands()
+	if o.Seq%7 == 0 { // a request that waits in its place among the others
+		b = respclient.AppendCommand(b, "CLIENT", "REPLY", "SKIP")
+		b = respclient.AppendCommand(b, "PUBLISH", "channel", "message")
+	}
 	if multi {
 		b = respclient.AppendCommand(b, "MULTI")
 		if o.once != nil {

@@ -230,7 +230,7 @@ func (b *stateChecker) restored(p *proc, index uint64) {
 // began after others had replaced its entries.
 func (b *stateChecker) served(o *op) {
 	m := o.p.machines[b.group]
-	if m == nil || !m.stray || b.w.shards && !hasKey(m.state(), o.key.Name) { // else the reply comes from the other shard
+	if m == nil || !m.stray || b.w.shards && o.p.asksOtherShard(m.state(), o.key.Name) {
 		return
 	}
 	if o.Begin > b.replaced.last().at {

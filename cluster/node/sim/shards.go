@@ -189,6 +189,16 @@ func hasKey(e *engine.Engine, key string) bool {
 	return e.IsHere(engine.PartOf(engine.SlotOf([]byte(key))))
 }
 
+// asksOtherShard reports whether a node sends requests for a key on: its state has not the key's part, or group 0 says
+// that this has moved, which a state that is behind does not know.
+func (p *proc) asksOtherShard(e *engine.Engine, key string) bool {
+	number := 0
+	if e.IsCut() {
+		number = engine.PartOf(engine.SlotOf([]byte(key)))
+	}
+	return !hasKey(e, key) || p.node != nil && p.node.Places().ShardOf(number) != p.group()
+}
+
 const allParts = 1<<engine.Parts - 1
 
 // owns notes which parts of the database the group has after its last entry, and checks that no other has them.
