@@ -2,14 +2,12 @@ package resp
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // ofOwnSession is the flags of the subcommands that concern nothing but the requests to come on their connection.
@@ -69,71 +67,39 @@ func cmdClientSetinfo(c *Conn, args [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-// clientType returns a filter for a type of clients. Other nodes connect to a
-// port of their own, and no client is a master.
-func clientType(arg []byte) (of func(c *Conn) bool, e engine.Error) {
-	switch strings.ToLower(string(clip(arg))) {
-	case "normal":
-		return func(c *Conn) bool { return !c.subs.Active() && !c.isReplica() }, ""
-	case "pubsub":
-		return func(c *Conn) bool { return c.subs.Active() }, ""
-	case "replica", "slave":
-		return (*Conn).isReplica, ""
-	case "master":
-		return func(*Conn) bool { return false }, ""
-	}
-	return nil, engine.Error(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
-}
-
 var _ = sessionCommand("client|list", -2, admin|engine.CatConnection|duringPause, cmdClientList).
 	onAllNodes(answerClientList)
 
 func cmdClientList(c *Conn, args [][]byte, r engine.Reply) {
-	wanted, e := parseClientList(args[2:])
+	f, e := parseClientList(c.srv, args[2:])
 	if e != "" {
 		r.Err(e)
 		return
 	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
-		parts := append(c.srv.clients.list(wanted), slices.Concat(replies...)...)
+		parts := append(c.srv.clients.list(&f, c), slices.Concat(replies...)...)
 		r.Verbatim("txt", []byte(strings.Join(parts, "")))
 	})
 }
 
 func answerClientList(s *Server, args [][]byte) []string {
-	wanted, e := parseClientList(args[2:])
+	f, e := parseClientList(s, args[2:])
 	if e != "" {
 		return nil
 	}
-	return s.clients.list(wanted)
+	return s.clients.list(&f, nil)
 }
 
-// parseClientList returns a filter for the clients that CLIENT LIST shows.
-func parseClientList(args [][]byte) (wanted func(*Conn) bool, e engine.Error) {
-	switch {
-	case len(args) == 0:
-		return func(*Conn) bool { return true }, ""
-	case len(args) == 2 && engine.EqualFold(args[0], "type"):
-		return clientType(args[1])
-	case len(args) > 1 && engine.EqualFold(args[0], "id"):
-		ids := map[uint64]bool{}
-		for _, a := range args[1:] {
-			id, ok := value.ParseInt(a)
-			if !ok {
-				return nil, "ERR Invalid client ID"
-			}
-			ids[uint64(id)] = true
-		}
-		return func(c *Conn) bool { return ids[c.id] }, ""
-	}
-	return nil, engine.ErrSyntax
+func parseClientList(s *Server, args [][]byte) (f clientFilter, e engine.Error) {
+	e = f.parse(s, args, "ERR Invalid client ID")
+	return f, e
 }
 
-// list returns a line for each client of this node that is wanted, in parts of some size.
-func (l *clients) list(wanted func(*Conn) bool) (parts []string) {
+// list returns a line for each client of this node that the filter matches, in parts of some size.
+func (l *clients) list(f *clientFilter, me *Conn) (parts []string) {
 	var lines []byte
 	l.each(func(c *Conn) {
-		if c.face != Far && wanted(c) {
+		if c.face != Far && f.matches(c, me) {
 			lines = append(c.appendDescription(lines), '\n')
 		}
 		if len(lines) >= replyPiece {
@@ -141,30 +107,6 @@ func (l *clients) list(wanted func(*Conn) bool) (parts []string) {
 		}
 	})
 	return append(parts, string(lines))
-}
-
-// clientFilter holds the filters of CLIENT KILL.
-type clientFilter struct {
-	id          uint64
-	addr, laddr string
-	user        string
-	of          func(c *Conn) bool // of the type asked for; nil: any
-	skipMe      bool
-	minAge      time.Duration
-}
-
-func (f *clientFilter) matches(x, me *Conn) bool {
-	switch {
-	case f.of != nil && !f.of(x), f.skipMe && x == me, f.id != 0 && x.id != f.id:
-		return false
-	case x.srv.now.Mono-x.created < f.minAge:
-		return false
-	case f.user != "" && x.userName != f.user:
-		return false
-	case f.addr != "" && x.sock.RemoteAddr() != f.addr, f.laddr != "" && x.sock.LocalAddr() != f.laddr:
-		return false
-	}
-	return true
 }
 
 var _ = sessionCommand("client|kill", -3, admin|engine.CatConnection|duringPause, cmdClientKill).
@@ -190,7 +132,7 @@ func cmdClientKill(c *Conn, args [][]byte, r engine.Reply) {
 			r.OK()
 		}
 	}
-	if killed > 0 && (f.id != 0 || len(args) == 3) { // there is one at most
+	if killed > 0 && (f.isOfID || len(args) == 3) { // there is one at most
 		reply(r, nil)
 		return
 	}
@@ -233,60 +175,14 @@ func (l *clients) kill(f *clientFilter, me *Conn) (killed int) {
 
 // parseClientKill reads the address of one connection, or filters.
 func parseClientKill(s *Server, args [][]byte) (f clientFilter, e engine.Error) {
-	if len(args) == 1 {
-		return clientFilter{addr: string(args[0])}, ""
+	if f.skipMe = len(args) > 1; !f.skipMe {
+		args = [][]byte{[]byte("addr"), args[0]}
 	}
-	f.skipMe = true
-	return f, f.parse(s, args)
-}
-
-func (f *clientFilter) parse(s *Server, args [][]byte) engine.Error {
-	if len(args)%2 != 0 {
-		return engine.ErrSyntax
+	const errID = "ERR client-id should be greater than 0"
+	if e = f.parse(s, args, errID); e == "" && f.namesNoID {
+		e = errID
 	}
-	for ; len(args) > 0; args = args[2:] {
-		v := args[1]
-		switch strings.ToLower(string(clip(args[0]))) {
-		case "id":
-			id, ok := value.ParseInt(v)
-			if !ok || id < 1 {
-				return "ERR client-id should be greater than 0"
-			}
-			f.id = uint64(id)
-		case "addr":
-			f.addr = string(v)
-		case "laddr":
-			f.laddr = string(v)
-		case "type":
-			of, e := clientType(v)
-			if e != "" {
-				return e
-			}
-			f.of = of
-		case "user":
-			if f.user = string(v); s.access.users.Named(f.user) == nil {
-				return engine.Error(oneLine(fmt.Sprintf("ERR No such user '%s'", clip(v))))
-			}
-		case "maxage":
-			seconds, ok := value.ParseInt(v)
-			if !ok || seconds < 1 || seconds > int64(math.MaxInt64/time.Second) {
-				return "ERR maxage is not an integer or out of range"
-			}
-			f.minAge = time.Duration(seconds) * time.Second
-		case "skipme":
-			switch {
-			case engine.EqualFold(v, "yes"):
-				f.skipMe = true
-			case engine.EqualFold(v, "no"):
-				f.skipMe = false
-			default:
-				return engine.ErrSyntax
-			}
-		default:
-			return engine.ErrSyntax
-		}
-	}
-	return ""
+	return f, e
 }
 
 // onOff reads ON or OFF.
@@ -318,8 +214,13 @@ func setSwitch(c *Conn, to *bool, arg []byte, r engine.Reply) {
 
 var _ = sessionCommand("client|capa", -3, ofOwnSession, cmdClientCapa)
 
-// cmdClientCapa needs to know none of the client's capabilities: no node sends redirections.
-func cmdClientCapa(_ *Conn, _ [][]byte, r engine.Reply) { r.OK() }
+// cmdClientCapa notes a capability for the filters of CLIENT LIST. No node sends the redirections that it allows.
+func cmdClientCapa(c *Conn, args [][]byte, r engine.Reply) {
+	if slices.ContainsFunc(args[2:], func(a []byte) bool { return engine.EqualFold(a, "redirect") }) {
+		c.capabilities = "r"
+	}
+	r.OK()
+}
 
 var _ = sessionCommand("client|reply", 3, ofOwnSession, cmdClientReply)
 

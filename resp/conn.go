@@ -43,6 +43,8 @@ type Conn struct {
 	track               *tracking.Client // nil: off
 	missedInvalidations bool             // some were left out: one for all keys must follow
 
+	capabilities string // CLIENT CAPA, a letter each
+
 	isMonitor bool     // in monitors.conns
 	feeding   *feeding // of a server that replicates from this node; nil: it is none
 
