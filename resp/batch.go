@@ -105,7 +105,7 @@ func (b *Batch) end() {
 	s.meter.blame(o.cmd)
 	if b.timing {
 		if ns := int64(s.clock() - b.began); s.meter.recordTime(o.cmd, ns) {
-			b.logCall(stats.SlowCalls, o, ns/1000)
+			b.logCall(stats.SlowCalls, o, ns)
 		}
 	}
 	c, misplaced, waits := o.conn, s.running.misplaced, b.waits

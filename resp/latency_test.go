@@ -46,7 +46,7 @@ func TestSlowlogRedacts(t *testing.T) {
 		for _, w := range strings.Fields(line[0]) {
 			args = append(args, []byte(w))
 		}
-		h.srv.meter.logCall(stats.SlowCalls, h.srv.table.named([]byte(name)), 1, args, nil)
+		h.srv.meter.logCall(stats.SlowCalls, h.srv.table.named([]byte(name)), 1e9, args, nil)
 		entries := h.srv.meter.logs[stats.SlowCalls].Entries()
 		if got := strings.Join(entries[len(entries)-1].Args, " "); got != line[1] {
 			t.Errorf("got %s, want %s", got, line[1])

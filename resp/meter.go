@@ -19,6 +19,7 @@ type meter struct {
 	pageWaits stats.Waits // of the node's own pages, which are no clients: only their number counts
 	latency   stats.Latency
 	memory    stats.Memory
+	hot       *hotKeys // nil: HOTKEYS has nothing to show
 }
 
 // calls counts a call that is about to run. Its request had so many bytes.
@@ -48,7 +49,7 @@ func (m *meter) isLargeReply(size int) bool {
 // recordCall records the time of one call. args may be nil; c is the client that waited, or nil.
 func (m *meter) recordCall(cmd *command, ns int64, args [][]byte, c *Conn) {
 	if m.recordTime(cmd, ns) {
-		m.logCall(stats.SlowCalls, cmd, ns/1000, args, c)
+		m.logCall(stats.SlowCalls, cmd, ns, args, c)
 	}
 }
 
@@ -72,9 +73,15 @@ func (s *Server) RecordLatency(event string, took time.Duration) {
 	s.meter.latency.Record(event, s.now.UnixMs/1000, took)
 }
 
-// logCall adds a call to a log of COMMANDLOG.
+// logCall adds a call to a log of COMMANDLOG, and to HOTKEYS. value is in bytes, or in nanoseconds.
 func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Conn) {
-	if cmd.row.Flags&engine.SkipSlowlog != 0 {
+	if m.isFindingHotKeys() {
+		m.hot.note(log, cmd, value, args)
+	}
+	if log == stats.SlowCalls {
+		value /= 1000
+	}
+	if cmd.row.Flags&engine.SkipSlowlog != 0 || !m.logs[log].Keeps(value) {
 		return
 	}
 	call := stats.LoggedCall{UnixSec: m.now.UnixMs / 1000, Value: value, Args: []string{cmd.name}}
@@ -96,6 +103,9 @@ func (m *meter) configure() {
 		stats.LargeReplies:  {"commandlog-reply-larger-than", "commandlog-large-reply-max-len"},
 	} {
 		m.logs[log].Configure(m.cfg.Int(names[0]), m.cfg.Int(names[1]))
+		if m.hot != nil && m.hot.isOn {
+			m.logs[log].WantAll()
+		}
 	}
 	timesAll := m.logs[stats.SlowCalls].TimesAll()
 	m.table.each(func(c *command) { c.stats.Cheap = isCheap(c.row) && !timesAll })

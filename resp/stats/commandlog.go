@@ -19,6 +19,7 @@ var LogNames = [LogKinds]string{"slow", "large-request", "large-reply"}
 // CommandLog keeps the last commands whose value, a time or a size, has reached a threshold.
 type CommandLog struct {
 	threshold int64 // MaxInt64: nothing is kept
+	wanted    int64 // threshold, or 0 while all calls are of interest
 	max       int
 	entries   []LoggedCall // oldest first
 	nextID    int64
@@ -40,14 +41,21 @@ func (l *CommandLog) Configure(threshold, most int64) {
 	if threshold < 0 || most <= 0 {
 		l.threshold = math.MaxInt64
 	}
+	l.wanted = l.threshold
 	l.trim()
 }
 
-// TimesAll reports whether each call must be timed for this log, even of cheap commands.
-func (l *CommandLog) TimesAll() bool { return l.threshold < timesAllBelow }
+// WantAll has the log ask for all calls, also those that it does not keep, until it is configured again.
+func (l *CommandLog) WantAll() { l.wanted = 0 }
 
-// Wants reports whether a call with this value belongs into the log.
-func (l *CommandLog) Wants(value int64) bool { return value >= l.threshold }
+// Keeps reports whether a call with this value belongs into the log.
+func (l *CommandLog) Keeps(value int64) bool { return value >= l.threshold }
+
+// TimesAll reports whether each call must be timed for this log, even of cheap commands.
+func (l *CommandLog) TimesAll() bool { return l.wanted < timesAllBelow }
+
+// Wants reports whether a call with this value is of interest.
+func (l *CommandLog) Wants(value int64) bool { return value >= l.wanted }
 
 // Add appends an entry and sets its ID.
 func (l *CommandLog) Add(call LoggedCall) {

@@ -74,6 +74,17 @@ func TestDatabaseIsCut(t *testing.T) {
 	if whole := plain.DBSize(ctx).Val(); sum != all || whole != all || found != all {
 		t.Errorf("%d keys were written: the shards have %d, DBSIZE says %d, and SCAN finds %d", all, sum, whole, found)
 	}
+	scanned := int64(0) // at one node, which has half of the slots
+	for cursor, isFirst := "0", true; isFirst || cursor != "0"; isFirst = false {
+		v, err := harness.Ask(ports[0], "CLUSTERSCAN", cursor, "COUNT", "1000")
+		if err != nil || len(v.Elems) != 2 {
+			t.Fatalf("CLUSTERSCAN %s: %v, %v", cursor, v, err)
+		}
+		cursor, scanned = v.Elems[0].Str, scanned+int64(len(v.Elems[1].Elems))
+	}
+	if scanned != all {
+		t.Errorf("CLUSTERSCAN finds %d keys of %d", scanned, all)
+	}
 	if err := plain.MGet(ctx, "key:0:1", "key:0:2").Err(); err == nil || !strings.HasPrefix(err.Error(), "CROSSSLOT") {
 		t.Errorf("keys of several slots: %v", err)
 	}
