@@ -7,6 +7,7 @@
 //	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
 //	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
 //	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
+//	go test ./cluster/foxtailtest -run TestHowLong -long -v    how long nodes in tests take to start and to end
 //	go test ./cluster -schedules 300             so many random schedules
 //	go test ./cluster/wal -run EveryByte -long   each byte of a log and of a snapshot flipped in turn
 //	go test ./resp -run Battery -long            hostile clients: gigabytes, a million commands, half-open connections
