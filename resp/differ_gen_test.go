@@ -24,7 +24,8 @@ type move struct {
 // COMMAND DOCS shows, values by the argument's name, keys by the type that they
 // hold at the moment.
 type gen struct {
-	r *rand.Rand
+	r      *rand.Rand
+	server *product
 	// typeOf tells what a key of a database holds.
 	typeOf   func(db int, key string) string
 	commands []*engine.Command
@@ -60,8 +61,8 @@ var notCompared = map[string]string{
 	"function|kill": "the same", "xinfo|consumers": "7.2 has other fields", "xgroup|help": "7.2 says more", "xinfo|help": "the same", "function|help": "the same", "script|help": "the same", "object|help": "the same",
 }
 
-func newGen(r *rand.Rand) *gen {
-	g := &gen{r: r}
+func newGen(r *rand.Rand, server *product) *gen {
+	g := &gen{r: r, server: server}
 	for _, c := range engine.Commands() {
 		g.add(c)
 	}
@@ -76,7 +77,7 @@ var pools = map[string]string{"hyperloglog": "p", "geo": "g"}
 var rare = map[string]bool{"flushall": true, "flushdb": true, "swapdb": true, "del": true, "unlink": true, "script|flush": true, "function|flush": true, "function|delete": true}
 
 func (g *gen) add(c *engine.Command) {
-	if since := c.Doc().Since; notCompared[c.Name] != "" || since >= "7.2" || since < "1" { // those below 1 are Foxtail's own
+	if notCompared[c.Name] != "" || !g.server.has(c) {
 		return
 	}
 	times := 4
@@ -317,7 +318,7 @@ func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 		b.out = append(b.out, strings.Split(c.Name, "|")...)
 		b.args(c.Doc().Args)
 		b.lexical()
-		if b.unfit() {
+		if b.unfit() || g.server.disagreesOn(b.out) {
 			continue
 		}
 		if g.chance(8) {
@@ -362,6 +363,13 @@ var calmErrno = []string{"GEORADIUS_RO", "nokey", "0", "0", "1", "m"}
 
 // mutate breaks a command now and then.
 func (g *gen) mutate(w []string) []string {
+	if broken := g.broken(w); !g.server.disagreesOn(broken) {
+		return broken
+	}
+	return w
+}
+
+func (g *gen) broken(w []string) []string {
 	name := strings.ToLower(w[0])
 	if !g.chance(40) || len(w) < 2 || name == "spop" || name == "xgroup" || g.pooled(w) || strings.HasSuffix(name, "rank") || strings.HasSuffix(name, "scan") { // of which 7.2 takes more arguments
 
@@ -432,7 +440,7 @@ type builder struct {
 	client  int
 	cmd     *engine.Command
 	out     []string
-	numkeys int // where the number of keys stands; -1: nowhere
+	numkeys int // where the number of the next keys or fields stands; -1: nowhere
 	keys    int // how many keys the last block of keys had
 }
 
@@ -443,7 +451,7 @@ func (b *builder) args(as []engine.Arg) {
 }
 
 func (b *builder) arg(a *engine.Arg) {
-	if a.Since >= "7.2" || a.Name == "withscore" || a.Optional && b.r.IntN(5) > 1 {
+	if !b.server.takes(b.cmd, *a) || a.Optional && b.r.IntN(5) > 1 {
 		return
 	}
 	times := 1
@@ -467,7 +475,8 @@ func (b *builder) arg(a *engine.Arg) {
 		case "block":
 			b.args(a.Args)
 		case "oneof":
-			known := slices.DeleteFunc(slices.Clone(a.Args), func(a engine.Arg) bool { return a.Since >= "7.2" })
+			lacks := func(a engine.Arg) bool { return !b.server.takes(b.cmd, a) }
+			known := slices.DeleteFunc(slices.Clone(a.Args), lacks)
 			b.arg(&known[b.r.IntN(len(known))])
 		case "key":
 			kind := b.cmd.Doc().Group
@@ -476,7 +485,7 @@ func (b *builder) arg(a *engine.Arg) {
 			}
 			b.out = append(b.out, b.key(b.client, kind))
 		default:
-			if a.Name == "numkeys" {
+			if isCount(a) {
 				b.numkeys = len(b.out)
 			}
 			b.out = append(b.out, b.word(a))
@@ -484,12 +493,17 @@ func (b *builder) arg(a *engine.Arg) {
 	}
 	if a.Type == "key" {
 		b.keys = times
-		if b.numkeys >= 0 && !b.chance(30) {
+	}
+	if a.Multiple && b.numkeys >= 0 {
+		if !b.chance(30) {
 			b.out[b.numkeys] = strconv.Itoa(times)
-			b.numkeys = -1
 		}
+		b.numkeys = -1
 	}
 }
+
+// isCount reports whether an argument says how many keys, fields or the like follow.
+func isCount(a *engine.Arg) bool { return strings.HasPrefix(a.Name, "num") && a.Name != "num-matches" }
 
 var typeOfGroup = map[string]string{"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set", "sorted-set": "zset", "stream": "stream"}
 
@@ -558,6 +572,9 @@ func (b *builder) word(a *engine.Arg) string {
 		if list := argWords[name]; list != nil {
 			return b.pick(list...)
 		}
+	}
+	if isCount(a) {
+		return b.pick(argWords["numkeys"]...)
 	}
 	switch a.Name {
 	case "member", "element", "value", "member1", "member2", "arg":

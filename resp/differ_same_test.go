@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
-// What may differ between the replies of Foxtail and redis-server 7.0.15. All
+// What may differ between the replies of Foxtail and the other server. All
 // else is compared byte for byte.
 const (
 	sorted  = iota + 1 // elements in the order of a hash table
@@ -31,6 +33,7 @@ var rules = map[string]int{
 	"scan": scanned, "sscan": scanned, "hscan": scannedPairs, "zscan": scannedPairs,
 	"srandmember": shape, "hrandfield": shape, "zrandmember": shape,
 	"ttl": near, "pttl": near, "expiretime": near, "pexpiretime": near,
+	"httl": near, "hpttl": near, "hexpiretime": near, "hpexpiretime": near,
 	"xpending":  idle,
 	"geosearch": places, "georadius": places, "georadius_ro": places, "georadiusbymember": places, "georadiusbymember_ro": places,
 	"zincrby": number, "zscore": number, "zmscore": number, "zadd": number, "zrange": number, "zrevrange": number, "zrangebyscore": number,
@@ -45,11 +48,25 @@ var negativeNaN = strings.NewReplacer("\xa4-nan", "\xa3nan", "-nan", "nan")
 // address is where Lua keeps a value; ours counts.
 var address = regexp.MustCompile(`(table|function): 0x[0-9a-f]{12}`)
 
-// reworded are errors that 7.2 words differently, and what it says instead.
-var reworded = []struct{ old, new *regexp.Regexp }{
-	{regexp.MustCompile("^ERR Unbalanced XREAD list"), regexp.MustCompile("^ERR Unbalanced 'xread(group)?' list")},
-	{regexp.MustCompile("^ERR timeout is negative"), regexp.MustCompile("^ERR timeout is out of range")},
+// reworded are errors that another server words differently, and what Foxtail says instead.
+var reworded = []struct{ theirs, ours *regexp.Regexp }{
+	rewording("ERR Unbalanced (XREAD|'xread') list", "ERR Unbalanced 'xread(group)?' list"),
+	rewording("ERR timeout is negative", "ERR timeout is out of range"),
+	// Valkey:
+	rewording("NOSCRIPT No matching script.$", "NOSCRIPT No matching script. Please"),
+	rewording("(?s)ERR member .* does not exist", "ERR could not decode requested zset member"),
+	rewording("ERR Command arguments must be", "ERR Lua redis lib command arguments must be"),
+	rewording("ERR invalid numkeys value or out of range", "ERR invalid numkeys value"),
+	rewording("ERR exactly one of BYRADIUS, BYBOX and BYPOLYGON", "ERR exactly one of BYRADIUS and BYBOX"),
 }
+
+func rewording(theirs, ours string) (r struct{ theirs, ours *regexp.Regexp }) {
+	r.theirs, r.ours = regexp.MustCompile("^"+theirs), regexp.MustCompile("^"+ours)
+	return r
+}
+
+// scriptName is what an error says of its script. Valkey leaves it out.
+var scriptName = regexp.MustCompile(`script: \w+, on @`)
 
 // reply is a parsed reply.
 type reply struct {
@@ -152,7 +169,7 @@ func commandName(words []string) string {
 
 // sameReply compares the answers to a command; queued are the commands of the
 // transaction that it ends.
-func sameReply(words []string, queued [][]string, got, want string) bool {
+func (p *product) sameReply(words []string, queued [][]string, got, want string) bool {
 	if got == want {
 		return true
 	}
@@ -173,13 +190,13 @@ func sameReply(words []string, queued [][]string, got, want string) bool {
 			return false
 		}
 		for i := range queued {
-			if !same(queued[i], g.sub[i], w.sub[i]) {
+			if !p.same(queued[i], g.sub[i], w.sub[i]) {
 				return false
 			}
 		}
 		return true
 	}
-	return same(words, g, w)
+	return p.same(words, g, w)
 }
 
 // unsubscribed are the channels that a client left, in order, then how many
@@ -209,20 +226,35 @@ func pushesIn(s string) (all []string) {
 	return all
 }
 
-func same(words []string, g, w reply) bool {
+func (p *product) same(words []string, g, w reply) bool {
+	if g.kind == '-' && w.kind == '-' && errorsDiffer(engine.Lookup([]byte(words[0]))) {
+		return true
+	}
 	rule := rules[commandName(words)]
+	if rule == scannedPairs && (hasWord(words, "NOVALUES") || hasWord(words, "NOSCORES")) {
+		rule = scanned
+	}
 	if rule == number && len(words) > 1 && strings.HasPrefix(strings.TrimPrefix(words[1], "copy of "), "g") {
 		rule = rough
 	}
 	return g.reword(w).canonical(rule) == w.canonical(rule)
 }
 
-// reword is the reply with the words of 7.0 where they may differ.
+// errorsDiffer reports whether servers disagree on the words of a command's errors, and on which of two comes first:
+// Redis and Valkey have each written their own for fields that expire.
+func errorsDiffer(c *engine.Command) bool {
+	return c != nil && c.Doc().Group == "hash" && c.Doc().Since >= "7.4"
+}
+
+// reword is the reply with the words of the other server where they may differ.
 func (v reply) reword(w reply) reply {
 	for _, r := range reworded {
-		if w.kind == '-' && v.kind == '-' && r.old.MatchString(w.text) && r.new.MatchString(v.text) {
+		if w.kind == '-' && v.kind == '-' && r.theirs.MatchString(w.text) && r.ours.MatchString(v.text) {
 			return w
 		}
+	}
+	if v.kind == '-' && scriptName.ReplaceAllString(v.text, "script: on @") == w.text {
+		return w
 	}
 	if len(v.sub) == len(w.sub) {
 		for i := range v.sub {

@@ -22,6 +22,9 @@ func inScript(c *engine.Command) bool {
 	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false
 	}
+	if errorsDiffer(c) {
+		return false
+	}
 	if c.Flags&engine.Blocking != 0 { // 7.2 lets scripts call it, or words it differently
 		return false
 	}
@@ -55,7 +58,10 @@ func (g *gen) script(client int) []string {
 	}
 	calls := g.r.IntN(4)
 	for i := range calls {
-		words := g.mutate(g.command(client, inScript))
+		words := g.command(client, inScript)
+		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) { // it words that error differently
+			words = broken
+		}
 		g.queue = g.queue[:0] // nothing goes before it
 		if strings.HasPrefix(strings.ToLower(words[0]), "sort") {
 			fmt.Fprintf(&b, "redis.pcall('%s')\n", strings.Join(calmErrno, "', '"))

@@ -28,6 +28,7 @@ import (
 // notCompared, unfit and calmErrno.
 var (
 	differCommands = flag.Int("differ-commands", 2500, "random commands that are compared with redis-server")
+	differSurvey   = flag.Bool("differ-survey", false, "list all differences, and shrink none")
 	differSeed     = flag.Uint64("differ-seed", 1, "their seed")
 )
 
@@ -44,7 +45,7 @@ func TestDiffer(t *testing.T) {
 			length = 4000
 		}
 		length = min(length, left)
-		if faults == 10 { // enough to look at
+		if faults == 10 && !*differSurvey { // enough to look at
 			length = 0
 		}
 		left -= length
@@ -54,7 +55,7 @@ func TestDiffer(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
-			redis := startOracle(t)
+			redis := startDifferServer(t)
 			for length, seed := deal(); length > 0; length, seed = deal() {
 				if differSession(t, redis, length, seed) {
 					continue
@@ -72,7 +73,7 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 	d := newDiffer(t, redis)
 	r := rand.New(rand.NewPCG(seed, 1))
 	var steps []move
-	g := newGen(r)
+	g := newGen(r, redis.product)
 	g.typeOf, g.blocked = d.typeOf, func(client int) bool { return d.waiting[client] != nil }
 	g.dbOf = func(client int) int { return d.clients[client].db }
 	fault := ""
@@ -88,6 +89,10 @@ func differSession(t *testing.T, redis *oracle, length int, seed uint64) bool {
 		return true
 	}
 	first := fault
+	if *differSurvey {
+		t.Errorf("-differ-seed %d: %s", seed, fault)
+		return false
+	}
 	steps, fault = shrink(steps, fault, func(s []move) (int, string) { return replay(t, redis, s) })
 	var b strings.Builder
 	for _, s := range steps {
@@ -313,8 +318,8 @@ func (d *differ) compare(i int, want string) string {
 		if a.words == nil {
 			a.words = []string{"a push"}
 		}
-		if !sameReply(a.words, a.queued, a.got, want[:size]) {
-			return difference(a.words, a.got, want[:size])
+		if !d.redis.sameReply(a.words, a.queued, a.got, want[:size]) {
+			return d.narrowed(a, want[:size])
 		}
 		want = want[size:]
 	}
@@ -326,6 +331,20 @@ func (d *differ) compare(i int, want string) string {
 		return difference(words, "", want)
 	}
 	return ""
+}
+
+// narrowed is difference, and of a transaction that of the first command whose replies differ.
+func (d *differ) narrowed(a answer, want string) string {
+	g, _ := parseReply(a.got)
+	w, _ := parseReply(want)
+	if strings.EqualFold(a.words[0], "exec") && len(g.sub) == len(a.queued) && len(w.sub) == len(a.queued) {
+		for i, words := range a.queued {
+			if !d.redis.same(words, g.sub[i], w.sub[i]) {
+				return "in EXEC, " + difference(words, g.sub[i].canonical(0), w.sub[i].canonical(0))
+			}
+		}
+	}
+	return difference(a.words, a.got, want)
 }
 
 // difference shows two texts from shortly before they part.
@@ -384,10 +403,14 @@ func (d *differ) state(db int) string {
 		if got := d.clients[0].do("RESTORE", to, "0", theirs.text, "REPLACE"); got != "+OK\r\n" {
 			return fmt.Sprintf("RESTORE of redis-server's DUMP %.200q: %q", theirs.text, got)
 		}
+		here = append(here, lookAt(kind, key.text)...)
+		if !d.redis.restores(ours.text) {
+			d.clients[0].do("DEL", to)
+			continue
+		}
 		if want := d.redis.do("RESTORE", to, "0", ours.text, "REPLACE"); want != "+OK\r\n" {
 			return fmt.Sprintf("redis-server restores the DUMP %.200q: %q", ours.text, want)
 		}
-		here = append(here, lookAt(kind, key.text)...)
 		if !strings.HasPrefix(key.text, "p") { // the other's PFCOUNT reads a register that Redis may have cached
 			there = append(there, lookAt(kind, to)...)
 		}

@@ -64,7 +64,8 @@ func TestRandomDatabasesMove(t *testing.T) {
 type dataServer struct {
 	t *testing.T
 	*nodes.Conn
-	dir string
+	dir     string
+	product *product
 }
 
 func newDataServer(t *testing.T) *dataServer {
@@ -75,7 +76,7 @@ func newDataServer(t *testing.T) *dataServer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	s := &dataServer{t: t, Conn: c}
+	s := &dataServer{t: t, Conn: c, product: redis.product}
 	s.dir = s.ask("CONFIG", "GET", "dir").Elems[1].Str
 	return s
 }
@@ -114,7 +115,7 @@ func (s *dataServer) fill(seed uint64) {
 	db, multi := 0, false
 	s.ask("SELECT", "0")
 	s.ask("FLUSHALL")
-	g := newGen(rand.New(rand.NewPCG(seed, 2)))
+	g := newGen(rand.New(rand.NewPCG(seed, 2)), s.product)
 	g.blocked = func(int) bool { return false }
 	g.dbOf = func(int) int { return db }
 	g.typeOf = func(_ int, key string) string {

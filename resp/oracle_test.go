@@ -22,6 +22,8 @@ type oracle struct {
 	conn net.Conn
 	r    *bufio.Reader
 	buf  []byte
+
+	*product
 }
 
 func startOracle(t *testing.T, directives ...string) *oracle {
@@ -30,6 +32,12 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 	if err != nil {
 		t.Skip("redis-server is not installed")
 	}
+	return startOracleAt(t, path, directives...)
+}
+
+// startOracleAt starts a Redis or a Valkey.
+func startOracleAt(t *testing.T, path string, directives ...string) *oracle {
+	t.Helper()
 	port := nodes.FreePort(t)
 	args := []string{"--port", fmt.Sprint(port), "--save", "", "--dir", t.TempDir(), "--bind", "127.0.0.1"}
 	cmd := child.Command(path, append(args, directives...)...)
@@ -64,7 +72,9 @@ func startOracle(t *testing.T, directives ...string) *oracle {
 	if err := conn.SetDeadline(time.Now().Add(5 * time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	return &oracle{t: t, conn: conn, r: bufio.NewReader(conn)}
+	o := &oracle{t: t, conn: conn, r: bufio.NewReader(conn)}
+	o.product = productOf(o)
+	return o
 }
 
 // do sends one command and returns the whole reply as it came.
