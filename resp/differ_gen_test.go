@@ -36,6 +36,7 @@ type gen struct {
 	watches [differClients]bool
 	db      [differClients]int
 	queue   []move // steps that follow
+	lastID  int    // in the stream of consume
 
 	client int // whose burst it is
 	burst  int // how many more commands it has
@@ -58,7 +59,8 @@ var notCompared = map[string]string{
 	"object|encoding": "7.2 has listpacks where 7.0 has not: compared apart from this", "dbsize": "counts expired keys until they are found",
 	"dump": "compared by being restored", "restore": "the same", "debug|sleep": "takes its time", "script|debug": "begins a debugger",
 	"function|dump": "compared by being restored", "function|restore": "the same", "function|stats": "names engines' memory", "script|kill": "depends on the moment",
-	"function|kill": "the same", "xinfo|consumers": "7.2 has other fields", "xgroup|help": "7.2 says more", "xinfo|help": "the same", "function|help": "the same", "script|help": "the same", "object|help": "the same",
+	"function|kill": "the same", "xgroup|help": "each server has its own words", "xinfo|help": "the same",
+	"function|help": "the same", "script|help": "the same", "object|help": "the same",
 }
 
 func newGen(r *rand.Rand, server *product) *gen {
@@ -202,6 +204,10 @@ func (g *gen) step(client int) move {
 		return do(g.fill(client)...)
 	case n < 36 && !g.blind:
 		return do(g.pubsub(client)...)
+	case n > 36 && n < 45 && !g.anyWatch() && g.anyBlocked() < 0:
+		return do(g.consume(client)...)
+	case n == 45 && g.server.documents(engine.Lookup([]byte("geosearch")), "BYPOLYGON"):
+		return do(g.polygon(client)...)
 	case n == 36:
 		return do(g.session()...)
 	}
@@ -268,6 +274,42 @@ func (g *gen) fill(client int) []string {
 		}
 	}
 	return words
+}
+
+// consume makes a step in the life of a capped stream with a group, which single commands rarely get as far as.
+func (g *gen) consume(client int) []string {
+	g.lastID++
+	id := func(back int) string { return strconv.Itoa(max(g.lastID-back, 1)) }
+	switch n := g.r.IntN(10); {
+	case n < 1:
+		return []string{"XGROUP", "CREATE", "s0", "g", "0", "MKSTREAM"}
+	case n < 5:
+		return []string{"XADD", "s0", "MAXLEN", strconv.Itoa(1 + g.r.IntN(6)), id(0), "f", g.value()}
+	case n < 6:
+		return []string{"XDEL", "s0", id(g.r.IntN(5))}
+	case n < 8:
+		return []string{"XINFO", "GROUPS", "s0"}
+	}
+	read := []string{"XREADGROUP", "GROUP", "g", "alice", "COUNT", g.pick("1", "2", "9"), "STREAMS", "s0", ">"}
+	g.queue = append(g.queue, move{client: client, words: read})
+	return []string{"XGROUP", "CREATECONSUMER", "s0", "g", "alice"} // see beforeIt
+}
+
+// polygon adds places, and queues a search among them. The syntax alone rarely makes one that finds any.
+func (g *gen) polygon(client int) []string {
+	points := func(words []string, n int, named bool) []string {
+		for range n {
+			words = append(words, fmt.Sprintf("%.3f", g.r.Float64()*50-20), fmt.Sprintf("%.3f", g.r.Float64()*60-10))
+			if named {
+				words = append(words, "f"+strconv.Itoa(g.r.IntN(40)))
+			}
+		}
+		return words
+	}
+	key, n := g.key(client, "geo"), 3+g.r.IntN(5)
+	search := points([]string{"GEOSEARCH", key, "WITHDIST", "BYPOLYGON", strconv.Itoa(n)}, n, false)
+	g.queue = append(g.queue, move{client: client, words: search})
+	return points([]string{"GEOADD", key}, 8, true)
 }
 
 func (g *gen) pubsub(client int) []string {
@@ -341,6 +383,7 @@ func (g *gen) beforeIt(client int, w []string) {
 		g.queue = append(g.queue, move{client: client, words: []string{"XGROUP", "CREATECONSUMER", key, group, consumer}})
 	}
 	switch name := strings.ToLower(w[0]); {
+	case !g.server.is70() && strings.HasPrefix(name, "x"):
 	case name == "sort" || name == "sort_ro":
 		g.queue = append(g.queue, move{client: client, words: calmErrno})
 	case (name == "xclaim" || name == "xautoclaim") && len(w) > 3:
@@ -406,6 +449,9 @@ func (g *gen) key(client int, kind string) string {
 		return p + strconv.Itoa(g.r.IntN(3))
 	}
 	k := "k" + strconv.Itoa(g.r.IntN(7))
+	if kind == "stream" && g.chance(5) {
+		return "s0"
+	}
 	if kind == "" || g.chance(8) {
 		return k
 	}
@@ -530,7 +576,15 @@ func (b *builder) unfit() bool {
 	if b.cmd.Flags&engine.DenyOOM != 0 && b.cmd.Flags&engine.Write != 0 && strings.Contains(b.cmd.Name, "store") && b.overwrites(b.out[1]) {
 		return true
 	}
+	if b.cmd.Flags&engine.Blocking != 0 && b.keys > 1 && !b.server.is70() && !b.multi[b.client] &&
+		(b.cmd.Doc().Group != "stream" || has("BLOCK")) {
+		return true // from 7.2 on, a call that is served looks at all its keys again; here at the one that serves it
+	}
 	switch b.cmd.Name {
+	case "xinfo|consumers": // 7.2 has other fields
+		return b.server.is70()
+	case "hsetex": // servers disagree on whether it changes a key if the time is over
+		return b.anyWatch()
 	case "copy":
 		return b.overwrites(b.out[2])
 	case "expire", "pexpire": // a millisecond may pass on one side only
@@ -543,6 +597,8 @@ func (b *builder) unfit() bool {
 	case "scan", "sscan", "hscan", "zscan": // in one go
 		return !has("COUNT")
 	case "swapdb": // it aborts every WATCH of the databases: README
+		return b.anyWatch()
+	case "xackdel", "xnack", "xcfgset": // as the next ones
 		return b.anyWatch()
 	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer", "xgroup|delconsumer": // not told to WATCH there: README
 		return b.anyWatch()
@@ -673,6 +729,8 @@ var argWords = map[string][]string{
 
 	"sort:pattern": {"k*", "k*->f1", "nokey*", "k*->", "#", "w*", "*"}, "sort_ro:pattern": {"k*", "k*->f1", "nokey*", "k*->", "#", "w*", "*"},
 	"generic:offset": {"0", "1", "3", "-1", "x"}, "generic:count": {"1", "2", "-1", "0", "10"},
+	"ifdeq-digest": {"2d06800538d394c2", "0123456789ABCDEF"}, "ifdne-digest": {"2d06800538d394c2", "0123456789ABCDEF"},
+
 	"len": {"0", "1", "10", "-1"}, "limit": {"0", "1", "5", "-1", "x"}, "num-matches": {"0", "1", "2", "-1"}, "rank": {"1", "-1", "2", "-2", "0"},
 
 	"sha1":                 {"e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "x", "0000000000000000000000000000000000000000"},

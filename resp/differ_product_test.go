@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"flag"
 	osexec "os/exec"
 	"regexp"
@@ -54,6 +55,9 @@ func productOf(o *oracle) *product {
 // is70 reports whether it is a Redis before 7.2, whose replies differ most.
 func (p *product) is70() bool { return p.version < 702 }
 
+// countsTrimmed reports whether its groups count the entries that were trimmed before they were read.
+func (p *product) countsTrimmed() bool { return p.isRedisFrom(800) }
+
 // isRedisFrom reports whether it is a Redis of a version, or of a later one.
 func (p *product) isRedisFrom(version int) bool { return !p.valkey && p.version >= version }
 
@@ -92,7 +96,10 @@ func (p *product) restores(payload string) bool {
 	return true
 }
 
-func hasWord(words []string, word string) bool { return after(words, word) > 0 }
+// hasAny reports whether one of some options is among words.
+func hasAny(words []string, options ...string) bool {
+	return slices.ContainsFunc(options, func(option string) bool { return after(words, option) > 0 })
+}
 
 // after returns the position after a word in any case; 0 if it is not there.
 func after(words []string, word string) int {
@@ -139,6 +146,12 @@ func (p *product) disagreesOn(w []string) bool {
 		return ""
 	}
 	switch name := c.Name; {
+	case slices.Contains(w, "0x10") && c.Doc().Group == "sorted-set": // no end of a range from 8.0 on
+		return p.version >= 800
+	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
+		return p.valkey // its fields live longer
+	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // later ones lower entries-read to entries-added
+		return p.isRedisFrom(802)
 	case name == "bitcount" && len(w) == 3: // without an end, as Valkey has it
 		return !p.valkey
 	case name == "bitcount" && len(w) > 3: // 7.0 looks at the key before the range
@@ -149,13 +162,25 @@ func (p *product) disagreesOn(w []string) bool {
 		return !p.is70()
 	case name == "scan": // Valkey refuses an unknown type, where Redis finds no key
 		return p.valkey && word("TYPE") == "x"
-	case name == "getex": // Valkey looks at the time before the key
-		return p.valkey && len(w) > 3 && !saneTime.MatchString(w[3])
+	case name == "getex" || name == "hsetex": // which comes first, the time or the key?
+		time := cmp.Or(word("EX"), word("PX"), word("EXAT"), word("PXAT"))
+		return p.valkey && hasAny(w, "EX", "PX", "EXAT", "PXAT") && !saneTime.MatchString(time)
+	case name == "sort" || name == "sort_ro": // an empty element is 0 here, and no number for the newest servers
+		return p.version > 800 && !hasAny(w[min(2, len(w)):], "ALPHA")
+	case name == "xdelex" || name == "xackdel": // Redis looks at the key before the IDs
+		if hasAny(w, "ACKED") { // and says of an entry that is not there that a group has not read it
+			return true
+		}
+		ids := w[min(len(w), after(w, "IDS")+1):]
+		return slices.ContainsFunc(ids, func(id string) bool { return !saneID.MatchString(id) })
+	case hasAny(w, "IFDEQ", "IFDNE"): // and before the digest
+		return len(cmp.Or(word("IFDEQ"), word("IFDNE"))) != 16
 	}
 	return false
 }
 
 var (
 	bitRange = regexp.MustCompile(`^(?i)(0|-?[1-9]\d{0,9})( (0|-?[1-9]\d{0,9})( bit| byte)?)?$`)
+	saneID   = regexp.MustCompile(`^\d{1,9}(-\d+)?$`)
 	saneTime = regexp.MustCompile(`^[1-9]\d{0,14}$`)
 )

@@ -39,6 +39,7 @@ var rules = map[string]int{
 	"zincrby": number, "zscore": number, "zmscore": number, "zadd": number, "zrange": number, "zrevrange": number, "zrangebyscore": number,
 	"zrevrangebyscore": number, "zpopmin": number, "zpopmax": number, "zmpop": number, "bzmpop": number, "bzpopmin": number, "bzpopmax": number,
 	"zunion": number, "zinter": number, "zdiff": number, "geodist": number, "geopos": number,
+	"increx": number,
 }
 
 // negativeNaN: the sign of what is not a number is the processor's in C; here it
@@ -56,7 +57,6 @@ var reworded = []struct{ theirs, ours *regexp.Regexp }{
 	rewording("NOSCRIPT No matching script.$", "NOSCRIPT No matching script. Please"),
 	rewording("(?s)ERR member .* does not exist", "ERR could not decode requested zset member"),
 	rewording("ERR Command arguments must be", "ERR Lua redis lib command arguments must be"),
-	rewording("ERR invalid numkeys value or out of range", "ERR invalid numkeys value"),
 	rewording("ERR exactly one of BYRADIUS, BYBOX and BYPOLYGON", "ERR exactly one of BYRADIUS and BYBOX"),
 }
 
@@ -230,8 +230,18 @@ func (p *product) same(words []string, g, w reply) bool {
 	if g.kind == '-' && w.kind == '-' && errorsDiffer(engine.Lookup([]byte(words[0]))) {
 		return true
 	}
+	if strings.EqualFold(words[0], "xinfo") {
+		if len(w.sub) == len(g.sub)+12 && w.sub[14].text == "idmp-duration" { // here only if there are producers
+			w.sub = slices.Delete(w.sub, 14, 26)
+		}
+		for _, v := range []reply{g, w} {
+			if v.withoutFields("idle", "inactive"); !p.countsTrimmed() {
+				v.withoutFields("entries-read", "lag")
+			}
+		}
+	}
 	rule := rules[commandName(words)]
-	if rule == scannedPairs && (hasWord(words, "NOVALUES") || hasWord(words, "NOSCORES")) {
+	if rule == scannedPairs && hasAny(words, "NOVALUES", "NOSCORES") {
 		rule = scanned
 	}
 	if rule == number && len(words) > 1 && strings.HasPrefix(strings.TrimPrefix(words[1], "copy of "), "g") {
@@ -240,10 +250,18 @@ func (p *product) same(words []string, g, w reply) bool {
 	return g.reword(w).canonical(rule) == w.canonical(rule)
 }
 
-// errorsDiffer reports whether servers disagree on the words of a command's errors, and on which of two comes first:
-// Redis and Valkey have each written their own for fields that expire.
-func errorsDiffer(c *engine.Command) bool {
-	return c != nil && c.Doc().Group == "hash" && c.Doc().Since >= "7.4"
+// errorsDiffer reports whether only the fact of an error is compared. For commands from 7.4 on, servers and their
+// versions disagree on the words, and on which of two errors comes first.
+func errorsDiffer(c *engine.Command) bool { return c != nil && c.Doc().Since >= "7.4" }
+
+// withoutFields replaces the values of some fields at all levels of a reply.
+func (v reply) withoutFields(names ...string) {
+	for i := range v.sub {
+		if i%2 == 1 && slices.Contains(names, v.sub[i-1].text) {
+			v.sub[i] = reply{kind: '_'}
+		}
+		v.sub[i].withoutFields(names...)
+	}
 }
 
 // reword is the reply with the words of the other server where they may differ.

@@ -17,15 +17,15 @@ redis.register_function('fail', function(keys, args) return redis.error_reply('M
 
 // inScript tells whether a command's answer in a script is the same on both
 // servers without putting it in order.
-func inScript(c *engine.Command) bool {
+func (p *product) inScript(c *engine.Command) bool {
 	name := c.Name
 	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false
 	}
-	if errorsDiffer(c) {
+	if errorsDiffer(c) || p.valkey && name == "lcs" { // Valkey's Lua has the fields of IDX in another order
 		return false
 	}
-	if c.Flags&engine.Blocking != 0 { // 7.2 lets scripts call it, or words it differently
+	if c.Flags&engine.Blocking != 0 && (p.is70() || name == "xread") { // 7.0 refuses it; XREAD has a map
 		return false
 	}
 	return c.Doc().Group != "scripting" && c.Doc().Group != "geo" && c.Doc().Group != "hyperloglog"
@@ -58,7 +58,7 @@ func (g *gen) script(client int) []string {
 	}
 	calls := g.r.IntN(4)
 	for i := range calls {
-		words := g.command(client, inScript)
+		words := g.command(client, g.server.inScript)
 		if broken := g.mutate(words); !g.server.valkey || fitsArity(broken) { // it words that error differently
 			words = broken
 		}
@@ -100,7 +100,7 @@ func (g *gen) script(client int) []string {
 	}
 	name := g.pick("EVAL", "EVAL", "EVAL", "eval", "EVAL_RO")
 	words := []string{name, b.String(), strconv.Itoa(g.r.IntN(2))}
-	return append(words, g.key(client, ""), g.value())
+	return append(words, g.key(client, ""), strings.Replace(g.value(), "nan", "na", 1)) // see negativeNaN
 }
 
 // lua makes an expression.

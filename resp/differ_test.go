@@ -21,13 +21,10 @@ import (
 //
 //	go test ./resp -run Differ -differ-commands 2000000 -differ-seed 7 -timeout 0
 //
-// 2 million commands, in runs of 100,000 from seeds 40000000, 40100000 and so on, had
-// three differences, which are left out since: a rank of LPOS that 7.0 takes and 7.2
-// refuses, a key watched in the moment in which its time was over, and a value that
-// replaced another in a transaction while somebody waited for it. What may differ, and why, is in differ_same_test.go,
-// notCompared, unfit and calmErrno.
+// -differ-server names another server than that on PATH: Redis from 7.0 on, or Valkey. It gets the commands and options
+// that both have. What may differ, and why, is in differ_same_test.go, notCompared, unfit, disagreesOn and calmErrno.
 var (
-	differCommands = flag.Int("differ-commands", 2500, "random commands that are compared with redis-server")
+	differCommands = flag.Int("differ-commands", 2500, "random commands that are compared with the other server")
 	differSurvey   = flag.Bool("differ-survey", false, "list all differences, and shrink none")
 	differSeed     = flag.Uint64("differ-seed", 1, "their seed")
 )
