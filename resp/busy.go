@@ -179,7 +179,7 @@ func (c *Conn) needsKeys(cmd *command) bool {
 
 // turn refuses commands after busy-reply-threshold: those that come, and those that wait and are not applied for sure.
 func (w *busy) turn(now time.Duration) turn.Wake {
-	limit := time.Duration(w.cfg.Int("busy-reply-threshold")) * time.Millisecond // it may change in any turn
+	limit := durationOf(w.cfg.Int("busy-reply-threshold"), time.Millisecond) // it may change in any turn
 	switch {
 	case w.late || w.since == 0:
 		return turn.Idle()

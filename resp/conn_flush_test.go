@@ -3,6 +3,7 @@ package resp
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestStrangerWhoNeverReadsIsClosed(t *testing.T) {
@@ -29,5 +30,20 @@ func TestStrangerWhoNeverReadsIsClosed(t *testing.T) {
 		if c.sock.closed != test.closed {
 			t.Errorf("%s: closed: %v", test.name, c.sock.closed)
 		}
+	}
+}
+
+// The time of a soft limit, in nanoseconds, may be more than an integer holds.
+func TestSoftLimitForCenturies(t *testing.T) {
+	h := newHarness(t, "--client-output-buffer-limit", "normal", "0", "1", "10000000000")
+	c := h.dial()
+	c.sock.room = 0
+	for range 3 {
+		h.now.Mono += time.Hour
+		c.sock.in = []byte("PING\r\n")
+		h.turn(c)
+	}
+	if c.sock.closed {
+		t.Error("the client was closed after three hours")
 	}
 }

@@ -96,7 +96,7 @@ func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Co
 
 // configure applies the directives. A low threshold has even cheap commands timed each time.
 func (m *meter) configure() {
-	m.latency.Threshold = time.Duration(m.cfg.Int("latency-monitor-threshold")) * time.Millisecond
+	m.latency.Threshold = durationOf(m.cfg.Int("latency-monitor-threshold"), time.Millisecond)
 	for log, names := range [stats.LogKinds][2]string{
 		stats.SlowCalls:     {"slowlog-log-slower-than", "slowlog-max-len"},
 		stats.LargeRequests: {"commandlog-request-larger-than", "commandlog-large-request-max-len"},

@@ -140,7 +140,12 @@ func parseOutputLimit(words []string, class string) (outputLimit, error) {
 				return outputLimit{}, fmt.Errorf("client-output-buffer-limit: %w", err)
 			}
 		}
-		return outputLimit{n[0], n[1], time.Duration(n[2]) * time.Second}, nil
+		return outputLimit{n[0], n[1], durationOf(n[2], time.Second)}, nil
 	}
 	return outputLimit{}, nil
+}
+
+// durationOf returns so many units. What would overflow is a time that nobody lives to see.
+func durationOf(n int64, unit time.Duration) time.Duration {
+	return time.Duration(min(n, int64(maxTimeout/unit))) * unit
 }
