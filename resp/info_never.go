@@ -7,7 +7,7 @@ var infoNever = map[string][]string{
 	"memory": {
 		"used_memory_startup", "used_memory_lua", "used_memory_vm_eval", "used_memory_vm_functions", "used_memory_vm_total",
 		"mem_replication_backlog", "mem_total_replication_buffers", "mem_cluster_links", "mem_aof_buffer", "active_defrag_running",
-		"lazyfree_pending_objects", "lazyfreed_objects",
+		"lazyfree_pending_objects", "lazyfreed_objects", "allocator_muzzy", "mem_overhead_db_hashtable_rehashing",
 	},
 	"persistence": {
 		"current_cow_peak", "current_cow_size", "current_cow_size_age", "current_fork_perc", "current_save_keys_processed", "current_save_keys_total",
