@@ -583,6 +583,8 @@ func (b *builder) unfit() bool {
 	switch b.cmd.Name {
 	case "xinfo|consumers": // 7.2 has other fields
 		return b.server.is70()
+	case "ltrim": // one that removes nothing is a change in Redis, and none in Valkey
+		return b.server.valkey && b.anyWatch()
 	case "hsetex": // servers disagree on whether it changes a key if the time is over
 		return b.anyWatch()
 	case "copy":

@@ -146,7 +146,7 @@ func (p *product) disagreesOn(w []string) bool {
 		return ""
 	}
 	switch name := c.Name; {
-	case slices.Contains(w, "0x10") && c.Doc().Group == "sorted-set": // no end of a range from 8.0 on
+	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set": // no scores from 8.0 on
 		return p.version >= 800
 	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
 		return p.valkey // its fields live longer
@@ -160,6 +160,8 @@ func (p *product) disagreesOn(w []string) bool {
 		return p.is70() && !bitRange.MatchString(strings.Join(w[3:], " "))
 	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"): // 7.4 counts it from the end
 		return !p.is70()
+	case name == "lrem" && hasAny(w, "-9223372036854775808"): // later ones refuse it
+		return p.isRedisFrom(802)
 	case name == "scan": // Valkey refuses an unknown type, where Redis finds no key
 		return p.valkey && word("TYPE") == "x"
 	case name == "getex" || name == "hsetex": // which comes first, the time or the key?

@@ -238,6 +238,9 @@ func (p *product) same(words []string, g, w reply) bool {
 			if v.withoutFields("idle", "inactive"); !p.countsTrimmed() {
 				v.withoutFields("entries-read", "lag")
 			}
+			if p.isRedisFrom(802) { // here it has what XTRIM removes with DELREF or ACKED, too
+				v.withoutFields("max-deleted-entry-id")
+			}
 		}
 	}
 	rule := rules[commandName(words)]

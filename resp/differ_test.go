@@ -156,6 +156,7 @@ func newDiffer(t *testing.T, redis *oracle) *differ {
 		}
 	}
 	d.look = d.ours.dial()
+	d.look.do("FLUSHALL") // the first write raises the level
 	for i, proto := range differProtos {
 		d.clients[i] = d.ours.dial()
 		d.theirs[i] = dialRaw(t, redis.conn.RemoteAddr().String())
