@@ -77,6 +77,10 @@ options:
 			return 0, false
 		}
 	}
+	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.e.entry.level >= 4 {
+		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
+		return 0, false
+	}
 	return i, c.checkTrim(o)
 }
 
