@@ -21,7 +21,11 @@ func cmdMemoryPurge(_ *Conn, _ [][]byte, r engine.Reply) {
 }
 
 // memoryNever are the fields of MEMORY STATS that are always 0 here.
-var memoryNever = []string{"startup.allocated", "replication.backlog", "clients.slaves", "cluster.links", "aof.buffer", "lua.caches", "functions.caches", "rss-overhead.bytes"}
+var memoryNever = []string{
+	"startup.allocated", "replication.backlog", "clients.slaves", "cluster.links", "aof.buffer", "lua.caches",
+	"functions.caches", "rss-overhead.bytes", "allocator.muzzy", "overhead.db.hashtable.lut",
+	"overhead.db.hashtable.rehashing", "db.dict.rehashing.count",
+}
 
 var _ = sessionCommand("memory|stats", 2, 0, cmdMemoryStats)
 
