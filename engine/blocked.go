@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -269,14 +270,16 @@ func (c *Call) waitKeys(keys [][]byte) [][]byte {
 
 // Blocks reports whether a call with these arguments may block. It must go through the log
 // then, even if it changes nothing (XREAD BLOCK).
-func (c *Command) Blocks(args [][]byte) bool {
-	if c.Flags&Blocking == 0 {
-		return false
+func (c *Command) Blocks(args [][]byte) bool { return c.Flags&Blocking != 0 && c.blocksWith(args) }
+
+func (c *Command) blocksWith(args [][]byte) bool {
+	if c.Has(BlocksOnRequest) { // a key or a group with this name only makes the next request wait for the reply
+		return slices.ContainsFunc(args[1:], func(a []byte) bool { return EqualFold(a, "block") })
 	}
 	return c.Flags&Write != 0 || asksToBlock(args)
 }
 
-// asksToBlock reports whether a call of XREAD or XREADGROUP has the option BLOCK.
+// asksToBlock reports whether a call of XREAD has the option BLOCK.
 func asksToBlock(args [][]byte) bool {
 	for _, a := range args[1:] {
 		if EqualFold(a, "streams") {

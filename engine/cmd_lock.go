@@ -46,7 +46,8 @@ func lessToken(a, b givenLock) bool { return a.token < b.token }
 // year 2112, and then count on, so that no clock can use them up.
 const tokenTimeMax = 1 << 52
 
-var _ = command("lock", -3, Write|DenyOOM|Blocking|Fast|CatString, cmdLock, KeyAt(1, KeyOW|KeyInsert)).from(2).readyWhen(readyLock).lock(locksAlways)
+var _ = command("lock", -3, Write|DenyOOM|Blocking|Fast|CatString, cmdLock, KeyAt(1, KeyOW|KeyInsert)).
+	from(2).readyWhen(readyLock).lock(locksAlways).With(BlocksOnRequest)
 
 func readyLock(_ *Call, _ []byte, _ record, found bool) (ready bool, againMs int64) { return !found, 0 }
 

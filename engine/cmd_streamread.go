@@ -240,7 +240,8 @@ func (c *Call) xreadWait(o *xreadOptions, list []xreadSource) {
 	})
 }
 
-var _ = command("xreadgroup", -7, Write|Blocking|UnblockOnDelete|CatStream, cmdXreadgroup, keysOfStreams(4, KeyRO|KeyAccess)).readyWhen(readyXreadgroup)
+var _ = command("xreadgroup", -7, Write|Blocking|UnblockOnDelete|CatStream, cmdXreadgroup,
+	keysOfStreams(4, KeyRO|KeyAccess)).readyWhen(readyXreadgroup).With(BlocksOnRequest)
 
 func cmdXreadgroup(c *Call) {
 	o := xreadOptions{grouped: true}

@@ -26,6 +26,8 @@ const (
 	ShowsScript
 	// Wraps marks a command that has another one among its arguments: see SplitOnce.
 	Wraps
+	// BlocksOnRequest marks a Blocking write that blocks only with the option BLOCK.
+	BlocksOnRequest
 	// NamesChannel marks a command whose first argument is a channel.
 	NamesChannel
 	// NamesChannels marks a command whose arguments are all channels.

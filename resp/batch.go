@@ -265,7 +265,7 @@ func (c *Conn) write(cmd *command, args [][]byte) {
 	}
 	c.queue.push(request{
 		kind: requestWrite, silent: c.silent(), tracks: c.tracks(), db: int32(c.db), cmd: cmd, batch: b, held: held,
-		barrier: b.large || cmd.row.Flags&engine.Blocking != 0,
+		barrier: b.large || cmd.row.Blocks(args),
 	})
 }
 

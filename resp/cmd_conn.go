@@ -20,7 +20,8 @@ const (
 	errNameChars  engine.Error = "ERR Client names cannot contain spaces, newlines or special characters."
 )
 
-var _ = sessionCommand("ping", -1, engine.Fast|engine.CatConnection|light|whileSubscribed, cmdPing).atSentinel(forAll)
+var _ = sessionCommand("ping", -1, engine.Fast|engine.CatConnection|light|whileSubscribed, cmdPing).
+	atSentinel(forAll).withoutSession(nil)
 
 // cmdPing replies with an error where a load balancer should choose another node.
 func cmdPing(c *Conn, args [][]byte, r engine.Reply) {
@@ -45,7 +46,7 @@ func cmdPing(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-var _ = sessionCommand("echo", 2, anytime|engine.Fast|engine.CatConnection|light, cmdEcho)
+var _ = sessionCommand("echo", 2, anytime|engine.Fast|engine.CatConnection|light, cmdEcho).withoutSession(nil)
 
 func cmdEcho(_ *Conn, args [][]byte, r engine.Reply) { r.Bulk(args[1]) }
 
@@ -237,7 +238,7 @@ func clip(arg []byte) []byte {
 	return arg
 }
 
-var _ = sessionCommand("time", 1, anytime|engine.Fast|light, cmdTime)
+var _ = sessionCommand("time", 1, anytime|engine.Fast|light, cmdTime).withoutSession(nil)
 
 func cmdTime(c *Conn, _ [][]byte, r engine.Reply) {
 	now := c.srv.now.UnixMs

@@ -35,9 +35,10 @@ func (h *harness) commitAll(conns ...*testConn) (entries int) {
 // Each of these stands between writes. The replies are those of a server that runs one command after the other.
 func TestPipelineTakesOneEntry(t *testing.T) {
 	for _, between := range []string{
-		"MULTI|INCR a|GET a|EXEC", "MULTI|GET n|EXEC", "MULTI|EXEC", "MULTI|INCR a|PUBLISH c m|WAIT 0 0|EXEC",
+		"MULTI|INCR a|GET a|EXEC", "MULTI|GET n|EXEC", "MULTI|PING|EXEC", "MULTI|INCR a|PUBLISH c m|WAIT 0 0|EXEC",
 		"MULTI|PUBLISH c m|GET n|EXEC", "MULTI|PUBLISH c m|EXEC", "MULTI|INCR a|DISCARD", "MULTI|NOSUCH|EXEC", "EXEC",
 		"MULTI|EVAL_RO return(1) 0|EXEC", "UNWATCH", "EVAL return(1) 0", "EVAL_RO return(1) 0",
+		"XADD s 0-* f v|XGROUP CREATE s g 0|XREADGROUP GROUP g c STREAMS s >", "SET l 1|LOCK l 1000",
 		"PUBLISH c m", "SPUBLISH c m", "PUBSUB NUMSUB c", "PUBSUB SHARDNUMSUB c",
 		"WAIT 0 0", "WAIT x 0", "WAITAOF 0 0 0", "WAITAOF 1 0 0",
 		"CLIENT ID", "CLIENT GETNAME|CLIENT SETNAME x|CLIENT GETNAME", "CLIENT SETINFO lib-name x", "ACL WHOAMI",
@@ -67,13 +68,17 @@ func TestPipelineTakesOneEntry(t *testing.T) {
 
 // What these do depends on the requests before them, or decides about those behind them.
 func TestWhatStopsAPipeline(t *testing.T) {
-	for between, want := range map[string]string{
-		"MULTI|SELECT 1|EXEC":                        "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:1\r\n",
-		"MULTI|CLIENT SETNAME x|EXEC|CLIENT GETNAME": "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nx\r\n:2\r\n",
-		"MULTI|CLIENT GETNAME|EXEC|CLIENT SETNAME x": "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n:2\r\n",
-		"WATCH n|MULTI|GET n|EXEC":                   "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n1\r\n:2\r\n",
-		"WAIT 1 0":                                   "", // there is no other node: the next write never runs
+	for _, x := range [][2]string{
+		{"MULTI|SELECT 1|EXEC", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n:1\r\n"},
+		{"MULTI|CLIENT SETNAME x|EXEC|CLIENT GETNAME", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n$1\r\nx\r\n:2\r\n"},
+		{"MULTI|CLIENT GETNAME|EXEC|CLIENT SETNAME x", "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n+OK\r\n:2\r\n"},
+		{"WATCH n|MULTI|GET n|EXEC", "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n$1\r\n1\r\n:2\r\n"},
+		// These wait for ever, and so does the write behind them.
+		{"WAIT 1 0", ""},
+		{"LOCK n 1000 BLOCK 0", ""},
+		{"XGROUP CREATE s streams $ MKSTREAM|XREADGROUP GROUP streams c BLOCK 0 STREAMS s >", "+OK\r\n"},
 	} {
+		between, want := x[0], x[1]
 		h := newHarness(t)
 		h.rep.atOnce = false
 		c := h.dial()
