@@ -29,7 +29,8 @@ type xreadOptions struct {
 	group, consumer       []byte
 	deadlineMs            int64
 	count                 int64
-	claim                 bool // also pending entries that have been idle for idleMs
+	maxCount, maxSize     int64 // of the whole reply; 0: any
+	claim                 bool  // also pending entries that have been idle for idleMs
 	idleMs                int64
 	at, n                 int // the streams' keys and, after them, their IDs
 }
@@ -56,6 +57,11 @@ func (c *Call) parseXread(o *xreadOptions) bool {
 				return false
 			}
 			o.count = max(o.count, 0)
+		case more > 0 && c.e.entry.level >= 4 && (c.ArgIs(i, "maxcount") || c.ArgIs(i, "maxsize")):
+			i++
+			if !c.parseXreadLimit(o, i) {
+				return false
+			}
 		case more > 0 && c.e.entry.level >= 2 && c.ArgIs(i, "claim"):
 			i++
 			if !c.parseClaim(o, i) {
@@ -94,6 +100,8 @@ func (c *Call) parseXread(o *xreadOptions) bool {
 		c.Err(ErrSyntax)
 	case o.grouped && o.group == nil:
 		c.Err(errXreadNoGroup)
+	case o.maxCount > 0 && o.maxCount < o.count:
+		c.Err(errXreadMaxCount)
 	default:
 		return true
 	}
@@ -105,7 +113,8 @@ type xreadSource struct {
 	key   []byte
 	s     *value.Stream // nil: there is none
 	after value.StreamID
-	ready bool // it has entries to reply
+	ready bool  // it has entries to reply
+	count int64 // the most of these; 0: all
 
 	againMs int64 // if it has none: as in BlockOptions
 }
@@ -118,7 +127,7 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 		if c.serving != nil && string(c.serving[0]) != string(c.Args[i]) {
 			continue
 		}
-		src := xreadSource{key: c.Args[i]}
+		src := xreadSource{key: c.Args[i], count: o.count}
 		if src.s, ok = c.readStream(src.key); !ok {
 			return nil, false
 		}
@@ -188,12 +197,15 @@ func cmdXread(c *Call) {
 		c.xreadWait(&o, list)
 		return
 	}
+	if o.maxCount > 0 || o.maxSize > 0 {
+		list, ready = c.limitSources(&o, list)
+	}
 	c.xreadHead(ready)
 	for _, src := range list {
 		if src.ready {
 			c.xreadKey(src.key)
 			from, _ := src.after.Next()
-			c.entries(src.s, from, value.StreamIDMax, o.count, false)
+			c.entries(src.s, from, value.StreamIDMax, src.count, false)
 		}
 	}
 }
@@ -262,6 +274,9 @@ func cmdXreadgroup(c *Call) {
 			ready++
 		}
 	}
+	if o.maxCount > 0 || o.maxSize > 0 {
+		list, ready = c.limitSources(&o, list)
+	}
 	if ready > 0 {
 		c.xreadHead(ready)
 	}
@@ -304,12 +319,12 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	}
 	c.xreadKey(src.key)
 	if src.after != fromNew {
-		c.xreadHistory(o, src.key, s, g, u, src.after)
+		c.xreadHistory(src, s, g, u)
 		return
 	}
 	u.ActiveMs = c.nowMs
 	from, _ := g.Last.Next()
-	limit := o.count
+	limit := src.count
 	if limit == 0 {
 		limit = math.MaxInt
 	}
@@ -353,12 +368,12 @@ func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value
 
 // xreadHistory replies with the consumer's pending entries after an ID, and
 // counts one more delivery. Of a deleted entry it shows only the ID.
-func (c *Call) xreadHistory(o *xreadOptions, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, after value.StreamID) {
+func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer) {
 	var ids []value.StreamID
-	if from, ok := after.Next(); ok {
+	if from, ok := src.after.Next(); ok {
 		u.Pending.Ascend(from, func(id value.StreamID) bool {
 			ids = append(ids, id)
-			return o.count == 0 || int64(len(ids)) < o.count
+			return src.count == 0 || int64(len(ids)) < src.count
 		})
 	}
 	c.Array(len(ids))
@@ -374,7 +389,7 @@ func (c *Call) xreadHistory(o *xreadOptions, key []byte, s *value.Stream, g *val
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
 		p.DeliveredMs = c.nowMs
 		c.countDelivery(&p)
-		c.deliver(key, s, g, u, p)
+		c.deliver(src.key, s, g, u, p)
 	}
 }
 
@@ -449,7 +464,7 @@ func waitingStreams(args [][]byte) (o xreadOptions) {
 			o.idleMs, _ = value.ParseInt(args[i+1])
 			i++
 		case !EqualFold(args[i], "noack"):
-			i++ // the value of BLOCK or COUNT
+			i++ // all other options have one value
 		}
 	}
 }
