@@ -50,7 +50,7 @@ func (g *group) reconcile() {
 
 // changeVoters changes the voters in one joint step. It takes votes away from members only
 // when all wanted voters have theirs after the step, from removed nodes as soon as others
-// get theirs, and only if a majority of the new voters is alive.
+// get theirs, and only if a majority of the new voters is alive and keeps up.
 func (g *group) changeVoters(want []uint64) {
 	voters := g.conf.GetVoters()
 	progress := g.rn.Status().Progress
@@ -96,7 +96,7 @@ func (g *group) changeVoters(want []uint64) {
 	for _, v := range slices.Concat(voters, add) {
 		if !slices.Contains(drop, v) {
 			next++
-			if v == g.n.Number || progress[v].RecentActive && g.n.peers.active(v) {
+			if v == g.n.Number || g.caughtUp(progress[v]) && g.n.peers.active(v) {
 				alive++
 			}
 		}

@@ -32,3 +32,23 @@ func TestChangeOfVotersEnds(t *testing.T) {
 	}
 	c.until("it has ended", 5*time.Second, func() bool { return len(g.conf.GetVotersOutgoing()) == 0 })
 }
+
+// A vote is not taken away while the majority without it needs a node that is still being filled. Writes would wait for
+// that; in memory for ever, if a script needs its verdict before the leader can take a snapshot.
+func TestVoteStaysUntilTheOthersKeepUp(t *testing.T) {
+	c := newTestCluster(t, 612, 3, func(cfg *Config) { cfg.SnapshotBytes, cfg.TailEntries = 8<<10, 4 })
+	l := c.leader()
+	behind, demoted := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
+	c.kill(behind.i)
+	c.load(3 * time.Second)
+	c.restart(behind.i)
+	behind.delay = true
+	c.until("it gets a snapshot", 5*time.Second, func() bool { return behind.n.groups.byID(1).incoming != nil })
+	hasEnded := false
+	l.n.Demote(demoted.n.NodeID, func(err error) { hasEnded = err == nil })
+	c.run(time.Second)
+	o := l.propose("meanwhile")
+	c.until("writes go on", time.Second, func() bool { return o.applied == 1 })
+	behind.delay, behind.posts = false, append(behind.posts, behind.delayed...)
+	c.until("the vote has gone", 5*time.Second, func() bool { return hasEnded && !demoted.n.groups.byID(1).isVoter() })
+}
