@@ -11,13 +11,13 @@ require (
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: a server of S3
 	github.com/minio/minio-go/v7 v7.4.1 // backups in S3
 	github.com/prometheus/client_golang v1.25.0 // writes /metrics
-	github.com/redis/go-redis/v9 v9.17.3 // tests: a client to work with
-	github.com/redis/rueidis v1.0.69 // tests: another one, with client-side caching
+	github.com/redis/go-redis/v9 v9.24.1 // tests: a client to work with
+	github.com/redis/rueidis v1.0.80 // tests: another one, with client-side caching
 	github.com/tidwall/btree v1.8.2 // ordered trees with copies in constant time
 	github.com/tidwall/redcon v1.6.4 // writes replies; requests have a parser of our own, bounded for any bytes
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
-	golang.org/x/sys v0.48.0 // epoll; network namespaces for foxtail torture
+	golang.org/x/sys v0.50.0 // epoll; network namespaces for foxtail torture
 	gonum.org/v1/plot v0.17.0 // bench: charts
 	google.golang.org/protobuf v1.36.12 // Raft's messages
 )
@@ -36,7 +36,6 @@ require (
 	github.com/ajstarks/svgo v0.0.0-20211024235047-1546f124cd8b // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
-	github.com/dgryski/go-rendezvous v0.0.0-20200823014737-9f7001d12a5f // indirect
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/golang/freetype v0.0.0-20170609003504-e2365dfdc4a0 // indirect
@@ -58,15 +57,16 @@ require (
 	github.com/tidwall/match v1.1.1 // indirect
 	github.com/tinylib/msgp v1.6.4 // indirect
 	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
-	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/crypto v0.57.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20260811152304-ee035b5b010f // indirect
 	golang.org/x/image v0.30.0 // indirect
-	golang.org/x/mod v0.41.0 // indirect
-	golang.org/x/net v0.60.0 // indirect
-	golang.org/x/sync v0.23.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
-	golang.org/x/tools v0.51.0 // indirect
+	golang.org/x/mod v0.42.0 // indirect
+	golang.org/x/net v0.62.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/text v0.44.0 // indirect
+	golang.org/x/tools v0.52.0 // indirect
 	gopkg.in/ini.v1 v1.67.3 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )
