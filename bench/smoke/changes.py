@@ -3,7 +3,6 @@
 Keeps an SQL table equal to the keys user:*, while those change, the servers may die, and the program that follows is killed again and again.
 That program is the one of resp/client/README.md.
 """
-import os
 import random
 import sqlite3
 import subprocess
@@ -12,60 +11,9 @@ import tempfile
 import time
 
 import redis
+from programs import command
 
 r = redis.Redis(port=int(sys.argv[1]), decode_responses=True)
-
-
-def program():
-    db = sqlite3.connect("users.db")
-    db.execute("CREATE TABLE IF NOT EXISTS users (key TEXT PRIMARY KEY, value TEXT)")
-    db.execute("CREATE TABLE IF NOT EXISTS place (id TEXT)")  # the last change that the table has
-
-    def put(key, value):
-        db.execute("DELETE FROM users WHERE key = ?", (key,))
-        if value is not None:
-            db.execute("INSERT INTO users VALUES (?, ?)", (key, value))
-
-    def record():
-        """Begins to record, or changes nothing, and returns the ID of the last change."""
-        return r.execute_command("FOXTAIL CHANGES", "changes", "MATCH", "user:*")
-
-    def copy():
-        """Copies all keys, and then what has changed meanwhile."""
-        after = record()
-        db.execute("DELETE FROM users")
-        for key in r.scan_iter("user:*", count=1000):
-            put(key, r.get(key))
-        return follow(after)
-
-    def follow(after, wait=None):
-        """Takes over all changes after an ID, and returns the last one's."""
-        for _, changes in r.xread({"changes": after}, block=wait) or []:
-            for after, change in changes:
-                event, key = change["event"], change.get("key")
-                if event == "flush":
-                    db.execute("DELETE FROM users")
-                elif event == "swapdb":
-                    return copy()
-                elif event in ("del", "expired", "evicted", "rename_from", "move_from"):
-                    put(key, None)
-                else:  # a long value is not in the entry
-                    put(key, change["value"] if "value" in change else r.get(key))
-        return after
-
-    while True:
-        try:
-            with db:  # one transaction: the rows and the place
-                row = db.execute("SELECT id FROM place").fetchone()
-                record()
-                after = follow(row[0], wait=5000) if row else copy()
-                db.execute("DELETE FROM place")
-                db.execute("INSERT INTO place VALUES (?)", (after,))
-        except redis.ResponseError as e:
-            if not str(e).startswith("TRIMMED"):
-                raise
-            with db:
-                db.execute("DELETE FROM place")  # it was away for too long, or a backup was restored: copy again
 
 
 def write(n):
@@ -100,7 +48,7 @@ def attempt(f, *args):
 
 
 def main():
-    begin = lambda: subprocess.Popen([sys.executable, __file__, sys.argv[1], "follow"], cwd=place, stderr=subprocess.DEVNULL)
+    begin = lambda: subprocess.Popen(command("follow.py", sys.argv[1], place), cwd=place, stderr=subprocess.DEVNULL)
     table = lambda: dict(sqlite3.connect(f"{place}/users.db").execute("SELECT key, value FROM users"))
     with tempfile.TemporaryDirectory() as place:
         follower, n, killed = begin(), 0, 0
@@ -126,5 +74,4 @@ def main():
         print("changes-redis-py: ok,", len(want), "keys after", n, "writes; the program was killed", killed, "times")
 
 
-__file__ = os.path.abspath(__file__)
-program() if sys.argv[2:] == ["follow"] else main()
+main()

@@ -1,32 +1,9 @@
 // Usage: node once.js PORT [SECONDS]   (in a directory where ioredis is installed)
 //
-// Counts by ONCE. The servers may die: each call runs once all the same. The class is that of resp/client/README.md.
+// Counts by ONCE, with the class of resp/client/README.md. The servers may die: each call runs once all the same.
 const Redis = require("ioredis");
 const assert = require("node:assert/strict");
-
-/** Sends a write until there is a reply. It runs once. */
-class Once {
-  constructor(redis) {
-    this.redis = redis;
-    this.number = 0;
-  }
-
-  async run(...command) {
-    this.session ??= this.ask("NEW");
-    return this.ask(await this.session, ++this.number, ...command);
-  }
-
-  async ask(...words) {
-    for (const end = Date.now() + 30_000; ; await new Promise((again) => setTimeout(again, 20))) {
-      try {
-        return await this.redis.call("ONCE", ...words);
-      } catch (e) {
-        const isReply = e.name === "ReplyError" && !/^(UNCERTAIN|MASTERDOWN|LOADING|TRYAGAIN|BUSY|OOM) /.test(e.message);
-        if (isReply || Date.now() > end) throw e;
-      }
-    }
-  }
-}
+const Once = require("./page/once.js");
 
 (async () => {
   const redis = new Redis({ port: process.argv[2] });

@@ -1,0 +1,41 @@
+package acceptance
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// The program in Go on the client's page runs as it is there, but for the address. bench/smoke runs the others.
+func TestProgramOfTheClientPage(t *testing.T) {
+	t.Parallel()
+	root, err := harness.ModuleRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(root, "resp", "client", "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(page, -1)
+	const addr = "127.0.0.1:6379"
+	if len(programs) != 1 || !strings.Contains(string(programs[0][1]), addr) {
+		t.Fatalf("the page has %d programs in Go, and this test knows one that connects to %s", len(programs), addr)
+	}
+	n := harness.Start(t, 1, "--appendonly", "no").Nodes[0]
+	file := filepath.Join(t.TempDir(), "once.go")
+	program := strings.Replace(string(programs[0][1]), addr, n.Addr(), 1)
+	if err := os.WriteFile(file, []byte(program), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := child.Command("go", "run", file)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "100\n" || do(t, n, "GET", "balance") != "100" {
+		t.Errorf("the program prints %q: %v", out, err)
+	}
+}
