@@ -47,9 +47,14 @@ def attempt(f, *args):
             time.sleep(0.02)
 
 
+def table(place):
+    db = sqlite3.connect(f"{place}/users.db")
+    exists = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'users'").fetchone()  # a slow machine is not that far
+    return dict(db.execute("SELECT key, value FROM users")) if exists else {}
+
+
 def main():
     begin = lambda: subprocess.Popen(command("follow.py", sys.argv[1], place), cwd=place, stderr=subprocess.DEVNULL)
-    table = lambda: dict(sqlite3.connect(f"{place}/users.db").execute("SELECT key, value FROM users"))
     with tempfile.TemporaryDirectory() as place:
         follower, n, killed = begin(), 0, 0
         end = time.monotonic() + (float(sys.argv[2]) if len(sys.argv) > 2 else 3)
@@ -63,7 +68,7 @@ def main():
         time.sleep(0.5)  # the last keys expire
         want = {key: r.get(key) for key in attempt(r.keys, "user:*")}
         end = time.monotonic() + 30
-        while (got := table()) != want:
+        while (got := table(place)) != want:
             assert time.monotonic() < end, f"{len(want)} keys, and the table has other {set(got.items()) ^ set(want.items())}"
             if follower.poll() is not None:
                 follower = begin()

@@ -2,13 +2,13 @@
 //
 // A web server's sessions: they hold what was put in, are listed, touched, run
 // out and are destroyed. Over RESP2 and RESP3.
-const { RedisStore } = require("connect-redis");
 const session = require("express-session");
 const { createClient } = require("redis");
 const assert = require("node:assert/strict");
 const http = require("node:http");
 
 async function run(RESP) {
+  const { RedisStore } = await import("connect-redis"); // it can't be required
   const client = await createClient({ url: `redis://127.0.0.1:${process.argv[2]}`, RESP }).connect();
   await client.flushDb();
   const store = new RedisStore({ client });
