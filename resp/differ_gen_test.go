@@ -61,6 +61,7 @@ var notCompared = map[string]string{
 	"function|dump": "compared by being restored", "function|restore": "the same", "function|stats": "names engines' memory", "script|kill": "depends on the moment",
 	"function|kill": "the same", "xgroup|help": "each server has its own words", "xinfo|help": "the same",
 	"function|help": "the same", "script|help": "the same", "object|help": "the same",
+	"clusterscan": "Valkey has it only in a cluster",
 }
 
 func newGen(r *rand.Rand, server *product) *gen {
