@@ -12,7 +12,7 @@
 //
 //	main.go     the command line
 //	bench.go    a run; compare.go: contenders that take turns
-//	throughput.go, scaling.go, keys.go, shards.go, promises.go    requests per second
+//	throughput.go, scaling.go, keys.go, shards.go, promises.go, mixed.go    requests per second
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
@@ -126,6 +126,8 @@ var measurements = []measurement{
 	{"etcd", "three nodes, compared with three of etcd, every write on disk", false, measureEtcd},
 	{"peers", "three nodes, compared with the servers that -peer names", false, measurePeers},
 	{"promises", "SET inside ONCE, and while FOXTAIL CHANGES records it, compared with SET alone", false, measurePromises},
+	{"mixed", "one connection: SET with PUBLISH, a transaction and more in a pipeline, compared with SET alone",
+		false, measureMixed},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
 	{"snapshot", "GET at half load while keys are overwritten and a snapshot of five million keys is taken", false, measureSnapshot},
