@@ -18,6 +18,7 @@
 // Foxtail to another:
 //
 //	go test ./resp -run Differ -differ-commands 100000 -differ-seed 3
+//	go test ./resp -run 'TestDiffer$' -differ-commands 300000 -differ-server valkey-server    or any other program
 //	go test ./resp -run RandomDatabases -long -timeout 1h
 //
 // Mistakes are made on purpose, each to be caught:
