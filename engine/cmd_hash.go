@@ -414,6 +414,9 @@ func cmdHscan(c *Call) {
 
 func (c *Call) argCursor(i int) (uint64, bool) {
 	cursor, isInt := value.ParseCursor(c.Args[i])
+	if c.e.entry.level >= 4 && isInt {
+		isInt = len(c.Args[i]) > 0 && (c.Args[i][0] != '-' || cursor == 0)
+	}
 	if !isInt {
 		c.Err(ErrInvalidCursor)
 	}

@@ -17,9 +17,8 @@ var _ = command("scan", -2, ReadOnly|CatKeyspace, cmdScan).priced(scanPrice).
 	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
 
 func cmdScan(c *Call) {
-	cursor, isInt := value.ParseCursor(c.Args[1])
+	cursor, isInt := c.argCursor(1)
 	if !isInt {
-		c.Err(ErrInvalidCursor)
 		return
 	}
 	o, ok := c.parseScanOptions(2)

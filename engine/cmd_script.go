@@ -66,7 +66,7 @@ func (c *Call) eval(readOnly bool) {
 		return
 	}
 	if c.applying {
-		c.e.scripts.keep(script.sha, script.source)
+		c.e.stats.evictedScripts += c.e.scripts.keep(script.sha, script.source)
 	}
 	c.runCompiled(script, lua.Run{Name: script.sha, Keys: keys, Args: args}, readOnly)
 }

@@ -24,6 +24,7 @@ func TestResultsThatChangeAtLevel4(t *testing.T) {
 		{args("BITCOUNT none a b"), ":0", "-ERR value is not"},
 		{args("BITPOS none 1 a"), ":-1", "-ERR value is not"},
 		{args("XTRIM none KEEPREF DELREF"), ":0", "trimming strategy"},
+		{args("HSCAN none -1"), "*2", "invalid cursor"},
 		{eval(capped), "2 3\r", "5 0\r"},
 		{eval(dumped), ":19", ":21"},
 		{eval("return redis.REDIS_VERSION"), "7.2.4", "7.4.0"},

@@ -66,11 +66,11 @@ func (s *scriptStore) used(sha string) {
 	}
 }
 
-// keep stores a script that was evaluated.
-func (s *scriptStore) keep(sha, body string) {
+// keep stores a script that was evaluated, and returns how many others it has dropped for it.
+func (s *scriptStore) keep(sha, body string) (dropped uint64) {
 	if s.bySHA[sha] != nil {
 		s.used(sha)
-		return
+		return 0
 	}
 	s.bySHA[sha] = s.evals.PushFront(&storedScript{sha: sha, body: body})
 	s.evalBytes += len(body)
@@ -80,7 +80,9 @@ func (s *scriptStore) keep(sha, body string) {
 		old := last.Value.(*storedScript)
 		s.evalBytes -= len(old.body)
 		delete(s.bySHA, old.sha)
+		dropped++
 	}
+	return dropped
 }
 
 // load stores a script until SCRIPT FLUSH.

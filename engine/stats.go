@@ -13,6 +13,7 @@ type counters struct {
 	hits, misses, expired uint64
 	expiredFields         uint64
 	evicted               uint64
+	evictedScripts        uint64
 	inScripts             map[string]*ScriptCalls // by the command's full name
 }
 
@@ -97,19 +98,20 @@ func Whole(dbs []DBStats) (whole []DBStats) {
 
 // Stats are the engine's figures in INFO.
 type Stats struct {
-	DBs           []DBStats // those that hold keys
-	Hits, Misses  uint64
-	ExpiredKeys   uint64
-	ExpiredFields uint64 // of hashes, and members of sets
-	EvictedKeys   uint64
-	DataBytes     int // keys and values by their lengths: the same on all replicas
-	MemoryBytes   int // what the keyspaces take in this process
+	DBs            []DBStats // those that hold keys
+	Hits, Misses   uint64
+	ExpiredKeys    uint64
+	ExpiredFields  uint64 // of hashes, and members of sets
+	EvictedKeys    uint64
+	EvictedScripts uint64 // of EVAL, from the cache
+	DataBytes      int    // keys and values by their lengths: the same on all replicas
+	MemoryBytes    int    // what the keyspaces take in this process
 }
 
 // Stats returns the figures for INFO. It does not go through the keys.
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
-	s.ExpiredFields = e.stats.expiredFields
+	s.ExpiredFields, s.EvictedScripts = e.stats.expiredFields, e.stats.evictedScripts
 	for db := range e.data.dbs {
 		space := e.data.dbs[db].space
 		if space == nil {

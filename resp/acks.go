@@ -76,7 +76,7 @@ func cmdWait(c *Conn, args [][]byte, r engine.Reply) {
 	waitForAcks(c, &acksWanted{replicas: replicas}, args[2], r)
 }
 
-var _ = sessionCommand("waitaof", 4, engine.NoScript|engine.CatConnection, cmdWaitaof).
+var _ = sessionCommand("waitaof", 4, engine.CatConnection, cmdWaitaof).
 	forWholeDB(engine.JoinMin).withoutSession(wayOfWait)
 
 // cmdWaitaof replies with the number of disks that hold the client's writes: this node's, and

@@ -177,8 +177,9 @@ func infoServer(s *infoSource) []infoField {
 }
 
 func infoClients(s *infoSource) []infoField {
-	var in, out int
+	var in, out, watching, watched int
 	s.clients.each(func(c *Conn) {
+		watching, watched = watching+min(len(c.watches.list), 1), watched+len(c.watches.list)
 		in, out = max(in, c.in.BufferSize()), max(out, c.out.BufferSize())
 	})
 	keys, gone := s.engine().BlockedKeys()
@@ -190,6 +191,8 @@ func infoClients(s *infoSource) []infoField {
 		{"client_recent_max_output_buffer", out},
 		{"blocked_clients", len(s.blocked.byID) + s.pause.waiting()},
 		{"pubsub_clients", s.pushes.pubsub.Clients()},
+		{"watching_clients", watching},
+		{"total_watched_keys", watched}, // a key counts for each client that watches it
 		{"cluster_blocked_clients", s.engine().Blocked()}, // on all nodes
 		{"cluster_blocked_absent", s.engine().BlockedAbsent()},
 		{"tracking_clients", s.pushes.tracking.Clients()},
@@ -292,6 +295,7 @@ func infoStats(s *infoSource) []infoField {
 		{"expired_subkeys", s.data.ExpiredFields},
 		{"expired_keys", s.data.ExpiredKeys},
 		{"evicted_keys", s.data.EvictedKeys},
+		{"evicted_scripts", s.data.EvictedScripts},
 		{"evicted_clients", st.Evicted},
 		{"keyspace_hits", s.data.Hits},
 		{"keyspace_misses", s.data.Misses},
