@@ -25,6 +25,9 @@ var inResp = []Mistake{
 	{"write-overtakes-read", true, "not the connection's next", []change{
 		{"resp", "Conn.writeMustWait", `c.queue.tickets > 0 ||`, ``},
 	}},
+	{"transaction-overtakes-read", true, "not the connection's next", []change{
+		{"resp", "Conn.execMustWait", `mayWrite && c.queue.tickets > 0`, `mayWrite && false`},
+	}},
 	{"reply-order", true, "out of order|answers", []change{
 		{"resp", "Conn.replyTo", `if c.queue.empty() {`, `if true {`},
 	}},
