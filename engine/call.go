@@ -217,9 +217,13 @@ func (c *Call) setString(key, val []byte, encoding uint8, ttl int64, isArg bool)
 	} else {
 		o.DeadlineMs = ttl
 	}
+	space := c.space()
+	if space.Blessed() > 0 {
+		c.findIn(c.db, key) // a key that is past its deadline must not hand on its flag
+	}
 	c.signal(c.db, key)
 	c.beforeAdd(c.db, key)
-	c.space().Set(key, val, o)
+	space.Set(key, val, o)
 }
 
 // AppendString appends tail to a string. REQUIRES: it is there and has size bytes.

@@ -119,7 +119,8 @@ func (cs *changeStreams) add(change notedChange, key []byte) {
 
 // replaces reports whether the key that has changed is another one now, or none.
 func (c *notedChange) replaces() bool {
-	return c.class != NotifyStream && c.event != "expire" && c.event != "persist"
+	return c.class != NotifyStream && c.event != "expire" && c.event != "persist" &&
+		c.event != "bless" && c.event != "unbless"
 }
 
 func (d *database) changeStreamAt(key []byte) int {
@@ -224,6 +225,7 @@ type keptStream struct {
 	key        []byte
 	stream     keyspace.Object
 	deadlineMs int64
+	blessed    bool
 }
 
 // takeOut takes the change streams out of a database whose keys are about to go. If those that come have an ordinary
@@ -239,7 +241,10 @@ func (cs *changeStreams) takeOut(db int, come *database) (kept []keptStream) {
 		}
 		obj, _ := d.space.Mutate(r.key, cs.entry.index) // a snapshot keeps the one that it has
 		rec, _ := d.space.Get(r.key)
-		kept = append(kept, keptStream{r.key, obj, deadlineOf(rec)})
+		kept = append(kept, keptStream{r.key, obj, deadlineOf(rec), rec.Blessed()})
+		if rec.Blessed() {
+			cs.feed.sendEnd(db, r.key)
+		}
 		d.space.Delete(r.key, cs.entry.index)
 	}
 	return kept
@@ -251,6 +256,7 @@ func (cs *changeStreams) putBack(db int, kept []keptStream) {
 		cs.data.space(db).SetObject(k.key, k.stream, keyspace.SetOptions{
 			Type: uint8(value.TypeStream), Version: cs.entry.index, DeadlineMs: k.deadlineMs,
 		})
+		cs.data.space(db).Bless(k.key, k.blessed, cs.entry.index)
 	}
 }
 
@@ -266,6 +272,7 @@ func (f *feed) sendChangeStreams() {
 			for _, other := range f.touched {
 				if other.db == t.db || t.event == "swapdb" {
 					f.sendValue(other.db, r.key)
+					f.sendBlessing(other.db, r.key)
 				}
 			}
 		}

@@ -42,6 +42,9 @@ func cmdDebugObject(c *Call) {
 // appendState appends what a key holds, in the form of a snapshot.
 func appendState(dst []byte, rec record) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
+	if rec.Blessed() {
+		dst[len(dst)-1] |= 0x80
+	}
 	dst = binary.AppendUvarint(dst, uint64(deadlineOf(rec)))
 	if obj := rec.Object(); obj != nil {
 		codec, _ := value.CodecOf(value.TypeOf(rec))

@@ -105,6 +105,7 @@ func (c *Call) restore() {
 		return
 	}
 	if exists {
+		defer c.blessAgain(key, c.isBlessed(key))
 		c.Delete(key)
 	}
 	if ttl > 0 && ttl <= c.dueMs {

@@ -59,6 +59,7 @@ func cmdHimportSet(c *Call) {
 		c.Err("ERR value count does not match fieldset field count")
 		return
 	case found:
+		defer c.blessAgain(key, c.isBlessed(key))
 		c.Delete(key)
 	}
 	h := c.editHash(key, record{}, false)

@@ -29,9 +29,12 @@ func cmdScan(c *Call) {
 	if filter {
 		want = typeNamed(o.typeName)
 	}
-	keys, next := c.collect(cursor, o.count, func(key []byte, rec record) bool {
+	c.replyScan(c.collect(cursor, o.count, func(key []byte, rec record) bool {
 		return (o.pattern == nil || Match(o.pattern, key)) && (!filter || value.TypeOf(rec) == want)
-	})
+	}))
+}
+
+func (c *Call) replyScan(keys [][]byte, next uint64) {
 	c.Array(2)
 	c.BulkString(strconv.FormatUint(next, 10))
 	c.Array(len(keys))

@@ -88,6 +88,7 @@ func (c *Call) setStore(op setOp, event string) {
 		result.Add(buf)
 		return true
 	})
+	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
 	n := result.Len()
 	if n > 0 {

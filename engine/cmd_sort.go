@@ -265,6 +265,7 @@ func (c *Call) sortStore(o *sortOptions, items []sortItem) {
 	c.sortOutput(o, items, func(val []byte, _ bool) {
 		values = append(values, append([]byte{}, val...)) // storing moves what it lies in
 	})
+	defer c.blessAgain(o.store, c.isBlessed(o.store))
 	existed := c.Delete(o.store)
 	switch {
 	case len(values) > 0:

@@ -135,6 +135,7 @@ func (c *Call) work() *value.Workspace {
 // storeZset replaces what a key holds by a sorted set, and replies the number of members,
 // which must be different. event is the notification. For oneByOne see value.ZsetFrom.
 func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneByOne bool) {
+	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
 	s := c.work().ZsetFrom(members, oneByOne)
 	if len(members) > 0 {

@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/laurocaetano/foxtail/engine/value"
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
 
 // A row also says what its command concerns besides its keys: whole databases, other databases, channels, or what
 // all shards share. Rights, shards and cluster mode ask the row, and know no command by its name. A command that
@@ -16,7 +20,7 @@ const (
 	AllDBs
 	// AnyShard marks a command with a Spread that asks a random shard first, each with the chance of its keys.
 	AnyShard
-	// ByCursor marks a command with a Spread that runs at one shard at a time: ScanPart of argument 1 says where.
+	// ByCursor marks a command with a Spread that runs at one shard at a time: ScanPart of its cursor says where.
 	ByCursor
 	// ChangesShared marks a command that changes what all shards share, and so runs on the first one.
 	ChangesShared
@@ -46,6 +50,9 @@ func (c *Command) With(traits Traits) *Command {
 
 // Has reports whether the row has one of these traits.
 func (c *Command) Has(traits Traits) bool { return c.traits&traits != 0 }
+
+// CursorAt returns which argument is the cursor of a command with ByCursor: the first after its name.
+func (c *Command) CursorAt() int { return 1 + strings.Count(c.Name, "|") }
 
 // Spread says how a command that speaks for a whole database gets one reply when several shards have its keys.
 type Spread struct {

@@ -106,6 +106,7 @@ func putRecord(to *keyspace.Space, key []byte, rec record, obj keyspace.Object, 
 	} else {
 		to.Set(key, rec.Value(), o)
 	}
+	to.Bless(key, rec.Blessed(), version)
 }
 
 // join makes database 0 whole again, with the parts that are here.
@@ -185,7 +186,7 @@ func (ds *dataset) enter(db int, cmd *Command, args [][]byte) (number int, fault
 	switch {
 	case fault != "":
 		return 0, fault
-	case !ds.isHere(number), ds.owned.cut && db == 0 && cmd.Has(ByCursor) && !ds.hasCursor(args[1]):
+	case !ds.isHere(number), ds.owned.cut && db == 0 && cmd.Has(ByCursor) && !ds.hasCursor(args[cmd.CursorAt()]):
 		return 0, ErrElsewhere
 	}
 	return number, ""

@@ -90,7 +90,7 @@ func (c *Call) swap(a, b int) {
 	c.signalDB(b)
 }
 
-// moveKey moves a key with its value and deadline, and replaces what is at the destination.
+// moveKey moves a key with its value, deadline and flag, and replaces what is at the destination.
 // REQUIRES: the key is there, and the destination is another one.
 func (c *Call) moveKey(from []byte, db int, to []byte) {
 	c.signal(c.db, from)
@@ -106,7 +106,7 @@ func (c *Call) moveKey(from []byte, db int, to []byte) {
 	c.space().Delete(from, c.e.entry.index)
 }
 
-// copyKey copies a key with its value and deadline, and replaces what is at the destination.
+// copyKey copies a key with its value, deadline and flag, and replaces what is at the destination.
 // REQUIRES: the key is there.
 func (c *Call) copyKey(from []byte, db int, to []byte) {
 	rec, _ := c.find(from)
@@ -125,6 +125,12 @@ func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 	c.replaced(db, to)
 	space := c.e.data.space(db)
 	c.signal(db, to)
+	if space.Blessed() > 0 {
+		if old, found := space.Get(to); found && old.Blessed() {
+			c.e.feed.sendEnd(db, to)
+		}
+	}
+	defer space.Bless(to, rec.Blessed(), c.e.entry.index)
 	if obj != nil {
 		space.SetObject(to, obj, o)
 		return

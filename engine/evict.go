@@ -9,8 +9,8 @@ import (
 // Eviction makes room when the keys take more than maxmemory. The leader chooses keys by what it knows of
 // their use, which is not part of the state, and an entry of the log removes them on all nodes.
 //
-//   - V1 Locks that are held and change streams are spared. They are never chosen, so they can't stand in the way of
-//     keys that can go.
+//   - V1 Blessed keys, locks that are held and change streams are spared. They are never chosen, so they can't stand in
+//     the way of keys that can go.
 //   - V2 CanEvict is true only if a key can go. Else the sessions refuse what needs memory.
 //   - V3 Eviction keeps up with any clients. If it falls behind, each entry removes twice as many keys as the one
 //     before (evict_choose.go). If the chosen keys change before they are removed, the next ones go all the same.
@@ -70,7 +70,7 @@ func (ev *evictor) canEvict(p Eviction) bool {
 	keys, spared := 0, ev.locks.len()
 	for db := range ev.data.used {
 		keys += ev.permitted(db, p)
-		spared += len(ev.data.dbs[db].changeStreams)
+		spared += ev.data.dbs[db].spared()
 	}
 	return keys > spared || keys > 0 && ev.findsKey(p)
 }
@@ -87,9 +87,17 @@ func (ev *evictor) permitted(db int, p Eviction) int {
 	}
 }
 
+// spared returns how many keys of a database are spared at most, without the locks.
+func (d *database) spared() int {
+	if d.space == nil {
+		return 0
+	}
+	return d.space.Blessed() + len(d.changeStreams)
+}
+
 // spares reports whether a key stays under any policy.
 func (ev *evictor) spares(db int, rec record) bool {
-	return ev.locks.has(rec) || ev.data.dbs[db].changeStreamAt(rec.Key()) >= 0
+	return rec.Blessed() || ev.locks.has(rec) || ev.data.dbs[db].changeStreamAt(rec.Key()) >= 0
 }
 
 // search is what findsKey remembers, as it is asked in each turn and there may be a million locks.

@@ -102,7 +102,7 @@ func (ev *evictor) sample(p Eviction, share float64, tick uint32) []candidate {
 	sample, seed := ev.choice.sample[:0], ev.reads.rand().Uint64()
 	for db := range ev.data.used {
 		space, keys := ev.data.dbs[db].space, ev.permitted(db, p)
-		maySpare := ev.locks.len() > 0 || len(ev.data.dbs[db].changeStreams) > 0 // else the key need not be read
+		maySpare := ev.locks.len() > 0 || ev.data.dbs[db].spared() > 0 // else the key need not be read
 		eachCandidate(space, p, seed, min(int(share*float64(keys))+1, keys), func(r keyspace.Ref) bool {
 			if !maySpare || !ev.spares(db, space.At(r)) {
 				sample = append(sample, candidate{ev.rank(space, r, p.By, tick), r, db})

@@ -75,6 +75,15 @@ var sparedKinds = []sparedKind{
 		}
 		return 100
 	}},
+	{"a blessed key", func(c *cache) int { return c.bless(1, "") }},
+	{"many blessed keys", func(c *cache) int { return c.bless(3000, "") }},
+	{"many blessed keys that expire", func(c *cache) int { return c.bless(3000, " PX 900000") }},
+	{"keys that were blessed", func(c *cache) int {
+		for i := range c.bless(1000, " PX 900000") {
+			c.add(0, "BLESS CLEAR spared:%d NO-EVICT", i)
+		}
+		return 0
+	}},
 	{"waiters", func(c *cache) int {
 		c.lock(1, 900_000)
 		for i := range 50 {
@@ -107,6 +116,15 @@ func (c *cache) lock(locks, ms int) int {
 	}
 	c.turn()
 	return locks
+}
+
+func (c *cache) bless(keys int, expiry string) int {
+	for i := range keys {
+		c.add(0, "SET spared:%d x%s", i, expiry)
+		c.add(0, "BLESS SET spared:%d NO-EVICT", i)
+	}
+	c.turn()
+	return keys
 }
 
 // A cache stays within its memory, uses it, and refuses nothing, whatever has to stay in it.
@@ -175,19 +193,21 @@ func TestEvictionTakesKeysThatKeepChanging(t *testing.T) {
 	})
 }
 
-// Even then, a key stays that has become a lock since it was chosen, or has lost the deadline that the policy asks for.
+// Even then, a key stays that has become a lock or been blessed since it was chosen, or has lost the deadline that the
+// policy asks for.
 func TestEvictionLooksAgainAtChangedKeys(t *testing.T) {
 	c := newLimitedCache(t, Eviction{true, EvictLRU}, 0)
 	for range 2 {
-		c.add(0, "MSETEX 3 lock x lasting x other x PX 1000000")
+		c.add(0, "MSETEX 4 blessed x lock x lasting x other x PX 1000000")
 		c.turn()
 	}
 	c.add(0, "DEL lock")
 	c.add(0, "LOCK lock 1000000")
 	c.add(0, "PERSIST lasting")
+	c.add(0, "BLESS SET blessed NO-EVICT")
 	c.add(0, "APPEND other x")
 	c.turn()
-	c.want("KEYS *", "*2 $7 lasting $4 lock")
+	c.want("KEYS *", "*3 $7 blessed $7 lasting $4 lock")
 }
 
 // SWAPDB brings other keys of the same names.

@@ -274,7 +274,9 @@ func (f *feed) forgetTouched() {
 func (f *feed) sendTouched() {
 	for i := range f.touched {
 		if t := f.touched[i]; !t.isDB() && !f.isRepeated(i) {
-			f.sendValue(t.db, f.key(i))
+			if f.sendValue(t.db, f.key(i)); t.event == "move_to" || t.event == "copy_to" {
+				f.sendBlessing(t.db, f.key(i))
+			}
 		}
 	}
 	f.forgetTouched()

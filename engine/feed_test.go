@@ -253,7 +253,11 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 			words[i] = []byte(a)
 		}
 		r := &transcript.Recorder{Version: 2}
-		e.View(db, engine.Lookup(words[0]), words, e.ClockMs(), r, 0)
+		cmd := engine.Lookup(words[0])
+		if args[0] == "BLESS" {
+			cmd = engine.LookupSub(cmd, words[1])
+		}
+		e.View(db, cmd, words, e.ClockMs(), r, 0)
 		return r.Take()[0]
 	}
 	for db := range 16 {
@@ -263,7 +267,7 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 			if until.Int > 0 && until.Int <= nowMs {
 				continue
 			}
-			v := until.String()
+			v := until.String() + ask(db, "BLESS", "GET", key).String()
 			switch kind := string(ask(db, "TYPE", key).Str); kind {
 			case "set":
 				var members []transcript.Value

@@ -51,6 +51,7 @@ func (e *Engine) loadRecord(r *value.RDBRecord) error {
 	} else if c.save(r.Key, r.Parsed); r.UntilMs != 0 {
 		c.SetDeadline(r.Key, r.UntilMs)
 	}
+	c.space().Bless(r.Key, r.Blessed, e.entry.index)
 	return nil
 }
 

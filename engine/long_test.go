@@ -89,7 +89,9 @@ func TestKilledScriptLeavesNothing(t *testing.T) {
 		n := newNode(t)
 		n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
 		n.do(args("SET old x"))
+		n.want("BLESS SET old NO-EVICT", ":1")
 		n.do([][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
+		n.want("BLESS GET old", "*1 $8 NO-EVICT")
 		n.do(args("SCRIPT FLUSH"))
 		var b bytes.Buffer
 		s := n.e.Snapshot()

@@ -146,7 +146,9 @@ func (m *move) copy(began uint64) {
 		}
 		b.FromSource()
 		for _, r := range m.records[:n] {
-			b.Command(m.db, [][]byte{[]byte("RESTORE"), r.Key, strconv.AppendInt(nil, r.UntilMs, 10), r.Value, []byte("ABSTTL")})
+			for _, args := range engine.CommandsFor(&r) {
+				b.Command(m.db, args)
+			}
 		}
 		b.Leads(began, m.loaded, m.loaded+int64(n), m.streamDB)
 	})

@@ -277,7 +277,8 @@ func (d *payload) done() {
 func (d *payload) item() keyspace.Item {
 	head := d.take(2)
 	it := keyspace.Item{Type: head[0] >> 4, Encoding: head[0] & 15}
-	flags := head[1]
+	flags := head[1] &^ flagBlessed
+	it.Blessed = head[1]&flagBlessed != 0
 	it.Version = d.uint()
 	if flags&flagDeadline != 0 {
 		it.DeadlineMs = int64(d.uint())

@@ -41,6 +41,7 @@ const (
 
 	flagDeadline = 1
 	flagObject   = 2
+	flagBlessed  = 4 // from level 4 on
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -253,6 +254,9 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	}
 	if hasDeadline {
 		*flags |= flagDeadline
+	}
+	if rec.Blessed() {
+		*flags |= flagBlessed
 	}
 	dst = binary.AppendUvarint(dst, rec.Version())
 	if hasDeadline {

@@ -104,8 +104,9 @@ type Stats struct {
 	ExpiredFields  uint64 // of hashes, and members of sets
 	EvictedKeys    uint64
 	EvictedScripts uint64 // of EVAL, from the cache
-	DataBytes      int    // keys and values by their lengths: the same on all replicas
-	MemoryBytes    int    // what the keyspaces take in this process
+	BlessedKeys    int
+	DataBytes      int // keys and values by their lengths: the same on all replicas
+	MemoryBytes    int // what the keyspaces take in this process
 }
 
 // Stats returns the figures for INFO. It does not go through the keys.
@@ -120,6 +121,7 @@ func (e *Engine) Stats() Stats {
 		s.DataBytes += space.DataBytes()
 		s.MemoryBytes += space.MemoryUsage()
 		if space.Len() > 0 && e.data.isHere(db) {
+			s.BlessedKeys += space.Blessed()
 			s.DBs = append(s.DBs, DBStats{
 				DB: db, Keys: space.Len(), Bytes: spaceUsed(space), Expires: space.Expires(),
 				AvgTTLMs: avgTTL(space, e.entry.clockMs),

@@ -89,8 +89,8 @@ func (c *Conn) admitToShard(cmd *command, args [][]byte) (way, engine.Error) {
 		if l.places.withPart() != l.places.Own {
 			return wayEmpty, ""
 		}
-		if cmd.row.Has(engine.ByCursor) && string(args[1]) == "0" {
-			args[1] = []byte(engine.ScanOwn)
+		if cmd.row.Has(engine.ByCursor) && string(args[cmd.row.CursorAt()]) == "0" {
+			args[cmd.row.CursorAt()] = []byte(engine.ScanOwn)
 		}
 		return wayOn, ""
 	}

@@ -192,7 +192,7 @@ func infoClients(s *infoSource) []infoField {
 		{"blocked_clients", len(s.blocked.byID) + s.pause.waiting()},
 		{"pubsub_clients", s.pushes.pubsub.Clients()},
 		{"watching_clients", watching},
-		{"total_watched_keys", watched}, // a key counts for each client that watches it
+		{"total_watched_keys", watched},                   // a key counts for each client that watches it
 		{"cluster_blocked_clients", s.engine().Blocked()}, // on all nodes
 		{"cluster_blocked_absent", s.engine().BlockedAbsent()},
 		{"tracking_clients", s.pushes.tracking.Clients()},
@@ -296,6 +296,7 @@ func infoStats(s *infoSource) []infoField {
 		{"expired_keys", s.data.ExpiredKeys},
 		{"evicted_keys", s.data.EvictedKeys},
 		{"evicted_scripts", s.data.EvictedScripts},
+		{"blessed_keys", s.data.BlessedKeys},
 		{"evicted_clients", st.Evicted},
 		{"keyspace_hits", s.data.Hits},
 		{"keyspace_misses", s.data.Misses},

@@ -75,7 +75,7 @@ func (p *Places) numberOf(db int, cmd *command, args [][]byte) (number int, prob
 		return db, ""
 	}
 	if cmd.row.Has(engine.ByCursor) {
-		return engine.ScanPart(args[1]), ""
+		return engine.ScanPart(args[cmd.row.CursorAt()]), ""
 	}
 	slot, problem := engine.SlotFor(cmd.row, args)
 	if slot < 0 {

@@ -485,12 +485,12 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 		return 0, err
 	}
 	err = eachRecord(data, value.RDBUnsummed, func(r *value.RDBRecord) error { // the file has a checksum, and so has the log
-		args := [][]byte{[]byte("RESTORE"), r.Key, strconv.AppendInt(nil, r.UntilMs, 10), r.Value, []byte("ABSTTL")}
-		if r.Function != nil {
-			args = [][]byte{[]byte("FUNCTION"), []byte("LOAD"), r.Function}
-		}
 		records++
-		err := l.add(records-1, records, db, false, func(b *engine.BatchWriter) { b.Command(l.into(r.DB), args) })
+		err := l.add(records-1, records, db, false, func(b *engine.BatchWriter) {
+			for _, args := range engine.CommandsFor(r) {
+				b.Command(l.into(r.DB), args)
+			}
+		})
 		if records%1000 == 1 {
 			l.wake()
 		}

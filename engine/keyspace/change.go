@@ -122,8 +122,8 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	return r.x.obj, true
 }
 
-// Rename moves the value, type, encoding and deadline of from to to, replacing what is there, and sets the version. An
-// object is moved, not cloned. It returns false if from is absent.
+// Rename moves the value, type, encoding, deadline and blessing of from to to, replacing what is there, and sets the
+// version. An object is moved, not cloned. It returns false if from is absent.
 func (s *Space) Rename(from, to []byte, version uint64) bool {
 	hash := s.hashOf(from)
 	h, r := s.lookup(hash, from)
@@ -150,7 +150,8 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes
 	}
-	s.store(toHash, &l, th, tr)
+	blessed := r.Blessed()
+	s.setBlessed(s.store(toHash, &l, th, tr), blessed)
 	// to may have moved what from's record was read from, but not from itself.
 	s.remove(hash, h, s.record(h), version&versionMax)
 	return true

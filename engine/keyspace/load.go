@@ -66,6 +66,9 @@ func (b *loader) add(it *Item) {
 	}
 	h := s.arena.alloc(l.size())
 	l.write(s.arena.at(h), false)
+	if it.Blessed {
+		s.setBlessed(s.record(h), true)
+	}
 	hash := s.hashOf(it.Key)
 	s.latest = max(s.latest, l.version)
 	s.data += s.record(h).settledSize()

@@ -501,7 +501,7 @@ func (m *model) reload() {
 	var items []Item
 	m.s.Range(nil, nil, false, func(r Record) bool {
 		ms, _ := r.DeadlineMs()
-		items = append(items, Item{r.Key(), r.Value(), r.Object(), r.Type(), r.Encoding(), r.Version(), ms})
+		items = append(items, Item{r.Key(), r.Value(), r.Object(), r.Type(), r.Encoding(), r.Version(), ms, false})
 		return true
 	})
 	i := 0

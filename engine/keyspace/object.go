@@ -31,4 +31,5 @@ type Item struct {
 	Encoding   uint8
 	Version    uint64
 	DeadlineMs int64
+	Blessed    bool
 }

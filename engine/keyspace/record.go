@@ -16,6 +16,7 @@ const (
 	flagObject   = 1 << 12 // the value is an object in the side table
 	flagValSide  = 1 << 13 // the value is in the side table
 	flagUnsorted = 1 << 14 // the key is in no leaf yet
+	flagBlessed  = 1 << 15 // see bless.go
 
 	maskType   = 15
 	maskLayout = flagDeadline | flagSide | flagLong | flagKeySide
@@ -188,10 +189,11 @@ type layout struct {
 	valueLen  int
 	side      uint32 // 0: none
 	sideFlags uint64 // flagKeySide, flagValSide, flagObject
+	blessed   uint64 // flagBlessed, or 0
 }
 
 func (l *layout) word() uint64 {
-	w := firstWord(l.typ, l.enc, l.version) | l.sideFlags
+	w := firstWord(l.typ, l.enc, l.version) | l.sideFlags | l.blessed
 	if l.deadline != 0 {
 		w |= flagDeadline
 	}

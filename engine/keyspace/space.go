@@ -15,6 +15,7 @@ type Space struct {
 	withElements [16]int // number of the records in elements, by type
 	sides        sideTable
 	deleted      deletions
+	blessed      int // number of the records with flagBlessed
 
 	data  int     // sum of the keys' sizes, without changes of dirty objects
 	dirty []*side // whose objects may have changed since they were counted
@@ -144,7 +145,7 @@ func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *
 	case r.b[0]&maskLayout == 0 && r.fits(at+len(value)) && len(s.snapshots) == 0:
 		s.latest = max(s.latest, version)
 		s.data += len(value) - int(r.b[plainHead-1])
-		r.writePlain(word|r.word()&flagUnsorted, len(key), value)
+		r.writePlain(word|r.word()&(flagUnsorted|flagBlessed), len(key), value)
 		return true
 	}
 	return false
@@ -226,6 +227,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	if h == 0 {
 		return s.storeNew(hash, l)
 	}
+	l.blessed = r.word() & flagBlessed
 	need, oldMs, oldElement := l.size(), r.deadline(), r.firstElement()
 	s.data -= r.settledSize()
 	if r.x != nil && r.sideID() != l.side {
@@ -309,6 +311,7 @@ func (s *Space) remove(hash uint32, h handle, r Record, version uint64) {
 	}
 	s.deadlines.change(hash, h, r.deadline(), 0, 0)
 	s.changeElements(hash, h, r.firstElement(), 0, firstElement{})
+	s.blessed -= r.blessing()
 	s.index.remove(hash, h)
 	s.orderRemove(r, h)
 	s.deleted.note(hash, version)

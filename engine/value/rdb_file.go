@@ -43,6 +43,7 @@ type RDBRecord struct {
 	Keys    int // about how many the database has; 0: unknown
 	Key     []byte
 	UntilMs int64  // when the key expires; 0: never
+	Blessed bool   // the key has the flag NO-EVICT
 	Value   []byte // see RDBFile.Values
 	Parsed  Stored // instead of Value, by EachParsed
 	Missing string // what the value is that can't be read; then there is no Value
@@ -66,6 +67,9 @@ const (
 	rdbDB           = 254
 	rdbEnd          = 255
 )
+
+// rdbNoteNoEvict stands for rdbNoEvict in a file of an older version, whose other readers pass over a note.
+const rdbNoteNoEvict = "foxtail-no-evict"
 
 const (
 	rdbHeader    = 9
@@ -142,12 +146,13 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 		case rdbTemplate:
 			f.readTemplate()
 		case rdbNoEvict:
+			r.Blessed = true
 		case rdbIdle:
 			f.d.number()
 		case rdbFrequency:
 			f.d.byte()
 		case rdbInfo:
-			f.text()
+			r.Blessed = string(f.text()) == rdbNoteNoEvict || r.Blessed
 			f.text()
 		case rdbFunction:
 			r.Function = f.text()

@@ -52,8 +52,15 @@ func (f *RDBWriter) DB(db, keys int) {
 
 // Key adds a key of the database, and reports whether all was written so far.
 func (f *RDBWriter) Key(rec keyspace.Record) bool {
+	hasOpcode := f.version >= rdbVersion812 && !f.valkey
+	if rec.Blessed() && !hasOpcode {
+		f.Note(rdbNoteNoEvict, "1")
+	}
 	if ms, has := rec.DeadlineMs(); has {
 		f.buf = binary.LittleEndian.AppendUint64(append(f.buf, rdbUntilMs), uint64(ms))
+	}
+	if rec.Blessed() && hasOpcode {
+		f.buf = append(f.buf, rdbNoEvict)
 	}
 	if f.valkey && RDBVersion(rec) == rdbVersion812 {
 		f.err = fmt.Errorf("members of the set %.64q expire, and Valkey has no form for that", rec.Key())

@@ -94,8 +94,16 @@ func (s *sender) record(r *value.RDBRecord) error {
 		time.Sleep(time.Until(s.began.Add(time.Duration(s.keys) * time.Second / time.Duration(s.o.rate))))
 	}
 	args := []string{"RESTORE", string(r.Key), strconv.FormatInt(r.UntilMs, 10), string(r.Value), "ABSTTL"}
+	if r.Blessed {
+		args = append([]string{"EVAL", restoreBlessed, "1"}, args[1:]...)
+	}
 	return s.add(fmt.Sprintf("key %q", r.Key), append(args, replace...)...)
 }
+
+// restoreBlessed is RESTORE with BLESS SET. A key that is kept as it was, or has just expired, gets no flag.
+const restoreBlessed = `local reply = redis.pcall('RESTORE', KEYS[1], unpack(ARGV))
+if reply.ok and redis.call('EXISTS', KEYS[1]) == 1 then redis.call('BLESS', 'SET', KEYS[1], 'NO-EVICT') end
+return reply`
 
 // command implements reader.
 func (s *sender) command([][]byte) error { return errNoCommands }
