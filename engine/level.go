@@ -19,11 +19,12 @@ import "fmt"
 //	3  in streams of FOXTAIL CHANGES: IDs that no other history has, and gaps; a key that expires when a blocked
 //	   call looks at it is recorded by the same operation
 //	4  members of sets that expire, and their payloads; ZMOVE, BZMOVE, ZMOVEMEMBER, BLMOVEM, BITRANGEINTARRAY,
-//	   HIMPORT SET, CLUSTERSCAN; HSETEX NX XX, options after FIELDS, XX of SISMEMBER and ZRANGE, ZSCAN NOSCORES,
-//	   MOVE REPLACE, MAXCOUNT and MAXSIZE of XREAD; GEOSEARCH with options twice, BYPOLYGON; keys of GEORADIUS and
-//	   XREADGROUP; lag and entries-read; arguments of BITCOUNT, BITPOS and XTRIM, cursors; active-time in DUMP; LMOVEM
-//	   in the feed; eviction of keys that have changed, but not of locks; LOCK forgets more locks that are over; ONCE
-//	   keeps no refusal of a script; in scripts: server, os.clock, allow-key-locking, XREAD BLOCK, WAITAOF, version 7.4
+//	   HIMPORT SET, CLUSTERSCAN; BLESS, and its flag in snapshots; HSETEX NX XX, options after FIELDS, XX of
+//	   SISMEMBER and ZRANGE, ZSCAN NOSCORES, MOVE REPLACE, MAXCOUNT and MAXSIZE of XREAD; GEOSEARCH with options
+//	   twice, BYPOLYGON; keys of GEORADIUS and XREADGROUP; lag and entries-read; arguments of BITCOUNT, BITPOS and
+//	   XTRIM, cursors; active-time in DUMP; LMOVEM in the feed; eviction of keys that have changed, but not of
+//	   locks; LOCK forgets more locks that are over; ONCE keeps no refusal of a script; in scripts: server,
+//	   os.clock, allow-key-locking, XREAD BLOCK, WAITAOF, version 7.4
 //
 // A batch begins with the level that the log had reached when it was made. The engine's level is the highest that a
 // batch has had. It rises by an empty one (LevelBatch) once all nodes know the next level (package cluster). What has
