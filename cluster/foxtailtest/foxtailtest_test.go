@@ -285,21 +285,21 @@ func TestNothingIsLeft(t *testing.T) {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector would close what is forgotten
-	process := func() string {
+	process := func() (descriptors, goroutines int, rest string) {
 		files, err := os.ReadDir("/dev/fd")
 		if err != nil {
 			t.Fatal(err)
 		}
 		left, _ := filepath.Glob(tmp + "/*") // the pattern is right
-		return fmt.Sprintf("%d descriptors, %d goroutines, files %v, GC %d %d, profile %d", len(files),
-			runtime.NumGoroutine(), left, debug.SetGCPercent(-1), debug.SetMemoryLimit(-1), runtime.MemProfileRate)
+		return len(files), runtime.NumGoroutine(), fmt.Sprintf("files %v, GC %d %d, profile %d",
+			left, debug.SetGCPercent(-1), debug.SetMemoryLimit(-1), runtime.MemProfileRate)
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0") // the runtime opens its poller
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.Close()
-	before := process()
+	descriptors, goroutines, before := process() // the last of those of an earlier test may still be ending
 	for _, durable := range []string{"no", "yes"} {
 		var conns []net.Conn
 		said, _ := fake(func(f *fakeTest) {
@@ -326,9 +326,10 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 	}
 	eventually(t, func() string { // a goroutine counts for a moment after its last statement
-		if after := process(); after != before {
+		if d, g, after := process(); d > descriptors || g > goroutines || after != before {
 			stacks := make([]byte, 1<<16)
-			return fmt.Sprintf("before: %s\nafter: %s\n%s", before, after, stacks[:runtime.Stack(stacks, true)])
+			return fmt.Sprintf("%d more descriptors, %d more goroutines\nbefore: %s\nafter: %s\n%s",
+				d-descriptors, g-goroutines, before, after, stacks[:runtime.Stack(stacks, true)])
 		}
 		return ""
 	})
