@@ -141,12 +141,18 @@ func oldVote(f *faults, r *rand.Rand) bool {
 		if c == nil || f.w.leader(1) != l {
 			return
 		}
+		lastOfGroup0 := func() uint64 {
+			now := p.node.Status()
+			return statusOf(&now, 0).Last
+		}
+		copied := lastOfGroup0()
 		for _, o := range f.others(l) {
 			f.stallBoth(o, l, between(r, time.Second, 3*time.Second))
 		}
 		f.ambush(p, 3*time.Second, func() {
 			p.after(between(r, 0, time.Millisecond), func() {
-				if !f.stopped {
+				// What group 0 has committed meanwhile is on no majority without this disk.
+				if !f.stopped && p.node != nil && lastOfGroup0() == copied {
 					p.crash(false)
 					p.putBack(c)
 					p.start("join")
