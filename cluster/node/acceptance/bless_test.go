@@ -34,7 +34,7 @@ func TestBlessedKeysMove(t *testing.T) {
 	waitMoved(t, c.Nodes[0])
 	count := func(db *redis.Client) (n int) {
 		keys := db.BlessScan(ctx, 0, redis.BlessNoEvict, 5).Iterator()
-		for keys.Next(ctx) {
+		for range keys.Vals(ctx) {
 			n++
 		}
 		if err := keys.Err(); err != nil {

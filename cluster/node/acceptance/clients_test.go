@@ -63,8 +63,8 @@ func testGoRedis(t *testing.T, c *harness.Cluster) {
 		}
 		got := map[string]bool{}
 		it := rdb.Scan(ctx, 0, "key:*", 50).Iterator()
-		for it.Next(ctx) {
-			got[it.Val()] = true
+		for key := range it.Vals(ctx) {
+			got[key] = true
 		}
 		if err := it.Err(); err != nil || !maps.Equal(got, want) {
 			t.Errorf("SCAN: %d keys, %v", len(got), err)

@@ -68,7 +68,7 @@ func TestDatabaseIsCut(t *testing.T) {
 		}
 		sum += n.Int
 	}
-	for keys := plain.Scan(ctx, 0, "", 0).Iterator(); keys.Next(ctx); {
+	for range plain.Scan(ctx, 0, "", 0).Iterator().Vals(ctx) {
 		found++
 	}
 	if whole := plain.DBSize(ctx).Val(); sum != all || whole != all || found != all {

@@ -121,8 +121,8 @@ func checkScan(t *testing.T, db *redis.Client, writers []*cutWriter) {
 	t.Helper()
 	times := map[string]int{}
 	keys := db.Scan(t.Context(), 0, "", 1000).Iterator()
-	for keys.Next(t.Context()) {
-		times[keys.Val()]++
+	for key := range keys.Vals(t.Context()) {
+		times[key]++
 	}
 	if err := keys.Err(); err != nil {
 		t.Fatal(err)
