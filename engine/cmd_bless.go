@@ -8,6 +8,7 @@ import "github.com/laurocaetano/foxtail/engine/value"
 const noEvict = "NO-EVICT"
 
 var _ = command("bless", -2, 0, nil).from(4)
+var _ = command("bless|help", 2, Loading|Stale|CatKeyspace, cmdHelp).from(4)
 var _ = command("bless|set", 4, Write|DenyOOM|Fast|CatDangerous, cmdBlessSet,
 	KeyAt(2, KeyRW|KeyUpdate)).from(4).verbatim()
 var _ = command("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
