@@ -152,6 +152,10 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 	if f.link == nil {
 		_, leads := f.node.Leads(f.node.DataGroup())
 		switch {
+		case !leads && state.Copying && state.Move == 0 && !state.Ending:
+			// If this node is elected, the one that copies may still be there, and says so within this time.
+			f.retryAt = now + 2*sourceTell
+			return wake
 		case !leads, state.Move != 0 && move == nil:
 			return wake
 		case now < f.retryAt:
