@@ -91,7 +91,7 @@ func TestNewestCopyDecides(t *testing.T) {
 		c.copies(order[0]+1, order[1]+1, order[2]+1)
 		newest := c.node(order[2] + 1)
 		if seed%2 == 1 { // it has dialled before the other machines were there, and TCP tries again after a while
-			c.net.dialsFrom = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1500*time.Millisecond}
+			c.net.dialsFrom = map[string]time.Duration{newest.addr.Bus(): c.net.now + 1100*time.Millisecond}
 		}
 		for _, d := range c.nodes {
 			d.expect = nil
