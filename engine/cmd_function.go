@@ -75,7 +75,8 @@ func (c *Call) buildLibrary(code string) (*library, Error) {
 	if program.fault != "" {
 		return nil, program.fault
 	}
-	functions, failure := c.machine().Load(program.program, &scriptHost{caller: c, db: c.db, scriptRights: scriptRights{readOnly: true}})
+	host := &scriptHost{caller: c, db: c.db, scriptRights: scriptRights{readOnly: true}}
+	functions, failure := c.machine().vm.Load(program.program, host)
 	if failure != "" {
 		return nil, Error(oneLine("ERR Error registering functions: " + failure))
 	}

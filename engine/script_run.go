@@ -12,9 +12,10 @@ import (
 type scripting struct {
 	programs     map[programKey]*compiled
 	programBytes int
-	// vms are for writes and for reads, which may run between the writes of an
+	last         *compiled // the script that was asked for last: each request does that several times
+	// machines are for writes and for reads, which may run between the writes of an
 	// entry.
-	vms [2]*lua.VM
+	machines [2]machine
 	// soon has how often a script has ended within its budget, up to soonRuns.
 	soon map[soonKey]int
 
@@ -29,6 +30,13 @@ type scripting struct {
 	onCall func(db int, args [][]byte) // OnScriptCall; may be nil
 
 	scripts *scriptStore
+}
+
+// machine runs one script at a time.
+type machine struct {
+	vm    *lua.VM
+	host  scriptHost
+	reply scriptReply
 }
 
 // compiled is a script with what its first line declares, or why it does not
@@ -55,7 +63,11 @@ type programKey struct {
 
 // scriptOf is compileScript for an argument, which is copied only if the script is new.
 func (s *scripting) scriptOf(source []byte) *compiled {
+	if s.last != nil && s.last.source == string(source) {
+		return s.last
+	}
 	if c := s.programs[programKey{source: string(source)}]; c != nil {
+		s.last = c
 		return c
 	}
 	return s.compileScript(string(source))
@@ -63,11 +75,18 @@ func (s *scripting) scriptOf(source []byte) *compiled {
 
 // compileScript compiles a script that EVAL or SCRIPT LOAD gave.
 func (s *scripting) compileScript(source string) *compiled {
-	return s.compile(programKey{source: source}, func() *compiled {
+	if s.last != nil && s.last.source == source {
+		return s.last
+	}
+	c := s.compile(programKey{source: source}, func() *compiled {
 		c := compileScript(source)
 		c.source, c.sha = source, lua.SHA1Hex(source)
 		return c
 	})
+	if len(source) <= lua.SourceMax {
+		s.last = c
+	}
+	return c
 }
 
 func (s *scripting) compile(key programKey, build func() *compiled) *compiled {
@@ -80,7 +99,7 @@ func (s *scripting) compile(key programKey, build func() *compiled) *compiled {
 		return c
 	}
 	if s.programs == nil || len(s.programs) >= programsMax || s.programBytes+size > programBytesMax {
-		s.programs, s.programBytes = map[programKey]*compiled{}, 0
+		s.programs, s.programBytes, s.last = map[programKey]*compiled{}, 0, nil
 		clear(s.soon)
 	}
 	s.programs[key] = c
@@ -158,41 +177,45 @@ func (e *Engine) CheckScript(cmd *Command, args [][]byte) Error {
 	if cmd.Flags&Log == 0 || cmd.source == 0 {
 		return ""
 	}
-	if _, ok := cmd.KeysOf(args, nil); !ok {
+	var few [8][]byte
+	if _, ok := cmd.KeysOf(args, few[:0]); !ok {
 		return "" // that error comes first
 	}
 	return e.scripting.scriptOf(args[cmd.source]).faultAt(e.entry.level)
 }
 
-// machine is the VM of the call.
-func (c *Call) machine() *lua.VM {
+// machine returns that of the call.
+func (c *Call) machine() *machine {
 	i := 1
 	if c.applying {
 		i = 0
 	}
-	vm := &c.e.scripting.vms[i]
-	if level := c.e.entry.level; *vm == nil || (*vm).Level() != level {
-		*vm = lua.NewAt(level)
+	m := &c.e.scripting.machines[i]
+	if level := c.e.entry.level; m.vm == nil || m.vm.Level() != level {
+		m.vm = lua.NewAt(level)
 	}
-	return *vm
+	return m
 }
 
 // runScript runs a program as part of the call, and replies with its result.
 func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	may.readOnly, run.UnixMs = may.readOnly || !c.applying, c.nowMs
-	h := &scriptHost{caller: c, db: shown(c.db), slot: -1, scriptRights: may}
+	m := c.machine()
+	m.host, m.reply = scriptHost{caller: c, db: shown(c.db), slot: -1, scriptRights: may}, scriptReply{c.Reply, c}
+	defer func() { m.host, m.reply = scriptHost{}, scriptReply{} }()
+	h := &m.host
 	if c.db >= PartsFrom {
 		h.slot, _ = SlotFor(c.cmd, c.Args)
 	}
 	s := &c.e.scripting
 	if !c.applying {
-		if c.machine().Run(p, run, h, scriptReply{c.Reply, c}); c.long {
+		if m.vm.Run(p, run, h, &m.reply); c.long {
 			s.noteRun(soonKey{p, run.Function}, true)
 		}
 		return
 	}
 	s.runs, s.running, s.called, s.args = s.runs+1, true, run, c.Args
-	c.machine().Run(p, run, h, scriptReply{c.Reply, c})
+	m.vm.Run(p, run, h, &m.reply)
 	s.running, s.called, s.args = false, lua.Run{}, nil
 	s.noteRun(soonKey{p, run.Function}, h.long != nil)
 	c.e.onceRun.withoutEffect = h.undone != "" && !h.wroteBefore || h.refused && h.refusesGrowth

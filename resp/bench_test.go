@@ -8,7 +8,9 @@ import (
 // BenchmarkPipeline measures the session layer and the engine with 16 commands a
 // turn, without sockets: ns/op is per command.
 func BenchmarkPipeline(b *testing.B) {
-	for _, words := range [][]string{{"PING"}, {"GET", "key"}, {"SET", "key", "value"}} {
+	for _, words := range [][]string{
+		{"PING"}, {"GET", "key"}, {"SET", "key", "value"}, {"EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "key"},
+	} {
 		for _, clock := range []bool{false, true} {
 			name := words[0]
 			if clock {

@@ -15,7 +15,7 @@ func (c *compiler) exprs(list []expr) multiFn {
 	if !isMulti(last) {
 		single = append(single, c.expr(last))
 		return func(f *frame) []Value {
-			out := make([]Value, len(single))
+			out := f.vm.scratch.values.take(len(single))
 			for i, eval := range single {
 				out[i] = eval(f)
 			}

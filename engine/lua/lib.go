@@ -164,6 +164,7 @@ func NewAt(level int) *VM {
 	vm.protectTables(vm.globals)
 	vm.protectTables(s.loadGlobals)
 	vm.baseIDs = vm.ids
+	vm.scratch.begin()
 	return vm
 }
 
@@ -190,9 +191,7 @@ func (vm *VM) reset() {
 	vm.granted = stepsMax
 	vm.allocated, vm.unbounded, vm.long = 0, false, false
 	vm.beginSlice()
-	vm.ids, vm.depth = vm.baseIDs, 0
-	vm.main = thread{}
-	vm.th = &vm.main
+	vm.ids, vm.depth, vm.th = vm.baseIDs, 0, &vm.main
 	vm.seeded = false
 	vm.json = defaultJSON()
 	vm.quiet = false

@@ -106,6 +106,9 @@ func (vm *VM) Load(p *Program, host Host) (fns []FunctionInfo, fault string) {
 		fns = vm.load(p)
 		return nil
 	})
+	for i := range fns {
+		fns[i].callback = nil // it ends with the run
+	}
 	return fns, fault
 }
 
@@ -121,7 +124,8 @@ func (vm *VM) load(p *Program) []FunctionInfo {
 
 func (vm *VM) mainOf(p *Program) *Function {
 	vm.ids++
-	return &Function{id: vm.ids, code: p.main}
+	vm.scratch.main = Function{id: vm.ids, code: p.main}
+	return &vm.scratch.main
 }
 
 // finish frees the memory of a run.
@@ -130,7 +134,9 @@ func (vm *VM) finish() {
 	vm.globals = vm.script.runGlobals
 	vm.clearArguments()
 	vm.script.host, vm.script.functions, vm.script.loading = nil, nil, false
-	vm.main = thread{}
+	vm.script.answer.begin(vm, 0)
+	vm.scratch.reset()
+	vm.main = thread{calls: vm.scratch.calls[:0]}
 	vm.th = &vm.main
 }
 
@@ -145,7 +151,10 @@ func (vm *VM) outermost(fn func() Value) (v Value, fault string) {
 			panic(r)
 		}
 	}()
-	r, err := vm.protect(func() []Value { return one(fn()) }, func(v Value) Value { return vm.withSource(vm.faultText(v)) })
+	var result Value
+	_, err := vm.protect(func() []Value { result = fn(); return nil }, func(v Value) Value {
+		return vm.withSource(vm.faultText(v))
+	})
 	if err != nil {
 		text, ok := err.value.(string)
 		if !ok {
@@ -153,7 +162,7 @@ func (vm *VM) outermost(fn func() Value) (v Value, fault string) {
 		}
 		return nil, text
 	}
-	return r[0], ""
+	return result, ""
 }
 
 // faultText returns the text of an error value: the field err of a table, or else ERR and the value.

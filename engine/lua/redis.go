@@ -123,14 +123,6 @@ func (vm *VM) clearArguments() {
 	vm.globals.setStr("ARGV", nil)
 }
 
-func (vm *VM) bytesTable(list [][]byte) *Table {
-	t := vm.newTable(0, 0)
-	for i, b := range list {
-		t.setInt(i+1, vm.text(string(b)))
-	}
-	return t
-}
-
 // errorTable returns an error reply as a Lua table. The text begins with an error code if it begins with
 // "-"; else the code is ERR.
 func (vm *VM) errorTable(text string) *Table {
@@ -154,16 +146,19 @@ func redisCall(vm *VM, args []Value) []Value {
 	if failed {
 		vm.throwValue(v)
 	}
-	return one(v)
+	return append(args[:0], v)
 }
 
 func redisPcall(vm *VM, args []Value) []Value {
 	v, _ := vm.callHost(args)
-	return one(v)
+	return append(args[:0], v)
 }
 
 // callCost is how many steps a command costs, apart from its bytes.
 const callCost = 40
+
+// argumentsMax is how many bytes the arguments of a command may have together.
+const argumentsMax = 2 * textMax
 
 // callHost executes a command and returns its reply. failed reports whether that is an error.
 func (vm *VM) callHost(args []Value) (v Value, failed bool) {
@@ -171,21 +166,31 @@ func (vm *VM) callHost(args []Value) (v Value, failed bool) {
 	if len(args) == 0 {
 		return vm.errorTable("Please specify at least one argument for this redis lib call"), true
 	}
-	list, size := s.args[:0], 0
+	room := 0
 	for _, a := range args {
-		var b []byte
 		switch a := a.(type) {
 		case string:
-			b = []byte(a)
+			room += len(a)
 		case float64:
-			b = vm.numberArgument(a)
+			room += 8 // most are short
 		default:
 			return vm.errorTable("Lua redis lib command arguments must be strings or integers"), true
 		}
-		size += len(b)
-		list = append(list, b)
 	}
-	vm.step(callCost + size>>4)
+	if room > argumentsMax && s.level >= 4 { // one long string can be given thousands of times
+		vm.throw("not enough memory")
+	}
+	list, all := s.args[:0], make([]byte, 0, room)
+	for _, a := range args {
+		from := len(all)
+		if text, ok := a.(string); ok {
+			all = append(all, text...)
+		} else {
+			all = vm.appendArgument(all, a.(float64))
+		}
+		list = append(list, all[from:len(all):len(all)])
+	}
+	vm.step(callCost + len(all)>>4)
 	a := &s.answer
 	a.begin(vm, s.resp)
 	vm.quiet = true
@@ -201,15 +206,15 @@ func (vm *VM) callHost(args []Value) (v Value, failed bool) {
 	return a.value, a.failed
 }
 
-// numberArgument returns a number as a command gets it.
-func (vm *VM) numberArgument(f float64) []byte {
+// appendArgument appends a number as a command gets it.
+func (vm *VM) appendArgument(dst []byte, f float64) []byte {
 	switch {
 	case vm.script.level < 2:
-		return appendG(nil, f, 17, false, false)
+		return appendG(dst, f, 17, false, false)
 	case f == 0: // also -0
-		return []byte("0")
+		return append(dst, '0')
 	}
-	return fpconv.Append(nil, f)
+	return fpconv.Append(dst, f)
 }
 
 func redisErrorReply(vm *VM, args []Value) []Value {

@@ -101,9 +101,9 @@ func (vm *VM) emit(v Value, out Reply, depth int) {
 	}
 }
 
-func oneLine(s string) string {
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
-}
+var lineEnds = strings.NewReplacer("\r", " ", "\n", " ")
+
+func oneLine(s string) string { return lineEnds.Replace(s) }
 
 func (vm *VM) emitTable(t *Table, out Reply, depth int) {
 	if s, ok := t.getStr("err").(string); ok {
@@ -223,16 +223,19 @@ func (a *Answer) Pay(steps int) bool {
 	return !a.vm.spent()
 }
 
-func (a *Answer) field(name string, v Value) *Table {
+func (a *Answer) field(name, v Value) *Table {
 	t := a.vm.newTable(0, 1)
-	t.setStr(name, v)
+	t.nodes[0].key, t.nodes[0].val = name, v
 	return t
 }
 
 // Proto returns the protocol version that redis.setresp has set.
 func (a *Answer) Proto() int { return a.resp }
 
-func (a *Answer) OK() { a.Status("OK") }
+func (a *Answer) OK() {
+	a.vm.text("OK")
+	a.add(a.field("ok", "OK")) // a constant needs no memory
+}
 
 func (a *Answer) Null() {
 	if a.resp == 3 {

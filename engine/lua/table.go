@@ -35,13 +35,33 @@ const (
 func (vm *VM) newTable(narray, nhash int) *Table {
 	vm.alloc(tableBytes)
 	vm.ids++
-	t := &Table{vm: vm, id: vm.ids}
+	t := &vm.scratch.tables.take(1)[0]
+	t.vm, t.id = vm, vm.ids
 	if narray > 0 {
 		vm.alloc(narray * slotBytes)
-		t.array = make([]Value, narray)
+		t.array = vm.scratch.values.take(narray)
 	}
 	if nhash > 0 {
 		t.setNodes(nhash)
+	}
+	return t
+}
+
+// bytesTable returns a list of strings. It has the size and the price of a table to which they were added one by one,
+// whose array doubles when it is full.
+func (vm *VM) bytesTable(list [][]byte) *Table {
+	t := vm.newTable(0, 0)
+	if len(list) == 0 {
+		return t
+	}
+	array := vm.scratch.values.take(1 << ceilLog2(len(list)))
+	for i, b := range list {
+		array[i] = vm.text(string(b))
+		if i == len(t.array) {
+			vm.step(i / 8)
+			t.array = array[:max(1, 2*i)]
+			vm.alloc(len(t.array) * slotBytes)
+		}
 	}
 	return t
 }
@@ -58,7 +78,7 @@ func (t *Table) setNodes(size int) {
 	n := 1 << lsize
 	t.vm.step(n)
 	t.vm.alloc(n * nodeBytes)
-	t.nodes = make([]node, n)
+	t.nodes = t.vm.scratch.nodes.take(n)
 	for i := range t.nodes {
 		t.nodes[i].next = -1
 	}
@@ -154,8 +174,16 @@ func (t *Table) getInt(i int) Value {
 }
 
 func (t *Table) getStr(key string) Value {
+	if i := t.findStr(key); i >= 0 {
+		return t.nodes[i].val
+	}
+	return nil
+}
+
+// findStr is find for a string, and quicker.
+func (t *Table) findStr(key string) int {
 	if t.nodes == nil {
-		return nil
+		return -1
 	}
 	i, steps := int(stringHash(key))&(len(t.nodes)-1), 0
 	for i >= 0 {
@@ -169,10 +197,7 @@ func (t *Table) getStr(key string) Value {
 	if steps > chainFree {
 		t.vm.step(steps)
 	}
-	if i < 0 {
-		return nil
-	}
-	return t.nodes[i].val
+	return i
 }
 
 // set stores a value without metamethods, even in a read-only table. REQUIRES: key is neither nil nor NaN.
@@ -201,7 +226,13 @@ func (t *Table) setInt(i int, val Value) {
 	t.set(num(float64(i)), val)
 }
 
-func (t *Table) setStr(key string, val Value) { t.set(key, val) }
+func (t *Table) setStr(key string, val Value) {
+	if i := t.findStr(key); i >= 0 {
+		t.nodes[i].val = val
+		return
+	}
+	t.insert(key, val)
+}
 
 // insert adds a new key (luaH_newkey).
 func (t *Table) insert(key, val Value) {

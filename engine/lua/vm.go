@@ -76,7 +76,8 @@ type VM struct {
 	// budget is used up, the script ends after it.
 	quiet bool
 
-	script scriptState
+	script  scriptState
+	scratch scratch
 }
 
 // step pays for work.
@@ -284,7 +285,7 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 		p := fn.code
 		vm.depth += p.depth
 		vm.step(3 + (p.slots+len(args))>>3)
-		f := &frame{vm: vm, fn: fn, slots: make([]Value, p.slots), line: p.line}
+		f := vm.newFrame(fn)
 		th.calls[at] = callInfo{fn: fn, f: f, tails: tails}
 		if len(th.calls) > callsMax || vm.depth > depthMax {
 			th.calls = th.calls[:at]
@@ -293,13 +294,12 @@ func (vm *VM) callLua(fn *Function, args []Value) []Value {
 		}
 		f.bind(args)
 		p.run(f)
-		if f.tail == nil {
-			th.calls = th.calls[:at]
-			vm.depth = depth
-			return f.ret
-		}
-		fn, args = f.tail, f.ret
 		vm.depth = depth
+		if fn, args = f.tail, f.ret; fn == nil {
+			th.calls = th.calls[:at]
+			vm.scratch.release(f)
+			return args
+		}
 	}
 }
 

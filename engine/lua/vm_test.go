@@ -68,6 +68,8 @@ func TestRuns(t *testing.T) {
 	vm := New()
 	tests := []struct{ src, want string }{
 		{`return 1`, `1`},
+		{`local s, t = ("x"):rep(2^20), {}; for i = 1, 7000 do t[i] = s end; return {pcall(redis.call, unpack(t))}`,
+			`*2 nil "not enough memory"`},
 		{`local n=0; local function inc() n=n+1 end; pcall(error,"x"); inc(); return n`, `1`},
 		{`local t={} for i=1,10 do t[i]=i*i end return #t, t[3]`, `10`},
 		{`local s=0 for k,v in pairs({a=1,b=2,c=3}) do s=s+v end return s`, `6`},
