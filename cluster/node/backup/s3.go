@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -17,8 +19,10 @@ import (
 
 // s3Store is the objects of a bucket whose keys begin with a prefix. S3 shows an object only when it is complete.
 type s3Store struct {
-	client         minio.Core
+	client         *minio.Core
 	bucket, prefix string
+	patience       time.Duration // for how long a request is tried again
+	known          atomic.Bool   // the server has replied once: its address is right
 }
 
 const s3Scheme = "s3://"
@@ -46,7 +50,7 @@ func openS3(name string) (s Store, err error) {
 		region = os.Getenv("AWS_DEFAULT_REGION")
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Secure: endpoint.Scheme == "https", Region: region,
+		Secure: endpoint.Scheme == "https", Region: region, MaxRetries: 1,
 		Creds: credentials.NewChainCredentials([]credentials.Provider{
 			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{Client: http.DefaultClient},
 		}),
@@ -54,7 +58,7 @@ func openS3(name string) (s Store, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s%s: %w", s3Scheme, name, err)
 	}
-	return &s3Store{*client, bucket, prefix}, nil
+	return &s3Store{client: client, bucket: bucket, prefix: prefix, patience: patience}, nil
 }
 
 func (s *s3Store) String() string {
@@ -66,7 +70,7 @@ func (s *s3Store) explain(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+	if s3Code(err) == minio.NoSuchKey {
 		err = fs.ErrNotExist
 	}
 	return fmt.Errorf("%s%s/%s%s: %w", s3Scheme, s.bucket, s.prefix, name, err)
@@ -74,78 +78,98 @@ func (s *s3Store) explain(name string, err error) error {
 
 // List implements Store.
 func (s *s3Store) List(ctx context.Context) (files []Stored, err error) {
-	for o := range s.client.Client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix}) {
-		if o.Err != nil {
-			return nil, s.explain("", o.Err)
+	last := "" // another try goes on after this key
+	err = s.retry(ctx, func(c *minio.Core) error {
+		after := last
+		for o := range c.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix, StartAfter: after}) {
+			if o.Err != nil {
+				return o.Err
+			}
+			name := strings.TrimPrefix(o.Key, s.prefix)
+			if name != "" && !strings.HasSuffix(name, "/") && o.Key > after {
+				files, last = append(files, Stored{name, o.Size}), o.Key
+			}
 		}
-		if name := strings.TrimPrefix(o.Key, s.prefix); name != "" && !strings.HasSuffix(name, "/") {
-			files = append(files, Stored{name, o.Size})
-		}
+		return ctx.Err()
+	})
+	if err != nil {
+		return nil, s.explain("", err)
 	}
-	return files, ctx.Err()
-}
-
-// Write implements Store.
-func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
-	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+name, from, size, minio.PutObjectOptions{})
-	return s.explain(name, err)
+	return files, nil
 }
 
 // Remove implements Store.
 func (s *s3Store) Remove(ctx context.Context, name string) error {
-	return s.explain(name, s.client.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{}))
+	err := s.retry(ctx, func(c *minio.Core) error {
+		return c.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
+	})
+	if s3Code(err) == minio.NoSuchKey { // some servers say so, as after a try whose reply was lost
+		return nil
+	}
+	return s.explain(name, err)
 }
 
 // Open implements Store.
 func (s *s3Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	o := &s3Object{ctx: ctx, s: s, name: name}
-	return o, o.connect()
+	if err := s.retry(ctx, o.connect); err != nil {
+		return nil, s.explain(name, err)
+	}
+	return o, nil
 }
 
 // s3Object reads an object. If the connection breaks, it goes on where it was.
 type s3Object struct {
-	ctx   context.Context
-	s     *s3Store
-	name  string
-	body  io.ReadCloser
-	off   int64
-	tries int // without a byte
+	ctx  context.Context
+	s    *s3Store
+	name string
+	body io.ReadCloser // nil: there is no connection
+	off  int64
 }
 
-const s3Tries = 5
-
-func (o *s3Object) connect() error {
+func (o *s3Object) connect(c *minio.Core) error {
 	var opt minio.GetObjectOptions
 	if o.off > 0 {
 		if err := opt.SetRange(o.off, 0); err != nil {
 			return err
 		}
 	}
-	body, _, _, err := o.s.client.GetObject(o.ctx, o.s.bucket, o.s.prefix+o.name, opt)
-	o.body = body
-	return o.s.explain(o.name, err)
+	body, _, _, err := c.GetObject(o.ctx, o.s.bucket, o.s.prefix+o.name, opt)
+	if err == nil {
+		o.body = body
+	}
+	return err
 }
 
 // Read implements io.Reader.
 func (o *s3Object) Read(p []byte) (n int, err error) {
-	for {
+	ended := false
+	err = o.s.retry(o.ctx, func(c *minio.Core) (err error) {
+		if o.body == nil {
+			if err := o.connect(c); err != nil {
+				return err
+			}
+		}
 		n, err = o.body.Read(p)
-		if o.off += int64(n); n > 0 {
-			o.tries = 0
-			return n, nil
+		o.off += int64(n)
+		if ended = err == io.EOF; err == nil || ended {
+			return nil
 		}
-		if err == nil || err == io.EOF || o.ctx.Err() != nil {
-			return 0, err
+		if o.Close(); n > 0 { // the next call connects again
+			return nil
 		}
-		if o.tries++; o.tries == s3Tries {
-			return 0, o.s.explain(o.name, err)
-		}
-		o.body.Close()
-		if err := o.connect(); err != nil {
-			return 0, err
-		}
+		return err
+	})
+	if ended {
+		return n, io.EOF
 	}
+	return n, o.s.explain(o.name, err)
 }
 
 // Close implements io.Closer.
-func (o *s3Object) Close() error { return o.body.Close() }
+func (o *s3Object) Close() (err error) {
+	if o.body != nil {
+		err, o.body = o.body.Close(), nil
+	}
+	return err
+}

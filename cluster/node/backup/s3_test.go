@@ -28,9 +28,7 @@ func startS3(t *testing.T) {
 		s3.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)
-	for name, value := range map[string]string{"AWS_ENDPOINT_URL": s.URL, "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1"} {
-		t.Setenv(name, value)
-	}
+	setAWS(t, "AWS_ENDPOINT_URL", s.URL, "AWS_REGION", "us-east-1")
 }
 
 // breaking is a reply that breaks off after some bytes.

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	s3PauseFirst  = 25 * time.Millisecond // before the second try; it doubles with each one
+	s3PauseMost   = 3 * time.Second
+	s3DialAtFirst = 2 * time.Second // for a server that has never replied: its address may be wrong
+)
+
+// retry makes a request, and makes it again while it fails in a way that passes. The library's own retries are off:
+// they end after a few seconds, and leave out replies that break off and the question for a bucket's region.
+func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) error {
+	var failedAt time.Time
+	for tries, pause := 1, s3PauseFirst; ; tries, pause = tries+1, min(2*pause, s3PauseMost) {
+		err := request(s.client)
+		if err == nil || s3Code(err) != "" {
+			s.known.Store(true)
+		}
+		if err == nil || ctx.Err() != nil || !isPassing(err) {
+			return err
+		}
+		if tries == 1 {
+			failedAt = time.Now()
+		}
+		limit := s.patience
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !s.known.Load() {
+			limit = min(limit, s3DialAtFirst)
+		}
+		if time.Since(failedAt) > limit {
+			return fmt.Errorf("%w (tried again for %v)", err, limit)
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w (after: %v)", context.Cause(ctx), err)
+		case <-time.After(pause/2 + rand.N(pause/2)):
+		}
+	}
+}
+
+// s3Code returns the code of an error that the server has replied with, or nothing.
+func s3Code(err error) string {
+	reply, _ := errors.AsType[minio.ErrorResponse](err)
+	return reply.Code
+}
+
+// passingCodes are errors that pass whatever their status: the end of an upload fails with 200.
+var passingCodes = []string{
+	"SlowDown", "SlowDownRead", "SlowDownWrite", "Throttling", "ThrottlingException", "RequestLimitExceeded",
+	"RequestThrottled", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "IncompleteBody",
+	"BadDigest",
+}
+
+// isPassing reports whether a request that has failed may succeed if it is made again.
+func isPassing(err error) bool {
+	if reply, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		status := reply.StatusCode
+		return status >= 500 && status != http.StatusNotImplemented || status == http.StatusRequestTimeout ||
+			status == http.StatusTooManyRequests || slices.Contains(passingCodes, reply.Code)
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, http.ErrSchemeMismatch) {
+		return false
+	}
+	_, ofNetwork := errors.AsType[net.Error](err)
+	_, ofXML := errors.AsType[*xml.SyntaxError](err)
+	return ofNetwork || ofXML || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
+}

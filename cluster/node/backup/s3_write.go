@@ -1,0 +1,212 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	s3WholeMost   = logFileBytes + 2*PieceBytes // a file up to this size takes one request
+	s3PartBytes   = 8 << 20                     // all parts but the last have one size, as some servers demand
+	s3PartsMost   = 10_000                      // of an upload
+	s3PartsAtOnce = 4
+	s3UnknownSize = 256 << 30 // parts are chosen for this if the size is not known
+	s3AbortTime   = 5 * time.Second
+)
+
+// Write implements Store. What a request sends is in memory, so that it can be sent again. It has a Content-MD5, which
+// buckets with Object Lock demand, and which all servers know.
+func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size int64) error {
+	write := s.writeParts
+	if size >= 0 && size <= s3WholeMost {
+		write = s.writeWhole
+	}
+	return s.explain(name, write(ctx, s.prefix+name, &sized{from: from, size: size}))
+}
+
+// sized reads a file whose size was announced, and fails if it has another.
+type sized struct {
+	from      io.Reader
+	size, got int64 // size is -1 if it is unknown
+	ended     bool
+}
+
+// fill fills a buffer, or its beginning at the end of the file. Only the reader's io.EOF is an end: after the last byte
+// it may still find that the file is damaged.
+func (r *sized) fill(b []byte) ([]byte, error) {
+	n := 0
+	for n < len(b) && !r.ended {
+		more, err := r.from.Read(b[n:])
+		if n, r.ended = n+more, err == io.EOF; err != nil && !r.ended {
+			return nil, err
+		}
+	}
+	if r.got += int64(n); r.size >= 0 && (r.got > r.size || r.ended && r.got < r.size) {
+		return nil, fmt.Errorf("%d bytes have come, and the file has %d", r.got, r.size)
+	}
+	return b[:n], nil
+}
+
+func contentMD5(data []byte) string {
+	sum := md5.Sum(data)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+func (s *s3Store) writeWhole(ctx context.Context, key string, from *sized) error {
+	data, err := from.fill(make([]byte, from.size+1)) // one more, to see the end
+	if err != nil {
+		return err
+	}
+	sum, opt := contentMD5(data), minio.PutObjectOptions{DisableContentSha256: true}
+	return s.retry(ctx, func(c *minio.Core) error {
+		_, err := c.PutObject(ctx, s.bucket, key, bytes.NewReader(data), from.size, sum, "", opt)
+		return err
+	})
+}
+
+func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error {
+	var id string
+	err := s.retry(ctx, func(c *minio.Core) (err error) {
+		id, err = c.NewMultipartUpload(ctx, s.bucket, key, minio.PutObjectOptions{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	parts, err := s.sendParts(ctx, key, id, from)
+	if err == nil {
+		err = s.retry(ctx, func(c *minio.Core) error {
+			_, err := c.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, minio.PutObjectOptions{})
+			return err
+		})
+		if s3Code(err) == minio.NoSuchUpload && s.has(ctx, key, from.got) { // by a try whose reply was lost
+			return nil
+		}
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s3AbortTime) // also when the process is to end
+		defer cancel()
+		if left := s.abort(ctx, key, id); left != nil {
+			err = fmt.Errorf("%w; its parts are left: %v", err, left)
+		}
+	}
+	return err
+}
+
+// sendParts sends the parts of an upload, several at a time, while it reads the next.
+func (s *s3Store) sendParts(ctx context.Context, key, id string, from *sized) ([]minio.CompletePart, error) {
+	size := from.size
+	if size < 0 {
+		size = s3UnknownSize
+	}
+	partBytes := max(s3PartBytes, size/s3PartsMost+1)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	free := make(chan []byte, s3PartsAtOnce)
+	for range s3PartsAtOnce {
+		free <- nil
+	}
+	var (
+		sending sync.WaitGroup
+		mu      sync.Mutex
+		parts   []minio.CompletePart
+	)
+	for number := 1; !from.ended; number++ {
+		buffer := <-free
+		if ctx.Err() != nil {
+			break
+		}
+		if buffer == nil {
+			buffer = make([]byte, partBytes)
+		}
+		data, err := from.fill(buffer)
+		if err != nil {
+			fail(err)
+			break
+		}
+		if len(data) == 0 && number > 1 {
+			break
+		}
+		sending.Go(func() {
+			part, err := s.sendPart(ctx, key, id, number, data)
+			if err != nil {
+				fail(err)
+			}
+			mu.Lock()
+			parts = append(parts, minio.CompletePart{PartNumber: number, ETag: part.ETag})
+			mu.Unlock()
+			free <- buffer
+		})
+	}
+	sending.Wait()
+	slices.SortFunc(parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
+	return parts, context.Cause(ctx)
+}
+
+func (s *s3Store) sendPart(ctx context.Context, key, id string, n int, data []byte) (part minio.ObjectPart, err error) {
+	opt := minio.PutObjectPartOptions{Md5Base64: contentMD5(data), DisableContentSha256: true}
+	err = s.retry(ctx, func(c *minio.Core) (err error) {
+		body := &lent{data: data}
+		defer body.takeBack()
+		part, err = c.PutObjectPart(ctx, s.bucket, key, id, n, body, int64(len(data)), opt)
+		return err
+	})
+	return part, err
+}
+
+// lent is the body of a request, in a buffer that is used again. net/http may read a body after the reply has come.
+type lent struct {
+	mu      sync.Mutex
+	data    []byte
+	isTaken bool
+}
+
+// Read implements io.Reader.
+func (l *lent) Read(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.data) == 0 {
+		return 0, io.EOF
+	}
+	if l.isTaken {
+		return 0, errors.New("the request has ended")
+	}
+	n := copy(p, l.data)
+	l.data = l.data[n:]
+	return n, nil
+}
+
+func (l *lent) takeBack() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isTaken = true
+}
+
+// has reports whether an object is known to be there, with a size. A file's name tells what is in it.
+func (s *s3Store) has(ctx context.Context, key string, size int64) bool {
+	var info minio.ObjectInfo
+	err := s.retry(ctx, func(c *minio.Core) (err error) {
+		info, err = c.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{})
+		return err
+	})
+	return err == nil && info.Size == size
+}
+
+// abort removes the parts of an upload, if it has not ended yet.
+func (s *s3Store) abort(ctx context.Context, key, id string) error {
+	err := s.retry(ctx, func(c *minio.Core) error { return c.AbortMultipartUpload(ctx, s.bucket, key, id) })
+	if s3Code(err) == minio.NoSuchUpload {
+		return nil
+	}
+	return err
+}
