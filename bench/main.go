@@ -16,6 +16,7 @@
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
+//	archive.go                                                    backups
 //
 // Packages: server starts programs, load sends requests, report writes.
 package main
@@ -141,6 +142,7 @@ var measurements = []measurement{
 		false, measureMigration},
 	{"migrationfaults", "the same, while the leader is killed and redis-server restarts",
 		false, measureMigrationFaults},
+	{"archive", "a busy leader's snapshot into an archive and a backup: 200 MB, with -full 2 GB", true, measureArchive},
 	{"cache", "three nodes as a cache that is too small, compared with redis-server: hit rate and memory", false, measureCache},
 	{"idle", "a node without clients: CPU, memory, time to the first PONG", true, measureIdle},
 	{"connections", "50 busy connections among 10,000 idle ones", false, measureConnections},
