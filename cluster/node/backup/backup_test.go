@@ -461,23 +461,29 @@ func TestMoments(t *testing.T) {
 func TestPace(t *testing.T) {
 	d := &testNode{t: t}
 	var p pace
-	for i, test := range []struct{ cpu, took, want time.Duration }{
-		{0, 10 * time.Millisecond, 10 * time.Millisecond},
-		{900 * time.Millisecond, 10 * time.Millisecond, 240 * time.Millisecond},
-		{900 * time.Millisecond, time.Second, pauseMost},
-		{100 * time.Millisecond, 10 * time.Millisecond, 10 * time.Millisecond},
+	const ms = time.Millisecond
+	now := time.Now()
+	for i, test := range []struct {
+		took, cpu time.Duration
+		megabytes int
+		want      time.Duration
+	}{
+		{0, 0, 3, 0},
+		{200 * ms, 180 * ms, 33, 20 * ms},
+		{25 * ms, 0, 3, 15 * ms}, // the piece has taken 5 ms
+		{65 * ms, 0, 3, 0},       // 30 ms late
+		{0, 0, 6, 10 * ms},
+		{time.Minute, time.Minute, 153, 20 * ms}, // only a second is made up for
+		{time.Second, 100 * ms, 300, 0},
 	} {
-		d.cpu += test.cpu
-		if i > 0 {
-			p.at = time.Now().Add(-time.Second)
-		}
-		if got, err := p.pause(t.Context(), d, test.took); got != test.want || err != nil {
+		now, d.cpu = now.Add(test.took), d.cpu+test.cpu
+		if got, err := p.pause(t.Context(), d, now, test.megabytes*1e6); got != test.want || err != nil {
 			t.Errorf("pause %d: %v, %v, want %v", i, got, err, test.want)
 		}
 	}
 	d.failAt = d.calls + 1
 	p.at = time.Time{}
-	if _, err := p.pause(t.Context(), d, 0); err == nil {
+	if _, err := p.pause(t.Context(), d, now, 0); err == nil {
 		t.Error("no error from a node that is gone")
 	}
 }

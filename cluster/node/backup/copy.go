@@ -24,10 +24,9 @@ const (
 	// Compacted begins the error for entries that a node does not have any more.
 	Compacted = "COMPACTED"
 
-	pauseMost     = 300 * time.Millisecond // between two pieces of a snapshot
-	logFileBytes  = 16 << 20               // a log file may have one piece more
-	logFactor     = 4                      // so much longer than the snapshot before it is a log that is worth another one
-	snapshotLeast = 64 << 20               // as if a snapshot had at least this size
+	logFileBytes  = 16 << 20 // a log file may have one piece more
+	logFactor     = 4        // so much longer than the snapshot before it is a log that is worth another one
+	snapshotLeast = 64 << 20 // as if a snapshot had at least this size
 )
 
 // Node is a running node. Its errors begin with Compacted if it does not have any more what is asked for.
@@ -299,14 +298,13 @@ func (c *copier) copyOpened(ctx context.Context, f *file) error {
 
 // pieces reads the file of a snapshot that a node has opened.
 type pieces struct {
-	ctx   context.Context
-	node  Node
-	at    wal.End
-	size  int64
-	off   int64
-	have  string
-	asked time.Time // when a piece was last asked for; zero: never
-	pace  pace
+	ctx  context.Context
+	node Node
+	at   wal.End
+	size int64
+	off  int64
+	have string
+	pace pace
 }
 
 // pace leaves a busy node to its clients.
@@ -314,17 +312,19 @@ type pace struct {
 	at     time.Time // when cpu was asked for
 	cpu    time.Duration
 	isBusy bool
+	due    time.Time // when a busy node is asked for the next piece
 }
 
 const (
 	paceTime  = 200 * time.Millisecond // over which the use of the processor is measured
 	busyShare = 0.5                    // of a processor: a node does most of its work with one
-	busyPause = 24                     // times as long as the piece before has taken; else as long
+	busyRate  = 150e6                  // bytes a second that a busy node is asked for
+	catchUp   = time.Second            // so much of a delay is made up for, as when the store has waited for its disk
 )
 
-// pause returns for how long to wait after a piece that has taken some time.
-func (p *pace) pause(ctx context.Context, node Node, took time.Duration) (time.Duration, error) {
-	if now := time.Now(); now.Sub(p.at) >= paceTime {
+// pause returns for how long to wait after a piece of some bytes. The time that the piece has taken counts as waiting.
+func (p *pace) pause(ctx context.Context, node Node, now time.Time, bytes int) (time.Duration, error) {
+	if now.Sub(p.at) >= paceTime {
 		cpu, err := node.CPU(ctx)
 		if err != nil {
 			return 0, err
@@ -332,27 +332,29 @@ func (p *pace) pause(ctx context.Context, node Node, took time.Duration) (time.D
 		p.isBusy = !p.at.IsZero() && float64(cpu-p.cpu) > busyShare*float64(now.Sub(p.at))
 		p.at, p.cpu = now, cpu
 	}
-	if p.isBusy {
-		took *= busyPause
+	if !p.isBusy {
+		p.due = now
+		return 0, nil
 	}
-	return min(took, pauseMost), nil
+	if oldest := now.Add(-catchUp); p.due.Before(oldest) {
+		p.due = oldest
+	}
+	p.due = p.due.Add(time.Duration(bytes) * time.Second / busyRate)
+	return max(p.due.Sub(now), 0), nil
 }
 
 // Read implements io.Reader.
 func (p *pieces) Read(b []byte) (n int, err error) {
 	if p.have == "" && p.off < p.size {
-		if !p.asked.IsZero() {
-			pause, err := p.pace.pause(p.ctx, p.node, time.Since(p.asked))
-			if err != nil {
-				return 0, fmt.Errorf("read a snapshot from the node: %v", err)
-			}
-			time.Sleep(pause)
-		}
-		p.asked = time.Now()
 		piece, err := p.node.ReadSnapshot(p.ctx, p.at, p.off)
 		if err != nil {
 			return 0, fmt.Errorf("read a snapshot from the node: %v", err) // no io.EOF: the file has not ended
 		}
+		pause, err := p.pace.pause(p.ctx, p.node, time.Now(), len(piece))
+		if err != nil {
+			return 0, fmt.Errorf("read a snapshot from the node: %v", err)
+		}
+		time.Sleep(pause)
 		p.have = piece
 		p.off += int64(len(piece))
 	}
