@@ -101,7 +101,7 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 	if err != nil {
 		return err
 	}
-	took, during, all := time.Since(began), writes.Load(), time.Since(asked)
+	making, took, during := began.Sub(asked), time.Since(began), writes.Load()
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
@@ -110,9 +110,9 @@ func (b *bench) snapshotUnderLoad(ctx context.Context, name string, goal report.
 	rateDuring := float64(during-before) / took.Seconds()
 	rateAfter := float64(writes.Load()-during) / (time.Since(began) - took).Seconds()
 	noise, err := meter.Stop()
+	times := fmt.Sprintf("%d MB in %.1f s, after %.1f s for making it", size/1e6, took.Seconds(), making.Seconds())
 	b.row(report.Row{Name: name + ": a snapshot of a busy leader", Goal: goal, Noise: noise.String(),
-		Value: float64(size) / 1e6 / took.Seconds(), Unit: "MB/s",
-		Ours: fmt.Sprintf("%d MB in %.1f s, after %.1f s for making it", size/1e6, took.Seconds(), (all - took).Seconds())})
+		Value: float64(size) / 1e6 / took.Seconds(), Unit: "MB/s", Ours: times})
 	b.row(report.Row{Name: name + ": SET P16 meanwhile, compared with afterwards", Noise: noise.String(),
 		Value: rateDuring / max(rateAfter, 1), Unit: "x",
 		Ours: report.Amount(rateDuring, "/s"), Theirs: "afterwards " + report.Amount(rateAfter, "/s")})
