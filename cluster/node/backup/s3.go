@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
-	"net/url"
-	"os"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,17 +16,33 @@ import (
 )
 
 // s3Store is the objects of a bucket whose keys begin with a prefix. S3 shows an object only when it is complete.
+//
+//	s3_settings.go    AWS' variables and files
+//	s3_login.go       where the login comes from
+//	s3_http.go        connections
+//	s3_retry.go       requests that fail
+//	s3_write.go       uploads
+//	s3_unfinished.go  what killed processes have left of them
 type s3Store struct {
-	client         *minio.Core
 	bucket, prefix string
+	host           string
+	options        minio.Options
+	client         atomic.Pointer[minio.Core] // another one comes if the bucket is in another region
+	login          *s3Login
 	patience       time.Duration // for how long a request is tried again
 	known          atomic.Bool   // the server has replied once: its address is right
+	log            *slog.Logger  // for what does not harm a backup
+
+	cleaning, cleanWarning, retentionWarning seldom
 }
 
-const s3Scheme = "s3://"
+const (
+	s3Scheme  = "s3://"
+	s3Silence = time.Minute // of a connection that is given up
+)
 
 // openS3 returns the store BUCKET/PREFIX. Address, region and login come from where AWS' own tools look for them.
-func openS3(name string) (s Store, err error) {
+func openS3(name string) (Store, error) {
 	bucket, prefix, _ := strings.Cut(name, "/")
 	if bucket == "" {
 		return nil, errors.New("s3:// lacks the name of a bucket")
@@ -36,29 +50,52 @@ func openS3(name string) (s Store, err error) {
 	if prefix = strings.Trim(prefix, "/"); prefix != "" {
 		prefix += "/"
 	}
-	endpoint := &url.URL{Scheme: "https", Host: "s3.amazonaws.com"}
-	for _, variable := range []string{"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"} {
-		if text := os.Getenv(variable); text != "" {
-			if endpoint, err = url.Parse(text); err != nil || endpoint.Host == "" {
-				return nil, fmt.Errorf("%s is no URL: %q", variable, text)
-			}
-			break
-		}
+	s := &s3Store{bucket: bucket, prefix: prefix, patience: patience, log: slog.Default()}
+	if err := s.configure(s3Silence); err != nil {
+		return nil, fmt.Errorf("%s: %w", s, err)
 	}
-	region := os.Getenv("AWS_REGION")
-	if region == "" {
-		region = os.Getenv("AWS_DEFAULT_REGION")
-	}
-	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Secure: endpoint.Scheme == "https", Region: region, MaxRetries: 1,
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{Client: http.DefaultClient},
-		}),
-	})
+	return s, nil
+}
+
+// configure makes the client. It sends no request.
+func (s *s3Store) configure(silence time.Duration) error {
+	aws, err := readAWS()
 	if err != nil {
-		return nil, fmt.Errorf("%s%s: %w", s3Scheme, name, err)
+		return err
 	}
-	return &s3Store{client: client, bucket: bucket, prefix: prefix, patience: patience}, nil
+	endpoint, err := aws.endpoint("s3")
+	if err != nil {
+		return err
+	}
+	transport, err := newS3Transport(aws.get("ca_bundle"), silence)
+	if err != nil {
+		return err
+	}
+	s.host, s.login = endpoint.Host, &s3Login{transport: transport, limit: s3LoginTime}
+	s.options = minio.Options{
+		Secure: endpoint.Scheme == "https", Creds: credentials.New(s.login), Transport: transport, MaxRetries: 1,
+	}
+	switch aws.profile()["s3.addressing_style"] {
+	case "path":
+		s.options.BucketLookup = minio.BucketLookupPath
+	case "virtual":
+		s.options.BucketLookup = minio.BucketLookupDNS
+	}
+	if path := strings.TrimRight(endpoint.Path, "/"); path != "" {
+		s.options.Transport = belowPath{path, s.options.Creds, transport}
+	}
+	return s.setRegion(aws.region())
+}
+
+// setRegion has the following requests go to a region. Without one, the server is asked for the bucket's.
+func (s *s3Store) setRegion(region string) error {
+	options := s.options
+	options.Region = region
+	client, err := minio.NewCore(s.host, &options)
+	if err == nil {
+		s.client.Store(client)
+	}
+	return err
 }
 
 func (s *s3Store) String() string {
@@ -72,6 +109,8 @@ func (s *s3Store) explain(name string, err error) error {
 	}
 	if s3Code(err) == minio.NoSuchKey {
 		err = fs.ErrNotExist
+	} else if tried := s.login.tried.Load(); tried != nil && isLoginRefused(err) {
+		err = fmt.Errorf("%w (%s)", err, *tried)
 	}
 	return fmt.Errorf("%s%s/%s%s: %w", s3Scheme, s.bucket, s.prefix, name, err)
 }
@@ -98,12 +137,20 @@ func (s *s3Store) List(ctx context.Context) (files []Stored, err error) {
 	return files, nil
 }
 
-// Remove implements Store.
+// Remove implements Store. A file that a retention protects stays, with a warning: files may overlap (B2), and what is
+// old is removed by a later run.
 func (s *s3Store) Remove(ctx context.Context, name string) error {
 	err := s.retry(ctx, func(c *minio.Core) error {
 		return c.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
 	})
 	if s3Code(err) == minio.NoSuchKey { // some servers say so, as after a try whose reply was lost
+		return nil
+	}
+	if isRetained(err) {
+		if s.retentionWarning.isDue(24 * time.Hour) {
+			s.log.Warn("files that are not needed any more are NOT removed: a retention or a policy keeps them",
+				"error", s.explain(name, err))
+		}
 		return nil
 	}
 	return s.explain(name, err)

@@ -10,7 +10,9 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -26,15 +28,15 @@ const (
 // they end after a few seconds, and leave out replies that break off and the question for a bucket's region.
 func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) error {
 	var failedAt time.Time
-	for tries, pause := 1, s3PauseFirst; ; tries, pause = tries+1, min(2*pause, s3PauseMost) {
-		err := request(s.client)
+	for pause := s3PauseFirst; ; pause = min(2*pause, s3PauseMost) {
+		err := s.try(request)
 		if err == nil || s3Code(err) != "" {
 			s.known.Store(true)
 		}
 		if err == nil || ctx.Err() != nil || !isPassing(err) {
 			return err
 		}
-		if tries == 1 {
+		if failedAt.IsZero() {
 			failedAt = time.Now()
 		}
 		limit := s.patience
@@ -50,6 +52,44 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 		case <-time.After(pause/2 + rand.N(pause/2)):
 		}
 	}
+}
+
+// try makes a request, and once more at once if the server wants another region, or a newer login.
+func (s *s3Store) try(request func(*minio.Core) error) error {
+	err := request(s.client.Load())
+	reply, _ := errors.AsType[minio.ErrorResponse](err)
+	if reply.StatusCode == http.StatusMovedPermanently || slices.Contains(regionCodes, reply.Code) {
+		if err := s.setRegion(reply.Region); err != nil {
+			return err
+		}
+		return request(s.client.Load())
+	}
+	if isLoginRefused(err) && (!isRetained(err) || s.login.tried.Load() != nil) {
+		s.options.Creds.Expire() // a later request looks for a login again
+		if strings.Contains(reply.Code, "Token") {
+			return request(s.client.Load())
+		}
+	}
+	return err
+}
+
+var regionCodes = []string{"AuthorizationHeaderMalformed", "InvalidRegion", "InvalidRegionName"}
+
+func isLoginRefused(err error) bool {
+	reply, _ := errors.AsType[minio.ErrorResponse](err)
+	return reply.StatusCode == http.StatusForbidden || reply.StatusCode == http.StatusUnauthorized ||
+		strings.Contains(reply.Code, "Token") // ExpiredToken, InvalidToken, TokenRefreshRequired
+}
+
+// retentionWords finds a retention in an error. Servers have no common code for it.
+var retentionWords = regexp.MustCompile(`(?i)retention|object.?lock|\bWORM\b|immutab|legal.?hold|\blocked\b`)
+
+// isRetained reports whether a server refuses to remove or replace an object because it is to be kept. Some say no more
+// than AccessDenied, and so does a policy that forbids it.
+func isRetained(err error) bool {
+	reply, _ := errors.AsType[minio.ErrorResponse](err)
+	return reply.Code == minio.AccessDenied ||
+		reply.StatusCode/100 == 4 && retentionWords.MatchString(reply.Code+" "+reply.Message)
 }
 
 // s3Code returns the code of an error that the server has replied with, or nothing.

@@ -31,7 +31,16 @@ func (s *s3Store) Write(ctx context.Context, name string, from io.Reader, size i
 	if size >= 0 && size <= s3WholeMost {
 		write = s.writeWhole
 	}
-	return s.explain(name, write(ctx, s.prefix+name, &sized{from: from, size: size}))
+	file := &sized{from: from, size: size}
+	err := write(ctx, s.prefix+name, file)
+	// The file may be there already: by another backup, or by a try whose reply was lost.
+	if file.ended && (isRetained(err) || s3Code(err) == minio.NoSuchUpload) && s.has(ctx, s.prefix+name, file.got) {
+		err = nil
+	}
+	if err == nil {
+		s.clean(ctx)
+	}
+	return s.explain(name, err)
 }
 
 // sized reads a file whose size was announced, and fails if it has another.
@@ -89,9 +98,6 @@ func (s *s3Store) writeParts(ctx context.Context, key string, from *sized) error
 			_, err := c.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, minio.PutObjectOptions{})
 			return err
 		})
-		if s3Code(err) == minio.NoSuchUpload && s.has(ctx, key, from.got) { // by a try whose reply was lost
-			return nil
-		}
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s3AbortTime) // also when the process is to end

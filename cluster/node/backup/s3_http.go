@@ -1,0 +1,100 @@
+package backup
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+// s3Dial makes all connections, those for a login too. Tests keep it on this machine.
+var s3Dial = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
+
+// newS3Transport returns a transport that trusts the authorities of the system and of a file, if one is named. It gives
+// up a connection on which nothing moves for some time.
+func newS3Transport(bundle string, silence time.Duration) (*http.Transport, error) {
+	t, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := s3Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return impatientConn{conn, silence}, nil
+	}
+	if bundle == "" {
+		return t, nil
+	}
+	pem, err := os.ReadFile(inHome(bundle))
+	if err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", err)
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil { // the system has none
+		roots = x509.NewCertPool()
+	}
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %s has no certificate in PEM", bundle)
+	}
+	t.TLSClientConfig = &tls.Config{RootCAs: roots}
+	return t, nil
+}
+
+// impatientConn fails when no byte has moved for some time, in either direction.
+type impatientConn struct {
+	net.Conn
+	silence time.Duration
+}
+
+// Read implements io.Reader.
+func (c impatientConn) Read(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
+
+// Write implements io.Writer.
+func (c impatientConn) Write(p []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(p)
+}
+
+// belowPath sends requests to a server whose address has a path. The library knows no such address, so requests are
+// signed again.
+type belowPath struct {
+	path  string // with a slash before it, and none after it
+	login *credentials.Credentials
+	next  http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b belowPath) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.URL.Path = b.path + r.URL.Path
+	r.URL.RawPath = s3utils.EncodePath(r.URL.Path)
+	// The header has Credential=KEY/DAY/REGION/s3/aws4_request, unless there is no login.
+	if scope, _, ok := strings.Cut(r.Header.Get("Authorization"), "/s3/aws4_request"); ok {
+		v, err := b.login.GetWithContext(&credentials.CredContext{Context: r.Context()})
+		if err != nil {
+			return nil, err
+		}
+		r.Header.Del("X-Amz-Security-Token")
+		r = signer.SignV4(*r, v.AccessKeyID, v.SecretAccessKey, v.SessionToken, scope[strings.LastIndex(scope, "/")+1:])
+	}
+	return b.next.RoundTrip(r)
+}

@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// startLogins starts what gives logins: an agent of containers, metadata and STS. Their keys name them.
+func startLogins(t *testing.T) (url string) {
+	const sts = `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials>
+		<AccessKeyId>%s</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>
+		</Credentials></%[1]sResult></%[1]sResponse>`
+	const keys = `{"Code": "Success", "AccessKeyId": %q, "SecretAccessKey": "secret"}`
+	var flaky atomic.Bool
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch path := r.URL.Path; {
+		case strings.HasPrefix(path, "/silent"):
+			<-r.Context().Done()
+		case path == "/flaky" && !flaky.Swap(true):
+			http.Error(w, "", http.StatusInternalServerError)
+		case path == "/agent" || path == "/flaky":
+			fmt.Fprintf(w, keys, "agent")
+		case path == "/latest/api/token" || path == "/latest/meta-data/iam/security-credentials/":
+			fmt.Fprint(w, "role")
+		case path == "/latest/meta-data/iam/security-credentials/role":
+			fmt.Fprintf(w, keys, "metadata")
+		case r.FormValue("Action") != "":
+			by := r.FormValue("WebIdentityToken")
+			if m := authorization.FindStringSubmatch(r.Header.Get("Authorization")); m != nil {
+				by = m[1]
+			}
+			fmt.Fprintf(w, sts, r.FormValue("Action"), r.FormValue("RoleArn")+"-by-"+by)
+		default:
+			http.NotFound(w, r)
+		}
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+func TestS3Logins(t *testing.T) {
+	words := strings.NewReplacer("LOGINS", startLogins(t), "TOKEN_PATH", textFile(t, "token"),
+		"PRINTS", textFile(t, `{"Version": 1, "AccessKeyId": "process", "SecretAccessKey": "secret"}`))
+	config := textFile(t, words.Replace(`
+[profile process]
+credential_process = cat "PRINTS"
+[profile fails]
+credential_process = sh -c 'echo locked >&2; exit 3'
+[profile hangs]
+credential_process = sleep 60
+[profile role]
+role_arn = admin
+source_profile = file
+[profile chain]
+role_arn = root
+source_profile = role
+[profile circle]
+role_arn = admin
+source_profile = circle
+[profile web]
+role_arn = pod
+web_identity_token_file = TOKEN_PATH
+[profile half]
+aws_access_key_id = half`))
+	keys := textFile(t, "[file]\naws_access_key_id = file\naws_secret_access_key = secret\n")
+	var seen atomic.Value
+	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if key, _ := signedBy(r, "secret"); key == "" {
+			replyS3(w, r, http.StatusForbidden, "AccessDenied", "Access Denied")
+		} else {
+			seen.Store(key)
+			s3.ServeHTTP(w, r)
+		}
+	})
+	server.Start()
+	const (
+		agent    = "AWS_CONTAINER_CREDENTIALS_FULL_URI "
+		metadata = "AWS_EC2_METADATA_DISABLED false AWS_EC2_METADATA_SERVICE_ENDPOINT "
+		noKey    = "no login for S3: AWS_ACCESS_KEY_ID is not set; "
+	)
+	noProfile := noKey + "profile default has none in " + config + " or " + keys + "; "
+	for _, test := range [][2]string{
+		{"AWS_PROFILE file AWS_ACCESS_KEY_ID key AWS_SECRET_ACCESS_KEY secret", "key"},
+		{"AWS_PROFILE file " + agent + "LOGINS/agent", "file"},
+		{"AWS_PROFILE process", "process"},
+		{"AWS_PROFILE chain", "root-by-admin-by-file"},
+		{"AWS_PROFILE web", "pod-by-token"},
+		{"AWS_WEB_IDENTITY_TOKEN_FILE TOKEN_PATH AWS_ROLE_ARN own", "own-by-token"},
+		{agent + "LOGINS/flaky", "agent"},
+		{metadata + "LOGINS/", "metadata"},
+
+		{"AWS_ACCESS_KEY_ID key", "no login for S3: only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set"},
+		{"AWS_PROFILE half", noKey + "profile half: only one of aws_access_key_id and aws_secret_access_key is set"},
+		{"AWS_PROFILE fails", noKey + "profile fails: credential_process: exit status 3: locked"},
+		{"AWS_PROFILE hangs", noKey + "profile hangs: credential_process: no reply within 50ms"},
+		{"AWS_PROFILE circle", noKey + "profile circle: profile circle is its own source, and has no keys"},
+		{agent + "LOGINS/silent", noProfile + "AWS_CONTAINER_CREDENTIALS_FULL_URI=LOGINS/silent: no reply within 50ms"},
+		{metadata + "LOGINS/silent",
+			"Access Denied (" + noProfile + "the machine's metadata at LOGINS/silent: no reply within 50ms)"},
+		{"AWS_EC2_METADATA_SERVICE_ENDPOINT LOGINS",
+			"Access Denied (" + noProfile + "AWS_EC2_METADATA_DISABLED forbids to ask the machine's metadata)"},
+	} {
+		setAWS(t, append([]string{"AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "us-east-1",
+			"AWS_CONFIG_FILE", config, "AWS_SHARED_CREDENTIALS_FILE", keys, "AWS_ENDPOINT_URL_S3", server.URL,
+			"AWS_ENDPOINT_URL_STS", words.Replace("LOGINS")}, strings.Fields(words.Replace(test[0]))...)...)
+		s, want := mustOpenS3(t), words.Replace(test[1])
+		if strings.Contains(want, "50ms") {
+			s.login.limit = 50 * time.Millisecond
+		}
+		_, err := s.List(t.Context())
+		got := strings.TrimPrefix(fmt.Sprint(err), "s3://bucket/x/: ")
+		if err == nil {
+			got = seen.Load().(string)
+		}
+		if got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", test[0], got, want)
+		}
+	}
+}
+
+func TestS3WithoutALoginWhereNoneIsNeeded(t *testing.T) {
+	storeBehind(t, handOn)
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	useS3(t, mustOpenS3(t), 100)
+}
+
+// An archive runs for months, and a login holds for an hour.
+func TestS3RenewsItsLogin(t *testing.T) {
+	var valid atomic.Value
+	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if key, _ := signedBy(r, "secret"); key != valid.Load() {
+			replyS3(w, r, http.StatusBadRequest, "ExpiredToken", "The provided token has expired.")
+			return
+		}
+		s3.ServeHTTP(w, r)
+	})
+	printed := textFile(t, "")
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	t.Setenv("AWS_CONFIG_FILE", textFile(t, "[default]\nregion = r\ncredential_process = cat "+printed))
+	s := mustOpenS3(t)
+	for _, key := range []string{"first", "second"} {
+		valid.Store(key)
+		text := fmt.Sprintf(`{"AccessKeyId": %q, "SecretAccessKey": "secret", "Expiration": %q}`,
+			key, time.Now().Add(time.Hour).Format(time.RFC3339))
+		if err := os.WriteFile(printed, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		useS3(t, s, 100)
+	}
+	if left := time.Until(s.login.renewAt); left < 40*time.Minute || left > 50*time.Minute {
+		t.Errorf("it is renewed in %v", left)
+	}
+	if err := os.Remove(printed); err != nil {
+		t.Fatal(err)
+	}
+	s.login.renewAt = time.Now()
+	useS3(t, s, 100) // with the old one, which still holds
+}

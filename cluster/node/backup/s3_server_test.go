@@ -1,0 +1,118 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+)
+
+// No mistake of a test, or of what it tests, reaches AWS or a machine's metadata.
+func init() {
+	dial := s3Dial
+	s3Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if host, _, _ := net.SplitHostPort(addr); !net.ParseIP(host).IsLoopback() {
+			panic("a test wants to reach " + addr)
+		}
+		return dial(ctx, network, addr)
+	}
+}
+
+// setAWS leaves of AWS' variables and files only these pairs of names and values, and a login.
+func setAWS(t *testing.T, pairs ...string) {
+	for _, pair := range os.Environ() {
+		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	none := filepath.Join(t.TempDir(), "none")
+	pairs = append([]string{"AWS_CONFIG_FILE", none, "AWS_SHARED_CREDENTIALS_FILE", none,
+		"AWS_EC2_METADATA_DISABLED", "true", "AWS_ACCESS_KEY_ID", "key", "AWS_SECRET_ACCESS_KEY", "secret"}, pairs...)
+	for i := 0; i < len(pairs); i += 2 {
+		t.Setenv(pairs[i], pairs[i+1])
+	}
+}
+
+// s3Front gets the requests to a server of S3, and may hand them on.
+type s3Front func(w http.ResponseWriter, r *http.Request, s3 http.Handler)
+
+// newBucket returns a server, not started yet, with the bucket "bucket".
+func newBucket(t *testing.T, front s3Front, options ...gofakes3.Option) *httptest.Server {
+	backend := s3mem.New()
+	if err := backend.CreateBucket("bucket"); err != nil {
+		t.Fatal(err)
+	}
+	s3 := gofakes3.New(backend, options...).Server()
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { front(w, r, s3) }))
+	t.Cleanup(s.Close)
+	return s
+}
+
+// storeBehind returns s3://bucket/x of a new server.
+func storeBehind(t *testing.T, front s3Front, options ...gofakes3.Option) *s3Store {
+	server := newBucket(t, front, options...)
+	server.Start()
+	setAWS(t, "AWS_ENDPOINT_URL", server.URL)
+	return mustOpenS3(t)
+}
+
+func mustOpenS3(t *testing.T) *s3Store {
+	t.Helper()
+	s, err := openS3("bucket/x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.(*s3Store)
+}
+
+func replyS3(w http.ResponseWriter, r *http.Request, status int, code, message string) {
+	io.Copy(io.Discard, r.Body)
+	w.WriteHeader(status)
+	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>%s</Message></Error>", code, message)
+}
+
+// useS3 writes, lists, reads and removes a file.
+func useS3(t *testing.T, s *s3Store, size int) {
+	t.Helper()
+	data, name := make([]byte, size), fmt.Sprint(size)
+	rand.Read(data)
+	if err := s.Write(t.Context(), name, bytes.NewBuffer(data), int64(size)); err != nil {
+		t.Fatal(err)
+	}
+	if list, err := s.List(t.Context()); err != nil || len(list) != 1 || list[0] != (Stored{name, int64(size)}) {
+		t.Fatalf("%v, %v", list, err)
+	}
+	r, err := s.Open(t.Context(), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, data) {
+		t.Fatalf("%d of %d bytes, %v", len(got), size, err)
+	}
+	if err := s.Remove(t.Context(), name); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func handOn(w http.ResponseWriter, r *http.Request, s3 http.Handler) { s3.ServeHTTP(w, r) }
+
+// textFile returns the path of a new file.
+func textFile(t *testing.T, text string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}

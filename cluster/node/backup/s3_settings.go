@@ -1,0 +1,162 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+)
+
+// awsSection is the settings of a section of AWS' files. One that is indented below "s3 =" is named "s3.NAME".
+type awsSection map[string]string
+
+// awsSettings is what the variables and the files of AWS' tools say.
+type awsSettings struct {
+	name     string                // of the profile that is chosen
+	sections map[string]awsSection // "profile NAME", "services NAME"
+	files    []string              // where they were looked for, as errors name them
+}
+
+// readAWS reads the files config and credentials. It fails if a profile is asked for that they don't have.
+func readAWS() (*awsSettings, error) {
+	a := &awsSettings{sections: map[string]awsSection{}}
+	a.name = cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	for _, f := range [][2]string{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
+		named := os.Getenv(f[0])
+		path := inHome(cmp.Or(named, "~/.aws/"+f[1]))
+		text, err := os.ReadFile(path)
+		switch {
+		case err == nil:
+			err = a.add(path, string(text), f[1] == "credentials")
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+			path, err = path+" (not there)", nil
+		case errors.Is(err, fs.ErrPermission) && named == "": // services are often kept out of home directories
+			path, err = path+" (not readable)", nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		a.files = append(a.files, path)
+	}
+	if a.name != "default" && a.profile() == nil {
+		return nil, a.lacks("profile " + a.name)
+	}
+	return a, nil
+}
+
+func (a *awsSettings) lacks(section string) error {
+	return fmt.Errorf("there is no %s in %s", section, strings.Join(a.files, " or "))
+}
+
+// inHome replaces a leading ~ by the home directory, if there is one.
+func inHome(path string) string {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		return filepath.Join(home, path[2:])
+	}
+	return path
+}
+
+var awsComment = regexp.MustCompile(`(^|\s)[#;].*`)
+
+// add adds the sections of a file. Its errors don't show a line, which may have a secret.
+func (a *awsSettings) add(path, text string, isCredentials bool) error {
+	if strings.Contains(text, "\x00") {
+		return fmt.Errorf("%s seems to be in UTF-16: save it as UTF-8", path)
+	}
+	section := awsSection{}
+	parent, parentIndent := "", 0 // a setting without a value, which may have others below it
+	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		indent := len(line) - len(strings.TrimLeft(line, " \t"))
+		if line = strings.TrimSpace(awsComment.ReplaceAllString(line, "")); line == "" {
+			continue
+		}
+		if end := strings.IndexByte(line, ']'); line[0] == '[' && end > 0 {
+			name := strings.Join(strings.Fields(strings.ReplaceAll(line[1:end], `"`, "")), " ")
+			if name == "default" || isCredentials {
+				name = "profile " + name
+			}
+			section, parent = awsSection{}, ""
+			maps.Copy(section, a.sections[name])
+			a.sections[name] = section
+			continue
+		}
+		at := strings.IndexAny(line, "=:")
+		if at < 1 {
+			return fmt.Errorf("%s, line %d: neither [SECTION] nor NAME = VALUE", path, i+1)
+		}
+		name, value := strings.ToLower(strings.TrimSpace(line[:at])), strings.TrimSpace(line[at+1:])
+		if n := len(value) - 1; n > 0 && strings.ContainsAny(value[:1], `"'`) &&
+			strings.IndexByte(value[1:], value[0]) == n-1 {
+			value = value[1:n]
+		}
+		if parent != "" && indent > parentIndent {
+			name = parent + "." + name
+		} else if parent, parentIndent = "", indent; value == "" {
+			parent = name
+		}
+		section[name] = value
+	}
+	return nil
+}
+
+func (a *awsSettings) profile() awsSection { return a.sections["profile "+a.name] }
+
+// get returns a setting: that of the variable AWS_NAME, or else of the profile.
+func (a *awsSettings) get(name string) string {
+	return cmp.Or(strings.TrimSpace(os.Getenv("AWS_"+strings.ToUpper(name))), a.profile()[name])
+}
+
+func (a *awsSettings) isOn(name string) bool { return strings.EqualFold(a.get(name), "true") }
+
+// region returns the region, or nothing: then the server is asked for it.
+func (a *awsSettings) region() string {
+	return strings.TrimSpace(cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), a.profile()["region"]))
+}
+
+// endpoint returns the address of a service, "s3" or "sts".
+func (a *awsSettings) endpoint(service string) (*url.URL, error) {
+	if a.isOn("ignore_configured_endpoint_urls") {
+		return a.endpointAtAWS(service), nil
+	}
+	profile, variable := a.profile(), "AWS_ENDPOINT_URL_"+strings.ToUpper(service)
+	services, nested := "services "+profile["services"], service+".endpoint_url"
+	if profile["services"] != "" && a.sections[services] == nil {
+		return nil, a.lacks("section [" + services + "]")
+	}
+	for _, place := range [][2]string{
+		{variable, os.Getenv(variable)},
+		{"AWS_ENDPOINT_URL", os.Getenv("AWS_ENDPOINT_URL")},
+		{"endpoint_url of [" + services + "]", a.sections[services][nested]},
+		{"endpoint_url of profile " + a.name, cmp.Or(profile[nested], profile["endpoint_url"])},
+	} {
+		if place[1] == "" {
+			continue
+		}
+		u, err := url.Parse(strings.TrimSpace(place[1]))
+		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+			return nil, fmt.Errorf("%s is no URL such as https://HOST:PORT: %q", place[0], place[1])
+		}
+		return u, nil
+	}
+	return a.endpointAtAWS(service), nil
+}
+
+func (a *awsSettings) endpointAtAWS(service string) *url.URL {
+	host, region := service, a.region()
+	if a.isOn("use_fips_endpoint") {
+		host += "-fips." + cmp.Or(region, "us-east-1")
+	} else if region != "" {
+		host += "." + region
+	}
+	if host += ".amazonaws.com"; strings.HasPrefix(region, "cn-") {
+		host += ".cn"
+	}
+	return &url.URL{Scheme: "https", Host: host}
+}

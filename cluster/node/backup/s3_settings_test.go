@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+const awsConfig = "\ufeff# as Windows saves it\r\n[default]\r\nregion = eu-west-3 # Paris\r\n" + `
+[profile plain]
+endpoint_url="http://plain:9000/a/b"
+[profile  both]
+services = mine
+endpoint_url = http://profile
+  Region: us-west-2
+[services mine]
+dynamodb =
+  endpoint_url = http://dynamodb
+s3 =
+  endpoint_url = http://services
+[profile other]
+services = other
+endpoint_url = http://profile
+[services other]
+sts =
+	endpoint_url = http://sts
+[profile plugin]
+s3 =
+  endpoint_url = http://plugin
+region = fr-par
+[profile lost]
+services = nowhere
+[unnamed]
+region = x
+`
+
+func TestAWSSettings(t *testing.T) {
+	config, credentials := textFile(t, awsConfig), textFile(t, "[keys]\nregion = cn-north-1\n")
+	for variables, want := range map[string]string{
+		"":                           "https://s3.eu-west-3.amazonaws.com eu-west-3",
+		"AWS_CONFIG_FILE /dev/null":  "https://s3.amazonaws.com ",
+		"AWS_DEFAULT_REGION a":       "https://s3.a.amazonaws.com a",
+		"AWS_USE_FIPS_ENDPOINT true": "https://s3-fips.eu-west-3.amazonaws.com eu-west-3",
+		"AWS_PROFILE keys":           "https://s3.cn-north-1.amazonaws.com.cn cn-north-1",
+		"AWS_DEFAULT_PROFILE plain":  "http://plain:9000/a/b ",
+		"AWS_PROFILE both":           "http://services us-west-2",
+		"AWS_PROFILE other":          "http://profile ",
+		"AWS_PROFILE plugin":         "http://plugin fr-par",
+		"AWS_PROFILE lost":           "there is no section [services nowhere] in " + config + " or " + credentials,
+		"AWS_PROFILE unnamed":        "there is no profile unnamed in " + config + " or " + credentials,
+		"AWS_ENDPOINT_URL host:9000": `AWS_ENDPOINT_URL is no URL such as https://HOST:PORT: "host:9000"`,
+
+		"AWS_PROFILE both AWS_ENDPOINT_URL http://all AWS_REGION a AWS_DEFAULT_REGION b": "http://all a",
+		"AWS_ENDPOINT_URL http://all AWS_ENDPOINT_URL_S3 http://s3":                      "http://s3 eu-west-3",
+		"AWS_PROFILE plain AWS_IGNORE_CONFIGURED_ENDPOINT_URLS TRUE":                     "https://s3.amazonaws.com ",
+	} {
+		files := []string{"AWS_CONFIG_FILE", config, "AWS_SHARED_CREDENTIALS_FILE", credentials}
+		setAWS(t, append(files, strings.Fields(variables)...)...)
+		a, err := readAWS()
+		got := fmt.Sprint(err)
+		if err == nil {
+			u, err := a.endpoint("s3")
+			if got = fmt.Sprint(err); err == nil {
+				got = u.String() + " " + a.region()
+			}
+		}
+		if got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", variables, got, want)
+		}
+	}
+	for text, want := range map[string]string{"[default]\nsecret\n": "line 2: neither", "\xff\xfe[\x00": "UTF-16"} {
+		setAWS(t, "AWS_SHARED_CREDENTIALS_FILE", textFile(t, text))
+		if _, err := readAWS(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+var authorization = regexp.MustCompile(`Credential=(.*?)/(.*), ?SignedHeaders=(.*), ?Signature=(.*)`)
+
+// signedBy returns the key and the region of a request whose signature is right, as AWS documents it.
+func signedBy(r *http.Request, secret string) (key, region string) {
+	m := authorization.FindStringSubmatch(r.Header.Get("Authorization"))
+	if m == nil {
+		return "", ""
+	}
+	r.Header.Set("Host", r.Host)
+	text := r.Method + "\n" + r.URL.EscapedPath() + "\n" + strings.ReplaceAll(r.URL.Query().Encode(), "+", "%20") + "\n"
+	for name := range strings.SplitSeq(m[3], ";") {
+		text += name + ":" + r.Header.Get(name) + "\n"
+	}
+	text += "\n" + m[3] + "\n" + r.Header.Get("X-Amz-Content-Sha256")
+	text = fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", r.Header.Get("X-Amz-Date"), m[2], sha256.Sum256([]byte(text)))
+	sum, scope := []byte("AWS4"+secret), strings.Split(m[2], "/")
+	for _, word := range append(scope, text) {
+		h := hmac.New(sha256.New, sum)
+		h.Write([]byte(word))
+		sum = h.Sum(nil)
+	}
+	if fmt.Sprintf("%x", sum) != m[4] {
+		return "", ""
+	}
+	return m[1], scope[1]
+}
+
+func TestS3BehindAPathWithItsOwnAuthority(t *testing.T) {
+	server := newBucket(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if key, _ := signedBy(r, "secret"); key != "key" || r.Header.Get("X-Amz-Security-Token") != "token" {
+			replyS3(w, r, http.StatusForbidden, "SignatureDoesNotMatch", "the signature is wrong")
+			return
+		}
+		http.StripPrefix("/storage/v1/s3", s3).ServeHTTP(w, r)
+	})
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	setAWS(t, "AWS_ENDPOINT_URL_S3", server.URL+"/storage/v1/s3/", "AWS_SESSION_TOKEN", "token")
+	if _, err := mustOpenS3(t).List(t.Context()); !strings.HasSuffix(fmt.Sprint(err), "unknown authority") {
+		t.Errorf("without the authority: %v", err)
+	}
+	t.Setenv("AWS_CA_BUNDLE", textFile(t, "no certificate"))
+	if _, err := openS3("bucket"); !strings.Contains(fmt.Sprint(err), "has no certificate") {
+		t.Errorf("with another file: %v", err)
+	}
+	bundle := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	t.Setenv("AWS_CA_BUNDLE", textFile(t, string(bundle)))
+	s := mustOpenS3(t)
+	s.prefix = "a b+ü/"
+	useS3(t, s, 100)
+	useS3(t, s, s3WholeMost+1)
+}
+
+// The region of a profile is that of most buckets, not of all.
+func TestS3FollowsTheBucketsRegion(t *testing.T) {
+	var wrong atomic.Int32
+	storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if _, region := signedBy(r, "secret"); region == "eu-north-1" {
+			s3.ServeHTTP(w, r)
+			return
+		} else if region == "eu-west-3" {
+			wrong.Add(1)
+		}
+		w.Header().Set("X-Amz-Bucket-Region", "eu-north-1")
+		replyS3(w, r, http.StatusMovedPermanently, "PermanentRedirect", "use another endpoint")
+	})
+	t.Setenv("AWS_CONFIG_FILE", textFile(t, awsConfig))
+	if useS3(t, mustOpenS3(t), 100); wrong.Load() != 1 {
+		t.Errorf("%d requests to the profile's region", wrong.Load())
+	}
+}
