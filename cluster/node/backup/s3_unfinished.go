@@ -2,7 +2,7 @@ package backup
 
 import (
 	"context"
-	"io"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -79,8 +79,9 @@ func (s *s3Store) lastActive(ctx context.Context, u minio.ObjectMultipartInfo) (
 	for after := 0; ; {
 		var page minio.ListObjectPartsResult
 		err := s.retry(ctx, func(c *minio.Core) (err error) {
-			if page, err = c.ListObjectParts(ctx, s.bucket, u.Key, u.UploadID, after, 1000); err == io.EOF {
-				return nil // a whole reply, and an empty one
+			page, err = c.ListObjectParts(ctx, s.bucket, u.Key, u.UploadID, after, 1000)
+			if minio.ToErrorResponse(err).StatusCode == http.StatusNoContent { // it has no parts
+				return nil
 			}
 			return err
 		})

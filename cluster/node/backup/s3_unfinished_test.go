@@ -19,6 +19,10 @@ import (
 func TestS3AbortsOnlyItsAbandonedUploads(t *testing.T) {
 	clock := gofakes3.FixedTimeSource(time.Now().Add(-30 * time.Hour))
 	s := storeBehind(t, func(w http.ResponseWriter, r *http.Request, s3 http.Handler) {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "-000000000004-") { // it has no parts
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
 		if r.Method == http.MethodGet { // in short pages, and with what is below the prefix
 			q := r.URL.Query()
 			q.Set("max-uploads", "2")
