@@ -24,7 +24,7 @@ const (
 // measureArchive measures how fast the snapshot of a leader gets into a directory on the same disk, while clients write
 // as fast as they can: by the directive archive, and by foxtail backup.
 func measureArchive(ctx context.Context, b *bench) (err error) {
-	keys := b.size(200_000, 2_000_000)
+	keys := 2 * b.keys
 	dir, err := b.fleet.Dir()
 	if err != nil {
 		return err
