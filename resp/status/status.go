@@ -36,7 +36,8 @@ func Command(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail status", flag.ContinueOnError)
 	watch := flags.Bool("watch", false, "show it anew every second, until Ctrl-C")
-	ready := flags.Bool("ready", false, "only tell whether this one node serves clients: exit code 0 or 2")
+	ready := flags.Bool("ready", false, "only tell whether this one node serves clients: exit code 0 or 2.\n"+
+		"Alone, it finds the node by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and the like")
 	reach.Add(flags)
 	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
 	words, err := access.Parse(flags, args)
@@ -56,6 +57,9 @@ func Command(args []string) int {
 	a := asker{node}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if *ready && len(words) == 0 && flags.NFlag() == 1 {
+		return readyHere(ctx)
+	}
 	if *ready {
 		return a.ready(ctx)
 	}
