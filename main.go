@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	_ "time/tzdata" // without it, TZ means UTC in an image that has no time zones
 
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
@@ -65,7 +66,7 @@ func serve(args []string, refill bool) int {
 	for ; ; refill = false {
 		cfg, err := config.Load(args, os.Environ())
 		if err != nil {
-			fmt.Fprintln(os.Stderr, "foxtail:", err)
+			config.PrintFatal(err)
 			return access.ExitUsage
 		}
 		if refill {
@@ -78,7 +79,7 @@ func serve(args []string, refill bool) int {
 			return 0
 		}
 		if !node.MustRestart(err) {
-			fmt.Fprintln(os.Stderr, "foxtail:", err)
+			config.PrintFatal(err)
 			return 1
 		}
 	}

@@ -69,9 +69,15 @@ func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 	if err := out.Reopen(); err != nil {
 		return nil, nil, err
 	}
-	var handler slog.Handler = slog.NewTextHandler(out, &slog.HandlerOptions{Level: &now})
-	if c.Str("log-format") == "json" {
-		handler = slog.NewJSONHandler(out, &slog.HandlerOptions{Level: &now, ReplaceAttr: durationsAsText})
+	format := func(w io.Writer) slog.Handler {
+		if c.Str("log-format") == "json" {
+			return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &now, ReplaceAttr: durationsAsText})
+		}
+		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: &now})
+	}
+	handler := format(out)
+	if out.path == "" && isJournal(stderr) {
+		handler = newLineHandler(format, func(l slog.Level, line []byte) error { return writeJournal(out, l, line) })
 	}
 	log := slog.New(handler)
 	if c.Bool("syslog-enabled") {

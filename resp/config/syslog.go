@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"context"
+	"io"
 	"log/slog"
 	"log/syslog"
 	"sync"
@@ -13,55 +14,64 @@ var facilities = map[string]syslog.Priority{
 	"local4": syslog.LOG_LOCAL4, "local5": syslog.LOG_LOCAL5, "local6": syslog.LOG_LOCAL6, "local7": syslog.LOG_LOCAL7,
 }
 
-// syslogHandler writes records to the system's log, which adds time and priority to each.
-type syslogHandler struct {
-	slog.Handler // writes to line
-	line         *syslogLine
-}
-
-type syslogLine struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-	out  *syslog.Writer
-}
-
+// newSyslogHandler writes records to the system's log, which adds time and priority to each.
 func newSyslogHandler(out *syslog.Writer, level slog.Leveler) slog.Handler {
-	line := &syslogLine{out: out}
 	own := func(groups []string, a slog.Attr) slog.Attr {
 		if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey) {
 			return slog.Attr{}
 		}
 		return a
 	}
-	return syslogHandler{slog.NewTextHandler(&line.text, &slog.HandlerOptions{Level: level, ReplaceAttr: own}), line}
+	format := func(w io.Writer) slog.Handler {
+		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: own})
+	}
+	return newLineHandler(format, func(level slog.Level, line []byte) error {
+		switch {
+		case level >= slog.LevelError:
+			return out.Err(string(line))
+		case level >= slog.LevelWarn:
+			return out.Warning(string(line))
+		case level >= slog.LevelInfo:
+			return out.Notice(string(line))
+		}
+		return out.Debug(string(line))
+	})
+}
+
+// lineHandler formats each record, and sends the line with its level.
+type lineHandler struct {
+	slog.Handler // writes to line
+	line         *logLine
+}
+
+type logLine struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+	send func(slog.Level, []byte) error
+}
+
+func newLineHandler(format func(io.Writer) slog.Handler, send func(slog.Level, []byte) error) slog.Handler {
+	line := &logLine{send: send}
+	return lineHandler{format(&line.text), line}
 }
 
 // Handle implements slog.Handler.
-func (h syslogHandler) Handle(ctx context.Context, r slog.Record) error {
+func (h lineHandler) Handle(ctx context.Context, r slog.Record) error {
 	h.line.mu.Lock()
 	defer h.line.mu.Unlock()
 	h.line.text.Reset()
 	if err := h.Handler.Handle(ctx, r); err != nil {
 		return err
 	}
-	text := h.line.text.String()
-	switch {
-	case r.Level >= slog.LevelError:
-		return h.line.out.Err(text)
-	case r.Level >= slog.LevelWarn:
-		return h.line.out.Warning(text)
-	case r.Level >= slog.LevelInfo:
-		return h.line.out.Notice(text)
-	}
-	return h.line.out.Debug(text)
+	return h.line.send(r.Level, h.line.text.Bytes())
 }
 
 // WithAttrs implements slog.Handler.
-func (h syslogHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return syslogHandler{h.Handler.WithAttrs(attrs), h.line}
+func (h lineHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return lineHandler{h.Handler.WithAttrs(attrs), h.line}
 }
 
 // WithGroup implements slog.Handler.
-func (h syslogHandler) WithGroup(name string) slog.Handler {
-	return syslogHandler{h.Handler.WithGroup(name), h.line}
+func (h lineHandler) WithGroup(name string) slog.Handler {
+	return lineHandler{h.Handler.WithGroup(name), h.line}
 }

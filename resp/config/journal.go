@@ -1,0 +1,55 @@
+package config
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"log/syslog"
+	"os"
+	"syscall"
+)
+
+// isJournal reports whether systemd has connected a writer to its journal. Child processes inherit the variable, also
+// if their output goes elsewhere, so it names the device and the inode (systemd.exec(5)).
+func isJournal(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	if err != nil {
+		return false
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
+}
+
+// writeJournal begins each line with the priority, where the journal looks for it (sd-daemon(3)).
+func writeJournal(w io.Writer, level slog.Level, text []byte) error {
+	priority := syslog.LOG_DEBUG
+	switch {
+	case level >= slog.LevelError:
+		priority = syslog.LOG_ERR
+	case level >= slog.LevelWarn:
+		priority = syslog.LOG_WARNING
+	case level >= slog.LevelInfo:
+		priority = syslog.LOG_INFO
+	}
+	var out []byte
+	for line := range bytes.Lines(text) {
+		out = fmt.Appendf(out, "<%d>%s", priority, line)
+	}
+	_, err := w.Write(out)
+	return err
+}
+
+// PrintFatal says on standard error why a node does not run, so that the journal takes it for an error.
+func PrintFatal(err error) {
+	text := fmt.Appendln(nil, "foxtail:", err)
+	if isJournal(os.Stderr) {
+		_ = writeJournal(os.Stderr, slog.LevelError, text) // there is no place left to tell of an error
+		return
+	}
+	os.Stderr.Write(text)
+}
