@@ -82,6 +82,9 @@ func (l loopClient) Ready(ctx context.Context) error {
 	}
 }
 
+// DiskBytes implements web.Disk.
+func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
+
 // ready returns why clients should use another node, or nil.
 func (db *Node) ready() error {
 	switch {

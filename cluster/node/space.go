@@ -3,6 +3,8 @@ package node
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // spacePause is the time between two looks at the free space of the disk.
@@ -13,6 +15,7 @@ type diskSpace struct {
 	next      time.Duration // when to look again; the loop's
 	measuring atomic.Bool
 	free      atomic.Int64 // bytes, and one more; 0: unknown
+	size      atomic.Int64 // bytes of the disk, or of dir-quota if that is less; 0: unknown
 }
 
 // diskFree returns the free bytes on the disk, as of some seconds ago, or -1 if they are not known.
@@ -20,13 +23,21 @@ func (db *Node) diskFree() int64 {
 	s := &db.space
 	if now := db.now().Mono; db.cfg.Bool("appendonly") && now >= s.next && !s.measuring.Swap(true) {
 		s.next = now + spacePause
-		dir := db.cfg.Str("dir")
+		dir, quota := db.cfg.Str("dir"), db.cfg.Int("dir-quota")
 		db.others.Go(func() {
 			free, err := db.disk.FreeBytes(dir)
+			var size int64
+			if err == nil {
+				size, err = wal.DiskBytes(dir)
+			}
 			if err != nil {
 				db.log.Debug("the free space of the disk is unknown", "error", err)
 				free = -1
 			}
+			if quota > 0 {
+				size = min(size, quota)
+			}
+			s.size.Store(size)
 			s.free.Store(free + 1)
 			s.measuring.Store(false)
 		})

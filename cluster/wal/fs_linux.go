@@ -18,3 +18,7 @@ func syncData(f *os.File) error {
 		}
 	}
 }
+
+// blockBytes returns the unit in which a file system counts its blocks. Bsize is only the best size for a write: with
+// virtiofs it is 256 times as large. The kernel fills in Frsize where a file system does not.
+func blockBytes(st *syscall.Statfs_t) int64 { return int64(st.Frsize) }

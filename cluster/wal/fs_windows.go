@@ -44,14 +44,25 @@ func isLocked(err error) bool { return errors.Is(err, errorLockViolation) }
 func syncDir(string) error { return nil }
 
 func (osFS) FreeBytes(dir string) (int64, error) {
+	free, _, err := diskSpace(dir)
+	return free, err
+}
+
+// DiskBytes returns the size of the file system that has a directory.
+func DiskBytes(dir string) (int64, error) {
+	_, size, err := diskSpace(dir)
+	return size, err
+}
+
+func diskSpace(dir string) (free, size int64, err error) {
 	p, err := syscall.UTF16PtrFromString(dir)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	var free int64
-	r, _, err := procGetDiskFreeExW.Call(uintptr(unsafe.Pointer(p)), uintptr(unsafe.Pointer(&free)), 0, 0)
+	r, _, err := procGetDiskFreeExW.Call(uintptr(unsafe.Pointer(p)), uintptr(unsafe.Pointer(&free)),
+		uintptr(unsafe.Pointer(&size)), 0)
 	if r == 0 {
-		return 0, err
+		return 0, 0, err
 	}
-	return free, nil
+	return free, size, nil
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -17,6 +18,13 @@ var questions = [][]string{
 	{"CONFIG", "GET", "maxclients", "maxmemory", "io-threads", "databases", "client-output-buffer-limit"},
 	{"LATENCY", "LATEST"},
 	{"MULTI"}, {"SLOWLOG", "LEN"}, {"SLOWLOG", "GET", "1"}, {"EXEC"},
+}
+
+// commonErrors are counted from zero, although INFO names an error only after its first time. Prometheus sees no
+// increase in the first value of a series, and so would miss the first burst.
+var commonErrors = []string{
+	"OOM", "NOSPACE", "MASTERDOWN", "CLUSTERDOWN", "UNCERTAIN", "TRYAGAIN", "LOADING", "BUSY", "READONLY",
+	"NOAUTH", "WRONGPASS", "NOPERM", "ERR", "WRONGTYPE", "EXECABORT", "NOSCRIPT",
 }
 
 // collector makes metrics from the replies to questions. Of errors, and of what it does not know, it
@@ -41,6 +49,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	e.emit("redis_up", "The node replies.", gauge, 1)
 	e.instance(info)
+	for _, code := range commonErrors {
+		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
+	}
 	for _, field := range slices.Sorted(maps.Keys(info)) {
 		if command, ok := strings.CutPrefix(field, "cmdstat_"); ok {
 			e.command(command, pairs(info[field]), pairs(info["latency_percentiles_usec_"+command]))
@@ -226,7 +237,12 @@ func (e emitter) raft(info map[string]string) {
 	for _, role := range []string{"leader", "follower", "candidate", "learner"} {
 		e.emit("foxtail_raft_role", "1 for the role that this node has.", gauge, truth(info["raft_role"] == role), "role", role)
 	}
-	e.emit("foxtail_raft_leader_known", "1 if the node knows a leader.", gauge, truth(info["raft_leader"] != ""))
+	var shard []string // the first one has no label, as in a cluster without shards
+	if n, _ := number(info["raft_shard"]); n > 1 {
+		shard = []string{"shard", info["raft_shard"]}
+	}
+	e.emit("foxtail_raft_leader_known", "1 if the node knows a leader of its shard.", gauge,
+		truth(info["raft_leader"] != ""), shard...)
 	differs := strings.FieldsFunc(info["raft_state_differs"], func(r rune) bool { return r == ',' || r == ' ' })
 	e.emit("foxtail_state_differs", "Members whose data differs from that of the others; it must be 0.", gauge, float64(len(differs)))
 	for i := 0; ; i++ {

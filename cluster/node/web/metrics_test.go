@@ -41,6 +41,8 @@ type fakeNode struct {
 
 func (n *fakeNode) Ready(context.Context) error { return n.err }
 
+func (n *fakeNode) DiskBytes() int64 { return 4096 }
+
 func (n *fakeNode) Ask(_ context.Context, from string, commands ...[]string) ([]client.Value, error) {
 	n.from, n.asked = from, commands
 	bulk := func(texts ...string) (v client.Value) {
@@ -103,6 +105,7 @@ slave_repl_offset:600
 slave0:ip=10.0.0.9,port=6380,state=online,offset=1234,lag=2
 # Raft
 raft_role:leader
+raft_shard:2
 raft_leader:10.0.0.1:6379
 raft_state_differs:aa,bb
 raft_peer0:id=cc,addr=10.0.0.2:6379,role=follower,active=1,match=5,lag=3,fsync_mean_usec=1,level=2,memory=0
@@ -112,7 +115,8 @@ raft_peer1:id=dd,addr=10.0.0.3:6379,role=follower,active=0,match=0,lag=unknown,f
 // metrics are all lines that the replies of fakeNode become.
 const metrics = `
 foxtail_build_info{go_version="",version=""} 1
-foxtail_raft_leader_known 1
+foxtail_disk_size_bytes 4096
+foxtail_raft_leader_known{shard="2"} 1
 foxtail_raft_peer_connected{peer="10.0.0.2:6379"} 1
 foxtail_raft_peer_connected{peer="10.0.0.3:6379"} 0
 foxtail_raft_peer_lag{peer="10.0.0.2:6379"} 3
@@ -153,6 +157,21 @@ redis_db_keys_expiring{db="db0"} 4
 redis_db_keys_expiring{db="db1"} 0
 redis_db_keys_expiring{db="db9"} 0
 redis_errors_total{err="ERR"} 6
+redis_errors_total{err="BUSY"} 0
+redis_errors_total{err="CLUSTERDOWN"} 0
+redis_errors_total{err="EXECABORT"} 0
+redis_errors_total{err="LOADING"} 0
+redis_errors_total{err="MASTERDOWN"} 0
+redis_errors_total{err="NOAUTH"} 0
+redis_errors_total{err="NOPERM"} 0
+redis_errors_total{err="NOSCRIPT"} 0
+redis_errors_total{err="NOSPACE"} 0
+redis_errors_total{err="OOM"} 0
+redis_errors_total{err="READONLY"} 0
+redis_errors_total{err="TRYAGAIN"} 0
+redis_errors_total{err="UNCERTAIN"} 0
+redis_errors_total{err="WRONGPASS"} 0
+redis_errors_total{err="WRONGTYPE"} 0
 redis_instance_info{master_replid="",maxmemory_policy="",os="",process_id="",redis_build_id="",redis_mode="",redis_version="7.2.4",role="slave",run_id="",tcp_port=""} 1
 redis_keyspace_hits_total 12
 redis_last_slow_execution_duration_seconds 0.0015

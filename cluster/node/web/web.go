@@ -24,6 +24,12 @@ type Node interface {
 	Ready(ctx context.Context) error
 }
 
+// Disk is what a Node may implement besides.
+type Disk interface {
+	// DiskBytes returns how many bytes the node could write to an empty disk, or 0 if that is unknown.
+	DiskBytes() int64
+}
+
 // Limits for what clients may cost. Probes and Prometheus need few connections.
 const (
 	connsMax    = 64
@@ -121,6 +127,13 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collector(replies[len(commands)-len(questions):]))
+	if disk, ok := p.node.(Disk); ok && disk.DiskBytes() > 0 {
+		size := prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "foxtail_disk_size_bytes", Help: "Bytes of the node's disk, or dir-quota if that is less.",
+		})
+		size.Set(float64(disk.DiskBytes()))
+		registry.MustRegister(size)
+	}
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 }
 
