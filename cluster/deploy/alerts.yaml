@@ -1,41 +1,84 @@
-# Alerts for Prometheus. Each names the remedy. The job that scrapes the nodes is called foxtail.
+# Alerts for Prometheus. Each names the remedy. Each cluster has a job of its own, as in prometheus.yaml.
+# Its name begins with foxtail: that tells the nodes from servers of Redis, whose metrics have the same names.
 groups:
   - name: foxtail
     rules:
+      - alert: FoxtailIsDown
+        expr: max by (job) (up{job=~"foxtail.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of {{ $labels.job }} replies
+          description: Start the nodes with their usual arguments. If they run, the page "Targets" of Prometheus says why it gets nothing; 401 means that it lacks the password.
       - alert: FoxtailHasNoLeader
-        expr: min by (job) (foxtail_raft_leader_known) == 0
+        expr: max by (job, shard) (foxtail_raft_leader_known) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Writes wait, as a node knows no leader
+          summary: Writes wait, as no node{{ with $labels.shard }} of shard {{ . }}{{ end }} knows a leader
           description: Without a majority of the nodes, nothing is served. `foxtail status` at any node says which are missing. Start them; what was acknowledged is on their disks.
+      - alert: FoxtailNodeHasNoLeader
+        expr: |
+          foxtail_raft_leader_known == 0
+          and on (job, shard) foxtail_raft_leader_known == 1
+          unless on (job, instance) redis_loading_dump_file == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader, while the others go on"
+          description: Its own clients get errors. If it was removed from the cluster, stop it, and take it out of the targets. Else its log says whom it can't reach, and why.
       - alert: FoxtailNodeIsDown
-        expr: up{job="foxtail"} == 0
-        for: 1m
+        expr: up{job=~"foxtail.*"} == 0 and on (job) up == 1
+        for: 5m # a machine may start again
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not reply"
-          description: The others go on. Start it with its usual arguments. If its machine is lost, start a new node and then send RAFT SERVER REMOVE ID.
+          description: Start it with its usual arguments. If its machine is lost, start a new node and then send RAFT SERVER REMOVE ID. `foxtail status` says whether the others go on.
+      - alert: FoxtailMemberIsMissing
+        expr: max by (job, peer) (foxtail_raft_peer_connected) == 0 unless on (job) up == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No node reaches the member {{ $labels.peer }}
+          description: The cluster still counts on it. `foxtail status` says why it is missing. If it is gone for ever, send RAFT SERVER REMOVE ID.
+      - alert: FoxtailRestartsOften
+        expr: resets(redis_uptime_in_seconds{job=~"foxtail.*"}[30m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} ends and starts again and again"
+          description: Its log says why. If it says nothing, the system has killed it, mostly for its memory.
       - alert: FoxtailDataDiffers
-        expr: foxtail_state_differs > 0
+        expr: max by (job) (foxtail_state_differs) > 0
         labels: {severity: critical}
         annotations:
           summary: The data of a node differs from that of the majority
           description: That node has stopped by itself, and its log says so. Start it with `foxtail refill` and its usual arguments, and check its memory and disk.
       - alert: FoxtailDiskIsFull
-        expr: redis_aof_last_write_status == 0
+        expr: redis_aof_last_write_status{job=~"foxtail.*"} == 0
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't write to its disk"
-          description: Its clients get -NOSPACE. It goes on by itself when there is room.
+          description: Its clients get -NOSPACE. It goes on by itself when there is room. `foxtail status` says if its directory was removed instead.
       - alert: FoxtailDiskIsFullSoon
-        expr: predict_linear(foxtail_disk_free_bytes[6h], 86400) < 0
-        for: 30m
+        # The short range ends the alert when the growth has ended, as after an import.
+        expr: |
+          foxtail_disk_free_bytes < 0.2 * foxtail_disk_size_bytes
+          and predict_linear(foxtail_disk_free_bytes[6h], 86400) < 0
+          and predict_linear(foxtail_disk_free_bytes[45m], 86400) < 0
+        for: 1h
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is full within a day
           description: A node needs room for two snapshots and its log. What else is there? `du -xh / | sort -h | tail` tells.
+      - alert: FoxtailDiskIsNearlyFull
+        # Room for the next snapshot and two segments of the log, as `foxtail status` asks for.
+        expr: foxtail_disk_free_bytes < redis_memory_used_dataset_bytes + 128 * 1024 * 1024
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} may have no room for the next snapshot
+          description: Then its log grows until the disk is full. Make the disk larger, or see with `du -xh / | sort -h | tail` what else is there.
       - alert: FoxtailDiskIsSlow
         expr: foxtail_disk_slow == 1
         for: 5m
@@ -51,33 +94,36 @@ groups:
           summary: "{{ $labels.instance }} can't write a snapshot"
           description: Its log grows until it can. Its log file says why; after that, send RAFT SNAPSHOT NOW.
       - alert: FoxtailMemoryIsNearlyFull
-        expr: redis_memory_used_dataset_bytes > 0.9 * (redis_memory_max_bytes > 0) and on (instance) redis_instance_info{maxmemory_policy="noeviction"}
+        expr: |
+          redis_memory_used_dataset_bytes{job=~"foxtail.*"} > 0.9 * (redis_memory_max_bytes > 0)
+          and on (job, instance) redis_instance_info{maxmemory_policy="noeviction"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The data of {{ $labels.instance }} fills its memory to 90 %
           description: At the limit, writes that need memory get -OOM. Raise maxmemory, by CONFIG SET at any node, or let keys go with a maxmemory-policy.
       - alert: FoxtailRefusesWrites
-        expr: rate(redis_errors_total{err="OOM"}[5m]) > 0
+        expr: sum by (job) (rate(redis_errors_total{job=~"foxtail.*", err="OOM"}[5m])) > 0
         labels: {severity: critical}
         annotations:
           summary: Writes are refused, as memory is full
           description: Raise maxmemory, by CONFIG SET at any node, or delete data.
       - alert: FoxtailClientsAreNearlyTooMany
-        expr: redis_connected_clients > 0.9 * redis_max_clients
+        expr: redis_connected_clients{job=~"foxtail.*"} > 0.9 * redis_max_clients
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} clients, nearly all that it takes"
           description: Further ones are refused. CONFIG SET maxclients raises the limit; CLIENT LIST shows who they are.
       - alert: FoxtailElectsOften
-        expr: changes(foxtail_raft_term[15m]) > 5
+        # While the nodes restart one after the other, each may hand the lead on.
+        expr: max by (job) (changes(foxtail_raft_term[15m])) > 5 unless on (job) redis_uptime_in_seconds < 20 * 60
         labels: {severity: warning}
         annotations:
           summary: The leader changes again and again
           description: Each time, clients wait for some 100 ms. Look for lost packets between the nodes, and for machines that have no processor time to give.
       - alert: FoxtailNodeIsBehind
-        expr: foxtail_raft_peer_lag > 100000
+        expr: max by (job, peer) (foxtail_raft_peer_lag and foxtail_raft_peer_connected == 1) > 100000
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -91,22 +137,33 @@ groups:
           summary: The nodes have had different versions for a day
           description: What is new works when all have the new one.
       - alert: FoxtailSourceIsLost
-        expr: max by (job, master_host, master_port) (redis_master_link_up) == 0
+        expr: |
+          max by (job, master_host, master_port) (redis_master_link_up{job=~"foxtail.*"}) == 0
+          unless on (job) redis_master_sync_in_progress == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The cluster has no connection to {{ $labels.master_host }}:{{ $labels.master_port }}, which it follows
           description: Reads go on with the data from before. master_link_error in INFO replication says why. REPLICAOF NO ONE goes on without that server.
+      - alert: FoxtailCopyDoesNotEnd
+        expr: |
+          max by (job, master_host, master_port) (redis_master_link_up{job=~"foxtail.*"}) == 0
+          and on (job) max_over_time(redis_master_sync_in_progress[10m]) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has been copying {{ $labels.master_host }}:{{ $labels.master_port }} for an hour
+          description: master_link_error in INFO replication says if the copy begins again and again. Then raise repl-backlog-size and client-output-buffer-limit for replicas at that server.
       - alert: FoxtailReplicaIsSilent
-        expr: redis_connected_slave_lag_seconds > 30
+        expr: redis_connected_slave_lag_seconds{job=~"foxtail.*", slave_state="online"} > 30
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} has acknowledged nothing for {{ $value }} seconds
           description: Its own log says whether it is busy or cut off. It goes on where it was if repl-backlog-size has what it lacks.
       - alert: FoxtailArchiveIsBehind
-        expr: foxtail_archive_lag_seconds > 60
-        for: 1m
+        expr: max by (job) (foxtail_archive_lag_seconds) > 60
+        for: 5m # its first snapshot takes some time
         labels: {severity: warning}
         annotations:
           summary: The archive lacks what was written in the last {{ $value }} seconds
