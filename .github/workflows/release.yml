@@ -12,12 +12,14 @@ jobs:
       TAG: ${{ github.ref_name }}
       IMAGE: ghcr.io/${{ github.repository }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
+        with: {go-version: "1.26", check-latest: true} # go.mod would give 1.26.0, without the later fixes
       - run: .ci/release "$TAG"
-      - run: gh release create "$TAG" --generate-notes dist/*
-      - uses: docker/setup-qemu-action@v3
-      - uses: docker/setup-buildx-action@v3
+      - run: gh release create "$TAG" --generate-notes dist/foxtail* dist/SHA256SUMS
+      - uses: docker/setup-qemu-action@v4
+      - uses: docker/setup-buildx-action@v4
       - run: echo "$GH_TOKEN" | docker login ghcr.io -u "$GITHUB_ACTOR" --password-stdin
-      - run: docker buildx build --push --platform linux/amd64,linux/arm64 -f cluster/deploy/Dockerfile -t "$IMAGE:${TAG#v}" -t "$IMAGE:latest" .
+      - run: >- # the binaries of the release take the place of the stage that compiles
+          docker buildx build --push --platform linux/amd64,linux/arm64 --build-context build=dist/build
+          -f cluster/deploy/Dockerfile -t "$IMAGE:${TAG#v}" -t "$IMAGE:latest" .

@@ -4,16 +4,28 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o /out/foxtail . && mkdir -m 700 /out/data
+ARG TARGETARCH
+RUN CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o /out/$TARGETARCH/foxtail .
+
+# A stage of its own, as a release replaces the one above by its binaries.
+FROM golang:1.26 AS files
+RUN mkdir -p /out/writable && mkdir -m 700 /out/writable/data && mkdir -m 1777 /out/writable/tmp
 
 FROM scratch
-COPY --from=build /out/foxtail /foxtail
-COPY --from=build --chown=65532:65532 /out/data /data
+ARG TARGETARCH
+COPY --from=build /out/$TARGETARCH/foxtail /foxtail
+# The authorities that S3 is believed by.
+COPY --from=files /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+# COPY keeps the modes of what is inside a directory, but not that of the directory.
+COPY --from=files --chown=65532:65532 /out/writable/ /
+# For: docker exec CONTAINER foxtail status
+ENV PATH=/:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 # As in Redis' image, who can reach the container may connect. Give FOXTAIL_REQUIREPASS where that is not right.
 ENV FOXTAIL_DIR=/data FOXTAIL_BIND="* -::*" FOXTAIL_PROTECTED_MODE=no FOXTAIL_HTTP_PORT=9121 FOXTAIL_HTTP_BIND="* -::*"
 USER 65532:65532
 VOLUME /data
 # Clients, other nodes, and metrics with the console.
 EXPOSE 6379 16379 9121
+# It asks /readyz, which needs no login. It knows only the variables: FOXTAIL_HTTP_PORT moves that page for both.
 HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/foxtail", "status", "--ready"]
 ENTRYPOINT ["/foxtail"]

@@ -10,7 +10,7 @@ x-node: &node
   command: [--join, "fox1:6379,fox2:6379,fox3:6379"]
   environment:
     FOXTAIL_REQUIREPASS: ${PASSWORD:?give the nodes a password}
-    REDISCLI_AUTH: ${PASSWORD} # for the health check
+    REDISCLI_AUTH: ${PASSWORD} # for: docker compose exec fox1 foxtail status
   restart: unless-stopped
   stop_grace_period: 30s
 

@@ -1,4 +1,5 @@
-# Three nodes in Kubernetes. Clients connect to foxtail:6379.
+# Three nodes in Kubernetes 1.30 or newer. Clients connect to foxtail:6379; prometheus.yaml has the job that
+# scrapes them.
 #
 #	kubectl create secret generic foxtail --from-literal=password=SECRET
 #	kubectl apply -f cluster/deploy/kubernetes.yaml
@@ -53,11 +54,8 @@ spec:
   template:
     metadata:
       labels: {app: foxtail}
-      annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "9121"
     spec:
-      terminationGracePeriodSeconds: 30 # longer than shutdown-timeout
+      terminationGracePeriodSeconds: 30 # longer than preStop and shutdown-timeout together
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints: # a machine that fails takes one node with it
         - maxSkew: 1
@@ -73,6 +71,7 @@ spec:
             - name: FOXTAIL_REQUIREPASS
               valueFrom:
                 secretKeyRef: {name: foxtail, key: password}
+            - {name: REDISCLI_AUTH, value: $(FOXTAIL_REQUIREPASS)} # for: kubectl exec foxtail-0 -- foxtail status
           ports:
             - {name: redis, containerPort: 6379}
             - {name: nodes, containerPort: 16379}
@@ -86,12 +85,18 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          lifecycle: # for some seconds, the service still sends new clients to a pod that is to end
+            preStop:
+              sleep: {seconds: 5}
           resources: # writes are refused before the limit is reached
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

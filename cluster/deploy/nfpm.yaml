@@ -9,8 +9,12 @@ description: |
   It replicates every write with Raft, and never loses one that it has acknowledged.
 homepage: https://github.com/laurocaetano/foxtail
 license: MIT
+# For useradd, and for the authorities that S3 is believed by.
+overrides:
+  deb: {depends: [passwd, ca-certificates]}
+  rpm: {depends: [shadow-utils, ca-certificates]}
 contents:
-  - src: dist/foxtail_linux_${ARCH}
+  - src: dist/build/out/${ARCH}/foxtail
     dst: /usr/bin/foxtail
     file_info: {mode: 0755}
     expand: true
@@ -27,3 +31,4 @@ contents:
 scripts:
   postinstall: cluster/deploy/postinstall.sh
   preremove: cluster/deploy/preremove.sh
+  postremove: cluster/deploy/postremove.sh
