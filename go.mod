@@ -17,6 +17,7 @@ require (
 	github.com/tidwall/redcon v1.6.4 // writes replies; requests have a parser of our own, bounded for any bytes
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
+	go.yaml.in/yaml/v3 v3.0.6 // tests: reads the files of cluster/deploy
 	golang.org/x/sys v0.50.0 // epoll; network namespaces for foxtail torture
 	gonum.org/v1/plot v0.17.0 // bench: charts
 	google.golang.org/protobuf v1.36.12 // Raft's messages
@@ -58,7 +59,6 @@ require (
 	github.com/tinylib/msgp v1.6.4 // indirect
 	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
 	go.uber.org/atomic v1.12.0 // indirect
-	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20260811152304-ee035b5b010f // indirect
 	golang.org/x/image v0.30.0 // indirect

@@ -1,0 +1,127 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// container is a root directory with what the Dockerfile puts there and no more, and how programs run in it.
+type container struct {
+	t                  *testing.T
+	root               string
+	env                []string
+	user               syscall.Credential
+	entrypoint, health []string
+}
+
+var (
+	copyLine = regexp.MustCompile(`^--from=(\w+)(?: --chown=(\S+))? (\S+) (\S+)$`)
+	variable = regexp.MustCompile(`(\w+)=(?:"([^"]*)"|(\S*))`)
+)
+
+// newContainer follows the last stage of the Dockerfile, and adds variables as docker run -e does.
+func newContainer(t *testing.T, env ...string) *container {
+	c := &container{t: t, root: t.TempDir()}
+	must(t, os.Chmod(c.root, 0o755))
+	all, err := dockerfile()
+	must(t, err)
+	for _, in := range slices.DeleteFunc(all, func(in instruction) bool { return in.stage != "" }) {
+		switch in.name {
+		case "COPY":
+			c.copy(in.rest)
+		case "ENV":
+			for _, m := range variable.FindAllStringSubmatch(in.rest, -1) {
+				c.env = append(c.env, m[1]+"="+m[2]+m[3])
+			}
+		case "USER":
+			_, err = fmt.Sscanf(in.rest, "%d:%d", &c.user.Uid, &c.user.Gid)
+		case "ENTRYPOINT":
+			err = json.Unmarshal([]byte(in.rest), &c.entrypoint)
+		case "HEALTHCHECK":
+			_, command, _ := strings.Cut(in.rest, " CMD ")
+			err = json.Unmarshal([]byte(command), &c.health)
+		case "ARG", "VOLUME", "EXPOSE":
+		default:
+			if in != (instruction{name: "FROM", rest: "scratch"}) {
+				t.Fatalf("this test does not know %s %s", in.name, in.rest)
+			}
+		}
+		must(t, err)
+	}
+	c.env = append(c.env, env...)
+	return c
+}
+
+// copy does what COPY does. This machine stands in for the image that a stage begins with.
+func (c *container) copy(arguments string) {
+	m := copyLine.FindStringSubmatch(arguments)
+	if m == nil {
+		c.t.Fatalf("this test does not know COPY %s", arguments)
+	}
+	stage, owner, from, to := m[1], m[2], m[3], filepath.Join(c.root, m[4])
+	if strings.HasPrefix(from, "/out/") {
+		from = filepath.Join(os.Getenv(stagesVariable), stage, from)
+	}
+	pairs := map[string]string{from: to}
+	if inside, err := os.ReadDir(from); err == nil { // of a directory, only the contents are copied
+		clear(pairs)
+		for _, e := range inside {
+			pairs[filepath.Join(from, e.Name())] = filepath.Join(to, e.Name())
+		}
+	}
+	for from, to := range pairs {
+		must(c.t, os.MkdirAll(filepath.Dir(to), 0o755))
+		run(c.t, "cp", "-a", from, to)
+		if owner != "" {
+			run(c.t, "chown", "-R", owner, to)
+		}
+	}
+}
+
+// command is docker exec: it looks for the program by the container's PATH.
+func (c *container) command(args ...string) *exec.Cmd {
+	cmd := &exec.Cmd{Path: args[0], Args: args, Env: c.env, Dir: "/"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: c.root, Credential: &c.user}
+	for _, v := range c.env {
+		if dirs, ok := strings.CutPrefix(v, "PATH="); ok && !filepath.IsAbs(args[0]) {
+			for _, dir := range slices.Backward(filepath.SplitList(dirs)) {
+				if _, err := os.Stat(filepath.Join(c.root, dir, args[0])); err == nil {
+					cmd.Path = filepath.Join(dir, args[0])
+				}
+			}
+		}
+	}
+	return cmd
+}
+
+// run is docker run -d.
+func (c *container) run(args ...string) {
+	start(c.t, c.command(slices.Concat(c.entrypoint, args)...))
+}
+
+func (c *container) waitHealthy() {
+	c.t.Helper()
+	succeeds(c.t, "", func() *exec.Cmd { return c.command(c.health...) })
+}
+
+// nameNodes gives each container an address, in the place of a network of its own, and the names of all. It returns
+// these as the text of /etc/hosts.
+func nameNodes(containers []*container, names []string) (hosts string) {
+	for i, c := range containers {
+		addr := fmt.Sprint("127.0.0.", i+1)
+		c.env = append(c.env, "FOXTAIL_BIND="+addr, "FOXTAIL_HTTP_BIND="+addr)
+		hosts += addr + " " + names[i] + "\n"
+	}
+	for _, c := range containers {
+		write(c.t, c.root+"/etc/hosts", hosts)
+	}
+	return hosts
+}

@@ -1,0 +1,104 @@
+package deploy
+
+import (
+	"encoding/pem"
+	"errors"
+	"net/http/httptest"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// certificate returns a certificate that is its own authority, and its key.
+func certificate(t *testing.T) (cert, key string) {
+	dir := t.TempDir()
+	run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+		"-subj", "/CN=node", "-keyout", dir+"/key", "-out", dir+"/cert")
+	return read(t, dir+"/cert"), read(t, dir+"/key")
+}
+
+func TestImageIsHealthy(t *testing.T) {
+	need(t, "openssl")
+	if !isIsolated(t) {
+		return
+	}
+	cert, key := certificate(t)
+	const password = "FOXTAIL_REQUIREPASS=secret "
+	const secure = "FOXTAIL_PORT=0 FOXTAIL_TLS_PORT=6380 FOXTAIL_TLS_CERT_FILE=/cert FOXTAIL_TLS_KEY_FILE=/key "
+	const authority, noPages = "FOXTAIL_TLS_CA_CERT_FILE=/cert ", "FOXTAIL_HTTP_PORT=0"
+	for name, given := range map[string]struct{ env, args string }{
+		"nothing":         {},
+		"a password":      {env: password},
+		"other ports":     {env: password + "FOXTAIL_PORT=7000 FOXTAIL_HTTP_PORT=7001"},
+		"arguments":       {args: "--port 7000 --requirepass secret"},
+		"a file":          {args: "/redis.conf"},
+		"moved pages":     {env: password, args: "--http-port 7001"},
+		"no pages":        {env: password + "FOXTAIL_PORT=7000 " + noPages},
+		"TLS":             {env: password + secure + authority},
+		"TLS as argument": {args: "--port 0 --tls-port 6380 --tls-cert-file /cert --tls-key-file /key", env: authority},
+		"TLS, no pages":   {env: password + secure + authority + noPages},
+		"no authority":    {env: password + secure + "FOXTAIL_TLS_AUTH_CLIENTS=no " + noPages},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newContainer(t, strings.Fields(given.env)...)
+			write(t, c.root+"/cert", cert)
+			write(t, c.root+"/key", key)
+			write(t, c.root+"/redis.conf", "port 7000\nrequirepass secret\n")
+			if out, err := c.command(c.health...).CombinedOutput(); !strings.Contains(string(out), "refused") {
+				t.Errorf("before the start, the health check says %q: %v", out, err)
+			}
+			c.run(strings.Fields(given.args)...)
+			c.waitHealthy()
+		})
+	}
+	t.Run("not without the others", func(t *testing.T) {
+		c := newContainer(t)
+		c.run("--join", "127.0.0.1:7000")
+		harness.Within(t, harness.WaitMax, "the reason", func() error {
+			out, err := c.command(c.health...).CombinedOutput()
+			if err == nil {
+				t.Fatal("it is healthy")
+			}
+			if !strings.Contains(string(out), "has not joined") {
+				return errors.New(string(out))
+			}
+			return nil
+		})
+	})
+}
+
+func TestImageHasWhatCommandsNeed(t *testing.T) {
+	if !isIsolated(t) {
+		return
+	}
+	bucket := s3mem.New()
+	must(t, bucket.CreateBucket("bucket"))
+	s3 := httptest.NewTLSServer(gofakes3.New(bucket).Server())
+	defer s3.Close()
+	// The authority of that server becomes one of the machine's, as only this test sees them.
+	const authorities = "/etc/ssl/certs/ca-certificates.crt"
+	own := t.TempDir() + "/authorities"
+	write(t, own, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s3.Certificate().Raw})))
+	mount(t, own, authorities, "", syscall.MS_BIND)
+
+	c := newContainer(t, "AWS_ENDPOINT_URL="+s3.URL, "AWS_REGION=here", "AWS_ACCESS_KEY_ID=a",
+		"AWS_SECRET_ACCESS_KEY=b", "TZ=Asia/Kolkata")
+	c.run("--logfile", "/data/log")
+	c.waitHealthy()
+	_, err := harness.Ask("127.0.0.1:6379", "SET", "a", "1")
+	must(t, err)
+	output(t, c.command("foxtail", "backup", "s3://bucket/fox"))
+	output(t, c.command("foxtail", "check", "s3://bucket/fox"))
+	output(t, c.command("foxtail", "export", "/tmp/dump.rdb"))
+	write(t, c.root+"/appendonly.aof", string(client.AppendCommand(nil, "SET", "b", "2")))
+	output(t, c.command("foxtail", "import", "/appendonly.aof")) // by way of a temporary file
+	if log := read(t, c.root+"/data/log"); !strings.Contains(log, "+05:30 ") {
+		t.Errorf("the log is not in the time zone of TZ:\n%s", log)
+	}
+}

@@ -1,0 +1,116 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// stagesVariable tells the test binary that it runs in namespaces, and where the stages of the image are.
+const stagesVariable = "TEST_DEPLOY_STAGES"
+
+// isIsolated reports whether the test runs in namespaces of its own. Its network has nothing but loopback, so that all
+// ports are free, and its mounts and processes end with it. Otherwise isIsolated runs the test there, and the caller
+// returns.
+func isIsolated(t *testing.T) bool {
+	if os.Getenv(stagesVariable) != "" {
+		run(t, "ip", "link", "set", "lo", "up")
+		return true
+	}
+	if !*harness.Thorough && !*long {
+		t.Skip("it compiles a static binary: run it with -thorough")
+	}
+	need(t, "unshare", "ip")
+	t.Parallel()
+	isolated := func(args ...string) *exec.Cmd {
+		own := strings.Fields("--net --mount --pid --fork --kill-child --mount-proc")
+		return child.Command("unshare", append(own, args...)...)
+	}
+	if out, err := isolated("ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+		t.Skipf("it takes the right to make namespaces and to mount: %v %s", err, out)
+	}
+	must(t, buildStages())
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^"+t.Name()+"$", fmt.Sprint("-long=", *long))
+	cmd.Env = append(os.Environ(), stagesVariable+"="+scratch, "TMPDIR="+t.TempDir())
+	if out := output(t, cmd); strings.Contains(out, "--- SKIP") {
+		t.Skip(out)
+	}
+	return false
+}
+
+// instruction is a line of the Dockerfile.
+type instruction struct{ stage, name, rest string }
+
+// dockerfile returns the instructions. The last stage has no name.
+func dockerfile() (all []instruction, err error) {
+	text, err := os.ReadFile(files + "Dockerfile")
+	stage := ""
+	for line := range strings.Lines(string(text)) {
+		name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if name == "FROM" {
+			_, stage, _ = strings.Cut(rest, " AS ")
+		}
+		if name != "" && name != "#" {
+			all = append(all, instruction{stage, name, strings.ReplaceAll(rest, "$TARGETARCH", "arch")})
+		}
+	}
+	return all, err
+}
+
+// buildStages runs the Dockerfile's commands on this machine, with a directory for each stage in the place of /out.
+var buildStages = sync.OnceValue(func() error {
+	all, err := dockerfile()
+	for _, in := range all {
+		if in.name != "RUN" || !strings.Contains(in.rest, "/out/") {
+			continue
+		}
+		// With -trimpath, nothing in the cache of the other tests would be of use.
+		script := strings.NewReplacer("/out/", filepath.Join(scratch, in.stage, "out")+"/", " -trimpath", "")
+		cmd := child.Command("sh", "-c", script.Replace(in.rest))
+		cmd.Dir = module
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("RUN %s: %w\n%s", in.rest, err, out)
+		}
+	}
+	return err
+})
+
+// mount mounts something until the test ends.
+func mount(t *testing.T, from, to, kind string, flags uintptr) {
+	t.Helper()
+	must(t, syscall.Mount(from, to, kind, flags, ""))
+	t.Cleanup(func() { must(t, syscall.Unmount(to, syscall.MNT_DETACH)) })
+}
+
+// start starts a process that runs until the test ends, and shows its output if that fails.
+func start(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	var log strings.Builder
+	cmd.Stdout, cmd.Stderr = &log, &log
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		must(t, cmd.Process.Kill())
+		if err := cmd.Wait(); t.Failed() {
+			t.Logf("%v: %v\n%s", cmd, err, &log)
+		}
+	})
+}
+
+// succeeds waits until a command succeeds, and its output has a text.
+func succeeds(t *testing.T, mention string, command func() *exec.Cmd) {
+	t.Helper()
+	harness.Within(t, harness.WaitMax, command().String(), func() error {
+		if out, err := command().CombinedOutput(); err != nil || !strings.Contains(string(out), mention) {
+			return fmt.Errorf("got %q (%v), want %q", out, err, mention)
+		}
+		return nil
+	})
+}

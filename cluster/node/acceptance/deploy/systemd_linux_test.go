@@ -1,0 +1,197 @@
+package deploy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// machine is what testdata/boot.sh makes. It has the network of the test.
+type machine struct {
+	t   *testing.T
+	pid string
+}
+
+// newCgroup returns an empty control group below that of this process, which is all that systemd may manage.
+func newCgroup(t *testing.T) *os.File {
+	all := t.TempDir()
+	if err := syscall.Mount("cgroup2", all, "cgroup2", 0, ""); err != nil {
+		t.Skipf("systemd needs control groups: %v", err)
+	}
+	t.Cleanup(func() { must(t, syscall.Unmount(all, syscall.MNT_DETACH)) })
+	_, own, _ := strings.Cut(read(t, "/proc/self/cgroup"), "0::")
+	dir, err := os.MkdirTemp(filepath.Join(all, strings.TrimSpace(own)), "foxtail-test-")
+	if err != nil {
+		t.Skipf("systemd needs a control group: %v", err)
+	}
+	must(t, os.Chmod(dir, 0o755))
+	group, err := os.Open(dir)
+	must(t, err)
+	t.Cleanup(func() {
+		var dirs []string
+		must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && d.IsDir() {
+				dirs = append(dirs, path)
+			}
+			return err
+		}))
+		for _, dir := range slices.Backward(dirs) {
+			harness.Within(t, harness.WaitMax, "its processes to end", func() error { return os.Remove(dir) })
+		}
+		must(t, group.Close())
+	})
+	return group
+}
+
+func boot(t *testing.T) machine {
+	dir, group := t.TempDir(), newCgroup(t)
+	first := func(args ...string) *exec.Cmd {
+		cmd := exec.Command("sh", append([]string{"testdata/boot.sh", dir}, args...)...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{
+			Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
+			Unshareflags: syscall.CLONE_NEWCGROUP, UseCgroupFD: true, CgroupFD: int(group.Fd()),
+		}
+		return cmd
+	}
+	if out, err := first("/bin/true").CombinedOutput(); err != nil {
+		t.Skipf("no machine can be made here: %v %s", err, out)
+	}
+	cmd := first("/usr/lib/systemd/systemd", "--unit=systemd-journald.service")
+	start(t, cmd)
+	m := machine{t, fmt.Sprint(cmd.Process.Pid)}
+	// Until then, a command could still reach the files of the real machine.
+	harness.Within(t, harness.WaitMax, "systemd to start", func() error {
+		if name := read(t, "/proc/"+m.pid+"/comm"); name != "systemd\n" {
+			return errors.New("the first process is " + name)
+		}
+		return nil
+	})
+	m.await("systemctl is-active systemd-journald", "active")
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(m.do("journalctl -n 40"))
+		}
+	})
+	return m
+}
+
+func (m machine) command(script string) *exec.Cmd {
+	cmd := exec.Command("nsenter", "--target", m.pid, "--mount", "--pid", "--uts", "--ipc", "sh", "-ec", script)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin"}
+	return cmd
+}
+
+func (m machine) do(script string) string {
+	m.t.Helper()
+	return output(m.t, m.command(script))
+}
+
+func (m machine) await(script, mention string) {
+	m.t.Helper()
+	succeeds(m.t, mention, func() *exec.Cmd { return m.command(script) })
+}
+
+// put copies a file to the machine.
+func (m machine) put(from, to string, mode os.FileMode) {
+	cmd := m.command(fmt.Sprintf("mkdir -p %s; cat >%s; chmod %o %[2]s", filepath.Dir(to), to, mode))
+	cmd.Stdin = strings.NewReader(read(m.t, from))
+	output(m.t, cmd)
+}
+
+// install installs the package, and returns the command that removes it. Unless a release is built, it follows
+// nfpm.yaml itself.
+func (m machine) install(deb string) (remove string) {
+	if deb != "" {
+		m.put(deb, "/tmp/foxtail.deb", 0o644)
+		m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb") // dpkg knows of no package here
+		return "dpkg -r foxtail"
+	}
+	p := readPackage(m.t)
+	for _, f := range p.Contents {
+		from := filepath.Join(module, f.Src)
+		if built, ok := strings.CutPrefix(f.Src, "dist/build/"); ok {
+			from = filepath.Join(os.Getenv(stagesVariable), "build", strings.ReplaceAll(built, "${ARCH}", "arch"))
+		} else if strings.HasPrefix(f.Src, "dist/") {
+			continue
+		}
+		m.put(from, f.Dst, cmp.Or(f.Info.Mode, 0o644))
+		remove += "rm " + f.Dst + "; "
+	}
+	for name, path := range p.Scripts {
+		m.put(filepath.Join(module, path), "/tmp/"+name, 0o755)
+	}
+	m.do("/tmp/postinstall configure")
+	return "/tmp/preremove remove; " + remove + "/tmp/postremove remove"
+}
+
+func TestUnitUnderSystemd(t *testing.T) {
+	need(t, "/usr/lib/systemd/systemd", "systemd-analyze", "nsenter", "useradd", "redis-cli")
+	if *long && os.Getenv(stagesVariable) == "" {
+		need(t, "dpkg")
+		t.Log(release(t))
+	}
+	if !isIsolated(t) {
+		return
+	}
+	m, deb := boot(t), ""
+	if *long {
+		deb = releaseFile(t, "*.deb")
+	}
+	remove := m.install(deb)
+	if out := m.do("systemd-analyze verify foxtail.service"); out != "" {
+		t.Error(out)
+	}
+	m.do("systemctl enable --now foxtail; foxtail status --ready")
+
+	t.Log("files are where the manual puts them")
+	configure := func(lines string) { m.do("printf '" + lines + "' >/etc/foxtail.conf") }
+	configure(`logfile /var/log/foxtail/foxtail.log\nunixsocket /run/foxtail/foxtail.sock\nunixsocketperm 777\n` +
+		`pidfile /run/foxtail/foxtail.pid\narchive /backup/fox\naclfile users.acl\n`)
+	m.do("install -d -o foxtail /backup/fox; install -o foxtail /dev/null /var/lib/foxtail/users.acl")
+	m.do("systemctl restart foxtail; test -s /run/foxtail/foxtail.pid")
+	m.await("setpriv --reuid 4711 redis-cli -s /run/foxtail/foxtail.sock SET a 1", "OK")
+	m.await("redis-cli ACL SAVE", "OK")
+	m.await("foxtail check /backup/fox", "good")
+	m.do("mv /var/log/foxtail/foxtail.log /tmp; systemctl reload foxtail")
+	m.await("cat /var/log/foxtail/foxtail.log", "SIGHUP")
+	if out := m.do("journalctl -q -u foxtail -p err"); out != "" {
+		t.Errorf("nothing went wrong, and the journal has errors:\n%s", out)
+	}
+
+	t.Log("it starts more than five times, until its address is there")
+	m.do("systemctl stop foxtail; mkdir /etc/systemd/system/foxtail.service.d")
+	m.do(`printf '[Service]\nRestartSec=20ms\n' >/etc/systemd/system/foxtail.service.d/quick.conf`)
+	configure(`bind 192.0.2.1\n`)
+	m.do("systemctl daemon-reload; systemctl start --no-block foxtail")
+	m.await("test $(systemctl show --value -p NRestarts foxtail) -gt 6", "")
+	m.await("journalctl -u foxtail -p err", "192.0.2.1")
+	run(t, "ip", "address", "add", "192.0.2.1/32", "dev", "lo")
+	m.await("systemctl is-active foxtail", "active")
+	m.await("journalctl -u foxtail -p info..info", "ready to accept connections")
+
+	t.Log("bound to all addresses, it tells others one that they can reach")
+	configure(`bind 0.0.0.0\n`)
+	m.do("systemctl stop foxtail; rm -r /var/lib/foxtail; systemctl start foxtail")
+	m.await("redis-cli RAFT LEADER", "192.0.2.1:6379")
+
+	t.Log("a crash is an error")
+	m.do("systemctl kill --signal ABRT foxtail")
+	m.await("journalctl -u foxtail -p err", "SIGABRT")
+	m.await("redis-cli PING", "PONG")
+
+	m.do(remove)
+	state := m.do("systemctl show --value -p LoadState -p ActiveState foxtail; ls /var/lib/foxtail/LOCK")
+	if want := "not-found\ninactive\n/var/lib/foxtail/LOCK"; state != want {
+		t.Errorf("after the removal: got %q, want %q", state, want)
+	}
+}
