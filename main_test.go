@@ -21,6 +21,10 @@
 //	go test ./resp -run 'TestDiffer$' -differ-commands 300000 -differ-server valkey-server    or any other program
 //	go test ./resp -run RandomDatabases -long -timeout 1h
 //
+// A release is built, and its package runs under systemd (as root):
+//
+//	go test ./cluster/node/acceptance/deploy -long -timeout 30m
+//
 // Mistakes are made on purpose, each to be caught:
 //
 //	go test ./cluster/node/sim ./cluster/node/torture -run TestPlanted -long -timeout 2h
