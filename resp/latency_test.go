@@ -93,3 +93,15 @@ func TestFailedCalls(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnPagesAreNotInTheSlowLog(t *testing.T) {
+	h := newLinked(t, 1).nodes[0]
+	page, other := h.dial(), h.dial()
+	page.ServePage()
+	for _, c := range []*testConn{page, other} {
+		h.srv.meter.recordCall(h.srv.table.find([]byte("keys")), int64(time.Second), nil, c.Conn)
+	}
+	if got := other.do("SLOWLOG", "LEN"); got != ":1\r\n" {
+		t.Errorf("SLOWLOG LEN: %q", got)
+	}
+}

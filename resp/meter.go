@@ -81,7 +81,7 @@ func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Co
 	if log == stats.SlowCalls {
 		value /= 1000
 	}
-	if cmd.row.Flags&engine.SkipSlowlog != 0 || !m.logs[log].Keeps(value) {
+	if cmd.row.Flags&engine.SkipSlowlog != 0 || !m.logs[log].Keeps(value) || m.isPage(c) {
 		return
 	}
 	call := stats.LoggedCall{UnixSec: m.now.UnixMs / 1000, Value: value, Args: []string{cmd.name}}
@@ -93,6 +93,9 @@ func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Co
 	}
 	m.logs[log].Add(call)
 }
+
+// isPage reports whether a connection, which may be nil, is one of the node's own pages (Conn.ServePage).
+func (m *meter) isPage(c *Conn) bool { return c != nil && c.queue.waits == &m.pageWaits }
 
 // configure applies the directives. A low threshold has even cheap commands timed each time.
 func (m *meter) configure() {
