@@ -87,7 +87,7 @@ func (t *transport) checkLinks() {
 		switch {
 		case l == nil:
 		case l.state != linkUp && t.proc.ticks-l.born > handshakeTicks, t.proc.ticks-l.heard > silenceTicksMax:
-			l.close(fmt.Errorf("silent"))
+			l.close(errSilent)
 		case l.state == linkUp && t.proc.every(pingTicks):
 			l.put(fPing)
 			t.events.onPinged(l)

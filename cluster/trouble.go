@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -129,7 +131,7 @@ func (ts *troubles) ofPeer(p *peer) string {
 	case !p.up() && p.failure != nil:
 		return why(p.failure)
 	case !p.up() || ts.proc.ticks-p.link.heard > silentTicks:
-		return "it does not reply"
+		return errSilent.Error()
 	}
 	for l := range ts.peers.inbound {
 		if l.peer == p {
@@ -171,7 +173,8 @@ func (l *Link) noteFailure(err error) {
 }
 
 var (
-	errStarting = errors.New("it is starting")
+	errStarting = errors.New("it hangs up at once: it is starting, can't join, or has other settings for encryption")
+	errSilent   = errors.New("it does not reply")
 	errUnproven = errors.New("it has not heard yet that this node is a member")
 )
 
@@ -180,20 +183,30 @@ func passes(err error) bool {
 	return err == nil || errors.Is(err, errStarting) || errors.Is(err, errUnproven) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// why returns the reason of a failure, without what differs from one attempt to the next.
+// why returns the reason of a failure, without what differs from one attempt to the next. Package health chooses its
+// advice by these words.
 func why(err error) string {
 	var name *net.DNSError
+	var op *net.OpError
 	var invalid x509.CertificateInvalidError
 	var authority x509.UnknownAuthorityError
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused"
+	case errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH):
+		return "there is no route to its address"
 	case errors.As(err, &name):
 		return "the name " + name.Name + " can't be resolved"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "its certificate has expired, or is not valid yet"
 	case errors.As(err, &authority):
 		return "its certificate is not signed by an authority that this node knows"
+	case errors.As(err, &op) && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"):
+		return "it does not accept the certificate of this node"
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return "it does not speak TLS"
+	case errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
+		return errStarting.Error()
 	case errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT):
 		return "timed out"
 	}

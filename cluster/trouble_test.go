@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
@@ -118,6 +119,11 @@ func TestWhyPeersFail(t *testing.T) {
 		{fmt.Errorf("tls: %w", x509.UnknownAuthorityError{}), "authority", false},
 		{&net.OpError{Op: "dial", Err: &net.DNSError{Name: "x", IsTimeout: true}}, "can't be resolved", false},
 		{fmt.Errorf("dial: %w", syscall.ETIMEDOUT), "timed out", false},
+		{&net.OpError{Op: "dial", Err: syscall.EHOSTUNREACH}, "no route", false},
+		{&net.OpError{Op: "dial", Err: syscall.ENETUNREACH}, "no route", false},
+		{&net.OpError{Op: "remote error", Err: tls.AlertError(42)}, "does not accept the certificate", false},
+		{tls.RecordHeaderError{}, "does not speak TLS", false},
+		{&net.OpError{Op: "read", Err: syscall.ECONNRESET}, "hangs up", false},
 	} {
 		if got := why(x.err); !strings.Contains(got, x.want) || passes(x.err) != x.passes {
 			t.Errorf("%v: %q, passes %v", x.err, got, passes(x.err))
