@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -27,6 +28,8 @@ type Status struct {
 
 	SyncMean, SyncWorst time.Duration // of the log: the recent mean, and the longest of the last minute
 	SlowDisk            bool
+
+	JoinTrouble string // why it is still Joining, as the log has it; "": that has not taken long yet
 
 	Clocks   ClockStatus
 	Stopping bool    // it is asked to, and soon has no vote to give
@@ -93,6 +96,9 @@ func (n *Node) Status() Status {
 		SyncMean: n.writer.latency.mean, SyncWorst: n.writer.latency.worstLately(),
 		SlowDisk: n.writer.latency.isSlow(n.proc.now.Mono), Clocks: n.clocks.status(), Files: n.writer.lostFiles(),
 		Stopping: n.readiness.ending || n.proc.stopping, Asides: n.Aside,
+	}
+	if s.Joining {
+		s.JoinTrouble = strings.ReplaceAll(n.seek.said, "\n", "; ")
 	}
 	for i := range n.meta.Nodes {
 		s.Members = append(s.Members, n.memberStatus(&n.meta.Nodes[i]))

@@ -114,6 +114,11 @@ func (s *Server) NodeStatus() (texts []string) {
 	if port := s.cfg.Int("http-port"); port != 0 {
 		texts = append(texts, "http_port", fmt.Sprint(port))
 	}
+	members := source.status.data().Members
+	for _, shard := range s.layout.otherShards() {
+		members = slices.Concat(members, shard.Members)
+	}
+	texts = append(texts, s.launches.fields(members)...)
 	return slices.Concat(texts, s.history.durations(s.now, &source.status), s.history.groupFields(s.now, &source.status), alarmFields(&source.status), clockFields(&source.status.Clocks), peers)
 }
 
@@ -165,6 +170,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	if seconds := downSeconds(m.ID, parts); state == "down" && seconds != "" {
 		fields = append(fields, "down_seconds", seconds)
 	}
+	if text := toldBy(parts, peerLaunch+m.ID); own == nil && text != "" {
+		fields = append(fields, "launch", text)
+	}
 	if m.Trouble != "" {
 		fields = append(fields, "trouble", m.Trouble)
 	}
@@ -175,6 +183,16 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 		fields = append(fields, "unreached", strings.Join(unreached, ","))
 	}
 	return append(fields, own...)
+}
+
+// toldBy returns the first value that a node has for a field.
+func toldBy(parts [][]string, name string) string {
+	for _, part := range parts {
+		if text := valueOf(part, name); text != "" {
+			return text
+		}
+	}
+	return ""
 }
 
 // downSeconds returns for how long no node has had a link to a member. It is empty if that was so before any
@@ -192,7 +210,8 @@ func downSeconds(id string, parts [][]string) (seconds string) {
 // readPeer reads a field of INFO that tells of another member. lag is empty where it is unknown. id is empty
 // if it is another field.
 func readPeer(name, text string) (id, addr string, active bool, lag string) {
-	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") {
+	if !strings.HasPrefix(name, peerPrefix) || strings.HasSuffix(name, "_trouble") ||
+		strings.HasPrefix(name, peerLaunch) {
 		return "", "", false, ""
 	}
 	for pair := range strings.SplitSeq(text, ",") {

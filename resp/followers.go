@@ -114,6 +114,9 @@ func alarmFields(st *Status) (texts []string) {
 	if st.Files != "" {
 		add("data_dir_trouble", st.Files)
 	}
+	if st.JoinTrouble != "" {
+		add("join_trouble", st.JoinTrouble)
+	}
 	if st.Stopping {
 		add("stopping", 1)
 	}

@@ -24,6 +24,7 @@ const (
 
 	castSource = 23 // SourceLink as JSON
 	castShared = 24 // see shared.go
+	castLaunch = 25 // see launches.go
 )
 
 var errNotWhole = errors.New("the message is not whole")

@@ -102,6 +102,8 @@ type Options struct {
 	Clock   func() time.Duration // monotonic, for measuring commands only; nil: they are not timed
 	Now     Instant              // the start
 	Version string               // foxtail_version
+	// Launch is how the node was started, as package launch writes it; "": it is not known.
+	Launch string
 	// Multiplexing is how the sockets are served, for INFO; "": go.
 	Multiplexing string
 	// Broadcast sends a message to all other nodes, whose Deliver gets it at most
@@ -154,6 +156,7 @@ type Server struct {
 
 	// Other nodes, shards, and servers of Redis.
 	questions  questions
+	launches   launches
 	layout     layout
 	shared     shared
 	farRetries farRetries
@@ -218,6 +221,7 @@ func (s *Server) initParts(opt *Options) {
 	s.acks.init(e)
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)
 	s.questions.init(e, s.answer)
+	s.launches.init(e, opt.Launch)
 	s.leaving.init(e, &s.clients, &s.ids)
 	s.feeds.init(e, &s.writes, &s.loading)
 	s.farRetries.init(e)

@@ -32,6 +32,8 @@ type Status struct {
 	ArchiveLag         time.Duration // for how long the archive has not had all that was committed
 	ArchiveError       string        // why the archive does not get what is written, if so
 
+	JoinTrouble string // why a new node is not in its cluster yet, once that takes long
+
 	Clocks     Clocks
 	Stopping   bool
 	Asides     []Aside  // histories that only this node had

@@ -70,8 +70,8 @@ type CoreOptions struct {
 	Clock   func() time.Duration // for measuring commands only; nil: they are not timed, and never suspended
 	Now     cluster.Instant
 	Version string
-	// Multiplexing is as in resp.Options.
-	Multiplexing string
+	// Multiplexing and Launch are as in resp.Options.
+	Multiplexing, Launch string
 	// Shutdown ends the process.
 	Shutdown Stopper
 	// SyncUsec returns the total time of the log's syncs in microseconds; nil: unknown.
@@ -129,6 +129,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 	c.server, err = resp.NewServer(resp.Options{
 		Config: opt.Config, Engine: c.engine, Replica: replica{c}, Log: opt.Log, Rand: opt.Rand, Clock: opt.Clock,
 		Now: resp.Instant(opt.Now), Version: opt.Version, Multiplexing: opt.Multiplexing, Broadcast: c.broadcast, SendTo: c.sendTo, Background: opt.Background, Wait: opt.Wait, BatchMax: opt.BatchMax, Shards: shards{c},
+		Launch: opt.Launch,
 	})
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // Serve runs a node until a signal or SHUTDOWN stops it. The error says why it never served, or why it had to stop.
@@ -20,7 +21,9 @@ func Serve(cfg *config.Config, version string) error {
 	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer close(asked)
 	defer signal.Stop(asked)
-	db := &Node{version: version}
+	started := launch.Detect(cfg.Str("dir"))
+	started.TLS = cfg.PeersUseTLS()
+	db := &Node{version: version, launch: started.String()}
 	defer db.closeLog()
 	defer db.release()
 	if err := db.prepare(cfg, os.Stderr); err != nil {

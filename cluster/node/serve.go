@@ -34,6 +34,7 @@ const Version = "0.4.0"
 type Node struct {
 	*Core
 	version  string // Foxtail's own
+	launch   string // how the process was started; empty if it is another program's
 	former   string // files of Redis where this node starts for the first time, until they are loaded
 	log      *slog.Logger
 	logFile  *config.LogFile
@@ -120,7 +121,7 @@ func (db *Node) newCore(cfg *config.Config) (*Core, error) {
 		Now:   cluster.Instant{UnixMs: db.started.UnixMilli() + db.forwardedMs},
 
 		Version: db.version, Multiplexing: db.reactor.API(), Shutdown: db, SyncUsec: db.disk.syncUsec.Load,
-		DiskFree: db.diskFree, Background: db.background,
+		DiskFree: db.diskFree, Background: db.background, Launch: db.launch,
 	})
 }
 

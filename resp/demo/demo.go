@@ -20,6 +20,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 const usage = `foxtail demo runs a cluster on this machine until Ctrl-C, and says how to talk to it.
@@ -31,7 +32,8 @@ func Command(args []string) int {
 	flags := flag.NewFlagSet("foxtail demo", flag.ContinueOnError)
 	nodes := flags.Int("nodes", 3, "number of nodes")
 	shards := flags.Int("shards", 1, "number of shards, among which the nodes are divided evenly")
-	port := flags.Int("port", 7001, "the first node's port; the others follow")
+	port := flags.Int("port", 7001, "the first node's port; the others follow. "+
+		"Each node also takes its port + 1000 for the console, and + 10000 for the other nodes")
 	dir := flags.String("dir", "", "where the nodes keep their data (default: a temporary directory, removed at the end)")
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
@@ -84,6 +86,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 		fmt.Fprintf(out, "  node %d%s  redis-cli -p %d   (pid %d)%s\n", i+1, of, n.port, n.cmd.Process.Pid, n.page())
 	}
 	fmt.Fprintf(out, "\nAny node takes any command. Try:\n  redis-cli -p %d SET greeting hello\n  redis-cli -p %d GET greeting\n  redis-cli -p %d RAFT SERVER LIST\n", port, port+nodes-1, port)
+	fmt.Fprintf(out, "  %s status %s\n", launch.Quote(exe), c.nodes[nodes-1].addr())
 	if shards > 1 {
 		fmt.Fprintf(out, "  redis-cli -p %d FOXTAIL MOVE DB 0 TO 2    (in use all the time)\n  redis-cli -p %d FOXTAIL BALANCE CUT    (database 0 on all shards, by slots)\n  redis-cli -p %d FOXTAIL SHARDS\n", port, port, port)
 	}
@@ -100,7 +103,8 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 			fmt.Fprintln(out)
 			return nil
 		case n := <-c.ended:
-			fmt.Fprintf(out, "\nThe node at port %d has ended: %v. To start it again:\n  %s\n", n.port, n.cmd.ProcessState, strings.Join(n.cmd.Args, " "))
+			fmt.Fprintf(out, "\nThe node at port %d has ended: %v. To start it again:\n  %s\n",
+				n.port, n.cmd.ProcessState, n.line())
 		}
 	}
 }
@@ -126,6 +130,15 @@ func (n *child) page() string {
 		return ""
 	}
 	return fmt.Sprintf("   http://127.0.0.1:%d/", n.httpPort)
+}
+
+// line returns the node's command for a shell.
+func (n *child) line() string {
+	var words []string
+	for _, arg := range n.cmd.Args {
+		words = append(words, launch.Quote(arg))
+	}
+	return strings.Join(words, " ")
 }
 
 func (n *child) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)) }

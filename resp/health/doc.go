@@ -20,5 +20,7 @@
 //	votes.go     how many nodes may fail, from what the leaders have seen
 //	promise.go   what an acknowledged write has behind it
 //	trouble.go   troubles that a node tells of itself, with their words
-//	seen.go      and those that the nodes see of each other
+//	absent.go    nodes that don't run, or can't be reached, and why
+//	commands.go  commands that fit the installation and the reader
+//	seen.go      troubles that the nodes see of each other
 package health

@@ -73,16 +73,11 @@ func TestWords(t *testing.T) {
 		"two modes":        {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2 aof_enabled=0", up+"shard=2 aof_enabled=0", up+"shard=2 aof_enabled=0"), Well, "All is well", []string{"Shard 1: Every acknowledged write is on the disks of a majority. Shard 2: Every acknowledged write is in the memory of a majority."}},
 		"shards":           {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=10", up+"shard=2", up+"shard=2", up+"shard=2"), Well, "Nothing is wrong", []string{"shard 1: 3 of 3 up, any one may fail; shard 2: 3 of 3 up, any one may fail; shard 10: 1 of 1 up, none may fail", "disks of a majority. Shard 10: Every acknowledged write is on the disk. Shard 10 has one vote"}},
 		"slots of shards":  {lines(up+"shard=1 slots=0-8191", up+"shard=2 slots=0-1,2-3,4-5,6-7"), Well, "Nothing is wrong", []string{"shard 1 with slots 0-8191: 1 of 1 up, none may fail; shard 2 with slots 0-1 and 3 more ranges: 1"}},
-		"one shard down":   {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2 raft_leader=", down+"shard=2", down+"shard=2"), Failure, "Reads and writes have stopped (shard 2)", []string{"2 nodes of 3 are needed, but fox5 and fox6"}},
 		"node of a shard":  {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2", up+"shard=2", down+"shard=2"), Warning, "Working, but fox6 is down (shard 2)", []string{"none may fail"}},
 		"learner":          {lines(up, up, up, up+"voter=0 role=learner"), Well, "All is well", []string{"3 of 3 up"}},
 		"silent":           {lines(up, up, "state=silent"), Well, "All is well", nil},
-		"one down":         {lines(up, up, down), Warning, "Working, but fox3 is down", []string{"If another node fails before this one is back, they stop", "2 of 3 up, none may fail", "On fox3,", "redis-cli -h fox1.example.org RAFT SERVER REMOVE id3"}},
 		"one of five":      {lines(up, up, up, up, down), Warning, "Working, but fox5 is down", []string{"Any one more may fail"}},
-		"two of five":      {lines(up, up, up, down, down), Warning, "Working, but fox4 and fox5 are down", []string{"before one of these is back", "On fox4 or fox5,", "REMOVE id4", "REMOVE id5"}},
 		"learner down":     {lines(up, up, up, down+"voter=0"), Warning, "Working, but fox4 is down", []string{"Any one more may fail"}},
-		"no majority":      {lines(up+"raft_leader=", down, down), Failure, "Reads and writes have stopped", []string{"fox2 and fox3 are down", "2 nodes of 3 are needed, but", "1 more needed", "Start fox2 or fox3,", "foxtail recover DIR"}},
-		"no majority, old": {lines(up+"raft_leader=", down+"trouble=it~has~an~older~version", down+"trouble=connection~refused"), Failure, "Reads and writes have stopped", []string{"out of reach. fox2: it has an older version. Clients get"}},
 		"no majority, RAM": {lines(up+"aof_enabled=0", down, down), Failure, "Reads and writes have stopped", []string{"redis-cli -h fox1.example.org RAFT RECOVER"}},
 		"no leader":        {lines(up+"raft_leader=", up+"raft_leader= leader_seconds=8", down), Failure, "Reads and writes wait for a leader, and 1 more trouble", []string{"RAFT INFO"}},
 		"election":         {lines(up+"raft_leader= leader_seconds=1", up+"raft_leader= leader_seconds=1", up+"raft_leader="), Well, "All is well", nil},
@@ -114,6 +109,17 @@ func TestWords(t *testing.T) {
 		"two slow disks":   {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000", up+"raft_disk_slow=1 raft_fsync_mean_usec=50000", up), Warning, "Working, but the disks of fox1 and fox2 are slow", []string{"takes 50 ms at fox2"}},
 		"two warnings":     {lines(up+"raft_disk_slow=1", up, down), Warning, "Working, with 2 troubles", []string{"Reads and writes go on.", "fox3 is down", "The disk of fox1 is slow"}},
 		"two troubles":     {lines(up+"raft_disk_slow=1", up+"aof_last_write_status=err", up), Failure, "fox2 can't serve: its disk is full, and 1 more trouble", []string{"is slow"}},
+
+		"one down": {lines(up, up, down), Warning, "Working, but fox3 is down", []string{
+			"If another node fails before this one is back, they stop", "2 of 3 up, none may fail", "Start fox3",
+			"redis-cli -h fox1.example.org RAFT SERVER REMOVE id3"}},
+		"two of five": {lines(up, up, up, down, down), Warning, "Working, but fox4 and fox5 are down", []string{
+			"before one of these is back", "Start fox4 and fox5", "REMOVE id4", "REMOVE id5"}},
+		"no majority": {lines(up+"raft_leader=", down, down), Failure, "Reads and writes have stopped", []string{
+			"fox2 and fox3 do not run", "2 nodes of 3 are needed", "1 more needed", "foxtail recover DIR"}},
+		"one shard down": {
+			lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2 raft_leader=", down+"shard=2", down+"shard=2"),
+			Failure, "Reads and writes have stopped (shard 2)", []string{"2 nodes of 3 are needed", "fox5 and fox6"}},
 	} {
 		nodes, err := Read(reply(c.status))
 		if err != nil {
@@ -195,7 +201,7 @@ func TestWhatIsSaidOfMissingNodes(t *testing.T) {
 		"Acknowledged writes are safe.":     {up + "raft_leader=", down, down},
 		"safe, but for the last ones":       {up + "raft_leader= appendfsync=everysec", down, down},
 		"in memory only: do not stop fox1.": {up + "raft_leader= aof_enabled=0", down, down},
-		"fox3: older version: update it.":   {up, up, down + "trouble=older~version:~update~it"},
+		"because older version: update it.": {up, up, down + "trouble=older~version:~update~it"},
 	} {
 		nodes, err := Read(reply(strings.Join(lines, "\n")))
 		if err != nil {

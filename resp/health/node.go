@@ -18,6 +18,7 @@ type Node struct {
 	Name    string            `json:"name"`    // the address without what all members have in common
 	Role    string            `json:"role"`    // leader, follower, candidate, learner
 	State   State             `json:"state"`
+	Absence Absence           `json:"absence,omitempty"` // if it is down
 	Voter   bool              `json:"voter"`
 	Lag     int64             `json:"lag"`    // entries behind the leader; -1: unknown
 	Fields  map[string]string `json:"fields"` // all that RAFT STATUS has
@@ -63,6 +64,9 @@ func Read(v client.Value) ([]Node, error) {
 		}
 		if _, ok := f["lag"]; ok {
 			n.Lag = n.Int("lag")
+		}
+		if n.State == Down {
+			n.Absence = n.cause().absence
 		}
 		nodes = append(nodes, n)
 	}

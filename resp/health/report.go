@@ -36,8 +36,17 @@ type Report struct {
 	MayFail int `json:"mayFail"`
 	// Faults says why voters don't count, by the ID of the node.
 	Faults map[string]fault `json:"faults,omitempty"`
+	// Shards has the votes of each shard, if there are several.
+	Shards []ShardVotes `json:"shards,omitempty"`
 	// IsPassing says that something is not known yet. A moment later it is, or there is a trouble.
 	IsPassing bool `json:"-"`
+}
+
+// ShardVotes is a shard's part of Report.Votes.
+type ShardVotes struct {
+	Shard  string `json:"shard"` // its number
+	Votes  string `json:"votes"`
+	Needed int    `json:"needed"`
 }
 
 // Trouble is one thing that is wrong.
@@ -54,7 +63,7 @@ type Trouble struct {
 // Step is what helps: when or where, and the command to run there.
 type Step struct {
 	Text    string `json:"text"`
-	Command string `json:"command"`
+	Command string `json:"command"` // empty: none is known that works on this installation
 }
 
 // view is what the words are made from: a shard, or all nodes.
@@ -77,6 +86,7 @@ func Judge(nodes []Node) Report {
 		if len(views) > 1 {
 			of = "shard " + v.nodes[0].Fields["shard"]
 			votes = append(votes, of+slots(v.nodes[0].Fields["slots"])+": "+v.votes())
+			r.Shards = append(r.Shards, ShardVotes{v.nodes[0].Fields["shard"], votes[i], v.needed})
 		} else {
 			votes = []string{v.votes()}
 		}

@@ -79,7 +79,7 @@ func behind(v *view) []Trouble {
 		Detail: strings.Join(lacks, ", ") + " that a majority has. " + then,
 		Steps: []Step{
 			{Text: "It catches up by itself if it can. See whether the lag falls:", Command: "foxtail status --watch " + v.host},
-			{Text: "If it does not, stop " + nodes[0].Name + ", and let the others fill it anew, with its usual arguments:", Command: "foxtail refill"},
+			v.refill("If it does not, stop "+nodes[0].Name+", and let the others fill it anew", nodes[0]),
 		},
 	}}
 }
@@ -93,7 +93,7 @@ func silent(v *view) []Trouble {
 	return []Trouble{{
 		Kind: "silent", Level: level, Headline: names(nodes) + " " + verb(nodes, "does", "do") + " not reply", Nodes: ids(nodes),
 		Detail: "There is a connection, and the leader hears nothing: the process hangs, or the network lets messages through in one direction only. " + then,
-		Steps:  []Step{{Text: "On " + names(nodes) + ", see what it does, and what it says of its links:", Command: "systemctl status foxtail"}},
+		Steps:  []Step{v.look(nodes[0]), v.log(nodes[0])},
 	}}
 }
 
@@ -131,7 +131,7 @@ func stopping(v *view) []Trouble {
 	then, level := v.consequence()
 	return []Trouble{{
 		Kind: "stopping", Level: level, Headline: names(nodes) + " " + verb(nodes, "is", "are") + " stopping", Nodes: ids(nodes), Detail: "Someone has asked for it. " + then,
-		Steps: []Step{{Text: "If it was not you, start it again when it has ended:", Command: startCommand}},
+		Steps: v.start("If it was not you, wait until it has ended, and ", nodes...),
 	}}
 }
 
@@ -148,7 +148,8 @@ func filesGone(v *view) []Trouble {
 	others := v.where(func(n *Node) bool { return n.Voter && n.State == Up && n.Fields[dirTrouble] == "" && !n.diskFull() })
 	if len(others) >= v.needed {
 		t.Detail += " The others go on."
-		t.Steps = []Step{{Text: "Put the directory back, and it goes on by itself. If it is gone for good, restart " + nodes[0].Name + ", and the others fill it:", Command: "systemctl restart foxtail"}}
+		t.Steps = v.restart("Put the directory back, and it goes on by itself. If it is gone for good, restart "+
+			nodes[0].Name+", and the others fill it", nodes[0])
 		return []Trouble{t}
 	}
 	t.Headline += ": writes have stopped"
@@ -208,11 +209,10 @@ func noCommonLeader(v *view) []Trouble {
 		Kind: "no-common-leader", Level: Warning, Headline: "Nothing that all nodes share can change", Seconds: g.leaderless, Nodes: ids(missing),
 		Detail: fmt.Sprintf("Members, users, settings and places of databases wait for a majority of the %d nodes that decide on them.", len(g.voters)),
 	}
-	if len(missing) > 0 {
-		t.Steps = append(t.Steps, Step{Text: "Start " + either(missing) + ", as a service or with its usual arguments:", Command: startCommand})
-	}
+	t.Steps = v.bringBack(missing)
 	if here := v.where(func(n *Node) bool { return n.State == Up }); len(here) > 0 {
-		t.Steps = append(t.Steps, goOnFrom(here[0], "Go on with what this node has:", "Stop one of the others, and go on with what it has:"))
+		t.Steps = append(t.Steps, v.giveUp(missing, here[0], "Go on with what this node has:",
+			"Stop "+here[0].Name+", and go on with what it has:")...)
 	}
 	return []Trouble{t}
 }

@@ -11,43 +11,9 @@ import (
 
 // finders each look for one trouble. The order is that of troubles of the same level.
 var finders = []func(*view) []Trouble{
-	noMajority, noLeader, filesGone, stateDiffers, diskFull, memoryFull, nodeDown, behind, silent, mayLack, hasOther, stopping, twoVotes, joining, cutOff,
+	cantJoin, noMajority, noLeader, filesGone, stateDiffers, diskFull, memoryFull, nodeDown, behind, silent, mayLack,
+	hasOther, stopping, twoVotes, joining, cutOff,
 	diskNearlyFull, diskSlow, memoryNearlyFull, machineFull, snapshotFailed, archiveFailed, clientsNearlyFull, sourceLost, sameZone,
-}
-
-// cli is a command for redis-cli at a node.
-func cli(address, command string) string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return "redis-cli " + command
-	}
-	text := "redis-cli"
-	if host != "127.0.0.1" {
-		text += " -h " + host
-	}
-	if port != "6379" {
-		text += " -p " + port
-	}
-	return text + " " + command
-}
-
-const startCommand = "systemctl start foxtail"
-
-func noMajority(v *view) []Trouble {
-	if v.voters == 0 || v.up >= v.needed {
-		return nil
-	}
-	down := v.where(func(n *Node) bool { return n.Voter && n.State == Down })
-	steps := []Step{{Text: "Start " + either(down) + ", as a service or with its usual arguments:", Command: startCommand}}
-	here := v.where(func(n *Node) bool { return n.State == Up })
-	if len(here) > 0 {
-		steps = append(steps, goOnFrom(here[0], "Make this node the only member, with the data that it has:", "Stop "+here[0].Name+", and make it the only member, with the data in its directory DIR:"))
-	}
-	return []Trouble{{
-		Kind: "no-majority", Level: Failure, Headline: "Reads and writes have stopped", Seconds: least(here, "leader_seconds"), Nodes: ids(down), Steps: steps,
-		Detail: fmt.Sprintf("%d nodes of %d are needed, but %s %s down or out of reach. %sClients get -MASTERDOWN. %s",
-			v.needed, v.voters, names(down), verb(down, "is", "are"), whyUnreached(down), whatIsSafe(here)),
-	}}
 }
 
 // whatIsSafe says what has become of the data while most nodes are missing. They are taken to be like those here.
@@ -64,16 +30,6 @@ func whatIsSafe(here []*Node) string {
 			"does not bring them back: RAFT RECOVER goes on with what is here."
 	}
 	return "Acknowledged writes are safe, but for the last ones if those machines have lost their power."
-}
-
-// whyUnreached says why nodes can't be reached, where it is not just that no process replies.
-func whyUnreached(nodes []*Node) (text string) {
-	for _, n := range nodes {
-		if why := n.Fields["trouble"]; why != "" && why != "connection refused" && why != "it does not reply" {
-			text += n.Name + ": " + why + ". "
-		}
-	}
-	return text
 }
 
 // least returns the smallest value of a field in seconds, and 0 if no node has it.
@@ -116,34 +72,6 @@ func noLeader(v *view) []Trouble {
 	return []Trouble{t}
 }
 
-func nodeDown(v *view) (found []Trouble) {
-	if v.up < v.needed {
-		return nil
-	}
-	down := v.where(func(n *Node) bool { return n.State == Down && !v.differs(n) })
-	if len(down) == 0 {
-		return nil
-	}
-	detail := whyUnreached(down) + "Reads and writes go on, and no acknowledged write is lost. "
-	spare := v.up - v.needed
-	if text, _ := v.unknown(); text == "" {
-		spare = v.spare()
-	}
-	switch {
-	case spare <= 0 && v.up < v.voters:
-		detail += "If another node fails before " + verb(down, "this one is", "one of these is") + " back, they stop."
-	case spare == 1:
-		detail += "Any one more may fail."
-	case spare > 1:
-		detail += fmt.Sprintf("Any %d more may fail.", spare)
-	}
-	steps := []Step{{Text: "On " + either(down) + ", start it as a service or with its usual arguments:", Command: startCommand}}
-	for _, n := range down {
-		steps = append(steps, Step{Text: "Is " + n.Name + " lost for ever? Start a new node, then remove this one:", Command: cli(v.host, "RAFT SERVER REMOVE "+n.ID)})
-	}
-	return []Trouble{{Kind: "node-down", Level: Warning, Headline: names(down) + " " + verb(down, "is", "are") + " down", Detail: strings.TrimSpace(detail), Seconds: least(down, "down_seconds"), Nodes: ids(down), Steps: steps}}
-}
-
 // cutOff finds nodes that take part, but have no link to another one that does.
 func cutOff(v *view) (found []Trouble) {
 	for i := range v.nodes {
@@ -183,7 +111,7 @@ func stateDiffers(v *view) []Trouble {
 	return []Trouble{{
 		Kind: "state-differs", Level: Warning, Headline: names(differ) + " stopped: " + verb(differ, "its", "their") + " data differed", Nodes: ids(differ),
 		Detail: "The other nodes agree, and serve. Please keep a copy of the directory, and report this: it is a fault of a disk, of memory or of Foxtail.",
-		Steps:  []Step{{Text: "On " + names(differ) + ", let the others fill it anew, with its usual arguments:", Command: "foxtail refill"}},
+		Steps:  []Step{v.refill("On "+names(differ)+", let the others fill it anew", differ[0])},
 	}}
 }
 
@@ -390,13 +318,4 @@ func sameZone(v *view) []Trouble {
 		}
 	}
 	return nil
-}
-
-// goOnFrom returns the step that lets a survivor go on without the others. In memory, it must not be stopped.
-func goOnFrom(n *Node, running, stopped string) Step {
-	const lost = "Are those machines lost for ever? "
-	if n.mode() == inMemory {
-		return Step{Text: lost + running, Command: cli(n.Address, "RAFT RECOVER")}
-	}
-	return Step{Text: lost + stopped, Command: "foxtail recover DIR"}
 }

@@ -205,7 +205,7 @@ func (v *view) unknown() (why string, isPassing bool) {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
 	case v.voters == 0 && len(up) > 0 && up[0].Fields["loading"] == "1":
-		return up[0].Name + " is starting.", true
+		return "This node is starting.", true
 	case v.voters == 0:
 		return "This node is not in a cluster yet.", true
 	case len(v.groups) == 0 && len(up) == 0:

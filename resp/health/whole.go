@@ -69,13 +69,13 @@ func levelWaits(v *view) []Trouble {
 	}
 	waits := " " + by.Fields["level_waits_for"] + " "
 	nodes := v.where(func(n *Node) bool { return strings.Contains(waits, " "+n.Fields["number"]+" ") })
-	who := names(nodes)
-	if len(nodes) == 0 {
-		who = "a node that was removed"
+	who, steps := "a node that was removed", []Step{{Text: "Start it with the new version, if it is still a member."}}
+	if len(nodes) > 0 {
+		who, steps = names(nodes), v.restart("Restart "+nodes[0].Name+" with the new version", nodes[0])
 	}
 	return []Trouble{{
 		Kind: "level-waits", Level: Warning, Headline: "The update is not complete", Nodes: ids(nodes),
 		Detail: "Everything works as before it. What is new waits for " + who + ".",
-		Steps:  []Step{{Text: "Start it with the new version, if it is still a member:", Command: "systemctl restart foxtail"}},
+		Steps:  steps,
 	}}
 }

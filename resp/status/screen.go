@@ -48,7 +48,10 @@ func (t terminal) report(r *health.Report) string {
 			fmt.Fprintf(&b, "\n%s  %s\n", t.headline(trouble.Level, trouble.Headline, ""), trouble.Detail)
 		}
 		for _, s := range trouble.Steps {
-			fmt.Fprintf(&b, "  %s\n      %s\n", s.Text, t.style("1", s.Command))
+			fmt.Fprintf(&b, "  %s\n", s.Text)
+			if s.Command != "" {
+				fmt.Fprintf(&b, "      %s\n", t.style("1", s.Command))
+			}
 		}
 	}
 	return b.String()
@@ -84,6 +87,9 @@ var columns = []column{
 }
 
 func role(n *health.Node) string {
+	if n.State == health.Down && n.Absence != health.Ended {
+		return "unreachable"
+	}
 	if n.State != health.Up {
 		return string(n.State)
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/access"
-	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // Exit codes. A script can tell from them whether someone has to look, and whether clients suffer.
@@ -25,6 +25,8 @@ const (
 	exitFailure = int(health.Failure) // also: nobody replies
 	exitUsage   = access.ExitUsage
 )
+
+const defaultAddr = "127.0.0.1:6379"
 
 const usage = `foxtail status [HOST:PORT] shows the cluster as the node there sees it (127.0.0.1:6379).
 
@@ -46,7 +48,7 @@ func Command(args []string) int {
 	} else if err != nil {
 		return exitUsage
 	}
-	node, err := reach.Node(append(words, "127.0.0.1:6379")[0])
+	node, err := reach.Node(append(words, defaultAddr)[0])
 	if err == nil && len(words) > 1 {
 		err = errors.New("one HOST:PORT is enough: each node knows all others")
 	}
@@ -54,7 +56,7 @@ func Command(args []string) int {
 		fmt.Fprintln(os.Stderr, "foxtail status:", err)
 		return exitUsage
 	}
-	a := asker{node}
+	a := asker{node: node, reader: readerOf(flags)}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if *ready && len(words) == 0 && flags.NFlag() == 1 {
@@ -76,7 +78,22 @@ func isTerminal(f *os.File) bool {
 }
 
 // asker asks a node how the cluster is.
-type asker struct{ node *access.Node }
+type asker struct {
+	node   *access.Node
+	reader health.Reader
+}
+
+// readerOf returns who has called the program with these flags.
+func readerOf(flags *flag.FlagSet) health.Reader {
+	value := func(name string) string { return flags.Lookup(name).Value.String() }
+	r := health.Reader{Program: launch.Quote(os.Args[0]), User: value("user"), PasswordFile: value("password-file")}
+	for _, name := range []string{"cacert", "cert", "key"} {
+		if file := value(name); file != "" {
+			r.TLS = append(r.TLS, "--"+name, file)
+		}
+	}
+	return r
+}
 
 // ready reports by the exit code whether the node serves clients.
 func (a asker) ready(ctx context.Context) int {
@@ -141,10 +158,12 @@ func (a asker) screen(ctx context.Context, out terminal) (text string, code int,
 		nodes, err = health.Read(v)
 	}
 	if err != nil {
-		var said client.ReplyError
-		isStarting := errors.As(err, &said) && strings.HasPrefix(string(said), "LOADING ")
-		return out.headline(health.Failure, "No reply", "") + "  " + err.Error() + "\n", exitFailure, isStarting
+		t := unanswered(a.node.Addr, err, os.DirFS("/"))
+		report := health.Report{Level: t.Level, Headline: t.Headline, Detail: t.Detail, Troubles: []health.Trouble{t}}
+		health.Reader{Program: a.reader.Program}.Adapt(&report, nil)
+		return out.report(&report), exitFailure, strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ")
 	}
 	report := health.Judge(nodes)
+	a.reader.Adapt(&report, nodes)
 	return out.report(&report) + "\n" + out.nodes(nodes), int(report.Level), report.IsPassing
 }

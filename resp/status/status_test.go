@@ -80,10 +80,10 @@ func TestScreen(t *testing.T) {
 				"10.0.0.2  follower   12       –          –       –        –        –      –         –        –\n"}},
 		{"one is down", members(first, second, gone), exitWarning, []string{"▲ Working, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc", "\n10.0.0.3  down "}},
 		{"no majority", members(first, strings.Replace(second, "state up", "state down", 1), gone), exitFailure, []string{"✕ Reads and writes have stopped"}},
-		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"✕ No reply\n  127.0.0.1:", "NOPERM no\n"}},
+		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"this user may not ask it\n", "NOPERM no\n"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			a := asker{&access.Node{Addr: serve(t, func(string) string { return test.reply })}}
+			a := asker{node: &access.Node{Addr: serve(t, func(string) string { return test.reply })}}
 			var out strings.Builder
 			if code := a.show(t.Context(), terminal{Writer: &out}); code != test.code {
 				t.Errorf("exit code %d, want %d", code, test.code)
@@ -100,7 +100,7 @@ func TestScreen(t *testing.T) {
 func TestWatchDrawsInPlaceUntilItIsStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	a := asker{&access.Node{Addr: serve(t, func(string) string {
+	a := asker{node: &access.Node{Addr: serve(t, func(string) string {
 		if asked.Add(1) == 3 {
 			stop()
 		}

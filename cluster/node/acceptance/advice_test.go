@@ -1,0 +1,98 @@
+package acceptance
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// statusSays waits until `foxtail status` ends with an exit code and prints a pattern, and returns what it has printed.
+func statusSays(t *testing.T, code int, pattern, password string, args ...string) (out string) {
+	t.Helper()
+	within(t, harness.WaitMax, "foxtail status", func() error {
+		cmd := child.Command(harness.Binary(t), append([]string{"status"}, args...)...)
+		cmd.Env = append(os.Environ(), "REDISCLI_AUTH="+password)
+		text, err := cmd.CombinedOutput()
+		if err != nil && !errors.As(err, new(*exec.ExitError)) {
+			return err
+		}
+		if out = string(text); cmd.ProcessState.ExitCode() != code || !regexp.MustCompile(pattern).MatchString(out) {
+			return fmt.Errorf("want %d and %q, got %v and\n%s", code, pattern, cmd.ProcessState, out)
+		}
+		return nil
+	})
+	return out
+}
+
+// The command for a node that was started by hand starts it again, and has no password in it.
+func TestStatusStartsANode(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3, "--masterauth", "sesame")
+	c.Nodes[2].Kill()
+	const step = `(?s)is down.*does not run.*Start node \d+ on its machine.*?\n +(.*?)\n`
+	out := statusSays(t, 1, step, "", c.Nodes[0].Addr())
+	if strings.Contains(out, "sesame") || strings.Contains(out, "systemctl") {
+		t.Fatalf("it says:\n%s", out)
+	}
+	line := regexp.MustCompile(step).FindStringSubmatch(out)[1]
+	again := child.Command("sh", "-c", strings.Replace(line, harness.Binary(t), "exec "+harness.Binary(t), 1))
+	again.Env = append(os.Environ(), "MASTERAUTH=sesame")
+	if err := again.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := again.Process.Kill(); err != nil {
+			t.Error(err)
+		}
+		_ = again.Wait() // killed: the error says so
+	}()
+	statusSays(t, 0, "All is well", "", c.Nodes[0].Addr())
+}
+
+func TestStatusKnowsAnotherPassword(t *testing.T) {
+	t.Parallel()
+	first := harness.NewNode(t, "first", "--requirepass", "one")
+	second := harness.NewNode(t, "second", "--requirepass", "other")
+	second.Join = first.Addr()
+	first.Launch()
+	second.Launch()
+	statusSays(t, 2, "can't join its cluster: it has another password", "other", second.Addr())
+	statusSays(t, 2, "runs, but the password is wrong", "other", first.Addr())
+	statusSays(t, 2, "runs, and wants a password", "", first.Addr())
+}
+
+// A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
+func TestStatusKnowsAnotherAuthority(t *testing.T) {
+	t.Parallel()
+	ours, theirs := newAuthority(t), newAuthority(t)
+	c := harness.Start(t, 3)
+	var addrs []string
+	for i, n := range c.Nodes {
+		n.Kill()
+		a, port := []*authority{ours, ours, theirs}[i], fmt.Sprint(harness.FreePort(t))
+		cert, key := a.issue(fmt.Sprint("node", i))
+		n.Args = append(n.Args, "--tls-port", port, "--tls-cluster", "yes", "--tls-cert-file", cert,
+			"--tls-key-file", key, "--tls-ca-cert-file", a.file)
+		addrs = append(addrs, "127.0.0.1:"+port)
+	}
+	for _, n := range c.Nodes {
+		n.Launch()
+	}
+	const because = "can't be reached, because its certificate is not signed by an authority"
+	for code, n := range map[int]*harness.Node{1: c.Nodes[0], 2: c.Nodes[2]} {
+		out := statusSays(t, code, because, "", n.Addr())
+		if wrong := regexp.MustCompile(`is down|Start |recover|REMOVE`).FindString(out); wrong != "" {
+			t.Errorf("%q is in:\n%s", wrong, out)
+		}
+	}
+	statusSays(t, 2, "because its certificate is of another authority", "", addrs[0], "--tls", "--cacert", theirs.file)
+	statusSays(t, 2, "because it wants a client certificate|hangs up", "", addrs[0], "--tls", "--cacert", ours.file)
+	statusSays(t, 2, "ask with --tls", "", addrs[0])
+}

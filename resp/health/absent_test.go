@@ -1,0 +1,88 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// said returns the words of a report, as a reader gets them.
+func said(t *testing.T, rd Reader, lines ...string) string {
+	t.Helper()
+	nodes, err := Read(reply(strings.Join(lines, "\n")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := Judge(nodes)
+	rd.Adapt(&r, nodes)
+	return fmt.Sprint(r.Headline, ". ", r.Troubles[0].Detail, r.Troubles[0].Steps)
+}
+
+const (
+	service = `launch={"by":"systemd","name":"foxtail"} `
+	byHand  = `launch={"by":"hand","program":"/bin/f","args":["--port","7"],"dir":"/d"} `
+	docker  = `launch={"by":"docker","name":"c0ffee"} `
+	pod     = `launch={"by":"kubernetes","name":"fox-0"} `
+)
+
+func TestWhyANodeIsAbsent(t *testing.T) {
+	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
+	unknown := because("the name certificate.example can't be resolved")
+	older := because("it has an older version: update it")
+	for _, c := range []struct {
+		lines      []string
+		has, lacks string // parts between |
+	}{
+		{[]string{up + service, up, because("connection refused")},
+			"fox3 is down|fox3 does not run|systemctl start foxtail|REMOVE", "reached"},
+		{[]string{up + service, up, down + byHand}, "/bin/f --port 7", "systemctl"},
+		{[]string{up + byHand, up, down}, "Start fox3 in the same way as before.", "systemctl|--port"},
+		{[]string{up + docker, up, down}, "docker ps --all", "systemctl|c0ffee"},
+		{[]string{up, up, down + pod}, "kubectl describe pod fox-0", "systemctl"},
+		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},
+		{[]string{up + service, up, unknown},
+			"but fox3 can't be reached|because the name|getent hosts fox3.example.org", "is down|systemctl start"},
+		{[]string{up + service, up, because("there is no route to its address")},
+			"because there is no route|ping -c 3 fox3.example.org|systemctl status", "is down|systemctl start"},
+		{[]string{up + service, up, because("timed out")}, "because connections to it time out", "systemctl start"},
+		{[]string{up + service, up, because("its certificate has expired")}, "openssl|journalctl", "REMOVE|start"},
+		{[]string{up + service, up, because("it does not speak TLS")}, "tls-cluster", "REMOVE"},
+		{[]string{up + service, up, because("something new")}, "because something new", "systemctl start"},
+		{[]string{up + service, older, older}, "have stopped here|systemctl restart foxtail", "recover|RECOVER"},
+		{[]string{up + "aof_enabled=0", older, down}, "fox2 can't be reached", "redis-cli"},
+		{[]string{up + byHand, because("timed out"), down}, "may still serve clients|/bin/f recover /d", "DIR"},
+		{[]string{up + service, down, down}, "Start fox2 and fox3 on their machines", "may still serve"},
+		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 can't be reached", "systemctl"},
+		{[]string{up, up + byHand + "data_dir_trouble=gone", up}, "fox2.example.org SHUTDOWN|Then start", "systemctl"},
+		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS"}, "it has another password", "systemctl"},
+	} {
+		got := said(t, Reader{}, c.lines...)
+		for part := range strings.SplitSeq(c.has, "|") {
+			if !strings.Contains(got, part) {
+				t.Errorf("%q is not in: %s", part, got)
+			}
+		}
+		for part := range strings.SplitSeq(c.lacks, "|") {
+			if strings.Contains(got, part) {
+				t.Errorf("%q is in: %s", part, got)
+			}
+		}
+	}
+}
+
+func TestCommandsFitTheReader(t *testing.T) {
+	const secure = up + `launch={"by":"hand","tls":true} `
+	rd := Reader{Program: "./foxtail", User: "ann", PasswordFile: "my pw", TLS: []string{"--cacert", "ca"}}
+	typing := Reader{AskPassword: true}
+	for want, got := range map[string]string{
+		`REDISCLI_AUTH="$(head -n 1 'my pw')" redis-cli --user ann -h fox1`: said(t, rd, up, up, down),
+		"redis-cli --user ann --tls --cacert ca -h fox1":                    said(t, rd, secure, up, down),
+		" redis-cli --askpass -h fox1":                                      said(t, typing, up, up, down),
+		" ./foxtail recover DIR":                                            said(t, rd, up, down, down),
+		" ./foxtail backup --user ann --password-file 'my pw' --from":       said(t, rd, up+"archive_last_error=no"),
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in: %s", want, got)
+		}
+	}
+}

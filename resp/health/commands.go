@@ -1,0 +1,173 @@
+package health
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// The commands of steps fit the installation: how each node was started, and how the reader logs in.
+
+// launchOf returns how a node was started. If no node remembers that, it is taken to be like one that is up.
+func (v *view) launchOf(n *Node) launch.Launch {
+	if text := n.Fields["launch"]; text != "" {
+		return launch.Parse(text)
+	}
+	text, _ := v.said("launch")
+	host, _, _ := net.SplitHostPort(n.Address)
+	return launch.Parse(text).Sibling(host)
+}
+
+// start returns the steps that start nodes: one for those with the same command.
+func (v *view) start(when string, nodes ...*Node) (steps []Step) {
+	for len(nodes) > 0 {
+		first := v.launchOf(nodes[0])
+		isAlike := func(n *Node) bool {
+			l := v.launchOf(n)
+			return l.By == first.By && l.Start() == first.Start() && l.Look() == first.Look()
+		}
+		alike := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !isAlike(n) })
+		nodes = slices.DeleteFunc(slices.Clone(nodes), isAlike)
+		step := startStep(first, alike)
+		if when != "" {
+			step.Text = when + strings.ToLower(step.Text[:1]) + step.Text[1:]
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+func startStep(l launch.Launch, nodes []*Node) Step {
+	who := names(nodes)
+	switch command := l.Start(); {
+	case strings.Contains(command, `:?}"`):
+		return Step{"Start " + who + " on its machine, with the secrets in these variables:", command}
+	case command != "":
+		return Step{"Start " + who + verb(nodes, " on its machine:", " on their machines:"), command}
+	case l.By == launch.Kubernetes:
+		return Step{"See why Kubernetes does not start " + who + " again" + colon(l.Look()), l.Look()}
+	case l.IsContainer():
+		return Step{"Find the container of " + who + ", and start it" + colon(l.Look()), l.Look()}
+	}
+	return Step{Text: "Start " + who + " in the same way as before."}
+}
+
+// colon ends the text of a step, which may have no command.
+func colon(command string) string {
+	if command == "" {
+		return "."
+	}
+	return ":"
+}
+
+// restart returns the steps that restart a node. text ends before its colon.
+func (v *view) restart(text string, n *Node) []Step {
+	l := v.launchOf(n)
+	if l.By == launch.Hand && n.State == Up {
+		return append([]Step{{text + ":", cli(n.Address, "SHUTDOWN")}}, v.start("Then ", n)...)
+	}
+	return []Step{{text + colon(l.Restart()), l.Restart()}}
+}
+
+// look returns the step that shows whether a node runs.
+func (v *view) look(n *Node) Step {
+	command := v.launchOf(n).Look()
+	return Step{"On the machine of " + n.Name + ", see whether it runs" + colon(command), command}
+}
+
+// log returns the step that shows a node's log.
+func (v *view) log(n *Node) Step {
+	command := v.launchOf(n).Log()
+	return Step{"Read what " + n.Name + " itself says in its log" + colon(command), command}
+}
+
+// refill returns the step that lets the others fill a node anew. text ends before its colon.
+func (v *view) refill(text string, n *Node) Step {
+	if command := v.launchOf(n).Refill(); command != "" {
+		return Step{text + ":", command}
+	}
+	return Step{text + ", with its usual arguments:", "foxtail refill"}
+}
+
+// goOnFrom returns the step that lets a survivor go on without the others. In memory, it must not be stopped.
+func (v *view) goOnFrom(n *Node, running, stopped string) Step {
+	const lost = "Are those machines lost for ever? "
+	if n.mode() == inMemory {
+		return Step{lost + running, cli(n.Address, "RAFT RECOVER")}
+	}
+	return Step{lost + stopped, cmp.Or(v.launchOf(n).OnDir("recover"), "foxtail recover DIR")}
+}
+
+// cli is a command for redis-cli at a node.
+func cli(address, command string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return "redis-cli " + command
+	}
+	text := "redis-cli"
+	if host != "127.0.0.1" {
+		text += " -h " + host
+	}
+	if port != "6379" {
+		text += " -p " + port
+	}
+	return text + " " + command
+}
+
+// Reader is who is going to type the commands. The zero value has foxtail in the PATH, and needs no login.
+type Reader struct {
+	Program      string // how the reader calls foxtail, as a word for a shell
+	User         string
+	PasswordFile string
+	AskPassword  bool     // there is a password, and no variable or file has it
+	TLS          []string // flags with the files of certificates, which redis-cli and foxtail share
+}
+
+// Adapt makes the commands of a report work for the reader. nodes are those that were judged.
+func (rd Reader) Adapt(r *Report, nodes []Node) {
+	for _, t := range r.Troubles {
+		for i := range t.Steps {
+			t.Steps[i].Command = rd.adapt(t.Steps[i].Command, nodes)
+		}
+	}
+}
+
+// CLI returns a command for redis-cli at an address of one of the nodes.
+func (rd Reader) CLI(nodes []Node, address, command string) string {
+	return rd.adapt(cli(address, command), nodes)
+}
+
+func (rd Reader) adapt(command string, nodes []Node) string {
+	var flags []string
+	if rd.User != "" && rd.User != "default" {
+		flags = append(flags, "--user", launch.Quote(rd.User))
+	}
+	if text, _ := (&view{nodes: nodes}).said("launch"); launch.Parse(text).TLS {
+		flags = append(flags, "--tls")
+		for _, word := range rd.TLS {
+			flags = append(flags, launch.Quote(word))
+		}
+	}
+	program, rest, _ := strings.Cut(command, " ")
+	sub, args, _ := strings.Cut(rest, " ")
+	switch {
+	case program == "redis-cli" && rd.PasswordFile != "":
+		program = `REDISCLI_AUTH="$(head -n 1 ` + launch.Quote(rd.PasswordFile) + `)" redis-cli`
+	case program == "redis-cli" && rd.AskPassword:
+		flags = append(flags, "--askpass")
+	case program == "redis-cli":
+	case program == "foxtail" && (sub == "status" || sub == "backup"):
+		if rd.PasswordFile != "" {
+			flags = append(flags, "--password-file", launch.Quote(rd.PasswordFile))
+		}
+		program, rest = cmp.Or(rd.Program, program)+" "+sub, args
+	case program == "foxtail":
+		return cmp.Or(rd.Program, program) + " " + rest
+	default:
+		return command
+	}
+	return strings.Join(slices.Concat([]string{program}, flags, []string{rest}), " ")
+}

@@ -1,0 +1,189 @@
+package launch
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+	"os/user"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// process is what Detect looks at.
+type process struct {
+	root       fs.FS
+	args, env  []string
+	pid, ppid  int
+	cwd        string
+	host, user string
+}
+
+// Detect returns how this process was started. dir has its data. What the system does not tell is left out.
+func Detect(dir string) Launch {
+	p := process{root: os.DirFS("/"), args: os.Args, env: os.Environ(), pid: os.Getpid(), ppid: os.Getppid()}
+	p.cwd, _ = os.Getwd()
+	p.host, _ = os.Hostname()
+	if u, err := user.Current(); err == nil && u.Uid != "0" {
+		p.user = u.Username
+	}
+	return p.detect(dir)
+}
+
+func (p *process) detect(dir string) (l Launch) {
+	if p.ownsContainer() {
+		return p.container()
+	}
+	l.By = Hand
+	if unit, ofUser := p.unit(); ofUser {
+		l.By, l.Name = UserSystemd, unit
+	} else if unit != "" {
+		l.By, l.Name, l.User = Systemd, unit, p.user
+	}
+	l.Program, l.Dir = Quote(p.args[0]), Quote(p.absolute(dir))
+	if strings.Contains(p.args[0], "/") {
+		l.Program = Quote(p.absolute(p.args[0]))
+	}
+	args := p.args[1:]
+	if len(args) > 0 && (args[0] == "serve" || args[0] == "refill") {
+		args = args[1:]
+	}
+	l.Args, l.Env = withoutSecrets(args), p.directives()
+	i := slices.Index(args, "--dir") + 1
+	hasOwnDir := i > 0 && i < len(args) && filepath.IsAbs(args[i])
+	if !hasOwnDir || slices.ContainsFunc(slices.Concat(args, l.Env), p.isRelativeFile) {
+		l.Cwd = Quote(p.cwd)
+	}
+	return l
+}
+
+func (p *process) absolute(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(p.cwd, name)
+}
+
+// isRelativeFile reports whether an argument, or what follows its =, names a file from the working directory.
+func (p *process) isRelativeFile(arg string) bool {
+	name := arg[strings.Index(arg, "=")+1:]
+	return name != "" && !filepath.IsAbs(name) && p.has(strings.TrimPrefix(p.absolute(name), "/"))
+}
+
+func (p *process) has(name string) bool {
+	_, err := fs.Stat(p.root, name)
+	return err == nil
+}
+
+// read returns the text of a file, or "" if the system has none.
+func (p *process) read(name string) string {
+	text, _ := fs.ReadFile(p.root, name)
+	return string(text)
+}
+
+func (p *process) getenv(name string) string {
+	for _, pair := range p.env {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// ownsContainer reports whether a container starts and ends with this process, which is not so if somebody has
+// started it from a shell in there.
+func (p *process) ownsContainer() bool {
+	return p.pid == 1 || p.ppid == 1 && strings.Contains(p.read("proc/1/cmdline"), p.args[0])
+}
+
+var (
+	containerID = regexp.MustCompile(`containers/([0-9a-f]{12})[0-9a-f]{52}/(userdata/)?hostname`)
+	namespace   = regexp.MustCompile(`(?m)^search\s+([\w-]+)\.svc\.`)
+)
+
+func (p *process) container() Launch {
+	find := func(pattern *regexp.Regexp, file string) string {
+		if m := pattern.FindStringSubmatch(p.read(file)); m != nil {
+			return m[1]
+		}
+		return ""
+	}
+	id := find(containerID, "proc/self/mountinfo")
+	switch {
+	case p.getenv("KUBERNETES_SERVICE_HOST") != "":
+		return Launch{By: Kubernetes, Name: p.host, Namespace: find(namespace, "etc/resolv.conf")}
+	case p.has("run/.containerenv"):
+		return Launch{By: Podman, Name: id}
+	case p.has(".dockerenv"):
+		return Launch{By: Docker, Name: id}
+	}
+	return Launch{By: Container}
+}
+
+// unit returns the service that runs this process. A terminal or a job of cron is in a service, too, and inherits its
+// variables: only the process that systemd itself has started counts.
+func (p *process) unit() (name string, ofUser bool) {
+	started := cmp.Or(p.getenv("SYSTEMD_EXEC_PID"), "unknown") // before systemd 248
+	if started != strconv.Itoa(p.pid) && (started != "unknown" || p.ppid != 1 || p.getenv("INVOCATION_ID") == "") {
+		return "", false
+	}
+	for line := range strings.Lines(p.read("proc/self/cgroup")) {
+		above, last := path.Split(strings.TrimSpace(line))
+		if name, ok := strings.CutSuffix(last, ".service"); ok && !strings.HasPrefix(name, "user@") {
+			return name, strings.Contains(above, "/user@")
+		}
+	}
+	return "", false
+}
+
+// directives returns the variables that configure the node, as words for a shell.
+func (p *process) directives() (words []string) {
+	for _, pair := range p.env {
+		name, value, _ := strings.Cut(pair, "=")
+		if directive, ok := strings.CutPrefix(name, "FOXTAIL_"); ok {
+			word := Quote(value)
+			if isSecret(directive) || urlLogin.MatchString(value) {
+				word = variable(directive)
+			}
+			words = append(words, name+"="+word)
+		}
+	}
+	return words
+}
+
+var (
+	isSecret = regexp.MustCompile(`(?i)(pass|auth|^user|^rename.command)$`).MatchString
+	urlLogin = regexp.MustCompile(`://\S*@`)
+	flagName = regexp.MustCompile(`^--([\w-]+)([= ]|$)`)
+)
+
+// variable stands for the secret value of a directive. A shell refuses the command while the variable is not set.
+func variable(directive string) string {
+	return `"${` + strings.ToUpper(strings.ReplaceAll(directive, "-", "_")) + `:?}"`
+}
+
+// withoutSecrets returns arguments as words for a shell, with variables in the place of secrets.
+func withoutSecrets(args []string) (words []string) {
+	for len(args) > 0 {
+		m, n := flagName.FindStringSubmatch(args[0]), 1
+		if m != nil && m[2] == "" && isSecret(m[1]) && len(args) > 1 {
+			n++ // a password may look like a flag
+		}
+		for n < len(args) && !strings.HasPrefix(args[n], "--") {
+			n++
+		}
+		directive := args[:n]
+		args = args[n:]
+		if m != nil && (isSecret(m[1]) || slices.ContainsFunc(directive, urlLogin.MatchString)) {
+			words = append(words, "--"+m[1], variable(m[1]))
+			continue
+		}
+		for _, word := range directive {
+			words = append(words, Quote(word))
+		}
+	}
+	return words
+}

@@ -1,0 +1,188 @@
+// Package launch knows how a node was started, and so which commands start it, restart it and show its log. Each node
+// finds that out for itself and tells the others, which remember it for the time when it is gone.
+package launch
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Manager is what starts a node.
+type Manager string
+
+// The managers that Detect finds. The zero value says that it is not known.
+const (
+	Systemd     Manager = "systemd"
+	UserSystemd Manager = "systemd-user"
+	Docker      Manager = "docker"
+	Podman      Manager = "podman"
+	Kubernetes  Manager = "kubernetes"
+	Container   Manager = "container" // of an engine that does not tell its name
+	Hand        Manager = "hand"      // a shell, a script, or foxtail demo
+)
+
+// Launch is how a node was started. It has no passwords. A method returns "" where it knows no command that works.
+type Launch struct {
+	By        Manager `json:"by"`
+	Name      string  `json:"name,omitempty"`      // of the unit, the container or the pod
+	Namespace string  `json:"namespace,omitempty"` // of the pod
+	User      string  `json:"user,omitempty"`      // of a service, unless that is root
+
+	// The command line, as words for a shell. Containers have none.
+	Cwd     string   `json:"cwd,omitempty"` // only if it matters
+	Env     []string `json:"env,omitempty"`
+	Program string   `json:"program,omitempty"`
+	Args    []string `json:"args,omitempty"`
+
+	Dir string `json:"dir,omitempty"` // with the data, as a word for a shell
+	TLS bool   `json:"tls,omitempty"` // at the address under which the others know the node
+}
+
+// String returns the text that Parse reads.
+func (l Launch) String() string {
+	text, _ := json.Marshal(l) // strings can be encoded
+	return string(text)
+}
+
+// Parse reads what String returns. Other texts give the zero value.
+func Parse(text string) (l Launch) {
+	if json.Unmarshal([]byte(text), &l) != nil {
+		return Launch{}
+	}
+	return l
+}
+
+// Sibling returns what is likely true of another node of the same cluster, which is at a host.
+func (l Launch) Sibling(host string) Launch {
+	other := Launch{By: l.By, Namespace: l.Namespace, User: l.User, TLS: l.TLS}
+	switch pod, _, _ := strings.Cut(host, "."); {
+	case l.isService() && !strings.Contains(l.Name, "@"):
+		other.Name = l.Name
+	case l.By == Kubernetes && ordinal.MatchString(pod):
+		other.Name = pod
+	}
+	return other
+}
+
+// ordinal ends the name of a pod of a StatefulSet.
+var ordinal = regexp.MustCompile(`-\d+$`)
+
+func (l Launch) isService() bool { return l.By == Systemd || l.By == UserSystemd }
+
+// IsContainer reports whether the node has a container, whose name and address vanish when it stops.
+func (l Launch) IsContainer() bool {
+	return slices.Contains([]Manager{Docker, Podman, Kubernetes, Container}, l.By)
+}
+
+// Start returns the command that starts the node. Kubernetes does that by itself.
+func (l Launch) Start() string {
+	if l.By == Hand {
+		return l.line("")
+	}
+	return l.manage("start")
+}
+
+// Restart returns the command that stops the node and starts it again. Without a manager, that takes two.
+func (l Launch) Restart() string {
+	if l.By == Kubernetes {
+		return l.kubectl("delete pod")
+	}
+	return l.manage("restart")
+}
+
+// Look returns the command that shows whether the node runs.
+func (l Launch) Look() string {
+	switch {
+	case l.By == Hand:
+		return "ps ax | grep '[f]oxtail'"
+	case l.By == Docker || l.By == Podman:
+		return string(l.By) + " ps --all"
+	case l.By == Kubernetes:
+		return l.kubectl("describe pod")
+	}
+	return l.manage("status")
+}
+
+// Log returns the command that shows the end of the node's log.
+func (l Launch) Log() string {
+	switch {
+	case l.By == Kubernetes:
+		return l.kubectl("logs --tail 20")
+	case l.isService() && l.Name != "":
+		return "journalctl" + l.scope() + " -n 20 -u " + Quote(l.Name)
+	}
+	return l.manage("logs --tail 20")
+}
+
+// Refill returns the command that starts the node once with `refill`.
+func (l Launch) Refill() string { return l.line("refill") }
+
+// OnDir returns a subcommand for the node's directory, such as `recover`.
+func (l Launch) OnDir(verb string) string {
+	if l.Program == "" || l.Dir == "" {
+		return ""
+	}
+	return l.asUser() + l.Program + " " + verb + " " + l.Dir
+}
+
+// manage returns a command for systemd, Docker or Podman.
+func (l Launch) manage(verb string) string {
+	switch {
+	case l.Name == "":
+		return ""
+	case l.isService():
+		return "systemctl" + l.scope() + " " + verb + " " + Quote(l.Name)
+	case l.By == Docker || l.By == Podman:
+		return string(l.By) + " " + verb + " " + Quote(l.Name)
+	}
+	return ""
+}
+
+func (l Launch) scope() string {
+	if l.By == UserSystemd {
+		return " --user"
+	}
+	return ""
+}
+
+func (l Launch) kubectl(verb string) string {
+	switch {
+	case l.Name == "":
+		return ""
+	case l.Namespace != "":
+		return "kubectl -n " + Quote(l.Namespace) + " " + verb + " " + Quote(l.Name)
+	}
+	return "kubectl " + verb + " " + Quote(l.Name)
+}
+
+// asUser keeps root from leaving files that the service can't read.
+func (l Launch) asUser() string {
+	if l.User == "" {
+		return ""
+	}
+	return "runuser -u " + Quote(l.User) + " -- "
+}
+
+// line returns the node's command line, with a subcommand unless verb is empty.
+func (l Launch) line(verb string) string {
+	if l.Program == "" {
+		return ""
+	}
+	words := slices.Concat(l.Env, []string{l.asUser() + l.Program}, strings.Fields(verb), l.Args)
+	if l.Cwd != "" {
+		words = slices.Insert(words, 0, "cd", l.Cwd, "&&")
+	}
+	return strings.Join(words, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// Quote returns text as one word for a shell.
+func Quote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
