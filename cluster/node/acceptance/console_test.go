@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 
@@ -41,7 +42,9 @@ func newTab(t *testing.T) *tab {
 		t.Skip("no browser is installed (Debian: chromium)")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(browser()), chromedp.NoSandbox,
-		chromedp.StartTimeout(4*harness.WaitMax))
+		chromedp.StartTimeout(4*harness.WaitMax), chromedp.DisableGPU, chromedp.Flag("disable-quic", true),
+		chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")) // it asks no other host
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), options...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
@@ -104,6 +107,11 @@ func TestConsole(t *testing.T) {
 	b.until(`document.querySelector('.votes')?.innerText.includes('3 of 3 up, any one may fail')`)
 	b.until(`document.body.innerText.includes('<marquee>') && !document.querySelector('marquee')`)
 
+	if slow := b.text(`document.querySelector('#slow').innerText`); strings.Contains(slow, "RAFT HISTORY") {
+		t.Errorf("the console's own questions are among the slow commands:\n%s", slow)
+	}
+	b.picture("real", true)
+
 	old := c.Leader()
 	b.do(chromedp.Click(chromedp.CSS("[data-do=transfer]")))
 	waitReplaced(t, c, old)
@@ -116,16 +124,23 @@ func TestConsole(t *testing.T) {
 	b.until(`document.activeElement.innerText === 'Keep it'`)
 	b.do(chromedp.KeyEvent("\r"))
 	b.until(`!document.querySelector('dialog').open && document.querySelector('[data-do=remove]')`)
+	b.picture("real-trouble", true)
 	b.do(chromedp.EmulateViewport(360, 800))
 	b.until(`document.documentElement.scrollWidth <= 360`)
+	b.picture("real-phone", true)
 
 	c.Nodes[1].Kill()
 	b.until(`document.querySelector('h1').innerText.startsWith('Reads and writes have stopped') && document.title.startsWith('✕')`)
 	c.Nodes[0].Kill()
 	b.until(`document.querySelector('h1').innerText.endsWith('does not answer this page')`)
+	b.hasNoErrors()
+}
+
+func (b *tab) hasNoErrors() {
+	b.t.Helper()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.errors) > 0 {
-		t.Errorf("the browser complains: %q", b.errors)
+		b.t.Errorf("the browser complains: %q", b.errors)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
+	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
 // The console is one page that shows the whole cluster. It asks for console.json every two seconds, which is
@@ -130,6 +131,7 @@ type state struct {
 	Nodes    []health.Node `json:"nodes"`
 	Samples  [][]int64     `json:"samples"`
 	Events   [][]any       `json:"events"`
+	BigKeys  string        `json:"bigKeys"` // the command that finds them
 	*details
 }
 
@@ -171,8 +173,13 @@ func (c *console) data(w http.ResponseWriter, r *http.Request) {
 	if login != nil {
 		s.User = login.user
 	}
+	reader := readerOf(login, nodes, s.Node)
+	reader.Adapt(&s.Report, nodes)
 	clients := int64(0)
 	for i := range nodes {
+		if nodes[i].ID == s.Node {
+			s.BigKeys = reader.CLI(nodes, nodes[i].Address, "--memkeys")
+		}
 		clients += nodes[i].Int("connected_clients")
 	}
 	s.readHistory(replies[1])
@@ -183,6 +190,20 @@ func (c *console) data(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	reply(w, http.StatusOK, s)
+}
+
+// readerOf returns who reads the page of the node with an ID. The files of that person's certificates are not known.
+func readerOf(l *login, nodes []health.Node, id string) health.Reader {
+	r := health.Reader{TLS: []string{"--cacert", "CA_FILE", "--cert", "CERT_FILE", "--key", "KEY_FILE"}}
+	if l != nil {
+		r.User, r.AskPassword = l.user, l.password != ""
+	}
+	for i := range nodes {
+		if started := launch.Parse(nodes[i].Fields["launch"]); nodes[i].ID == id && started.By == launch.Hand {
+			r.Program = started.Program
+		}
+	}
+	return r
 }
 
 func (s *state) readHistory(v client.Value) {

@@ -1,0 +1,217 @@
+package acceptance
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/laurocaetano/foxtail/cluster/node"
+	"github.com/laurocaetano/foxtail/cluster/node/web"
+	"github.com/laurocaetano/foxtail/resp/client"
+	started "github.com/laurocaetano/foxtail/resp/launch"
+)
+
+var screenshots = flag.String("screenshots", "", "directory for pictures of the console, the manual's among them")
+
+// scene is a made-up cluster for the console. It implements web.Node.
+type scene struct {
+	name    string
+	host    string // of each node, with %d for its number
+	shards  int    // of three nodes each
+	age     int64  // seconds
+	started started.Launch
+	absent  map[int]string // why a node can't be reached, by its number
+	client  string
+}
+
+func (scene) Ready(context.Context) error { return nil }
+
+func (s scene) Ask(_ context.Context, _ string, commands ...[]string) (replies []client.Value, err error) {
+	now := time.Now().Unix()
+	for _, c := range commands {
+		replies = append(replies, map[string]client.Value{
+			"RAFT STATUS":   s.status(),
+			"RAFT HISTORY":  s.history(now),
+			"INFO server":   {Str: "raft_node_id:" + nodeID(1)},
+			"INFO keyspace": {Str: "db0:keys=123456789,expires=123456789,avg_ttl=86000000\r\n"},
+			"CONFIG GET":    valueOf("slowlog-log-slower-than", "10000"),
+			"CLIENT LIST":   {Str: "addr=10.0.0.9:5 name=" + s.client + " lib-name=go-redis(,go1.26.8) lib-ver=9.7\n"},
+			"SLOWLOG GET": valueOf(valueOf(1, now, 1234567, valueOf("EVAL", strings.Repeat("return_1;", 40)),
+				"10.0.0.9:5", s.client)),
+		}[c[0]+" "+c[1]])
+	}
+	return replies, nil
+}
+
+func nodeID(number int) string { return fmt.Sprint("b1d0c2f97a6e4583c0d94e1f6a7b8c9d0e1f2a3", number) }
+
+func valueOf(elems ...any) (v client.Value) {
+	for _, e := range elems {
+		switch e := e.(type) {
+		case client.Value:
+			v.Elems = append(v.Elems, e)
+		case int:
+			v.Elems = append(v.Elems, client.Value{Int: int64(e), Str: fmt.Sprint(e)})
+		case int64:
+			v.Elems = append(v.Elems, client.Value{Int: e, Str: fmt.Sprint(e)})
+		default:
+			v.Elems = append(v.Elems, client.Value{Str: fmt.Sprint(e)})
+		}
+	}
+	return v
+}
+
+// status has the second node of each shard lead it.
+func (s scene) status() (v client.Value) {
+	for i := 1; i <= 3*s.shards; i++ {
+		shard, leader, role := (i+2)/3, (i+2)/3*3-1, "follower"
+		f := []any{"id", nodeID(i), "address", fmt.Sprintf(s.host, i) + ":6379", "number", i, "voter", 1,
+			"launch", s.started}
+		if s.shards > 1 {
+			f = append(f, "shard", shard, "slots", fmt.Sprintf("%d-%d", (shard-1)*5461, shard*5461-1))
+		}
+		if why := s.absent[i]; why != "" {
+			v.Elems = append(v.Elems, valueOf(append(f, "state", "down", "role", role, "trouble", why,
+				"down_seconds", 720, "lag", 1204118)...))
+			continue
+		}
+		if i == leader {
+			role = "leader"
+			f = append(f, fmt.Sprint("raft_group_", shard),
+				fmt.Sprintf("term=2,leader=%d,commit=9,voters=%d:9:0+%[1]d:9:0+%[3]d:9:0", i, i-1, i+1))
+		}
+		v.Elems = append(v.Elems, valueOf(append(f, "state", "up", "role", role, "lag", 0, "raft_leader", leader,
+			"leader_seconds", min(s.age, 715), "uptime_in_seconds", s.age, "foxtail_version", node.Version,
+			"aof_enabled", 1, "appendfsync", "always", "raft_fsync_mean_usec", 700, "raft_fsync_worst_usec", 4100,
+			"raft_disk_free_bytes", int64(212<<30), "used_memory_rss", int64(11<<30), "maxmemory", int64(16<<30),
+			"connected_clients", 200+i)...))
+	}
+	return v
+}
+
+func (s scene) history(now int64) client.Value {
+	var samples, events client.Value
+	for at := (now-min(s.age, 3600))/10*10 + 10; at <= now; at += 10 {
+		wave := math.Sin(float64(at-now)/500) + math.Sin(float64(at-now)/17)/8
+		requests := int64(250_000 + 40_000*wave)
+		samples.Elems = append(samples.Elems, valueOf(at, requests, requests/4, 0, 0, 400, 10<<30-(now-at)<<17,
+			340, int64(3900+900*wave), int64(7300+900*wave)))
+	}
+	if len(s.absent) > 0 {
+		events = valueOf(valueOf((now-2400)*1000, "snapshot", nodeID(2), "6335076761"),
+			valueOf((now-720)*1000, "down", nodeID(3), ""), valueOf((now-715)*1000, "leader", nodeID(2), ""))
+	}
+	return valueOf("samples", samples, "events", events)
+}
+
+// cutOff lists the texts and buttons that are outside the window or their box, or on top of another text.
+const cutOff = `(() => {
+	const found = [], seen = [], walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+	const page = document.documentElement;
+	if (page.scrollWidth > page.clientWidth) found.push('the page is ' + page.scrollWidth + ' wide');
+	while (walk.nextNode()) {
+		const text = walk.currentNode, e = text.parentElement, range = document.createRange();
+		if (!text.data.trim() || e.closest('script, noscript, title')) continue;
+		range.selectNodeContents(text);
+		for (const r of e.matches('button') ? e.getClientRects() : range.getClientRects()) {
+			for (let up = e.parentElement; up; up = up.parentElement) {
+				const b = up.getBoundingClientRect(), clips = getComputedStyle(up).overflow !== 'visible';
+				if (!clips && !up.matches('body, section, .verdict, .command, .charts > div')) continue;
+				if (r.left < b.left - 1 || r.right > b.right + 1 || r.top < b.top - 3 || r.bottom > b.bottom + 3)
+					found.push(text.data + ' is outside ' + up.nodeName);
+			}
+			for (const [o, other] of seen)
+				if (Math.min(r.right, o.right) - Math.max(r.left, o.left) > 1 &&
+					Math.min(r.bottom, o.bottom) - Math.max(r.top, o.top) > 5)
+					found.push(text.data + ' is on ' + other);
+			seen.push([r, text.data]);
+		}
+	}
+	return found.join('\n');
+})()`
+
+// chartsAreFull is true if the first line of each chart spans most of its width.
+const chartsAreFull = `[...document.querySelectorAll('.chart')].every(c =>
+	c.querySelector('.main').getBBox().width > .7 * c.querySelector('line').getBBox().width)`
+
+func TestNothingOfTheConsoleIsCutOff(t *testing.T) {
+	t.Parallel()
+	b := newTab(t)
+	const (
+		month   = 30 * 86400
+		refused = "connection refused"
+		long    = "foxtail-sessions-production-%d.foxtail-nodes.zone-%[1]d.svc.cluster.local"
+		foreign = "its certificate is not signed by an authority that this node knows"
+	)
+	service := started.Launch{By: started.Systemd, Name: "foxtail"}
+	byHand := started.Launch{By: started.Hand, Program: "/opt/" + strings.Repeat("foxtail", 20), Dir: "/data"}
+	for _, s := range []scene{
+		{"young", "10.0.0.%d", 1, 45, byHand, nil, "shop"},
+		{"manual", "fox%d.example.org", 1, month, service, map[int]string{3: refused}, "shop"},
+		{"shards", "fox%d.example.org", 3, 400, service, nil, "shop"},
+		{"long", long, 3, month, byHand, map[int]string{3: foreign, 4: refused, 6: "timed out"},
+			strings.Repeat("checkout_worker_", 8)},
+	} {
+		server := httptest.NewServer(web.NewServer(s, slog.New(slog.DiscardHandler), nil).Handler)
+		t.Cleanup(server.Close)
+		b.do(chromedp.Navigate(server.URL))
+		b.until(`document.querySelector('#keys')`)
+		if s.name == "manual" {
+			b.do(chromedp.EmulateViewport(1240, 960))
+			b.picture("console", false)
+		}
+		for _, font := range []string{"", "DejaVu Sans, Verdana"} { // the widest that systems have
+			for _, width := range []int64{1000, 1181, 1280, 1400} {
+				b.do(chromedp.EmulateViewport(width, 900))
+				b.text(fmt.Sprintf("document.body.style.fontFamily = %q", font))
+				if found := b.text("draw(); " + cutOff); found != "" {
+					t.Errorf("%s at %d pixels, with the font %q:\n%s", s.name, width, font, found)
+				}
+				b.picture(fmt.Sprint(s.name, "-", width, font[:min(len(font), 1)]), true)
+			}
+		}
+		b.until(chartsAreFull)
+		b.until(`/Process\smemory[^]*Memory of the data/.test(document.body.innerText)`)
+	}
+	b.hasNoErrors()
+}
+
+// text returns the value of a script.
+func (b *tab) text(script string) string {
+	b.t.Helper()
+	text, err := chromedp.Run(b.ctx, chromedp.Evaluate[string](script))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return text
+}
+
+// picture saves the whole page, or what the window shows, if -screenshots asks for that.
+func (b *tab) picture(name string, whole bool) {
+	b.t.Helper()
+	if *screenshots == "" {
+		return
+	}
+	b.text("draw(); ''")
+	take := chromedp.CaptureScreenshot()
+	if whole {
+		take = chromedp.FullScreenshot(100)
+	}
+	png, err := chromedp.Run(b.ctx, take)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(*screenshots, name+".png"), png, 0o644)
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
