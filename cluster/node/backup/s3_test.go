@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/johannesboyne/gofakes3"
@@ -20,9 +21,9 @@ func startS3(t *testing.T) {
 	if err := backend.CreateBucket("bucket"); err != nil {
 		t.Fatal(err)
 	}
-	s3, gets := gofakes3.New(backend).Server(), 0
+	s3, gets := gofakes3.New(backend).Server(), new(atomic.Int32)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if gets++; r.Method == http.MethodGet && gets%2 == 0 {
+		if gets.Add(1)%2 == 0 && r.Method == http.MethodGet {
 			w = &breaking{ResponseWriter: w, left: 10_000}
 		}
 		s3.ServeHTTP(w, r)
