@@ -98,7 +98,8 @@ func (a archived) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
 
 // ReadSnapshot implements backup.Node.
 func (a archived) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (string, error) {
-	return onLoop(ctx, a.db, func(op operator, done func(string, error)) {
-		op.ReadSnapshot(last.Term, last.Index, offset, func(piece []byte, err error) { done(string(piece), err) })
+	piece, err := onLoop(ctx, a.db, func(op operator, done func([]byte, error)) {
+		op.ReadSnapshot(last.Term, last.Index, offset, done)
 	})
+	return string(piece), err
 }
