@@ -10,6 +10,16 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} replies
           description: Start the nodes with their usual arguments. If they run, the page "Targets" of Prometheus says why it gets nothing; 401 means that it lacks the password.
+      - alert: FoxtailShardIsDown
+        expr: |
+          max by (job, shard) (last_over_time(foxtail_raft_leader_known[1d]) and on (job, instance) up == 0)
+          unless on (job, shard) foxtail_raft_leader_known
+          and on (job) up == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of shard {{ or $labels.shard "1" }} replies
+          description: Clients get errors for its databases. Start its nodes with their usual arguments; `foxtail status` at any other node names them.
       - alert: FoxtailHasNoLeader
         expr: max by (job, shard) (foxtail_raft_leader_known) == 0
         for: 30s
@@ -21,7 +31,7 @@ groups:
         expr: |
           foxtail_raft_leader_known == 0
           and on (job, shard) foxtail_raft_leader_known == 1
-          unless on (job, instance) redis_loading_dump_file == 1
+          unless on (job, instance) (redis_loading_dump_file == 1 and redis_uptime_in_seconds < 15 * 60)
         for: 2m
         labels: {severity: warning}
         annotations:

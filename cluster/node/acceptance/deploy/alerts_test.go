@@ -59,13 +59,21 @@ var days = []struct {
 	{"a shard has no majority", series{`@de foxtail_raft_leader_known{shard="2"}`: "1x9 0x170"}, "HasNoLeader"},
 	{"a node reads a long log", series{
 		"@c foxtail_raft_leader_known": "1x9 0x9 1x160", "@c redis_loading_dump_file": "0x9 1x9 0x160",
+		"@c redis_uptime_in_seconds": "9000+60x9 0+60x170",
 	}, ""},
+	{"a new node is never let in", series{
+		"@c foxtail_raft_leader_known": "0x180", "@c redis_loading_dump_file": "1x180",
+		"@c redis_uptime_in_seconds": "0+60x180",
+	}, "NodeHasNoLeader@c"},
+	{"a shard is down", series{
+		"@d up": "1x9 0x170", `@d foxtail_raft_leader_known{shard="2"}`: "1x9 stale",
+	}, "ShardIsDown NodeIsDown@d"},
 	{"a machine starts again", series{"@c up": "1x9 0x2 1x167"}, ""},
 	{"a node is down", series{
 		"@c up": "1x9 0x170", `@ab foxtail_raft_peer_connected{peer="c"}`: "1x9 0x170",
-		`@a foxtail_raft_peer_lag{peer="c"}`: "0+100000x180",
+		`@a foxtail_raft_peer_lag{peer="c"}`: "0+100000x180", "@c foxtail_raft_leader_known": "1x9 stale",
 	}, "NodeIsDown@c"},
-	{"all are down", series{"@abc up": "1x9 0x170"}, "IsDown"},
+	{"all are down", series{"@abc up": "1x9 0x170", "@abc foxtail_raft_leader_known": "1x9 stale"}, "IsDown"},
 	{"a member was replaced, and not removed", series{`@abc foxtail_raft_peer_connected{peer="d"}`: "0x180"},
 		"MemberIsMissing"},
 	{"a node crashes again and again", series{"@c redis_uptime_in_seconds": strings.Repeat("10 70 ", 90)},
