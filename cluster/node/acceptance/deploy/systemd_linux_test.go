@@ -161,7 +161,7 @@ func TestUnitUnderSystemd(t *testing.T) {
 	m.do("systemctl restart foxtail; test -s /run/foxtail/foxtail.pid")
 	m.await("setpriv --reuid 4711 redis-cli -s /run/foxtail/foxtail.sock SET a 1", "OK")
 	m.await("redis-cli ACL SAVE", "OK")
-	m.await("foxtail check /backup/fox", "good")
+	m.await("rm -rf /tmp/restored; foxtail restore /backup/fox --dir /tmp/restored", "")
 	m.do("mv /var/log/foxtail/foxtail.log /tmp; systemctl reload foxtail")
 	m.await("cat /var/log/foxtail/foxtail.log", "SIGHUP")
 	if out := m.do("journalctl -q -u foxtail -p err"); out != "" {
