@@ -1,6 +1,7 @@
 package value
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -25,7 +26,10 @@ type RDBFile struct {
 	into *Workspace // nil: values are for RESTORE
 
 	templates map[uint64]template
-	named     rdbReader // of a hash that has got the names of its template
+	named     rdbReader // of a hash that has got another form
+
+	skips bool // no value is read
+	whole bool // the checksum is known to be right
 }
 
 // RDBValues says what RDBRecord.Value is.
@@ -47,6 +51,7 @@ type RDBRecord struct {
 	Value   []byte // see RDBFile.Values
 	Parsed  Stored // instead of Value, by EachParsed
 	Missing string // what the value is that can't be read; then there is no Value
+	Note    string // in what the key is not as the file has it, as the rest of a sentence about it
 
 	Function []byte // the code of a library; nil: it is a key
 }
@@ -55,7 +60,9 @@ type RDBRecord struct {
 const (
 	rdbModule = 7
 
+	rdbInMemory     = 107 // of Redis Enterprise: when the next key was used
 	rdbNoEvict      = 241 // the next key is one that Redis does not evict
+	rdbKeyData      = 243 // what modules keep beside the next key; of Valkey: slots that are being imported
 	rdbSlotInfo     = 244
 	rdbModuleData   = 247
 	rdbIdle         = 248
@@ -91,8 +98,8 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 		digits = digits[1:]
 	}
 	version, err := strconv.ParseUint(string(digits), 10, 16)
-	if err != nil || version < 5 {
-		return nil, fmt.Errorf("its version is %q, and files from version 5 on can be read", digits)
+	if err != nil || version == 0 {
+		return nil, fmt.Errorf("its version is %q, which is none", digits)
 	}
 	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoder{b: data[rdbHeader:]}}}
 	f.work.Config = &Config{Limits: DefaultLimits()}
@@ -147,7 +154,9 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 			f.readTemplate()
 		case rdbNoEvict:
 			r.Blessed = true
-		case rdbIdle:
+		case rdbKeyData:
+			r.Note = f.skipKeyData()
+		case rdbIdle, rdbInMemory:
 			f.d.number()
 		case rdbFrequency:
 			f.d.byte()
@@ -169,8 +178,10 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 				return r, f.fault(begins)
 			}
 			r.DB, r.Keys = f.db, f.keys
-			err := f.value(kind, &r)
-			return r, err
+			if isEmpty, err := f.value(kind, &r); !isEmpty {
+				return r, err
+			}
+			r = RDBRecord{}
 		}
 		if err := f.fault(begins); err != nil {
 			return r, err
@@ -216,6 +227,17 @@ func (f *RDBFile) skipModule() {
 	}
 }
 
+// skipKeyData reads over a record of rdbKeyData, and returns the Note for the next key.
+func (f *RDBFile) skipKeyData() (note string) {
+	if f.Version >= rdbVersionValkey {
+		f.text()
+		f.d.times(func() bool { f.d.number(); f.d.number(); return true })
+		return ""
+	}
+	f.d.times(func() bool { f.d.take(4); f.skipModule(); return true })
+	return "lacks what a module kept beside its value"
+}
+
 func (f *RDBFile) fault(begins int) error {
 	if f.d.failed {
 		return fmt.Errorf("offset %d: the file is damaged, or ends too early", begins)
@@ -229,57 +251,79 @@ func (f *RDBFile) text() []byte {
 	return f.d.string()
 }
 
-// value reads a key and its value, to find out where it ends.
-func (f *RDBFile) value(kind byte, r *RDBRecord) error {
+// value reads a key and its value. isEmpty: there is no such key.
+func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	if r.Key = f.text(); f.d.failed {
-		return f.fault(f.at())
+		return false, f.fault(f.at())
 	}
-	from := f.at()
-	if what := missingRDB(kind, f.Version); what != "" {
-		if kind != rdbModule {
-			return fmt.Errorf("offset %d: key %q can't be read, nor what follows: there are no %s here", from, r.Key, what)
+	from, rest := f.at(), f.d.b
+	if f.skips {
+		if _, known := f.skipValue(kind); !known {
+			f.d.fail()
 		}
+		return false, f.fault(from)
+	}
+	if kind == rdbModule {
 		r.Missing = missingModule(f.d.number())
-		if f.skipModule(); f.d.failed {
-			return f.fault(from)
+		f.skipModule()
+		return false, f.fault(from)
+	}
+	if what := missingRDB(kind, f.Version); what != "" {
+		return false, fmt.Errorf("offset %d: key %q can't be read, nor what follows: there are no %s here. %s",
+			from, r.Key, what, byKeys)
+	}
+	d, form := &f.d, kind
+	switch {
+	case kind == rdbHashTemplate || kind == rdbHashTemplateListpack:
+		d, f.named = &f.named, rdbReader{}
+		if form, d.b, err = f.withNames(kind); err != nil {
+			return false, fmt.Errorf("offset %d: key %q can't be read: %w", from, r.Key, err)
 		}
-		return nil
+	case f.isEarlyHash(kind):
+		d, f.named = &f.named, rdbReader{}
+		form, d.b = f.withEarliest(kind)
 	}
-	work := &f.work
-	if f.into != nil {
-		work = f.into
+	if !f.read(d, form, r) {
+		return f.odd(kind, rest, r)
 	}
-	d := &f.d
-	if kind == rdbHashTemplate || kind == rdbHashTemplateListpack {
-		d = &f.named
-		*d = rdbReader{}
-		var err error
-		if kind, d.b, err = f.withNames(kind); err != nil {
-			return fmt.Errorf("offset %d: key %q can't be read: %w", from, r.Key, err)
-		}
-	}
-	data := d.b
-	v, ok := work.readRDB(d, kind, f.Version, int64(len(f.data))*lzfGain)
-	if !ok || d.failed || f.d.failed {
-		return fmt.Errorf("offset %d: the value of key %q can't be read (type %d in a file of version %d)", from, r.Key, kind, f.Version)
-	}
-	if f.into != nil || f.Values == RDBNoValues {
-		r.Parsed = v
-		return nil
-	}
-	data = data[:len(data)-len(d.b)]
-	p := append(append(make([]byte, 0, len(data)+1+rdbFooter), kind), data...)
-	p = binary.LittleEndian.AppendUint16(p, f.Version)
-	sum := uint64(0)
-	if f.Values == RDBDumps {
-		sum = rdbChecksum(p)
-	}
-	r.Value = binary.LittleEndian.AppendUint64(p, sum)
-	return nil
+	return false, nil
 }
 
-// end verifies the checksum. It is 0 if rdbchecksum was off.
+// read reads a value, which is how its end is found.
+func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
+	data := d.b
+	d.mends, d.mended = true, false
+	v, ok := cmp.Or(f.into, &f.work).readRDB(d, kind, f.Version, int64(len(f.data))*lzfGain)
+	if !ok || d.failed || f.d.failed {
+		return false
+	}
+	if d.mended {
+		r.Note = noteMended
+	}
+	switch {
+	case f.into != nil || f.Values == RDBNoValues:
+		r.Parsed = v
+	case d.mended:
+		r.Value = AppendRDBStream(nil, v.Object.(*Stream))
+	default:
+		data = data[:len(data)-len(d.b)]
+		p := append(append(make([]byte, 0, len(data)+1+rdbFooter), kind), data...)
+		p = binary.LittleEndian.AppendUint16(p, f.Version)
+		sum := uint64(0)
+		if f.Values == RDBDumps {
+			sum = rdbChecksum(p)
+		}
+		r.Value = binary.LittleEndian.AppendUint64(p, sum)
+	}
+	return true
+}
+
+// end verifies the checksum. It is 0 if rdbchecksum was off, and files before Redis 2.6 have none.
 func (f *RDBFile) end(begins int) error {
+	const summedFrom = 5
+	if f.Version < summedFrom && len(f.d.b) == 0 {
+		return io.EOF
+	}
 	sum := rdbChecksum(f.data[:begins+1])
 	if want := f.d.uint64(); f.d.failed || want != 0 && want != sum {
 		return fmt.Errorf("offset %d: the checksum of the file is wrong: it is damaged", begins)

@@ -87,8 +87,8 @@ func TestDamagedRDBFile(t *testing.T) {
 			}
 		}
 	}
-	if _, err := NewRDBFile([]byte("REDIS0004\xff")); err == nil || !strings.Contains(err.Error(), "version") {
-		t.Errorf("an old version: %v", err)
+	if _, err := NewRDBFile([]byte("REDIS0000\xff")); err == nil || !strings.Contains(err.Error(), "version") {
+		t.Errorf("no version: %v", err)
 	}
 }
 

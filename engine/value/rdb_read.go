@@ -10,6 +10,15 @@ import (
 type rdbReader struct {
 	decoder
 	room int64 // how many bytes may still be decompressed
+
+	mends  bool // counters that contradict what they count are put right, and no error
+	mended bool // one was
+}
+
+// agrees takes whether a counter is right, and reports whether reading goes on.
+func (d *rdbReader) agrees(right bool) bool {
+	d.mended = d.mended || !right
+	return right || d.mends
 }
 
 // length reads a length. special true: n is the form of a string that has no length.

@@ -170,6 +170,9 @@ func (d *rdbReader) stream(kind byte) (s *Stream, ok bool) {
 	var top StreamID // the greatest so far
 	ok = d.times(func() bool {
 		n := d.streamNode(s.token)
+		if n != nil && n.live == 0 {
+			return d.agrees(false)
+		}
 		if n == nil || s.Length > 0 && !top.Before(n.ID) {
 			return false
 		}
@@ -189,10 +192,13 @@ func (d *rdbReader) stream(kind byte) (s *Stream, ok bool) {
 		first := d.streamID()
 		s.MaxRemoved = d.streamID()
 		s.Added = int64(d.number())
-		ok = ok && first == s.First
+		ok = ok && d.agrees(first == s.First)
 	}
-	if !ok || d.failed || length != uint64(s.Length) || s.Last.Before(top) {
+	if !ok || d.failed || !d.agrees(length == uint64(s.Length) && !s.Last.Before(top)) {
 		return nil, false
+	}
+	if s.Last.Before(top) {
+		s.Last = top
 	}
 	ok = d.times(func() bool { return d.group(s, kind) })
 	if ok && kind >= rdbStream4 {
@@ -247,7 +253,7 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 		return nil
 	}
 	n, ok := readStreamNode(o, rawStreamID(key), buf[counts.pos:])
-	if !ok || int64(n.live) != live || int64(n.dead) != dead {
+	if !ok || !d.agrees(int64(n.live) == live && int64(n.dead) == dead) {
 		return nil
 	}
 	return n

@@ -202,7 +202,7 @@ func (d *decoder) streamNode(o *cowToken) *streamNode {
 		return nil
 	}
 	n, ok := readStreamNode(o, id, buf)
-	if !ok {
+	if !ok || n.live == 0 {
 		d.fail()
 	}
 	return n
@@ -239,7 +239,7 @@ func readStreamNode(o *cowToken, id StreamID, buf []byte) (_ *streamNode, ok boo
 			n.live++
 		}
 	}
-	return n, !e.failed && n.live > 0
+	return n, !e.failed
 }
 
 // nodeReader reads the elements of a node. They are well-formed, but there may be too few.

@@ -1,0 +1,211 @@
+package value
+
+import (
+	"fmt"
+	"io"
+)
+
+// Redis trusts its own files, and loads values that it would refuse from a client: empty ones, or streams that count
+// wrongly. A file is not kept out by these. What can be mended is, with a Note. Another value is Missing if the file
+// shows where it ends, and is whole.
+
+// Hashes whose fields expire, as the release candidates of Redis 7.4 wrote them: without the earliest deadline.
+const (
+	rdbHashTimedEarly         = 22
+	rdbHashListpackTimedEarly = 23
+)
+
+func (f *RDBFile) isEarlyHash(kind byte) bool {
+	return f.Version == rdbVersion74 && (kind == rdbHashTimedEarly || kind == rdbHashListpackTimedEarly)
+}
+
+// withEarliest reads an early hash, and returns it in the later form.
+func (f *RDBFile) withEarliest(kind byte) (laterKind byte, data []byte) {
+	from := f.d.b
+	f.skipValue(kind)
+	data = []byte{1, 0, 0, 0, 0, 0, 0, 0} // deadlines count from one millisecond before it
+	return kind + rdbHashTimed - rdbHashTimedEarly, append(data, from[:len(from)-len(f.d.b)]...)
+}
+
+// odd is called for a value that was not read, and begins with rest. isEmpty: it has no elements, so that there is no
+// such key.
+func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err error) {
+	f.d = rdbReader{decoder: decoder{b: rest}}
+	what := fmt.Sprintf("offset %d: the value of key %q can't be read (type %d in a file of version %d)",
+		f.at(), r.Key, kind, f.Version)
+	elements, known := f.skipValue(kind)
+	switch {
+	case !known:
+		return false, fmt.Errorf("%s, nor what follows. %s", what, byKeys)
+	case f.d.failed || !f.isWhole():
+		return false, fmt.Errorf("%s: the file is damaged, or ends too early", what)
+	case elements > 0:
+		r.Missing = fmt.Sprintf("malformed values (type %d)", kind)
+	}
+	return elements == 0, nil
+}
+
+// byKeys says how to go on with a file that can't be read to its end.
+const byKeys = "Load the file into its server: there, remove the key and SAVE, " +
+	"or take the other keys by foxtail import redis://HOST:PORT --skip-unknown"
+
+// isWhole reports whether the rest of the file can be passed over, up to a checksum that is right.
+func (f *RDBFile) isWhole() bool {
+	if !f.whole {
+		rest := RDBFile{Version: f.Version, data: f.data, d: f.d, templates: f.templates, skips: true}
+		var err error
+		for err == nil {
+			_, err = rest.Next()
+		}
+		f.whole = err == io.EOF
+	}
+	return f.whole
+}
+
+// skipValue passes over a value without a look at its elements, and returns a number that is 0 if it has none. known
+// false: there is no such type here.
+func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
+	d := &f.d
+	each := func(skip func()) {
+		d.times(func() bool { skip(); elements++; return true })
+	}
+	packed := func(read func([]byte, func(Element) bool) bool) {
+		if !read(f.text(), func(Element) bool { return false }) { // it has one, or is malformed
+			elements++
+		}
+	}
+	text := func() { f.text() }
+	switch {
+	case f.isEarlyHash(kind) && kind == rdbHashTimedEarly:
+		each(func() { d.number(); text(); text() })
+		return elements, true
+	case f.isEarlyHash(kind):
+		kind = rdbHashListpack
+	case kind >= rdbHashValkey && (f.Version >= rdbVersionValkey) != (kind == rdbHashValkey):
+		return 0, false
+	}
+	switch kind {
+	case rdbList, rdbSet:
+		each(text)
+	case rdbZset:
+		each(func() {
+			if text(); len(d.b) > 0 && d.b[0] >= 253 { // no number, or an infinite one
+				d.byte()
+			} else {
+				d.take(uint64(d.byte()))
+			}
+		})
+	case rdbZset2:
+		each(func() { text(); d.take(8) })
+	case rdbHash:
+		each(func() { text(); text() })
+	case rdbHashValkey:
+		each(func() { text(); text(); d.take(8) })
+	case rdbHashTimed:
+		d.take(8)
+		each(func() { d.number(); text(); text() })
+	case rdbSetTimed:
+		d.take(8)
+		each(func() { d.number(); text() })
+	case rdbHashZipmap:
+		packed(eachZipmap)
+	case rdbListZiplist, rdbZsetZiplist, rdbHashZiplist:
+		packed(eachZiplist)
+	case rdbHashListpackTimed, rdbSetListpackTimed:
+		d.take(8)
+		packed(eachListpack)
+	case rdbHashListpack, rdbZsetListpack, rdbSetListpack, rdbHashTemplateListpack:
+		packed(eachListpack)
+	case rdbSetIntset:
+		const header = 8
+		if len(f.text()) != header {
+			elements++
+		}
+	case rdbListQuick:
+		d.times(func() bool { packed(eachZiplist); return true })
+	case rdbListQuick2:
+		d.times(func() bool { d.number(); packed(eachListpack); return true })
+	default:
+		return 1, f.skipOther(kind)
+	}
+	return elements, true
+}
+
+// skipOther is skipValue for what is a key even without elements.
+func (f *RDBFile) skipOther(kind byte) (known bool) {
+	switch {
+	case kind == rdbModule:
+		f.d.number()
+		f.skipModule()
+	case kind == rdbString:
+		f.text()
+	case kind == rdbHashTemplate:
+		_, _, err := f.withNames(kind)
+		return err == nil
+	case isRDBStream(kind):
+		f.skipStream(kind)
+	default:
+		return false
+	}
+	return true
+}
+
+func (f *RDBFile) skipStream(kind byte) {
+	d := &f.d
+	each := func(skip func()) { d.times(func() bool { skip(); return true }) }
+	numbers := func(n int, since byte) {
+		for ; n > 0 && kind >= since; n-- {
+			d.number()
+		}
+	}
+	id := func() { d.take(16) }
+	each(func() { f.text(); f.text() })
+	numbers(3, rdbStream)
+	numbers(5, rdbStream2)
+	each(func() { // a group
+		f.text()
+		numbers(2, rdbStream)
+		numbers(1, rdbStream2)
+		each(func() { id(); d.take(8); d.number() })
+		each(func() { // a consumer
+			f.text()
+			if d.take(8); kind >= rdbStream3 {
+				d.take(8)
+			}
+			each(id)
+		})
+		if kind >= rdbStream5 {
+			each(id)
+		}
+	})
+	if numbers(2, rdbStream4); kind >= rdbStream4 {
+		each(func() {
+			f.text()
+			each(func() { f.text(); d.streamID() })
+		})
+		numbers(2, rdbStream4)
+	}
+}
+
+// noteMended is the Note of a stream that was mended.
+const noteMended = "is a stream whose counters were wrong: it has all its entries"
+
+func isRDBStream(kind byte) bool {
+	return kind == rdbStream || kind == rdbStream2 || kind == rdbStream3 || kind == rdbStream4 || kind == rdbStream5
+}
+
+// Inspect does for a record whose Value is a reply to DUMP what a file does for its own: it names what is Missing, and
+// mends streams.
+func (r *RDBRecord) Inspect() {
+	p, version, ok := OpenRDB(r.Value, RDBVersionMax, false)
+	if !ok || len(p) == 0 {
+		return
+	}
+	if r.Missing = MissingRDB(p, version); r.Missing != "" || !isRDBStream(p[0]) {
+		return
+	}
+	d := rdbReader{decoder: decoder{b: p[1:]}, room: int64(len(p)) * lzfGain, mends: true}
+	if s, ok := d.stream(p[0]); ok && d.mended && d.done() == nil {
+		r.Value, r.Note = AppendRDBStream(nil, s), noteMended
+	}
+}

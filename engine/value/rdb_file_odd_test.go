@@ -1,0 +1,126 @@
+package value
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+)
+
+// fileWith returns a file with a key "odd" of a value, and a string after it. before comes before the key.
+func fileWith(version, before string, value []byte) []byte {
+	b := append(append([]byte(version+before), value[0], 3), "odd"...)
+	b = append(append(b, value[1:]...), "\x00\x05after\x011\xff"...)
+	if version < "REDIS0005" {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(b, rdbChecksum(b))
+}
+
+// keysOf tells what becomes of the keys of a file. Each value must be one that RESTORE takes.
+func keysOf(t *testing.T, data []byte) string {
+	t.Helper()
+	f, err := NewRDBFile(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	for {
+		r, err := f.Next()
+		if err == io.EOF {
+			return strings.Join(keys, "; ")
+		} else if err != nil {
+			return err.Error()
+		}
+		what := r.Missing
+		if what == "" {
+			p, version, _ := OpenRDB(r.Value, RDBVersionMax, false)
+			v, ok := (&Workspace{Config: &Config{Limits: DefaultLimits()}}).ReadRDB(p, version, 1<<20)
+			if s, isStream := v.Object.(*Stream); isStream && ok {
+				v.Len = s.Length
+			}
+			what = fmt.Sprint(ok, v.Len)
+		}
+		keys = append(keys, strings.TrimSpace(fmt.Sprint(string(r.Key), " ", what, " ", r.Note)))
+	}
+}
+
+// oneEntry is a stream of Redis 5 with the entry 1-1: a node that counts its live entries, the length, and the last ID.
+func oneEntry(live, length, lastMs byte) []byte {
+	pack := []byte{live, 1, 0, 1, 1, 1, 0x81, 'f', 2, 0, 1, flagSameFields, 1, 0, 1, 0, 1, 0x81, 'v', 2, 4, 1}
+	b := appendRDBString([]byte{rdbStream, 1}, appendRawStreamID(nil, StreamID{1, 1}))
+	return append(appendRDBPack(b, pack, 10), length, lastMs, 1, 0)
+}
+
+// One odd key keeps no other out.
+func TestOddKeys(t *testing.T) {
+	const after, mended = "after true 1", "odd true 1 " + noteMended + "; after true 1"
+	removed := oneEntry(1, 1, 1)
+	removed[bytes.Index(removed, []byte{flagSameFields, 1, 0})] |= flagRemoved
+	for _, c := range []struct {
+		name, version, before, value, want string
+	}{
+		{"a stream", "REDIS0009", "", string(oneEntry(1, 1, 1)), "odd true 1; " + after},
+		{"its length is wrong", "REDIS0009", "", string(oneEntry(1, 3, 1)), mended},
+		{"its node counts wrongly", "REDIS0009", "", string(oneEntry(2, 1, 1)), mended},
+		{"its last ID is too low", "REDIS0009", "", string(oneEntry(1, 1, 0)), mended},
+		{"its node is empty", "REDIS0009", "", string(removed), "odd true 0 " + noteMended + "; " + after},
+		{"an empty set", "REDIS0009", "\xfc12345678", "\x02\x00", after},
+		{"an empty list", "REDIS0010", "", "\x12\x01\x02\x07\x07\x00\x00\x00\x00\x00\xff", after},
+		{"a member twice", "REDIS0009", "", "\x02\x03\x01a\x01a\x01b", "odd malformed values (type 2); " + after},
+		{"no number", "REDIS0006", "", "\x03\x02\x01a\xfd\x01b\x011", "odd malformed values (type 3); " + after},
+		{"no listpack", "REDIS0010", "", "\x10\x03abc", "odd malformed values (type 16); " + after},
+		{"Redis 2.2", "REDIS0002", "", "\x01\x02\x01a\x01b", "odd true 2; " + after},
+		{"an early hash of 7.4", "REDIS0012", "", "\x16\x02\x00\x01a\x011\x3f\x01b\x012", "odd true 2; " + after},
+		{"Redis Enterprise", "REDIS0011", "\x6b\x05", "\x00\x01v", "odd true 1; " + after},
+		{"Valkey imports slots", "VALKEY080", "\xf3\x03job\x01\x00\x05", "\x00\x01v", "odd true 1; " + after},
+		{"data of a module", "REDIS0013", "\xf3\x01name\x02\x05\x00", "\x00\x01v",
+			"odd true 1 lacks what a module kept beside its value; " + after},
+		{"an unknown type", "REDIS0020", "", "\x63\x01v", `offset 14: the value of key "odd" can't be read ` +
+			"(type 99 in a file of version 20), nor what follows. " + byKeys},
+	} {
+		if got := keysOf(t, fileWith(c.version, c.before, []byte(c.value))); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
+		}
+	}
+}
+
+// What is malformed in a file whose checksum is wrong is damage, and nobody is told to go on without it.
+func TestOddKeyInADamagedFile(t *testing.T) {
+	file := bytes.Replace(fileWith("REDIS0009", "", []byte("\x02\x02\x01a\x01b")), []byte("\x01b"), []byte("\x01a"), 1)
+	if got := keysOf(t, file); !strings.HasSuffix(got, "the file is damaged, or ends too early") {
+		t.Error(got)
+	}
+}
+
+// A server keeps wrong counters, so that DUMP has them, too. RESTORE takes them only when they are mended.
+func TestInspectMends(t *testing.T) {
+	r := RDBRecord{Value: appendRDBFooter(oneEntry(1, 3, 1), 0)}
+	restores := func() bool {
+		p, version, _ := OpenRDB(r.Value, RDBVersionMax, false)
+		_, ok := (&Workspace{Config: &Config{Limits: DefaultLimits()}}).ReadRDB(p, version, 1<<20)
+		return ok
+	}
+	before := restores()
+	if r.Inspect(); before || !restores() || r.Note != noteMended {
+		t.Errorf("before: %v, after: %v, with the note %q", before, restores(), r.Note)
+	}
+}
+
+// Passing over a stream ends where reading it does, in each form.
+func TestSkipStream(t *testing.T) {
+	s, _ := (&rdbReader{decoder: decoder{b: oneEntry(1, 1, 1)[1:]}}).stream(rdbStream)
+	g := s.AddGroup([]byte("g"), StreamID{}, 0)
+	s.Deliver(g, s.AddConsumer(g, []byte("c"), 5), PendingEntry{ID: StreamID{1, 1}, DeliveredMs: 5, Deliveries: 1})
+	s.Sent = newSentIDs()
+	s.Sent.add([]byte("producer"), []byte("id"), StreamID{1, 1})
+	for _, kind := range []byte{rdbStream2, rdbStream3, rdbStream4, rdbStream5} {
+		f := RDBFile{Version: rdbVersion88}
+		f.d.b = append(appendRDBStreamAs(nil, s, kind)[1:], "rest"...)
+		if _, known := f.skipValue(kind); !known || f.d.failed || string(f.d.b) != "rest" {
+			t.Errorf("type %d leaves %q", kind, f.d.b)
+		}
+	}
+}
