@@ -45,7 +45,7 @@ func (db *Node) begin(uint32) (*cluster.Beginning, error) {
 	db.log.Info("loading the data of Redis", "path", path)
 	state, err := importer.Load(path, db.cfg.Bool("import-skip-unknown"), func(text string) { db.log.Info("data of Redis: " + text) })
 	if errors.Is(err, importer.ErrMissing) {
-		err = fmt.Errorf("%w; with --import-skip-unknown yes, the node starts without them", err)
+		err = fmt.Errorf("%w; with --import-skip-unknown yes, the node starts without such keys", err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w\nTo start without this data, move it away", err)

@@ -78,7 +78,7 @@ func countKeys(path string) (keys int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer source{{data: data}}.close()
+	defer source{{data: data, mapped: true}}.close()
 	f, err := value.NewRDBFile(data)
 	if err != nil {
 		return 0, err

@@ -6,6 +6,7 @@
 //
 //	importer.go  the command line
 //	source.go    files and directories
+//	aof.go       append-only files and their manifest
 //	server.go    running servers
 //	loader.go    files become a state
 //	sender.go    commands on their way to the node, and its replies
@@ -15,11 +16,11 @@
 package importer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ import (
 )
 
 const usage = `foxtail import SOURCE brings data of Redis or Valkey into a running cluster. SOURCE is
-  FILE                                      an RDB file, an AOF, or an appendonlydir
+  FILE                                      an RDB file, an AOF, an appendonlydir, or the directory with these
   redis://[USER:PASSWORD@]HOST[:PORT]       a running server, or any node of a Redis Cluster; rediss:// by TLS
 Keys that are there already are kept, so that it can be run again. REPLICAOF is for a move without a pause.
 
@@ -48,7 +49,7 @@ func Command(args []string) int {
 	flags := flag.NewFlagSet("foxtail import", flag.ContinueOnError)
 	to := flags.String("to", "127.0.0.1:6379", "any node of the cluster")
 	flags.BoolVar(&o.replace, "replace", false, "overwrite keys that are there already")
-	flags.BoolVar(&o.skipUnknown, "skip-unknown", false, "go on without values of modules, and name them")
+	flags.BoolVar(&o.skipUnknown, "skip-unknown", false, "go on without keys that can't be loaded, and name them")
 	flags.BoolVar(&o.verify, "verify", false, "change nothing, and compare the cluster with the source")
 	flags.IntVar(&o.rate, "rate", 0, "keys per second at most; 0: any number")
 	reach.Add(flags)
@@ -58,7 +59,7 @@ func Command(args []string) int {
 			err = o.run(ctx, &reach, node, path)
 		}
 		if errors.Is(err, ErrMissing) {
-			err = fmt.Errorf("%w; --skip-unknown goes on without them", err)
+			err = fmt.Errorf("%w; --skip-unknown goes on without such keys, and names them", err)
 		}
 		return err
 	})
@@ -141,18 +142,13 @@ func (s source) replay(r report) (source, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.CreateTemp("", "foxtail-import-*.rdb")
-	if err != nil {
-		return nil, err
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
 	snapshot := state.Snapshot()
 	defer snapshot.Release()
-	if _, err := snapshot.WriteRDB(f, false); err != nil {
+	var file bytes.Buffer // smaller than the state, and a container may have no place for a file
+	if _, err := snapshot.WriteRDB(&file, false); err != nil {
 		return nil, err
 	}
-	return openSource(f.Name())
+	return source{{path: s[0].path, data: file.Bytes()}}, nil
 }
 
 // checker finds damage, and what can't be loaded, before anything is changed.

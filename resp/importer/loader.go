@@ -16,7 +16,7 @@ type loader struct {
 	engine.Sink // commands of a log don't wait
 	state       *engine.Engine
 	batch       engine.BatchWriter
-	names       [][]byte // what the operations of the batch are about, for errors
+	names       [][2][]byte // the commands of the batch and what they are about, for errors
 	db          int
 	multi       bool
 	queued      []engine.Queued // of a transaction whose end was not read yet
@@ -112,7 +112,7 @@ func (l *loader) progress(int, int) {}
 
 func (l *loader) add(db int, args [][]byte) error {
 	l.batch.Command(db, args)
-	l.names = append(l.names, args[min(1, len(args)-1)])
+	l.names = append(l.names, [2][]byte{args[0], args[min(1, len(args)-1)]})
 	if l.batch.Size() < batchBytes {
 		return nil
 	}
@@ -141,6 +141,7 @@ type errorReply struct {
 // Err implements engine.Reply.
 func (r errorReply) Err(e engine.Error) {
 	if r.l.failed == nil {
-		r.l.failed = fmt.Errorf("%q: %s", r.l.names[r.op], e)
+		c := r.l.names[r.op]
+		r.l.failed = r.l.leaveOut(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -32,18 +33,35 @@ func (c *report) String() string {
 	return strings.Join(text, "; ")
 }
 
-// ErrMissing is wrapped by errors about values that Foxtail has no type for.
-var ErrMissing = errors.New("this is not there in Foxtail")
+// note implements reader.
+func (c *report) note(text string) { c.log(text) }
+
+// ErrMissing is wrapped by errors about what can't be loaded, while the rest can.
+var ErrMissing = errors.New("it can't be loaded")
+
+// leaveOut is called for what can't be loaded. That is an error, or it is left out.
+func (c *report) leaveOut(what, why string) error {
+	if !c.skipUnknown {
+		return fmt.Errorf("%s: %w: %s", what, ErrMissing, why)
+	}
+	c.leftOut++
+	c.log(fmt.Sprintf("left out: %s: %s", what, why))
+	return nil
+}
 
 // missing reports whether a record can't be loaded. It is an error, or the record is left out.
 func (c *report) missing(r *value.RDBRecord) (bool, error) {
-	switch {
-	case r.Missing == "":
+	databases := engine.DefaultOptions().Databases
+	if r.Missing == "" && r.Note == "" && r.DB < databases {
 		return false, nil
-	case !c.skipUnknown:
-		return true, fmt.Errorf("%w: key %q in database %d is one of the %s", ErrMissing, r.Key, r.DB, r.Missing)
 	}
-	c.leftOut++
-	c.log(fmt.Sprintf("left out: key %q in database %d, as there are no %s in Foxtail", r.Key, r.DB, r.Missing))
-	return true, nil
+	key := fmt.Sprintf("key %q in database %d", r.Key, r.DB)
+	if r.DB >= databases {
+		return true, c.leaveOut(key, fmt.Sprintf("there are %d databases in Foxtail: MOVE it in Redis", databases))
+	}
+	if r.Missing == "" {
+		c.log(key + " " + r.Note)
+		return false, nil
+	}
+	return true, c.leaveOut(key, "there are no "+r.Missing+" in Foxtail")
 }

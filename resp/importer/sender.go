@@ -28,6 +28,8 @@ type sender struct {
 	db     int
 	report // kept and known are the goroutine's until it has ended
 
+	refused report // what the goroutine has left out
+
 	began    time.Time
 	terminal bool
 	shownAt  time.Time
@@ -49,6 +51,7 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 		began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
 		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
 	}
+	s.refused = s.report
 	go s.read(in)
 	return s, nil
 }
@@ -58,6 +61,7 @@ func (s *sender) end() error {
 	sent := s.out.Flush()
 	close(s.due)
 	err := <-s.ended
+	s.keys, s.leftOut = s.keys-s.refused.leftOut, s.leftOut+s.refused.leftOut
 	s.stop()
 	s.conn.Close()
 	if err == nil {
@@ -149,6 +153,10 @@ func (s *sender) reply(name string, in *bufio.Reader) error {
 		s.kept++
 	case strings.HasPrefix(v.Str, "ERR Library") && strings.HasSuffix(v.Str, "already exists"):
 		s.known++
+	case strings.HasPrefix(v.Str, "ERR Bad data format"):
+		return s.refused.leaveOut(name, v.Str)
+	case strings.HasPrefix(v.Str, "ERR DB index"):
+		return fmt.Errorf("%s: the cluster has fewer: raise the directive databases, and run this again", name)
 	default:
 		return fmt.Errorf("%s: %s", name, v.Str)
 	}

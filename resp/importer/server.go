@@ -248,9 +248,7 @@ func (s *server) values(m *master, db int, keys []client.Value, to reader) error
 		if m.oldTTL && until.Int > 0 {
 			r.UntilMs += nowMs
 		}
-		if p, version, ok := value.OpenRDB(r.Value, value.RDBVersionMax, false); ok {
-			r.Missing = value.MissingRDB(p, version)
-		}
+		r.Inspect()
 		if err := to.record(r); err != nil {
 			return err
 		}

@@ -2,14 +2,11 @@ package importer
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -21,18 +18,46 @@ import (
 type source []sourceFile
 
 type sourceFile struct {
-	path string
-	data []byte // mapped into memory
+	path   string
+	data   []byte
+	mapped bool // into memory
+}
+
+// filesAt returns the files that a path stands for.
+func filesAt(path string) ([]string, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case !info.IsDir() && strings.HasSuffix(path, manifestSuffix):
+		return readManifest(path)
+	case !info.IsDir():
+		return []string{path}, nil
+	}
+	found, err := manifestsIn(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 1:
+		return readManifest(found[0])
+	case len(found) > 1:
+		return nil, fmt.Errorf("%s has the files of several servers: name one of %s", path, strings.Join(found, ", "))
+	}
+	at := func(name string) string { return filepath.Join(path, name) }
+	newest, err := Newest(at("dump.rdb"), at("appendonlydir"), at("appendonly.aof"))
+	if err == nil && newest == "" {
+		err = fmt.Errorf("%s has no dump.rdb, no appendonlydir and no manifest of one: name the file", path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return filesAt(newest)
 }
 
 func openSource(path string) (s source, err error) {
-	paths := []string{path}
-	if info, err := os.Stat(path); err != nil {
+	paths, err := filesAt(path)
+	if err != nil {
 		return nil, err
-	} else if info.IsDir() {
-		if paths, err = readManifest(path); err != nil {
-			return nil, err
-		}
 	}
 	for _, p := range paths {
 		data, err := mapFile(p)
@@ -40,7 +65,7 @@ func openSource(path string) (s source, err error) {
 			s.close()
 			return nil, err
 		}
-		s = append(s, sourceFile{p, data})
+		s = append(s, sourceFile{p, data, true})
 	}
 	return s, nil
 }
@@ -56,12 +81,23 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 		}
 	}
 	look(aof, aof)
-	files, err := os.ReadDir(aofDir)
+	manifests, err := manifestsIn(aofDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", err
 	}
-	for _, f := range files {
-		look(aofDir, filepath.Join(aofDir, f.Name()))
+	name := aofDir
+	own := filepath.Join(aofDir, filepath.Base(aof)+manifestSuffix)
+	if len(manifests) > 1 && slices.Contains(manifests, own) {
+		name, manifests = own, []string{own} // several servers share the directory
+	}
+	for _, manifest := range manifests {
+		files, err := readManifest(manifest)
+		if err != nil {
+			return "", err
+		}
+		for _, file := range append(files, manifest) {
+			look(name, file)
+		}
 	}
 	if info, err := os.Stat(rdb); err != nil || !info.Mode().IsRegular() {
 		return newest, nil
@@ -72,7 +108,7 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer source{{data: data}}.close()
+	defer source{{data: data, mapped: true}}.close()
 	if value.RDBCreated(data) > written.Unix() {
 		newest = rdb
 	}
@@ -81,7 +117,7 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 
 func (s source) close() {
 	for _, f := range s {
-		if len(f.data) > 0 {
+		if f.mapped && len(f.data) > 0 {
 			_ = syscall.Munmap(f.data) // it can't fail for what was mapped
 		}
 	}
@@ -104,35 +140,6 @@ func mapFile(path string) ([]byte, error) {
 	return data, nil
 }
 
-// readManifest returns the files of an appendonlydir: first the base, then what was written after it. Each line of
-// the manifest is "file NAME seq N type b", or i; those of type h are no longer needed.
-func readManifest(dir string) (paths []string, err error) {
-	found, err := filepath.Glob(filepath.Join(dir, "*.manifest"))
-	if err != nil {
-		return nil, err
-	}
-	if len(found) != 1 {
-		return nil, fmt.Errorf("%s is no appendonlydir: it has %d manifests, and must have one", dir, len(found))
-	}
-	text, err := os.ReadFile(found[0])
-	if err != nil {
-		return nil, err
-	}
-	for line := range strings.Lines(string(text)) {
-		words := strings.Fields(line)
-		if len(words) == 0 || words[0][0] == '#' {
-			continue
-		}
-		if len(words) < 6 || words[0] != "file" || words[4] != "type" {
-			return nil, fmt.Errorf("%s: can't read the line %q", found[0], strings.TrimSpace(line))
-		}
-		if words[5] != "h" {
-			paths = append(paths, filepath.Join(dir, strings.Trim(words[1], `"`)))
-		}
-	}
-	return paths, nil
-}
-
 // haveCommands reports whether a file is an AOF, maybe behind an RDB file, which itself ends with rdbEnd and a
 // checksum.
 func (s source) haveCommands() bool {
@@ -149,6 +156,8 @@ type reader interface {
 	command(args [][]byte) error
 	// progress says how much of a file was read.
 	progress(done, all int)
+	// note says what is worth knowing.
+	note(text string)
 }
 
 // read reads everything.
@@ -181,63 +190,4 @@ func readRDB(data []byte, to reader) (rest []byte, err error) {
 		return to.record(r)
 	})
 	return file.Rest(), err
-}
-
-// readAOF reads the commands of an AOF, which begin at an offset. isLast: the file was written to until the server
-// stopped, so that its end may be missing.
-func readAOF(data []byte, at int, isLast bool, to reader) error {
-	for at < len(data) {
-		if data[at] == '#' { // a time
-			end := bytes.IndexByte(data[at:], '\n')
-			if end < 0 {
-				return nil
-			}
-			at += end + 1
-			continue
-		}
-		args, size, err := parseCommand(data[at:])
-		if isLast && err == io.ErrUnexpectedEOF {
-			return nil // as after a crash
-		} else if err != nil {
-			return fmt.Errorf("offset %d: the file is damaged: %w", at, err)
-		}
-		to.progress(at, len(data))
-		if err := to.command(args); err != nil {
-			return fmt.Errorf("offset %d: %w", at, err)
-		}
-		at += size
-	}
-	return nil
-}
-
-// parseCommand returns the command at the beginning of data, and its size. The error is io.ErrUnexpectedEOF if its end
-// is missing.
-func parseCommand(data []byte) (args [][]byte, size int, err error) {
-	at := 0
-	number := func(kind byte) (n int) {
-		line, _, whole := bytes.Cut(data[at:], []byte("\r\n"))
-		if at += len(line) + 2; err != nil || !whole {
-			err = cmp.Or(err, io.ErrUnexpectedEOF)
-			return 0
-		}
-		if n, err = strconv.Atoi(string(line[1:])); err == nil && (line[0] != kind || n < 0) {
-			err = errors.New("here should be a command")
-		}
-		return n
-	}
-	n := number('*')
-	for i := 0; i < n && err == nil; i++ {
-		switch length := number('$'); {
-		case err != nil:
-		case length > len(data)-at-2:
-			err = io.ErrUnexpectedEOF
-		default:
-			args = append(args, data[at:at+length:at+length])
-			at += length + 2
-		}
-	}
-	if err == nil && n == 0 {
-		err = errors.New("here should be a command")
-	}
-	return args, at, err
 }

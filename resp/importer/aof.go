@@ -1,0 +1,151 @@
+package importer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+const manifestSuffix = ".manifest"
+
+// manifestsIn returns the manifests of a directory, but not one that Redis was still writing when it ended.
+func manifestsIn(dir string) (paths []string, err error) {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		if strings.HasSuffix(f.Name(), manifestSuffix) && !strings.HasPrefix(f.Name(), "temp-") {
+			paths = append(paths, filepath.Join(dir, f.Name()))
+		}
+	}
+	return paths, err
+}
+
+// readManifest returns the files of an appendonlydir: first the base, then what was written after it. Each line of
+// the manifest has names and values: "file NAME seq N type b", or i; files of type h are no longer needed.
+func readManifest(path string) (paths []string, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		words, _ := wire.SplitArgs([]byte(line), nil)
+		has := map[string]string{}
+		for i := 0; i+1 < len(words); i += 2 {
+			has[strings.ToLower(string(words[i]))] = string(words[i+1])
+		}
+		file := filepath.Join(filepath.Dir(path), has["file"])
+		switch kind := has["type"]; {
+		case has["file"] == "" || kind != "b" && kind != "i" && kind != "h":
+			return nil, fmt.Errorf("%s: can't read the line %q", path, line)
+		case kind == "b":
+			paths = append([]string{baseAt(file)}, paths...)
+		case kind == "i":
+			paths = append(paths, file)
+		}
+	}
+	if len(paths) == 0 {
+		return nil, fmt.Errorf("%s names no file", path)
+	}
+	return paths, nil
+}
+
+// baseAt returns where the base is. Redis 7 writes the manifest first, and then moves the AOF of an older version into
+// the directory.
+func baseAt(file string) string {
+	before := filepath.Join(filepath.Dir(file), "..", filepath.Base(file))
+	if _, err := os.Stat(file); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(before); err == nil {
+			return before
+		}
+	}
+	return file
+}
+
+// readAOF reads the commands of an AOF, which begin at an offset. isLast: the file was written to until the server
+// stopped, so that its end may be missing, or be zeros after a power cut.
+func readAOF(data []byte, at int, isLast bool, to reader) error {
+	all := len(data)
+	if written := bytes.TrimRight(data[at:], "\x00"); isLast && at+len(written) > 0 {
+		data = data[:at+len(written)]
+	}
+	for at < len(data) {
+		if data[at] == '#' { // a time
+			line, _, _ := bytes.Cut(data[at:], []byte("\n"))
+			at += len(line) + 1
+			continue
+		}
+		args, size, err := parseCommand(data[at:])
+		if isLast && err == io.ErrUnexpectedEOF {
+			break
+		} else if err != nil {
+			return damageAt(data, at, err)
+		}
+		to.progress(at, len(data))
+		if err := to.command(args); err != nil {
+			return err
+		}
+		at += size
+	}
+	if at < all {
+		to.note(fmt.Sprintf("the last %d bytes are no whole command, as after a crash, and were left out", all-at))
+	}
+	return nil
+}
+
+func damageAt(data []byte, at int, err error) error {
+	switch {
+	case at == 0 && bytes.HasPrefix(data, []byte("\x1f\x8b")):
+		return errors.New("it is compressed: gunzip it first")
+	case at == 0 && data[0] != '*':
+		return fmt.Errorf("it is no RDB file and no AOF: it begins with %.9q", data)
+	}
+	return fmt.Errorf("offset %d: the file is damaged: %w. truncate -s %d, on a copy, keeps the commands before that",
+		at, err, at)
+}
+
+var errNoCommand = errors.New("here should be a command")
+
+// parseCommand returns the command at the beginning of data, and its size. The error is io.ErrUnexpectedEOF if its end
+// is missing.
+func parseCommand(data []byte) (args [][]byte, size int, err error) {
+	at := 0
+	number := func(kind byte) (n int) {
+		line, _, whole := bytes.Cut(data[at:], []byte("\r\n"))
+		switch {
+		case at < len(data) && data[at] != kind:
+			err = errNoCommand
+		case !whole:
+			err = io.ErrUnexpectedEOF
+		default:
+			if n, err = strconv.Atoi(string(line[1:])); err != nil || n < 0 {
+				err = errNoCommand
+			}
+		}
+		at += len(line) + 2
+		return n
+	}
+	n := number('*')
+	for i := 0; i < n && err == nil; i++ {
+		switch length := number('$'); {
+		case err != nil:
+		case length > len(data)-at-2:
+			err = io.ErrUnexpectedEOF
+		default:
+			args = append(args, data[at:at+length:at+length])
+			at += length + 2
+		}
+	}
+	if err == nil && n == 0 {
+		err = errNoCommand
+	}
+	return args, at, err
+}
