@@ -28,6 +28,15 @@ func (s *Snapshot) WriteRDBOf(db int, w io.Writer) (int64, error) {
 	return s.writeRDB(w, whole, nil, func(other int) bool { return other == db })
 }
 
+// WriteRDBWithoutKeys writes a file that has the functions, or not even these.
+func (s *Snapshot) WriteRDBWithoutKeys(w io.Writer, functions bool) (int64, error) {
+	libraries := s.scripts.libraries
+	if !functions {
+		libraries = nil
+	}
+	return s.writeRDB(w, rdbFormat{}, libraries, func(int) bool { return false })
+}
+
 // rdbFormat is what a file is like, beyond what its values need.
 type rdbFormat struct {
 	valkey     bool

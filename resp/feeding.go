@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -42,6 +43,8 @@ type feeding struct {
 	byMark  bool   // it finds the end of an RDB file by a mark
 	rdbOnly bool   // it wants the file, and nothing after it
 	valkey  bool   // it is no Redis
+
+	noKeys, noFunctions bool // in the file
 
 	state  feedingState
 	psync  bool   // or SYNC, which has no IDs
@@ -126,7 +129,16 @@ func cmdReplconf(c *Conn, args [][]byte, r engine.Reply) {
 				r.Err(engine.ErrDBRange)
 				return
 			}
-		case is("ip-address"), is("rdb-filter-only"), is("getack"):
+		case is("rdb-filter-only"): // what the file has
+			parts := strings.Fields(word)
+			for _, part := range parts {
+				if !strings.EqualFold(part, "functions") {
+					r.Err(engine.Error("ERR Unsupported rdb-filter-only option: " + cutText([]byte(part))))
+					return
+				}
+			}
+			f.noKeys, f.noFunctions = true, len(parts) == 0
+		case is("ip-address"), is("getack"):
 		default:
 			r.Err(engine.Error("ERR Unrecognized REPLCONF option: " + cutText(args[i])))
 			return

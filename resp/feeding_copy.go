@@ -72,6 +72,9 @@ func (c *Conn) sendCopy(state *engine.Snapshot) {
 		state.Keep(only.DB)
 		write = func(w io.Writer) (int64, error) { return state.WriteRDBOf(only.DB, w) }
 	}
+	if f := c.feeding; f.noKeys {
+		write = func(w io.Writer) (int64, error) { return state.WriteRDBWithoutKeys(w, !f.noFunctions) }
+	}
 	c.srv.background(func() {
 		defer w.end(false)
 		head := "$EOF:" + mark + "\r\n"

@@ -29,6 +29,19 @@ func TestReplicaIsFed(t *testing.T) {
 	if id, _ := h.rep.eng.FeedState(); id != "" || !strings.HasPrefix(file, "+FULLRESYNC "+strings.Repeat("a", 40)+" ") || !strings.Contains(file, "REDIS0010") {
 		t.Errorf("who wants only the file gets %q, and the feed is %q", file, id)
 	}
+	const library = "#!lua name=l\nredis.register_function('f', function() end)"
+	client.do("FUNCTION", "LOAD", library)
+	client.do("SET", "secret", "1")
+	tool = h.dial() // redis-cli --functions-rdb
+	tool.expect("-ERR Unsupported rdb-filter-only option: keys\r\n", "REPLCONF", "rdb-filter-only", "keys")
+	tool.expect("+OK\r\n", "REPLCONF", "rdb-only", "1", "rdb-filter-only", "functions")
+	for file = tool.do("SYNC"); !tool.sock.closed; file += tool.got() {
+		(<-posts)()
+		h.rest(tool)
+	}
+	if !strings.Contains(file, library) || strings.Contains(file, "secret") {
+		t.Errorf("who wants only the functions gets %q", file)
+	}
 	replica.expect("+OK\r\n", "REPLCONF", "listening-port", "7000", "capa", "eof", "capa", "psync2")
 	got := replica.do("PSYNC", "?", "-1")
 	for ; replica.feeding.state != feedingLoads; got += replica.got() {
