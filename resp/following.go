@@ -1,7 +1,11 @@
 package resp
 
 import (
+	"cmp"
 	"encoding/json"
+	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,6 +26,8 @@ type SourceLink struct {
 	Offset  int64  // received, and maybe not applied yet
 	Error   string // of the last one, if there is none now
 	Shard   uint32 // that follows; 0: the node has an older version
+	Began   uint64 // the Following.Began that Error is about
+	Absent  bool   // the error is that nothing is there
 }
 
 // followedSource is what this node knows of the connection.
@@ -34,10 +40,12 @@ type followedSource struct {
 	at      time.Duration // when its node said so
 	isHere  bool          // that is this one
 	leaving []leavingClient
+	held    []leavingClient // their REPLICAOF NO ONE waits for a copy
+	writes  *writes
 }
 
-func (o *followedSource) init(e *env, layout *layout) {
-	*o = followedSource{env: e, layout: layout, bell: e.flushing.AddIdle(o.turn)}
+func (o *followedSource) init(e *env, layout *layout, writes *writes) {
+	*o = followedSource{env: e, layout: layout, writes: writes, bell: e.flushing.AddIdle(o.turn)}
 	e.peers.onMessage(castSource, o.onMessage)
 	e.peers.onLost(func(node uint64) {
 		if o.Node == node {
@@ -62,7 +70,8 @@ const sourceKnown = 5 * time.Second
 func (s *Server) SetSource(l SourceLink) {
 	known := &s.source
 	l.Node = known.Node
-	if known.isHere && s.now.Mono-known.at < time.Second && l.Status == known.Status && l.Error == known.Error {
+	if known.isHere && s.now.Mono-known.at < time.Second && l.Status == known.Status && l.Error == known.Error &&
+		l.Began == known.Began {
 		known.SourceLink = l
 		return
 	}
@@ -104,6 +113,18 @@ func (o *followedSource) link() SourceLink {
 
 // turn replies to REPLICAOF NO ONE when the cluster takes writes again.
 func (o *followedSource) turn(now time.Duration) turn.Wake {
+	o.held = slices.DeleteFunc(o.held, func(w leavingClient) bool {
+		refusal, mayPass := o.lacksCopy()
+		switch {
+		case refusal == "":
+			o.leave(w.reply)
+		case mayPass && now < w.until:
+			return false
+		default:
+			w.reply(func(r engine.Reply) { r.Err(refusal) })
+		}
+		return true
+	})
 	waiting, done := o.leaving, o.engine().Following().Began == 0
 	o.leaving = nil
 	for _, w := range waiting {
@@ -116,10 +137,44 @@ func (o *followedSource) turn(now time.Duration) turn.Wake {
 			o.leaving = append(o.leaving, w)
 		}
 	}
-	if len(o.leaving) == 0 {
-		return turn.Idle()
+	switch {
+	case len(o.held) > 0:
+		return turn.Each(now + heldPause)
+	case len(o.leaving) > 0:
+		return turn.Each(o.leaving[0].until)
 	}
-	return turn.Each(o.leaving[0].until)
+	return turn.Idle()
+}
+
+// heldMax is how long REPLICAOF NO ONE waits for a copy. A source that is not there is given up sooner.
+const (
+	heldMax   = 12 * time.Second
+	heldPause = 10 * time.Millisecond
+)
+
+// lacksCopy returns why the cluster should not take writes yet: who moves in would go on without his data. "": it has a
+// copy, or there is none to be had and the data is as it was. mayPass: one is on its way.
+func (o *followedSource) lacksCopy() (refusal engine.Error, mayPass bool) {
+	f, l := o.engine().Following(), o.link()
+	addr := net.JoinHostPort(f.Host, strconv.Itoa(f.Port))
+	failed := l.Error != "" && l.Began == f.Began
+	const giveUp = "; the cluster still follows it. REPLICAOF NO WAIT gives that up, and goes on with what is here"
+	switch {
+	case f.Began == 0 || f.Ending || !f.Copying && (f.Fault != "" || f.ID != "" && l.Status != "sync"):
+		return "", false
+	case failed && l.Absent && !f.Copying:
+		return "", false
+	case failed || f.Fault != "":
+		why := strings.Join(strings.Fields(cmp.Or(f.Fault, l.Error)), " ")
+		return engine.Error("ERR there is no whole copy of " + addr + " (" + why + ")" + giveUp), false
+	}
+	return engine.Error("TRYAGAIN the copy of " + addr + " is not complete yet" + giveUp), true
+}
+
+// leave proposes the end of the following.
+func (o *followedSource) leave(reply func(func(engine.Reply))) {
+	o.writes.batch.enc.Follow("", 0)
+	o.writes.own(func(failed bool) { o.onLeft(reply, failed) })
 }
 
 // onLeft is called when REPLICAOF NO ONE is applied or has failed.
@@ -141,7 +196,8 @@ var _ = sessionCommand("slaveof", 3, engine.Admin|engine.NoScript|engine.Stale|e
 func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 	s := c.srv
 	port, ok := value.ParseInt(args[2])
-	leaves := engine.EqualFold(args[1], "no") && engine.EqualFold(args[2], "one")
+	givesUp := engine.EqualFold(args[1], "no") && engine.EqualFold(args[2], "wait")
+	leaves := givesUp || engine.EqualFold(args[1], "no") && engine.EqualFold(args[2], "one")
 	switch {
 	case c.inExec:
 		r.Err(errNoMulti)
@@ -151,10 +207,15 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err("ERR REPLICAOF works once all nodes have this version of the program")
 	case !leaves && s.layout.hasMoved():
 		r.Err("ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are")
+	case givesUp:
+		s.source.leave(c.await())
 	case leaves:
-		s.writes.batch.enc.Follow("", 0)
-		reply := c.await()
-		s.writes.own(func(failed bool) { s.source.onLeft(reply, failed) })
+		if refusal, _ := s.source.lacksCopy(); refusal == "" {
+			s.source.leave(c.await())
+		} else {
+			s.source.held = append(s.source.held, leavingClient{c.await(), s.now.Mono + heldMax})
+			s.source.bell.Ring()
+		}
 	case !ok || port <= 0 || port > 65535:
 		r.Err("ERR Invalid master port")
 	default:

@@ -213,7 +213,7 @@ func (s *Server) initParts(opt *Options) {
 	s.writes.init(s, opt.BatchMax)
 	s.access.init(e, &s.clients, &s.ids, s.table)
 
-	s.source.init(e, &s.layout)
+	s.source.init(e, &s.layout, &s.writes)
 	s.pause.init(e, &s.clients)
 	s.shared.init(e, &s.layout, &s.writes, &s.busy)
 	s.pushes.init(e, &s.clients, &s.layout, &s.shared, &s.running)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"slices"
 	"sync"
@@ -55,6 +56,7 @@ type follower struct {
 	ending  bool
 	endAt   time.Duration // until when what the source still has is waited for, after REPLICAOF NO ONE
 	fault   string
+	failure resp.SourceLink // why the last link has ended
 }
 
 const (
@@ -131,6 +133,9 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 	if state.Began == 0 && f.began == 0 || f.machine.isBehind() {
 		return wake
 	}
+	if f.failure.Error != "" && f.failure.Began != state.Began && state.Move == 0 {
+		f.failure, f.retryAt, f.pause = resp.SourceLink{}, 0, 0 // they were of another source
+	}
 	if f.began = state.Began; state.Ending && !f.ending {
 		f.retryAt, f.endAt = 0, now+endMax
 	}
@@ -159,7 +164,7 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		case !leads, state.Move != 0 && move == nil:
 			return wake
 		case now < f.retryAt:
-			return f.retryAt
+			return f.inPause(now)
 		case f.server.OtherNodeFollows():
 			return now + sourceTell
 		}
@@ -181,6 +186,14 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		return min(now+sourceTell, f.link.nextAt)
 	}
 	return now + sourceTell
+}
+
+// inPause repeats why there is no link, which the nodes would else forget.
+func (f *follower) inPause(now time.Duration) (wake time.Duration) {
+	if f.failure.Error != "" {
+		f.server.SetSource(f.failure)
+	}
+	return min(f.retryAt, now+sourceTell)
 }
 
 // isDue reports whether the next turn has something to do at once.
@@ -213,7 +226,7 @@ func (f *follower) connect(state engine.Following) {
 	l := newSourceLink(f, state)
 	l.hasKeys = state.Move == 0 && len(f.machine.engine.Stats().DBs) > 0
 	l.endOnly = state.Ending && (f.clock.turn >= f.endAt || state.Copying || state.ID == "")
-	f.link = l
+	f.link, f.failure = l, resp.SourceLink{}
 	f.sources.Go(func() {
 		err := l.serve()
 		f.sources.Post(func() { f.ended(l, err) })
@@ -234,7 +247,10 @@ func (f *follower) ended(l *sourceLink, err error) {
 		f.retryAt = f.clock.turn + 2*sourceTell // the other one is heard of by then
 		return
 	}
-	f.server.SetSource(resp.SourceLink{Status: "connect", Error: err.Error()})
+	var dial *net.OpError
+	absent := errors.As(err, &dial) && dial.Op == "dial"
+	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: absent}
+	f.server.SetSource(f.failure)
 	if errors.Is(err, errOvertaken) {
 		f.retryAt = 0
 		return

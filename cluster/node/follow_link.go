@@ -400,7 +400,7 @@ const finishPause = 5 * time.Second
 // findEnd has the stream end where the source is now. If that does not say where, the stream ends when nothing comes.
 func (l *sourceLink) findEnd(c SourceConn) {
 	if l.state.Load() != "connected" {
-		l.close(errors.New("REPLICAOF NO ONE came before the copy was complete"))
+		l.close(errors.New("the following was given up before the copy was complete"))
 		return
 	}
 	end, err := l.source.End(l.ctx)
@@ -438,6 +438,9 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	err = eachRecord(data, value.RDBNoValues, func(r *value.RDBRecord) error {
 		if r.Function == nil {
 			keys++
+		}
+		if r.Note != "" {
+			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the source %s", r.Key, r.DB, r.Note))
 		}
 		if r.Missing != "" {
 			return fmt.Errorf("key %q in database %d can't be loaded: there are no %s here", r.Key, r.DB, r.Missing)
