@@ -39,3 +39,35 @@ func TestProgramOfTheClientPage(t *testing.T) {
 		t.Errorf("the program prints %q: %v", out, err)
 	}
 }
+
+// The lines of Go in the README compile, and don't lose the error of a write.
+func TestProgramOfTheReadme(t *testing.T) {
+	t.Parallel()
+	root, err := harness.ModuleRoot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(root, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := regexp.MustCompile("(?s)db, err := client.Dial.*?\n```").FindString(string(page))
+	n := harness.Start(t, 1, "--appendonly", "no").Nodes[0]
+	do(t, n, "ACL", "SETUSER", "default", "resetkeys", "%R~*")
+	file := filepath.Join(t.TempDir(), "put.go")
+	program := `package main
+		import ("context"; "fmt"; "github.com/laurocaetano/foxtail/resp/client")
+		func main() { fmt.Print(run(context.Background())) }
+		func run(ctx context.Context) error {
+		` + regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllString(strings.TrimRight(lines, "`"), n.Addr()) + `
+			return fmt.Errorf("it goes on with %q, %v", value, err)
+		}`
+	if err := os.WriteFile(file, []byte(program), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := child.Command("go", "run", file)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "NOPERM") {
+		t.Errorf("the program prints %q: %v", out, err)
+	}
+}
