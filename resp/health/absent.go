@@ -108,8 +108,11 @@ func whyAbsent(nodes []*Node) (text string) {
 
 // inClause returns a reason as it goes on after "because".
 func inClause(why string) string {
-	if why == "timed out" {
+	switch why {
+	case "timed out":
 		return "connections to it time out"
+	case "it does not reply":
+		return why + ": its process may hang"
 	}
 	return why
 }

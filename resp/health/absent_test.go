@@ -52,6 +52,8 @@ func TestWhyANodeIsAbsent(t *testing.T) {
 		{[]string{up + "aof_enabled=0", older, down}, "fox2 can't be reached", "redis-cli"},
 		{[]string{up + byHand, because("timed out"), down}, "may still serve clients|/bin/f recover /d", "DIR"},
 		{[]string{up + service, down, down}, "Start fox2 and fox3 on their machines", "may still serve"},
+		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "What they have on their disks", "writes are safe"},
+		{[]string{up, up, because("it does not reply")}, "its process may hang", "is down"},
 		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 can't be reached", "systemctl"},
 		{[]string{up, up + byHand + "data_dir_trouble=gone", up}, "fox2.example.org SHUTDOWN|Then start", "systemctl"},
 		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS"}, "it has another password", "systemctl"},

@@ -18,6 +18,9 @@ var finders = []func(*view) []Trouble{
 
 // whatIsSafe says what has become of the data while most nodes are missing. They are taken to be like those here.
 func whatIsSafe(here []*Node) string {
+	if len(here) == 0 { // a whole shard is missing, and may have had its data in memory
+		return "What they have on their disks is safe."
+	}
 	weakest := syncsAlways
 	for _, n := range here {
 		weakest = min(weakest, n.mode())

@@ -49,6 +49,7 @@ var refusals = []struct{ prefix, headline, advice string }{
 	{"ERR max number", "runs, and takes no more connections", "Ask another node of its cluster."},
 	{"ERR unknown subcommand", "runs, but has an older version", "That can't tell how its cluster is: update it."},
 	{"ERR unknown command", "runs, but is no node of Foxtail", "It may be a Redis, or rename-command hides RAFT."},
+	{"malformed reply", "runs, but speaks another protocol", "Name the port for clients, not that of the console."},
 }
 
 // whyUnreached returns what has failed before a reply came, and what helps; nothing if err is a reply.

@@ -31,6 +31,7 @@ func TestWhyThereIsNoReply(t *testing.T) {
 		"runs, but the password is wrong":                errors.New("WRONGPASS invalid"),
 		"runs, but has an older version":                 errors.New("ERR unknown subcommand 'STATUS'"),
 		"runs, but is no node of Foxtail":                errors.New("ERR unknown command 'RAFT'"),
+		"runs, but speaks another protocol":              errors.New("malformed reply: type byte 'H'"),
 		"does not tell how it is":                        errors.New("something new"),
 	} {
 		got := unanswered("fox:1", fmt.Errorf("fox:1: %w", err), fstest.MapFS{})
