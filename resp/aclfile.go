@@ -17,7 +17,7 @@ func (a *access) path() string {
 }
 
 func (a *access) readFile() (lines []string, err error) {
-	return acl.ReadFile(a.path(), a.knownRule)
+	return acl.ReadFileWarning(a.path(), a.knownRule, a.log.Warn)
 }
 
 // compareFile logs a warning if the cluster has other users than aclfile.

@@ -5,13 +5,21 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
 // ReadFile returns the descriptions of the users in an ACL file.
 func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
+	return ReadFileWarning(path, known, func(string, ...any) {})
+}
+
+// ReadFileWarning is ReadFile, and calls warn, as one of package slog, for lines that hardly mean what they say.
+func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...any)) (lines []string, err error) {
 	const unchanged = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -21,18 +29,21 @@ func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
 		}
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %w", path, err)
 	}
+	all, err := textfile.Lines(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w. %s", path, err, unchanged)
+	}
 	seen := map[string]bool{}
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range all {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
 		u, fault := engine.ParseACLUser(line, known)
 		if fault != "" {
-			reason := strings.TrimPrefix(string(fault), "ERR ")
-			if _, after, found := strings.Cut(reason, "': "); found { // which modifier it was
-				reason = after
-			}
-			return nil, fmt.Errorf("%s:%d: %s. %s", path, i+1, reason, unchanged)
+			return nil, fmt.Errorf("%s:%d: %s. %s", path, i+1, explain(fault, line), unchanged)
+		}
+		if doubt := doubtOf(line); doubt != "" {
+			warn("a line of aclfile has "+doubt+", and is taken just so", "where", fmt.Sprintf("%s:%d", path, i+1))
 		}
 		if seen[u.Name] {
 			return nil, fmt.Errorf("WARNING: Duplicate user '%s' found on line %d. %s", u.Name, i+1, unchanged)
@@ -41,6 +52,43 @@ func ReadFile(path string, known engine.ACLKnown) (lines []string, err error) {
 		lines = append(lines, u.Describe())
 	}
 	return lines, nil
+}
+
+// explain says what is wrong with a line. It names the rule only if that can't be a password or a part of one.
+func explain(fault engine.Error, line string) string {
+	reason := strings.TrimPrefix(string(fault), "ERR ")
+	if before, after, found := strings.Cut(reason, "': "); found {
+		reason = after
+		_, rule, _ := strings.Cut(before, "'")
+		if commandRule.MatchString(rule) {
+			reason += " ('" + rule + "')"
+		} else if i := slices.Index(strings.Fields(line), rule); i >= 0 {
+			reason += fmt.Sprintf(" (word %d)", i+1)
+		}
+	}
+	if doubt := doubtOf(line); doubt != "" {
+		return reason + "; the line has " + doubt
+	}
+	if slices.Contains(strings.Fields(line), "#") {
+		return reason + "; a comment needs a line of its own"
+	}
+	return reason
+}
+
+var (
+	commandRule = regexp.MustCompile(`^[+-]@?[a-zA-Z_.|-]+$`)
+	quotedWord  = regexp.MustCompile(`(^| )[>~&]?("[^"]*"|'[^']*')( |$)`)
+)
+
+// doubtOf names what a line has that its writer hardly meant as a part of a name, a password or a pattern.
+func doubtOf(line string) string {
+	switch {
+	case strings.Contains(line, "\t"):
+		return "a tab, where only spaces separate words"
+	case quotedWord.MatchString(line):
+		return "quotes, which are a part of the word in an ACL file"
+	}
+	return textfile.Oddity(line)
 }
 
 // WriteFile replaces an ACL file by one with these descriptions of users.

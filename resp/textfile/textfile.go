@@ -1,0 +1,83 @@
+// Package textfile reads text as editors and shells of any system save it: configuration files and ACL files.
+package textfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// ByteOrderMark is what Windows puts at the beginning of a file.
+const ByteOrderMark = "\ufeff"
+
+// Lines returns the lines of a file, without their ends and without byte-order marks. The file may be in UTF-16, and
+// its lines may end with LF, CR LF or CR. Bytes of any other encoding stay as they are.
+func Lines(data []byte) ([]string, error) {
+	text, err := decode(data)
+	if err != nil {
+		return nil, err
+	}
+	var lines []string
+	for line := range strings.Lines(strings.TrimRight(text, "\x00\x1a")) { // DOS ends a file with Ctrl-Z
+		for part := range strings.SplitSeq(strings.TrimRight(line, "\r\n"), "\r") {
+			lines = append(lines, strings.TrimLeft(part, ByteOrderMark)) // joined files have one each
+		}
+	}
+	return lines, nil
+}
+
+func decode(data []byte) (string, error) {
+	begins := func(mark string) bool { return bytes.HasPrefix(data, []byte(mark)) }
+	var order binary.ByteOrder
+	switch {
+	case begins("\xff\xfe\x00\x00"), begins("\x00\x00\xfe\xff"):
+		return "", errors.New("the file is encoded in UTF-32: save it as UTF-8")
+	case begins("\xff\xfe"), len(data) >= 4 && data[0] != 0 && data[1] == 0 && data[3] == 0:
+		order = binary.LittleEndian
+	case begins("\xfe\xff"), len(data) >= 4 && data[0] == 0 && data[1] != 0 && data[2] == 0:
+		order = binary.BigEndian
+	default:
+		return string(data), nil
+	}
+	units := make([]uint16, len(data)/2)
+	for i := range units {
+		units[i] = order.Uint16(data[2*i:])
+	}
+	text := string(utf16.Decode(units))
+	// A line in UTF-8 that was appended reads as a few Chinese characters, the last of which has its line end.
+	if last := units[len(units)-1]; len(data)%2 != 0 || last > 0xff && (last>>8 == '\n' || last&0xff == '\n') {
+		return "", errors.New("the file begins in the encoding UTF-16, and ends in another one: save it as UTF-8")
+	}
+	return text, nil
+}
+
+// Oddity names the first character in s that people do not see, or take for another one. It is empty if there is none.
+// It tells nothing else of s, which may be a secret.
+func Oddity(s string) string {
+	for i, r := range s {
+		switch {
+		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\ufffd"):
+			return "a byte that is not UTF-8"
+		case r == 0:
+			return "a zero byte, as the encoding UTF-16 has them"
+		case r == '\r' || r == '\n':
+			return "a line end"
+		case r == '\ufeff':
+			return "a byte-order mark"
+		case strings.ContainsRune("‘’‚“”„«»", r):
+			return fmt.Sprintf("a typographic quote (%U)", r)
+		case r >= '\u2010' && r <= '\u2015' || r == '\u2212':
+			return fmt.Sprintf("a typographic dash (%U)", r)
+		case r > unicode.MaxASCII && unicode.IsSpace(r):
+			return fmt.Sprintf("a space that is no plain one (%U)", r)
+		case r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Cf, r):
+			return fmt.Sprintf("an invisible character (%U)", r)
+		}
+	}
+	return ""
+}
