@@ -140,6 +140,9 @@ func (c *Command) verbatim() *Command { return c.sentBy((*Call).sendsItself) }
 
 // run runs the command, and tells the feed and the change streams what it has done.
 func (c *Call) run() {
+	if c.applying && c.cmd.Flags&Write != 0 {
+		c.e.stats.writes++
+	}
 	switch {
 	case !c.e.events.observed || !c.applying:
 		c.cmd.Do(c)

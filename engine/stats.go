@@ -14,6 +14,7 @@ type counters struct {
 	expiredFields         uint64
 	evicted               uint64
 	evictedScripts        uint64
+	writes                uint64                  // ResetStats keeps it
 	inScripts             map[string]*ScriptCalls // by the command's full name
 }
 
@@ -104,6 +105,7 @@ type Stats struct {
 	ExpiredFields  uint64 // of hashes, and members of sets
 	EvictedKeys    uint64
 	EvictedScripts uint64 // of EVAL, from the cache
+	Writes         uint64 // commands that may write, of all clients and scripts; never reset
 	BlessedKeys    int
 	DataBytes      int // keys and values by their lengths: the same on all replicas
 	MemoryBytes    int // what the keyspaces take in this process
@@ -112,7 +114,7 @@ type Stats struct {
 // Stats returns the figures for INFO. It does not go through the keys.
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
-	s.ExpiredFields, s.EvictedScripts = e.stats.expiredFields, e.stats.evictedScripts
+	s.ExpiredFields, s.EvictedScripts, s.Writes = e.stats.expiredFields, e.stats.evictedScripts, e.stats.writes
 	for db := range e.data.dbs {
 		space := e.data.dbs[db].space
 		if space == nil {
@@ -179,7 +181,7 @@ func (s *scriptStore) stats() ScriptStats {
 }
 
 // ResetStats zeroes the counters (CONFIG RESETSTAT).
-func (e *Engine) ResetStats() { e.stats = counters{} }
+func (e *Engine) ResetStats() { e.stats = counters{writes: e.stats.writes} }
 
 // MemoryUsed is compared with maxmemory. A session does this before it proposes a command
 // with DenyOOM, because each replica must apply what is in the log, however much memory it

@@ -58,8 +58,7 @@ func cmdConfigRewrite(c *Conn, _ [][]byte, r engine.Reply) {
 var _ = sessionCommand("config|set", -4, admin, cmdConfigSet).
 	changingAllNodes(setsOwn).
 	hiding(func(args [][]byte, i int) bool {
-		return i >= 3 && i%2 == 1 &&
-			(engine.EqualFold(args[i-1], "requirepass") || engine.EqualFold(args[i-1], "masterauth"))
+		return i >= 3 && i%2 == 1 && config.IsSecret(string(args[i-1]))
 	})
 
 func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {

@@ -246,10 +246,14 @@ func infoPersistence(s *infoSource) []infoField {
 		return "ok"
 	}
 	snapshot := status(st.SnapshotLastError != "")
+	changes := g.Applied - min(g.Applied, max(g.FirstIndex, 1)-1) // entries that no snapshot holds
+	if len(s.save.points) > 0 {
+		changes = s.save.changes()
+	}
 	fields := []infoField{
 		{"loading", s.loading.on || s.engine().Following().Copying},
 		{"async_loading", 0},
-		{"rdb_changes_since_last_save", g.Applied - min(g.Applied, max(g.FirstIndex, 1)-1)}, // entries that no snapshot holds
+		{"rdb_changes_since_last_save", changes},
 		{"rdb_bgsave_in_progress", s.save.running},
 		{"rdb_last_save_time", s.save.last() / 1000},
 		{"rdb_last_bgsave_status", status(s.save.failed || st.SnapshotLastError != "")},

@@ -11,8 +11,8 @@ const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
 var _ = sessionCommand("shutdown", -1, admin|engine.NoMulti|engine.AllowBusy, cmdShutdown)
 
 // cmdShutdown ends this node. As in Redis, its client gets no reply: client libraries take the end of
-// the connection for success, and a reply for an error. SAVE and FORCE only matter in memory, as a durable
-// node has nothing unsaved.
+// the connection for success, and a reply for an error. So the RDB file that SAVE or a save point asks for is
+// written first. If that fails, only a node in memory goes on: any other has its log.
 func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	given := map[string]bool{}
 	for _, a := range args[1:] {
@@ -30,6 +30,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case given["abort"]:
 		err := s.replica.AbortShutdown()
 		if err == nil {
+			s.save.notAtEnd = false
 			s.acks.refuseShutdown()
 		}
 		replyOutcome(r, err)
@@ -37,20 +38,19 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(s.busy.err())
 	default:
 		c.block(&blockedCall{shutdown: true}, 0)
-		s.saveAndShutdown(given["save"] && !s.cfg.Bool("appendonly"), given["now"], given["force"])
+		s.save.notAtEnd = given["nosave"]
+		save := given["save"] || len(s.save.points) > 0 && !given["nosave"] && s.save.checkRoom() == nil
+		s.saveAndShutdown(save, given["now"], given["force"] || s.cfg.Bool("appendonly"))
 	}
 }
 
 func (s *Server) saveAndShutdown(save, now, force bool) {
-	if !save {
+	if !save || s.loading.on || s.engine().Following().Copying { // a part of the data must not replace the last file
 		s.replica.Shutdown(now)
 		return
 	}
-	if s.save.running { // the file would lack the last writes
-		s.acks.refuseShutdown()
-		return
-	}
-	s.save.begin(func(err error) {
+	s.save.bell.Ring()
+	s.save.waiting = append(s.save.waiting, func(err error) {
 		if err != nil && !force {
 			s.acks.refuseShutdown()
 			return

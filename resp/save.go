@@ -1,22 +1,46 @@
 package resp
 
 import (
-	"errors"
-	"os"
-	"path/filepath"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// SAVE and BGSAVE write an RDB file, for whoever copies it from there, and for servers of Redis. The node itself does
-// not need it: it has its log and its snapshots.
+// SAVE, BGSAVE and save points (savepoints.go) write an RDB file (savefile.go), for whoever copies it from there, and
+// for servers of Redis. The node itself does not need it: it has its log and its snapshots.
 
 // saving is the RDB file that is written, or was last.
 type saving struct {
 	*env
+	busy    *busy
+	loading *loading
+	bell    *turn.Bell
+	syncLog func() error // Options.SyncLog
+
+	points   []config.SavePoint
+	waiting  []func(error) // for a file that has not begun yet
+	notAtEnd bool          // SHUTDOWN NOSAVE
+
 	running bool
-	lastMs  int64 // when the last one was complete; 0: there was none
+	file    *rdbFile // that is being written
 	failed  bool
+	endedAt time.Duration // of the last try
+
+	saved   dataMark      // what the last complete file has
+	savedAt time.Duration // when that was complete, or else when the process began
+	lastMs  int64         // the same by the wall clock; 0: there was none
+}
+
+func (v *saving) init(e *env, busy *busy, loading *loading, syncLog func() error) {
+	*v = saving{env: e, busy: busy, loading: loading, syncLog: syncLog, savedAt: e.started.Mono}
+	v.points, v.bell = e.cfg.SavePoints(), e.flushing.Add(v.turn)
+	e.cfg.OnChange("save", func(string) error {
+		v.points = e.cfg.SavePoints()
+		v.bell.Ring()
+		return nil
+	})
 }
 
 const errSaving engine.Error = "ERR Background save already in progress"
@@ -31,47 +55,31 @@ func (v *saving) last() int64 {
 
 // begin writes the data of this moment. REQUIRES: no file is being written.
 func (v *saving) begin(done func(error)) {
-	state, dir, name := v.engine().Snapshot(), v.cfg.Str("dir"), v.cfg.Str("dbfilename")
-	v.running = true
+	state, mark, file := v.engine().Snapshot(), v.mark(), v.newFile()
+	v.running, v.file = true, file
 	var err error
-	v.inBackground(func() { err = writeRDB(state, dir, name) }, func() {
+	v.inBackground(func() { err = file.write(state) }, func() {
 		state.Release()
-		if v.running, v.failed = false, err != nil; err == nil {
-			v.lastMs = v.now.UnixMs
-			v.log.Info("saved", "dir", dir, "file", name)
-		} else {
-			v.log.Error("the RDB file can't be written", "error", err)
-		}
+		v.running, v.file = false, nil
+		v.noteOutcome(mark, err)
+		v.bell.Ring()
 		done(err)
 	})
 }
 
-// writeRDB puts a complete file into the place of the last one, or leaves that as it is.
-func writeRDB(state *engine.Snapshot, dir, name string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
+func (v *saving) noteOutcome(mark dataMark, err error) {
+	if v.endedAt, v.failed = v.now.Mono, err != nil; v.failed {
+		v.log.Error("the RDB file can't be written", "error", err)
+		return
 	}
-	f, err := os.CreateTemp(dir, "temp-*.rdb")
-	if err != nil {
-		return err
-	}
-	_, err = state.WriteRDB(f, false)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, name))
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
+	v.saved, v.savedAt, v.lastMs = mark, v.now.Mono, v.now.UnixMs
+	v.log.Info("saved", "dir", v.cfg.Str("dir"), "file", v.cfg.Str("dbfilename"))
 }
 
 var _ = sessionCommand("save", 1, engine.Admin|engine.NoScript|engine.NoMulti|engine.NoAsyncLoading, cmdSave)
 
 func cmdSave(c *Conn, _ [][]byte, r engine.Reply) {
-	if c.srv.maySave(r) {
+	if c.srv.save.mayBegin(r) {
 		c.srv.save.begin(c.awaitOutcome())
 	}
 }
@@ -83,18 +91,18 @@ func cmdBgsave(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(engine.ErrSyntax)
 		return
 	}
-	if c.srv.maySave(r) {
+	if c.srv.save.mayBegin(r) {
 		c.srv.save.begin(func(error) {}) // LASTSAVE and INFO tell the outcome
 		r.Status("Background saving started")
 	}
 }
 
-func (s *Server) maySave(r engine.Reply) bool {
+func (v *saving) mayBegin(r engine.Reply) bool {
 	switch {
-	case s.save.running:
+	case v.running:
 		r.Err(errSaving)
-	case s.busy.on:
-		r.Err(s.busy.err())
+	case v.busy.on:
+		r.Err(v.busy.err())
 	default:
 		return true
 	}

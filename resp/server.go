@@ -117,6 +117,8 @@ type Options struct {
 	// Background runs work on another goroutine, and done in a turn after it. nil:
 	// there is none, and everything is done on the loop.
 	Background func(work, done func())
+	// SyncLog makes durable what the log has written. It is called in the background. nil: there is no need.
+	SyncLog func() error
 	// Wait is how that goroutine waits for a condition; nil: as any.
 	Wait   func(*sync.Cond)
 	Shards Shards // nil: there is one only
@@ -207,7 +209,6 @@ func (s *Server) initParts(opt *Options) {
 	s.meter = meter{env: e, table: s.table, ids: &s.ids}
 	s.monitors = monitors{env: e, running: &s.running}
 	s.backgroundReads = backgroundReads{env: e, busy: &s.busy}
-	s.save = saving{env: e}
 	s.ids.init(e)
 	s.running.init()
 	s.writes.init(s, opt.BatchMax)
@@ -232,6 +233,7 @@ func (s *Server) initParts(opt *Options) {
 	s.loading.init(e, &s.access, &s.layout, &s.writes, &s.busy, s.start.wake)
 	s.start.init(e, &s.access, &s.layout, &s.writes, &s.loading)
 	s.promises.init(e, &s.writes, &s.running)
+	s.save.init(e, &s.busy, &s.loading, opt.SyncLog)
 }
 
 // Begin begins a turn at a time.

@@ -92,6 +92,8 @@ type CoreOptions struct {
 	DivideKeys int
 	// Background runs work on another goroutine, and then done on the loop; nil: the loop does both.
 	Background func(work, done func())
+	// SyncLog is as in resp.Options.
+	SyncLog func() error
 	// Wait is how that goroutine waits for a condition; nil: as any.
 	Wait func(*sync.Cond)
 }
@@ -129,7 +131,8 @@ func NewCore(opt CoreOptions) (*Core, error) {
 	c.server, err = resp.NewServer(resp.Options{
 		Config: opt.Config, Engine: c.engine, Replica: replica{c}, Log: opt.Log, Rand: opt.Rand, Clock: opt.Clock,
 		Now: resp.Instant(opt.Now), Version: opt.Version, Multiplexing: opt.Multiplexing, Broadcast: c.broadcast, SendTo: c.sendTo, Background: opt.Background, Wait: opt.Wait, BatchMax: opt.BatchMax, Shards: shards{c},
-		Launch: opt.Launch,
+		Launch:  opt.Launch,
+		SyncLog: opt.SyncLog,
 	})
 	if err != nil {
 		return nil, err

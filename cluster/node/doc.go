@@ -81,6 +81,7 @@
 //	embed_disk.go     files that it must not be left with
 //	turn.go           the loop: sockets with events, then the turn
 //	begin.go          a cluster begins with what Redis has left
+//	savepoints.go     the log beside an RDB file
 //	join.go           how the cluster asks other nodes who and where they are
 //	tls.go            certificates
 //	files.go          the limit of open files

@@ -71,6 +71,7 @@ func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
 	if db.log, db.logFile, err = cfg.OpenLogTo(stderr); err != nil {
 		return err
 	}
+	cfg.LogRemarks(db.log)
 	if err := limitClients(cfg, db.log); err != nil {
 		return err
 	}
@@ -98,6 +99,7 @@ func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
 	}
 	db.undo = append(db.undo, cfg.WritePidFile(db.log))
 	db.noteFormerFiles()
+	warnOfUnusedData(cfg, db.log)
 	if db.disk.FS, err = openDisk(cfg); err != nil {
 		return err
 	}
@@ -122,6 +124,7 @@ func (db *Node) newCore(cfg *config.Config) (*Core, error) {
 
 		Version: db.version, Multiplexing: db.reactor.API(), Shutdown: db, SyncUsec: db.disk.syncUsec.Load,
 		DiskFree: db.diskFree, Background: db.background, Launch: db.launch,
+		SyncLog: logSyncer(cfg),
 	})
 }
 
@@ -241,7 +244,7 @@ func (db *Node) open(cfg cluster.Config) {
 	node, err := cluster.Open(cfg)
 	db.reactor.Post(func() {
 		if err != nil {
-			db.fatal = explain(err)
+			db.fatal = explain(explainLog(db.cfg, err))
 			return
 		}
 		db.Opened(node)

@@ -20,6 +20,9 @@ func (db *Node) loop() error {
 		wake = db.turn(events)
 	}
 	db.afterTurn.Run(db.now().Mono)
+	if db.fatal == nil {
+		db.fatal = db.server.SaveAtEnd()
+	}
 	return nil
 }
 

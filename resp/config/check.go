@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+
+	"github.com/laurocaetano/foxtail/resp/textfile"
 )
 
-// checkSave reads pairs of seconds and changes, as in `save 900 1`.
+// checkPercentiles reads numbers from 0 to 100.
 func checkPercentiles(v string) (string, error) {
 	words := strings.Fields(v)
 	for i, w := range words {
@@ -22,6 +26,7 @@ func checkPercentiles(v string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
+// checkSave reads pairs of seconds and changes, as in `save 900 1`.
 func checkSave(v string) (string, error) {
 	w := strings.Fields(v)
 	if len(w)%2 != 0 {
@@ -139,14 +144,42 @@ func checkRenames(v string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
+// cannot is the error for a value that is right in Redis, and asks for what Foxtail does not do. It has the remedy.
+type cannot string
+
+func (c cannot) Error() string { return string(c) }
+
 // checkUnset takes nothing: to ignore what was meant to protect would be worse.
-func checkUnset(reason string) func(string) (string, error) {
+func checkUnset(remedy string) func(string) (string, error) { return checkOnly("", remedy) }
+
+// checkOnly takes one value.
+func checkOnly(only, remedy string) func(string) (string, error) {
 	return func(v string) (string, error) {
-		if v != "" {
-			return "", errors.New(reason)
+		if !strings.EqualFold(v, only) {
+			return "", cannot(remedy)
 		}
+		return only, nil
+	}
+}
+
+// checkReplicaOf takes only what says that the node is no replica.
+func checkReplicaOf(v string) (string, error) {
+	if v != "" && !strings.EqualFold(v, "no one") {
+		return "", cannot("leave this out. A further node of a cluster has join HOST:PORT in its place; " +
+			"to follow a running Redis, send REPLICAOF HOST PORT to any node, once")
+	}
+	return "", nil
+}
+
+// checkLogFormat takes the names of Valkey, too.
+func checkLogFormat(v string) (string, error) {
+	switch v = strings.ToLower(v); v {
+	case "text", "legacy", "logfmt":
+		return "text", nil
+	case "json":
 		return v, nil
 	}
+	return "", errors.New("argument(s) must be one of the following: text, json")
 }
 
 // checkHostPort reads HOST:PORT, or nothing.
@@ -161,26 +194,57 @@ func checkHostPort(v string) (string, error) {
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 || host == "" {
 		return "", errors.New("argument must be HOST:PORT, with a port between 1 and 65535")
 	}
+	if !hostName.MatchString(host) {
+		return "", errors.New("argument must be HOST:PORT, with a name or an address as HOST")
+	}
 	return v, nil
 }
 
-// checkHostPorts reads several HOST:PORT with commas, or nothing.
+var hostName = regexp.MustCompile(`^[\w.:%-]+$`)
+
+// splitHosts returns the hosts of a list, as people write one: with commas, semicolons, spaces or line ends between
+// them, in quotes, or as JSON and YAML have it.
+func splitHosts(v string) []string {
+	v = strings.TrimSpace(v)
+	if strings.HasPrefix(v, "[") && strings.HasSuffix(v, "]") {
+		v = v[1 : len(v)-1]
+	}
+	hosts := strings.FieldsFunc(v, func(r rune) bool {
+		return unicode.IsSpace(r) || strings.ContainsRune(`,;"'`+textfile.ByteOrderMark, r)
+	})
+	return slices.DeleteFunc(hosts, func(h string) bool { return h == "-" })
+}
+
+// checkHostPorts reads a list of HOST:PORT, or nothing.
 func checkHostPorts(v string) (string, error) {
-	list := strings.FieldsFunc(v, func(r rune) bool { return r == ',' || r == ' ' })
-	for _, at := range list {
+	var list []string
+	for _, at := range splitHosts(v) {
 		if _, err := checkHostPort(at); err != nil {
-			return "", err
+			return "", fmt.Errorf("%w: see %q", err, at[strings.LastIndex(at, "@")+1:]) // a URL may have a password
+		}
+		if !slices.Contains(list, at) {
+			list = append(list, at)
 		}
 	}
 	return strings.Join(list, ","), nil
 }
 
-// checkDaemonize refuses what would leave a script without its node, or waiting for ever.
-func checkDaemonize(v string) (string, error) {
-	if v == "yes" {
-		return "", errors.New("a node stays in the foreground: leave this out and let systemd or a container run it, or start it with & in a shell")
+// checkBind reads a list of addresses.
+func checkBind(v string) (string, error) {
+	hosts := splitHosts(v)
+	if len(hosts) == 0 && strings.TrimSpace(v) != "" { // an empty list would be every address
+		return "", errors.New("argument must be addresses")
 	}
-	return v, nil
+	for _, host := range hosts {
+		if name := strings.TrimSuffix(host, "*"); name != "" && !hostName.MatchString(name) {
+			return "", fmt.Errorf("%q is neither a name nor an address", host)
+		}
+	}
+	return strings.Join(hosts, " "), nil
 }
+
+// checkDaemonize refuses what would leave a script without its node, or waiting for ever.
+var checkDaemonize = checkOnly("no", "a node stays in the foreground: leave this out or add --daemonize no, "+
+	"and let systemd or a container run it, or start it with & in a shell")
 
 var evictionPolicies = []string{"volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random", "noeviction"}

@@ -15,7 +15,10 @@ type Config struct {
 	file     string // absolute path; empty: none was given
 	rewrite  map[string]bool
 
-	unknownEnv []string // variables of the environment that name no directive
+	unknownEnv  []string // variables of the environment that name no directive
+	remarks     []remark
+	memoryOnly  bool // a flag or the environment has said appendonly no
+	logStandsIn bool // a file has said so, and has save points
 }
 
 // byName finds rows by name and alias.
@@ -87,6 +90,12 @@ func (c *Config) Words(name string) []string { return strings.Fields(c.Str(name)
 // Given says whether the user set the directive, at the start or later.
 func (c *Config) Given(name string) bool { return c.given[byName[name].Name] }
 
+// IsSecret reports whether the value of a directive must stay out of logs.
+func IsSecret(name string) bool {
+	d := byName[strings.ToLower(name)]
+	return d != nil && d.is(Secret)
+}
+
 // File is the configuration file's absolute path, empty if none was given.
 func (c *Config) File() string { return c.file }
 
@@ -108,7 +117,7 @@ type Pair struct{ Name, Value string }
 func (c *Config) Get(match func(name string) bool) []Pair {
 	var out []Pair
 	for name, d := range byName {
-		if match(name) {
+		if !d.is(Retired) && match(name) {
 			out = append(out, Pair{name, c.values[d.Name]})
 		}
 	}
@@ -132,7 +141,7 @@ func (c *Config) check(pairs []Pair) (changes []change, err error) {
 	for _, p := range pairs {
 		d := byName[strings.ToLower(p.Name)]
 		switch {
-		case d == nil:
+		case d == nil || d.is(Retired):
 			return nil, fmt.Errorf("Unknown option or number of arguments for CONFIG SET - '%s'", p.Name)
 		case seen[d]:
 			return nil, failed(p.Name, "duplicate parameter")

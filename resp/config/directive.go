@@ -30,6 +30,7 @@ const (
 	Secret                         // not written to the log
 	Repeated                       // each line of a file adds words
 	Shared                         // CONFIG SET holds for all nodes
+	Retired                        // of old versions of Redis: taken at the start, and unknown to CONFIG
 )
 
 // Directive is one row of the table.
@@ -104,10 +105,11 @@ var byteUnits = []struct {
 	{"k", 1000}, {"m", 1000 * 1000}, {"g", 1000 * 1000 * 1000}, {"b", 1},
 }
 
+var errMemoryValue = errors.New("argument must be a memory value")
+
 // parseBytes reads a memory value with Redis' units: k, m, g are powers of
 // 1000, kb, mb, gb of 1024.
 func parseBytes(v string) (int64, error) {
-	bad := errors.New("argument must be a memory value")
 	s, factor := strings.ToLower(v), int64(1)
 	for _, u := range byteUnits {
 		if rest, ok := strings.CutSuffix(s, u.suffix); ok {
@@ -117,7 +119,7 @@ func parseBytes(v string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 0 || n > math.MaxInt64/factor {
-		return 0, bad
+		return 0, errMemoryValue
 	}
 	return n * factor, nil
 }

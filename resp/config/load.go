@@ -1,7 +1,6 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,36 +10,108 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/resp/textfile"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // EnvPrefix begins the environment's directives: FOXTAIL_PORT=7000.
 const EnvPrefix = "FOXTAIL_"
 
-const includeDepthMax = 16
+const (
+	includeDepthMax = 16
+	faultsMax       = 10 // a file with more is hardly a configuration
+)
+
+// source is where a directive was given. A later one wins.
+type source uint8
+
+const (
+	fromDefault source = iota
+	fromFile
+	fromEnviron
+	fromFlags
+)
+
+// origin is a source, and which file it is.
+type origin struct {
+	source source
+	path   string
+}
+
+// loader fills a Config at the start. It goes on after a fault, so that one start names all that has to be changed.
+type loader struct {
+	*Config
+	environ   []string
+	reading   origin
+	from      map[string]source // by directive
+	renamedIn map[string]origin // by command
+	faults    []fault
+	users     []userLine
+}
+
+// fault is a line, variable or flag that keeps the node from starting.
+type fault struct {
+	error
+	unless *Directive // it is none if this directive is given again; nil: it stays one
+}
 
 // Load reads the command line's arguments (without the program's name), the
 // file named by the first of them if it is no flag, and the environment.
 func Load(args, environ []string) (*Config, error) {
-	c := New()
+	l := &loader{Config: New(), environ: environ, from: map[string]source{}, renamedIn: map[string]origin{}}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "--") {
-		abs, err := filepath.Abs(args[0])
-		if err != nil {
+		var err error
+		if l.file, err = filepath.Abs(args[0]); err != nil {
 			return nil, err
 		}
-		c.file = abs
-		if err := c.loadFile(args[0], 0); err != nil {
+		if err := l.loadFile(args[0], 0); err != nil {
 			return nil, err
 		}
 		args = args[1:]
 	}
-	if err := c.loadEnviron(environ); err != nil {
-		return nil, err
+	l.reading = origin{source: fromEnviron}
+	l.loadEnviron()
+	l.reading = origin{source: fromFlags}
+	l.loadFlags(args)
+	l.checkUsers()
+	l.allowDaemonize()
+	if len(l.faults) > 0 {
+		return nil, l.joinFaults()
 	}
-	return c, c.loadFlags(args)
+	l.choosePersistence()
+	l.remarkOnDefaults()
+	return l.Config, nil
 }
 
-func (c *Config) loadFile(path string, depth int) error {
+func (l *loader) joinFaults() error {
+	var all []error
+	for _, f := range l.faults[:min(len(l.faults), faultsMax)] {
+		all = append(all, f.error)
+	}
+	if more := len(l.faults) - faultsMax; more > 0 {
+		all = append(all, fmt.Errorf("and %d more", more))
+	}
+	return errors.Join(all...)
+}
+
+// fail notes a fault at a place. If a directive only asks for what Foxtail can't do, a later line or a flag may take
+// that back: so the file of a package can stay as it is.
+func (l *loader) fail(place string, d *Directive, err error) {
+	var remedy cannot
+	if !errors.As(err, &remedy) {
+		d = nil
+	} else if d == nil && slices.ContainsFunc(l.faults, func(f fault) bool { return errors.Is(f.error, remedy) }) {
+		err = errors.New("as above")
+	}
+	l.faults = append(l.faults, fault{fmt.Errorf("%s: %w", place, err), d})
+}
+
+func (l *loader) forgive(d *Directive) {
+	l.faults = slices.DeleteFunc(l.faults, func(f fault) bool { return f.unless == d })
+}
+
+// loadFile returns an error only if a file can't be read.
+func (l *loader) loadFile(path string, depth int) error {
 	if depth > includeDepthMax {
 		return fmt.Errorf("%s: files include each other more than %d deep", path, includeDepthMax)
 	}
@@ -51,33 +122,37 @@ func (c *Config) loadFile(path string, depth int) error {
 	if err != nil {
 		return fmt.Errorf("can't read the configuration file: %w", err)
 	}
-	seen := map[*Directive]bool{}
-	for i, line := range bytes.Split(data, []byte("\n")) {
-		text := strings.TrimSpace(string(line))
+	lines, err := textfile.Lines(data)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	for i, line := range lines {
+		text := strings.TrimSpace(line)
 		if text == "" || text[0] == '#' {
 			continue
 		}
+		place := fmt.Sprintf("%s:%d: '%s'", path, i+1, redact(text))
+		l.reading = origin{fromFile, path}
 		words, err := split(text)
-		if err == nil && strings.EqualFold(words[0], "include") {
-			err = c.include(path, words[1:], depth)
-		} else if err == nil {
-			err = c.give(words[0], words[1:], seen)
-		}
-		if err != nil {
-			return fmt.Errorf("%s:%d: '%s': %w", path, i+1, redact(text, words), err)
+		switch {
+		case err != nil:
+			l.fail(place, nil, withCause(err, text))
+		case strings.EqualFold(words[0], "include"):
+			if err := l.include(path, words[1:], depth); err != nil {
+				return fmt.Errorf("%s: %w", place, withCause(err, text))
+			}
+		case strings.EqualFold(words[0], "user"):
+			l.users = append(l.users, userLine{place, words[1:]})
+		default:
+			d := byName[strings.ToLower(words[0])]
+			if err := l.give(words[0], words[1:]); err != nil {
+				l.fail(place, d, withCause(err, text))
+			} else {
+				l.remarkOnLine(place, d, text)
+			}
 		}
 	}
 	return nil
-}
-
-// redact keeps a secret out of an error about its line.
-func redact(text string, words []string) string {
-	if len(words) > 0 {
-		if d := byName[strings.ToLower(words[0])]; d != nil && d.is(Secret) {
-			return words[0] + " ..."
-		}
-	}
-	return text
 }
 
 func split(text string) ([]string, error) {
@@ -92,16 +167,20 @@ func split(text string) ([]string, error) {
 	return out, nil
 }
 
-// include reads the files of a pattern, relative to the including file.
-func (c *Config) include(from string, words []string, depth int) error {
+// include reads the files of a pattern. A relative one begins at the including file, or if nothing is there, where it
+// does in Redis: at the working directory.
+func (l *loader) include(from string, words []string, depth int) error {
 	if len(words) != 1 {
-		return errors.New("wrong number of arguments")
+		return errArguments
 	}
 	pattern := words[0]
 	if !filepath.IsAbs(pattern) {
 		pattern = filepath.Join(filepath.Dir(from), pattern)
 	}
 	files, err := filepath.Glob(pattern)
+	if err == nil && len(files) == 0 {
+		files, err = filepath.Glob(words[0])
+	}
 	if err != nil {
 		return err
 	}
@@ -109,22 +188,23 @@ func (c *Config) include(from string, words []string, depth int) error {
 		files = []string{pattern}
 	}
 	for _, f := range files {
-		if err := c.loadFile(f, depth+1); err != nil {
+		if err := l.loadFile(f, depth+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// give sets one directive at the start. seen notes which ones this source has
-// already given, so that a Repeated one gathers its lines.
-func (c *Config) give(name string, words []string, seen map[*Directive]bool) error {
+var errArguments = errors.New("wrong number of arguments")
+
+// give sets one directive at the start.
+func (l *loader) give(name string, words []string) error {
 	d := byName[strings.ToLower(name)]
 	if d == nil {
-		return errors.New("unknown directive (see foxtail help directives)")
+		return unknown(strings.ToLower(name))
 	}
 	if len(words) == 0 || len(words) > 1 && d.Kind != Words {
-		return errors.New("wrong number of arguments")
+		return errArguments
 	}
 	if len(words) > 1 {
 		for i, w := range words {
@@ -134,15 +214,43 @@ func (c *Config) give(name string, words []string, seen map[*Directive]bool) err
 		}
 	}
 	v := strings.Join(words, " ")
-	if d.is(Repeated) && seen[d] && v != "" {
-		v = c.values[d.Name] + " " + v
+	if d.Name == "rename-command" {
+		l.dropRenamesOfOthers(strings.Fields(v))
+	}
+	if v != "" && l.gathers(d) {
+		v = l.values[d.Name] + " " + v
 	}
 	v, err := d.parse(v)
 	if err != nil {
-		return err
+		return withRemedy(d, err)
 	}
-	c.values[d.Name], c.given[d.Name], seen[d] = v, true, true
+	l.values[d.Name], l.given[d.Name], l.from[d.Name] = v, true, l.reading.source
+	l.forgive(d)
 	return nil
+}
+
+// dropRenamesOfOthers lets a file, the environment or the flags overrule what another of them has said of a command.
+func (l *loader) dropRenamesOfOthers(words []string) {
+	pairs := slices.Collect(slices.Chunk(l.Words("rename-command"), 2))
+	for pair := range slices.Chunk(words, 2) {
+		command := strings.ToLower(pair[0])
+		if l.renamedIn[command] != l.reading {
+			pairs = slices.DeleteFunc(pairs, func(p []string) bool { return strings.EqualFold(p[0], command) })
+		}
+		l.renamedIn[command] = l.reading
+	}
+	l.values["rename-command"] = strings.Join(slices.Concat(pairs...), " ")
+}
+
+// gathers reports whether a value of d is added to what it has so far.
+func (l *loader) gathers(d *Directive) bool {
+	switch d.Name {
+	case "save":
+		return l.from[d.Name] == l.reading.source
+	case "join":
+		return l.reading.source == fromFile
+	}
+	return d.is(Repeated)
 }
 
 // serviceVariable matches, without the service's name, the names that Kubernetes gives to the addresses of a
@@ -156,10 +264,10 @@ func isOfService(directive, v string) bool {
 
 // loadEnviron reads the environment. Others may put variables there, so an unknown name is no error:
 // OpenLog warns of it.
-func (c *Config) loadEnviron(environ []string) error {
-	seen := map[*Directive]bool{}
-	for _, e := range slices.Sorted(slices.Values(environ)) {
+func (l *loader) loadEnviron() {
+	for _, e := range slices.Sorted(slices.Values(l.environ)) {
 		name, v, _ := strings.Cut(e, "=")
+		name = strings.TrimSpace(strings.TrimPrefix(name, textfile.ByteOrderMark))
 		directive, ok := strings.CutPrefix(name, EnvPrefix)
 		if !ok {
 			continue
@@ -169,41 +277,73 @@ func (c *Config) loadEnviron(environ []string) error {
 			continue
 		}
 		if byName[directive] == nil {
-			c.unknownEnv = append(c.unknownEnv, name)
+			l.unknownEnv = append(l.unknownEnv, name)
 			continue
 		}
-		if err := c.give(directive, []string{v}, seen); err != nil {
-			return fmt.Errorf("environment variable %s: %w", name, err)
-		}
+		l.giveRaw("environment variable "+name, directive, []string{v})
 	}
-	return nil
 }
 
 // loadFlags reads --directive value ...; the values of a directive end where
 // the next flag begins. --directive=value is taken too.
-func (c *Config) loadFlags(args []string) error {
-	seen := map[*Directive]bool{}
+func (l *loader) loadFlags(args []string) {
 	for i := 0; i < len(args); {
-		flag := args[i]
-		name, ok := strings.CutPrefix(flag, "--")
+		name, ok := strings.CutPrefix(strings.TrimRight(args[i], "\r"), "--")
 		if !ok {
-			return fmt.Errorf("argument '%s': a flag begins with --, and only the first argument may be a file", flag)
+			l.fail(fmt.Sprintf("argument '%s'", redact(args[i])), nil,
+				errors.New("a flag begins with --, and only the first argument may be a file"))
+			return
 		}
-		i++
 		var words []string
-		if n, v, has := strings.Cut(name, "="); has && byName[strings.ToLower(name)] == nil {
-			name, words = n, []string{v}
+		if n, v, has := strings.Cut(args[i][2:], "="); has {
+			name, words, i = n, []string{v}, i+1
 		} else {
-			for i < len(args) && !strings.HasPrefix(args[i], "--") {
-				words, i = append(words, args[i]), i+1
+			for i++; i < len(args) && !strings.HasPrefix(args[i], "--"); i++ {
+				words = append(words, args[i])
 			}
 		}
 		if d := byName[strings.ToLower(name)]; d != nil && d.Kind == Bool && len(words) == 0 {
 			words = []string{"yes"}
 		}
-		if err := c.give(name, words, seen); err != nil {
-			return fmt.Errorf("flag --%s: %w", name, err)
-		}
+		l.giveRaw("flag --"+redact(name), name, words)
 	}
-	return nil
+}
+
+// giveRaw is give for words that may still have what a shell would have removed.
+func (l *loader) giveRaw(place, name string, words []string) {
+	d, typed := byName[strings.ToLower(name)], strings.Join(words, " ")
+	for i := 0; d != nil && i < len(words); i++ {
+		words[i] = l.tidy(place, d, words[i])
+	}
+	err := l.give(name, words)
+	if err == nil {
+		return
+	}
+	if d != nil && len(words) > 0 && !mayBeSecret(name+" "+typed) {
+		err = fmt.Errorf("%w (the value is %q)", err, typed)
+	}
+	l.fail(place, d, withCause(err, name+" "+strings.Join(words, " ")))
+}
+
+// tidy removes the quotes around a value, and spaces and line ends: files of variables and scripts from Windows leave
+// them there. Clients may know a password with them, and a path with them may have data, so these stay as they are.
+func (l *loader) tidy(place string, d *Directive, v string) string {
+	bare := strings.TrimSpace(strings.TrimPrefix(v, textfile.ByteOrderMark))
+	if n := len(bare); n >= 2 && (bare[0] == '"' || bare[0] == '\'') && strings.IndexByte(bare[1:], bare[0]) == n-2 {
+		bare = bare[1 : n-1]
+	}
+	odd := textfile.Oddity(v)
+	if bare != v && odd == "" {
+		odd = "quotes or spaces around it"
+	}
+	if odd == "" || d.Kind != String {
+		return bare
+	}
+	if _, err := os.Lstat(v); d.is(Secret) || err == nil {
+		bare = v
+	} else if odd = textfile.Oddity(bare); odd == "" {
+		return bare
+	}
+	l.warn("a value has "+odd+", and is taken just so", "where", place)
+	return bare
 }

@@ -7,8 +7,11 @@ import (
 
 // table is the only truth about directives. Those without Doc are known to Redis'
 // tools, and mean nothing here.
-var table = []Directive{
-	{Section: "Clients", Name: "bind", Kind: Words, Default: "127.0.0.1 -::1", Is: Immutable, Doc: "addresses to listen at; - in front: it may be missing"},
+var table = slices.Concat(directives, newerDirectives, retiredDirectives())
+
+var directives = []Directive{
+	{Section: "Clients", Name: "bind", Kind: Words, Default: "127.0.0.1 -::1", Is: Immutable, Check: checkBind,
+		Doc: "addresses to listen at; - in front: it may be missing"},
 	{Name: "port", Kind: Int, Default: "6379", Min: 0, Max: 65535, Is: Immutable, Doc: "where clients connect; 0: no port without TLS"},
 	{Name: "unixsocket", Is: Immutable, Doc: "a socket file to listen at as well"},
 	{Name: "unixsocketperm", Kind: Octal, Default: "0", Max: 0o777, Is: Immutable, Doc: "its permissions, in octal"},
@@ -38,8 +41,8 @@ var table = []Directive{
 	{Name: "tls-cluster", Kind: Bool, Default: "no", Is: Immutable, Doc: "nodes speak TLS with each other"},
 	{Name: "tls-replication", Kind: Bool, Default: "no", Is: Immutable, Doc: "the same as tls-cluster, and the server that REPLICAOF names is called by TLS"},
 	{Name: "tls-protocols", Kind: Words, Check: checkProtocols, Doc: "TLSv1.2, TLSv1.3 or both"},
-	{Name: "tls-ciphers", Check: checkUnset("not to be chosen: Go's list holds safe ones only")},
-	{Name: "tls-ciphersuites", Check: checkUnset("not to be chosen: Go's list holds safe ones only")},
+	{Name: "tls-ciphers", Check: checkUnset("leave this out: Go's list holds safe ones only")},
+	{Name: "tls-ciphersuites", Check: checkUnset("leave this out: Go's list holds safe ones only")},
 	{Name: "tls-prefer-server-ciphers", Kind: Bool, Default: "no"},
 	{Name: "tls-session-caching", Kind: Bool, Default: "yes", Doc: "clients may resume a session"},
 	{Name: "tls-session-cache-size", Kind: Int, Default: "20480"},
@@ -51,7 +54,8 @@ var table = []Directive{
 	{Name: "sentinel-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "where clients that are set to Redis Sentinel ask; 0: nowhere"},
 	{Name: "sentinel-master-name", Default: "mymaster", Doc: "the name that they ask for"},
 	{Name: "cluster-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "where other nodes connect; 0: port + 10000"},
-	{Name: "join", Is: Immutable, Check: checkHostPorts, Doc: "HOST:PORT of all nodes of the cluster, with commas; or of any member"},
+	{Name: "join", Kind: Words, Is: Immutable, Check: checkHostPorts,
+		Doc: "HOST:PORT of all nodes of the cluster, with commas; or of any member"},
 	{Name: "shard", Kind: Int, Default: "1", Min: 1, Max: 16384, Is: Immutable, Doc: "the shard that a node belongs to from its first start on: the first with a new number begins it"},
 	{Name: "cluster-announce-ip", Is: Immutable, Doc: "the address at which others reach this node"},
 	{Name: "cluster-announce-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "the same for port, or for cluster-client-port if there is one"},
@@ -62,11 +66,15 @@ var table = []Directive{
 	{Name: "failover-hold", Kind: Int, Default: "1500", Min: 1, Max: 60000, Is: Immutable, Doc: "ms for which requests wait for a new leader before they fail"},
 	{Name: "cluster-node-timeout", Kind: Int, Default: "500", Min: 100, Max: 60000, Is: Immutable, Doc: "ms of a leader's silence before an election"},
 	{Name: "state-check-period", Kind: Int, Default: "60", Max: 86400, Is: Immutable, Doc: "seconds between comparisons of the nodes' states; 0: none"},
-	{Name: "masterauth", Is: Secret | Shared, Doc: "password at the server that REPLICAOF names"},
-	{Name: "masteruser", Is: Shared, Doc: "user there; empty: default"},
+	{Name: "masterauth", Alias: "primaryauth", Is: Secret | Shared, Doc: "password at the server that REPLICAOF names"},
+	{Name: "masteruser", Alias: "primaryuser", Is: Shared, Doc: "user there; empty: default"},
 
 	{Section: "Durability", Name: "dir", Default: "./foxtail-data", Is: Immutable, Doc: "where the log and the snapshots are"},
-	{Name: "appendonly", Kind: Bool, Default: "yes", Is: Immutable, Doc: "no: all data in memory only"},
+	{Name: "appendonly", Kind: Bool, Default: "yes", Is: Immutable,
+		Doc: "no: all data in memory only; in a file, that takes save \"\" as well, else it means appendfsync no"},
+	{Name: "save", Kind: Words, Is: Repeated, Check: checkSave,
+		Doc: "pairs of seconds and changes after which dbfilename is written, as it is at a stop; \"\": never. " +
+			"With a file that has no such line: " + defaultSave},
 	{Name: "appendfsync", Kind: Enum, Default: "always", Values: []string{"everysec", "always", "no"}, Is: Immutable, Doc: "always: a write is on disk before its reply"},
 	{Name: "kill-loses-unsynced", Kind: Bool, Default: "no", Is: Immutable, Doc: "for tests: kill -9 loses what a power cut would"},
 	{Name: "dir-quota", Kind: Bytes, Default: "0", Doc: "bytes that dir may hold; 0: no limit"},
@@ -75,8 +83,10 @@ var table = []Directive{
 	{Name: "archive", Is: Immutable, Doc: "where the leader copies the log while it grows, for foxtail restore: s3://BUCKET/PREFIX, or a directory that all nodes share"},
 	{Name: "archive-keep", Is: Immutable, Doc: "for how long: 7d, 4w, 12h; empty: for ever"},
 
-	{Name: "dbfilename", Default: "dump.rdb", Doc: "file of Redis with whose data a new cluster begins"},
-	{Name: "appenddirname", Default: "appendonlydir", Is: Immutable, Doc: "the same for Redis' AOF"},
+	{Name: "dbfilename", Default: "dump.rdb",
+		Doc: "RDB file in dir that SAVE and save write, and with whose data a new cluster begins"},
+	{Name: "appenddirname", Default: "appendonlydir", Is: Immutable,
+		Doc: "Redis' AOF, with whose data it begins if that is newer"},
 	{Name: "import-skip-unknown", Kind: Bool, Default: "no", Is: Immutable, Doc: "begin without what can't be loaded, and log it"},
 
 	{Section: "Replicas of Redis", Name: "repl-backlog-size", Kind: Bytes, Default: "1048576", Doc: "bytes that a replica may miss and go on"},
@@ -94,7 +104,7 @@ var table = []Directive{
 
 	{Section: "Log and measurements", Name: "loglevel", Kind: Enum, Default: "notice", Values: []string{"debug", "verbose", "notice", "warning", "nothing"}, Doc: "what is logged"},
 	{Name: "logfile", Is: Immutable, Doc: "file of the log, opened anew after SIGHUP; empty: standard error"},
-	{Name: "log-format", Kind: Enum, Default: "text", Values: []string{"text", "json"}, Is: Immutable, Doc: "how its lines look"},
+	{Name: "log-format", Default: "text", Is: Immutable, Check: checkLogFormat, Doc: "how its lines look: text, json"},
 	{Name: "syslog-enabled", Kind: Bool, Default: "no", Is: Immutable, Doc: "the system's log gets them, too"},
 	{Name: "syslog-facility", Kind: Enum, Default: "local0", Values: slices.Sorted(maps.Keys(facilities)), Is: Immutable, Doc: "under which facility"},
 	{Name: "syslog-ident", Default: "foxtail", Is: Immutable, Doc: "and under which name"},
@@ -108,7 +118,8 @@ var table = []Directive{
 	{Name: "latency-tracking", Kind: Bool, Default: "yes", Doc: "INFO latencystats has percentiles for each command"},
 	{Name: "latency-tracking-info-percentiles", Kind: Words, Default: "50 99 99.9", Check: checkPercentiles, Doc: "which ones"},
 	{Name: "http-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "where the console (/), /metrics, /livez and /readyz are served, by TLS if there is a tls-port; 0: nowhere"},
-	{Name: "http-bind", Kind: Words, Default: "127.0.0.1 -::1", Is: Immutable, Doc: "addresses for http-port, as bind has them"},
+	{Name: "http-bind", Kind: Words, Default: "127.0.0.1 -::1", Is: Immutable, Check: checkBind,
+		Doc: "addresses for http-port, as bind has them"},
 	{Name: "pprof-bind", Is: Immutable, Check: checkHostPort, Doc: "HOST:PORT of the Go runtime's profiles; every client that reaches it may read them"},
 
 	// What replies and state depend on must be equal on all nodes, so the listpack
@@ -119,14 +130,16 @@ var table = []Directive{
 	{Name: "maxmemory-samples", Kind: Int, Default: "5", Min: 1, Max: 64, Is: Shared, Doc: "how many keys are compared for each that goes"},
 	{Name: "notify-keyspace-events", Check: checkNotify, Is: Shared, Doc: "classes of events that are published, as in Redis: KEA for most"},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Kind: Int, Default: "512", Is: Shared, Doc: "fields up to which OBJECT ENCODING calls a hash a listpack"},
-	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Kind: Int, Default: "64", Is: Shared, Doc: "bytes of the longest field or value, for the same"},
+	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Kind: Bytes, Default: "64", Is: Shared,
+		Doc: "bytes of the longest field or value, for the same"},
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Kind: Int, Default: "-2", Min: -1 << 31, Max: 1<<31 - 1, Is: Shared, Doc: "elements, or if negative the size class, for the same of a list"},
 	{Name: "list-compress-depth", Kind: Int, Default: "0"},
 	{Name: "set-max-intset-entries", Kind: Int, Default: "512", Is: Shared, Doc: "members up to which a set of integers is an intset"},
 	{Name: "set-max-listpack-entries", Kind: Int, Default: "128", Is: Shared, Doc: "members up to which another set is a listpack"},
 	{Name: "set-max-listpack-value", Kind: Int, Default: "64", Is: Shared, Doc: "bytes of the longest member, for the same"},
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Kind: Int, Default: "128", Is: Shared, Doc: "members up to which a sorted set is a listpack"},
-	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Kind: Int, Default: "64", Is: Shared, Doc: "bytes of the longest member, for the same"},
+	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Kind: Bytes, Default: "64", Is: Shared,
+		Doc: "bytes of the longest member, for the same"},
 	{Name: "hll-sparse-max-bytes", Kind: Bytes, Default: "3000"},
 	{Name: "once-window", Kind: Words, Default: "1000000 67108864", Is: Shared, Check: checkWindow, Doc: "replies that are kept for retries by ONCE: how many, and their bytes"},
 	{Name: "stream-node-max-bytes", Kind: Bytes, Default: "4096", Is: Shared, Doc: "bytes of a stream's node: XTRIM and XADD with ~ remove only whole nodes"},
@@ -174,7 +187,7 @@ var table = []Directive{
 	{Name: "replica-announced", Kind: Bool, Default: "yes"},
 	{Name: "replica-ignore-disk-write-errors", Kind: Bool, Default: "no", Is: Immutable},
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: Bool, Default: "yes"},
-	{Name: "replicaof", Alias: "slaveof", Is: Immutable, Check: checkUnset("nodes join with --join HOST:PORT; to follow a running Redis, call REPLICAOF at any node")},
+	{Name: "replicaof", Alias: "slaveof", Kind: Words, Is: Immutable, Check: checkReplicaOf},
 	{Name: "always-show-logo", Kind: Bool, Default: "no", Is: Immutable},
 	{Name: "activerehashing", Kind: Bool, Default: "yes"},
 	{Name: "activedefrag", Kind: Bool, Default: "no"},
@@ -212,7 +225,8 @@ var table = []Directive{
 	{Name: "rdbchecksum", Kind: Bool, Default: "yes", Is: Immutable},
 	{Name: "rdbcompression", Kind: Bool, Default: "yes"},
 	{Name: "repl-disable-tcp-nodelay", Kind: Bool, Default: "no"},
-	{Name: "repl-diskless-load", Kind: Enum, Default: "disabled", Values: []string{"disabled", "on-empty-db", "swapdb"}},
+	{Name: "repl-diskless-load", Kind: Enum, Default: "disabled",
+		Values: []string{"disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"}},
 	{Name: "repl-diskless-sync", Kind: Bool, Default: "yes"},
 	{Name: "repl-diskless-sync-delay", Kind: Int, Default: "5"},
 	{Name: "repl-timeout", Kind: Int, Default: "60"},
@@ -223,7 +237,6 @@ var table = []Directive{
 	{Name: "replica-read-only", Alias: "slave-read-only", Kind: Bool, Default: "yes"},
 	{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Kind: Bool, Default: "yes"},
 	{Name: "sanitize-dump-payload", Kind: Enum, Default: "no", Values: []string{"no", "yes", "clients"}},
-	{Name: "save", Kind: Words, Is: Repeated, Check: checkSave},
 	{Name: "set-proc-title", Kind: Bool, Default: "yes", Is: Immutable},
 	{Name: "stop-writes-on-bgsave-error", Kind: Bool, Default: "yes"},
 }

@@ -75,7 +75,8 @@ var table = []row{
 
 	{field: "loading", name: "redis_loading_dump_file", kind: gauge, help: "1 while the node reads its log and catches up."},
 	{field: "async_loading", name: "redis_async_loading", kind: gauge, help: "Always 0."},
-	{field: "rdb_changes_since_last_save", name: "redis_rdb_changes_since_last_save", kind: gauge, help: "Entries of the log that no snapshot holds."},
+	{field: "rdb_changes_since_last_save", name: "redis_rdb_changes_since_last_save", kind: gauge,
+		help: "Entries of the log that no snapshot holds; with save points, writes that the RDB file lacks."},
 	{field: "rdb_bgsave_in_progress", name: "redis_rdb_bgsave_in_progress", kind: gauge, help: "1 while a snapshot is written."},
 	{field: "rdb_last_save_time", name: "redis_rdb_last_save_timestamp_seconds", kind: gauge, help: "When the last snapshot was written, or the start."},
 	{field: "rdb_last_bgsave_status", name: "redis_rdb_last_bgsave_status", kind: gauge, help: "1 unless the last snapshot failed."},

@@ -1,0 +1,173 @@
+package config
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/laurocaetano/foxtail/resp/textfile"
+)
+
+// An error at the start shows the line, but no secret, and says what to write instead.
+
+var (
+	leadingName = regexp.MustCompile(`^\W*[\w-]*`)
+	secretWords = regexp.MustCompile(
+		`(?i)pass|auth([^\w-]|$)|secret|token|^\W*(user|rename-command|loadmodule)\b|:[^ ]*@`)
+	ofModules = regexp.MustCompile(`^(search|ts|bf|cf)-|^\w+\.\w`)
+)
+
+// mayBeSecret reports whether a line may have a secret. Its directive may be misspelt.
+func mayBeSecret(text string) bool {
+	name := strings.ToLower(leadingName.FindString(text))
+	return secretWords.MatchString(strings.ReplaceAll(text, "\x00", "")) || IsSecret(nearest(name))
+}
+
+// redact returns a line as an error may show it.
+func redact(text string) string {
+	const shownMax = 200
+	if name := leadingName.FindString(text); name != text && mayBeSecret(text) {
+		text = name + " ..."
+	}
+	if len(text) > shownMax {
+		text = text[:shownMax] + " ..."
+	}
+	return strings.Map(func(r rune) rune {
+		if r != '\t' && unicode.IsControl(r) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
+}
+
+// unknown returns the error for a name that is no directive.
+func unknown(name string) error {
+	const text = "unknown directive (see foxtail help directives)"
+	switch meant := nearest(name); {
+	case name == "sentinel":
+		return cannot("a line of sentinel.conf: nodes elect their leader themselves, so run no sentinel. " +
+			"Clients that ask one need sentinel-port and sentinel-master-name in the file of each node")
+	case name == "user":
+		return errUserLine
+	case name == "loadmodule" || ofModules.MatchString(name):
+		return cannot("there are no modules: leave this out, " +
+			"if your programs need only what foxtail help commands lists")
+	case name == "include":
+		return errors.New("only a file can include another one: give that as the first argument")
+	case meant != "":
+		return errors.New(text + "; the nearest is " + meant)
+	}
+	return errors.New(text)
+}
+
+// nearest returns the directive that differs least from a name, and in two letters at most; "": there is none.
+func nearest(name string) (best string) {
+	if byName[name] != nil {
+		return name
+	}
+	name = strings.ReplaceAll(name, "_", "-")
+	least := 3
+	for i := range table {
+		if other := table[i].Name; max(len(name)-len(other), len(other)-len(name)) < least {
+			if n := distance(name, other); n < least {
+				best, least = other, n
+			}
+		}
+	}
+	return best
+}
+
+// distance is Levenshtein's.
+func distance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}
+
+var (
+	assignment = regexp.MustCompile(`^[\w-]+\s*[=:](\s|$)|^[\w-]+[=:]`)
+	comment    = regexp.MustCompile(`\s(#|//|;)`)
+)
+
+// withCause adds to the error of a line what is the likely cause of it.
+func withCause(err error, text string) error {
+	switch odd := textfile.Oddity(text); {
+	case errors.As(err, new(cannot)):
+	case odd != "":
+		return fmt.Errorf("%w; it has %s", err, odd)
+	case assignment.MatchString(text):
+		return fmt.Errorf("%w; only a space stands between a directive and its value", err)
+	case comment.MatchString(" " + text):
+		return fmt.Errorf("%w; a comment begins with #, and needs a line of its own", err)
+	case errors.Is(err, errArguments) && len(strings.Fields(text)) > 2:
+		return fmt.Errorf("%w; it takes one word, as in 64mb, or a text in quotes", err)
+	}
+	return err
+}
+
+// withRemedy adds to the error of a value what CONFIG SET, which has the words of Redis, does not say.
+func withRemedy(d *Directive, err error) error {
+	switch {
+	case d.Name == "databases":
+		return cannot(err.Error() + ": write databases 16, if your programs SELECT none above 15")
+	case d.Name == "maxmemory-clients":
+		return cannot(err.Error() + ", such as 512mb: a percentage is not taken")
+	case d.Kind == Bytes && errors.Is(err, errMemoryValue):
+		return fmt.Errorf("%w: a whole number, alone or with kb, mb or gb", err)
+	case d.Name == "save":
+		return fmt.Errorf(`%w: it takes pairs of seconds and changes, or "" for none`, err)
+	}
+	return err
+}
+
+// userLine is a line "user NAME RULE ..." of a configuration file.
+type userLine struct {
+	place string
+	words []string
+}
+
+const errUserLine cannot = "users have a file of their own: move the lines that begin with user there as they are, " +
+	"and name it by aclfile PATH"
+
+// checkUsers refuses the lines with users. Redis' CONFIG REWRITE leaves one in each file, which says no more than
+// requirepass does: that one is taken.
+func (l *loader) checkUsers() {
+	password := "nopass"
+	if p := l.Str("requirepass"); p != "" {
+		password = fmt.Sprintf("#%x", sha256.Sum256([]byte(p)))
+	}
+	want := slices.Sorted(slices.Values([]string{"on", password, "~*", "+@all"}))
+	for _, u := range l.users {
+		rules := slices.Sorted(slices.Values(u.words[min(1, len(u.words)):]))
+		rules = slices.DeleteFunc(rules, func(rule string) bool {
+			return rule == "&*" || rule == "sanitize-payload" || rule == "alldbs"
+		})
+		if !slices.Equal(rules, want) || u.words[0] != "default" || l.Str("aclfile") != "" {
+			l.fail(u.place, nil, errUserLine)
+		}
+	}
+}
+
+// allowDaemonize takes "daemonize yes" where Redis ignores it, too: under systemd.
+func (l *loader) allowDaemonize() {
+	isOfSystemd := func(e string) bool { return strings.HasPrefix(e, "NOTIFY_SOCKET=") }
+	if s := l.Str("supervised"); (s == "systemd" || s == "auto") && slices.ContainsFunc(l.environ, isOfSystemd) {
+		l.forgive(byName["daemonize"])
+	}
+}

@@ -1,0 +1,73 @@
+package config
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"unicode"
+
+	"github.com/laurocaetano/foxtail/resp/textfile"
+)
+
+// remark is a line for the log, which is not open yet while the directives are read.
+type remark struct {
+	level slog.Level
+	text  string
+	attrs []any
+}
+
+func (l *loader) warn(text string, attrs ...any) {
+	l.remarks = append(l.remarks, remark{slog.LevelWarn, text, attrs})
+}
+
+func (l *loader) inform(text string, attrs ...any) {
+	l.remarks = append(l.remarks, remark{slog.LevelInfo, text, attrs})
+}
+
+// LogRemarks tells where the node does something else than Redis would with these directives, or than their writer
+// may have meant.
+func (c *Config) LogRemarks(log *slog.Logger) {
+	for _, r := range c.remarks {
+		log.Log(context.Background(), r.level, r.text, r.attrs...)
+	}
+	c.OnChange("save", func(v string) error {
+		if c.memoryOnly && v != "" {
+			log.Warn(saveIsIgnored)
+		}
+		return nil
+	})
+}
+
+// remarkOnLine warns of a valid line whose value is hardly what its writer sees.
+func (l *loader) remarkOnLine(place string, d *Directive, text string) {
+	odd := textfile.Oddity(text)
+	if odd == "" && !d.is(Secret) && strings.ContainsFunc(l.values[d.Name], unicode.IsControl) {
+		odd = `a backslash between double quotes, where \n and \t are control characters`
+	}
+	if odd != "" && d.Kind == String {
+		l.warn("a value has "+odd+", and is taken just so", "where", place)
+	}
+}
+
+// remarkOnDefaults names what a file means in Redis without saying it, and does not mean here.
+func (l *loader) remarkOnDefaults() {
+	if l.file == "" {
+		return
+	}
+	if !l.given["bind"] && (!l.Bool("protected-mode") || l.Str("requirepass") != "") {
+		l.warn("without bind, only this machine can connect, unlike in Redis: bind * -::* serves others, too")
+	}
+	if l.Int("min-replicas-to-write") > 0 {
+		l.warn("min-replicas-to-write has no effect: a write needs a majority of the voters, even of one")
+	}
+	dir, _ := filepath.Abs(l.Str("dir")) // without a working directory, both are empty
+	here, _ := filepath.Abs(".")
+	for _, name := range []string{"logfile", "pidfile", "unixsocket"} {
+		path := l.Str(name)
+		if path != "" && !filepath.IsAbs(path) && l.from[name] == fromFile && l.given["dir"] && dir != here {
+			l.warn(name+" is relative to the working directory, and not to dir as in Redis",
+				"path", filepath.Join(here, path))
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package config
+
+import "strings"
+
+// newerDirectives are those of Redis 8 and of Valkey 8 and 9. They mean nothing here. One that would protect
+// something, or open a way in, is refused unless it has its default.
+var newerDirectives = []Directive{
+	{Name: "active-defrag-cycle-us", Kind: Int, Default: "500"},
+	{Name: "aof-load-corrupt-tail-max-size", Kind: Bytes, Default: "0"},
+	{Name: "array-slice-size", Kind: Int, Default: "4096"},
+	{Name: "array-sparse-kmax", Kind: Int, Default: "10"},
+	{Name: "array-sparse-kmin", Kind: Int, Default: "5"},
+	{Name: "cluster-announce-client-ipv4"},
+	{Name: "cluster-announce-client-ipv6"},
+	{Name: "cluster-announce-client-port", Kind: Int, Default: "0", Max: 65535},
+	{Name: "cluster-announce-client-tls-port", Kind: Int, Default: "0", Max: 65535},
+	{Name: "cluster-blacklist-ttl", Kind: Int, Default: "60"},
+	{Name: "cluster-compatibility-sample-ratio", Kind: Int, Default: "0", Max: 100},
+	{Name: "cluster-config-save-behavior", Default: "sync"},
+	{Name: "cluster-databases", Kind: Int, Default: "1", Is: Immutable},
+	{Name: "cluster-manual-failover-timeout", Kind: Int, Default: "5000"},
+	{Name: "cluster-slot-migration-handoff-max-lag-bytes", Kind: Bytes, Default: "1048576"},
+	{Name: "cluster-slot-migration-log-max-len", Kind: Int, Default: "1000"},
+	{Name: "cluster-slot-migration-write-pause-timeout", Kind: Int, Default: "10000"},
+	{Name: "cluster-slot-stats-enabled", Kind: Words, Default: "no"},
+	{Name: "dual-channel-replication-enabled", Kind: Bool, Default: "no"},
+	{Name: "extended-redis-compatibility", Kind: Bool, Default: "no"},
+	{Name: "hash-seed", Is: Immutable | Secret},
+	{Name: "import-mode", Kind: Bool, Default: "no",
+		Check: checkOnly("no", "leave this out: foxtail import and REPLICAOF bring data in without it")},
+	{Name: "key-memory-histograms", Kind: Bool, Default: "no"},
+	{Name: "log-timestamp-format", Default: "legacy"},
+	{Name: "lookahead", Kind: Int, Default: "16"},
+	{Name: "mptcp", Kind: Bool, Default: "no", Is: Immutable},
+	{Name: "prefetch-batch-max-size", Kind: Int, Default: "16"},
+	{Name: "rdb-version-check", Default: "strict"},
+	{Name: "rdma-bind", Kind: Words},
+	{Name: "rdma-completion-vector", Kind: Int, Default: "-1", Min: -1},
+	{Name: "rdma-port", Default: "0",
+		Check: checkOnly("0", "there is no RDMA: leave this out, and let clients use port")},
+	{Name: "rdma-rx-size", Kind: Bytes, Default: "1048576"},
+	{Name: "repl-mptcp", Kind: Bool, Default: "no", Is: Immutable},
+	{Name: "replica-full-sync-buffer-limit", Kind: Bytes, Default: "0"},
+	{Name: "slot-migration-max-failover-repl-bytes", Default: "0"},
+	{Name: "slowlog-entry-max-argc", Kind: Int, Default: "32"},
+	{Name: "slowlog-entry-max-string-len", Kind: Bytes, Default: "128"},
+	{Name: "stream-idmp-duration", Kind: Int, Default: "100"},
+	{Name: "stream-idmp-maxsize", Kind: Int, Default: "100"},
+	{Name: "tls-auth-clients-user", Default: "off",
+		Check: checkOnly("off", "a certificate logs nobody in: leave this out, and let clients send AUTH")},
+	{Name: "tls-auto-reload-interval", Kind: Int, Default: "0"},
+	{Name: "unixsocketgroup", Is: Immutable,
+		Check: checkUnset("leave this out, and give the socket's directory that group and the setgid bit")},
+	{Name: "vset-force-single-threaded-execution", Kind: Bool, Default: "no"},
+}
+
+// retiredDirectives are those that old files have: they tuned what neither Redis nor Foxtail has today.
+func retiredDirectives() (all []Directive) {
+	const names = `list-max-ziplist-entries list-max-ziplist-value lua-replicate-commands tracking-table-max-fill
+		hash-max-zipmap-entries hash-max-zipmap-value glueoutputbuf maxheap heapdir
+		vm-enabled vm-swap-file vm-max-memory vm-page-size vm-pages vm-max-threads`
+	for name := range strings.FieldsSeq(names) {
+		all = append(all, Directive{Name: name, Is: Retired})
+	}
+	return append(all, Directive{Name: "gopher-enabled", Default: "no", Is: Retired,
+		Check: checkOnly("no", "there is no Gopher, as in Redis since 7.0: leave this out")})
+}

@@ -1,0 +1,160 @@
+package resp
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Save points must not destroy a file that somebody else has put there: Redis may have left data in it that was never
+// loaded. So the node notes size and checksum of each file that it writes, and keeps any other under a new name.
+
+// saveNote is the name of the file with that note. If it is lost, a file is kept that did not have to be.
+const saveNote = "last-save"
+
+// rdbFile is one RDB file that is being written. Any goroutine may call cancel.
+type rdbFile struct {
+	dir, path string
+	hasPoints bool
+	hasLog    bool         // so the directory is this node's alone
+	syncLog   func() error // may be nil
+	log       *slog.Logger
+
+	life  context.Context
+	stop  context.CancelFunc
+	ended chan struct{}
+}
+
+func (v *saving) newFile() *rdbFile {
+	f := &rdbFile{
+		dir: v.cfg.Str("dir"), path: v.cfg.RDBFile(), hasPoints: len(v.points) > 0, hasLog: v.cfg.Bool("appendonly"),
+		syncLog: v.syncLog, log: v.log, ended: make(chan struct{}),
+	}
+	f.life, f.stop = context.WithCancel(context.Background())
+	return f
+}
+
+// cancel ends write, and waits for that.
+func (f *rdbFile) cancel() {
+	f.stop()
+	<-f.ended
+}
+
+// write puts a complete file into the place of the last one, or leaves that as it is.
+func (f *rdbFile) write(state *engine.Snapshot) error {
+	defer close(f.ended)
+	defer f.stop()
+	temp, err := f.createTemp()
+	if err != nil {
+		return err
+	}
+	if _, err = state.WriteRDB(cancellable{f.life, temp}, false); err == nil {
+		err = temp.Sync()
+	}
+	if err = errors.Join(err, temp.Close()); err == nil && f.hasLog && f.syncLog != nil {
+		err = f.syncLog() // the next start reads the log, which must not be older than the file, even without power
+	}
+	if err == nil && f.hasPoints {
+		err = f.keepForeign()
+	}
+	if err == nil {
+		err = os.Rename(temp.Name(), f.path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(temp.Name()))
+	}
+	if f.hasPoints {
+		err = f.note()
+	}
+	return errors.Join(err, syncDir(f.dir))
+}
+
+// createTemp takes one name where it can, so that processes that are killed leave one file in all.
+func (f *rdbFile) createTemp() (*os.File, error) {
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return nil, err
+	}
+	if f.hasLog {
+		return os.OpenFile(filepath.Join(f.dir, "temp-foxtail.rdb"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	}
+	return os.CreateTemp(f.dir, "temp-*.rdb")
+}
+
+func (f *rdbFile) note() error {
+	mark, err := markOfRDB(f.path)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(f.dir, saveNote), []byte(mark), 0o600)
+}
+
+func (f *rdbFile) keepForeign() error {
+	info, err := os.Stat(f.path)
+	if err != nil || !info.Mode().IsRegular() || !IsForeignRDB(f.dir, f.path) {
+		return nil // the rename reports what is wrong with the path
+	}
+	kept := f.path + info.ModTime().UTC().Format(".2006-01-02T15-04-05.000")
+	if os.Link(f.path, kept) != nil { // some file systems have no links
+		if err := os.Rename(f.path, kept); err != nil {
+			return err
+		}
+	}
+	f.log.Warn("an RDB file that no save point has written is kept under another name", "path", kept)
+	return nil
+}
+
+// IsForeignRDB reports whether there is a file at path, and it is not the last one that a node with save points has
+// written in dir.
+func IsForeignRDB(dir, path string) bool {
+	mark, err := markOfRDB(path)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	noted, err := os.ReadFile(filepath.Join(dir, saveNote))
+	return err != nil || string(noted) != mark
+}
+
+// markOfRDB returns the size of a file and its last eight bytes, which are its checksum.
+func markOfRDB(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return "", err
+	}
+	sum := make([]byte, min(size, 8))
+	_, err = f.ReadAt(sum, size-int64(len(sum)))
+	return fmt.Sprintf("foxtail rdb 1 %d %s\n", size, hex.EncodeToString(sum)), err
+}
+
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// cancellable is a writer that fails once its context has ended.
+type cancellable struct {
+	life context.Context
+	to   io.Writer
+}
+
+func (w cancellable) Write(p []byte) (int, error) {
+	if err := w.life.Err(); err != nil {
+		return 0, err
+	}
+	return w.to.Write(p)
+}
