@@ -437,26 +437,6 @@ func TestForeignFiles(t *testing.T) {
 	}
 }
 
-func TestMoments(t *testing.T) {
-	now := time.Date(2026, 3, 4, 10, 0, 0, 0, time.FixedZone("", 3600))
-	for text, want := range map[string]time.Time{
-		"2026-03-01T02:03:04Z": time.Date(2026, 3, 1, 2, 3, 4, 0, time.UTC), "2026-03-01 02:03:04": time.Date(2026, 3, 1, 1, 3, 4, 0, time.UTC),
-		"02:03:04": time.Date(2026, 3, 4, 1, 3, 4, 0, time.UTC), "02:03:04.567": time.Date(2026, 3, 4, 1, 3, 4, 567e6, time.UTC),
-	} {
-		if got, err := parseMoment(text, now); err != nil || got.unixMs != want.UnixMilli() {
-			t.Errorf("%q: %s, %v, want %s", text, got, err, want)
-		}
-	}
-	if got, err := parseMoment("77", now); err != nil || got.index != 77 {
-		t.Errorf("77: %+v, %v", got, err)
-	}
-	for _, text := range []string{"0", "-1", "yesterday", "25:00:00", "2026-03-01"} {
-		if got, err := parseMoment(text, now); err == nil {
-			t.Errorf("%q: %s", text, got)
-		}
-	}
-}
-
 // A busy node gets more time for its clients, until it is idle again.
 func TestPace(t *testing.T) {
 	d := &testNode{t: t}

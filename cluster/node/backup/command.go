@@ -108,7 +108,7 @@ func Restore(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail restore", flag.ContinueOnError)
 	dir := flags.String("dir", "", "the new directory")
-	when := flags.String("at", "", "restore this `moment`: 2006-01-02T15:04:05Z, \"2006-01-02 15:04:05\", 15:04:05 (today), or the number of an entry")
+	when := flags.String("at", "", "restore this `moment`: the number of an entry, "+timeForms)
 	keys := flags.String("keys", "", "only keys that match this `pattern`, into a running cluster")
 	to := flags.String("to", "", "any `node` of that cluster")
 	shard := flags.Int("shard", 1, "the `number` of the shard whose data are wanted")
@@ -124,6 +124,9 @@ func Restore(args []string) int {
 		}
 		if (*dir == "") != (*keys != "" && *to != "") || (*keys == "") != (*to == "") {
 			return access.UsageError("give --dir for a new cluster, or --keys and --to for keys of a running one")
+		}
+		if at.unixMs != 0 {
+			sayTime(*when, time.UnixMilli(at.unixMs))
 		}
 		from, err := openStore(words[0])
 		if err != nil {
@@ -148,33 +151,6 @@ func Restore(args []string) int {
 		}
 		return err
 	})
-}
-
-// parseMoment reads what a user gives as --at.
-func parseMoment(text string, now time.Time) (at moment, err error) {
-	if text == "" {
-		return at, nil
-	}
-	if at.index, err = strconv.ParseUint(text, 10, 64); err == nil && at.index > 0 {
-		return at, nil
-	}
-	t, err := parseTime(text, now)
-	return moment{unixMs: t.UnixMilli()}, err
-}
-
-// parseTime reads a time, which may be of today.
-func parseTime(text string, now time.Time) (time.Time, error) {
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, nil
-	}
-	if t, err := time.ParseInLocation(time.DateTime, text, now.Location()); err == nil {
-		return t, nil
-	}
-	t, err := time.ParseInLocation(time.DateTime, now.Format(time.DateOnly+" ")+text, now.Location())
-	if err != nil {
-		err = fmt.Errorf(`%q is no moment: give 2006-01-02T15:04:05Z, "2006-01-02 15:04:05", 15:04:05 (today), or the number of an entry`, text)
-	}
-	return t, err
 }
 
 // size shows a number of bytes for people.

@@ -4,22 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
 // parseKeep reads for how long backups are kept: 7d, 4w or 12h.
 func parseKeep(text string) (time.Duration, error) {
-	for suffix, unit := range map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour} {
-		if number, ok := strings.CutSuffix(text, suffix); ok {
-			if n, err := strconv.Atoi(number); err == nil && n > 0 && n < 100_000 {
-				return time.Duration(n) * unit, nil
-			}
-		}
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
+	d, ok := parsePeriod(text)
+	if !ok {
 		return 0, fmt.Errorf("%q is no time for which backups are kept: give 7d, 4w or 12h", text)
 	}
 	return d, nil

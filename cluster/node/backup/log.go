@@ -33,7 +33,7 @@ ID of the node that a client has used.
 func Log(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail log", flag.ContinueOnError)
-	since := flags.String("since", "", "begin at this `time`: 2006-01-02T15:04:05Z, \"2006-01-02 15:04:05\" or 15:04:05 (today)")
+	since := flags.String("since", "", "begin at this `time`: "+timeForms)
 	key := flags.String("keys", "", "only what concerns keys that match this `pattern`")
 	node := flags.String("from", "", "a running node")
 	reach.Add(flags)
@@ -51,6 +51,7 @@ func Log(args []string) int {
 			if err != nil {
 				return access.UsageError(err.Error())
 			}
+			sayTime(*since, t)
 			p.sinceMs = t.UnixMilli()
 		}
 		if *node != "" {
@@ -185,20 +186,23 @@ func (p *printer) Apply(run []cluster.Entry) error {
 		changes, err := engine.Changes(e.Data)
 		for _, c := range changes {
 			if p.concerns(&c) {
-				fmt.Fprintf(p.out, "%s %d %s %s\n", showTime(e.UnixMs), e.Index, cmp.Or(cluster.Proposed(e.Origin), "-"), describe(&c))
+				fmt.Fprintf(p.out, "%s %d %s %s\n", logTime(e.UnixMs), e.Index, cmp.Or(cluster.Proposed(e.Origin), "-"), describe(&c))
 			}
 		}
 		if err != nil {
-			fmt.Fprintf(p.out, "%s %d (%v)\n", showTime(e.UnixMs), e.Index, err)
+			fmt.Fprintf(p.out, "%s %d (%v)\n", logTime(e.UnixMs), e.Index, err)
 		}
 	}
 	return nil
 }
 
+// logTime shows the time of a line, without the zone: programs count the columns.
+func logTime(unixMs int64) string { return time.UnixMilli(unixMs).Format(shownTime) }
+
 // cut prints a large batch that the log lacks a part of.
 func (p *printer) cut(index uint64, unixMs int64, size uint64) {
 	if unixMs >= p.sinceMs {
-		fmt.Fprintf(p.out, "%s %d (%d bytes of commands, which began before this log)\n", showTime(unixMs), index, size)
+		fmt.Fprintf(p.out, "%s %d (%d bytes of commands, which began before this log)\n", logTime(unixMs), index, size)
 	}
 }
 

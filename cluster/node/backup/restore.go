@@ -20,28 +20,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// moment is after an entry, or after all entries up to a time. Its zero value is the end of the backup.
-type moment struct {
-	index  uint64
-	unixMs int64
-}
-
-func (m moment) isEnd() bool { return m == moment{} }
-
-// includes reports whether an entry belongs to the state at this moment.
-func (m moment) includes(index uint64, unixMs int64) bool {
-	return (m.index == 0 || index <= m.index) && (m.unixMs == 0 || unixMs <= m.unixMs)
-}
-
-func (m moment) String() string {
-	if m.index != 0 {
-		return fmt.Sprintf("entry %d", m.index)
-	}
-	return showTime(m.unixMs)
-}
-
-func showTime(unixMs int64) string { return time.UnixMilli(unixMs).Format("2006-01-02 15:04:05.000") }
-
 // find returns the files from which the state at a moment is built.
 func find(list []*history, at moment) (s span, err error) {
 	if !slices.ContainsFunc(list, func(h *history) bool { return len(h.snapshots) > 0 }) {

@@ -1,0 +1,191 @@
+package backup
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// moment is after an entry, or after all entries up to a time. Its zero value is the end of the backup.
+type moment struct {
+	index  uint64
+	unixMs int64
+}
+
+func (m moment) isEnd() bool { return m == moment{} }
+
+// includes reports whether an entry belongs to the state at this moment.
+func (m moment) includes(index uint64, unixMs int64) bool {
+	return (m.index == 0 || index <= m.index) && (m.unixMs == 0 || unixMs <= m.unixMs)
+}
+
+func (m moment) String() string {
+	if m.index != 0 {
+		return fmt.Sprintf("entry %d", m.index)
+	}
+	return showTime(m.unixMs)
+}
+
+const (
+	shownTime = "2006-01-02 15:04:05.000"
+	timeForms = `14:03, 14:03:07, "2026-12-22 14:03", each also with a zone (UTC, +01:00), or 5m for five minutes ago`
+	day       = 24 * time.Hour
+)
+
+// showTime shows a time in the local zone, so that parseTime reads it.
+func showTime(unixMs int64) string { return time.UnixMilli(unixMs).Format(shownTime + " MST") }
+
+// sayTime tells the user how a time was understood: the machine's zone may not be the one that was meant.
+func sayTime(text string, t time.Time) {
+	age := showAge(time.Since(t)) + " ago"
+	if time.Until(t) > 0 {
+		age = "which is still to come"
+	}
+	fmt.Fprintf(os.Stderr, "%q is taken as %s, %s\n", text, t.Local().Format(shownTime+" MST (-07:00)"), age)
+}
+
+// showAge shows a period as parsePeriod reads it.
+func showAge(d time.Duration) string {
+	if d >= 2*day {
+		return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
+	}
+	return d.Round(time.Second).String()
+}
+
+// parseMoment reads what a user gives as --at.
+func parseMoment(text string, now time.Time) (at moment, err error) {
+	if text == "" {
+		return at, nil
+	}
+	if at.index, err = strconv.ParseUint(strings.TrimSpace(text), 10, 64); err == nil && at.index > 0 {
+		return at, nil
+	}
+	t, err := parseTime(text, now)
+	return moment{unixMs: t.UnixMilli()}, err
+}
+
+var timePattern = regexp.MustCompile(
+	`^(?:(\d{4}-\d\d?-\d\d?)[Tt _])?(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)? ?([A-Za-z+-][\w/:+-]*)?$`)
+
+// parseTime reads a time that is past. One without a zone is in that of now. One without a date is of today, or of
+// yesterday if that is nearer: 23:50, typed at 00:10.
+func parseTime(text string, now time.Time) (t time.Time, err error) {
+	typed := strings.Join(strings.Fields(text), " ")
+	if ago, ok := parsePeriod(strings.TrimPrefix(strings.TrimSuffix(typed, " ago"), "-")); ok {
+		return now.Add(-ago), nil
+	}
+	noTime := fmt.Errorf("%q is no time: give %s", text, timeForms)
+	m := timePattern.FindStringSubmatch(typed)
+	if m == nil {
+		return t, noTime
+	}
+	date, clock, seconds := m[1], m[2], m[3]
+	if seconds == "" {
+		seconds = ":00"
+	}
+	zone, ok := parseZone(m[4], now)
+	if !ok {
+		return t, fmt.Errorf("%q has a zone that is not known here: give UTC, or an offset such as +01:00", text)
+	}
+	if date == "" {
+		date = now.In(zone).Format(time.DateOnly)
+	}
+	wall, err := time.Parse("2006-1-2 15:04:05", date+" "+clock+seconds)
+	if err != nil {
+		return t, noTime
+	}
+	if m[1] == "" && wall.Sub(wallClock(now.In(zone))) > day/2 {
+		wall = wall.Add(-day)
+	}
+	switch times := timesAt(wall, zone); {
+	case len(times) == 0:
+		return t, fmt.Errorf("%q was left out when the clocks were changed: add the zone, such as +01:00", text)
+	case len(times) > 1:
+		return t, fmt.Errorf("%q was twice, as the clocks were changed: add %s for the first, or %s for the second",
+			text, times[0].Format("-07:00"), times[1].Format("-07:00"))
+	case times[0].Unix() <= 0:
+		return t, noTime
+	default:
+		return times[0], nil
+	}
+}
+
+// wallClock returns the time in UTC that reads as another one does in its zone.
+func wallClock(t time.Time) time.Time {
+	_, offset := t.Zone()
+	return t.Add(time.Duration(offset) * time.Second).UTC()
+}
+
+// timesAt returns the times at which the clocks of a zone show a wall clock, the earlier one first.
+func timesAt(wall time.Time, zone *time.Location) (times []time.Time) {
+	for _, near := range []time.Duration{-day, day} {
+		_, offset := wall.Add(near).In(zone).Zone()
+		t := wall.Add(-time.Duration(offset) * time.Second).In(zone)
+		if wallClock(t).Equal(wall) && (len(times) == 0 || !t.Equal(times[0])) {
+			times = append(times, t)
+		}
+	}
+	return times
+}
+
+// parseZone reads UTC, an offset, a name such as Europe/Berlin, or an abbreviation that the zone of now uses. Other
+// abbreviations mean different things in different countries.
+func parseZone(text string, now time.Time) (zone *time.Location, ok bool) {
+	switch strings.ToUpper(text) {
+	case "":
+		return now.Location(), true
+	case "Z", "UTC", "GMT":
+		return time.UTC, true
+	}
+	for _, layout := range []string{"-07:00", "-0700", "-07"} {
+		if t, err := time.Parse(layout, text); err == nil {
+			_, offset := t.Zone()
+			return time.FixedZone("", offset), true
+		}
+	}
+	for months := range 12 {
+		if name, offset := now.AddDate(0, -months, 0).Zone(); strings.EqualFold(name, text) {
+			return time.FixedZone(name, offset), true
+		}
+	}
+	zone, err := time.LoadLocation(text)
+	return zone, err == nil && strings.Contains(text, "/")
+}
+
+var (
+	periodPattern = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([a-z]+) ?`)
+	periodUnits   = map[string]time.Duration{
+		"ns": time.Nanosecond, "us": time.Microsecond, "ms": time.Millisecond,
+		"s": time.Second, "sec": time.Second, "second": time.Second, "seconds": time.Second,
+		"m": time.Minute, "min": time.Minute, "minute": time.Minute, "minutes": time.Minute,
+		"h": time.Hour, "hour": time.Hour, "hours": time.Hour,
+		"d": day, "day": day, "days": day, "w": 7 * day, "week": 7 * day, "weeks": 7 * day,
+	}
+)
+
+// parsePeriod reads 90s, 5m, 1h30m, 7d, 4w or "5 minutes". It is longer than nothing.
+func parsePeriod(text string) (d time.Duration, ok bool) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, d > 0
+	}
+	sum := 0.0
+	for text != "" {
+		m := periodPattern.FindStringSubmatch(text)
+		if m == nil {
+			return 0, false
+		}
+		n, err := strconv.ParseFloat(m[1], 64)
+		if err != nil || periodUnits[m[2]] == 0 {
+			return 0, false
+		}
+		sum, text = sum+n*float64(periodUnits[m[2]]), text[len(m[0]):]
+	}
+	if sum < 1 || sum >= math.MaxInt64 {
+		return 0, false
+	}
+	return time.Duration(sum), true
+}
