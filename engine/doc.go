@@ -14,6 +14,8 @@
 // WATCH; reads.go runs reads, and read_view.go those that take long; snapshot.go and restore.go write and read the
 // whole state; level.go says what each version of the program has brought.
 //
+// gather.go makes one state of those of several shards, and lineage.go tells which states stem from the same one.
+//
 // cmd_*.go are the commands: a row, then its handler. command.go and command_scope.go explain the rows, and table.go
 // finds them. commands.txt says what each does, for COMMAND DOCS and HELP (docs.go). call.go is what a handler works
 // with; collections.go reads and stores what keys hold, which is package value.
