@@ -2,6 +2,7 @@ package resp
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,6 +15,10 @@ var _ = sessionCommand("raft|backup", -3, admin|engine.NoMulti, cmdRaftBackup)
 // cmdRaftBackup replies with what a backup is made of, in pieces. Package backup sends it.
 func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 	what := strings.ToLower(string(clip(args[2])))
+	if len(args) > 4 && what == "shard" && !engine.EqualFold(args[4], "shard") {
+		backupOfShard(c, args, r)
+		return
+	}
 	if len(args) == 3 && what == "snapshot" {
 		if op := c.operator(r); op != nil {
 			openSnapshot(c, op)
@@ -50,6 +55,24 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		} else {
 			r.Bulk(piece)
 		}
+	}
+}
+
+// backupOfShard has a node of a shard reply to the rest of the command: a backup may run where it reaches only this
+// node. The connection stays with that one while it can.
+func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
+	number, err := strconv.ParseUint(string(args[3]), 10, 32)
+	shard, l := uint32(number), &c.srv.layout
+	rest := slices.Concat(args[:2], args[4:])
+	switch {
+	case err == nil && shard == l.ownShard():
+		cmdRaftBackup(c, rest, r)
+	case err != nil, c.face == Far,
+		!slices.ContainsFunc(l.otherShards(), func(s Shard) bool { return s.Number == shard }):
+		r.Err("ERR there is no such shard")
+	case c.operator(r) != nil:
+		call := &farCall{shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
+		c.pushFar(c.farAt(shard), call, c.last, argsMemory(rest), true)
 	}
 }
 

@@ -106,6 +106,13 @@ func (s *Server) NodeStatus() (texts []string) {
 	for _, db := range source.data.DBs {
 		keys += db.Keys
 	}
+	if s.layout.places.Shards { // backups see by it whether a database has come or gone
+		moves := uint64(0)
+		for number := range engine.Numbers {
+			moves += s.engine().LastMove(number)
+		}
+		texts = append(texts, "moves", fmt.Sprint(moves))
+	}
 	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
 		"memory_full", fmt.Sprint(b2i(s.memory.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
