@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
@@ -24,7 +25,7 @@ func (db *Node) startArchive() (stop func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
 	}
-	db.archive = a
+	a.Address, db.archive = cluster.Addr(db.cfg.Announce()).Client(), a
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

@@ -19,11 +19,11 @@ func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}
-	if lock, err := wal.OS.Lock(dir); err == nil {
-		defer lock.Close()
-	} else if used := (*wal.LockedError)(nil); errors.As(err, &used) {
+	unlock, err := backup.LockNode(dir)
+	if err != nil {
 		return nil, err
-	} // else it may be read only
+	}
+	defer unlock()
 	return cluster.Inspect(wal.OS, dir, own, func(shard uint32) cluster.StateMachine {
 		return &machine{engine: firstState(shard, engine.Level), opening: true}
 	})
@@ -31,7 +31,8 @@ func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
 
 const checkUsage = `foxtail check [DIR] verifies a backup, or the directory of a stopped node (./foxtail-data), and changes nothing.
 
-Exit codes: 0 it is good, 1 it is damaged, 2 that could not be found out.
+Exit codes: 0 it is good; 1 it is damaged, incomplete or too old; 2 there is none, or that could not be found out.
+
 `
 
 // RefillUsage is the text of foxtail help refill.
@@ -45,15 +46,22 @@ The files are set aside, and the other members of its cluster fill it again. If 
 // start from it, 1 if it is damaged, 2 if that could not be found out.
 func Check(args []string) int {
 	flags := flag.NewFlagSet("foxtail check", flag.ContinueOnError)
+	var opt backup.CheckOptions
+	opt.Add(flags)
 	words, code := access.Arguments(flags, checkUsage, args, func(words int) bool { return words <= 1 })
 	if code >= 0 {
 		return code
 	}
 	dir := "./foxtail-data"
 	if len(words) > 0 {
-		if dir = words[0]; !backup.IsNode(dir) && backup.IsBackup(dir) {
-			return backup.Check(dir)
-		}
+		dir = words[0]
+	}
+	if !backup.IsNode(dir) {
+		return opt.Check(dir)
+	}
+	if opt != (backup.CheckOptions{}) {
+		fmt.Fprintf(os.Stderr, "foxtail check: --max-age and --cluster are for backups, and %s is a node's\n", dir)
+		return access.ExitUsage
 	}
 	d, err := inspect(dir, cluster.Addr{})
 	if err != nil {

@@ -54,6 +54,13 @@ func (r *Report) Damaged() bool {
 	return false
 }
 
+// IsDataFile reports whether a name is that of a segment or a snapshot.
+func IsDataFile(name string) bool {
+	_, spare, isSegment := parseName(name)
+	_, _, _, isSnapshot := parseSnapName(name)
+	return isSegment && !spare || isSnapshot
+}
+
 // OpenRead opens the log of a stopped node for its Storages only, and changes nothing.
 func OpenRead(fs FS, dir string) (*Log, error) {
 	l := &Log{fs: fs, dir: dir, groups: map[uint32]*group{}, failed: errReadOnly}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,24 +16,32 @@ import (
 // All nodes run one, and that of the leader works. After an election, the next one goes on where the store ends. For a
 // moment, two may work: files may overlap (B2).
 type Archive struct {
+	// Address is that of the node for clients, by which users know the cluster in the store. It is set before Run.
+	Address string
+
 	copier
 	leads func(context.Context) bool
 	log   *slog.Logger
 
-	next     *logFile // nil: it does not know where the store ends
-	newest   file     // the last snapshot
-	logged   int64    // bytes since then
-	copying  chan error
-	parts    []*logFile // small files that are to be merged
-	thinAt   time.Time
-	trouble  atomic.Pointer[string] // nil: there is none
-	reported time.Time
-	wholeMs  atomic.Int64 // when the store had all that was committed; 0: another node archives
+	next      *logFile // nil: it does not know where the store ends
+	newest    file     // the last snapshot
+	logged    int64    // bytes since then
+	copying   chan error
+	lacksBase bool   // nothing that is copied can be restored before that snapshot has arrived
+	baseErr   error  // why the last such snapshot has not
+	marks     []file // those in the store
+	markAt    time.Time
+	parts     []*logFile // small files that are to be merged
+	thinAt    time.Time
+	trouble   atomic.Pointer[string] // nil: there is none
+	reported  time.Time
+	wholeMs   atomic.Int64 // when the store had all that was committed; 0: another node archives
 }
 
 const (
 	archivePause = 700 * time.Millisecond // between two looks at the log; after errors, it gets longer
 	pauseMax     = time.Minute
+	markPause    = time.Minute
 	thinPause    = time.Hour
 	reportPause  = time.Minute
 	mergeParts   = 16                        // so many small files become one
@@ -58,10 +67,10 @@ func (a *Archive) Run(ctx context.Context) {
 	pause := archivePause
 	for ctx.Err() == nil {
 		err := a.step(ctx)
-		if a.report(err); err == nil {
-			pause = archivePause
-		} else {
+		if a.report(err); err != nil {
 			pause = min(2*pause, pauseMax)
+		} else if a.baseErr == nil {
+			pause = archivePause
 		}
 		select {
 		case <-ctx.Done():
@@ -76,7 +85,7 @@ func (a *Archive) Run(ctx context.Context) {
 // report logs an error when it is new, and each minute.
 func (a *Archive) report(err error) {
 	before := a.Trouble()
-	if err == nil {
+	if err = cmp.Or(err, a.baseErr); err == nil {
 		if a.trouble.Store(nil); before != "" && a.next != nil {
 			a.log.Info("the archive gets what is written again", "archive", a.to)
 		}
@@ -98,8 +107,8 @@ func (a *Archive) Trouble() string {
 	return ""
 }
 
-// Lag returns for how long the store has lacked something that is committed. ok is false if another node archives. It
-// may be called on any goroutine.
+// Lag returns for how long something that is committed could not have been restored from the store: until that has a
+// snapshot, since this node began to archive. ok is false if another node archives. It may be called on any goroutine.
 func (a *Archive) Lag() (lag time.Duration, ok bool) {
 	ms := a.wholeMs.Load()
 	return max(time.Since(time.UnixMilli(ms)), 0), ms != 0
@@ -109,11 +118,14 @@ func (a *Archive) Lag() (lag time.Duration, ok bool) {
 func (a *Archive) step(ctx context.Context) error {
 	began := time.Now().UnixMilli()
 	if !a.leads(ctx) {
-		a.next = nil
+		a.next, a.baseErr = nil, nil
 		a.wholeMs.Store(0)
 		return nil
 	}
 	a.wholeMs.CompareAndSwap(0, began)
+	if err := a.endSnapshot(); err != nil {
+		return err
+	}
 	if a.next == nil {
 		if err := a.begin(ctx); err != nil {
 			return err
@@ -129,9 +141,37 @@ func (a *Archive) step(ctx context.Context) error {
 		}
 		return err
 	}
-	a.next = next
+	if a.next = next; a.lacksBase {
+		return nil
+	}
+	if err := a.mark(ctx, time.UnixMilli(began)); err != nil {
+		return err
+	}
 	a.wholeMs.Store(began)
 	return a.renew(ctx)
+}
+
+// mark notes now and then that the store had all at a time. It looks first whether the snapshot is still there: after
+// somebody has emptied the store, the log alone is worth nothing.
+func (a *Archive) mark(ctx context.Context, at time.Time) error {
+	if at.Before(a.markAt) {
+		return nil
+	}
+	if a.copying == nil {
+		in, err := a.to.Open(ctx, a.newest.name())
+		if err != nil {
+			a.next, a.baseErr = nil, fmt.Errorf("its last snapshot: %w", err)
+			return a.baseErr
+		}
+		in.Close()
+	}
+	mark := newMark(a.next.cluster, a.next.last, at, a.Address)
+	if err := writeMark(ctx, a.to, mark, a.marks); err != nil {
+		a.next = nil // a list tells which marks there are now
+		return err
+	}
+	a.marks, a.markAt = []file{mark}, at.Add(markPause)
+	return nil
 }
 
 // begin finds out where the store ends. If the node has not all that follows, it copies a snapshot.
@@ -155,6 +195,7 @@ func (a *Archive) begin(ctx context.Context) error {
 		a.next = newLogFile(h.cluster, last.end, last.endMs)
 		a.newest = h.snapshots[len(h.snapshots)-1]
 		a.logged = h.loggedSince(a.newest)
+		a.marks, a.lacksBase, a.baseErr = h.marks, false, nil
 		a.log.Info("archiving", "archive", a.to, "after", last.end.Index)
 		return nil
 	}
@@ -162,6 +203,10 @@ func (a *Archive) begin(ctx context.Context) error {
 		return err
 	}
 	a.next = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs)
+	a.marks, a.lacksBase = nil, true
+	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
+		a.marks = list[i].marks
+	}
 	a.log.Info("archiving, beginning with a snapshot", "archive", a.to, "after", a.newest.last.Index)
 	return nil
 }
@@ -182,16 +227,26 @@ func (a *Archive) beginSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// renew begins another snapshot if it is time, and removes what is old.
-func (a *Archive) renew(ctx context.Context) error {
+// endSnapshot takes the result of the snapshot that was copied in the background, if there is one.
+func (a *Archive) endSnapshot() error {
 	select {
 	case err := <-a.copying:
-		if a.copying = nil; err != nil {
-			a.next = nil
-			return fmt.Errorf("snapshot: %w", err)
+		if a.copying = nil; err == nil {
+			a.lacksBase, a.baseErr = false, nil
+			return nil
 		}
+		a.next, err = nil, fmt.Errorf("snapshot: %w", err)
+		if a.lacksBase {
+			a.baseErr = err
+		}
+		return err
 	default:
+		return nil
 	}
+}
+
+// renew begins another snapshot if it is time, and removes what is old.
+func (a *Archive) renew(ctx context.Context) error {
 	if a.copying == nil && a.isSnapshotDue(&a.newest, a.logged) {
 		if err := a.beginSnapshot(ctx); err != nil {
 			return err
@@ -201,7 +256,7 @@ func (a *Archive) renew(ctx context.Context) error {
 		return nil
 	}
 	a.thinAt = time.Now().Add(thinPause)
-	_, err := thinOut(ctx, a.to, time.Now().Add(-a.keep))
+	_, err := thinOut(ctx, a.to, a.newest.cluster, time.Now().Add(-a.keep))
 	return err
 }
 

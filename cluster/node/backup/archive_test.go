@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
@@ -38,10 +40,10 @@ func (a *testArchive) steps() {
 		a.t.Fatal(err)
 	}
 	if a.copying != nil {
-		if err := <-a.copying; err != nil {
+		a.copying <- <-a.copying
+		if err := a.endSnapshot(); err != nil {
 			a.t.Fatal(err)
 		}
-		a.copying = nil
 	}
 }
 
@@ -87,7 +89,7 @@ func TestArchiveIsMergedMeanwhile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := find(histories(stored), moment{})
+	s, err := find(histories(stored)[0], moment{})
 	if err != nil || len(s.logs) != mergeParts-1 {
 		t.Fatalf("%d logs, %v", len(s.logs), err)
 	}
@@ -142,5 +144,48 @@ func TestArchiveWithGap(t *testing.T) {
 	}
 	if keys, err := keysAt(t, a.to, moment{}); keys != "a b c" || err != nil {
 		t.Errorf("after it: %q, %v", keys, err)
+	}
+}
+
+// noSnapshots is a store that refuses snapshots.
+type noSnapshots struct{ Store }
+
+func (s noSnapshots) Write(ctx context.Context, name string, from io.Reader, size int64) error {
+	if strings.HasPrefix(name, snapshotPrefix) {
+		return errors.New("too large")
+	}
+	return s.Store.Write(ctx, name, from, size)
+}
+
+// Without a snapshot, the log that arrives does not end the lag, and the next attempt does not end the trouble. So it
+// is when the snapshot vanishes later.
+func TestArchiveWithoutSnapshot(t *testing.T) {
+	d, to := newTestNode(t, 15, nil), dirStore{t.TempDir()}
+	a := newTestArchive(t, d, to.dir)
+	for range 2 {
+		a.to, a.markAt = noSnapshots{to}, time.Time{}
+		a.wholeMs.Store(time.Now().Add(-time.Hour).UnixMilli())
+		for i := range 5 {
+			d.write("INCR", "n")
+			if a.report(a.step(t.Context())); a.copying != nil {
+				a.copying <- <-a.copying
+			}
+			if lag, _ := a.Lag(); lag < time.Hour || i > 0 && a.Trouble() == "" {
+				t.Fatalf("step %d: the lag is %s, and the trouble %q", i, lag, a.Trouble())
+			}
+		}
+		a.to = to
+		for range 3 {
+			if a.report(a.step(t.Context())); a.copying != nil {
+				a.copying <- <-a.copying
+			}
+		}
+		if lag, _ := a.Lag(); lag >= time.Hour || a.Trouble() != "" {
+			t.Errorf("with a snapshot, the lag is %s, and the trouble %q", lag, a.Trouble())
+		}
+		expectVerdict(t, to, CheckOptions{MaxAge: time.Hour}, good, "1 keys")
+		if err := to.Remove(t.Context(), a.newest.name()); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -35,13 +35,23 @@ func keysAt(t *testing.T, from Store, at moment) (keys string, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := find(histories(stored), at)
+	s, err := find(histories(stored)[0], at)
 	if err != nil {
 		return "", err
 	}
 	data := newState()
 	err = s.replay(t.Context(), from, at, cluster.NewReplay(data, wal.End{}))
 	return keysOf(t, data), err
+}
+
+// restoreTo restores into a directory, and returns all that the user is told.
+func restoreTo(t *testing.T, from Store, w wanted, dir string) (said string, err error) {
+	p, err := w.plan(t.Context(), from)
+	if err != nil {
+		return "", err
+	}
+	said, err = p.restore(t.Context(), dir)
+	return strings.Join(append(p.notes, said), "\n"), err
 }
 
 func copyAll(t *testing.T, c *copier) *history {
@@ -106,12 +116,12 @@ func TestBackupOfShards(t *testing.T) {
 			}
 		}
 	}
-	if _, err := thinOut(t.Context(), to, time.Now()); err != nil {
+	if _, err := thinOut(t.Context(), to, first.n.ClusterID, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	for shard, want := range map[int]string{1: "a0 a1 a2", 12: "b0 b1 b2"} {
 		dir := filepath.Join(t.TempDir(), "data")
-		if _, err := restore(t.Context(), to, shard, moment{}, dir); err != nil {
+		if _, err := restoreTo(t, to, wanted{shard: shard}, dir); err != nil {
 			t.Fatal(err)
 		}
 		restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
@@ -119,7 +129,7 @@ func TestBackupOfShards(t *testing.T) {
 			t.Errorf("shard %d: %s", shard, got)
 		}
 	}
-	if _, err := restore(t.Context(), to, 2, moment{}, t.TempDir()); err == nil {
+	if _, err := restoreTo(t, to, wanted{shard: 2}, t.TempDir()); err == nil {
 		t.Error("there is no shard 2")
 	}
 }
@@ -242,7 +252,8 @@ func TestThinOut(t *testing.T) {
 		return len(stored)
 	}
 	before := count()
-	if n, err := thinOut(t.Context(), to, time.UnixMilli(times[3]+10)); n == 0 || err != nil || count() != before-n {
+	if n, err := thinOut(t.Context(), to, d.n.ClusterID, time.UnixMilli(times[3]+10)); n == 0 || err != nil ||
+		count() != before-n {
 		t.Errorf("%d removed, %v", n, err)
 	}
 	for i, ms := range times {
@@ -251,7 +262,7 @@ func TestThinOut(t *testing.T) {
 			t.Errorf("as of the write %d: %q, %v", i, got, err)
 		}
 	}
-	if n, err := thinOut(t.Context(), to, time.Now()); count() != 1 || err != nil {
+	if n, err := thinOut(t.Context(), to, d.n.ClusterID, time.Now()); count() != 1 || err != nil {
 		t.Errorf("all is old: %d removed, %d left, %v, want the last snapshot", n, count(), err)
 	}
 	for text, want := range map[string]time.Duration{"7d": 168 * time.Hour, "2w": 336 * time.Hour, "90m": 90 * time.Minute, "": 0, "7": 0, "-3d": 0, "0h": 0} {
@@ -326,29 +337,6 @@ func TestLogHasLargeBatches(t *testing.T) {
 	}
 }
 
-func TestCheck(t *testing.T) {
-	d, to := newTestNode(t, 9, nil), dirStore{t.TempDir()}
-	d.write("SET", "a", "1")
-	copyAll(t, &copier{node: d, to: to})
-	d.write("SET", "b", "1")
-	h := copyAll(t, &copier{node: d, to: to})
-	var out strings.Builder
-	if damaged, err := check(t.Context(), to, &out); damaged || err != nil || !strings.Contains(out.String(), "2 keys at the end") {
-		t.Errorf("%v, %v:\n%s", damaged, err, out.String())
-	}
-	name := filepath.Join(to.dir, h.logs[0].Name)
-	if err := os.Truncate(name, h.logs[0].Size-1); err != nil {
-		t.Fatal(err)
-	}
-	out.Reset()
-	if damaged, err := check(t.Context(), to, &out); !damaged || err != nil || !strings.Contains(out.String(), "DAMAGED "+h.logs[0].Name) {
-		t.Errorf("a log is cut short: %v, %v:\n%s", damaged, err, out.String())
-	}
-	if _, err := check(t.Context(), dirStore{t.TempDir()}, &out); err == nil {
-		t.Error("an empty directory is a good backup")
-	}
-}
-
 // A restored cluster does not follow the server that the old one followed: it would get the data of that one.
 func TestRestoredDataFollowNothing(t *testing.T) {
 	for _, fault := range []string{"", "the source is too new"} {
@@ -362,11 +350,11 @@ func TestRestoredDataFollowNothing(t *testing.T) {
 			d.propose(&b)
 		}
 		copyAll(t, &copier{node: d, to: to})
-		said, err := restore(t.Context(), to, 1, moment{}, dir)
+		said, err := restoreTo(t, to, wanted{}, dir)
 		if err != nil || !strings.Contains(said, "replica of redis:6379") {
 			t.Fatalf("%q, %v", said, err)
 		}
-		if _, err := restore(t.Context(), to, 1, moment{}, dir); err == nil {
+		if _, err := restoreTo(t, to, wanted{}, dir); err == nil {
 			t.Error("restored over the data of a node")
 		}
 		restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
@@ -395,7 +383,7 @@ func TestRestoreOfCutDatabase(t *testing.T) {
 		d.propose(&b)
 	}
 	copyAll(t, &copier{node: d, to: to})
-	if _, err := restore(t.Context(), to, 1, moment{}, dir); err != nil {
+	if _, err := restoreTo(t, to, wanted{}, dir); err != nil {
 		t.Fatal(err)
 	}
 	restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
@@ -422,7 +410,11 @@ func TestUnfinishedFiles(t *testing.T) {
 	if list, err := to.List(t.Context()); len(list) > 0 || err != nil {
 		t.Errorf("%v, %v", list, err)
 	}
-	if left, _ := filepath.Glob(to.dir + "/*"); len(left) != 1 || !strings.Contains(left[0], "new") {
+	if left, _ := filepath.Glob(to.dir + "/*"); len(left) != 2 {
+		t.Errorf("to list has left only %q", left)
+	}
+	copyAll(t, &copier{node: newTestNode(t, 1, nil), to: to})
+	if left, _ := filepath.Glob(to.dir + "/*" + unfinishedSuffix); len(left) != 1 || !strings.Contains(left[0], "new") {
 		t.Errorf("%q are left", left)
 	}
 }

@@ -2,45 +2,83 @@ package backup
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
+// CheckOptions are the flags of `foxtail check` for a backup.
+type CheckOptions struct {
+	MaxAge  time.Duration // a backup is too old that lacks what was written longer ago; 0: none is
+	Cluster string        // the beginning of the ID of the only cluster that is checked
+}
+
+// Add adds the flags to those of a command.
+func (o *CheckOptions) Add(to *flag.FlagSet) {
+	to.Func("max-age", "fail if the last backup is older than this `period`: 26h, 8d, 5m", func(text string) error {
+		var ok bool
+		if o.MaxAge, ok = parsePeriod(text); !ok {
+			return errors.New("give a period such as 26h, 8d or 5m")
+		}
+		return nil
+	})
+	to.StringVar(&o.Cluster, "cluster", "", "only the backup of the cluster with this `ID`")
+}
+
+// Check is CheckOptions.Check without any option.
+func Check(source string) int { return CheckOptions{}.Check(source) }
+
+// verdict is the last line of a check. Of several, the one that is later here counts.
+type verdict int
+
+const (
+	good verdict = iota
+	tooOld
+	incomplete
+	damaged
+)
+
+func (v verdict) String() string { return [...]string{"good", "TOO OLD", "INCOMPLETE", "DAMAGED"}[v] }
+
 // Check is `foxtail check` for a backup: it reads each file, says which moments can be restored, and builds the last
-// state in memory. It returns the exit code: 0 if all is well, 1 if something is damaged, 2 if that could not be found
-// out.
-func Check(source string) int {
-	code := 2
+// state in memory. It returns the exit code: 0 if all is well, 1 if something is damaged, missing or too old, 2 if
+// there is no backup, or that could not be found out.
+func (o CheckOptions) Check(source string) int {
+	var found verdict
 	failed := access.Run("check", func(ctx context.Context) error {
 		from, err := openStore(source)
 		if err != nil {
 			return err
 		}
-		damaged, err := check(ctx, from, os.Stdout)
-		switch {
-		case err != nil:
-			return err
-		case damaged:
-			fmt.Println("DAMAGED")
-			code = 1
-		default:
-			fmt.Println("good")
-			code = 0
+		if dir, ok := from.(dirStore); ok {
+			if _, err := os.Stat(dir.dir); err != nil {
+				return err
+			}
 		}
-		return nil
+		if found, err = o.check(ctx, from, os.Stdout); errors.Is(err, errNoBackup) {
+			return fmt.Errorf("%s has neither a backup nor the data of a node", from)
+		}
+		return err
 	})
 	if failed != 0 {
 		return 2
 	}
-	return code
+	if fmt.Println(found); found != good {
+		return 1
+	}
+	return 0
 }
 
 // IsBackup reports whether there are files of a backup.
@@ -53,55 +91,122 @@ func IsBackup(source string) bool {
 	return err == nil && len(histories(stored)) > 0
 }
 
-func check(ctx context.Context, from Store, out io.Writer) (damaged bool, err error) {
-	stored, err := from.List(ctx)
+func (o CheckOptions) check(ctx context.Context, from Store, out io.Writer) (worst verdict, err error) {
+	list, err := listClusters(ctx, from, o.Cluster)
+	if err == nil && slices.ContainsFunc(list, (*clusterBackup).hasUnreachable) {
+		list, err = listClusters(ctx, from, o.Cluster) // an archive may have merged files while they were listed
+	}
 	if err != nil {
-		return false, err
+		return 0, err
 	}
-	list := histories(stored)
-	if len(list) == 0 {
-		return false, fmt.Errorf("%s has no backup", from)
-	}
-	for _, h := range list {
-		if fmt.Fprintf(out, "cluster %s", h.cluster); h.shard() != 1 {
-			fmt.Fprintf(out, ", shard %d", h.shard())
-		}
-		fmt.Fprintln(out)
-		for i, s := range h.spans() {
-			if i > 0 {
-				fmt.Fprintln(out, "  then entries are missing")
+	inUse := current(list)
+	for i, c := range list {
+		// Of a cluster that another one has followed, only the files must be whole.
+		isInUse := slices.Contains(inUse, c) || i == len(list)-1
+		found := good
+		for _, h := range c.shards {
+			v, err := h.checkFiles(ctx, from, out)
+			if err != nil {
+				return 0, err
 			}
-			bytes := s.base.Size
-			for _, f := range s.logs {
-				bytes += f.Size
-			}
-			fmt.Fprintf(out, "  any moment from %s (entry %d) to %s (entry %d): %s\n", showTime(s.base.toMs), s.base.last.Index, showTime(s.endMs), s.end.Index, size(bytes))
+			found = max(found, v)
 		}
-		for _, f := range slices.Concat(h.snapshots, h.logs) {
-			if err := f.verify(ctx, from); wal.IsDamage(err) {
-				fmt.Fprintf(out, "  %v\n", err)
-				damaged = true
-			} else if err != nil {
-				return damaged, err
+		if found == good && isInUse {
+			if found, err = o.checkState(ctx, from, c, out); err != nil {
+				return 0, err
 			}
 		}
+		if isInUse || found == damaged {
+			worst = max(worst, found)
+		}
 	}
-	if damaged {
-		return true, nil
+	if len(inUse) > 1 {
+		fmt.Fprintf(out, "these are %d clusters: foxtail restore needs --cluster ID\n", len(inUse))
 	}
-	last, err := find(list, moment{})
-	if err != nil {
-		return false, err
+	return worst, nil
+}
+
+func (c *clusterBackup) hasUnreachable() bool {
+	return slices.ContainsFunc(c.shards, func(h *history) bool { _, has := h.unreachable(); return has })
+}
+
+// checkFiles says which moments a history has, and reads all its files.
+func (h *history) checkFiles(ctx context.Context, from Store, out io.Writer) (found verdict, err error) {
+	if fmt.Fprintf(out, "cluster %s", h.clusterID()); h.shard() != 1 {
+		fmt.Fprintf(out, ", shard %d", h.shard())
 	}
-	data := newState()
-	if err := last.replay(ctx, from, moment{}, cluster.NewReplay(data, wal.End{})); wal.IsDamage(err) {
+	if m, ok := h.lastMark(); ok {
+		fmt.Fprintf(out, ", copied from %s at %s", m.address, showTime(m.toMs))
+	}
+	fmt.Fprintln(out)
+	for i, s := range h.spans() {
+		if i > 0 {
+			fmt.Fprintln(out, "  then entries are missing")
+		}
+		bytes := s.base.Size
+		for _, f := range s.logs {
+			bytes += f.Size
+		}
+		fmt.Fprintf(out, "  any moment from %s (entry %d) to %s (entry %d): %s\n",
+			showTime(s.base.toMs), s.base.last.Index, showTime(s.endMs), s.end.Index, size(bytes))
+	}
+	if f, ok := h.unreachable(); ok {
+		fmt.Fprintf(out, "  %s\n", h.whyUnreachable(f))
+		found = incomplete
+	}
+	for _, f := range slices.Concat(h.snapshots, h.logs) {
+		switch err := f.verify(ctx, from); {
+		case wal.IsDamage(err):
+			fmt.Fprintf(out, "  %v\n", err)
+			found = damaged
+		case errors.Is(err, fs.ErrNotExist): // it was merged, or too old. If the last state needs it, that fails
+		case err != nil:
+			return 0, err
+		}
+	}
+	return found, nil
+}
+
+// checkState builds the last state of each shard, and looks whether they have all databases, and how old they are.
+func (o CheckOptions) checkState(ctx context.Context, from Store, c *clusterBackup, out io.Writer) (verdict, error) {
+	g, keys, err := gatherKeys(ctx, from, c)
+	switch {
+	case wal.IsDamage(err):
 		fmt.Fprintf(out, "  %v\n", err)
-		return true, nil
-	} else if err != nil {
-		return false, err
+		return damaged, nil
+	case errors.Is(err, errIncomplete):
+		fmt.Fprintf(out, "  %v\n", err)
+		return incomplete, nil
+	case err != nil:
+		return 0, err
 	}
-	fmt.Fprintf(out, "%d keys at the end\n", data.keys())
-	return false, nil
+	fmt.Fprintf(out, "%d keys at the end\n", keys)
+	found := good
+	for _, h := range c.shards {
+		if age := time.Since(time.UnixMilli(h.wholeMs())); o.MaxAge != 0 && age > o.MaxAge && g.isNeeded(h) {
+			fmt.Fprintf(out, "shard %d was last copied %s ago, and --max-age is %s\n",
+				h.shard(), showAge(age), showAge(o.MaxAge))
+			found = tooOld
+		}
+	}
+	return found, nil
+}
+
+// gatherKeys counts the keys that a restored cluster would have.
+func gatherKeys(ctx context.Context, from Store, c *clusterBackup) (g *gathering, keys int, err error) {
+	if c.shards[0].shard() != 1 {
+		return nil, 0, fmt.Errorf("%w: it lacks shard 1", errIncomplete)
+	}
+	g = &gathering{from: from}
+	data := newState()
+	end, err := g.replay(ctx, c.shards[0], moment{}, cluster.NewReplay(data, wal.End{}))
+	if err != nil || len(c.shards) == 1 && data.hasAll() {
+		return g, data.keys(), err
+	}
+	if err = g.add(&engine.Gathered{Engine: data.engine}, end); err == nil {
+		err = g.addAll(ctx, c.shards[1:])
+	}
+	return g, g.keys(), err
 }
 
 // verify reads a whole file.

@@ -14,12 +14,12 @@ import (
 )
 
 const backupUsage = `foxtail backup [--from HOST:PORT] DEST copies a running cluster into the directory DEST.
-Again into the same DEST, it copies only what is new. It copies all shards, or with --from that of the node.
+Again into the same DEST, it copies only what is new. It copies all shards.
 
 ` + access.Usage + "\n\n"
 
 const restoreUsage = `foxtail restore [--at MOMENT] SOURCE --dir DIR makes DIR a directory with which a node begins a new
-cluster, with the data of a backup.
+cluster, with the data of a backup: the databases of all its shards.
 With --keys PATTERN --to HOST:PORT instead, it puts single keys back into a running cluster. What they hold now is
 replaced. Keys that the backup lacks stay, and so do streams of FOXTAIL CHANGES.
 
@@ -31,7 +31,8 @@ func one(words int) bool { return words == 1 }
 func Backup(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail backup", flag.ContinueOnError)
-	from := flags.String("from", "", "a `node` of the cluster (default: of each shard a follower that 127.0.0.1:6379 knows)")
+	from := flags.String("from", "",
+		"read all through this `node` (default: of each shard a follower that 127.0.0.1:6379 knows)")
 	keep := flags.String("keep", "", "keep only what restores the moments of this last `period`: 7d, 4w, 12h")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, backupUsage, args, one)
@@ -51,14 +52,12 @@ func Backup(args []string) int {
 				return access.UsageError(err.Error())
 			}
 		}
-		nodes, err := chooseNodes(ctx, &reach, *from)
-		for _, node := range nodes {
-			if err == nil {
-				err = backUp(ctx, &copier{to: to, keep: older, node: node})
-			}
-			node.close()
+		nodes, err := newFinder(&reach, *from)
+		if err != nil {
+			return err
 		}
-		return err
+		defer nodes.close()
+		return backUp(ctx, nodes, to, older)
 	})
 }
 
@@ -80,29 +79,6 @@ func numbers(entries []os.DirEntry) (list []int) {
 	return list
 }
 
-func backUp(ctx context.Context, c *copier) error {
-	began := time.Now()
-	h, err := c.run(ctx)
-	if err != nil {
-		return err
-	}
-	spans := h.spans()
-	last := spans[len(spans)-1]
-	what := "the cluster"
-	if h.shard() != 1 {
-		what = fmt.Sprint("shard ", h.shard())
-	}
-	fmt.Printf("copied %s in %s: %s has %s as of %s (entry %d)\n", size(c.bytes), time.Since(began).Round(10*time.Millisecond), c.to, what, showTime(last.endMs), last.end.Index)
-	if c.keep == 0 {
-		return nil
-	}
-	removed, err := thinOut(ctx, c.to, time.Now().Add(-c.keep))
-	if removed > 0 {
-		fmt.Printf("removed %d old files\n", removed)
-	}
-	return err
-}
-
 // Restore runs `foxtail restore` and returns the exit code.
 func Restore(args []string) int {
 	var reach access.Flags
@@ -111,33 +87,34 @@ func Restore(args []string) int {
 	when := flags.String("at", "", "restore this `moment`: the number of an entry, "+timeForms)
 	keys := flags.String("keys", "", "only keys that match this `pattern`, into a running cluster")
 	to := flags.String("to", "", "any `node` of that cluster")
-	shard := flags.Int("shard", 1, "the `number` of the shard whose data are wanted")
+	var want wanted
+	flags.IntVar(&want.shard, "shard", 0, "only the data of the shard with this `number`")
+	flags.StringVar(&want.cluster, "cluster", "", "the `ID` of the cluster, if SOURCE has several")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, restoreUsage, args, one)
 	if code >= 0 {
 		return code
 	}
-	return access.Run("restore", func(ctx context.Context) error {
-		at, err := parseMoment(*when, time.Now())
-		if err != nil {
+	return access.Run("restore", func(ctx context.Context) (err error) {
+		if want.at, err = parseMoment(*when, time.Now()); err != nil {
 			return access.UsageError(err.Error())
 		}
 		if (*dir == "") != (*keys != "" && *to != "") || (*keys == "") != (*to == "") {
 			return access.UsageError("give --dir for a new cluster, or --keys and --to for keys of a running one")
 		}
-		if at.unixMs != 0 {
-			sayTime(*when, time.UnixMilli(at.unixMs))
+		if want.at.unixMs != 0 {
+			sayTime(*when, time.UnixMilli(want.at.unixMs))
 		}
 		from, err := openStore(words[0])
 		if err != nil {
 			return err
 		}
-		if *dir != "" {
-			said, err := restore(ctx, from, *shard, at, *dir)
-			if err == nil {
-				fmt.Printf("%s has %s. Start a node with --dir %[1]s. Keys whose time to live is over then expire.\n", *dir, said)
-			}
+		p, err := want.plan(ctx, from)
+		if err != nil {
 			return err
+		}
+		if *dir != "" {
+			return restoreDir(ctx, p, *dir)
 		}
 		node, err := reach.Node(*to)
 		if err != nil {
@@ -145,12 +122,46 @@ func Restore(args []string) int {
 		}
 		r := &remote{Node: node}
 		defer r.close()
-		said, err := restoreKeys(ctx, from, *shard, at, *keys, r)
+		said, err := p.restoreKeys(ctx, *keys, r)
 		if err == nil {
-			fmt.Printf("%s has %s again\n", *to, said)
+			p.print("%s has these again: %s", *to, said)
 		}
 		return err
 	})
+}
+
+// restoreDir restores into a directory, for the user who is to run the node.
+func restoreDir(ctx context.Context, p *plan, dir string) error {
+	var o owner
+	var isGiven bool
+	var err error
+	if os.Geteuid() == 0 {
+		if o, isGiven, err = ownerFor(dir, serviceUser); err != nil {
+			return err
+		}
+	}
+	said, err := p.restore(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if isGiven {
+		if err := o.give(); err != nil {
+			return fmt.Errorf("%s is restored, and could not be given to the user %s: %w", dir, o, err)
+		}
+		p.note("%s belongs to the user %s", dir, o)
+	} else if os.Geteuid() == 0 {
+		p.note("only root can read it: for another user, chown -R USER %s", dir)
+	}
+	p.print("%s has %s. Start a node with --dir %[1]s. Keys whose time to live is over then expire.", dir, said)
+	return nil
+}
+
+// print prints the notes, and then the result.
+func (p *plan) print(format string, args ...any) {
+	for _, note := range p.notes {
+		fmt.Println(note)
+	}
+	fmt.Printf(format+"\n", args...)
 }
 
 // size shows a number of bytes for people.

@@ -24,6 +24,8 @@ const (
 	// Compacted begins the error for entries that a node does not have any more.
 	Compacted = "COMPACTED"
 
+	behindPause = 10 * time.Millisecond // until a node that lacks entries is asked again
+
 	logFileBytes  = 16 << 20 // a log file may have one piece more
 	logFactor     = 4        // so much longer than the snapshot before it is a log that is worth another one
 	snapshotLeast = 64 << 20 // as if a snapshot had at least this size
@@ -65,8 +67,11 @@ type copier struct {
 	to   Store
 	keep time.Duration // of what is older, only what newer moments need stays; 0: all stays
 
-	bytes int64                                 // copied
-	wrote func(context.Context, *logFile) error // gets each log file that is written; may be nil
+	isCatchingUp bool // it copies a snapshot only if the log does not reach back
+
+	snapshots int                                   // copied
+	bytes     int64                                 // copied
+	wrote     func(context.Context, *logFile) error // gets each log file that is written; may be nil
 }
 
 // isCompacted reports whether a node lacks the entries that are asked for.
@@ -113,7 +118,8 @@ func (c *copier) list(ctx context.Context) ([]*history, error) {
 		return nil, err
 	}
 	list := histories(stored)
-	if len(stored) > 0 && len(list) == 0 {
+	// Older versions have left a lock where they looked for a backup.
+	if len(list) == 0 && slices.ContainsFunc(stored, func(s Stored) bool { return s.Name != wal.LockName }) {
 		return nil, fmt.Errorf("%s has files, and none is of a backup: name an empty directory, or a new one", c.to)
 	}
 	return list, nil
@@ -142,7 +148,7 @@ func (c *copier) resume(ctx context.Context, h *history, goal uint64) (done bool
 		return false, err
 	}
 	newest := h.snapshots[len(h.snapshots)-1]
-	if !c.isSnapshotDue(&newest, c.bytes+h.loggedSince(newest)) {
+	if c.isCatchingUp || !c.isSnapshotDue(&newest, c.bytes+h.loggedSince(newest)) {
 		return true, nil
 	}
 	f, err := c.copySnapshot(ctx)
@@ -171,7 +177,7 @@ func (c *copier) isSnapshotDue(newest *file, logged int64) bool {
 // copyLog copies the entries after those of a log file, up to the one wanted, or all that there are if that is 0. It
 // returns the file for those that follow.
 func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *logFile, err error) {
-	for goal == 0 || b.last.Index < goal {
+	for heard := time.Now(); goal == 0 || b.last.Index < goal; {
 		piece, err := c.node.Log(ctx, b.cluster, b.last)
 		if err == nil {
 			err = b.add(piece)
@@ -182,7 +188,11 @@ func (c *copier) copyLog(ctx context.Context, b *logFile, goal uint64) (next *lo
 		if piece.isEmpty() && goal == 0 {
 			break
 		}
-		if piece.isEmpty() {
+		if !piece.isEmpty() {
+			heard = time.Now()
+		} else if time.Since(heard) < patience { // another node of its shard is ahead of it
+			time.Sleep(behindPause)
+		} else {
 			return nil, fmt.Errorf("the node has no entries after %d, and there were some up to %d", b.last.Index, goal)
 		}
 		if len(b.data) >= logFileBytes {
@@ -270,6 +280,7 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 func (c *copier) copySnapshot(ctx context.Context) (f file, err error) {
 	if f, err = c.openSnapshot(ctx); err == nil {
 		err = c.copyOpened(ctx, &f)
+		c.snapshots++
 	}
 	return f, err
 }

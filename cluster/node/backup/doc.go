@@ -12,8 +12,15 @@
 // ones. While a copier reads a node's log, the node keeps what follows, unless the log gets too long.
 //
 //	command.go  the command lines
+//	nodes.go    which node of each shard is copied
+//	rounds.go   all shards, while databases move
 //	copy.go     from a node into a store
 //	archive.go  the same all the time
+//	moment.go   times as users type them
+//	wanted.go   which cluster, shards and moment a user wants
+//	clusters.go several clusters in one store
+//	gather.go   one state of those of all shards
+//	owner.go    who gets what root restores
 //	restore.go  from a store into a directory
 //	keys.go     single keys into a running cluster
 //	state.go    the data, without a node
@@ -21,6 +28,7 @@
 //	log.go      prints what was written
 //	keep.go     removes what is old
 //	files.go    what the names of files say
+//	marks.go    those that say when a store had all
 //	entries.go  log files
 //	store.go    where files are kept: directories
 //	s3.go       and buckets
@@ -32,5 +40,7 @@
 //	B2  A log file begins after an entry that its name tells, by term and index. Two files
 //	    follow each other only if these fit, so what a cluster has lost is never mixed with what
 //	    came instead. Files may overlap: two backups may run at the same time.
-//	B3  Names begin with the cluster's ID, which a restored or recovered cluster has anew.
+//	B3  Names begin with the cluster's ID, which a restored or recovered cluster has anew. No cluster
+//	    removes files of another one, unless it has replaced that.
+//	B4  Only who writes a backup changes a store.
 package backup

@@ -15,6 +15,7 @@ import (
 //
 //	snapshot-CLUSTER-INDEX-TERM-TIME
 //	log-CLUSTER-FIRST-LAST-TERM BEFORE FIRST-TERM OF LAST-TIME OF FIRST-TIME OF LAST
+//	whole-CLUSTER-INDEX-TERM-TIME-ADDRESS (marks.go)
 //
 // So a list of names tells which moments can be restored.
 type file struct {
@@ -24,11 +25,15 @@ type file struct {
 	last    wal.End
 	fromMs  int64
 	toMs    int64
+
+	isMark  bool
+	address string // of a mark
 }
 
 const (
 	snapshotPrefix = "snapshot"
 	logPrefix      = "log"
+	markPrefix     = "whole"
 	clusterChars   = 12 // of a cluster's ID, in names
 	shardMark      = "s"
 	shardMarkAt    = 7 // in an ID: no digit is there
@@ -54,16 +59,18 @@ func (h *history) shard() int {
 	return 1
 }
 
-// ofShard returns the histories of a shard.
-func ofShard(list []*history, shard int) []*history {
-	return slices.DeleteFunc(list, func(h *history) bool { return h.shard() != shard })
-}
+// clusterID returns as much of the cluster's ID as the names of all its shards have.
+func (h *history) clusterID() string { return h.cluster[:min(len(h.cluster), shardMarkAt)] }
 
 func (f *file) isLog() bool { return f.before.Index != 0 }
 
 // name returns the name that parseName reads.
 func (f *file) name() string {
 	at := func(ms int64) string { return time.UnixMilli(ms).UTC().Format(timeFormat) }
+	if f.isMark {
+		return fmt.Sprintf("%s-%s-%012d-%d-%s-%s", markPrefix, f.cluster, f.last.Index, f.last.Term, at(f.toMs),
+			addressInName(f.address))
+	}
 	if f.isLog() {
 		return fmt.Sprintf("%s-%s-%012d-%012d-%d-%d-%s-%s", logPrefix, f.cluster, f.before.Index+1, f.last.Index, f.before.Term, f.last.Term, at(f.fromMs), at(f.toMs))
 	}
@@ -89,6 +96,9 @@ func parseName(s Stored) (f file, ok bool) {
 		f.last = wal.End{Index: number(2), Term: number(3)}
 		f.toMs = at(4)
 		f.fromMs = f.toMs
+	case words[0] == markPrefix && len(words) >= 6:
+		f.last = wal.End{Index: number(2), Term: number(3)}
+		f.toMs, f.isMark, f.address = at(4), true, strings.ReplaceAll(strings.Join(words[5:], "-"), "_", ":")
 	case words[0] == logPrefix && len(words) == 8:
 		f.before = wal.End{Index: number(2) - 1, Term: number(4)}
 		f.last = wal.End{Index: number(3), Term: number(5)}
@@ -100,14 +110,15 @@ func parseName(s Stored) (f file, ok bool) {
 	return f, ok && f.name() == s.Name
 }
 
-// history is what a store has of one cluster.
+// history is what a store has of one shard of a cluster.
 type history struct {
 	cluster   string
 	snapshots []file // oldest first
 	logs      []file // by first entry
+	marks     []file
 }
 
-// histories sorts files by cluster. The one with the newest entry is the last.
+// histories sorts files by cluster and shard. The one with the newest entry is the last.
 func histories(stored []Stored) (list []*history) {
 	for _, s := range stored {
 		f, ok := parseName(s)
@@ -118,10 +129,13 @@ func histories(stored []Stored) (list []*history) {
 		if i < 0 {
 			i, list = len(list), append(list, &history{cluster: f.cluster})
 		}
-		if f.isLog() {
-			list[i].logs = append(list[i].logs, f)
-		} else {
-			list[i].snapshots = append(list[i].snapshots, f)
+		switch h := list[i]; {
+		case f.isMark:
+			h.marks = append(h.marks, f)
+		case f.isLog():
+			h.logs = append(h.logs, f)
+		default:
+			h.snapshots = append(h.snapshots, f)
 		}
 	}
 	for _, h := range list {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -16,30 +17,38 @@ func parseKeep(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// thinOut removes the files that no moment since a time needs. What is newest always stays.
-func thinOut(ctx context.Context, from Store, since time.Time) (removed int, err error) {
-	stored, err := from.List(ctx)
+// thinOut removes the files of a cluster that no moment since a time needs, and those of clusters that it has replaced
+// before then. What is newest always stays, and so does all of other clusters.
+func thinOut(ctx context.Context, from Store, own string, since time.Time) (removed int, err error) {
+	list, err := listClusters(ctx, from, "")
 	if err != nil {
 		return 0, err
 	}
-	list := histories(stored)
-	for i, h := range list {
-		isNewest := !slices.ContainsFunc(list[i+1:], func(later *history) bool { return later.shard() == h.shard() })
-		for _, f := range h.unneeded(since.UnixMilli(), isNewest) {
-			if err := from.Remove(ctx, f.Name); err != nil {
-				return removed, err
+	i := slices.IndexFunc(list, func(c *clusterBackup) bool { return strings.HasPrefix(own, c.id) })
+	if i < 0 {
+		return 0, nil
+	}
+	var files []file
+	for _, c := range list {
+		for _, h := range c.shards {
+			if c == list[i] {
+				files = append(files, h.unneeded(since.UnixMilli())...)
+			} else if c.isGone(list[i], since) {
+				files = slices.Concat(files, h.marks, h.logs, h.snapshots) // these last, as they tell the lineage
 			}
-			removed++
 		}
+	}
+	for _, f := range files {
+		if err := from.Remove(ctx, f.Name); err != nil {
+			return removed, err
+		}
+		removed++
 	}
 	return removed, nil
 }
 
 // unneeded returns the files that no moment since a time needs.
-func (h *history) unneeded(sinceMs int64, isNewest bool) (list []file) {
-	if !isNewest && h.newestMs() < sinceMs {
-		return append(h.snapshots, h.logs...)
-	}
+func (h *history) unneeded(sinceMs int64) (list []file) {
 	base := 0
 	for i, f := range h.snapshots {
 		if f.toMs <= sinceMs {

@@ -28,34 +28,27 @@ type putter struct {
 
 // restoreKeys puts keys back into a running cluster as they were at a moment. Keys that did not exist then stay as
 // they are.
-func restoreKeys(ctx context.Context, from Store, shard int, at moment, pattern string, to *remote) (said string, err error) {
-	stored, err := from.List(ctx)
-	if err != nil {
-		return "", err
-	}
-	s, err := find(ofShard(histories(stored), shard), at)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", from, err)
-	}
+func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (said string, err error) {
 	data := newState()
-	r := cluster.NewReplay(data, wal.End{})
-	if err := s.replay(ctx, from, at, r); err != nil {
+	if said, err = p.build(ctx, data, cluster.NewReplay(data, wal.End{})); err != nil {
 		return "", err
 	}
-	last, unixMs := r.End()
-	p := &putter{to: to}
+	if p.into != nil {
+		data.engine.Detach() // all databases count as here from now on
+	}
+	put := &putter{to: to}
 	for _, db := range engine.Whole(data.engine.Stats().DBs) {
 		if err == nil {
-			err = p.database(ctx, data, db.DB, pattern)
+			err = put.database(ctx, data, db.DB, pattern)
 		}
 	}
-	if err == nil && p.keys == 0 {
-		err = fmt.Errorf("as of %s (entry %d), no key matches %q", showTime(unixMs), last.Index, pattern)
+	if err == nil && put.keys == 0 {
+		err = fmt.Errorf("in %s, no key matches %q", said, pattern)
 	}
-	if err != nil && p.keys > 0 {
-		err = fmt.Errorf("%w (%d keys were put back before that)", err, p.keys)
+	if err != nil && put.keys > 0 {
+		err = fmt.Errorf("%w (%d keys were put back before that)", err, put.keys)
 	}
-	return fmt.Sprintf("%d keys as of %s (entry %d)", p.keys, showTime(unixMs), last.Index), err
+	return fmt.Sprintf("%d keys of %s", put.keys, said), err
 }
 
 // database puts the keys of one database back.

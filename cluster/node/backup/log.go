@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -114,12 +115,11 @@ func (p *printer) follow(ctx context.Context, begin func(*cluster.Replay) error)
 // print prints a backup, or the log of a stopped node.
 func (p *printer) print(ctx context.Context, source string) error {
 	if IsNode(source) {
-		lock, err := wal.OS.Lock(source)
-		if used := (*wal.LockedError)(nil); errors.As(err, &used) {
+		unlock, err := LockNode(source)
+		if err != nil {
 			return fmt.Errorf("%w: give --from HOST:PORT instead", err)
-		} else if err == nil { // else it may be read only
-			defer lock.Close()
 		}
+		defer unlock()
 		return cluster.ReadLog(wal.OS, source, p.follow(ctx, nil))
 	}
 	from, err := openStore(source)
@@ -135,6 +135,9 @@ func (p *printer) print(ctx context.Context, source string) error {
 		return fmt.Errorf("%s has neither a backup nor the data of a node", source)
 	}
 	for _, h := range list {
+		if len(list) > 1 { // each has its own numbers of entries
+			fmt.Fprintf(p.out, "-- cluster %s, shard %d --\n", h.clusterID(), h.shard())
+		}
 		for i, s := range h.spans() {
 			if i > 0 {
 				fmt.Fprintf(p.out, "-- entries are missing, up to %d --\n", s.base.last.Index)
@@ -166,7 +169,23 @@ func (s *span) skipUntil(ms int64) (skipped bool) {
 // IsNode reports whether a directory has the data of a node.
 func IsNode(dir string) bool {
 	names, err := wal.OS.List(dir)
-	return err == nil && slices.Contains(names, wal.LockName)
+	return err == nil && slices.ContainsFunc(names, wal.IsDataFile)
+}
+
+// LockNode keeps a node from starting in a directory while that is read, and makes no file there. It fails only if a
+// node runs there: the directory may be read only.
+func LockNode(dir string) (unlock func(), err error) {
+	if _, err := os.Stat(filepath.Join(dir, wal.LockName)); err != nil {
+		return func() {}, nil
+	}
+	lock, err := wal.OS.Lock(dir)
+	if err == nil {
+		return func() { lock.Close() }, nil
+	}
+	if used := (*wal.LockedError)(nil); errors.As(err, &used) {
+		return nil, err
+	}
+	return func() {}, nil
 }
 
 // printer prints entries. It implements cluster.StateMachine.
@@ -186,7 +205,8 @@ func (p *printer) Apply(run []cluster.Entry) error {
 		changes, err := engine.Changes(e.Data)
 		for _, c := range changes {
 			if p.concerns(&c) {
-				fmt.Fprintf(p.out, "%s %d %s %s\n", logTime(e.UnixMs), e.Index, cmp.Or(cluster.Proposed(e.Origin), "-"), describe(&c))
+				fmt.Fprintf(p.out, "%s %d %s %s\n",
+					logTime(e.UnixMs), e.Index, cmp.Or(cluster.Proposed(e.Origin), "-"), describe(&c))
 			}
 		}
 		if err != nil {

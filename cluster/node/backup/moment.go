@@ -37,7 +37,12 @@ const (
 )
 
 // showTime shows a time in the local zone, so that parseTime reads it.
-func showTime(unixMs int64) string { return time.UnixMilli(unixMs).Format(shownTime + " MST") }
+func showTime(unixMs int64) string {
+	if unixMs == 0 { // nothing was written yet
+		return "its beginning"
+	}
+	return time.UnixMilli(unixMs).Format(shownTime + " MST")
+}
 
 // sayTime tells the user how a time was understood: the machine's zone may not be the one that was meant.
 func sayTime(text string, t time.Time) {

@@ -2,19 +2,16 @@ package backup
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/health"
 )
 
 // remote is a Node at the other end of a connection. If that breaks, it connects again.
@@ -24,73 +21,10 @@ type remote struct {
 	in   *bufio.Reader
 
 	known bool // it has replied once: its address and the login are right
-}
 
-// chooseNodes returns the node at an address. Without one, it is a follower of each shard that the node on this machine
-// knows, as the leader has more to do, or else that node for its shard.
-func chooseNodes(ctx context.Context, reach *access.Flags, addr string) (chosen []*remote, err error) {
-	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
-	if err != nil {
-		return nil, err
-	}
-	if addr != "" {
-		return []*remote{{Node: near}}, nil
-	}
-	v, err := near.Ask(ctx, "RAFT", "STATUS")
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := health.Read(v)
-	if err != nil {
-		return nil, err
-	}
-	info, err := near.Ask(ctx, "RAFT", "INFO", "raft_shard")
-	if err != nil {
-		return nil, err
-	}
-	own := int64(1)
-	if len(info.Elems) == 2 {
-		own, _ = strconv.ParseInt(info.Elems[1].Str, 10, 64)
-	}
-	for _, shard := range shardsOf(nodes) {
-		node := firstReached(ctx, reach, nodes, shard, "follower")
-		if node == nil && shard == own {
-			node = near
-		} else if node == nil {
-			node = firstReached(ctx, reach, nodes, shard, "leader")
-		}
-		if node == nil {
-			return chosen, fmt.Errorf("no node of shard %d can be reached: run this again with --from HOST:PORT for it", shard)
-		}
-		chosen = append(chosen, &remote{Node: node})
-	}
-	return chosen, nil
-}
-
-// shardsOf returns the numbers of all shards. A cluster with one only does not tell it.
-func shardsOf(nodes []health.Node) (list []int64) {
-	for i := range nodes {
-		list = append(list, max(nodes[i].Int("shard"), 1))
-	}
-	slices.Sort(list)
-	return slices.Compact(list)
-}
-
-// firstReached returns a node of a shard, with a role, that can be reached from here; nil: there is none. A node may
-// have an address that only nodes can reach.
-func firstReached(ctx context.Context, reach *access.Flags, nodes []health.Node, shard int64, role string) *access.Node {
-	for i := range nodes {
-		n := &nodes[i]
-		if max(n.Int("shard"), 1) != shard || n.Role != role || n.State != health.Up {
-			continue
-		}
-		if other, err := reach.Node(n.Address); err == nil {
-			if _, err = other.Ask(ctx, "PING"); err == nil {
-				return other
-			}
-		}
-	}
-	return nil
+	shard   int64  // the other shard that the node asks for the backup; 0: it is about the node's own
+	address string // of the node whose data are read, as the cluster knows it
+	goal    uint64 // what Applied returns; 0: the node is asked
 }
 
 const (
@@ -101,40 +35,61 @@ const (
 
 // Applied implements Node.
 func (r *remote) Applied(ctx context.Context) (uint64, error) {
+	if r.goal != 0 { // with several shards, DBSIZE may be replied to by another one
+		return r.goal, nil
+	}
 	if _, err := r.Ask(ctx, "DBSIZE"); err != nil { // a read, which waits for all writes before it
 		return 0, err
 	}
-	v, err := r.Ask(ctx, "RAFT", "INFO", "raft_applied_index")
+	index, err := r.info(ctx, "raft_applied_index")
 	if err != nil {
 		return 0, err
 	}
-	if len(v.Elems) != 2 {
-		return 0, errors.New("RAFT INFO does not tell what is applied: is this a node of Foxtail?")
+	return strconv.ParseUint(index, 10, 64)
+}
+
+// info returns a field of RAFT INFO.
+func (r *remote) info(ctx context.Context, field string) (string, error) {
+	v, err := r.Ask(ctx, "RAFT", "INFO", field)
+	if err != nil {
+		return "", err
 	}
-	return strconv.ParseUint(v.Elems[1].Str, 10, 64)
+	if len(v.Elems) != 2 {
+		return "", fmt.Errorf("RAFT INFO has no %s: is this a node of Foxtail?", field)
+	}
+	return v.Elems[1].Str, nil
+}
+
+// askBackup sends RAFT BACKUP to the shard that is copied.
+func (r *remote) askBackup(ctx context.Context, args ...string) (client.Value, error) {
+	command := []string{"RAFT", "BACKUP"}
+	if r.shard != 0 {
+		command = append(command, "SHARD", fmt.Sprint(r.shard))
+	}
+	return r.Ask(ctx, append(command, args...)...)
 }
 
 // CPU implements Node.
 func (r *remote) CPU(ctx context.Context) (time.Duration, error) {
-	v, err := r.Ask(ctx, "RAFT", "BACKUP", "CPU")
+	v, err := r.askBackup(ctx, "CPU")
 	return time.Duration(v.Int) * time.Microsecond, err
 }
 
 // Log implements Node.
 func (r *remote) Log(ctx context.Context, cluster string, after wal.End) (Piece, error) {
-	v, err := r.Ask(ctx, "RAFT", "BACKUP", "LOG", fmt.Sprint(after.Term), fmt.Sprint(after.Index), cluster)
+	v, err := r.askBackup(ctx, "LOG", fmt.Sprint(after.Term), fmt.Sprint(after.Index), cluster)
 	return Piece{Encoded: v.Str}, err
 }
 
 // ReadSnapshot implements Node.
 func (r *remote) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (string, error) {
-	v, err := r.Ask(ctx, "RAFT", "BACKUP", "READ", fmt.Sprint(last.Term), fmt.Sprint(last.Index), fmt.Sprint(offset))
+	v, err := r.askBackup(ctx, "READ", fmt.Sprint(last.Term), fmt.Sprint(last.Index), fmt.Sprint(offset))
 	return v.Str, err
 }
 
 // OpenSnapshot implements Node.
 func (r *remote) OpenSnapshot(ctx context.Context) (s Snapshot, err error) {
-	v, err := r.Ask(ctx, "RAFT", "BACKUP", "SNAPSHOT")
+	v, err := r.askBackup(ctx, "SNAPSHOT")
 	if err != nil {
 		return s, err
 	}

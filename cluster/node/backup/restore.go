@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	cryptorand "crypto/rand"
 	"errors"
@@ -10,7 +11,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -20,35 +20,36 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// find returns the files from which the state at a moment is built.
-func find(list []*history, at moment) (s span, err error) {
-	if !slices.ContainsFunc(list, func(h *history) bool { return len(h.snapshots) > 0 }) {
-		return s, errors.New("there is no backup")
+// These errors say why a history lacks a moment.
+var (
+	errTooEarly = errors.New("the backup begins")
+	errGap      = errors.New("the backup lacks the entries")
+)
+
+// find returns the files from which the state of a shard at a moment is built.
+func find(h *history, at moment) (s span, err error) {
+	if len(h.snapshots) == 0 {
+		return s, errNoBackup
 	}
-	var first, base *file
-	var of *history
-	for _, h := range list {
-		for i := range h.snapshots {
-			f := &h.snapshots[i]
-			if first == nil || f.toMs < first.toMs {
-				first = f
-			}
-			if at.includes(f.last.Index, f.toMs) && (base == nil || h != of || compareEnds(f.last, base.last) > 0) {
-				base, of = f, h // of the newest cluster, if there are several
-			}
+	var base *file
+	for i, f := range h.snapshots {
+		if at.includes(f.last.Index, f.toMs) {
+			base = &h.snapshots[i]
 		}
 	}
-	if base == nil {
-		return s, fmt.Errorf("the backup begins after %s: the first moment is %s, entry %d", at, showTime(first.toMs), first.last.Index)
+	if first := h.snapshots[0]; base == nil {
+		return s, fmt.Errorf("%w after %s: the first moment is %s, entry %d",
+			errTooEarly, at, showTime(first.toMs), first.last.Index)
 	}
-	s = of.spanFrom(*base)
+	s = h.spanFrom(*base)
 	if at.isEnd() || at.index != 0 && at.index <= s.end.Index || at.index == 0 && at.unixMs <= s.endMs {
 		return s, nil
 	}
-	for _, f := range of.snapshots { // the first after the gap
+	for _, f := range h.snapshots { // the first after the gap
 		if compareEnds(f.last, s.end) > 0 {
-			return s, fmt.Errorf("the backup lacks the entries %d to %d: before %s, the last moment is %s, entry %d; after it, the first one is %s, entry %d",
-				s.end.Index+1, f.last.Index, at, showTime(s.endMs), s.end.Index, showTime(f.toMs), f.last.Index)
+			return s, fmt.Errorf("%w %d to %d: before %s, the last moment is %s, entry %d; "+
+				"after it, the first one is %s, entry %d",
+				errGap, s.end.Index+1, f.last.Index, at, showTime(s.endMs), s.end.Index, showTime(f.toMs), f.last.Index)
 		}
 	}
 	if at.index != 0 || at.unixMs > time.Now().UnixMilli() {
@@ -144,16 +145,8 @@ func (s *span) listAgain(ctx context.Context, from Store, i int, last wal.End) (
 	return false, fmt.Errorf("%s: %w", missing, fs.ErrNotExist)
 }
 
-// restore makes dir the directory of a node that begins a new cluster, with the state at a moment.
-func restore(ctx context.Context, from Store, shard int, at moment, dir string) (said string, err error) {
-	stored, err := from.List(ctx)
-	if err != nil {
-		return "", err
-	}
-	s, err := find(ofShard(histories(stored), shard), at)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", from, err)
-	}
+// restore makes dir the directory of a node that begins a new cluster, with the state that is planned.
+func (p *plan) restore(ctx context.Context, dir string) (said string, err error) {
 	existed, err := mustBeEmpty(dir)
 	if err != nil {
 		return "", err
@@ -163,16 +156,15 @@ func restore(ctx context.Context, from Store, shard int, at moment, dir string) 
 		return "", err
 	}
 	data := newState()
+	var buildErr error // it says enough without what Restore adds
 	err = cluster.Restore(cluster.Config{
 		Dir: dir, FS: wal.OS, NewStateMachine: func(uint32) cluster.StateMachine { return data },
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
 		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}, func(r *cluster.Replay) error {
-		if err := s.replay(ctx, from, at, r); err != nil {
-			return err
+		if said, buildErr = p.build(ctx, data, r); buildErr != nil {
+			return buildErr
 		}
-		last, unixMs := r.End()
-		said = fmt.Sprintf("%d keys, as of %s (entry %d)", data.keys(), showTime(unixMs), last.Index)
 		if f := data.engine.Following(); f.Began != 0 {
 			said += fmt.Sprintf(". It was a replica of %s:%d, and is none any more", f.Host, f.Port)
 			if f.Copying {
@@ -180,10 +172,11 @@ func restore(ctx context.Context, from Store, shard int, at moment, dir string) 
 			}
 		}
 		data.engine.Detach() // the source would replace what was restored
+		said = fmt.Sprintf("%d keys of %s", data.keys(), said)
 		return nil
 	})
 	if err != nil {
-		return "", errors.Join(err, clearDir(dir, existed))
+		return "", errors.Join(cmp.Or(buildErr, err), clearDir(dir, existed))
 	}
 	return said, nil
 }

@@ -50,6 +50,27 @@ func (s *state) keys() (n int) {
 	return n
 }
 
+// hasAll reports whether no database is on another shard.
+func (s *state) hasAll() bool {
+	for number := range engine.Numbers {
+		if !s.engine.IsHere(number) {
+			return false
+		}
+	}
+	return true
+}
+
+// lineage is for a small state, as it writes a snapshot.
+func (s *state) lineage() (engine.Lineage, error) {
+	snapshot := s.engine.Snapshot()
+	defer snapshot.Release()
+	var b bytes.Buffer
+	if _, err := snapshot.WriteTo(&b); err != nil {
+		return engine.Lineage{}, err
+	}
+	return engine.ReadLineage(&b)
+}
+
 // ask runs a command that reads, and returns its reply.
 func (s *state) ask(db int, words ...string) (v client.Value, err error) {
 	v, err = client.ReadReply(bufio.NewReader(bytes.NewReader(wire.Ask(s.engine, db, words...))), replyMax)

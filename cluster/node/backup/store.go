@@ -56,14 +56,14 @@ const (
 
 func (s dirStore) String() string { return s.dir }
 
-// List implements Store. A directory that does not exist has no files. It removes what killed processes have left.
+// List implements Store. A directory that does not exist has no files.
 func (s dirStore) List(ctx context.Context) (files []Stored, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if e.IsDir() {
+		if e.IsDir() || strings.HasSuffix(e.Name(), unfinishedSuffix) {
 			continue
 		}
 		info, err := e.Info()
@@ -72,15 +72,6 @@ func (s dirStore) List(ctx context.Context) (files []Stored, err error) {
 		}
 		if err != nil {
 			return nil, err
-		}
-		if strings.HasSuffix(e.Name(), unfinishedSuffix) {
-			if time.Since(info.ModTime()) > unfinishedMost {
-				err = s.Remove(ctx, e.Name())
-			}
-			if err != nil {
-				return nil, err
-			}
-			continue
 		}
 		files = append(files, Stored{e.Name(), info.Size()})
 	}
@@ -97,6 +88,11 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 	if err := wal.OS.MkdirAll(s.dir); err != nil {
 		return err
 	}
+	if !strings.HasPrefix(name, logPrefix) { // these are too many
+		if err := s.removeUnfinished(ctx); err != nil {
+			return err
+		}
+	}
 	f, err := os.CreateTemp(s.dir, name+".*"+unfinishedSuffix)
 	if err != nil {
 		return err
@@ -108,6 +104,20 @@ func (s dirStore) Write(ctx context.Context, name string, from io.Reader, _ int6
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return wal.OS.SyncDir(s.dir)
+}
+
+// removeUnfinished removes what killed processes have left.
+func (s dirStore) removeUnfinished(ctx context.Context) error {
+	entries, err := os.ReadDir(s.dir)
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), unfinishedSuffix) {
+			continue
+		}
+		if info, gone := e.Info(); gone == nil && time.Since(info.ModTime()) > unfinishedMost {
+			err = errors.Join(err, s.Remove(ctx, e.Name()))
+		}
+	}
+	return err
 }
 
 // copySynced copies all, and syncs it little by little: a node may use the same disk, and its syncs must not wait

@@ -1,0 +1,245 @@
+package copies
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/johannesboyne/gofakes3"
+	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// flakyBucket is s3://bucket at a server that fails one request in twenty.
+type flakyBucket struct {
+	url             string
+	requests, fails atomic.Int64
+}
+
+func startFlakyBucket(t *testing.T) *flakyBucket {
+	backend, b := s3mem.New(), &flakyBucket{}
+	if err := backend.CreateBucket("bucket"); err != nil {
+		t.Fatal(err)
+	}
+	s3 := gofakes3.New(backend).Server()
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if b.requests.Add(1)%20 != 3 {
+			s3.ServeHTTP(w, r)
+			return
+		}
+		switch b.fails.Add(1) % 3 {
+		case 0:
+			http.Error(w, "<Error><Code>InternalError</Code></Error>", http.StatusInternalServerError)
+		case 1:
+			http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
+		default: // it is done, and the reply is lost
+			s3.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	t.Cleanup(s.Close)
+	b.url = s.URL
+	return b
+}
+
+// foxtail runs a command of the program that uses the bucket, and must succeed.
+func (b *flakyBucket) foxtail(t *testing.T, args ...string) string {
+	t.Helper()
+	cmd := child.Command(harness.Binary(t), args...)
+	cmd.Env = append(os.Environ(), "AWS_ENDPOINT_URL="+b.url, "AWS_ENDPOINT_URL_S3="+b.url, "AWS_REGION=us-east-1",
+		"AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("foxtail %q: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// inDatabase runs a script in a database, on a connection of its own.
+func inDatabase(t *testing.T, n *harness.Node, db int, script string) string {
+	t.Helper()
+	conn := dialDatabase(t, n, db)
+	defer conn.Close()
+	v, err := conn.Do("EVAL", script, "0")
+	if err != nil || v.IsError() {
+		t.Fatalf("database %d: %v %v", db, v, err)
+	}
+	return v.Str
+}
+
+func dialDatabase(t *testing.T, n *harness.Node, db int) *harness.Conn {
+	t.Helper()
+	conn, err := harness.Dial(n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := conn.Do("SELECT", fmt.Sprint(db)); err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
+// hasDatabase reports whether FOXTAIL SHARDS shows a database on a shard, and nothing that moves.
+func hasDatabase(n *harness.Node, shard, db int) error {
+	v, err := harness.Ask(n.Addr(), "FOXTAIL", "SHARDS")
+	if err != nil || len(v.Elems) < shard {
+		return fmt.Errorf("%v, %v", v, err)
+	}
+	has := false
+	for i, s := range v.Elems {
+		for k := 0; k+1 < len(s.Elems); k += 2 {
+			for _, e := range s.Elems[k+1].Elems {
+				if s.Elems[k].Str == "moves" {
+					return errors.New("something moves")
+				}
+				has = has || i+1 == shard && s.Elems[k].Str == "databases" && int(e.Int) == db
+			}
+		}
+	}
+	if !has {
+		return errors.New("it is elsewhere")
+	}
+	return nil
+}
+
+func startRestored(t *testing.T, n *harness.Node) {
+	n.Start()
+	n.WaitReady()
+}
+
+// Backups of two shards go through a bad S3, while a database moves to and fro and a client writes there. Each is
+// restored with all that was acknowledged before it, and the last one is equal to the cluster.
+func TestBackupWhileDatabaseMoves(t *testing.T) {
+	t.Parallel()
+	const moving, queue = 3, 20
+	c, bucket := harness.Start(t, 1), startFlakyBucket(t)
+	nodes := []*harness.Node{c.Nodes[0], c.Add("--shard", "2")}
+	for db := range moving + 1 {
+		inDatabase(t, nodes[0], db, fmt.Sprintf(`for i = 1, 300 do
+			redis.call('set', 's' .. i, string.rep('%d', i), 'pxat', 4e12 + i) redis.call('zadd', 'z', i, 'm' .. i)
+		end`, db))
+	}
+	do(t, nodes[0], "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+	within(t, harness.WaitMax, "the first move", func() error { return hasDatabase(nodes[0], 2, 2) })
+	// A key that is lost, or comes back, breaks the row of the last ones.
+	writer, acknowledged := dialDatabase(t, nodes[0], moving), atomic.Int64{}
+	t.Cleanup(func() { writer.Close() })
+	stop := repeat(t, 1, func(int, *rand.Rand) error {
+		v, err := writer.Do("EVAL", fmt.Sprintf(`local n = redis.call('incr', 'n')
+			redis.call('set', 'q' .. n, 1) redis.call('del', 'q' .. (n - %d)) return n`, queue), "0")
+		if err == nil && v.IsError() {
+			err = errors.New(v.Str)
+		}
+		acknowledged.Store(v.Int)
+		return err
+	})
+	within(t, harness.WaitMax, "the writer", func() error {
+		if acknowledged.Load() < queue {
+			return errors.New("it has just begun")
+		}
+		return nil
+	})
+	for round := range amount(2, 20) {
+		to, before := 2-round%2, acknowledged.Load()
+		dest := fmt.Sprint("s3://bucket/", round/3) // some are the first in their place
+		do(t, nodes[0], "FOXTAIL", "MOVE", "DB", fmt.Sprint(moving), "TO", fmt.Sprint(to))
+		bucket.foxtail(t, "backup", "--from", nodes[round/2%2].Addr(), dest)
+		n := harness.NewNode(t, fmt.Sprint("restored ", round))
+		said := bucket.foxtail(t, "restore", dest, "--dir", n.Dir)
+		startRestored(t, n)
+		last, err := strconv.ParseInt(inDatabase(t, n, moving, fmt.Sprintf(`local n = redis.call('get', 'n')
+			for i = n - %d + 1, n do assert(redis.call('get', 'q' .. i), 'a key is lost') end
+			assert(redis.call('dbsize') == 302 + %[1]d, 'there are other keys') return n`, queue)), 10, 64)
+		if err != nil || last < before {
+			t.Errorf("write %d was acknowledged, and %d are restored, %v\n%s", before, last, err, said)
+		}
+		n.Kill()
+		within(t, harness.WaitMax, "the move", func() error { return hasDatabase(nodes[0], to, moving) })
+	}
+	stop()
+	do(t, nodes[0], "FOXTAIL", "MOVE", "DB", fmt.Sprint(moving), "TO", "2")
+	bucket.foxtail(t, "backup", "--from", nodes[1].Addr(), "s3://bucket/0")
+	bucket.foxtail(t, "check", "--max-age", "1h", "s3://bucket/0")
+	n := harness.NewNode(t, "restored")
+	said := bucket.foxtail(t, "restore", "s3://bucket/0", "--dir", n.Dir)
+	startRestored(t, n)
+	for db := range moving + 2 {
+		if inDatabase(t, n, db, contentsScript) != inDatabase(t, nodes[0], db, contentsScript) {
+			t.Errorf("database %d differs:\n%s", db, said)
+		}
+	}
+	if bucket.fails.Load() < 2 {
+		t.Errorf("only %d of %d requests have failed", bucket.fails.Load(), bucket.requests.Load())
+	}
+
+	// A shard that is down is named, and the other one is copied.
+	nodes[1].Kill()
+	out := foxtail(t, 1, "backup", "--from", nodes[0].Addr(), filepath.Join(t.TempDir(), "backup"))
+	if !strings.Contains(out, "shard 2 is not copied") || !strings.Contains(out, "has shard 1 of cluster") {
+		t.Errorf("without shard 2:\n%s", out)
+	}
+}
+
+// foxtail check takes nothing for good that has no data, and leaves it as it is.
+func TestCheckOfNothing(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"", "LOCK", "letter.txt", "snapshot-1.unfinished"} {
+		dir, want := t.TempDir(), 0
+		if file != "" {
+			if want++; os.WriteFile(filepath.Join(dir, file), nil, 0o600) != nil {
+				t.Fatal("no file can be written")
+			}
+		}
+		out := foxtail(t, 2, "check", dir) + foxtail(t, 2, "check", filepath.Join(dir, "not mounted"))
+		if left, err := os.ReadDir(dir); len(left) != want || err != nil || strings.Contains(out, "good") {
+			t.Errorf("with %q: %v are there, %v\n%s", file, left, err, out)
+		}
+	}
+}
+
+// A cluster that is restored, and then recovered, goes on in the old place without an option. A stranger is kept apart.
+func TestClustersInOnePlace(t *testing.T) {
+	t.Parallel()
+	dest, first := filepath.Join(t.TempDir(), "backup"), harness.Start(t, 1).Nodes[0]
+	do(t, first, "SET", "first", "1")
+	foxtail(t, 0, "backup", "--from", first.Addr(), dest)
+	foxtail(t, 0, "check", "--max-age", "1h", dest)
+	foxtail(t, 1, "check", "--max-age", "1ms", dest)
+
+	second, lost := harness.NewNode(t, "restored"), harness.NewNode(t, "lost")
+	foxtail(t, 0, "restore", dest, "--dir", second.Dir)
+	startRestored(t, second)
+	foxtail(t, 0, "backup", "--from", second.Addr(), dest) // before anything is written there
+	foxtail(t, 0, "restore", dest, "--dir", t.TempDir())
+	lost.Join = second.Addr()
+	startRestored(t, lost)
+	lost.Kill()
+	second.Kill()
+	foxtail(t, 0, "recover", "--yes", second.Dir)
+	startRestored(t, second)
+	do(t, second, "SET", "recovered", "1")
+	foxtail(t, 0, "backup", "--keep", "1ms", "--from", second.Addr(), dest)
+	if out := foxtail(t, 0, "restore", dest, "--dir", t.TempDir()); !strings.Contains(out, "has 2 keys of cluster ") {
+		t.Errorf("after a recovery:\n%s", out)
+	}
+
+	stranger := harness.Start(t, 1).Nodes[0]
+	do(t, stranger, "SET", "stranger", "1")
+	foxtail(t, 0, "backup", "--keep", "1ms", "--from", stranger.Addr(), dest)
+	out := foxtail(t, 1, "restore", dest, "--dir", t.TempDir())
+	before, _, _ := strings.Cut(out, " ("+second.Addr())
+	out = foxtail(t, 0, "restore", dest, "--dir", t.TempDir(), "--cluster", before[strings.LastIndex(before, " ")+1:])
+	if !strings.Contains(out, "has 2 keys of cluster ") {
+		t.Errorf("beside a stranger:\n%s", out)
+	}
+}

@@ -1,0 +1,79 @@
+package backup
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func expectVerdict(t *testing.T, from Store, o CheckOptions, want verdict, text string) {
+	t.Helper()
+	var out strings.Builder
+	got, err := o.check(t.Context(), from, &out)
+	if got != want || err != nil || !strings.Contains(out.String(), text) {
+		t.Errorf("%s, %v, want %s with %q:\n%s", got, err, want, text, out.String())
+	}
+}
+
+// markAt backs a node up, and marks that as done at a time.
+func markAt(t *testing.T, d *testNode, to Store, at time.Time) *history {
+	t.Helper()
+	h := copyAll(t, &copier{node: d, to: to})
+	spans := h.spans()
+	mark := newMark(h.cluster, spans[len(spans)-1].end, at, "fox-1:6379")
+	if err := writeMark(t.Context(), to, mark, h.marks); err != nil {
+		t.Fatal(err)
+	}
+	return h
+}
+
+func TestCheck(t *testing.T) {
+	d, to := newTestNode(t, 9, nil), dirStore{t.TempDir()}
+	if _, err := (CheckOptions{}).check(t.Context(), to, &strings.Builder{}); !errors.Is(err, errNoBackup) {
+		t.Errorf("an empty directory: %v", err)
+	}
+	var h *history
+	for _, key := range []string{"a", "b", "c"} {
+		d.write("SET", key, "1")
+		h = markAt(t, d, to, time.Now())
+	}
+	expectVerdict(t, to, CheckOptions{}, good, "3 keys at the end")
+	expectVerdict(t, to, CheckOptions{}, good, "copied from fox-1:6379")
+	for _, f := range append(h.logs, h.snapshots...) { // each file is missed, also the last one
+		name, aside := filepath.Join(to.dir, f.Name), filepath.Join(t.TempDir(), "aside")
+		if err := os.Rename(name, aside); err != nil {
+			t.Fatal(err)
+		}
+		expectVerdict(t, to, CheckOptions{}, incomplete, "be restored")
+		if said, err := restoreTo(t, to, wanted{}, t.TempDir()); err == nil && !strings.Contains(said, "ARE MISSING") {
+			t.Errorf("without %s: %s", f.Name, said)
+		}
+		if err := os.Rename(aside, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Truncate(filepath.Join(to.dir, h.logs[0].Name), h.logs[0].Size-1); err != nil {
+		t.Fatal(err)
+	}
+	expectVerdict(t, to, CheckOptions{}, damaged, "DAMAGED "+h.logs[0].Name)
+}
+
+// The age is that of the last backup, not that of the last write.
+func TestMaxAge(t *testing.T) {
+	d, to, o := newTestNode(t, 9, nil), dirStore{t.TempDir()}, CheckOptions{MaxAge: 26 * time.Hour}
+	d.now.UnixMs = time.Now().Add(-10 * day).UnixMilli()
+	d.write("SET", "a", "1")
+	copyAll(t, &copier{node: d, to: to}) // as by a version without marks
+	expectVerdict(t, to, o, tooOld, "9d23h ago")
+	markAt(t, d, to, time.Now().Add(-27*time.Hour))
+	expectVerdict(t, to, o, tooOld, "27h0m")
+	expectVerdict(t, to, CheckOptions{}, good, "")
+	markAt(t, d, to, time.Now().Add(-25*time.Hour))
+	expectVerdict(t, to, o, good, "")
+	if stored, err := to.List(t.Context()); len(stored) != 2 || err != nil {
+		t.Errorf("%v, %v, want a snapshot and one mark", stored, err)
+	}
+}

@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// restored returns a node with what is wanted of a store.
+func restored(t *testing.T, from Store, w wanted) *testNode {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "data")
+	if _, err := restoreTo(t, from, w, dir); err != nil {
+		t.Fatal(err)
+	}
+	d := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
+	t.Cleanup(func() { d.n.Close() })
+	return d
+}
+
+func expectKeys(t *testing.T, from Store, w wanted, want string) {
+	t.Helper()
+	if got := keysOf(t, restored(t, from, w).data); got != want {
+		t.Errorf("%+v: %q, want %q", w, got, want)
+	}
+}
+
+func expectRefusal(t *testing.T, from Store, w wanted, want string) {
+	t.Helper()
+	if said, err := restoreTo(t, from, w, t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("%+v: %q, %v, want %q", w, said, err, want)
+	}
+}
+
+// Neither the later of two clusters is taken for the other one, nor does it remove its files.
+func TestTwoClusters(t *testing.T) {
+	shop, test, to := newTestNode(t, 1, nil), newTestNode(t, 2, nil), dirStore{t.TempDir()}
+	_, early := shop.write("SET", "shop", "1")
+	test.now.UnixMs += 100 * day.Milliseconds()
+	test.write("SET", "test", "1")
+	markAt(t, shop, to, time.UnixMilli(early))
+	markAt(t, test, to, time.UnixMilli(test.now.UnixMs))
+	if n, err := thinOut(t.Context(), to, test.n.ClusterID, time.UnixMilli(test.now.UnixMs)); n != 0 || err != nil {
+		t.Errorf("%d files are removed, %v", n, err)
+	}
+	expectRefusal(t, to, wanted{}, "cluster "+shop.n.ClusterID[:7]+" (fox-1:6379)")
+	expectRefusal(t, to, wanted{at: moment{unixMs: early}}, "--cluster ID")
+	expectRefusal(t, to, wanted{cluster: "xyz"}, "no cluster xyz")
+	expectKeys(t, to, wanted{cluster: shop.n.ClusterID}, "shop")
+	expectKeys(t, to, wanted{cluster: test.n.ClusterID[:4]}, "test")
+	expectVerdict(t, to, CheckOptions{}, good, "2 clusters")
+}
+
+// A restored cluster goes on in the old place. One that runs beside the old one does not replace that.
+func TestRestoredClusterGoesOn(t *testing.T) {
+	old, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
+	copyAll(t, &copier{node: old, to: to}) // before the first write, as an archive begins
+	index, _ := old.write("SET", "a", "1")
+	_, before := old.write("SET", "b", "1")
+	copyAll(t, &copier{node: old, to: to})
+	next := restored(t, to, wanted{at: moment{index: index}})
+	goOn := func(d *testNode, after time.Duration, key string) {
+		d.now.UnixMs = before + after.Milliseconds()
+		d.write("SET", key, "1")
+		copyAll(t, &copier{node: d, to: to})
+	}
+	goOn(next, time.Hour, "c")
+	expectKeys(t, to, wanted{}, "a c")
+	expectKeys(t, to, wanted{at: moment{unixMs: before}}, "a b")
+	expectKeys(t, to, wanted{at: moment{index: index}}, "a")
+
+	goOn(old, 2*time.Hour, "d")
+	expectRefusal(t, to, wanted{}, "2 clusters")
+	goOn(next, 3*time.Hour, "e")
+	expectRefusal(t, to, wanted{}, "2 clusters")
+	for _, tc := range []struct {
+		after   time.Duration
+		removes bool
+	}{{2 * day, false}, {9 * day, true}} {
+		goOn(next, tc.after, "f")
+		expectKeys(t, to, wanted{}, "a c e f")
+		if _, err := thinOut(t.Context(), to, next.n.ClusterID, time.UnixMilli(next.now.UnixMs)); err != nil {
+			t.Fatal(err)
+		}
+		if left, _ := filepath.Glob(to.dir + "/*-" + old.n.ClusterID[:7] + "*"); (len(left) == 0) != tc.removes {
+			t.Errorf("after %s, the old cluster has %q", tc.after, left)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Each shard has a log of its own, and their copies do not end at the same instant. So a database that was moving may
+// be in two of them, or in none. It is taken from one:
+//
+//   - If several have it, from the one to which it has moved last.
+//   - If it has left one, and not arrived at the next, as it was when it left. If that shard has deleted its keys
+//     since, its log is replayed once more, up to there.
+
+// errIncomplete is the error for a backup that lacks a database.
+var errIncomplete = errors.New("the backup is incomplete")
+
+// movingMost is how long after a database has left a shard another one's backup must show something of it. Else that
+// backup is missing, with all that was written since.
+const movingMost = time.Minute
+
+// gathering builds the state of a cluster from those of its shards. It has at most two states in memory.
+type gathering struct {
+	from Store
+	at   moment
+	into *engine.Gathered // nil: the keys are only counted
+
+	ends    []shardEnd
+	best    [engine.Numbers]source // by number of the database or part
+	arrives [engine.Numbers]source // the shard that it was moving to
+}
+
+// shardEnd is the last entry that was applied to the state of a shard.
+type shardEnd struct {
+	*history
+	index  uint64
+	unixMs int64
+}
+
+// source is a shard, and what it has of a database. Its zero value has nothing.
+type source struct {
+	engine.Holding
+	end shardEnd
+}
+
+// isNewer reports whether a shard has a later state of a database than another one.
+func (s *source) isNewer(other *source) bool {
+	switch {
+	case !s.Here && s.LeftAt == 0:
+		return false
+	case other.end.history == nil:
+		return true
+	case s.Here != other.Here: // a move that was cancelled raises the number, too
+		left, here := s, other
+		if s.Here {
+			left, here = other, s
+		}
+		return (left.Move > here.Move && left.UnixMs > here.UnixMs) == (left == s)
+	}
+	return s.Move > other.Move || s.Move == other.Move && s.UnixMs > other.UnixMs
+}
+
+// replay builds the state of a shard at a moment in r.
+func (g *gathering) replay(ctx context.Context, h *history, at moment, r *cluster.Replay) (end shardEnd, err error) {
+	s, err := find(h, at)
+	if err == nil {
+		err = s.replay(ctx, g.from, at, r)
+	}
+	last, unixMs := r.End()
+	return shardEnd{h, last.Index, unixMs}, err
+}
+
+// load returns the state of a shard at a moment.
+func (g *gathering) load(ctx context.Context, h *history, at moment) (*engine.Gathered, shardEnd, error) {
+	data := newState()
+	end, err := g.replay(ctx, h, at, cluster.NewReplay(data, wal.End{}))
+	return &engine.Gathered{Engine: data.engine}, end, err
+}
+
+// add compares what a shard has with what those before it have, and takes what is newer.
+func (g *gathering) add(shard *engine.Gathered, end shardEnd) error {
+	g.ends = append(g.ends, end)
+	for number, holding := range shard.Holdings() {
+		s := source{holding, end}
+		if s.Arriving && s.Move >= g.arrives[number].Move {
+			g.arrives[number] = s
+		}
+		if !s.isNewer(&g.best[number]) {
+			continue
+		}
+		if g.best[number] = s; s.Here || s.HasKeys {
+			if err := g.take(shard, number); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (g *gathering) take(shard *engine.Gathered, number int) error {
+	if g.into == nil || g.into == shard {
+		return nil
+	}
+	return g.into.Take(shard, number)
+}
+
+// addAll adds shards, and then looks for the databases that were between two of them.
+func (g *gathering) addAll(ctx context.Context, shards []*history) error {
+	skipped := ""
+	for _, h := range shards {
+		shard, end, err := g.load(ctx, h, g.at)
+		if errors.Is(err, errTooEarly) || errors.Is(err, errNoBackup) {
+			skipped += fmt.Sprintf(" (shard %d: %v)", h.shard(), err)
+			continue // it may have come later. If it had a database, that is missed below
+		}
+		if err == nil {
+			err = g.add(shard, end)
+		}
+		if err != nil {
+			return fmt.Errorf("shard %d: %w", h.shard(), err)
+		}
+	}
+	var lacking []int
+	for number := 1; number < engine.Numbers; number++ {
+		if found, err := g.complete(ctx, number); err != nil {
+			return err
+		} else if !found {
+			lacking = append(lacking, number)
+		}
+	}
+	if len(lacking) > 0 {
+		return fmt.Errorf("%w: it lacks the shard that has %s%s. --shard N restores what a single shard has",
+			errIncomplete, nameDatabases(lacking), skipped)
+	}
+	return nil
+}
+
+// complete takes a database that no shard has at the moment. found is false if the backup lacks the shard that has it.
+func (g *gathering) complete(ctx context.Context, number int) (found bool, err error) {
+	s, next := g.best[number], g.arrives[number]
+	switch {
+	case s.Here:
+		return true, nil
+	case s.LeftAt == 0, len(g.ends) == 1, !next.Arriving && g.knownMs(s.end)-s.UnixMs > movingMost.Milliseconds():
+		return false, nil
+	case s.HasKeys:
+		return true, nil
+	}
+	shard, _, err := g.load(ctx, s.end.history, moment{index: s.LeftAt})
+	if errors.Is(err, errTooEarly) || errors.Is(err, errGap) {
+		if !next.Copied {
+			return false, nil
+		}
+		shard, _, err = g.load(ctx, next.end.history, g.at)
+	}
+	if err != nil {
+		return false, err
+	}
+	holdings := shard.Holdings()
+	for n := number; n < engine.Numbers && err == nil; n++ { // the parts of database 0 may have left together
+		if b := &g.best[n]; b.end == s.end && b.LeftAt == s.LeftAt {
+			b.HasKeys, b.Keys = true, holdings[n].Keys
+			err = g.take(shard, n)
+		}
+	}
+	return true, err
+}
+
+// knownMs returns the time up to which a shard's state is known to have all that was written.
+func (g *gathering) knownMs(end shardEnd) int64 {
+	if g.at.unixMs != 0 {
+		return min(g.at.unixMs, end.wholeMs())
+	}
+	return end.wholeMs()
+}
+
+// keys returns how many keys all databases have.
+func (g *gathering) keys() (n int) {
+	for _, s := range g.best {
+		n += s.Keys
+	}
+	return n
+}
+
+// isNeeded reports whether anything is taken from a shard. One that has given all databases away may be gone.
+func (g *gathering) isNeeded(h *history) bool {
+	return h.shard() == 1 || slices.ContainsFunc(g.best[:], func(s source) bool { return s.end.history == h })
+}
+
+// describe returns a line for each shard, with the databases that are taken from it.
+func (g *gathering) describe() (lines []string) {
+	for _, end := range g.ends {
+		var numbers []int
+		for number, s := range g.best {
+			if s.end == end {
+				numbers = append(numbers, number)
+			}
+		}
+		lines = append(lines, fmt.Sprintf("shard %d as of %s (entry %d): %s",
+			end.shard(), showTime(end.unixMs), end.index, nameDatabases(numbers)))
+	}
+	return lines
+}
+
+// nameDatabases names databases, and parts of database 0, by their numbers in rising order.
+func nameDatabases(numbers []int) string {
+	whole, _ := slices.BinarySearch(numbers, engine.PartsFrom)
+	var names []string
+	switch parts := len(numbers) - whole; {
+	case parts == engine.Parts:
+		names = append(names, "0")
+	case parts > 0:
+		names = append(names, fmt.Sprintf("0 (%d of its %d parts)", parts, engine.Parts))
+	}
+	for _, number := range numbers[:whole] {
+		names = append(names, strconv.Itoa(number))
+	}
+	switch len(names) {
+	case 0:
+		return "no database"
+	case 1:
+		return "database " + names[0]
+	}
+	return "databases " + strings.Join(names, ", ")
+}

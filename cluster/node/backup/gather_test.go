@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// twoShards is two shards that take the steps of a move when the test says so. The backup of each can end at any step.
+type twoShards struct {
+	t      *testing.T
+	shards [2]*testNode
+}
+
+func newTwoShards(t *testing.T) *twoShards {
+	empty := &state{engine.New(engine.Options{NoDatabases: true})}
+	second := newTestNode(t, 1, func(cfg *cluster.Config) {
+		cfg.NewStateMachine = func(uint32) cluster.StateMachine { return empty }
+	})
+	second.shard, second.data = 2, empty
+	return &twoShards{t, [2]*testNode{newTestNode(t, 1, nil), second}}
+}
+
+// step has a shard apply an entry, later than all before.
+func (s *twoShards) step(shard int, add func(b *engine.BatchWriter, began uint64)) {
+	d := s.shards[shard]
+	d.now.UnixMs = max(s.shards[0].now.UnixMs, s.shards[1].now.UnixMs)
+	var b engine.BatchWriter
+	add(&b, d.data.engine.Followed().Began)
+	b.SetLevel(engine.Level)
+	d.propose(&b)
+}
+
+func setIn(b *engine.BatchWriter, db int, key string) {
+	b.Command(db, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
+}
+
+// Wherever in a move the backups of the two shards end, the database has what one of them knew as its last state.
+func TestGatherDuringMove(t *testing.T) {
+	type batch = engine.BatchWriter
+	for _, tc := range []struct {
+		db, number int
+		isCut      bool
+	}{{3, 3, false}, {0, 0, false}, {0, engine.PartOf(engine.SlotOf([]byte("k"))), true}} {
+		n := tc.number
+		send := func(b *batch, began uint64, offset int64, key string) {
+			b.FromSource()
+			setIn(b, tc.db, key)
+			b.Leads(began, offset, offset+1, tc.db)
+		}
+		steps := []struct {
+			shard int
+			add   func(b *batch, began uint64)
+		}{
+			{0, func(b *batch, _ uint64) {
+				if setIn(b, tc.db, "{k}early"); tc.isCut {
+					b.Cut()
+					b.Divide(10)
+				}
+			}},
+			{1, func(b *batch, _ uint64) { b.Receive(1, n) }},
+			{1, func(b *batch, began uint64) { b.BeginCopy(began) }},
+			{1, func(b *batch, began uint64) { send(b, began, 0, "{k}early") }},
+			{1, func(b *batch, began uint64) { b.EndCopy(began, 1, 10, "id") }},
+			{1, func(b *batch, _ uint64) { b.MustArrive(1, n) }},
+			{0, func(b *batch, _ uint64) { setIn(b, tc.db, "{k}late"); b.Leave(1, n) }},
+			{1, func(b *batch, began uint64) { send(b, began, 10, "{k}late") }},
+			{1, func(b *batch, began uint64) { b.Arrive(began, 11, 0) }},
+			{1, func(b *batch, _ uint64) {
+				b.Command(tc.db, [][]byte{[]byte("RENAME"), []byte("{k}early"), []byte("{k}moved")})
+			}},
+			{0, func(b *batch, _ uint64) { b.Forget(1, n) }},
+		}
+		const left, renamed = 6, 9
+		for _, ends := range [][2]int{{0, 3}, {0, 10}, {6, 0}, {6, 3}, {6, 8}, {6, 10}, {10, 3}, {10, 10}} {
+			s, to := newTwoShards(t), dirStore{t.TempDir()}
+			s.step(0, func(b *batch, _ uint64) { setIn(b, 1, "stays") })
+			for i, step := range steps {
+				s.step(step.shard, step.add)
+				for shard, d := range s.shards {
+					if i == 0 || i == ends[shard] {
+						copyAll(t, &copier{node: d, to: to})
+					}
+				}
+			}
+			want := "{k}early"
+			if ends[1] >= renamed {
+				want = "{k}late {k}moved"
+			} else if ends[0] >= left {
+				want = "{k}early {k}late"
+			}
+			data := newState()
+			p, err := wanted{}.plan(t.Context(), to)
+			if err == nil {
+				_, err = p.build(t.Context(), data, cluster.NewReplay(data, wal.End{}))
+			}
+			if err != nil {
+				t.Fatalf("%+v, steps %v: %v", tc, ends, err)
+			}
+			data.engine.Detach()
+			v, err := data.ask(tc.db, "KEYS", "*")
+			var keys []string
+			for _, k := range v.Elems {
+				keys = append(keys, k.Str)
+			}
+			if got := strings.Join(keys, " "); got != want || err != nil || data.keys() != len(keys)+1 {
+				t.Errorf("%+v, steps %v: %q of %d keys, %v, want %q", tc, ends, got, data.keys(), err, want)
+			}
+			expectVerdict(t, to, CheckOptions{}, good, fmt.Sprint(len(keys)+1, " keys at the end"))
+		}
+	}
+}
+
+// A backup that lacks a shard is not taken for all.
+func TestShardIsMissing(t *testing.T) {
+	s, first, second := newTwoShards(t), dirStore{t.TempDir()}, dirStore{t.TempDir()}
+	s.step(0, func(b *engine.BatchWriter, _ uint64) { setIn(b, 0, "a"); b.Leave(1, 3); b.Forget(1, 3) })
+	copyAll(t, &copier{node: s.shards[0], to: first})
+	copyAll(t, &copier{node: s.shards[1], to: second})
+	expectRefusal(t, first, wanted{}, "lacks the shard that has database 3")
+	expectVerdict(t, first, CheckOptions{}, incomplete, "database 3")
+	expectKeys(t, first, wanted{shard: 1}, "a")
+	expectRefusal(t, second, wanted{}, "lacks shard 1")
+	expectVerdict(t, second, CheckOptions{}, incomplete, "lacks shard 1")
+	copyAll(t, &copier{node: s.shards[1], to: first})
+	expectRefusal(t, first, wanted{at: moment{index: 3}}, "its own entries")
+}

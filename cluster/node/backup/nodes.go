@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// finder finds a node of each shard of a cluster.
+type finder struct {
+	reach   *access.Flags
+	near    *remote // the node that the user has named, or the one on this machine
+	isNamed bool    // then all is read through it: the others may have addresses that only nodes can reach
+
+	chosen map[int64]*remote // by shard
+	moves  map[int64]int64   // by shard: its field of RAFT STATUS that rises when a database comes or goes
+}
+
+func newFinder(reach *access.Flags, addr string) (*finder, error) {
+	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
+	return &finder{reach: reach, near: &remote{Node: near}, isNamed: addr != "", chosen: map[int64]*remote{}}, err
+}
+
+// find returns a node of each shard, which knows up to where it must be copied to have all that was acknowledged
+// before the call. With an error, it still returns those that it has found. moved says that a database may have
+// changed its shard since the last call.
+func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err error) {
+	id, err := f.near.info(ctx, "raft_node_id")
+	if err != nil {
+		return nil, len(f.chosen) > 1, err
+	}
+	v, err := f.near.Ask(ctx, "RAFT", "STATUS")
+	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
+		if f.near.address == "" {
+			fmt.Fprintln(os.Stderr, "only the shard of this node is copied: to see others, the user needs +raft|status")
+		}
+		f.near.address = f.near.Addr
+		return []*remote{f.near}, false, nil
+	}
+	if err != nil {
+		return nil, len(f.chosen) > 1, err
+	}
+	nodes, err := health.Read(v)
+	if err != nil {
+		return nil, len(f.chosen) > 1, err
+	}
+	shards := map[int64][]health.Node{}
+	for _, n := range nodes {
+		number := max(n.Int("shard"), 1) // a cluster with one only does not tell it
+		shards[number] = append(shards[number], n)
+	}
+	moves := map[int64]int64{}
+	for _, number := range slices.Sorted(maps.Keys(shards)) {
+		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
+		node := f.chosen[number]
+		if node == nil {
+			node = f.choose(ctx, number, members, id)
+		}
+		if node == nil {
+			err = errors.Join(err, fmt.Errorf("shard %d is not copied: none of its nodes can be reached", number))
+			continue
+		}
+		if f.chosen[number] = node; len(shards) > 1 {
+			if !slices.ContainsFunc(members, func(n health.Node) bool { return n.Role == "leader" }) {
+				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
+			}
+			for _, n := range members {
+				node.goal = max(node.goal, uint64(n.Int("raft_applied_index")))
+				moves[number] = max(moves[number], n.Int("moves"))
+				moved = moved || n.Fields["moves"] == "" // older versions do not tell
+			}
+		}
+		list = append(list, node)
+	}
+	moved, f.moves = moved || !maps.Equal(moves, f.moves), moves
+	return list, moved, err
+}
+
+// choose returns a node of a shard, or nil if none can be reached. Unless the user has named one, it is a follower, as
+// the leader has more to do.
+func (f *finder) choose(ctx context.Context, shard int64, members []health.Node, nearID string) *remote {
+	if len(members) == 0 {
+		return nil
+	}
+	if !f.isNamed {
+		if node := f.firstReached(ctx, members, "follower"); node != nil {
+			return node
+		}
+	}
+	if i := slices.IndexFunc(members, func(n health.Node) bool { return n.ID == nearID }); i >= 0 {
+		f.near.address = cmp.Or(members[i].Address, f.near.Addr)
+		return f.near
+	}
+	through := &remote{Node: f.near.Node, shard: shard, address: members[0].Address}
+	if _, err := through.CPU(ctx); err == nil {
+		return through
+	}
+	through.close() // older versions do not ask other shards
+	if node := f.firstReached(ctx, members, "follower"); node != nil {
+		return node
+	}
+	return f.firstReached(ctx, members, "leader")
+}
+
+// reachMost is how long a node may take to show that it can be reached.
+const reachMost = 5 * time.Second
+
+// firstReached returns a member with a role that can be reached from here; nil: there is none. From here, its address
+// may lead nowhere, or to a node of another cluster.
+func (f *finder) firstReached(ctx context.Context, members []health.Node, role string) *remote {
+	for _, n := range members {
+		at, err := f.reach.Node(n.Address)
+		if n.Role != role || err != nil {
+			continue
+		}
+		node := &remote{Node: at, address: n.Address}
+		soon, cancel := context.WithTimeout(ctx, reachMost)
+		id, err := node.info(soon, "raft_node_id")
+		if cancel(); err == nil && id == n.ID {
+			return node
+		}
+		node.close()
+	}
+	return nil
+}
+
+func (f *finder) close() {
+	f.near.close()
+	for _, node := range f.chosen {
+		node.close()
+	}
+}

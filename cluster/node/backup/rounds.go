@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+)
+
+// shardCopy is what `foxtail backup` has copied of a shard.
+type shardCopy struct {
+	node    *remote
+	history *history
+	whole   time.Time // it has all that was acknowledged until then
+	bytes   int64
+	took    time.Duration
+}
+
+// roundsMost bounds the rounds of a backup whose nodes drop their logs faster than it copies them.
+const roundsMost = 5
+
+// backUp copies all shards. Those that can be copied are, even if others can't.
+//
+// While one shard is copied, a database may move to one that is done. Then the logs of all are copied again, until
+// nothing has moved during a round, or a round has needed no snapshot. After that, each history has the instant at
+// which the round began, and so one of them has each database.
+func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
+	var copies []*shardCopy
+	var failed error
+	for round, again := 0, true; again; round++ {
+		began := time.Now()
+		list, moved, err := nodes.find(ctx)
+		if round > 0 && !moved {
+			break
+		}
+		if failed = err; round == roundsMost {
+			return errors.New("databases move, and the nodes drop their logs faster than these are copied: try again")
+		}
+		again = round == 0 && len(list) > 0
+		for _, node := range list {
+			c := &copier{to: to, keep: keep, node: node, isCatchingUp: round > 0}
+			start := time.Now()
+			h, err := c.run(ctx)
+			if err != nil && len(list) == 1 || ctx.Err() != nil {
+				return errors.Join(failed, err)
+			}
+			if err != nil {
+				failed = errors.Join(failed, fmt.Errorf("the shard of %s is not copied: %w", node.address, err))
+				continue
+			}
+			i := slices.IndexFunc(copies, func(s *shardCopy) bool { return s.node == node })
+			if i < 0 {
+				i, copies = len(copies), append(copies, &shardCopy{node: node})
+			}
+			s := copies[i]
+			s.history, s.whole, s.bytes, s.took = h, began, s.bytes+c.bytes, s.took+time.Since(start)
+			again = again || c.snapshots > 0
+		}
+	}
+	for _, s := range copies {
+		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil))
+	}
+	if failed != nil { // old files may be needed then
+		return failed
+	}
+	return tidy(ctx, to, copies[0].history, keep)
+}
+
+// finish marks the copy as whole, and says so.
+func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error {
+	h := s.history
+	spans := h.spans()
+	last := spans[len(spans)-1]
+	err := writeMark(ctx, to, newMark(h.cluster, last.end, s.whole, s.node.address), h.marks)
+	if errors.Is(err, errOldMark) { // a login for backups may not be allowed to remove anything
+		fmt.Fprintln(os.Stderr, err)
+	} else if err != nil {
+		return err
+	}
+	what := "cluster " + h.clusterID()
+	if hasOthers || h.shard() != 1 {
+		what = fmt.Sprintf("shard %d of %s", h.shard(), what)
+	}
+	fmt.Printf("copied %s in %s: %s has %s as of %s (entry %d)\n",
+		size(s.bytes), s.took.Round(10*time.Millisecond), to, what, showTime(last.endMs), last.end.Index)
+	return nil
+}
+
+// tidy removes what is older than keep, unless that is 0, and names the other clusters that use the store.
+func tidy(ctx context.Context, to Store, own *history, keep time.Duration) error {
+	if keep != 0 {
+		removed, err := thinOut(ctx, to, own.cluster, time.Now().Add(-keep))
+		if removed > 0 {
+			fmt.Printf("removed %d old files\n", removed)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	list, err := listClusters(ctx, to, "")
+	if others := slices.DeleteFunc(current(list), func(c *clusterBackup) bool {
+		return c.id == own.clusterID()
+	}); len(others) > 0 {
+		fmt.Printf("%s also has other clusters, whose files stay. To restore this one, give --cluster %s:%s\n",
+			to, own.clusterID(), describeAll(others))
+	}
+	return err
+}
