@@ -121,16 +121,21 @@ func (s dirStore) removeUnfinished(ctx context.Context) error {
 }
 
 // copySynced copies all, and syncs it little by little: a node may use the same disk, and its syncs must not wait
-// for gigabytes.
+// for gigabytes. The next bytes are copied while the disk works.
 func copySynced(to *os.File, from io.Reader) error {
+	synced := make(chan error, 1)
+	synced <- nil
 	for {
 		_, copied := io.CopyN(to, from, syncBytes)
-		if copied != nil && copied != io.EOF {
-			return copied
-		}
-		if err := to.Sync(); err != nil || copied == io.EOF {
+		if err := <-synced; err != nil {
 			return err
 		}
+		if copied == io.EOF {
+			return to.Sync()
+		} else if copied != nil {
+			return copied
+		}
+		go func() { synced <- to.Sync() }()
 	}
 }
 
