@@ -316,7 +316,8 @@ var (
 const readmeLinesMax = 230
 
 // otherFlags are those in the READMEs that are not the server's directives.
-var otherFlags = strings.Fields("version help nodes time seed list faults sim netns tls cert key cacert system shell now yes watch verify keep from at since keys ready to for")
+var otherFlags = strings.Fields("version help nodes time seed list faults sim netns tls cert key cacert system " +
+	"shell skip-unknown max-age cluster now yes watch verify keep from at since keys ready to for")
 
 // What the READMEs name is there.
 func TestReadmeIsTrue(t *testing.T) {
