@@ -79,6 +79,26 @@ func cmdDigest(c *Call) {
 	}
 }
 
+var _ = command("getmeta", 2, ReadOnly|Fast|CatString, cmdGetmeta, KeyAt(1, KeyRO|KeyAccess)).from(4)
+
+// cmdGetmeta is DIGEST, PTTL and GET at one moment, for a user who may only read: he has no MULTI.
+func cmdGetmeta(c *Call) {
+	switch rec, found, ok := c.Find(c.Args[1], value.TypeString); {
+	case !ok:
+	case found:
+		c.Array(3)
+		c.Bulk(digest(rec.Value()))
+		if deadline := deadlineOf(rec); deadline == 0 {
+			c.Int(-1)
+		} else {
+			c.Int(max(deadline-c.shownMs, 0))
+		}
+		c.value(rec)
+	default:
+		c.NullArray()
+	}
+}
+
 var _ = command("delifeq", 3, Write|Cheap|CatString, cmdDelifeq, KeyAt(1, KeyRM|KeyAccess|KeyDelete)).from(2).lock(locksLast)
 
 func cmdDelifeq(c *Call) { c.deleteIf(expected{"ifeq", c.Args[2]}) }
