@@ -222,7 +222,7 @@ func cmdClientCapa(c *Conn, args [][]byte, r engine.Reply) {
 	r.OK()
 }
 
-var _ = sessionCommand("client|reply", 3, ofOwnSession, cmdClientReply)
+var _ = sessionCommand("client|reply", 3, ofOwnSession, cmdClientReply).lasting()
 
 // cmdClientReply replies OK to ON, and nothing to OFF and SKIP.
 func cmdClientReply(c *Conn, args [][]byte, r engine.Reply) {

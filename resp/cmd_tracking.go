@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/tracking"
 )
 
-var _ = sessionCommand("client|tracking", -3, anytime|engine.NoScript|engine.CatConnection|duringPause, cmdClientTracking)
+var _ = sessionCommand("client|tracking", -3, anytime|engine.NoScript|engine.CatConnection|duringPause,
+	cmdClientTracking).lasting()
 
 func cmdClientTracking(c *Conn, args [][]byte, r engine.Reply) {
 	m, e := parseTracking(c, args[3:])

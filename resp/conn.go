@@ -28,6 +28,7 @@ type Conn struct {
 
 	prefetched int // number of the next commands whose keys are prefetched
 	counted    int // of its memory in clients.bytes
+	inFront    int // bytes that a socket of package rest holds
 
 	inExec bool // the session command being run is part of a transaction
 

@@ -106,5 +106,5 @@ func (c *Conn) flags() string {
 func (c *Conn) memory() int {
 	const conn = 1024
 	return conn + c.subs.Size() + c.in.BufferSize() + c.out.BufferSize() + c.side.BufferSize() + c.queue.size() +
-		c.multiMem() + c.watches.memory() + c.imports.memory()
+		c.multiMem() + c.watches.memory() + c.imports.memory() + c.inFront
 }

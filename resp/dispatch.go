@@ -47,7 +47,7 @@ func (c *Conn) dispatch(args [][]byte) {
 // arguments.
 func (c *Conn) rejectUnresolved(cmd *command, name []byte, problem engine.Error) {
 	switch {
-	case cmd == nil && c.srv.looksLikeHTTP(c, name):
+	case cmd == nil && c.table != c.srv.http.table && c.srv.looksLikeHTTP(c, name):
 	case engine.EqualFold(name, "exec"):
 		c.abortExec(engine.Error(strings.TrimPrefix(string(problem), "ERR ")))
 	default:

@@ -8,6 +8,9 @@ const (
 	Cluster                // Redis Cluster: its clients ask for all nodes, and are sent to the leader, which spares them the way through another one
 	Sentinel               // Redis Sentinel: its clients ask where the master is, and go there
 	Far                    // no listener: sessions that act for clients of other nodes (far.go)
+	HTTP                   // of a listener only: its clients go to AcceptHTTP, and have sessions that are Standalone
 )
 
-func (f Face) String() string { return [...]string{"standalone", "cluster", "sentinel", "far"}[f] }
+func (f Face) String() string {
+	return [...]string{"standalone", "cluster", "sentinel", "far", "http"}[f]
+}

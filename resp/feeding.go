@@ -98,7 +98,7 @@ func (c *Conn) follow() *feeding {
 	return c.feeding
 }
 
-var _ = sessionCommand("replconf", -1, admin|engine.AllowBusy|light, cmdReplconf)
+var _ = sessionCommand("replconf", -1, admin|engine.AllowBusy|light, cmdReplconf).lasting()
 
 func cmdReplconf(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args)%2 == 0 {

@@ -20,7 +20,7 @@ type monitors struct {
 	line  []byte // scratch
 }
 
-var _ = sessionCommand("monitor", 1, admin, cmdMonitor)
+var _ = sessionCommand("monitor", 1, admin, cmdMonitor).lasting()
 
 func cmdMonitor(c *Conn, _ [][]byte, r engine.Reply) {
 	if c.inExec {

@@ -142,6 +142,7 @@ type Server struct {
 	reads   reads
 	running running
 	meter   meter
+	http    httpSite
 
 	// What makes requests wait.
 	backgroundReads backgroundReads
@@ -228,6 +229,7 @@ func (s *Server) initParts(opt *Options) {
 	s.farRetries.init(e)
 	s.memory.init(e, s.readConfig)
 	s.history.init(e, &s.meter, &s.clients, &s.memory)
+	s.http.init(s)
 	s.clients.init(e)
 	s.blocked.init(e, &s.writes, &s.running, &s.leaving)
 	s.loading.init(e, &s.access, &s.layout, &s.writes, &s.busy, s.start.wake)

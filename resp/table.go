@@ -42,6 +42,7 @@ type sessionFacts struct {
 	answer   answerFunc                      // what the other nodes do for it; nil: nothing
 	data     bool                            // it concerns the selected database, and runs where that is
 	watches  bool                            // its keys are watched afterwards
+	lasts    bool                            // it changes a connection for more than a request by HTTP
 	sentinel sentinelAccess
 
 	// In a pipeline (pipeline.go):
@@ -86,6 +87,12 @@ func (s *sessionRow) ofDatabase() *sessionRow {
 // watching sets watches.
 func (s *sessionRow) watching() *sessionRow {
 	s.watches = true
+	return s
+}
+
+// lasting sets lasts.
+func (s *sessionRow) lasting() *sessionRow {
+	s.lasts = true
 	return s
 }
 

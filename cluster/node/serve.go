@@ -204,11 +204,18 @@ func (db *Node) listenAt(network, host string) error {
 	if db.cfg.Int("port") == 0 {
 		secure = db.security.clients()
 	}
+	var web *tls.Config
+	if db.cfg.Int("tls-port") != 0 {
+		web = db.security.web()
+	}
 	for _, at := range []struct {
 		directive string
 		secure    *tls.Config
 		face      resp.Face
-	}{{"port", nil, usual}, {"tls-port", db.security.clients(), usual}, {"cluster-client-port", secure, resp.Cluster}, {"sentinel-port", secure, resp.Sentinel}} {
+	}{
+		{"port", nil, usual}, {"tls-port", db.security.clients(), usual}, {"cluster-client-port", secure, resp.Cluster},
+		{"sentinel-port", secure, resp.Sentinel}, {"rest-port", web, resp.HTTP},
+	} {
 		port := db.cfg.Int(at.directive)
 		if port == 0 {
 			continue

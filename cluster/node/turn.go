@@ -6,6 +6,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/reactor"
+	"github.com/laurocaetano/foxtail/resp/rest"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -54,6 +55,8 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 			serveSocket(ev, conn)
 		} else if ev.Listener != nil {
 			db.accept(ev.Listener, ev.Conn)
+		} else if front, ok := dataOf(ev).(*rest.Front); ok {
+			serveSocket(ev, front)
 		}
 	}
 	wake, err := db.Turn(now)
@@ -67,8 +70,9 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 // accept takes over the new connection of a client or a peer.
 func (db *Node) accept(at *reactor.Listener, c *reactor.Conn) {
 	if face, ok := db.clients[at]; ok {
-		c.Gather()
-		if conn := db.Accept(c, face); conn != nil {
+		if c.Gather(); face == resp.HTTP {
+			c.Data = resp.AcceptHTTP(db.Server(), c)
+		} else if conn := db.Accept(c, face); conn != nil {
 			c.Data = conn
 		}
 	} else if link := db.AcceptPeer(c); link != nil {

@@ -51,6 +51,8 @@ var directives = []Directive{
 
 	{Section: "Cluster", Name: "cluster-enabled", Kind: Bool, Default: "no", Is: Immutable, Doc: "port is for clients that are set to Redis Cluster"},
 	{Name: "cluster-client-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "a port of their own for such clients, beside the others; 0: none"},
+	{Name: "rest-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable,
+		Doc: "where data is served by HTTP: /kv/KEY and Upstash's protocol; by TLS if there is a tls-port; 0: nowhere"},
 	{Name: "sentinel-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "where clients that are set to Redis Sentinel ask; 0: nowhere"},
 	{Name: "sentinel-master-name", Default: "mymaster", Doc: "the name that they ask for"},
 	{Name: "cluster-port", Kind: Int, Default: "0", Max: 65535, Is: Immutable, Doc: "where other nodes connect; 0: port + 10000"},

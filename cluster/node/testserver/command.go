@@ -112,7 +112,7 @@ func (s *Server) addresses() string {
 		return strings.Join(all, ",") + "\n"
 	}
 	text := list((*Node).Addr)
-	for _, name := range []string{"tls-port", "cluster-client-port", "sentinel-port", "http-port"} {
+	for _, name := range []string{"tls-port", "cluster-client-port", "sentinel-port", "http-port", "rest-port"} {
 		if s.nodes[0].AddrOf(name) != "" {
 			text += name + " " + list(func(n *Node) string { return n.AddrOf(name) })
 		}

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/health"
 	"github.com/laurocaetano/foxtail/resp/launch"
+	"github.com/laurocaetano/foxtail/resp/rest"
 )
 
 // The console is one page that shows the whole cluster. It asks for console.json every two seconds, which is
@@ -86,22 +86,11 @@ func (c *console) limited(serve http.HandlerFunc) http.HandlerFunc {
 // user returns who has logged in. Without a login, nil is the user default, but not for a browser that another
 // site may have led here.
 func (c *console) user(w http.ResponseWriter, r *http.Request) (l *login, ok bool) {
-	if l = c.logins.of(r); l == nil && !isOwnName(r.Host) {
+	if l = c.logins.of(r); l == nil && !rest.IsOwnName(r.Host) {
 		fail(w, http.StatusUnauthorized, "Log in, or open this page by the address of the machine.")
 		return nil, false
 	}
 	return l, true
-}
-
-// isOwnName reports whether a request names this machine by an address, or by a name that can't belong to a
-// stranger. A stranger's name may lead here, so that a browser takes this node for the stranger's site.
-func isOwnName(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	host = strings.Trim(host, "[]")
-	own, err := os.Hostname()
-	return net.ParseIP(host) != nil || !strings.Contains(host, ".") || err == nil && (host == own || strings.HasPrefix(host, own+"."))
 }
 
 func fail(w http.ResponseWriter, status int, text string) {

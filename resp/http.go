@@ -1,0 +1,168 @@
+package resp
+
+import (
+	"crypto/subtle"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/rest"
+)
+
+// httpSite has the clients of rest-port. Each is an ordinary session, whose socket is a front of package rest.
+type httpSite struct {
+	*env
+	srv  *Server
+	site *rest.Site
+
+	table *table // without the commands that last; nil until the first client comes
+}
+
+func (h *httpSite) init(s *Server) {
+	*h = httpSite{env: &s.env, srv: s}
+	h.site = rest.NewSite(h, &s.flushing)
+}
+
+// AcceptHTTP is Server.Accept for a client that speaks HTTP. The socket's events are for the result.
+func AcceptHTTP(s *Server, sock Socket) *rest.Front {
+	h := &s.http
+	if h.table == nil {
+		h.table = s.table.withoutLasting()
+	}
+	return h.site.Accept(sock, func(front *rest.Front) rest.Session {
+		c := s.Accept(front, Standalone)
+		if c == nil {
+			return nil
+		}
+		c.table, c.libName = h.table, httpLibrary
+		byCertificate := s.cfg.Int("port") == 0 && s.cfg.Str("tls-auth-clients") == "yes"
+		return &httpSession{Conn: c, needsPassword: byCertificate}
+	})
+}
+
+// Limits implements rest.Host, as do the next methods.
+func (h *httpSite) Limits() rest.Limits {
+	return rest.Limits{Request: h.lim.queryBuffer, Argument: h.srv.scratch.Limits.BulkSizeMax}
+}
+
+func (h *httpSite) Now() time.Duration           { return h.now.Mono }
+func (h *httpSite) IsLeaving() bool              { return h.srv.leaving.on }
+func (h *httpSite) Background(work, done func()) { h.inBackground(work, done) }
+
+// withoutLasting returns a table in which a command is refused if it changes a connection for more than a request, or
+// has no reply of its own.
+func (t *table) withoutLasting() *table {
+	var without func(cmd *command) *command
+	without = func(cmd *command) *command {
+		if cmd.lasts || cmd.row.Flags&(engine.NoAuth|repliesByPush) != 0 {
+			refusal := engine.Error("ERR '" + cmd.name + "' is not available in a request by HTTP")
+			run := func(_ *Conn, _ [][]byte, r engine.Reply) { r.Err(refusal) }
+			row := *cmd.row
+			row.Flags = row.Flags&^repliesByPush | engine.NoMulti
+			facts := sessionFacts{run: run, secret: cmd.secret}
+			return &command{row: &row, name: cmd.name, isSub: cmd.isSub, sessionFacts: facts}
+		}
+		if !slices.ContainsFunc(cmd.subs, func(sub *command) bool { return sub.lasts }) {
+			return cmd
+		}
+		container := &command{row: cmd.row, name: cmd.name, sessionFacts: cmd.sessionFacts}
+		for _, sub := range cmd.subs {
+			container.subs = append(container.subs, without(sub))
+		}
+		return container
+	}
+	fewer := &table{list: t.list}
+	for _, cmd := range t.list {
+		fewer.names.Add(cmd.name, without(cmd))
+	}
+	return fewer
+}
+
+// httpLibrary is the lib-name of a client that does not say which one it is.
+const httpLibrary = "http"
+
+// httpSession is a connection as its front sees it.
+type httpSession struct {
+	*Conn
+	needsPassword bool // also of a user who has none: other clients need a certificate, and these have none
+
+	// The last login that was good. It needs no hash for as long as its user is the same.
+	authorization []byte
+	of            *engine.ACLUser
+}
+
+// Begin implements rest.Session.
+func (h *httpSession) Begin(l rest.Login) (proven bool, refusal string) {
+	c, s := h.Conn, h.srv
+	before := c.userName
+	if len(c.fars) > 0 {
+		c.unwatchElsewhere()
+	}
+	c.session = session{
+		userName: "default", libName: c.libName, created: c.created, active: s.now.Mono, wasAuthed: c.wasAuthed,
+	}
+	if len(l.Library) == 0 || len(l.Library) > 128 || !validName(l.Library) {
+		c.libName = httpLibrary
+	} else if c.libName != string(l.Library) {
+		c.libName = string(l.Library)
+	}
+	if c.table = s.http.table; l.ForEvents {
+		c.table = s.table
+	}
+	fault := h.logIn(l.Authorization)
+	if fault == "" && h.needsPassword && !c.loggedIn {
+		fault = "NOAUTH Other clients need a certificate, so one by HTTP needs a user with a password."
+	}
+	if c.wasAuthed = c.wasAuthed || c.authed; c.userName != before {
+		c.endFars()
+	}
+	return c.loggedIn, string(fault)
+}
+
+func (h *httpSession) logIn(authorization []byte) engine.Error {
+	c, users := h.Conn, &h.srv.access.users
+	switch {
+	case authorization == nil && users.NeedPassword():
+		return errNoAuth
+	case authorization == nil:
+		c.authed = true
+		c.bind("default")
+		return ""
+	case h.of == nil || users.Named(h.of.Name) != h.of ||
+		subtle.ConstantTimeCompare(authorization, h.authorization) == 0:
+		user, password, ok := rest.Credentials(authorization)
+		if !ok {
+			return "WRONGPASS Authorization is Bearer TOKEN, or Basic"
+		}
+		if fault := c.login(user, password); fault != "" {
+			return fault
+		}
+		h.authorization, h.of = append(h.authorization[:0], authorization...), users.Named(user)
+	}
+	c.authed, c.loggedIn = true, !h.of.NoPass
+	c.bind(h.of.Name)
+	return ""
+}
+
+// Holds implements rest.Session.
+func (h *httpSession) Holds(bytes int) {
+	if h.active = h.srv.now.Mono; bytes != h.inFront {
+		h.inFront = bytes
+		h.count()
+	}
+}
+
+// IsBlocked implements rest.Session.
+func (h *httpSession) IsBlocked() bool { return h.isBlocked() }
+
+var _ = sessionCommand("acl|resttoken", 4, admin, cmdACLResttoken).
+	hiding(func(_ [][]byte, i int) bool { return i == 3 })
+
+// cmdACLResttoken stores nothing: the token has the password in it.
+func cmdACLResttoken(c *Conn, args [][]byte, r engine.Reply) {
+	if !c.srv.access.users.CanLogin(string(args[2]), args[3]) {
+		r.Err(errWrongPass)
+		return
+	}
+	r.Bulk(rest.Token(args[2], args[3]))
+}

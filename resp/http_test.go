@@ -1,0 +1,527 @@
+package resp
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/rest"
+)
+
+// webClient is a client of rest-port.
+type webClient struct {
+	h     *harness
+	front *rest.Front
+	sock  *stubSocket
+	slow  int // bytes that it takes in a turn; 0: all
+}
+
+func (h *harness) dialHTTP() *webClient {
+	sock := newSocket()
+	return &webClient{h: h, front: AcceptHTTP(h.srv, sock), sock: sock}
+}
+
+// turn is one turn of the loop, and reports whether there is more to do.
+func (c *webClient) turn() (busy bool) {
+	h, s := c.h, c.sock
+	if h.srv.Begin(h.now); c.slow > 0 {
+		s.room = c.slow
+	}
+	if s.writeOn && s.room != 0 && !s.closed {
+		c.front.Writable()
+	}
+	if s.readOn && (len(s.in) > 0 || s.eof) && !s.closed {
+		c.front.Readable()
+	}
+	h.turn()
+	return len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce ||
+		h.srv.flushing.Due() <= h.now.Mono ||
+		!s.closed && (s.readOn && (len(s.in) > 0 || s.eof) || s.writeOn && (s.room != 0 || c.slow > 0))
+}
+
+func (c *webClient) send(text string) {
+	c.h.t.Helper()
+	c.sock.in = append(c.sock.in, text...)
+	for turns := 0; c.turn(); turns++ {
+		if turns == 100_000 {
+			c.h.t.Fatal("the server does not come to rest")
+		}
+	}
+}
+
+// webRequest makes a request of "METHOD TARGET", fields, and a body.
+func webRequest(line, body string, fields ...string) string {
+	if body != "" {
+		fields = append(fields, fmt.Sprint("Content-Length: ", len(body)))
+	}
+	return line + " HTTP/1.1\r\nHost: localhost\r\n" + strings.Join(append(fields, ""), "\r\n") + "\r\n" + body
+}
+
+// response takes the next one as package http reads it, and returns its status, its body and some of its fields.
+func (c *webClient) response(method string) string {
+	c.h.t.Helper()
+	in := bufio.NewReader(&c.sock.out)
+	r, err := http.ReadResponse(in, &http.Request{Method: method})
+	if err != nil {
+		return "no response"
+	}
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		c.h.t.Fatal(err)
+	}
+	left, _ := io.ReadAll(in)
+	c.sock.out.Write(left)
+	text := fmt.Sprintf("%d %s", r.StatusCode, body)
+	for _, name := range []string{"Etag", "Ttl", "Allow", "Retry-After"} {
+		if v := r.Header.Get(name); v != "" {
+			text += " " + name + "=" + v
+		}
+	}
+	if r.Close {
+		text += " closes"
+	}
+	return text
+}
+
+func (c *webClient) do(line, body string, fields ...string) string {
+	c.h.t.Helper()
+	c.send(webRequest(line, body, fields...))
+	return c.response(strings.Fields(line)[0])
+}
+
+// expect compares a response with want, in which ... stands for any text.
+func (c *webClient) expect(want, line, body string, fields ...string) {
+	c.h.t.Helper()
+	if got := c.do(line, body, fields...); !fitsDots(got, want) {
+		c.h.t.Errorf("%s %.80s %q:\n got %.400s\nwant %.400s", line, body, fields, got, want)
+	}
+}
+
+func fitsDots(got, want string) bool {
+	before, after, dots := strings.Cut(want, "...")
+	return got == want || dots && strings.HasPrefix(got, before) && strings.HasSuffix(got, after)
+}
+
+const inBase64 = "Upstash-Encoding: base64"
+
+func TestUpstashProtocol(t *testing.T) {
+	c := newHarness(t).dialHTTP()
+	c.expect(`200 {"result":"OK"}`, "POST /", `["SET", "a", 1.50]`)
+	c.expect(`200 {"result":"1.50"}`, "POST /", ` ["GET","a"] `)
+	c.expect(`200 {"result":5}`, "POST /", `["RPUSH","l",true,null,{"a": ["]"]},"\u00e4\ud83e\udd8a\n\"",""]`)
+	c.expect(`200 {"result":["true","null","{\"a\": [\"]\"]}","ä🦊\n\"",""]}`, "GET /lrange/l/0/-1", "")
+	c.expect(`200 {"result":["MS41MA==",null]}`, "GET /mget/a/none", "", inBase64)
+	c.expect(`200 {"result":"OK"}`, "POST /set/a%2Fb+c?EX=100&NX", "\xff\x00", inBase64)
+	c.expect("200 {\"result\":\"\ufffd\\u0000\"}", "GET /get/a%2fb+c", "")
+	c.expect(`200 {"result":100}`, "GET /ttl/a%2fb+c", "")
+	c.expect(`200 `, "HEAD /get/a", "")
+	c.expect(`200 {"result":"OK"}`, "PUT /set/empty", "")
+	c.expect(`200 {"result":"UE9ORw=="}`, "GET /ping", "", inBase64)
+	c.expect(`200 {"result":[[],["T0s=",{"error":"NO good"}],-1]}`, "POST /",
+		`["EVAL","return {{}, {{ok='OK'}, {err='NO good'}}, -1}",0]`, inBase64)
+	c.expect("200 $4\r\n1.50\r\n", "GET /get/a", "", "Upstash-Response-Format: resp2")
+	c.expect("400 -WRONGTYPE...", "GET /get/l", "", "Upstash-Response-Format: resp2")
+	c.expect(`400 {"error":"WRONGTYPE Operation...value"}`, "GET /get/l", "")
+	c.expect(`400 {"error":"ERR unknown command 'post'..."}`, "GET /post", "")
+	c.expect(`400 {"error":"ERR no such key"}`, "GET /rename/none/b", "")
+	c.expect(`405 ... Allow=GET, HEAD, POST, PUT`, "OPTIONS /", "")
+
+	c.expect(`200 [{"result":1},{"error":"ERR value is not an integer or out of range"},{"result":["1"]}]`,
+		"POST /pipeline", `[["INCR","n"],["INCR","a"],["MGET","n"]]`)
+	c.expect("200 :2\r\n+PONG\r\n", "POST /pipeline", `[["INCR","n"],["PING"]]`, "Upstash-Response-Format: resp2")
+	c.expect(`200 [{"result":3},{"error":"WRONGTYPE..."},{"result":"OK"},{"result":["Mw=="]}]`,
+		"POST /multi-exec", `[["INCR","n"],["INCR","l"],["SET","b",1],["MGET","n"]]`, inBase64)
+	c.expect(`400 {"error":"ERR wrong number of arguments for 'get' command"}`,
+		"POST /multi-exec", `[["INCR","n"],["GET"],["NONE"]]`)
+	c.expect(`400 {"error":"ERR EXEC is not allowed inside a transaction"}`,
+		"POST /multi-exec", `[["INCR","n"],["exec"],["INCR","n"]]`)
+	for _, body := range []string{``, `[]`, `[[]]`, `["INCR","n"]`, `[["INCR","n"],]`, `[["INCR","n"]] 1`,
+		`[["INCR",n]]`} {
+		c.expect(`400 {"error":"ERR ...`, "POST /pipeline", body)
+	}
+	c.expect(`200 {"result":"3"}`, "GET /get/n", "")
+}
+
+// A platform may send the requests of several users over one connection.
+func TestNothingOutlastsARequest(t *testing.T) {
+	h := newHarness(t)
+	c := h.dialHTTP()
+	c.expect(`200 ...QUEUED"}]`, "POST /pipeline",
+		`[["SELECT",1],["SET","a",1],["CLIENT","SETNAME","x"],["WATCH","a"],["MULTI"],["DEL","a"]]`)
+	c.expect(`200 [{"result":null},{"result":null},{"error":"ERR EXEC without MULTI"}]`, "POST /pipeline",
+		`[["GET","a"],["CLIENT","GETNAME"],["EXEC"]]`)
+	for _, words := range []string{`"HELLO",3`, `"AUTH","x"`, `"RESET"`, `"QUIT"`, `"CLIENT","REPLY","OFF"`,
+		`"CLIENT","TRACKING","ON"`, `"SYNC"`, `"PSYNC","?",-1`, `"SUBSCRIBE","a","b"`, `"UNSUBSCRIBE"`, `"REPLCONF"`,
+		`"MONITOR"`} {
+		c.expect(`200 [{"error":"ERR '...' is not available in a request by HTTP"},{"result":"PONG"}]`,
+			"POST /pipeline", `[[`+words+`],["PING"]]`)
+		c.expect(`400 ...inside a transaction"}`, "POST /multi-exec", `[[`+words+`],["PING"]]`)
+	}
+	if got := c.do("GET /client/info", "", "Upstash-Telemetry-Sdk: lib@1"); !strings.Contains(got, "lib-name=lib@1 ") {
+		t.Error(got)
+	}
+}
+
+func TestKeyAsResource(t *testing.T) {
+	c := newHarness(t).dialHTTP()
+	const tag, other, failed = `"b6acb9d84a38ff74"`, `"0000000000000000"`, "412 ..."
+	c.expect(`404 {"error":"ERR there is no such key"}`, "GET /kv/a/b", "")
+	c.expect(failed, "PUT /kv/a/b", "x", "If-Match: *")
+	c.expect(failed, "DELETE /kv/a/b", "", "If-Match: *")
+	c.expect("204  Etag="+tag, "PUT /kv/a/b?ttl=60", "Hello world", "If-None-Match: *")
+	c.expect("200 Hello world Etag="+tag+" Ttl=60", "GET /kv/a%2Fb", "")
+	c.expect("200  Etag="+tag+" Ttl=60", "HEAD /kv/a/b", "")
+	c.expect("304  Etag="+tag+" Ttl=60", "GET /kv/a/b", "", "If-None-Match: "+other+", W/"+tag)
+	c.expect("200 Hello...", "GET /kv/a/b", "", "If-None-Match: "+other, "If-Match: "+tag)
+	c.expect(failed, "GET /kv/a/b", "", "If-Match: "+other)
+	for _, condition := range []string{"If-None-Match: *", "If-None-Match: " + tag, "If-Match: " + other,
+		`If-Match: "strange"`, "If-Match: W/" + tag} {
+		c.expect(failed, "PUT /kv/a/b", "x", condition)
+	}
+	for _, wrong := range []string{"If-Match: " + tag + ", " + other, "If-Match: b6acb9d84a38ff74", "If-Match:"} {
+		c.expect("400 ...", "PUT /kv/a/b", "x", wrong)
+	}
+	for _, query := range []string{"ttl=0", "ttl=-1", "ttl=1h", "ttl", "tll=5", "ttl=1&ttl=2",
+		"ttl=9000000000000000000"} {
+		c.expect("400 ...", "PUT /kv/a/b?"+query, "x")
+	}
+	c.expect(failed, "DELETE /kv/a/b", "", "If-Match: "+other)
+	c.expect("204  Etag="+tag, "PUT /kv/a/b", "Hello world", "If-Match: "+tag)
+	c.expect("200 Hello world Etag="+tag, "GET /kv/a/b", "")
+	c.expect("204 ", "DELETE /kv/a/b", "", "If-Match: "+tag)
+	c.expect("204 ", "DELETE /kv/a/b", "")
+	c.expect(`204  Etag="2d06800538d394c2"`, "PUT /kv/empty", "")
+	c.expect(`200  Etag="2d06800538d394c2"`, "GET /kv/empty", "")
+	c.expect("405 ... Allow=GET, HEAD, PUT, DELETE", "POST /kv/a", "x")
+	c.expect("405 ... Allow=GET, HEAD", "DELETE /kv/", "")
+
+	c.expect("200 ...", "POST /pipeline", `[["RPUSH","l",1],["MSET","p",1,"p/a",1,"p/b c",1,"p/d",1,"p0",1]]`)
+	c.expect(`409 {"error":"WRONGTYPE...`, "GET /kv/l", "")
+	c.expect(`200 {"keys":["empty","l","p","p/a","p/b c","p/d","p0"]}`, "GET /kv", "")
+	c.expect(`200 {"keys":["p/a","p/b c"],"after":"p/b c"}`, "GET /kv/?prefix=p/&limit=2", "")
+	c.expect(`200 {"keys":["p/d"]}`, "GET /kv/?prefix=p/&limit=1&after=p/b+c", "")
+	c.expect(`200 {"keys":["cC9h"],"after":"cC9h"}`, "GET /kv/?prefix=p/&limit=1&after=a", "", inBase64)
+	c.expect(`200 {"keys":[]}`, "GET /kv/?prefix=%ff%ff", "")
+	c.expect("400 ...", "GET /kv/?limit=10001", "")
+}
+
+func TestIdempotencyKey(t *testing.T) {
+	c := newHarness(t).dialHTTP()
+	var begun struct{ Result string }
+	if got := c.do("POST /once/new", ""); json.Unmarshal([]byte(got[4:]), &begun) != nil {
+		t.Fatal(got)
+	}
+	key := func(n int) string { return fmt.Sprint("Idempotency-Key: ", begun.Result, " ", n) }
+	for range 2 {
+		c.expect(`200 {"result":1}`, "POST /", `["INCR","n"]`, key(1))
+		c.expect(`200 {"result":2}`, "POST /incr/n", "", key(2))
+		c.expect(`200 [{"result":3},{"result":4}]`, "POST /multi-exec", `[["INCR","n"],["INCR","n"]]`, key(3))
+		c.expect("204 ...", "PUT /kv/k", "v", key(4), "If-None-Match: *")
+		c.expect("204 ", "DELETE /kv/k", "", key(5), "If-Match: *")
+	}
+	c.expect("400 ...", "POST /pipeline", `[["INCR","n"]]`, key(6))
+	for _, wrong := range []string{"8e03978e-40d5-43e8", "nobody 1", ""} {
+		c.expect("400 ...", "POST /incr/n", "", "Idempotency-Key: "+wrong)
+		c.expect("400 ...", "POST /multi-exec", `[["INCR","n"]]`, "Idempotency-Key: "+wrong)
+	}
+	c.expect(`200 {"result":["4",null]}`, "GET /mget/n/k", "")
+}
+
+func TestLoginOfEachRequest(t *testing.T) {
+	h := newHarness(t, "--requirepass", "secret")
+	c := h.dialHTTP()
+	const root = "Authorization: Bearer secret"
+	basic := func(both string) string {
+		return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(both))
+	}
+	c.expect(`200 ...`, "POST /pipeline", `[["MSET","a",1,"b",1],["ACL","SETUSER","ann","on",">p w","~a*","+@read"],`+
+		`["ACL","SETUSER","bob","on",">pw","~*","+incr"]]`, root)
+	c.expect(`401 {"error":"NOAUTH...`, "GET /get/a", "")
+	c.expect(`401 {"error":"WRONGPASS...`, "GET /get/a", "", root+"s")
+	c.expect(`401 ...`, "GET /get/a", "", "Authorization: secret")
+	c.expect(`401 ...`, "POST /acl/resttoken/ann/wrong", "", root)
+	token := string(rest.Token([]byte("ann"), []byte("p w")))
+	c.expect(`200 {"result":"`+token+`"}`, "POST /acl/resttoken/ann/p%20w", "", root)
+	ann := "Authorization: Bearer " + token
+	for _, login := range []string{ann, basic("ann:p w"), basic(":" + token)} {
+		c.expect(`200 1 Etag=...`, "GET /kv/a", "", login)
+		c.expect(`403 {"error":"NOPERM...`, "GET /kv/b", "", login)
+		c.expect(`403 ...`, "PUT /kv/a", "2", login)
+		c.expect(`200 {"keys":["a"]}`, "GET /kv/", "", login)
+		c.expect(`200 {"result":"1"}`, "GET /get/b", "", basic(":secret"))
+	}
+	c.expect(`200 {"result":"1"}`, "GET /get/a?_token="+token, "")
+	c.expect(`400 ...`, "GET /get/a?_token="+token, "", root)
+
+	// Without the right to MULTI, the commands must not run one by one.
+	c.expect(`403 ...'multi' command"}`, "POST /multi-exec", `[["INCR","a"]]`, basic("bob:pw"))
+	c.expect(`200 {"result":"1"}`, "GET /get/a", "", ann)
+	h.dialHTTP().expect(`200 ...`, "POST /acl/setuser/ann/resetpass/>new", "", root)
+	c.expect(`401 ...`, "GET /get/a", "", ann)
+
+	// A stranger's body is not kept, and a large one not waited for.
+	c.send("PUT /kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 60000\r\n\r\n" + strings.Repeat("x", 59999))
+	if held := h.srv.clients.memory(); held > 10_000 {
+		t.Errorf("clients hold %d bytes", held)
+	}
+	c.send("x")
+	if got := c.response("PUT"); !fitsDots(got, `401 ..."}`) {
+		t.Error(got)
+	}
+	c.expect("401 ... closes", "PUT /kv/a", "", "Content-Length: 100000000", "Expect: 100-continue")
+}
+
+func TestWebPagesAreKeptOut(t *testing.T) {
+	const browser, denied, pong = "User-Agent: Mozilla/5.0", `403 {"error":"DENIED...`, `200 {"result":"PONG"}`
+	h := newHarness(t)
+	c := h.dialHTTP()
+	for _, field := range []string{"Origin: https://example.org", "Origin: null", "Sec-Fetch-Site: cross-site",
+		"Sec-Fetch-Site: same-site", browser} {
+		c.expect(denied, "GET /ping", "", field)
+		c.expect(denied, "GET /ping?_token=any", "", field)
+	}
+	c.expect(pong, "GET /ping", "", browser, "Sec-Fetch-Site: none")
+	c.expect(pong, "GET /ping", "", browser, "Authorization: Bearer any")
+	const byOtherName = "GET /ping HTTP/1.1\r\nHost: fox.example.org:8079\r\nAuthorization: Bearer secret\r\n\r\n"
+	if c.send(byOtherName); !fitsDots(c.response("GET"), denied) {
+		t.Error("a stranger's name leads here")
+	}
+
+	sock := newSocket()
+	sock.remote = "192.0.2.1:1000"
+	far := &webClient{h: h, front: AcceptHTTP(h.srv, sock), sock: sock}
+	far.expect(`403 {"error":"DENIED This node is in protected mode... closes`, "GET /ping", "")
+
+	c = newHarness(t, "--requirepass", "secret").dialHTTP()
+	c.expect(pong, "GET /ping?_token=secret", "", "Origin: https://example.org")
+	c.expect(denied, "GET /ping", "", "Sec-Fetch-Site: cross-site", "Authorization: Basic OnNlY3JldA==")
+	if c.send(byOtherName); c.response("GET") != pong {
+		t.Error("with a password, any name is right")
+	}
+}
+
+// Where a certificate is all that keeps clients out, rest-port is no way around it.
+func TestHTTPIsNoWayAroundCertificates(t *testing.T) {
+	h := newHarness(t, "--port", "0", "--tls-port", "6379", "--tls-cert-file", "c", "--tls-key-file", "k")
+	h.dialHTTP().expect(`401 ...`, "GET /ping", "", "Authorization: Bearer any")
+}
+
+func TestMalformedRequestsEndTheConnection(t *testing.T) {
+	const set, chunks = "POST /set/k HTTP/1.1\r\nHost: x\r\n", "Transfer-Encoding: chunked\r\n"
+	h := newHarness(t, "--client-query-buffer-limit", "1mb")
+	for _, request := range []string{
+		"*1\r\n$4\r\nPING\r\n", "\x16\x03\x01", "\r\nGET /ping HTTP/1.1\r\nHost: x\r\n\r\n",
+		"GET /ping HTTP/1.1\nHost: x\n\n", "GET /ping HTTP/1.1\r\n\r\n", "GET /ping HTTP/2.0\r\nHost: x\r\n\r\n",
+		"GET  /ping HTTP/1.1\r\nHost: x\r\n\r\n", "GET /get/%4 HTTP/1.1\r\nHost: x\r\n\r\n",
+		"GET /ping HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nv",
+		set + "Host: y\r\n\r\n", set + "A: b\r\n c\r\n\r\n", set + "Content-Length : 1\r\n\r\nv", set + "A: \r\r\n\r\n",
+		set + "Content-Length: 1\r\nContent-Length: 1\r\n\r\nv", set + "Content-Length: +1\r\n\r\nv",
+		set + "Content-Length: 1\r\n" + chunks + "\r\n1\r\nv\r\n0\r\n\r\n", set + "Transfer-Encoding: gzip\r\n\r\n",
+		set + chunks + "\r\n1;x\r\nv\r\n0\r\n\r\n", set + chunks + "\r\n1\r\nvv\r\n0\r\n\r\n",
+		set + chunks + "\r\n1\r\nv\r\n0\r\nA: b\r\n\r\n", set + chunks + "\r\n100001\r\n",
+		set + "Content-Length: 1048577\r\n\r\n", set + "Content-Length: 99999999999999999999\r\n\r\n",
+		set + "A: " + strings.Repeat("a", 32<<10), set + "Content-Range: bytes 1-1/2\r\nContent-Length: 1\r\n\r\nv",
+		set + "cut", set + "Content-Length: 4\r\n\r\ncut", set + chunks + "\r\n4\r\ncut",
+	} {
+		c := h.dialHTTP()
+		if strings.HasSuffix(request, "cut") {
+			c.sock.eof = true
+		} else {
+			request += webRequest("POST /set/k/glued", "")
+		}
+		c.send(request)
+		got := c.response("POST")
+		if !fitsDots(got, "400 ... closes") || c.sock.out.Len() > 0 || !c.sock.ended && !c.sock.closed {
+			t.Errorf("%.90q: %s, and %q", request, got, &c.sock.out)
+		}
+	}
+	h.now.Mono += 2 * time.Second
+	if h.rest(); h.srv.Clients() > 0 {
+		t.Errorf("%d clients that do not close are still there", h.srv.Clients())
+	}
+	h.dial().expect(":0\r\n", "DBSIZE")
+}
+
+// However requests are cut into packets, and however slowly the client reads, the responses are the same.
+func TestHTTPInPieces(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	text := strings.Repeat("fox 🦊 \"\n\x01", 60_000)
+	quoted, _ := json.Marshal(text)
+	encoded := base64.StdEncoding.EncodeToString([]byte(text))
+	chunked := "POST /append/c HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n" +
+		"1\r\na\r\n0A\r\n0123456789\r\n0\r\n\r\n"
+	steps := [][2]string{
+		{webRequest("PUT /kv/big", text), "204 ..."},
+		{webRequest("GET /kv/big", ""), "200 " + text + " Etag=..."},
+		{webRequest("OPTIONS /", ""), "405 ..."},
+		{webRequest("POST /", `["GETSET","big",`+string(quoted)+`]`), `200 {"result":` + string(quoted) + `}`},
+		{webRequest("POST /multi-exec", `[["GET","big"],["PING"]]`, inBase64),
+			`200 [{"result":"` + encoded + `"},{"result":"UE9ORw=="}]`},
+		{webRequest("POST /", `["EVAL","return {ok=('x'):rep(700000)}",0]`),
+			`200 {"result":"` + strings.Repeat("x", 700000) + `"}`},
+		{webRequest("POST /pipeline", "["+strings.Repeat(`["INCR","n"],`, 19_999)+`["INCR","n"]]`),
+			`200 [{"result":1},...,{"result":20000}]`},
+		{chunked, `200 {"result":11}`},
+		{"GET /get/c HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", `200 {"result":"a0123456789"}`},
+		{webRequest("GET /ping", ""), `200 {"result":"PONG"}`},
+	}
+	for _, slow := range []int{0, 1000, 100_000} {
+		c := newHarness(t).dialHTTP()
+		c.slow = slow
+		for _, step := range steps {
+			for request := step[0]; request != ""; c.turn() {
+				n := min(len(request), 1+random.IntN(1<<random.IntN(18)))
+				c.sock.in, request = append(c.sock.in, request[:n]...), request[n:]
+			}
+		}
+		c.sock.eof = true
+		c.send("")
+		for _, step := range steps {
+			if got := c.response("POST"); !fitsDots(got, step[1]) {
+				t.Fatalf("%d bytes a turn, %.40q:\n got %.200s\nwant %.200s", slow, step[0], got, step[1])
+			}
+		}
+		if !c.sock.closed || c.h.srv.Clients() > 0 {
+			t.Error("the connection stays")
+		}
+	}
+}
+
+// What a client does not read, and what it has sent, is bounded as for any other.
+func TestHTTPMemoryIsBounded(t *testing.T) {
+	h := newHarness(t, "--maxmemory-clients", "8mb")
+	h.dial().expect("+OK\r\n", "SET", "k", strings.Repeat("v", 100_000))
+	c := h.dialHTTP()
+	c.sock.room = 0
+	c.send(webRequest("POST /pipeline", "["+strings.Repeat(`["GET","k"],`, 1000)+`["PING"]]`))
+	if held := h.srv.clients.memory(); held > 4<<20 || held < 1<<20 || c.sock.closed {
+		t.Errorf("a client that asks for 100 MB, and does not read, holds %d bytes", held)
+	}
+	c = h.dialHTTP()
+	c.send(webRequest("PUT /kv/k", "", "Content-Length: 100000000") + strings.Repeat("v", 10<<20))
+	if got := c.response("PUT"); !fitsDots(got, `503 {"error":"TRYAGAIN... closes`) {
+		t.Error(got)
+	}
+}
+
+// Libraries send a request again when its connection breaks, and not after a status.
+func TestUnknownOutcomeIsAResponse(t *testing.T) {
+	h := newHarness(t)
+	h.rep.atOnce = false
+	c := h.dialHTTP()
+	for _, line := range []string{"POST /incr/n", "PUT /kv/k"} {
+		c.expect("no response", line, "")
+		h.rep.queue[0].Failed(ErrUncertain)
+		h.rep.queue = nil
+		if c.send(""); !fitsDots(c.response("POST"), `504 {"error":"UNCERTAIN...`) {
+			t.Error(line, "is not uncertain")
+		}
+	}
+	c.expect("no response", "POST /pipeline", `[["PING"],["INCR","n"]]`)
+	h.dial().expect(":1\r\n", "CLIENT", "KILL", "TYPE", "normal")
+	if got := c.response("POST"); !fitsDots(got, `504 {"error":"UNCERTAIN... closes`) {
+		t.Error(got)
+	}
+}
+
+func TestHTTPWhenTheNodeStops(t *testing.T) {
+	h := newHarness(t)
+	blocked, busy, stream, idle := h.dialHTTP(), h.dialHTTP(), h.dialHTTP(), h.dialHTTP()
+	blocked.expect("no response", "POST /blpop/l/0", "")
+	stream.send(webRequest("GET /subscribe/c", ""))
+	h.srv.BeginShutdown()
+	busy.expect(`200 {"result":1} closes`, "POST /incr/n", "")
+	h.now.Mono += time.Second
+	h.rest()
+	if got := blocked.response("POST"); got != `200 {"result":null} closes` {
+		t.Error(got)
+	}
+	if got := stream.response("GET"); got != "200 data: subscribe,c,1\n\n" {
+		t.Errorf("%q", got)
+	}
+	if h.now.Mono += time.Second; idle.turn() || h.srv.Clients() > 0 || idle.sock.out.Len() > 0 {
+		t.Errorf("%d clients are left, and an idle one has got %q", h.srv.Clients(), &idle.sock.out)
+	}
+}
+
+// An element is not popped for a client that has gone.
+func TestBlockedHTTPClientGoes(t *testing.T) {
+	h := newHarness(t)
+	for _, next := range []string{"", webRequest("GET /ping", "")} {
+		c := h.dialHTTP()
+		c.send(webRequest("POST /blpop/l/0", "") + next)
+		c.sock.eof = true
+		c.send("")
+		h.now.Mono += 2 * time.Second
+		c.send("")
+	}
+	waiting, other := h.dialHTTP(), h.dial()
+	waiting.send(webRequest("POST /blpop/l/0", ""))
+	if other.expect(":1\r\n", "RPUSH", "l", "x"); waiting.response("POST") != `200 {"result":["l","x"]}` {
+		t.Error("the one who waits has not got it")
+	}
+}
+
+func TestEvents(t *testing.T) {
+	h := newHarness(t)
+	channels, pattern, monitor, other := h.dialHTTP(), h.dialHTTP(), h.dialHTTP(), h.dial()
+	channels.send(webRequest("POST /subscribe/a/b%2Fc", "[]"))
+	pattern.send(webRequest("GET /psubscribe/b*", ""))
+	monitor.send(webRequest("GET /monitor", ""))
+	other.expect(":2\r\n", "PUBLISH", "b/c", "one\r\n\nevent: two\r")
+	h.now.Mono += 15 * time.Second
+	h.rest()
+	other.expect(":3\r\n", "CLIENT", "KILL", "SKIPME", "yes")
+	const text = "one\ndata: \ndata: event: two\ndata: \n\n:\n\n"
+	for c, want := range map[*webClient]string{
+		channels: "200 data: subscribe,a,1\n\ndata: subscribe,b/c,2\n\ndata: message,b/c," + text,
+		pattern:  "200 data: psubscribe,b*,1\n\ndata: pmessage,b*,b/c," + text,
+		monitor:  "200 data: OK\n\ndata: ...] \"PUBLISH\" \"b/c\" \"one\\r\\n\\nevent: two\\r\"\n\n:\n\n",
+	} {
+		if got := c.response("GET"); !fitsDots(got, want) {
+			t.Errorf("\n got %q\nwant %q", got, want)
+		}
+	}
+	c := h.dialHTTP()
+	c.expect(`400 {"error":"ERR wrong number...`, "GET /subscribe", "")
+	c.expect(`400 ...by HTTP"}`, "POST /", `["SUBSCRIBE","a"]`)
+	c.send(webRequest("GET /subscribe/a", ""))
+	if held := h.srv.clients.memory(); held > 4000 {
+		t.Errorf("a silent stream and another client hold %d bytes", held)
+	}
+	c.sock.eof = true
+	c.send("")
+	other.expect(":0\r\n", "PUBLISH", "a", "anybody?")
+}
+
+// upstashGet is a request of @upstash/redis on Node.js.
+var upstashGet = webRequest("POST /", `["get","key"]`, "connection: keep-alive", "Content-Type: application/json",
+	"authorization: Bearer secret", inBase64, "Upstash-Telemetry-Runtime: node@v20.20.2",
+	"Upstash-Telemetry-Platform: unknown", "Upstash-Telemetry-Sdk: @upstash/redis@v1.41.1", "upstash-sync-token: 1a",
+	"accept: */*", "accept-language: *", "sec-fetch-mode: cors", "user-agent: node", "pragma: no-cache",
+	"cache-control: no-cache", "accept-encoding: gzip, deflate")
+
+func TestHTTPDoesNotAllocate(t *testing.T) {
+	h := newHarness(t, "--requirepass", "secret")
+	c := h.dialHTTP()
+	c.expect("200 ...", "POST /set/key/value?_token=secret", "")
+	for _, request := range []string{upstashGet, webRequest("GET /get/key", "", "Authorization: Bearer secret")} {
+		in := []byte(request)
+		if n := testing.AllocsPerRun(100, func() {
+			c.sock.in = in
+			c.sock.out.Reset()
+			c.front.Readable()
+			h.srv.Flush(h.now)
+		}); n > 0 || !bytes.HasSuffix(c.sock.out.Bytes(), []byte(`"}`)) {
+			t.Errorf("%.20q allocates %v times, for %q", request, n, &c.sock.out)
+		}
+	}
+}

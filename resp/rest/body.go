@@ -1,0 +1,126 @@
+package rest
+
+import "runtime"
+
+// pieceMax is how many bytes the loop copies or encodes at a time (H6).
+const pieceMax = 256 << 10
+
+// body gathers the body of a request that does not come with its head.
+type body struct {
+	head    head
+	max     int64 // of size
+	refusal fault // the request is refused for this, and its body only passed over (H2)
+
+	pieces [][]byte
+	size   int64
+
+	left   int64 // of the body, or of the present chunk
+	state  chunkState
+	digits int // of the chunk's size
+}
+
+// chunkState is what comes next in a body of chunks.
+type chunkState uint8
+
+const (
+	inData chunkState = iota
+	atSize
+	atSizeLF
+	atDataCR
+	atDataLF
+	atLastCR
+	atLastLF
+	atEnd
+)
+
+var (
+	errChunk    = malformed("a chunk is malformed, or has an extension or a trailer")
+	errTooLarge = malformed("the body is larger than client-query-buffer-limit")
+)
+
+func newBody(h *head, max int64) *body {
+	b := &body{head: *h, max: max, left: h.length}
+	if h.chunked {
+		b.state = atSize
+	}
+	return b
+}
+
+func (b *body) isWhole() bool { return b.state == atEnd }
+
+// take takes what belongs to the body, and returns the rest.
+func (b *body) take(in []byte) (rest []byte, f fault) {
+	for len(in) > 0 && b.state != atEnd {
+		if b.state != inData {
+			if !b.frame(in[0]) {
+				return nil, errChunk
+			}
+			if in = in[1:]; b.state == inData && b.size+b.left > b.max {
+				return nil, errTooLarge
+			}
+			continue
+		}
+		n := min(b.left, int64(len(in)))
+		if b.refusal == "" {
+			b.keep(in[:n])
+		}
+		if in, b.left, b.size = in[n:], b.left-n, b.size+n; b.left == 0 {
+			if b.state = atEnd; b.head.chunked {
+				b.state = atDataCR
+			}
+		}
+	}
+	return in, ""
+}
+
+// frame takes a byte around the data of chunks, and reports whether it may be there.
+func (b *body) frame(c byte) bool {
+	const digitsMax = 15
+	want, next := byte('\r'), b.state+1
+	switch b.state {
+	case atSize:
+		if d := hex(c); d >= 0 {
+			b.left, b.digits = b.left<<4|int64(d), b.digits+1
+			return b.digits <= digitsMax
+		}
+		if b.digits == 0 {
+			return false
+		}
+	case atSizeLF:
+		if want, next, b.digits = '\n', inData, 0; b.left == 0 {
+			next = atLastCR
+		}
+	case atDataLF:
+		want, next = '\n', atSize
+	case atLastLF:
+		want = '\n'
+	}
+	b.state = next
+	return c == want
+}
+
+// keep copies data. Memory is taken as it comes, and not by what the head has announced.
+func (b *body) keep(data []byte) {
+	for len(data) > 0 {
+		if n := len(b.pieces); n == 0 || len(b.pieces[n-1]) >= pieceMax {
+			b.pieces = append(b.pieces, make([]byte, 0, min(b.size+int64(len(data)), pieceMax)))
+		}
+		last := &b.pieces[len(b.pieces)-1]
+		n := min(len(data), pieceMax-len(*last))
+		*last, data = append(*last, data[:n]...), data[n:]
+	}
+}
+
+// bytes returns the body in one piece. It yields in between: a goroutine that copies can't be stopped, and when the
+// garbage collector waits for it, so does the loop.
+func (b *body) bytes() []byte {
+	if len(b.pieces) == 1 {
+		return b.pieces[0]
+	}
+	all := make([]byte, 0, b.size)
+	for i, piece := range b.pieces {
+		all, b.pieces[i] = append(all, piece...), nil
+		runtime.Gosched()
+	}
+	return all
+}

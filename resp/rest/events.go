@@ -1,0 +1,55 @@
+package rest
+
+import "bytes"
+
+// events makes server-sent events of messages: "data: message,CHANNEL,TEXT" and an empty line.
+type events struct {
+	*exchange
+	afterCR bool // the last byte was one, with which a line has ended
+}
+
+func (e *events) value(v *value) {
+	if e.out.status == 0 {
+		if v.kind == '-' {
+			e.refuse(fault(v.line))
+			return
+		}
+		e.out.begin(200, "text/event-stream")
+		e.out.head = append(e.out.head, "X-Accel-Buffering: no\r\n"...) // else nginx holds them back
+	}
+	b := e.out.body
+	if v.depth == 0 {
+		b = append(b, "data: "...)
+	} else if v.index > 0 {
+		b = append(b, ',')
+	}
+	if v.kind == ':' || v.kind == '-' {
+		b = append(b, v.line...)
+	}
+	if e.out.body, e.afterCR = b, false; v.kind == ':' || v.kind == '-' || v.isNull() {
+		e.textEnd()
+	}
+}
+
+// text gives each line of a text its own "data: ", so that none can pass for another field.
+func (e *events) text(p []byte) {
+	for len(p) > 0 {
+		n := bytes.IndexAny(p, "\r\n")
+		if n < 0 {
+			e.out.body, e.afterCR = append(e.out.body, p...), false
+			return
+		}
+		if n > 0 || p[0] == '\r' || !e.afterCR {
+			e.out.body = append(append(e.out.body, p[:n]...), "\ndata: "...)
+		}
+		p, e.afterCR = p[n+1:], p[n] == '\r'
+	}
+}
+
+func (e *events) textEnd() { e.arrayEnd(e.reader.v.depth) }
+
+func (e *events) arrayEnd(depth int) {
+	if depth == 0 {
+		e.out.body = append(e.out.body, "\n\n"...)
+	}
+}

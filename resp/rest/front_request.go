@@ -1,0 +1,136 @@
+package rest
+
+import "bytes"
+
+// takeHead begins a request if its head is there, and returns what it has not taken of the input.
+func (f *Front) takeHead(in []byte) (rest []byte) {
+	s, h := f.site, &f.site.head
+	size, problem := headEnd(in, f.scanned)
+	if f.scanned = 0; size > 0 {
+		problem = h.parse(in[:size])
+	} else if problem == "" {
+		f.scanned = len(in)
+		return in
+	}
+	limits := s.host.Limits()
+	if problem == "" && h.length > limits.Request {
+		problem = errTooLarge
+	}
+	if problem != "" {
+		f.reject(problem)
+		return nil
+	}
+	f.x, rest = s.newExchange(), in[size:]
+	f.x.out = response{old: h.old, bare: h.is("HEAD"), closes: h.closes}
+	problem = f.admit(h)
+	switch isThere := !h.chunked && h.length <= int64(min(len(rest), gatherMax)); {
+	case isThere && problem == "":
+		f.planNow(h, rest[:h.length])
+		return rest[h.length:]
+	case isThere:
+		f.respond(problem, h)
+		return rest[h.length:]
+	case problem != "" && (h.chunked || h.length > gatherMax || h.has(fieldExpect)):
+		f.x.out.closes = true
+		f.respond(problem, h)
+		return nil
+	}
+	h.parse(bytes.Clone(in[:size])) // the input does not stay
+	f.phase, f.body = phaseBody, newBody(h, limits.Request)
+	if f.body.refusal = problem; h.has(fieldExpect) && !h.old && len(rest) == 0 {
+		if f.unsent = append(s.buffer(f.unsent), "HTTP/1.1 100 Continue\r\n\r\n"...); !f.send() {
+			f.Closed()
+		}
+	}
+	return rest
+}
+
+// admit begins the session for a request, and returns why that is refused; "": it is not.
+func (f *Front) admit(h *head) fault {
+	if !h.takesMethod() {
+		return errMethod
+	}
+	authorization, problem := h.authorization()
+	if problem != "" {
+		return problem
+	}
+	proven, refusal := f.session.Begin(Login{authorization, h.fields[fieldLibrary], h.isEvents()})
+	switch host := h.fields[fieldHost]; {
+	case refusal != "":
+		return fault(refusal)
+	case proven && !hasScheme(authorization, "basic "):
+	case h.mayBeOfPage():
+		return errPage
+	case !proven && string(host) != f.ownHost:
+		if !IsOwnName(string(host)) {
+			return errStrangeName
+		}
+		f.ownHost = string(host)
+	}
+	return ""
+}
+
+// takeBody takes what belongs to the body, and returns the rest.
+func (f *Front) takeBody(in []byte) (rest []byte) {
+	s, b := f.site, f.body
+	rest, problem := b.take(in)
+	switch {
+	case problem != "":
+		f.reject(problem)
+	case !b.isWhole():
+	case b.refusal != "":
+		f.respond(b.refusal, &b.head)
+	case b.size <= gatherMax:
+		f.planNow(&b.head, b.bytes())
+	default:
+		f.phase = phasePlan
+		var p plan
+		own := planner{limits: s.host.Limits()}
+		s.host.Background(func() { problem = own.plan(&p, &b.head, b.bytes()) }, func() {
+			if f.phase == phasePlan {
+				f.x.plan = p
+				f.run(problem)
+				f.wake()
+			}
+		})
+	}
+	return rest
+}
+
+// planNow plans a request with a small body, and runs it.
+func (f *Front) planNow(h *head, body []byte) {
+	s := f.site
+	f.x.commands.last, s.planner.limits = s.buffer(nil), s.host.Limits()
+	f.run(s.planner.plan(&f.x.plan, h, body))
+}
+
+// run lets the session have the commands of the plan, unless that has a problem.
+func (f *Front) run(problem fault) {
+	if f.body = nil; problem != "" {
+		f.respond(problem, nil)
+		return
+	}
+	f.phase = phaseRun
+	f.x.begin()
+}
+
+// respond sends an error for a request that has not run. h is needed for errMethod.
+func (f *Front) respond(problem fault, h *head) {
+	out := &f.x.out
+	out.head, out.body = f.site.buffer(out.head), f.site.buffer(out.body)
+	if f.x.refuse(problem); problem == errMethod {
+		out.head = append(append(append(out.head, "Allow: "...), h.methods()...), "\r\n"...)
+	}
+	if !f.flush(true) {
+		f.Closed()
+	}
+}
+
+// reject sends an error, after which the connection ends (H3).
+func (f *Front) reject(problem fault) {
+	if f.x == nil {
+		f.x = f.site.newExchange()
+	}
+	f.x.out.closes, f.in = true, nil
+	f.respond(problem, nil)
+}

@@ -1,0 +1,134 @@
+package rest
+
+import (
+	"bytes"
+	"io"
+	"net"
+)
+
+// The methods of a Front that its session calls. None of them calls the session to go on: that waits for the next turn.
+
+// Read returns commands.
+func (f *Front) Read(p []byte) (n int, err error) {
+	if f.phase != phaseRun {
+		return 0, nil
+	}
+	x := f.x
+	if f.isLast() {
+		return 0, io.EOF
+	}
+	n = x.commands.read(p[:min(len(p), x.commands.len()-x.gate)])
+	if x.hasRun = x.hasRun || n > 0; x.commands.len() == 0 {
+		f.site.release(&x.commands.last)
+		x.commands = commands{}
+	}
+	return n, nil
+}
+
+// Write takes replies.
+func (f *Front) Write(p []byte) (n int, err error) {
+	if f.phase == phaseClosed || !f.send() {
+		return 0, net.ErrClosed
+	}
+	switch {
+	case f.unsent != nil:
+		return 0, nil
+	case f.keepsOne:
+		if f.keepsOne, n = false, 1; f.phase == phaseResponded {
+			f.wake()
+		}
+	case f.phase == phaseHead && f.session == nil: // the client is turned away
+		f.reject(fault(bytes.TrimSpace(p[1:])))
+		return len(p), nil
+	}
+	if f.phase != phaseRun || n == len(p) {
+		return len(p), nil
+	}
+	x, piece := f.x, p[n:min(len(p), pieceMax)]
+	if x.out.body = f.site.buffer(x.out.body); !x.out.begun {
+		x.out.head = f.site.buffer(x.out.head)
+	}
+	wasStream := x.isStream()
+	complete := x.take(piece)
+	if !wasStream && x.isStream() {
+		f.site.after(commentPause, &f.site.streams, f)
+	}
+	if !f.flush(complete) {
+		return n, net.ErrClosed
+	}
+	if f.hasMoreForSession() { // the gate has opened
+		f.wake()
+	}
+	if n += len(piece); f.unsent != nil {
+		f.keepsOne, n = true, n-1
+	}
+	f.watch(false)
+	return n, nil
+}
+
+// WantRead says whether the session takes commands.
+func (f *Front) WantRead(on bool) {
+	if f.asked.reads = on; f.hasMoreForSession() {
+		f.wake()
+	}
+}
+
+// WantWrite says whether the session has replies.
+func (f *Front) WantWrite(on bool) {
+	f.asked.writes = on
+	f.watch(false)
+}
+
+// CloseWrite is Close: the Front itself gives the client time to read.
+func (f *Front) CloseWrite() error {
+	if f.lastWord(); f.phase < phaseEnd {
+		f.Socket.CloseWrite() // if it fails, so does the next read
+		f.phase = phaseEnd
+		f.site.after(endPause, &f.site.endings, f)
+	}
+	f.watch(false)
+	return nil
+}
+
+// Close is called when the session has ended.
+func (f *Front) Close() error {
+	s := f.site
+	f.session, f.asked = nil, interest{}
+	if f.lastWord(); f.phase != phaseResponded || f.unsent != nil || s.orphans >= orphansMax {
+		f.Closed()
+		return nil
+	}
+	f.isOrphan, s.orphans = true, s.orphans+1
+	f.end()
+	f.watch(false)
+	return nil
+}
+
+const (
+	errCutOff fault = "UNCERTAIN the connection was ended by the server, and the request may have been applied"
+	errNotRun fault = "TRYAGAIN the connection was ended by the server, and the request was not applied"
+)
+
+// lastWord ends the response, if it can (H4).
+func (f *Front) lastWord() {
+	switch x := f.x; {
+	case x == nil && (f.phase != phaseHead || f.in == nil):
+	case x != nil && x.isStream() && x.reader.isBetween():
+		x.out.closes = true
+		f.flush(true) // a broken connection is closed next
+	case x != nil && x.out.begun: // the client sees that its body is cut
+	case x != nil && x.hasRun:
+		f.last(errCutOff)
+	default:
+		f.last(errNotRun)
+	}
+}
+
+func (f *Front) last(problem fault) {
+	if f.x == nil {
+		f.x = f.site.newExchange()
+	}
+	f.x.out.closes = true
+	f.x.refuse(problem)
+	f.flush(true) // a broken connection is closed next
+}

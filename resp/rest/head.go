@@ -1,0 +1,284 @@
+package rest
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// headMax is the longest head of a request: its first line and all fields.
+const headMax = 32 << 10
+
+// fault is why a request is refused, as the text of an error reply.
+type fault string
+
+func malformed(why string) fault { return fault("ERR Protocol error: " + why) }
+
+// field is a field of the head that means something here.
+type field uint8
+
+const (
+	fieldHost field = iota
+	fieldAuthorization
+	fieldContentLength
+	fieldTransferEncoding
+	fieldContentEncoding
+	fieldContentRange
+	fieldExpect
+	fieldIfMatch
+	fieldIfNoneMatch
+	fieldIdempotencyKey
+	fieldEncoding
+	fieldFormat
+	fieldOrigin
+	fieldFetchSite
+	fieldConnection // from here on, one may be there twice
+	fieldUserAgent
+	fieldLibrary
+	fieldCount
+)
+
+var fieldNames = [fieldCount]string{
+	"host", "authorization", "content-length", "transfer-encoding", "content-encoding", "content-range", "expect",
+	"if-match", "if-none-match", "idempotency-key", "upstash-encoding", "upstash-response-format", "origin",
+	"sec-fetch-site", "connection", "user-agent", "upstash-telemetry-sdk",
+}
+
+// fieldsBySize has the fields by the length of their names.
+var fieldsBySize = func() (by [32][]field) {
+	for f, name := range fieldNames {
+		by[len(name)] = append(by[len(name)], field(f))
+	}
+	return by
+}()
+
+// head is the head of a request. It refers to the bytes that it was parsed from.
+type head struct {
+	method, path, query []byte
+	fields              [fieldCount][]byte // nil: it is not there
+
+	old     bool  // HTTP/1.0
+	closes  bool  // the client wants no further request
+	chunked bool  // the body is
+	length  int64 // else its size
+}
+
+func (h *head) is(method string) bool { return string(h.method) == method }
+func (h *head) has(f field) bool      { return h.fields[f] != nil }
+func (h *head) hasBody() bool         { return h.chunked || h.length > 0 }
+
+// isToken has the bytes of methods and of names of fields.
+var isToken = func() (is [256]bool) {
+	for _, c := range []byte("!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") {
+		is[c] = true
+	}
+	return is
+}()
+
+// token returns how many bytes of a token b begins with.
+func token(b []byte) (n int) {
+	for n < len(b) && isToken[b[n]] {
+		n++
+	}
+	return n
+}
+
+// headEnd returns the size of the head that b begins with; 0: more must come. b[:from] was looked at before.
+func headEnd(b []byte, from int) (size int, f fault) {
+	if len(b) > 0 && !isToken[b[0]] {
+		return 0, errNoHTTP
+	}
+	for at := from; ; {
+		i := bytes.IndexByte(b[at:min(len(b), headMax)], '\n')
+		switch at += i + 1; {
+		case i < 0 && len(b) >= headMax:
+			return 0, malformed("the head of the request has more than 32 KiB: send long commands in the body")
+		case i < 0:
+			return 0, ""
+		case b[at-2] != '\r':
+			return 0, malformed("a line ends without CR")
+		case b[0] == '*':
+			return 0, errNoHTTP
+		case b[at-3] == '\n':
+			return at, ""
+		}
+	}
+}
+
+var errNoHTTP = malformed("this port speaks HTTP/1.1; the Redis protocol and TLS have others")
+
+// parse reads a whole head, as headEnd has found it.
+func (h *head) parse(b []byte) fault {
+	*h = head{}
+	line, b := nextLine(b)
+	if f := h.parseFirst(line); f != "" {
+		return f
+	}
+	keeps := false
+	for line, b = nextLine(b); len(line) > 0; line, b = nextLine(b) {
+		n := token(line)
+		if n == 0 || n == len(line) || line[n] != ':' {
+			return malformed("a line of the head is no field")
+		}
+		value := trim(line[n+1:])
+		for _, c := range value {
+			if c < ' ' && c != '\t' || c == 0x7f {
+				return malformed("a field has a control character")
+			}
+		}
+		switch f := fieldNamed(line[:n]); {
+		case f == fieldCount:
+		case f == fieldConnection:
+			h.closes, keeps = h.closes || lists(value, "close"), keeps || lists(value, "keep-alive")
+		case h.has(f) && f < fieldConnection:
+			return malformed(fieldNames[f] + " is there twice")
+		default:
+			h.fields[f] = value
+		}
+	}
+	h.closes = h.closes || h.old && !keeps
+	if !h.old && !h.has(fieldHost) {
+		return malformed("host is missing")
+	}
+	return h.parseFrame()
+}
+
+func nextLine(b []byte) (line, rest []byte) {
+	i := bytes.IndexByte(b, '\n')
+	return b[:i-1], b[i+1:]
+}
+
+// trim returns a value without the blanks around it. That is never nil.
+func trim(b []byte) []byte {
+	for len(b) > 0 && (b[0] == ' ' || b[0] == '\t') {
+		b = b[1:]
+	}
+	for n := len(b); n > 0 && (b[n-1] == ' ' || b[n-1] == '\t'); n-- {
+		b = b[:n-1]
+	}
+	return b
+}
+
+func fieldNamed(name []byte) field {
+	if len(name) < len(fieldsBySize) {
+		for _, f := range fieldsBySize[len(name)] {
+			if engine.EqualFold(name, fieldNames[f]) {
+				return f
+			}
+		}
+	}
+	return fieldCount
+}
+
+// lists reports whether a word is in a list with commas.
+func lists(list []byte, word string) bool {
+	for more := true; more; {
+		var item []byte
+		if item, list, more = bytes.Cut(list, []byte(",")); engine.EqualFold(trim(item), word) {
+			return true
+		}
+	}
+	return false
+}
+
+func (h *head) parseFirst(line []byte) fault {
+	n := token(line)
+	target, version, _ := bytes.Cut(line[min(n+1, len(line)):], []byte(" "))
+	h.method, h.old = line[:n], string(version) == "HTTP/1.0"
+	if !h.old && string(version) != "HTTP/1.1" || line[n] != ' ' {
+		return errNoHTTP
+	}
+	if len(target) == 0 || target[0] != '/' {
+		return malformed("the path does not begin with /")
+	}
+	for i, c := range target {
+		badEscape := c == '%' && (i+2 >= len(target) || hex(target[i+1])|hex(target[i+2]) < 0)
+		if c <= ' ' || c == 0x7f || c == '#' || badEscape {
+			return malformed("the path has a character that must be written as % and two hexadecimal digits")
+		}
+	}
+	h.path, h.query, _ = bytes.Cut(target, []byte("?"))
+	return ""
+}
+
+// parseFrame finds out where the body ends.
+func (h *head) parseFrame() fault {
+	switch length := h.fields[fieldContentLength]; {
+	case h.has(fieldTransferEncoding):
+		if h.chunked = true; length != nil || h.old || !engine.EqualFold(h.fields[fieldTransferEncoding], "chunked") {
+			return malformed("transfer-encoding must be chunked, in HTTP/1.1 and without content-length")
+		}
+	case length != nil:
+		var ok bool
+		if h.length, ok = decimal(length); !ok {
+			return malformed("content-length is no number")
+		}
+	}
+	switch {
+	case h.hasBody() && (h.is("GET") || h.is("HEAD") || h.is("DELETE")):
+		return malformed("only POST and PUT have a body")
+	case h.has(fieldContentRange),
+		h.has(fieldContentEncoding) && !engine.EqualFold(h.fields[fieldContentEncoding], "identity"):
+		return malformed("a body must be whole, and not compressed")
+	case h.has(fieldExpect) && !engine.EqualFold(h.fields[fieldExpect], "100-continue"):
+		return malformed("expect must be 100-continue")
+	}
+	return ""
+}
+
+// decimal reads digits, and nothing else.
+func decimal(b []byte) (n int64, ok bool) {
+	for _, c := range b {
+		if c -= '0'; c > 9 || n > (math.MaxInt64-9)/10 {
+			return 0, false
+		}
+		n = 10*n + int64(c)
+	}
+	return n, len(b) > 0
+}
+
+// hex returns the value of a digit; -1: it is none.
+func hex(c byte) int {
+	switch {
+	case '0' <= c && c <= '9':
+		return int(c - '0')
+	case 'a' <= c|0x20 && c|0x20 <= 'f':
+		return int(c|0x20-'a') + 10
+	}
+	return -1
+}
+
+// unescape appends a piece of the target with its bytes in the place of %XX. In a query, + is a space.
+func unescape(dst, b []byte, inQuery bool) []byte {
+	for i := 0; i < len(b); i++ {
+		switch c := b[i]; {
+		case c == '%':
+			dst = append(dst, byte(hex(b[i+1])<<4|hex(b[i+2])))
+			i += 2
+		case c == '+' && inQuery:
+			dst = append(dst, ' ')
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return dst
+}
+
+// parameter is a piece of a query, still escaped.
+type parameter struct {
+	name, value []byte
+	hasValue    bool
+}
+
+// nextParameter returns the first one of a query that is not empty. rest is nil after the last.
+func nextParameter(query []byte) (p parameter, rest []byte, ok bool) {
+	for len(query) > 0 {
+		var piece []byte
+		if piece, query, _ = bytes.Cut(query, []byte("&")); len(piece) > 0 {
+			p.name, p.value, p.hasValue = bytes.Cut(piece, []byte("="))
+			return p, query, true
+		}
+	}
+	return p, nil, false
+}

@@ -1,0 +1,250 @@
+package rest
+
+import (
+	"bytes"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// kind is what a request asks for, and so how its replies become the response.
+type kind uint8
+
+const (
+	kindCommand kind = iota
+	kindPipeline
+	kindTransaction
+	kindEvents
+	kindGet // of /kv/, as are those that follow
+	kindPut
+	kindDelete
+	kindList
+)
+
+// plan is a request as commands, and what the response needs to know of it.
+type plan struct {
+	kind     kind
+	commands commands // those that the session has not got yet
+	replies  int      // that are still to come
+	// gate is the size of the commands that the session gets only after a good reply to the first. Without MULTI, those
+	// of a transaction would run one by one.
+	gate int
+
+	base64, raw bool // the form of results
+	once        bool // ONCE has a place in the reply to EXEC
+
+	// Of /kv/.
+	digest             uint64 // of what PUT stores
+	ifMatch, noneMatch []byte // lists of tags; nil: no condition
+	limit              int    // of a list
+}
+
+// planner makes plans. It keeps its memory for the next one.
+type planner struct {
+	limits Limits
+	words  [][]byte // of one command
+	text   []byte   // of words that were escaped
+}
+
+const (
+	errMethod fault = "ERR this path does not take this method"
+	errRoot   fault = `ERR POST a command as JSON, such as ["GET", "key"], or use /get/key or /kv/key`
+	errOnce   fault = "ERR Idempotency-Key is SESSION NUMBER, for one command, a transaction, PUT or DELETE; " +
+		"POST /once/new begins a session"
+)
+
+// isEvents reports whether a request asks for a stream of events.
+func (h *head) isEvents() bool {
+	name, _, _ := bytes.Cut(h.path[1:], []byte("/"))
+	return engine.EqualFold(name, "subscribe") || engine.EqualFold(name, "psubscribe") ||
+		engine.EqualFold(name, "ssubscribe") || engine.EqualFold(name, "monitor")
+}
+
+// methods returns those that the path of a request takes.
+func (h *head) methods() string {
+	switch key, isKV := h.key(); {
+	case isKV && len(key) == 0:
+		return "GET, HEAD"
+	case isKV:
+		return "GET, HEAD, PUT, DELETE"
+	case h.isEvents():
+		return "GET, POST"
+	}
+	return "GET, HEAD, POST, PUT"
+}
+
+func (h *head) takesMethod() bool {
+	switch key, isKV := h.key(); string(h.method) {
+	case "GET":
+		return true
+	case "HEAD":
+		return !h.isEvents()
+	case "POST":
+		return !isKV
+	case "PUT":
+		return len(key) > 0 || !isKV && !h.isEvents()
+	case "DELETE":
+		return len(key) > 0
+	}
+	return false
+}
+
+// plan fills a plan, and adds to its commands. It may change body. REQUIRES: h.takesMethod.
+func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
+	defer func() { clear(r.words) }()
+	r.words, r.text, p.replies = r.words[:0], r.text[:0], 1
+	if f = p.takeForm(h); f != "" {
+		return f
+	}
+	if key, isKV := h.key(); isKV {
+		return r.planKey(p, h, key, body)
+	}
+	if f = r.beginOnce(h); f != "" {
+		return f
+	}
+	json := jsonReader{b: body, limits: r.limits}
+	switch string(bytes.TrimSuffix(h.path, []byte("/"))) {
+	case "":
+		if len(body) == 0 {
+			return errRoot
+		}
+		if _, f = json.command(&p.commands, r.words); f == "" && !json.isAtEnd() {
+			return errJSON
+		}
+		return f
+	case "/pipeline":
+		if p.kind = kindPipeline; len(r.words) > 0 {
+			return errOnce
+		}
+		return p.addAll(&json)
+	case "/multi-exec":
+		return r.planTransaction(p, &json)
+	}
+	return r.planPath(p, h, body)
+}
+
+// takeForm reads in which form results are wanted.
+func (p *plan) takeForm(h *head) fault {
+	p.base64, p.raw = h.has(fieldEncoding), engine.EqualFold(h.fields[fieldFormat], "resp2")
+	switch {
+	case p.base64 && !engine.EqualFold(h.fields[fieldEncoding], "base64"):
+		return "ERR Upstash-Encoding must be base64"
+	case !p.raw && h.has(fieldFormat) && !engine.EqualFold(h.fields[fieldFormat], "json"):
+		return "ERR Upstash-Response-Format must be json or resp2"
+	case p.base64 && p.raw:
+		return "ERR Upstash-Encoding is for results in JSON"
+	}
+	return ""
+}
+
+// beginOnce begins the words with ONCE, if the request has an Idempotency-Key. The session judges its two words.
+func (r *planner) beginOnce(h *head) fault {
+	if !h.has(fieldIdempotencyKey) {
+		return ""
+	}
+	session, number, _ := bytes.Cut(bytes.Trim(h.fields[fieldIdempotencyKey], `"`), []byte(" "))
+	if _, ok := decimal(number); !ok || len(session) == 0 {
+		return errOnce
+	}
+	r.word("ONCE")
+	r.words = append(r.words, session, number)
+	return ""
+}
+
+// addAll adds an array of commands.
+func (p *plan) addAll(json *jsonReader) (f fault) {
+	if !json.takes('[') || json.takes(']') {
+		return errCommands
+	}
+	p.replies = 0
+	for more := true; more; more = json.takes(',') {
+		var name []byte
+		switch name, f = json.command(&p.commands, nil); {
+		case f == errJSON:
+			return errCommands
+		case f != "":
+			return f
+		case p.kind == kindTransaction && isOfTransaction(name):
+			return fault("ERR " + string(bytes.ToUpper(name)) + " is not allowed inside a transaction")
+		}
+		p.replies++
+	}
+	if !json.takes(']') || !json.isAtEnd() {
+		return errCommands
+	}
+	return ""
+}
+
+// isOfTransaction reports whether a command would end a transaction, or have no place in its reply.
+func isOfTransaction(name []byte) bool {
+	return engine.EqualFold(name, "exec") || engine.EqualFold(name, "discard") || engine.EqualFold(name, "multi") ||
+		engine.EqualFold(name, "watch")
+}
+
+func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
+	if p.raw {
+		return "ERR a transaction has its results in JSON"
+	}
+	p.kind, p.once = kindTransaction, len(r.words) > 0
+	p.commands.command([]byte("MULTI"))
+	first := p.commands.len()
+	if p.once {
+		p.commands.command(r.words...)
+	}
+	if f := p.addAll(json); f != "" {
+		return f
+	}
+	p.commands.command([]byte("EXEC"))
+	if p.replies += 2; p.once {
+		p.replies++
+	}
+	p.gate = p.commands.len() - first
+	return ""
+}
+
+// planPath is for a command in the path. The body is its next argument, and the query has those after it.
+func (r *planner) planPath(p *plan, h *head, body []byte) fault {
+	if h.isEvents() {
+		if p.kind, p.raw = kindEvents, false; len(r.words) > 0 {
+			return errOnce
+		}
+	}
+	for rest, more := h.path[1:], true; more; {
+		var piece []byte
+		piece, rest, more = bytes.Cut(rest, []byte("/"))
+		r.words = append(r.words, r.unescaped(piece, false))
+	}
+	if p.kind != kindEvents { // whose body is [] in one library
+		if len(body) > 0 || h.is("PUT") {
+			r.words = append(r.words, body)
+		}
+		for q, rest, ok := nextParameter(h.query); ok; q, rest, ok = nextParameter(rest) {
+			if string(q.name) == tokenParameter {
+				continue
+			}
+			if r.words = append(r.words, r.unescaped(q.name, true)); q.hasValue {
+				r.words = append(r.words, r.unescaped(q.value, true))
+			}
+		}
+	}
+	if int64(len(body)) > r.limits.Argument {
+		return errLong
+	}
+	p.commands.command(r.words...)
+	return ""
+}
+
+// unescaped returns a piece of the target as a word.
+func (r *planner) unescaped(piece []byte, inQuery bool) []byte {
+	from := len(r.text)
+	r.text = unescape(r.text, piece, inQuery)
+	return r.text[from:]
+}
+
+// word adds words that are constant.
+func (r *planner) word(words ...string) {
+	for _, w := range words {
+		from := len(r.text)
+		r.text = append(r.text, w...)
+		r.words = append(r.words, r.text[from:])
+	}
+}

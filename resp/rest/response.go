@@ -1,0 +1,141 @@
+package rest
+
+import (
+	"strconv"
+	"strings"
+)
+
+const (
+	typeJSON  = "application/json"
+	typeBytes = "application/octet-stream"
+
+	// gatherMax is up to which size a body waits for its end, so that the head can have its length.
+	gatherMax = 64 << 10
+)
+
+// statusOf returns the status for an error.
+func statusOf(f fault) int {
+	switch f {
+	case errNoKey:
+		return 404
+	case errMethod:
+		return 405
+	case errCondition:
+		return 412
+	}
+	switch code, _, _ := strings.Cut(string(f), " "); code {
+	case "NOAUTH", "WRONGPASS":
+		return 401
+	case "NOPERM", "DENIED":
+		return 403
+	case "MASTERDOWN", "LOADING", "CLUSTERDOWN", "OOM", "NOSPACE", "BUSY", "TRYAGAIN", "READONLY":
+		if !strings.Contains(string(f), " script: ") { // else it may have written before
+			return 503
+		}
+	case "UNCERTAIN":
+		return 504
+	}
+	if f == "ERR max number of clients reached" {
+		return 503
+	}
+	return 400
+}
+
+// statusLine returns the rest of the first line, and the fields that come with a status.
+func statusLine(status int) string {
+	switch status {
+	case 200:
+		return "200 OK\r\n"
+	case 204:
+		return "204 No Content\r\n"
+	case 304:
+		return "304 Not Modified\r\n"
+	case 401:
+		return "401 Unauthorized\r\nWWW-Authenticate: Bearer\r\n"
+	case 403:
+		return "403 Forbidden\r\n"
+	case 404:
+		return "404 Not Found\r\n"
+	case 405:
+		return "405 Method Not Allowed\r\n"
+	case 409:
+		return "409 Conflict\r\n"
+	case 412:
+		return "412 Precondition Failed\r\n"
+	case 503:
+		return "503 Service Unavailable\r\nRetry-After: 1\r\n"
+	case 504:
+		return "504 Gateway Timeout\r\n"
+	}
+	return "400 Bad Request\r\n"
+}
+
+// response is a response, as far as it has not left.
+type response struct {
+	old    bool // the client speaks HTTP/1.0
+	bare   bool // it has asked by HEAD
+	closes bool // the connection ends after it
+
+	status     int    // 0: not known yet
+	head, body []byte // head lacks the fields that say where body ends
+	length     int64  // of the whole body; negative: not known before its end
+
+	begun   bool // the head has left
+	chunked bool
+}
+
+// begin begins the response, or begins it anew. Further fields may be appended to its head.
+func (r *response) begin(status int, contentType string) {
+	h := append(append(r.head[:0], "HTTP/1.1 "...), statusLine(status)...)
+	if contentType != "" {
+		h = append(append(append(h, "Content-Type: "...), contentType...), "\r\n"...)
+	}
+	r.head = append(h, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"...)
+	r.status, r.length, r.body = status, -1, r.body[:0]
+}
+
+// flush appends what can leave to dst. count is that of all responses.
+func (r *response) flush(dst []byte, complete, isStream bool, count *uint64) []byte {
+	if !r.begun {
+		if r.status == 0 || !complete && !isStream && len(r.body) < gatherMax {
+			return dst
+		}
+		*count++
+		dst = r.appendHead(dst, complete, *count)
+	}
+	switch {
+	case r.bare:
+	case !r.chunked:
+		dst = append(dst, r.body...)
+	case len(r.body) > 0:
+		dst = append(strconv.AppendInt(dst, int64(len(r.body)), 16), "\r\n"...)
+		dst = append(append(dst, r.body...), "\r\n"...)
+	}
+	if r.body = r.body[:0]; complete && r.chunked && !r.bare {
+		dst = append(dst, "0\r\n\r\n"...)
+	}
+	return dst
+}
+
+func (r *response) appendHead(dst []byte, complete bool, number uint64) []byte {
+	// Libraries send the token back to see their own writes. Here, every read does.
+	dst = strconv.AppendUint(append(append(dst, r.head...), "Upstash-Sync-Token: "...), number, 36)
+	if r.begun = true; complete && r.length < 0 {
+		r.length = int64(len(r.body))
+	}
+	switch {
+	case r.status == 204 || r.status == 304:
+	case r.length >= 0:
+		dst = strconv.AppendInt(append(dst, "\r\nContent-Length: "...), r.length, 10)
+	case r.old:
+		r.closes = true
+	default:
+		dst, r.chunked = append(dst, "\r\nTransfer-Encoding: chunked"...), true
+	}
+	if r.closes {
+		dst = append(dst, "\r\nConnection: close"...)
+	} else if r.old {
+		dst = append(dst, "\r\nConnection: keep-alive"...)
+	}
+	return append(dst, "\r\n\r\n"...)
+}

@@ -1,0 +1,185 @@
+package rest
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+)
+
+// exchange is a request on its way, with its response.
+type exchange struct {
+	plan
+	out     response
+	reader  replyReader
+	encoder encoder
+	sink    sink // one of those below
+
+	hasRun  bool // the session has got commands
+	results results
+	key     keyReplies
+	list    listReplies
+	events  events
+}
+
+// begin prepares for the replies to the plan's commands.
+func (x *exchange) begin() {
+	x.encoder = encoder{base64: x.base64}
+	switch {
+	case x.kind == kindEvents:
+		x.events, x.sink = events{exchange: x}, &x.events
+	case x.kind == kindList:
+		x.list, x.sink = listReplies{exchange: x}, &x.list
+	case x.kind >= kindGet:
+		x.key, x.sink = keyReplies{exchange: x}, &x.key
+	case x.raw:
+		x.sink = (*rawReplies)(x)
+	default:
+		x.results, x.sink = results{exchange: x}, &x.results
+	}
+}
+
+// take takes replies, and reports whether the response is complete.
+func (x *exchange) take(p []byte) (complete bool) {
+	for len(p) > 0 && x.replies > 0 {
+		n, ended := x.reader.read(p, x.sink)
+		if x.raw {
+			x.out.body = append(x.out.body, p[:n]...)
+		}
+		if p = p[n:]; ended && !x.isStream() {
+			x.replies--
+		}
+	}
+	if x.replies <= 0 && x.kind == kindPipeline && !x.raw {
+		x.out.body = append(x.out.body, ']')
+	}
+	return x.replies <= 0
+}
+
+// isStream reports whether the response is one of events, which does not end.
+func (x *exchange) isStream() bool { return x.kind == kindEvents && x.out.status == 200 }
+
+// refuse makes the response an error.
+func (x *exchange) refuse(f fault) {
+	status := statusOf(f)
+	if x.kind >= kindGet && strings.HasPrefix(string(f), "WRONGTYPE ") {
+		status = 409
+	}
+	x.out.begin(status, typeJSON)
+	x.out.body = appendError(x.out.body, []byte(f))
+}
+
+// results makes JSON of replies: {"result": ...} or {"error": ...} for each, and an array for several.
+type results struct {
+	*exchange
+	top     int   // the depth of the replies that are results
+	skips   bool  // the value that comes has no place in the response
+	count   int   // of results so far
+	depth   int   // of the text that comes
+	refusal fault // of the first command that a transaction has not taken
+}
+
+func (r *results) value(v *value) {
+	if r.skips = v.depth == 0 && r.frames(v) || r.once && v.depth == 1 && v.index == 0; r.skips {
+		return
+	}
+	b := r.out.body
+	if v.depth == r.top && r.count > 0 || v.depth > r.top && v.index > 0 {
+		b = append(b, ',')
+	}
+	if v.depth == r.top {
+		if r.count++; v.kind != '-' {
+			b = append(b, `{"result":`...)
+		}
+	}
+	switch r.depth = v.depth; {
+	case v.kind == '-':
+		b = appendError(b, v.line)
+	case v.isNull():
+		b = r.end(append(b, "null"...), v.depth)
+	case v.kind == ':':
+		b = r.end(append(b, v.line...), v.depth)
+	case v.kind == '*':
+		b = append(b, '[')
+	default: // libraries decode all but this one
+		r.encoder.base64 = r.base64 && (v.depth > r.top || v.kind != '+' || string(v.line) != "OK")
+		b = append(b, '"')
+	}
+	r.out.body = b
+}
+
+// frames begins the response at a reply, and reports whether that is no result itself.
+func (r *results) frames(v *value) bool {
+	switch {
+	case r.kind == kindTransaction:
+		r.ofTransaction(v)
+		return true
+	case r.kind == kindCommand && v.kind == '-':
+		r.refuse(fault(v.line))
+		return true
+	case r.count > 0:
+	case r.kind == kindPipeline:
+		r.out.begin(200, typeJSON)
+		r.out.body = append(r.out.body, '[')
+	default:
+		r.out.begin(200, typeJSON)
+	}
+	return false
+}
+
+// ofTransaction takes the reply to MULTI, to a command that is queued, or to EXEC.
+func (r *results) ofTransaction(v *value) {
+	if v.kind == '-' {
+		cause := bytes.TrimPrefix(v.line, []byte("EXECABORT Transaction discarded because of: "))
+		r.refusal = cmp.Or(r.refusal, fault(cause))
+	}
+	if r.gate > 0 && v.kind == '-' {
+		r.commands, r.replies = commands{}, 1
+	}
+	switch r.gate = 0; {
+	case r.replies > 1:
+	case v.kind == '*' && !v.isNull():
+		r.out.begin(200, typeJSON)
+		r.out.body, r.top = append(r.out.body, '['), 1
+	default:
+		r.refuse(cmp.Or(r.refusal, "ERR the transaction has not run"))
+	}
+}
+
+// end ends a value.
+func (r *results) end(b []byte, depth int) []byte {
+	if depth == r.top {
+		return append(b, '}')
+	}
+	return b
+}
+
+func (r *results) text(p []byte) {
+	if !r.skips {
+		r.out.body = r.encoder.add(r.out.body, p)
+	}
+}
+
+func (r *results) textEnd() {
+	if !r.skips {
+		r.out.body = r.end(append(r.encoder.end(r.out.body), '"'), r.depth)
+	}
+}
+
+func (r *results) arrayEnd(depth int) { r.out.body = r.end(append(r.out.body, ']'), depth) }
+
+// rawReplies only finds the status: the replies are the body.
+type rawReplies exchange
+
+func (r *rawReplies) value(v *value) {
+	switch {
+	case r.out.status != 0:
+	case v.kind == '-' && r.kind == kindCommand:
+		r.out.begin(statusOf(fault(v.line)), typeBytes)
+	default:
+		r.out.begin(200, typeBytes)
+	}
+}
+
+func (r *rawReplies) text([]byte)  {}
+func (r *rawReplies) textEnd()     {}
+func (r *rawReplies) arrayEnd(int) {}

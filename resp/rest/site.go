@@ -1,0 +1,169 @@
+package rest
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// Socket is a connection that never blocks, as package resp has it.
+type Socket interface {
+	Read(p []byte) (n int, err error)
+	Write(p []byte) (n int, err error)
+	WantRead(on bool)
+	WantWrite(on bool)
+	Cork(on bool)
+	CloseWrite() error
+	Close() error
+	RemoteAddr() string
+	LocalAddr() string
+	SetKeepAlive(seconds int) error
+}
+
+// Session is the session behind a Front, which is its socket.
+type Session interface {
+	Readable()
+	Writable()
+	Closed()
+	// Begin begins the session anew, for a request. proven: a password has let it in. refusal is an error reply.
+	Begin(l Login) (proven bool, refusal string)
+	// Holds says how much memory the Front has, and that its client is not idle.
+	Holds(bytes int)
+	// IsBlocked reports whether a command waits for other clients.
+	IsBlocked() bool
+}
+
+// Login is who sends a request. Its bytes are valid during the call.
+type Login struct {
+	Authorization []byte // for Credentials; nil: the request has none
+	Library       []byte
+	ForEvents     bool // it needs the commands that subscribe
+}
+
+// Limits are the most bytes of a request, and of one argument.
+type Limits struct{ Request, Argument int64 }
+
+// Host is the server of a Site.
+type Host interface {
+	Limits() Limits
+	Now() time.Duration
+	// IsLeaving reports whether connections are to end.
+	IsLeaving() bool
+	// Background runs work on another goroutine, and done on the loop after it.
+	Background(work, done func())
+}
+
+// Site is what all Fronts of a server share. It belongs to the loop.
+type Site struct {
+	host Host
+	bell *turn.Bell
+
+	read      []byte
+	head      head
+	planner   planner
+	buffers   [][]byte
+	exchanges []*exchange
+	responses uint64
+
+	woken, going     []*Front // they can go on without news of their sockets
+	streams, endings timers
+	orphans          int // Fronts that are ending, and count as clients no more
+}
+
+const (
+	// commentPause is the time between two comments in a stream, which keep proxies from cutting it.
+	commentPause = 15 * time.Second
+	// endPause is how long a client has to read a last response while it still sends. A connection that is closed with
+	// unread input is reset, and the response lost.
+	endPause   = 2 * time.Second
+	orphansMax = 16
+
+	bufferMin  = 4 << 10
+	bufferMax  = 2 * pieceMax
+	spareMax   = 128 // buffers and exchanges that are kept
+	timersTurn = 256 // that are looked at in one turn
+)
+
+// NewSite returns a site that has its turns in a list.
+func NewSite(host Host, turns *turn.List) *Site {
+	s := &Site{host: host}
+	s.bell = turns.AddIdle(s.turn)
+	return s
+}
+
+func (s *Site) turn(now time.Duration) turn.Wake {
+	s.woken, s.going = s.going, s.woken
+	for _, f := range s.going {
+		f.isWoken = false
+		f.goOn(nil)
+	}
+	clear(s.going)
+	s.going = s.going[:0]
+	return turn.At(min(s.streams.run(now, (*Front).comment), s.endings.run(now, (*Front).lookAtEnd)))
+}
+
+// timers are Fronts that wait, each for equally long.
+type timers []timer
+
+type timer struct {
+	at    time.Duration
+	front *Front
+}
+
+func (s *Site) after(pause time.Duration, to *timers, f *Front) {
+	if *to = append(*to, timer{s.host.Now() + pause, f}); len(*to) == 1 {
+		s.bell.Ring()
+	}
+}
+
+// run calls f for some whose time has come, and returns that of the next one.
+func (l *timers) run(now time.Duration, f func(*Front)) (next time.Duration) {
+	for n := 0; len(*l) > 0; n++ {
+		t := (*l)[0]
+		if t.at > now || n == timersTurn {
+			return t.at
+		}
+		(*l)[0], *l = timer{}, (*l)[1:]
+		f(t.front)
+	}
+	return turn.Never
+}
+
+// buffer returns b, or an empty buffer if that is nil.
+func (s *Site) buffer(b []byte) []byte {
+	switch n := len(s.buffers); {
+	case b != nil:
+	case n > 0:
+		b, s.buffers[n-1], s.buffers = s.buffers[n-1], nil, s.buffers[:n-1]
+	default:
+		b = make([]byte, 0, bufferMin)
+	}
+	return b
+}
+
+// release takes a buffer back. Few large ones are kept.
+func (s *Site) release(b *[]byte) {
+	if size := cap(*b); size >= bufferMin && size <= bufferMax && size*len(s.buffers) < spareMax*bufferMin*4 {
+		s.buffers = append(s.buffers, (*b)[:0])
+	}
+	*b = nil
+}
+
+func (s *Site) newExchange() *exchange {
+	n := len(s.exchanges)
+	if n == 0 {
+		return new(exchange)
+	}
+	x := s.exchanges[n-1]
+	s.exchanges = s.exchanges[:n-1]
+	return x
+}
+
+func (s *Site) endExchange(x *exchange) {
+	s.release(&x.commands.last)
+	s.release(&x.out.head)
+	s.release(&x.out.body)
+	if *x = (exchange{reader: replyReader{open: x.reader.open[:0]}}); len(s.exchanges) < spareMax {
+		s.exchanges = append(s.exchanges, x)
+	}
+}
