@@ -129,6 +129,8 @@ var measurements = []measurement{
 	{"promises", "SET inside ONCE, and while FOXTAIL CHANGES records it, compared with SET alone", false, measurePromises},
 	{"mixed", "one connection: SET with PUBLISH, a transaction and more in a pipeline, compared with SET alone",
 		false, measureMixed},
+	{"http", "rest-port, compared with the Redis protocol: processor time, large bodies, silent streams",
+		false, measureHTTP},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
 	{"snapshot", "GET at half load while keys are overwritten and a snapshot of five million keys is taken", false, measureSnapshot},
