@@ -325,7 +325,8 @@ func TestReadmeIsTrue(t *testing.T) {
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known[p.Name] = true
 	}
-	for _, path := range []string{"README.md", "cluster/deploy/README.md", "cluster/deploy/losses.md", "cluster/deploy/shards.md", "resp/differences.md"} {
+	for _, path := range []string{"README.md", "cluster/deploy/README.md", "cluster/deploy/losses.md",
+		"cluster/deploy/shards.md", "resp/differences.md", "resp/rest/README.md"} {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

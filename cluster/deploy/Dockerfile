@@ -24,8 +24,9 @@ ENV PATH=/:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV FOXTAIL_DIR=/data FOXTAIL_BIND="* -::*" FOXTAIL_PROTECTED_MODE=no FOXTAIL_HTTP_PORT=9121 FOXTAIL_HTTP_BIND="* -::*"
 USER 65532:65532
 VOLUME /data
-# Clients, other nodes, and metrics with the console.
-EXPOSE 6379 16379 9121
+# Clients, other nodes, metrics with the console, and data by HTTP. The last needs FOXTAIL_REST_PORT=8079, best with a
+# password: whoever can make a program fetch an address could else change data.
+EXPOSE 6379 16379 9121 8079
 # It asks /readyz, which needs no login. It knows only the variables: FOXTAIL_HTTP_PORT moves that page for both.
 HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/foxtail", "status", "--ready"]
 ENTRYPOINT ["/foxtail"]

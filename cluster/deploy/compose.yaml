@@ -2,6 +2,7 @@
 #
 #	PASSWORD=secret docker compose -f cluster/deploy/compose.yaml up --build
 #	redis-cli -p 6379 -a secret PING       # 6380 and 6381 are the other nodes
+#	curl -u :secret 127.0.0.1:8079/ping    # and 8080 and 8081
 #
 # In production, run a node on each machine.
 x-node: &node
@@ -10,6 +11,7 @@ x-node: &node
   command: [--join, "fox1:6379,fox2:6379,fox3:6379"]
   environment:
     FOXTAIL_REQUIREPASS: ${PASSWORD:?give the nodes a password}
+    FOXTAIL_REST_PORT: "8079"
     REDISCLI_AUTH: ${PASSWORD} # for: docker compose exec fox1 foxtail status
   restart: unless-stopped
   stop_grace_period: 30s
@@ -17,15 +19,15 @@ x-node: &node
 services:
   fox1:
     <<: *node
-    ports: ["127.0.0.1:6379:6379", "127.0.0.1:9121:9121"]
+    ports: ["127.0.0.1:6379:6379", "127.0.0.1:9121:9121", "127.0.0.1:8079:8079"]
     volumes: ["fox1:/data"]
   fox2:
     <<: *node
-    ports: ["127.0.0.1:6380:6379", "127.0.0.1:9122:9121"]
+    ports: ["127.0.0.1:6380:6379", "127.0.0.1:9122:9121", "127.0.0.1:8080:8079"]
     volumes: ["fox2:/data"]
   fox3:
     <<: *node
-    ports: ["127.0.0.1:6381:6379", "127.0.0.1:9123:9121"]
+    ports: ["127.0.0.1:6381:6379", "127.0.0.1:9123:9121", "127.0.0.1:8081:8079"]
     volumes: ["fox3:/data"]
 
 volumes: {fox1: , fox2: , fox3: }

@@ -1,5 +1,5 @@
-# Three nodes in Kubernetes 1.30 or newer. Clients connect to foxtail:6379; prometheus.yaml has the job that
-# scrapes them.
+# Three nodes in Kubernetes 1.30 or newer. Clients connect to foxtail:6379, or by HTTP to foxtail:8079;
+# prometheus.yaml has the job that scrapes them.
 #
 #	kubectl create secret generic foxtail --from-literal=password=SECRET
 #	kubectl apply -f cluster/deploy/kubernetes.yaml
@@ -15,6 +15,7 @@ spec:
   selector: {app: foxtail}
   ports:
     - {name: redis, port: 6379}
+    - {name: rest, port: 8079}
     - {name: http, port: 9121}
 ---
 # The nodes' own names. They need each other to become ready, so the names hold before that.
@@ -71,10 +72,12 @@ spec:
             - name: FOXTAIL_REQUIREPASS
               valueFrom:
                 secretKeyRef: {name: foxtail, key: password}
+            - {name: FOXTAIL_REST_PORT, value: "8079"}
             - {name: REDISCLI_AUTH, value: $(FOXTAIL_REQUIREPASS)} # for: kubectl exec foxtail-0 -- foxtail status
           ports:
             - {name: redis, containerPort: 6379}
             - {name: nodes, containerPort: 16379}
+            - {name: rest, containerPort: 8079}
             - {name: http, containerPort: 9121}
           readinessProbe:
             httpGet: {path: /readyz, port: http}

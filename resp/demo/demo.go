@@ -33,7 +33,7 @@ func Command(args []string) int {
 	nodes := flags.Int("nodes", 3, "number of nodes")
 	shards := flags.Int("shards", 1, "number of shards, among which the nodes are divided evenly")
 	port := flags.Int("port", 7001, "the first node's port; the others follow. "+
-		"Each node also takes its port + 1000 for the console, and + 10000 for the other nodes")
+		"Each also takes its port + 1000 for the console, + 2000 for data by HTTP, and + 10000 for the other nodes")
 	dir := flags.String("dir", "", "where the nodes keep their data (default: a temporary directory, removed at the end)")
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
@@ -86,6 +86,10 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 		fmt.Fprintf(out, "  node %d%s  redis-cli -p %d   (pid %d)%s\n", i+1, of, n.port, n.cmd.Process.Pid, n.page())
 	}
 	fmt.Fprintf(out, "\nAny node takes any command. Try:\n  redis-cli -p %d SET greeting hello\n  redis-cli -p %d GET greeting\n  redis-cli -p %d RAFT SERVER LIST\n", port, port+nodes-1, port)
+	if at := c.nodes[nodes-1].restPort; at != 0 {
+		url := fmt.Sprintf("http://127.0.0.1:%d/kv/fox", at)
+		fmt.Fprintf(out, "  curl -X PUT -d quick %s && curl %s\n", url, url)
+	}
 	fmt.Fprintf(out, "  %s status %s\n", launch.Quote(exe), c.nodes[nodes-1].addr())
 	if shards > 1 {
 		fmt.Fprintf(out, "  redis-cli -p %d FOXTAIL MOVE DB 0 TO 2    (in use all the time)\n  redis-cli -p %d FOXTAIL BALANCE CUT    (database 0 on all shards, by slots)\n  redis-cli -p %d FOXTAIL SHARDS\n", port, port, port)
@@ -122,6 +126,7 @@ type child struct {
 	cmd      *exec.Cmd
 	port     int
 	httpPort int // 0: its port was taken
+	restPort int // the same
 }
 
 // page says where the node shows the cluster.
@@ -143,8 +148,21 @@ func (n *child) line() string {
 
 func (n *child) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)) }
 
-// httpOffset is added to a node's port for its http-port.
-const httpOffset = 1000
+// What is added to a node's port for its http-port and its rest-port.
+const (
+	httpOffset = 1000
+	restOffset = 2000
+)
+
+// ifFree returns a port, or 0 if it is taken.
+func ifFree(port int) int {
+	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+	if err != nil {
+		return 0
+	}
+	l.Close()
+	return port
+}
 
 func (c *cluster) shard(node int) int { return node/c.perShard + 1 }
 
@@ -157,11 +175,8 @@ func (c *cluster) start(port int) error {
 	}
 	l.Close()
 	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)), "--loglevel", "warning"}
-	if l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port+httpOffset))); err == nil {
-		l.Close()
-		n.httpPort = port + httpOffset
-		args = append(args, "--http-port", strconv.Itoa(n.httpPort))
-	}
+	n.httpPort, n.restPort = ifFree(port+httpOffset), ifFree(port+restOffset)
+	args = append(args, "--http-port", strconv.Itoa(n.httpPort), "--rest-port", strconv.Itoa(n.restPort))
 	if i := len(c.nodes); i > 0 {
 		args = append(args, "--join", c.nodes[0].addr())
 		if shard := c.shard(i); shard > 1 {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"net/http"
 	"os/exec"
 	"regexp"
 	"strings"
@@ -23,7 +24,8 @@ func demoPorts(t *testing.T, nodes int) int {
 	for first := 20000; first < 22000; first += nodes {
 		err = nil
 		for port := first; port < first+nodes && err == nil; port++ {
-			err = errors.Join(process.Reserve(port), process.Reserve(port+1000), process.Reserve(port+10000))
+			err = errors.Join(process.Reserve(port), process.Reserve(port+1000), process.Reserve(port+2000),
+				process.Reserve(port+10000))
 		}
 		if err == nil {
 			return first
@@ -67,6 +69,11 @@ func TestDemo(t *testing.T) {
 		}
 		t.Fatalf("the demo ended without %q", pattern)
 		return nil
+	}
+	curl := restNode{until(`curl -X PUT -d quick (\S+) && curl`)[1], &http.Client{}}
+	defer curl.client.CloseIdleConnections()
+	if curl.must(t, 204, "PUT", "", "quick"); string(curl.must(t, 200, "GET", "", "")) != "quick" {
+		t.Error("the line with curl does not work")
 	}
 	pid := until(`kill -9 (\d+)`)[1]
 	until("Ctrl-C")
