@@ -8,6 +8,7 @@ type Change struct {
 	Args   [][]byte // point into the entry
 	User   string   // whose rights its scripts have; "": all rights
 	Queued bool     // in a MULTI block, which does nothing if a watched key has changed
+	Copy   bool     // it is FLUSHALL before a full copy. If that is of a database that moves, it empties only this
 }
 
 // Changes returns the commands in the data of an entry. What a node has proposed of itself is there as a command

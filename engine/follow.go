@@ -233,7 +233,7 @@ func (r *batchReader) followChange() []Change {
 		r.bytes()
 	}
 	if what == followCopy {
-		return change("FLUSHALL")
+		return []Change{{Args: [][]byte{[]byte("FLUSHALL")}, Copy: true}}
 	}
 	return nil
 }

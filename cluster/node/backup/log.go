@@ -250,6 +250,9 @@ const (
 
 // describe returns a command in the form of redis-cli, without what would make it long.
 func describe(c *engine.Change) string {
+	if c.Copy {
+		return "(a full copy begins: of a database that moves here, or after REPLICAOF in the place of all data)"
+	}
 	var b []byte
 	if c.DB != 0 {
 		b = fmt.Appendf(b, "[db %d] ", c.DB)
