@@ -35,7 +35,7 @@ Back up and restore:
   foxtail restore SOURCE --dir DIR [--at T]  makes a directory for the first node of a new cluster
   foxtail restore SOURCE --keys PATTERN --to HOST:PORT [--at T]    puts single keys back
   foxtail log SOURCE [--since T]             what was written and when, to find the moment to restore
-  foxtail check SOURCE                       verifies a backup
+  foxtail check SOURCE [--max-age 26h]       verifies a backup
 
 And with redis-cli at any node:
   RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE ID, RAFT TRANSFER [ID], RAFT SNAPSHOT NOW

@@ -59,6 +59,9 @@ func NewArchive(node Node, dest, keep string, leads func(context.Context) bool, 
 		}
 	}
 	a.to, err = openStore(dest)
+	if s, ok := a.to.(*s3Store); ok && err == nil {
+		s.log = log
+	}
 	return a, err
 }
 
@@ -292,7 +295,7 @@ func (a *Archive) merge(ctx context.Context, written *logFile) error {
 			return err
 		}
 		for _, p := range list {
-			if err := a.to.Remove(ctx, p.name()); err != nil {
+			if err := a.to.Remove(ctx, p.name()); err != nil && err != errKept {
 				return err
 			}
 		}

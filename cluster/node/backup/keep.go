@@ -39,10 +39,11 @@ func thinOut(ctx context.Context, from Store, own string, since time.Time) (remo
 		}
 	}
 	for _, f := range files {
-		if err := from.Remove(ctx, f.Name); err != nil {
+		if err := from.Remove(ctx, f.Name); err == nil {
+			removed++
+		} else if err != errKept {
 			return removed, err
 		}
-		removed++
 	}
 	return removed, nil
 }

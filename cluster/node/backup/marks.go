@@ -46,7 +46,7 @@ func writeMark(ctx context.Context, to Store, mark file, older []file) error {
 		if f.name() == mark.name() {
 			continue
 		}
-		if err := to.Remove(ctx, f.name()); err != nil {
+		if err := to.Remove(ctx, f.name()); err != nil && err != errKept {
 			return errors.Join(errOldMark, err)
 		}
 	}

@@ -137,8 +137,8 @@ func (s *s3Store) List(ctx context.Context) (files []Stored, err error) {
 	return files, nil
 }
 
-// Remove implements Store. A file that a retention protects stays, with a warning: files may overlap (B2), and what is
-// old is removed by a later run.
+// Remove implements Store. A file that a retention protects stays, with a warning and errKept: files may overlap (B2),
+// and what is old is removed by a later run.
 func (s *s3Store) Remove(ctx context.Context, name string) error {
 	err := s.retry(ctx, func(c *minio.Core) error {
 		return c.RemoveObject(ctx, s.bucket, s.prefix+name, minio.RemoveObjectOptions{})
@@ -151,10 +151,13 @@ func (s *s3Store) Remove(ctx context.Context, name string) error {
 			s.log.Warn("files that are not needed any more are NOT removed: a retention or a policy keeps them",
 				"error", s.explain(name, err))
 		}
-		return nil
+		return errKept
 	}
 	return s.explain(name, err)
 }
+
+// errKept is returned for a file that may not be removed yet. That harms no backup.
+var errKept = errors.New("a retention keeps the file")
 
 // Open implements Store.
 func (s *s3Store) Open(ctx context.Context, name string) (io.ReadCloser, error) {

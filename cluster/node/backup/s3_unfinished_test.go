@@ -103,13 +103,15 @@ func TestS3WithARetention(t *testing.T) {
 	write := func(name string, size int) error {
 		return s.Write(t.Context(), name, bytes.NewReader(make([]byte, size)), int64(size))
 	}
-	for i, err := range []error{write("a", 1), write("a", 1), write("b", s3WholeMost+1),
-		s.Remove(t.Context(), "a"), s.Remove(t.Context(), "b")} {
+	for i, err := range []error{write("a", 1), write("a", 1), write("b", s3WholeMost+1)} {
 		if err != nil {
 			t.Errorf("step %d: %v", i, err)
 		}
 	}
-	if write("a", 2) == nil || s.Remove(t.Context(), "c") == nil {
+	if a, b := s.Remove(t.Context(), "a"), s.Remove(t.Context(), "b"); a != errKept || b != errKept {
+		t.Errorf("files that stay: %v, %v", a, b)
+	}
+	if err := s.Remove(t.Context(), "c"); write("a", 2) == nil || err == nil || err == errKept {
 		t.Error("another error is taken for a retention")
 	}
 	for _, warning := range []string{"s3:ListBucketMultipartUploads", "NOT removed"} {
