@@ -6,7 +6,7 @@
 // order: begin reading there. Work on other goroutines (opening the log, writing a
 // snapshot, dialling, joining, signals) posts its result to the loop.
 //
-//	clients      RESP
+//	clients      RESP, or HTTP that resp/rest turns into it
 //	  |
 //	resp         connections and sessions. It collects the writes of a turn in a batch, and its reads
 //	  |
