@@ -126,8 +126,8 @@ func (l *clients) sweep(now time.Duration) turn.Wake {
 	}
 	l.nextSweep, l.overSoftLimit = now+time.Second, false
 	l.each(func(c *Conn) {
-		switch {
-		case l.lim.timeout > 0 && c.face != Far && !c.isReplica() && c.queue.empty() && now-c.active > l.lim.timeout:
+		switch waits := c.face == Far || c.isReplica() || c.receivesPushes() || !c.queue.empty(); {
+		case l.lim.timeout > 0 && !waits && now-c.active > l.lim.timeout:
 			l.log.Debug("closing idle client", "client", c.describe())
 			c.kill()
 		case c.softLimitSince != 0 && !c.overLimit(c.out.Len()):

@@ -363,13 +363,18 @@ func TestHTTP(t *testing.T) {
 
 func TestIdleTimeout(t *testing.T) {
 	h := newHarness(t, "--timeout", "10")
-	c, d := h.dial(), h.dial()
+	c, d, subscriber, monitor := h.dial(), h.dial(), h.dial(), h.dial()
+	subscriber.do("SUBSCRIBE", "news")
+	monitor.do("MONITOR")
 	for range 12 {
 		h.now.Mono += time.Second
-		d.expect("+PONG\r\n", "PING")
+		d.do("CONFIG", "GET", "timeout") // which no monitor is shown
 	}
 	if !c.sock.closed || d.sock.closed {
 		t.Errorf("idle closed: %v, busy closed: %v", c.sock.closed, d.sock.closed)
+	}
+	if subscriber.sock.closed || monitor.sock.closed {
+		t.Errorf("subscriber closed: %v, monitor closed: %v", subscriber.sock.closed, monitor.sock.closed)
 	}
 }
 
