@@ -54,6 +54,9 @@ func (r *run) verify() error {
 			return fmt.Errorf("%s: SIGTERM: %w", n.Name, err)
 		}
 	}
+	if r.setup.mode == sim.Memory { // there are no files
+		return nil
+	}
 	for _, n := range r.nodes {
 		if out, err := r.check(n); err != nil {
 			return fmt.Errorf("T5: foxtail check of %s: %w\n%s", n.Name, err, out)
