@@ -126,7 +126,7 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		f.link.close(errOvertaken) // the next one goes on from there
 	}
 	if f.link != nil {
-		f.link.acknowledgeEach(now, time.Second)
+		f.link.keepKnown(now)
 		wake = now + sourceTell
 	}
 	state := f.machine.engine.Followed()
@@ -186,6 +186,14 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		return min(now+sourceTell, f.link.nextAt)
 	}
 	return now + sourceTell
+}
+
+// keepKnown tells the source and the other nodes of the link, also while this node is behind with applying: a leader
+// that does not hear of it begins the copy anew.
+func (l *sourceLink) keepKnown(now time.Duration) {
+	if l.acknowledgeEach(now, time.Second); l.f.machine.isBehind() {
+		l.f.server.SetSource(l.status())
+	}
 }
 
 // inPause repeats why there is no link, which the nodes would else forget.
@@ -252,6 +260,7 @@ func (f *follower) ended(l *sourceLink, err error) {
 	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: absent}
 	f.server.SetSource(f.failure)
 	if errors.Is(err, errOvertaken) {
+		f.log.Info("the connection to the source begins anew", "source", l.addr, "because", err)
 		f.retryAt = 0
 		return
 	}
