@@ -20,11 +20,12 @@ type page struct {
 
 // pageMeta is what the allocator knows of a page.
 type pageMeta struct {
-	used  [4]uint64
-	live  uint16
-	slots uint16
-	class uint16
-	at    int32 // index in its class's partial, or atFull, atEvacuating
+	used    [4]uint64
+	waiting [4]uint64 // slots whose keys are in buckets. Not a flag of the record: a snapshot may be reading that (K2).
+	live    uint16
+	slots   uint16
+	class   uint16
+	at      int32 // index in its class's partial, or atFull, atEvacuating
 }
 
 type class struct {
@@ -52,9 +53,14 @@ func (a *arena) init() {
 // at returns the slot of h.
 func (a *arena) at(h handle) []byte { return slotOf(a.pages, h) }
 
-// has reports whether there is a slot h now.
-func (a *arena) has(h handle) bool {
-	return a.pages[h>>8].data != nil && h&255 < uint32(a.meta[h>>8].slots)
+// isWaiting reports whether the key of h is in a bucket, and not in a leaf.
+func (a *arena) isWaiting(h handle) bool { return a.meta[h>>8].waiting[h&255>>6]>>(h&63)&1 != 0 }
+
+func (a *arena) setWaiting(h handle, yes bool) {
+	word := &a.meta[h>>8].waiting[h&255>>6]
+	if *word &^= 1 << (h & 63); yes {
+		*word |= 1 << (h & 63)
+	}
 }
 
 func slotOf(pages []page, h handle) []byte {

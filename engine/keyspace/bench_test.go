@@ -27,7 +27,11 @@ func shuffled(buf []byte, i, n int) []byte {
 		}
 		rand.New(rand.NewSource(1)).Shuffle(n, func(a, b int) { permutation[a], permutation[b] = permutation[b], permutation[a] })
 	}
-	x := int(permutation[i%n])
+	return numbered(buf, uint64(permutation[i%n]))
+}
+
+// numbered returns the key of 16 bytes with number x, in buf.
+func numbered(buf []byte, x uint64) []byte {
 	buf = append(buf[:0], "key:000000000000"...)
 	for at := 15; x > 0; at-- {
 		buf[at] += byte(x % 10)
@@ -227,4 +231,60 @@ func TestBytesPerKey(t *testing.T) {
 	t.Logf("snapshot walked in %v", time.Since(start))
 	sn.Release()
 	runtime.KeepAlive(s)
+}
+
+// BenchmarkFill reports the time per new key of a space that is filled from nothing, prefetched as by a pipeline.
+func BenchmarkFill(b *testing.B) {
+	for _, name := range []string{"random", "ascending", "queue"} {
+		b.Run(name, func(b *testing.B) {
+			var s *Space
+			keys, value := make([][]byte, PrefetchMax), make([]byte, 64)
+			var p Prefetcher
+			var old []byte
+			for n := 0; n < b.N; n += len(keys) {
+				if n%*benchKeys < len(keys) {
+					s = New(testSeed)
+				}
+				for i := range keys {
+					x := uint64(n + i)
+					if name == "random" {
+						x = mix(x^testSeed[0], testSeed[1]) >> 33
+					}
+					keys[i] = numbered(keys[i], x)
+				}
+				p.In[0] = s
+				p.Load(keys)
+				for i, key := range keys {
+					s.Set(key, value, SetOptions{Version: uint64(n)})
+					if name == "queue" && n >= 100 {
+						old = numbered(old, uint64(n+i-100))
+						s.Delete(old, uint64(n))
+					}
+				}
+			}
+		})
+	}
+}
+
+// BenchmarkPrefetched reports the time per key of reads and overwrites in a pipeline.
+func BenchmarkPrefetched(b *testing.B) {
+	for _, name := range []string{"Get", "Set"} {
+		b.Run(name, func(b *testing.B) {
+			s, keys, value := bigSpace(b), make([][]byte, PrefetchMax), make([]byte, 64)
+			p := Prefetcher{In: [PrefetchMax]*Space{s}}
+			for n := 0; n < b.N; n += len(keys) {
+				for i := range keys {
+					keys[i] = numbered(keys[i], mix(uint64(n+i)^testSeed[0], testSeed[1])>>32*uint64(*benchKeys)>>32)
+				}
+				p.Load(keys)
+				for _, key := range keys {
+					if name == "Set" {
+						s.Set(key, value, SetOptions{Version: uint64(n)})
+					} else if r, _ := s.Get(key); copy(value, r.Value()) != 64 {
+						b.Fatal("value")
+					}
+				}
+			}
+		})
+	}
 }

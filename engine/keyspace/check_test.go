@@ -14,7 +14,6 @@ var testSeed = [4]uint64{0x9f86d081884c7d65, 0x9a2feaa0c55ad015, 0xa3bf4f1b2b0b8
 // check verifies the invariants that tie the parts of s together (K1) and the counters.
 func check(t *testing.T, s *Space) {
 	t.Helper()
-	s.sort()
 	seen := map[handle]bool{}
 	var last []byte
 	leaves, order := 0, 0
@@ -29,8 +28,8 @@ func check(t *testing.T, s *Space) {
 		for i := range l.n() {
 			h := l.handles().at(i)
 			k := s.record(h).Key()
-			if seen[h] {
-				t.Fatalf("handle %x twice in the order", h)
+			if seen[h] || s.arena.isWaiting(h) {
+				t.Fatalf("handle %x twice in the order, or waiting", h)
 			}
 			seen[h] = true
 			if len(seen) > 1 && bytes.Compare(last, k) >= 0 {
@@ -50,6 +49,7 @@ func check(t *testing.T, s *Space) {
 		lastLeaf = l
 		return true
 	})
+	checkBuckets(t, s, seen)
 	if order != s.order.bytes || leaves != s.order.leaves || len(seen) != s.index.n {
 		t.Fatalf("order: bytes %d counted %d, leaves %d counted %d, keys %d in index %d", order, s.order.bytes, leaves, s.order.leaves, len(seen), s.index.n)
 	}
@@ -106,6 +106,32 @@ func check(t *testing.T, s *Space) {
 			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.tree.Len(), elements)
 	}
 	checkArena(t, s)
+}
+
+// checkBuckets verifies that each key that waits is in its bucket and nowhere else, and adds it to seen.
+func checkBuckets(t *testing.T, s *Space, seen map[handle]bool) {
+	t.Helper()
+	u, size := &s.unsorted, 0
+	for i, b := range u.all {
+		if i > 0 && (bytes.Compare(u.all[i-1].low, b.low) >= 0 || u.find(b.low) != i) {
+			t.Fatalf("bucket %d: low %.40q after %.40q, found in %d", i, b.low, u.all[i-1].low, u.find(b.low))
+		}
+		keys := b.appendKeys(nil)
+		if size += 4 * cap(b.handles); len(keys) != int(b.n) || len(b.handles) >= u.full {
+			t.Fatalf("bucket %d: %d keys, counted %d, of %d handles", i, b.n, len(keys), len(b.handles))
+		}
+		for _, h := range keys {
+			k := s.record(h).Key()
+			isAbove := i+1 < len(u.all) && bytes.Compare(k, u.all[i+1].low) >= 0
+			if seen[h] || !s.arena.isWaiting(h) || bytes.Compare(k, b.low) < 0 || isAbove {
+				t.Fatalf("bucket %d: key %.40q is elsewhere, or belongs elsewhere", i, k)
+			}
+			seen[h] = true
+		}
+	}
+	if size != u.bytes {
+		t.Fatalf("buckets: bytes %d counted %d", u.bytes, size)
+	}
 }
 
 // checkArena verifies that the slots in use are the live records and those in limbo.

@@ -271,14 +271,14 @@ func FuzzOps(f *testing.F) {
 func TestKeysThatWaitAndGoLeaveNothing(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
 	s.SortLater(true)
-	for i := range 20 * unsortedMax {
+	for i := range 20 * bucketMax {
 		key := []byte{'a', byte(i)}
 		s.Set(key, []byte("1"), SetOptions{Version: uint64(i + 1)})
 		if i%256 > 0 {
 			s.Delete(key, uint64(i+1))
 		}
 	}
-	if n := cap(s.unsorted.handles); n > 2*unsortedMax {
+	if n := s.unsorted.bytes / 4; n > bucketMax {
 		t.Errorf("%d handles are kept for %d keys", n, s.Len())
 	}
 	check(t, s)

@@ -139,8 +139,8 @@ func (s *Space) DeleteAll(version uint64) { s.deleted.floor = max(s.deleted.floo
 // there stays.
 func (s *Space) DeleteThoseOf(old *Space, version uint64) {
 	s.deleted = old.deleted.share()
-	old.Prefix(nil, func(r Record) bool {
-		s.deleted.note(s.hashOf(r.Key()), version&versionMax)
-		return true
-	})
+	note := func(r Ref) { s.deleted.note(r.Hash(), version&versionMax) }
+	for cursor := old.ScanRefs(0, 1024, note); cursor != 0; {
+		cursor = old.ScanRefs(cursor, 1024, note)
+	}
 }

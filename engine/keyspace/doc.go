@@ -14,6 +14,7 @@
 //	           hash (keyed)                       key order
 //	key ----> INDEX: directory -> segments       ORDER: B-tree of leaves of at most 256 keys
 //	          slot = hash32 | handle32           leaf = heads []uint32, handles []uint32
+//	                   |                         BUCKETS: handles of new keys, by key range, unsorted
 //	                    \                          /
 //	           ARENA: handle = page<<8 | slot; a record = header, key, value; pages hold no pointers
 //	           DEADLINES: B-tree of (ms, hash, handle), only keys with a deadline
@@ -28,7 +29,7 @@
 //
 // # Invariants
 //
-//   - K1 Every live record is in the index once. It is in the order once, or waits to be sorted in (flagUnsorted). It
+//   - K1 Every live record is in the index once. It is in a leaf once, or waits in the bucket of its range. It
 //     is in the deadlines iff it has one, and in the elements iff an element of its object has one.
 //   - K2 A record that a live snapshot may see is never written or freed: a change makes a new record, and the old one
 //     goes to the newest snapshot's limbo.
@@ -46,7 +47,9 @@
 //
 // A key of 16 bytes with a value of 64 takes 110 bytes: record 90, index 10, order 10. Get, and Set of a value that
 // fits its slot, cost a search of the index and allocate nothing. A deletion and a value that changes its size class
-// also cost a search of the order. New keys enter it a thousand at a time, or when a snapshot or a walk in order needs
-// them. TestBytesPerKey and the benchmarks measure it. In a large space, nearly all of that time is cache misses; a
-// Prefetcher lets those of several keys overlap.
+// also cost a search of the order. A new key only waits in a bucket; a full bucket is cut into four. It enters a leaf
+// when a Range comes to its bucket, or Maintain finds that new keys have become rare. Keys that come in ascending
+// order, and those beyond about two million that wait, enter a thousand at a time. The reader of a snapshot sorts for
+// itself what waits. TestBytesPerKey and the benchmarks measure it. In a large space, nearly all of that time is cache
+// misses; a Prefetcher lets those of several keys overlap.
 package keyspace

@@ -14,10 +14,14 @@ type compaction struct {
 // compactMin is the waste that is not worth a pass.
 const compactMin = 1 << 20
 
-// Maintain frees the records that only released snapshots needed, then compacts the arena. It does work for about
-// budget records, and reports whether there is more to do. It changes no state, so that each replica can call it at
-// other times.
+// Maintain frees the records that only released snapshots needed, then compacts the arena, then sorts keys that wait.
+// It does work for about budget records, and reports whether there is more to do. It changes no state, so that each
+// replica can call it at other times.
 func (s *Space) Maintain(budget int) bool {
+	return s.reclaim(budget) || len(s.unsorted.all) > 1 && s.sortSome(budget)
+}
+
+func (s *Space) reclaim(budget int) bool {
 	if s.limbo.n == 0 && !s.compact.running && s.arena.bytes-s.arena.used < compactMin {
 		return false
 	}

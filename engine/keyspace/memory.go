@@ -21,12 +21,12 @@ func (m Memory) Total() int {
 // Memory returns what the space occupies in this process. Nothing replicated may depend on it (K5): see DataBytes.
 func (s *Space) Memory() Memory {
 	s.recountDirty()
-	const treeItem, pageCost, pageMetaCost = 40, 32, 48
+	const treeItem, pageCost, pageMetaCost = 40, 32, 80
 	m := Memory{
 		Arena:     s.arena.bytes + len(s.arena.pages)*(pageCost+pageMetaCost),
 		Free:      s.arena.bytes - s.arena.used,
 		Index:     s.index.bytes(),
-		Order:     s.order.bytes + s.order.freeLeavesBytes + s.order.leaves*treeItem*3/2,
+		Order:     s.order.bytes + s.order.freeLeavesBytes + s.order.leaves*treeItem*3/2 + s.unsorted.memory(),
 		Deadlines: (s.deadlines.tree.Len() + s.elements.tree.Len()) * 16 * 3 / 2,
 		Side:      s.sides.bytes + 8*len(s.sides.entries),
 		Objects:   s.sides.objects,

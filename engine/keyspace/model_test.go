@@ -57,7 +57,9 @@ type model struct {
 
 func newModel(t *testing.T, seed int64, keys func(*rand.Rand) []byte) *model {
 	rnd := rand.New(rand.NewSource(seed))
-	return &model{t: t, rnd: rnd, s: New(testSeed), m: map[string]modelEntry{}, gone: map[string]uint64{},
+	s := New(testSeed)
+	s.unsorted.full, s.unsorted.most = 32, 4+rnd.Intn(60) // so that few keys reach both limits
+	return &model{t: t, rnd: rnd, s: s, m: map[string]modelEntry{}, gone: map[string]uint64{},
 		keys: func() []byte { return keys(rnd) }, v: 1}
 }
 
@@ -343,31 +345,7 @@ func (m *model) walkRange() {
 	if m.rnd.Intn(4) > 0 { // the model is slow at it
 		return
 	}
-	from, to, reverse := m.keys(), m.keys(), m.rnd.Intn(2) == 0
-	if m.rnd.Intn(4) == 0 {
-		from = nil
-	}
-	if m.rnd.Intn(4) == 0 {
-		to = nil
-	}
-	var want, got []string
-	for _, k := range sortedKeys(m.m) {
-		if k >= string(from) && (to == nil || k < string(to)) {
-			want = append(want, k)
-		}
-	}
-	if reverse {
-		slices.Reverse(want)
-	}
-	limit := 1 + m.rnd.Intn(700)
-	want = want[:min(limit, len(want))]
-	m.s.Range(from, to, reverse, func(r Record) bool {
-		got = append(got, string(r.Key()))
-		return len(got) < limit
-	})
-	if !slices.Equal(got, want) {
-		m.t.Fatalf("Range(%.40q, %.40q, %v): %d keys, want %d", from, to, reverse, len(got), len(want))
-	}
+	m.checkRange(m.s, m.m)
 	p := m.keys()
 	p = p[:m.rnd.Intn(len(p)+1)]
 	n, wantN := 0, 0
@@ -385,6 +363,38 @@ func (m *model) walkRange() {
 	}
 	if n != wantN {
 		m.t.Fatalf("Prefix(%.40q): %d keys, want %d", p, n, wantN)
+	}
+}
+
+// checkRange compares a random Range of s, which has these entries.
+func (m *model) checkRange(s *Space, entries map[string]modelEntry) {
+	from, to, reverse := m.keys(), m.keys(), m.rnd.Intn(2) == 0
+	if m.rnd.Intn(4) == 0 {
+		from = nil
+	}
+	if m.rnd.Intn(4) == 0 {
+		to = nil
+	}
+	if all := s.unsorted.all; len(all) > 1 && m.rnd.Intn(4) == 0 { // bounds at those of buckets
+		from, to = all[m.rnd.Intn(len(all))].low, all[1+m.rnd.Intn(len(all)-1)].low
+	}
+	var want, got []string
+	for _, k := range sortedKeys(entries) {
+		if k >= string(from) && (to == nil || k < string(to)) {
+			want = append(want, k)
+		}
+	}
+	if reverse {
+		slices.Reverse(want)
+	}
+	limit := 1 + m.rnd.Intn(700)>>m.rnd.Intn(8)
+	want = want[:min(limit, len(want))]
+	s.Range(from, to, reverse, func(r Record) bool {
+		got = append(got, string(r.Key()))
+		return len(got) < limit
+	})
+	if !slices.Equal(got, want) {
+		m.t.Fatalf("Range(%.40q, %.40q, %v): %d keys, want %d", from, to, reverse, len(got), len(want))
 	}
 }
 
@@ -419,6 +429,9 @@ func (m *model) checkSnapshot(sn modelSnapshot) {
 	if i != len(keys) || sn.sn.Len() != len(keys) || !bytes.Equal(sn.sn.AppendDeletions(nil), sn.dels) {
 		m.t.Fatalf("snapshot: %d keys, Len %d, want %d; or deletions", i, sn.sn.Len(), len(keys))
 	}
+	view := sn.sn.View()
+	m.checkRange(view, sn.m)
+	m.checkRange(view, sn.m)
 }
 
 func (m *model) checkAll() {

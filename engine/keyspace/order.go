@@ -209,9 +209,9 @@ func (s *Space) find(key []byte, h handle) (leaf, int) {
 
 // orderMove changes the handle of a record.
 func (s *Space) orderMove(key []byte, from, to handle) {
-	if r := s.record(from); r.unsorted() {
-		r.setUnsorted(false)
-		s.addUnsorted(s.record(to), to)
+	if s.arena.isWaiting(from) {
+		s.removeUnsorted(key, from)
+		s.addUnsorted(key, to)
 		return
 	}
 	l, i := s.find(key, from)
@@ -333,8 +333,8 @@ func (s *Space) tighten(l leaf) {
 
 // orderRemove takes a key out.
 func (s *Space) orderRemove(r Record, h handle) {
-	if r.unsorted() {
-		r.setUnsorted(false)
+	if s.arena.isWaiting(h) {
+		s.removeUnsorted(r.Key(), h)
 		return
 	}
 	l, i := s.find(r.Key(), h)

@@ -3,9 +3,52 @@ package keyspace
 import "bytes"
 
 // Range calls f for the keys k with from <= k < to in ascending order, or descending if reverse, until f returns false.
-// A nil bound is open. f must not change s.
+// A nil bound is open. f must not change s. Keys that wait enter the leaves on the way, a bucket at a time.
 func (s *Space) Range(from, to []byte, reverse bool, f func(Record) bool) {
-	s.sort()
+	u := &s.unsorted
+	if s.frozen || u.walking {
+		s.merged(from, to, reverse, f, func(f func(Record) bool) { s.walk(from, to, reverse, f) })
+		return
+	}
+	u.walking = true
+	defer func() { u.walking = false }()
+	more := true
+	visit := func(r Record) bool {
+		more = f(r)
+		return more
+	}
+	for more { // bucket by bucket: only those that it comes to are emptied
+		i := u.firstOf(from, to, reverse)
+		start, end, isLast := from, to, true
+		if reverse && i > 0 && bytes.Compare(u.all[i].low, from) > 0 {
+			start, to, isLast = u.all[i].low, u.all[i].low, false
+		} else if !reverse && i+1 < len(u.all) && (to == nil || bytes.Compare(u.all[i+1].low, to) < 0) {
+			end, from, isLast = u.all[i+1].low, u.all[i+1].low, false
+		}
+		s.emptyBucket(i)
+		if s.walk(start, end, reverse, visit); isLast {
+			return
+		}
+	}
+}
+
+// firstOf returns the number of the bucket in which a Range begins.
+func (t *buckets) firstOf(from, to []byte, reverse bool) int {
+	if !reverse {
+		return t.find(from)
+	}
+	if to == nil {
+		return len(t.all) - 1
+	}
+	i := t.find(to)
+	if i > 0 && bytes.Equal(t.all[i].low, to) {
+		i--
+	}
+	return i
+}
+
+// walk is Range for the keys that are in leaves.
+func (s *Space) walk(from, to []byte, reverse bool, f func(Record) bool) {
 	if reverse {
 		s.descend(from, to, f)
 		return

@@ -15,7 +15,6 @@ const (
 	flagKeySide  = 1 << 7  // the key is in the side table
 	flagObject   = 1 << 12 // the value is an object in the side table
 	flagValSide  = 1 << 13 // the value is in the side table
-	flagUnsorted = 1 << 14 // the key is in no leaf yet
 	flagBlessed  = 1 << 15 // see bless.go
 
 	maskType   = 15
@@ -147,14 +146,6 @@ func (r Record) settledSize() int {
 func (r Record) sideID() uint32 {
 	k, _, _ := offsets(r.b)
 	return binary.LittleEndian.Uint32(r.b[k-4:])
-}
-
-func (r Record) unsorted() bool { return r.b[1]&(flagUnsorted>>8) != 0 }
-
-func (r Record) setUnsorted(yes bool) {
-	if r.b[1] &^= flagUnsorted >> 8; yes {
-		r.b[1] |= flagUnsorted >> 8
-	}
 }
 
 // restamp sets encoding and version of a record that may be written.

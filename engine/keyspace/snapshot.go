@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"runtime"
+	"slices"
 
 	"github.com/tidwall/btree"
 )
@@ -11,6 +12,7 @@ import (
 type Snapshot struct {
 	space   *Space
 	tree    *btree.BTreeG[leafItem]
+	waiting buckets
 	pages   []page
 	sides   []*side
 	seed    [4]uint64
@@ -30,15 +32,17 @@ func (s *Space) newest() *Snapshot {
 	return nil
 }
 
-// Snapshot returns the present state in O(1). Until it is released, changed records are kept twice.
+// Snapshot returns the present state. It copies no keys and sorts none: those that wait are sorted by its reader. Until
+// it is released, changed records are kept twice.
 func (s *Space) Snapshot() *Snapshot {
 	s.recountDirty()
-	s.sort()
 	s.stopCompaction()
 	sn := &Snapshot{
 		space: s, tree: s.order.tree.Copy(), pages: s.arena.pages, sides: s.sides.entries,
 		seed: s.seed, deleted: s.deleted.share(), n: s.index.n, latest: s.latest, epoch: s.epoch,
 	}
+	u := &s.unsorted
+	sn.waiting = buckets{all: slices.Clone(u.all), prefix: u.prefix, words: slices.Clone(u.words)}
 	s.epoch++
 	s.snapshots = append(s.snapshots, sn)
 	return sn
@@ -51,10 +55,11 @@ func (sn *Snapshot) Len() int { return sn.n }
 func (sn *Snapshot) AppendDeletions(dst []byte) []byte { return sn.deleted.append(dst) }
 
 // Each calls f for every key in ascending order until f returns false. The Record is valid until Release.
-//
-// The records of neighbouring keys are anywhere in memory. Each loads all records of a leaf before it uses the first,
-// so that their cache misses overlap.
-func (sn *Snapshot) Each(f func(Record) bool) {
+func (sn *Snapshot) Each(f func(Record) bool) { sn.View().merged(nil, nil, false, f, sn.eachInLeaves) }
+
+// eachInLeaves is Each without the keys that wait. The records of neighbouring keys are anywhere in memory, so it loads
+// all records of a leaf before it uses the first: their cache misses overlap.
+func (sn *Snapshot) eachInLeaves(f func(Record) bool) {
 	sn.tree.Scan(func(it leafItem) bool {
 		handles := it.l.handles()
 		touched := byte(0)
@@ -97,7 +102,7 @@ func (sn *Snapshot) Release() {
 		s.snapshots = s.snapshots[:len(s.snapshots)-1]
 		break
 	}
-	*sn = Snapshot{space: s, n: sn.n, seed: sn.seed}
+	*sn = Snapshot{space: s, n: sn.n, seed: sn.seed, waiting: noBuckets()}
 	sn.tree = btree.NewBTreeGOptions(leafLess, btree.Options{NoLocks: true})
 }
 

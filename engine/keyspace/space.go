@@ -35,6 +35,7 @@ func New(seed [4]uint64) *Space {
 	s.arena.init()
 	s.index.init()
 	s.order.init()
+	s.unsorted.init()
 	s.deadlines, s.elements = s.newDeadlines(), s.newDeadlines()
 	return s
 }
@@ -140,12 +141,12 @@ func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *
 		s.latest = max(s.latest, version)
 		s.data += recordOverhead + len(key) + len(value)
 		s.index.insert(hash, h)
-		s.addUnsorted(r, h)
+		s.addUnsorted(key, h)
 		return true
 	case r.b[0]&maskLayout == 0 && r.fits(at+len(value)) && len(s.snapshots) == 0:
 		s.latest = max(s.latest, version)
 		s.data += len(value) - int(r.b[plainHead-1])
-		r.writePlain(word|r.word()&(flagUnsorted|flagBlessed), len(key), value)
+		r.writePlain(word|r.word()&flagBlessed, len(key), value)
 		return true
 	}
 	return false
@@ -239,10 +240,8 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 				s.sides.release(old)
 			}
 		}
-		unsorted := r.unsorted()
 		l.write(r.b, true)
 		r = s.record(h)
-		r.setUnsorted(unsorted)
 		s.deadlines.change(hash, h, oldMs, h, l.deadline)
 		s.changeElements(hash, h, oldElement, h, r.firstElement())
 		s.data += r.settledSize()
@@ -271,7 +270,7 @@ func (s *Space) storeNew(hash uint32, l *layout) Record {
 	r := s.record(h)
 	s.changeElements(hash, 0, firstElement{}, h, r.firstElement())
 	s.data += r.settledSize()
-	s.addUnsorted(r, h)
+	s.addUnsorted(l.key, h)
 	return r
 }
 

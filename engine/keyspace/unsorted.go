@@ -2,30 +2,38 @@ package keyspace
 
 import (
 	"bytes"
-	"cmp"
-	"runtime"
 	"slices"
 )
 
-// unsortedMax is how many new keys wait to enter the order, unless SortLater lets them all wait. Eight times as many
-// gain nothing; 64 times as many save a quarter of what a new key costs, but the next SCAN would wait for tens of
-// milliseconds.
-const unsortedMax = 1024
-
-// unsorted holds the new keys that are in no leaf yet (K1). A key that is soon deleted never enters one, and sorted
-// keys enter with fewer cache misses than one by one.
+// unsorted holds the new keys that are in no leaf yet (K1), in buckets by their range. To put a key into a leaf costs
+// more than all else that a new key needs, so it is left until a walk in order comes to the bucket, or Maintain has
+// time. A key that is deleted before never enters a leaf.
 type unsorted struct {
-	handles []handle // also of records that have gone or moved since: what is there now has no flagUnsorted, or is here itself
-	sorted  []unsortedKey
-	later   bool
+	buckets
+	full  int  // a bucket with so many handles is cut or emptied; at most bucketMax
+	most  int  // buckets
+	later bool // there may be any number of buckets
+
+	came  int // keys since the last call of Maintain
+	quiet int // calls of Maintain in a row before which few keys came
+
+	walking bool // Range is running: the leaves must not change
+
+	keys   []handle // for keysOf
+	sorted []unsortedKey
 }
 
-// unsortedKey is a key while it is sorted: its first bytes, without those that all have in common, decide nearly every
-// comparison.
-type unsortedKey struct {
-	h0, h1 uint64
-	h      handle
-}
+const (
+	// bucketsMax bounds what Snapshot copies. So many buckets hold two million keys.
+	bucketsMax = 4096
+
+	cutParts   = 4              // buckets that are made of a full one
+	cutSamples = 4*cutParts - 1 // keys that tell where
+
+	quietCalls = 16 // of Maintain, after which it empties buckets
+)
+
+func (u *unsorted) init() { u.buckets, u.full, u.most = noBuckets(), bucketMax, bucketsMax }
 
 // Expect prepares an empty space for n keys.
 func (s *Space) Expect(n int) {
@@ -34,120 +42,142 @@ func (s *Space) Expect(n int) {
 	}
 }
 
-// SortLater lets all new keys wait until something needs their order: a fast way to fill a space, after which sorting a
-// million keys takes half a second.
+// SortLater lets any number of new keys wait until something needs their order: a fast way to fill a space.
+// SortLater(false) sorts all that wait.
 func (s *Space) SortLater(yes bool) {
 	if s.unsorted.later = yes; !yes {
 		s.sort()
 	}
 }
 
-func (s *Space) addUnsorted(r Record, h handle) {
-	r.setUnsorted(true)
+// addUnsorted lets the key of a new record wait.
+func (s *Space) addUnsorted(key []byte, h handle) {
 	u := &s.unsorted
-	u.handles = append(u.handles, h)
-	if n := len(u.handles); n >= unsortedMax && (!u.later || n > 2*s.index.n) { // most are of keys that have gone
-		s.sort()
+	u.came++
+	s.arena.setWaiting(h, true)
+	i := u.find(key)
+	b := &u.all[i]
+	if u.note(b, h, 1); len(b.handles) >= u.full {
+		s.makeRoom(i)
 	}
 }
 
-// sort puts all keys into leaves.
+// removeUnsorted forgets a key that waits.
+func (s *Space) removeUnsorted(key []byte, h handle) {
+	u := &s.unsorted
+	s.arena.setWaiting(h, false)
+	i := u.find(key)
+	b := &u.all[i]
+	if u.note(b, h, -1); b.n == 0 {
+		s.clearBucket(b)
+		u.join(i)
+	} else if len(b.handles) >= u.full {
+		s.makeRoom(i)
+	}
+}
+
+// keysOf returns the handles of the keys of b, valid until the next call.
+func (u *unsorted) keysOf(b *bucket) []handle {
+	u.keys = b.appendKeys(u.keys[:0])
+	return u.keys
+}
+
+// clearBucket takes all handles out of b. It leaves their memory to a snapshot that may read it (K2).
+func (s *Space) clearBucket(b *bucket) {
+	if b.handles, b.n = b.handles[:0], 0; len(s.snapshots) > 0 {
+		s.unsorted.setHandles(b, nil)
+	}
+}
+
+// makeRoom makes room in the full bucket i: it drops the handles of keys that have gone, or cuts the bucket, or puts
+// its keys into leaves.
+func (s *Space) makeRoom(i int) {
+	u := &s.unsorted
+	keys, parts := u.keysOf(&u.all[i]), 1
+	s.clearBucket(&u.all[i])
+	if len(keys) > u.full/2 {
+		if !s.cut(i, keys) {
+			s.enter(keys)
+			return
+		}
+		parts = cutParts
+	}
+	for _, h := range keys {
+		at := i
+		if parts > 1 {
+			at = u.findAmong(s.record(h).Key(), i, parts)
+		}
+		u.note(&u.all[at], h, 1)
+	}
+}
+
+// cut divides the range of the empty bucket i, so that each part has about as many of these keys. It returns false if
+// there are too many buckets, or if the keys came in ascending order: such keys enter leaves cheaply.
+func (s *Space) cut(i int, keys []handle) bool {
+	u := &s.unsorted
+	if len(u.all)+cutParts-1 > u.most && !u.later {
+		return false
+	}
+	s.loadKeys(keys)
+	var samples [cutSamples][]byte
+	for j := range samples {
+		samples[j] = s.record(keys[j*len(keys)/cutSamples]).Key()
+	}
+	if slices.IsSortedFunc(samples[:], bytes.Compare) {
+		return false
+	}
+	slices.SortFunc(samples[:], bytes.Compare)
+	var lows [cutParts - 1][]byte
+	for j := range lows {
+		at := (j+1)*(cutSamples+1)/cutParts - 1
+		lows[j] = bytes.Clone(sepOf(samples[at], commonPrefix(samples[at-1], samples[at])))
+	}
+	u.insert(i, lows[:]...)
+	for j := range lows {
+		u.setHandles(&u.all[i+1+j], make([]handle, 0, u.full/2))
+	}
+	return true
+}
+
+// emptyBucket puts the keys of bucket i into leaves. The numbers of buckets may change.
+func (s *Space) emptyBucket(i int) {
+	u := &s.unsorted
+	if b := &u.all[i]; b.n > 0 {
+		s.enter(u.keysOf(b))
+		s.clearBucket(b)
+		u.join(i)
+	}
+}
+
+// sort puts all keys into leaves, in ascending order, so that they fill them.
 func (s *Space) sort() {
 	u := &s.unsorted
-	if len(u.handles) == 0 {
-		return
+	for i := range u.all {
+		s.enter(u.keysOf(&u.all[i]))
 	}
-	keys := slices.Grow(u.sorted[:0], len(u.handles))
-	common, first := 0, []byte(nil)
-	for _, h := range u.handles {
-		if !s.arena.has(h) || !(Record{b: s.arena.at(h)}).unsorted() {
-			continue
-		}
-		r := s.record(h)
-		r.setUnsorted(false)
-		if first == nil {
-			first, common = r.Key(), len(r.Key())
-		}
-		common = commonPrefix(first[:common], r.Key())
-		keys = append(keys, unsortedKey{h: h})
-	}
-	for i := range keys {
-		key := s.record(keys[i].h).Key()
-		keys[i].h0, keys[i].h1 = wordOf(key, common), wordOf(key, common+8)
-	}
-	slices.SortFunc(keys, func(a, b unsortedKey) int {
-		if a.h0 != b.h0 {
-			return cmp.Compare(a.h0, b.h0)
-		}
-		if a.h1 != b.h1 {
-			return cmp.Compare(a.h1, b.h1)
-		}
-		return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key())
-	})
-	if s.insertSorted(keys); len(u.handles) <= unsortedMax {
-		u.handles, u.sorted = u.handles[:0], keys[:0]
-	} else {
-		u.handles, u.sorted = nil, nil
-	}
+	u.buckets = noBuckets()
 }
 
-// insertSorted puts sorted keys into leaves. Those above all others go first and in ascending order, so that they fill
-// their leaves. The others go in descending order: then a leaf's sep tells whether the next key is in it, too.
-func (s *Space) insertSorted(keys []unsortedKey) {
-	n := 0
-	if it, ok := s.order.tree.Max(); ok {
-		last := s.keyAt(it.l, it.l.n()-1)
-		n, _ = slices.BinarySearchFunc(keys, last, func(k unsortedKey, last []byte) int {
-			return bytes.Compare(s.record(k.h).Key(), last)
-		})
+// sortSome puts at most budget keys into leaves, once new keys have come more slowly than that for a while. It reports
+// whether there is more to do now. The first bucket stays, for keys that are soon deleted.
+func (s *Space) sortSome(budget int) bool {
+	u := &s.unsorted
+	if u.quiet++; u.came >= budget {
+		u.quiet = 0
 	}
-	for i := n; i < len(keys); i++ {
-		if (i-n)%PrefetchMax == 0 {
-			s.loadRecords(keys[i:min(i+PrefetchMax, len(keys))])
+	u.came = 0
+	if u.quiet < quietCalls || u.later || len(s.snapshots) > 0 {
+		return false
+	}
+	for budget > 0 && len(u.all) > 1 {
+		b := &u.all[len(u.all)-1]
+		b.handles = b.appendKeys(b.handles[:0])
+		stay := max(0, len(b.handles)-budget)
+		budget -= len(b.handles) - stay + 1
+		s.enter(b.handles[stay:])
+		if b.handles, b.n = b.handles[:stay], int32(stay); stay == 0 {
+			u.remove(len(u.all) - 1)
 		}
-		it, _ := s.order.tree.Max()
-		s.orderInsert(it.l, s.record(keys[i].h).Key(), keys[i].h)
 	}
-	for n > 0 {
-		from := max(0, n-PrefetchMax)
-		s.insertDescending(keys[from:n])
-		n = from
-	}
-}
-
-// insertDescending inserts at most PrefetchMax sorted keys. It loads first all their records and then all their leaves,
-// so that the cache misses overlap, as in Prefetch.
-func (s *Space) insertDescending(keys []unsortedKey) {
-	s.loadRecords(keys)
-	var leaves [PrefetchMax]leaf
-	var l leaf
-	sum := byte(0)
-	for i := len(keys) - 1; i >= 0; i-- {
-		if key := s.record(keys[i].h).Key(); l == nil || bytes.Compare(key, l.sep()) < 0 {
-			l = s.order.leafFor(key)
-			for at := 0; at < len(l); at += cacheLine {
-				sum += l[at]
-			}
-		}
-		leaves[i] = l
-	}
-	runtime.KeepAlive(sum)
-	found := s.order.changes
-	for i := len(keys) - 1; i >= 0; i-- {
-		key, l := s.record(keys[i].h).Key(), leaves[i]
-		if found != s.order.changes {
-			l = s.order.leafFor(key)
-		}
-		s.orderInsert(l, key, keys[i].h)
-	}
-}
-
-// loadRecords gets the beginnings of a few records into the CPU cache at once.
-func (s *Space) loadRecords(keys []unsortedKey) {
-	sum := byte(0)
-	for _, k := range keys {
-		b := s.arena.at(k.h)
-		sum += b[0] + b[min(cacheLine, len(b)-1)]
-	}
-	runtime.KeepAlive(sum)
+	return len(u.all) > 1
 }

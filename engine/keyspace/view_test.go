@@ -10,6 +10,7 @@ import (
 // A view shows the state of its moment, on another goroutine, beside changes.
 func TestView(t *testing.T) {
 	s := New([4]uint64{1, 2, 3, 4})
+	s.unsorted.full, s.unsorted.most = 32, 64 // some keys wait, others are in leaves
 	r := rand.New(rand.NewPCG(1, 2))
 	want := map[string]string{}
 	set := func(key, value string, version uint64) {
@@ -51,6 +52,7 @@ func TestView(t *testing.T) {
 	for i := range 3000 {
 		key := fmt.Sprint("key:", r.IntN(100000))
 		set(key, "new", uint64(3000+i))
+		s.Range([]byte(key), nil, false, func(Record) bool { return false })
 		s.Delete([]byte(fmt.Sprint("key:", r.IntN(100000))), uint64(3000+i))
 	}
 	wg.Wait()

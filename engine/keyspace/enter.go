@@ -1,0 +1,108 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"runtime"
+	"slices"
+)
+
+// unsortedKey is a key while it is sorted: its first bytes, without those that all have in common, decide nearly every
+// comparison.
+type unsortedKey struct {
+	h0, h1 uint64
+	h      handle
+}
+
+// sortKeys returns the keys of some records in order, valid until the next call.
+func (s *Space) sortKeys(handles []handle) []unsortedKey {
+	if len(handles) == 0 {
+		return nil
+	}
+	s.loadKeys(handles)
+	common := s.record(handles[0]).Key()
+	for _, h := range handles {
+		common = common[:commonPrefix(common, s.record(h).Key())]
+	}
+	keys := slices.Grow(s.unsorted.sorted[:0], len(handles))
+	for _, h := range handles {
+		key := s.record(h).Key()
+		keys = append(keys, unsortedKey{wordOf(key, len(common)), wordOf(key, len(common)+8), h})
+	}
+	slices.SortFunc(keys, func(a, b unsortedKey) int {
+		if a.h0 != b.h0 {
+			return cmp.Compare(a.h0, b.h0)
+		}
+		if a.h1 != b.h1 {
+			return cmp.Compare(a.h1, b.h1)
+		}
+		return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key())
+	})
+	s.unsorted.sorted = keys
+	return keys
+}
+
+// loadKeys gets the beginnings of some records into the CPU cache, with cache misses that overlap.
+func (s *Space) loadKeys(handles []handle) {
+	sum := byte(0)
+	for _, h := range handles {
+		b := s.arena.at(h)
+		sum += b[0] + b[min(plainHead+15, len(b)-1)]
+	}
+	runtime.KeepAlive(sum)
+}
+
+// enter puts keys that have waited into leaves.
+func (s *Space) enter(handles []handle) {
+	for _, h := range handles {
+		s.arena.setWaiting(h, false)
+	}
+	s.insertSorted(s.sortKeys(handles))
+}
+
+// insertSorted puts sorted keys into leaves. Those above all others go first and in ascending order, so that they fill
+// their leaves. The others go in descending order: then a leaf's sep tells whether the next key is in it, too.
+func (s *Space) insertSorted(keys []unsortedKey) {
+	n := 0
+	if it, ok := s.order.tree.Max(); ok {
+		last := s.keyAt(it.l, it.l.n()-1)
+		n, _ = slices.BinarySearchFunc(keys, last, func(k unsortedKey, last []byte) int {
+			return bytes.Compare(s.record(k.h).Key(), last)
+		})
+	}
+	for i := n; i < len(keys); i++ {
+		it, _ := s.order.tree.Max()
+		s.orderInsert(it.l, s.record(keys[i].h).Key(), keys[i].h)
+	}
+	for n > 0 {
+		from := max(0, n-PrefetchMax)
+		s.insertDescending(keys[from:n])
+		n = from
+	}
+}
+
+// insertDescending inserts at most PrefetchMax sorted keys. It loads all their leaves first, so that the cache misses
+// overlap, as in Prefetch.
+func (s *Space) insertDescending(keys []unsortedKey) {
+	var leaves [PrefetchMax]leaf
+	var l leaf
+	sum := byte(0)
+	for i := len(keys) - 1; i >= 0; i-- {
+		if key := s.record(keys[i].h).Key(); l == nil || bytes.Compare(key, l.sep()) < 0 {
+			l = s.order.leafFor(key)
+			for at := 0; at < len(l); at += cacheLine {
+				sum += l[at]
+			}
+		}
+		leaves[i] = l
+	}
+	runtime.KeepAlive(sum)
+	found := s.order.changes
+	for i := len(keys) - 1; i >= 0; i-- {
+		key, l := s.record(keys[i].h).Key(), leaves[i]
+		if found != s.order.changes {
+			l = s.order.leafFor(key)
+		}
+		s.orderInsert(l, key, keys[i].h)
+	}
+}

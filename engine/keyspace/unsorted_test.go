@@ -1,0 +1,118 @@
+package keyspace
+
+import (
+	"bytes"
+	"testing"
+	"time"
+)
+
+// waiting returns the number of keys that are in no leaf.
+func waiting(s *Space) (n int) {
+	for _, b := range s.unsorted.all {
+		n += int(b.n)
+	}
+	return n
+}
+
+// The model with few walks in order, so that many buckets fill, are cut, and are seen by snapshots.
+func TestModelOfKeysThatWait(t *testing.T) {
+	rounds, seed := 12, time.Now().UnixNano()
+	if *long {
+		rounds = 200
+	}
+	for name, keys := range keyShapes {
+		t.Run(name, func(t *testing.T) {
+			t.Logf("seed %d", seed)
+			m := newModel(t, seed, keys)
+			for range rounds {
+				deletions := m.rnd.Intn(10)
+				for range 400 {
+					m.v++
+					if k := m.nextKey(); m.rnd.Intn(10) >= deletions {
+						v, o := make([]byte, m.rnd.Intn(60)), m.options()
+						m.s.Set(k, v, o)
+						m.setModel(k, modelEntry{value: v}, o)
+					} else if m.s.Delete(k, m.v) {
+						m.del(string(k))
+					}
+				}
+				check(t, m.s)
+				m.snapshotStep()
+				m.checkRange(m.s, m.m)
+				for range m.rnd.Intn(2 * quietCalls) {
+					m.s.Maintain(5)
+				}
+			}
+			m.checkAll()
+		})
+	}
+}
+
+// Nothing sorts many keys at once, and Maintain sorts them when no more come.
+func TestKeysWaitUntilThereIsTime(t *testing.T) {
+	const n, budget = 30000, 16
+	s := New(testSeed)
+	for i := range uint64(n) {
+		s.Set(numbered(nil, mix(i^testSeed[0], testSeed[1])>>28), nil, SetOptions{Version: 1})
+		if i%budget == budget-1 && s.Maintain(budget) {
+			t.Fatal("Maintain has work while keys come")
+		}
+	}
+	sn := s.Snapshot()
+	if _, got := checksum(sn); got != n || waiting(s) != n {
+		t.Fatalf("a snapshot has %d keys, and %d wait after it, want %d", got, waiting(s), n)
+	}
+	sn.Release()
+	for _, reverse := range []bool{false, true} {
+		before := waiting(s)
+		s.Range(nil, nil, reverse, func(Record) bool { return false })
+		if sorted := before - waiting(s); sorted == 0 || sorted > bucketMax {
+			t.Fatalf("a Range of one key has sorted %d", sorted)
+		}
+	}
+	for calls, more := 0, true; more || calls <= quietCalls; calls++ {
+		before := waiting(s)
+		if more = s.Maintain(budget); before-waiting(s) > budget {
+			t.Fatalf("Maintain has sorted %d keys", before-waiting(s))
+		}
+	}
+	if got := waiting(s); got > bucketMax {
+		t.Fatalf("%d keys still wait", got)
+	}
+	check(t, s)
+}
+
+func TestAscendingKeysEnterLeaves(t *testing.T) {
+	s := New(testSeed)
+	for i := range uint64(5 * bucketMax) {
+		s.Set(numbered(nil, i), nil, SetOptions{Version: 1})
+	}
+	if got := waiting(s); got > bucketMax {
+		t.Fatalf("%d keys wait", got)
+	}
+	check(t, s)
+}
+
+// The function of a Range may begin another one, which comes to keys that wait.
+func TestRangeInRange(t *testing.T) {
+	m := newModel(t, 1, keyShapes["decimal"])
+	for range 2000 {
+		k := m.keys()
+		m.s.Set(k, nil, SetOptions{})
+		m.m[string(k)] = modelEntry{}
+	}
+	keys, i := sortedKeys(m.m), 0
+	m.s.Range(nil, nil, false, func(r Record) bool {
+		if !bytes.Equal(r.Key(), []byte(keys[i])) {
+			t.Fatalf("key %d is %q, want %q", i, r.Key(), keys[i])
+		}
+		if i++; i%50 == 1 {
+			m.checkRange(m.s, m.m)
+		}
+		return true
+	})
+	if i != len(keys) {
+		t.Fatalf("%d keys, want %d", i, len(keys))
+	}
+	check(t, m.s)
+}
