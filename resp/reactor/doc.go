@@ -57,7 +57,12 @@
 // before 6.3, each connection makes its own calls. A ring that also waits, with buffers that the kernel chooses, gained
 // nothing more.
 //
-// Everywhere else, and for TLS, a connection is served by goroutines of its own: one
+// A TLS connection is portable, see below, during its handshake, which takes long and can't be interrupted. On Linux
+// its descriptor then goes to epoll: the loop decrypts in Read and encrypts in Write, a bounded amount per turn, and
+// the records travel like the bytes of a plain connection, also by io_uring. Readable may then come for records without
+// data, or for a part of one. crypto/tls allocates a few bytes whenever it asks for input; nothing else does.
+//
+// Everywhere else a connection is served by goroutines of its own: one
 // reads a bounded chunk and waits until the loop has consumed it, so that back-pressure
 // reaches the peer; one writes a bounded buffer. NewPortable makes a reactor that has only these.
 //
@@ -65,5 +70,5 @@
 //
 // One per Dial until it ends (name lookup and connect). For portable connections: one per
 // listener, one reader per connection, and one writer per connection that was
-// written to; they end when it is closed. Nothing else.
+// written to; they end when it is closed, or goes to epoll. Nothing else.
 package reactor

@@ -96,7 +96,7 @@ func (e *portable) collect() {
 	for i, c := range listed {
 		listed[i] = nil
 		c.listed = false
-		ev := Event{Conn: &c.Conn}
+		ev := Event{Conn: c.Conn}
 		ev.Readable = c.wantRead && (len(c.chunk) > 0 || c.readErr != nil)
 		ev.Writable = c.wantWrite && (len(c.out) < edgeOutputSize || c.writeErr != nil)
 		ev.Closed = !c.wantRead && c.readErr != nil && c.readErr != io.EOF && !c.reported
@@ -104,7 +104,7 @@ func (e *portable) collect() {
 		if c.closed || !ev.Readable && !ev.Writable && !ev.Closed {
 			continue
 		}
-		if at := c.event; at >= len(e.r.events) || e.r.events[at].Conn != &c.Conn {
+		if at := c.event; at >= len(e.r.events) || e.r.events[at].Conn != c.Conn {
 			e.r.add(ev)
 		}
 		e.list(c)
@@ -117,7 +117,7 @@ func (e *portable) collect() {
 			continue
 		}
 		c := e.serve(a.nc, a.l.unix)
-		e.r.add(Event{Conn: &c.Conn, Listener: a.l.owner})
+		e.r.add(Event{Conn: c.Conn, Listener: a.l.owner})
 		a.l.taken <- struct{}{}
 	}
 	e.mu.accepted = e.mu.accepted[:0]
@@ -192,12 +192,15 @@ func (l *portableListener) close() error {
 
 // portableConn is a connection served by a reader and, once written to, a writer.
 type portableConn struct {
-	Conn
+	*Conn
 	e    *portable
 	nc   net.Conn
 	unix string
 
+	gathers bool // Gather was called; the loop's
+
 	// Guarded by e.mu.
+	next                polledTLS // takes over after the handshake; no writer starts while it is set
 	listed              bool
 	wantRead, wantWrite bool
 	chunk               []byte // read and not yet consumed; the reader waits while there is any
@@ -215,25 +218,77 @@ type portableConn struct {
 func (e *portable) adopt(nc net.Conn) *Conn {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return &e.serve(nc, "").Conn
+	return e.serve(nc, "").Conn
 }
 
 // serve starts the reader. REQUIRES: e.mu held.
 func (e *portable) serve(nc net.Conn, unix string) *portableConn {
 	c := &portableConn{e: e, nc: nc, unix: unix, wantRead: true}
-	c.Conn = Conn{r: e.r, s: c}
+	if e.r.poll != nil {
+		c.next = e.r.poll.prepareTLS(nc)
+	}
+	if c.next != nil {
+		c.Conn = c.next.conn()
+	} else {
+		c.Conn = new(Conn)
+	}
+	c.r, c.s = e.r, c
 	c.consumed = sync.NewCond(&e.mu)
 	c.written = sync.NewCond(&e.mu)
-	e.r.register(&c.Conn)
-	go c.reader()
+	e.r.register(c.Conn)
+	go c.begin(c.next != nil)
 	return c
 }
 
-func (c *portableConn) reader() {
+// begin makes the handshake, if there is one. Then it leaves the connection to the loop, or becomes its reader.
+func (c *portableConn) begin(handsOver bool) {
 	if secure, ok := c.nc.(*tls.Conn); ok {
 		// A failure closes the connection: the read tells the loop of it.
-		_, _ = handshake(context.Background(), secure, handshakeTimeout)
+		if _, err := handshake(context.Background(), secure, handshakeTimeout); err == nil && handsOver {
+			c.e.r.Post(c.handOver)
+			return
+		}
+		c.e.mu.Lock()
+		c.stay()
+		c.e.mu.Unlock()
 	}
+	c.reader()
+}
+
+// handOver runs on the loop, and lets the poller serve the connection from now on.
+func (c *portableConn) handOver() {
+	c.e.mu.Lock()
+	defer c.e.mu.Unlock()
+	switch {
+	case c.ended:
+	case c.next.takeOver(c) == nil:
+		c.wantRead, c.wantWrite = false, false // it may still be listed
+	default: // the process may open no more files: goroutines need none
+		c.stay()
+		go c.reader()
+	}
+}
+
+// stay leaves the connection with its goroutines for good. REQUIRES: e.mu held.
+func (c *portableConn) stay() {
+	if c.next == nil {
+		return
+	}
+	if c.next = nil; len(c.out) > 0 || c.lastWrite {
+		c.wakeWriter()
+	}
+}
+
+// wakeWriter has the writer look for work. REQUIRES: e.mu held.
+func (c *portableConn) wakeWriter() {
+	if !c.writing && c.next == nil {
+		c.writing = true
+		go c.writer()
+	}
+	c.written.Signal()
+}
+
+func (c *portableConn) reader() {
 	buf := make([]byte, edgeChunkSize)
 	for {
 		n, err := c.nc.Read(buf)
@@ -279,11 +334,7 @@ func (c *portableConn) write(p []byte) (int, error) {
 		return 0, nil
 	}
 	c.out = append(c.out, p[:n]...)
-	if !c.writing {
-		c.writing = true
-		go c.writer()
-	}
-	c.written.Signal()
+	c.wakeWriter()
 	return n, nil
 }
 
@@ -347,16 +398,12 @@ func (c *portableConn) closeWrite() error {
 		return c.writeErr
 	}
 	c.lastWrite = true
-	if !c.writing {
-		c.writing = true
-		go c.writer()
-	}
-	c.written.Signal()
+	c.wakeWriter()
 	return nil
 }
 
-// gather does nothing: each connection has goroutines of its own.
-func (c *portableConn) gather() {}
+// gather matters only if the poller takes the connection over.
+func (c *portableConn) gather() { c.gathers = true }
 
 func (c *portableConn) want(read, on bool) {
 	c.e.mu.Lock()
@@ -373,6 +420,7 @@ func (c *portableConn) close() error {
 	c.e.mu.Lock()
 	c.ended = true
 	c.chunk = nil
+	c.stay()
 	writing := c.writing
 	c.consumed.Signal()
 	c.written.Signal()
@@ -407,11 +455,7 @@ func netAddrString(addr net.Addr, path string) string {
 }
 
 func (c *portableConn) setKeepAlive(seconds int) error {
-	nc := c.nc
-	if wrapped, ok := nc.(interface{ NetConn() net.Conn }); ok {
-		nc = wrapped.NetConn() // TLS
-	}
-	tcp, ok := nc.(*net.TCPConn)
+	tcp, ok := socketOf(c.nc).(*net.TCPConn)
 	if !ok {
 		return nil
 	}

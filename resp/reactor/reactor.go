@@ -30,6 +30,7 @@ type Event struct {
 type Reactor struct {
 	poll     poller // nil: all connections are portable
 	portable portable
+	tls      tlsShared
 	events   []Event
 	conns    map[*Conn]struct{}
 	lns      map[*Listener]struct{}
@@ -59,6 +60,8 @@ type poller interface {
 	listen(r *Reactor, ln net.Listener) (listener, error)
 	// adopt takes a plain socket over; ok is false if nc is none.
 	adopt(r *Reactor, nc net.Conn) (c *Conn, ok bool, err error)
+	// prepareTLS returns what can serve nc after its handshake, or nil.
+	prepareTLS(nc net.Conn) polledTLS
 	// useRing has the connections that gather use io_uring.
 	useRing() error
 	api() string
@@ -123,7 +126,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 // Write writes what fits; n < len(p) without an error means the connection is
-// full, and WantWrite(true) tells when it no longer is.
+// full, or has encrypted enough for one turn, and WantWrite(true) tells when it takes more.
 func (c *Conn) Write(p []byte) (int, error) {
 	if c.closed {
 		return 0, ErrClosed
@@ -154,7 +157,7 @@ func (c *Conn) WantWrite(on bool) {
 }
 
 // Cork(true) lets what is written wait, so that CloseWrite can send it in one packet with the end: the peer never sees
-// the one without the other. Cork(false) sends it. Connections that are not plain TCP send it at once.
+// the one without the other. Cork(false) sends it. Portable connections and Unix sockets send it at once.
 func (c *Conn) Cork(on bool) {
 	if !c.closed {
 		c.s.cork(on)
@@ -279,6 +282,7 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 		return nil, ErrClosed
 	}
 	r.portable.collect()
+	r.tls.beginTurn()
 	timeout := time.Duration(-1)
 	if !until.IsZero() {
 		timeout = max(0, time.Until(until))
@@ -381,7 +385,7 @@ func (r *Reactor) ListenTLS(network, addr string, secure *tls.Config) (*Listener
 	l := &Listener{r: r, addr: ln.Addr().String()}
 	switch {
 	case secure != nil:
-		l.l, err = r.portable.listen(l, tls.NewListener(ln, secure))
+		l.l, err = r.portable.listen(l, tlsListener{ln, secure})
 	case r.poll != nil:
 		l.l, err = r.poll.listen(r, ln)
 	default:
@@ -433,7 +437,7 @@ func (r *Reactor) DialTLS(addr string, timeout time.Duration, secure *tls.Config
 		dialer := net.Dialer{Timeout: timeout, KeepAlive: -1}
 		nc, err := dialer.DialContext(ctx, network, addr)
 		if err == nil && secure != nil {
-			nc, err = handshake(ctx, tls.Client(nc, secure), timeout)
+			nc, err = handshake(ctx, TLSClient(nc, secure), timeout)
 		}
 		posted := r.post(func() {
 			if err != nil {

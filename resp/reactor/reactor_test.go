@@ -493,7 +493,11 @@ func TestTLS(t *testing.T) {
 			dialed = c
 		})
 		accepted := 0
-		turn(t, r, func(ev *Event) { accepted++ }, func() bool { return dialed != nil && accepted == 2 })
+		turn(t, r, func(ev *Event) {
+			if ev.Listener != nil {
+				accepted++
+			}
+		}, func() bool { return dialed != nil && accepted == 2 })
 		if err := dialed.SetKeepAlive(300); err != nil {
 			t.Error(err)
 		}

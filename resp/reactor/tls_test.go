@@ -1,0 +1,327 @@
+package reactor
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"math/big"
+	"math/rand/v2"
+	"net"
+	"testing"
+	"time"
+)
+
+// listenTLS listens with a certificate that no client checks.
+func listenTLS(t *testing.T, r *Reactor) *Listener {
+	t.Helper()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	secure := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	l, err := r.ListenTLS("tcp", "127.0.0.1:0", secure)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// eachTLS runs a test on every kind of reactor with both versions of TLS. client is for the peers.
+func eachTLS(t *testing.T, f func(t *testing.T, r *Reactor, l *Listener, client *tls.Config)) {
+	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+		t.Run(tls.VersionName(version), func(t *testing.T) {
+			each(t, func(t *testing.T, r *Reactor) {
+				f(t, r, listenTLS(t, r), &tls.Config{InsecureSkipVerify: true, MaxVersion: version})
+			})
+		})
+	}
+}
+
+// beside runs the loop until peer, on a goroutine, has returned.
+func beside(t *testing.T, r *Reactor, handle func(*Event), peer func() error) {
+	t.Helper()
+	var err error
+	done := false
+	go func() {
+		failed := peer()
+		r.Post(func() { done, err = true, failed })
+	}()
+	if turn(t, r, handle, func() bool { return done }); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// heldConn keeps what is written while hold is set, until flush.
+type heldConn struct {
+	net.Conn
+	hold bool
+	held []byte
+}
+
+func (c *heldConn) Write(p []byte) (int, error) {
+	if !c.hold {
+		return c.Conn.Write(p)
+	}
+	c.held = append(c.held, p...)
+	return len(p), nil
+}
+
+func (c *heldConn) flush(t *testing.T, n int) {
+	t.Helper()
+	if _, err := c.Conn.Write(c.held[:n]); err != nil {
+		t.Fatal(err)
+	}
+	c.held = c.held[n:]
+}
+
+// tlsPair is both ends of a connection after the handshake.
+type tlsPair struct {
+	*Conn
+	peer *tls.Conn
+	wire *heldConn // under peer
+}
+
+func connectTLS(t *testing.T, r *Reactor, l *Listener, client *tls.Config) tlsPair {
+	t.Helper()
+	p := tlsPair{wire: &heldConn{Conn: dial(t, l)}}
+	p.Conn, p.peer = accept(t, r), tls.Client(p.wire, client)
+	// What is written before the handshake arrives after it.
+	if n, err := p.Write([]byte("hi")); n != 2 || err != nil {
+		t.Fatal(n, err)
+	}
+	beside(t, r, func(*Event) {}, func() error {
+		_, err := io.ReadFull(p.peer, make([]byte, 2))
+		return err
+	})
+	return p
+}
+
+// readAll reads pieces of a size, one for each event, until there are n bytes or an error.
+func readAll(t *testing.T, r *Reactor, c *Conn, size, n int) (got []byte, err error) {
+	t.Helper()
+	buf := make([]byte, size)
+	turn(t, r, func(ev *Event) {
+		if ev.Conn == c && ev.Readable {
+			var k int
+			k, err = c.Read(buf)
+			got = append(got, buf[:k]...)
+		}
+	}, func() bool { return len(got) >= n || err != nil })
+	return got, err
+}
+
+func expectSilence(t *testing.T, r *Reactor) {
+	t.Helper()
+	if events, err := r.Wait(time.Now().Add(5 * time.Millisecond)); len(events) > 0 || err != nil {
+		t.Fatalf("nothing is to be reported, and yet: %+v, %v", events, err)
+	}
+}
+
+func randomBytes(seed byte, n int) []byte {
+	p := make([]byte, n)
+	rand.NewChaCha8([32]byte{seed}).Read(p)
+	return p
+}
+
+// Large values go both ways beside small ones, and close_notify ends each direction by itself.
+func TestTLSEcho(t *testing.T) {
+	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
+		sizes := []int{3<<20 + 1, 1, 5000, 100_000}
+		errs := make(chan error, len(sizes))
+		for i, size := range sizes {
+			peer, want := tls.Client(dial(t, l), client), randomBytes(byte(i), size)
+			go func() {
+				rnd := rand.New(rand.NewPCG(uint64(i), 0))
+				for rest := want; len(rest) > 0; {
+					n := min(len(rest), 1+rnd.IntN(1<<rnd.IntN(19)))
+					peer.Write(rest[:n]) // the reader sees a failure
+					rest = rest[n:]
+				}
+				peer.CloseWrite()
+			}()
+			go func() {
+				got, err := io.ReadAll(peer)
+				if err == nil && !bytes.Equal(got, want) {
+					err = errors.New("other bytes have come back")
+				}
+				errs <- err
+			}()
+		}
+		e := &echoer{buf: make([]byte, 400_000)}
+		beside(t, r, e.handle, func() (err error) {
+			for range sizes {
+				err = errors.Join(err, <-errs)
+			}
+			return err
+		})
+	})
+}
+
+func TestTLSRecordsCutAnywhere(t *testing.T) {
+	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
+		pairs := []tlsPair{connectTLS(t, r, l, client), connectTLS(t, r, l, client)} // two, so that they gather
+		for _, p := range pairs {
+			p.wire.hold = true
+			p.peer.Write([]byte("one"))
+			p.peer.Write([]byte("two"))
+			p.peer.CloseWrite()
+			p.wire.SetDeadline(time.Time{})
+		}
+		got, ended := map[*Conn]string{}, map[*Conn]bool{}
+		read := func(ev *Event) {
+			var buf [16]byte
+			n, err := ev.Conn.Read(buf[:])
+			got[ev.Conn] += string(buf[:n])
+			if ended[ev.Conn] = err == io.EOF; err != nil && err != io.EOF {
+				t.Fatal(err)
+			}
+		}
+		for len(pairs[0].wire.held) > 0 {
+			for _, p := range pairs {
+				p.wire.flush(t, 1)
+			}
+			beside(t, r, read, func() error { return nil })
+		}
+		turn(t, r, read, func() bool { return ended[pairs[0].Conn] && ended[pairs[1].Conn] })
+		for _, p := range pairs {
+			if got[p.Conn] != "onetwo" {
+				t.Errorf("got %q", got[p.Conn])
+			}
+		}
+	})
+}
+
+// Plaintext, whole records and the end are reported although the socket is empty, but only while reading is on (R2).
+func TestTLSLevelTriggered(t *testing.T) {
+	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
+		p := connectTLS(t, r, l, client)
+		p.wire.hold = true
+		for _, record := range []string{"abc", "d", "ef"} {
+			p.peer.Write([]byte(record))
+		}
+		p.wire.flush(t, len(p.wire.held))
+		for _, want := range "abcdef" {
+			if got, err := readAll(t, r, p.Conn, 1, 1); string(got) != string(want) {
+				t.Fatalf("got %q, %v, want %c", got, err, want)
+			}
+			p.WantRead(false)
+			expectSilence(t, r)
+			p.WantRead(true)
+		}
+		if n, err := p.Read(make([]byte, 1)); n != 0 || err != nil {
+			t.Fatal(n, err)
+		}
+		expectSilence(t, r)
+		p.wire.hold = false
+		p.peer.CloseWrite() // the socket stays open
+		for range 2 {
+			if _, err := readAll(t, r, p.Conn, 1, 1); err != io.EOF {
+				t.Fatal(err)
+			}
+		}
+		p.Close()
+		expectSilence(t, r)
+	})
+}
+
+// A request that comes in one packet with the end of the handshake is not overlooked.
+func TestTLSDataWithTheHandshake(t *testing.T) {
+	each(t, func(t *testing.T, r *Reactor) {
+		wire := &heldConn{Conn: dial(t, listenTLS(t, r))}
+		c := accept(t, r)
+		hold := func(tls.ConnectionState) error { wire.hold = true; return nil } // before the last messages
+		peer := tls.Client(wire, &tls.Config{InsecureSkipVerify: true, VerifyConnection: hold})
+		if _, err := peer.Write([]byte("early")); err != nil {
+			t.Fatal(err)
+		}
+		wire.flush(t, len(wire.held))
+		if got, err := readAll(t, r, c, 100, 5); string(got) != "early" {
+			t.Errorf("got %q, %v", got, err)
+		}
+	})
+}
+
+// What is written and ended before the handshake arrives, as the reply to one client too many must.
+func TestTLSEndBeforeTheHandshake(t *testing.T) {
+	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
+		for _, end := range []func(*Conn) error{(*Conn).Close, (*Conn).CloseWrite} {
+			peer := tls.Client(dial(t, l), client)
+			c := accept(t, r)
+			if _, err := c.Write([]byte("full")); errors.Join(err, end(c)) != nil {
+				t.Fatal(err)
+			}
+			var got []byte
+			beside(t, r, func(*Event) {}, func() (err error) { got, err = io.ReadAll(peer); return err })
+			if string(got) != "full" {
+				t.Errorf("got %q", got)
+			}
+		}
+	})
+}
+
+// All that Write has taken reaches a peer that reads only after Close or CloseWrite.
+func TestTLSSlowReader(t *testing.T) {
+	each(t, func(t *testing.T, r *Reactor) {
+		l, data := listenTLS(t, r), randomBytes(1, 1<<20)
+		for _, end := range []func(*Conn) error{(*Conn).Close, (*Conn).CloseWrite} {
+			for _, size := range []int{3000, len(data)} {
+				p := connectTLS(t, r, l, &tls.Config{InsecureSkipVerify: true})
+				p.Gather()
+				sent := fill(t, p.Conn, data[:size])
+				if err := end(p.Conn); err != nil {
+					t.Fatal(err)
+				}
+				var got []byte
+				beside(t, r, func(*Event) {}, func() (err error) { got, err = io.ReadAll(p.peer); return err })
+				if !bytes.Equal(got, sent) {
+					t.Errorf("writes of %d: %d bytes have arrived of %d", size, len(got), len(sent))
+				}
+			}
+		}
+	})
+}
+
+// fill writes p again and again until c takes nothing, and returns what it has taken.
+func fill(t *testing.T, c *Conn, p []byte) (sent []byte) {
+	t.Helper()
+	if small, ok := c.s.(interface{ shrinkSendBuffer() }); ok {
+		small.shrinkSendBuffer()
+	}
+	for {
+		n, err := c.Write(p)
+		if sent = append(sent, p[:n]...); err != nil || len(sent) > 64<<20 {
+			t.Fatalf("%d bytes were taken, %v", len(sent), err)
+		}
+		if n == 0 {
+			return sent
+		}
+	}
+}
+
+// A record that is damaged, or ends too soon, is an error after all that came before it, and never the regular end.
+func TestTLSBadRecords(t *testing.T) {
+	eachTLS(t, func(t *testing.T, r *Reactor, l *Listener, client *tls.Config) {
+		for _, cut := range []bool{false, true} {
+			p := connectTLS(t, r, l, client)
+			p.wire.hold = true
+			p.peer.Write([]byte("good"))
+			p.peer.Write([]byte("bad"))
+			if last := len(p.wire.held) - 1; cut {
+				p.wire.flush(t, last)
+				p.wire.Close()
+			} else {
+				p.wire.held[last]++
+				p.wire.flush(t, last+1)
+			}
+			if got, err := readAll(t, r, p.Conn, 100, 100); string(got) != "good" || err == io.EOF {
+				t.Errorf("cut %v: got %q, %v", cut, got, err)
+			}
+			p.Close()
+		}
+	})
+}
