@@ -457,7 +457,7 @@ func TestDial(t *testing.T) {
 		var failed error
 		r.Dial(addr, time.Second, func(c *Conn, err error) { failed = err })
 		turn(t, r, func(*Event) {}, func() bool { return failed != nil })
-		r.Dial("192.0.2.1:1", time.Millisecond, func(c *Conn, err error) { failed = nil })
+		r.Dial(addr, time.Nanosecond, func(c *Conn, err error) { failed = nil })
 		turn(t, r, func(*Event) {}, func() bool { return failed == nil })
 	})
 }
