@@ -36,7 +36,7 @@ func TestARunKeepsWhatItFound(t *testing.T) {
 	broken := measurement{name: "broken", run: func(context.Context, *bench) error { return errors.New("it is broken") }}
 	chosen := []measurement{broken}
 	for _, m := range measurements {
-		if m.name == "memory" || m.name == "one" {
+		if m.name == "memory" || m.name == "one" || m.name == "tls" {
 			chosen = append(chosen, m)
 		}
 	}
@@ -47,7 +47,8 @@ func TestARunKeepsWhatItFound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"it is broken", "| SET P64 |", "| SET of new keys P64 |", "| GET P1 |", "| SET on disk, three nodes: p50 |"} {
+	for _, want := range []string{"it is broken", "| SET P64 |", "| SET of new keys P64 |", "| GET P1 |",
+		"| SET on disk, three nodes: p50 |", "| SET P16 by TLS, compared with plain |"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"runtime"
 
@@ -18,6 +19,8 @@ type contender struct {
 	processes  []*server.Process
 	second     string // where half of the clients use database 1; empty: nowhere
 	once       bool   // each request is inside ONCE
+
+	secure *tls.Config // for its clients; nil: they don't speak TLS
 }
 
 // at makes a contender of the first server; the CPU is that of all of them.
@@ -233,7 +236,7 @@ func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, erro
 
 // load runs a closed loop.
 func (b *bench) load(ctx context.Context, c load.Closed, who contender) (load.Result, error) {
-	c.Addr = who.addr
+	c.Addr, c.TLS = who.addr, who.secure
 	if who.once {
 		session, err := client.Ask(ctx, who.addr, nil, []string{"ONCE", "NEW"})
 		if err != nil {

@@ -12,7 +12,7 @@
 //
 //	main.go     the command line
 //	bench.go    a run; compare.go: contenders that take turns
-//	throughput.go, scaling.go, keys.go, shards.go, promises.go, mixed.go    requests per second
+//	throughput.go, scaling.go, keys.go, shards.go, promises.go, mixed.go, tls.go    requests per second
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
@@ -131,6 +131,8 @@ var measurements = []measurement{
 		false, measureMixed},
 	{"http", "rest-port, compared with the Redis protocol: processor time, large bodies, silent streams",
 		false, measureHTTP},
+	{"tls", "GET and SET by TLS, compared with plain ones, and with valkey-server and redis-server by TLS",
+		false, measureTLS},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
 	{"snapshot", "GET at half load while keys are overwritten and a snapshot of five million keys is taken", false, measureSnapshot},

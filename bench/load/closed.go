@@ -2,6 +2,7 @@ package load
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/reactor"
 )
 
 // Closed is a closed loop: each client sends a pipeline of requests, waits for all
@@ -25,6 +27,8 @@ type Closed struct {
 	Requests int    // at least
 	Threads  int    // that serve the clients; at least one does
 	Once     string // a session: each request is inside ONCE, with a number of its own
+
+	TLS *tls.Config // only Run heeds it; nil: plain connections
 }
 
 // rounds is how many pipelines make the requests.
@@ -36,7 +40,7 @@ func (l Closed) rounds() *atomic.Int64 {
 
 // Run runs it. Latency is that of a whole pipeline.
 func (l Closed) Run(ctx context.Context) (sum Result, err error) {
-	conns, err := dialDB(ctx, l.Clients, l.DB, l.Addr)
+	conns, err := l.dial(ctx)
 	if err != nil {
 		return sum, err
 	}
@@ -102,11 +106,39 @@ func dial(ctx context.Context, n int, addrs ...string) (conns []net.Conn, err er
 	return conns, nil
 }
 
+// dial opens the connections of the clients, ready for their first request.
+func (l Closed) dial(ctx context.Context) ([]net.Conn, error) {
+	if l.TLS == nil {
+		return dialDB(ctx, l.Clients, l.DB, l.Addr)
+	}
+	conns, err := dial(ctx, l.Clients, l.Addr)
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range conns {
+		secure := reactor.TLSClient(c, l.TLS)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			closeAll(conns)
+			return nil, err
+		}
+		conns[i] = secure
+	}
+	return selectDB(conns, l.DB)
+}
+
 // dialDB opens n connections that use a database.
-func dialDB(ctx context.Context, n, db int, addr string) (conns []net.Conn, err error) {
-	conns, err = dial(ctx, n, addr)
-	if db == 0 || err != nil {
-		return conns, err
+func dialDB(ctx context.Context, n, db int, addr string) ([]net.Conn, error) {
+	conns, err := dial(ctx, n, addr)
+	if err != nil {
+		return nil, err
+	}
+	return selectDB(conns, db)
+}
+
+// selectDB has the connections use a database. After an error they are closed.
+func selectDB(conns []net.Conn, db int) (_ []net.Conn, err error) {
+	if db == 0 {
+		return conns, nil
 	}
 	for _, c := range conns {
 		_, e := c.Write(client.AppendCommand(nil, "SELECT", strconv.Itoa(db)))

@@ -107,6 +107,9 @@ func (l *loop) receive(who *caller) error {
 	if err != nil {
 		return fmt.Errorf("%d replies are missing: %w", who.pending, err)
 	}
+	if n == 0 { // TLS has records without data
+		return nil
+	}
 	for p := l.in[:n]; len(p) > 0; {
 		used, whole, err := who.reply.next(p)
 		if err != nil {

@@ -69,8 +69,8 @@ func (f *Fleet) StartRedis(ctx context.Context, directives ...string) (*Server, 
 const redisArguments = "--bind 127.0.0.1 --port PORT --dir DIR"
 
 // StartValkey is StartRedis for valkey-server.
-func (f *Fleet) StartValkey(ctx context.Context) (*Server, error) {
-	return f.start(ctx, "valkey-server", redisArguments, []string{"--save", ""})
+func (f *Fleet) StartValkey(ctx context.Context, directives ...string) (*Server, error) {
+	return f.start(ctx, "valkey-server", redisArguments, append([]string{"--save", ""}, directives...))
 }
 
 // StartThree starts a cluster of three nodes and returns them, the leader first.

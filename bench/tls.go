@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/bench/server"
+)
+
+// measureTLS compares requests by TLS with plain ones at the same node, and with those by TLS at valkey-server and
+// redis-server, where these are installed and have it. A reading includes the handshakes of its clients.
+func measureTLS(ctx context.Context, b *bench) error {
+	if b.generator == "redis-benchmark" {
+		return errors.New("TLS is measured with -generator bench/load only")
+	}
+	cert, err := b.newCertificate()
+	if err != nil {
+		return err
+	}
+	directives, addr, err := cert.directives(b.fleet)
+	if err != nil {
+		return err
+	}
+	node, err := b.fleet.StartFoxtail(ctx, append(directives, "--appendonly", "no")...)
+	if err != nil {
+		return err
+	}
+	ours := at(foxtail, node)
+	ours.addr, ours.secure = addr, cert.client
+	others, err := b.othersWithTLS(ctx, cert)
+	if err != nil {
+		return err
+	}
+	plain := at("plain", node)
+	if err := b.fill(ctx, plain); err != nil {
+		return err
+	}
+	others = append([]contender{plain}, others...)
+	for _, c := range []cell{b.cell("get", 1), b.cell("get", 16), b.cell("set", 1), b.cell("set", 16)} {
+		out, err := b.race(ctx, c, append([]contender{ours}, others...)...)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		for _, other := range others {
+			b.row(out.closedRow(c.name+" by TLS, compared with "+other.name, report.Goal{}, ours, other))
+		}
+	}
+	return nil
+}
+
+// othersWithTLS starts and fills those of valkey-server and redis-server that can serve TLS.
+func (b *bench) othersWithTLS(ctx context.Context, cert certificate) (all []contender, err error) {
+	for _, other := range []struct {
+		name  string
+		start func(context.Context, ...string) (*server.Server, error)
+	}{{"valkey", b.fleet.StartValkey}, {redis, b.fleet.StartRedis}} {
+		if _, ok := server.Installed(other.name + "-server"); !ok || b.alone {
+			continue
+		}
+		directives, addr, err := cert.directives(b.fleet)
+		if err != nil {
+			return nil, err
+		}
+		s, err := other.start(ctx, directives...)
+		if err != nil {
+			b.say("    %s-server does not start with TLS: %v", other.name, err)
+			continue
+		}
+		who := at(other.name, s)
+		if err := b.fill(ctx, who); err != nil {
+			return nil, err
+		}
+		who.addr, who.secure = addr, cert.client
+		all = append(all, who)
+	}
+	return all, nil
+}
+
+// certificate is one for 127.0.0.1 that has signed itself.
+type certificate struct {
+	file   string      // has the key, too
+	client *tls.Config // trusts it
+}
+
+func (b *bench) newCertificate() (certificate, error) {
+	dir, errDir := b.fleet.Dir()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err = errors.Join(err, errDir); err != nil {
+		return certificate{}, err
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(1, 0, 0),
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	keyDER, errKey := x509.MarshalPKCS8PrivateKey(key)
+	if err = errors.Join(err, errKey); err != nil {
+		return certificate{}, err
+	}
+	c := certificate{file: filepath.Join(dir, "server.pem")}
+	c.client = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	c.client.RootCAs.AppendCertsFromPEM(text)
+	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})...)
+	return c, os.WriteFile(c.file, text, 0o600)
+}
+
+// directives have a server listen for TLS at a free port, whose address is addr.
+func (c certificate) directives(fleet *server.Fleet) (directives []string, addr string, err error) {
+	ports, err := fleet.Ports(1)
+	if err != nil {
+		return nil, "", err
+	}
+	return []string{"--tls-port", strconv.Itoa(ports[0]), "--tls-cert-file", c.file, "--tls-key-file", c.file,
+		"--tls-auth-clients", "no"}, server.Local(ports[0]), nil
+}
