@@ -46,7 +46,8 @@ func (a *Prefetcher) Load(keys [][]byte) {
 	sum := uint64(0)
 	for i, hash := range hashes {
 		g := a.space(i).index.segment(hash)
-		sum += g.slots[g.home(hash)]
+		home := g.home(hash)
+		sum += g.slots[home] + g.slots[home+cacheLine/8-1] // a key is often some slots after its home
 	}
 	for i, hash := range hashes {
 		s := a.space(i)
@@ -57,8 +58,8 @@ func (a *Prefetcher) Load(keys [][]byte) {
 		}
 	}
 	for _, b := range records {
-		if len(b) > 0 {
-			sum += uint64(b[0]) + uint64(b[len(b)-1])
+		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines
+			sum += uint64(b[0]) + uint64(b[min(cacheLine, last)]) + uint64(b[last])
 		}
 	}
 	runtime.KeepAlive(sum)
