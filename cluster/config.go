@@ -102,7 +102,7 @@ type Entry struct {
 	UnixMs      int64
 	Seed        uint64
 	Origin      uint64    // the incarnation of the process that proposed it; 0: none
-	Data        []byte    // never changes
+	Data        []byte    // never changes, unless Config.ReuseMax allows it
 	SetsTime    bool      // UnixMs may be before the times so far; there is no data
 	Own         *Proposal // not nil: proposed by this process, whose owner waits
 }
@@ -113,6 +113,7 @@ type Config struct {
 	Dir             string
 	FS              wal.FS
 	InMemory        bool // log and identity are not kept: see join.go
+	ReuseMax        int  // the state machines keep nothing of an entry up to this size once it is applied (reuse.go)
 	Sync            SyncMode
 	MustSync        func(data []byte) bool // the entry must be on disk before it is acknowledged, whatever Sync says; nil: none must
 	Boot            string                 // another one after the machine has lost power, and with it what was not synced

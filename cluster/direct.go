@@ -16,6 +16,7 @@ type direct struct {
 	isDirect bool
 	last     uint64      // the newest entry, in the log or on its way there
 	idle     *pb.Message // to be used again
+	reused   reusedEntries
 }
 
 // chooseDirect begins or ends the direct way.
@@ -70,4 +71,5 @@ func (g *group) writtenDirect(m *pb.Message) {
 	}
 	m.Entries = slices.Delete(m.Entries, 0, len(m.Entries))
 	g.idle = m
+	g.reuseEntries()
 }

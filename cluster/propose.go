@@ -152,7 +152,7 @@ func (g *group) proposeOwn() {
 func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []byte) bool {
 	h := entryHeader{incarnation, seq, g.stamp(fragment.setsTime), g.n.cfg.Rand.Uint64(), fragment}
 	if g.isDirect {
-		g.appendDirect(appendEntry(make([]byte, 0, entryHeaderMax+len(data)), h, data))
+		g.appendDirect(appendEntry(g.entryBuffer(entryHeaderMax+len(data), fragment), h, data))
 		return true
 	}
 	defer g.guard("propose")

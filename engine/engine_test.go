@@ -33,15 +33,20 @@ func (s oneReply) Done()                {}
 func (s oneReply) Blocked(int, uint64)  { s.reply.NullArray() }
 func (s oneReply) Unblock(uint64) Reply { return Discard }
 
-// apply feeds the batch as the next entry.
+// apply feeds the batch as the next entry. It overwrites the data afterwards, as a node may: so each test shows whether
+// something of an entry is kept.
 func (n *node) apply() {
 	n.t.Helper()
 	entry := Entry{
 		Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: n.e.Applied()*7919 + 1, Data: bytes.Clone(n.batch.Bytes()),
 	}
 	n.log = append(n.log, entry)
+	entry.Data = n.batch.Bytes()
 	if err := n.e.Apply(entry, oneReply{&n.reply}); err != nil {
 		n.t.Fatalf("Apply: %v", err)
+	}
+	for i := range entry.Data {
+		entry.Data[i] = '!'
 	}
 	n.batch.Reset()
 }

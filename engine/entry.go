@@ -13,7 +13,8 @@ type Entry struct {
 	// SetsClock lets UnixMs be before the time so far. It is the one exception (clock.go).
 	SetsClock bool
 
-	// Immutable promises that Data never changes, so that big values in it need no copy.
+	// Immutable promises that Data never changes, so that big values in it need no copy. Else nothing refers to it
+	// after Apply.
 	Immutable bool
 }
 

@@ -146,6 +146,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 // Connect sets the callbacks by which the node reaches the sessions and the state.
 func (c *Core) Connect(cfg *cluster.Config) {
 	cfg.Level, cfg.MustSync = c.machine.level, engine.MustSync
+	cfg.ReuseMax = cmp.Or(cfg.ReuseMax, reuseMax)
 	cfg.NewStateMachine = func(shard uint32) cluster.StateMachine {
 		c.machine.engine = firstState(shard, c.machine.level)
 		return c.machine

@@ -73,8 +73,14 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	return nil
 }
 
+// reuseMax is the size up to which the memory of an entry may be used again. Large values stay in their entries.
+const reuseMax = 512 << 10
+
 func engineEntry(e *cluster.Entry) engine.Entry {
-	return engine.Entry{Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data, SetsClock: e.SetsTime, Immutable: true}
+	return engine.Entry{
+		Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data,
+		SetsClock: e.SetsTime, Immutable: len(e.Data) > reuseMax,
+	}
 }
 
 // Snapshot implements cluster.StateMachine.
