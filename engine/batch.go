@@ -172,11 +172,16 @@ func (b *BatchWriter) begin(kind byte) {
 }
 
 func (b *BatchWriter) command(db int, args [][]byte) {
-	b.uint(uint64(db))
-	b.uint(uint64(len(args)))
+	data := binary.AppendUvarint(binary.AppendUvarint(b.data, uint64(db)), uint64(len(args)))
 	for _, a := range args {
-		b.bytes(a)
+		data = binary.AppendUvarint(data, uint64(len(a)))
+		if len(a) > copyMax {
+			data = appendLarge(data, a)
+		} else {
+			data = append(data, a...)
+		}
 	}
+	b.data = data
 }
 
 // ArgsAt returns the arguments of the command that was added when the batch had this size. They point into
@@ -199,11 +204,15 @@ func (b *BatchWriter) uint(n uint64) { b.data = binary.AppendUvarint(b.data, n) 
 
 func (b *BatchWriter) bytes(p []byte) {
 	b.uint(uint64(len(p)))
+	b.data = appendLarge(b.data, p)
+}
+
+func appendLarge(data, p []byte) []byte {
 	for len(p) > copyMax {
-		b.data, p = append(b.data, p[:copyMax]...), p[copyMax:]
+		data, p = append(data, p[:copyMax]...), p[copyMax:]
 		runtime.Gosched()
 	}
-	b.data = append(b.data, p...)
+	return append(data, p...)
 }
 
 // copyMax is how much is copied in one go. A copy can't be interrupted: a collector
@@ -294,8 +303,18 @@ func (r *batchReader) bytes() []byte {
 
 // command appends the arguments of the next command to args.
 func (r *batchReader) command(args [][]byte) (db int, _ [][]byte) {
-	db = r.db()
-	for n := r.count(); n > 0 && r.err == nil; n-- {
+	data, at, n := r.data, r.pos, 0
+	if len(data)-at > 0x80 && data[at]|data[at+1] < 0x80 { // most numbers have one byte, and need no call
+		db, n, at = int(data[at]), int(data[at+1]), at+2
+		for ; n > 0 && len(data)-at > 0x80 && data[at] < 0x80; n-- {
+			end := at + 1 + int(data[at])
+			args, at = append(args, data[at+1:end:end]), end
+		}
+		r.pos = at
+	} else {
+		db, n = r.db(), r.count()
+	}
+	for ; n > 0 && r.err == nil; n-- {
 		args = append(args, r.bytes())
 	}
 	return db, args

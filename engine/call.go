@@ -56,6 +56,14 @@ type Call struct {
 	serving   [][]byte
 }
 
+// reset makes c a call at the engine's time. It sets field by field: a literal would be built elsewhere and copied,
+// which takes longer than a GET.
+func (c *Call) reset(e *Engine, db int, cmd *Command, args [][]byte, r Reply) {
+	*c = Call{}
+	c.Reply, c.Args, c.e, c.cmd, c.db = r, args, e, cmd, db
+	c.nowMs, c.shownMs, c.dueMs = e.entry.clockMs, e.entry.clockMs, e.entry.clockMs
+}
+
 // ArgInt parses argument i as an integer. If it returns false, it has replied with an error.
 func (c *Call) ArgInt(i int) (int64, bool) {
 	n, ok := value.ParseInt(c.Args[i])

@@ -322,11 +322,8 @@ func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 		}
 	}
 	c := &e.write
-	*c = Call{
-		Reply: reply, Args: args, e: e, cmd: cmd, db: db,
-		nowMs: e.entry.clockMs, shownMs: e.entry.clockMs, dueMs: e.entry.dueMs,
-		applying: true, inExec: inExec, mayBlock: !inExec, immutableMin: e.entry.immutableMin,
-	}
+	c.reset(e, db, cmd, args, reply)
+	c.dueMs, c.applying, c.inExec, c.mayBlock, c.immutableMin = e.entry.dueMs, true, inExec, !inExec, e.entry.immutableMin
 	c.run()
 	c.Reply, c.Args = nil, nil
 	e.pauses.worked(cmd)

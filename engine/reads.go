@@ -48,10 +48,8 @@ func (e *Engine) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply,
 		return false
 	}
 	c := &e.reads.call
-	*c = Call{
-		Reply: r, Args: args, e: e, cmd: cmd, db: db,
-		nowMs: e.entry.clockMs, shownMs: max(nowMs, e.entry.clockMs), dueMs: e.entry.clockMs, budget: budget,
-	}
+	c.reset(e, db, cmd, args, r)
+	c.shownMs, c.budget = max(nowMs, e.entry.clockMs), budget
 	cmd.Do(c)
 	c.Reply, c.Args = nil, nil
 	return !c.long

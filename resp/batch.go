@@ -263,10 +263,10 @@ func (c *Conn) write(cmd *command, args [][]byte) {
 	if b.large {
 		held = size
 	}
-	c.queue.push(request{
-		kind: requestWrite, silent: c.silent(), tracks: c.tracks(), db: int32(c.db), cmd: cmd, batch: b, held: held,
-		barrier: b.large || cmd.row.Blocks(args),
-	})
+	r := c.queue.next()
+	r.kind, r.cmd, r.db, r.batch, r.held = requestWrite, cmd, int32(c.db), b, held
+	r.silent, r.tracks, r.barrier = c.silent(), c.tracks(), b.large || cmd.row.Blocks(args)
+	c.queue.add()
 }
 
 // encode adds a command of so many bytes to the batch that it returns.

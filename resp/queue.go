@@ -70,6 +70,12 @@ func (q *queue) back() *request { return &q.requests[len(q.requests)-1] }
 func (q *queue) size() int { return len(q.args) - q.taken + (len(q.requests)-q.head)*64 + q.held }
 
 func (q *queue) push(r request) {
+	*q.next() = r
+	q.add()
+}
+
+// next returns an empty request, which add puts into the queue once it is filled in. That saves two copies of it.
+func (q *queue) next() *request {
 	if q.empty() {
 		q.requests, q.head = q.requests[:0], 0
 	} else if q.head > 256 && q.head > len(q.requests)/2 {
@@ -77,6 +83,12 @@ func (q *queue) push(r request) {
 		clear(q.requests[n:])
 		q.requests, q.head, q.lastWrite = q.requests[:n], 0, q.lastWrite-q.head
 	}
+	q.requests = append(q.requests, request{})
+	return q.back()
+}
+
+func (q *queue) add() {
+	r := q.back()
 	r.arrived = q.waits.Arrived()
 	if r.ticket != 0 {
 		q.tickets++
@@ -86,9 +98,8 @@ func (q *queue) push(r request) {
 	}
 	q.held += r.held
 	if r.kind == requestWrite {
-		q.lastWrite = len(q.requests)
+		q.lastWrite = len(q.requests) - 1
 	}
-	q.requests = append(q.requests, r)
 }
 
 // pop removes the front. What lies in args stays readable until the next push.

@@ -361,7 +361,7 @@ func (w *Writer) BigNumber(decimal string) {
 // Bulk appends a binary-safe string.
 func (w *Writer) Bulk(p []byte) {
 	if !w.drops(len(p)) {
-		w.buf = redcon.AppendBulk(w.take(), p)
+		w.buf = append(append(appendHeader(w.take(), '$', len(p)), p...), '\r', '\n')
 	}
 }
 
@@ -424,11 +424,11 @@ func (w *Writer) header(kind byte, n int) []byte { return appendHeader(w.take(),
 
 // appendHeader appends a type byte and a length.
 func appendHeader(b []byte, kind byte, n int) []byte {
-	b = append(b, kind)
-	if n < 10 {
-		b = append(b, byte('0'+n))
-	} else {
-		b = strconv.AppendInt(b, int64(n), 10)
+	switch {
+	case n < 10:
+		return append(b, kind, byte('0'+n), '\r', '\n')
+	case n < 100:
+		return append(b, kind, byte('0'+n/10), byte('0'+n%10), '\r', '\n')
 	}
-	return append(b, '\r', '\n')
+	return append(strconv.AppendInt(append(b, kind), int64(n), 10), '\r', '\n')
 }

@@ -18,9 +18,9 @@ var inResp = []Mistake{
 
 	// Sessions
 	{"ack-before-commit", true, "is not linearizable|which is in no entry", []change{
-		{"resp", "Conn.write", `silent: c.silent()`, `silent: c.silent() || func() bool {
-			if cmd.name != "set" || !c.queue.empty() { return false }
-			c.out.OK(); c.queueFlush(); return true }()`},
+		{"resp", "Conn.write", `= c.silent(),`, `= c.silent() || func() bool {
+			if cmd.name != "set" || r != c.queue.front() { return false }
+			c.out.OK(); c.queueFlush(); return true }(),`},
 	}},
 	{"write-overtakes-read", true, "not the connection's next", []change{
 		{"resp", "Conn.writeMustWait", `c.queue.tickets > 0 ||`, ``},
