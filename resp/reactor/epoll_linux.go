@@ -50,7 +50,10 @@ func newPoller() (poller, error) {
 		unix.Close(fd)
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	if err := p.watch(p.wakeFd, watched{}, unix.EPOLLIN); err != nil {
+	if p.gather.input, err = newInput(); err == nil {
+		err = p.watch(p.wakeFd, watched{}, unix.EPOLLIN)
+	}
+	if err != nil {
 		p.close()
 		return nil, err
 	}
@@ -192,7 +195,10 @@ func (p *epoll) rest(l *epollListener) {
 func (p *epoll) close() error {
 	errs := []error{unix.Close(p.fd), unix.Close(p.wakeFd)}
 	if p.gather.ring != nil {
-		errs = append(errs, p.gather.ring.close(), unix.Munmap(p.gather.input))
+		errs = append(errs, p.gather.ring.close())
+	}
+	if p.gather.input != nil {
+		errs = append(errs, unix.Munmap(p.gather.input))
 	}
 	if p.reserveFd >= 0 {
 		errs = append(errs, unix.Close(p.reserveFd))

@@ -2,7 +2,6 @@ package reactor
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"os"
 	"sync/atomic"
@@ -13,7 +12,8 @@ import (
 )
 
 // gatherer makes the system calls of many connections in one, as a short request costs little else: one reads what has
-// come for all that epoll reports, and one sends all that was written since the last Wait.
+// come for all that epoll reports, and one sends all that was written since the last Wait. Without a ring it still
+// reads for all at once, a call for each, so that the loop can Peek.
 type gatherer struct {
 	ring    *ring
 	input   []byte       // a piece for each connection that is read
@@ -42,7 +42,8 @@ const (
 
 // gathering is what a connection has in hand that the owner or the peer has not got yet.
 type gathering struct {
-	on       bool
+	reads    bool // together with others
+	on       bool // the ring makes its calls, also the writes
 	input    []byte
 	inputErr error // comes after it
 	isBulk   bool
@@ -54,18 +55,16 @@ type gathering struct {
 	ends      bool // CloseWrite was called meanwhile
 }
 
-func (p *epoll) useRing() error {
-	ring, err := newRing()
-	if err != nil {
-		return err
-	}
-	// The kernel gives this memory as it is used. Go would touch all of it, which a start would wait for.
+// newInput makes gatherer.input. The kernel gives this memory as it is used. Go would touch all of it, which a start
+// would wait for.
+func newInput() ([]byte, error) {
 	input, err := unix.Mmap(-1, 0, epollEventsMax*gatherReadMax, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
-	if err != nil {
-		return errors.Join(os.NewSyscallError("mmap", err), ring.close())
-	}
-	p.gather.ring, p.gather.input = ring, input
-	return nil
+	return input, os.NewSyscallError("mmap", err)
+}
+
+func (p *epoll) useRing() (err error) {
+	p.gather.ring, err = newRing()
+	return err
 }
 
 func (p *epoll) api() string {
@@ -75,20 +74,24 @@ func (p *epoll) api() string {
 	return "epoll"
 }
 
-func (c *epollConn) gather() { c.gathers.on = c.p.gather.ring != nil }
+func (c *epollConn) gather() { c.gathers.reads, c.gathers.on = true, c.p.gather.ring != nil }
 
 // read reads for all connections that are ready.
 func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
-	if g.ring == nil {
-		return
-	}
 	for i := range ready {
-		if c := p.connOf(&ready[i]); c != nil && ready[i].Events&c.mask&unix.EPOLLIN != 0 && c.gathers.on && !c.gathers.isBulk && !c.hasInput() {
+		if c := p.connOf(&ready[i]); c != nil && ready[i].Events&c.mask&unix.EPOLLIN != 0 && c.gathers.reads && !c.gathers.isBulk && !c.hasInput() {
 			g.reads = append(g.reads, c)
 		}
 	}
 	if len(g.reads) == 1 { // the ring costs more than one call
 		g.reads[0], g.reads = nil, g.reads[:0]
+	}
+	if g.ring == nil {
+		for i, c := range g.reads {
+			piece := g.input[i*gatherReadMax:][:gatherReadMax]
+			c.received(piece, c.receive(piece))
+		}
+		return
 	}
 	for first := 0; first < len(g.reads); first += ringSize {
 		some := g.reads[first:min(first+ringSize, len(g.reads))]
@@ -102,7 +105,7 @@ func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 	}
 }
 
-// received is called with what the ring has returned.
+// received is called with what the ring, or receive, has returned.
 func (c *epollConn) received(piece []byte, n int32) {
 	switch h := &c.gathers; {
 	case n > 0:
@@ -114,6 +117,8 @@ func (c *epollConn) received(piece []byte, n int32) {
 		h.inputErr = os.NewSyscallError("read", syscall.Errno(-n))
 	}
 }
+
+func (c *epollConn) peek() []byte { return c.gathers.input }
 
 func (c *epollConn) hasInput() bool { return len(c.gathers.input) > 0 || c.gathers.inputErr != nil }
 

@@ -88,7 +88,7 @@ func (c *epollConn) read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if h := &c.gathers; h.on && c.hasInput() {
+	if h := &c.gathers; c.hasInput() {
 		n, err := copy(p, h.input), h.inputErr
 		if h.input = h.input[n:]; n > 0 {
 			return n, nil
@@ -96,19 +96,30 @@ func (c *epollConn) read(p []byte) (int, error) {
 		h.inputErr, h.isLast = nil, true
 		return 0, err
 	}
+	switch n := c.receive(p); {
+	case n == 0:
+		c.gathers.isLast = true
+		return 0, io.EOF
+	case n > 0:
+		c.gathers.isBulk = n >= gatherReadMax
+		return int(n), nil
+	case n == -int32(unix.EAGAIN):
+		return 0, nil
+	default:
+		return 0, os.NewSyscallError("read", syscall.Errno(-n))
+	}
+}
+
+// receive returns a size, or an error's number below zero. It and writeNow use the calls for sockets: read and write
+// go through the layer of files first.
+func (c *epollConn) receive(p []byte) int32 {
 	for {
-		n, _, errno := unix.RawSyscall(unix.SYS_READ, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))
-		switch {
-		case errno == 0 && n == 0:
-			c.gathers.isLast = true
-			return 0, io.EOF
-		case errno == 0:
-			c.gathers.isBulk = n >= gatherReadMax
-			return int(n), nil
-		case errno == unix.EAGAIN:
-			return 0, nil
-		case errno != unix.EINTR:
-			return 0, os.NewSyscallError("read", errno)
+		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)),
+			0, 0, 0)
+		if errno == 0 {
+			return int32(n)
+		} else if errno != unix.EINTR {
+			return -int32(errno)
 		}
 	}
 }
@@ -123,7 +134,8 @@ func (c *epollConn) write(p []byte) (int, error) {
 func (c *epollConn) writeNow(p []byte) (int, error) {
 	sent := 0
 	for sent < len(p) {
-		n, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(c.fd), uintptr(unsafe.Pointer(&p[sent])), uintptr(len(p)-sent))
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(c.fd), uintptr(unsafe.Pointer(&p[sent])),
+			uintptr(len(p)-sent), unix.MSG_NOSIGNAL, 0, 0)
 		switch {
 		case errno == 0:
 			sent += int(n)
