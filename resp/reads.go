@@ -25,6 +25,7 @@ type reads struct {
 
 	args         [][]byte                   // scratch: the arguments of the waiting read being run
 	prefetchKeys [engine.PrefetchMax][]byte // scratch of prefetch
+	foresight    Foresight                  // scratch of prefetchQueued
 }
 
 type readWaiter struct {
@@ -90,6 +91,12 @@ func (c *Conn) read(cmd *command, args [][]byte) {
 	if c.prefetched--; c.prefetched < 0 {
 		c.prefetch(args)
 	}
+	c.readNow(cmd, args)
+}
+
+// readNow replies to a read for which the state is good. REQUIRES: c.queue is empty.
+func (c *Conn) readNow(cmd *command, args [][]byte) {
+	s := c.srv
 	mark := c.out.Mark()
 	if !c.view(cmd, c.db, args, c.tracks(), s.backgroundReads.budget(cmd)) {
 		if cmd.row.Flags&engine.CatScripting != 0 {

@@ -98,6 +98,9 @@ func (c *Conn) drain() {
 				c.srv.busy.waiting = append(c.srv.busy.waiting, c)
 				return
 			}
+			if c.prefetched--; c.prefetched < 0 {
+				c.prefetched = c.prefetchQueued() - 1
+			}
 			if !c.runQueuedRead() {
 				return
 			}

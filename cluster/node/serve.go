@@ -33,21 +33,22 @@ const Version = "0.4.0"
 // calls turn.
 type Node struct {
 	*Core
-	version  string // Foxtail's own
-	launch   string // how the process was started; empty if it is another program's
-	former   string // files of Redis where this node starts for the first time, until they are loaded
-	log      *slog.Logger
-	logFile  *config.LogFile
-	started  time.Time
-	reactor  *reactor.Reactor
-	clients  map[*reactor.Listener]resp.Face // all other listeners are for peers
-	security security
-	disk     timedFS
-	space    diskSpace
-	sayAt    time.Duration // when the log says that it waits for others; 0: it has
-	stayBy   time.Duration // when it leaves the cluster at the latest
-	stopBy   time.Duration // when it ends at the latest; 0: it was not asked to
-	fatal    error
+	version   string // Foxtail's own
+	launch    string // how the process was started; empty if it is another program's
+	former    string // files of Redis where this node starts for the first time, until they are loaded
+	log       *slog.Logger
+	logFile   *config.LogFile
+	started   time.Time
+	reactor   *reactor.Reactor
+	foresight resp.Foresight
+	clients   map[*reactor.Listener]resp.Face // all other listeners are for peers
+	security  security
+	disk      timedFS
+	space     diskSpace
+	sayAt     time.Duration // when the log says that it waits for others; 0: it has
+	stayBy    time.Duration // when it leaves the cluster at the latest
+	stopBy    time.Duration // when it ends at the latest; 0: it was not asked to
+	fatal     error
 
 	afterTurn   turn.List // tasks of the process
 	systemdBell *turn.Bell

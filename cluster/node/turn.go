@@ -49,7 +49,10 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 			serveSocket(&events[i], link)
 		}
 	}
-	for i := range events {
+	for i, foreseen := 0, 0; i < len(events); i++ {
+		if i == foreseen && len(events) > 1 {
+			foreseen += db.foresee(events[i:])
+		}
 		ev := &events[i]
 		if conn, ok := dataOf(ev).(*resp.Conn); ok {
 			serveSocket(ev, conn)
@@ -65,6 +68,17 @@ func (db *Node) turn(events []reactor.Event) (wake time.Duration) {
 	}
 	db.afterTurn.Run(now.Mono)
 	return wake
+}
+
+// foresee prefetches the keys that the first clients ask for, and returns how many events that covers.
+func (db *Node) foresee(events []reactor.Event) (n int) {
+	for hasRoom := true; hasRoom && n < len(events); n++ {
+		if conn, ok := dataOf(&events[n]).(*resp.Conn); ok {
+			hasRoom = db.foresight.Add(conn, events[n].Conn.Peek())
+		}
+	}
+	db.foresight.Load()
+	return n
 }
 
 // accept takes over the new connection of a client or a peer.

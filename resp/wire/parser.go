@@ -40,6 +40,12 @@ var (
 // of the same Scratch; their bytes may be overwritten, but not appended to. Commands
 // without arguments (*0, *-1, empty lines) are skipped.
 func (in *Input) Next(authenticated bool) ([][]byte, error) {
+	if n := shortCount(in.buf, in.pos); n > 0 && in.takesShort() {
+		if args, end := splitShort(in.slots(), in.buf, in.pos+4, n); end > 0 {
+			in.consume(end)
+			return args, nil
+		}
+	}
 	for in.err == nil && in.pos < len(in.buf) {
 		var args [][]byte
 		var complete bool
@@ -51,7 +57,7 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 		if !complete {
 			break
 		}
-		in.size, in.head, in.scan = in.pos-in.head, in.pos, in.pos
+		in.consume(in.pos)
 		if len(args) > 0 {
 			return args, nil
 		}
