@@ -280,7 +280,11 @@ func (c *Conn) process() {
 			c.unparsed = false
 			break
 		}
-		if c.skip == skipNone && c.track == nil && c.renames == nil || c.prepare(args) {
+		if c.skip == skipNone && c.track == nil && c.renames == nil {
+			if c.in.Buffered() == 0 || !c.runSeries(args) {
+				c.dispatchTimed(args)
+			}
+		} else if c.prepare(args) {
 			c.dispatchTimed(args)
 		}
 	}

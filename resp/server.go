@@ -132,6 +132,7 @@ type Server struct {
 	table   *table
 	renames *renames
 	scratch *wire.Scratch
+	series  wire.Series // scratch of runSeries
 	seen    seenState
 
 	// The way of each request.

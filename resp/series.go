@@ -1,0 +1,103 @@
+package resp
+
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// A long pipeline mostly repeats one command with other keys. Of such a series, only the first request is looked up
+// and admitted; the others are parsed once, in groups whose keys are prefetched together. Each is run and counted as it
+// would be alone.
+
+// mayRepeat reports whether admit finds the same way for all requests of a command, whatever their arguments are, and
+// also behind those before them.
+func (cmd *command) mayRepeat() bool {
+	return cmd.kind != kindSession && cmd.run == nil && !cmd.isSub && cmd.subs == nil &&
+		!cmd.once && !cmd.shared && !cmd.mayCross && !cmd.row.Has(engine.UsesFieldsets) &&
+		cmd.row.Flags&(engine.Slow|engine.Blocking|engine.CatScripting) == 0
+}
+
+// mayRepeat reports the same of a session.
+func (c *Conn) mayRepeat() bool {
+	s := c.srv
+	return c.user == nil && c.multi == nil && c.face != Cluster && !s.layout.places.Shards && !s.pause.on && !s.busy.on
+}
+
+// runSeries runs a request that has just been parsed, and those behind it that are like it, as far as the connection
+// can continue. It returns false if it has run none.
+func (c *Conn) runSeries(first [][]byte) bool {
+	s, cmd, series := c.srv, c.last, &c.srv.series
+	if cmd == nil || !c.in.BeginSeries(series, first) {
+		return false
+	}
+	defer series.End()
+	if !cmd.mayRepeat() || !c.mayRepeat() || !engine.EqualFold(first[0], cmd.name) || !cmd.row.ArityOK(len(first)) {
+		return false
+	}
+	switch way, _ := c.admit(cmd, first); {
+	case way == wayWrite && s.writes.max >= wire.ShortMax:
+		c.writeSeries(cmd, first)
+	case way == wayRead && len(first) > 1:
+		c.readSeries(cmd, first)
+	default:
+		return false
+	}
+	return true
+}
+
+func (c *Conn) writeSeries(cmd *command, args [][]byte) {
+	s := c.srv
+	for i, n := 0, 0; ; i++ {
+		if c.write(cmd, args); c.queue.barriers > 0 || !c.canContinue() || s.isThrottling() {
+			return
+		}
+		if i == n {
+			if i, n = 0, c.in.Peek(&s.series, engine.PrefetchMax); n == 0 {
+				return
+			}
+		}
+		args = c.in.Take(&s.series, i)
+	}
+}
+
+func (c *Conn) readSeries(cmd *command, first [][]byte) {
+	s, waits := c.srv, c.queue.waits
+	now := c.queue.empty() && len(s.monitors.conns) == 0
+	if now {
+		_, now = s.replica.Read() // reads change nothing, so it holds for all
+	}
+	read := func(args [][]byte) (goOn bool) {
+		if !now {
+			c.read(cmd, args)
+		} else {
+			c.calls(cmd, c.in.CommandSize(), args)
+			c.readNow(cmd, args)
+		}
+		if c.queue.empty() {
+			waits.Replied(waits.Arrived())
+		} else {
+			now = false
+		}
+		return c.queue.barriers == 0 && c.canContinue()
+	}
+	c.prefetched = 0
+	for keys := append(s.reads.prefetchKeys[:0], first[1]); ; keys = keys[:0] {
+		n := c.in.Peek(&s.series, cap(keys)-len(keys))
+		if now {
+			for i := range n {
+				keys = append(keys, s.series.Args(i)[1])
+			}
+			s.engine().Prefetch(c.db, keys)
+		}
+		clear(keys)
+		if first != nil && !read(first) || n == 0 {
+			return
+		}
+		first = nil
+		for i := range n {
+			if !read(c.in.Take(&s.series, i)) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package resp
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// A series gets the replies that its requests would get one by one, and is counted alike, whatever the session is.
+func TestSeriesIsAsItsRequests(t *testing.T) {
+	var requests [][]string
+	for _, name := range []string{"SET", "GET", "INCR", "get", "STRLEN", "NOSUCH", "PING", "GET", "HGET", "DEL", "GET"} {
+		for i := range 40 {
+			words := []string{name, []string{fmt.Sprint("k", i), "list", "large", "absent"}[max(0, i%11-7)]}
+			if name == "SET" {
+				words = []string{name, fmt.Sprint("k", i), strings.Repeat("7", i)}
+			}
+			requests = append(requests, words)
+		}
+	}
+	for _, session := range []string{
+		"PING", "tickets", "SELECT 3", "HELLO 3", "MULTI", "CLIENT REPLY OFF", "CLIENT REPLY SKIP", "CLIENT TRACKING ON",
+		"AUTH some pw", "CONFIG SET notify-keyspace-events KEAm", "CONFIG SET maxmemory 1", "SUBSCRIBE news",
+	} {
+		t.Run(session, func(t *testing.T) {
+			alone, together := runRequests(t, session, requests, 1), runRequests(t, session, requests, len(requests))
+			for i := range alone {
+				if at := firstDifference(alone[i], together[i]); at >= 0 {
+					t.Errorf("part %d from byte %d on:\none by one %.200q\nin series  %.200q", i, at, alone[i][at:], together[i][at:])
+				}
+			}
+		})
+	}
+}
+
+func firstDifference(a, b string) int {
+	for i := range max(len(a), len(b)) {
+		if i >= len(a) || i >= len(b) || a[i] != b[i] {
+			return i
+		}
+	}
+	return -1
+}
+
+// runRequests sends so many requests at once. It returns the replies, what a subscriber gets, and what is counted.
+func runRequests(t *testing.T, session string, requests [][]string, depth int) [3]string {
+	h, beside := newBackgroundHarness(t)
+	c, other, listener := h.dial(), h.dial(), h.dial()
+	other.do("ACL", "SETUSER", "some", "on", ">pw", "~k1*", "+@all")
+	other.do("RPUSH", "list", "a")
+	other.do("SETRANGE", "large", fmt.Sprint(2*readReplyMax), "x")
+	listener.do("PSUBSCRIBE", "*")
+	if h.rep.atOnce = session != "tickets"; h.rep.atOnce {
+		c.do(strings.Fields(session)...)
+	}
+	for i, words := range requests {
+		if c.send(words...); (i+1)%depth != 0 {
+			continue
+		}
+		for busy := true; busy; busy = len(c.sock.in) > 0 || c.unparsed || !c.queue.empty() || c.out.Len() > 0 {
+			h.turn(c)
+			for len(h.rep.queue) > 0 {
+				if err := h.rep.applyOne(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for h.rep.readsReady(); len(*beside) > 0; *beside = (*beside)[1:] {
+				(*beside)[0]()
+			}
+		}
+	}
+	h.rep.atOnce = true
+	counts := regexp.MustCompile(`(cmdstat_\S+?|rejected_|failed_)calls=\d+|errorstat\S+|(total_commands|keyspace_)\S+`)
+	counted := counts.FindAllString(other.do("INFO", "everything"), -1)
+	if !c.replyOff { // replies that nobody gets are not always counted
+		counted = append(counted, fmt.Sprint(h.srv.meter.waits.Total))
+	}
+	return [3]string{c.got(), listener.got(), fmt.Sprint(counted)}
+}
