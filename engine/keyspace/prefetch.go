@@ -28,7 +28,7 @@ func (a *Prefetcher) space(i int) *Space {
 	return a.In[i]
 }
 
-// Load loads what is read for these keys. It changes nothing. In a large space,
+// Load loads what is read for these keys. It changes nothing but hints. In a large space,
 // each operation on a key has several cache misses, one after the other. Here the loads for different keys don't depend
 // on each other, so that the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join
 // Performance through Prefetching", 2004). Keys beyond PrefetchMax are ignored, and arguments that are no keys do no
@@ -42,20 +42,30 @@ func (a *Prefetcher) Load(keys [][]byte) {
 			a.hashes[i] = a.space(i).hashOf(key)
 		}
 	}
+	// Each loop that waits for memory does little else: the processor looks only some hundred instructions ahead.
 	hashes, records := a.hashes[:n], a.records[:n]
-	sum := uint64(0)
+	var homes [PrefetchMax]*[cacheLine / 8]uint64 // a key is often some slots after its home
 	for i, hash := range hashes {
 		g := a.space(i).index.segment(hash)
-		home := g.home(hash)
-		sum += g.slots[home] + g.slots[home+cacheLine/8-1] // a key is often some slots after its home
+		homes[i] = (*[cacheLine / 8]uint64)(g.slots[g.home(hash):])
 	}
+	sum := uint64(0)
+	for _, slots := range homes[:n] {
+		sum += slots[0] + slots[len(slots)-1]
+	}
+	var handles [PrefetchMax]handle
+	hints := &a.In[0].hints
+	hints.next, hints.n = 0, n
 	for i, hash := range hashes {
-		s := a.space(i)
-		g := s.index.segment(hash)
-		records[i] = nil
-		if e := g.slots[g.lower(hash)]; e>>32 == uint64(hash) && e != 0 {
-			records[i] = s.arena.at(handle(e))
+		g := a.space(i).index.segment(hash)
+		at := g.lower(hash)
+		if e := g.slots[at]; e>>32 == uint64(hash) {
+			handles[i] = handle(e)
 		}
+		hints.all[i] = hint{addressOf(keys[i]), hash, uint32(at)}
+	}
+	for i, h := range handles[:n] {
+		records[i] = a.space(i).arena.at(h) // handle 0 has no bytes
 	}
 	for _, b := range records {
 		if last := len(b) - 1; last > 0 { // a record of 66 bytes may be in three cache lines

@@ -7,6 +7,7 @@ type Space struct {
 	seed      [4]uint64
 	arena     arena
 	index     index
+	hints     hints
 	order     order
 	unsorted  unsorted
 	deadlines deadlines
@@ -66,7 +67,7 @@ func (s *Space) lookup(hash uint32, key []byte) (handle, Record) {
 
 // Get finds a key.
 func (s *Space) Get(key []byte) (Record, bool) {
-	h, r := s.lookup(s.hashOf(key), key)
+	_, h, r := s.locate(key)
 	if h == 0 && s.frozen {
 		return s.search(key)
 	}
@@ -98,8 +99,7 @@ func (s *Space) Share(r Record) bool {
 
 // Set stores a copy of value under key. It allocates nothing if the new value fits the old one's slot.
 func (s *Space) Set(key, value []byte, o SetOptions) {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	if len(value) <= shortMax && len(key) <= shortMax && o.DeadlineMs == 0 && s.setPlain(hash, h, r, key, value, &o) {
 		return
 	}
