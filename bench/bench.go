@@ -141,6 +141,9 @@ func atMost(goal, stretch float64) report.Goal {
 	return report.Goal{AtMost: true, Goal: goal, Stretch: stretch}
 }
 
+// either is a goal for wall or CPU: a server can't be faster than the clients beside it.
+func either(goal float64) report.Goal { return report.Goal{Goal: goal, OrCPU: true} }
+
 // both is a goal for wall and CPU.
 func both(goal, stretch float64) report.Goal {
 	return report.Goal{Goal: goal, Stretch: stretch, CPUToo: true}

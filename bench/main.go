@@ -118,7 +118,7 @@ func (m measurement) matches(run *regexp.Regexp) bool {
 // measurements are all of them, in their order.
 var measurements = []measurement{
 	{"memory", "GET and SET in memory, with io_uring and without, and SET of new keys, compared with redis-server without persistence", true, measureMemory},
-	{"valkey", "GET and SET in memory, compared with valkey-server, if it is installed", false, measureValkey},
+	{"valkey", "the same, compared with valkey-server, if it is installed", true, measureValkey},
 	{"commands", "the other tests of redis-benchmark's default list", false, measureCommands},
 	{"fsync", "SET with every write on disk, one node and three, compared with redis-server with appendfsync always", true, measureFsync},
 	{"three", "SET at three nodes in memory, compared with one redis-server without persistence", true, measureThree},

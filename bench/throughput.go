@@ -60,12 +60,17 @@ func measureMemory(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
+	return b.newKeys(ctx, baseline, ours, both(1.5, 0), both(1.8, 0))
+}
+
+// newKeys compares the loading of an empty database, with a goal for each depth of the pipeline above 1.
+func (b *bench) newKeys(ctx context.Context, baseline, ours contender, goals ...report.Goal) error {
 	for i, depth := range pipelines[1:] {
 		c := b.cell("set", depth)
 		c.name = fmt.Sprintf("SET of new keys P%d", depth)
 		c.Keys = math.MaxInt32 // one drawn at random is new
 		c.Requests, c.empty = b.keys, true
-		if err := b.compare(ctx, c, new(report.Chart), baseline, entry{ours, "", []report.Goal{both(1.5, 0), both(1.8, 0)}[i]}); err != nil {
+		if err := b.compare(ctx, c, new(report.Chart), baseline, entry{ours, "", goals[i]}); err != nil {
 			return err
 		}
 	}
@@ -90,11 +95,15 @@ func (b *bench) inMemory(ctx context.Context, chart *report.Chart, baseline cont
 }
 
 func measureValkey(ctx context.Context, b *bench) error {
-	if _, ok := server.Installed("valkey-server"); !ok {
-		b.say("    valkey-server is not installed")
+	if _, ok := server.Installed("valkey-server"); !ok || b.alone {
+		b.say("    without valkey-server")
 		return nil
 	}
 	node, err := b.fleet.StartFoxtail(ctx, "--appendonly", "no")
+	if err != nil {
+		return err
+	}
+	plain, err := b.fleet.StartFoxtail(ctx, "--appendonly", "no", "--io-uring", "no")
 	if err != nil {
 		return err
 	}
@@ -102,7 +111,14 @@ func measureValkey(ctx context.Context, b *bench) error {
 	if err != nil {
 		return err
 	}
-	return b.inMemory(ctx, new(report.Chart), at("valkey", valkey), entries{at(foxtail, node), "", nil})
+	ours, baseline := at(foxtail, node), at("valkey", valkey)
+	err = b.inMemory(ctx, new(report.Chart), baseline,
+		entries{ours, "", []report.Goal{either(2), either(2), either(2)}},
+		entries{at("without io_uring", plain), "without io_uring: ", nil})
+	if err != nil {
+		return err
+	}
+	return b.newKeys(ctx, baseline, ours, either(1.2), either(1.2))
 }
 
 func measureFsync(ctx context.Context, b *bench) error {

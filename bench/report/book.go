@@ -33,6 +33,7 @@ type Goal struct {
 	Goal    float64
 	Stretch float64
 	CPUToo  bool // the row's CPU ratio must reach it as well
+	OrCPU   bool // it is enough if that reaches it
 }
 
 // Row is one line of the table.

@@ -39,6 +39,9 @@ func (r Row) reaches(limit float64) bool {
 	if r.Goal.AtMost {
 		return round2(r.Value) <= limit
 	}
+	if r.Goal.OrCPU && round2(r.CPU) >= limit {
+		return true
+	}
 	return round2(r.Value) >= limit && (!r.Goal.CPUToo || round2(r.CPU) >= limit)
 }
 
