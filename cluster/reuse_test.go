@@ -11,8 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A lone node in memory overwrites its entries, but none that is still needed: by the state machine, as a fragment, by a
-// backup, or by a node that joins.
+// A lone node in memory overwrites its entries, but none that is still needed: by the state machine, as a fragment, by
+// a backup, or by a node that joins.
 func TestEntriesAreReusedOnceNobodyNeedsThem(t *testing.T) {
 	c := newTestCluster(t, 33, 1, func(cfg *Config) { cfg.InMemory, cfg.ReuseMax, cfg.PartBytes = true, 2000, 300 })
 	d := c.node(1)
@@ -51,6 +51,7 @@ func TestEntriesAreReusedOnceNobodyNeedsThem(t *testing.T) {
 	write(20)
 	c.until("both have all", 5*time.Second, c.settled)
 	if !slices.Equal(d.sm.entries, want) || !slices.Equal(c.node(2).sm.entries, want) {
-		t.Errorf("%d writes: the nodes have %d and %d, or others", len(want), len(d.sm.entries), len(c.node(2).sm.entries))
+		t.Errorf("%d writes: the nodes have %d and %d, or others", len(want),
+			len(d.sm.entries), len(c.node(2).sm.entries))
 	}
 }

@@ -323,7 +323,8 @@ func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 	}
 	c := &e.write
 	c.reset(e, db, cmd, args, reply)
-	c.dueMs, c.applying, c.inExec, c.mayBlock, c.immutableMin = e.entry.dueMs, true, inExec, !inExec, e.entry.immutableMin
+	c.dueMs, c.immutableMin = e.entry.dueMs, e.entry.immutableMin
+	c.applying, c.inExec, c.mayBlock = true, inExec, !inExec
 	c.run()
 	c.Reply, c.Args = nil, nil
 	e.pauses.worked(cmd)

@@ -18,6 +18,7 @@
 //
 //  1. Conn.process parses it, and dispatch finds its row (table.go). The row says all that is special about
 //     the command: nothing else knows it by name. admit finds out whether it may run, here and now (admit.go).
+//     Requests that repeat the one before skip both (series.go).
 //  2. A write joins the turn's batch (batch.go). A read runs at once if the state allows it
 //     (reads.go), and so does a session command (cmd_*.go).
 //  3. What can't be replied to at once is a request in the connection's queue (queue.go). Its kind

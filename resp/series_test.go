@@ -10,7 +10,7 @@ import (
 // A series gets the replies that its requests would get one by one, and is counted alike, whatever the session is.
 func TestSeriesIsAsItsRequests(t *testing.T) {
 	var requests [][]string
-	for _, name := range []string{"SET", "GET", "INCR", "get", "STRLEN", "NOSUCH", "PING", "GET", "HGET", "DEL", "GET"} {
+	for _, name := range strings.Fields("SET GET INCR get STRLEN NOSUCH PING GET HGET DEL GET") {
 		for i := range 40 {
 			words := []string{name, []string{fmt.Sprint("k", i), "list", "large", "absent"}[max(0, i%11-7)]}
 			if name == "SET" {
@@ -20,14 +20,16 @@ func TestSeriesIsAsItsRequests(t *testing.T) {
 		}
 	}
 	for _, session := range []string{
-		"PING", "tickets", "SELECT 3", "HELLO 3", "MULTI", "CLIENT REPLY OFF", "CLIENT REPLY SKIP", "CLIENT TRACKING ON",
-		"AUTH some pw", "CONFIG SET notify-keyspace-events KEAm", "CONFIG SET maxmemory 1", "SUBSCRIBE news",
+		"PING", "tickets", "SELECT 3", "HELLO 3", "MULTI", "CLIENT REPLY OFF", "CLIENT REPLY SKIP",
+		"CLIENT TRACKING ON", "AUTH some pw",
+		"CONFIG SET notify-keyspace-events KEAm", "CONFIG SET maxmemory 1", "SUBSCRIBE news",
 	} {
 		t.Run(session, func(t *testing.T) {
 			alone, together := runRequests(t, session, requests, 1), runRequests(t, session, requests, len(requests))
 			for i := range alone {
 				if at := firstDifference(alone[i], together[i]); at >= 0 {
-					t.Errorf("part %d from byte %d on:\none by one %.200q\nin series  %.200q", i, at, alone[i][at:], together[i][at:])
+					t.Errorf("part %d from byte %d on:\none by one %.200q\nin series  %.200q",
+						i, at, alone[i][at:], together[i][at:])
 				}
 			}
 		})

@@ -79,7 +79,9 @@ func (c *epollConn) gather() { c.gathers.reads, c.gathers.on = true, c.p.gather.
 // read reads for all connections that are ready.
 func (g *gatherer) read(p *epoll, ready []unix.EpollEvent) {
 	for i := range ready {
-		if c := p.connOf(&ready[i]); c != nil && ready[i].Events&c.mask&unix.EPOLLIN != 0 && c.gathers.reads && !c.gathers.isBulk && !c.hasInput() {
+		c := p.connOf(&ready[i])
+		if c != nil && ready[i].Events&c.mask&unix.EPOLLIN != 0 && c.gathers.reads &&
+			!c.gathers.isBulk && !c.hasInput() {
 			g.reads = append(g.reads, c)
 		}
 	}

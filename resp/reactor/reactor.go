@@ -134,8 +134,8 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return c.s.write(p)
 }
 
-// Gather has the connection's reads and writes made together with those of others, if UseRing was successful. What is
-// written leaves with the next Wait, so this is not for those who do long work between the two.
+// Gather has the connection's reads made together with those of others, and its writes, too, if UseRing was successful.
+// Then what is written leaves with the next Wait, so this is not for those who do long work between the two.
 func (c *Conn) Gather() {
 	if !c.closed {
 		c.s.gather()

@@ -114,8 +114,8 @@ func (c *epollConn) read(p []byte) (int, error) {
 // go through the layer of files first.
 func (c *epollConn) receive(p []byte) int32 {
 	for {
-		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)),
-			0, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(c.fd), uintptr(unsafe.Pointer(&p[0])),
+			uintptr(len(p)), 0, 0, 0)
 		if errno == 0 {
 			return int32(n)
 		} else if errno != unix.EINTR {

@@ -57,6 +57,8 @@ func (p *epoll) prepareTLS(nc net.Conn) polledTLS {
 
 func (c *tlsConn) conn() *Conn { return &c.Conn }
 
+func (c *tlsConn) peek() []byte { return nil } // what Wait has got is encrypted
+
 func (c *tlsConn) takeOver(from *portableConn) (err error) {
 	t := c.secure.NetConn().(*transport)
 	if c.fd, err = dup(t.Conn.(syscall.Conn)); err != nil {

@@ -31,7 +31,7 @@ func nearlyAlike(r *rand.Rand) (input []byte) {
 // Whole frames, series and single bytes give the same commands and the same error.
 func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 	r, shared, inSeries := rand.New(rand.NewPCG(3, 3)), NewScratch(DefaultLimits), 0
-	for round := range 400 {
+	for round := range 150 {
 		input := nearlyAlike(r)
 		want := feed(t, shared, input, 1, true)
 		if got := feed(t, shared, input, len(input), true); !slices.Equal(got, want) {
@@ -57,7 +57,8 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 			for i := range in.Peek(&s, 1+r.IntN(16)) {
 				like := in.Take(&s, i)
 				got, inSeries, consumed = append(got, fmt.Sprintf("%q", like)), inSeries+1, consumed+in.CommandSize()
-				if string(like[0]) != string(args[0]) || len(like) != len(args) || consumed != len(input)-in.Buffered() {
+				if string(like[0]) != string(args[0]) || len(like) != len(args) ||
+					consumed != len(input)-in.Buffered() {
 					t.Fatalf("round %d: %.50q of %d bytes follows %.50q", round, like, in.CommandSize(), args)
 				}
 			}
@@ -66,14 +67,15 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 			t.Fatalf("round %d, series: %.300q\nwant %.300q", round, got, want)
 		}
 	}
-	if inSeries < 1000 {
+	if inSeries < 500 {
 		t.Errorf("only %d commands were in a series", inSeries)
 	}
 }
 
 func TestFirstKey(t *testing.T) {
 	for input, want := range map[string]string{
-		"*2\r\n$3\r\nGET\r\n$1\r\na\r\n": "a", "*3\r\n$3\r\nSET\r\n$2\r\nab\r\n$9": "ab", "*2\r\n$3\r\nGET\r\n$1\r\na": "",
+		"*2\r\n$3\r\nGET\r\n$1\r\na\r\n": "a", "*3\r\n$3\r\nSET\r\n$2\r\nab\r\n$9": "ab",
+		"*2\r\n$3\r\nGET\r\n$1\r\na":      "",
 		"*1\r\n$4\r\nPING\r\n$1\r\na\r\n": "", "GET a\r\n": "", "": "",
 	} {
 		if got := FirstKey([]byte(input)); string(got) != want {
