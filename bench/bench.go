@@ -80,6 +80,9 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 	if b.redis = ok && !b.alone; !b.redis {
 		redis = "without redis-server: no ratios"
 	}
+	if valkey, ok := server.Installed("valkey-server"); ok && !b.alone {
+		redis += "; " + valkey
+	}
 	if b.fleet, err = server.NewFleet(b.tmp, b.port); err != nil {
 		return err
 	}
