@@ -88,6 +88,7 @@ type stubReplica struct {
 	cutOff   bool
 	follows  bool
 	applying *Batch
+	data     []byte // of the last entry
 	places   *Places
 	open     func(shard uint32, greeting []byte, owner SocketOwner) FarSocket
 
@@ -195,7 +196,15 @@ func (r *stubReplica) applyOne() error {
 		b.Done()
 		return nil
 	}
-	return r.eng.Apply(r.entry(b.Bytes(engine.Level)), b)
+	r.data = append(r.data[:0], b.Bytes(engine.Level)...)
+	data := r.data
+	r.data = nil // an entry that is suspended keeps it
+	err := r.eng.Apply(r.entry(data), b)
+	for i := range data {
+		data[i] = '!' // as a lone node in memory does
+	}
+	r.data = data
+	return err
 }
 
 // entry makes the next entry of the log.
