@@ -12,10 +12,10 @@ import (
 
 // headlines are the rows of README's table, each with the recorded rows that its cells show.
 var headlines = [][]string{
-	{"GET, in memory", "memory/GET"},
-	{"SET, in memory; of new keys", "memory/SET", "memory/SET of new keys"},
-	{"GET; SET where io_uring is forbidden, as in most containers",
-		"memory/without io_uring: GET", "memory/without io_uring: SET"},
+	{"**against Valkey**, in memory: GET; SET", "valkey/GET", "valkey/SET"},
+	{"the same where io_uring is forbidden, as in most containers",
+		"valkey/without io_uring: GET", "valkey/without io_uring: SET"},
+	{"**against redis-server**, in memory: GET; SET", "memory/GET", "memory/SET"},
 	{"SET, every write on disk, both", "fsync/one node: SET"},
 	{"the same on three nodes, against one redis-server", "fsync/three nodes, at the leader: SET"},
 	{"SET on three nodes, in memory", "three/SET"},
@@ -46,14 +46,16 @@ func TestHeadlinesAreThoseOfTheRecordedRun(t *testing.T) {
 		}
 		table += " |\n"
 	}
-	facts := regexp.MustCompile(`- (.*, \d+ cores),.*\n- Redis server v=(\S+)`).FindStringSubmatch(recorded)
+	facts := regexp.MustCompile(`- (.*, \d+ cores),.*\n- Redis server v=(\S+).*Valkey server v=(\S+)`).
+		FindStringSubmatch(recorded)
 	if facts == nil {
-		t.Fatal("the recorded run does not name its processor and its redis-server")
+		t.Fatal("the recorded run does not name its processor, its redis-server and its Valkey")
 	}
 	const bytes = "bytes/bytes a key at 5M keys, "
 	for _, want := range []string{
-		table + "\n", facts[1], "redis-server " + facts[2],
-		"have " + measured["clients/SET, 50 clients"] + " and " + measured["pipeline/SET, 1 requests of a pipeline"],
+		table + "\n", facts[1], "redis-server " + facts[2], "Valkey " + facts[3],
+		"loaded " + measured["valkey/SET of new keys P64"] + " times as fast as by Valkey and " +
+			measured["memory/SET of new keys P64"],
 		"take " + measured[bytes+"in order"] + " to " + measured[bytes+"30 % with a deadline"] + " of",
 		"waits for " + measured["failover/outage of a client, median of 30 kills"] + " (median of 30)",
 	} {
