@@ -1,0 +1,154 @@
+package query
+
+// Kind says what a Node stands for.
+type Kind uint8
+
+const (
+	None     Kind = iota // no document
+	All                  // every document
+	And                  // the documents of all Children
+	Or                   // the documents of any of Children
+	Not                  // the documents that Children[0] has not
+	Optional             // every document; those of Children[0] score higher
+	Tag                  // Field has a value that one of Children (Word to Wildcard) fits: see Fits
+	Numeric              // Field has a number in Range
+	Geo                  // Field has a place in Circle
+	Shape                // Field has a shape in the relation Text to another one
+	Missing              // the document has no Field
+	Vector               // see Nearest; Children has the filter of KNN, if there is one
+	Word                 // Text itself
+	Prefix               // what begins with Text
+	Suffix               // what ends with Text
+	Infix                // what contains Text
+	Wildcard             // what fits the pattern Text, with * and ?
+	Fuzzy                // what is at most Distance changes away from Text
+)
+
+// IsText reports whether k stands for words of text fields or, below a Tag, for values of tags.
+func (k Kind) IsText() bool { return k >= Word }
+
+// Node is a part of a query. Parameters are replaced by their values. Nobody changes a Node after Parse.
+type Node struct {
+	Kind     Kind
+	Children []*Node
+
+	// Field is the field of Tag, Numeric, Geo, Shape, Missing and Vector.
+	Field *Field
+	// Mask has the text fields to which this node and all below it are limited.
+	Mask Mask
+	// Text is without escapes, except in a Wildcard, and in lower case, except for tags that tell cases apart.
+	Text     string
+	Distance int
+	Range    Range
+	Circle   Circle
+	Nearest  *Nearest
+
+	Weight   float64 // multiplies the score; 1 unless the query says otherwise
+	Slop     int     // of And: how many other words may stand between those of Children; -1: as the request says
+	InOrder  bool    // of And: the words stand in the order of Children
+	Exact    bool    // of And: a quoted phrase
+	Verbatim bool    // words with the same stem do not count, here and below
+
+	// HasInOrder says that the query has set InOrder, which then overrides the request.
+	HasInOrder bool
+
+	hasWeight bool
+}
+
+// Range is a range of numbers. Its ends may be infinite, and Min may be above Max.
+type Range struct {
+	Min, Max                 float64
+	ExcludesMin, ExcludesMax bool
+}
+
+// Contains reports whether v is in r.
+func (r Range) Contains(v float64) bool {
+	return (v > r.Min || v == r.Min && !r.ExcludesMin) && (v < r.Max || v == r.Max && !r.ExcludesMax)
+}
+
+// Circle is the area around a place. Parse has checked its values.
+type Circle struct {
+	Longitude, Latitude, Radius float64
+	Unit                        string // m, km, mi or ft
+}
+
+// Meters returns the radius in meters.
+func (c Circle) Meters() float64 { return c.Radius * metersPerUnit[c.Unit] }
+
+var metersPerUnit = map[string]float64{"m": 1, "km": 1000, "mi": 1609.34, "ft": 0.3048}
+
+// Nearest asks for the K vectors that are nearest to Blob or, with IsRange, for those within Radius of it.
+type Nearest struct {
+	IsRange bool
+	K       int64
+	Radius  float64
+	Blob    string
+	As      string      // the name of the distance in results; may be empty with IsRange
+	Options [][2]string // names and values, as EF_RUNTIME 10
+
+	blobParam string
+}
+
+// Mask is a set of text fields, by Field.TextNumber.
+type Mask [2]uint64
+
+// MaxTextFields is the number of text fields that a Mask can hold.
+const MaxTextFields = 128
+
+// AllFields is the Mask that limits nothing.
+var AllFields = Mask{^uint64(0), ^uint64(0)}
+
+// With returns m and the text field with the given number.
+func (m Mask) With(field int) Mask {
+	m[field>>6] |= 1 << (field & 63)
+	return m
+}
+
+// Has reports whether m has the text field with the given number.
+func (m Mask) Has(field int) bool { return m[field>>6]&(1<<(field&63)) != 0 }
+
+// And returns the fields that both m and o have.
+func (m Mask) And(o Mask) Mask { return Mask{m[0] & o[0], m[1] & o[1]} }
+
+// FieldKind is the type of a field of an index.
+type FieldKind uint8
+
+const (
+	TextField FieldKind = iota
+	TagField
+	NumericField
+	GeoField
+	ShapeField
+	VectorField
+)
+
+// Field is what a query must know of a field of an index.
+type Field struct {
+	Name       string
+	Kind       FieldKind
+	Number     int // the caller's own number for the field
+	TextNumber int // of a text field: its place among the text fields, below MaxTextFields
+
+	CaseSensitive, IndexesEmpty, IndexesMissing, NoIndex bool
+}
+
+// Options is what Parse needs beside the text of a query.
+type Options struct {
+	Dialect   int // 1 to 4; 0 is 1
+	Params    map[string]string
+	Fields    []Field    // all fields of the index; nodes point into this slice
+	StopWords *StopWords // nil: none
+}
+
+func newNode(kind Kind, children ...*Node) *Node {
+	return &Node{Kind: kind, Children: children, Mask: AllFields, Weight: 1, Slop: -1}
+}
+
+// Walk calls visit for n and, wherever visit returns true, for the children.
+func (n *Node) Walk(visit func(*Node) bool) {
+	if visit(n) {
+		for _, c := range n.Children {
+			c.Walk(visit)
+		}
+	}
+}
