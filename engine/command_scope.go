@@ -72,6 +72,7 @@ const (
 	JoinMin                // the least of the numbers at the same place
 	JoinArrays             // all elements of both
 	JoinRanges             // the keys of both in order, as ReadRangeOptions says
+	JoinRelay              // each shard adds to what those before it have found, and the last one replies
 )
 
 // ForWholeDB sets Spread.
