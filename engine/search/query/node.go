@@ -36,7 +36,7 @@ type Node struct {
 	Field *Field
 	// Mask has the text fields to which this node and all below it are limited.
 	Mask Mask
-	// Text is without escapes, except in a Wildcard, and in lower case, except for tags that tell cases apart.
+	// Text is without escapes, and in lower case, except for tags that tell cases apart.
 	Text     string
 	Distance int
 	Range    Range
@@ -52,7 +52,7 @@ type Node struct {
 	// HasInOrder says that the query has set InOrder, which then overrides the request.
 	HasInOrder bool
 
-	hasWeight bool
+	written []string // for Explain: a pattern, a shape or the words of a tag, as the query has them
 }
 
 // Range is a range of numbers. Its ends may be infinite, and Min may be above Max.

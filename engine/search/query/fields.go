@@ -1,0 +1,320 @@
+package query
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+var kindNames = [...]string{"TEXT", "TAG", "NUMERIC", "GEO", "GEOSHAPE", "VECTOR"}
+
+// field returns the field that t names, or nil. Only dialect 1 allows unknown fields.
+func (p *parser) field(t *token) *Field {
+	t.text = unescape(t.text)
+	for i := range p.Fields {
+		if p.Fields[i].Name == t.text {
+			return &p.Fields[i]
+		}
+	}
+	if !p.isFirst {
+		p.failAt(*t, "Unknown field")
+	}
+	return nil
+}
+
+// isOfKind reports whether f, which t names, is of the kind. Only dialect 1 allows that it is not.
+func (p *parser) isOfKind(f *Field, t token, kind FieldKind) bool {
+	if f != nil && f.Kind == kind {
+		return true
+	}
+	if !p.isFirst {
+		p.failAt(t, "Expected a "+kindNames[kind]+" field")
+	}
+	return false
+}
+
+// on makes n a condition on f. In dialect 1, one on an unknown field does not count, and one on a field of
+// another kind is never met.
+func (p *parser) on(n *Node, f *Field, t token, kind FieldKind) *Node {
+	switch {
+	case p.isOfKind(f, t, kind):
+		n.Field = f
+		return n
+	case f == nil:
+		return nil
+	}
+	return newNode(None)
+}
+
+// fieldClause reads what begins with "@field".
+func (p *parser) fieldClause() *Node {
+	t := p.advance()
+	f := p.field(&t)
+	var mask Mask
+	add := func(f *Field, t token) {
+		if p.isOfKind(f, t, TextField) && !f.NoIndex {
+			mask = mask.With(f.TextNumber)
+		}
+	}
+	isList := p.token.kind == tokOr
+	for p.accept(tokOr) {
+		if p.token.kind == tokParam {
+			p.unexpected()
+		}
+		other := p.term()
+		add(f, t)
+		add(p.field(&other), other)
+	}
+	p.expect(tokColon)
+	switch {
+	case !isList && p.accept(tokOpenBrace):
+		return p.on(p.tags(f != nil && f.CaseSensitive), f, t, TagField)
+	case !isList && p.accept(tokOpenBracket):
+		n, kind := p.brackets()
+		return p.on(n, f, t, kind)
+	}
+	p.isInText = !p.isFirst
+	n := p.expression(p.binding.field)
+	p.isInText = false
+	add(f, t)
+	if n != nil {
+		n.Walk(func(n *Node) bool {
+			n.Mask = n.Mask.And(mask)
+			return true
+		})
+	}
+	return n
+}
+
+func (p *parser) missing() *Node {
+	p.advance()
+	p.expect(tokOpen)
+	t := p.expect(tokField)
+	n := newNode(Missing)
+	n.Field = p.field(&t)
+	p.expect(tokClose)
+	if n.Field != nil && !n.Field.IndexesMissing {
+		p.failAt(t, "'ismissing' requires defining the field with 'INDEXMISSING'")
+	}
+	return n
+}
+
+// tags reads the values behind "{". In dialect 1 a closing brace ends nothing, and may be left out.
+func (p *parser) tags(keepsCase bool) *Node {
+	n := newNode(Tag)
+	for {
+		n.Children = append(n.Children, p.tag(keepsCase))
+		for p.isFirst && p.token.kind == tokCloseBrace {
+			p.advance()
+		}
+		if !p.accept(tokOr) {
+			break
+		}
+	}
+	if !p.isFirst {
+		p.expect(tokCloseBrace)
+	}
+	return n
+}
+
+func (p *parser) tag(keepsCase bool) *Node {
+	var written []string
+	switch p.token.kind {
+	case tokPrefix, tokSuffix, tokInfix, tokWildcard:
+		return p.pattern(keepsCase)
+	case tokStopWord:
+		written = append(written, p.advance().text)
+	default:
+		written = append(written, p.value(p.term()))
+		for p.isAtTerm() || len(written) > 1 && p.token.kind == tokStopWord {
+			if t := p.advance(); t.kind != tokStopWord {
+				written = append(written, p.value(t))
+			}
+		}
+	}
+	n := textNode(Word, unescape(strings.Join(written, " ")))
+	n.written = written
+	if !keepsCase {
+		n.Text = Lower(n.Text)
+	}
+	return n
+}
+
+// bound is a number or a parameter in a range or a circle.
+type bound struct {
+	token
+	isNegated, isExcluded bool
+}
+
+func (p *parser) bound(canExclude bool) (b bound) {
+	b.isExcluded = canExclude && p.accept(tokOpen)
+	signs := 0
+	for ; p.token.kind == tokMinus || p.isFirst && p.token.kind == tokOpen; signs++ {
+		if p.advance().kind == tokMinus {
+			b.isNegated = !b.isNegated
+		} else {
+			b.isExcluded = true
+		}
+	}
+	if k := p.token.kind; k != tokNumber && k != tokSize && (k != tokParam || p.isFirst || signs > 1) {
+		p.unexpected()
+		return bound{token: token{text: "0"}}
+	}
+	b.token = p.advance()
+	return b
+}
+
+func (b bound) signed(v float64) float64 {
+	if b.isNegated {
+		return -v
+	}
+	return v
+}
+
+func (p *parser) number(b bound) float64 {
+	if !b.isParam {
+		return b.signed(numberOf(b.text))
+	}
+	text := p.value(b.token)
+	v, ok := ParseNumber(text)
+	if !ok {
+		p.failValue("Invalid numeric value (%s) for parameter `%s`", text, b.text)
+	}
+	return b.signed(v)
+}
+
+// end returns the lower (side -1) or upper (side 1) end of a range. A parameter may be infinite on that side
+// alone. As in Redis, a "(" in its value has no effect.
+func (p *parser) end(b bound, side int) float64 {
+	if !b.isParam {
+		return p.number(b)
+	}
+	text := strings.TrimPrefix(p.value(b.token), "(")
+	v, ok := ParseNumber(text)
+	if v = b.signed(v); !ok && text != "" || math.IsInf(v, -side) {
+		if side < 0 {
+			p.failValue("Bad lower range: %s", text)
+		} else {
+			p.failValue("Bad upper range: %s", text)
+		}
+	}
+	return v
+}
+
+// brackets reads what follows "@field:[", and returns the kind of field that it is for.
+func (p *parser) brackets() (*Node, FieldKind) {
+	if k := p.token.kind; !p.isFirst && p.isAtTerm() && k != tokNumber && k != tokSize && k != tokParam {
+		return p.namedRange()
+	}
+	n := newNode(Numeric)
+	low := p.bound(true)
+	if !p.isFirst && !low.isExcluded && p.accept(tokCloseBracket) {
+		v := p.number(low)
+		n.Range = Range{Min: v, Max: v}
+		return n, NumericField
+	}
+	high := p.bound(true)
+	if p.token.kind != tokCloseBracket && (p.isFirst || !low.isExcluded && !high.isExcluded) {
+		return p.circle(low, high), GeoField
+	}
+	p.expect(tokCloseBracket)
+	n.Range = Range{p.end(low, -1), p.end(high, 1), low.isExcluded, high.isExcluded}
+	return n, NumericField
+}
+
+func (p *parser) circle(longitude, latitude bound) *Node {
+	radius := p.bound(p.isFirst)
+	if p.isFirst && p.token.kind != tokTerm {
+		p.unexpected()
+	}
+	unit := p.term()
+	p.expect(tokCloseBracket)
+	c := Circle{p.number(longitude), p.number(latitude), p.number(radius), Lower(p.value(unit))}
+	switch {
+	case metersPerUnit[c.Unit] == 0:
+		p.failValue("Invalid GeoFilter unit")
+	case math.Abs(c.Latitude) > 90 || math.Abs(c.Longitude) > 180:
+		p.failValue("Invalid GeoFilter lat/lon")
+	case c.Radius <= 0:
+		p.failValue("Invalid GeoFilter radius")
+	}
+	n := newNode(Geo)
+	n.Circle = c
+	return n
+}
+
+// relations has those of shapes, in the order by which FT.EXPLAIN numbers them from 1.
+var relations = []string{"contains", "within", "disjoint", "intersects"}
+
+// namedRange reads "WITHIN $shape]" and the like, or "VECTOR_RANGE radius $vector]".
+func (p *parser) namedRange() (*Node, FieldKind) {
+	name := p.term()
+	if p.token.kind == tokParam && p.peek() == tokCloseBracket {
+		shape := p.advance()
+		p.advance()
+		n := textNode(Shape, Lower(name.text))
+		if !slices.Contains(relations, n.Text) {
+			p.fail(fmt.Errorf("Syntax error: Expecting a geoshape predicate at offset %d", shape.offset))
+		}
+		n.written = []string{p.param(shape.text)}
+		return n, ShapeField
+	}
+	radius := p.bound(false)
+	blob := p.expect(tokParam)
+	if !isKeyword(name.text, "vector_range") {
+		p.failAt(name, "Syntax error: expecting vector similarity range command")
+	}
+	p.expect(tokCloseBracket)
+	n := newNode(Vector)
+	n.Nearest = &Nearest{IsRange: true, Blob: p.param(blob.text), blobParam: blob.text, Radius: p.number(radius)}
+	return n, VectorField
+}
+
+// compare reads "@field >= 5" and the like.
+func (p *parser) compare() *Node {
+	t := p.advance()
+	f := p.field(&t)
+	b := bound{token: token{text: t.operand}}
+	if sign, name, isParam := strings.Cut(t.operand, "$"); isParam {
+		b = bound{token: token{text: name, isParam: true}, isNegated: sign == "-"}
+	}
+	v := p.number(b)
+	n := newNode(Numeric)
+	n.Range = Range{Min: v, Max: v, ExcludesMin: t.operator == ">", ExcludesMax: t.operator == "<"}
+	switch t.operator[0] {
+	case '>':
+		n.Range.Max = math.Inf(1)
+	case '<':
+		n.Range.Min = math.Inf(-1)
+	case '!':
+		return negate(p.on(n, f, t, NumericField))
+	}
+	return p.on(n, f, t, NumericField)
+}
+
+var errNoEmpty = errors.New("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
+
+// check refuses an empty word or tag where the fields that the query names index none.
+func check(root *Node, fields []Field) (err error) {
+	isEmpty := func(n *Node) bool { return n.Kind == Word && n.Text == "" }
+	var text, withEmpty Mask
+	for _, f := range fields {
+		if f.Kind == TextField && !f.NoIndex {
+			text = text.With(f.TextNumber)
+			if f.IndexesEmpty {
+				withEmpty = withEmpty.With(f.TextNumber)
+			}
+		}
+	}
+	root.Walk(func(n *Node) bool {
+		switch {
+		case n.Kind == Tag && !n.Field.IndexesEmpty && slices.ContainsFunc(n.Children, isEmpty),
+			isEmpty(n) && n.Mask != AllFields && n.Mask.And(text) != Mask{} && n.Mask.And(withEmpty) == Mask{}:
+			err = errNoEmpty
+		}
+		return n.Kind != Tag
+	})
+	return err
+}
