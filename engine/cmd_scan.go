@@ -3,6 +3,7 @@ package engine
 import (
 	"encoding/binary"
 	"strconv"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -166,8 +167,8 @@ func cmdRandomkey(c *Call) {
 
 // typeNamed returns the type that the command TYPE calls so, or TypeNone.
 func typeNamed(name []byte) value.Type {
-	for t := value.TypeString; t <= value.TypeStream; t++ {
-		if n := t.String(); n != "" && EqualFold(name, n) {
+	for t := value.TypeString; t <= value.TypeJSON; t++ {
+		if n := t.String(); n != "" && strings.EqualFold(string(name), n) {
 			return t
 		}
 	}

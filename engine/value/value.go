@@ -12,12 +12,14 @@ const (
 	TypeZset   Type = 3
 	TypeHash   Type = 4
 	TypeStream Type = 6
+	TypeJSON   Type = 7
 
 	TypeNone Type = 0xff // no value has it
 )
 
 var typeNames = map[Type]string{
 	TypeString: "string", TypeList: "list", TypeSet: "set", TypeZset: "zset", TypeHash: "hash", TypeStream: "stream",
+	TypeJSON: "ReJSON-RL",
 }
 
 // String returns the name of the type, as TYPE replies it.
@@ -52,7 +54,7 @@ func stringEncoding(rec keyspace.Record) string {
 	return "raw"
 }
 
-// Len is the number of elements of a collection; 0 for a string.
+// Len is the number of elements of a collection; 0 for a string or a document.
 func Len(rec keyspace.Record) int {
 	switch TypeOf(rec) {
 	case TypeList:
@@ -79,6 +81,9 @@ func Len(rec keyspace.Record) int {
 func EncodingOf(rec keyspace.Record) string {
 	if TypeOf(rec) == TypeString {
 		return stringEncoding(rec)
+	}
+	if TypeOf(rec) == TypeJSON {
+		return "raw"
 	}
 	switch o := rec.Object().(type) {
 	case *Stream:
@@ -128,6 +133,8 @@ func CodecOf(t Type) (Codec, bool) {
 		return Codec{encodeZset, decodeZset}, true
 	case TypeStream:
 		return Codec{encodeStream, decodeStream}, true
+	case TypeJSON:
+		return Codec{encodeJSON, decodeJSON}, true
 	}
 	return Codec{}, false
 }

@@ -1,0 +1,34 @@
+// Package jsondoc is a JSON document as a key holds it, and the paths into it. It knows no commands and no keys.
+//
+//	doc, err := jsondoc.Parse(text)
+//	path, err := jsondoc.ParsePath([]byte("$.items[?(@.price > 10)].name"))
+//	budget := jsondoc.BudgetFor(doc)
+//	names, err := path.Values(nil, doc, &budget)
+//
+// # The packed form
+//
+// A value is one run of bytes: a tag, then what follows (value.go). A container begins with its length, so a path
+// skips what it does not need. Numbers keep their text, at two characters a byte. Snapshots hold small documents in
+// this form, so tags and the list of common names never change.
+//
+// The name of a member takes one byte if it is among the common ones, and else five bits a letter (name.go). A table
+// that learns the names of the data would save some three bytes more for each other name. But it would be state: in
+// every snapshot, frozen view, savepoint and move, and one client could fill it for all. Without it, a document is
+// complete in itself, and has the same size on every node and shard.
+//
+// # Trees
+//
+// A container whose content is above 4 KiB is a B-tree whose leaves are runs of packed entries (tree.go). That of an
+// array is in the order of the elements. That of an object is in the order of the names, and each member has a serial
+// number for the order in which it was added. So a write at a path copies one run, whatever the size of the document,
+// and no choice of names makes it slow.
+//
+// Bytes never change once they are written. Nodes change in place only for the Doc that owns them (edit.go).
+//
+// # Invariants
+//
+//   - J1 A container is a tree if and only if its content is above packedMax bytes.
+//   - J2 The shape of a tree depends on its history, and a snapshot does not keep it. So nothing shows it: sizes, and
+//     the steps that a Budget counts, follow from the content alone.
+//   - J3 No document is deeper than DepthMax or larger than SizeMax. An edit that would make one changes nothing.
+package jsondoc

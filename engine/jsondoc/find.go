@@ -1,0 +1,253 @@
+package jsondoc
+
+import (
+	"cmp"
+	"slices"
+)
+
+// MatchesMax is the most values that a path may match, and the most containers around them.
+const MatchesMax = 1 << 21
+
+// Match is a value that a path has found.
+type Match struct {
+	Value
+	place int32 // in Finder.places
+}
+
+// place is where a value is in the document. The root is number 0.
+type place struct {
+	step
+	parent, depth int32
+}
+
+// Finder finds the matches of paths, and uses its memory again for each.
+type Finder struct {
+	Matches []Match // in the order of the path
+
+	places  []place
+	trail   []place // from the root to the value that is looked at; parent is its own number, once it has one
+	locates bool
+
+	root   Value
+	budget *Budget
+	err    error
+
+	values   []Value // the operands of filters, as a stack
+	isInner  bool    // matches go to values
+	patterns patterns
+}
+
+// Values appends the matches of the path in a document.
+func (p *Path) Values(dst []Value, doc Value, b *Budget) ([]Value, error) {
+	if p.IsStatic() {
+		for i := 0; i < len(p.segments) && doc.exists(); i++ {
+			doc, _ = take(doc, p.segments[i].step, b)
+		}
+		if doc.exists() {
+			dst = append(dst, doc)
+		}
+		return dst, b.Err()
+	}
+	f := Finder{root: doc, budget: b, values: dst, isInner: true}
+	f.walk(p.segments, doc)
+	return f.values, cmp.Or(f.err, b.Err())
+}
+
+// Find sets Matches, to be read.
+func (f *Finder) Find(p *Path, doc Value, b *Budget) error { return f.find(p, doc, b, false) }
+
+// Locate sets Matches, for an Editor.
+func (f *Finder) Locate(p *Path, doc Value, b *Budget) error { return f.find(p, doc, b, true) }
+
+func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
+	f.Reset()
+	f.root, f.budget, f.locates = doc, b, locates
+	if locates {
+		f.places = append(f.places, place{})
+	}
+	f.walk(p.segments, doc)
+	return cmp.Or(f.err, b.Err())
+}
+
+// Reset lets go of the document.
+func (f *Finder) Reset() {
+	f.Matches, f.places, f.values = kept(f.Matches), kept(f.places), kept(f.values)
+	f.root, f.err, f.patterns = Value{}, nil, nil
+}
+
+// spend reports whether the search goes on.
+func (f *Finder) spend(steps int) bool { return f.budget.Spend(steps) && f.err == nil }
+
+// walk finds the matches of segments in v. Like all that it calls, it returns false if the search must end.
+func (f *Finder) walk(segments []segment, v Value) bool {
+	if len(segments) == 0 {
+		return f.match(v)
+	}
+	if !v.IsContainer() {
+		return true
+	}
+	s, rest := &segments[0], segments[1:]
+	return f.choose(s, rest, v) && (!s.isRecursive || f.each(v, nil, segments))
+}
+
+func (f *Finder) choose(s *segment, rest []segment, v Value) bool {
+	switch s.selector {
+	case selectOne:
+		return f.follow(v, s.step, rest)
+	case selectUnion:
+		for _, one := range s.union {
+			if !f.follow(v, one, rest) {
+				return false
+			}
+		}
+		return true
+	case selectSlice:
+		return v.Kind() != Array || f.slice(v, s, rest)
+	}
+	return f.each(v, s.filter, rest)
+}
+
+// take returns the child of a step whose index may count from the end, and the step whose index does not.
+func take(v Value, s step, b *Budget) (Value, step) {
+	b.Spend(v.StepsToEnter() + len(s.name)/bytesPerStep)
+	if s.index < 0 {
+		s.index = max(0, s.index+v.Len())
+	}
+	return v.child(s), s
+}
+
+func (f *Finder) follow(v Value, s step, rest []segment) bool {
+	child, s := take(v, s, f.budget)
+	return f.spend(0) && (!child.exists() || f.enter(s, child, rest))
+}
+
+// each goes on in the children that pass a filter; in all if that is nil.
+func (f *Finder) each(v Value, filter expr, rest []segment) bool {
+	if v.t != nil && !f.spend(v.Len()) { // the members are put in order first
+		return false
+	}
+	i := 0
+	for name, child := range v.children {
+		s := step{name: name}
+		if name == nil {
+			s.index = i
+		}
+		if !f.spend(1+len(name)/bytesPerStep) || (filter == nil || f.holds(filter, child)) && !f.enter(s, child, rest) {
+			return false
+		}
+		i++
+	}
+	return f.spend(0)
+}
+
+func (f *Finder) slice(v Value, s *segment, rest []segment) bool {
+	n := v.Len()
+	within := func(i int) int {
+		if i < 0 {
+			return max(0, i+n)
+		}
+		return min(i, n)
+	}
+	start, end := within(s.step.index), within(s.end)
+	i, ok := start, f.spend(2*v.StepsToEnter())
+	v.elementsFrom(start, func(_ []byte, child Value) bool {
+		if i < end {
+			ok = f.spend(1) && ((i-start)%s.stride != 0 || f.enter(step{index: i}, child, rest))
+		}
+		i++
+		return ok && i < end
+	})
+	return ok
+}
+
+// enter goes on in a child.
+func (f *Finder) enter(s step, child Value, rest []segment) bool {
+	if !f.locates || f.isInner {
+		return f.walk(rest, child)
+	}
+	f.trail = append(f.trail, place{step: s})
+	ok := f.walk(rest, child)
+	f.trail[len(f.trail)-1] = place{}
+	f.trail = f.trail[:len(f.trail)-1]
+	return ok
+}
+
+func (f *Finder) match(v Value) bool {
+	if len(f.Matches)+len(f.values) >= MatchesMax || len(f.places) >= 2*MatchesMax {
+		f.err = ErrMatches
+		return false
+	}
+	if f.isInner {
+		f.values = append(f.values, v)
+		return f.spend(1)
+	}
+	first := len(f.trail) // that has no place yet
+	for first > 0 && f.trail[first-1].parent == 0 {
+		first--
+	}
+	var at int32
+	if first > 0 {
+		at = f.trail[first-1].parent
+	}
+	for i := first; i < len(f.trail); i++ {
+		f.places = append(f.places, place{f.trail[i].step, at, int32(i + 1)})
+		at = int32(len(f.places) - 1)
+		f.trail[i].parent = at
+	}
+	f.Matches = append(f.Matches, Match{v, at})
+	return f.spend(4)
+}
+
+// appendSteps appends the way from the root to a match. REQUIRES: steps is empty.
+func (f *Finder) appendSteps(steps []step, m Match) []step {
+	for at := m.place; at != 0; at = f.places[at].parent {
+		steps = append(steps, f.places[at].step)
+	}
+	slices.Reverse(steps)
+	return steps
+}
+
+// KeepOutermost removes the matches of p that are inside others, and those that came before. REQUIRES: Locate.
+func (f *Finder) KeepOutermost(p *Path) {
+	if !p.mayOverlap || len(f.Matches) < 2 {
+		return
+	}
+	type key struct {
+		parent, index int32
+		name          string
+	}
+	first := make(map[key]int32, len(f.places))
+	same := make([]int32, len(f.places)) // the first place with the same way
+	for i := 1; i < len(f.places); i++ {
+		at := f.places[i]
+		k := key{same[at.parent], int32(at.index), string(at.name)}
+		if same[i] = first[k]; same[i] == 0 {
+			same[i], first[k] = int32(i), int32(i)
+		}
+		f.budget.Spend(4)
+	}
+	isMatch, isInside := make([]bool, len(f.places)), make([]bool, len(f.places))
+	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool {
+		repeats := isMatch[same[m.place]]
+		isMatch[same[m.place]] = true
+		return repeats
+	})
+	for i := 1; i < len(f.places); i++ {
+		parent := f.places[i].parent
+		isInside[i] = isInside[parent] || isMatch[same[parent]]
+	}
+	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool { return isInside[m.place] })
+}
+
+// InnerFirst appends the numbers of the matches in an order in which no change moves a later match: deep ones first,
+// and elements from the end. REQUIRES: Locate.
+func (f *Finder) InnerFirst(order []int) []int {
+	for i := range f.Matches {
+		order = append(order, i)
+	}
+	slices.SortFunc(order, func(i, j int) int {
+		a, b := &f.places[f.Matches[i].place], &f.places[f.Matches[j].place]
+		return cmp.Or(int(b.depth-a.depth), b.index-a.index, i-j)
+	})
+	return order
+}

@@ -1,0 +1,95 @@
+package jsondoc
+
+import (
+	"regexp"
+	"regexp/syntax"
+)
+
+// Limits of the regular expressions of one search.
+const (
+	patternBytesMax = 4096    // a longer one is an error
+	patternSizeMax  = 1 << 16 // and so is one of more instructions
+	patternsMax     = 16      // that are kept
+)
+
+// ErrPattern is the error for a regular expression above the limits.
+const ErrPattern Error = "ERR the regular expression is too large"
+
+// pattern is a compiled regular expression.
+type pattern struct {
+	re   *regexp.Regexp // nil if it is not valid: it then matches nothing
+	size int            // about its instructions: matching takes at most so many for a byte
+}
+
+// patterns has the patterns of one search by their text. None is kept for the next, whose steps would then depend on
+// what this node has done before.
+type patterns map[string]pattern
+
+// search reports whether a regular expression matches a part of a string.
+func (f *Finder) search(s, expression Value) bool {
+	return s.Kind() == String && expression.Kind() == String && f.matches(s.Str(), expression.Str())
+}
+
+func (f *Finder) matches(s, expression []byte) bool {
+	if len(expression) > patternBytesMax {
+		f.err = ErrPattern
+		return false
+	}
+	p, ok := f.patterns[string(expression)]
+	if !ok {
+		if len(f.patterns)%patternsMax == 0 {
+			f.patterns = patterns{}
+		}
+		p = f.compile(string(expression))
+		f.patterns[string(expression)] = p
+	}
+	steps := min(int64(len(s)+1)*int64(p.size)/8, 2*stepsMax)
+	return f.spend(4+len(expression)/bytesPerStep+int(steps)) && p.re != nil && p.re.Match(s)
+}
+
+func (f *Finder) compile(expression string) pattern {
+	if !f.spend(256 + 64*len(expression) + foldSteps(expression)) {
+		return pattern{}
+	}
+	parsed, err := syntax.Parse(expression, syntax.Perl)
+	if err != nil {
+		return pattern{}
+	}
+	size := sizeOfPattern(parsed)
+	if size > patternSizeMax {
+		f.err = ErrPattern
+	}
+	if !f.spend(16 * size) {
+		return pattern{}
+	}
+	re, _ := regexp.Compile(expression) // nil if it is not valid
+	return pattern{re, size}
+}
+
+// foldSteps is the work for classes of characters that may be large: those of Unicode, and ranges beyond ASCII, for
+// each of whose letters the other cases may be looked up.
+func foldSteps(expression string) (steps int) {
+	for i := 0; i+1 < len(expression); i++ {
+		switch ch, next := expression[i], expression[i+1]; {
+		case ch == '\\' && next|0x20 == 'p':
+			steps += 1 << 13
+		case ch == '-' && (next >= 0x80 || next == '\\' && i+2 < len(expression) && expression[i+2] == 'x'):
+			steps += 1 << 17
+		}
+	}
+	return steps
+}
+
+func sizeOfPattern(re *syntax.Regexp) int {
+	n := 1
+	if re.Op == syntax.OpLiteral {
+		n = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		n += sizeOfPattern(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		n *= max(re.Min, re.Max, 1)
+	}
+	return min(n, patternSizeMax+1)
+}

@@ -1,0 +1,157 @@
+package jsondoc
+
+import "strconv"
+
+// TextMax is the longest text that a Printer makes.
+const TextMax = 512 << 20
+
+// AppendText appends the value as JSON without white space.
+func (v Value) AppendText(dst []byte) []byte {
+	p := Printer{Text: dst}
+	p.value(v)
+	return p.Text
+}
+
+// Printer makes JSON text, of values and of containers that its caller puts together.
+type Printer struct {
+	Text []byte
+
+	// Newline comes before each element and member, and before the end of a container that has some. Indent follows it
+	// once for each level. Space follows a colon.
+	Indent, Newline, Space []byte
+
+	// Budget pays for the text. If it is nil, there is no limit, also none of length.
+	Budget *Budget
+	// Err is the first error. After it, Text is incomplete.
+	Err error
+
+	depth   int
+	isEmpty bool // the open container has nothing yet
+	paid    int  // bytes of Text
+}
+
+// Value appends a value.
+func (p *Printer) Value(v Value) {
+	if p.Err == nil && p.Budget != nil && !p.Budget.Spend(v.Size()/16) { // before the work, which may be too much
+		p.Err = ErrSteps
+	}
+	if p.Err == nil {
+		p.value(v)
+		p.pay(0)
+	}
+}
+
+// Open begins a container with a bracket or a brace.
+func (p *Printer) Open(opener byte) {
+	p.Text, p.depth, p.isEmpty = append(p.Text, opener), p.depth+1, true
+}
+
+// Close ends a container.
+func (p *Printer) Close(closer byte) {
+	if p.depth--; !p.isEmpty {
+		p.newLine()
+	}
+	p.Text, p.isEmpty = append(p.Text, closer), false
+}
+
+// Element begins an element. Its value must follow.
+func (p *Printer) Element() {
+	if !p.isEmpty {
+		p.Text = append(p.Text, ',')
+	}
+	p.isEmpty = false
+	p.newLine()
+}
+
+// Member begins a member. Its value must follow.
+func (p *Printer) Member(name []byte) {
+	p.Element()
+	p.Text = appendQuoted(p.Text, name)
+	p.colon()
+}
+
+func (p *Printer) colon() {
+	if p.Text = append(p.Text, ':'); len(p.Space) > 0 && p.pay(len(p.Space)) {
+		p.Text = append(p.Text, p.Space...)
+	}
+}
+
+func (p *Printer) newLine() {
+	if n := len(p.Newline) + p.depth*len(p.Indent); n > 0 && p.pay(n) {
+		p.Text = append(p.Text, p.Newline...)
+		for range p.depth {
+			p.Text = append(p.Text, p.Indent...)
+		}
+	}
+}
+
+// pay pays for the text so far, and for more bytes to come. It reports whether there has been no error.
+func (p *Printer) pay(more int) bool {
+	if p.Budget != nil && p.Err == nil {
+		steps := (len(p.Text) + more - p.paid) / 16
+		if p.paid += steps * 16; len(p.Text)+more > TextMax {
+			p.Err = ErrLongText
+		} else if !p.Budget.Spend(steps) {
+			p.Err = ErrSteps
+		}
+	}
+	return p.Err == nil
+}
+
+func (p *Printer) value(v Value) {
+	switch kind := v.Kind(); kind {
+	case Null:
+		p.Text = append(p.Text, "null"...)
+	case Bool:
+		p.Text = strconv.AppendBool(p.Text, v.Bool())
+	case Integer:
+		p.Text = strconv.AppendInt(p.Text, v.Int(), 10)
+	case Number:
+		p.Text = v.appendDecimalText(p.Text)
+	case String:
+		if v.b[0] == tagEscaped {
+			p.Text = appendQuoted(p.Text, v.Str())
+		} else {
+			p.Text = append(append(append(p.Text, '"'), v.Str()...), '"')
+		}
+	default:
+		p.Open("[{"[kind-Array])
+		v.children(p.child)
+		p.Close("]}"[kind-Array])
+	}
+}
+
+func (p *Printer) child(name []byte, v Value) bool {
+	switch {
+	case name == nil:
+		p.Element()
+	case name[0] >= namePlain:
+		p.Member(plainName(name))
+	default:
+		p.Element()
+		p.Text = append(unpackName(append(p.Text, '"'), name), '"')
+		p.colon()
+	}
+	p.value(v)
+	return p.Err == nil && (len(p.Text)-p.paid < 4096 || p.pay(0))
+}
+
+func appendQuoted(dst, s []byte) []byte {
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	for {
+		n := ordinaryPrefix(s)
+		if dst = append(dst, s[:n]...); n == len(s) {
+			return append(dst, '"')
+		}
+		switch ch := s[n]; {
+		case ch >= ' ':
+			dst = append(dst, '\\', ch)
+		case ch >= '\b' && ch <= '\r' && ch != '\v':
+			dst = append(dst, '\\', "btn fr"[ch-'\b'])
+		default:
+			dst = append(dst, '\\', 'u', '0', '0', hex[ch>>4], hex[ch&15])
+		}
+		s = s[n+1:]
+	}
+}

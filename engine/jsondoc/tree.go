@@ -1,0 +1,284 @@
+package jsondoc
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// packedMax is the most content of a container that is no tree. Only tests change it.
+var packedMax = 4096
+
+// kidsMax is the most children of a node. Only tests change it.
+var kidsMax = 16
+
+// runMax is the size from which a leaf is split, and from which an entry has a leaf of its own.
+func runMax() int { return packedMax / 4 }
+
+// token marks the trees and nodes that one Doc may change in place. nil is nobody's.
+type token struct{ _ byte }
+
+// tree is a large container.
+type tree struct {
+	owner  *token
+	root   *node // never a leaf
+	kind   Kind
+	serial int // of the next member
+}
+
+// node is an inner node or a leaf. A leaf has a run of entries, or one large entry whose value is apart.
+type node struct {
+	count int // entries below it
+	size  int // their packed names and values
+	kids  []*node
+
+	// run has the entries of a leaf: values, or in an object names, serial numbers as varints, and values. In an inner
+	// node of an object it begins with a name that is above all names of the nodes before, and above none of its own.
+	run   []byte
+	large Value
+	owner *token
+}
+
+// entry is an element, which has no name, or a member.
+type entry struct {
+	name   []byte
+	serial int
+	value  Value
+}
+
+func (e entry) size() int { return len(e.name) + e.value.Size() }
+
+func (e entry) isLarge() bool { return e.size() > runMax() }
+
+func (e entry) appendHead(dst []byte) []byte {
+	if e.name == nil {
+		return dst
+	}
+	return binary.AppendUvarint(append(dst, e.name...), uint64(e.serial))
+}
+
+// entryAt returns the entry of a leaf that begins at an offset, and where it ends.
+func (n *node) entryAt(at int, isMember bool) (e entry, end int) {
+	if isMember {
+		e.name = n.run[at : at+nameSize(n.run[at:])]
+		serial, width := binary.Uvarint(n.run[at+len(e.name):])
+		e.serial, at = int(serial), at+len(e.name)+width
+	}
+	if e.value = n.large; !e.value.exists() {
+		e.value.b = n.run[at : at+valueSize(n.run[at:])]
+		at += len(e.value.b)
+	}
+	return e, at
+}
+
+// route returns the child of an inner node that has the entry of a step, or should get it, and the step within it.
+func (n *node) route(s step) (int, step) {
+	if s.name == nil {
+		i := 0
+		for ; i < len(n.kids)-1 && s.index >= n.kids[i].count; i++ {
+			s.index -= n.kids[i].count
+		}
+		return i, s
+	}
+	low, high := 0, len(n.kids)-1
+	for low < high {
+		mid := (low + high + 1) / 2
+		if run := n.kids[mid].run; bytes.Compare(run[:nameSize(run)], s.name) <= 0 {
+			low = mid
+		} else {
+			high = mid - 1
+		}
+	}
+	return low, s
+}
+
+// seek returns the offset of a step's entry in a leaf. If there is none, it returns where it belongs: in a large leaf,
+// 0 for before it, and 1 for after.
+func (n *node) seek(s step) (at int, found bool) {
+	if n.large.exists() {
+		order := min(s.index, 1)
+		if s.name != nil {
+			order = bytes.Compare(s.name, n.run[:nameSize(n.run)])
+		}
+		return max(order, 0), order == 0
+	}
+	if s.name == nil {
+		if s.index >= n.count {
+			return len(n.run), false
+		}
+		return skipElements(n.run, s.index), true
+	}
+	for run := n.run; at < len(run); {
+		end := at + nameSize(run[at:])
+		if run[at] >= s.name[0] {
+			if order := bytes.Compare(run[at:end], s.name); order >= 0 {
+				return at, order == 0
+			}
+		}
+		for run[end] >= 0x80 {
+			end++
+		}
+		at = end + 1 + valueSize(run[end+1:])
+	}
+	return at, false
+}
+
+// get returns the value of a step; the zero Value if there is none.
+func (n *node) get(s step) Value {
+	for i := 0; n.kids != nil; n = n.kids[i] {
+		i, s = n.route(s)
+	}
+	at, found := n.seek(s)
+	if !found {
+		return Value{}
+	}
+	e, _ := n.entryAt(at, s.name != nil)
+	return e.value
+}
+
+// elements goes through the elements of an array from an index on, until yield returns false.
+func (n *node) elements(from int, yield func([]byte, Value) bool) bool {
+	switch {
+	case from >= n.count:
+		return true
+	case n.large.exists():
+		return yield(nil, n.large)
+	case n.kids == nil:
+		return eachElement(n.run[skipElements(n.run, from):], yield)
+	}
+	for _, kid := range n.kids {
+		if !kid.elements(from, yield) {
+			return false
+		}
+		from = max(0, from-kid.count)
+	}
+	return true
+}
+
+// slot is where a member is.
+type slot struct {
+	leaf       *node
+	at, serial int
+}
+
+func (n *node) appendSlots(slots []slot) []slot {
+	for _, kid := range n.kids {
+		slots = kid.appendSlots(slots)
+	}
+	for at := 0; n.kids == nil && at < len(n.run); {
+		e, end := n.entryAt(at, true)
+		slots, at = append(slots, slot{n, at, e.serial}), end
+	}
+	return slots
+}
+
+// members goes through an object by its serial numbers.
+func (t *tree) members(yield func([]byte, Value) bool) {
+	slots := t.root.appendSlots(make([]slot, 0, t.root.count))
+	var order []int32 // the numbers of slots, plus one
+	if t.serial <= 8*len(slots) {
+		order = make([]int32, t.serial)
+		for i, s := range slots {
+			order[s.serial] = int32(i + 1)
+		}
+	} else {
+		slices.SortFunc(slots, func(a, b slot) int { return a.serial - b.serial })
+		for i := range slots {
+			order = append(order, int32(i+1))
+		}
+	}
+	for _, i := range order {
+		if i == 0 {
+			continue
+		}
+		if e, _ := slots[i-1].leaf.entryAt(slots[i-1].at, true); !yield(e.name, e.value) {
+			return
+		}
+	}
+}
+
+// builder makes leaves of entries in their order. It copies their bytes.
+type builder struct {
+	owner  *token
+	limit  int // a leaf ends when it has so many bytes
+	leaves []*node
+	open   node
+}
+
+func (b *builder) add(e entry) {
+	if e.isLarge() {
+		b.flush()
+		large := Value{bytes.Clone(e.value.b), e.value.t}
+		b.leaves = append(b.leaves, &node{count: 1, size: e.size(), run: e.appendHead(nil), large: large, owner: b.owner})
+		return
+	}
+	if len(b.open.run)+e.size() > b.limit {
+		b.flush()
+	}
+	b.open.run = append(e.appendHead(b.open.run), e.value.b...)
+	b.open.count++
+	b.open.size += e.size()
+}
+
+func (b *builder) flush() {
+	if leaf := b.open; leaf.count > 0 {
+		b.open = node{run: leaf.run[:0]}
+		b.leaves = append(b.leaves, &node{count: leaf.count, size: leaf.size, run: bytes.Clone(leaf.run), owner: b.owner})
+	}
+}
+
+// tree returns the container of all entries. REQUIRES: there is one.
+func (b *builder) tree(kind Kind, serial int) Value {
+	b.flush()
+	for level := b.leaves; ; {
+		var parents []*node
+		for kids := range slices.Chunk(level, kidsMax) {
+			parents = append(parents, newInner(b.owner, kids...))
+		}
+		if level = parents; len(level) == 1 {
+			return Value{t: &tree{b.owner, level[0], kind, serial}}
+		}
+	}
+}
+
+func newInner(owner *token, kids ...*node) *node {
+	n := &node{kids: slices.Clone(kids), run: kids[0].run, owner: owner}
+	n.recount()
+	return n
+}
+
+func (n *node) recount() {
+	n.count, n.size = 0, 0
+	for _, kid := range n.kids {
+		n.count += kid.count
+		n.size += kid.size
+	}
+}
+
+// asTree returns a packed container as a tree, against J1: the caller makes it larger. REQUIRES: it is not empty.
+func (v Value) asTree(owner *token) Value {
+	var entries []entry
+	for name, child := range v.children {
+		entries = append(entries, entry{name, len(entries), child})
+	}
+	if v.Kind() == Object {
+		slices.SortFunc(entries, func(a, b entry) int { return bytes.Compare(a.name, b.name) })
+	}
+	b := builder{owner: owner, limit: runMax()}
+	for _, e := range entries {
+		b.add(e)
+	}
+	return b.tree(v.Kind(), len(entries))
+}
+
+// packedIfSmall restores J1 for a tree that has lost content.
+func (v Value) packedIfSmall() Value {
+	if v.t.root.size > packedMax {
+		return v
+	}
+	b := appendHead(make([]byte, 0, v.Size()), tagArray+byte(v.t.kind-Array), v.t.root.size)
+	for name, child := range v.children {
+		b = append(append(b, name...), child.b...)
+	}
+	return Value{b: b}
+}

@@ -1,0 +1,186 @@
+package jsondoc
+
+import "slices"
+
+// change is what happens to the entry of a step.
+type change uint8
+
+const (
+	put    change = iota // it gets a value, and is added if it is missing
+	insert               // an element is added before it
+	remove
+)
+
+// ownTree returns t, or a copy, to be changed in place.
+func (o *token) ownTree(t *tree) *tree {
+	if t.owner != o {
+		t = &tree{o, t.root, t.kind, t.serial}
+	}
+	t.root = o.own(t.root)
+	return t
+}
+
+// own returns n, or a copy, to be changed in place.
+func (o *token) own(n *node) *node {
+	if n.owner == o {
+		return n
+	}
+	c := *n
+	c.owner, c.kids = o, slices.Clone(n.kids)
+	return &c
+}
+
+// edit changes one entry of a tree that its caller owns. REQUIRES: an entry that is removed is there.
+func (t *tree) edit(s step, how change, v Value) {
+	t.editBelow(t.root, s, how, v)
+	if len(t.root.kids) > kidsMax {
+		t.root = newInner(t.owner, t.root, t.root.split())
+	}
+	t.shorten()
+}
+
+// shorten removes roots with one child.
+func (t *tree) shorten() {
+	for len(t.root.kids) == 1 && t.root.kids[0].kids != nil {
+		t.root = t.owner.own(t.root.kids[0])
+	}
+}
+
+// split takes the second half from an inner node, and returns it.
+func (n *node) split() *node {
+	half := len(n.kids) / 2
+	right := newInner(n.owner, n.kids[half:]...)
+	n.kids = slices.Delete(n.kids, half, len(n.kids))
+	n.count, n.size = n.count-right.count, n.size-right.size
+	return right
+}
+
+func (t *tree) editBelow(n *node, s step, how change, v Value) {
+	i, s := n.route(s)
+	kid := t.owner.own(n.kids[i])
+	n.kids[i] = kid
+	n.count, n.size = n.count-kid.count, n.size-kid.size
+	if kid.kids != nil {
+		t.editBelow(kid, s, how, v)
+	} else if leaves := t.editLeaf(kid, s, how, v); leaves != nil {
+		n.kids = slices.Replace(n.kids, i, i+1, leaves...)
+		n.recount()
+		n.joinLeaves()
+		return
+	}
+	n.count, n.size = n.count+kid.count, n.size+kid.size
+	switch {
+	case kid.count == 0:
+		n.kids = slices.Delete(n.kids, i, i+1)
+	case len(kid.kids) > kidsMax:
+		n.kids = slices.Insert(n.kids, i+1, kid.split())
+	case kid.kids == nil && kid.size < runMax()/4:
+		n.joinLeaves()
+	}
+}
+
+// editLeaf changes a leaf in place and returns nil, or returns the leaves that take its place.
+func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
+	at, found := leaf.seek(s)
+	e, old, end := entry{s.name, t.serial, v}, entry{}, at
+	if found = found && how != insert; found {
+		old, end = leaf.entryAt(at, s.name != nil)
+		e.serial = old.serial
+	} else {
+		t.serial++
+	}
+	if leaf.large.exists() {
+		return t.editLarge(leaf, e, how, found, at)
+	}
+	var buf [64]byte
+	head := e.appendHead(buf[:0])
+	switch length := len(leaf.run) - (end - at) + len(head) + len(v.b); {
+	case how == remove:
+		leaf.run = slices.Concat(leaf.run[:at], leaf.run[end:])
+	case e.isLarge() || length > runMax()+runMax()/8: // a full leaf has room for values that grow a little
+		return t.splitLeaf(leaf, at, end, e)
+	default:
+		leaf.run = slices.Concat(leaf.run[:at], head, v.b, leaf.run[end:])
+		leaf.count, leaf.size = leaf.count+1, leaf.size+e.size()
+	}
+	if found {
+		leaf.count, leaf.size = leaf.count-1, leaf.size-old.size()
+	}
+	return nil
+}
+
+// editLarge is editLeaf for a leaf with a large entry. at is from seek.
+func (t *tree) editLarge(leaf *node, e entry, how change, found bool, at int) []*node {
+	switch {
+	case how == remove:
+		leaf.count, leaf.size = 0, 0
+		return nil
+	case found && e.isLarge():
+		leaf.large, leaf.size = Value{slices.Clone(e.value.b), e.value.t}, e.size()
+		return nil
+	}
+	b := builder{owner: t.owner, limit: runMax()}
+	b.add(e)
+	if b.flush(); found {
+		return b.leaves
+	}
+	return slices.Insert(b.leaves, 1-at, leaf)
+}
+
+// splitLeaf returns the leaves for the entries of a leaf, with e in the place of those from at to end. A leaf that
+// grows at its end stays full, as the next entry most likely comes there, too.
+func (t *tree) splitLeaf(leaf *node, at, end int, e entry) []*node {
+	b := builder{owner: t.owner, limit: runMax() * 2 / 3}
+	if at == len(leaf.run) && t.kind == Array {
+		b.limit = len(leaf.run)
+	}
+	addAll := func(from, to int) {
+		for from < to {
+			var other entry
+			other, from = leaf.entryAt(from, t.kind == Object)
+			b.add(other)
+		}
+	}
+	addAll(0, at)
+	b.add(e)
+	addAll(end, len(leaf.run))
+	b.flush()
+	return b.leaves
+}
+
+// joinLeaves makes one of neighbours that are small, so that the nodes take little memory beside their entries.
+func (n *node) joinLeaves() {
+	for i := len(n.kids) - 1; i > 0; i-- {
+		a, b := n.kids[i-1], n.kids[i]
+		if a.kids == nil && a.size+b.size <= runMax()/2 {
+			n.kids[i-1] = &node{count: a.count + b.count, size: a.size + b.size, run: slices.Concat(a.run, b.run)}
+			n.kids = slices.Delete(n.kids, i, i+1)
+		}
+	}
+}
+
+// cut removes the elements from one index up to another below a node that its caller owns.
+func (n *node) cut(from, to int) {
+	if n.kids == nil {
+		start := skipElements(n.run, from)
+		end := start + skipElements(n.run[start:], to-from)
+		n.run, n.count, n.size = slices.Concat(n.run[:start], n.run[end:]), n.count-(to-from), n.size-(end-start)
+		return
+	}
+	left := n.kids[:0]
+	for _, kid := range n.kids {
+		first, last := max(from, 0), min(to, kid.count)
+		from, to = from-kid.count, to-kid.count
+		if last-first == kid.count {
+			continue
+		} else if first < last {
+			kid = n.owner.own(kid)
+			kid.cut(first, last)
+		}
+		left = append(left, kid)
+	}
+	clear(n.kids[len(left):])
+	n.kids = left
+	n.recount()
+	n.joinLeaves()
+}

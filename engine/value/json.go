@@ -1,0 +1,49 @@
+package value
+
+import (
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// LargeJSON is a document that is a tree. A small one is the bytes of its record.
+type LargeJSON struct{ jsondoc.Doc }
+
+// Clone implements keyspace.Object.
+func (j *LargeJSON) Clone() keyspace.Object { return &LargeJSON{j.Doc.Clone()} }
+
+// Bytes implements keyspace.Object.
+func (j *LargeJSON) Bytes() int { return j.Value().Memory() }
+
+// ReadJSON returns the document of a record of TypeJSON. It is valid as long as the record's bytes.
+func ReadJSON(rec keyspace.Record) jsondoc.Value {
+	if j, ok := rec.Object().(*LargeJSON); ok {
+		return j.Value()
+	}
+	return jsondoc.FromPacked(rec.Value())
+}
+
+// StoredJSON returns a document as a key keeps it. Blob refers to the bytes of v.
+func StoredJSON(v jsondoc.Value) Stored {
+	if b := v.Packed(); b != nil {
+		return Stored{Type: TypeJSON, Len: 1, Blob: b}
+	}
+	return Stored{Type: TypeJSON, Len: 1, Object: &LargeJSON{jsondoc.NewDoc(v)}}
+}
+
+// encodeJSON writes the text, which does not show the shape of the tree.
+func encodeJSON(dst []byte, obj keyspace.Object) []byte {
+	return obj.(*LargeJSON).Value().AppendText(dst)
+}
+
+func decodeJSON(b []byte) (keyspace.Object, error) {
+	v, err := jsondoc.Parse(b)
+	if err != nil {
+		return nil, err
+	}
+	if v.Packed() != nil {
+		return nil, errors.New("a small document is stored as a large one")
+	}
+	return StoredJSON(v).Object, nil
+}
