@@ -5,7 +5,9 @@ go 1.26.0
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // bench: latency percentiles
 	github.com/KimMachineGun/automemlimit v1.0.2 // the memory limit of a container
+	github.com/RoaringBitmap/roaring/v2 v2.33.3 // search: sets of documents
 	github.com/anishathalye/porcupine v1.3.1 // the linearizability check of foxtail torture
+	github.com/blevesearch/snowballstem v0.9.0 // search: stems of words; another version may change results
 	github.com/cockroachdb/datadriven v1.0.2 // tests: the cluster's scripts
 	github.com/coreos/go-systemd/v22 v22.8.0 // tells systemd how the node is
 	github.com/johannesboyne/gofakes3 v1.4.0 // tests: a server of S3
@@ -36,6 +38,7 @@ require (
 	github.com/BurntSushi/toml v1.6.0 // indirect
 	github.com/ajstarks/svgo v0.0.0-20211024235047-1546f124cd8b // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
+	github.com/bits-and-blooms/bitset v1.24.4 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
@@ -46,6 +49,7 @@ require (
 	github.com/klauspost/crc32 v1.3.0 // indirect
 	github.com/minio/crc64nvme v1.1.1 // indirect
 	github.com/minio/md5-simd v1.1.2 // indirect
+	github.com/mschoch/smat v0.2.0 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
 	github.com/philhofer/fwd v1.2.0 // indirect

@@ -1,0 +1,119 @@
+package words
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// Counts has all that the scores of one query need to know of other documents. Those of several parts and shards
+// add up to those of one index with all their documents. The zero value counts nothing.
+type Counts struct {
+	Documents int64
+	Length    int64
+
+	having map[countKey]int64 // documents with a term or a tag
+}
+
+type countKey struct {
+	step int
+	text string // empty for a tag
+}
+
+// Counts returns those of the part.
+func (s *Search) Counts() (Counts, error) {
+	c := Counts{Documents: s.x.stats.Documents, Length: s.x.stats.Length, having: map[countKey]int64{}}
+	for _, st := range s.steps {
+		if st.node.Kind == query.Tag && st.children == nil {
+			c.having[countKey{step: st.number}] = int64(s.match(st).GetCardinality())
+		}
+		for _, k := range s.states[st.number].known {
+			t := st.terms[k.term]
+			n := int64(s.x.words.get(k.word).count)
+			if st.node.Kind != query.Word && t.mask != query.AllFields {
+				// A shard where the word is in other fields alone does not know that it counts.
+				n = 0
+				s.visit(s.x, k.word, t.mask, func(uint32) bool { n++; return true })
+			}
+			if n > 0 {
+				c.having[countKey{st.number, t.text}] = n
+			}
+		}
+	}
+	return c, s.settle()
+}
+
+// Add adds o to c.
+func (c *Counts) Add(o Counts) {
+	c.Documents += o.Documents
+	c.Length += o.Length
+	if c.having == nil {
+		c.having = make(map[countKey]int64, len(o.having))
+	}
+	for key, n := range o.having {
+		c.having[key] += n
+	}
+}
+
+// Check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
+func (c *Counts) Check() error {
+	words := map[int]int{}
+	for key := range c.having {
+		if words[key.step]++; words[key.step] > query.MaxExpansions {
+			return query.ErrTooManyExpansions
+		}
+	}
+	return nil
+}
+
+const countsVersion = 1
+
+// Append appends c to b in the form that ParseCounts reads. Equal counts give equal bytes.
+func (c *Counts) Append(b []byte) []byte {
+	b = append(b, countsVersion)
+	for _, v := range [...]int64{c.Documents, c.Length, int64(len(c.having))} {
+		b = binary.AppendUvarint(b, uint64(v))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(c.having), func(a, b countKey) int {
+		return cmp.Or(cmp.Compare(a.step, b.step), cmp.Compare(a.text, b.text))
+	}) {
+		for _, v := range [...]int64{int64(key.step), c.having[key], int64(len(key.text))} {
+			b = binary.AppendUvarint(b, uint64(v))
+		}
+		b = append(b, key.text...)
+	}
+	return b
+}
+
+var errBadCounts = errors.New("counts of words are damaged or of an unknown version")
+
+// ParseCounts reads what Append has written, and nothing more.
+func ParseCounts(b []byte) (Counts, error) {
+	if len(b) == 0 || b[0] != countsVersion {
+		return Counts{}, errBadCounts
+	}
+	b, ok := b[1:], true
+	next := func(limit int64) int64 {
+		v, n := binary.Uvarint(b)
+		if ok = ok && n > 0 && v <= uint64(limit); !ok {
+			return 0
+		}
+		b = b[n:]
+		return int64(v)
+	}
+	c := Counts{Documents: next(1 << 48), Length: next(1 << 62), having: map[countKey]int64{}}
+	for n := next(int64(len(b))); n > 0 && ok; n-- {
+		step, documents, size := next(1<<30), next(1<<48), next(int64(len(b)))
+		if ok = ok && size <= int64(len(b)); ok {
+			c.having[countKey{int(step), string(b[:size])}], b = documents, b[size:]
+		}
+	}
+	if !ok || len(b) > 0 {
+		return Counts{}, errBadCounts
+	}
+	return c, nil
+}

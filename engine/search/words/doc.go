@@ -1,0 +1,33 @@
+// Package words is the index of text fields: it finds documents by words, phrases and patterns, and scores them.
+//
+//	x := words.New()
+//	x.Put(7, schema, language, texts)
+//	q, err := words.Prepare(root, []*words.Index{x}, options)
+//	docs, err := q.On(x, other).Match(root)
+//
+// # Structure
+//
+// An ordered tree gives each word a number. A word has postings: its documents in ascending order, with the fields
+// in which they have it. A document has a record: its words with their counts and positions. Postings find
+// candidates; phrases and scores read records. The record is also how a document is removed without its text.
+// A stem is indexed as a word of its own, behind a mark.
+//
+// Postings are plain runs of numbers, not roaring bitmaps: most words have few documents, and a bitmap that is
+// copied on write changes its flags when it is read, so that two goroutines can't share it.
+//
+// After Freeze, a change copies the pieces that it touches, of some 5 KiB each, and their lists.
+//
+// # A function of the contents
+//
+// The numbers of words and documents depend on history. Results, scores, Stats, Bytes and the limit of expansions
+// do not, nor on how the documents are divided into parts and shards: scores take the sum of all Counts. The steps
+// that Options.Work hears of do depend on history, a little: they must not decide a reply that all nodes compute.
+//
+// The stemmers are generated code without tables from Go; another version of their module may give other stems.
+//
+// # As in Redis
+//
+// Positions count the words of a document through all its fields, without stop words. So a phrase can run from
+// one field into the next, and a field in a query only asks that each word is somewhere in that field. A line
+// break separates no words. The weight of a field multiplies counts, in whole numbers.
+package words

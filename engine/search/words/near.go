@@ -1,0 +1,124 @@
+package words
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// appendPositions appends where the document, which matches st, has the words by which it does.
+func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
+	if st.isWords {
+		for _, h := range s.hits(st) {
+			s.spend(len(h.positions) / 4)
+			list = h.appendPositions(list)
+		}
+		return list
+	}
+	if kind := st.node.Kind; kind != query.Not && kind != query.Tag {
+		for _, c := range st.children {
+			if kind == query.And || c.isWords || s.has(c) {
+				list = s.appendPositions(list, c)
+			}
+		}
+	}
+	return list
+}
+
+// positionsOf returns, for each child of st that the document matches by words, their positions in ascending order.
+// The caller may change the outer slice.
+func (s *Search) positionsOf(st *step) [][]uint32 {
+	state := &s.states[st.number]
+	if state.positions == nil {
+		state.positions = make([][]uint32, len(st.children))
+	}
+	state.cursors = state.cursors[:0]
+	for i, c := range st.children {
+		if st.node.Kind != query.And && !s.has(c) {
+			continue
+		}
+		list := s.appendPositions(state.positions[i][:0], c)
+		if state.positions[i] = list; len(list) > 0 {
+			slices.Sort(list)
+			state.cursors = append(state.cursors, list)
+		}
+		// A long document times many children must not stay in memory.
+		if s.held += len(list); s.held > maxKeptBytes/4 {
+			s.fail(errTooLarge)
+			break
+		}
+		if len(list) > maxRun {
+			state.positions[i] = nil
+		}
+	}
+	return state.cursors
+}
+
+// isNear reports whether the children of an And, which the document all matches, stand as slop and order ask.
+// Children without words do not count.
+func (s *Search) isNear(st *step) bool {
+	lists := s.positionsOf(st)
+	switch {
+	case len(lists) < 2:
+		return true
+	case st.inOrder:
+		return s.isNearInOrder(lists, int64(st.slop))
+	}
+	return s.isNearInAnyOrder(lists, int64(st.slop))
+}
+
+// isNearInOrder follows each position of the first list by the nearest ones of the others. As in Redis, one word
+// can serve for two children in a row.
+func (s *Search) isNearInOrder(lists [][]uint32, slop int64) bool {
+	for _, last := range lists[0] {
+		between := int64(0)
+		for i := 1; i < len(lists) && between <= slop; i++ {
+			for lists[i][0] < last {
+				if lists[i] = lists[i][1:]; len(lists[i]) == 0 {
+					return false
+				}
+			}
+			between += int64(lists[i][0]-last) - 1
+			last = lists[i][0]
+		}
+		if between <= slop {
+			return true
+		}
+		if !s.spend(1 + len(lists)/8) {
+			break
+		}
+	}
+	return false
+}
+
+// isNearInAnyOrder moves a window that has one position of each list. One word can't serve for all children.
+func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
+	for s.spend(1 + len(lists)/8) {
+		lowest, high := 0, uint32(0)
+		for i, list := range lists {
+			if high = max(high, list[0]); list[0] < lists[lowest][0] {
+				lowest = i
+			}
+		}
+		if width := int64(high - lists[lowest][0]); width > 0 && width-int64(len(lists)-1) <= slop {
+			return true
+		}
+		if lists[lowest] = lists[lowest][1:]; len(lists[lowest]) == 0 {
+			break
+		}
+	}
+	return false
+}
+
+// leastDistance returns how close a position of a is to one of b. It stops at a distance of 1.
+func leastDistance(a, b []uint32) uint32 {
+	least := ^uint32(0)
+	for len(a) > 0 && len(b) > 0 && least > 1 {
+		if a[0] < b[0] {
+			least, a = min(least, b[0]-a[0]), a[1:]
+		} else {
+			least, b = min(least, a[0]-b[0]), b[1:]
+		}
+	}
+	return least
+}

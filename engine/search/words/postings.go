@@ -1,0 +1,91 @@
+package words
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// posting says that a document has a word.
+type posting struct {
+	doc    uint32
+	fields uint32 // see shortMask
+}
+
+// laterFields is the bit of a posting for all text fields from the 32nd on. The record of the document says which.
+const laterFields = 1 << 31
+
+func shortMask(m query.Mask) uint32 {
+	short := uint32(m[0])
+	if m[0]>>32|m[1] != 0 {
+		short |= laterFields
+	}
+	return short
+}
+
+// maxRun is the number of postings in a piece of 4 KiB.
+const maxRun = 512
+
+// postings has the documents of a word in ascending order, in runs that are copied on write. No run is empty.
+type postings struct {
+	runs  []run
+	count int
+	epoch epoch
+}
+
+type run struct {
+	list  []posting
+	epoch epoch
+}
+
+// edit returns the run to which doc belongs, for a change, with its index and the place of doc in it.
+func (p *postings) edit(doc uint32, now epoch) (r *run, i, at int) {
+	if p.epoch != now {
+		p.runs, p.epoch = slices.Clone(p.runs), now
+	}
+	if i = len(p.runs) - 1; doc < p.runs[i].list[0].doc {
+		i = sort.Search(i, func(i int) bool { return p.runs[i+1].list[0].doc > doc })
+	}
+	r = &p.runs[i]
+	if r.epoch != now {
+		*r = run{slices.Clone(r.list), now}
+	}
+	if at = len(r.list); doc <= r.list[at-1].doc {
+		at = sort.Search(at, func(i int) bool { return r.list[i].doc >= doc })
+	}
+	return r, i, at
+}
+
+// add takes a document that p does not have.
+func (p *postings) add(e posting, now epoch) {
+	if p.count++; p.count == 1 {
+		p.runs, p.epoch = []run{{[]posting{e}, now}}, now
+		return
+	}
+	r, i, at := p.edit(e.doc, now)
+	if len(r.list) == maxRun {
+		// Numbers that only rise leave full runs behind.
+		if at == maxRun && i == len(p.runs)-1 {
+			p.runs = append(p.runs, run{[]posting{e}, now})
+			return
+		}
+		upper := run{slices.Clone(r.list[maxRun/2:]), now}
+		r.list = r.list[:maxRun/2]
+		p.runs = slices.Insert(p.runs, i+1, upper)
+		r, _, at = p.edit(e.doc, now)
+	}
+	r.list = slices.Insert(r.list, at, e)
+}
+
+// remove drops a document that p has.
+func (p *postings) remove(doc uint32, now epoch) {
+	p.count--
+	r, i, at := p.edit(doc, now)
+	r.list = slices.Delete(r.list, at, at+1)
+	if len(r.list) == 0 {
+		p.runs = slices.Delete(p.runs, i, i+1)
+	} else if len(r.list) < cap(r.list)/4 {
+		r.list = slices.Clone(r.list)
+	}
+}

@@ -1,0 +1,236 @@
+package words
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// Options has what a request says about words.
+type Options struct {
+	Schema            *Schema
+	Language          Language
+	Verbatim, InOrder bool
+	Slop              int        // -1: none
+	Mask              query.Mask // the fields of INFIELDS, or query.AllFields
+	// Work is told of the steps that are done, a few hundred at a time. Its error ends the query. It may be nil.
+	Work func(steps int) error
+}
+
+// Query is a tree of nodes with the words that they stand for. One goroutine at a time may use it and its searches.
+type Query struct {
+	Options
+	root   *step
+	steps  []*step
+	byNode map[*query.Node]*step
+
+	owed int   // steps that Work has not heard of
+	err  error // the first; every loop ends at it
+}
+
+// step is a node as it is run.
+type step struct {
+	node     *query.Node
+	number   int // its place in Query.steps: the same on all shards
+	children []*step
+	mask     query.Mask
+	terms    []term // of a node of words: the word and its stems, or all that fit, in ascending order
+	isWords  bool
+	slop     int // of an And; -1: positions do not matter
+	inOrder  bool
+}
+
+// term is a word or stem that a step looks for.
+type term struct {
+	text string
+	mask query.Mask
+}
+
+// Prepare finds the words for which the patterns of a query stand in any of the parts, which must not change
+// while the query is in use. If one stands for too many, the error is query.ErrTooManyExpansions.
+func Prepare(root *query.Node, parts []*Index, o Options) (*Query, error) {
+	q := &Query{Options: o, byNode: map[*query.Node]*step{}}
+	q.root = q.prepare(root, parts, o.Verbatim)
+	if err := q.settle(); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+// spend counts work, and reports whether the query goes on.
+func (q *Query) spend(steps int) bool {
+	if q.owed += steps; q.owed >= 256 {
+		return q.settle() == nil
+	}
+	return q.err == nil
+}
+
+// settle tells Work of all steps so far, and returns the error of the query.
+func (q *Query) settle() error {
+	if q.err == nil && q.Work != nil && q.owed > 0 {
+		q.err = q.Work(q.owed)
+	}
+	q.owed = 0
+	return q.err
+}
+
+func (q *Query) fail(err error) {
+	if q.err == nil {
+		q.err = err
+	}
+}
+
+func (q *Query) newStep(n *query.Node) *step {
+	s := &step{node: n, number: len(q.steps), mask: n.Mask.And(q.Mask), slop: -1}
+	q.steps, q.byNode[n] = append(q.steps, s), s
+	return s
+}
+
+func (q *Query) prepare(n *query.Node, parts []*Index, isVerbatim bool) *step {
+	s := q.newStep(n)
+	isVerbatim = isVerbatim || n.Verbatim
+	switch {
+	case !q.spend(1):
+	case n.Kind == query.Word:
+		s.isWords, s.terms = true, q.withStems(n.Text, s.mask, isVerbatim)
+	case n.Kind.IsText():
+		s.isWords, s.terms = true, q.expand(n, s.mask, parts)
+	case n.Kind == query.Tag && len(n.Children) > 1:
+		// Each value scores by how rare it is.
+		for i := range n.Children {
+			one := *n
+			one.Children = n.Children[i : i+1]
+			s.children = append(s.children, q.newStep(&one))
+		}
+	case n.Kind != query.Tag:
+		for _, c := range n.Children {
+			s.children = append(s.children, q.prepare(c, parts, isVerbatim))
+		}
+	}
+	if n.Kind == query.And && len(n.Children) > 1 && !q.Schema.NoOffsets {
+		s.slop, s.inOrder = q.nearness(n)
+	}
+	return s
+}
+
+// nearness returns how the words of an And must stand to each other.
+func (q *Query) nearness(n *query.Node) (slop int, inOrder bool) {
+	if n.Exact {
+		return 0, true
+	}
+	if slop, inOrder = n.Slop, n.InOrder || q.InOrder; slop < 0 {
+		slop = q.Slop
+	}
+	if slop < 0 && inOrder {
+		slop = math.MaxInt32
+	}
+	return slop, inOrder
+}
+
+// withStems returns a word, then the mark of the words with its stem, then its stem as a word.
+func (q *Query) withStems(text string, mask query.Mask, isVerbatim bool) []term {
+	if strings.HasPrefix(text, stemMark) {
+		return nil
+	}
+	terms := []term{{text, mask}}
+	if isVerbatim || text == "" || !q.Language.hasStems() {
+		return terms
+	}
+	if mask != query.AllFields {
+		var stemmed query.Mask
+		for i, f := range q.Schema.Fields {
+			if !f.NoStem {
+				stemmed = stemmed.With(i)
+			}
+		}
+		if mask = mask.And(stemmed); mask == (query.Mask{}) {
+			return terms
+		}
+	}
+	q.spend(16)
+	stem := q.Language.stem(text)
+	if terms = append(terms, term{stemMark + stem, mask}); stem != text {
+		terms = append(terms, term{stem, mask})
+	}
+	return terms
+}
+
+// expand returns the words that fit n and stand in a field of mask.
+func (q *Query) expand(n *query.Node, mask query.Mask, parts []*Index) (terms []term) {
+	if n.IsTooShort() {
+		return nil
+	}
+	found := map[string]bool{}
+	start := n.Start()
+	for _, x := range parts {
+		visit := func(text string, number uint32) bool {
+			if !strings.HasPrefix(text, start) || !q.spend(n.Cost(text)) {
+				return false
+			}
+			if n.Fits(text) && !found[text] {
+				q.visit(x, number, mask, func(uint32) bool {
+					found[text] = true
+					return false
+				})
+			}
+			if len(found) > query.MaxExpansions {
+				q.fail(query.ErrTooManyExpansions)
+			}
+			return true
+		}
+		if number, ok := x.numbers.Get(""); ok && n.Kind == query.Fuzzy {
+			visit("", number)
+		}
+		x.numbers.Ascend(max(start, "\x01"), visit) // behind the stems
+	}
+	for _, text := range slices.Sorted(maps.Keys(found)) {
+		terms = append(terms, term{text, mask})
+	}
+	return terms
+}
+
+// visit calls yield, until that returns false, with each document that has a word in a field of mask.
+func (q *Query) visit(x *Index, number uint32, mask query.Mask, yield func(doc uint32) bool) {
+	short := shortMask(mask)
+	for _, run := range x.words.get(number).runs {
+		if !q.spend(1 + len(run.list)/8) {
+			return
+		}
+		for _, p := range run.list {
+			common := p.fields & short
+			if common == laterFields {
+				r := x.records.get(p.doc)
+				if i, _ := r.find(number); !r.use(i).isIn(mask) {
+					continue
+				}
+			}
+			if common != 0 && !yield(p.doc) {
+				return
+			}
+		}
+	}
+}
+
+// Answers reports whether Search.Match answers n: a node of words, or an And for which positions matter.
+func (q *Query) Answers(n *query.Node) bool {
+	s := q.byNode[n]
+	return s != nil && (s.isWords || s.slop >= 0)
+}
+
+// Explain returns the text of FT.EXPLAIN. The tree was parsed with o.
+func (q *Query) Explain(o query.Options) string {
+	return query.Explain(q.root.node, o, func(n *query.Node) (string, query.Mask, bool) {
+		s := q.byNode[n]
+		if s == nil || len(s.terms) < 2 {
+			return "", query.Mask{}, false
+		}
+		stem := s.terms[1]
+		if q.Mask != query.AllFields {
+			stem.mask = n.Mask
+		}
+		return strings.TrimPrefix(stem.text, stemMark), stem.mask, true
+	})
+}

@@ -1,0 +1,229 @@
+package words
+
+import (
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// Scoring is a way to score documents.
+type Scoring uint8
+
+const (
+	BM25STD      Scoring = iota // Okapi BM25; the default
+	BM25STDTanh                 // the same, pressed below 1
+	BM25STDNorm                 // the same; the caller divides by the greatest score of the result
+	BM25                        // Redis' older variant, which knows no length of a document
+	TFIDF                       // by the count of the most frequent word of the document
+	TFIDFDocNorm                // by the length of the document
+	DisMax                      // counts alone: their sum in an And, the greatest in an Or
+	DocScore                    // the score of the document alone
+)
+
+var scoringNames = []string{
+	"BM25STD", "BM25STD.TANH", "BM25STD.NORM", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE",
+}
+
+// ParseScoring returns the scoring with the name, which is in capitals.
+func ParseScoring(name string) (Scoring, bool) {
+	i := slices.Index(scoringNames, name)
+	return Scoring(max(i, 0)), i >= 0
+}
+
+func (s Scoring) String() string { return scoringNames[s] }
+
+func (s Scoring) isStandard() bool { return s <= BM25STDNorm }
+
+// Redis has the constants of BM25 as float32, which shows in the eighth digit of a score.
+const (
+	k1      = float64(float32(1.2))
+	k1Plus1 = float64(float32(float32(1.2) + 1))
+)
+
+// Scorer gives the scores of the documents of one part. Each product is rounded before it is added to something,
+// and sums run in the order of the query, so the bits are the same on all processors.
+type Scorer struct {
+	s             *Search
+	scoring       Scoring
+	averageLength float64
+	rarity        [][]float64 // by step and term: the inverse document frequency
+	damping       float64     // of the document: the count at which a word has half of its greatest score
+}
+
+// Scorer returns a scorer for the part. c is the sum of the Counts of all parts and shards.
+func (s *Search) Scorer(scoring Scoring, c Counts) (*Scorer, error) {
+	if err := c.Check(); err != nil {
+		return nil, err
+	}
+	r := &Scorer{s: s, scoring: scoring, rarity: make([][]float64, len(s.steps))}
+	if c.Documents > 0 {
+		r.averageLength = float64(c.Length) / float64(c.Documents)
+	}
+	for i, st := range s.steps {
+		if st.node.Kind == query.Tag {
+			r.rarity[i] = []float64{scoring.rarity(c.Documents, c.having[countKey{step: i}])}
+			continue
+		}
+		r.rarity[i] = make([]float64, len(st.terms))
+		for _, k := range s.states[i].known {
+			r.rarity[i][k.term] = scoring.rarity(c.Documents, c.having[countKey{i, st.terms[k.term].text}])
+		}
+		s.spend(len(st.terms))
+	}
+	return r, s.settle()
+}
+
+func (s Scoring) rarity(documents, having int64) float64 {
+	if !s.isStandard() {
+		return math.Logb(1 + float64(documents)/float64(max(having, 1)))
+	}
+	odds := (float32(max(documents-having, 0)) + 0.5) / (float32(having) + 0.5)
+	return exactmath.Log(float64(1 + float32(odds)))
+}
+
+// Score returns the score of a document that matches the query. docScore is the document's own, from 0 to 1.
+// The result is never NaN.
+func (r *Scorer) Score(doc uint32, docScore float64) (float64, error) {
+	s := r.s
+	if r.scoring == DocScore {
+		return docScore, nil
+	}
+	s.look(doc)
+	if r.scoring == BM25 {
+		r.damping = float64(k1 * (0.5 + float64(0.5*r.averageLength)))
+	} else if r.damping = k1; r.averageLength > 0 {
+		r.damping = float64(k1 * (0.25 + float64(0.75*float32(s.record.length))/r.averageLength))
+	}
+	score, _ := r.score(s.root, true)
+	if r.scoring != DisMax {
+		score *= docScore
+	}
+	switch r.scoring {
+	case BM25STDTanh:
+		score = exactmath.Tanh(score / 4)
+	case BM25:
+		score /= r.spread(s.root)
+	case TFIDF:
+		score = share(score, s.record.maxCount) / r.spread(s.root)
+	case TFIDFDocNorm:
+		score = share(score, s.record.length) / r.spread(s.root)
+	}
+	if score != score { // an infinite weight times 0
+		score = 0
+	}
+	return score, s.err
+}
+
+func share(score float64, of uint32) float64 {
+	if of == 0 {
+		return 0
+	}
+	return score / float64(of)
+}
+
+// term returns the score of a word or tag.
+func (r *Scorer) term(weight, rarity float64, count uint32) float64 {
+	n := float64(count)
+	switch {
+	case r.scoring.isStandard():
+		return weight * rarity * n * k1Plus1 / (n + r.damping)
+	case r.scoring == BM25:
+		return weight * rarity * n / (n + r.damping)
+	case r.scoring == DisMax:
+		return float64(weight * n)
+	}
+	return float64(weight * n * rarity)
+}
+
+// either joins the scores of alternatives.
+func (r *Scorer) either(a, b float64) float64 {
+	if r.scoring == DisMax {
+		return max(a, b)
+	}
+	return a + b
+}
+
+// score returns what a step adds to the score of the document, and whether the document matches it.
+// isMatch says that this is known.
+func (r *Scorer) score(st *step, isMatch bool) (sum float64, matches bool) {
+	s, n := r.s, st.node
+	if !s.spend(1) {
+		return 0, false
+	}
+	switch {
+	case st.isWords:
+		return r.scoreWords(st)
+	case n.Kind == query.And:
+		for _, c := range st.children {
+			score, ok := r.score(c, isMatch)
+			if !ok {
+				return 0, false
+			}
+			sum += score
+		}
+		return float64(n.Weight * sum), isMatch || st.slop < 0 || s.isNear(st)
+	case n.Kind == query.Not:
+		return 0, isMatch || s.has(st)
+	case len(st.children) > 0: // Or, Optional, a Tag with several values, the filter of a Vector
+		for _, c := range st.children {
+			if score, ok := r.score(c, false); ok {
+				sum, matches = r.either(sum, score), true
+			}
+		}
+		return float64(n.Weight * sum), matches || n.Kind == query.Optional
+	case !isMatch && !s.has(st):
+		return 0, false
+	case n.Kind == query.Tag:
+		return r.term(n.Weight, r.rarity[st.number][0], 1), true
+	case n.Kind == query.All, !r.scoring.isStandard() && (n.Kind == query.Numeric || n.Kind == query.Geo):
+		return r.term(1, 1, 1), true
+	}
+	return 0, true
+}
+
+// scoreWords counts a word and its stems, where the weight is for the word alone, as in Redis. Of the words that
+// fit a pattern it counts the first.
+func (r *Scorer) scoreWords(st *step) (sum float64, matches bool) {
+	hits, rarity := r.s.hits(st), r.rarity[st.number]
+	for _, h := range hits {
+		if st.node.Kind != query.Word {
+			return float64(st.node.Weight * r.term(1, rarity[h.term], h.count)), true
+		}
+		weight := 1.0
+		if h.term == 0 {
+			weight = st.node.Weight
+		}
+		sum = r.either(sum, r.term(weight, rarity[h.term], h.count))
+	}
+	return sum, len(hits) > 0
+}
+
+// spread returns by how much the older scorings divide a score, since the words of the query stand apart: the root
+// of the squared distances between the first and second child, the third and fourth, and so on.
+func (r *Scorer) spread(st *step) float64 {
+	s := r.s
+	matches := len(st.children)
+	switch {
+	case st.isWords && st.node.Kind == query.Word:
+		return float64(max(1, len(s.hits(st))-1))
+	case st.node.Kind == query.Or || st.node.Kind == query.Tag:
+		for _, c := range st.children {
+			if !s.has(c) {
+				matches--
+			}
+		}
+	case st.node.Kind != query.And:
+		return 1
+	}
+	squares := 0.0
+	for lists := s.positionsOf(st); len(lists) >= 2; lists = lists[2:] {
+		d := float64(leastDistance(lists[0], lists[1]))
+		squares += float64(d * d)
+	}
+	if squares == 0 {
+		return float64(max(1, matches-1))
+	}
+	return math.Floor(math.Sqrt(squares))
+}
