@@ -1,0 +1,139 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// These are the reasons for which an argument is bad, in the words of Redis.
+var (
+	errNoArgument = errors.New("Expected an argument, but none provided")
+	errConvert    = errors.New("Could not convert argument to expected type")
+	errBounds     = errors.New("Value is outside acceptable bounds")
+	errUnknown    = errors.New("Unknown argument")
+)
+
+// badArguments names the option that err is about. It returns nil for nil.
+func badArguments(option string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("Bad arguments for %s: %w", option, err)
+}
+
+// shown returns a client's text as it can stand in an error: short, and in one line.
+func shown(text string) string {
+	return strings.NewReplacer("\r", " ", "\n", " ").Replace(text[:min(len(text), 256)])
+}
+
+// cursor reads the arguments of a command from left to right. What it returns is copied.
+type cursor struct {
+	args [][]byte
+	at   int
+}
+
+func (c *cursor) left() int { return len(c.args) - c.at }
+
+// keyword returns the next argument in capitals without taking it, or "" if it can't be a keyword.
+func (c *cursor) keyword() string {
+	if c.left() == 0 || len(c.args[c.at]) > 32 {
+		return ""
+	}
+	word := []byte(string(c.args[c.at]))
+	for i, b := range word {
+		if 'a' <= b && b <= 'z' {
+			word[i] -= 'a' - 'A'
+		}
+	}
+	return string(word)
+}
+
+// take skips the next argument if it is the keyword.
+func (c *cursor) take(keyword string) bool {
+	if c.left() == 0 || len(c.args[c.at]) != len(keyword) || !strings.EqualFold(string(c.args[c.at]), keyword) {
+		return false
+	}
+	c.at++
+	return true
+}
+
+// next takes an argument that is known to be there.
+func (c *cursor) next() string {
+	c.at++
+	return string(c.args[c.at-1])
+}
+
+func (c *cursor) text() (string, error) {
+	if c.left() == 0 {
+		return "", errNoArgument
+	}
+	return c.next(), nil
+}
+
+func (c *cursor) number() (float64, error) {
+	if c.left() == 0 {
+		return 0, errNoArgument
+	}
+	n, ok := parseNumber(c.args[c.at])
+	if !ok {
+		return 0, errConvert
+	}
+	c.at++
+	return n, nil
+}
+
+// integer takes a whole number that is not below least. It may be written as 3.0 or 1e3.
+func (c *cursor) integer(least int64) (int64, error) {
+	if c.left() == 0 {
+		return 0, errNoArgument
+	}
+	n, err := strconv.ParseInt(string(c.args[c.at]), 10, 64)
+	if err != nil {
+		f, ok := parseNumber(c.args[c.at])
+		if !ok || f != math.Trunc(f) || math.Abs(f) >= 1<<63 {
+			return 0, errConvert
+		}
+		n = int64(f)
+	}
+	if n < least {
+		return 0, errBounds
+	}
+	c.at++
+	return n, nil
+}
+
+// list takes a count and as many arguments. The result is not nil, also for a count of 0.
+func (c *cursor) list() ([]string, error) {
+	n, err := c.integer(0)
+	if err != nil {
+		return nil, err
+	}
+	if n > int64(c.left()) {
+		return nil, errNoArgument
+	}
+	list := make([]string, n)
+	for i := range list {
+		list[i] = c.next()
+	}
+	return list, nil
+}
+
+// parseNumber reads a double. Infinities are numbers; NaN and what is too large for a double are not.
+func parseNumber(text []byte) (float64, bool) {
+	if len(text) == 0 || len(text) > 5000 {
+		return 0, false
+	}
+	n, err := strconv.ParseFloat(string(text), 64)
+	if err != nil || n != n {
+		return 0, false
+	}
+	for _, b := range text {
+		if b == '_' { // Go allows it between digits
+			return 0, false
+		}
+	}
+	return n, true
+}

@@ -1,0 +1,47 @@
+// Package search has the indexes of FT.CREATE and answers the requests of FT.SEARCH from them.
+//
+//	d, _ := search.ParseCreate(args, nil)
+//	x := search.NewIndex(d)
+//	x.Put(key, document)
+//	r, _ := search.ParseSearch(d, queryAndOptions)
+//	result, _ := search.Run([]*search.Index{x}, r, search.Env{})
+//	reply(result.Total, r.Page(result.Hits))
+//
+// It knows nothing of keyspaces, values or replies: a Document hands it the values of a key. Package query reads the
+// query language, and package words has the text fields and the scores. Errors have the words of Redis.
+//
+// # Invariants
+//
+//   - I1 An index is a function of its documents. Results, errors, Stats, Bytes and Digest depend neither on the order
+//     of changes nor on document numbers. Hits are ordered by score or SORTBY, and then by key. Only the steps that
+//     Env.Work is told of, and the order of Index.Keys, depend on history.
+//   - I2 A result is complete, and its total is exact. A query that can't finish ends with an error.
+//   - I3 A document with a value that does not fit its field is in no part of the index. It counts as a failure until
+//     it is changed or removed.
+//   - I4 A frozen copy never changes, and reading it writes nothing.
+//
+// # Structure
+//
+//	key <-> number    a linear hash table, and the keys in pages (keys.go); the least free number is used first
+//	TAG               ordered tree: value -> set of documents; and each document's tags (tags.go)
+//	NUMERIC, GEO      a column in pages of 256, each with bounds of its values (numbers.go, places.go)
+//	SORTABLE          a column of strings in such pages (strings.go)
+//	INDEXMISSING      a set of documents
+//	TEXT              package words
+//
+// Each piece notes the epoch in which it was made, and Freeze begins a new epoch. A change copies a piece of an
+// earlier epoch first. No piece is larger than about 10 KB, except lists with an entry for each 65,536 documents.
+//
+// Sets (docset.go) have the layout of roaring bitmaps, but not that library's code. It copies on write by flags that
+// it also sets in the original, which other goroutines read here; and it takes some 200 bytes for the smallest set,
+// while many fields have tags that few documents share.
+//
+// # A query
+//
+// The nodes of a query narrow a selection of plain bits (find.go): first the smallest tags, then words, and last
+// ranges and circles, which look only at the documents that are left. Memory is a bit per document for each level of
+// the query, and the hits up to the end of LIMIT. A pattern may stand for any number of tags.
+//
+// No tree keeps keys or numbers in order, as each write would pay for it. The bounds of the pages do that work: a
+// range skips pages, and the best hits are taken from the few pages that promise most (rank.go).
+package search

@@ -1,0 +1,233 @@
+package search
+
+import (
+	"iter"
+	"math/bits"
+	"slices"
+)
+
+// A chunk is a list up to maxFew documents and a block of bits above. It becomes a list again at half of that, so
+// that a document that comes and goes does not convert it each time.
+const maxFew = 2048
+
+// block has a bit for each of blockSize documents.
+type block [blockWords]uint64
+
+// docSet is a set of document numbers in the layout of a roaring bitmap. Nil is the empty set. A change returns the
+// set to use from then on, and leaves what earlier epochs have seen as it is.
+type docSet struct {
+	made   epoch
+	count  int
+	chunks []chunk // in the order of their numbers
+}
+
+// chunk has the documents of a set that lie in one block.
+type chunk struct {
+	made   epoch
+	number int32
+	count  int32
+	few    []uint16 // in order
+	many   *block   // instead of few
+}
+
+func (s *docSet) len() int {
+	if s == nil {
+		return 0
+	}
+	return s.count
+}
+
+func (s *docSet) find(doc uint32) (int, bool) {
+	number := int32(doc / blockSize)
+	if int(number) < len(s.chunks) && s.chunks[number].number == number {
+		return int(number), true
+	}
+	return slices.BinarySearchFunc(s.chunks, number, func(c chunk, n int32) int { return int(c.number - n) })
+}
+
+// writable returns the set and the position of the chunk for doc, both to be changed.
+func (s *docSet) writable(now epoch, doc uint32) (*docSet, int) {
+	if s == nil {
+		s = &docSet{made: now}
+	} else if s.made != now {
+		s = &docSet{now, s.count, slices.Clone(s.chunks)}
+	}
+	i, ok := s.find(doc)
+	if !ok {
+		s.chunks = slices.Insert(s.chunks, i, chunk{made: now, number: int32(doc / blockSize)})
+	}
+	if c := &s.chunks[i]; c.made != now {
+		c.made, c.few = now, slices.Clone(c.few)
+		if c.many != nil {
+			c.many = new(*c.many)
+		}
+	}
+	return s, i
+}
+
+func (s *docSet) has(doc uint32) bool {
+	if s == nil {
+		return false
+	}
+	i, ok := s.find(doc)
+	if !ok {
+		return false
+	}
+	c, low := &s.chunks[i], uint16(doc)
+	if c.many != nil {
+		return c.many[low/64]&(1<<(low%64)) != 0
+	}
+	_, ok = slices.BinarySearch(c.few, low)
+	return ok
+}
+
+// with adds a document that the set does not have.
+func (s *docSet) with(now epoch, doc uint32) *docSet {
+	s, i := s.writable(now, doc)
+	c, low := &s.chunks[i], uint16(doc)
+	if len(c.few) == maxFew {
+		many := new(block)
+		c.addTo(many)
+		c.few, c.many = nil, many
+	}
+	if c.many != nil {
+		c.many[low/64] |= 1 << (low % 64)
+	} else {
+		at, _ := slices.BinarySearch(c.few, low)
+		c.few = slices.Insert(c.few, at, low)
+	}
+	c.count++
+	s.count++
+	return s
+}
+
+// without removes a document that the set has.
+func (s *docSet) without(now epoch, doc uint32) *docSet {
+	if s.count == 1 {
+		return nil
+	}
+	s, i := s.writable(now, doc)
+	c, low := &s.chunks[i], uint16(doc)
+	c.count--
+	s.count--
+	switch {
+	case c.count == 0:
+		s.chunks = slices.Delete(s.chunks, i, i+1)
+	case c.many == nil:
+		at, _ := slices.BinarySearch(c.few, low)
+		if c.few = slices.Delete(c.few, at, at+1); cap(c.few) > 4*len(c.few)+16 {
+			c.few = slices.Clone(c.few)
+		}
+	default:
+		if c.many[low/64] &^= 1 << (low % 64); c.count <= maxFew/2 {
+			for n := range ones(c.many[:], 0) {
+				c.few = append(c.few, uint16(n))
+			}
+			c.many = nil
+		}
+	}
+	return s
+}
+
+// put adds or removes a document, whether the set has it or not.
+func (s *docSet) put(now epoch, doc uint32, isIn bool) *docSet {
+	switch {
+	case s.has(doc) == isIn:
+		return s
+	case isIn:
+		return s.with(now, doc)
+	}
+	return s.without(now, doc)
+}
+
+// all yields the documents in order.
+func (s *docSet) all() iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		if s == nil {
+			return
+		}
+		for _, c := range s.chunks {
+			first := uint32(c.number) * blockSize
+			for _, low := range c.few {
+				if !yield(first + uint32(low)) {
+					return
+				}
+			}
+			if c.many != nil {
+				for doc := range ones(c.many[:], first) {
+					if !yield(doc) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// least returns the first document of a set that is not empty.
+func (s *docSet) least() uint32 {
+	for doc := range s.all() {
+		return doc
+	}
+	return 0
+}
+
+func (c *chunk) addTo(b *block) {
+	for _, low := range c.few {
+		b[low/64] |= 1 << (low % 64)
+	}
+	if c.many != nil {
+		b.or(c.many)
+	}
+}
+
+func (b *block) or(other *block) {
+	for i, word := range other[:] {
+		b[i] |= word
+	}
+}
+
+// ones yields the positions of the bits that are set, counted from first.
+func ones(words []uint64, first uint32) iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		for i, word := range words {
+			for ; word != 0; word &= word - 1 {
+				if !yield(first + uint32(i*64+bits.TrailingZeros64(word))) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func countOnes(words []uint64) (n int) {
+	for _, word := range words {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
+// numbering hands out numbers from 0, always the least that is free: pages then fill up before new ones begin.
+// Frozen copies never read it, so it stays in one epoch.
+type numbering struct {
+	end  uint32
+	free *docSet
+}
+
+func (n *numbering) take() uint32 {
+	if n.free == nil {
+		n.end++
+		return n.end - 1
+	}
+	number := n.free.least()
+	n.free = n.free.without(1, number)
+	return number
+}
+
+func (n *numbering) release(number uint32) {
+	if n.free = n.free.with(1, number); n.free.count == int(n.end) {
+		*n = numbering{}
+	}
+}
+
+func (n *numbering) used() int { return int(n.end) - n.free.len() }

@@ -1,0 +1,305 @@
+package search
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// Document hands the values of a hash or of a JSON value to an index.
+type Document interface {
+	// Values appends what the document has at Definition.Paths[path]: a String for the field of a hash, a Value for
+	// each match of a JSON path, or nothing. The values need to be valid only until the next call.
+	Values(path int, into []Value) []Value
+}
+
+// Kind is the type of a Value.
+type Kind uint8
+
+// These are the types of values. Unreadable stands for all matches of a path that could not be followed to its end:
+// the document then counts as a failure, with Text as the reason.
+const (
+	String Kind = iota
+	Number
+	Bool
+	Null
+	Array
+	Object
+	Unreadable
+)
+
+// Value is one value of a document.
+type Value struct {
+	Kind   Kind
+	Text   []byte  // of a String
+	Number float64 // of a Number; of a Bool, 1 for true
+	Elems  []Value // of an Array that is a match; arrays within it need none
+}
+
+// reading is what a definition makes of a document. Its memory is used again for the next one.
+type reading struct {
+	fields   []fieldValues
+	language words.Language
+	score    float64
+
+	values []Value
+	bytes  []byte // holds the strings of fields
+}
+
+// fieldValues are the values of one field, in the form in which they are indexed.
+type fieldValues struct {
+	isPresent bool      // also if its value is null
+	strings   [][]byte  // texts as they stand; tags in order, and each once
+	numbers   []float64 // also the cells of places
+	sortText  []byte
+	hasSort   bool // sortText is valid
+}
+
+func (v *fieldValues) reset() { *v = fieldValues{strings: v.strings[:0], numbers: v.numbers[:0]} }
+
+// read takes the values of all fields. Its error says why the document does not fit.
+func (r *reading) read(d *Definition, doc Document) error {
+	if len(r.fields) != len(d.Fields) {
+		r.fields = make([]fieldValues, len(d.Fields))
+	}
+	r.bytes = r.bytes[:0]
+	for i := range d.Fields {
+		if err := r.readField(d, &d.Fields[i], doc, &r.fields[i]); err != nil {
+			return err
+		}
+	}
+	r.language, r.score = d.Language, d.Score
+	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String {
+		if language, ok := words.ParseLanguage(string(v.Text)); ok {
+			r.language = language
+		}
+	}
+	if v, ok := r.first(doc, d.scorePath); ok && v.Kind == Number {
+		r.score = v.Number
+	} else if ok && !d.JSON {
+		if score, ok := parseNumber(v.Text); ok {
+			r.score = score
+		}
+	}
+	return nil
+}
+
+// appendTexts appends the values of the text fields that are indexed.
+func (r *reading) appendTexts(texts []words.Text, d *Definition) []words.Text {
+	for number, i := range d.texts {
+		for _, text := range r.fields[i].strings {
+			texts = append(texts, words.Text{Field: number, Value: text})
+		}
+	}
+	return texts
+}
+
+// trim lets go of the document, and of the memory that a large one has taken.
+func (r *reading) trim() {
+	isLarge := cap(r.bytes) > 64<<10 || cap(r.values) > 256
+	for i := range r.fields {
+		isLarge = isLarge || cap(r.fields[i].strings)+cap(r.fields[i].numbers) > 1024
+	}
+	if isLarge {
+		*r = reading{}
+	}
+	clear(r.values[:cap(r.values)])
+}
+
+func (r *reading) first(doc Document, path int) (Value, bool) {
+	if path < 0 {
+		return Value{}, false
+	}
+	if r.values = doc.Values(path, r.values[:0]); len(r.values) == 0 {
+		return Value{}, false
+	}
+	return r.values[0], true
+}
+
+// keep copies a text, in small letters unless asIs.
+func (r *reading) keep(text []byte, asIs bool) []byte {
+	start := len(r.bytes)
+	if asIs {
+		r.bytes = append(r.bytes, text...)
+	} else {
+		r.bytes = appendLower(r.bytes, text)
+	}
+	return r.bytes[start:]
+}
+
+func appendLower(dst, text []byte) []byte {
+	start := len(dst)
+	for _, b := range text {
+		if b >= utf8.RuneSelf {
+			return append(dst[:start], query.Lower(string(text))...)
+		}
+		if 'A' <= b && b <= 'Z' {
+			b += 'a' - 'A'
+		}
+		dst = append(dst, b)
+	}
+	return dst
+}
+
+func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldValues) error {
+	into.reset()
+	r.values = doc.Values(f.PathIndex, r.values[:0])
+	values := r.values
+	if into.isPresent = len(values) > 0; !into.isPresent {
+		return nil
+	}
+	if values[0].Kind == Unreadable {
+		return errors.New(string(values[0].Text))
+	}
+	if d.JSON {
+		var err error
+		if values, err = checkJSON(f, values); err != nil {
+			return err
+		}
+	}
+	for i := range values {
+		if v := &values[i]; v.Kind != Null {
+			if err := r.readValue(f, v, into); err != nil {
+				return err
+			}
+		}
+	}
+	if f.Type == TagField && len(into.strings) > 1 {
+		slices.SortFunc(into.strings, bytes.Compare)
+		into.strings = slices.CompactFunc(into.strings, bytes.Equal)
+	}
+	return nil
+}
+
+var boolTexts = [2][]byte{[]byte("false"), []byte("true")}
+
+func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
+	text := v.Text
+	switch f.Type {
+	case TextField:
+		into.strings = append(into.strings, r.keep(text, true))
+	case TagField:
+		if v.Kind == Bool {
+			text = boolTexts[bit(v.Number != 0)]
+		}
+		r.splitTags(f, text, into)
+	case NumericField:
+		n, ok := v.Number, v.Number == v.Number
+		if v.Kind == String {
+			n, ok = parseNumber(text)
+		}
+		if !ok {
+			return fmt.Errorf("Invalid numeric value: '%s'", shown(string(text[:min(len(text), 256)])))
+		}
+		into.numbers = append(into.numbers, n)
+		return nil
+	case GeoField:
+		cell, err := parsePlace(text)
+		if err != nil {
+			return err
+		}
+		into.numbers = append(into.numbers, cell)
+	case VectorField:
+		return checkVector(f.Vector, v)
+	}
+	if !into.hasSort && f.Sortable {
+		into.sortText, into.hasSort = r.keep(text, f.Unnormalized), true
+	}
+	return nil
+}
+
+// splitTags adds the tags in a text. Spaces around a tag do not count, unless the field has no separator.
+func (r *reading) splitTags(f *Field, text []byte, into *fieldValues) {
+	for isLast := false; !isLast; {
+		tag := text
+		if at := bytes.IndexByte(text, f.Separator); at >= 0 && f.Separator != 0 {
+			tag, text = text[:at], text[at+1:]
+		} else {
+			isLast = true
+		}
+		if f.Separator != 0 {
+			tag = trimSpaces(tag)
+		}
+		// A value that only repeats one tag does not take memory for each time.
+		if n := len(into.strings); len(tag) == 0 && !f.IndexEmpty || n > 0 && bytes.Equal(into.strings[n-1], tag) {
+			continue
+		}
+		into.strings = append(into.strings, r.keep(tag, f.CaseSensitive))
+	}
+}
+
+func isSpace(b byte) bool { return b == ' ' || '\t' <= b && b <= '\r' }
+
+func trimSpaces(text []byte) []byte {
+	for len(text) > 0 && isSpace(text[0]) {
+		text = text[1:]
+	}
+	for len(text) > 0 && isSpace(text[len(text)-1]) {
+		text = text[:len(text)-1]
+	}
+	return text
+}
+
+// checkJSON checks that the matches of a path have types that the field takes. It returns the values to index: for
+// one match that is an array, its elements.
+func checkJSON(f *Field, matches []Value) ([]Value, error) {
+	if len(matches) == 1 {
+		const invalid = "Invalid JSON type: "
+		switch kind := matches[0].Kind; {
+		case kind == String && (f.Type == NumericField || f.Type == VectorField):
+			return nil, errors.New(invalid + "String type can represent only TEXT, TAG, GEO or GEOMETRY field")
+		case kind == Number && f.Type != NumericField:
+			return nil, errors.New(invalid + "Numeric type can represent only NUMERIC field")
+		case kind == Bool && f.Type != TagField:
+			return nil, errors.New(invalid + "Boolean type can be represent only TAG field")
+		case kind == Array && f.Type == ShapeField:
+			return nil, errors.New(invalid + "Array type cannot represent GEOMETRY field")
+		case kind == Object && f.Type == ShapeField:
+			return nil, errors.New("Object type is not supported")
+		case kind == Object:
+			return nil, errors.New(invalid + "Object type can represent only GEOMETRY fields")
+		case kind != Array || f.Type == VectorField:
+			return matches, nil
+		}
+		matches = matches[0].Elems
+	}
+	for i := range matches {
+		switch kind := matches[i].Kind; {
+		case f.Type == ShapeField:
+			return nil, errors.New("Unsupported field type")
+		case kind == Null:
+		case f.Type == VectorField:
+			if kind != Array {
+				return nil, errors.New("VECTOR fields can only contain arrays or nulls")
+			}
+		case f.Type == NumericField:
+			if kind != Number {
+				return nil, errors.New("NUMERIC fields can only contain numeric or nulls")
+			}
+		case kind != String:
+			return nil, errors.New("TEXT/TAG fields can only contain strings or nulls")
+		}
+	}
+	return matches, nil
+}
+
+func checkVector(v *Vector, value *Value) error {
+	if value.Kind == String {
+		if size := int64(len(value.Text)); size != v.Bytes() {
+			return fmt.Errorf("Could not add vector with blob size %d (expected size %d)", size, v.Bytes())
+		}
+		return nil
+	}
+	if int64(len(value.Elems)) != v.Dim {
+		return fmt.Errorf("Invalid vector length. Expected %d, got %d", v.Dim, len(value.Elems))
+	}
+	if i := slices.IndexFunc(value.Elems, func(e Value) bool { return e.Kind != Number }); i >= 0 {
+		return fmt.Errorf("Invalid vector element at index %d", i)
+	}
+	return nil
+}

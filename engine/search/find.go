@@ -1,0 +1,231 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// meter counts the steps of a query, and reports them in batches.
+type meter struct {
+	work  func(steps int) error
+	steps int
+	err   error // that has ended the query
+}
+
+// spend counts steps. It returns false when the query must end.
+func (m *meter) spend(steps int) bool {
+	if m.steps += steps; m.steps >= 1024 {
+		m.flush()
+	}
+	return m.err == nil
+}
+
+func (m *meter) flush() {
+	if m.err == nil && m.work != nil && m.steps > 0 {
+		m.err = m.work(m.steps)
+	}
+	m.steps = 0
+}
+
+func (m *meter) fail(err error) {
+	if m.err == nil {
+		m.err = err
+	}
+}
+
+// searcher finds the documents of one part. After an error, which its meter keeps, its results mean nothing.
+type searcher struct {
+	*meter
+	x      *Index
+	words  *words.Query // nil if the request needs neither words nor scores
+	search *words.Search
+	scorer *words.Scorer
+	found  selection
+}
+
+func (s *searcher) newSelection() selection {
+	blocks := (int(s.x.keys.numbers.end) + blockSize - 1) / blockSize
+	s.spend(1 + blocks/8)
+	return make(selection, blocks)
+}
+
+// findAll returns the documents that the request asks for.
+func (s *searcher) findAll(r *Request) selection {
+	var within selection
+	if r.inKeys != nil {
+		within = s.newSelection()
+		defer within.release()
+		for _, key := range r.inKeys {
+			if doc, ok := s.x.keys.find([]byte(key)); ok && s.x.docs.has(doc) {
+				within.add(doc)
+			}
+			if !s.spend(20 + len(key)/32) {
+				break
+			}
+		}
+	}
+	return s.find(r.Query, within)
+}
+
+// find returns a new selection with those documents of within that match n. Nil stands for all documents.
+func (s *searcher) find(n *query.Node, within selection) selection {
+	isWords := s.words != nil && s.words.Answers(n)
+	if n.Kind == query.And && !isWords && len(n.Children) > 0 {
+		return s.findEach(n.Children, within)
+	}
+	found := s.newSelection()
+	if s.err != nil || n.Field != nil && n.Field.NoIndex {
+		return found
+	}
+	switch kind := n.Kind; {
+	case isWords:
+		if docs, err := s.search.Match(n); err != nil {
+			s.fail(err)
+		} else {
+			s.spend(found.addBitmap(docs))
+		}
+	case kind == query.None:
+	case kind == query.All, kind == query.Optional, kind == query.And:
+		s.fill(found, within)
+	case kind == query.Or:
+		for _, child := range n.Children {
+			part := s.find(child, within)
+			found.or(part)
+			part.release()
+		}
+	case kind == query.Not:
+		unwanted := s.find(n.Children[0], within)
+		s.fill(found, within)
+		found.and(unwanted, ^uint64(0))
+		unwanted.release()
+	case kind == query.Tag:
+		s.findTags(n, found, within)
+	case kind == query.Missing:
+		s.spend(found.addSet(s.x.fields[n.Field.Number].missing, within))
+	case kind == query.Numeric, kind == query.Geo:
+		s.fill(found, within)
+		s.narrow(n, found)
+	default:
+		s.fail(fmt.Errorf("A part of the query is not supported (kind %d)", kind))
+	}
+	if within != nil {
+		found.and(within, 0)
+	}
+	s.spend(2 * blockSteps * found.blocks())
+	return found
+}
+
+// fill adds all documents of within.
+func (s *searcher) fill(found, within selection) {
+	if within == nil {
+		s.spend(found.addSet(s.x.docs, nil))
+	}
+	found.or(within)
+}
+
+// findEach returns the documents that match all nodes. Each is asked only about what those before it have left.
+func (s *searcher) findEach(nodes []*query.Node, within selection) (found selection) {
+	type step struct {
+		node *query.Node
+		rank int
+	}
+	steps := make([]step, len(nodes))
+	for i, n := range nodes {
+		steps[i] = step{n, s.rank(n)}
+	}
+	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.rank, b.rank) })
+	for _, step := range steps {
+		next := s.find(step.node, within)
+		found.release()
+		if found, within = next, next; found.blocks() == 0 {
+			break
+		}
+	}
+	return found
+}
+
+// rank orders the parts of an And: first the sets whose size is known, the smallest of them before the others, and
+// last what looks at each document that is left.
+func (s *searcher) rank(n *query.Node) int {
+	all := s.x.docs.len()
+	switch n.Kind {
+	case query.None:
+		return 0
+	case query.Missing:
+		return s.x.fields[n.Field.Number].missing.len()
+	case query.Tag:
+		size, tags := 0, s.x.fields[n.Field.Number].tags
+		for _, child := range n.Children {
+			if child.Kind != query.Word {
+				return all
+			}
+			if s.spend(20); tags != nil {
+				if t, ok := tags.find(child.Text); ok {
+					size += t.len()
+				}
+			}
+		}
+		return min(size, all)
+	case query.Numeric:
+		return all + 2
+	case query.Not, query.Geo:
+		return all + 3
+	case query.All, query.Optional:
+		return all + 4
+	}
+	return all + 1
+}
+
+func (s *searcher) findTags(n *query.Node, found, within selection) {
+	tags := s.x.fields[n.Field.Number].tags
+	add := func(value string) {
+		t, _ := tags.find(value)
+		if t.only != 0 {
+			found.add(t.only - 1)
+		}
+		s.spend(20 + found.addSet(t.docs, within))
+	}
+	for _, child := range n.Children {
+		switch {
+		case s.err != nil || child.IsTooShort():
+		case child.Kind == query.Word:
+			add(child.Text)
+		default:
+			tags.ascend(child.Start(), func(value string) bool {
+				if s.spend(1+child.Cost(value)) && child.Fits(value) {
+					add(value)
+				}
+				return s.err == nil
+			})
+		}
+	}
+}
+
+// narrow leaves the documents with a number in the range of n, or a place in its circle.
+func (s *searcher) narrow(n *query.Node, found selection) {
+	column, test := &s.x.fields[n.Field.Number].numbers, testOf(n.Range)
+	if n.Kind == query.Geo {
+		test = testOfCircle(n.Circle, &s.steps)
+	}
+	for page, mask := range found.pages {
+		if !s.spend(column.narrow(page, mask, &test)) {
+			return
+		}
+	}
+}
+
+// bitmap answers package words, which asks for the documents of nodes that are not words.
+func (s *searcher) bitmap(n *query.Node) (*roaring.Bitmap, error) {
+	found := s.find(n, nil)
+	defer found.release()
+	if !s.spend(found.count() / 2) {
+		return nil, s.err
+	}
+	return found.bitmap(), nil
+}

@@ -1,0 +1,184 @@
+package search
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// Index has the documents of one keyspace for one Definition. One goroutine changes and reads it; other goroutines
+// read the copies that Freeze returns.
+type Index struct {
+	def *Definition
+	now epoch // 0 in a frozen copy
+
+	keys     keyTable     // of documents and of failures
+	docs     *docSet      // the keys that fit
+	failures stringColumn // for the others, the reason
+	scores   numberColumn // with a SCORE_FIELD
+	fields   []fieldIndex
+	words    *words.Index // nil without text fields
+
+	scratch *reading
+	texts   []words.Text
+}
+
+// fieldIndex has the values of one field, in those parts that its type needs. A further type of field adds its part
+// here, and to set, freeze, Bytes, Digest and searcher.find.
+type fieldIndex struct {
+	tags    *tagIndex
+	numbers numberColumn // also places
+	sorted  stringColumn // of a sortable field that is not numeric
+	missing *docSet      // with INDEXMISSING
+}
+
+// NewIndex returns an index without documents.
+func NewIndex(d *Definition) *Index {
+	x := &Index{def: d, now: 1, fields: make([]fieldIndex, len(d.Fields)), scratch: new(reading)}
+	for i, f := range d.Fields {
+		if f.Type == TagField && !f.NoIndex {
+			x.fields[i].tags = newTagIndex()
+		}
+	}
+	if len(d.texts) > 0 {
+		x.words = words.New()
+	}
+	return x
+}
+
+// Definition returns what the index was made for.
+func (x *Index) Definition() *Definition { return x.def }
+
+// Has reports whether the key is a document of the index, or a failure.
+func (x *Index) Has(key []byte) bool {
+	_, ok := x.keys.find(key)
+	return ok
+}
+
+// Put makes doc the content of a key, and keeps neither. The caller has checked the prefix and the type of the key.
+// A document that the FILTER rejects is removed. One with a value that does not fit its field counts as a failure,
+// and no query finds it.
+func (x *Index) Put(key []byte, doc Document) {
+	r := x.scratch
+	defer r.trim()
+	if !x.def.passesFilter(key, doc, r) {
+		x.Remove(key)
+		return
+	}
+	err := r.read(x.def, doc)
+	n, ok := x.keys.find(key)
+	if !ok {
+		n = x.keys.add(x.now, key)
+	}
+	if err != nil {
+		x.clear(n)
+		x.failures.set(x.now, n, []byte(err.Error()))
+		return
+	}
+	x.failures.remove(x.now, n)
+	x.docs = x.docs.put(x.now, n, true)
+	for i := range x.fields {
+		x.fields[i].set(x.now, n, &x.def.Fields[i], &r.fields[i])
+	}
+	if x.def.scorePath >= 0 {
+		x.scores.set(x.now, n, []float64{r.score})
+	}
+	if x.words != nil {
+		x.texts = r.appendTexts(x.texts[:0], x.def)
+		x.words.Put(n, x.def.schema, r.language, x.texts)
+		if clear(x.texts); cap(x.texts) > 1024 {
+			x.texts = nil
+		}
+	}
+}
+
+// Remove forgets a key. It need not be there.
+func (x *Index) Remove(key []byte) {
+	if n, ok := x.keys.find(key); ok {
+		x.clear(n)
+		x.failures.remove(x.now, n)
+		x.keys.remove(x.now, n)
+	}
+}
+
+// clear takes a document out of all that queries read.
+func (x *Index) clear(n uint32) {
+	if !x.docs.has(n) {
+		return
+	}
+	x.docs = x.docs.without(x.now, n)
+	for i := range x.fields {
+		x.fields[i].set(x.now, n, &x.def.Fields[i], &fieldValues{isPresent: true})
+	}
+	x.scores.set(x.now, n, nil)
+	if x.words != nil {
+		x.words.Remove(n)
+	}
+}
+
+func (fx *fieldIndex) set(now epoch, doc uint32, f *Field, v *fieldValues) {
+	switch {
+	case fx.tags != nil:
+		fx.tags.set(now, doc, v.strings)
+	case f.Type == NumericField, f.Type == GeoField:
+		fx.numbers.set(now, doc, v.numbers)
+	}
+	if v.hasSort {
+		fx.sorted.set(now, doc, v.sortText)
+	} else if f.Sortable {
+		fx.sorted.remove(now, doc)
+	}
+	if f.IndexMissing {
+		fx.missing = fx.missing.put(now, doc, !v.isPresent)
+	}
+}
+
+func (fx *fieldIndex) freeze() {
+	if fx.tags != nil {
+		fx.tags = fx.tags.freeze()
+	}
+}
+
+// Freeze returns a copy that never changes, in a time that depends on the number of fields alone. Any number of
+// goroutines may read it. Put and Remove must not be called on it.
+func (x *Index) Freeze() *Index {
+	if x.now == 0 {
+		return x
+	}
+	frozen := *x
+	frozen.now, frozen.scratch, frozen.texts = 0, nil, nil
+	frozen.fields = slices.Clone(x.fields)
+	for i := range frozen.fields {
+		frozen.fields[i].freeze()
+	}
+	if x.words != nil {
+		frozen.words = x.words.Freeze()
+	}
+	x.now++
+	return &frozen
+}
+
+// Keys yields the keys of the documents, without failures. Their order depends on the history of the index: sort
+// them before they have any effect. The caller may keep them, but must not change them or the index meanwhile.
+func (x *Index) Keys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for doc := range x.docs.all() {
+			if !yield(x.keys.key(doc)) {
+				return
+			}
+		}
+	}
+}
+
+// Failure returns the least key that does not fit, and why. Without failures, the reason is empty.
+func (x *Index) Failure() (key []byte, reason string) {
+	var why []byte
+	for doc, s := range x.failures.all() {
+		if k := x.keys.key(doc); why == nil || bytes.Compare(k, key) < 0 {
+			key, why = k, s
+		}
+	}
+	return key, string(why)
+}

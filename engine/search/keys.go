@@ -1,0 +1,103 @@
+package search
+
+import (
+	"bytes"
+	"hash/maphash"
+	"math/bits"
+)
+
+// keySeed keeps clients from choosing keys that collide. Nothing is ever read in the order of hashes, so neither a
+// reply nor the work that is counted depends on it.
+var keySeed = maphash.MakeSeed()
+
+// keyTable gives each key a document number. It is a linear hash table with a bucket for each key: it grows and
+// shrinks by one bucket at a time, so no change takes long.
+type keyTable struct {
+	names   stringColumn
+	heads   array[uint32] // by bucket: its first document plus 1
+	links   array[link]   // by document
+	buckets uint32
+	numbers numbering
+}
+
+type link struct {
+	next uint32 // the next document of the bucket plus 1
+	hash uint32
+}
+
+func hashOf(key []byte) uint32 { return uint32(maphash.Bytes(keySeed, key)) }
+
+func (t *keyTable) bucket(hash uint32) uint32 {
+	mask := uint32(1)<<bits.Len32(t.buckets-1) - 1
+	if hash&mask < t.buckets {
+		return hash & mask
+	}
+	return hash & (mask >> 1)
+}
+
+func (t *keyTable) key(doc uint32) []byte {
+	key, _ := t.names.get(doc)
+	return key
+}
+
+func (t *keyTable) find(key []byte) (doc uint32, ok bool) {
+	if t.buckets == 0 {
+		return 0, false
+	}
+	hash := hashOf(key)
+	for at := t.heads.get(t.bucket(hash)); at != 0; {
+		l := t.links.get(at - 1)
+		if l.hash == hash && bytes.Equal(t.key(at-1), key) {
+			return at - 1, true
+		}
+		at = l.next
+	}
+	return 0, false
+}
+
+// add numbers a key that the table does not have.
+func (t *keyTable) add(now epoch, key []byte) uint32 {
+	if t.buckets++; t.buckets > 1 {
+		last := t.buckets - 1
+		t.spread(now, last&^(1<<(bits.Len32(last)-1))) // the bucket that had the keys of the new one
+	}
+	doc := t.numbers.take()
+	t.names.set(now, doc, key)
+	t.push(now, doc, hashOf(key))
+	return doc
+}
+
+func (t *keyTable) remove(now epoch, doc uint32) {
+	l := t.links.get(doc)
+	bucket := t.bucket(l.hash)
+	if at := t.heads.get(bucket); at == doc+1 {
+		t.heads.set(now, bucket, l.next)
+	} else {
+		for t.links.get(at-1).next != doc+1 {
+			at = t.links.get(at - 1).next
+		}
+		t.links.set(now, at-1, link{l.next, t.links.get(at - 1).hash})
+	}
+	t.links.set(now, doc, link{})
+	t.names.remove(now, doc)
+	t.numbers.release(doc)
+	t.buckets--
+	t.spread(now, t.buckets)
+}
+
+func (t *keyTable) push(now epoch, doc, hash uint32) {
+	bucket := t.bucket(hash)
+	t.links.set(now, doc, link{t.heads.get(bucket), hash})
+	t.heads.set(now, bucket, doc+1)
+}
+
+// spread puts the documents of a bucket where they belong now.
+func (t *keyTable) spread(now epoch, bucket uint32) {
+	at := t.heads.get(bucket)
+	t.heads.set(now, bucket, 0)
+	for at != 0 {
+		l := t.links.get(at - 1)
+		t.push(now, at-1, l.hash)
+		at = l.next
+	}
+}

@@ -1,0 +1,92 @@
+package search
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// A place is kept as Redis keeps it: as a cell of a grid with 2^26 rows and columns, less than a meter wide. The
+// number of a cell counts row by row, so a band of latitudes is a range of numbers, and a numberColumn can hold them.
+// Products are converted before they are added to anything, so that no processor fuses the two.
+const (
+	gridSize     = 1 << 26
+	maxLongitude = 180.0
+	maxLatitude  = 85.05112878
+	earthRadius  = 6372797.560856 // meters
+	radian       = math.Pi / 180  // of a degree
+
+	distanceSteps = 40 // the work of one exact distance
+)
+
+// parsePlace returns the cell of "longitude,latitude". A space may stand for the comma.
+func parsePlace(text []byte) (float64, error) {
+	if len(text) > 128 {
+		return 0, errors.New("Geo string cannot be longer than 128 bytes")
+	}
+	at := bytes.IndexAny(text, " ,")
+	if at < 0 {
+		return 0, errors.New("Invalid geo string")
+	}
+	longitude, ok1 := parseNumber(text[:at])
+	latitude, ok2 := parseNumber(bytes.TrimLeft(text[at+1:], " \t"))
+	if !ok1 || !ok2 {
+		return 0, errors.New("Invalid geo string")
+	}
+	if math.Abs(longitude) > maxLongitude || math.Abs(latitude) > maxLatitude {
+		return 0, fmt.Errorf("Invalid geo coordinates: %f, %f", longitude, latitude)
+	}
+	return float64(gridLine(latitude, maxLatitude)*gridSize + gridLine(longitude, maxLongitude)), nil
+}
+
+// gridLine returns the row or column for degrees from -most to most. Others get the nearest one.
+func gridLine(degrees, most float64) uint64 {
+	return uint64(min(max(float64(float64((degrees+most)/(2*most))*gridSize), 0), gridSize-1))
+}
+
+// centerOf returns the middle of a cell.
+func centerOf(cell float64) (longitude, latitude float64) {
+	middle := func(line uint64, most float64) float64 {
+		return float64(float64((float64(line)+0.5)/gridSize)*(2*most)) - most
+	}
+	return middle(uint64(cell)%gridSize, maxLongitude), middle(uint64(cell)/gridSize, maxLatitude)
+}
+
+// isInCircle reports whether the great circle from the center of c to that of the cell is no longer than the radius.
+func isInCircle(c query.Circle, cell float64) bool {
+	longitude, latitude := centerOf(cell)
+	from, to := float64(c.Latitude*radian), float64(latitude*radian)
+	u := exactmath.Sin((to - from) / 2)
+	v := exactmath.Sin((float64(longitude*radian) - float64(c.Longitude*radian)) / 2)
+	h := float64(u*u) + float64(float64(float64(exactmath.Cos(from)*exactmath.Cos(to))*v)*v)
+	return float64(2*earthRadius*exactmath.Asin(math.Sqrt(min(h, 1)))) <= c.Meters()
+}
+
+// testOfCircle returns the test for the cells in a circle. Only those in a box around it take the exact distance,
+// which adds to steps.
+func testOfCircle(c query.Circle, steps *int) numberTest {
+	const margin = 1e-4 // degrees: far more than a cell and all rounding
+	angle := min(c.Meters()/earthRadius, math.Pi)
+	height := float64(angle/radian) + margin
+	width := 180.0
+	if math.Abs(c.Latitude)+height < 89 {
+		sine := exactmath.Sin(angle) / exactmath.Cos(float64(c.Latitude*radian))
+		width = float64(exactmath.Asin(min(sine, 1))/radian) + margin
+	}
+	return numberTest{
+		low:  float64(gridLine(c.Latitude-height, maxLatitude) * gridSize),
+		high: float64(gridLine(c.Latitude+height, maxLatitude)*gridSize + gridSize - 1),
+		fits: func(cell float64) bool {
+			longitude, _ := centerOf(cell)
+			if apart := math.Abs(longitude - c.Longitude); min(apart, 360-apart) > width {
+				return false
+			}
+			*steps += distanceSteps
+			return isInCircle(c, cell)
+		},
+	}
+}

@@ -1,0 +1,461 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// MaxResults is the greatest offset and the greatest count of a LIMIT. No hit lies beyond it.
+const MaxResults = 1_000_000
+
+const maxFilters = 1024 // FILTER and GEOFILTER in one request
+
+// Request is an FT.SEARCH. It keeps none of the arguments, and Run does not change it.
+type Request struct {
+	Definition *Definition
+	Query      *query.Node // with FILTER and GEOFILTER
+	Dialect    int
+
+	Offset, Count int
+	SortBy        *Field // nil: by score
+	Descending    bool
+
+	NoContent    bool // also with RETURN 0 and LIMIT 0 0
+	WithScores   bool
+	WithSortKeys bool
+	WithPayloads bool
+	Return       []Returned // nil: the whole document
+	Timeout      int64      // milliseconds; 0: none; -1: the request does not say
+
+	inKeys  []string // nil: all
+	parsing query.Options
+	options words.Options
+	scoring words.Scoring
+}
+
+// Returned is an entry of RETURN.
+type Returned struct {
+	Name  string // in the reply
+	Path  string // the field of a hash, or a JSON path: that of Field, if there is one
+	Field *Field // the attribute that the request has named, or nil
+}
+
+// requestParser holds what can be checked only when all arguments are read.
+type requestParser struct {
+	*Request
+	c cursor
+
+	returned, inFields []string
+	given              map[string]string // options with one text
+	filters            []filter
+	hasEmptyFilter     bool
+	noStopWords        bool
+	explainsScore      bool
+	expandsValues      bool
+	highlights         bool
+}
+
+// filter is a FILTER or a GEOFILTER.
+type filter struct {
+	name string
+	node *query.Node
+}
+
+// ParseSearch reads the arguments of FT.SEARCH after the name of the index: the query, then options.
+func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
+	if len(args) == 0 {
+		return nil, errors.New("No query string provided")
+	}
+	p := requestParser{c: cursor{args: args, at: 1}, given: map[string]string{}, Request: &Request{
+		Definition: d, Dialect: 1, Count: 10, Timeout: -1,
+		options: words.Options{Schema: d.schema, Language: d.Language, Slop: -1, Mask: query.AllFields},
+	}}
+	for p.c.left() > 0 {
+		if err := p.parseOption(); err != nil {
+			return nil, err
+		}
+	}
+	if err := p.checkOptions(); err != nil {
+		return nil, err
+	}
+	if err := p.parseQuery(string(args[0])); err != nil {
+		return nil, err
+	}
+	if name, ok := p.given["SORTBY"]; ok {
+		if p.SortBy = d.Field(name); p.SortBy == nil && p.Count > 0 {
+			return nil, fmt.Errorf("Property `%s` not loaded nor in schema", shown(name))
+		}
+	}
+	if p.SortBy != nil && p.WithScores && p.scoring == words.BM25STDNorm {
+		return nil, errors.New("SCORER BM25STD.NORM is not supported together with SORTBY and WITHSCORES")
+	}
+	p.Count = min(p.Count, MaxResults-p.Offset)
+	return p.Request, nil
+}
+
+func (p *requestParser) parseOption() (err error) {
+	c := &p.c
+	option := c.keyword()
+	c.at++
+	switch option {
+	case "NOCONTENT":
+		p.NoContent = true
+	case "VERBATIM":
+		p.options.Verbatim = true
+	case "INORDER":
+		p.options.InOrder = true
+	case "NOSTOPWORDS":
+		p.noStopWords = true
+	case "WITHSCORES":
+		p.WithScores = true
+	case "WITHSORTKEYS":
+		p.WithSortKeys = true
+	case "WITHPAYLOADS":
+		p.WithPayloads = true
+	case "EXPLAINSCORE":
+		p.explainsScore = true
+	case "WITHCOUNT", "WITHOUTCOUNT": // the total is always exact
+	case "INFIELDS":
+		p.inFields, err = c.list()
+	case "INKEYS":
+		p.inKeys, err = c.list()
+	case "RETURN":
+		p.returned, err = c.list()
+	case "LANGUAGE", "SCORER", "EXPANDER", "PAYLOAD":
+		p.given[option], err = c.text()
+	case "SLOP":
+		var slop float64
+		if slop, err = c.number(); math.Abs(slop) > math.MaxInt32 {
+			err = errBounds
+		} else {
+			p.options.Slop = max(int(slop), -1)
+		}
+	default:
+		return p.parseLongOption(option)
+	}
+	return badArguments(option, err)
+}
+
+// parseLongOption reads an option that has errors of its own.
+func (p *requestParser) parseLongOption(option string) error {
+	c := &p.c
+	switch option {
+	case "LIMIT":
+		return p.parseLimit()
+	case "SORTBY":
+		return p.parseSortBy()
+	case "PARAMS":
+		return p.parseParams()
+	case "FILTER":
+		return p.parseFilter()
+	case "GEOFILTER":
+		return p.parseGeoFilter()
+	case "HIGHLIGHT", "SUMMARIZE":
+		return p.parseHighlight(option)
+	case "TIMEOUT":
+		var err error
+		if p.Timeout, err = c.integer(0); err == errNoArgument {
+			return errors.New("Need argument for TIMEOUT")
+		} else if err != nil {
+			return errors.New("TIMEOUT requires a non negative integer")
+		}
+	case "DIALECT":
+		dialect, err := c.integer(1)
+		if err == errNoArgument {
+			return errors.New("Need an argument for DIALECT")
+		} else if err != nil || dialect > 4 {
+			return errors.New("DIALECT requires a non negative integer >=1 and <= 4")
+		}
+		p.Dialect = int(dialect)
+	case "FORMAT":
+		format, err := oneOf(c, "STRING", "EXPAND")
+		if err == errNoArgument {
+			return errors.New("Need an argument for FORMAT")
+		} else if err != nil {
+			return fmt.Errorf("FORMAT %s is not supported", shown(c.next()))
+		}
+		p.expandsValues = format == "EXPAND"
+	case "ADDSCORES":
+		return errors.New("ADDSCORES is not supported on FT.SEARCH")
+	case "GROUPBY":
+		return errors.New("option `GROUPBY` is mutually exclusive with simple (i.e. search) options")
+	default:
+		return fmt.Errorf("Unknown argument `%s` at position %d for <main>", shown(string(c.args[c.at-1])), c.at-1)
+	}
+	return nil
+}
+
+func (p *requestParser) parseLimit() error {
+	if p.c.left() < 2 {
+		return errors.New("LIMIT requires two arguments")
+	}
+	offset, err1 := p.c.integer(0)
+	count, err2 := p.c.integer(0)
+	switch {
+	case err1 != nil || err2 != nil:
+		return errors.New("LIMIT needs two numeric arguments")
+	case count == 0 && offset != 0:
+		return errors.New("The `offset` of the LIMIT must be 0 when `num` is 0")
+	case count > MaxResults:
+		return fmt.Errorf("LIMIT exceeds maximum of %d", MaxResults)
+	case offset > MaxResults:
+		return fmt.Errorf("OFFSET exceeds maximum of %d", MaxResults)
+	}
+	p.Offset, p.Count = int(offset), int(count)
+	p.NoContent = p.NoContent || count == 0
+	return nil
+}
+
+func (p *requestParser) parseSortBy() error {
+	if _, ok := p.given["SORTBY"]; ok {
+		return errors.New("Multiple SORTBY steps are not allowed")
+	}
+	if p.c.left() == 0 {
+		return errors.New("Bad SORTBY arguments")
+	}
+	p.given["SORTBY"] = p.c.next()
+	if p.Descending = p.c.take("DESC"); !p.Descending {
+		p.c.take("ASC")
+	}
+	if p.c.take("MAX") {
+		return errors.New("SORTBY MAX is not supported by FT.SEARCH")
+	}
+	return nil
+}
+
+func (p *requestParser) parseParams() error {
+	list, err := p.c.list()
+	switch {
+	case err != nil:
+		return badArguments("PARAMS", err)
+	case p.parsing.Params != nil:
+		return errors.New("Multiple PARAMS are not allowed. Parameters can be defined only once")
+	case len(list) == 0 || len(list)%2 != 0:
+		return errors.New("Parameters must be specified in PARAM VALUE pairs")
+	}
+	p.parsing.Params = map[string]string{}
+	for pair := range slices.Chunk(list, 2) {
+		if _, ok := p.parsing.Params[pair[0]]; ok {
+			return fmt.Errorf("Duplicate parameter `%s`", shown(pair[0]))
+		}
+		p.parsing.Params[pair[0]] = pair[1]
+	}
+	return nil
+}
+
+func (p *requestParser) parseFilter() (err error) {
+	if p.c.left() < 3 {
+		return errors.New("FILTER requires 3 arguments")
+	}
+	name, n := p.c.next(), plainNode(query.Numeric)
+	if n.Range.Min, n.Range.ExcludesMin, err = p.parseBound("lower", -1); err != nil {
+		return err
+	}
+	if n.Range.Max, n.Range.ExcludesMax, err = p.parseBound("upper", 1); err != nil {
+		return err
+	}
+	return p.addFilter(name, n)
+}
+
+// parseBound reads one end of a FILTER, which may be infinite with the given sign alone.
+func (p *requestParser) parseBound(which string, sign int) (bound float64, isExcluded bool, err error) {
+	text := p.c.next()
+	p.hasEmptyFilter = p.hasEmptyFilter || text == ""
+	text, isExcluded = strings.CutPrefix(text, "(")
+	bound, ok := parseNumber([]byte(text))
+	if !ok && text != "" || math.IsInf(bound, -sign) {
+		return 0, false, fmt.Errorf("Bad %s range: %s", which, shown(text))
+	}
+	return bound, isExcluded, nil
+}
+
+func (p *requestParser) parseGeoFilter() (err error) {
+	if p.c.left() < 5 {
+		return errors.New("GEOFILTER requires 5 arguments")
+	}
+	name, n := p.c.next(), plainNode(query.Geo)
+	for i, number := range []*float64{&n.Circle.Longitude, &n.Circle.Latitude, &n.Circle.Radius} {
+		if p.c.take("") {
+			p.hasEmptyFilter = true
+		} else if *number, err = p.c.number(); err != nil {
+			return badArguments([]string{"<lon>", "<lat>", "<radius>"}[i], err)
+		}
+	}
+	if n.Circle.Unit, err = oneOf(&p.c, "m", "km", "mi", "ft"); err != nil {
+		return fmt.Errorf("Unknown distance unit %s", shown(p.c.next()))
+	}
+	return p.addFilter(name, n)
+}
+
+func (p *requestParser) addFilter(name string, n *query.Node) error {
+	if p.filters = append(p.filters, filter{name, n}); len(p.filters) > maxFilters {
+		return fmt.Errorf("A request is limited to %d filters", maxFilters)
+	}
+	return nil
+}
+
+func plainNode(kind query.Kind, children ...*query.Node) *query.Node {
+	return &query.Node{Kind: kind, Children: children, Mask: query.AllFields, Weight: 1, Slop: -1}
+}
+
+// parseHighlight reads HIGHLIGHT or SUMMARIZE, so that the error says what is missing and not that a word is unknown.
+func (p *requestParser) parseHighlight(option string) (err error) {
+	c := &p.c
+	p.highlights = true
+	if c.take("FIELDS") {
+		_, err = c.list()
+	}
+	for err == nil {
+		switch {
+		case option == "HIGHLIGHT" && c.take("TAGS"):
+			if _, err = c.text(); err == nil {
+				_, err = c.text()
+			}
+		case option == "SUMMARIZE" && (c.take("FRAGS") || c.take("LEN")):
+			_, err = c.integer(0)
+		case option == "SUMMARIZE" && c.take("SEPARATOR"):
+			_, err = c.text()
+		default:
+			return nil
+		}
+	}
+	return errors.New("Bad arguments for " + option)
+}
+
+func (p *requestParser) checkOptions() error {
+	d := p.Definition
+	switch {
+	case p.hasEmptyFilter && p.Dialect >= 2:
+		return errors.New("Numeric/Geo filter value/s cannot be empty")
+	case p.explainsScore && !p.WithScores:
+		return errors.New("EXPLAINSCORE must be accompanied with WITHSCORES")
+	case p.explainsScore:
+		return errors.New("EXPLAINSCORE is not supported")
+	case p.expandsValues:
+		return errors.New("FORMAT EXPAND is not supported")
+	case p.highlights && d.JSON:
+		return errors.New("HIGHLIGHT/SUMMARIZE is not supported with JSON indexes")
+	case p.highlights && d.NoHighlight:
+		return errors.New("Cannot use HIGHLIGHT/SUMMARIZE because NOOFSETS was specified at index level")
+	case p.highlights:
+		return errors.New("HIGHLIGHT/SUMMARIZE is not supported")
+	}
+	if err := p.setReturn(); err != nil {
+		return err
+	}
+	if len(p.inFields) > 0 {
+		p.options.Mask = query.Mask{}
+	}
+	for _, name := range p.inFields {
+		if f := d.Field(name); f != nil && f.Type == TextField && !f.NoIndex {
+			p.options.Mask = p.options.Mask.With(d.queryFields[f.position].TextNumber)
+		}
+	}
+	if name, ok := p.given["LANGUAGE"]; ok {
+		if p.options.Language, ok = words.ParseLanguage(name); !ok {
+			return errors.New("No such language")
+		}
+	}
+	if name, ok := p.given["SCORER"]; ok {
+		if p.scoring, ok = words.ParseScoring(name); !ok {
+			return fmt.Errorf("No such scorer %s", shown(name))
+		}
+	}
+	if name, ok := p.given["EXPANDER"]; ok && name != "DEFAULT" && name != "SBSTEM" {
+		return fmt.Errorf("EXPANDER %s is not supported", shown(name))
+	}
+	return nil
+}
+
+func (p *requestParser) setReturn() error {
+	if p.returned == nil {
+		return nil
+	}
+	p.Return = []Returned{}
+	p.NoContent = p.NoContent || len(p.returned) == 0
+	seen := map[string]bool{}
+	for rest := p.returned; len(rest) > 0; {
+		r := Returned{Name: rest[0], Path: rest[0], Field: p.Definition.Field(rest[0])}
+		if rest = rest[1:]; len(rest) > 0 && strings.EqualFold(rest[0], "AS") {
+			if len(rest) == 1 {
+				return errors.New("RETURN path AS name - must be accompanied with NAME")
+			}
+			if r.Name, rest = rest[1], rest[2:]; strings.EqualFold(r.Name, "AS") {
+				return errors.New("Alias for RETURN cannot be `AS`")
+			}
+		}
+		if r.Field != nil {
+			r.Path = r.Field.Path
+		}
+		if !seen[r.Name] {
+			seen[r.Name] = true
+			p.Return = append(p.Return, r)
+		}
+	}
+	return nil
+}
+
+func (p *requestParser) parseQuery(text string) (err error) {
+	d := p.Definition
+	p.parsing.Dialect, p.parsing.Fields = p.Dialect, d.queryFields
+	if !p.noStopWords {
+		p.parsing.StopWords = d.schema.StopWords
+	}
+	if p.Query, err = query.Parse(text, p.parsing); err != nil {
+		return err
+	}
+	p.Query.Walk(func(n *query.Node) bool {
+		switch n.Kind {
+		case query.Vector:
+			err = errors.New("Queries of VECTOR fields are not supported yet")
+		case query.Shape:
+			err = errors.New("Queries of GEOSHAPE fields are not supported")
+		}
+		return err == nil
+	})
+	if err != nil || len(p.filters) == 0 {
+		return err
+	}
+	p.Query = plainNode(query.And, p.Query)
+	for _, f := range p.filters {
+		n, err := p.bindFilter(f)
+		if err != nil {
+			return err
+		}
+		p.Query.Children = append(p.Query.Children, n)
+	}
+	return nil
+}
+
+// bindFilter returns the node of a filter with its field. In dialect 1, a wrong field only finds nothing.
+func (p *requestParser) bindFilter(f filter) (*query.Node, error) {
+	field, n, isGeo := p.Definition.Field(f.name), f.node, f.node.Kind == query.Geo
+	switch {
+	case field != nil && field.Type == NumericField && !isGeo:
+	case field != nil && field.Type == GeoField && isGeo:
+		if math.Abs(n.Circle.Longitude) > 180 || math.Abs(n.Circle.Latitude) > 90 {
+			return nil, errors.New("Invalid GeoFilter lat/lon")
+		}
+		if n.Circle.Radius <= 0 {
+			return nil, errors.New("Invalid GeoFilter radius")
+		}
+	case p.Dialect == 1:
+		return plainNode(query.None), nil
+	case field == nil && isGeo:
+		return nil, fmt.Errorf("Unknown Field, field: %s", shown(f.name))
+	case field == nil:
+		return nil, fmt.Errorf("Unknown Field '%s'", shown(f.name))
+	case isGeo:
+		return nil, fmt.Errorf("Field is not a geo field, field: %s", shown(f.name))
+	default:
+		return nil, fmt.Errorf("Field is not a numeric field, field: %s", shown(f.name))
+	}
+	n.Field = &p.Definition.queryFields[field.position]
+	return n, nil
+}

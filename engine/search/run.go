@@ -1,0 +1,277 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// Counts are the figures on which scores rest. Those of several shards can be added up.
+type Counts = words.Counts
+
+// Env is what a query needs from its caller.
+type Env struct {
+	// Work is told of the steps that the query takes, in batches; a step is about 10 ns. Its error ends the query,
+	// and is returned as it is. The number of steps depends on the history of an index. So it may decide where and
+	// when a query runs, but not its result, where all nodes must come to the same one. Work may be nil.
+	Work func(steps int) error
+
+	// Document returns the content of a key of a part, for a SORTBY of a field that is neither SORTABLE nor numeric.
+	// It is used until the next call. Nil stands for a document without values.
+	Document func(part int, key []byte) Document
+
+	// Counts are those of all shards together, this one included. With nil, the parts are all that there is.
+	Counts *Counts
+}
+
+// Hit is a document that a query has found. Its bytes must not be changed, and stay valid for ever.
+type Hit struct {
+	Key   []byte
+	Part  int     // the position of its index among the parts
+	Score float64 // 0 unless Request.NeedsCounts
+	Sort  SortValue
+}
+
+// SortValue is the value of a hit in the field of SORTBY.
+type SortValue struct {
+	IsSet  bool    // false: the document has no value, and comes last in both directions
+	Number float64 // of a numeric field
+	Text   []byte  // of any other field
+}
+
+// Result is the answer to a request.
+type Result struct {
+	Total int64 // of all documents that match
+	Hits  []Hit // the best Offset+Count of them, in order: see Request.Page
+}
+
+// Run answers a request from the parts of an index, which have no key in common. The result depends neither on how
+// the keys are spread over the parts, nor on their history. The parts must not change meanwhile.
+func Run(parts []*Index, r *Request, env Env) (Result, error) {
+	m := &meter{work: env.Work}
+	searchers, err := r.searchers(parts, m)
+	if err != nil {
+		return Result{}, err
+	}
+	var result Result
+	for _, s := range searchers {
+		s.found = s.findAll(r)
+		defer s.found.release()
+		result.Total += int64(s.found.count())
+	}
+	if r.Count > 0 && result.Total > 0 && m.err == nil {
+		if r.NeedsCounts() {
+			m.fail(r.prepareScores(searchers, env.Counts))
+		}
+		if m.err == nil {
+			result.Hits = newRanking(r, searchers, env.Document).best()
+		}
+	}
+	if m.flush(); m.err != nil {
+		return Result{}, m.err
+	}
+	return result, nil
+}
+
+// Count returns the Counts of the parts for a request.
+func Count(parts []*Index, r *Request, env Env) (Counts, error) {
+	m := &meter{work: env.Work}
+	searchers, err := r.prepare(parts, m, true)
+	if err != nil {
+		return Counts{}, err
+	}
+	counts, err := countAll(searchers)
+	m.flush()
+	return counts, cmp.Or(m.err, err)
+}
+
+func countAll(searchers []*searcher) (all Counts, err error) {
+	for _, s := range searchers {
+		counts, err := s.search.Counts()
+		if err != nil {
+			return Counts{}, err
+		}
+		all.Add(counts)
+	}
+	return all, nil
+}
+
+func (r *Request) searchers(parts []*Index, m *meter) ([]*searcher, error) {
+	return r.prepare(parts, m, r.NeedsCounts() || r.hasWords())
+}
+
+func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searcher, error) {
+	searchers := make([]*searcher, len(parts))
+	for i, x := range parts {
+		if x.def != r.Definition && !slices.Equal(x.def.args, r.Definition.args) {
+			return nil, errors.New("The index has changed since the query was read")
+		}
+		searchers[i] = &searcher{meter: m, x: x}
+	}
+	if !needsWords {
+		return searchers, nil
+	}
+	texts := make([]*words.Index, len(parts))
+	for i, x := range parts {
+		if texts[i] = x.words; x.words == nil {
+			texts[i] = words.New()
+		}
+	}
+	options := r.options
+	options.Work = func(steps int) error {
+		m.spend(steps)
+		return m.err
+	}
+	prepared, err := words.Prepare(r.Query, texts, options)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range searchers {
+		s.words, s.search = prepared, prepared.On(texts[i], s.bitmap)
+	}
+	return searchers, nil
+}
+
+func (r *Request) prepareScores(searchers []*searcher, counts *Counts) (err error) {
+	if counts == nil {
+		counts = new(Counts)
+		*counts, err = countAll(searchers)
+	}
+	for _, s := range searchers {
+		if err == nil && s.found.blocks() > 0 {
+			s.scorer, err = s.search.Scorer(r.scoring, *counts)
+		}
+	}
+	return err
+}
+
+// hasWords reports whether the query asks for words of text fields.
+func (r *Request) hasWords() (has bool) {
+	r.Query.Walk(func(n *query.Node) bool {
+		has = has || n.Kind.IsText()
+		return !has && n.Kind != query.Tag
+	})
+	return has
+}
+
+// NeedsCounts reports whether hits get scores: because the request shows them, or because they decide the order.
+func (r *Request) NeedsCounts() bool {
+	return r.Count > 0 && (r.WithScores || r.scoresDecide())
+}
+
+// scoresDecide reports whether the order is by scores, and these can differ.
+func (r *Request) scoresDecide() bool {
+	d := r.Definition
+	if r.SortBy != nil || r.scoring == words.DocScore {
+		return r.SortBy == nil && d.scorePath >= 0
+	}
+	// In the standard scorings, ranges and circles add nothing to a score.
+	isZero := r.scoring == words.BM25STD || r.scoring == words.BM25STDTanh || r.scoring == words.BM25STDNorm
+	areEqual := len(d.texts) == 0 && d.scorePath < 0
+	r.Query.Walk(func(n *query.Node) bool {
+		switch {
+		case n.Kind == query.Or, n.Kind == query.Optional:
+			areEqual = false
+		case n.Kind == query.Tag:
+			isZero = false
+			areEqual = areEqual && len(n.Children) == 1 && n.Children[0].Kind == query.Word
+		case n.Kind == query.All, n.Kind.IsText():
+			isZero = false
+		}
+		return n.Kind != query.Not && n.Kind != query.Tag
+	})
+	return !isZero && !areEqual
+}
+
+// Compare returns a negative number if a comes before b in the reply. Hits with different keys are never equal.
+func (r *Request) Compare(a, b Hit) int { return r.compare(&a, &b) }
+
+func (r *Request) compare(a, b *Hit) int {
+	order := 0
+	switch {
+	case r.SortBy == nil:
+		order = cmp.Compare(b.Score, a.Score)
+	case a.Sort.IsSet != b.Sort.IsSet:
+		return int(bit(b.Sort.IsSet)) - int(bit(a.Sort.IsSet))
+	case r.SortBy.Type == NumericField:
+		order = cmp.Compare(a.Sort.Number, b.Sort.Number)
+	default:
+		order = bytes.Compare(a.Sort.Text, b.Sort.Text)
+	}
+	if order == 0 {
+		return bytes.Compare(a.Key, b.Key)
+	}
+	if r.Descending {
+		return -order
+	}
+	return order
+}
+
+// Merge joins the results of one request on several shards.
+func (r *Request) Merge(results ...Result) Result {
+	var all Result
+	for _, result := range results {
+		all.Total += result.Total
+		all.Hits = append(all.Hits, result.Hits...)
+	}
+	slices.SortFunc(all.Hits, r.Compare)
+	all.Hits = all.Hits[:min(len(all.Hits), r.Offset+r.Count)]
+	return all
+}
+
+// Page returns those hits of a Result that the reply shows, with their final scores.
+func (r *Request) Page(hits []Hit) []Hit {
+	page := hits[min(r.Offset, len(hits)):]
+	if r.scoring == words.BM25STDNorm && len(page) > 0 && hits[0].Score > 0 && !math.IsInf(hits[0].Score, 0) {
+		page = slices.Clone(page)
+		for i := range page {
+			page[i].Score /= hits[0].Score
+		}
+	}
+	return page
+}
+
+// Explain returns the text of FT.EXPLAIN.
+func Explain(parts []*Index, r *Request, env Env) (string, error) {
+	if len(parts) == 0 {
+		parts = []*Index{NewIndex(r.Definition)}
+	}
+	searchers, err := r.prepare(parts, &meter{work: env.Work}, true)
+	if err != nil {
+		return "", err
+	}
+	return searchers[0].words.Explain(r.parsing), nil
+}
+
+// TagValues returns the different tags of a field in the parts of an index, in order.
+func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, error) {
+	f := d.Field(field)
+	if f == nil {
+		return nil, errors.New("No such field")
+	}
+	if f.Type != TagField {
+		return nil, errors.New("Not a tag field")
+	}
+	m := &meter{work: env.Work}
+	var values []string
+	for _, x := range parts {
+		if tags := x.fields[f.position].tags; tags != nil {
+			tags.ascend("", func(value string) bool {
+				values = append(values, value)
+				return m.spend(2 + 10*int(bit(len(parts) > 1)))
+			})
+		}
+	}
+	if m.flush(); m.err != nil {
+		return nil, m.err
+	}
+	if len(parts) > 1 {
+		slices.Sort(values)
+	}
+	return slices.Compact(values), nil
+}

@@ -1,0 +1,143 @@
+package search
+
+import (
+	"sync"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
+
+// blockSteps is the work of one pass over a block.
+const blockSteps = 64
+
+var freeBlocks = sync.Pool{New: func() any { return new(block) }}
+
+// selection is a set of documents that a query has found so far: plain bits, by blocks. A nil block is empty.
+type selection []*block
+
+// block returns block i to be changed.
+func (s selection) block(i int) *block {
+	if s[i] == nil {
+		s[i] = freeBlocks.Get().(*block)
+		clear(s[i][:])
+	}
+	return s[i]
+}
+
+func (s selection) drop(i int) {
+	if s[i] != nil {
+		freeBlocks.Put(s[i])
+		s[i] = nil
+	}
+}
+
+// release empties the selection, and lets others use its blocks.
+func (s selection) release() {
+	for i := range s {
+		s.drop(i)
+	}
+}
+
+func (s selection) add(doc uint32) {
+	s.block(int(doc / blockSize))[doc%blockSize/64] |= 1 << (doc % 64)
+}
+
+// addSet adds the documents of a set, but none in blocks that within lacks, if it is not nil. It returns its steps.
+func (s selection) addSet(set *docSet, within selection) (steps int) {
+	if set == nil {
+		return 0
+	}
+	for i := range set.chunks {
+		if c := &set.chunks[i]; within == nil || within[c.number] != nil {
+			c.addTo(s.block(int(c.number)))
+			steps += len(c.few)/8 + blockSteps*int(bit(c.many != nil))
+		}
+	}
+	return steps + len(set.chunks)
+}
+
+func (s selection) addBitmap(docs *roaring.Bitmap) (steps int) {
+	var room [256]uint32
+	for it := docs.ManyIterator(); ; {
+		n := it.NextMany(room[:])
+		if n == 0 {
+			return steps
+		}
+		for _, doc := range room[:n] {
+			s.add(doc)
+		}
+		steps += n / 4
+	}
+}
+
+func (s selection) or(other selection) {
+	for i, b := range other {
+		if b != nil {
+			s.block(i).or(b)
+		}
+	}
+}
+
+// and keeps what other has, or with flip all ones, what it has not.
+func (s selection) and(other selection, flip uint64) {
+	for i, b := range s {
+		if b == nil || other[i] == nil {
+			if flip == 0 {
+				s.drop(i)
+			}
+			continue
+		}
+		var left uint64
+		for w, word := range other[i][:] {
+			b[w] &= word ^ flip
+			left |= b[w]
+		}
+		if left == 0 {
+			s.drop(i)
+		}
+	}
+}
+
+// blocks returns how many blocks are in use.
+func (s selection) blocks() (n int) {
+	for _, b := range s {
+		n += int(bit(b != nil))
+	}
+	return n
+}
+
+func (s selection) count() (n int) {
+	for _, b := range s {
+		if b != nil {
+			n += countOnes(b[:])
+		}
+	}
+	return n
+}
+
+func (s selection) page(page uint32) *pageMask {
+	return (*pageMask)(s[page/blockPages][page%blockPages*pageWords:])
+}
+
+// pages yields the pages with documents, and their bits, which may be changed.
+func (s selection) pages(yield func(uint32, *pageMask) bool) {
+	for i, b := range s {
+		for j := 0; b != nil && j < blockPages; j++ {
+			if mask := (*pageMask)(b[j*pageWords:]); !mask.isEmpty() && !yield(uint32(i*blockPages+j), mask) {
+				return
+			}
+		}
+	}
+}
+
+func (s selection) bitmap() *roaring.Bitmap {
+	docs := roaring.New()
+	var room [pageSize]uint32
+	for page, mask := range s.pages {
+		list := room[:0]
+		for doc := range ones(mask[:], page*pageSize) {
+			list = append(list, doc)
+		}
+		docs.AddMany(list)
+	}
+	return docs
+}

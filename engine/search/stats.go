@@ -1,0 +1,150 @@
+package search
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/zeebo/xxh3"
+)
+
+// Stats are the figures of FT.INFO. They follow from the documents alone.
+type Stats struct {
+	Documents int64
+	Failures  int64 // keys that do not fit now
+	Words     int64 // different words of text fields
+	Tags      int64 // different tags, counted for each field
+	Records   int64 // pairs of a document and a word, a tag, a number or a place
+	Positions int64 // of words
+
+	KeyBytes, TagBytes, NumberBytes, SortBytes, TextBytes int64
+}
+
+// Add adds the figures of another part. A word or tag that both have then counts twice.
+func (s *Stats) Add(other Stats) {
+	s.Documents += other.Documents
+	s.Failures += other.Failures
+	s.Words += other.Words
+	s.Tags += other.Tags
+	s.Records += other.Records
+	s.Positions += other.Positions
+	s.KeyBytes += other.KeyBytes
+	s.TagBytes += other.TagBytes
+	s.NumberBytes += other.NumberBytes
+	s.SortBytes += other.SortBytes
+	s.TextBytes += other.TextBytes
+}
+
+// Bytes returns the memory of all parts.
+func (s Stats) Bytes() int64 {
+	return s.KeyBytes + s.TagBytes + s.NumberBytes + s.SortBytes + s.TextBytes
+}
+
+// The memory of an index is calculated from these sizes, as the real one depends on its history. A column counts for
+// all keys, also for those without a value in it, because they share its pages.
+const (
+	bytesPerKey       = 20 // a span, a bucket, a link
+	bytesPerSpan      = 5
+	bytesPerNumber    = 9
+	bytesPerTagSlot   = 4
+	bytesPerTagRecord = 2
+	bytesPerTag       = 72
+	bytesPerTagSet    = 112
+)
+
+// Stats returns the figures of the index, in a time that depends on the number of fields alone.
+func (x *Index) Stats() Stats {
+	keys := int64(x.keys.buckets)
+	s := Stats{Documents: int64(x.docs.len()), Failures: keys - int64(x.docs.len())}
+	s.KeyBytes = keys*bytesPerKey + x.keys.names.bytes + s.Failures*bytesPerSpan + x.failures.bytes +
+		x.scores.count*bytesPerNumber
+	for i := range x.fields {
+		fx := &x.fields[i]
+		if t := fx.tags; t != nil {
+			s.Tags += int64(t.numbers.Len())
+			s.Records += t.records
+			s.TagBytes += min(keys, t.records*pageSize)*bytesPerTagSlot + t.records*bytesPerTagRecord +
+				t.several.bytes + int64(t.numbers.Len())*bytesPerTag + t.valueBytes + t.shared*bytesPerTagSet
+		}
+		s.Records += fx.numbers.count
+		s.NumberBytes += min(keys, fx.numbers.count*pageSize)*bytesPerNumber + fx.numbers.more.bytes
+		s.SortBytes += min(keys, fx.sorted.bytes*pageSize)*bytesPerSpan + fx.sorted.bytes
+		s.TagBytes += int64(fx.missing.len()) / 4
+	}
+	if x.words != nil {
+		w := x.words.Stats()
+		s.Words, s.Positions, s.TextBytes = w.Words, w.Positions, x.words.Bytes()
+		s.Records += w.Records
+	}
+	return s
+}
+
+// Bytes estimates the memory of the index. Indexes with the same documents give the same number, whatever their
+// history. An empty one gives 0.
+func (x *Index) Bytes() int64 { return x.Stats().Bytes() }
+
+// Digest returns a checksum of all that the index holds. It is the same for indexes with the same documents, whatever
+// their history, so a test can compare an index with one that is made anew. It reads the whole index.
+func (x *Index) Digest() uint64 {
+	var sum uint64
+	var fact []byte
+	// Facts are added up, so their order does not count. They name documents by their keys.
+	note := func(kind byte, field int, doc uint32, value []byte) {
+		key := x.keys.key(doc)
+		fact = binary.AppendUvarint(append(fact[:0], kind, byte(field), byte(field>>8)), uint64(len(key)))
+		fact = append(append(fact, key...), value...)
+		sum += xxh3.Hash(fact)
+	}
+	noteStrings := func(kind byte, field int, c *stringColumn) {
+		for doc, s := range c.all() {
+			note(kind, field, doc, s)
+		}
+	}
+	noteNumbers := func(kind byte, field int, c *numberColumn) {
+		for page := range uint32(c.pages.len()) {
+			if p := c.pages.read(page); p != nil {
+				for doc := range ones(p.has[:], page*pageSize) {
+					var list []byte
+					for _, n := range c.get(doc, nil) {
+						list = binary.LittleEndian.AppendUint64(list, math.Float64bits(n))
+					}
+					note(kind, field, doc, list)
+				}
+			}
+		}
+	}
+	noteSet := func(kind byte, field int, s *docSet, value string) {
+		for doc := range s.all() {
+			note(kind, field, doc, []byte(value))
+		}
+	}
+	for doc := range x.docs.all() {
+		if found, ok := x.keys.find(x.keys.key(doc)); ok && found == doc {
+			note('d', 0, doc, nil)
+		}
+	}
+	noteStrings('f', 0, &x.failures)
+	noteNumbers('c', 0, &x.scores)
+	for i := range x.fields {
+		fx := &x.fields[i]
+		noteNumbers('n', i, &fx.numbers)
+		noteStrings('s', i, &fx.sorted)
+		noteSet('m', i, fx.missing, "")
+		if fx.tags == nil {
+			continue
+		}
+		fx.tags.ascend("", func(value string) bool {
+			t, _ := fx.tags.find(value)
+			if noteSet('t', i, t.docs, value); t.only != 0 {
+				note('t', i, t.only-1, []byte(value))
+			}
+			return true
+		})
+		for doc := range x.docs.all() {
+			for _, n := range fx.tags.get(doc, nil) {
+				note('o', i, doc, []byte(fx.tags.tags.get(n).value))
+			}
+		}
+	}
+	figures, _ := binary.Append(nil, binary.LittleEndian, x.Stats()) // it fails only for types without a fixed size
+	return sum + xxh3.Hash(figures)
+}

@@ -1,0 +1,145 @@
+package search
+
+import (
+	"encoding/binary"
+	"strings"
+	"unsafe"
+
+	"github.com/tidwall/btree"
+)
+
+// hasSeveral stands in tagIndex.ofDoc for a document whose tags are in tagIndex.several.
+const hasSeveral = 1<<32 - 1
+
+// tagIndex has the tags of one field. Tags have numbers from 1. Each document keeps those of its own, because its
+// old value is gone when the index learns of a change.
+type tagIndex struct {
+	numbers *btree.Map[string, uint32]
+	tags    array[tag]
+	ofDoc   array[uint32]
+	several stringColumn // numbers of 4 bytes, in the order of the tags' values
+	unused  numbering
+
+	records    int64 // pairs of a tag and a document
+	shared     int64 // tags with more than one document
+	valueBytes int64
+}
+
+// tag has its one document in only, and takes a set when a second one comes: many fields hold unique names.
+type tag struct {
+	value string
+	docs  *docSet
+	only  uint32 // the document plus 1
+}
+
+func (t tag) len() int { return max(t.docs.len(), 1) }
+
+func newTagIndex() *tagIndex { return &tagIndex{numbers: btree.NewMap[string, uint32](32)} }
+
+func (x *tagIndex) freeze() *tagIndex {
+	frozen := *x
+	frozen.numbers = x.numbers.Copy()
+	return &frozen
+}
+
+// get appends the numbers of a document's tags, in the order of their values.
+func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
+	switch n := x.ofDoc.get(doc); n {
+	case 0:
+	case hasSeveral:
+		for list, _ := x.several.get(doc); len(list) > 0; list = list[4:] {
+			into = append(into, binary.LittleEndian.Uint32(list))
+		}
+	default:
+		into = append(into, n)
+	}
+	return into
+}
+
+// set replaces the tags of a document by values, which are in order and differ. Tags that stay are not touched.
+func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
+	var oldRoom [16]uint32
+	var listRoom [64]byte
+	old, list := x.get(doc, oldRoom[:0]), listRoom[:0]
+	for _, value := range values {
+		for len(old) > 0 && x.tags.get(old[0]).value < string(value) {
+			x.leave(now, old[0], doc)
+			old = old[1:]
+		}
+		if len(old) > 0 && x.tags.get(old[0]).value == string(value) {
+			list, old = binary.LittleEndian.AppendUint32(list, old[0]), old[1:]
+		} else {
+			list = binary.LittleEndian.AppendUint32(list, x.join(now, value, doc))
+		}
+	}
+	for _, n := range old {
+		x.leave(now, n, doc)
+	}
+	switch len(values) {
+	case 0:
+		x.ofDoc.set(now, doc, 0)
+	case 1:
+		x.ofDoc.set(now, doc, binary.LittleEndian.Uint32(list))
+	default:
+		x.ofDoc.set(now, doc, hasSeveral)
+		x.several.set(now, doc, list)
+		return
+	}
+	x.several.remove(now, doc)
+}
+
+// join gives a document a tag that it does not have, and returns the tag's number.
+func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
+	x.records++
+	n, ok := x.numbers.Get(unsafe.String(unsafe.SliceData(value), len(value))) // Get does not keep it
+	if !ok {
+		t := tag{value: string(value), only: doc + 1}
+		n = x.unused.take() + 1
+		x.numbers.Set(t.value, n)
+		x.tags.set(now, n, t)
+		x.valueBytes += int64(len(value))
+		return n
+	}
+	t := x.tags.get(n)
+	before := t.docs
+	if t.docs == nil {
+		t.docs, t.only = t.docs.with(now, t.only-1), 0
+		x.shared++
+	}
+	if t.docs = t.docs.with(now, doc); t.docs != before {
+		x.tags.set(now, n, t)
+	}
+	return n
+}
+
+func (x *tagIndex) leave(now epoch, n, doc uint32) {
+	x.records--
+	t := x.tags.get(n)
+	if t.docs == nil {
+		x.numbers.Delete(t.value)
+		x.tags.set(now, n, tag{})
+		x.unused.release(n - 1)
+		x.valueBytes -= int64(len(t.value))
+		return
+	}
+	before := t.docs
+	if t.docs = t.docs.without(now, doc); t.docs.count == 1 {
+		t.docs, t.only = nil, t.docs.least()+1
+		x.shared--
+	}
+	if t.docs != before {
+		x.tags.set(now, n, t)
+	}
+}
+
+func (x *tagIndex) find(value string) (tag, bool) {
+	n, ok := x.numbers.Get(value)
+	return x.tags.get(n), ok
+}
+
+// ascend visits the values that begin with prefix in their order, until visit returns false.
+func (x *tagIndex) ascend(prefix string, visit func(value string) bool) {
+	x.numbers.Ascend(prefix, func(value string, _ uint32) bool {
+		return strings.HasPrefix(value, prefix) && visit(value)
+	})
+}
