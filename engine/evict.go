@@ -19,7 +19,7 @@ import (
 type evictor struct {
 	use    *keyUse // evict_use.go; nil: no policy asks for it
 	choice choice
-	search search
+	search evictSearch
 
 	entry   *currentEntry
 	data    *dataset
@@ -100,8 +100,8 @@ func (ev *evictor) spares(db int, rec record) bool {
 	return rec.Blessed() || ev.locks.has(rec) || ev.data.dbs[db].changeStreamAt(rec.Key()) >= 0
 }
 
-// search is what findsKey remembers, as it is asked in each turn and there may be a million locks.
-type search struct {
+// evictSearch is what findsKey remembers, as it is asked in each turn and there may be a million locks.
+type evictSearch struct {
 	policy Eviction
 	db     int
 	key    []byte // that could go the last time; nil: none
@@ -124,7 +124,7 @@ func (ev *evictor) findsKey(p Eviction) bool {
 		s.pause--
 		return false
 	}
-	*s = search{policy: p}
+	*s = evictSearch{policy: p}
 	looked := 0
 	for db := 0; db < ev.data.used && s.key == nil; db++ {
 		space := ev.data.dbs[db].space
