@@ -100,7 +100,7 @@ func (c *Call) restore() {
 		return
 	}
 	v, ok := c.work().ReadRDB(p, version, c.e.opt.StringBytesMax)
-	if !ok {
+	if !ok || v.Type == value.TypeJSON && c.e.entry.level < 4 {
 		c.badPayload(p, version)
 		return
 	}
@@ -132,7 +132,11 @@ func (c *Call) restore() {
 
 // badPayload replies why a value can't be restored.
 func (c *Call) badPayload(p []byte, version uint16) {
-	if what := value.MissingRDB(p, version); what != "" && c.e.entry.level >= 2 {
+	what := value.MissingRDB(p, version)
+	if c.e.entry.level < 4 && value.IsJSONRDB(p) {
+		what = "JSON documents"
+	}
+	if what != "" && c.e.entry.level >= 2 {
 		c.Err(Error("ERR Bad data format: there are no " + what + " here"))
 	} else {
 		c.Err("ERR Bad data format")

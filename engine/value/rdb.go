@@ -128,10 +128,10 @@ func OpenRDB(p []byte, versionMax uint16, trusted bool) (value []byte, version u
 
 // rdbMissing has what the types hold that can't be restored here.
 var rdbMissing = map[byte]string{
-	6: "modules", 7: "modules", 28: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
+	6: "modules", 28: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
 }
 
-var rdbMissingValkey = map[byte]string{6: "modules", 7: "modules", 23: "path hashes", 24: "sets whose members expire"}
+var rdbMissingValkey = map[byte]string{6: "modules", 23: "path hashes", 24: "sets whose members expire"}
 
 // MissingRDB returns what a value from OpenRDB is that can't be restored here; "" if it is not of
 // such a type.
@@ -140,8 +140,7 @@ func MissingRDB(p []byte, version uint16) string {
 		return ""
 	}
 	if p[0] == rdbModule {
-		d := rdbReader{decoder: decoder{b: p[1:]}}
-		return missingModule(d.number())
+		return missingModule(p[1:])
 	}
 	return missingRDB(p[0], version)
 }
@@ -156,23 +155,4 @@ func missingRDB(kind byte, version uint16) string {
 		return rdbMissingValkey[kind]
 	}
 	return rdbMissing[kind]
-}
-
-// moduleTypes has what the types hold that come with Redis 8, and with Valkey's bundle.
-var moduleTypes = map[string]string{
-	"vectorset": "vector sets", "ReJSON-RL": "JSON documents", "TSDB-TYPE": "time series", "MBbloom--": "Bloom filters", "bloomfltr": "Bloom filters",
-	"MBbloomCF": "cuckoo filters", "CMSk-TYPE": "count-min sketches", "TopK-TYPE": "top-k lists", "TDIS-TYPE": "t-digests",
-}
-
-// missingModule returns what the values of a module are. Its number has nine letters of six bits each, and a version.
-func missingModule(id uint64) string {
-	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	var name [9]byte
-	for i := range name {
-		name[i] = letters[id>>(58-6*i)&63]
-	}
-	if what := moduleTypes[string(name[:])]; what != "" {
-		return what
-	}
-	return "modules"
 }

@@ -28,6 +28,8 @@ type RDBFile struct {
 	templates map[uint64]template
 	named     rdbReader // of a hash that has got another form
 
+	indexes uint64 // of search, whose definitions were passed over
+
 	skips bool // no value is read
 	whole bool // the checksum is known to be right
 }
@@ -169,10 +171,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 		case rdbEnd:
 			return r, f.end(begins)
 		case rdbModuleData: // Redis 8 has some in each file
-			f.d.number()
-			f.d.number()
-			f.d.number()
-			f.skipModule()
+			f.skipModuleData()
 		default:
 			if f.d.failed {
 				return r, f.fault(begins)
@@ -203,26 +202,6 @@ func (f *RDBFile) Each(do func(r *RDBRecord) error) error {
 		}
 		if err != nil {
 			return err
-		}
-	}
-}
-
-// skipModule reads over what a module has written: numbers and strings, each behind a number for its kind.
-func (f *RDBFile) skipModule() {
-	for !f.d.failed {
-		switch f.d.number() {
-		case 0:
-			return
-		case 1, 2:
-			f.d.number()
-		case 3:
-			f.d.take(4)
-		case 4:
-			f.d.take(8)
-		case 5:
-			f.text()
-		default:
-			f.d.fail()
 		}
 	}
 }
@@ -264,9 +243,10 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		return false, f.fault(from)
 	}
 	if kind == rdbModule {
-		r.Missing = missingModule(f.d.number())
-		f.skipModule()
-		return false, f.fault(from)
+		if r.Missing = missingModule(rest); r.Missing != "" {
+			f.skipOther(kind)
+			return false, f.fault(from)
+		}
 	}
 	if what := missingRDB(kind, f.Version); what != "" {
 		return false, fmt.Errorf("offset %d: key %q can't be read, nor what follows: there are no %s here. %s",

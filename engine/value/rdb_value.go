@@ -52,6 +52,8 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		var s *Stream
 		s, ok = d.stream(kind)
 		v = Stored{Type: TypeStream, Len: 1, Object: s}
+	case rdbModule:
+		v, ok = d.document(stringBytesMax)
 	}
 	return v, ok
 }

@@ -28,6 +28,8 @@ func AppendRDBValue(dst []byte, rec keyspace.Record) []byte {
 		dst = appendRDBZset(dst, rec)
 	case TypeStream:
 		dst = appendRDBStream(dst, rec.Object().(*Stream))
+	case TypeJSON:
+		dst = appendRDBJSON(dst, rec)
 	}
 	return dst
 }

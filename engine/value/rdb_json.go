@@ -1,0 +1,174 @@
+package value
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// Redis keeps a document as the value of a module: the number of its type, then numbers and strings, each behind its
+// kind, and moduleEnd.
+const (
+	moduleEnd      = 0
+	moduleSigned   = 1
+	moduleUnsigned = 2
+	moduleFloat    = 3
+	moduleDouble   = 4
+	moduleString   = 5
+)
+
+// The names of the types of modules that are known here.
+const (
+	moduleJSON    = "ReJSON-RL"
+	moduleIndexes = "ft_index0" // it has no keys, but definitions before them in a file
+)
+
+// The encodings of moduleJSON. Documents are written as text, which all modules since RedisJSON 2.0 read.
+const (
+	jsonAsTextAndIndex = 2 // of early versions of 2.0: two names of an index may follow
+	jsonAsText         = 3
+	jsonAsCBOR         = 4 // since Redis 8.8
+)
+
+// The number of a module's type has nine of these letters, of six bits each, and ten bits for the encoding.
+const (
+	moduleLetters      = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	moduleEncodingBits = 10
+)
+
+func moduleID(name string, encoding uint64) (id uint64) {
+	for i := range len(name) {
+		id = id<<6 | uint64(strings.IndexByte(moduleLetters, name[i]))
+	}
+	return id<<moduleEncodingBits | encoding
+}
+
+func moduleOf(id uint64) (name string, encoding uint64) {
+	var letters [9]byte
+	for i := range letters {
+		letters[i] = moduleLetters[id>>(58-6*i)&63]
+	}
+	return string(letters[:]), id & (1<<moduleEncodingBits - 1)
+}
+
+// moduleTypes has what the other types hold that come with Redis 8, and with Valkey's bundle.
+var moduleTypes = map[string]string{
+	"vectorset": "vector sets", "TSDB-TYPE": "time series", "MBbloom--": "Bloom filters", "bloomfltr": "Bloom filters",
+	"MBbloomCF": "cuckoo filters", "CMSk-TYPE": "count-min sketches", "TopK-TYPE": "top-k lists",
+	"TDIS-TYPE": "t-digests",
+}
+
+// missingModule returns what the values are that begin with the number of a module's type; "": they can be read.
+func missingModule(p []byte) string {
+	d := rdbReader{decoder: decoder{b: p}}
+	switch name, encoding := moduleOf(d.number()); {
+	case name == moduleJSON && encoding >= jsonAsTextAndIndex && encoding <= jsonAsCBOR:
+		return ""
+	case name == moduleJSON:
+		return fmt.Sprintf("JSON documents of encoding %d", encoding)
+	case moduleTypes[name] != "":
+		return moduleTypes[name]
+	}
+	return "modules"
+}
+
+// IsJSONRDB reports whether a value from OpenRDB is a document, in any encoding.
+func IsJSONRDB(p []byte) bool {
+	d := rdbReader{decoder: decoder{b: p}}
+	if d.byte() != rdbModule {
+		return false
+	}
+	name, _ := moduleOf(d.number())
+	return name == moduleJSON
+}
+
+func appendRDBJSON(dst []byte, rec keyspace.Record) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleJSON, jsonAsText))
+	dst = appendRDBRaw(append(dst, moduleString), ReadJSON(rec).AppendText(nil))
+	return append(dst, moduleEnd)
+}
+
+// document reads the value of a module, which must be a document whose text has at most so many bytes.
+func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
+	name, encoding := moduleOf(d.number())
+	if name != moduleJSON {
+		return v, false
+	}
+	text := d.moduleString()
+	switch encoding {
+	case jsonAsText:
+	case jsonAsTextAndIndex:
+		if d.expect(moduleUnsigned); d.number() > 0 {
+			d.moduleString()
+			d.moduleString()
+		}
+	case jsonAsCBOR:
+		if text, ok = textOfCBOR(text, textBytesMax); !ok {
+			return v, false
+		}
+	default:
+		return v, false
+	}
+	if d.expect(moduleEnd); d.failed || int64(len(text)) > textBytesMax {
+		return v, false
+	}
+	doc, err := jsondoc.Parse(text)
+	if err != nil {
+		return v, false
+	}
+	return StoredJSON(doc), true
+}
+
+func (d *rdbReader) moduleString() []byte {
+	d.expect(moduleString)
+	return d.string()
+}
+
+func (d *rdbReader) expect(number uint64) {
+	if d.number() != number {
+		d.fail()
+	}
+}
+
+// skipModule reads over what a module has written.
+func (f *RDBFile) skipModule() {
+	for !f.d.failed {
+		switch f.d.number() {
+		case moduleEnd:
+			return
+		case moduleSigned, moduleUnsigned:
+			f.d.number()
+		case moduleFloat:
+			f.d.take(4)
+		case moduleDouble:
+			f.d.take(8)
+		case moduleString:
+			f.text()
+		default:
+			f.d.fail()
+		}
+	}
+}
+
+// skipModuleData reads over what a module keeps beside all keys. That of search begins with the number of its indexes.
+func (f *RDBFile) skipModuleData() {
+	name, _ := moduleOf(f.d.number())
+	f.d.number() // the kind of the next number
+	f.d.number() // whether it stands before or after the keys
+	if ahead := f.d; name == moduleIndexes && ahead.number() == moduleUnsigned {
+		f.indexes += ahead.number()
+	}
+	f.skipModule()
+}
+
+// Unread returns a sentence about what the file had so far beside keys, and was passed over; "": nothing of worth.
+func (f *RDBFile) Unread() string {
+	if f.indexes == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the definitions of search indexes (%d) were not read: make them again by FT.CREATE, "+
+		"or take them from the running server by foxtail import --indexes-only redis://HOST:PORT", f.indexes)
+}
