@@ -169,6 +169,23 @@ var (
 	changeValue = []byte("value")
 )
 
+// changedValue returns the value that an entry has for a key: a short string, or the text of a short document.
+func changedValue(rec record) (text []byte, has bool) {
+	switch value.TypeOf(rec) {
+	case value.TypeString:
+		text, has = rec.Value(), true
+	case value.TypeJSON:
+		if doc := value.ReadJSON(rec); doc.Size() <= changeDocumentMax {
+			text, has = doc.AppendText(nil), true
+		}
+	}
+	return text, has && len(text) <= changeValueMax
+}
+
+// changeDocumentMax is more than the size of any document whose text has changeValueMax bytes. It saves writing a long
+// text in vain.
+const changeDocumentMax = 16 * changeValueMax
+
 // addEntry adds a change to a stream. ok: it could.
 func (cs *changeStreams) addEntry(change notedChange, i int, key []byte) (ok bool) {
 	d := &cs.data.dbs[change.db]
@@ -186,8 +203,10 @@ func (cs *changeStreams) addEntry(change notedChange, i int, key []byte) (ok boo
 	pairs := append(cs.noted.fields[:0], changeEvent, cs.noted.event)
 	if change.class != NotifyFlush {
 		pairs = append(pairs, changeKey, key)
-		if rec, found := d.space.Get(key); found && value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
-			pairs = append(pairs, changeValue, rec.Value())
+		if rec, found := d.space.Get(key); found {
+			if text, has := changedValue(rec); has {
+				pairs = append(pairs, changeValue, text)
+			}
 		}
 	}
 	s.Append(id, pairs, &cs.opt.Encoding)

@@ -35,6 +35,8 @@ type feed struct {
 	keys     []byte    // their names
 	log      FeedLog
 
+	hasDocument bool // commands has one, or a command for one
+
 	entry *currentEntry
 	data  *dataset
 }
@@ -277,7 +279,9 @@ func (f *feed) forgetTouched() {
 func (f *feed) sendTouched() {
 	for i := range f.touched {
 		if t := f.touched[i]; !t.isDB() && !f.isRepeated(i) {
-			if f.sendValue(t.db, f.key(i)); t.event == "move_to" || t.event == "copy_to" {
+			if isJSONName(t.event) {
+				f.sendDocument(t.db, f.key(i))
+			} else if f.sendValue(t.db, f.key(i)); t.event == "move_to" || t.event == "copy_to" {
 				f.sendBlessing(t.db, f.key(i))
 			}
 		}
@@ -311,6 +315,7 @@ func (f *feed) sendValue(db int, key []byte) {
 		}
 		return
 	}
+	f.hasDocument = f.hasDocument || value.TypeOf(rec) == value.TypeJSON
 	f.send(db, "RESTORE", key, strconv.AppendInt(nil, ms, 10), value.AppendRDB(nil, rec), []byte("REPLACE"), []byte("ABSTTL"))
 }
 
@@ -323,6 +328,7 @@ func (f *feed) send(db int, name string, args ...[]byte) {
 	}
 	f.append(name, args...)
 	f.count++
+	f.hasDocument = f.hasDocument || isJSONName(name)
 }
 
 func (f *feed) append(name string, args ...[]byte) {
@@ -354,6 +360,9 @@ func (f *feed) end(atomic bool) {
 	if atomic {
 		f.log.append([]byte("*1\r\n$4\r\nEXEC\r\n"))
 	}
+	if f.hasDocument {
+		f.log.documentsUntil, f.hasDocument = f.log.last, false
+	}
 	if f.commands, f.count = f.commands[:0], 0; cap(f.commands) > scratchBytesMax {
 		f.commands = nil
 	}
@@ -365,6 +374,8 @@ type FeedLog struct {
 	first, last int64    // offset before the first byte of blocks, and that of the last byte
 	size        int64
 	needed      int64 // the first byte that somebody needs; 0: none
+
+	documentsUntil int64 // the end of the last operation that had a document
 }
 
 const (

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -31,6 +30,8 @@ type feeds struct {
 	wishAt  time.Duration // when the next wish may be proposed
 	asked   feedAsked
 	askedAt time.Duration // when this node saw that
+
+	refusalAt time.Duration // from when on the next refusal of a copy is logged
 }
 
 func (l *feeds) init(e *env, writes *writes, loading *loading) {
@@ -43,6 +44,7 @@ type feeding struct {
 	byMark  bool   // it finds the end of an RDB file by a mark
 	rdbOnly bool   // it wants the file, and nothing after it
 	valkey  bool   // it is no Redis
+	json    bool   // it has said that it knows documents
 
 	noKeys, noFunctions bool // in the file
 
@@ -113,6 +115,7 @@ func cmdReplconf(c *Conn, args [][]byte, r engine.Reply) {
 			f.port = word
 		case is("capa"):
 			f.byMark = f.byMark || engine.EqualFold(args[i+1], "eof")
+			f.json = f.json || engine.EqualFold(args[i+1], "json")
 		case is("rdb-only"):
 			f.rdbOnly = word == "1"
 		case is("ack"), is("fack"):
@@ -229,6 +232,10 @@ func (l *feeds) turn(now time.Duration) turn.Wake {
 			l.log.Warn("a replica is too slow for the feed, or it has ended", "client", c.describe())
 			c.kill()
 			continue
+		case c.isBeforeDocument() && f.state == feedingLive:
+			l.log.Warn("a replica can't go on: a JSON document comes next, and repl-json is no", "client", c.describe())
+			c.kill()
+			continue
 		case f.state == feedingLive && f.id != id:
 			l.log.Info("a replica has to connect again, to learn the feed's new ID", "client", c.describe())
 			c.kill()
@@ -309,7 +316,7 @@ func (c *Conn) startFeeding(id string) {
 		return
 	case id == "" && !f.rdbOnly || s.busy.on:
 		return
-	case s.engine().FeedGoesOn(f.id, f.offset) && !f.rdbOnly:
+	case s.engine().FeedGoesOn(f.id, f.offset) && !f.rdbOnly && !c.isBeforeDocument():
 		f.state, f.id, f.told = feedingLive, id, f.offset
 		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
 		s.stats.PartialSyncs++
@@ -322,12 +329,7 @@ func (c *Conn) startFeeding(id string) {
 		}
 		f.id, f.offset = s.feeds.at()
 		f.told = f.offset
-		if f.psync {
-			c.out.Raw(fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", f.id, f.offset))
-		}
-		s.stats.FullSyncs++
-		s.log.Info("a replica gets all data", "client", c.describe(), "offset", f.offset)
-		c.sendCopy(s.engine().Snapshot())
+		c.offerCopy(s.engine().Snapshot())
 	}
 	c.queueFlush()
 }
@@ -338,7 +340,7 @@ func (c *Conn) feedMore() (more bool) {
 	if f.state == feedingCopies && f.file != nil && !f.file.taking && c.out.Len() < feedChunk && c.srv.now.Mono >= f.nextAt {
 		c.takePiece(f.file)
 	}
-	if f.state != feedingLive {
+	if f.state != feedingLive || c.isBeforeDocument() {
 		return false
 	}
 	log := c.srv.engine().FeedLog()

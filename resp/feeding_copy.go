@@ -2,6 +2,7 @@ package resp
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -61,8 +62,45 @@ func (w *copying) end(gone bool) {
 	w.changed.Broadcast()
 }
 
+// offerCopy sends a state, unless it has a document that the connection may not get.
+func (c *Conn) offerCopy(state *engine.Snapshot) {
+	if c.takesDocuments() || c.feeding.noKeys {
+		c.sendCopy(state)
+		return
+	}
+	var refusal string
+	c.srv.background(func() { refusal = documentIn(state) }, func() {
+		switch {
+		case c.closed:
+			state.Release()
+			return
+		case refusal != "": // the connection stays: after an error to PSYNC, Redis tries SYNC
+			state.Release()
+			c.out.Err(engine.Error("ERR " + refusal))
+			c.srv.feeds.logRefusal(c, refusal)
+			c.stopFeeding()
+		default:
+			c.sendCopy(state)
+		}
+		c.queueFlush()
+	})
+}
+
+// stopFeeding makes the connection that of an ordinary client again.
+func (c *Conn) stopFeeding() {
+	feeds := &c.srv.feeds
+	feeds.conns = slices.DeleteFunc(feeds.conns, func(other *Conn) bool { return other == c })
+	c.feeding.state, c.feeding.psync, c.replyOff, c.noEvict = feedingNot, false, false, false
+}
+
 // sendCopy sends a state as an RDB file.
 func (c *Conn) sendCopy(state *engine.Snapshot) {
+	if f := c.feeding; f.psync {
+		c.out.Raw(fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", f.id, f.offset))
+	}
+	c.srv.stats.FullSyncs++
+	c.srv.log.Info("a replica gets all data", "client", c.describe(), "offset", c.feeding.offset)
+	c.srv.feeds.bell.Ring()
 	w, byMark, mark := &copying{wait: c.srv.waitFor}, c.feeding.byMark, hexID(c.srv.rand)
 	w.changed = sync.NewCond(&w.mu)
 	c.feeding.file = w

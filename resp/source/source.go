@@ -105,7 +105,8 @@ func Dial(ctx context.Context, o Options, id string, offset int64) (*Link, error
 		}
 		version = cmp.Or(field(info.Str, "valkey_version"), version)
 	}
-	hello := append(o.login(), []string{"REPLCONF", "listening-port", strconv.Itoa(o.Port)}, []string{"REPLCONF", "capa", "eof", "capa", "psync2"})
+	hello := append(o.login(), []string{"REPLCONF", "listening-port", strconv.Itoa(o.Port)},
+		[]string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "json"})
 	if o.CopyOnly {
 		hello = append(hello, []string{"REPLCONF", "rdb-only", "1"})
 	}
