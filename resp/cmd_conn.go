@@ -213,7 +213,11 @@ func replyHello(c *Conn, r engine.Reply) {
 		r.BulkString("master") // see infoReplication
 	}
 	r.BulkString("modules")
-	r.Array(0)
+	if c.face == Sentinel {
+		replyModules(r, nil)
+	} else {
+		replyModules(r, c.srv.modules())
+	}
 	if zone != "" { // as Valkey has it
 		r.BulkString("availability_zone")
 		r.BulkString(zone)

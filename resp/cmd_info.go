@@ -26,7 +26,7 @@ func infoSections() []infoSection {
 		{"Stats", true, infoStats},
 		{"Replication", true, infoReplication},
 		{"CPU", true, infoCPU},
-		{"Modules", true, func(*infoSource) []infoField { return nil }},
+		{"Modules", true, infoModules},
 		{"Commandstats", false, infoCommandstats},
 		{"Errorstats", true, infoErrorstats},
 		{"Latencystats", false, infoLatencystats},

@@ -17,7 +17,6 @@ var _ = sessionCommand("migrate", -6, engine.Write|engine.CatKeyspace|engine.Cat
 		return i >= 7 && (isAfter(args, i, "auth", 1) || isAfter(args, i, "auth2", 2))
 	})
 var _ = sessionCommand("module|help", 2, anytime, cmdHelp)
-var _ = sessionCommand("module|list", 2, engine.Admin|engine.NoScript, func(_ *Conn, _ [][]byte, r engine.Reply) { r.Array(0) })
 var _ = sessionCommand("module|load", -3, engine.Admin|engine.NoScript|engine.NoAsyncLoading, refusing(errModule))
 var _ = sessionCommand("module|loadex", -3, engine.Admin|engine.NoScript|engine.NoAsyncLoading, refusing(errModule))
 var _ = sessionCommand("module|unload", 3, engine.Admin|engine.NoScript|engine.NoAsyncLoading, refusing(errModule))

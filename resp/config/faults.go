@@ -54,7 +54,7 @@ func unknown(name string) error {
 	case name == "user":
 		return errUserLine
 	case name == "loadmodule" || ofModules.MatchString(name):
-		return cannot("there are no modules: leave this out, " +
+		return cannot("there are no modules to load, and JSON and search are built in: leave this out, " +
 			"if your programs need only what foxtail help commands lists")
 	case name == "include":
 		return errors.New("only a file can include another one: give that as the first argument")
