@@ -429,9 +429,9 @@ type sourceSink struct {
 // Reply implements Sink.
 func (s *sourceSink) Reply(int) Reply { return s }
 
-// Err implements Reply.
+// Err implements Reply. A change of an index may fail: see IsIndexCommand.
 func (s *sourceSink) Err(fault Error) {
-	if s.fault != "" {
+	if s.fault != "" || s.call.e.entry.level >= 4 && len(s.call.Args) > 0 && IsIndexCommand(s.call.Args[0]) {
 		return
 	}
 	s.fault = "a command of the source failed: " + string(fault)

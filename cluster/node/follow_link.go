@@ -435,7 +435,7 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	c.Spool(rest, spoolMax)
 	l.applied.Store(0) // the stream may begin
 	keys := 0
-	err = eachRecord(data, value.RDBNoValues, func(r *value.RDBRecord) error {
+	unread, err := eachRecord(data, value.RDBNoValues, func(r *value.RDBRecord) error {
 		if r.Function == nil {
 			keys++
 		}
@@ -449,6 +449,9 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	})
 	if err != nil {
 		return 0, l.fail(fmt.Errorf("the source's data can't be loaded: %w", err))
+	}
+	if unread != "" {
+		l.f.log.Warn("of the source's copy, " + unread + ", after REPLICAOF NO ONE")
 	}
 	if keys == 0 && l.hasKeys && l.from.ID != "" {
 		return 0, l.fail(errEmpty)
@@ -487,7 +490,8 @@ func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
 	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
 		return 0, err
 	}
-	err = eachRecord(data, value.RDBUnsummed, func(r *value.RDBRecord) error { // the file has a checksum, and so has the log
+	// The file has a checksum, and so has the log.
+	_, err = eachRecord(data, value.RDBUnsummed, func(r *value.RDBRecord) error {
 		records++
 		err := l.add(records-1, records, db, false, func(b *engine.BatchWriter) {
 			for _, args := range engine.CommandsFor(r) {
@@ -538,11 +542,13 @@ func receiveCopy(c SourceConn, dir string) ([]byte, error) {
 	return syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_PRIVATE)
 }
 
-func eachRecord(data []byte, values value.RDBValues, f func(r *value.RDBRecord) error) error {
+// eachRecord returns RDBFile.Unread.
+func eachRecord(data []byte, values value.RDBValues, f func(r *value.RDBRecord) error) (unread string, err error) {
 	file, err := value.NewRDBFile(data)
 	if err != nil {
-		return err
+		return "", err
 	}
 	file.Values = values
-	return file.Each(f)
+	err = file.Each(f)
+	return file.Unread(), err
 }

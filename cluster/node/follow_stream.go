@@ -22,6 +22,8 @@ type stream struct {
 	queued []engine.Queued
 	then   []func(b *engine.BatchWriter) // what follows it: messages
 
+	leftOut string // the last command that was, so that many of a kind are logged once
+
 	arrived bool  // the database that has moved here
 	sinceMs int64 // when it had been copied
 }
@@ -113,6 +115,21 @@ func (s *stream) arrive(from, to, unixMs int64) error {
 	return err
 }
 
+// translate replaces a command of search by the one that does the same here, and reports whether there is one. Keys
+// matter more than indexes, so that the cluster goes on without it.
+func (s *stream) translate(args *[][]byte) bool {
+	here, err := engine.IndexCommandFor(*args)
+	if err != nil {
+		if name := string((*args)[0]); name != s.leftOut {
+			s.leftOut = name
+			s.link.f.log.Warn("a command of the source is left out", "why", err)
+		}
+		return false
+	}
+	*args = here
+	return true
+}
+
 // take adds a command to what is to be proposed. It leads from one offset to another.
 func (s *stream) take(from, to int64, args [][]byte) error {
 	l, name := s.link, args[0]
@@ -151,10 +168,11 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	case is("swapdb") && l.from.Move != 0:
 		return l.fail(errors.New("the database was swapped with another one: it is copied again"))
 	case s.isForOthers(args):
+	case engine.IsIndexCommand(name) && !s.translate(&args):
 	case is("publish") && len(args) == 3, is("spublish") && len(args) == 3:
 		message := engine.CloneArgs(args)
 		encode = func(b *engine.BatchWriter) { b.PublishFromSource(len(name) > len("publish"), message[1], message[2]) }
-	case engine.Lookup(name) == nil:
+	case engine.Lookup(args[0]) == nil:
 		return l.fail(fmt.Errorf("the source uses %s, which is not there here", strings.ToUpper(fmt.Sprintf("%.64q", name))))
 	case s.inside:
 		s.queued = append(s.queued, engine.Queued{DB: l.into(s.db), Args: engine.CloneArgs(args)})
