@@ -8,6 +8,7 @@
 //	source.go    files and directories
 //	aof.go       append-only files and their manifest
 //	server.go    running servers
+//	indexes.go   the definitions of their search indexes
 //	loader.go    files become a state
 //	sender.go    commands on their way to the node, and its replies
 //	verify.go    the comparison of both sides
@@ -32,12 +33,13 @@ const usage = `foxtail import SOURCE brings data of Redis or Valkey into a runni
   FILE                                      an RDB file, an AOF, an appendonlydir, or the directory with these
   redis://[USER:PASSWORD@]HOST[:PORT]       a running server, or any node of a Redis Cluster; rediss:// by TLS
 Keys that are there already are kept, so that it can be run again. REPLICAOF is for a move without a pause.
+The definitions of search indexes come along from a running server, and not from files.
 
 ` + access.Usage + "\n\n"
 
 // options are what the command line says.
 type options struct {
-	replace, skipUnknown, verify bool
+	replace, skipUnknown, verify, indexesOnly bool
 
 	rate int // keys per second; 0: any number
 }
@@ -51,6 +53,7 @@ func Command(args []string) int {
 	flags.BoolVar(&o.replace, "replace", false, "overwrite keys that are there already")
 	flags.BoolVar(&o.skipUnknown, "skip-unknown", false, "go on without keys that can't be loaded, and name them")
 	flags.BoolVar(&o.verify, "verify", false, "change nothing, and compare the cluster with the source")
+	flags.BoolVar(&o.indexesOnly, "indexes-only", false, "take the definitions of search indexes, and no keys")
 	flags.IntVar(&o.rate, "rate", 0, "keys per second at most; 0: any number")
 	reach.Add(flags)
 	return run(flags, usage, args, func(ctx context.Context, path string) error {
@@ -83,7 +86,15 @@ type origin interface {
 
 func (o *options) open(ctx context.Context, reach *access.Flags, path string) (origin, error) {
 	if isAddress(path) {
-		return openServer(ctx, reach, path)
+		s, err := openServer(ctx, reach, path)
+		if err != nil {
+			return nil, err
+		}
+		s.indexesOnly = o.indexesOnly
+		return s, nil
+	}
+	if o.indexesOnly {
+		return nil, access.UsageError("--indexes-only needs a running server: redis://HOST:PORT")
 	}
 	files, err := openSource(path)
 	if err != nil {

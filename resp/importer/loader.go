@@ -73,6 +73,9 @@ func (l *loader) loadRDB(data []byte) (rest []byte, err error) {
 		}
 		return !missing, err
 	})
+	if unread := file.Unread(); unread != "" {
+		l.note(unread)
+	}
 	return file.Rest(), err
 }
 
@@ -85,6 +88,12 @@ func (l *loader) record(r *value.RDBRecord) error {
 // command implements reader.
 func (l *loader) command(args [][]byte) (err error) {
 	l.commands++
+	if engine.IsIndexCommand(args[0]) {
+		if args, err = engine.IndexCommandFor(args); err != nil {
+			l.goOnWithout("a command", err.Error())
+			return nil
+		}
+	}
 	switch name := args[0]; {
 	case engine.EqualFold(name, "select") && len(args) == 2:
 		l.db, err = strconv.Atoi(string(args[1]))
@@ -140,8 +149,9 @@ type errorReply struct {
 
 // Err implements engine.Reply.
 func (r errorReply) Err(e engine.Error) {
-	if r.l.failed == nil {
-		c := r.l.names[r.op]
+	if c := r.l.names[r.op]; engine.IsIndexCommand(c[0]) { // its index may be one that was not read
+		r.l.goOnWithout(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
+	} else if r.l.failed == nil {
 		r.l.failed = r.l.leaveOut(fmt.Sprintf("%.40s %.60q", c[0], c[1]), string(e))
 	}
 }

@@ -12,6 +12,7 @@ import (
 // report says what has become of a source.
 type report struct {
 	keys, kept, expired, libraries, known, commands, leftOut int
+	indexes, keptIndexes                                     int
 
 	skipUnknown bool
 	log         func(string)
@@ -25,6 +26,7 @@ func (c *report) String() string {
 	}{
 		{"keys", c.keys - c.kept}, {"kept, as they were there already (--replace overwrites them)", c.kept}, {"expired", c.expired},
 		{"left out", c.leftOut}, {"libraries of functions", c.libraries - c.known}, {"commands", c.commands},
+		{"indexes", c.indexes - c.keptIndexes}, {"indexes that were there already, and are kept", c.keptIndexes},
 	} {
 		if part.n > 0 || text == nil {
 			text = append(text, fmt.Sprintf("%s: %d", part.what, part.n))
@@ -36,6 +38,9 @@ func (c *report) String() string {
 // note implements reader.
 func (c *report) note(text string) { c.log(text) }
 
+// index implements reader, for those who read files: these have none.
+func (c *report) index(*index) error { return nil }
+
 // ErrMissing is wrapped by errors about what can't be loaded, while the rest can.
 var ErrMissing = errors.New("it can't be loaded")
 
@@ -44,9 +49,13 @@ func (c *report) leaveOut(what, why string) error {
 	if !c.skipUnknown {
 		return fmt.Errorf("%s: %w: %s", what, ErrMissing, why)
 	}
+	c.goOnWithout(what, why)
+	return nil
+}
+
+func (c *report) goOnWithout(what, why string) {
 	c.leftOut++
 	c.log(fmt.Sprintf("left out: %s: %s", what, why))
-	return nil
 }
 
 // missing reports whether a record can't be loaded. It is an error, or the record is left out.

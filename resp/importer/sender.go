@@ -23,6 +23,7 @@ type sender struct {
 	conn   net.Conn
 	out    *bufio.Writer
 	stop   func() bool
+	asked  *master     // the node again, for commands whose replies are waited for
 	due    chan string // what each command is about whose reply has not come, for errors
 	ended  chan error  // of the goroutine
 	db     int
@@ -45,10 +46,15 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 	if err != nil {
 		return nil, err
 	}
+	asked, err := dial(ctx, node)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
 	info, err := os.Stderr.Stat()
 	s := &sender{
 		o: o, report: report{skipUnknown: o.skipUnknown, log: say}, conn: conn, out: bufio.NewWriterSize(conn, bufferBytes), stop: context.AfterFunc(ctx, func() { conn.Close() }),
-		began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
+		asked: asked, began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
 		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
 	}
 	s.refused = s.report
@@ -62,6 +68,7 @@ func (s *sender) end() error {
 	close(s.due)
 	err := <-s.ended
 	s.keys, s.leftOut = s.keys-s.refused.leftOut, s.leftOut+s.refused.leftOut
+	s.asked.close()
 	s.stop()
 	s.conn.Close()
 	if err == nil {
@@ -87,11 +94,8 @@ func (s *sender) record(r *value.RDBRecord) error {
 		s.expired++
 		return nil
 	}
-	if r.DB != s.db {
-		if err := s.add("database "+strconv.Itoa(r.DB), "SELECT", strconv.Itoa(r.DB)); err != nil {
-			return err
-		}
-		s.db = r.DB
+	if err := s.selectDB(r.DB); err != nil {
+		return err
 	}
 	s.keys++
 	if s.o.rate > 0 {
@@ -102,6 +106,14 @@ func (s *sender) record(r *value.RDBRecord) error {
 		args = append([]string{"EVAL", restoreBlessed, "1"}, args[1:]...)
 	}
 	return s.add(fmt.Sprintf("key %q", r.Key), append(args, replace...)...)
+}
+
+func (s *sender) selectDB(db int) error {
+	if db == s.db {
+		return nil
+	}
+	s.db = db
+	return s.add("database "+strconv.Itoa(db), "SELECT", strconv.Itoa(db))
 }
 
 // restoreBlessed is RESTORE with BLESS SET. A key that is kept as it was, or has just expired, gets no flag.

@@ -22,6 +22,8 @@ type server struct {
 	masters []*master
 	keys    int // of all masters, as they said at the beginning
 	done    int
+
+	indexesOnly bool
 }
 
 type master struct {
@@ -99,12 +101,19 @@ func mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
 	return hosts, nil
 }
 
-func (s *server) connect(ctx context.Context, node *access.Node) (*master, error) {
+func dial(ctx context.Context, node *access.Node) (*master, error) {
 	conn, in, err := node.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m := &master{conn: conn, in: in, stop: context.AfterFunc(ctx, func() { conn.Close() })}
+	return &master{conn: conn, in: in, stop: context.AfterFunc(ctx, func() { conn.Close() })}, nil
+}
+
+func (s *server) connect(ctx context.Context, node *access.Node) (*master, error) {
+	m, err := dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
 	replies, err := m.ask([]string{"INFO", "keyspace"}, []string{"PEXPIRETIME", ""})
 	if err != nil {
 		m.close()
@@ -163,6 +172,13 @@ func (s *server) slackMs() int64 {
 
 func (s *server) read(to reader) error {
 	s.done = 0
+	if len(s.masters) == 0 {
+		return nil
+	}
+	// All masters have the same indexes. They come first: then each is complete when the last key is there.
+	if err := s.masters[0].indexes(to); err != nil || s.indexesOnly {
+		return err
+	}
 	for i, m := range s.masters {
 		if err := m.functions(to); i == 0 && err != nil {
 			return err

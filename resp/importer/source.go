@@ -154,6 +154,7 @@ func (s source) haveCommands() bool {
 type reader interface {
 	record(r *value.RDBRecord) error
 	command(args [][]byte) error
+	index(x *index) error
 	// progress says how much of a file was read.
 	progress(done, all int)
 	// note says what is worth knowing.
@@ -189,5 +190,8 @@ func readRDB(data []byte, to reader) (rest []byte, err error) {
 		to.progress(len(data)-len(file.Rest()), len(data))
 		return to.record(r)
 	})
+	if unread := file.Unread(); unread != "" {
+		to.note(unread)
+	}
 	return file.Rest(), err
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -31,11 +32,11 @@ type verifier struct {
 const shownMax = 20
 
 func newVerifier(ctx context.Context, node *access.Node, r report) (*verifier, error) {
-	conn, in, err := node.Dial(ctx)
+	m, err := dial(ctx, node)
 	if err != nil {
 		return nil, err
 	}
-	return &verifier{report: r, node: &master{conn: conn, in: in, stop: context.AfterFunc(ctx, func() { conn.Close() })}, db: -1}, nil
+	return &verifier{report: r, node: m, db: -1}, nil
 }
 
 func (v *verifier) command([][]byte) error { return errNoCommands }
@@ -53,6 +54,48 @@ func (v *verifier) record(r *value.RDBRecord) error {
 	}
 	v.batch = append(v.batch, *r)
 	return nil
+}
+
+// index implements reader. It compares what both sides say of an index.
+func (v *verifier) index(x *index) error {
+	if _, err := v.node.ask([]string{"SELECT", strconv.Itoa(x.db)}); err != nil {
+		return err
+	}
+	here, err := v.node.index(x.db, x.name)
+	switch {
+	case err != nil:
+		return err
+	case here == nil:
+		v.differ(x.String() + " is not there")
+	case !sameDefinition(x, here):
+		v.differ(x.String() + " has another definition")
+	case !x.hidesAliases && !here.hidesAliases && !slices.Equal(x.aliases, here.aliases):
+		v.differ(x.String() + " has other aliases")
+	default:
+		v.same++
+	}
+	return nil
+}
+
+// sameDefinition compares what the arguments make, as servers differ in which defaults they show.
+func sameDefinition(a, b *index) bool {
+	plain := func(x *index) [][]byte {
+		args := [][]byte{[]byte(x.name)}
+		for _, word := range x.args {
+			args = append(args, []byte(word))
+		}
+		if d, err := search.ParseCreate(args, nil); err == nil {
+			return d.Args()
+		}
+		return args
+	}
+	return slices.EqualFunc(plain(a), plain(b), bytes.Equal)
+}
+
+func (v *verifier) differ(text string) {
+	if v.differs++; v.differs <= shownMax {
+		v.log(text)
+	}
 }
 
 // flush compares what was gathered.
@@ -84,9 +127,7 @@ func (v *verifier) flush() error {
 			v.same++
 			continue
 		}
-		if v.differs++; v.differs <= shownMax {
-			v.log(fmt.Sprintf("key %q in database %d %s", r.Key, r.DB, what))
-		}
+		v.differ(fmt.Sprintf("key %q in database %d %s", r.Key, r.DB, what))
 	}
 	v.batch = v.batch[:0]
 	return nil
@@ -148,6 +189,7 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 	reads := map[string][]string{
 		"string": {"GET", "k"}, "list": {"LRANGE", "k", "0", "-1"}, "set": {"SMEMBERS", "k"}, "hash": {"HGETALL", "k"},
 		"zset": {"ZRANGE", "k", "0", "-1", "WITHSCORES"}, "stream": {"XINFO", "STREAM", "k", "FULL", "COUNT", "0"},
+		"ReJSON-RL": {"JSON.GET", "k"},
 	}
 	v := c.view(reads[kind]...)
 	if !counts {
@@ -155,7 +197,7 @@ func (c *comparer) read(payload []byte, counts bool) []byte {
 	}
 	size := map[string]int{"set": 1, "hash": 2}[kind]
 	if size == 0 {
-		return fmt.Append(nil, v)
+		return fmt.Append(nil, kind, v)
 	}
 	var groups []string
 	for i := 0; i+size <= len(v.Elems); i += size {

@@ -1,0 +1,221 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// index is the definition of a search index, as a running server tells it.
+type index struct {
+	db      int
+	name    string
+	args    []string // of FT.CREATE, after the name
+	aliases []string
+
+	hidesAliases bool // the server has no command that lists them
+}
+
+func (x *index) String() string { return fmt.Sprintf("index %q in database %d", x.name, x.db) }
+
+// indexes reads the definitions of all databases. Redis has them in database 0 alone, but lists them in each.
+func (m *master) indexes(to reader) error {
+	replies, err := m.ask([]string{"INFO", "raft"}, []string{"FT._LIST"})
+	switch {
+	case err != nil:
+		return err
+	case replies[1].IsError():
+		if !strings.Contains(replies[1].Str, "unknown command") {
+			to.note("if the source has search indexes, they are left out: " + replies[1].Str)
+		}
+		return nil
+	}
+	isFoxtail := strings.Contains(replies[0].Str, "raft_node_id")
+	for db := 0; db == 0 || isFoxtail; db++ {
+		replies, err := m.ask([]string{"SELECT", strconv.Itoa(db)}, []string{"FT._LIST"})
+		if err != nil || replies[0].IsError() && db > 0 { // that was the last one
+			return err
+		}
+		if replies[1].IsError() {
+			return fmt.Errorf("FT._LIST: %s", replies[1].Str)
+		}
+		for _, name := range replies[1].Elems {
+			x, err := m.index(db, name.Str)
+			if err == nil && x != nil {
+				err = to.index(x)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// index reads one definition of the selected database; nil: there is none of this name.
+func (m *master) index(db int, name string) (*index, error) {
+	replies, err := m.ask([]string{"FT.INFO", name}, []string{"FT.ALIASLIST", name})
+	if err != nil {
+		return nil, err
+	}
+	x, info := &index{db: db, name: name}, replies[0]
+	if text := strings.ToLower(info.Str); info.IsError() {
+		if strings.Contains(text, "no such index") || strings.Contains(text, "unknown index") ||
+			strings.Contains(text, "not found") {
+			return nil, nil
+		}
+		return nil, fmt.Errorf("%s: %s", x, info.Str)
+	}
+	x.args, x.aliases = createArgs(info), wordsOf(replies[1].Elems)
+	slices.Sort(x.aliases)
+	x.hidesAliases = replies[1].IsError()
+	return x, nil
+}
+
+// index implements reader. It makes an index and its aliases, by a connection of its own: what comes next depends on
+// each reply. An index has no data of its own, so that the keys come also if it can't be made.
+func (s *sender) index(x *index) error {
+	ask := func(args ...string) (client.Value, error) {
+		replies, err := s.asked.ask([]string{"SELECT", strconv.Itoa(x.db)}, args)
+		if err == nil && replies[0].IsError() {
+			err = fmt.Errorf("%s: %s", x, replies[0].Str)
+		}
+		if err != nil {
+			return client.Value{}, err
+		}
+		return replies[1], nil
+	}
+	create := append([]string{"FT.CREATE", x.name}, x.args...)
+	reply, err := ask(create...)
+	exists := strings.Contains(reply.Str, "already exists")
+	if exists && s.o.replace {
+		if _, err = ask("FT.DROPINDEX", x.name); err == nil { // if it fails, so does the next command
+			reply, err = ask(create...)
+		}
+		exists = false
+	}
+	switch {
+	case err != nil:
+		return err
+	case exists:
+		s.keptIndexes++
+	case reply.IsError():
+		s.goOnWithout(x.String(), reply.Str)
+		return nil
+	}
+	s.indexes++
+	if x.hidesAliases && s.indexes == 1 {
+		s.note("the source does not list the aliases of indexes: if it has any, add them by FT.ALIASADD")
+	}
+	verb := "FT.ALIASADD"
+	if s.o.replace {
+		verb = "FT.ALIASUPDATE"
+	}
+	for _, alias := range x.aliases {
+		if reply, err = ask(verb, alias, x.name); err != nil {
+			return err
+		}
+		if reply.IsError() && !strings.Contains(reply.Str, "already exists") {
+			s.goOnWithout(fmt.Sprintf("alias %q of %s", alias, x), reply.Str)
+		}
+	}
+	return nil
+}
+
+// createArgs returns the arguments of the FT.CREATE that a reply to FT.INFO describes.
+func createArgs(info client.Value) []string {
+	definition := info.Field("index_definition")
+	args := []string{"ON", wordOf(definition.Field("key_type"))}
+	if prefixes := wordsOf(definition.Field("prefixes").Elems); len(prefixes) > 0 {
+		args = appendCounted(args, "PREFIX", prefixes)
+	}
+	for _, option := range [][2]string{
+		{"filter", "FILTER"}, {"default_language", "LANGUAGE"}, {"language_field", "LANGUAGE_FIELD"},
+		{"score_field", "SCORE_FIELD"}, {"payload_field", "PAYLOAD_FIELD"},
+	} {
+		if word := wordOf(definition.Field(option[0])); word != "" {
+			args = append(args, option[1], word)
+		}
+	}
+	args = append(args, "SCORE", cmp.Or(wordOf(definition.Field("default_score")), "0")) // 0 is not shown
+	if wordOf(definition.Field("indexes_all")) == "true" {
+		args = append(args, "INDEXALL", "ENABLE")
+	}
+	args = append(args, wordsOf(info.Field("index_options").Elems)...)
+	if list := info.Field("stopwords_list"); !list.Null {
+		stopWords := wordsOf(list.Elems)
+		slices.Sort(stopWords)
+		args = appendCounted(args, "STOPWORDS", stopWords)
+	}
+	args = append(args, "SCHEMA")
+	for _, field := range info.Field("attributes").Elems {
+		args = append(args, fieldArgs(wordsOf(field.Elems))...)
+	}
+	return args
+}
+
+// fieldArgs returns the arguments that make a field. FT.INFO has: identifier I attribute A type T, then its options.
+func fieldArgs(words []string) []string {
+	const head = 6
+	if len(words) < head {
+		return words // FT.CREATE says what is wrong with them
+	}
+	args, kind := []string{words[1], "AS", words[3], words[5]}, words[5]
+	var algorithm string
+	var vector, last []string
+	for i := head; i < len(words); i++ {
+		name, next := strings.ToUpper(words[i]), ""
+		if i+1 < len(words) {
+			next = words[i+1]
+		}
+		switch {
+		case name == "SORTABLE" || name == "UNF" || name == "NOINDEX": // Redis takes these only after all others
+			last = append(last, name)
+			continue
+		case name == "INDEXMISSING" || kind != "VECTOR" && !slices.Contains(optionsWithValue, name):
+			args = append(args, name)
+			continue
+		case name == "ALGORITHM":
+			algorithm = next
+		case next == "NO_COMPRESSION":
+		case kind == "VECTOR":
+			vector = append(vector, cmp.Or(vectorOptions[name], name), next)
+		case name == "COORD_SYSTEM":
+			args = append(args, next)
+		case next != "": // the tags of documents have no separator, unless one was given
+			args = append(args, name, next)
+		}
+		i++
+	}
+	if kind == "VECTOR" {
+		args = slices.Insert(args, 4, appendCounted(nil, algorithm, vector)...)
+	}
+	return append(args, last...)
+}
+
+// vectorOptions has the options that FT.INFO calls by another name.
+var vectorOptions = map[string]string{"DATA_TYPE": "TYPE", "REDUCED_DIM": "REDUCE"}
+
+var optionsWithValue = []string{"WEIGHT", "SEPARATOR", "PHONETIC", "COORD_SYSTEM"}
+
+func appendCounted(args []string, name string, words []string) []string {
+	return append(append(args, name, strconv.Itoa(len(words))), words...)
+}
+
+func wordOf(v client.Value) string {
+	if v.Kind == client.Integer {
+		return strconv.FormatInt(v.Int, 10)
+	}
+	return v.Str
+}
+
+func wordsOf(values []client.Value) (words []string) {
+	for _, v := range values {
+		words = append(words, wordOf(v))
+	}
+	return words
+}
