@@ -111,7 +111,8 @@ func (d *Definition) Alter(args [][]byte, isPath func(string) bool) (*Definition
 		return nil, err
 	}
 	if len(trial.texts) > narrowText && !d.MaxTextFields && !d.NoFields {
-		return nil, errors.New("Cannot add more fields. Declare index with wide fields to allow adding unlimited fields")
+		return nil, errors.New(
+			"Cannot add more fields. Declare index with wide fields to allow adding unlimited fields")
 	}
 	all := d.Args()
 	if isOption {
