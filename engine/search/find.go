@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/query"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
+
+const maxLentBytes = 256 << 20
+
+var errTooLarge = errors.New("Query needs too much memory: it has too many conditions with many results")
 
 // meter counts the steps of a query, and reports them in batches.
 type meter struct {
@@ -47,6 +52,9 @@ type searcher struct {
 	search *words.Search
 	scorer *words.Scorer
 	found  selection
+
+	lent      map[*query.Node]bool // the nodes that package words has asked for
+	lentBytes int
 }
 
 func (s *searcher) newSelection() selection {
@@ -224,8 +232,19 @@ func (s *searcher) narrow(n *query.Node, found selection) {
 func (s *searcher) bitmap(n *query.Node) (*roaring.Bitmap, error) {
 	found := s.find(n, nil)
 	defer found.release()
-	if !s.spend(found.count() / 2) {
+	count := found.count()
+	if s.x.words == nil && !s.lent[n] {
+		// Package words may keep each of these sets. It has a bound of its own only where it knows the documents.
+		if s.lent == nil {
+			s.lent = map[*query.Node]bool{}
+		}
+		s.lent[n] = true
+		if s.lentBytes += min(2*count, s.x.docs.len()/8); s.lentBytes > maxLentBytes {
+			s.fail(errTooLarge)
+		}
+	}
+	if !s.spend(count / 8) {
 		return nil, s.err
 	}
-	return found.bitmap(), nil
+	return found.bitmap(count), nil
 }

@@ -6,8 +6,8 @@ type Map []any
 // Info returns the entries of FT.INFO that follow from the definition: index_name, index_options, index_definition
 // and attributes. Values are of the types string, int64, float64, []any and Map.
 func (d *Definition) Info(resp3 bool) Map {
-	options := flags(flag{d.NoFreqs, "NOFREQS"}, flag{d.NoFields, "NOFIELDS"}, flag{d.NoOffsets, "NOOFFSETS"},
-		flag{d.NoHighlight, "NOHL"}, flag{d.MaxTextFields, "MAXTEXTFIELDS"})
+	options := flags(mark{d.NoFreqs, "NOFREQS"}, mark{d.NoFields, "NOFIELDS"}, mark{d.NoOffsets, "NOOFFSETS"},
+		mark{d.NoHighlight, "NOHL"}, mark{d.MaxTextFields, "MAXTEXTFIELDS"})
 	attributes := make([]any, len(d.Fields))
 	for i := range d.Fields {
 		attributes[i] = d.Fields[i].info(resp3)
@@ -57,9 +57,9 @@ func (f *Field) info(resp3 bool) any {
 	case f.Type == VectorField:
 		m = append(m, f.Vector.info()...)
 	}
-	set := flags(flag{f.CaseSensitive, "CASESENSITIVE"}, flag{f.Sortable, "SORTABLE"}, flag{f.Unnormalized, "UNF"},
-		flag{f.NoStem, "NOSTEM"}, flag{f.NoIndex, "NOINDEX"}, flag{f.SuffixTrie, "WITHSUFFIXTRIE"},
-		flag{f.IndexEmpty, "INDEXEMPTY"}, flag{f.IndexMissing, "INDEXMISSING"})
+	set := flags(mark{f.CaseSensitive, "CASESENSITIVE"}, mark{f.Sortable, "SORTABLE"}, mark{f.Unnormalized, "UNF"},
+		mark{f.NoStem, "NOSTEM"}, mark{f.NoIndex, "NOINDEX"}, mark{f.SuffixTrie, "WITHSUFFIXTRIE"},
+		mark{f.IndexEmpty, "INDEXEMPTY"}, mark{f.IndexMissing, "INDEXMISSING"})
 	if resp3 {
 		return append(m, "flags", set)
 	}
@@ -84,13 +84,14 @@ func (v *Vector) info() Map {
 	return m
 }
 
-type flag struct {
+// mark is a flag that FT.INFO may show.
+type mark struct {
 	isSet bool
 	name  string
 }
 
 // flags returns the names of those that are set.
-func flags(all ...flag) []any {
+func flags(all ...mark) []any {
 	names := []any{}
 	for _, f := range all {
 		if f.isSet {

@@ -29,8 +29,9 @@ type shelf[T any] struct {
 }
 
 type slot[T any] struct {
-	made epoch
-	page *T
+	made  epoch
+	page  *T
+	count int // for the owner of the page. In the page itself, it would spoil a size that the allocator likes
 }
 
 // read returns page n, or nil.
@@ -47,14 +48,15 @@ func (p *pages[T]) read(n uint32) *T {
 func (p *pages[T]) len() int { return len(p.shelves) * blockPages }
 
 // write returns page n to be changed. A new page is zero.
-func (p *pages[T]) write(now epoch, n uint32) *T {
-	s := p.slot(now, n)
+func (p *pages[T]) write(now epoch, n uint32) *T { return p.slot(now, n).write(now) }
+
+func (s *slot[T]) write(now epoch) *T {
 	if s.made != now {
 		page := new(T)
 		if s.page != nil {
 			*page = *s.page
 		}
-		*s = slot[T]{now, page}
+		s.made, s.page = now, page
 	}
 	return s.page
 }
@@ -80,16 +82,11 @@ func (p *pages[T]) slot(now epoch, n uint32) *slot[T] {
 }
 
 // array has a T for each number. Those that were never set are zero, and take no memory in a page of their own.
-type array[T comparable] struct{ pages pages[arrayPage[T]] }
-
-type arrayPage[T any] struct {
-	count int // of those that are not zero
-	items [pageSize]T
-}
+type array[T comparable] struct{ pages pages[[pageSize]T] }
 
 func (a *array[T]) get(n uint32) (item T) {
 	if p := a.pages.read(n / pageSize); p != nil {
-		return p.items[n%pageSize]
+		return p[n%pageSize]
 	}
 	return item
 }
@@ -100,12 +97,12 @@ func (a *array[T]) set(now epoch, n uint32, item T) {
 	if old == item {
 		return
 	}
-	p := a.pages.write(now, n/pageSize)
-	p.items[n%pageSize] = item
+	s := a.pages.slot(now, n/pageSize)
+	s.write(now)[n%pageSize] = item
 	if old == zero {
-		p.count++
+		s.count++
 	} else if item == zero {
-		if p.count--; p.count == 0 {
+		if s.count--; s.count == 0 {
 			a.pages.drop(now, n/pageSize)
 		}
 	}

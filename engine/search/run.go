@@ -96,6 +96,7 @@ func countAll(searchers []*searcher) (all Counts, err error) {
 		if err != nil {
 			return Counts{}, err
 		}
+		counts.Documents = int64(s.x.docs.len()) // an index without text fields does not tell package words of them
 		all.Add(counts)
 	}
 	return all, nil

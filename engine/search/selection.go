@@ -129,7 +129,17 @@ func (s selection) pages(yield func(uint32, *pageMask) bool) {
 	}
 }
 
-func (s selection) bitmap() *roaring.Bitmap {
+// bitmap returns the selection, which has count documents, in the form of package words.
+func (s selection) bitmap(count int) *roaring.Bitmap {
+	if count > len(s)*blockWords/4 {
+		all := make([]uint64, len(s)*blockWords)
+		for i, b := range s {
+			if b != nil {
+				copy(all[i*blockWords:], b[:])
+			}
+		}
+		return roaring.FromDense(all, false)
+	}
 	docs := roaring.New()
 	var room [pageSize]uint32
 	for page, mask := range s.pages {

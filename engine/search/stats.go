@@ -42,7 +42,7 @@ func (s Stats) Bytes() int64 {
 // The memory of an index is calculated from these sizes, as the real one depends on its history. A column counts for
 // all keys, also for those without a value in it, because they share its pages.
 const (
-	bytesPerKey       = 20 // a span, a bucket, a link
+	bytesPerKey       = 17 // a span, a bucket, a link
 	bytesPerSpan      = 5
 	bytesPerNumber    = 9
 	bytesPerTagSlot   = 4

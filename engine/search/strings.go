@@ -70,10 +70,14 @@ func (c *stringColumn) set(now epoch, doc uint32, s []byte) {
 		p.spans[i] = uint32(len(p.data)*256 + len(s) + 1)
 		p.data = append(p.data, s...)
 	}
-	s, _ = p.get(i)
-	p.count++
-	p.widen(s, p.count == 1)
 	c.bytes += int64(len(s))
+	if p.count++; p.count == pageSize && p.garbage == 0 {
+		p.data = bytes.Clone(p.data) // the page has filled up, and may well stay as it is
+		p.measure()
+		return
+	}
+	kept, _ := p.get(i)
+	p.widen(kept, p.count == 1)
 }
 
 func (c *stringColumn) remove(now epoch, doc uint32) {
@@ -96,9 +100,14 @@ func (c *stringColumn) remove(now epoch, doc uint32) {
 	p.count--
 	if p.garbage > len(p.data)/3+256 {
 		p.compact()
-	} else if !bytes.Equal(old, p.least) && !bytes.Equal(old, p.greatest) {
-		return
+		p.measure()
+	} else if bytes.Equal(old, p.least) || bytes.Equal(old, p.greatest) {
+		p.measure()
 	}
+}
+
+// measure finds the bounds anew. They then point into the present data, and keep no older array alive.
+func (p *stringPage) measure() {
 	isFirst := true
 	for i := range uint32(pageSize) {
 		if s, ok := p.get(i); ok {

@@ -1,0 +1,144 @@
+package search
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// split makes arguments of a line. Backquotes hold one together.
+func split(line string) (args [][]byte) {
+	for i, piece := range strings.Split(line, "`") {
+		if i%2 == 1 {
+			args = append(args, []byte(piece))
+			continue
+		}
+		for _, word := range strings.Fields(piece) {
+			args = append(args, []byte(word))
+		}
+	}
+	return args
+}
+
+func create(t testing.TB, line string) *Definition {
+	t.Helper()
+	d, err := ParseCreate(split(line), nil)
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return d
+}
+
+func request(t testing.TB, d *Definition, line string) *Request {
+	t.Helper()
+	r, err := ParseSearch(d, split(line))
+	if err != nil {
+		t.Fatalf("%s: %v", line, err)
+	}
+	return r
+}
+
+// object is a hash or a flat JSON object. Its paths are names; with [*] behind one, the elements are the matches.
+type object map[string]any
+
+func parseObject(t testing.TB, text string) (o object) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(text), &o); err != nil {
+		t.Fatal(text, err)
+	}
+	return o
+}
+
+type document struct {
+	d *Definition
+	object
+}
+
+func (doc document) Values(path int, into []Value) []Value {
+	name, isSpread := strings.CutSuffix(doc.d.Paths[path], "[*]")
+	v, ok := doc.object[name]
+	switch {
+	case !ok:
+		return into
+	case isSpread:
+		return append(into, valueOf(v).Elems...)
+	}
+	return append(into, valueOf(v))
+}
+
+func valueOf(v any) Value {
+	switch v := v.(type) {
+	case nil:
+		return Value{Kind: Null}
+	case string:
+		return Value{Kind: String, Text: []byte(v)}
+	case float64:
+		return Value{Kind: Number, Number: v}
+	case bool:
+		return Value{Kind: Bool, Number: float64(bit(v))}
+	case []any:
+		array := Value{Kind: Array}
+		for _, e := range v {
+			array.Elems = append(array.Elems, valueOf(e))
+		}
+		return array
+	}
+	return Value{Kind: Object}
+}
+
+// store is an index together with its documents.
+type store struct {
+	*Index
+	objects map[string]object
+}
+
+// newStore puts objects in JSON's notation under the keys a, b, c and so on.
+func newStore(t testing.TB, definition string, objects ...string) *store {
+	s := &store{NewIndex(create(t, definition)), map[string]object{}}
+	for i, text := range objects {
+		s.put(string(rune('a'+i)), parseObject(t, text))
+	}
+	return s
+}
+
+func (s *store) put(key string, o object) {
+	s.objects[key] = o
+	s.Put([]byte(key), document{s.def, o})
+}
+
+func (s *store) remove(key string) {
+	delete(s.objects, key)
+	s.Remove([]byte(key))
+}
+
+func (s *store) env() Env {
+	return Env{Document: func(_ int, key []byte) Document { return document{s.def, s.objects[string(key)]} }}
+}
+
+// search returns the total and the keys of a reply, or its error.
+func (s *store) search(line string) string {
+	r, err := ParseSearch(s.def, split(line))
+	if err != nil {
+		return err.Error()
+	}
+	result, err := Run([]*Index{s.Index}, r, s.env())
+	if err != nil {
+		return err.Error()
+	}
+	reply := fmt.Sprint(result.Total)
+	for _, hit := range r.Page(result.Hits) {
+		reply += " " + string(hit.Key)
+	}
+	return reply
+}
+
+// expect takes requests and their replies in turn.
+func (s *store) expect(t *testing.T, pairs ...string) {
+	t.Helper()
+	for ; len(pairs) > 0; pairs = pairs[2:] {
+		if got := s.search(pairs[0]); got != pairs[1] {
+			t.Errorf("%s:\n got %s\nwant %s", pairs[0], got, pairs[1])
+		}
+	}
+}

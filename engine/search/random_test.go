@@ -1,0 +1,363 @@
+package search
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var long = flag.Bool("long", false, "run the random tests with many seeds")
+
+func seeds() uint64 {
+	if *long {
+		return 200
+	}
+	return 4
+}
+
+// world makes random documents and requests for one of a few definitions.
+type world struct {
+	*rand.Rand
+	*store
+	keys int
+}
+
+func newWorld(t *testing.T, seed uint64) *world {
+	options := []string{"", "ON JSON", "SCORE_FIELD score FILTER `!(@n == 7)`", "ON JSON SCORE_FIELD score"}[seed%4]
+	schema := " SCHEMA t TAG SEPARATOR , INDEXMISSING INDEXEMPTY u TAG CASESENSITIVE SORTABLE v TAG " +
+		"n NUMERIC INDEXMISSING m NUMERIC SORTABLE g GEO"
+	if seed/2%2 == 1 {
+		schema += " w TEXT SORTABLE"
+	}
+	return &world{rand.New(rand.NewPCG(seed, 1)), newStore(t, "i "+options+schema), 700}
+}
+
+func pick[T any](w *world, choices ...T) T { return choices[w.IntN(len(choices))] }
+
+func (w *world) key() string {
+	n := w.IntN(w.keys)
+	return fmt.Sprint("k", n, strings.Repeat("x", 300*int(bit(n%97 == 0))))
+}
+
+func (w *world) tag() string {
+	return pick(w, "red", "Red", "green", "grey", "reed", "Ärmel", "id"+strconv.Itoa(w.IntN(500)))
+}
+
+func (w *world) place() (longitude, latitude float64) {
+	center := pick(w, [2]float64{13, 52}, [2]float64{179, 0}, [2]float64{-179, 0}, [2]float64{0, 84})
+	return center[0] + 2*w.Float64() - 1, center[1] + 2*w.Float64() - 1
+}
+
+func (w *world) object() object {
+	number := func(n int) any {
+		if w.def.JSON {
+			return float64(n)
+		}
+		return strconv.Itoa(n)
+	}
+	o := object{}
+	for _, field := range []struct {
+		name  string
+		value func() any
+	}{
+		{"t", func() any { return pick(w, w.tag(), w.tag()+" , "+w.tag(), w.tag()+",") }},
+		{"u", func() any { return pick(w, w.tag(), w.tag(), w.tag()+strings.Repeat("y", 250)) }},
+		{"v", func() any { return w.tag() }},
+		{"n", func() any { return number(w.IntN(20) - 5) }},
+		{"m", func() any { return number(w.IntN(1000)) }},
+		{"g", func() any { x, y := w.place(); return fmt.Sprintf("%f,%f", x, y) }},
+		{"w", func() any { return pick(w, "fox", "Den") + " " + pick(w, "runs", "running fox", "hollow") }},
+		{"score", func() any { return number(w.IntN(2)) }},
+	} {
+		switch chance := w.IntN(200); {
+		case chance < 20:
+		case chance == 20:
+			o[field.name] = "unfit"
+		case chance < 50 && w.def.JSON:
+			o[field.name] = pick[any](w, nil, []any{}, []any{field.value(), nil, field.value(), field.value()})
+		default:
+			o[field.name] = field.value()
+		}
+	}
+	return o
+}
+
+// change makes some changes, of which so many in a hundred remove a key.
+func (w *world) change(count, removals int) {
+	for range count {
+		key := w.key()
+		switch old := w.objects[key]; {
+		case w.IntN(100) < removals:
+			w.remove(key)
+		case old != nil && w.IntN(2) == 0:
+			o, name := maps.Clone(old), pick(w, "t", "u", "n", "m", "w")
+			if v, ok := w.object()[name]; ok {
+				o[name] = v
+			}
+			w.put(key, o)
+		default:
+			w.put(key, w.object())
+		}
+	}
+}
+
+func (w *world) query(depth int) string {
+	bound := func(most int) string {
+		return pick(w, "", "(") + pick(w, "-inf", "inf", strconv.Itoa(w.IntN(most)), strconv.Itoa(w.IntN(most)))
+	}
+	switch choice := w.IntN(8 + 6*min(depth, 1)); choice {
+	case 0, 1:
+		return fmt.Sprintf("@%s:{%s}", pick(w, "t", "u", "v"), w.tag())
+	case 2:
+		return fmt.Sprintf("@%s:{%s|%s}", pick(w, "t", "u"), w.tag(), pick(w, "re*", "*ed", "*ee*", "w'?re*'", "id*"))
+	case 3:
+		return fmt.Sprintf("@n:[%s %s]", bound(8), bound(16))
+	case 4:
+		return fmt.Sprintf("@m:[%s %s]", bound(500), bound(1000))
+	case 5:
+		x, y := w.place()
+		return fmt.Sprintf("@g:[%f %f %d km]", x, y, pick(w, 20, 100, 300, 900, 9000, 30000))
+	case 6:
+		return pick(w, "ismissing(@t)", "ismissing(@n)", `@t:{""}`)
+	case 7:
+		if len(w.def.texts) > 0 {
+			return pick(w, "fox", "run", "hol*", `"fox runs"`, "@w:den")
+		}
+		return "@v:{red}"
+	case 8:
+		return pick(w, "-", "-", "~") + "(" + w.query(depth-1) + ")"
+	default:
+		return "(" + w.query(depth-1) + ")" + pick(w, " ", "|") + "(" + w.query(depth-1) + ")"
+	}
+}
+
+func (w *world) request() string {
+	line := "`" + pick(w, "*", w.query(0), w.query(1), w.query(2), w.query(3)) + "` DIALECT 2"
+	line += pick(w, "", " WITHSCORES", " SORTBY "+pick(w, "n", "m")+pick(w, " ASC", " DESC"),
+		" SORTBY "+pick(w, "u", "v", "g")+pick(w, "", " DESC WITHSCORES"))
+	line += pick(w, "", " LIMIT 0 1", " LIMIT 5 30", " LIMIT 0 2000")
+	return line + pick(w, "", "", "", "", " FILTER m (100 800", " INKEYS 3 "+w.key()+" "+w.key()+" "+w.key())
+}
+
+// scan answers a request without an index, but for the scores, which it takes from a reply that has them all.
+func (w *world) scan(t *testing.T, line string) string {
+	r := request(t, w.def, line+" WITHSCORES LIMIT 0 100000")
+	all, err := Run([]*Index{w.Index}, r, w.env())
+	if err != nil {
+		t.Fatal(line, err)
+	}
+	scores := map[string]float64{}
+	for _, hit := range all.Hits {
+		scores[string(hit.Key)] = hit.Score
+	}
+	var keys []string
+	for key, o := range w.objects {
+		if ok, err := r.Matches([]byte(key), document{w.def, o}); err != nil {
+			t.Fatal(line, err)
+		} else if ok {
+			keys = append(keys, key)
+		}
+	}
+	first := func(key string) any {
+		v := w.objects[key][r.SortBy.Name]
+		if list, ok := v.([]any); ok {
+			v = append(list, nil)[0]
+		}
+		if text, ok := v.(string); ok && r.SortBy.Type == NumericField {
+			v, _ = strconv.ParseFloat(text, 64)
+		}
+		return v
+	}
+	slices.Sort(keys)
+	slices.SortStableFunc(keys, func(a, b string) (order int) {
+		if r.SortBy == nil {
+			return cmp.Compare(scores[b], scores[a])
+		}
+		x, y := first(a), first(b)
+		if x == nil || y == nil {
+			return int(bit(x == nil)) - int(bit(y == nil))
+		} else if r.SortBy.Type == NumericField {
+			order = cmp.Compare(x.(float64), y.(float64))
+		} else {
+			order = cmp.Compare(x.(string), y.(string))
+		}
+		return order * (1 - 2*int(bit(r.Descending)))
+	})
+	r = request(t, w.def, line)
+	page := keys[min(r.Offset, len(keys)):min(r.Offset+r.Count, len(keys))]
+	return strings.Join(append([]string{strconv.Itoa(len(keys))}, page...), " ")
+}
+
+// anew returns the documents in new indexes, in a random order and spread at random.
+func (w *world) anew(count int) (parts []*Index) {
+	for range count {
+		parts = append(parts, NewIndex(w.def))
+	}
+	keys := slices.Sorted(maps.Keys(w.objects))
+	for _, i := range w.Perm(len(keys)) {
+		pick(w, parts...).Put([]byte(keys[i]), document{w.def, w.objects[keys[i]]})
+	}
+	return parts
+}
+
+func TestRepliesEqualAScan(t *testing.T) {
+	for seed := range seeds() {
+		w := newWorld(t, seed)
+		for round := range 4 {
+			w.change(1000, 10+round%2*60)
+			for range 15 {
+				line := w.request()
+				if got, want := w.search(line), w.scan(t, line); got != want {
+					t.Fatalf("seed %d: %s:\n got %.500s\nwant %.500s", seed, line, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestAnIndexEqualsOneMadeAnew(t *testing.T) {
+	for seed := range seeds() {
+		w := newWorld(t, seed)
+		seen := map[uint64]bool{}
+		for round := range 8 {
+			w.change(600, []int{5, 30, 90}[round%3])
+			fresh := w.anew(1)[0]
+			if w.Stats() != fresh.Stats() || w.Digest() != fresh.Digest() || seen[w.Digest()] {
+				t.Fatalf("seed %d, round %d:\n got %+v\nwant %+v", seed, round, w.Stats(), fresh.Stats())
+			}
+			seen[w.Digest()] = true
+			if got, want := fmt.Sprint(w.Failure()), fmt.Sprint(fresh.Failure()); got != want {
+				t.Fatalf("seed %d: the failure is %s, want %s", seed, got, want)
+			}
+			w.Freeze()
+		}
+		for key := range w.objects {
+			w.remove(key)
+		}
+		if empty := NewIndex(w.def); w.Digest() != empty.Digest() || w.Bytes() != empty.Bytes() {
+			t.Fatalf("seed %d: an index without keys has %+v", seed, w.Stats())
+		}
+	}
+}
+
+func TestPartsAndShardsGiveTheSameResult(t *testing.T) {
+	for seed := range seeds() {
+		w := newWorld(t, seed)
+		w.change(2000, 20)
+		parts := w.anew(3)
+		for range 40 {
+			line := w.request()
+			r, env := request(t, w.def, line), w.env()
+			run := func(parts ...*Index) Result {
+				result, err := Run(parts, r, env)
+				if err != nil {
+					t.Fatal(line, err)
+				}
+				for i := range result.Hits {
+					result.Hits[i].Part = 0
+				}
+				return r.Merge(result)
+			}
+			want := run(w.Index)
+			if got := run(parts...); !reflect.DeepEqual(got, want) {
+				t.Fatalf("seed %d: %s: parts give another result", seed, line)
+			}
+			env.Counts = new(Counts)
+			for _, shard := range [][]*Index{parts[:1], parts[1:]} {
+				counts, err := Count(shard, r, Env{})
+				if err != nil {
+					t.Fatal(line, err)
+				}
+				env.Counts.Add(counts)
+			}
+			if got := r.Merge(run(parts[:1]...), run(parts[1:]...)); !reflect.DeepEqual(got, want) {
+				t.Fatalf("seed %d: %s: shards give another result", seed, line)
+			}
+		}
+	}
+}
+
+func TestFrozenCopiesNeverChange(t *testing.T) {
+	for seed := range seeds() {
+		w := newWorld(t, seed)
+		var readers sync.WaitGroup
+		var checks []func()
+		for round := range 6 {
+			w.change(500, 10+round%2*50)
+			frozen, line := &store{w.Freeze(), maps.Clone(w.objects)}, w.request()
+			digest, reply := w.Digest(), w.search(line)
+			check := func() {
+				if frozen.Digest() != digest || frozen.search(line) != reply {
+					t.Errorf("seed %d: the copy of round %d has changed", seed, round)
+				}
+			}
+			readers.Go(check)
+			readers.Go(check)
+			checks = append(checks, check)
+		}
+		w.change(1000, 50)
+		readers.Wait()
+		for _, check := range checks {
+			check()
+		}
+	}
+}
+
+// Sets change their form, and queries cross blocks, only with many documents.
+func TestSeveralBlocks(t *testing.T) {
+	const keys = 2*blockSize + 500
+	f := newFixture(t)
+	for i := range keys {
+		f.put(i, i)
+	}
+	frozen := f.Freeze()
+	stays := func(i int) bool { return i/blockSize != 1 && i%50 < 3 || i > 2*blockSize }
+	for i := range keys {
+		if !stays(i) {
+			f.Remove(f.key(i))
+		}
+	}
+	for _, c := range []struct {
+		x   *Index
+		has func(int) bool
+	}{{frozen, func(int) bool { return true }}, {f.Index, stays}} {
+		var want []string
+		for i := keys - 1; i >= 0; i-- {
+			if c.has(i) && (i%2 == 0 || i%20 == 1) && i%100 != 0 && i >= 1000 {
+				want = append(want, string(f.key(i)))
+			}
+		}
+		(&store{Index: c.x}).expect(t, "`(@half:{t0}|@kind:{t1}) -@shop:{t0} @time:[1000 inf]` DIALECT 2 SORTBY time DESC",
+			fmt.Sprint(len(want), " ", strings.Join(want[:10], " ")))
+	}
+}
+
+func TestSetsEqualAMap(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var set *docSet
+	model := map[uint32]bool{}
+	var copies []*docSet
+	var lists [][]uint32
+	for round := range 8 {
+		for range 20_000 {
+			doc, isIn := uint32(random.IntN(2)*3*blockSize+random.IntN(4000)), random.IntN(20) < 18-round%2*17
+			if set, model[doc] = set.put(epoch(round+1), doc, isIn), true; !isIn {
+				delete(model, doc)
+			}
+		}
+		copies, lists = append(copies, set), append(lists, slices.Sorted(maps.Keys(model)))
+	}
+	for i, set := range copies {
+		if !slices.Equal(slices.Collect(set.all()), lists[i]) || set.len() != len(lists[i]) {
+			t.Errorf("round %d: the set differs", i)
+		}
+	}
+}
