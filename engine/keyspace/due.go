@@ -1,0 +1,59 @@
+package keyspace
+
+import "sort"
+
+// DueCursor is a position in the order of deadlines (K8). The zero value is before all of them.
+type DueCursor struct {
+	ms   int64
+	hash uint32
+}
+
+func (c DueCursor) isBefore(d deadlineItem) bool {
+	return c.ms < d.ms || c.ms == d.ms && c.hash < d.hash
+}
+
+// EachDueKey calls f for the keys after a cursor whose deadline is not after nowMs, and moves the cursor past them. When
+// f returns false, it gets only the keys with the same deadline and hash any more. f must not change s.
+func (s *Space) EachDueKey(c *DueCursor, nowMs int64, f func(Record) bool) {
+	s.eachDue(&s.deadlines, c, nowMs, f)
+}
+
+// EachDueElement is EachDueKey by the first deadline of each key's elements.
+func (s *Space) EachDueElement(c *DueCursor, nowMs int64, f func(Record) bool) {
+	s.eachDue(&s.elements, c, nowMs, f)
+}
+
+// HasDueAfter reports whether EachDueKey or EachDueElement would find anything after these cursors.
+func (s *Space) HasDueAfter(keys, elements DueCursor, nowMs int64) bool {
+	_, hasKey := s.deadlines.firstDue(keys, nowMs)
+	_, hasElement := s.elements.firstDue(elements, nowMs)
+	return hasKey || hasElement
+}
+
+func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) bool) {
+	first, found := d.firstDue(*c, nowMs)
+	if !found {
+		return
+	}
+	more := true
+	d.tree.Ascend(first, func(it deadlineItem) bool {
+		if it.ms > nowMs || !more && c.isBefore(it) {
+			return false
+		}
+		*c = DueCursor{it.ms, it.hash}
+		more = f(s.record(it.h)) && more
+		return true
+	})
+}
+
+// firstDue returns the first item after a cursor, if it is due.
+func (d *deadlines) firstDue(c DueCursor, nowMs int64) (deadlineItem, bool) {
+	first, found := d.tree.Min()
+	if found && !c.isBefore(first) {
+		first, found = d.tree.GetAt(sort.Search(d.tree.Len(), func(i int) bool {
+			at, _ := d.tree.GetAt(i)
+			return c.isBefore(at)
+		}))
+	}
+	return first, found && first.ms <= nowMs
+}
