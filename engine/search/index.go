@@ -57,6 +57,12 @@ func (x *Index) Has(key []byte) bool {
 	return ok
 }
 
+// HasDocument reports whether the key is a document of the index, and no failure.
+func (x *Index) HasDocument(key []byte) bool {
+	n, ok := x.keys.find(key)
+	return ok && x.docs.has(n)
+}
+
 // Put makes doc the content of a key, and keeps neither. The caller has checked the prefix and the type of the key.
 // A document that the FILTER rejects is removed. One with a value that does not fit its field counts as a failure,
 // and no query finds it.
