@@ -32,6 +32,9 @@ func cmdFlushdb(c *Call) {
 	for db := range c.e.data.spaces(c.db) {
 		c.flush(db)
 	}
+	if c.db < PartsFrom {
+		c.e.indexes.removeAll(c.db)
+	}
 	c.OK()
 }
 
@@ -59,6 +62,7 @@ func cmdFlushall(c *Call) {
 		switch {
 		case c.e.data.isHere(db):
 			c.flush(db)
+			c.e.indexes.removeAll(db)
 		case c.e.data.owned.spare.has(db):
 			c.e.moves.empty(db) // it must not come back with these keys
 		}

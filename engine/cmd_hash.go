@@ -7,7 +7,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = command("hset", -4, Write|DenyOOM|Fast|CatHash, cmdHset, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
+var _ = command("hset", -4, Write|DenyOOM|Fast|CatHash, cmdHset, KeyAt(1, KeyRW|KeyUpdate)).verbatim().
+	With(setsFields)
 
 func cmdHset(c *Call) {
 	if len(c.Args)%2 != 0 {
@@ -19,7 +20,8 @@ func cmdHset(c *Call) {
 	}
 }
 
-var _ = command("hmset", -4, Write|DenyOOM|Fast|CatHash, cmdHmset, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
+var _ = command("hmset", -4, Write|DenyOOM|Fast|CatHash, cmdHmset, KeyAt(1, KeyRW|KeyUpdate)).verbatim().
+	With(setsFields)
 
 func cmdHmset(c *Call) {
 	if len(c.Args)%2 != 0 {
@@ -50,7 +52,8 @@ func (c *Call) hset() (added int64, ok bool) {
 	return added, true
 }
 
-var _ = command("hsetnx", 4, Write|DenyOOM|Fast|CatHash, cmdHsetnx, KeyAt(1, KeyRW|KeyInsert)).verbatim()
+var _ = command("hsetnx", 4, Write|DenyOOM|Fast|CatHash, cmdHsetnx, KeyAt(1, KeyRW|KeyInsert)).verbatim().
+	With(setsFields)
 
 func cmdHsetnx(c *Call) {
 	key := c.Args[1]
@@ -163,7 +166,8 @@ func cmdHexists(c *Call) {
 	}
 }
 
-var _ = command("hincrby", 4, Write|DenyOOM|Fast|CatHash, cmdHincrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
+var _ = command("hincrby", 4, Write|DenyOOM|Fast|CatHash, cmdHincrby, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim().
+	With(setsFields)
 
 func cmdHincrby(c *Call) {
 	by, ok := c.ArgInt(3)

@@ -106,6 +106,17 @@ func (v *ReadView) ReadAs(u *ACLUser) { v.e.reads.user = u }
 
 // keyFilter returns which keys the user of the call may read; nil: all.
 func (c *Call) keyFilter() func(key []byte) bool {
+	may, isLimited := c.selectors()
+	if !isLimited {
+		return nil
+	}
+	return func(key []byte) bool {
+		return slices.ContainsFunc(may, func(s ACLSelector) bool { return s.keyOK(key, true, false) })
+	}
+}
+
+// selectors returns those of the call's user that allow the command, unless it may use all keys.
+func (c *Call) selectors() (may []ACLSelector, isLimited bool) {
 	u := c.e.reads.user
 	if c.applying {
 		if u = nil; c.e.entry.user != "" {
@@ -115,17 +126,12 @@ func (c *Call) keyFilter() func(key []byte) bool {
 		}
 	}
 	if u == nil {
-		return nil
+		return nil, false
 	}
-	may := slices.DeleteFunc(slices.Clone(u.Selectors), func(s ACLSelector) bool {
+	may = slices.DeleteFunc(slices.Clone(u.Selectors), func(s ACLSelector) bool {
 		return !s.commandOK(c.cmd, c.Args) || s.deniedDB(c.cmd, shown(c.db), c.Args) != ""
 	})
-	if slices.ContainsFunc(may, func(s ACLSelector) bool { return s.AllKeys }) {
-		return nil
-	}
-	return func(key []byte) bool {
-		return slices.ContainsFunc(may, func(s ACLSelector) bool { return s.keyOK(key, true, false) })
-	}
+	return may, !slices.ContainsFunc(may, func(s ACLSelector) bool { return s.AllKeys })
 }
 
 // eachBetween calls f for the keys between two bounds in their order, until f returns false.

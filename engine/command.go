@@ -78,6 +78,7 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatSearch
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.
@@ -168,6 +169,9 @@ type Command struct {
 	// exposes is the number of the argument with a pattern of keys whose values the command copies to where others
 	// can read them; 0: none has.
 	exposes int
+
+	// indexOf returns the name of the search index that a read waits for; nil: it needs none.
+	indexOf func(args [][]byte) []byte
 }
 
 // scriptName is a way to name a script.

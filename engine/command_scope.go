@@ -40,6 +40,8 @@ const (
 	NamesPatterns
 	// UsesFieldsets marks a command that reads or changes the fieldsets of its connection: see Fieldset.
 	UsesFieldsets
+	// setsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
+	setsFields
 )
 
 // With adds traits to a row.

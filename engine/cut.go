@@ -96,6 +96,10 @@ func (ds *dataset) toPart(key []byte) {
 	rec, _ = from.Get(key)
 	putRecord(ds.space(PartOf(SlotOf(key))), key, rec, obj, version)
 	from.Delete(key, version)
+	if ds.indexes.used {
+		ds.indexes.update(0, key, nil)
+		ds.indexes.update(PartOf(SlotOf(key)), key, nil)
+	}
 }
 
 // putRecord stores a record of another keyspace; obj is its object.

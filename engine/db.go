@@ -15,8 +15,9 @@ type dataset struct {
 	selectable int  // Options.Databases
 	loading    bool // the keys come from another server, see BeginLoading
 
-	config *value.Config
-	entry  *currentEntry
+	config  *value.Config
+	entry   *currentEntry
+	indexes *indexes
 }
 
 // database is one of the numbered databases.
@@ -28,6 +29,9 @@ type database struct {
 	swappedAt uint64
 
 	changeStreams []changeStream // never changed in place, as a snapshot may have it
+
+	catalog *catalog        // of search indexes; nil: it never had one, or this is a part
+	indexes keyspaceIndexes // derived, and no state
 }
 
 func (d *database) len() int {
@@ -76,10 +80,12 @@ func (c *Call) swap(a, b int) {
 		return
 	}
 	dbs := c.e.data.dbs
+	c.e.indexes.updateNoted(nil)
 	ofA := c.e.changes.takeOut(a, &dbs[b])
 	ofB := c.e.changes.takeOut(b, &dbs[a])
 	dbs[a].space, dbs[b].space = dbs[b].space, dbs[a].space
 	c.e.data.used = max(c.e.data.used, a+1, b+1)
+	c.e.indexes.swap(a, b)
 	c.e.changes.putBack(a, ofA)
 	c.e.changes.putBack(b, ofB)
 	for _, db := range []int{a, b} {

@@ -25,11 +25,12 @@
 //
 //	currentEntry   entry.go         index, time, level and randomness of the entry that is applied
 //	dataset        db.go            the keys; which databases are here (ownership.go); parts of database 0 (cut.go)
-//	events         event.go         takes changes of keys to the listener, the feed and the change streams
+//	events         event.go         takes changes of keys to the listener, the feed, change streams and indexes
 //	expiry         expire.go        removes what is past its deadline
 //	evictor        evict*.go        makes room in a full memory
 //	blockedCalls   blocked*.go      BLPOP and the like
 //	changeStreams  changestream.go  adds the changes of keys to streams; changeplace.go has their IDs
+//	indexes        indexes*.go      search indexes: their definitions, and what each node derives from the keys
 //	feed           feed.go          the commands that replicas of the cluster get
 //	source         follow.go        makes the cluster a replica of a running Redis
 //	moves          move.go          takes a database to another shard, with its belongings.go; settle.go repairs
@@ -82,6 +83,19 @@
 // An element that is popped for a client that has gone is lost. So a session whose client
 // goes, or whose node stops, ends the call by an Unblock operation. No element is popped
 // for the clients of a process that may be dead (blocked_origin.go).
+//
+// # Search indexes
+//
+// The definitions of a database's indexes are state (indexes_catalog.go); the indexes are not. Each node derives them
+// from its keys: Restore at once, Maintain in slices, and Apply when a command needs one. They follow the events of
+// each command, so a handler does nothing for them but Notify. indexes.go has the invariants.
+//
+// An index leaves out keys and fields that are past their deadline, even while they are still there. A query could
+// skip them instead, but it would have to know deadlines for its total, for its scores and on a ReadView, which has no
+// order of deadlines.
+//
+// How many steps a query takes depends on the history of its index. So steps decide only whether it runs on a ReadView,
+// or when an entry is suspended. A script pays by the number of keys, and TIMEOUT needs the clock of a ReadView.
 //
 // # Threads
 //

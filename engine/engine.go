@@ -18,6 +18,8 @@ type Options struct {
 	Level    int          // the highest that this node applies, which need not be the same; 0: Level
 	// NoDatabases is for a shard that a cluster gets later: databases come to it from others.
 	NoDatabases bool
+	// BuildSteps is about how many keys a search index takes at a time, and need not be the same; 0: for a millisecond.
+	BuildSteps int
 
 	onceWindow onceWindow
 }
@@ -66,6 +68,7 @@ type Engine struct {
 	locks    locks
 	once     once
 	changes  changeStreams
+	indexes  indexes // its state is in the databases
 
 	// These have nothing that is in a snapshot.
 	moves     moves
@@ -108,7 +111,7 @@ func New(opt Options) *Engine {
 // connect makes the empty components, and gives each the others that it needs.
 func (e *Engine) connect() {
 	e.entry = currentEntry{levelMax: e.opt.Level}
-	e.data = dataset{config: &e.config, entry: &e.entry, selectable: e.opt.Databases}
+	e.data = dataset{config: &e.config, entry: &e.entry, selectable: e.opt.Databases, indexes: &e.indexes}
 	e.blocked = blockedCalls{entry: &e.entry}
 	e.users = users{entry: &e.entry}
 	e.settings = settings{opt: &e.opt, entry: &e.entry}
@@ -131,7 +134,8 @@ func (e *Engine) connect() {
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
 		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks},
 	}
-	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes}
+	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events}
+	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
 		events: &e.events, stats: &e.stats, work: &e.works[0],
@@ -183,6 +187,7 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 		e.feed.endOperation(true)
 		e.pauses.ifDue(true)
 	}
+	e.indexes.updateNoted(nil) // what has changed outside of commands
 	r.data = nil
 	if r.err != nil {
 		return fmt.Errorf("entry %d: %w", entry.Index, r.err)

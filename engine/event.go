@@ -36,16 +36,17 @@ type Listener interface {
 	Event(ev Event)
 }
 
-// events takes the changes of keys to the listener, the feed and the change streams. It has no state.
+// events takes the changes of keys to the listener, the feed, the change streams and the indexes. It has no state.
 type events struct {
 	listener Listener
 	extra    NotifyClass   // the classes that the listener gets only on request
-	observed bool          // the feed or a change stream wants all changes
+	observed bool          // the feed, a change stream or an index wants all changes
 	publish  func(Message) // OnPublish; may be nil
 
 	data    *dataset
 	feed    *feed
 	changes *changeStreams
+	indexes *indexes
 }
 
 // Listen sets the listener; nil for none, which costs nothing. It gets NotifyKeyMiss,
@@ -102,16 +103,21 @@ func (c *Call) replaced(db int, key []byte) {
 	}
 }
 
-// observe notes a change for the feed and the change streams.
+// observe notes a change for the feed, the change streams and the indexes.
 func (ev *events) observe(db int, class NotifyClass, event string, key []byte) {
 	if ev.feed.on {
 		ev.feed.note(db, class, event, key)
 	}
 	ev.changes.note(db, class, event, key)
+	if ev.indexes.used && class&(NotifyKeyMiss|NotifyNew|NotifyRead|NotifyFlush) == 0 {
+		ev.indexes.note(db, key)
+	}
 }
 
-// setObserved must be called when the feed begins or ends, or a change stream. Who uses neither pays for one question.
+// setObserved must be called when the feed begins or ends, a change stream or an index. Who uses none pays for one
+// question.
 func (ev *events) setObserved() {
-	ev.observed = ev.feed.on ||
+	ev.indexes.used = ev.data.hasIndexes()
+	ev.observed = ev.feed.on || ev.indexes.used ||
 		slices.ContainsFunc(ev.data.dbs, func(d database) bool { return len(d.changeStreams) > 0 })
 }

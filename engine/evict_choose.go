@@ -38,6 +38,10 @@ func (e *Engine) Evict(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64
 }
 
 func (ev *evictor) choose(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs int64) (ops int) {
+	if indexes := ev.data.indexes.bytes(); indexes > 0 { // a key takes its share of them along
+		keys := ev.data.memoryUsed()
+		bytes = int(float64(bytes)*float64(keys)/float64(keys+indexes)) + 1
+	}
 	last, since := ev.choice, ev.entry.applied
 	if last.stayed > last.chosen/2 && ev.entry.level >= 4 { // V3
 		if since = evictAny; p.Volatile {

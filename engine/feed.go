@@ -140,7 +140,7 @@ func (c *Command) sentBy(send effect) *Command {
 // verbatim says that a command goes into the feed as it came: Redis has it, and it does the same at any time.
 func (c *Command) verbatim() *Command { return c.sentBy((*Call).sendsItself) }
 
-// run runs the command, and tells the feed and the change streams what it has done.
+// run runs the command, and tells the feed, the change streams and the indexes what it has done.
 func (c *Call) run() {
 	if c.applying && c.cmd.Flags&Write != 0 {
 		c.e.stats.writes++
@@ -155,6 +155,7 @@ func (c *Call) run() {
 		c.cmd.Do(c)
 	}
 	c.e.changes.addNoted()
+	c.e.indexes.updateNoted(c)
 }
 
 func (c *Call) runForFeed() {

@@ -248,6 +248,7 @@ func (e *Engine) Detach() {
 		e.data.dbs[f.Into].space = nil
 	}
 	e.data.join()
+	e.indexes.resetAll()
 	e.source.state, e.data.owned = Following{}, ownership{}
 	e.feed.reset()
 	e.shared.taken, e.shared.changed, e.shared.flushed = 0, e.entry.applied, 0

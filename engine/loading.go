@@ -34,6 +34,7 @@ func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
 		return nil
 	})
 	e.entry.applied = e.entry.index
+	e.indexes.resetAll()
 	return err
 }
 

@@ -15,8 +15,8 @@ import (
 //   - L3 Only the step at which the budget is spent must be the same on all nodes. Each may then be
 //     anywhere in the script when it learns that this is to be undone.
 //   - L4 No reply and no later operation shows what a long script has done before it is decided.
-//   - L5 Undoing restores all that a script can change: the keys, the time and the random numbers of
-//     scripts, and which keys blocked calls wait for.
+//   - L5 Undoing restores all that a script can change: the keys, the definitions of indexes, the time and the
+//     random numbers of scripts, and which keys blocked calls wait for.
 //
 // To undo it, the engine has a savepoint, a copy-on-write snapshot of the keys from before the script's
 // first write. That costs as much as two short scripts. So a script that has always ended soon
@@ -126,7 +126,7 @@ func (e *Engine) restore(p *savepoint) {
 		clear(e.data.dbs) // their memory may be needed
 		p.keys.Release()
 		var old *Engine
-		if old, err = Restore(e.opt, &b); err == nil {
+		if old, err = restoreState(e.opt, &b); err == nil {
 			e.data.dbs, e.changes.endedMs = old.data.dbs, old.changes.endedMs
 			e.events.setObserved()
 		}

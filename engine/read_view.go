@@ -61,7 +61,9 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
 	v.e.data.used = e.data.used
+	v.e.indexes.frozen, v.e.settings.values = true, e.settings.values
 	for _, of := range dbs {
+		v.e.data.dbs[of].catalog = e.data.dbs[of].catalog
 		for db, space := range e.data.spaces(of) {
 			if v.e.data.dbs[db].space == nil {
 				view := space.Snapshot()
@@ -77,6 +79,9 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 func (v *ReadView) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply) {
 	v.e.View(db, cmd, args, nowMs, r, 0)
 }
+
+// UseClock gives v a clock by which it ends queries with a TIMEOUT. The goroutine of View calls it.
+func (v *ReadView) UseClock(nowMs func() int64) { v.e.reads.nowMs = nowMs }
 
 // Release frees v after the last View. The engine's goroutine must call it.
 func (v *ReadView) Release() {

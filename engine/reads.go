@@ -13,6 +13,8 @@ type reads struct {
 	user  *ACLUser     // ReadAs
 	shown value.Limits // by which OBJECT ENCODING replies
 
+	nowMs func() int64 // ReadView.UseClock; nil: there is none
+
 	config *value.Config
 }
 

@@ -17,8 +17,16 @@ import (
 var ErrSnapshot = errors.New("snapshot can't be read")
 
 // Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any
-// goroutine.
+// goroutine. The search indexes of the engine are complete.
 func Restore(opt Options, r io.Reader) (*Engine, error) {
+	e, err := restoreState(opt, r)
+	for err == nil && e.indexes.used && e.indexes.maintain() {
+	}
+	return e, err
+}
+
+// restoreState is Restore without building the search indexes.
+func restoreState(opt Options, r io.Reader) (*Engine, error) {
 	opt.NoDatabases = false // the snapshot says which there are
 	e := New(opt)
 	b := &blockReader{r: r}
@@ -38,6 +46,7 @@ func Restore(opt Options, r io.Reader) (*Engine, error) {
 	e.locks.restore(b)
 	keys += e.once.restore(b)
 	e.changes.restore(b)
+	e.indexes.restore(b)
 	for b.err == nil && b.kind == blockDatabase {
 		keys += e.data.restoreDatabase(b)
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -270,6 +271,7 @@ const (
 	errScriptArity    = "ERR Wrong number of args calling Redis command from script"
 	errScriptRefused  = "ERR This Redis command is not allowed from script"
 	errScriptReadOnly = "ERR Write commands are not allowed from read-only scripts."
+	errTooLongHere    = "ERR Script is too long to run outside the log"
 )
 
 // Call implements lua.Host.
@@ -336,6 +338,10 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		nowMs: c.nowMs, shownMs: c.shownMs, dueMs: c.dueMs, applying: c.applying, inExec: true, inScript: true,
 	}
 	h.call.run()
+	if h.call.long { // a query in the script of a read, which must go through the log
+		h.call.Err(errTooLongHere)
+		a.Pay(math.MaxInt32)
+	}
 	h.call = Call{}
 	if cmd.Flags&ReadOnly != 0 && c.e.events.wants(NotifyRead) {
 		keys, _ := cmd.KeysOf(args, nil)

@@ -36,7 +36,7 @@ var (
 	refusedCommands = func() map[string]bool {
 		m := map[string]bool{}
 		for _, name := range strings.Fields(`acl asking auth bgrewriteaof bgsave client cluster config debug discard exec
-			failover hello latency migrate module monitor multi psubscribe psync punsubscribe quit readonly
+			failover ft.config hello latency migrate module monitor multi psubscribe psync punsubscribe quit readonly
 			readwrite replicaof replconf reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe
 			sync unsubscribe unwatch waitaof watch raft`) {
 			m[name] = true

@@ -11,7 +11,9 @@ import (
 // EngineSettings change what commands do, so the engine itself uses them as well.
 
 // EngineSettings are the directives that the state depends on.
-var EngineSettings = []string{"stream-node-max-entries", "stream-node-max-bytes", "once-window"}
+var EngineSettings = []string{
+	"stream-node-max-entries", "stream-node-max-bytes", "once-window", "search-default-dialect", "search-timeout",
+}
 
 // blockSettings is the block of settings in a snapshot: changed n (name value){n}.
 const blockSettings = 9
@@ -68,6 +70,14 @@ func (s *settings) use() {
 	if s.onChange != nil {
 		s.onChange(s.values)
 	}
+}
+
+// number returns the value of a directive, or its default.
+func (s *settings) number(name string, byDefault int) int {
+	if n, err := strconv.Atoi(s.values[name]); err == nil {
+		return n
+	}
+	return byDefault
 }
 
 func (s *settings) write(b *blockWriter) {

@@ -12,7 +12,7 @@ import (
 // The form of a snapshot, version 1:
 //
 //	snapshot = "FOXTAIL" version header [waits waiters*] [users] [settings] [following] [feed] [shared] [ownership]
-//	           [locks] [once] [changestreams] (database keys*)* [scripts] end
+//	           [locks] [once] [changestreams] [catalogs] (database keys*)* [scripts] end
 //	block    = kind length(8) payload crc(4)
 //	header   = applied term clock seed(4*8) nmarks (index ms){nmarks} ndb swappedAt{ndb} [level micros]
 //	database = number keys deletions
@@ -76,6 +76,7 @@ type snapshotDB struct {
 	space     *keyspace.Snapshot // nil: the database was never written
 
 	changeStreams []changeStream
+	catalog       *catalog
 }
 
 // Snapshot returns the state after the last applied entry. It copies no data. Don't call it during
@@ -100,6 +101,7 @@ func (ds *dataset) snapshot() []snapshotDB {
 	dbs := make([]snapshotDB, len(ds.dbs))
 	for i := range ds.dbs {
 		dbs[i].swappedAt, dbs[i].changeStreams = ds.dbs[i].swappedAt, ds.dbs[i].changeStreams
+		dbs[i].catalog = ds.dbs[i].catalog
 		if ds.dbs[i].space != nil {
 			dbs[i].space = ds.dbs[i].space.Snapshot()
 		}
@@ -139,6 +141,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.locks.write(b)
 	keys := s.once.write(b)
 	s.writeChangeStreams(b)
+	s.writeCatalogs(b)
 	for db := range s.dbs {
 		space := s.dbs[db].space
 		if space == nil || b.err != nil {

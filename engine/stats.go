@@ -108,13 +108,16 @@ type Stats struct {
 	Writes         uint64 // commands that may write, of all clients and scripts; never reset
 	BlessedKeys    int
 	DataBytes      int // keys and values by their lengths: the same on all replicas
-	MemoryBytes    int // what the keyspaces take in this process
+	MemoryBytes    int // what the keyspaces and the search indexes take in this process
+	IndexBytes     int // of these, the indexes
 }
 
 // Stats returns the figures for INFO. It does not go through the keys.
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
 	s.ExpiredFields, s.EvictedScripts, s.Writes = e.stats.expiredFields, e.stats.evictedScripts, e.stats.writes
+	s.IndexBytes = e.indexes.bytes()
+	s.MemoryBytes = s.IndexBytes
 	for db := range e.data.dbs {
 		space := e.data.dbs[db].space
 		if space == nil {
@@ -186,7 +189,7 @@ func (e *Engine) ResetStats() { e.stats = counters{writes: e.stats.writes} }
 // MemoryUsed is compared with maxmemory. A session does this before it proposes a command
 // with DenyOOM, because each replica must apply what is in the log, however much memory it
 // has.
-func (e *Engine) MemoryUsed() int { return e.blocked.bytes + e.data.memoryUsed() }
+func (e *Engine) MemoryUsed() int { return e.blocked.bytes + e.data.memoryUsed() + e.indexes.bytes() }
 
 func (ds *dataset) memoryUsed() (n int) {
 	for db := range ds.used {
@@ -204,9 +207,10 @@ func spaceUsed(space *keyspace.Space) int {
 // arenaOverhead is about the memory that a key leaves unused, as others before it have gone.
 const arenaOverhead = 16
 
-// Maintain reclaims memory, with work for about budget records, and reports whether there
-// is more to do. It changes no state.
+// Maintain reclaims memory, with work for about budget records, builds a slice of the search
+// indexes, and reports whether there is more to do. It changes no state.
 func (e *Engine) Maintain(budget int) (more bool) {
+	more = e.indexes.used && e.indexes.maintain()
 	for db := range e.data.used {
 		if space := e.data.dbs[db].space; space != nil && space.Maintain(budget) {
 			more = true

@@ -232,6 +232,7 @@ func infoMemory(s *infoSource) []infoField {
 		{"used_memory_scripts", humanBytes(scripts.Bytes)},
 		{"mem_clients_slaves", 0},
 		{"mem_clients_normal", s.clients.memory()},
+		{"mem_search_indexes", s.data.IndexBytes},
 		{"mem_once_replies", s.engine().OnceBytes()},
 		{"mem_allocator", "go"},
 	}

@@ -18,11 +18,17 @@ type backgroundReads struct {
 
 	running int
 	waiting []backgroundRead
+
+	indexing []backgroundRead // wait for a search index to be complete, and take no processor
 }
+
+// indexWaitMax is how long a read waits for a search index.
+const indexWaitMax = 30 * time.Second
 
 type backgroundRead struct {
 	conn  *Conn
 	reads *exec
+	since time.Duration // when it began to wait
 }
 
 // budget is how much work a read may be on the loop; 0: any, as it can't run elsewhere.
@@ -38,7 +44,7 @@ func (b *backgroundReads) budget(cmd *command) int {
 func (c *Conn) readInBackground(reads *exec) {
 	c.queue.runsInBackground()
 	s := c.srv
-	s.backgroundReads.waiting = append(s.backgroundReads.waiting, backgroundRead{c, reads})
+	s.backgroundReads.waiting = append(s.backgroundReads.waiting, backgroundRead{c, reads, s.now.Mono})
 	s.backgroundReads.start()
 }
 
@@ -48,10 +54,46 @@ func (b *backgroundReads) start() {
 		next := b.waiting[0]
 		b.waiting[0] = backgroundRead{}
 		b.waiting = b.waiting[1:]
-		if !next.conn.closed {
+		switch {
+		case next.conn.closed:
+		case next.awaitsIndex():
+			b.indexing = append(b.indexing, next)
+		default:
 			next.start()
 		}
 	}
+}
+
+// awaitsIndex reports whether one of the reads needs a search index that is not complete.
+func (b backgroundRead) awaitsIndex() bool {
+	for cmd, read := range b.reads.reads {
+		if engine.AwaitsIndex(b.conn.srv.engine(), read.DB, cmd, read.Args) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkIndexes starts the reads whose indexes are complete now, and ends those that have waited too long. It needs no
+// timer, as one turn follows the other while an index is built.
+func (b *backgroundReads) checkIndexes() {
+	if len(b.indexing) == 0 || b.busy.on {
+		return
+	}
+	reads := b.indexing
+	b.indexing = nil
+	for _, r := range reads {
+		switch {
+		case r.conn.closed:
+		case !r.awaitsIndex():
+			b.waiting = append(b.waiting, r)
+		case r.conn.srv.now.Mono-r.since >= indexWaitMax:
+			r.conn.finish(func(out engine.Reply) { out.Err(engine.ErrIndexing) })
+		default:
+			b.indexing = append(b.indexing, r)
+		}
+	}
+	b.start()
 }
 
 // start runs the reads on the state of now.
@@ -73,10 +115,14 @@ func (b backgroundRead) start() {
 	}
 	state, nowMs := s.engine().ReadView(dbs...), s.now.UnixMs
 	state.ReadAs(c.user)
+	for cmd, read := range reads.reads {
+		state.FreezeIndex(s.engine(), read.DB, cmd, read.Args)
+	}
 	out := wire.NewWriter(s.scratch.Apart(), c.out.Proto())
 	began := time.Duration(0)
 	if s.clock != nil {
 		began = s.clock()
+		state.UseClock(func() int64 { return s.clock().Milliseconds() })
 	}
 	s.background(func() {
 		if !reads.single {

@@ -265,6 +265,7 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.now = now
 	s.adoptState()
 	s.writes.recycle()
+	s.backgroundReads.checkIndexes()
 	s.clients.process()
 	s.flushing.Run(now.Mono)
 	s.clients.flush()

@@ -1,0 +1,283 @@
+package engine
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// A new index walks through the keys of its prefixes, a slice at a time. Keys that change meanwhile are indexed at
+// once, wherever the walk is.
+//
+// Keys and fields may stay past their deadline: when very many expire together, or while the cluster follows a source.
+// They are taken out of the index as a part of building it, so that queries need not know of deadlines, and totals and
+// scores are right. Usually an entry has removed them all, and there is nothing to do.
+
+// buildSteps is a slice of building, of about a millisecond. A step is a key, or buildBytes of one.
+const (
+	buildSteps = 600
+	buildBytes = 96
+)
+
+// builtIndex is the index of one definition for one keyspace, and how far it is built.
+type builtIndex struct {
+	def   *definition
+	space *keyspace.Space
+	index *search.Index
+
+	prefixes []string // that the walk has not finished
+	next     []byte   // where it goes on
+	walked   int      // keys
+
+	due dueKeys
+}
+
+// dueKeys tells how far an index has left out what is past its deadline, and still there.
+type dueKeys struct {
+	hidMs        int64 // the last time at which it has; 0: never
+	keys, fields keyspace.DueCursor
+
+	// again has the hashes with a field past its deadline, and when their next field is. The keyspace knows only the
+	// first one. againMs is at most the earliest of these times.
+	again   map[string]int64
+	againMs int64
+}
+
+func newBuiltIndex(def *definition, space *keyspace.Space) *builtIndex {
+	return &builtIndex{def: def, space: space, index: search.NewIndex(def.Definition), prefixes: def.walk}
+}
+
+// put indexes a key as a read sees it at a time.
+func (b *builtIndex) put(rec record, nowMs int64, doc *document) {
+	isGone := isDue(rec, nowMs)
+	if value.TypeOf(rec) != b.def.keyType {
+		b.index.Remove(rec.Key())
+		return
+	}
+	if isGone {
+		b.due.hidMs = nowMs
+	} else if doc.open(b.def, rec, nowMs); value.HasDue(rec, nowMs) {
+		b.due.noteFields(rec.Key(), &doc.hash, nowMs)
+		isGone = doc.hash.Len() == 0
+	}
+	if isGone {
+		b.index.Remove(rec.Key())
+	} else {
+		b.index.Put(rec.Key(), doc)
+	}
+	doc.close()
+}
+
+// noteFields notes when the next field of a hash expires, of which some are hidden.
+func (d *dueKeys) noteFields(key []byte, h *value.Hash, nowMs int64) {
+	d.hidMs = nowMs
+	next := int64(math.MaxInt64)
+	var name []byte
+	h.Each(func(field, _ value.Element) bool {
+		name = field.Append(name[:0])
+		if ms := h.Deadline(name); ms != 0 {
+			next = min(next, ms)
+		}
+		return true
+	})
+	if next == math.MaxInt64 {
+		return
+	}
+	if len(d.again) == 0 {
+		d.again, d.againMs = map[string]int64{}, next
+	}
+	d.again[string(key)], d.againMs = next, min(d.againMs, next)
+}
+
+// build goes on for so many steps. It returns those that are left, which are more than 0 if the index is complete.
+func (ix *indexes) build(b *builtIndex, steps int) (left int) {
+	nowMs := ix.entry.clockMs
+	if nowMs < b.due.hidMs { // the clock was set back
+		*b = *newBuiltIndex(b.def, b.space)
+	}
+	take := func(rec record) {
+		if steps--; b.def.Covers(rec.Key()) {
+			b.put(rec, nowMs, &ix.document)
+			steps -= min(rec.Size()/buildBytes, buildSteps)
+		}
+	}
+	for len(b.prefixes) > 0 && steps > 0 {
+		prefix, isDone := []byte(b.prefixes[0]), true
+		if bytes.Compare(b.next, prefix) < 0 {
+			b.next = prefix
+		}
+		b.space.Range(b.next, nil, false, func(rec record) bool {
+			if !bytes.HasPrefix(rec.Key(), prefix) {
+				return false
+			}
+			if isDone = steps > 0; !isDone {
+				b.next = bytes.Clone(rec.Key())
+				return false
+			}
+			b.walked++
+			take(rec)
+			return true
+		})
+		if isDone {
+			b.prefixes = b.prefixes[1:]
+		}
+	}
+	if ix.frozen { // what was walked has the time of the view, and the rest was complete
+		return steps
+	}
+	takeDue := func(rec record) bool {
+		b.due.hidMs = nowMs
+		take(rec)
+		return steps > 0
+	}
+	if steps > 0 {
+		b.space.EachDueKey(&b.due.keys, nowMs, takeDue)
+	}
+	if steps > 0 {
+		b.space.EachDueElement(&b.due.fields, nowMs, takeDue)
+	}
+	if steps > 0 && len(b.due.again) > 0 && b.due.againMs <= nowMs {
+		b.takeAgain(nowMs, takeDue)
+	}
+	return steps
+}
+
+// takeAgain calls take for the hashes of which another field has passed its deadline, until it returns false.
+func (b *builtIndex) takeAgain(nowMs int64, take func(record) bool) {
+	d := &b.due
+	for key, ms := range d.again { // in any order, as the index does not depend on it
+		if ms > nowMs {
+			continue
+		}
+		delete(d.again, key)
+		if rec, found := b.space.Get([]byte(key)); found && !take(rec) {
+			return
+		}
+	}
+	d.againMs = math.MaxInt64
+	for _, ms := range d.again {
+		d.againMs = min(d.againMs, ms)
+	}
+}
+
+// isComplete reports whether build has nothing to do.
+func (ix *indexes) isComplete(b *builtIndex) bool {
+	nowMs, d := ix.entry.clockMs, &b.due
+	switch {
+	case len(b.prefixes) > 0:
+		return false
+	case ix.frozen:
+		return true
+	case nowMs < d.hidMs, len(d.again) > 0 && d.againMs <= nowMs:
+		return false
+	}
+	return !b.space.HasDueAfter(d.keys, d.fields, nowMs)
+}
+
+// slice returns the steps of one slice.
+func (ix *indexes) slice() int {
+	if ix.opt.BuildSteps > 0 {
+		return ix.opt.BuildSteps
+	}
+	return buildSteps
+}
+
+// maintain builds one slice, and reports whether there may be more to do.
+func (ix *indexes) maintain() (more bool) {
+	ix.updateNoted(nil)
+	steps := ix.slice()
+	for number := range ix.data.used {
+		for _, b := range ix.of(number) {
+			if ix.isComplete(b) {
+				continue
+			}
+			ix.data.dbs[number].indexes.bytes = -1
+			if steps = ix.build(b, steps); steps <= 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// advance builds one slice of the indexes of a definition for some keyspaces, and reports whether they are complete.
+func (ix *indexes) advance(def *definition, numbers []int) (complete bool) {
+	ix.updateNoted(nil)
+	steps := ix.slice()
+	for _, number := range numbers {
+		if b := ix.at(number, def); b != nil && !ix.isComplete(b) {
+			if steps = ix.build(b, steps); !ix.isComplete(b) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// completeIndex returns the complete indexes of a definition for some keyspaces. If ok is false, that takes too long
+// for this read, and the handler must return without a reply.
+func (c *Call) completeIndex(def *definition, numbers []int) (parts []*search.Index, ok bool) {
+	ix := &c.e.indexes
+	for !ix.advance(def, numbers) {
+		if c.tooSlowSearch(math.MaxInt) {
+			return nil, false
+		}
+		c.did(buildSteps)
+	}
+	return ix.parts(def, numbers), true
+}
+
+// tooSlowSearch is tooSlow, but also for the script of a read, which then runs again through the log.
+func (c *Call) tooSlowSearch(steps int) bool {
+	if c.inScript && !c.applying && c.e.long.decide != nil {
+		c.long = steps > ShortRead
+	} else {
+		c.long = c.budget > 0 && steps > c.budget
+	}
+	return c.long
+}
+
+// querying says that a read needs the complete index that indexOf finds among its arguments, by name or alias.
+func (c *Command) querying(indexOf func(args [][]byte) []byte) *Command {
+	c.indexOf = indexOf
+	return c
+}
+
+func firstArgument(args [][]byte) []byte { return args[1] }
+
+// eachNeeded calls f for the indexes that a read needs, with the number of their keyspace.
+func (ix *indexes) eachNeeded(db int, cmd *Command, args [][]byte, f func(number int, b *builtIndex)) {
+	if cmd.indexOf == nil || db < 0 || db >= len(ix.data.dbs) {
+		return
+	}
+	def := ix.catalogOf(db).find(cmd.indexOf(args))
+	if def == nil {
+		return
+	}
+	ix.updateNoted(nil)
+	for number := range ix.data.spaces(db) {
+		f(number, ix.at(number, def))
+	}
+}
+
+// ErrIndexing is the reply to a read that has waited too long for its index.
+const ErrIndexing Error = "LOADING The index is still being built: FT.INFO tells how far it is"
+
+// AwaitsIndex reports whether a read that was too much for View needs an index that is not complete. It should wait
+// while Maintain builds that: a ReadView would build one for itself.
+func AwaitsIndex(e *Engine, db int, cmd *Command, args [][]byte) (awaits bool) {
+	e.indexes.eachNeeded(db, cmd, args, func(_ int, b *builtIndex) { awaits = awaits || !e.indexes.isComplete(b) })
+	return awaits
+}
+
+// FreezeIndex gives v the index that a read needs, if there is one. REQUIRES: v has just been made by e, for db.
+func (v *ReadView) FreezeIndex(e *Engine, db int, cmd *Command, args [][]byte) {
+	e.indexes.eachNeeded(db, cmd, args, func(number int, b *builtIndex) {
+		if frozen := v.e.indexes.at(number, b.def); len(frozen.prefixes) > 0 && e.indexes.isComplete(b) {
+			frozen.index, frozen.prefixes = b.index.Freeze(), nil
+		}
+	})
+}
