@@ -21,7 +21,8 @@ func TestEngineIsPure(t *testing.T) {
 	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster", module + "resp", "github.com/tidwall/redcon"}
 	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
-	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc"} {
+	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
+		"search/query", "search/words"} {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no source in %s: %v", dir, err)

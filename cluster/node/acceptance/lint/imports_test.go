@@ -15,8 +15,9 @@ var importRules = []struct {
 	below           string
 	needs, mentions []string
 }{
-	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net", "log"},
-		[]string{"os", "syscall", "crypto/rand"}},
+	// The module of the stemmers imports log, for a function that none of them calls.
+	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net"},
+		[]string{"os", "syscall", "crypto/rand", "log"}},
 	{"engine/transcript", []string{"/cluster", "/bench"}, nil}, // runs sessions against any server
 	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
