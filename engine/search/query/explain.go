@@ -138,7 +138,8 @@ func (e *explainer) node(n *Node, depth int) {
 			fixed(r.Min), below(r.ExcludesMin), n.Field.Name, below(r.ExcludesMax), fixed(r.Max))
 	case Geo:
 		c := n.Circle
-		e.printf("GEO %s:{%s,%s --> %s %s}", n.Field.Name, fixed(c.Longitude), fixed(c.Latitude), fixed(c.Radius), c.Unit)
+		e.printf("GEO %s:{%s,%s --> %s %s}",
+			n.Field.Name, fixed(c.Longitude), fixed(c.Latitude), fixed(c.Radius), c.Unit)
 	case Shape:
 		e.printf("GEOSHAPE{%d %s}", slices.Index(relations, n.Text)+1, n.asWritten())
 	case Missing:
