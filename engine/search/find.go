@@ -221,9 +221,9 @@ func (s *searcher) narrow(n *query.Node, found selection) {
 	if n.Kind == query.Geo {
 		test = testOfCircle(n.Circle, &s.steps)
 	}
-	for page, mask := range found.pages {
-		if !s.spend(column.narrow(page, mask, &test)) {
-			return
+	for i, b := range found {
+		if b != nil && s.err == nil {
+			column.narrow(i, b, &test, s.meter)
 		}
 	}
 }

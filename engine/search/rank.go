@@ -2,9 +2,10 @@ package search
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
 	"math/bits"
-	"sync"
 )
 
 // ranking picks the best hits among the documents that were found.
@@ -21,18 +22,17 @@ type ranking struct {
 
 	size   int
 	hits   []rankedHit // once there are size of them, a heap with the worst at 0
+	prefix []byte      // of the least keys of all pages, if keys decide the order
 	loaded reading
 	loose  Field // the field of SORTBY, as it is read from documents
 }
 
 type rankedHit struct {
 	Hit
-	doc uint32 // in a promise, the page
+	doc uint32
 }
 
 var errNoDocuments = errors.New("SORTBY of this field needs the documents, which are not at hand")
-
-var freePromises = sync.Pool{New: func() any { return new([]rankedHit) }}
 
 func newRanking(r *Request, searchers []*searcher, document func(int, []byte) Document) *ranking {
 	k := &ranking{meter: searchers[0].meter, r: r, searchers: searchers, document: document,
@@ -54,73 +54,133 @@ func (f *Field) asLoaded() Field {
 }
 
 func (k *ranking) best() []Hit {
-	hasBounds := k.r.SortBy == nil && !k.byScore || k.r.SortBy != nil && k.r.SortBy.isSorted()
-	promises := freePromises.Get().(*[]rankedHit)
-	for part, s := range k.searchers {
-		for page, mask := range s.found.pages {
-			if hasBounds && countOnes(mask[:]) > 2 {
-				*promises = append(*promises, k.promise(part, page))
-			} else {
-				k.visit(part, page)
-			}
-			if !k.spend(4) {
-				break
+	if k.byScore || k.r.SortBy != nil && !k.r.SortBy.isSorted() {
+		for part, s := range k.searchers {
+			for page := range s.found.pages {
+				if k.visit(part, page); k.err != nil {
+					return nil
+				}
 			}
 		}
+		return k.sorted()
 	}
-	k.visitInOrder(*promises)
-	clear(*promises)
-	*promises = (*promises)[:0]
-	freePromises.Put(promises)
+	queue := freeQueues.Get().(*pageQueue)
+	defer freeQueues.Put(queue)
+	k.fill(queue)
+	for len(queue.pages) > 0 && k.spend(8) {
+		next := queue.pop()
+		if k.isFull() && next.head > k.head(&k.hits[0].Hit) {
+			break
+		}
+		// The head alone does not tell apart the pages that promise the same value.
+		if promise := k.promise(int(next.part), next.page); !k.isFull() || k.r.compare(&promise, &k.hits[0].Hit) < 0 {
+			k.visit(int(next.part), next.page)
+		}
+	}
 	return k.sorted()
 }
 
-// promise returns a hit that comes before all documents of a page, or is the first of them.
-func (k *ranking) promise(part int, page uint32) rankedHit {
-	x := k.searchers[part].x
-	h := rankedHit{Hit{Key: x.keys.names.pages.read(page).least, Part: part}, page}
+func (k *ranking) isFull() bool { return len(k.hits) == k.size }
+
+// fill queues the pages that have found documents.
+func (k *ranking) fill(queue *pageQueue) {
+	queue.pages = queue.pages[:0]
+	for part, s := range k.searchers {
+		for page := range s.found.pages {
+			queue.pages = append(queue.pages, queuedPage{part: int32(part), page: page})
+		}
+	}
+	if !k.spend(3 * len(queue.pages)) {
+		return
+	}
 	if k.r.SortBy == nil {
-		return h
-	}
-	fx := &x.fields[k.r.SortBy.position]
-	if p := fx.sorted.pages.read(page); p != nil {
-		if h.Sort = (SortValue{IsSet: true, Text: p.least}); k.r.Descending {
-			h.Sort.Text = p.greatest
-		}
-	} else if p := fx.numbers.pages.read(page); p != nil && k.r.SortBy.Type == NumericField {
-		if h.Sort = (SortValue{IsSet: true, Number: p.least}); k.r.Descending {
-			h.Sort.Number = p.greatest
+		k.fillByKeys(queue.pages)
+	} else {
+		for i, p := range queue.pages {
+			queue.pages[i].head = k.head(&Hit{Sort: k.bound(int(p.part), p.page)})
 		}
 	}
-	return h
+	queue.order()
 }
 
-func (k *ranking) visitInOrder(promises []rankedHit) {
-	for i := len(promises)/2 - 1; i >= 0; i-- {
-		k.sink(promises, i, -1)
-	}
-	for len(promises) > 0 && k.spend(2*bits.Len(uint(len(promises)))) {
-		next := &promises[0]
-		if len(k.hits) == k.size && k.r.compare(&next.Hit, &k.hits[0].Hit) > 0 {
-			return
+// fillByKeys takes the heads of the least keys from behind the prefix that all of them share.
+func (k *ranking) fillByKeys(pages []queuedPage) {
+	least := func(p queuedPage) []byte { return k.searchers[p.part].x.keys.names.pages.read(p.page).least }
+	k.prefix = least(pages[0])
+	k.prefix = k.prefix[:min(len(k.prefix), 1024)]
+	for _, p := range pages {
+		for key := least(p); !bytes.HasPrefix(key, k.prefix); {
+			k.prefix = k.prefix[:len(k.prefix)-1]
 		}
-		k.visit(next.Part, next.doc)
-		*next, promises = promises[len(promises)-1], promises[:len(promises)-1]
-		k.sink(promises, 0, -1)
 	}
+	for i, p := range pages {
+		pages[i].head = headOf(least(p)[len(k.prefix):])
+	}
+}
+
+// head sums up the place of a hit in the order: of two hits with different heads, the one with the smaller is first.
+func (k *ranking) head(h *Hit) (head uint64) {
+	switch {
+	case k.r.SortBy == nil && bytes.HasPrefix(h.Key, k.prefix):
+		return headOf(h.Key[len(k.prefix):])
+	case !h.Sort.IsSet: // also a key without the prefix: it comes after the least key of its page, which has it
+		return math.MaxUint64
+	case k.r.SortBy.Type == NumericField:
+		head = uint64(ordinalOf(h.Sort.Number))
+	default:
+		head = headOf(h.Sort.Text)
+	}
+	if k.r.Descending {
+		return ^head
+	}
+	return head
+}
+
+func headOf(text []byte) uint64 {
+	if len(text) >= 8 {
+		return binary.BigEndian.Uint64(text)
+	}
+	var head [8]byte
+	copy(head[:], text)
+	return binary.BigEndian.Uint64(head[:])
+}
+
+// promise returns a hit that comes before all documents of a page, or is the first of them.
+func (k *ranking) promise(part int, page uint32) Hit {
+	return Hit{Key: k.searchers[part].x.keys.names.pages.read(page).least, Sort: k.bound(part, page)}
+}
+
+// bound returns a sort value that no document of a page comes before.
+func (k *ranking) bound(part int, page uint32) (v SortValue) {
+	if k.r.SortBy == nil {
+		return v
+	}
+	fx := &k.searchers[part].x.fields[k.r.SortBy.position]
+	if p := fx.sorted.pages.read(page); p != nil {
+		if v = (SortValue{IsSet: true, Text: p.least}); k.r.Descending {
+			v.Text = p.greatest
+		}
+	} else if p := fx.numbers.pages.read(page); p != nil && k.r.SortBy.Type == NumericField {
+		if v = (SortValue{IsSet: true, Number: p.least}); k.r.Descending {
+			v.Number = p.greatest
+		}
+	}
+	return v
 }
 
 // visit offers the documents that were found in a page.
 func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
-	keys := s.x.keys.names.pages.read(page)
-	for doc := range ones(s.found.page(page)[:], page*pageSize) {
+	keys, mask := s.x.keys.names.pages.read(page), *s.found.page(page)
+	if f != nil && f.Type == NumericField && k.isFull() && k.hits[0].Sort.IsSet {
+		k.dropWorse(s.x.fields[f.position].numbers.pages.read(page), &mask)
+	}
+	for doc := range ones(mask[:], page*pageSize) {
 		h := rankedHit{Hit{Part: part}, doc}
 		switch {
+		case k.byScore:
+			h.Score = k.score(&h)
 		case f == nil:
-			if k.byScore {
-				h.Score = k.score(&h)
-			}
 		case f.Type == NumericField:
 			h.Sort.Number, h.Sort.IsSet = s.x.fields[f.position].numbers.first(doc)
 		case f.Sortable:
@@ -129,14 +189,28 @@ func (k *ranking) visit(part int, page uint32) {
 			h.Sort = k.load(part, s.x.keys.key(doc))
 		}
 		// Without its key, a hit comes first among its equals. If it is too late even so, the key is not fetched.
-		if len(k.hits) < k.size || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
+		if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
 			h.Key, _ = keys.get(doc)
 			k.offer(&h)
 		}
-		if !k.spend(2 + len(h.Sort.Text)/64) {
+		if !k.spend(2 + (len(h.Key)+len(h.Sort.Text))/256) {
 			return
 		}
 	}
+}
+
+// dropWorse takes the documents out of a mask whose numbers come after that of the worst hit.
+func (k *ranking) dropWorse(p *numberPage, mask *pageMask) {
+	if p == nil {
+		*mask = pageMask{}
+		return
+	}
+	worst, flip := ordinalOf(k.hits[0].Sort.Number), -ordinal(bit(k.r.Descending))
+	asked := *mask
+	for i := range ones(asked[:], 0) {
+		mask[i/64] &^= bit(p.first[i]^flip > worst^flip) << (i % 64)
+	}
+	k.spend(countOnes(asked[:]) / 2)
 }
 
 func (k *ranking) score(h *rankedHit) float64 {
@@ -168,7 +242,7 @@ func (k *ranking) load(part int, key []byte) SortValue {
 }
 
 func (k *ranking) offer(h *rankedHit) {
-	isFull := len(k.hits) == k.size
+	isFull := k.isFull()
 	if isFull && k.r.compare(&h.Hit, &k.hits[0].Hit) > 0 {
 		return
 	}
@@ -178,7 +252,7 @@ func (k *ranking) offer(h *rankedHit) {
 	k.spend(2 * bits.Len(uint(len(k.hits))))
 	if isFull {
 		k.hits[0] = *h
-		k.sink(k.hits, 0, 1)
+		k.sink(k.hits, 0)
 	} else if k.hits = append(k.hits, *h); len(k.hits) == k.size {
 		k.makeHeap()
 	}
@@ -186,18 +260,18 @@ func (k *ranking) offer(h *rankedHit) {
 
 func (k *ranking) makeHeap() {
 	for i := len(k.hits)/2 - 1; i >= 0 && k.spend(4); i-- {
-		k.sink(k.hits, i, 1)
+		k.sink(k.hits, i)
 	}
 }
 
-// sink restores a heap below i. With sign 1 the hit that comes last is at the top, with -1 the one that comes first.
-func (k *ranking) sink(heap []rankedHit, i, sign int) {
+// sink restores a heap below i, with the hit that comes last at its top.
+func (k *ranking) sink(heap []rankedHit, i int) {
 	for {
 		child := 2*i + 1
-		if child+1 < len(heap) && sign*k.r.compare(&heap[child+1].Hit, &heap[child].Hit) > 0 {
+		if child+1 < len(heap) && k.r.compare(&heap[child+1].Hit, &heap[child].Hit) > 0 {
 			child++
 		}
-		if child >= len(heap) || sign*k.r.compare(&heap[child].Hit, &heap[i].Hit) <= 0 {
+		if child >= len(heap) || k.r.compare(&heap[child].Hit, &heap[i].Hit) <= 0 {
 			return
 		}
 		heap[i], heap[child], i = heap[child], heap[i], child
@@ -215,7 +289,7 @@ func (k *ranking) sorted() []Hit {
 			k.hits[0].Score = k.score(&k.hits[0])
 		}
 		hits[n], k.hits[0] = k.hits[0].Hit, k.hits[n]
-		k.sink(k.hits[:n], 0, 1)
+		k.sink(k.hits[:n], 0)
 	}
 	return hits
 }

@@ -1,0 +1,44 @@
+package search
+
+import "sync"
+
+var freeQueues = sync.Pool{New: func() any { return new(pageQueue) }}
+
+// pageQueue is a heap of pages, with the least head at its top.
+type pageQueue struct{ pages []queuedPage }
+
+type queuedPage struct {
+	head uint64 // see ranking.head
+	part int32
+	page uint32
+}
+
+// order makes a heap of the pages.
+func (q *pageQueue) order() {
+	for i := len(q.pages)/2 - 1; i >= 0; i-- {
+		q.sink(i, q.pages[i])
+	}
+}
+
+func (q *pageQueue) pop() queuedPage {
+	top, last := q.pages[0], q.pages[len(q.pages)-1]
+	if q.pages = q.pages[:len(q.pages)-1]; len(q.pages) > 0 {
+		q.sink(0, last)
+	}
+	return top
+}
+
+// sink puts p at i or below, where it belongs.
+func (q *pageQueue) sink(i int, p queuedPage) {
+	heap := q.pages
+	for child := 2*i + 1; child < len(heap); child = 2*i + 1 {
+		if child+1 < len(heap) {
+			child += int(bit(heap[child+1].head < heap[child].head))
+		}
+		if heap[child].head >= p.head {
+			break
+		}
+		heap[i], i = heap[child], child
+	}
+	heap[i] = p
+}

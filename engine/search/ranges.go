@@ -1,0 +1,136 @@
+package search
+
+import (
+	"math"
+	"math/bits"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// Above this number of documents in a page, it is quicker to compare all of its numbers than to pick them.
+const maxPicked = 48
+
+// numberTest asks for numbers from low to high, both included, that fits accepts. fits may be nil.
+type numberTest struct {
+	low, high float64
+	fits      func(float64) bool
+}
+
+func testOf(r query.Range) numberTest {
+	t := numberTest{low: r.Min, high: r.Max}
+	if r.ExcludesMin {
+		t.low = math.Nextafter(r.Min, math.Inf(1))
+	}
+	if r.ExcludesMax {
+		t.high = math.Nextafter(r.Max, math.Inf(-1))
+	}
+	if r.ExcludesMin && math.IsInf(r.Min, 1) || r.ExcludesMax && math.IsInf(r.Max, -1) {
+		return numberTest{low: 1, high: 0}
+	}
+	return t
+}
+
+func (t *numberTest) passes(n float64) bool {
+	return n >= t.low && n <= t.high && (t.fits == nil || t.fits(n))
+}
+
+// narrow leaves those documents in a block that have a number which passes.
+//
+// Most of its time is the wait for memory. So it first lists the documents of all pages that have few, and then
+// compares their numbers in a loop without branches, in which the processor fetches many at once.
+func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
+	if !(t.low <= t.high) {
+		clear(b[:])
+		return
+	}
+	low, width := ordinalOf(t.low), ordinalOf(t.high)-ordinalOf(t.low)
+	var pages [blockPages]*numberPage
+	var room [blockPages*maxPicked + 4]uint16
+	picked := 0
+	for i := range pages {
+		page, mask := uint32(number*blockPages+i), (*pageMask)(b[i*pageWords:])
+		if mask.isEmpty() {
+			continue
+		}
+		p := c.pages.read(page)
+		if p == nil || p.greatest < t.low || p.least > t.high {
+			*mask = pageMask{}
+			continue
+		}
+		for w := range mask {
+			mask[w] &= p.has[w]
+		}
+		switch count := countOnes(mask[:]); {
+		case t.fits == nil && p.least >= t.low && p.greatest <= t.high:
+		case t.fits != nil || c.more.bytes > 0 && !p.hasMore.isEmpty():
+			if c.narrowSlowly(p, page, mask, t, m); m.err != nil {
+				return
+			}
+		case count > maxPicked:
+			for w := range mask {
+				mask[w] &^= outside((*[64]ordinal)(p.first[w*64:]), low, width)
+			}
+			m.steps += pageSize / 8
+		default:
+			pages[i] = p
+			for w, word := range mask {
+				picked += listOnes(room[picked:], word, uint16(i*pageSize+w*64))
+			}
+		}
+	}
+	for _, doc := range room[:picked] {
+		b[doc/64] &^= bit(pages[doc/pageSize].first[doc%pageSize]-low > width) << (doc % 64)
+	}
+	m.spend(blockPages + picked/2)
+}
+
+// narrowSlowly looks at all numbers of each document of a page, one by one.
+func (c *numberColumn) narrowSlowly(p *numberPage, page uint32, mask *pageMask, t *numberTest, m *meter) {
+	asked := *mask
+	for i := range ones(asked[:], 0) {
+		passes := t.passes(p.first[i].number())
+		if !passes && p.hasMore.has(i) {
+			more, _ := c.more.get(page*pageSize + i)
+			for ; len(more) > 0 && !passes && m.spend(1); more = more[8:] {
+				passes = t.passes(numberAt(more))
+			}
+		}
+		if !passes {
+			mask.remove(i)
+		}
+	}
+	m.spend(countOnes(asked[:]))
+}
+
+// outside returns a bit for each number that is not from low to low+width.
+func outside(numbers *[64]ordinal, low, width ordinal) (found uint64) {
+	for i := 63; i >= 3; i -= 4 {
+		found = found<<4 | bit(numbers[i]-low > width)<<3 | bit(numbers[i-1]-low > width)<<2 |
+			bit(numbers[i-2]-low > width)<<1 | bit(numbers[i-3]-low > width)
+	}
+	return found
+}
+
+// listOnes writes the positions of the bits of word, counted from first, and returns how many they are. It writes
+// four at a time, also beyond the last, as the end of a loop of varying length is hard for a processor to foresee.
+func listOnes(into []uint16, word uint64, first uint16) int {
+	count := bits.OnesCount64(word)
+	for {
+		four := (*[4]uint16)(into)
+		second := word & (word - 1)
+		third := second & (second - 1)
+		fourth := third & (third - 1)
+		four[0], four[1] = first+uint16(bits.TrailingZeros64(word)), first+uint16(bits.TrailingZeros64(second))
+		four[2], four[3] = first+uint16(bits.TrailingZeros64(third)), first+uint16(bits.TrailingZeros64(fourth))
+		if word, into = fourth&(fourth-1), into[4:]; word == 0 {
+			return count
+		}
+	}
+}
+
+func bit(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}
