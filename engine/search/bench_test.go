@@ -79,7 +79,8 @@ func BenchmarkSearchAMillion(b *testing.B) {
 		b.Run(c[0], func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if result, err := Run([]*Index{full}, request(b, full.def, c[1]), Env{}); err != nil || result.Total == 0 {
+				result, err := Run([]*Index{full}, request(b, full.def, c[1]), Env{})
+				if err != nil || result.Total == 0 {
 					b.Fatal(result, err)
 				}
 			}

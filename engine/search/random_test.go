@@ -110,8 +110,10 @@ func (w *world) change(count, removals int) {
 }
 
 func (w *world) query(depth int) string {
-	bound := func(most int) string {
-		return pick(w, "", "(") + pick(w, "-inf", "inf", strconv.Itoa(w.IntN(most)), strconv.Itoa(w.IntN(most)))
+	ends := func(most int) string {
+		low := w.IntN(most)
+		return pick(w, "", "(") + pick(w, "-inf", strconv.Itoa(low), strconv.Itoa(low)) + " " +
+			pick(w, "", "(") + pick(w, "inf", strconv.Itoa(low), strconv.Itoa(low+w.IntN(most)))
 	}
 	switch choice := w.IntN(8 + 6*min(depth, 1)); choice {
 	case 0, 1:
@@ -119,9 +121,9 @@ func (w *world) query(depth int) string {
 	case 2:
 		return fmt.Sprintf("@%s:{%s|%s}", pick(w, "t", "u"), w.tag(), pick(w, "re*", "*ed", "*ee*", "w'?re*'", "id*"))
 	case 3:
-		return fmt.Sprintf("@n:[%s %s]", bound(8), bound(16))
+		return "@n:[" + ends(8) + "]"
 	case 4:
-		return fmt.Sprintf("@m:[%s %s]", bound(500), bound(1000))
+		return "@m:[" + ends(500) + "]"
 	case 5:
 		x, y := w.place()
 		return fmt.Sprintf("@g:[%f %f %d km]", x, y, pick(w, 20, 100, 300, 900, 9000, 30000))
@@ -335,7 +337,8 @@ func TestSeveralBlocks(t *testing.T) {
 				want = append(want, string(f.key(i)))
 			}
 		}
-		(&store{Index: c.x}).expect(t, "`(@half:{t0}|@kind:{t1}) -@shop:{t0} @time:[1000 inf]` DIALECT 2 SORTBY time DESC",
+		(&store{Index: c.x}).expect(t,
+			"`(@half:{t0}|@kind:{t1}) -@shop:{t0} @time:[1000 inf]` DIALECT 2 SORTBY time DESC",
 			fmt.Sprint(len(want), " ", strings.Join(want[:10], " ")))
 	}
 }
