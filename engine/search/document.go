@@ -73,12 +73,7 @@ func (r *reading) read(d *Definition, doc Document) error {
 			return err
 		}
 	}
-	r.language, r.score = d.Language, d.Score
-	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String {
-		if language, ok := words.ParseLanguage(string(v.Text)); ok {
-			r.language = language
-		}
-	}
+	r.language, r.score = r.languageOf(d, doc), d.Score
 	if v, ok := r.first(doc, d.scorePath); ok && v.Kind == Number {
 		r.score = v.Number
 	} else if ok && !d.JSON {
@@ -87,6 +82,15 @@ func (r *reading) read(d *Definition, doc Document) error {
 		}
 	}
 	return nil
+}
+
+func (r *reading) languageOf(d *Definition, doc Document) words.Language {
+	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String {
+		if language, ok := words.ParseLanguage(string(v.Text)); ok {
+			return language
+		}
+	}
+	return d.Language
 }
 
 // appendTexts appends the values of the text fields that are indexed.

@@ -14,8 +14,6 @@ import (
 // MaxResults is the greatest offset and the greatest count of a LIMIT. No hit lies beyond it.
 const MaxResults = 1_000_000
 
-const maxFilters = 1024 // FILTER and GEOFILTER in one request
-
 // Request is an FT.SEARCH. It keeps none of the arguments, and Run does not change it.
 type Request struct {
 	Definition *Definition
@@ -37,6 +35,7 @@ type Request struct {
 	parsing query.Options
 	options words.Options
 	scoring words.Scoring
+	marking *marking // nil without HIGHLIGHT and SUMMARIZE
 }
 
 // Returned is an entry of RETURN.
@@ -58,13 +57,6 @@ type requestParser struct {
 	noStopWords        bool
 	explainsScore      bool
 	expandsValues      bool
-	highlights         bool
-}
-
-// filter is a FILTER or a GEOFILTER.
-type filter struct {
-	name string
-	node *query.Node
 }
 
 // ParseSearch reads the arguments of FT.SEARCH after the name of the index: the query, then options.
@@ -96,6 +88,9 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 		return nil, errors.New("SCORER BM25STD.NORM is not supported together with SORTBY and WITHSCORES")
 	}
 	p.Count = min(p.Count, MaxResults-p.Offset)
+	if err := p.prepareMarking(); err != nil {
+		return nil, err
+	}
 	return p.Request, nil
 }
 
@@ -157,7 +152,7 @@ func (p *requestParser) parseLongOption(option string) error {
 	case "GEOFILTER":
 		return p.parseGeoFilter()
 	case "HIGHLIGHT", "SUMMARIZE":
-		return p.parseHighlight(option)
+		return p.parseStyle(option)
 	case "TIMEOUT":
 		var err error
 		if p.Timeout, err = c.integer(0); err == errNoArgument {
@@ -249,85 +244,6 @@ func (p *requestParser) parseParams() error {
 	return nil
 }
 
-func (p *requestParser) parseFilter() (err error) {
-	if p.c.left() < 3 {
-		return errors.New("FILTER requires 3 arguments")
-	}
-	name, n := p.c.next(), plainNode(query.Numeric)
-	if n.Range.Min, n.Range.ExcludesMin, err = p.parseBound("lower", -1); err != nil {
-		return err
-	}
-	if n.Range.Max, n.Range.ExcludesMax, err = p.parseBound("upper", 1); err != nil {
-		return err
-	}
-	return p.addFilter(name, n)
-}
-
-// parseBound reads one end of a FILTER, which may be infinite with the given sign alone.
-func (p *requestParser) parseBound(which string, sign int) (bound float64, isExcluded bool, err error) {
-	text := p.c.next()
-	p.hasEmptyFilter = p.hasEmptyFilter || text == ""
-	text, isExcluded = strings.CutPrefix(text, "(")
-	bound, ok := parseNumber([]byte(text))
-	if !ok && text != "" || math.IsInf(bound, -sign) {
-		return 0, false, fmt.Errorf("Bad %s range: %s", which, shown(text))
-	}
-	return bound, isExcluded, nil
-}
-
-func (p *requestParser) parseGeoFilter() (err error) {
-	if p.c.left() < 5 {
-		return errors.New("GEOFILTER requires 5 arguments")
-	}
-	name, n := p.c.next(), plainNode(query.Geo)
-	for i, number := range []*float64{&n.Circle.Longitude, &n.Circle.Latitude, &n.Circle.Radius} {
-		if p.c.take("") {
-			p.hasEmptyFilter = true
-		} else if *number, err = p.c.number(); err != nil {
-			return badArguments([]string{"<lon>", "<lat>", "<radius>"}[i], err)
-		}
-	}
-	if n.Circle.Unit, err = oneOf(&p.c, "m", "km", "mi", "ft"); err != nil {
-		return fmt.Errorf("Unknown distance unit %s", shown(p.c.next()))
-	}
-	return p.addFilter(name, n)
-}
-
-func (p *requestParser) addFilter(name string, n *query.Node) error {
-	if p.filters = append(p.filters, filter{name, n}); len(p.filters) > maxFilters {
-		return fmt.Errorf("A request is limited to %d filters", maxFilters)
-	}
-	return nil
-}
-
-func plainNode(kind query.Kind, children ...*query.Node) *query.Node {
-	return &query.Node{Kind: kind, Children: children, Mask: query.AllFields, Weight: 1, Slop: -1}
-}
-
-// parseHighlight reads HIGHLIGHT or SUMMARIZE, so that the error says what is missing and not that a word is unknown.
-func (p *requestParser) parseHighlight(option string) (err error) {
-	c := &p.c
-	p.highlights = true
-	if c.take("FIELDS") {
-		_, err = c.list()
-	}
-	for err == nil {
-		switch {
-		case option == "HIGHLIGHT" && c.take("TAGS"):
-			if _, err = c.text(); err == nil {
-				_, err = c.text()
-			}
-		case option == "SUMMARIZE" && (c.take("FRAGS") || c.take("LEN")):
-			_, err = c.integer(0)
-		case option == "SUMMARIZE" && c.take("SEPARATOR"):
-			_, err = c.text()
-		default:
-			return nil
-		}
-	}
-	return errors.New("Bad arguments for " + option)
-}
-
 func (p *requestParser) checkOptions() error {
 	d := p.Definition
 	switch {
@@ -339,12 +255,10 @@ func (p *requestParser) checkOptions() error {
 		return errors.New("EXPLAINSCORE is not supported")
 	case p.expandsValues:
 		return errors.New("FORMAT EXPAND is not supported")
-	case p.highlights && d.JSON:
+	case p.marking != nil && d.JSON:
 		return errors.New("HIGHLIGHT/SUMMARIZE is not supported with JSON indexes")
-	case p.highlights && d.NoHighlight:
+	case p.marking != nil && d.NoHighlight:
 		return errors.New("Cannot use HIGHLIGHT/SUMMARIZE because NOOFSETS was specified at index level")
-	case p.highlights:
-		return errors.New("HIGHLIGHT/SUMMARIZE is not supported")
 	}
 	if err := p.setReturn(); err != nil {
 		return err
@@ -431,31 +345,4 @@ func (p *requestParser) parseQuery(text string) (err error) {
 		p.Query.Children = append(p.Query.Children, n)
 	}
 	return nil
-}
-
-// bindFilter returns the node of a filter with its field. In dialect 1, a wrong field only finds nothing.
-func (p *requestParser) bindFilter(f filter) (*query.Node, error) {
-	field, n, isGeo := p.Definition.Field(f.name), f.node, f.node.Kind == query.Geo
-	switch {
-	case field != nil && field.Type == NumericField && !isGeo:
-	case field != nil && field.Type == GeoField && isGeo:
-		if math.Abs(n.Circle.Longitude) > 180 || math.Abs(n.Circle.Latitude) > 90 {
-			return nil, errors.New("Invalid GeoFilter lat/lon")
-		}
-		if n.Circle.Radius <= 0 {
-			return nil, errors.New("Invalid GeoFilter radius")
-		}
-	case p.Dialect == 1:
-		return plainNode(query.None), nil
-	case field == nil && isGeo:
-		return nil, fmt.Errorf("Unknown Field, field: %s", shown(f.name))
-	case field == nil:
-		return nil, fmt.Errorf("Unknown Field '%s'", shown(f.name))
-	case isGeo:
-		return nil, fmt.Errorf("Field is not a geo field, field: %s", shown(f.name))
-	default:
-		return nil, fmt.Errorf("Field is not a numeric field, field: %s", shown(f.name))
-	}
-	n.Field = &p.Definition.queryFields[field.position]
-	return n, nil
 }

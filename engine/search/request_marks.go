@@ -1,0 +1,138 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// marking is what HIGHLIGHT and SUMMARIZE have asked for.
+type marking struct {
+	forAll words.Style            // from options without FIELDS
+	styles map[string]words.Style // from options with FIELDS
+	named  []string               // the keys of styles, in the order of the request
+
+	marker *words.Marker
+	fields map[string]markedField // by their names in the reply
+}
+
+type markedField struct {
+	textNumber int
+	style      words.Style
+}
+
+// parseStyle reads a HIGHLIGHT or a SUMMARIZE.
+func (p *requestParser) parseStyle(option string) (err error) {
+	c, style := &p.c, words.DefaultStyle
+	style.Highlights, style.Summarizes = option == "HIGHLIGHT", option == "SUMMARIZE"
+	var names []string
+	if c.take("FIELDS") {
+		names, err = c.list()
+	}
+	size := func(into *int) {
+		var n int64
+		n, err = c.integer(0)
+		*into = int(min(n, math.MaxUint16))
+	}
+	for isOver := false; err == nil && !isOver; {
+		switch {
+		case style.Highlights && c.take("TAGS"):
+			if style.Open, err = c.text(); err == nil {
+				style.Close, err = c.text()
+			}
+		case style.Summarizes && c.take("FRAGS"):
+			size(&style.Fragments)
+		case style.Summarizes && c.take("LEN"):
+			size(&style.Length)
+		case style.Summarizes && c.take("SEPARATOR"):
+			style.Separator, err = c.text()
+		default:
+			isOver = true
+		}
+	}
+	if err != nil {
+		return errors.New("Bad arguments for " + option)
+	}
+	if p.marking == nil {
+		p.marking = &marking{styles: map[string]words.Style{}}
+	}
+	m := p.marking
+	if len(names) == 0 {
+		m.forAll = overlay(m.forAll, style)
+	}
+	for _, name := range names {
+		if _, ok := m.styles[name]; !ok {
+			m.named = append(m.named, name)
+		}
+		m.styles[name] = overlay(m.styles[name], style)
+	}
+	return nil
+}
+
+// overlay returns s with those halves of top that are in use.
+func overlay(s, top words.Style) words.Style {
+	if top.Highlights {
+		s.Highlights, s.Open, s.Close = true, top.Open, top.Close
+	}
+	if top.Summarizes {
+		s.Summarizes, s.Fragments, s.Length, s.Separator = true, top.Fragments, top.Length, top.Separator
+	}
+	return s
+}
+
+// prepareMarking finds the fields to mark: among those of RETURN, or else those of FIELDS, or else all.
+func (p *requestParser) prepareMarking() error {
+	m, d := p.marking, p.Definition
+	if m == nil || p.NoContent {
+		p.marking = nil
+		return nil
+	}
+	candidates := slices.Clone(p.Return)
+	for _, name := range m.named {
+		if f := d.Field(name); p.Return == nil && f == nil {
+			return fmt.Errorf("No such property `%s`", shown(name))
+		} else if p.Return == nil {
+			candidates = append(candidates, Returned{Name: f.Path, Field: f})
+		}
+	}
+	if p.Return == nil && len(m.named) == 0 {
+		for _, i := range d.texts {
+			candidates = append(candidates, Returned{Name: d.Fields[i].Path, Field: &d.Fields[i]})
+		}
+	}
+	m.marker, m.fields = words.NewMarker(p.Query, p.options), map[string]markedField{}
+	for _, r := range candidates {
+		own, ok := m.styles[r.Name]
+		if !ok && r.Field != nil {
+			own = m.styles[r.Field.Name]
+		}
+		switch style := overlay(m.forAll, own); {
+		case !style.Highlights && !style.Summarizes:
+		case r.Field == nil:
+			return fmt.Errorf("Property `%s` is not in schema", shown(r.Name))
+		case r.Field.Type == TextField && !r.Field.NoIndex:
+			m.fields[r.Name] = markedField{d.queryFields[r.Field.position].TextNumber, style}
+		}
+	}
+	return nil
+}
+
+// Marks reports whether the request has HIGHLIGHT or SUMMARIZE. Only an index of hashes can have them.
+func (r *Request) Marks() bool { return r.marking != nil }
+
+// Mark returns a value of a hit as HIGHLIGHT and SUMMARIZE show it, or the value itself if they leave it alone. name is
+// that of the value in the reply. doc is asked for its language; work is as in Env.
+func (r *Request) Mark(name, value []byte, doc Document, work func(steps int) error) ([]byte, error) {
+	if r.marking == nil {
+		return value, nil
+	}
+	f, ok := r.marking.fields[string(name)]
+	if !ok {
+		return value, nil
+	}
+	language := new(reading).languageOf(r.Definition, doc)
+	return r.marking.marker.Append([]byte{}, value, f.textNumber, language, f.style, work)
+}
