@@ -49,6 +49,9 @@ type Call struct {
 	budget int
 	long   bool
 
+	// spent is work that is known only after the call, in steps. A script pays for it then.
+	spent int
+
 	// mayBlock: the call may use Block, which sets blockedID. serving is the key that has become
 	// ready when a blocked call runs again.
 	mayBlock  bool

@@ -79,6 +79,7 @@ const (
 	CatTransaction
 	CatScripting
 	CatSearch
+	CatJSON
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.

@@ -90,6 +90,7 @@ type Engine struct {
 	onceRun    onceRun
 	scratch    []byte
 	works      [2]value.Workspace // of writes, of reads
+	jsonCalls  [2]*jsonCall       // the same for documents; nil until one is needed
 }
 
 // New makes an empty engine.

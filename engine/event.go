@@ -20,6 +20,8 @@ const (
 	// The next two are no classes of Redis.
 	NotifyFlush // FLUSHDB or SWAPDB: all keys of a database have changed; without a key
 	NotifyRead  // a script has read a key
+
+	NotifyModule // d: the types that are modules in Redis
 )
 
 // Event is one change of a key, as an applied entry made it.

@@ -342,6 +342,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		h.call.Err(errTooLongHere)
 		a.Pay(math.MaxInt32)
 	}
+	spent := h.call.spent
 	h.call = Call{}
 	if cmd.Flags&ReadOnly != 0 && c.e.events.wants(NotifyRead) {
 		keys, _ := cmd.KeysOf(args, nil)
@@ -350,7 +351,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		}
 	}
 	if counts {
-		a.Pay(max(0, h.storedSize(cmd, args)-before))
+		a.Pay(spent + max(0, h.storedSize(cmd, args)-before))
 	}
 	return ""
 }

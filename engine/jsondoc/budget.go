@@ -21,8 +21,8 @@ type Budget struct {
 	Spent int
 
 	// Pause, if set, gets the steps now and then. It may take long, but must not change the document.
-	Pause  func(steps int)
-	paused int // Spent at its last call
+	Pause    func(steps int)
+	unpaused int // steps since its last call
 }
 
 const (
@@ -45,17 +45,21 @@ func BudgetFor(doc Value) Budget { return Budget{Limit: StepsFor(doc.Size())} }
 // Spend counts steps, and reports whether they were within the limit.
 func (b *Budget) Spend(steps int) bool {
 	b.Spent += steps
-	if b.Spent-b.paused >= pauseSteps {
-		b.pause()
+	if b.Spent > b.Limit {
+		return false
 	}
-	return b.Spent <= b.Limit
+	b.progress(steps)
+	return true
 }
 
-func (b *Budget) pause() {
-	if b.Pause != nil {
-		b.Pause(b.Spent - b.paused)
+// progress counts work for Pause alone.
+func (b *Budget) progress(steps int) {
+	if b.unpaused += steps; b.unpaused >= pauseSteps {
+		if b.Pause != nil {
+			b.Pause(b.unpaused)
+		}
+		b.unpaused = 0
 	}
-	b.paused = b.Spent
 }
 
 // Err returns ErrSteps once the limit has been passed.

@@ -27,10 +27,12 @@ func (v Value) Memory() int {
 	return v.Size()
 }
 
-// Editor changes a Doc at the matches of a path. A method that returns an error has changed nothing.
-// Values are copied or shared, and stay as they are. The value of a Doc that is no tree is valid until the next Begin.
+// Editor changes a document at the matches of a path. A method that returns an error has changed nothing. Values are
+// copied or shared, and stay as they are.
 type Editor struct {
-	doc    *Doc
+	root   Value
+	holder Holder
+	doc    *Doc // nil before the first change
 	found  *Finder
 	budget *Budget
 
@@ -39,21 +41,38 @@ type Editor struct {
 	parents []Value // in which they are taken
 }
 
-// Begin starts to change a document, at matches that f has found in it.
-func (e *Editor) Begin(d *Doc, f *Finder, b *Budget) {
-	e.doc, e.found, e.budget, e.chunk = d, f, b, e.chunk[:0]
+// Holder has a document.
+type Holder interface {
+	// Writable returns the document, or a clone, to be changed. An Editor calls it once, when a change is certain.
+	Writable() *Doc
 }
 
-// End lets go of the document.
-func (e *Editor) End() {
-	e.doc, e.steps, e.parents = nil, kept(e.steps), kept(e.parents)
+// Begin starts to change the document in which f has located matches. Changes spend from the same budget.
+func (e *Editor) Begin(h Holder, f *Finder) {
+	e.root, e.holder, e.doc, e.found, e.budget, e.chunk = f.root, h, nil, f, f.budget, e.chunk[:0]
+}
+
+// Result returns the document as it is now, and whether it has changed. It is valid until the next Begin.
+func (e *Editor) Result() (v Value, changed bool) { return e.root, e.doc != nil }
+
+// Reset lets go of the document.
+func (e *Editor) Reset() {
+	e.root, e.doc, e.steps, e.parents = Value{}, nil, kept(e.steps), kept(e.parents)
+}
+
+func (e *Editor) writable() *Doc {
+	if e.doc == nil {
+		e.doc = e.holder.Writable()
+	}
+	return e.doc
 }
 
 func (e *Editor) owner() *token {
-	if e.doc.owner == nil {
-		e.doc.owner = new(token)
+	d := e.writable()
+	if d.owner == nil {
+		d.owner = new(token)
 	}
-	return e.doc.owner
+	return d.owner
 }
 
 // alloc returns an empty buffer with room for n bytes.
@@ -74,7 +93,7 @@ func (e *Editor) alloc(n int) []byte {
 func (e *Editor) Seek(m Match) (Value, bool) {
 	clear(e.parents)
 	e.steps, e.parents = e.found.appendSteps(e.steps[:0], m), e.parents[:0]
-	v := e.doc.root
+	v := e.root
 	for i, s := range e.steps {
 		e.budget.Spend(2 * (v.StepsToEnter() + len(s.name)/bytesPerStep))
 		e.parents = append(e.parents, v)
@@ -108,7 +127,7 @@ func (e *Editor) admit(s Shape, below, freed int) error {
 	switch {
 	case len(e.steps)+below+s.height >= DepthMax:
 		return ErrTooDeep
-	case s.size > freed && e.doc.root.Size()+s.size-freed+heads > SizeMax:
+	case s.size > freed && e.root.Size()+s.size-freed+heads > SizeMax:
 		return ErrTooLarge
 	}
 	e.budget.Spend(1 + s.size/bytesPerStep)
@@ -120,7 +139,7 @@ func (e *Editor) store(depth int, v Value) {
 	for i := depth - 1; i >= 0; i-- {
 		v = e.with(e.parents[i], e.steps[i], put, v)
 	}
-	e.doc.root = v
+	e.root, e.writable().root = v, v
 }
 
 // Replace gives the match another value, whose shape is s.
@@ -189,6 +208,7 @@ func (e *Editor) Insert(at int, values []Value, s Shape) error {
 	}
 	for i, element := range values {
 		v = e.with(v, step{index: at + i}, insert, element)
+		e.budget.progress(16)
 	}
 	e.store(len(e.steps), v)
 	return nil
@@ -225,6 +245,7 @@ func (e *Editor) merged(v, patch Value) Value {
 	}
 	for name, change := range patch.children {
 		s := step{name: name}
+		e.budget.progress(32)
 		if old := v.child(s); change.Kind() != Null {
 			v = e.with(v, s, put, e.merged(old, change))
 		} else if old.exists() {

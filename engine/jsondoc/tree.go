@@ -208,8 +208,8 @@ type builder struct {
 func (b *builder) add(e entry) {
 	if e.isLarge() {
 		b.flush()
-		large := Value{bytes.Clone(e.value.b), e.value.t}
-		b.leaves = append(b.leaves, &node{count: 1, size: e.size(), run: e.appendHead(nil), large: large, owner: b.owner})
+		leaf := &node{count: 1, size: e.size(), run: e.appendHead(nil), owner: b.owner}
+		leaf.large, b.leaves = Value{bytes.Clone(e.value.b), e.value.t}, append(b.leaves, leaf)
 		return
 	}
 	if len(b.open.run)+e.size() > b.limit {
@@ -221,9 +221,11 @@ func (b *builder) add(e entry) {
 }
 
 func (b *builder) flush() {
-	if leaf := b.open; leaf.count > 0 {
+	if b.open.count > 0 {
+		leaf := b.open
 		b.open = node{run: leaf.run[:0]}
-		b.leaves = append(b.leaves, &node{count: leaf.count, size: leaf.size, run: bytes.Clone(leaf.run), owner: b.owner})
+		leaf.run, leaf.owner = bytes.Clone(leaf.run), b.owner
+		b.leaves = append(b.leaves, &leaf)
 	}
 }
 

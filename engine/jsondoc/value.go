@@ -190,6 +190,9 @@ func (v Value) Len() (n int) {
 	return n
 }
 
+// IsEmpty reports whether the value is [] or {}.
+func (v Value) IsEmpty() bool { return len(v.b) == 2 && v.IsContainer() }
+
 // children goes through a container in its order. Names are packed; those of elements are nil.
 func (v Value) children(yield func(name []byte, child Value) bool) {
 	switch {

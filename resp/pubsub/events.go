@@ -17,13 +17,13 @@ type Events struct {
 var eventClasses = map[rune]engine.NotifyClass{
 	'g': engine.NotifyGeneric, '$': engine.NotifyString, 'l': engine.NotifyList, 's': engine.NotifySet, 'h': engine.NotifyHash,
 	'z': engine.NotifyZset, 'x': engine.NotifyExpired, 'e': engine.NotifyEvicted, 't': engine.NotifyStream,
-	'm': engine.NotifyKeyMiss, 'n': engine.NotifyNew,
+	'm': engine.NotifyKeyMiss, 'n': engine.NotifyNew, 'd': engine.NotifyModule,
 }
 
 // ParseEvents reads the letters of notify-keyspace-events. Without K or E no event
 // is selected.
 func ParseEvents(letters string) (e Events) {
-	for _, c := range strings.ReplaceAll(letters, "A", "g$lshzxet") {
+	for _, c := range strings.ReplaceAll(letters, "A", "g$lshzxetd") {
 		switch c {
 		case 'K':
 			e.Keyspace = true

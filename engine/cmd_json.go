@@ -1,0 +1,279 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// What the JSON. commands share. They are in the other files cmd_json*.go.
+//
+// For a path that begins with $, a command replies a list with a result for each match, which is null where the match
+// has another type than the command needs. For a legacy path, it replies one result, or an error.
+
+// Errors in the words of RedisJSON, some of which have no code.
+const (
+	errJSONType   jsondoc.Error = "Existing key has wrong Redis type"
+	errJSONNoKey  jsondoc.Error = "ERR could not perform this operation on a key that doesn't exist"
+	errJSONNoPath jsondoc.Error = "ERR Path does not exist"
+	errJSONFormat jsondoc.Error = "ERR wrong reply format"
+
+	errJSONNoArray  = errJSONNoPath + " or not an array"
+	errJSONNoObject = errJSONNoPath + " or not an object"
+	errJSONExpected = jsondoc.Error("WRONGTYPE wrong type of path value - expected ")
+)
+
+// jsonStepsPerElement is how many steps of a jsondoc.Budget take the time of an element of another type.
+const jsonStepsPerElement = 4
+
+// jsonCall is a Call of a JSON. command, with memory that the next one uses again.
+type jsonCall struct {
+	*Call
+	budget   jsondoc.Budget
+	size     int // of arguments and documents, which gives the limit of the budget
+	argBytes int
+	pause    func(steps int) // onProgress
+
+	parser  jsondoc.Parser
+	path    jsondoc.Path
+	found   jsondoc.Finder
+	editor  jsondoc.Editor
+	printer jsondoc.Printer
+
+	key     []byte
+	doc     jsondoc.Value // of key
+	draft   jsondoc.Doc   // a clone of doc, which takes its place when all changes have been made
+	inPlace bool          // the key's own document is changed, and no draft
+
+	values  []jsondoc.Value // of arguments
+	results []jsonResult    // by match
+	order   []int
+}
+
+// jsonResult is what a command has found or made at one match.
+type jsonResult struct {
+	isSet    bool // false: null
+	n        int
+	from, to int      // in the printer's text
+	number   [16]byte // packed, n bytes
+}
+
+// jsonCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
+func jsonCommand(name string, arity int, flags Flags, do func(*jsonCall) error, keys ...KeySpec) *Command {
+	return command(name, arity, flags|CatJSON, func(c *Call) {
+		j := c.beginJSON()
+		j.end(do(j))
+	}, keys...).from(4)
+}
+
+func (c *Call) beginJSON() *jsonCall {
+	at := &c.e.jsonCalls[0]
+	if !c.applying { // a read may run while a write is suspended
+		at = &c.e.jsonCalls[1]
+	}
+	if *at == nil {
+		*at = new(jsonCall)
+		(*at).pause = (*at).onProgress
+	}
+	j := *at
+	j.Call, j.size, j.argBytes = c, 0, 0
+	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause}, j.pause
+	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
+	for _, arg := range c.Args {
+		j.argBytes += len(arg)
+	}
+	j.allow(j.argBytes)
+	return j
+}
+
+// allow raises the budget for so many more bytes to work on.
+func (j *jsonCall) allow(bytes int) {
+	j.size += bytes
+	j.budget.Limit = jsondoc.StepsFor(j.size)
+	if short := j.Call.budget; short > 0 {
+		j.budget.Limit = min(j.budget.Limit, short*jsonStepsPerElement)
+	}
+}
+
+// onProgress lets the entry be suspended, unless the key itself is being changed.
+func (j *jsonCall) onProgress(steps int) {
+	if !j.inPlace {
+		j.did(steps / jsonStepsPerElement)
+	}
+}
+
+func (j *jsonCall) end(err error) {
+	if j.Call.budget > 0 && errors.Is(err, jsondoc.ErrSteps) {
+		j.long = true
+	} else if err != nil {
+		j.Err(Error(err.Error()))
+	}
+	j.spent = min(j.budget.Spent, j.budget.Limit) + j.argBytes/64
+	j.parser.Reset()
+	j.found.Reset()
+	j.editor.Reset()
+	clear(j.values)
+	j.Call, j.key, j.doc, j.draft, j.inPlace = nil, nil, jsondoc.Value{}, jsondoc.Doc{}, false
+	j.values, j.results, j.order = emptied(j.values, 1<<10), emptied(j.results, 1<<10), emptied(j.order, 1<<10)
+	j.printer = jsondoc.Printer{Text: emptied(j.printer.Text, 64<<10)}
+}
+
+// emptied returns a buffer for the next command; none if it has room for more than so many elements.
+func emptied[T any](s []T, most int) []T {
+	if cap(s) > most {
+		return nil
+	}
+	return s[:0]
+}
+
+// open looks up a key, and sets doc.
+func (j *jsonCall) open(key []byte) (found bool, err error) {
+	rec, found := j.find(key)
+	if j.key = key; !found {
+		return false, nil
+	}
+	if value.TypeOf(rec) != value.TypeJSON {
+		return false, errJSONType
+	}
+	j.doc = value.ReadJSON(rec)
+	j.allow(j.doc.Size())
+	return true, nil
+}
+
+// need is open for the first argument. It returns absent if there is no such key.
+func (j *jsonCall) need(absent error) error {
+	found, err := j.open(j.Args[1])
+	if !found && err == nil {
+		return absent
+	}
+	return err
+}
+
+// jsonDefaultPath is the path of a command that names none.
+var jsonDefaultPath = []byte(".")
+
+// pathArg returns argument i, or the root if there is none.
+func (j *jsonCall) pathArg(i int) []byte {
+	if i < len(j.Args) {
+		return j.Args[i]
+	}
+	return jsonDefaultPath
+}
+
+func (j *jsonCall) intArg(i int) (int64, error) {
+	n, ok := value.ParseInt(j.Args[i])
+	if !ok {
+		return 0, jsondoc.Error("Couldn't parse as integer")
+	}
+	return n, nil
+}
+
+func (j *jsonCall) errArity() error {
+	return jsondoc.Error(errArity(j.cmd))
+}
+
+func (j *jsonCall) parse(text []byte) (jsondoc.Value, error) {
+	if !j.budget.Spend(len(text) / 16) {
+		return jsondoc.Value{}, jsondoc.ErrSteps
+	}
+	return j.parser.Parse(text)
+}
+
+// parseAll sets values.
+func (j *jsonCall) parseAll(texts [][]byte) error {
+	for _, text := range texts {
+		v, err := j.parse(text)
+		if err != nil {
+			return err
+		}
+		j.values = append(j.values, v)
+	}
+	return nil
+}
+
+func (j *jsonCall) parsePath(text []byte) error {
+	if !j.budget.Spend(min(len(text), jsondoc.PathMax)) {
+		return jsondoc.ErrSteps
+	}
+	return j.path.Parse(text)
+}
+
+// search finds the matches of a path in doc, to be read.
+func (j *jsonCall) search(path []byte) error {
+	if err := j.parsePath(path); err != nil {
+		return err
+	}
+	return j.found.Find(&j.path, j.doc, &j.budget)
+}
+
+// locate finds the matches of a path in doc, to be changed.
+func (j *jsonCall) locate(path []byte) error {
+	if err := j.parsePath(path); err != nil {
+		return err
+	}
+	return j.found.Locate(&j.path, j.doc, &j.budget)
+}
+
+// inPlaceBytesMax is the most bytes of arguments for a change that is too short to be suspended.
+const inPlaceBytesMax = 16 << 10
+
+// beginEdit prepares the editor for the matches. One small change of a tree is made in place: it fails before it
+// begins, or not at all. All others are made in a draft, so that they can fail or be suspended halfway.
+func (j *jsonCall) beginEdit() {
+	j.inPlace = j.doc.Packed() == nil && len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
+	j.editor.Begin(j, &j.found)
+}
+
+// Writable implements jsondoc.Holder.
+func (j *jsonCall) Writable() *jsondoc.Doc {
+	if j.inPlace {
+		return &j.Mutate(j.key).(*value.LargeJSON).Doc
+	}
+	j.draft = jsondoc.NewDoc(j.doc)
+	return &j.draft
+}
+
+// saveEdit stores what the editor has made, if that is a change.
+func (j *jsonCall) saveEdit() {
+	if v, changed := j.editor.Result(); changed && j.inPlace && v.Packed() == nil {
+		j.notify()
+	} else if changed {
+		j.store(v)
+	}
+	j.inPlace = false
+}
+
+// store makes v the document of key, which keeps its deadline.
+func (j *jsonCall) store(v jsondoc.Value) {
+	j.save(j.key, value.StoredJSON(v))
+	j.notify()
+}
+
+// notify announces the change of key by the name of the command.
+func (j *jsonCall) notify() {
+	event := j.cmd.Name
+	if event == "json.forget" {
+		event = "json.del"
+	}
+	j.Notify(NotifyModule, event, j.key)
+}
+
+// clearResults makes a null result for each match.
+func (j *jsonCall) clearResults() {
+	j.results = append(j.results[:0], make([]jsonResult, len(j.found.Matches))...)
+}
+
+func (r *jsonResult) set(n int) { r.isSet, r.n = true, n }
+
+// replyInts replies the numbers of all results.
+func (j *jsonCall) replyInts() {
+	j.Array(len(j.results))
+	for i := range j.results {
+		if r := &j.results[i]; r.isSet {
+			j.Int(int64(r.n))
+		} else {
+			j.Null()
+		}
+	}
+}
