@@ -112,7 +112,7 @@ func (ev *events) observe(db int, class NotifyClass, event string, key []byte) {
 	}
 	ev.changes.note(db, class, event, key)
 	if ev.indexes.used && class&(NotifyKeyMiss|NotifyNew|NotifyRead|NotifyFlush) == 0 {
-		ev.indexes.note(db, key)
+		ev.indexes.note(db, class, event, key)
 	}
 }
 

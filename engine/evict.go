@@ -169,6 +169,7 @@ func (ev *evictor) apply(r *batchReader, sink Sink, op int) {
 		}
 		ev.stats.evicted++
 		ev.events.notify(db, NotifyEvicted, "evicted", key)
+		ev.data.indexes.updateNoted(nil) // here, where the entry can be suspended
 	}
 	ev.changes.addNoted()
 	reply.OK()

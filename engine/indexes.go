@@ -16,7 +16,7 @@ import (
 //     suspended meanwhile. A read says that it takes long, and its session waits (AwaitsIndex).
 //   - X3 No state, no reply in Apply and no price in a script depends on how far a node has built.
 //   - X4 An index is for one keyspace.Space and one search.Definition. Whoever replaces either needs to tell nobody:
-//     the index is made anew. Whoever changes a key without an event calls note or reset.
+//     the index is made anew. Whoever changes a key without an event calls update or reset.
 
 // indexes keeps the search indexes of all databases equal to their keys.
 type indexes struct {
@@ -34,8 +34,9 @@ type indexes struct {
 }
 
 type notedKey struct {
-	number   int // of its database or part
-	from, to int // in keys
+	number    int  // of its database or part
+	from, to  int  // in keys
+	byCommand bool // the command has changed fields of a hash, and not their deadline
 }
 
 // keyspaceIndexes are the indexes of a database or part.
@@ -133,12 +134,12 @@ func (ix *indexes) at(number int, def *definition) *builtIndex {
 
 // note notes that a key changes, if an index is for such keys. The command may still use records, so the index follows
 // when it has ended.
-func (ix *indexes) note(number int, key []byte) {
+func (ix *indexes) note(number int, class NotifyClass, event string, key []byte) {
 	for _, def := range ix.catalogOf(number).all() {
 		if def.Covers(key) {
 			from := len(ix.keys)
 			ix.keys = append(ix.keys, key...)
-			ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys)})
+			ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys), class == NotifyHash && event != "hexpired"})
 			return
 		}
 	}
@@ -149,11 +150,11 @@ func (ix *indexes) updateNoted(c *Call) {
 	if len(ix.noted) == 0 {
 		return
 	}
-	var changed changedFields
-	if c != nil && len(ix.noted) == 1 { // else the key or some of its fields have expired, too
-		changed = c.cmd.changedFields(c.Args)
-	}
 	for i, n := range ix.noted {
+		var changed changedFields
+		if c != nil && n.byCommand && c.cmd.Has(setsFields) {
+			changed = c.Args[2:]
+		}
 		ix.update(n.number, ix.keys[n.from:n.to], changed)
 		if c != nil && i > 0 {
 			c.did(1)
@@ -182,13 +183,6 @@ func (ix *indexes) update(number int, key []byte, changed changedFields) {
 // changedFields are the only fields of a hash that a command has set: the first of the arguments, and each second one
 // from there. If there are none, anything may have changed.
 type changedFields [][]byte
-
-func (c *Command) changedFields(args [][]byte) changedFields {
-	if !c.Has(setsFields) {
-		return nil
-	}
-	return args[2:]
-}
 
 // leaves reports whether the change of a key makes no difference to an index.
 func (f changedFields) leaves(b *builtIndex, key []byte) bool {
