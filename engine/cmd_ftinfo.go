@@ -49,8 +49,11 @@ type indexFigures struct {
 	walked, unwalked int64 // keys; the second is an estimate, and 0 only if the index is complete
 
 	failedKey []byte // the first of the keys that do not fit
-	failure   string // why; "": all fit
+	failure   string // why; "": none is known
 }
+
+// failuresSearchedMax is among how many failures of a keyspace FT.INFO looks for the first, which it does on the loop.
+const failuresSearchedMax = 50_000
 
 // add adds the figures of other keyspaces.
 func (f *indexFigures) add(other indexFigures) {
@@ -76,7 +79,9 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures) {
 			continue
 		}
 		f := indexFigures{Stats: b.index.Stats(), walked: int64(b.walked)}
-		f.failedKey, f.failure = b.index.Failure()
+		if f.Failures <= failuresSearchedMax {
+			f.failedKey, f.failure = b.index.Failure()
+		}
 		if !ix.isComplete(b) {
 			f.unwalked = int64(max(b.space.Len()-b.walked, 1))
 		}
