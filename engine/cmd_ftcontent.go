@@ -127,7 +127,20 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 	default:
 		l.addHash(hit.Sort)
 	}
+	if request.Marks() {
+		l.mark()
+	}
 	l.hit.content = slices.Clone(l.items)
+}
+
+// mark changes the values of a hit as HIGHLIGHT and SUMMARIZE ask.
+func (l *contentLoader) mark() {
+	for i := 1; i < len(l.items) && l.err == nil; i += 2 {
+		plain := l.items[i]
+		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.searchWork)
+		l.bytes += max(0, len(l.items[i])-len(plain))
+		l.count(0)
+	}
 }
 
 var jsonRoot = []byte("$")

@@ -56,7 +56,7 @@ func (c *Call) beginSearch(def *definition, numbers []int, timeoutMs int64) *sea
 
 func (s *searchRun) env() search.Env {
 	return search.Env{
-		Work: func(steps int) error { return s.work(1 + steps/searchStepsPerElement) },
+		Work: s.searchWork,
 		Document: func(part int, key []byte) search.Document {
 			if s.open(part, key) {
 				return &s.doc
@@ -88,6 +88,9 @@ func (s *searchRun) work(steps int) error {
 	}
 	return nil
 }
+
+// searchWork is work in the steps of package search.
+func (s *searchRun) searchWork(steps int) error { return s.work(1 + steps/searchStepsPerElement) }
 
 // failed reports whether a query has ended with an error. Then it has replied, unless the query is to run elsewhere.
 func (c *Call) failed(err error) bool {
