@@ -1,0 +1,112 @@
+package resp
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// newSearchHarness has 3000 hashes, and an index over them that is not built yet.
+func newSearchHarness(t *testing.T) (*harness, *backgrounds) {
+	h, b := newBackgroundHarness(t)
+	c := h.dial()
+	c.expect("$-1\r\n", "EVAL", "for i = 1, 3000 do redis.call('HSET', 'd:' .. i, 'n', i) end", "0")
+	c.expect("+OK\r\n", strings.Fields("FT.CREATE i PREFIX 1 d: SCHEMA n NUMERIC")...)
+	return h, b
+}
+
+// A query waits for its index, also in a pipeline and in a transaction, and no other client does.
+func TestQueryWaitsForIndex(t *testing.T) {
+	h, b := newSearchHarness(t)
+	c, multi, other := h.dial(), h.dial(), h.dial()
+	c.send("HSET", "d:0", "n", "0")
+	c.send("FT.SEARCH", "i", "*", "LIMIT", "0", "0")
+	c.send("ECHO", "after")
+	h.rest(c)
+	for _, line := range []string{"MULTI", "FT.SEARCH i * LIMIT 0 0", "EXISTS d:1", "EXEC"} {
+		multi.send(strings.Fields(line)...)
+	}
+	h.rest(multi)
+	if got := c.got() + multi.got(); got != ":1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n" || len(*b) != 0 {
+		t.Fatalf("before the index is complete: %q, %d beside", got, len(*b))
+	}
+	other.expect(":2\r\n", "DEL", "d:1", "d:999")
+	for h.srv.engine().Maintain(16) {
+	}
+	for h.rest(c); len(*b) > 0; h.rest(c) {
+		run := (*b)[0]
+		*b = (*b)[1:]
+		run()
+	}
+	if got := c.got() + multi.got(); got != "*1\r\n:2999\r\n$5\r\nafter\r\n*2\r\n*1\r\n:2999\r\n:0\r\n" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestQueryStopsWaitingForIndex(t *testing.T) {
+	h, _ := newSearchHarness(t)
+	c, other := h.dial(), h.dial()
+	c.send("FT.SEARCH", "i", "*")
+	h.rest(c)
+	h.now.Mono += indexWaitMax
+	h.rest(c)
+	if got := c.got(); !strings.HasPrefix(got, "-LOADING The index is still being built") {
+		t.Errorf("got %q", got)
+	}
+	c.send("FT.SEARCH", "i", "*")
+	h.rest(c)
+	other.expect("+OK\r\n", "FT.DROPINDEX", "i")
+	if h.rest(c); len(h.srv.backgroundReads.indexing) != 0 {
+		t.Error("a query waits for an index that is gone")
+	}
+}
+
+// A user must be allowed all keys of an index, wherever the command runs.
+func TestSearchFollowsACL(t *testing.T) {
+	h := newHarness(t)
+	admin, c := h.dial(), h.dial()
+	for _, line := range []string{
+		"FT.CREATE mine PREFIX 2 a: b: SCHEMA t TAG", "FT.CREATE more PREFIX 2 a: c: SCHEMA t TAG",
+		"FT.CREATE all SCHEMA t TAG", "FT.ALIASADD alias more", "ACL SETUSER u on nopass ~a* %R~b:* ~c:? +@all",
+		"ACL SETUSER none on nopass ~* +@all -@search",
+	} {
+		admin.expect("+OK\r\n", strings.Fields(line)...)
+	}
+	const denied = "-NOPERM User does not have the required permissions to query the index\r\n"
+	c.expect("+OK\r\n", "AUTH", "u", "x")
+	c.expect("*1\r\n:0\r\n", "FT.SEARCH", "mine", "*")
+	for _, line := range []string{
+		"FT.SEARCH more *", "FT.SEARCH all *", "FT.SEARCH alias *", "FT.INFO more", "FT.TAGVALS more t",
+		"FT.EXPLAIN more *", "FT.DROPINDEX more", "FT.DROPINDEX mine DD", "FT.DROP mine", "FT.ALIASDEL alias",
+		"FT.ALIASUPDATE alias mine", "FT.ALIASADD other more", "FT.ALTER more SCHEMA ADD n NUMERIC",
+	} {
+		words := strings.Fields(line)
+		c.expect(denied, words...)
+		c.expect(denied, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, words...)...)
+		c.expect("+OK\r\n", "MULTI")
+		c.expect("+QUEUED\r\n", words...)
+		c.expect("*1\r\n"+denied, "EXEC")
+	}
+	admin.expect("*1\r\n:0\r\n", "FT.SEARCH", "more", "*")
+	c.expect("+OK\r\n", "FT.DROPINDEX", "mine")
+	c.expect("+OK\r\n", "AUTH", "none", "x")
+	c.expect("-NOPERM User none has no permissions to run the 'ft.search' command\r\n", "FT.SEARCH", "all", "*")
+}
+
+func TestSearchConfig(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", strings.Fields("FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC")...)
+	c.expect("+OK\r\n", "JSON.SET", "k", "$", `{"n":1}`)
+	for dialect, n := range map[string]string{"1": "1", "3": "[1]"} {
+		c.expect("+OK\r\n", "FT.CONFIG", "SET", "default_dialect", dialect)
+		c.expect("*1\r\n*2\r\n+DEFAULT_DIALECT\r\n$1\r\n"+dialect+"\r\n", "FT.CONFIG", "GET", "DEFAULT_DIALECT")
+		const hit = "*3\r\n:1\r\n$1\r\nk\r\n*2\r\n$1\r\nn\r\n$%d\r\n%s\r\n"
+		c.expect(fmt.Sprintf(hit, len(n), n), "FT.SEARCH", "i", "*", "RETURN", "1", "n")
+		c.expect(fmt.Sprintf(hit, 1, "1"), "FT.SEARCH", "i", "*", "RETURN", "1", "n", "DIALECT", "2")
+	}
+	c.expect("*0\r\n", "FT.CONFIG", "GET", "nothing")
+	c.expect("-Invalid option\r\n", "FT.CONFIG", "SET", "nothing", "1")
+	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MINPREFIX", "2")
+	c.expect("-Not modifiable at runtime\r\n", "FT.CONFIG", "SET", "MINPREFIX", "1")
+}
