@@ -1,0 +1,132 @@
+package documents
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// IsResult reports whether a reply is a result of the request. Other errors are the caller's to judge.
+func (r *Request) IsResult(v client.Value) bool {
+	switch {
+	case !v.IsError():
+		return true
+	case r.query != nil, r.Commands[0][0] == "FT.DROPINDEX":
+		return isNoIndex(v)
+	case r.write != nil:
+		return strings.Contains(v.Str, "Index already exists")
+	}
+	// A loose key may be absent, or have another type.
+	return slices.ContainsFunc([]string{"WRONGTYPE", "wrong Redis type", "no such key", "doesn't exist", "at the root"},
+		func(words string) bool { return strings.Contains(v.Str, words) })
+}
+
+func isNoIndex(v client.Value) bool {
+	text := strings.ToLower(v.Str)
+	return v.IsError() && (strings.Contains(text, "no such index") || strings.Contains(text, "unknown index name"))
+}
+
+// Refused notes that the request has done nothing.
+func (r *Request) Refused() {
+	if r.write != nil {
+		r.write.refused = true
+	}
+}
+
+// Done notes the result, in RESP2: that of EXEC for a transaction. The error says why it can't be right.
+func (r *Request) Done(v client.Value, now time.Duration) error {
+	if r.write != nil {
+		r.write.end = now
+	}
+	q := r.query
+	if q == nil {
+		return nil
+	}
+	q.end = now
+	var read []client.Value
+	if q.scans {
+		if len(v.Elems) != len(r.Commands) {
+			return fmt.Errorf("the transaction with %q has %d replies", r.Commands[0], len(v.Elems))
+		}
+		v, read = v.Elems[0], v.Elems[1:]
+	}
+	if q.noIndex = isNoIndex(v); !q.noIndex {
+		if fault := cmp.Or(q.read(v), q.compare(read)); fault != "" {
+			return fmt.Errorf("the query %v: %s", q, fault)
+		}
+		r.history.Answered++
+	}
+	r.history.queries = append(r.history.queries, q)
+	return nil
+}
+
+// read takes the hits of a reply, and returns what is wrong with them whatever the keys have.
+func (q *query) read(v client.Value) (fault string) {
+	if len(v.Elems)%2 != 1 {
+		return "that is no result: " + v.Str
+	}
+	q.total = int(v.Elems[0].Int)
+	for rest := v.Elems[1:]; len(rest) > 0; rest = rest[2:] {
+		content := rest[1]
+		if q.kind == jsons {
+			content = content.Field("$")
+		}
+		q.hits = append(q.hits, hit{rest[0].Str, q.kind.parse(content)})
+	}
+	if len(q.hits) != min(max(q.total-q.offset, 0), q.limit) {
+		return "the total does not fit the hits"
+	}
+	if !q.sorted {
+		slices.SortFunc(q.hits, compareHits)
+	}
+	for i, h := range q.hits {
+		switch {
+		case !q.matches(h.document) || !slices.Contains(q.kind.keys(), h.key):
+			return h.key + " does not match"
+		case slices.ContainsFunc(q.hits[:i], func(other hit) bool { return other.key == h.key }):
+			return h.key + " is there twice"
+		case i > 0 && compareHits(q.hits[i-1], h) > 0:
+			return h.key + " is out of order"
+		}
+	}
+	return ""
+}
+
+func compareHits(a, b hit) int { return cmp.Or(cmp.Compare(a.N, b.N), strings.Compare(a.key, b.key)) }
+
+// parse returns the zero value for all but a document of the kind.
+func (k kind) parse(v client.Value) (d document) {
+	if k == hashes {
+		n, _ := strconv.Atoi(v.Field("n").Str) // absent: 0
+		return document{ID: v.Field("id").Str, Color: v.Field("color").Str, N: n, Text: v.Field("text").Str}
+	}
+	if json.Unmarshal([]byte(v.Str), &d) != nil {
+		return document{}
+	}
+	return d
+}
+
+// compare compares the hits with a scan of what the transaction has read, if there is one.
+func (q *query) compare(read []client.Value) (fault string) {
+	if !q.scans {
+		return ""
+	}
+	var all []hit
+	for i, key := range q.kind.keys() {
+		if d := q.kind.parse(read[i]); q.matches(d) {
+			all = append(all, hit{key, d})
+		}
+	}
+	slices.SortFunc(all, compareHits)
+	want := all[min(q.offset, len(all)):min(q.offset+q.limit, len(all))]
+	if q.total != len(all) || !slices.Equal(q.hits, want) {
+		return fmt.Sprintf("a scan in its transaction gives %d of %d: %v", len(want), len(all), want)
+	}
+	return ""
+}

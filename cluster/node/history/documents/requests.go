@@ -1,0 +1,233 @@
+// Package documents makes the requests of clients that write hashes and JSON documents, create and drop indexes over
+// them and query these, and checks the replies. It knows no network and no clock.
+//
+//	h := &documents.History{}
+//	r := h.Next(random, now)    // send r.Commands; several are a transaction
+//	err := r.Done(reply, now)   // or r.Refused(), or nothing if the outcome is unknown
+//	err = h.Check(0)
+//
+// Most keys are firm: each write replaces the whole document or deletes it. So the history says what such a key can
+// have had at each moment. A query must have a moment between its request and its reply at which its index can have
+// existed, and a scan of the firm keys can have given its reply.
+//
+// The other keys are loose: they expire, change field by field, and are renamed. Some queries are in a transaction that
+// reads all keys, the loose ones too. Their replies must equal a scan of what that has read.
+package documents
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// kind is that of the keys of an index, and their prefix.
+type kind string
+
+const (
+	hashes kind = "hash:"
+	jsons  kind = "json:"
+)
+
+// IsKey reports whether a key is one of the documents.
+func IsKey(key string) bool {
+	return strings.HasPrefix(key, string(hashes)) || strings.HasPrefix(key, string(jsons))
+}
+
+const (
+	firmKeys  = 12 // of each kind
+	looseKeys = 3
+	hashTags  = 6
+	numberMax = 8
+)
+
+var (
+	colors = []string{"red", "green", "blue"}
+	words  = []string{"fox", "owl", "hare", "wolf"}
+)
+
+// firm returns a key and its hash tag.
+func (k kind) firm(i int) (key string, tag int) {
+	return fmt.Sprintf("%s{%d}%d", k, i%hashTags, i), i % hashTags
+}
+
+// loose returns a key. All have one hash tag, so that they can be renamed to each other.
+func (k kind) loose(i int) string { return fmt.Sprintf("%s{0}loose%d", k, i) }
+
+func (k kind) keys() (all []string) {
+	for i := range firmKeys {
+		key, _ := k.firm(i)
+		all = append(all, key)
+	}
+	for i := range looseKeys {
+		all = append(all, k.loose(i))
+	}
+	return all
+}
+
+// document is what a key has, and whether an index exists. The zero value is none.
+type document struct {
+	ID    string `json:"id"` // of the write
+	Color string `json:"color"`
+	N     int    `json:"n"` // from 1 on
+	Text  string `json:"text"`
+}
+
+var anIndex = document{ID: "an index"}
+
+// Request is a command, or the commands of a transaction.
+type Request struct {
+	Commands [][]string
+
+	history *History
+	write   *write // nil: it changes no firm key and no index
+	query   *query // nil: it is none
+}
+
+// Writes reports whether the request may change something.
+func (r *Request) Writes() bool { return r.query == nil }
+
+func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
+
+// Next returns a request that is sent now.
+func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
+	k := pick(r, hashes, jsons)
+	index := fmt.Sprintf("%sindex%d", k, r.IntN(2))
+	key, _ := k.firm(r.IntN(firmKeys))
+	switch n := r.IntN(100); {
+	case n < 6:
+		return h.writes(index, anIndex, now, k.create(index))
+	case n < 7:
+		return h.writes(index, document{}, now, []string{"FT.DROPINDEX", index})
+	case n < 12:
+		return h.writes(key, document{}, now, []string{"DEL", key})
+	case n < 35:
+		d := h.newDocument(r)
+		return h.writes(key, d, now, k.set(key, d))
+	case n < 55:
+		return &Request{Commands: h.changeLoose(r, k), history: h}
+	}
+	q := &query{kind: k, index: index, begin: now, least: 1 + r.IntN(3), most: numberMax - r.IntN(3), limit: 100}
+	q.color, q.word = pick(r, "", pick(r, colors...)), pick(r, "", "", pick(r, words...))
+	if q.sorted = r.IntN(3) > 0; q.sorted {
+		q.limit = pick(r, 2, 5, 100)
+	}
+	if q.scans = !h.Cut && r.IntN(3) == 0; q.scans && q.sorted {
+		q.offset = r.IntN(3)
+	}
+	return &Request{Commands: q.commands(), history: h, query: q}
+}
+
+// Last returns queries for all documents in each index.
+func (h *History) Last(now time.Duration) (all []*Request) {
+	for _, k := range []kind{hashes, jsons} {
+		for i := range 2 {
+			q := &query{kind: k, index: fmt.Sprintf("%sindex%d", k, i), begin: now, least: 1, most: numberMax, limit: 100}
+			all = append(all, &Request{Commands: q.commands(), history: h, query: q})
+		}
+	}
+	return all
+}
+
+func (h *History) newDocument(r *rand.Rand) document {
+	h.made++
+	return document{ID: strconv.Itoa(h.made), Color: pick(r, colors...), N: 1 + r.IntN(numberMax),
+		Text: pick(r, words...) + " " + pick(r, words...)}
+}
+
+func (h *History) writes(key string, d document, now time.Duration, command []string) *Request {
+	w := &write{key: key, document: d, begin: now, end: never}
+	h.written = append(h.written, w)
+	return &Request{Commands: [][]string{command}, history: h, write: w}
+}
+
+func (k kind) create(index string) []string {
+	schema := "HASH PREFIX 1 hash: SCHEMA color TAG n NUMERIC SORTABLE text TEXT"
+	if k == jsons {
+		schema = "JSON PREFIX 1 json: SCHEMA $.color AS color TAG $.n AS n NUMERIC $.text AS text TEXT"
+	}
+	return append([]string{"FT.CREATE", index, "ON"}, strings.Fields(schema)...)
+}
+
+func (k kind) set(key string, d document) []string {
+	if k == hashes {
+		return []string{"HSET", key, "id", d.ID, "color", d.Color, "n", strconv.Itoa(d.N), "text", d.Text}
+	}
+	text, _ := json.Marshal(d) // it has texts and a number
+	return []string{"JSON.SET", key, "$", string(text)}
+}
+
+func (h *History) changeLoose(r *rand.Rand, k kind) [][]string {
+	key, ms := k.loose(r.IntN(looseKeys)), strconv.Itoa(1+r.IntN(300))
+	switch r.IntN(8) {
+	case 0:
+		return [][]string{{"RENAME", key, pick(r, hashes, jsons).loose(r.IntN(looseKeys))}}
+	case 1, 2:
+		if k == hashes {
+			return [][]string{pick(r, []string{"HINCRBY", key, "n", "1"}, []string{"HDEL", key, "color"},
+				[]string{"HPEXPIRE", key, ms, "FIELDS", "1", pick(r, "n", "color", "text")})}
+		}
+		return [][]string{pick(r, []string{"JSON.NUMINCRBY", key, "$.n", "1"}, []string{"JSON.DEL", key, "$.color"},
+			[]string{"JSON.SET", key, "$.text", `"` + pick(r, words...) + `"`})}
+	case 3, 4:
+		return [][]string{{"DEL", key}, k.set(key, h.newDocument(r))}
+	}
+	return [][]string{{"DEL", key}, k.set(key, h.newDocument(r)), {"PEXPIRE", key, ms}}
+}
+
+// query is an FT.SEARCH, and its reply.
+type query struct {
+	kind          kind
+	index         string
+	color, word   string // "": any
+	least, most   int
+	sorted        bool // by n; else by score, which is not checked
+	offset, limit int
+	scans         bool // its transaction reads all keys
+
+	begin, end time.Duration
+	noIndex    bool
+	total      int
+	hits       []hit
+}
+
+type hit struct {
+	key string
+	document
+}
+
+func (q *query) commands() [][]string {
+	text := fmt.Sprintf("@n:[%d %d]", q.least, q.most)
+	if q.color != "" {
+		text += " @color:{" + q.color + "}"
+	}
+	if q.word != "" {
+		text += " " + q.word
+	}
+	all := [][]string{{"FT.SEARCH", q.index, text, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit)}}
+	if q.sorted {
+		all[0] = append(all[0], "SORTBY", "n")
+	}
+	if q.scans {
+		for _, key := range q.kind.keys() {
+			all = append(all, []string{map[kind]string{hashes: "HGETALL", jsons: "JSON.GET"}[q.kind], key})
+		}
+	}
+	return all
+}
+
+func (q *query) matches(d document) bool {
+	return d.N >= q.least && d.N <= q.most && (q.color == "" || d.Color == q.color) &&
+		(q.word == "" || slices.Contains(strings.Fields(d.Text), q.word))
+}
+
+func (q *query) String() string {
+	reply := fmt.Sprintf("%d of %d: %v", len(q.hits), q.total, q.hits)
+	if q.noIndex {
+		reply = "no such index"
+	}
+	return fmt.Sprintf("%q from %v to %v replies %s", q.commands()[0], q.begin, q.end, reply)
+}
