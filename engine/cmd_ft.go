@@ -166,10 +166,10 @@ func (d *definition) hasFirstAdded(args [][]byte) bool {
 	return i > 0 && i < len(args) && d.Field(string(args[i])) != nil
 }
 
-var _ = ftCommand("ft.dropindex", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice)
-var _ = ftCommand("ft._dropindexifx", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice)
-var _ = ftCommand("ft.drop", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice)
-var _ = ftCommand("ft._dropifx", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice)
+var _ = ftCommand("ft.dropindex", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice).visiting(visitDrop)
+var _ = ftCommand("ft._dropindexifx", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice).visiting(visitDrop)
+var _ = ftCommand("ft.drop", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice).visiting(visitDrop)
+var _ = ftCommand("ft._dropifx", -2, Write|CatDangerous, cmdFtDrop).priced(keysPrice).visiting(visitDrop)
 
 func cmdFtDrop(c *Call) {
 	def, deletes := c.readDrop()

@@ -90,7 +90,7 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures) {
 	return sum
 }
 
-var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).priced(searchPrice)
+var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).priced(searchPrice).visiting(visitInfo)
 
 func cmdFtInfo(c *Call) {
 	if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {

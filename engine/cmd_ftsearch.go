@@ -118,7 +118,8 @@ func searchPrice(h *scriptHost, _ *Command, args [][]byte) int {
 	return cost(1+len(args[len(args)-1])/64+len(args)/8, 64+h.caller.e.data.lenOf(h.db)/16)
 }
 
-var _ = ftCommand("ft.search", -3, ReadOnly|Slow, cmdFtSearch).querying(firstArgument).priced(searchPrice)
+var _ = ftCommand("ft.search", -3, ReadOnly|Slow, cmdFtSearch).querying(firstArgument).priced(searchPrice).
+	visiting(visitSearch)
 
 func cmdFtSearch(c *Call) {
 	def := c.findIndex(c.Args[1], errNoSuchIndex)
@@ -249,7 +250,8 @@ func cmdFtExplain(c *Call) {
 	}
 }
 
-var _ = ftCommand("ft.tagvals", 3, ReadOnly|Slow|CatDangerous, cmdFtTagvals).querying(firstArgument).priced(searchPrice)
+var _ = ftCommand("ft.tagvals", 3, ReadOnly|Slow|CatDangerous, cmdFtTagvals).querying(firstArgument).
+	priced(searchPrice).visiting(visitTagvals)
 
 func cmdFtTagvals(c *Call) {
 	def := c.findIndex(c.Args[1], errNoSuchIndex)

@@ -173,6 +173,8 @@ type Command struct {
 
 	// indexOf returns the name of the search index that a read waits for; nil: it needs none.
 	indexOf func(args [][]byte) []byte
+	// visitor does the command for some parts of database 0, if it needs their documents (relay.go).
+	visitor visitor
 }
 
 // scriptName is a way to name a script.

@@ -40,6 +40,8 @@ const (
 	NamesPatterns
 	// UsesFieldsets marks a command that reads or changes the fieldsets of its connection: see Fieldset.
 	UsesFieldsets
+	// Relays marks a command that brings another one from shard to shard, and that no client may send: see Hop.
+	Relays
 	// setsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
 	setsFields
 )
@@ -74,7 +76,7 @@ const (
 	JoinMin                // the least of the numbers at the same place
 	JoinArrays             // all elements of both
 	JoinRanges             // the keys of both in order, as ReadRangeOptions says
-	JoinRelay              // each shard adds to what those before it have found, and the last one replies
+	JoinRelay              // each shard adds to what those before it have found, and the last one replies: see Hop
 )
 
 // ForWholeDB sets Spread.

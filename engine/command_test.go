@@ -83,7 +83,7 @@ func TestRowsForgetNothing(t *testing.T) {
 		hasKeys, isHelp := len(c.Keys) > 0, strings.HasSuffix(c.Name, "|help")
 		for problem, is := range map[string]bool{
 			"has no keys: it needs ForWholeDB, NamingDBs or IgnoresDB": !hasKeys && !isHelp &&
-				c.Spread == nil && c.DBs == nil && !c.Has(IgnoresDB),
+				c.Spread == nil && c.DBs == nil && !c.Has(IgnoresDB|Relays),
 			"changes something in no database: it needs ChangesShared or AllDBs": c.Flags.Logged() &&
 				c.Has(IgnoresDB) && !c.Has(ChangesShared|AllDBs|Wraps),
 			"needs ForWholeDB for its traits":  c.Has(AllDBs|AnyShard|ByCursor) && c.Spread == nil,

@@ -190,7 +190,8 @@ func (ds *dataset) enter(db int, cmd *Command, args [][]byte) (number int, fault
 	switch {
 	case fault != "":
 		return 0, fault
-	case !ds.isHere(number), ds.owned.cut && db == 0 && cmd.Has(ByCursor) && !ds.hasCursor(args[cmd.CursorAt()]):
+	case !ds.isHere(number), ds.owned.cut && db == 0 && cmd.Has(ByCursor) && !ds.hasCursor(args[cmd.CursorAt()]),
+		db == 0 && !ds.canRelay(cmd, args):
 		return 0, ErrElsewhere
 	}
 	return number, ""

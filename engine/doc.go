@@ -15,6 +15,7 @@
 // whole state; level.go says what each version of the program has brought.
 //
 // gather.go makes one state of those of several shards, and lineage.go tells which states stem from the same one.
+// relay.go takes a search command through all shards with parts of database 0.
 //
 // cmd_*.go are the commands: a row, then its handler. command.go and command_scope.go explain the rows, and table.go
 // finds them. commands.txt says what each does, for COMMAND DOCS and HELP (docs.go). call.go is what a handler works

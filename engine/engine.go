@@ -133,7 +133,8 @@ func (e *Engine) connect() {
 	}
 	e.moves = moves{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
-		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks},
+		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks, &e.moves.copies},
+		copies: catalogCopies{entry: &e.entry, data: &e.data, source: &e.source, indexes: &e.indexes},
 	}
 	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events}
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}

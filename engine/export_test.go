@@ -7,4 +7,5 @@ var (
 	Long       = long
 	StartRedis = startRedis
 	TestRand   = testRand
+	HasIndexes = func(e *Engine) bool { return e.data.hasIndexes() }
 )

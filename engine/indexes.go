@@ -72,7 +72,10 @@ func (ix *indexes) change(db int, cat catalog) {
 
 // removeAll removes the indexes of a database.
 func (ix *indexes) removeAll(db int) {
-	if ix.data.dbs[db].catalog.len() > 0 {
+	switch cat := ix.data.dbs[db].catalog; {
+	case cat != nil && db == 0 && !ix.data.isHere(PartsFrom): // a copy gets no version of its own (indexes_copies.go)
+		ix.set(db, nil)
+	case cat.len() > 0:
 		ix.change(db, catalog{})
 	}
 }

@@ -26,7 +26,8 @@ import (
 
 // moves applies the steps of moves. What these change is in dataset.owned and source.state.
 type moves struct {
-	belongings [3]belongings // their places in the list are in what other shards get
+	belongings [4]belongings // their places in the list are in what other shards get
+	copies     catalogCopies
 
 	entry   *currentEntry
 	data    *dataset
@@ -182,6 +183,7 @@ func (m *moves) empty(db int) {
 	}
 	space := m.data.dbs[db].space
 	m.data.dbs[db].space = nil // the garbage collector frees it, as after FLUSHDB
+	m.copies.dropUnused()
 	switch {
 	case !m.feed.on:
 	case db < PartsFrom:

@@ -306,7 +306,7 @@ func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCa
 		reply.Err(fault)
 	case !found:
 		r = &o.reply
-		*r = keptReply{Reply: reply, proto: 2, kept: r.kept[:0]}
+		*r = keptReply{Reply: reply, proto: 2, most: onceReplyMax, kept: r.kept[:0]}
 		if args[1][len(args[1])-1] == '3' {
 			r.proto = 3
 		}

@@ -10,6 +10,7 @@ import (
 type keptReply struct {
 	Reply
 	proto   int
+	most    int // bytes that are kept
 	kept    []byte
 	tooLong bool
 }
@@ -34,13 +35,13 @@ const (
 )
 
 func (r *keptReply) number(kind byte, n int64) {
-	if r.tooLong = r.tooLong || len(r.kept) > onceReplyMax; !r.tooLong {
+	if r.tooLong = r.tooLong || len(r.kept) > r.most; !r.tooLong {
 		r.kept = binary.AppendVarint(append(r.kept, kind), n)
 	}
 }
 
 func (r *keptReply) bytes(kind byte, format string, b []byte) {
-	if r.tooLong = r.tooLong || len(r.kept)+len(b) > onceReplyMax; !r.tooLong {
+	if r.tooLong = r.tooLong || len(r.kept)+len(b) > r.most; !r.tooLong {
 		r.kept = binary.AppendVarint(append(r.kept, kind), int64(len(format)+len(b)))
 		r.kept = append(append(r.kept, format...), b...)
 	}

@@ -169,7 +169,7 @@ func TestEveryCommandIsInASession(t *testing.T) {
 		}
 	}
 	for _, c := range engine.Commands() {
-		if !used[c.Name] && !strings.HasSuffix(c.Name, "|help") {
+		if !used[c.Name] && !strings.HasSuffix(c.Name, "|help") && !c.Has(engine.Relays) { // no client sends those
 			t.Errorf("%s is in no script of testdata", c.Name)
 		}
 	}

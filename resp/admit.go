@@ -23,7 +23,9 @@ const (
 func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
 	s := c.srv
 	problem := c.refuses(cmd, args)
-	if c.user != nil && problem == "" && !c.isOpen(cmd) {
+	if problem == "" && cmd.row.Has(engine.Relays) {
+		problem = c.refusesHop(args)
+	} else if c.user != nil && problem == "" && !c.isOpen(cmd) {
 		problem = c.deniedNow(cmd, args)
 	}
 	if c.face == Cluster && problem == "" {

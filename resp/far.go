@@ -84,6 +84,7 @@ type farCall struct {
 	steps   []queuedCommand // EXEC: the transaction
 	after   []uint32        // the shards that come next, if it is for several
 	sofar   []byte          // what those before have replied, as one reply
+	hop     *engine.Hop     // where it goes, if the shards relay it
 	reads   bool            // it may be sent again when its outcome is unknown, as it changes nothing, or is inside ONCE
 	tracks  bool            // CLIENT TRACKING: its keys are to be noted
 	ran     bool            // it is inside ONCE, and may have run before
@@ -108,6 +109,10 @@ func (c *Conn) sendElsewhere(cmd *command, args [][]byte) {
 	}
 	if cmd.shared || len(all) > 0 {
 		call.shard = shard
+	}
+	if len(all) > 0 && cmd.isRelayed() {
+		call.beginRelay()
+		shard = call.place(&s.layout)
 	}
 	f := c.farAt(shard)
 	if cmd.watches {
@@ -408,6 +413,11 @@ func (c *Conn) takeFar() (done bool) {
 		case isElsewhere(message):
 			call.sendAgain(c)
 			return false
+		case call.takeHop(message):
+			if !c.farAgain(call.place(&s.layout)).send(call) {
+				call.sendAgain(c)
+				return false
+			}
 		case len(call.after) > 0 && message[0] != '-':
 			call.addReply(message)
 			call.shard, call.after = call.after[0], call.after[1:]

@@ -55,10 +55,12 @@ func (l *farRetries) turn(now time.Duration) turn.Wake {
 // beginAnew has a command for several shards run at all of them again: a database may have moved to one where it was
 // before.
 func (call *farCall) beginAnew(l *layout) {
-	if !call.isWhole() {
+	if !call.isWhole() || call.hop != nil { // a relay knows which parts are done
 		return
 	}
-	if all := l.shardsFor(call.db, call.cmd); len(all) > 0 {
+	if all := l.shardsFor(call.db, call.cmd); len(all) > 0 && call.cmd.isRelayed() {
+		call.beginRelay()
+	} else if len(all) > 0 {
 		call.shard, call.after, call.sofar = all[0], all[1:], nil
 	}
 }
@@ -67,6 +69,9 @@ func (call *farCall) isWhole() bool { return call.steps == nil && call.cmd.row.S
 
 // place returns the shard with all that a request needs, as far as this node knows.
 func (call *farCall) place(l *layout) uint32 {
+	if call.hop != nil {
+		return l.shardOf(call.hop.Part)
+	}
 	if call.shard != 0 {
 		return call.shard
 	}

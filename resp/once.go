@@ -100,8 +100,12 @@ func (call *farCall) result(message []byte) []byte {
 
 // appendCommand adds the command of a call to what another shard gets.
 func (call *farCall) appendCommand(out []byte) []byte {
-	if call.once == nil {
-		return client.AppendCommand(out, call.args...)
+	args := call.args
+	if call.hop != nil {
+		args = call.hop.Wrap(args)
 	}
-	return client.AppendCommand(out, append(call.once[:3:3], call.args...)...)
+	if call.once != nil {
+		args = append(call.once[:3:3], args...)
+	}
+	return client.AppendCommand(out, args...)
 }

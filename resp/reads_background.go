@@ -99,7 +99,8 @@ func (b *backgroundReads) checkIndexes() {
 // start runs the reads on the state of now.
 func (b backgroundRead) start() {
 	c, reads, s := b.conn, b.reads, b.conn.srv
-	if s.engine().Misplaced(reads.reads) == engine.ErrElsewhere && c.face != Far {
+	fault, isRelayed := s.engine().Misplaced(reads.reads), reads.single && reads.steps[0].cmd.isRelayed()
+	if (fault == engine.ErrElsewhere || fault != "" && isRelayed) && c.face != Far {
 		c.frontIsMisplaced(c.out.Mark())
 		return
 	}

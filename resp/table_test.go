@@ -23,7 +23,8 @@ func TestRowsSayWhatFollowsFromThem(t *testing.T) {
 		if row.DBs != nil && row.DBs.InCluster == "" {
 			t.Errorf("%s has no reply for clients of Redis Cluster", cmd.name)
 		}
-		if row.Spread != nil && (!cmd.data || joins[row.Spread.Join] == nil && !row.Has(engine.ByCursor)) {
+		isJoined := cmd.isRelayed() || row.Has(engine.ByCursor)
+		if row.Spread != nil && (!cmd.data || !isJoined && joins[row.Spread.Join] == nil) {
 			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
 		}
 		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&
