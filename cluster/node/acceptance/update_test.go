@@ -48,12 +48,18 @@ func TestUpdate(t *testing.T) {
 			if err := uses(n, before.level); err != nil {
 				t.Errorf("before all nodes know the new one: %v", err)
 			}
+			for _, line := range searchCommands {
+				talkTo(t, n.Addr()).want(line, "unknown command")
+			}
 			n.WaitFor("answers of all nodes", func() error { return hearsAll(n, c.Nodes) })
 		}
 	}
 	run(first, newer)
 	for _, n := range c.Nodes {
 		n.WaitFor("the new level", func() error { return uses(n, engine.Level) })
+	}
+	for i, line := range searchCommands {
+		talkTo(t, c.Nodes[i].Addr()).want(line, []string{"OK", "OK", "doc"}[i])
 	}
 
 	last.Kill()
@@ -67,7 +73,11 @@ func TestUpdate(t *testing.T) {
 	if got := do(t, last, "GET", "writes"); got != "5" {
 		t.Errorf("writes: %q", got)
 	}
+	talkTo(t, last.Addr()).want(searchCommands[2], "doc")
 }
+
+// searchCommands do not exist below level 4.
+var searchCommands = []string{`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "FT.SEARCH docs *"}
 
 // hearsAll reports whether a node understands what the others answer to its questions, whatever their versions.
 func hearsAll(n *harness.Node, all []*harness.Node) error {

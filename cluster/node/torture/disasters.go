@@ -17,7 +17,8 @@ import (
 
 // startLoad lets clients work. Each life of the cluster has others.
 func (r *run) startLoad() {
-	r.load = load.Start(load.Options{Addrs: r.clientAddrs(), Seed: r.opt.Seed + r.lives, Rate: r.opt.Rate, Moves: r.opt.Shards > 1, Pages: r.opt.Dir})
+	r.load = load.Start(load.Options{Addrs: r.clientAddrs(), Seed: r.opt.Seed + r.lives, Rate: r.opt.Rate,
+		Moves: r.opt.Shards > 1, Pages: r.opt.Dir, Searches: true})
 }
 
 // newLife ends the load, checks it, and begins another one after the disaster.

@@ -36,6 +36,8 @@ type client struct {
 	session   string // of ONCE; "": none has begun
 	number    int    // of the last call in it
 	timeout   time.Duration
+
+	isResult func(v respclient.Value) bool // of the call under way, whose result may be an error; nil: it is none
 }
 
 const callTimeout = 5 * time.Second
@@ -90,7 +92,7 @@ func (c *client) receive(args []string) (v respclient.Value, o outcome) {
 		c.close()
 		return v, unknown
 	}
-	if !v.IsError() {
+	if !v.IsError() || c.isResult != nil && c.isResult(v) {
 		return v, done
 	}
 	code, _, _ := strings.Cut(v.Str, " ")

@@ -27,6 +27,8 @@
 //	L9  Transactions over several keys are strictly serializable (package serial): lists that grow and are read whole,
 //	    in MULTI and in scripts, some after WATCH, in pipelines, or sent again by ONCE. After some transactions, new
 //	    keys take the place of the old ones, which are read a last time and checked while the load goes on.
+//	L10 Each reply of FT.SEARCH is that of a scan at a moment between request and reply (package documents), while
+//	    hashes and JSON documents change and expire, and indexes are created over them and dropped.
 //
 // A call without a reply, or with -UNCERTAIN, may take effect at any later time. Every
 // other error reply means that the call was not applied, and is checked as such.
@@ -36,5 +38,5 @@
 //
 // There is one goroutine per client, and one that checks keys. Memory is bounded: of a key
 // that was checked only a fingerprint of its value stays, and the oldest of these keys are
-// read again, deleted and forgotten.
+// read again, deleted and forgotten. Only the history of documents stays until the end.
 package load

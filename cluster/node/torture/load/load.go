@@ -20,6 +20,8 @@ type Options struct {
 	Rate  int      // calls per second of the workers together; 2000 if 0
 	Moves bool     // the keys move between shards
 	Pages string   // directory for pictures of illegal histories; none if empty
+
+	Searches bool // some clients use documents and indexes, which all nodes must know
 }
 
 const (
@@ -34,6 +36,7 @@ const (
 	lockerID     = 150
 	subscriberID = 200
 	transactorID = 250
+	searcherID   = 280
 	readerID     = 300
 	followerID   = 999
 	checkerID    = 1000
@@ -57,6 +60,7 @@ type Load struct {
 	gap   gap
 
 	follower follower // of its client, and of Verify
+	searched searched
 
 	mu                      sync.Mutex
 	report                  Report
@@ -98,6 +102,9 @@ func Start(opt Options) *Load {
 	many(subscribers, subscriberID, l.subscribe)
 	many(transactors, transactorID, l.transact)
 	many(len(opt.Addrs)*readersPerNode, readerID, func(id int) { l.readAt(id, id%len(opt.Addrs)) })
+	if l.searched.history.Cut = opt.Moves; opt.Searches {
+		many(searchers, searcherID, l.search)
+	}
 	l.clients.Go(l.probe)
 	if !opt.Moves { // database 0 may be cut, and can't have such a stream then
 		l.clients.Go(func() { l.follow(followerID) })
@@ -201,6 +208,7 @@ func (l *Load) Stop() {
 	}
 	close(l.left)
 	<-l.checked
+	l.checkQueries()
 	if l.set != nil {
 		c := l.newClient(checkerID)
 		defer c.close()
@@ -235,6 +243,11 @@ func (l *Load) Verify(addr string) error {
 	}
 	if err := l.verifySets(c); err != nil {
 		return err
+	}
+	if l.opt.Searches {
+		if err := l.verifyIndexes(c); err != nil {
+			return err
+		}
 	}
 	v, o := c.do("GET", "total")
 	if o != done {

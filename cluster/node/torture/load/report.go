@@ -17,6 +17,7 @@ type Report struct {
 	Changes                          int            // of the counter, that FOXTAIL CHANGES has brought
 	Locks                            int            // taken
 	Transactions                     int            // over several keys, all checked
+	Queries                          int            // that have found their index; Stop checks them
 	Errors                           map[string]int // error replies by code
 	Problems                         []string       // the first of them
 	ProblemsCount                    int
@@ -24,9 +25,12 @@ type Report struct {
 
 // Report returns what is known by now.
 func (l *Load) Report() Report {
+	l.searched.mu.Lock()
+	defer l.searched.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.report
+	r.Queries = l.searched.history.Answered
 	r.Errors, r.Problems = maps.Clone(r.Errors), slices.Clone(r.Problems)
 	return r
 }
@@ -51,7 +55,7 @@ func (r Report) String() string {
 		codes = append(codes, fmt.Sprintf("%s %d", code, r.Errors[code]))
 	}
 	return fmt.Sprintf(`operations   %d: %d writes acknowledged, %d refused, %d of unknown outcome; %d reads
-checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d keys read again
+checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d queries; %d keys read again
 errors       %s`, r.Acknowledged+r.Refused+r.Uncertain+r.Reads, r.Acknowledged, r.Refused, r.Uncertain, r.Reads,
-		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, strings.Join(codes, ", "))
+		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Queries, r.Reread, strings.Join(codes, ", "))
 }

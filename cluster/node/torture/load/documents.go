@@ -1,0 +1,81 @@
+package load
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history/documents"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+const (
+	searchers       = 4
+	perSearchOfRate = 8 // of so many calls, one concerns documents
+)
+
+// searched is what the clients of documents and indexes have done (L10).
+type searched struct {
+	mu      sync.Mutex
+	history documents.History
+}
+
+// search writes documents, creates and drops indexes, and queries them.
+func (l *Load) search(id int) {
+	c, s := l.newClient(id), &l.searched
+	defer c.close()
+	every := 2 * int64(time.Second) * searchers * perSearchOfRate / int64(l.opt.Rate)
+	for !l.stopped() {
+		s.mu.Lock()
+		r := s.history.Next(c.rng, l.now())
+		s.mu.Unlock()
+		if l.ask(c, r); c.rng.IntN(50) == 0 {
+			c.close() // to go to another node
+		}
+		l.pause(time.Duration(c.rng.Int64N(every)))
+	}
+}
+
+// ask sends a request, and notes its outcome.
+func (l *Load) ask(c *client, r *documents.Request) (v respclient.Value, o outcome) {
+	c.isResult = r.IsResult
+	switch {
+	case len(r.Commands) == 1:
+		v, o = c.do(r.Commands[0]...)
+	case c.queue(r.Commands):
+		v, o = c.do("EXEC")
+	default:
+		o = refused
+	}
+	c.isResult = nil
+	l.count(r.Writes(), o)
+	l.searched.mu.Lock()
+	defer l.searched.mu.Unlock()
+	switch o {
+	case done:
+		if err := r.Done(v, l.now()); err != nil {
+			l.problem("L10: %v", err)
+		}
+	case refused:
+		r.Refused()
+	}
+	return v, o
+}
+
+// verifyIndexes asks each index for all documents, and checks all queries so far. REQUIRES: the clients have stopped.
+func (l *Load) verifyIndexes(c *client) error {
+	for _, r := range l.searched.history.Last(l.now()) {
+		if v, o := l.ask(c, r); o != done {
+			return fmt.Errorf("%q: %s", r.Commands[0], v.Str)
+		}
+	}
+	l.checkQueries()
+	return nil
+}
+
+// checkQueries looks for a moment for each query. REQUIRES: the clients have stopped.
+func (l *Load) checkQueries() {
+	if err := l.searched.history.Check(0); err != nil {
+		l.problem("L10: %v", err)
+	}
+}
