@@ -90,6 +90,8 @@ type CoreOptions struct {
 	ScriptSteps int
 	// DivideKeys is how many keys an entry puts into the parts of database 0 when that is cut; 0: the usual.
 	DivideKeys int
+	// BuildSteps is as in engine.Options.
+	BuildSteps int
 	// Background runs work on another goroutine, and then done on the loop; nil: the loop does both.
 	Background func(work, done func())
 	// SyncLog is as in resp.Options.
@@ -118,6 +120,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 		opt.Level = engine.Level
 	}
 	c.machine = &machine{core: c, engine: firstState(1, opt.Level), level: opt.Level, opening: true, backlog: backlog{mustStop: opt.Pause, budget: opt.ScriptSteps}}
+	c.machine.buildSteps = opt.BuildSteps
 	if c.syncUsec == nil {
 		c.syncUsec = func() uint64 { return 0 }
 	}
@@ -148,7 +151,7 @@ func (c *Core) Connect(cfg *cluster.Config) {
 	cfg.Level, cfg.MustSync = c.machine.level, engine.MustSync
 	cfg.ReuseMax = cmp.Or(cfg.ReuseMax, reuseMax)
 	cfg.NewStateMachine = func(shard uint32) cluster.StateMachine {
-		c.machine.engine = firstState(shard, c.machine.level)
+		c.machine.engine = engine.New(c.machine.options(shard > 1))
 		return c.machine
 	}
 	cfg.Behind = func(group uint32) (behind, full bool) {

@@ -19,6 +19,7 @@ type machine struct {
 	opening bool // restored in the background: the sessions don't see the engine yet
 	backlog
 
+	buildSteps  int        // engine.Options.BuildSteps
 	verdictBell *turn.Bell // nil while opening
 }
 
@@ -26,6 +27,11 @@ type machine struct {
 // move.
 func firstState(shard uint32, level int) *engine.Engine {
 	return engine.New(engine.Options{Level: level, NoDatabases: shard > 1})
+}
+
+// options returns those of the machine's engines.
+func (m *machine) options(noDatabases bool) engine.Options {
+	return engine.Options{Level: m.level, BuildSteps: m.buildSteps, NoDatabases: noDatabases}
 }
 
 // Apply implements cluster.StateMachine.
@@ -88,7 +94,7 @@ func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.engine.Snapsho
 
 // Restore implements cluster.StateMachine.
 func (m *machine) Restore(r io.Reader) (commit func(), err error) {
-	e, err := engine.Restore(engine.Options{Level: m.level}, r)
+	e, err := engine.Restore(m.options(false), r)
 	if err != nil {
 		return nil, err
 	}

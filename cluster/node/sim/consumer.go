@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/history/documents"
 	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
@@ -319,7 +320,7 @@ func (c *consumer) follow(id string, fields []respclient.Value) {
 	c.after = id
 	event, key := fields[1].Str, fields[3].Str
 	switch {
-	case len(fields) == 6:
+	case len(fields) == 6 && !documents.IsKey(key): // only strings are compared
 		c.keys[key] = fields[5].Str
 	case slices.Contains([]string{"del", "expired", "evicted", "rename_from", "move_from"}, event):
 		delete(c.keys, key)

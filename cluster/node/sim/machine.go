@@ -134,6 +134,7 @@ func (m *machine) hash() uint64 {
 // Snapshot implements cluster.StateMachine.
 func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	m.checker.state(m.p, m.state().Applied(), m.hash(), "snapshot")
+	m.checkIndexes()
 	m.p.w.stats.Snapshots++
 	return m.state().Snapshot(), nil
 }
@@ -163,6 +164,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		}
 		m.checker.restored(m.p, now)
 		m.checker.state(m.p, now, m.hash(), "restored")
+		m.checkIndexes()
 	}, nil
 }
 

@@ -87,6 +87,7 @@ type Stats struct {
 	Killed                    int // scripts
 	Evicted                   int // keys, at the node that knows of most
 	Reads, ReadsFailed        int
+	Queries                   int // that have found their index
 	Entries                   int // committed
 	Leaders                   int // terms that had one
 	Snapshots, Restores       int

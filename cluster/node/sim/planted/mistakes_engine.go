@@ -13,6 +13,24 @@ var inEngine = []Mistake{
 		{"engine", "dataset.divide", `if ds.dbs[0].len() > 0 {`, `if ds.dbs[0].len() > 1 {`},
 	}},
 
+	// Search
+	{"index-misses-expiry", false, "the query|an index is not|has a key that is gone", []change{
+		{"engine", "events.observe", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
+	}},
+	{"index-half-built", false, "the query", []change{
+		{"engine", "Call.completeIndex", `!ix.advance(def, numbers)`, `false`},
+	}},
+	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
+		{"engine", "Restore", `e.indexes.maintain() {`,
+			`e.indexes.maintain() { for _, b := range e.indexes.of(0) { b.prefixes = nil }`},
+	}},
+	{"index-lost-in-move", false, "the query", []change{
+		{"engine", "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},
+	}},
+	{"relay-skips-shard", false, "the query", []change{
+		{"engine", "relay.visit", `isLast: r.todo&^here == 0`, `isLast: true`},
+	}},
+
 	// Updates
 	{"level-of-the-program", false, "is not that of", []change{
 		{"engine", "currentEntry.lookup", `cmd.level <= en.level`, `cmd.level <= en.levelMax`},

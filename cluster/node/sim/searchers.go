@@ -1,0 +1,158 @@
+package sim
+
+import (
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history/documents"
+	"github.com/laurocaetano/foxtail/engine"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// In some runs a few clients write hashes and JSON documents, create and drop indexes over them, and query these at any
+// node. Package documents checks the replies.
+
+func init() {
+	casts = append(casts, func(w *world) actor {
+		if r := w.rng("searchers", 0); !w.sessions || w.source != nil || !w.shards && r.IntN(2) == 0 {
+			return nil
+		}
+		x := &searchers{w: w, history: documents.History{Cut: w.cuts}}
+		for i := range searchersCount {
+			c := &searcher{x: x, talker: talker{w: w, rand: w.rng("searcher", i)}}
+			c.of = c
+			x.all = append(x.all, c)
+		}
+		return x
+	})
+}
+
+const searchersCount = 4
+
+type searchers struct {
+	w       *world
+	all     []*searcher
+	history documents.History
+	stopped bool
+}
+
+func (x *searchers) start() {
+	for _, c := range x.all {
+		c.again()
+	}
+}
+
+// end waits until each client has asked each index a last time.
+func (x *searchers) end() {
+	x.stopped = true
+	x.w.until("the last queries have replies", settleLimit, func() bool {
+		for _, c := range x.all {
+			if c.lastAnswered < len(x.history.Last(0)) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (x *searchers) check() {
+	w := x.w
+	if err := x.history.Check(w.lostSince(w.checkers[0])); err != nil {
+		w.failf("%v", err)
+	}
+	for _, p := range w.procs {
+		if p.used && p.core != nil {
+			p.machines[p.group()].checkIndexes()
+		}
+	}
+	w.trace.add(0, "searchers", "%d queries", x.history.Answered)
+	w.stats.Queries = x.history.Answered
+}
+
+// checkIndexes fails the run unless each index equals one that is made anew.
+func (m *machine) checkIndexes() {
+	if err := engine.CheckIndexes(m.state()); err != nil {
+		m.p.w.failf("node %d after entry %d: an index is not what its keys give: %v", m.p.i, m.given, err)
+	}
+}
+
+// searcher is one of these clients. It has one request under way at a time.
+type searcher struct {
+	talker
+	x            *searchers
+	asked        *documents.Request // nil: none
+	isLast       bool               // it is one of the last queries
+	before       int                // replies that come before its result
+	lastAnswered int
+}
+
+func (c *searcher) again() { c.then(c.w.load.think(c.rand), c.next) }
+
+func (c *searcher) next() {
+	switch h := &c.x.history; {
+	case c.sock == nil:
+		c.connect(c.next)
+	case c.rand.IntN(20) == 0:
+		c.dropped()
+	case !c.x.stopped:
+		c.ask(h.Next(c.rand, c.w.now))
+	case c.lastAnswered < len(h.Last(0)):
+		c.isLast = true
+		c.ask(h.Last(c.w.now)[c.lastAnswered])
+	default:
+		c.hangUp()
+	}
+}
+
+func (c *searcher) ask(r *documents.Request) {
+	c.asked, c.before = r, 0
+	c.then(giveUpAfter+between(c.rand, 0, time.Second), c.dropped)
+	if len(r.Commands) == 1 {
+		c.send(r.Commands...)
+		return
+	}
+	c.before = 1 + len(r.Commands)
+	c.send(append(append([][]string{{"MULTI"}}, r.Commands...), []string{"EXEC"})...)
+}
+
+// received implements talking.
+func (c *searcher) received(v respclient.Value) {
+	r := c.asked
+	if c.before--; c.before >= 0 {
+		if v.IsError() { // the commands after a MULTI that is refused run by themselves, and concern loose keys only
+			c.dropped()
+		}
+		return
+	}
+	c.asked = nil
+	c.w.trace.mix(uint64(len(v.Elems)))
+	if c.w.updates && len(v.Elems) > 0 && strings.HasPrefix(v.Elems[0].Str, "ERR unknown command") {
+		v = v.Elems[0] // the node knows the query, and the cluster not yet
+	}
+	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
+	case r.IsResult(v):
+		if err := r.Done(v, c.w.now); err != nil {
+			c.w.failf("node %d: %v", c.p.i, err)
+		}
+		if c.isLast {
+			c.lastAnswered++
+		}
+	case code == "-UNCERTAIN":
+	case c.w.updates && strings.HasPrefix(v.Str, "ERR unknown command"):
+		if r.Refused(); c.isLast {
+			c.lastAnswered++
+		}
+	case isOneOf(code, notApplied):
+		r.Refused()
+	default:
+		c.w.failf("node %d replies %q to %q", c.p.i, v.Str, r.Commands[0])
+	}
+	c.again()
+}
+
+// dropped implements talking. The outcome of the request stays unknown.
+func (c *searcher) dropped() {
+	c.hangUp()
+	c.asked = nil
+	c.again()
+}
