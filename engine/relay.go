@@ -121,7 +121,9 @@ func (r *relay) append(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint32(dst, crc32.ChecksumIEEE(dst))
 }
 
-func appendBytes(dst, b []byte) []byte { return append(binary.AppendUvarint(dst, uint64(len(b))), b...) }
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
 
 func payloadOf(b []byte) *payload { return &payload{b: &blockReader{payload: b}} }
 
@@ -132,7 +134,8 @@ func readRelay(state []byte) (r relay, ok bool) {
 	}
 	d := payloadOf(state[:end])
 	version := d.uint()
-	r = relay{step: relayStep(d.uint()), todo: partSet(d.uint()), repairs: int(d.uint()), index: d.uint(), stale: d.uint()}
+	r = relay{step: relayStep(d.uint()), todo: partSet(d.uint()), repairs: int(d.uint())}
+	r.index, r.stale = d.uint(), d.uint()
 	r.catalog, r.found = d.take(d.count()), d.take(d.count())
 	d.done()
 	return r, d.b.err == nil && version == relayVersion && r.step <= stepCopy

@@ -184,7 +184,8 @@ func (f *searched) read(d *payload) {
 	f.result.Total = int64(d.uint())
 	for n := d.count(); n > 0 && d.b.err == nil; n-- {
 		hit := search.Hit{Part: -1 - len(f.loaded), Key: d.take(d.count()), Score: math.Float64frombits(d.uint())}
-		hit.Sort = search.SortValue{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint()), Text: d.take(d.count())}
+		hit.Sort = search.SortValue{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint())}
+		hit.Sort.Text = d.take(d.count())
 		l := loadedHit{key: hit.Key, payload: d.orNull(), sortKey: d.orNull()}
 		for m := d.count(); m > 0 && d.b.err == nil; m-- {
 			l.content = append(l.content, d.orNull())

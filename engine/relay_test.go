@@ -259,7 +259,8 @@ func (s *searching) compareGathered() {
 	}
 	into.Engine.Detach()
 	for _, line := range []string{"FT._LIST", "FT.SEARCH a * LIMIT 0 99", "FT.SEARCH b *", "FT.SEARCH alias *"} {
-		if got, want := s.run(into.Engine, 0, words(line)), s.run(s.whole, 0, words(line)); got.String() != want.String() {
+		got, want := s.run(into.Engine, 0, words(line)), s.run(s.whole, 0, words(line))
+		if got.String() != want.String() {
 			s.t.Fatalf("%s after a restore:\n%s\nOne shard replies:\n%s", line, got, want)
 		}
 	}

@@ -414,10 +414,7 @@ func (c *Conn) takeFar() (done bool) {
 			call.sendAgain(c)
 			return false
 		case call.takeHop(message):
-			if !c.farAgain(call.place(&s.layout)).send(call) {
-				call.sendAgain(c)
-				return false
-			}
+			c.sendHop(call)
 		case len(call.after) > 0 && message[0] != '-':
 			call.addReply(message)
 			call.shard, call.after = call.after[0], call.after[1:]

@@ -10,7 +10,9 @@ import (
 
 // A command with engine.JoinRelay goes from shard to shard, and each says where it goes next (engine/relay.go).
 
-func (c *command) isRelayed() bool { return c.row.Spread != nil && c.row.Spread.Join == engine.JoinRelay }
+func (c *command) isRelayed() bool {
+	return c.row.Spread != nil && c.row.Spread.Join == engine.JoinRelay
+}
 
 // beginRelay makes the call the first hop of its command.
 func (call *farCall) beginRelay() {
@@ -36,6 +38,13 @@ func (call *farCall) takeHop(message []byte) bool {
 	call.once, call.reads, call.ran = nil, call.hop.Repeats, call.cmd.kind == kindWrite
 	call.pause, call.until = 0, 0
 	return true
+}
+
+// sendHop sends the next hop, now or when its shard can be reached.
+func (c *Conn) sendHop(call *farCall) {
+	if !c.farAgain(call.place(&c.srv.layout)).send(call) {
+		call.sendAgain(c)
+	}
 }
 
 // refusesHop returns why a command with engine.Relays may not run. The node of the client has checked its rights.

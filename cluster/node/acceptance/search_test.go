@@ -141,7 +141,9 @@ func TestSearchOnTwoShards(t *testing.T) {
 	user.want("FT.DROPINDEX dens DD", "NOPERM")
 
 	backup, restored := filepath.Join(t.TempDir(), "backup"), harness.NewNode(t, "restored")
-	for _, args := range [][]string{{"backup", "--from", c.Nodes[0].Addr(), backup}, {"restore", backup, "--dir", restored.Dir}} {
+	for _, args := range [][]string{
+		{"backup", "--from", c.Nodes[0].Addr(), backup}, {"restore", backup, "--dir", restored.Dir},
+	} {
 		if out, err := child.Command(harness.Binary(t), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", args[0], err, out)
 		}

@@ -77,7 +77,9 @@ func TestUpdate(t *testing.T) {
 }
 
 // searchCommands do not exist below level 4.
-var searchCommands = []string{`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "FT.SEARCH docs *"}
+var searchCommands = []string{
+	`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "FT.SEARCH docs *",
+}
 
 // hearsAll reports whether a node understands what the others answer to its questions, whatever their versions.
 func hearsAll(n *harness.Node, all []*harness.Node) error {

@@ -96,8 +96,8 @@
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
 //	    holder until that releases it, or its time is over. Then all who wait for it get it (lockers.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
-//	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction. At each
-//	    snapshot, after each restore and at the end, each index equals one made anew (searchers.go).
+//	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction.
+//	    At each snapshot, after each restore and at the end, each index equals one made anew (searchers.go).
 //
 // # What catches what
 //

@@ -14,7 +14,8 @@ func TestCheck(t *testing.T) {
 		return &write{key: key, document: d, begin: begin, end: end}
 	}
 	found := func(begin, end time.Duration, hits ...hit) *query {
-		return &query{kind: hashes, index: "index", least: 1, most: 9, begin: begin, end: end, total: len(hits), hits: hits}
+		return &query{kind: hashes, index: "index", least: 1, most: 9, begin: begin, end: end,
+			total: len(hits), hits: hits}
 	}
 	for _, c := range []struct {
 		name    string

@@ -57,6 +57,8 @@ func (k kind) firm(i int) (key string, tag int) {
 // loose returns a key. All have one hash tag, so that they can be renamed to each other.
 func (k kind) loose(i int) string { return fmt.Sprintf("%s{0}loose%d", k, i) }
 
+func (k kind) index(i int) string { return fmt.Sprintf("%sindex%d", k, i) }
+
 func (k kind) keys() (all []string) {
 	for i := range firmKeys {
 		key, _ := k.firm(i)
@@ -95,7 +97,7 @@ func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 // Next returns a request that is sent now.
 func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	k := pick(r, hashes, jsons)
-	index := fmt.Sprintf("%sindex%d", k, r.IntN(2))
+	index := k.index(r.IntN(2))
 	key, _ := k.firm(r.IntN(firmKeys))
 	switch n := r.IntN(100); {
 	case n < 6:
@@ -125,7 +127,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 func (h *History) Last(now time.Duration) (all []*Request) {
 	for _, k := range []kind{hashes, jsons} {
 		for i := range 2 {
-			q := &query{kind: k, index: fmt.Sprintf("%sindex%d", k, i), begin: now, least: 1, most: numberMax, limit: 100}
+			q := &query{kind: k, index: k.index(i), begin: now, least: 1, most: numberMax, limit: 100}
 			all = append(all, &Request{Commands: q.commands(), history: h, query: q})
 		}
 	}

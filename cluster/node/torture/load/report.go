@@ -55,7 +55,9 @@ func (r Report) String() string {
 		codes = append(codes, fmt.Sprintf("%s %d", code, r.Errors[code]))
 	}
 	return fmt.Sprintf(`operations   %d: %d writes acknowledged, %d refused, %d of unknown outcome; %d reads
-checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d queries; %d keys read again
+checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d keys read again
+searched     %d queries of indexes
 errors       %s`, r.Acknowledged+r.Refused+r.Uncertain+r.Reads, r.Acknowledged, r.Refused, r.Uncertain, r.Reads,
-		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Queries, r.Reread, strings.Join(codes, ", "))
+		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries,
+		strings.Join(codes, ", "))
 }
