@@ -296,9 +296,13 @@ func (p *parser) compare() *Node {
 
 var errNoEmpty = errors.New("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
 
-// check refuses an empty word or tag where the fields that the query names index none.
+// check refuses an empty word or tag where the fields that the query names index none, and a range whose ends are
+// swapped. As Redis does, it lets all pass if each text and tag field of the index has INDEXEMPTY.
 func check(root *Node, fields []Field) (err error) {
 	isEmpty := func(n *Node) bool { return n.Kind == Word && n.Text == "" }
+	if !slices.ContainsFunc(fields, func(f Field) bool { return f.Kind <= TagField && !f.IndexesEmpty }) {
+		return nil
+	}
 	var text, withEmpty Mask
 	for _, f := range fields {
 		if f.Kind == TextField && !f.NoIndex {
@@ -310,6 +314,10 @@ func check(root *Node, fields []Field) (err error) {
 	}
 	root.Walk(func(n *Node) bool {
 		switch {
+		case err != nil:
+		case n.Kind == Numeric && n.Range.Min > n.Range.Max:
+			err = fmt.Errorf("Invalid numeric range (min > max): @%s:[%s %s]",
+				n.Field.Name, fixed(n.Range.Min), fixed(n.Range.Max))
 		case n.Kind == Tag && !n.Field.IndexesEmpty && slices.ContainsFunc(n.Children, isEmpty),
 			isEmpty(n) && n.Mask != AllFields && n.Mask.And(text) != Mask{} && n.Mask.And(withEmpty) == Mask{}:
 			err = errNoEmpty
