@@ -89,7 +89,7 @@ func (e *explainer) words(n *Node, depth int) {
 			e.word(depth+1, n.Mask, Lower(unescape(w)), 1)
 		}
 	default:
-		e.word(depth, n.Mask, n.asWritten(), n.Weight)
+		e.word(depth, n.Mask, n.Text, n.Weight)
 		return
 	}
 	e.indent(depth)
@@ -153,7 +153,7 @@ func (e *explainer) node(n *Node, depth int) {
 	case Infix:
 		e.printf("INFIX{*%s*}", n.asWritten())
 	case Wildcard:
-		e.printf("WILDCARD{%s}", n.asWritten())
+		e.printf("WILDCARD{%s}", n.Text)
 	case Fuzzy:
 		e.printf("FUZZY{%s}", n.Text)
 	}

@@ -52,10 +52,10 @@ type Node struct {
 	// HasInOrder says that the query has set InOrder, which then overrides the request.
 	HasInOrder bool
 
-	written []string // for Explain: a pattern, a shape or the words of a tag, as the query has them
+	written []string // for Explain: an affix, a shape or the words of a tag, as the query has them
 }
 
-// Range is a range of numbers. Its ends may be infinite, and Min may be above Max.
+// Range is a range of numbers. Its ends may be infinite. Min may be above Max: see check.
 type Range struct {
 	Min, Max                 float64
 	ExcludesMin, ExcludesMax bool

@@ -357,7 +357,7 @@ func (p *parser) pattern(keepsCase bool) *Node {
 	written := p.value(t)
 	n := textNode(Prefix+Kind(t.kind-tokPrefix), unescape(written))
 	if n.Kind == Wildcard {
-		n.Text, n.written = dropBackslashes(written), []string{written}
+		n.Text = dropBackslashes(written)
 	} else {
 		n.written = []string{n.Text}
 	}

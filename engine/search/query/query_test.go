@@ -127,6 +127,7 @@ var trees = []struct{ query, first, later string }{
 	{"@n:[(-$n $inf]", "Syntax error at offset 6 near n", "n{-5 +Inf true false}"},
 	{"@n:[$inf 1]", "Syntax error at offset 4 near inf", "Bad lower range: inf"},
 	{"@n:[1 $w]", "Syntax error at offset 6 near w", "Bad upper range: Word"},
+	{"@n:[2 1]", "Invalid numeric range (min > max): @n:[2.000000 1.000000]", same},
 	{"@n:[1 x]", "Syntax error at offset 6 near x", same},
 	{"@n > 1 @n<=-$n", "Syntax error at offset 5 near 1", "and(n{1 +Inf true false} n{-Inf -5 false false})"},
 	{"@n==1 | @n!=2", "Syntax error at offset 4 near 1", "or(n{1 1 false false} not(n{2 2 false false}))"},
@@ -215,7 +216,7 @@ func TestExplain(t *testing.T) {
     }
     OPTIONAL{
       TAG:@t {
-        A
+        a
         INTERSECT {
           b
           c

@@ -181,7 +181,7 @@ func (q *Query) expand(n *query.Node, mask query.Mask, parts []*Index) (terms []
 			}
 			return true
 		}
-		if number, ok := x.numbers.Get(""); ok && n.Kind == query.Fuzzy {
+		if number, ok := x.numbers.Get(""); ok && (n.Kind == query.Fuzzy || n.Text == "") {
 			visit("", number)
 		}
 		x.numbers.Ascend(max(start, "\x01"), visit) // behind the stems

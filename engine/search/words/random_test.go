@@ -216,7 +216,7 @@ func TestOnlyContentsCount(t *testing.T) {
 			}
 		}
 	}
-	if got := bits.Sum64(); got != 0x5f9c15f3fcd7d04e {
+	if got := bits.Sum64(); got != 0x16082a9c05b7634f {
 		t.Errorf("the scores have changed: their hash is %#x", got)
 	}
 	for number := range docs {

@@ -79,8 +79,7 @@ func (s Scoring) rarity(documents, having int64) float64 {
 	if !s.isStandard() {
 		return math.Logb(1 + float64(documents)/float64(max(having, 1)))
 	}
-	odds := (float32(max(documents-having, 0)) + 0.5) / (float32(having) + 0.5)
-	return exactmath.Log(float64(1 + float32(odds)))
+	return exactmath.Log(1 + (float64(max(documents-having, 0))+0.5)/(float64(having)+0.5))
 }
 
 // Score returns the score of a document that matches the query. docScore is the document's own, from 0 to 1.
