@@ -22,7 +22,7 @@ func TestEngineIsPure(t *testing.T) {
 	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
 	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
-		"search/query", "search/words"} {
+		"search", "search/query", "search/words"} {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no source in %s: %v", dir, err)
@@ -38,6 +38,9 @@ func TestEngineIsPure(t *testing.T) {
 			}
 			for _, imp := range file.Imports {
 				name, _ := strconv.Unquote(imp.Path.Value)
+				if path == filepath.Join("search", "keys.go") && name == "hash/maphash" {
+					continue // a hash table that is never walked
+				}
 				for _, f := range forbidden {
 					if name == f || strings.HasPrefix(name, f+"/") && name != "math/rand/v2" {
 						t.Errorf("%s: imports %s", set.Position(imp.Pos()), name)
