@@ -47,8 +47,8 @@ func (c *Call) changeCatalog(cat catalog) {
 	c.OK()
 }
 
-// findIndex returns the definition with a name or alias, if the user may read all its keys. Else it returns nil, and has
-// replied: with missing if there is none.
+// findIndex returns the definition with a name or alias, if the user may read all its keys. Else it returns nil, and
+// has replied: with missing if there is none.
 func (c *Call) findIndex(name []byte, missing func(name []byte) Error) *definition {
 	def := c.catalog().find(name)
 	if def == nil {

@@ -35,7 +35,8 @@ func cmdFtAliaslist(c *Call) {
 	case def == nil:
 		c.Err(errNoSuchIndex(c.Args[1]))
 	case c.mayUse(def, false):
-		aliases := slices.DeleteFunc(slices.Clone(c.catalog().aliases), func(a alias) bool { return a.index != def.Name })
+		aliases := slices.Clone(c.catalog().aliases)
+		aliases = slices.DeleteFunc(aliases, func(a alias) bool { return a.index != def.Name })
 		c.Set(len(aliases))
 		for _, a := range aliases {
 			c.BulkString(a.name)
@@ -123,7 +124,9 @@ func replyInfo(r Reply, def *definition, f indexFigures) {
 			"bytes_collected", 0.0, "total_ms_run", 0.0, "total_cycles", 0.0, "average_cycle_time_ms", 0.0,
 			"last_run_time_ms", 0.0, "gc_numeric_trees_missed", 0.0, "gc_blocks_denied", 0.0,
 		},
-		"cursor_stats", search.Map{"global_idle", zero, "global_total", zero, "index_capacity", zero, "index_total", zero})
+		"cursor_stats", search.Map{
+			"global_idle", zero, "global_total", zero, "index_capacity", zero, "index_total", zero,
+		})
 	if def.StopWords != nil {
 		words := []any{}
 		for _, word := range def.StopWords {

@@ -115,7 +115,11 @@ func (c *Call) parseSearch(def *definition) *search.Request {
 
 // searchPrice is the price of a query. It can't be the steps that one takes, which depend on the history of the index.
 func searchPrice(h *scriptHost, _ *Command, args [][]byte) int {
-	return cost(1+len(args[len(args)-1])/64+len(args)/8, 64+h.caller.e.data.lenOf(h.db)/16)
+	size := 0
+	for _, arg := range args {
+		size += 8 + len(arg)
+	}
+	return cost(1+size/64, 64+h.caller.e.data.lenOf(h.db)/16)
 }
 
 var _ = ftCommand("ft.search", -3, ReadOnly|Slow, cmdFtSearch).querying(firstArgument).priced(searchPrice).

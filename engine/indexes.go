@@ -142,7 +142,8 @@ func (ix *indexes) note(number int, class NotifyClass, event string, key []byte)
 		if def.Covers(key) {
 			from := len(ix.keys)
 			ix.keys = append(ix.keys, key...)
-			ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys), class == NotifyHash && event != "hexpired"})
+			byCommand := class == NotifyHash && event != "hexpired"
+			ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys), byCommand})
 			return
 		}
 	}

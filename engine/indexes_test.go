@@ -233,7 +233,7 @@ func TestIndexesFollowTheKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if b.indexes.maintain() || b.MemoryUsed() != a.e.MemoryUsed() {
-			t.Fatalf("a restored engine is still building, or has %d bytes and not %d", b.MemoryUsed(), a.e.MemoryUsed())
+			t.Fatalf("a restored engine still builds, or has %d bytes, not %d", b.MemoryUsed(), a.e.MemoryUsed())
 		}
 	}
 	if hits == 0 {
@@ -290,6 +290,39 @@ func TestIndexesLeaveOutWhatIsDue(t *testing.T) {
 	if fault := n.e.Following().Fault; fault != "" {
 		t.Fatal(fault)
 	}
+}
+
+// What expires before HSET, or by it, leaves the index although HSET sets no field of that.
+func TestExpiryBesideHset(t *testing.T) {
+	n := newSearchNode(t)
+	n.want("FT.CREATE h "+hashSchema, "+OK")
+	n.fillHashes(2)
+	n.want("HSET d:00001 other 1", ":1")
+	n.want("PEXPIRE d:00000 10", ":1")
+	n.want("HPEXPIRE d:00001 20 FIELDS 1 n", "*1 :1")
+	n.want("FT.SEARCH h @n:[0,9] LIMIT 0 0 DIALECT 2", "*1 :2")
+	n.nowMs += 10
+	n.want("HSET x:1 other 1", ":1")
+	n.want("FT.SEARCH h @n:[0,9] LIMIT 0 0 DIALECT 2", "*1 :1")
+	n.nowMs += 10
+	n.want("HSETNX d:00001 other 2", ":0")
+	n.want("FT.SEARCH h @n:[0,9] LIMIT 0 0 DIALECT 2", "*1 :0")
+}
+
+// An entry removes only so many keys. Those that are left are in no total.
+func TestManyKeysExpireTogether(t *testing.T) {
+	n := newSearchNode(t)
+	n.want("FT.CREATE h PREFIX 1 d: SCHEMA t TAG", "+OK")
+	n.fillHashes(dueMax + 2000)
+	for i := range dueMax + 1999 {
+		n.batch.Command(0, args(fmt.Sprintf("PEXPIRE d:%05d 10", i)))
+	}
+	n.apply()
+	n.want("FT.SEARCH h * LIMIT 0 0", fmt.Sprint("*1 :", dueMax+2000))
+	n.nowMs += 10
+	n.apply()
+	n.want("DBSIZE", ":2000")
+	n.want("FT.SEARCH h * LIMIT 0 0", "*1 :1")
 }
 
 func TestQueryWaitsForItsIndex(t *testing.T) {

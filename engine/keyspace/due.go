@@ -12,8 +12,8 @@ func (c DueCursor) isBefore(d deadlineItem) bool {
 	return c.ms < d.ms || c.ms == d.ms && c.hash < d.hash
 }
 
-// EachDueKey calls f for the keys after a cursor whose deadline is not after nowMs, and moves the cursor past them. When
-// f returns false, it gets only the keys with the same deadline and hash any more. f must not change s.
+// EachDueKey calls f for the keys after a cursor whose deadline is not after nowMs, and moves the cursor past them.
+// When f returns false, it gets only the keys with the same deadline and hash any more. f must not change s.
 func (s *Space) EachDueKey(c *DueCursor, nowMs int64, f func(Record) bool) {
 	s.eachDue(&s.deadlines, c, nowMs, f)
 }
