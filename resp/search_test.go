@@ -95,6 +95,7 @@ func TestSearchFollowsACL(t *testing.T) {
 
 func TestSearchConfig(t *testing.T) {
 	h := newHarness(t)
+	h.rep.status.Level = 2 // settings are those of all nodes
 	c := h.dial()
 	c.expect("+OK\r\n", strings.Fields("FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC")...)
 	c.expect("+OK\r\n", "JSON.SET", "k", "$", `{"n":1}`)
