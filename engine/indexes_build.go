@@ -273,10 +273,11 @@ func AwaitsIndex(e *Engine, db int, cmd *Command, args [][]byte) (awaits bool) {
 	return awaits
 }
 
-// FreezeIndex gives v the index that a read needs, if there is one. REQUIRES: v has just been made by e, for db.
-func (v *ReadView) FreezeIndex(e *Engine, db int, cmd *Command, args [][]byte) {
-	e.indexes.eachNeeded(db, cmd, args, func(number int, b *builtIndex) {
-		if frozen := v.e.indexes.at(number, b.def); len(frozen.prefixes) > 0 && e.indexes.isComplete(b) {
+// FreezeIndex gives v the index that a read needs, if there is one. The engine's goroutine must call it.
+// REQUIRES: v has just been made, for db.
+func (v *ReadView) FreezeIndex(db int, cmd *Command, args [][]byte) {
+	v.live.eachNeeded(db, cmd, args, func(number int, b *builtIndex) {
+		if frozen := v.e.indexes.at(number, b.def); len(frozen.prefixes) > 0 && v.live.isComplete(b) {
 			frozen.index, frozen.prefixes = b.index.Freeze(), nil
 		}
 	})

@@ -374,7 +374,7 @@ func TestQueryOnReadView(t *testing.T) {
 	}
 	v := n.e.ReadView(0)
 	defer v.Release()
-	v.FreezeIndex(n.e, 0, cmd, query)
+	v.FreezeIndex(0, cmd, query)
 	if AwaitsIndex(&v.e, 0, cmd, query) {
 		t.Fatal("the view has no index")
 	}

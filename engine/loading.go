@@ -17,7 +17,7 @@ func (e *Engine) BeginLoading() { e.data.loading, e.source.obeys = true, true }
 func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()), each func(r *value.RDBRecord) (take bool, err error)) error {
 	e.entry.level = e.opt.Level
 	e.begin(Entry{Index: e.entry.applied + 1, Term: 1, Seed: seed})
-	e.write.cmd = Lookup([]byte("restore"))
+	e.write.e, e.write.cmd = e, Lookup([]byte("restore"))
 	err := f.EachParsed(&e.config, background, func(records []value.RDBRecord) error {
 		for i := range records {
 			if i%PrefetchMax == 0 {
@@ -25,7 +25,7 @@ func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
 			}
 			take, err := each(&records[i])
 			if take && err == nil {
-				err = e.loadRecord(&records[i])
+				err = e.write.loadRecord(&records[i])
 			}
 			if err != nil {
 				return err
@@ -38,14 +38,15 @@ func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
 	return err
 }
 
-func (e *Engine) loadRecord(r *value.RDBRecord) error {
+// loadRecord stores a key of an RDB file, as RESTORE would.
+func (c *Call) loadRecord(r *value.RDBRecord) error {
+	e := c.e
 	if r.DB >= len(e.data.dbs) {
 		return fmt.Errorf("key %q is in database %d, and there are %d", r.Key, r.DB, len(e.data.dbs))
 	}
 	if e.data.dbs[r.DB].space == nil {
 		e.data.space(r.DB).Expect(r.Keys)
 	}
-	c := &e.write
 	*c = Call{Reply: Discard, e: e, cmd: c.cmd, db: r.DB, applying: true}
 	if r.Parsed.Type == value.TypeString {
 		c.SetString(r.Key, r.Parsed.Blob, r.UntilMs)

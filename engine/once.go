@@ -354,7 +354,7 @@ func (c *Call) runOnce(args [][]byte) {
 	if !mayRun {
 		return
 	}
-	if fault = e.refusesNow(cmd); fault != "" {
+	if fault = e.source.refusesNow(cmd); fault != "" {
 		c.Err(fault)
 		return
 	}
@@ -382,11 +382,11 @@ func isScriptRefused(r *keptReply, began, readOnly bool) bool {
 }
 
 // refusesNow returns why a command that has not run before can't run now; "": it can.
-func (e *Engine) refusesNow(cmd *Command) (fault Error) {
-	if e.source.protected {
-		fault = e.source.refuses(cmd)
+func (s *source) refusesNow(cmd *Command) (fault Error) {
+	if s.protected {
+		fault = s.refuses(cmd)
 	}
-	if fault == "" && e.entry.full && cmd.Flags&DenyOOM != 0 {
+	if fault == "" && s.entry.full && cmd.Flags&DenyOOM != 0 {
 		fault = errOOM
 	}
 	return fault
@@ -424,7 +424,7 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 	for _, q := range queued[1:] {
 		commandHash(h, q.DB, q.Args)
 		if cmd, fault := e.Resolve(q.Args); fault == "" && refused == "" {
-			refused = e.refusesNow(cmd)
+			refused = e.source.refusesNow(cmd)
 		}
 	}
 	call, r, mayRun := e.onceRun.asked(queued[0].Args, reply, h.Sum64())

@@ -51,12 +51,13 @@ func (cmd *Command) CanRunInBackground() bool { return cmd.Flags&CatScripting ==
 type ReadView struct {
 	e     Engine // with the fields that reads need
 	views []*keyspace.Snapshot
+	live  *indexes // of the engine that has made it
 }
 
 // ReadView returns the current state of some databases, for reads that were too much for View. Don't
 // call it during Apply.
 func (e *Engine) ReadView(dbs ...int) *ReadView {
-	v := &ReadView{e: Engine{opt: e.opt, config: e.config}}
+	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, live: &e.indexes}
 	v.e.connect()
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned

@@ -117,7 +117,7 @@ func (b backgroundRead) start() {
 	state, nowMs := s.engine().ReadView(dbs...), s.now.UnixMs
 	state.ReadAs(c.user)
 	for cmd, read := range reads.reads {
-		state.FreezeIndex(s.engine(), read.DB, cmd, read.Args)
+		state.FreezeIndex(read.DB, cmd, read.Args)
 	}
 	out := wire.NewWriter(s.scratch.Apart(), c.out.Proto())
 	began := time.Duration(0)
