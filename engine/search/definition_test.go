@@ -122,7 +122,8 @@ func TestAlter(t *testing.T) {
 			t.Errorf("%.80s:\n got %v\nwant %s", c[0], err, c[1])
 		}
 	}
-	if _, err := create(t, "i MAXTEXTFIELDS SCHEMA a TEXT").Alter(split("SCHEMA ADD"+manyFields(40, "TEXT")), nil); err != nil {
+	wide := create(t, "i MAXTEXTFIELDS SCHEMA a TEXT")
+	if _, err := wide.Alter(split("SCHEMA ADD"+manyFields(40, "TEXT")), nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -177,8 +178,9 @@ func FuzzCreate(f *testing.F) {
 			return
 		}
 		if altered, err := d.Alter(split(added), nil); err == nil {
+			last := len(d.Fields) - 1
 			if len(altered.Fields) <= len(d.Fields) ||
-				fmt.Sprint(altered.Fields[len(d.Fields)-1].info(false)) != fmt.Sprint(d.Fields[len(d.Fields)-1].info(false)) {
+				fmt.Sprint(altered.Fields[last].info(false)) != fmt.Sprint(d.Fields[last].info(false)) {
 				t.Fatal("ALTER has changed a field, or added none")
 			}
 			d = altered

@@ -43,5 +43,6 @@
 // the query, and the hits up to the end of LIMIT. A pattern may stand for any number of tags.
 //
 // No tree keeps keys or numbers in order, as each write would pay for it. The bounds of the pages do that work: a
-// range skips pages, and the best hits are taken from the few pages that promise most (rank.go).
+// range skips pages, and the best hits are taken from the few pages that promise most (rank.go). Scores have no such
+// bounds: where they decide the order and can differ, each document that matches is scored.
 package search

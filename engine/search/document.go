@@ -41,12 +41,22 @@ type Value struct {
 	Elems  []Value // of an Array that is a match; arrays within it need none
 }
 
+// A document may take maxReading bytes in one index, where each value and each tag counts valueBytes more than its
+// length. Many fields can name one large value, so the size of the document is no bound.
+const (
+	maxReading = 128 << 20
+	valueBytes = 32
+)
+
+var errTooMuchToRead = errors.New("The values of the document are too large: an index takes 128 MiB of each")
+
 // reading is what a definition makes of a document. Its memory is used again for the next one.
 type reading struct {
 	fields   []fieldValues
 	language words.Language
 	score    float64
 
+	taken  int // see maxReading
 	values []Value
 	bytes  []byte // holds the strings of fields
 }
@@ -67,7 +77,7 @@ func (r *reading) read(d *Definition, doc Document) error {
 	if len(r.fields) != len(d.Fields) {
 		r.fields = make([]fieldValues, len(d.Fields))
 	}
-	r.bytes = r.bytes[:0]
+	r.restart()
 	for i := range d.Fields {
 		if err := r.readField(d, &d.Fields[i], doc, &r.fields[i]); err != nil {
 			return err
@@ -82,6 +92,14 @@ func (r *reading) read(d *Definition, doc Document) error {
 		}
 	}
 	return nil
+}
+
+func (r *reading) restart() { r.bytes, r.taken = r.bytes[:0], 0 }
+
+// take counts a value, and reports whether the document is still small enough.
+func (r *reading) take(text []byte) bool {
+	r.taken += valueBytes + len(text)
+	return r.taken <= maxReading
 }
 
 func (r *reading) languageOf(d *Definition, doc Document) words.Language {
@@ -167,7 +185,9 @@ func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldVa
 		}
 	}
 	for i := range values {
-		if v := &values[i]; v.Kind != Null {
+		if v := &values[i]; !r.take(v.Text) {
+			return errTooMuchToRead
+		} else if v.Kind != Null {
 			if err := r.readValue(f, v, into); err != nil {
 				return err
 			}
@@ -191,7 +211,9 @@ func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
 		if v.Kind == Bool {
 			text = boolTexts[bit(v.Number != 0)]
 		}
-		r.splitTags(f, text, into)
+		if r.splitTags(f, text, into); r.taken > maxReading {
+			return errTooMuchToRead
+		}
 	case NumericField:
 		n, ok := v.Number, v.Number == v.Number
 		if v.Kind == String {
@@ -219,7 +241,7 @@ func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
 
 // splitTags adds the tags in a text. Spaces around a tag do not count, unless the field has no separator.
 func (r *reading) splitTags(f *Field, text []byte, into *fieldValues) {
-	for isLast := false; !isLast; {
+	for isLast := false; !isLast && r.take(nil); {
 		tag := text
 		if at := bytes.IndexByte(text, f.Separator); at >= 0 && f.Separator != 0 {
 			tag, text = text[:at], text[at+1:]
@@ -229,11 +251,9 @@ func (r *reading) splitTags(f *Field, text []byte, into *fieldValues) {
 		if f.Separator != 0 {
 			tag = trimSpaces(tag)
 		}
-		// A value that only repeats one tag does not take memory for each time.
-		if n := len(into.strings); len(tag) == 0 && !f.IndexEmpty || n > 0 && bytes.Equal(into.strings[n-1], tag) {
-			continue
+		if len(tag) > 0 || f.IndexEmpty {
+			into.strings = append(into.strings, r.keep(tag, f.CaseSensitive))
 		}
-		into.strings = append(into.strings, r.keep(tag, f.CaseSensitive))
 	}
 }
 

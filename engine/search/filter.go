@@ -41,13 +41,18 @@ func (e *expression) bind(d *Definition, position func(path string) int) {
 	}
 }
 
-// passesFilter reports whether a document belongs to the index. It uses the memory of r.
-func (d *Definition) passesFilter(key []byte, doc Document, r *reading) bool {
-	if d.filter == nil {
-		return true
+// admit reads a document if the FILTER lets it into the index. The error says why it does not fit.
+func (r *reading) admit(d *Definition, key []byte, doc Document) (passes bool, err error) {
+	if d.filter != nil {
+		r.restart()
+		passes := isTrue((&evaluation{key: key, doc: doc, r: r}).value(d.filter))
+		if r.taken > maxReading {
+			return true, errTooMuchToRead
+		} else if !passes {
+			return false, nil
+		}
 	}
-	r.bytes = r.bytes[:0]
-	return isTrue((&evaluation{key: key, doc: doc, r: r}).value(d.filter))
+	return true, r.read(d, doc)
 }
 
 // evaluation is one run of a filter.
@@ -86,7 +91,7 @@ func (ev *evaluation) value(e *expression) Value {
 	}
 	var args [3]Value
 	for i, operand := range e.operands {
-		if args[i] = ev.value(operand); args[i].Kind == Unreadable {
+		if args[i] = ev.value(operand); args[i].Kind == Unreadable || !ev.r.take(args[i].Text) {
 			return noValue
 		}
 		if e.op == "&&" && !isTrue(args[i]) || e.op == "||" && isTrue(args[i]) {
@@ -128,6 +133,8 @@ func (ev *evaluation) property(path int) Value {
 		v.Kind = Null
 	case v.Kind == Bool:
 		v.Kind = Number
+	case !ev.r.take(v.Text):
+		return noValue
 	case v.Kind == String:
 		v.Text = ev.r.keep(v.Text, true)
 	}

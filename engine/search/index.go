@@ -69,11 +69,11 @@ func (x *Index) HasDocument(key []byte) bool {
 func (x *Index) Put(key []byte, doc Document) {
 	r := x.scratch
 	defer r.trim()
-	if !x.def.passesFilter(key, doc, r) {
+	passes, err := r.admit(x.def, key, doc)
+	if !passes {
 		x.Remove(key)
 		return
 	}
-	err := r.read(x.def, doc)
 	n, ok := x.keys.find(key)
 	if !ok {
 		n = x.keys.add(x.now, key)

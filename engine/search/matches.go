@@ -14,8 +14,10 @@ import (
 func (r *Request) Matches(key []byte, doc Document) (bool, error) {
 	d := r.Definition
 	m := &matcher{}
-	if !d.Covers(key) || r.inKeys != nil && !slices.Contains(r.inKeys, string(key)) ||
-		!d.passesFilter(key, doc, &m.reading) || m.read(d, doc) != nil {
+	if !d.Covers(key) || r.inKeys != nil && !slices.Contains(r.inKeys, string(key)) {
+		return false, nil
+	}
+	if passes, unfit := m.admit(d, key, doc); !passes || unfit != nil {
 		return false, nil
 	}
 	// Package words has tests of its own against plain code. Here it gets an index of this one document.

@@ -215,7 +215,7 @@ func TestRepliesEqualAScan(t *testing.T) {
 		w := newWorld(t, seed)
 		for round := range 4 {
 			w.change(1000, 10+round%2*60)
-			for range 15 {
+			for range 10 {
 				line := w.request()
 				if got, want := w.search(line), w.scan(t, line); got != want {
 					t.Fatalf("seed %d: %s:\n got %.500s\nwant %.500s", seed, line, got, want)

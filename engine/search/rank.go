@@ -25,6 +25,8 @@ type ranking struct {
 	prefix []byte      // of the least keys of all pages, if keys decide the order
 	loaded reading
 	loose  Field // the field of SORTBY, as it is read from documents
+
+	loadedBytes, longest int64 // of the sort values that were read from documents
 }
 
 type rankedHit struct {
@@ -32,7 +34,12 @@ type rankedHit struct {
 	doc uint32
 }
 
-var errNoDocuments = errors.New("SORTBY of this field needs the documents, which are not at hand")
+const maxLoadedBytes = 512 << 20
+
+var (
+	errNoDocuments   = errors.New("SORTBY of this field needs the documents, which are not at hand")
+	errTooMuchToSort = errors.New("SORTBY needs more than 512 MiB: make the field SORTABLE, or ask for less with LIMIT")
+)
 
 func newRanking(r *Request, searchers []*searcher, document func(int, []byte) Document) *ranking {
 	k := &ranking{meter: searchers[0].meter, r: r, searchers: searchers, document: document,
@@ -235,9 +242,15 @@ func (k *ranking) load(part int, key []byte) SortValue {
 	if doc == nil {
 		return SortValue{}
 	}
-	k.loaded.bytes = k.loaded.bytes[:0]
+	k.loaded.restart()
 	var v fieldValues
 	k.fail(k.loaded.readField(k.r.Definition, &k.loose, doc, &v)) // the same values have been indexed
+	// What the heap holds at a moment depends on the order of visits. These two bounds of it end up the same in any.
+	k.loadedBytes += int64(len(v.sortText))
+	k.longest = max(k.longest, int64(len(v.sortText)))
+	if min(k.loadedBytes, k.longest*int64(k.size)) > maxLoadedBytes {
+		k.fail(errTooMuchToSort)
+	}
 	return SortValue{IsSet: v.hasSort, Text: v.sortText}
 }
 

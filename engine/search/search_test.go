@@ -98,6 +98,22 @@ func TestDocumentsThatDoNotFit(t *testing.T) {
 	}
 }
 
+func TestManyFieldsOverALargeValue(t *testing.T) {
+	var schema string
+	for i := range 200 {
+		schema += fmt.Sprintf(" s AS f%d GEOSHAPE", i)
+	}
+	large := object{"s": strings.Repeat("x", 1<<20)}
+	filter := strings.Repeat("@s==@s&&", 100) + "1"
+	for _, line := range []string{"i SCHEMA" + schema, "i FILTER " + filter + " SCHEMA t TAG"} {
+		s := newStore(t, line)
+		s.put("a", large)
+		if _, reason := s.Failure(); reason != errTooMuchToRead.Error() {
+			t.Errorf("%.20s: the reason is %q", line, reason)
+		}
+	}
+}
+
 func TestOrder(t *testing.T) {
 	s := newStore(t, "i SCORE_FIELD s SCHEMA w TEXT SORTABLE w AS raw TAG SORTABLE UNF w AS loaded TAG o TEXT",
 		`{"w":"b fox","s":"0.1"}`, `{"w":"C fox"}`, `{"o":"fox","s":"0.3"}`, `{"w":"b fox","s":"0.1"}`)
