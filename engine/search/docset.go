@@ -229,5 +229,3 @@ func (n *numbering) release(number uint32) {
 		*n = numbering{}
 	}
 }
-
-func (n *numbering) used() int { return int(n.end) - n.free.len() }
