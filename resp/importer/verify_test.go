@@ -52,6 +52,9 @@ func TestCompare(t *testing.T) {
 		{[][]string{{"HSET", "k", "a", "1", "b", "2"}}, [][]string{{"HSET", "k", "a", "2", "b", "1"}}, false},
 		{[][]string{{"RPUSH", "k", "a", "b"}}, [][]string{{"RPUSH", "k", "b", "a"}}, false},
 		{[][]string{{"SET", "k", "1"}}, [][]string{{"RPUSH", "k", "1"}}, false},
+		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[ 1 ]"}}, true},
+		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"JSON.SET", "k", "$", "[2]"}}, false},
+		{[][]string{{"JSON.SET", "k", "$", "[1]"}}, [][]string{{"SET", "k", "[1]"}}, false},
 	} {
 		c := comparer{}
 		if got := c.same(dump(t, tc.a...), dump(t, tc.b...)); got != tc.same {
