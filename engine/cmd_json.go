@@ -201,6 +201,15 @@ func (j *jsonCall) parsePath(text []byte) error {
 
 // search finds the matches of a path in doc, to be read.
 func (j *jsonCall) search(path []byte) error {
+	err := j.evaluate(path)
+	if err == nil && j.path.Computes() {
+		return jsondoc.ErrComputed
+	}
+	return err
+}
+
+// evaluate is search for a path that may compute.
+func (j *jsonCall) evaluate(path []byte) error {
 	if err := j.parsePath(path); err != nil {
 		return err
 	}

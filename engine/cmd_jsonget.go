@@ -41,7 +41,7 @@ func cmdJSONGet(j *jsonCall) error {
 	case len(paths) > 1:
 		err = j.printPaths(paths, isLegacy)
 	default:
-		if err = j.search(paths[0]); err == nil {
+		if err = j.evaluate(paths[0]); err == nil {
 			err = j.printMatches(isLegacy)
 		}
 	}
@@ -93,7 +93,7 @@ func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, er
 // printMatches prints an array of all matches, or the first alone.
 func (j *jsonCall) printMatches(onlyFirst bool) error {
 	p := &j.printer
-	if onlyFirst {
+	if onlyFirst && !j.path.Computes() {
 		if len(j.found.Matches) == 0 {
 			return errJSONNoPath
 		}
@@ -135,7 +135,7 @@ func (j *jsonCall) printPaths(paths [][]byte, onlyFirst bool) error {
 // getExpanded replies a list of matches for each path.
 func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
 	for _, path := range paths {
-		if err := j.search(path); err != nil {
+		if err := j.evaluate(path); err != nil {
 			return err
 		}
 		if len(j.results)+len(j.found.Matches) > jsondoc.MatchesMax {

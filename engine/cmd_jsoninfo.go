@@ -10,7 +10,7 @@ import (
 
 // jsonRead is a command that tells something of each match. Its errors are nil where it replies null.
 type jsonRead struct {
-	fits func(jsondoc.Value) bool // whether it has something to tell of a value; nil: of all
+	fits func(jsondoc.Value) bool // whether it has something to tell of a value; nil: of all, also computed ones
 
 	noKey                    error // for a path with $
 	legacyNoKey, noPath, odd error // for a legacy path: no key, no match, a first match that does not fit
@@ -33,11 +33,13 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 	case !found:
 		return j.nullUnless(how.noKey)
 	}
-	if err := j.search(path); err != nil {
+	if err := j.evaluate(path); err != nil {
 		return err
+	} else if j.path.Computes() && how.fits != nil {
+		return jsondoc.ErrComputed
 	}
 	matches := j.found.Matches
-	if isLegacy {
+	if isLegacy = j.path.IsLegacy(); isLegacy {
 		if len(matches) == 0 {
 			return j.nullUnless(how.noPath)
 		} else if matches = matches[:1]; how.fits != nil && !how.fits(matches[0].Value) {

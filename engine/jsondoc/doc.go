@@ -25,6 +25,11 @@
 //
 // Bytes never change once they are written. Nodes change in place only for the Doc that owns them (edit.go).
 //
+// # Paths
+//
+// path.go parses both dialects, and find.go finds the matches. Filters (filter.go), and paths that compute
+// (function.go), are trees of expressions. All work spends the steps of a Budget, and ends with an error beyond it.
+//
 // # Invariants
 //
 //   - J1 A container is a tree if and only if its content is above packedMax bytes.

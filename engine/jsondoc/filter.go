@@ -109,6 +109,14 @@ var relations = []relation{
 	{">", ordered(1, 1)},
 	{"<", ordered(-1, -1)},
 	{"=~", forAnyPair((*Finder).search)},
+	{"in", anyIn},
+	{"nin", not(anyIn)},
+	{"subsetof", elementsIn(true)},
+	{"anyof", elementsIn(false)},
+	{"noneof", not(elementsIn(false))},
+	{"sizeof", forAnyPair((*Finder).hasSize)},
+	{"size", forAnyPair((*Finder).hasSize)},
+	{"empty", forAnyPair((*Finder).isEmpty)},
 }
 
 // forAnyPair makes a relation that holds if a test does for one value of each side.

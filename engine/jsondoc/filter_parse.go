@@ -1,5 +1,7 @@
 package jsondoc
 
+import "strings"
+
 // nestingMax is how many expressions of a path may be inside each other.
 const nestingMax = 64
 
@@ -39,17 +41,88 @@ func (r *pathReader) test() expr {
 	if r.take("!") {
 		return &negation{r.test()}
 	}
-	left := r.term()
+	left := r.arithmetic("+-")
 	for _, rel := range relations {
 		if r.take(rel.token) {
-			return &comparison{rel.holds, left, r.term()}
+			return &comparison{rel.holds, left, r.arithmetic("+-")}
 		}
 	}
 	return left
 }
 
+// arithmetic reads a sum, or for the operators "*/%" a product. Each operator counts as a level.
+func (r *pathReader) arithmetic(signs string) expr {
+	defer func(depth int) { r.depth = depth }(r.depth)
+	operand := r.factor
+	if signs == "+-" {
+		operand = func() expr { return r.arithmetic("*/%") }
+	}
+	e := operand()
+	for strings.IndexByte(signs, r.peek()) >= 0 && r.nest() {
+		operator := operators[r.peek()]
+		r.at++
+		e = &call{operator, []expr{e, operand()}}
+	}
+	return e
+}
+
+// factor reads a term with its sign, and the functions that follow it.
+func (r *pathReader) factor() expr {
+	defer func(depth int) { r.depth = depth }(r.depth)
+	var sign int64
+	if r.take("+") {
+		sign = 1
+	} else if r.peek() == '-' && r.at+1 < len(r.text) && !isDigit(r.text[r.at+1]) {
+		sign, r.at = -1, r.at+1
+	}
+	e := r.term()
+	if r.take("~") {
+		e = &call{functions["keys"], []expr{e}}
+	} else {
+		for r.peek() == '.' && callAt(r.text, r.at+1) > 0 && r.nest() {
+			r.at++
+			e = r.call(e)
+		}
+	}
+	if sign != 0 {
+		return &call{operators['*'], []expr{e, &literal{intResult(sign)[0]}}}
+	}
+	return e
+}
+
+// callAt returns the length of a function's name at a position, if a parenthesis follows it; else 0.
+func callAt(text []byte, at int) int {
+	end := at
+	for end < len(text) && isWordByte(text[end]) {
+		end++
+	}
+	open := end
+	for open < len(text) && text[open] == ' ' {
+		open++
+	}
+	if open == len(text) || text[open] != '(' || isDigit(text[at]) {
+		return 0
+	}
+	return end - at
+}
+
+// call reads a function's name, and the arguments that follow those given. REQUIRES: callAt.
+func (r *pathReader) call(args ...expr) expr {
+	defer func() { r.depth-- }()
+	name := r.text[r.at:][:callAt(r.text, r.at)]
+	r.at += len(name)
+	r.expect("(")
+	for more := r.nest() && r.peek() != ')'; more; more = r.take(",") {
+		args = append(args, r.arithmetic("+-"))
+	}
+	r.expect(")")
+	return &call{functions[string(name)], args}
+}
+
 func (r *pathReader) term() expr {
 	switch {
+	case callAt(r.text, r.skipSpace()) > 0:
+		return r.call()
 	case r.take("("):
 		defer r.expect(")")
 		return r.filter()

@@ -35,6 +35,7 @@ type Finder struct {
 	values   []Value // the operands of filters, as a stack
 	isInner  bool    // matches go to values
 	patterns patterns
+	made     int // bytes of computed values
 }
 
 // Values appends the matches of the path in a document.
@@ -62,17 +63,24 @@ func (f *Finder) Locate(p *Path, doc Value, b *Budget) error { return f.find(p, 
 func (f *Finder) find(p *Path, doc Value, b *Budget, locates bool) error {
 	f.Reset()
 	f.root, f.budget, f.locates = doc, b, locates
-	if locates {
+	switch {
+	case p.computed == nil:
 		f.places = append(f.places, place{})
+		f.walk(p.segments, doc)
+	case locates:
+		return ErrComputed
+	default:
+		for _, v := range f.operands(p.computed, doc) {
+			f.Matches = append(f.Matches, Match{Value: v})
+		}
 	}
-	f.walk(p.segments, doc)
 	return cmp.Or(f.err, b.Err())
 }
 
 // Reset lets go of the document.
 func (f *Finder) Reset() {
 	f.Matches, f.places, f.values = kept(f.Matches), kept(f.places), kept(f.values)
-	f.root, f.err, f.patterns = Value{}, nil, nil
+	f.root, f.err, f.patterns, f.made = Value{}, nil, nil, 0
 }
 
 // spend reports whether the search goes on.

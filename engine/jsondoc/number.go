@@ -100,7 +100,7 @@ func (v Value) TypeName() string {
 	return [...]string{"null", "boolean", "integer", "number", "string", "array", "object"}[v.Kind()]
 }
 
-// appendFloat packs a finite double in its shortest form, which has a point or an exponent: 3.0, 1.5e308, 1e-7.
+// appendFloat packs a finite double in its shortest form, which has a point or an exponent: 3.0, 1.5e+308, 1e-7.
 func appendFloat(dst []byte, f float64) []byte {
 	var buf [32]byte
 	if size := math.Abs(f); size == 0 || size >= 1e-5 && size < 1e16 {
@@ -111,7 +111,7 @@ func appendFloat(dst []byte, f float64) []byte {
 		return appendDecimal(dst, text)
 	}
 	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
-	exponent = strings.Replace(strings.TrimPrefix(exponent, "+"), "-0", "-", 1)
+	exponent = strings.Replace(exponent, "-0", "-", 1)
 	return appendDecimal(dst, []byte(mantissa+"e"+exponent))
 }
 

@@ -15,6 +15,7 @@ const PathMax = 256 << 10
 type Path struct {
 	segments   []segment
 	names      []byte // memory of the packed names
+	computed   expr   // in place of segments, for a path such as $.a + 1 or $.a.length()
 	isLegacy   bool
 	mayOverlap bool // one match may be, or be inside, another
 }
@@ -40,25 +41,41 @@ type segment struct {
 	filter      expr
 }
 
-// ParsePath parses a path. It keeps no reference to the text.
+// ErrComputed is the error for a path that computes, where places in a document are needed.
+const ErrComputed Error = "ERR computed/projection expressions are only supported by JSON.GET/JSON.MGET/JSON.RESP"
+
+// Computes reports whether the matches of the path are results, and not parts of the document. Only Find takes it.
+func (p *Path) Computes() bool { return p.computed != nil }
+
+// ParsePath parses a path that does not compute. It keeps no reference to the text.
 func ParsePath(text []byte) (*Path, error) {
 	p := new(Path)
 	if err := p.Parse(text); err != nil {
 		return nil, err
+	} else if p.Computes() {
+		return nil, ErrComputed
 	}
 	return p, nil
 }
 
 // IsLegacy reports whether a path is of the old dialect, for which commands reply one match and not a list.
 func IsLegacy(text []byte) bool {
-	return len(text) == 0 || text[0] != '$' || len(text) > 1 && text[1] != '.' && text[1] != '['
+	if len(text) > 0 && (text[0] == '-' || text[0] == '+') {
+		text = bytes.TrimLeft(text[1:], " ")
+	} else if callAt(text, 0) > 0 {
+		return false
+	}
+	if len(text) > 1 && text[0] == '$' {
+		return text[1] != '.' && text[1] != '[' && text[1] != '~'
+	}
+	return len(text) == 0 || text[0] != '$' && text[0] != '('
 }
 
-// IsLegacy is as the function IsLegacy.
+// IsLegacy is as the function IsLegacy, but false for a path that computes.
 func (p *Path) IsLegacy() bool { return p.isLegacy }
 
 // IsRoot reports whether the path names the whole document.
-func (p *Path) IsRoot() bool { return len(p.segments) == 0 }
+func (p *Path) IsRoot() bool { return len(p.segments) == 0 && p.computed == nil }
 
 // IsStatic reports whether the path has names and single indexes alone, and so at most one match.
 func (p *Path) IsStatic() bool {
@@ -95,8 +112,25 @@ func (p *Path) Parse(text []byte) error {
 		text = p.names
 	}
 	r := pathReader{path: p, text: text, at: 1}
-	if p.segments = r.segments(p.segments); r.skipSpace() < len(text) {
+	if text[0] == '$' {
+		if p.segments = r.segments(p.segments); r.skipSpace() == len(text) {
+			return r.err
+		}
+	}
+	return p.parseExpression(text)
+}
+
+// parseExpression parses what is more than $ and segments.
+func (p *Path) parseExpression(text []byte) error {
+	r := pathReader{path: p, text: text}
+	e := r.arithmetic("+-")
+	if r.skipSpace() < len(text) {
 		r.fail("EOI, " + expectSegment)
+	}
+	if plain, ok := e.(*subpath); ok && plain.fromRoot {
+		p.segments = plain.segments
+	} else {
+		p.segments, p.computed, p.isLegacy = p.segments[:0], e, false
 	}
 	return r.err
 }
@@ -174,6 +208,8 @@ func (r *pathReader) segments(list []segment) []segment {
 		case r.take(".."):
 			s.isRecursive = true
 			r.afterDot(&s)
+		case r.peek() == '.' && callAt(r.text, r.at+1) > 0:
+			return list
 		case r.take("."):
 			r.afterDot(&s)
 		case len(list) == 0 && r.at < len(r.text) && r.text[r.at-1] != ' ' && isWordByte(r.text[r.at]): // @name
@@ -196,6 +232,9 @@ func (r *pathReader) afterDot(s *segment) {
 		start := r.at
 		for r.at < len(r.text) && isNameByte[r.text[r.at]] {
 			r.at++
+		}
+		if r.at > start && r.text[r.at-1] == '~' { // at the end, it asks for the names of members
+			r.at--
 		}
 		if s.step = r.named(r.text[start:r.at]); r.at == start {
 			r.fail(expectName)
