@@ -264,7 +264,11 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 			end = start
 		}
 		if how == remove {
-			return e.joined(c, b[:start], b[end:])
+			last := len(b) // as in Redis, the last member takes the place; a tree keeps its order
+			for at := end; s.name != nil && at < len(b); at += valueSize(b[at:]) {
+				last, at = at, at+nameSize(b[at:])
+			}
+			return e.joined(c, b[:start], b[last:], b[end:last])
 		}
 		if len(b)-(end-start)+len(s.name)+v.Size() <= packedMax {
 			return e.joined(c, b[:start], s.name, v.b, b[end:])

@@ -46,6 +46,9 @@ func (p *plain) clone() *plain {
 }
 
 func (p *plain) remove(i int) {
+	if last := len(p.kids) - 1; p.kind == Object && must(Parse([]byte(p.String()))).t == nil {
+		p.names[i], p.kids[i], i = p.names[last], p.kids[last], last
+	}
 	if p.kids = slices.Delete(p.kids, i, i+1); p.kind == Object {
 		p.names = slices.Delete(p.names, i, i+1)
 	}
@@ -62,10 +65,12 @@ func (p *plain) merge(patch *plain) {
 	for i, name := range patch.names {
 		at := slices.Index(p.names, name)
 		if at < 0 {
-			at, p.names, p.kids = len(p.kids), append(p.names, name), append(p.kids, &plain{})
+			at, p.names, p.kids = len(p.kids), append(p.names, name), append(p.kids, &plain{text: "null"})
 		}
-		if p.kids[at].merge(patch.kids[i]); patch.kids[i].kind == Null {
+		if patch.kids[i].kind == Null {
 			p.remove(at)
+		} else {
+			p.kids[at].merge(patch.kids[i])
 		}
 	}
 }
@@ -115,7 +120,8 @@ func (c chooser) path(root *plain) (string, []spot) {
 			path, picks = path+"[*]", func(*plain, int) bool { return true }
 		case first.kind == Object:
 			name := first.names[at]
-			path, picks = path+"['"+name+"']", func(p *plain, i int) bool { return p.kind == Object && p.names[i] == name }
+			path += "['" + name + "']"
+			picks = func(p *plain, i int) bool { return p.kind == Object && p.names[i] == name }
 		default:
 			start, end = at, at+1+c.IntN(2)*c.IntN(20)
 			if picks = func(p *plain, i int) bool { return p.kind == Array && i >= start && i < end }; end == at+1 {

@@ -250,7 +250,7 @@ func (v Value) Elements() iter.Seq[Value] {
 	}
 }
 
-// Members goes through an object in the order in which its members were added. A name is valid until the next.
+// Members goes through an object in its order. A name is valid until the next.
 // REQUIRES: the value is an Object.
 func (v Value) Members() iter.Seq2[[]byte, Value] {
 	return func(yield func([]byte, Value) bool) {
