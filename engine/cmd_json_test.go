@@ -87,7 +87,8 @@ func TestLongJSONCommands(t *testing.T) {
 	n := jsonNode(t, text)
 	for line, isShort := range map[string]bool{
 		"JSON.GET d $.o.u000007": true, "JSON.ARRLEN d a": true, "JSON.GET d": false, "JSON.TYPE d $..x": false,
-		"JSON.RESP d": false, "JSON.OBJKEYS d o": false, "JSON.MGET d d $": false, "JSON.ARRINDEX d a {}": false,
+		"JSON.RESP d": false, "JSON.OBJKEYS d o": false, "JSON.MGET d d $": false,
+		`JSON.ARRINDEX d a {"n":-1,"s":1}`: false,
 	} {
 		a, reply := args(line), wireReply{proto: 2}
 		done := n.e.View(0, Lookup(a[0]), a, n.nowMs, &reply, ShortRead)

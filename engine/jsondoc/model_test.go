@@ -79,7 +79,8 @@ type chooser struct{ *rand.Rand }
 
 func (c chooser) name() string {
 	n := c.IntN(40)
-	return []string{commonNames[n], fmt.Sprint("k", n), fmt.Sprint("é\n", n), strings.Repeat("longName", n/4)}[c.IntN(4)]
+	names := []string{commonNames[n], fmt.Sprint("k", n), fmt.Sprint("é\n", n), strings.Repeat("longName", n/4)}
+	return names[c.IntN(4)]
 }
 
 func (c chooser) value(depth int) *plain {
@@ -252,7 +253,8 @@ func editBoth(t *testing.T, doc *Doc, model *plain, seed uint64) int {
 	var f Finder
 	var e Editor
 	budget := Budget{Limit: stepsMax}
-	if err := f.Locate(must(ParsePath([]byte(path))), doc.Value(), &budget); err != nil || len(f.Matches) != len(spots) {
+	err := f.Locate(must(ParsePath([]byte(path))), doc.Value(), &budget)
+	if err != nil || len(f.Matches) != len(spots) {
 		t.Fatalf("%s has %d matches, want %d: %v", path, len(f.Matches), len(spots), err)
 	}
 	e.Begin(doc, &f)
