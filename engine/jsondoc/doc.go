@@ -23,7 +23,7 @@
 // number for the order in which it was added. So a write at a path copies one run, whatever the size of the document,
 // and no choice of names makes it slow.
 //
-// Bytes never change once they are written. Nodes change in place only for the Doc that owns them (edit.go).
+// Nodes and their runs change in place only for the Doc that owns them (edit.go).
 //
 // # Paths
 //

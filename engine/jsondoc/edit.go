@@ -48,6 +48,7 @@ type Holder interface {
 }
 
 // Begin starts to change the document in which f has located matches. Changes spend from the same budget.
+// REQUIRES: if there are several matches, the Doc is a new one or a clone: changes must not move what they refer to.
 func (e *Editor) Begin(h Holder, f *Finder) {
 	e.root, e.holder, e.doc, e.found, e.budget, e.chunk = f.root, h, nil, f, f.budget, e.chunk[:0]
 }

@@ -257,6 +257,9 @@ func editBoth(t *testing.T, doc *Doc, model *plain, seed uint64) int {
 	if err != nil || len(f.Matches) != len(spots) {
 		t.Fatalf("%s has %d matches, want %d: %v", path, len(f.Matches), len(spots), err)
 	}
+	if len(spots) > 1 {
+		*doc = doc.Clone()
+	}
 	e.Begin(doc, &f)
 	for _, i := range f.InnerFirst(nil) {
 		if v, ok := e.Seek(f.Matches[i]); !ok || string(v.AppendText(nil)) != spots[i].value.String() {

@@ -27,6 +27,9 @@ func (o *token) own(n *node) *node {
 	}
 	c := *n
 	c.owner, c.kids = o, slices.Clone(n.kids)
+	if n.kids == nil && !n.large.exists() {
+		c.run = slices.Clone(n.run)
+	}
 	return &c
 }
 
@@ -99,6 +102,9 @@ func (t *tree) editLeaf(leaf *node, s step, how change, v Value) []*node {
 		leaf.run = slices.Concat(leaf.run[:at], leaf.run[end:])
 	case e.isLarge() || length > runMax()+runMax()/8: // a full leaf has room for values that grow a little
 		return t.splitLeaf(leaf, at, end, e)
+	case found && length <= cap(leaf.run): // the first name, to which inner nodes refer, stays where it is
+		leaf.run = slices.Replace(leaf.run, at+len(head), end, v.b...)
+		leaf.count, leaf.size = leaf.count+1, leaf.size+e.size()
 	default:
 		leaf.run = slices.Concat(leaf.run[:at], head, v.b, leaf.run[end:])
 		leaf.count, leaf.size = leaf.count+1, leaf.size+e.size()
