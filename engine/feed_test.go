@@ -295,7 +295,10 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 
 var (
 	consumerTimes = regexp.MustCompile(`(?s)"(seen|active)-time"\n[^\n]*\n`)
-	reads         = map[string][]string{"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"}}
+	reads         = map[string][]string{
+		"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"},
+		"ReJSON-RL": {"JSON.GET"},
+	}
 )
 
 // sorted joins groups of n elements in their order.
