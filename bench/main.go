@@ -16,6 +16,7 @@
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
+//	documents.go, search.go                                       JSON and indexes
 //	archive.go                                                    backups
 //
 // Packages: server starts programs, load sends requests, report writes.
@@ -133,6 +134,9 @@ var measurements = []measurement{
 		false, measureHTTP},
 	{"tls", "GET and SET by TLS, compared with plain ones, and with valkey-server and redis-server by TLS",
 		false, measureTLS},
+	{"documents", "memory of JSON documents, and JSON.SET of a field in a large one", false, measureDocuments},
+	{"search", "what an index adds to HSET, queries, and GET beside long ones", false, measureSearch},
+	{"indexstart", "start of a node with an index; with -full, over ten million hashes", false, measureSearchStart},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
 	{"snapshot", "GET at half load while keys are overwritten and a snapshot of five million keys is taken", false, measureSnapshot},
