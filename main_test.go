@@ -326,7 +326,7 @@ func TestReadmeIsTrue(t *testing.T) {
 		known[p.Name] = true
 	}
 	for _, path := range []string{"README.md", "cluster/deploy/README.md", "cluster/deploy/losses.md",
-		"cluster/deploy/shards.md", "resp/differences.md", "resp/rest/README.md"} {
+		"cluster/deploy/shards.md", "resp/differences.md", "resp/rest/README.md", "engine/search/README.md"} {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -344,5 +344,17 @@ func TestReadmeIsTrue(t *testing.T) {
 				t.Errorf("%s: %v", path, err)
 			}
 		}
+	}
+}
+
+// The README's example of a search is a session script, and so is tested as those are.
+func TestReadmeHasTheSearchThatIsTested(t *testing.T) {
+	readme, err := os.ReadFile("README.md")
+	script, errScript := os.ReadFile("engine/testdata/search_readme.txt")
+	if err != nil || errScript != nil {
+		t.Fatal(err, errScript)
+	}
+	if example := script[bytes.Index(script, []byte("> ")):]; !bytes.Contains(readme, example) {
+		t.Errorf("README.md must have:\n%s", example)
 	}
 }
