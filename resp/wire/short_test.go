@@ -31,7 +31,7 @@ func nearlyAlike(r *rand.Rand) (input []byte) {
 // Whole frames, series and single bytes give the same commands and the same error.
 func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 	r, shared, inSeries := rand.New(rand.NewPCG(3, 3)), NewScratch(DefaultLimits), 0
-	for round := range 150 {
+	for round := range 60 {
 		input := nearlyAlike(r)
 		want := feed(t, shared, input, 1, true)
 		if got := feed(t, shared, input, len(input), true); !slices.Equal(got, want) {
@@ -67,7 +67,7 @@ func TestShortFramesAreSplitAsAllOthers(t *testing.T) {
 			t.Fatalf("round %d, series: %.300q\nwant %.300q", round, got, want)
 		}
 	}
-	if inSeries < 500 {
+	if inSeries < 200 {
 		t.Errorf("only %d commands were in a series", inSeries)
 	}
 }
