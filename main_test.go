@@ -317,7 +317,7 @@ const readmeLinesMax = 230
 
 // otherFlags are those in the READMEs that are not the server's directives.
 var otherFlags = strings.Fields("version help nodes time seed list faults sim netns tls cert key cacert system " +
-	"shell skip-unknown max-age cluster now yes watch verify keep from at since keys ready to for")
+	"shell skip-unknown max-age cluster now yes watch verify keep from at since keys ready to for indexes-only")
 
 // What the READMEs name is there.
 func TestReadmeIsTrue(t *testing.T) {
@@ -354,7 +354,7 @@ func TestReadmeHasTheSearchThatIsTested(t *testing.T) {
 	if err != nil || errScript != nil {
 		t.Fatal(err, errScript)
 	}
-	if example := script[bytes.Index(script, []byte("> ")):]; !bytes.Contains(readme, example) {
+	if example := script[bytes.Index(script, []byte("> JSON.SET")):]; !bytes.Contains(readme, example) {
 		t.Errorf("README.md must have:\n%s", example)
 	}
 }

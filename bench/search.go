@@ -67,7 +67,8 @@ func (b *bench) shortQueries(ctx context.Context, node contender) error {
 		r, err := load.One(ctx, node.addr, func(buf []byte, rnd *rand.Rand) []byte {
 			low := rnd.IntN(9000)
 			query := fmt.Sprintf("@brand:{b%d} @price:[%d (%d]", rnd.IntN(100), low, low+1000)
-			return client.AppendCommand(buf, append([]string{"FT.SEARCH", "articles", query}, strings.Fields(order)...)...)
+			words := append([]string{"FT.SEARCH", "articles", query}, strings.Fields(order)...)
+			return client.AppendCommand(buf, words...)
 		}, 2*b.reading)
 		if err != nil {
 			return err

@@ -126,7 +126,8 @@ func TestContinue(t *testing.T) {
 		if l.Full || l.ID != id || l.Offset != 41 {
 			t.Errorf("%q: %+v", reply, l)
 		}
-		want := []string{"AUTH u p", "PING", "INFO", "AUTH u p", "PING", "REPLCONF listening-port 7000", "REPLCONF capa eof capa psync2 capa json",
+		want := []string{"AUTH u p", "PING", "INFO", "AUTH u p", "PING", "REPLCONF listening-port 7000",
+			"REPLCONF capa eof capa psync2 capa json",
 			"REPLCONF version 9.1.2", "PSYNC old 42"}
 		for _, w := range want {
 			if got := sent(); got != w {
