@@ -165,6 +165,11 @@
 //	eviction takes locks                                    C18 80
 //	a database moves without the last token of its locks    C18  9
 //	RANGE does not merge the replies of shards              C19 23
+//	an index misses what expires                            C20  0
+//	a query reads half of an index                          C20  0
+//	no index is built after a snapshot                      C20  0
+//	a database moves without its indexes                    C20  6
+//	a query leaves out a shard                              C20 23
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter
