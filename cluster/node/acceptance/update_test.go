@@ -48,7 +48,7 @@ func TestUpdate(t *testing.T) {
 			if err := uses(n, before.level); err != nil {
 				t.Errorf("before all nodes know the new one: %v", err)
 			}
-			for _, line := range searchCommands {
+			for _, line := range searchCommands[:2] { // a new node answers the read: it has no such index
 				talkTo(t, n.Addr()).want(line, "unknown command")
 			}
 			n.WaitFor("answers of all nodes", func() error { return hearsAll(n, c.Nodes) })
@@ -76,7 +76,7 @@ func TestUpdate(t *testing.T) {
 	talkTo(t, last.Addr()).want(searchCommands[2], "doc")
 }
 
-// searchCommands do not exist below level 4.
+// searchCommands are two writes that do not exist below level 4, and a read of what they make.
 var searchCommands = []string{
 	`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "FT.SEARCH docs *",
 }
