@@ -148,11 +148,52 @@ func (s *searcher) findEach(nodes []*query.Node, within selection) (found select
 		steps[i] = step{n, s.rank(n)}
 	}
 	slices.SortStableFunc(steps, func(a, b step) int { return cmp.Compare(a.rank, b.rank) })
+	if at := slices.IndexFunc(steps, func(st step) bool { return s.isPlainRange(st.node) }); at > 0 && within == nil {
+		if set := s.largeTag(steps[0].node); set != nil {
+			found = s.findInRange(set, steps[at].node)
+			within, steps = found, slices.Delete(steps, at, at+1)[1:]
+		}
+	}
 	for _, step := range steps {
 		next := s.find(step.node, within)
 		found.release()
 		if found, within = next, next; found.blocks() == 0 {
 			break
+		}
+	}
+	return found
+}
+
+// isPlainRange reports whether n is a range of a field in which no document has several numbers.
+func (s *searcher) isPlainRange(n *query.Node) bool {
+	return n.Kind == query.Numeric && !n.Field.NoIndex && s.x.fields[n.Field.Number].numbers.more.bytes == 0
+}
+
+// largeTag returns the documents of n, if that is one tag which several have.
+func (s *searcher) largeTag(n *query.Node) *docSet {
+	if n.Kind != query.Tag || n.Field.NoIndex || len(n.Children) != 1 || n.Children[0].Kind != query.Word {
+		return nil
+	}
+	t, _ := s.x.fields[n.Field.Number].tags.find(n.Children[0].Text)
+	return t.docs
+}
+
+// findInRange returns the documents of a set that are in a plain range. Where the set has lists, only what passes
+// becomes bits: to make a list of bits again would take as long as all the rest.
+func (s *searcher) findInRange(set *docSet, n *query.Node) selection {
+	found, column, test := s.newSelection(), &s.x.fields[n.Field.Number].numbers, testOf(n.Range)
+	var room [maxFew]uint16
+	for _, c := range set.chunks {
+		if c.many == nil {
+			s.spend(blockPages + len(c.few)/2)
+			c.few = column.keep(int(c.number), room[:copy(room[:], c.few)], &test)
+		}
+		if c.many == nil && len(c.few) == 0 || !s.spend(blockSteps) {
+			continue
+		}
+		b := found.block(int(c.number))
+		if c.addTo(b); c.many != nil {
+			column.narrow(int(c.number), b, &test, s.meter)
 		}
 	}
 	return found

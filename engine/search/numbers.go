@@ -16,8 +16,8 @@ type numberPage struct {
 	// No number of the page lies outside of these. They may be wider than needed, until the page is measured again.
 	least, greatest float64
 	has, hasMore    pageMask
-	removals        int // since it was measured
-	first           [pageSize]ordinal
+	removals        int               // since it was measured
+	first           [pageSize]ordinal // 0, which is below all numbers, for a document without one
 }
 
 // ordinal is a number as an integer of the same order. One subtraction then tells whether it lies in a range.
@@ -76,6 +76,7 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if had {
 		c.count -= int64(1 + len(oldMore)/8)
 		c.more.remove(now, doc)
+		p.first[doc%pageSize] = 0
 		p.has.remove(doc)
 		p.hasMore.remove(doc)
 		p.removals++

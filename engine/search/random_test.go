@@ -340,6 +340,20 @@ func TestSeveralBlocks(t *testing.T) {
 		(&store{Index: c.x}).expect(t,
 			"`(@half:{t0}|@kind:{t1}) -@shop:{t0} @time:[1000 inf]` DIALECT 2 SORTBY time DESC",
 			fmt.Sprint(len(want), " ", strings.Join(want[:10], " ")))
+
+		// The tags of "half" are bits, those of "shop" lists.
+		for field, every := range map[string]int{"half": 2, "shop": 100} {
+			want = want[:0]
+			for i := 0; i < keys; i += every {
+				if price := scramble(-i) % 1000; c.has(i) && price > 100 && price <= 300 {
+					want = append(want, string(f.key(i)))
+				}
+			}
+			slices.Sort(want)
+			(&store{Index: c.x}).expect(t, "`@price:[(100 300] @"+field+":{t0}`",
+				fmt.Sprint(len(want), " ", strings.Join(want[:10], " ")))
+			(&store{Index: c.x}).expect(t, "`@price:[(300 300] @"+field+":{t0}`", "0")
+		}
 	}
 }
 

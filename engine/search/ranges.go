@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 
@@ -82,6 +83,31 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		b[doc/64] &^= bit(pages[doc/pageSize].first[doc%pageSize]-low > width) << (doc % 64)
 	}
 	m.spend(blockPages + picked/2)
+}
+
+// noNumbers stands for a page that a column lacks.
+var noNumbers numberPage
+
+// keep is narrow for a list of documents, which have one number at most. It reads nothing of a page but these numbers:
+// for so few, its bounds cost more than they save.
+func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
+	if !(t.low <= t.high) {
+		return nil
+	}
+	var pages [blockPages]*numberPage
+	for i := range pages {
+		pages[i] = cmp.Or(c.pages.read(uint32(number*blockPages+i)), &noNumbers)
+	}
+	var numbers [maxFew]ordinal
+	for i, doc := range docs { // alone in its loop, so that the processor fetches many at once
+		numbers[i] = pages[doc/pageSize].first[doc%pageSize]
+	}
+	low, width, kept := ordinalOf(t.low), ordinalOf(t.high)-ordinalOf(t.low), 0
+	for i, doc := range docs {
+		docs[kept] = doc
+		kept += int(bit(numbers[i]-low <= width))
+	}
+	return docs[:kept]
 }
 
 // narrowSlowly looks at all numbers of each document of a page, one by one.

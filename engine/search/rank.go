@@ -12,7 +12,8 @@ import (
 //
 // A page knows its least key and the bounds of its values, and so the best hit that it could hold. Pages are visited
 // in the order of these promises, until the next one is no better than the worst hit so far. For ten hits among a
-// million documents, that is a few pages. Scores have no bounds: where they decide, all documents are looked at.
+// million documents, that is a few pages. All documents are looked at where they are few, and where scores decide,
+// which have no bounds.
 type ranking struct {
 	*meter
 	r         *Request
@@ -60,7 +61,17 @@ func (f *Field) asLoaded() Field {
 	return loaded
 }
 
-func (k *ranking) best() []Hit {
+// areScattered reports whether so few documents were found that the promises of their pages would rest on others.
+func (k *ranking) areScattered(total int64) bool {
+	all := 0
+	for _, s := range k.searchers {
+		all += s.x.docs.len()
+	}
+	return total <= int64(min(all/16, pageSize*k.size))
+}
+
+// best returns the best hits among the total that were found.
+func (k *ranking) best(total int64) []Hit {
 	if k.byScore || k.r.SortBy != nil && !k.r.SortBy.isSorted() {
 		for part, s := range k.searchers {
 			for page := range s.found.pages {
@@ -68,6 +79,12 @@ func (k *ranking) best() []Hit {
 					return nil
 				}
 			}
+		}
+		return k.sorted()
+	}
+	if k.areScattered(total) {
+		for part := range k.searchers {
+			k.visitScattered(part)
 		}
 		return k.sorted()
 	}
@@ -88,6 +105,38 @@ func (k *ranking) best() []Hit {
 }
 
 func (k *ranking) isFull() bool { return len(k.hits) == k.size }
+
+// visitScattered offers all documents that were found in a part. Where keys decide, it finds many of them before it
+// reads one, so that the processor fetches them at once.
+func (k *ranking) visitScattered(part int) {
+	var docs [64]uint32
+	var keys [len(docs)][]byte
+	s, n := k.searchers[part], 0
+	flush := func() {
+		for i := 0; i < n && k.r.SortBy == nil; i++ {
+			keys[i] = s.x.keys.key(docs[i])
+		}
+		for i, doc := range docs[:n] {
+			if k.r.SortBy != nil || !k.isFull() || bytes.Compare(keys[i], k.hits[0].Key) < 0 {
+				k.consider(part, doc)
+			}
+		}
+		k.spend(4 * n)
+		n = 0
+	}
+	for page, mask := range s.found.pages {
+		for doc := range ones(mask[:], page*pageSize) {
+			docs[n] = doc
+			if n++; n == len(docs) {
+				flush()
+			}
+		}
+		if k.err != nil {
+			return
+		}
+	}
+	flush()
+}
 
 // fill queues the pages that have found documents.
 func (k *ranking) fill(queue *pageQueue) {
@@ -178,32 +227,38 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 // visit offers the documents that were found in a page.
 func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
-	keys, mask := s.x.keys.names.pages.read(page), *s.found.page(page)
+	mask := *s.found.page(page)
 	if f != nil && f.Type == NumericField && k.isFull() && k.hits[0].Sort.IsSet {
 		k.dropWorse(s.x.fields[f.position].numbers.pages.read(page), &mask)
 	}
 	for doc := range ones(mask[:], page*pageSize) {
-		h := rankedHit{Hit{Part: part}, doc}
-		switch {
-		case k.byScore:
-			h.Score = k.score(&h)
-		case f == nil:
-		case f.Type == NumericField:
-			h.Sort.Number, h.Sort.IsSet = s.x.fields[f.position].numbers.first(doc)
-		case f.Sortable:
-			h.Sort.Text, h.Sort.IsSet = s.x.fields[f.position].sorted.get(doc)
-		default:
-			h.Sort = k.load(part, s.x.keys.key(doc))
-		}
-		// Without its key, a hit comes first among its equals. If it is too late even so, the key is not fetched.
-		if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
-			h.Key, _ = keys.get(doc)
-			k.offer(&h)
-		}
-		if !k.spend(2 + (len(h.Key)+len(h.Sort.Text))/256) {
+		if k.consider(part, doc); k.err != nil {
 			return
 		}
 	}
+}
+
+// consider offers a document.
+func (k *ranking) consider(part int, doc uint32) {
+	s, f := k.searchers[part], k.r.SortBy
+	h := rankedHit{Hit{Part: part}, doc}
+	switch {
+	case k.byScore:
+		h.Score = k.score(&h)
+	case f == nil:
+	case f.Type == NumericField:
+		h.Sort.Number, h.Sort.IsSet = s.x.fields[f.position].numbers.first(doc)
+	case f.Sortable:
+		h.Sort.Text, h.Sort.IsSet = s.x.fields[f.position].sorted.get(doc)
+	default:
+		h.Sort = k.load(part, s.x.keys.key(doc))
+	}
+	// Without its key, a hit comes first among its equals. If it is too late even so, the key is not fetched.
+	if !k.isFull() || f == nil && !k.byScore || k.r.compare(&h.Hit, &k.hits[0].Hit) <= 0 {
+		h.Key = s.x.keys.key(doc)
+		k.offer(&h)
+	}
+	k.spend(2 + (len(h.Key)+len(h.Sort.Text))/256)
 }
 
 // dropWorse takes the documents out of a mask whose numbers come after that of the worst hit.

@@ -69,7 +69,7 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 			m.fail(r.prepareScores(searchers, env.Counts))
 		}
 		if m.err == nil {
-			result.Hits = newRanking(r, searchers, env.Document).best()
+			result.Hits = newRanking(r, searchers, env.Document).best(result.Total)
 		}
 	}
 	if m.flush(); m.err != nil {
