@@ -192,14 +192,8 @@ func (c *Call) readDrop() (def *definition, deletes bool) {
 		c.okIfConditional("Unknown Index name")
 		return nil, false
 	}
-	isOld := !strings.Contains(c.cmd.Name, "index") // FT.DROP, which deletes unless it is told not to
-	switch {
-	case len(c.Args) == 2 || isOld && len(c.Args[2]) == 0:
-		deletes = isOld
-	case c.ArgIs(2, "_forcekeepdocs") || isOld && c.ArgIs(2, "keepdocs") || len(c.Args[2]) == 0:
-	case c.ArgIs(2, "dd") && !isOld:
-		deletes = true
-	default:
+	deletes, ok := readDropOption(c.cmd, c.Args)
+	if !ok {
 		c.Err("Unknown argument")
 		return nil, false
 	}
@@ -207,6 +201,28 @@ func (c *Call) readDrop() (def *definition, deletes bool) {
 		return nil, false
 	}
 	return def, deletes
+}
+
+// readDropOption reads what follows the name of the index in a command that drops it.
+func readDropOption(cmd *Command, args [][]byte) (deletes, ok bool) {
+	isOld := !strings.Contains(cmd.Name, "index") // FT.DROP, which deletes unless it is told not to
+	switch {
+	case len(args) == 2 || len(args[2]) == 0:
+		return isOld, true
+	case EqualFold(args[2], "_forcekeepdocs") || isOld && EqualFold(args[2], "keepdocs"):
+		return false, true
+	}
+	deletes = !isOld && EqualFold(args[2], "dd")
+	return deletes, deletes
+}
+
+// DeletesDocuments reports whether a command drops an index together with its documents, whose keys it does not name.
+func (c *Command) DeletesDocuments(args [][]byte) bool {
+	if c.visitor == nil || c.Flags&Write == 0 || len(args) < 2 { // only the drops write when they visit
+		return false
+	}
+	deletes, _ := readDropOption(c, args)
+	return deletes
 }
 
 // deleteDocuments deletes the keys that an index has in some keyspaces, in their order. The entry may be suspended

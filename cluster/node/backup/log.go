@@ -231,15 +231,23 @@ func (p *printer) concerns(c *engine.Change) bool {
 	if len(p.pattern) == 0 || len(c.Args) == 0 {
 		return len(c.Args) > 0
 	}
-	switch strings.ToUpper(string(c.Args[0])) {
+	args, _ := engine.SplitOnce(c.Args)
+	cmd := engine.Lookup(args[0])
+	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {
+		args, _ = engine.Relayed(args)
+		cmd = engine.Lookup(args[0])
+	}
+	switch strings.ToUpper(string(args[0])) {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB":
 		return true
 	}
-	cmd := engine.Lookup(c.Args[0])
 	if cmd == nil {
 		return false
 	}
-	keys, _ := cmd.KeysOf(c.Args, nil)
+	if cmd.DeletesDocuments(args) {
+		return true
+	}
+	keys, _ := cmd.KeysOf(args, nil)
 	return slices.ContainsFunc(keys, func(k []byte) bool { return engine.Match(p.pattern, k) })
 }
 

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -17,5 +18,22 @@ func TestLogShowsNoFlushForACopy(t *testing.T) {
 	err := p.Apply([]cluster.Entry{{Index: 8, Data: batch.Bytes()}})
 	if err != nil || !strings.Contains(out.String(), " 8 - (a full copy begins") {
 		t.Error(out.String(), err)
+	}
+}
+
+// Who looks for what has happened to a key finds the commands that delete it without naming it, and those in ONCE.
+func TestLogShowsWhatConcernsAKey(t *testing.T) {
+	for line, want := range map[string]bool{
+		"FT.DROPINDEX i DD": true, "FT.DROP i": true, "FT._DROPINDEXIFX i dd": true,
+		"FT.DROPINDEX i": false, "FT.DROP i KEEPDOCS": false, "FT.DROP": false, "FT.SEARCH i dd": false,
+		"FT.ALIASADD a dd": false, "FT._RELAYWRITE 16 state FT.DROPINDEX i DD": true,
+		"FT._RELAYWRITE 16 state FT.DROPINDEX i": false, "FT._RELAYWRITE": false,
+		"ONCE s 1 FT.DROPINDEX i DD": true, "ONCE s 1 FLUSHDB": true, "ONCE s 1 DEL other key": true,
+		"ONCE s 1 JSON.MSET other $ 1 key $ 2": true, "ONCE s 1 SET other key": false, "ONCE s 1": false,
+	} {
+		p := printer{pattern: []byte("key")}
+		if got := p.concerns(&engine.Change{Args: bytes.Fields([]byte(line))}); got != want {
+			t.Errorf("%s: %v, want %v", line, got, want)
+		}
 	}
 }
