@@ -93,6 +93,38 @@ func TestSearchFollowsACL(t *testing.T) {
 	c.expect("-NOPERM User none has no permissions to run the 'ft.search' command\r\n", "FT.SEARCH", "all", "*")
 }
 
+func TestCategoriesOfDocumentsAndSearch(t *testing.T) {
+	h := newHarness(t)
+	admin, c := h.dial(), h.dial()
+	admin.expect("+OK\r\n", strings.Fields("FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC")...)
+	for _, user := range []struct {
+		rules        string
+		json, search bool
+		writes       bool
+	}{
+		{"+@json", true, false, true}, {"+@search", false, true, true},
+		{"+@all -@write", true, true, false}, {"+@read", true, true, false},
+	} {
+		admin.expect("+OK\r\n", strings.Fields("ACL SETUSER u reset on nopass ~* "+user.rules)...)
+		c.expect("+OK\r\n", "AUTH", "u", "x")
+		try := func(may bool, line, reply string) {
+			t.Helper()
+			words := strings.Fields(line)
+			if !may {
+				reply = fmt.Sprintf("-NOPERM User u has no permissions to run the '%s' command", words[0])
+			}
+			c.expect(reply+"\r\n", words...)
+		}
+		try(user.json, "json.get none", "$-1")
+		try(user.json && user.writes, "json.set k $ {}", "+OK")
+		try(user.json && user.writes, "json.del k", ":1")
+		try(user.search, "ft.search i *", "*1\r\n:0")
+		try(user.search && user.writes, "ft.create j SCHEMA t TAG", "+OK")
+		try(user.search && user.writes, "ft.aliasadd a j", "+OK")
+		try(user.search && user.writes, "ft.dropindex j DD", "+OK")
+	}
+}
+
 func TestSearchConfig(t *testing.T) {
 	h := newHarness(t)
 	h.rep.status.Level = 2 // settings are those of all nodes

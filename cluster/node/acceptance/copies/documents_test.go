@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -75,6 +76,55 @@ func TestDocumentsAreCopied(t *testing.T) {
 	waitForText(t, "[11]", replyOf(to.Addr(), "JSON.GET", "d:1", "$.n"))
 }
 
+// wantKeys compares the keys that a query finds, in their order.
+func wantKeys(t *testing.T, n *harness.Node, index, query, want string) {
+	t.Helper()
+	v, err := harness.Ask(n.Addr(), "FT.SEARCH", index, query, "NOCONTENT", "SORTBY", "n")
+	if err != nil || len(v.Elems) == 0 {
+		t.Fatalf("%s in %s: %v, %v", query, index, v, err)
+	}
+	var keys []string
+	for _, key := range v.Elems[1:] {
+		keys = append(keys, key.Str)
+	}
+	if got := strings.Join(keys, " "); got != want {
+		t.Errorf("%s in %s: %q, want %q", query, index, got, want)
+	}
+}
+
+// An index is dropped with its documents by mistake. The log of a backup shows when, and the moment before has all
+// again: what was in the backup's snapshot, and what came by its log.
+func TestIndexesComeBackFromABackup(t *testing.T) {
+	t.Parallel()
+	n, restored, dest := startOne(t), harness.NewNode(t, "restored"), filepath.Join(t.TempDir(), "backup")
+	backUpAfter := func(lines ...string) {
+		for _, line := range lines {
+			do(t, n, strings.Fields(line)...)
+		}
+		foxtail(t, 0, "backup", "--from", n.Addr(), dest)
+	}
+	backUpAfter("FT.CREATE j ON JSON PREFIX 1 j: SCHEMA $.n AS n NUMERIC", "FT.ALIASADD alias j",
+		`JSON.MSET j:1 $ {"n":1,"t":"a"} j:2 $ {"n":2,"t":"a"} j:3 $ {"n":3}`)
+	backUpAfter("FT.ALTER j SCHEMA ADD $.t AS t TAG", "JSON.NUMINCRBY j:1 $.n 10",
+		"FT.CREATE h PREFIX 1 h: SCHEMA n NUMERIC w TEXT", "HSET h:1 n 1 w foxes", "FT.DROPINDEX j DD")
+
+	log := foxtail(t, 0, "log", dest, "--keys", "j:2")
+	var entry int
+	if _, err := fmt.Sscan(log, new(string), new(string), &entry); err != nil || !strings.Contains(log, "DROPINDEX") {
+		t.Fatalf("the log has %q, %v", log, err)
+	}
+	before := fmt.Sprint(entry - 1)
+	foxtail(t, 0, "restore", dest, "--at", before, "--dir", restored.Dir)
+	restored.Start()
+	restored.WaitReady()
+	wantKeys(t, restored, "alias", "@t:{a}", "j:2 j:1")
+	wantKeys(t, restored, "h", "fox", "h:1")
+
+	do(t, n, strings.Fields("FT.CREATE again ON JSON SCHEMA $.n AS n NUMERIC")...)
+	foxtail(t, 0, "restore", dest, "--at", before, "--keys", "j:[13]", "--to", n.Addr())
+	wantKeys(t, n, "again", "*", "j:3 j:1")
+}
+
 // A Redis without JSON keeps what it has, and its log says why it gets no more.
 func TestReplicaWithoutJSON(t *testing.T) {
 	t.Parallel()
@@ -100,6 +150,34 @@ func TestReplicaWithoutJSON(t *testing.T) {
 	}
 	do(t, n, "DEL", "doc")
 	waitForText(t, "after", replyOf(addr, "GET", "a"))
+}
+
+// A replica that does not say that it knows JSON gets documents once repl-json says so.
+func TestReplicaGetsDocumentsByDirective(t *testing.T) {
+	t.Parallel()
+	n := startOne(t)
+	do(t, n, "JSON.SET", "doc", "$", `{"n":1}`)
+	do(t, n, "CONFIG", "SET", "repl-json", "yes")
+	conn, err := net.Dial("tcp", n.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(harness.WaitMax))
+	fmt.Fprint(conn, "SYNC\r\n")
+	var got []byte
+	readUntil := func(text string) {
+		t.Helper()
+		for piece := make([]byte, 4096); !strings.Contains(string(got), text); {
+			size, err := conn.Read(piece)
+			if got = append(got, piece[:size]...); err != nil {
+				t.Fatalf("no %q in %q: %v", text, got, err)
+			}
+		}
+	}
+	readUntil(`{"n":1}`)
+	do(t, n, "JSON.NUMINCRBY", "doc", "$.n", "2")
+	readUntil(string(client.AppendCommand(nil, "JSON.NUMINCRBY", "doc", "$.n", "2")))
 }
 
 // mockRedis serves commands by a function, which returns the bytes of the reply.
