@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"strconv"
-
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -15,7 +13,7 @@ type document struct {
 	json jsondoc.Value
 
 	// This memory is used again.
-	digits  [20]byte
+	fields  value.FieldReader
 	matches []jsondoc.Value
 	elems   []search.Value
 }
@@ -26,7 +24,7 @@ func (d *document) open(def *definition, rec record, nowMs int64) {
 		d.json = value.ReadJSON(rec)
 		return
 	}
-	d.hash = value.ReadHash(rec, true)
+	d.hash, d.fields = value.ReadHash(rec, true), value.FieldReader{}
 	d.hash.Hide(nowMs)
 }
 
@@ -37,13 +35,7 @@ func (d *document) close() {
 }
 
 // field returns the value of a field of the hash. It is valid until the next call.
-func (d *document) field(name []byte) (text []byte, found bool) {
-	v, found := d.hash.Get(name)
-	if v.IsInt {
-		return strconv.AppendInt(d.digits[:0], v.Num, 10), true
-	}
-	return v.Str, found
-}
+func (d *document) field(name []byte) (text []byte, found bool) { return d.fields.Get(&d.hash, name) }
 
 // find returns the matches of a path in the JSON value. They are valid until the next call.
 func (d *document) find(path *jsondoc.Path) (matches []jsondoc.Value, err error) {
@@ -56,7 +48,8 @@ func (d *document) find(path *jsondoc.Path) (matches []jsondoc.Value, err error)
 func (d *document) Values(path int, into []search.Value) []search.Value {
 	if !d.def.JSON {
 		if text, found := d.field(d.def.fields[path]); found {
-			into = append(into, search.Value{Kind: search.String, Text: text})
+			into = append(into, search.Value{Kind: search.String})
+			into[len(into)-1].Text = text // in place: the copy of a whole Value would stall the processor
 		}
 		return into
 	}

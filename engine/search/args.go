@@ -126,6 +126,13 @@ func parseNumber(text []byte) (float64, bool) {
 	if len(text) == 0 || len(text) > 5000 {
 		return 0, false
 	}
+	whole, i := 0.0, 0
+	for ; i < min(len(text), 15) && text[i]-'0' <= 9; i++ { // so many digits are exact
+		whole = whole*10 + float64(text[i]-'0')
+	}
+	if i == len(text) {
+		return whole, true
+	}
 	n, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || n != n {
 		return 0, false

@@ -81,6 +81,19 @@ func (s *docSet) has(doc uint32) bool {
 	return ok
 }
 
+// place returns how many of a list that is not empty are less than low. Documents are mostly spread evenly, so it
+// tries a small window first: halving the whole list would miss the cache several times.
+func place(few []uint16, low uint16) int {
+	const reach = 24
+	guess := int(low) * len(few) / blockSize
+	from, to := max(guess-reach, 0), min(guess+reach, len(few)-1)
+	if low < few[from] || few[to] < low {
+		from, to = 0, len(few)
+	}
+	at, _ := slices.BinarySearch(few[from:to], low)
+	return from + at
+}
+
 // with adds a document that the set does not have.
 func (s *docSet) with(now epoch, doc uint32) *docSet {
 	s, i := s.writable(now, doc)
@@ -92,9 +105,10 @@ func (s *docSet) with(now epoch, doc uint32) *docSet {
 	}
 	if c.many != nil {
 		c.many[low/64] |= 1 << (low % 64)
+	} else if n := len(c.few); n == 0 || c.few[n-1] < low {
+		c.few = append(c.few, low)
 	} else {
-		at, _ := slices.BinarySearch(c.few, low)
-		c.few = slices.Insert(c.few, at, low)
+		c.few = slices.Insert(c.few, place(c.few, low), low)
 	}
 	c.count++
 	s.count++
@@ -114,7 +128,7 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 	case c.count == 0:
 		s.chunks = slices.Delete(s.chunks, i, i+1)
 	case c.many == nil:
-		at, _ := slices.BinarySearch(c.few, low)
+		at := place(c.few, low)
 		if c.few = slices.Delete(c.few, at, at+1); cap(c.few) > 4*len(c.few)+16 {
 			c.few = slices.Clone(c.few)
 		}

@@ -70,7 +70,9 @@ type fieldValues struct {
 	hasSort   bool // sortText is valid
 }
 
-func (v *fieldValues) reset() { *v = fieldValues{strings: v.strings[:0], numbers: v.numbers[:0]} }
+func (v *fieldValues) reset() {
+	v.isPresent, v.strings, v.numbers, v.sortText, v.hasSort = false, v.strings[:0], v.numbers[:0], nil, false
+}
 
 // read takes the values of all fields. Its error says why the document does not fit.
 func (r *reading) read(d *Definition, doc Document) error {

@@ -11,6 +11,12 @@ import (
 // hasSeveral stands in tagIndex.ofDoc for a document whose tags are in tagIndex.several.
 const hasSeveral = 1<<32 - 1
 
+// A field guesses the numbers of its tags once it has guessesFrom records, beside which that takes little memory.
+const (
+	guessCount  = 1024
+	guessesFrom = 4096
+)
+
 // tagIndex has the tags of one field. Tags have numbers from 1. Each document keeps those of its own, because its
 // old value is gone when the index learns of a change.
 type tagIndex struct {
@@ -19,6 +25,7 @@ type tagIndex struct {
 	ofDoc   array[uint32]
 	several stringColumn // numbers of 4 bytes, in the order of the tags' values
 	unused  numbering
+	guesses *[guessCount]uint32 // by the hash of a value, the number that it may have. Frozen copies never read it
 
 	records    int64 // pairs of a tag and a document
 	shared     int64 // tags with more than one document
@@ -58,6 +65,16 @@ func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
 
 // set replaces the tags of a document by values, which are in order and differ. Tags that stay are not touched.
 func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
+	if old := x.ofDoc.get(doc); len(values) == 1 && old != hasSeveral { // the usual case needs no lists
+		if old != 0 {
+			if x.tags.get(old).value == string(values[0]) {
+				return
+			}
+			x.leave(now, old, doc)
+		}
+		x.ofDoc.set(now, doc, x.join(now, values[0], doc))
+		return
+	}
 	var oldRoom [16]uint32
 	var listRoom [64]byte
 	old, list := x.get(doc, oldRoom[:0]), listRoom[:0]
@@ -91,7 +108,7 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 // join gives a document a tag that it does not have, and returns the tag's number.
 func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 	x.records++
-	n, ok := x.numbers.Get(unsafe.String(unsafe.SliceData(value), len(value))) // Get does not keep it
+	n, ok := x.numberOf(value)
 	if !ok {
 		t := tag{value: string(value), only: doc + 1}
 		n = x.unused.take() + 1
@@ -110,6 +127,25 @@ func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 		x.tags.set(now, n, t)
 	}
 	return n
+}
+
+// numberOf returns the number of a tag for a write. For most tags that documents share, it needs no search of the tree.
+func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
+	text := unsafe.String(unsafe.SliceData(value), len(value)) // Get does not keep it
+	if x.records < guessesFrom {
+		return x.numbers.Get(text)
+	}
+	if x.guesses == nil {
+		x.guesses = new([guessCount]uint32)
+	}
+	guess := &x.guesses[hashOf(value)%guessCount]
+	if t := x.tags.get(*guess); t.docs != nil && t.value == text {
+		return *guess, true
+	}
+	if n, ok = x.numbers.Get(text); ok {
+		*guess = n
+	}
+	return n, ok
 }
 
 func (x *tagIndex) leave(now epoch, n, doc uint32) {

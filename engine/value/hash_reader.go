@@ -1,0 +1,51 @@
+package value
+
+import "strconv"
+
+// FieldReader reads several fields of one Hash that does not change meanwhile. It looks first behind the field that it
+// has found last, so fields that are asked for in their order need no search. Another hash needs a zero FieldReader.
+type FieldReader struct {
+	next   int // in the pack
+	digits [20]byte
+}
+
+// Get returns the value of a field. It is valid until the next call.
+func (r *FieldReader) Get(h *Hash, field []byte) (text []byte, found bool) {
+	if h.table != nil || h.hidesSome() {
+		v, found := h.Get(field)
+		return r.text(&v), found
+	}
+	p, pos := h.pack, max(r.next, packHead)
+	if name, ok := shortAt(p, pos); !ok || string(name) != string(field) {
+		from, w := pos, want(field)
+		if pos = packFind(p, from, 2, w); pos < 0 {
+			pos = packFind(p[:from], packHead, 2, w)
+		}
+		if pos < 0 {
+			return nil, false
+		}
+	}
+	pos = elementSkip(p, pos)
+	r.next = elementSkip(p, pos)
+	if text, ok := shortAt(p, pos); ok {
+		return text, true
+	}
+	v, _ := elementAt(p, pos)
+	return r.text(&v), true
+}
+
+func (r *FieldReader) text(v *Element) []byte {
+	if v.IsInt {
+		return strconv.AppendInt(r.digits[:0], v.Num, 10)
+	}
+	return v.Str
+}
+
+// shortAt returns the element at pos if there is one, and it is a string of at most 63 bytes.
+func shortAt(p []byte, pos int) (s []byte, ok bool) {
+	if pos >= len(p) || p[pos]&0xC0 != 0x80 {
+		return nil, false
+	}
+	end := pos + 1 + int(p[pos]&0x3F)
+	return p[pos+1 : end : end], true
+}
