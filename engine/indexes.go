@@ -184,6 +184,22 @@ func (ix *indexes) update(number int, key []byte, changed changedFields) {
 	}
 }
 
+// prefetch loads into the CPU cache what update will read if these keys of a database change. It leaves out the parts
+// of database 0, each of which has too few of the keys.
+func (ix *indexes) prefetch(db int, keys [][]byte) {
+	for _, b := range ix.data.dbs[db].indexes.list {
+		covered := make([][]byte, 0, PrefetchMax)
+		for _, key := range keys {
+			if b.def.Covers(key) {
+				covered = append(covered, key)
+			}
+		}
+		if len(covered) > 1 {
+			b.index.Prefetch(covered)
+		}
+	}
+}
+
 // changedFields are the only fields of a hash that a command has set: the first of the arguments, and each second one
 // from there. If there are none, anything may have changed.
 type changedFields [][]byte

@@ -123,6 +123,9 @@ func (p *prefetched) loadDecoded() {
 			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
 		}
 		p.fields.Run()
+		if p.data.indexes.used {
+			p.data.indexes.prefetch(p.commands[0].db, p.keys)
+		}
 	}
 	p.records.Done()
 }
