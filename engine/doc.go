@@ -101,8 +101,8 @@
 // # Threads
 //
 // One goroutine calls all methods, with two exceptions: a Snapshot is written and a
-// ReadView is read on other goroutines while later entries are applied. The package starts
-// no goroutine.
+// ReadView is read on other goroutines while later entries are applied. Only Restore starts
+// goroutines, which build search indexes and end before it returns.
 //
 // # Invariants
 //

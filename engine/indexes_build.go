@@ -3,6 +3,8 @@ package engine
 import (
 	"bytes"
 	"math"
+	"runtime"
+	"sync"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/search"
@@ -98,39 +100,13 @@ func (ix *indexes) build(b *builtIndex, steps int) (left int) {
 	if nowMs < b.due.hidMs { // the clock was set back
 		*b = *newBuiltIndex(b.def, b.space)
 	}
-	take := func(rec record) {
-		if steps--; b.def.Covers(rec.Key()) {
-			b.put(rec, nowMs, &ix.document)
-			steps -= min(rec.Size()/buildBytes, buildSteps)
-		}
-	}
-	for len(b.prefixes) > 0 && steps > 0 {
-		prefix, isDone := []byte(b.prefixes[0]), true
-		if bytes.Compare(b.next, prefix) < 0 {
-			b.next = prefix
-		}
-		b.space.Range(b.next, nil, false, func(rec record) bool {
-			if !bytes.HasPrefix(rec.Key(), prefix) {
-				return false
-			}
-			if isDone = steps > 0; !isDone {
-				b.next = bytes.Clone(rec.Key())
-				return false
-			}
-			b.walked++
-			take(rec)
-			return true
-		})
-		if isDone {
-			b.prefixes = b.prefixes[1:]
-		}
-	}
+	steps = b.walk(b.space, steps, nowMs, &ix.document)
 	if ix.frozen { // what was walked has the time of the view, and the rest was complete
 		return steps
 	}
 	takeDue := func(rec record) bool {
 		b.due.hidMs = nowMs
-		take(rec)
+		steps -= b.take(rec, nowMs, &ix.document)
 		return steps > 0
 	}
 	if steps > 0 {
@@ -143,6 +119,77 @@ func (ix *indexes) build(b *builtIndex, steps int) (left int) {
 		b.takeAgain(nowMs, takeDue)
 	}
 	return steps
+}
+
+// take indexes a key if the index is for it, and returns the steps that this counts as.
+func (b *builtIndex) take(rec record, nowMs int64, doc *document) (steps int) {
+	if !b.def.Covers(rec.Key()) {
+		return 1
+	}
+	b.put(rec, nowMs, doc)
+	return 1 + min(rec.Size()/buildBytes, buildSteps)
+}
+
+// walk goes on through the keys for so many steps, and returns those that are left.
+func (b *builtIndex) walk(space *keyspace.Space, steps int, nowMs int64, doc *document) (left int) {
+	for len(b.prefixes) > 0 && steps > 0 {
+		prefix, isDone := []byte(b.prefixes[0]), true
+		if bytes.Compare(b.next, prefix) < 0 {
+			b.next = prefix
+		}
+		space.Range(b.next, nil, false, func(rec record) bool {
+			if !bytes.HasPrefix(rec.Key(), prefix) {
+				return false
+			}
+			if isDone = steps > 0; !isDone {
+				b.next = bytes.Clone(rec.Key())
+				return false
+			}
+			b.walked++
+			steps -= b.take(rec, nowMs, doc)
+			return true
+		})
+		if isDone {
+			b.prefixes = b.prefixes[1:]
+		}
+	}
+	return steps
+}
+
+// buildAll completes all indexes without a pause, as many at a time as there are processors. REQUIRES: nothing has been
+// built.
+func (ix *indexes) buildAll() {
+	var walks sync.WaitGroup
+	processors := make(chan struct{}, runtime.GOMAXPROCS(0))
+	for number := range ix.data.used {
+		list := ix.of(number)
+		if len(list) == 0 {
+			continue
+		}
+		keys := ix.data.dbs[number].space.Snapshot() // the space itself takes one reader only
+		defer keys.Release()
+		for _, b := range list {
+			processors <- struct{}{}
+			walks.Go(func() {
+				b.fill(keys.View(), ix.entry.clockMs)
+				<-processors
+			})
+		}
+		ix.data.dbs[number].indexes.bytes = -1
+	}
+	walks.Wait()
+	for ix.maintain() { // what is past its deadline
+	}
+}
+
+// fill is the whole walk of a new index. It changes nothing but b.
+func (b *builtIndex) fill(space *keyspace.Space, nowMs int64) {
+	var doc document
+	b.index.Fill(func() {
+		for len(b.prefixes) > 0 {
+			b.walk(space, math.MaxInt, nowMs, &doc)
+		}
+	})
 }
 
 // takeAgain calls take for the hashes of which another field has passed its deadline, until it returns false.

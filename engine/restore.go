@@ -20,7 +20,8 @@ var ErrSnapshot = errors.New("snapshot can't be read")
 // goroutine. The search indexes of the engine are complete.
 func Restore(opt Options, r io.Reader) (*Engine, error) {
 	e, err := restoreState(opt, r)
-	for err == nil && e.indexes.used && e.indexes.maintain() {
+	if err == nil && e.indexes.used {
+		e.indexes.buildAll()
 	}
 	return e, err
 }

@@ -100,6 +100,14 @@ func (x *Index) Put(key []byte, doc Document) {
 	}
 }
 
+// Fill calls put, whose calls of Put are then cheaper. It ends with a step that takes a time for each key.
+// REQUIRES: the index is new. put calls no method but Put and Remove, and names no key twice.
+func (x *Index) Fill(put func()) {
+	x.keys.isFilling = true
+	put()
+	x.keys.endFilling(x.now)
+}
+
 // Remove forgets a key. It need not be there.
 func (x *Index) Remove(key []byte) {
 	if n, ok := x.keys.find(key); ok {

@@ -18,6 +18,8 @@ type keyTable struct {
 	links   array[link]   // by document
 	buckets uint32
 	numbers numbering
+
+	isFilling bool // keys are in no bucket yet, and find finds none
 }
 
 type link struct {
@@ -57,14 +59,39 @@ func (t *keyTable) find(key []byte) (doc uint32, ok bool) {
 
 // add numbers a key that the table does not have.
 func (t *keyTable) add(now epoch, key []byte) uint32 {
+	doc := t.numbers.take()
+	if t.names.set(now, doc, key); t.isFilling {
+		return doc
+	}
 	if t.buckets++; t.buckets > 1 {
 		last := t.buckets - 1
 		t.spread(now, last&^(1<<(bits.Len32(last)-1))) // the bucket that had the keys of the new one
 	}
-	doc := t.numbers.take()
-	t.names.set(now, doc, key)
 	t.push(now, doc, hashOf(key))
 	return doc
+}
+
+// endFilling makes the buckets for all keys at once. No bucket is split, and the cache misses of a page overlap.
+func (t *keyTable) endFilling(now epoch) {
+	t.isFilling, t.buckets = false, t.numbers.end
+	heads := make([]uint32, t.buckets)
+	var links [pageSize]link
+	for first := uint32(0); first < t.buckets; first += pageSize {
+		count := min(pageSize, t.buckets-first)
+		for i := range count {
+			links[i].hash = hashOf(t.key(first + i))
+		}
+		for i := range count {
+			head := &heads[t.bucket(links[i].hash)]
+			links[i].next, *head = *head, first+i+1
+		}
+		for i := range count {
+			t.links.set(now, first+i, links[i])
+		}
+	}
+	for bucket, head := range heads {
+		t.heads.set(now, uint32(bucket), head)
+	}
 }
 
 func (t *keyTable) remove(now epoch, doc uint32) {
