@@ -110,6 +110,7 @@ func (c *Call) parseSearch(def *definition) *search.Request {
 	if c.failed(err) {
 		return nil
 	}
+	request.Query.SetMinAffix(c.e.settings.number("search-min-prefix", 0))
 	return request
 }
 

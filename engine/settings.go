@@ -13,6 +13,7 @@ import (
 // EngineSettings are the directives that the state depends on.
 var EngineSettings = []string{
 	"stream-node-max-entries", "stream-node-max-bytes", "once-window", "search-default-dialect", "search-timeout",
+	"search-min-prefix",
 }
 
 // blockSettings is the block of settings in a snapshot: changed n (name value){n}.

@@ -14,7 +14,7 @@ import (
 type searchOption struct{ name, directive, fixed string }
 
 var searchOptions = []searchOption{
-	{name: "MINPREFIX", fixed: "2"},
+	{name: "MINPREFIX", directive: "search-min-prefix"},
 	{name: "MAXSEARCHRESULTS", fixed: "1000000"},
 	{name: "MAXEXPANSIONS", fixed: "200"},
 	{name: "MAXPREFIXEXPANSIONS", fixed: "200"},

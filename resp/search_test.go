@@ -140,6 +140,29 @@ func TestSearchConfig(t *testing.T) {
 	}
 	c.expect("*0\r\n", "FT.CONFIG", "GET", "nothing")
 	c.expect("-Invalid option\r\n", "FT.CONFIG", "SET", "nothing", "1")
-	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MINPREFIX", "2")
-	c.expect("-Not modifiable at runtime\r\n", "FT.CONFIG", "SET", "MINPREFIX", "1")
+	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MAXEXPANSIONS", "200")
+	c.expect("-Not modifiable at runtime\r\n", "FT.CONFIG", "SET", "MAXEXPANSIONS", "1")
+}
+
+func TestSearchMinPrefix(t *testing.T) {
+	h := newHarness(t)
+	h.rep.status.Level = 2 // settings are those of all nodes
+	c := h.dial()
+	c.expect("+OK\r\n", strings.Fields("FT.CREATE i SCHEMA w TEXT t TAG")...)
+	c.expect(":2\r\n", "HSET", "k", "w", "fox", "t", "red")
+	for _, least := range []int{2, 3, 1} {
+		if least != 2 { // the default comes first
+			c.expect("+OK\r\n", "FT.CONFIG", "SET", "MINPREFIX", fmt.Sprint(least))
+		}
+		c.expect(fmt.Sprintf("*1\r\n*2\r\n+MINPREFIX\r\n$1\r\n%d\r\n", least), "FT.CONFIG", "GET", "MINPREFIX")
+		for query, length := range map[string]int{"f*": 1, "*x": 1, "@t:{r*}": 1, "fo*": 2, "@t:{re*}": 2, "fox*": 3} {
+			want := "*1\r\n:1\r\n"
+			if length < least {
+				want = "*1\r\n:0\r\n"
+			}
+			c.expect(want, "FT.SEARCH", "i", query, "LIMIT", "0", "0")
+		}
+	}
+	c.expect("*3\r\n:1\r\n$1\r\nk\r\n*2\r\n$1\r\nw\r\n$10\r\n<b>fox</b>\r\n",
+		strings.Fields("FT.SEARCH i f* RETURN 1 w HIGHLIGHT")...)
 }

@@ -147,6 +147,8 @@ var directives = []Directive{
 	{Name: "once-window", Kind: Words, Default: "1000000 67108864", Is: Shared, Check: checkWindow, Doc: "replies that are kept for retries by ONCE: how many, and their bytes"},
 	{Name: "search-default-dialect", Kind: Int, Default: "1", Min: 1, Max: 4, Is: Shared,
 		Doc: "the DIALECT of a query that names none"},
+	{Name: "search-min-prefix", Kind: Int, Default: "2", Min: 1, Max: 1 << 30, Is: Shared,
+		Doc: "bytes that a prefix, suffix or infix in a query needs to find anything"},
 	{Name: "search-on-timeout", Kind: Enum, Default: "fail", Values: []string{"fail"}, Is: Shared,
 		Doc: "a query that takes too long ends with an error, never with a part of its result"},
 	{Name: "search-timeout", Kind: Int, Default: "30000", Is: Shared,

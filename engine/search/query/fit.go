@@ -1,13 +1,14 @@
 package query
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode/utf8"
 )
 
 const (
-	// MinAffix is the least length, in bytes, of a prefix, suffix or infix that stands for anything.
+	// MinAffix is the least length, in bytes, of a prefix, suffix or infix that stands for anything, by default.
 	MinAffix = 2
 	// MaxExpansions is the number of words or tags that one pattern or fuzzy word may stand for.
 	MaxExpansions = 200
@@ -19,9 +20,17 @@ const (
 var ErrTooManyExpansions = fmt.Errorf(
 	"Max prefix expansions limit was reached: a pattern stands for more than %d words", MaxExpansions)
 
-// IsTooShort reports whether n is a prefix, suffix or infix below MinAffix. Nothing fits it.
+// SetMinAffix puts another length in the place of MinAffix, for n and all below it.
+func (n *Node) SetMinAffix(bytes int) {
+	n.minAffix = bytes
+	for _, c := range n.Children {
+		c.SetMinAffix(bytes)
+	}
+}
+
+// IsTooShort reports whether n is a prefix, suffix or infix below the least length. Nothing fits it.
 func (n *Node) IsTooShort() bool {
-	return n.Kind >= Prefix && n.Kind <= Infix && len(n.Text) < MinAffix
+	return n.Kind >= Prefix && n.Kind <= Infix && len(n.Text) < cmp.Or(n.minAffix, MinAffix)
 }
 
 // Start returns what all values that fit n begin with.

@@ -52,7 +52,8 @@ type Node struct {
 	// HasInOrder says that the query has set InOrder, which then overrides the request.
 	HasInOrder bool
 
-	written []string // for Explain: an affix, a shape or the words of a tag, as the query has them
+	minAffix int      // 0: MinAffix
+	written  []string // for Explain: an affix, a shape or the words of a tag, as the query has them
 }
 
 // Range is a range of numbers. Its ends may be infinite. Min may be above Max: see check.
