@@ -1,0 +1,190 @@
+package vectors
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
+)
+
+const (
+	// compareBatch is the number of vectors that one call of a kernel compares.
+	compareBatch = 64
+	// prefetchBytes is how much of a vector is asked for ahead. The processor goes on from there by itself.
+	prefetchBytes = 1024
+	// cosineNoise is more than the error that the float32 of scales and lengths bring into a cosine.
+	cosineNoise = 0x1p-21
+)
+
+// Distances sets out[i] to the distance of q from slots[i], by their steps or bits: fast, and good enough to find the
+// way. Distances are finite; those of IP may be negative. It changes nothing and does not allocate.
+func (s *Store) Distances(q *Query, slots []uint32, out []float32) {
+	s.distances(q.steps[:s.bodyBytes], &q.head, slots, out)
+}
+
+// SlotDistances is Distances from the vector of a slot. It is symmetric.
+func (s *Store) SlotDistances(from uint32, slots []uint32, out []float32) {
+	body := s.body(from)
+	s.distances(s.stepsAt(body), headOf(body), slots, out)
+}
+
+func (s *Store) distances(steps []int8, head *vectorHead, slots []uint32, out []float32) {
+	var bodies [compareBatch]unsafe.Pointer
+	var products [compareBatch]int32
+	for len(slots) > 0 {
+		n := min(len(slots), compareBatch)
+		s.fetch(slots[:n], bodies[:n])
+		s.multiply(steps, bodies[:n], products[:n])
+		if s.options.Metric == Cosine && s.options.Form != Bits {
+			for i, body := range bodies[:n] {
+				out[i] = 1 - float32(float32(products[i])*float32(head.scale*headOf(body).scale))
+			}
+		} else {
+			for i, body := range bodies[:n] {
+				other := headOf(body)
+				out[i] = saturate(s.options.Metric.of(s.cosine(products[i], head, other), head.length, other.length))
+			}
+		}
+		slots, out = slots[n:], out[n:]
+	}
+}
+
+// fetch sets bodies to those of slots, and has the processor load them all at once.
+func (s *Store) fetch(slots []uint32, bodies []unsafe.Pointer) {
+	bodies = bodies[:len(slots)]
+	for i, slot := range slots {
+		bodies[i] = s.records.at(slot)
+	}
+	kernel.Prefetch(bodies, min(s.records.size, prefetchBytes))
+	for i, record := range bodies {
+		bodies[i] = unsafe.Add(record, vectorHeadBytes)
+	}
+}
+
+// Prefetch has the processor load the vectors of slots, for a caller who has other work to do before he compares them.
+func (s *Store) Prefetch(slots []uint32) {
+	var bodies [compareBatch]unsafe.Pointer
+	for batch := range slices.Chunk(slots, compareBatch) {
+		s.fetch(batch, bodies[:])
+	}
+}
+
+// multiply sets out to the products of steps with bodies or, for Bits, to the numbers of bits that differ.
+func (s *Store) multiply(steps []int8, bodies []unsafe.Pointer, out []int32) {
+	if s.options.Form == Bits {
+		kernel.Hammings(unsafe.Slice((*uint64)(unsafe.Pointer(&steps[0])), len(steps)/8), bodies, out)
+	} else {
+		kernel.Dots(steps, bodies, out)
+	}
+}
+
+// cosine turns a result of multiply into the cosine of two vectors.
+func (s *Store) cosine(product int32, a, b *vectorHead) float64 {
+	if s.options.Form == Bits {
+		return 1 - float64(2*product)/float64(s.options.Dim)
+	}
+	return float64(float64(product) * (float64(a.scale) * float64(b.scale)))
+}
+
+// of returns the distance of two vectors from their cosine and their lengths.
+func (m Metric) of(cosine, a, b float64) float64 {
+	switch m {
+	case IP:
+		return 1 - float64(a*b*cosine)
+	case L2:
+		return float64((a-b)*(a-b)) + float64(2*a*b*(1-cosine))
+	}
+	return 1 - cosine
+}
+
+// Distance returns the distance of two finite vectors of the same dimensions, computed in 64 bits.
+func (m Metric) Distance(a, b []float32) float64 {
+	switch m {
+	case IP:
+		return 1 - kernel.Dot(a, b)
+	case L2:
+		return kernel.SquaredDistance(a, b)
+	}
+	return cosineDistance(a, b, kernel.Dot(a, a))
+}
+
+func cosineDistance(a, b []float32, squaresOfA float64) float64 {
+	squares := squaresOfA * kernel.Dot(b, b)
+	if squares == 0 {
+		return 1
+	}
+	return min(max(1-kernel.Dot(a, b)/math.Sqrt(squares), 0), 2)
+}
+
+// Refine gives each of found the best distance that the Store knows, and returns the count nearest in order. All that
+// tie with the last of them follow, and equal distances are in the order of slots. Only Slot needs to be set.
+//
+// Floats give the true distance. Bytes give that of the query, not rounded, from the stored steps.
+func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest []Found, isDone bool) {
+	for batch := range slices.Chunk(found, compareBatch) {
+		if s.options.Form == Floats {
+			s.refineFloats(q, batch)
+		} else {
+			s.refineSteps(q, batch)
+		}
+		const sorting = 1024 // takes as long for one vector as to compare so many bytes
+		if !work.allows(len(batch) * (s.records.size + s.floats.size + sorting)) {
+			return found[:0], false
+		}
+	}
+	slices.SortFunc(found, func(a, b Found) int {
+		if a.Distance < b.Distance {
+			return -1
+		} else if a.Distance > b.Distance {
+			return 1
+		}
+		return cmp.Compare(a.Slot, b.Slot)
+	})
+	n := min(max(count, 0), len(found))
+	for n > 0 && n < len(found) && found[n].Distance == found[n-1].Distance {
+		n++
+	}
+	return found[:n], true
+}
+
+func (s *Store) refineFloats(q *Query, found []Found) {
+	var rows [compareBatch]unsafe.Pointer
+	for i, f := range found {
+		rows[i] = s.floats.at(f.Slot)
+	}
+	kernel.Prefetch(rows[:len(found)], min(s.floats.size, prefetchBytes))
+	squares := kernel.Dot(q.floats, q.floats)
+	for i, f := range found {
+		if v := s.floatsOf(f.Slot); s.options.Metric == Cosine {
+			found[i] = Found{Slot: f.Slot, Distance: cosineDistance(q.floats, v, squares)}
+		} else {
+			found[i] = Found{Slot: f.Slot, Distance: s.options.Metric.Distance(q.floats, v)}
+		}
+	}
+}
+
+func (s *Store) refineSteps(q *Query, found []Found) {
+	var bodies [compareBatch]unsafe.Pointer
+	var products, rests [compareBatch]int32
+	for i, f := range found {
+		bodies[i] = s.body(f.Slot)
+	}
+	s.multiply(q.steps[:s.bodyBytes], bodies[:len(found)], products[:])
+	if q.fineScale != 0 {
+		kernel.Dots(q.rests[:s.bodyBytes], bodies[:len(found)], rests[:])
+	}
+	for i, f := range found {
+		head := headOf(bodies[i])
+		cosine := s.cosine(products[i], &q.head, head)
+		if q.fineScale != 0 {
+			product := float64(products[i]) + float64(rests[i])/kernel.RestsPerStep
+			cosine = float64(product * q.fineScale * float64(head.scale))
+		}
+		if math.Abs(cosine) > 1-cosineNoise { // a vector is at 0 from itself
+			cosine = math.Copysign(1, cosine)
+		}
+		found[i] = Found{Slot: f.Slot, Distance: s.options.Metric.of(cosine, q.head.length, head.length)}
+	}
+}

@@ -1,0 +1,201 @@
+package vectors
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+	"unsafe"
+)
+
+// Meter is told of the work of a search as it goes, in bytes that were compared. If it returns false, the search ends
+// without a result. nil allows all.
+type Meter func(bytes int) (goOn bool)
+
+func (m Meter) allows(bytes int) bool { return m == nil || m(bytes) }
+
+// Found is a vector that a search has found.
+type Found struct {
+	Slot     uint32
+	Distance float64
+	// Error, which Scan and Signs set, bounds how far Distance is from that of the vectors before they were rounded,
+	// and from what Refine gives.
+	Error float64
+}
+
+// Wanted says what Scan and Signs look for.
+type Wanted struct {
+	Count     int // so many of the nearest; math.MaxInt for all within Radius
+	Radius    float64
+	HasRadius bool    // no distance above Radius is wanted
+	Within    *Bitmap // nil: all slots
+	Work      Meter
+}
+
+// Scan compares q with all vectors within w.Within, and appends each one to found that may be wanted, given the errors
+// of rounding: a few more than w.Count, in no order. So whoever orders them by their true distances, or by Refine, has
+// the exact result with all its ties. Which vectors these are does not depend on their slots.
+//
+// If w.Work ends the search, Scan appends nothing and returns false.
+func (s *Store) Scan(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
+	if w.Count <= 0 {
+		return found, true
+	}
+	n := s.newNearest(q, w, found)
+	for i := range (s.slots + 63) / 64 {
+		if !n.addWord(i, s.word(i, w.Within)) {
+			return found, false
+		}
+	}
+	return n.finish()
+}
+
+// ScanCost returns the work that Scan reports for so many vectors.
+func (s *Store) ScanCost(vectors int) int { return vectors * s.records.size }
+
+// nearest compares vectors in batches, and keeps those that may be wanted.
+type nearest struct {
+	store *Store
+	query *Query
+	count int
+	work  Meter
+	// slack times the scale of a vector bounds the sine of the angle between the vector and its steps.
+	slack float64
+	// limit is a distance above which nothing is wanted: the radius, or the greatest of query.highs once that has count
+	// numbers. query.highs is a heap of the least Distance+Error.
+	limit float64
+
+	found   []Found
+	start   int // of this search in found
+	pruneAt int // length of found at which those beyond limit are dropped
+
+	slots   [compareBatch]uint32
+	pending int // in slots
+}
+
+func (s *Store) newNearest(q *Query, w Wanted, found []Found) nearest {
+	n := nearest{store: s, query: q, count: w.Count, work: w.Work, limit: math.Inf(1), found: found, start: len(found)}
+	if w.HasRadius {
+		n.limit = w.Radius
+	}
+	// Each component is off by half a step at most; the rest is for the float32 in which it was rounded.
+	n.slack = 0.5001 * math.Sqrt(float64(s.options.Dim))
+	n.pruneAt = n.start + 4*compareBatch
+	q.highs = q.highs[:0]
+	return n
+}
+
+// addWord adds the slots from 64*i on that word has. It returns false if the search is to end.
+func (n *nearest) addWord(i int, word uint64) bool {
+	for ; word != 0; word &= word - 1 {
+		n.slots[n.pending] = uint32(64*i + bits.TrailingZeros64(word))
+		if n.pending++; n.pending == compareBatch && !n.flush() {
+			return false
+		}
+	}
+	return true
+}
+
+// flush compares the pending slots. It returns false if the search is to end.
+func (n *nearest) flush() bool {
+	var bodies [compareBatch]unsafe.Pointer
+	var products [compareBatch]int32
+	s, own, slots := n.store, n.query.head, n.slots[:n.pending]
+	n.pending = 0
+	s.fetch(slots, bodies[:])
+	s.multiply(n.query.steps[:s.bodyBytes], bodies[:len(slots)], products[:])
+	metric := s.options.Metric
+	for i, body := range bodies[:len(slots)] {
+		head := headOf(body)
+		cosine := s.cosine(products[i], &own, head)
+		// Both errors of direction together, as a chord: that is less than 1.5 times the sine.
+		sines := float64(n.slack * (float64(own.scale) + float64(head.scale)))
+		if metric != Cosine || 1-cosine-float64(3*sines) <= n.limit+2*cosineNoise {
+			n.consider(slots[i], cosine, sines, head.length)
+		}
+	}
+	return n.work.allows(s.ScanCost(len(slots)))
+}
+
+// consider keeps a vector if it may be wanted. sines is the sum of the sines of the angles by which rounding may have
+// turned it and the query.
+func (n *nearest) consider(slot uint32, cosine, sines, length float64) {
+	metric, own := n.store.options.Metric, n.query.head.length
+	f := Found{Slot: slot, Distance: metric.of(cosine, own, length)}
+	var perCosine, noise float64 // what the distance changes by with the cosine, and by the rounding of lengths
+	switch metric {
+	case Cosine:
+		perCosine = 1
+	case IP:
+		perCosine, noise = float64(own*length), 0x1p-50
+	case L2:
+		perCosine, noise = float64(2*own*length), float64(cosineNoise*(own+length)*(own+length))
+	}
+	if f.Distance-float64(perCosine*(float64(3*sines)+2*cosineNoise))-noise > n.limit {
+		return
+	}
+	if n.store.options.Form != Bits {
+		f.Error = float64(perCosine*cosineError(cosine, sines)) + noise
+	}
+	if f.Distance-f.Error > n.limit {
+		return
+	}
+	n.lower(f.Distance + f.Error)
+	if n.found = append(n.found, f); len(n.found) >= n.pruneAt {
+		n.prune()
+		n.pruneAt = max(n.pruneAt, 2*len(n.found)-n.start)
+	}
+}
+
+// cosineError bounds the change of a cosine when its angle changes by two angles whose sines add up to sines. It is
+// at most 3*sines + cosineNoise.
+func cosineError(cosine, sines float64) float64 {
+	if sines > 0.5 {
+		return min(float64(3*sines), 2) + cosineNoise
+	}
+	angle := float64(1.05 * sines) // up to a sine of 0.5, an angle is less than this
+	sine := math.Sqrt(max(1-float64(cosine*cosine), 0) + cosineNoise)
+	return float64(angle*(sine+float64(angle/2))) + cosineNoise
+}
+
+// lower notes that a vector is no farther than high.
+func (n *nearest) lower(high float64) {
+	heap := n.query.highs
+	switch {
+	case n.count >= n.store.count:
+		return
+	case len(heap) < n.count:
+		heap = append(heap, high)
+		for i := len(heap) - 1; i > 0 && heap[(i-1)/2] < high; i = (i - 1) / 2 {
+			heap[i], heap[(i-1)/2] = heap[(i-1)/2], high
+		}
+		n.query.highs = heap
+	case high < heap[0]:
+		i := 0
+		for child := 1; child < len(heap); i, child = child, 2*child+1 {
+			if child+1 < len(heap) && heap[child+1] > heap[child] {
+				child++
+			}
+			if heap[child] <= high {
+				break
+			}
+			heap[i] = heap[child]
+		}
+		heap[i] = high
+	}
+	if len(heap) == n.count {
+		n.limit = min(n.limit, heap[0])
+	}
+}
+
+func (n *nearest) prune() {
+	kept := slices.DeleteFunc(n.found[n.start:], func(f Found) bool { return f.Distance-f.Error > n.limit })
+	n.found = n.found[:n.start+len(kept)]
+}
+
+func (n *nearest) finish() (found []Found, isDone bool) {
+	if !n.flush() {
+		return n.found[:n.start], false
+	}
+	n.prune()
+	return n.found, true
+}

@@ -1,0 +1,220 @@
+package vectors
+
+import (
+	"errors"
+	"math"
+	"sync"
+	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
+)
+
+// MaxDim is the greatest number of components of a vector.
+const MaxDim = 1 << 16
+
+// Form says what a Store keeps of a vector. The numbers are in snapshots.
+type Form uint8
+
+const (
+	Bytes  Form = iota // a step from -127 to 127 for each component: Q8
+	Bits               // whether each component is above 0: BIN
+	Floats             // the components as they are, and their steps to search by: NOQUANT
+)
+
+// Metric says what the distance of two vectors is. The numbers are in snapshots.
+type Metric uint8
+
+const (
+	Cosine Metric = iota // 1 - cosine, from 0 to 2. A vector of zeros is at 1 from all others
+	IP                   // 1 - inner product
+	L2                   // the square of the Euclidean distance
+)
+
+// StoreOptions are fixed for the life of a Store.
+type StoreOptions struct {
+	Dim    int
+	Form   Form
+	Metric Metric
+}
+
+// The errors of vectors that a Store refuses.
+var (
+	ErrDim       = errors.New("the vector has the wrong number of components")
+	ErrNotFinite = errors.New("a component of the vector is not finite")
+	ErrDamaged   = errors.New("the stored form of the vector is damaged")
+)
+
+// Check returns an error if no Store has these options.
+func (o StoreOptions) Check() error {
+	if o.Dim < 1 || o.Dim > MaxDim || o.Form > Floats || o.Metric > L2 || o.Form == Bits && o.Metric != Cosine {
+		return errors.New("invalid dimensions, form or metric of vectors")
+	}
+	return nil
+}
+
+// vectorHead lies before the steps or bits of a vector, so that one miss of the cache brings both.
+type vectorHead struct {
+	length float64 // of the vector as it was given. It has the digits of a float32, but may be beyond its range
+	scale  float32 // 1 / length of the steps; 0 if all are 0
+	peak   float32 // greatest component / length
+}
+
+const vectorHeadBytes = int(unsafe.Sizeof(vectorHead{}))
+
+// headOf returns the head of the steps or bits at body.
+func headOf(body unsafe.Pointer) *vectorHead {
+	return (*vectorHead)(unsafe.Add(body, -vectorHeadBytes))
+}
+
+// Store has vectors by slots that the caller chooses, and should keep dense. Any number of goroutines may read a Store
+// that none changes. Methods that read a slot need one that is set.
+type Store struct {
+	options   StoreOptions
+	bodyBytes int // of the steps or bits of a vector, with padding
+	count     int
+	slots     int
+	records   rows // by slot: a vectorHead and the body
+	floats    rows // by slot, in the form Floats
+	present   rows // a word for 64 slots
+}
+
+// NewStore returns an empty Store. The options must pass Check.
+func NewStore(o StoreOptions) *Store {
+	s := &Store{options: o, bodyBytes: roundUp(o.Dim, kernel.Width), present: newRows(8, smallRowBlock)}
+	switch o.Form {
+	case Bits:
+		s.bodyBytes = roundUp(o.Dim, 64) / 8
+	case Floats:
+		s.floats = newRows(roundUp(4*o.Dim, 8), largeRowBlock)
+	}
+	s.records = newRows(vectorHeadBytes+s.bodyBytes, largeRowBlock)
+	return s
+}
+
+func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
+
+// Options returns the options of s.
+func (s *Store) Options() StoreOptions { return s.options }
+
+// Len returns the number of slots that are set.
+func (s *Store) Len() int { return s.count }
+
+// Slots returns a number above all slots that were ever set.
+func (s *Store) Slots() int { return s.slots }
+
+// VectorBytes returns the memory of one vector.
+func (s *Store) VectorBytes() int { return s.records.size + s.floats.size }
+
+// Bytes returns the memory of s. It depends only on the options and on Len, so it is the same on all nodes.
+func (s *Store) Bytes() int {
+	const empty = 512
+	return empty + s.count*s.VectorBytes()
+}
+
+// Clone returns a copy that shares all memory until either side changes it. One goroutine may use the copy while
+// another one changes s. Clone counts as a change of s, unless s is a clone that was never changed.
+func (s *Store) Clone() *Store {
+	c := *s
+	c.records, c.floats, c.present = s.records.clone(), s.floats.clone(), s.present.clone()
+	return &c
+}
+
+// Has reports whether a slot is set.
+func (s *Store) Has(slot uint32) bool { return s.word(int(slot/64), nil)>>(slot%64)&1 != 0 }
+
+// word returns which of the slots from 64*i on are set and within a Bitmap.
+func (s *Store) word(i int, within *Bitmap) uint64 {
+	mask := uint64(math.MaxUint64)
+	if within != nil {
+		if mask = within.Word(i); mask == 0 {
+			return 0
+		}
+	}
+	if p, _ := s.present.run(uint32(i)); p != nil {
+		return mask & *(*uint64)(p)
+	}
+	return 0
+}
+
+// spareQueries has the memory in which vectors are rounded before they are stored.
+var spareQueries = sync.Pool{New: func() any { return new(Query) }}
+
+// Set stores v at a slot, in place of what was there. After ErrDim or ErrNotFinite nothing has changed.
+func (s *Store) Set(slot uint32, v []float32) error {
+	q := spareQueries.Get().(*Query)
+	defer spareQueries.Put(q)
+	if err := s.Prepare(q, v); err != nil {
+		return err
+	}
+	s.put(slot, q)
+	return nil
+}
+
+// put stores the vector of a query.
+func (s *Store) put(slot uint32, q *Query) {
+	body := unsafe.Add(s.records.change(slot), vectorHeadBytes)
+	*headOf(body) = q.head
+	copy(s.stepsAt(body), q.steps)
+	if s.options.Form == Floats {
+		copy(unsafe.Slice((*float32)(s.floats.change(slot)), s.options.Dim), q.floats)
+	}
+	if !s.Has(slot) {
+		*(*uint64)(s.present.change(slot / 64)) |= 1 << (slot % 64)
+		s.count++
+		s.slots = max(s.slots, int(slot)+1)
+	}
+}
+
+// Clear removes the vector of a slot, if it has one. Its memory is kept for the next vector of this slot.
+func (s *Store) Clear(slot uint32) {
+	if s.Has(slot) {
+		*(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64)
+		s.count--
+	}
+}
+
+func (s *Store) body(slot uint32) unsafe.Pointer {
+	return unsafe.Add(s.records.at(slot), vectorHeadBytes)
+}
+
+// checkedBody is body for methods that are not in a hurry.
+func (s *Store) checkedBody(slot uint32) unsafe.Pointer {
+	if !s.Has(slot) {
+		panic("vectors: the slot is not set")
+	}
+	return s.body(slot)
+}
+
+func (s *Store) stepsAt(body unsafe.Pointer) []int8 { return unsafe.Slice((*int8)(body), s.bodyBytes) }
+
+func (s *Store) floatsOf(slot uint32) []float32 {
+	return unsafe.Slice((*float32)(s.floats.at(slot)), s.options.Dim)
+}
+
+// Vector appends the components of a slot to v, as well as the form has kept them. Bits give 1 or -1.
+func (s *Store) Vector(v []float32, slot uint32) []float32 {
+	body := s.checkedBody(slot)
+	steps, head := s.stepsAt(body), headOf(body)
+	switch s.options.Form {
+	case Floats:
+		return append(v, s.floatsOf(slot)...)
+	case Bits:
+		for i := range s.options.Dim {
+			v = append(v, float32(steps[i/8]>>(i%8)&1*2-1))
+		}
+	default:
+		unit := float64(head.peak) * head.length / kernel.MaxStep
+		for _, step := range steps[:s.options.Dim] {
+			v = append(v, saturate(float64(step)*unit))
+		}
+	}
+	return v
+}
+
+// saturate returns the finite float32 that is nearest to f.
+func saturate(f float64) float32 {
+	if math.Abs(f) > math.MaxFloat32 {
+		f = math.Copysign(math.MaxFloat32, f)
+	}
+	return float32(f)
+}
