@@ -169,7 +169,20 @@ func (s *Store) put(slot uint32, q *Query) {
 func (s *Store) Clear(slot uint32) {
 	if s.Has(slot) {
 		*(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64)
+		clear(unsafe.Slice((*byte)(s.records.change(slot)), s.records.size))
 		s.count--
+	}
+}
+
+// Reserve gives memory to all slots below a number. Distances and SlotDistances take a slot that was reserved or
+// cleared for a vector of zeros.
+func (s *Store) Reserve(slots int) {
+	for slot := slots - 1; slot >= 0; {
+		if p, _ := s.records.run(uint32(slot)); p == nil {
+			s.records.change(uint32(slot))
+		}
+		_, place := s.records.locate(uint32(slot))
+		slot -= int(place) + 1
 	}
 }
 
