@@ -119,6 +119,7 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 		r = s.store(hash, &l, h, r)
 	}
 	s.markDirty(r.x)
+	s.noteUnfinished(r.Key(), r.x.obj)
 	return r.x.obj, true
 }
 
@@ -151,7 +152,9 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		s.sides.objects += x.bytes
 	}
 	blessed := r.Blessed()
-	s.setBlessed(s.store(toHash, &l, th, tr), blessed)
+	stored := s.store(toHash, &l, th, tr)
+	s.setBlessed(stored, blessed)
+	s.noteUnfinished(stored.Key(), stored.Object())
 	// to may have moved what from's record was read from, but not from itself.
 	s.remove(hash, h, s.record(h), version&versionMax)
 	return true

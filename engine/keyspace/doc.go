@@ -42,6 +42,7 @@
 //   - K7 Compaction never moves a record into a page that it is emptying, and visits only the pages that existed when
 //     it began.
 //   - K8 Deadlines, also those of elements, come in the order (ms, hash, key), which is the same on all replicas.
+//   - K9 Each key whose object needs work is in the queue of unfinished.go.
 //
 // # Cost
 //

@@ -57,6 +57,9 @@ func (b *loader) add(it *Item) {
 		x := s.sides.entries[l.side]
 		x.obj, x.bytes, x.elementMs = it.Object, it.Object.Bytes(), elementMs(it.Object)
 		s.sides.objects += x.bytes
+		if needsWork(it.Object) {
+			s.unfinished.add(string(it.Key))
+		}
 	case len(it.Value) > valueInlineMax:
 		l.sideFlags = flagValSide
 		s.putSide(&l, 0, Record{}, bytes.Clone(it.Value))

@@ -17,6 +17,7 @@ type Space struct {
 	sides        sideTable
 	deleted      deletions
 	blessed      int // number of the records with flagBlessed
+	unfinished   unfinished
 
 	data  int     // sum of the keys' sizes, without changes of dirty objects
 	dirty []*side // whose objects may have changed since they were counted
@@ -163,7 +164,7 @@ func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	x := s.sides.entries[l.side]
 	x.obj, x.bytes, x.elementMs = obj, obj.Bytes(), elementMs(obj)
 	s.sides.objects += x.bytes
-	s.store(hash, &l, h, r)
+	s.noteUnfinished(s.store(hash, &l, h, r).Key(), obj)
 }
 
 // layoutOf begins the layout of key, whose present record is r if h is not 0.
