@@ -20,6 +20,8 @@ type Options struct {
 	NoDatabases bool
 	// BuildSteps is about how many keys a search index takes at a time, and need not be the same; 0: for a millisecond.
 	BuildSteps int
+	// LinksFrom stands for the directive vector-set-links-from while that is 0.
+	LinksFrom int
 
 	onceWindow onceWindow
 }
@@ -98,7 +100,7 @@ func New(opt Options) *Engine {
 	e := &Engine{opt: opt.withDefaults()}
 	e.connect()
 	e.entry.level = 1
-	e.config = value.Config{Limits: e.opt.Encoding, Seed: e.opt.HashSeed}
+	e.config = value.Config{Limits: e.opt.Encoding, Seed: e.opt.HashSeed, LinksFrom: e.opt.LinksFrom}
 	e.data.dbs = make([]database, e.opt.Databases)
 	if opt.NoDatabases {
 		e.data.owned.away[0] = 1<<e.opt.Databases - 1
@@ -115,7 +117,7 @@ func (e *Engine) connect() {
 	e.data = dataset{config: &e.config, entry: &e.entry, selectable: e.opt.Databases, indexes: &e.indexes}
 	e.blocked = blockedCalls{entry: &e.entry}
 	e.users = users{entry: &e.entry}
-	e.settings = settings{opt: &e.opt, entry: &e.entry}
+	e.settings = settings{opt: &e.opt, config: &e.config, entry: &e.entry}
 	e.shared = shared{
 		config: &e.config, entry: &e.entry, data: &e.data, users: &e.users, settings: &e.settings,
 		scripts: &e.scripts, source: &e.source, once: &e.once,

@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // The settings that all nodes share, from level 2 on. The engine keeps them, and sessions use them. Those of
@@ -13,7 +16,7 @@ import (
 // EngineSettings are the directives that the state depends on.
 var EngineSettings = []string{
 	"stream-node-max-entries", "stream-node-max-bytes", "once-window", "search-default-dialect", "search-timeout",
-	"search-min-prefix",
+	"search-min-prefix", "vector-set-links-from",
 }
 
 // blockSettings is the block of settings in a snapshot: changed n (name value){n}.
@@ -25,8 +28,9 @@ type settings struct {
 
 	onChange func(values map[string]string) // OnSettings; may be nil
 
-	opt   *Options
-	entry *currentEntry
+	opt    *Options
+	config *value.Config
+	entry  *currentEntry
 }
 
 // SetSettings gives all nodes these values, by the names of their directives.
@@ -68,6 +72,7 @@ func (s *settings) use() {
 	if w, ok := parseOnceWindow(s.values["once-window"]); ok {
 		s.opt.onceWindow = w
 	}
+	s.config.LinksFrom = cmp.Or(s.number("vector-set-links-from", 0), s.opt.LinksFrom)
 	if s.onChange != nil {
 		s.onChange(s.values)
 	}

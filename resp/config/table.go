@@ -149,6 +149,8 @@ var directives = []Directive{
 		Doc: "the DIALECT of a query that names none"},
 	{Name: "search-min-prefix", Kind: Int, Default: "2", Min: 1, Max: 1 << 30, Is: Shared,
 		Doc: "bytes that a prefix, suffix or infix in a query needs to find anything"},
+	{Name: "vector-set-links-from", Kind: Int, Default: "0", Max: 1 << 30, Is: Shared,
+		Doc: "vectors from which a set that is made from now on gets links; 0: from where they pay"},
 	{Name: "search-on-timeout", Kind: Enum, Default: "fail", Values: []string{"fail"}, Is: Shared,
 		Doc: "a query that takes too long ends with an error, never with a part of its result"},
 	{Name: "search-timeout", Kind: Int, Default: "30000", Is: Shared,
