@@ -46,7 +46,7 @@ func (m *pageMask) remove(i uint32)   { m[i%pageSize/64] &^= 1 << (i % 64) }
 func (m *pageMask) isEmpty() bool     { return m[0]|m[1]|m[2]|m[3] == 0 }
 
 func (c *numberColumn) first(doc uint32) (float64, bool) {
-	if p := c.pages.read(doc / pageSize); p != nil && p.has.has(doc) {
+	if p := c.pages.read(doc / pageSize); p != nil && p.first[doc%pageSize] != 0 {
 		return p.first[doc%pageSize].number(), true
 	}
 	return 0, false

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"math/bits"
+	"runtime"
 )
 
 // ranking picks the best hits among the documents that were found.
@@ -106,18 +107,16 @@ func (k *ranking) best(total int64) []Hit {
 
 func (k *ranking) isFull() bool { return len(k.hits) == k.size }
 
-// visitScattered offers all documents that were found in a part. Where keys decide, it finds many of them before it
-// reads one, so that the processor fetches them at once.
+// visitScattered offers all documents that were found in a part. Where keys decide, it fetches many at once.
 func (k *ranking) visitScattered(part int) {
 	var docs [64]uint32
-	var keys [len(docs)][]byte
 	s, n := k.searchers[part], 0
 	flush := func() {
-		for i := 0; i < n && k.r.SortBy == nil; i++ {
-			keys[i] = s.x.keys.key(docs[i])
+		if k.r.SortBy == nil {
+			runtime.KeepAlive(s.x.keys.names.prefetch(docs[:n]))
 		}
-		for i, doc := range docs[:n] {
-			if k.r.SortBy != nil || !k.isFull() || bytes.Compare(keys[i], k.hits[0].Key) < 0 {
+		for _, doc := range docs[:n] {
+			if k.r.SortBy != nil || !k.isFull() || bytes.Compare(s.x.keys.key(doc), k.hits[0].Key) < 0 {
 				k.consider(part, doc)
 			}
 		}
