@@ -1,0 +1,59 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/load"
+	"github.com/laurocaetano/foxtail/bench/server"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// byNearness returns the numbers below n, by how near these vectors are to the first query.
+func byNearness(d *data, first, n int) []int {
+	order, cosines := make([]int, n), make([]float32, n)
+	for i := range order {
+		order[i], cosines[i] = i, dot(d.vector(d.count), d.vector(first+i))
+	}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(cosines[b], cosines[a]) })
+	return order
+}
+
+// measureFilters prints Foxtail's least recall with the default EF, against the same search with TRUTH. The filters
+// leave from a half to a thousandth of the vectors: any of them, those nearest to the queries, or the farthest.
+func measureFilters(ctx context.Context, s *server.Server, d *data) error {
+	order, asked := byNearness(d, 0, d.count), byNearness(d, d.count, queries)[:50]
+	err := load.Each(ctx, s.Addr, d.count, func(buf []byte, rank int) []byte {
+		near := rank * 1000 / d.count
+		attributes := fmt.Sprintf(`{"any":%d,"near":%d,"far":%d}`, order[rank]%1000, near, 999-near)
+		return client.AppendCommand(buf, "VSETATTR", key, strconv.Itoa(order[rank]), attributes)
+	})
+	if err != nil {
+		return err
+	}
+	least, worst, longest := 2.0, "", time.Duration(0)
+	for _, which := range []string{"any", "near", "far"} {
+		for _, thousandths := range []int{500, 100, 10, 1} {
+			filter := fmt.Sprintf(".%s < %d", which, thousandths)
+			truth, errTruth := similar(ctx, s, d, asked, "FILTER", filter, "TRUTH")
+			began, errBegan := s.CPU()
+			found, errFound := similar(ctx, s, d, asked, "FILTER", filter)
+			ended, errEnded := s.CPU()
+			if err := errors.Join(errTruth, errBegan, errFound, errEnded); err != nil {
+				return err
+			}
+			if recall := recallOf(found, truth); recall < least {
+				least, worst = recall, filter
+			}
+			longest = max(longest, (ended-began)/time.Duration(len(asked)))
+		}
+	}
+	fmt.Printf("| %s | Foxtail, 12 filters | least recall %.3f (`%s`) | slowest %.2f ms | | |\n",
+		d.name, least, worst, longest.Seconds()*1000)
+	return nil
+}

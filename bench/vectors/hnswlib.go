@@ -1,0 +1,93 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+)
+
+//go:embed hnswlib.cc.txt
+var hnswlibSource string
+
+// library is a process with hnswlib.
+type library struct {
+	in  io.WriteCloser
+	out *bufio.Reader
+}
+
+// startHnswlib compiles the library for this processor, and fills d.truth and an index.
+func startHnswlib(ctx context.Context, d *data) (who *contender, stop func() error, err error) {
+	program := d.path + ".program"
+	compiler := exec.CommandContext(ctx, "g++", "-O3", "-march=native", "-ffast-math", "-o", program, "-x", "c++", "-")
+	compiler.Stdin, compiler.Stderr = strings.NewReader(hnswlibSource), os.Stderr
+	if err := compiler.Run(); err != nil {
+		return nil, nil, fmt.Errorf("%w; Debian has what is needed as g++ and libhnswlib-dev", err)
+	}
+	cmd := exec.CommandContext(ctx, program, d.path, strconv.Itoa(d.dim), strconv.Itoa(d.count), strconv.Itoa(queries))
+	cmd.Stderr = os.Stderr
+	in, errIn := cmd.StdinPipe()
+	out, errOut := cmd.StdoutPipe()
+	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
+		return nil, nil, err
+	}
+	l := &library{in, bufio.NewReader(out)}
+	stop = func() error { return errors.Join(in.Close(), cmd.Wait()) }
+	who = &contender{name: "hnswlib", search: func(ef int) ([]int, time.Duration, error) {
+		return l.ask("search", strconv.Itoa(ef))
+	}}
+	if who.cost, err = l.fill(d); err != nil {
+		return nil, nil, errors.Join(err, stop())
+	}
+	return who, stop, nil
+}
+
+func (l *library) fill(d *data) (c cost, err error) {
+	d.truth, err = kept(d.path+".truth.json", func() ([]int, error) {
+		found, _, err := l.ask("truth", "")
+		return found, err
+	})
+	if err != nil {
+		return c, err
+	}
+	isBuilt := false
+	c, err = kept(d.path+".hnswlib.json", func() (cost, error) {
+		_, took, errBuild := l.ask("build", "")
+		memory, _, errMemory := l.ask("memory", "")
+		_, _, errSave := l.ask("save", d.path+".hnswlib")
+		if err := errors.Join(errBuild, errMemory, errSave); err != nil {
+			return cost{}, err
+		}
+		isBuilt = true
+		return cost{Insert: took, Resident: int64(memory[0])}, nil
+	})
+	if err == nil && !isBuilt {
+		_, _, err = l.ask("load", d.path+".hnswlib")
+	}
+	return c, err
+}
+
+// ask returns the numbers of an answer, and the processor time that it took.
+func (l *library) ask(verb, argument string) (numbers []int, took time.Duration, err error) {
+	if _, err := fmt.Fprintln(l.in, verb, argument); err != nil {
+		return nil, 0, err
+	}
+	line, err := l.out.ReadString('\n')
+	if err != nil {
+		return nil, 0, fmt.Errorf("hnswlib, %s: %w", verb, err)
+	}
+	for word := range strings.FieldsSeq(line) {
+		n, err := strconv.Atoi(word)
+		if numbers = append(numbers, n); err != nil {
+			return nil, 0, err
+		}
+	}
+	return numbers[1:], time.Duration(numbers[0]), nil
+}

@@ -1,0 +1,130 @@
+// Vectors compares Foxtail's vector sets with hnswlib and with those of Redis 8, and prints a table:
+//
+//	go run ./bench/vectors -redis redis-server 100000x128 100000x768s
+//
+// A set is so many vectors of so many dimensions; with "s", they share a direction. It needs g++ and hnswlib's headers.
+// ../README.md explains the figures.
+//
+//	data.go         the vectors
+//	hnswlib.go      the library, in a process of its own
+//	servers.go      Foxtail and Redis
+//	compare.go      recall and speed
+//	filters.go      recall under filters
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/laurocaetano/foxtail/bench/server"
+)
+
+// options are the command line.
+type options struct {
+	redis, foxtail, keep string
+	port, rounds         int
+	prepare              bool
+}
+
+func main() {
+	var opt options
+	flag.StringVar(&opt.redis, "redis", "", "the `binary` of a redis-server with vector sets (default: without Redis)")
+	flag.StringVar(&opt.foxtail, "foxtail", "", "measure this `binary` instead of building one")
+	flag.StringVar(&opt.keep, "keep", "", "keep the vectors and the rivals' graphs in this `directory`, for the next run")
+	flag.BoolVar(&opt.prepare, "prepare", false, "only fill the directory of -keep")
+	flag.IntVar(&opt.port, "port", 25000, "the first port to try")
+	flag.IntVar(&opt.rounds, "rounds", 5, "readings of each speed, by turns")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, opt, flag.Args())
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "vectors:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, opt options, names []string) (err error) {
+	if len(names) == 0 {
+		names = []string{"100000x128", "100000x768", "100000x128s", "100000x768s"}
+	}
+	fleet, err := server.NewFleet("", opt.port)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, fleet.Close()) }()
+	if fleet.Foxtail = opt.foxtail; opt.foxtail == "" && !opt.prepare {
+		if err := fleet.Build(ctx); err != nil {
+			return err
+		}
+	}
+	if opt.keep == "" {
+		if opt.keep, err = os.MkdirTemp("", "vectors"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(opt.keep)) }()
+	}
+	fmt.Printf("%s\n\n%s", server.Describe(), tableHead)
+	for _, name := range names {
+		if err := errors.Join(measure(ctx, opt, fleet, name), fleet.Stop()); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// measure prints the rows of one set.
+func measure(ctx context.Context, opt options, fleet *server.Fleet, name string) (err error) {
+	d, err := openData(opt.keep, name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.close()) }()
+	library, stop, err := startHnswlib(ctx, d)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, stop()) }()
+	all := []*contender{library}
+	if opt.redis != "" {
+		redis, err := startRedis(ctx, fleet, opt.redis, d)
+		if err != nil {
+			return err
+		}
+		all = append(all, redis)
+	}
+	if opt.prepare {
+		return nil
+	}
+	return compareWithFoxtail(ctx, opt, fleet, d, all)
+}
+
+func compareWithFoxtail(ctx context.Context, opt options, fleet *server.Fleet, d *data, all []*contender) error {
+	ours, node, err := startFoxtail(ctx, fleet, d, "Q8")
+	if err != nil {
+		return err
+	}
+	all = append(all, ours)
+	for _, who := range all {
+		if err := who.findEfforts(d); err != nil {
+			return err
+		}
+	}
+	if ours.efforts[len(recalls)-1] == 0 { // bytes alone don't tell these vectors apart well enough
+		floats, _, err := startFoxtail(ctx, fleet, d, "NOQUANT")
+		if err == nil {
+			err = floats.findEfforts(d)
+		}
+		if all = append(all, floats); err != nil {
+			return err
+		}
+	}
+	if err := compare(d, all, opt.rounds); err != nil {
+		return err
+	}
+	return measureFilters(ctx, node, d)
+}
