@@ -1,0 +1,268 @@
+package filter
+
+import (
+	"math"
+	"slices"
+	"strings"
+)
+
+// What one text may add to columns. This bounds the time of Set, and of a filter for one block.
+const (
+	textFieldsMax  = 64
+	textMembersMax = 64  // of all its lists together
+	nameLenMax     = 128 // of a field
+	sharedLenMax   = 256 // a longer string is not compared with those that the column has
+)
+
+// What the parts take of memory, with the room that slices keep for growing.
+const (
+	blockBytes   = 80
+	textBytes    = 20
+	columnBytes  = 128
+	membersBytes = 64
+	numberBytes  = 20
+	stringBytes  = 40
+)
+
+// block has the attributes of 64 slots. A set of them is a uint64 with a bit for each.
+type block struct {
+	slots   uint64 // those with attributes
+	partial uint64 // those with fields that are in no column
+	fields  []field
+	texts   []string
+	owner   *owner
+}
+
+// field is what it takes to find a column without reading it.
+type field struct {
+	hash   uint32
+	slots  uint64 // those that have the field
+	column *column
+}
+
+type column struct {
+	name string
+	values
+	members *values // of its lists; nil exactly if it has none
+	owner   *owner
+}
+
+// values says which slots have which value. Each entry has a slot.
+type values struct {
+	numbers      []numberEntry
+	strings      []stringEntry
+	nulls, lists uint64
+}
+
+type numberEntry struct {
+	num   float64
+	slots uint64
+}
+
+type stringEntry struct {
+	text      string
+	slots     uint64
+	hash      uint32
+	isNumeric bool // as a number it is not 0
+}
+
+// hashOf spares most comparisons of strings, which would each wait for memory. It reads at most 64 bytes.
+func hashOf(s string) uint32 {
+	h := uint32(len(s))
+	for i := 0; i < len(s); i++ {
+		if i == 32 {
+			i = max(i, len(s)-32)
+		}
+		h = (h ^ uint32(s[i])) * 16777619
+	}
+	return h
+}
+
+func (b *block) field(name string, hash uint32) *field {
+	for i := range b.fields {
+		if f := &b.fields[i]; f.hash == hash && f.column.name == name {
+			return f
+		}
+	}
+	return nil
+}
+
+// writer changes one slot of a block that is not shared.
+type writer struct {
+	block  *block
+	totals *totals
+	place  int
+	bit    uint64
+}
+
+func (w *writer) add(json string) {
+	b := w.block
+	b.texts = reaching(b.texts, w.place)
+	b.texts[w.place] = json
+	b.slots |= w.bit
+	w.totals.texts++
+	w.totals.textBytes += int64(len(json))
+	if !w.addFields(json) {
+		b.partial |= w.bit
+		w.totals.partialBytes += int64(len(json))
+	}
+}
+
+// addFields returns whether all fields that a filter can name are within the limits.
+func (w *writer) addFields(json string) (complete bool) {
+	var room [textFieldsMax]string
+	seen, membersLeft, complete := room[:0], textMembersMax, true
+	eachField(json, func(name string, at int) bool {
+		if len(seen) == textFieldsMax || len(name) > nameLenMax {
+			complete = false
+			return len(seen) < textFieldsMax
+		}
+		repeated := slices.Contains(seen, name)
+		if seen = append(seen, name); repeated || name == "" || skip(name, 0, isNameByte) < len(name) {
+			return true
+		}
+		v, end := readValue(json, at)
+		members := 0
+		if end >= 0 && v.kind == kindList {
+			eachMember(v.text, func(value) bool { members++; return members <= membersLeft })
+		}
+		if members > membersLeft {
+			complete = false
+		} else if end >= 0 {
+			membersLeft -= members
+			w.addField(name, v)
+		}
+		return true
+	})
+	return complete
+}
+
+func (w *writer) addField(name string, v value) {
+	b, hash := w.block, hashOf(name)
+	f := b.field(name, hash)
+	if f == nil {
+		b.fields = append(b.fields, field{hash: hash, column: &column{name: strings.Clone(name), owner: b.owner}})
+		f = &b.fields[len(b.fields)-1]
+		w.totals.columnBytes += columnBytes + int64(len(name))
+	}
+	f.slots |= w.bit
+	c := w.own(f)
+	if w.addValue(&c.values, v); v.kind != kindList {
+		return
+	}
+	if c.members == nil {
+		c.members = new(values)
+		w.totals.columnBytes += membersBytes
+	}
+	eachMember(v.text, func(member value) bool { w.addValue(c.members, member); return true })
+}
+
+func (w *writer) addValue(to *values, v value) {
+	switch v.kind {
+	case kindNull:
+		to.nulls |= w.bit
+	case kindList:
+		to.lists |= w.bit
+	case kindString:
+		w.addString(to, v)
+	default:
+		for i := range to.numbers {
+			if e := &to.numbers[i]; math.Float64bits(e.num) == math.Float64bits(v.num) {
+				e.slots |= w.bit
+				return
+			}
+		}
+		to.numbers = append(to.numbers, numberEntry{v.num, w.bit})
+		w.totals.columnBytes += numberBytes
+	}
+}
+
+// addString keeps a part of the text as long as one slot has the string. One that is shared gets a copy, or it would
+// keep all of a text alive that is gone.
+func (w *writer) addString(to *values, v value) {
+	hash := hashOf(v.text)
+	for i := range to.strings {
+		if e := &to.strings[i]; e.hash == hash && len(v.text) <= sharedLenMax && e.text == v.text {
+			if e.slots&(e.slots-1) == 0 {
+				e.text = strings.Clone(e.text)
+			}
+			e.slots |= w.bit
+			return
+		}
+	}
+	to.strings = append(to.strings, stringEntry{v.text, w.bit, hash, v.number() != 0})
+	w.totals.columnBytes += stringBytes
+}
+
+// own returns the column of a field, which it copies if it is shared.
+func (w *writer) own(f *field) *column {
+	if c := f.column; c.owner != w.block.owner {
+		f.column = &column{name: c.name, values: c.clone(), owner: w.block.owner}
+		if c.members != nil {
+			f.column.members = new(c.members.clone())
+		}
+	}
+	return f.column
+}
+
+func (v *values) clone() values {
+	return values{slices.Clone(v.numbers), slices.Clone(v.strings), v.nulls, v.lists}
+}
+
+func (w *writer) remove() {
+	b := w.block
+	size := int64(len(b.texts[w.place]))
+	w.totals.texts--
+	w.totals.textBytes -= size
+	if b.partial&w.bit != 0 {
+		w.totals.partialBytes -= size
+	}
+	b.texts[w.place] = ""
+	b.slots &^= w.bit
+	b.partial &^= w.bit
+	for i := len(b.fields) - 1; i >= 0; i-- {
+		f := &b.fields[i]
+		if f.slots&w.bit == 0 {
+			continue
+		}
+		c := w.own(f)
+		if w.removeValues(&c.values); c.members != nil {
+			if w.removeValues(c.members); c.lists == 0 {
+				c.members = nil
+				w.totals.columnBytes -= membersBytes
+			}
+		}
+		if f.slots &^= w.bit; f.slots == 0 {
+			w.totals.columnBytes -= columnBytes + int64(len(c.name))
+			b.fields = without(b.fields, i)
+		}
+	}
+}
+
+func (w *writer) removeValues(from *values) {
+	from.nulls &^= w.bit
+	from.lists &^= w.bit
+	for i := len(from.numbers) - 1; i >= 0; i-- {
+		if from.numbers[i].slots &^= w.bit; from.numbers[i].slots == 0 {
+			from.numbers = without(from.numbers, i)
+			w.totals.columnBytes -= numberBytes
+		}
+	}
+	for i := len(from.strings) - 1; i >= 0; i-- {
+		if from.strings[i].slots &^= w.bit; from.strings[i].slots == 0 {
+			from.strings = without(from.strings, i)
+			w.totals.columnBytes -= stringBytes
+		}
+	}
+}
+
+// without puts the last element in place of s[i]. It gives back memory when three quarters are unused.
+func without[T any](s []T, i int) []T {
+	last := len(s) - 1
+	s[i] = s[last]
+	clear(s[last:])
+	if last < cap(s)/4 {
+		return append([]T(nil), s[:last]...)
+	}
+	return s[:last]
+}

@@ -1,0 +1,108 @@
+package filter
+
+import "slices"
+
+const (
+	blockSlots = 64
+	pageBlocks = 64
+	pageSlots  = pageBlocks * blockSlots
+)
+
+// owner is for copy-on-write: a part with the owner of its Columns belongs to those alone. Readers do not look at it.
+type owner struct{ _ byte }
+
+// Columns has the attributes of elements by their slots. The zero value is empty. It must not be copied but by Clone.
+type Columns struct {
+	owner *owner // nil: all is shared, also the array of pages
+	pages []page
+	totals
+}
+
+type page struct {
+	owner  *owner
+	blocks []*block // nil where no slot has attributes
+}
+
+// totals are sums over blocks.
+type totals struct {
+	texts        int
+	textBytes    int64
+	partialBytes int64 // of the texts with fields that are in no column
+	columnBytes  int64
+}
+
+// Clone returns a copy, in constant time. One goroutine may read either while another changes the other.
+func (c *Columns) Clone() Columns {
+	if c.owner != nil {
+		c.owner = nil
+	}
+	return *c
+}
+
+// Len returns how many slots have attributes.
+func (c *Columns) Len() int { return c.texts }
+
+// Bytes returns about how much memory the texts and their columns take.
+func (c *Columns) Bytes() int64 { return int64(c.texts)*textBytes + c.textBytes + c.columnBytes }
+
+// Get returns the attributes of a slot, or "".
+func (c *Columns) Get(slot uint32) string {
+	if p, i := int(slot/pageSlots), int(slot/blockSlots%pageBlocks); p < len(c.pages) && i < len(c.pages[p].blocks) {
+		if b := c.pages[p].blocks[i]; b != nil && int(slot%blockSlots) < len(b.texts) {
+			return b.texts[slot%blockSlots]
+		}
+	}
+	return ""
+}
+
+// Clear removes the attributes of a slot, if it has any.
+func (c *Columns) Clear(slot uint32) { c.Set(slot, "") }
+
+// Set replaces the attributes of a slot, and keeps json. Any bytes are taken; none remove the attributes.
+func (c *Columns) Set(slot uint32, json string) {
+	if c.Get(slot) == json {
+		return
+	}
+	at := c.ownBlock(slot)
+	w := writer{block: *at, totals: &c.totals, place: int(slot % blockSlots), bit: 1 << (slot % blockSlots)}
+	if w.block.slots&w.bit != 0 {
+		w.remove()
+	}
+	if json != "" {
+		w.add(json)
+	}
+	if w.block.slots == 0 {
+		*at = nil
+		c.columnBytes -= blockBytes
+	}
+}
+
+// ownBlock returns the place of a slot's block, which it makes or copies so that c may change it.
+func (c *Columns) ownBlock(slot uint32) **block {
+	if c.owner == nil {
+		c.owner, c.pages = new(owner), slices.Clone(c.pages)
+	}
+	c.pages = reaching(c.pages, int(slot/pageSlots))
+	p := &c.pages[slot/pageSlots]
+	if p.owner != c.owner {
+		p.owner, p.blocks = c.owner, slices.Clone(p.blocks)
+	}
+	p.blocks = reaching(p.blocks, int(slot/blockSlots%pageBlocks))
+	at := &p.blocks[slot/blockSlots%pageBlocks]
+	if *at == nil {
+		*at = &block{owner: c.owner}
+		c.columnBytes += blockBytes
+	} else if b := **at; b.owner != c.owner {
+		b.owner, b.texts, b.fields = c.owner, slices.Clone(b.texts), slices.Clone(b.fields)
+		*at = new(b)
+	}
+	return at
+}
+
+// reaching returns s, made longer if it has no place i.
+func reaching[T any](s []T, i int) []T {
+	if i < len(s) {
+		return s
+	}
+	return append(s, make([]T, i+1-len(s))...)
+}

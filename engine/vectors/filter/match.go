@@ -1,0 +1,301 @@
+package filter
+
+import (
+	"math/bits"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+// What things take, in nanoseconds.
+const (
+	blockCost  = 20
+	columnCost = 30
+	entryCost  = 1
+)
+
+// Match returns the slots whose attributes match. If work is not nil, it is told about how many nanoseconds each
+// piece takes; when it returns false, Match ends and returns nil.
+func (c *Columns) Match(e *Expr, work func(ns int) bool) *vectors.Bitmap {
+	m := matcher{expr: e, found: make([]foundField, len(e.names))}
+	m.report = work
+	for i, name := range e.names {
+		m.found[i].hash = hashOf(name)
+	}
+	var words []uint64
+	if last := len(c.pages) - 1; last >= 0 {
+		words = make([]uint64, last*pageBlocks+len(c.pages[last].blocks))
+	}
+	for p := 0; p < len(c.pages) && !m.ended; p++ {
+		for i, b := range c.pages[p].blocks {
+			if b != nil && m.spend(blockCost) {
+				words[p*pageBlocks+i] = m.match(b)
+			}
+		}
+	}
+	if m.flush(); m.ended {
+		return nil
+	}
+	return &vectors.Bitmap{Words: words}
+}
+
+// Cost returns about how many nanoseconds Match takes. Only Match knows what searching in strings and lists adds.
+func (c *Columns) Cost(e *Expr) int64 {
+	return int64(c.texts)*int64(1+e.root.cost(true)) + c.partialBytes*jsonByteCost*int64(len(e.names))
+}
+
+// cost returns what a node takes for each slot. Only one that gives a truth can be worked out for a whole block.
+func (n *node) cost(asTruth bool) int {
+	switch {
+	case n == nil || n.op == opConstant:
+		return 0
+	case n.op == opField:
+		return entryCost
+	case asTruth && (n.op == opAnd || n.op == opOr || n.op == opNot):
+		return n.left.cost(true) + n.right.cost(true)
+	case asTruth && (n.comparesField() || n.op == opIn && n.left.op == opConstant && n.right.op == opField):
+		return entryCost
+	case asTruth && n.op == opIn && n.left.op == opField && n.right.list != nil && n.right.list.isShort():
+		return entryCost * len(n.right.list.members)
+	case n.op == opPower && n.right.constant.num != 2:
+		return powerCost + n.left.cost(false) + n.right.cost(false)
+	}
+	return nodeCost + n.left.cost(false) + n.right.cost(false)
+}
+
+func (n *node) comparesField() bool {
+	return n.op >= opGreater && n.op <= opUnequal && n.left.op == opField && n.right.op == opConstant
+}
+
+// matcher runs an expression on one block after the other.
+type matcher struct {
+	evaluator
+	expr     *Expr
+	block    *block
+	found    []foundField // by the number of the field
+	complete uint64       // the slots that have all fields in columns
+}
+
+type foundField struct {
+	hash     uint32
+	column   *column
+	isSpread bool // evaluator.fields has its values
+}
+
+func (m *matcher) match(b *block) (matches uint64) {
+	m.block, m.complete = b, b.slots
+	for i, name := range m.expr.names {
+		m.spend(len(b.fields))
+		f := b.field(name, m.found[i].hash)
+		if f == nil {
+			m.complete = 0
+			break
+		}
+		m.complete &= f.slots
+		m.found[i].column, m.found[i].isSpread = f.column, false
+	}
+	matches = m.truth(m.expr.root, m.complete)
+	for rest := b.partial &^ m.complete; rest != 0; rest &= rest - 1 {
+		if m.place = bits.TrailingZeros64(rest); m.matchesText(b.texts[m.place]) {
+			matches |= 1 << m.place
+		}
+	}
+	return matches
+}
+
+// matchesText needs no columns.
+func (m *matcher) matchesText(json string) bool {
+	for i, name := range m.expr.names {
+		if !m.spend(jsonByteCost * len(json)) {
+			return false
+		}
+		v, ok := fieldOf(json, name)
+		if !ok {
+			return false
+		}
+		m.valuesOf(i)[m.place] = v
+	}
+	return m.eval(m.expr.root).isTrue()
+}
+
+func (m *matcher) valuesOf(field int) *[blockSlots]value {
+	if m.fields == nil {
+		m.fields = make([][blockSlots]value, len(m.found))
+	}
+	return &m.fields[field]
+}
+
+// truth returns those of some slots for which a node is true.
+func (m *matcher) truth(n *node, among uint64) uint64 {
+	if among == 0 || m.ended {
+		return 0
+	}
+	switch {
+	case n.op == opAnd:
+		return m.truth(n.right, m.truth(n.left, among))
+	case n.op == opOr:
+		first := m.truth(n.left, among)
+		return first | m.truth(n.right, among&^first)
+	case n.op == opNot:
+		m.spend(nodeCost)
+		return among &^ m.truth(n.left, among)
+	case n.op == opConstant:
+		if m.spend(nodeCost); n.constant.isTrue() {
+			return among
+		}
+		return 0
+	case n.op == opField:
+		return among &^ m.falseIn(m.valuesIn(n))
+	case n.comparesField():
+		switch n.op {
+		case opEqual:
+			return among & m.equal(m.valuesIn(n.left), n.right.constant)
+		case opUnequal:
+			return among &^ m.equal(m.valuesIn(n.left), n.right.constant)
+		}
+		return among & m.within(m.valuesIn(n.left), rangeOf(n.op, m.numberOf(n.right.constant)))
+	case n.op == opIn && n.left.op == opField && n.right.list != nil && n.right.list.isShort():
+		var slots uint64
+		for _, member := range n.right.list.members {
+			slots |= m.equal(m.valuesIn(n.left), member)
+		}
+		return among & slots
+	case n.op == opIn && n.left.op == opConstant && n.right.op == opField:
+		return among & m.containing(m.found[n.right.field].column, n.left.constant, among)
+	}
+	return m.truthOfEach(n, among)
+}
+
+func (m *matcher) valuesIn(field *node) *values { return &m.found[field.field].column.values }
+
+func (m *matcher) numberOf(v value) float64 {
+	if v.kind == kindString {
+		m.spend(numberCost)
+	}
+	return v.number()
+}
+
+func (m *matcher) truthOfEach(n *node, among uint64) (matches uint64) {
+	m.spread(n)
+	for ; among != 0 && !m.ended; among &= among - 1 {
+		if m.place = bits.TrailingZeros64(among); m.eval(n).isTrue() {
+			matches |= 1 << m.place
+		}
+	}
+	return matches
+}
+
+// spread gives the evaluator the values of the fields below a node.
+func (m *matcher) spread(n *node) {
+	if n == nil {
+		return
+	}
+	m.spread(n.left)
+	m.spread(n.right)
+	if n.op != opField || m.found[n.field].isSpread {
+		return
+	}
+	m.found[n.field].isSpread = true
+	m.spend(2 * blockSlots)
+	c, to := m.found[n.field].column, m.valuesOf(n.field)
+	fill := func(slots uint64, v value) {
+		for ; slots != 0; slots &= slots - 1 {
+			to[bits.TrailingZeros64(slots)] = v
+		}
+	}
+	for _, e := range c.numbers {
+		fill(e.slots, numberValue(e.num))
+	}
+	for _, e := range c.strings {
+		fill(e.slots, value{kind: kindString, text: e.text})
+	}
+	fill(c.nulls, value{kind: kindNull})
+	for lists := c.lists & m.complete; lists != 0; lists &= lists - 1 {
+		if i := bits.TrailingZeros64(lists); m.spend(jsonByteCost * len(m.block.texts[i])) {
+			to[i], _ = fieldOf(m.block.texts[i], n.name)
+		}
+	}
+}
+
+func (m *matcher) visit(v *values) { m.spend(columnCost + entryCost*(len(v.numbers)+len(v.strings))) }
+
+func (m *matcher) falseIn(v *values) uint64 {
+	m.visit(v)
+	slots := v.nulls | v.numbersWithin(numberRange{})
+	for i := range v.strings {
+		if e := &v.strings[i]; e.text == "" {
+			slots |= e.slots
+		}
+	}
+	return slots
+}
+
+// numbersWithin has no branch that depends on the numbers.
+func (v *values) numbersWithin(r numberRange) (slots uint64) {
+	for _, e := range v.numbers {
+		with := slots | e.slots
+		if r.low > e.num {
+			with = slots
+		}
+		if e.num > r.high {
+			with = slots
+		}
+		slots = with
+	}
+	return slots
+}
+
+// within returns the slots whose value, as a number, is in a range.
+func (m *matcher) within(v *values, r numberRange) uint64 {
+	m.visit(v)
+	slots, hasZero := v.numbersWithin(r), r.has(0)
+	if hasZero {
+		slots |= v.nulls | v.lists
+	}
+	for i := range v.strings {
+		e := &v.strings[i]
+		if e.isNumeric && r.has(m.numberOf(value{kind: kindString, text: e.text})) || !e.isNumeric && hasZero {
+			slots |= e.slots
+		}
+	}
+	return slots
+}
+
+// equal returns the slots with a value that equals w.
+func (m *matcher) equal(v *values, w value) (slots uint64) {
+	if w.kind == kindNull {
+		m.spend(columnCost)
+		return v.nulls
+	}
+	if w.kind != kindString {
+		// Without nulls, as a list may have both null and 0.
+		return m.within(&values{numbers: v.numbers, strings: v.strings, lists: v.lists}, rangeOf(opEqual, w.num))
+	}
+	if len(v.numbers) > 0 || v.lists != 0 {
+		slots = m.within(&values{numbers: v.numbers, lists: v.lists}, rangeOf(opEqual, m.numberOf(w)))
+	}
+	m.visit(v)
+	hash := hashOf(w.text)
+	for i := range v.strings {
+		if e := &v.strings[i]; e.hash == hash && m.spend(len(w.text)) && e.text == w.text {
+			slots |= e.slots
+		}
+	}
+	return slots
+}
+
+// containing returns the slots whose list has a member, or whose string has a part. It may leave out those that are
+// not among some.
+func (m *matcher) containing(c *column, part value, among uint64) (slots uint64) {
+	if m.visit(&c.values); c.members != nil {
+		slots = m.equal(c.members, part)
+	}
+	if part.kind == kindString {
+		for _, e := range c.strings {
+			if e.slots&among != 0 && m.spend(nodeCost+len(e.text)/4) && strings.Contains(e.text, part.text) {
+				slots |= e.slots
+			}
+		}
+	}
+	return slots
+}

@@ -1,0 +1,177 @@
+package filter
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// The limits of an expression. That of tokens also limits the depth of its tree.
+const (
+	bytesMax   = 1 << 20
+	tokensMax  = 8192
+	membersMax = 1 << 16
+	namesMax   = 256
+)
+
+// ErrTooLarge is the error of Parse for an expression beyond its limits.
+var ErrTooLarge = errors.New("FILTER expression is too large: the limits are 1 MB, " +
+	"8192 operators and operands, 256 different fields and 65536 members of lists")
+
+// SyntaxError is the error of Parse for a malformed expression.
+type SyntaxError struct {
+	Near string // the expression from the mistake on, or all of it
+}
+
+// Error returns the words of Redis, in one line.
+func (e *SyntaxError) Error() string {
+	return "syntax error in FILTER expression near: " + strings.NewReplacer("\r", " ", "\n", " ").Replace(e.Near)
+}
+
+func syntaxError(text string, at int) error {
+	if at == len(text) {
+		at = 0
+	}
+	return &SyntaxError{Near: text[at:]}
+}
+
+// Expr is a parsed expression. It never changes, so goroutines may share it.
+type Expr struct {
+	root  *node
+	names []string // of its fields, each once
+}
+
+// node is an operand or an operator. If a comparison has one constant, that is its right operand.
+type node struct {
+	op          op
+	left, right *node // opNot has only the left one
+	constant    value
+	list        *list // of a constant that is a list
+	name        string
+	field       int // the place of name in Expr.names
+}
+
+// Parse reads an expression, which ends at a zero byte if it has one. It does not keep text.
+func Parse(text []byte) (*Expr, error) {
+	if len(text) > bytesMax {
+		return nil, ErrTooLarge
+	}
+	var s scanner
+	s.text, _, _ = strings.Cut(string(text), "\x00")
+	tokens, err := s.all()
+	if err != nil {
+		return nil, err
+	}
+	e := new(Expr)
+	for i := range tokens {
+		if n := &tokens[i]; n.op == opField {
+			if n.field = slices.Index(e.names, n.name); n.field < 0 {
+				n.field, e.names = len(e.names), append(e.names, n.name)
+			}
+			if len(e.names) > namesMax {
+				return nil, ErrTooLarge
+			}
+		}
+	}
+	if e.root = tree(tokens); e.root == nil {
+		return nil, syntaxError(s.text, 0)
+	}
+	return e, nil
+}
+
+func (o op) precedence() int {
+	switch o {
+	case opOpen:
+		return 0
+	case opOr:
+		return 1
+	case opAnd:
+		return 2
+	case opPlus, opMinus:
+		return 4
+	case opTimes, opDivide, opModulo:
+		return 5
+	case opPower:
+		return 6
+	case opNot:
+		return 7
+	}
+	return 3
+}
+
+// stacks are those of the shunting yard. Like Redis, it only counts operands, and so takes "1 2 +" for a sum.
+type stacks struct {
+	operands, operators []*node
+	failed              bool
+}
+
+// tree links tokens and returns their root, or nil if they are no expression.
+func tree(tokens []node) *node {
+	var s stacks
+	for i := range tokens {
+		switch n := &tokens[i]; n.op {
+		case opConstant, opField:
+			s.operands = append(s.operands, n)
+		case opOpen, opNot:
+			s.operators = append(s.operators, n)
+		case opClose:
+			if s.reduce(opOr.precedence()); len(s.operators) == 0 {
+				return nil
+			}
+			s.operators = s.operators[:len(s.operators)-1]
+		case opPower:
+			s.reduce(opNot.precedence())
+			s.operators = append(s.operators, n)
+		default:
+			s.reduce(n.op.precedence())
+			s.operators = append(s.operators, n)
+		}
+	}
+	if s.reduce(opOr.precedence()); s.failed || len(s.operators) > 0 || len(s.operands) != 1 {
+		return nil
+	}
+	return s.operands[0]
+}
+
+// reduce gives their operands to the last operators, as far as they have at least a precedence.
+func (s *stacks) reduce(precedence int) {
+	for len(s.operators) > 0 && s.operators[len(s.operators)-1].op.precedence() >= precedence {
+		n := s.operators[len(s.operators)-1]
+		s.operators = s.operators[:len(s.operators)-1]
+		if n.op != opNot {
+			n.right = s.operand()
+		}
+		if n.left = s.operand(); !s.failed {
+			n.simplify()
+		}
+		s.operands = append(s.operands, n)
+	}
+}
+
+func (s *stacks) operand() (n *node) {
+	if len(s.operands) == 0 {
+		s.failed = true
+		return nil
+	}
+	n, s.operands = s.operands[len(s.operands)-1], s.operands[:len(s.operands)-1]
+	return n
+}
+
+var mirrored = map[op]op{
+	opGreater: opLess, opAtLeast: opAtMost, opLess: opGreater, opAtMost: opAtLeast,
+	opEqual: opEqual, opUnequal: opUnequal,
+}
+
+// simplify works out an operator of constants, and puts a comparison's constant on the right.
+func (n *node) simplify() {
+	if n.left.op != opConstant {
+		return
+	}
+	if n.right == nil || n.right.op == opConstant {
+		if n.op != opModulo { // it can take long, and nobody counts the work of Parse
+			*n = node{constant: new(evaluator).eval(n)}
+		}
+	} else if other, ok := mirrored[n.op]; ok {
+		n.op, n.left, n.right = other, n.right, n.left
+	}
+}

@@ -1,0 +1,89 @@
+package filter
+
+import (
+	"bufio"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+var redisAddr = flag.String("redis", "", "the address of a Redis 8.2 or later, to compare filters with")
+
+// onPurpose finds what is a mistake in Redis: two negations in a row, null before a sign, escapes in an expression.
+var onPurpose = regexp.MustCompile(`(!|not) *(!|not)|null[-+*%/!()<>=|&]|\\`)
+
+func TestBesideRedis(t *testing.T) {
+	if *redisAddr == "" {
+		t.Skip("needs -redis")
+	}
+	conn, err := net.Dial("tcp", *redisAddr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	line := func() string {
+		s, err := in.ReadString('\n')
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSuffix(s, "\r\n")
+	}
+	do := func(args ...string) (slots []uint32, refusal string) {
+		request := fmt.Appendf(nil, "*%d\r\n", len(args))
+		for _, a := range args {
+			request = fmt.Appendf(request, "$%d\r\n%s\r\n", len(a), a)
+		}
+		if _, err := conn.Write(request); err != nil {
+			t.Fatal(err)
+		}
+		head := line()
+		if head[0] == '-' {
+			return nil, strings.TrimPrefix(head, "-ERR ")
+		}
+		for n, _ := strconv.Atoi(head[1:]); head[0] == '*' && n > 0; n-- {
+			line()
+			slot, _ := strconv.Atoi(line())
+			slots = append(slots, uint32(slot))
+		}
+		slices.Sort(slots)
+		return slots, ""
+	}
+	const key, elements = "foxtail:filter-test", 100
+	defer do("DEL", key)
+	for seed := range uint64(100) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		var c Columns
+		do("DEL", key)
+		for i := range elements {
+			c.Set(uint32(i), randomJSON(r))
+			do("VADD", key, "VALUES", "2", "1", fmt.Sprint(i), fmt.Sprint(i), "SETATTR", c.Get(uint32(i)))
+		}
+		for range 300 {
+			text := damaged(r, randomExpression(r, r.IntN(4)), `()[]"',.-+e!=<&x 1`)
+			if onPurpose.MatchString(text) {
+				continue
+			}
+			want, refusal := do("VSIM", key, "ELE", "0", "COUNT", "1000", "TRUTH", "FILTER", text)
+			e, err := Parse([]byte(text))
+			if err != nil || refusal != "" {
+				if fmt.Sprint(err) != refusal {
+					t.Fatalf("%s: %v; Redis says %q", text, err, refusal)
+				}
+				continue
+			}
+			found := c.Match(e, nil)
+			for slot := range uint32(elements) {
+				if found.Has(slot) != slices.Contains(want, slot) {
+					t.Fatalf("%s on %s: %v, unlike Redis", text, c.Get(slot), found.Has(slot))
+				}
+			}
+		}
+	}
+}
