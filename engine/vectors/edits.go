@@ -1,0 +1,187 @@
+package vectors
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/bits"
+	"slices"
+)
+
+const editsVersion = 1
+
+// ErrStale is the error of Apply for edits that were made after other edits than those which the index has had.
+var ErrStale = errors.New("edits are for another state of the index")
+
+var editsTable = crc32.MakeTable(crc32.Castagnoli)
+
+// edits are what Work has chosen. Applying them compares no vectors, and only writes numbers to places.
+//
+// As bytes: version, after, isReset, tidy, the four lists of slots, the changes, and a checksum of all that.
+type edits struct {
+	after   uint64 // the stamp of the index before
+	isReset bool   // drop all links; the other fields are empty
+	tidy    tidying
+	starts  []uint32
+
+	linked, doomed, freed []uint32 // each in rising order
+
+	changes []byte // of lists: layer, slot, how many links stay, how many follow, and these
+}
+
+const changeHead = 7
+
+func (e *edits) addChange(layer int, slot uint32, keep int, added []uint32) {
+	e.changes = binary.LittleEndian.AppendUint32(append(e.changes, byte(layer)), slot)
+	e.changes = appendCounted(append(e.changes, byte(keep), byte(len(added))), added)
+}
+
+// nextChange reads a change. Its links are in the memory of links.
+func nextChange(r *indexReader, links []uint32) (layer int, slot uint32, keep int, added []uint32) {
+	head := r.take(changeHead)
+	if head == nil {
+		return 0, 0, 0, nil
+	}
+	return int(head[0]), binary.LittleEndian.Uint32(head[1:]), int(head[5]), r.counted(links[:0], int(head[6]))
+}
+
+func (e *edits) encode() []byte {
+	b := make([]byte, 0, 64+len(e.changes)+4*(len(e.starts)+len(e.linked)+len(e.doomed)+len(e.freed)))
+	b = binary.LittleEndian.AppendUint64(append(b, editsVersion), e.after)
+	b = appendTidying(appendFlag(b, e.isReset), e.tidy)
+	for _, slots := range [...][]uint32{e.starts, e.linked, e.doomed, e.freed} {
+		b = appendSlots(b, slots)
+	}
+	b = append(b, e.changes...)
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, editsTable))
+}
+
+func decodeEdits(b []byte) (*edits, error) {
+	end := len(b) - 4
+	if end < 1 || binary.LittleEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], editsTable) {
+		return nil, errors.New("edits have a wrong checksum")
+	}
+	if b[0] != editsVersion {
+		return nil, fmt.Errorf("edits have the unknown version %d", b[0])
+	}
+	r := indexReader{rest: b[1:end]}
+	e := &edits{after: r.uint64(), isReset: r.flag(), tidy: r.tidying()}
+	e.starts, e.linked, e.doomed, e.freed = r.slots(), r.slots(), r.slots(), r.slots()
+	if e.changes = r.rest; r.isBad {
+		return nil, errors.New("edits are damaged")
+	}
+	return e, nil
+}
+
+// Apply makes the changes that Work has chosen on a clone of x. Add and Remove may have run since the clone was made.
+// If other edits came between, the error is ErrStale. With any error nothing has changed.
+func (x *Index) Apply(encoded []byte) error {
+	e, err := decodeEdits(encoded)
+	if err != nil {
+		return err
+	}
+	if e.after != x.stamp || !x.isLinking {
+		return ErrStale
+	}
+	if err := x.checkSlots(e); err != nil {
+		return err
+	}
+	if err := x.checkChanges(e); err != nil {
+		return err
+	}
+	for _, slot := range e.linked {
+		x.markLinked(slot)
+	}
+	var links [maxWidth]uint32
+	for r := (indexReader{rest: e.changes}); len(r.rest) > 0; {
+		layer, slot, keep, added := nextChange(&r, links[:])
+		x.layers[layer].set(slot, keep, added)
+	}
+	for _, slot := range e.doomed {
+		x.doomed.add(slot)
+	}
+	x.starts, x.tidy = e.starts, e.tidy
+	x.finish(e, encoded)
+	return nil
+}
+
+// finish does the part of the edits that Work, too, leaves for the end.
+func (x *Index) finish(e *edits, encoded []byte) {
+	if e.isReset {
+		x.dropLinks()
+	}
+	for _, slot := range e.freed {
+		x.free(slot)
+	}
+	if x.doomed.count == 0 {
+		x.tidy = tidying{}
+	}
+	if x.linked.count == 0 && x.used.count == x.Len() && x.Len() < x.options.LinkFrom {
+		x.isLinking = false
+	}
+	// The stamp depends on what the edits were. With a count, edits would fit after those of a former leader.
+	sum := binary.LittleEndian.Uint32(encoded[len(encoded)-4:])
+	x.stamp = (bits.RotateLeft64(x.stamp, 29) + uint64(sum) + 1) * 0x9e3779b97f4a7c15
+	x.edits++
+}
+
+func (x *Index) checkSlots(e *edits) error {
+	if e.isReset && len(e.starts)+len(e.linked)+len(e.doomed)+len(e.freed)+len(e.changes) > 0 {
+		return errors.New("edits drop all links and do more")
+	}
+	if !isRising(e.linked) || !isRising(e.doomed) || !isRising(e.freed) || len(e.starts) > maxStarts {
+		return errors.New("edits have slots out of order, or too many starts")
+	}
+	for _, slot := range e.linked {
+		if !x.used.has(slot) || x.linked.has(slot) || isAmong(e.freed, slot) {
+			return fmt.Errorf("edits link slot %d, which does not wait", slot)
+		}
+	}
+	for _, slot := range e.doomed {
+		if x.live.has(slot) || !x.linked.has(slot) || x.doomed.has(slot) {
+			return fmt.Errorf("edits tidy slot %d, which needs no tidying", slot)
+		}
+	}
+	for _, slot := range e.freed {
+		if x.live.has(slot) || !x.used.has(slot) || x.linked.has(slot) != x.doomed.has(slot) {
+			return fmt.Errorf("edits free slot %d, which is not ready for that", slot)
+		}
+	}
+	for _, slot := range e.starts {
+		if !x.linked.has(slot) && !isAmong(e.linked, slot) || isAmong(e.freed, slot) {
+			return fmt.Errorf("edits start searches at slot %d, which has no links", slot)
+		}
+	}
+	return nil
+}
+
+// checkChanges does not make sure that no link is left to a slot that is freed, as that would take a pass over all
+// lists. Such a link does no harm: searches return only live vectors.
+func (x *Index) checkChanges(e *edits) error {
+	var links [maxWidth]uint32
+	for r := (indexReader{rest: e.changes}); len(r.rest) > 0; {
+		layer, slot, keep, added := nextChange(&r, links[:])
+		if r.isBad || layer >= layers || !isOn(layer, slot) || !x.linked.has(slot) && !isAmong(e.linked, slot) {
+			return fmt.Errorf("edits change a list of slot %d that does not exist", slot)
+		}
+		if keep+len(added) > x.layers[layer].most() || !x.used.hasAll(added) {
+			return fmt.Errorf("edits give slot %d links that do not fit", slot)
+		}
+	}
+	return nil
+}
+
+func isRising(slots []uint32) bool {
+	for i := 1; i < len(slots); i++ {
+		if slots[i-1] >= slots[i] {
+			return false
+		}
+	}
+	return true
+}
+
+func isAmong(rising []uint32, slot uint32) bool {
+	_, found := slices.BinarySearch(rising, slot)
+	return found
+}

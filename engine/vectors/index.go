@@ -1,0 +1,225 @@
+package vectors
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+)
+
+const (
+	// DefaultLinkFrom is the number of vectors from which an Index gets links.
+	DefaultLinkFrom = 8192
+
+	defaultM      = 16
+	defaultEffort = 200
+	maxM          = 4096
+	maxWidth      = 128 // of a list, so an M above 64 means 64
+	maxStarts     = 32
+	maxSlots      = 1 << 31 // see item
+)
+
+// ErrFull is the error of an Index that has no slot left.
+var ErrFull = errors.New("too many vectors")
+
+// IndexOptions are fixed for the life of an Index.
+type IndexOptions struct {
+	StoreOptions
+	// M is the number of links that a new vector chooses. With links that lead back it gets fewer than twice as many.
+	// 0 stands for 16.
+	M int
+	// LinkFrom is the number of vectors from which there are links; 0 stands for DefaultLinkFrom. They are dropped below
+	// half of it. With less than the default, which is for tests, searches follow links even where that does not pay.
+	LinkFrom int
+}
+
+// Check returns an error if no Index has these options.
+func (o IndexOptions) Check() error {
+	if o.M != 0 && (o.M < 2 || o.M > maxM) || o.LinkFrom < 0 {
+		return errors.New("invalid options of links")
+	}
+	return o.StoreOptions.Check()
+}
+
+// Index is a Store that chooses its slots and, if it is large, has a graph that leads searches to near vectors.
+//
+// All of it is state: the same calls of Add, Remove and Apply give the same slots, results and snapshots on every node.
+// None of these three compares vectors. Searches find a new vector at once, as they compare all that wait for links.
+// One node chooses links by Work, on a clone, and all nodes write them down by Apply. That is safe beside any writes,
+// because only edits change links and, as long as edits may be on their way, only edits free slots:
+//
+//	free --Add--> waiting --edits--> linked --Remove--> removed --edits--> doomed --edits--> free
+//
+// Searches pass through removed and doomed vectors, and do not return them. A vector that is removed while it waits
+// is freed by edits, unless those that link it are on their way.
+//
+// Any number of goroutines may read an Index that none changes.
+type Index struct {
+	options IndexOptions
+	effort  int
+	store   *Store
+
+	slots   uint32  // all slots that were ever used are below
+	used    slotSet // not free
+	live    slotSet // used, and not removed
+	linked  slotSet // used, and not waiting
+	doomed  slotSet // linked and removed, and freed by the present round of tidying
+	removed int     // how many are linked and not live
+	lowFree uint32  // no slot below is free; no part of the state
+
+	isLinking bool // the index has links, or is to get them
+	layers    [layers]lists
+	starts    []uint32 // the linked vectors of the highest levels, the highest first; never changed in place
+	tidy      tidying
+	edits     uint64
+	stamp     uint64 // stands for all edits so far
+}
+
+// NewIndex returns an empty Index. The options must pass Check.
+func NewIndex(o IndexOptions) *Index {
+	o.M, o.LinkFrom = cmp.Or(o.M, defaultM), cmp.Or(o.LinkFrom, DefaultLinkFrom)
+	x := &Index{options: o, effort: defaultEffort, store: NewStore(o.StoreOptions)}
+	x.dropLinks()
+	return x
+}
+
+// dropLinks lets all vectors wait.
+func (x *Index) dropLinks() {
+	x.linked, x.doomed, x.removed, x.starts = slotSet{}, slotSet{}, 0, nil
+	for level := range levels {
+		x.layers[level] = lists{width: uint32(min(2*x.options.M, maxWidth)), shift: uint8(level * levelBits)}
+	}
+	x.layers[twinLayer] = lists{width: 2}
+}
+
+// Clone returns a copy that shares all memory with x until either changes it. Other goroutines may read x meanwhile.
+func (x *Index) Clone() *Index {
+	c := *x
+	c.store = x.store.Clone()
+	c.used, c.live, c.linked, c.doomed = x.used.clone(), x.live.clone(), x.linked.clone(), x.doomed.clone()
+	for i := range x.layers {
+		c.layers[i].pages = x.layers[i].pages.clone()
+	}
+	return &c
+}
+
+// Options returns the options of x, with the defaults filled in.
+func (x *Index) Options() IndexOptions { return x.options }
+
+// Store returns the vectors, for reading only. It also has those that are removed and not yet freed.
+func (x *Index) Store() *Store { return x.store }
+
+// Effort returns how many near vectors Work looks for to choose the links of one.
+func (x *Index) Effort() int { return x.effort }
+
+// SetEffort sets Effort, for all vectors that get links from now on. Work keeps it between 32 and 1024.
+func (x *Index) SetEffort(effort int) { x.effort = min(max(effort, 1), maxSlots-1) }
+
+// Len returns the number of vectors.
+func (x *Index) Len() int { return x.live.count }
+
+// Slots returns a number above all slots.
+func (x *Index) Slots() int { return int(x.slots) }
+
+// Has reports whether a slot has a vector that is not removed.
+func (x *Index) Has(slot uint32) bool { return x.live.has(slot) }
+
+// Waiting returns the number of vectors without links. In a small index these are all.
+func (x *Index) Waiting() int { return x.Len() - (x.linked.count - x.removed) }
+
+// Edits returns how many edits were applied.
+func (x *Index) Edits() uint64 { return x.edits }
+
+// Bytes returns the memory of x. It comes from counts, so it is the same on all nodes. It counts the list of each
+// vector before Work has filled it, so that edits do not take memory which no write was checked for.
+func (x *Index) Bytes() int64 {
+	const empty = 1024
+	n := empty + int64(x.store.Bytes()) + int64(x.slots/2)
+	if x.isLinking {
+		list := 4*int64(x.layers[0].width) + 8/listsPerPage
+		n += int64(x.used.count) * (list + list>>levelBits)
+	}
+	return n
+}
+
+// Add stores a vector at the lowest free slot, and returns that. After an error nothing has changed.
+func (x *Index) Add(v []float32) (slot uint32, err error) {
+	return x.AddWith(func(s *Store, slot uint32) error { return s.Set(slot, v) })
+}
+
+// AddWith is Add for a vector in another form. set sets the slot, or changes nothing and returns an error.
+func (x *Index) AddWith(set func(s *Store, slot uint32) error) (slot uint32, err error) {
+	if slot = x.used.firstAbsent(x.lowFree); slot >= maxSlots {
+		return 0, ErrFull
+	}
+	if err := set(x.store, slot); err != nil {
+		return 0, err
+	}
+	x.used.add(slot)
+	x.live.add(slot)
+	x.slots, x.lowFree = max(x.slots, slot+1), slot+1
+	x.isLinking = x.isLinking || x.Len() >= x.options.LinkFrom
+	return slot, nil
+}
+
+// Remove removes the vector of a slot, if it has one. In an index without links the slot is free at once.
+func (x *Index) Remove(slot uint32) {
+	if !x.live.has(slot) {
+		return
+	}
+	x.live.remove(slot)
+	if !x.isLinking {
+		x.free(slot)
+	} else if x.linked.has(slot) {
+		x.removed++
+	}
+}
+
+func (x *Index) markLinked(slot uint32) {
+	x.linked.add(slot)
+	if !x.live.has(slot) {
+		x.removed++
+	}
+}
+
+// free frees a slot that is used and not live.
+func (x *Index) free(slot uint32) {
+	if x.linked.has(slot) {
+		for layer := range layersOf(slot) {
+			x.layers[layer].set(slot, 0, nil)
+		}
+		x.linked.remove(slot)
+		x.doomed.remove(slot)
+		x.removed--
+	}
+	x.used.remove(slot)
+	x.store.Clear(slot)
+	x.lowFree = min(x.lowFree, slot)
+}
+
+// Links appends the vectors to links that a slot leads to on the lowest level, and the next one that is equal to it.
+// Removed vectors are left out.
+func (x *Index) Links(slot uint32, links []uint32) []uint32 {
+	start := len(links)
+	for _, layer := range [...]int{twinLayer, 0} {
+		for _, to := range x.layers[layer].of(slot) {
+			if to != slot && x.live.has(to) && !slices.Contains(links[start:], to) {
+				links = append(links, to)
+			}
+		}
+	}
+	return links
+}
+
+// nextTwin returns the vector that follows a slot in a chain of equal ones.
+func (x *Index) nextTwin(slot uint32) (next uint32, exists bool) {
+	if list := x.layers[twinLayer].of(slot); len(list) > 0 {
+		return list[0], true
+	}
+	return 0, false
+}
+
+// isFollower reports whether a vector hangs on an equal one. Its only link then leads to itself.
+func (x *Index) isFollower(slot uint32) bool {
+	list := x.layers[0].of(slot)
+	return len(list) == 1 && list[0] == slot
+}

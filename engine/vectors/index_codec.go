@@ -1,0 +1,222 @@
+package vectors
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+)
+
+const indexVersion = 1
+
+var errIndexDamaged = errors.New("the index of vectors is damaged")
+
+// AppendTo appends all state of x to b, for a format that has a checksum. Equal indexes give equal bytes.
+func (x *Index) AppendTo(b []byte) []byte { return x.Encode(b, nil) }
+
+// Encode is AppendTo that calls flush, unless that is nil, whenever b has 64 KB, and goes on with what flush returns.
+//
+// The version, the options and the numbers of the index come first. Then, for each 64 slots: a word of each of the four
+// sets, and for each used slot its vector and, if it is linked, its lists.
+func (x *Index) Encode(b []byte, flush func([]byte) []byte) []byte {
+	o := x.options
+	b = append(b, indexVersion, byte(o.Form), byte(o.Metric))
+	b = appendCounted(b, []uint32{uint32(o.Dim), uint32(o.M), uint32(x.effort), x.slots})
+	for _, n := range [...]uint64{uint64(o.LinkFrom), x.edits, x.stamp} {
+		b = binary.LittleEndian.AppendUint64(b, n)
+	}
+	b = appendSlots(appendTidying(appendFlag(b, x.isLinking), x.tidy), x.starts)
+	for first := uint32(0); first < x.slots; first += 64 {
+		for _, set := range x.sets() {
+			b = binary.LittleEndian.AppendUint64(b, set.word(first))
+		}
+		for slot := range slotsIn(first, first+64, x.used.word) {
+			if b = x.store.AppendEncoded(b, slot); x.linked.has(slot) {
+				for layer := range layersOf(slot) {
+					list := x.layers[layer].of(slot)
+					b = appendCounted(append(b, byte(len(list))), list)
+				}
+			}
+			if flush != nil && len(b) >= 64<<10 {
+				b = flush(b)
+			}
+		}
+	}
+	return b
+}
+
+func (x *Index) sets() [4]*slotSet { return [...]*slotSet{&x.used, &x.live, &x.linked, &x.doomed} }
+
+// DecodeIndex reads and checks what AppendTo has appended, and returns the bytes that follow.
+func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
+	r := &indexReader{rest: b}
+	if version := r.byte(); version != indexVersion && !r.isBad {
+		return nil, nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
+	}
+	var o IndexOptions
+	o.Form, o.Metric, o.Dim, o.M = Form(r.byte()), Metric(r.byte()), int(r.uint32()), int(r.uint32())
+	effort, slots := r.uint32(), r.uint32()
+	o.LinkFrom = int(min(r.uint64(), math.MaxInt))
+	if o.Check() != nil || o.M == 0 || o.LinkFrom == 0 || effort == 0 || effort >= maxSlots || slots > maxSlots {
+		return nil, nil, errIndexDamaged
+	}
+	x = NewIndex(o)
+	x.effort, x.slots, x.edits, x.stamp = int(effort), slots, r.uint64(), r.uint64()
+	x.isLinking, x.tidy, x.starts = r.flag(), r.tidying(), r.slots()
+	var reached uint32 // all links lead below
+	for first := uint32(0); first < slots && !r.isBad; first += 64 {
+		reached = max(reached, x.decodeSlots(r, first))
+	}
+	if r.isBad || reached > slots || x.checkSets() != nil {
+		return nil, nil, errIndexDamaged
+	}
+	// Apply cannot rule out links to free slots, and to follow them these need memory. Few bytes must not take much.
+	if x.used.firstAbsent(0) < reached && x.checkLinks() != nil {
+		if int64(reached)*int64(x.store.ScanCost(1)) > 64*int64(len(b)-len(r.rest))+1<<20 {
+			return nil, nil, errIndexDamaged
+		}
+		x.store.Reserve(int(reached))
+	}
+	return x, r.rest, nil
+}
+
+// decodeSlots reads 64 slots, and returns a number above all that their links lead to.
+func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
+	for _, set := range x.sets() {
+		set.setWord(first, r.uint64())
+	}
+	var links [maxWidth]uint32
+	for slot := range slotsIn(first, first+64, x.used.word) {
+		if slot >= x.slots || x.store.SetEncoded(slot, r.take(x.store.EncodedBytes())) != nil {
+			r.isBad = true
+			return 0
+		}
+		if !x.linked.has(slot) {
+			continue
+		}
+		if !x.live.has(slot) {
+			x.removed++
+		}
+		for layer := range layersOf(slot) {
+			list := r.counted(links[:0], int(r.byte()))
+			if len(list) > x.layers[layer].most() {
+				r.isBad = true
+				return 0
+			}
+			if x.layers[layer].set(slot, 0, list); len(list) > 0 {
+				reached = max(reached, min(slices.Max(list), maxSlots)+1)
+			}
+		}
+	}
+	return reached
+}
+
+// Check returns an error if x is in a state that Add, Remove and the edits of Work never lead to. It reads all lists.
+func (x *Index) Check() error { return errors.Join(x.checkSets(), x.checkLinks()) }
+
+func (x *Index) checkSets() error {
+	for first := uint32(0); first < x.slots; first += 64 {
+		if (x.live.word(first)|x.linked.word(first))&^x.used.word(first)|x.doomed.word(first)&^x.removedWord(first) != 0 {
+			return fmt.Errorf("a slot from %d on is in two states", first)
+		}
+	}
+	removed := 0
+	for range slotsIn(0, x.slots, x.removedWord) {
+		removed++
+	}
+	switch {
+	case removed != x.removed || x.store.Len() != x.used.count:
+		return errors.New("the counts of vectors are wrong")
+	case !x.isLinking && (x.linked.count > 0 || x.used.count != x.Len() || x.Len() >= x.options.LinkFrom):
+		return errors.New("an index that takes no edits needs some")
+	case len(x.starts) > maxStarts || !x.linked.hasAll(x.starts):
+		return errors.New("searches start at a vector without links")
+	}
+	return nil
+}
+
+func (x *Index) checkLinks() error {
+	for slot := range slotsIn(0, x.slots, x.linked.word) {
+		for layer := range layersOf(slot) {
+			if !x.linked.hasAll(x.layers[layer].of(slot)) {
+				return fmt.Errorf("a link of slot %d leads to one that waits or is free", slot)
+			}
+		}
+	}
+	return nil
+}
+
+func appendFlag(b []byte, flag bool) []byte {
+	if flag {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+func appendTidying(b []byte, t tidying) []byte {
+	return binary.LittleEndian.AppendUint32(append(b, byte(t.stage)), t.next)
+}
+
+// appendSlots appends the number of slots, and these.
+func appendSlots(b []byte, slots []uint32) []byte {
+	return appendCounted(binary.LittleEndian.AppendUint32(b, uint32(len(slots))), slots)
+}
+
+// appendCounted appends numbers whose count the reader knows.
+func appendCounted(b []byte, numbers []uint32) []byte {
+	for _, n := range numbers {
+		b = binary.LittleEndian.AppendUint32(b, n)
+	}
+	return b
+}
+
+// indexReader reads snapshots and edits. What is missing reads as zero, and sets isBad.
+type indexReader struct {
+	rest  []byte
+	isBad bool
+}
+
+func (r *indexReader) take(n int) []byte {
+	if n < 0 || n > len(r.rest) {
+		r.rest, r.isBad = nil, true
+		return nil
+	}
+	taken := r.rest[:n]
+	r.rest = r.rest[n:]
+	return taken
+}
+
+func (r *indexReader) number(bytes int) uint64 {
+	var b [8]byte
+	copy(b[:], r.take(bytes))
+	return binary.LittleEndian.Uint64(b[:])
+}
+
+func (r *indexReader) byte() byte     { return byte(r.number(1)) }
+func (r *indexReader) uint32() uint32 { return uint32(r.number(4)) }
+func (r *indexReader) uint64() uint64 { return r.number(8) }
+
+func (r *indexReader) flag() bool {
+	b := r.byte()
+	r.isBad = r.isBad || b > 1
+	return b == 1
+}
+
+func (r *indexReader) tidying() tidying {
+	t := tidying{tidyStage(r.byte()), r.uint32()}
+	r.isBad = r.isBad || t.stage > freeing
+	return t
+}
+
+func (r *indexReader) slots() []uint32 { return r.counted(nil, int(min(r.uint32(), math.MaxInt32/4))) }
+
+// counted appends the next n numbers to numbers.
+func (r *indexReader) counted(numbers []uint32, n int) []uint32 {
+	b := r.take(4 * n)
+	numbers = slices.Grow(numbers, len(b)/4)
+	for ; len(b) >= 4; b = b[4:] {
+		numbers = append(numbers, binary.LittleEndian.Uint32(b))
+	}
+	return numbers
+}

@@ -1,0 +1,230 @@
+package vectors
+
+import (
+	"slices"
+	"sync"
+)
+
+const (
+	// maxBeam is the greatest beam. To insert into a longer one takes longer than to compare.
+	maxBeam = 1 << 14
+	// filterEffort is the least effort with a filter. What matches may lie at the edge of what a walk sees.
+	filterEffort = 64
+	// fewWaiting is the number of waiting vectors up to which a search compares them as part of its walk.
+	fewWaiting = 4096
+)
+
+// Search says what Index.Search looks for.
+type Search struct {
+	Count  int     // so many of the nearest
+	Effort int     // how many near vectors a walk keeps, at least Count: more find more, and take longer
+	Exact  bool    // compare all vectors
+	Within *Bitmap // nil: all slots. It may have slots that are removed or free
+	// Known are slots that count as found if they are within. With the slot that a query was made from, no search
+	// misses that vector.
+	Known []uint32
+	Work  Meter
+}
+
+// searcher has the memory of a search.
+type searcher struct {
+	walker
+	search Search
+	subset Bitmap
+}
+
+var spareSearchers = sync.Pool{New: func() any { return new(searcher) }}
+
+// Search appends the vectors to found that are nearest to q, the nearest first, and at equal distances in the order of
+// slots. It appends s.Count of them, or all that are within. The result is a function of the state of x.
+//
+// It follows links where that is cheaper than to compare all vectors that are within. If a walk meets too few of these,
+// because a filter leaves only far ones or the near ones are removed, it is made again with a longer beam, or all are
+// compared after all. So a filter costs time and no recall.
+//
+// If s.Work ends the search, Search appends nothing and returns false.
+func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone bool) {
+	if s.Count = min(s.Count, x.Len()); s.Count <= 0 {
+		return found, true
+	}
+	r := spareSearchers.Get().(*searcher)
+	r.x, r.query, r.meter, r.search, r.isEnded = x, q, s.Work, s, false
+	start := len(found)
+	found = r.find(found)
+	isDone = !r.isEnded
+	r.x, r.query, r.meter, r.search = nil, nil, nil, Search{}
+	spareSearchers.Put(r)
+	if !isDone {
+		return found[:start], false
+	}
+	for _, slot := range s.Known {
+		if x.matches(slot, s.Within) && !slices.ContainsFunc(found[start:], func(f Found) bool { return f.Slot == slot }) {
+			found = append(found, Found{Slot: slot})
+		}
+	}
+	nearest, isDone := x.store.Refine(q, found[start:], s.Count, s.Work)
+	return found[:start+min(len(nearest), s.Count)], isDone
+}
+
+func (x *Index) matches(slot uint32, within *Bitmap) bool {
+	return x.live.has(slot) && (within == nil || within.Has(slot))
+}
+
+// Cost estimates the work that a search without a filter reports.
+func (x *Index) Cost(count, effort int, exact bool) int {
+	count = min(count, x.Len())
+	sorting := x.stepCost(2 * count)
+	if exact {
+		return x.store.ScanCost(x.Len()) + sorting
+	}
+	inGraph := x.Len() - x.Waiting()
+	if size := x.beamFor(max(count, effort), inGraph); x.walkPays(size, x.scanCost(inGraph)) {
+		return x.walkCost(size) + x.scanCost(x.Waiting()) + sorting
+	}
+	return x.scanCost(x.Len()) + sorting
+}
+
+// scanCost returns the work of searching so many vectors without links.
+func (x *Index) scanCost(vectors int) int {
+	if vectors < DefaultLinkFrom {
+		return x.store.ScanCost(vectors)
+	}
+	return x.store.SignsCost(vectors)
+}
+
+// beamFor returns the size of a beam that has wanted vectors which match, if those are spread evenly.
+func (x *Index) beamFor(wanted, matches int) int {
+	if matches == 0 || wanted > maxBeam {
+		return maxBeam + 1
+	}
+	return int(min(int64(max(wanted, 1))*int64(x.linked.count)/int64(matches), maxBeam+1))
+}
+
+func (x *Index) walkCost(size int) int { return x.stepCost(200 + 8*size) }
+
+func (x *Index) walkPays(size, scanCost int) bool {
+	return size <= maxBeam && (x.walkCost(size) < scanCost || x.options.LinkFrom < DefaultLinkFrom)
+}
+
+// find appends candidates for Refine.
+func (r *searcher) find(found []Found) []Found {
+	x, s := r.x, &r.search
+	if s.Exact || !r.walkFarEnough() {
+		if x.used.count == x.Len() {
+			return r.scan(s.Within, x.Len(), found)
+		}
+		return r.scan(r.subsetOf(x.live.word), x.Len(), found)
+	}
+	waiting := x.Waiting()
+	if waiting > fewWaiting {
+		found = r.scan(r.subsetOf(func(slot uint32) uint64 { return x.live.word(slot) &^ x.linked.word(slot) }),
+			waiting, found)
+	} else if waiting > 0 {
+		r.compareWaiting()
+	}
+	// Refine can change the order only of those whose distances differ by about the error of rounding.
+	beam := r.beam
+	if len(beam) > s.Count && x.options.Metric == Cosine {
+		limit := beam[s.Count-1].distance() + r.query.head.scale
+		if n := slices.IndexFunc(beam, func(it item) bool { return it.distance() > limit }); n >= 0 {
+			beam = beam[:n]
+		}
+	}
+	for _, it := range beam {
+		found = append(found, Found{Slot: it.slot()})
+	}
+	return found
+}
+
+// walkFarEnough fills the beam with linked vectors that match. It returns false if to compare all is better.
+func (r *searcher) walkFarEnough() bool {
+	x, s := r.x, &r.search
+	wanted, matches := max(s.Effort, s.Count), x.Len()-x.Waiting()
+	scanCost := x.scanCost(matches)
+	if s.Within != nil && matches > 0 {
+		wanted, matches = max(wanted, filterEffort, 2*s.Count), min(matches, s.Within.Count())
+		scanCost = x.store.ScanCost(matches)
+	}
+	enough := max(s.Count, wanted/2)
+	for size := x.beamFor(wanted, matches); x.walkPays(size, scanCost); size *= 4 {
+		for level := r.start(size); level > 0; level-- {
+			r.walk(level, upperWidth(size))
+		}
+		r.walk(0, size)
+		isExhausted := len(r.beam) < size
+		if r.keepMatches(wanted); len(r.beam) >= enough || r.isEnded {
+			return true
+		}
+		if isExhausted {
+			break
+		}
+		scanCost /= 2 // the longer beam may fail as well
+	}
+	return false
+}
+
+// upperWidth returns how many of a beam are followed on the upper levels.
+func upperWidth(size int) int { return 2 + size/16 }
+
+// keepMatches leaves the first wanted vectors in the beam that match, among them those that follow an equal one.
+func (r *searcher) keepMatches(wanted int) {
+	x, kept, steps := r.x, r.items[:0], 0
+	for _, it := range r.beam {
+		for slot, isNew := it.slot(), true; isNew && len(kept) < wanted; {
+			if x.matches(slot, r.search.Within) && x.linked.has(slot) {
+				kept = append(kept, newItem(it.distance(), slot))
+			}
+			if slot, isNew = x.nextTwin(slot); isNew {
+				if steps++; steps%compareBatch == 0 {
+					r.charge(compareBatch)
+				}
+				isNew = r.skip(slot) && !r.isEnded
+			}
+		}
+	}
+	r.beam, r.size, r.items = append(r.beam[:0], kept...), wanted, kept
+	r.beam = slices.Grow(r.beam, wanted-len(kept))
+}
+
+// compareWaiting puts the waiting vectors into the beam that match and are near enough.
+func (r *searcher) compareWaiting() {
+	r.forget()
+	for slot := range r.x.used.without(&r.x.linked) {
+		if !r.x.matches(slot, r.search.Within) {
+			continue
+		}
+		if r.visited = append(r.visited, slot); len(r.visited)%compareBatch == 0 {
+			if r.compare(); r.isEnded {
+				return
+			}
+		}
+	}
+	r.compare()
+}
+
+// subsetOf returns the slots that word has and that are within.
+func (r *searcher) subsetOf(word func(slot uint32) uint64) *Bitmap {
+	r.subset.Words = resized(r.subset.Words, (r.x.Slots()+63)/64)
+	for i := range r.subset.Words {
+		if r.subset.Words[i] = word(uint32(64 * i)); r.search.Within != nil {
+			r.subset.Words[i] &= r.search.Within.Word(i)
+		}
+	}
+	return &r.subset
+}
+
+// scan appends candidates among up to so many vectors, without links. Small sets and filters get the exact result.
+func (r *searcher) scan(within *Bitmap, vectors int, found []Found) []Found {
+	if r.isEnded {
+		return found
+	}
+	s, isDone := &r.search, false
+	wanted := Wanted{Count: s.Count, Within: within, Work: s.Work}
+	if s.Exact || s.Within != nil || vectors < DefaultLinkFrom {
+		found, isDone = r.x.store.Scan(r.query, wanted, found)
+	} else {
+		found, isDone = r.x.store.Signs(r.query, wanted, found)
+	}
+	r.isEnded = !isDone
+	return found
+}

@@ -1,0 +1,308 @@
+package vectors
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// groups makes vectors that lie around centres.
+type groups struct {
+	*rand.Rand
+	centres [][]float32
+	spread  float32
+}
+
+func newGroups(seed uint64, n, dim int, spread float32) *groups {
+	g := &groups{Rand: rand.New(rand.NewPCG(seed, 35)), spread: spread}
+	for range n {
+		g.centres = append(g.centres, g.around(make([]float32, dim), 1))
+	}
+	return g
+}
+
+func (g *groups) around(centre []float32, spread float32) []float32 {
+	v := slices.Clone(centre)
+	for i := range v {
+		v[i] += float32(spread * float32(g.NormFloat64()))
+	}
+	return v
+}
+
+func (g *groups) next() []float32 { return g.around(g.centres[g.IntN(len(g.centres))], g.spread) }
+
+func (g *groups) index(form Form, linkFrom int) *Index {
+	x := NewIndex(IndexOptions{StoreOptions: StoreOptions{Dim: len(g.centres[0]), Form: form}, LinkFrom: linkFrom})
+	x.SetEffort(48)
+	return x
+}
+
+func mustAdd(t testing.TB, x *Index, v []float32) uint32 {
+	slot, err := x.Add(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slot
+}
+
+func (g *groups) fill(t testing.TB, x *Index, n int) *Index {
+	for range n {
+		mustAdd(t, x, g.next())
+	}
+	return x
+}
+
+func liveSlots(x *Index) []uint32 { return slices.Collect(slotsIn(0, x.slots, x.live.word)) }
+
+// settle does all work that x needs, as a leader does.
+func settle(t testing.TB, x *Index) *Index {
+	t.Helper()
+	clone := x.Clone()
+	for left := 100 + 10*x.Slots(); x.NeedsWork(); left-- {
+		if err := x.Apply(clone.Work(Limits{})); err != nil || left == 0 {
+			t.Fatalf("%d pending: %v", x.Pending(), err)
+		}
+	}
+	if err := x.Check(); err != nil || clone.Work(Limits{}) != nil {
+		t.Fatalf("after all work: %v, %d pending in the clone", err, clone.Pending())
+	}
+	return x
+}
+
+func searchFor(t testing.TB, x *Index, v []float32, s Search) (found []Found, work int) {
+	var q Query
+	if err := x.Store().Prepare(&q, v); err != nil {
+		t.Fatal(err)
+	}
+	s.Work = func(n int) bool { work += n; return true }
+	found, _ = x.Search(&q, s, nil)
+	slots := map[uint32]bool{}
+	for i, f := range found {
+		if slots[f.Slot] || !x.matches(f.Slot, s.Within) || i > 0 && f.Distance < found[i-1].Distance {
+			t.Fatalf("result %d is there twice, unwanted or out of order: %v", i, found)
+		}
+		slots[f.Slot] = true
+	}
+	return found, work
+}
+
+// wantRecall checks that searches find 99 % of what exact ones find, and returns their share of the work of those.
+func wantRecall(t *testing.T, x *Index, query func() []float32, s Search) (share float64) {
+	t.Helper()
+	var hits, all, work, exactWork int
+	for range 50 {
+		v, exact := query(), s
+		exact.Exact = true
+		found, took := searchFor(t, x, v, s)
+		truth, tookExact := searchFor(t, x, v, exact)
+		if len(found) != len(truth) {
+			t.Fatalf("found %d of %d", len(found), len(truth))
+		}
+		for _, f := range found {
+			if f.Distance <= truth[len(truth)-1].Distance {
+				hits++
+			}
+		}
+		all, work, exactWork = all+len(truth), work+took, exactWork+tookExact
+	}
+	if 100*hits < 99*all {
+		t.Errorf("recall is %d of %d", hits, all)
+	}
+	return float64(work) / float64(exactWork)
+}
+
+// wantAllReached checks that links alone lead to each vector from a query that is equal to it.
+func wantAllReached(t *testing.T, x *Index) {
+	t.Helper()
+	var q Query
+	var found []Found
+	missed, slots := 0, liveSlots(x)
+	for _, slot := range slots {
+		x.Store().PrepareSlot(&q, slot)
+		if found, _ = x.Search(&q, Search{Count: 1, Effort: 32}, found[:0]); found[0].Distance > 1e-6 {
+			missed++
+		}
+	}
+	if missed > len(slots)/1000 {
+		t.Errorf("%d of %d vectors are not found by themselves", missed, len(slots))
+	}
+}
+
+var usual = Search{Count: 10, Effort: 48}
+
+func TestIndexWithoutLinks(t *testing.T) {
+	g := newGroups(1, 5, 8, 1)
+	x := g.fill(t, g.index(Bytes, 0), 200)
+	before := x.AppendTo(nil)
+	if _, err := x.Add([]float32{1}); !errors.Is(err, ErrDim) || !bytes.Equal(before, x.AppendTo(nil)) {
+		t.Fatalf("a short vector: %v", err)
+	}
+	clone := x.Clone()
+	for _, slot := range []uint32{130, 7, 7, 5000} {
+		x.Remove(slot)
+	}
+	if x.Len() != 198 || x.Has(7) || x.NeedsWork() || x.Work(Limits{}) != nil || x.Bytes() >= clone.Bytes() {
+		t.Fatalf("%d vectors, %d pending", x.Len(), x.Pending())
+	}
+	if found, _ := searchFor(t, x, g.next(), Search{Count: 1000}); len(found) != 198 {
+		t.Errorf("found %d", len(found))
+	}
+	for _, want := range []uint32{7, 130, 200} {
+		if slot := mustAdd(t, x, g.next()); slot != want {
+			t.Errorf("got slot %d, want %d", slot, want)
+		}
+	}
+	if !bytes.Equal(before, clone.AppendTo(nil)) {
+		t.Error("the clone has changed")
+	}
+}
+
+func TestLinksLeadToTheNearest(t *testing.T) {
+	for name, c := range map[string]struct {
+		*groups
+		form Form
+	}{
+		"floats":           {newGroups(1, 10, 16, 0.7), Floats},
+		"bits":             {newGroups(2, 20, 128, 0.7), Bits},
+		"groups far apart": {newGroups(3, 40, 32, 0.1), Bytes},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := settle(t, c.fill(t, c.index(c.form, 8), 2000))
+			wantAllReached(t, x)
+			wantRecall(t, x, c.next, usual)
+			wantRecall(t, c.fill(t, x, 300), c.next, usual) // these wait
+			if found, _ := searchFor(t, x, c.next(), Search{Count: 1 << 30}); len(found) != x.Len() {
+				t.Errorf("found %d of %d", len(found), x.Len())
+			}
+		})
+	}
+}
+
+func TestLargeIndex(t *testing.T) {
+	g := newGroups(4, 30, 16, 0.5)
+	x := settle(t, g.fill(t, g.index(Bytes, 0), DefaultLinkFrom+2000))
+	var q Query
+	x.Store().PrepareSlot(&q, 0)
+
+	t.Run("filters", func(t *testing.T) {
+		byNearness, _ := x.Search(&q, Search{Count: x.Len(), Exact: true}, nil)
+		first := x.Store().Vector(nil, 0)
+		eager := x.Clone() // walks, as a much larger index does
+		eager.options.LinkFrom = 8
+		for _, part := range []int{2, 10, 100, 1000} {
+			var random, near, far Bitmap
+			for i := range x.Len() / part {
+				random.Set(uint32(i * part))
+				near.Set(byNearness[i].Slot)
+				far.Set(byNearness[x.Len()-1-i].Slot)
+			}
+			for _, within := range []*Bitmap{&random, &near, &far} {
+				query, s := func() []float32 { return g.around(first, 0.3) }, Search{Count: 10, Within: within}
+				if share := wantRecall(t, x, query, s); share > 2 {
+					t.Errorf("1 of %d match: %.1f times the work of comparing them", part, share)
+				}
+				if part == 2 {
+					wantRecall(t, eager, query, s)
+				}
+			}
+		}
+	})
+	t.Run("work", func(t *testing.T) {
+		for _, waiting := range []int{0, 100, fewWaiting + 1} {
+			x := g.fill(t, x.Clone(), waiting)
+			for _, exact := range []bool{false, true} {
+				s := Search{Count: 10, Effort: 10, Exact: exact}
+				_, work := searchFor(t, x, g.next(), s)
+				if cost := x.Cost(s.Count, s.Effort, exact); work > 4*cost || cost > 4*work {
+					t.Errorf("%d wait: the work is %d, its estimate %d", waiting, work, cost)
+				}
+				s.Work = func(int) bool { return false }
+				if found, isDone := x.Search(&q, s, make([]Found, 3)); isDone || len(found) != 3 {
+					t.Errorf("%d wait: a search that was ended has found %d", waiting, len(found)-3)
+				}
+			}
+		}
+	})
+}
+
+func TestAllReplacedTwice(t *testing.T) {
+	const n = 1500
+	g := newGroups(5, 10, 16, 0.7)
+	x := settle(t, g.fill(t, g.index(Bytes, 8), n))
+	for range 2 {
+		for i, slot := range liveSlots(x) {
+			x.Remove(slot)
+			if mustAdd(t, x, g.next()); i%50 == 0 {
+				settle(t, x)
+			}
+		}
+	}
+	if settle(t, x).Slots() > n*5/4 {
+		t.Errorf("%d slots for %d vectors", x.Slots(), n)
+	}
+	wantRecall(t, x, g.next, usual)
+	wantAllReached(t, x)
+}
+
+func TestManyRemoved(t *testing.T) {
+	g := newGroups(6, 8, 16, 0.3)
+	full := g.index(Bytes, 16)
+	for i := range 1600 {
+		mustAdd(t, full, g.around(g.centres[i%8], g.spread))
+	}
+	settle(t, full)
+	for name, stays := range map[string]func(slot uint32) bool{
+		"two thirds":    func(slot uint32) bool { return slot%3 == 0 },
+		"nearly all":    func(slot uint32) bool { return slot%41 == 0 },
+		"all but a few": func(slot uint32) bool { return slot > 1595 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := full.Clone()
+			for _, slot := range liveSlots(x) {
+				if !stays(slot) {
+					x.Remove(slot)
+				}
+			}
+			wantRecall(t, x, g.next, usual)
+			if settle(t, x).Store().Len() != x.Len() || x.isLinking != (x.Len() > 16) {
+				t.Errorf("%d stored for %d vectors; links: %v", x.Store().Len(), x.Len(), x.isLinking)
+			}
+			wantRecall(t, x, g.next, usual)
+			wantAllReached(t, x)
+		})
+	}
+}
+
+func TestEqualVectors(t *testing.T) {
+	g := newGroups(7, 3, 16, 0.7)
+	x := g.index(Bytes, 8)
+	for i := range 2400 {
+		if i < 300 || i%3 > 0 {
+			mustAdd(t, x, g.centres[i%2])
+		} else {
+			mustAdd(t, x, g.next())
+		}
+	}
+	check := func() {
+		t.Helper()
+		wantRecall(t, x, g.next, usual)
+		wantAllReached(t, x)
+		wantRecall(t, x, func() []float32 { return g.centres[0] }, Search{Count: 200})
+	}
+	settle(t, x)
+	check()
+	for slot := range uint32(900) { // with those on which the others hang
+		x.Remove(slot)
+	}
+	for clone := x.Clone(); x.NeedsWork(); {
+		if err := errors.Join(x.Apply(clone.Work(Limits{Vectors: 4})), x.Check()); err != nil {
+			t.Fatal(err)
+		}
+		if found, _ := searchFor(t, x, g.centres[1], usual); found[9].Distance > 1e-3 {
+			t.Fatalf("at %+v the equal vectors are lost: %v", x.tidy, found)
+		}
+	}
+	check()
+}

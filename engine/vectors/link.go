@@ -1,0 +1,244 @@
+package vectors
+
+import "slices"
+
+const (
+	minEffort = 32
+	maxEffort = 1024
+	// descentWidth is how many vectors are followed on the levels above those that get links.
+	descentWidth = 8
+)
+
+// linker chooses links. It changes the lists of its index, and notes each change in edits.
+type linker struct {
+	walker
+	own     Query
+	edits   edits
+	changes int // in edits
+
+	near   [levels][]item // what survey has found
+	rivals []item         // for the places of a list
+	// The candidates of choose that are left, their distances to the vector, and those to the last choice.
+	left         []uint32
+	toOwn, toNew []float32
+}
+
+// setList keeps the first links of a list and appends others.
+func (l *linker) setList(layer int, slot uint32, keep int, added ...uint32) {
+	l.x.layers[layer].set(slot, keep, added)
+	l.edits.addChange(layer, slot, keep, added)
+	l.changes++
+}
+
+// replaceList is setList for a whole list.
+func (l *linker) replaceList(layer int, slot uint32, links []uint32) {
+	old, keep := l.x.layers[layer].of(slot), 0
+	for keep < min(len(old), len(links)) && old[keep] == links[keep] {
+		keep++
+	}
+	if keep < max(len(old), len(links)) {
+		l.setList(layer, slot, keep, links[keep:]...)
+	}
+}
+
+// link gives a waiting vector its links.
+func (l *linker) link(slot uint32) {
+	l.survey(slot, 0, levelOf(slot))
+	if !l.joinTwin(slot) {
+		l.enter(slot)
+	}
+}
+
+// enter puts a vector into the graph, on all its levels, after survey.
+func (l *linker) enter(slot uint32) {
+	for level := range levelOf(slot) + 1 {
+		l.connect(level, slot)
+	}
+	l.x.offerStart(slot)
+}
+
+// offerStart makes a vector a start if it is among those of the highest levels.
+func (x *Index) offerStart(slot uint32) {
+	level, at := levelOf(slot), len(x.starts)
+	for at > 0 && levelOf(x.starts[at-1]) < level {
+		at--
+	}
+	if at < maxStarts {
+		x.starts = slices.Insert(x.starts[:min(len(x.starts), maxStarts-1)], at, slot)
+	}
+}
+
+// survey fills near, for the levels from low to high, with vectors near a slot that it may get links to.
+func (l *linker) survey(slot uint32, low, high int) {
+	l.x.store.PrepareSlot(l.query, slot)
+	for level := range l.near {
+		l.near[level] = l.near[level][:0]
+	}
+	size := min(max(l.x.effort, minEffort, int(l.x.layers[0].width)), maxEffort)
+	l.descend(slot, size, low, high)
+	if l.x.doomed.count == 0 || len(l.near[low]) >= size/4 {
+		return
+	}
+	// Nearly all that is near is doomed. New links must fit the graph that is left when those are gone.
+	l.avoidsDoomed = true
+	l.descend(slot, size, low, high)
+	l.avoidsDoomed = false
+	for level := low; level <= high; level++ {
+		slices.Sort(l.near[level])
+		l.near[level] = slices.Compact(l.near[level])
+	}
+}
+
+func (l *linker) descend(slot uint32, size, low, high int) {
+	top := l.start(size)
+	for level := max(top, high); level >= low; level-- {
+		if level > high {
+			l.walk(level, descentWidth)
+			continue
+		}
+		if level <= top {
+			l.walk(level, size)
+		}
+		for _, it := range l.beam {
+			if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
+				l.near[level] = append(l.near[level], it&^followed)
+			}
+		}
+	}
+}
+
+// mayLeadTo reports whether a new link may lead to a slot.
+func (x *Index) mayLeadTo(slot uint32) bool { return x.linked.has(slot) && !x.doomed.has(slot) }
+
+// joinTwin hangs a vector on an equal one, if survey has found one. Only the first of equal vectors is in the graph:
+// many would fill each other's lists and every beam that comes near, and so cut off all that lies behind them.
+func (l *linker) joinTwin(slot uint32) bool {
+	if len(l.near[0]) == 0 {
+		return false
+	}
+	head := l.near[0][0]
+	for _, one := range [...]uint32{slot, head.slot()} {
+		if head.distance() > l.distancesFrom(one, []uint32{one})[0] {
+			return false
+		}
+	}
+	l.setList(0, slot, 0, slot)
+	if next, exists := l.x.nextTwinIn(head.slot(), l.x.mayLeadTo); exists {
+		l.setList(twinLayer, slot, 0, next)
+	}
+	l.setList(twinLayer, head.slot(), 0, slot)
+	return true
+}
+
+// nextTwinIn returns the first vector after a slot in its chain for which isWanted is true.
+func (x *Index) nextTwinIn(slot uint32, isWanted func(slot uint32) bool) (next uint32, exists bool) {
+	for range x.linked.count { // bad edits may have made a ring
+		if slot, exists = x.nextTwin(slot); !exists || isWanted(slot) {
+			return slot, exists
+		}
+	}
+	return 0, false
+}
+
+// connect gives a slot links on a level to some of what survey has found, and these a link back. It keeps the links
+// that it has, except to doomed vectors.
+func (l *linker) connect(level int, slot uint32) {
+	var chosenMemory, linksMemory [maxWidth]uint32
+	lists := &l.x.layers[level]
+	chosen := l.choose(chosenMemory[:0], l.near[level], int(lists.width)/2)
+	links := l.x.survivors(linksMemory[:0], level, slot)
+	for _, to := range chosen {
+		if len(links) < lists.most() && !slices.Contains(links, to) {
+			links = append(links, to)
+		}
+	}
+	l.replaceList(level, slot, links)
+	isReached := false
+	for _, from := range chosen {
+		isReached = l.addLink(level, from, slot) || isReached
+	}
+	for _, it := range l.near[level] {
+		if isReached {
+			break
+		}
+		isReached = l.appendLink(level, it.slot(), slot)
+	}
+}
+
+// survivors appends the links of a slot to links that lead to other vectors which are not doomed.
+func (x *Index) survivors(links []uint32, level int, slot uint32) []uint32 {
+	for _, to := range x.layers[level].of(slot) {
+		if to != slot && x.mayLeadTo(to) {
+			links = append(links, to)
+		}
+	}
+	return links
+}
+
+// appendLink makes a link if its list has room, and reports whether the link is there.
+func (l *linker) appendLink(level int, from, to uint32) bool {
+	lists := &l.x.layers[level]
+	list := lists.of(from)
+	if slices.Contains(list, to) {
+		return true
+	}
+	if len(list) == lists.most() {
+		return false
+	}
+	l.setList(level, from, len(list), to)
+	return true
+}
+
+// addLink is appendLink that chooses a full list anew.
+func (l *linker) addLink(level int, from, to uint32) bool {
+	if l.appendLink(level, from, to) {
+		return true
+	}
+	var memory [maxWidth]uint32
+	links := append(l.x.survivors(memory[:0], level, from), to)
+	if most := l.x.layers[level].most(); len(links) > most {
+		links = l.choose(memory[:0], l.rank(from, links), most)
+	}
+	l.replaceList(level, from, links)
+	return slices.Contains(links, to)
+}
+
+// rank returns slots in the order of their distances from a vector.
+func (l *linker) rank(from uint32, slots []uint32) []item {
+	l.rivals = l.rivals[:0]
+	for i, distance := range l.distancesFrom(from, slots) {
+		l.rivals = append(l.rivals, newItem(distance, slots[i]))
+	}
+	slices.Sort(l.rivals)
+	return l.rivals
+}
+
+// distancesFrom returns distances that last until its next call.
+func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
+	l.toNew = resized(l.toNew, len(slots))
+	l.x.store.SlotDistances(from, slots, l.toNew)
+	l.work += l.x.store.ScanCost(len(slots))
+	return l.toNew
+}
+
+// choose appends up to most candidates to chosen that lie in different directions from a vector: the nearest, and each
+// further one that is no nearer to one of those than to the vector. The candidates are in order.
+func (l *linker) choose(chosen []uint32, candidates []item, most int) []uint32 {
+	l.left, l.toOwn = resized(l.left, len(candidates)), resized(l.toOwn, len(candidates))
+	left, toOwn := l.left, l.toOwn
+	for i, it := range candidates {
+		left[i], toOwn[i] = it.slot(), it.distance()
+	}
+	for ; len(left) > 0 && most > 0; most-- {
+		chosen = append(chosen, left[0])
+		n := 0
+		for i, toNew := range l.distancesFrom(left[0], left[1:]) {
+			left[n], toOwn[n] = left[i+1], toOwn[i+1]
+			if toNew >= toOwn[n] {
+				n++
+			}
+		}
+		left, toOwn = left[:n], toOwn[:n]
+	}
+	return chosen
+}

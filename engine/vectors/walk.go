@@ -1,0 +1,201 @@
+package vectors
+
+import (
+	"math"
+	"math/bits"
+	"slices"
+	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
+)
+
+// item is a vector with its distance to a query. Its bits are the distance, the slot, and whether its links were
+// followed, so that items are in the order of distances, and then of slots.
+type item uint64
+
+const followed item = 1
+
+func newItem(distance float32, slot uint32) item {
+	b := math.Float32bits(distance)
+	return item(b^(uint32(int32(b)>>31)|1<<31))<<32 | item(slot)<<1
+}
+
+func (it item) slot() uint32 { return uint32(it) >> 1 }
+
+func (it item) distance() float32 {
+	b := uint32(it >> 32)
+	return math.Float32frombits(b ^ (uint32(int32(^b)>>31) | 1<<31))
+}
+
+const (
+	// stride is the number of vectors whose links a walk follows at once. Most time goes by in waiting for memory, and
+	// the processor can wait for many places together.
+	stride = 2
+	// stepBytes is what a walk pays for each vector beside its bytes, in the unit of a Meter.
+	stepBytes = 400
+)
+
+// walker follows links toward a query. Its memory serves one walk after another.
+//
+// The graph has levels as in HNSW, with three differences. The level of a vector is a function of its slot. A walk has
+// no single entry that could be removed: it compares all of Index.starts. And one beam serves all levels, so that no
+// vector is compared twice; the upper levels follow only its first few.
+type walker struct {
+	x     *Index
+	query *Query
+	meter Meter
+
+	beam []item // the nearest so far, in order
+	size int    // of a full beam
+
+	seen      []uint64 // a bit for each slot
+	visited   []uint32 // the slots in seen
+	compared  int      // how many of visited
+	distances []float32
+	items     []item
+
+	work         int  // in the unit of a Meter, since the walker got its query
+	isEnded      bool // by meter
+	avoidsDoomed bool
+}
+
+// begin empties the walker, and gives it a beam of a size.
+func (w *walker) begin(size int) {
+	w.forget()
+	if words := int(w.x.slots/64) + 1; len(w.seen) < words {
+		w.seen = make([]uint64, words+words/4)
+	}
+	w.beam, w.size = slices.Grow(w.beam[:0], size), size
+}
+
+// start begins a walk for the size nearest vectors, and returns the highest level whose links are of use.
+func (w *walker) start(size int) (level int) {
+	w.begin(size)
+	starts := w.x.starts
+	if len(starts) == 0 {
+		return 0
+	}
+	w.visit(starts)
+	w.compare()
+	return levelOf(starts[len(starts)-1]) // all vectors of higher levels are starts
+}
+
+// forget empties seen, in a time that depends on the last walk and not on the index.
+func (w *walker) forget() {
+	for _, slot := range w.visited {
+		w.seen[slot/64] = 0
+	}
+	w.visited, w.compared = w.visited[:0], 0
+}
+
+// visit notes those of slots for the next compare that the walk has not seen. It has no branch to mispredict.
+func (w *walker) visit(slots []uint32) {
+	n, seen := len(w.visited), w.seen
+	visited := slices.Grow(w.visited, len(slots))[:n+len(slots)]
+	for _, slot := range slots {
+		word := seen[slot/64]
+		seen[slot/64] = word | 1<<(slot%64)
+		visited[n] = slot
+		n += int(^word >> (slot % 64) & 1)
+	}
+	w.visited = visited[:n]
+}
+
+// skip marks a slot as seen without comparing it, and reports whether it was new. Nothing may wait for compare.
+func (w *walker) skip(slot uint32) bool {
+	w.visit([]uint32{slot})
+	isNew := len(w.visited) > w.compared
+	w.compared = len(w.visited)
+	return isNew
+}
+
+// compare puts what was visited into the beam, as far as it is near enough, and returns the first place that changed.
+func (w *walker) compare() (changed int) {
+	slots := w.visited[w.compared:]
+	w.compared = len(w.visited)
+	w.distances, w.items = resized(w.distances, len(slots)), resized(w.items, len(slots))
+	w.x.store.Distances(w.query, slots, w.distances)
+	w.charge(len(slots))
+
+	limit, items, n := item(math.MaxUint64), w.items, 0
+	if len(w.beam) == w.size {
+		limit = w.beam[w.size-1]
+	}
+	for i, distance := range w.distances {
+		it := newItem(distance, slots[i])
+		items[n] = it
+		n += isBelow(it, limit)
+	}
+	changed = len(w.beam)
+	for _, it := range items[:n] {
+		if !w.avoidsDoomed || !w.x.doomed.has(it.slot()) {
+			changed = min(changed, w.insert(it))
+		}
+	}
+	return changed
+}
+
+func (w *walker) charge(vectors int) {
+	work := w.x.stepCost(vectors)
+	w.work += work
+	w.isEnded = w.isEnded || !w.meter.allows(work)
+}
+
+// stepCost returns the work of comparing so many vectors that links lead to.
+func (x *Index) stepCost(vectors int) int { return x.store.ScanCost(vectors) + vectors*stepBytes }
+
+// isBelow returns 1 if a is below b, and else 0.
+func isBelow(a, b item) int {
+	_, borrow := bits.Sub64(uint64(a), uint64(b), 0)
+	return int(borrow)
+}
+
+// insert puts an item into the beam, and returns its place.
+func (w *walker) insert(it item) int {
+	beam, at := w.beam, 0
+	if n := len(beam); n > 0 {
+		for ; n > 1; n -= n / 2 {
+			at += n / 2 & -isBelow(beam[at+n/2-1], it)
+		}
+		at += isBelow(beam[at], it)
+	}
+	if len(beam) < w.size {
+		beam = beam[:len(beam)+1]
+		w.beam = beam
+	}
+	if at < len(beam) {
+		copy(beam[at+1:], beam[at:])
+		beam[at] = it
+	}
+	return at
+}
+
+// walk follows links of a level until it has followed those of the first width vectors of the beam.
+func (w *walker) walk(level, width int) {
+	lists := &w.x.layers[level]
+	for i := range w.beam {
+		w.beam[i] &^= followed
+	}
+	for at := 0; !w.isEnded; at = min(at, w.compare()) {
+		var ahead [2 * stride]unsafe.Pointer
+		n, beam := 0, w.beam[:min(width, len(w.beam))]
+		for i := at; i < len(beam) && n < len(ahead); i++ {
+			if beam[i]&followed == 0 {
+				if ahead[n] = lists.address(beam[i].slot()); ahead[n] == nil {
+					continue
+				}
+				if n++; n <= stride {
+					beam[i] |= followed
+					at = i + 1
+				}
+			}
+		}
+		if n == 0 {
+			return
+		}
+		kernel.Prefetch(ahead[:n], 4*int(lists.width))
+		for _, list := range ahead[:min(n, stride)] {
+			w.visit(listAt(list))
+		}
+	}
+}

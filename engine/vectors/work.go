@@ -1,0 +1,132 @@
+package vectors
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+const (
+	defaultVectors = 32
+	// For each of Limits.Vectors, one call of Work ends at about:
+	changesPerVector = 20      // changed lists
+	workPerVector    = 2 << 20 // work, in the unit of a Meter
+	freedPerVector   = 4       // freed slots
+	passedPerVector  = 256     // slots that tidying looks at
+)
+
+// Limits bound one call of Work, and so the time to apply its edits.
+type Limits struct {
+	// Vectors is the greatest number of vectors to link; all other work is in proportion. With 0, which stands for 32,
+	// Work takes a few milliseconds and Apply a few hundred microseconds.
+	Vectors int
+}
+
+// NeedsWork reports whether Work has something to do. Without further writes, edits make it false at last.
+func (x *Index) NeedsWork() bool { return x.Pending() > 0 }
+
+// Pending returns the number of vectors that Work has yet to link or to free. A few removed vectors, up to an eighth
+// of all, do not count: they stay until a round of tidying pays.
+func (x *Index) Pending() int {
+	switch {
+	case !x.isLinking:
+		return 0
+	case x.needsReset():
+		return x.used.count
+	case x.needsTidying():
+		return x.used.count - x.linked.count + x.removed
+	}
+	return x.used.count - x.linked.count
+}
+
+// needsReset reports whether to drop all links: the index has become small, or so little is left of the graph that a
+// new one costs less than to mend it.
+func (x *Index) needsReset() bool {
+	return x.linked.count > 0 && (2*x.Len() < x.options.LinkFrom || x.removed > 3*(x.linked.count-x.removed))
+}
+
+func (x *Index) needsTidying() bool { return x.doomed.count > 0 || 8*x.removed > x.linked.count }
+
+// worker chooses edits, and makes each change to its index at once, as the next choice builds on it.
+type worker struct {
+	linker
+	vectors int // Limits.Vectors
+	passed  int // slots that tidying has looked at
+}
+
+var spareWorkers = sync.Pool{New: func() any { return new(worker) }}
+
+// Work chooses edits for Apply, or returns nil if there is nothing to do. x is a clone, and gets the edits itself:
+// so Work can go on while they are on their way, and they must be applied in their order.
+func (x *Index) Work(l Limits) []byte {
+	if !x.NeedsWork() {
+		return nil
+	}
+	w := spareWorkers.Get().(*worker)
+	w.x, w.query, w.work = x, &w.own, 0
+	w.edits = edits{after: x.stamp, isReset: x.needsReset(), changes: w.edits.changes[:0]}
+	w.vectors, w.passed, w.changes = min(cmp.Or(max(l.Vectors, 0), defaultVectors), 1<<20), 0, 0
+	if !w.edits.isReset {
+		w.run()
+	}
+	encoded := w.edits.encode()
+	x.finish(&w.edits, encoded)
+	w.x = nil
+	spareWorkers.Put(w)
+	return encoded
+}
+
+func (w *worker) run() {
+	x := w.x
+	x.starts = slices.Clone(x.starts)
+	if x.used.count-x.Len() > x.removed {
+		w.freeAll(func(slot uint32) uint64 { return x.used.word(slot) &^ x.live.word(slot) &^ x.linked.word(slot) })
+	}
+	if x.needsTidying() {
+		w.tidy()
+	}
+	// An index that has become small before it got links only frees its slots.
+	if x.linked.count > 0 || x.Len() >= x.options.LinkFrom {
+		w.linkWaiting()
+	}
+	slices.Sort(w.edits.freed)
+	w.edits.starts, w.edits.tidy = x.starts, x.tidy
+}
+
+// hasUsed reports whether the call has used so many halves of its limits.
+func (w *worker) hasUsed(halves int) bool {
+	n := int64(halves * w.vectors)
+	return 2*int64(w.changes) >= n*changesPerVector || 2*int64(w.work) >= n*workPerVector
+}
+
+// freeAll frees the first slots that word has, and at least one.
+func (w *worker) freeAll(word func(slot uint32) uint64) {
+	left := w.vectors * freedPerVector
+	for slot := range slotsIn(0, w.x.slots, word) {
+		w.edits.freed = append(w.edits.freed, slot)
+		if left--; left == 0 {
+			return
+		}
+	}
+}
+
+func (w *worker) linkWaiting() {
+	x := w.x
+	var slots []uint32
+	for slot := range x.used.without(&x.linked) {
+		if len(slots) == w.vectors {
+			break
+		}
+		if x.live.has(slot) {
+			slots = append(slots, slot)
+		}
+	}
+	for _, slot := range slots {
+		if w.hasUsed(2) {
+			return
+		}
+		w.link(slot)
+		x.markLinked(slot)
+		w.edits.linked = append(w.edits.linked, slot)
+	}
+}
