@@ -14,12 +14,14 @@ const (
 	TypeStream Type = 6
 	TypeJSON   Type = 7
 
+	TypeVectorSet Type = 8
+
 	TypeNone Type = 0xff // no value has it
 )
 
 var typeNames = map[Type]string{
 	TypeString: "string", TypeList: "list", TypeSet: "set", TypeZset: "zset", TypeHash: "hash", TypeStream: "stream",
-	TypeJSON: "ReJSON-RL",
+	TypeJSON: "ReJSON-RL", TypeVectorSet: "vectorset",
 }
 
 // String returns the name of the type, as TYPE replies it.
@@ -73,6 +75,8 @@ func Len(rec keyspace.Record) int {
 		return z.Len()
 	case TypeStream:
 		return rec.Object().(*Stream).Length
+	case TypeVectorSet:
+		return rec.Object().(*VectorSet).Len()
 	}
 	return 0
 }
@@ -82,7 +86,7 @@ func EncodingOf(rec keyspace.Record) string {
 	if TypeOf(rec) == TypeString {
 		return stringEncoding(rec)
 	}
-	if TypeOf(rec) == TypeJSON {
+	if TypeOf(rec) == TypeJSON || TypeOf(rec) == TypeVectorSet {
 		return "raw"
 	}
 	switch o := rec.Object().(type) {
@@ -118,6 +122,13 @@ type Codec struct {
 	Decode func(b []byte) (keyspace.Object, error)
 }
 
+// Piecewise is an object that can hand over the bytes of its Codec in pieces, so that they are never in memory at once.
+type Piecewise interface {
+	// EncodePieces appends to buf. Now and then it calls flush, which takes all of buf and returns the next one. It
+	// returns the last piece.
+	EncodePieces(buf []byte, flush func([]byte) []byte) []byte
+}
+
 // CodecOf finds the codec of a type; false: there is no such type.
 func CodecOf(t Type) (Codec, bool) {
 	switch t {
@@ -135,6 +146,8 @@ func CodecOf(t Type) (Codec, bool) {
 		return Codec{encodeStream, decodeStream}, true
 	case TypeJSON:
 		return Codec{encodeJSON, decodeJSON}, true
+	case TypeVectorSet:
+		return Codec{encodeVectorSet, decodeVectorSet}, true
 	}
 	return Codec{}, false
 }
