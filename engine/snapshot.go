@@ -38,6 +38,8 @@ const (
 	blockBytesAim = 64 << 10
 	// directBytes is the size from which a value is written without a copy.
 	directBytes = 16 << 10
+	// piecewiseBytes is the size from which an object is written in pieces, if it can be.
+	piecewiseBytes = 1 << 20
 
 	flagDeadline = 1
 	flagObject   = 2
@@ -223,15 +225,28 @@ func (b *blockWriter) write(p []byte) {
 
 // block writes one block, whose payload is in two pieces.
 func (b *blockWriter) block(kind byte, payload, more []byte) {
+	b.beginBlock(kind, len(payload)+len(more))
+	b.piece(payload)
+	b.piece(more)
+	b.endBlock()
+}
+
+func (b *blockWriter) beginBlock(kind byte, size int) {
 	var head [blockHeadBytes]byte
 	head[0] = kind
-	binary.LittleEndian.PutUint64(head[1:], uint64(len(payload)+len(more)))
+	binary.LittleEndian.PutUint64(head[1:], uint64(size))
 	b.crc = chain(b.crc, head[:])
-	b.crc = crc32.Update(b.crc, castagnoli, payload)
-	b.crc = crc32.Update(b.crc, castagnoli, more)
 	b.write(head[:])
-	b.write(payload)
-	b.write(more)
+}
+
+// piece writes a part of a payload, and returns its memory for the next one.
+func (b *blockWriter) piece(p []byte) []byte {
+	b.crc = crc32.Update(b.crc, castagnoli, p)
+	b.write(p)
+	return p[:0]
+}
+
+func (b *blockWriter) endBlock() {
 	b.write(binary.LittleEndian.AppendUint32(nil, b.crc))
 	b.blocks++
 }
@@ -248,12 +263,9 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	dst := append(b.keys, rec.Type()<<4|rec.Encoding(), 0)
 	flags := &dst[len(dst)-1]
 	ms, hasDeadline := rec.DeadlineMs()
-	val := rec.Value()
-	if obj := rec.Object(); obj != nil {
+	obj := rec.Object()
+	if obj != nil {
 		*flags |= flagObject
-		codec, _ := value.CodecOf(value.TypeOf(rec))
-		b.object = codec.Encode(b.object[:0], obj)
-		val = b.object
 	}
 	if hasDeadline {
 		*flags |= flagDeadline
@@ -267,6 +279,16 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(rec.Key())))
 	dst = append(dst, rec.Key()...)
+	if large, ok := obj.(value.Piecewise); ok && obj.Bytes() >= piecewiseBytes {
+		b.endKeysWith(dst, large)
+		return
+	}
+	val := rec.Value()
+	if obj != nil {
+		codec, _ := value.CodecOf(value.TypeOf(rec))
+		b.object = codec.Encode(b.object[:0], obj)
+		val = b.object
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(val)))
 	if len(val) >= directBytes {
 		b.block(blockKeys, dst, val)
@@ -277,6 +299,21 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	if len(b.keys) >= blockBytesAim {
 		b.flush()
 	}
+}
+
+// endKeysWith writes a block of keys that lacks only its last value. That is encoded twice, as its size comes first.
+func (b *blockWriter) endKeysWith(keys []byte, val value.Piecewise) {
+	size := 0
+	count := func(p []byte) []byte {
+		size += len(p)
+		return p[:0]
+	}
+	b.object = count(val.EncodePieces(b.object[:0], count))
+	keys = binary.AppendUvarint(keys, uint64(size))
+	b.beginBlock(blockKeys, len(keys)+size)
+	b.keys = b.piece(keys)
+	b.object = b.piece(val.EncodePieces(b.object, b.piece))
+	b.endBlock()
 }
 
 func (b *blockWriter) flush() {
