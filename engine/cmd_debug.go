@@ -39,13 +39,17 @@ func cmdDebugObject(c *Call) {
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
-// appendState appends what a key holds, in the form of a snapshot.
+// appendState appends what a key holds, in the form of a snapshot. Of a vector set it leaves out slots and links, which
+// are others at a replica of the cluster.
 func appendState(dst []byte, rec record) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {
 		dst[len(dst)-1] |= 0x80
 	}
 	dst = binary.AppendUvarint(dst, uint64(deadlineOf(rec)))
+	if s, ok := rec.Object().(*value.VectorSet); ok {
+		return s.AppendContents(dst)
+	}
 	if obj := rec.Object(); obj != nil {
 		codec, _ := value.CodecOf(value.TypeOf(rec))
 		return codec.Encode(dst, obj)

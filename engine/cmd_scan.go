@@ -167,7 +167,7 @@ func cmdRandomkey(c *Call) {
 
 // typeNamed returns the type that the command TYPE calls so, or TypeNone.
 func typeNamed(name []byte) value.Type {
-	for t := value.TypeString; t <= value.TypeJSON; t++ {
+	for t := value.TypeString; t <= value.TypeVectorSet; t++ {
 		if n := t.String(); n != "" && strings.EqualFold(string(name), n) {
 			return t
 		}

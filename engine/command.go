@@ -80,6 +80,7 @@ const (
 	CatScripting
 	CatSearch
 	CatJSON
+	CatVectorSet
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.

@@ -34,7 +34,7 @@ func (f Flags) Names() []string {
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"search", "json",
+	"search", "json", "vectorset",
 }
 
 // CategoryNamed is the category of a name, 0 if there is none.

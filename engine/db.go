@@ -120,6 +120,9 @@ func (c *Call) copyKey(from []byte, db int, to []byte) {
 	if obj != nil {
 		obj = obj.Clone()
 	}
+	if s, ok := obj.(*value.VectorSet); ok {
+		s.SetID(newVectorSetID(c))
+	}
 	c.store(rec, obj, db, to)
 }
 

@@ -93,6 +93,7 @@ type Engine struct {
 	scratch    []byte
 	works      [2]value.Workspace // of writes, of reads
 	jsonCalls  [2]*jsonCall       // the same for documents; nil until one is needed
+	vectors    [2]*vectorCall     // and for vector sets
 }
 
 // New makes an empty engine.

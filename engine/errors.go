@@ -23,7 +23,11 @@ const (
 
 // errArity is the reply to a known command with a wrong number of arguments.
 func errArity(c *Command) Error {
-	return Error("ERR wrong number of arguments for '" + c.Name + "' command")
+	name := c.Name
+	if c.Flags&CatVectorSet != 0 { // Redis has these names in upper case
+		name = strings.ToUpper(name)
+	}
+	return Error("ERR wrong number of arguments for '" + name + "' command")
 }
 
 // ArityError is the reply to a command with a wrong number of arguments.

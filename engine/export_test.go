@@ -1,8 +1,15 @@
 package engine
 
+import "math/rand/v2"
+
 // For the tests outside of the package.
 var (
-	RandomArgs = randomArgs
+	RandomArgs = func(r *rand.Rand, c *Command) [][]byte {
+		if c.Name == "vadd" { // these tests need a form in RDB files
+			c = Lookup([]byte("vrem"))
+		}
+		return randomArgs(r, c)
+	}
 	Repeats    = repeats
 	Long       = long
 	StartRedis = startRedis

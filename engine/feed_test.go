@@ -281,6 +281,11 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 				for i := 0; i < len(pairs); i += 2 {
 					v += ask(db, "HPEXPIRETIME", key, "FIELDS", "1", string(pairs[i].Str)).String()
 				}
+			case "vectorset":
+				for _, m := range ask(db, "VRANGE", key, "-", "+").Elems {
+					name := string(m.Str)
+					v += name + ask(db, "VEMB", key, name, "RAW").String() + ask(db, "VGETATTR", key, name).String()
+				}
 			case "stream":
 				v += consumerTimes.ReplaceAllString(ask(db, "XINFO", "STREAM", key, "FULL", "COUNT", "0").String(), "")
 			default:

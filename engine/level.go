@@ -25,7 +25,8 @@ import "fmt"
 //	   XTRIM, cursors; active-time in DUMP; LMOVEM in the feed; eviction of keys that have changed, but not of
 //	   locks; LOCK forgets more locks that are over; ONCE keeps no refusal of a script; in scripts: server,
 //	   os.clock, allow-key-locking, XREAD BLOCK, WAITAOF, version 7.4, a limit for the arguments of a call; GETMETA;
-//	   JSON documents, also in RESTORE; search indexes, and their block of a snapshot; FT. commands of a source
+//	   JSON documents, also in RESTORE; search indexes, and their block of a snapshot; FT. commands of a source;
+//	   vector sets
 //
 // A batch begins with the level that the log had reached when it was made. The engine's level is the highest that a
 // batch has had. It rises by an empty one (LevelBatch) once all nodes know the next level (package cluster). What has

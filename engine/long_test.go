@@ -13,6 +13,7 @@ local function change(i)
 	redis.call("SET", "s" .. i % 50, i) redis.call("APPEND", "old", i) redis.call("RPUSH", "list", i)
 	redis.call("DEL", "gone" .. i % 20) redis.call("HSET", "h", i % 30, redis.call("TIME")[2]) redis.call("ZADD", "z", math.random(), i % 40)
 	redis.call("GET", "due" .. i % 100) redis.call("LOCK", "lock" .. i % 7, 1000)
+	redis.call("VADD", "v", "VALUES", 2, i, 1, i % 20, "SETATTR", i) redis.call("VREM", "v", i * 7 % 20)
 end
 for i = 1, 200 do change(i) end
 redis.call("FLUSHDB") redis.call("SWAPDB", 1, 2)
@@ -38,6 +39,7 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 		n.do(args(fmt.Sprintf("SET gone%d x", i)))
 	}
 	n.do(args("SET old x"))
+	n.do(args("VADD v VALUES 2 1 2 7"))
 	n.do(args("BLPOP list 0"))
 	n.nowMs += 50
 	n.reply.out = n.reply.out[:0]
@@ -89,6 +91,7 @@ func TestKilledScriptLeavesNothing(t *testing.T) {
 		n := newNode(t)
 		n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
 		n.do(args("SET old x"))
+		n.do(args("VADD v VALUES 2 1 2 7"))
 		n.want("BLESS SET old NO-EVICT", ":1")
 		n.do([][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
 		n.want("BLESS GET old", "*1 $8 NO-EVICT")

@@ -60,7 +60,7 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 	for _, name := range strings.Split(c.Name, "|") {
 		add(name)
 	}
-	const collections = CatSet | CatHash | CatList | CatSortedSet
+	const collections = CatSet | CatHash | CatList | CatSortedSet | CatVectorSet
 	if c.Flags&collections != 0 && c.Flags&CatDangerous == 0 && r.IntN(2) == 0 {
 		if bySyntax(r, c.Doc().Args, add); c.ArityOK(len(a)) {
 			return a

@@ -1,0 +1,264 @@
+package engine
+
+import (
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/engine/vectors"
+	"github.com/laurocaetano/foxtail/engine/vectors/filter"
+)
+
+// The commands that search a vector set.
+
+// A search counts its work in bytes that it compares, and a filter in nanoseconds.
+const (
+	comparedPerStep = 2048
+	comparedPerNano = comparedPerStep * ShortRead / 1_000_000
+)
+
+// vectorsFoundKeep is the size up to which the memory of a result is used again.
+const vectorsFoundKeep = 4096
+
+// vectorSearch runs one search after the other.
+type vectorSearch struct {
+	c        *Call
+	query    vectors.Query
+	known    []uint32 // the slot that query was made from, if any
+	found    []vectors.Found
+	compared int           // bytes, so far
+	meter    vectors.Meter // onWork
+}
+
+// vectorSim has the options of VSIM.
+type vectorSim struct {
+	count, effort              int
+	epsilon                    float32
+	filter                     *filter.Expr
+	exact                      bool
+	withScores, withAttributes bool
+}
+
+// prepareSlot makes the vector of an element the query.
+func (x *vectorSearch) prepareSlot(s *value.VectorSet, slot uint32) {
+	s.Index().Store().PrepareSlot(&x.query, slot)
+	x.known = append(x.known[:0], slot)
+}
+
+// begin returns the meter for a search of a call.
+func (x *vectorSearch) begin(c *Call) vectors.Meter {
+	if x.c, x.compared = c, 0; x.meter == nil {
+		x.meter = x.onWork
+	}
+	return x.meter
+}
+
+// onWork lets the entry be suspended, and ends a read that turns out too long for the loop.
+func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
+	before := x.compared / comparedPerStep
+	x.compared += bytes
+	x.c.did(x.compared/comparedPerStep - before)
+	return !x.c.tooSlowSearch(x.compared / comparedPerStep)
+}
+
+// run returns the elements that are nearest to x.query. If ok is false, the call must run elsewhere, and must not reply.
+func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []vectors.Found, ok bool) {
+	search := vectors.Search{Count: min(o.count, s.Len()), Exact: o.exact, Known: x.known}
+	search.Effort = max(o.effort, search.Count)
+	bytes := s.Index().Cost(search.Count, search.Effort, search.Exact)
+	if o.filter != nil {
+		bytes += int(s.Columns().Cost(o.filter)) * comparedPerNano
+	}
+	// A script pays by the estimate, which is a function of the state.
+	if c.spent = bytes/comparedPerStep + search.Count; c.tooSlowSearch(c.spent) {
+		return nil, false
+	}
+	search.Work = x.begin(c)
+	if o.filter != nil {
+		onFilterWork := func(nanos int) bool { return x.onWork(nanos * comparedPerNano) }
+		if search.Within = s.Columns().Match(o.filter, onFilterWork); search.Within == nil {
+			return nil, false
+		}
+	}
+	found, ok = s.Index().Search(&x.query, search, x.found[:0])
+	if cap(found) <= vectorsFoundKeep {
+		x.found = found
+	}
+	return found, ok
+}
+
+// linked is run for the elements to which a slot has links.
+func (x *vectorSearch) linked(c *Call, s *value.VectorSet, slot uint32) (found []vectors.Found, ok bool) {
+	for _, to := range s.Index().Links(slot, nil) {
+		found = append(found, vectors.Found{Slot: to})
+	}
+	return s.Index().Store().Refine(&x.query, found, len(found), x.begin(c))
+}
+
+// unlikeness returns 1 minus the score of an element, with the digits that Redis has.
+func unlikeness(f vectors.Found) float32 { return float32(f.Distance / 2) }
+
+var _ = vectorCommand("vsim", -4, ReadOnly, cmdVsim, KeyRO|KeyAccess)
+
+func cmdVsim(v *vectorCall) Error {
+	s, fault := v.set()
+	if s == nil {
+		return v.without(fault, emptyArray)
+	}
+	args, fault := v.readQuery(s)
+	if fault != "" {
+		return fault
+	}
+	o, fault := parseSim(args)
+	if fault != "" {
+		return fault
+	}
+	found, ok := v.search.run(v.Call, s, &o)
+	for len(found) > 0 && unlikeness(found[len(found)-1]) > o.epsilon {
+		found = found[:len(found)-1]
+	}
+	if ok && !v.tooSlow(len(found)) {
+		v.replyFound(s, found, &o)
+	}
+	return ""
+}
+
+// readQuery prepares the query of VSIM, and returns the arguments after it.
+func (v *vectorCall) readQuery(s *value.VectorSet) (rest [][]byte, fault Error) {
+	if v.ArgIs(2, "ele") {
+		slot, found := s.Slot(v.Args[3])
+		if !found {
+			return nil, "ERR element not found in set"
+		}
+		v.search.prepareSlot(s, slot)
+		return v.Args[4:], ""
+	}
+	rest, ok := v.readVector(v.Args[2:])
+	if !ok {
+		return nil, errVector
+	}
+	vector := v.vector
+	if len(vector) != s.Dim() { // else it counts as reduced, as that of VEMB is
+		if s.Projection() == nil {
+			return nil, v.errDim(s)
+		}
+		if vector, fault = v.project(s.Projection()); fault != "" {
+			return nil, fault
+		}
+	}
+	if v.search.known = v.search.known[:0]; s.Index().Store().Prepare(&v.search.query, vector) != nil {
+		return nil, errVector
+	}
+	return rest, ""
+}
+
+func parseSim(args [][]byte) (o vectorSim, fault Error) {
+	o = vectorSim{count: vectorCountDefault, effort: vectorSearchEffortDefault, epsilon: 1}
+	for i := 0; i < len(args); i++ {
+		switch word := args[i]; {
+		case EqualFold(word, "withscores"):
+			o.withScores = true
+		case EqualFold(word, "withattribs"):
+			o.withAttributes = true
+		case EqualFold(word, "truth"):
+			o.exact = true
+		case EqualFold(word, "nothread"):
+		case i+1 == len(args):
+			return o, errSimSyntax
+		default:
+			i++
+			if fault = o.set(word, args[i]); fault != "" {
+				return o, fault
+			}
+		}
+	}
+	return o, ""
+}
+
+const errSimSyntax Error = "ERR syntax error in VSIM command"
+
+// set reads an option that has a value.
+func (o *vectorSim) set(word, arg []byte) Error {
+	var ok bool
+	switch {
+	case EqualFold(word, "count"):
+		if o.count, ok = intIn(arg, 1, math.MaxInt); !ok {
+			return "ERR invalid COUNT"
+		}
+	case EqualFold(word, "ef"):
+		if o.effort, ok = intIn(arg, 1, vectorEffortMax); !ok {
+			return errVectorEffort
+		}
+	case EqualFold(word, "epsilon"):
+		epsilon, ok := value.ParseFloat(arg)
+		if !ok || epsilon <= 0 {
+			return "ERR invalid EPSILON"
+		}
+		o.epsilon = float32(min(epsilon, 1))
+	case EqualFold(word, "filter-ef"):
+		if _, ok = intIn(arg, 1, math.MaxInt); !ok {
+			return "ERR invalid FILTER-EF"
+		}
+	case EqualFold(word, "filter"):
+		var err error
+		if o.filter, err = filter.Parse(arg); err != nil {
+			return Error("ERR " + err.Error())
+		}
+	default:
+		return errSimSyntax
+	}
+	return ""
+}
+
+// replyFound replies a list of names, or a map from names to what the options ask for. In RESP2 all is flat.
+func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *vectorSim) {
+	withBoth := o.withScores && o.withAttributes
+	withPairs := withBoth && v.Proto() == 3
+	switch {
+	case withBoth && !withPairs:
+		v.Array(3 * len(found))
+	case o.withScores || o.withAttributes:
+		v.Map(len(found))
+	default:
+		v.Array(len(found))
+	}
+	for _, f := range found {
+		if v.Bulk(s.Name(f.Slot)); withPairs {
+			v.Array(2)
+		}
+		if o.withScores {
+			v.Double(1 - float64(unlikeness(f)))
+		}
+		if o.withAttributes {
+			v.replyAttributes(s, f.Slot)
+		}
+	}
+}
+
+var _ = vectorCommand("vlinks", -3, ReadOnly|Fast, cmdVlinks, KeyRO|KeyAccess)
+
+// cmdVlinks replies one level. For an element without links it replies the nearest ones, as clients use the command to
+// walk through a neighbourhood, and a small set has no links.
+func cmdVlinks(v *vectorCall) Error {
+	o := vectorSim{effort: vectorSearchEffortDefault, withScores: len(v.Args) > 3}
+	if len(v.Args) > 4 || o.withScores && !v.ArgIs(3, "withscores") {
+		return errArity(v.cmd)
+	}
+	s, slot, fault := v.element()
+	if s == nil {
+		return v.without(fault, Reply.Null)
+	}
+	v.search.prepareSlot(s, slot)
+	found, ok := v.search.linked(v.Call, s, slot)
+	if m := s.Index().Options().M; ok && len(found) == 0 {
+		o.count = m + 1
+		found, ok = v.search.run(v.Call, s, &o)
+		found = slices.DeleteFunc(found, func(f vectors.Found) bool { return f.Slot == slot })
+		found = found[:min(len(found), m)]
+	}
+	if ok {
+		v.Array(1)
+		v.replyFound(s, found, &o)
+	}
+	return ""
+}
