@@ -202,7 +202,6 @@ var directives = []Directive{
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: Bool, Default: "yes"},
 	{Name: "replicaof", Alias: "slaveof", Kind: Words, Is: Immutable, Check: checkReplicaOf},
 	{Name: "always-show-logo", Kind: Bool, Default: "no", Is: Immutable},
-	{Name: "vset-force-single-threaded-execution", Kind: Bool, Default: "no"},
 	{Name: "activerehashing", Kind: Bool, Default: "yes"},
 	{Name: "activedefrag", Kind: Bool, Default: "no"},
 	{Name: "active-defrag-cycle-max", Kind: Int, Default: "25"},
