@@ -30,7 +30,9 @@ func (it item) distance() float32 {
 const (
 	// stride is the number of vectors whose links a walk follows at once. Most time goes by in waiting for memory, and
 	// the processor can wait for many places together.
-	stride = 2
+	stride = 4
+	// shortBeam is the size up to which it is faster to rewrite all of a beam than to look for a place.
+	shortBeam = 48
 	// stepBytes is what a walk pays for each vector beside its bytes, in the unit of a Meter.
 	stepBytes = 400
 )
@@ -126,13 +128,14 @@ func (w *walker) compare() (changed int) {
 		items[n] = it
 		n += isBelow(it, limit)
 	}
-	changed = len(w.beam)
+	least := item(math.MaxUint64)
 	for _, it := range items[:n] {
 		if !w.avoidsDoomed || !w.x.doomed.has(it.slot()) {
-			changed = min(changed, w.insert(it))
+			least = min(least, it)
+			w.insert(it)
 		}
 	}
-	return changed
+	return w.placeOf(least)
 }
 
 func (w *walker) charge(vectors int) {
@@ -150,24 +153,34 @@ func isBelow(a, b item) int {
 	return int(borrow)
 }
 
-// insert puts an item into the beam, and returns its place.
-func (w *walker) insert(it item) int {
-	beam, at := w.beam, 0
-	if n := len(beam); n > 0 {
-		for ; n > 1; n -= n / 2 {
-			at += n / 2 & -isBelow(beam[at+n/2-1], it)
+// placeOf returns how many items of the beam are below one.
+func (w *walker) placeOf(it item) (at int) {
+	beam := w.beam
+	if len(beam) == 0 {
+		return 0
+	}
+	for n := len(beam); n > 1; n -= n / 2 {
+		at += n / 2 & -isBelow(beam[at+n/2-1], it)
+	}
+	return at + isBelow(beam[at], it)
+}
+
+// insert puts an item into the beam, unless that is full of nearer ones.
+func (w *walker) insert(it item) {
+	if len(w.beam) < w.size {
+		w.beam = append(w.beam, math.MaxUint64)
+	}
+	beam := w.beam
+	if len(beam) <= shortBeam {
+		before := item(0)
+		for i, old := range beam {
+			beam[i], before = min(max(before, it), old), old
 		}
-		at += isBelow(beam[at], it)
-	}
-	if len(beam) < w.size {
-		beam = beam[:len(beam)+1]
-		w.beam = beam
-	}
-	if at < len(beam) {
+	} else if it < beam[len(beam)-1] {
+		at := w.placeOf(it)
 		copy(beam[at+1:], beam[at:])
 		beam[at] = it
 	}
-	return at
 }
 
 // walk follows links of a level until it has followed those of the first width vectors of the beam.
@@ -177,7 +190,7 @@ func (w *walker) walk(level, width int) {
 		w.beam[i] &^= followed
 	}
 	for at := 0; !w.isEnded; at = min(at, w.compare()) {
-		var ahead [2 * stride]unsafe.Pointer
+		var ahead [stride + 2]unsafe.Pointer // lists to follow now, and two that are likely to come next
 		n, beam := 0, w.beam[:min(width, len(w.beam))]
 		for i := at; i < len(beam) && n < len(ahead); i++ {
 			if beam[i]&followed == 0 {
