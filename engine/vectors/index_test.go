@@ -3,7 +3,11 @@ package vectors
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -125,7 +129,7 @@ func wantAllReached(t *testing.T, x *Index) {
 			missed++
 		}
 	}
-	if missed > len(slots)/1000 {
+	if missed > len(slots)/500 { // one that lies alone between groups may be missed
 		t.Errorf("%d of %d vectors are not found by themselves", missed, len(slots))
 	}
 }
@@ -209,6 +213,21 @@ func TestLargeIndex(t *testing.T) {
 			}
 		}
 	})
+	t.Run("memory", func(t *testing.T) {
+		found := make([]Found, 0, 100)
+		search := func() { x.Search(&q, Search{Count: 10, Effort: 10}, found) }
+		if least := leastAllocated(search); least > 0 {
+			t.Errorf("a search allocates %d bytes", least)
+		}
+		if least := leastAllocated(func() { x.Clone() }); least > 4<<10 {
+			t.Errorf("a clone allocates %d bytes", least)
+		}
+		one := g.fill(t, x.Clone(), 1)
+		e := one.Clone().Work(Limits{})
+		if least := leastAllocated(func() { one.Clone().Apply(e) }); least < 1<<10 || least > 48<<10 {
+			t.Errorf("the links of one vector copy %d bytes", least)
+		}
+	})
 	t.Run("work", func(t *testing.T) {
 		for _, waiting := range []int{0, 100, fewWaiting + 1} {
 			x := g.fill(t, x.Clone(), waiting)
@@ -249,14 +268,16 @@ func TestAllReplacedTwice(t *testing.T) {
 func TestManyRemoved(t *testing.T) {
 	g := newGroups(6, 8, 16, 0.3)
 	full := g.index(Bytes, 16)
+	full.SetEffort(defaultEffort) // queries in a group that is gone are far from all that is left
 	for i := range 1600 {
 		mustAdd(t, full, g.around(g.centres[i%8], g.spread))
 	}
 	settle(t, full)
 	for name, stays := range map[string]func(slot uint32) bool{
-		"two thirds":    func(slot uint32) bool { return slot%3 == 0 },
-		"nearly all":    func(slot uint32) bool { return slot%41 == 0 },
-		"all but a few": func(slot uint32) bool { return slot > 1595 },
+		"two thirds":            func(slot uint32) bool { return slot%3 == 0 },
+		"nearly all":            func(slot uint32) bool { return slot%41 == 0 },
+		"nearly all of a group": func(slot uint32) bool { return slot%8 > 3 || slot%101 == 0 },
+		"all but a few":         func(slot uint32) bool { return slot > 1595 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := full.Clone()
@@ -305,4 +326,79 @@ func TestEqualVectors(t *testing.T) {
 		}
 	}
 	check()
+}
+
+// leastAllocated returns the bytes that f allocates when pools have what it needs.
+func leastAllocated(f func()) uint64 {
+	least := uint64(math.MaxUint64)
+	for range 10 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		f()
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	return least
+}
+
+// A script may store what it has found, so the sum of the results may change only together with that of the graph,
+// which is the leader's choice.
+func TestSameResultsEverywhere(t *testing.T) {
+	r := rand.New(rand.NewPCG(11, 35))
+	next := func() []float32 {
+		v := make([]float32, 70)
+		for i := range v {
+			v[i] = float32(r.IntN(2001)-1000) / 7
+		}
+		return v
+	}
+	var graphs, results []byte
+	for _, form := range []Form{Bytes, Bits, Floats} {
+		x := NewIndex(IndexOptions{StoreOptions: StoreOptions{Dim: 70, Form: form}, M: 4, LinkFrom: 8})
+		for range 300 {
+			mustAdd(t, x, next())
+		}
+		graphs = settle(t, x).AppendTo(graphs)
+		for i := range 40 {
+			x.Remove(uint32(5 * i))
+			mustAdd(t, x, next())
+			found, _ := searchFor(t, x, next(), Search{Count: 5, Effort: 2 * i})
+			results = fmt.Append(results, found)
+		}
+	}
+	const want = "graphs 4cb3963d, results 94c4a2c"
+	if got := fmt.Sprintf("graphs %x, results %x", crc32.ChecksumIEEE(graphs), crc32.ChecksumIEEE(results)); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// BenchmarkIndex shows from which size on links pay, and what they cost.
+func BenchmarkIndex(b *testing.B) {
+	for _, dim := range []int{128, 768} {
+		for _, n := range []int{2048, 8192, 32768} {
+			b.Run(fmt.Sprintf("%dx%d", n, dim), func(b *testing.B) {
+				g := newGroups(12, 100, dim, 0.6)
+				x := g.index(Bytes, 8)
+				x.SetEffort(defaultEffort)
+				settle(b, g.fill(b, x, n))
+				queries := make([]Query, 500)
+				for i := range queries {
+					x.Store().Prepare(&queries[i], g.next())
+				}
+				for _, s := range []Search{{Count: 10, Exact: true}, {Count: 10, Effort: 100}, {Count: 10, Effort: 20}} {
+					b.Run(fmt.Sprint("effort=", s.Effort), func(b *testing.B) {
+						var found []Found
+						for i := 0; b.Loop(); i++ {
+							found, _ = x.Search(&queries[i%len(queries)], s, found[:0])
+						}
+					})
+				}
+				b.Run("link", func(b *testing.B) {
+					for x := g.fill(b, x.Clone(), b.N); x.NeedsWork(); {
+						x.Work(Limits{})
+					}
+				})
+			})
+		}
+	}
 }

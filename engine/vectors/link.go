@@ -7,6 +7,8 @@ const (
 	maxEffort = 1024
 	// descentWidth is how many vectors are followed on the levels above those that get links.
 	descentWidth = 8
+	// farCandidates is how many vectors that the level above has found are candidates for links in any case.
+	farCandidates = 48
 )
 
 // linker chooses links. It changes the lists of its index, and notes each change in edits.
@@ -75,8 +77,7 @@ func (l *linker) survey(slot uint32, low, high int) {
 		l.near[level] = l.near[level][:0]
 	}
 	size := min(max(l.x.effort, minEffort, int(l.x.layers[0].width)), maxEffort)
-	l.descend(slot, size, low, high)
-	if l.x.doomed.count == 0 || len(l.near[low]) >= size/4 {
+	if found := l.descend(slot, size, low, high); l.x.doomed.count == 0 || found >= size/4 {
 		return
 	}
 	// Nearly all that is near is doomed. New links must fit the graph that is left when those are gone.
@@ -89,20 +90,33 @@ func (l *linker) survey(slot uint32, low, high int) {
 	}
 }
 
-func (l *linker) descend(slot uint32, size, low, high int) {
+// descend is one walk of survey. It returns how many of the last beam may get links.
+func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 	top := l.start(size)
 	for level := max(top, high); level >= low; level-- {
 		if level > high {
 			l.walk(level, descentWidth)
 			continue
 		}
+		// What the level above has found may be pushed out of the beam by one dense group. It stays a candidate, so
+		// that a vector between groups gets links to several.
+		l.rivals = append(l.rivals[:0], l.beam[:min(len(l.beam), farCandidates)]...)
 		if level <= top {
 			l.walk(level, size)
 		}
-		for _, it := range l.beam {
-			if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
-				l.near[level] = append(l.near[level], it&^followed)
-			}
+		l.note(slot, level, l.beam)
+		found = len(l.near[level])
+		isInBeam := func(it item) bool { return it&^followed <= l.beam[len(l.beam)-1] }
+		l.note(slot, level, slices.DeleteFunc(l.rivals, isInBeam))
+	}
+	return found
+}
+
+// note adds those of found to near that a slot may get links to on a level.
+func (l *linker) note(slot uint32, level int, found []item) {
+	for _, it := range found {
+		if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
+			l.near[level] = append(l.near[level], it&^followed)
 		}
 	}
 }
