@@ -182,8 +182,10 @@ func (r *searcher) keepMatches(wanted int) {
 			}
 		}
 	}
+	if steps > 0 {
+		slices.Sort(kept) // a chain is not in the order of slots
+	}
 	r.beam, r.size, r.items = append(r.beam[:0], kept...), wanted, kept
-	r.beam = slices.Grow(r.beam, wanted-len(kept))
 }
 
 // compareWaiting puts the waiting vectors into the beam that match and are near enough.

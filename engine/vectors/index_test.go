@@ -314,6 +314,10 @@ func TestEqualVectors(t *testing.T) {
 	}
 	settle(t, x)
 	check()
+	for range 20 { // these wait, and take places among the equal ones
+		mustAdd(t, x, g.around(g.centres[0], 0.1))
+	}
+	wantRecall(t, x, func() []float32 { return g.around(g.centres[0], 0.1) }, Search{Count: 30})
 	for slot := range uint32(900) { // with those on which the others hang
 		x.Remove(slot)
 	}
