@@ -314,10 +314,12 @@ func TestEqualVectors(t *testing.T) {
 	}
 	settle(t, x)
 	check()
-	for range 20 { // these wait, and take places among the equal ones
-		mustAdd(t, x, g.around(g.centres[0], 0.1))
+	for range 4 {
+		mustAdd(t, x, g.centres[2])
 	}
-	wantRecall(t, x, func() []float32 { return g.around(g.centres[0], 0.1) }, Search{Count: 30})
+	waiting := g.around(g.centres[2], 0.1) // takes a place before these four
+	mustAdd(t, settle(t, x), waiting)
+	wantRecall(t, x, func() []float32 { return waiting }, Search{Count: 30})
 	for slot := range uint32(900) { // with those on which the others hang
 		x.Remove(slot)
 	}
