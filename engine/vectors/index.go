@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	// DefaultLinkFrom is the number of vectors from which an Index gets links.
-	DefaultLinkFrom = 8192
+	// DefaultLinkFrom is the number of vectors from which an Index gets links. With an effort of 100, a walk takes as
+	// long as to compare 2000 vectors, and to link one takes as long as two walks (BenchmarkIndex).
+	DefaultLinkFrom = 4096
 
 	defaultM      = 16
 	defaultEffort = 200

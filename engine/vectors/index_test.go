@@ -186,7 +186,7 @@ func TestLinksLeadToTheNearest(t *testing.T) {
 
 func TestLargeIndex(t *testing.T) {
 	g := newGroups(4, 30, 16, 0.5)
-	x := settle(t, g.fill(t, g.index(Bytes, 0), DefaultLinkFrom+2000))
+	x := settle(t, g.fill(t, g.index(Bytes, 0), DefaultLinkFrom+1000))
 	var q Query
 	x.Store().PrepareSlot(&q, 0)
 
