@@ -18,7 +18,8 @@ func mustDecode(t testing.TB, x *Index) *Index {
 	if err != nil || !bytes.Equal(rest, []byte{42}) {
 		t.Fatalf("%v, with %d bytes left", err, len(rest))
 	}
-	if !bytes.Equal(decoded.AppendTo(nil), encoded) || decoded.Bytes() != x.Bytes() || decoded.Pending() != x.Pending() {
+	if !bytes.Equal(decoded.AppendTo(nil), encoded) || decoded.Bytes() != x.Bytes() ||
+		decoded.Pending() != x.Pending() {
 		t.Fatal("the decoded index differs")
 	}
 	return decoded

@@ -28,8 +28,9 @@ type IndexOptions struct {
 	// M is the number of links that a new vector chooses. With links that lead back it gets fewer than twice as many.
 	// 0 stands for 16.
 	M int
-	// LinkFrom is the number of vectors from which there are links; 0 stands for DefaultLinkFrom. They are dropped below
-	// half of it. With less than the default, which is for tests, searches follow links even where that does not pay.
+	// LinkFrom is the number of vectors from which there are links; 0 stands for DefaultLinkFrom. They are dropped
+	// below half of it. With less than the default, which is for tests, searches follow links even where that does not
+	// pay.
 	LinkFrom int
 }
 

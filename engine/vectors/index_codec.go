@@ -117,7 +117,8 @@ func (x *Index) Check() error { return errors.Join(x.checkSets(), x.checkLinks()
 
 func (x *Index) checkSets() error {
 	for first := uint32(0); first < x.slots; first += 64 {
-		if (x.live.word(first)|x.linked.word(first))&^x.used.word(first)|x.doomed.word(first)&^x.removedWord(first) != 0 {
+		if (x.live.word(first)|x.linked.word(first))&^x.used.word(first) != 0 ||
+			x.doomed.word(first)&^x.removedWord(first) != 0 {
 			return fmt.Errorf("a slot from %d on is in two states", first)
 		}
 	}

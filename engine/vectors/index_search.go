@@ -58,7 +58,8 @@ func (x *Index) Search(q *Query, s Search, found []Found) (_ []Found, isDone boo
 		return found[:start], false
 	}
 	for _, slot := range s.Known {
-		if x.matches(slot, s.Within) && !slices.ContainsFunc(found[start:], func(f Found) bool { return f.Slot == slot }) {
+		isKnown := func(f Found) bool { return f.Slot == slot }
+		if x.matches(slot, s.Within) && !slices.ContainsFunc(found[start:], isKnown) {
 			found = append(found, Found{Slot: slot})
 		}
 	}

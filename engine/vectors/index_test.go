@@ -213,6 +213,19 @@ func TestLargeIndex(t *testing.T) {
 			}
 		}
 	})
+	t.Run("known", func(t *testing.T) {
+		cut := x.Clone()
+		for _, slot := range liveSlots(cut) { // no link leads to slot 0
+			cut.layers[0].set(slot, 0, slices.DeleteFunc(slices.Clone(x.layers[0].of(slot)), func(to uint32) bool {
+				return to == 0
+			}))
+		}
+		for _, known := range [][]uint32{nil, {0}} {
+			if found, _ := cut.Search(&q, Search{Count: 1, Known: known}, nil); (found[0].Slot == 0) != (known != nil) {
+				t.Errorf("with %v known, slot %d is found", known, found[0].Slot)
+			}
+		}
+	})
 	t.Run("memory", func(t *testing.T) {
 		found := make([]Found, 0, 100)
 		search := func() { x.Search(&q, Search{Count: 10, Effort: 10}, found) }
@@ -373,7 +386,8 @@ func TestSameResultsEverywhere(t *testing.T) {
 		}
 	}
 	const want = "graphs 4cb3963d, results 94c4a2c"
-	if got := fmt.Sprintf("graphs %x, results %x", crc32.ChecksumIEEE(graphs), crc32.ChecksumIEEE(results)); got != want {
+	got := fmt.Sprintf("graphs %x, results %x", crc32.ChecksumIEEE(graphs), crc32.ChecksumIEEE(results))
+	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -391,8 +405,9 @@ func BenchmarkIndex(b *testing.B) {
 				for i := range queries {
 					x.Store().Prepare(&queries[i], g.next())
 				}
-				for _, s := range []Search{{Count: 10, Exact: true}, {Count: 10, Effort: 100}, {Count: 10, Effort: 20}} {
-					b.Run(fmt.Sprint("effort=", s.Effort), func(b *testing.B) {
+				for _, effort := range []int{0, 20, 100} {
+					s := Search{Count: 10, Effort: effort, Exact: effort == 0}
+					b.Run(fmt.Sprintf("exact=%v,effort=%d", s.Exact, effort), func(b *testing.B) {
 						var found []Found
 						for i := 0; b.Loop(); i++ {
 							found, _ = x.Search(&queries[i%len(queries)], s, found[:0])
