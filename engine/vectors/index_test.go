@@ -214,14 +214,15 @@ func TestLargeIndex(t *testing.T) {
 		}
 	})
 	t.Run("known", func(t *testing.T) {
-		cut := x.Clone()
-		for _, slot := range liveSlots(cut) { // no link leads to slot 0
-			cut.layers[0].set(slot, 0, slices.DeleteFunc(slices.Clone(x.layers[0].of(slot)), func(to uint32) bool {
-				return to == 0
-			}))
+		var q Query
+		cut, own := x.Clone(), uint32(slices.IndexFunc(liveSlots(x), func(s uint32) bool { return levelOf(s) == 0 }))
+		x.Store().PrepareSlot(&q, own)
+		isOwn := func(slot uint32) bool { return slot == own }
+		for _, slot := range liveSlots(cut) { // no link leads to it
+			cut.layers[0].set(slot, 0, slices.DeleteFunc(slices.Clone(x.layers[0].of(slot)), isOwn))
 		}
-		for _, known := range [][]uint32{nil, {0}} {
-			if found, _ := cut.Search(&q, Search{Count: 1, Known: known}, nil); (found[0].Slot == 0) != (known != nil) {
+		for _, known := range [][]uint32{nil, {own}} {
+			if found, _ := cut.Search(&q, Search{Count: 1, Known: known}, nil); isOwn(found[0].Slot) != (known != nil) {
 				t.Errorf("with %v known, slot %d is found", known, found[0].Slot)
 			}
 		}
