@@ -9,6 +9,8 @@ type Change struct {
 	User   string   // whose rights its scripts have; "": all rights
 	Queued bool     // in a MULTI block, which does nothing if a watched key has changed
 	Copy   bool     // it is FLUSHALL before a full copy. If that is of a database that moves, it empties only this
+	Links  bool     // it is no command: Args are the key of a vector set, and edits of its links
+	Set    uint64   // the identity of that set
 }
 
 // Changes returns the commands in the data of an entry. What a node has proposed of itself is there as a command
@@ -77,6 +79,9 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 		return r.followChange()
 	case opMove:
 		r.moveChange() // no client has asked for it
+	case opLinks:
+		db, key, id, edits := r.links()
+		return []Change{{DB: shown(db), Args: [][]byte{key, edits}, Links: true, Set: id}}
 	case opGap:
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))

@@ -22,6 +22,8 @@ type Options struct {
 	BuildSteps int
 	// LinksFrom stands for the directive vector-set-links-from while that is 0.
 	LinksFrom int
+	// LinkSteps is for how many vectors LinkJob.Work chooses links at a time, and need not be the same; 0: the usual.
+	LinkSteps int
 
 	onceWindow onceWindow
 }
@@ -77,6 +79,7 @@ type Engine struct {
 	events    events
 	expiry    expiry
 	eviction  evictor
+	links     links
 	stats     counters
 	promises  promises
 	pauses    pauses
@@ -149,6 +152,7 @@ func (e *Engine) connect() {
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, locks: &e.locks,
 		changes: &e.changes, events: &e.events, stats: &e.stats, pauses: &e.pauses, reads: &e.reads,
 	}
+	e.links = links{opt: &e.opt, entry: &e.entry, data: &e.data, stats: &e.stats, pauses: &e.pauses}
 	e.promises = promises{entry: &e.entry}
 	e.scripting = scripting{scripts: &e.scripts}
 	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
@@ -247,6 +251,8 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 		e.moves.apply(r, sink, op)
 	case opGap:
 		e.changes.applyGap()
+	case opLinks:
+		e.links.apply(r, sink, op)
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))
 	}

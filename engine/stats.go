@@ -14,6 +14,7 @@ type counters struct {
 	expiredFields         uint64
 	evicted               uint64
 	evictedScripts        uint64
+	linkEdits             uint64
 	writes                uint64                  // ResetStats keeps it
 	inScripts             map[string]*ScriptCalls // by the command's full name
 }
@@ -106,6 +107,8 @@ type Stats struct {
 	EvictedKeys    uint64
 	EvictedScripts uint64 // of EVAL, from the cache
 	Writes         uint64 // commands that may write, of all clients and scripts; never reset
+	LinkEdits      uint64 // that were applied to vector sets
+	LinksPending   int    // vectors of these that wait for edits
 	BlessedKeys    int
 	DataBytes      int // keys and values by their lengths: the same on all replicas
 	MemoryBytes    int // what the keyspaces and the search indexes take in this process
@@ -116,6 +119,7 @@ type Stats struct {
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
 	s.ExpiredFields, s.EvictedScripts, s.Writes = e.stats.expiredFields, e.stats.evictedScripts, e.stats.writes
+	s.LinkEdits, s.LinksPending = e.stats.linkEdits, e.links.pending()
 	s.IndexBytes = e.indexes.bytes()
 	s.MemoryBytes = s.IndexBytes
 	for db := range e.data.dbs {

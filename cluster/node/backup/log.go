@@ -231,6 +231,9 @@ func (p *printer) concerns(c *engine.Change) bool {
 	if len(p.pattern) == 0 || len(c.Args) == 0 {
 		return len(c.Args) > 0
 	}
+	if c.Links {
+		return false // the set has the same elements as before
+	}
 	args, _ := engine.SplitOnce(c.Args)
 	cmd := engine.Lookup(args[0])
 	if cmd != nil && cmd.Has(engine.Relays) && len(args) > 3 {
@@ -264,6 +267,10 @@ func describe(c *engine.Change) string {
 	var b []byte
 	if c.DB != 0 {
 		b = fmt.Appendf(b, "[db %d] ", c.DB)
+	}
+	if c.Links {
+		b = wire.AppendQuoted(append(b, "(links in the vector set "...), c.Args[0][:min(len(c.Args[0]), argBytesMax)])
+		return string(fmt.Appendf(b, ", %d bytes)", len(c.Args[1])))
 	}
 	if c.User != "" {
 		b = fmt.Appendf(b, "[user %s] ", c.User)
