@@ -319,6 +319,8 @@ func infoStats(s *infoSource) []infoField {
 		{"acl_access_denied_key", s.access.denials.Count("key")},
 		{"acl_access_denied_channel", s.access.denials.Count("channel")},
 		{"proposed_batches", st.Batches},
+		{"vector_links_pending", s.data.LinksPending},
+		{"vector_link_edits", s.data.LinkEdits},
 	}
 }
 

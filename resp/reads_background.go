@@ -20,6 +20,9 @@ type backgroundReads struct {
 	waiting []backgroundRead
 
 	indexing []backgroundRead // wait for a search index to be complete, and take no processor
+
+	guest        func() // starts other work that waits for a place (lend); nil: none does
+	guestWasLast bool
 }
 
 // indexWaitMax is how long a read waits for a search index.
@@ -50,7 +53,13 @@ func (c *Conn) readInBackground(reads *exec) {
 
 // start starts as many of the waiting reads as may run now.
 func (b *backgroundReads) start() {
-	for !b.busy.on && len(b.waiting) > 0 && b.running < max(1, runtime.NumCPU()/2) {
+	for !b.busy.on && (len(b.waiting) > 0 || b.guest != nil) && b.running < max(1, runtime.NumCPU()/2) {
+		if b.guestWasLast = b.guest != nil && (!b.guestWasLast || len(b.waiting) == 0); b.guestWasLast {
+			start := b.guest
+			b.guest = nil
+			start()
+			continue
+		}
 		next := b.waiting[0]
 		b.waiting[0] = backgroundRead{}
 		b.waiting = b.waiting[1:]
@@ -62,6 +71,20 @@ func (b *backgroundReads) start() {
 			next.start()
 		}
 	}
+}
+
+// lend runs work of some milliseconds in the place of a read, and then done on the loop. If reads wait, they and such
+// work take turns. REQUIRES: done of the last call has been called.
+func (b *backgroundReads) lend(work, done func()) {
+	b.guest = func() {
+		b.running++
+		b.inBackground(work, func() {
+			b.running--
+			done()
+			b.start()
+		})
+	}
+	b.start()
 }
 
 // awaitsIndex reports whether one of the reads needs a search index that is not complete.

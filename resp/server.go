@@ -171,6 +171,7 @@ type Server struct {
 	loading loading
 	start   nodeStart
 	memory  maxMemory
+	linker  linker
 	save    saving
 	history history
 	leaving leaving
@@ -229,6 +230,7 @@ func (s *Server) initParts(opt *Options) {
 	s.feeds.init(e, &s.writes, &s.loading)
 	s.farRetries.init(e)
 	s.memory.init(e, s.readConfig)
+	s.linker.init(e, &s.writes, &s.backgroundReads, &s.busy, &s.leaving)
 	s.history.init(e, &s.meter, &s.clients, &s.memory)
 	s.http.init(s)
 	s.clients.init(e)
@@ -267,6 +269,7 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.writes.recycle()
 	s.backgroundReads.checkIndexes()
 	s.clients.process()
+	s.linker.advance()
 	s.flushing.Run(now.Mono)
 	s.clients.flush()
 	s.meter.endWaits()

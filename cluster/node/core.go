@@ -90,8 +90,8 @@ type CoreOptions struct {
 	ScriptSteps int
 	// DivideKeys is how many keys an entry puts into the parts of database 0 when that is cut; 0: the usual.
 	DivideKeys int
-	// BuildSteps is as in engine.Options.
-	BuildSteps int
+	// BuildSteps, LinksFrom and LinkSteps are as in engine.Options.
+	BuildSteps, LinksFrom, LinkSteps int
 	// Background runs work on another goroutine, and then done on the loop; nil: the loop does both.
 	Background func(work, done func())
 	// SyncLog is as in resp.Options.
@@ -120,7 +120,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 		opt.Level = engine.Level
 	}
 	c.machine = &machine{core: c, engine: firstState(1, opt.Level), level: opt.Level, opening: true, backlog: backlog{mustStop: opt.Pause, budget: opt.ScriptSteps}}
-	c.machine.buildSteps = opt.BuildSteps
+	c.machine.sizes = engine.Options{BuildSteps: opt.BuildSteps, LinksFrom: opt.LinksFrom, LinkSteps: opt.LinkSteps}
 	if c.syncUsec == nil {
 		c.syncUsec = func() uint64 { return 0 }
 	}

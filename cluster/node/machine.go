@@ -19,8 +19,8 @@ type machine struct {
 	opening bool // restored in the background: the sessions don't see the engine yet
 	backlog
 
-	buildSteps  int        // engine.Options.BuildSteps
-	verdictBell *turn.Bell // nil while opening
+	sizes       engine.Options // those that CoreOptions has
+	verdictBell *turn.Bell     // nil while opening
 }
 
 // firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
@@ -31,7 +31,9 @@ func firstState(shard uint32, level int) *engine.Engine {
 
 // options returns those of the machine's engines.
 func (m *machine) options(noDatabases bool) engine.Options {
-	return engine.Options{Level: m.level, BuildSteps: m.buildSteps, NoDatabases: noDatabases}
+	opt := m.sizes
+	opt.Level, opt.NoDatabases = m.level, noDatabases
+	return opt
 }
 
 // Apply implements cluster.StateMachine.

@@ -1,0 +1,177 @@
+package resp
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// linking is a server whose background work waits for the test. Each step links one vector.
+type linking struct {
+	*harness
+	c     *testConn
+	steps backgrounds
+}
+
+// newLinking has sets of so many vectors, at a node that has just become the leader.
+func newLinking(t *testing.T, vectors int, keys ...string) *linking {
+	l := &linking{harness: newHarness(t)}
+	l.rep.eng = engine.New(engine.Options{HashSeed: [4]uint64{1}, LinksFrom: 8, LinkSteps: 1})
+	l.srv.background = func(work, done func()) { l.steps = append(l.steps, func() { work(); done() }) }
+	l.c, l.rep.follows = l.dial(), true
+	for _, key := range keys {
+		script := "for i = 1, %d do redis.call('VADD', KEYS[1], 'VALUES', 3, i %% 7, i %% 11, 1, i) end"
+		l.c.expect("$-1\r\n", "EVAL", fmt.Sprintf(script, vectors), "1", key)
+	}
+	l.wantSteps(0, "at a follower")
+	l.rep.follows = false
+	l.turn()
+	return l
+}
+
+func (l *linking) wantSteps(n int, when string) {
+	l.t.Helper()
+	if len(l.steps) != n {
+		l.t.Fatalf("%s: %d steps are under way, want %d", when, len(l.steps), n)
+	}
+}
+
+// step ends the oldest work in the background.
+func (l *linking) step() {
+	run := l.steps[0]
+	l.steps = l.steps[1:]
+	run()
+}
+
+// finish goes on until nothing is left to do, and the server asks for no turn.
+func (l *linking) finish() {
+	l.t.Helper()
+	for range 1000 {
+		if l.rest(l.c); len(l.steps) > 0 {
+			l.step()
+		} else if l.now.Mono < l.srv.linker.restUntil {
+			l.now.Mono = l.srv.flushing.Due()
+		} else {
+			break
+		}
+	}
+	if info := l.c.do("INFO", "stats"); !strings.Contains(info, "vector_links_pending:0\r\n") || l.srv.linker.job != nil {
+		l.t.Fatalf("work is left: %s", info)
+	}
+}
+
+func TestLinkerGoesOnWhileEditsAreUnderWay(t *testing.T) {
+	l := newLinking(t, 20, "v")
+	l.rep.atOnce = false
+	for range linkEditsMax {
+		l.wantSteps(1, "no edits are applied")
+		l.step()
+		l.turn()
+	}
+	l.wantSteps(0, "enough edits are under way")
+	l.rep.atOnce = true
+	l.finish()
+
+	index := l.rep.index
+	l.c.expect(":1\r\n", "VADD", "v", "VALUES", "3", "1", "2", "3", "late")
+	if l.finish(); l.rep.index != index+2 {
+		t.Errorf("%d entries for one vector", l.rep.index-index)
+	}
+}
+
+func TestLinkerPausesAfterARefusal(t *testing.T) {
+	l := newLinking(t, 20, "v")
+	l.rep.atOnce = false
+	l.step()
+	l.turn()
+	l.rep.failOne(Refusal("NOSPACE the disk is full"))
+	l.step()
+	for range 3 {
+		l.now.Mono += 2 * linkRest
+		l.turn()
+		l.wantSteps(0, "after a refusal")
+	}
+	if wake := l.srv.Flush(l.now); wake <= l.now.Mono || wake > l.now.Mono+retryPause || len(l.rep.queue) > 0 {
+		t.Errorf("the next turn is in %v, and %d batches are proposed", wake-l.now.Mono, len(l.rep.queue))
+	}
+	l.now.Mono, l.rep.atOnce = l.now.Mono+retryPause, true
+	l.finish()
+}
+
+func TestLinkerStops(t *testing.T) {
+	for name, stop := range map[string]func(l *linking){
+		"another node leads": func(l *linking) { l.rep.follows = true },
+		"shutdown":           func(l *linking) { l.srv.BeginShutdown() },
+		"the set is gone":    func(l *linking) { l.c.expect(":1\r\n", "DEL", "v") },
+		"a suspended entry":  func(l *linking) { l.srv.Suspend(nil, true) },
+	} {
+		l := newLinking(t, 20, "v")
+		l.wantSteps(1, "at the leader")
+		stop(l)
+		l.step()
+		l.wantSteps(0, name)
+	}
+}
+
+// Edits of a former leader come first.
+func TestLinkerBeginsAgain(t *testing.T) {
+	l := newLinking(t, 20, "v")
+	var b engine.BatchWriter
+	former := engine.NextLinkJob(l.rep.eng)
+	for range 10 {
+		b.Links(former, former.Work())
+	}
+	l.rep.index++
+	if err := l.rep.eng.Apply(l.rep.entry(b.Bytes()), l.srv.Foreign()); err != nil {
+		t.Fatal(err)
+	}
+	job := l.srv.linker.job
+	for range 2 {
+		l.step()
+		l.turn()
+	}
+	if l.srv.linker.job == job {
+		t.Error("the job goes on though its edits do nothing")
+	}
+	l.finish()
+}
+
+func TestLinkerIsFairToSets(t *testing.T) {
+	l := newLinking(t, 2*linkShare, "v", "w")
+	for range linkShare + 4 {
+		l.step()
+		l.rest()
+	}
+	for _, key := range []string{"v", "w"} {
+		if info := l.c.do("VINFO", key); strings.HasSuffix(info, fmt.Sprintf(":%d\r\n", 2*linkShare)) {
+			t.Errorf("%s has had no turn: %q", key, info)
+		}
+	}
+	l.finish()
+}
+
+// With one place left, long reads and steps take turns.
+func TestLinkerSharesItsPlace(t *testing.T) {
+	l := newLinking(t, 20, "v")
+	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)
+	l.srv.backgroundReads.running = max(1, runtime.NumCPU()/2)
+	readers := []*testConn{l.dial(), l.dial()}
+	for _, c := range readers {
+		c.send("SMEMBERS", "set")
+	}
+	l.rest(readers...)
+	for i, c := range readers {
+		l.step()
+		if l.rest(readers...); l.rep.eng.Stats().LinkEdits != uint64(i+1) || c.got() != "" {
+			t.Fatalf("step %d has not come before a read", i)
+		}
+		l.wantSteps(1, "after a step")
+		l.step()
+		if l.rest(readers...); c.got() == "" {
+			t.Fatalf("read %d has not come after a step", i)
+		}
+	}
+}
