@@ -6,7 +6,7 @@
 //     nor underflow, whatever finite numbers go in.
 //   - No product is fused with a sum.
 //
-// The functions of this file check lengths and do what is left after the last whole Width, so that the assembly has
+// The exported functions check lengths and do what is left after the last whole Width, so that the assembly has
 // only whole pieces to do and never reads beyond an end. None of them allocates.
 package kernel
 
@@ -24,6 +24,13 @@ const (
 	// RestsPerStep is the number of parts into which Round divides a step for what it has rounded away.
 	RestsPerStep = 254
 )
+
+// portable is the choice of plain Go. Each processor numbers its own choices from there on, and one that has a choice
+// has all lower ones. Calls go by a switch: through a table of functions, all their arguments would escape to the heap.
+const portable = 0
+
+// chosen is changed only by tests.
+var chosen = best
 
 // Dots sets out[i] to the product of q with the len(q) steps at at[i]. len(q) is a multiple of Width, from Width to
 // 65,536.

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"math"
+	"math/bits"
 	"unsafe"
 )
 
@@ -47,5 +48,51 @@ func roundGo(v []float32, factor float32, steps, rests []int8) {
 		step := float32(math.RoundToEven(float64(exact)))
 		steps[i] = int8(step)
 		rests[i] = int8(math.RoundToEven(float64(float32((exact - step) * RestsPerStep))))
+	}
+}
+
+func levelsGo(q, groups []uint64, out []uint16) {
+	for ; len(out) > 0; out = out[Group:] {
+		sums := (*[Group]uint16)(out)
+		clear(sums[:])
+		for _, word := range q {
+			for i, other := range (*[Group]uint64)(groups) {
+				sums[i] += uint16(bits.OnesCount64(word ^ other))
+			}
+			groups = groups[Group:]
+		}
+	}
+}
+
+func atMostGo(levels []uint16, limit uint16, out []uint64) {
+	for i := range out {
+		var above uint64
+		for j, level := range (*[64]uint16)(levels[64*i:]) {
+			above |= uint64((limit-level)>>15) << j
+		}
+		out[i] = ^above
+	}
+}
+
+func widenGo(steps []int8, out []float32) {
+	for i, step := range steps {
+		out[i] = float32(step)
+	}
+}
+
+func mixGo(a, b []float32, flips []uint32, out []float32) {
+	for i, f := range a {
+		f = math.Float32frombits(math.Float32bits(f) ^ flips[i])
+		out[2*i], out[2*i+1] = f+b[i], f-b[i]
+	}
+}
+
+func signBitsGo(v []float32, out []uint64) {
+	for i := range out {
+		var word uint64
+		for j, f := range (*[64]float32)(v[64*i:]) {
+			word |= uint64(math.Float32bits(f)>>31) << j
+		}
+		out[i] = word
 	}
 }

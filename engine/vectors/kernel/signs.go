@@ -1,0 +1,67 @@
+package kernel
+
+import "math/bits"
+
+const (
+	// Group is the number of vectors whose signs lie together: the first word of each, then the second, and so on.
+	Group = 8
+	// MaxSignWords is the most words of signs that a vector may have: their counts of bits are added in bytes.
+	MaxSignWords = 31
+)
+
+// Levels sets out[i] to the number of signs in which q differs from vector i of groups, which has whole groups.
+func Levels(q, groups []uint64, out []uint16) {
+	if len(q) == 0 || len(q) > MaxSignWords || len(groups)%(Group*len(q)) != 0 {
+		panic("kernel: signs are not in whole groups")
+	}
+	if len(groups) > 0 {
+		levels(q, groups, out[:len(groups)/len(q)])
+	}
+}
+
+// AtMost sets bit i%64 of out[i/64] to whether levels[i] <= limit. There are 64 levels for each word of out, and
+// none of them is above 32,767.
+func AtMost(levels []uint16, limit uint16, out []uint64) {
+	if len(out) > 0 {
+		atMost(levels[:64*len(out)], min(limit, 1<<15-1), out)
+	}
+}
+
+// flipWindow is the number of pairs after which the flips of a stage of a rotation repeat.
+const flipWindow = 1024
+
+// flips are fixed, random bits at the place of a float's sign. Results of searches depend on them.
+var flips = func() (f [2 * flipWindow]uint32) {
+	state := uint64(1)
+	for i := range f {
+		state = state*6364136223846793005 + 1442695040888963407
+		f[i] = uint32(state>>63) << 31
+	}
+	return f
+}()
+
+// RotatedSigns turns steps by a fixed, random rotation, and sets out to the signs of the first components. Whatever two
+// vectors look like, such a sign differs with a probability of their angle / pi.
+//
+// scratch has two halves of equal length: a multiple of 64, and enough for the steps and for the bits of out. The
+// rotation depends on that length. len(steps) is a multiple of Width.
+func RotatedSigns(steps []int8, scratch []float32, out []uint64) {
+	n := len(scratch) / 2
+	if n%64 != 0 || len(steps) == 0 || len(steps)%Width != 0 || len(out) == 0 {
+		panic("kernel: steps are not padded")
+	}
+	from, to := scratch[:n:n], scratch[n:]
+	widen(steps, from[:len(steps)])
+	clear(from[len(steps):])
+	// A stage turns each pair by 45 degrees, and deals the results out like cards. After log n stages, each component
+	// has a part of all. That is not enough for vectors with few large components, which need a dozen more.
+	for stage := range bits.Len(uint(n-1)) + 14 {
+		for i := 0; i < n/2; i += flipWindow {
+			pairs := min(flipWindow, n/2-i)
+			offset := (stage*23 + i/flipWindow*5) * Width % flipWindow
+			mix(from[i:][:pairs], from[n/2+i:][:pairs], flips[offset:][:pairs], to[2*i:][:2*pairs])
+		}
+		from, to = to, from
+	}
+	signBits(from[:64*len(out)], out)
+}
