@@ -18,6 +18,7 @@ type Query struct {
 	fineScale float64 // 1 / length of the steps with their rests; 0: there are no rests
 
 	highs []float64 // see nearest
+	signs signScratch
 }
 
 // resized returns n elements with any contents, in the memory of s if they fit.

@@ -1,10 +1,152 @@
 package vectors
 
-// Signs is Scan that compares only the vectors whose signs say that they may be wanted. It finds each wanted vector
-// with a probability above 0.99. Which vectors it returns does not depend on their slots.
-func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
-	return s.Scan(q, w, found)
+import (
+	"math"
+	"math/bits"
+	"sort"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
+)
+
+// signPiece is the number of words of 64 slots that a search by signs takes at a time.
+const signPiece = 32
+
+// signScratch is the memory of a Query for searches by signs.
+type signScratch struct {
+	rotated []float32
+	own     []uint64  // the signs of the query
+	cosines []float64 // by level: see highestCosines
+	counts  []int32   // by level
+	levels  []uint16  // by slot
+	open    []uint64  // the slots that are searched, and were not looked at yet
 }
 
-// SignsCost estimates the work that Signs reports for so many vectors within its Bitmap.
-func (s *Store) SignsCost(vectors int) int { return s.ScanCost(vectors) }
+// SignsCost estimates the work that Signs reports for so many vectors within its Bitmap. It is at most ScanCost.
+func (s *Store) SignsCost(vectors int) int {
+	if s.signs.words == 0 {
+		return s.ScanCost(vectors)
+	}
+	const fixed, share = 400, 50 // vectors for the rotation and the first round; the usual part that is compared
+	return min(s.ScanCost(vectors), s.levelsCost()+s.ScanCost(fixed+vectors/share))
+}
+
+// levelsCost is the work of finding the levels of all vectors. Empty slots don't count, as they differ between nodes.
+func (s *Store) levelsCost() int { return s.count * 8 * s.signs.words }
+
+// Signs is Scan that compares only the vectors whose signs say that they may be wanted. It finds a wanted vector with
+// a probability above 0.99, whatever the vectors look like; where their signs tell little, it compares more, up to all.
+// Which vectors it returns does not depend on their slots.
+func (s *Store) Signs(q *Query, w Wanted, found []Found) (_ []Found, isDone bool) {
+	if s.signs.words == 0 || w.Count <= 0 || q.head.scale == 0 {
+		return s.Scan(q, w, found)
+	}
+	m, vectors := &q.signs, 0
+	m.open = resized(m.open, (s.slots+63)/64)
+	s.words(w.Within, m.open)
+	for _, word := range m.open {
+		vectors += bits.OnesCount64(word)
+	}
+	if s.SignsCost(vectors) == s.ScanCost(vectors) || w.Count > vectors/8 && !w.HasRadius {
+		return s.Scan(q, w, found)
+	}
+	signs := 64 * s.signs.words
+	if len(m.cosines) != signs+1 {
+		m.cosines = highestCosines(m.cosines, signs)
+	}
+	n := s.newNearest(q, w, found)
+	level, isDone := n.findLevels(2*min(w.Count, vectors) + 16)
+	// Each round compares whole levels, so the order of slots has no say, and what it finds spares later rounds work.
+	for step := max(signs/64, 4); isDone; step *= 2 {
+		level = min(level, n.lastLevel())
+		if isDone = n.compareUpTo(level); isDone && level >= n.lastLevel() {
+			return n.finish()
+		}
+		level += step
+	}
+	return found, false
+}
+
+// findLevels notes the level of each slot, and returns the lowest one up to which there are so many open slots.
+func (n *nearest) findLevels(least int) (level int, isDone bool) {
+	s, m := n.store, &n.query.signs
+	own := s.signs.of(n.query)
+	level = 64 * len(own)
+	m.levels, m.counts = resized(m.levels, 64*len(m.open)), resized(m.counts, level+1)
+	clear(m.counts)
+	var masks [signPiece]uint64
+	unreported, upToLevel := s.levelsCost(), 0
+	// The first pieces are small: their limit is still high, and lets most slots pass.
+	for first, size := 0, 1; first < len(m.open); first, size = first+size, min(2*size, signPiece) {
+		open := m.open[first:min(first+size, len(m.open))]
+		levels := m.levels[64*first:][:64*len(open)]
+		s.signs.levels(own, 64*first, levels)
+		kernel.AtMost(levels, uint16(level), masks[:len(open)])
+		for i, word := range open {
+			for word &= masks[i]; word != 0; word &= word - 1 {
+				m.counts[levels[64*i+bits.TrailingZeros64(word)]]++
+				upToLevel++
+			}
+		}
+		for ; upToLevel-int(m.counts[level]) >= least; level-- {
+			upToLevel -= int(m.counts[level])
+		}
+		work := min(unreported, len(levels)*8*len(own))
+		if unreported -= work; !n.work.allows(work) {
+			return 0, false
+		}
+	}
+	return level, true
+}
+
+// lastLevel returns the highest level at which a vector of any length may still be wanted, or -1.
+func (n *nearest) lastLevel() int {
+	t, metric, own := &n.store.signs, n.store.options.Metric, n.query.head.length
+	cosines := n.query.signs.cosines
+	return sort.Search(len(cosines), func(level int) bool {
+		cosine := cosines[level]
+		if metric == Cosine {
+			return 1-cosine > n.limit
+		}
+		length := t.longest // that which is nearest at this cosine
+		if metric == L2 {
+			length = min(max(float64(own*cosine), t.shortest), t.longest)
+		} else if cosine < 0 {
+			length = t.shortest
+		}
+		// With a margin, so that no rounding rules out here what compareUpTo would take.
+		return metric.of(cosine+cosineNoise, own, length) > n.limit+float64(math.Abs(n.limit)*cosineNoise)
+	}) - 1
+}
+
+// compareUpTo compares the open slots up to a level, except those whose lengths rule them out. It returns false if the
+// search is to end.
+func (n *nearest) compareUpTo(level int) bool {
+	if level < 0 {
+		return true
+	}
+	s, m := n.store, &n.query.signs
+	metric, own := s.options.Metric, n.query.head.length
+	limit := n.limit // as it falls during the round, it depends on the order of slots
+	var masks [signPiece]uint64
+	for first := 0; first < len(m.open); first += signPiece {
+		open := m.open[first:min(first+signPiece, len(m.open))]
+		kernel.AtMost(m.levels[64*first:], uint16(level), masks[:len(open)])
+		for i := range open {
+			word := open[i] & masks[i]
+			if word == 0 {
+				continue
+			}
+			open[i] &^= word
+			for rest := word; rest != 0 && metric != Cosine; rest &= rest - 1 {
+				slot := 64*(first+i) + bits.TrailingZeros64(rest)
+				if metric.of(m.cosines[m.levels[slot]], own, s.signs.length(uint32(slot))) > limit {
+					word &^= rest & -rest
+				}
+			}
+			if !n.addWord(first+i, word) {
+				return false
+			}
+		}
+	}
+	return n.flush()
+}

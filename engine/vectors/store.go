@@ -76,6 +76,7 @@ type Store struct {
 	records   rows // by slot: a vectorHead and the body
 	floats    rows // by slot, in the form Floats
 	present   rows // a word for 64 slots
+	signs     signTable
 }
 
 // NewStore returns an empty Store. The options must pass Check.
@@ -87,7 +88,7 @@ func NewStore(o StoreOptions) *Store {
 	case Floats:
 		s.floats = newRows(roundUp(4*o.Dim, 8), largeRowBlock)
 	}
-	s.records = newRows(vectorHeadBytes+s.bodyBytes, largeRowBlock)
+	s.records, s.signs = newRows(vectorHeadBytes+s.bodyBytes, largeRowBlock), newSignTable(o)
 	return s
 }
 
@@ -103,7 +104,7 @@ func (s *Store) Len() int { return s.count }
 func (s *Store) Slots() int { return s.slots }
 
 // VectorBytes returns the memory of one vector.
-func (s *Store) VectorBytes() int { return s.records.size + s.floats.size }
+func (s *Store) VectorBytes() int { return s.records.size + s.floats.size + s.signs.vectorBytes() }
 
 // Bytes returns the memory of s. It depends only on the options and on Len, so it is the same on all nodes.
 func (s *Store) Bytes() int {
@@ -116,6 +117,7 @@ func (s *Store) Bytes() int {
 func (s *Store) Clone() *Store {
 	c := *s
 	c.records, c.floats, c.present = s.records.clone(), s.floats.clone(), s.present.clone()
+	c.signs = s.signs.clone()
 	return &c
 }
 
@@ -134,6 +136,24 @@ func (s *Store) word(i int, within *Bitmap) uint64 {
 		return mask & *(*uint64)(p)
 	}
 	return 0
+}
+
+// words sets out to a bit for each slot from 0 on that is set and within a Bitmap.
+func (s *Store) words(within *Bitmap, out []uint64) {
+	for i := 0; i < len(out); {
+		p, n := s.present.run(uint32(i))
+		if n = min(n, len(out)-i); p == nil {
+			clear(out[i:][:n])
+		} else {
+			copy(out[i:], unsafe.Slice((*uint64)(p), n))
+		}
+		i += n
+	}
+	if within != nil {
+		for i := range out {
+			out[i] &= within.Word(i)
+		}
+	}
 }
 
 // spareQueries has the memory in which vectors are rounded before they are stored.
@@ -158,6 +178,7 @@ func (s *Store) put(slot uint32, q *Query) {
 	if s.options.Form == Floats {
 		copy(unsafe.Slice((*float32)(s.floats.change(slot)), s.options.Dim), q.floats)
 	}
+	s.signs.set(slot, q)
 	if !s.Has(slot) {
 		*(*uint64)(s.present.change(slot / 64)) |= 1 << (slot % 64)
 		s.count++
