@@ -239,7 +239,7 @@ func (v *vectorCall) newSet(o *vectorAdd) (*value.VectorSet, Error) {
 	return value.NewVectorSet(newVectorSetID(v.Call), options, p), ""
 }
 
-var _ = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim()
+var vaddRow = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim()
 
 func cmdVadd(v *vectorCall) Error {
 	o, fault := v.parseAdd()

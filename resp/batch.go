@@ -283,6 +283,9 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	if b.large {
 		c.writeLarge(b, size, db, args)
 	} else {
+		if cmd.row.Flags&engine.CatVectorSet != 0 && c.once == nil {
+			args = s.writes.packer.Pack(cmd.row, args)
+		}
 		b.enc.Command(db, args)
 		if concernsLock {
 			b.enc.Sync()

@@ -26,6 +26,7 @@ type writes struct {
 	free    []*Batch
 	retired []*Batch        // applied or failed this turn; free after it
 	queued  []engine.Queued // scratch: the transaction being encoded
+	packer  engine.VectorPacker
 
 	retryAt time.Duration // until then, the server proposes nothing again on its own
 }
