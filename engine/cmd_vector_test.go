@@ -137,6 +137,49 @@ func TestVectorsMustBeFinite(t *testing.T) {
 	}
 }
 
+func TestPackedVaddDoesTheSame(t *testing.T) {
+	var packer VectorPacker
+	plain, packed, values := vectorNode(t, 0, 1), vectorNode(t, 0, 1), strings.Repeat(" 0.1 -2.5e-3 7 0x10", 4)
+	for _, test := range []struct {
+		line     string
+		isPacked bool
+	}{
+		{"VADD v VALUES 16" + values + " a NOQUANT SETATTR {}", true},
+		{"VADD r reduce 3 values 16" + values + " a", true},
+		{"VADD v VALUES 17 1" + values + " a NOQUANT", true},
+		{"VADD v VALUES 16" + values + " a what", true},
+		{"VADD v VALUES 16" + values, false},
+		{"VADD v VALUES 17 inf" + values + " a", false},
+		{"VADD v VALUES 99" + values + " a", false},
+		{"VADD v REDUCE 1 VALUES", false},
+		{"VREM v a", false},
+	} {
+		a := args(test.line)
+		short := packer.Pack(Lookup(a[0]), a)
+		if got, want := packed.do(short), plain.do(a); got != want || (len(short) < len(a)) != test.isPacked {
+			t.Errorf("%s has %d arguments, and the reply %q for %q", test.line, len(short), got, want)
+		}
+		if !bytes.Equal(snapshotBytes(t, packed.e), snapshotBytes(t, plain.e)) {
+			t.Errorf("%s gives another state", test.line)
+		}
+	}
+}
+
+// Searches of the same state give the same order, also where scores are equal.
+func TestTiesSurviveARestore(t *testing.T) {
+	n := vectorNode(t, 0, 2)
+	for i := range 60 {
+		n.do(args(fmt.Sprint("VADD v VALUES 2 1 1 ", i*7%40)))
+		n.do(args(fmt.Sprint("VREM v ", i*11%40)))
+	}
+	restored := &node{t: t, e: mustRestore(t, snapshotBytes(t, n.e)), nowMs: n.nowMs, reply: n.reply}
+	for _, line := range []string{"VADD v VALUES 2 2 2 new", "VSIM v VALUES 2 1 0", "VLINKS v new", "VINFO v"} {
+		if want, got := n.do(args(line)), restored.do(args(line)); got != want {
+			t.Errorf("%s: %q after a restore, %q without", line, got, want)
+		}
+	}
+}
+
 func TestRandomElementsAreDifferentAndEven(t *testing.T) {
 	const size, rounds = 32, 200
 	n := vectorNode(t, size, 2)
@@ -241,6 +284,19 @@ func TestLargeVectorSet(t *testing.T) {
 	})
 }
 
+func TestVectorSetsCountAsMemory(t *testing.T) {
+	const count, dim = 200, 256
+	n := vectorNode(t, count, dim)
+	used := n.e.MemoryUsed()
+	if n.e.Evict(&n.batch, Eviction{false, EvictLRM}, used/2, 10, n.nowMs) != 1 {
+		t.Fatal("the set is not chosen for eviction")
+	}
+	n.apply()
+	if freed := used - n.e.MemoryUsed(); freed < count*dim || freed > 2*count*dim {
+		t.Errorf("eviction has freed %d bytes", freed)
+	}
+}
+
 func TestScriptsPayForSearches(t *testing.T) {
 	spent := func(count int) int {
 		n := vectorNode(t, count, 256)
@@ -284,27 +340,6 @@ func FuzzVectorSetCodec(f *testing.F) {
 		s.Remove(bytes.Clone(s.Random(rand.New(rand.NewPCG(1, 2)))))
 		if _, err := codec.Decode(codec.Encode(nil, s)); err != nil && s.Len() > 0 {
 			t.Fatal(err)
-		}
-	})
-}
-
-func BenchmarkVectorSet(b *testing.B) {
-	const dim = 128
-	n, r := vectorNode(b, 1000, dim), rand.New(rand.NewPCG(3, 4))
-	b.Run("VSIM", func(b *testing.B) {
-		search := argsOf("VSIM", "v", "FP32", fp32(randomVector(r, dim)...), "WITHSCORES")
-		for cmd := Lookup(search[0]); b.Loop(); n.reply.out = n.reply.out[:0] {
-			n.e.View(0, cmd, search, n.nowMs, &n.reply, ShortRead)
-		}
-	})
-	b.Run("VADD", func(b *testing.B) {
-		add := argsOf("VADD", "v", "FP32", fp32(randomVector(r, dim)...), "")
-		for i := 0; b.Loop(); i++ {
-			add[4] = strconv.AppendInt(add[4][:0], int64(r.IntN(1_000_000)), 10)
-			if n.batch.Command(0, add); i%100 == 0 {
-				n.apply()
-				n.log, n.reply.out = nil, n.reply.out[:0]
-			}
 		}
 	})
 }
