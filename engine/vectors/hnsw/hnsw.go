@@ -1,0 +1,308 @@
+// Package hnsw makes the graph that Redis needs to search a vector set.
+//
+// Redis loads links from a file as they are, and never makes up for missing ones. It wants them mutual and unique, in
+// layers with one entry. An Index has none of that: its links go one way, new vectors wait for theirs, and a small one
+// has none. So whoever writes a set for Redis builds a Graph, which takes over the links that there are and searches
+// for the rest. The same arguments give the same Graph on every node.
+package hnsw
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+const (
+	layerBits = 4  // a layer has one in 16 of the nodes below it
+	beamSize  = 64 // how many near nodes are looked for to choose the links of one
+	mMax      = 32 // a greater M would cost more memory here than it brings
+	knownMin  = 4  // with fewer links from the index, a node is searched for
+)
+
+// Source is what a Graph is made for.
+type Source struct {
+	Store *vectors.Store
+	Slots []uint32 // of the vectors, each once
+	M     int      // of the set, at least 4
+
+	// Links appends the vectors that a slot is known to be near to; they must be among Slots. It may be nil.
+	Links func(slot uint32, links []uint32) []uint32
+	// Compared is told now and then how many more vectors were compared, and may end the work. It may be nil.
+	Compared func(vectors int) (goOn bool)
+}
+
+// Graph has nodes, numbered from 0, in layers. Node 0 is in all layers. On the lowest one each node can be reached from
+// each other, and has up to 2*M+2 links; on the others it has up to M.
+type Graph struct {
+	slots  []uint32 // by node
+	layers []layer
+}
+
+// layer has the links of the first nodes.
+type layer struct {
+	edges  [][]edge
+	degree int // that a node may have
+}
+
+type edge struct {
+	to       uint32
+	distance float32
+}
+
+// Slot returns the vector of a node.
+func (g *Graph) Slot(node int) uint32 { return g.slots[node] }
+
+// Level returns the highest layer that has a node.
+func (g *Graph) Level(node int) (level int) {
+	for level+1 < len(g.layers) && node < len(g.layers[level+1].edges) {
+		level++
+	}
+	return level
+}
+
+// Links appends the nodes that a node is linked with on a layer.
+func (g *Graph) Links(node, level int, links []uint32) []uint32 {
+	for _, e := range g.layers[level].edges[node] {
+		links = append(links, e.to)
+	}
+	return links
+}
+
+// Comparisons returns about how many vectors Build compares for so many without links.
+func Comparisons(vectors int) int { return vectors * min(vectors, 16*beamSize) }
+
+// Build makes the graph of some vectors. It returns nil if Compared has ended it.
+func Build(s Source) *Graph {
+	b := builder{Source: s, Graph: Graph{slots: mixed(s.Slots)}, seenBy: make([]uint32, len(s.Slots))}
+	m := min(s.M, mMax)
+	for size, degree := len(s.Slots), 2*m; size > 1 || b.layers == nil; size, degree = size>>layerBits, m {
+		l := layer{edges: make([][]edge, size), degree: min(degree, size)}
+		room := make([]edge, size*l.degree)
+		for i := range l.edges {
+			l.edges[i] = room[i*l.degree:][:0:l.degree]
+		}
+		b.layers = append(b.layers, l)
+	}
+	isKnown := b.takeOver()
+	for node := 1; node < len(b.slots) && !b.ended; node++ {
+		if !isKnown[node] || b.Level(node) > 0 {
+			b.insert(uint32(node))
+		}
+	}
+	if b.joinParts(); b.ended {
+		return nil
+	}
+	return &Graph{b.slots, b.layers}
+}
+
+// mixed returns slots in an order whose every beginning is spread over all of them.
+func mixed(slots []uint32) []uint32 {
+	n := uint64(len(slots))
+	stride := n * 618 / 1000
+	for n > 1 && gcd(stride, n) != 1 {
+		stride++
+	}
+	order := make([]uint32, n)
+	for i := range n {
+		order[i] = slots[i*stride%n]
+	}
+	return order
+}
+
+func gcd(a, b uint64) uint64 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
+}
+
+type builder struct {
+	Source
+	Graph
+
+	seenBy []uint32 // by node: the number of the last search that has compared it
+	search uint32
+	beam   []candidate // nearest first
+	ended  bool
+
+	nodes, asked []uint32
+	distances    []float32
+}
+
+type candidate struct {
+	edge
+	followed bool
+}
+
+// measure returns the distances of a node from others. They are valid until the next call.
+func (b *builder) measure(from uint32, nodes []uint32) []float32 {
+	b.asked = b.asked[:0]
+	for _, node := range nodes {
+		b.asked = append(b.asked, b.slots[node])
+	}
+	b.distances = slices.Grow(b.distances[:0], len(nodes))[:len(nodes)]
+	b.Store.SlotDistances(b.slots[from], b.asked, b.distances)
+	b.count(len(nodes))
+	return b.distances
+}
+
+func (b *builder) count(compared int) {
+	b.ended = b.ended || b.Compared != nil && !b.Compared(compared)
+}
+
+// takeOver makes the known links mutual, as far as there is room, and returns which nodes had enough of them.
+func (b *builder) takeOver() (isKnown []bool) {
+	isKnown = make([]bool, len(b.slots))
+	if b.Source.Links == nil {
+		return isKnown
+	}
+	nodeOf := make([]uint32, b.Store.Slots())
+	for node, slot := range b.slots {
+		nodeOf[slot] = uint32(node)
+	}
+	for node, slot := range b.slots {
+		b.nodes = b.Source.Links(slot, b.nodes[:0])
+		if isKnown[node] = len(b.nodes) >= knownMin; !isKnown[node] || b.ended {
+			continue
+		}
+		for i, to := range b.nodes {
+			b.nodes[i] = nodeOf[to]
+		}
+		for i, distance := range b.measure(uint32(node), b.nodes) {
+			b.layers[0].link(uint32(node), edge{b.nodes[i], distance})
+		}
+	}
+	return isKnown
+}
+
+// insert links a node on all its layers. The nodes before it have their links.
+func (b *builder) insert(node uint32) {
+	b.nodes = append(b.nodes[:0], 0)
+	b.beam = append(b.beam[:0], candidate{edge: edge{0, b.measure(node, b.nodes)[0]}})
+	own := b.Level(int(node))
+	for level := len(b.layers) - 1; level >= 0; level-- {
+		if l := &b.layers[level]; level > own {
+			b.approach(l, node, beamSize/8)
+		} else {
+			b.approach(l, node, beamSize)
+			b.choose(l, node)
+		}
+	}
+}
+
+// approach follows the links of the beam until it has the nearest nodes that they lead to.
+func (b *builder) approach(l *layer, node uint32, size int) {
+	b.search++
+	b.seenBy[node] = b.search
+	for i := range b.beam {
+		b.beam[i].followed, b.seenBy[b.beam[i].to] = false, b.search
+	}
+	for next := 0; next < len(b.beam); {
+		c := &b.beam[next]
+		if next++; c.followed {
+			continue
+		}
+		c.followed, b.nodes = true, b.nodes[:0]
+		for _, e := range l.edges[c.to] {
+			if b.seenBy[e.to] != b.search {
+				b.seenBy[e.to], b.nodes = b.search, append(b.nodes, e.to)
+			}
+		}
+		for i, distance := range b.measure(node, b.nodes) {
+			if len(b.beam) < size {
+				b.beam = append(b.beam, candidate{})
+			} else if distance >= b.beam[len(b.beam)-1].distance {
+				continue
+			}
+			at := len(b.beam) - 1
+			for ; at > 0 && b.beam[at-1].distance > distance; at-- {
+				b.beam[at] = b.beam[at-1]
+			}
+			b.beam[at], next = candidate{edge: edge{b.nodes[i], distance}}, min(next, at)
+		}
+	}
+}
+
+// choose links a node with those of the beam that are nearer to it than to any that it has got, so that its links go in
+// all directions. Then it fills up with the nearest.
+func (b *builder) choose(l *layer, node uint32) {
+	wanted := (l.degree + 1) / 2
+	b.nodes = b.nodes[:0]
+	for _, c := range b.beam {
+		if len(b.nodes) == wanted {
+			break
+		}
+		isCovered := len(b.nodes) > 0 && slices.Min(b.measure(c.to, b.nodes)) <= c.distance
+		if !isCovered && l.link(node, c.edge) {
+			b.nodes = append(b.nodes, c.to)
+		}
+	}
+	for i := 0; i < len(b.beam) && len(l.edges[node]) < wanted; i++ {
+		l.link(node, b.beam[i].edge)
+	}
+}
+
+// link joins two nodes both ways if there is room, or can be made, and reports whether they are linked.
+func (l *layer) link(from uint32, e edge) bool {
+	if slices.ContainsFunc(l.edges[from], func(other edge) bool { return other.to == e.to }) {
+		return true
+	}
+	if !l.makeRoom(from, e) || !l.makeRoom(e.to, edge{from, e.distance}) {
+		return false
+	}
+	l.join(from, e)
+	return true
+}
+
+func (l *layer) join(from uint32, e edge) {
+	l.edges[from] = append(l.edges[from], e)
+	l.edges[e.to] = append(l.edges[e.to], edge{from, e.distance})
+}
+
+// makeRoom reports whether a node has room for an edge. A full one gives up its longest link with a node that has
+// enough others, for a shorter one or for a node that has too few.
+func (l *layer) makeRoom(node uint32, wish edge) bool {
+	edges := l.edges[node]
+	if len(edges) < l.degree {
+		return true
+	}
+	enough, longest := l.degree/4, -1
+	for i, e := range edges {
+		if (longest < 0 || e.distance > edges[longest].distance) && len(l.edges[e.to]) > enough {
+			longest = i
+		}
+	}
+	if longest < 0 || edges[longest].distance <= wish.distance && len(l.edges[wish.to]) >= enough {
+		return false
+	}
+	other := edges[longest].to
+	l.edges[node] = slices.Delete(edges, longest, longest+1)
+	l.edges[other] = slices.DeleteFunc(l.edges[other], func(e edge) bool { return e.to == node })
+	return true
+}
+
+// joinParts links the first node of each part of the lowest layer with the node before it. Redis finds what a filter
+// wants only along links, however far it is.
+func (b *builder) joinParts() {
+	l := &b.layers[0]
+	b.search++
+	for first := range uint32(len(b.slots)) {
+		if b.seenBy[first] == b.search {
+			continue
+		}
+		if first > 0 {
+			l.join(first, edge{to: first - 1})
+		}
+		b.seenBy[first] = b.search
+		for open := append(b.nodes[:0], first); len(open) > 0; {
+			node := open[len(open)-1]
+			open = open[:len(open)-1]
+			for _, e := range l.edges[node] {
+				if b.seenBy[e.to] != b.search {
+					b.seenBy[e.to], open = b.search, append(open, e.to)
+				}
+			}
+			b.count(len(l.edges[node])) // it takes about as long
+		}
+	}
+}
