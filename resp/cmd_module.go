@@ -6,33 +6,38 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Documents and search are part of the engine. In Redis they are modules, and libraries look for their names before
-// they send a command. The version is that of Redis 8.0: libraries send newer commands to higher ones.
-const (
-	modulesVersion = 80000
-	modulesLevel   = 4 // of the engine, from which on it has their commands
-)
+// Documents, search and vector sets are part of the engine. In Redis they are modules, and libraries look for their
+// names before they send a command. The versions are those of Redis 8.0: libraries send newer commands to higher ones.
+var builtInModules = []module{{"ReJSON", 80000}, {"search", 80000}, {"vectorset", 1}}
 
-// modules returns the names of the modules whose commands can be used.
-func (e *env) modules() []string {
+// modulesLevel is that of the engine from which on it has their commands.
+const modulesLevel = 4
+
+type module struct {
+	name    string
+	version int64
+}
+
+// modules returns the modules whose commands can be used.
+func (e *env) modules() []module {
 	if e.replica.Status().Level < modulesLevel {
 		return nil
 	}
-	return []string{"ReJSON", "search"}
+	return builtInModules
 }
 
 var _ = sessionCommand("module|list", 2, engine.Admin|engine.NoScript, func(c *Conn, _ [][]byte, r engine.Reply) {
 	replyModules(r, c.srv.modules())
 })
 
-func replyModules(r engine.Reply, names []string) {
-	r.Array(len(names))
-	for _, name := range names {
+func replyModules(r engine.Reply, modules []module) {
+	r.Array(len(modules))
+	for _, m := range modules {
 		r.Map(4)
 		r.BulkString("name")
-		r.BulkString(name)
+		r.BulkString(m.name)
 		r.BulkString("ver")
-		r.Int(modulesVersion)
+		r.Int(m.version)
 		r.BulkString("path")
 		r.BulkString("")
 		r.BulkString("args")
@@ -41,8 +46,8 @@ func replyModules(r engine.Reply, names []string) {
 }
 
 func infoModules(s *infoSource) (fields []infoField) {
-	for _, name := range s.modules() {
-		text := fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", name, modulesVersion)
+	for _, m := range s.modules() {
+		text := fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", m.name, m.version)
 		fields = append(fields, infoField{"module", text})
 	}
 	return fields
