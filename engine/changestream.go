@@ -290,7 +290,7 @@ func (f *feed) sendChangeStreams() {
 		for _, r := range f.data.dbs[t.db].changeStreams {
 			for _, other := range f.touched {
 				if other.db == t.db || t.event == "swapdb" {
-					f.sendValue(other.db, r.key)
+					f.sendValue(other.db, r.key, nil)
 					f.sendBlessing(other.db, r.key)
 				}
 			}

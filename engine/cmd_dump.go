@@ -14,6 +14,12 @@ func cmdDump(c *Call) {
 		c.Null()
 		return
 	}
+	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet {
+		if !c.tooSlowSearch(s.RDBSteps()) {
+			c.Bulk(value.AppendRDBVectorSet(nil, s, true, c.did))
+		}
+		return
+	}
 	if c.tooSlow(rec.Size() / bytesPerStep) {
 		return
 	}
@@ -99,8 +105,8 @@ func (c *Call) restore() {
 		c.Err("ERR Bad data format: there are no sets whose members expire here")
 		return
 	}
-	v, ok := c.work().ReadRDB(p, version, c.e.opt.StringBytesMax)
-	if !ok || v.Type == value.TypeJSON && c.e.entry.level < 4 {
+	v, ok := readPayload(c, p, version)
+	if !ok {
 		c.badPayload(p, version)
 		return
 	}
@@ -118,7 +124,7 @@ func (c *Call) restore() {
 	if v.Type == value.TypeString {
 		c.SetString(key, v.Blob, noTTL)
 	} else {
-		c.save(key, v)
+		saveRestored(c, key, v)
 	}
 	if ttl > 0 {
 		c.SetDeadline(key, ttl)
@@ -130,11 +136,32 @@ func (c *Call) restore() {
 	c.OK()
 }
 
+// readPayload reads a value from OpenRDB, if the level has its type.
+func readPayload(c *Call, p []byte, version uint16) (v value.Stored, ok bool) {
+	switch isVectorSet := value.IsVectorSetRDB(p); {
+	case c.e.entry.level < 4 && (isVectorSet || value.IsJSONRDB(p)):
+		return v, false
+	case isVectorSet:
+		return c.work().ReadRDBVectorSet(p, c.e.opt.StringBytesMax, c.did)
+	}
+	return c.work().ReadRDB(p, version, c.e.opt.StringBytesMax)
+}
+
+// saveRestored stores a collection that comes from a payload or a file.
+func saveRestored(c *Call, key []byte, v value.Stored) {
+	if s, isVectorSet := v.Object.(*value.VectorSet); isVectorSet {
+		s.SetID(newVectorSetID(c))
+	}
+	c.save(key, v)
+}
+
 // badPayload replies why a value can't be restored.
 func (c *Call) badPayload(p []byte, version uint16) {
 	what := value.MissingRDB(p, version)
 	if c.e.entry.level < 4 && value.IsJSONRDB(p) {
 		what = "JSON documents"
+	} else if c.e.entry.level < 4 && value.IsVectorSetRDB(p) {
+		what = "vector sets"
 	}
 	if what != "" && c.e.entry.level >= 2 {
 		c.Err(Error("ERR Bad data format: there are no " + what + " here"))

@@ -35,7 +35,7 @@ type feed struct {
 	keys     []byte    // their names
 	log      FeedLog
 
-	hasDocument bool // commands has one, or a command for one
+	needs [Modules]bool // commands has a value of the module, or a command for one
 
 	entry *currentEntry
 	data  *dataset
@@ -160,16 +160,23 @@ func (c *Call) run() {
 
 func (c *Call) runForFeed() {
 	f := &c.e.feed
-	c.e.feed.sendTouched() // what a script has done before
+	c.e.feed.sendTouched(nil) // what a script has done before
 	f.said = false
 	c.cmd.Do(c)
+	if c.cmd.Flags&CatVectorSet != 0 && len(f.touched) > 0 {
+		f.needs[ModuleVectorSets] = true
+	}
 	if c.cmd.send != nil && !f.said && len(f.touched) > 0 {
 		c.cmd.send(c)
 	}
 	if f.said {
 		f.forgetTouched()
 	}
-	c.e.feed.sendTouched()
+	if c.serving == nil { // see Call.did
+		f.sendTouched(&c.e.pauses)
+	} else {
+		f.sendTouched(nil)
+	}
 	f.said = false
 }
 
@@ -247,7 +254,7 @@ func (c *Call) sendsTrim(key []byte, s *value.Stream, t *value.StreamTrim) {
 func (c *Call) sendsValue(key []byte) {
 	if f := &c.e.feed; f.on {
 		f.said = true
-		c.e.feed.sendValue(c.db, key)
+		c.e.feed.sendValue(c.db, key, nil)
 	}
 }
 
@@ -276,13 +283,13 @@ func (f *feed) forgetTouched() {
 	f.touched, f.keys = forget(f.touched), f.keys[:0]
 }
 
-// sendTouched sends the new values of the keys that were changed.
-func (f *feed) sendTouched() {
+// sendTouched sends the new values of the keys that were changed. If the entry may be suspended, p is not nil.
+func (f *feed) sendTouched(p *pauses) {
 	for i := range f.touched {
 		if t := f.touched[i]; !t.isDB() && !f.isRepeated(i) {
 			if isJSONName(t.event) {
 				f.sendDocument(t.db, f.key(i))
-			} else if f.sendValue(t.db, f.key(i)); t.event == "move_to" || t.event == "copy_to" {
+			} else if f.sendValue(t.db, f.key(i), p); t.event == "move_to" || t.event == "copy_to" {
 				f.sendBlessing(t.db, f.key(i))
 			}
 		}
@@ -300,7 +307,7 @@ func (f *feed) isRepeated(i int) bool {
 	return next < len(f.touched) && f.touched[i].db == f.touched[next].db && string(f.key(i)) == string(f.key(next))
 }
 
-func (f *feed) sendValue(db int, key []byte) {
+func (f *feed) sendValue(db int, key []byte, p *pauses) {
 	rec, found := record{}, false
 	if space := f.data.dbs[db].space; space != nil {
 		rec, found = space.Get(key)
@@ -316,8 +323,7 @@ func (f *feed) sendValue(db int, key []byte) {
 		}
 		return
 	}
-	f.hasDocument = f.hasDocument || value.TypeOf(rec) == value.TypeJSON
-	f.send(db, "RESTORE", key, strconv.AppendInt(nil, ms, 10), value.AppendRDB(nil, rec), []byte("REPLACE"), []byte("ABSTTL"))
+	f.send(db, "RESTORE", key, strconv.AppendInt(nil, ms, 10), f.payloadOf(rec, p), []byte("REPLACE"), []byte("ABSTTL"))
 }
 
 // send adds a command to those of the present operation.
@@ -329,7 +335,7 @@ func (f *feed) send(db int, name string, args ...[]byte) {
 	}
 	f.append(name, args...)
 	f.count++
-	f.hasDocument = f.hasDocument || isJSONName(name)
+	f.needs[ModuleJSON] = f.needs[ModuleJSON] || isJSONName(name)
 }
 
 func (f *feed) append(name string, args ...[]byte) {
@@ -347,7 +353,7 @@ func appendBulkHead(dst []byte, n int) []byte {
 
 func (f *feed) endOperation(atomic bool) {
 	if f.on {
-		f.sendTouched()
+		f.sendTouched(nil)
 		f.end(atomic)
 	}
 }
@@ -361,8 +367,10 @@ func (f *feed) end(atomic bool) {
 	if atomic {
 		f.log.append([]byte("*1\r\n$4\r\nEXEC\r\n"))
 	}
-	if f.hasDocument {
-		f.log.documentsUntil, f.hasDocument = f.log.last, false
+	for m, isNeeded := range f.needs {
+		if isNeeded {
+			f.log.modulesUntil[m], f.needs[m] = f.log.last, false
+		}
 	}
 	if f.commands, f.count = f.commands[:0], 0; cap(f.commands) > scratchBytesMax {
 		f.commands = nil
@@ -376,7 +384,7 @@ type FeedLog struct {
 	size        int64
 	needed      int64 // the first byte that somebody needs; 0: none
 
-	documentsUntil int64 // the end of the last operation that had a document
+	modulesUntil [Modules]int64 // the end of the last operation that needed each
 }
 
 const (

@@ -36,9 +36,13 @@ func (p *pauses) worked(cmd *Command) {
 // be suspended, since the reply goes to another client than that of the operation.
 func (c *Call) did(n int) {
 	if c.applying && c.serving == nil {
-		c.e.pauses.work += n
-		c.e.pauses.ifDue(false)
+		c.e.pauses.did(n)
 	}
+}
+
+func (p *pauses) did(n int) {
+	p.work += n
+	p.ifDue(false)
 }
 
 // pausingReply is a long reply of a read in a script or a MULTI block: the entry may be suspended after

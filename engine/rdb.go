@@ -22,9 +22,14 @@ func (s *Snapshot) WriteRDBForFeed(w io.Writer, valkey bool) (int64, error) {
 	return s.writeRDB(w, rdbFormat{valkey: valkey}, s.scripts.libraries, func(int) bool { return true })
 }
 
+// WriteRDBForFoxtail is WriteRDBForFeed for a reader that is no Redis, and so needs no links in vector sets.
+func (s *Snapshot) WriteRDBForFoxtail(w io.Writer) (int64, error) {
+	return s.writeRDB(w, rdbFormat{foxtail: true}, s.scripts.libraries, func(int) bool { return true })
+}
+
 // WriteRDBOf writes nothing but one database, or a part of database 0, which may have left this shard.
 func (s *Snapshot) WriteRDBOf(db int, w io.Writer) (int64, error) {
-	whole := rdbFormat{versionMin: value.RDBVersion72} // no old Redis has to read it
+	whole := rdbFormat{foxtail: true, versionMin: value.RDBVersion72} // no Redis has to read it
 	return s.writeRDB(w, whole, nil, func(other int) bool { return other == db })
 }
 
@@ -40,11 +45,13 @@ func (s *Snapshot) WriteRDBWithoutKeys(w io.Writer, functions bool) (int64, erro
 // rdbFormat is what a file is like, beyond what its values need.
 type rdbFormat struct {
 	valkey     bool
+	foxtail    bool
 	versionMin uint16
 }
 
 func (s *Snapshot) writeRDB(w io.Writer, as rdbFormat, libraries []*library, has func(db int) bool) (int64, error) {
 	f := value.NewRDBWriter(w, max(as.versionMin, s.rdbVersion(has)), as.valkey)
+	f.ForFoxtail = as.foxtail
 	f.Note("redis-ver", lua.RedisVersion)
 	f.Note("redis-bits", "64")
 	f.Note("ctime", strconv.FormatInt(s.clockMs/1000, 10))

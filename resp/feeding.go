@@ -44,7 +44,9 @@ type feeding struct {
 	byMark  bool   // it finds the end of an RDB file by a mark
 	rdbOnly bool   // it wants the file, and nothing after it
 	valkey  bool   // it is no Redis
-	json    bool   // it has said that it knows documents
+	foxtail bool   // only Foxtail reads its copy
+
+	modules [engine.Modules]bool // what it has said shows that it has them
 
 	noKeys, noFunctions bool // in the file
 
@@ -114,8 +116,7 @@ func cmdReplconf(c *Conn, args [][]byte, r engine.Reply) {
 		case is("listening-port"):
 			f.port = word
 		case is("capa"):
-			f.byMark = f.byMark || engine.EqualFold(args[i+1], "eof")
-			f.json = f.json || engine.EqualFold(args[i+1], "json")
+			f.noteCapability(args[i+1])
 		case is("rdb-only"):
 			f.rdbOnly = word == "1"
 		case is("ack"), is("fack"):
@@ -232,8 +233,8 @@ func (l *feeds) turn(now time.Duration) turn.Wake {
 			l.log.Warn("a replica is too slow for the feed, or it has ended", "client", c.describe())
 			c.kill()
 			continue
-		case c.isBeforeDocument() && f.state == feedingLive:
-			l.log.Warn("a replica can't go on: a JSON document comes next, and repl-json is no", "client", c.describe())
+		case f.state == feedingLive && c.feedObstacle() != "":
+			l.log.Warn("a replica can't go on: "+c.feedObstacle(), "client", c.describe())
 			c.kill()
 			continue
 		case f.state == feedingLive && f.id != id:
@@ -316,7 +317,9 @@ func (c *Conn) startFeeding(id string) {
 		return
 	case id == "" && !f.rdbOnly || s.busy.on:
 		return
-	case s.engine().FeedGoesOn(f.id, f.offset) && !f.rdbOnly && !c.isBeforeDocument():
+	case s.engine().FeedIsBrief() && f.only == nil && !f.rdbOnly: // until its wish is applied, vector sets lack links
+		return
+	case s.engine().FeedGoesOn(f.id, f.offset) && !f.rdbOnly && c.feedObstacle() == "":
 		f.state, f.id, f.told = feedingLive, id, f.offset
 		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
 		s.stats.PartialSyncs++
@@ -340,7 +343,7 @@ func (c *Conn) feedMore() (more bool) {
 	if f.state == feedingCopies && f.file != nil && !f.file.taking && c.out.Len() < feedChunk && c.srv.now.Mono >= f.nextAt {
 		c.takePiece(f.file)
 	}
-	if f.state != feedingLive || c.isBeforeDocument() {
+	if f.state != feedingLive || c.feedObstacle() != "" {
 		return false
 	}
 	log := c.srv.engine().FeedLog()

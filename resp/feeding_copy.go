@@ -62,14 +62,15 @@ func (w *copying) end(gone bool) {
 	w.changed.Broadcast()
 }
 
-// offerCopy sends a state, unless it has a document that the connection may not get.
+// offerCopy sends a state, unless it has a value of a module that the connection may not get.
 func (c *Conn) offerCopy(state *engine.Snapshot) {
-	if c.takesDocuments() || c.feeding.noKeys {
+	lacked := c.lackedModules()
+	if lacked == nil || c.feeding.noKeys {
 		c.sendCopy(state)
 		return
 	}
 	var refusal string
-	c.srv.background(func() { refusal = documentIn(state) }, func() {
+	c.srv.background(func() { refusal = copyObstacle(state, lacked) }, func() {
 		switch {
 		case c.closed:
 			state.Release()
@@ -105,6 +106,9 @@ func (c *Conn) sendCopy(state *engine.Snapshot) {
 	w.changed = sync.NewCond(&w.mu)
 	c.feeding.file = w
 	write := func(w io.Writer) (int64, error) { return state.WriteRDBForFeed(w, c.feeding.valkey) }
+	if c.feeding.foxtail {
+		write = state.WriteRDBForFoxtail
+	}
 	if only := c.feeding.only; only != nil {
 		only.Selected = state.FeedDB()
 		state.Keep(only.DB)

@@ -125,6 +125,11 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		d.times(func() bool { packed(eachZiplist); return true })
 	case rdbListQuick2:
 		d.times(func() bool { d.number(); packed(eachListpack); return true })
+	case rdbModule:
+		if !isEmptyVectorSet(d.b) {
+			elements++
+		}
+		f.skipOther(kind)
 	default:
 		return 1, f.skipOther(kind)
 	}

@@ -33,7 +33,7 @@ func testRDBFile() []byte {
 	text("{}")
 	b = append(b, 0, rdbModule)
 	text("vectors")
-	b = binary.BigEndian.AppendUint64(append(b, rdbLen64), 0xbde72da2bb1eb400)
+	b = binary.BigEndian.AppendUint64(append(b, rdbLen64), 0xbde72da2bb1eb401)
 	b = append(b, 2, 3, 0, rdbFunction)
 	text("#!lua")
 	b = append(b, rdbEnd)
@@ -64,7 +64,7 @@ func TestRDBFile(t *testing.T) {
 	want := `0 a 1700000000123 "\x00\x011" 11 true  
 0 h 100000 "\x04\x01\x01f\x01v" 11 true  
 3 doc 0  modules 
-3 vectors 0  vector sets 
+3 vectors 0  vector sets of encoding 1 
 0  0   #!lua
 `
 	if err != io.EOF || string(rest) != "*1\r\n" || text != want {

@@ -7,11 +7,15 @@ import (
 	"io"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/vectors/hnsw"
 )
 
 // RDBWriter writes an RDB file, as RDBFile reads it: first notes and function libraries, then for each
 // database its keys.
 type RDBWriter struct {
+	// ForFoxtail says that no Redis reads the file. Vector sets then go without links, which take long to choose.
+	ForFoxtail bool
+
 	w       io.Writer
 	buf     []byte
 	sum     uint64 // of what has left buf
@@ -20,6 +24,8 @@ type RDBWriter struct {
 	value   []byte
 	valkey  bool
 	version uint16
+
+	silentSteps int // since the last note of graphFor
 }
 
 const rdbWriteBytes = 256 << 10
@@ -52,6 +58,13 @@ func (f *RDBWriter) DB(db, keys int) {
 
 // Key adds a key of the database, and reports whether all was written so far.
 func (f *RDBWriter) Key(rec keyspace.Record) bool {
+	var graph *hnsw.Graph
+	vectorSet, isVectorSet := rec.Object().(*VectorSet)
+	if isVectorSet {
+		if graph = f.graphFor(vectorSet); f.err != nil {
+			return false
+		}
+	}
 	hasOpcode := f.version >= rdbVersion812 && !f.valkey
 	if rec.Blessed() && !hasOpcode {
 		f.Note(rdbNoteNoEvict, "1")
@@ -70,6 +83,8 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.value = appendRDBValkeyHash(f.value[:0], hashOf(t, nil))
 	} else if s, ok := rec.Object().(*Stream); ok && f.version >= RDBVersion72 {
 		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s))
+	} else if isVectorSet {
+		f.value = appendRDBVectorSet(f.value[:0], vectorSet, graph, nil)
 	} else {
 		f.value = AppendRDBValue(f.value[:0], rec)
 	}

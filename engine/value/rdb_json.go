@@ -56,7 +56,7 @@ func moduleOf(id uint64) (name string, encoding uint64) {
 
 // moduleTypes has what the other types hold that come with Redis 8, and with Valkey's bundle.
 var moduleTypes = map[string]string{
-	"vectorset": "vector sets", "TSDB-TYPE": "time series", "MBbloom--": "Bloom filters", "bloomfltr": "Bloom filters",
+	"TSDB-TYPE": "time series", "MBbloom--": "Bloom filters", "bloomfltr": "Bloom filters",
 	"MBbloomCF": "cuckoo filters", "CMSk-TYPE": "count-min sketches", "TopK-TYPE": "top-k lists",
 	"TDIS-TYPE": "t-digests",
 }
@@ -69,6 +69,10 @@ func missingModule(p []byte) string {
 		return ""
 	case name == moduleJSON:
 		return fmt.Sprintf("JSON documents of encoding %d", encoding)
+	case name == moduleVectorSet && encoding == 0:
+		return ""
+	case name == moduleVectorSet:
+		return fmt.Sprintf("vector sets of encoding %d", encoding)
 	case moduleTypes[name] != "":
 		return moduleTypes[name]
 	}
@@ -76,13 +80,25 @@ func missingModule(p []byte) string {
 }
 
 // IsJSONRDB reports whether a value from OpenRDB is a document, in any encoding.
-func IsJSONRDB(p []byte) bool {
+func IsJSONRDB(p []byte) bool { return moduleOfRDB(p) == moduleJSON }
+
+// moduleOfRDB returns the name of the type of a value from OpenRDB; "" if it is not that of a module.
+func moduleOfRDB(p []byte) string {
 	d := rdbReader{decoder: decoder{b: p}}
 	if d.byte() != rdbModule {
-		return false
+		return ""
 	}
 	name, _ := moduleOf(d.number())
-	return name == moduleJSON
+	return name
+}
+
+// module reads the value of a module.
+func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok bool) {
+	ahead := *d
+	if name, _ := moduleOf(ahead.number()); name == moduleVectorSet {
+		return d.vectorSet(config, nil)
+	}
+	return d.document(textBytesMax)
 }
 
 func appendRDBJSON(dst []byte, rec keyspace.Record) []byte {

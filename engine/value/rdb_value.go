@@ -53,7 +53,7 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		s, ok = d.stream(kind)
 		v = Stored{Type: TypeStream, Len: 1, Object: s}
 	case rdbModule:
-		v, ok = d.document(stringBytesMax)
+		v, ok = d.module(w.Config, stringBytesMax)
 	}
 	return v, ok
 }

@@ -30,6 +30,9 @@ func AppendRDBValue(dst []byte, rec keyspace.Record) []byte {
 		dst = appendRDBStream(dst, rec.Object().(*Stream))
 	case TypeJSON:
 		dst = appendRDBJSON(dst, rec)
+	case TypeVectorSet:
+		s := rec.Object().(*VectorSet)
+		dst = appendRDBVectorSet(dst, s, graphForRedis(s, func(int) bool { return true }), nil)
 	}
 	return dst
 }

@@ -17,7 +17,7 @@ import (
 const exportUsage = `foxtail export FILE writes all data of a running cluster into an RDB file, which Redis and Valkey load.
 Its version is the lowest that has a form for all of the data: 10, that of Redis 7.0, unless fields of hashes expire
 (Redis 7.4) or members of sets do (Redis 8.12; Valkey has no form for these). A file with JSON documents
-needs a server that has the module for them. The definitions of search indexes are not in it.
+or vector sets needs a server that has the modules for them. The definitions of search indexes are not in it.
 
 ` + access.Usage + "\n\n"
 

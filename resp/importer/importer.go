@@ -156,7 +156,7 @@ func (s source) replay(r report) (source, error) {
 	snapshot := state.Snapshot()
 	defer snapshot.Release()
 	var file bytes.Buffer // smaller than the state, and a container may have no place for a file
-	if _, err := snapshot.WriteRDB(&file, false); err != nil {
+	if _, err := snapshot.WriteRDBForFoxtail(&file); err != nil {
 		return nil, err
 	}
 	return source{{path: s[0].path, data: file.Bytes()}}, nil

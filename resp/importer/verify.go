@@ -162,6 +162,9 @@ func (c *comparer) same(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
+	if x, y := vectorSetOf(a), vectorSetOf(b); x != nil && y != nil {
+		return sameVectorSets(x, y)
+	}
 	counts := !isOldStream(a) && !isOldStream(b)
 	return bytes.Equal(c.read(a, counts), c.read(b, counts))
 }

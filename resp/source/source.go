@@ -106,9 +106,11 @@ func Dial(ctx context.Context, o Options, id string, offset int64) (*Link, error
 		version = cmp.Or(field(info.Str, "valkey_version"), version)
 	}
 	hello := append(o.login(), []string{"REPLCONF", "listening-port", strconv.Itoa(o.Port)},
-		[]string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "json"})
+		[]string{"REPLCONF", "capa", "eof", "capa", "psync2", "capa", "json", "capa", "vectorset"})
 	if o.CopyOnly {
 		hello = append(hello, []string{"REPLCONF", "rdb-only", "1"})
+	} else {
+		hello[len(hello)-1] = append(hello[len(hello)-1], "capa", "foxtail") // no Redis will read the copy
 	}
 	conn, in, _, err := client.Open(short, o.Addr, o.TLS, hello...)
 	if err != nil {

@@ -1,0 +1,282 @@
+package value
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/vectors"
+	"github.com/laurocaetano/foxtail/engine/vectors/hnsw"
+)
+
+// Redis keeps a vector set as the value of a module, of encoding 0. Words in capitals are strings, the rest numbers:
+//
+//	set     = dimensions count (M<<8 | form) flags [dimensions-before-REDUCE MATRIX] element{count}
+//	element = NAME [ATTRIBUTES] VECTOR numbers-that-follow id (version<<24 | level) layer{level+1} (range<<32 | length)
+//	layer   = links room-for-links id{links} [its longest link, from version 1 on]
+//
+// Links are not read: the vectors wait for the leader's. Elements are written in version 0, which all releases read.
+const (
+	moduleVectorSet = "vectorset"
+
+	vectorsHaveMatrix     = 1 << 0
+	vectorsHaveAttributes = 1 << 1
+	vectorVersionMax      = 1
+)
+
+// vectorForms has the forms by their numbers in Redis.
+var vectorForms = []vectors.Form{vectors.Floats, vectors.Bytes, vectors.Bits}
+
+// RDBWork is told how long the work on a vector set takes, in steps of about the time for an element of another
+// collection. It may be nil.
+type RDBWork func(steps int)
+
+func (w RDBWork) did(steps int) {
+	if w != nil {
+		w(steps)
+	}
+}
+
+// rdbBytesPerStep is how many bytes of vectors are copied or compared in a step. Each counts as 128 bytes more.
+const rdbBytesPerStep = 1024
+
+func rdbVectorSteps(s *VectorSet, vectors int) int {
+	return vectors * (s.Index().Store().RawBytes() + 128) / rdbBytesPerStep
+}
+
+// RDBSteps returns about how much work AppendRDBVectorSet has with s.
+func (s *VectorSet) RDBSteps() int {
+	searched := s.Index().Waiting() + s.Len()/8
+	steps := s.Bytes()/rdbBytesPerStep + s.Len() + rdbVectorSteps(s, hnsw.Comparisons(searched))
+	if p := s.Projection(); p != nil {
+		steps += p.In() * p.Out() / 64
+	}
+	return steps
+}
+
+// IsVectorSetRDB reports whether a value from OpenRDB is a vector set, in any encoding.
+func IsVectorSetRDB(p []byte) bool { return moduleOfRDB(p) == moduleVectorSet }
+
+// AppendRDBVectorSet is AppendRDB for a vector set. It chooses links for Redis, which takes long: see RDBSteps. Without
+// links, the payload is only for Foxtail: Redis would load it, and find nothing.
+func AppendRDBVectorSet(dst []byte, s *VectorSet, links bool, work RDBWork) []byte {
+	var graph *hnsw.Graph
+	if links {
+		graph = graphForRedis(s, func(steps int) bool { work.did(steps); return true })
+	}
+	from := len(dst)
+	return appendRDBFooter(appendRDBVectorSet(dst, s, graph, work), from)
+}
+
+// graphForRedis returns nil if goOn has ended it.
+func graphForRedis(s *VectorSet, goOn func(steps int) bool) *hnsw.Graph {
+	x := s.Index()
+	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: slices.Collect(s.From(0)), M: x.Options().M, Links: x.Links,
+		Compared: func(n int) bool { return goOn(1 + rdbVectorSteps(s, n)) }})
+}
+
+// rdbWaitSteps take some seconds at most.
+const rdbWaitSteps = 1 << 22
+
+// graphFor returns the graph with which a set goes into the file, if it needs one and the file goes on. A replica gives
+// up a copy that is silent for long, and a writer learns only by writing that nobody waits for it any more. So the file
+// gets a note now and then, which readers pass over.
+func (f *RDBWriter) graphFor(s *VectorSet) *hnsw.Graph {
+	if f.ForFoxtail {
+		return nil
+	}
+	return graphForRedis(s, func(steps int) bool {
+		if f.silentSteps += steps; f.silentSteps >= rdbWaitSteps {
+			f.silentSteps = 0
+			f.Note("foxtail-wait", "")
+			f.flush(0)
+		}
+		return f.err == nil
+	})
+}
+
+func appendModuleNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		if dst = append(dst, moduleUnsigned); n <= math.MaxInt32 {
+			dst = appendRDBLen(dst, int(n))
+		} else {
+			dst = binary.BigEndian.AppendUint64(append(dst, rdbLen64), n)
+		}
+	}
+	return dst
+}
+
+func appendModuleString(dst, s []byte) []byte { return appendRDBRaw(append(dst, moduleString), s) }
+
+// appendRDBVectorSet writes for Foxtail alone if there is no graph.
+func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWork) []byte {
+	x, hasAttributes := s.Index(), s.Columns().Len() > 0
+	slots, m := slices.Collect(s.From(0)), x.Options().M
+	dst = appendRDBVectorHead(dst, s, work)
+	var raw vectors.Raw
+	var numbers []uint64
+	var ids []uint32
+	for node, slot := range slots {
+		numbers = append(numbers[:0], uint64(node+1), 0, 0, uint64(2*m))
+		if graph != nil {
+			slot, numbers = graph.Slot(node), append(numbers[:1], uint64(graph.Level(node)))
+			for level, room := 0, 2*m; level <= graph.Level(node); level, room = level+1, m {
+				ids = graph.Links(node, level, ids[:0])
+				numbers = append(numbers, uint64(len(ids)), uint64(max(room, len(ids))))
+				for _, id := range ids {
+					numbers = append(numbers, uint64(id)+1)
+				}
+			}
+		}
+		if dst = appendModuleString(dst, s.Name(slot)); hasAttributes {
+			dst = appendModuleString(dst, stringBytes(s.Attributes(slot)))
+		}
+		if graph == nil && x.Options().Form == vectors.Floats { // dividing by the length would cost a last digit
+			raw = vectors.Raw{Data: x.Store().AppendEncoded(raw.Data[:0], slot), Length: 1}
+		} else {
+			raw = x.Store().Raw(raw.Data[:0], slot)
+		}
+		numbers = append(numbers, uint64(math.Float32bits(raw.Range))<<32|uint64(math.Float32bits(raw.Length)))
+		dst = appendModuleNumbers(appendModuleString(dst, raw.Data), uint64(len(numbers)))
+		dst = appendModuleNumbers(dst, numbers...)
+		work.did(2 + rdbVectorSteps(s, 1))
+	}
+	return append(dst, moduleEnd)
+}
+
+func appendRDBVectorHead(dst []byte, s *VectorSet, work RDBWork) []byte {
+	o, p, flags := s.Index().Options(), s.Projection(), uint64(0)
+	if p != nil {
+		flags |= vectorsHaveMatrix
+	}
+	if s.Columns().Len() > 0 {
+		flags |= vectorsHaveAttributes
+	}
+	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleVectorSet, 0))
+	dst = appendModuleNumbers(dst, uint64(o.Dim), uint64(s.Len()), uint64(o.M<<8|slices.Index(vectorForms, o.Form)), flags)
+	if p == nil {
+		return dst
+	}
+	size := 4 * p.In() * p.Out()
+	dst = slices.Grow(appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size), size)
+	var row []float32
+	for i := range p.Out() {
+		row = p.AppendRow(row[:0], i)
+		for _, f := range row {
+			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(f))
+		}
+		work.did(1 + len(row)/64)
+	}
+	return dst
+}
+
+// ReadRDBVectorSet is ReadRDB for a value that may be a vector set. The set has no ID yet.
+func (w *Workspace) ReadRDBVectorSet(p []byte, stringBytesMax int64, work RDBWork) (v Stored, ok bool) {
+	d := rdbReader{decoder: decoder{b: p}, room: stringBytesMax}
+	d.expect(rdbModule)
+	v, ok = d.vectorSet(w.Config, work)
+	return v, ok && d.done() == nil
+}
+
+func (d *rdbReader) moduleNumber() uint64 {
+	d.expect(moduleUnsigned)
+	return d.number()
+}
+
+// vectorSet reads the value of a module. It refuses a set without elements, a name that comes twice, and numbers that
+// are not finite.
+func (d *rdbReader) vectorSet(config *Config, work RDBWork) (v Stored, ok bool) {
+	d.expect(moduleID(moduleVectorSet, 0))
+	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
+	form, m := options&0xff, options>>8 // an M of 0 stands for the default
+	if d.failed || dim == 0 || dim > vectors.MaxDim || count == 0 || form >= uint64(len(vectorForms)) ||
+		m != 0 && m < VectorMMin || m > VectorMMax || flags&^(vectorsHaveMatrix|vectorsHaveAttributes) != 0 {
+		return v, false
+	}
+	var p *vectors.Projection
+	if flags&vectorsHaveMatrix != 0 {
+		if p = d.projection(dim); p == nil {
+			return v, false
+		}
+	}
+	stored := vectors.StoreOptions{Dim: int(dim), Form: vectorForms[form]}
+	s := NewVectorSet(0, vectors.IndexOptions{StoreOptions: stored, M: int(m), LinkFrom: config.LinksFrom}, p)
+	for ; count > 0; count-- {
+		var attributes []byte
+		name := d.moduleString()
+		if flags&vectorsHaveAttributes != 0 {
+			attributes = d.moduleString()
+		}
+		raw := vectors.Raw{Data: d.moduleString()}
+		if raw.Length, raw.Range = d.vectorNumbers(); d.failed {
+			return v, false
+		}
+		if stored.Form != vectors.Bytes {
+			raw.Range = 0 // Redis writes whatever its memory has there
+		}
+		slot, isNew, err := s.AddWith(name, func(to *vectors.Store, slot uint32) error { return to.SetRaw(slot, raw) })
+		if err != nil || !isNew {
+			return v, false
+		}
+		s.SetAttributes(slot, string(attributes))
+		work.did(4 + rdbVectorSteps(s, 4) + len(attributes)/64)
+	}
+	d.expect(moduleEnd)
+	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.failed
+}
+
+// projection returns nil for one that is malformed.
+func (d *rdbReader) projection(out uint64) *vectors.Projection {
+	in, data := d.moduleNumber(), d.moduleString()
+	if d.failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
+		return nil
+	}
+	matrix := make([]float32, in*out)
+	for i := range matrix {
+		matrix[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
+	}
+	p, err := vectors.NewProjection(int(in), int(out), matrix)
+	if err != nil {
+		return nil
+	}
+	return p
+}
+
+// vectorNumbers reads the numbers behind a vector. Of its links it checks only that they fill their place.
+func (d *rdbReader) vectorNumbers() (length, peak float32) {
+	left := d.moduleNumber()
+	next := func() uint64 {
+		if left == 0 {
+			d.fail()
+			return 0
+		}
+		left--
+		return d.moduleNumber()
+	}
+	next() // its ID
+	head := next()
+	version, level := head>>24, head&0xff
+	for range level + 1 {
+		links, room := next(), next()
+		if version > vectorVersionMax || links > room || links > left {
+			d.fail()
+		}
+		for n := links + version; n > 0 && !d.failed; n-- {
+			next()
+		}
+	}
+	last := next()
+	if left != 0 {
+		d.fail()
+	}
+	return math.Float32frombits(uint32(last)), math.Float32frombits(uint32(last >> 32))
+}
+
+// isEmptyVectorSet reports whether what follows the kind of a value is a vector set without elements. A VADD that fails
+// can leave one in Redis.
+func isEmptyVectorSet(p []byte) bool {
+	d := rdbReader{decoder: decoder{b: p}}
+	d.expect(moduleID(moduleVectorSet, 0))
+	d.moduleNumber()
+	return d.moduleNumber() == 0 && !d.failed
+}

@@ -1,0 +1,84 @@
+package resp
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// Redis and Valkey know JSON and vector sets only with a module, and a replica does not say which it has. One without
+// the module ends its process at such a value in a copy, and passes over the commands in the feed. So these values go
+// only to replicas that are known to take them, or by a directive. Otherwise a copy is refused before its first byte,
+// and the connection is closed before the first such value of the feed: the replica asks again, and is told why.
+
+// replicaModules says for each module how a replica comes to get its values.
+var replicaModules = [engine.Modules]struct {
+	capability, directive string
+	value, advice         string
+}{
+	engine.ModuleJSON: {"json", "repl-json",
+		"a JSON document", "JSON. If it has the module, as Redis 8 mostly does"},
+	engine.ModuleVectorSets: {"vectorset", "repl-vector-sets",
+		"a vector set", "vector sets. If it has them, as Redis 8 does"},
+}
+
+// noteCapability notes what a replica says by REPLCONF capa. Nodes of Foxtail name their modules. Redis 8 does not,
+// but has vector sets built in, and is the first with a channel for the file.
+func (f *feeding) noteCapability(word []byte) {
+	for m := range engine.Modules {
+		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
+	}
+	f.modules[engine.ModuleVectorSets] = f.modules[engine.ModuleVectorSets] || engine.EqualFold(word, "rdb-channel-repl")
+	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
+	f.byMark = f.byMark || engine.EqualFold(word, "eof")
+}
+
+// lacksModule reports whether the connection may not get the values of a module. Who wants nothing but the file only
+// stores it.
+func (c *Conn) lacksModule(m engine.Module) bool {
+	f := c.feeding
+	return !f.modules[m] && f.only == nil && !f.rdbOnly && !c.srv.cfg.Bool(replicaModules[m].directive)
+}
+
+// lackedModules returns all for which lacksModule is true.
+func (c *Conn) lackedModules() (lacked []engine.Module) {
+	for m := range engine.Modules {
+		if c.lacksModule(m) {
+			lacked = append(lacked, m)
+		}
+	}
+	return lacked
+}
+
+// feedObstacle returns why the connection may not get what the feed goes on with; "": it may.
+func (c *Conn) feedObstacle() string {
+	for m := range engine.Modules {
+		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.feeding.offset) && c.lacksModule(m) {
+			return replicaModules[m].value + " comes next, and " + replicaModules[m].directive + " is no"
+		}
+	}
+	return ""
+}
+
+// copyObstacle returns why a replica that lacks some modules can't have a copy; "": it can.
+func copyObstacle(state *engine.Snapshot, lacked []engine.Module) string {
+	for _, m := range lacked {
+		if key, db, found := state.KeyOfModule(m); found {
+			return fmt.Sprintf("key %.64q in database %d is %s, and this replica may not know %s, "+
+				"CONFIG SET %s yes at its master",
+				key, db, replicaModules[m].value, replicaModules[m].advice, replicaModules[m].directive)
+		}
+	}
+	return ""
+}
+
+// refusalPause is how long a node logs no further refusal: a replica asks twice a second.
+const refusalPause = time.Minute
+
+func (l *feeds) logRefusal(c *Conn, why string) {
+	if l.now.Mono >= l.refusalAt {
+		l.refusalAt = l.now.Mono + refusalPause
+		l.log.Warn("a replica gets no copy: "+why, "client", c.describe())
+	}
+}
