@@ -63,7 +63,19 @@ func (s *Store) fetch(slots []uint32, bodies []unsafe.Pointer) {
 	}
 }
 
-// Prefetch has the processor load the vectors of slots, for a caller who has other work to do before he compares them.
+// fetchRun sets bodies to those of the slots from first on. The processor sees by itself that it should load them.
+func (s *Store) fetchRun(first uint32, bodies []unsafe.Pointer) {
+	for size := s.records.size; len(bodies) > 0; {
+		record, n := s.records.run(first)
+		n = min(n, len(bodies))
+		for i := range bodies[:n] {
+			bodies[i] = unsafe.Add(record, i*size+vectorHeadBytes)
+		}
+		first, bodies = first+uint32(n), bodies[n:]
+	}
+}
+
+// Prefetch has the processor load the vectors of slots, for a caller who has other work to do before comparing them.
 func (s *Store) Prefetch(slots []uint32) {
 	var bodies [compareBatch]unsafe.Pointer
 	for batch := range slices.Chunk(slots, compareBatch) {

@@ -68,8 +68,8 @@ type nearest struct {
 	start   int // of this search in found
 	pruneAt int // length of found at which those beyond limit are dropped
 
-	slots   [compareBatch]uint32
-	pending int // in slots
+	slots   [compareBatch]uint32 // in rising order
+	pending int                  // in slots
 }
 
 func (s *Store) newNearest(q *Query, w Wanted, found []Found) nearest {
@@ -101,19 +101,63 @@ func (n *nearest) flush() bool {
 	var products [compareBatch]int32
 	s, own, slots := n.store, n.query.head, n.slots[:n.pending]
 	n.pending = 0
-	s.fetch(slots, bodies[:])
+	const small = 256 // larger vectors come sooner from memory if they are asked for, even in a run
+	if s.records.size <= small && len(slots) == compareBatch && slots[compareBatch-1]-slots[0] == compareBatch-1 {
+		s.fetchRun(slots[0], bodies[:])
+	} else {
+		s.fetch(slots, bodies[:])
+	}
 	s.multiply(n.query.steps[:s.bodyBytes], bodies[:len(slots)], products[:])
-	metric := s.options.Metric
-	for i, body := range bodies[:len(slots)] {
-		head := headOf(body)
-		cosine := s.cosine(products[i], &own, head)
-		// Both errors of direction together, as a chord: that is less than 1.5 times the sine.
-		sines := float64(n.slack * (float64(own.scale) + float64(head.scale)))
-		if metric != Cosine || 1-cosine-float64(3*sines) <= n.limit+2*cosineNoise {
-			n.consider(slots[i], cosine, sines, head.length)
+	for i := 0; ; i++ {
+		if i += n.skip(bodies[i:len(slots)], products[i:]); i == len(slots) {
+			break
 		}
+		head := headOf(bodies[i])
+		sines := float64(n.slack * (float64(own.scale) + float64(head.scale)))
+		n.consider(slots[i], s.cosine(products[i], &own, head), sines, head.length)
 	}
 	return n.work.allows(s.ScanCost(len(slots)))
+}
+
+// skip returns how many of the first bodies are plainly not wanted. It is the inner loop of a scan, and only saves
+// time: it takes errors for larger than consider does.
+func (n *nearest) skip(bodies []unsafe.Pointer, products []int32) int {
+	if n.store.options.Form == Bits {
+		most := float64((n.limit + cosineNoise) * float64(n.store.options.Dim) / 2)
+		for i, differing := range products[:len(bodies)] {
+			if float64(differing) <= most {
+				return i
+			}
+		}
+		return len(bodies)
+	}
+	scale, own, limit := n.query.head.scale, n.query.head.length, n.limit
+	reach := float32(3 * n.slack) // see cosineError
+	ownReach := float32(reach*scale) + 8*cosineNoise
+	metric, least := n.store.options.Metric, float32(1-limit)
+	for i, body := range bodies {
+		head := headOf(body)
+		highest := float32((float32(float32(products[i])*scale)+reach)*head.scale) + ownReach
+		if metric == Cosine {
+			if highest >= least {
+				return i
+			}
+		} else if metric.of(float64(highest), own, head.length) <= limit+float64(2*metric.noise(own+head.length)) {
+			return i
+		}
+	}
+	return len(bodies)
+}
+
+// noise bounds what a distance is off by through the rounding of two lengths with this sum, beyond cosineNoise.
+func (m Metric) noise(lengths float64) float64 {
+	switch m {
+	case IP:
+		return 0x1p-50
+	case L2:
+		return float64(cosineNoise * lengths * lengths)
+	}
+	return 0
 }
 
 // consider keeps a vector if it may be wanted. sines is the sum of the sines of the angles by which rounding may have
@@ -121,20 +165,15 @@ func (n *nearest) flush() bool {
 func (n *nearest) consider(slot uint32, cosine, sines, length float64) {
 	metric, own := n.store.options.Metric, n.query.head.length
 	f := Found{Slot: slot, Distance: metric.of(cosine, own, length)}
-	var perCosine, noise float64 // what the distance changes by with the cosine, and by the rounding of lengths
+	perCosine := 1.0 // what the distance changes by with the cosine
 	switch metric {
-	case Cosine:
-		perCosine = 1
 	case IP:
-		perCosine, noise = float64(own*length), 0x1p-50
+		perCosine = float64(own * length)
 	case L2:
-		perCosine, noise = float64(2*own*length), float64(cosineNoise*(own+length)*(own+length))
-	}
-	if f.Distance-float64(perCosine*(float64(3*sines)+2*cosineNoise))-noise > n.limit {
-		return
+		perCosine = float64(2 * own * length)
 	}
 	if n.store.options.Form != Bits {
-		f.Error = float64(perCosine*cosineError(cosine, sines)) + noise
+		f.Error = float64(perCosine*cosineError(cosine, sines)) + metric.noise(own+length)
 	}
 	if f.Distance-f.Error > n.limit {
 		return

@@ -2,6 +2,7 @@ package vectors
 
 import (
 	"fmt"
+	"hash/fnv"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -195,6 +196,38 @@ func TestSearchesEndWhenToldAndDoNotAllocate(t *testing.T) {
 		}); n != 0 || found[0].Slot != 1 {
 			t.Errorf("%g allocations, found %v", n, found)
 		}
+	}
+}
+
+// A script can store what a search finds. So all digits are the same on all processors, and in all versions.
+func TestRecordedSearchesOfAStore(t *testing.T) {
+	const n, dim = 1000, 70
+	r, h, all := rand.New(rand.NewPCG(5, 5)), fnv.New64a(), make([][]float32, n+3)
+	p, err := NewProjection(100, dim, nil)
+	for i := 0; i < len(all) && err == nil; i++ {
+		v := make([]float32, p.In())
+		for j := range v {
+			v[j] = float32(r.IntN(2001)-1000+(i%9*j%7-3)*300) / 777
+		}
+		all[i], err = p.Apply(nil, v)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range []StoreOptions{{dim, Bytes, Cosine}, {dim, Bytes, IP}, {dim, Bytes, L2}, {dim, Bits, Cosine},
+		{dim, Floats, Cosine}, {dim, Floats, L2}} {
+		s := storeOf(t, o, all[:n])
+		for _, v := range all[n:] {
+			q, rough := queryOf(t, s, v), make([]float32, 3)
+			s.Distances(q, []uint32{1, 2, 3}, rough)
+			found, _ := s.Signs(q, Wanted{Count: 5}, nil)
+			fmt.Fprint(h, rough, found, s.Raw(nil, found[0].Slot), s.Vector(nil, found[0].Slot))
+			found, _ = s.Refine(q, found, 5, nil)
+			fmt.Fprint(h, found)
+		}
+	}
+	if got := h.Sum64(); got != 0xfb743c8f0f194527 {
+		t.Errorf("got %#x", got)
 	}
 }
 
