@@ -165,7 +165,7 @@ func (r *searcher) walkFarEnough() bool {
 }
 
 // upperWidth returns how many of a beam are followed on the upper levels.
-func upperWidth(size int) int { return 2 + size/16 }
+func upperWidth(size int) int { return 2 + size/32 }
 
 // keepMatches leaves the first wanted vectors in the beam that match, among them those that follow an equal one.
 func (r *searcher) keepMatches(wanted int) {

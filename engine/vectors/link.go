@@ -9,6 +9,10 @@ const (
 	descentWidth = 8
 	// farCandidates is how many vectors that the level above has found are candidates for links in any case.
 	farCandidates = 48
+	// clearlyNearer is the share of a distance below which a chosen link makes another one needless, on the lowest
+	// level. With 1, as in HNSW and on the upper levels, a walk compares more for the same recall. With much less,
+	// near vectors fill the lists, and few links are left between groups.
+	clearlyNearer = 0.88
 )
 
 // linker chooses links. It changes the lists of its index, and notes each change in edits.
@@ -159,7 +163,7 @@ func (x *Index) nextTwinIn(slot uint32, isWanted func(slot uint32) bool) (next u
 func (l *linker) connect(level int, slot uint32) {
 	var chosenMemory, linksMemory [maxWidth]uint32
 	lists := &l.x.layers[level]
-	chosen := l.choose(chosenMemory[:0], l.near[level], int(lists.width)/2)
+	chosen := l.choose(level, chosenMemory[:0], l.near[level], int(lists.width)/2)
 	links := l.x.survivors(linksMemory[:0], level, slot)
 	for _, to := range chosen {
 		if len(links) < lists.most() && !slices.Contains(links, to) {
@@ -211,7 +215,7 @@ func (l *linker) addLink(level int, from, to uint32) bool {
 	var memory [maxWidth]uint32
 	links := append(l.x.survivors(memory[:0], level, from), to)
 	if most := l.x.layers[level].most(); len(links) > most {
-		links = l.choose(memory[:0], l.rank(from, links), most)
+		links = l.choose(level, memory[:0], l.rank(from, links), most)
 	}
 	l.replaceList(level, from, links)
 	return slices.Contains(links, to)
@@ -236,12 +240,15 @@ func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
 }
 
 // choose appends up to most candidates to chosen that lie in different directions from a vector: the nearest, and each
-// further one that is no nearer to one of those than to the vector. The candidates are in order.
-func (l *linker) choose(chosen []uint32, candidates []item, most int) []uint32 {
+// further one that is not clearly nearer to one of those than to the vector. The candidates are in order.
+func (l *linker) choose(level int, chosen []uint32, candidates []item, most int) []uint32 {
 	l.left, l.toOwn = resized(l.left, len(candidates)), resized(l.toOwn, len(candidates))
-	left, toOwn := l.left, l.toOwn
+	left, toOwn, share := l.left, l.toOwn, float32(1)
+	if level == 0 && l.x.options.Metric != IP { // whose distances have no zero
+		share = clearlyNearer
+	}
 	for i, it := range candidates {
-		left[i], toOwn[i] = it.slot(), it.distance()
+		left[i], toOwn[i] = it.slot(), share*it.distance()
 	}
 	for ; len(left) > 0 && most > 0; most-- {
 		chosen = append(chosen, left[0])

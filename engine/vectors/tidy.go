@@ -128,7 +128,7 @@ func (w *worker) leadAround(level int, slot uint32) {
 	candidates := w.visited[1:]
 	w.work += len(candidates) * stepBytes
 	kept := len(links)
-	for _, to := range w.choose(chosenMemory[:0], w.rank(slot, candidates), len(old)) {
+	for _, to := range w.choose(level, chosenMemory[:0], w.rank(slot, candidates), len(old)) {
 		if len(links) < len(old) && !slices.Contains(links, to) {
 			links = append(links, to)
 		}
