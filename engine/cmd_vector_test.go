@@ -74,10 +74,12 @@ func TestVectorSetEqualsAMap(t *testing.T) {
 	const dim = 12
 	n, r, model := vectorNode(t, 0, dim), testRand(t), map[string]element{}
 	search := func(query []float32, group int) (command [][]byte, want []string) {
-		want = slices.DeleteFunc(slices.Sorted(maps.Keys(model)), func(name string) bool { return model[name].group != group })
+		want = slices.Sorted(maps.Keys(model))
+		want = slices.DeleteFunc(want, func(name string) bool { return model[name].group != group })
 		distance := func(name string) float64 { return vectors.Cosine.Distance(query, model[name].vector) }
 		slices.SortFunc(want, func(a, b string) int { return cmp.Compare(distance(a), distance(b)) })
-		return argsOf("VSIM", "v", "FP32", fp32(query...), "TRUTH", "FILTER", fmt.Sprint(".g==", group)), want[:min(len(want), 10)]
+		command = argsOf("VSIM", "v", "FP32", fp32(query...), "TRUTH", "FILTER", fmt.Sprint(".g==", group))
+		return command, want[:min(len(want), 10)]
 	}
 	for round := range repeats(8, 200) {
 		view := n.e.ReadView(0)
@@ -129,7 +131,8 @@ func TestVectorSetEqualsAMap(t *testing.T) {
 func TestVectorsMustBeFinite(t *testing.T) {
 	n := vectorNode(t, 1, 2)
 	for _, f := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
-		for _, command := range [][]string{{"VADD", "v", "FP32", fp32(1, float32(f)), "a"}, {"VSIM", "v", "FP32", fp32(float32(f), 1)}} {
+		blob := fp32(1, float32(f))
+		for _, command := range [][]string{{"VADD", "v", "FP32", blob, "a"}, {"VSIM", "v", "FP32", blob}} {
 			if got := n.doWords(command...); got != "-"+string(errVector) {
 				t.Errorf("%s of %v: %s", command[0], f, got)
 			}
@@ -311,10 +314,11 @@ func TestScriptsPayForSearches(t *testing.T) {
 // The least of several runs counts, as a pool may lose its memory at any time.
 func TestVsimDoesNotAllocate(t *testing.T) {
 	n := vectorNode(t, 100, 2)
-	for _, line := range []string{"VSIM v ELE 1 WITHSCORES WITHATTRIBS", "VSIM v VALUES 2 0.5 -1 EF 20", "VSIM v FP32 abcdefgh"} {
-		search, least := args(line), math.Inf(1)
+	for _, line := range []string{"ELE 1 WITHSCORES WITHATTRIBS", "VALUES 2 0.5 -1 EF 20", "FP32 abcdefgh"} {
+		search, least := args("VSIM v "+line), math.Inf(1)
+		view := func() { n.e.View(0, Lookup(search[0]), search, n.nowMs, Discard, ShortRead) }
 		for range 20 {
-			least = min(least, testing.AllocsPerRun(1, func() { n.e.View(0, Lookup(search[0]), search, n.nowMs, Discard, ShortRead) }))
+			least = min(least, testing.AllocsPerRun(1, view))
 		}
 		if least != 0 {
 			t.Errorf("%s allocates %v times", line, least)

@@ -61,7 +61,7 @@ func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
 	return !x.c.tooSlowSearch(x.compared / comparedPerStep)
 }
 
-// run returns the elements that are nearest to x.query. If ok is false, the call must run elsewhere, and must not reply.
+// run returns the elements that are nearest to x.query. If ok is false, the call must run elsewhere: no reply.
 func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []vectors.Found, ok bool) {
 	search := vectors.Search{Count: min(o.count, s.Len()), Exact: o.exact, Known: x.known}
 	search.Effort = max(o.effort, search.Count)

@@ -11,8 +11,8 @@ import (
 // packedDimMin is the number of components from which packing saves enough.
 const packedDimMin = 16
 
-// VectorPacker turns the VALUES of VADD into FP32 before the command goes into the log. The blob is a fifth of the text,
-// and one node reads the numbers in place of all. The zero value is ready.
+// VectorPacker turns the VALUES of VADD into FP32 before the command goes into the log. The blob is a fifth of the
+// text, and one node reads the numbers in place of all. The zero value is ready.
 type VectorPacker struct {
 	args [][]byte
 	blob []byte

@@ -21,8 +21,8 @@ const (
 	nameOverhead      = 11
 )
 
-// VectorSet has elements with a name, a vector and maybe attributes. Its Index gives each a slot, by which the names and
-// the attributes are kept. A slot is valid until its element is removed or gets another vector.
+// VectorSet has elements with a name, a vector and maybe attributes. Its Index gives each a slot, by which the names
+// and the attributes are kept. A slot is valid until its element is removed or gets another vector.
 type VectorSet struct {
 	id         uint64
 	added      uint64
