@@ -75,14 +75,6 @@ func (s *Store) fetchRun(first uint32, bodies []unsafe.Pointer) {
 	}
 }
 
-// Prefetch has the processor load the vectors of slots, for a caller who has other work to do before comparing them.
-func (s *Store) Prefetch(slots []uint32) {
-	var bodies [compareBatch]unsafe.Pointer
-	for batch := range slices.Chunk(slots, compareBatch) {
-		s.fetch(batch, bodies[:])
-	}
-}
-
 // multiply sets out to the products of steps with bodies or, for Bits, to the numbers of bits that differ.
 func (s *Store) multiply(steps []int8, bodies []unsafe.Pointer, out []int32) {
 	if s.options.Form == Bits {

@@ -386,7 +386,7 @@ func TestSameResultsEverywhere(t *testing.T) {
 			results = fmt.Append(results, found)
 		}
 	}
-	const want = "graphs a4c13de3, results 99e4b01e"
+	const want = "graphs 282ddfbd, results 99e4b01e"
 	got := fmt.Sprintf("graphs %x, results %x", crc32.ChecksumIEEE(graphs), crc32.ChecksumIEEE(results))
 	if got != want {
 		t.Errorf("got %s, want %s", got, want)

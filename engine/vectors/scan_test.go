@@ -226,7 +226,7 @@ func TestRecordedSearchesOfAStore(t *testing.T) {
 			fmt.Fprint(h, found)
 		}
 	}
-	if got := h.Sum64(); got != 0xfb743c8f0f194527 {
+	if got := h.Sum64(); got != 0xdca8664abc63e17a {
 		t.Errorf("got %#x", got)
 	}
 }

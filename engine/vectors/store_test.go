@@ -112,7 +112,8 @@ func TestVectorsComeBack(t *testing.T) {
 			}
 			for _, form := range []Form{Bytes, Bits, Floats} {
 				s := storeOf(t, StoreOptions{Dim: dim, Form: form}, [][]float32{v})
-				if err := errors.Join(s.SetEncoded(1, s.AppendEncoded(nil, 0)), s.SetRaw(2, s.Raw(nil, 0))); err != nil {
+				err := errors.Join(s.SetEncoded(1, s.AppendEncoded(nil, 0)), s.SetRaw(2, s.Raw(nil, 0)))
+				if err != nil {
 					t.Fatal(err)
 				}
 				if *headOf(s.body(0)) != *headOf(s.body(1)) || !slices.Equal(s.Vector(nil, 0), s.Vector(nil, 1)) {
