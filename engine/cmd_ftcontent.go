@@ -33,6 +33,8 @@ type contentLoader struct {
 	request *search.Request
 	fields  []returnedField // of RETURN, or else that of SORTBY, if there is one
 
+	distances [][]byte // the names of the request's distances; nil for one that RETURN leaves out
+
 	hit   *loadedHit
 	text  []byte   // the value that is being made
 	room  []byte   // what is left of a block for texts
@@ -62,8 +64,15 @@ func (s *searchRun) load(request *search.Request, hits []search.Hit) ([]loadedHi
 	return loaded, l.err
 }
 
-// chooseFields puts the field of SORTBY first, as Redis does.
+// chooseFields puts the field of SORTBY first, as Redis does. Distances come before it.
 func (l *contentLoader) chooseFields() {
+	l.distances = make([][]byte, len(l.request.Distances))
+	for i, name := range l.request.Distances {
+		isNamed := func(r search.Returned) bool { return r.Name == name }
+		if l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
+			l.distances[i] = []byte(name)
+		}
+	}
 	returned, by := slices.Clone(l.request.Return), l.request.SortBy
 	if by != nil && l.request.Return == nil {
 		returned = []search.Returned{{Name: by.Name, Path: by.Path, Field: by}}
@@ -88,10 +97,10 @@ func (l *contentLoader) chooseFields() {
 	}
 }
 
-// isHidden reports whether a name is that of a field for the index itself, which is no content.
+// isHidden reports whether a field is no content: it is for the index itself, or a distance has taken its name.
 func (l *contentLoader) isHidden(name []byte) bool {
 	d := l.def
-	return len(name) > 0 &&
+	return slices.Contains(l.request.Distances, string(name)) || len(name) > 0 &&
 		(string(name) == d.LanguageField || string(name) == d.ScoreField || string(name) == d.PayloadField)
 }
 
@@ -114,9 +123,15 @@ func (l *contentLoader) loadHit(hit *search.Hit) {
 		}
 	}
 	l.items = l.items[:0]
-	switch {
-	case request.NoContent:
+	if request.NoContent {
 		return
+	}
+	for i, name := range l.distances {
+		if d := hit.Distances[i]; name != nil && d.IsSet {
+			l.add(name, appendShown(l.text[:0], d.Number))
+		}
+	}
+	switch {
 	case request.Return != nil:
 		for i := 0; i < len(l.fields) && l.err == nil; i++ {
 			l.addField(&l.fields[i])

@@ -49,6 +49,8 @@ type indexFigures struct {
 	search.Stats
 	walked, unwalked int64 // keys; the second is an estimate, and 0 only if the index is complete
 
+	vectorBytes []int64 // by field; empty without keyspaces
+
 	failedKey []byte // the first of the keys that do not fit
 	failure   string // why; "": none is known
 }
@@ -60,6 +62,12 @@ const failuresSearchedMax = 50_000
 func (f *indexFigures) add(other indexFigures) {
 	f.Add(other.Stats)
 	f.walked, f.unwalked = f.walked+other.walked, f.unwalked+other.unwalked
+	for i, n := range other.vectorBytes {
+		if i == len(f.vectorBytes) {
+			f.vectorBytes = append(f.vectorBytes, 0)
+		}
+		f.vectorBytes[i] += n
+	}
 	if other.failure != "" && (f.failure == "" || bytes.Compare(other.failedKey, f.failedKey) < 0) {
 		f.failedKey, f.failure = other.failedKey, other.failure
 	}
@@ -80,6 +88,9 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures) {
 			continue
 		}
 		f := indexFigures{Stats: b.index.Stats(), walked: int64(b.walked)}
+		for i := range def.Fields {
+			f.vectorBytes = append(f.vectorBytes, b.index.VectorBytes(i))
+		}
 		if f.Failures <= failuresSearchedMax {
 			f.failedKey, f.failure = b.index.Failure()
 		}
@@ -112,7 +123,8 @@ func replyInfo(r Reply, def *definition, f indexFigures) {
 	inverted := f.TagBytes + f.NumberBytes + f.TextBytes
 	info := append(def.Info(r.Proto() == 3),
 		"num_docs", f.Documents, "max_doc_id", f.Documents, "num_terms", f.Words, "num_records", f.Records,
-		"inverted_sz_mb", mb(inverted), "vector_index_sz_mb", 0.0, "total_inverted_index_blocks", f.Words+f.Tags,
+		"inverted_sz_mb", mb(inverted), "vector_index_sz_mb", mb(f.VectorBytes),
+		"total_inverted_index_blocks", f.Words+f.Tags,
 		"offset_vectors_sz_mb", 0.0, "doc_table_size_mb", 0.0, "sortable_values_size_mb", mb(f.SortBytes),
 		"key_table_size_mb", mb(f.KeyBytes), "tag_overhead_sz_mb", 0.0, "text_overhead_sz_mb", 0.0,
 		"total_index_memory_sz_mb", mb(f.Bytes()), "geoshapes_sz_mb", 0.0,
@@ -137,8 +149,15 @@ func replyInfo(r Reply, def *definition, f indexFigures) {
 	fields := []any{}
 	for i := range def.Fields {
 		field := &def.Fields[i]
-		fields = append(fields,
-			search.Map{"identifier", field.Path, "attribute", field.Name, "Index Errors", indexErrors(indexFigures{})})
+		m := search.Map{"identifier", field.Path, "attribute", field.Name, "Index Errors", indexErrors(indexFigures{})}
+		if field.Type == search.VectorField {
+			memory := zero
+			if i < len(f.vectorBytes) {
+				memory = f.vectorBytes[i]
+			}
+			m = append(m, "memory", memory, "marked_deleted", zero)
+		}
+		fields = append(fields, m)
 	}
 	replyTree(r, append(info,
 		"dialect_stats", search.Map{"dialect_1", zero, "dialect_2", zero, "dialect_3", zero, "dialect_4", zero},

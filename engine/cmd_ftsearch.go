@@ -57,6 +57,12 @@ func (c *Call) beginSearch(def *definition, numbers []int, timeoutMs int64) *sea
 func (s *searchRun) env() search.Env {
 	return search.Env{
 		Work: s.searchWork,
+		Foresee: func(steps int) error {
+			if s.c.tooSlowSearch(s.steps + steps/searchStepsPerElement) {
+				return errQueryTooSlow
+			}
+			return nil
+		},
 		Document: func(part int, key []byte) search.Document {
 			if s.open(part, key) {
 				return &s.doc

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/search"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -68,6 +70,7 @@ func (d *document) Values(path int, into []search.Value) []search.Value {
 				return append(into[:0], search.Value{Kind: search.Unreadable, Text: []byte("Too many values")})
 			}
 			from := len(d.elems)
+			d.elems = slices.Grow(d.elems, match.Len())
 			for elem := range match.Elements() {
 				d.elems = append(d.elems, searchValue(elem))
 			}

@@ -402,6 +402,36 @@ func TestQueryOnReadView(t *testing.T) {
 	}
 }
 
+// A search of many vectors is no short read. Its view has the vectors of one moment, and these count as memory.
+func TestVectorQueryOnReadView(t *testing.T) {
+	const count, dim, budget = 1000, 1024, 200
+	n := newSearchNode(t)
+	n.want(fmt.Sprintf("FT.CREATE h SCHEMA v VECTOR FLAT 6 TYPE UINT8 DIM %d DISTANCE_METRIC L2", dim), "+OK")
+	vector := func(i int) []byte { return bytes.Repeat(fmt.Appendf(nil, "%04d", i), dim/4) }
+	for i := range count {
+		n.do(append(args(fmt.Sprintf("HSET d:%d v", i)), vector(i)))
+	}
+	query := append(args("FT.SEARCH h - NOCONTENT DIALECT 2 PARAMS 2 b"), vector(7))
+	query[2] = []byte("*=>[KNN 1 @v $b]")
+	cmd := Lookup(query[0])
+	if n.do(query); n.e.View(0, cmd, query, 0, Discard, budget) {
+		t.Fatal("the query is a short read")
+	}
+	if used := n.e.Stats().IndexBytes; used < count*dim || used > count*dim*5/4 {
+		t.Errorf("the index has %d bytes", used)
+	}
+	v := n.e.ReadView(0)
+	defer v.Release()
+	v.FreezeIndex(0, cmd, query)
+	n.do(append(args("HSET d:7 v"), vector(9999)))
+	n.do(append(args("HSET d:8 v"), vector(7)))
+	r := wireReply{proto: 2}
+	v.View(0, cmd, query, 0, &r)
+	if then, now := string(r.out), n.do(query); !strings.Contains(then, "d:7\r") || !strings.Contains(now, "d:8\r") {
+		t.Errorf("the view finds %q, and the engine %q", then, now)
+	}
+}
+
 func TestDroppingDocumentsIsSuspended(t *testing.T) {
 	n := newSearchNode(t)
 	n.want("FT.CREATE h "+hashSchema, "+OK")

@@ -33,7 +33,8 @@ func visitInfo(c *Call, v *visit) bool {
 func (f *indexFigures) numbers() []*int64 {
 	return []*int64{
 		&f.Documents, &f.Failures, &f.Words, &f.Tags, &f.Records, &f.Positions,
-		&f.KeyBytes, &f.TagBytes, &f.NumberBytes, &f.SortBytes, &f.TextBytes, &f.walked, &f.unwalked,
+		&f.KeyBytes, &f.TagBytes, &f.NumberBytes, &f.SortBytes, &f.TextBytes, &f.VectorBytes,
+		&f.walked, &f.unwalked,
 	}
 }
 
@@ -41,12 +42,19 @@ func (f *indexFigures) append(dst []byte) []byte {
 	for _, n := range f.numbers() {
 		dst = binary.AppendUvarint(dst, uint64(*n))
 	}
+	dst = binary.AppendUvarint(dst, uint64(len(f.vectorBytes)))
+	for _, n := range f.vectorBytes {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
 	return appendText(appendBytes(dst, f.failedKey), f.failure)
 }
 
 func (f *indexFigures) read(d *payload) {
 	for _, n := range f.numbers() {
 		*n = int64(d.uint())
+	}
+	for n := d.count(); n > 0 && d.b.err == nil; n-- {
+		f.vectorBytes = append(f.vectorBytes, int64(d.uint()))
 	}
 	f.failedKey, f.failure = d.take(d.count()), string(d.take(d.count()))
 }
@@ -103,7 +111,7 @@ func visitSearch(c *Call, v *visit) bool {
 		return false
 	}
 	found := searched{counted: !request.NeedsCounts()}
-	if !c.readFound(v, found.read) {
+	if !c.readFound(v, func(d *payload) { found.read(d, request) }) {
 		return false
 	}
 	s := c.beginSearch(v.def, v.numbers, request.Timeout)
@@ -158,13 +166,17 @@ func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error
 	return nil
 }
 
-// append adds counted counts total n (key score isSet number text payload sortKey m content{m}){n}.
+// append adds counted counts total n (key score isSet number (isSet distance){d} text payload sortKey m content{m}){n},
+// where d is the number of the request's distances.
 func (f *searched) append(dst []byte) []byte {
 	dst = appendBytes(appendBool(dst, f.counted), f.counts.Append(nil))
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.loaded)))
 	for i, hit := range f.result.Hits {
 		dst = binary.AppendUvarint(appendBytes(dst, hit.Key), math.Float64bits(hit.Score))
 		dst = binary.AppendUvarint(appendBool(dst, hit.Sort.IsSet), math.Float64bits(hit.Sort.Number))
+		for _, d := range hit.Distances {
+			dst = binary.AppendUvarint(appendBool(dst, d.IsSet), math.Float64bits(d.Number))
+		}
 		l := &f.loaded[i]
 		dst = appendOrNull(appendOrNull(appendBytes(dst, hit.Sort.Text), l.payload), l.sortKey)
 		dst = binary.AppendUvarint(dst, uint64(len(l.content)))
@@ -175,7 +187,7 @@ func (f *searched) append(dst []byte) []byte {
 	return dst
 }
 
-func (f *searched) read(d *payload) {
+func (f *searched) read(d *payload, request *search.Request) {
 	var err error
 	f.counted = d.uint() != 0
 	if f.counts, err = searchwords.ParseCounts(d.take(d.count())); err != nil {
@@ -185,6 +197,10 @@ func (f *searched) read(d *payload) {
 	for n := d.count(); n > 0 && d.b.err == nil; n-- {
 		hit := search.Hit{Part: -1 - len(f.loaded), Key: d.take(d.count()), Score: math.Float64frombits(d.uint())}
 		hit.Sort = search.SortValue{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint())}
+		for range request.Distances {
+			distance := search.Distance{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint())}
+			hit.Distances = append(hit.Distances, distance)
+		}
 		hit.Sort.Text = d.take(d.count())
 		l := loadedHit{key: hit.Key, payload: d.orNull(), sortKey: d.orNull()}
 		for m := d.count(); m > 0 && d.b.err == nil; m-- {

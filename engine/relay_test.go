@@ -159,18 +159,22 @@ func (s *searching) pick(of ...string) string { return of[s.rnd.IntN(len(of))] }
 func (s *searching) writeDocument() {
 	key, color, n := s.pick(keysOfFirstParts...), s.pick("red", "green", "blue", "pink"), s.rnd.IntN(9)
 	text := strings.Repeat(s.pick("fox ", "foxes ", "owl "), 1+s.rnd.IntN(3)) + s.pick("hare", "wolf", "fog")
-	args := words(s.pick("DEL "+key, fmt.Sprintf("HSET %s color %s n %d text %q", key, color, n, text),
+	x, y := s.rnd.IntN(5), s.rnd.IntN(5) // as digits, they are the two bytes of a vector
+	args := words(s.pick("DEL "+key, fmt.Sprintf("HSET %s color %s n %d text %q v %d%d", key, color, n, text, x, y),
 		fmt.Sprintf("HSET %s color %s text %q", key, color, text),
-		fmt.Sprintf(`JSON.SET %s $ '{"color":%q,"n":%d,"text":%q}'`, key, color, n, text)))
+		fmt.Sprintf(`JSON.SET %s $ '{"color":%q,"n":%d,"text":%q,"v":[[5%d,50],[50,5%d]]}'`,
+			key, color, n, text, x, y)))
 	s.run(s.whole, 0, args)
 	s.at(engine.PartOf(engine.SlotOf([]byte(key))), args)
 }
 
 func (s *searching) changeIndex() string {
+	const vector = " 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
 	index := s.pick("a", "b")
 	return s.pick(
-		"FT.CREATE "+index+" PREFIX 1 doc: SCHEMA color TAG n NUMERIC text TEXT",
-		"FT.CREATE "+index+" ON JSON SCHEMA $.color AS color TAG SORTABLE $.n AS n NUMERIC $.text AS text TEXT",
+		"FT.CREATE "+index+" PREFIX 1 doc: SCHEMA color TAG n NUMERIC text TEXT v VECTOR FLAT"+vector,
+		"FT.CREATE "+index+" ON JSON SCHEMA $.color AS color TAG SORTABLE $.n AS n NUMERIC $.text AS text TEXT "+
+			"$.v[*] AS v VECTOR HNSW"+vector,
 		"FT.CREATE "+index+" PREFIX 1 doc:1 SCHEMA color TAG n NUMERIC SORTABLE",
 		"FT.ALTER "+index+" SCHEMA ADD text TEXT", "FT.ALIASUPDATE alias "+index,
 		s.pick("FT.ALIASDEL alias", "FT.DROPINDEX "+index, "FT.DROPINDEX "+index+" DD"))
@@ -181,11 +185,16 @@ func (s *searching) query() string {
 	if s.rnd.IntN(5) == 0 {
 		return s.pick("FT._LIST", "FT.INFO "+index, "FT.TAGVALS "+index+" color", "FT.EXPLAIN "+index+" fox")
 	}
-	return fmt.Sprintf("FT.SEARCH %s %q %s %s %s", index,
-		s.pick("*", "fox", "fo*", "owl|hare", "@color:{red|blue}", "@n:[2 6] -wolf", "~owl @color:{green}", "@n:["),
+	query := s.pick("*", "fox", "fo*", "owl|hare", "@color:{red|blue}", "@n:[2 6] -wolf", "~owl @color:{green}", "@n:[")
+	order := s.pick("", "", "SORTBY n", "SORTBY n DESC", "SORTBY color")
+	if s.rnd.IntN(2) == 0 {
+		const inRange = "@v:[VECTOR_RANGE 9 $b]=>{$YIELD_DISTANCE_AS: d}"
+		query = s.pick("("+query+")=>[KNN 4 @v $b AS d]", "*=>[KNN 7 @v $b AS d]", inRange, inRange+" | owl")
+		order = s.pick(order, "SORTBY d", "SORTBY d DESC") + " PARAMS 2 b 43 DIALECT 2"
+	}
+	return fmt.Sprintf("FT.SEARCH %s %q %s %s %s", index, query,
 		s.pick("", "WITHSCORES", "NOCONTENT", "RETURN 1 color WITHSORTKEYS", "NOCONTENT WITHSCORES SCORER TFIDF"),
-		s.pick("", "", "SORTBY n", "SORTBY n DESC", "SORTBY color"),
-		s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
+		order, s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
 }
 
 // sameInfo leaves of FT.INFO what does not depend on how the keys are spread.

@@ -15,7 +15,8 @@
 //   - I1 An index is a function of its documents. Results, errors, Stats, Bytes and Digest depend neither on the order
 //     of changes nor on document numbers. Hits are ordered by score or SORTBY, and then by key. Only the steps that
 //     Env.Work is told of, and the order of Index.Keys, depend on history.
-//   - I2 A result is complete, and its total is exact. A query that can't finish ends with an error.
+//   - I2 A result is complete, and its total is exact. A query that can't finish ends with an error. Only the signs of
+//     HNSW and SVS-VAMANA may miss a vector: the same one in all indexes whose parts have the same documents.
 //   - I3 A document with a value that does not fit its field is in no part of the index. It counts as a failure until
 //     it is changed or removed.
 //   - I4 A frozen copy never changes, and reading it writes nothing.
@@ -28,6 +29,7 @@
 //	SORTABLE          a column of strings in such pages (strings.go)
 //	INDEXMISSING      a set of documents
 //	TEXT              package words
+//	VECTOR            a store of package vectors, and each document's slots in it (vector_index.go)
 //
 // Each piece notes the epoch in which it was made, and Freeze begins a new epoch. A change copies a piece of an
 // earlier epoch first. No piece is larger than about 10 KB, except lists with an entry for each 65,536 documents.
@@ -46,4 +48,12 @@
 // No tree keeps keys or numbers in order, as each write would pay for it. The bounds of the pages do that work: a
 // range skips pages, and the best hits are taken from the few pages that promise most (rank.go). Scores have no such
 // bounds: where they decide the order and can differ, each document that matches is scored.
+//
+// # Vectors
+//
+// A graph would depend on the order of changes, so a field has none. The store compares rounded vectors, all of them or
+// those that their signs suggest, and gives two bounds of each distance. A range reads a document only if its radius
+// lies between these (vector_find.go). KNN reads documents from the least bound on, until none can be nearer than the
+// K-th (vector_nearest.go). Its documents are then ranked like any others. Every distance that is shown or decides an
+// order is calculated from the numbers of the document (vector_numbers.go).
 package search

@@ -42,7 +42,8 @@ type Value struct {
 }
 
 // A document may take maxReading bytes in one index, where each value and each tag counts valueBytes more than its
-// length. Many fields can name one large value, so the size of the document is no bound.
+// length, and each number of a vector 8 bytes more. Many fields can name one large value, so the size of the document
+// is no bound.
 const (
 	maxReading = 128 << 20
 	valueBytes = 32
@@ -65,7 +66,7 @@ type reading struct {
 type fieldValues struct {
 	isPresent bool      // also if its value is null
 	strings   [][]byte  // texts as they stand; tags in order, and each once
-	numbers   []float64 // also the cells of places
+	numbers   []float64 // also the cells of places, and one vector after the other
 	sortText  []byte
 	hasSort   bool // sortText is valid
 }
@@ -127,7 +128,7 @@ func (r *reading) appendTexts(texts []words.Text, d *Definition) []words.Text {
 func (r *reading) trim() {
 	isLarge := cap(r.bytes) > 64<<10 || cap(r.values) > 256
 	for i := range r.fields {
-		isLarge = isLarge || cap(r.fields[i].strings)+cap(r.fields[i].numbers) > 1024
+		isLarge = isLarge || cap(r.fields[i].strings) > 1024 || cap(r.fields[i].numbers) > 8192
 	}
 	if isLarge {
 		*r = reading{}
@@ -233,7 +234,15 @@ func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
 		}
 		into.numbers = append(into.numbers, cell)
 	case VectorField:
-		return checkVector(f.Vector, v)
+		if r.taken += 8 * len(v.Elems); v.Kind == String {
+			r.taken += 8 * len(text) / int(elementBytes[f.Vector.Type])
+		}
+		if r.taken > maxReading {
+			return errTooMuchToRead
+		}
+		var err error
+		into.numbers, err = f.Vector.appendVector(into.numbers, v)
+		return err
 	}
 	if !into.hasSort && f.Sortable {
 		into.sortText, into.hasSort = r.keep(text, f.Unnormalized), true
@@ -312,20 +321,4 @@ func checkJSON(f *Field, matches []Value) ([]Value, error) {
 		}
 	}
 	return matches, nil
-}
-
-func checkVector(v *Vector, value *Value) error {
-	if value.Kind == String {
-		if size := int64(len(value.Text)); size != v.Bytes() {
-			return fmt.Errorf("Could not add vector with blob size %d (expected size %d)", size, v.Bytes())
-		}
-		return nil
-	}
-	if int64(len(value.Elems)) != v.Dim {
-		return fmt.Errorf("Invalid vector length. Expected %d, got %d", v.Dim, len(value.Elems))
-	}
-	if i := slices.IndexFunc(value.Elems, func(e Value) bool { return e.Kind != Number }); i >= 0 {
-		return fmt.Errorf("Invalid vector element at index %d", i)
-	}
-	return nil
 }

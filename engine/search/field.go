@@ -10,7 +10,7 @@ import (
 // FieldType says how the values of a field are indexed.
 type FieldType uint8
 
-// These are the types of fields. Vectors and shapes are checked and shown, but no query can ask for them.
+// These are the types of fields. Shapes are checked and shown, but no query can ask for them.
 const (
 	TextField FieldType = iota
 	TagField
@@ -48,7 +48,8 @@ type Field struct {
 	Flat   bool    // a shape lies in a plane, not on the earth
 	Vector *Vector // nil for other types
 
-	position int // in Definition.Fields
+	position   int  // in Definition.Fields, or in Request.Distances
+	isDistance bool // it is no field of the schema, but stands for a distance in SORTBY
 }
 
 // fieldOptions are the words that can continue the description of a field.

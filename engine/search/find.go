@@ -53,6 +53,11 @@ type searcher struct {
 	scorer *words.Scorer
 	found  selection
 
+	part     int                     // the position of x among the parts
+	measurer *measurer               // nil if the query has no vectors
+	yielding []selection             // for each of Request.Distances: the documents that were found and have it
+	measured map[measurement]float64 // of the documents that keepNearest has left
+
 	lent      map[*query.Node]bool // the nodes that package words has asked for
 	lentBytes int
 }
@@ -116,6 +121,8 @@ func (s *searcher) find(n *query.Node, within selection) selection {
 		s.findTags(n, found, within)
 	case kind == query.Missing:
 		s.spend(found.addSet(s.x.fields[n.Field.Number].missing, within))
+	case kind == query.Vector:
+		s.findVectors(n, found, within)
 	case kind == query.Numeric, kind == query.Geo:
 		s.fill(found, within)
 		s.narrow(n, found)
@@ -225,8 +232,10 @@ func (s *searcher) rank(n *query.Node) int {
 		return all + 2
 	case query.Not, query.Geo:
 		return all + 3
-	case query.All, query.Optional:
+	case query.Vector:
 		return all + 4
+	case query.All, query.Optional:
+		return all + 5
 	}
 	return all + 1
 }

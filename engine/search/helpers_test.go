@@ -1,13 +1,14 @@
 package search
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 )
 
-// split makes arguments of a line. Backquotes hold one together.
+// split makes arguments of a line. Backquotes hold one together, and 0x begins one in hexadecimal digits.
 func split(line string) (args [][]byte) {
 	for i, piece := range strings.Split(line, "`") {
 		if i%2 == 1 {
@@ -15,6 +16,10 @@ func split(line string) (args [][]byte) {
 			continue
 		}
 		for _, word := range strings.Fields(piece) {
+			digits, isHex := strings.CutPrefix(word, "0x")
+			if blob, err := hex.DecodeString(digits); isHex && err == nil {
+				word = string(blob)
+			}
 			args = append(args, []byte(word))
 		}
 	}

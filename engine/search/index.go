@@ -31,7 +31,8 @@ type fieldIndex struct {
 	tags    *tagIndex
 	numbers numberColumn // also places
 	sorted  stringColumn // of a sortable field that is not numeric
-	missing *docSet      // with INDEXMISSING
+	vectors *vectorIndex
+	missing *docSet // with INDEXMISSING
 }
 
 // NewIndex returns an index without documents.
@@ -40,6 +41,8 @@ func NewIndex(d *Definition) *Index {
 	for i, f := range d.Fields {
 		if f.Type == TagField && !f.NoIndex {
 			x.fields[i].tags = newTagIndex()
+		} else if f.Type == VectorField {
+			x.fields[i].vectors = newVectorIndex(f.Vector)
 		}
 	}
 	if len(d.texts) > 0 {
@@ -136,6 +139,8 @@ func (fx *fieldIndex) set(now epoch, doc uint32, f *Field, v *fieldValues) {
 	switch {
 	case fx.tags != nil:
 		fx.tags.set(now, doc, v.strings)
+	case fx.vectors != nil:
+		fx.vectors.set(now, doc, v.numbers)
 	case f.Type == NumericField, f.Type == GeoField:
 		fx.numbers.set(now, doc, v.numbers)
 	}
@@ -152,6 +157,9 @@ func (fx *fieldIndex) set(now epoch, doc uint32, f *Field, v *fieldValues) {
 func (fx *fieldIndex) freeze() {
 	if fx.tags != nil {
 		fx.tags = fx.tags.freeze()
+	}
+	if fx.vectors != nil {
+		fx.vectors = fx.vectors.freeze()
 	}
 }
 

@@ -10,10 +10,11 @@ import (
 )
 
 // Matches reports whether the request finds a document, by a look at that document alone. It is slow and plain, so
-// that tests can hold Run against it. The caller has checked the type of the key.
+// that tests can hold Run against it. The caller has checked the type of the key. For KNN, it reports whether
+// the document is one of those from which the nearest are taken.
 func (r *Request) Matches(key []byte, doc Document) (bool, error) {
 	d := r.Definition
-	m := &matcher{}
+	m := &matcher{def: d}
 	if !d.Covers(key) || r.inKeys != nil && !slices.Contains(r.inKeys, string(key)) {
 		return false, nil
 	}
@@ -38,6 +39,7 @@ func (r *Request) Matches(key []byte, doc Document) (bool, error) {
 
 type matcher struct {
 	reading
+	def   *Definition
 	words *words.Search
 	err   error
 }
@@ -65,6 +67,14 @@ func (m *matcher) matches(n *query.Node) bool {
 	}
 	values := &m.fields[n.Field.Number]
 	switch n.Kind {
+	case query.Vector:
+		p, err := newProbe(&m.def.Fields[n.Field.Number], n.Nearest)
+		if err != nil {
+			m.err = err
+			return false
+		}
+		return len(values.numbers) > 0 && (len(n.Children) == 0 || m.matches(n.Children[0])) &&
+			(!n.Nearest.IsRange || p.distanceTo(values.numbers) <= n.Nearest.Radius)
 	case query.Missing:
 		return n.Field.IndexesMissing && !values.isPresent
 	case query.Numeric:

@@ -37,6 +37,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 	if seed/2%2 == 1 {
 		schema += " w TEXT SORTABLE"
 	}
+	schema += []string{" e", " e[*] AS e"}[seed%2] + fmt.Sprintf(" VECTOR %s 6 TYPE %s DIM %d DISTANCE_METRIC %s",
+		[]string{"FLAT", "HNSW"}[seed/3%2], []string{"FLOAT32", "INT8", "FLOAT64", "BFLOAT16", "FLOAT16"}[seed%5],
+		[]int{3, 20, 5, 2}[(seed+seed/4)%4], []string{"L2", "COSINE", "IP"}[seed%3])
 	return &world{rand.New(rand.NewPCG(seed, 1)), newStore(t, "i "+options+schema), 700}
 }
 
@@ -54,6 +57,19 @@ func (w *world) tag() string {
 func (w *world) place() (longitude, latitude float64) {
 	center := pick(w, [2]float64{13, 52}, [2]float64{179, 0}, [2]float64{-179, 0}, [2]float64{0, 84})
 	return center[0] + 2*w.Float64() - 1, center[1] + 2*w.Float64() - 1
+}
+
+// vector has few different numbers, so that distances tie.
+func (w *world) vector() []float64 {
+	v := w.def.Field("e").Vector
+	numbers, scale := make([]float64, v.Dim), 1.0
+	if v.Type == "FLOAT32" || v.Type == "FLOAT64" {
+		scale = pick(w, 1, 1, 1, 1, 1, 1, 0.37, 0.37, 0, 1e-30, 1e30)
+	}
+	for i := range numbers {
+		numbers[i] = scale * pick(w, -9.0, -1, 0, 1, 2, 3, 7)
+	}
+	return numbers
 }
 
 func (w *world) object() object {
@@ -87,6 +103,15 @@ func (w *world) object() object {
 			o[field.name] = field.value()
 		}
 	}
+	if w.def.JSON {
+		var list []any
+		for range pick(w, 0, 1, 1, 1, 2, 4) {
+			list = append(list, pick[any](w, nil, arrayOf(w.vector()), arrayOf(w.vector()), arrayOf(w.vector())))
+		}
+		o["e"] = list
+	} else if w.IntN(10) > 0 {
+		o["e"] = blobOf(w.def.Field("e").Vector.Type, w.vector()...)
+	}
 	return o
 }
 
@@ -98,7 +123,7 @@ func (w *world) change(count, removals int) {
 		case w.IntN(100) < removals:
 			w.remove(key)
 		case old != nil && w.IntN(2) == 0:
-			o, name := maps.Clone(old), pick(w, "t", "u", "n", "m", "w")
+			o, name := maps.Clone(old), pick(w, "t", "u", "n", "m", "w", "e")
 			if v, ok := w.object()[name]; ok {
 				o[name] = v
 			}
@@ -115,7 +140,9 @@ func (w *world) query(depth int) string {
 		return pick(w, "", "(") + pick(w, "-inf", strconv.Itoa(low), strconv.Itoa(low)) + " " +
 			pick(w, "", "(") + pick(w, "inf", strconv.Itoa(low), strconv.Itoa(low+w.IntN(most)))
 	}
-	switch choice := w.IntN(8 + 6*min(depth, 1)); choice {
+	switch choice := w.IntN(9+6*min(depth, 1)) - 1; choice {
+	case -1:
+		return w.radius()
 	case 0, 1:
 		return fmt.Sprintf("@%s:{%s}", pick(w, "t", "u", "v"), w.tag())
 	case 2:
@@ -141,10 +168,25 @@ func (w *world) query(depth int) string {
 	}
 }
 
+func (w *world) radius() string {
+	return "@e:[VECTOR_RANGE " + pick(w, "0", "0.5", "1", "14", "600") + " $a]"
+}
+
 func (w *world) request() string {
-	line := "`" + pick(w, "*", w.query(0), w.query(1), w.query(2), w.query(3)) + "` DIALECT 2"
-	line += pick(w, "", " WITHSCORES", " SORTBY "+pick(w, "n", "m")+pick(w, " ASC", " DESC"),
+	query := pick(w, "*", w.query(0), w.query(1), w.query(2), w.query(3))
+	order := pick(w, "", " WITHSCORES", " SORTBY "+pick(w, "n", "m")+pick(w, " ASC", " DESC"),
 		" SORTBY "+pick(w, "u", "v", "g")+pick(w, "", " DESC WITHSCORES"))
+	switch w.IntN(5) {
+	case 0, 1:
+		query = fmt.Sprintf("(%s)=>[KNN %d @e $b AS d]", query, pick(w, 1, 7, 40, 5000))
+		order = pick(w, order, " SORTBY d", " SORTBY d", " SORTBY d DESC")
+	case 2:
+		query = w.radius() + "=>{$YIELD_DISTANCE_AS: d}" + pick(w, "", " ("+w.query(1)+")", "|("+w.query(1)+")")
+		order = pick(w, order, " SORTBY d", " SORTBY d", " SORTBY d DESC")
+	}
+	kind := w.def.Field("e").Vector.Type
+	line := fmt.Sprintf("`%s` DIALECT 2 PARAMS 4 a 0x%x b 0x%x%s",
+		query, blobOf(kind, w.vector()...), blobOf(kind, w.vector()...), order)
 	line += pick(w, "", " LIMIT 0 1", " LIMIT 5 30", " LIMIT 0 2000")
 	return line + pick(w, "", "", "", "", " FILTER m (100 800", " INKEYS 3 "+w.key()+" "+w.key()+" "+w.key())
 }
@@ -168,7 +210,20 @@ func (w *world) scan(t *testing.T, line string) string {
 			keys = append(keys, key)
 		}
 	}
+	distances := w.distances(t, r, keys)
+	if slices.Sort(keys); r.asksNearest() {
+		slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(distances[a], distances[b]) })
+		keys = keys[:min(len(keys), int(r.Query.Nearest.K))]
+	}
+	for _, hit := range all.Hits {
+		if want, has := distances[string(hit.Key)]; r.yields != nil && hit.Distances[0] != (Distance{has, want}) {
+			t.Fatalf("%s: %s has the distance %v, want %v", line, hit.Key, hit.Distances, want)
+		}
+	}
 	first := func(key string) any {
+		if d, ok := distances[key]; ok && r.sortsByDistance() {
+			return d
+		}
 		v := w.objects[key][r.SortBy.Name]
 		if list, ok := v.([]any); ok {
 			v = append(list, nil)[0]
@@ -196,6 +251,25 @@ func (w *world) scan(t *testing.T, line string) string {
 	r = request(t, w.def, line)
 	page := keys[min(r.Offset, len(keys)):min(r.Offset+r.Count, len(keys))]
 	return strings.Join(append([]string{strconv.Itoa(len(keys))}, page...), " ")
+}
+
+// distances returns those that the only named clause of a request gives to some keys.
+func (w *world) distances(t *testing.T, r *Request, keys []string) map[string]float64 {
+	if r.yields == nil {
+		return nil
+	}
+	f, asked, all := w.def.Field("e"), r.yields[0].node.Nearest, map[string]float64{}
+	p, err := newProbe(f, asked)
+	for _, key := range keys {
+		var values fieldValues
+		if err := cmp.Or(err, new(reading).readField(w.def, f, document{w.def, w.objects[key]}, &values)); err != nil {
+			t.Fatal(err)
+		}
+		if d := p.distanceTo(values.numbers); len(values.numbers) > 0 && (!asked.IsRange || d <= asked.Radius) {
+			all[key] = d
+		}
+	}
+	return all
 }
 
 // anew returns the documents in new indexes, in a random order and spread at random.
@@ -266,10 +340,14 @@ func TestPartsAndShardsGiveTheSameResult(t *testing.T) {
 				for i := range result.Hits {
 					result.Hits[i].Part = 0
 				}
-				return r.Merge(result)
+				return result
 			}
-			want := run(w.Index)
-			if got := run(parts...); !reflect.DeepEqual(got, want) {
+			shown := func(results ...Result) Result {
+				all := r.Merge(results...)
+				return Result{all.Total, append([]Hit{}, r.Page(all.Hits)...)}
+			}
+			want := shown(run(w.Index))
+			if got := shown(run(parts...)); !reflect.DeepEqual(got, want) {
 				t.Fatalf("seed %d: %s: parts give another result", seed, line)
 			}
 			env.Counts = new(Counts)
@@ -280,7 +358,7 @@ func TestPartsAndShardsGiveTheSameResult(t *testing.T) {
 				}
 				env.Counts.Add(counts)
 			}
-			if got := r.Merge(run(parts[:1]...), run(parts[1:]...)); !reflect.DeepEqual(got, want) {
+			if got := shown(run(parts[:1]...), run(parts[1:]...)); !reflect.DeepEqual(got, want) {
 				t.Fatalf("seed %d: %s: shards give another result", seed, line)
 			}
 		}

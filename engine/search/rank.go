@@ -39,21 +39,21 @@ type rankedHit struct {
 const maxLoadedBytes = 512 << 20
 
 var (
-	errNoDocuments   = errors.New("SORTBY of this field needs the documents, which are not at hand")
+	errNoDocuments   = errors.New("The query needs the documents, which are not at hand")
 	errTooMuchToSort = errors.New("SORTBY needs more than 512 MiB: make the field SORTABLE, or ask for less with LIMIT")
 )
 
-func newRanking(r *Request, searchers []*searcher, document func(int, []byte) Document) *ranking {
+func newRanking(r *Request, searchers []*searcher, size int, document func(int, []byte) Document) *ranking {
 	k := &ranking{meter: searchers[0].meter, r: r, searchers: searchers, document: document,
-		byScore: r.scoresDecide(), size: r.Offset + r.Count}
-	if f := r.SortBy; f != nil && !f.isSorted() {
+		byScore: r.scoresDecide(), size: size}
+	if f := r.SortBy; f != nil && !f.isSorted() && !f.isDistance {
 		k.loose = f.asLoaded()
 	}
 	return k
 }
 
 // isSorted reports whether the index has the values by which the field is sorted.
-func (f *Field) isSorted() bool { return f.Sortable || f.Type == NumericField }
+func (f *Field) isSorted() bool { return f.Sortable || f.Type == NumericField && !f.isDistance }
 
 // asLoaded returns a field that reads the sort value of f from a document, where it counts as it is written.
 func (f *Field) asLoaded() Field {
@@ -227,7 +227,7 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
 	mask := *s.found.page(page)
-	if f != nil && f.Type == NumericField && k.isFull() && k.hits[0].Sort.IsSet {
+	if f != nil && f.Type == NumericField && !f.isDistance && k.isFull() && k.hits[0].Sort.IsSet {
 		k.dropWorse(s.x.fields[f.position].numbers.pages.read(page), &mask)
 	}
 	for doc := range ones(mask[:], page*pageSize) {
@@ -245,6 +245,9 @@ func (k *ranking) consider(part int, doc uint32) {
 	case k.byScore:
 		h.Score = k.score(&h)
 	case f == nil:
+	case f.isDistance:
+		d := s.yielded(k.r, f.position, doc)
+		h.Sort.Number, h.Sort.IsSet = d.Number, d.IsSet
 	case f.Type == NumericField:
 		h.Sort.Number, h.Sort.IsSet = s.x.fields[f.position].numbers.first(doc)
 	case f.Sortable:
@@ -283,6 +286,17 @@ func (k *ranking) score(h *rankedHit) float64 {
 	score, err := s.scorer.Score(h.doc, own)
 	k.fail(err)
 	return score
+}
+
+func (k *ranking) addDistances(h *rankedHit) {
+	h.Distances = make([]Distance, len(k.r.yields))
+	for i := range h.Distances {
+		if k.r.sortsByDistance() && k.r.SortBy.position == i {
+			h.Distances[i] = Distance{h.Sort.IsSet, h.Sort.Number}
+		} else {
+			h.Distances[i] = k.searchers[h.Part].yielded(k.r, i, h.doc)
+		}
+	}
 }
 
 // load reads a sort value from its document. The text is valid until the next call.
@@ -354,6 +368,9 @@ func (k *ranking) sorted() []Hit {
 	for n := len(hits) - 1; n >= 0 && k.spend(2*bits.Len(uint(n))); n-- {
 		if k.r.WithScores && !k.byScore {
 			k.hits[0].Score = k.score(&k.hits[0])
+		}
+		if k.r.yields != nil {
+			k.addDistances(&k.hits[0])
 		}
 		hits[n], k.hits[0] = k.hits[0].Hit, k.hits[n]
 		k.sink(k.hits[:n], 0)

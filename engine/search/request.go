@@ -21,8 +21,9 @@ type Request struct {
 	Dialect    int
 
 	Offset, Count int
-	SortBy        *Field // nil: by score
+	SortBy        *Field // nil: by score. A distance is a numeric field without a Path
 	Descending    bool
+	Distances     []string // the names of those that KNN and VECTOR_RANGE yield
 
 	NoContent    bool // also with RETURN 0 and LIMIT 0 0
 	WithScores   bool
@@ -36,6 +37,9 @@ type Request struct {
 	options words.Options
 	scoring words.Scoring
 	marking *marking // nil without HIGHLIGHT and SUMMARIZE
+
+	clauses []*query.Node // of vectors
+	yields  []yield       // for each of Distances
 }
 
 // Returned is an entry of RETURN.
@@ -79,8 +83,13 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 	if err := p.parseQuery(string(args[0])); err != nil {
 		return nil, err
 	}
+	if err := p.noteVectors(p.Query, yield{}); err != nil {
+		return nil, err
+	}
 	if name, ok := p.given["SORTBY"]; ok {
-		if p.SortBy = d.Field(name); p.SortBy == nil && p.Count > 0 {
+		if i := slices.Index(p.Distances, name); i >= 0 {
+			p.SortBy = &Field{Name: name, Type: NumericField, position: i, isDistance: true}
+		} else if p.SortBy = d.Field(name); p.SortBy == nil && p.Count > 0 {
 			return nil, fmt.Errorf("Property `%s` not loaded nor in schema", shown(name))
 		}
 	}
@@ -325,10 +334,7 @@ func (p *requestParser) parseQuery(text string) (err error) {
 		return err
 	}
 	p.Query.Walk(func(n *query.Node) bool {
-		switch n.Kind {
-		case query.Vector:
-			err = errors.New("Queries of VECTOR fields are not supported yet")
-		case query.Shape:
+		if n.Kind == query.Shape {
 			err = errors.New("Queries of GEOSHAPE fields are not supported")
 		}
 		return err == nil
@@ -336,13 +342,18 @@ func (p *requestParser) parseQuery(text string) (err error) {
 	if err != nil || len(p.filters) == 0 {
 		return err
 	}
-	p.Query = plainNode(query.And, p.Query)
+	all := plainNode(query.And)
+	if p.asksNearest() {
+		all.Children, p.Query.Children = p.Query.Children, []*query.Node{all}
+	} else {
+		all.Children, p.Query = []*query.Node{p.Query}, all
+	}
 	for _, f := range p.filters {
 		n, err := p.bindFilter(f)
 		if err != nil {
 			return err
 		}
-		p.Query.Children = append(p.Query.Children, n)
+		all.Children = append(all.Children, n)
 	}
 	return nil
 }

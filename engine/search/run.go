@@ -21,8 +21,12 @@ type Env struct {
 	// when a query runs, but not its result, where all nodes must come to the same one. Work may be nil.
 	Work func(steps int) error
 
-	// Document returns the content of a key of a part, for a SORTBY of a field that is neither SORTABLE nor numeric.
-	// It is used until the next call. Nil stands for a document without values.
+	// Foresee is told of many steps before the query takes them, and Work is told of them again as it does. The same
+	// holds as for Work. It may be nil.
+	Foresee func(steps int) error
+
+	// Document returns the content of a key of a part: for the distances of vectors, and for a SORTBY of a field that
+	// is neither SORTABLE nor numeric. It is used until the next call. Nil stands for a document without values.
 	Document func(part int, key []byte) Document
 
 	// Counts are those of all shards together, this one included. With nil, the parts are all that there is.
@@ -35,6 +39,14 @@ type Hit struct {
 	Part  int     // the position of its index among the parts
 	Score float64 // 0 unless Request.NeedsCounts
 	Sort  SortValue
+
+	Distances []Distance // for each of Request.Distances
+}
+
+// Distance is that of a hit from a vector of the query.
+type Distance struct {
+	IsSet  bool // false: the hit was found by another part of the query
+	Number float64
 }
 
 // SortValue is the value of a hit in the field of SORTBY.
@@ -47,15 +59,19 @@ type SortValue struct {
 // Result is the answer to a request.
 type Result struct {
 	Total int64 // of all documents that match
-	Hits  []Hit // the best Offset+Count of them, in order: see Request.Page
+	Hits  []Hit // the best Offset+Count of them, in order: see Request.Page. For KNN, a shard has all its nearest
 }
 
-// Run answers a request from the parts of an index, which have no key in common. The result depends neither on how
-// the keys are spread over the parts, nor on their history. The parts must not change meanwhile.
+// Run answers a request from the parts of an index, which have no key in common. The result does not depend on their
+// history. Nor does it depend on how the keys are spread over them, but for the few documents that an approximate
+// search of vectors misses. The parts must not change meanwhile.
 func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	m := &meter{work: env.Work}
 	searchers, err := r.searchers(parts, m)
 	if err != nil {
+		return Result{}, err
+	}
+	if err := r.prepareVectors(searchers, env); err != nil {
 		return Result{}, err
 	}
 	var result Result
@@ -64,12 +80,21 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 		defer s.found.release()
 		result.Total += int64(s.found.count())
 	}
+	size := r.Offset + r.Count
+	if r.asksNearest() {
+		if result.Total = min(result.Total, r.Query.Nearest.K); env.Counts != nil {
+			size = int(min(result.Total, r.nearestNeeded())) // any of them may give way to those of another shard
+		}
+	}
 	if r.Count > 0 && result.Total > 0 && m.err == nil {
+		if r.yields != nil {
+			r.narrowByDistances(searchers)
+		}
 		if r.NeedsCounts() {
 			m.fail(r.prepareScores(searchers, env.Counts))
 		}
 		if m.err == nil {
-			result.Hits = newRanking(r, searchers, env.Document).best(result.Total)
+			result.Hits = newRanking(r, searchers, size, env.Document).best(result.Total)
 		}
 	}
 	if m.flush(); m.err != nil {
@@ -83,6 +108,9 @@ func Count(parts []*Index, r *Request, env Env) (Counts, error) {
 	m := &meter{work: env.Work}
 	searchers, err := r.prepare(parts, m, true)
 	if err != nil {
+		return Counts{}, err
+	}
+	if err := r.prepareVectors(searchers, env); err != nil {
 		return Counts{}, err
 	}
 	counts, err := countAll(searchers)
@@ -112,7 +140,7 @@ func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searche
 		if x.def != r.Definition && !slices.Equal(x.def.args, r.Definition.args) {
 			return nil, errors.New("The index has changed since the query was read")
 		}
-		searchers[i] = &searcher{meter: m, x: x}
+		searchers[i] = &searcher{meter: m, x: x, part: i}
 	}
 	if !needsWords {
 		return searchers, nil
@@ -220,14 +248,22 @@ func (r *Request) Merge(results ...Result) Result {
 		all.Total += result.Total
 		all.Hits = append(all.Hits, result.Hits...)
 	}
+	size := int64(r.Offset + r.Count)
+	if r.asksNearest() {
+		slices.SortFunc(all.Hits, func(a, b Hit) int {
+			return cmp.Or(cmp.Compare(a.Distances[0].Number, b.Distances[0].Number), bytes.Compare(a.Key, b.Key))
+		})
+		size, all.Total = r.nearestNeeded(), min(all.Total, r.Query.Nearest.K)
+		all.Hits = all.Hits[:min(int64(len(all.Hits)), size)]
+	}
 	slices.SortFunc(all.Hits, r.Compare)
-	all.Hits = all.Hits[:min(len(all.Hits), r.Offset+r.Count)]
+	all.Hits = all.Hits[:min(int64(len(all.Hits)), size)]
 	return all
 }
 
 // Page returns those hits of a Result that the reply shows, with their final scores.
 func (r *Request) Page(hits []Hit) []Hit {
-	page := hits[min(r.Offset, len(hits)):]
+	page := hits[min(r.Offset, len(hits)):min(r.Offset+r.Count, len(hits))]
 	if r.scoring == words.BM25STDNorm && len(page) > 0 && hits[0].Score > 0 && !math.IsInf(hits[0].Score, 0) {
 		page = slices.Clone(page)
 		for i := range page {

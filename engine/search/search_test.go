@@ -79,6 +79,7 @@ func TestDocumentsThatDoNotFit(t *testing.T) {
 		{"HASH", `{"g":"1"}`, "Invalid geo string"},
 		{"HASH", `{"g":"1,86"}`, "Invalid geo coordinates: 1.000000, 86.000000"},
 		{"HASH", `{"v":"1234"}`, "Could not add vector with blob size 4 (expected size 8)"},
+		{"JSON", `{"v":[1,1e39]}`, "Invalid vector element at index 1: it is no finite FLOAT32"},
 		{"JSON", `{"t":1}`, "Invalid JSON type: Numeric type can represent only NUMERIC field"},
 		{"JSON", `{"t":["a",true]}`, "TEXT/TAG fields can only contain strings or nulls"},
 		{"JSON", `{"n":[[1]]}`, "NUMERIC fields can only contain numeric or nulls"},
@@ -167,7 +168,6 @@ func TestSearchRefuses(t *testing.T) {
 		"* HIGHLIGHT TAGS a", "Bad arguments for HIGHLIGHT",
 		"* SUMMARIZE FIELDS 1 x", "No such property `x`",
 		"* WITHSCORES EXPLAINSCORE", "EXPLAINSCORE is not supported",
-		"`*=>[KNN 1 @v $b]` PARAMS 2 b xx DIALECT 2", "Queries of VECTOR fields are not supported yet",
 	)
 }
 

@@ -41,6 +41,22 @@ func (s selection) add(doc uint32) {
 	s.block(int(doc / blockSize))[doc%blockSize/64] |= 1 << (doc % 64)
 }
 
+func (s selection) has(doc uint32) bool {
+	b := s[doc/blockSize]
+	return b != nil && b[doc%blockSize/64]>>(doc%64)&1 != 0
+}
+
+// all yields the documents in order.
+func (s selection) all(yield func(uint32) bool) {
+	for page, mask := range s.pages {
+		for doc := range ones(mask[:], page*pageSize) {
+			if !yield(doc) {
+				return
+			}
+		}
+	}
+}
+
 // addSet adds the documents of a set, but none in blocks that within lacks, if it is not nil. It returns its steps.
 func (s selection) addSet(set *docSet, within selection) (steps int) {
 	if set == nil {

@@ -16,7 +16,7 @@ type Stats struct {
 	Records   int64 // pairs of a document and a word, a tag, a number or a place
 	Positions int64 // of words
 
-	KeyBytes, TagBytes, NumberBytes, SortBytes, TextBytes int64
+	KeyBytes, TagBytes, NumberBytes, SortBytes, TextBytes, VectorBytes int64
 }
 
 // Add adds the figures of another part. A word or tag that both have then counts twice.
@@ -32,11 +32,12 @@ func (s *Stats) Add(other Stats) {
 	s.NumberBytes += other.NumberBytes
 	s.SortBytes += other.SortBytes
 	s.TextBytes += other.TextBytes
+	s.VectorBytes += other.VectorBytes
 }
 
 // Bytes returns the memory of all parts.
 func (s Stats) Bytes() int64 {
-	return s.KeyBytes + s.TagBytes + s.NumberBytes + s.SortBytes + s.TextBytes
+	return s.KeyBytes + s.TagBytes + s.NumberBytes + s.SortBytes + s.TextBytes + s.VectorBytes
 }
 
 // The memory of an index is calculated from these sizes, as the real one depends on its history. A column counts for
@@ -65,6 +66,7 @@ func (x *Index) Stats() Stats {
 			s.TagBytes += min(keys, t.records*pageSize)*bytesPerTagSlot + t.records*bytesPerTagRecord +
 				t.several.bytes + int64(t.numbers.Len())*bytesPerTag + t.valueBytes + t.shared*bytesPerTagSet
 		}
+		s.VectorBytes += x.VectorBytes(i)
 		s.Records += fx.numbers.count
 		s.NumberBytes += min(keys, fx.numbers.count*pageSize)*bytesPerNumber + fx.numbers.more.bytes
 		s.SortBytes += min(keys, fx.sorted.bytes*pageSize)*bytesPerSpan + fx.sorted.bytes
@@ -76,6 +78,14 @@ func (x *Index) Stats() Stats {
 		s.Records += w.Records
 	}
 	return s
+}
+
+// VectorBytes returns what the field with a position in Definition.Fields adds to Stats.VectorBytes.
+func (x *Index) VectorBytes(field int) int64 {
+	if v := x.fields[field].vectors; v != nil {
+		return v.bytes(int64(x.keys.buckets))
+	}
+	return 0
 }
 
 // Bytes estimates the memory of the index. Indexes with the same documents give the same number, whatever their
@@ -129,6 +139,11 @@ func (x *Index) Digest() uint64 {
 		noteNumbers('n', i, &fx.numbers)
 		noteStrings('s', i, &fx.sorted)
 		noteSet('m', i, fx.missing, "")
+		if fx.vectors != nil {
+			for doc := range fx.vectors.docs.all() {
+				note('v', i, doc, fx.vectors.appendStored(nil, doc))
+			}
+		}
 		if fx.tags == nil {
 			continue
 		}

@@ -76,7 +76,8 @@ func (n *Node) setVectorAttribute(name, value string) error {
 		if ratio, ok := ParseNumber(value); !ok || ratio <= 0 || ratio > 1 {
 			return fmt.Errorf("Invalid shard k ratio value '%s'", value)
 		}
-	case "ef_runtime", "epsilon", "hybrid_policy", "batch_size", "rerank":
+	case "ef_runtime", "epsilon", "hybrid_policy", "batch_size", "rerank",
+		"search_window_size", "search_buffer_capacity", "use_search_history":
 		v.Options = append(v.Options, [2]string{name, value})
 	default:
 		return fmt.Errorf("Invalid attribute %s", name)

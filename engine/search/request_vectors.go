@@ -1,0 +1,152 @@
+package search
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+const (
+	maxNearest      = 1 << 58 // the greatest K, as in Redis
+	maxDistances    = 32      // names of distances in one query
+	maxQueryNumbers = 1 << 22 // of all vectors in one query
+)
+
+// yield is a clause of the query whose distance has a name.
+type yield struct {
+	node *query.Node
+	// A range gives its distance to a document that matches it and all that it is a part of. The whole query is known
+	// to match, so these are left: the alternatives and optional parts above it. Below a "not" it gives none.
+	conditions []*query.Node
+	isNegated  bool
+}
+
+// noteVectors notes the clauses of vectors in n and below it, and the names of their distances.
+func (p *requestParser) noteVectors(n *query.Node, y yield) error {
+	if n.Kind == query.Vector {
+		p.clauses = append(p.clauses, n)
+		if name := n.Nearest.As; name != "" || !n.Nearest.IsRange {
+			switch {
+			case p.Definition.Field(name) != nil:
+				return fmt.Errorf("Property `%s` already exists in schema", shown(name))
+			case slices.Contains(p.Distances, name):
+				return fmt.Errorf("Property `%s` specified more than once", shown(name))
+			case len(p.Distances) == maxDistances:
+				return fmt.Errorf("A query is limited to %d names of distances", maxDistances)
+			}
+			p.Distances = append(p.Distances, name)
+			p.yields = append(p.yields, yield{n, slices.Clone(y.conditions), y.isNegated})
+		}
+	}
+	y.isNegated = y.isNegated || n.Kind == query.Not
+	for _, child := range n.Children {
+		below := y
+		if n.Kind == query.Or || n.Kind == query.Optional {
+			below.conditions = append(y.conditions, child)
+		}
+		if err := p.noteVectors(child, below); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// asksNearest reports whether the query is a KNN. Its distance is then the first of Distances.
+func (r *Request) asksNearest() bool {
+	return r.Query.Kind == query.Vector && !r.Query.Nearest.IsRange
+}
+
+// sortsByDistance reports whether SORTBY names one of Distances.
+func (r *Request) sortsByDistance() bool { return r.SortBy != nil && r.SortBy.isDistance }
+
+// nearestNeeded returns how many of the K nearest documents can have an effect on the hits of the reply.
+func (r *Request) nearestNeeded() int64 {
+	if k := r.Query.Nearest.K; r.Count > 0 && (!r.sortsByDistance() || r.SortBy.position > 0 || r.Descending) {
+		return k
+	}
+	return min(r.Query.Nearest.K, int64(r.Offset+r.Count))
+}
+
+// checkClause checks what Redis checks only once the field has a vector.
+func (r *Request) checkClause(n *query.Node) error {
+	const start = "Error parsing vector similarity query: "
+	v, asked := r.Definition.Fields[n.Field.Number].Vector, n.Nearest
+	switch size := int64(len(asked.Blob)); {
+	case size != v.Bytes():
+		return fmt.Errorf(start+"query vector blob size (%d) does not match index's expected size (%d).",
+			size, v.Bytes())
+	case asked.Radius < 0:
+		return fmt.Errorf(start+"negative radius (%.6g) given in a range query", asked.Radius)
+	}
+	isFiltered := !asked.IsRange && (len(n.Children) > 0 || r.inKeys != nil)
+	if err := checkRuntimeOptions(v.Algorithm, asked, isFiltered); err != nil {
+		return fmt.Errorf("Error parsing vector similarity parameters: %w", err)
+	}
+	if asked.K > maxNearest {
+		return fmt.Errorf(start+"query KNN K parameter is too large, must not exceed %d", int64(maxNearest))
+	}
+	return nil
+}
+
+// checkRuntimeOptions checks the options by which Redis tunes a search.
+func checkRuntimeOptions(algorithm string, asked *query.Nearest, isFiltered bool) error {
+	given := map[string]string{}
+	for _, option := range asked.Options {
+		name, value := query.Lower(option[0]), query.Lower(option[1])
+		count, err := strconv.ParseInt(value, 10, 64)
+		isKnown, isValid := true, err == nil && count > 0
+		var misplaced, invalid string
+		switch name {
+		case "ef_runtime":
+			isKnown = algorithm == "HNSW" && !asked.IsRange
+		case "search_window_size", "search_buffer_capacity":
+			isKnown = algorithm == "SVS-VAMANA"
+		case "use_search_history":
+			isKnown, isValid = algorithm == "SVS-VAMANA", value == "on" || value == "off" || value == "auto"
+		case "epsilon":
+			epsilon, ok := query.ParseNumber(value)
+			if isKnown, isValid = algorithm != "FLAT", ok && epsilon > 0; !asked.IsRange {
+				misplaced = "range query attributes were sent for a non-range query"
+			}
+		case "hybrid_policy":
+			isValid, invalid = value == "batches" || value == "adhoc_bf", "invalid hybrid policy was given"
+			fallthrough
+		case "batch_size":
+			if !isFiltered {
+				misplaced = "hybrid query attributes were sent for a non-hybrid query"
+			}
+		default:
+			isKnown = false
+		}
+		switch {
+		case !isKnown:
+			return errors.New("Invalid option")
+		case misplaced != "":
+			return errors.New(misplaced)
+		case given[name] != "":
+			return errors.New("Parameter was specified twice")
+		case !isValid:
+			return errors.New(cmp.Or(invalid, "Invalid value was given"))
+		}
+		given[name] = value
+	}
+	switch {
+	case given["hybrid_policy"] != "adhoc_bf":
+	case given["batch_size"] != "":
+		return errors.New("'batch size' is irrelevant for the selected policy")
+	case given["ef_runtime"] != "":
+		return errors.New("'EF_RUNTIME' is irrelevant for the selected policy")
+	}
+	return nil
+}
+
+// isExact reports whether a clause must find all that it asks for.
+func isExact(v *Vector, asked *query.Nearest) bool {
+	return v.Algorithm == "FLAT" || slices.ContainsFunc(asked.Options, func(option [2]string) bool {
+		return query.Lower(option[0]) == "hybrid_policy" && query.Lower(option[1]) == "adhoc_bf"
+	})
+}

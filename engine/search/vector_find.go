@@ -1,0 +1,242 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+// comparedPerStep is how many bytes package vectors compares in the time of a step.
+const comparedPerStep = 128
+
+var errVectorsTooLarge = errors.New("The vectors of a query are limited to 4,194,304 numbers")
+
+// probe is a vector of the query.
+type probe struct {
+	field   *Field
+	isExact bool // all vectors are compared, and not only those that their signs suggest
+	numbers []float64
+	floats  []float32 // nil: it is outsized
+	rounded vectors.Query
+	scratch []float32
+}
+
+func newProbe(f *Field, asked *query.Nearest) (*probe, error) {
+	p := &probe{field: f, isExact: isExact(f.Vector, asked)}
+	var err error
+	if p.numbers, err = f.Vector.appendVector(nil, &Value{Kind: String, Text: []byte(asked.Blob)}); err != nil {
+		return nil, fmt.Errorf("Error parsing vector similarity query: %w", err)
+	}
+	if floats := make([]float32, min(len(p.numbers), vectors.MaxDim)); toFloats(floats, p.numbers) {
+		p.floats, p.scratch = floats, make([]float32, len(floats))
+	}
+	return p, nil
+}
+
+// distanceTo returns the distance of the nearest of some vectors.
+func (p *probe) distanceTo(numbers []float64) float64 {
+	v, least := p.field.Vector, math.Inf(1)
+	for vector := range slices.Chunk(numbers, len(p.numbers)) {
+		if v.Type != "FLOAT64" && p.floats != nil && toFloats(p.scratch, vector) {
+			least = min(least, v.narrowDistance(p.floats, p.scratch))
+		} else {
+			least = min(least, v.wideDistance(p.numbers, vector))
+		}
+	}
+	return least
+}
+
+// slack bounds by how much distanceTo, which rounds to float32, differs from a true distance.
+func (p *probe) slack(distance float64) float64 {
+	if p.field.Vector.Metric == "L2" {
+		return float64(0x1p-20*math.Abs(distance)) + 0x1p-140
+	}
+	return float64(0x1p-20 * (math.Abs(distance) + 1))
+}
+
+// measurer has what the parts share when they answer clauses of vectors.
+type measurer struct {
+	env    Env
+	parts  int
+	probes map[*query.Node]*probe // none for a field without vectors
+
+	reading reading
+	values  fieldValues
+	found   []vectors.Found
+}
+
+// prepareVectors checks and reads the vectors of the query.
+func (r *Request) prepareVectors(searchers []*searcher, env Env) error {
+	if r.clauses == nil {
+		return nil
+	}
+	m := &measurer{env: env, parts: len(searchers), probes: map[*query.Node]*probe{}}
+	for _, s := range searchers {
+		s.measurer = m
+	}
+	var numbers int64
+	for _, n := range r.clauses {
+		f := &r.Definition.Fields[n.Field.Number]
+		i := slices.IndexFunc(searchers, func(s *searcher) bool { return s.vectorsOf(f).docs.len() > 0 })
+		if i < 0 {
+			continue
+		}
+		if err := r.checkClause(n); err != nil {
+			return err
+		}
+		if numbers += f.Vector.Dim; numbers > maxQueryNumbers {
+			return errVectorsTooLarge
+		}
+		if !searchers[i].spend(50 + int(f.Vector.Dim)) {
+			return searchers[i].err
+		}
+		p, err := newProbe(f, n.Nearest)
+		if err == nil && p.floats != nil {
+			err = searchers[i].vectorsOf(f).store.Prepare(&p.rounded, p.floats)
+		}
+		if m.probes[n] = p; err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *searcher) vectorsOf(f *Field) *vectorIndex { return s.x.fields[f.position].vectors }
+
+// foresee announces steps. It returns false when the query must end.
+func (s *searcher) foresee(steps int) bool {
+	if s.flush(); s.err == nil && s.measurer.env.Foresee != nil {
+		s.err = s.measurer.env.Foresee(steps)
+	}
+	return s.err == nil
+}
+
+// findVectors adds the documents in a range. For KNN it adds all from which keepNearest will choose.
+func (s *searcher) findVectors(n *query.Node, found, within selection) {
+	p := s.measurer.probes[n]
+	if p == nil {
+		return
+	}
+	among := found
+	if n.Nearest.IsRange {
+		among = s.newSelection()
+		defer among.release()
+	}
+	s.spend(among.addSet(s.vectorsOf(p.field).docs, within))
+	if len(n.Children) > 0 {
+		within = s.find(n.Children[0], within)
+		defer within.release()
+	}
+	if within != nil {
+		among.and(within, 0)
+	}
+	if !n.Nearest.IsRange || !s.foresee(s.stepsToCompare(p, among)*(s.measurer.parts-s.part)) {
+		return
+	}
+	radius := n.Nearest.Radius
+	for _, c := range s.candidates(p, among, math.MaxInt, radius, p.isExact) {
+		if c.high <= radius || s.measure(p, c.doc) <= radius {
+			found.add(c.doc)
+		}
+	}
+}
+
+// stepsToCompare estimates the work of candidates.
+func (s *searcher) stepsToCompare(p *probe, among selection) int {
+	x, count := s.vectorsOf(p.field), among.count()
+	if p.floats == nil {
+		return count * s.stepsToMeasure(len(p.numbers))
+	}
+	count = int(int64(count) * int64(x.store.Len()) / int64(max(x.docs.len(), 1)))
+	if p.isExact {
+		return x.store.ScanCost(count) / comparedPerStep
+	}
+	return x.store.SignsCost(count) / comparedPerStep
+}
+
+func (s *searcher) stepsToMeasure(numbers int) int {
+	if s.x.def.JSON {
+		return 100 + 8*numbers
+	}
+	return 100 + numbers/2
+}
+
+// measure returns the distance of a document by its own numbers. After an error it means nothing.
+func (s *searcher) measure(p *probe, doc uint32) float64 {
+	m := s.measurer
+	if s.err != nil {
+		return 0
+	}
+	var content Document
+	if m.env.Document != nil {
+		content = m.env.Document(s.part, s.x.keys.key(doc))
+	}
+	if content == nil {
+		s.fail(errNoDocuments)
+		return 0
+	}
+	m.reading.restart()
+	s.fail(m.reading.readField(s.x.def, p.field, content, &m.values)) // the same values have been indexed
+	if !s.spend(s.stepsToMeasure(len(m.values.numbers))) {
+		return 0
+	}
+	return p.distanceTo(m.values.numbers)
+}
+
+// narrowByDistances leaves in each part the documents that can be hits, and notes which of them have which distance.
+func (r *Request) narrowByDistances(searchers []*searcher) {
+	found := make([]selection, len(searchers))
+	for i, s := range searchers {
+		found[i] = s.found
+	}
+	if r.asksNearest() {
+		keepNearest(searchers, r.Query, found, r.nearestNeeded(), false)
+	}
+	for _, s := range searchers {
+		for _, y := range r.yields {
+			s.yielding = append(s.yielding, s.findYielding(y))
+		}
+	}
+	if r.asksNearest() || !r.sortsByDistance() || r.Descending {
+		return
+	}
+	// Of a range that decides the order, only the nearest are shown. Documents without the distance come last.
+	for i, s := range searchers {
+		found[i] = s.yielding[r.SortBy.position]
+	}
+	if keepNearest(searchers, r.yields[r.SortBy.position].node, found, int64(r.Offset+r.Count), true) {
+		for i, s := range searchers {
+			s.found.and(found[i], 0)
+		}
+	}
+}
+
+// findYielding returns those of the documents that were found to which a clause gives its distance.
+func (s *searcher) findYielding(y yield) selection {
+	docs := s.newSelection()
+	if !y.isNegated {
+		docs.or(s.found)
+	}
+	for _, n := range y.conditions {
+		next := s.find(n, docs)
+		docs.release()
+		docs = next
+	}
+	return docs
+}
+
+// yielded returns one of Request.Distances for a document that was found.
+func (s *searcher) yielded(r *Request, i int, doc uint32) Distance {
+	n := r.yields[i].node
+	if !s.yielding[i].has(doc) {
+		return Distance{}
+	}
+	if distance, ok := s.measured[measurement{n, doc}]; ok {
+		return Distance{true, distance}
+	}
+	return Distance{true, s.measure(s.measurer.probes[n], doc)}
+}

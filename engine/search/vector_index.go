@@ -1,0 +1,117 @@
+package search
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+// vectorIndex has the vectors of one field, rounded to bytes. They only say which documents are worth a look: the true
+// numbers are in the documents.
+type vectorIndex struct {
+	dim      int
+	docs     *docSet // that have a vector
+	outsized *docSet // those of them that the store can't take, by their numbers or dimensions: all are worth a look
+
+	store   *vectors.Store
+	slots   numbering
+	firsts  array[uint32] // by document: its first slot plus 1
+	owners  array[owner]  // by slot
+	scratch []float32
+}
+
+type owner struct {
+	doc  uint32
+	next uint32 // the next slot of the document plus 1
+}
+
+var metrics = map[string]vectors.Metric{"L2": vectors.L2, "IP": vectors.IP, "COSINE": vectors.Cosine}
+
+func newVectorIndex(v *Vector) *vectorIndex {
+	options := vectors.StoreOptions{Dim: int(min(v.Dim, vectors.MaxDim)), Metric: metrics[v.Metric]}
+	return &vectorIndex{dim: int(v.Dim), store: vectors.NewStore(options)}
+}
+
+// set replaces the vectors of a document. With no numbers, it removes the document.
+func (x *vectorIndex) set(now epoch, doc uint32, numbers []float64) {
+	x.clear(now, doc)
+	isOutsized := len(numbers) > 0 && !x.add(now, doc, numbers)
+	if isOutsized {
+		x.clear(now, doc)
+	}
+	x.docs, x.outsized = x.docs.put(now, doc, len(numbers) > 0), x.outsized.put(now, doc, isOutsized)
+	if x.store.Len() == 0 && x.store.Slots() > 0 {
+		x.store = vectors.NewStore(x.store.Options()) // it keeps the memory of cleared slots
+	}
+}
+
+// add stores vectors up to the first that is outsized, and reports whether there is none.
+func (x *vectorIndex) add(now epoch, doc uint32, numbers []float64) bool {
+	if x.scratch == nil {
+		x.scratch = make([]float32, x.store.Options().Dim)
+	}
+	for vector := range slices.Chunk(numbers, x.dim) {
+		if !toFloats(x.scratch, vector) {
+			return false
+		}
+		slot := x.slots.take()
+		x.owners.set(now, slot, owner{doc, x.firsts.get(doc)})
+		if x.firsts.set(now, doc, slot+1); x.store.Set(slot, x.scratch) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (x *vectorIndex) clear(now epoch, doc uint32) {
+	for at := x.firsts.get(doc); at != 0; {
+		slot := at - 1
+		at = x.owners.get(slot).next
+		x.store.Clear(slot)
+		x.owners.set(now, slot, owner{})
+		x.slots.release(slot)
+	}
+	x.firsts.set(now, doc, 0)
+}
+
+func (x *vectorIndex) freeze() *vectorIndex {
+	frozen := *x
+	frozen.store, frozen.scratch = x.store.Clone(), nil
+	return &frozen
+}
+
+// slotsOf returns the slots of some documents.
+func (x *vectorIndex) slotsOf(docs selection) *vectors.Bitmap {
+	slots := vectors.NewBitmap(x.store.Slots())
+	hasSeveral := x.store.Len() > x.docs.len()-x.outsized.len()
+	for page, mask := range docs.pages {
+		firsts := x.firsts.pages.read(page)
+		if firsts == nil {
+			continue
+		}
+		for i := range ones(mask[:], 0) {
+			for at := firsts[i]; at != 0; at = x.owners.get(at - 1).next {
+				if slots.Set(at - 1); !hasSeveral {
+					break
+				}
+			}
+		}
+	}
+	return slots
+}
+
+// bytes returns the memory in an index with so many keys.
+func (x *vectorIndex) bytes(keys int64) int64 {
+	const bytesPerOwner, bytesPerFirst = 8, 4
+	stored, docs := int64(x.store.Len()), int64(x.docs.len())
+	return stored*int64(x.store.VectorBytes()+bytesPerOwner) + min(keys, docs*pageSize)*bytesPerFirst
+}
+
+// appendStored appends all that the index has of a document.
+func (x *vectorIndex) appendStored(dst []byte, doc uint32) []byte {
+	dst = append(dst, byte(bit(x.outsized.has(doc))))
+	for at := x.firsts.get(doc); at != 0; at = x.owners.get(at - 1).next {
+		dst = append(x.store.AppendEncoded(dst, at-1), byte(bit(x.owners.get(at-1).doc == doc)))
+	}
+	return dst
+}

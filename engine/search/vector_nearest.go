@@ -1,0 +1,205 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+// candidate is a document whose distance lies between two bounds. Once it is measured, both are the distance.
+type candidate struct {
+	low, high float64
+	part      int32
+	doc       uint32
+}
+
+// measurement names the distance of a document from the vector of a clause.
+type measurement struct {
+	clause *query.Node
+	doc    uint32
+}
+
+// keepNearest leaves the k documents that are nearest to the vector of a clause in among, which has a selection for
+// each part. It returns false if there are no more than k anyway. Equal distances are in the order of the keys.
+func keepNearest(searchers []*searcher, clause *query.Node, among []selection, k int64, mustBeExact bool) bool {
+	first, count, steps := searchers[0], 0, 0
+	p := first.measurer.probes[clause]
+	for _, docs := range among {
+		count += docs.count()
+	}
+	if int64(count) <= k || first.err != nil {
+		return false
+	}
+	for i, s := range searchers {
+		steps += s.stepsToCompare(p, among[i])
+	}
+	if !first.foresee(steps + int(k)*first.stepsToMeasure(len(p.numbers))) {
+		return false
+	}
+	var all []candidate
+	limit, kept := math.Inf(1), 0
+	for i, s := range searchers {
+		all = append(all, s.candidates(p, among[i], int(k), limit, p.isExact || mustBeExact)...)
+		if len(all) > kept+kept/8 || i == len(searchers)-1 { // a long list is not sorted anew for each part
+			limit = s.kthHigh(all, int(k))
+			all = slices.DeleteFunc(all, func(c candidate) bool { return c.low > limit })
+			kept = len(all)
+		}
+	}
+	if !p.isExact && !mustBeExact {
+		narrowBounds(all, len(p.numbers))
+	}
+	nearest := measureNearest(searchers, p, all, int(k))
+	for _, docs := range among {
+		docs.release()
+	}
+	for _, c := range nearest {
+		s := searchers[c.part]
+		if among[c.part].add(c.doc); s.measured == nil {
+			s.measured = map[measurement]float64{}
+		}
+		s.measured[measurement{clause, c.doc}] = c.low
+	}
+	return true
+}
+
+// narrowBounds makes bounds that nearly always hold of those that always do. The latter take it that all components
+// were rounded as far as possible, and to the worse side. By chance, these errors add up to about a third of that,
+// divided by the root of their number.
+func narrowBounds(all []candidate, dim int) {
+	share := min(max(3/math.Sqrt(float64(dim)), 0.2), 1)
+	for i := range all {
+		if c := &all[i]; isFinite(c.high) {
+			c.low += float64((1 - share) / 2 * (c.high - c.low))
+		}
+	}
+}
+
+// measureNearest returns the k nearest of the candidates. It measures them from the least bound on, as long as one can
+// be among these. Those with equal bounds are measured all or none, as their order depends on history.
+func measureNearest(searchers []*searcher, p *probe, all []candidate, k int) []candidate {
+	m := searchers[0].meter
+	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.low, b.low) })
+	byDistance := func(a, b candidate) int {
+		if a.low != b.low {
+			return cmp.Compare(a.low, b.low)
+		}
+		return bytes.Compare(searchers[a.part].x.keys.key(a.doc), searchers[b.part].x.keys.key(b.doc))
+	}
+	var nearest []candidate
+	limit := math.Inf(1)
+	for i := 0; i < len(all) && m.err == nil; i++ {
+		c := all[i]
+		if i == 0 || c.low != all[i-1].low {
+			if len(nearest) >= k+k/8 {
+				m.sort(nearest, byDistance)
+				nearest, limit = nearest[:k], nearest[k-1].low
+			}
+			if c.low > limit {
+				break
+			}
+		}
+		c.low = searchers[c.part].measure(p, c.doc)
+		nearest = append(nearest, candidate{c.low, c.low, c.part, c.doc})
+	}
+	m.sort(nearest, byDistance)
+	return nearest[:min(len(nearest), k)]
+}
+
+// sort sorts candidates, unless the query must end.
+func (m *meter) sort(all []candidate, compare func(a, b candidate) int) {
+	if m.spend(len(all) * bits.Len(uint(len(all))) / 2) {
+		slices.SortFunc(all, compare)
+	}
+}
+
+// kthHigh returns a distance that k candidates are known not to exceed, or infinity. It changes their order.
+func (m *meter) kthHigh(all []candidate, k int) float64 {
+	if len(all) < k {
+		return math.Inf(1)
+	}
+	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.high, b.high) })
+	return all[k-1].high
+}
+
+// candidates returns each document of among that may be one of the k nearest, and within a radius. All documents of
+// among have a vector.
+func (s *searcher) candidates(p *probe, among selection, k int, radius float64, isExact bool) (all []candidate) {
+	x, count := s.vectorsOf(p.field), among.count()
+	if count == 0 || s.err != nil {
+		return nil
+	}
+	if p.floats != nil && x.store.Len() > 0 {
+		wanted := vectors.Wanted{Radius: radius + p.slack(radius), HasRadius: true}
+		wanted.Work = func(compared int) bool { return s.spend(1 + compared/comparedPerStep) }
+		if count < x.docs.len() && s.spend(count/4+x.store.Slots()/512) {
+			wanted.Within = x.slotsOf(among)
+		}
+		all = s.compare(p, wanted, k, isExact)
+	}
+	unbounded := x.outsized.all()
+	if p.floats == nil {
+		unbounded = among.all
+	}
+	for doc := range unbounded {
+		if s.spend(1) && among.has(doc) {
+			all = append(all, candidate{math.Inf(-1), math.Inf(1), int32(s.part), doc})
+		}
+	}
+	return all
+}
+
+// compare returns the candidates that the store knows of. The store counts vectors, of which a document may have many,
+// and tells distances apart that are equal as float32. So it is asked for more until it has gone beyond k documents.
+func (s *searcher) compare(p *probe, wanted vectors.Wanted, k int, isExact bool) (all []candidate) {
+	x, m := s.vectorsOf(p.field), s.measurer
+	look, docs := x.store.Signs, x.docs.len()-x.outsized.len()
+	if isExact {
+		look = x.store.Scan
+	}
+	if wanted.Count = math.MaxInt; k < docs {
+		wanted.Count = (k + 2) * ((x.store.Len() + docs - 1) / docs)
+	}
+	for ; s.err == nil; wanted.Count = 4 * len(m.found) {
+		m.found, _ = look(&p.rounded, wanted, m.found[:0]) // the meter knows if it has not finished
+		all = all[:0]
+		for _, f := range m.found {
+			bound := f.Error + p.slack(math.Abs(f.Distance)+f.Error)
+			doc := x.owners.get(f.Slot).doc
+			all = append(all, candidate{f.Distance - bound, f.Distance + bound, int32(s.part), doc})
+		}
+		if s.spend(len(all)); x.store.Len() > docs {
+			all = s.joinByDocument(all)
+		}
+		if len(m.found) < wanted.Count {
+			break
+		}
+		limit, within := s.kthHigh(all, k), 0
+		for _, f := range m.found {
+			within += int(bit(f.Distance+f.Error <= limit+p.slack(limit)))
+		}
+		if within < wanted.Count {
+			break
+		}
+	}
+	return all
+}
+
+// joinByDocument makes one candidate of those for the same document.
+func (m *meter) joinByDocument(all []candidate) []candidate {
+	m.sort(all, func(a, b candidate) int { return cmp.Compare(a.doc, b.doc) })
+	joined := all[:0]
+	for _, c := range all {
+		if last := len(joined) - 1; last >= 0 && joined[last].doc == c.doc {
+			joined[last].low, joined[last].high = min(joined[last].low, c.low), min(joined[last].high, c.high)
+		} else {
+			joined = append(joined, c)
+		}
+	}
+	return joined
+}

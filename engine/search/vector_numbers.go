@@ -1,0 +1,211 @@
+package search
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
+)
+
+// The numbers of a vector are read into float64, which holds those of each TYPE exactly.
+
+// appendVector appends the numbers of a blob or of a JSON array. For COSINE they get the length 1, unless all are 0.
+func (v *Vector) appendVector(dst []float64, value *Value) (_ []float64, err error) {
+	switch size, count := int64(len(value.Text)), int64(len(value.Elems)); {
+	case value.Kind == String && size != v.Bytes():
+		return dst, fmt.Errorf("Could not add vector with blob size %d (expected size %d)", size, v.Bytes())
+	case value.Kind != String && count != v.Dim:
+		return dst, fmt.Errorf("Invalid vector length. Expected %d, got %d", v.Dim, count)
+	}
+	from := len(dst)
+	dst = slices.Grow(dst, int(v.Dim))[:from+int(v.Dim)]
+	numbers := dst[from:]
+	if value.Kind == String {
+		v.decode(numbers, value.Text)
+	} else if err := v.convert(numbers, value.Elems); err != nil {
+		return dst, err
+	}
+	sum := sumOfSquares(numbers)
+	if !isFinite(sum) {
+		if i := slices.IndexFunc(numbers, func(n float64) bool { return !isFinite(n) }); i >= 0 {
+			return dst, fmt.Errorf("Invalid vector element at index %d: it is no finite %s", i, v.Type)
+		}
+	}
+	if v.Metric == "COSINE" {
+		v.normalize(numbers, sum)
+	}
+	return dst, nil
+}
+
+func isFinite(n float64) bool { return math.Abs(n) <= math.MaxFloat64 }
+
+func (v *Vector) decode(numbers []float64, blob []byte) {
+	switch v.Type {
+	case "FLOAT32":
+		for i := range numbers {
+			numbers[i] = float64(math.Float32frombits(binary.LittleEndian.Uint32(blob[4*i:])))
+		}
+	case "FLOAT64":
+		for i := range numbers {
+			numbers[i] = numberAt(blob[8*i:])
+		}
+	case "BFLOAT16":
+		for i := range numbers {
+			numbers[i] = float64(math.Float32frombits(uint32(binary.LittleEndian.Uint16(blob[2*i:])) << 16))
+		}
+	case "FLOAT16":
+		for i := range numbers {
+			numbers[i] = fromFloat16(binary.LittleEndian.Uint16(blob[2*i:]))
+		}
+	case "INT8":
+		for i := range numbers {
+			numbers[i] = float64(int8(blob[i]))
+		}
+	case "UINT8":
+		for i := range numbers {
+			numbers[i] = float64(blob[i])
+		}
+	}
+}
+
+func fromFloat16(bits uint16) float64 {
+	if bits&0x7c00 == 0x7c00 {
+		return math.Inf(1)
+	}
+	// In the lowest places of a float64's exponent, the bits stand for 2^-1008 times their value, subnormal ones too.
+	return math.Float64frombits(uint64(bits>>15)<<63|uint64(bits&0x7fff)<<42) * 0x1p1008
+}
+
+// convert rounds the elements of a JSON array to the TYPE. One that is too large for it becomes infinite.
+func (v *Vector) convert(numbers []float64, elems []Value) error {
+	for i := range elems {
+		n, fits := elems[i].Number, elems[i].Kind == Number
+		switch v.Type {
+		case "FLOAT32":
+			n = toFloat32(n)
+		case "BFLOAT16":
+			n = rounded(toFloat32(n), 8, -133, 0x1p128)
+		case "FLOAT16":
+			n = rounded(toFloat32(n), 11, -24, 0x1p16)
+		case "INT8":
+			fits = fits && n == math.Trunc(n) && n >= math.MinInt8 && n <= math.MaxInt8
+		case "UINT8":
+			fits = fits && n == math.Trunc(n) && n >= 0 && n <= math.MaxUint8
+		}
+		if numbers[i] = n; !fits {
+			return fmt.Errorf("Invalid vector element at index %d", i)
+		}
+	}
+	return nil
+}
+
+// toFloat32 rounds to a float32. Go leaves it to the processor what becomes of a number that is too large for that.
+func toFloat32(n float64) float64 {
+	if math.Abs(n) >= 0x1p128-0x1p103 {
+		return math.Copysign(math.Inf(1), n)
+	}
+	return float64(float32(n))
+}
+
+// rounded returns the nearest float with so many binary digits, none of them below 2^least. From end on it is infinite.
+func rounded(n float64, digits, least int, end float64) float64 {
+	_, exponent := math.Frexp(n)
+	last := max(exponent-digits, least)
+	if n = math.Ldexp(math.RoundToEven(math.Ldexp(n, -last)), last); math.Abs(n) >= end {
+		return math.Inf(1)
+	}
+	return n
+}
+
+func sumOfSquares(numbers []float64) float64 {
+	var a, b, c, d float64
+	for ; len(numbers) >= 4; numbers = numbers[4:] {
+		a, b = a+float64(numbers[0]*numbers[0]), b+float64(numbers[1]*numbers[1])
+		c, d = c+float64(numbers[2]*numbers[2]), d+float64(numbers[3]*numbers[3])
+	}
+	for _, n := range numbers {
+		a += float64(n * n)
+	}
+	return (a + b) + (c + d)
+}
+
+// normalize divides numbers, whose squares have the sum, by their length.
+func (v *Vector) normalize(numbers []float64, sum float64) {
+	if sum < 0x1p-200 || sum > 0x1p200 {
+		_, exponent := math.Frexp(max(slices.Max(numbers), -slices.Min(numbers)))
+		for i, n := range numbers {
+			numbers[i] = math.Ldexp(n, -exponent)
+		}
+		if sum = sumOfSquares(numbers); sum == 0 {
+			return
+		}
+	}
+	length := math.Sqrt(sum)
+	if v.Type != "FLOAT64" {
+		length = toFloat32(length) // as in Redis, which shows in the last digits
+	}
+	for i := range numbers {
+		numbers[i] /= length
+	}
+}
+
+// maxPlain is the greatest number with which no sum of products overflows a float32.
+const maxPlain = 0x1p48
+
+// toFloats puts the numbers into floats, if these have room and none is beyond maxPlain. Else the vector is outsized.
+func toFloats(floats []float32, numbers []float64) (isPlain bool) {
+	if len(numbers) > len(floats) {
+		return false
+	}
+	for i, n := range numbers {
+		if math.Abs(n) > maxPlain {
+			return false
+		}
+		floats[i] = float32(n)
+	}
+	return true
+}
+
+// narrowDistance is for all types but FLOAT64. It has the digits of a float32, and adds few numbers as Redis does.
+func (v *Vector) narrowDistance(a, b []float32) float64 {
+	var sum float32
+	switch isL2 := v.Metric == "L2"; {
+	case len(a) >= 16 && isL2:
+		return toFloat32(kernel.SquaredDistance(a, b))
+	case len(a) >= 16:
+		sum = float32(kernel.Dot(a, b))
+	case isL2:
+		for i := range a {
+			sum += float32((a[i] - b[i]) * (a[i] - b[i]))
+		}
+		return float64(sum)
+	default:
+		for i := range a {
+			sum += float32(a[i] * b[i])
+		}
+	}
+	return float64(1 - sum)
+}
+
+// wideDistance calculates in float64. Its result may be infinite, but is never NaN.
+func (v *Vector) wideDistance(a, b []float64) (distance float64) {
+	if v.Metric == "L2" {
+		for i := range a {
+			distance += float64((a[i] - b[i]) * (a[i] - b[i]))
+		}
+	} else {
+		for i := range a {
+			distance += float64(a[i] * b[i])
+		}
+		distance = 1 - distance
+	}
+	switch {
+	case distance != distance:
+		return math.Inf(1)
+	case v.Type != "FLOAT64":
+		return toFloat32(distance)
+	}
+	return distance
+}
