@@ -162,5 +162,6 @@ func (q *query) allows(key string, d document) bool {
 	if i := slices.IndexFunc(q.hits, func(h hit) bool { return h.key == key }); i >= 0 {
 		return q.hits[i].document == d
 	}
-	return !q.matches(d) || q.total > len(q.hits) && compareHits(q.hits[len(q.hits)-1], hit{key, d}) < 0
+	mayHaveMore := q.total > len(q.hits) || q.nearest && q.total == q.limit
+	return !q.matches(d) || mayHaveMore && compareHits(q.hits[len(q.hits)-1], hit{key, d}) < 0
 }

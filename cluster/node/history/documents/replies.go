@@ -124,6 +124,9 @@ func (q *query) compare(read []client.Value) (fault string) {
 		}
 	}
 	slices.SortFunc(all, compareHits)
+	if q.nearest {
+		all = all[:min(len(all), q.offset+q.limit)]
+	}
 	want := all[min(q.offset, len(all)):min(q.offset+q.limit, len(all))]
 	if q.total != len(all) || !slices.Equal(q.hits, want) {
 		return fmt.Sprintf("a scan in its transaction gives %d of %d: %v", len(want), len(all), want)

@@ -12,6 +12,8 @@
 //
 // The other keys are loose: they expire, change field by field, and are renamed. Some queries are in a transaction that
 // reads all keys, the loose ones too. Their replies must equal a scan of what that has read.
+//
+// The number n of a document is also its vector, as the byte of its digit. So the nearest to "0" have the least n.
 package documents
 
 import (
@@ -117,6 +119,7 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	if q.sorted = r.IntN(3) > 0; q.sorted {
 		q.limit = pick(r, 2, 5, 100)
 	}
+	q.byRadius, q.nearest = r.IntN(4) == 0, q.sorted && r.IntN(3) == 0
 	if q.scans = !h.Cut && r.IntN(3) == 0; q.scans && q.sorted {
 		q.offset = r.IntN(3)
 	}
@@ -147,9 +150,11 @@ func (h *History) writes(key string, d document, now time.Duration, command []st
 }
 
 func (k kind) create(index string) []string {
-	schema := "HASH PREFIX 1 hash: SCHEMA color TAG n NUMERIC SORTABLE text TEXT"
+	const vector = " 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2"
+	schema := "HASH PREFIX 1 hash: SCHEMA color TAG n NUMERIC SORTABLE text TEXT n AS v VECTOR FLAT" + vector
 	if k == jsons {
-		schema = "JSON PREFIX 1 json: SCHEMA $.color AS color TAG $.n AS n NUMERIC $.text AS text TEXT"
+		schema = "JSON PREFIX 1 json: SCHEMA $.color AS color TAG $.n AS n NUMERIC $.text AS text TEXT " +
+			"$.v AS v VECTOR HNSW" + vector
 	}
 	return append([]string{"FT.CREATE", index, "ON"}, strings.Fields(schema)...)
 }
@@ -158,7 +163,10 @@ func (k kind) set(key string, d document) []string {
 	if k == hashes {
 		return []string{"HSET", key, "id", d.ID, "color", d.Color, "n", strconv.Itoa(d.N), "text", d.Text}
 	}
-	text, _ := json.Marshal(d) // it has texts and a number
+	text, _ := json.Marshal(struct { // it has texts and numbers
+		document
+		V [1]int `json:"v"`
+	}{d, [1]int{'0' + d.N}})
 	return []string{"JSON.SET", key, "$", string(text)}
 }
 
@@ -172,7 +180,7 @@ func (h *History) changeLoose(r *rand.Rand, k kind) [][]string {
 			return [][]string{pick(r, []string{"HINCRBY", key, "n", "1"}, []string{"HDEL", key, "color"},
 				[]string{"HPEXPIRE", key, ms, "FIELDS", "1", pick(r, "n", "color", "text")})}
 		}
-		return [][]string{pick(r, []string{"JSON.NUMINCRBY", key, "$.n", "1"}, []string{"JSON.DEL", key, "$.color"},
+		return [][]string{pick(r, []string{"JSON.NUMINCRBY", key, "$..*", "1"}, []string{"JSON.DEL", key, "$.color"},
 			[]string{"JSON.SET", key, "$.text", `"` + pick(r, words...) + `"`})}
 	case 3, 4:
 		return [][]string{{"DEL", key}, k.set(key, h.newDocument(r))}
@@ -187,6 +195,8 @@ type query struct {
 	color, word   string // "": any
 	least, most   int
 	sorted        bool // by n; else by score, which is not checked
+	byRadius      bool // a range of vectors stands for most
+	nearest       bool // it is a KNN for offset+limit documents, sorted by distance
 	offset, limit int
 	scans         bool // its transaction reads all keys
 
@@ -203,15 +213,25 @@ type hit struct {
 
 func (q *query) commands() [][]string {
 	text := fmt.Sprintf("@n:[%d %d]", q.least, q.most)
+	if q.byRadius {
+		text = fmt.Sprintf("@n:[%d inf] @v:[VECTOR_RANGE %d $zero]", q.least, q.most*q.most)
+	}
 	if q.color != "" {
 		text += " @color:{" + q.color + "}"
 	}
 	if q.word != "" {
 		text += " " + q.word
 	}
+	by := "n"
+	if q.nearest {
+		text, by = fmt.Sprintf("(%s)=>[KNN %d @v $zero AS distance]", text, q.offset+q.limit), "distance"
+	}
 	all := [][]string{{"FT.SEARCH", q.index, text, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit)}}
 	if q.sorted {
-		all[0] = append(all[0], "SORTBY", "n")
+		all[0] = append(all[0], "SORTBY", by)
+	}
+	if q.nearest || q.byRadius {
+		all[0] = append(all[0], "PARAMS", "2", "zero", "0", "DIALECT", "2")
 	}
 	if q.scans {
 		for _, key := range q.kind.keys() {
