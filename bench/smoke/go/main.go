@@ -1,7 +1,7 @@
 // Command smoke runs Go's client libraries, and what is built on them, against
 // one server. It is a module of its own, so that Foxtail needs none of them.
 //
-//	smoke go-redis|rueidis|asynq|redsync|documents-go-redis PORT [SECONDS]
+//	smoke go-redis|rueidis|asynq|redsync|{documents,vectors}-go-redis PORT [SECONDS]
 //	smoke locks SECONDS SENTINEL...
 //
 // FLUSHDB is the first thing each does. With SECONDS those that can go on
@@ -30,7 +30,7 @@ type task struct {
 
 var tasks = map[string]func(task) error{
 	"go-redis": goRedis, "rueidis": rueidisCache, "asynq": asynqJobs, "redsync": redsyncLocks,
-	"load": load, "documents-go-redis": documents,
+	"load": load, "documents-go-redis": documents, "vectors-go-redis": vectors,
 	"go-redis-cluster": shards("go-redis-cluster"), "go-redis-plain": shards("go-redis-plain"),
 	"rueidis-cluster": shards("rueidis-cluster"), "rueidis-plain": shards("rueidis-plain"),
 }
@@ -48,7 +48,8 @@ func main() {
 		return
 	}
 	if len(os.Args) < 3 || tasks[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: smoke go-redis|rueidis|asynq|redsync|documents-go-redis PORT [SECONDS]")
+		fmt.Fprintln(os.Stderr, "usage: smoke go-redis|rueidis|asynq|redsync|"+
+			"{documents,vectors}-go-redis PORT [SECONDS]")
 		os.Exit(2)
 	}
 	seconds := 0

@@ -1,0 +1,136 @@
+"""Usage: python3 redis_vl.py PORT [SECONDS]   (with the package redisvl installed)
+
+The kinds of query that redisvl sends as FT.SEARCH, on hashes and JSON, its semantic cache and its message history.
+With SECONDS, answers are cached for so long, and each must be found as soon as it is acknowledged.
+"""
+import hashlib
+import sys
+import time
+
+try:
+    import redisvl
+except ImportError:
+    print("skipped: there is no redisvl: install micromamba, or name a Python that has it in REDISVL_PYTHON")
+    sys.exit()
+import redis
+from redisvl.extensions.cache.llm import SemanticCache
+from redisvl.extensions.message_history import SemanticMessageHistory
+from redisvl.index import SearchIndex
+from redisvl.query import CountQuery, FilterQuery, TextQuery, VectorQuery, VectorRangeQuery
+from redisvl.query.filter import Geo, GeoRadius, Num, Tag, Text
+from redisvl.redis.utils import array_to_buffer
+from redisvl.utils.vectorize import CustomVectorizer
+
+URL = f"redis://127.0.0.1:{sys.argv[1]}"
+SECONDS = float(sys.argv[2]) if len(sys.argv) > 2 else 0
+ANIMALS = [
+    {"name": "fox", "about": "red fox", "kind": "wild", "legs": 4, "at": "13.4,52.5"},
+    {"name": "cub", "about": "red fox in a den", "kind": "wild", "legs": 4, "at": "2.3,48.9"},
+    {"name": "hen", "about": "red hen", "kind": "tame", "legs": 2, "at": "13.5,52.4"},
+    {"name": "whale", "about": "blue whale", "kind": "wild", "legs": 0, "at": "-30,40"},
+]
+
+
+def embed(text, **_):
+    """Each word has a direction of its own, and a text is their sum."""
+    words = [hashlib.shake_128(word.encode()).digest(384) for word in text.split()]
+    return [sum(b / 255 - 0.5 for b in column) for column in zip(*words)]
+
+
+def same(got, want):
+    assert got == want, f"got {got}, want {want}"
+
+
+def queries(storage, algorithm, dtype):
+    attrs = {"dims": 384, "algorithm": algorithm, "datatype": dtype, "distance_metric": "cosine"}
+    kinds = {"name": "tag", "about": "text", "kind": "tag", "legs": "numeric", "at": "geo"}
+    fields = [{"name": name, "type": kind} for name, kind in kinds.items()] + [{"name": "v", "type": "vector", "attrs": attrs}]
+    schema = {"index": {"name": "animals", "prefix": "animal", "storage_type": storage}, "fields": fields}
+    index = SearchIndex.from_dict(schema, redis_url=URL)
+    index.create()
+    stored = (lambda v: v) if storage == "json" else (lambda v: array_to_buffer(v, dtype))
+    index.load([{**animal, "v": stored(embed(animal["about"]))} for animal in ANIMALS], id_field="name")
+
+    def near(kind=VectorQuery, **options):
+        return kind(embed("red fox"), "v", return_fields=["name"], dtype=dtype, **options)
+
+    def finds(query, names):
+        same(" ".join(hit["name"] for hit in index.query(query)), names)
+
+    finds(near(num_results=3), "fox cub hen")
+    finds(near(sort_by="legs", num_results=3, filter_expression=Tag("name") != "cub"), "whale hen fox")
+    finds(near(filter_expression=(Tag("kind") == "wild") & (Num("legs") < 4)), "whale")
+    finds(near(filter_expression=(Text("about") % "den") | (Tag("kind") == "tame")), "cub hen")
+    finds(near(filter_expression=Geo("at") == GeoRadius(13, 52, 200, "km")), "fox hen")
+    finds(near(filter_expression=Num("legs") >= 2, hybrid_policy="BATCHES", batch_size=2), "fox cub hen")
+    finds(near(VectorRangeQuery, distance_threshold=0.7), "fox cub hen")
+    finds(near(VectorRangeQuery, distance_threshold=0.7, filter_expression=Num("legs") == 2), "hen")
+    if algorithm == "hnsw":
+        finds(near(ef_runtime=50, num_results=1), "fox")
+        finds(near(VectorRangeQuery, distance_threshold=0.1, epsilon=0.05), "fox")
+    finds(FilterQuery(Tag("kind") == "wild", return_fields=["name"], sort_by="legs", num_results=1), "whale")
+    finds(TextQuery("hen", "about", return_fields=["name"], stopwords=None), "hen")
+    same(index.query(CountQuery(Num("legs") > 0)), 3)
+    assert abs(float(index.query(near())[0]["vector_distance"])) < 1e-5
+    same([len(page) for page in index.paginate(near(), page_size=3)], [3, 1])
+    same([len(hits) for hits in index.batch_query([near(num_results=1), near(num_results=2)])], [1, 2])
+    same(SearchIndex.from_existing("animals", redis_url=URL).schema.fields["v"].attrs.dims, 384)
+    same(index.clear(), 4)
+    index.delete()
+
+
+def cache():
+    answers = SemanticCache("answers", vectorizer=CustomVectorizer(embed), redis_url=URL, distance_threshold=0.2, ttl=600,
+                            filterable_fields=[{"name": "user", "type": "tag"}])
+    key = answers.store("where does the red fox live", "in a den", metadata={"model": "none"}, filters={"user": "ann"})
+    hit, = answers.check("where does the fox live")
+    same((hit["response"], hit["metadata"]), ("in a den", {"model": "none"}))
+    same(answers.check("what do whales eat"), [])
+    same(answers.check("where does the fox live", filter_expression=Tag("user") == "bob"), [])
+    answers.drop(keys=[key])
+    same(answers.check("where does the red fox live"), [])
+    return answers
+
+
+def history():
+    chat = SemanticMessageHistory("chat", vectorizer=CustomVectorizer(embed), redis_url=URL)
+    chat.store("where does the fox live", "a den is its home")
+    chat.store("what do whales eat", "krill mostly")
+    same([m["content"] for m in chat.get_recent(top_k=2)], ["what do whales eat", "krill mostly"])
+    same([m["content"] for m in chat.get_relevant("where does the red fox live")], ["where does the fox live"])
+    chat.drop()
+    same(len(chat.messages), 3)
+    chat.delete()
+
+
+def insist(call):
+    """Calls again after the errors that README documents for the time in which a leader is lost."""
+    while True:
+        try:
+            return call()
+        except Exception as error:  # redisvl wraps those of redis-py
+            causes = (error, error.__cause__, error.__context__)
+            if not SECONDS or not any(isinstance(e, (redis.ConnectionError, redis.exceptions.MasterDownError))
+                                      or "UNCERTAIN" in str(e) for e in causes):
+                raise
+            time.sleep(0.02)
+
+
+def check_all():
+    redis.Redis.from_url(URL).flushdb()
+    queries("hash", "flat", "float32")
+    queries("json", "hnsw", "float64")
+    queries("hash", "hnsw", "bfloat16")
+    queries("json", "flat", "float16")
+    history()
+    return cache()
+
+
+answers = insist(check_all)
+n, end = 0, time.monotonic() + SECONDS
+while time.monotonic() < end:
+    n += 1
+    insist(lambda: answers.store(f"question {n}", f"answer {n}"))
+    same([hit["response"] for hit in insist(lambda: answers.check(f"question {n}"))], [f"answer {n}"])
+same(insist(lambda: answers.index.query(CountQuery("*"))), n)
+print(f"redisvl {redisvl.__version__}: ok")
