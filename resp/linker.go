@@ -34,7 +34,7 @@ const (
 	linkEditsMax = 4
 	// linkShare is after how many steps a job makes way for another set.
 	linkShare = 64
-	// linkRest is the pause after a job that found little to do, or failed. So single writes share a clone and an entry.
+	// linkRest is the pause after a job that found little to do, or failed. So single writes share one entry.
 	linkRest = 20 * time.Millisecond
 )
 

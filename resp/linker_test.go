@@ -58,7 +58,8 @@ func (l *linking) finish() {
 			break
 		}
 	}
-	if info := l.c.do("INFO", "stats"); !strings.Contains(info, "vector_links_pending:0\r\n") || l.srv.linker.job != nil {
+	info := l.c.do("INFO", "stats")
+	if !strings.Contains(info, "vector_links_pending:0\r\n") || l.srv.linker.job != nil {
 		l.t.Fatalf("work is left: %s", info)
 	}
 }
