@@ -21,8 +21,8 @@ var inEngine = []Mistake{
 		{"engine", "Call.completeIndex", `!ix.advance(def, numbers)`, `false`},
 	}},
 	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
-		{"engine", "Restore", `e.indexes.maintain() {`,
-			`e.indexes.maintain() { for _, b := range e.indexes.of(0) { b.prefixes = nil }`},
+		{"engine", "Restore", `e.indexes.buildAll()`,
+			`for _, b := range e.indexes.of(0) { b.prefixes = nil }; e.indexes.buildAll()`},
 	}},
 	{"index-lost-in-move", false, "the query", []change{
 		{"engine", "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},
