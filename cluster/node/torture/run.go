@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/history/vectorsets"
 	"github.com/laurocaetano/foxtail/cluster/node/sim"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/load"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
@@ -153,6 +154,7 @@ func (r *run) draw() (chosen []fault, err error) {
 // start starts the nodes, all with the same list of addresses.
 func (r *run) start() error {
 	args := []string{"--enable-debug-command", "local", "--dir-quota", noQuota}
+	args = append(args, "--vector-set-links-from", fmt.Sprint(vectorsets.LinksFrom))
 	if r.opt.Netns {
 		args = append(args, "--enable-debug-command", "yes", "--protected-mode", "no") // the clients have another address
 	}

@@ -29,6 +29,8 @@
 //	    keys take the place of the old ones, which are read a last time and checked while the load goes on.
 //	L10 Each reply of FT.SEARCH is that of a scan at a moment between request and reply (package documents), while
 //	    hashes and JSON documents change and expire, and indexes are created over them and dropped.
+//	L11 Each reply of VSIM is that of a scan (package vectorsets), while vectors are added, replaced and removed, and
+//	    the leader chooses their links.
 //
 // A call without a reply, or with -UNCERTAIN, may take effect at any later time. Every
 // other error reply means that the call was not applied, and is checked as such.

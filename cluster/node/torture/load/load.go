@@ -21,7 +21,7 @@ type Options struct {
 	Moves bool     // the keys move between shards
 	Pages string   // directory for pictures of illegal histories; none if empty
 
-	Searches bool // some clients use documents and indexes, which all nodes must know
+	Searches bool // some clients use documents, indexes and vector sets, which all nodes must know
 }
 
 const (
@@ -37,6 +37,7 @@ const (
 	subscriberID = 200
 	transactorID = 250
 	searcherID   = 280
+	vectorsID    = 290
 	readerID     = 300
 	followerID   = 999
 	checkerID    = 1000
@@ -61,6 +62,7 @@ type Load struct {
 
 	follower follower // of its client, and of Verify
 	searched searched
+	vectors  vectors
 
 	mu                      sync.Mutex
 	report                  Report
@@ -104,6 +106,7 @@ func Start(opt Options) *Load {
 	many(len(opt.Addrs)*readersPerNode, readerID, func(id int) { l.readAt(id, id%len(opt.Addrs)) })
 	if l.searched.history.Cut = opt.Moves; opt.Searches {
 		many(searchers, searcherID, l.search)
+		many(vectorClients, vectorsID, l.useVectors)
 	}
 	l.clients.Go(l.probe)
 	if !opt.Moves { // database 0 may be cut, and can't have such a stream then
@@ -209,6 +212,7 @@ func (l *Load) Stop() {
 	close(l.left)
 	<-l.checked
 	l.checkQueries()
+	l.vectors.check(l)
 	if l.set != nil {
 		c := l.newClient(checkerID)
 		defer c.close()
@@ -246,6 +250,9 @@ func (l *Load) Verify(addr string) error {
 	}
 	if l.opt.Searches {
 		if err := l.verifyIndexes(c); err != nil {
+			return err
+		}
+		if err := l.vectors.verify(c); err != nil {
 			return err
 		}
 	}

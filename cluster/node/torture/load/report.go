@@ -18,6 +18,7 @@ type Report struct {
 	Locks                            int            // taken
 	Transactions                     int            // over several keys, all checked
 	Queries                          int            // that have found their index; Stop checks them
+	VectorQueries                    int            // that have found something; Stop checks them
 	Errors                           map[string]int // error replies by code
 	Problems                         []string       // the first of them
 	ProblemsCount                    int
@@ -25,12 +26,13 @@ type Report struct {
 
 // Report returns what is known by now.
 func (l *Load) Report() Report {
+	vectorQueries := l.vectors.answered()
 	l.searched.mu.Lock()
 	defer l.searched.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.report
-	r.Queries = l.searched.history.Answered
+	r.Queries, r.VectorQueries = l.searched.history.Answered, vectorQueries
 	r.Errors, r.Problems = maps.Clone(r.Errors), slices.Clone(r.Problems)
 	return r
 }
@@ -56,8 +58,8 @@ func (r Report) String() string {
 	}
 	return fmt.Sprintf(`operations   %d: %d writes acknowledged, %d refused, %d of unknown outcome; %d reads
 checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d keys read again
-searched     %d queries of indexes
+searched     %d queries of indexes, %d of vector sets
 errors       %s`, r.Acknowledged+r.Refused+r.Uncertain+r.Reads, r.Acknowledged, r.Refused, r.Uncertain, r.Reads,
-		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries,
+		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries, r.VectorQueries,
 		strings.Join(codes, ", "))
 }
