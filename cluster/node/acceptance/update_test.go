@@ -51,6 +51,7 @@ func TestUpdate(t *testing.T) {
 			for _, line := range searchCommands[:2] { // a new node answers the read: it has no such index
 				talkTo(t, n.Addr()).want(line, "unknown command")
 			}
+			talkTo(t, n.Addr()).want(addVector, "unknown command")
 			n.WaitFor("answers of all nodes", func() error { return hearsAll(n, c.Nodes) })
 		}
 	}
@@ -61,6 +62,7 @@ func TestUpdate(t *testing.T) {
 	for i, line := range searchCommands {
 		talkTo(t, c.Nodes[i].Addr()).want(line, []string{"OK", "OK", "doc"}[i])
 	}
+	talkTo(t, first.Addr()).want(addVector, "1")
 
 	last.Kill()
 	last.Exe = older
@@ -74,7 +76,11 @@ func TestUpdate(t *testing.T) {
 		t.Errorf("writes: %q", got)
 	}
 	talkTo(t, last.Addr()).want(searchCommands[2], "doc")
+	talkTo(t, last.Addr()).want("VSIM vectors VALUES 2 1 1", "fox")
 }
+
+// addVector does not exist below level 4.
+const addVector = "VADD vectors VALUES 2 1 0 fox"
 
 // searchCommands are two writes that do not exist below level 4, and a read of what they make.
 var searchCommands = []string{

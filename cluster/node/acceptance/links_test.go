@@ -1,0 +1,163 @@
+package acceptance
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// vectorOf returns the words for the vector of a number.
+func vectorOf(i int) string {
+	r, text := rand.New(rand.NewPCG(1, uint64(i))), "VALUES 12"
+	for range 12 {
+		text += " " + strconv.Itoa(r.IntN(200)-100)
+	}
+	return text
+}
+
+// addVectors adds the elements with some numbers to a set, in one pipeline.
+func (c talk) addVectors(key string, from, to int) {
+	c.t.Helper()
+	for i := from; i < to; i++ {
+		if err := c.conn.Send(strings.Fields(fmt.Sprintf("VADD %s %s e%d EF 40", key, vectorOf(i), i))...); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	for i := from; i < to; i++ {
+		if v, err := c.conn.Receive(); err != nil || v.IsError() {
+			c.t.Fatalf("VADD of %d: %v, %v", i, v, err)
+		}
+	}
+}
+
+func waitForLinks(n *harness.Node, key string) {
+	n.WaitFor("links", func() error {
+		v, err := harness.Ask(n.Addr(), "VINFO", key)
+		if pending := v.Field("links-pending").Int; err == nil && (pending > 0 || len(v.Elems) == 0) {
+			err = fmt.Errorf("%d are pending", pending)
+		}
+		return err
+	})
+}
+
+// sameGraph returns the links of some elements from a number on, and approximate replies, which all nodes must share.
+func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (graph string) {
+	t.Helper()
+	for _, n := range nodes {
+		waitForLinks(n, key)
+		c, got := talkTo(t, n.Addr()), ""
+		for i := from; i < from+20; i++ {
+			links := c.say(fmt.Sprintf("VLINKS %s e%d", key, i))
+			if !strings.Contains(links, "e") {
+				t.Fatalf("%s: e%d has no links: %s", n.Name, i, links)
+			}
+			got += links + c.say(fmt.Sprintf("VSIM %s %s WITHSCORES COUNT 5 EF 5", key, vectorOf(-i))) + "\n"
+		}
+		if graph != "" && got != graph {
+			t.Fatalf("%s replies\n%s\nand %s\n%s", n.Name, got, nodes[0].Name, graph)
+		}
+		graph = got
+	}
+	return graph
+}
+
+// The leader is killed right after many writes. The next one goes on with their links, and all nodes have one graph:
+// also the one that starts again, and one that is restored from the log of a backup.
+func TestLinksSurviveTheLeader(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3, "--vector-set-links-from", "100")
+	leader, client := c.Leader(), talkTo(t, c.Followers()[0].Addr())
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := child.Command(harness.Binary(t), args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v: %s", args[0], err, out)
+		}
+		return string(out)
+	}
+	backup, restored := filepath.Join(t.TempDir(), "backup"), harness.NewNode(t, "restored")
+	client.addVectors("v", 0, 200)
+	run("backup", "--from", leader.Addr(), backup)
+	size := rounds(2000, 5000, 20_000)
+	client.addVectors("v", 200, size)
+	leader.Kill()
+	c.Leader()
+	client.want("VSIM v "+vectorOf(size-1)+" COUNT 1", fmt.Sprint("e", size-1))
+	for i := range size / 8 {
+		client.want(fmt.Sprint("VREM v e", i), "1")
+	}
+	leader.Start()
+	graph := sameGraph(t, "v", size/2, c.Nodes...)
+
+	run("backup", "--from", c.Leader().Addr(), backup)
+	if log := run("log", backup); !strings.Contains(log, `(links in the vector set "v", `) {
+		t.Errorf("the log shows no links: %.500s", log)
+	}
+	run("restore", backup, "--dir", restored.Dir)
+	restored.Start()
+	if sameGraph(t, "v", size/2, restored) != graph {
+		t.Error("the backup has another graph")
+	}
+}
+
+// A set moves with its database, and another one with its slot. They are right at once, and get links at the new shard.
+func TestVectorSetsMove(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 0)
+	for _, shard := range []string{"1", "2", "2"}[:rounds(2, 3, 3)] {
+		c.Add("--shard", shard, "--vector-set-links-from", "100")
+	}
+	size, client := rounds(400, 5000, 50_000), talkTo(t, c.Nodes[0].Addr())
+	// move adds vectors all the while, and compares the replies with those of a set that stays in database 2.
+	stays := talkTo(t, c.Nodes[0].Addr())
+	stays.want("SELECT 2", "OK")
+	move := func(command string) {
+		t.Helper()
+		stays.say("DEL v")
+		n := size
+		for _, to := range []talk{client, stays} {
+			to.addVectors("v", 0, n)
+		}
+		client.want(command, "OK")
+		c.Nodes[0].WaitFor("the move", func() error {
+			for _, to := range []talk{client, stays} {
+				to.addVectors("v", n, n+1)
+				to.say(fmt.Sprint("VREM v e", n-size))
+			}
+			n++
+			v, err := harness.Ask(c.Nodes[0].Addr(), "FOXTAIL", "SHARDS")
+			for _, shard := range v.Elems {
+				if len(shard.Field("moves").Elems) > 0 {
+					err = errors.New("not yet")
+				}
+			}
+			query := "VSIM v " + vectorOf(n-1) + " WITHSCORES TRUTH"
+			client.want(query, stays.say(query))
+			return err
+		})
+		client.want("VCARD v", strconv.Itoa(size))
+	}
+	client.want("SELECT 1", "OK")
+	move("FOXTAIL MOVE DB 1 TO 2")
+	client.want("SELECT 0", "OK")
+	client.say("FOXTAIL BALANCE CUT")
+	slot, _ := strconv.Atoi(strings.TrimLeft(client.say("CLUSTER KEYSLOT v"), ":"))
+	move(fmt.Sprintf("FOXTAIL MOVE SLOTS %d-%d TO 2", slot/512*512, slot/512*512+511))
+	sameGraph(t, "v", size-20, c.Nodes...)
+	for _, n := range c.Nodes[1:] {
+		n.WaitFor("the links of both sets", func() error {
+			info := do(t, n, "INFO", "stats")
+			if !strings.Contains(info, "vector_links_pending:0\r") || strings.Contains(info, "vector_link_edits:0\r") {
+				return errors.New(info)
+			}
+			return nil
+		})
+	}
+}
