@@ -98,6 +98,8 @@
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
 //	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction.
 //	    At each snapshot, after each restore and at the end, each index equals one made anew (searchers.go).
+//	C21 Each reply of VSIM is that of a scan. Edits of links change only the set that they were chosen for, each graph
+//	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
 //
 // # What catches what
 //

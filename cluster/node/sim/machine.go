@@ -79,9 +79,11 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}
+		checkEdits := m.watchEdits(data)
 		if err := m.apply(*e, data); err != nil {
 			return err
 		}
+		checkEdits()
 		if m.behind != nil && m.p.w.source != nil && !m.p.core.IsBehind() {
 			m.p.w.source.compare(m.p)
 		}
@@ -94,6 +96,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		}
 		if e.Index%hashEvery == 0 && (m.behind == nil || !m.p.core.IsBehind()) {
 			m.checker.state(m.p, e.Index, m.hash(), "applied")
+			m.checkLinks()
 		}
 	}
 	return nil
@@ -135,6 +138,7 @@ func (m *machine) hash() uint64 {
 func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	m.checker.state(m.p, m.state().Applied(), m.hash(), "snapshot")
 	m.checkIndexes()
+	m.checkLinks()
 	m.p.w.stats.Snapshots++
 	return m.state().Snapshot(), nil
 }
@@ -165,6 +169,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		m.checker.restored(m.p, now)
 		m.checker.state(m.p, now, m.hash(), "restored")
 		m.checkIndexes()
+		m.checkLinks()
 	}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/history"
+	"github.com/laurocaetano/foxtail/cluster/node/history/vectorsets"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/config"
 )
@@ -33,7 +34,7 @@ func newCore(p *proc) *node.Core {
 			Background: background, Wait: p.Wait,
 			Config: cfg, Log: p.w.trace.logger(p.i), Rand: p.w.rng("sessions", p.i<<20+p.generation), Now: p.instant(), Propose: p.relay, BatchMax: batchMax, Level: p.level,
 			Pause: func() bool { return p.rand.IntN(8) == 0 }, ScriptSteps: scriptSteps, DivideKeys: 2,
-			BuildSteps: 2,
+			BuildSteps: 2, LinksFrom: vectorsets.LinksFrom, LinkSteps: 2,
 		})
 		if err == nil {
 			if p.w.source != nil || p.w.shards {

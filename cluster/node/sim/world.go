@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // Options say which run to make. The same options give the same run.
@@ -88,6 +90,8 @@ type Stats struct {
 	Evicted                   int // keys, at the node that knows of most
 	Reads, ReadsFailed        int
 	Queries                   int // that have found their index
+	VectorQueries             int // that have found something
+	LinkEdits                 int // applied, at the node that knows of most
 	Entries                   int // committed
 	Leaders                   int // terms that had one
 	Snapshots, Restores       int
@@ -121,16 +125,17 @@ type world struct {
 	groups    uint32
 	cfg       knobs
 
-	lists    bool          // all nodes have the same list of addresses, and find their cluster by it
-	updates  bool          // nodes begin with the version before, and are updated one after the other
-	sessions bool          // clients use group 1 by RESP, through sessions
-	cleared  bool          // an operator has removed a member that is gone for good
-	evicts   bool          // they change maxmemory as they go, so that keys go, or writes are refused
-	calm     time.Duration // when the last fault ended; 0: faults go on
-	shards   bool          // there are nodes of a second shard, and the database of all clients moves between the two
-	cuts     bool          // that database is cut at some time, and then its parts move
-	source   *source       // that the cluster follows at first; nil: none, or not any more
-	consumer *consumer     // nil: none
+	lists    bool           // all nodes have the same list of addresses, and find their cluster by it
+	updates  bool           // nodes begin with the version before, and are updated one after the other
+	sessions bool           // clients use group 1 by RESP, through sessions
+	cleared  bool           // an operator has removed a member that is gone for good
+	evicts   bool           // they change maxmemory as they go, so that keys go, or writes are refused
+	calm     time.Duration  // when the last fault ended; 0: faults go on
+	shards   bool           // there are nodes of a second shard, and the database of all clients moves between the two
+	cuts     bool           // that database is cut at some time, and then its parts move
+	source   *source        // that the cluster follows at first; nil: none, or not any more
+	consumer *consumer      // nil: none
+	vectors  *vectorClients // nil: none
 	actors   []actor
 	disaster bool          // one comes in which a majority of the disks goes back, or is lost
 	mixed    bool          // each process has an appendfsync of its own
@@ -379,7 +384,7 @@ func (w *world) replied() bool {
 	return true
 }
 
-// level reports whether all nodes have applied all entries, and none is about to expire a key.
+// level reports whether all nodes have applied all entries, and none is about to expire a key or choose links.
 func (w *world) level() bool {
 	for _, b := range w.checkers {
 		for _, p := range w.procs {
@@ -390,6 +395,9 @@ func (w *world) level() bool {
 		if l := w.leader(b.group); l != nil {
 			if ms, ok := l.machines[b.group].state().Deadline(); ok && ms <= w.earliest() {
 				return false // a key or a blocked call must expire
+			}
+			if engine.NeedsLinks(l.machines[b.group].state()) {
+				return false
 			}
 		}
 	}
@@ -481,9 +489,9 @@ func (w *world) result(err error) Result {
 func (r Result) String() string {
 	s := r.Stats
 	return fmt.Sprintf("seed %d: %d nodes, %v, %v simulated, %d faults; %d entries, %d terms with leaders, %d restarts, %d updates, %d joins, %d snapshots, %d restored, %d damaged disks; "+
-		"writes %d acknowledged, %d dropped, %d uncertain, %d killed, %d keys evicted; reads %d, %d failed; %v from healing to a write at every node; hash %016x",
+		"writes %d acknowledged, %d dropped, %d uncertain, %d killed, %d keys evicted; reads %d, %d failed; %d edits of links; %v from healing to a write at every node; hash %016x",
 		r.Seed, r.Nodes, r.Mode, r.Simulated.Round(time.Millisecond), r.Faults, s.Entries, s.Leaders, s.Restarts, s.Updates, s.Joins, s.Snapshots, s.Restores, s.Damaged,
-		s.Acked, s.Dropped, s.Uncertain, s.Killed, s.Evicted, s.Reads, s.ReadsFailed, s.Outage.Round(time.Millisecond), r.Hash)
+		s.Acked, s.Dropped, s.Uncertain, s.Killed, s.Evicted, s.Reads, s.ReadsFailed, s.LinkEdits, s.Outage.Round(time.Millisecond), r.Hash)
 }
 
 var errTimeout = errors.New("i/o timeout")

@@ -1,0 +1,170 @@
+package sim
+
+import (
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history/vectorsets"
+	"github.com/laurocaetano/foxtail/engine"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// In some runs a few clients change vector sets and search them at any node. Package vectorsets checks the replies. The
+// sets get links from a small size on, and these are part of the state that all nodes compare (C6).
+
+func init() {
+	casts = append(casts, func(w *world) actor {
+		if !w.sessions || w.source != nil || w.rng("vectors", 0).IntN(2) == 0 {
+			return nil
+		}
+		w.vectors = &vectorClients{w: w}
+		for i := range vectorClientsCount {
+			c := &vectorClient{x: w.vectors, talker: talker{w: w, rand: w.rng("vector client", i)}}
+			c.of = c
+			w.vectors.all = append(w.vectors.all, c)
+		}
+		return w.vectors
+	})
+}
+
+const vectorClientsCount = 3
+
+type vectorClients struct {
+	w       *world
+	all     []*vectorClient
+	history vectorsets.History
+	stopped bool
+}
+
+func (x *vectorClients) start() {
+	for _, c := range x.all {
+		c.again()
+	}
+}
+
+// end waits until each client has asked each set a last time.
+func (x *vectorClients) end() {
+	x.stopped = true
+	x.w.until("the last queries for vectors have replies", settleLimit, func() bool {
+		for _, c := range x.all {
+			if c.lastAnswered < len(vectorsets.Keys) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// check comes when no leader has work left (world.level).
+func (x *vectorClients) check() {
+	w := x.w
+	if err := x.history.Check(w.lostSince(w.checkers[0])); err != nil {
+		w.failf("%v", err)
+	}
+	for _, p := range w.procs {
+		if p.used && p.core != nil {
+			p.machines[p.group()].checkLinks()
+			w.stats.LinkEdits = max(w.stats.LinkEdits, int(p.core.State().Stats().LinkEdits))
+		}
+	}
+	w.trace.add(0, "vectors", "%d queries", x.history.Answered)
+	w.stats.VectorQueries = x.history.Answered
+}
+
+// checkLinks fails the run unless each graph is sound, and the node knows all sets that need work.
+func (m *machine) checkLinks() {
+	if m.p.w.vectors == nil {
+		return
+	}
+	if err := engine.CheckLinks(m.state()); err != nil {
+		m.p.w.failf("node %d after entry %d: the links of a vector set are wrong: %v", m.p.i, m.given, err)
+	}
+}
+
+// watchEdits is called before an entry is applied, and what it returns after that. It fails the run if the entry has
+// only edits, and these change another set than they were chosen for.
+func (m *machine) watchEdits(data []byte) (after func()) {
+	after = func() {}
+	if m.p.w.vectors == nil || m.behind == nil || m.p.core.IsBehind() {
+		return after
+	}
+	e := m.state()
+	changes, _ := engine.Changes(data) // Apply tells of errors
+	for _, c := range changes {
+		if !c.Links || engine.VectorSetID(e, c.Args[0]) == c.Set {
+			return after
+		}
+	}
+	if len(changes) == 0 {
+		return after
+	}
+	before := e.Stats().LinkEdits
+	return func() {
+		if e.Stats().LinkEdits != before {
+			m.p.w.failf("node %d: entry %d changes another vector set than its links were chosen for", m.p.i, m.given)
+		}
+	}
+}
+
+// vectorClient is one of these clients. It has one request under way at a time.
+type vectorClient struct {
+	talker
+	x            *vectorClients
+	asked        *vectorsets.Request // nil: none
+	isLast       bool                // it is one of the last queries
+	lastAnswered int
+}
+
+func (c *vectorClient) again() { c.then(c.w.load.think(c.rand), c.next) }
+
+func (c *vectorClient) next() {
+	switch h := &c.x.history; {
+	case c.sock == nil:
+		c.connect(c.next)
+	case c.rand.IntN(20) == 0:
+		c.dropped()
+	case !c.x.stopped:
+		c.ask(h.Next(c.rand, c.w.now))
+	case c.lastAnswered < len(vectorsets.Keys):
+		c.isLast = true
+		c.ask(h.Last(c.w.now)[c.lastAnswered])
+	default:
+		c.hangUp()
+	}
+}
+
+func (c *vectorClient) ask(r *vectorsets.Request) {
+	c.asked = r
+	c.then(giveUpAfter+between(c.rand, 0, time.Second), c.dropped)
+	c.send(r.Command)
+}
+
+// received implements talking.
+func (c *vectorClient) received(v respclient.Value) {
+	r := c.asked
+	c.asked = nil
+	c.w.trace.mix(uint64(len(v.Elems)))
+	isTooNew := c.w.updates && strings.HasPrefix(v.Str, "ERR unknown command")
+	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
+	case r.IsResult(v):
+		if err := r.Done(v, c.w.now); err != nil {
+			c.w.failf("node %d: %v", c.p.i, err)
+		}
+	case code == "-UNCERTAIN":
+	case isTooNew || isOneOf(code, notApplied):
+		r.Refused()
+	default:
+		c.w.failf("node %d replies %q to %q", c.p.i, v.Str, r.Command)
+	}
+	if c.isLast && (isTooNew || r.IsResult(v)) {
+		c.lastAnswered++
+	}
+	c.again()
+}
+
+// dropped implements talking. The outcome of the request stays unknown.
+func (c *vectorClient) dropped() {
+	c.hangUp()
+	c.asked = nil
+	c.again()
+}
