@@ -68,10 +68,7 @@ func jsonCommand(name string, arity int, flags Flags, do func(*jsonCall) error, 
 }
 
 func (c *Call) beginJSON() *jsonCall {
-	at := &c.e.jsonCalls[0]
-	if !c.applying { // a read may run while a write is suspended
-		at = &c.e.jsonCalls[1]
-	}
+	at := &roomOf(c).json
 	if *at == nil {
 		*at = new(jsonCall)
 		(*at).pause = (*at).onProgress

@@ -46,10 +46,7 @@ type vectorCall struct {
 // vectorCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
 func vectorCommand(name string, arity int, flags Flags, do func(*vectorCall) Error, key KeyFlags) *Command {
 	return command(name, arity, flags|CatVectorSet, func(c *Call) {
-		at := &c.e.vectors[0]
-		if !c.applying { // a read may run while a write is suspended
-			at = &c.e.vectors[1]
-		}
+		at := &roomOf(c).vectors
 		if *at == nil {
 			*at = new(vectorCall)
 		}

@@ -123,14 +123,8 @@ func (c *Call) save(key []byte, s value.Stored) {
 	}
 }
 
-// work returns the memory for small collections. Reads have their own: they may run between
-// the writes of an entry.
-func (c *Call) work() *value.Workspace {
-	if c.applying {
-		return &c.e.works[0]
-	}
-	return &c.e.works[1]
-}
+// work returns the memory for small collections.
+func (c *Call) work() *value.Workspace { return &roomOf(c).work }
 
 // storeZset replaces what a key holds by a sorted set, and replies the number of members,
 // which must be different. event is the notification. For oneByOne see value.ZsetFrom.

@@ -94,9 +94,22 @@ type Engine struct {
 	multi      multiRoom
 	onceRun    onceRun
 	scratch    []byte
-	works      [2]value.Workspace // of writes, of reads
-	jsonCalls  [2]*jsonCall       // the same for documents; nil until one is needed
-	vectors    [2]*vectorCall     // and for vector sets
+	rooms      [2]valueRoom // of writes, of reads
+}
+
+// valueRoom is the memory in which commands work on values.
+type valueRoom struct {
+	work    value.Workspace
+	json    *jsonCall // nil until one is needed
+	vectors *vectorCall
+}
+
+// roomOf returns the memory for a call. Reads have their own: they may run while a write is suspended.
+func roomOf(c *Call) *valueRoom {
+	if c.applying {
+		return &c.e.rooms[0]
+	}
+	return &c.e.rooms[1]
 }
 
 // New makes an empty engine.
@@ -146,7 +159,7 @@ func (e *Engine) connect() {
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
-		events: &e.events, stats: &e.stats, work: &e.works[0],
+		events: &e.events, stats: &e.stats, work: &e.rooms[0].work,
 	}
 	e.eviction = evictor{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, locks: &e.locks,
@@ -158,7 +171,7 @@ func (e *Engine) connect() {
 	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
 	e.prefetched = prefetched{data: &e.data}
 	e.reads = reads{config: &e.config}
-	e.works[0].Config, e.works[1].Config = &e.config, &e.config
+	e.rooms[0].work.Config, e.rooms[1].work.Config = &e.config, &e.config
 }
 
 // Applied returns the index of the last applied entry.
