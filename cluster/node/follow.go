@@ -368,6 +368,10 @@ func (s *stretch) Failed(err error) {
 		l.close(fmt.Errorf("the cluster did not take what has come: %w", err))
 		return
 	}
+	if errors.Is(err, cluster.ErrTooBig) { // to propose it again would not help
+		l.close(fmt.Errorf("a key of %d MB has come, and a key must have less than 1024: %w", s.Size()>>20, err))
+		return
+	}
 	l.keep(s)
 }
 
