@@ -29,7 +29,9 @@ func (f *feeding) noteCapability(word []byte) {
 	for m := range engine.Modules {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
-	f.modules[engine.ModuleVectorSets] = f.modules[engine.ModuleVectorSets] || engine.EqualFold(word, "rdb-channel-repl")
+	if engine.EqualFold(word, "rdb-channel-repl") {
+		f.modules[engine.ModuleVectorSets] = true
+	}
 	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
 	f.byMark = f.byMark || engine.EqualFold(word, "eof")
 }

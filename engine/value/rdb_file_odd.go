@@ -34,6 +34,9 @@ func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err e
 	what := fmt.Sprintf("offset %d: the value of key %q can't be read (type %d in a file of version %d)",
 		f.at(), r.Key, kind, f.Version)
 	elements, known := f.skipValue(kind)
+	if kind == rdbModule && isEmptyVectorSet(rest) {
+		elements = 0
+	}
 	switch {
 	case !known:
 		return false, fmt.Errorf("%s, nor what follows. %s", what, byKeys)
@@ -125,11 +128,6 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		d.times(func() bool { packed(eachZiplist); return true })
 	case rdbListQuick2:
 		d.times(func() bool { d.number(); packed(eachListpack); return true })
-	case rdbModule:
-		if !isEmptyVectorSet(d.b) {
-			elements++
-		}
-		f.skipOther(kind)
 	default:
 		return 1, f.skipOther(kind)
 	}

@@ -11,8 +11,8 @@ import (
 
 // Redis keeps a vector set as the value of a module, of encoding 0. Words in capitals are strings, the rest numbers:
 //
-//	set     = dimensions count (M<<8 | form) flags [dimensions-before-REDUCE MATRIX] element{count}
-//	element = NAME [ATTRIBUTES] VECTOR numbers-that-follow id (version<<24 | level) layer{level+1} (range<<32 | length)
+//	set     = dimensions count (M<<8|form) flags [dimensions-before-REDUCE MATRIX] element{count}
+//	element = NAME [ATTRIBUTES] VECTOR numbers-that-follow id (version<<24|level) layer{level+1} (range<<32|length)
 //	layer   = links room-for-links id{links} [its longest link, from version 1 on]
 //
 // Links are not read: the vectors wait for the leader's. Elements are written in version 0, which all releases read.
@@ -153,7 +153,8 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, work RDBWork) []byte {
 		flags |= vectorsHaveAttributes
 	}
 	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleVectorSet, 0))
-	dst = appendModuleNumbers(dst, uint64(o.Dim), uint64(s.Len()), uint64(o.M<<8|slices.Index(vectorForms, o.Form)), flags)
+	options := uint64(o.M<<8 | slices.Index(vectorForms, o.Form))
+	dst = appendModuleNumbers(dst, uint64(o.Dim), uint64(s.Len()), options, flags)
 	if p == nil {
 		return dst
 	}

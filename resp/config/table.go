@@ -94,7 +94,7 @@ var directives = []Directive{
 	{Section: "Replicas of Redis", Name: "repl-backlog-size", Kind: Bytes, Default: "1048576", Doc: "bytes that a replica may miss and go on"},
 	{Name: "repl-backlog-ttl", Kind: Int, Default: "3600", Doc: "seconds without a replica after which none can go on"},
 	{Name: "repl-json", Kind: Bool, Default: "no", Is: Shared, Doc: "all replicas know JSON, and may get documents"},
-	{Name: "repl-vector-sets", Kind: Bool, Default: "no", Is: Shared, Doc: "all replicas know vector sets, and may get them"},
+	{Name: "repl-vector-sets", Kind: Bool, Default: "no", Is: Shared, Doc: "all replicas know vector sets"},
 	{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Kind: Int, Default: "10", Min: 1, Doc: "seconds between PINGs to replicas"},
 
 	{Section: "Users", Name: "requirepass", Is: Secret, Doc: "password of the user \"default\""},

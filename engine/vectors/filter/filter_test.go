@@ -125,7 +125,8 @@ func randomList(r *rand.Rand, lengths []int, member func() string) string {
 
 func randomJSONValue(r *rand.Rand) string {
 	scalar := func() string {
-		return pick(r, randomScalar(r), randomScalar(r), pick(r, "true", "false", "null", `"\a\\"`, "+1", "[]", "[[1]]"))
+		return pick(r, randomScalar(r), randomScalar(r),
+			pick(r, "true", "false", "null", `"\a\\"`, "+1", "[]", "[[1]]"))
 	}
 	switch r.IntN(12) {
 	case 0, 1:
@@ -165,7 +166,8 @@ func randomExpression(r *rand.Rand, depth int) string {
 	case depth == 0 && n < 5:
 		return pick(r, ".a", ".a", ".b", ".c")
 	case depth == 0 && n == 5:
-		return pick(r, "null", randomList(r, []int{0, 1, 3, shortListMax + 1}, func() string { return randomScalar(r) }))
+		return pick(r, "null",
+			randomList(r, []int{0, 1, 3, shortListMax + 1}, func() string { return randomScalar(r) }))
 	case depth == 0:
 		return randomScalar(r)
 	case n == 0:
@@ -267,7 +269,8 @@ func FuzzMatch(f *testing.F) {
 		c.Set(1, second)
 		c.Set(0, first)
 		if e, err := Parse([]byte(text)); err == nil {
-			if found := c.Match(e, nil); found.Has(0) != matchesAlone(e, first) || found.Has(1) != matchesAlone(e, second) {
+			found := c.Match(e, nil)
+			if found.Has(0) != matchesAlone(e, first) || found.Has(1) != matchesAlone(e, second) {
 				t.Error("columns and texts differ")
 			}
 		}

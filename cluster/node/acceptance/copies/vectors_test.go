@@ -162,7 +162,9 @@ func TestVectorSetsComeFromRedis(t *testing.T) {
 
 	replicaOf(t, n.Addr(), addr)
 	waitForText(t, "master_link_status:up", replyOf(n.Addr(), "INFO", "replication"))
-	for _, line := range []string{"VREM q8 e5", `VSETATTR bin e1 {"m":1}`, "VADD new VALUES 1 1 a", "VADD new VALUES 1 2 b CAS"} {
+	for _, line := range []string{
+		"VREM q8 e5", `VSETATTR bin e1 {"m":1}`, "VADD new VALUES 1 1 a", "VADD new VALUES 1 2 b CAS",
+	} {
 		ask(t, dial(t, addr), strings.Fields(line)...)
 	}
 	addVectors(t, addr, 300, 350)
