@@ -128,7 +128,7 @@ func parseNumber(text []byte) (float64, bool) {
 	}
 	whole, i := 0.0, 0
 	for ; i < min(len(text), 15) && text[i]-'0' <= 9; i++ { // so many digits are exact
-		whole = whole*10 + float64(text[i]-'0')
+		whole = float64(whole*10) + float64(text[i]-'0')
 	}
 	if i == len(text) {
 		return whole, true
