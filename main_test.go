@@ -347,14 +347,17 @@ func TestReadmeIsTrue(t *testing.T) {
 	}
 }
 
-// The README's example of a search is a session script, and so is tested as those are.
+// The manual's examples of searches are session scripts, and so are tested as those are.
 func TestReadmeHasTheSearchThatIsTested(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	script, errScript := os.ReadFile("engine/testdata/search_readme.txt")
-	if err != nil || errScript != nil {
-		t.Fatal(err, errScript)
-	}
-	if example := script[bytes.Index(script, []byte("> JSON.SET")):]; !bytes.Contains(readme, example) {
-		t.Errorf("README.md must have:\n%s", example)
+	for page, name := range map[string]string{"README.md": "search", "engine/vectors/README.md": "vectors"} {
+		text, err := os.ReadFile(page)
+		script, errScript := os.ReadFile("engine/testdata/" + name + "_readme.txt")
+		if err != nil || errScript != nil {
+			t.Fatal(err, errScript)
+		}
+		_, example, found := bytes.Cut(script, []byte("README.md.\n"))
+		if !found || !bytes.Contains(text, example) {
+			t.Errorf("%s must have:\n%s", page, example)
+		}
 	}
 }
