@@ -35,7 +35,7 @@ func main() {
 	var opt options
 	flag.StringVar(&opt.redis, "redis", "", "the `binary` of a redis-server with vector sets (default: without Redis)")
 	flag.StringVar(&opt.foxtail, "foxtail", "", "measure this `binary` instead of building one")
-	flag.StringVar(&opt.keep, "keep", "", "keep the vectors and the rivals' graphs in this `directory`, for the next run")
+	flag.StringVar(&opt.keep, "keep", "", "keep the vectors and the rivals' graphs in this `directory`")
 	flag.BoolVar(&opt.prepare, "prepare", false, "only fill the directory of -keep")
 	flag.IntVar(&opt.port, "port", 25000, "the first port to try")
 	flag.IntVar(&opt.rounds, "rounds", 5, "readings of each speed, by turns")
