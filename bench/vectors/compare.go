@@ -39,8 +39,10 @@ func recallOf(found, truth []int) float64 {
 	return float64(hits) / float64(len(truth))
 }
 
-// findEfforts raises EF by an eighth at a time.
+// findEfforts raises EF by an eighth at a time. It gives up when twice the EF has found hardly more.
 func (who *contender) findEfforts(d *data) error {
+	const stepsToDouble = 6
+	var seen []float64
 	for ef := wanted; ef <= 600 && who.efforts[len(recalls)-1] == 0; ef += ef / 8 {
 		found, _, err := who.search(ef)
 		if err != nil {
@@ -52,6 +54,9 @@ func (who *contender) findEfforts(d *data) error {
 			if who.efforts[i] == 0 && recall >= goal {
 				who.efforts[i] = ef
 			}
+		}
+		if seen = append(seen, recall); ef > 64 && recall < seen[len(seen)-1-stepsToDouble]+0.001 {
+			break
 		}
 	}
 	return nil
