@@ -16,7 +16,7 @@
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
-//	documents.go, search.go                                       JSON and indexes
+//	documents.go, search.go, vectors.go                           JSON, indexes and vectors
 //	archive.go                                                    backups
 //
 // Packages: server starts programs, load sends requests, report writes.
@@ -136,6 +136,7 @@ var measurements = []measurement{
 		false, measureTLS},
 	{"documents", "memory of JSON documents, and JSON.SET of a field in a large one", false, measureDocuments},
 	{"search", "what an index adds to HSET, queries, and GET beside long ones", false, measureSearch},
+	{"vectors", "GET while vectors are searched, added and linked", false, measureVectors},
 	{"indexstart", "start of a node with an index; with -full, over ten million hashes", false, measureSearchStart},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
