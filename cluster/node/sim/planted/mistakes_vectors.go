@@ -1,0 +1,28 @@
+package planted
+
+// inVectors are the mistakes against the rules by which vector sets get their links through the log.
+var inVectors = []Mistake{
+	// Edits apply to the same set, after the same edits.
+	{"links-for-another-set", false, "changes another vector set", []change{
+		{"engine", "links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
+	}},
+	{"links-out-of-turn", false, "links of a vector set are wrong", []change{
+		{"engine/vectors", "Index.Apply", `e.after != x.stamp || !x.isLinking`, `!x.isLinking`},
+	}},
+	// Only edits free slots.
+	{"removal-frees-its-slot", false, "links of a vector set are wrong", []change{
+		{"engine/vectors", "Index.Remove", `x.removed++`, `x.removed++; x.free(slot)`},
+	}},
+	// Searches pass through removed vectors, and do not return them.
+	{"removed-vector-is-found", false, "the query for vectors", []change{
+		{"engine/vectors", "Index.matches", `x.live.has(slot) &&`, `x.used.has(slot) &&`},
+	}},
+	// What a clone shares is copied before it changes.
+	{"clone-shares-links", false, "the state of node|links of a vector set are wrong", []change{
+		{"engine/vectors", "Index.Clone", `c.layers[i].pages = x.layers[i].pages.clone()`, `_ = i`},
+	}},
+	// Any leader goes on.
+	{"links-forgotten-at-restart", false, "waits for links, and is forgotten", []change{
+		{"engine/keyspace", "loader.add", `if needsWork(it.Object) {`, `if false {`},
+	}},
+}
