@@ -29,7 +29,7 @@
 //	events         event.go         takes changes of keys to the listener, the feed, change streams and indexes
 //	expiry         expire.go        removes what is past its deadline
 //	evictor        evict*.go        makes room in a full memory
-//	links          links.go         writes down the links that the leader has chosen for large vector sets
+//	Links          links.go         writes down the links that the leader has chosen for large vector sets
 //	blockedCalls   blocked*.go      BLPOP and the like
 //	changeStreams  changestream.go  adds the changes of keys to streams; changeplace.go has their IDs
 //	indexes        indexes*.go      search indexes: their definitions, and what each node derives from the keys

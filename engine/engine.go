@@ -79,7 +79,7 @@ type Engine struct {
 	events    events
 	expiry    expiry
 	eviction  evictor
-	links     links
+	Links     Links
 	stats     counters
 	promises  promises
 	pauses    pauses
@@ -165,7 +165,7 @@ func (e *Engine) connect() {
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, locks: &e.locks,
 		changes: &e.changes, events: &e.events, stats: &e.stats, pauses: &e.pauses, reads: &e.reads,
 	}
-	e.links = links{opt: &e.opt, entry: &e.entry, data: &e.data, stats: &e.stats, pauses: &e.pauses}
+	e.Links = Links{opt: &e.opt, entry: &e.entry, data: &e.data, stats: &e.stats, pauses: &e.pauses}
 	e.promises = promises{entry: &e.entry}
 	e.scripting = scripting{scripts: &e.scripts}
 	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
@@ -265,7 +265,7 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 	case opGap:
 		e.changes.applyGap()
 	case opLinks:
-		e.links.apply(r, sink, op)
+		e.Links.apply(r, sink, op)
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))
 	}

@@ -10,7 +10,7 @@ import (
 // VADD only stores a vector, and VREM only marks it. The leader chooses the links of a large set on a clone, on another
 // goroutine, and entries write its edits down at all nodes:
 //
-//	if job := engine.NextLinkJob(e); job != nil {
+//	if job := e.Links.NextJob(); job != nil {
 //		go func() { edits := job.Work(); ... }() // then, on the engine's goroutine: batch.Links(job, edits)
 //	}
 //
@@ -22,8 +22,8 @@ import (
 //     the feed learn nothing.
 //   - G3 Each node knows which sets need work, however they came (keyspace.Unfinished). So any leader can go on.
 
-// links applies edits, and finds the sets that need some. None of it is state.
-type links struct {
+// Links applies edits, and finds the sets that need some. None of it is state. Don't call its methods during Apply.
+type Links struct {
 	nextDB int // where the search for a job begins
 
 	opt    *Options
@@ -47,25 +47,24 @@ type LinkJob struct {
 	limits vectors.Limits
 }
 
-// NeedsLinks reports whether a vector set of this shard needs work. Without vector sets it costs a comparison for each
-// database in use. Don't call it during Apply, nor the other functions of jobs but Work.
-func NeedsLinks(e *Engine) bool {
-	for db := range e.data.used {
-		if e.links.hasWork(db) {
+// NeedWork reports whether a vector set of this shard needs work. Without vector sets it costs a comparison for each
+// database in use.
+func (l *Links) NeedWork() bool {
+	for db := range l.data.used {
+		if l.hasWork(db) {
 			return true
 		}
 	}
 	return false
 }
 
-func (l *links) hasWork(db int) bool {
+func (l *Links) hasWork(db int) bool {
 	space := l.data.dbs[db].space
 	return space != nil && space.HasUnfinished() && l.data.isHere(db)
 }
 
-// NextLinkJob returns a job for a set that needs work, or nil. Databases take turns, and so do the sets of each.
-func NextLinkJob(e *Engine) *LinkJob {
-	l := &e.links
+// NextJob returns a job for a set that needs work, or nil. Databases take turns, and so do the sets of each.
+func (l *Links) NextJob() *LinkJob {
 	for i := range l.data.used {
 		db := (l.nextDB + i) % l.data.used
 		if !l.hasWork(db) {
@@ -86,15 +85,15 @@ func NextLinkJob(e *Engine) *LinkJob {
 // and need not wait for those before them. Any goroutine may call it, one at a time.
 func (j *LinkJob) Work() []byte { return j.clone.Work(j.limits) }
 
-// IsWanted reports whether the set is still where it was.
-func (j *LinkJob) IsWanted(e *Engine) bool {
-	_, found := e.links.find(j.db, j.key, j.id)
+// IsWanted reports whether the set of a job is still where it was.
+func (l *Links) IsWanted(j *LinkJob) bool {
+	_, found := l.find(j.db, j.key, j.id)
 	return found
 }
 
-// HasRivals reports whether another set needs work.
-func (j *LinkJob) HasRivals(e *Engine) bool {
-	for set := range e.links.unfinished {
+// HasRivals reports whether another set than that of a job needs work.
+func (l *Links) HasRivals(j *LinkJob) bool {
+	for set := range l.unfinished {
 		if set.ID() != j.id {
 			return true
 		}
@@ -103,7 +102,7 @@ func (j *LinkJob) HasRivals(e *Engine) bool {
 }
 
 // unfinished calls yield for each set of this shard that needs work.
-func (l *links) unfinished(yield func(*value.VectorSet) bool) {
+func (l *Links) unfinished(yield func(*value.VectorSet) bool) {
 	for db := range l.data.used {
 		if space := l.data.dbs[db].space; space != nil && l.data.isHere(db) {
 			for rec := range space.EachUnfinished {
@@ -116,7 +115,7 @@ func (l *links) unfinished(yield func(*value.VectorSet) bool) {
 }
 
 // pending returns how many vectors wait for links, or for their removal from the links of others.
-func (l *links) pending() (n int) {
+func (l *Links) pending() (n int) {
 	for set := range l.unfinished {
 		n += set.Index().Pending()
 	}
@@ -124,7 +123,7 @@ func (l *links) pending() (n int) {
 }
 
 // find returns the version of a key if that holds the set with an identity.
-func (l *links) find(db int, key []byte, id uint64) (version uint64, found bool) {
+func (l *Links) find(db int, key []byte, id uint64) (version uint64, found bool) {
 	if db >= len(l.data.dbs) || l.data.dbs[db].space == nil || !l.data.isHere(db) {
 		return 0, false
 	}
@@ -149,7 +148,7 @@ func (r *batchReader) links() (db int, key []byte, id uint64, edits []byte) {
 	return r.db(), r.bytes(), r.uint(), r.bytes()
 }
 
-func (l *links) apply(r *batchReader, sink Sink, op int) {
+func (l *Links) apply(r *batchReader, sink Sink, op int) {
 	db, key, id, edits := r.links()
 	if l.entry.level < 4 {
 		r.fail("links below level 4")
@@ -167,7 +166,7 @@ func (l *links) apply(r *batchReader, sink Sink, op int) {
 }
 
 // edit reports whether the edits were applied. All nodes refuse the same ones, also for damage.
-func (l *links) edit(db int, key []byte, id uint64, edits []byte) bool {
+func (l *Links) edit(db int, key []byte, id uint64, edits []byte) bool {
 	version, found := l.find(db, key, id)
 	if !found {
 		return false

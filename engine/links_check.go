@@ -6,11 +6,11 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// CheckLinks returns an error if the graph of a vector set breaks an invariant, or if a set needs work and no job would
+// Check returns an error if the graph of a vector set breaks an invariant, or if a set needs work and no job would
 // come for it (G3). It goes through all keys, and is for tests.
-func CheckLinks(e *Engine) (err error) {
-	for db := range e.data.used {
-		space := e.data.dbs[db].space
+func (l *Links) Check() (err error) {
+	for db := range l.data.used {
+		space := l.data.dbs[db].space
 		if space == nil {
 			continue
 		}
@@ -37,10 +37,10 @@ func CheckLinks(e *Engine) (err error) {
 	return nil
 }
 
-// VectorSetID returns the identity of the vector set under a key of database 0, as Change.Set has it; 0: there is none.
+// IdentityAt returns the identity of the vector set under a key of database 0, as Change.Set has it; 0: there is none.
 // It is for tests.
-func VectorSetID(e *Engine, key []byte) uint64 {
-	for _, space := range e.data.spaces(0) {
+func (l *Links) IdentityAt(key []byte) uint64 {
+	for _, space := range l.data.spaces(0) {
 		if rec, found := space.Get(key); found {
 			if set, isSet := rec.Object().(*value.VectorSet); isSet {
 				return set.ID()

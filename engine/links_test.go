@@ -39,7 +39,7 @@ func (n *node) applyEdits(job *LinkJob, edits []byte) bool {
 // linkAll does what a leader does.
 func (n *node) linkAll() {
 	n.t.Helper()
-	for job := NextLinkJob(n.e); job != nil; job = NextLinkJob(n.e) {
+	for job := n.e.Links.NextJob(); job != nil; job = n.e.Links.NextJob() {
 		edits := job.Work()
 		if edits == nil {
 			n.t.Fatal("a job has no work")
@@ -50,7 +50,7 @@ func (n *node) linkAll() {
 			}
 		}
 	}
-	if err := CheckLinks(n.e); err != nil || n.e.Stats().LinksPending != 0 {
+	if err := n.e.Links.Check(); err != nil || n.e.Stats().LinksPending != 0 {
 		n.t.Fatalf("%d vectors are pending: %v", n.e.Stats().LinksPending, err)
 	}
 }
@@ -84,13 +84,13 @@ func TestEditsApplyToTheirOwnSet(t *testing.T) {
 	} {
 		t.Run(between, func(t *testing.T) {
 			n := newLinkNode(t)
-			job := NextLinkJob(n.e)
+			job := n.e.Links.NextJob()
 			n.run(between)
-			if got := job.IsWanted(n.e); got != want.applies || n.applyEdits(job, job.Work()) != want.applies {
+			if got := n.e.Links.IsWanted(job); got != want.applies || n.applyEdits(job, job.Work()) != want.applies {
 				t.Errorf("the job is wanted: %v, and its edits reply %q", got, n.reply.out)
 			}
 			for range 2 {
-				if got := NeedsLinks(n.e); got != want.workIsLeft {
+				if got := n.e.Links.NeedWork(); got != want.workIsLeft {
 					t.Errorf("work is left: %v", got)
 				}
 				n.restore()
@@ -103,9 +103,9 @@ func TestEditsApplyToTheirOwnSet(t *testing.T) {
 // The second edits of a leader must not follow the first ones of another leader.
 func TestEditsOfTwoLeaders(t *testing.T) {
 	n := newLinkNode(t)
-	former := NextLinkJob(n.e)
+	former := n.e.Links.NextJob()
 	n.run("VREM v e1; VREM v e2")
-	job := NextLinkJob(n.e)
+	job := n.e.Links.NextJob()
 	theirs, first, second := former.Work(), job.Work(), job.Work()
 	if bytes.Equal(theirs, first) {
 		t.Fatal("both have chosen the same")
@@ -164,15 +164,15 @@ func TestEditsChangeNoKey(t *testing.T) {
 
 func TestSetsTakeTurns(t *testing.T) {
 	n := newLinkNode(t)
-	if NextLinkJob(n.e).HasRivals(n.e) {
+	if n.e.Links.HasRivals(n.e.Links.NextJob()) {
 		t.Error("the only set has rivals")
 	}
 	n.addVectors("small", 0, 3)
 	n.run("COPY v w; COPY v x DB 4")
 	var keys []string
 	for range 4 {
-		job := NextLinkJob(n.e)
-		if keys = append(keys, string(job.key)); !job.HasRivals(n.e) {
+		job := n.e.Links.NextJob()
+		if keys = append(keys, string(job.key)); !n.e.Links.HasRivals(job) {
 			t.Errorf("%s has no rivals", job.key)
 		}
 	}
@@ -183,9 +183,9 @@ func TestSetsTakeTurns(t *testing.T) {
 
 func TestNoLinksInADatabaseThatHasLeft(t *testing.T) {
 	n := newLinkNode(t)
-	job := NextLinkJob(n.e)
+	job := n.e.Links.NextJob()
 	n.batch.Leave(1, 0)
-	if n.apply(); NeedsLinks(n.e) || job.IsWanted(n.e) || n.applyEdits(job, job.Work()) {
+	if n.apply(); n.e.Links.NeedWork() || n.e.Links.IsWanted(job) || n.applyEdits(job, job.Work()) {
 		t.Error("the work goes on")
 	}
 }
@@ -193,7 +193,7 @@ func TestNoLinksInADatabaseThatHasLeft(t *testing.T) {
 // An operation that is cut off or damaged anywhere is refused, or leaves a sound graph.
 func TestDamagedEdits(t *testing.T) {
 	n := newLinkNode(t)
-	job := NextLinkJob(n.e)
+	job := n.e.Links.NextJob()
 	var b BatchWriter
 	b.Links(job, job.Work())
 	state, whole := n.snapshotBytes(), b.Bytes()
@@ -208,7 +208,7 @@ func TestDamagedEdits(t *testing.T) {
 			if e.Apply(Entry{Index: e.Applied() + 1, Data: data}, oneReply{Discard}) != nil {
 				continue
 			}
-			if err := CheckLinks(e); err != nil {
+			if err := e.Links.Check(); err != nil {
 				t.Errorf("byte %d: %v", i, err)
 			}
 		}

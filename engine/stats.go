@@ -119,7 +119,7 @@ type Stats struct {
 func (e *Engine) Stats() Stats {
 	s := Stats{Hits: e.stats.hits, Misses: e.stats.misses, ExpiredKeys: e.stats.expired, EvictedKeys: e.stats.evicted}
 	s.ExpiredFields, s.EvictedScripts, s.Writes = e.stats.expiredFields, e.stats.evictedScripts, e.stats.writes
-	s.LinkEdits, s.LinksPending = e.stats.linkEdits, e.links.pending()
+	s.LinkEdits, s.LinksPending = e.stats.linkEdits, e.Links.pending()
 	s.IndexBytes = e.indexes.bytes()
 	s.MemoryBytes = s.IndexBytes
 	for db := range e.data.dbs {

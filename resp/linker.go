@@ -60,16 +60,16 @@ func (l *linker) advance() {
 func (l *linker) hasStep() bool {
 	e := l.engine()
 	if l.job != nil {
-		l.isOver = l.isOver || l.hasFailed || !l.mayWork() || !l.job.IsWanted(e)
+		l.isOver = l.isOver || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
 		if !l.isOver || l.underWay > 0 {
 			return !l.isOver && l.underWay < linkEditsMax
 		}
 		l.end()
 	}
-	if !engine.NeedsLinks(e) || l.now.Mono < l.restUntil || !l.mayWork() {
+	if !e.Links.NeedWork() || l.now.Mono < l.restUntil || !l.mayWork() {
 		return false
 	}
-	l.job = engine.NextLinkJob(e)
+	l.job = e.Links.NextJob()
 	return true
 }
 
@@ -87,7 +87,7 @@ func (l *linker) end() {
 }
 
 func (l *linker) step() {
-	if l.steps > 0 && l.steps%linkShare == 0 && l.job.HasRivals(l.engine()) {
+	if l.steps > 0 && l.steps%linkShare == 0 && l.engine().Links.HasRivals(l.job) {
 		l.isOver = true
 		return
 	}

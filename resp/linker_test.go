@@ -121,7 +121,7 @@ func TestLinkerStops(t *testing.T) {
 func TestLinkerBeginsAgain(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	var b engine.BatchWriter
-	former := engine.NextLinkJob(l.rep.eng)
+	former := l.rep.eng.Links.NextJob()
 	for range 10 {
 		b.Links(former, former.Work())
 	}

@@ -61,14 +61,14 @@ func (x *vectorClients) check() {
 	if err := x.history.Check(w.lostSince(w.checkers[0])); err != nil {
 		w.failf("%v", err)
 	}
+	edits := uint64(0)
 	for _, p := range w.procs {
 		if p.used && p.core != nil {
 			p.machines[p.group()].checkLinks()
-			w.stats.LinkEdits = max(w.stats.LinkEdits, int(p.core.State().Stats().LinkEdits))
+			edits = max(edits, p.core.State().Stats().LinkEdits)
 		}
 	}
-	w.trace.add(0, "vectors", "%d queries", x.history.Answered)
-	w.stats.VectorQueries = x.history.Answered
+	w.trace.add(0, "vectors", "%d queries, %d edits of links", x.history.Answered, edits)
 }
 
 // checkLinks fails the run unless each graph is sound, and the node knows all sets that need work.
@@ -76,7 +76,7 @@ func (m *machine) checkLinks() {
 	if m.p.w.vectors == nil {
 		return
 	}
-	if err := engine.CheckLinks(m.state()); err != nil {
+	if err := m.state().Links.Check(); err != nil {
 		m.p.w.failf("node %d after entry %d: the links of a vector set are wrong: %v", m.p.i, m.given, err)
 	}
 }
@@ -91,7 +91,7 @@ func (m *machine) watchEdits(data []byte) (after func()) {
 	e := m.state()
 	changes, _ := engine.Changes(data) // Apply tells of errors
 	for _, c := range changes {
-		if !c.Links || engine.VectorSetID(e, c.Args[0]) == c.Set {
+		if !c.Links || e.Links.IdentityAt(c.Args[0]) == c.Set {
 			return after
 		}
 	}

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // Options say which run to make. The same options give the same run.
@@ -90,8 +88,6 @@ type Stats struct {
 	Evicted                   int // keys, at the node that knows of most
 	Reads, ReadsFailed        int
 	Queries                   int // that have found their index
-	VectorQueries             int // that have found something
-	LinkEdits                 int // applied, at the node that knows of most
 	Entries                   int // committed
 	Leaders                   int // terms that had one
 	Snapshots, Restores       int
@@ -396,7 +392,7 @@ func (w *world) level() bool {
 			if ms, ok := l.machines[b.group].state().Deadline(); ok && ms <= w.earliest() {
 				return false // a key or a blocked call must expire
 			}
-			if engine.NeedsLinks(l.machines[b.group].state()) {
+			if l.machines[b.group].state().Links.NeedWork() {
 				return false
 			}
 		}
@@ -489,9 +485,9 @@ func (w *world) result(err error) Result {
 func (r Result) String() string {
 	s := r.Stats
 	return fmt.Sprintf("seed %d: %d nodes, %v, %v simulated, %d faults; %d entries, %d terms with leaders, %d restarts, %d updates, %d joins, %d snapshots, %d restored, %d damaged disks; "+
-		"writes %d acknowledged, %d dropped, %d uncertain, %d killed, %d keys evicted; reads %d, %d failed; %d edits of links; %v from healing to a write at every node; hash %016x",
+		"writes %d acknowledged, %d dropped, %d uncertain, %d killed, %d keys evicted; reads %d, %d failed; %v from healing to a write at every node; hash %016x",
 		r.Seed, r.Nodes, r.Mode, r.Simulated.Round(time.Millisecond), r.Faults, s.Entries, s.Leaders, s.Restarts, s.Updates, s.Joins, s.Snapshots, s.Restores, s.Damaged,
-		s.Acked, s.Dropped, s.Uncertain, s.Killed, s.Evicted, s.Reads, s.ReadsFailed, s.LinkEdits, s.Outage.Round(time.Millisecond), r.Hash)
+		s.Acked, s.Dropped, s.Uncertain, s.Killed, s.Evicted, s.Reads, s.ReadsFailed, s.Outage.Round(time.Millisecond), r.Hash)
 }
 
 var errTimeout = errors.New("i/o timeout")

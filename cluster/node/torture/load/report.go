@@ -60,6 +60,6 @@ func (r Report) String() string {
 checked      %d transactions over several keys; %d histories of %d calls, %d messages received of %d sent; %d changes followed; %d locks; %d keys read again
 searched     %d queries of indexes, %d of vector sets
 errors       %s`, r.Acknowledged+r.Refused+r.Uncertain+r.Reads, r.Acknowledged, r.Refused, r.Uncertain, r.Reads,
-		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries, r.VectorQueries,
-		strings.Join(codes, ", "))
+		r.Transactions, r.Histories, r.Calls, r.Heard, r.Published, r.Changes, r.Locks, r.Reread, r.Queries,
+		r.VectorQueries, strings.Join(codes, ", "))
 }
