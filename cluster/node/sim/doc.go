@@ -172,6 +172,11 @@
 //	no index is built after a snapshot                      C20  0
 //	a database moves without its indexes                    C20  6
 //	a query leaves out a shard                              C20 23
+//	links are written into another vector set               C21
+//	a removal frees its slot at once                        C21
+//	a search returns a removed vector                       C21
+//	a clone shares its links without copying them           C21
+//	a node that starts forgets which sets wait for links    C21
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -2,12 +2,9 @@ package planted
 
 // inVectors are the mistakes against the rules by which vector sets get their links through the log.
 var inVectors = []Mistake{
-	// Edits apply to the same set, after the same edits.
+	// Edits apply to the set that they were chosen for.
 	{"links-for-another-set", false, "changes another vector set", []change{
-		{"engine", "links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
-	}},
-	{"links-out-of-turn", false, "links of a vector set are wrong", []change{
-		{"engine/vectors", "Index.Apply", `e.after != x.stamp || !x.isLinking`, `!x.isLinking`},
+		{"engine", "Links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
 	}},
 	// Only edits free slots.
 	{"removal-frees-its-slot", false, "links of a vector set are wrong", []change{
