@@ -71,7 +71,7 @@ func (s *Store) Prepare(q *Query, v []float32) error {
 // round makes steps of v, such that its greatest component, top, has the greatest step.
 func (q *Query) round(v []float32, top float32, length float64) {
 	q.head.peak = float32(float64(top) / q.head.length) // by the length as it is kept, so that both give top back
-	if top < 0x1p-100 { // the factor would be infinite
+	if top < 0x1p-100 {                                 // the factor would be infinite
 		const lift = 0x1p100
 		q.floats = resized(q.floats, len(v))
 		for i, f := range v {
