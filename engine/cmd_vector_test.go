@@ -311,6 +311,22 @@ func TestScriptsPayForSearches(t *testing.T) {
 	}
 }
 
+func TestAFilterThatWouldTakeTooLongIsRefused(t *testing.T) {
+	n := vectorNode(t, 0, 2)
+	for i := range 25_000 {
+		n.batch.Command(0, argsOf("VADD", "v", "VALUES", "1", "1", strconv.Itoa(i), "SETATTR", `{"n":3}`))
+	}
+	n.apply()
+	n.reply.out = nil
+	powers := strings.Repeat(".n**.n+", 2000) + "1"
+	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER", powers); got != "-"+string(errFilterWork) {
+		t.Errorf("2000 powers for each element: %.80s", got)
+	}
+	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER", ".n**.n == 27"); strings.HasPrefix(got, "-") {
+		t.Errorf("one power for each element: %s", got)
+	}
+}
+
 // The least of several runs counts, as a pool may lose its memory at any time.
 func TestVsimDoesNotAllocate(t *testing.T) {
 	n := vectorNode(t, 100, 2)

@@ -17,6 +17,12 @@ const (
 	comparedPerNano = comparedPerStep * ShortRead / 1_000_000
 )
 
+// filterNanosMax bounds the work of a filter, which is a function of the state: a megabyte of expression, times a
+// million elements, would take hours.
+const filterNanosMax = 10_000_000_000
+
+const errFilterWork Error = "ERR FILTER expression is too much work for a set of this size"
+
 // vectorsFoundKeep is the size up to which the memory of a result is used again.
 const vectorsFoundKeep = 4096
 
@@ -61,13 +67,19 @@ func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
 	return !x.c.tooSlowSearch(x.compared / comparedPerStep)
 }
 
-// run returns the elements that are nearest to x.query. If ok is false, the call must run elsewhere: no reply.
+// run returns the elements that are nearest to x.query. If ok is false, the handler must return: it has replied with an
+// error, or the call must run elsewhere.
 func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []vectors.Found, ok bool) {
 	search := vectors.Search{Count: min(o.count, s.Len()), Exact: o.exact, Known: x.known}
 	search.Effort = max(o.effort, search.Count)
 	bytes := s.Index().Cost(search.Count, search.Effort, search.Exact)
 	if o.filter != nil {
-		bytes += int(s.Columns().Cost(o.filter)) * comparedPerNano
+		nanos := s.Columns().Cost(o.filter)
+		if nanos > filterNanosMax {
+			c.Err(errFilterWork)
+			return nil, false
+		}
+		bytes += int(nanos) * comparedPerNano
 	}
 	// A script pays by the estimate, which is a function of the state.
 	if c.spent = bytes/comparedPerStep + search.Count; c.tooSlowSearch(c.spent) {
@@ -75,8 +87,7 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 	}
 	search.Work = x.begin(c)
 	if o.filter != nil {
-		onFilterWork := func(nanos int) bool { return x.onWork(nanos * comparedPerNano) }
-		if search.Within = s.Columns().Match(o.filter, onFilterWork); search.Within == nil {
+		if search.Within = x.match(s, o.filter); search.Within == nil {
 			return nil, false
 		}
 	}
@@ -85,6 +96,19 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 		x.found = found
 	}
 	return found, ok
+}
+
+// match returns the slots that pass a filter, or nil where run returns false.
+func (x *vectorSearch) match(s *value.VectorSet, e *filter.Expr) *vectors.Bitmap {
+	var spent int64
+	within := s.Columns().Match(e, func(nanos int) bool {
+		spent += int64(nanos)
+		return spent <= filterNanosMax && x.onWork(nanos*comparedPerNano)
+	})
+	if within == nil && spent > filterNanosMax {
+		x.c.Err(errFilterWork)
+	}
+	return within
 }
 
 // linked is run for the elements to which a slot has links.
