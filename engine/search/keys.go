@@ -16,6 +16,7 @@ type keyTable struct {
 	names   stringColumn
 	heads   array[uint32] // by bucket: its first document plus 1
 	links   array[link]   // by document
+	floors  array[string] // by block: a mark and its floor
 	buckets uint32
 	numbers numbering
 
@@ -57,9 +58,25 @@ func (t *keyTable) find(key []byte) (doc uint32, ok bool) {
 	return 0, false
 }
 
+// floor returns a text that no key of a block is below. It stays as it is when keys go.
+func (t *keyTable) floor(block uint32) string {
+	if floor := t.floors.get(block); floor != "" {
+		return floor[1:]
+	}
+	return ""
+}
+
+func (t *keyTable) lowerFloor(now epoch, block uint32, key []byte) {
+	key = key[:min(len(key), 64)]
+	if block > 0 && (t.floors.get(block) == "" || string(key) < t.floor(block)) { // small indexes pay nothing
+		t.floors.set(now, block, "="+string(key))
+	}
+}
+
 // add numbers a key that the table does not have.
 func (t *keyTable) add(now epoch, key []byte) uint32 {
 	doc := t.numbers.take()
+	t.lowerFloor(now, doc/blockSize, key)
 	if t.names.set(now, doc, key); t.isFilling {
 		return doc
 	}

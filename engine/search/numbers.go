@@ -10,7 +10,11 @@ type numberColumn struct {
 	pages pages[numberPage]
 	more  stringColumn // the numbers after the first
 	count int64        // of all numbers
+	spare []numberPage // see writable
 }
+
+// maxSpare is how many pages of numbers are allocated together.
+const maxSpare = 32
 
 type numberPage struct {
 	// No number of the page lies outside of these. They may be wider than needed, until the page is measured again.
@@ -65,6 +69,19 @@ func (c *numberColumn) get(doc uint32, into []float64) []float64 {
 
 func numberAt(b []byte) float64 { return math.Float64frombits(binary.LittleEndian.Uint64(b)) }
 
+// writable returns page n to be changed. New pages of a large column lie side by side, and not among those of other
+// columns: a range that picks a few numbers of each waits mostly for the translation of their addresses.
+func (c *numberColumn) writable(now epoch, n uint32) *numberPage {
+	s := c.pages.slot(now, n)
+	if s.page == nil && c.count >= maxSpare*pageSize {
+		if len(c.spare) == 0 {
+			c.spare = make([]numberPage, maxSpare)
+		}
+		s.made, s.page, c.spare = now, &c.spare[0], c.spare[1:]
+	}
+	return s.write(now)
+}
+
 // set replaces the numbers of a document. With none, it removes the document.
 func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	old, had := c.first(doc)
@@ -72,7 +89,7 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) == 0 && !had || had && isSame(old, oldMore, numbers) {
 		return
 	}
-	p := c.pages.write(now, doc/pageSize)
+	p := c.writable(now, doc/pageSize)
 	if had {
 		c.count -= int64(1 + len(oldMore)/8)
 		c.more.remove(now, doc)

@@ -435,6 +435,20 @@ func TestSeveralBlocks(t *testing.T) {
 	}
 }
 
+// Blocks of keys that count upwards are skipped, but not one that has got an early key since.
+func TestAnEarlyKeyInALateBlock(t *testing.T) {
+	f := newFixture(t)
+	put := func(key string, n int) { f.n = n; f.Put([]byte(key), f) }
+	for i := range blockSize + 500 {
+		put(fmt.Sprintf("k%06d", i), i)
+	}
+	const request = "`@shop:{t7} @price:[0 inf]` LIMIT 0 3"
+	before := f.Freeze()
+	put("a", 7)
+	(&store{Index: before}).expect(t, request, "661 k000007 k000107 k000207")
+	(&store{Index: f.Index}).expect(t, request, "662 a k000007 k000107")
+}
+
 func TestSetsEqualAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var set *docSet

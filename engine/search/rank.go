@@ -107,7 +107,8 @@ func (k *ranking) best(total int64) []Hit {
 
 func (k *ranking) isFull() bool { return len(k.hits) == k.size }
 
-// visitScattered offers all documents that were found in a part. Where keys decide, it fetches many at once.
+// visitScattered offers all documents that were found in a part. Where keys decide, it fetches many at once,
+// and none of a block whose floor is too high: keys that count upwards, or begin with a time, leave few blocks.
 func (k *ranking) visitScattered(part int) {
 	var docs [64]uint32
 	s, n := k.searchers[part], 0
@@ -123,7 +124,16 @@ func (k *ranking) visitScattered(part int) {
 		k.spend(4 * n)
 		n = 0
 	}
+	block, isTooLate := uint32(0), false
 	for page, mask := range s.found.pages {
+		if page/blockPages != block {
+			flush()
+			block = page / blockPages
+			isTooLate = k.r.SortBy == nil && k.isFull() && s.x.keys.floor(block) > string(k.hits[0].Key)
+		}
+		if isTooLate {
+			continue
+		}
 		for doc := range ones(mask[:], page*pageSize) {
 			docs[n] = doc
 			if n++; n == len(docs) {
