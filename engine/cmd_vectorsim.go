@@ -11,9 +11,10 @@ import (
 
 // The commands that search a vector set.
 
-// A search counts its work in bytes that it compares, and a filter in nanoseconds.
+// A search counts its work in bytes that it compares, and a filter in nanoseconds. A step has few bytes, so that a
+// search leaves the loop from about a third of a millisecond on: clients send many, one behind the other.
 const (
-	comparedPerStep = 2048
+	comparedPerStep = 512
 	comparedPerNano = comparedPerStep * ShortRead / 1_000_000
 )
 
