@@ -210,6 +210,8 @@ func sameInfo(v transcript.Value) (same transcript.Value) {
 
 func (s *searching) compareReply(line string, copies bool) {
 	s.t.Helper()
+	// DD may need a copy before it has dropped the index. If it ended there, it would not have been done.
+	copies = copies || strings.HasSuffix(line, " DD")
 	want, got := s.run(s.whole, 0, words(line)), s.relay(words(line), copies)
 	if strings.HasPrefix(line, "FT.INFO") {
 		want, got = sameInfo(want), sameInfo(got)
