@@ -27,12 +27,14 @@ import "fmt"
 //	   os.clock, allow-key-locking, XREAD BLOCK, WAITAOF, version 7.4, a limit for the arguments of a call; GETMETA;
 //	   JSON documents, also in RESTORE; search indexes, and their block of a snapshot; FT. commands of a source;
 //	   vector sets
+//	5  decisions on long commands and queries (meter.go); the memory limit of an entry (memory.go); decisions on
+//	   index builds; permissions of FT.CREATE and of JSONPath filters
 //
 // A batch begins with the level that the log had reached when it was made. The engine's level is the highest that a
 // batch has had. It rises by an empty one (LevelBatch) once all nodes know the next level (package cluster). What has
 // come with a higher one does not exist yet: see Command.from, and compare currentEntry.level where an old command has
 // got another result. So nodes can be updated one after the other, and old logs keep their meaning.
-const Level = 4
+const Level = 5
 
 // LevelBatch returns an entry's data that does nothing but raise the level.
 func LevelBatch(level int) []byte { return []byte{byte(level)} }
