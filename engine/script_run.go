@@ -221,7 +221,7 @@ func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	s.noteRun(soonKey{p, run.Function}, h.long != nil)
 	c.e.onceRun.withoutEffect = h.undone != "" && !h.wroteBefore || h.refused && h.refusesGrowth
 	if h.saved != nil {
-		h.saved.keys.Release()
+		h.saved.release()
 	}
 }
 
