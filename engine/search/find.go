@@ -21,7 +21,11 @@ type meter struct {
 	work  func(steps int) error
 	steps int
 	err   error // that has ended the query
+
+	countsRepeats bool // see Env
 }
+
+func newMeter(env Env) *meter { return &meter{work: env.Work, countsRepeats: env.CountsRepeats} }
 
 // spend counts steps. It returns false when the query must end.
 func (m *meter) spend(steps int) bool {

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
@@ -21,6 +22,7 @@ type Index struct {
 	fields   []fieldIndex
 	words    *words.Index // nil without text fields
 
+	work    pace.Meter
 	scratch *reading
 	texts   []words.Text
 }
@@ -54,6 +56,11 @@ func NewIndex(d *Definition) *Index {
 // Definition returns what the index was made for.
 func (x *Index) Definition() *Definition { return x.def }
 
+// OnWork sets the function to which changes report their work, at least once a millisecond, in steps of 0.1 to 1 µs.
+// f may be nil. It may block in the middle of a change. Meanwhile the document must stay valid, and nobody may call a
+// method of x other than Stats, VectorBytes and Bytes.
+func (x *Index) OnWork(f func(steps int)) { x.work.Report = f }
+
 // Has reports whether the key is a document of the index, or a failure.
 func (x *Index) Has(key []byte) bool {
 	_, ok := x.keys.find(key)
@@ -72,6 +79,7 @@ func (x *Index) HasDocument(key []byte) bool {
 func (x *Index) Put(key []byte, doc Document) {
 	r := x.scratch
 	defer r.trim()
+	x.work.Spend(1 + len(x.fields))
 	passes, err := r.admit(x.def, key, doc)
 	if !passes {
 		x.Remove(key)
@@ -114,6 +122,7 @@ func (x *Index) Fill(put func()) {
 // Remove forgets a key. It need not be there.
 func (x *Index) Remove(key []byte) {
 	if n, ok := x.keys.find(key); ok {
+		x.work.Spend(1 + len(x.fields))
 		x.clear(n)
 		x.failures.remove(x.now, n)
 		x.keys.remove(x.now, n)
@@ -170,7 +179,7 @@ func (x *Index) Freeze() *Index {
 		return x
 	}
 	frozen := *x
-	frozen.now, frozen.scratch, frozen.texts = 0, nil, nil
+	frozen.now, frozen.scratch, frozen.texts, frozen.work = 0, nil, nil, pace.Meter{}
 	frozen.fields = slices.Clone(x.fields)
 	for i := range frozen.fields {
 		frozen.fields[i].freeze()

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
@@ -28,6 +29,9 @@ type Env struct {
 	// Document returns the content of a key of a part: for the distances of vectors, and for a SORTBY of a field that
 	// is neither SORTABLE nor numeric. It is used until the next call. Nil stands for a document without values.
 	Document func(part int, key []byte) Document
+
+	// CountsRepeats is words.Options.CountsRepeats. Entries below feature level 5 set it.
+	CountsRepeats bool
 
 	// Counts are those of all shards together, this one included. With nil, the parts are all that there is.
 	Counts *Counts
@@ -66,7 +70,7 @@ type Result struct {
 // history. Nor does it depend on how the keys are spread over them, but for the few documents that an approximate
 // search of vectors misses. The parts must not change meanwhile.
 func Run(parts []*Index, r *Request, env Env) (Result, error) {
-	m := &meter{work: env.Work}
+	m := newMeter(env)
 	searchers, err := r.searchers(parts, m)
 	if err != nil {
 		return Result{}, err
@@ -105,7 +109,7 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 
 // Count returns the Counts of the parts for a request.
 func Count(parts []*Index, r *Request, env Env) (Counts, error) {
-	m := &meter{work: env.Work}
+	m := newMeter(env)
 	searchers, err := r.prepare(parts, m, true)
 	if err != nil {
 		return Counts{}, err
@@ -152,6 +156,7 @@ func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searche
 		}
 	}
 	options := r.options
+	options.CountsRepeats = m.countsRepeats
 	options.Work = func(steps int) error {
 		m.spend(steps)
 		return m.err
@@ -278,7 +283,7 @@ func Explain(parts []*Index, r *Request, env Env) (string, error) {
 	if len(parts) == 0 {
 		parts = []*Index{NewIndex(r.Definition)}
 	}
-	searchers, err := r.prepare(parts, &meter{work: env.Work}, true)
+	searchers, err := r.prepare(parts, newMeter(env), true)
 	if err != nil {
 		return "", err
 	}
@@ -294,7 +299,7 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 	if f.Type != TagField {
 		return nil, errors.New("Not a tag field")
 	}
-	m := &meter{work: env.Work}
+	m := newMeter(env)
 	var values []string
 	for _, x := range parts {
 		if tags := x.fields[f.position].tags; tags != nil {
@@ -304,11 +309,11 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 			})
 		}
 	}
+	if len(parts) > 1 && m.err == nil {
+		pace.Sort(values, func(steps int) { m.spend(32 * steps) })
+	}
 	if m.flush(); m.err != nil {
 		return nil, m.err
-	}
-	if len(parts) > 1 {
-		slices.Sort(values)
 	}
 	return slices.Compact(values), nil
 }

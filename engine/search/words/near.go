@@ -1,21 +1,49 @@
 package words
 
 import (
-	"slices"
+	"encoding/binary"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
+
+// maxHeld bounds the positions that are read of one document: a long one times many children must not fill the memory.
+const maxHeld = maxKeptBytes / 4
+
+// hold counts positions that were read, and reports whether the query continues.
+func (s *Search) hold(positions int) bool {
+	if s.held += positions; s.held > maxHeld {
+		s.held = maxHeld + 1
+		s.fail(errTooLarge)
+	}
+	return s.err == nil
+}
+
+// decode appends the positions of a use.
+func (s *Search) decode(list []uint32, data []byte) []uint32 {
+	position := uint32(0)
+	for len(data) > 0 && s.err == nil {
+		before := len(list)
+		for len(data) > 0 && len(list)-before < 4096 {
+			step, n := binary.Uvarint(data)
+			position += uint32(step)
+			list, data = append(list, position), data[n:]
+		}
+		s.spend((len(list) - before) / 2)
+		s.hold(len(list) - before)
+	}
+	return list
+}
 
 // appendPositions appends where the document, which matches st, has the words by which it does.
 func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 	if st.isWords {
 		for _, h := range s.hits(st) {
-			s.spend(len(h.positions) / 4)
-			list = h.appendPositions(list)
+			list = s.decode(list, h.positions)
 		}
 		return list
 	}
-	if kind := st.node.Kind; kind != query.Not && kind != query.Tag {
+	if kind := st.node.Kind; s.spend(1) && kind != query.Not && kind != query.Tag {
 		for _, c := range st.children {
 			if kind == query.And || c.isWords || s.has(c) {
 				list = s.appendPositions(list, c)
@@ -32,26 +60,30 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 	if state.positions == nil {
 		state.positions = make([][]uint32, len(st.children))
 	}
+	clear(state.cursors)
 	state.cursors = state.cursors[:0]
+	before := s.held
 	for i, c := range st.children {
 		if st.node.Kind != query.And && !s.has(c) {
 			continue
 		}
 		list := s.appendPositions(state.positions[i][:0], c)
-		if state.positions[i] = list; len(list) > 0 {
-			slices.Sort(list)
-			state.cursors = append(state.cursors, list)
+		if s.err != nil {
+			return nil
 		}
-		// A long document times many children must not stay in memory.
-		if s.held += len(list); s.held > maxKeptBytes/4 {
-			s.fail(errTooLarge)
-			break
+		if state.positions[i] = list; len(list) > 0 {
+			pace.Sort(list, func(steps int) { s.spend(8 * steps) })
+			state.cursors = append(state.cursors, list)
 		}
 		if len(list) > maxRun {
 			state.positions[i] = nil
 		}
 	}
-	return state.cursors
+	lists := state.cursors
+	if s.held-before > maxRun { // long lists must not outlive their document
+		state.cursors = nil
+	}
+	return lists
 }
 
 // isNear reports whether the children of an And, which the document all matches, stand as slop and order ask.
@@ -74,7 +106,7 @@ func (s *Search) isNearInOrder(lists [][]uint32, slop int64) bool {
 		between := int64(0)
 		for i := 1; i < len(lists) && between <= slop; i++ {
 			for lists[i][0] < last {
-				if lists[i] = lists[i][1:]; len(lists[i]) == 0 {
+				if lists[i] = lists[i][1:]; len(lists[i]) == 0 || len(lists[i])%4096 == 0 && !s.spend(1024) {
 					return false
 				}
 			}
@@ -111,9 +143,9 @@ func (s *Search) isNearInAnyOrder(lists [][]uint32, slop int64) bool {
 }
 
 // leastDistance returns how close a position of a is to one of b. It stops at a distance of 1.
-func leastDistance(a, b []uint32) uint32 {
+func (s *Search) leastDistance(a, b []uint32) uint32 {
 	least := ^uint32(0)
-	for len(a) > 0 && len(b) > 0 && least > 1 {
+	for len(a) > 0 && len(b) > 0 && least > 1 && ((len(a)+len(b))%4096 != 0 || s.spend(1024)) {
 		if a[0] < b[0] {
 			least, a = min(least, b[0]-a[0]), a[1:]
 		} else {

@@ -16,6 +16,9 @@ type Options struct {
 	Verbatim, InOrder bool
 	Slop              int        // -1: none
 	Mask              query.Mask // the fields of INFIELDS, or query.AllFields
+	// CountsRepeats makes a nested phrase count its positions towards the limit of memory once for each use of its
+	// result, and not once for each document. Old entries of the log need this to end with the error that they had.
+	CountsRepeats bool
 	// Work is told of the steps that are done, a few hundred at a time. Its error ends the query. It may be nil.
 	Work func(steps int) error
 }

@@ -56,13 +56,3 @@ func (r *record) use(i int) use {
 }
 
 func (u use) isIn(m query.Mask) bool { return u.fields.And(m) != query.Mask{} }
-
-func (u use) appendPositions(list []uint32) []uint32 {
-	position := uint32(0)
-	for data := u.positions; len(data) > 0; {
-		step, n := binary.Uvarint(data)
-		position += uint32(step)
-		list, data = append(list, position), data[n:]
-	}
-	return list
-}

@@ -218,7 +218,7 @@ func (r *Scorer) spread(st *step) float64 {
 	}
 	squares := 0.0
 	for lists := s.positionsOf(st); len(lists) >= 2; lists = lists[2:] {
-		d := float64(leastDistance(lists[0], lists[1]))
+		d := float64(s.leastDistance(lists[0], lists[1]))
 		squares += float64(d * d)
 	}
 	if squares == 0 {

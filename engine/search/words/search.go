@@ -29,7 +29,8 @@ type Search struct {
 	// The document that is looked at.
 	doc    uint32
 	record *record
-	held   int // positions that were read of it
+	looks  uint64 // calls of look
+	held   int    // positions that were read of it
 }
 
 // state is what a step has in one part.
@@ -41,6 +42,11 @@ type state struct {
 	hits      []hit
 	positions [][]uint32 // of an And: those of each child
 	cursors   [][]uint32
+
+	// The last result of has. Without it, each level of a nested phrase would evaluate the levels below it twice.
+	look    uint64 // Search.looks at that time
+	matches bool
+	held    int // what the evaluation added to Search.held
 }
 
 type known struct {
@@ -72,7 +78,7 @@ func (q *Query) On(x *Index, other func(*query.Node) (*roaring.Bitmap, error)) *
 			state.sorted = slices.Clone(state.known)
 			slices.SortFunc(state.sorted, func(a, b known) int { return cmp.Compare(a.word, b.word) })
 		}
-		q.spend(len(st.terms))
+		q.spend(1 + 10*len(st.terms))
 	}
 	return s
 }
@@ -109,6 +115,7 @@ func (s *Search) match(st *step) *roaring.Bitmap {
 		if candidates.IsEmpty() {
 			return candidates
 		}
+		s.spend(1 + int(candidates.GetSizeInBytes()/64))
 		candidates = roaring.And(candidates, s.match(c))
 	}
 	docs := roaring.New()
@@ -116,7 +123,7 @@ func (s *Search) match(st *step) *roaring.Bitmap {
 		if s.look(doc); s.isNear(st) {
 			docs.Add(doc)
 		}
-		return s.err == nil
+		return s.spend(1)
 	})
 	return docs
 }
@@ -140,6 +147,7 @@ func (s *Search) matchWords(st *step) *roaring.Bitmap {
 		into.AddMany(batch)
 		if batch = batch[:0]; into != docs {
 			docs.Or(into)
+			s.spend(int(docs.GetSizeInBytes() / 256))
 		}
 	}
 	return docs
@@ -150,6 +158,7 @@ var noRecord record
 // look turns to a document.
 func (s *Search) look(doc uint32) {
 	s.held = 0
+	s.looks++
 	if s.doc, s.record = doc, s.x.records.get(doc); s.record == nil {
 		s.record = &noRecord
 	}
@@ -206,6 +215,18 @@ func (s *Search) has(st *step) bool {
 	if !s.spend(1) {
 		return false
 	}
+	state := &s.states[st.number]
+	if state.look != s.looks {
+		before := s.held
+		state.matches = s.evaluate(st)
+		state.look, state.held = s.looks, s.held-before
+	} else if s.CountsRepeats {
+		s.hold(state.held)
+	}
+	return state.matches
+}
+
+func (s *Search) evaluate(st *step) bool {
 	switch kind := st.node.Kind; {
 	case st.isWords:
 		return len(s.hits(st)) > 0

@@ -1,0 +1,67 @@
+// Package pace counts the work of long operations, so that their caller can let other work run in between.
+package pace
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// StepBytes is how many bytes are copied, compared or hashed in one step. A step takes 0.1 to 1 µs.
+	StepBytes = 512
+	// Piece is how many bytes of a long text are processed between two calls of Spend.
+	Piece = 16 << 10
+
+	batch = 64 // steps in one report
+)
+
+// Meter collects steps and reports them in batches. A nil Meter counts nothing.
+type Meter struct {
+	Report func(steps int) // may be nil
+	steps  int
+}
+
+// Spend counts steps. It may block for a long time.
+func (m *Meter) Spend(steps int) {
+	if m != nil {
+		if m.steps += steps; m.steps >= batch {
+			m.flush()
+		}
+	}
+}
+
+func (m *Meter) flush() {
+	steps := m.steps
+	if m.steps = 0; m.Report != nil {
+		m.Report(steps)
+	}
+}
+
+// Append appends src to dst in pieces.
+func Append(m *Meter, dst, src []byte) []byte {
+	if len(src) > Piece {
+		dst = slices.Grow(dst, len(src))
+	}
+	for ; len(src) > Piece; src = src[Piece:] {
+		dst = append(dst, src[:Piece]...)
+		m.Spend(Piece / StepBytes)
+	}
+	m.Spend(len(src) / StepBytes)
+	return append(dst, src...)
+}
+
+// Sort sorts a list, and calls spend with one step for each 16 comparisons.
+func Sort[T cmp.Ordered](list []T, spend func(steps int)) {
+	if len(list) <= 4096 {
+		slices.Sort(list)
+		spend(len(list) / 4)
+		return
+	}
+	compared := 0
+	slices.SortFunc(list, func(a, b T) int {
+		if compared++; compared%1024 == 0 {
+			spend(1024 / 16)
+		}
+		return cmp.Compare(a, b)
+	})
+}
