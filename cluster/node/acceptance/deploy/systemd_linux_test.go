@@ -2,115 +2,44 @@ package deploy
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/internal/machine"
 )
 
-// machine is what testdata/boot.sh makes. It has the network of the test.
-type machine struct {
-	t   *testing.T
-	pid string
+// server is a machine that has the network of the test.
+type server struct {
+	*machine.Machine
+	t *testing.T
 }
 
-// newCgroup returns an empty control group below that of this process, which is all that systemd may manage.
-func newCgroup(t *testing.T) *os.File {
-	all := t.TempDir()
-	if err := syscall.Mount("cgroup2", all, "cgroup2", 0, ""); err != nil {
-		t.Skipf("systemd needs control groups: %v", err)
-	}
-	t.Cleanup(func() { must(t, syscall.Unmount(all, syscall.MNT_DETACH)) })
-	_, own, _ := strings.Cut(read(t, "/proc/self/cgroup"), "0::")
-	dir, err := os.MkdirTemp(filepath.Join(all, strings.TrimSpace(own)), "foxtail-test-")
-	if err != nil {
-		t.Skipf("systemd needs a control group: %v", err)
-	}
-	must(t, os.Chmod(dir, 0o755))
-	group, err := os.Open(dir)
-	must(t, err)
-	t.Cleanup(func() {
-		var dirs []string
-		must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() {
-				dirs = append(dirs, path)
-			}
-			return err
-		}))
-		for _, dir := range slices.Backward(dirs) {
-			harness.Within(t, harness.WaitMax, "its processes to end", func() error { return os.Remove(dir) })
-		}
-		must(t, group.Close())
-	})
-	return group
-}
+func boot(t *testing.T) server { return server{machine.Boot(t, machine.Options{}), t} }
 
-func boot(t *testing.T) machine {
-	dir, group := t.TempDir(), newCgroup(t)
-	first := func(args ...string) *exec.Cmd {
-		cmd := exec.Command("sh", append([]string{"testdata/boot.sh", dir}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{
-			Cloneflags:   syscall.CLONE_NEWPID | syscall.CLONE_NEWNS | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC,
-			Unshareflags: syscall.CLONE_NEWCGROUP, UseCgroupFD: true, CgroupFD: int(group.Fd()),
-		}
-		return cmd
-	}
-	if out, err := first("/bin/true").CombinedOutput(); err != nil {
-		t.Skipf("no machine can be made here: %v %s", err, out)
-	}
-	cmd := first("/usr/lib/systemd/systemd", "--unit=systemd-journald.service")
-	start(t, cmd)
-	m := machine{t, fmt.Sprint(cmd.Process.Pid)}
-	// Until then, a command could still reach the files of the real machine.
-	harness.Within(t, harness.WaitMax, "systemd to start", func() error {
-		if name := read(t, "/proc/"+m.pid+"/comm"); name != "systemd\n" {
-			return errors.New("the first process is " + name)
-		}
-		return nil
-	})
-	m.await("systemctl is-active systemd-journald", "active")
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(m.do("journalctl -n 40"))
-		}
-	})
-	return m
-}
-
-func (m machine) command(script string) *exec.Cmd {
-	cmd := exec.Command("nsenter", "--target", m.pid, "--mount", "--pid", "--uts", "--ipc", "sh", "-ec", script)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin"}
-	return cmd
-}
-
-func (m machine) do(script string) string {
+func (m server) do(script string) string {
 	m.t.Helper()
-	return output(m.t, m.command(script))
+	return output(m.t, m.Command(script))
 }
 
-func (m machine) await(script, mention string) {
+func (m server) await(script, mention string) {
 	m.t.Helper()
-	succeeds(m.t, mention, func() *exec.Cmd { return m.command(script) })
+	succeeds(m.t, mention, func() *exec.Cmd { return m.Command(script) })
 }
 
 // put copies a file to the machine.
-func (m machine) put(from, to string, mode os.FileMode) {
-	cmd := m.command(fmt.Sprintf("mkdir -p %s; cat >%s; chmod %o %[2]s", filepath.Dir(to), to, mode))
+func (m server) put(from, to string, mode os.FileMode) {
+	cmd := m.Command(fmt.Sprintf("mkdir -p %s; cat >%s; chmod %o %[2]s", filepath.Dir(to), to, mode))
 	cmd.Stdin = strings.NewReader(read(m.t, from))
 	output(m.t, cmd)
 }
 
 // install installs the package, and returns the command that removes it. Unless a release is built, it follows
 // nfpm.yaml itself.
-func (m machine) install(deb string) (remove string) {
+func (m server) install(deb string) (remove string) {
 	if deb != "" {
 		m.put(deb, "/tmp/foxtail.deb", 0o644)
 		m.do("touch /var/lib/dpkg/status; dpkg --force-depends -i /tmp/foxtail.deb") // dpkg knows of no package here

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes a small machine in the directory $1, and runs the other arguments there. It must be the first process of
 # namespaces of its own. The machine has this one's programs, under a layer that takes what is written, and none of
-# its units, settings or disks.
+# its units, settings or disks. The shell commands in $PREPARE run in the machine's root directory before it boots.
 set -eu
 [ $$ = 1 ]
 mount --make-rprivate /
@@ -34,6 +34,7 @@ mount -t tmpfs tmpfs usr/local
 mkdir $units
 for target in sysinit basic multi-user network-online shutdown; do printf '[Unit]\n' >$units/$target.target; done
 
+sh -euc "$PREPARE"
 pivot_root . old
 umount -l old
 shift

@@ -1,0 +1,93 @@
+package manual
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/config"
+)
+
+// standardTerms maps phrases that nobody would search for to the terms of the field.
+var standardTerms = map[string]string{
+	`for ever`:                          "permanently, or indefinitely",
+	`anew`:                              "again",
+	`(go|goes|going|gone|went) on`:      "continue, resume or stay available",
+	`(is|are) filled`:                   "catches up, or is resynchronized",
+	`(is|are) well`:                     "is healthy",
+	`majority is (there|gone)`:          "has quorum, or has lost quorum",
+	`begins? a (new )?cluster|founder`:  "bootstrap",
+	`what is promised`:                  "guarantees",
+	`at one moment`:                     "atomically",
+	`set aside`:                         "moved to a backup directory",
+	`one after the other`:               "one at a time, or rolling",
+	`a way more`:                        "an extra network hop",
+	`round of messages`:                 "round trip",
+	`hangs up`:                          "closes the connection",
+	`in good order`:                     "gracefully",
+	`time is over`:                      "has expired",
+	`smallest container`:                "lowest container memory limit",
+	`processor time`:                    "CPU time",
+	`by turns`:                          "alternating",
+	`set to redis (cluster|sentinel)`:   "cluster-mode clients, or Sentinel clients",
+	`cut database 0|database 0 is cut`:  "partition database 0",
+	`copies of disks|disks from copies`: "disk snapshots",
+	`the foxtail way`:                   "is not supported",
+}
+
+func TestPagesUseStandardTerms(t *testing.T) {
+	pages := readPages(t)
+	for phrase, term := range standardTerms {
+		pattern := regexp.MustCompile(`\b(` + phrase + `)\b`)
+		for _, p := range pages {
+			for i, line := range p.prose {
+				if found := pattern.FindString(strings.ToLower(line)); found != "" {
+					t.Errorf("%s:%d: instead of %q, write: %s", p.path, i+1, found, term)
+				}
+			}
+		}
+	}
+}
+
+// Prose is not run, so a flag that no longer exists would stay unnoticed there.
+func TestFlagsInProseExist(t *testing.T) {
+	// These flags belong to subcommands and to other programs.
+	known := strings.Fields("at cacert cert cluster daemonize faults for from help indexes-only keep key keys list " +
+		"max-age mode netns nodes now password-file rate ready replace seed shards sim since skip-unknown time " +
+		"tls to user verify version watch yes")
+	for _, p := range config.New().Get(func(string) bool { return true }) {
+		known = append(known, p.Name)
+	}
+	flag := regexp.MustCompile("[ `]--([a-z][a-z-]+)")
+	for _, p := range readPages(t) {
+		if p.path != "README.md" && !regexp.MustCompile(`^docs/(operate|concepts|tutorial)`).MatchString(p.path) {
+			continue // the other pages describe the flags of many other programs, or are generated
+		}
+		for i, line := range p.prose {
+			for _, m := range flag.FindAllStringSubmatch(line, -1) {
+				if !slices.Contains(known, m[1]) {
+					t.Errorf("%s:%d: --%s is neither a directive nor a known flag", p.path, i+1, m[1])
+				}
+			}
+		}
+	}
+}
+
+func TestNoBlockEscapesTheTests(t *testing.T) {
+	allowed := regexp.MustCompile(`Docker|Kubernetes|cloud account`)
+	prompt := regexp.MustCompile(`(?m)^(\$ [a-z]|> [A-Z])`)
+	for _, p := range readPages(t) {
+		for _, b := range p.blocks {
+			isRun := slices.Contains([]string{"sh", "console", "redis"}, b.language)
+			switch {
+			case b.has("not run") && !allowed.MatchString(b.instructions["not run"]):
+				t.Errorf("%s: only blocks that need Docker, Kubernetes or a cloud account may be left out", b.place)
+			case b.has("run by") && (b.instructions["run by"] == "" || !exists(b.instructions["run by"])):
+				t.Errorf("%s: the repository has no file %q", b.place, b.instructions["run by"])
+			case b.language == "bash" || b.language == "shell" || !isRun && prompt.MatchString(b.text):
+				t.Errorf("%s: mark the block as sh, console or redis, so that it is tested", b.place)
+			}
+		}
+	}
+}
