@@ -108,7 +108,6 @@ func (h *scriptHost) beforeWrite() {
 		}
 		h.saved = h.caller.e.save()
 	}
-	h.saved.written = true
 }
 
 // Long implements lua.Host.

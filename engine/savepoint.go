@@ -1,93 +1,163 @@
 package engine
 
 import (
-	"bytes"
-	"io"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// savepoint is what a script can change, as it was.
+// A savepoint lets the engine undo a script, a command or a MULTI block within one operation of an entry:
+//
+//	p := e.save()
+//	defer p.release()
+//	... e.restore(p)
+//
+// Taking one copies no data. Restoring takes time and memory in proportion to the keys that have changed. The search
+// indexes are kept, and only those keys are indexed again. While a savepoint is live, the first change of each collection
+// clones it, which copies its top level: a pointer for each segment or block.
+//
+// Savepoints nest; the inner one is restored or released first. A command may have been left in the middle of its work:
+// the objects that it has changed are dropped unseen, with the changes that it has noted for the feed, the change streams
+// and the indexes. A savepoint does not cover what only other operations change (users, settings, ownership), the replies
+// that ONCE keeps, blocked calls, or statistics.
+
+// savepoint is what commands can change, as it was.
 type savepoint struct {
-	keys     *Snapshot
-	micros   int64
-	ready    int    // len(blockedCalls.ready)
-	removals uint64 // expiry.removals
-	written  bool   // the script has written since
-	commands int    // bytes of the feed
-	count    int
-	feedDB   int
-	locks    locks
+	dbs    []savedDatabase // those that were in use, by ascending number
+	inline [1]savedDatabase
+
+	micros  int64
+	ready   int // len(blockedCalls.ready)
+	locks   locks
+	feed    savedFeed
+	changes savedChanges
+
+	store   *scriptStore // nil once the savepoint is released
+	scripts scriptSavepoint
+	flushed uint64 // shared.flushed
 }
 
+type savedDatabase struct {
+	number int
+	database
+	keys keyspace.Savepoint // if it has a keyspace
+}
+
+// save takes a savepoint. REQUIRES: the running command, if any, has not written yet.
 func (e *Engine) save() *savepoint {
-	p := &savepoint{micros: e.entry.lastMicros, ready: len(e.blocked.ready), removals: e.expiry.removals}
-	p.keys = &Snapshot{level: e.entry.level, seed: e.config.Seed, changesEndedMs: e.changes.endedMs}
-	p.keys.dbs, p.locks = e.data.snapshot(), e.locks.copy()
-	p.commands, p.count, p.feedDB = len(e.feed.commands), e.feed.count, e.feed.db
+	e.indexes.updateNoted(nil) // so that restore can drop all noted keys
+	p := &savepoint{
+		micros: e.entry.lastMicros, ready: len(e.blocked.ready), locks: e.locks.copy(),
+		feed: saveFeed(&e.feed), changes: saveChanges(&e.changes),
+		store: &e.scripts, scripts: e.scripts.savepoint(), flushed: e.shared.flushed,
+	}
+	p.dbs = p.inline[:0]
+	for number := range e.data.dbs {
+		switch d := &e.data.dbs[number]; {
+		case d.space != nil:
+			p.dbs = append(p.dbs, savedDatabase{number, *d, d.space.Savepoint()})
+		case d.catalog != nil || d.swappedAt != 0 || len(d.changeStreams) > 0:
+			p.dbs = append(p.dbs, savedDatabase{number: number, database: *d})
+		}
+	}
 	if e.long.undo != nil {
 		e.long.undo(false)
 	}
 	return p
 }
 
-// release frees the savepoint, whether it was restored or not.
-func (p *savepoint) release() { p.keys.Release() }
+// release ends the savepoint, whether it was restored or not. It is never suspended. A second release does nothing.
+func (p *savepoint) release() {
+	if p.store == nil {
+		return
+	}
+	for i := range p.dbs {
+		if p.dbs[i].space != nil {
+			p.dbs[i].keys.Release()
+		}
+	}
+	p.store.release(&p.scripts)
+	*p = savepoint{} // it may hold the keyspace of a flushed database
+}
 
-// restore brings back what the savepoint has. It may be suspended.
+// restore brings back what the savepoint has, which stays live. The entry may be suspended meanwhile. The random numbers
+// of the entry start again, because nodes may have drawn different amounts of them.
 func (e *Engine) restore(p *savepoint) {
-	e.entry.lastMicros, e.entry.rng, e.locks = p.micros, nil, p.locks
+	e.entry.lastMicros, e.entry.rng, e.locks = p.micros, nil, p.locks.copy()
 	for _, k := range e.blocked.ready[p.ready:] {
 		delete(e.blocked.readySet, k)
 	}
 	e.blocked.ready = e.blocked.ready[:p.ready]
-	e.feed.commands, e.feed.count, e.feed.db = e.feed.commands[:p.commands], p.count, p.feedDB
+	p.feed.restore(&e.feed)
+	p.changes.restore(&e.changes)
+	e.scripts.rollback(&p.scripts)
+	e.shared.flushed = p.flushed
 	if e.long.undo != nil {
 		e.long.undo(true)
 	}
-	if !p.written && p.removals == e.expiry.removals {
-		return
+	clear(e.data.dbs)
+	for i := range p.dbs {
+		e.data.dbs[p.dbs[i].number] = p.dbs[i].database
 	}
-	b := pausingBuffer{pauses: &e.pauses}
-	_, err := p.keys.WriteTo(&b)
-	if err == nil {
-		clear(e.data.dbs) // their memory may be needed
-		p.keys.Release()
-		var old *Engine
-		if old, err = restoreState(e.opt, &b); err == nil {
-			e.data.dbs, e.changes.endedMs = old.data.dbs, old.changes.endedMs
-			e.events.setObserved()
+	e.events.setObserved()
+	e.indexes.noted, e.indexes.keys = nil, nil
+	for i := range p.dbs {
+		if d := &p.dbs[i]; d.space != nil {
+			e.data.dbs[d.number].indexes.bytes = -1
+			d.rollback(&e.indexes, &e.pauses)
 		}
 	}
-	if err != nil {
-		e.entry.reader.err = err // the node stops
-	}
 }
 
-// pausingBuffer lets the entry be suspended while a snapshot is written and read.
-type pausingBuffer struct {
-	pauses *pauses
-	blocks []*bytes.Buffer
+// rollback restores the keys of a database and makes its indexes follow. An index that was dropped or replaced after the
+// savepoint has missed later changes, but only of keys that are restored here.
+func (d *savedDatabase) rollback(ix *indexes, p *pauses) {
+	isIndexed := ix.catalogOf(d.number).len() > 0
+	d.keys.Rollback(func(key []byte) {
+		if isIndexed {
+			ix.update(d.number, key, nil)
+			p.now()
+		} else {
+			p.did(1)
+		}
+	})
 }
 
-const pausingBlock = 1 << 20
-
-func (b *pausingBuffer) Write(p []byte) (int, error) {
-	if n := len(b.blocks); n == 0 || b.blocks[n-1].Len() >= pausingBlock {
-		b.blocks = append(b.blocks, &bytes.Buffer{})
-	}
-	b.pauses.now()
-	return b.blocks[len(b.blocks)-1].Write(p)
+// savedFeed is how far the feed had come with the present operation.
+type savedFeed struct {
+	commands  int // bytes
+	count, db int
+	said      bool
+	needs     [Modules]bool
+	touched   []touched
+	keys      []byte
 }
 
-func (b *pausingBuffer) Read(p []byte) (int, error) {
-	for len(b.blocks) > 0 && b.blocks[0].Len() == 0 {
-		b.blocks[0] = nil
-		b.blocks = b.blocks[1:]
-	}
-	if len(b.blocks) == 0 {
-		return 0, io.EOF
-	}
-	b.pauses.now()
-	return b.blocks[0].Read(p)
+func saveFeed(f *feed) savedFeed {
+	return savedFeed{len(f.commands), f.count, f.db, f.said, f.needs, slices.Clone(f.touched), slices.Clone(f.keys)}
+}
+
+func (s *savedFeed) restore(f *feed) {
+	f.commands, f.count, f.db, f.said, f.needs = f.commands[:s.commands], s.count, s.db, s.said, s.needs
+	f.touched, f.keys = append(forget(f.touched), s.touched...), append(f.keys[:0], s.keys...)
+}
+
+// savedChanges is the state of the change streams that is in no database. The noted changes are those of keys that had
+// expired when the running command looked at them.
+type savedChanges struct {
+	endedMs int64
+	list    []notedChange
+	keys    []byte
+}
+
+func saveChanges(cs *changeStreams) savedChanges {
+	return savedChanges{cs.endedMs, slices.Clone(cs.noted.list), slices.Clone(cs.noted.keys)}
+}
+
+func (s *savedChanges) restore(cs *changeStreams) {
+	n := &cs.noted
+	n.forget()
+	cs.endedMs, n.list, n.keys = s.endedMs, append(n.list, s.list...), append(n.keys, s.keys...)
 }
 
 // OnUndo sets a function that is called with false at a savepoint, and with true when all since then is

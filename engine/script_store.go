@@ -18,6 +18,8 @@ type scriptStore struct {
 
 	libraries map[string]*library
 	functions map[string]*library // by name in lower case
+
+	journal scriptJournal
 }
 
 type storedScript struct {
@@ -43,6 +45,7 @@ func (s *scriptStore) init() {
 }
 
 func (s *scriptStore) flushScripts() {
+	s.beforeFlush()
 	s.bySHA = map[string]*linked.Element{}
 	s.evals, s.loaded, s.evalBytes = linked.New(), linked.New(), 0
 }
@@ -61,7 +64,8 @@ func (s *scriptStore) body(sha string) (string, bool) {
 
 // used moves a script of EVAL to the front, so that others are dropped first.
 func (s *scriptStore) used(sha string) {
-	if el := s.bySHA[sha]; el != nil && !el.Value.(*storedScript).loaded {
+	if el := s.bySHA[sha]; el != nil && !el.Value.(*storedScript).loaded && el != s.evals.Front() {
+		s.beforeChange(sha)
 		s.evals.MoveToFront(el)
 	}
 }
@@ -72,14 +76,13 @@ func (s *scriptStore) keep(sha, body string) (dropped uint64) {
 		s.used(sha)
 		return 0
 	}
+	s.beforeChange(sha)
 	s.bySHA[sha] = s.evals.PushFront(&storedScript{sha: sha, body: body})
 	s.evalBytes += len(body)
 	for s.evals.Len() > evalsMax || s.evalBytes > evalBytesMax && s.evals.Len() > 1 {
-		last := s.evals.Back()
-		s.evals.Remove(last)
-		old := last.Value.(*storedScript)
-		s.evalBytes -= len(old.body)
-		delete(s.bySHA, old.sha)
+		old := s.evals.Back().Value.(*storedScript)
+		s.beforeChange(old.sha)
+		s.remove(old.sha)
 		dropped++
 	}
 	return dropped
@@ -87,19 +90,32 @@ func (s *scriptStore) keep(sha, body string) (dropped uint64) {
 
 // load stores a script until SCRIPT FLUSH.
 func (s *scriptStore) load(sha, body string) {
-	if el := s.bySHA[sha]; el != nil {
-		old := el.Value.(*storedScript)
-		if old.loaded {
-			return
-		}
+	if el := s.bySHA[sha]; el != nil && el.Value.(*storedScript).loaded {
+		return
+	}
+	s.beforeChange(sha)
+	s.remove(sha)
+	s.bySHA[sha] = s.loaded.PushBack(&storedScript{sha: sha, body: body, loaded: true})
+}
+
+// remove removes a script, if it is cached.
+func (s *scriptStore) remove(sha string) {
+	el := s.bySHA[sha]
+	if el == nil {
+		return
+	}
+	delete(s.bySHA, sha)
+	if old := el.Value.(*storedScript); old.loaded {
+		s.loaded.Remove(el)
+	} else {
 		s.evals.Remove(el)
 		s.evalBytes -= len(old.body)
 	}
-	s.bySHA[sha] = s.loaded.PushBack(&storedScript{sha: sha, body: body, loaded: true})
 }
 
 // addLibrary stores a library. REQUIRES: its name and those of its functions are free.
 func (s *scriptStore) addLibrary(l *library) {
+	s.unshareLibraries()
 	s.libraries[l.name] = l
 	for _, f := range l.functions {
 		s.functions[strings.ToLower(f.Name)] = l
@@ -107,6 +123,7 @@ func (s *scriptStore) addLibrary(l *library) {
 }
 
 func (s *scriptStore) removeLibrary(l *library) {
+	s.unshareLibraries()
 	delete(s.libraries, l.name)
 	for _, f := range l.functions {
 		delete(s.functions, strings.ToLower(f.Name))

@@ -4,7 +4,7 @@ import "bytes"
 
 // restate stores key's record again with the same value but another encoding, version and deadline.
 func (s *Space) restate(hash uint32, h handle, r Record, key []byte, encoding uint8, version uint64, deadline int64) Record {
-	if deadline == r.deadline() && !s.pinned(r) {
+	if deadline == r.deadline() && !s.pinned(h, r) {
 		version &= versionMax
 		s.latest = max(s.latest, version)
 		r.restamp(encoding, version)
@@ -53,7 +53,7 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 		return s.extendBig(hash, h, r, key, newLen, encoding, version), true
 	}
 	// The same length and no snapshot: nothing moves.
-	if newLen == len(value) && !s.pinned(r) && (r.x == nil || !s.sidePinned(r.x)) {
+	if newLen == len(value) && !s.pinned(h, r) && (r.x == nil || !s.sidePinned(h, r.x)) {
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value(), true
 	}
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
@@ -65,7 +65,7 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 // extendBig is Extend for a value that is, or becomes, a big one.
 func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, encoding uint8, version uint64) []byte {
 	value := r.Value()
-	if r.word()&flagValSide != 0 && !s.sidePinned(r.x) {
+	if r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) {
 		s.growBig(r.x, n)
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).x.data
 	}
@@ -98,7 +98,7 @@ func (s *Space) growBig(x *side, n int) {
 	s.data += n - old
 }
 
-// Mutate returns the object of key for change in place, cloned first if a live snapshot may see it, and sets the
+// Mutate returns the object of key for change in place, cloned first if a snapshot or savepoint has it, and sets the
 // version. It returns false if the key is absent or holds bytes. The object may be changed until the next call of any
 // method of s.
 func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
@@ -107,7 +107,7 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	if h == 0 || r.word()&flagObject == 0 {
 		return nil, false
 	}
-	if !s.sidePinned(r.x) {
+	if !s.sidePinned(h, r.x) {
 		r = s.restate(hash, h, r, key, r.Encoding(), version, r.deadline())
 	} else {
 		l := layout{typ: r.Type(), enc: r.Encoding(), version: version & versionMax, deadline: r.deadline(), key: key, sideFlags: flagObject}
@@ -147,6 +147,9 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 		// that sees the one pins the other.
 		x := s.sides.entries[l.side]
 		x.epoch = r.x.epoch
+		if j := &s.journal; j.isOn() && (r.x.refs > 1 || j.keeps(h)) { // a rollback may bring the old entry back
+			r.x.shared = true
+		}
 		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes

@@ -154,10 +154,7 @@ func checkArena(t *testing.T, s *Space) {
 		used += n * int(p.size)
 		total += len(p.data)
 	}
-	limbo := s.limbo.n
-	for _, sn := range s.snapshots {
-		limbo += sn.limbo.n
-	}
+	limbo := s.Memory().Limbo
 	if live != s.index.n+limbo || used != s.arena.used || total != s.arena.bytes {
 		t.Fatalf("arena: %d slots in use for %d keys and %d in limbo; used %d counted %d; bytes %d counted %d",
 			live, s.index.n, limbo, s.arena.used, used, s.arena.bytes, total)

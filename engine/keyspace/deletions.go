@@ -20,11 +20,6 @@ const (
 	deletionPages = 256
 )
 
-func (d *deletions) note(hash uint32, version uint64) {
-	slot := d.slot(int(hash >> 16))
-	*slot = max(*slot, version)
-}
-
 // slot makes one that may be changed.
 func (d *deletions) slot(i int) *uint64 {
 	k := i / len(deletionPage{})
@@ -135,11 +130,11 @@ func (s *Space) LoadDeletions(b []byte) error { return s.deleted.load(b) }
 // DeleteAll sets the version of all absent keys. FLUSHDB makes a new Space and then calls it, or DeleteThoseOf.
 func (s *Space) DeleteAll(version uint64) { s.deleted.floor = max(s.deleted.floor, version&versionMax) }
 
-// DeleteThoseOf is DeleteAll for a Space that replaces old, with the same seed: the version of keys that were absent
+// DeleteThoseOf is DeleteAll for a new Space that replaces old, with the same seed: the version of keys that were absent
 // there stays.
 func (s *Space) DeleteThoseOf(old *Space, version uint64) {
 	s.deleted = old.deleted.share()
-	note := func(r Ref) { s.deleted.note(r.Hash(), version&versionMax) }
+	note := func(r Ref) { s.noteDeletion(r.Hash(), version&versionMax) }
 	for cursor := old.ScanRefs(0, 1024, note); cursor != 0; {
 		cursor = old.ScanRefs(cursor, 1024, note)
 	}

@@ -43,6 +43,8 @@
 //     it began.
 //   - K8 Deadlines, also those of elements, come in the order (ms, hash, key), which is the same on all replicas.
 //   - K9 Each key whose object needs work is in the queue of unfinished.go.
+//   - K10 A record that was live at a live savepoint is never written, moved or freed. The journal has it once it is
+//     replaced, and a rollback makes the same record live again, so snapshots notice nothing.
 //
 // # Cost
 //

@@ -28,7 +28,7 @@ type loader struct {
 // Load fills an empty space from a stream of strictly ascending keys, until next returns false. It copies keys and
 // values; the objects belong to the space. After an error the space must not be used.
 func (s *Space) Load(next func() (Item, bool)) error {
-	if s.index.n > 0 || len(s.snapshots) > 0 {
+	if s.index.n > 0 || len(s.snapshots) > 0 || s.journal.isOn() {
 		return ErrNotEmpty
 	}
 	b := loader{s: s}

@@ -35,7 +35,7 @@ func (s *Space) reclaim(budget int) bool {
 	if s.limbo.n > 0 {
 		return true
 	}
-	if len(s.snapshots) > 0 {
+	if len(s.snapshots) > 0 || s.journal.isOn() {
 		return false
 	}
 	if !s.compact.running && !s.beginCompaction() {

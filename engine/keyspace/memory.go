@@ -10,7 +10,7 @@ type Memory struct {
 	Side      int // big keys, big values
 	Objects   int // by Object.Bytes, what snapshots hold included
 	Deletions int
-	Limbo     int // number of records, inside Arena and Side, that only snapshots hold or that wait to be freed
+	Limbo     int // number of records, inside Arena and Side, that only snapshots or savepoints hold, or that wait to be freed
 }
 
 // Total returns the sum of the parts. Free and Limbo are shares of others and not added again.
@@ -35,6 +35,9 @@ func (s *Space) Memory() Memory {
 	}
 	for _, sn := range s.snapshots {
 		m.Limbo += sn.limbo.n
+	}
+	for i := range s.journal.layers {
+		m.Limbo += len(s.journal.layers[i].replaced)
 	}
 	return m
 }

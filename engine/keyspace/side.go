@@ -14,7 +14,7 @@ type side struct {
 	elementMs int64
 	dirty     bool // in Space.dirty: obj may have changed since
 
-	shared bool // others may refer to data, so it must never change
+	shared bool // others may refer to data or obj, so these must never change
 }
 
 // sideOverhead is the memory of an entry without its key and value.
@@ -56,10 +56,11 @@ func (t *sideTable) release(id uint32) {
 	t.ids = append(t.ids, id)
 }
 
-// sidePinned reports whether a live snapshot or another record may see x.
-func (s *Space) sidePinned(x *side) bool {
+// sidePinned reports whether x, the entry of the live record h, must not change: a snapshot, a savepoint or another record
+// may have it.
+func (s *Space) sidePinned(h handle, x *side) bool {
 	sn := s.newest()
-	return x.shared || x.refs > 1 || sn != nil && x.epoch <= sn.epoch
+	return x.shared || x.refs > 1 || sn != nil && x.epoch <= sn.epoch || s.journal.keeps(h)
 }
 
 // markDirty marks an object whose size must be counted again, because the caller may change it until the next call.

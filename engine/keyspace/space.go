@@ -26,6 +26,7 @@ type Space struct {
 	epoch     uint32      // counts snapshots: what is made now is newer than all snapshots of a lower epoch
 	snapshots []*Snapshot // live ones, oldest first
 	limbo     limbo       // of released snapshots, to be freed by Maintain
+	journal   journal     // of live savepoints
 	compact   compaction
 
 	frozen bool // a snapshot's View
@@ -111,7 +112,7 @@ func (s *Space) Set(key, value []byte, o SetOptions) {
 		s.store(hash, &l, h, r)
 		return
 	}
-	if h != 0 && r.word()&flagValSide != 0 && !s.sidePinned(r.x) && cap(r.x.data) >= len(value) && cap(r.x.data)/2 <= len(value) {
+	if h != 0 && r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) && cap(r.x.data) >= len(value) && cap(r.x.data)/2 <= len(value) {
 		s.data += len(value) - len(r.x.data)
 		r.x.data = r.x.data[:len(value)]
 		copy(r.x.data, value)
@@ -143,8 +144,9 @@ func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *
 		s.data += recordOverhead + len(key) + len(value)
 		s.index.insert(hash, h)
 		s.addUnsorted(key, h)
+		s.journal.noteCreated(h)
 		return true
-	case r.b[0]&maskLayout == 0 && r.fits(at+len(value)) && len(s.snapshots) == 0:
+	case r.b[0]&maskLayout == 0 && r.fits(at+len(value)) && len(s.snapshots)|len(s.journal.layers) == 0:
 		s.latest = max(s.latest, version)
 		s.data += len(value) - int(r.b[plainHead-1])
 		r.writePlain(word|r.word()&flagBlessed, len(key), value)
@@ -215,9 +217,12 @@ func (s *Space) putSide(l *layout, h handle, r Record, data ...[]byte) {
 	l.side = s.sides.add(x)
 }
 
-// pinned reports whether a live snapshot may see r (K2). It may only err on the safe side: records that were there when
+// pinned reports whether a live record must not be written, because of a snapshot (K2) or a savepoint (K10).
+func (s *Space) pinned(h handle, r Record) bool { return s.inSnapshot(r) || s.journal.keeps(h) }
+
+// inSnapshot reports whether a live snapshot may see r. It may only err on the safe side: records that were there when
 // the snapshot was taken have versions up to its latest.
-func (s *Space) pinned(r Record) bool {
+func (s *Space) inSnapshot(r Record) bool {
 	sn := s.newest()
 	return sn != nil && r.Version() <= sn.latest
 }
@@ -235,7 +240,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	if r.x != nil && r.sideID() != l.side {
 		r.x.dirty = false // its object is counted no more
 	}
-	if r.fits(need) && (l.word()^r.word())&maskLayout == 0 && !s.pinned(r) {
+	if r.fits(need) && (l.word()^r.word())&maskLayout == 0 && !s.pinned(h, r) {
 		if r.x != nil {
 			if old := r.sideID(); old != l.side {
 				s.sides.release(old)
@@ -259,6 +264,7 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 	moved := s.record(to)
 	s.changeElements(hash, h, oldElement, to, moved.firstElement())
 	s.retire(h, r)
+	s.journal.noteCreated(to)
 	s.data += moved.settledSize()
 	return moved
 }
@@ -266,19 +272,46 @@ func (s *Space) store(hash uint32, l *layout, h handle, r Record) Record {
 func (s *Space) storeNew(hash uint32, l *layout) Record {
 	h := s.arena.alloc(l.size())
 	l.write(s.arena.at(h), false)
-	s.index.insert(hash, h)
-	s.deadlines.change(hash, 0, 0, h, l.deadline)
 	r := s.record(h)
-	s.changeElements(hash, 0, firstElement{}, h, r.firstElement())
-	s.data += r.settledSize()
-	s.addUnsorted(l.key, h)
+	s.link(hash, h, r)
+	s.journal.noteCreated(h)
 	return r
 }
 
-// retire gives up a record that nothing live refers to any more: to the newest snapshot's limbo if a snapshot may see
-// it (K2).
+// link makes a record live (K1). REQUIRES: its key is absent.
+func (s *Space) link(hash uint32, h handle, r Record) {
+	s.index.insert(hash, h)
+	s.deadlines.change(hash, 0, 0, h, r.deadline())
+	s.changeElements(hash, 0, firstElement{}, h, r.firstElement())
+	s.data += r.settledSize()
+	s.blessed += r.blessing()
+	s.addUnsorted(r.Key(), h)
+}
+
+// unlink is the reverse of link.
+func (s *Space) unlink(hash uint32, h handle, r Record) {
+	s.data -= r.settledSize()
+	if r.x != nil {
+		r.x.dirty = false
+	}
+	s.deadlines.change(hash, h, r.deadline(), 0, 0)
+	s.changeElements(hash, h, r.firstElement(), 0, firstElement{})
+	s.blessed -= r.blessing()
+	s.index.remove(hash, h)
+	s.orderRemove(r, h)
+}
+
+// retire gives up a record that is no longer live, unless a savepoint needs it (K10).
 func (s *Space) retire(h handle, r Record) {
-	if s.pinned(r) {
+	if !s.journal.isOn() || !s.journal.top().takeReplaced(h) {
+		s.discard(h, r)
+	}
+}
+
+// discard frees a record that no key and no savepoint refers to. If a snapshot may see the record, it goes to the newest
+// snapshot's limbo instead (K2).
+func (s *Space) discard(h handle, r Record) {
+	if s.inSnapshot(r) {
 		s.newest().limbo.add(h)
 		return
 	}
@@ -305,15 +338,7 @@ func (s *Space) Delete(key []byte, version uint64) bool {
 
 func (s *Space) remove(hash uint32, h handle, r Record, version uint64) {
 	s.latest = max(s.latest, version)
-	s.data -= r.settledSize()
-	if r.x != nil {
-		r.x.dirty = false
-	}
-	s.deadlines.change(hash, h, r.deadline(), 0, 0)
-	s.changeElements(hash, h, r.firstElement(), 0, firstElement{})
-	s.blessed -= r.blessing()
-	s.index.remove(hash, h)
-	s.orderRemove(r, h)
-	s.deleted.note(hash, version)
+	s.unlink(hash, h, r)
+	s.noteDeletion(hash, version)
 	s.retire(h, r)
 }

@@ -1,0 +1,284 @@
+package keyspace
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+)
+
+// Savepoint is a state to which a Space can be rolled back. Unlike a Snapshot, it cannot be read, and so copies nothing:
+// until Release, the Space keeps the records that it replaces, and notes the records that it creates (K10).
+//
+// Savepoints nest. Rollback and Release also end all later savepoints of the Space.
+type Savepoint struct {
+	space  *Space
+	depth  int // of its layer
+	serial uint64
+}
+
+// journal has the changes since the oldest savepoint, in one layer for each savepoint.
+type journal struct {
+	layers []layer // the last layer takes the changes; the memory of those beyond the length is reused
+	serial uint64  // of the last savepoint
+}
+
+// layer is the difference between two states. Its size depends on how many keys differ, not on how often they changed.
+type layer struct {
+	serial   uint64    // of its savepoint; 0: that was released, and the layer is undone with the layer below
+	created  handleSet // the records that only the later state has
+	replaced []handle  // the records that only the earlier state has
+
+	floor     uint64 // deletions.floor of the earlier state
+	deletions []oldDeletion
+}
+
+// oldDeletion is what a slot of the table of deletions held before a change.
+type oldDeletion struct {
+	slot    int
+	version uint64
+}
+
+const (
+	// releaseMax is the most records of a layer that Release handles one by one, which takes about a millisecond. Release
+	// leaves a larger layer to Maintain, or to the savepoint below.
+	releaseMax = 8192
+	// layerKept is the most records for which a layer keeps its memory for the next savepoint.
+	layerKept = 256
+)
+
+// Savepoint returns the present state for Rollback. It takes constant time, and usually allocates nothing. An object that
+// Mutate has returned must not be changed after it.
+func (s *Space) Savepoint() Savepoint {
+	s.recountDirty()
+	j := &s.journal
+	depth := len(j.layers)
+	j.layers = slices.Grow(j.layers, 1)[:depth+1]
+	j.serial++
+	l := &j.layers[depth]
+	l.serial, l.floor = j.serial, s.deleted.floor
+	return Savepoint{s, depth, j.serial}
+}
+
+func (p Savepoint) isLive() bool {
+	layers := p.space.journal.layers
+	return p.depth < len(layers) && layers[p.depth].serial == p.serial
+}
+
+// Rollback returns the Space to the savepoint, which stays live. It calls restored after each key that it has changed,
+// in no fixed order, and possibly more than once for a key. restored may read the Space and release snapshots. Rollback
+// drops changed objects without looking at them, so a change may have been left incomplete.
+func (p Savepoint) Rollback(restored func(key []byte)) {
+	if !p.isLive() {
+		panic("keyspace: rollback to a savepoint that has ended")
+	}
+	j := &p.space.journal
+	for {
+		p.space.undo(j.top(), restored)
+		if len(j.layers) == p.depth+1 {
+			return
+		}
+		j.pop()
+	}
+}
+
+// Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second Release
+// does nothing.
+func (p Savepoint) Release() {
+	if !p.isLive() {
+		return
+	}
+	s, j := p.space, &p.space.journal
+	if p.depth == 0 {
+		for ; len(j.layers) > 0; j.pop() {
+			s.discardReplaced(j.top())
+		}
+		return
+	}
+	for i := p.depth; i < len(j.layers); i++ {
+		j.layers[i].serial = 0
+	}
+	for ; len(j.layers) > p.depth && j.top().size() <= releaseMax; j.pop() {
+		s.mergeLayer(j.top(), &j.layers[len(j.layers)-2])
+	}
+}
+
+func (j *journal) isOn() bool  { return len(j.layers) > 0 }
+func (j *journal) top() *layer { return &j.layers[len(j.layers)-1] }
+
+func (j *journal) pop() {
+	j.top().reset()
+	j.layers = j.layers[:len(j.layers)-1]
+}
+
+// keeps reports whether a savepoint needs a live record as it is.
+func (j *journal) keeps(h handle) bool { return j.isOn() && !j.top().created.has(h) }
+
+// noteCreated notes a new live record.
+func (j *journal) noteCreated(h handle) {
+	if j.isOn() {
+		j.top().created.add(h)
+	}
+}
+
+// noteDeletion enters the deletion of a key in the table of deletions.
+func (s *Space) noteDeletion(hash uint32, version uint64) {
+	i := int(hash >> 16)
+	slot := s.deleted.slot(i)
+	if version <= *slot {
+		return
+	}
+	if s.journal.isOn() {
+		l := s.journal.top()
+		l.deletions = append(l.deletions, oldDeletion{i, *slot})
+	}
+	*slot = version
+}
+
+func (l *layer) size() int { return l.created.n + len(l.replaced) + len(l.deletions) }
+
+// takeReplaced takes over a record that is no longer live. It returns false if the earlier state lacks the record.
+func (l *layer) takeReplaced(h handle) bool {
+	if l.created.remove(h) {
+		return false
+	}
+	l.replaced = append(l.replaced, h)
+	return true
+}
+
+// reset makes the layer one without changes.
+func (l *layer) reset() {
+	l.created.reset()
+	if l.replaced = l.replaced[:0]; cap(l.replaced) > layerKept {
+		l.replaced = nil
+	}
+	if l.deletions = l.deletions[:0]; cap(l.deletions) > layerKept {
+		l.deletions = nil
+	}
+}
+
+// discardReplaced gives up the records that a layer has kept.
+func (s *Space) discardReplaced(l *layer) {
+	if len(l.replaced) <= releaseMax {
+		for _, h := range l.replaced {
+			s.discard(h, s.record(h))
+		}
+		return
+	}
+	to := &s.limbo
+	if sn := s.newest(); sn != nil {
+		to = &sn.limbo
+	}
+	to.join(&limbo{chunks: [][]handle{l.replaced}, n: len(l.replaced)})
+	l.replaced = nil
+}
+
+// mergeLayer adds the changes of l to the layer below it.
+func (s *Space) mergeLayer(l, below *layer) {
+	for _, h := range l.replaced {
+		if !below.takeReplaced(h) {
+			s.discard(h, s.record(h))
+		}
+	}
+	below.created.addAll(&l.created)
+	below.deletions = append(below.deletions, l.deletions...)
+}
+
+// undo reverts the changes of the last layer.
+func (s *Space) undo(l *layer, restored func(key []byte)) {
+	for _, h := range l.replaced {
+		old := s.record(h)
+		hash := s.hashOf(old.Key())
+		if now, r := s.lookup(hash, old.Key()); now != 0 {
+			l.created.remove(now)
+			s.unlink(hash, now, r)
+			s.discard(now, r)
+		}
+		s.link(hash, h, old)
+		s.noteUnfinished(old.Key(), old.Object())
+		restored(old.Key())
+	}
+	for h := range l.created.each {
+		r := s.record(h)
+		s.unlink(s.hashOf(r.Key()), h, r)
+		restored(r.Key())
+		s.discard(h, r)
+	}
+	for _, d := range slices.Backward(l.deletions) {
+		*s.deleted.slot(d.slot) = d.version
+	}
+	s.deleted.floor = l.floor
+	l.reset()
+}
+
+// handleSet is a set of handles, as a bitmap for each page: records that are created together share pages.
+type handleSet struct {
+	pages map[uint32][4]uint64 // no bitmap is empty
+	n     int
+	peak  int // the most pages since the map was made
+}
+
+func (t *handleSet) has(h handle) bool { return t.pages[h>>8][h&255>>6]>>(h&63)&1 != 0 }
+
+// add adds h. REQUIRES: the set lacks h.
+func (t *handleSet) add(h handle) {
+	slots := t.pages[h>>8]
+	slots[h&255>>6] |= 1 << (h & 63)
+	t.put(h>>8, slots)
+	t.n++
+}
+
+func (t *handleSet) put(page uint32, slots [4]uint64) {
+	if t.pages == nil {
+		t.pages = map[uint32][4]uint64{}
+	}
+	t.pages[page] = slots
+	t.peak = max(t.peak, len(t.pages))
+}
+
+// addAll adds the handles of other. REQUIRES: the set has none of them.
+func (t *handleSet) addAll(other *handleSet) {
+	for page, slots := range other.pages {
+		for i, word := range t.pages[page] {
+			slots[i] |= word
+		}
+		t.put(page, slots)
+	}
+	t.n += other.n
+}
+
+// remove reports whether the set had h.
+func (t *handleSet) remove(h handle) bool {
+	slots, bit := t.pages[h>>8], uint64(1)<<(h&63)
+	if slots[h&255>>6]&bit == 0 {
+		return false
+	}
+	if slots[h&255>>6] &^= bit; slots == [4]uint64{} {
+		delete(t.pages, h>>8)
+	} else {
+		t.pages[h>>8] = slots
+	}
+	t.n--
+	return true
+}
+
+// each yields the handles in ascending order, so that a seeded run repeats.
+func (t *handleSet) each(yield func(handle) bool) {
+	for _, page := range slices.Sorted(maps.Keys(t.pages)) {
+		for i, word := range t.pages[page] {
+			for ; word != 0; word &= word - 1 {
+				if !yield(page<<8 | uint32(64*i+bits.TrailingZeros64(word))) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (t *handleSet) reset() {
+	if t.peak > layerKept {
+		*t = handleSet{}
+	} else if t.n > 0 {
+		clear(t.pages)
+		t.n = 0
+	}
+}
