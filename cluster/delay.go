@@ -21,6 +21,8 @@ import (
 // stopped. For a moment, the leader then needs one whose messages it delays. Messages to a node
 // whose clients write, read or listen (blocked calls, subscriptions, tracking) go
 // at once.
+//
+// Large messages are not delayed, because that makes in-memory SET 8 % slower with pipelines of 16.
 const (
 	delayMax          = 4 * time.Millisecond
 	delayedBytesMax   = 128 << 10 // of one link

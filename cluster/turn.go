@@ -19,6 +19,9 @@ const (
 // messages to peers, writes the log, applies committed entries, and lets reads run. The
 // caller must call it again at wake at the latest. After an error the node must not
 // be used any more.
+//
+// Applying and replying after every 16 or 48 KB of writes, to stay within the CPU cache, does not help: pipelined SET
+// takes the same time, or a tenth more.
 func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 	n.proc.now = now
 	n.proc.turn++

@@ -129,7 +129,8 @@ func (s *Snapshot) Keep(db int) {
 	}
 }
 
-// WriteTo writes the snapshot. Entries may be applied while it runs.
+// WriteTo writes the snapshot. Entries may be applied while it runs. Running WriteTo at a lower scheduling priority
+// does not improve the clients' tail latency.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	b := newBlockWriter(w)
 	b.block(blockHeader, s.appendHeader(nil), nil)

@@ -330,6 +330,9 @@ func (l *sourceLink) canPropose() bool {
 
 // copiesShard reports whether a database that moves is being loaded. That goes on in small steps, with pauses while
 // clients are at work.
+//
+// Shorter pauses cost too much: with two thirds of the pauses, and none at a node whose clients' keys are all on other
+// shards, other clients keep only 0.6 to 0.7 of their throughput instead of 0.85.
 func (l *sourceLink) copiesShard() bool { return l.from.Move != 0 && l.state.Load() == "sync" }
 
 // take returns what is to be proposed next. REQUIRES: canPropose.

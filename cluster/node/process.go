@@ -43,7 +43,8 @@ func Serve(cfg *config.Config, version string) error {
 	return db.closeNode()
 }
 
-// paceCollector tells the garbage collector of maxmemory.
+// paceCollector tells the garbage collector of maxmemory. The heap needs no other tuning: backing all of it with
+// huge pages was measured, and does not pay off.
 func paceCollector(cfg *config.Config) {
 	limit := func(string) error {
 		collector.SetMaxMemory(uint64(cfg.Int("maxmemory")))

@@ -11,6 +11,9 @@ import (
 )
 
 // loop turns until the node has stopped, or db.fatal is set. Its error is that of the reactor.
+//
+// The loop does not wait for clients that are about to send their next request. Waiting up to 200 µs makes entries a
+// fifth larger, but does not raise the throughput.
 func (db *Node) loop() error {
 	wake := time.Duration(0)
 	for db.fatal == nil && !db.mayStop() {

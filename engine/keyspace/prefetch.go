@@ -33,6 +33,9 @@ func (a *Prefetcher) space(i int) *Space {
 // on each other, so that the misses overlap (group prefetching: Chen, Ailamaki, Gibbons, Mowry, "Improving Hash Join
 // Performance through Prefetching", 2004). Keys beyond PrefetchMax are ignored, and arguments that are no keys do no
 // harm.
+//
+// Load uses ordinary loads. Prefetch instructions need assembly, and are slower for a group of keys. Issued ahead of
+// each key, they save only 26 ns in a model, a tenth of a GET.
 func (a *Prefetcher) Load(keys [][]byte) {
 	n := min(len(keys), PrefetchMax)
 	keys = keys[:n]

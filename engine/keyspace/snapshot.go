@@ -58,7 +58,8 @@ func (sn *Snapshot) AppendDeletions(dst []byte) []byte { return sn.deleted.appen
 func (sn *Snapshot) Each(f func(Record) bool) { sn.View().merged(nil, nil, false, f, sn.eachInLeaves) }
 
 // eachInLeaves is Each without the keys that wait. The records of neighbouring keys are anywhere in memory, so it loads
-// all records of a leaf before it uses the first: their cache misses overlap.
+// all records of a leaf before it uses the first: their cache misses overlap. Loading the end of each record
+// as well is not worthwhile: those misses are only 5 % of a snapshot's time.
 func (sn *Snapshot) eachInLeaves(f func(Record) bool) {
 	sn.tree.Scan(func(it leafItem) bool {
 		handles := it.l.handles()

@@ -105,7 +105,8 @@ func (p *epoll) poll() (int, error) {
 }
 
 // block waits. It tells the scheduler, so that other goroutines get the
-// processor meanwhile.
+// processor meanwhile. Both alternatives cost an idle node more CPU time: waiting for sockets and the disk without
+// telling the scheduler, and parking the loop in Go's own poller (1.3 % of a core at the leader instead of 0.8 %).
 func (p *epoll) block(timeout time.Duration) (int, error) {
 	for began := time.Now(); ; {
 		ms := -1
