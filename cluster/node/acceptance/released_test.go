@@ -23,7 +23,7 @@ type release struct {
 	backups bool // it can make one
 }
 
-var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}}
+var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}, {"e6fd0aa3", 4, true}}
 
 // testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
 // version had run write1.txt and so on up to its own. In read1.txt and so on are its replies after another start.
@@ -122,6 +122,10 @@ func (r release) make(t *testing.T) {
 			}
 		}
 	}
+	if r.level >= 4 {
+		killScripts(t, n)
+		evictSomeKeys(t, n)
+	}
 	do(t, n, "SET", "large", strings.Repeat("hello, fox. ", 100_000)) // goes through the log in parts, or in one large entry
 	if r.level >= 2 {
 		session := do(t, n, "ONCE", "NEW")
@@ -142,6 +146,58 @@ func (r release) make(t *testing.T) {
 	if err := os.WriteFile(f.Name, f.Rewrite(replies), 0o644); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// killScripts leaves two killed scripts in the log. The first one is undone completely. The second one has often ended
+// within its budget, so it keeps the writes that it made until the budget was spent. Its counter therefore records the
+// prices of the commands in its loop.
+func killScripts(t *testing.T, n *harness.Node) {
+	t.Helper()
+	const script = `for _ = 1, ARGV[1] do
+		redis.call('INCR', KEYS[1])
+		redis.call('FT.SEARCH', 'dens', 'red fox', 'INORDER')
+		redis.call('JSON.NUMINCRBY', KEYS[2], '$..n', 1)
+		redis.call('VSIM', KEYS[3], 'ELE', 'east', 'FILTER', '.n > 1')
+	end`
+	eval := func(counter, rounds string) []string {
+		return []string{"EVAL", script, "3", counter, "doc:3", "points", rounds}
+	}
+	do(t, n, "CONFIG", "SET", "busy-reply-threshold", "100")
+	for _, counter := range []string{"undone:all", "undone:rest"} {
+		conn := talkTo(t, n.Addr()).conn
+		if err := conn.Send(eval(counter, "1e18")...); err != nil {
+			t.Fatal(err)
+		}
+		n.WaitFor("a script to kill", func() error {
+			_, err := harness.Ask(n.Addr(), "SCRIPT", "KILL")
+			return err
+		})
+		if v, err := conn.Receive(); err != nil || !strings.Contains(v.Str, "killed by user") {
+			t.Fatalf("the script's client gets %q, %v", v.Str, err)
+		}
+		for range 20 {
+			do(t, n, eval("undone:rest", "1")...)
+		}
+	}
+}
+
+// evictSomeKeys leaves evictions in the log. They only hit the keys cache:*, which expire before all other keys.
+func evictSomeKeys(t *testing.T, n *harness.Node) {
+	t.Helper()
+	const fill = `for i = 1, 200 do redis.call('SET', 'cache:' .. i, string.rep('x', 10000), 'EXAT', 4000000000 + i) end`
+	do(t, n, "EVAL", fill, "0")
+	used, err := infoNumber(n, "used_memory_dataset")
+	if err != nil {
+		t.Fatal(err)
+	}
+	do(t, n, "CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", fmt.Sprint(used-500_000))
+	n.WaitFor("an eviction", func() error {
+		if evicted, err := infoNumber(n, "evicted_keys"); err != nil || evicted == 0 {
+			return fmt.Errorf("%d keys are evicted: %v", evicted, err)
+		}
+		return nil
+	})
+	do(t, n, "CONFIG", "SET", "maxmemory", "0")
 }
 
 func unpack(t *testing.T, file, dir string) {

@@ -26,6 +26,11 @@ func TestUpdate(t *testing.T) {
 	}
 	launch(t, c)
 	do(t, c.Nodes[0], "SET", "lock", "token")
+	for _, line := range []string{
+		`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "VADD vectors VALUES 2 1 0 fox",
+	} {
+		do(t, c.Nodes[0], strings.Fields(line)...)
+	}
 	run := func(n *harness.Node, exe string) {
 		t.Helper()
 		if err := n.Stop(); err != nil {
@@ -48,10 +53,7 @@ func TestUpdate(t *testing.T) {
 			if err := uses(n, before.level); err != nil {
 				t.Errorf("before all nodes know the new one: %v", err)
 			}
-			for _, line := range searchCommands[:2] { // a new node answers the read: it has no such index
-				talkTo(t, n.Addr()).want(line, "unknown command")
-			}
-			talkTo(t, n.Addr()).want(addVector, "unknown command")
+			hasIndexAndVectors(t, n)
 			n.WaitFor("answers of all nodes", func() error { return hearsAll(n, c.Nodes) })
 		}
 	}
@@ -59,10 +61,7 @@ func TestUpdate(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.WaitFor("the new level", func() error { return uses(n, engine.Level) })
 	}
-	for i, line := range searchCommands {
-		talkTo(t, c.Nodes[i].Addr()).want(line, []string{"OK", "OK", "doc"}[i])
-	}
-	talkTo(t, first.Addr()).want(addVector, "1")
+	hasIndexAndVectors(t, first)
 
 	last.Kill()
 	last.Exe = older
@@ -75,16 +74,19 @@ func TestUpdate(t *testing.T) {
 	if got := do(t, last, "GET", "writes"); got != "5" {
 		t.Errorf("writes: %q", got)
 	}
-	talkTo(t, last.Addr()).want(searchCommands[2], "doc")
-	talkTo(t, last.Addr()).want("VSIM vectors VALUES 2 1 1", "fox")
+	hasIndexAndVectors(t, last)
 }
 
-// addVector does not exist below level 4.
-const addVector = "VADD vectors VALUES 2 1 0 fox"
-
-// searchCommands are two writes that do not exist below level 4, and a read of what they make.
-var searchCommands = []string{
-	`JSON.SET doc $ {"n":1}`, "FT.CREATE docs ON JSON SCHEMA $.n AS n NUMERIC", "FT.SEARCH docs *",
+// hasIndexAndVectors checks that a node finds what the older version wrote, also with a query that goes through the log.
+func hasIndexAndVectors(t *testing.T, n *harness.Node) {
+	t.Helper()
+	c := talkTo(t, n.Addr())
+	c.want("FT.SEARCH docs *", "doc")
+	c.want("VSIM vectors VALUES 2 1 1", "fox")
+	c.want("MULTI", "OK")
+	c.want("JSON.NUMINCRBY doc $.n 1", "QUEUED")
+	c.want("FT.SEARCH docs * NOCONTENT", "QUEUED")
+	c.want("EXEC", "doc")
 }
 
 // hearsAll reports whether a node understands what the others answer to its questions, whatever their versions.
@@ -109,12 +111,12 @@ func hearsAll(n *harness.Node, all []*harness.Node) error {
 		if !strings.Contains(clients.Str, " name="+other.Addr()+" ") {
 			return fmt.Errorf("CLIENT LIST lacks the client of %s: %s", other.Name, clients.Str)
 		}
-		if len(status.Elems) != len(all) || status.Elems[i].Field("keys").Str != "2" {
+		if len(status.Elems) != len(all) || status.Elems[i].Field("keys").Str != "4" {
 			return fmt.Errorf("RAFT STATUS lacks the keys of a node: %v", status)
 		}
 	}
 	// Only the leader's own answer says who leads, and its keys count.
-	if len(shards.Elems) != 1 || shards.Elems[0].Field("leader").Null || shards.Elems[0].Field("keys").Int != 2 {
+	if len(shards.Elems) != 1 || shards.Elems[0].Field("leader").Null || shards.Elems[0].Field("keys").Int != 4 {
 		return fmt.Errorf("FOXTAIL SHARDS lacks the leader's answer: %v", shards)
 	}
 	return nil
