@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // s3Store is the objects of a bucket whose keys begin with a prefix. S3 shows an object only when it is complete.
@@ -71,9 +70,9 @@ func (s *s3Store) configure(silence time.Duration) error {
 	if err != nil {
 		return err
 	}
-	s.host, s.login = endpoint.Host, &s3Login{transport: transport, limit: s3LoginTime}
+	s.host, s.login = endpoint.Host, newS3Login(transport)
 	s.options = minio.Options{
-		Secure: endpoint.Scheme == "https", Creds: credentials.New(s.login), Transport: transport, MaxRetries: 1,
+		Secure: endpoint.Scheme == "https", Creds: s.login.cache, Transport: transport, MaxRetries: 1,
 	}
 	switch aws.profile()["s3.addressing_style"] {
 	case "path":

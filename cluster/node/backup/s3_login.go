@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -24,54 +26,92 @@ const (
 	s3LoginPause = 10 * time.Second // after a renewal that has failed while the old login holds
 )
 
-// s3Login finds the login where AWS' tools do: in variables, the profile, a web identity, at a container's agent, in
-// a machine's metadata. The first place that is set up counts, also if it fails. If none is, requests go without a
-// login, which some servers allow. It implements credentials.Provider, whose calls come one at a time.
+// s3Login finds credentials where AWS' tools do: in environment variables, the profile, a web identity, at a
+// container's agent, in a machine's metadata. The first source that is configured counts, even if it fails. If none is,
+// requests are anonymous, which some servers allow.
+//
+// The S3 library calls its credentials.Provider on a goroutine that ignores cancellation, so a lookup there would
+// outlive its request. Each request therefore calls refresh first, and the provider only returns the last result.
 type s3Login struct {
 	transport *http.Transport
 	limit     time.Duration
+	cache     *credentials.Credentials // the library's copy of current
 
-	have    credentials.Value
-	renewAt time.Time              // zero: when the server refuses it
-	tried   atomic.Pointer[string] // where none was found; nil: there is one
+	current atomic.Pointer[credentials.Value]
+	isStale atomic.Bool            // the next request must look the credentials up
+	tried   atomic.Pointer[string] // the sources that had no credentials; nil: one had
+
+	lock    chan struct{} // held during refresh; a channel, so that a waiter can be canceled
+	renewAt time.Time     // zero: when the server refuses the credentials. Guarded by lock
+}
+
+func newS3Login(transport *http.Transport) *s3Login {
+	l := &s3Login{transport: transport, limit: s3LoginTime, lock: make(chan struct{}, 1)}
+	l.cache = credentials.New(l)
+	l.current.Store(&credentials.Value{SignerType: credentials.SignatureAnonymous})
+	l.isStale.Store(true)
+	return l
 }
 
 // IsExpired implements credentials.Provider.
-func (l *s3Login) IsExpired() bool { return !l.renewAt.IsZero() && time.Now().After(l.renewAt) }
+func (l *s3Login) IsExpired() bool { return false }
 
 // Retrieve implements credentials.Provider.
-func (l *s3Login) Retrieve() (credentials.Value, error) { return l.RetrieveWithCredContext(nil) }
+func (l *s3Login) Retrieve() (credentials.Value, error) { return *l.current.Load(), nil }
 
-// RetrieveWithCredContext implements credentials.Provider. It reads the files again, as tools renew what is in them.
-func (l *s3Login) RetrieveWithCredContext(cc *credentials.CredContext) (v credentials.Value, err error) {
-	ctx := context.Background()
-	if cc != nil && cc.Context != nil {
-		ctx = cc.Context
+// RetrieveWithCredContext implements credentials.Provider.
+func (l *s3Login) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return l.Retrieve()
+}
+
+// refresh looks the credentials up if they are missing, refused or due for renewal. The lookup ends with ctx.
+func (l *s3Login) refresh(ctx context.Context) error {
+	select {
+	case l.lock <- struct{}{}:
+		defer func() { <-l.lock }()
+	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, l.limit, fmt.Errorf("no reply within %v", l.limit))
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if !l.isStale.Load() && (l.renewAt.IsZero() || time.Now().Before(l.renewAt)) {
+		return nil
+	}
+	v, renewAt, err := l.lookUp(ctx)
+	if err != nil {
+		return err
+	}
+	l.renewAt = renewAt
+	l.current.Store(&v)
+	l.cache.Expire()
+	l.isStale.Store(false)
+	return nil
+}
+
+// lookUp reads the files again each time, because tools renew the credentials in them.
+func (l *s3Login) lookUp(request context.Context) (v credentials.Value, renewAt time.Time, err error) {
+	ctx, cancel := context.WithTimeoutCause(request, l.limit, fmt.Errorf("no reply within %v", l.limit))
 	defer cancel()
 	search := loginSearch{ctx: ctx, transport: l.transport}
 	if search.awsSettings, err = readAWS(); err == nil {
 		v, err = search.find()
 	}
-	now := time.Now()
-	switch {
-	case err != nil && now.Before(l.have.Expiration):
-		l.renewAt = now.Add(s3LoginPause)
-		return l.have, nil
-	case err != nil && search.hasEnded:
+	switch now, old := time.Now(), *l.current.Load(); {
+	case err == nil:
+		l.tried.Store(nil)
+		if v.SignerType = credentials.SignatureV4; !v.Expiration.IsZero() {
+			renewAt = now.Add(max(v.Expiration.Sub(now)/5*4, s3LoginPause))
+		}
+		return v, renewAt, nil
+	case request.Err() != nil: // a canceled lookup does not show that there are no credentials
+		return v, renewAt, request.Err()
+	case now.Before(old.Expiration):
+		return old, now.Add(s3LoginPause), nil
+	case search.hasEnded:
 		l.tried.Store(new(search.tell(err)))
-		l.have, l.renewAt = credentials.Value{SignerType: credentials.SignatureAnonymous}, time.Time{}
-		return l.have, nil
-	case err != nil:
-		return v, errors.New(search.tell(err)) // not wrapped: it is not to be tried again as a request
+		return credentials.Value{SignerType: credentials.SignatureAnonymous}, renewAt, nil
 	}
-	l.tried.Store(nil)
-	v.SignerType = credentials.SignatureV4
-	if l.have, l.renewAt = v, (time.Time{}); !v.Expiration.IsZero() {
-		l.renewAt = now.Add(max(v.Expiration.Sub(now)/5*4, s3LoginPause))
-	}
-	return v, nil
+	return v, renewAt, errors.New(search.tell(err)) // not wrapped, so that the request is not retried
 }
 
 // loginSearch is one search for a login.
@@ -204,12 +244,43 @@ func containerAgent() string {
 	return ""
 }
 
+// containerProvider returns the provider for a container's agent. Its endpoint is explicit, because the library
+// otherwise reads the environment again, and falls back to the address of the machine's metadata.
+func containerProvider(ctx context.Context) (*credentials.IAM, error) {
+	iam := &credentials.IAM{}
+	if path := os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); path != "" {
+		iam.Endpoint, iam.Container.CredentialsRelativeURI = credentials.DefaultECSRoleEndpoint+path, path
+		return iam, nil
+	}
+	iam.Endpoint = os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+	iam.Container.CredentialsFullURI = iam.Endpoint
+	u, err := url.Parse(iam.Endpoint)
+	switch {
+	case err != nil:
+		return nil, err
+	case u.Hostname() == "":
+		return nil, errors.New("the URI has no host")
+	case os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") != "": // EKS Pod Identity has a link-local agent
+		return iam, nil
+	}
+	// The library skips this check for an explicit endpoint.
+	hosts, err := net.DefaultResolver.LookupIPAddr(ctx, u.Hostname())
+	if err == nil && slices.ContainsFunc(hosts, func(h net.IPAddr) bool { return !h.IP.IsLoopback() }) {
+		err = errors.New("the host is not a loopback address")
+	}
+	return iam, err
+}
+
 // ofMachine asks a container's agent, or without one the metadata of the machine.
 func (s *loginSearch) ofMachine() (credentials.Value, error) {
 	direct := s.transport.Clone()
 	direct.Proxy, direct.DisableKeepAlives = nil, true
 	if agent := containerAgent(); agent != "" {
-		return s.ask(agent, &credentials.IAM{}, direct)
+		iam, err := containerProvider(s.ctx)
+		if err != nil {
+			return s.received(agent, credentials.Value{}, err)
+		}
+		return s.ask(agent, iam, direct)
 	}
 	if s.isOn("ec2_metadata_disabled") {
 		return credentials.Value{}, errors.New("AWS_EC2_METADATA_DISABLED forbids to ask the machine's metadata")
@@ -226,8 +297,14 @@ func (s *loginSearch) ofMachine() (credentials.Value, error) {
 func (s *loginSearch) ask(who string, p credentials.Provider, by *http.Transport) (v credentials.Value, err error) {
 	cc := &credentials.CredContext{Client: &http.Client{Transport: by}, Context: s.ctx}
 	for try := range s3LoginTries {
-		time.Sleep(time.Duration(try) * 4 * s3PauseFirst)
-		if v, err = p.RetrieveWithCredContext(cc); err == nil || s.ctx.Err() != nil {
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(time.Duration(try) * 4 * s3PauseFirst):
+		}
+		if err = s.ctx.Err(); err != nil {
+			break
+		}
+		if v, err = p.RetrieveWithCredContext(cc); err == nil {
 			break
 		}
 	}

@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -163,4 +165,33 @@ func TestS3RenewsItsLogin(t *testing.T) {
 	}
 	s.login.renewAt = time.Now()
 	useS3(t, s, 100) // with the old one, which still holds
+}
+
+// A lookup that outlived its request would read the environment of a later time, and contact the address found there.
+func TestS3LookupEndsWithItsRequest(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	agent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	}))
+	defer agent.Close() // waits until the lookup has closed its connection
+	setAWS(t, "AWS_ACCESS_KEY_ID", "", "AWS_SECRET_ACCESS_KEY", "", "AWS_REGION", "r", "AWS_ENDPOINT_URL", agent.URL,
+		"AWS_EC2_METADATA_DISABLED", "false", "AWS_EC2_METADATA_SERVICE_ENDPOINT", agent.URL)
+	s := mustOpenS3(t)
+	s.login.limit = time.Hour
+	if _, err := s.List(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("List returned %v, want context.Canceled", err)
+	}
+	if len(s.login.lock) != 0 || !s.login.isStale.Load() {
+		t.Error("the canceled lookup still runs, or its result was kept")
+	}
+}
+
+func TestS3ContainerEndpointIsExplicit(t *testing.T) {
+	const uri = "http://127.0.0.1:1/agent"
+	setAWS(t, "AWS_CONTAINER_CREDENTIALS_FULL_URI", uri)
+	iam, err := containerProvider(t.Context())
+	if err != nil || iam.Endpoint != uri || iam.Container.CredentialsFullURI != uri {
+		t.Errorf("got %+v, %v", iam, err)
+	}
 }

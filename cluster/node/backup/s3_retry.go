@@ -29,7 +29,7 @@ const (
 func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) error {
 	var failedAt time.Time
 	for pause := s3PauseFirst; ; pause = min(2*pause, s3PauseMost) {
-		err := s.try(request)
+		err := s.try(ctx, request)
 		if err == nil || s3Code(err) != "" {
 			s.known.Store(true)
 		}
@@ -55,19 +55,25 @@ func (s *s3Store) retry(ctx context.Context, request func(*minio.Core) error) er
 }
 
 // try makes a request, and once more at once if the server wants another region, or a newer login.
-func (s *s3Store) try(request func(*minio.Core) error) error {
-	err := request(s.client.Load())
+func (s *s3Store) try(ctx context.Context, request func(*minio.Core) error) error {
+	send := func() error {
+		if err := s.login.refresh(ctx); err != nil {
+			return err
+		}
+		return request(s.client.Load())
+	}
+	err := send()
 	reply, _ := errors.AsType[minio.ErrorResponse](err)
 	if reply.StatusCode == http.StatusMovedPermanently || slices.Contains(regionCodes, reply.Code) {
 		if err := s.setRegion(reply.Region); err != nil {
 			return err
 		}
-		return request(s.client.Load())
+		return send()
 	}
 	if isLoginRefused(err) && (!isRetained(err) || s.login.tried.Load() != nil) {
-		s.options.Creds.Expire() // a later request looks for a login again
+		s.login.isStale.Store(true)
 		if strings.Contains(reply.Code, "Token") {
-			return request(s.client.Load())
+			return send()
 		}
 	}
 	return err
