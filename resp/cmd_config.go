@@ -70,6 +70,10 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 	for i := 2; i < len(args); i += 2 {
 		pairs = append(pairs, config.Pair{Name: string(args[i]), Value: string(args[i+1])})
 	}
+	if err := c.srv.cfg.CheckClient(pairs, isLoopback(c.sock)); err != nil {
+		r.Err(engine.Error("ERR " + err.Error()))
+		return
+	}
 	changesUser := slices.ContainsFunc(pairs, func(p config.Pair) bool { return strings.EqualFold(p.Name, "requirepass") })
 	if fault := c.canChangeUsers(); changesUser && fault != "" {
 		r.Err(fault)

@@ -45,7 +45,7 @@ func TestShutdown(t *testing.T) {
 func TestShutdownInMemorySaves(t *testing.T) {
 	h := newHarness(t, "--appendonly", "no")
 	c := h.dial()
-	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: "no/file"}}); err != nil {
+	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: nameTooLong}}); err != nil {
 		t.Fatal(err)
 	}
 	c.expect("-"+string(errShutdown)+"\r\n", "SHUTDOWN", "SAVE")

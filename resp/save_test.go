@@ -28,7 +28,9 @@ func TestSaveWritesAnRDBFile(t *testing.T) {
 	}
 
 	// A file that can't be written leaves the last one as it is.
-	h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: "no/file"}})
+	if err := h.cfg.Set([]config.Pair{{Name: "dbfilename", Value: nameTooLong}}); err != nil {
+		t.Fatal(err)
+	}
 	if got := c.do("SAVE"); got[0] != '-' {
 		t.Errorf("SAVE to where nothing can be written: %q", got)
 	}

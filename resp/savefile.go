@@ -23,6 +23,7 @@ const saveNote = "last-save"
 // rdbFile is one RDB file that is being written. Any goroutine may call cancel.
 type rdbFile struct {
 	dir, path string
+	refusal   error // why path must not be written; nil: it may be
 	hasPoints bool
 	hasLog    bool         // so the directory is this node's alone
 	syncLog   func() error // may be nil
@@ -38,6 +39,7 @@ func (v *saving) newFile() *rdbFile {
 		dir: v.cfg.Str("dir"), path: v.cfg.RDBFile(), hasPoints: len(v.points) > 0, hasLog: v.cfg.Bool("appendonly"),
 		syncLog: v.syncLog, log: v.log, ended: make(chan struct{}),
 	}
+	f.refusal = v.cfg.CheckRDBFile(f.path) // CONFIG REWRITE of an earlier version may have stored any name
 	f.life, f.stop = context.WithCancel(context.Background())
 	return f
 }
@@ -52,6 +54,9 @@ func (f *rdbFile) cancel() {
 func (f *rdbFile) write(state *engine.Snapshot) error {
 	defer close(f.ended)
 	defer f.stop()
+	if f.refusal != nil {
+		return f.refusal
+	}
 	temp, err := f.createTemp()
 	if err != nil {
 		return err

@@ -76,15 +76,19 @@ func directiveOf(line string) *Directive {
 	return byName[strings.ToLower(words[0])]
 }
 
+// line returns the line of a directive. No value may contain a raw line break, or a client could add any directive to
+// the file, including immutable and protected ones.
 func (c *Config) line(d *Directive) string {
-	v := c.values[d.Name]
-	if d.Kind == Words && v != "" {
-		return d.Name + " " + v
+	words := []string{c.values[d.Name]}
+	if d.Kind == Words && len(c.Words(d.Name)) > 0 {
+		words = c.Words(d.Name)
 	}
-	if v == "" || strings.ContainsAny(v, " \t\r\n\"'\\#") || !printable(v) {
-		v = quote(v)
+	for i, w := range words {
+		if w == "" || strings.ContainsAny(w, " \"'\\#") || !printable(w) {
+			words[i] = quote(w)
+		}
 	}
-	return d.Name + " " + v
+	return d.Name + " " + strings.Join(words, " ")
 }
 
 func printable(v string) bool {

@@ -85,7 +85,7 @@ var directives = []Directive{
 	{Name: "archive", Is: Immutable, Doc: "where the leader copies the log while it grows, for foxtail restore: s3://BUCKET/PREFIX, or a directory that all nodes share"},
 	{Name: "archive-keep", Is: Immutable, Doc: "for how long: 7d, 4w, 12h; empty: for ever"},
 
-	{Name: "dbfilename", Default: "dump.rdb",
+	{Name: "dbfilename", Default: "dump.rdb", Check: checkFileName,
 		Doc: "RDB file in dir that SAVE and save write, and with whose data a new cluster begins"},
 	{Name: "appenddirname", Default: "appendonlydir", Is: Immutable,
 		Doc: "Redis' AOF, with whose data it begins if that is newer"},
@@ -98,7 +98,8 @@ var directives = []Directive{
 	{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Kind: Int, Default: "10", Min: 1, Doc: "seconds between PINGs to replicas"},
 
 	{Section: "Users", Name: "requirepass", Is: Secret, Doc: "password of the user \"default\""},
-	{Name: "enable-protected-configs", Kind: Enum, Default: "no", Values: []string{"no", "yes", "local"}, Is: Immutable},
+	{Name: "enable-protected-configs", Kind: Enum, Default: "no", Values: []string{"no", "yes", "local"}, Is: Immutable,
+		Doc: "Clients that may change dbfilename, or name TLS files in other directories, with CONFIG SET. local means clients on this machine."},
 	{Name: "enable-debug-command", Kind: Enum, Default: "no", Values: []string{"no", "yes", "local"}, Is: Immutable, Doc: "who may use DEBUG; local: clients of this machine"},
 	{Name: "enable-module-command", Kind: Enum, Default: "no", Values: []string{"no", "yes", "local"}, Is: Immutable},
 	{Name: "aclfile", Is: Immutable, Doc: "file with the users"},

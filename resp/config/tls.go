@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -109,6 +110,9 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return tls.Certificate{}, errors.New("a certificate and its key are needed")
 	}
+	if err := cmp.Or(checkTLSFile(cert), checkTLSFile(key)); err != nil {
+		return tls.Certificate{}, err
+	}
 	return tls.LoadX509KeyPair(cert, key)
 }
 
@@ -131,6 +135,9 @@ func (c *Config) authorities() (*x509.CertPool, error) {
 	}
 	pool, found := x509.NewCertPool(), false
 	for _, f := range files {
+		if err := checkTLSFile(f); err != nil {
+			return nil, err
+		}
 		text, err := os.ReadFile(f)
 		if err != nil {
 			return nil, err

@@ -1,0 +1,162 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Clients can name files through dbfilename and the TLS directives. All other directives with a path are immutable.
+
+// nodeFiles matches the files that a node creates in its data directory, in lower case because some file systems
+// ignore case.
+var nodeFiles = []string{
+	"wal-*", "snap-*", "lock", "members-*", "histories*", "history-*", "last-save", "temp-*.rdb", "*.tmp", "*.damaged*",
+}
+
+// tlsPaths are the directives whose files CONFIG SET reads.
+var tlsPaths = []string{
+	"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir",
+}
+
+// tlsFileMax bounds a certificate or key file, which is read on the event loop. A bundle of all public CAs has 0.3 MB.
+const tlsFileMax = 16 << 20
+
+func checkFileName(name string) (string, error) {
+	if name == "" || name == "." || name == ".." || strings.ContainsAny(name, "/\\\x00") {
+		return "", errors.New("dbfilename can't be a path, just a filename")
+	}
+	if isNodeFile(name) {
+		return "", fmt.Errorf("the name %q is reserved for the node's own files", name)
+	}
+	return name, nil
+}
+
+func isNodeFile(name string) bool {
+	return slices.ContainsFunc(nodeFiles, func(pattern string) bool {
+		matches, _ := filepath.Match(pattern, strings.ToLower(name)) // the patterns are valid
+		return matches
+	})
+}
+
+// CheckClient returns the error of CONFIG SET if a client may not set these values. isLocal says whether the client
+// runs on this machine.
+func (c *Config) CheckClient(pairs []Pair, isLocal bool) error {
+	mode := c.Str("enable-protected-configs")
+	isTrusted := mode == "yes" || mode == "local" && isLocal
+	for _, p := range pairs {
+		var err error
+		switch name := strings.ToLower(p.Name); {
+		case name == "dbfilename" && !isTrusted:
+			err = errors.New("can't set protected config")
+		case name == "dbfilename":
+			err = c.checkRDBTarget(p.Value)
+		case slices.Contains(tlsPaths, name) && p.Value != "" && p.Value != c.Str(name):
+			err = c.checkTLSPath(name, p.Value, isTrusted)
+		}
+		if err != nil {
+			return failed(p.Name, err)
+		}
+	}
+	return nil
+}
+
+// checkRDBTarget refuses a new dbfilename with which SAVE would replace anything but an RDB file. That also protects
+// files that no directive names, such as included configuration files.
+func (c *Config) checkRDBTarget(name string) error {
+	if _, err := checkFileName(name); err != nil || name == c.Str("dbfilename") {
+		return err
+	}
+	path := filepath.Join(c.Str("dir"), name)
+	if err := c.CheckRDBFile(path); err != nil {
+		return err
+	}
+	info, err := os.Lstat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err == nil && (!info.Mode().IsRegular() || !startsLikeRDB(path)) {
+		err = fmt.Errorf("%q exists in the data directory and is not an RDB file", name)
+	}
+	return err
+}
+
+func startsLikeRDB(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var magic [6]byte
+	_, err = io.ReadFull(f, magic[:])
+	return err == nil && (string(magic[:]) == "REDIS0" || string(magic[:]) == "VALKEY")
+}
+
+// CheckRDBFile returns an error if an RDB file at path would replace a file that the configuration names.
+func (c *Config) CheckRDBFile(path string) error {
+	owned := []Pair{{"the configuration file", c.file}}
+	for _, name := range append([]string{"logfile", "pidfile", "unixsocket", "archive"}, tlsPaths...) {
+		owned = append(owned, Pair{name, c.Str(name)})
+	}
+	if acl := c.Str("aclfile"); acl != "" {
+		if !filepath.IsAbs(acl) {
+			acl = filepath.Join(c.Str("dir"), acl)
+		}
+		owned = append(owned, Pair{"aclfile", acl}, Pair{"the temporary copy of aclfile", acl + ".new"})
+	}
+	for _, p := range owned {
+		isSameName := strings.EqualFold(filepath.Base(p.Value), filepath.Base(path))
+		if p.Value != "" && (isSameFile(p.Value, path) || isSameName && isSameFile(filepath.Dir(p.Value), filepath.Dir(path))) {
+			return fmt.Errorf("dbfilename %q is the same file as %s", filepath.Base(path), p.Name)
+		}
+	}
+	return nil
+}
+
+// isSameFile follows symbolic links. Paths that do not exist are compared as text.
+func isSameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errA != nil || errB != nil {
+		return filepath.Clean(a) == filepath.Clean(b)
+	}
+	return os.SameFile(infoA, infoB)
+}
+
+// checkTLSPath lets any administrator rotate certificates within the directories that already hold the node's TLS
+// files. Other directories are protected like dbfilename.
+func (c *Config) checkTLSPath(name, path string, isTrusted bool) error {
+	dir := tlsDirectory(name, path)
+	isKnown := slices.ContainsFunc(tlsPaths, func(other string) bool {
+		return c.Str(other) != "" && isSameFile(tlsDirectory(other, c.Str(other)), dir)
+	})
+	if !isKnown && !isTrusted {
+		return errors.New("can't set protected config: a path outside the directories of the current TLS files " +
+			"requires enable-protected-configs")
+	}
+	if isSameFile(dir, c.Str("dir")) && isNodeFile(filepath.Base(path)) {
+		return fmt.Errorf("the name %q is reserved for the node's own files", filepath.Base(path))
+	}
+	return nil
+}
+
+func tlsDirectory(name, path string) string {
+	if name == "tls-ca-cert-dir" {
+		return path
+	}
+	dir, _ := filepath.Split(path) // not cleaned: ".." after a symbolic link leads to the parent of the link's target
+	return dir + "."
+}
+
+// checkTLSFile refuses devices, pipes and huge files, which would block the event loop or exhaust memory.
+func checkTLSFile(path string) error {
+	info, err := os.Stat(path)
+	if err == nil && (!info.Mode().IsRegular() || info.Size() > tlsFileMax) {
+		err = fmt.Errorf("%s is not a regular file of at most %d MB", path, tlsFileMax>>20)
+	}
+	return err
+}
