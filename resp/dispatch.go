@@ -51,6 +51,9 @@ func (c *Conn) rejectUnresolved(cmd *command, name []byte, problem engine.Error)
 	case engine.EqualFold(name, "exec"):
 		c.abortExec(engine.Error(strings.TrimPrefix(string(problem), "ERR ")))
 	default:
+		if cmd == nil && engine.EqualFold(name, "watch") { // disabled by rename-command
+			c.noteRefusedWatch()
+		}
 		c.reject(nil, problem)
 	}
 }
@@ -65,6 +68,9 @@ func (c *Conn) abortExec(e engine.Error) {
 func (c *Conn) reject(cmd *command, e engine.Error) {
 	if cmd != nil {
 		cmd.stats.Rejected++
+		if cmd.watches {
+			c.noteRefusedWatch()
+		}
 	}
 	if c.multi != nil {
 		c.multi.dirty = true

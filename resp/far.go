@@ -437,6 +437,9 @@ func (c *Conn) takeFar() (done bool) {
 			}
 			c.queue.pop()
 			c.sendRest(call)
+			if call.cmd.watches && message[0] == '-' {
+				c.noteRefusedWatch()
+			}
 			if call.then != nil && message[0] != '-' {
 				call.then(message[0] == '_' || bytes.HasPrefix(message, []byte("*-1")))
 			}

@@ -108,6 +108,7 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if c.srv.loading.on { // Redis allows it; here there is no log yet to watch
+		c.noteRefusedWatch()
 		r.Err(errLoading)
 		return
 	}
@@ -122,12 +123,13 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 // watchCommand is WATCH when its ticket is ready.
-var watchCommand = &command{name: "watch", sessionFacts: sessionFacts{run: watchKeys}}
+var watchCommand = &command{name: "watch", sessionFacts: sessionFacts{run: watchKeys, watches: true}}
 
 func watchKeys(c *Conn, args [][]byte, r engine.Reply) {
 	index := c.srv.engine().Applied()
 	for _, key := range args[1:] {
 		if !c.watches.add(c.db, key, index) {
+			c.noteRefusedWatch()
 			r.Err("ERR too many watched keys")
 			return
 		}
@@ -166,11 +168,11 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(errExecAlone)
 		return
 	}
-	watches := c.watches.list
+	watches, isUnguarded := c.watches.list, c.watches.refused
 	c.endMulti()
-	if m.dirty {
+	if m.dirty || isUnguarded {
 		c.unwatchElsewhere()
-		r.Err(errExecAbort)
+		m.abort(r)
 		return
 	}
 	ex := &exec{cmd: c.last, steps: m.steps, once: m.once, size: m.size, tracks: c.tracks()}
@@ -207,6 +209,19 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		c.writeExec(ex, watches)
 	} else {
 		c.readExec(ex)
+	}
+}
+
+// abort replies to an EXEC whose transaction has a refused command, or follows a refused WATCH. The second case looks
+// like a changed key, for which clients retry.
+func (m *multi) abort(r engine.Reply) {
+	switch {
+	case m.dirty:
+		r.Err(errExecAbort)
+	case m.once:
+		r.Err(errOnceUnwatched)
+	default:
+		r.NullArray()
 	}
 }
 

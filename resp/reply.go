@@ -83,6 +83,9 @@ func (c *Conn) drain() {
 			c.runInPlace()
 		case requestFailed:
 			e, silent := cmp.Or(s.err, errMasterDown), s.silent
+			if s.cmd != nil && s.cmd.watches {
+				c.noteRefusedWatch()
+			}
 			c.queue.pop()
 			if e == errMasterDown && c.face == Cluster {
 				e = errClusterDown // what its clients wait and try again for

@@ -18,6 +18,8 @@ type watchList struct {
 	list  []engine.Watch
 	set   map[string]struct{} // of the list, once it is long
 	bytes int
+
+	refused bool // a WATCH has failed, so the next transaction would run unguarded
 }
 
 // add notes a key. The earlier WATCH of a key is the stricter one and stays.
@@ -67,6 +69,17 @@ func (w *watchList) memory() int {
 		n += w.bytes + len(w.set)*32
 	}
 	return n
+}
+
+// errOnceUnwatched replaces the null reply inside ONCE, because an earlier attempt of the transaction may have run.
+const errOnceUnwatched engine.Error = "TRYAGAIN WATCH failed before this transaction, so this attempt has not run"
+
+// noteRefusedWatch makes the next EXEC abort. UNWATCH, DISCARD and RESET undo that. A session that acts for a client of
+// another node notes nothing: that node sees the error, and never forwards the transaction.
+func (c *Conn) noteRefusedWatch() {
+	if c.face != Far {
+		c.watches.refused = true
+	}
 }
 
 // loseWatch replies to a transaction that can't run, as nobody knows any more whether the watched keys have changed:

@@ -1,0 +1,79 @@
+package resp
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// The transaction is pipelined behind WATCH, so its client can't react to the error.
+func TestExecAbortsAfterRefusedWatch(t *testing.T) {
+	for code, refuse := range map[string]func(h *harness, c *testConn){
+		"-MASTERDOWN": func(h *harness, c *testConn) {
+			h.rep.atOnce = false
+			h.turn(c)
+			h.rep.atOnce = true
+			h.srv.ReadsFailed(h.rep.ticket + 1)
+		},
+		"-BUSY": func(h *harness, c *testConn) {
+			h.rep.atOnce = false
+			h.turn(c)
+			h.srv.Suspend(nil, true)
+			h.srv.busy.turn(h.now.Mono + maxTimeout/2)
+			h.srv.Resume()
+			h.srv.CaughtUp()
+			h.rep.atOnce = true
+		},
+		"-NOPERM": func(h *harness, _ *testConn) { h.dial().expect("+OK\r\n", "ACL", "SETUSER", "default", "-watch") },
+	} {
+		h := newHarness(t)
+		c := h.dial()
+		for _, line := range []string{"WATCH n", "MULTI", "INCR n", "EXEC", "MULTI", "INCR n", "EXEC"} {
+			c.send(strings.Fields(line)...)
+		}
+		refuse(h, c)
+		h.rest(c)
+		const rest = "\r\n+OK\r\n+QUEUED\r\n*-1\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"
+		if got := c.got(); !strings.HasPrefix(got, code) || !strings.HasSuffix(got, rest) {
+			t.Errorf("%s: got %q", code, got)
+		}
+	}
+}
+
+func TestRefusedWatchLastsUntilUnwatch(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	for _, test := range [][2]string{{"WATCH other", "*-1\r\n"}, {"UNWATCH", "*1\r\n:1\r\n"}} {
+		h.srv.loading.on = true
+		c.expectError("LOADING", "WATCH", "n")
+		h.srv.loading.on = false
+		c.expect("+OK\r\n", strings.Fields(test[0])...)
+		c.do("MULTI")
+		c.do("INCR", "n")
+		c.expect(test[1], "EXEC")
+	}
+}
+
+func TestWatchRefusedByAnotherShard(t *testing.T) {
+	s := newShardPair(t)
+	c := s.here.dial()
+	s.expect(c, "+OK\r\n", "SELECT 3")
+	s.expect(c, "+OK\r\n", "SET n 1")
+	s.far.srv.loading.on = true
+	s.expect(c, "-"+string(errLoading)+"\r\n", "WATCH n")
+	s.far.srv.loading.on = false
+	s.expect(c, "+OK\r\n+QUEUED\r\n*-1\r\n", "MULTI", "INCR n", "EXEC")
+	s.expect(c, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
+}
+
+func TestWatchRefusedOverHTTP(t *testing.T) {
+	h := newHarness(t)
+	h.dial().expect("+OK\r\n", "ACL", "SETUSER", "default", "-watch")
+	const body = `[["WATCH","n"],["MULTI"],["INCR","n"],["EXEC"]]`
+	web := h.dialHTTP()
+	web.send("POST /pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body)
+	if got := web.sock.out.String(); !strings.Contains(got, "NOPERM") {
+		t.Errorf("got %q", got)
+	}
+	h.dial().expect("$-1\r\n", "GET", "n")
+}
