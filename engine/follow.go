@@ -119,6 +119,13 @@ func (b *BatchWriter) Follow(host string, port int) {
 	b.sync()
 }
 
+// unlessFaulted takes the place of the port in a REPLICAOF NO ONE that has no effect after a fault, from level 5 on.
+const unlessFaulted = 1
+
+// CutOver adds REPLICAOF NO ONE for a client that needs all writes of the source. If replication has stopped with a
+// fault by the time the entry is applied, the cluster remains a replica.
+func (b *BatchWriter) CutOver() { b.Follow("", unlessFaulted) }
+
 // BeginCopy adds the beginning of a full copy.
 func (b *BatchWriter) BeginCopy(began uint64) { b.follow(followCopy, began) }
 
@@ -350,6 +357,7 @@ func (s *source) set(host string, port int, sink Sink) {
 				ID: f.ID, Offset: f.Offset, DB: f.DB, Copying: f.Copying}
 		}
 		s.blocked.endAll(sink)
+	case f.Fault != "" && port == unlessFaulted && s.entry.level >= 5:
 	case f.Fault != "":
 		s.stop()
 	case f.Began != 0:

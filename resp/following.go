@@ -39,6 +39,7 @@ type followedSource struct {
 	SourceLink
 	at      time.Duration // when its node said so
 	isHere  bool          // that is this one
+	failure SourceLink    // the last error, kept while the node reconnects
 	leaving []leavingClient
 	held    []leavingClient // their REPLICAOF NO ONE waits for a copy
 	writes  *writes
@@ -56,8 +57,9 @@ func (o *followedSource) init(e *env, layout *layout, writes *writes) {
 
 // leavingClient waits for the end of REPLICAOF NO ONE.
 type leavingClient struct {
-	reply func(func(engine.Reply))
-	until time.Duration
+	reply   func(func(engine.Reply))
+	until   time.Duration
+	givesUp bool // REPLICAOF NO WAIT
 }
 
 // leavingMax is how long a client waits while no leader can end the following.
@@ -69,6 +71,7 @@ const sourceKnown = 5 * time.Second
 // SetSource tells all nodes of the connection. It is called in each turn where the connection is.
 func (s *Server) SetSource(l SourceLink) {
 	known := &s.source
+	known.noteFailure(l)
 	l.Node = known.Node
 	if known.isHere && s.now.Mono-known.at < time.Second && l.Status == known.Status && l.Error == known.Error &&
 		l.Began == known.Began {
@@ -99,8 +102,15 @@ func (o *followedSource) onMessage(text []byte) error {
 	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != o.layout.places.Own {
 		return err
 	}
+	o.noteFailure(l)
 	o.SourceLink, o.at, o.isHere = l, o.now.Mono, false
 	return nil
+}
+
+func (o *followedSource) noteFailure(l SourceLink) {
+	if l.Error != "" || l.Status == "connected" || l.Status == "sync" {
+		o.failure = l
+	}
 }
 
 // link returns the connection as far as it is known.
@@ -117,7 +127,7 @@ func (o *followedSource) turn(now time.Duration) turn.Wake {
 		refusal, mayPass := o.lacksCopy()
 		switch {
 		case refusal == "":
-			o.leave(w.reply)
+			o.leave(w)
 		case mayPass && now < w.until:
 			return false
 		default:
@@ -125,12 +135,17 @@ func (o *followedSource) turn(now time.Duration) turn.Wake {
 		}
 		return true
 	})
-	waiting, done := o.leaving, o.engine().Following().Began == 0
+	waiting, f := o.leaving, o.engine().Following()
 	o.leaving = nil
 	for _, w := range waiting {
 		switch {
-		case done:
+		case f.Began == 0:
 			w.reply(func(r engine.Reply) { r.OK() })
+		case f.Fault != "" && w.givesUp: // the fault came with the source's last writes
+			o.leave(w)
+		case f.Fault != "":
+			refusal, _ := o.lacksCopy()
+			w.reply(func(r engine.Reply) { r.Err(refusal) })
 		case now >= w.until:
 			w.reply(func(r engine.Reply) { r.Err(errUncertain) })
 		default:
@@ -152,17 +167,27 @@ const (
 	heldPause = 10 * time.Millisecond
 )
 
-// lacksCopy returns why the cluster should not take writes yet: who moves in would go on without his data. "": it has a
-// copy, or there is none to be had and the data is as it was. mayPass: one is on its way.
+// lacksCopy returns why the cluster should not accept writes yet: it would lack data that the source has. "" means that
+// the cluster is up to date, or that the source is unreachable and has nothing more to give. mayPass says that waiting
+// can help.
 func (o *followedSource) lacksCopy() (refusal engine.Error, mayPass bool) {
 	f, l := o.engine().Following(), o.link()
 	addr := net.JoinHostPort(f.Host, strconv.Itoa(f.Port))
 	failed := l.Error != "" && l.Began == f.Began
 	const giveUp = "; the cluster still follows it. REPLICAOF NO WAIT gives that up, and goes on with what is here"
-	switch {
-	case f.Began == 0 || f.Ending || !f.Copying && (f.Fault != "" || f.ID != "" && l.Status != "sync"):
+	stopped := func(why string) engine.Error {
+		return engine.Error("ERR replication from " + addr + " has stopped with an error (" +
+			strings.Join(strings.Fields(why), " ") + "), so its later writes are missing. " +
+			"REPLICAOF NO WAIT accepts that loss and makes the cluster writable")
+	}
+	switch hasCopy := !f.Copying && f.ID != "" && l.Status != "sync"; {
+	case f.Fault != "" && hasCopy:
+		return stopped(f.Fault), false
+	case f.Began == 0 || f.Ending && f.Fault == "":
 		return "", false
-	case failed && l.Absent && !f.Copying:
+	case hasCopy && o.failure.Error != "" && o.failure.Began == f.Began && !o.failure.Absent:
+		return stopped(o.failure.Error), true // the next attempt may succeed, or find that the source is down
+	case hasCopy, failed && l.Absent && !f.Copying && f.Fault == "":
 		return "", false
 	case failed || f.Fault != "":
 		why := strings.Join(strings.Fields(cmp.Or(f.Fault, l.Error)), " ")
@@ -171,19 +196,24 @@ func (o *followedSource) lacksCopy() (refusal engine.Error, mayPass bool) {
 	return engine.Error("TRYAGAIN the copy of " + addr + " is not complete yet" + giveUp), true
 }
 
-// leave proposes the end of the following.
-func (o *followedSource) leave(reply func(func(engine.Reply))) {
-	o.writes.batch.enc.Follow("", 0)
-	o.writes.own(func(failed bool) { o.onLeft(reply, failed) })
+// leave proposes the end of replication.
+func (o *followedSource) leave(w leavingClient) {
+	if w.givesUp {
+		o.writes.batch.enc.Follow("", 0)
+	} else {
+		o.writes.batch.enc.CutOver()
+	}
+	o.writes.own(func(failed bool) { o.onLeft(w, failed) })
 }
 
 // onLeft is called when REPLICAOF NO ONE is applied or has failed.
-func (o *followedSource) onLeft(reply func(func(engine.Reply)), failed bool) {
+func (o *followedSource) onLeft(w leavingClient, failed bool) {
 	if failed {
-		reply(func(r engine.Reply) { r.Err(errUncertain) })
+		w.reply(func(r engine.Reply) { r.Err(errUncertain) })
 		return
 	}
-	o.leaving = append(o.leaving, leavingClient{reply, o.now.Mono + leavingMax})
+	w.until = o.now.Mono + leavingMax
+	o.leaving = append(o.leaving, w)
 	o.bell.Ring()
 }
 
@@ -208,12 +238,12 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 	case !leaves && s.layout.hasMoved():
 		r.Err("ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are")
 	case givesUp:
-		s.source.leave(c.await())
+		s.source.leave(leavingClient{reply: c.await(), givesUp: true})
 	case leaves:
 		if refusal, _ := s.source.lacksCopy(); refusal == "" {
-			s.source.leave(c.await())
+			s.source.leave(leavingClient{reply: c.await()})
 		} else {
-			s.source.held = append(s.source.held, leavingClient{c.await(), s.now.Mono + heldMax})
+			s.source.held = append(s.source.held, leavingClient{reply: c.await(), until: s.now.Mono + heldMax})
 			s.source.bell.Ring()
 		}
 	case !ok || port <= 0 || port > 65535:

@@ -216,7 +216,7 @@ func (f *follower) isDue() bool {
 // reportFault logs once why the cluster can't go on with the source.
 func (f *follower) reportFault(fault string) {
 	if fault != f.fault && fault != "" {
-		f.log.Error("REPLICAOF has stopped, and the data is as it was: REPLICAOF NO ONE goes on without the source, REPLICAOF with its address tries again", "error", fault)
+		f.log.Error("REPLICAOF has stopped, and the data is as it was: REPLICAOF NO WAIT goes on without the source, REPLICAOF with its address tries again", "error", fault)
 	}
 	f.fault = fault
 }
