@@ -133,7 +133,7 @@ func (s *seeker) mayFound() (f founding, err error) {
 			continue
 		case at.info.State == isRemoved:
 			return f, fmt.Errorf("node %s was removed from a cluster, and has its old data: "+
-				"stop it and remove its directory", at.addr)
+				"stop %[1]s, and move or delete the directory of %[1]s", at.addr)
 		}
 		if configured && first == "" {
 			first = at.info.NodeID

@@ -150,7 +150,7 @@ func (e *ElsewhereError) Error() string {
 		"If that member lost its disk, start with --join %s, and the others fill this node. "+
 		"To begin another cluster at this address, remove the member from the old one first (RAFT SERVER REMOVE), or take another port.", e.Via, e.Number, e.Via)
 	if e.Founded {
-		s += " In both cases remove the directory, which holds the beginning of a second cluster."
+		s += " In both cases first delete this node's directory, which only holds the beginning of a second cluster."
 	}
 	return s
 }

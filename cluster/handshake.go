@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -186,7 +185,8 @@ func (l *Link) welcomed(payload []byte) error {
 		l.t.events.onRemoved()
 		return fmt.Errorf("node %d says that this node was removed from the cluster", number)
 	case secondNode:
-		return errors.New("another process that began with a copy of this node's directory is running. Stop one of them, and remove its directory")
+		return fmt.Errorf("another process runs as the same member as %s: one of the two was started from a copy of this node's "+
+			"directory. Stop the process that uses the copy, and delete only the copy", l.t.cfg.Announce.Client())
 	}
 	return errUnproven
 }

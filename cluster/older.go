@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -32,8 +33,8 @@ func (t *transport) noteOlder(p *peer) error {
 func (l *Link) onRefused() {
 	switch p := l.peer; {
 	case l.isProbe:
-		p.failure = errors.New("it belongs to another cluster. If that went on without this node: " +
-			startAnew(l.t.cfg))
+		p.failure = fmt.Errorf("it belongs to another cluster. If foxtail recover or RAFT RECOVER was run on %s, "+
+			"leave that node unchanged, and %s", p.addr.Client(), rejoinAdvice(l.t.cfg))
 	case p.hasRefused:
 		p.mustProbe, p.nextAt = true, 0
 	default: // the connection may just have broken

@@ -76,7 +76,7 @@ func (ts *troubles) tick() {
 	if ts.groups.removedAnywhere() {
 		if ts.outcast.reason == "" && ts.outcast.lasts(ts.proc, ts.cfg.TickMs, "removed") {
 			ts.cfg.Log.Error("this node was removed from its cluster, and serves nothing. "+
-				"To join again it has to be a new node: "+startAnew(ts.cfg), "node", ts.id.NodeID)
+				"To add it again as a new member, "+rejoinAdvice(ts.cfg), "node", ts.id.NodeID)
 		}
 		return
 	}
@@ -97,12 +97,14 @@ func (ts *troubles) tick() {
 	}
 }
 
-// startAnew says how a node without a place in its cluster gets one.
-func startAnew(cfg *Config) string {
+// rejoinAdvice says how this node becomes a member again. It names the node by its address, because the text also
+// appears in the status of the cluster and in collected logs, where "this node" could be read as another one.
+func rejoinAdvice(cfg *Config) string {
+	node := cfg.Announce.Client()
 	if cfg.InMemory {
-		return "restart it with --join"
+		return "restart " + node + " with --join, which discards the data in its memory"
 	}
-	return "stop it, remove its directory " + cfg.Dir + " or set it aside, and start it with --join"
+	return fmt.Sprintf("stop %s, move or delete the directory %s of %[1]s, and start %[1]s with --join", node, cfg.Dir)
 }
 
 func (ts *troubles) logPeer(p *peer) {

@@ -94,7 +94,7 @@ func TestOutcastSaysWhatToDo(t *testing.T) {
 	c.node(1).n.RemoveMember(id, func(error) {})
 	c.until("removed", 10*time.Second, func() bool { return len(c.node(1).n.Status().Members) == 2 && c.settled() })
 	c.restart(3)
-	c.says(logs["n3"], 5*time.Second, "was removed", "remove its directory data")
+	c.says(logs["n3"], 5*time.Second, "was removed", "delete the directory data of n3:")
 	c.quiet(logs, time.Minute)
 
 	c.kill(1)
@@ -104,7 +104,7 @@ func TestOutcastSaysWhatToDo(t *testing.T) {
 	}
 	c.restart(1)
 	c.restart(2)
-	c.says(logs["n2"], 5*time.Second, "belongs to another cluster", "remove its directory data")
+	c.says(logs["n2"], 5*time.Second, "belongs to another cluster", "delete the directory data of n2:")
 }
 
 func TestWhyPeersFail(t *testing.T) {

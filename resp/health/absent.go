@@ -28,9 +28,13 @@ type cause struct {
 	steps   func(v *view, n *Node) []Step
 }
 
+// otherCluster is the sign of a node that is not a member any more, for example because it was recovered.
+const otherCluster = "another cluster"
+
 // causes are tried in this order. The last one fits all.
 var causes = []cause{
 	{"connection refused", Ended, nil},
+	{otherCluster, Refused, readLog}, // before other signs, as the reason contains a path, which may have any word in it
 	{"older version", Refused, func(v *view, n *Node) []Step {
 		return v.restart("Install the new version for "+n.Name+", and restart it", n)
 	}},
@@ -41,7 +45,6 @@ var causes = []cause{
 	{"TLS", Refused, func(v *view, n *Node) []Step {
 		return v.restart("Give "+n.Name+" the same tls-cluster as the others, and restart it", n)
 	}},
-	{"another cluster", Refused, readLog},
 	{"another process", Refused, readLog},
 	{"hangs up", Refused, readLog},
 	{"is a member", Refused, readLog},
@@ -117,9 +120,26 @@ func inClause(why string) string {
 	return why
 }
 
+// recoveredNodes returns the absent nodes that belong to another cluster now.
+func recoveredNodes(nodes []*Node) []*Node {
+	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != otherCluster })
+}
+
+// startStopped returns the steps that start the nodes that have ended. If another node may have been recovered, their
+// old directories could form a majority, and thus a second cluster beside the recovered one.
+func (v *view) startStopped(nodes []*Node) []Step {
+	ended, recovered := absent(nodes, Ended), recoveredNodes(nodes)
+	if len(ended) == 0 || len(recovered) == 0 {
+		return v.start("", ended...)
+	}
+	return []Step{{Text: fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would form a second "+
+		"cluster. Then give %[2]s a new, empty directory and --join %s.",
+		recovered[0].Name, names(ended), recovered[0].Address)}}
+}
+
 // bringBack returns the steps that help against the absence of nodes.
 func (v *view) bringBack(nodes []*Node) []Step {
-	steps := v.start("", absent(nodes, Ended)...)
+	steps := v.startStopped(nodes)
 	for _, n := range absent(nodes, Unreached, Refused) {
 		for _, s := range n.cause().steps(v, n) {
 			if !slices.Contains(steps, s) {
@@ -155,11 +175,14 @@ func noMajority(v *view) []Trouble {
 		Detail: fmt.Sprintf("%d nodes of %d are needed. %sClients get -MASTERDOWN. %s",
 			v.needed, v.voters, whyAbsent(down), whatIsSafe(here)),
 	}
+	if len(absent(down, Ended)) > 0 && len(down) > 1 && len(recoveredNodes(down)) == 0 { // a stopped survivor shows nothing
+		t.Detail += " If foxtail recover was run on one of the missing nodes, start only that node."
+	}
 	if len(absent(down, Unreached, Refused)) >= v.needed {
 		t.Headline += " here" // the others may be well
 	}
 	if len(here) > 0 {
-		t.Steps = append(t.Steps, v.giveUp(down, here[0], "Make this node the only member, with the data that it has:",
+		t.Steps = append(t.Steps, v.giveUp(down, here[0], "Make "+here[0].Name+" the only member, with the data that it has:",
 			"Stop "+here[0].Name+", and make it the only member, with the data in its directory:")...)
 	}
 	return []Trouble{t}
@@ -185,7 +208,7 @@ func nodeDown(v *view) []Trouble {
 	}
 	steps := v.bringBack(down)
 	for _, n := range absent(down, Ended, Unreached) {
-		text := "Is " + n.Name + " lost for ever? Start a new node, then remove this one:"
+		text := "Is " + n.Name + " permanently lost? Start a new node with --join, then remove " + n.Name + ":"
 		steps = append(steps, Step{text, cli(v.host, "RAFT SERVER REMOVE "+n.ID)})
 	}
 	return []Trouble{{

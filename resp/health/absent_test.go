@@ -29,12 +29,16 @@ func TestWhyANodeIsAbsent(t *testing.T) {
 	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
 	unknown := because("the name certificate.example can't be resolved")
 	older := because("it has an older version: update it")
+	recovered := because("it belongs to another cluster. If so, delete the directory /TLS of fox1")
 	for _, c := range []struct {
 		lines      []string
 		has, lacks string // parts between |
 	}{
 		{[]string{up + service, up, because("connection refused")},
-			"fox3 is down|fox3 does not run|systemctl start foxtail|REMOVE", "reached"},
+			"fox3 is down|fox3 does not run|systemctl start foxtail|--join, then remove fox3:|REMOVE", "reached"},
+		{[]string{up + service, recovered, down},
+			"If fox2 was recovered, keep fox3 stopped|empty directory and --join fox2", "systemctl start|recover |tls-cluster"},
+		{[]string{up + "aof_enabled=0", down, down}, "Make fox1 the only member", "this node"},
 		{[]string{up + service, up, down + byHand}, "/bin/f --port 7", "systemctl"},
 		{[]string{up + byHand, up, down}, "Start fox3 in the same way as before.", "systemctl|--port"},
 		{[]string{up + docker, up, down}, "docker ps --all", "systemctl|c0ffee"},
@@ -51,7 +55,7 @@ func TestWhyANodeIsAbsent(t *testing.T) {
 		{[]string{up + service, older, older}, "have stopped here|systemctl restart foxtail", "recover|RECOVER"},
 		{[]string{up + "aof_enabled=0", older, down}, "fox2 can't be reached", "redis-cli"},
 		{[]string{up + byHand, because("timed out"), down}, "may still serve clients|/bin/f recover /d", "DIR"},
-		{[]string{up + service, down, down}, "Start fox2 and fox3 on their machines", "may still serve"},
+		{[]string{up + service, down, down}, "Start fox2 and fox3 on their machines|start only that node", "may still serve"},
 		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "What they have on their disks", "writes are safe"},
 		{[]string{up, up, because("it does not reply")}, "its process may hang", "is down"},
 		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 can't be reached", "systemctl"},

@@ -149,13 +149,13 @@ func filesGone(v *view) []Trouble {
 	if len(others) >= v.needed {
 		t.Detail += " The others go on."
 		t.Steps = v.restart("Put the directory back, and it goes on by itself. If it is gone for good, restart "+
-			nodes[0].Name+", and the others fill it", nodes[0])
+			nodes[0].Name+" with --join, and the others fill it", nodes[0])
 		return []Trouble{t}
 	}
 	t.Headline += ": writes have stopped"
 	t.Steps = []Step{
 		{Text: "Do not stop " + names(nodes) + ": all data is still in memory. Put the directory back, and writes go on. If it is gone for good, save the data elsewhere:", Command: "foxtail backup --from " + v.host + " BACKUP"},
-		{Text: "Then make a new directory from that, and start the node with it:", Command: "foxtail restore BACKUP --dir NEW"},
+		{Text: "Then stop all nodes, because a restored node begins a new cluster. Start " + nodes[0].Name + " with the restored directory, and the others with --join and empty directories:", Command: "foxtail restore BACKUP --dir NEW"},
 	}
 	return []Trouble{t}
 }
@@ -211,7 +211,7 @@ func noCommonLeader(v *view) []Trouble {
 	}
 	t.Steps = v.bringBack(missing)
 	if here := v.where(func(n *Node) bool { return n.State == Up }); len(here) > 0 {
-		t.Steps = append(t.Steps, v.giveUp(missing, here[0], "Go on with what this node has:",
+		t.Steps = append(t.Steps, v.giveUp(missing, here[0], "Continue with the data of "+here[0].Name+":",
 			"Stop "+here[0].Name+", and go on with what it has:")...)
 	}
 	return []Trouble{t}

@@ -283,7 +283,7 @@ func sourceLost(v *view) []Trouble {
 		Kind: "source-lost", Level: Warning, Headline: "The cluster can't follow " + net.JoinHostPort(f["master_host"], f["master_port"]), Nodes: ids(nodes),
 		Detail: "Reads go on with the data from before, and writes get -READONLY. The reason: " + f["master_link_error"] + ".",
 		Steps: []Step{
-			{Text: "Once the reason is gone, a new copy helps if it does not go on by itself:", Command: cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])},
+			{Text: "If replication does not resume once the reason is gone, replace all data of this cluster by a new copy:", Command: cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])},
 			{Text: "To go on without that server, and take writes:", Command: cli(v.host, "REPLICAOF NO ONE")},
 		},
 	}}
@@ -313,10 +313,12 @@ func sameZone(v *view) []Trouble {
 	}
 	for _, zone := range slices.Sorted(maps.Keys(in)) {
 		if nodes := in[zone]; len(in) > 1 && v.voters-len(nodes) < v.needed {
+			last := nodes[len(nodes)-1]
+			text := "Start a node with --join in a zone that has none yet. Then remove " + last.Name + ":"
 			return []Trouble{{
 				Kind: "same-zone", Level: Warning, Headline: fmt.Sprintf("Zone %s has %d of %d votes", zone, len(nodes), v.voters),
 				Detail: "If the zone fails, reads and writes stop.", Nodes: ids(nodes),
-				Steps: []Step{{"Start a node in a zone that has none yet. Then remove one of these:", cli(v.host, "RAFT SERVER REMOVE "+nodes[len(nodes)-1].ID)}},
+				Steps: []Step{{text, cli(v.host, "RAFT SERVER REMOVE "+last.ID)}},
 			}}
 		}
 	}

@@ -26,7 +26,7 @@ func shardLost(v *view) []Trouble {
 	return []Trouble{{
 		Kind: "shard-lost", Level: Failure, Headline: "Shard " + shard + " has lost all its data", Nodes: []string{by.ID},
 		Detail: "Its nodes are there, and empty. Clients of its databases get errors. If one of its disks is left, start that node with it.",
-		Steps:  []Step{{Text: "If nothing is left, give the data up. Its databases work again then, and are empty:", Command: cli(v.host, "FOXTAIL ABANDON SHARD "+shard)}},
+		Steps:  []Step{{Text: "If nothing is left, give the data of shard " + shard + " up. Its databases work again then, and are empty:", Command: cli(v.host, "FOXTAIL ABANDON SHARD "+shard)}},
 	}}
 }
 
@@ -55,7 +55,7 @@ func setAside(v *view) (found []Trouble) {
 			Detail: fmt.Sprintf("They are not in the data any more: entries %s to %s. It has the data of the others, and its former files are in %s.", n.Fields["aside_first"], n.Fields["aside_last"], dir),
 			Steps: []Step{
 				{Text: "On " + n.Name + ", see what they were:", Command: "foxtail log " + dir},
-				{Text: "When nobody needs them any more:", Command: "rm -r " + dir},
+				{Text: "When nobody needs them any more, delete them on " + n.Name + ":", Command: "rm -r " + dir},
 			},
 		})
 	}
