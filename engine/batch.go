@@ -11,7 +11,7 @@ import (
 //
 //	batch   = level op*
 //	op      = 1 command | 2 exec | 3 unblock | 4 absent | 6 admin | 7 as op | 8 op | 9 decide | 10 op |
-//	          12 evict | 13 follow | 14 move | 15 gap | 16 links
+//	          12 evict | 13 follow | 14 move | 15 gap | 16 links | 17 limit op
 //	command = db argc (length bytes){argc}
 //	exec    = db nwatch (db length bytes index){nwatch} ncommand command{ncommand}
 //	unblock = id mode
@@ -19,11 +19,12 @@ import (
 //	evict   = index db n (length bytes){n}: keys that go if they have not changed since (evict.go)
 //	as      = length bytes: the user whose rights apply to scripts in op
 //	8       = memory was above maxmemory when op was proposed
-//	decide  = entry number verdict: of a long script (long.go)
+//	decide  = entry number verdict: of a long script or command (verdicts.go)
 //	10      = the scripts of op have always ended soon
 //	follow  = what the cluster is a replica of, and what comes from there (follow.go)
 //	move    = what number db: a step of a database's way to another shard (move.go)
 //	links   = db length bytes id length bytes: edits for the vector set with this key and identity (links.go)
+//	limit   = bytes evicts: maxmemory for the rest of the batch (memory.go)
 //	admin   = three lists of words: a change of users, settings, the feed or what shards share (admin.go)
 //
 // Numbers are unsigned varints. Apply fails for a higher level than it knows, and for an unknown kind of operation,
@@ -193,6 +194,8 @@ func (b *BatchWriter) ArgsAt(size int) [][]byte {
 		switch r.kind() {
 		case opAs:
 			r.bytes()
+		case opLimit:
+			r.limit()
 		case opFull, opSoon:
 		default:
 			_, args := r.command(nil)

@@ -49,6 +49,10 @@ type Call struct {
 	budget int
 	long   bool
 
+	// metered: a verdict can end the call (meter.go). awaits is set while the call is long.
+	metered bool
+	awaits  *longWork
+
 	// spent is work that is known only after the call, in steps. A script pays for it then.
 	spent int
 

@@ -20,9 +20,11 @@ func Changes(data []byte) (list []Change, err error) {
 	r.begin(data)
 	for r.more() {
 		user, kind := "", r.kind()
-		for kind == opAs || kind == opFull || kind == opSoon {
+		for kind == opAs || kind == opFull || kind == opSoon || kind == opLimit {
 			if kind == opAs {
 				user = string(r.bytes())
+			} else if kind == opLimit {
+				r.limit()
 			}
 			if !r.more() {
 				r.fail("an attribute without an operation")

@@ -20,7 +20,7 @@ const searchStepsPerElement = 25
 
 var (
 	errQueryTooSlow = errors.New("the query is too long for a short read") // it is never replied
-	errQueryTimeout = errors.New("Timeout limit was reached")
+	errQueryTimeout = errors.New(string(errTimeout))
 )
 
 // searchRun is one query of a complete index.
@@ -31,6 +31,7 @@ type searchRun struct {
 	parts   []*search.Index // for each of them
 	doc     document
 
+	timeoutMs       int64 // as in a search.Request
 	steps, nextLook int   // so far; when to look at the clock
 	endMs           int64 // by the clock of a ReadView; 0: never
 }
@@ -38,20 +39,35 @@ type searchRun struct {
 // beginSearch returns a run over some keyspaces. If it returns nil, that takes too long for this read, and the handler
 // must return without a reply. timeoutMs is as in a search.Request. REQUIRES: all keyspaces exist.
 func (c *Call) beginSearch(def *definition, numbers []int, timeoutMs int64) *searchRun {
+	c.query(c.e.indexes.buildPrice(def, numbers), timeoutMs)
 	parts, ok := c.completeIndex(def, numbers)
 	if !ok {
 		return nil
 	}
-	s := &searchRun{c: c, def: def, numbers: numbers, parts: parts}
+	if c.applying {
+		c.query(queryPrice(c.Args, parts), timeoutMs)
+	}
+	s := &searchRun{c: c, def: def, numbers: numbers, parts: parts, timeoutMs: timeoutMs}
 	if nowMs := c.e.reads.nowMs; nowMs != nil && !c.applying {
-		if timeoutMs < 0 {
-			timeoutMs = int64(c.e.settings.number("search-timeout", searchTimeoutMs))
-		}
-		if timeoutMs > 0 {
-			s.endMs = nowMs() + min(timeoutMs, 1<<40)
+		if limit := c.timeLimit(timeoutMs); limit.Ms > 0 {
+			s.endMs = nowMs() + limit.Ms
 		}
 	}
 	return s
+}
+
+// queryPrice bounds the work of a query on complete indexes. At worst, each word of the query is compared with all
+// that the indexes hold, as a fuzzy word is.
+func queryPrice(args [][]byte, parts []*search.Index) int {
+	const bytesSquaredPerPrice = 64
+	size, held := 0, 0
+	for _, arg := range args {
+		size += min(len(arg), 1<<20)
+	}
+	for _, part := range parts {
+		held += int(part.Bytes())
+	}
+	return cost(size, 1+held/bytesSquaredPerPrice)
 }
 
 func (s *searchRun) env() search.Env {
@@ -81,7 +97,23 @@ func (s *searchRun) open(part int, key []byte) (found bool) {
 	return found
 }
 
-// work counts steps. How many a query takes differs between nodes, so in Apply they never end it.
+// priceContent states the price of loading hits, which does not follow from the size of the index: each argument may
+// name a path that goes through the whole document.
+func (s *searchRun) priceContent(hits []search.Hit) {
+	if !s.c.applying {
+		return
+	}
+	size := 0
+	for _, hit := range hits {
+		if rec, found := s.c.e.data.dbs[s.numbers[hit.Part]].space.Get(hit.Key); found {
+			size += rec.Size()
+		}
+		s.c.did(1)
+	}
+	s.c.query(cost(size/elementBytes, len(s.c.Args)), s.timeoutMs)
+}
+
+// work counts steps. How many a query takes differs between nodes, so in Apply only a verdict ends it.
 func (s *searchRun) work(steps int) error {
 	s.steps += steps
 	if s.c.did(steps); s.c.tooSlowSearch(s.steps) {
@@ -130,7 +162,7 @@ func searchPrice(h *scriptHost, _ *Command, args [][]byte) int {
 }
 
 var _ = ftCommand("ft.search", -3, ReadOnly|Slow, cmdFtSearch).querying(firstArgument).priced(searchPrice).
-	visiting(visitSearch)
+	visiting(visitSearch).With(isQuery)
 
 func cmdFtSearch(c *Call) {
 	def := c.findIndex(c.Args[1], errNoSuchIndex)
@@ -149,7 +181,9 @@ func cmdFtSearch(c *Call) {
 	if c.failed(err) {
 		return
 	}
-	hits, err := s.load(request, request.Page(result.Hits))
+	page := request.Page(result.Hits)
+	s.priceContent(page)
+	hits, err := s.load(request, page)
 	if c.failed(err) {
 		return
 	}
@@ -262,7 +296,7 @@ func cmdFtExplain(c *Call) {
 }
 
 var _ = ftCommand("ft.tagvals", 3, ReadOnly|Slow|CatDangerous, cmdFtTagvals).querying(firstArgument).
-	priced(searchPrice).visiting(visitTagvals)
+	priced(searchPrice).visiting(visitTagvals).With(isQuery)
 
 func cmdFtTagvals(c *Call) {
 	def := c.findIndex(c.Args[1], errNoSuchIndex)

@@ -156,6 +156,9 @@ type Command struct {
 	// price is the price of a call in a script beyond its reply, in steps.
 	price func(h *scriptHost, cmd *Command, args [][]byte) int
 
+	// mayMultiply is set by multiplies; nil: the command stores no more than its arguments.
+	mayMultiply func(c *Call) bool
+
 	// level is the first Level that has the command; 0 and 1: it was always there.
 	level int
 

@@ -11,7 +11,7 @@ import (
 // works on the keys among its arguments needs nothing of this file.
 
 // Traits are the properties of a command that Redis has no flag for.
-type Traits uint16
+type Traits uint32
 
 const (
 	// IgnoresDB marks a command that does the same whichever database is selected, also one of another shard.
@@ -44,6 +44,8 @@ const (
 	Relays
 	// setsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
 	setsFields
+	// isQuery marks a command whose handler states its price by Call.query, so the meter ignores the price of its row.
+	isQuery
 )
 
 // With adds traits to a row.

@@ -85,6 +85,8 @@ type Engine struct {
 	pauses    pauses
 	scripting scripting
 	long      longScripts
+	meter     meter
+	memory    memory
 	reads     reads
 
 	// This memory is used again by each command.
@@ -167,6 +169,8 @@ func (e *Engine) connect() {
 	}
 	e.Links = Links{opt: &e.opt, entry: &e.entry, data: &e.data, stats: &e.stats, pauses: &e.pauses}
 	e.promises = promises{entry: &e.entry}
+	e.meter = meter{entry: &e.entry, long: &e.long}
+	e.memory = memory{entry: &e.entry, data: &e.data, blocked: &e.blocked, indexes: &e.indexes}
 	e.scripting = scripting{scripts: &e.scripts}
 	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
 	e.prefetched = prefetched{data: &e.data}
@@ -240,6 +244,8 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 	if kind >= opAs {
 		kind = e.entry.readOpAttrs(r, kind)
 	}
+	byClient := e.entry.level >= 5 && (kind == opCommand || kind == opExec)
+	e.meter.on, e.memory.active = byClient && e.long.decide != nil, byClient && e.entry.limit.Bytes > 0
 	switch kind {
 	case opCommand:
 		e.prefetched.decode(r)
@@ -275,7 +281,8 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 func (e *Engine) begin(entry Entry) {
 	e.entry.index, e.entry.origin = entry.Index, entry.Origin
 	e.entry.seed, e.entry.rng, e.long.count = entry.Seed, nil, 0
-	e.entry.immutableMin = 0
+	e.entry.immutableMin, e.entry.limit = 0, MemoryLimit{}
+	e.meter.beginEntry()
 	if entry.Immutable { // the whole entry stays in memory with a value, so only a large one may refer to it
 		e.entry.immutableMin = max(len(entry.Data)/2, 1)
 	}
@@ -350,11 +357,17 @@ func (e *Engine) execute(db int, args [][]byte, reply Reply, inExec bool) {
 			e.data.divideFor(cmd, args)
 		}
 	}
+	if e.memory.active && !inExec && !cmd.Has(Wraps) {
+		if fault = e.memory.admits(cmd.Flags, inputBytes(cmd, args)); fault != "" {
+			reply.Err(fault)
+			return
+		}
+	}
 	c := &e.write
 	c.reset(e, db, cmd, args, reply)
 	c.dueMs, c.immutableMin = e.entry.dueMs, e.entry.immutableMin
 	c.applying, c.inExec, c.mayBlock = true, inExec, !inExec
-	c.run()
+	c.runMetered()
 	c.Reply, c.Args = nil, nil
 	e.pauses.worked(cmd)
 }

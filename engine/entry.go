@@ -60,6 +60,7 @@ type currentEntry struct {
 	immutableMin int        // values of this size and more stay in the entry's data; 0: none do
 	rng          *rand.Rand // nil until a command asks
 	reader       batchReader
+	limit        MemoryLimit // of the batch
 
 	// These are attributes of the current operation.
 	full bool   // memory was above maxmemory when it was proposed
@@ -71,12 +72,14 @@ type currentEntry struct {
 
 // readOpAttrs reads the attributes of the next operation, and returns its kind.
 func (en *currentEntry) readOpAttrs(r *batchReader, kind byte) byte {
-	for kind == opAs || kind == opFull || kind == opSoon {
+	for kind == opAs || kind == opFull || kind == opSoon || kind == opLimit {
 		switch kind {
 		case opAs:
 			en.user = string(r.bytes())
 		case opFull:
 			en.full = true
+		case opLimit:
+			en.limit = r.limit()
 		default:
 			en.soon = true
 		}

@@ -48,7 +48,16 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 	e.execAll(queued, reply)
 }
 
-func (e *Engine) execAll(queued []Queued, reply Reply) {
+// execAll runs the commands of a transaction, and reports whether they have run. They have not if memory is short.
+func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
+	if e.memory.active {
+		if p := planTransaction(e, queued); p.fault != "" {
+			reply.Err(p.fault)
+			return false
+		} else if p.guarded {
+			return runGuarded(e, queued, reply)
+		}
+	}
 	reply.Array(len(queued))
 	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
 	for _, q := range queued {
@@ -58,6 +67,7 @@ func (e *Engine) execAll(queued []Queued, reply Reply) {
 		}
 		e.pauses.ifDue(false)
 	}
+	return true
 }
 
 // Unchanged reports whether no key has changed since its WATCH. A key past its deadline has

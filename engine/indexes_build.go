@@ -277,6 +277,14 @@ func (c *Call) completeIndex(def *definition, numbers []int) (parts []*search.In
 	return ix.parts(def, numbers), true
 }
 
+// buildPrice bounds the work of completing an index. How far this node has come must not show in it (X3).
+func (ix *indexes) buildPrice(def *definition, numbers []int) int {
+	return 0
+}
+
+// accounted returns what the indexes add to accounted memory.
+func (ix *indexes) accounted() int { return 0 }
+
 // tooSlowSearch is tooSlow, but also for the script of a read, which then runs again through the log.
 func (c *Call) tooSlowSearch(steps int) bool {
 	if c.inScript && !c.applying && c.e.long.decide != nil {

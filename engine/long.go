@@ -26,59 +26,24 @@ type longScripts struct {
 	decide func(s LongScript, ended bool) Verdict // OnLong
 	undo   func(undone bool)                      // OnUndo
 	budget int                                    // steps of a script that is not long; 0: the usual
-	count  int                                    // of long scripts in the current entry
+	count  int                                    // of long scripts and commands in the current entry
 }
 
-// LongScript names a script that has spent its budget: the N-th of an entry, from 0 on.
-type LongScript struct {
-	Entry uint64
-	N     int
+// next names the next long script or command of an entry.
+func (l *longScripts) next(entry uint64) LongScript {
+	l.count++
+	return LongScript{Entry: entry, N: l.count - 1}
 }
-
-// Verdict is what becomes of a long script.
-type Verdict uint8
-
-const (
-	Undecided Verdict = iota
-	Keep
-	Kill       // undo it: a client wants it
-	KillMemory // undo it: it takes too much memory
-)
 
 // A script of a read runs outside the log, where it delays all clients of the node. When it has spent its
 // budget, it ends without a reply, and runs again through the log, which it may do at once the next time.
 
-// OnLong sets the function that Apply asks for the verdict on a long script: now and then, when it may be
-// Undecided, and at its end, when it must not be. Without such a function, scripts end when they have
-// spent their budget. That has so many steps on all nodes; 0: ten million.
+// OnLong sets the function that Apply asks for the verdict on a long script or command: now and then, when the
+// verdict may be Undecided, and at the end, when it must not be. Without such a function, scripts end when they have
+// spent their budget, and commands always run to their end. steps is that budget, which must be the same on all
+// nodes; 0: ten million.
 func (e *Engine) OnLong(steps int, f func(s LongScript, ended bool) Verdict) {
 	e.long.budget, e.long.decide = steps, f
-}
-
-// ReadDecision returns the decision in an entry's data, if that is what the entry is for.
-func ReadDecision(data []byte) (s LongScript, v Verdict, ok bool) {
-	if len(data) < 2 || data[1] != opDecide {
-		return s, 0, false
-	}
-	r := batchReader{data: data, pos: 2}
-	s, v = r.decision()
-	return s, v, r.err == nil
-}
-
-func (r *batchReader) decision() (s LongScript, v Verdict) {
-	s.Entry, s.N = r.uint(), int(min(r.uint(), 1<<30))
-	if v = Verdict(min(r.uint(), 255)); v != Keep && v != Kill && v != KillMemory {
-		r.fail("a verdict that is none")
-	}
-	return s, v
-}
-
-// Decide adds the decision on a long script, which must be the first operation.
-func (b *BatchWriter) Decide(s LongScript, v Verdict) {
-	b.begin(opDecide)
-	b.uint(s.Entry)
-	b.uint(uint64(s.N))
-	b.uint(uint64(v))
 }
 
 // RunsFunction reports whether the script that is being applied is a function of a library.
@@ -101,7 +66,7 @@ func (h *scriptHost) Unbounded() (steps int, unbounded bool) {
 
 // beforeWrite takes the savepoint before the script's first write, unless it will end soon.
 func (h *scriptHost) beforeWrite() {
-	if h.saved == nil {
+	if h.wrote = true; h.saved == nil {
 		if _, unbounded := h.Unbounded(); h.caller.e.entry.soon || !unbounded {
 			h.wroteBefore = true
 			return
@@ -117,10 +82,36 @@ func (h *scriptHost) Long() {
 		h.caller.long = true
 		return
 	}
-	h.long = &LongScript{Entry: e.entry.index, N: e.long.count}
-	e.long.count++
-	if h.saved == nil {
+	id := e.long.next(e.entry.index)
+	if h.long = &id; h.saved == nil {
 		h.saved = e.save()
+	}
+}
+
+// becomeLong makes the script long in the middle of an expensive command.
+func (h *scriptHost) becomeLong() {
+	if h.long == nil {
+		h.answer.SpendBudget()
+	}
+}
+
+// nextQuery names the next long query of the script.
+func (h *scriptHost) nextQuery() LongScript {
+	h.becomeLong()
+	h.queries++
+	return LongScript{Entry: h.long.Entry, N: h.long.N, Query: h.queries}
+}
+
+// checkMemory ends the script if its last write was refused, or has passed the ceiling (A2). A script that has not
+// written before only gets the error of the command.
+func (h *scriptHost) checkMemory(cmd *Command, hadWritten bool) {
+	m := &h.caller.e.memory
+	switch {
+	case m.refused && !hadWritten:
+		m.refused, h.wrote, h.lackedRoom = false, false, true
+	case m.refused || cmd.Flags&DenyOOM != 0 && m.room() < 0:
+		h.outgrew = true
+		h.answer.Interrupt()
 	}
 }
 
@@ -128,6 +119,9 @@ func (h *scriptHost) Long() {
 func (h *scriptHost) Pause() (stopped string) {
 	if !h.caller.applying {
 		return h.tooLong()
+	}
+	if h.outgrew {
+		return string(errScriptNoRoom)
 	}
 	h.caller.e.pauses.now()
 	if h.long == nil {
@@ -158,7 +152,8 @@ func (h *scriptHost) Ended() (stopped string) {
 // stopped undoes the script if that is the verdict, and returns why.
 func (h *scriptHost) stopped(v Verdict) string {
 	switch v {
-	case Kill:
+	case Kill, KillRest:
+		h.caller.e.meter.ending = v == KillRest
 		h.undone = "Script killed by user with SCRIPT KILL."
 	case KillMemory:
 		h.undone = "Script killed: it took too much memory."
@@ -166,11 +161,13 @@ func (h *scriptHost) stopped(v Verdict) string {
 		return ""
 	}
 	if h.wroteBefore {
-		h.undone += " Its first writes stay, as it has always ended soon before."
+		h.undone += firstWritesStay
 	}
 	h.caller.e.restore(h.saved)
 	return h.undone
 }
+
+const firstWritesStay = " Its first writes stay, as it has always ended soon before."
 
 // soonRuns is after how many runs within its budget a script is expected to end soon.
 const soonRuns = 16

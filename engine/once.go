@@ -354,7 +354,10 @@ func (c *Call) runOnce(args [][]byte) {
 	if !mayRun {
 		return
 	}
-	if fault = e.source.refusesNow(cmd); fault != "" {
+	if fault = e.source.refusesNow(cmd); fault == "" && e.memory.active {
+		fault = e.memory.admits(cmd.Flags, inputBytes(cmd, args))
+	}
+	if fault != "" {
 		c.Err(fault)
 		return
 	}
@@ -364,7 +367,8 @@ func (c *Call) runOnce(args [][]byte) {
 	inner.inExec, inner.mayBlock = true, false
 	e.onceRun.withoutEffect = false
 	scripts := e.scripting.runs
-	inner.run()
+	inner.metered = false
+	inner.runMetered()
 	if cmd.runs != 0 && e.entry.level >= 4 && isScriptRefused(reply, e.scripting.runs != scripts, e.source.protected) {
 		e.onceRun.withoutEffect = true
 	}
@@ -431,11 +435,10 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 	switch {
 	case !mayRun:
 	case refused != "":
-		reply.Err("EXECABORT Transaction discarded because of: " + refused)
+		reply.Err(errDiscarded + refused)
 	case !e.Unchanged(watches):
 		reply.NullArray()
-	default:
-		e.execAll(queued, r)
+	case e.execAll(queued, r):
 		e.once.keepReply(call, r, queued[1:])
 	}
 }

@@ -13,6 +13,19 @@ type keptReply struct {
 	most    int // bytes that are kept
 	kept    []byte
 	tooLong bool
+
+	// overflow is called before the piece that does not fit is handed on; may be nil. It may replace the whole struct.
+	overflow func()
+}
+
+// hasRoom reports whether so many more bytes are kept.
+func (r *keptReply) hasRoom(n int) bool {
+	if !r.tooLong && len(r.kept)+n > r.most {
+		if r.tooLong = true; r.overflow != nil {
+			r.overflow()
+		}
+	}
+	return !r.tooLong
 }
 
 // The kinds of a kept reply's pieces. A number follows, or bytes with their length.
@@ -35,13 +48,13 @@ const (
 )
 
 func (r *keptReply) number(kind byte, n int64) {
-	if r.tooLong = r.tooLong || len(r.kept) > r.most; !r.tooLong {
+	if r.hasRoom(0) {
 		r.kept = binary.AppendVarint(append(r.kept, kind), n)
 	}
 }
 
 func (r *keptReply) bytes(kind byte, format string, b []byte) {
-	if r.tooLong = r.tooLong || len(r.kept)+len(b) > r.most; !r.tooLong {
+	if r.hasRoom(len(b)) {
 		r.kept = binary.AppendVarint(append(r.kept, kind), int64(len(format)+len(b)))
 		r.kept = append(append(r.kept, format...), b...)
 	}

@@ -13,6 +13,8 @@ type pauses struct {
 	pause   func(between bool) // OnPause; may be nil
 	workMax int                // between two calls of it
 	work    int                // since the last one
+
+	stops func() bool // ReadView.OnPause; may be nil
 }
 
 // OnPause sets the function that Apply calls where the entry can be suspended: after each slow
@@ -31,12 +33,29 @@ func (p *pauses) worked(cmd *Command) {
 	}
 }
 
-// did counts work inside a command that may take long, in elements or keys. The entry may be suspended
-// then, so the command must not be in the middle of a change of one key. A blocked call that is served can't
-// be suspended, since the reply goes to another client than that of the operation.
+// did counts steps inside a command that may take long, in elements or keys. The entry may be suspended then, so the
+// command must not be in the middle of a change of one key. A blocked call that is served can't be suspended, since the
+// reply goes to another client than that of the operation.
+//
+// did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
+// more. Code that must not be left halfway counts by pauses.did instead.
 func (c *Call) did(n int) {
-	if c.applying && c.serving == nil {
-		c.e.pauses.did(n)
+	p := &c.e.pauses
+	switch {
+	case c.applying:
+		if p.work += n; p.work >= p.workMax && c.serving == nil {
+			if p.ifDue(false); c.metered {
+				c.e.meter.poll(c)
+			}
+		}
+	case c.metered:
+		c.e.meter.workOutsideLog(n)
+	case p.stops != nil:
+		if p.work += n; p.work >= ShortRead {
+			if p.work = 0; p.stops() {
+				panic(unwinding{Kill})
+			}
+		}
 	}
 }
 
@@ -45,8 +64,7 @@ func (p *pauses) did(n int) {
 	p.ifDue(false)
 }
 
-// pausingReply is a long reply of a read in a script or a MULTI block: the entry may be suspended after
-// each element.
+// pausingReply is a long reply of a read: the entry may be suspended after each element, and a ReadView may pause.
 type pausingReply struct {
 	Reply
 	c *Call
@@ -55,7 +73,7 @@ type pausingReply struct {
 // Bulk implements Reply.
 func (r *pausingReply) Bulk(b []byte) {
 	r.Reply.Bulk(b)
-	r.c.did(1)
+	r.c.did(1 + len(b)/bytesPerStep)
 }
 
 // changeMax is how many elements of a key one change removes, so that the entry can be suspended after it.

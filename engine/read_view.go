@@ -25,10 +25,11 @@ const (
 )
 
 // tooSlow reports whether the reply would take too many steps for now. If so, the handler must
-// return without a reply. In Apply, which has no such limit, the entry can be suspended during a long one.
+// return without a reply. In Apply, which has no such limit, the steps are charged as a price, so they must follow
+// from the arguments and the logical state. There and on a ReadView, a long reply counts its own steps.
 func (c *Call) tooSlow(steps int) bool {
 	c.long = c.budget > 0 && steps > c.budget
-	if c.applying && steps > ShortRead {
+	if c.charge(steps); steps > ShortRead && (c.applying || c.e.pauses.stops != nil) {
 		c.Reply = &pausingReply{c.Reply, c}
 	}
 	return c.long
@@ -52,6 +53,8 @@ type ReadView struct {
 	e     Engine // with the fields that reads need
 	views []*keyspace.Snapshot
 	live  *indexes // of the engine that has made it
+
+	stopped bool // by the function of OnPause
 }
 
 // ReadView returns the current state of some databases, for reads that were too much for View. Don't
@@ -78,8 +81,18 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 
 // View is Engine.View on the state of v. One goroutine at a time may call it.
 func (v *ReadView) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply) {
+	if v.stopped {
+		return
+	}
+	v.stopped = true
+	defer func() { verdictOfPanic(recover()) }()
 	v.e.View(db, cmd, args, nowMs, r, 0)
+	v.stopped = false
 }
+
+// OnPause sets a function that View calls on its goroutine after about every millisecond of work. The function may
+// block. If it returns true, View returns at once and leaves an incomplete reply, and later calls of View do nothing.
+func (v *ReadView) OnPause(f func() (stop bool)) { v.e.pauses.stops = f }
 
 // UseClock gives v a clock by which it ends queries with a TIMEOUT. The goroutine of View calls it.
 func (v *ReadView) UseClock(nowMs func() int64) { v.e.reads.nowMs = nowMs }

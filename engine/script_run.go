@@ -201,6 +201,10 @@ func (c *Call) machine() *machine {
 // runScript runs a program as part of the call, and replies with its result.
 func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	may.readOnly, run.UnixMs = may.readOnly || !c.applying, c.nowMs
+	if c.applying {
+		c.e.meter.beforeScript(c)
+	}
+	run.Room = c.e.memory.roomForScript(c.applying)
 	m := c.machine()
 	m.host, m.reply = scriptHost{caller: c, db: shown(c.db), slot: -1, scriptRights: may}, scriptReply{c.Reply, c}
 	defer func() { m.host, m.reply = scriptHost{}, scriptReply{} }()
@@ -210,18 +214,37 @@ func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 	}
 	s := &c.e.scripting
 	if !c.applying {
+		c.e.meter.readWork = 0
 		if m.vm.Run(p, run, h, &m.reply); c.long {
 			s.noteRun(soonKey{p, run.Function}, true)
 		}
 		return
 	}
 	s.runs, s.running, s.called, s.args = s.runs+1, true, run, c.Args
+	c.e.meter.script, c.e.memory.refused = h, false
 	m.vm.Run(p, run, h, &m.reply)
+	h.settle(m.vm.Steps())
 	s.running, s.called, s.args = false, lua.Run{}, nil
 	s.noteRun(soonKey{p, run.Function}, h.long != nil)
-	c.e.onceRun.withoutEffect = h.undone != "" && !h.wroteBefore || h.refused && h.refusesGrowth
+	c.e.onceRun.withoutEffect = (h.undone != "" || h.outgrew) && !h.wroteBefore || h.lackedRoom && !h.wrote ||
+		h.refused && h.refusesGrowth
 	if h.saved != nil {
 		h.saved.release()
+	}
+}
+
+// settle tells the meter and the account of memory how a script has ended, which took so many steps. How far a killed
+// script had come differs between nodes, so nothing of that may remain.
+func (h *scriptHost) settle(steps int) {
+	e := h.caller.e
+	if e.meter.script = nil; h.long != nil {
+		e.meter.spent = 0
+	} else if e.meter.on {
+		e.meter.spent += steps
+	}
+	e.memory.refused = (h.outgrew || h.lackedRoom) && h.undone == ""
+	if h.outgrew && h.undone == "" && h.saved != nil {
+		e.restore(h.saved)
 	}
 }
 
@@ -233,8 +256,14 @@ type scriptReply struct {
 
 // Err implements lua.Reply.
 func (r scriptReply) Err(text string) {
-	if !r.call.long { // else it runs again through the log
+	switch h := r.call.e.meter.script; {
+	case r.call.long: // it runs again through the log
+	case !r.call.applying || !h.outgrew || h.undone != "":
 		r.Reply.Err(Error(oneLine(text)))
+	case h.wroteBefore:
+		r.Reply.Err(errScriptNoRoom + firstWritesStay)
+	default:
+		r.Reply.Err(errScriptNoRoom)
 	}
 }
 
@@ -255,6 +284,7 @@ type scriptHost struct {
 	db     int
 	slot   int // of its keys in database 0, if that is cut; -1: it has none
 	call   Call
+	answer *lua.Answer // of that call
 
 	published int // bytes of messages
 
@@ -262,8 +292,12 @@ type scriptHost struct {
 	wroteBefore bool        // it had written before that
 	long        *LongScript // nil: it is within its budget
 	undone      string      // why
+	queries     int         // that were long
 
-	refused bool // a write, as memory is full
+	refused    bool // a write, as memory is full
+	lackedRoom bool // its first write did not fit
+	wrote      bool // it has called a command that writes
+	outgrew    bool // it is undone, because it would pass the ceiling of memory
 }
 
 const (
@@ -322,6 +356,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		return ""
 	}
 	h.refusesGrowth = h.refusesGrowth && cmd.Flags&Write == 0 // after it, the script must not stop halfway
+	hadWritten := h.wrote
 	if cmd.Flags.Logged() {
 		h.beforeWrite()
 	}
@@ -337,8 +372,11 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		Reply: commandReply{a}, Args: args, e: c.e, cmd: cmd, db: db,
 		nowMs: c.nowMs, shownMs: c.shownMs, dueMs: c.dueMs, applying: c.applying, inExec: true, inScript: true,
 	}
-	h.call.run()
-	if h.call.long { // a query in the script of a read, which must go through the log
+	h.answer = a
+	if h.call.runMetered(); c.applying && c.e.memory.active && cmd.Flags.Logged() {
+		h.checkMemory(cmd, hadWritten)
+	}
+	if h.call.long { // a long command in the script of a read, which must go through the log
 		h.call.Err(errTooLongHere)
 		a.Pay(math.MaxInt32)
 	}
@@ -350,7 +388,7 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 			c.notifyIn(db, NotifyRead, "read", key)
 		}
 	}
-	if counts {
+	if counts && h.long == nil {
 		a.Pay(spent + max(0, h.storedSize(cmd, args)-before))
 	}
 	return ""

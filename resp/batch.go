@@ -25,9 +25,10 @@ type Batch struct {
 	current int           // its number plus 1; 0: none
 	mark    int           // where its reply begins in its connection's output
 	timing  bool
-	waits   bool         // it has begun to wait in the engine
-	aside   *replyWriter // where it is replied to if others before it wait for another shard; nil: in the output
-	large   bool         // it has one operation, and may go through the log in fragments
+	waits   bool               // it has begun to wait in the engine
+	aside   *replyWriter       // where it is replied to if others before it wait for another shard; nil: in the output
+	limit   engine.MemoryLimit // that its operations have so far
+	large   bool               // it has one operation, and may go through the log in fragments
 }
 
 // op is the owner of one operation.
@@ -51,7 +52,7 @@ func (b *Batch) reset() {
 	b.ops = b.ops[:0]
 	clear(b.execs)
 	b.execs = b.execs[:0]
-	b.large, b.held = false, nil
+	b.large, b.held, b.limit = false, nil, engine.MemoryLimit{}
 }
 
 // own notes the owner of the operation just encoded.
@@ -276,6 +277,7 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	if size > s.writes.max/4 {
 		b = s.writes.batchFor(size)
 	}
+	b.limitMemory()
 	argsAt, concernsLock := b.enc.Size(), s.engine().ConcernsLock(cmd.row, args)
 	if c.user != nil || c.once != nil || cmd.row.Flags&engine.CatScripting != 0 {
 		args = c.encodeAttributes(b, cmd, args)

@@ -31,6 +31,7 @@ func (s *Server) subscribeToEngine() {
 		e.OnScriptCall(s.monitors.onScriptCall)
 	}
 	e.OnUndo(s.pushes.pending.onUndo)
+	e.OnDiscard(func() { s.pushes.pending = pendingPushes{} })
 	e.ShowLimits(encodingLimits(s.cfg))
 	e.TrackUse(s.lim.evictsByUse())
 	tracks := s.pushes.tracking.Clients() > 0

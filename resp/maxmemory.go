@@ -19,6 +19,7 @@ type maxMemory struct {
 	isFull    bool // writes that need memory are refused
 	container int  // bytes of the smallest container that a node runs in; 0: none has a limit
 	stall     stall
+	carried   engine.MemoryLimit // what batches tell the engine; zero below level 5
 }
 
 func (x *maxMemory) init(e *env, readConfig func() error) {
@@ -65,6 +66,30 @@ func (x *maxMemory) check() {
 		over = emptyBytes + x.engine().MemoryUsed() - x.lim.maxMemory
 	}
 	x.isFull = over > 0 && !x.canEvict() || x.isStalled(over)
+	x.carried = engine.MemoryLimit{}
+	x.engine().SetLimit(x.limit())
+	if x.lim.maxMemory > 0 && x.engine().Level() >= 5 {
+		x.carried = x.limit()
+	}
+}
+
+// limit returns the limit as the engine compares it with accounted memory.
+func (x *maxMemory) limit() engine.MemoryLimit {
+	if x.lim.maxMemory == 0 {
+		return engine.MemoryLimit{}
+	}
+	return engine.MemoryLimit{Bytes: max(x.lim.maxMemory-emptyBytes, 1), Evicts: x.lim.eviction.By != engine.EvictNone}
+}
+
+// MemoryLimit returns maxmemory, or the limit that follows from the containers of the nodes.
+func (s *Server) MemoryLimit() engine.MemoryLimit { return s.memory.limit() }
+
+// limitMemory gives a batch the memory limit before the next operation of a client, unless the batch has that limit.
+func (b *Batch) limitMemory() {
+	if l := b.srv.memory.carried; l != b.limit {
+		b.limit = l
+		b.enc.LimitMemory(l)
+	}
 }
 
 // stall says since when memory is far above the limit, and no key was evicted.

@@ -302,6 +302,7 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 			concernsLock = concernsLock || c.srv.engine().ConcernsLock(st.cmd.row, st.args)
 		}
 	}
+	b.limitMemory()
 	if ex.asUser {
 		b.enc.AsUser(c.userName)
 	}

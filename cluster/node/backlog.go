@@ -195,7 +195,7 @@ func (m *machine) catchUp() error {
 		}
 	}
 	if !m.isBehind() {
-		m.items, m.killNext = nil, false
+		m.items, m.kill = nil, killRequest{}
 		m.core.server.CaughtUp()
 	}
 	return nil

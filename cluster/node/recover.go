@@ -124,17 +124,9 @@ type stopped struct{ machine }
 // Foresee notes what was decided of long scripts, which stands behind them in the log.
 func (m *stopped) Foresee(data []byte) { m.note(data) }
 
-// verdictOf is for Engine.OnLong. A script that nothing was decided of is kept.
-func (m *stopped) verdictOf(s engine.LongScript, ended bool) engine.Verdict {
-	if v := m.known[s]; v != engine.Undecided || !ended {
-		return v
-	}
-	return engine.Keep
-}
-
 // Apply implements cluster.StateMachine.
 func (m *stopped) Apply(run []cluster.Entry) error {
-	m.engine.OnLong(m.budget, m.verdictOf)
+	m.engine.OnLong(m.budget, m.known.Final)
 	for i := range run {
 		if err := m.engine.Apply(engineEntry(&run[i]), engine.NoClients); err != nil {
 			return err

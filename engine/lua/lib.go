@@ -188,7 +188,7 @@ func (vm *VM) protectTables(t *Table) {
 // reset prepares the VM for a run: with full budgets, and without a trace of earlier runs.
 func (vm *VM) reset() {
 	vm.steps, vm.later, vm.slice, vm.bytes = 0, stepsMax, sliceSteps, bytesMax
-	vm.granted = stepsMax
+	vm.granted, vm.refill, vm.allocMax = stepsMax, bytesMax, textMax
 	vm.allocated, vm.unbounded, vm.long = 0, false, false
 	vm.beginSlice()
 	vm.ids, vm.depth, vm.th = vm.baseIDs, 0, &vm.main

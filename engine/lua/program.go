@@ -44,6 +44,9 @@ type Run struct {
 	Args     [][]byte
 	// UnixMs is the time at which os.clock begins.
 	UnixMs int64
+	// Room is how many bytes the server has left; 0: it has no limit. An unbounded run with a Room becomes long after
+	// fewer bytes, so that its host can watch the memory, and cannot allocate more than Room at once.
+	Room int
 }
 
 // Run executes a program and writes its result to out.
@@ -55,6 +58,9 @@ func (vm *VM) Run(p *Program, run Run, host Host, out Reply) {
 	if steps, vm.unbounded = host.Unbounded(); steps > 0 {
 		vm.steps, vm.later, vm.slice, vm.granted = 0, steps, min(sliceSteps, 1+steps/4), steps
 		vm.beginSlice()
+	}
+	if vm.unbounded && run.Room > 0 {
+		vm.bytes, vm.refill, vm.allocMax = bytesWithRoom, bytesWithRoom, min(run.Room, textMax)
 	}
 	defer vm.finish()
 	v, fault := vm.outermost(func() Value {

@@ -223,6 +223,18 @@ func (a *Answer) Pay(steps int) bool {
 	return !a.vm.spent()
 }
 
+// SpendBudget makes the script long at once, in the middle of a command. REQUIRES: the script is unbounded, and not long.
+func (a *Answer) SpendBudget() {
+	a.vm.bytes = max(a.vm.bytes, 0) // an error cannot be thrown in the middle of a command
+	a.vm.goBeyond()
+}
+
+// Interrupt ends the current slice of steps, so that the script calls Host.Pause as soon as the command returns.
+func (a *Answer) Interrupt() { a.vm.steps, a.vm.later = -1, a.vm.later+a.vm.steps+1 }
+
+// Steps returns how many steps the last run has taken.
+func (vm *VM) Steps() int { return vm.stepsTaken() }
+
 func (a *Answer) field(name, v Value) *Table {
 	t := a.vm.newTable(0, 1)
 	t.nodes[0].key, t.nodes[0].val = name, v

@@ -14,6 +14,8 @@ const (
 	// bytesMax is how many bytes a script may allocate in all. Garbage counts, too: when it is
 	// collected differs between nodes.
 	bytesMax = 256 << 20
+	// bytesWithRoom takes the place of bytesMax in a run with a Room.
+	bytesWithRoom = 16 << 20
 	// textMax is the longest string of a run without bounds, and then some.
 	textMax = 512 << 20
 	// sliceSteps is after how many steps the host may go on with other work for a while.
@@ -53,6 +55,9 @@ type thread struct {
 
 // VM executes scripts, one at a time.
 type VM struct {
+	refill   int // the budget of bytes, which a long run gets again whenever it is spent
+	allocMax int // how far one allocation may exceed that budget
+
 	globals    *Table
 	stringMeta *Table
 	level      int // of the libraries
@@ -114,11 +119,11 @@ func (vm *VM) exhausted(why abort) {
 
 // goBeyond lets a run go on that has spent its budget.
 func (vm *VM) goBeyond() {
-	tooLarge := vm.bytes < -textMax
+	tooLarge := vm.bytes < -vm.allocMax
 	vm.granted, vm.steps, vm.later = vm.stepsTaken()+math.MaxInt/2, 0, math.MaxInt/2
 	if vm.bytes < 0 {
-		vm.allocated += bytesMax - vm.bytes
-		vm.bytes = bytesMax
+		vm.allocated += vm.refill - vm.bytes
+		vm.bytes = vm.refill
 	}
 	if !vm.long {
 		vm.long = true
@@ -144,7 +149,7 @@ func (vm *VM) overBudget() bool { return vm.steps+vm.later < 0 || vm.bytes < 0 }
 func (vm *VM) spent() bool { return !vm.unbounded && vm.overBudget() }
 
 // allocatedBytes is how much the run has allocated.
-func (vm *VM) allocatedBytes() int { return vm.allocated + bytesMax - vm.bytes }
+func (vm *VM) allocatedBytes() int { return vm.allocated + vm.refill - vm.bytes }
 
 // text pays for a new string.
 func (vm *VM) text(s string) string {

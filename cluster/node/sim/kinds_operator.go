@@ -63,7 +63,7 @@ func (p *proc) recover() bool {
 	}
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		p.machines[group] = &machine{p: p, group: group, checker: p.w.checkers[group-1], engine: engine.New(engine.Options{Level: p.level, NoDatabases: group > 1 && p.w.shards})}
-		return &stopped{machine: p.machines[group], known: map[engine.LongScript]engine.Verdict{}}
+		return &stopped{machine: p.machines[group]}
 	}
 	p.keeps(true)
 	n, left, err := cluster.OpenRemains(cfg)
@@ -97,24 +97,17 @@ func (p *proc) askNow(addr string, q cluster.Question, body []byte, done func([]
 // scripts.
 type stopped struct {
 	*machine
-	known map[engine.LongScript]engine.Verdict
+	known engine.Verdicts
 }
 
 // Foresee is called with all entries before they are applied.
 func (m *stopped) Foresee(data []byte) {
-	if s, v, ok := engine.ReadDecision(data[min(proposalIDBytes, len(data)):]); ok && m.known[s] == engine.Undecided {
-		m.known[s] = v
-	}
+	m.known.Note(data[min(proposalIDBytes, len(data)):])
 }
 
 // Apply implements cluster.StateMachine.
 func (m *stopped) Apply(run []cluster.Entry) error {
-	m.engine.OnLong(scriptSteps, func(s engine.LongScript, ended bool) engine.Verdict {
-		if v := m.known[s]; v != engine.Undecided || !ended {
-			return v
-		}
-		return engine.Keep
-	})
+	m.engine.OnLong(scriptSteps, m.known.Final)
 	return m.machine.Apply(run)
 }
 
