@@ -37,7 +37,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -47,7 +46,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 var long = flag.Bool("long", false, "run everything there is")
@@ -307,55 +305,16 @@ func TestVersionNamesTheLevel(t *testing.T) {
 	}
 }
 
-var (
-	readmeFlag = regexp.MustCompile(`(?:^|[ \x60(])--([a-z][a-z-]+)`)
-	readmePath = regexp.MustCompile("(?:\\]\\(|`)((?:engine|resp|cluster|bench|\\.ci)/[A-Za-z0-9_./-]*)")
-)
-
-// readmeLinesMax keeps the README short for good: details belong to pages of their own.
-const readmeLinesMax = 230
-
-// otherFlags are those in the READMEs that are not the server's directives.
-var otherFlags = strings.Fields("version help nodes time seed list faults sim netns tls cert key cacert system " +
-	"shell skip-unknown max-age cluster now yes watch verify keep from at since keys ready to for indexes-only")
-
-// What the READMEs name is there.
-func TestReadmeIsTrue(t *testing.T) {
-	known := map[string]bool{}
-	for _, p := range config.New().Get(func(string) bool { return true }) {
-		known[p.Name] = true
-	}
-	for _, path := range []string{"README.md", "cluster/deploy/README.md", "cluster/deploy/losses.md",
-		"cluster/deploy/shards.md", "resp/differences.md", "resp/rest/README.md", "engine/search/README.md"} {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := bytes.Count(text, []byte("\n")); n > readmeLinesMax {
-			t.Errorf("%s has %d lines, at most %d", path, n, readmeLinesMax)
-		}
-		for _, m := range readmeFlag.FindAllSubmatch(text, -1) {
-			if name := string(m[1]); !known[name] && !slices.Contains(otherFlags, name) {
-				t.Errorf("%s: --%s is no directive", path, name)
-			}
-		}
-		for _, m := range readmePath.FindAllSubmatch(text, -1) {
-			if _, err := os.Stat(string(m[1])); err != nil {
-				t.Errorf("%s: %v", path, err)
-			}
-		}
-	}
-}
-
 // The manual's examples of searches are session scripts, and so are tested as those are.
-func TestReadmeHasTheSearchThatIsTested(t *testing.T) {
-	for page, name := range map[string]string{"README.md": "search", "engine/vectors/README.md": "vectors"} {
+func TestManualHasTheSearchThatIsTested(t *testing.T) {
+	for _, name := range []string{"search", "vectors"} {
+		page := "docs/develop/" + name + ".md"
 		text, err := os.ReadFile(page)
 		script, errScript := os.ReadFile("engine/testdata/" + name + "_readme.txt")
 		if err != nil || errScript != nil {
 			t.Fatal(err, errScript)
 		}
-		_, example, found := bytes.Cut(script, []byte("README.md.\n"))
+		_, example, found := bytes.Cut(script, []byte(page+".\n"))
 		if !found || !bytes.Contains(text, example) {
 			t.Errorf("%s must have:\n%s", page, example)
 		}

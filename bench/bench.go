@@ -50,7 +50,8 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 			return err
 		}
 	}
-	b.say("\n%s in all. The table is in %s; bench/README.md explains the figures", time.Since(began).Round(time.Second), filepath.Join(b.out, report.TableFile))
+	b.say("\n%s in all. The table is in %s; docs/reference/benchmarks.md explains the figures",
+		time.Since(began).Round(time.Second), filepath.Join(b.out, report.TableFile))
 	return ctx.Err()
 }
 

@@ -6,61 +6,63 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/laurocaetano/foxtail/bench/report"
 )
 
-// headlines are the rows of README's table, each with the recorded rows that its cells show.
-var headlines = [][]string{
-	{"**against Valkey**, in memory: GET; SET", "valkey/GET", "valkey/SET"},
-	{"the same where io_uring is forbidden, as in most containers",
-		"valkey/without io_uring: GET", "valkey/without io_uring: SET"},
-	{"**against redis-server**, in memory: GET; SET", "memory/GET", "memory/SET"},
-	{"SET, every write on disk, both", "fsync/one node: SET"},
-	{"the same on three nodes, against one redis-server", "fsync/three nodes, at the leader: SET"},
-	{"SET on three nodes, in memory", "three/SET"},
-	{"GET at the leader of three nodes", "reads/at the leader: GET"},
+const benchmarkPage = "../docs/reference/benchmarks.md"
+
+// headlines lists the rows of the page's throughput table, each with the name of its rows in the recorded run.
+var headlines = []struct{ test, against, recorded string }{
+	{"GET, in memory", "Valkey", "valkey/GET"},
+	{"SET, in memory", "Valkey", "valkey/SET"},
+	{"GET, in memory, without io_uring", "Valkey", "valkey/without io_uring: GET"},
+	{"SET, in memory, without io_uring", "Valkey", "valkey/without io_uring: SET"},
+	{"GET, in memory", "redis-server", "memory/GET"},
+	{"SET, in memory", "redis-server", "memory/SET"},
+	{"SET, durable", "redis-server", "fsync/one node: SET"},
+	{"SET, durable, at the leader of three nodes", "redis-server", "fsync/three nodes, at the leader: SET"},
+	{"SET, durable, at a follower of three nodes", "redis-server", "fsync/three nodes, at a follower: SET"},
+	{"SET, in memory, three nodes", "redis-server", "three/SET"},
+	{"GET at the leader of three nodes", "redis-server", "reads/at the leader: GET"},
+	{"GET at a follower of three nodes", "redis-server", "reads/at a follower: GET"},
 }
 
 func TestHeadlinesAreThoseOfTheRecordedRun(t *testing.T) {
-	readme, recorded := readPage(t, "../README.md"), readPage(t, "results/"+report.TableFile)
-	measured, group := map[string]string{}, ""
+	page, recorded := readPage(t, benchmarkPage), readPage(t, "results/table.txt")
+	measured, rates, group := map[string]string{}, map[string]string{}, ""
 	for line := range strings.SplitSeq(recorded, "\n") {
 		if name, ok := strings.CutPrefix(line, "### "); ok {
 			group = name
-		} else if cells := strings.Split(line, "|"); len(cells) > 4 {
-			measured[group+"/"+strings.TrimSpace(cells[1])] = strings.TrimSpace(cells[4])
+		} else if cells := strings.Split(line, "|"); len(cells) > 7 {
+			row := group + "/" + strings.TrimSpace(cells[1])
+			measured[row] = strings.TrimSpace(cells[4])
+			rates[row], _, _ = strings.Cut(strings.TrimSpace(cells[7]), ",")
 		}
 	}
-	table := "| requests in a pipeline | 1 | 16 | 64 |\n|---|---|---|---|\n"
+	table := "|---|\n"
 	for _, h := range headlines {
-		table += "| " + h[0]
+		table += "| " + h.test + " | " + h.against
 		for _, pipeline := range []string{" P1", " P16", " P64"} {
-			var figures []string
-			for _, row := range h[1:] {
-				if figure, ok := measured[row+pipeline]; ok { // new keys have no P1
-					figures = append(figures, figure)
-				}
-			}
-			table += " | " + strings.Join(figures, "; ")
+			table += " | " + measured[h.recorded+pipeline] + " (" + rates[h.recorded+pipeline] + ")"
 		}
 		table += " |\n"
 	}
-	facts := regexp.MustCompile(`- (.*, \d+ cores),.*\n- Redis server v=(\S+).*Valkey server v=(\S+)`).
+	facts := regexp.MustCompile(`- (.*), (\d+ cores),.*\n- Redis server v=(\S+).*Valkey server v=(\S+)`).
 		FindStringSubmatch(recorded)
 	if facts == nil {
 		t.Fatal("the recorded run does not name its processor, its redis-server and its Valkey")
 	}
 	const bytes = "bytes/bytes a key at 5M keys, "
 	for _, want := range []string{
-		table + "\n", facts[1], "redis-server " + facts[2], "Valkey " + facts[3],
-		"loaded " + measured["valkey/SET of new keys P64"] + " times as fast as by Valkey and " +
-			measured["memory/SET of new keys P64"],
+		table + "\n", facts[2] + " of an " + facts[1], "redis-server " + facts[3], "Valkey " + facts[4],
+		measured["valkey/SET of new keys P64"] + " against Valkey, " + measured["memory/SET of new keys P64"],
+		measured["values/SET, 10k bytes of a value"] + " at 10 kB, " +
+			measured["values/SET, 100k bytes of a value"] + " at 100 kB, " +
+			measured["values/SET, 1M bytes of a value"] + " at 1 MB",
 		"take " + measured[bytes+"in order"] + " to " + measured[bytes+"30 % with a deadline"] + " of",
 		"waits for " + measured["failover/outage of a client, median of 30 kills"] + " (median of 30)",
 	} {
-		if !strings.Contains(readme, want) {
-			t.Errorf("README.md must say:\n%s", want)
+		if !strings.Contains(page, want) {
+			t.Errorf("%s must say:\n%s", benchmarkPage, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@
 //
 // It builds Foxtail from this tree and starts all it measures: what is compared
 // runs on the same cores in alternating rounds, and ratios are those of pairs.
-// README.md explains the figures, and results/table.md has the recorded run.
+// docs/reference/benchmarks.md explains the figures, and results/table.txt has the recorded run.
 //
 //	main.go     the command line
 //	bench.go    a run; compare.go: contenders that take turns

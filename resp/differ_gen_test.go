@@ -599,11 +599,13 @@ func (b *builder) unfit() bool {
 		return len(b.out) < 3
 	case "scan", "sscan", "hscan", "zscan": // in one go
 		return !has("COUNT")
-	case "swapdb": // it aborts every WATCH of the databases: README
+	case "swapdb": // it aborts every WATCH of the databases: docs/reference/compatibility.md
 		return b.anyWatch()
 	case "xackdel", "xnack", "xcfgset": // as the next ones
 		return b.anyWatch()
-	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy", "xgroup|createconsumer", "xgroup|delconsumer": // not told to WATCH there: README
+	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy",
+		"xgroup|createconsumer", "xgroup|delconsumer":
+		// Redis does not report these commands to WATCH: docs/reference/compatibility.md.
 		return b.anyWatch()
 	case "bitfield": // a write that fails still makes the string longer, which is not told to WATCH there
 		return has("FAIL") && b.anyWatch()

@@ -11,7 +11,7 @@ var (
 // argWords are the values of arguments, by "command:argument", "group:argument"
 // or "argument".
 var argWords = map[string][]string{
-	// No time in the past: WATCH would notice later that the key is removed (README).
+	// No time in the past: WATCH would notice later that the key is removed (docs/reference/compatibility.md).
 	"set:unix-time-seconds":      {farSec, "4000000001", "0", "-5"},
 	"set:unix-time-milliseconds": {farMs, "4000000000001", "0", "-5"},
 

@@ -10,7 +10,7 @@ const Redis = require("ioredis");
 const assert = require("node:assert/strict");
 
 const long = Number(process.argv[3] || 0) * 1000;
-// Errors that README documents for the time in which a leader is lost.
+// Errors that docs/reference/errors.md allows during a failover.
 const passing = (e) => /^(UNCERTAIN|MASTERDOWN|LOADING)|Connection is closed|ECONN/.test(e.message);
 
 async function insist(f) {

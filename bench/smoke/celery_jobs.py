@@ -55,7 +55,7 @@ def once(i):
 
 
 def passing(e):
-    """Errors that README documents for the time in which a leader is lost."""
+    """Errors that docs/reference/errors.md allows during a failover."""
     return isinstance(e, redis.ConnectionError) or str(e).startswith(("UNCERTAIN", "MASTERDOWN", "LOADING"))
 
 

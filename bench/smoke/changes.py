@@ -1,7 +1,7 @@
 """Usage: python3 changes.py PORT [SECONDS]   (with the package redis installed)
 
 Keeps an SQL table equal to the keys user:*, while those change, the servers may die, and the program that follows is killed again and again.
-That program is the one of resp/client/README.md.
+That program is the one in docs/develop/change-streams.md.
 """
 import random
 import sqlite3

@@ -1,7 +1,7 @@
 // What the programs of documents and search share.
 const long = Number(process.argv[3] || 0) * 1000;
 
-// Errors that README documents for the time in which a leader is lost.
+// Errors that docs/reference/errors.md allows during a failover.
 const passing = (e) => /^(UNCERTAIN|MASTERDOWN|LOADING)|Socket closed|ECONN|EPIPE/.test(e.message);
 
 // insist calls f again after such an error.

@@ -1,6 +1,6 @@
 // Usage: node once.js PORT [SECONDS]   (in a directory where ioredis is installed)
 //
-// Counts by ONCE, with the class of resp/client/README.md. The servers may die: each call runs once all the same.
+// Counts by ONCE, with the class in docs/develop/retries.md. The servers may die: each call runs once all the same.
 const Redis = require("ioredis");
 const assert = require("node:assert/strict");
 const Once = require("./page/once.js");

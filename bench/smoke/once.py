@@ -1,6 +1,6 @@
 """Usage: python3 once.py PORT [SECONDS]   (with the package redis installed)
 
-Counts by ONCE, with the class of resp/client/README.md. The servers may die: each call runs once all the same.
+Counts by ONCE, with the class in docs/develop/retries.md. The servers may die: each call runs once all the same.
 """
 import sys
 import time

@@ -1,6 +1,6 @@
 // Usage: node prefix.js PORT   (in a directory where ioredis is installed)
 //
-// What resp/client/README.md says of keyPrefix is so, and its advice works.
+// Checks the description of keyPrefix in docs/develop/clients.md, and that its workaround works.
 const Redis = require("ioredis");
 const assert = require("node:assert/strict");
 const Once = require("./page/once.js");

@@ -1,6 +1,6 @@
 """Usage: python3 programs.py PORT   (run does that, and puts the programs into the directory page)
 
-Runs the programs in Python and Node.js of resp/client/README.md as they are there, but for the port.
+Runs the Python and Node.js programs of docs/develop, unchanged except for the port.
 """
 import pathlib
 import sqlite3
@@ -32,6 +32,11 @@ def expect(got, want):
     assert got == want, f"{got}, not {want}"
 
 
+def check_connect():
+    expect(run("connect.py"), (0, "hello"))
+    expect(run("connect.js"), (0, "hello"))
+
+
 def check_once():
     expect(run("once.py"), (0, "100"))
     expect(run("once.js"), (0, "200"))
@@ -42,7 +47,7 @@ def check_lock():
     expect(sqlite3.connect(f"{place}/reports.db").execute("SELECT body FROM report").fetchall(), [("new",)])
     expect(r.exists("report"), 0)
     r.execute_command("LOCK", "report", 60000)
-    expect(run("lock.py"), (1, "another has the lock"))  # it waits to the end
+    expect(run("lock.py"), (1, "another client holds the lock"))  # it waits to the end
 
 
 def wait_for_table(follower, want):
@@ -77,11 +82,13 @@ def check_follow():
 
 
 if __name__ == "__main__":
-    expect(sorted(p.name for p in page.glob("*.*")), ["follow.py", "lock.py", "once.js", "once.py"])
+    expect(sorted(p.name for p in page.glob("*.*")),
+           ["connect.js", "connect.py", "follow.py", "lock.py", "once-http.js", "once.js", "once.py"])
     port = int(sys.argv[1])
     r = redis.Redis(port=port)
     r.flushdb()
     with tempfile.TemporaryDirectory(dir=page.parent) as place:  # where Node.js finds its modules
+        check_connect()
         check_once()
         check_lock()
         check_follow()

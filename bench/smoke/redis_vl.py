@@ -104,7 +104,7 @@ def history():
 
 
 def insist(call):
-    """Calls again after the errors that README documents for the time in which a leader is lost."""
+    """Retries after the errors that docs/reference/errors.md allows during a failover."""
     while True:
         try:
             return call()

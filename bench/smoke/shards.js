@@ -1,7 +1,7 @@
 // Usage: node shards.js ioredis|redis cluster|plain PORT SECONDS   (in a directory where the library is installed)
 //
 // Prints "ready", writes keys and reads them again, with the library's defaults, for so many seconds. A write that had its reply must be there, and the only
-// errors are those that the main README names.
+// errors are those that docs/reference/errors.md allows.
 const [library, how, port, seconds] = process.argv.slice(2);
 const documented = /UNCERTAIN|MASTERDOWN|LOADING|ECONNREFUSED|ECONNRESET|EPIPE|Socket closed|Connection is closed|reconnect|Disconnects client/i;
 

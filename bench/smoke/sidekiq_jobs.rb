@@ -18,7 +18,7 @@ Sidekiq.configure_server do |c|
   c.options[:poll_interval_average] = 0.1
 end
 
-# Errors that README documents for the time in which a leader is lost.
+# Errors that docs/reference/errors.md allows during a failover.
 def passing?(error)
   error.is_a?(Redis::BaseConnectionError) || error.message.start_with?("UNCERTAIN", "MASTERDOWN", "LOADING")
 end

@@ -7,7 +7,7 @@ const { Batch, GlideClient, ProtocolVersion, Script } = require("@valkey/valkey-
 const assert = require("node:assert/strict");
 
 const long = Number(process.argv[3] || 0) * 1000;
-// Errors that README documents for the time in which a leader is lost.
+// Errors that docs/reference/errors.md allows during a failover.
 const passing = (e) => /UNCERTAIN|MASTERDOWN|LOADING|onnection|timed out|broken pipe/.test(e.message);
 
 async function run(protocol) {

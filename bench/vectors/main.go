@@ -3,7 +3,7 @@
 //	go run ./bench/vectors -redis redis-server 100000x128 100000x768s
 //
 // A set is so many vectors of so many dimensions; with "s", they share a direction. It needs g++ and hnswlib's headers.
-// ../README.md explains the figures.
+// docs/reference/benchmarks.md explains the figures.
 //
 //	data.go         the vectors
 //	hnswlib.go      the library, in a process of its own

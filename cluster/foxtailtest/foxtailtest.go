@@ -6,7 +6,7 @@
 // The server has a free port, and ends with the test. It takes no signals, changes no setting of the process, and
 // leaves no goroutine, descriptor or file. Any number can run side by side. Its log is shown if the test fails.
 //
-// README.md beside this file says more. Where there is no test to end with, as in TestMain, use package testserver,
+// docs/develop/testing.md is the guide. Where there is no test to end with, as in TestMain, use package testserver,
 // of which this one is a thin layer.
 package foxtailtest
 

@@ -13,11 +13,11 @@ import (
 )
 
 func TestSessionExpires(t *testing.T) {
-	srv := foxtailtest.Start(t) // on a free port; it ends with the test
+	srv := foxtailtest.Start(t) // listens on a free port, and stops with the test
 	rdb := redis.NewClient(&redis.Options{Addr: srv.Addr()})
 	rdb.Set(t.Context(), "session", "fox", time.Hour)
 	srv.FastForward(time.Hour)                   // no sleep
-	err := rdb.Get(t.Context(), "session").Err() // redis.Nil: it has expired
+	err := rdb.Get(t.Context(), "session").Err() // redis.Nil: the key has expired
 	if err != redis.Nil {
 		t.Errorf("got %v, want no such key", err)
 	}
@@ -35,7 +35,7 @@ func TestSurvivesFailover(t *testing.T) {
 	old.Restart() // at the same address
 }
 
-// The Go code of the pages is in this file, which compiles and passes.
+// The Go code of the manual's page is in this file, which compiles and passes.
 func TestPagesAreTrue(t *testing.T) {
 	read := func(path string) string {
 		text, err := os.ReadFile(path)
@@ -46,20 +46,15 @@ func TestPagesAreTrue(t *testing.T) {
 	}
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	here := words(read("page_test.go"))
-	for page, want := range map[string]int{"README.md": 2, "../../README.md": 1} {
-		found := 0
-		for _, m := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(page), -1) {
-			if !strings.Contains(m[1], "foxtailtest.") {
-				continue
-			}
-			found++
-			code := regexp.MustCompile(`(?s)import \(.*?\)`).ReplaceAllString(m[1], "")
-			if !strings.Contains(here, words(code)) {
-				t.Errorf("%s has code that is not tested:\n%s", page, code)
-			}
-		}
-		if found != want {
-			t.Errorf("%s has %d programs, want %d", page, found, want)
+	const page = "../../docs/develop/testing.md"
+	programs := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(read(page), -1)
+	if len(programs) != 2 {
+		t.Errorf("%s has %d Go programs, want 2", page, len(programs))
+	}
+	for _, m := range programs {
+		code := regexp.MustCompile(`(?s)import \(.*?\)`).ReplaceAllString(m[1], "")
+		if !strings.Contains(here, words(code)) {
+			t.Errorf("%s has code that is not tested:\n%s", page, code)
 		}
 	}
 }

@@ -73,8 +73,7 @@ func (t task) connect(protocol int) (*redis.Client, error) {
 	return c, c.FlushDB(t.ctx).Err()
 }
 
-// documented says whether an error is one that README names for the time in
-// which a node is lost.
+// documented says whether docs/reference/errors.md allows an error during a failover.
 func documented(err error) bool {
 	for _, text := range []string{"UNCERTAIN", "MASTERDOWN", "LOADING", "EOF", "connection refused", "connection reset", "broken pipe", "i/o timeout"} {
 		if err != nil && strings.Contains(err.Error(), text) {

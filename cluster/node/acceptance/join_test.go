@@ -151,7 +151,7 @@ func TestAllInMemoryRestarted(t *testing.T) {
 	t.Parallel()
 	for _, everyone := range []bool{true, false} {
 		c := alike(t, 3, "--appendonly", "no")
-		if !everyone { // as in README of old: the first node has no --join
+		if !everyone { // the first node has no --join
 			for i, n := range c.Nodes {
 				if n.Join = c.Nodes[0].Addr(); i == 0 {
 					n.Join = ""

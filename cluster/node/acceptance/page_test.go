@@ -11,14 +11,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// The program in Go on the client's page runs as it is there, but for the address. bench/smoke runs the others.
-func TestProgramOfTheClientPage(t *testing.T) {
+// The Go program in docs/develop/retries.md runs unchanged, except for the address. bench/smoke runs the others.
+func TestProgramOfTheRetriesPage(t *testing.T) {
 	t.Parallel()
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "resp", "client", "README.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "retries.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,14 +40,14 @@ func TestProgramOfTheClientPage(t *testing.T) {
 	}
 }
 
-// The lines of Go in the README compile, and don't lose the error of a write.
-func TestProgramOfTheReadme(t *testing.T) {
+// The Go code in docs/develop/clients.md compiles, and does not lose the error of a write.
+func TestProgramOfTheClientsPage(t *testing.T) {
 	t.Parallel()
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile(filepath.Join(root, "README.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "clients.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

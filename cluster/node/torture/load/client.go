@@ -20,7 +20,7 @@ const (
 	unknown         // it may have happened, or may happen yet
 )
 
-// troubles are the codes of the error replies that README allows (L6).
+// troubles are the codes of the error replies that docs/reference/errors.md allows (L6).
 var troubles = []string{"UNCERTAIN", "MASTERDOWN", "CLUSTERDOWN", "LOADING", "NOSPACE", "UNBLOCKED", "BUSY", "EXECABORT"}
 
 // client has a connection to some node, and makes a new one to another node when it

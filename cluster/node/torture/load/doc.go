@@ -20,7 +20,7 @@
 //	L4  A subscriber receives the messages of a publishing connection at most once and in
 //	    their order.
 //	L5  A key does not expire before its time, unless clocks were moved (Moved).
-//	L6  Error replies are those that the README names.
+//	L6  Error replies are those that docs/reference/errors.md names.
 //	L7  Who follows the changes of that counter by FOXTAIL CHANGES gets each once, and in order.
 //	L8  The tokens of a lock only rise, and none is given twice. Nobody takes a lock from its holder before its time,
 //	    unless clocks were moved.
