@@ -145,8 +145,8 @@ func (o *op) request(b []byte) []byte {
 // notApplied are the error codes which say that a request was not applied.
 var notApplied = []string{"-MASTERDOWN", "-LOADING", "-BUSY", "-NOSPACE", "-OOM", "-EXECABORT", "-UNBLOCKED"}
 
-// killedScript is in the reply to a script that was killed: nothing is left of it.
-const killedScript = "Script killed by user"
+// killedScript is in the reply to a script or command that was killed: nothing is left of it.
+const killedScript = "killed by user with SCRIPT KILL"
 
 // reply handles one reply to the request, and reports whether it was the last one.
 func (o *op) reply(v respclient.Value, at time.Duration) bool {
@@ -173,6 +173,7 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 		}
 		return false
 	}
+	sure = o.session.abortsAfterWatch(o, v, multi) || sure
 	if o.begins && !v.IsError() {
 		o.session.once.id, o.session.once.number, o.Arg = out, 0, out
 	}

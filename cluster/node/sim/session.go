@@ -64,7 +64,8 @@ type session struct {
 	watch *key   // of a WATCH whose EXEC comes next
 	fixed []*op  // if not nil, it sends only these
 
-	watching bool // the pipeline being made has a WATCH
+	refusedWatch bool // so the next transaction must abort
+	watching     bool // the pipeline being made has a WATCH
 
 	once once
 }
@@ -284,13 +285,28 @@ func (s *session) understand() {
 	}
 }
 
+// abortsAfterWatch takes the last reply to a request, and reports whether the request is a transaction that was aborted
+// because the WATCH before it was refused. Such a transaction must not run.
+func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
+	if o.key != nil && o.Kind == history.Watch {
+		s.refusedWatch = s.refusedWatch || v.IsError()
+	}
+	if !multi || !s.refusedWatch {
+		return false
+	}
+	if s.refusedWatch = false; !v.Null && !v.IsError() {
+		s.l.w.failf("node %d runs %v although the WATCH before it was refused", s.p.i, o)
+	}
+	return v.Null
+}
+
 // drop closes the connection. Writes without a reply have an unknown outcome, also blocked
 // calls.
 func (s *session) drop() {
 	if s.sock != nil {
 		s.sock.Close()
 	}
-	s.sock, s.out, s.in, s.watch = nil, nil, nil, nil
+	s.sock, s.out, s.in, s.watch, s.refusedWatch = nil, nil, nil, nil, false
 	queue := s.queue
 	s.queue = nil
 	for _, o := range queue {
