@@ -89,11 +89,11 @@ func serve(args []string, refill bool) int {
 var topics = map[string]string{
 	"refill":  node.RefillUsage,
 	"version": "foxtail version prints the version of Foxtail.\n",
-	"serve": "foxtail serve [FILE.conf] [--directive value ...] runs a node, as foxtail does without that word.\n" +
+	"serve": "foxtail serve [FILE.conf] [--directive value ...] runs a node, as foxtail does without a subcommand.\n" +
 		"foxtail help directives lists the directives.\n",
 }
 
-// help prints what there is, the list of directives, or what a command does: one of the program, of clients, or both.
+// help prints the overview, or everything that has the topic as its name: a subcommand, a command and a directive.
 func help(topic []string) int {
 	switch name := strings.Join(topic, " "); {
 	case name == "" || name == "help" || isHelp(name):
@@ -104,8 +104,10 @@ func help(topic []string) int {
 		fmt.Print(topics[name])
 	default:
 		command, text := subcommands[name], engine.Help(strings.Fields(name))
-		if command == nil && text == "" {
-			fmt.Fprintln(os.Stderr, "foxtail help: no such topic; there are: directives, commands, each command, and what foxtail help lists")
+		directive := config.Help(name)
+		if command == nil && text == "" && directive == "" {
+			fmt.Fprintf(os.Stderr, "foxtail help: no such topic: %q. Try foxtail help, "+
+				"foxtail help commands or foxtail help directives\n", name)
 			return access.ExitUsage
 		}
 		if command != nil {
@@ -113,9 +115,13 @@ func help(topic []string) int {
 			command([]string{"--help"})
 		}
 		if command != nil && text != "" {
-			fmt.Println("\nClients have a command of this name:")
+			fmt.Println("\nThere is also a Redis command with this name:")
 		}
 		fmt.Print(text)
+		if directive != "" && (command != nil || text != "") {
+			fmt.Println("\nThere is also a directive with this name:")
+		}
+		fmt.Print(directive)
 	}
 	return 0
 }

@@ -276,7 +276,7 @@ func TestGoClient(t *testing.T) {
 }
 
 // COMMAND COUNT, COMMAND LIST (with subcommands as "config|get") and COMMAND
-// agree: clients build tables from them.
+// agree: clients build tables from them. COMMAND LIST omits only internal and unsupported commands.
 func TestCommandTableIsWhole(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 1)
@@ -289,7 +289,15 @@ func TestCommandTableIsWhole(t *testing.T) {
 		return v
 	}
 	count, all, list := ask("COMMAND", "COUNT").Int, ask("COMMAND"), 0
+	for _, e := range all.Elems {
+		if !engine.DocOf(e.Elems[0].Str).IsForUsers() {
+			list++
+		}
+	}
 	for _, e := range ask("COMMAND", "LIST").Elems {
+		if !engine.DocOf(e.Str).IsForUsers() {
+			t.Errorf("COMMAND LIST has %s, which is internal or unsupported", e.Str)
+		}
 		if !strings.Contains(e.Str, "|") {
 			list++
 		}

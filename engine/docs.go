@@ -22,13 +22,32 @@ type Doc struct {
 
 	DeprecatedSince, ReplacedBy string
 
-	Internal bool
+	Internal bool // only nodes and replicas send the command
+	Notes    []Note
 	Args     []Arg
 	Tips     []string
 	KeyNotes []string // of the last key specs
 
+	system         bool              // has the flag syscmd without being internal
 	added, removed map[string]string // version by the name or token of an argument
 }
+
+// Note explains one option of a command, or one form of a language that its arguments use.
+type Note struct {
+	Heading    string // "Options", "Query syntax"
+	Term, Text string
+}
+
+// noteHeadings has the Heading for each word that starts a note in commands.txt.
+var noteHeadings = map[string]string{
+	"option": "Options", "field": "Attribute types and options", "query": "Query syntax", "filter": "Filter syntax",
+}
+
+// IsUnsupported reports whether the command is known only to refuse it with an explanation.
+func (d *Doc) IsUnsupported() bool { return strings.HasPrefix(d.Summary, "Not supported") }
+
+// IsForUsers reports whether lists of usable commands include the command.
+func (d *Doc) IsForUsers() bool { return !d.Internal && !d.IsUnsupported() }
 
 // docSet is commands.txt in memory.
 type docSet struct {
@@ -95,6 +114,11 @@ func (s *docSet) readEntry(group, entry string) {
 			d.KeyNotes = append(d.KeyNotes, rest)
 		case line == "internal":
 			d.Internal = true
+		case line == "system":
+			d.system = true
+		case noteHeadings[first] != "":
+			term, text, _ := strings.Cut(rest, " -- ")
+			d.Notes = append(d.Notes, Note{noteHeadings[first], term, text})
 		case '0' <= first[0] && first[0] <= '9':
 			d.readChange(first, rest)
 		default:

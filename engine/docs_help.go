@@ -1,18 +1,33 @@
 package engine
 
 import (
+	_ "embed"
 	"fmt"
 	"strings"
+	"sync"
 )
 
-// cmdHelp is the subcommand HELP of any command.
-func cmdHelp(c *Call) { ReplyHelp(c, c.Args[0]) }
+//go:embed help_level4.txt
+var helpLevel4Text string
 
-// ReplyHelp lists the subcommands of a command.
-func ReplyHelp(r Reply, name []byte) {
+var helpLevel4 = sync.OnceValue(func() *docSet { return readDocs(helpLevel4Text) })
+
+// cmdHelp is the subcommand HELP of any command. A script can store the reply, so old levels keep their texts.
+func cmdHelp(c *Call) {
+	if c.e.entry.level < 5 {
+		helpLevel4().replyHelp(c, c.Args[0])
+		return
+	}
+	ReplyHelp(c, c.Args[0])
+}
+
+// ReplyHelp lists the usable subcommands of a command.
+func ReplyHelp(r Reply, name []byte) { docs().replyHelp(r, name) }
+
+func (s *docSet) replyHelp(r Reply, name []byte) {
 	lines := []string{strings.ToUpper(string(name)) + " has these subcommands:"}
-	for _, d := range Docs() {
-		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && !d.Internal && EqualFold(name, parent) {
+	for _, d := range s.list {
+		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && d.IsForUsers() && EqualFold(name, parent) {
 			_, syntax, _ := strings.Cut(d.Syntax, " ")
 			lines = append(lines, wrap(syntax, "", "        ")...)
 			lines = append(lines, wrap(d.Summary, "    ", "    ")...)
@@ -43,7 +58,10 @@ func Help(words []string) string {
 	}
 	lines = append(lines, wrap(d.Syntax, "", "        ")...)
 	lines = append(lines, wrap(d.Summary, "    ", "    ")...)
-	lines = append(lines, "")
+	if d.Internal {
+		lines = append(lines, "    This command is internal. Applications must not use it.")
+	}
+	lines = append(append(lines, noteLines(d.Notes)...), "")
 	fact("Cost", d.Complexity)
 	fact("Since", d.Since)
 	for _, change := range d.History {
@@ -53,31 +71,48 @@ func Help(words []string) string {
 		fact(d.DeprecatedSince, "Deprecated: use "+d.ReplacedBy)
 	}
 	for _, sub := range Docs() {
-		if strings.HasPrefix(sub.Name, name+"|") && !sub.Internal {
+		if strings.HasPrefix(sub.Name, name+"|") && sub.IsForUsers() {
 			lines = append(lines, wrap(sub.Syntax, "    ", "            ")...)
 		}
 	}
 	return strings.ReplaceAll(strings.Join(lines, "\n"), "`", "") + "\n"
 }
 
-// listCommands lists the commands of each group, without subcommands.
+// noteLines formats notes for a terminal, each group under its heading.
+func noteLines(notes []Note) (lines []string) {
+	for i, n := range notes {
+		if i == 0 || n.Heading != notes[i-1].Heading {
+			lines = append(lines, "", n.Heading+":")
+		}
+		lines = append(lines, wrap(n.Term, "    ", "    ")...)
+		lines = append(lines, wrap(n.Text, "        ", "        ")...)
+	}
+	return lines
+}
+
+// listCommands lists the usable commands of each group, then the unsupported commands. Subcommands are omitted.
 func listCommands() string {
+	const unsupported = "not supported"
 	var groups []string
 	names := map[string]string{}
 	for _, d := range Docs() {
-		if names[d.Group] == "" {
-			groups = append(groups, d.Group)
-		}
-		if !strings.Contains(d.Name, "|") {
+		switch {
+		case strings.Contains(d.Name, "|") || d.Internal:
+		case d.IsUnsupported():
+			names[unsupported] += " " + strings.ToUpper(d.Name)
+		default:
+			if names[d.Group] == "" {
+				groups = append(groups, d.Group)
+			}
 			names[d.Group] += " " + strings.ToUpper(d.Name)
 		}
 	}
 	var b strings.Builder
-	for _, g := range groups {
+	for _, g := range append(groups, unsupported) {
 		b.WriteString(g + "\n" + strings.Join(wrap(names[g], "    ", "    "), "\n") + "\n")
 	}
-	b.WriteString("\nfoxtail help SET tells more of a command. Versions below 1 are Foxtail's there,\n" +
-		"the others those of Redis or Valkey.\n")
+	b.WriteString("\nfoxtail help COMMAND describes a command. In its output, versions below 1 are\n" +
+		"Foxtail versions, and all others are Redis or Valkey versions.\n")
 	return b.String()
 }
 

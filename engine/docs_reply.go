@@ -15,7 +15,7 @@ func (c *Command) ReplyDocs(r Reply) {
 	if d.DeprecatedSince != "" {
 		flags = append(flags, "deprecated")
 	}
-	if d.Internal {
+	if d.Internal || d.system {
 		flags = append(flags, "syscmd")
 	}
 	var history, args, sub any

@@ -98,6 +98,8 @@ func cmdCommandCount(c *Conn, _ [][]byte, r engine.Reply) { r.Int(int64(len(c.co
 
 var _ = sessionCommand("command|list", -2, anytime|engine.CatConnection|light, cmdCommandList)
 
+// cmdCommandList omits internal and unsupported commands. COMMAND still describes them, because cluster-mode clients
+// refuse to send a command whose keys they cannot find.
 func cmdCommandList(c *Conn, args [][]byte, r engine.Reply) {
 	match := func(*command) bool { return true }
 	if len(args) > 2 {
@@ -113,7 +115,7 @@ func cmdCommandList(c *Conn, args [][]byte, r engine.Reply) {
 	var names []string
 	for _, parent := range c.commands().list() {
 		for _, cmd := range append([]*command{parent}, parent.subs...) {
-			if match(cmd) {
+			if match(cmd) && cmd.row.Doc().IsForUsers() {
 				names = append(names, cmd.name)
 			}
 		}

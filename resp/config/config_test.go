@@ -320,6 +320,34 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
+func TestHelpOfOneDirective(t *testing.T) {
+	for name, want := range map[string]string{
+		"maxmemory":      "CONFIG SET  changes all nodes",
+		"requirepass":    "CONFIG SET  changes all nodes",
+		"--TIMEOUT":      "Unit        seconds\n    CONFIG SET  changes one node",
+		"port":           "Values      0 to 65535\n    CONFIG SET  not allowed",
+		"lua-time-limit": "busy-reply-threshold\n",
+		"appendfilename": "imports",
+		"io-threads":     "has no effect",
+		"daemonize":      "foreground",
+	} {
+		if got := Help(name); !strings.Contains(got, want) {
+			t.Errorf("help %s lacks %q:\n%s", name, want, got)
+		}
+	}
+	for _, d := range table {
+		if Help(d.Name) == "" {
+			t.Errorf("no help for %s", d.Name)
+		}
+		if d.Doc != "" && (!strings.HasSuffix(d.Doc, ".") || d.Doc[0] < 'A' || d.Doc[0] > 'Z') {
+			t.Errorf("the description of %s is not a sentence: %s", d.Name, d.Doc)
+		}
+	}
+	if got := Help("nosuch"); got != "" {
+		t.Errorf("help nosuch: %s", got)
+	}
+}
+
 func TestHelpListsEveryDirective(t *testing.T) {
 	words := strings.Fields(Directives())
 	for _, d := range table {

@@ -26,11 +26,12 @@ const (
 type Property uint8
 
 const (
-	Immutable Property = 1 << iota // only at the start
-	Secret                         // not written to the log
-	Repeated                       // each line of a file adds words
-	Shared                         // CONFIG SET holds for all nodes
-	Retired                        // of old versions of Redis: taken at the start, and unknown to CONFIG
+	Immutable   Property = 1 << iota // only at the start
+	Secret                           // not written to the log
+	Repeated                         // each line of a file adds words
+	Shared                           // CONFIG SET holds for all nodes
+	Retired                          // of old versions of Redis: taken at the start, and unknown to CONFIG
+	ChangesUser                      // CONFIG SET changes a user, and users are replicated to all nodes
 )
 
 // Directive is one row of the table.
@@ -43,7 +44,8 @@ type Directive struct {
 	Min, Max int64 // of Int, Bytes and Octal; both 0: not below 0
 	Values   []string
 	Is       Property
-	Doc      string // a line for users; empty: the directive is stored and shown, and means nothing
+	Unit     string // of an Int, in the plural
+	Doc      string // sentences for users, the first being a summary; empty: the directive has no effect
 	// Check refines the value of a String or Words; nil takes any.
 	Check func(v string) (string, error)
 }

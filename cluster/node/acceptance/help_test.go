@@ -108,7 +108,7 @@ func TestHelpAgreesWithANode(t *testing.T) {
 
 	for _, d := range engine.Docs() {
 		if sub, ok := strings.CutPrefix(d.Name, "cluster|"); ok && len(d.Args) == 0 {
-			if err := db.Do(t.Context(), "CLUSTER", sub).Err(); err != nil != strings.HasPrefix(d.Summary, "An error") {
+			if err := db.Do(t.Context(), "CLUSTER", sub).Err(); err != nil != d.IsUnsupported() {
 				t.Errorf("%s: error %v, and its help says: %s", d.Name, err, d.Summary)
 			}
 		}

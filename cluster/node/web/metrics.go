@@ -171,11 +171,11 @@ func (e emitter) config(reply client.Value) map[string]string {
 	for i := 0; i+1 < len(reply.Elems); i += 2 {
 		config[reply.Elems[i].Str] = reply.Elems[i+1].Str
 	}
-	for directive, name := range map[string]string{"maxclients": "redis_config_maxclients", "maxmemory": "redis_config_maxmemory", "io-threads": "redis_config_io_threads"} {
-		if v, ok := number(config[directive]); ok {
-			e.emit(name, "The directive "+directive+".", gauge, v)
-		}
-	}
+	e.fields(config, []row{
+		{field: "maxclients", name: "redis_config_maxclients", help: "Value of the directive maxclients."},
+		{field: "maxmemory", name: "redis_config_maxmemory", help: "Value of the directive maxmemory."},
+		{field: "io-threads", name: "redis_config_io_threads", help: "Value of io-threads, which has no effect."},
+	})
 	limits := strings.Fields(config["client-output-buffer-limit"])
 	for ; len(limits) >= 4; limits = limits[4:] {
 		for i, limit := range []string{"hard", "soft"} {

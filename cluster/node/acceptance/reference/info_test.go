@@ -1,0 +1,109 @@
+package reference
+
+import (
+	"go/ast"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// infoFields describes the fields of INFO that Redis does not have. N stands for a number.
+var infoFields = []struct{ section, name, text string }{
+	{"server", "foxtail_version", "Version of Foxtail. `redis_version` is the Redis version that Foxtail emulates."},
+	{"server", "go_version", "Version of the Go compiler that built the program."},
+	{"clients", "cluster_blocked_clients", "Clients of all nodes that wait in a blocking command such as `BLPOP`."},
+	{"clients", "cluster_blocked_absent", "Blocked clients whose nodes do not respond."},
+	{"memory", "mem_search_indexes", "Bytes of all search indexes, which count toward `maxmemory`."},
+	{"memory", "mem_once_replies", "Bytes of the replies kept for `ONCE`, which do not count toward `maxmemory`."},
+	{"persistence", "archive_lag_seconds",
+		"Seconds for which the archive has lacked committed writes. Only the leader archives."},
+	{"persistence", "archive_last_error", "Error of the last attempt to write to the archive, if the attempt failed."},
+	{"stats", "source_sync_full", "Full synchronizations from the Redis primary that `REPLICAOF` names."},
+	{"stats", "source_sync_partial", "Partial resynchronizations from that primary."},
+	{"stats", "blessed_keys", "Keys that `BLESS SET` protects from eviction."},
+	{"stats", "proposed_batches", "Batches of writes that this node has proposed to the Raft log."},
+	{"stats", "vector_links_pending", "Vectors that wait for graph construction."},
+	{"stats", "vector_link_edits", "Updates that graph construction has applied to vector sets."},
+	{"replication", "master_link_error", "Reason why replication from the Redis primary has stopped."},
+	{"latencystats", "reply_times_usec", "Histogram of the time from the arrival of a command to its reply: " +
+		"the count, the sum, and the number of replies within each bound, in microseconds."},
+	{"cluster", "cluster_slots",
+		"Hash slots of database 0 that the shard of this node owns, if database 0 is partitioned."},
+	{"raft", "raft_node_id", "ID of this node, as `RAFT SERVER REMOVE` and `RAFT TRANSFER` take it."},
+	{"raft", "raft_role", "Role of this node in its shard: `leader`, `follower`, `candidate` or `learner`."},
+	{"raft", "raft_term", "Current Raft term. Every election increases the term."},
+	{"raft", "raft_leader", "Client address of the leader of the shard. Empty if this node knows no leader."},
+	{"raft", "raft_commit_index", "Index of the last log entry that this node knows to be committed."},
+	{"raft", "raft_applied_index", "Index of the last log entry that this node has applied to its data."},
+	{"raft", "raft_first_index", "Index of the oldest entry in the log of this node."},
+	{"raft", "raft_last_index", "Index of the newest entry in the log of this node."},
+	{"raft", "raft_shard", "Number of the shard of this node."},
+	{"raft", "raft_groups", "Raft groups that this node belongs to, including the metadata group."},
+	{"raft", "raft_level", "Cluster feature level in use. The level rises when all members are upgraded."},
+	{"raft", "raft_log_bytes", "Bytes of the log since the last snapshot."},
+	{"raft", "raft_peers", "Other members of the shard."},
+	{"raft", "raft_voters", "Voting members of the shard."},
+	{"raft", "raft_fsyncs", "Calls of fsync on the log."},
+	{"raft", "raft_fsync_usec", "Total duration of those calls, in microseconds."},
+	{"raft", "raft_fsync_mean_usec", "Recent mean duration of an fsync, in microseconds."},
+	{"raft", "raft_fsync_worst_usec", "Longest fsync of the last minute, in microseconds."},
+	{"raft", "raft_disk_slow", "1 if fsync is so slow that another node should be the leader."},
+	{"raft", "raft_disk_free_bytes", "Bytes that the node can still write to its data directory."},
+	{"raft", "raft_state_checks", "Consistency checks that have been completed."},
+	{"raft", "raft_state_check_index", "Log index at which the last consistency check compared the data."},
+	{"raft", "raft_state_differs", "IDs of the members whose data has diverged."},
+	{"raft", "raft_peerN", "Another member: `id`, `addr`, `role`, `active` (1 if connected), `match` (last " +
+		"replicated index), `lag` (in entries; only the leader knows), `fsync_mean_usec`, `level` (highest feature " +
+		"level that the member supports) and `memory` (its container memory limit in bytes)."},
+	{"raft", "raft_peerN_trouble", "Reason why this node cannot communicate with that member."},
+}
+
+// ofSnapshotList are the fields of RAFT SNAPSHOT LIST and RAFT BACKUP, which use the type of the fields of INFO.
+var ofSnapshotList = []string{"index", "term", "time", "bytes"}
+
+// Every field that package resp puts into INFO is either a field of Redis or Valkey, or described in infoFields.
+func TestInfoFieldsAreDocumented(t *testing.T) {
+	text, err := os.ReadFile("testdata/redis_info_fields.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofRedis, inCode := strings.Fields(string(text)), map[string]bool{}
+	note := func(field ast.Expr) {
+		pair, ok := field.(*ast.CompositeLit)
+		if !ok || len(pair.Elts) != 2 {
+			return
+		}
+		name := pair.Elts[0]
+		if call, ok := name.(*ast.CallExpr); ok && calledName(call) == "Sprintf" {
+			name = call.Args[0]
+		}
+		if text := literal(name); text != "" && !slices.Contains(ofSnapshotList, text) {
+			inCode[strings.ReplaceAll(text, "%d", "N")] = true
+		}
+	}
+	inspect(t, func(_ string, n ast.Node) {
+		value, ok := n.(*ast.CompositeLit)
+		if !ok {
+			return
+		}
+		if list, ok := value.Type.(*ast.ArrayType); ok && lastName(list.Elt) == "infoField" {
+			for _, e := range value.Elts {
+				note(e)
+			}
+		} else if lastName(value.Type) == "infoField" {
+			note(value)
+		}
+	}, "resp/*.go")
+	for _, f := range infoFields {
+		if !inCode[f.name] {
+			t.Errorf("infoFields describes %s, which INFO does not have", f.name)
+		}
+		delete(inCode, f.name)
+	}
+	for name := range inCode {
+		if !slices.Contains(ofRedis, name) {
+			t.Errorf("describe the INFO field %s in infoFields, or add it to testdata if Redis has it", name)
+		}
+	}
+}
