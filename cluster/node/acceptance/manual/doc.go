@@ -34,6 +34,7 @@
 //	run by: FILE       The block runs a test suite, a benchmark or a release build. FILE, relative to the module's
 //	                   root, is the script or test that runs the same.
 //	on: fox1 fox2      The machines that run the block, at the same time.
+//	one at a time      Each of these machines finishes the block before the next one starts.
 //	background         The block keeps running until the page ends, as in a second terminal.
 //	retry              Each command repeats until it has the expected result, for states that take a moment.
 //	file: PATH         The block, of any language, is written to PATH on the machine.

@@ -3,6 +3,7 @@ package manual
 import (
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -112,7 +113,8 @@ func parsePage(path, text string) (page, error) {
 				if err != nil {
 					return p, fmt.Errorf("%s: %w", place, err)
 				}
-				p.blocks = append(p.blocks, block{place, "sh", commands, map[string]string{"on": all["on"]}})
+				maps.DeleteFunc(all, func(name, _ string) bool { return name != "on" && name != "one at a time" })
+				p.blocks = append(p.blocks, block{place, "sh", commands, all})
 			}
 			continue
 		}
@@ -137,7 +139,9 @@ func parsePage(path, text string) (page, error) {
 	return p, nil
 }
 
-var instructionNames = []string{"not run", "run by", "on", "background", "retry", "file", "append", "varies", "node"}
+var instructionNames = []string{
+	"not run", "run by", "on", "one at a time", "background", "retry", "file", "append", "varies", "node",
+}
 
 func parseInstructions(comment string) (map[string]string, error) {
 	all := map[string]string{}

@@ -87,12 +87,22 @@ func (b block) steps() ([]exchange, error) {
 }
 
 func runBlock(t *testing.T, lab *lab, vars variables, b block) {
-	steps, err := b.steps()
-	must(t, err)
 	var shells []*shell
 	for _, host := range strings.Fields(cmp.Or(b.instructions["on"], "admin")) {
 		shells = append(shells, lab.shell(host))
 	}
+	together := len(shells)
+	if b.has("one at a time") {
+		together = 1
+	}
+	for group := range slices.Chunk(shells, together) {
+		runSteps(t, lab, vars, b, group)
+	}
+}
+
+func runSteps(t *testing.T, lab *lab, vars variables, b block, shells []*shell) {
+	steps, err := b.steps()
+	must(t, err)
 	for _, step := range steps {
 		script := vars.expand(step.command)
 		// All machines start before any is awaited, because a node's start may wait for the other nodes.
