@@ -126,7 +126,17 @@ func cmdFtCreate(c *Call) {
 		c.Err(searchError(err))
 		return
 	}
-	c.changeCatalog(c.catalog().with(newDefinition(parsed)))
+	def := newDefinition(parsed)
+	if c.e.entry.level < 5 || c.mayCreate(def) {
+		c.changeCatalog(c.catalog().with(def))
+	}
+}
+
+// mayCreate reports whether the user may read the keys of a new index, and those of an index whose alias the new name
+// would hide. If not, it has replied.
+func (c *Call) mayCreate(def *definition) bool {
+	hidden := c.catalog().aliased(def.Name)
+	return c.mayUse(def, false) && (hidden == nil || c.mayUse(hidden, false))
 }
 
 func (c *Call) okIfConditional(fault Error) {
