@@ -158,6 +158,7 @@ func (e *Engine) connect() {
 		copies: catalogCopies{entry: &e.entry, data: &e.data, source: &e.source, indexes: &e.indexes},
 	}
 	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events}
+	e.indexes.countWork(e)
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
@@ -210,10 +211,10 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 		if len(e.blocked.ready) > 0 {
 			e.serve(sink)
 		}
+		e.indexes.updateNoted(nil) // so that the next operation finds the same accounted memory on all nodes
 		e.feed.endOperation(true)
 		e.pauses.ifDue(true)
 	}
-	e.indexes.updateNoted(nil) // what has changed outside of commands
 	r.data = nil
 	if r.err != nil {
 		return fmt.Errorf("entry %d: %w", entry.Index, r.err)
@@ -231,6 +232,7 @@ func (e *Engine) passTime(sink Sink) {
 	e.blocked.signalAgain(e.entry.clockMs)
 	e.blocked.markPresent(e.entry.origin)
 	e.serve(sink)
+	e.indexes.updateNoted(nil)
 	e.feed.endOperation(false)
 }
 

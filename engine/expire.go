@@ -62,6 +62,7 @@ func (x *expiry) removeDue(budget int) {
 			budget -= x.expireFields(db, bytes.Clone(rec.Key()), value.TypeOf(rec), budget)
 		}
 	}
+	x.data.indexes.updateNoted(nil) // here, where the entry can be suspended, and no operation pays for it
 }
 
 // forgetSent removes at most limit IDs of producers that a stream need not remember any more, and
@@ -80,9 +81,10 @@ func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int) (n in
 	space := x.data.dbs[db].space
 	x.removals++
 	obj, _ := space.Mutate(key, x.entry.index)
+	watch := fieldWatch{ix: x.data.indexes, number: db, key: key}
 	send := func(name string) func([]byte) {
 		return func(field []byte) {
-			if x.feed.on {
+			if watch.add(field); x.feed.on {
 				x.feed.send(db, name, key, field)
 			}
 		}
@@ -96,6 +98,7 @@ func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int) (n in
 		h := x.work.Hash(record{}, true, obj)
 		n, left = h.DeleteDue(x.entry.clockMs, limit, send("HDEL")), h.Stored()
 		x.events.notify(db, NotifyHash, "hexpired", key)
+		watch.end()
 	}
 	if x.stats.expiredFields += uint64(n); left.Len > 0 {
 		space.ElementsChanged(key)

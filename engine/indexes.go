@@ -26,6 +26,12 @@ type indexes struct {
 	noted    []notedKey // changed, and not indexed anew yet
 	keys     []byte     // their names
 	document document   // used again for each key
+	changed  keyChange  // likewise
+	growth   growth
+	derived  []*derived // by database
+
+	work     func(steps int) // counts index maintenance, and may suspend the entry
+	jsonWork func(steps int) // the same in the steps of package jsondoc
 
 	opt    *Options
 	entry  *currentEntry
@@ -34,9 +40,22 @@ type indexes struct {
 }
 
 type notedKey struct {
-	number    int  // of its database or part
-	from, to  int  // in keys
-	byCommand bool // the command has changed fields of a hash, and not their deadline
+	number   int // of its database or part
+	from, to int // in keys
+	kind     changeKind
+}
+
+// countWork makes index maintenance count as the work of e's entries. It never ends a command, so no index is left half
+// changed. It suspends no call that is served, since that replies to another client than the operation, and no read that
+// a session runs between two operations.
+func (ix *indexes) countWork(e *Engine) {
+	ix.work = func(steps int) {
+		if e.entry.index > e.entry.applied && !e.promises.serving && e.reads.call.Reply == nil {
+			e.pauses.did(steps)
+		}
+	}
+	ix.jsonWork = func(steps int) { ix.work(steps / jsonStepsPerElement) }
+	ix.document.work, ix.changed.parser.Pause = ix.work, ix.jsonWork
 }
 
 // keyspaceIndexes are the indexes of a database or part.
@@ -44,7 +63,12 @@ type keyspaceIndexes struct {
 	space   *keyspace.Space // that they were made for
 	catalog *catalog
 	list    []*builtIndex // as the definitions of the catalog
-	bytes   int           // of all; -1: to be counted
+
+	bytes   int   // the sum of counted; -1: all must be counted again
+	counted []int // the memory of each index, or its complement if the index is in stale
+	stale   []int // the positions of the indexes that may have changed since
+
+	settledMs int64 // the time at which all were complete, with nothing hidden until later; 0: they were not
 }
 
 // catalogOf returns the definitions for a database or part.
@@ -52,7 +76,7 @@ func (ix *indexes) catalogOf(number int) *catalog { return ix.data.dbs[shown(num
 
 // set replaces the catalog of a database. The indexes of definitions that stay the same are kept.
 func (ix *indexes) set(db int, cat *catalog) {
-	ix.data.dbs[db].catalog = cat
+	ix.data.dbs[db].catalog, *ix.derivedOf(db) = cat, derived{}
 	ix.events.setObserved()
 	for number := range ix.data.dbs {
 		if shown(number) == db {
@@ -129,7 +153,10 @@ func (k keyspaceIndexes) adapted(space *keyspace.Space, cat *catalog) keyspaceIn
 func (ix *indexes) at(number int, def *definition) *builtIndex {
 	list := ix.of(number)
 	if i, found := ix.catalogOf(number).position(def.Name); found && len(list) > 0 {
-		ix.data.dbs[number].indexes.bytes = -1
+		k := &ix.data.dbs[number].indexes
+		if k.touch(i); k.settledMs != 0 && !ix.isComplete(list[i]) {
+			k.settledMs = 0
+		}
 		return list[i]
 	}
 	return nil
@@ -138,86 +165,119 @@ func (ix *indexes) at(number int, def *definition) *builtIndex {
 // note notes that a key changes, if an index is for such keys. The command may still use records, so the index follows
 // when it has ended.
 func (ix *indexes) note(number int, class NotifyClass, event string, key []byte) {
-	for _, def := range ix.catalogOf(number).all() {
-		if def.Covers(key) {
-			from := len(ix.keys)
-			ix.keys = append(ix.keys, key...)
-			byCommand := class == NotifyHash && event != "hexpired"
-			ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys), byCommand})
-			return
-		}
+	if ix.covers(number, key) {
+		from := len(ix.keys)
+		ix.keys = append(ix.keys, key...)
+		ix.noted = append(ix.noted, notedKey{number, from, len(ix.keys), changeKindOf(class, event)})
 	}
 }
 
-// updateNoted indexes the noted keys anew. If c is not nil, it is the command that has changed them.
+// updateNoted makes the indexes follow the noted keys. If c is not nil, it is the command that has changed them. The
+// entry may be suspended meanwhile.
 func (ix *indexes) updateNoted(c *Call) {
-	if len(ix.noted) == 0 {
+	if len(ix.noted) > 0 {
+		ix.followNoted(c)
+	}
+}
+
+func (ix *indexes) followNoted(c *Call) {
+	if c != nil && c.serving != nil { // Apply follows when it can be suspended again
 		return
 	}
-	for i, n := range ix.noted {
-		var changed changedFields
-		if c != nil && n.byCommand && c.cmd.Has(setsFields) {
-			changed = c.Args[2:]
+	ch, isMset := &ix.changed, false
+	for _, n := range ix.noted {
+		if n.kind == changedPath && c != nil && c.cmd.Name == "json.mset" {
+			isMset = true
+			continue
 		}
-		ix.update(n.number, ix.keys[n.from:n.to], changed)
-		if c != nil && i > 0 {
-			c.did(1)
+		if ch.describe(c, n.kind); ch.kind == changedPath && len(ix.noted) == 1 && c.cmd.Name == "json.arrappend" {
+			ch.appended = len(c.Args) - 3
 		}
+		ix.update(n.number, ix.keys[n.from:n.to], ch)
 	}
+	if isMset {
+		ix.followMset(c)
+	}
+	ch.forget()
 	if ix.noted, ix.keys = forget(ix.noted), ix.keys[:0]; cap(ix.keys) > scratchBytesMax {
 		ix.keys = nil
 	}
 }
 
-// update makes all indexes of a keyspace follow a key.
-func (ix *indexes) update(number int, key []byte, changed changedFields) {
-	for _, b := range ix.of(number) {
-		if !b.def.Covers(key) || changed.leaves(b, key) {
-			continue
-		}
-		ix.data.dbs[number].indexes.bytes = -1
+// update makes all indexes of a keyspace follow a key. ch may be nil. The entry may be suspended meanwhile.
+func (ix *indexes) update(number int, key []byte, ch *keyChange) {
+	list, k := ix.of(number), &ix.data.dbs[number].indexes
+	if len(list) == 0 {
+		return
+	}
+	ix.covering(number).each(key, func(i int, _ *definition) bool {
+		b := list[i]
+		b.index.OnWork(ix.work)
 		if rec, found := b.space.Get(key); found {
-			b.put(rec, ix.entry.clockMs, &ix.document)
+			b.follow(rec, ch, ix.entry.clockMs, &ix.document)
 		} else {
 			b.index.Remove(key)
 		}
-	}
+		if k.touch(i); b.due.hidMs > k.settledMs || len(b.due.again) > 0 {
+			k.settledMs = 0
+		}
+		ix.work(1)
+		return true
+	})
 }
 
+// prefetchedIndexesMax bounds the indexes for which prefetch loads. More would push each other out of the cache.
+const prefetchedIndexesMax = 8
+
 // prefetch loads into the CPU cache what update will read if these keys of a database change. It leaves out the parts
-// of database 0, each of which has too few of the keys.
+// of database 0, each of which has too few of the keys, and indexes that cover none of the first keys.
 func (ix *indexes) prefetch(db int, keys [][]byte) {
-	for _, b := range ix.data.dbs[db].indexes.list {
+	k := &ix.data.dbs[db].indexes
+	if len(k.list) == 0 || k.catalog != ix.catalogOf(db) {
+		return
+	}
+	positions := make([]int, 0, prefetchedIndexesMax)
+	for _, key := range keys[:min(len(keys), 4)] {
+		ix.covering(db).each(key, func(i int, _ *definition) bool {
+			if len(positions) < prefetchedIndexesMax && !slices.Contains(positions, i) {
+				positions = append(positions, i)
+			}
+			return len(positions) < prefetchedIndexesMax
+		})
+	}
+	for _, i := range positions {
 		covered := make([][]byte, 0, PrefetchMax)
 		for _, key := range keys {
-			if b.def.Covers(key) {
+			if k.list[i].def.Covers(key) {
 				covered = append(covered, key)
 			}
 		}
 		if len(covered) > 1 {
-			b.index.Prefetch(covered)
+			k.list[i].index.Prefetch(covered)
 		}
 	}
 }
 
-// changedFields are the only fields of a hash that a command has set: the first of the arguments, and each second one
-// from there. If there are none, anything may have changed.
-type changedFields [][]byte
-
-// leaves reports whether the change of a key makes no difference to an index.
-func (f changedFields) leaves(b *builtIndex, key []byte) bool {
-	if len(f) == 0 {
-		return false
+// unsettled returns the indexes of a keyspace, or none if all of them are certainly complete. Usually it takes a
+// constant time, so Maintain can call it in each turn.
+func (ix *indexes) unsettled(number int) []*builtIndex {
+	list, k, nowMs := ix.of(number), &ix.data.dbs[number].indexes, ix.entry.clockMs
+	if len(list) == 0 || k.space.HasDueAfter(keyspace.DueCursor{}, keyspace.DueCursor{}, nowMs) {
+		k.settledMs = 0
+		return list
 	}
-	for i := 0; i < len(f); i += 2 {
-		if b.def.reads(f[i]) {
-			return false
+	if k.settledMs == 0 || nowMs < k.settledMs {
+		k.settledMs = 0
+		if slices.ContainsFunc(list, func(b *builtIndex) bool { return !ix.isComplete(b) || len(b.due.again) > 0 }) {
+			return list
 		}
+		k.settledMs = nowMs
 	}
-	return b.index.Has(key)
+	return nil
 }
 
-// bytes returns the memory of all indexes, as far as they are built.
+// bytes returns the memory of all definitions and indexes, as far as these are built. It counts only the indexes again
+// that have changed since the last call.
 func (ix *indexes) bytes() (n int) {
 	if !ix.used {
 		return 0
@@ -225,7 +285,14 @@ func (ix *indexes) bytes() (n int) {
 	for number := range ix.data.used {
 		n += ix.data.dbs[number].indexBytes()
 	}
-	return n
+	return n + ix.definitionBytes()
+}
+
+// touch notes that the memory of an index may change.
+func (k *keyspaceIndexes) touch(i int) {
+	if k.bytes >= 0 && k.counted[i] >= 0 {
+		k.counted[i], k.stale = ^k.counted[i], append(k.stale, i)
+	}
 }
 
 func (d *database) indexBytes() int {
@@ -234,11 +301,16 @@ func (d *database) indexBytes() int {
 		return 0
 	}
 	if k.bytes < 0 {
-		k.bytes = 0
-		for _, b := range k.list {
-			k.bytes += int(b.index.Bytes())
+		k.bytes, k.counted, k.stale = 0, make([]int, len(k.list)), nil
+		for i := range k.list {
+			k.touch(i)
 		}
 	}
+	for _, i := range k.stale {
+		n := int(k.list[i].index.Bytes())
+		k.bytes, k.counted[i] = k.bytes+n-^k.counted[i], n
+	}
+	k.stale = k.stale[:0]
 	return k.bytes
 }
 

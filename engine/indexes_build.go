@@ -54,6 +54,7 @@ func newBuiltIndex(def *definition, space *keyspace.Space) *builtIndex {
 
 // put indexes a key as a read sees it at a time.
 func (b *builtIndex) put(rec record, nowMs int64, doc *document) {
+	b.index.OnWork(doc.work)
 	isGone := isDue(rec, nowMs)
 	if value.TypeOf(rec) != b.def.keyType {
 		b.index.Remove(rec.Key())
@@ -237,7 +238,7 @@ func (ix *indexes) maintain() (more bool) {
 	ix.updateNoted(nil)
 	steps := ix.slice()
 	for number := range ix.data.used {
-		for _, b := range ix.of(number) {
+		for _, b := range ix.unsettled(number) {
 			if ix.isComplete(b) {
 				continue
 			}

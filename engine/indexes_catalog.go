@@ -21,7 +21,7 @@ type catalog struct {
 
 type alias struct{ name, index string }
 
-// The limits of a database. Each write is compared with the prefixes of all indexes, and each change copies the lists.
+// The limits of a database. Each write may change all indexes, and each change of a definition copies the lists.
 const (
 	indexesMax      = 1024
 	aliasesMax      = 4096
@@ -35,14 +35,13 @@ type definition struct {
 
 	encoded []byte // n argument{n}
 	keyType value.Type
-	walk    []string            // the prefixes in order, without those that begin with another one
-	fields  [][]byte            // Paths, of a hash
-	paths   []*jsondoc.Path     // Paths, of JSON; nil where one is no path
-	isRead  map[string]struct{} // Paths
+	walk    []string        // the prefixes in order, without those that begin with another one
+	fields  [][]byte        // Paths, of a hash
+	paths   []*jsondoc.Path // Paths, of JSON; nil where one is no path
 }
 
 func newDefinition(d *search.Definition) *definition {
-	def := &definition{Definition: d, keyType: value.TypeHash, isRead: map[string]struct{}{}}
+	def := &definition{Definition: d, keyType: value.TypeHash}
 	args := d.Args()
 	def.encoded = binary.AppendUvarint(nil, uint64(len(args)))
 	for _, arg := range args {
@@ -57,7 +56,7 @@ func newDefinition(d *search.Definition) *definition {
 		def.keyType = value.TypeJSON
 	}
 	for _, text := range d.Paths {
-		if def.isRead[text] = struct{}{}; d.JSON {
+		if d.JSON {
 			def.paths = append(def.paths, pathOrNil(text))
 		} else {
 			def.fields = append(def.fields, []byte(text))
@@ -78,12 +77,6 @@ func isJSONPath(text string) bool { return pathOrNil(text) != nil }
 
 func (d *definition) equals(other *definition) bool {
 	return d == other || bytes.Equal(d.encoded, other.encoded)
-}
-
-// reads reports whether the index depends on a field of a hash.
-func (d *definition) reads(field []byte) bool {
-	_, is := d.isRead[string(field)]
-	return is
 }
 
 func (cat *catalog) all() []*definition {

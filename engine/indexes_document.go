@@ -13,11 +13,25 @@ type document struct {
 	def  *definition
 	hash value.Hash
 	json jsondoc.Value
+	work func(steps int) // as in search.Index.OnWork; may be nil
+
+	// The array that JSON.ARRAPPEND has extended, its depth, and the index of its first new element.
+	array       jsondoc.Value
+	level, from int
 
 	// This memory is used again.
 	fields  value.FieldReader
 	matches []jsondoc.Value
 	elems   []search.Value
+	budget  jsondoc.Budget
+	pause   func(steps int) // of budget
+}
+
+// did counts work.
+func (d *document) did(steps int) {
+	if d.work != nil {
+		d.work(steps)
+	}
 }
 
 // open makes d the value of a key at a time. REQUIRES: it has the type of the definition.
@@ -32,7 +46,7 @@ func (d *document) open(def *definition, rec record, nowMs int64) {
 
 // close lets go of the value.
 func (d *document) close() {
-	d.def, d.hash, d.json = nil, value.Hash{}, jsondoc.Value{}
+	d.def, d.hash, d.json, d.array = nil, value.Hash{}, jsondoc.Value{}, jsondoc.Value{}
 	d.matches, d.elems = forget(d.matches), forget(d.elems)
 }
 
@@ -41,8 +55,17 @@ func (d *document) field(name []byte) (text []byte, found bool) { return d.field
 
 // find returns the matches of a path in the JSON value. They are valid until the next call.
 func (d *document) find(path *jsondoc.Path) (matches []jsondoc.Value, err error) {
-	budget := jsondoc.BudgetFor(d.json)
-	d.matches, err = path.Values(forget(d.matches), d.json, &budget)
+	return d.findIn(d.json, path, forget(d.matches))
+}
+
+// findIn appends the matches of a path in a part of the JSON value.
+func (d *document) findIn(v jsondoc.Value, path *jsondoc.Path, to []jsondoc.Value) (matches []jsondoc.Value, err error) {
+	if d.pause == nil {
+		d.pause = func(steps int) { d.did(steps / jsonStepsPerElement) }
+	}
+	d.budget = jsondoc.BudgetFor(d.json)
+	d.budget.Pause = d.pause
+	d.matches, err = path.Values(to, v, &d.budget)
 	return d.matches, err
 }
 
@@ -58,21 +81,36 @@ func (d *document) Values(path int, into []search.Value) []search.Value {
 	if d.def.paths[path] == nil {
 		return into
 	}
-	matches, err := d.find(d.def.paths[path])
+	return d.valuesAt(d.def.paths[path], into)
+}
+
+// valuesAt appends the matches of a path in the JSON value.
+func (d *document) valuesAt(path *jsondoc.Path, into []search.Value) []search.Value {
+	matches, err := d.find(path)
 	if err != nil {
 		return append(into, search.Value{Kind: search.Unreadable, Text: []byte(err.Error())})
 	}
-	d.elems = forget(d.elems)
-	for _, match := range matches {
+	return d.convert(matches, into)
+}
+
+// convert appends matches, with the elements of those that are arrays.
+func (d *document) convert(matches []jsondoc.Value, into []search.Value) []search.Value {
+	d.elems, into = forget(d.elems), slices.Grow(into, len(matches))
+	for i, match := range matches {
+		if i%256 == 255 {
+			d.did(64)
+		}
 		v := searchValue(match)
 		if v.Kind == search.Array {
-			if len(d.elems)+match.Len() > documentElementsMax {
+			from := len(d.elems)
+			if from+match.Len() > search.MaxElements {
 				return append(into[:0], search.Value{Kind: search.Unreadable, Text: []byte("Too many values")})
 			}
-			from := len(d.elems)
 			d.elems = slices.Grow(d.elems, match.Len())
 			for elem := range match.Elements() {
-				d.elems = append(d.elems, searchValue(elem))
+				if d.elems = append(d.elems, searchValue(elem)); len(d.elems)%256 == 0 {
+					d.did(64)
+				}
 			}
 			v.Elems = d.elems[from:]
 		}
@@ -81,8 +119,46 @@ func (d *document) Values(path int, into []search.Value) []search.Value {
 	return into
 }
 
-// documentElementsMax bounds the elements of the arrays that one path finds: it may find the same one many times.
-const documentElementsMax = 1 << 20
+// findAppended notes that the array at a static path has so many new elements. It returns false if the array is above
+// a limit that only a look at all elements can decide.
+func (d *document) findAppended(path *jsondoc.Path, count int) bool {
+	matches, err := d.find(path)
+	if err != nil || len(matches) != 1 || matches[0].Kind() != jsondoc.Array {
+		return false
+	}
+	d.array, d.from = matches[0], matches[0].Len()-count
+	d.level, _ = path.Depth()
+	return d.from >= 0 && d.from+count <= search.MaxElements
+}
+
+// hadSeveral reports whether a path into the elements of the array had two matches or more before the new elements.
+func (d *document) hadSeveral(path *jsondoc.Path) bool {
+	rest, left := path.Below(d.level+1), d.from
+	d.matches = forget(d.matches)
+	for element := range d.array.Elements() {
+		if left--; left < 0 {
+			break
+		}
+		if matches, err := d.findIn(element, &rest, d.matches); err != nil || len(matches) == 2 {
+			return err == nil
+		}
+		d.did(1)
+	}
+	return false
+}
+
+// Added implements search.Growing.
+func (d *document) Added(path int, into []search.Value) (added []search.Value, count, size int) {
+	rest := d.def.paths[path].Below(d.level + 1)
+	d.matches = forget(d.matches)
+	for element := range d.array.ElementsFrom(d.from) {
+		if _, err := d.findIn(element, &rest, d.matches); err != nil {
+			return append(into, search.Value{Kind: search.Unreadable}), 0, 0
+		}
+		d.did(1)
+	}
+	return d.convert(d.matches, into), d.array.Len(), d.array.Size()
+}
 
 // searchValue converts a value without its elements.
 func searchValue(v jsondoc.Value) search.Value {

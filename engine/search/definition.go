@@ -56,6 +56,12 @@ type Definition struct {
 	hasAlias     bool
 	queryFields  []query.Field // by position in Fields
 	schema       *words.Schema
+	pathAt       map[string]int // the positions in Paths
+	uses         []pathUse      // by position in Paths
+	bare         []fieldIndex   // the fields of all indexes without keys
+
+	bytes            int64
+	vectorFieldBytes int64 // of an index with keys but no vectors
 }
 
 // ParseCreate reads the arguments of FT.CREATE, the first of which is the name of the index. isPath says whether a
@@ -245,7 +251,7 @@ func (d *Definition) setOptions(given map[string]string) error {
 	if d.StopWords != nil {
 		d.StopWords = d.StopWords[:min(len(d.StopWords), maxStopWords)]
 		for i, word := range d.StopWords {
-			d.StopWords[i] = string(appendLower(nil, []byte(word)))
+			d.StopWords[i] = query.Lower(word)
 		}
 		slices.Sort(d.StopWords)
 		d.StopWords = slices.Compact(d.StopWords)
@@ -260,16 +266,22 @@ func (d *Definition) finish() {
 			d.covered = append(d.covered, prefix)
 		}
 	}
-	positions := map[string]int{}
-	position := func(path string) int {
-		if _, ok := positions[path]; !ok {
-			positions[path] = len(d.Paths)
-			d.Paths = append(d.Paths, path)
+	d.pathAt = map[string]int{}
+	add := func(path string) int {
+		if _, ok := d.pathAt[path]; !ok {
+			d.pathAt[path] = len(d.Paths)
+			d.Paths, d.uses = append(d.Paths, path), append(d.uses, pathUse{})
 		}
-		return positions[path]
+		return d.pathAt[path]
 	}
 	for i := range d.Fields {
-		d.Fields[i].PathIndex = position(d.Fields[i].Path)
+		at := add(d.Fields[i].Path)
+		d.Fields[i].PathIndex, d.uses[at].fields = at, append(d.uses[at].fields, i)
+	}
+	position := func(path string) int {
+		at := add(path)
+		d.uses[at].isGlobal = true
+		return at
 	}
 	d.languagePath, d.scorePath = -1, -1
 	if d.LanguageField != "" {
@@ -282,6 +294,20 @@ func (d *Definition) finish() {
 		d.filter.bind(d, position)
 	}
 	d.describeFields()
+	d.bare = bareFields(d)
+	d.measure()
+}
+
+// pathUse says what depends on the values at a path.
+type pathUse struct {
+	fields   []int // positions in Definition.Fields
+	isGlobal bool  // the FILTER, the language or the score
+}
+
+// PathAt returns the position of a path in Paths.
+func (d *Definition) PathAt(path []byte) (position int, ok bool) {
+	position, ok = d.pathAt[string(path)]
+	return position, ok
 }
 
 var queryKinds = [...]query.FieldKind{TextField: query.TextField, TagField: query.TagField,

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A chunk is a list up to maxFew documents and a block of bits above. It becomes a list again at half of that, so
-// that a document that comes and goes does not convert it each time.
+// A chunk is a list up to maxFew documents and a block of bits above. It becomes a list again at three quarters of
+// that, so that a document that comes and goes does not convert it each time.
 const maxFew = 2048
 
 // block has a bit for each of blockSize documents.
@@ -126,14 +126,17 @@ func (s *docSet) without(now epoch, doc uint32) *docSet {
 	s.count--
 	switch {
 	case c.count == 0:
-		s.chunks = slices.Delete(s.chunks, i, i+1)
+		if s.chunks = slices.Delete(s.chunks, i, i+1); cap(s.chunks) > 2*len(s.chunks) {
+			s.chunks = slices.Clone(s.chunks)
+		}
 	case c.many == nil:
 		at := place(c.few, low)
-		if c.few = slices.Delete(c.few, at, at+1); cap(c.few) > 4*len(c.few)+16 {
+		if c.few = slices.Delete(c.few, at, at+1); cap(c.few) > 2*len(c.few)+8 {
 			c.few = slices.Clone(c.few)
 		}
 	default:
-		if c.many[low/64] &^= 1 << (low % 64); c.count <= maxFew/2 {
+		if c.many[low/64] &^= 1 << (low % 64); c.count <= maxFew*3/4 {
+			c.few = make([]uint16, 0, c.count)
 			for n := range ones(c.many[:], 0) {
 				c.few = append(c.few, uint16(n))
 			}
@@ -152,6 +155,14 @@ func (s *docSet) put(now epoch, doc uint32, isIn bool) *docSet {
 		return s.with(now, doc)
 	}
 	return s.without(now, doc)
+}
+
+// move replaces a document, if the set has it, by one that the set does not have.
+func (s *docSet) move(now epoch, from, to uint32) *docSet {
+	if !s.has(from) {
+		return s
+	}
+	return s.with(now, to).without(now, from)
 }
 
 // all yields the documents in order.
@@ -241,5 +252,13 @@ func (n *numbering) take() uint32 {
 func (n *numbering) release(number uint32) {
 	if n.free = n.free.with(1, number); n.free.count == int(n.end) {
 		*n = numbering{}
+	}
+}
+
+// trim lowers end to just above the greatest number in use.
+func (n *numbering) trim() {
+	for n.free.has(n.end - 1) {
+		n.end--
+		n.free = n.free.without(1, n.end)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"unicode/utf8"
+	"sync"
 
-	"github.com/laurocaetano/foxtail/engine/search/query"
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
@@ -49,6 +49,10 @@ const (
 	valueBytes = 32
 )
 
+// MaxElements bounds the elements of the arrays that one path finds: it may find the same one many times. A Document
+// that has more gives Unreadable.
+const MaxElements = 1 << 20
+
 var errTooMuchToRead = errors.New("The values of the document are too large: an index takes 128 MiB of each")
 
 // reading is what a definition makes of a document. Its memory is used again for the next one.
@@ -59,8 +63,40 @@ type reading struct {
 
 	taken  int // see maxReading
 	values []Value
-	bytes  []byte // holds the strings of fields
+	bytes  []byte // holds the last strings of fields
+	texts  []words.Text
+	work   *pace.Meter
+	own    pace.Meter // for a reading outside of any index
 }
+
+// All indexes share the readings, so that a small index has no buffers.
+var readings = sync.Pool{New: func() any { return new(reading) }}
+
+func newReading(d *Definition, work *pace.Meter) *reading {
+	r := readings.Get().(*reading)
+	r.fields, r.work = slices.Grow(r.fields[:0], len(d.Fields))[:len(d.Fields)], work
+	r.restart()
+	return r
+}
+
+// release lets go of the document. The reading is used again unless a large document has made it large.
+func (r *reading) release() {
+	room := 0
+	for i := range r.fields {
+		room += cap(r.fields[i].strings) + cap(r.fields[i].numbers)/8
+		r.fields[i].sortText = nil
+		clear(r.fields[i].strings)
+	}
+	if room <= 4096 && cap(r.bytes) <= maxBlock && cap(r.values) <= 256 && cap(r.texts) <= 1024 {
+		clear(r.values[:cap(r.values)])
+		clear(r.texts)
+		r.work, r.own = nil, pace.Meter{}
+		readings.Put(r)
+	}
+}
+
+// maxBlock is the size of reading.bytes, unless one string needs more.
+const maxBlock = 64 << 10
 
 // fieldValues are the values of one field, in the form in which they are indexed.
 type fieldValues struct {
@@ -69,10 +105,12 @@ type fieldValues struct {
 	numbers   []float64 // also the cells of places, and one vector after the other
 	sortText  []byte
 	hasSort   bool // sortText is valid
+	taken     int  // see maxReading
 }
 
 func (v *fieldValues) reset() {
 	v.isPresent, v.strings, v.numbers, v.sortText, v.hasSort = false, v.strings[:0], v.numbers[:0], nil, false
+	v.taken = 0
 }
 
 // read takes the values of all fields. Its error says why the document does not fit.
@@ -102,11 +140,15 @@ func (r *reading) restart() { r.bytes, r.taken = r.bytes[:0], 0 }
 // take counts a value, and reports whether the document is still small enough.
 func (r *reading) take(text []byte) bool {
 	r.taken += valueBytes + len(text)
+	r.work.Spend(1 + len(text)/pace.StepBytes)
 	return r.taken <= maxReading
 }
 
+// maxLanguageName is above the length of any spelling of a language.
+const maxLanguageName = 64
+
 func (r *reading) languageOf(d *Definition, doc Document) words.Language {
-	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String {
+	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String && len(v.Text) <= maxLanguageName {
 		if language, ok := words.ParseLanguage(string(v.Text)); ok {
 			return language
 		}
@@ -124,18 +166,6 @@ func (r *reading) appendTexts(texts []words.Text, d *Definition) []words.Text {
 	return texts
 }
 
-// trim lets go of the document, and of the memory that a large one has taken.
-func (r *reading) trim() {
-	isLarge := cap(r.bytes) > 64<<10 || cap(r.values) > 256
-	for i := range r.fields {
-		isLarge = isLarge || cap(r.fields[i].strings) > 1024 || cap(r.fields[i].numbers) > 8192
-	}
-	if isLarge {
-		*r = reading{}
-	}
-	clear(r.values[:cap(r.values)])
-}
-
 func (r *reading) first(doc Document, path int) (Value, bool) {
 	if path < 0 {
 		return Value{}, false
@@ -148,27 +178,16 @@ func (r *reading) first(doc Document, path int) (Value, bool) {
 
 // keep copies a text, in small letters unless asIs.
 func (r *reading) keep(text []byte, asIs bool) []byte {
+	if cap(r.bytes)-len(r.bytes) < len(text) { // earlier strings keep their block
+		r.bytes = make([]byte, 0, max(len(text), min(2*cap(r.bytes), maxBlock), 256))
+	}
 	start := len(r.bytes)
 	if asIs {
-		r.bytes = append(r.bytes, text...)
+		r.bytes = pace.Append(r.work, r.bytes, text)
 	} else {
-		r.bytes = appendLower(r.bytes, text)
+		r.bytes = words.AppendLower(r.bytes, text, r.work)
 	}
 	return r.bytes[start:]
-}
-
-func appendLower(dst, text []byte) []byte {
-	start := len(dst)
-	for _, b := range text {
-		if b >= utf8.RuneSelf {
-			return append(dst[:start], query.Lower(string(text))...)
-		}
-		if 'A' <= b && b <= 'Z' {
-			b += 'a' - 'A'
-		}
-		dst = append(dst, b)
-	}
-	return dst
 }
 
 func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldValues) error {
@@ -187,6 +206,11 @@ func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldVa
 			return err
 		}
 	}
+	return r.readValues(f, values, into)
+}
+
+func (r *reading) readValues(f *Field, values []Value, into *fieldValues) error {
+	before := r.taken
 	for i := range values {
 		if v := &values[i]; !r.take(v.Text) {
 			return errTooMuchToRead
@@ -196,8 +220,11 @@ func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldVa
 			}
 		}
 	}
-	if f.Type == TagField && len(into.strings) > 1 {
-		slices.SortFunc(into.strings, bytes.Compare)
+	if into.taken = r.taken - before; f.Type == TagField && len(into.strings) > 1 {
+		slices.SortFunc(into.strings, func(a, b []byte) int {
+			r.work.Spend(1 + min(len(a), len(b))/pace.StepBytes)
+			return bytes.Compare(a, b)
+		})
 		into.strings = slices.CompactFunc(into.strings, bytes.Equal)
 	}
 	return nil
@@ -240,6 +267,7 @@ func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
 		if r.taken > maxReading {
 			return errTooMuchToRead
 		}
+		r.work.Spend(int(f.Vector.Dim / 32))
 		var err error
 		into.numbers, err = f.Vector.appendVector(into.numbers, v)
 		return err
@@ -303,22 +331,27 @@ func checkJSON(f *Field, matches []Value) ([]Value, error) {
 		}
 		matches = matches[0].Elems
 	}
+	return matches, checkEach(f, matches)
+}
+
+// checkEach checks the values of a field that has several.
+func checkEach(f *Field, matches []Value) error {
 	for i := range matches {
 		switch kind := matches[i].Kind; {
 		case f.Type == ShapeField:
-			return nil, errors.New("Unsupported field type")
+			return errors.New("Unsupported field type")
 		case kind == Null:
 		case f.Type == VectorField:
 			if kind != Array {
-				return nil, errors.New("VECTOR fields can only contain arrays or nulls")
+				return errors.New("VECTOR fields can only contain arrays or nulls")
 			}
 		case f.Type == NumericField:
 			if kind != Number {
-				return nil, errors.New("NUMERIC fields can only contain numeric or nulls")
+				return errors.New("NUMERIC fields can only contain numeric or nulls")
 			}
 		case kind != String:
-			return nil, errors.New("TEXT/TAG fields can only contain strings or nulls")
+			return errors.New("TEXT/TAG fields can only contain strings or nulls")
 		}
 	}
-	return matches, nil
+	return nil
 }

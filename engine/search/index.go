@@ -21,36 +21,70 @@ type Index struct {
 	scores   numberColumn // with a SCORE_FIELD
 	fields   []fieldIndex
 	words    *words.Index // nil without text fields
+	isBare   bool         // it has no keys, and shares its fields and words with other such indexes
 
-	work    pace.Meter
-	scratch *reading
-	texts   []words.Text
+	work pace.Meter
 }
 
 // fieldIndex has the values of one field, in those parts that its type needs. A further type of field adds its part
-// here, and to set, freeze, Bytes, Digest and searcher.find.
+// here, and to set, extend, move, freeze, Memory, Digest and searcher.find.
 type fieldIndex struct {
 	tags    *tagIndex
 	numbers numberColumn // also places
 	sorted  stringColumn // of a sortable field that is not numeric
 	vectors *vectorIndex
 	missing *docSet // with INDEXMISSING
+
+	mostTaken int // no document has taken more of maxReading for this field
 }
 
-// NewIndex returns an index without documents.
-func NewIndex(d *Definition) *Index {
-	x := &Index{def: d, now: 1, fields: make([]fieldIndex, len(d.Fields)), scratch: new(reading)}
+// The parts of all indexes without keys.
+var (
+	noTags  = newTagIndex()
+	noWords = words.New().Freeze()
+)
+
+func bareFields(d *Definition) []fieldIndex {
+	fields := make([]fieldIndex, len(d.Fields))
 	for i, f := range d.Fields {
 		if f.Type == TagField && !f.NoIndex {
-			x.fields[i].tags = newTagIndex()
+			fields[i].tags = noTags
 		} else if f.Type == VectorField {
-			x.fields[i].vectors = newVectorIndex(f.Vector)
+			fields[i].vectors = newVectorIndex(f.Vector).freeze()
 		}
 	}
-	if len(d.texts) > 0 {
-		x.words = words.New()
-	}
+	return fields
+}
+
+// NewIndex returns an index without documents. Its memory does not depend on the definition until it gets one.
+func NewIndex(d *Definition) *Index {
+	x := &Index{def: d, now: 1}
+	x.makeBare()
 	return x
+}
+
+func (x *Index) makeBare() {
+	if *x = (Index{def: x.def, now: x.now, fields: x.def.bare, isBare: true, work: x.work}); len(x.def.texts) > 0 {
+		x.words = noWords
+	}
+}
+
+// furnish gives a bare index its own parts.
+func (x *Index) furnish() {
+	x.fields, x.isBare = make([]fieldIndex, len(x.fields)), false
+	for i := range x.fields {
+		if fx, bare := &x.fields[i], &x.def.bare[i]; bare.tags != nil {
+			fx.tags = newTagIndex()
+			fx.tags.work = &x.work
+		} else if bare.vectors != nil {
+			fx.vectors = newVectorIndex(x.def.Fields[i].Vector)
+			fx.vectors.work = &x.work
+		}
+	}
+	if x.words != nil {
+		x.words = words.New()
+		x.words.CountWork(&x.work)
+	}
 }
 
 // Definition returns what the index was made for.
@@ -77,9 +111,9 @@ func (x *Index) HasDocument(key []byte) bool {
 // A document that the FILTER rejects is removed. One with a value that does not fit its field counts as a failure,
 // and no query finds it.
 func (x *Index) Put(key []byte, doc Document) {
-	r := x.scratch
-	defer r.trim()
-	x.work.Spend(1 + len(x.fields))
+	r := newReading(x.def, &x.work)
+	defer r.release()
+	x.work.Spend(1 + len(x.fields) + len(key)/pace.StepBytes)
 	passes, err := r.admit(x.def, key, doc)
 	if !passes {
 		x.Remove(key)
@@ -87,6 +121,9 @@ func (x *Index) Put(key []byte, doc Document) {
 	}
 	n, ok := x.keys.find(key)
 	if !ok {
+		if x.isBare {
+			x.furnish()
+		}
 		n = x.keys.add(x.now, key)
 	}
 	if err != nil {
@@ -97,18 +134,22 @@ func (x *Index) Put(key []byte, doc Document) {
 	x.failures.remove(x.now, n)
 	x.docs = x.docs.put(x.now, n, true)
 	for i := range x.fields {
-		x.fields[i].set(x.now, n, &x.def.Fields[i], &r.fields[i])
+		x.setField(i, n, &r.fields[i])
 	}
 	if x.def.scorePath >= 0 {
 		x.scores.set(x.now, n, []float64{r.score})
 	}
 	if x.words != nil {
-		x.texts = r.appendTexts(x.texts[:0], x.def)
-		x.words.Put(n, x.def.schema, r.language, x.texts)
-		if clear(x.texts); cap(x.texts) > 1024 {
-			x.texts = nil
-		}
+		r.texts = r.appendTexts(r.texts[:0], x.def)
+		x.words.Put(n, x.def.schema, r.language, r.texts)
 	}
+}
+
+func (x *Index) setField(i int, doc uint32, v *fieldValues) {
+	fx := &x.fields[i]
+	fx.mostTaken = max(fx.mostTaken, v.taken)
+	fx.set(x.now, doc, &x.def.Fields[i], v)
+	x.work.Spend((8*len(v.numbers) + len(v.sortText)) / pace.StepBytes)
 }
 
 // Fill calls put, whose calls of Put are then cheaper. It ends with a step that takes a time for each key.
@@ -116,16 +157,52 @@ func (x *Index) Put(key []byte, doc Document) {
 func (x *Index) Fill(put func()) {
 	x.keys.isFilling = true
 	put()
-	x.keys.endFilling(x.now)
+	x.keys.endFilling(x.now, &x.work)
 }
 
 // Remove forgets a key. It need not be there.
 func (x *Index) Remove(key []byte) {
-	if n, ok := x.keys.find(key); ok {
-		x.work.Spend(1 + len(x.fields))
+	n, ok := x.keys.find(key)
+	switch {
+	case !ok:
+	case x.keys.buckets == 1:
+		x.makeBare()
+	default:
+		x.work.Spend(1 + len(x.fields) + len(key)/pace.StepBytes)
 		x.clear(n)
 		x.failures.remove(x.now, n)
 		x.keys.remove(x.now, n)
+		for x.keys.isSparse() {
+			x.move(x.keys.moveLast(x.now))
+		}
+	}
+}
+
+// move gives all values of a document to a free number. This keeps the numbers dense, so that removed documents leave
+// no half-empty pages. Each move lowers the number of a document by a ninth or more, so no document moves often.
+func (x *Index) move(from, to uint32) {
+	x.work.Spend(4 + 2*len(x.fields))
+	if !x.docs.has(from) {
+		x.failures.move(x.now, from, to)
+		return
+	}
+	x.docs = x.docs.move(x.now, from, to)
+	x.scores.move(x.now, from, to)
+	for i := range x.fields {
+		fx := &x.fields[i]
+		if fx.tags != nil {
+			fx.tags.move(x.now, from, to)
+		} else if fx.vectors != nil {
+			fx.vectors.move(x.now, from, to)
+		}
+		more, _ := fx.numbers.more.get(from)
+		fx.numbers.move(x.now, from, to)
+		fx.sorted.move(x.now, from, to)
+		fx.missing = fx.missing.move(x.now, from, to)
+		x.work.Spend(len(more) / 128)
+	}
+	if x.words != nil {
+		x.words.Move(from, to)
 	}
 }
 
@@ -136,7 +213,7 @@ func (x *Index) clear(n uint32) {
 	}
 	x.docs = x.docs.without(x.now, n)
 	for i := range x.fields {
-		x.fields[i].set(x.now, n, &x.def.Fields[i], &fieldValues{isPresent: true})
+		x.setField(i, n, &fieldValues{isPresent: true})
 	}
 	x.scores.set(x.now, n, nil)
 	if x.words != nil {
@@ -179,7 +256,9 @@ func (x *Index) Freeze() *Index {
 		return x
 	}
 	frozen := *x
-	frozen.now, frozen.scratch, frozen.texts, frozen.work = 0, nil, nil, pace.Meter{}
+	if frozen.now, frozen.work = 0, (pace.Meter{}); x.isBare {
+		return &frozen
+	}
 	frozen.fields = slices.Clone(x.fields)
 	for i := range frozen.fields {
 		frozen.fields[i].freeze()

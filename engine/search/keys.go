@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
+
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 )
 
 // keySeed keeps clients from choosing keys that collide. Nothing is ever read in the order of hashes, so neither a
@@ -89,7 +91,7 @@ func (t *keyTable) add(now epoch, key []byte) uint32 {
 }
 
 // endFilling makes the buckets for all keys at once. No bucket is split, and the cache misses of a page overlap.
-func (t *keyTable) endFilling(now epoch) {
+func (t *keyTable) endFilling(now epoch, work *pace.Meter) {
 	t.isFilling, t.buckets = false, t.numbers.end
 	heads := make([]uint32, t.buckets)
 	var links [pageSize]link
@@ -105,13 +107,26 @@ func (t *keyTable) endFilling(now epoch) {
 		for i := range count {
 			t.links.set(now, first+i, links[i])
 		}
+		work.Spend(int(count) / 4)
 	}
 	for bucket, head := range heads {
-		t.heads.set(now, uint32(bucket), head)
+		if t.heads.set(now, uint32(bucket), head); bucket%16 == 0 {
+			work.Spend(1)
+		}
 	}
 }
 
 func (t *keyTable) remove(now epoch, doc uint32) {
+	t.unlink(now, doc)
+	t.names.remove(now, doc)
+	t.numbers.release(doc)
+	t.numbers.trim()
+	t.buckets--
+	t.spread(now, t.buckets)
+}
+
+// unlink takes a document out of its bucket, and returns the hash of its key.
+func (t *keyTable) unlink(now epoch, doc uint32) (hash uint32) {
 	l := t.links.get(doc)
 	bucket := t.bucket(l.hash)
 	if at := t.heads.get(bucket); at == doc+1 {
@@ -123,10 +138,22 @@ func (t *keyTable) remove(now epoch, doc uint32) {
 		t.links.set(now, at-1, link{l.next, t.links.get(at - 1).hash})
 	}
 	t.links.set(now, doc, link{})
-	t.names.remove(now, doc)
-	t.numbers.release(doc)
-	t.buckets--
-	t.spread(now, t.buckets)
+	return l.hash
+}
+
+// isSparse reports whether so many numbers are free that the pages of columns waste memory.
+func (t *keyTable) isSparse() bool { return t.numbers.free.len() > int(t.buckets/8) }
+
+// moveLast gives the key with the greatest number the least free one. REQUIRES: isSparse.
+func (t *keyTable) moveLast(now epoch) (from, to uint32) {
+	from = t.numbers.end - 1
+	to = t.numbers.take()
+	t.lowerFloor(now, to/blockSize, t.key(from))
+	t.push(now, to, t.unlink(now, from))
+	t.names.move(now, from, to)
+	t.numbers.release(from)
+	t.numbers.trim()
+	return from, to
 }
 
 func (t *keyTable) push(now epoch, doc, hash uint32) {

@@ -7,11 +7,22 @@ import (
 
 // numberColumn has one or more numbers for some documents.
 type numberColumn struct {
-	pages pages[numberPage]
-	more  stringColumn // the numbers after the first
-	count int64        // of all numbers
-	spare []numberPage // see writable
+	pages   pages[numberPage]
+	more    stringColumn // the numbers after the first
+	count   int64        // of all numbers
+	spare   []numberPage // see writable
+	spareAt uint32       // the page for which spare was made
+
+	// few has the first numbers while there are no pages, so that a small index does not pay for a whole one.
+	few cells[ordinal]
 }
+
+// A column takes pages when a document from maxFewNumbers on gets a number, and gives them up when all numbers are
+// those of documents below minPaged.
+const (
+	maxFewNumbers = 128
+	minPaged      = 96
+)
 
 // maxSpare is how many pages of numbers are allocated together.
 const maxSpare = 32
@@ -50,10 +61,40 @@ func (m *pageMask) remove(i uint32)   { m[i%pageSize/64] &^= 1 << (i % 64) }
 func (m *pageMask) isEmpty() bool     { return m[0]|m[1]|m[2]|m[3] == 0 }
 
 func (c *numberColumn) first(doc uint32) (float64, bool) {
-	if p := c.pages.read(doc / pageSize); p != nil && p.first[doc%pageSize] != 0 {
-		return p.first[doc%pageSize].number(), true
+	var o ordinal
+	if p := c.pages.read(doc / pageSize); p != nil {
+		o = p.first[doc%pageSize]
+	} else if doc < pageSize {
+		o = c.few.get(doc)
 	}
-	return 0, false
+	if o == 0 {
+		return 0, false
+	}
+	return o.number(), true
+}
+
+// page returns page n, which must not be changed, or nil.
+func (c *numberColumn) page(n uint32) *numberPage {
+	if n > 0 || c.few.items == nil {
+		return c.pages.read(n)
+	}
+	return c.pageOfFew()
+}
+
+// pageOfFew returns a new page with the numbers of a column that has no pages.
+func (c *numberColumn) pageOfFew() *numberPage {
+	p := &numberPage{least: math.Inf(1), greatest: math.Inf(-1)}
+	for i, o := range c.few.items {
+		if p.first[i] = o; o != 0 {
+			p.has.add(uint32(i))
+			p.widen(o.number())
+		}
+		if _, hasMore := c.more.get(uint32(i)); hasMore {
+			p.hasMore.add(uint32(i))
+			p.least, p.greatest = math.Inf(-1), math.Inf(1) // to read all lists could take long
+		}
+	}
+	return p
 }
 
 // get appends the numbers of a document.
@@ -73,9 +114,9 @@ func numberAt(b []byte) float64 { return math.Float64frombits(binary.LittleEndia
 // columns: a range that picks a few numbers of each waits mostly for the translation of their addresses.
 func (c *numberColumn) writable(now epoch, n uint32) *numberPage {
 	s := c.pages.slot(now, n)
-	if s.page == nil && c.count >= maxSpare*pageSize {
+	if s.page == nil && n >= maxSpare && c.count >= maxSpare*pageSize {
 		if len(c.spare) == 0 {
-			c.spare = make([]numberPage, maxSpare)
+			c.spare, c.spareAt = make([]numberPage, min(maxSpare, n/8)), n
 		}
 		s.made, s.page, c.spare = now, &c.spare[0], c.spare[1:]
 	}
@@ -89,10 +130,48 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	if len(numbers) == 0 && !had || had && isSame(old, oldMore, numbers) {
 		return
 	}
-	p := c.writable(now, doc/pageSize)
-	if had {
+	if c.count += int64(len(numbers)); had {
 		c.count -= int64(1 + len(oldMore)/8)
 		c.more.remove(now, doc)
+	}
+	if len(numbers) > 1 {
+		c.more.add(now, doc, packNumbers(numbers[1:]))
+	}
+	if c.pages.len() == 0 && doc < maxFewNumbers {
+		c.setFew(now, doc, numbers)
+		return
+	}
+	if c.few.items != nil {
+		*c.pages.slot(now, 0), c.few = slot[numberPage]{now, c.pageOfFew()}, cells[ordinal]{}
+	}
+	c.setPaged(now, doc, numbers, had)
+	if len(numbers) == 0 {
+		c.shrink(now)
+	}
+}
+
+func packNumbers(numbers []float64) []byte {
+	packed := make([]byte, 0, 8*len(numbers))
+	for _, n := range numbers {
+		packed = binary.LittleEndian.AppendUint64(packed, math.Float64bits(n))
+	}
+	return packed
+}
+
+func (c *numberColumn) setFew(now epoch, doc uint32, numbers []float64) {
+	switch {
+	case len(numbers) > 0:
+		c.few.set(now, doc, ordinalOf(numbers[0]))
+	case c.count == 0:
+		c.few = cells[ordinal]{}
+	default:
+		c.few.set(now, doc, 0)
+	}
+}
+
+func (c *numberColumn) setPaged(now epoch, doc uint32, numbers []float64, had bool) {
+	p := c.writable(now, doc/pageSize)
+	if had {
 		p.first[doc%pageSize] = 0
 		p.has.remove(doc)
 		p.hasMore.remove(doc)
@@ -100,7 +179,9 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 	}
 	if p.has.isEmpty() {
 		if len(numbers) == 0 {
-			c.pages.drop(now, doc/pageSize)
+			if c.pages.drop(now, doc/pageSize); doc/pageSize < c.spareAt/2 {
+				c.spare = nil
+			}
 			return
 		}
 		p.least, p.greatest = numbers[0], numbers[0]
@@ -110,20 +191,53 @@ func (c *numberColumn) set(now epoch, doc uint32, numbers []float64) {
 		p.first[doc%pageSize] = ordinalOf(numbers[0])
 	}
 	if len(numbers) > 1 {
-		more := make([]byte, 0, 8*len(numbers))
-		for _, n := range numbers[1:] {
-			more = binary.LittleEndian.AppendUint64(more, math.Float64bits(n))
-		}
 		p.hasMore.add(doc)
-		c.more.set(now, doc, more)
 	}
 	for _, n := range numbers {
 		p.widen(n)
 	}
-	c.count += int64(len(numbers))
 	if p.removals >= 32 {
 		c.measure(p, doc-doc%pageSize)
 	}
+}
+
+// shrink gives up the only page of a column if all its numbers are those of the first documents.
+func (c *numberColumn) shrink(now epoch) {
+	if c.pages.len() != blockPages || c.pages.at(1) != nil {
+		return
+	}
+	if p := c.pages.read(0); p.has[minPaged/64]>>(minPaged%64)|p.has[2]|p.has[3] == 0 {
+		for doc := range ones(p.has[:], 0) {
+			c.few.set(now, doc, p.first[doc])
+		}
+		c.pages.drop(now, 0)
+	}
+}
+
+// extend appends to the numbers of a document.
+func (c *numberColumn) extend(now epoch, doc uint32, numbers []float64) {
+	if len(numbers) == 0 {
+		return
+	}
+	if _, had := c.first(doc); !had {
+		c.set(now, doc, numbers)
+		return
+	}
+	c.more.extend(now, doc, packNumbers(numbers))
+	if c.count += int64(len(numbers)); c.few.items == nil {
+		p := c.writable(now, doc/pageSize)
+		p.hasMore.add(doc)
+		for _, n := range numbers {
+			p.widen(n)
+		}
+	}
+}
+
+// move gives the numbers of a document to one that has none.
+func (c *numberColumn) move(now epoch, from, to uint32) {
+	var room [4]float64
+	c.set(now, to, c.get(from, room[:0]))
+	c.set(now, from, nil)
 }
 
 func isSame(first float64, more []byte, numbers []float64) bool {

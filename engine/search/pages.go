@@ -1,6 +1,9 @@
 package search
 
-import "slices"
+import (
+	"math/bits"
+	"slices"
+)
 
 const (
 	pageBits   = 8
@@ -14,38 +17,88 @@ const (
 
 // epoch counts the freezes of an index, from 1. A piece that was made in an earlier epoch may be part of a frozen
 // copy, so it is copied before it is changed.
-type epoch uint64
+type epoch = uint64
 
-// pages is an array of pages that is copied on write. A copy of the struct keeps its content if all later writes
-// to the original name a later epoch. Pages stand on shelves, so that no write copies a long list of them.
-type pages[T any] struct {
-	made    epoch
-	shelves []shelf[T]
+// shelves is an array of slots, one for each page, that is copied on write. A copy of the struct keeps its content if
+// all later writes to the original name a later epoch. Slots stand on shelves, so that no write copies a long list.
+type shelves[S interface{ isEmpty() bool }] struct {
+	made epoch
+	list []shelf[S]
 }
 
-type shelf[T any] struct {
+type shelf[S any] struct {
 	made  epoch
-	slots []slot[T]
+	slots []S
 }
 
-type slot[T any] struct {
-	made  epoch
-	page  *T
-	count int // for the owner of the page. In the page itself, it would spoil a size that the allocator likes
-}
-
-// read returns page n, or nil.
-func (p *pages[T]) read(n uint32) *T {
-	if i := int(n / blockPages); i < len(p.shelves) {
-		if slots, j := p.shelves[i].slots, int(n%blockPages); j < len(slots) {
-			return slots[j].page
+// at returns slot n, which must not be changed, or nil.
+func (p *shelves[S]) at(n uint32) *S {
+	if i := int(n / blockPages); i < len(p.list) {
+		if slots, j := p.list[i].slots, int(n%blockPages); j < len(slots) {
+			return &slots[j]
 		}
 	}
 	return nil
 }
 
 // len returns a number that all pages are below.
-func (p *pages[T]) len() int { return len(p.shelves) * blockPages }
+func (p *shelves[S]) len() int { return len(p.list) * blockPages }
+
+// slot returns slot n to be changed.
+func (p *shelves[S]) slot(now epoch, n uint32) *S {
+	if p.made != now {
+		p.made, p.list = now, slices.Clone(p.list)
+	}
+	i, j := int(n/blockPages), int(n%blockPages)
+	for len(p.list) <= i {
+		p.list = append(p.list, shelf[S]{})
+	}
+	s := &p.list[i]
+	if s.made != now {
+		s.made, s.slots = now, slices.Clone(s.slots)
+	}
+	for len(s.slots) <= j {
+		s.slots = append(s.slots, *new(S))
+	}
+	return &s.slots[j]
+}
+
+// drop empties slot n, and frees the empty slots and shelves at the ends of their lists.
+func (p *shelves[S]) drop(now epoch, n uint32) {
+	*p.slot(now, n) = *new(S)
+	s := &p.list[n/blockPages]
+	s.slots = trimmed(s.slots, S.isEmpty)
+	p.list = trimmed(p.list, func(s shelf[S]) bool { return s.slots == nil })
+}
+
+// trimmed returns a list without the empty items at its end, and with no more than twice the room that it needs.
+func trimmed[T any](list []T, isEmpty func(T) bool) []T {
+	for len(list) > 0 && isEmpty(list[len(list)-1]) {
+		list = list[:len(list)-1]
+	}
+	if cap(list) > 2*len(list) {
+		return append([]T(nil), list...)
+	}
+	return list
+}
+
+// pages is an array of pages that are copied on write.
+type pages[T any] struct{ shelves[slot[T]] }
+
+type slot[T any] struct {
+	made epoch
+	page *T
+}
+
+func (s slot[T]) isEmpty() bool { return s.page == nil }
+
+// read returns page n, or nil.
+func (p *pages[T]) read(n uint32) *T {
+	if s := p.at(n); s != nil {
+		return s.page
+	}
+	return nil
+}
 
 // write returns page n to be changed. A new page is zero.
 func (p *pages[T]) write(now epoch, n uint32) *T { return p.slot(now, n).write(now) }
@@ -61,32 +114,72 @@ func (s *slot[T]) write(now epoch) *T {
 	return s.page
 }
 
-func (p *pages[T]) drop(now epoch, n uint32) { *p.slot(now, n) = slot[T]{} }
+// cells are the items of one page, copied on write. The first page has only as many as it needs, as most indexes with
+// many fields are small. Items beyond its length are zero.
+type cells[T comparable] struct {
+	made  epoch
+	items []T
+}
 
-func (p *pages[T]) slot(now epoch, n uint32) *slot[T] {
-	if p.made != now {
-		p.made, p.shelves = now, slices.Clone(p.shelves)
+func (c *cells[T]) get(n uint32) (item T) {
+	if i := int(n % pageSize); i < len(c.items) {
+		return c.items[i]
 	}
-	i, j := int(n/blockPages), int(n%blockPages)
-	for len(p.shelves) <= i {
-		p.shelves = append(p.shelves, shelf[T]{})
+	return item
+}
+
+// set changes the item of number n, which is counted from the first page.
+func (c *cells[T]) set(now epoch, n uint32, item T) {
+	if i := int(n % pageSize); i >= len(c.items) {
+		c.resize(now, 1<<bits.Len32(min(n, pageSize-1)))
+	} else if c.made != now {
+		c.resize(now, len(c.items))
 	}
-	s := &p.shelves[i]
-	if s.made != now {
-		s.made, s.slots = now, slices.Clone(s.slots)
+	var zero T
+	if c.items[n%pageSize] = item; item == zero && n < pageSize {
+		if used := c.used(); 8*used <= 3*len(c.items) {
+			c.resize(now, 1<<bits.Len(uint(used)))
+		}
 	}
-	for len(s.slots) <= j {
-		s.slots = append(s.slots, slot[T]{})
+}
+
+// used returns a number from which on all items are zero.
+func (c *cells[T]) used() int {
+	var zero T
+	n := len(c.items)
+	for n > 0 && c.items[n-1] == zero {
+		n--
 	}
-	return &s.slots[j]
+	return n
+}
+
+func (c *cells[T]) resize(now epoch, size int) {
+	items := make([]T, size)
+	copy(items, c.items)
+	c.made, c.items = now, items
 }
 
 // array has a T for each number. Those that were never set are zero, and take no memory in a page of their own.
-type array[T comparable] struct{ pages pages[[pageSize]T] }
+type array[T comparable] struct{ pages shelves[arrayPage[T]] }
+
+type arrayPage[T comparable] struct {
+	cells[T]
+	count int
+}
+
+func (p arrayPage[T]) isEmpty() bool { return p.count == 0 }
+
+// page returns the items of page n. Those beyond its length are zero.
+func (a *array[T]) page(n uint32) []T {
+	if p := a.pages.at(n); p != nil {
+		return p.items
+	}
+	return nil
+}
 
 func (a *array[T]) get(n uint32) (item T) {
-	if p := a.pages.read(n / pageSize); p != nil {
-		return p[n%pageSize]
+	if p := a.pages.at(n / pageSize); p != nil {
+		return p.get(n)
 	}
 	return item
 }
@@ -97,13 +190,21 @@ func (a *array[T]) set(now epoch, n uint32, item T) {
 	if old == item {
 		return
 	}
-	s := a.pages.slot(now, n/pageSize)
-	s.write(now)[n%pageSize] = item
+	p := a.pages.slot(now, n/pageSize)
 	if old == zero {
-		s.count++
+		p.count++
 	} else if item == zero {
-		if s.count--; s.count == 0 {
+		if p.count--; p.count == 0 {
 			a.pages.drop(now, n/pageSize)
+			return
 		}
 	}
+	p.set(now, n, item)
+}
+
+// move gives an item another number.
+func (a *array[T]) move(now epoch, from, to uint32) {
+	var zero T
+	a.set(now, to, a.get(from))
+	a.set(now, from, zero)
 }

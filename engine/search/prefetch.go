@@ -61,7 +61,7 @@ func (fx *fieldIndex) prefetch(docs []uint32) (sum uint32) {
 func (c *stringColumn) prefetch(docs []uint32) (sum uint32) {
 	for _, doc := range docs {
 		if p := c.pages.read(doc / pageSize); p != nil {
-			sum += uint32(len(p.data)) + p.spans[doc%pageSize]
+			sum += uint32(len(p.data)) + p.spans.get(doc)
 		}
 	}
 	for _, doc := range docs {

@@ -53,7 +53,7 @@ func (c *numberColumn) narrow(number int, b *block, t *numberTest, m *meter) {
 		if mask.isEmpty() {
 			continue
 		}
-		p := c.pages.read(page)
+		p := c.page(page)
 		if p == nil || p.greatest < t.low || p.least > t.high {
 			*mask = pageMask{}
 			continue
@@ -96,7 +96,7 @@ func (c *numberColumn) keep(number int, docs []uint16, t *numberTest) []uint16 {
 	}
 	var pages [blockPages]*numberPage
 	for i := range pages {
-		pages[i] = cmp.Or(c.pages.read(uint32(number*blockPages+i)), &noNumbers)
+		pages[i] = cmp.Or(c.page(uint32(number*blockPages+i)), &noNumbers)
 	}
 	var numbers [maxFew]ordinal
 	for i, doc := range docs { // alone in its loop, so that the processor fetches many at once

@@ -225,7 +225,7 @@ func (k *ranking) bound(part int, page uint32) (v SortValue) {
 		if v = (SortValue{IsSet: true, Text: p.least}); k.r.Descending {
 			v.Text = p.greatest
 		}
-	} else if p := fx.numbers.pages.read(page); p != nil && k.r.SortBy.Type == NumericField {
+	} else if p := fx.numbers.page(page); p != nil && k.r.SortBy.Type == NumericField {
 		if v = (SortValue{IsSet: true, Number: p.least}); k.r.Descending {
 			v.Number = p.greatest
 		}
@@ -238,7 +238,7 @@ func (k *ranking) visit(part int, page uint32) {
 	s, f := k.searchers[part], k.r.SortBy
 	mask := *s.found.page(page)
 	if f != nil && f.Type == NumericField && !f.isDistance && k.isFull() && k.hits[0].Sort.IsSet {
-		k.dropWorse(s.x.fields[f.position].numbers.pages.read(page), &mask)
+		k.dropWorse(s.x.fields[f.position].numbers.page(page), &mask)
 	}
 	for doc := range ones(mask[:], page*pageSize) {
 		if k.consider(part, doc); k.err != nil {

@@ -40,8 +40,8 @@ func (s Stats) Bytes() int64 {
 	return s.KeyBytes + s.TagBytes + s.NumberBytes + s.SortBytes + s.TextBytes + s.VectorBytes
 }
 
-// The memory of an index is calculated from these sizes, as the real one depends on its history. A column counts for
-// all keys, also for those without a value in it, because they share its pages.
+// The memory in Stats is calculated from these sizes. Scripts and transactions have seen it since feature level 4, so
+// the calculation must not change. For maxmemory, Index.Bytes counts.
 const (
 	bytesPerKey       = 17 // a span, a bucket, a link
 	bytesPerSpan      = 5
@@ -88,10 +88,6 @@ func (x *Index) VectorBytes(field int) int64 {
 	return 0
 }
 
-// Bytes estimates the memory of the index. Indexes with the same documents give the same number, whatever their
-// history. An empty one gives 0.
-func (x *Index) Bytes() int64 { return x.Stats().Bytes() }
-
 // Digest returns a checksum of all that the index holds. It is the same for indexes with the same documents, whatever
 // their history, so a test can compare an index with one that is made anew. It reads the whole index.
 func (x *Index) Digest() uint64 {
@@ -110,8 +106,8 @@ func (x *Index) Digest() uint64 {
 		}
 	}
 	noteNumbers := func(kind byte, field int, c *numberColumn) {
-		for page := range uint32(c.pages.len()) {
-			if p := c.pages.read(page); p != nil {
+		for page := range uint32(max(c.pages.len(), 1)) {
+			if p := c.page(page); p != nil {
 				for doc := range ones(p.has[:], page*pageSize) {
 					var list []byte
 					for _, n := range c.get(doc, nil) {
@@ -156,7 +152,7 @@ func (x *Index) Digest() uint64 {
 		})
 		for doc := range x.docs.all() {
 			for _, n := range fx.tags.get(doc, nil) {
-				note('o', i, doc, []byte(fx.tags.tags.get(n).value))
+				note('o', i, doc, []byte(fx.tags.tag(n).value))
 			}
 		}
 	}

@@ -3,40 +3,45 @@ package search
 import (
 	"bytes"
 	"iter"
+	"slices"
 )
 
-// A span is an offset in a page's data, times 256, and a length code: 0 for none, isLarge, or the length plus 1.
+// A span is a place times 256, and a code: 0 for no string; isLarge, and the place is one in the page's list of large
+// strings; or else the length plus 1, and the place is an offset in the page's data.
 const isLarge = 255
 
 // stringColumn has a run of bytes for some documents. What get returns never changes.
 type stringColumn struct {
 	pages pages[stringPage]
 	bytes int64 // the lengths of all strings
+	count int64
 }
 
 type stringPage struct {
-	least, greatest []byte
-	data            []byte // only appended to: a frozen copy of the page shares it, and reads what it had then
-	garbage         int    // bytes of data that no span names
-	count           int
-	spans           [pageSize]uint32
-	large           *[pageSize][]byte
-	largeMade       epoch
+	spans cells[uint32]
+	data  []byte // only appended to: a frozen copy of the page shares it, and reads what it had then
+	large [][]byte
+
+	least, greatest     []byte
+	largeMade           epoch
+	garbage             int32 // bytes of data that no span names
+	count               uint16
+	leastAt, greatestAt uint8
 }
 
 func (c *stringColumn) get(doc uint32) (s []byte, ok bool) {
 	if p := c.pages.read(doc / pageSize); p != nil {
-		return p.get(doc % pageSize)
+		return p.get(doc)
 	}
 	return nil, false
 }
 
-func (p *stringPage) get(i uint32) (s []byte, ok bool) {
-	switch span := p.spans[i%pageSize]; span % 256 {
+func (p *stringPage) get(doc uint32) (s []byte, ok bool) {
+	switch span := p.spans.get(doc); span % 256 {
 	case 0:
 		return nil, false
 	case isLarge:
-		return p.large[i%pageSize], true
+		return slices.Clip(p.large[span/256]), true
 	default:
 		end := span/256 + span%256 - 1
 		return p.data[span/256 : end : end], true
@@ -62,22 +67,53 @@ func (c *stringColumn) set(now epoch, doc uint32, s []byte) {
 		return
 	}
 	c.remove(now, doc)
-	p, i := c.pages.write(now, doc/pageSize), doc%pageSize
 	if len(s)+1 >= isLarge {
-		p.setLarge(now, i, bytes.Clone(s))
-		p.spans[i] = isLarge
+		s = bytes.Clone(s)
+	}
+	c.add(now, doc, s)
+}
+
+// add gives a string to a document that has none. It keeps s if that is large.
+func (c *stringColumn) add(now epoch, doc uint32, s []byte) {
+	p := c.pages.write(now, doc/pageSize)
+	if p.count++; len(s)+1 >= isLarge {
+		p.spans.set(now, doc, uint32(len(p.large)*256+isLarge))
+		p.large = append(p.ownLarge(now), s)
 	} else {
-		p.spans[i] = uint32(len(p.data)*256 + len(s) + 1)
+		if len(p.data)+len(s) > cap(p.data) || p.count == pageSize && p.garbage == 0 {
+			p.compact(now, len(s))
+		}
+		p.spans.set(now, doc, uint32(len(p.data)*256+len(s)+1))
 		p.data = append(p.data, s...)
 	}
-	c.bytes += int64(len(s))
-	if p.count++; p.count == pageSize && p.garbage == 0 {
-		p.data = bytes.Clone(p.data) // the page has filled up, and may well stay as it is
-		p.measure()
+	c.bytes, c.count = c.bytes+int64(len(s)), c.count+1
+	p.widen(doc, p.count == 1)
+}
+
+// extend appends to the string of a document, in a time that on average does not depend on the length of that string.
+// The bounds of the page are void afterwards.
+func (c *stringColumn) extend(now epoch, doc uint32, tail []byte) {
+	old, _ := c.get(doc)
+	if len(old)+1 < isLarge {
+		c.set(now, doc, append(old, tail...))
 		return
 	}
-	kept, _ := p.get(i)
-	p.widen(kept, p.count == 1)
+	p := c.pages.write(now, doc/pageSize)
+	s := &p.ownLarge(now)[p.spans.get(doc)/256]
+	if size := len(old) + len(tail); size > cap(*s) {
+		*s = append(make([]byte, 0, size+size/8), old...)
+	}
+	*s = append(*s, tail...) // a frozen copy reads only what it had
+	c.bytes += int64(len(tail))
+	p.findBounds()
+}
+
+// move gives the string of a document, if it has one, to a document that has none.
+func (c *stringColumn) move(now epoch, from, to uint32) {
+	if s, ok := c.get(from); ok {
+		c.add(now, to, s)
+		c.remove(now, from)
+	}
 }
 
 func (c *stringColumn) remove(now epoch, doc uint32) {
@@ -85,65 +121,97 @@ func (c *stringColumn) remove(now epoch, doc uint32) {
 	if !ok {
 		return
 	}
-	c.bytes -= int64(len(old))
+	c.bytes, c.count = c.bytes-int64(len(old)), c.count-1
 	if c.pages.read(doc/pageSize).count == 1 {
 		c.pages.drop(now, doc/pageSize)
 		return
 	}
-	p, i := c.pages.write(now, doc/pageSize), doc%pageSize
-	if p.spans[i] == isLarge {
-		p.setLarge(now, i, nil)
+	p := c.pages.write(now, doc/pageSize)
+	span := p.spans.get(doc)
+	p.spans.set(now, doc, 0)
+	if p.count--; span%256 == isLarge {
+		p.removeLarge(now, span/256)
 	} else {
-		p.garbage += len(old)
+		p.garbage += int32(len(old))
 	}
-	p.spans[i] = 0
-	p.count--
-	if p.garbage > len(p.data)/3+256 {
-		p.compact()
+	if uint8(doc) == p.leastAt || uint8(doc) == p.greatestAt {
 		p.measure()
-	} else if bytes.Equal(old, p.least) || bytes.Equal(old, p.greatest) {
-		p.measure()
+	}
+	if live := len(p.data) - int(p.garbage); cap(p.data) > live+live/2+64 {
+		p.compact(now, 0)
 	}
 }
 
-// measure finds the bounds anew. They then point into the present data, and keep no older array alive.
+// measure searches all strings for the bounds.
 func (p *stringPage) measure() {
 	isFirst := true
-	for i := range uint32(pageSize) {
-		if s, ok := p.get(i); ok {
-			p.widen(s, isFirst)
+	for i, span := range p.spans.items {
+		if span != 0 {
+			p.widen(uint32(i), isFirst)
 			isFirst = false
 		}
 	}
 }
 
-func (p *stringPage) widen(s []byte, isFirst bool) {
-	if isFirst {
-		p.least, p.greatest = s, s
-	} else if bytes.Compare(s, p.greatest) > 0 {
-		p.greatest = s
-	} else if bytes.Compare(s, p.least) < 0 {
-		p.least = s
+// widen makes the bounds include the string of a document.
+func (p *stringPage) widen(doc uint32, isFirst bool) {
+	s, _ := p.get(doc)
+	isGreatest := isFirst || bytes.Compare(s, p.greatest) > 0
+	if isGreatest {
+		p.greatest, p.greatestAt = s, uint8(doc)
+	}
+	if isFirst || !isGreatest && bytes.Compare(s, p.least) < 0 {
+		p.least, p.leastAt = s, uint8(doc)
 	}
 }
 
-func (p *stringPage) setLarge(now epoch, i uint32, s []byte) {
-	if p.large == nil {
-		p.large = new([pageSize][]byte)
-	} else if p.largeMade != now {
-		p.large = new(*p.large)
-	}
-	p.largeMade, p.large[i] = now, s
+// findBounds points the bounds at strings that have moved, so that they keep no older array alive.
+func (p *stringPage) findBounds() {
+	p.least, _ = p.get(uint32(p.leastAt))
+	p.greatest, _ = p.get(uint32(p.greatestAt))
 }
 
-func (p *stringPage) compact() {
-	data := make([]byte, 0, len(p.data)-p.garbage+256)
-	for i, span := range p.spans {
-		if span != 0 && span != isLarge {
-			s, _ := p.get(uint32(i))
-			p.spans[i] = uint32(len(data)*256) + span%256
-			data = append(data, s...)
+// ownLarge returns the list of large strings, to be changed.
+func (p *stringPage) ownLarge(now epoch) [][]byte {
+	if p.largeMade != now {
+		p.largeMade, p.large = now, slices.Clone(p.large)
+	}
+	return p.large
+}
+
+// removeLarge takes a string out of the list of large ones. REQUIRES: the spans have been changed in this epoch.
+func (p *stringPage) removeLarge(now epoch, at uint32) {
+	last := uint32(len(p.ownLarge(now)) - 1)
+	if at != last {
+		p.large[at] = p.large[last]
+		p.spans.items[slices.Index(p.spans.items, last*256+isLarge)] = at*256 + isLarge
+	}
+	p.large[last] = nil
+	p.large = trimmed(p.large, func(s []byte) bool { return s == nil })
+}
+
+// compact moves the strings to a new array without garbage, which has room for extra bytes. A page that has just filled
+// up gets no more than that, as it may well stay as it is.
+func (p *stringPage) compact(now epoch, extra int) {
+	size := len(p.data) - int(p.garbage) + extra
+	if p.count < pageSize || p.garbage > 0 {
+		size += size / 4
+	}
+	data := slices.Grow([]byte{}, size)
+	if p.garbage == 0 {
+		data = append(data, p.data...)
+	} else {
+		if p.spans.made != now {
+			p.spans.resize(now, len(p.spans.items))
+		}
+		for i, span := range p.spans.items {
+			if span != 0 && span%256 != isLarge {
+				s, _ := p.get(uint32(i))
+				p.spans.items[i] = uint32(len(data)*256) + span%256
+				data = append(data, s...)
+			}
 		}
 	}
 	p.data, p.garbage = data, 0
+	p.findBounds()
 }

@@ -2,14 +2,21 @@ package search
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"unsafe"
 
 	"github.com/tidwall/btree"
+
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
+	"github.com/laurocaetano/foxtail/engine/search/internal/sparse"
 )
 
-// hasSeveral stands in tagIndex.ofDoc for a document whose tags are in tagIndex.several.
-const hasSeveral = 1<<32 - 1
+// These stand in tagIndex.ofDoc for a document whose tags are in tagIndex.several.
+const (
+	hasUnordered = 1<<32 - 2 // in any order, as some were appended
+	hasSeveral   = 1<<32 - 1 // in the order of their values
+)
 
 // A field guesses the numbers of its tags once it has guessesFrom records, beside which that takes little memory.
 const (
@@ -21,10 +28,10 @@ const (
 // old value is gone when the index learns of a change.
 type tagIndex struct {
 	numbers *btree.Map[string, uint32]
-	tags    array[tag]
+	tags    sparse.Array[tag] // by number minus 1
 	ofDoc   array[uint32]
-	several stringColumn // numbers of 4 bytes, in the order of the tags' values
-	unused  numbering
+	several stringColumn // numbers of 4 bytes
+	work    *pace.Meter
 	guesses *[guessCount]uint32 // by the hash of a value, the number that it may have. Frozen copies never read it
 
 	records    int64 // pairs of a tag and a document
@@ -45,16 +52,25 @@ func newTagIndex() *tagIndex { return &tagIndex{numbers: btree.NewMap[string, ui
 
 func (x *tagIndex) freeze() *tagIndex {
 	frozen := *x
-	frozen.numbers = x.numbers.Copy()
+	frozen.numbers, frozen.work = x.numbers.Copy(), nil
 	return &frozen
 }
 
-// get appends the numbers of a document's tags, in the order of their values.
+// tag returns the tag with a number; the zero tag if there is none.
+func (x *tagIndex) tag(n uint32) tag {
+	if t := x.tags.Get(n - 1); t != nil {
+		return *t
+	}
+	return tag{}
+}
+
+// get appends the numbers of a document's tags.
 func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
 	switch n := x.ofDoc.get(doc); n {
 	case 0:
-	case hasSeveral:
-		for list, _ := x.several.get(doc); len(list) > 0; list = list[4:] {
+	case hasSeveral, hasUnordered:
+		list, _ := x.several.get(doc)
+		for into = slices.Grow(into, len(list)/4); len(list) > 0; list = list[4:] {
 			into = append(into, binary.LittleEndian.Uint32(list))
 		}
 	default:
@@ -65,9 +81,9 @@ func (x *tagIndex) get(doc uint32, into []uint32) []uint32 {
 
 // set replaces the tags of a document by values, which are in order and differ. Tags that stay are not touched.
 func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
-	if old := x.ofDoc.get(doc); len(values) == 1 && old != hasSeveral { // the usual case needs no lists
+	if old := x.ofDoc.get(doc); len(values) == 1 && old < hasUnordered { // the usual case needs no lists
 		if old != 0 {
-			if x.tags.get(old).value == string(values[0]) {
+			if x.tag(old).value == string(values[0]) {
 				return
 			}
 			x.leave(now, old, doc)
@@ -78,12 +94,20 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 	var oldRoom [16]uint32
 	var listRoom [64]byte
 	old, list := x.get(doc, oldRoom[:0]), listRoom[:0]
+	if x.ofDoc.get(doc) == hasUnordered {
+		slices.SortFunc(old, func(a, b uint32) int {
+			first := x.tag(a).value
+			x.work.Spend(1 + len(first)/pace.StepBytes)
+			return strings.Compare(first, x.tag(b).value)
+		})
+	}
 	for _, value := range values {
-		for len(old) > 0 && x.tags.get(old[0]).value < string(value) {
+		x.work.Spend(1 + len(value)/pace.StepBytes)
+		for len(old) > 0 && x.tag(old[0]).value < string(value) {
 			x.leave(now, old[0], doc)
 			old = old[1:]
 		}
-		if len(old) > 0 && x.tags.get(old[0]).value == string(value) {
+		if len(old) > 0 && x.tag(old[0]).value == string(value) {
 			list, old = binary.LittleEndian.AppendUint32(list, old[0]), old[1:]
 		} else {
 			list = binary.LittleEndian.AppendUint32(list, x.join(now, value, doc))
@@ -105,26 +129,63 @@ func (x *tagIndex) set(now epoch, doc uint32, values [][]byte) {
 	x.several.remove(now, doc)
 }
 
+// extend adds those of the values that a document does not have yet.
+func (x *tagIndex) extend(now epoch, doc uint32, values [][]byte) {
+	for _, value := range values {
+		x.work.Spend(1 + len(value)/pace.StepBytes)
+		if n, ok := x.numberOf(value); ok && (x.tag(n).only == doc+1 || x.tag(n).docs.has(doc)) {
+			continue
+		}
+		var room [8]byte
+		n, old, tail := x.join(now, value, doc), x.ofDoc.get(doc), room[:0]
+		if old == 0 {
+			x.ofDoc.set(now, doc, n)
+			continue
+		}
+		if old < hasUnordered {
+			tail = binary.LittleEndian.AppendUint32(tail, old)
+		}
+		x.several.extend(now, doc, binary.LittleEndian.AppendUint32(tail, n))
+		x.ofDoc.set(now, doc, hasUnordered)
+	}
+}
+
+// move gives the tags of a document to one that has none.
+func (x *tagIndex) move(now epoch, from, to uint32) {
+	var room [16]uint32
+	for _, n := range x.get(from, room[:0]) {
+		if t := x.tags.Edit(now, n-1); t.docs == nil {
+			t.only = to + 1
+		} else {
+			t.docs = t.docs.move(now, from, to)
+		}
+		x.work.Spend(1)
+	}
+	x.ofDoc.move(now, from, to)
+	x.several.move(now, from, to)
+}
+
 // join gives a document a tag that it does not have, and returns the tag's number.
 func (x *tagIndex) join(now epoch, value []byte, doc uint32) uint32 {
 	x.records++
+	x.work.Spend(2)
 	n, ok := x.numberOf(value)
 	if !ok {
 		t := tag{value: string(value), only: doc + 1}
-		n = x.unused.take() + 1
+		n = x.tags.Free() + 1
 		x.numbers.Set(t.value, n)
-		x.tags.set(now, n, t)
+		*x.tags.Edit(now, n-1) = t
 		x.valueBytes += int64(len(value))
 		return n
 	}
-	t := x.tags.get(n)
+	t := x.tag(n)
 	before := t.docs
 	if t.docs == nil {
 		t.docs, t.only = t.docs.with(now, t.only-1), 0
 		x.shared++
 	}
 	if t.docs = t.docs.with(now, doc); t.docs != before {
-		x.tags.set(now, n, t)
+		*x.tags.Edit(now, n-1) = t
 	}
 	return n
 }
@@ -139,7 +200,7 @@ func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 		x.guesses = new([guessCount]uint32)
 	}
 	guess := &x.guesses[hashOf(value)%guessCount]
-	if t := x.tags.get(*guess); t.docs != nil && t.value == text {
+	if t := x.tag(*guess); t.docs != nil && t.value == text {
 		return *guess, true
 	}
 	if n, ok = x.numbers.Get(text); ok {
@@ -149,12 +210,14 @@ func (x *tagIndex) numberOf(value []byte) (n uint32, ok bool) {
 }
 
 func (x *tagIndex) leave(now epoch, n, doc uint32) {
-	x.records--
-	t := x.tags.get(n)
+	if x.records--; x.records < guessesFrom/2 {
+		x.guesses = nil
+	}
+	x.work.Spend(2)
+	t := x.tag(n)
 	if t.docs == nil {
 		x.numbers.Delete(t.value)
-		x.tags.set(now, n, tag{})
-		x.unused.release(n - 1)
+		x.tags.Delete(now, n-1)
 		x.valueBytes -= int64(len(t.value))
 		return
 	}
@@ -164,13 +227,13 @@ func (x *tagIndex) leave(now epoch, n, doc uint32) {
 		x.shared--
 	}
 	if t.docs != before {
-		x.tags.set(now, n, t)
+		*x.tags.Edit(now, n-1) = t
 	}
 }
 
 func (x *tagIndex) find(value string) (tag, bool) {
 	n, ok := x.numbers.Get(value)
-	return x.tags.get(n), ok
+	return x.tag(n), ok
 }
 
 // ascend visits the values that begin with prefix in their order, until visit returns false.

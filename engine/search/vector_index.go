@@ -3,6 +3,7 @@ package search
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
 
@@ -16,8 +17,9 @@ type vectorIndex struct {
 	store   *vectors.Store
 	slots   numbering
 	firsts  array[uint32] // by document: its first slot plus 1
-	owners  array[owner]  // by slot
+	owners  ownerTable
 	scratch []float32
+	work    *pace.Meter
 }
 
 type owner struct {
@@ -54,6 +56,7 @@ func (x *vectorIndex) add(now epoch, doc uint32, numbers []float64) bool {
 		if !toFloats(x.scratch, vector) {
 			return false
 		}
+		x.work.Spend(2 + x.dim/32)
 		slot := x.slots.take()
 		x.owners.set(now, slot, owner{doc, x.firsts.get(doc)})
 		if x.firsts.set(now, doc, slot+1); x.store.Set(slot, x.scratch) != nil {
@@ -67,6 +70,7 @@ func (x *vectorIndex) clear(now epoch, doc uint32) {
 	for at := x.firsts.get(doc); at != 0; {
 		slot := at - 1
 		at = x.owners.get(slot).next
+		x.work.Spend(2)
 		x.store.Clear(slot)
 		x.owners.set(now, slot, owner{})
 		x.slots.release(slot)
@@ -76,7 +80,7 @@ func (x *vectorIndex) clear(now epoch, doc uint32) {
 
 func (x *vectorIndex) freeze() *vectorIndex {
 	frozen := *x
-	frozen.store, frozen.scratch = x.store.Clone(), nil
+	frozen.store, frozen.scratch, frozen.work = x.store.Clone(), nil, nil
 	return &frozen
 }
 
@@ -85,11 +89,11 @@ func (x *vectorIndex) slotsOf(docs selection) *vectors.Bitmap {
 	slots := vectors.NewBitmap(x.store.Slots())
 	hasSeveral := x.store.Len() > x.docs.len()-x.outsized.len()
 	for page, mask := range docs.pages {
-		firsts := x.firsts.pages.read(page)
-		if firsts == nil {
-			continue
-		}
+		firsts := x.firsts.page(page)
 		for i := range ones(mask[:], 0) {
+			if int(i) >= len(firsts) {
+				break
+			}
 			for at := firsts[i]; at != 0; at = x.owners.get(at - 1).next {
 				if slots.Set(at - 1); !hasSeveral {
 					break

@@ -78,14 +78,38 @@ func (p *postings) add(e posting, now epoch) {
 	r.list = slices.Insert(r.list, at, e)
 }
 
-// remove drops a document that p has.
+// remove drops a document that p has. Runs stay at least half full, and two neighbors have more than half of maxRun.
 func (p *postings) remove(doc uint32, now epoch) {
 	p.count--
 	r, i, at := p.edit(doc, now)
 	r.list = slices.Delete(r.list, at, at+1)
-	if len(r.list) == 0 {
-		p.runs = slices.Delete(p.runs, i, i+1)
-	} else if len(r.list) < cap(r.list)/4 {
-		r.list = slices.Clone(r.list)
+	switch size := len(r.list); {
+	case size == 0:
+		p.dropRun(i)
+	case i > 0 && size+len(p.runs[i-1].list) <= maxRun/2:
+		p.runs[i-1] = run{slices.Concat(p.runs[i-1].list, r.list), now}
+		p.dropRun(i)
+	case i+1 < len(p.runs) && size+len(p.runs[i+1].list) <= maxRun/2:
+		r.list = slices.Concat(r.list, p.runs[i+1].list)
+		p.dropRun(i + 1)
+	case cap(r.list) > 2*size:
+		r.list = append(make([]posting, 0, size+size/4), r.list...)
 	}
+}
+
+func (p *postings) dropRun(i int) {
+	if p.runs = slices.Delete(p.runs, i, i+1); cap(p.runs) > 2*len(p.runs) {
+		p.runs = slices.Clone(p.runs)
+	}
+}
+
+// move replaces a document that p has by one that it does not have.
+func (p *postings) move(from uint32, to posting, now epoch) {
+	if p.count == 1 {
+		r, _, _ := p.edit(from, now)
+		r.list[0] = to
+		return
+	}
+	p.remove(from, now)
+	p.add(to, now)
 }

@@ -198,15 +198,15 @@ func (q *Query) expand(n *query.Node, mask query.Mask, parts []*Index) (terms []
 // visit calls yield, until that returns false, with each document that has a word in a field of mask.
 func (q *Query) visit(x *Index, number uint32, mask query.Mask, yield func(doc uint32) bool) {
 	short := shortMask(mask)
-	for _, run := range x.words.get(number).runs {
+	for _, run := range x.words.Get(number).runs {
 		if !q.spend(1 + len(run.list)/8) {
 			return
 		}
 		for _, p := range run.list {
 			common := p.fields & short
 			if common == laterFields {
-				r := x.records.get(p.doc)
-				if i, _ := r.find(number); !r.use(i).isIn(mask) {
+				q.spend(8)
+				if l, i, _ := x.records.Get(p.doc).at(number); !l.use(i).isIn(mask) {
 					continue
 				}
 			}

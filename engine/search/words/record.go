@@ -2,24 +2,57 @@ package words
 
 import (
 	"encoding/binary"
+	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
 // record has all that the index knows of a document. What it points to never changes.
 type record struct {
-	entries []entry // in the order of the numbers of their words
-	data    []byte  // for each entry: varints of the two halves of its mask, its count, and the steps between positions
+	list             // its data ends with the fieldEnds of the document
+	over    *overlay // nil unless texts were appended (extend.go)
+	content uint64   // a hash of the texts and the language; 0: unknown
 
 	length    uint32 // the number of words, each times the weight of its field
 	maxCount  uint32 // the greatest count of an entry
 	positions uint32
-	isPresent bool
+}
+
+// list has the uses of words by one document.
+type list struct {
+	entries []entry // in the order of the numbers of their words
+	data    []byte  // for each entry: varints of the two halves of its mask, its count, and the steps between positions
 }
 
 type entry struct {
 	word uint32
 	end  uint32 // of its part of data
+}
+
+// overlay has the entries that replace or complete those of a record, so that appending a text need not copy them all.
+type overlay struct {
+	list
+	ends        fieldEnds
+	field       int // list has all words of the fields after this one
+	words, size int // entries and bytes of the record with its overlay
+}
+
+// fieldEnds has two varints for each field with a value, in order: its number and its last position.
+type fieldEnds []byte
+
+func (e fieldEnds) with(field int, end uint32) fieldEnds {
+	return binary.AppendUvarint(binary.AppendUvarint(e, uint64(field)), uint64(end))
+}
+
+func (e fieldEnds) all(yield func(field int, end uint32) bool) {
+	for len(e) > 0 {
+		field, n := binary.Uvarint(e)
+		end, m := binary.Uvarint(e[n:])
+		if e = e[n+m:]; !yield(int(field), uint32(end)) {
+			return
+		}
+	}
 }
 
 // use is how one document has one word.
@@ -29,24 +62,40 @@ type use struct {
 	positions []byte
 }
 
-// find returns the index of the entry of a word.
-func (r *record) find(word uint32) (int, bool) {
-	low, high := 0, len(r.entries)
+func (u use) isIn(m query.Mask) bool { return u.fields.And(m) != query.Mask{} }
+
+func (u use) appendHead(data []byte) []byte {
+	for _, v := range [...]uint64{u.fields[0], u.fields[1], uint64(u.count)} {
+		data = binary.AppendUvarint(data, v)
+	}
+	return data
+}
+
+// find returns the index of the entry of a word, or where it would be.
+func (l *list) find(word uint32) (int, bool) {
+	low, high := 0, len(l.entries)
 	for low < high {
-		if mid := int(uint(low+high) / 2); r.entries[mid].word < word {
+		if mid := int(uint(low+high) / 2); l.entries[mid].word < word {
 			low = mid + 1
 		} else {
 			high = mid
 		}
 	}
-	return low, low < len(r.entries) && r.entries[low].word == word
+	return low, low < len(l.entries) && l.entries[low].word == word
 }
 
-func (r *record) use(i int) use {
-	data := r.data[:r.entries[i].end]
-	if i > 0 {
-		data = data[r.entries[i-1].end:]
+// start returns where the data of entry i begins. With len(l.entries), that is the size of all.
+func (l *list) start(i int) int {
+	if i == 0 {
+		return 0
 	}
+	return int(l.entries[i-1].end)
+}
+
+func (l *list) size() int { return l.start(len(l.entries)) }
+
+func (l *list) use(i int) use {
+	data := l.data[l.start(i):l.entries[i].end]
 	var head [3]uint64
 	for j := range head {
 		v, n := binary.Uvarint(data)
@@ -55,4 +104,71 @@ func (r *record) use(i int) use {
 	return use{query.Mask{head[0], head[1]}, uint32(head[2]), data}
 }
 
-func (u use) isIn(m query.Mask) bool { return u.fields.And(m) != query.Mask{} }
+// merged returns a list with the entries of top, and those of l for other words. Its data has room for extra bytes.
+func (l *list) merged(top *list, extra int, work *pace.Meter) (m list) {
+	words, size := len(l.entries)+len(top.entries), l.size()+top.size()
+	for _, e := range top.entries {
+		if i, has := l.find(e.word); has {
+			words, size = words-1, size-(l.start(i+1)-l.start(i))
+		}
+		work.Spend(1)
+	}
+	m = list{make([]entry, 0, words), make([]byte, 0, size+extra)}
+	next := 0
+	for j, e := range top.entries {
+		i, has := l.find(e.word)
+		m.take(l, next, i, work)
+		m.take(top, j, j+1, work)
+		if next = i; has {
+			next++
+		}
+	}
+	m.take(l, next, len(l.entries), work)
+	return m
+}
+
+// take appends a range of the entries of another list.
+func (l *list) take(from *list, first, end int, work *pace.Meter) {
+	shift := uint32(len(l.data) - from.start(first))
+	l.data = pace.Append(work, l.data, from.data[from.start(first):from.start(end)])
+	for entries := range slices.Chunk(from.entries[first:end], 4096) {
+		for _, e := range entries {
+			l.entries = append(l.entries, entry{e.word, e.end + shift})
+		}
+		work.Spend(len(entries) / 128)
+	}
+}
+
+// at returns the list and the index of the entry of a word.
+func (r *record) at(word uint32) (l *list, i int, ok bool) {
+	if r.over != nil {
+		if i, ok = r.over.find(word); ok {
+			return &r.over.list, i, true
+		}
+	}
+	i, ok = r.find(word)
+	return &r.list, i, ok
+}
+
+// counts returns the number of the document's words and the size of their entries.
+func (r *record) counts() (words, size int) {
+	if r.over != nil {
+		return r.over.words, r.over.size
+	}
+	return len(r.entries), r.size()
+}
+
+func (r *record) fieldEnds() fieldEnds {
+	if r.over != nil {
+		return r.over.ends
+	}
+	return r.data[r.size():]
+}
+
+// flatten merges the overlay into the record.
+func (r *record) flatten(work *pace.Meter) {
+	if o := r.over; o != nil {
+		r.list, r.over = r.merged(&o.list, len(o.ends), work), nil
+		r.data = append(r.data, o.ends...)
+	}
+}

@@ -159,7 +159,7 @@ var noRecord record
 func (s *Search) look(doc uint32) {
 	s.held = 0
 	s.looks++
-	if s.doc, s.record = doc, s.x.records.get(doc); s.record == nil {
+	if s.doc, s.record = doc, s.x.records.Get(doc); s.record == nil {
 		s.record = &noRecord
 	}
 }
@@ -169,16 +169,16 @@ func (s *Search) look(doc uint32) {
 func (s *Search) hits(st *step) []hit {
 	state, r := &s.states[st.number], s.record
 	state.hits = state.hits[:0]
-	add := func(k known, i int) {
-		if u := r.use(i); u.isIn(st.terms[k.term].mask) {
+	add := func(k known, u use) {
+		if u.isIn(st.terms[k.term].mask) {
 			state.hits = append(state.hits, hit{k.term, u})
 		}
 	}
-	if state.sorted == nil || len(r.entries) > 8*len(state.sorted) {
+	if state.sorted == nil || r.over != nil || len(r.entries) > 8*len(state.sorted) {
 		s.spend(1 + len(state.known))
 		for _, k := range state.known {
-			if i, ok := r.find(k.word); ok {
-				add(k, i)
+			if l, i, ok := r.at(k.word); ok {
+				add(k, l.use(i))
 			}
 		}
 		return state.hits
@@ -190,7 +190,7 @@ func (s *Search) hits(st *step) []hit {
 			i++
 		}
 		if i < len(r.entries) && r.entries[i].word == k.word {
-			add(k, i)
+			add(k, r.use(i))
 		}
 	}
 	slices.SortFunc(state.hits, func(a, b hit) int { return a.term - b.term })

@@ -64,10 +64,10 @@ func searchIn(q *Query, x *Index) (*Search, *roaring.Bitmap, error) {
 			return s.Match(n)
 		}
 		docs := roaring.New()
-		for doc := range uint32(len(x.records.list) * pageSize) {
-			r := x.records.get(doc)
+		for doc := range x.records.End() {
+			r := x.records.Get(doc)
 			isOut := n.Kind == query.Or || n.Kind == query.None || n.Kind == query.Tag && doc%2 == 1
-			if r != nil && r.isPresent && !isOut {
+			if r != nil && !isOut {
 				docs.Add(doc)
 			}
 		}

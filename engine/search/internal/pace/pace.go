@@ -4,6 +4,7 @@ package pace
 import (
 	"cmp"
 	"slices"
+	"unicode/utf8"
 )
 
 const (
@@ -64,4 +65,17 @@ func Sort[T cmp.Ordered](list []T, spend func(steps int)) {
 		}
 		return cmp.Compare(a, b)
 	})
+}
+
+// Cut returns about Piece bytes of a text, and the rest. It cuts no character of UTF-8.
+func Cut(text []byte) (piece, rest []byte) {
+	if len(text) <= Piece {
+		return text, nil
+	}
+	for end := Piece; end > Piece-utf8.UTFMax; end-- {
+		if utf8.RuneStart(text[end]) {
+			return text[:end], text[end:]
+		}
+	}
+	return text[:Piece], text[Piece:]
 }

@@ -1,0 +1,154 @@
+package search
+
+// Change says what a command has done to the values at a path of a document.
+type Change uint8
+
+const (
+	Unchanged     Change = iota
+	Replaced             // anything may have changed
+	ElementsAdded        // the only match is an array, which has new elements at its end
+	MatchesAdded         // there were two matches or more, and there are new ones behind them
+)
+
+// Growing is a Document that can have ElementsAdded and MatchesAdded.
+type Growing interface {
+	// Added appends the new elements or matches at a path. count and size bound the number and the bytes of all values
+	// there, the old ones included.
+	Added(path int, into []Value) (added []Value, count, size int)
+}
+
+// Update has the same result as Put, but reads and indexes only what has changed. changes has an entry for each of
+// Definition.Paths. If the index has the key, it must have the document as it was before these changes. Where changes
+// has only Unchanged and Replaced, the index may also have some of the changes already.
+func (x *Index) Update(key []byte, doc Document, changes []Change) {
+	n, ok := x.keys.find(key)
+	if !ok || !x.update(n, doc, changes) {
+		x.Put(key, doc)
+	}
+}
+
+// update changes some fields of a document. If it returns false, it has changed nothing, and Put must decide.
+func (x *Index) update(n uint32, doc Document, changes []Change) bool {
+	d, changed := x.def, 0
+	x.work.Spend(1 + len(x.fields)/16)
+	for path, change := range changes {
+		if change != Unchanged {
+			if changed++; d.uses[path].isGlobal {
+				return false
+			}
+		}
+	}
+	if changed == 0 || !x.docs.has(n) {
+		return changed == 0
+	}
+	u := updating{reading: newReading(d, &x.work), x: x, doc: doc, changes: changes}
+	defer u.release()
+	for _, i := range d.texts {
+		change := changes[d.Fields[i].PathIndex]
+		u.replacesTexts = u.replacesTexts || change == Replaced || change != Unchanged && d.NoFreqs
+	}
+	if !u.read() {
+		return false
+	}
+	u.apply(n)
+	return true
+}
+
+// updating is one call of update.
+type updating struct {
+	*reading
+	x       *Index
+	doc     Document
+	changes []Change
+
+	replacesTexts bool // the text fields share one record, so all are read if one is replaced
+}
+
+// changeOf returns how a field is to be read.
+func (u *updating) changeOf(f *Field) Change {
+	change := u.changes[f.PathIndex]
+	if u.replacesTexts && f.Type == TextField && !f.NoIndex || f.Type == VectorField && change == ElementsAdded {
+		return Replaced
+	}
+	return change
+}
+
+// read reads the changed fields, and reports whether the document certainly still fits. The unchanged fields count
+// towards maxReading with the most that they have taken of any document.
+func (u *updating) read() bool {
+	d, taken := u.x.def, 0
+	for i := range d.Fields {
+		f, v := &d.Fields[i], &u.fields[i]
+		switch u.changeOf(f) {
+		case Unchanged:
+			taken += u.x.fields[i].mostTaken
+			continue
+		case Replaced:
+			if u.readField(d, f, u.doc, v) != nil {
+				return false
+			}
+		default:
+			if !u.readAdded(f, v) {
+				return false
+			}
+		}
+		taken += v.taken
+	}
+	return taken <= maxReading
+}
+
+// readAdded reads the new values of a field. It sets v.taken to a bound for all values.
+func (u *updating) readAdded(f *Field, v *fieldValues) bool {
+	var count, size int
+	u.values, count, size = u.doc.(Growing).Added(f.PathIndex, u.values[:0])
+	if v.reset(); checkEach(f, u.values) != nil || u.readValues(f, u.values, v) != nil {
+		return false
+	}
+	switch v.taken = 2*valueBytes*count + size; {
+	case f.Type == TagField && f.Separator != 0:
+		v.taken += valueBytes * size
+	case f.Type == VectorField:
+		v.taken += 8 * count * int(min(f.Vector.Dim, MaxElements))
+		return int64(count)*min(int64(f.Vector.Dim), MaxElements+1) <= MaxElements
+	}
+	return true
+}
+
+func (u *updating) apply(n uint32) {
+	x, d := u.x, u.x.def
+	for i := range d.Fields {
+		switch f, v := &d.Fields[i], &u.fields[i]; u.changeOf(f) {
+		case Unchanged:
+		case Replaced:
+			x.setField(i, n, v)
+		default:
+			x.extendField(i, n, v)
+		}
+	}
+	if u.replacesTexts {
+		u.texts = u.appendTexts(u.texts[:0], d)
+		x.words.Put(n, d.schema, u.languageOf(d, u.doc), u.texts)
+		return
+	}
+	for number, i := range d.texts {
+		if u.changeOf(&d.Fields[i]) != Unchanged {
+			x.words.Extend(n, d.schema, u.languageOf(d, u.doc), number, u.fields[i].strings)
+		}
+	}
+}
+
+// extendField appends values to a field, except for their words.
+func (x *Index) extendField(i int, doc uint32, v *fieldValues) {
+	fx, f := &x.fields[i], &x.def.Fields[i]
+	switch fx.mostTaken = max(fx.mostTaken, v.taken); {
+	case fx.tags != nil:
+		fx.tags.extend(x.now, doc, v.strings)
+	case fx.vectors != nil:
+		fx.vectors.extend(x.now, doc, v.numbers)
+	case f.Type == NumericField, f.Type == GeoField:
+		fx.numbers.extend(x.now, doc, v.numbers)
+	}
+	if _, had := fx.sorted.get(doc); v.hasSort && !had {
+		fx.sorted.set(x.now, doc, v.sortText)
+	}
+}

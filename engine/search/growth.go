@@ -1,0 +1,155 @@
+package search
+
+import (
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// Content sums up the values that a write puts at a path, so that the growth of any number of indexes can be estimated
+// from one look at them.
+type Content struct {
+	strings, size int64 // and their bytes
+	others        int64 // numbers and booleans
+	cuts          int64 // bytes that are neither letters nor digits, each of which might separate tags
+	census        words.Census
+
+	scans bool
+	work  pace.Meter
+}
+
+// NewContent returns an empty Content. If scans is false, it does not look into strings, and serves only paths for
+// which Definition.Scans is false. work is as in Index.OnWork.
+func NewContent(scans bool, work func(steps int)) Content {
+	return Content{scans: scans, work: pace.Meter{Report: work}}
+}
+
+func isAlphanumeric(b byte) bool { return b|0x20-'a' < 26 || b-'0' < 10 }
+
+// AddString counts a string, which must stay valid until Done.
+func (c *Content) AddString(text []byte) {
+	c.strings, c.size = c.strings+1, c.size+int64(len(text))
+	if c.work.Spend(1); !c.scans || c.size > maxReading { // no index takes more
+		return
+	}
+	c.census.Add(text, &c.work)
+	for i, b := range text {
+		if c.cuts += int64(bit(!isAlphanumeric(b))); i%pace.Piece == pace.Piece-1 {
+			c.work.Spend(pace.Piece / 128)
+		}
+	}
+}
+
+// AddOther counts a number or a boolean.
+func (c *Content) AddOther() {
+	c.others++
+	c.work.Spend(1)
+}
+
+// AddValues counts the values of a Document, with the elements of arrays.
+func (c *Content) AddValues(values []Value) {
+	for i := range values {
+		switch v := &values[i]; v.Kind {
+		case String:
+			c.AddString(v.Text)
+		case Number, Bool:
+			c.AddOther()
+		case Array:
+			c.AddValues(v.Elems)
+		}
+	}
+}
+
+// Done lets go of the strings.
+func (c *Content) Done() { c.census.Done() }
+
+// maxContent bounds each figure of a Content that is added to another. No index takes as much of one document.
+const maxContent = maxReading
+
+// Add counts another Content so many times. If these are copies, they have no words that the first one lacks.
+func (c *Content) Add(o *Content, times int, areCopies bool) {
+	add := func(sum *int64, n int64) { *sum += min(n*int64(min(times, maxContent)), maxContent) }
+	add(&c.strings, o.strings)
+	add(&c.size, o.size)
+	add(&c.others, o.others)
+	add(&c.cuts, o.cuts)
+	if add(&c.census.Words, o.census.Words); areCopies {
+		times = min(times, 1)
+	}
+	add(&c.census.Distinct, o.census.Distinct)
+	add(&c.census.Size, o.census.Size)
+}
+
+// Scans reports whether the growth for the values at a path depends on the words or tags in them.
+func (d *Definition) Scans(path int) bool {
+	for _, i := range d.uses[path].fields {
+		if f := &d.Fields[i]; !f.NoIndex && (f.Type == TextField || f.Type == TagField && f.Separator != 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// Growth returns an upper estimate of what values at a path add to Index.Bytes, beside KeyGrowth.
+func (d *Definition) Growth(path int, c *Content) (n int64) {
+	const firstPages = 2*columnBytes + blockSize/8 // of a sparse column
+	values, size := min(c.strings+c.others, maxContent), min(c.size, maxContent)
+	if values == 0 {
+		return 0
+	}
+	for _, i := range d.uses[path].fields {
+		switch f := &d.Fields[i]; {
+		case f.Type == NumericField, f.Type == GeoField:
+			n += firstPages + numberPageBytes + stringPageBytes + values*10
+		case f.Type == VectorField:
+			n += firstPages + d.bare[i].vectors.growth(c.strings+c.others/max(int64(f.Vector.Dim), 1)+1)
+		case f.NoIndex:
+		case f.Type == TextField:
+			n += c.census.Memory(!f.NoStem)
+		case f.Type == TagField:
+			tags := values
+			if isAlphanumeric(f.Separator) {
+				tags += size
+			} else if f.Separator != 0 {
+				tags += c.cuts
+			}
+			n += firstPages + smallPageBytes + stringPageBytes + size*7/4 +
+				min(tags, maxReading/valueBytes)*(setBytes+2*chunkBytes+5*setRecordBytes) // more than a new tag
+		}
+		if f := &d.Fields[i]; f.Sortable && f.Type != NumericField {
+			n += firstPages + stringPageBytes + 2*size // lower case may be longer
+		}
+	}
+	return n
+}
+
+// KeyGrowth returns an upper estimate of what a key adds to Index.Bytes without any values, also if it does not fit.
+func (d *Definition) KeyGrowth(key []byte) int64 {
+	const (
+		perKey   = indexBytes + 4*columnBytes + 4*stringPageBytes + 2*numberPageBytes + words.DocumentMemory
+		perField = fieldBytes + vectorBytes + setBytes + 2*chunkBytes + 64 // and its share of the other documents' pages
+	)
+	return perKey + int64(len(key))*5/4 + int64(len(d.Fields))*perField + d.vectorFieldBytes
+}
+
+// Selects reports whether the values at a path decide whether, or in which language, the other values are indexed.
+func (d *Definition) Selects(path int) bool {
+	return d.uses[path].isGlobal && (d.filter != nil || path == d.languagePath)
+}
+
+// Refuses reports whether the values of a document at a path do not fit their fields, so that a change of them may bring
+// all its other values into the index. work is as in Index.OnWork.
+func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func(steps int)) bool {
+	r := newReading(d, nil)
+	defer r.release()
+	r.own.Report, r.work = work, &r.own
+	for _, i := range d.uses[path].fields {
+		f := &d.Fields[i]
+		if onlyVectors && f.Type != VectorField || !d.JSON && (f.Type == TextField || f.Type == TagField) {
+			continue
+		}
+		if r.readField(d, f, doc, &r.fields[i]) != nil {
+			return true
+		}
+	}
+	return false
+}

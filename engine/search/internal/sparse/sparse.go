@@ -1,0 +1,150 @@
+// Package sparse has a copy-on-write array whose memory is proportional to the number of its items, however these are
+// scattered. Words and tags need it: their numbers can't be made dense again, because many documents refer to each.
+package sparse
+
+import (
+	"math/bits"
+	"slices"
+)
+
+const (
+	width     = 64 // items in a node
+	groupSize = width * width
+)
+
+// Array maps numbers to items. A copy of the struct keeps its content if all later changes of the original name a later
+// epoch. A pointer to an item is valid until an item is added or deleted.
+type Array[T any] struct {
+	made   uint64
+	groups []group[T]
+	full   int // the groups below this one have no free number
+}
+
+type group[T any] struct {
+	leaves node[node[T]]
+	count  int
+}
+
+// node has up to width items, packed in the order of the bits of mask.
+type node[T any] struct {
+	mask, made uint64
+	items      []T
+}
+
+func (n *node[T]) place(i uint32) (at int, has bool) {
+	bit := uint64(1) << (i % width)
+	return bits.OnesCount64(n.mask & (bit - 1)), n.mask&bit != 0
+}
+
+func (n *node[T]) resize(room int) {
+	n.items = append(slices.Grow([]T(nil), room), n.items...)
+}
+
+// edit returns item i, and adds it if it is missing. An empty node gets room for so many items.
+func (n *node[T]) edit(now uint64, i uint32, room int) (item *T, isNew bool) {
+	if n.made != now {
+		n.made, n.items = now, slices.Clone(n.items)
+	}
+	at, has := n.place(i)
+	if !has {
+		if size := len(n.items); size == 0 {
+			n.resize(room)
+		} else if size == cap(n.items) {
+			n.resize(min(size+size/4+1, width))
+		}
+		var zero T
+		n.mask, n.items = n.mask|1<<(i%width), slices.Insert(n.items, at, zero)
+	}
+	return &n.items[at], !has
+}
+
+// remove deletes an item. REQUIRES: edit has just returned it.
+func (n *node[T]) remove(i uint32) {
+	at, _ := n.place(i)
+	n.mask, n.items = n.mask&^(1<<(i%width)), slices.Delete(n.items, at, at+1)
+	if size := len(n.items); size == 0 {
+		n.items = nil
+	} else if cap(n.items) > size+size/2+1 {
+		n.resize(size)
+	}
+}
+
+// Get returns an item, which must not be changed; nil if there is none.
+func (a *Array[T]) Get(i uint32) *T {
+	if g := int(i / groupSize); g < len(a.groups) {
+		leaves := &a.groups[g].leaves
+		if at, has := leaves.place(i / width); has {
+			leaf := &leaves.items[at]
+			if at, has = leaf.place(i); has {
+				return &leaf.items[at]
+			}
+		}
+	}
+	return nil
+}
+
+// Edit returns an item for a change. It adds a zero item if there is none.
+func (a *Array[T]) Edit(now uint64, i uint32) *T {
+	if a.made != now {
+		a.made, a.groups = now, slices.Clone(a.groups)
+	}
+	for len(a.groups) <= int(i/groupSize) {
+		a.groups = append(a.groups, group[T]{})
+	}
+	g, room := &a.groups[i/groupSize], 1
+	if g.count >= groupSize/4 { // a dense array is growing, so the new leaf will fill up
+		room = width
+	}
+	leaf, _ := g.leaves.edit(now, i/width, 1)
+	item, isNew := leaf.edit(now, i, room)
+	if isNew {
+		g.count++
+	}
+	return item
+}
+
+// Delete removes an item.
+func (a *Array[T]) Delete(now uint64, i uint32) {
+	a.Edit(now, i)
+	g := &a.groups[i/groupSize]
+	leaf, _ := g.leaves.edit(now, i/width, 1)
+	if leaf.remove(i); leaf.mask == 0 {
+		g.leaves.remove(i / width)
+	}
+	g.count--
+	a.full = min(a.full, int(i/groupSize))
+	for n := len(a.groups); n > 0 && a.groups[n-1].count == 0; n-- {
+		a.groups = a.groups[:n-1]
+	}
+	if cap(a.groups) > 2*len(a.groups)+2 {
+		a.groups = append([]group[T](nil), a.groups...)
+	}
+}
+
+// Free returns the least number without an item.
+func (a *Array[T]) Free() uint32 {
+	for a.full < len(a.groups) && a.groups[a.full].count == groupSize {
+		a.full++
+	}
+	free := uint32(a.full * groupSize)
+	if a.full == len(a.groups) {
+		return free
+	}
+	leaves := &a.groups[a.full].leaves
+	for _, leaf := range leaves.items[:bits.TrailingZeros64(^leaves.mask)] {
+		if leaf.mask != 1<<width-1 {
+			return free + uint32(bits.TrailingZeros64(^leaf.mask))
+		}
+		free += width
+	}
+	return free
+}
+
+// End returns a number that all items are below.
+func (a *Array[T]) End() uint32 {
+	if len(a.groups) == 0 {
+		return 0
+	}
+	last := len(a.groups) - 1
+	return uint32(last*groupSize + bits.Len64(a.groups[last].leaves.mask)*width)
+}

@@ -1,0 +1,47 @@
+package sparse
+
+import (
+	"maps"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestArrayIsAMapAndCopiesStay(t *testing.T) {
+	const size = 3 * groupSize
+	check := func(a *Array[int], want map[uint32]int) {
+		t.Helper()
+		free := uint32(size + 1)
+		for i := range uint32(size + 1) {
+			v, has := want[i]
+			if got := a.Get(i); has != (got != nil) || has && (*got != v || i >= a.End()) {
+				t.Fatalf("item %d is %v, want %d, %v", i, got, v, has)
+			}
+			if !has {
+				free = min(free, i)
+			}
+		}
+		if a.Free() != free {
+			t.Fatalf("the least free number is %d, not %d", free, a.Free())
+		}
+	}
+	var a Array[int]
+	r, want := rand.New(rand.NewPCG(1, 2)), map[uint32]int{}
+	for now := range uint64(12) {
+		frozen, wantFrozen := a, maps.Clone(want)
+		for range size * []int{1, 0, 0, 0}[now%4] {
+			if i := a.Free(); i < size {
+				*a.Edit(now, i), want[i] = int(i), int(i)
+			}
+		}
+		for range r.IntN(4 * size >> (3 - now%4) >> (3 - now%4)) {
+			if i := r.Uint32N(size); r.IntN(50) == 0 {
+				*a.Edit(now, i), want[i] = -int(now), -int(now)
+			} else {
+				a.Delete(now, i)
+				delete(want, i)
+			}
+		}
+		check(&a, want)
+		check(&frozen, wantFrozen)
+	}
+}

@@ -1,0 +1,215 @@
+package words
+
+import (
+	"encoding/binary"
+	"hash/maphash"
+	"math"
+	"slices"
+	"sync"
+	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// valueGap is the distance between the last word of a value and the first of the next value of the same field.
+const valueGap = 100
+
+// maxKept is the number of words, or bytes, up to which a collector serves the next change.
+const maxKept = 1 << 14
+
+// foundChunk is the size of the chunks of collector.found. One slice would take too long to grow for a large document.
+const foundChunk = 256
+
+// collector turns the texts of one document into uses of words. All indexes share the collectors, so that a small
+// index has no buffers.
+type collector struct {
+	x        *Index
+	schema   *Schema
+	language Language
+
+	position, length, positions uint32 // so far; see record
+
+	tokens  tokenizer
+	found   []*[foundChunk]found
+	count   int      // of found
+	order   []uint64 // a word's number in the upper half, and its place in found
+	encoded []byte
+	ends    fieldEnds
+}
+
+// found is a word of the document.
+type found struct {
+	use
+	word, last uint32
+}
+
+var collectors = sync.Pool{New: func() any { return new(collector) }}
+
+func (x *Index) collector(s *Schema, l Language) *collector {
+	c := collectors.Get().(*collector)
+	c.x, c.schema, c.language, c.tokens.work = x, s, l, x.work
+	return c
+}
+
+func (c *collector) release() {
+	if c.count > maxKept || c.positions > maxKept || cap(c.encoded) > 8*maxKept || cap(c.tokens.plain) > maxKept {
+		return
+	}
+	*c = collector{
+		tokens: tokenizer{word: c.tokens.word, plain: c.tokens.plain},
+		found:  c.found, order: c.order[:0], encoded: c.encoded[:0], ends: c.ends[:0],
+	}
+	collectors.Put(c)
+}
+
+func (c *collector) at(i uint32) *found { return &c.found[i/foundChunk][i%foundChunk] }
+
+// read notes the words of a text. follows says that its field has had a value before.
+func (c *collector) read(text Text, follows bool) {
+	x, t, f := c.x, &c.tokens, c.schema.Fields[text.Field]
+	if follows {
+		c.position = addUpTo(c.position, valueGap-1)
+	}
+	weight := uint32(1) // Redis counts in whole numbers
+	if f.Weight > 1 {
+		weight = uint32(min(f.Weight, math.MaxUint32))
+	}
+	if x.work.Spend(1); len(text.Value) == 0 {
+		c.position = addUpTo(c.position, 1)
+		if f.IndexesEmpty {
+			c.length = addUpTo(c.length, weight)
+			c.note(x.number(""), text.Field, weight)
+		}
+	}
+	for t.reset(text.Value); t.next(); {
+		x.work.Spend(1 + len(t.word)/64)
+		token := unsafe.String(unsafe.SliceData(t.word), len(t.word)) // number copies a new word
+		if c.schema.StopWords.Has(token) {
+			continue
+		}
+		c.position, c.length = addUpTo(c.position, 1), addUpTo(c.length, weight)
+		w := c.note(x.number(token), text.Field, weight)
+		c.positions++
+		if !f.NoStem && len(w.text) >= minStemmed {
+			c.noteStem(w, text.Field, stemWeight(f.Weight))
+		}
+	}
+}
+
+// noteStem notes the stem of a word that was just noted, if that differs from the word.
+func (c *collector) noteStem(w *word, field int, weight uint32) {
+	x, slot := c.x, w.slot
+	isNew := !w.hasStem || w.language != c.language
+	if isNew {
+		w.stem, w.language, w.hasStem = "", c.language, true
+		if stem := c.language.stem(w.text); stem != w.text {
+			w.stem = stemMark + stem
+		}
+		x.work.Spend(4)
+	}
+	if w.stem == "" {
+		return
+	}
+	text := c.note(x.number(w.stem), field, weight).text
+	if c.positions++; isNew { // the words with one stem share its bytes
+		x.word(c.at(slot - 1).word).stem = text
+	}
+}
+
+// stemWeight returns how much a stem counts in a field with the given weight.
+func stemWeight(weight float64) uint32 {
+	if w := float32(weight) * 0.2; w > 1 {
+		return uint32(min(float64(w), math.MaxUint32))
+	}
+	return 1
+}
+
+func addUpTo(a, b uint32) uint32 { return uint32(min(uint64(a)+uint64(b), math.MaxUint32)) }
+
+// include adds a word to those that were found, without an occurrence.
+func (c *collector) include(number uint32) *word {
+	w := c.x.word(number)
+	if w.slot == 0 {
+		if c.count == len(c.found)*foundChunk {
+			c.found = append(c.found, new([foundChunk]found))
+		}
+		f := c.at(uint32(c.count))
+		*f = found{use: use{positions: f.positions[:0]}, word: number}
+		if cap(f.positions) > 64 {
+			f.positions = nil
+		}
+		c.count++
+		w.slot = uint32(c.count)
+	}
+	return w
+}
+
+// note takes one occurrence of a word.
+func (c *collector) note(number uint32, field int, weight uint32) *word {
+	w := c.include(number)
+	f := c.at(w.slot - 1)
+	f.positions = binary.AppendUvarint(f.positions, uint64(c.position-f.last))
+	f.fields, f.count, f.last = f.fields.With(field), addUpTo(f.count, weight), c.position
+	return w
+}
+
+// inOrder yields the words that were found, in the order of their numbers. It may be called only once.
+func (c *collector) inOrder(yield func(*found) bool) {
+	work := c.x.work
+	c.order = slices.Grow(c.order, c.count)
+	for i := range uint32(c.count) {
+		c.order = append(c.order, uint64(c.at(i).word)<<32|uint64(i))
+		c.x.word(c.at(i).word).slot = 0
+		work.Spend(1)
+	}
+	pace.Sort(c.order, work.Spend)
+	for _, pair := range c.order {
+		if work.Spend(1); !yield(c.at(uint32(pair))) {
+			return
+		}
+	}
+}
+
+// record returns the record of all that was read.
+func (c *collector) record() record {
+	r := record{length: c.length, positions: c.positions}
+	r.entries = make([]entry, 0, c.count)
+	for f := range c.inOrder {
+		r.maxCount = max(r.maxCount, f.count)
+		if c.schema.NoFreqs {
+			f.count = 1
+		}
+		if c.encoded = f.appendHead(c.encoded); !c.schema.NoOffsets {
+			c.encoded = pace.Append(c.x.work, c.encoded, f.positions)
+		}
+		r.entries = append(r.entries, entry{f.word, uint32(len(c.encoded))})
+	}
+	if c.schema.NoOffsets {
+		r.positions = 0
+	}
+	c.encoded = append(c.encoded, c.ends...)
+	r.data = pace.Append(c.x.work, nil, c.encoded)
+	return r
+}
+
+// contentOf returns a hash of all that a record depends on. It is never 0.
+func contentOf(l Language, texts []Text, work *pace.Meter) uint64 {
+	sum := uint64(l)
+	for _, text := range texts {
+		sum = maphash.Comparable(seed, [3]uint64{sum, uint64(text.Field), uint64(len(text.Value))})
+		for piece := range slices.Chunk(text.Value, pace.Piece) {
+			sum = maphash.Comparable(seed, [2]uint64{sum, maphash.Bytes(seed, piece)})
+			work.Spend(1 + len(piece)/(4*pace.StepBytes))
+		}
+	}
+	return max(sum, 1)
+}
+
+// laterThan returns the mask of the fields after one.
+func laterThan(field int) (m query.Mask) {
+	for i := range m {
+		m[i] = ^uint64(0) << max(field+1-64*i, 0)
+	}
+	return m
+}
