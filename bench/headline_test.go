@@ -65,6 +65,19 @@ func TestHeadlinesAreThoseOfTheRecordedRun(t *testing.T) {
 			t.Errorf("%s must say:\n%s", benchmarkPage, want)
 		}
 	}
+	readme := readPage(t, "../README.md")
+	for _, want := range []string{
+		measured["valkey/GET P1"] + " (GET) and " + measured["valkey/SET P1"] + " (SET)",
+		measured["valkey/GET P64"] + " and " + measured["valkey/SET P64"],
+		measured["fsync/three nodes, at the leader: SET P1"] + " (SET",
+		measured["values/SET, 10k bytes of a value"] + " at 10 kB",
+		measured["values/SET, 1M bytes of a value"] + " at 1 MB",
+		measured["failover/outage of a client, median of 30 kills"] + " (median of 30)",
+	} {
+		if !strings.Contains(readme, want) {
+			t.Errorf("README.md must say: %s", want)
+		}
+	}
 }
 
 func readPage(t *testing.T, path string) string {
