@@ -42,6 +42,8 @@ func undoableChange(r *rand.Rand, all []*Command) [][]byte {
 		return args([]string{"FOXTAIL CHANGES log MAXLEN 20", "BLESS SET k1 NO-EVICT", "LOCK k4 300", "SWAPDB 1 5", "SCRIPT FLUSH"}[r.IntN(5)])
 	case 3, 4, 5, 6:
 		return args(indexedChange(r))
+	case 7, 8, 9, 10, 11:
+		return sizedChange(r, testStartMs)
 	}
 	for {
 		if c := all[r.IntN(len(all))]; c.Flags&Write != 0 && !c.Has(AllDBs) && c.Name != "once" || r.IntN(200) == 0 && c.Name == "flushall" {

@@ -99,8 +99,8 @@ func (s *Space) growBig(x *side, n int) {
 }
 
 // Mutate returns the object of key for change in place, cloned first if a snapshot or savepoint has it, and sets the
-// version. It returns false if the key is absent or holds bytes. The object may be changed until the next call of any
-// method of s.
+// version. It returns false if the key is absent or holds bytes. The object may be changed until its key changes, a
+// snapshot or savepoint is taken, or heldMax other objects of s are handed out.
 func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)

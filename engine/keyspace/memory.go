@@ -47,6 +47,8 @@ func (s *Space) MemoryUsage() int { return s.Memory().Total() }
 
 // DataBytes returns the sum of Record.Size over all keys: computed from lengths alone, so equal on all replicas (K5).
 func (s *Space) DataBytes() int {
-	s.recountDirty()
+	if len(s.dirty) > 0 {
+		s.recountDirty()
+	}
 	return s.data
 }

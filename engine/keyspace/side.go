@@ -1,5 +1,7 @@
 package keyspace
 
+import "slices"
+
 // side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches
 // refs, bytes, elementMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see
 // them (K2).
@@ -63,9 +65,13 @@ func (s *Space) sidePinned(h handle, x *side) bool {
 	return x.shared || x.refs > 1 || sn != nil && x.epoch <= sn.epoch || s.journal.keeps(h)
 }
 
-// markDirty marks an object whose size must be counted again, because the caller may change it until the next call.
+// heldMax is how many of the objects that were last handed out may still change. They are counted again on each request,
+// so DataBytes does not depend on whether somebody has asked in the middle of a command (K5).
+const heldMax = 4
+
+// markDirty marks an object whose size must be counted again, because the caller may change it.
 func (s *Space) markDirty(x *side) {
-	if x.dirty {
+	if x.dirty && slices.Contains(s.dirty[max(0, len(s.dirty)-1):], x) {
 		return
 	}
 	if len(s.dirty) >= 64 {
@@ -75,17 +81,27 @@ func (s *Space) markDirty(x *side) {
 	s.dirty = append(s.dirty, x)
 }
 
-// recountDirty counts the bytes of changed objects anew.
+// recountDirty counts the bytes of changed objects again. The last heldMax objects stay dirty.
 func (s *Space) recountDirty() {
-	for i, x := range s.dirty {
-		if x.dirty {
-			x.dirty = false
-			n := x.obj.Bytes()
-			s.data += n - x.bytes
-			s.sides.objects += n - x.bytes
-			x.bytes = n
+	var held [heldMax]*side
+	first := heldMax
+	for _, x := range slices.Backward(s.dirty) {
+		if !x.dirty {
+			continue
 		}
-		s.dirty[i] = nil
+		x.dirty = false
+		n := x.obj.Bytes()
+		s.data += n - x.bytes
+		s.sides.objects += n - x.bytes
+		if x.bytes = n; first > 0 {
+			first--
+			held[first] = x
+		}
 	}
+	clear(s.dirty)
 	s.dirty = s.dirty[:0]
+	for _, x := range held[first:] {
+		x.dirty = true
+		s.dirty = append(s.dirty, x)
+	}
 }

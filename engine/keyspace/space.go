@@ -112,7 +112,7 @@ func (s *Space) Set(key, value []byte, o SetOptions) {
 		s.store(hash, &l, h, r)
 		return
 	}
-	if h != 0 && r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) && cap(r.x.data) >= len(value) && cap(r.x.data)/2 <= len(value) {
+	if h != 0 && r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) && fitsBig(r.x.data, len(value)) {
 		s.data += len(value) - len(r.x.data)
 		r.x.data = r.x.data[:len(value)]
 		copy(r.x.data, value)
@@ -128,6 +128,9 @@ func (s *Space) Set(key, value []byte, o SetOptions) {
 	}
 	s.store(hash, &l, h, r)
 }
+
+// fitsBig reports whether the memory of a big value has room for n bytes, and wastes little then.
+func fitsBig(data []byte, n int) bool { return n <= cap(data) && cap(data)-n <= n/4 }
 
 // setPlain is Set for the most frequent record: a short key and a short value without a deadline. It does what store
 // does if the key is new, or has such a record that can be overwritten. Otherwise it returns false.
@@ -156,7 +159,7 @@ func (s *Space) setPlain(hash uint32, h handle, r Record, key, value []byte, o *
 }
 
 // SetObject stores obj under key; the Space owns it from now on. One object never has two keys: an object of another
-// record must be cloned first, or moved by Rename.
+// record must be cloned first, or moved by Rename. The caller may continue to change obj, as after Mutate.
 func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	hash := s.hashOf(key)
 	h, r := s.lookup(hash, key)
@@ -167,6 +170,7 @@ func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	x.obj, x.bytes, x.elementMs = obj, obj.Bytes(), elementMs(obj)
 	s.sides.objects += x.bytes
 	s.noteUnfinished(s.store(hash, &l, h, r).Key(), obj)
+	s.markDirty(x)
 }
 
 // layoutOf begins the layout of key, whose present record is r if h is not 0.
