@@ -43,7 +43,7 @@ func (x *vectorIndex) set(now epoch, doc uint32, numbers []float64) {
 	}
 	x.docs, x.outsized = x.docs.put(now, doc, len(numbers) > 0), x.outsized.put(now, doc, isOutsized)
 	if x.store.Len() == 0 && x.store.Slots() > 0 {
-		x.store = vectors.NewStore(x.store.Options()) // it keeps the memory of cleared slots
+		x.store = vectors.NewStore(x.store.Options()) // searches take time for cleared slots
 	}
 }
 

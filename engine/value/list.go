@@ -333,7 +333,9 @@ func (l *List) Set(p ListPosition, s []byte) {
 	pos := b.head + offset
 	b.buf = openGap(b.buf, pos, old, size)
 	putElement(b.buf[pos:pos+size], s)
-	l.bytes += size - old
+	if l.bytes += size - old; size < old && len(l.blocks()) > 1 {
+		l.fit(p.block, 0)
+	}
 }
 
 // InsertBefore and InsertAfter put s before or after the element at p.
@@ -551,6 +553,7 @@ func (l *List) Remove(s []byte, count int64) (n int) {
 		n = l.removeForward(want(s), uint64(count))
 	}
 	l.merge()
+	l.fitAll()
 	l.Shrink()
 	return n
 }

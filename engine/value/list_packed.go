@@ -58,6 +58,7 @@ func (w *Workspace) List(rec keyspace.Record, found bool, obj keyspace.Object) *
 func (w *Workspace) StoredList(l *List) Stored {
 	s := Stored{Type: TypeList, Len: l.Len()}
 	if l != &w.list.list {
+		l.fitEnds()
 		return s
 	}
 	if cap(w.list.block.buf) <= bufferBytesMax {

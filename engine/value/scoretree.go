@@ -1,5 +1,7 @@
 package value
 
+import "slices"
+
 // Scored is a member of a sorted set with its score, as a string of its own.
 type Scored struct {
 	Score  float64 // never NaN
@@ -188,12 +190,17 @@ func (t *scoreTree) deleteFrom(n *scoreNode, x Scored) (member string) {
 		member = n.items[i].Member
 		copy(n.items[i:], n.items[i+1:])
 		n.items[len(n.items)-1] = Scored{}
-		n.items = n.items[:len(n.items)-1]
+		if n.items = n.items[:len(n.items)-1]; cap(n.items) > 2*len(n.items)+4 {
+			n.items = append(make([]Scored, 0, len(n.items)+len(n.items)/4+2), n.items...)
+		}
 		return member
 	}
 	i := n.child(x)
 	kid := t.mutable(&n.kids[i])
 	member = t.deleteFrom(kid, x)
+	if n.first[i] == x && kid.count > 0 { // the bound would keep the member's bytes alive
+		n.first[i] = kid.least()
+	}
 	if kid.width() < kid.widthMax()/4 && len(n.kids) > 1 {
 		t.rebalance(n, i)
 	}
@@ -240,8 +247,7 @@ func (t *scoreTree) rebalance(n *scoreNode, i int) {
 		n.kids[i+1] = split
 		return
 	}
-	n.kids = append(n.kids[:i+1], n.kids[i+2:]...)
-	n.first = append(n.first[:i+1], n.first[i+2:]...)
+	n.kids, n.first = slices.Delete(n.kids, i+1, i+2), slices.Delete(n.first, i+1, i+2)
 }
 
 // rank returns the number of items before x.

@@ -124,7 +124,7 @@ func (t *timedValue) popDue(nowMs int64, limit int, remove func(field []byte)) i
 
 // store takes the changed fields, and says in s how the key keeps t. kept: the key has t already.
 func (t *timedValue) store(s *Stored, pack []byte, table *fieldTable, kept bool) {
-	t.pack, t.table = pack, table
+	t.pack, t.table, t.deadlines.pack = fitted(pack), table, fitted(t.deadlines.pack)
 	if s.Timed = kept; !kept {
 		s.Object = t
 	}

@@ -23,7 +23,7 @@ type slotNames struct {
 
 type namePage struct {
 	owner  *cowToken
-	blocks []*nameBlock // nil: no name was ever there
+	blocks []*nameBlock // nil: all its names are empty
 }
 
 type nameBlock struct {
@@ -43,6 +43,9 @@ func (b *nameBlock) span(i uint32) (from, to int) {
 // get returns the name of a slot, which is valid until the next set. REQUIRES: it has been set.
 func (t *slotNames) get(slot uint32) []byte {
 	b, i := t.pages[slot/namesPerPage].blocks[slot%namesPerPage/namesPerBlock], slot%namesPerBlock
+	if b == nil {
+		return nil
+	}
 	from, to := b.span(i)
 	if from == to && b.long != nil {
 		return b.long[i]
@@ -59,12 +62,17 @@ func (t *slotNames) set(owner *cowToken, slot uint32, name []byte) {
 		}
 		b.long[i], name = bytes.Clone(name), nil
 	} else if b.long != nil {
-		b.long[i] = nil
+		if b.long[i] = nil; !slices.ContainsFunc(b.long[:], func(name []byte) bool { return name != nil }) {
+			b.long = nil
+		}
 	}
 	from, to := b.span(i)
-	b.text = slices.Replace(b.text, from, to, name...)
+	b.text = fitted(slices.Replace(b.text, from, to, name...))
 	for grown := uint16(len(name) - (to - from)); i < namesPerBlock; i++ {
 		b.ends[i] += grown
+	}
+	if len(b.text) == 0 && b.long == nil {
+		t.pages[slot/namesPerPage].blocks[slot%namesPerPage/namesPerBlock] = nil
 	}
 }
 

@@ -3,6 +3,7 @@ package vectors
 import (
 	"iter"
 	"math/bits"
+	"slices"
 	"unsafe"
 )
 
@@ -86,5 +87,18 @@ func (l *lists) set(slot uint32, keep int, added []uint32) {
 	}
 	n := slot >> l.shift
 	list := l.pages.change(n/listsPerPage, listsPerPage*int(l.width))[n%listsPerPage*l.width:][:l.width]
-	list[0] = uint32(keep + copy(list[1+keep:], added))
+	if list[0] = uint32(keep + copy(list[1+keep:], added)); list[0] == 0 {
+		l.dropIfEmpty(n / listsPerPage)
+	}
+}
+
+// dropIfEmpty frees a page if none of its lists has a link. A restored index has no such page either, and a walk treats a
+// list without a page differently from an empty one.
+func (l *lists) dropIfEmpty(page uint32) {
+	for list := range slices.Chunk(unsafe.Slice(l.pages.find(page), listsPerPage*l.width), int(l.width)) {
+		if list[0] > 0 {
+			return
+		}
+	}
+	l.pages.drop(page)
 }

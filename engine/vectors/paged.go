@@ -16,7 +16,8 @@ type paged[T any] struct {
 
 type pageBranch[T any] struct {
 	pages []*T                        // their first elements: a slice for each would push other data out of the cache
-	own   [pagesPerBranch / 64]uint64 // pages that no clone shares; with any of them, the slice is not shared either
+	own   [pagesPerBranch / 64]uint64 // pages that no clone shares
+	isOwn bool                        // no clone shares the slice
 }
 
 // clone returns a copy in constant time. It changes nothing that find reads.
@@ -37,22 +38,38 @@ func (p *paged[T]) find(page uint32) *T {
 	return nil
 }
 
-// change returns a page of size elements, for writing.
-func (p *paged[T]) change(page uint32, size int) []T {
+// ownBranch returns the branch of a page, whose list of pages may be written.
+func (p *paged[T]) ownBranch(page uint32) *pageBranch[T] {
 	if !p.isOwn {
 		p.branches, p.isOwn = slices.Clone(p.branches), true
 		for i := range p.branches {
-			clear(p.branches[i].own[:])
+			p.branches[i] = pageBranch[T]{pages: p.branches[i].pages}
 		}
 	}
 	for int(page/pagesPerBranch) >= len(p.branches) {
 		p.branches = append(p.branches, pageBranch[T]{})
 	}
-	b, i := &p.branches[page/pagesPerBranch], int(page%pagesPerBranch)
+	b := &p.branches[page/pagesPerBranch]
+	if !b.isOwn {
+		b.pages, b.isOwn = slices.Clone(b.pages), true
+	}
+	return b
+}
+
+// drop frees a page that has memory, and the list of its branch if no page is left there.
+func (p *paged[T]) drop(page uint32) {
+	b, i := p.ownBranch(page), page%pagesPerBranch
+	b.pages[i] = nil
+	b.own[i/64] &^= 1 << (i % 64)
+	if !slices.ContainsFunc(b.pages, func(other *T) bool { return other != nil }) {
+		b.pages = nil
+	}
+}
+
+// change returns a page of size elements, for writing.
+func (p *paged[T]) change(page uint32, size int) []T {
+	b, i := p.ownBranch(page), int(page%pagesPerBranch)
 	if b.own[i/64]>>(i%64)&1 == 0 {
-		if b.own == [len(b.own)]uint64{} {
-			b.pages = slices.Clone(b.pages)
-		}
 		for i >= len(b.pages) {
 			b.pages = append(b.pages, nil)
 		}

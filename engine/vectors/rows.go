@@ -15,26 +15,37 @@ const (
 	rowPageBlocks = 256
 )
 
-// rows is an array of rows of bytes, all of one size, that is copied on write. Rows lie in blocks, and pages point to
-// blocks. A clone copies only the list of pages: one entry for 8 MB of large blocks.
+// rows is a sparse array of rows of bytes, all of one size, that is copied on write. Rows lie in blocks, and pages point
+// to blocks. A clone copies only the list of pages: one entry for 8 MB of large blocks.
 //
-// A page holds nothing but pointers, so that all pages of a million vectors fit into the processor's cache and only
-// the row itself is a miss.
+// A block is dense, with each row at its place, or packed, with only the rows that are live (rows_packed.go). A block is
+// packed when it wastes more than an eighth of its memory, so memory follows the number of live rows, wherever they are.
+// The form of a block depends on its history, and no result shows it.
+//
+// A search reads nothing of a page but its pointers, so that these fit into the processor's cache for a million vectors
+// and only the row itself is a miss.
 type rows struct {
 	size       int    // bytes of a row: a multiple of 8
-	perBlock   uint32 // rows of a block
-	firstRows  uint32 // rows of block 0, which grows by doubling so that small sets stay small
 	reciprocal uint64 // divides by perBlock
+	perBlock   uint32 // rows of a block
+	end        uint32 // at takes all rows below
+	live       uint32 // rows
+	open       uint32 // the block that was last made dense. It is expected to fill, so it may waste more
 	pages      []rowPage
 }
 
 type rowPage struct {
-	blocks []unsafe.Pointer // nil: no row of this block was written
-	// owned has a bit for each block that no clone shares. With any bit set, no clone shares the list either.
-	owned [rowPageBlocks / 64]uint64
+	blocks []unsafe.Pointer
+	fills  []blockFill
+	owned  [rowPageBlocks / 64]uint64 // a bit for each block that no clone shares
+	isOwn  bool                       // no clone shares blocks and fills
 }
 
-func (p *rowPage) isShared() bool { return p.owned == [len(p.owned)]uint64{} }
+// blockFill counts the rows of a block. A dense block has memory for its first stored places, among them all below end.
+type blockFill struct{ stored, live uint16 }
+
+// isLive tells whether a row is live. The owner of the rows knows that anyway, so the rows only count.
+type isLive func(row uint32) bool
 
 func newRows(size, blockBytes int) rows {
 	perBlock := max(1, blockBytes/max(size, 1))
@@ -47,64 +58,155 @@ func (r *rows) locate(row uint32) (block, place uint32) {
 	return uint32(quotient), row - uint32(quotient)*r.perBlock
 }
 
-// at returns the address of a row that was written.
+func (r *rows) block(block uint32) unsafe.Pointer {
+	return r.pages[block/rowPageBlocks].blocks[block%rowPageBlocks]
+}
+
+func (r *rows) fill(block uint32) *blockFill {
+	return &r.pages[block/rowPageBlocks].fills[block%rowPageBlocks]
+}
+
+// at returns the address of a row below end, for reading. A row without memory reads as zeros.
 func (r *rows) at(row uint32) unsafe.Pointer {
 	block, place := r.locate(row)
-	return unsafe.Add(r.pages[block/rowPageBlocks].blocks[block%rowPageBlocks], int(place)*r.size)
+	p := r.block(block)
+	if isPacked(p) {
+		return r.packedRow(p, place)
+	}
+	return unsafe.Add(p, int(place)*r.size)
 }
 
 // run returns the address of any row, and how many rows lie in one piece from there. The address is nil if they have
 // no memory.
 func (r *rows) run(row uint32) (unsafe.Pointer, int) {
 	block, place := r.locate(row)
-	page, i := int(block/rowPageBlocks), int(block%rowPageBlocks)
-	if page >= len(r.pages) || i >= len(r.pages[page].blocks) || r.pages[page].blocks[i] == nil ||
-		place >= r.rowsOf(block) {
+	if row >= r.end {
 		return nil, int(r.perBlock - place)
 	}
-	return r.at(row), int(r.rowsOf(block) - place)
-}
-
-func (r *rows) rowsOf(block uint32) uint32 {
-	if block == 0 {
-		return r.firstRows
+	p := r.block(block)
+	if isPacked(p) {
+		return r.packedRun(p, place)
 	}
-	return r.perBlock
+	if stored := uint32(r.fill(block).stored); place < stored {
+		return unsafe.Add(p, int(place)*r.size), int(stored - place)
+	}
+	return nil, int(r.perBlock - place)
 }
 
-// change returns the address of a row that no clone shares. A new row is zero.
+// change returns the address of a row that has memory, for writing.
 func (r *rows) change(row uint32) unsafe.Pointer {
-	block, place := r.locate(row)
-	for len(r.pages) <= int(block/rowPageBlocks) {
-		r.pages = append(r.pages, rowPage{})
+	block, _ := r.locate(row)
+	if page, i := &r.pages[block/rowPageBlocks], block%rowPageBlocks; page.owned[i/64]>>(i%64)&1 == 0 {
+		r.setBlock(block, r.copyOf(block), uint32(r.fill(block).stored))
 	}
-	page, i := &r.pages[block/rowPageBlocks], block%rowPageBlocks
-	had := r.rowsOf(block)
-	if page.owned[i/64]>>(i%64)&1 != 0 && place < had {
-		return r.at(row)
-	}
-	if page.isShared() {
-		page.blocks = slices.Clone(page.blocks)
-	}
-	for len(page.blocks) <= int(i) {
-		page.blocks = append(page.blocks, nil)
-	}
-	if place >= had {
-		r.firstRows = min(r.perBlock, 1<<bits.Len32(place))
-	}
-	words := make([]uint64, int(r.rowsOf(block))*r.size/8)
-	if old := page.blocks[i]; old != nil {
-		copy(words, unsafe.Slice((*uint64)(old), int(had)*r.size/8))
-	}
-	page.blocks[i] = unsafe.Pointer(&words[0])
-	page.owned[i/64] |= 1 << (i % 64)
 	return r.at(row)
+}
+
+// put is add for a new row, and else change.
+func (r *rows) put(row uint32, isNew bool, has isLive) unsafe.Pointer {
+	if isNew {
+		return r.add(row, has)
+	}
+	return r.change(row)
+}
+
+// add makes a row live, and returns its address for writing. The row is zero, or has what it had before its removal.
+func (r *rows) add(row uint32, has isLive) unsafe.Pointer {
+	block, place := r.locate(row)
+	r.extend(row+1, block, has)
+	r.ownPage(block)
+	fill := r.fill(block)
+	fill.live++
+	r.live++
+	if p := r.block(block); isPacked(p) && !packedHas(p, place) || !isPacked(p) && place >= uint32(fill.stored) {
+		r.makeRoom(block, func(other uint32) bool { return other == row || has(other) })
+	}
+	return r.change(row)
+}
+
+// makeRoom rebuilds a block that lacks memory for a row. In a small array, a block grows by an eighth of the array.
+func (r *rows) makeRoom(block uint32, has isLive) {
+	spare := r.live / 8
+	room := min(r.perBlock, r.end-block*r.perBlock+spare)
+	if room > uint32(r.fill(block).live)+spare {
+		r.pack(block, has)
+		return
+	}
+	before := r.open
+	r.unpack(block, room)
+	r.open = block
+	r.trim(before, has)
+}
+
+// remove ends the life of a row. REQUIRES: has no longer reports the row.
+func (r *rows) remove(row uint32, has isLive) {
+	block, _ := r.locate(row)
+	r.ownPage(block)
+	r.fill(block).live--
+	r.live--
+	r.trim(block, has)
+	r.trim(r.open, has)
+}
+
+// trim packs a block that wastes too much.
+func (r *rows) trim(block uint32, has isLive) {
+	fill := r.fill(block)
+	allowed := uint32(fill.stored / 8)
+	if block == r.open {
+		allowed = max(allowed, r.live/4+1)
+	}
+	if uint32(fill.stored-fill.live) > allowed {
+		r.pack(block, has)
+	}
+}
+
+// reserve lets at take all rows below a number.
+func (r *rows) reserve(end uint32, has isLive) { r.extend(end, math.MaxUint32, has) }
+
+// extend raises end. A last block that is dense and too short for that is packed, unless the caller takes care of it.
+func (r *rows) extend(end, callers uint32, has isLive) {
+	if end <= r.end {
+		return
+	}
+	next := uint32(0)
+	if r.end > 0 {
+		last, _ := r.locate(r.end - 1)
+		isShort := uint32(r.fill(last).stored) < min(r.perBlock, end-last*r.perBlock)
+		if next = last + 1; isShort && last != callers && !isPacked(r.block(last)) {
+			r.pack(last, has)
+		}
+	}
+	r.end = end
+	for last, _ := r.locate(end - 1); next <= last; next++ {
+		if next%rowPageBlocks == 0 {
+			r.pages = append(r.pages, rowPage{})
+		}
+		page := r.ownPage(next)
+		page.blocks, page.fills = append(page.blocks, emptyBlock()), append(page.fills, blockFill{})
+	}
+}
+
+// ownPage returns the page of a block, to be changed.
+func (r *rows) ownPage(block uint32) *rowPage {
+	page := &r.pages[block/rowPageBlocks]
+	if !page.isOwn {
+		page.blocks, page.fills, page.isOwn = slices.Clone(page.blocks), slices.Clone(page.fills), true
+	}
+	return page
+}
+
+// setBlock replaces a block by one that no clone shares.
+func (r *rows) setBlock(block uint32, p unsafe.Pointer, stored uint32) {
+	page, i := r.ownPage(block), block%rowPageBlocks
+	page.blocks[i], page.fills[i].stored = p, uint16(stored)
+	page.owned[i/64] |= 1 << (i % 64)
 }
 
 // clone returns a copy that shares all blocks. It writes to r only if r was changed since its last clone.
 func (r *rows) clone() rows {
 	for i := range r.pages {
-		if page := &r.pages[i]; !page.isShared() {
+		if page := &r.pages[i]; page.isOwn {
+			page.isOwn = false
 			clear(page.owned[:])
 		}
 	}

@@ -52,17 +52,29 @@ func (t *signTable) of(q *Query) []uint64 {
 	return m.own
 }
 
-func (t *signTable) set(slot uint32, q *Query) {
+// set stores the signs of a slot of s. REQUIRES: if the slot is new, s does not have it yet.
+func (t *signTable) set(s *Store, slot uint32, q *Query) {
 	if t.words == 0 {
 		return
 	}
-	group := unsafe.Slice((*uint64)(t.groups.change(slot/kernel.Group)), t.words*kernel.Group)
+	row := t.groups.put(slot/kernel.Group, !s.hasGroup(slot/kernel.Group), s.hasGroup)
+	group := unsafe.Slice((*uint64)(row), t.words*kernel.Group)
 	for i, word := range t.of(q) {
 		group[i*kernel.Group+int(slot%kernel.Group)] = word
 	}
 	if t.lengths.size > 0 {
-		*(*float64)(t.lengths.change(slot)) = q.head.length
+		*(*float64)(t.lengths.put(slot, !s.Has(slot), s.Has)) = q.head.length
 		t.shortest, t.longest = min(t.shortest, q.head.length), max(t.longest, q.head.length)
+	}
+}
+
+// clear removes the signs of a slot that s no longer has.
+func (t *signTable) clear(s *Store, slot uint32) {
+	if t.words > 0 && !s.hasGroup(slot/kernel.Group) {
+		t.groups.remove(slot/kernel.Group, s.hasGroup)
+	}
+	if t.lengths.size > 0 {
+		t.lengths.remove(slot, s.Has)
 	}
 }
 

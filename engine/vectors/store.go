@@ -66,8 +66,9 @@ func headOf(body unsafe.Pointer) *vectorHead {
 	return (*vectorHead)(unsafe.Add(body, -vectorHeadBytes))
 }
 
-// Store has vectors by slots that the caller chooses, and should keep dense. Any number of goroutines may read a Store
-// that none changes. Methods that read a slot need one that is set.
+// Store has vectors by slots that the caller chooses. A slot that is not set takes little memory, but dense slots are
+// searched faster. Any number of goroutines may read a Store that none changes. Methods that read a slot need one that
+// is set.
 type Store struct {
 	options   StoreOptions
 	bodyBytes int // of the steps or bits of a vector, with padding
@@ -172,40 +173,50 @@ func (s *Store) Set(slot uint32, v []float32) error {
 
 // put stores the vector of a query.
 func (s *Store) put(slot uint32, q *Query) {
-	body := unsafe.Add(s.records.change(slot), vectorHeadBytes)
+	word := s.word(int(slot/64), nil)
+	isNew := word>>(slot%64)&1 == 0
+	body := unsafe.Add(s.records.put(slot, isNew, s.Has), vectorHeadBytes)
 	*headOf(body) = q.head
 	copy(s.stepsAt(body), q.steps)
 	if s.options.Form == Floats {
-		copy(unsafe.Slice((*float32)(s.floats.change(slot)), s.options.Dim), q.floats)
+		copy(unsafe.Slice((*float32)(s.floats.put(slot, isNew, s.Has)), s.options.Dim), q.floats)
 	}
-	s.signs.set(slot, q)
-	if !s.Has(slot) {
-		*(*uint64)(s.present.change(slot / 64)) |= 1 << (slot % 64)
+	s.signs.set(s, slot, q)
+	if isNew {
+		*(*uint64)(s.present.put(slot/64, word == 0, s.hasWord)) = word | 1<<(slot%64)
 		s.count++
 		s.slots = max(s.slots, int(slot)+1)
 	}
 }
 
-// Clear removes the vector of a slot, if it has one. Its memory is kept for the next vector of this slot.
+// Clear removes the vector of a slot, if it has one, and returns its memory.
 func (s *Store) Clear(slot uint32) {
-	if s.Has(slot) {
-		*(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64)
-		clear(unsafe.Slice((*byte)(s.records.change(slot)), s.records.size))
-		s.count--
+	if !s.Has(slot) {
+		return
 	}
+	s.count--
+	if *(*uint64)(s.present.change(slot / 64)) &^= 1 << (slot % 64); !s.hasWord(slot / 64) {
+		s.present.remove(slot/64, s.hasWord)
+	}
+	clear(unsafe.Slice((*byte)(s.records.change(slot)), s.records.size))
+	if s.records.remove(slot, s.Has); s.options.Form == Floats {
+		s.floats.remove(slot, s.Has)
+	}
+	s.signs.clear(s, slot)
 }
 
-// Reserve gives memory to all slots below a number. Distances and SlotDistances take a slot that was reserved or
-// cleared for a vector of zeros.
-func (s *Store) Reserve(slots int) {
-	for slot := slots - 1; slot >= 0; {
-		if p, _ := s.records.run(uint32(slot)); p == nil {
-			s.records.change(uint32(slot))
-		}
-		_, place := s.records.locate(uint32(slot))
-		slot -= int(place) + 1
-	}
+// hasWord reports whether any of the slots from 64*i on is set.
+func (s *Store) hasWord(i uint32) bool { return s.word(int(i), nil) != 0 }
+
+// hasGroup reports whether any slot of a group of signs is set.
+func (s *Store) hasGroup(group uint32) bool {
+	slot := group * kernel.Group
+	return s.word(int(slot/64), nil)>>(slot%64)&(1<<kernel.Group-1) != 0
 }
+
+// Reserve lets Distances and SlotDistances take all slots below a number. A slot that is not set counts as a vector of
+// zeros there.
+func (s *Store) Reserve(slots int) { s.records.reserve(uint32(max(slots, 0)), s.Has) }
 
 func (s *Store) body(slot uint32) unsafe.Pointer {
 	return unsafe.Add(s.records.at(slot), vectorHeadBytes)

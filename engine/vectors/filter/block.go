@@ -2,6 +2,7 @@ package filter
 
 import (
 	"math"
+	"math/bits"
 	"slices"
 	"strings"
 )
@@ -29,7 +30,7 @@ type block struct {
 	slots   uint64 // those with attributes
 	partial uint64 // those with fields that are in no column
 	fields  []field
-	texts   []string
+	texts   []string // of slots, in their order
 	owner   *owner
 }
 
@@ -78,6 +79,12 @@ func hashOf(s string) uint32 {
 	return h
 }
 
+// rank returns how many slots before a place have attributes.
+func (b *block) rank(place int) int { return bits.OnesCount64(b.slots & (1<<place - 1)) }
+
+// text returns the attributes of a slot that has some.
+func (b *block) text(place int) string { return b.texts[b.rank(place)] }
+
 func (b *block) field(name string, hash uint32) *field {
 	for i := range b.fields {
 		if f := &b.fields[i]; f.hash == hash && f.column.name == name {
@@ -97,8 +104,7 @@ type writer struct {
 
 func (w *writer) add(json string) {
 	b := w.block
-	b.texts = reaching(b.texts, w.place)
-	b.texts[w.place] = json
+	b.texts = slices.Insert(b.texts, b.rank(w.place), json)
 	b.slots |= w.bit
 	w.totals.texts++
 	w.totals.textBytes += int64(len(json))
@@ -211,13 +217,17 @@ func (v *values) clone() values {
 
 func (w *writer) remove() {
 	b := w.block
-	size := int64(len(b.texts[w.place]))
+	size := int64(len(b.text(w.place)))
 	w.totals.texts--
 	w.totals.textBytes -= size
 	if b.partial&w.bit != 0 {
 		w.totals.partialBytes -= size
 	}
-	b.texts[w.place] = ""
+	if i := b.rank(w.place); len(b.texts) <= cap(b.texts)/4+1 {
+		b.texts = slices.Concat(b.texts[:i], b.texts[i+1:])
+	} else {
+		b.texts = slices.Delete(b.texts, i, i+1)
+	}
 	b.slots &^= w.bit
 	b.partial &^= w.bit
 	for i := len(b.fields) - 1; i >= 0; i-- {

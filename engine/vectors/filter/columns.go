@@ -48,8 +48,8 @@ func (c *Columns) Bytes() int64 { return int64(c.texts)*textBytes + c.textBytes 
 // Get returns the attributes of a slot, or "".
 func (c *Columns) Get(slot uint32) string {
 	if p, i := int(slot/pageSlots), int(slot/blockSlots%pageBlocks); p < len(c.pages) && i < len(c.pages[p].blocks) {
-		if b := c.pages[p].blocks[i]; b != nil && int(slot%blockSlots) < len(b.texts) {
-			return b.texts[slot%blockSlots]
+		if b := c.pages[p].blocks[i]; b != nil && b.slots>>(slot%blockSlots)&1 != 0 {
+			return b.text(int(slot % blockSlots))
 		}
 	}
 	return ""

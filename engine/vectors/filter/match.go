@@ -96,7 +96,7 @@ func (m *matcher) match(b *block) (matches uint64) {
 	}
 	matches = m.truth(m.expr.root, m.complete)
 	for rest := b.partial &^ m.complete; rest != 0; rest &= rest - 1 {
-		if m.place = bits.TrailingZeros64(rest); m.matchesText(b.texts[m.place]) {
+		if m.place = bits.TrailingZeros64(rest); m.matchesText(b.text(m.place)) {
 			matches |= 1 << m.place
 		}
 	}
@@ -211,8 +211,8 @@ func (m *matcher) spread(n *node) {
 	}
 	fill(c.nulls, value{kind: kindNull})
 	for lists := c.lists & m.complete; lists != 0; lists &= lists - 1 {
-		if i := bits.TrailingZeros64(lists); m.spend(jsonByteCost * len(m.block.texts[i])) {
-			to[i], _ = fieldOf(m.block.texts[i], n.name)
+		if i := bits.TrailingZeros64(lists); m.spend(jsonByteCost * len(m.block.text(i))) {
+			to[i], _ = fieldOf(m.block.text(i), n.name)
 		}
 	}
 }

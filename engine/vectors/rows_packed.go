@@ -1,0 +1,106 @@
+package vectors
+
+import (
+	"math/bits"
+	"unsafe"
+)
+
+// A packed block has a packedWord for each 32 of its places, and then the rows that it stores, in their order. Its
+// pointer is that of its second byte, which tells it from a dense block without a load from memory.
+type packedWord struct {
+	places uint32 // that are stored
+	before uint32 // how many rows of earlier words are stored
+}
+
+// zeros is a row without memory, and also the head of a packed block without rows. It is never written.
+var zeros [(vectorHeadBytes + MaxDim) / 8]uint64
+
+func emptyBlock() unsafe.Pointer { return unsafe.Add(unsafe.Pointer(&zeros), 1) }
+
+func isPacked(p unsafe.Pointer) bool { return uintptr(p)&1 != 0 }
+
+func packedWordAt(p unsafe.Pointer, place uint32) *packedWord {
+	return (*packedWord)(unsafe.Add(p, int(place/32)*8-1))
+}
+
+func packedHas(p unsafe.Pointer, place uint32) bool {
+	return packedWordAt(p, place).places>>(place%32)&1 != 0
+}
+
+// packedHeadBytes is the size of the words of a packed block.
+func (r *rows) packedHeadBytes() int { return int(r.perBlock+31) / 32 * 8 }
+
+func (r *rows) packedRow(p unsafe.Pointer, place uint32) unsafe.Pointer {
+	if !packedHas(p, place) {
+		return unsafe.Pointer(&zeros)
+	}
+	w := packedWordAt(p, place)
+	rank := int(w.before) + bits.OnesCount32(w.places&(1<<(place%32)-1))
+	return unsafe.Add(p, r.packedHeadBytes()-1+rank*r.size)
+}
+
+// packedRun is run for a packed block.
+func (r *rows) packedRun(p unsafe.Pointer, place uint32) (unsafe.Pointer, int) {
+	rest := packedWordAt(p, place).places >> (place % 32)
+	if rest&1 != 0 {
+		return r.packedRow(p, place), bits.TrailingZeros32(^rest)
+	}
+	return nil, min(bits.TrailingZeros32(rest), int(32-place%32), int(r.perBlock-place))
+}
+
+func newBlock(bytes int) unsafe.Pointer { return unsafe.Pointer(&make([]uint64, bytes/8)[0]) }
+
+func copyBytes(to, from unsafe.Pointer, n int) {
+	copy(unsafe.Slice((*byte)(to), n), unsafe.Slice((*byte)(from), n))
+}
+
+// copyOf returns a copy of a block that stores a row.
+func (r *rows) copyOf(block uint32) unsafe.Pointer {
+	p, bytes, tag := r.block(block), int(r.fill(block).stored)*r.size, 0
+	if isPacked(p) {
+		bytes, tag = bytes+r.packedHeadBytes(), 1
+	}
+	c := newBlock(bytes)
+	copyBytes(c, unsafe.Add(p, -tag), bytes)
+	return unsafe.Add(c, tag)
+}
+
+// pack replaces a block by a packed one with its live rows.
+func (r *rows) pack(block uint32, has isLive) {
+	old, fill := r.block(block), *r.fill(block)
+	if fill.live == 0 {
+		r.setBlock(block, emptyBlock(), 0)
+		return
+	}
+	p, n := unsafe.Add(newBlock(r.packedHeadBytes()+int(fill.live)*r.size), 1), uint32(0)
+	for place := uint32(0); place < r.perBlock && n < uint32(fill.live); place++ {
+		w, row := packedWordAt(p, place), block*r.perBlock+place
+		if place%32 == 0 {
+			w.before = n
+		}
+		if !has(row) {
+			continue
+		}
+		w.places |= 1 << (place % 32)
+		if n++; isPacked(old) && packedHas(old, place) || !isPacked(old) && place < uint32(fill.stored) {
+			copyBytes(r.packedRow(p, place), r.at(row), r.size)
+		}
+	}
+	r.setBlock(block, p, n)
+}
+
+// unpack replaces a block by a dense one with memory for so many places.
+func (r *rows) unpack(block, places uint32) {
+	old, p := r.block(block), newBlock(int(places)*r.size)
+	if !isPacked(old) {
+		copyBytes(p, old, int(r.fill(block).stored)*r.size)
+	}
+	for place := 0; isPacked(old) && place < int(places); {
+		from, n := r.packedRun(old, uint32(place))
+		if from != nil {
+			copyBytes(unsafe.Add(p, place*r.size), from, n*r.size)
+		}
+		place += n
+	}
+	r.setBlock(block, p, places)
+}
