@@ -35,7 +35,7 @@ func (e *expression) bind(d *Definition, position func(path string) int) {
 	case e.name == "__key":
 		e.path = -1
 	case f != nil:
-		e.path = f.PathIndex
+		e.path = position(f.Path)
 	default:
 		e.path = position(e.name)
 	}
