@@ -42,7 +42,8 @@ func (n *Node) OpenSnapshot(group uint32, done func(info wal.SnapInfo, unixMs in
 	var try func(error)
 	try = func(err error) {
 		list := n.store.snaps.List(group)
-		i := slices.IndexFunc(list, func(s wal.SnapInfo) bool { return s.Index >= least })
+		// A file after the log's own snapshot may be left from an interrupted recovery, and lack entries.
+		i := slices.IndexFunc(list, func(s wal.SnapInfo) bool { return s.Index >= least && s.Index <= g.snapIndex })
 		if i < 0 && err == nil {
 			g.snapDone = append(g.snapDone, try)
 			g.takeSnapshot()
@@ -148,41 +149,6 @@ func (n *Node) EntriesAfter(group uint32, at wal.End, maxBytes uint64) ([]*pb.En
 		err = fmt.Errorf("%w: number %d", ErrCompacted, at.Index+1)
 	}
 	return ents, err
-}
-
-// ReadLog hands the entries of the shard's data in a stopped node's directory to each, committed or not.
-func ReadLog(fsys wal.FS, dir string, each func(e *pb.Entry) error) (err error) {
-	log, err := wal.OpenRead(fsys, dir)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, log.Close()) }()
-	id, err := readIdentity(log)
-	if err != nil {
-		return err
-	}
-	st := log.Storage(max(id.Shard, 1))
-	next, err := st.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := st.LastIndex()
-	if err != nil {
-		return err
-	}
-	for next <= last {
-		ents, err := st.Entries(next, last+1, turnBytesMax)
-		if err != nil {
-			return err
-		}
-		for _, e := range ents {
-			if err := each(e); err != nil {
-				return err
-			}
-		}
-		next += uint64(len(ents))
-	}
-	return nil
 }
 
 // keepForBackup returns the last entry that the log can drop. What a backup is about to read stays, unless the

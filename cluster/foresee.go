@@ -11,6 +11,22 @@ type foreseer interface {
 	Foresee(data []byte)
 }
 
+// WholeBatch returns the batch in an entry of the log. It returns nil if the entry has no batch or only a fragment of
+// one: a fragment can begin in the middle of a client's value, which must not be read as an operation.
+func WholeBatch(e *pb.Entry) ([]byte, error) {
+	if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
+		return nil, nil
+	}
+	h, data, err := decodeEntry(e.GetData())
+	if err != nil {
+		return nil, fmt.Errorf("entry %d: %w", e.GetIndex(), err)
+	}
+	if h.fragment.total != 0 {
+		return nil, nil
+	}
+	return data, nil
+}
+
 // foresee shows a state machine all entries that it is about to get, up to one.
 func (g *group) foresee(last uint64) error {
 	f, ok := g.sm.(foreseer)
@@ -20,12 +36,9 @@ func (g *group) foresee(last uint64) error {
 			return fmt.Errorf("group %d: %w", g.id, err)
 		}
 		for _, e := range ents {
-			if e.GetType() != pb.EntryNormal || len(e.GetData()) == 0 {
-				continue
-			}
-			_, data, err := decodeEntry(e.GetData())
+			data, err := WholeBatch(e)
 			if err != nil {
-				return fmt.Errorf("group %d: entry %d: %w", g.id, e.GetIndex(), err)
+				return fmt.Errorf("group %d: %w", g.id, err)
 			}
 			f.Foresee(data)
 		}

@@ -245,13 +245,13 @@ type frozen struct {
 	unfinished []unfinished
 }
 
-// freeze takes the state as of the last applied entry.
-func (g *group) freeze() (Snapshot, error) {
+// freeze takes the state machine's state, together with the batches that are unfinished at the same entry.
+func (g *group) freeze(batches []unfinished) (Snapshot, error) {
 	s, err := g.sm.Snapshot()
-	if err != nil || len(g.unfinished) == 0 {
+	if err != nil || len(batches) == 0 {
 		return s, err
 	}
-	return frozen{s, slices.Clone(g.unfinished)}, nil
+	return frozen{s, slices.Clone(batches)}, nil
 }
 
 const unfinishedFields = 6

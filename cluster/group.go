@@ -88,6 +88,7 @@ func (n *Node) newGroup(id uint32, st raft.Storage, sm StateMachine, m *pb.Snaps
 	g = &group{n: n, id: id, st: st, sm: sm, applied: m.GetIndex(), appliedTerm: m.GetTerm()}
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.snapIndex = m.GetIndex()
+	g.replay.machine, _ = sm.(Backlogged)
 	g.gather = 1
 	g.resetTimeout()
 	if err := g.startRaft(); err != nil {
@@ -394,7 +395,7 @@ func (g *group) addToRun(e *pb.Entry) error {
 	g.deadlineProposed = g.deadlineProposed && h.incarnation != 0
 	if h.fragment == (fragment{}) && len(g.unfinished) == 0 && e.GetTerm() == g.dataTerm { // as nearly all are
 		g.lastMs = max(g.lastMs, h.unixMs)
-		g.run = append(g.run, h.entry(e, data, g.takeLocal(h)))
+		g.run = append(g.run, h.entry(e, data, g.takeLocal(h), g.conf))
 		return nil
 	}
 	if e.GetTerm() != g.dataTerm {
@@ -419,7 +420,11 @@ func (g *group) addToRun(e *pb.Entry) error {
 			return nil
 		}
 	}
-	g.run = append(g.run, h.entry(e, data, own))
+	conf := g.conf
+	if len(g.unfinished) > 0 || g.lastMs != h.unixMs {
+		conf = nil
+	}
+	g.run = append(g.run, h.entry(e, data, own, conf))
 	return nil
 }
 

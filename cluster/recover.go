@@ -75,9 +75,11 @@ var ErrNothingToRecover = errors.New("nothing has lost its majority: this node w
 
 // OpenRemains opens the directory of a stopped node, and applies all entries of its log, in
 // memory only. Call Recover or Close next. Config.Announce does not matter.
-func OpenRemains(cfg Config) (n *Node, r Remains, err error) {
+func OpenRemains(cfg Config) (*Node, Remains, error) { return openRemains(cfg, nil) }
+
+func openRemains(cfg Config, t *Truncation) (n *Node, r Remains, err error) {
 	n, err = openWith(cfg, func(n *Node) error {
-		n.proc.now.UnixMs = cfg.UnixMs
+		n.proc.now.UnixMs, n.survivor.truncation = cfg.UnixMs, t
 		if n.Number == 0 {
 			return fmt.Errorf("%w: there is nothing to recover", ErrNotMember)
 		}
@@ -94,6 +96,8 @@ func OpenRemains(cfg Config) (n *Node, r Remains, err error) {
 type survivor struct {
 	lacking []uint32     // groups that have lost their majority, as remains has found
 	where   *whereabouts // the newest that another member has told it (disown.go)
+
+	truncation *Truncation // nil: the whole log is kept (recoverbefore.go)
 
 	cfg    *Config
 	id     *identity
@@ -117,19 +121,27 @@ func (s *survivor) remains() (r Remains, err error) {
 	if err := s.groups.all[0].applyCommitted(); err != nil { // it says whether there are shards
 		return r, err
 	}
+	if s.truncation != nil {
+		return s.remainsBefore(r)
+	}
 	if s.groups.hasShards() {
 		if err := s.groups.byID(s.groups.dataID()).applyCommitted(); err != nil {
 			return r, err
 		}
 		return s.remainsOfShards(r, s.askMembers())
 	}
-	alone := true
+	return s.remainsOfCluster(r)
+}
+
+// remainsOfCluster applies the entries of all groups, with which this node is to begin a new cluster.
+func (s *survivor) remainsOfCluster(r Remains) (Remains, error) {
+	alone := s.truncation == nil
 	for _, g := range s.groups.all {
 		if g.applied == 0 {
 			return r, fmt.Errorf("group %d: %w: the others had not sent their data yet", g.id, ErrNotMember)
 		}
 		r.Uncertain = g.lastWritten() - min(g.commit, g.lastWritten())
-		if err := g.applyAll(); err != nil {
+		if err := s.applyRest(g); err != nil {
 			return r, err
 		}
 		r.Voter, r.Last, r.LastMs = g.isVoter(), g.applied, g.lastMs
@@ -146,18 +158,12 @@ func (s *survivor) remains() (r Remains, err error) {
 	return r, nil
 }
 
-// applyAll applies what is left of the log, committed or not. Changes of members don't matter
-// any more.
-func (g *group) applyAll() error { return g.applyUpTo(g.lastWritten(), withoutMembers) }
-
 // applyCommitted applies what is known to be committed, also changes of members.
-func (g *group) applyCommitted() error {
-	return g.applyUpTo(g.commit, func(ents []*pb.Entry) []*pb.Entry { return ents })
-}
+func (g *group) applyCommitted() error { return g.applyUpTo(g.commit, withMembers) }
 
 // applyUpTo applies the log up to an entry, as edit changes it.
 func (g *group) applyUpTo(last uint64, edit func([]*pb.Entry) []*pb.Entry) error {
-	if err := g.foresee(last); err != nil {
+	if err := g.foresee(g.lastWritten()); err != nil { // the decision on an entry can be anywhere after it
 		return err
 	}
 	for g.applied < last {
@@ -188,7 +194,7 @@ func withoutMembers(ents []*pb.Entry) []*pb.Entry {
 func (n *Node) Recover() error { return n.survivor.goOn() }
 
 func (s *survivor) goOn() error {
-	if s.groups.hasShards() {
+	if len(s.lacking) > 0 {
 		return s.recoverGroups()
 	}
 	next := identity{
@@ -240,7 +246,7 @@ func (g *group) endFor(conf *pb.ConfState) wal.End {
 
 // writeEnd writes the snapshot with which the log begins after the recovery.
 func (g *group) writeEnd() error {
-	state, write, err := g.beginSnapshot()
+	state, write, err := g.beginSnapshot(g.appliedPosition())
 	if err == nil {
 		_, err = write()
 		state.Release()

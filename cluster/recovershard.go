@@ -111,7 +111,7 @@ func (s *survivor) hasMajority(group uint32, there []NodeInfo) bool {
 func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
 	g := s.groups.byID(s.groups.dataID())
 	r.Meta = !s.hasMajority(0, there)
-	if g.applied > 0 && !s.hasMajority(g.id, there) {
+	if g.applied > 0 && (s.truncation != nil || !s.hasMajority(g.id, there)) {
 		r.Shard = g.id
 	}
 	for i := range s.meta.Nodes {
@@ -140,12 +140,12 @@ func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error)
 	}
 	r.Uncertain = g.lastWritten() - min(g.commit, g.lastWritten())
 	if r.Shard != 0 {
-		if err := g.applyAll(); err != nil {
+		if err := s.applyRest(g); err != nil {
 			return r, err
 		}
 	}
 	if r.Meta {
-		if err := s.groups.all[0].applyAll(); err != nil {
+		if err := s.applyRest(s.groups.all[0]); err != nil {
 			return r, err
 		}
 	}

@@ -52,6 +52,7 @@ type snapshots struct {
 	snapWanted bool   // a peer needs a newer one
 	snapDone   []func(error)
 	snapFailed uint64 // tick of the last attempt that failed; 0: none
+	replay     replayCost
 
 	outgoing map[uint64]*outgoing // by peer
 	incoming *incoming
@@ -168,11 +169,14 @@ func readStateStart(r io.Reader, path string) (unixMs int64, list []unfinished, 
 	return unixMs, list, nil
 }
 
-// snapshotDue reports whether the log has outgrown the last snapshot. The limit varies at
+// snapshotDue reports whether somebody waits for a snapshot, or the log needs one.
+func (g *group) snapshotDue() bool { return g.snapWanted || g.isLogCostly() }
+
+// isLogCostly reports whether the log has outgrown the last snapshot, or takes too long to replay. The limit varies at
 // random by up to a quarter, so that nodes, whose logs grow alike, do not all write their
 // snapshots at the same time. A log in memory is cut earlier, which costs nothing
 // (forgetLog) and saves memory.
-func (g *group) snapshotDue() bool {
+func (g *group) isLogCostly() bool {
 	limit := max(g.n.cfg.SnapshotBytes, g.snapBytes)
 	if g.n.cfg.InMemory {
 		limit = min(limit, memLogBytes)
@@ -180,7 +184,7 @@ func (g *group) snapshotDue() bool {
 			limit = min(limit, aloneLogBytes)
 		}
 	}
-	return g.snapWanted || g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax
+	return g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax || !g.n.cfg.InMemory && g.replay.isHigh(g.snapSpread)
 }
 
 // takeSnapshot freezes the state and writes it in the background.
@@ -190,10 +194,30 @@ func (g *group) takeSnapshot() {
 	}
 	if g.isBehind() { // the next tick tries again
 		g.snapWanted = true
+		if g.replay.machine != nil && !g.n.cfg.InMemory && g.isLogCostly() {
+			g.replay.machine.AfterEntry(g.snapshotInBacklog)
+		}
 		return
 	}
-	logBytes := g.logBytes
-	state, write, err := g.beginSnapshot()
+	g.startSnapshot(g.appliedPosition())
+}
+
+// position is the group's own part of the state after an entry.
+type position struct {
+	index, term uint64
+	conf        *pb.ConfState
+	unixMs      int64
+	unfinished  []unfinished
+}
+
+func (g *group) appliedPosition() position {
+	return position{g.applied, g.appliedTerm, g.conf, g.lastMs, g.unfinished}
+}
+
+// startSnapshot writes a snapshot in the background. REQUIRES: the state machine is at this position.
+func (g *group) startSnapshot(at position) {
+	logBytes, applyTime, began := g.logBytes, g.replay.applyTime(), g.n.proc.now.Mono
+	state, write, err := g.beginSnapshot(at)
 	if err != nil {
 		g.snapshotTaken(wal.SnapInfo{}, logBytes, err)
 		return
@@ -204,22 +228,25 @@ func (g *group) takeSnapshot() {
 		state.Release()
 		g.n.writer.afterWrite(func() {
 			g.snapTaking = false
+			if err == nil {
+				g.replay.covered, g.replay.took = max(g.replay.covered, applyTime), g.n.proc.now.Mono-began
+			}
 			g.snapshotTaken(info, logBytes, err)
 		})
 	})
 }
 
-// beginSnapshot freezes the state as of the last applied entry. write puts it into a file,
+// beginSnapshot freezes the state, which is at the given position. write puts it into a file,
 // on any goroutine. The caller releases the state after that.
-func (g *group) beginSnapshot() (state Snapshot, write func() (wal.SnapInfo, error), err error) {
-	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(g.lastMs))
-	if len(g.unfinished) > 0 {
+func (g *group) beginSnapshot(at position) (state Snapshot, write func() (wal.SnapInfo, error), err error) {
+	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(at.unixMs))
+	if len(at.unfinished) > 0 {
 		header[0] = fragmentsSnapshotVersion
 	}
-	if state, err = g.freeze(); err != nil {
+	if state, err = g.freeze(at.unfinished); err != nil {
 		return nil, nil, err
 	}
-	w, err := g.n.store.snaps.Create(g.id, g.appliedTerm, g.applied, g.conf)
+	w, err := g.n.store.snaps.Create(g.id, at.term, at.index, at.conf)
 	if err != nil {
 		state.Release()
 		return nil, nil, err
@@ -366,6 +393,7 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.lastMs, g.unfinished = max(g.lastMs, p.lastMs), p.unfinished
 	g.snapIndex, g.snapBytes, g.logBytes = p.info.Index, p.info.FileBytes, 0
+	g.replay.covered = g.replay.applyTime()
 	g.skipped()
 	g.confChanged()
 	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {

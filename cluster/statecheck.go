@@ -123,7 +123,7 @@ func (g *group) hashState() error {
 	if c.busy || g.isBehind() {
 		return nil // this node still hashes an earlier state, or makes it, and takes no part in this comparison
 	}
-	state, err := g.freeze()
+	state, err := g.freeze(g.unfinished)
 	if err != nil {
 		return fmt.Errorf("group %d: state: %w", g.id, err)
 	}

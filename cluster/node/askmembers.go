@@ -14,8 +14,11 @@ import (
 // A stopped node asks the other members who is there, before it is recovered. It has no configuration, and so no
 // certificate.
 
+// askFunc is the type of cluster.Config.Ask.
+type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
+
 // askBefore asks the nodes at these addresses who they are. It returns a function that has their replies.
-func askBefore(addrs []cluster.Addr) func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
+func askBefore(addrs []cluster.Addr) askFunc {
 	type reply struct {
 		said []byte
 		err  error

@@ -17,8 +17,8 @@ import (
 // package cluster takes it for applied. So members and leaders change while a script runs.
 //
 //   - M1 While the machine is behind (an entry is suspended, or the backlog is not empty), no
-//     client reads keys, and no state is frozen. Reads that were confirmed wait in the backlog, too:
-//     each runs after the entries that it must see.
+//     client reads keys, and the state is frozen only between two entries (AfterEntry). Reads that were confirmed wait in
+//     the backlog, too: each runs after the entries that it must see.
 //   - M2 When an entry is suspended depends on this node's clock, and shows in nothing but times.
 type backlog struct {
 	items []backlogItem
@@ -34,6 +34,8 @@ type backlog struct {
 	since     time.Duration // when the slice began, as seen by its first pause; 0: it had none
 	mustStop  func() bool   // CoreOptions.Pause
 	budget    int           // CoreOptions.ScriptSteps
+
+	afterEntry func(*cluster.Entry) (done bool) // AfterEntry; nil: nobody waits for the end of an entry
 
 	verdicts
 }
@@ -97,7 +99,12 @@ func (m *machine) goOn() error {
 // work is the coroutine. It yields in the middle of an entry, and after each.
 func (m *machine) work(yield func(struct{}) bool) {
 	defer func() {
-		switch r := recover().(type) {
+		r := recover()
+		if r != nil && r != (unwound{}) {
+			_, command := m.engine.Running()
+			m.watch.panicked(command)
+		}
+		switch r := r.(type) {
 		case nil, unwound:
 		case runtime.Error: // the loop panics with it, which would lose where it was
 			panic(fmt.Errorf("%w\n%s", r, debug.Stack()))
@@ -113,7 +120,9 @@ func (m *machine) work(yield func(struct{}) bool) {
 	m.engine.OnPause(quick, m.pause)
 	m.engine.OnLong(m.budget, m.decide)
 	for more := true; more; more = yield(struct{}{}) {
+		m.watch.begin(&m.entry)
 		m.err = m.applyNow(&m.entry)
+		m.watch.end()
 		m.entry, m.running = cluster.Entry{}, false
 		if m.suspended {
 			m.suspended = false
@@ -141,6 +150,8 @@ func (m *machine) suspend(between bool) {
 		}
 	}
 	m.suspended = true
+	_, command := m.engine.Running()
+	m.watch.suspended(command, !m.mayGoOn())
 	m.core.server.Suspend(own, between)
 	if !m.yield(struct{}{}) {
 		panic(unwound{})
@@ -171,10 +182,13 @@ func (m *machine) catchUp() error {
 		return nil
 	}
 	m.beginSlice()
+	defer m.countSlice(m.core.clock.now())
 	if m.running {
+		resumed := m.entry
 		if err := m.goOn(); err != nil {
 			return err
 		}
+		m.offerState(resumed)
 	}
 	for !m.running && len(m.items) > 0 {
 		next := m.items[0]
@@ -193,12 +207,23 @@ func (m *machine) catchUp() error {
 		if err := m.begin(next.Entry); err != nil {
 			return err
 		}
+		m.offerState(next.Entry)
 	}
 	if !m.isBehind() {
 		m.items, m.kill = nil, killRequest{}
 		m.core.server.CaughtUp()
 	}
 	return nil
+}
+
+// offerState calls the function of AfterEntry if e, the entry that began last, has ended.
+func (m *machine) offerState(e cluster.Entry) {
+	if m.afterEntry == nil || m.running {
+		return
+	}
+	if ended := e; m.afterEntry(&ended) { // the copy keeps e off the heap when nobody waits
+		m.afterEntry = nil
+	}
 }
 
 // between runs f when all that came before is applied.
@@ -223,6 +248,7 @@ func (m *machine) readsReady(ticket uint64) {
 func (m *machine) drop() {
 	if m.unwind != nil {
 		m.unwind()
+		m.watch.end()
 	}
 	wasBehind, suspended, items := m.isBehind(), m.entry, m.items
 	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}

@@ -90,6 +90,9 @@
 //	synctime.go       how long its syncs take
 //	names.go          files of the log that are removed under the node
 //	systemd.go        what systemd is told
+//	watchdog.go       reports entries that hang, panic or kill the process
+//	marker.go         the file that names such an entry for the next process
+//	summary.go        the commands of entries, without their values
 //	pprof.go          profiles for operators
 //	http.go           how monitoring (package web) asks the loop
 //	archive.go        how the archive (package backup) asks it
@@ -98,5 +101,6 @@
 //
 //	directory.go      check and refill
 //	recover.go        a survivor goes on without the others
+//	recover_before.go a recovery that drops an entry and all later ones
 //	askmembers.go     it asks them first who is there
 package node

@@ -21,6 +21,8 @@ type machine struct {
 
 	sizes       engine.Options // those that CoreOptions has
 	verdictBell *turn.Bell     // nil while opening
+	watch       *watchdog      // nil in the simulator
+	applyTime   time.Duration  // of all slices so far
 }
 
 // firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
@@ -39,6 +41,7 @@ func (m *machine) options(noDatabases bool) engine.Options {
 // Apply implements cluster.StateMachine.
 func (m *machine) Apply(run []cluster.Entry) error {
 	m.beginSlice()
+	defer m.countSlice(m.core.clock.now())
 	for i := range run {
 		if m.isBehind() {
 			m.add(run[i:])
@@ -50,6 +53,15 @@ func (m *machine) Apply(run []cluster.Entry) error {
 	}
 	return nil
 }
+
+// countSlice adds the time since a slice began to ApplyTime. Without a clock, as in the simulator, that time is 0.
+func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.now() - began }
+
+// ApplyTime implements cluster.Backlogged.
+func (m *machine) ApplyTime() time.Duration { return m.applyTime }
+
+// AfterEntry implements cluster.Backlogged.
+func (m *machine) AfterEntry(f func(*cluster.Entry) bool) { m.afterEntry = f }
 
 // applyNow applies an entry. It runs in the coroutine.
 func (m *machine) applyNow(e *cluster.Entry) error {

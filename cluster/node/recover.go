@@ -2,7 +2,6 @@ package node
 
 import (
 	"bufio"
-	cryptorand "crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,26 +19,45 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const recoverUsage = `foxtail recover [--yes] DIR goes on from the stopped node in DIR when most others are lost
-for ever. It becomes the only member of a new cluster, with all its data. If there are several
-shards, the cluster stays, and only what has lost its majority goes on from there.
+const recoverUsage = `foxtail recover [--yes] DIR forces a new cluster from the stopped node in DIR when most other nodes are
+permanently lost. The node becomes the only member, with all its data. If there are several shards,
+the cluster stays, and only the Raft groups that have lost their quorum continue from this node.
+
+foxtail recover [--yes] DIR --before INDEX gets past a log entry that hangs or crashes the nodes.
+The node's log output names the index, and foxtail log DIR lists all entries. Stop all nodes of the
+shard, and run the command on one of them. It restores the state before the entry without executing
+the entry, and drops the entry and all later writes. The former log is kept in DIR/dropped-INDEX.
+
+Both forms print a report and ask first, so without a yes they are a dry run.
 
 Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not yes.
 
 `
 
-// Recover is foxtail recover [--yes] DIR: it says what a stopped survivor has, asks, and makes
-// it the only member of a new cluster, or lets what has lost its majority go on from there. It returns the exit code: 0
-// if the node can start alone, 1 if it can't be recovered, 2 if nothing was done.
+// Recover is foxtail recover [--yes] DIR [--before INDEX]. It reports what a stopped node has, asks, and lets the data
+// continue from that node alone. It returns the exit code: 0 if the node can start, 1 if it can't be recovered, 2 if
+// nothing was done.
 func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask before the directory is changed")
+	var before uint64
+	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
+		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
+			return errors.New("the index of an entry is a positive integer")
+		}
+		return nil
+	})
 	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool { return words == 1 })
 	if code >= 0 {
 		return code
 	}
-	dir := words[0]
-	err := recoverDir(dir, os.Stdout, func(question string) bool { return *yes || confirmed(os.Stdin, question) })
+	dir, confirm := words[0], func(question string) bool { return *yes || confirmed(os.Stdin, question) }
+	var err error
+	if before == 0 {
+		err = recoverDir(dir, os.Stdout, confirm)
+	} else {
+		err = recoverBefore(dir, before, os.Stdout, confirm)
+	}
 	switch {
 	case errors.Is(err, cluster.ErrNothingToRecover):
 		fmt.Println("nothing to do:", err)
@@ -64,34 +83,55 @@ func confirmed(terminal io.Reader, question string) bool {
 	return strings.TrimSpace(answer) == "yes"
 }
 
-func recoverDir(dir string, out io.Writer, confirmed func(question string) bool) error {
+// recovery has what is needed to open a stopped node's directory for foxtail recover.
+type recovery struct {
+	config cluster.Config
+	state  *stopped // set when the directory is opened
+	watch  *watchdog
+}
+
+// prepareRecovery verifies a directory. Unless it fails, the caller stops the watchdog of the result.
+func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
 	found, err := inspect(dir, cluster.Addr{})
 	switch {
+	case errors.As(err, new(*wal.LockedError)):
+		return nil, fmt.Errorf("%w: stop the node first, with kill -9 if it hangs", err)
 	case err != nil:
-		return err
+		return nil, err
 	case found.Number == 0 && !found.Log.Damaged():
-		return errors.New("no member of a cluster has left its data here")
+		return nil, errors.New("no member of a cluster has left its data here")
 	case found.Log.Damaged():
 		fmt.Fprint(out, found)
-		return errors.New("the directory is damaged, and what is left of it would not be all: recover another survivor, or a copy from before")
+		return nil, errors.New("the directory is corrupted, and its data would be incomplete: recover another node, or an earlier copy of this directory")
 	}
-	var seed [32]byte
-	if _, err := cryptorand.Read(seed[:]); err != nil {
-		return err
+	seed, err := randomSeed()
+	if err != nil {
+		return nil, err
 	}
-	m := &stopped{machine{engine: firstState(1, engine.Level), opening: true}}
-	n, r, err := cluster.OpenRemains(cluster.Config{
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	r := &recovery{watch: startWatchdog(log, dir, entryMarker{})}
+	r.config = cluster.Config{
 		Dir: dir, FS: wal.OS, NewStateMachine: func(shard uint32) cluster.StateMachine {
-			m = &stopped{machine{engine: firstState(shard, engine.Level), opening: true}}
-			return m
+			r.state = &stopped{machine{engine: firstState(shard, engine.Level), opening: true, watch: r.watch}}
+			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: askBefore(found.Others), UnixMs: time.Now().UnixMilli(),
-		Log: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
-	})
+		Ask: askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log,
+	}
+	return r, nil
+}
+
+func recoverDir(dir string, out io.Writer, confirmed func(question string) bool) error {
+	prepared, err := prepareRecovery(dir, out)
 	if err != nil {
 		return err
 	}
+	defer prepared.watch.stop()
+	n, r, err := cluster.OpenRemains(prepared.config)
+	if err != nil {
+		return err
+	}
+	m := prepared.state
 	question, next := "Make this node the only member of a new cluster?", "To add others, start them with --join and an empty directory."
 	if r.IsOfShards() {
 		fmt.Fprint(out, describeShards(r, m.engine, time.Now()))
@@ -105,7 +145,8 @@ func recoverDir(dir string, out io.Writer, confirmed func(question string) bool)
 		next += removals(r)
 	} else {
 		fmt.Fprint(out, describe(r, m.engine, time.Now()))
-		fmt.Fprintln(out, "The other members can't use their directories any more. Only a copy of this directory can undo it.")
+		fmt.Fprintln(out, "Never start the other members with their old directories again: together they would form a second cluster.")
+		fmt.Fprintln(out, "The recovery is permanent. Only a copy of this directory can undo it.")
 	}
 	err = errNotConfirmed
 	if confirmed(question) {
@@ -127,8 +168,18 @@ func (m *stopped) Foresee(data []byte) { m.note(data) }
 // Apply implements cluster.StateMachine.
 func (m *stopped) Apply(run []cluster.Entry) error {
 	m.engine.OnLong(m.budget, m.known.Final)
+	defer func() {
+		if r := recover(); r != nil {
+			_, command := m.engine.Running()
+			m.watch.panicked(command)
+			panic(r)
+		}
+	}()
 	for i := range run {
-		if err := m.engine.Apply(engineEntry(&run[i]), engine.NoClients); err != nil {
+		m.watch.begin(&run[i])
+		err := m.engine.Apply(engineEntry(&run[i]), engine.NoClients)
+		m.watch.end()
+		if err != nil {
 			return err
 		}
 	}
@@ -185,14 +236,17 @@ func clientAddrs(list []cluster.Addr) string {
 	return strings.Join(texts, " ")
 }
 
-// describeData says what a survivor has of its data.
-func describeData(r cluster.Remains, e *engine.Engine, now time.Time) string {
-	var b strings.Builder
-	keys := 0
+func countKeys(e *engine.Engine) (keys int) {
 	for _, db := range e.Stats().DBs {
 		keys += db.Keys
 	}
-	fmt.Fprintf(&b, "it has %d keys and %d users\n", keys, max(len(e.Users()), 1))
+	return keys
+}
+
+// describeData says what a survivor has of its data.
+func describeData(r cluster.Remains, e *engine.Engine, now time.Time) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "it has %d keys and %d users\n", countKeys(e), max(len(e.Users()), 1))
 	if r.LastMs == 0 {
 		fmt.Fprintf(&b, "its log ends at entry %d\n", r.Last)
 	} else {

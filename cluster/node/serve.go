@@ -83,6 +83,8 @@ func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
 	if db.Core, err = db.newCore(cfg); err != nil {
 		return err
 	}
+	db.machine.watch = startNodeWatchdog(cfg, db.log)
+	db.undo = append(db.undo, db.machine.watch.stop)
 	db.followSources()
 	if err := db.security.configure(cfg); err != nil {
 		return err
@@ -255,6 +257,7 @@ func (db *Node) open(cfg cluster.Config) {
 			db.fatal = explain(explainLog(db.cfg, err))
 			return
 		}
+		db.machine.watch.opened(node.Status().Groups)
 		db.Opened(node)
 	})
 }

@@ -96,7 +96,7 @@ func TestArchiveIsMergedMeanwhile(t *testing.T) {
 	d.write("SET", "last", "1")
 	a.steps()
 	data := newState()
-	if err := s.replay(t.Context(), a.to, moment{}, cluster.NewReplay(data, s.base.last)); err != nil || data.keys() != mergeParts+1 {
+	if err := s.replay(t.Context(), a.to, moment{}, data, cluster.NewReplay(data, s.base.last)); err != nil || data.keys() != mergeParts+1 {
 		t.Errorf("%d keys, %v, want %d", data.keys(), err, mergeParts+1)
 	}
 }

@@ -40,7 +40,7 @@ func keysAt(t *testing.T, from Store, at moment) (keys string, err error) {
 		return "", err
 	}
 	data := newState()
-	err = s.replay(t.Context(), from, at, cluster.NewReplay(data, wal.End{}))
+	err = s.replay(t.Context(), from, at, data, cluster.NewReplay(data, wal.End{}))
 	return keysOf(t, data), err
 }
 

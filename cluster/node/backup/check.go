@@ -199,7 +199,7 @@ func gatherKeys(ctx context.Context, from Store, c *clusterBackup) (g *gathering
 	}
 	g = &gathering{from: from}
 	data := newState()
-	end, err := g.replay(ctx, c.shards[0], moment{}, cluster.NewReplay(data, wal.End{}))
+	end, err := g.replay(ctx, c.shards[0], moment{}, data, cluster.NewReplay(data, wal.End{}))
 	if err != nil || len(c.shards) == 1 && data.hasAll() {
 		return g, data.keys(), err
 	}

@@ -20,6 +20,7 @@ Again into the same DEST, it copies only what is new. It copies all shards.
 
 const restoreUsage = `foxtail restore [--at MOMENT] SOURCE --dir DIR makes DIR a directory with which a node begins a new
 cluster, with the data of a backup: the databases of all its shards.
+SOURCE can also be the directory of a stopped node, which has the databases of one shard and is not changed.
 With --keys PATTERN --to HOST:PORT instead, it puts single keys back into a running cluster. What they hold now is
 replaced. Keys that the backup lacks stay, and so do streams of FOXTAIL CHANGES.
 
@@ -105,11 +106,7 @@ func Restore(args []string) int {
 		if want.at.unixMs != 0 {
 			sayTime(*when, time.UnixMilli(want.at.unixMs))
 		}
-		from, err := openStore(words[0])
-		if err != nil {
-			return err
-		}
-		p, err := want.plan(ctx, from)
+		p, err := want.planOf(ctx, words[0])
 		if err != nil {
 			return err
 		}

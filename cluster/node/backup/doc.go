@@ -24,6 +24,8 @@
 //	restore.go  from a store into a directory
 //	keys.go     single keys into a running cluster
 //	state.go    the data, without a node
+//	decisions.go what became of long scripts
+//	directory.go a stopped node as the source of a restore
 //	check.go    verifies a backup
 //	log.go      prints what was written
 //	keep.go     removes what is old

@@ -69,11 +69,11 @@ func (s *source) isNewer(other *source) bool {
 	return s.Move > other.Move || s.Move == other.Move && s.UnixMs > other.UnixMs
 }
 
-// replay builds the state of a shard at a moment in r.
-func (g *gathering) replay(ctx context.Context, h *history, at moment, r *cluster.Replay) (end shardEnd, err error) {
+// replay builds the state of a shard at a moment in r, which applies entries to data.
+func (g *gathering) replay(ctx context.Context, h *history, at moment, data *state, r *cluster.Replay) (shardEnd, error) {
 	s, err := find(h, at)
 	if err == nil {
-		err = s.replay(ctx, g.from, at, r)
+		err = s.replay(ctx, g.from, at, data, r)
 	}
 	last, unixMs := r.End()
 	return shardEnd{h, last.Index, unixMs}, err
@@ -82,7 +82,7 @@ func (g *gathering) replay(ctx context.Context, h *history, at moment, r *cluste
 // load returns the state of a shard at a moment.
 func (g *gathering) load(ctx context.Context, h *history, at moment) (*engine.Gathered, shardEnd, error) {
 	data := newState()
-	end, err := g.replay(ctx, h, at, cluster.NewReplay(data, wal.End{}))
+	end, err := g.replay(ctx, h, at, data, cluster.NewReplay(data, wal.End{}))
 	return &engine.Gathered{Engine: data.engine}, end, err
 }
 

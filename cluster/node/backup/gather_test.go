@@ -17,7 +17,7 @@ type twoShards struct {
 }
 
 func newTwoShards(t *testing.T) *twoShards {
-	empty := &state{engine.New(engine.Options{NoDatabases: true})}
+	empty := &state{engine: engine.New(engine.Options{NoDatabases: true})}
 	second := newTestNode(t, 1, func(cfg *cluster.Config) {
 		cfg.NewStateMachine = func(uint32) cluster.StateMachine { return empty }
 	})

@@ -78,22 +78,15 @@ func (s *span) loadSnapshot(ctx context.Context, from Store, load func(*wal.Snap
 	return load(snap)
 }
 
-// replay builds the state at a moment.
-func (s *span) replay(ctx context.Context, from Store, at moment, r *cluster.Replay) error {
-	err := s.loadSnapshot(ctx, from, r.Load)
-	if err != nil {
+// replay builds the state at a moment in r, which applies entries to data.
+func (s *span) replay(ctx context.Context, from Store, at moment, data *state, r *cluster.Replay) error {
+	if err := s.loadSnapshot(ctx, from, r.Load); err != nil {
 		return err
 	}
-	err = s.entries(ctx, from, func(e *pb.Entry) error {
-		if !at.includes(e.GetIndex(), cluster.EntryTime(e)) {
-			return errMoment
-		}
-		return r.Apply([]*pb.Entry{e})
-	})
-	if errors.Is(err, errMoment) {
-		return nil
-	}
-	return err
+	return data.replay(func(each func(*pb.Entry) error) error {
+		own := *s // entries may replace the list of logs
+		return own.entries(ctx, from, each)
+	}, at, r)
 }
 
 // entries hands each entry after the snapshot to each, once.

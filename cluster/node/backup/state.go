@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -13,18 +15,37 @@ import (
 )
 
 // state is the data without clients, as a cluster.StateMachine.
-type state struct{ engine *engine.Engine }
+type state struct {
+	engine    *engine.Engine
+	decisions decisions
+}
 
-func newState() *state { return &state{engine.New(engine.DefaultOptions())} }
+func newState() *state { return &state{engine: engine.New(engine.DefaultOptions())} }
+
+// replay applies the entries of a log up to a moment, through r. readLog must be able to run twice at the same time.
+func (s *state) replay(readLog func(each func(*pb.Entry) error) error, at moment, r *cluster.Replay) error {
+	s.decisions = decisions{readLog: readLog}
+	err := readLog(func(e *pb.Entry) error {
+		if !at.includes(e.GetIndex(), cluster.EntryTime(e)) {
+			return errMoment
+		}
+		return r.Apply([]*pb.Entry{e})
+	})
+	if errors.Is(err, errMoment) {
+		return nil
+	}
+	return err
+}
 
 // Apply implements cluster.StateMachine.
 func (s *state) Apply(run []cluster.Entry) error {
+	s.engine.OnLong(0, s.decisions.verdict)
 	for i := range run {
 		e := &run[i]
 		err := s.engine.Apply(engine.Entry{
 			Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data, SetsClock: e.SetsTime, Immutable: true,
 		}, engine.NoClients)
-		if err != nil {
+		if err = errors.Join(err, s.decisions.err); err != nil {
 			return err
 		}
 	}

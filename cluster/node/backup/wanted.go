@@ -24,6 +24,8 @@ type plan struct {
 	shards  []*history
 	isAlone bool // a single shard is wanted, whatever the others have
 
+	nodeDir string // the directory of a stopped node, which is the source instead of a backup; empty: none
+
 	notes []string // what the user should know of the result, a line each
 }
 
@@ -67,7 +69,10 @@ func (p *plan) note(format string, args ...any) {
 
 // build builds the state in r, which applies entries to data. It says whose that is, and as of when.
 func (p *plan) build(ctx context.Context, data *state, r *cluster.Replay) (said string, err error) {
-	end, err := p.replay(ctx, p.shards[0], p.at, r)
+	if p.nodeDir != "" {
+		return p.buildFromNode(ctx, data, r)
+	}
+	end, err := p.replay(ctx, p.shards[0], p.at, data, r)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", p.from, err)
 	}

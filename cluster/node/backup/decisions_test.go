@@ -1,0 +1,44 @@
+package backup
+
+import (
+	"encoding/binary"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// A restore honours the first decision on a long script, although that comes after the restored entry.
+func TestRestoreOfALongScript(t *testing.T) {
+	const script = "redis.call('SET', 'a', 1) for _ = 1, 11e6 do end redis.call('SET', 'b', 1)"
+	for _, c := range []struct {
+		verdicts []engine.Verdict
+		keys     int
+	}{{[]engine.Verdict{engine.Keep, engine.Kill}, 2}, {[]engine.Verdict{engine.Kill, engine.Keep}, 0}, {nil, 0}} {
+		batches := make([]engine.BatchWriter, 1+len(c.verdicts))
+		batches[0].Command(0, [][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
+		for i, v := range c.verdicts {
+			batches[i+1].Decide(engine.LongScript{Entry: 1}, v)
+		}
+		readLog := func(each func(*pb.Entry) error) error {
+			for i := range batches {
+				header := []byte{1} // the version, then origin, number, time and seed
+				for range 4 {
+					header = binary.LittleEndian.AppendUint64(header, 1)
+				}
+				if err := each(wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		data := newState()
+		err := data.replay(readLog, moment{index: 1}, cluster.NewReplay(data, wal.End{Term: 1}))
+		if err != nil || data.keys() != c.keys {
+			t.Errorf("decisions %v: %d keys, want %d: %v", c.verdicts, data.keys(), c.keys, err)
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package node
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+)
+
+// entryMarker is a file with the index of the entry that is being applied. It tells the next process in which entry this
+// one was killed, for example for lack of memory. The file is not synced, since it only has to outlive the process, and
+// it only leads to a log line. The zero value has no file.
+//
+//	version 1 | index 8, or 0 for none | CRC-32 of the preceding bytes 4
+type entryMarker struct {
+	path  string
+	log   *slog.Logger
+	file  *os.File // opened by the first write
+	index uint64   // as this process has written it
+}
+
+const (
+	markerName    = "applying"
+	markerVersion = 1
+	markerBytes   = 13
+)
+
+func newEntryMarker(dir string, log *slog.Logger) entryMarker {
+	return entryMarker{path: filepath.Join(dir, markerName), log: log}
+}
+
+func encodeMarker(index uint64) []byte {
+	b := binary.LittleEndian.AppendUint64([]byte{markerVersion}, index)
+	return binary.LittleEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}
+
+// read returns the index that the previous process has left, or 0. A power loss can leave any bytes in the file.
+func (m *entryMarker) read() uint64 {
+	if m.path == "" {
+		return 0
+	}
+	b, err := os.ReadFile(m.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.log.Debug("cannot read which entry the previous process was applying", "error", err)
+	}
+	if len(b) != markerBytes {
+		return 0
+	}
+	if index := binary.LittleEndian.Uint64(b[1:]); string(b) == string(encodeMarker(index)) {
+		return index
+	}
+	return 0
+}
+
+// set writes an index. A failure, as on a full disk, must not stop the node, and is reported by the log's own writes.
+func (m *entryMarker) set(index uint64) {
+	if m.path == "" || index == m.index {
+		return
+	}
+	m.index = index
+	var err error
+	if m.file == nil {
+		m.file, err = os.OpenFile(m.path, os.O_WRONLY|os.O_CREATE, 0o600)
+	}
+	if err == nil {
+		_, err = m.file.WriteAt(encodeMarker(index), 0)
+	}
+	if err != nil {
+		m.log.Debug("cannot record which entry is being applied", "error", err)
+	}
+}
+
+// close closes the file. Later calls of set do nothing.
+func (m *entryMarker) close() {
+	if m.file != nil {
+		if err := m.file.Close(); err != nil {
+			m.log.Debug("cannot record which entry is being applied", "error", err)
+		}
+	}
+	*m = entryMarker{}
+}

@@ -1,0 +1,237 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// watchdog logs the index and the commands of an entry that runs for long, that panics, or in which the previous
+// process died. It has a goroutine of its own, so it also reports an entry that never yields to the loop. The loop only
+// tells it when an entry begins and ends, without reading a clock.
+//
+// The loop may call the methods of a nil watchdog, which the simulator has.
+type watchdog struct {
+	log       *slog.Logger
+	dir       string       // empty if the log is in memory
+	threshold atomic.Int64 // the time.Duration after which an entry is reported first
+
+	// These fields belong to the loop.
+	suspect uint64 // the entry in which the previous process died; 0: none
+	logEnd  uint64 // the last entry of the log when the node started
+
+	mu      sync.Mutex
+	index   uint64 // of the entry that began last
+	running bool
+	data    []byte
+	command string // the one that ran when the entry was suspended last; empty: unknown
+	waits   bool   // the entry is suspended until the log has a decision
+	marker  entryMarker
+	asleep  bool // the goroutine waits for wake, so that an idle node has no timer
+
+	wake, quit, done chan struct{}
+}
+
+const (
+	watchdogPeriod = 50 * time.Millisecond
+
+	// An entry is reported after busy-reply-threshold, but not before reportMin, and after reportDefault if that
+	// directive is 0. The report is repeated whenever the entry's age has doubled, and at least every reportPauseMax.
+	reportMin      = time.Second
+	reportDefault  = 5 * time.Second
+	reportPauseMax = 10 * time.Minute
+
+	// An entry that kills the process before the goroutine has seen it is near the end of the log at the next start.
+	// So the loop itself writes the marker for the last markedEntries entries of the replay.
+	markedEntries = 256
+)
+
+// startWatchdog starts a watchdog for the log in dir, which is empty if the log is in memory. The caller calls stop.
+func startWatchdog(log *slog.Logger, dir string, marker entryMarker) *watchdog {
+	w := &watchdog{
+		log: log, dir: dir, marker: marker, suspect: marker.read(),
+		wake: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
+	}
+	w.threshold.Store(int64(reportDefault))
+	go w.run()
+	return w
+}
+
+// startNodeWatchdog starts the watchdog of a node with this configuration.
+func startNodeWatchdog(cfg *config.Config, log *slog.Logger) *watchdog {
+	dir, marker := "", entryMarker{}
+	if cfg.Bool("appendonly") {
+		dir = cfg.Str("dir")
+		marker = newEntryMarker(dir, log)
+	}
+	w := startWatchdog(log, dir, marker)
+	configure := func(string) error {
+		threshold := reportDefault
+		if ms := cfg.Int("busy-reply-threshold"); ms > 0 {
+			threshold = max(time.Duration(min(ms, reportPauseMax.Milliseconds()))*time.Millisecond, reportMin)
+		}
+		w.threshold.Store(int64(threshold))
+		return nil
+	}
+	_ = configure("") // it has no error
+	cfg.OnChange("busy-reply-threshold", configure)
+	return w
+}
+
+func (w *watchdog) stop() {
+	close(w.quit)
+	<-w.done
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.marker.close()
+}
+
+// opened tells the watchdog where the log ends that is about to be replayed.
+func (w *watchdog) opened(groups []cluster.GroupStatus) {
+	for _, g := range groups {
+		if g.Group != 0 {
+			w.logEnd = g.Last
+		}
+	}
+}
+
+// begin notes that an entry is about to be applied.
+func (w *watchdog) begin(e *cluster.Entry) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	w.index, w.data, w.running = e.Index, e.Data, true
+	if w.asleep {
+		w.asleep = false
+		w.wake <- struct{}{}
+	}
+	if e.Index == w.suspect || e.Index <= w.logEnd && e.Index+markedEntries > w.logEnd {
+		w.marker.set(e.Index)
+	}
+	w.mu.Unlock()
+	if e.Index == w.suspect {
+		w.log.Warn("the previous process ended while it was applying a log entry, which is now applied again",
+			"index", e.Index, "commands", commandsIn(e.Data),
+			"next", "if the node runs out of memory or hangs in this entry again, "+w.wayOut(e.Index))
+	}
+}
+
+// suspended notes the command in which the entry is suspended, and whether the entry waits for a decision.
+func (w *watchdog) suspended(command string, waits bool) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	w.command, w.waits = command, waits
+	w.mu.Unlock()
+}
+
+// end notes that the entry is applied, or was abandoned for a snapshot.
+func (w *watchdog) end() {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	w.running, w.data, w.command, w.waits = false, nil, "", false
+	if w.marker.index != 0 {
+		w.marker.set(0)
+	}
+	w.mu.Unlock()
+}
+
+// panicked reports the entry in which the engine has panicked. The process ends afterwards.
+func (w *watchdog) panicked(command string) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.command = command
+	w.marker.set(w.index)
+	next := "please report this bug. If the node panics in this entry again after a restart, " + w.wayOut(w.index)
+	w.log.Error("a log entry caused a panic", append(w.describe(), "next", next)...)
+}
+
+// describe returns the attributes that name the running entry. REQUIRES: mu is held, since the memory of the entry's
+// data may be used again when the entry has ended.
+func (w *watchdog) describe() []any {
+	attrs := []any{"index", w.index, "commands", commandsIn(w.data)}
+	if w.command != "" {
+		attrs = append(attrs, "running", w.command)
+	}
+	return attrs
+}
+
+// wayOut returns the last resort against an entry.
+func (w *watchdog) wayOut(index uint64) string {
+	if w.dir == "" {
+		return "stop all nodes of this shard and start them again, which loses the shard's data, as it is in memory only"
+	}
+	return fmt.Sprintf("stop all nodes of this shard, and run on this node only: foxtail recover %s --before %d "+
+		"(it lists this entry and the later writes, and asks before it drops them)", launch.Quote(w.dir), index)
+}
+
+// sighting is the entry that the goroutine has seen last.
+type sighting struct {
+	index    uint64
+	since    time.Time
+	reported time.Duration // the entry's age at the last report; 0: there was none
+}
+
+func (w *watchdog) run() {
+	defer close(w.done)
+	var seen sighting
+	for {
+		var tick <-chan time.Time
+		if !w.inspect(&seen, time.Now()) {
+			tick = time.After(watchdogPeriod)
+		}
+		select {
+		case <-tick:
+		case <-w.wake:
+		case <-w.quit:
+			return
+		}
+	}
+}
+
+// inspect compares the running entry with the one seen before. It returns true if no entry has run since then.
+func (w *watchdog) inspect(seen *sighting, now time.Time) (idle bool) {
+	before, age := *seen, now.Sub(seen.since)
+	due := max(time.Duration(w.threshold.Load()), seen.reported+min(seen.reported, reportPauseMax))
+	var attrs []any
+
+	w.mu.Lock()
+	isSame, waits := w.index == seen.index, w.waits
+	isRunning := isSame && w.running
+	idle = isSame && !w.running
+	w.asleep = idle
+	if isRunning {
+		w.marker.set(w.index)
+		if age >= due {
+			attrs, seen.reported = append(w.describe(), "for", age.Round(time.Second)), age
+		}
+	} else {
+		*seen = sighting{index: w.index, since: now}
+	}
+	w.mu.Unlock()
+
+	switch {
+	case attrs != nil && waits:
+		w.log.Warn("a log entry waits for the leader's decision, and all later commands wait for the entry",
+			append(attrs, "next", "check with foxtail status that this shard has a leader and a quorum")...)
+	case attrs != nil:
+		w.log.Warn("a log entry is still being applied, and all later commands wait for it", append(attrs, "next",
+			"wait, or end it with SCRIPT KILL or FUNCTION KILL. If it does not end, "+w.wayOut(seen.index))...)
+	case !isRunning && before.reported > 0:
+		w.log.Info("the long log entry has ended", "index", before.index, "after", age.Round(time.Second))
+	}
+	return idle
+}

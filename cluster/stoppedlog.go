@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// StoppedLog reads the log of the data in a stopped node's directory, committed or not, and changes nothing.
+type StoppedLog struct {
+	Shard       uint32
+	First, Last uint64 // the entries that the log has; the first ones may also be in the snapshot
+
+	fs      wal.FS
+	dir     string
+	log     *wal.Log
+	entries raft.Storage
+}
+
+// OpenStoppedLog opens the log in a directory. The caller closes the result.
+func OpenStoppedLog(fsys wal.FS, dir string) (*StoppedLog, error) {
+	log, err := wal.OpenRead(fsys, dir)
+	if err != nil {
+		return nil, err
+	}
+	id, err := readIdentity(log)
+	l := &StoppedLog{Shard: max(id.Shard, 1), fs: fsys, dir: dir, log: log}
+	l.entries = log.Storage(l.Shard)
+	if err == nil {
+		l.First, err = l.entries.FirstIndex()
+	}
+	if err == nil {
+		l.Last, err = l.entries.LastIndex()
+	}
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	return l, nil
+}
+
+// Close closes the log.
+func (l *StoppedLog) Close() error { return l.log.Close() }
+
+// LoadSnapshot brings a new Replay to the state with which a start of the node would begin.
+func (l *StoppedLog) LoadSnapshot(r *Replay) error {
+	snap, err := l.entries.Snapshot()
+	if err != nil {
+		return err
+	}
+	switch m := snap.GetMetadata(); m.GetIndex() {
+	case 0:
+		return fmt.Errorf("%s: %w: it has not received the data of its cluster yet", l.dir, ErrNotMember)
+	case bootstrapIndex: // the empty state, which has no file
+		r.g.applied, r.g.appliedTerm = m.GetIndex(), m.GetTerm()
+		return nil
+	default:
+		file, err := wal.OpenSnapFile(l.fs, wal.SnapFile(l.dir, l.Shard, m.GetTerm(), m.GetIndex()))
+		if err != nil {
+			return err
+		}
+		defer file.Close()
+		return r.Load(file)
+	}
+}
+
+// Read hands the entries from index next on to each, until each returns an error.
+func (l *StoppedLog) Read(next uint64, each func(e *pb.Entry) error) error {
+	for next <= l.Last {
+		ents, err := l.entries.Entries(next, l.Last+1, turnBytesMax)
+		if err != nil {
+			return err
+		}
+		for _, e := range ents {
+			if err := each(e); err != nil {
+				return err
+			}
+		}
+		next += uint64(len(ents))
+	}
+	return nil
+}
+
+// ReadLog hands the entries of the shard's data in a stopped node's directory to each, committed or not.
+func ReadLog(fsys wal.FS, dir string, each func(e *pb.Entry) error) error {
+	l, err := OpenStoppedLog(fsys, dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.Read(l.First, each), l.Close())
+}
