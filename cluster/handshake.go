@@ -185,8 +185,9 @@ func (l *Link) welcomed(payload []byte) error {
 		l.t.events.onRemoved()
 		return fmt.Errorf("node %d says that this node was removed from the cluster", number)
 	case secondNode:
-		return fmt.Errorf("another process runs as the same member as %s: one of the two was started from a copy of this node's "+
-			"directory. Stop the process that uses the copy, and delete only the copy", l.t.cfg.Announce.Client())
+		return fmt.Errorf("another process runs as the same member as %s: one of the two was started from "+
+			"a copy of this node's directory. Stop the process that uses the copy, and delete only the copy",
+			l.t.cfg.Announce.Client())
 	}
 	return errUnproven
 }

@@ -40,7 +40,8 @@ func (s *survivor) remainsBefore(r Remains) (Remains, error) {
 		return r, fmt.Errorf("%w, which ends at entry %d", ErrInSnapshot, g.applied)
 	case before > g.lastWritten():
 		return r, fmt.Errorf("this node's log ends at entry %d, before entry %d: check the index, "+
-			"and use the directory of a node that has logged it (each shard numbers its own entries)", g.lastWritten(), before)
+			"and use the directory of a node that has logged it (each shard numbers its own entries)",
+			g.lastWritten(), before)
 	}
 	replying := s.askMembers()
 	if running := s.ofOwnShard(replying); len(running) > 0 {

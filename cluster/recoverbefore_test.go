@@ -53,7 +53,8 @@ func TestRecoverBefore(t *testing.T) {
 			group, index := d.n.DataGroup(), c.writeHarmful(d.i)
 			c.kill(d.i)
 			for _, i := range others {
-				if _, err := d.recoverBefore(index); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), fmt.Sprint("n", i)) {
+				_, err := d.recoverBefore(index)
+				if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), fmt.Sprint("n", i)) {
 					t.Fatalf("while node %d runs: %v", i, err)
 				}
 				c.kill(i)
@@ -61,7 +62,8 @@ func TestRecoverBefore(t *testing.T) {
 			if _, err := d.recoverBefore(index + 100); err == nil || !strings.Contains(err.Error(), "log ends at") {
 				t.Errorf("beyond the log: %v", err)
 			}
-			if dropped, err := d.recoverBefore(index); err != nil || !slices.Equal(dropped, []string{"harmful", "later"}) {
+			dropped, err := d.recoverBefore(index)
+			if err != nil || !slices.Equal(dropped, []string{"harmful", "later"}) {
 				t.Fatalf("dropped %q, %v", dropped, err)
 			}
 			if _, err := d.recoverBefore(index); !errors.Is(err, ErrInSnapshot) {
@@ -91,7 +93,7 @@ func TestRecoverBefore(t *testing.T) {
 	}
 }
 
-// Power is cut at each step. The directory then has the whole log or the recovered state, and a second attempt succeeds.
+// Power is cut at each step. The directory then has the whole log or the recovered state, and a retry succeeds.
 func TestRecoverBeforeSurvivesACrash(t *testing.T) {
 	c := newEpochs(t, 8, 3)
 	d, index := c.node(1), c.writeHarmful(1)

@@ -184,7 +184,8 @@ func (g *group) isLogCostly() bool {
 			limit = min(limit, aloneLogBytes)
 		}
 	}
-	return g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax || !g.n.cfg.InMemory && g.replay.isHigh(g.snapSpread)
+	return g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax ||
+		!g.n.cfg.InMemory && g.replay.isHigh(g.snapSpread)
 }
 
 // takeSnapshot freezes the state and writes it in the background.

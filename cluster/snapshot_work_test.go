@@ -71,7 +71,9 @@ func TestApplyTimeMakesASnapshotDue(t *testing.T) {
 	}
 	c.kill(1)
 	c.restart(1)
-	c.until("the replay is handed out", time.Minute, func() bool { return len(state().entries)+len(state().backlog) == 100 })
+	c.until("the replay is handed out", time.Minute, func() bool {
+		return len(state().entries)+len(state().backlog) == 100
+	})
 	if restored := len(state().entries); restored <= 60 || restored > 90 {
 		t.Errorf("the snapshot has %d of the 90 applied entries", restored)
 	}

@@ -17,8 +17,8 @@ import (
 // package cluster takes it for applied. So members and leaders change while a script runs.
 //
 //   - M1 While the machine is behind (an entry is suspended, or the backlog is not empty), no
-//     client reads keys, and the state is frozen only between two entries (AfterEntry). Reads that were confirmed wait in
-//     the backlog, too: each runs after the entries that it must see.
+//     client reads keys, and the state is frozen only between two entries (AfterEntry). Reads that were confirmed
+//     wait in the backlog, too: each runs after the entries that it must see.
 //   - M2 When an entry is suspended depends on this node's clock, and shows in nothing but times.
 type backlog struct {
 	items []backlogItem

@@ -19,9 +19,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const recoverUsage = `foxtail recover [--yes] DIR forces a new cluster from the stopped node in DIR when most other nodes are
-permanently lost. The node becomes the only member, with all its data. If there are several shards,
-the cluster stays, and only the Raft groups that have lost their quorum continue from this node.
+const recoverUsage = `foxtail recover [--yes] DIR forces a new cluster from the stopped node in DIR when most
+other nodes are permanently lost. The node becomes the only member, with all its data. If there are
+several shards, the cluster stays, and only the Raft groups without a quorum continue from this node.
 
 foxtail recover [--yes] DIR --before INDEX gets past a log entry that hangs or crashes the nodes.
 The node's log output names the index, and foxtail log DIR lists all entries. Stop all nodes of the
@@ -102,7 +102,8 @@ func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
 		return nil, errors.New("no member of a cluster has left its data here")
 	case found.Log.Damaged():
 		fmt.Fprint(out, found)
-		return nil, errors.New("the directory is corrupted, and its data would be incomplete: recover another node, or an earlier copy of this directory")
+		return nil, errors.New("the directory is corrupted, and its data would be incomplete: " +
+			"recover another node, or an earlier copy of this directory")
 	}
 	seed, err := randomSeed()
 	if err != nil {
@@ -145,7 +146,7 @@ func recoverDir(dir string, out io.Writer, confirmed func(question string) bool)
 		next += removals(r)
 	} else {
 		fmt.Fprint(out, describe(r, m.engine, time.Now()))
-		fmt.Fprintln(out, "Never start the other members with their old directories again: together they would form a second cluster.")
+		fmt.Fprintln(out, "Never start the other members with their old directories: they would form a second cluster.")
 		fmt.Fprintln(out, "The recovery is permanent. Only a copy of this directory can undo it.")
 	}
 	err = errNotConfirmed

@@ -31,12 +31,14 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 			return fmt.Errorf("%w. %s exists, so this recovery has probably completed: start the node", err, kept)
 		}
 		return fmt.Errorf("%w, so this directory no longer has the state before entry %d. "+
-			"Check the index, use the directory of another node, or restore a backup with foxtail restore --at", err, index)
+			"Check the index, use the directory of another node, or restore a backup with foxtail restore --at",
+			err, index)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "node %s: the state before entry %d has %d keys\n", remains.NodeID, index, countKeys(r.state.engine))
+	fmt.Fprintf(out, "node %s: the state before entry %d has %d keys\n",
+		remains.NodeID, index, countKeys(r.state.engine))
 	fmt.Fprintf(out, "DROPPED: entries %d to %d, the end of this node's log, with %s", index, remains.Last, &dropped)
 	fmt.Fprint(out, describeRisks(remains))
 	err = errNotConfirmed
@@ -57,7 +59,8 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 func describeRisks(r cluster.Remains) string {
 	var b strings.Builder
 	if len(r.Others) > 0 {
-		fmt.Fprintln(&b, "also dropped: later entries that only other nodes have. These nodes do not reply:", clientAddrs(r.Others))
+		fmt.Fprintln(&b, "also dropped: later entries that only other nodes have. These nodes do not reply:",
+			clientAddrs(r.Others))
 	}
 	if len(r.There) > 0 {
 		fmt.Fprintln(&b, "the nodes of other shards keep their data and can keep running:", clientAddrs(r.There))

@@ -172,7 +172,7 @@ func (w *watchdog) describe() []any {
 // wayOut returns the last resort against an entry.
 func (w *watchdog) wayOut(index uint64) string {
 	if w.dir == "" {
-		return "stop all nodes of this shard and start them again, which loses the shard's data, as it is in memory only"
+		return "stop all nodes of this shard and start them again, which loses the data, as it is in memory only"
 	}
 	return fmt.Sprintf("stop all nodes of this shard, and run on this node only: foxtail recover %s --before %d "+
 		"(it lists this entry and the later writes, and asks before it drops them)", launch.Quote(w.dir), index)

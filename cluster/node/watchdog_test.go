@@ -114,7 +114,8 @@ func TestPanicNamesItsEntry(t *testing.T) {
 // The clock is read twice for each slice, however many commands it has.
 func TestApplyTime(t *testing.T) {
 	now := time.Duration(0)
-	core := &Core{foreign: engine.NoClients, clock: loopClock{read: func() time.Duration { now += time.Second; return now }}}
+	read := func() time.Duration { now += time.Second; return now }
+	core := &Core{foreign: engine.NoClients, clock: loopClock{read: read}}
 	m := &machine{core: core, engine: firstState(1, engine.Level), opening: true}
 	for i := range uint64(3) {
 		now += time.Hour
@@ -134,6 +135,7 @@ func TestReportOfDroppedWrites(t *testing.T) {
 	for i := range uint64(60) {
 		d.add([]cluster.Entry{*entryOf(8+i, "HSET h hidden hidden")})
 	}
-	wantParts(t, d.String(), "62 commands from 1970-01-01 00:00:07 UTC to 1970-01-01 00:01:07 UTC: MSET, GET, HSET (60)",
+	wantParts(t, d.String(),
+		"62 commands from 1970-01-01 00:00:07 UTC to 1970-01-01 00:01:07 UTC: MSET, GET, HSET (60)",
 		`entry 7  1970-01-01 00:00:07 UTC  db 0  MSET "a" "b" "c" "d" and 1 more keys`, "and 12 more")
 }

@@ -34,7 +34,7 @@ const otherCluster = "another cluster"
 // causes are tried in this order. The last one fits all.
 var causes = []cause{
 	{"connection refused", Ended, nil},
-	{otherCluster, Refused, readLog}, // before other signs, as the reason contains a path, which may have any word in it
+	{otherCluster, Refused, readLog}, // early, as the reason contains a path, which may have any word in it
 	{"older version", Refused, func(v *view, n *Node) []Step {
 		return v.restart("Install the new version for "+n.Name+", and restart it", n)
 	}},
@@ -132,8 +132,8 @@ func (v *view) startStopped(nodes []*Node) []Step {
 	if len(ended) == 0 || len(recovered) == 0 {
 		return v.start("", ended...)
 	}
-	return []Step{{Text: fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would form a second "+
-		"cluster. Then give %[2]s a new, empty directory and --join %s.",
+	return []Step{{Text: fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would "+
+		"form a second cluster. Then give %[2]s a new, empty directory and --join %s.",
 		recovered[0].Name, names(ended), recovered[0].Address)}}
 }
 
@@ -175,14 +175,16 @@ func noMajority(v *view) []Trouble {
 		Detail: fmt.Sprintf("%d nodes of %d are needed. %sClients get -MASTERDOWN. %s",
 			v.needed, v.voters, whyAbsent(down), whatIsSafe(here)),
 	}
-	if len(absent(down, Ended)) > 0 && len(down) > 1 && len(recoveredNodes(down)) == 0 { // a stopped survivor shows nothing
+	// A recovered node that is stopped looks like any other stopped node.
+	if len(absent(down, Ended)) > 0 && len(down) > 1 && len(recoveredNodes(down)) == 0 {
 		t.Detail += " If foxtail recover was run on one of the missing nodes, start only that node."
 	}
 	if len(absent(down, Unreached, Refused)) >= v.needed {
 		t.Headline += " here" // the others may be well
 	}
 	if len(here) > 0 {
-		t.Steps = append(t.Steps, v.giveUp(down, here[0], "Make "+here[0].Name+" the only member, with the data that it has:",
+		t.Steps = append(t.Steps, v.giveUp(down, here[0],
+			"Make "+here[0].Name+" the only member, with the data that it has:",
 			"Stop "+here[0].Name+", and make it the only member, with the data in its directory:")...)
 	}
 	return []Trouble{t}

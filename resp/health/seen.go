@@ -155,7 +155,9 @@ func filesGone(v *view) []Trouble {
 	t.Headline += ": writes have stopped"
 	t.Steps = []Step{
 		{Text: "Do not stop " + names(nodes) + ": all data is still in memory. Put the directory back, and writes go on. If it is gone for good, save the data elsewhere:", Command: "foxtail backup --from " + v.host + " BACKUP"},
-		{Text: "Then stop all nodes, because a restored node begins a new cluster. Start " + nodes[0].Name + " with the restored directory, and the others with --join and empty directories:", Command: "foxtail restore BACKUP --dir NEW"},
+		{Text: "Then stop all nodes, because a restored node begins a new cluster. Start " + nodes[0].Name +
+			" with the restored directory, and the others with --join and empty directories:",
+			Command: "foxtail restore BACKUP --dir NEW"},
 	}
 	return []Trouble{t}
 }

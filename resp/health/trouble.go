@@ -283,7 +283,8 @@ func sourceLost(v *view) []Trouble {
 		Kind: "source-lost", Level: Warning, Headline: "The cluster can't follow " + net.JoinHostPort(f["master_host"], f["master_port"]), Nodes: ids(nodes),
 		Detail: "Reads go on with the data from before, and writes get -READONLY. The reason: " + f["master_link_error"] + ".",
 		Steps: []Step{
-			{Text: "If replication does not resume once the reason is gone, replace all data of this cluster by a new copy:", Command: cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])},
+			{Text: "If replication does not resume once the reason is gone, replace this cluster's data by a new copy:",
+				Command: cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])},
 			{Text: "To go on without that server, and take writes:", Command: cli(v.host, "REPLICAOF NO ONE")},
 		},
 	}}

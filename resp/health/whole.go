@@ -26,7 +26,10 @@ func shardLost(v *view) []Trouble {
 	return []Trouble{{
 		Kind: "shard-lost", Level: Failure, Headline: "Shard " + shard + " has lost all its data", Nodes: []string{by.ID},
 		Detail: "Its nodes are there, and empty. Clients of its databases get errors. If one of its disks is left, start that node with it.",
-		Steps:  []Step{{Text: "If nothing is left, give the data of shard " + shard + " up. Its databases work again then, and are empty:", Command: cli(v.host, "FOXTAIL ABANDON SHARD "+shard)}},
+		Steps: []Step{{
+			Text:    "If nothing is left, abandon the data of shard " + shard + ". Its databases are then empty:",
+			Command: cli(v.host, "FOXTAIL ABANDON SHARD "+shard),
+		}},
 	}}
 }
 

@@ -184,7 +184,9 @@ func killScripts(t *testing.T, n *harness.Node) {
 // evictSomeKeys leaves evictions in the log. They only hit the keys cache:*, which expire before all other keys.
 func evictSomeKeys(t *testing.T, n *harness.Node) {
 	t.Helper()
-	const fill = `for i = 1, 200 do redis.call('SET', 'cache:' .. i, string.rep('x', 10000), 'EXAT', 4000000000 + i) end`
+	const fill = `for i = 1, 200 do
+		redis.call('SET', 'cache:' .. i, string.rep('x', 10000), 'EXAT', 4000000000 + i)
+	end`
 	do(t, n, "EVAL", fill, "0")
 	used, err := infoNumber(n, "used_memory_dataset")
 	if err != nil {

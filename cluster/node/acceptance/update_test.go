@@ -77,7 +77,7 @@ func TestUpdate(t *testing.T) {
 	hasIndexAndVectors(t, last)
 }
 
-// hasIndexAndVectors checks that a node finds what the older version wrote, also with a query that goes through the log.
+// hasIndexAndVectors checks that a node finds what the older version wrote, also with a query in the log.
 func hasIndexAndVectors(t *testing.T, n *harness.Node) {
 	t.Helper()
 	c := talkTo(t, n.Addr())

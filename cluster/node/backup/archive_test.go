@@ -96,7 +96,8 @@ func TestArchiveIsMergedMeanwhile(t *testing.T) {
 	d.write("SET", "last", "1")
 	a.steps()
 	data := newState()
-	if err := s.replay(t.Context(), a.to, moment{}, data, cluster.NewReplay(data, s.base.last)); err != nil || data.keys() != mergeParts+1 {
+	r := cluster.NewReplay(data, s.base.last)
+	if err := s.replay(t.Context(), a.to, moment{}, data, r); err != nil || data.keys() != mergeParts+1 {
 		t.Errorf("%d keys, %v, want %d", data.keys(), err, mergeParts+1)
 	}
 }

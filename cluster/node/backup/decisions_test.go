@@ -29,7 +29,8 @@ func TestRestoreOfALongScript(t *testing.T) {
 				for range 4 {
 					header = binary.LittleEndian.AppendUint64(header, 1)
 				}
-				if err := each(wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))); err != nil {
+				e := wal.NewEntry(1, uint64(i+1), pb.EntryNormal, append(header, batches[i].Bytes()...))
+				if err := each(e); err != nil {
 					return err
 				}
 			}

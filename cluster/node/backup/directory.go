@@ -16,7 +16,7 @@ import (
 func (w wanted) planOf(ctx context.Context, source string) (*plan, error) {
 	if IsNode(source) {
 		if w.cluster != "" || w.shard != 0 {
-			return nil, fmt.Errorf("%s is a node's directory, which has one shard of one cluster: omit --cluster and --shard", source)
+			return nil, fmt.Errorf("%s is a node's directory, with one shard: omit --cluster and --shard", source)
 		}
 		return &plan{gathering: gathering{at: w.at}, nodeDir: source}, nil
 	}

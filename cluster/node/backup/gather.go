@@ -70,7 +70,9 @@ func (s *source) isNewer(other *source) bool {
 }
 
 // replay builds the state of a shard at a moment in r, which applies entries to data.
-func (g *gathering) replay(ctx context.Context, h *history, at moment, data *state, r *cluster.Replay) (shardEnd, error) {
+func (g *gathering) replay(
+	ctx context.Context, h *history, at moment, data *state, r *cluster.Replay,
+) (shardEnd, error) {
 	s, err := find(h, at)
 	if err == nil {
 		err = s.replay(ctx, g.from, at, data, r)
