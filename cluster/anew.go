@@ -58,7 +58,7 @@ func (f *founder) sayEmpty(g *group, record *GroupRecord) {
 func (m *meta) noteEmpty(r *NodeRecord, op metaOp) error {
 	g := m.group(r.Shard)
 	if g == nil || !g.Shard || m.Level < epochLevel || op.Seen != m.NextNumber || g.isEmptyAt(r.Number) {
-		return fmt.Errorf("%w: the members have changed meanwhile", ErrRefused)
+		return fmt.Errorf("%w: the membership changed in the meantime; try again", ErrRefused)
 	}
 	g.Empty = append(g.Empty, emptyCopy{r.Number, op.InMemory})
 	return nil
@@ -105,11 +105,12 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 	case ro.id.Number == 0 || ro.meta.ClusterID == "":
 		return "", ErrNotMember
 	case ro.meta.Level < epochLevel:
-		return "", fmt.Errorf("%w: this works once all nodes have this version of the program", ErrRefused)
+		return "", fmt.Errorf("%w: this operation requires a newer cluster feature level; "+
+			"finish the upgrade of all nodes first", ErrRefused)
 	case g == nil || g.ID != homeShard && !g.Shard:
 		return "", fmt.Errorf("%w: there is no shard %d", ErrRefused, shard)
 	case g.ID == homeShard:
-		return "", fmt.Errorf("%w: shard %d has what all shards have in common, and can't be given up", ErrRefused, shard)
+		return "", fmt.Errorf("%w: shard %d holds the cluster metadata and cannot be abandoned", ErrRefused, shard)
 	}
 	var with []string
 	for i := range ro.meta.Nodes {
@@ -123,7 +124,8 @@ func (ro *roster) mayAbandon(shard uint32) (founder string, err error) {
 		}
 	}
 	if len(with) > 0 {
-		return "", fmt.Errorf("%w: %s may have data of shard %d. If the shard has lost its majority, stop that node and run foxtail recover with its directory", ErrRefused, strings.Join(with, " and "), shard)
+		return "", fmt.Errorf("%w: %s may have data of shard %d. If the shard has lost quorum, "+
+			"stop that node and run foxtail recover on its directory", ErrRefused, strings.Join(with, " and "), shard)
 	}
 	return founder, nil
 }
@@ -132,13 +134,13 @@ func (m *meta) wantAbandon(op metaOp) error {
 	g, founder := m.group(op.Shard), m.byID(op.NodeID)
 	switch {
 	case g == nil || !g.Shard || m.Level < epochLevel:
-		return fmt.Errorf("%w: there is no shard %d that can be given up", ErrRefused, op.Shard)
+		return fmt.Errorf("%w: there is no shard %d that can be abandoned", ErrRefused, op.Shard)
 	case op.NodeID == "":
 		m.beginAnew(g, 0)
 		m.abandon(op.Shard, homeShard)
 		return nil
 	case founder == nil || !g.isEmptyAt(founder.Number):
-		return fmt.Errorf("%w: the members have changed meanwhile", ErrRefused)
+		return fmt.Errorf("%w: the membership changed in the meantime; try again", ErrRefused)
 	}
 	m.beginAnew(g, founder.Number)
 	m.abandon(op.Shard, op.Shard)

@@ -39,9 +39,10 @@ func (st *store) setAside() error {
 		err = st.open()
 	}
 	if err != nil {
-		return fmt.Errorf("set a history aside that the others have not: %w", err)
+		return fmt.Errorf("move the diverged history to a backup directory: %w", err)
 	}
-	st.cfg.Log.Warn("this node had entries that no other has. Its files are kept, and it joins again", "kept", to,
+	st.cfg.Log.Warn("this node had log entries that no other node has; its files were moved to a backup directory, "+
+		"and it rejoins the cluster", "kept", to,
 		"group", why.Group, "first", why.First, "last", why.Last)
 	return nil
 }
@@ -113,6 +114,6 @@ func (st *store) forgetAsides() {
 	}
 	*st.asides = left
 	if err := st.saveAsides(); err != nil {
-		st.cfg.Log.Warn("a history that is gone is still listed", "error", err)
+		st.cfg.Log.Warn("cannot remove a deleted backup directory from the list of histories", "error", err)
 	}
 }

@@ -88,7 +88,7 @@ func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
 func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done func([]byte, error)) {
 	g := n.groups.byID(group)
 	if g == nil || g.exports[at] == nil {
-		n.proc.nextTurn(func() { done(nil, fmt.Errorf("%w: no snapshot of it is open", ErrCompacted)) })
+		n.proc.nextTurn(func() { done(nil, fmt.Errorf("%w: no snapshot is open at this entry", ErrCompacted)) })
 		return
 	}
 	x := g.exports[at]
@@ -232,7 +232,7 @@ func Restore(cfg Config, build func(*Replay) error) error {
 	}
 	n, err := openWith(cfg, func(n *Node) error {
 		if n.NodeID != "" {
-			return fmt.Errorf("%w: %s has the data of a node", ErrRefused, n.cfg.Dir)
+			return fmt.Errorf("%w: %s already contains the data of a node", ErrRefused, n.cfg.Dir)
 		}
 		n.makeID()
 		n.Restoring = true

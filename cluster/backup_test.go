@@ -158,7 +158,7 @@ func TestRestoreSurvivesACrash(t *testing.T) {
 			NewStateMachine: func(uint32) StateMachine { return sm }, Background: func(work, done func()) { work(); done() },
 		})
 		switch {
-		case again != nil && strings.Contains(again.Error(), "restore it again"):
+		case again != nil && strings.Contains(again.Error(), "run foxtail restore again"):
 			stage = "refuses"
 		case again != nil:
 			t.Fatalf("power cut after %d changes: %v", k, again)

@@ -30,9 +30,9 @@ func (f *founder) agree(b ballot) error {
 	case f.id.Number != 0 && b.GivenUp:
 		return nil
 	case f.id.Number != 0:
-		return fmt.Errorf("%w: this node belongs to a cluster already", ErrRefused)
+		return fmt.Errorf("%w: this node already belongs to a cluster", ErrRefused)
 	case f.alone:
-		return fmt.Errorf("%w: this node has no --join, and is about to begin a cluster of its own", ErrRefused)
+		return fmt.Errorf("%w: this node has no --join and is about to bootstrap a cluster of its own", ErrRefused)
 	case b.GivenUp:
 		if now.Founder != b.Founder || now.Round != b.Round {
 			return nil
@@ -42,7 +42,7 @@ func (f *founder) agree(b ballot) error {
 	case now.Founder == b.Founder && now.Round <= b.Round:
 	case now.Founder != b.Founder && b.Present[now.At] != "" && b.Present[now.At] != now.Founder:
 	default:
-		return fmt.Errorf("%w: this node has agreed that node %s at %s begins the cluster", ErrRefused, now.Founder,
+		return fmt.Errorf("%w: this node has agreed that node %s at %s bootstraps the cluster", ErrRefused, now.Founder,
 			now.At)
 	}
 	b.Present = nil
@@ -160,14 +160,17 @@ func (s *seeker) mayFound() (f founding, err error) {
 	f.need = total/2 + 1
 	switch {
 	case s.cfg.Shard != 0:
-		return f, errors.New("no member of a cluster is there. A node of a further shard begins none")
+		return f, errors.New("no existing cluster found; a node with --shard 2 or higher cannot bootstrap one, " +
+			"so start the nodes of shard 1 first")
 	case !s.named:
-		return f, errors.New("no member of a cluster is there")
+		return f, errors.New("no existing cluster found; check the addresses in --join")
 	case s.seen[0].err != nil || first != s.id.NodeID:
-		return f, fmt.Errorf("no member of a cluster is there. The first address, %s, is to begin one", s.cfg.Join[0])
+		return f, fmt.Errorf("no existing cluster found; waiting for the first node in --join, %s, to bootstrap one",
+			s.cfg.Join[0])
 	case total > 0 && len(f.others) < f.need:
-		return f, fmt.Errorf("no member of a cluster is there. This node begins one as soon as "+
-			"a majority of the others is there: %d of %d", f.need, total)
+		return f, fmt.Errorf("no existing cluster found; to bootstrap one, "+
+			"this node needs to reach %d of the %d other nodes in --join (reachable now: %d)", f.need, total,
+			len(f.others))
 	}
 	return f, nil
 }
@@ -178,13 +181,14 @@ func (s *seeker) mayBeginAnew(f founding, lost, missing []string) (founding, err
 	f.need = len(f.others)
 	switch {
 	case len(missing) > 0:
-		return f, fmt.Errorf("no member with data is there. The data may be at %s: start what is missing",
+		return f, fmt.Errorf("no member with data is reachable. The data may be on %s: start the missing nodes",
 			strings.Join(missing, ", "))
 	case !s.cfg.InMemory:
-		return f, errors.New("all members are there, and none has data. If it is lost, " +
-			"remove the files members-* from the directory of each node")
+		return f, errors.New("all members are reachable, and none has data. If the data is permanently lost, " +
+			"delete the files members-* from the data directory of every node")
 	case slices.Min(lost) != s.id.NodeID:
-		return f, fmt.Errorf("all members are there, and none has data: node %s begins anew", slices.Min(lost))
+		return f, fmt.Errorf("all members are reachable, and none has data: node %s will bootstrap an empty cluster",
+			slices.Min(lost))
 	}
 	return f, nil
 }

@@ -126,20 +126,21 @@ func (c *clocks) tick() {
 			}
 		}
 	}
-	c.logClock(&c.wrong, c.aheadMs, "the clock of this node is wrong: it does not lead the others")
+	c.logClock(&c.wrong, c.aheadMs,
+		"the clock of this node is wrong, so the node will not be the leader; correct its system time")
 	c.apartMs = 0
 	if len(c.diffs) == 2 && isFar(c.diffs[0]+c.diffs[1]) {
 		c.apartMs = -c.diffs[0] - c.diffs[1]
 	}
-	c.logClock(&c.differ, c.apartMs, "the clocks of the two nodes differ: one of them is wrong")
+	c.logClock(&c.differ, c.apartMs, "the clocks of the two nodes differ; check the system time on both")
 	c.lateMs = 0
 	for _, g := range c.groups.all[1:] {
 		if ahead := g.lastMs - c.wallMs(); g.leaderReady() && isFar(ahead) && ahead > 0 {
 			c.lateMs = ahead
 		}
 	}
-	c.logClock(&c.log, c.lateMs, "a wrong clock has set the time of the data ahead: nothing expires until then. "+
-		"RAFT TIME RESET sets it back")
+	c.logClock(&c.log, c.lateMs, "a wrong clock has moved the time of the data ahead, which delays all expiry; "+
+		"correct the clocks, then run RAFT TIME RESET")
 }
 
 func (c *clocks) logClock(t *trouble, aheadMs int64, what string) {

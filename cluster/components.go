@@ -51,6 +51,7 @@ func newNode(cfg Config) *Node {
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, peers: &n.peers, epochs: &n.epochs,
 	}
 	n.troubles = troubles{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
+	n.memberLog = memberLog{cfg: c, id: id, meta: n.meta, peers: &n.peers}
 	n.hurry = hurry{
 		cfg: c, proc: proc, groups: groups, peers: &n.peers, transport: &n.transport, seek: &n.seek,
 		readiness: &n.readiness,

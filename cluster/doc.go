@@ -40,6 +40,7 @@
 //	epochs      epoch.go      groups that have gone on elsewhere
 //	survivor    recover.go    going on without a majority
 //	troubles    trouble.go    what the log says of all that
+//	memberLog   memberlog.go  log lines for elections and membership changes
 //	hurry       hurry.go      a cluster in a test is whole without waiting for ticks
 //
 // A group (group.go) points back to the whole Node, since it needs most of these. So does Places, by a small interface.

@@ -78,7 +78,7 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 	h.fragment.setsTime = version == timeEntryVersion
 	switch {
 	case len(b) > 0 && (version < entryVersion || version > timeEntryVersion):
-		return h, nil, fmt.Errorf("entry version %d is not known to this version of the program", version)
+		return h, nil, fmt.Errorf("entry version %d requires a newer version of Foxtail", version)
 	case f.bad:
 		return h, nil, fmt.Errorf("entry of %d bytes is shorter than its header", len(b))
 	case version == fragmentEntryVersion && h.fragment.total == 0:

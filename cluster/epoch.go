@@ -128,11 +128,12 @@ func (es *epochs) tick() {
 			g.incoming != nil && g.incoming.last:
 			// The next tick sees to it.
 		case g.id == 0 && isNew:
-			es.cfg.Log.Warn("an operator has let the list of members go on from another node: this one takes it over",
+			es.cfg.Log.Warn("an operator has recovered the cluster metadata on another node; "+
+				"this node adopts the recovered membership",
 				"last", g.applied)
 			es.giveUpMeta(g, e)
 		case g.id == 0:
-			es.cfg.Log.Warn("the others have gone on with another list of members: this node takes it over",
+			es.cfg.Log.Warn("the other nodes use a recovered membership; this node adopts it",
 				"last", g.applied)
 			es.losses.note(0, wal.End{Term: g.term, Index: math.MaxUint64})
 			es.giveUpMeta(g, es.id.Epochs[0])
@@ -141,7 +142,8 @@ func (es *epochs) tick() {
 			es.store.keepIdentity()
 			es.peers.dialAgain()
 		default:
-			es.cfg.Log.Warn("an operator has let this shard go on without this node: it is filled again", "shard", g.id,
+			es.cfg.Log.Warn("an operator has recovered this shard without this node; "+
+				"this node will be resynchronized from a snapshot", "shard", g.id,
 				"last", g.applied)
 			es.store.quarantine(&DivergedError{Group: g.id, Index: g.commit, Replaced: true, Last: g.lastWritten()})
 		}

@@ -54,7 +54,8 @@ func (f *founder) begin() {
 	}
 	switch {
 	case len(f.store.savedMembers) > 0:
-		f.cfg.Log.Warn("ALL DATA IS LOST: all members are back, and none has data. The cluster begins anew, empty")
+		f.cfg.Log.Warn("ALL DATA IS LOST: all members have restarted, and none has data. The cluster restarts empty; " +
+			"restore a backup if you have one")
 		then()
 	case f.cfg.Begin == nil:
 		then()
@@ -73,14 +74,14 @@ func (f *founder) prepareBeginnings() error {
 	for id := uint32(1); id <= f.cfg.Groups; id++ {
 		b, err := f.cfg.Begin(id)
 		if err != nil {
-			return fmt.Errorf("the data with which the cluster begins: %w", err)
+			return fmt.Errorf("load the initial data of the cluster: %w", err)
 		}
 		if b == nil {
 			continue
 		}
 		if !f.cfg.InMemory {
 			if err := f.writeBeginning(id, b); err != nil {
-				return fmt.Errorf("the data with which the cluster begins: %w", err)
+				return fmt.Errorf("load the initial data of the cluster: %w", err)
 			}
 		}
 		all[id] = b
@@ -146,9 +147,10 @@ type ElsewhereError struct {
 }
 
 func (e *ElsewhereError) Error() string {
-	s := fmt.Sprintf("node %s says that this address belongs to member %d of its cluster, and here is an empty node without --join. "+
-		"If that member lost its disk, start with --join %s, and the others fill this node. "+
-		"To begin another cluster at this address, remove the member from the old one first (RAFT SERVER REMOVE), or take another port.", e.Via, e.Number, e.Via)
+	s := fmt.Sprintf("node %s reports that this address belongs to member %d of its cluster, but this node is empty "+
+		"and has no --join. If that member lost its disk, start this node with --join %s to resynchronize it. To "+
+		"bootstrap another cluster at this address, first remove the member from the old cluster (RAFT SERVER "+
+		"REMOVE), or use another port.", e.Via, e.Number, e.Via)
 	if e.Founded {
 		s += " In both cases first delete this node's directory, which only holds the beginning of a second cluster."
 	}

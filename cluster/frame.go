@@ -91,7 +91,7 @@ func splitFrame(b []byte, lengthMax int) (t frameType, payload []byte, n int, er
 		return 0, nil, 0, fmt.Errorf("%w: wrong checksum", errFrame)
 	}
 	if f[9] != frameVersion {
-		return 0, nil, 0, fmt.Errorf("%w: version %d is not known to this version of the program", errFrame, f[9])
+		return 0, nil, 0, fmt.Errorf("%w: version %d requires a newer version of Foxtail", errFrame, f[9])
 	}
 	return frameType(f[8]), f[frameHeaderSize:n], n, nil
 }

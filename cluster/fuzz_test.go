@@ -205,7 +205,7 @@ func FuzzMembers(f *testing.F) {
 			b = append(head, b...)
 		}
 		members, err := parseMembers(b)
-		if err != nil && sealed && json.Valid(b[len(membersMagic)+5:]) && strings.Contains(err.Error(), "damaged") {
+		if err != nil && sealed && json.Valid(b[len(membersMagic)+5:]) && strings.Contains(err.Error(), "corrupted") {
 			t.Fatalf("%q is refused: %v", b, err)
 		}
 		for _, m := range members {

@@ -74,7 +74,8 @@ func (g *group) proposeGap() (done bool) {
 			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
 				return false
 			}
-			g.n.cfg.Log.Warn("entries may be lost for ever: readers of changes will copy again", "group", g.id, "term", g.term)
+			g.n.cfg.Log.Warn("log entries may be permanently lost; readers of change streams will get TRIMMED and "+
+				"must copy the keys again", "group", g.id, "term", g.term)
 		}
 	}
 	g.gapTerm, g.isFound = g.term, false

@@ -155,7 +155,7 @@ func (g *group) refresh() {
 // leaderChanged notes a new term, leader or role.
 func (g *group) leaderChanged(term, lead uint64, role raft.StateType) {
 	if lead != 0 && (lead != g.lead || term != g.term) {
-		g.n.cfg.Log.Debug("leader", "group", g.id, "term", term, "leader", lead)
+		g.n.memberLog.elected(g.id, term, lead)
 	}
 	if term != g.term || role != raft.StateLeader {
 		g.forgetForwarded()
@@ -369,7 +369,8 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 				return err
 			}
 		case e.GetType() != pb.EntryNormal:
-			return fmt.Errorf("group %d: entry %d: type %v is not known to this version of the program", g.id, e.GetIndex(), e.GetType())
+			return fmt.Errorf("group %d: entry %d: type %v requires a newer version of Foxtail", g.id, e.GetIndex(),
+				e.GetType())
 		}
 		if g.applied == g.check.at {
 			if err := g.applyRun(); err != nil {
@@ -447,7 +448,11 @@ func (g *group) applyConfChange(e *pb.Entry) error {
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return fmt.Errorf("group %d: entry %d: configuration change: %w", g.id, e.GetIndex(), err)
 	}
+	before := g.conf
 	g.conf, g.confIndex = g.rn.ApplyConfChange(cc), e.GetIndex()
+	if e.GetIndex() > g.began.end.Index { // a restart replays older changes
+		g.n.memberLog.changed(g.id, before, g.conf)
+	}
 	g.confChanged()
 	return nil
 }

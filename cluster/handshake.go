@@ -174,7 +174,7 @@ func (l *Link) welcomed(payload []byte) error {
 	case verdict(v[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())
 	case !l.t.keys.hasSigned(number, shown, mac, signature):
-		return fmt.Errorf("who is at %s does not prove to be node %d", l.sock.RemoteAddr(), number)
+		return fmt.Errorf("the process at %s cannot prove that it is node %d", l.sock.RemoteAddr(), number)
 	}
 	switch verdict(v[0]) {
 	case welcome:

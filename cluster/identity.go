@@ -57,7 +57,7 @@ func readIdentity(log *wal.Log) (id identity, err error) {
 		return id, nil
 	}
 	if b[0] != identityVersion {
-		return id, fmt.Errorf("cluster: identity of version %d is not known to this version of the program", b[0])
+		return id, fmt.Errorf("cluster: identity version %d requires a newer version of Foxtail", b[0])
 	}
 	if err := json.Unmarshal(b[1:], &id); err != nil {
 		return id, fmt.Errorf("cluster: identity: %w", err)

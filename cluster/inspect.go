@@ -58,7 +58,7 @@ func Inspect(fsys wal.FS, dir string, own Addr, newMachine func(group uint32) St
 }
 
 func missingSnapshot(file string) error {
-	return &wal.DamageError{File: file, Reason: "the log begins behind this snapshot, which is missing"}
+	return &wal.DamageError{File: file, Reason: "the log starts after this snapshot, which is missing"}
 }
 
 // tryState reads a snapshot into sm.
@@ -104,10 +104,11 @@ func (d *Directory) readIdentity(meta []byte) error {
 func (d *Directory) Damaged() bool { return d.Quarantined != nil || d.Log.Damaged() }
 
 // ErrNotDamaged is SetAside's error for a directory that a node can start from.
-var ErrNotDamaged = errors.New("nothing is wrong with the directory")
+var ErrNotDamaged = errors.New("nothing is wrong with the data directory; start the node without refill")
 
 // ErrNoOthers is SetAside's error if no other member is known that has the data.
-var ErrNoOthers = errors.New("no other member of the cluster is known: there is nobody to be filled from")
+var ErrNoOthers = errors.New("no other member of the cluster is known, so this node cannot be resynchronized; " +
+	"restore a backup instead")
 
 // asideSuffix is added to the names of files that are kept and never read.
 const asideSuffix = ".damaged"

@@ -115,16 +115,17 @@ func (ro *roster) checkJoin(req JoinRequest) error {
 	id, err := hex.DecodeString(req.NodeID)
 	switch {
 	case err != nil || len(id) != 20:
-		return fmt.Errorf("%w: a node id has 40 hex digits", ErrRefused)
+		return fmt.Errorf("%w: a node ID must have 40 hexadecimal digits", ErrRefused)
 	case req.Addr.Host == "" || req.Addr.BusPort <= 0 || req.Addr.BusPort > 65535 || req.Addr.Port < 0 || req.Addr.Port > 65535:
-		return fmt.Errorf("%w: the announced address %+v is not one", ErrRefused, req.Addr)
+		return fmt.Errorf("%w: the announced address %+v is invalid", ErrRefused, req.Addr)
 	case ro.id.Number == 0 || ro.groups.removedAnywhere():
 		return ErrNotMember
 	case ro.meta.ClusterID == "":
 		return ErrNoLeader
 	}
 	if ip := net.ParseIP(req.Addr.Host); ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("%w: peers cannot dial %s: announce another address", ErrRefused, req.Addr.Host)
+		return fmt.Errorf("%w: other nodes cannot connect to %s: set cluster-announce-ip to an address that they can "+
+			"reach", ErrRefused, req.Addr.Host)
 	}
 	for _, r := range ro.meta.Nodes {
 		if r.ID == req.NodeID || r.Addr.Bus() != req.Addr.Bus() {
@@ -146,11 +147,12 @@ func (n *Node) Adopt(t JoinTicket) error { return n.founder.adopt(t) }
 func (f *founder) adopt(t JoinTicket) error {
 	switch {
 	case f.id.Number != 0:
-		return fmt.Errorf("%w: this node is a member already", ErrRefused)
+		return fmt.Errorf("%w: this node is already a member", ErrRefused)
 	case t.Number == 0 || t.ClusterID == "" || t.Secret == "" || t.Groups == 0 || len(t.Peers) == 0 || len(t.Admissions) == 0:
-		return fmt.Errorf("%w: the ticket is incomplete", ErrRefused)
+		return fmt.Errorf("%w: the join credentials are incomplete", ErrRefused)
 	case t.Shard != f.cfg.Shard:
-		return fmt.Errorf("%w: a member with an older version of the program replied, which knows no shards", ErrRefused)
+		return fmt.Errorf("%w: the member that replied runs an older version of Foxtail without shards; "+
+			"upgrade all nodes first", ErrRefused)
 	}
 	f.id.Number, f.id.ClusterID, f.id.Secret = t.Number, t.ClusterID, t.Secret
 	f.id.Shard, f.id.Groups, f.id.Peers = t.Shard, t.Groups, maps.Clone(t.Peers)

@@ -60,7 +60,7 @@ func TestRemovedNodeCantSpeak(t *testing.T) {
 		if p.up() {
 			t.Fatal("the removed node gets what is meant for member 2")
 		}
-		return p.failure != nil && strings.Contains(p.failure.Error(), "does not prove")
+		return p.failure != nil && strings.Contains(p.failure.Error(), "cannot prove")
 	})
 }
 

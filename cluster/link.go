@@ -149,7 +149,7 @@ func (l *Link) handle(t frameType, payload []byte) error {
 		of, left := frameType(f.u8()), int(f.u32())
 		total := len(l.pieces) + len(f.b) + left
 		if f.bad || len(l.pieces) > 0 && (of != l.piecesOf || total != l.piecesTotal) || total > messageBytesMax {
-			return fmt.Errorf("%w: a piece out of place", errFrame)
+			return fmt.Errorf("%w: a fragment is out of order", errFrame)
 		}
 		l.piecesOf, l.piecesTotal = of, total
 		l.pieces = append(slices.Grow(l.pieces, total-len(l.pieces)), f.b...)
@@ -168,7 +168,7 @@ func (l *Link) handle(t frameType, payload []byte) error {
 	case t == fPong && l.isDialled:
 		return nil
 	case l.isDialled:
-		return fmt.Errorf("%w: type %d on a dialled link", errFrame, t)
+		return fmt.Errorf("%w: type %d on an outgoing peer connection", errFrame, t)
 	}
 	return l.t.events.onMessage(l.peer, t, payload)
 }

@@ -69,8 +69,8 @@ func (ls *losses) find() error {
 		}
 	}
 	if len(ls.id.Lost) > 0 && len(ls.id.Peers) > 1 {
-		ls.cfg.Log.Warn("the log may lack entries that this node has acknowledged: "+
-			"it votes again when the others have filled it", "power", power)
+		ls.cfg.Log.Warn("the log may lack entries that this node has acknowledged; "+
+			"the node will not vote until it has caught up", "power", power)
 	}
 	return ls.store.saveIdentity()
 }
@@ -243,6 +243,7 @@ func (g *group) newTermFor(p *peer) {
 	if p == nil || p.lost[g.id].Term < g.term {
 		return
 	}
-	g.n.cfg.Log.Info("a new term begins, as a node may have lost entries", "group", g.id, "node", p.number)
+	g.n.cfg.Log.Info("starting a new term, because a node may have lost log entries", "group", g.id, "node", p.number,
+		"address", p.addr.Client())
 	g.beginTerm(g.term+2, p.number)
 }

@@ -59,7 +59,7 @@ func loadMembers(disk wal.FS, dir string, own Addr) (members []Addr, err error) 
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w; remove it only if this node is to begin a new cluster", name, err)
+		return nil, fmt.Errorf("%s: %w; delete this file only if this node should bootstrap a new cluster", name, err)
 	}
 	return members, nil
 }
@@ -73,7 +73,7 @@ func (st *store) forgetIfRemoved() {
 	if st.groups.removedAnywhere() && !st.forgot {
 		st.forgot = true
 		if err := st.saveMembers(); err != nil {
-			st.cfg.Log.Error("the members of the cluster this node was removed from are still remembered", "err", err)
+			st.cfg.Log.Error("cannot delete the member list of the cluster that this node was removed from", "err", err)
 		}
 	}
 }

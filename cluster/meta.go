@@ -109,7 +109,7 @@ func encodeMetaOp(op metaOp) []byte {
 
 func decodeMetaOp(data []byte) (op metaOp, err error) {
 	if len(data) == 0 || data[0] != metaVersion {
-		return op, fmt.Errorf("version %x is not known to this version of the program", data[:min(1, len(data))])
+		return op, fmt.Errorf("version %x requires a newer version of Foxtail", data[:min(1, len(data))])
 	}
 	err = json.Unmarshal(data[1:], &op)
 	return op, err
@@ -154,7 +154,7 @@ type metaCall struct {
 
 func (c *metaCall) Failed(err error) { c.done(0, err) }
 
-var errUnknownOp = errors.New("its kind is not known to this version of the program")
+var errUnknownOp = errors.New("the kind of the entry requires a newer version of Foxtail")
 
 func (m *meta) apply(op metaOp) (number uint64, err error) {
 	switch op.Kind {
@@ -231,7 +231,7 @@ func (m *meta) admit(op metaOp) (uint64, error) {
 		return r.Number, nil
 	}
 	if m.Level >= replacesLevel && m.at(op.Addr) != op.Replaces {
-		return 0, fmt.Errorf("%w: another node was admitted at %s meanwhile", ErrRefused, op.Addr.Bus())
+		return 0, fmt.Errorf("%w: another node was admitted at %s in the meantime", ErrRefused, op.Addr.Bus())
 	}
 	if err := m.mayHold(op); err != nil {
 		return 0, err
@@ -283,7 +283,7 @@ func (m *meta) change(op metaOp) (uint64, error) {
 		}
 		m.fill() // another node may get a vote now, too, with the number still odd
 	case m.lastVoter(number) && (op.Kind != "remove" || !m.mayEndShard(r)):
-		return 0, fmt.Errorf("%w: it is the last voter", ErrRefused)
+		return 0, fmt.Errorf("%w: the node is the last voter", ErrRefused)
 	case op.Kind == "voter":
 		r.NonVoter = true
 		m.unvote(number)
@@ -454,7 +454,7 @@ func (m *meta) Restore(r io.Reader) (func(), error) {
 	case len(b) == 0 || len(b) > metaSnapshotMax:
 		return nil, fmt.Errorf("metadata snapshot of %d bytes", len(b))
 	case b[0] != metaVersion:
-		return nil, fmt.Errorf("metadata snapshot: version %d is not known to this version of the program", b[0])
+		return nil, fmt.Errorf("metadata snapshot: version %d requires a newer version of Foxtail", b[0])
 	}
 	var s metaState
 	if err := json.Unmarshal(b[1:], &s); err != nil {

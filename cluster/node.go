@@ -38,6 +38,7 @@ type Node struct {
 	epochs     epochs
 	survivor   survivor
 	troubles   troubles
+	memberLog  memberLog
 	hurry      hurry
 }
 
@@ -79,11 +80,13 @@ func (n *Node) open() error {
 	case n.Elsewhere != nil:
 		return n.Elsewhere
 	case n.Restoring:
-		return fmt.Errorf("a backup was being restored to %s, and that has not ended: remove the directory, and restore it again", n.cfg.Dir)
+		return fmt.Errorf("the restore of a backup to %s was interrupted: delete that directory, "+
+			"and run foxtail restore again", n.cfg.Dir)
 	case n.Quarantined != nil && n.cfg.StateCheck > 0:
 		return n.Quarantined
 	case n.Quarantined != nil:
-		n.cfg.Log.Warn("this node was quarantined, and serves all the same as states are not compared", "reason", n.Quarantined)
+		n.cfg.Log.Warn("this node was quarantined, but serves clients because consistency checks are disabled "+
+			"(state-check-period 0)", "reason", n.Quarantined)
 		n.Quarantined = nil
 		if err := n.store.saveIdentity(); err != nil {
 			return err
@@ -98,14 +101,15 @@ func (n *Node) open() error {
 		n.makeID()
 	}
 	if n.cfg.Shard != 0 && len(n.cfg.Join) == 0 {
-		return fmt.Errorf("%w: a node of shard %d joins a cluster, whose first nodes have no shard of their own", ErrRefused, n.cfg.Shard)
+		return fmt.Errorf("%w: a node of shard %d cannot bootstrap a cluster; start the nodes of shard 1 first, "+
+			"and set --join", ErrRefused, n.cfg.Shard)
 	}
 	n.keys.makeKey()
 	n.Boot = n.losses.unsyncedBoot()
 	if n.cfg.Dir != "" {
 		members, err := loadMembers(n.cfg.FS, n.cfg.Dir, n.cfg.Announce)
 		if err != nil {
-			return fmt.Errorf("cluster: members of the last life: %w", err)
+			return fmt.Errorf("cluster: members of the previous run: %w", err)
 		}
 		for _, a := range members {
 			n.store.savedMembers = append(n.store.savedMembers, a.Client())
@@ -124,7 +128,8 @@ func (n *Node) open() error {
 // restart starts a member again.
 func (n *Node) restart() error {
 	if n.cfg.Shard != 0 && n.cfg.Shard != n.Shard {
-		return fmt.Errorf("%w: this directory has data of shard %d, not %d", ErrRefused, n.Shard, n.cfg.Shard)
+		return fmt.Errorf("%w: the data directory belongs to shard %d, but the directive shard is %d", ErrRefused,
+			n.Shard, n.cfg.Shard)
 	}
 	if err := n.losses.find(); err != nil {
 		return err

@@ -64,7 +64,7 @@ func readNote(disk wal.FS, name, magic string, note any) error {
 		return err
 	}
 	if size > noteMax {
-		return fmt.Errorf("damaged: %d bytes are too many", size)
+		return fmt.Errorf("corrupted: the size of %d bytes is too large", size)
 	}
 	b := make([]byte, size)
 	if _, err := f.ReadAt(b, 0); err != nil {
@@ -76,13 +76,13 @@ func readNote(disk wal.FS, name, magic string, note any) error {
 func parseNote(b []byte, magic string, note any) error {
 	header := len(magic) + 1 + 4
 	if len(b) < header || string(b[:len(magic)]) != magic {
-		return errors.New("damaged: it does not begin as it should")
+		return errors.New("corrupted: the header is invalid")
 	}
 	if v := b[len(magic)]; v != noteVersion {
-		return fmt.Errorf("version %d is not known to this version of the program", v)
+		return fmt.Errorf("version %d requires a newer version of Foxtail", v)
 	}
 	if crc32.Checksum(b[header:], crcTable) != binary.LittleEndian.Uint32(b[header-4:]) {
-		return errors.New("damaged: the checksum does not match")
+		return errors.New("corrupted: the checksum does not match")
 	}
 	return json.Unmarshal(b[header:], note)
 }

@@ -176,7 +176,7 @@ func (ps *peers) readdress(p *peer, a Addr) {
 // handshake.
 func (ps *peers) learn(number uint64, a Addr) {
 	if p := ps.byNumber[number]; p != nil && !p.up() && p.addr.Bus() != a.Bus() && a.BusPort != 0 {
-		ps.cfg.Log.Info("a member has moved", "number", number, "from", p.addr.Bus(), "to", a.Bus())
+		ps.cfg.Log.Info("a member has changed its address", "number", number, "from", p.addr.Bus(), "to", a.Bus())
 		ps.readdress(p, a)
 	}
 }

@@ -127,7 +127,8 @@ func (n *Node) changePlaces(op metaOp, done func(number uint64, err error)) {
 	}
 }
 
-var errNoShards = fmt.Errorf("%w: shards work once all nodes have this version of the program", ErrRefused)
+var errNoShards = fmt.Errorf("%w: shards require a newer cluster feature level; finish the upgrade of all nodes first",
+	ErrRefused)
 
 func (m *meta) shardOf(db int) uint32 {
 	for _, p := range m.Places {
@@ -177,7 +178,7 @@ func nameOf(db int) string {
 	}
 	slots := Slots / (maxNumbers - maxDatabases)
 	first := (db - maxDatabases) * slots
-	return fmt.Sprintf("the part with slots %d-%d", first, first+slots-1)
+	return fmt.Sprintf("the slot range %d-%d", first, first+slots-1)
 }
 
 // wantCut checks whether database 0 can be cut.
@@ -197,7 +198,7 @@ func (m *meta) wantCut() error {
 
 func (m *meta) endCut() error {
 	if !m.Cut {
-		return fmt.Errorf("%w: database 0 is not cut", ErrRefused)
+		return fmt.Errorf("%w: database 0 is not partitioned", ErrRefused)
 	}
 	m.Divided = true
 	return nil
@@ -221,9 +222,9 @@ func (m *meta) wantMove(db int, to uint32) (uint64, error) {
 	case db < 0 || db >= maxNumbers:
 		return 0, fmt.Errorf("%w: there is no database %d", ErrRefused, db)
 	case db == 0 && m.Cut:
-		return 0, fmt.Errorf("%w: database 0 is cut, so that its slots move", ErrRefused)
+		return 0, fmt.Errorf("%w: database 0 is partitioned by hash slot; use FOXTAIL MOVE SLOTS", ErrRefused)
 	case db >= maxDatabases && !m.Cut:
-		return 0, fmt.Errorf("%w: database 0 is not cut, and moves as a whole", ErrRefused)
+		return 0, fmt.Errorf("%w: database 0 is not partitioned; use FOXTAIL MOVE DB 0", ErrRefused)
 	case to == 0 || target == nil || len(target.Voters) == 0:
 		return 0, fmt.Errorf("%w: there is no shard %d", ErrRefused, to)
 	case i >= 0 && to == from:
@@ -235,7 +236,8 @@ func (m *meta) wantMove(db int, to uint32) (uint64, error) {
 	case from == to:
 		return 0, fmt.Errorf("%w: %s is on shard %d", ErrRefused, nameOf(db), to)
 	case len(target.Voters) < m.needed(from):
-		return 0, fmt.Errorf("%w: shard %d has fewer voters than shard %d, and so would survive less: %d, not %d", ErrRefused, to, from, len(target.Voters), len(m.wanted(from)))
+		return 0, fmt.Errorf("%w: shard %d has fewer voters than shard %d (%d instead of %d) and would tolerate "+
+			"fewer failures; add nodes first", ErrRefused, to, from, len(target.Voters), len(m.wanted(from)))
 	}
 	number := m.nextMove()
 	v := Move{Number: number, DB: db, From: from, To: to}

@@ -128,7 +128,7 @@ func TestMoveIsRefused(t *testing.T) {
 		{1, 5, "there is no shard 5"},
 		{-1, 2, "there is no database -1"},
 		{80, 2, "there is no database 80"},
-		{16, 2, "database 0 is not cut"},
+		{16, 2, "database 0 is not partitioned"},
 		{1, 2, ""},
 		{1, 2, "database 1 is moving to shard 2"},
 		{15, 2, ""},
@@ -161,15 +161,15 @@ func TestCut(t *testing.T) {
 	do("", metaOp{Kind: "move", Shard: 2})
 	do("database 0 is moving to shard 2", metaOp{Kind: "cut"})
 	do("", metaOp{Kind: "moved", Move: 1, Arrived: true})
-	do("database 0 is not cut", metaOp{Kind: "divided"})
+	do("database 0 is not partitioned", metaOp{Kind: "divided"})
 	for range 2 {
 		do("", metaOp{Kind: "cut"})
 	}
 	for range 2 {
 		do("", metaOp{Kind: "divided"})
 	}
-	do("database 0 is cut", metaOp{Kind: "move", Shard: 1})
-	do("the part with slots 256-511 is on shard 2", metaOp{Kind: "move", DB: 17, Shard: 2})
+	do("database 0 is partitioned", metaOp{Kind: "move", Shard: 1})
+	do("the slot range 256-511 is on shard 2", metaOp{Kind: "move", DB: 17, Shard: 2})
 	for i := range engine.Parts { // the last one takes database 0 with it, so that the shard can end
 		if m.shardOf(0) != 2 || m.shardOf(engine.PartsFrom+i) != 2 {
 			t.Fatalf("part %d: %+v", i, m.Places)

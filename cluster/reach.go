@@ -86,7 +86,7 @@ func (g *group) receivedReach(p *peer, f fields) error {
 	whose, r := f.u64(), reach{f.u64(), wal.End{Term: f.u64(), Index: f.u64()}}
 	switch {
 	case f.bad:
-		return fmt.Errorf("%w: how far a log is", errFrame)
+		return fmt.Errorf("%w: log position", errFrame)
 	case whose == 0 && p.reaches.now != nil:
 		p.reaches.now[g.id] = p.reaches.now[g.id].max(r)
 	case whose != 0 && whose != g.n.proc.incarnation:
@@ -100,7 +100,8 @@ func (g *group) wasAt(peer uint64, r reach) {
 	if g.began.end.Less(r.end) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
-			g.n.cfg.Log.Warn("this node's disk is older than its last life: it votes again when the others have filled it", "group", g.id, "last", g.lastWritten(), "was", r.end.Index)
+			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
+				"until it has caught up", "group", g.id, "last", g.lastWritten(), "was", r.end.Index)
 			g.n.losses.note(g.id, lost)
 			g.n.writer.afterWrite(g.n.store.keepIdentity)
 			g.n.readiness.sendNews()

@@ -79,18 +79,18 @@ func (n *Node) Answer(q Question, body []byte, done func(reply []byte, err error
 		reply(n.Info(), nil)
 	case Found:
 		if err := json.Unmarshal(body, &b); err != nil {
-			done(nil, fmt.Errorf("%w: the ballot can't be read: %v", ErrRefused, err))
+			done(nil, fmt.Errorf("%w: cannot decode the bootstrap ballot: %v", ErrRefused, err))
 			return
 		}
 		reply(struct{}{}, n.founder.agree(b))
 	case Join:
 		if err := json.Unmarshal(body, &req); err != nil {
-			done(nil, fmt.Errorf("%w: the request to join can't be read: %v", ErrRefused, err))
+			done(nil, fmt.Errorf("%w: cannot decode the join request: %v", ErrRefused, err))
 			return
 		}
 		n.Admit(req, func(t JoinTicket, err error) { reply(t, err) })
 	default:
-		done(nil, fmt.Errorf("%w: the question %q is not known to this version of the program", ErrRefused, q))
+		done(nil, fmt.Errorf("%w: the request %q requires a newer version of Foxtail", ErrRefused, q))
 	}
 }
 

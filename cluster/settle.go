@@ -91,7 +91,8 @@ func (n *Node) Awaits(v Move) string {
 	case len(down) > 0:
 		return fmt.Sprintf("waits for %s, which can't be reached: start it, or remove it with RAFT SERVER REMOVE", strings.Join(down, " and "))
 	}
-	return fmt.Sprintf("waits for another node in shard %d: %d are there, and %d are needed, as in shard %d", v.To, up, need, v.From)
+	return fmt.Sprintf("waits for another node in shard %d: it has %d and needs %d, as many as shard %d", v.To, up,
+		need, v.From)
 }
 
 // EnoughHave reports whether so many nodes have a database that the old shard need not keep it. It has arrived in the

@@ -50,7 +50,8 @@ func (m *meta) holds(group uint32, r *NodeRecord) bool {
 // mayHold checks the shard of a new node, and makes a new one.
 func (m *meta) mayHold(op metaOp) error {
 	if old := m.byNumber(m.at(op.Addr)); old != nil && old.Shard != op.Shard {
-		return fmt.Errorf("%w: at %s is a node of shard %d: remove it first", ErrRefused, op.Addr.Bus(), max(old.Shard, 1))
+		return fmt.Errorf("%w: %s is the address of a member of shard %d: "+
+			"remove that member with RAFT SERVER REMOVE first", ErrRefused, op.Addr.Bus(), max(old.Shard, 1))
 	}
 	if op.Shard == 0 {
 		return nil
@@ -60,11 +61,11 @@ func (m *meta) mayHold(op metaOp) error {
 	case m.Level < shardLevel:
 		return errNoShards
 	case op.Shard > Slots:
-		return fmt.Errorf("%w: the number of a shard is %d at most", ErrRefused, Slots)
+		return fmt.Errorf("%w: the highest shard number is %d", ErrRefused, Slots)
 	case g == nil:
 		m.Groups = append(m.Groups, GroupRecord{ID: op.Shard, FirstSlot: Slots, LastSlot: Slots, Shard: true})
 	case !g.Shard:
-		return fmt.Errorf("%w: all nodes without a shard of their own have shard %d", ErrRefused, op.Shard)
+		return fmt.Errorf("%w: shard %d is the default shard, which already exists", ErrRefused, op.Shard)
 	}
 	return nil
 }
@@ -73,7 +74,7 @@ func (m *meta) mayHold(op metaOp) error {
 func (m *meta) foundShard(r *NodeRecord) error {
 	g := m.group(r.Shard)
 	if g == nil || !g.Shard || g.Founder != 0 && g.Founder != r.Number {
-		return fmt.Errorf("%w: the shard has begun elsewhere", ErrRefused)
+		return fmt.Errorf("%w: another node has already bootstrapped the shard", ErrRefused)
 	}
 	g.Founder = r.Number
 	return nil
@@ -132,8 +133,9 @@ func (f *founder) foundShard(g *group) {
 		return
 	}
 	if f.id.Epochs[g.id].Number > 0 {
-		f.cfg.Log.Warn("ALL DATA OF THIS SHARD IS LOST: it begins anew, empty", "shard", f.id.Shard)
+		f.cfg.Log.Warn("ALL DATA OF THIS SHARD IS LOST: the shard restarts empty; restore a backup if you have one",
+			"shard", f.id.Shard)
 		return
 	}
-	f.cfg.Log.Info("this node has begun a shard", "shard", f.id.Shard)
+	f.cfg.Log.Info("this node has bootstrapped a shard", "shard", f.id.Shard)
 }

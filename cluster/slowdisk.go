@@ -55,10 +55,11 @@ func (w *writer) tookSync(d time.Duration) {
 	case !p.slow && p.mean <= tick/2:
 	case !p.slow:
 		p.slow = true
-		w.cfg.Log.Warn("the disk is slow", "sync", p.mean, "worst", p.worstLately(), "others", w.peerLatencies())
+		w.cfg.Log.Warn("the disk is slow, which delays writes; check the load on the disk of this node", "sync", p.mean,
+			"worst", p.worstLately(), "others", w.peerLatencies())
 	case p.mean < tick/4:
 		p.slow = false
-		w.cfg.Log.Info("the disk is quick again", "sync", p.mean)
+		w.cfg.Log.Info("the disk is fast again", "sync", p.mean)
 	}
 }
 
@@ -173,8 +174,9 @@ func (w *writer) transferFromSlowDisk() {
 		}
 		if g.transferLeadershipTo(quicker) {
 			p.stayUntil = w.proc.ticks + wait
-			w.cfg.Log.Warn("leadership goes to a node with a quicker disk", "group", g.id,
-				"to", g.rn.BasicStatus().LeadTransferee, "sync", took, "others", w.peerLatencies())
+			w.cfg.Log.Warn("transferring leadership to a node with a faster disk", "group", g.id,
+				"to", g.n.memberLog.address(g.rn.BasicStatus().LeadTransferee), "sync", took, "others",
+				w.peerLatencies())
 		}
 	}
 }

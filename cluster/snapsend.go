@@ -76,10 +76,11 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)
 	})
 	if err != nil {
-		g.n.proc.fail(fmt.Errorf("group %d: encode a snapshot's head: %w", g.id, err))
+		g.n.proc.fail(fmt.Errorf("group %d: encode a snapshot header: %w", g.id, err))
 		return
 	}
-	g.n.cfg.Log.Info("sending a snapshot", "group", g.id, "to", o.to, "index", info.Index, "bytes", o.size)
+	g.n.cfg.Log.Info("sending a snapshot", "group", g.id, "to", g.n.memberLog.address(o.to), "index", info.Index,
+		"bytes", o.size)
 	g.pumpSnapshot(o)
 }
 
@@ -149,7 +150,7 @@ func (g *group) snapshotFrame(p *peer, t frameType, f fields) error {
 		m := &pb.Message{}
 		if err := proto.Unmarshal(f.b, m); err != nil || f.bad || size <= 0 || m.GetType() != pb.MsgSnap ||
 			m.GetFrom() != p.number || m.GetTo() != g.n.Number || m.GetTerm() == 0 || raft.IsEmptySnap(m.GetSnapshot()) {
-			return fmt.Errorf("%w: a snapshot's head", errFrame)
+			return fmt.Errorf("%w: snapshot header", errFrame)
 		}
 		g.beginIncoming(p, stream, size, m)
 	default:
@@ -221,7 +222,8 @@ func (g *group) beginIncoming(p *peer, stream uint64, size int64, m *pb.Message)
 		g.incomingFailed(in, err)
 		return
 	}
-	g.n.cfg.Log.Info("receiving a snapshot", "group", g.id, "from", p.number, "index", meta.GetIndex(), "bytes", size)
+	g.n.cfg.Log.Info("receiving a snapshot", "group", g.id, "from", p.addr.Client(), "index", meta.GetIndex(), "bytes",
+		size)
 	g.incoming = in
 }
 
@@ -283,7 +285,8 @@ func (g *group) restoreIncoming(in *incoming) {
 }
 
 func (g *group) incomingFailed(in *incoming, err error) {
-	g.n.cfg.Log.Error("a snapshot could not be received", "group", g.id, "from", in.from, "err", err)
+	g.n.cfg.Log.Error("a snapshot could not be received", "group", g.id, "from", g.n.memberLog.address(in.from), "err",
+		err)
 	g.ackSnapshot(in, snapFailed)
 	if in.rcv != nil {
 		_ = in.rcv.Abort() // the error that matters was logged

@@ -55,16 +55,17 @@ type DivergedError struct {
 }
 
 func (e *DivergedError) Error() string {
-	who := fmt.Sprintf("%d voters agree on another", e.Agree)
+	who := fmt.Sprintf("%d voters agree on a different state", e.Agree)
 	switch {
 	case e.Replaced && e.First == 0:
-		who = "the other nodes have gone on with another history"
+		who = "the other nodes have continued with a different history"
 	case e.Replaced:
-		who = fmt.Sprintf("the other nodes have none of its entries %d to %d, and have gone on without them", e.First, e.Last)
+		who = fmt.Sprintf("the other nodes have continued without its entries %d to %d", e.First, e.Last)
 	case e.Agree == 0:
-		who = "no majority of the voters agrees on any, so that none may be served"
+		who = "no majority of the voters agrees on a state, so none can be served"
 	}
-	return fmt.Sprintf("cluster: QUARANTINED: group %d: this node's state after entry %d is not to be trusted: %s", e.Group, e.Index, who)
+	return fmt.Sprintf("cluster: QUARANTINED: group %d: the state of this node after entry %d has diverged: %s",
+		e.Group, e.Index, who)
 }
 
 // stateCheckTick begins a comparison when one is due. A state that has not
@@ -140,7 +141,7 @@ func (g *group) hashState() error {
 		c.report.Took = g.n.proc.now.Mono - c.began
 		c.nextAt = max(c.nextAt, c.began+stateCheckShare*c.report.Took)
 		if err != nil {
-			g.n.cfg.Log.Error("the state can't be hashed", "group", g.id, "err", err)
+			g.n.cfg.Log.Error("consistency check failed: cannot hash the state", "group", g.id, "err", err)
 			return
 		}
 		if c.at == at {
@@ -202,7 +203,9 @@ func (g *group) stateAgreed(own stateHash) {
 		if r := g.n.meta.byNumber(number); r != nil {
 			id = r.ID
 		}
-		g.n.cfg.Log.Error("the state of another node differs from that of the majority: it must not be used", "group", g.id, "node", number, "id", id, "index", c.at)
+		g.n.cfg.Log.Error("the state of another node has diverged from the majority; stop that node, "+
+			"and start it with foxtail refill", "group", g.id, "node", number, "address", g.n.memberLog.address(number),
+			"id", id, "index", c.at)
 	}
 }
 
@@ -220,10 +223,12 @@ func (g *group) stateReport() StateReport {
 // quarantine stops this node, and writes down that it must not start again from its
 // directory: its state is wrong.
 func (st *store) quarantine(e *DivergedError) {
-	st.cfg.Log.Error("this node is quarantined: it must be refilled from the others", "reason", e)
+	st.cfg.Log.Error("this node is quarantined because its state has diverged; "+
+		"start it with foxtail refill to resynchronize it", "reason", e)
 	st.id.Quarantined = e
 	if err := st.saveIdentity(); err != nil {
-		st.cfg.Log.Error("that this node is quarantined is not on its disk", "err", err)
+		st.cfg.Log.Error("cannot record the quarantine on disk; do not start this node without foxtail refill", "err",
+			err)
 	}
 	st.proc.fail(e)
 }

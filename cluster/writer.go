@@ -215,10 +215,11 @@ func (w *writer) setNoSpace(full bool) {
 	}
 	w.noSpace = full
 	if !full {
-		w.cfg.Log.Info("the disk takes writes again")
+		w.cfg.Log.Info("the disk accepts writes again")
 		return
 	}
-	w.cfg.Log.Error("writes are refused until the disk takes them", "because", w.refusal())
+	w.cfg.Log.Error("writes are refused until the disk accepts them; free disk space or repair the data directory",
+		"because", w.refusal())
 	for _, g := range w.groups.all {
 		g.refuseAll()
 		if g.isLeader() && !g.isSoleVoter() {
@@ -251,8 +252,8 @@ func (w *writer) checkFiles() {
 		return
 	}
 	if !w.noSpace {
-		w.cfg.Log.Error("what this node writes would be lost: "+
-			"do not stop it before foxtail status says that others have the data", "because", what)
+		w.cfg.Log.Error("writes of this node would be lost at its next start: "+
+			"do not stop this node until foxtail status shows that other nodes have the data", "because", what)
 	}
 	w.setNoSpace(true)
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	errOtherSlot Error = "ERR Script attempted to access keys that do not hash to the same slot"
-	errSwapCut   Error = "ERR database 0 is cut by slots, and can't be swapped"
+	errSwapCut   Error = "ERR database 0 is partitioned by hash slot, and can't be swapped"
 )
 
 // Cut adds the operation that cuts database 0. It has an effect only where the whole of that is.

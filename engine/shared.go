@@ -44,8 +44,8 @@ type Shared struct {
 const blockShared = 13
 
 // ErrShared is the reply to a change of what all shards share, on one that takes it over.
-const ErrShared Error = "ERR users, settings, functions and scripts are the same on all shards, " +
-	"and change on the first one: not inside MULTI here"
+const ErrShared Error = "ERR users, settings, functions and scripts are managed by shard 1: " +
+	"change them outside MULTI, or on a node of shard 1"
 
 // Shared returns what all shards share. REQUIRES: this is the first shard.
 func (e *Engine) Shared() Shared { return e.shared.pack() }
@@ -139,7 +139,7 @@ func readShared(data []byte) (*sharedData, error) {
 	d.scripts.restore(b)
 	b.end(0)
 	if b.err != nil {
-		return nil, fmt.Errorf("what the shards have in common: %w", b.err)
+		return nil, fmt.Errorf("state shared by all shards: %w", b.err)
 	}
 	return d, nil
 }
@@ -176,7 +176,7 @@ func (sh *shared) mayChange(r Reply) bool {
 	case sh.source.obeys:
 		r.OK()
 	default:
-		r.Err(ErrShared)
+		r.Err(ErrShared.atLevel(sh.entry.level))
 	}
 	return false
 }

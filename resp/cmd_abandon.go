@@ -29,7 +29,8 @@ func cmdFoxtailAbandon(c *Conn, args [][]byte, r engine.Reply) {
 // errDown returns the reply to a command for a shard of which no node can be asked.
 func (l *layout) errDown(shard uint32) engine.Error {
 	if l.shards != nil && slices.Contains(l.shards.Lost(), shard) {
-		return engine.Error(fmt.Sprintf("MASTERDOWN shard %d has lost all its data: the command was not applied. If no disk or backup has it, FOXTAIL ABANDON SHARD %d lets it begin anew, empty", shard, shard))
+		return engine.Error(fmt.Sprintf("MASTERDOWN shard %d has lost all its data: the command was not applied. "+
+			"If no disk or backup has the data, FOXTAIL ABANDON SHARD %d restarts the shard empty", shard, shard))
 	}
 	return errMasterDown
 }

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	errOneShard  engine.Error = "ERR there is no other shard: start nodes with --shard 2 to get one"
-	errHomeStays engine.Error = "ERR shard 1 stays: it has what all shards have in common. Replace its nodes one by one"
+	errOneShard  engine.Error = "ERR there is no other shard: start nodes with --shard 2 to add one"
+	errHomeStays engine.Error = "ERR shard 1 cannot be drained, because it holds the cluster metadata. " +
+		"Replace its nodes one by one instead"
 )
 
 // wanted is what an operator's command has planned.
@@ -56,11 +57,12 @@ func (l *layout) planBalance(list []shardView, mustCut bool) (w wanted, e engine
 	moves := balance.Plan(shards, l.balanceDatabases(list, true))
 	for _, v := range list {
 		if i := slices.IndexFunc(v.crossings, func(x crossing) bool { return x.command == changesCommand }); mustCut && i >= 0 {
-			return w, engine.Error("ERR " + v.crossings[i].client + ", and can't be cut while it does: delete the stream first")
+			return w, engine.Error("ERR " + v.crossings[i].client +
+				", and can't be partitioned while it does: delete the stream first")
 		}
 	}
 	if mustCut {
-		return wanted{"as you have asked for it", moves}, ""
+		return wanted{"as requested with CUT", moves}, ""
 	}
 	if !slices.ContainsFunc(moves, func(m balance.Move) bool { return m.DB >= engine.PartsFrom }) {
 		return w, ""
@@ -89,7 +91,8 @@ func mayCut(list []shardView) (uptime time.Duration, e engine.Error) {
 			active += b2i(v.Members[j].Active)
 		}
 		if v.replies < active {
-			return 0, engine.Error(fmt.Sprintf("ERR not all nodes of shard %d have replied, and so may know of commands that fail once database 0 is cut: try again", v.Number))
+			return 0, engine.Error(fmt.Sprintf("ERR not all nodes of shard %d have replied, "+
+				"so commands that would fail after partitioning database 0 may be unknown: try again", v.Number))
 		}
 		uptime = min(uptime, v.uptime)
 		for _, x := range v.crossings {
@@ -100,8 +103,9 @@ func mayCut(list []shardView) (uptime time.Duration, e engine.Error) {
 	}
 	switch {
 	case len(crossings) == 0 && uptime < crossingsTime:
-		return 0, engine.Error(fmt.Sprintf("ERR only parts of database 0 could make the shards even. But a node runs for %v only, and may not know yet "+
-			"of commands that fail once it is cut by slots: try again after an hour, or try FOXTAIL BALANCE CUT", uptime))
+		return 0, engine.Error(fmt.Sprintf("ERR rebalancing requires partitioning database 0 by hash slot. But a "+
+			"node has been running for only %v, and may not have seen commands that would then fail: "+
+			"try again after an hour, or use FOXTAIL BALANCE CUT", uptime))
 	case len(crossings) == 0:
 		return uptime, ""
 	}
@@ -109,8 +113,9 @@ func mayCut(list []shardView) (uptime time.Duration, e engine.Error) {
 	if more := len(crossings) - most; more > 0 {
 		crossings = append(crossings[:most], fmt.Sprintf("%d more", more))
 	}
-	return 0, engine.Error("ERR only parts of database 0 could make the shards even. Once it is cut by slots, commands that need several at once fail: " +
-		strings.Join(crossings, ", ") + ". Let such programs use another database, or try FOXTAIL BALANCE CUT")
+	return 0, engine.Error("ERR rebalancing requires partitioning database 0 by hash slot, " +
+		"after which commands that use several slots fail: " +
+		strings.Join(crossings, ", ") + ". Move those applications to another database, or use FOXTAIL BALANCE CUT")
 }
 
 var _ = sessionCommand("foxtail|drain", -4, admin|engine.NoMulti, cmdFoxtailDrain)
@@ -136,10 +141,12 @@ func cmdFoxtailDrain(c *Conn, args [][]byte, r engine.Reply) {
 		w.moves = balance.Drain(shards, dbs)
 		for _, db := range dbs {
 			if int64(db.Shard) == number && db.Fixed {
-				return w, engine.Error(fmt.Sprintf("ERR %s is moving to shard %d: try again when it is there", nameOf(db.DB, db.DB), number))
+				return w, engine.Error(fmt.Sprintf("ERR %s is moving to shard %d: try again when the move is complete",
+					nameOf(db.DB, db.DB), number))
 			}
 			if int64(db.Shard) == number && !slices.ContainsFunc(w.moves, func(m balance.Move) bool { return m.DB == db.DB }) {
-				return w, engine.Error(fmt.Sprintf("ERR no other shard has as many voters as shard %d, so %s can go nowhere", number, nameOf(db.DB, db.DB)))
+				return w, engine.Error(fmt.Sprintf("ERR no other shard has as many voters as shard %d, "+
+					"so %s cannot move: add nodes to another shard", number, nameOf(db.DB, db.DB)))
 			}
 		}
 		return w, ""
@@ -191,7 +198,7 @@ func (w *wanted) reply(r engine.Reply) {
 	groups := groupMoves(w.moves)
 	r.Array(len(groups) + b2i(w.cut != ""))
 	if w.cut != "" {
-		r.BulkString("database 0 is cut by slots, " + w.cut)
+		r.BulkString("database 0 is partitioned by hash slot, " + w.cut)
 	}
 	for _, g := range groups {
 		r.BulkString(g.String())

@@ -16,8 +16,10 @@ import (
 const (
 	errNoCluster   engine.Error = "ERR This instance has cluster support disabled"
 	errClusterDown engine.Error = "CLUSTERDOWN The cluster is down"
-	errSlots       engine.Error = "ERR Slots and nodes look after themselves here: a node joins with --join, and leaves with RAFT SERVER REMOVE"
-	errKeysOfSlot  engine.Error = "ERR Keys are not kept by slot here: SCAN finds them all"
+	errSlots       engine.Error = "ERR This CLUSTER subcommand is not supported: add a node with --join, " +
+		"remove one with RAFT SERVER REMOVE, and move slots with FOXTAIL MOVE"
+	errKeysOfSlot engine.Error = "ERR This CLUSTER subcommand is not supported, " +
+		"because keys are not stored by slot: use SCAN"
 )
 
 // clusterCommand is sessionCommand for a command of Redis Cluster. Where its clients don't come, it replies as a Redis

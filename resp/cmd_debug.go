@@ -74,7 +74,7 @@ func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
 
 func debugReload(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) > 2 {
-		r.Err("ERR DEBUG RELOAD takes no options here: it loads the snapshot that it has just written")
+		r.Err("ERR DEBUG RELOAD takes no options in Foxtail: it always loads the snapshot that it has just written")
 		return
 	}
 	if op := c.operator(r); op != nil {
@@ -100,7 +100,7 @@ type FastForwarder interface {
 }
 
 // ErrRealClock is the reply to DEBUG FAST-FORWARD at a node that was not started for a test.
-const ErrRealClock Refusal = "ERR this node has the real clock: only that of foxtail testserver can be turned"
+const ErrRealClock Refusal = "ERR DEBUG FAST-FORWARD works only in foxtail testserver: this node uses the real clock"
 
 func debugFastForward(c *Conn, arg []byte, r engine.Reply) {
 	ms, ok := value.ParseInt(arg)

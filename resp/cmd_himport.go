@@ -18,8 +18,9 @@ const (
 
 	errFieldTwice   engine.Error = "ERR duplicate field name in fieldset"
 	errFieldsetName engine.Error = "ERR invalid fieldset name"
-	errFieldsetSize engine.Error = "ERR the names of a fieldset may take 256 KiB"
-	errFieldsets    engine.Error = "ERR a connection may have 4096 fieldsets, of 16 MiB together"
+	errFieldsetSize engine.Error = "ERR the field names of a fieldset are limited to 256 KiB"
+	errFieldsets    engine.Error = "ERR a connection is limited to 4096 fieldsets and 16 MiB of field names: " +
+		"use HIMPORT DISCARD"
 )
 
 // fieldsets are lists from engine.Fieldset, by name.

@@ -224,7 +224,7 @@ func beginSnapshot(c *Conn, args [][]byte, r engine.Reply) {
 			}
 			return
 		}
-		r.Err("ERR no node with this ID has replied")
+		r.Err("ERR no node with this ID has replied: check the ID with RAFT SERVER LIST")
 	})
 }
 
@@ -239,7 +239,7 @@ func answerRaftSnapshot(s *Server, args [][]byte) []string {
 	op.TakeSnapshot(func(err error) {
 		if err != nil {
 			problem = oneLine(err.Error())
-			s.log.Warn("the snapshot that was asked for was not written", "error", err)
+			s.log.Warn("the requested snapshot was not written", "error", err)
 		}
 	})
 	return []string{problem}

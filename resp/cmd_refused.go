@@ -5,9 +5,10 @@ import "github.com/laurocaetano/foxtail/engine"
 // Commands of Redis that are known and refused, with what to do instead.
 
 const (
-	errModule   engine.Error = "ERR Foxtail loads no modules. Scripts and functions (EVAL, FUNCTION LOAD) are the way to run code, on all nodes alike"
-	errMigrate  engine.Error = "ERR MIGRATE is not the Foxtail way: no node waits for another server. DUMP the key here and RESTORE it there"
-	errFailover engine.Error = "ERR FAILOVER is not the Foxtail way: use RAFT TRANSFER [id]"
+	errModule engine.Error = "ERR Loading modules is not supported. Use scripts or functions (EVAL, " +
+		"FUNCTION LOAD) to run your own code"
+	errMigrate  engine.Error = "ERR MIGRATE is not supported: use DUMP here and RESTORE on the destination"
+	errFailover engine.Error = "ERR FAILOVER is not supported: use RAFT TRANSFER [id] to transfer leadership"
 )
 
 var _ = sessionCommand("migrate", -6, engine.Write|engine.CatKeyspace|engine.CatDangerous, refusing(errMigrate),

@@ -125,9 +125,9 @@ func (g moveGroup) progress(from *shardView, all []shardView) string {
 		return ""
 	}
 	there, ms := all[to].arriving.keys, all[to].arriving.ageMs
-	text := fmt.Sprintf(": %d of %d keys are there", there, keys)
+	text := fmt.Sprintf(": %d of %d keys copied", there, keys)
 	if ms >= 1000 {
-		text += fmt.Sprintf(", %d a second", int64(there)*1000/ms)
+		text += fmt.Sprintf(", %d per second", int64(there)*1000/ms)
 	}
 	return text
 }
@@ -191,9 +191,10 @@ func (l *layout) partsToMove(text string, to uint32) (parts []int, e engine.Erro
 	_, until := engine.SlotsOf(last)
 	switch whole := (slotRange{from, until}); {
 	case !l.places.Cut:
-		return nil, "ERR database 0 is not cut, and moves as a whole: FOXTAIL BALANCE cuts it if it is too large for that"
+		return nil, "ERR database 0 is not partitioned: use FOXTAIL MOVE DB 0, or partition it with FOXTAIL BALANCE"
 	case whole != slots:
-		return nil, engine.Error(fmt.Sprintf("ERR slots move %d at a time: the next larger range is %v", engine.Slots/engine.Parts, whole))
+		return nil, engine.Error(fmt.Sprintf("ERR slots move in blocks of %d: the next larger range is %v",
+			engine.Slots/engine.Parts, whole))
 	}
 	for part := first; part <= last; part++ {
 		if l.shardOf(part) != to || l.places.Moving[part] {
@@ -233,7 +234,7 @@ func (l *layout) wantMoves(moves []balance.Move, done func(error)) {
 	next = func(err error) {
 		switch {
 		case err != nil && began > 1:
-			done(fmt.Errorf("%w, after %d moves had begun", err, began-1))
+			done(fmt.Errorf("%w, after %d moves had started", err, began-1))
 		case err != nil || began == len(moves):
 			done(err)
 		default:

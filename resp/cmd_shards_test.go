@@ -67,7 +67,7 @@ func TestShardCommands(t *testing.T) {
 		{"FOXTAIL BALANCE", "[]"}, // it is under way
 		{"FOXTAIL DRAIN SHARD 2", "database 4 from shard 2 to 1"},
 		{"FOXTAIL MOVE DB 1 TO 2", "OK"},
-		{"FOXTAIL DRAIN SHARD 2", "ERR database 1 is moving to shard 2: try again when it is there"},
+		{"FOXTAIL DRAIN SHARD 2", "ERR database 1 is moving to shard 2: try again when the move is complete"},
 	} {
 		got := ask(test.command)
 		words := strings.Fields(got)

@@ -91,7 +91,7 @@ func (s *Server) crossings() (list []crossing) {
 		list = append(list, crossing{changesCommand, fmt.Sprintf("database 0 records its changes in %.64q", stream)})
 	}
 	if script := s.engine().StrayingScript(); script != "" {
-		list = append(list, crossing{script, "a script with keys that it is not called with"})
+		list = append(list, crossing{script, "a script that accesses undeclared keys"})
 	}
 	return list
 }

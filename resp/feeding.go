@@ -79,7 +79,8 @@ const (
 var feedingNames = map[feedingState]string{feedingWaits: "wait_bgsave", feedingCopies: "send_bulk", feedingLoads: "send_bulk", feedingLive: "online"}
 
 const (
-	errNotFed engine.Error = "ERR a replica can follow once all nodes have the newest version"
+	errNotFed engine.Error = "ERR replication to Redis requires a newer cluster feature level: " +
+		"finish the upgrade of all nodes first"
 
 	// feedAheadMax is how long a replica waits for a node that has not applied yet what it got from another one.
 	feedAheadMax = time.Second
@@ -230,15 +231,15 @@ func (l *feeds) turn(now time.Duration) turn.Wake {
 			c.startFeeding(id)
 		case f.rdbOnly: // no feed follows its file
 		case !e.FeedGoesOn(f.id, f.offset):
-			l.log.Warn("a replica is too slow for the feed, or it has ended", "client", c.describe())
+			l.log.Warn("closing a Redis replica that is too slow, or whose stream has ended", "client", c.describe())
 			c.kill()
 			continue
 		case f.state == feedingLive && c.feedObstacle() != "":
-			l.log.Warn("a replica can't go on: "+c.feedObstacle(), "client", c.describe())
+			l.log.Warn("cannot continue replication to a Redis replica: "+c.feedObstacle(), "client", c.describe())
 			c.kill()
 			continue
 		case f.state == feedingLive && f.id != id:
-			l.log.Info("a replica has to connect again, to learn the feed's new ID", "client", c.describe())
+			l.log.Info("a Redis replica must reconnect to learn the new replication ID", "client", c.describe())
 			c.kill()
 			continue
 		}
@@ -323,7 +324,7 @@ func (c *Conn) startFeeding(id string) {
 		f.state, f.id, f.told = feedingLive, id, f.offset
 		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
 		s.stats.PartialSyncs++
-		s.log.Info("a replica goes on", "client", c.describe(), "offset", f.offset)
+		s.log.Info("partial resynchronization of a Redis replica", "client", c.describe(), "offset", f.offset)
 	case id != "" && len(f.id) == len(id) && s.now.Mono-f.since < feedAheadMax:
 		return
 	default:

@@ -100,7 +100,7 @@ func (c *Conn) sendCopy(state *engine.Snapshot) {
 		c.out.Raw(fmt.Appendf(nil, "+FULLRESYNC %s %d\r\n", f.id, f.offset))
 	}
 	c.srv.stats.FullSyncs++
-	c.srv.log.Info("a replica gets all data", "client", c.describe(), "offset", c.feeding.offset)
+	c.srv.log.Info("full synchronization of a Redis replica", "client", c.describe(), "offset", c.feeding.offset)
 	c.srv.feeds.bell.Ring()
 	w, byMark, mark := &copying{wait: c.srv.waitFor}, c.feeding.byMark, hexID(c.srv.rand)
 	w.changed = sync.NewCond(&w.mu)

@@ -57,7 +57,8 @@ func (c *Conn) lackedModules() (lacked []engine.Module) {
 func (c *Conn) feedObstacle() string {
 	for m := range engine.Modules {
 		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.feeding.offset) && c.lacksModule(m) {
-			return replicaModules[m].value + " comes next, and " + replicaModules[m].directive + " is no"
+			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
+				" is set to no"
 		}
 	}
 	return ""
@@ -81,6 +82,6 @@ const refusalPause = time.Minute
 func (l *feeds) logRefusal(c *Conn, why string) {
 	if l.now.Mono >= l.refusalAt {
 		l.refusalAt = l.now.Mono + refusalPause
-		l.log.Warn("a replica gets no copy: "+why, "client", c.describe())
+		l.log.Warn("refusing the full synchronization of a Redis replica: "+why, "client", c.describe())
 	}
 }

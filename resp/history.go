@@ -233,7 +233,7 @@ func parseSince(args [][]byte) (unixSec int64, e engine.Error) {
 	}
 	n, ok := value.ParseInt(args[2])
 	if !ok || n < 0 || len(args) > 3 {
-		return 0, "ERR RAFT HISTORY takes a time in seconds since 1970"
+		return 0, "ERR RAFT HISTORY takes a Unix time in seconds"
 	}
 	return n, ""
 }

@@ -55,7 +55,7 @@ func (t *table) withoutLasting() *table {
 	var without func(cmd *command) *command
 	without = func(cmd *command) *command {
 		if cmd.lasts || cmd.row.Flags&(engine.NoAuth|repliesByPush) != 0 {
-			refusal := engine.Error("ERR '" + cmd.name + "' is not available in a request by HTTP")
+			refusal := engine.Error("ERR '" + cmd.name + "' is not available in an HTTP request")
 			run := func(_ *Conn, _ [][]byte, r engine.Reply) { r.Err(refusal) }
 			row := *cmd.row
 			row.Flags = row.Flags&^repliesByPush | engine.NoMulti
@@ -111,7 +111,8 @@ func (h *httpSession) Begin(l rest.Login) (proven bool, refusal string) {
 	}
 	fault := h.logIn(l.Authorization)
 	if fault == "" && h.needsPassword && !c.loggedIn {
-		fault = "NOAUTH Other clients need a certificate, so one by HTTP needs a user with a password."
+		fault = "NOAUTH Other clients need a certificate (tls-auth-clients), " +
+			"so an HTTP client without one needs a user with a password."
 	}
 	if c.wasAuthed = c.wasAuthed || c.authed; c.userName != before {
 		c.endFars()
@@ -132,7 +133,7 @@ func (h *httpSession) logIn(authorization []byte) engine.Error {
 		subtle.ConstantTimeCompare(authorization, h.authorization) == 0:
 		user, password, ok := rest.Credentials(authorization)
 		if !ok {
-			return "WRONGPASS Authorization is Bearer TOKEN, or Basic"
+			return "WRONGPASS The Authorization header must use the scheme Bearer or Basic"
 		}
 		if fault := c.login(user, password); fault != "" {
 			return fault

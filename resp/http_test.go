@@ -161,7 +161,7 @@ func TestNothingOutlastsARequest(t *testing.T) {
 	for _, words := range []string{`"HELLO",3`, `"AUTH","x"`, `"RESET"`, `"QUIT"`, `"CLIENT","REPLY","OFF"`,
 		`"CLIENT","TRACKING","ON"`, `"SYNC"`, `"PSYNC","?",-1`, `"SUBSCRIBE","a","b"`, `"UNSUBSCRIBE"`, `"REPLCONF"`,
 		`"MONITOR"`} {
-		c.expect(`200 [{"error":"ERR '...' is not available in a request by HTTP"},{"result":"PONG"}]`,
+		c.expect(`200 [{"error":"ERR '...' is not available in an HTTP request"},{"result":"PONG"}]`,
 			"POST /pipeline", `[[`+words+`],["PING"]]`)
 		c.expect(`400 ...inside a transaction"}`, "POST /multi-exec", `[[`+words+`],["PING"]]`)
 	}
@@ -492,7 +492,7 @@ func TestEvents(t *testing.T) {
 	}
 	c := h.dialHTTP()
 	c.expect(`400 {"error":"ERR wrong number...`, "GET /subscribe", "")
-	c.expect(`400 ...by HTTP"}`, "POST /", `["SUBSCRIBE","a"]`)
+	c.expect(`400 ...in an HTTP request"}`, "POST /", `["SUBSCRIBE","a"]`)
 	c.send(webRequest("GET /subscribe/a", ""))
 	if held := h.srv.clients.memory(); held > 4000 {
 		t.Errorf("a silent stream and another client hold %d bytes", held)

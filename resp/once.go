@@ -15,7 +15,8 @@ import (
 const (
 	errOnceAlone engine.Error = "ERR ONCE needs a command, or must be the first one after MULTI"
 	errOnceData  engine.Error = "NOONCE ONCE is for commands that read or change keys"
-	errOnceMoved engine.Error = "TRYAGAIN The watched keys have moved to another shard, and the transaction has not run now"
+	errOnceMoved engine.Error = "TRYAGAIN The watched keys have moved to another shard, " +
+		"and this attempt of the transaction has not run"
 )
 
 // dispatchOnce is dispatch for ONCE. A new session is of no database, so any shard can begin it.

@@ -176,7 +176,8 @@ func TestOnceIsRefusedAfterItHasRun(t *testing.T) {
 	if next == near {
 		t.Fatal("it is not sent again")
 	}
-	next.in = []byte("+OK\r\n-NOSPACE the disk is full: the write was not applied, reads go on\r\n") // to SELECT, and to the write
+	next.in = []byte("+OK\r\n-NOSPACE the disk is full: the write was not applied, " +
+		"reads still work\r\n") // to SELECT, and to the write
 	next.owner.Readable()
 	s.here.turn(c)
 	if got, want := c.got(), "-"+string(errUncertain)+"\r\n"; got != want {

@@ -230,15 +230,17 @@ func TestShardCommandsWithParts(t *testing.T) {
 			t.Errorf("%s:\ngot  %s\nwant %s", command, got, want)
 		}
 	}
-	expect("FOXTAIL MOVE SLOTS 0-255 TO 2", "ERR database 0 is not cut")
+	expect("FOXTAIL MOVE SLOTS 0-255 TO 2", "ERR database 0 is not partitioned")
 	expect("FOXTAIL BALANCE", "MGET (127.0.0.1:40000). Let")
-	expect("FOXTAIL BALANCE CUT DRYRUN", "database 0 is cut by slots, as you have asked for it slots 8960-16383 from shard 1 to 2")
+	expect("FOXTAIL BALANCE CUT DRYRUN",
+		"database 0 is partitioned by hash slot, as requested with CUT slots 8960-16383 from shard 1 to 2")
 	l.nodes[0].srv.table.find([]byte("mget")).crosses = ""
 	client.do("FOXTAIL", "CHANGES", "all", "MATCH", "*")
-	expect("FOXTAIL BALANCE", `FOXTAIL CHANGES (database 0 records its changes in "all"). Let`)
-	expect("FOXTAIL BALANCE CUT", `ERR database 0 records its changes in "all", and can't be cut while it does: delete the stream first`)
+	expect("FOXTAIL BALANCE", `FOXTAIL CHANGES (database 0 records its changes in "all"). Move`)
+	expect("FOXTAIL BALANCE CUT",
+		`ERR database 0 records its changes in "all", and can't be partitioned while it does: delete the stream first`)
 	client.do("DEL", "all")
-	expect("FOXTAIL BALANCE", "But a node runs for 1s only")
+	expect("FOXTAIL BALANCE", "But a node has been running for only 1s")
 	l.settle(time.Hour)
 	expect("FOXTAIL BALANCE DRYRUN", "no command has needed several slots in the 1h0m1s since the nodes started slots 8960-16383 from shard 1 to 2")
 	if shards.nodes[0].rep.places.Cut || len(shards.moves) > 0 {
@@ -250,7 +252,7 @@ func TestShardCommandsWithParts(t *testing.T) {
 	}
 	expect("FOXTAIL SHARDS", "databases 0 keys 1")
 	expect("FOXTAIL SHARDS", "moves slots 8960-16383 from shard 1 to 2 slots 0-16383 shard 2")
-	expect("FOXTAIL MOVE SLOTS 0-1000 TO 2", "ERR slots move 256 at a time: the next larger range is 0-1023")
+	expect("FOXTAIL MOVE SLOTS 0-1000 TO 2", "ERR slots move in blocks of 256: the next larger range is 0-1023")
 	expect("FOXTAIL MOVE SLOTS 0-16384 TO 2", "ERR Invalid or out of range slot")
 	expect("FOXTAIL MOVE SLOTS 0 TO 2", string(errShardsSyntax))
 	expect("FOXTAIL MOVE SLOTS 0-511 TO 1", "ERR slots 0-511 are on shard 1")
@@ -266,7 +268,8 @@ func TestStrayingScriptIsNoted(t *testing.T) {
 		{"return redis.call('GET', KEYS[1])", "a", "[]"},
 		{"return redis.call('SET', '{a}b', '1')", "a", "[]"},
 		{"redis.call('SELECT', 1) return redis.call('SET', 'b', '1')", "a", "[]"},
-		{"return redis.call('SET', 'b', '1')", "a", "[{EVAL return redis.call('SET', 'b', '1') a script with keys that it is not called with}]"},
+		{"return redis.call('SET', 'b', '1')", "a",
+			"[{EVAL return redis.call('SET', 'b', '1') a script that accesses undeclared keys}]"},
 	} {
 		c.do("EVAL", test.script, "1", test.key)
 		if got := fmt.Sprint(h.srv.crossings()); got != test.noted {
@@ -302,7 +305,7 @@ func TestProgressOfMove(t *testing.T) {
 		ms   int64
 		want string
 	}{
-		{0, 0, ""}, {7, 900, ": 7 of 100 keys are there"}, {50, 2000, ": 50 of 100 keys are there, 25 a second"},
+		{0, 0, ""}, {7, 900, ": 7 of 100 keys copied"}, {50, 2000, ": 50 of 100 keys copied, 25 per second"},
 	} {
 		to := shardView{Shard: Shard{Number: 2}, arriving: arrivingRecord{db: 3, keys: test.keys, ageMs: test.ms}}
 		if got := g.progress(from, []shardView{*from, to}); got != test.want {

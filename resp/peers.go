@@ -27,7 +27,7 @@ const (
 	castLaunch = 25 // see launches.go
 )
 
-var errNotWhole = errors.New("the message is not whole")
+var errNotWhole = errors.New("the message is truncated")
 
 // peers is the way to the other nodes for what does not go through the log. Each part says what it wants to hear of.
 type peers struct {

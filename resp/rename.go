@@ -35,7 +35,7 @@ func newRenames(t *table, pairs []string) (*renames, error) {
 			continue
 		}
 		if t.find([]byte(now)) != nil || r.names.Find([]byte(now)) != nil || len(now) > engine.NameMax {
-			return nil, fmt.Errorf("rename-command: '%s' is taken, or too long", now)
+			return nil, fmt.Errorf("rename-command: the name '%s' is already in use, or too long", now)
 		}
 		r.names.Add(now, &renamed{real: []byte(cmd.name)})
 	}

@@ -100,7 +100,8 @@ func (v *saving) checkRoom() error {
 	const spare = 16 << 20
 	st := v.replica.Status()
 	if need := int64(v.mark().bytes) + spare; st.AppendOnly && st.DiskFree > 0 && st.DiskFree < need {
-		return fmt.Errorf("it may take %d bytes, and the %d that are free are left to the log", need, st.DiskFree)
+		return fmt.Errorf("the file may need %d bytes, and the %d free bytes are reserved for the log", need,
+			st.DiskFree)
 	}
 	return nil
 }

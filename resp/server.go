@@ -70,7 +70,7 @@ func (r Refusal) Error() string { return string(r) }
 
 // The other errors for Batch.Failed.
 var (
-	ErrDropped   = errors.New("surely not applied")
+	ErrDropped   = errors.New("the write was not applied")
 	ErrUncertain = errors.New("may have been applied")
 )
 

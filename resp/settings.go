@@ -61,7 +61,8 @@ func (s *Server) adoptSettings(values map[string]string) {
 	for _, p := range s.cfg.Shared() {
 		if v, ok := values[p.Name]; ok && v != p.Value {
 			if err := s.cfg.Set([]config.Pair{{Name: p.Name, Value: v}}); err != nil {
-				s.log.Warn("a setting of the cluster can't be used here", "name", p.Name, "value", v, "error", err)
+				s.log.Warn("cannot apply a cluster-wide directive on this node", "name", p.Name, "value", v, "error",
+					err)
 			}
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	sharedHas
 )
 
-const errNotHome engine.Error = "ERR the users are those of the first shard: ACL LOAD works at its nodes"
+const errNotHome engine.Error = "ERR shard 1 manages the users: run ACL LOAD on a node of shard 1"
 
 // sharedAgain is after how long the leader of another shard asks again.
 const sharedAgain = 200 * time.Millisecond
@@ -116,8 +116,8 @@ func (change *sharedChange) end(without []string) {
 			change.conn.out.Take(&change.reply)
 			return
 		}
-		r.Err(engine.Error("UNCERTAIN the change is made, but not all nodes of shard " +
-			strings.Join(without, " and ") + " have it yet: they get it as soon as they can"))
+		r.Err(engine.Error("UNCERTAIN the change is committed, but not all nodes of shard " +
+			strings.Join(without, " and ") + " have applied it yet: they will as soon as they are reachable"))
 	})
 }
 

@@ -158,7 +158,7 @@ func TestRaftHistory(t *testing.T) {
 	if want := "down id3, back id3, leader id1"; strings.Join(got, ", ") != want || down < 18 || down > 20 {
 		t.Errorf("%q, down for %d s; want %s", got, down, want)
 	}
-	a.expect("-ERR RAFT HISTORY takes a time in seconds since 1970\r\n", "RAFT", "HISTORY", "x")
+	a.expect("-ERR RAFT HISTORY takes a Unix time in seconds\r\n", "RAFT", "HISTORY", "x")
 }
 
 func firstOf(samples, _ []client.Value) []client.Value { return samples }

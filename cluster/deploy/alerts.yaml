@@ -35,33 +35,33 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} knows no leader, while the others go on"
-          description: Its own clients get errors. If it was removed from the cluster, stop it, and take it out of the targets. Else its log says whom it can't reach, and why.
+          summary: "{{ $labels.instance }} knows no leader, while the other nodes have one"
+          description: Its own clients get errors. If it was removed from the cluster, stop it, and take it out of the targets. Otherwise its log says which nodes it can't reach, and why.
       - alert: FoxtailNodeIsDown
         expr: up{job=~"foxtail.*"} == 0 and on (job) up == 1
         for: 5m # a machine may start again
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not reply"
-          description: Start it with its usual arguments. If its machine is lost, start a new node and then send RAFT SERVER REMOVE ID. `foxtail status` says whether the others go on.
+          description: Start it with its usual arguments. If its machine is lost, start a new node and then send RAFT SERVER REMOVE ID. `foxtail status` says whether the others have quorum.
       - alert: FoxtailMemberIsMissing
         expr: max by (job, peer) (foxtail_raft_peer_connected) == 0 unless on (job) up == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: No node reaches the member {{ $labels.peer }}
-          description: The cluster still counts on it. `foxtail status` says why it is missing. If it is gone for ever, send RAFT SERVER REMOVE ID.
+          description: The member still counts toward the quorum. `foxtail status` says why it is missing. If it is permanently lost, send RAFT SERVER REMOVE ID.
       - alert: FoxtailRestartsOften
         expr: resets(redis_uptime_in_seconds{job=~"foxtail.*"}[30m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} ends and starts again and again"
-          description: Its log says why. If it says nothing, the system has killed it, mostly for its memory.
+          summary: "{{ $labels.instance }} restarts repeatedly"
+          description: Its log says why. If it says nothing, the kernel has killed the process, usually for lack of memory.
       - alert: FoxtailDataDiffers
         expr: max by (job) (foxtail_state_differs) > 0
         labels: {severity: critical}
         annotations:
-          summary: The data of a node differs from that of the majority
+          summary: The data of a node has diverged from the majority
           description: That node has stopped by itself, and its log says so. Start it with `foxtail refill` and its usual arguments, and check its memory and disk.
       - alert: FoxtailDiskIsFull
         expr: redis_aof_last_write_status{job=~"foxtail.*"} == 0
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} can't write to its disk"
-          description: Its clients get -NOSPACE. It goes on by itself when there is room. `foxtail status` says if its directory was removed instead.
+          description: Its clients get -NOSPACE. Writes resume automatically when there is free space. `foxtail status` says if its directory was removed instead.
       - alert: FoxtailDiskIsFullSoon
         # The short range ends the alert when the growth has ended, as after an import.
         expr: |
@@ -80,7 +80,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is full within a day
-          description: A node needs room for two snapshots and its log. What else is there? `du -xh / | sort -h | tail` tells.
+          description: A node needs room for two snapshots and its log. `du -xh / | sort -h | tail` shows what uses the disk.
       - alert: FoxtailDiskIsNearlyFull
         # Room for the next snapshot and two segments of the log, as `foxtail status` asks for.
         expr: foxtail_disk_free_bytes < redis_memory_used_dataset_bytes + 128 * 1024 * 1024
@@ -88,21 +88,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} may have no room for the next snapshot
-          description: Then its log grows until the disk is full. Make the disk larger, or see with `du -xh / | sort -h | tail` what else is there.
+          description: Then its log grows until the disk is full. Make the disk larger, or see with `du -xh / | sort -h | tail` what else uses it.
       - alert: FoxtailDiskIsSlow
         expr: foxtail_disk_slow == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} is slow
-          description: Leadership goes elsewhere by itself. `iostat -x 1` shows what else uses the disk.
+          description: Leadership moves to a faster node automatically. `iostat -x 1` shows what else uses the disk.
       - alert: FoxtailSnapshotFails
         expr: foxtail_snapshot_ok == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't write a snapshot"
-          description: Its log grows until it can. Its log file says why; after that, send RAFT SNAPSHOT NOW.
+          description: The Raft log grows until a snapshot succeeds. The log file says why it fails; fix the cause, then send RAFT SNAPSHOT NOW.
       - alert: FoxtailMemoryIsNearlyFull
         expr: |
           redis_memory_used_dataset_bytes{job=~"foxtail.*"} > 0.9 * (redis_memory_max_bytes > 0)
@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The data of {{ $labels.instance }} fills its memory to 90 %
-          description: At the limit, writes that need memory get -OOM. Raise maxmemory, by CONFIG SET at any node, or let keys go with a maxmemory-policy.
+          description: At the limit, writes that need memory get -OOM. Raise maxmemory, by CONFIG SET at any node, or evict keys with a maxmemory-policy.
       - alert: FoxtailRefusesWrites
         expr: sum by (job) (rate(redis_errors_total{job=~"foxtail.*", err="OOM"}[5m])) > 0
         labels: {severity: critical}
@@ -123,29 +123,29 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} clients, nearly all that it takes"
+          summary: "{{ $labels.instance }} has {{ $value }} clients, close to maxclients"
           description: Further ones are refused. CONFIG SET maxclients raises the limit; CLIENT LIST shows who they are.
       - alert: FoxtailElectsOften
-        # While the nodes restart one after the other, each may hand the lead on.
+        # During a rolling restart, each node may transfer leadership.
         expr: max by (job) (changes(foxtail_raft_term[15m])) > 5 unless on (job) redis_uptime_in_seconds < 20 * 60
         labels: {severity: warning}
         annotations:
-          summary: The leader changes again and again
-          description: Each time, clients wait for some 100 ms. Look for lost packets between the nodes, and for machines that have no processor time to give.
+          summary: The leader changes repeatedly
+          description: Each time, clients wait for some 100 ms. Look for lost packets between the nodes, and for machines that lack CPU time.
       - alert: FoxtailNodeIsBehind
         expr: max by (job, peer) (foxtail_raft_peer_lag and foxtail_raft_peer_connected == 1) > 100000
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} does not catch up"
-          description: It is {{ $value }} entries behind, so reads there wait. Compare its disk, processor and network with the others'.
+          description: It is {{ $value }} entries behind, so reads there wait. Compare its disk, CPU and network with the others'.
       - alert: FoxtailUpdateIsUnfinished
         expr: count by (job) (count by (job, version) (foxtail_build_info)) > 1
         for: 1d
         labels: {severity: info}
         annotations:
           summary: The nodes have had different versions for a day
-          description: What is new works when all have the new one.
+          description: Finish the rolling upgrade. New features work only when all nodes have the new version.
       - alert: FoxtailSourceIsLost
         expr: |
           max by (job, master_host, master_port) (redis_master_link_up{job=~"foxtail.*"}) == 0
@@ -153,8 +153,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The cluster has no connection to {{ $labels.master_host }}:{{ $labels.master_port }}, which it follows
-          description: Reads go on with the data from before. master_link_error in INFO replication says why. REPLICAOF NO ONE goes on without that server.
+          summary: The cluster has no connection to {{ $labels.master_host }}:{{ $labels.master_port }}, its Redis primary
+          description: Reads return stale data. master_link_error in INFO replication says why. REPLICAOF NO WAIT stops replicating and accepts writes.
       - alert: FoxtailCopyDoesNotEnd
         expr: |
           max by (job, master_host, master_port) (redis_master_link_up{job=~"foxtail.*"}) == 0
@@ -163,18 +163,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has been copying {{ $labels.master_host }}:{{ $labels.master_port }} for an hour
-          description: master_link_error in INFO replication says if the copy begins again and again. Then raise repl-backlog-size and client-output-buffer-limit for replicas at that server.
+          description: master_link_error in INFO replication says whether the full synchronization keeps restarting. Then raise repl-backlog-size and client-output-buffer-limit for replicas at that server.
       - alert: FoxtailReplicaIsSilent
         expr: redis_connected_slave_lag_seconds{job=~"foxtail.*", slave_state="online"} > 30
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The replica {{ $labels.slave_ip }}:{{ $labels.slave_port }} has acknowledged nothing for {{ $value }} seconds
-          description: Its own log says whether it is busy or cut off. It goes on where it was if repl-backlog-size has what it lacks.
+          description: Its own log says whether it is busy or cut off. It resumes without a full synchronization if repl-backlog-size covers the writes that it has missed.
       - alert: FoxtailArchiveIsBehind
         expr: max by (job) (foxtail_archive_lag_seconds) > 60
         for: 5m # its first snapshot takes some time
         labels: {severity: warning}
         annotations:
           summary: The archive lacks what was written in the last {{ $value }} seconds
-          description: It goes on by itself where it was. `foxtail status` says what is wrong. Until then, make a backup elsewhere with `foxtail backup`.
+          description: Archiving resumes automatically. `foxtail status` says what is wrong. Until then, make a backup elsewhere with `foxtail backup`.

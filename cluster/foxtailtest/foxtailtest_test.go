@@ -259,14 +259,14 @@ func TestWhatTheTestIsTold(t *testing.T) {
 		"":                  func(f *fakeTest) { foxtailtest.StartCluster(f, 3) },
 		"ready to accept":   func(f *fakeTest) { foxtailtest.Start(f); f.failed = true },
 		"unknown directive": func(f *fakeTest) { foxtailtest.Start(f, "--nosuch", "1") },
-		"is no flag":        func(f *fakeTest) { foxtailtest.Start(f, "maxmemory", "1") },
+		"is not a flag":     func(f *fakeTest) { foxtailtest.Start(f, "maxmemory", "1") },
 		"of 0 nodes":        func(f *fakeTest) { foxtailtest.StartCluster(f, 0) },
 		"1 to 9 nodes":      func(f *fakeTest) { foxtailtest.StartCluster(f, 10) },
-		"have one port":     func(f *fakeTest) { foxtailtest.StartCluster(f, 3, "--port", "1") },
+		"share a port":      func(f *fakeTest) { foxtailtest.StartCluster(f, 3, "--port", "1") },
 		"needs a port":      func(f *fakeTest) { foxtailtest.Start(f, "--port", "0") },
 		"tls-cert-file":     func(f *fakeTest) { foxtailtest.Start(f, "--tls-port", "free") },
 		taken:               func(f *fakeTest) { foxtailtest.Start(f, "--appendonly", "yes", "--dir", taken) },
-		"ahead only":        func(f *fakeTest) { foxtailtest.Start(f).FastForward(-time.Second) },
+		"only be advanced":  func(f *fakeTest) { foxtailtest.Start(f).FastForward(-time.Second) },
 		"no node is running": func(f *fakeTest) {
 			srv := foxtailtest.Start(f)
 			srv.Leader().Kill()

@@ -42,13 +42,14 @@ func (db *Node) begin(uint32) (*cluster.Beginning, error) {
 	if err != nil || path == "" {
 		return nil, err
 	}
-	db.log.Info("loading the data of Redis", "path", path)
-	state, err := importer.Load(path, db.cfg.Bool("import-skip-unknown"), func(text string) { db.log.Info("data of Redis: " + text) })
+	db.log.Info("importing the data of Redis", "path", path)
+	state, err := importer.Load(path, db.cfg.Bool("import-skip-unknown"),
+		func(text string) { db.log.Info("import from Redis: " + text) })
 	if errors.Is(err, importer.ErrMissing) {
 		err = fmt.Errorf("%w; with --import-skip-unknown yes, the node starts without such keys", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w\nTo start without this data, move it away", err)
+		return nil, fmt.Errorf("%w\nTo start without this data, move the file out of the data directory", err)
 	}
 	return &cluster.Beginning{Index: state.Applied(), UnixMs: state.ClockMs(), State: state.Snapshot(), Commit: func() {
 		db.machine.use(state)

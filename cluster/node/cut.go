@@ -61,7 +61,7 @@ func (d *divider) turn(now time.Duration) turn.Wake {
 func (d *divider) applied(uint64) {
 	if e := d.machine.engine; !e.IsCut() { // it has had no effect
 		if stream, has := e.ChangeStream(0); has {
-			d.log.Warn("database 0 can't be cut while it records its changes: delete the stream",
+			d.log.Warn("cannot partition database 0 while it has a change stream; delete the stream",
 				"stream", string(stream))
 		}
 		d.ended(moveAgain)

@@ -21,7 +21,7 @@ func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	bytes := cfg.Int(directive)
 	if bytes == 0 {
 		cfg.OnChange(directive, func(string) error {
-			return errors.New("a quota has to be there from the start")
+			return errors.New("dir-quota can be changed only if the node was started with a quota")
 		})
 		return disk, nil
 	}

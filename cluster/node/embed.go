@@ -101,7 +101,9 @@ func withoutPanic(f func() error) (err error) {
 }
 
 // Stop begins an orderly end, as SIGTERM does.
-func (e *Embedded) Stop() { e.db.reactor.Post(func() { e.db.stop("the program asks for it", false) }) }
+func (e *Embedded) Stop() {
+	e.db.reactor.Post(func() { e.db.stop("the embedding program requested it", false) })
+}
 
 // Kill begins an end without a word to clients or other nodes, as if the process had died.
 func (e *Embedded) Kill() {

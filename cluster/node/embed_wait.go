@@ -13,7 +13,7 @@ import (
 )
 
 // ErrEnded is returned to who waits for an embedded node that has ended.
-var ErrEnded = errors.New("the node has ended")
+var ErrEnded = errors.New("the node has stopped")
 
 // wait is a goroutine that waits for a state of the node.
 type wait struct {
@@ -83,7 +83,7 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 		}
 		for _, m := range st.Members {
 			if m.Number != st.Number && !m.Serves && slices.Contains(addrs, m.Addr.Client()) {
-				return fmt.Errorf("the node at %s does not serve yet", m.Addr.Client())
+				return fmt.Errorf("the node at %s is not ready yet", m.Addr.Client())
 			}
 		}
 		changes := func(m cluster.ReplicaStatus) bool { return m.Leaves || m.Joins && m.Active }
@@ -100,7 +100,7 @@ func (e *Embedded) AwaitReady(ctx context.Context, addrs []string) error {
 func (e *Embedded) AwaitLead(ctx context.Context) error {
 	return e.await(ctx, func() error {
 		if _, leads := e.db.node.Leads(e.db.node.DataGroup()); !leads {
-			return errors.New("no node leads")
+			return errors.New("there is no leader")
 		}
 		return nil
 	})
@@ -130,7 +130,7 @@ func (e *Embedded) AwaitTime(ctx context.Context, t time.Time, expectsLeader boo
 			return errors.New("the log has not reached that time")
 		}
 		if dueMs, ok := e.db.State().Deadline(); ok && dueMs <= t.UnixMilli() {
-			return errors.New("not all that is due has happened")
+			return errors.New("some keys or timeouts that are due have not expired yet")
 		}
 		return nil
 	})

@@ -24,7 +24,8 @@ func limitClients(cfg *config.Config, log *slog.Logger) error {
 	}
 	most := int64(min(files.Cur-filesKept, math.MaxInt32))
 	if asked := cfg.Int("maxclients"); asked > most {
-		log.Warn("maxclients was lowered, as the limit of open files allows no more (ulimit -n, LimitNOFILE)", "asked", asked, "maxclients", most)
+		log.Warn("maxclients was lowered to fit the limit of open files; raise the limit (ulimit -n, "+
+			"LimitNOFILE) to allow more clients", "asked", asked, "maxclients", most)
 		if err := cfg.Set([]config.Pair{{Name: "maxclients", Value: strconv.FormatInt(most, 10)}}); err != nil {
 			return err
 		}

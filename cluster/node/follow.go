@@ -216,7 +216,8 @@ func (f *follower) isDue() bool {
 // reportFault logs once why the cluster can't go on with the source.
 func (f *follower) reportFault(fault string) {
 	if fault != f.fault && fault != "" {
-		f.log.Error("REPLICAOF has stopped, and the data is as it was: REPLICAOF NO WAIT goes on without the source, REPLICAOF with its address tries again", "error", fault)
+		f.log.Error("replication from Redis has stopped, and the data is unchanged; "+
+			"run REPLICAOF HOST PORT to retry, or REPLICAOF NO WAIT to continue without the primary", "error", fault)
 	}
 	f.fault = fault
 }
@@ -224,7 +225,7 @@ func (f *follower) reportFault(fault string) {
 func (f *follower) drop() {
 	if f.link != nil {
 		f.link.count()
-		f.link.close(errors.New("it is not needed any more"))
+		f.link.close(errors.New("the connection is no longer needed"))
 		f.link = nil
 		f.server.SetSource(resp.SourceLink{Status: "connect"})
 	}
@@ -260,7 +261,7 @@ func (f *follower) ended(l *sourceLink, err error) {
 	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: absent}
 	f.server.SetSource(f.failure)
 	if errors.Is(err, errOvertaken) {
-		f.log.Info("the connection to the source begins anew", "source", l.addr, "because", err)
+		f.log.Info("reconnecting to the Redis primary", "source", l.addr, "because", err)
 		f.retryAt = 0
 		return
 	}
@@ -276,13 +277,13 @@ func (f *follower) ended(l *sourceLink, err error) {
 			f.endAt = 0
 		}
 	}
-	f.log.Warn("the connection to the source has ended", "source", l.addr, "error", err)
+	f.log.Warn("the connection to the Redis primary was lost; reconnecting", "source", l.addr, "error", err)
 }
 
 // errOvertaken ends a link whose data was applied before, from the entries of the last leader. errOtherCopies ends one
 // that was to begin a full copy, while another node goes on with the last one: it was not heard of for some seconds.
 var (
-	errOvertaken   = errors.New("another connection was quicker")
+	errOvertaken   = errors.New("another connection was faster")
 	errOtherCopies = errors.New("another node has the connection")
 )
 
@@ -365,11 +366,11 @@ func (s *stretch) Failed(err error) {
 	l := s.link
 	l.inFlight, l.largeInFlight = l.inFlight-1, false
 	if errors.Is(err, cluster.ErrNoSpace) {
-		l.close(fmt.Errorf("the cluster did not take what has come: %w", err))
+		l.close(fmt.Errorf("the cluster did not accept the replicated data: %w", err))
 		return
 	}
 	if errors.Is(err, cluster.ErrTooBig) { // to propose it again would not help
-		l.close(fmt.Errorf("a key of %d MB has come, and a key must have less than 1024: %w", s.Size()>>20, err))
+		l.close(fmt.Errorf("received a key of %d MB, but a key must be smaller than 1024 MB: %w", s.Size()>>20, err))
 		return
 	}
 	l.keep(s)

@@ -136,7 +136,7 @@ func (l *sourceLink) finish(now time.Duration) {
 		l.finishing = true
 		l.changed.Broadcast()
 	} else if now-l.finishAt >= dialMax && l.state.Load() == "connecting" && !l.endOnly {
-		l.close(errors.New("the source does not reply"))
+		l.close(errors.New("the primary does not reply"))
 	}
 }
 
@@ -240,7 +240,7 @@ func (l *sourceLink) connected(c SourceConn) {
 	l.received.Store(offset)
 	l.applied.Store(offset)
 	l.state.Store("connected")
-	l.f.log.Info("following the source", "source", l.addr, "offset", offset)
+	l.f.log.Info("replicating from the Redis primary", "source", l.addr, "offset", offset)
 	l.acknowledgeNow()
 }
 
@@ -403,7 +403,7 @@ const finishPause = 5 * time.Second
 // findEnd has the stream end where the source is now. If that does not say where, the stream ends when nothing comes.
 func (l *sourceLink) findEnd(c SourceConn) {
 	if l.state.Load() != "connected" {
-		l.close(errors.New("the following was given up before the copy was complete"))
+		l.close(errors.New("replication was stopped before the full synchronization was complete"))
 		return
 	}
 	end, err := l.source.End(l.ctx)
@@ -420,7 +420,7 @@ func (l *sourceLink) findEnd(c SourceConn) {
 }
 
 // errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
-var errEmpty = errors.New("the source has lost all its data")
+var errEmpty = errors.New("the primary has lost all its data")
 
 // copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
 // is selected where the stream goes on.
@@ -443,18 +443,18 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 			keys++
 		}
 		if r.Note != "" {
-			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the source %s", r.Key, r.DB, r.Note))
+			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the primary %s", r.Key, r.DB, r.Note))
 		}
 		if r.Missing != "" {
-			return fmt.Errorf("key %q in database %d can't be loaded: there are no %s here", r.Key, r.DB, r.Missing)
+			return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
 		}
 		return nil
 	})
 	if err != nil {
-		return 0, l.fail(fmt.Errorf("the source's data can't be loaded: %w", err))
+		return 0, l.fail(fmt.Errorf("the data of the primary can't be loaded: %w", err))
 	}
 	if unread != "" {
-		l.f.log.Warn("of the source's copy, " + unread + ", after REPLICAOF NO ONE")
+		l.f.log.Warn("in the full synchronization, " + unread + ", after REPLICAOF NO ONE")
 	}
 	if keys == 0 && l.hasKeys && l.from.ID != "" {
 		return 0, l.fail(errEmpty)
@@ -481,7 +481,8 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 	}
 	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
 		func(f engine.Following, _ uint64) bool {
-			l.f.log.Info("the copy of the source is loaded", "source", l.addr, "bytes", len(data), "keys", records,
+			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
+				len(data), "keys", records,
 				"took", (l.f.clock.turn - l.copyAt).Round(time.Millisecond))
 			return !f.Copying && f.ID == id && f.Offset == offset
 		})

@@ -38,7 +38,7 @@ func (s shardSource) Dial(_ context.Context, id string, offset int64) (SourceCon
 
 // End implements Source. REPLICAOF NO ONE does not concern a database that moves.
 func (s shardSource) End(context.Context) (offset int64, err error) {
-	return 0, errors.New("the stream of a database ends where that leaves its shard")
+	return 0, errors.New("the replication stream of a database ends only when the database leaves its shard")
 }
 
 // movingConn is a connection to a shard that has a database.

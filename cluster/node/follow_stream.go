@@ -122,7 +122,7 @@ func (s *stream) translate(args *[][]byte) bool {
 	if err != nil {
 		if name := string((*args)[0]); name != s.leftOut {
 			s.leftOut = name
-			s.link.f.log.Warn("a command of the source is left out", "why", err)
+			s.link.f.log.Warn("skipped a command in the replication stream", "why", err)
 		}
 		return false
 	}
@@ -148,7 +148,8 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	case is("select") && len(args) == 2:
 		db, err := strconv.Atoi(string(args[1]))
 		if most := l.databases; err != nil || db >= most {
-			return l.fail(fmt.Errorf("the source uses database %s, and here are %d", args[1], most))
+			return l.fail(fmt.Errorf("the primary uses database %s, but this cluster has only %d databases", args[1],
+				most))
 		}
 		s.db = db
 	case is("multi"):
@@ -166,14 +167,15 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 			}
 		}
 	case is("swapdb") && l.from.Move != 0:
-		return l.fail(errors.New("the database was swapped with another one: it is copied again"))
+		return l.fail(errors.New("the database was swapped with another one, so it is copied again"))
 	case s.isForOthers(args):
 	case engine.IsIndexCommand(name) && !s.translate(&args):
 	case is("publish") && len(args) == 3, is("spublish") && len(args) == 3:
 		message := engine.CloneArgs(args)
 		encode = func(b *engine.BatchWriter) { b.PublishFromSource(len(name) > len("publish"), message[1], message[2]) }
 	case engine.Lookup(args[0]) == nil:
-		return l.fail(fmt.Errorf("the source uses %s, which is not there here", strings.ToUpper(fmt.Sprintf("%.64q", name))))
+		return l.fail(fmt.Errorf("the primary uses %s, which Foxtail does not support",
+			strings.ToUpper(fmt.Sprintf("%.64q", name))))
 	case s.inside:
 		s.queued = append(s.queued, engine.Queued{DB: l.into(s.db), Args: engine.CloneArgs(args)})
 		return nil

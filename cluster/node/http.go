@@ -101,11 +101,11 @@ func (db *Node) ready() error {
 	case st.Joining || i < 0:
 		return errors.New("the node has not joined its cluster yet")
 	case st.Groups[i].Leader == 0:
-		return errors.New("no leader is known: a majority of the nodes is needed")
+		return errors.New("no leader is known: a majority of the voters must be reachable")
 	case !db.serves:
-		return errors.New("the node is new, and waits for the data or its vote")
+		return errors.New("the node is new, and is catching up or waiting to be promoted")
 	case st.NoSpace && slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Number != st.Number && m.Active && !m.NoSpace }):
-		return errors.New("the disk is full, and another node has room")
+		return errors.New("the disk is full, and another node has free space")
 	}
 	return nil
 }

@@ -2,10 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
+	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/resp"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // ask returns the function by which the cluster asks other nodes, as a client of theirs. It
@@ -24,6 +29,16 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 			ctx, cancel := context.WithTimeout(db.life, limit)
 			defer cancel()
 			reply, err = resp.AskNode(ctx, addr, secret, secure, string(q), string(body))
-		}, func() { done(reply, err) })
+		}, func() { done(reply, explainHangUp(q, err)) })
 	}
+}
+
+// explainHangUp adds the usual causes to the error of an address that accepts a connection and then does not speak
+// the client protocol. Only the first question, Who, gets the hint: the others go to nodes that have answered it.
+func explainHangUp(q cluster.Question, err error) error {
+	if q != cluster.Who ||
+		!errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, client.ErrReply) {
+		return err
+	}
+	return fmt.Errorf("%w (join needs the client port of a node, not its cluster-port, and matching TLS settings)", err)
 }

@@ -57,7 +57,8 @@ func (m *mover) turn(now time.Duration) turn.Wake {
 	case wanted != nil && !wanted.Cancelled && (f.Began == 0 || f.Move != 0 && f.Fault != ""):
 		m.steps.propose(now, fmt.Sprint("receive ", wanted.Number), func(b *engine.BatchWriter) {
 			if b.Receive(wanted.Number, wanted.DB); f.Fault != "" {
-				m.log.Warn("a database that moves here has to be copied again", "database", f.Into, "error", f.Fault)
+				m.log.Warn("restarting the copy of a database that is moving to this shard", "database", f.Into,
+					"error", f.Fault)
 			}
 		})
 	}

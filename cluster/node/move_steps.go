@@ -53,7 +53,8 @@ func (s *steps) end(now time.Duration, move cluster.Move, arrived bool) {
 	s.take(now, fmt.Sprint("end ", move.Number), func() {
 		s.node.Places().EndMove(move.Number, arrived, func(err error) {
 			if err != nil {
-				s.log.Warn("group 0 does not know yet that a database has moved", "database", move.DB, "error", err)
+				s.log.Warn("cannot record a database move in the cluster metadata yet; retrying", "database", move.DB,
+					"error", err)
 			}
 		})
 	})

@@ -85,10 +85,12 @@ func (o operator) RecoverCluster(done func(said []byte, err error)) {
 			return
 		}
 		if r.IsOfShards() {
-			done([]byte("what has lost its majority goes on from this node now\n"+describeShards(r, o.machine.engine, time.Now())+removals(r)), nil)
+			done([]byte("the Raft groups that lost quorum were recovered from this node\n"+describeShards(r,
+				o.machine.engine, time.Now())+removals(r)), nil)
 			return
 		}
-		done([]byte("this node is now the only member of a new cluster; the others have to start anew\n"+describe(r, o.machine.engine, time.Now())), nil)
+		done([]byte("this node is now the only member of a new cluster; the other nodes must rejoin as empty nodes\n"+
+			describe(r, o.machine.engine, time.Now())), nil)
 	})
 }
 
@@ -96,7 +98,8 @@ func (o operator) RecoverCluster(done func(said []byte, err error)) {
 func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) {
 	o.node.Abandon(shard, func(at uint32, err error) {
 		forSession(func(err error) {
-			done(fmt.Appendf(nil, "the data of shard %d is given up: its databases are empty, and work again on shard %d", shard, at), err)
+			done(fmt.Appendf(nil, "the data of shard %d is abandoned: its databases are empty, "+
+				"and available again on shard %d", shard, at), err)
 		})(err)
 	})
 }

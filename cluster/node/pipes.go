@@ -41,7 +41,7 @@ const (
 	pipeWindow = 256 << 10 // may be on its way, or unread at the other end
 )
 
-var errCut = errors.New("the link with the other node has closed")
+var errCut = errors.New("the peer connection has closed")
 
 type pipeID struct {
 	peer   uint64

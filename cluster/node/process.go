@@ -64,7 +64,8 @@ func containerMemory(log *slog.Logger) int64 {
 		return 0
 	}
 	if _, err := memlimit.Set(); err != nil {
-		log.Warn("the garbage collector does not know the container's memory", "error", err)
+		log.Warn("cannot read the container memory limit for the garbage collector; set GOMEMLIMIT instead", "error",
+			err)
 	}
 	return int64(limit)
 }
@@ -86,9 +87,9 @@ func (db *Node) signals(asked <-chan os.Signal) {
 // reopen opens the files anew that others may have replaced: the log, and TLS certificates.
 func (db *Node) reopen() {
 	if err := db.logFile.Reopen(); err != nil {
-		db.log.Warn("the log goes on in the old file", "error", err)
+		db.log.Warn("cannot reopen logfile; logging continues in the old file", "error", err)
 	} else {
-		db.log.Info("SIGHUP: the log file was opened anew")
+		db.log.Info("SIGHUP: the log file was reopened")
 	}
 	db.security.reread(db.log)
 }

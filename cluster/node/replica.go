@@ -25,7 +25,7 @@ func (o *proposer) Failed(err error) {
 	said := sessionError(err)
 	if errors.Is(err, cluster.ErrNoSpace) {
 		if files := o.core.node.Status().Files; files != "" {
-			said = resp.Refusal("NOSPACE " + files + ": the write was not applied, reads go on")
+			said = resp.Refusal("NOSPACE " + files + ": the write was not applied, reads still work")
 		}
 	}
 	o.batch.Failed(said)
@@ -36,9 +36,9 @@ func (o *proposer) Failed(err error) {
 func sessionError(err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNoSpace):
-		return resp.Refusal("NOSPACE the disk is full: the write was not applied, reads go on")
+		return resp.Refusal("NOSPACE the disk is full: the write was not applied, reads still work")
 	case errors.Is(err, cluster.ErrTooBig):
-		return resp.Refusal("ERR the write was not applied: it is too big for one entry of the log")
+		return resp.Refusal("ERR the write was not applied: it is too large for one log entry")
 	case errors.Is(err, cluster.ErrDropped), errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrNotMember):
 		return resp.ErrDropped
 	}

@@ -54,11 +54,11 @@ func warnOfUnusedData(cfg *config.Config, log *slog.Logger) {
 	switch paths, _ := logFiles(dir); { // opening the log reports what is wrong with the directory
 	case len(paths) == 0:
 	case !cfg.Bool("appendonly") && cfg.File() != "":
-		log.Warn("this node is in memory only, and does not read the log in its directory: "+
-			"with a log again, it would go on from there", "dir", dir)
+		log.Warn("this node runs in memory only and ignores the log in its data directory; "+
+			"if you enable appendonly again, the node will resume from that old log", "dir", dir)
 	case cfg.LogStandsIn() && resp.IsForeignRDB(dir, cfg.RDBFile()):
-		log.Warn("the data is that of the log, and not of this RDB file, which no save point has written. "+
-			"Unless the cluster began with it, foxtail import brings it in", "path", cfg.RDBFile())
+		log.Warn("the data comes from the log, not from this RDB file, which this node did not write. "+
+			"Unless the cluster was bootstrapped from the file, use foxtail import to load it", "path", cfg.RDBFile())
 	}
 }
 
@@ -67,5 +67,6 @@ func explainLog(cfg *config.Config, err error) error {
 	if !cfg.LogStandsIn() {
 		return err
 	}
-	return fmt.Errorf("%w\n%s", err, `appendonly no with save points needs dir. With save "", data is in memory only`)
+	return fmt.Errorf("%w\n%s", err,
+		"appendonly no with save points needs a writable dir. With save \"\", the data stays in memory only")
 }

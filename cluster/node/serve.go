@@ -5,6 +5,7 @@ import (
 	cryptorand "crypto/rand"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -161,7 +162,7 @@ func newReactor(cfg *config.Config, log *slog.Logger) (*reactor.Reactor, error) 
 	r, err := reactor.New()
 	if err == nil && cfg.Bool("io-uring") {
 		if missing := r.UseRing(); missing != nil {
-			log.Debug("io_uring can't be used, so each request has system calls of its own", "error", missing)
+			log.Debug("io_uring is not available; using one system call for each read and write", "error", missing)
 		}
 	}
 	return r, err
@@ -187,7 +188,7 @@ func (db *Node) listen() error {
 	if path := db.cfg.Str("unixsocket"); path != "" {
 		l, err := db.reactor.Listen("unix", path)
 		if err != nil {
-			return err
+			return fmt.Errorf("unixsocket: %w", err)
 		}
 		if mode := db.cfg.Int("unixsocketperm"); mode != 0 {
 			if err := os.Chmod(path, os.FileMode(mode)); err != nil {
@@ -226,13 +227,15 @@ func (db *Node) listenAt(network, host string) error {
 		addr := net.JoinHostPort(host, strconv.FormatInt(port, 10))
 		l, err := db.reactor.ListenTLS(network, addr, at.secure)
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", at.directive, err)
 		}
 		db.clients[l] = at.face
 	}
 	bus := net.JoinHostPort(host, strconv.Itoa(db.cfg.BusPort()))
-	_, err := db.reactor.ListenTLS(network, bus, db.security.listenPeers())
-	return err
+	if _, err := db.reactor.ListenTLS(network, bus, db.security.listenPeers()); err != nil {
+		return fmt.Errorf("cluster-port (the port for other nodes, by default port + 10000): %w", err)
+	}
+	return nil
 }
 
 func (db *Node) now() cluster.Instant {
@@ -271,7 +274,8 @@ func (db *Node) logReady() {
 	db.log.Info("ready to accept connections", "version", db.version, "address", a.Client(), "peers", a.Bus(),
 		"mode", mode, "took", time.Since(db.started).Round(time.Millisecond), "pid", os.Getpid())
 	if db.former != "" {
-		db.log.Warn("this node has joined a cluster and has its data. What Redis has left here was not loaded: foxtail import brings it in", "path", db.former)
+		db.log.Warn("this node has joined a cluster and uses its data. "+
+			"The Redis files in the data directory were not loaded; use foxtail import to load them", "path", db.former)
 	}
 }
 
@@ -378,7 +382,8 @@ func (db *Node) mayStop() bool {
 	case !db.mayLeave():
 		if db.sayAt != 0 && db.now().Mono > db.sayAt {
 			db.sayAt = 0
-			db.log.Info("the cluster needs this node until another one has started, or caught up")
+			db.log.Info("delaying the shutdown, because the quorum depends on this node until another node has " +
+				"started or caught up")
 		}
 	default:
 		for l := range db.clients {

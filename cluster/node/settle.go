@@ -66,7 +66,7 @@ func (s *settler) wantBack(now time.Duration) (wake time.Duration) {
 		left[v.Number], wake = since, now+moveLook
 		if now >= since+leftMax && !v.Cancelled {
 			s.steps.take(now, fmt.Sprint("want back ", v.Number), func() {
-				s.log.Warn("a database has left this shard, and does not arrive at the other one: it is to return",
+				s.log.Warn("a database has left this shard but has not arrived at its destination; moving it back",
 					"database", v.DB, "shard", v.To)
 				s.node.Places().CancelMove(v.Number, s.told)
 			})
@@ -79,7 +79,7 @@ func (s *settler) wantBack(now time.Duration) (wake time.Duration) {
 // told is called when group 0 has a step, or does not take it. Then that is tried again.
 func (s *settler) told(err error) {
 	if err != nil {
-		s.log.Warn("group 0 does not know yet where a database is", "error", err)
+		s.log.Warn("cannot record the placement of a database in the cluster metadata yet; retrying", "error", err)
 	}
 }
 
@@ -144,7 +144,8 @@ func (s *settler) compare(now time.Duration) (wake time.Duration) {
 			s.steps.take(now, fmt.Sprint("has ", db), func() { node.Places().HasPlace(db, last, s.told) })
 		case !isHere && last <= placed && !node.Places().IsKept(db) && !slices.ContainsFunc(node.Places().Moves(), leaves):
 			s.steps.propose(now, fmt.Sprint("take ", db), func(b *engine.BatchWriter) {
-				s.log.Warn("a database is on no shard: this one takes it, with the keys that it has", "database", db)
+				s.log.Warn("no shard owns a database; this shard takes it over with the keys that it has", "database",
+					db)
 				b.Take(placed, db)
 			})
 		case node.Places().IsMoving(db) || node.Places().IsKept(db):

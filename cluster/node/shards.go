@@ -36,7 +36,7 @@ func (s shards) waiting(from uint32) (list []resp.WaitingMove) {
 				continue
 			}
 			if i == 1 {
-				why = fmt.Sprintf("it is there, and shard %d keeps a copy: that %s", from, why)
+				why = fmt.Sprintf("the data has arrived, and shard %d keeps a copy while the move %s", from, why)
 			}
 			list = append(list, resp.WaitingMove{Move: balance.Move{DB: m.DB, From: m.From, To: m.To}, Why: why})
 		}

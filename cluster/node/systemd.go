@@ -34,7 +34,7 @@ func (db *Node) startSupervisor() {
 	}
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		db.log.Warn("systemd's watchdog gets no signs of life", "error", err)
+		db.log.Warn("cannot send keep-alive notifications to the systemd watchdog", "error", err)
 	}
 	s.watch, s.every = every > 0, statusPause
 	if s.watch {
@@ -58,7 +58,7 @@ func (s *supervisor) turn(now time.Duration) turn.Wake {
 	}
 	_, err := daemon.SdNotify(false, message)
 	if err != nil && !s.failed {
-		s.log.Warn("systemd can't be told how the node is; trying again", "error", err)
+		s.log.Warn("cannot notify systemd of the node's state; retrying", "error", err)
 	}
 	if s.failed = err != nil; s.failed {
 		s.said = "" // the next message has it
@@ -74,7 +74,7 @@ func (db *Node) systemdState() string {
 	case db.leaving:
 		return daemon.SdNotifyStopping + "\nSTATUS=closing connections"
 	case db.stopBy != 0:
-		return "STATUS=stopping, once the others can do without this node"
+		return "STATUS=stopping as soon as the quorum no longer depends on this node"
 	case err != nil:
 		return "STATUS=" + err.Error()
 	}

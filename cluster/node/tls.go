@@ -41,10 +41,10 @@ func (s *security) reread(log *slog.Logger) {
 		return
 	}
 	if err := s.read(); err != nil {
-		log.Warn("TLS certificates were not read anew: the old ones stay in use", "error", err)
+		log.Warn("cannot reload the TLS certificates; the old ones stay in use", "error", err)
 		return
 	}
-	log.Info("TLS certificates were read anew")
+	log.Info("TLS certificates were reloaded")
 }
 
 // watch calls changed when it finds other files than before at a tick. It returns when done is closed.

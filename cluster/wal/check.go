@@ -178,9 +178,11 @@ func (r *Report) String() string {
 	}
 	switch {
 	case r.TornDamaged:
-		fmt.Fprintf(&b, "%s: a damaged record at offset %d, which the next start cuts off; it may be on other nodes only\n", r.TornFile, r.TornOffset)
+		fmt.Fprintf(&b, "%s: a corrupted record at offset %d, which the next start truncates; "+
+			"only other nodes may still have it\n", r.TornFile, r.TornOffset)
 	case r.TornFile != "":
-		fmt.Fprintf(&b, "%s: an unfinished append at offset %d, which the next start cuts off\n", r.TornFile, r.TornOffset)
+		fmt.Fprintf(&b, "%s: an unfinished append at offset %d, which the next start truncates\n", r.TornFile,
+			r.TornOffset)
 	}
 	if r.LogError != nil {
 		fmt.Fprintln(&b, r.LogError)

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-var errShort = errors.New("payload is cut short")
+var errShort = errors.New("payload is truncated")
 
 func le64(v uint64) []byte { return binary.LittleEndian.AppendUint64(nil, v) }
 
@@ -76,7 +76,7 @@ func (d *decoder) bytes() []byte {
 
 func (d *decoder) end() error {
 	if d.err == nil && len(d.b) > 0 {
-		d.err = errors.New("bytes behind the payload")
+		d.err = errors.New("extra bytes after the payload")
 	}
 	return d.err
 }

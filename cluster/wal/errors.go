@@ -11,7 +11,7 @@ var ErrNoSpace = errors.New("wal: no space left on the disk")
 
 // ErrTooBig reports an entry or a batch above the format's limits. Nothing of
 // the batch is in the log.
-var ErrTooBig = errors.New("wal: entry or batch too big")
+var ErrTooBig = errors.New("wal: entry or batch too large")
 
 // ErrClosed is returned by a log that was closed.
 var ErrClosed = errors.New("wal: closed")
@@ -36,7 +36,8 @@ type VersionError struct {
 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("wal: %s has format version %d, this program reads up to %d", e.File, e.Got, e.Want)
+	return fmt.Sprintf("wal: %s has format version %d, but this version of Foxtail reads only up to %d: "+
+		"install a newer version", e.File, e.Got, e.Want)
 }
 
 // FatalError is a failed sync, or a failed write that is not a full disk. The

@@ -103,7 +103,7 @@ func encodeSegmentHeader(logID, seq, salt uint64) ([]byte, uint32) {
 func (s *segment) readSegmentHeader() (logID uint64, err error) {
 	b := make([]byte, segmentHeader)
 	if s.size < segmentHeader {
-		return 0, s.damage(s.size, fmt.Sprintf("segment header is cut short: the file has %d bytes", s.size))
+		return 0, s.damage(s.size, fmt.Sprintf("segment header is truncated: the file has %d bytes", s.size))
 	}
 	if _, err := s.file.ReadAt(b, 0); err != nil {
 		return 0, fmt.Errorf("wal: read %s: %w", s.name, err)

@@ -115,7 +115,7 @@ func (r *SnapReader) damage(off int64, reason string) error {
 func (r *SnapReader) read(p []byte, off int64) error {
 	if _, err := r.file.ReadAt(p, off); err != nil {
 		if errors.Is(err, io.EOF) {
-			return r.damage(off, "the file is cut short")
+			return r.damage(off, "the file is truncated")
 		}
 		return fmt.Errorf("wal: read %s offset %d: %w", r.path, off, err)
 	}
@@ -125,7 +125,7 @@ func (r *SnapReader) read(p []byte, off int64) error {
 func (r *SnapReader) readHeader() error {
 	le := binary.LittleEndian
 	if r.size < snapHeader+snapTrailer {
-		return r.damage(r.size, "the file is cut short")
+		return r.damage(r.size, "the file is truncated")
 	}
 	b := make([]byte, snapHeader)
 	if err := r.read(b, 0); err != nil {
@@ -260,7 +260,7 @@ func inspectSnap(fsys FS, path string) (*SnapInfo, error) {
 	b := make([]byte, snapTrailer)
 	off := r.size - snapTrailer
 	if off < r.off {
-		return nil, r.damage(r.size, "the file is cut short")
+		return nil, r.damage(r.size, "the file is truncated")
 	}
 	if err := r.read(b, off); err != nil {
 		return nil, err

@@ -157,7 +157,7 @@ func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 			seg := l.segmentOf(at)
 			if k, err := seg.file.ReadAt(chunk, off); int64(k) < want {
 				if err == nil || errors.Is(err, io.EOF) {
-					return nil, seg.damage(off, fmt.Sprintf("group %d: entry %d is cut off", g.id, i))
+					return nil, seg.damage(off, fmt.Sprintf("group %d: entry %d is truncated", g.id, i))
 				}
 				return nil, fmt.Errorf("wal: read %s offset %d: %w", seg.name, off, err)
 			} else {

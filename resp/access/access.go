@@ -22,7 +22,7 @@ import (
 )
 
 // Usage says where a password comes from.
-const Usage = "A password comes from the variable REDISCLI_AUTH or from a file."
+const Usage = "The password is read from the environment variable REDISCLI_AUTH, or from --password-file."
 
 // Flags are what the command line says.
 type Flags struct {
@@ -35,10 +35,10 @@ type Flags struct {
 func (f *Flags) Add(to *flag.FlagSet) {
 	to.StringVar(&f.user, "user", "", "ACL user")
 	to.StringVar(&f.passwordFile, "password-file", "", "file whose first line is the password")
-	to.BoolVar(&f.tls, "tls", false, "connect by TLS")
-	to.StringVar(&f.ca, "cacert", "", "authority of the node's certificate")
-	to.StringVar(&f.cert, "cert", "", "certificate to show to the node")
-	to.StringVar(&f.key, "key", "", "and its key")
+	to.BoolVar(&f.tls, "tls", false, "connect with TLS")
+	to.StringVar(&f.ca, "cacert", "", "file with the certificate authority (CA) that signed the node's certificate")
+	to.StringVar(&f.cert, "cert", "", "file with the client certificate to present to the node")
+	to.StringVar(&f.key, "key", "", "file with the private key of the client certificate")
 }
 
 // Parse parses flags that may stand before, between and behind words.

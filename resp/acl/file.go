@@ -43,7 +43,7 @@ func ReadFileWarning(path string, known engine.ACLKnown, warn func(string, ...an
 			return nil, fmt.Errorf("%s:%d: %s. %s", path, i+1, explain(fault, line), unchanged)
 		}
 		if doubt := doubtOf(line); doubt != "" {
-			warn("a line of aclfile has "+doubt+", and is taken just so", "where", fmt.Sprintf("%s:%d", path, i+1))
+			warn("a line of aclfile has "+doubt+", which is used literally", "where", fmt.Sprintf("%s:%d", path, i+1))
 		}
 		if seen[u.Name] {
 			return nil, fmt.Errorf("WARNING: Duplicate user '%s' found on line %d. %s", u.Name, i+1, unchanged)

@@ -134,7 +134,8 @@ func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 	}
 	name := strings.ToUpper(words[0])
 	if sessionCommands[name] {
-		return Value{}, fmt.Errorf("%s acts on a connection, and calls share connections", name)
+		return Value{}, fmt.Errorf("%s changes the state of a connection, "+
+			"which is not possible because calls share connections", name)
 	}
 	cl := &call{name: name, words: words, wait: waitOf(name, words)}
 	if _, ok := ctx.Deadline(); !ok {

@@ -165,8 +165,8 @@ func checkOnly(only, remedy string) func(string) (string, error) {
 // checkReplicaOf takes only what says that the node is no replica.
 func checkReplicaOf(v string) (string, error) {
 	if v != "" && !strings.EqualFold(v, "no one") {
-		return "", cannot("leave this out. A further node of a cluster has join HOST:PORT in its place; " +
-			"to follow a running Redis, send REPLICAOF HOST PORT to any node, once")
+		return "", cannot("remove this directive. To add a node to a cluster, use join HOST:PORT; " +
+			"to replicate from a running Redis, send REPLICAOF HOST PORT to any node once")
 	}
 	return "", nil
 }
@@ -233,7 +233,7 @@ func checkHostPorts(v string) (string, error) {
 func checkBind(v string) (string, error) {
 	hosts := splitHosts(v)
 	if len(hosts) == 0 && strings.TrimSpace(v) != "" { // an empty list would be every address
-		return "", errors.New("argument must be addresses")
+		return "", errors.New("argument must be a list of addresses")
 	}
 	for _, host := range hosts {
 		if name := strings.TrimSuffix(host, "*"); name != "" && !hostName.MatchString(name) {
@@ -244,7 +244,7 @@ func checkBind(v string) (string, error) {
 }
 
 // checkDaemonize refuses what would leave a script without its node, or waiting for ever.
-var checkDaemonize = checkOnly("no", "a node stays in the foreground: leave this out or add --daemonize no, "+
-	"and let systemd or a container run it, or start it with & in a shell")
+var checkDaemonize = checkOnly("no", "a node always runs in the foreground: "+
+	"remove this directive or add --daemonize no, and run the node with systemd, in a container, or with & in a shell")
 
 var evictionPolicies = []string{"volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random", "noeviction"}

@@ -31,7 +31,7 @@ var byName = func() map[string]*Directive {
 				continue
 			}
 			if m[name] != nil {
-				panic("config: directive " + name + " stands twice in the table")
+				panic("config: directive " + name + " appears twice in the table")
 			}
 			m[name] = d
 		}

@@ -49,15 +49,15 @@ func unknown(name string) error {
 	const text = "unknown directive (see foxtail help directives)"
 	switch meant := nearest(name); {
 	case name == "sentinel":
-		return cannot("a line of sentinel.conf: nodes elect their leader themselves, so run no sentinel. " +
-			"Clients that ask one need sentinel-port and sentinel-master-name in the file of each node")
+		return cannot("this is a line of sentinel.conf: the nodes elect their own leader, so do not run Sentinel. " +
+			"For Sentinel clients, set sentinel-port and sentinel-master-name on every node")
 	case name == "user":
 		return errUserLine
 	case name == "loadmodule" || ofModules.MatchString(name):
-		return cannot("there are no modules to load, and JSON and search are built in: leave this out, " +
-			"if your programs need only what foxtail help commands lists")
+		return cannot("modules cannot be loaded, and JSON and search are built in: " +
+			"remove this directive if your applications need only the commands in foxtail help commands")
 	case name == "include":
-		return errors.New("only a file can include another one: give that as the first argument")
+		return errors.New("include works only inside a configuration file: give the file as the first argument")
 	case meant != "":
 		return errors.New(text + "; the nearest is " + meant)
 	}
@@ -112,11 +112,11 @@ func withCause(err error, text string) error {
 	case odd != "":
 		return fmt.Errorf("%w; it has %s", err, odd)
 	case assignment.MatchString(text):
-		return fmt.Errorf("%w; only a space stands between a directive and its value", err)
+		return fmt.Errorf("%w; separate a directive from its value with only a space", err)
 	case comment.MatchString(" " + text):
 		return fmt.Errorf("%w; a comment begins with #, and needs a line of its own", err)
 	case errors.Is(err, errArguments) && len(strings.Fields(text)) > 2:
-		return fmt.Errorf("%w; it takes one word, as in 64mb, or a text in quotes", err)
+		return fmt.Errorf("%w; the value must be one word, as in 64mb, or a quoted string", err)
 	}
 	return err
 }
@@ -125,13 +125,13 @@ func withCause(err error, text string) error {
 func withRemedy(d *Directive, err error) error {
 	switch {
 	case d.Name == "databases":
-		return cannot(err.Error() + ": write databases 16, if your programs SELECT none above 15")
+		return cannot(err.Error() + ": write databases 16 if your applications never SELECT a database above 15")
 	case d.Name == "maxmemory-clients":
-		return cannot(err.Error() + ", such as 512mb: a percentage is not taken")
+		return cannot(err.Error() + ", such as 512mb: percentages are not supported")
 	case d.Kind == Bytes && errors.Is(err, errMemoryValue):
 		return fmt.Errorf("%w: a whole number, alone or with kb, mb or gb", err)
 	case d.Name == "save":
-		return fmt.Errorf(`%w: it takes pairs of seconds and changes, or "" for none`, err)
+		return fmt.Errorf("%w: the value must be pairs of seconds and changes, or \"\" for none", err)
 	}
 	return err
 }
@@ -142,8 +142,7 @@ type userLine struct {
 	words []string
 }
 
-const errUserLine cannot = "users have a file of their own: move the lines that begin with user there as they are, " +
-	"and name it by aclfile PATH"
+const errUserLine cannot = "users belong in a separate file: move the user lines there unchanged, and set aclfile PATH"
 
 // checkUsers refuses the lines with users. Redis' CONFIG REWRITE leaves one in each file, which says no more than
 // requirepass does: that one is taken.

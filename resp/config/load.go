@@ -117,7 +117,8 @@ func (l *loader) loadFile(path string, depth int) error {
 	}
 	data, err := os.ReadFile(path)
 	if depth == 0 && errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%q is neither a command nor a configuration file (see foxtail help): %w", path, fs.ErrNotExist)
+		return fmt.Errorf("%q is neither a subcommand nor a configuration file (see foxtail help): %w", path,
+			fs.ErrNotExist)
 	}
 	if err != nil {
 		return fmt.Errorf("can't read the configuration file: %w", err)
@@ -344,6 +345,6 @@ func (l *loader) tidy(place string, d *Directive, v string) string {
 	} else if odd = textfile.Oddity(bare); odd == "" {
 		return bare
 	}
-	l.warn("a value has "+odd+", and is taken just so", "where", place)
+	l.warn("a value has "+odd+", which is used literally", "where", place)
 	return bare
 }

@@ -83,7 +83,7 @@ func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 	if c.Bool("syslog-enabled") {
 		system, err := syslog.New(facilities[c.Str("syslog-facility")]|syslog.LOG_NOTICE, c.Str("syslog-ident"))
 		if err != nil {
-			log.Warn("the system's log can't be reached, and gets nothing", "error", err)
+			log.Warn("can't connect to syslog, so syslog-enabled has no effect", "error", err)
 		} else {
 			log = slog.New(slog.NewMultiHandler(handler, newSyslogHandler(system, &now)))
 		}
@@ -92,7 +92,7 @@ func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 		log.Warn("an environment variable names no directive, and is ignored (see foxtail help directives)", "variable", name)
 	}
 	if names := c.withoutEffect(); len(names) > 0 {
-		log.Info("these directives are known from Redis, and have no effect here", "directives", strings.Join(names, " "))
+		log.Info("these Redis directives have no effect in Foxtail", "directives", strings.Join(names, " "))
 	}
 	return log, out, nil
 }

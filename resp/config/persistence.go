@@ -15,8 +15,8 @@ import (
 // defaultSave has the save points of Redis, for a file without such a line.
 const defaultSave = "3600 1 300 100 60 10000"
 
-const saveIsIgnored = "save has no effect, and a stop loses all data: appendonly no as a flag or in the environment " +
-	"means memory alone. To keep the data, give appendfsync no in its place"
+const saveIsIgnored = "save has no effect, and all data is lost when the node stops, because appendonly no as a flag " +
+	"or an environment variable means in memory only. To keep the data, use appendfsync no instead"
 
 // choosePersistence gives appendonly, appendfsync and save the values that are in effect. CONFIG GET shows these.
 func (l *loader) choosePersistence() {
@@ -33,7 +33,7 @@ func (l *loader) choosePersistence() {
 	if l.Str("save") == "" {
 		return
 	}
-	l.inform(`an RDB file is written at save points and at a stop; save "" turns that off`,
+	l.inform("an RDB file is written at save points and at shutdown; save \"\" disables the file",
 		"save", l.Str("save"), "file", l.RDBFile())
 	if l.Bool("appendonly") {
 		return
@@ -42,7 +42,7 @@ func (l *loader) choosePersistence() {
 	if l.from["appendfsync"] <= fromFile { // Redis ignores it there
 		l.values["appendfsync"] = "no"
 	}
-	l.inform(`appendonly no with save points keeps the data, here in a log; with save "", it is in memory only`,
+	l.inform("appendonly no with save points keeps the data in a log on disk; add save \"\" to run in memory only",
 		"appendfsync", l.Str("appendfsync"))
 }
 

@@ -46,7 +46,7 @@ func (l *loader) remarkOnLine(place string, d *Directive, text string) {
 		odd = `a backslash between double quotes, where \n and \t are control characters`
 	}
 	if odd != "" && d.Kind == String {
-		l.warn("a value has "+odd+", and is taken just so", "where", place)
+		l.warn("a value has "+odd+", which is used literally", "where", place)
 	}
 }
 
@@ -56,10 +56,12 @@ func (l *loader) remarkOnDefaults() {
 		return
 	}
 	if !l.given["bind"] && (!l.Bool("protected-mode") || l.Str("requirepass") != "") {
-		l.warn("without bind, only this machine can connect, unlike in Redis: bind * -::* serves others, too")
+		l.warn("without bind, only clients on this machine can connect, unlike in Redis; " +
+			"set bind * -::* to accept other clients")
 	}
 	if l.Int("min-replicas-to-write") > 0 {
-		l.warn("min-replicas-to-write has no effect: a write needs a majority of the voters, even of one")
+		l.warn("min-replicas-to-write has no effect: every write needs a majority of the voters, " +
+			"even if the cluster has only one")
 	}
 	dir, _ := filepath.Abs(l.Str("dir")) // without a working directory, both are empty
 	here, _ := filepath.Abs(".")

@@ -155,7 +155,8 @@ var directives = []Directive{
 		Doc: "Makes kill -9 lose the writes that were not yet fsynced, as a power failure would. " +
 			"Use this directive only in tests."},
 	{Name: "dir-quota", Kind: Bytes, Default: "0",
-		Doc: "Maximum size of the files in dir. At the limit, writes fail with -NOSPACE. 0 disables the limit."},
+		Doc: "Maximum size of the files in dir. At the limit, writes fail with -NOSPACE. 0 disables the limit. " +
+			"CONFIG SET works only if the node was started with a quota."},
 	{Name: "auto-aof-rewrite-min-size", Kind: Bytes, Default: "268435456", Is: Immutable,
 		Doc: "Minimum size of the log at which the node writes a snapshot and compacts the log."},
 

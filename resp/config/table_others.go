@@ -27,7 +27,7 @@ var newerDirectives = []Directive{
 	{Name: "extended-redis-compatibility", Kind: Bool, Default: "no"},
 	{Name: "hash-seed", Is: Immutable | Secret},
 	{Name: "import-mode", Kind: Bool, Default: "no",
-		Check: checkOnly("no", "leave this out: foxtail import and REPLICAOF bring data in without it")},
+		Check: checkOnly("no", "remove this directive: foxtail import and REPLICAOF do not need an import mode")},
 	{Name: "key-memory-histograms", Kind: Bool, Default: "no"},
 	{Name: "log-timestamp-format", Default: "legacy"},
 	{Name: "lookahead", Kind: Int, Default: "16"},
@@ -37,7 +37,7 @@ var newerDirectives = []Directive{
 	{Name: "rdma-bind", Kind: Words},
 	{Name: "rdma-completion-vector", Kind: Int, Default: "-1", Min: -1},
 	{Name: "rdma-port", Default: "0",
-		Check: checkOnly("0", "there is no RDMA: leave this out, and let clients use port")},
+		Check: checkOnly("0", "RDMA is not supported: remove this directive, and connect clients to port")},
 	{Name: "rdma-rx-size", Kind: Bytes, Default: "1048576"},
 	{Name: "repl-mptcp", Kind: Bool, Default: "no", Is: Immutable},
 	{Name: "replica-full-sync-buffer-limit", Kind: Bytes, Default: "0"},
@@ -47,10 +47,11 @@ var newerDirectives = []Directive{
 	{Name: "stream-idmp-duration", Kind: Int, Default: "100"},
 	{Name: "stream-idmp-maxsize", Kind: Int, Default: "100"},
 	{Name: "tls-auth-clients-user", Default: "off",
-		Check: checkOnly("off", "a certificate logs nobody in: leave this out, and let clients send AUTH")},
+		Check: checkOnly("off",
+			"certificates do not authenticate users: remove this directive, and let clients send AUTH")},
 	{Name: "tls-auto-reload-interval", Kind: Int, Default: "0"},
 	{Name: "unixsocketgroup", Is: Immutable,
-		Check: checkUnset("leave this out, and give the socket's directory that group and the setgid bit")},
+		Check: checkUnset("remove this directive, and give the directory of the socket that group and the setgid bit")},
 	{Name: "vset-force-single-threaded-execution", Kind: Bool, Default: "no"},
 }
 
@@ -63,5 +64,5 @@ func retiredDirectives() (all []Directive) {
 		all = append(all, Directive{Name: name, Is: Retired})
 	}
 	return append(all, Directive{Name: "gopher-enabled", Default: "no", Is: Retired,
-		Check: checkOnly("no", "there is no Gopher, as in Redis since 7.0: leave this out")})
+		Check: checkOnly("no", "Gopher is not supported, as in Redis since 7.0: remove this directive")})
 }

@@ -52,7 +52,7 @@ func stampOf(files []string) string {
 func (c *Config) TLS() (*TLS, error) {
 	if c.Int("tls-port") == 0 {
 		if c.PeersUseTLS() {
-			return nil, errors.New("tls-cluster and tls-replication need a tls-port, at which other nodes join")
+			return nil, errors.New("tls-cluster and tls-replication need a tls-port, on which other nodes join")
 		}
 		return nil, nil
 	}
@@ -108,7 +108,7 @@ func (c *Config) TLS() (*TLS, error) {
 
 func keyPair(cert, key string) (tls.Certificate, error) {
 	if cert == "" || key == "" {
-		return tls.Certificate{}, errors.New("a certificate and its key are needed")
+		return tls.Certificate{}, errors.New("both a certificate and its private key are required")
 	}
 	if err := cmp.Or(checkTLSFile(cert), checkTLSFile(key)); err != nil {
 		return tls.Certificate{}, err
@@ -144,11 +144,11 @@ func (c *Config) authorities() (*x509.CertPool, error) {
 		}
 		ok := pool.AppendCertsFromPEM(text)
 		if found = found || ok; !ok && f == file {
-			return nil, fmt.Errorf("%s: no certificate in it", f)
+			return nil, fmt.Errorf("%s: contains no certificate in PEM format", f)
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("%s: no certificate in it", dir)
+		return nil, fmt.Errorf("%s: contains no certificate in PEM format", dir)
 	}
 	return pool, nil
 }
@@ -167,7 +167,7 @@ func checkProtocols(v string) (string, error) {
 	}
 	for _, w := range strings.Fields(v) {
 		if !strings.EqualFold(w, "TLSv1.2") && !strings.EqualFold(w, "TLSv1.3") {
-			return "", errors.New("argument must be of TLSv1.2 and TLSv1.3: older ones are not safe")
+			return "", errors.New("argument must be TLSv1.2, TLSv1.3 or both: older versions are insecure")
 		}
 	}
 	return strings.Join(found, " "), nil

@@ -23,23 +23,23 @@ import (
 	"github.com/laurocaetano/foxtail/resp/launch"
 )
 
-const usage = `foxtail demo runs a cluster on this machine until Ctrl-C, and says how to talk to it.
-
-`
+const usage = "foxtail demo runs a cluster on this machine until Ctrl-C, and prints commands to try.\n\n"
 
 // Command runs `foxtail demo` until it is interrupted and returns the exit code.
 func Command(args []string) int {
 	flags := flag.NewFlagSet("foxtail demo", flag.ContinueOnError)
 	nodes := flags.Int("nodes", 3, "number of nodes")
 	shards := flags.Int("shards", 1, "number of shards, among which the nodes are divided evenly")
-	port := flags.Int("port", 7001, "the first node's port; the others follow. "+
-		"Each also takes its port + 1000 for the console, + 2000 for data by HTTP, and + 10000 for the other nodes")
-	dir := flags.String("dir", "", "where the nodes keep their data (default: a temporary directory, removed at the end)")
+	port := flags.Int("port", 7001, "client port of the first node; the other nodes use the next ports. "+
+		"Each node also uses its port + 1000 for the console, + 2000 for the HTTP API, and + 10000 for other nodes")
+	dir := flags.String("dir", "",
+		"directory for the data of the nodes (default: a temporary directory, removed on exit)")
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
 	}
 	if *nodes < 1 || *nodes > 9 || *shards < 1 || *nodes%*shards != 0 || *port < 1 || *port+*nodes > 55535 {
-		fmt.Fprintln(os.Stderr, "foxtail demo: 1 to 9 nodes, as many for each shard, and ports with room for port + 10000")
+		fmt.Fprintln(os.Stderr, "foxtail demo: --nodes must be 1 to 9 and a multiple of --shards, "+
+			"and every port + 10000 must be at most 65535")
 		return access.ExitUsage
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -92,10 +92,12 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 	}
 	fmt.Fprintf(out, "  %s status %s\n", launch.Quote(exe), c.nodes[nodes-1].addr())
 	if shards > 1 {
-		fmt.Fprintf(out, "  redis-cli -p %d FOXTAIL MOVE DB 0 TO 2    (in use all the time)\n  redis-cli -p %d FOXTAIL BALANCE CUT    (database 0 on all shards, by slots)\n  redis-cli -p %d FOXTAIL SHARDS\n", port, port, port)
+		fmt.Fprintf(out, "  redis-cli -p %d FOXTAIL MOVE DB 0 TO 2    (stays available)\n  redis-cli -p %d FOXTAIL "+
+			"BALANCE CUT    (partitions database 0 by hash slot)\n  redis-cli -p %d FOXTAIL SHARDS\n", port, port, port)
 	}
 	if c.perShard > 2 {
-		fmt.Fprintf(out, "  kill -9 %d    (any one may die; nothing acknowledged is lost)\n", c.nodes[0].cmd.Process.Pid)
+		fmt.Fprintf(out, "  kill -9 %d    (tolerates one failure; no acknowledged write is lost)\n",
+			c.nodes[0].cmd.Process.Pid)
 	}
 	if page := c.nodes[nodes-1].page(); page != "" {
 		fmt.Fprintf(out, "\nWatch the cluster in a browser:\n%s\n", page[1:])
@@ -107,7 +109,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 			fmt.Fprintln(out)
 			return nil
 		case n := <-c.ended:
-			fmt.Fprintf(out, "\nThe node at port %d has ended: %v. To start it again:\n  %s\n",
+			fmt.Fprintf(out, "\nThe node at port %d has stopped: %v. To start it again:\n  %s\n",
 				n.port, n.cmd.ProcessState, n.line())
 		}
 	}
@@ -171,7 +173,7 @@ func (c *cluster) start(port int) error {
 	n := &child{port: port}
 	l, err := net.Listen("tcp", n.addr())
 	if err != nil {
-		return fmt.Errorf("%w (another demo? --port N takes other ports)", err)
+		return fmt.Errorf("%w (is another demo running? Use --port N to choose other ports)", err)
 	}
 	l.Close()
 	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)), "--loglevel", "warning"}
@@ -206,7 +208,7 @@ func (c *cluster) waitForMembers(ctx context.Context) error {
 			case <-ctx.Done():
 				return errors.New("interrupted while starting")
 			case dead := <-c.ended:
-				return fmt.Errorf("the node at port %d has ended: %v", dead.port, dead.cmd.ProcessState)
+				return fmt.Errorf("the node at port %d has stopped: %v", dead.port, dead.cmd.ProcessState)
 			case <-poll.C:
 			}
 		}

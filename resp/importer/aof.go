@@ -96,7 +96,7 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 		at += size
 	}
 	if at < all {
-		to.note(fmt.Sprintf("the last %d bytes are no whole command, as after a crash, and were left out", all-at))
+		to.note(fmt.Sprintf("the last %d bytes are an incomplete command, as after a crash, and were skipped", all-at))
 	}
 	return nil
 }
@@ -104,15 +104,16 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 func damageAt(data []byte, at int, err error) error {
 	switch {
 	case at == 0 && bytes.HasPrefix(data, []byte("\x1f\x8b")):
-		return errors.New("it is compressed: gunzip it first")
+		return errors.New("the file is compressed: gunzip it first")
 	case at == 0 && data[0] != '*':
-		return fmt.Errorf("it is no RDB file and no AOF: it begins with %.9q", data)
+		return fmt.Errorf("the file is neither an RDB file nor an AOF: it starts with %.9q", data)
 	}
-	return fmt.Errorf("offset %d: the file is damaged: %w. truncate -s %d, on a copy, keeps the commands before that",
+	return fmt.Errorf("offset %d: the file is corrupted: %w. To keep the commands before that offset, "+
+		"run truncate -s %d on a copy",
 		at, err, at)
 }
 
-var errNoCommand = errors.New("here should be a command")
+var errNoCommand = errors.New("expected a command")
 
 // parseCommand returns the command at the beginning of data, and its size. The error is io.ErrUnexpectedEOF if its end
 // is missing.

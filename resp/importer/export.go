@@ -14,19 +14,18 @@ import (
 	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
-const exportUsage = `foxtail export FILE writes all data of a running cluster into an RDB file, which Redis and Valkey load.
-Its version is the lowest that has a form for all of the data: 10, that of Redis 7.0, unless fields of hashes expire
-(Redis 7.4) or members of sets do (Redis 8.12; Valkey has no form for these). A file with JSON documents
-or vector sets needs a server that has the modules for them. The definitions of search indexes are not in it.
-
-` + access.Usage + "\n\n"
+const exportUsage = "foxtail export FILE writes all data of a running cluster into an RDB file for Redis or Valkey.\n" +
+	"The file has the lowest RDB version that can hold the data: version 10 (Redis 7.0), unless hash\nfields expire " +
+	"(Redis 7.4) or set members expire (Redis 8.12; not supported by Valkey). JSON\ndocuments and vector sets need a " +
+	"server with those modules. Search indexes are not exported.\n\n" + access.Usage + "\n\n"
 
 // Export runs `foxtail export` and returns the exit code.
 func Export(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail export", flag.ContinueOnError)
-	from := flags.String("from", "127.0.0.1:6379", "any node of the cluster")
-	reader := flags.String("for", "redis", "redis or valkey: where fields of hashes expire, they need different files")
+	from := flags.String("from", "127.0.0.1:6379", "address of any node of the cluster")
+	reader := flags.String("for", "redis",
+		"server that will load the file, redis or valkey; their formats differ for hash fields that expire")
 	reach.Add(flags)
 	return run(flags, exportUsage, args, func(ctx context.Context, path string) error {
 		node, err := reach.Node(*from)
@@ -34,7 +33,7 @@ func Export(args []string) int {
 			return err
 		}
 		if *reader != "redis" && *reader != "valkey" {
-			return access.UsageError("--for takes redis or valkey")
+			return access.UsageError("--for must be redis or valkey")
 		}
 		to := node.Source()
 		to.CopyOnly, to.Valkey = true, *reader == "valkey"

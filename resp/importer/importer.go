@@ -29,13 +29,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const usage = `foxtail import SOURCE brings data of Redis or Valkey into a running cluster. SOURCE is
-  FILE                                      an RDB file, an AOF, an appendonlydir, or the directory with these
-  redis://[USER:PASSWORD@]HOST[:PORT]       a running server, or any node of a Redis Cluster; rediss:// by TLS
-Keys that are there already are kept, so that it can be run again. REPLICAOF is for a move without a pause.
-The definitions of search indexes come along from a running server, and not from files.
-
-` + access.Usage + "\n\n"
+const usage = "foxtail import SOURCE migrates data from Redis or Valkey into a running cluster. SOURCE is one of:\n  " +
+	"FILE                                  an RDB file, an AOF, an appendonlydir, or their directory\n  " +
+	"redis://[USER:PASSWORD@]HOST[:PORT]   a running server or any Redis Cluster node; rediss:// for TLS\nExisting " +
+	"keys are kept, so the import can be repeated. To migrate without downtime, use REPLICAOF.\nDefinitions of " +
+	"search indexes are imported from a running server, but not from files.\n\n" + access.Usage + "\n\n"
 
 // options are what the command line says.
 type options struct {
@@ -49,12 +47,12 @@ func Command(args []string) int {
 	var reach access.Flags
 	var o options
 	flags := flag.NewFlagSet("foxtail import", flag.ContinueOnError)
-	to := flags.String("to", "127.0.0.1:6379", "any node of the cluster")
-	flags.BoolVar(&o.replace, "replace", false, "overwrite keys that are there already")
-	flags.BoolVar(&o.skipUnknown, "skip-unknown", false, "go on without keys that can't be loaded, and name them")
+	to := flags.String("to", "127.0.0.1:6379", "address of any node of the cluster")
+	flags.BoolVar(&o.replace, "replace", false, "overwrite existing keys")
+	flags.BoolVar(&o.skipUnknown, "skip-unknown", false, "skip and list the keys that can't be loaded")
 	flags.BoolVar(&o.verify, "verify", false, "change nothing, and compare the cluster with the source")
-	flags.BoolVar(&o.indexesOnly, "indexes-only", false, "take the definitions of search indexes, and no keys")
-	flags.IntVar(&o.rate, "rate", 0, "keys per second at most; 0: any number")
+	flags.BoolVar(&o.indexesOnly, "indexes-only", false, "import only the definitions of search indexes, and no keys")
+	flags.IntVar(&o.rate, "rate", 0, "maximum number of keys per second; 0 means no limit")
 	reach.Add(flags)
 	return run(flags, usage, args, func(ctx context.Context, path string) error {
 		node, err := reach.Node(*to)
@@ -62,7 +60,7 @@ func Command(args []string) int {
 			err = o.run(ctx, &reach, node, path)
 		}
 		if errors.Is(err, ErrMissing) {
-			err = fmt.Errorf("%w; --skip-unknown goes on without such keys, and names them", err)
+			err = fmt.Errorf("%w; use --skip-unknown to skip and list such keys", err)
 		}
 		return err
 	})

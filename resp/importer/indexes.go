@@ -30,7 +30,7 @@ func (m *master) indexes(to reader) error {
 		return err
 	case replies[1].IsError():
 		if !strings.Contains(replies[1].Str, "unknown command") {
-			to.note("if the source has search indexes, they are left out: " + replies[1].Str)
+			to.note("search indexes of the source, if there are any, were skipped: " + replies[1].Str)
 		}
 		return nil
 	}
@@ -109,7 +109,7 @@ func (s *sender) index(x *index) error {
 	}
 	s.indexes++
 	if x.hidesAliases && s.indexes == 1 {
-		s.note("the source does not list the aliases of indexes: if it has any, add them by FT.ALIASADD")
+		s.note("the source does not list the aliases of indexes: if it has any, add them with FT.ALIASADD")
 	}
 	verb := "FT.ALIASADD"
 	if s.o.replace {

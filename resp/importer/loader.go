@@ -45,7 +45,7 @@ func (s source) load(r report) (*engine.Engine, error) {
 		return nil, err
 	}
 	if len(l.queued) > 0 {
-		l.log("the last transaction is incomplete, as after a crash, and was left out")
+		l.log("the last transaction is incomplete, as after a crash, and was skipped")
 	}
 	for l.state.Applied() < 2 || l.batch.Len() > 0 {
 		if err := l.apply(); err != nil {

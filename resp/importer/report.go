@@ -24,9 +24,10 @@ func (c *report) String() string {
 		what string
 		n    int
 	}{
-		{"keys", c.keys - c.kept}, {"kept, as they were there already (--replace overwrites them)", c.kept}, {"expired", c.expired},
+		{"keys", c.keys - c.kept}, {"kept, as they already exist (--replace overwrites them)", c.kept}, {"expired",
+			c.expired},
 		{"left out", c.leftOut}, {"libraries of functions", c.libraries - c.known}, {"commands", c.commands},
-		{"indexes", c.indexes - c.keptIndexes}, {"indexes that were there already, and are kept", c.keptIndexes},
+		{"indexes", c.indexes - c.keptIndexes}, {"indexes that already exist, and were kept", c.keptIndexes},
 	} {
 		if part.n > 0 || text == nil {
 			text = append(text, fmt.Sprintf("%s: %d", part.what, part.n))
@@ -66,7 +67,8 @@ func (c *report) missing(r *value.RDBRecord) (bool, error) {
 	}
 	key := fmt.Sprintf("key %q in database %d", r.Key, r.DB)
 	if r.DB >= databases {
-		return true, c.leaveOut(key, fmt.Sprintf("there are %d databases in Foxtail: MOVE it in Redis", databases))
+		return true, c.leaveOut(key, fmt.Sprintf("Foxtail has only %d databases: MOVE the key to one of them in Redis",
+			databases))
 	}
 	if r.Missing == "" {
 		c.log(key + " " + r.Note)

@@ -168,7 +168,8 @@ func (s *sender) reply(name string, in *bufio.Reader) error {
 	case strings.HasPrefix(v.Str, "ERR Bad data format"):
 		return s.refused.leaveOut(name, v.Str)
 	case strings.HasPrefix(v.Str, "ERR DB index"):
-		return fmt.Errorf("%s: the cluster has fewer: raise the directive databases, and run this again", name)
+		return fmt.Errorf("%s: the cluster has too few databases: raise the directive databases, and repeat the import",
+			name)
 	default:
 		return fmt.Errorf("%s: %s", name, v.Str)
 	}

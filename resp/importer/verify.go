@@ -66,11 +66,11 @@ func (v *verifier) index(x *index) error {
 	case err != nil:
 		return err
 	case here == nil:
-		v.differ(x.String() + " is not there")
+		v.differ(x.String() + " is missing")
 	case !sameDefinition(x, here):
-		v.differ(x.String() + " has another definition")
+		v.differ(x.String() + " has a different definition")
 	case !x.hidesAliases && !here.hidesAliases && !slices.Equal(x.aliases, here.aliases):
-		v.differ(x.String() + " has other aliases")
+		v.differ(x.String() + " has different aliases")
 	default:
 		v.same++
 	}
@@ -118,11 +118,11 @@ func (v *verifier) flush() error {
 		case dump.Null && r.UntilMs != 0:
 			continue // it may have expired
 		case dump.Null:
-			what = "is not there"
+			what = "is missing"
 		case !v.sameDeadline(max(until.Int, 0), r.UntilMs):
-			what = "expires at another time"
+			what = "has a different expiry time"
 		case !v.compare.same(r.Value, []byte(dump.Str)):
-			what = "has another value"
+			what = "has a different value"
 		default:
 			v.same++
 			continue

@@ -93,7 +93,7 @@ func headEnd(b []byte, from int) (size int, f fault) {
 		i := bytes.IndexByte(b[at:min(len(b), headMax)], '\n')
 		switch at += i + 1; {
 		case i < 0 && len(b) >= headMax:
-			return 0, malformed("the head of the request has more than 32 KiB: send long commands in the body")
+			return 0, malformed("the request headers exceed 32 KiB: send long commands in the body")
 		case i < 0:
 			return 0, ""
 		case b[at-2] != '\r':
@@ -106,7 +106,8 @@ func headEnd(b []byte, from int) (size int, f fault) {
 	}
 }
 
-var errNoHTTP = malformed("this port speaks HTTP/1.1; the Redis protocol and TLS have others")
+var errNoHTTP = malformed("this port serves HTTP/1.1; use port for the Redis protocol, " +
+	"and check whether the node expects TLS")
 
 // parse reads a whole head, as headEnd has found it.
 func (h *head) parse(b []byte) fault {
@@ -119,12 +120,12 @@ func (h *head) parse(b []byte) fault {
 	for line, b = nextLine(b); len(line) > 0; line, b = nextLine(b) {
 		n := token(line)
 		if n == 0 || n == len(line) || line[n] != ':' {
-			return malformed("a line of the head is no field")
+			return malformed("a header line is malformed")
 		}
 		value := trim(line[n+1:])
 		for _, c := range value {
 			if c < ' ' && c != '\t' || c == 0x7f {
-				return malformed("a field has a control character")
+				return malformed("a header has a control character")
 			}
 		}
 		switch f := fieldNamed(line[:n]); {
@@ -132,14 +133,14 @@ func (h *head) parse(b []byte) fault {
 		case f == fieldConnection:
 			h.closes, keeps = h.closes || lists(value, "close"), keeps || lists(value, "keep-alive")
 		case h.has(f) && f < fieldConnection:
-			return malformed(fieldNames[f] + " is there twice")
+			return malformed(fieldNames[f] + " appears twice")
 		default:
 			h.fields[f] = value
 		}
 	}
 	h.closes = h.closes || h.old && !keeps
 	if !h.old && !h.has(fieldHost) {
-		return malformed("host is missing")
+		return malformed("the Host header is missing")
 	}
 	return h.parseFrame()
 }
@@ -212,7 +213,7 @@ func (h *head) parseFrame() fault {
 	case length != nil:
 		var ok bool
 		if h.length, ok = decimal(length); !ok {
-			return malformed("content-length is no number")
+			return malformed("content-length is not a number")
 		}
 	}
 	switch {
@@ -220,7 +221,7 @@ func (h *head) parseFrame() fault {
 		return malformed("only POST and PUT have a body")
 	case h.has(fieldContentRange),
 		h.has(fieldContentEncoding) && !engine.EqualFold(h.fields[fieldContentEncoding], "identity"):
-		return malformed("a body must be whole, and not compressed")
+		return malformed("partial and compressed bodies are not supported")
 	case h.has(fieldExpect) && !engine.EqualFold(h.fields[fieldExpect], "100-continue"):
 		return malformed("expect must be 100-continue")
 	}

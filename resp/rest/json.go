@@ -15,10 +15,11 @@ type jsonReader struct {
 
 const (
 	errJSON     fault = `ERR failed to parse the body: a command is an array in JSON, such as ["SET", "key", "value"]`
-	errCommands fault = `ERR failed to parse the body: it is an array of commands, such as [["GET", "a"], ["PING"]]`
-	errEmpty    fault = "ERR empty command"
-	errLong     fault = "ERR an argument is longer than proto-max-bulk-len"
-	errMany     fault = "ERR the commands are larger than client-query-buffer-limit"
+	errCommands fault = "ERR failed to parse the body: expected an array of commands, such as [[\"GET\", \"a\"], " +
+		"[\"PING\"]]"
+	errEmpty fault = "ERR empty command"
+	errLong  fault = "ERR an argument is longer than proto-max-bulk-len"
+	errMany  fault = "ERR the commands are larger than client-query-buffer-limit"
 )
 
 func isBlank(c byte) bool { return c == ' ' || c == '\n' || c == '\t' || c == '\r' }

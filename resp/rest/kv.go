@@ -39,9 +39,9 @@ func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 		switch seconds, _ := decimal(q.value); {
 		case string(q.name) == tokenParameter:
 		case string(q.name) != "ttl" || !h.is("PUT") || ttl != nil:
-			return "ERR the query of a key is ttl=SECONDS, for PUT; a ? in a key is %3F"
+			return "ERR the only query parameter of a key is ttl=SECONDS, for PUT; write a ? in a key as %3F"
 		case seconds == 0:
-			return "ERR ttl is a positive number of seconds"
+			return "ERR ttl must be a positive number of seconds"
 		default:
 			ttl = bytes.TrimLeft(q.value, "0")
 		}
@@ -148,10 +148,10 @@ func (r *planner) planList(p *plan, h *head) fault {
 		case "limit":
 			n, _ := decimal(q.value)
 			if p.limit = int(n); n < 1 || n > listMax {
-				return "ERR limit is a number from 1 to 10000"
+				return "ERR limit must be a number from 1 to 10000"
 			}
 		default:
-			return "ERR the query of a list has prefix, after and limit"
+			return "ERR the query parameters of a list are prefix, after and limit"
 		}
 	}
 	from, to := append([]byte("["), prefix...), []byte("+")

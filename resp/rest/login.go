@@ -76,7 +76,8 @@ func hasScheme(authorization []byte, scheme string) bool {
 const (
 	errPage fault = "DENIED a web page may have sent this request. Give the node a password, " +
 		"and send it as Authorization: Bearer PASSWORD"
-	errStrangeName fault = "DENIED without a password, call the node by its address, or by the name of its machine"
+	errStrangeName fault = "DENIED without a password, the Host header must be the IP address or the host name of " +
+		"the node; set requirepass to use other names"
 )
 
 // mayBeOfPage reports whether a page of another site may have made a browser send the request. Browsers say where a

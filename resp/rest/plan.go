@@ -46,10 +46,10 @@ type planner struct {
 }
 
 const (
-	errMethod fault = "ERR this path does not take this method"
+	errMethod fault = "ERR this method is not allowed for this path"
 	errRoot   fault = `ERR POST a command as JSON, such as ["GET", "key"], or use /get/key or /kv/key`
-	errOnce   fault = "ERR Idempotency-Key is SESSION NUMBER, for one command, a transaction, PUT or DELETE; " +
-		"POST /once/new begins a session"
+	errOnce   fault = "ERR Idempotency-Key must be SESSION NUMBER, and works for one command, a transaction, " +
+		"PUT or DELETE; POST /once/new starts a session"
 )
 
 // isEvents reports whether a request asks for a stream of events.
@@ -131,7 +131,7 @@ func (p *plan) takeForm(h *head) fault {
 	case !p.raw && h.has(fieldFormat) && !engine.EqualFold(h.fields[fieldFormat], "json"):
 		return "ERR Upstash-Response-Format must be json or resp2"
 	case p.base64 && p.raw:
-		return "ERR Upstash-Encoding is for results in JSON"
+		return "ERR Upstash-Encoding applies only to JSON results"
 	}
 	return ""
 }
@@ -182,7 +182,7 @@ func isOfTransaction(name []byte) bool {
 
 func (r *planner) planTransaction(p *plan, json *jsonReader) fault {
 	if p.raw {
-		return "ERR a transaction has its results in JSON"
+		return "ERR the results of a transaction are available only as JSON"
 	}
 	p.kind, p.once = kindTransaction, len(r.words) > 0
 	p.commands.command([]byte("MULTI"))

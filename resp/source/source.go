@@ -68,8 +68,9 @@ type Link struct {
 
 // Sources that can't be followed.
 var (
-	ErrCluster = errors.New("the source is a node of a Redis Cluster, which has only a part of the data: foxtail import redis://HOST:PORT copies that of all")
-	ErrOwn     = errors.New("the source is a node of this cluster")
+	ErrCluster = errors.New("the source is a node of a Redis Cluster and has only part of the data: " +
+		"use foxtail import redis://HOST:PORT, which copies from all its nodes")
+	ErrOwn = errors.New("the source is a node of this cluster")
 )
 
 // Timeout is how long the source may be silent, as repl-timeout in Redis: it sends a PING every 10 s.
@@ -246,7 +247,7 @@ func (l *Link) ReceiveCopy(to io.Writer) error {
 	}
 	size, err := strconv.ParseInt(strings.TrimPrefix(line, "$"), 10, 64)
 	if err != nil || line[0] != '$' {
-		return fmt.Errorf("the source sends no copy: %.100s", strings.TrimPrefix(line, "-"))
+		return fmt.Errorf("the source refuses a full synchronization: %.100s", strings.TrimPrefix(line, "-"))
 	}
 	_, err = io.CopyN(to, reader(l.read), size)
 	return err

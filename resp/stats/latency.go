@@ -144,9 +144,11 @@ func age(sec int64) string {
 
 // advice is what LATENCY DOCTOR says of events, in this order.
 var advice = []struct{ event, text string }{
-	{"command", "SLOWLOG GET names the slow commands. Large collections are read cheaper in parts (SCAN and its kin)."},
-	{"aof-fsync-always", "The disk is slow to sync: every write waits for it on a majority. RAFT INFO and INFO persistence tell more."},
-	{"expire-cycle", "Many keys ran out at once: spread their deadlines."},
+	{"command",
+		"SLOWLOG GET lists the slow commands. Read large collections incrementally with SCAN, HSCAN, SSCAN or ZSCAN."},
+	{"aof-fsync-always", "fsync is slow, and every write waits for fsync on a majority of the nodes. " +
+		"See RAFT INFO and INFO persistence."},
+	{"expire-cycle", "Many keys expired at once: spread their expiry times."},
 	{"fast-command", "A command of constant cost was slow: the machine lacks CPU or memory, or swaps."},
 }
 

@@ -28,18 +28,19 @@ const (
 
 const defaultAddr = "127.0.0.1:6379"
 
-const usage = `foxtail status [HOST:PORT] shows the cluster as the node there sees it (127.0.0.1:6379).
+const usage = `foxtail status [HOST:PORT] shows the health of the cluster, as seen from that node
+(default 127.0.0.1:6379).
 
-Exit codes: 0 nothing is wrong, 1 clients notice nothing yet, 2 clients get errors, or nobody replies.
+Exit codes: 0 healthy; 1 a problem that clients do not notice yet; 2 clients get errors, or no node replies.
 ` + access.Usage + "\n\n"
 
 // Command runs `foxtail status` and returns the exit code.
 func Command(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail status", flag.ContinueOnError)
-	watch := flags.Bool("watch", false, "show it anew every second, until Ctrl-C")
-	ready := flags.Bool("ready", false, "only tell whether this one node serves clients: exit code 0 or 2.\n"+
-		"Alone, it finds the node by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and the like")
+	watch := flags.Bool("watch", false, "refresh every second, until Ctrl-C")
+	ready := flags.Bool("ready", false, "only check whether this node is ready for clients (exit code 0 or 2).\n"+
+		"Without an address, the node is found by FOXTAIL_HTTP_PORT, or else by FOXTAIL_PORT and related variables")
 	reach.Add(flags)
 	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
 	words, err := access.Parse(flags, args)

@@ -86,7 +86,7 @@ func whyUnreached(err error) (because, advice string) {
 		return "it takes the connection and does not reply", "The process hangs or is very busy. " +
 			"With --tls, this may also be a port without TLS."
 	case slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) }):
-		return "it hangs up", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
+		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
 			"Else it has just ended, or a proxy finds no node."
 	}
 	return "", ""

@@ -64,7 +64,7 @@ func Oddity(s string) string {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], "\ufffd"):
 			return "a byte that is not UTF-8"
 		case r == 0:
-			return "a zero byte, as the encoding UTF-16 has them"
+			return "a zero byte, which suggests the encoding UTF-16"
 		case r == '\r' || r == '\n':
 			return "a line end"
 		case r == '\ufeff':
@@ -74,7 +74,7 @@ func Oddity(s string) string {
 		case r >= '\u2010' && r <= '\u2015' || r == '\u2212':
 			return fmt.Sprintf("a typographic dash (%U)", r)
 		case r > unicode.MaxASCII && unicode.IsSpace(r):
-			return fmt.Sprintf("a space that is no plain one (%U)", r)
+			return fmt.Sprintf("a non-ASCII space (%U)", r)
 		case r != '\t' && unicode.IsControl(r) || unicode.Is(unicode.Cf, r):
 			return fmt.Sprintf("an invisible character (%U)", r)
 		}

@@ -93,6 +93,7 @@ func TestStatusKnowsAnotherAuthority(t *testing.T) {
 		}
 	}
 	statusSays(t, 2, "because its certificate is of another authority", "", addrs[0], "--tls", "--cacert", theirs.file)
-	statusSays(t, 2, "because it wants a client certificate|hangs up", "", addrs[0], "--tls", "--cacert", ours.file)
+	statusSays(t, 2, "because it wants a client certificate|closes the connection", "", addrs[0], "--tls", "--cacert",
+		ours.file)
 	statusSays(t, 2, "ask with --tls", "", addrs[0])
 }

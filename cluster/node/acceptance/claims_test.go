@@ -109,7 +109,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 	if r := says(t, c.Leader(), "has lost its files"); r.MayFail > 0 {
 		t.Errorf("one of three takes no writes, and %d may fail", r.MayFail)
 	}
-	if log := l.Log(); !strings.Contains(log, "do not stop it") {
+	if log := l.Log(); !strings.Contains(log, "do not stop this node") {
 		t.Errorf("the log does not say so: %s", log)
 	}
 	if err := l.Stop(); err != nil {

@@ -77,7 +77,7 @@ func TestDemo(t *testing.T) {
 	}
 	pid := until(`kill -9 (\d+)`)[1]
 	until("Ctrl-C")
-	if said, err := demo().CombinedOutput(); err == nil || !strings.Contains(string(said), "another demo?") {
+	if said, err := demo().CombinedOutput(); err == nil || !strings.Contains(string(said), "another demo running?") {
 		t.Errorf("a second demo: %v, %q", err, said)
 	}
 	if err := child.Command("kill", "-9", pid).Run(); err != nil {

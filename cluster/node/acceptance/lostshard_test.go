@@ -155,7 +155,7 @@ func TestNodeWithoutTheLastStepIsLeft(t *testing.T) {
 		}
 		got, there, all := movesFrom(t, c.Nodes[0], 1), 0, 0
 		if i := strings.Index(got, ": "); i >= 0 {
-			fmt.Sscanf(got[i:], ": %d of %d keys are there", &there, &all)
+			fmt.Sscanf(got[i:], ": %d of %d keys copied", &there, &all)
 		}
 		if shardOfMoving(c.Nodes[0]) != 2 && (all == 0 || there < all) {
 			for i, n := range now {

@@ -223,7 +223,7 @@ func TestShardWithoutDataIsAbandoned(t *testing.T) {
 		}
 		return nil
 	})
-	if got := do(t, c.Nodes[0], strings.Fields(command)...); !strings.Contains(got, "work again on shard 2") {
+	if got := do(t, c.Nodes[0], strings.Fields(command)...); !strings.Contains(got, "available again on shard 2") {
 		t.Error(got)
 	}
 	n.WaitReady()

@@ -41,14 +41,14 @@ func TestFileOfRedisKeepsTheData(t *testing.T) {
 	harness.Do(t, n, "SAVE")
 	harness.Do(t, n, "APPEND", "k", " later")
 	n.Kill()
-	if strings.Contains(n.Log(), "no save point has written") {
+	if strings.Contains(n.Log(), "which this node did not write") {
 		t.Errorf("it takes its own file for another's:\n%s", n.Log())
 	}
 	if err := os.WriteFile(path, saved, 0o600); err != nil { // as one would restore Redis
 		t.Fatal(err)
 	}
 	startWith("killed later")
-	if !strings.Contains(n.Log(), "foxtail import brings it in") {
+	if !strings.Contains(n.Log(), "use foxtail import to load it") {
 		t.Errorf("no word of the file that it has not loaded:\n%s", n.Log())
 	}
 }

@@ -17,16 +17,18 @@ import (
 
 const usage = `foxtail testserver [--nodes N] [--directive value ...] runs a node, or a cluster, for your tests.
 
-It chooses free ports, and prints one line when it takes writes: HOST:PORT of each node, with commas.
-It ends with the process that has started it, also if that is killed, or by SIGTERM, and leaves no files.
-The data is in memory, unless you say --appendonly yes. FOXTAIL_ variables of the environment are ignored.
+The server chooses free ports. When it accepts writes, it prints one line: the HOST:PORT of each node,
+separated by commas. It exits on SIGTERM or with its parent process, even if the parent is killed, and
+leaves no files. The data is in memory unless you set --appendonly yes. FOXTAIL_ environment variables
+are ignored.
 
-  --nodes N                 1 to 9 nodes (default 1). SHUTDOWN ends one of them
-  --sentinel-port free      any further port can be chosen, too. A line follows for each: its name and the addresses
+  --nodes N                 1 to 9 nodes (default 1); SHUTDOWN stops one of them
+  --sentinel-port free      chooses a free port for any port directive, and prints its name and addresses
   --loglevel notice         shows the log on standard error (default: warning)
 
-DEBUG FAST-FORWARD milliseconds, at any node, turns the clock of all ahead. Its reply comes when keys, fields and locks
-have expired, and blocked calls have timed out. No other node has this command.
+DEBUG FAST-FORWARD milliseconds, sent to any node, advances the clock of all nodes. It replies when the
+keys, fields and locks that became due have expired, and blocked calls have timed out. Only test servers
+have this command.
 
 Go tests need no process: see package github.com/laurocaetano/foxtail/cluster/foxtailtest.
 `

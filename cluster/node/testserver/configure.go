@@ -28,7 +28,8 @@ const loopback = "127.0.0.1"
 // configure makes the nodes, with their ports and command lines.
 func (s *Server) configure(nodes int, directives []string) error {
 	if len(directives) > 0 && !strings.HasPrefix(directives[0], "--") {
-		return fmt.Errorf("%w: %q is no flag: a directive begins with --, as in --maxmemory", ErrOptions, directives[0])
+		return fmt.Errorf("%w: %q is not a flag: a directive starts with --, as in --maxmemory", ErrOptions,
+			directives[0])
 	}
 	var join []string
 	for i := range nodes {
@@ -48,7 +49,7 @@ func (s *Server) configure(nodes int, directives []string) error {
 			return fmt.Errorf("%w: a node needs a port or a tls-port; the value free chooses one", ErrOptions)
 		}
 		if slices.Contains(join, n.announced) {
-			return fmt.Errorf("%w: several nodes can't have one port; the value free chooses one for each", ErrOptions)
+			return fmt.Errorf("%w: several nodes cannot share a port; the value free chooses one for each", ErrOptions)
 		}
 		join = append(join, n.announced)
 	}

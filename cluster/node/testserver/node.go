@@ -102,8 +102,8 @@ func (n *Node) Restart() error {
 	n.bury()
 	err := s.start(n)
 	if errors.Is(err, context.DeadlineExceeded) && !s.durable {
-		err = fmt.Errorf("%w; nodes in memory can't come back once most of them were killed: with --appendonly yes, "+
-			"they can", err)
+		err = fmt.Errorf("%w; an in-memory cluster cannot restart after most of its nodes were killed: "+
+			"use --appendonly yes", err)
 	}
 	return err
 }

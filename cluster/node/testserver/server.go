@@ -176,7 +176,7 @@ func (s *Server) fastForward(ctx context.Context, d time.Duration) error {
 	for {
 		before := s.ahead()
 		if d < 0 || d > forwardedMax-before {
-			return errors.New("the clock can be turned ahead only, and by 100 years in all")
+			return errors.New("the clock can only be advanced, and by at most 100 years in total")
 		}
 		after := before + (d + time.Millisecond - 1).Truncate(time.Millisecond)
 		if s.forwarded.CompareAndSwap(int64(before), int64(after)) {

@@ -16,29 +16,26 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const usage = `foxtail torture starts a cluster on this machine, breaks it while clients use it, and checks
-that it keeps its promises.
-
-Exit codes: 0 PASS, 1 FAIL, 2 it can't run here.
-
-`
+const usage = "foxtail torture starts a cluster on this machine, injects faults while clients use it, and checks\n" +
+	"its guarantees: linearizability, and that no acknowledged write is lost.\n\nExit codes: 0 PASS, 1 FAIL, " +
+	"2 the test cannot run on this machine.\n\n"
 
 // Command runs foxtail torture and returns the exit code: 0 for PASS.
 func Command(args []string) int {
 	opt := Options{Out: os.Stdout}
 	flags := flag.NewFlagSet("foxtail torture", flag.ContinueOnError)
-	flags.Uint64Var(&opt.Seed, "seed", 0, "decides the faults and the load; 0: a random one")
-	flags.DurationVar(&opt.Time, "time", time.Minute, "of load and faults")
-	flags.IntVar(&opt.Nodes, "nodes", 3, "3 or 5")
-	flags.IntVar(&opt.Shards, "shards", 1, "1 or 2: a second one has as many nodes again")
-	flags.IntVar(&opt.Rate, "rate", 2000, "calls per second, of all clients together")
-	flags.StringVar(&opt.Dir, "dir", "", "an empty or absent directory for data, logs and pictures of illegal histories; by default a temporary one")
-	names := flags.String("faults", "", "only these, separated by commas")
-	flags.BoolVar(&opt.Netns, "netns", false, "Linux, root: each node in a network namespace of its own, for faults of packets (see --list)")
-	list := flags.Bool("list", false, "list the faults and end")
-	sims := flags.Int("sim", 0, "simulate this many seeds without processes, from --seed (or 1) on; all other flags but --mode are ignored")
-	flags.TextVar(&opt.Mode, "mode", sim.Any, "of the nodes: always, everysec, no (as in appendfsync), memory, or any, which the seed decides")
-	keep := flags.Bool("keep", false, "keep the directory also after PASS")
+	flags.Uint64Var(&opt.Seed, "seed", 0, "seed for the faults and the load; 0 chooses a random seed")
+	flags.DurationVar(&opt.Time, "time", time.Minute, "duration of the load and the faults")
+	flags.IntVar(&opt.Nodes, "nodes", 3, "number of nodes in each shard: 3 or 5")
+	flags.IntVar(&opt.Shards, "shards", 1, "number of shards: 1 or 2")
+	flags.IntVar(&opt.Rate, "rate", 2000, "total calls per second of all clients")
+	flags.StringVar(&opt.Dir, "dir", "", "empty or new directory for data, logs and diagrams (default: temporary)")
+	names := flags.String("faults", "", "comma-separated names of the faults to inject (default: all)")
+	flags.BoolVar(&opt.Netns, "netns", false, "use network namespaces to inject packet faults; needs Linux and root")
+	list := flags.Bool("list", false, "list the faults and exit")
+	sims := flags.Int("sim", 0, "simulate this many seeds, starting at --seed or 1; only --mode also applies")
+	flags.TextVar(&opt.Mode, "mode", sim.Any, "durability: always, everysec, no (as in appendfsync), memory or any")
+	keep := flags.Bool("keep", false, "keep the directory even after PASS")
 	if _, code := access.Arguments(flags, usage, args, func(words int) bool { return words == 0 }); code >= 0 {
 		return code
 	}
@@ -48,7 +45,8 @@ func Command(args []string) int {
 	}
 	if opt.Nodes != 3 && opt.Nodes != 5 || opt.Rate < 1 ||
 		opt.Shards < 1 || opt.Shards > 2 || opt.Shards == 2 && opt.Netns || *sims < 0 {
-		fmt.Fprintln(os.Stderr, "foxtail torture: 3 or 5 nodes, 1 shard or 2 (without --netns), and a rate above 0")
+		fmt.Fprintln(os.Stderr,
+			"foxtail torture: --nodes must be 3 or 5, --shards 1 or 2 (only 1 with --netns), and --rate above 0")
 		return access.ExitUsage
 	}
 	if *sims > 0 {

@@ -108,10 +108,10 @@ func (s *step) moveSlots() error {
 		switch {
 		case strings.Contains(v.Str, "are on shard"), strings.Contains(v.Str, "is on shard"), strings.Contains(v.Str, "is moving to"): // an earlier try has worked
 			return nil
-		case strings.Contains(v.Str, "is not cut"):
+		case strings.Contains(v.Str, "is not partitioned"):
 			_, err = process.Ask(s.nodes[0].Addr(), "FOXTAIL", "BALANCE", "CUT")
 			if err == nil {
-				err = errors.New("the database has just been cut")
+				err = errors.New("the database has just been partitioned")
 			}
 		}
 		return err

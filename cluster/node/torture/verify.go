@@ -95,6 +95,6 @@ func (r *run) summary() string {
 			longest, during = t.gap, name
 		}
 	}
-	return fmt.Sprintf("faults       %s\nunavailable  %v at most with a majority there (%s), %v without\n",
+	return fmt.Sprintf("faults       %s\nunavailable  %v at most with a quorum (%s), %v without\n",
 		strings.Join(parts, ", "), longest.Round(time.Millisecond), during, expected.Round(time.Millisecond))
 }

@@ -70,7 +70,7 @@ func (c *console) page(w http.ResponseWriter, _ *http.Request) {
 func (c *console) limited(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if c.mayScrape != nil && !c.mayScrape(r) {
-			fail(w, http.StatusForbidden, "The console needs a client certificate, as the port for clients does.")
+			fail(w, http.StatusForbidden, "The console requires a client certificate, as tls-port does.")
 			return
 		}
 		select {
@@ -78,7 +78,7 @@ func (c *console) limited(serve http.HandlerFunc) http.HandlerFunc {
 			defer func() { <-c.requests }()
 			serve(w, r)
 		default:
-			fail(w, http.StatusServiceUnavailable, "Too many pages ask at a time.")
+			fail(w, http.StatusServiceUnavailable, "Too many concurrent console requests. Try again.")
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (c *console) limited(serve http.HandlerFunc) http.HandlerFunc {
 // site may have led here.
 func (c *console) user(w http.ResponseWriter, r *http.Request) (l *login, ok bool) {
 	if l = c.logins.of(r); l == nil && !rest.IsOwnName(r.Host) {
-		fail(w, http.StatusUnauthorized, "Log in, or open this page by the address of the machine.")
+		fail(w, http.StatusUnauthorized, "Log in, or open this page by the IP address or host name of the node.")
 		return nil, false
 	}
 	return l, true
@@ -138,7 +138,7 @@ const clientsMax = 5000
 func (c *console) data(w http.ResponseWriter, r *http.Request) {
 	since, err := strconv.ParseInt(cmp.Or(r.FormValue("since"), "0"), 10, 64)
 	if err != nil || since < 0 {
-		fail(w, http.StatusBadRequest, "since is a time in seconds")
+		fail(w, http.StatusBadRequest, "since must be a Unix time in seconds")
 		return
 	}
 	login, ok := c.user(w, r)
@@ -244,10 +244,10 @@ func (c *console) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		ctx, cancel := context.WithTimeout(r.Context(), readyTime)
 		defer cancel()
 		if why := c.node.Ready(ctx); why != nil {
-			fail(w, http.StatusServiceUnavailable, "It is starting: "+reason(why)+".")
+			fail(w, http.StatusServiceUnavailable, "The node is starting: "+reason(why)+".")
 			return
 		}
-		fail(w, http.StatusServiceUnavailable, "It is starting.")
+		fail(w, http.StatusServiceUnavailable, "The node is starting.")
 	default:
 		fail(w, http.StatusForbidden, e.Error())
 	}
@@ -277,7 +277,7 @@ func (c *console) act(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.Header.Get("Foxtail-Token") != c.token || node == "" {
-		fail(w, http.StatusForbidden, "The page is from before the node's last start: load it again.")
+		fail(w, http.StatusForbidden, "The node has restarted since this page was loaded. Reload the page.")
 		return
 	}
 	user, ok := c.user(w, r)

@@ -153,7 +153,7 @@ func TestConsoleOfNodeThatDoesNotServe(t *testing.T) {
 func TestConsoleActions(t *testing.T) {
 	n := healthy()
 	b := newBrowser(t, n)
-	b.expect(403, "load it again", "POST", "/console/transfer node=n2", nil) // without the token
+	b.expect(403, "Reload the page", "POST", "/console/transfer node=n2", nil) // without the token
 	b.do("GET", "/console.json", nil)
 	n.ran = nil
 	b.expect(200, "", "POST", "/console/transfer node=n2", nil)

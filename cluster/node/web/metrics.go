@@ -47,7 +47,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			e.emit(r.name, r.help, r.kind, v)
 		}
 	}
-	e.emit("redis_up", "The node replies.", gauge, 1)
+	e.emit("redis_up", "1 if the node replies.", gauge, 1)
 	e.instance(info)
 	for _, code := range commonErrors {
 		info["errorstat_"+code] = cmp.Or(info["errorstat_"+code], "count=0")
@@ -56,7 +56,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		if command, ok := strings.CutPrefix(field, "cmdstat_"); ok {
 			e.command(command, pairs(info[field]), pairs(info["latency_percentiles_usec_"+command]))
 		} else if code, ok := strings.CutPrefix(field, "errorstat_"); ok {
-			e.emit("redis_errors_total", "Error replies by their first word.", counter, pairs(info[field])["count"], "err", code)
+			e.emit("redis_errors_total", "Error replies by prefix.", counter, pairs(info[field])["count"], "err", code)
 		}
 	}
 	config := e.config(c[1])
@@ -123,19 +123,23 @@ func (e emitter) instance(info map[string]string) {
 	for _, name := range []string{"role", "redis_version", "redis_build_id", "redis_mode", "os", "maxmemory_policy", "tcp_port", "run_id", "process_id", "master_replid"} {
 		labels = append(labels, name, info[name])
 	}
-	e.emit("redis_instance_info", "What the node is.", gauge, 1, labels...)
-	e.emit("foxtail_build_info", "The program.", gauge, 1, "version", info["foxtail_version"], "go_version", info["go_version"])
+	e.emit("redis_instance_info", "Always 1. The labels describe the node, as in redis_exporter.", gauge, 1, labels...)
+	e.emit("foxtail_build_info", "Always 1. The labels have the versions of Foxtail and Go.", gauge, 1, "version",
+		info["foxtail_version"], "go_version", info["go_version"])
 	if now, ok := number(info["server_time_usec"]); ok {
 		uptime, _ := number(info["uptime_in_seconds"])
-		e.emit("redis_start_time_seconds", "When the process started.", gauge, float64(int64(now/1e6-uptime)))
+		e.emit("redis_start_time_seconds", "Unix time at which the process started.", gauge,
+			float64(int64(now/1e6-uptime)))
 	}
 }
 
 func (e emitter) command(name string, calls, percentiles map[string]float64) {
 	e.emit("redis_commands_total", "Calls of a command.", counter, calls["calls"], "cmd", name)
-	e.emit("redis_commands_duration_seconds_total", "Time that they took.", counter, calls["usec"]/1e6, "cmd", name)
+	e.emit("redis_commands_duration_seconds_total", "Total execution time of a command.", counter, calls["usec"]/1e6,
+		"cmd", name)
 	e.emit("redis_commands_rejected_calls_total", "Calls that were refused before they ran.", counter, calls["rejected_calls"], "cmd", name)
-	e.emit("redis_commands_failed_calls_total", "Calls that ran and ended with an error.", counter, calls["failed_calls"], "cmd", name)
+	e.emit("redis_commands_failed_calls_total", "Calls that ran and returned an error.", counter, calls["failed_calls"],
+		"cmd", name)
 	quantiles := map[float64]float64{}
 	for p, usec := range percentiles {
 		if q, err := strconv.ParseFloat(strings.TrimPrefix(p, "p"), 64); err == nil {
@@ -143,7 +147,8 @@ func (e emitter) command(name string, calls, percentiles map[string]float64) {
 		}
 	}
 	if len(quantiles) > 0 {
-		desc := prometheus.NewDesc("redis_latency_percentiles_usec", "Percentiles of the time that a command takes.", []string{"cmd"}, nil)
+		desc := prometheus.NewDesc("redis_latency_percentiles_usec",
+			"Percentiles of the execution time of a command, in microseconds.", []string{"cmd"}, nil)
 		e.out <- prometheus.MustNewConstSummary(desc, uint64(calls["calls"]), calls["usec"], quantiles, name)
 	}
 }
@@ -161,7 +166,8 @@ func (e emitter) replyTimes(times map[string]float64) {
 			buckets[longest/1e6] = uint64(n)
 		}
 	}
-	desc := prometheus.NewDesc("foxtail_reply_duration_seconds", "Time from the arrival of a command to its reply, with the log, the disks and the other nodes.", nil, nil)
+	desc := prometheus.NewDesc("foxtail_reply_duration_seconds",
+		"Time from the arrival of a command to its reply, including replication and fsync.", nil, nil)
 	e.out <- prometheus.MustNewConstHistogram(desc, uint64(count), times["sum"]/1e6, buckets)
 }
 
@@ -180,11 +186,13 @@ func (e emitter) config(reply client.Value) map[string]string {
 	for ; len(limits) >= 4; limits = limits[4:] {
 		for i, limit := range []string{"hard", "soft"} {
 			if v, ok := number(limits[i+1]); ok {
-				e.emit("redis_config_client_output_buffer_limit_bytes", "Bytes of unread replies that a client may have.", gauge, v, "class", limits[0], "limit", limit)
+				e.emit("redis_config_client_output_buffer_limit_bytes", "Limit on the unread replies of a client.",
+					gauge, v, "class", limits[0], "limit", limit)
 			}
 		}
 		if v, ok := number(limits[3]); ok {
-			e.emit("redis_config_client_output_buffer_limit_overcome_seconds", "How long a client may be over the soft limit.", gauge, v, "class", limits[0], "limit", "soft")
+			e.emit("redis_config_client_output_buffer_limit_overcome_seconds",
+				"Time for which a client may exceed the soft limit.", gauge, v, "class", limits[0], "limit", "soft")
 		}
 	}
 	return config
@@ -200,10 +208,11 @@ func (e emitter) databases(info map[string]string, n int) {
 			continue
 		}
 		keys := pairs(text)
-		e.emit("redis_db_keys", "Keys of a database.", gauge, keys["keys"], "db", db)
-		e.emit("redis_db_keys_expiring", "Those with a TTL.", gauge, keys["expires"], "db", db)
+		e.emit("redis_db_keys", "Keys in a database.", gauge, keys["keys"], "db", db)
+		e.emit("redis_db_keys_expiring", "Keys with an expiry time in a database.", gauge, keys["expires"], "db", db)
 		if used {
-			e.emit("redis_db_avg_ttl_seconds", "The mean of their TTLs.", gauge, keys["avg_ttl"]/1000, "db", db)
+			e.emit("redis_db_avg_ttl_seconds", "Mean time to live of the keys that expire.", gauge,
+				keys["avg_ttl"]/1000, "db", db)
 		}
 	}
 }
@@ -214,8 +223,10 @@ func (e emitter) latency(latest client.Value) {
 			continue
 		}
 		name := event.Elems[0].Str
-		e.emit("redis_latency_spike_last", "When an event last took longer than latency-monitor-threshold.", gauge, float64(event.Elems[1].Int), "event_name", name)
-		e.emit("redis_latency_spike_duration_seconds", "How long it took.", gauge, float64(event.Elems[2].Int)/1000, "event_name", name)
+		e.emit("redis_latency_spike_last", "Unix time at which an event last exceeded latency-monitor-threshold.",
+			gauge, float64(event.Elems[1].Int), "event_name", name)
+		e.emit("redis_latency_spike_duration_seconds", "Duration of the last latency spike of an event.", gauge,
+			float64(event.Elems[2].Int)/1000, "event_name", name)
 	}
 }
 
@@ -227,15 +238,17 @@ func (e emitter) slowlog(exec client.Value) {
 	if calls := exec.Elems[1].Elems; len(calls) > 0 && len(calls[0].Elems) > 2 {
 		id, usec = calls[0].Elems[0].Int, calls[0].Elems[2].Int
 	}
-	e.emit("redis_slowlog_length", "Calls in this node's SLOWLOG.", gauge, float64(exec.Elems[0].Int))
-	e.emit("redis_slowlog_last_id", "ID of the last one.", gauge, float64(id))
-	e.emit("redis_last_slow_execution_duration_seconds", "Time that it took.", gauge, float64(usec)/1e6)
+	e.emit("redis_slowlog_length", "Entries in the slow log of this node.", gauge, float64(exec.Elems[0].Int))
+	e.emit("redis_slowlog_last_id", "ID of the last entry in the slow log.", gauge, float64(id))
+	e.emit("redis_last_slow_execution_duration_seconds", "Duration of the last command in the slow log.", gauge,
+		float64(usec)/1e6)
 }
 
 // raft shows what only a cluster of equal nodes has.
 func (e emitter) raft(info map[string]string) {
 	for _, role := range []string{"leader", "follower", "candidate", "learner"} {
-		e.emit("foxtail_raft_role", "1 for the role that this node has.", gauge, truth(info["raft_role"] == role), "role", role)
+		e.emit("foxtail_raft_role", "1 for the current Raft role of this node, 0 for the other roles.", gauge,
+			truth(info["raft_role"] == role), "role", role)
 	}
 	var shard []string // the first one has no label, as in a cluster without shards
 	if n, _ := number(info["raft_shard"]); n > 1 {
@@ -244,7 +257,8 @@ func (e emitter) raft(info map[string]string) {
 	e.emit("foxtail_raft_leader_known", "1 if the node knows a leader of its shard.", gauge,
 		truth(info["raft_leader"] != ""), shard...)
 	differs := strings.FieldsFunc(info["raft_state_differs"], func(r rune) bool { return r == ',' || r == ' ' })
-	e.emit("foxtail_state_differs", "Members whose data differs from that of the others; it must be 0.", gauge, float64(len(differs)))
+	e.emit("foxtail_state_differs", "Members whose data has diverged from the majority. "+
+		"Any value above 0 needs attention.", gauge, float64(len(differs)))
 	for i := 0; ; i++ {
 		text, ok := info["raft_peer"+strconv.Itoa(i)]
 		if !ok {
@@ -253,9 +267,11 @@ func (e emitter) raft(info map[string]string) {
 		_, addr, _ := strings.Cut(text, "addr=")
 		addr, _, _ = strings.Cut(addr, ",")
 		peer := pairs(text)
-		e.emit("foxtail_raft_peer_connected", "1 if this node has a link to another.", gauge, peer["active"], "peer", addr)
+		e.emit("foxtail_raft_peer_connected", "1 if this node has a peer connection to the other node.", gauge,
+			peer["active"], "peer", addr)
 		if lag, ok := peer["lag"]; ok { // known at the leader
-			e.emit("foxtail_raft_peer_lag", "Entries that another node is behind; the leader knows.", gauge, lag, "peer", addr)
+			e.emit("foxtail_raft_peer_lag", "Log entries by which the other node is behind. "+
+				"Only the leader reports the lag.", gauge, lag, "peer", addr)
 		}
 	}
 }
@@ -264,12 +280,17 @@ func (e emitter) raft(info map[string]string) {
 func (e emitter) replication(info map[string]string) {
 	if host := info["master_host"]; host != "" {
 		labels := []string{"master_host", host, "master_port", info["master_port"]}
-		e.emit("redis_master_link_up", "1 if any node has a connection to the server that REPLICAOF names.", gauge, truth(info["master_link_status"] == "up"), labels...)
+		e.emit("redis_master_link_up", "1 if any node is connected to the Redis primary that REPLICAOF names.", gauge,
+			truth(info["master_link_status"] == "up"), labels...)
 		e.fields(info, []row{
-			{field: "master_last_io_seconds_ago", name: "redis_master_last_io_seconds_ago", help: "Seconds since it has sent something; -1: unknown."},
-			{field: "master_sync_in_progress", name: "redis_master_sync_in_progress", help: "1 while a full copy of it is loaded."},
-			{field: "slave_repl_offset", name: "redis_slave_repl_offset", help: "Offset in its stream that is applied."},
-			{field: "slave_read_repl_offset", name: "redis_slave_read_repl_offset", help: "Offset that has come."},
+			{field: "master_last_io_seconds_ago", name: "redis_master_last_io_seconds_ago",
+				help: "Seconds since the Redis primary last sent data, or -1 if unknown."},
+			{field: "master_sync_in_progress", name: "redis_master_sync_in_progress",
+				help: "1 during a full synchronization from the Redis primary."},
+			{field: "slave_repl_offset", name: "redis_slave_repl_offset",
+				help: "Replication offset that has been applied."},
+			{field: "slave_read_repl_offset", name: "redis_slave_read_repl_offset",
+				help: "Replication offset that has been received."},
 		}, labels...)
 	}
 	for i := 0; ; i++ {
@@ -283,8 +304,10 @@ func (e emitter) replication(info map[string]string) {
 			words[name] = value
 		}
 		e.fields(words, []row{
-			{field: "offset", name: "redis_connected_slave_offset_bytes", help: "Offset that a replica has acknowledged."},
-			{field: "lag", name: "redis_connected_slave_lag_seconds", help: "Seconds since a replica has acknowledged something."},
+			{field: "offset", name: "redis_connected_slave_offset_bytes",
+				help: "Replication offset that a Redis replica has acknowledged."},
+			{field: "lag", name: "redis_connected_slave_lag_seconds",
+				help: "Seconds since the last acknowledgment from a Redis replica."},
 		}, "slave_ip", words["ip"], "slave_port", words["port"], "slave_state", words["state"])
 	}
 }

@@ -87,7 +87,7 @@ func (p *pages) ready(w http.ResponseWriter, r *http.Request) {
 
 func reason(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "the node is too busy to reply, or its disk is"
+		return "the node did not reply in time: its event loop or its disk is overloaded"
 	}
 	return err.Error()
 }
@@ -97,11 +97,11 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 	case p.scrapes <- struct{}{}:
 		defer func() { <-p.scrapes }()
 	default:
-		http.Error(w, "too many scrapes at a time", http.StatusServiceUnavailable)
+		http.Error(w, "too many concurrent scrapes", http.StatusServiceUnavailable)
 		return
 	}
 	if p.mayScrape != nil && !p.mayScrape(r) {
-		http.Error(w, "the metrics need a client certificate, as the port for clients does", http.StatusForbidden)
+		http.Error(w, "the metrics require a client certificate, as tls-port does", http.StatusForbidden)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), scrapeTime)
@@ -129,7 +129,8 @@ func (p *pages) metrics(w http.ResponseWriter, r *http.Request) {
 	registry.MustRegister(collector(replies[len(commands)-len(questions):]))
 	if disk, ok := p.node.(Disk); ok && disk.DiskBytes() > 0 {
 		size := prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "foxtail_disk_size_bytes", Help: "Bytes of the node's disk, or dir-quota if that is less.",
+			Name: "foxtail_disk_size_bytes",
+			Help: "Size of the disk that holds the data directory, or dir-quota if that is less.",
 		})
 		size.Set(float64(disk.DiskBytes()))
 		registry.MustRegister(size)

@@ -58,7 +58,7 @@ func TestDocumentsAreCopied(t *testing.T) {
 	file, address := filepath.Join(t.TempDir(), "dump.rdb"), "redis://"+from.Addr()
 	foxtail(t, 0, "export", "--from", from.Addr(), file)
 	imports(0, "keys: 2", file)
-	imports(1, `index "i" in database 0 is not there`, "--verify", address)
+	imports(1, `index "i" in database 0 is missing`, "--verify", address)
 	imports(0, "keys: 0; indexes: 1 (", "--indexes-only", address)
 	imports(0, "the same: 3", "--verify", address)
 	waitForText(t, "d:2", replyOf(to.Addr(), "FT.SEARCH", "other", "@n:[2 2]", "NOCONTENT"))

@@ -113,8 +113,8 @@ func TestImport(t *testing.T) {
 	if ttl := ask(n.Addr(), "TTL", "s1").Int; ttl < 900 || ttl > 1001 {
 		t.Errorf("a TTL is %d", ttl)
 	}
-	run("dump.rdb", "keys: 0; kept, as they were there already (--replace overwrites them): 1001")
-	run(aofIn(dir), "keys: 2; kept, as they were there already (--replace overwrites them): 1001")
+	run("dump.rdb", "keys: 0; kept, as they already exist (--replace overwrites them): 1001")
+	run(aofIn(dir), "keys: 2; kept, as they already exist (--replace overwrites them): 1001")
 	ask(n.Addr(), "FLUSHALL")
 	run(aofIn(dir), "commands: ")
 	if size := ask(n.Addr(), "DBSIZE").Int; size != 1003 {
@@ -127,7 +127,7 @@ func TestImport(t *testing.T) {
 	compare()
 	run("dump.rdb", "keys: 1001 (", "--replace") // with exact deadlines, which servers before 7.0 do not say
 	ask(n.Addr(), "RPUSH", "l7", "more")
-	run("dump.rdb", "key \"l7\" in database 0 has another value", "--verify")
+	run("dump.rdb", "key \"l7\" in database 0 has a different value", "--verify")
 
 	out := filepath.Join(dir, "out.rdb")
 	if said, err := child.Command(harness.Binary(t), "export", out, "--from", n.Addr()).CombinedOutput(); err != nil {
@@ -182,7 +182,7 @@ func TestClusterBeginsWithDataOfRedis(t *testing.T) {
 	second.Join = first.Addr()
 	second.Start()
 	second.WaitReady()
-	if got := get(second); got != "23" || !strings.Contains(second.Log(), "was not loaded") {
+	if got := get(second); got != "23" || !strings.Contains(second.Log(), "were not loaded") {
 		t.Errorf("a node that joins has %s, and says:\n%s", got, second.Log())
 	}
 

@@ -263,7 +263,7 @@ func (h *history) explain(cycle []int) error {
 	slices.Sort(kinds)
 	what := contradictions[strings.Join(kinds, " ")]
 	if what == "" {
-		what = fmt.Sprintf("%d transactions can't have happened one after the other", len(cycle))
+		what = fmt.Sprintf("%d transactions can't have happened in any serial order", len(cycle))
 	}
 	return fmt.Errorf("%s:%s", what, s.String())
 }

@@ -5,7 +5,7 @@ import "errors"
 // WaitMoves waits until nothing moves between shards, as a node sees it. Many parts take long, but none does.
 func WaitMoves(addr string) error {
 	for last := "none is known"; last != ""; {
-		err := Until("the moves go on", func() error {
+		err := Until("the moves continue", func() error {
 			v, err := Ask(addr, "FOXTAIL", "SHARDS")
 			if err == nil && v.IsError() {
 				err = errors.New(v.Str)

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// memberLog logs elections and membership changes. It names nodes by their client address, as foxtail status does.
+type memberLog struct {
+	cfg   *Config
+	id    *identity
+	meta  *meta
+	peers *peers
+}
+
+// address returns the client address of a node, or its number if this node does not know the address.
+func (l *memberLog) address(number uint64) string {
+	if number == l.id.Number {
+		return l.cfg.Announce.Client()
+	}
+	if r := l.meta.byNumber(number); r != nil {
+		return r.Addr.Client()
+	}
+	if p := l.peers.byNumber[number]; p != nil {
+		return p.addr.Client()
+	}
+	return fmt.Sprint("node ", number)
+}
+
+func groupName(group uint32) string {
+	if group == 0 {
+		return "metadata"
+	}
+	return fmt.Sprint("shard ", group)
+}
+
+// elected logs that this node has learned who leads a group in a term.
+func (l *memberLog) elected(group uint32, term, leader uint64) {
+	l.cfg.Log.Info("leader elected", "group", groupName(group), "leader", l.address(leader), "term", term)
+}
+
+// changed logs one line for each node whose role differs between two configurations of a group.
+func (l *memberLog) changed(group uint32, before, after *pb.ConfState) {
+	numbers := slices.Concat(before.GetVoters(), before.GetLearners(), before.GetLearnersNext(), after.GetVoters(),
+		after.GetLearners())
+	slices.Sort(numbers)
+	for _, number := range slices.Compact(numbers) {
+		var message string
+		switch was, is := targetRole(before, number), targetRole(after, number); {
+		case was == is:
+			continue
+		case was == "":
+			message = "member added as a " + is
+		case is == "":
+			message = "member removed"
+		case is == "voter":
+			message = "member promoted to voter"
+		default:
+			message = "member demoted to learner"
+		}
+		l.cfg.Log.Info(message, "group", groupName(group), "address", l.address(number), "voters",
+			len(after.GetVoters()))
+	}
+}
+
+// targetRole returns the role that a node has once a joint configuration has ended, or "" if the node has none.
+func targetRole(conf *pb.ConfState, number uint64) string {
+	switch {
+	case slices.Contains(conf.GetVoters(), number):
+		return "voter"
+	case slices.Contains(conf.GetLearners(), number), slices.Contains(conf.GetLearnersNext(), number):
+		return "learner"
+	}
+	return ""
+}

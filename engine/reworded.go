@@ -1,0 +1,45 @@
+package engine
+
+import "strings"
+
+// A script or ONCE can store an error that Apply produces, so the text of such an error is part of the replicated
+// state. The code has only the current texts. While a log of an older level is applied, Call.Err turns them back into
+// the texts of that level. To reword an error, change its literal and add a row to rewordings.
+
+// rewording is one change of an error text.
+type rewording struct {
+	level int // the first level with the text now
+	// prefix is empty if now and before are whole errors. Otherwise they are the ends of errors that start with prefix
+	// and have a variable middle.
+	prefix      string
+	now, before string
+}
+
+// rewordings lists the newest changes first, so that a text that changed twice is turned back step by step.
+var rewordings = []rewording{
+	{5, "", string(errSwapCut), "ERR database 0 is cut by slots, and can't be swapped"},
+	{5, "", string(ErrShared), "ERR users, settings, functions and scripts are the same on all shards, " +
+		"and change on the first one: not inside MULTI here"},
+}
+
+// atLevel returns the error in the words of a feature level.
+func (e Error) atLevel(level int) Error {
+	for _, r := range rewordings {
+		if level >= r.level {
+			break
+		}
+		start, ok := strings.CutSuffix(string(e), r.now)
+		if ok && (start == "") == (r.prefix == "") && strings.HasPrefix(start, r.prefix) {
+			e = Error(start + r.before)
+		}
+	}
+	return e
+}
+
+// Err replies with an error, in the words of the current feature level.
+func (c *Call) Err(e Error) {
+	if c.e != nil {
+		e = e.atLevel(c.e.entry.level)
+	}
+	c.Reply.Err(e)
+}
