@@ -231,7 +231,7 @@ func TestShardCommandsWithParts(t *testing.T) {
 		}
 	}
 	expect("FOXTAIL MOVE SLOTS 0-255 TO 2", "ERR database 0 is not partitioned")
-	expect("FOXTAIL BALANCE", "MGET (127.0.0.1:40000). Let")
+	expect("FOXTAIL BALANCE", "MGET (127.0.0.1:40000). Move")
 	expect("FOXTAIL BALANCE CUT DRYRUN",
 		"database 0 is partitioned by hash slot, as requested with CUT slots 8960-16383 from shard 1 to 2")
 	l.nodes[0].srv.table.find([]byte("mget")).crosses = ""

@@ -93,6 +93,7 @@ func link(heading string) string {
 }
 
 // inspect visits the syntax trees of the Go files that match the patterns, except tests.
+// A sum of string literals is visited as one node.
 func inspect(t *testing.T, visit func(path string, n ast.Node), patterns ...string) {
 	t.Helper()
 	for _, pattern := range patterns {
@@ -109,7 +110,7 @@ func inspect(t *testing.T, visit func(path string, n ast.Node), patterns ...stri
 				t.Fatal(err)
 			}
 			name := strings.TrimPrefix(filepath.ToSlash(path), root+"/")
-			ast.Inspect(f, func(n ast.Node) bool { visit(name, n); return true })
+			ast.Inspect(f, func(n ast.Node) bool { visit(name, n); return literal(n) == "" })
 		}
 	}
 }
