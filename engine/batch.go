@@ -11,7 +11,7 @@ import (
 //
 //	batch   = level op*
 //	op      = 1 command | 2 exec | 3 unblock | 4 absent | 6 admin | 7 as op | 8 op | 9 decide | 10 op |
-//	          12 evict | 13 follow | 14 move | 15 gap | 16 links | 17 limit op
+//	          12 evict | 13 follow | 14 move | 15 gap | 16 links | 17 limit op | 18 index
 //	command = db argc (length bytes){argc}
 //	exec    = db nwatch (db length bytes index){nwatch} ncommand command{ncommand}
 //	unblock = id mode
@@ -25,6 +25,7 @@ import (
 //	move    = what number db: a step of a database's way to another shard (move.go)
 //	links   = db length bytes id length bytes: edits for the vector set with this key and identity (links.go)
 //	limit   = bytes evicts: maxmemory for the rest of the batch (memory.go)
+//	index   = whether pending search indexes fit in memory (indexes_state.go)
 //	admin   = three lists of words: a change of users, settings, the feed or what shards share (admin.go)
 //
 // Numbers are unsigned varints. Apply fails for a higher level than it knows, and for an unknown kind of operation,

@@ -84,6 +84,8 @@ func (r *batchReader) changes(kind byte) (list []Change) {
 	case opLinks:
 		db, key, id, edits := r.links()
 		return []Change{{DB: shown(db), Args: [][]byte{key, edits}, Links: true, Set: id}}
+	case opIndex:
+		r.indexDecisions()
 	case opGap:
 	default:
 		r.fail(fmt.Sprintf("operation kind %d", kind))

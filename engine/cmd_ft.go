@@ -66,7 +66,7 @@ func unknownIndex([]byte) Error { return errUnknownIndex }
 func (c *Call) mayUse(def *definition, deletes bool) bool {
 	selectors, isLimited := c.selectors()
 	may := !isLimited || slices.ContainsFunc(selectors, func(s ACLSelector) bool {
-		return !slices.ContainsFunc(def.walk, func(prefix string) bool { return !s.prefixOK(prefix, deletes) })
+		return !slices.ContainsFunc(def.Prefixes, func(prefix string) bool { return !s.prefixOK(prefix, deletes) })
 	})
 	if !may {
 		c.Err(errIndexDenied)
@@ -128,7 +128,7 @@ func cmdFtCreate(c *Call) {
 	}
 	def := newDefinition(parsed)
 	if c.e.entry.level < 5 || c.mayCreate(def) {
-		c.changeCatalog(c.catalog().with(def))
+		c.changeCatalog(c.catalog().with(c.newIndex(def)))
 	}
 }
 
@@ -164,7 +164,7 @@ func cmdFtAlter(c *Call) {
 		c.Err(searchError(err))
 		return
 	}
-	c.changeCatalog(c.catalog().with(newDefinition(altered)))
+	c.changeCatalog(c.catalog().with(c.newIndex(newDefinition(altered))))
 }
 
 // hasFirstAdded reports whether the index has the first field that these arguments of FT.ALTER add.
@@ -186,10 +186,9 @@ func cmdFtDrop(c *Call) {
 	if def == nil {
 		return
 	}
-	if deletes {
-		c.deleteDocuments(def, c.e.data.numbers(c.db))
+	if !deletes || c.deleteDocuments(def, c.e.data.numbers(c.db)) {
+		c.changeCatalog(c.catalog().without(def.Name))
 	}
-	c.changeCatalog(c.catalog().without(def.Name))
 }
 
 // readDrop returns the index that the command drops, and whether its documents go, too. If def is nil, it has replied.
@@ -236,10 +235,14 @@ func (c *Command) DeletesDocuments(args [][]byte) bool {
 }
 
 // deleteDocuments deletes the keys that an index has in some keyspaces, in their order. The entry may be suspended
-// after each of them.
-func (c *Call) deleteDocuments(def *definition, numbers []int) {
+// after each of them. If ok is false, it has replied that the index does not fit, so its documents are unknown.
+func (c *Call) deleteDocuments(def *definition, numbers []int) (ok bool) {
 	ix, selected := &c.e.indexes, c.db
-	c.completeIndex(def, numbers)
+	c.charge(ix.buildPrice(def, numbers))
+	if _, ok = c.completeIndex(def, numbers); !ok {
+		return false
+	}
+	position, _ := c.catalog().position(def.Name)
 	for _, number := range numbers {
 		b := ix.at(number, def)
 		if b == nil {
@@ -247,13 +250,14 @@ func (c *Call) deleteDocuments(def *definition, numbers []int) {
 		}
 		// An empty index follows the deletions faster. It is built again if the definition stays.
 		documents := b.index
-		*b = *newBuiltIndex(b.def, b.space)
+		ix.restart(number, position)
 		c.db = number
 		for _, prefix := range def.walk {
 			c.deleteWithPrefix([]byte(prefix), documents.HasDocument)
 		}
 	}
 	c.db = selected
+	return true
 }
 
 // deleteWithPrefix deletes the keys with a prefix for which goes returns true.

@@ -74,12 +74,17 @@ func (f *indexFigures) add(other indexFigures) {
 }
 
 // figures returns those of an index in some keyspaces. In Apply it is completed first (X3). A read builds one slice, so
-// that a small index is never seen unfinished.
-func (c *Call) figures(def *definition, numbers []int) (sum indexFigures) {
+// that a small index is never seen unfinished. If ok is false, it has replied that the index does not fit.
+func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok bool) {
 	ix := &c.e.indexes
-	if c.applying || ix.frozen {
-		c.completeIndex(def, numbers)
-	} else {
+	switch {
+	case def.state == indexFailed:
+	case c.applying || ix.frozen:
+		c.charge(ix.buildPrice(def, numbers))
+		if _, ok = c.completeIndex(def, numbers); !ok {
+			return sum, false
+		}
+	default:
 		ix.advance(def, numbers)
 	}
 	for _, number := range numbers {
@@ -99,14 +104,16 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures) {
 		}
 		sum.add(f)
 	}
-	return sum
+	return sum, true
 }
 
 var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).priced(searchPrice).visiting(visitInfo)
 
 func cmdFtInfo(c *Call) {
 	if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
-		replyInfo(c.Reply, def, c.figures(def, c.e.data.numbers(c.db)))
+		if f, ok := c.figures(def, c.e.data.numbers(c.db)); ok {
+			replyInfo(c.Reply, def, f)
+		}
 	}
 }
 
@@ -161,8 +168,16 @@ func replyInfo(r Reply, def *definition, f indexFigures) {
 	}
 	replyTree(r, append(info,
 		"dialect_stats", search.Map{"dialect_1", zero, "dialect_2", zero, "dialect_3", zero, "dialect_4", zero},
-		"Index Errors", append(indexErrors(f), "background indexing status", "OK"),
+		"Index Errors", append(indexErrors(f), "background indexing status", def.buildStatus()),
 		"field statistics", fields))
+}
+
+// buildStatus has the words of Redis.
+func (d *definition) buildStatus() string {
+	if d.state == indexFailed {
+		return "OOM failure"
+	}
+	return "OK"
 }
 
 func indexErrors(f indexFigures) search.Map {

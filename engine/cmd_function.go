@@ -337,7 +337,7 @@ func cmdFunctionRestore(c *Call) {
 	if !c.e.shared.mayChange(c.Reply) {
 		return
 	}
-	c.e.scripts.libraries, c.e.scripts.functions = next.libraries, next.functions
+	c.e.scripts.libraries, c.e.scripts.functions, c.e.scripts.libraryBytes = next.libraries, next.functions, -1
 	c.sendsFunctions()
 	c.OK()
 }

@@ -139,7 +139,9 @@ func cmdScriptLoad(c *Call) {
 		c.Err(fault)
 		return
 	}
-	if c.e.shared.mayChange(c.Reply) {
+	// As in Redis, a script loads in full memory, since it may be needed to delete keys. The ceiling still holds.
+	_, isKnown := c.e.scripts.body(script.sha)
+	if (isKnown || c.fits(max(len(script.source), growthMin))) && c.e.shared.mayChange(c.Reply) {
 		c.e.scripts.load(script.sha, script.source)
 		c.BulkString(script.sha)
 	}

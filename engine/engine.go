@@ -80,6 +80,7 @@ type Engine struct {
 	expiry    expiry
 	eviction  evictor
 	Links     Links
+	Builds    Builds
 	stats     counters
 	promises  promises
 	pauses    pauses
@@ -157,8 +158,9 @@ func (e *Engine) connect() {
 		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks, &e.moves.copies},
 		copies: catalogCopies{entry: &e.entry, data: &e.data, source: &e.source, indexes: &e.indexes},
 	}
-	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events}
+	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events, memory: &e.memory, pauses: &e.pauses}
 	e.indexes.countWork(e)
+	e.Builds = Builds{&e.indexes}
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
@@ -171,7 +173,7 @@ func (e *Engine) connect() {
 	e.Links = Links{opt: &e.opt, entry: &e.entry, data: &e.data, stats: &e.stats, pauses: &e.pauses}
 	e.promises = promises{entry: &e.entry}
 	e.meter = meter{entry: &e.entry, long: &e.long}
-	e.memory = memory{entry: &e.entry, data: &e.data, blocked: &e.blocked, indexes: &e.indexes}
+	e.memory = memory{entry: &e.entry, data: &e.data, blocked: &e.blocked, indexes: &e.indexes, scripts: &e.scripts}
 	e.scripting = scripting{scripts: &e.scripts}
 	e.onceRun = onceRun{once: &e.once, promises: &e.promises}
 	e.prefetched = prefetched{data: &e.data}
@@ -272,6 +274,8 @@ func (e *Engine) applyOp(r *batchReader, sink Sink, op int) {
 		e.moves.apply(r, sink, op)
 	case opGap:
 		e.changes.applyGap()
+	case opIndex:
+		e.indexes.applyDecisions(r, sink.Reply(op))
 	case opLinks:
 		e.Links.apply(r, sink, op)
 	default:

@@ -23,6 +23,10 @@ type indexes struct {
 	used   bool // a database has a definition
 	frozen bool // this is a ReadView, whose keys and time never change
 
+	isNeeded   bool // a command needs the index that is being built, so the build stops at no limit
+	needsPause bool // a build has stopped before a large document
+	pausing    bool // Builds.Continue runs
+
 	noted    []notedKey // changed, and not indexed anew yet
 	keys     []byte     // their names
 	document document   // used again for each key
@@ -37,6 +41,8 @@ type indexes struct {
 	entry  *currentEntry
 	data   *dataset
 	events *events
+	memory *memory
+	pauses *pauses
 }
 
 type notedKey struct {
@@ -50,7 +56,7 @@ type notedKey struct {
 // a session runs between two operations.
 func (ix *indexes) countWork(e *Engine) {
 	ix.work = func(steps int) {
-		if e.entry.index > e.entry.applied && !e.promises.serving && e.reads.call.Reply == nil {
+		if ix.pausing || e.entry.index > e.entry.applied && !e.promises.serving && e.reads.call.Reply == nil {
 			e.pauses.did(steps)
 		}
 	}
@@ -141,6 +147,7 @@ func (k keyspaceIndexes) adapted(space *keyspace.Space, cat *catalog) keyspaceIn
 	}
 	for _, def := range cat.all() {
 		if i, found := k.catalog.position(def.Name); found && k.space == space && def.equals(k.list[i].def) {
+			k.list[i].def = def // it may be in another state
 			next.list = append(next.list, k.list[i])
 		} else {
 			next.list = append(next.list, newBuiltIndex(def, space))

@@ -3,8 +3,6 @@ package engine
 import (
 	"bytes"
 	"math"
-	"runtime"
-	"sync"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/search"
@@ -24,6 +22,9 @@ const (
 	buildBytes = 96
 )
 
+// largeDocument is the size of a document, times the fields of an index, that takes too long for one slice.
+const largeDocument = 128 << 10
+
 // builtIndex is the index of one definition for one keyspace, and how far it is built.
 type builtIndex struct {
 	def   *definition
@@ -33,6 +34,8 @@ type builtIndex struct {
 	prefixes []string // that the walk has not finished
 	next     []byte   // where it goes on
 	walked   int      // keys
+
+	stoppedBy MemoryLimit // under this limit, the walk has come to a document that does not fit
 
 	due dueKeys
 }
@@ -95,15 +98,19 @@ func (d *dueKeys) noteFields(key []byte, h *value.Hash, nowMs int64) {
 	d.again[string(key)], d.againMs = next, min(d.againMs, next)
 }
 
-// build goes on for so many steps. It returns those that are left, which are more than 0 if the index is complete.
+// build continues for so many steps. It returns the steps that are left, which are more than 0 if the index is complete.
 func (ix *indexes) build(b *builtIndex, steps int) (left int) {
+	if !ix.frozen { // else what was walked has the time of the view, and the rest was complete
+		steps = ix.hideDue(b, steps)
+	}
+	return ix.walk(b, steps)
+}
+
+// hideDue takes what is past its deadline out of an index, for so many steps, and returns the steps that are left.
+func (ix *indexes) hideDue(b *builtIndex, steps int) (left int) {
 	nowMs := ix.entry.clockMs
 	if nowMs < b.due.hidMs { // the clock was set back
 		*b = *newBuiltIndex(b.def, b.space)
-	}
-	steps = b.walk(b.space, steps, nowMs, &ix.document)
-	if ix.frozen { // what was walked has the time of the view, and the rest was complete
-		return steps
 	}
 	takeDue := func(rec record) bool {
 		b.due.hidMs = nowMs
@@ -131,23 +138,26 @@ func (b *builtIndex) take(rec record, nowMs int64, doc *document) (steps int) {
 	return 1 + min(rec.Size()/buildBytes, buildSteps)
 }
 
-// walk goes on through the keys for so many steps, and returns those that are left.
-func (b *builtIndex) walk(space *keyspace.Space, steps int, nowMs int64, doc *document) (left int) {
+// walk continues through the keys for so many steps, and returns the steps that are left.
+func (ix *indexes) walk(b *builtIndex, steps int) (left int) {
 	for len(b.prefixes) > 0 && steps > 0 {
 		prefix, isDone := []byte(b.prefixes[0]), true
 		if bytes.Compare(b.next, prefix) < 0 {
 			b.next = prefix
 		}
-		space.Range(b.next, nil, false, func(rec record) bool {
+		b.space.Range(b.next, nil, false, func(rec record) bool {
 			if !bytes.HasPrefix(rec.Key(), prefix) {
 				return false
+			}
+			if steps > 0 && b.isLarge(rec) && ix.stopsBefore(b, rec) {
+				steps = 0
 			}
 			if isDone = steps > 0; !isDone {
 				b.next = bytes.Clone(rec.Key())
 				return false
 			}
 			b.walked++
-			steps -= b.take(rec, nowMs, doc)
+			steps -= b.take(rec, ix.entry.clockMs, &ix.document)
 			return true
 		})
 		if isDone {
@@ -157,40 +167,31 @@ func (b *builtIndex) walk(space *keyspace.Space, steps int, nowMs int64, doc *do
 	return steps
 }
 
-// buildAll completes all indexes without a pause, as many at a time as there are processors. REQUIRES: nothing has been
-// built.
-func (ix *indexes) buildAll() {
-	var walks sync.WaitGroup
-	processors := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for number := range ix.data.used {
-		list := ix.of(number)
-		if len(list) == 0 {
-			continue
-		}
-		keys := ix.data.dbs[number].space.Snapshot() // the space itself takes one reader only
-		defer keys.Release()
-		for _, b := range list {
-			processors <- struct{}{}
-			walks.Go(func() {
-				b.fill(keys.View(), ix.entry.clockMs)
-				<-processors
-			})
-		}
-		ix.data.dbs[number].indexes.bytes = -1
-	}
-	walks.Wait()
-	for ix.maintain() { // what is past its deadline
-	}
+func (b *builtIndex) isLarge(rec record) bool {
+	return rec.Size() > largeDocument/max(len(b.def.Fields), 1) && value.TypeOf(rec) == b.def.keyType
 }
 
-// fill is the whole walk of a new index. It changes nothing but b.
-func (b *builtIndex) fill(space *keyspace.Space, nowMs int64) {
-	var doc document
-	b.index.Fill(func() {
-		for len(b.prefixes) > 0 {
-			b.walk(space, math.MaxInt, nowMs, &doc)
-		}
-	})
+// stopsBefore reports whether a build outside an entry must not take a large document now: nothing can yield here, or
+// the document may not fit.
+func (ix *indexes) stopsBefore(b *builtIndex, rec record) bool {
+	limit := ix.memory.ownLimit
+	switch {
+	case ix.isNeeded:
+		return false
+	case ix.pauses.pause != nil && !ix.pausing:
+		ix.needsPause = true
+		return true
+	case limit.Bytes > 0 && b.def.isPending() && ix.growthBy(b.def, rec) > b.def.bound(limit)-ix.memory.used():
+		b.stoppedBy = limit
+		return true
+	}
+	return false
+}
+
+// isHeld reports whether the build of a pending index has reached the limit of this node, and waits for a decision.
+func (ix *indexes) isHeld(b *builtIndex) bool {
+	limit := ix.memory.ownLimit
+	return limit.Bytes > 0 && b.def.isPending() && (b.stoppedBy == limit || ix.memory.used() > b.def.bound(limit))
 }
 
 // takeAgain calls take for the hashes of which another field has passed its deadline, until it returns false.
@@ -217,7 +218,7 @@ func (ix *indexes) isComplete(b *builtIndex) bool {
 	switch {
 	case len(b.prefixes) > 0:
 		return false
-	case ix.frozen:
+	case ix.frozen, b.def.state == indexFailed:
 		return true
 	case nowMs < d.hidMs, len(d.again) > 0 && d.againMs <= nowMs:
 		return false
@@ -238,12 +239,12 @@ func (ix *indexes) maintain() (more bool) {
 	ix.updateNoted(nil)
 	steps := ix.slice()
 	for number := range ix.data.used {
-		for _, b := range ix.unsettled(number) {
-			if ix.isComplete(b) {
+		for i, b := range ix.unsettled(number) {
+			if ix.isComplete(b) || ix.isHeld(b) {
 				continue
 			}
-			ix.data.dbs[number].indexes.bytes = -1
-			if steps = ix.build(b, steps); steps <= 0 {
+			steps = ix.build(b, steps)
+			if ix.data.dbs[number].indexes.touch(i); steps <= 0 {
 				return true
 			}
 		}
@@ -257,7 +258,11 @@ func (ix *indexes) advance(def *definition, numbers []int) (complete bool) {
 	steps := ix.slice()
 	for _, number := range numbers {
 		if b := ix.at(number, def); b != nil && !ix.isComplete(b) {
-			if steps = ix.build(b, steps); !ix.isComplete(b) {
+			if !ix.isNeeded && ix.isHeld(b) {
+				return false
+			}
+			steps = ix.build(b, steps)
+			if ix.at(number, def); !ix.isComplete(b) { // its memory may have been counted during a suspension
 				return false
 			}
 		}
@@ -265,10 +270,17 @@ func (ix *indexes) advance(def *definition, numbers []int) (complete bool) {
 	return true
 }
 
-// completeIndex returns the complete indexes of a definition for some keyspaces. If ok is false, that takes too long
-// for this read, and the handler must return without a reply.
+// completeIndex returns the complete indexes of a definition for some keyspaces. If ok is false, the handler must return:
+// it has replied that the index does not fit, or the build takes too long for this read.
 func (c *Call) completeIndex(def *definition, numbers []int) (parts []*search.Index, ok bool) {
 	ix := &c.e.indexes
+	ix.isNeeded = !c.tooSlowSearch(math.MaxInt)
+	defer func() { ix.isNeeded = false }()
+	c.long = false
+	if def.state == indexFailed || c.applying && c.e.memory.active && def.isPending() && !c.buildWithin(def, numbers) {
+		c.Err(errIndexNoRoom)
+		return nil, false
+	}
 	for !ix.advance(def, numbers) {
 		if c.tooSlowSearch(math.MaxInt) {
 			return nil, false
@@ -278,13 +290,16 @@ func (c *Call) completeIndex(def *definition, numbers []int) (parts []*search.In
 	return ix.parts(def, numbers), true
 }
 
-// buildPrice bounds the work of completing an index. How far this node has come must not show in it (X3).
-func (ix *indexes) buildPrice(def *definition, numbers []int) int {
-	return 0
+// buildPrice bounds the work of completing an index. How far this node has come must not show in it (X3), so the price
+// is that of all keys until the log has accepted the index.
+func (ix *indexes) buildPrice(def *definition, numbers []int) (price int) {
+	for _, number := range numbers {
+		if space := ix.data.dbs[number].space; space != nil && def.isPending() {
+			price += cost(space.DataBytes()/buildBytes, len(def.Fields))
+		}
+	}
+	return price
 }
-
-// accounted returns what the indexes add to accounted memory.
-func (ix *indexes) accounted() int { return 0 }
 
 // tooSlowSearch is tooSlow, but also for the script of a read, which then runs again through the log.
 func (c *Call) tooSlowSearch(steps int) bool {

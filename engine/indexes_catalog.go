@@ -33,6 +33,7 @@ const (
 type definition struct {
 	*search.Definition
 
+	state   indexState
 	encoded []byte // n argument{n}
 	keyType value.Type
 	walk    []string        // the prefixes in order, without those that begin with another one
@@ -76,7 +77,7 @@ func pathOrNil(text string) *jsondoc.Path {
 func isJSONPath(text string) bool { return pathOrNil(text) != nil }
 
 func (d *definition) equals(other *definition) bool {
-	return d == other || bytes.Equal(d.encoded, other.encoded)
+	return d == other || bytes.Equal(d.encoded, other.encoded) && (d.state == indexFailed) == (other.state == indexFailed)
 }
 
 func (cat *catalog) all() []*definition {
@@ -239,6 +240,7 @@ func (s *Snapshot) writeCatalogs(b *blockWriter) {
 	if dst != nil {
 		b.block(blockCatalogs, dst, nil)
 	}
+	s.writeIndexStates(b)
 }
 
 // restore reads the block of the catalogs, if b is at one.
@@ -255,4 +257,5 @@ func (ix *indexes) restore(b *blockReader) {
 		ix.data.dbs[db].catalog = readCatalog(&d)
 	}
 	b.next()
+	ix.restoreStates(b)
 }

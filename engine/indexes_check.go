@@ -9,9 +9,11 @@ import (
 // as long as building does. Don't call it during Apply.
 func CheckIndexes(e *Engine) error {
 	ix := &e.indexes
+	ix.isNeeded = true
+	defer func() { ix.isNeeded = false }()
 	for number := range e.data.dbs {
 		for _, b := range ix.of(number) {
-			if !ix.isComplete(b) {
+			if !ix.isComplete(b) || b.def.state == indexFailed {
 				continue
 			}
 			fresh := newBuiltIndex(b.def, b.space)

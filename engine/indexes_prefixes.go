@@ -82,6 +82,9 @@ type derived struct {
 
 	counted *catalog // for which bytes holds
 	bytes   int
+
+	listed  *catalog // for which pending holds
+	pending []int
 }
 
 // derivedOf returns what is derived for a database or part.

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// Several indexes of the same keys are built at the same time, and follow changes afterwards.
-func TestRestoreBuildsIndexesTogether(t *testing.T) {
+// Several indexes of the same keys are built after a restore, and follow changes afterwards.
+func TestIndexesAreBuiltAfterRestore(t *testing.T) {
 	n := newSearchNode(t)
 	for i := range 3 {
 		n.want(fmt.Sprint("FT.CREATE h", i, " ", hashSchema), "+OK")
@@ -23,6 +23,8 @@ func TestRestoreBuildsIndexesTogether(t *testing.T) {
 	}
 	n.fillHashes(2000)
 	n.e = mustRestore(t, n.snapshotBytes())
+	for n.e.Maintain(16) {
+	}
 	for _, count := range []int{2000, 2500} {
 		if n.e.indexes.maintain() {
 			t.Error("an index is not complete")

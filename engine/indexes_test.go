@@ -232,8 +232,13 @@ func TestIndexesFollowTheKeys(t *testing.T) {
 		if b, err = Restore(slow, bytes.NewReader(state)); err != nil {
 			t.Fatal(err)
 		}
-		if b.indexes.maintain() || b.MemoryUsed() != a.e.MemoryUsed() {
-			t.Fatalf("a restored engine still builds, or has %d bytes, not %d", b.MemoryUsed(), a.e.MemoryUsed())
+		if b.memory.accounted() != a.e.memory.accounted() {
+			t.Fatalf("a restored engine accounts for %d bytes, not %d", b.memory.accounted(), a.e.memory.accounted())
+		}
+		for b.indexes.maintain() {
+		}
+		if b.MemoryUsed() != a.e.MemoryUsed() {
+			t.Fatalf("a restored engine has %d bytes, not %d", b.MemoryUsed(), a.e.MemoryUsed())
 		}
 	}
 	if hits == 0 {

@@ -2,8 +2,8 @@ package engine
 
 import "slices"
 
-// Accounted memory is a function of the logical state: the keys by their lengths, the blocked calls, the definitions
-// of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every node and after a
+// Accounted memory is a function of the logical state: the keys by their lengths, the blocked calls, loaded scripts,
+// the definitions of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every node and after a
 // restart, so from level 5 on it decides -OOM inside an entry. A batch brings the limit along, because nodes may learn
 // of a new maxmemory or container at different times.
 //
@@ -72,6 +72,7 @@ type memory struct {
 	data    *dataset
 	blocked *blockedCalls
 	indexes *indexes
+	scripts *scriptStore
 }
 
 // OnDiscard sets a function that is called when the whole of the current operation is undone, with its events and
@@ -83,11 +84,16 @@ func (e *Engine) SetLimit(l MemoryLimit) { e.memory.ownLimit = l }
 
 // accounted returns the accounted memory. In Apply, the entry may be suspended while indexes are completed.
 func (m *memory) accounted() int {
-	n := m.blocked.bytes + m.data.memoryUsed()
+	n := m.blocked.bytes + m.data.memoryUsed() + m.scripts.bytes()
 	if m.indexes.used {
 		n += m.indexes.accounted()
 	}
 	return n
+}
+
+// used returns the accounted memory and the pending indexes, as far as this node has built its indexes.
+func (m *memory) used() int {
+	return m.blocked.bytes + m.data.memoryUsed() + m.scripts.bytes() + m.indexes.bytes()
 }
 
 // room returns how many bytes are left below the ceiling.
@@ -177,12 +183,23 @@ func (c *Call) peek(key []byte) (rec record, found bool) {
 
 // admitsIndexing prices what a write adds to search indexes, in work and in memory. If it returns false, it has replied.
 func (m *memory) admitsIndexing(c *Call) bool {
-	if !m.indexes.used || c.cmd.Flags&Write == 0 || !c.metered && !m.active {
+	if !m.indexes.used || c.cmd.Flags&Write == 0 {
+		return true
+	}
+	if c.metered {
+		c.charge(indexingPrice(c))
+	}
+	if !m.active {
 		return true
 	}
 	growth := indexGrowth(c)
-	c.charge(growth / indexBytesPerPrice)
-	return c.fits(growth)
+	if !c.fits(growth) {
+		return false
+	}
+	if growth > 0 {
+		m.indexes.shed(growth, nil)
+	}
+	return true
 }
 
 // plan is what is known of a transaction before it runs.

@@ -33,8 +33,6 @@ const (
 	// readScriptWorkMax is how much work the commands of a read-only script may do on the event loop, where nothing can
 	// yield. A script that needs more runs again through the log.
 	readScriptWorkMax = 16 * ShortRead
-	// indexBytesPerPrice is how many bytes of index maintenance are one unit of a price.
-	indexBytesPerPrice = 16
 )
 
 const (

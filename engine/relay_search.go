@@ -12,14 +12,12 @@ import (
 // The visitors of relayed commands (relay.go). Each joins what this shard has with what those before it have found, so
 // that the last one replies as a shard with all keys would.
 
-func visitDrop(c *Call, v *visit) bool {
-	c.deleteDocuments(v.def, v.numbers)
-	return true
-}
+func visitDrop(c *Call, v *visit) bool { return c.deleteDocuments(v.def, v.numbers) }
 
 func visitInfo(c *Call, v *visit) bool {
-	sum, before := c.figures(v.def, v.numbers), indexFigures{}
-	if !c.readFound(v, before.read) {
+	var before indexFigures
+	sum, ok := c.figures(v.def, v.numbers)
+	if !ok || !c.readFound(v, before.read) {
 		return false
 	}
 	if sum.add(before); v.isLast {

@@ -16,18 +16,10 @@ import (
 // ErrSnapshot is wrapped by every error about a snapshot's bytes.
 var ErrSnapshot = errors.New("snapshot can't be read")
 
-// Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any
-// goroutine. The search indexes of the engine are complete.
+// Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any goroutine. The search
+// indexes are built later, by Maintain or by the first command that needs one. So an index that takes long, or does not
+// fit, cannot keep a node from starting.
 func Restore(opt Options, r io.Reader) (*Engine, error) {
-	e, err := restoreState(opt, r)
-	if err == nil && e.indexes.used {
-		e.indexes.buildAll()
-	}
-	return e, err
-}
-
-// restoreState is Restore without building the search indexes.
-func restoreState(opt Options, r io.Reader) (*Engine, error) {
 	opt.NoDatabases = false // the snapshot says which there are
 	e := New(opt)
 	b := &blockReader{r: r}

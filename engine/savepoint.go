@@ -103,7 +103,8 @@ func (e *Engine) restore(p *savepoint) {
 	e.indexes.noted, e.indexes.keys = nil, nil
 	for i := range p.dbs {
 		if d := &p.dbs[i]; d.space != nil {
-			e.data.dbs[d.number].indexes.bytes = -1
+			k := &e.data.dbs[d.number].indexes
+			k.bytes, k.settledMs = -1, 0 // an index may have been emptied since
 			d.rollback(&e.indexes, &e.pauses)
 		}
 	}

@@ -113,9 +113,9 @@ func savingAndRestoring(t *testing.T, r *rand.Rand, e *Engine) func(op int) {
 
 func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	n := newSearchNode(t)
-	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
 	n.run("FT.CREATE h " + hashSchema)
 	n.fillHashes(5000)
+	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
 	for n.e.Maintain(16) {
 	}
 	index := n.e.indexes.of(0)[0]

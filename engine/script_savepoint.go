@@ -30,7 +30,7 @@ func (s *scriptStore) rollback(p *scriptSavepoint) {
 		undo()
 	}
 	j.undo = slices.Delete(j.undo, p.changes, len(j.undo))
-	s.libraries, s.functions, j.shared = p.libraries, p.functions, true
+	s.libraries, s.functions, s.libraryBytes, j.shared = p.libraries, p.functions, -1, true
 }
 
 // release ends a savepoint, and all later ones.
@@ -62,7 +62,9 @@ func (s *scriptStore) beforeChange(sha string) {
 // insertAfter caches a script after another one in its list; nil: at the front.
 func (s *scriptStore) insertAfter(script, previous *storedScript) {
 	list := s.loaded
-	if !script.loaded {
+	if script.loaded {
+		s.loadedBytes += len(script.body) + scriptOverhead
+	} else {
 		list = s.evals
 		s.evalBytes += len(script.body)
 	}
@@ -78,9 +80,9 @@ func (s *scriptStore) beforeFlush() {
 	if s.journal.savepoints == 0 {
 		return
 	}
-	bySHA, evals, loaded, evalBytes := s.bySHA, s.evals, s.loaded, s.evalBytes
+	bySHA, evals, loaded, evalBytes, loadedBytes := s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes
 	s.journal.undo = append(s.journal.undo, func() {
-		s.bySHA, s.evals, s.loaded, s.evalBytes = bySHA, evals, loaded, evalBytes
+		s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes = bySHA, evals, loaded, evalBytes, loadedBytes
 	})
 }
 

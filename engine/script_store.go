@@ -15,6 +15,8 @@ type scriptStore struct {
 	// are too many. loaded has those of SCRIPT LOAD in their order, which stay until SCRIPT FLUSH.
 	evals, loaded *linked.List
 	evalBytes     int
+	loadedBytes   int // with scriptOverhead for each
+	libraryBytes  int // likewise; -1: to be counted
 
 	libraries map[string]*library
 	functions map[string]*library // by name in lower case
@@ -47,11 +49,26 @@ func (s *scriptStore) init() {
 func (s *scriptStore) flushScripts() {
 	s.beforeFlush()
 	s.bySHA = map[string]*linked.Element{}
-	s.evals, s.loaded, s.evalBytes = linked.New(), linked.New(), 0
+	s.evals, s.loaded, s.evalBytes, s.loadedBytes = linked.New(), linked.New(), 0, 0
 }
 
 func (s *scriptStore) flushLibraries() {
-	s.libraries, s.functions = map[string]*library{}, map[string]*library{}
+	s.libraries, s.functions, s.libraryBytes = map[string]*library{}, map[string]*library{}, 0
+}
+
+// scriptOverhead is about the memory of a script or function beside its text.
+const scriptOverhead = 256
+
+// bytes returns the memory of the scripts and libraries that stay until they are flushed. Those of EVAL have a bound of
+// their own.
+func (s *scriptStore) bytes() int {
+	if s.libraryBytes < 0 {
+		s.libraryBytes = 0
+		for _, l := range s.libraries {
+			s.libraryBytes += len(l.code) + len(l.functions)*scriptOverhead
+		}
+	}
+	return s.loadedBytes + s.libraryBytes
 }
 
 func (s *scriptStore) body(sha string) (string, bool) {
@@ -96,6 +113,7 @@ func (s *scriptStore) load(sha, body string) {
 	s.beforeChange(sha)
 	s.remove(sha)
 	s.bySHA[sha] = s.loaded.PushBack(&storedScript{sha: sha, body: body, loaded: true})
+	s.loadedBytes += len(body) + scriptOverhead
 }
 
 // remove removes a script, if it is cached.
@@ -107,6 +125,7 @@ func (s *scriptStore) remove(sha string) {
 	delete(s.bySHA, sha)
 	if old := el.Value.(*storedScript); old.loaded {
 		s.loaded.Remove(el)
+		s.loadedBytes -= len(old.body) + scriptOverhead
 	} else {
 		s.evals.Remove(el)
 		s.evalBytes -= len(old.body)
@@ -116,7 +135,7 @@ func (s *scriptStore) remove(sha string) {
 // addLibrary stores a library. REQUIRES: its name and those of its functions are free.
 func (s *scriptStore) addLibrary(l *library) {
 	s.unshareLibraries()
-	s.libraries[l.name] = l
+	s.libraries[l.name], s.libraryBytes = l, -1
 	for _, f := range l.functions {
 		s.functions[strings.ToLower(f.Name)] = l
 	}
@@ -125,6 +144,7 @@ func (s *scriptStore) addLibrary(l *library) {
 func (s *scriptStore) removeLibrary(l *library) {
 	s.unshareLibraries()
 	delete(s.libraries, l.name)
+	s.libraryBytes = -1
 	for _, f := range l.functions {
 		delete(s.functions, strings.ToLower(f.Name))
 	}

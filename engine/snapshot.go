@@ -12,7 +12,7 @@ import (
 // The form of a snapshot, version 1:
 //
 //	snapshot = "FOXTAIL" version header [waits waiters*] [users] [settings] [following] [feed] [shared] [ownership]
-//	           [locks] [once] [changestreams] [catalogs] (database keys*)* [scripts] end
+//	           [locks] [once] [changestreams] [catalogs [indexstates]] (database keys*)* [scripts] end
 //	block    = kind length(8) payload crc(4)
 //	header   = applied term clock seed(4*8) nmarks (index ms){nmarks} ndb swappedAt{ndb} [level micros]
 //	database = number keys deletions

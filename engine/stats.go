@@ -190,10 +190,9 @@ func (s *scriptStore) stats() ScriptStats {
 // ResetStats zeroes the counters (CONFIG RESETSTAT).
 func (e *Engine) ResetStats() { e.stats = counters{writes: e.stats.writes} }
 
-// MemoryUsed is compared with maxmemory. A session does this before it proposes a command
-// with DenyOOM, because each replica must apply what is in the log, however much memory it
-// has.
-func (e *Engine) MemoryUsed() int { return e.blocked.bytes + e.data.memoryUsed() + e.indexes.bytes() }
+// MemoryUsed is compared with maxmemory. A session does this before it proposes a command with DenyOOM, so that a
+// refusal needs no entry. Inside an entry, only accounted memory counts (memory.go).
+func (e *Engine) MemoryUsed() int { return e.memory.used() }
 
 func (ds *dataset) memoryUsed() (n int) {
 	for db := range ds.used {

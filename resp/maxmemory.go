@@ -16,6 +16,7 @@ type maxMemory struct {
 	usedBell   *turn.Bell
 
 	evicting  bool // an eviction is proposed
+	deciding  bool // decisions on indexes are proposed
 	isFull    bool // writes that need memory are refused
 	container int  // bytes of the smallest container that a node runs in; 0: none has a limit
 	stall     stall
@@ -152,9 +153,30 @@ func (x *maxMemory) checkContainers() {
 	}
 }
 
-// EvictKeys removes keys if memory is above maxmemory. It is called at the leader in each turn, so that
-// memory exceeds the limit only by what arrives while an entry is under way.
+// decideIndexes proposes whether the pending search indexes fit, as far as this node's builds show it.
+func (x *maxMemory) decideIndexes(w *writes) {
+	decisions := x.engine().Builds.Decide()
+	if len(decisions) == 0 {
+		return
+	}
+	x.deciding = true
+	w.batch.enc.DecideIndexes(decisions)
+	w.own(func(failed bool) {
+		x.deciding = false
+		if d := decisions[len(decisions)-1]; !failed && !d.Fits {
+			x.log.Warn("the search index does not fit in maxmemory, so its build has failed and its queries get -OOM; "+
+				"raise maxmemory or free memory, then drop the index and create it again",
+				"index", d.Name, "db", d.DB, "maxmemory", x.lim.maxMemory)
+		}
+	})
+}
+
+// EvictKeys removes keys if memory is above maxmemory, and decides whether new search indexes fit. It is called at the
+// leader in each turn, so that memory exceeds the limit only by what arrives while an entry is under way.
 func (s *Server) EvictKeys() {
+	if s.lim.maxMemory > 0 && !s.memory.deciding && s.writes.mayRetry() {
+		s.memory.decideIndexes(&s.writes)
+	}
 	if s.lim.maxMemory == 0 || s.memory.evicting || s.lim.eviction.By == engine.EvictNone || !s.writes.mayRetry() {
 		return
 	}

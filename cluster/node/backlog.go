@@ -100,7 +100,7 @@ func (m *machine) goOn() error {
 func (m *machine) work(yield func(struct{}) bool) {
 	defer func() {
 		r := recover()
-		if r != nil && r != (unwound{}) {
+		if r != nil && r != (unwound{}) && m.entry.Index != indexSlice.Index {
 			_, command := m.engine.Running()
 			m.watch.panicked(command)
 		}
@@ -113,22 +113,31 @@ func (m *machine) work(yield func(struct{}) bool) {
 		}
 	}()
 	m.yield = yield
-	quick := quickCommands
-	if m.mustStop != nil {
-		quick = 1
-	}
-	m.engine.OnPause(quick, m.pause)
-	m.engine.OnLong(m.budget, m.decide)
+	m.hookEngine()
 	for more := true; more; more = yield(struct{}{}) {
-		m.watch.begin(&m.entry)
-		m.err = m.applyNow(&m.entry)
-		m.watch.end()
+		if m.entry.Index == indexSlice.Index {
+			m.engine.Builds.Continue()
+		} else {
+			m.watch.begin(&m.entry)
+			m.err = m.applyNow(&m.entry)
+			m.watch.end()
+		}
 		m.entry, m.running = cluster.Entry{}, false
 		if m.suspended {
 			m.suspended = false
 			m.core.server.EntryDone()
 		}
 	}
+}
+
+// hookEngine lets the engine suspend its work, and ask for verdicts.
+func (m *machine) hookEngine() {
+	quick := quickCommands
+	if m.mustStop != nil {
+		quick = 1
+	}
+	m.engine.OnPause(quick, m.pause)
+	m.engine.OnLong(m.budget, m.decide)
 }
 
 // unwound is the panic that ends an entry of which nothing is left.
@@ -218,7 +227,7 @@ func (m *machine) catchUp() error {
 
 // offerState calls the function of AfterEntry if e, the entry that began last, has ended.
 func (m *machine) offerState(e cluster.Entry) {
-	if m.afterEntry == nil || m.running {
+	if m.afterEntry == nil || m.running || e.Index == indexSlice.Index {
 		return
 	}
 	if ended := e; m.afterEntry(&ended) { // the copy keeps e off the heap when nobody waits

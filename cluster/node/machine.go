@@ -137,8 +137,20 @@ func (m *machine) maintain() (more bool) {
 	if m.isBehind() {
 		return m.mayGoOn()
 	}
-	return m.engine.Maintain(maintainBudget)
+	if m.resume == nil {
+		m.hookEngine() // so that an index build leaves large documents to the coroutine
+	}
+	more = m.engine.Maintain(maintainBudget)
+	if m.engine.Builds.NeedPause() {
+		m.beginSlice()
+		_ = m.begin(indexSlice) // only entries fail
+	}
+	return more || m.isBehind()
 }
+
+// indexSlice stands in the coroutine for a slice of an index build with a large document, which is suspended like an
+// entry. No entry has its index.
+var indexSlice = cluster.Entry{}
 
 // reload writes a snapshot of the state and replaces the state by it (DEBUG RELOAD).
 func (m *machine) reload() error {

@@ -21,8 +21,8 @@ var inEngine = []Mistake{
 		{"engine", "Call.completeIndex", `!ix.advance(def, numbers)`, `false`},
 	}},
 	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
-		{"engine", "Restore", `e.indexes.buildAll()`,
-			`for _, b := range e.indexes.of(0) { b.prefixes = nil }; e.indexes.buildAll()`},
+		{"engine", "Restore", `e.events.setObserved()`,
+			`e.events.setObserved(); for _, b := range e.indexes.of(0) { b.prefixes = nil }`},
 	}},
 	{"index-lost-in-move", false, "the query", []change{
 		{"engine", "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},
