@@ -99,7 +99,7 @@ func TestWords(t *testing.T) {
 		"two zones":        {lines(up+"availability_zone=a", up+"availability_zone=b", up+"availability_zone=b"), Warning, "Working, but zone b has 2 of 3 votes", []string{"If the zone fails", "REMOVE id3"}},
 		"clients":          {lines(up+"connected_clients=95 maxclients=100", up, up), Warning, "Working, but fox1 has nearly all the connections it takes", []string{"maxclients 200"}},
 		"cut off":          {lines(up, up+"unreached=fox3.example.org:6379", up), Warning, "Working, but fox2 and fox3 can't reach each other", []string{"Other nodes reach both"}},
-		"source lost":      {lines(up+"master_host=redis1 master_port=6379 master_link_status=down master_link_error=refused", up, up), Warning, "Working, but the cluster can't follow redis1:6379", []string{"refused.", "REPLICAOF NO ONE", "-READONLY"}},
+		"source lost":      {lines(up+"master_host=redis1 master_port=6379 master_link_status=down master_link_error=refused", up, up), Warning, "Working, but the cluster can't follow redis1:6379", []string{"refused.", "REPLICAOF NO WAIT", "-READONLY"}},
 		"set aside":        {lines(up, up+"aside_dir=/data/history-1 aside_first=310 aside_last=457", up), Warning, "Working, but fox2 had writes that no other node has", []string{"entries 310 to 457", "foxtail log /data/history-1", "3 of 3 up, any one may fail"}},
 		"on no shard":      {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure, "Database 3 is on no shard", []string{"FOXTAIL SHARDS"}},
 		"shard lost":       {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure, "Shard 2 has lost all its data", []string{"FOXTAIL ABANDON SHARD 2"}},

@@ -285,7 +285,7 @@ func sourceLost(v *view) []Trouble {
 		Steps: []Step{
 			{Text: "If replication does not resume once the reason is gone, replace this cluster's data by a new copy:",
 				Command: cli(v.host, "REPLICAOF "+f["master_host"]+" "+f["master_port"])},
-			{Text: "To go on without that server, and take writes:", Command: cli(v.host, "REPLICAOF NO ONE")},
+			{Text: "To go on without that server, and take writes:", Command: cli(v.host, "REPLICAOF NO WAIT")},
 		},
 	}}
 }
