@@ -41,7 +41,10 @@
 //	settings       settings.go      the directives that all nodes share
 //	scriptStore    script_store.go  cached scripts and libraries
 //	scripting      script_run.go    compiled programs and their machines
-//	longScripts    long.go          asks the node about scripts that may never end
+//	longScripts    long.go          asks the node for verdicts on long scripts and commands (verdicts.go)
+//	meter          meter.go         adds up the prices of an entry, and lets a verdict end an expensive command
+//	memory         memory.go        decides -OOM inside an entry by accounted memory
+//	Builds         indexes_state.go says whether a pending search index fits, and builds large documents
 //	locks          cmd_lock.go      locks whose tokens only rise
 //	promises       promise.go       holds back the reply that gives a lock until that is on disk
 //	once           once*.go         keeps replies, so that a command that comes again does not run again
@@ -58,7 +61,8 @@
 //  1. a row in the cmd_ file of its family: name, arity, flags, handler, keys, and the level from
 //     which on it exists (level.go);
 //  2. the handler below it, func cmdName(c *Call), which replies exactly once, and calls Notify for each key that it
-//     has changed;
+//     has changed. If its work or memory can exceed the size of its arguments, it also calls charge, did and fits
+//     (see below);
 //  3. an entry in commands.txt: syntax line, a sentence, "since" line;
 //  4. a few lines in a session script in testdata.
 //
@@ -68,6 +72,18 @@
 // A feature with state beside the keys is a new component: a field of Engine, a line in connect, and a block of the
 // snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If the state goes with a database, the component implements
 // belongings; if a script can change it, it is in the savepoint. Unused, it may cost a command one check at most.
+//
+// # Bounded work and memory
+//
+// Every node repeats the cost of an entry, and repeats it again at a restart. So no command may take unbounded time or
+// memory, whatever its arguments and the data are:
+//
+//   - Call.did counts steps, at least once a millisecond. The entry yields there, so that PING and heartbeats continue.
+//   - Call.charge, or Call.tooSlow in a read, states a price that bounds the work. An expensive command waits for a
+//     verdict in the log, so SCRIPT KILL and a query's time limit can end it on all nodes alike (meter.go).
+//   - Call.fits prices memory before a command multiplies its input (memory.go).
+//
+// A test sends amplifying requests to every row of the table, and measures CPU time and heap from outside these meters.
 //
 // # Blocked calls
 //
@@ -89,21 +105,20 @@
 // # Search indexes
 //
 // The definitions of a database's indexes are state (indexes_catalog.go); the indexes are not. Each node derives them
-// from its keys: Restore at once, Maintain in slices, and Apply when a command needs one. They follow the events of
-// each command, so a handler does nothing for them but Notify. indexes.go has the invariants.
+// from its keys: Maintain in slices, and Apply when a command needs one. They follow the events of each command, so a
+// handler does nothing for them but Notify. indexes.go has the invariants, and indexes_state.go those of memory.
 //
 // An index leaves out keys and fields that are past their deadline, even while they are still there. A query could
 // skip them instead, but it would have to know deadlines for its total, for its scores and on a ReadView, which has no
 // order of deadlines.
 //
 // How many steps a query takes depends on the history of its index. So steps decide only whether it runs on a ReadView,
-// or when an entry is suspended. A script pays by the number of keys, and TIMEOUT needs the clock of a ReadView.
+// or when an entry is suspended. TIMEOUT uses the clock of a ReadView, or inside an entry a verdict of the leader.
 //
 // # Threads
 //
 // One goroutine calls all methods, with two exceptions: a Snapshot is written and a
-// ReadView is read on other goroutines while later entries are applied. Only Restore starts
-// goroutines, which build search indexes and end before it returns.
+// ReadView is read on other goroutines while later entries are applied. The engine starts no goroutine.
 //
 // # Invariants
 //

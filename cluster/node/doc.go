@@ -60,7 +60,7 @@
 //
 // Its tasks:
 //
-//	verdict.go        scripts without an end
+//	verdict.go        verdicts on long scripts, commands and queries
 //	pipes.go          sessions at nodes of other shards
 //	move.go           databases go to other shards
 //	settle.go         a shard and group 0 agree where databases are
