@@ -114,7 +114,7 @@ func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
 		clone := r.x.obj.Clone()
 		s.putSide(&l, h, r)
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.elementMs = clone, clone.Bytes(), r.x.elementMs
+		x.obj, x.bytes, x.elementMs = clone, sizeOf(clone), r.x.elementMs
 		s.sides.objects += x.bytes
 		r = s.store(hash, &l, h, r)
 	}

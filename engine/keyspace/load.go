@@ -55,7 +55,7 @@ func (b *loader) add(it *Item) {
 		l.sideFlags = flagObject
 		s.putSide(&l, 0, Record{})
 		x := s.sides.entries[l.side]
-		x.obj, x.bytes, x.elementMs = it.Object, it.Object.Bytes(), elementMs(it.Object)
+		x.obj, x.bytes, x.elementMs = it.Object, sizeOf(it.Object), elementMs(it.Object)
 		s.sides.objects += x.bytes
 		if needsWork(it.Object) {
 			s.unfinished.add(string(it.Key))

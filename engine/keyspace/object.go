@@ -13,6 +13,22 @@ type Object interface {
 	Bytes() int
 }
 
+// Padded is an Object that takes memory beyond Bytes. Replies show Bytes, which therefore never changes its formula. The
+// padding counts only for Record.Size and DataBytes.
+type Padded interface {
+	Object
+	// Padding must follow from the state that a snapshot has, and be O(1).
+	Padding() int
+}
+
+// sizeOf returns the memory that an object counts for.
+func sizeOf(obj Object) int {
+	if p, ok := obj.(Padded); ok {
+		return p.Bytes() + p.Padding()
+	}
+	return obj.Bytes()
+}
+
 // SetOptions says how a value is stored.
 type SetOptions struct {
 	Type         uint8  // 4 bits; 0 is the string

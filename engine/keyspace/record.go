@@ -130,7 +130,7 @@ func (r Record) Size() int {
 	}
 	n := recordOverhead + len(r.Key()) + len(r.Value())
 	if r.x.obj != nil {
-		n += r.x.obj.Bytes()
+		n += sideOverhead + sizeOf(r.x.obj)
 	}
 	return n
 }
@@ -140,7 +140,11 @@ func (r Record) settledSize() int {
 	if r.b[0]&flagSide == 0 {
 		return r.Size()
 	}
-	return recordOverhead + len(r.Key()) + len(r.Value()) + r.x.bytes
+	n := recordOverhead + len(r.Key()) + len(r.Value())
+	if r.x.obj != nil {
+		n += sideOverhead + r.x.bytes
+	}
+	return n
 }
 
 func (r Record) sideID() uint32 {

@@ -90,7 +90,7 @@ func (s *Space) recountDirty() {
 			continue
 		}
 		x.dirty = false
-		n := x.obj.Bytes()
+		n := sizeOf(x.obj)
 		s.data += n - x.bytes
 		s.sides.objects += n - x.bytes
 		if x.bytes = n; first > 0 {

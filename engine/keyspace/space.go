@@ -167,7 +167,7 @@ func (s *Space) SetObject(key []byte, obj Object, o SetOptions) {
 	l.sideFlags = flagObject
 	s.putSide(&l, h, r)
 	x := s.sides.entries[l.side]
-	x.obj, x.bytes, x.elementMs = obj, obj.Bytes(), elementMs(obj)
+	x.obj, x.bytes, x.elementMs = obj, sizeOf(obj), elementMs(obj)
 	s.sides.objects += x.bytes
 	s.noteUnfinished(s.store(hash, &l, h, r).Key(), obj)
 	s.markDirty(x)

@@ -50,7 +50,7 @@ const (
 	segmentJoin     = 32  // two halves with fewer entries together become one
 	depthMax        = 26  // of the 32 bits of a hash
 	entryInlineMax  = 512 // longer entries lie outside of data
-	segmentDeadFree = 256 // dead bytes that are never worth a rewrite
+	segmentDeadFree = 128 // dead bytes that are never worth a rewrite
 )
 
 func newFieldTable(seed *[4]uint64) *fieldTable {
@@ -230,11 +230,14 @@ func (s *segment) forget(offset uint32) {
 	s.dead += s.entrySize(offset)
 }
 
-// tidy rewrites data when half of it is dead.
+// tidy rewrites data when a quarter of it is dead, and index when most of it is unused.
 func (s *segment) tidy() {
-	if s.dead > segmentDeadFree && 2*s.dead > len(s.data) {
-		s.data = s.pack(make([]byte, 0, len(s.data)-s.dead+64))
+	if live := len(s.data) - s.dead; s.dead > segmentDeadFree && 3*s.dead > live {
+		s.data = s.pack(make([]byte, 0, live+live/8+32))
 		s.dead = 0
+	}
+	if n := len(s.index); cap(s.index) > 2*n+8 {
+		s.index = append(make([]uint64, 0, n+n/4+2), s.index...)
 	}
 }
 
@@ -348,7 +351,7 @@ func (t *fieldTable) join(hash uint32) bool {
 	if low.depth != high.depth || len(low.index)+len(high.index) >= segmentJoin {
 		return false
 	}
-	both := &segment{token: t.token, depth: low.depth - 1, index: make([]uint64, 0, segmentMax*3/4)}
+	both := &segment{token: t.token, depth: low.depth - 1, index: make([]uint64, 0, segmentJoin)}
 	for _, s := range [2]*segment{low, high} {
 		for _, x := range s.index {
 			both.index = append(both.index, x>>32<<32|uint64(both.take(s, uint32(x))))

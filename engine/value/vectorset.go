@@ -19,6 +19,8 @@ const (
 	// its bytes: its end in a block, its place in a leaf, and the room that these have left.
 	vectorSetOverhead = 512
 	nameOverhead      = 11
+	// vectorSetPadding is what the first pages of a set take beyond that.
+	vectorSetPadding = 256
 )
 
 // VectorSet has elements with a name, a vector and maybe attributes. Its Index gives each a slot, by which the names
@@ -54,6 +56,14 @@ func (s *VectorSet) Bytes() int {
 	return n
 }
 
+// Padding implements keyspace.Padded. It counts what free slots take beside used ones: all names of a block have their
+// ends in it.
+func (s *VectorSet) Padding() int {
+	const bytesPerEnd = 4
+	free := s.index.Slots() - s.Len()
+	return vectorSetPadding + s.index.SpareBytes() + bytesPerEnd*min(free, (namesPerBlock-1)*s.Len())
+}
+
 // NeedsWork implements keyspace.Unfinished.
 func (s *VectorSet) NeedsWork() bool { return s.index.NeedsWork() }
 
@@ -86,6 +96,9 @@ func (s *VectorSet) Slot(name []byte) (slot uint32, found bool) { return s.names
 
 // Name returns the name of an element, to be read until the next change of s.
 func (s *VectorSet) Name(slot uint32) []byte { return s.names.names.get(slot) }
+
+// NameBytes returns the length of all names.
+func (s *VectorSet) NameBytes() int { return s.names.bytes }
 
 // Attributes returns those of an element; "" if it has none.
 func (s *VectorSet) Attributes(slot uint32) string { return s.attributes.Get(slot) }

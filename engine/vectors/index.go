@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
 )
 
 const (
@@ -139,6 +141,17 @@ func (x *Index) Bytes() int64 {
 	if x.isLinking {
 		list := 4*int64(x.layers[0].width) + 8/listsPerPage
 		n += int64(x.used.count) * (list + list>>levelBits)
+	}
+	return n
+}
+
+// SpareBytes bounds the memory that free slots take, which Bytes leaves out. A slot shares its group of signs and its
+// page of lists with its neighbours, and these stay as long as one of them is used.
+func (x *Index) SpareBytes() int {
+	used, free := x.used.count, int(x.slots)-x.used.count
+	n := min(free+kernel.Group-1, (kernel.Group-1)*used) * 8 * x.store.signs.words
+	if x.isLinking {
+		n += min(free, (listsPerPage-1)*used) * 4 * int(x.layers[0].width)
 	}
 	return n
 }
