@@ -6,7 +6,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-var _ = command("dump", 2, ReadOnly|CatKeyspace, cmdDump, KeyAt(1, KeyRO|KeyAccess)).walksKeys(2)
+var _ = command("dump", 2, ReadOnly|CatKeyspace, cmdDump, KeyAt(1, KeyRO|KeyAccess)).walksKeys(2).
+	multiplies(dumpsVectorSet)
 
 func cmdDump(c *Call) {
 	rec, found := c.find(c.Args[1])
@@ -14,20 +15,57 @@ func cmdDump(c *Call) {
 		c.Null()
 		return
 	}
-	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet {
-		if !c.tooSlowSearch(s.RDBSteps()) {
-			c.Bulk(value.AppendRDBVectorSet(nil, s, true, c.did))
-		}
+	steps, meter := value.RDBSteps(rec), value.RDBMeter{Work: c.did}
+	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet && (c.tooSlowSearch(steps) || !c.fits(s.RDBBytes())) {
 		return
 	}
-	if c.tooSlow(rec.Size() / bytesPerStep) {
+	if c.tooSlow(steps) {
 		return
 	}
 	if s, isStream := rec.Object().(*value.Stream); isStream && c.e.entry.level >= 4 {
-		c.Bulk(value.AppendRDBStream(nil, s))
+		c.Bulk(meter.AppendStream(nil, s))
 		return
 	}
-	c.Bulk(value.AppendRDB(nil, rec))
+	c.Bulk(meter.Append(nil, rec))
+}
+
+// dumpsVectorSet reports whether DUMP can take much more memory than its key has.
+func dumpsVectorSet(c *Call) bool {
+	rec, found := c.peek(c.Args[1])
+	return found && value.TypeOf(rec) == value.TypeVectorSet
+}
+
+// payloadPrice prices a payload while it is read, since only reading shows how much the payload stands for.
+type payloadPrice struct {
+	c       *Call
+	unpaid  int
+	refused bool // the reply is -OOM
+}
+
+func (p *payloadPrice) meter() value.RDBMeter { return value.RDBMeter{Work: p.work, Fits: p.fits} }
+
+func (p *payloadPrice) work(steps int) {
+	if p.unpaid += steps; p.unpaid >= priceMin {
+		p.c.charge(p.unpaid)
+		p.unpaid = 0
+	}
+	p.c.did(steps)
+}
+
+func (p *payloadPrice) fits(bytes int) bool {
+	p.refused = !p.c.fits(bytes)
+	return !p.refused
+}
+
+// previewMeter is for reading a payload before RESTORE runs. It neither replies nor ends the command: if the value does
+// not fit, reading fails, and RESTORE finds out why.
+func previewMeter(c *Call) value.RDBMeter {
+	meter := value.RDBMeter{Work: c.e.indexes.work}
+	if m := &c.e.memory; m.active {
+		room := m.room()
+		meter.Fits = func(bytes int) bool { return bytes < growthMin || bytes <= room }
+	}
+	return meter
 }
 
 type restoreOptions struct {
@@ -71,8 +109,10 @@ func (c *Call) restoreOptions() (o restoreOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("restore", -4, Write|DenyOOM|CatKeyspace|CatDangerous, (*Call).restore, KeyAt(1, KeyOW|KeyUpdate))
-var _ = command("restore-asking", -4, Write|DenyOOM|Asking|CatKeyspace|CatDangerous, (*Call).restore, KeyAt(1, KeyOW|KeyUpdate))
+var _ = command("restore", -4, Write|DenyOOM|CatKeyspace|CatDangerous, (*Call).restore,
+	KeyAt(1, KeyOW|KeyUpdate)).multiplies(nil)
+var _ = command("restore-asking", -4, Write|DenyOOM|Asking|CatKeyspace|CatDangerous, (*Call).restore,
+	KeyAt(1, KeyOW|KeyUpdate)).multiplies(nil)
 
 func (c *Call) restore() {
 	o, ok := c.restoreOptions()
@@ -96,7 +136,8 @@ func (c *Call) restore() {
 	if ttl > 0 && !o.absolute {
 		ttl += min(c.nowMs, math.MaxInt64-ttl)
 	}
-	p, version, ok := value.OpenRDB(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
+	price := payloadPrice{c: c}
+	p, version, ok := price.meter().Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
 	if !ok {
 		c.Err("ERR DUMP payload version or checksum are wrong")
 		return
@@ -105,11 +146,19 @@ func (c *Call) restore() {
 		c.Err("ERR Bad data format: there are no sets whose members expire here")
 		return
 	}
-	v, ok := readPayload(c, p, version)
+	v, ok := readPayload(c, price.meter(), p, version)
 	if !ok {
-		c.badPayload(p, version)
+		if !price.refused {
+			c.badPayload(p, version)
+		}
 		return
 	}
+	storeRestored(c, v, ttl, exists)
+}
+
+// storeRestored stores the value of RESTORE, unless it has expired, and replies. ttl is a time, or 0.
+func storeRestored(c *Call, v value.Stored, ttl int64, exists bool) {
+	key := c.Args[1]
 	if exists {
 		defer c.blessAgain(key, c.isBlessed(key))
 		c.Delete(key)
@@ -137,14 +186,11 @@ func (c *Call) restore() {
 }
 
 // readPayload reads a value from OpenRDB, if the level has its type.
-func readPayload(c *Call, p []byte, version uint16) (v value.Stored, ok bool) {
-	switch isVectorSet := value.IsVectorSetRDB(p); {
-	case c.e.entry.level < 4 && (isVectorSet || value.IsJSONRDB(p)):
+func readPayload(c *Call, meter value.RDBMeter, p []byte, version uint16) (v value.Stored, ok bool) {
+	if c.e.entry.level < 4 && (value.IsVectorSetRDB(p) || value.IsJSONRDB(p)) {
 		return v, false
-	case isVectorSet:
-		return c.work().ReadRDBVectorSet(p, c.e.opt.StringBytesMax, c.did)
 	}
-	return c.work().ReadRDB(p, version, c.e.opt.StringBytesMax)
+	return meter.Read(c.work(), p, version, c.e.opt.StringBytesMax)
 }
 
 // saveRestored stores a collection that comes from a payload or a file.

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -131,14 +132,22 @@ func resized(buf *[]float32, n int) []float32 {
 	return *buf
 }
 
-// project returns v.vector after the projection of a set.
+// productsPerStep is how many numbers of a matrix are multiplied in the time for an element.
+const productsPerStep = 256
+
+// projectionSteps returns the work of a projection beyond that of reading the vector. Only a matrix that came with a
+// payload takes any.
+func projectionSteps(p *vectors.Projection) int { return len(p.Matrix()) / productsPerStep }
+
+// project returns v.vector after the projection of a set. REQUIRES: the handler has neither replied nor written.
 func (v *vectorCall) project(p *vectors.Projection) ([]float32, Error) {
 	if len(v.vector) != p.In() {
 		return nil, Error(fmt.Sprintf("ERR Input dimension mismatch for projection - got %d but projection expects %d",
 			len(v.vector), p.In()))
 	}
+	v.charge(projectionSteps(p))
 	var err error
-	if v.reduced, err = p.Apply(v.reduced[:0], v.vector); err != nil {
+	if v.reduced, err = p.ApplyWith(v.reduced[:0], v.vector, func(n int) { v.did(1 + n/productsPerStep) }); err != nil {
 		return nil, errVector
 	}
 	return v.reduced, ""
@@ -236,7 +245,8 @@ func (v *vectorCall) newSet(o *vectorAdd) (*value.VectorSet, Error) {
 	return value.NewVectorSet(newVectorSetID(v.Call), options, p), ""
 }
 
-var vaddRow = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim()
+var vaddRow = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim().
+	multiplies(addsManyFields)
 
 func cmdVadd(v *vectorCall) Error {
 	o, fault := v.parseAdd()
@@ -262,6 +272,11 @@ func cmdVadd(v *vectorCall) Error {
 			return fault
 		}
 	}
+	steps := len(v.vector)/componentsPerStep + len(o.attributes)/elementBytes
+	moved := keptAttributeBytes(s, o.name) / elementBytes
+	if v.charge(moved); !v.fits(columnGrowth(o.attributes)) {
+		return ""
+	}
 	if !isNewKey {
 		s = v.edit()
 	}
@@ -276,10 +291,41 @@ func cmdVadd(v *vectorCall) Error {
 	if isNewKey {
 		v.PutObject(v.Args[1], value.TypeVectorSet, 0, s)
 	}
-	v.spent = len(v.vector)/componentsPerStep + len(o.attributes)/elementBytes
+	v.spent = steps
 	v.Notify(NotifyModule, "vadd", v.Args[1])
+	v.did(steps + moved)
 	v.Bool(isNew)
 	return ""
+}
+
+// keptAttributeBytes returns the length of the attributes that move to another slot when an element gets a new vector.
+// It spares the lookup in a set whose attributes are too small to have a price.
+func keptAttributeBytes(s *value.VectorSet, name []byte) int {
+	if s.Columns().Bytes() >= priceMin*elementBytes {
+		if slot, found := s.Slot(name); found {
+			return len(s.Attributes(slot))
+		}
+	}
+	return 0
+}
+
+// columnGrowth bounds the memory that attributes with many fields take beyond their text: each field may start a column.
+func columnGrowth(attributes []byte) int {
+	const few, most, bytesPerField = 16, 64, 256
+	if fields := bytes.Count(attributes, []byte(":")); fields > few {
+		return min(fields, most) * bytesPerField
+	}
+	return 0
+}
+
+// addsManyFields reports whether the attributes of VADD have a columnGrowth.
+func addsManyFields(c *Call) bool {
+	for i := len(c.Args) - 2; i > 2; i-- {
+		if c.ArgIs(i, "setattr") && columnGrowth(c.Args[i+1]) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 var _ = vectorCommand("vrem", 3, Write|Cheap, cmdVrem, KeyRW|KeyDelete).verbatim()
@@ -302,7 +348,8 @@ func cmdVrem(v *vectorCall) Error {
 	return ""
 }
 
-var _ = vectorCommand("vsetattr", 4, Write|DenyOOM|Fast, cmdVsetattr, KeyRW|KeyUpdate).verbatim()
+var _ = vectorCommand("vsetattr", 4, Write|DenyOOM|Fast, cmdVsetattr, KeyRW|KeyUpdate).verbatim().
+	multiplies(func(c *Call) bool { return columnGrowth(c.Args[3]) > 0 })
 
 func cmdVsetattr(v *vectorCall) Error {
 	s, slot, fault := v.element()
@@ -310,9 +357,13 @@ func cmdVsetattr(v *vectorCall) Error {
 		return fault
 	}
 	if s != nil {
+		if !v.fits(columnGrowth(v.Args[3])) {
+			return ""
+		}
 		v.edit().SetAttributes(slot, string(v.Args[3]))
 		v.spent = len(v.Args[3]) / elementBytes
 		v.Notify(NotifyModule, "vsetattr", v.Args[1])
+		v.did(v.spent)
 	}
 	v.Bool(s != nil)
 	return ""

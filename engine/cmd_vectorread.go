@@ -65,6 +65,7 @@ func cmdVgetattr(v *vectorCall) Error {
 func (v *vectorCall) replyAttributes(s *value.VectorSet, slot uint32) {
 	if json := s.Attributes(slot); json != "" {
 		v.BulkString(json)
+		v.did(len(json) / bytesPerStep)
 	} else {
 		v.Null()
 	}
@@ -92,8 +93,8 @@ func cmdVemb(v *vectorCall) Error {
 		v.Array(len(v.vector))
 		for _, x := range v.vector {
 			v.Double(float64(x))
+			v.did(1)
 		}
-		v.did(len(v.vector))
 	}
 	return ""
 }
@@ -197,6 +198,20 @@ func (b nameBound) rank(s *value.VectorSet, after byte) int {
 	return rank
 }
 
+// rangeBytes bounds the length of n names from a rank on. It reads the names only if they are few.
+func rangeBytes(s *value.VectorSet, first, n int) (bytes int) {
+	if n > ShortRead || s.NameBytes() < priceMin*bytesPerStep {
+		return s.NameBytes()
+	}
+	for slot := range s.From(first) {
+		if n--; n < 0 {
+			break
+		}
+		bytes += len(s.Name(slot))
+	}
+	return bytes
+}
+
 var _ = vectorCommand("vrange", -4, ReadOnly, cmdVrange, KeyRO|KeyAccess)
 
 func cmdVrange(v *vectorCall) Error {
@@ -226,7 +241,7 @@ func cmdVrange(v *vectorCall) Error {
 	if count >= 0 {
 		n = int(min(int64(n), count))
 	}
-	if v.tooSlow(n) {
+	if v.tooSlow(n + rangeBytes(s, first, n)/bytesPerStep) {
 		return ""
 	}
 	v.Array(n)

@@ -22,6 +22,9 @@ const (
 // million elements, would take hours.
 const filterNanosMax = 10_000_000_000
 
+// filterBytesPerStep is how many bytes of an expression are parsed in a step.
+const filterBytesPerStep = 4
+
 const errFilterWork Error = "ERR FILTER expression is too much work for a set of this size"
 
 // vectorsFoundKeep is the size up to which the memory of a result is used again.
@@ -86,6 +89,9 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 	if c.spent = bytes/comparedPerStep + search.Count; c.tooSlowSearch(c.spent) {
 		return nil, false
 	}
+	if c.applying {
+		c.charge(c.spent + reserveFor(s, o.filter))
+	}
 	search.Work = x.begin(c)
 	if o.filter != nil {
 		if search.Within = x.match(s, o.filter); search.Within == nil {
@@ -97,6 +103,21 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 		x.found = found
 	}
 	return found, ok
+}
+
+// reserveShare is the part of its worst case that a search pays in addition to its estimate. The whole worst case would
+// make ordinary searches of a large set wait for a verdict.
+const reserveShare = 8
+
+// reserveFor returns the price of what an estimate cannot foresee: a walk that fails and compares all vectors after all,
+// and a filter that searches long strings. With it, no search takes more than a small multiple of its price.
+func reserveFor(s *value.VectorSet, e *filter.Expr) int {
+	bytes := float64(s.Index().Store().ScanCost(s.Len()))
+	if e != nil {
+		nanos := min(s.Columns().Bound(e), reserveShare*filterNanosMax)
+		bytes = float64(2*bytes) + float64(nanos*comparedPerNano)
+	}
+	return int(min(bytes/(comparedPerStep*reserveShare), math.MaxInt32/2))
 }
 
 // match returns the slots that pass a filter, or nil where run returns false.
@@ -130,6 +151,9 @@ func cmdVsim(v *vectorCall) Error {
 	if s == nil {
 		return v.without(fault, emptyArray)
 	}
+	if p := s.Projection(); p != nil && v.tooSlowSearch(projectionSteps(p)) {
+		return ""
+	}
 	args, fault := v.readQuery(s)
 	if fault != "" {
 		return fault
@@ -138,11 +162,14 @@ func cmdVsim(v *vectorCall) Error {
 	if fault != "" {
 		return fault
 	}
+	for _, arg := range args { // a filter was parsed
+		v.did(len(arg) / filterBytesPerStep)
+	}
 	found, ok := v.search.run(v.Call, s, &o)
 	for len(found) > 0 && unlikeness(found[len(found)-1]) > o.epsilon {
 		found = found[:len(found)-1]
 	}
-	if ok && !v.tooSlow(len(found)) {
+	if ok && !v.tooSlow(replySteps(s, found, &o)) {
 		v.replyFound(s, found, &o)
 	}
 	return ""
@@ -235,6 +262,20 @@ func (o *vectorSim) set(word, arg []byte) Error {
 	return ""
 }
 
+// replySteps returns the work of replyFound.
+func replySteps(s *value.VectorSet, found []vectors.Found, o *vectorSim) int {
+	if len(found) > ShortRead {
+		return len(found) + int(int64(s.NameBytes())+s.Columns().Bytes())/bytesPerStep
+	}
+	bytes := 0
+	for _, f := range found {
+		if bytes += len(s.Name(f.Slot)); o.withAttributes {
+			bytes += len(s.Attributes(f.Slot))
+		}
+	}
+	return len(found) + bytes/bytesPerStep
+}
+
 // replyFound replies a list of names, or a map from names to what the options ask for. In RESP2 all is flat.
 func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *vectorSim) {
 	withBoth := o.withScores && o.withAttributes
@@ -281,7 +322,7 @@ func cmdVlinks(v *vectorCall) Error {
 		found = slices.DeleteFunc(found, func(f vectors.Found) bool { return f.Slot == slot })
 		found = found[:min(len(found), m)]
 	}
-	if ok {
+	if ok && !v.tooSlow(replySteps(s, found, &o)) {
 		v.Array(1)
 		v.replyFound(s, found, &o)
 	}

@@ -247,7 +247,8 @@ func (g *growth) ofRestore() {
 	if !g.ix.covers(c.db, key) {
 		return
 	}
-	p, version, ok := value.OpenRDB(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
+	meter := previewMeter(c)
+	p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
 	t := value.TypeJSON
 	if ok && value.IsHashRDB(p) {
 		t = value.TypeHash
@@ -258,7 +259,7 @@ func (g *growth) ofRestore() {
 		return
 	}
 	defer g.end()
-	v, ok := readPayload(c, p, version)
+	v, ok := readPayload(c, meter, p, version)
 	switch {
 	case !ok || v.Type != t:
 		return

@@ -30,7 +30,7 @@ func TestCompressedStringsComeBack(t *testing.T) {
 		if len(packed) > len(in)-4 {
 			t.Fatalf("%d bytes became %d", len(in), len(packed))
 		}
-		out, ok := lzfExpand(make([]byte, 0, len(in)), packed)
+		out, ok := lzfExpand(make([]byte, 0, len(in)), packed, nil)
 		if !ok || !bytes.Equal(in, out) {
 			t.Fatalf("%d bytes did not come back: %q", len(in), in)
 		}

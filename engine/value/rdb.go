@@ -5,6 +5,7 @@ import (
 	"hash/crc64"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 // The payload of DUMP and RESTORE is Redis' own: a value as an RDB file holds
@@ -85,7 +86,16 @@ const (
 var rdbTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
 
 // rdbChecksum is CRC-64 without the inversions that package crc64 adds.
-func rdbChecksum(b []byte) uint64 { return ^crc64.Update(^uint64(0), rdbTable, b) }
+func rdbChecksum(b []byte) uint64 { return RDBWork(nil).checksum(b) }
+
+func (w RDBWork) checksum(b []byte) uint64 {
+	sum := ^uint64(0)
+	for piece := range slices.Chunk(b, rdbPieceBytes) {
+		sum = crc64.Update(sum, rdbTable, piece)
+		w.did(len(piece) / checksumBytesPerStep)
+	}
+	return ^sum
+}
 
 // rdbVersionOf returns the version in which a form that is written here came.
 func rdbVersionOf(kind byte) uint16 {
@@ -105,25 +115,30 @@ func rdbVersionOf(kind byte) uint16 {
 }
 
 // appendRDBFooter appends version and checksum to the payload that begins at dst[from].
-func appendRDBFooter(dst []byte, from int) []byte {
+func appendRDBFooter(dst []byte, from int, work RDBWork) []byte {
 	version := uint16(RDBVersionMin)
 	if len(dst) > from {
 		version = rdbVersionOf(dst[from])
 	}
 	dst = binary.LittleEndian.AppendUint16(dst, version)
-	return binary.LittleEndian.AppendUint64(dst, rdbChecksum(dst[from:]))
+	return binary.LittleEndian.AppendUint64(dst, work.checksum(dst[from:]))
 }
 
 // OpenRDB returns the value in a payload and its version; ok false: the version is above
 // versionMax, or the checksum is wrong. A trusted payload may have none, but 0.
 func OpenRDB(p []byte, versionMax uint16, trusted bool) (value []byte, version uint16, ok bool) {
+	return RDBMeter{}.Open(p, versionMax, trusted)
+}
+
+// Open is OpenRDB that reports its work.
+func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte, version uint16, ok bool) {
 	n := len(p) - rdbFooter
 	if n < 0 {
 		return nil, 0, false
 	}
 	version = binary.LittleEndian.Uint16(p[n:])
 	sum := binary.LittleEndian.Uint64(p[n+2:])
-	return p[:n], version, version <= versionMax && (trusted && sum == 0 || rdbChecksum(p[:n+2]) == sum)
+	return p[:n], version, version <= versionMax && (trusted && sum == 0 || m.Work.checksum(p[:n+2]) == sum)
 }
 
 // rdbMissing has what the types hold that can't be restored here.

@@ -97,7 +97,7 @@ func TestOddKeyInADamagedFile(t *testing.T) {
 
 // A server keeps wrong counters, so that DUMP has them, too. RESTORE takes them only when they are mended.
 func TestInspectMends(t *testing.T) {
-	r := RDBRecord{Value: appendRDBFooter(oneEntry(1, 3, 1), 0)}
+	r := RDBRecord{Value: appendRDBFooter(oneEntry(1, 3, 1), 0, nil)}
 	restores := func() bool {
 		p, version, _ := OpenRDB(r.Value, RDBVersionMax, false)
 		_, ok := (&Workspace{Config: &Config{Limits: DefaultLimits()}}).ReadRDB(p, version, 1<<20)
@@ -118,7 +118,7 @@ func TestSkipStream(t *testing.T) {
 	s.Sent.add([]byte("producer"), []byte("id"), StreamID{1, 1})
 	for _, kind := range []byte{rdbStream2, rdbStream3, rdbStream4, rdbStream5} {
 		f := RDBFile{Version: rdbVersion88}
-		f.d.b = append(appendRDBStreamAs(nil, s, kind)[1:], "rest"...)
+		f.d.b = append(appendRDBStreamAs(nil, s, kind, nil)[1:], "rest"...)
 		if _, known := f.skipValue(kind); !known || f.d.failed || string(f.d.b) != "rest" {
 			t.Errorf("type %d leaves %q", kind, f.d.b)
 		}

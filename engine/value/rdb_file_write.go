@@ -82,7 +82,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		f.value = appendRDBValkeyHash(f.value[:0], hashOf(t, nil))
 	} else if s, ok := rec.Object().(*Stream); ok && f.version >= RDBVersion72 {
-		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s))
+		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s), nil)
 	} else if isVectorSet {
 		f.value = appendRDBVectorSet(f.value[:0], vectorSet, graph, nil)
 	} else {

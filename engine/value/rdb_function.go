@@ -10,7 +10,7 @@ func AppendRDBFunctions(dst []byte, codes []string) []byte {
 	for _, code := range codes {
 		dst = appendRDBString(append(dst, rdbFunction), stringBytes(code))
 	}
-	return appendRDBFooter(dst, from)
+	return appendRDBFooter(dst, from, nil)
 }
 
 // RDBFunctions reads the code of function libraries from a payload.

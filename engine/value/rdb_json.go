@@ -3,6 +3,7 @@ package value
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -96,16 +97,31 @@ func moduleOfRDB(p []byte) string {
 func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok bool) {
 	ahead := *d
 	if name, _ := moduleOf(ahead.number()); name == moduleVectorSet {
-		return d.vectorSet(config, nil)
+		return d.vectorSet(config)
 	}
 	return d.document(textBytesMax)
 }
 
-func appendRDBJSON(dst []byte, rec keyspace.Record) []byte {
+func appendRDBJSON(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleJSON, jsonAsText))
-	dst = appendRDBRaw(append(dst, moduleString), ReadJSON(rec).AppendText(nil))
+	dst = appendRDBRaw(append(dst, moduleString), documentText(ReadJSON(rec), work))
 	return append(dst, moduleEnd)
 }
+
+func documentText(doc jsondoc.Value, work RDBWork) []byte {
+	if work != nil {
+		pause := func(steps int) { work(steps / jsonStepsPerStep) }
+		p := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: math.MaxInt, Pause: pause}}
+		if p.Value(doc); p.Err == nil { // else the text is longer than a Printer with a budget allows
+			return p.Text
+		}
+	}
+	return doc.AppendText(nil)
+}
+
+// documentBytesPerText bounds the memory for a byte of text while a document is parsed: the packed form, and the tree
+// that is made of it.
+const documentBytesPerText = 3
 
 // document reads the value of a module, which must be a document whose text has at most so many bytes.
 func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
@@ -122,16 +138,17 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 			d.moduleString()
 		}
 	case jsonAsCBOR:
-		if text, ok = textOfCBOR(text, textBytesMax); !ok {
+		if text, ok = d.textOfCBOR(text, textBytesMax); !ok {
 			return v, false
 		}
 	default:
 		return v, false
 	}
-	if d.expect(moduleEnd); d.failed || int64(len(text)) > textBytesMax {
+	if d.expect(moduleEnd); d.failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
 		return v, false
 	}
-	doc, err := jsondoc.Parse(text)
+	parser := jsondoc.Parser{Pause: func(steps int) { d.did(steps / jsonStepsPerStep) }}
+	doc, err := parser.Parse(text)
 	if err != nil {
 		return v, false
 	}

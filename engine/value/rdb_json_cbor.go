@@ -38,18 +38,22 @@ var cborElements = map[uint64]cborElement{
 // cborReader writes CBOR as JSON.
 type cborReader struct {
 	decoder
+	from     *rdbReader // counts the work and the memory
 	text     []byte
 	bytesMax int64              // of the text
 	shortest map[uint32]float64 // results of short, by kind and bits
 }
 
-func textOfCBOR(p []byte, bytesMax int64) (text []byte, ok bool) {
-	r := cborReader{decoder: decoder{b: p}, bytesMax: bytesMax}
+func (d *rdbReader) textOfCBOR(p []byte, bytesMax int64) (text []byte, ok bool) {
+	r := &cborReader{decoder: decoder{b: p}, from: d, bytesMax: bytesMax}
+	d.size = func() int { return len(r.text) }
 	r.item(0)
 	return r.text, r.goesOn() && r.done() == nil
 }
 
-func (r *cborReader) goesOn() bool { return !r.failed && int64(len(r.text)) <= r.bytesMax }
+func (r *cborReader) goesOn() bool {
+	return !r.failed && !r.from.failed && int64(len(r.text)) <= r.bytesMax
+}
 
 // head reads the major type of an item, and its number, which had so many bytes of its own.
 func (r *cborReader) head() (major byte, n uint64, size int) {
@@ -104,6 +108,7 @@ func (r *cborReader) list(brackets string, n uint64, element func()) {
 			r.text = append(r.text, ',')
 		}
 		element()
+		r.from.did(2)
 	}
 	r.text = append(r.text, brackets[1])
 }
@@ -112,6 +117,9 @@ func (r *cborReader) string(s []byte) {
 	const hex = "0123456789abcdef"
 	r.text = append(r.text, '"')
 	for i := 0; i < len(s) && r.goesOn(); i++ {
+		if i%lzfBytesPerStep == 0 {
+			r.from.did(1)
+		}
 		if c := s[i]; c < ' ' || c == '"' || c == '\\' {
 			r.text = append(r.text, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
 		} else {

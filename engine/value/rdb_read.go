@@ -13,6 +13,13 @@ type rdbReader struct {
 
 	mends  bool // counters that contradict what they count are put right, and no error
 	mended bool // one was
+
+	meter     RDBMeter
+	steps     int        // that meter has not been told
+	size      func() int // of the value so far; nil: it has no parts yet
+	expanded  int        // bytes of the last string that was decompressed
+	aside     int        // bytes that are kept until the value takes them
+	nextCheck int        // bytes from which meter is asked again
 }
 
 // agrees takes whether a counter is right, and reports whether reading goes on.
@@ -61,7 +68,9 @@ func (d *rdbReader) number() uint64 {
 func (d *rdbReader) string() []byte {
 	n, special := d.length()
 	if !special {
-		return d.take(n)
+		s := d.take(n)
+		d.did(len(s) / checksumBytesPerStep)
+		return s
 	}
 	switch n {
 	case rdbInt8:
@@ -92,8 +101,10 @@ func (d *rdbReader) compressed() []byte {
 		d.fail()
 		return nil
 	}
-	d.room -= int64(size)
-	out, ok := lzfExpand(make([]byte, 0, size), in)
+	if d.room, d.expanded = d.room-int64(size), int(size); !d.reserve(0) {
+		return nil
+	}
+	out, ok := lzfExpand(make([]byte, 0, size), in, d.work)
 	if !ok || uint64(len(out)) != size {
 		d.fail()
 		return nil
@@ -103,8 +114,13 @@ func (d *rdbReader) compressed() []byte {
 
 // lzfExpand decompresses in and appends the result to out. It fails if that exceeds the
 // capacity of out.
-func lzfExpand(out, in []byte) (_ []byte, ok bool) {
+func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
+	reported := len(out)
 	for len(in) > 0 {
+		if len(out)-reported >= rdbPieceBytes {
+			work.did((len(out) - reported) / lzfBytesPerStep)
+			reported = len(out)
+		}
 		ctrl := int(in[0])
 		in = in[1:]
 		if ctrl < 32 { // ctrl+1 literals
@@ -136,6 +152,7 @@ func lzfExpand(out, in []byte) (_ []byte, ok bool) {
 			out = append(out, out[from+i])
 		}
 	}
+	work.did((len(out) - reported) / lzfBytesPerStep)
 	return out, true
 }
 

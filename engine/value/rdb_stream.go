@@ -54,14 +54,15 @@ func rdbWholeStreamKind(s *Stream) byte {
 // AppendRDBStream is AppendRDB for a stream. The payload also has when the consumers were active, for which it may need
 // the version of Redis 7.2.
 func AppendRDBStream(dst []byte, s *Stream) []byte {
-	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s)), len(dst))
+	return RDBMeter{}.AppendStream(dst, s)
 }
 
-func appendRDBStream(dst []byte, s *Stream) []byte {
-	return appendRDBStreamAs(dst, s, rdbStreamKind(s))
+// AppendStream is AppendRDBStream that reports its work.
+func (m RDBMeter) AppendStream(dst []byte, s *Stream) []byte {
+	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s), m.Work), len(dst), m.Work)
 }
 
-func appendRDBStreamAs(dst []byte, s *Stream, kind byte) []byte {
+func appendRDBStreamAs(dst []byte, s *Stream, kind byte, work RDBWork) []byte {
 	dst = appendRDBLen(append(dst, kind), s.Nodes.Len())
 	var pack []byte
 	s.Nodes.Scan(func(x streamNodeItem) bool {
@@ -70,6 +71,7 @@ func appendRDBStreamAs(dst []byte, s *Stream, kind byte) []byte {
 		pack = append(pack, x.node.buf...)
 		n, _ := elementsCheck(pack)
 		dst = appendRDBPack(dst, pack, n)
+		work.wrote(len(pack))
 		return true
 	})
 	dst = appendRDBLen(dst, s.Length)
@@ -79,16 +81,16 @@ func appendRDBStreamAs(dst []byte, s *Stream, kind byte) []byte {
 	dst = appendRDBUint(dst, uint64(s.Added))
 	dst = appendRDBLen(dst, s.Groups.Len())
 	s.Groups.Scan(func(x StreamGroupItem) bool {
-		dst = appendRDBGroup(dst, x.Group, kind)
+		dst = appendRDBGroup(dst, x.Group, kind, work)
 		return true
 	})
 	if kind >= rdbStream4 {
-		dst = appendRDBSent(dst, s.Sent)
+		dst = appendRDBSent(dst, s.Sent, work)
 	}
 	return dst
 }
 
-func appendRDBSent(dst []byte, s *SentIDs) []byte {
+func appendRDBSent(dst []byte, s *SentIDs, work RDBWork) []byte {
 	if s == nil {
 		s = newSentIDs()
 	}
@@ -97,13 +99,16 @@ func appendRDBSent(dst []byte, s *SentIDs) []byte {
 	}
 	s.eachProducer(func(p producer) {
 		dst = appendRDBLen(appendRDBString(dst, stringBytes(p.name)), p.n)
+		work.wrote(len(p.name))
 	}, func(x *sentID) {
 		dst = appendRDBStreamID(appendRDBString(dst, stringBytes(x.id)), x.entry)
+		work.wrote(len(x.id))
 	})
 	return appendRDBUint(appendRDBUint(dst, uint64(s.Added)), uint64(s.Repeated))
 }
 
-func appendRDBGroup(dst []byte, g *StreamGroup, kind byte) []byte {
+func appendRDBGroup(dst []byte, g *StreamGroup, kind byte, work RDBWork) []byte {
+	work.wrote(len(g.Name))
 	dst = appendRDBStreamID(appendRDBString(dst, stringBytes(g.Name)), g.Last)
 	dst = appendRDBUint(dst, uint64(g.Read))
 	dst = appendRDBLen(dst, g.Pending.Len())
@@ -111,12 +116,14 @@ func appendRDBGroup(dst []byte, g *StreamGroup, kind byte) []byte {
 		dst = appendRawStreamID(dst, p.ID)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(max(p.DeliveredMs, 0)))
 		dst = appendRDBUint(dst, uint64(p.Deliveries))
+		work.did(1)
 		return true
 	})
 	dst = appendRDBLen(dst, g.Consumers.Len())
 	g.Consumers.Scan(func(x StreamConsumerItem) bool {
 		u := x.Consumer
 		dst = appendRDBString(dst, stringBytes(u.Name))
+		work.wrote(len(u.Name))
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(u.SeenMs))
 		if kind >= rdbStream3 {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(u.ActiveMs))
@@ -124,6 +131,7 @@ func appendRDBGroup(dst []byte, g *StreamGroup, kind byte) []byte {
 		dst = appendRDBLen(dst, u.Pending.Len())
 		u.Pending.Scan(func(id StreamID) bool {
 			dst = appendRawStreamID(dst, id)
+			work.did(1)
 			return true
 		})
 		return true
@@ -167,6 +175,7 @@ func (d *rdbReader) timeMs() (ms int64) {
 // on.
 func (d *rdbReader) stream(kind byte) (s *Stream, ok bool) {
 	s = NewStream()
+	d.size = s.Bytes
 	var top StreamID // the greatest so far
 	ok = d.times(func() bool {
 		n := d.streamNode(s.token)
@@ -176,7 +185,7 @@ func (d *rdbReader) stream(kind byte) (s *Stream, ok bool) {
 		if n == nil || s.Length > 0 && !top.Before(n.ID) {
 			return false
 		}
-		if top = n.top(top, s.Length == 0); top == (StreamID{}) {
+		if top = n.top(top, s.Length == 0, d.work); top == (StreamID{}) {
 			return false
 		}
 		s.Nodes.Set(streamNodeItem{n.ID, n})
@@ -214,6 +223,7 @@ func (d *rdbReader) sentIDs(s *Stream) bool {
 	if seconds < 1 || seconds > SentDurationSecMax || perMax < 1 || perMax > SentPerMaxMax {
 		return false
 	}
+	d.size = func() int { return s.Bytes() + sent.bytes }
 	used := seconds*1000 != sentDurationMs || perMax != sentPerMax
 	sent.DurationMs, sent.PerMax = int64(seconds)*1000, int(perMax)
 	ok := d.times(func() bool {
@@ -225,7 +235,7 @@ func (d *rdbReader) sentIDs(s *Stream) bool {
 			}
 			sent.add(name, id, entry)
 			sent.limit(name)
-			return true
+			return d.did(8) // it enters four trees
 		})
 	})
 	sent.Added, sent.Repeated = int64(d.number()), int64(d.number())
@@ -244,7 +254,7 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 	}
 	buf := pack[fixed-1 : len(pack)-1]
 	total := int(binary.LittleEndian.Uint16(pack[4:]))
-	if n, ok := elementsCheck(buf); !ok || total != math.MaxUint16 && n != total {
+	if n, ok := d.checkElements(buf); !ok || total != math.MaxUint16 && n != total || !d.reserve(len(buf)) {
 		return nil
 	}
 	counts := nodeReader{buf: buf}
@@ -252,11 +262,23 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 	if counts.failed {
 		return nil
 	}
-	n, ok := readStreamNode(o, rawStreamID(key), buf[counts.pos:])
+	n, ok := readStreamNode(o, rawStreamID(key), buf[counts.pos:], d.work)
 	if !ok || !d.agrees(int64(n.live) == live && int64(n.dead) == dead) {
 		return nil
 	}
 	return n
+}
+
+// checkElements is elementsCheck that counts its steps.
+func (d *rdbReader) checkElements(b []byte) (n int, ok bool) {
+	for ; len(b) > 0; n++ {
+		size := elementSizeAt(b)
+		if size < 0 || n%elementsPerStep == 0 && !d.did(1) {
+			return 0, false
+		}
+		b = b[size:]
+	}
+	return n, true
 }
 
 // group reads a consumer group into s. Each pending entry must belong to one consumer.
@@ -276,10 +298,11 @@ func (d *rdbReader) group(s *Stream, kind byte) bool {
 		return false
 	}
 	pending := map[StreamID]PendingEntry{}
+	defer func() { d.aside = 0 }()
 	if !d.times(func() bool {
 		p := PendingEntry{ID: d.rawStreamID(), DeliveredMs: d.timeMs(), Deliveries: int64(d.number())}
 		_, twice := pending[p.ID]
-		pending[p.ID] = p
+		pending[p.ID], d.aside = p, d.aside+pendingBytes
 		return !twice && !d.failed && p.Deliveries >= 0
 	}) {
 		return false
@@ -326,6 +349,6 @@ func (d *rdbReader) consumer(s *Stream, g *StreamGroup, kind byte, pending map[S
 		}
 		delete(pending, id)
 		s.Deliver(g, u, p)
-		return true
+		return d.did(4) // it enters two trees
 	})
 }

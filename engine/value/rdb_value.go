@@ -13,14 +13,19 @@ import (
 // value, because a field or member is there twice, a score is not a number, a collection
 // is empty, or a string is longer than stringBytesMax.
 func (w *Workspace) ReadRDB(p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	d := rdbReader{decoder: decoder{b: p}}
+	return RDBMeter{}.Read(w, p, version, stringBytesMax)
+}
+
+// Read is Workspace.ReadRDB that reports its work and its memory. A vector set has no ID yet.
+func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
+	d := rdbReader{decoder: decoder{b: p}, meter: m}
 	v, ok = w.readRDB(&d, d.byte(), version, stringBytesMax)
-	return v, ok && d.done() == nil
+	return v, ok && d.done() == nil && d.finish(v)
 }
 
 // readRDB reads the value that follows its kind.
 func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	d.room = stringBytesMax
+	d.room, d.size = stringBytesMax, nil
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
 		return v, false
 	}
@@ -30,6 +35,7 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		v, ok = Stored{Type: TypeString, Blob: s, Len: len(s)}, int64(len(s)) <= stringBytesMax
 	case rdbList, rdbListZiplist, rdbListQuick, rdbListQuick2:
 		l := w.List(keyspace.Record{}, false, nil)
+		d.size = l.Bytes
 		if ok = d.list(kind, l) && l.Len() > 0; ok {
 			v = w.StoredList(l)
 		} else {
@@ -37,15 +43,18 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 		}
 	case rdbSet, rdbSetIntset, rdbSetListpack, rdbSetListpackTimed, rdbSetTimed:
 		s := w.Set(keyspace.Record{}, false, nil)
+		d.size = func() int { return tableBytes(s.table, s.timed) }
 		ok = d.set(kind, &s) && s.Len() > 0
 		v = s.Stored()
 	case rdbHash, rdbHashZipmap, rdbHashZiplist, rdbHashListpack,
 		rdbHashValkey, rdbHashTimed, rdbHashListpackTimed, rdbHashNamesListpack, rdbHashNames:
 		h := w.Hash(keyspace.Record{}, false, nil)
+		d.size = func() int { return tableBytes(h.table, h.timed) }
 		ok = d.hash(kind, &h) && h.Len() > 0
 		v = h.Stored()
 	case rdbZset, rdbZset2, rdbZsetZiplist, rdbZsetListpack:
 		z := w.Zset(keyspace.Record{}, false, nil)
+		d.size = z.bigBytes
 		ok = d.zset(kind, &z) && z.Len() > 0
 		v = z.Stored()
 	case rdbStream, rdbStream2, rdbStream3, rdbStream4, rdbStream5: // one without entries is a stream, too
@@ -90,7 +99,7 @@ func pairs(f func(a, b []byte) bool) (each func(Element) bool, complete func() b
 // allocates nothing by the length, which may be wrong.
 func (d *rdbReader) times(f func() bool) bool {
 	for n := d.number(); n > 0 && !d.failed; n-- {
-		if !f() {
+		if !f() || !d.did(1) {
 			return false
 		}
 	}
@@ -109,12 +118,12 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 	case rdbList:
 		return d.times(func() bool { s := d.string(); return !d.failed && add(s) })
 	case rdbListZiplist:
-		return eachZiplist(d.string(), each)
+		return d.ziplist(each)
 	case rdbListQuick:
 		return d.times(func() bool {
 			nodes++
 			l.quick = l.quick || nodes > 1
-			return eachZiplist(d.string(), each)
+			return d.ziplist(each)
 		})
 	}
 	return d.times(func() bool {
@@ -125,7 +134,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 		case plain:
 			return !d.failed && add(s)
 		case packed:
-			return eachListpack(s, each)
+			return eachListpack(s, d.counting(each))
 		}
 		return false
 	})
@@ -139,18 +148,20 @@ func (d *rdbReader) set(kind byte, v *Set) bool {
 			return false
 		}
 		for i := range intsetLen(p) {
-			v.Add(Element{Num: intsetAt(p, i), IsInt: true}.Append(nil))
+			if v.Add(Element{Num: intsetAt(p, i), IsInt: true}.Append(nil)); !d.did(1) {
+				return false
+			}
 		}
 		return true
 	case rdbSetListpack:
-		return eachListpack(d.string(), texts(func(s []byte) bool { return v.Add(s) }))
+		return d.listpack(texts(func(s []byte) bool { return v.Add(s) }))
 	case rdbSetListpackTimed: // the earliest deadline, then members and deadlines in turn; 0: none
 		d.uint64()
 		add, complete := pairs(func(member, text []byte) bool {
 			unixMs, ok := ParseInt(text)
 			return ok && v.addUntil(member, uint64(unixMs))
 		})
-		return eachListpack(d.string(), add) && complete()
+		return d.listpack(add) && complete()
 	case rdbSetTimed: // as timedHash, without values
 		first := d.uint64()
 		return first <= deadlineMsMax && d.times(func() bool {
@@ -182,11 +193,11 @@ func (d *rdbReader) hash(kind byte, v *Hash) bool {
 	add, complete := pairs(func(field, value []byte) bool { return v.Set(field, value) })
 	switch kind {
 	case rdbHashZipmap:
-		return eachZipmap(d.string(), add) && complete()
+		return d.zipmap(add) && complete()
 	case rdbHashZiplist:
-		return eachZiplist(d.string(), add) && complete()
+		return d.ziplist(add) && complete()
 	case rdbHashListpack:
-		return eachListpack(d.string(), add) && complete()
+		return d.listpack(add) && complete()
 	case rdbHashTimed:
 		return d.timedHash(v)
 	case rdbHashListpackTimed:
@@ -217,7 +228,7 @@ func (d *rdbReader) timedListpack(v *Hash) bool {
 	d.uint64()
 	n := 0
 	var field, value []byte
-	ok := eachListpack(d.string(), func(e Element) bool {
+	ok := d.listpack(func(e Element) bool {
 		n++
 		switch n % 3 {
 		case 1:
@@ -245,7 +256,8 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	const packed, plain = 0, 1
 	var names [][]byte
 	add := func(name []byte) bool {
-		names = append(names, bytes.Clone(name))
+		const sliceBytes = 32
+		names, d.aside = append(names, bytes.Clone(name)), d.aside+sliceBytes+len(name)
 		return true
 	}
 	set := func(value []byte) bool {
@@ -262,7 +274,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	ok := false
 	switch d.number() {
 	case packed:
-		ok = eachListpack(d.string(), texts(add))
+		ok = d.listpack(texts(add))
 	case plain:
 		ok = d.times(one(add))
 	}
@@ -271,14 +283,14 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	}
 	if kind == rdbHashNames {
 		for next := one(set); len(names) > 0; {
-			if !next() {
+			if !next() || !d.did(1) {
 				return false
 			}
 		}
 		return true
 	}
 	first := true // the number that the list of names has in Redis
-	return eachListpack(d.string(), texts(func(value []byte) bool {
+	return d.listpack(texts(func(value []byte) bool {
 		if first {
 			first = false
 			return true
@@ -307,9 +319,9 @@ func (d *rdbReader) zset(kind byte, v *Zset) bool {
 	})
 	switch kind {
 	case rdbZsetZiplist:
-		return eachZiplist(d.string(), add) && complete()
+		return d.ziplist(add) && complete()
 	case rdbZsetListpack:
-		return eachListpack(d.string(), add) && complete()
+		return d.listpack(add) && complete()
 	}
 	v.spread() // at once, as a set that grows from the packed form loses the sign of -0
 	longest := 0

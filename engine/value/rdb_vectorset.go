@@ -27,18 +27,11 @@ const (
 // vectorForms has the forms by their numbers in Redis.
 var vectorForms = []vectors.Form{vectors.Floats, vectors.Bytes, vectors.Bits}
 
-// RDBWork is told how long the work on a vector set takes, in steps of about the time for an element of another
-// collection. It may be nil.
-type RDBWork func(steps int)
-
-func (w RDBWork) did(steps int) {
-	if w != nil {
-		w(steps)
-	}
-}
-
 // rdbBytesPerStep is how many bytes of vectors are copied or compared in a step. Each counts as 128 bytes more.
 const rdbBytesPerStep = 1024
+
+// floatsPerStep is how many numbers of a matrix are written or read in a step.
+const floatsPerStep = 32
 
 func rdbVectorSteps(s *VectorSet, vectors int) int {
 	return vectors * (s.Index().Store().RawBytes() + 128) / rdbBytesPerStep
@@ -47,11 +40,21 @@ func rdbVectorSteps(s *VectorSet, vectors int) int {
 // RDBSteps returns about how much work AppendRDBVectorSet has with s.
 func (s *VectorSet) RDBSteps() int {
 	searched := s.Index().Waiting() + s.Len()/8
-	steps := s.Bytes()/rdbBytesPerStep + s.Len() + rdbVectorSteps(s, hnsw.Comparisons(searched))
+	steps := s.Bytes()/lzfBytesPerStep + s.Len() + rdbVectorSteps(s, hnsw.Comparisons(searched))
 	if p := s.Projection(); p != nil {
-		steps += p.In() * p.Out() / 64
+		steps += p.In() * p.Out() / floatsPerStep
 	}
 	return steps
+}
+
+// RDBBytes returns about how much memory AppendRDBVectorSet takes for s: the payload, which spells out the matrix of a
+// projection, and the graph.
+func (s *VectorSet) RDBBytes() int {
+	n := s.Bytes() + hnsw.Bytes(s.Len(), s.Index().Options().M)
+	if p := s.Projection(); p != nil && p.Matrix() == nil {
+		n += 4 * p.In() * p.Out()
+	}
+	return n
 }
 
 // IsVectorSetRDB reports whether a value from OpenRDB is a vector set, in any encoding.
@@ -62,16 +65,27 @@ func IsVectorSetRDB(p []byte) bool { return moduleOfRDB(p) == moduleVectorSet }
 func AppendRDBVectorSet(dst []byte, s *VectorSet, links bool, work RDBWork) []byte {
 	var graph *hnsw.Graph
 	if links {
-		graph = graphForRedis(s, func(steps int) bool { work.did(steps); return true })
+		graph = graphForRedis(s, work.always)
 	}
 	from := len(dst)
-	return appendRDBFooter(appendRDBVectorSet(dst, s, graph, work), from)
+	return appendRDBFooter(appendRDBVectorSet(dst, s, graph, work), from, work)
+}
+
+// slots returns the slots of all elements, in the order of their names.
+func (s *VectorSet) slots(work RDBWork) []uint32 {
+	slots := make([]uint32, 0, s.Len())
+	for slot := range s.From(0) {
+		if slots = append(slots, slot); len(slots)%4096 == 0 {
+			work.did(4096 / elementsPerStep)
+		}
+	}
+	return slots
 }
 
 // graphForRedis returns nil if goOn has ended it.
 func graphForRedis(s *VectorSet, goOn func(steps int) bool) *hnsw.Graph {
 	x := s.Index()
-	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: slices.Collect(s.From(0)), M: x.Options().M, Links: x.Links,
+	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: s.slots(func(steps int) { goOn(steps) }), M: x.Options().M, Links: x.Links,
 		Compared: func(n int) bool { return goOn(1 + rdbVectorSteps(s, n)) }})
 }
 
@@ -111,7 +125,7 @@ func appendModuleString(dst, s []byte) []byte { return appendRDBRaw(append(dst, 
 // appendRDBVectorSet writes for Foxtail alone if there is no graph.
 func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWork) []byte {
 	x, hasAttributes := s.Index(), s.Columns().Len() > 0
-	slots, m := slices.Collect(s.From(0)), x.Options().M
+	slots, m := s.slots(work), x.Options().M
 	dst = appendRDBVectorHead(dst, s, work)
 	var raw vectors.Raw
 	var numbers []uint64
@@ -139,7 +153,7 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWor
 		numbers = append(numbers, uint64(math.Float32bits(raw.Range))<<32|uint64(math.Float32bits(raw.Length)))
 		dst = appendModuleNumbers(appendModuleString(dst, raw.Data), uint64(len(numbers)))
 		dst = appendModuleNumbers(dst, numbers...)
-		work.did(2 + rdbVectorSteps(s, 1))
+		work.did(2 + (len(raw.Data)+len(s.Name(slot))+len(s.Attributes(slot)))/lzfBytesPerStep)
 	}
 	return append(dst, moduleEnd)
 }
@@ -166,17 +180,17 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, work RDBWork) []byte {
 		for _, f := range row {
 			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(f))
 		}
-		work.did(1 + len(row)/64)
+		work.did(1 + len(row)/floatsPerStep)
 	}
 	return dst
 }
 
 // ReadRDBVectorSet is ReadRDB for a value that may be a vector set. The set has no ID yet.
 func (w *Workspace) ReadRDBVectorSet(p []byte, stringBytesMax int64, work RDBWork) (v Stored, ok bool) {
-	d := rdbReader{decoder: decoder{b: p}, room: stringBytesMax}
+	d := rdbReader{decoder: decoder{b: p}, room: stringBytesMax, meter: RDBMeter{Work: work}}
 	d.expect(rdbModule)
-	v, ok = d.vectorSet(w.Config, work)
-	return v, ok && d.done() == nil
+	v, ok = d.vectorSet(w.Config)
+	return v, ok && d.done() == nil && d.finish(v)
 }
 
 func (d *rdbReader) moduleNumber() uint64 {
@@ -186,7 +200,7 @@ func (d *rdbReader) moduleNumber() uint64 {
 
 // vectorSet reads the value of a module. It refuses a set without elements, a name that comes twice, and numbers that
 // are not finite.
-func (d *rdbReader) vectorSet(config *Config, work RDBWork) (v Stored, ok bool) {
+func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	d.expect(moduleID(moduleVectorSet, 0))
 	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
 	form, m := options&0xff, options>>8 // an M of 0 stands for the default
@@ -202,6 +216,7 @@ func (d *rdbReader) vectorSet(config *Config, work RDBWork) (v Stored, ok bool) 
 	}
 	stored := vectors.StoreOptions{Dim: int(dim), Form: vectorForms[form]}
 	s := NewVectorSet(0, vectors.IndexOptions{StoreOptions: stored, M: int(m), LinkFrom: config.LinksFrom}, p)
+	d.size = s.Bytes
 	for ; count > 0; count-- {
 		var attributes []byte
 		name := d.moduleString()
@@ -220,7 +235,7 @@ func (d *rdbReader) vectorSet(config *Config, work RDBWork) (v Stored, ok bool) 
 			return v, false
 		}
 		s.SetAttributes(slot, string(attributes))
-		work.did(4 + rdbVectorSteps(s, 4) + len(attributes)/64)
+		d.did(4 + rdbVectorSteps(s, 4) + len(attributes)/lzfBytesPerStep)
 	}
 	d.expect(moduleEnd)
 	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.failed
@@ -232,15 +247,38 @@ func (d *rdbReader) projection(out uint64) *vectors.Projection {
 	if d.failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
 		return nil
 	}
-	matrix := make([]float32, in*out)
-	for i := range matrix {
-		matrix[i] = math.Float32frombits(binary.LittleEndian.Uint32(data[4*i:]))
+	p, err := vectors.NewProjection(int(in), int(out), nil)
+	if err == nil && !d.isMatrixOf(p, data) && d.reserve(len(data)) {
+		matrix := make([]float32, 0, in*out)
+		for row := range slices.Chunk(data, 4*int(in)) {
+			matrix = d.appendFloats(matrix, row)
+		}
+		p, err = vectors.NewProjection(int(in), int(out), matrix)
 	}
-	p, err := vectors.NewProjection(int(in), int(out), matrix)
-	if err != nil {
+	if err != nil || d.failed {
 		return nil
 	}
 	return p
+}
+
+// isMatrixOf reports whether data spells out the matrix that a projection has of itself, and so needs no memory.
+func (d *rdbReader) isMatrixOf(p *vectors.Projection, data []byte) bool {
+	var own, given []float32
+	for i := range p.Out() {
+		own, given = p.AppendRow(own[:0], i), d.appendFloats(given[:0], data[4*i*p.In():][:4*p.In()])
+		if !slices.Equal(own, given) {
+			return false
+		}
+	}
+	return true
+}
+
+func (d *rdbReader) appendFloats(floats []float32, data []byte) []float32 {
+	d.did(1 + len(data)/4/floatsPerStep)
+	for ; len(data) > 0; data = data[4:] {
+		floats = append(floats, math.Float32frombits(binary.LittleEndian.Uint32(data)))
+	}
+	return floats
 }
 
 // vectorNumbers reads the numbers behind a vector. Of its links it checks only that they fill their place.
@@ -263,7 +301,9 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 			d.fail()
 		}
 		for n := links + version; n > 0 && !d.failed; n-- {
-			next()
+			if next(); n%elementsPerStep == 0 {
+				d.did(1)
+			}
 		}
 	}
 	last := next()

@@ -8,31 +8,37 @@ import (
 )
 
 // AppendRDB appends the payload of a value, as DUMP replies it.
-func AppendRDB(dst []byte, rec keyspace.Record) []byte {
-	from := len(dst)
-	return appendRDBFooter(AppendRDBValue(dst, rec), from)
+func AppendRDB(dst []byte, rec keyspace.Record) []byte { return RDBMeter{}.Append(dst, rec) }
+
+// Append is AppendRDB that reports its work.
+func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
+	return appendRDBFooter(appendRDBValue(dst, rec, m.Work), len(dst), m.Work)
 }
 
 // AppendRDBValue appends a value as an RDB file has it, but for the key, which stands behind the first byte there.
-func AppendRDBValue(dst []byte, rec keyspace.Record) []byte {
+func AppendRDBValue(dst []byte, rec keyspace.Record) []byte { return appendRDBValue(dst, rec, nil) }
+
+func appendRDBValue(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	switch TypeOf(rec) {
 	case TypeString:
 		dst = appendRDBString(append(dst, rdbString), rec.Value())
+		work.wrote(len(rec.Value()))
 	case TypeList:
-		dst = appendRDBList(dst, rec)
+		dst = appendRDBList(dst, rec, work)
 	case TypeSet:
-		dst = appendRDBSet(dst, rec)
+		dst = appendRDBSet(dst, rec, work)
 	case TypeHash:
-		dst = appendRDBHash(dst, rec)
+		dst = appendRDBHash(dst, rec, work)
 	case TypeZset:
-		dst = appendRDBZset(dst, rec)
+		dst = appendRDBZset(dst, rec, work)
 	case TypeStream:
-		dst = appendRDBStream(dst, rec.Object().(*Stream))
+		s := rec.Object().(*Stream)
+		dst = appendRDBStreamAs(dst, s, rdbStreamKind(s), work)
 	case TypeJSON:
-		dst = appendRDBJSON(dst, rec)
+		dst = appendRDBJSON(dst, rec, work)
 	case TypeVectorSet:
 		s := rec.Object().(*VectorSet)
-		dst = appendRDBVectorSet(dst, s, graphForRedis(s, func(int) bool { return true }), nil)
+		dst = appendRDBVectorSet(dst, s, graphForRedis(s, work.always), work)
 	}
 	return dst
 }
@@ -88,7 +94,7 @@ func appendRDBInt(dst []byte, n int32) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, rdbSpecial|rdbInt32), uint32(n))
 }
 
-func appendRDBList(dst []byte, rec keyspace.Record) []byte {
+func appendRDBList(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	const packed = 2 // the kind of a node; 1 is a single plain element
 	dst = append(dst, rdbListQuick2)
 	l, _ := rec.Object().(*List)
@@ -100,14 +106,15 @@ func appendRDBList(dst []byte, rec keyspace.Record) []byte {
 	dst = appendRDBLen(dst, len(l.blocks()))
 	for _, b := range l.blocks() {
 		dst = appendRDBPack(append(dst, packed), b.buf[b.head:], b.n)
+		work.wrote(b.size())
 	}
 	return dst
 }
 
-func appendRDBSet(dst []byte, rec keyspace.Record) []byte {
+func appendRDBSet(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	s := ReadSet(rec, true)
 	if s.timed != nil && s.timed.deadlines.Len() > 0 {
-		return appendRDBTimedSet(dst, &s)
+		return appendRDBTimedSet(dst, &s, work)
 	}
 	if s.kind == setInts {
 		return appendRDBRaw(append(dst, rdbSetIntset), s.blob)
@@ -117,12 +124,13 @@ func appendRDBSet(dst []byte, rec keyspace.Record) []byte {
 	s.Each(func(m Element) bool {
 		text = m.Append(text[:0])
 		dst = appendRDBString(dst, text)
+		work.wrote(len(text))
 		return true
 	})
 	return dst
 }
 
-func appendRDBTimedSet(dst []byte, s *Set) []byte {
+func appendRDBTimedSet(dst []byte, s *Set, work RDBWork) []byte {
 	first := s.timed.NextDeadlineMs()
 	dst = binary.LittleEndian.AppendUint64(append(dst, rdbSetTimed), uint64(first))
 	dst = appendRDBLen(dst, s.Len())
@@ -130,6 +138,7 @@ func appendRDBTimedSet(dst []byte, s *Set) []byte {
 	s.Each(func(m Element) bool {
 		text = m.Append(text[:0])
 		dst = appendRDBString(appendRDBDeadline(dst, s.Deadline(text), first), text)
+		work.wrote(len(text))
 		return true
 	})
 	return dst
@@ -143,10 +152,10 @@ func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
 	return appendRDBLen(dst, int(unixMs-first+1))
 }
 
-func appendRDBHash(dst []byte, rec keyspace.Record) []byte {
+func appendRDBHash(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	h := ReadHash(rec, true)
 	if h.timed != nil && h.timed.deadlines.Len() > 0 {
-		return appendRDBTimedHash(dst, &h)
+		return appendRDBTimedHash(dst, &h, work)
 	}
 	if h.table == nil {
 		return appendRDBPack(append(dst, rdbHashListpack), h.pack[packHead:], packLen(h.pack))
@@ -154,12 +163,13 @@ func appendRDBHash(dst []byte, rec keyspace.Record) []byte {
 	dst = appendRDBLen(append(dst, rdbHash), h.Len())
 	h.table.each(func(field, value []byte) bool {
 		dst = appendRDBString(appendRDBString(dst, field), value)
+		work.wrote(len(field) + len(value))
 		return true
 	})
 	return dst
 }
 
-func appendRDBTimedHash(dst []byte, h *Hash) []byte {
+func appendRDBTimedHash(dst []byte, h *Hash, work RDBWork) []byte {
 	first := h.timed.NextDeadlineMs()
 	dst = binary.LittleEndian.AppendUint64(append(dst, rdbHashTimed), uint64(first))
 	dst = appendRDBLen(dst, h.Len())
@@ -169,6 +179,7 @@ func appendRDBTimedHash(dst []byte, h *Hash) []byte {
 		dst = appendRDBString(appendRDBDeadline(dst, h.Deadline(text), first), text)
 		text = value.Append(text[:0])
 		dst = appendRDBString(dst, text)
+		work.wrote(len(field.Str) + len(text))
 		return true
 	})
 	return dst
@@ -192,7 +203,7 @@ func appendRDBValkeyHash(dst []byte, h Hash) []byte {
 	return dst
 }
 
-func appendRDBZset(dst []byte, rec keyspace.Record) []byte {
+func appendRDBZset(dst []byte, rec keyspace.Record, work RDBWork) []byte {
 	s := ReadZset(rec, true)
 	if s.z == nil {
 		return appendRDBPack(append(dst, rdbZsetListpack), s.pack[packHead:], packLen(s.pack))
@@ -201,6 +212,7 @@ func appendRDBZset(dst []byte, rec keyspace.Record) []byte {
 	s.z.order.ascend(0, func(x Scored) bool {
 		dst = appendRDBString(dst, stringBytes(x.Member))
 		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(x.Score))
+		work.wrote(len(x.Member))
 		return true
 	})
 	return dst

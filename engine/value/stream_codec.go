@@ -154,7 +154,7 @@ func decodeStream(b []byte) (keyspace.Object, error) {
 		if d.failed || i > 0 && !top.Before(n.ID) {
 			return nil, errMalformed
 		}
-		if top = n.top(top, i == 0); top == (StreamID{}) || s.Last.Before(top) {
+		if top = n.top(top, i == 0, nil); top == (StreamID{}) || s.Last.Before(top) {
 			return nil, errMalformed
 		}
 		s.Nodes.Set(streamNodeItem{n.ID, n})
@@ -178,11 +178,11 @@ func decodeStream(b []byte) (keyspace.Object, error) {
 
 // top returns the ID of the last entry of n that is not removed; zero if they are not in
 // order, or not all above an ID. none: there is no such ID.
-func (n *streamNode) top(above StreamID, none bool) StreamID {
+func (n *streamNode) top(above StreamID, none bool, work RDBWork) StreamID {
 	for pos := n.head; pos < len(n.buf); {
 		e := n.entry(pos)
 		pos = e.next
-		if e.removed {
+		if work.did(1); e.removed {
 			continue
 		}
 		if !none && !above.Before(e.ID) {
@@ -201,7 +201,7 @@ func (d *decoder) streamNode(o *cowToken) *streamNode {
 		d.fail()
 		return nil
 	}
-	n, ok := readStreamNode(o, id, buf)
+	n, ok := readStreamNode(o, id, buf, nil)
 	if !ok || n.live == 0 {
 		d.fail()
 	}
@@ -210,9 +210,9 @@ func (d *decoder) streamNode(o *cowToken) *streamNode {
 
 // readStreamNode makes a node of a copy of buf. ok false: the elements are not those of a
 // node. REQUIRES: buf has well-formed elements.
-func readStreamNode(o *cowToken, id StreamID, buf []byte) (_ *streamNode, ok bool) {
+func readStreamNode(o *cowToken, id StreamID, buf []byte, work RDBWork) (_ *streamNode, ok bool) {
 	n := &streamNode{token: o, ID: id, buf: append([]byte(nil), buf...)}
-	e := nodeReader{buf: n.buf}
+	e := nodeReader{buf: n.buf, work: work}
 	n.nfields = e.count()
 	e.skip(n.nfields)
 	if e.int() != 0 {
@@ -247,6 +247,7 @@ type nodeReader struct {
 	buf    []byte
 	pos    int
 	failed bool
+	work   RDBWork
 }
 
 // int reads an integer, and fails if it does not have its shortest form.
@@ -273,13 +274,18 @@ func (r *nodeReader) count() int {
 	return int(n)
 }
 
+// elementsPerStep is how many packed elements are checked or skipped in a step of an RDBWork.
+const elementsPerStep = 16
+
 func (r *nodeReader) skip(n int) {
 	for ; n > 0 && !r.failed; n-- {
 		if r.pos >= len(r.buf) {
 			r.failed = true
 			return
 		}
-		r.pos = elementSkip(r.buf, r.pos)
+		if r.pos = elementSkip(r.buf, r.pos); n%elementsPerStep == 1 {
+			r.work.did(1)
+		}
 	}
 }
 

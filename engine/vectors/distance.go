@@ -14,6 +14,8 @@ const (
 	compareBatch = 64
 	// prefetchBytes is how much of a vector is asked for ahead. The processor goes on from there by itself.
 	prefetchBytes = 1024
+	// A long sort reports its work after so many comparisons, each of which counts as comparisonBytes.
+	sortedAtOnce, comparisonBytes = 16 << 10, 64
 	// cosineNoise is more than the error that the float32 of scales and lengths bring into a cosine.
 	cosineNoise = 0x1p-21
 )
@@ -138,7 +140,11 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 			return found[:0], false
 		}
 	}
+	compared, continues := 0, true
 	slices.SortFunc(found, func(a, b Found) int {
+		if compared++; compared%sortedAtOnce == 0 {
+			continues = continues && work.allows(sortedAtOnce*comparisonBytes)
+		}
 		if a.Distance < b.Distance {
 			return -1
 		} else if a.Distance > b.Distance {
@@ -146,6 +152,9 @@ func (s *Store) Refine(q *Query, found []Found, count int, work Meter) (nearest 
 		}
 		return cmp.Compare(a.Slot, b.Slot)
 	})
+	if !continues {
+		return found[:0], false
+	}
 	n := min(max(count, 0), len(found))
 	for n > 0 && n < len(found) && found[n].Distance == found[n-1].Distance {
 		n++

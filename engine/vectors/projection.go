@@ -67,7 +67,10 @@ func (p *Projection) unit() float32 { return float32(1 / math.Sqrt(float64(p.in)
 
 // Apply appends the projection of v to out. It returns ErrDim, ErrNotFinite or nil. A component beyond the range of
 // float32 becomes the greatest one.
-func (p *Projection) Apply(out, v []float32) ([]float32, error) {
+func (p *Projection) Apply(out, v []float32) ([]float32, error) { return p.ApplyWith(out, v, nil) }
+
+// ApplyWith is Apply that tells work, unless it is nil, how many numbers of a given matrix it has read.
+func (p *Projection) ApplyWith(out, v []float32, work func(numbers int)) ([]float32, error) {
 	if len(v) != p.in {
 		return out, ErrDim
 	}
@@ -76,7 +79,9 @@ func (p *Projection) Apply(out, v []float32) ([]float32, error) {
 	}
 	if p.matrix != nil {
 		for row := range slices.Chunk(p.matrix, p.in) {
-			out = append(out, saturate(kernel.Dot(row, v)))
+			if out = append(out, saturate(kernel.Dot(row, v))); work != nil {
+				work(len(row))
+			}
 		}
 		return out, nil
 	}

@@ -71,6 +71,9 @@ func (g *Graph) Links(node, level int, links []uint32) []uint32 {
 // Comparisons returns about how many vectors Build compares for so many without links.
 func Comparisons(vectors int) int { return vectors * min(vectors, 16*beamSize) }
 
+// Bytes returns about how much memory Build takes for so many vectors.
+func Bytes(vectors, m int) int { return vectors * (48 + 8*min(2*min(m, mMax), vectors)) }
+
 // Build makes the graph of some vectors. It returns nil if Compared has ended it.
 func Build(s Source) *Graph {
 	b := builder{Source: s, Graph: Graph{slots: mixed(s.Slots)}, seenBy: make([]uint32, len(s.Slots))}
@@ -79,7 +82,9 @@ func Build(s Source) *Graph {
 		l := layer{edges: make([][]edge, size), degree: min(degree, size)}
 		room := make([]edge, size*l.degree)
 		for i := range l.edges {
-			l.edges[i] = room[i*l.degree:][:0:l.degree]
+			if l.edges[i] = room[i*l.degree:][:0:l.degree]; i%1024 == 1023 {
+				b.count(64) // it takes about as long
+			}
 		}
 		b.layers = append(b.layers, l)
 	}
@@ -163,6 +168,7 @@ func (b *builder) takeOver() (isKnown []bool) {
 	for node, slot := range b.slots {
 		b.nodes = b.Source.Links(slot, b.nodes[:0])
 		if isKnown[node] = len(b.nodes) >= knownMin; !isKnown[node] || b.ended {
+			b.count(0)
 			continue
 		}
 		for i, to := range b.nodes {
