@@ -46,8 +46,19 @@ type contentLoader struct {
 type returnedField struct {
 	search.Returned
 	name, field []byte
-	path        *jsondoc.Path // in a JSON value; nil: it has nothing
+	path        *jsondoc.Path // in a JSON value; nil: it has nothing, or isUnparsed
+	isUnparsed  bool
 }
+
+// documentWork counts the work of a JSON path. It can't end the query, but the next call of work finds the same reason.
+func (s *searchRun) documentWork(steps int) {
+	s.steps += steps
+	s.c.did(steps)
+}
+
+// parsedPathsMax bounds the bytes of the paths of RETURN that are kept parsed, as each takes about fifty then. Further
+// ones are parsed for each hit.
+const parsedPathsMax = 256 << 10
 
 // load returns the hits with their content.
 func (s *searchRun) load(request *search.Request, hits []search.Hit) ([]loadedHit, error) {
@@ -69,7 +80,7 @@ func (l *contentLoader) chooseFields() {
 	l.distances = make([][]byte, len(l.request.Distances))
 	for i, name := range l.request.Distances {
 		isNamed := func(r search.Returned) bool { return r.Name == name }
-		if l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
+		if l.count(len(l.request.Return)); l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
 			l.distances[i] = []byte(name)
 		}
 	}
@@ -81,7 +92,9 @@ func (l *contentLoader) chooseFields() {
 		first := returned[i]
 		returned = slices.Insert(slices.Delete(returned, i, i+1), 0, first)
 	}
+	parsed := 0
 	for _, r := range returned {
+		l.count(len(r.Name) + len(r.Path))
 		f := returnedField{Returned: r, name: []byte(r.Name), field: []byte(r.Path)}
 		switch {
 		case l.isHidden(f.name):
@@ -90,11 +103,19 @@ func (l *contentLoader) chooseFields() {
 		case r.Field != nil:
 			f.path = l.def.paths[r.Field.PathIndex]
 		case len(r.Path) > 0 && r.Path[0] == '$':
-			l.count(len(r.Path) * bytesPerStep / 8)
-			f.path = pathOrNil(r.Path)
+			if parsed += len(r.Path); parsed > parsedPathsMax {
+				f.isUnparsed = true
+			} else {
+				f.path = l.parsePath(r.Path)
+			}
 		}
 		l.fields = append(l.fields, f)
 	}
+}
+
+func (l *contentLoader) parsePath(text string) *jsondoc.Path {
+	l.count(len(text) * bytesPerStep / 8)
+	return pathOrNil(text)
 }
 
 // isHidden reports whether a field is no content: it is for the index itself, or a distance has taken its name.
@@ -212,8 +233,12 @@ func (l *contentLoader) addHash(sort search.SortValue) {
 // addField adds a field of RETURN, if the document has it.
 func (l *contentLoader) addField(f *returnedField) {
 	l.count(0)
-	if f.path != nil {
-		matches, err := l.doc.find(f.path)
+	path := f.path
+	if f.isUnparsed {
+		path = l.parsePath(f.Path)
+	}
+	if path != nil {
+		matches, err := l.doc.find(path)
 		if l.count(len(matches) + l.doc.json.Size()/8); err != nil && l.err == nil {
 			l.err = err
 		}
@@ -251,7 +276,7 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	case l.request.Dialect >= 3:
 		for i := 0; i < len(matches) && len(text) <= contentBytesMax && l.err == nil; i++ {
 			l.count(matches[i].Size())
-			text = matches[i].AppendText(append(text, ','))
+			text = l.appendText(append(text, ','), matches[i])
 		}
 		text = append(text, ']')
 		text[0] = '['
@@ -264,10 +289,28 @@ func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
 	case kind == jsondoc.Number || kind == jsondoc.Bool:
 		text = appendShown(text, searchValue(first).Number)
 	default:
-		text = first.AppendText(text)
+		text = l.appendText(text, first)
 	}
 	l.text = text
 	l.add(name, text)
+}
+
+// appendText appends a value as JSON, and counts the work for a large one while it does.
+func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
+	if v.Size() <= scratchBytesMax {
+		return v.AppendText(dst)
+	}
+	if l.count(v.Size()); l.err != nil {
+		return dst
+	}
+	budget := jsondoc.Budget{Limit: math.MaxInt, Pause: func(steps int) {
+		l.count(min(steps, ShortRead) / jsonStepsPerElement * bytesPerStep)
+	}}
+	p := jsondoc.Printer{Text: dst, Budget: &budget}
+	if p.Value(v); p.Err != nil && l.err == nil { // its limit is the same
+		l.err = errContentTooLarge
+	}
+	return p.Text
 }
 
 // add adds a name, which stays as it is, and a copy of a value.
@@ -286,7 +329,12 @@ func (l *contentLoader) keep(text []byte) []byte {
 		l.room = make([]byte, max(len(text), min(4*l.bytes+512, scratchBytesMax)))
 	}
 	kept := l.room[:len(text):len(text)]
-	l.room = l.room[copy(kept, text):]
+	for at := 0; at < len(text); at += scratchBytesMax {
+		if copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))]); at > 0 {
+			l.c.did(scratchBytesMax / 512)
+		}
+	}
+	l.room = l.room[len(text):]
 	return kept
 }
 

@@ -48,6 +48,7 @@ func (c *Call) beginSearch(def *definition, numbers []int, timeoutMs int64) *sea
 		c.query(queryPrice(c.Args, parts), timeoutMs)
 	}
 	s := &searchRun{c: c, def: def, numbers: numbers, parts: parts, timeoutMs: timeoutMs}
+	s.doc.work = s.documentWork
 	if nowMs := c.e.reads.nowMs; nowMs != nil && !c.applying {
 		if limit := c.timeLimit(timeoutMs); limit.Ms > 0 {
 			s.endMs = nowMs() + limit.Ms
@@ -73,7 +74,7 @@ func queryPrice(args [][]byte, parts []*search.Index) int {
 func (s *searchRun) env() search.Env {
 	return search.Env{
 		Work:          s.searchWork,
-		CountsRepeats: s.c.applying && s.c.e.entry.level < 5,
+		OldLimits: s.c.applying && s.c.e.entry.level < 5,
 		Foresee: func(steps int) error {
 			if s.c.tooSlowSearch(s.steps + steps/searchStepsPerElement) {
 				return errQueryTooSlow
@@ -145,7 +146,7 @@ func (c *Call) parseSearch(def *definition) *search.Request {
 	if dialect := c.e.settings.number("search-default-dialect", 1); dialect != 1 { // the last DIALECT counts
 		args = slices.Insert(slices.Clone(args), 1, []byte("DIALECT"), strconv.AppendInt(nil, int64(dialect), 10))
 	}
-	request, err := search.ParseSearch(def.Definition, args)
+	request, err := search.ParseSearchCounting(def.Definition, args, c.did)
 	if c.failed(err) {
 		return nil
 	}
@@ -283,7 +284,13 @@ func cmdFtExplain(c *Call) {
 	if request == nil {
 		return
 	}
-	text, err := search.Explain(nil, request, search.Env{})
+	text, err := search.Explain(nil, request, search.Env{
+		Work: func(steps int) error {
+			c.did(1 + steps/searchStepsPerElement)
+			return nil
+		},
+		OldLimits: c.applying && c.e.entry.level < 5,
+	})
 	switch {
 	case c.failed(err):
 	case c.cmd.Name == "ft.explain":
@@ -292,6 +299,7 @@ func cmdFtExplain(c *Call) {
 		c.Array(1 + strings.Count(text, "\n"))
 		for line := range strings.SplitSeq(text, "\n") {
 			c.Status(oneLine(line))
+			c.did(1)
 		}
 	}
 }

@@ -17,6 +17,8 @@ import (
 //   - X3 No state, no reply in Apply and no price in a script depends on how far a node has built.
 //   - X4 An index is for one keyspace.Space and one search.Definition. Whoever replaces either needs to tell nobody:
 //     the index is made anew. Whoever changes a key without an event calls update or reset.
+//   - X5 A write costs an index only what it has changed (indexes_change.go), and nothing for a key that the index does
+//     not cover (indexes_prefixes.go). That work may suspend the entry, but is never abandoned halfway.
 
 // indexes keeps the search indexes of all databases equal to their keys.
 type indexes struct {

@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 )
 
 // These are the reasons for which an argument is bad, in the words of Redis.
@@ -33,6 +35,7 @@ func shown(text string) string {
 type cursor struct {
 	args [][]byte
 	at   int
+	work *pace.Meter
 }
 
 func (c *cursor) left() int { return len(c.args) - c.at }
@@ -62,6 +65,7 @@ func (c *cursor) take(keyword string) bool {
 
 // next takes an argument that is known to be there.
 func (c *cursor) next() string {
+	c.work.Spend(1 + len(c.args[c.at])/pace.StepBytes)
 	c.at++
 	return string(c.args[c.at-1])
 }

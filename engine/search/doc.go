@@ -20,6 +20,8 @@
 //   - I3 A document with a value that does not fit its field is in no part of the index. It counts as a failure until
 //     it is changed or removed.
 //   - I4 A frozen copy never changes, and reading it writes nothing.
+//   - I5 Queries and changes report their work while they run (Env.Work, Index.OnWork), also inside one large value.
+//   - I6 The heap of an index is at most about 1.2 times what Bytes counts, whatever was removed from it (memory.go).
 //
 // # Structure
 //
@@ -33,6 +35,12 @@
 //
 // Each piece notes the epoch in which it was made, and Freeze begins a new epoch. A change copies a piece of an
 // earlier epoch first. No piece is larger than about 10 KB, except lists with an entry for each 65,536 documents.
+//
+// Document numbers stay dense: when a ninth of them are free, the last document moves to the least free one. The first
+// page of a column grows with its documents, and an index without keys shares all its parts with other such indexes.
+//
+// Update (change.go) reads only the fields whose paths a command has touched, and of an array that has grown only the
+// new elements. growth.go estimates the memory for a write before it runs.
 //
 // Sets (docset.go) have the layout of roaring bitmaps, but not that library's code. It copies on write by flags that
 // it also sets in the original, which other goroutines read here; and it takes some 200 bytes for the smallest set,

@@ -22,10 +22,10 @@ type meter struct {
 	steps int
 	err   error // that has ended the query
 
-	countsRepeats bool // see Env
+	oldLimits bool // see Env
 }
 
-func newMeter(env Env) *meter { return &meter{work: env.Work, countsRepeats: env.CountsRepeats} }
+func newMeter(env Env) *meter { return &meter{work: env.Work, oldLimits: env.OldLimits} }
 
 // spend counts steps. It returns false when the query must end.
 func (m *meter) spend(steps int) bool {
@@ -34,6 +34,9 @@ func (m *meter) spend(steps int) bool {
 	}
 	return m.err == nil
 }
+
+// spendLong counts steps of 0.1 to 1 µs.
+func (m *meter) spendLong(steps int) { m.spend(16 * steps) }
 
 func (m *meter) flush() {
 	if m.err == nil && m.work != nil && m.steps > 0 {
@@ -260,7 +263,7 @@ func (s *searcher) findTags(n *query.Node, found, within selection) {
 			add(child.Text)
 		default:
 			tags.ascend(child.Start(), func(value string) bool {
-				if s.spend(1+child.Cost(value)) && child.Fits(value) {
+				if s.spend(1) && child.FitsCounting(value, s.spend) {
 					add(value)
 				}
 				return s.err == nil

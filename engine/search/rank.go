@@ -48,6 +48,7 @@ func newRanking(r *Request, searchers []*searcher, size int, document func(int, 
 		byScore: r.scoresDecide(), size: size}
 	if f := r.SortBy; f != nil && !f.isSorted() && !f.isDistance {
 		k.loose = f.asLoaded()
+		k.loaded.own.Report, k.loaded.work = k.spendLong, &k.loaded.own
 	}
 	return k
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
@@ -65,6 +66,11 @@ type requestParser struct {
 
 // ParseSearch reads the arguments of FT.SEARCH after the name of the index: the query, then options.
 func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
+	return ParseSearchCounting(d, args, nil)
+}
+
+// ParseSearchCounting is ParseSearch that reports its work as Index.OnWork describes.
+func ParseSearchCounting(d *Definition, args [][]byte, work func(steps int)) (*Request, error) {
 	if len(args) == 0 {
 		return nil, errors.New("No query string provided")
 	}
@@ -72,7 +78,10 @@ func ParseSearch(d *Definition, args [][]byte) (*Request, error) {
 		Definition: d, Dialect: 1, Count: 10, Timeout: -1,
 		options: words.Options{Schema: d.schema, Language: d.Language, Slop: -1, Mask: query.AllFields},
 	}}
-	for p.c.left() > 0 {
+	if work != nil {
+		p.c.work = &pace.Meter{Report: work}
+	}
+	for ; p.c.left() > 0; p.c.work.Spend(1) {
 		if err := p.parseOption(); err != nil {
 			return nil, err
 		}
@@ -249,6 +258,7 @@ func (p *requestParser) parseParams() error {
 			return fmt.Errorf("Duplicate parameter `%s`", shown(pair[0]))
 		}
 		p.parsing.Params[pair[0]] = pair[1]
+		p.c.work.Spend(1)
 	}
 	return nil
 }
@@ -276,6 +286,7 @@ func (p *requestParser) checkOptions() error {
 		p.options.Mask = query.Mask{}
 	}
 	for _, name := range p.inFields {
+		p.c.work.Spend(1)
 		if f := d.Field(name); f != nil && f.Type == TextField && !f.NoIndex {
 			p.options.Mask = p.options.Mask.With(d.queryFields[f.position].TextNumber)
 		}
@@ -303,7 +314,7 @@ func (p *requestParser) setReturn() error {
 	p.Return = []Returned{}
 	p.NoContent = p.NoContent || len(p.returned) == 0
 	seen := map[string]bool{}
-	for rest := p.returned; len(rest) > 0; {
+	for rest := p.returned; len(rest) > 0; p.c.work.Spend(2) {
 		r := Returned{Name: rest[0], Path: rest[0], Field: p.Definition.Field(rest[0])}
 		if rest = rest[1:]; len(rest) > 0 && strings.EqualFold(rest[0], "AS") {
 			if len(rest) == 1 {
@@ -330,7 +341,9 @@ func (p *requestParser) parseQuery(text string) (err error) {
 	if !p.noStopWords {
 		p.parsing.StopWords = d.schema.StopWords
 	}
-	if p.Query, err = query.Parse(text, p.parsing); err != nil {
+	options := p.parsing
+	options.Work = p.c.work.Spend
+	if p.Query, err = query.Parse(text, options); err != nil {
 		return err
 	}
 	p.Query.Walk(func(n *query.Node) bool {

@@ -68,6 +68,7 @@ func (p *requestParser) parseStyle(option string) (err error) {
 			m.named = append(m.named, name)
 		}
 		m.styles[name] = overlay(m.styles[name], style)
+		c.work.Spend(2)
 	}
 	return nil
 }
@@ -103,8 +104,14 @@ func (p *requestParser) prepareMarking() error {
 			candidates = append(candidates, Returned{Name: d.Fields[i].Path, Field: &d.Fields[i]})
 		}
 	}
-	m.marker, m.fields = words.NewMarker(p.Query, p.options), map[string]markedField{}
+	options := p.options
+	options.Work = func(steps int) error {
+		p.c.work.Spend(steps / 16)
+		return nil
+	}
+	m.marker, m.fields = words.NewMarker(p.Query, options), map[string]markedField{}
 	for _, r := range candidates {
+		p.c.work.Spend(1)
 		own, ok := m.styles[r.Name]
 		if !ok && r.Field != nil {
 			own = m.styles[r.Field.Name]

@@ -30,8 +30,8 @@ type Env struct {
 	// is neither SORTABLE nor numeric. It is used until the next call. Nil stands for a document without values.
 	Document func(part int, key []byte) Document
 
-	// CountsRepeats is words.Options.CountsRepeats. Entries below feature level 5 set it.
-	CountsRepeats bool
+	// OldLimits is words.Options.OldLimits, and lifts the limit of Explain. Entries below feature level 5 set it.
+	OldLimits bool
 
 	// Counts are those of all shards together, this one included. With nil, the parts are all that there is.
 	Counts *Counts
@@ -156,7 +156,7 @@ func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searche
 		}
 	}
 	options := r.options
-	options.CountsRepeats = m.countsRepeats
+	options.OldLimits = m.oldLimits
 	options.Work = func(steps int) error {
 		m.spend(steps)
 		return m.err
@@ -283,12 +283,25 @@ func Explain(parts []*Index, r *Request, env Env) (string, error) {
 	if len(parts) == 0 {
 		parts = []*Index{NewIndex(r.Definition)}
 	}
-	searchers, err := r.prepare(parts, newMeter(env), true)
+	m, options := newMeter(env), r.parsing
+	searchers, err := r.prepare(parts, m, true)
 	if err != nil {
 		return "", err
 	}
-	return searchers[0].words.Explain(r.parsing), nil
+	if options.Work = m.spendLong; !env.OldLimits {
+		options.ExplainedMax = maxExplained
+	}
+	text := searchers[0].words.Explain(options)
+	if !env.OldLimits && len(text) > maxExplained {
+		return "", errExplainedTooLong
+	}
+	return text, m.err
 }
+
+// maxExplained bounds the text of FT.EXPLAIN, which repeats the names of fields for each word.
+const maxExplained = 16 << 20
+
+var errExplainedTooLong = errors.New("The explanation of the query is longer than 16 MiB")
 
 // TagValues returns the different tags of a field in the parts of an index, in order.
 func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, error) {
@@ -310,7 +323,7 @@ func TagValues(d *Definition, parts []*Index, field string, env Env) ([]string, 
 		}
 	}
 	if len(parts) > 1 && m.err == nil {
-		pace.Sort(values, func(steps int) { m.spend(32 * steps) })
+		pace.Sort(values, m.spend)
 	}
 	if m.flush(); m.err != nil {
 		return nil, m.err

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"math/bits"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 	"github.com/laurocaetano/foxtail/engine/vectors"
 )
@@ -113,9 +113,7 @@ func measureNearest(searchers []*searcher, p *probe, all []candidate, k int) []c
 
 // sort sorts candidates, unless the query must end.
 func (m *meter) sort(all []candidate, compare func(a, b candidate) int) {
-	if m.spend(len(all) * bits.Len(uint(len(all))) / 2) {
-		slices.SortFunc(all, compare)
-	}
+	pace.SortFunc(all, compare, func(comparisons int) bool { return m.spend(comparisons / 2) })
 }
 
 // kthHigh returns a distance that k candidates are known not to exceed, or infinity. It changes their order.

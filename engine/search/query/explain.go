@@ -11,15 +11,16 @@ import (
 // Explain returns the text of FT.EXPLAIN for a tree that Parse has made with o. stem returns the stem of a Word and
 // the fields in which that counts, or false if the word stands for itself alone. It may be nil.
 func Explain(n *Node, o Options, stem func(*Node) (string, Mask, bool)) string {
-	e := explainer{fields: o.Fields, stem: stem}
+	e := explainer{Options: o, stem: stem}
 	e.node(n, 0)
 	return e.String()
 }
 
 type explainer struct {
 	strings.Builder
-	fields []Field
-	stem   func(*Node) (string, Mask, bool)
+	Options
+	counted int // bytes of which Work has heard
+	stem    func(*Node) (string, Mask, bool)
 }
 
 func (e *explainer) printf(format string, args ...any) { fmt.Fprintf(e, format, args...) }
@@ -28,12 +29,15 @@ func (e *explainer) indent(depth int) { e.WriteString(strings.Repeat("  ", depth
 
 // begin starts a line, with the fields to which its node is limited.
 func (e *explainer) begin(depth int, m Mask) {
-	e.indent(depth)
-	if m == AllFields {
+	if e.isFull() {
 		return
 	}
+	if e.indent(depth); m == AllFields {
+		return
+	}
+	e.did(len(e.Fields) / 64)
 	var names []string
-	for _, f := range e.fields {
+	for _, f := range e.Fields {
 		if f.Kind == TextField && !f.NoIndex && m.Has(f.TextNumber) {
 			names = append(names, f.Name)
 		}
@@ -103,7 +107,14 @@ func (n *Node) asWritten() string {
 	return n.Text
 }
 
+func (e *explainer) isFull() bool { return e.ExplainedMax > 0 && e.Len() > e.ExplainedMax }
+
 func (e *explainer) node(n *Node, depth int) {
+	if e.isFull() {
+		return
+	}
+	e.did(1 + (e.Len()-e.counted)/512)
+	e.counted = e.Len()
 	switch n.Kind {
 	case Word:
 		e.words(n, depth)

@@ -13,6 +13,7 @@ var kindNames = [...]string{"TEXT", "TAG", "NUMERIC", "GEO", "GEOSHAPE", "VECTOR
 // field returns the field that t names, or nil. Only dialect 1 allows unknown fields.
 func (p *parser) field(t *token) *Field {
 	t.text = unescape(t.text)
+	p.did(len(p.Fields) / 64)
 	for i := range p.Fields {
 		if p.Fields[i].Name == t.text {
 			return &p.Fields[i]
@@ -80,10 +81,12 @@ func (p *parser) fieldClause() *Node {
 	p.isInText = false
 	add(f, t)
 	if n != nil {
+		nodes := 0
 		n.Walk(func(n *Node) bool {
-			n.Mask = n.Mask.And(mask)
+			n.Mask, nodes = n.Mask.And(mask), nodes+1
 			return true
 		})
+		p.did(nodes / 16)
 	}
 	return n
 }

@@ -62,12 +62,36 @@ func (n *Node) Fits(value string) bool {
 	case Infix:
 		return strings.Contains(value, n.Text)
 	case Wildcard:
-		return fitsWildcard(n.Text, value)
+		return fitsWildcard(n.Text, value, nil)
 	case Fuzzy:
 		return isWithin(n.Text, value, n.Distance)
 	}
 	return false
 }
+
+// FitsCounting is Fits that tells spend of its work, in the steps of Cost. If spend returns false, so does FitsCounting.
+func (n *Node) FitsCounting(value string, spend func(steps int) bool) bool {
+	cost := n.Cost(value)
+	switch {
+	case cost < longFit:
+	case n.Kind == Wildcard:
+		return fitsWildcard(n.Text, value, spend)
+	case n.Kind == Infix:
+		for piece := longFit*64 + len(n.Text); len(value) > 2*piece; value = value[piece:] {
+			if !spend(piece / 32) {
+				return false
+			}
+			if n.Fits(value[:2*piece]) {
+				return true
+			}
+		}
+		cost = n.Cost(value)
+	}
+	return spend(cost) && n.Fits(value)
+}
+
+// longFit is the cost from which a comparison reports its work while it runs.
+const longFit = 1024
 
 // Cost returns a bound of the work of Fits, in steps of some dozen bytes compared. It is at least 1.
 func (n *Node) Cost(value string) int {
@@ -86,9 +110,13 @@ func runeLength(s string) int {
 }
 
 // fitsWildcard goes back to the last star alone, so its time is at most the product of the lengths.
-func fitsWildcard(pattern, s string) bool {
+// spend may be nil.
+func fitsWildcard(pattern, s string, spend func(steps int) bool) bool {
 	p, i, star, resume := 0, 0, -1, 0
-	for i < len(s) {
+	for turn := 0; i < len(s); turn++ {
+		if spend != nil && turn%256 == 0 && !spend(64) {
+			return false
+		}
 		switch {
 		case p < len(pattern) && pattern[p] == '*':
 			p++

@@ -139,6 +139,17 @@ type Options struct {
 	Params    map[string]string
 	Fields    []Field    // all fields of the index; nodes point into this slice
 	StopWords *StopWords // nil: none
+
+	// Work is told of the work of Parse and Explain, in steps of 0.1 to 1 µs. It may be nil.
+	Work func(steps int)
+	// ExplainedMax makes Explain stop soon after its text has become longer than this. 0: there is no limit.
+	ExplainedMax int
+}
+
+func (o *Options) did(steps int) {
+	if o.Work != nil {
+		o.Work(steps)
+	}
 }
 
 func newNode(kind Kind, children ...*Node) *Node {

@@ -94,7 +94,7 @@ type parser struct {
 
 func (p *parser) advance() token {
 	t := p.token
-	if p.err == nil {
+	if p.did(1); p.err == nil {
 		p.token = p.next()
 	}
 	return t

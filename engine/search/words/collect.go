@@ -163,7 +163,10 @@ func (c *collector) inOrder(yield func(*found) bool) {
 		c.x.word(c.at(i).word).slot = 0
 		work.Spend(1)
 	}
-	pace.Sort(c.order, work.Spend)
+	pace.Sort(c.order, func(comparisons int) bool {
+		work.Spend(comparisons / 32)
+		return true
+	})
 	for _, pair := range c.order {
 		if work.Spend(1); !yield(c.at(uint32(pair))) {
 			return

@@ -34,6 +34,7 @@ func (s *Search) Counts() (Counts, error) {
 		for _, k := range s.states[st.number].known {
 			t := st.terms[k.term]
 			n := int64(s.x.words.Get(k.word).count)
+			s.spend(10)
 			if st.node.Kind != query.Word && t.mask != query.AllFields {
 				// A shard where the word is in other fields alone does not know that it counts.
 				n = 0

@@ -12,6 +12,9 @@
 // candidates; phrases and scores read records. The record is also how a document is removed without its text.
 // A stem is indexed as a word of its own, behind a mark.
 //
+// A record also has a hash of its texts, so that Put does not tokenize unchanged ones. Extend appends values to a field:
+// it rewrites only the entries that change, and keeps them in an overlay until that is worth a merge.
+//
 // Postings are plain runs of numbers, not roaring bitmaps: most words have few documents, and a bitmap that is
 // copied on write changes its flags when it is read, so that two goroutines can't share it.
 //
@@ -19,7 +22,7 @@
 //
 // # A function of the contents
 //
-// The numbers of words and documents depend on history. Results, scores, Stats, Bytes and the limit of expansions
+// The numbers of words and documents depend on history. Results, scores, Stats, Memory and the limit of expansions
 // do not, nor on how the documents are divided into parts and shards: scores take the sum of all Counts. The steps
 // that Options.Work hears of do depend on history, a little: they must not decide a reply that all nodes compute.
 //

@@ -1,9 +1,11 @@
 package words
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
@@ -41,10 +43,9 @@ type Marker struct {
 }
 
 // NewMarker returns the marker of the words of a query, but for negated ones. As in Redis, it marks them in all
-// fields, whatever fields the query names.
+// fields, whatever fields the query names. It ignores the errors of o.Work.
 func NewMarker(root *query.Node, o Options) *Marker {
 	m := &Marker{schema: o.Schema, terms: map[string]int{}}
-	o.Work = nil
 	q := &Query{Options: o}
 	var add func(n *query.Node, isVerbatim bool)
 	add = func(n *query.Node, isVerbatim bool) {
@@ -69,80 +70,132 @@ func NewMarker(root *query.Node, o Options) *Marker {
 }
 
 // mark is a word of the query in a text.
-type mark struct {
-	start, end, position int
-	node                 int
+type mark struct{ start, end uint32 }
+
+// fragment is a row of words of the query that stand close to each other.
+type fragment struct {
+	start, end  int
+	first, last int // positions
+	words       int
+	nodes       int // how many different ones it has
+	marks       int // where its marks begin, if they are kept
+}
+
+// marking is one call of Marker.Append. Its memory does not grow with the text beyond maxMarkup.
+type marking struct {
+	Style
+	text  []byte
+	meter Query
+	pace  pace.Meter
+
+	words     int         // of the query
+	marks     []mark      // of all of them if they get tags; else none
+	fragments []fragment  // the best ones so far and the latest ones, if the style summarizes
+	begun     int         // fragments
+	seenIn    map[int]int // by node: the last fragment that has it, counted from 1
 }
 
 // Append appends to b a value of a text field, with the number of that field, as the style shows it. l is the
 // language of its document. work is as in Options.
 func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work func(int) error) ([]byte, error) {
-	marks, err := m.find(text, field, l, work)
-	if err != nil {
-		return b, err
-	}
 	if !s.Highlights {
 		s.Open, s.Close = "", ""
 	}
-	markup := int64(len(marks)) * int64(len(s.Open)+len(s.Close))
-	if s.Summarizes {
-		markup += int64(min(len(marks), s.Fragments)) * int64(len(s.Separator))
+	k := &marking{Style: s, text: text, meter: Query{Options: Options{Work: work}}, seenIn: map[int]int{}}
+	k.pace.Report = func(steps int) { k.meter.spend(16 * steps) }
+	if m.find(k, field, l); k.meter.settle() != nil {
+		return b, k.meter.err
 	}
 	switch {
-	case markup > maxMarkup:
-		return b, errTooMuchMarkup
-	case !s.Summarizes || s.Highlights && len(marks) == 0:
-		return s.appendMarked(b, text, 0, len(text), marks), nil
-	case len(marks) == 0:
-		return s.appendHead(b, text), nil
+	case !s.Summarizes || s.Highlights && k.words == 0:
+		b = k.appendMarked(b, 0, len(text), k.marks)
+	case k.words == 0:
+		b = k.appendHead(b)
+	default:
+		b = k.appendSummary(b)
 	}
-	return s.appendSummary(b, text, marks), nil
+	return b, k.meter.settle()
 }
 
-func (m *Marker) find(text []byte, field int, l Language, work func(int) error) (marks []mark, err error) {
-	meter := Query{Options: Options{Work: work}}
+func (m *Marker) find(k *marking, field int, l Language) {
+	meter := &k.meter
 	isStemmed := m.hasStems && field >= 0 && field < len(m.schema.Fields) && !m.schema.Fields[field].NoStem
-	var t tokenizer
-	t.reset(text)
-	for position := 0; t.next() && meter.spend(1+len(t.word)/64); {
+	t := tokenizer{work: &k.pace}
+	t.reset(k.text)
+	for position := 0; t.next() && meter.spend(4+len(t.word)/64); {
 		word := string(t.word)
 		if m.schema.StopWords.Has(word) {
 			continue
 		}
 		position++
 		node, ok := m.terms[word]
-		if !ok && isStemmed && len(word) >= minStemmed && meter.spend(16) {
+		if !ok && isStemmed && len(word) >= minStemmed && meter.spend(stemSteps) {
 			if stem := l.stem(word); stem != word {
 				node, ok = m.terms[stemMark+stem]
 			}
 		}
-		for i := 0; !ok && i < len(m.patterns) && meter.spend(m.patterns[i].Cost(word)); i++ {
-			node, ok = -1-i, m.patterns[i].Fits(word)
+		for i := 0; !ok && i < len(m.patterns) && meter.err == nil; i++ {
+			node, ok = -1-i, m.patterns[i].FitsCounting(word, meter.spend)
 		}
 		if ok {
-			marks = append(marks, mark{t.start, t.end, position, node})
+			k.add(t.start, t.end, position, node)
 		}
 	}
-	return marks, meter.settle()
+}
+
+// add takes a word of the query.
+func (k *marking) add(start, end, position, node int) {
+	k.words++
+	markup := int64(k.words) * int64(len(k.Open)+len(k.Close))
+	if k.Summarizes {
+		markup += int64(min(k.words, k.Fragments)) * int64(len(k.Separator))
+		if n := len(k.fragments); n == 0 || position-k.fragments[n-1].last > fragmentGap {
+			if n > 2*k.Fragments+64 {
+				k.keepBest()
+			}
+			k.fragments = append(k.fragments, fragment{start: start, first: position, marks: len(k.marks)})
+			k.begun++
+		}
+		f := &k.fragments[len(k.fragments)-1]
+		if f.end, f.last, f.words = end, position, f.words+1; k.seenIn[node] != k.begun {
+			k.seenIn[node] = k.begun
+			f.nodes++
+		}
+	}
+	if markup > maxMarkup {
+		k.meter.fail(errTooMuchMarkup)
+	} else if len(k.Open)+len(k.Close) > 0 {
+		k.marks = append(k.marks, mark{uint32(start), uint32(end)})
+	}
+}
+
+// keepBest leaves the fragments with most words of the query, and of equal ones the first.
+func (k *marking) keepBest() {
+	pace.SortFunc(k.fragments, func(a, b fragment) int { return cmp.Or(b.nodes-a.nodes, a.start-b.start) }, k.meter.spend)
+	k.fragments = k.fragments[:min(k.Fragments, len(k.fragments))]
 }
 
 // appendMarked appends text[start:end], which holds the marks.
-func (s Style) appendMarked(b, text []byte, start, end int, marks []mark) []byte {
+func (k *marking) appendMarked(b []byte, start, end int, marks []mark) []byte {
+	b = slices.Grow(b, end-start+len(marks)*(len(k.Open)+len(k.Close)))
 	for _, m := range marks {
-		b = append(append(b, text[start:m.start]...), s.Open...)
-		b = append(append(b, text[m.start:m.end]...), s.Close...)
-		start = m.end
+		b = append(pace.Append(&k.pace, b, k.text[start:m.start]), k.Open...)
+		b = append(append(b, k.text[m.start:m.end]...), k.Close...)
+		start = int(m.end)
+		k.meter.spend(2)
 	}
-	return append(b, text[start:end]...)
+	return pace.Append(&k.pace, b, k.text[start:end])
 }
 
 // appendHead appends the summary of a text without words of the query: its start, up to the last separator.
-func (s Style) appendHead(b, text []byte) []byte {
-	words := int64(min(s.Length, len(text)))*int64(min(s.Fragments, len(text))) + 1
+func (k *marking) appendHead(b []byte) []byte {
+	text := k.text
+	words := int64(min(k.Length, len(text)))*int64(min(k.Fragments, len(text))) + 1
 	from := len(b)
-	b = squeeze(append(b, text[:min(words*bytesPerContextWord, int64(len(text)))]...), from)
+	b = k.squeeze(pace.Append(&k.pace, b, text[:min(words*bytesPerContextWord, int64(len(text)))]), from)
 	for len(b) > from+1 && !query.IsSeparator(b[len(b)-1]) {
 		b = b[:len(b)-1]
+		k.tick(len(b))
 	}
 	for len(b) > from && isSpace(b[len(b)-1]) {
 		b = b[:len(b)-1]
@@ -150,37 +203,19 @@ func (s Style) appendHead(b, text []byte) []byte {
 	return b
 }
 
-// fragment is a row of marks that stand close to each other.
-type fragment struct {
-	marks      []mark
-	start, end int
-	nodes      int // how many different ones it has
-}
-
-// bestFragments returns those with most words of the query, in the order of the text.
-func bestFragments(marks []mark, limit int) (fragments []fragment) {
-	seenIn := map[int]int{} // by node: 1 + the last fragment that has it
-	first := 0
-	for i, m := range marks {
-		if i == 0 || m.position-marks[i-1].position > fragmentGap {
-			fragments, first = append(fragments, fragment{start: m.start}), i
-		}
-		f := &fragments[len(fragments)-1]
-		if f.marks, f.end = marks[first:i+1], m.end; seenIn[m.node] != len(fragments) {
-			seenIn[m.node] = len(fragments)
-			f.nodes++
-		}
+// tick counts the work for a piece of a text when a position is at its end.
+func (k *marking) tick(at int) {
+	if at%pace.Piece == pace.Piece-1 {
+		k.meter.spend(pace.Piece / 8)
 	}
-	slices.SortStableFunc(fragments, func(a, b fragment) int { return b.nodes - a.nodes })
-	fragments = fragments[:min(limit, len(fragments))]
-	slices.SortFunc(fragments, func(a, b fragment) int { return a.start - b.start })
-	return fragments
 }
 
-func (s Style) appendSummary(b, text []byte, marks []mark) []byte {
-	fragments := bestFragments(marks, s.Fragments)
-	for i, f := range fragments {
-		low, high := 0, len(text)-1
+func (k *marking) appendSummary(b []byte) []byte {
+	k.keepBest()
+	text, fragments := k.text, k.fragments
+	pace.SortFunc(fragments, func(a, b fragment) int { return a.start - b.start }, k.meter.spend)
+	for i := 0; i < len(fragments) && k.meter.err == nil; i++ {
+		f, low, high := fragments[i], 0, len(text)-1
 		if i > 0 {
 			low = fragments[i-1].end
 		}
@@ -188,12 +223,16 @@ func (s Style) appendSummary(b, text []byte, marks []mark) []byte {
 			high = fragments[i+1].start
 		}
 		start, end := f.start, f.end
-		between := f.marks[len(f.marks)-1].position - f.marks[0].position + 1 - len(f.marks)
-		if s.Length > between {
-			reach := min((s.Length-between)/2, len(text)) * bytesPerContextWord
+		if between := f.last - f.first + 1 - f.words; k.Length > between {
+			reach := min((k.Length-between)/2, len(text)) * bytesPerContextWord
 			start, end = widen(text, f, max(low, f.start-reach), min(high, f.end+reach))
+			k.meter.spend(4 + min(reach, high-low)/4)
 		}
-		b = append(squeeze(s.appendMarked(b, text, start, end, f.marks), len(b)), s.Separator...)
+		var marks []mark
+		if k.marks != nil {
+			marks = k.marks[f.marks:][:f.words]
+		}
+		b = append(k.squeeze(k.appendMarked(b, start, end, marks), len(b)), k.Separator...)
 	}
 	return b
 }
@@ -213,10 +252,10 @@ func widen(text []byte, f fragment, low, high int) (start, end int) {
 }
 
 // squeeze turns each row of spaces in b[from:] into one blank.
-func squeeze(b []byte, from int) []byte {
+func (k *marking) squeeze(b []byte, from int) []byte {
 	out := b[:from]
-	for _, c := range b[from:] {
-		if !isSpace(c) {
+	for i, c := range b[from:] {
+		if k.tick(i); !isSpace(c) {
 			out = append(out, c)
 		} else if len(out) == from || out[len(out)-1] != ' ' {
 			out = append(out, ' ')

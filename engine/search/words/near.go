@@ -72,7 +72,7 @@ func (s *Search) positionsOf(st *step) [][]uint32 {
 			return nil
 		}
 		if state.positions[i] = list; len(list) > 0 {
-			pace.Sort(list, func(steps int) { s.spend(8 * steps) })
+			pace.Sort(list, func(comparisons int) bool { return s.spend(comparisons / 4) })
 			state.cursors = append(state.cursors, list)
 		}
 		if len(list) > maxRun {

@@ -8,7 +8,7 @@ import (
 )
 
 // matchNested runs a phrase of so many levels on the document "red fox", and returns its matches and steps.
-func matchNested(t *testing.T, levels int, countsRepeats bool) (matches uint64, steps int, err error) {
+func matchNested(t *testing.T, levels int, oldLimits bool) (matches uint64, steps int, err error) {
 	x, schema, text := New(), &Schema{Fields: []Field{{Weight: 1}}}, "fox"
 	x.Put(0, schema, 0, []Text{{0, []byte("red fox")}})
 	for range levels {
@@ -19,7 +19,7 @@ func matchNested(t *testing.T, levels int, countsRepeats bool) (matches uint64, 
 		t.Fatal(err)
 	}
 	q, err := Prepare(root, []*Index{x}, Options{
-		Schema: schema, InOrder: true, Slop: -1, Mask: query.AllFields, CountsRepeats: countsRepeats,
+		Schema: schema, InOrder: true, Slop: -1, Mask: query.AllFields, OldLimits: oldLimits,
 		Work: func(n int) error {
 			if steps += n; steps > 1e6 {
 				t.Fatalf("%d levels take more than a million steps", levels)

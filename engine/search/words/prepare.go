@@ -16,9 +16,9 @@ type Options struct {
 	Verbatim, InOrder bool
 	Slop              int        // -1: none
 	Mask              query.Mask // the fields of INFIELDS, or query.AllFields
-	// CountsRepeats makes a nested phrase count its positions towards the limit of memory once for each use of its
-	// result, and not once for each document. Old entries of the log need this to end with the error that they had.
-	CountsRepeats bool
+	// OldLimits selects the limits of memory of feature level 4, so that old entries of the log keep their results: a
+	// nested phrase counts its positions once for each use of its result, and the size of the query does not count.
+	OldLimits bool
 	// Work is told of the steps that are done, a few hundred at a time. Its error ends the query. It may be nil.
 	Work func(steps int) error
 }
@@ -30,6 +30,7 @@ type Query struct {
 	steps  []*step
 	byNode map[*query.Node]*step
 
+	size int   // about the bytes of the steps and terms in all parts
 	owed int   // steps that Work has not heard of
 	err  error // the first; every loop ends at it
 }
@@ -86,6 +87,19 @@ func (q *Query) fail(err error) {
 	}
 }
 
+// What a step and a term take in the query and its Counts, and in each part.
+const (
+	stepBytes, stepPartBytes = 200, 200
+	termBytes, termPartBytes = 120, 40
+)
+
+// grow counts the memory of a query that is being prepared.
+func (q *Query) grow(bytes int) {
+	if q.size += bytes; q.size > maxKeptBytes && !q.OldLimits {
+		q.fail(errTooLarge)
+	}
+}
+
 func (q *Query) newStep(n *query.Node) *step {
 	s := &step{node: n, number: len(q.steps), mask: n.Mask.And(q.Mask), slop: -1}
 	q.steps, q.byNode[n] = append(q.steps, s), s
@@ -96,7 +110,7 @@ func (q *Query) prepare(n *query.Node, parts []*Index, isVerbatim bool) *step {
 	s := q.newStep(n)
 	isVerbatim = isVerbatim || n.Verbatim
 	switch {
-	case !q.spend(1):
+	case !q.spend(20):
 	case n.Kind == query.Word:
 		s.isWords, s.terms = true, q.withStems(n.Text, s.mask, isVerbatim)
 	case n.Kind.IsText():
@@ -104,6 +118,7 @@ func (q *Query) prepare(n *query.Node, parts []*Index, isVerbatim bool) *step {
 	case n.Kind == query.Tag && len(n.Children) > 1:
 		// Each value scores by how rare it is.
 		for i := range n.Children {
+			q.spend(20)
 			one := *n
 			one.Children = n.Children[i : i+1]
 			s.children = append(s.children, q.newStep(&one))
@@ -113,6 +128,11 @@ func (q *Query) prepare(n *query.Node, parts []*Index, isVerbatim bool) *step {
 			s.children = append(s.children, q.prepare(c, parts, isVerbatim))
 		}
 	}
+	steps := 1
+	if n.Kind == query.Tag {
+		steps += len(s.children)
+	}
+	q.grow(steps*(stepBytes+len(parts)*stepPartBytes) + len(s.terms)*(termBytes+len(parts)*termPartBytes))
 	if n.Kind == query.And && len(n.Children) > 1 && !q.Schema.NoOffsets {
 		s.slop, s.inOrder = q.nearness(n)
 	}
@@ -132,6 +152,9 @@ func (q *Query) nearness(n *query.Node) (slop int, inOrder bool) {
 	}
 	return slop, inOrder
 }
+
+// stemSteps is the work of a stemmer for one word.
+const stemSteps = 64
 
 // withStems returns a word, then the mark of the words with its stem, then its stem as a word.
 func (q *Query) withStems(text string, mask query.Mask, isVerbatim bool) []term {
@@ -153,7 +176,7 @@ func (q *Query) withStems(text string, mask query.Mask, isVerbatim bool) []term 
 			return terms
 		}
 	}
-	q.spend(16)
+	q.spend(stemSteps)
 	stem := q.Language.stem(text)
 	if terms = append(terms, term{stemMark + stem, mask}); stem != text {
 		terms = append(terms, term{stem, mask})
@@ -170,10 +193,10 @@ func (q *Query) expand(n *query.Node, mask query.Mask, parts []*Index) (terms []
 	start := n.Start()
 	for _, x := range parts {
 		visit := func(text string, number uint32) bool {
-			if !strings.HasPrefix(text, start) || !q.spend(n.Cost(text)) {
+			if !strings.HasPrefix(text, start) || q.err != nil {
 				return false
 			}
-			if n.Fits(text) && !found[text] {
+			if n.FitsCounting(text, q.spend) && !found[text] {
 				q.visit(x, number, mask, func(uint32) bool {
 					found[text] = true
 					return false

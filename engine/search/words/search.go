@@ -220,7 +220,7 @@ func (s *Search) has(st *step) bool {
 		before := s.held
 		state.matches = s.evaluate(st)
 		state.look, state.held = s.looks, s.held-before
-	} else if s.CountsRepeats {
+	} else if s.OldLimits {
 		s.hold(state.held)
 	}
 	return state.matches

@@ -3,6 +3,7 @@ package pace
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"unicode/utf8"
 )
@@ -51,19 +52,35 @@ func Append(m *Meter, dst, src []byte) []byte {
 	return append(dst, src...)
 }
 
-// Sort sorts a list, and calls spend with one step for each 16 comparisons.
-func Sort[T cmp.Ordered](list []T, spend func(steps int)) {
-	if len(list) <= 4096 {
+// shortSort is the length of a list that is sorted in less than a millisecond.
+const shortSort = 2048
+
+// Sort is SortFunc in ascending order.
+func Sort[T cmp.Ordered](list []T, spend func(comparisons int) bool) {
+	if len(list) > shortSort {
+		SortFunc(list, cmp.Compare[T], spend)
+	} else if spend(len(list) * bits.Len(uint(len(list)))) {
 		slices.Sort(list)
-		spend(len(list) / 4)
+	}
+}
+
+// SortFunc sorts a list, and tells spend of the comparisons. If that returns false, it ends soon, in any order.
+func SortFunc[T any](list []T, compare func(a, b T) int, spend func(comparisons int) bool) {
+	if len(list) <= shortSort {
+		if spend(len(list) * bits.Len(uint(len(list)))) {
+			slices.SortFunc(list, compare)
+		}
 		return
 	}
-	compared := 0
+	compared, continues := 0, true
 	slices.SortFunc(list, func(a, b T) int {
-		if compared++; compared%1024 == 0 {
-			spend(1024 / 16)
+		if compared++; continues && compared%1024 == 0 {
+			continues = spend(1024)
 		}
-		return cmp.Compare(a, b)
+		if !continues {
+			return 0
+		}
+		return compare(a, b)
 	})
 }
 
