@@ -159,6 +159,9 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 			if !s.keyOK(args[at], read, write) {
 				return string(args[at]), false
 			}
+			if reads := cmd.Keys[i].reads; reads != nil && !s.keyOK(args[at], true, write) && reads(args, at) {
+				return string(args[at]), false
+			}
 		}
 	}
 	return "", true

@@ -61,10 +61,21 @@ type jsonResult struct {
 
 // jsonCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
 func jsonCommand(name string, arity int, flags Flags, do func(*jsonCall) error, keys ...KeySpec) *Command {
+	for i := range keys {
+		if keys[i].Flags&KeyAccess == 0 {
+			keys[i].reads = pathReadsValues
+		}
+	}
 	return command(name, arity, flags|CatJSON, func(c *Call) {
 		j := c.beginJSON()
 		j.end(do(j))
 	}, keys...).from(4)
+}
+
+// pathReadsValues reports whether the path after a key depends on the values of the document. The reply of any command
+// shows whether such a path has matched, so a user could guess a value letter by letter.
+func pathReadsValues(args [][]byte, key int) bool {
+	return key+1 < len(args) && jsondoc.ReadsValues(args[key+1])
 }
 
 func (c *Call) beginJSON() *jsonCall {

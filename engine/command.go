@@ -121,6 +121,10 @@ type KeySpec struct {
 
 	depends func(args [][]byte) KeyFlags // if not nil: what it does for these arguments
 
+	// reads reports whether the command reads the value of the key at an argument although its flags lack KeyAccess,
+	// as a JSONPath filter does; nil: it never does.
+	reads func(args [][]byte, key int) bool
+
 	// begins finds the first key as the command's handler does, in place of Keyword; 0: there is none. A search
 	// for a word can't tell an option from a name, nor which of two options counts.
 	begins func(args [][]byte) int

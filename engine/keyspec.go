@@ -86,15 +86,18 @@ func keyOfLastStore(word string, from int) KeySpec {
 }
 
 // keysAt returns the row that finds the command's keys at a level. Rights in scripts and slots depend on them, and so
-// does the state: below level 4, only Keyword counts.
+// does the state: below level 4, only Keyword counts, and below level 5, only the flags decide about rights.
 func (c *Command) keysAt(level int) *Command {
-	if level >= 4 || !slices.ContainsFunc(c.Keys, func(k KeySpec) bool { return k.begins != nil }) {
+	isNewer := func(k KeySpec) bool { return k.reads != nil || level < 4 && k.begins != nil }
+	if level >= 5 || !slices.ContainsFunc(c.Keys, isNewer) {
 		return c
 	}
 	old := *c
 	old.Keys = slices.Clone(c.Keys)
 	for i := range old.Keys {
-		old.Keys[i].begins = nil
+		if old.Keys[i].reads = nil; level < 4 {
+			old.Keys[i].begins = nil
+		}
 	}
 	return &old
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -46,6 +47,14 @@ const ErrComputed Error = "ERR computed/projection expressions are only supporte
 
 // Computes reports whether the matches of the path are results, and not parts of the document. Only Find takes it.
 func (p *Path) Computes() bool { return p.computed != nil }
+
+// ReadsValues reports whether text is a valid path that has a filter or computes a result. The matches of all other
+// paths depend only on the structure of a document.
+func ReadsValues(text []byte) bool {
+	var p Path
+	hasFilter := func(s segment) bool { return s.selector == selectIf }
+	return p.Parse(text) == nil && (p.Computes() || slices.ContainsFunc(p.segments, hasFilter))
+}
 
 // ParsePath parses a path that does not compute. It keeps no reference to the text.
 func ParsePath(text []byte) (*Path, error) {
