@@ -33,6 +33,7 @@ func parseSpec(vm *VM, s string) (sp spec, rest string) {
 		}
 	}
 	if i > 5 {
+		vm.scanned(i)
 		vm.fail("invalid format (repeated flags)")
 	}
 	digits := func() (n int) {
@@ -72,6 +73,7 @@ func stringFormat(vm *VM, args []Value) []Value {
 			break
 		}
 		if f = f[i+1:]; strings.HasPrefix(f, "%") {
+			vm.surcharge(1)
 			b.WriteByte('%')
 			f = f[1:]
 			continue
@@ -111,11 +113,11 @@ func (vm *VM) convert(sp spec, args []Value, n int) string {
 		if sp.prec < 0 && len(s) >= 100 {
 			return s
 		}
-		if i := strings.IndexByte(s, 0); i >= 0 {
-			s = s[:i]
-		}
 		if sp.prec >= 0 && sp.prec < len(s) {
 			s = s[:sp.prec]
+		}
+		if i := strings.IndexByte(s, 0); i >= 0 {
+			s = s[:i]
 		}
 		return sp.pad(s)
 	}
@@ -232,6 +234,7 @@ func (vm *VM) quote(s string) string {
 	var b strings.Builder
 	b.WriteByte('"')
 	for i := 0; i < len(s); i++ {
+		vm.atIndex(i)
 		switch c := s[i]; c {
 		case '"', '\\', '\n':
 			b.WriteByte('\\')

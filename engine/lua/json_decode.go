@@ -71,6 +71,7 @@ func (d *jsonDecoder) invalid(what string) {
 func (d *jsonDecoder) next() {
 	from := d.pos
 	for c := d.at(0); c == ' ' || c == '\t' || c == '\n' || c == '\r'; c = d.at(0) {
+		d.vm.atIndex(d.pos)
 		d.pos++
 	}
 	d.vm.step(1 + (d.pos-from)>>3)
@@ -88,7 +89,10 @@ func (d *jsonDecoder) next() {
 	rest := d.src[d.pos:]
 	switch {
 	case c == '"':
-		d.string()
+		begin := d.pos
+		if d.string(); d.tok != jsonString { // a valid string has paid for its memory
+			d.vm.scanned(d.pos - begin)
+		}
 	case c == '-' || isDigit(c):
 		if !d.cfg.decodeInvalid && d.oddNumber() {
 			d.invalid("invalid number")
@@ -134,6 +138,7 @@ func (d *jsonDecoder) oddNumber() bool {
 // number reads a number. It ends where strtod would end.
 func (d *jsonDecoder) number() {
 	n := numberPrefix(d.src[d.pos:])
+	d.vm.scanned(n)
 	f, ok := parseNumber(d.src[d.pos : d.pos+n])
 	if n == 0 || !ok {
 		d.invalid("invalid number")
@@ -200,6 +205,7 @@ func (d *jsonDecoder) string() {
 	d.pos++
 	begin := d.pos
 	for d.pos < len(d.src) && d.src[d.pos] != '"' && d.src[d.pos] != '\\' && d.src[d.pos] != 0 {
+		d.vm.atIndex(d.pos)
 		d.pos++
 	}
 	if d.at(0) == '"' {
@@ -209,6 +215,7 @@ func (d *jsonDecoder) string() {
 	}
 	b := []byte(d.src[begin:d.pos])
 	for {
+		d.vm.atIndex(len(b))
 		c := d.at(0)
 		switch c {
 		case 0:

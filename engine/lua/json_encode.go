@@ -199,6 +199,7 @@ func (e *jsonEncoder) string(s string) {
 	e.vm.alloc(len(s) + 2)
 	out := append(e.out, '"')
 	for i := range len(s) {
+		e.vm.atIndex(i)
 		switch c := s[i]; c {
 		case '"', '\\', '/':
 			out = append(out, '\\', c)

@@ -76,6 +76,7 @@ func (vm *VM) checkFunction(args []Value, i int) *Function {
 }
 
 func (vm *VM) checkNumber(args []Value, i int) float64 {
+	vm.parsed(arg(args, i))
 	f, ok := toNumber(arg(args, i))
 	if !ok {
 		vm.typeExpected(args, i, "number")
@@ -189,7 +190,7 @@ func (vm *VM) protectTables(t *Table) {
 func (vm *VM) reset() {
 	vm.steps, vm.later, vm.slice, vm.bytes = 0, stepsMax, sliceSteps, bytesMax
 	vm.granted, vm.refill, vm.allocMax = stepsMax, bytesMax, textMax
-	vm.allocated, vm.unbounded, vm.long = 0, false, false
+	vm.allocated, vm.unpaused, vm.unbounded, vm.long = 0, 0, false, false
 	vm.beginSlice()
 	vm.ids, vm.depth, vm.th = vm.baseIDs, 0, &vm.main
 	vm.seeded = false

@@ -185,6 +185,7 @@ func baseSelect(vm *VM, args []Value) []Value {
 
 func baseTonumber(vm *VM, args []Value) []Value {
 	base := vm.optInt(args, 2, 10)
+	vm.parsed(arg(args, 1))
 	if base == 10 {
 		if f, ok := toNumber(vm.checkAny(args, 1)); ok {
 			return number(f)
@@ -303,6 +304,7 @@ func baseUnpack(vm *VM, args []Value) []Value {
 func (vm *VM) loadChunk(src, name string) []Value {
 	vm.step(len(src))
 	vm.alloc(32 * len(src))
+	vm.compared(name)
 	p, err := Compile(chunkID(name), src)
 	if err != nil {
 		return []Value{nil, err.Error()}

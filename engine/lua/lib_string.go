@@ -83,7 +83,7 @@ func (vm *VM) mapBytes(s string, from, to byte) []Value {
 	vm.alloc(len(s) + 16)
 	b := []byte(s)
 	for i, c := range b {
-		if c >= from && c <= to {
+		if vm.atIndex(i); c >= from && c <= to {
 			b[i] = c ^ 0x20
 		}
 	}
@@ -114,6 +114,7 @@ func stringReverse(vm *VM, args []Value) []Value {
 	vm.alloc(len(s) + 16)
 	b := []byte(s)
 	for i, j := 0, len(b)-1; i < j; i, j = i+1, j-1 {
+		vm.atIndex(i)
 		b[i], b[j] = b[j], b[i]
 	}
 	return one(string(b))

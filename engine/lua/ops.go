@@ -114,6 +114,8 @@ var arithEvents = map[token]string{'+': "__add", '-': "__sub", '*': "__mul", '/'
 
 // arith does arithmetic if one of the values is not a number.
 func (vm *VM) arith(op token, a, b Value, nameA, nameB string) Value {
+	vm.parsed(a)
+	vm.parsed(b)
 	x, okX := toNumber(a)
 	y, okY := toNumber(b)
 	if okX && okY {

@@ -22,11 +22,15 @@ type parser struct {
 	lexer
 	fs     *funcState
 	levels int
+
+	// inScope counts the active locals of all open functions by name. Without the counts, each use of a global would
+	// be compared with all of them, which are up to levelsMax times localsMax.
+	inScope map[string]int
 }
 
 // parse reads a chunk; a syntax error panics with syntaxError.
 func parse(src, chunk string) *proto {
-	p := &parser{lexer: lexer{src: src, chunk: chunk, line: 1, last: 1}}
+	p := &parser{lexer: lexer{src: src, chunk: chunk, line: 1, last: 1}, inScope: map[string]int{}}
 	p.open(0)
 	p.fs.p.vararg = true
 	p.next()
@@ -41,6 +45,7 @@ func (p *parser) open(line int) {
 
 func (p *parser) close() *proto {
 	done := p.fs.p
+	p.deactivate(0)
 	p.fs = p.fs.parent
 	return done
 }
@@ -112,9 +117,18 @@ func (p *parser) activate(vars ...*localVar) {
 	for _, v := range vars {
 		v.slot = len(fs.active)
 		fs.active = append(fs.active, v)
+		p.inScope[v.name]++
 	}
 	p.limit(len(fs.active), localsMax, "local variables")
 	fs.p.slots = max(fs.p.slots, len(fs.active))
+}
+
+// deactivate ends the scope of the function's locals, except for the first n.
+func (p *parser) deactivate(n int) {
+	for _, v := range p.fs.active[n:] {
+		p.inScope[v.name]--
+	}
+	p.fs.active = p.fs.active[:n]
 }
 
 func (p *parser) openBlock() { p.fs.blocks = append(p.fs.blocks, len(p.fs.active)) }
@@ -122,12 +136,15 @@ func (p *parser) openBlock() { p.fs.blocks = append(p.fs.blocks, len(p.fs.active
 func (p *parser) closeBlock() {
 	fs := p.fs
 	n := len(fs.blocks) - 1
-	fs.active = fs.active[:fs.blocks[n]]
+	p.deactivate(fs.blocks[n])
 	fs.blocks = fs.blocks[:n]
 }
 
 // resolve finds a name: a local, an upvalue or a global.
 func (p *parser) resolve(name string) expr {
+	if p.inScope[name] == 0 {
+		return &eGlobal{name, p.last}
+	}
 	if v := p.fs.find(name); v != nil {
 		return &eLocal{v}
 	}

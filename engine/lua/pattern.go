@@ -38,8 +38,10 @@ func (m *matcher) classEnd(p int) int {
 		if p < len(m.pat) && m.pat[p] == '^' {
 			p++
 		}
+		from := p
 		for first := true; first || p >= len(m.pat) || m.pat[p] != ']'; first = false {
-			if p >= len(m.pat) {
+			if m.vm.atIndex(p); p >= len(m.pat) {
+				m.vm.scanned(p - from)
 				m.vm.fail("malformed pattern (missing ']')")
 			}
 			c := m.pat[p]
@@ -48,6 +50,7 @@ func (m *matcher) classEnd(p int) int {
 				p++
 			}
 		}
+		m.vm.scanned(p - from)
 		return p + 1
 	}
 	return p
@@ -219,6 +222,7 @@ func (m *matcher) match(s, p int) int {
 func (m *matcher) expandMost(s, p, ep int) int {
 	i := 0
 	for m.single(s+i, p, ep) {
+		m.vm.atIndex(i)
 		i++
 	}
 	m.vm.step(i >> 2)
@@ -283,7 +287,7 @@ func (m *matcher) balance(s, p int) int {
 	}
 	begin, end, open := m.pat[p], m.pat[p+1], 1
 	for i := s + 1; i < len(m.src); i++ {
-		switch m.src[i] {
+		switch m.vm.atIndex(i); m.src[i] {
 		case end:
 			if open--; open == 0 {
 				m.vm.step((i - s) >> 2)
@@ -366,6 +370,9 @@ func findAux(vm *VM, args []Value, find bool) []Value {
 	s, p := vm.checkString(args, 1), vm.checkString(args, 2)
 	init := position(vm.optInteger(args, 3, 1), len(s)) - 1
 	init = max(0, min(init, len(s)))
+	if find {
+		vm.scanned(len(p))
+	}
 	if find && (truthy(arg(args, 4)) || !strings.ContainsAny(p, patternSpecial)) {
 		vm.step((len(s) - init) >> 4)
 		i := strings.Index(s[init:], p)
@@ -489,6 +496,7 @@ func (m *matcher) replace(b *strings.Builder, s, e int, repl Value) {
 func (m *matcher) expand(b *strings.Builder, s, e int, text string) {
 	m.vm.alloc(len(text))
 	for i := 0; i < len(text); i++ {
+		m.vm.atIndex(i)
 		c := text[i]
 		if c != patternEscape {
 			b.WriteByte(c)

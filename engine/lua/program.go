@@ -3,6 +3,7 @@ package lua
 import (
 	"errors"
 	"fmt"
+	"math"
 )
 
 // SourceMax is the longest script, in bytes.
@@ -88,6 +89,10 @@ func (vm *VM) Run(p *Program, run Run, host Host, out Reply) {
 	if fault != "" {
 		out.Err(fault)
 		return
+	}
+	if vm.level >= pricedLevel {
+		const plenty = math.MaxInt / 4 // the reply is paid, and the script's result must not change any more
+		vm.steps, vm.granted = vm.steps+plenty, vm.granted+plenty
 	}
 	vm.emit(v, out, 0)
 }

@@ -185,6 +185,7 @@ func (vm *VM) callHost(args []Value) (v Value, failed bool) {
 		from := len(all)
 		if text, ok := a.(string); ok {
 			all = append(all, text...)
+			vm.progress(len(text) / 64)
 		} else {
 			all = vm.appendArgument(all, a.(float64))
 		}
@@ -246,7 +247,13 @@ func redisSha1hex(vm *VM, args []Value) []Value {
 	}
 	s, _ := toString(args[0])
 	vm.step(len(s) >> 4)
-	return one(vm.text(SHA1Hex(s)))
+	hash := sha1.New()
+	for ; s != ""; s = s[min(len(s), bytesPerProgress):] {
+		piece := s[:min(len(s), bytesPerProgress)]
+		hash.Write([]byte(piece))
+		vm.progress(len(piece) / 8)
+	}
+	return one(vm.text(hex.EncodeToString(hash.Sum(nil))))
 }
 
 // SHA1Hex returns the SHA1 of a script, as EVALSHA takes it.
@@ -345,12 +352,12 @@ func redisRegister(vm *VM, args []Value) []Value {
 		}
 		fn = FunctionInfo{Name: name, callback: callback}
 	}
-	if !ValidName(fn.Name) {
+	if vm.scanned(len(fn.Name)); !ValidName(fn.Name) {
 		vm.throwError("Library names can only contain letters, numbers, or underscores(_) and must be at least one character long")
 	}
 	for _, other := range s.functions {
 		vm.step(1)
-		if other.Name == fn.Name {
+		if vm.compared(fn.Name); other.Name == fn.Name {
 			vm.throwError("Function already exists in the library")
 		}
 	}
@@ -435,6 +442,7 @@ func (vm *VM) flagsOf(list *Table) (flags []string) {
 		if !ok {
 			vm.throwError("unknown flag given")
 		}
+		vm.compared(name)
 		given[name] = true
 	}
 	known := 0

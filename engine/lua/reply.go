@@ -50,6 +50,7 @@ func (vm *VM) measure(v Value, depth int) {
 		if s, isText := v.(string); isText {
 			vm.alloc(len(s) + 16)
 		}
+		vm.surcharge(1)
 		return
 	}
 	vm.step(4)
@@ -57,6 +58,7 @@ func (vm *VM) measure(v Value, depth int) {
 	if depth > replyDepthMax {
 		return
 	}
+	vm.payTexts(t)
 	for _, name := range []string{"map", "set"} {
 		if inner, ok := t.getStr(name).(*Table); ok {
 			for k, v, _ := inner.next(nil); k != nil; k, v, _ = inner.next(k) {
@@ -75,7 +77,24 @@ func (vm *VM) measure(v Value, depth int) {
 	}
 }
 
+// payTexts pays for the strings that emitTable may reply in place of a table.
+func (vm *VM) payTexts(t *Table) {
+	if t.nodes == nil || vm.level < pricedLevel {
+		return
+	}
+	texts := [...]Value{t.getStr("err"), t.getStr("ok"), t.getStr("big_number"), nil}
+	if inner, ok := t.getStr("verbatim_string").(*Table); ok {
+		texts[3] = inner.getStr("string")
+	}
+	for _, text := range texts {
+		if s, ok := text.(string); ok {
+			vm.alloc(len(s))
+		}
+	}
+}
+
 func (vm *VM) emit(v Value, out Reply, depth int) {
+	vm.progress(1)
 	if depth > replyDepthMax {
 		out.Err("ERR reached lua stack limit")
 		return
@@ -83,6 +102,7 @@ func (vm *VM) emit(v Value, out Reply, depth int) {
 	switch v := v.(type) {
 	case string:
 		out.BulkString(v)
+		vm.progress(len(v) / 64)
 	case float64:
 		out.Int(exactmath.Int64(v))
 	case bool:
@@ -185,8 +205,14 @@ func (a *Answer) begin(vm *VM, resp int) {
 	a.vm, a.resp, a.value, a.failed, a.open = vm, resp, nil, false, a.open[:0]
 }
 
+// isLost reports whether the script will not see the reply: the script ends after the call, or gets the error "not
+// enough memory". The rest of such a reply is not built.
+func (a *Answer) isLost() bool {
+	return a.vm.spent() || a.vm.bytes < -a.vm.allocMax && a.vm.level >= pricedLevel
+}
+
 func (a *Answer) add(v Value) {
-	if a.vm.spent() {
+	if a.isLost() {
 		return
 	}
 	for len(a.open) > 0 {
@@ -294,7 +320,7 @@ func (a *Answer) Bool(b bool) {
 }
 
 func (a *Answer) Bulk(b []byte) {
-	if a.vm.alloc(len(b)); !a.vm.spent() {
+	if a.vm.alloc(len(b)); !a.isLost() {
 		a.vm.step(1)
 		a.add(string(b))
 	}
@@ -317,7 +343,7 @@ func (a *Answer) Verbatim(format string, b []byte) {
 }
 
 func (a *Answer) begins(kind byte, n int, wrap string) {
-	if a.vm.alloc(n * slotBytes); a.vm.spent() {
+	if a.vm.alloc(n * slotBytes); a.isLost() {
 		return
 	}
 	var t *Table

@@ -33,6 +33,9 @@ func (l *layout) number(def int) int {
 	}
 	n := 0
 	for l.fmt != "" && isDigit(l.fmt[0]) {
+		if n == 0 && l.fmt[0] == '0' { // any number of zeros may lead
+			l.vm.surcharge(1)
+		}
 		d := int(l.fmt[0] - '0')
 		if n > math.MaxInt32/10 || n*10 > math.MaxInt32-d {
 			l.vm.fail("integral size overflow")
@@ -95,6 +98,7 @@ func (l *layout) control(opt byte) {
 
 func newLayout(vm *VM, args []Value) *layout {
 	f := vm.checkString(args, 1)
+	vm.compared(f)
 	if i := strings.IndexByte(f, 0); i >= 0 {
 		f = f[:i]
 	}
@@ -248,6 +252,7 @@ func structUnpack(vm *VM, args []Value) []Value {
 		case opt == 's':
 			e := strings.IndexByte(data[pos:], 0)
 			if e < 0 {
+				vm.compared(data)
 				vm.fail("unfinished string in data")
 			}
 			vm.step(e >> 4)

@@ -133,6 +133,9 @@ func (t *Table) find(key Value) int {
 	if t.nodes == nil {
 		return -1
 	}
+	if s, ok := key.(string); ok {
+		return t.findStr(s)
+	}
 	i, steps := t.mainPosition(key), 0
 	for i >= 0 {
 		n := &t.nodes[i]
@@ -188,6 +191,7 @@ func (t *Table) findStr(key string) int {
 	i, steps := int(stringHash(key))&(len(t.nodes)-1), 0
 	for i >= 0 {
 		n := &t.nodes[i]
+		t.vm.compared(key)
 		if s, ok := n.key.(string); ok && s == key {
 			break
 		}
@@ -364,7 +368,7 @@ func (t *Table) resize(narray, nhash int) {
 		}
 	}
 	for i := len(old) - 1; i >= 0; i-- {
-		if old[i].val != nil {
+		if t.vm.atIndex(i); old[i].val != nil {
 			t.set(old[i].key, old[i].val)
 		}
 	}

@@ -67,6 +67,7 @@ type VM struct {
 	granted      int  // steps that were spent, and those that are left
 	allocated    int  // bytes of budgets that are spent
 	slice        int  // steps in one
+	unpaused     int  // steps that progress has counted since the host's last turn
 	unbounded    bool // the run goes on when its budget is spent
 	long         bool // it has done so
 	ids, baseIDs uint32
