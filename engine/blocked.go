@@ -224,23 +224,21 @@ func (c *Call) Block(want BlockOptions) bool {
 		id: e.blocked.last + 1, origin: e.entry.origin, db: c.db, kind: want.Kind,
 		deadlineMs: want.DeadlineMs, againMs: want.AgainMs, cmd: c.cmd, args: CloneArgs(args),
 	}
-	for _, key := range want.Keys {
-		if !contains(call.keys, key) {
-			call.keys = append(call.keys, bytes.Clone(key))
-		}
-	}
+	call.keys = distinct(want.Keys)
 	e.blocked.add(call)
 	c.blockedID = call.id
 	return true
 }
 
-func contains(keys [][]byte, key []byte) bool {
-	for _, k := range keys {
-		if bytes.Equal(k, key) {
-			return true
+// distinct returns copies of the different keys, in their order.
+func distinct(keys [][]byte) (list [][]byte) {
+	seen := map[string]bool{}
+	for _, key := range keys {
+		if !seen[string(key)] {
+			seen[string(key)], list = true, append(list, bytes.Clone(key))
 		}
 	}
-	return false
+	return list
 }
 
 // CloneArgs copies arguments into memory of their own.

@@ -73,6 +73,7 @@ func (e *Engine) serveKey(sink Sink, db int, key []byte) {
 			return
 		}
 		from = call.turn() + 1
+		e.pauses.did(len(call.args))
 		rec, found := e.write.findIn(db, key)
 		ready, againMs := e.canServe(call, key, rec, found)
 		if !ready {
@@ -83,7 +84,7 @@ func (e *Engine) serveKey(sink Sink, db int, key []byte) {
 			continue
 		}
 		s.remove(call)
-		e.serveBlockedCall(sink, call, key)
+		e.serveBlockedCall(sink, call, key, mayTakeMany(call, rec, found))
 	}
 }
 
@@ -126,15 +127,24 @@ func (e *Engine) canServe(call *blockedCall, key []byte, rec record, found bool)
 	return found && value.TypeOf(rec) == call.kind, 0
 }
 
-func (e *Engine) serveBlockedCall(sink Sink, call *blockedCall, key []byte) {
+func (e *Engine) serveBlockedCall(sink Sink, call *blockedCall, key []byte, takesMany bool) {
+	var reply Reply
+	if takesMany {
+		reply = newServedReply()
+	} else {
+		reply = sink.Unblock(call.id)
+	}
 	one := [1][]byte{bytes.Clone(key)}
 	c := &e.write
 	*c = Call{
-		Reply: sink.Unblock(call.id), Args: call.args, e: e, cmd: call.cmd, db: call.db,
+		Reply: reply, Args: call.args, e: e, cmd: call.cmd, db: call.db,
 		nowMs: e.entry.clockMs, shownMs: e.entry.clockMs, dueMs: e.entry.dueMs, applying: true, serving: one[:],
 	}
 	e.promises.serving = true
 	c.run()
 	e.promises.serving = false
-	c.Reply, c.Args = nil, nil
+	c.Reply, c.Args, c.serving = nil, nil, nil
+	if held, isHeld := reply.(*servedReply); isHeld {
+		held.playTo(sink.Unblock(call.id))
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -79,13 +80,16 @@ func (cs *changeStreams) note(db int, class NotifyClass, event string, key []byt
 }
 
 // addNoted adds what was noted to the change streams.
-func (cs *changeStreams) addNoted() {
+func (cs *changeStreams) addNoted() { cs.addNotedWith(func(int) {}) }
+
+// addNotedWith is addNoted. It counts its steps by did, between two entries.
+func (cs *changeStreams) addNotedWith(did func(steps int)) {
 	n := &cs.noted
 	if len(n.list) == 0 {
 		return
 	}
 	for _, change := range n.list {
-		cs.add(change, n.keys[change.from:change.to])
+		cs.add(change, n.keys[change.from:change.to], did)
 	}
 	n.forget()
 }
@@ -97,7 +101,7 @@ func (n *notedChanges) forget() {
 	}
 }
 
-func (cs *changeStreams) add(change notedChange, key []byte) {
+func (cs *changeStreams) add(change notedChange, key []byte, did func(steps int)) {
 	d := &cs.data.dbs[change.db]
 	if !cs.data.isHere(change.db) { // it is still arriving, with the entries of the other shard
 		return
@@ -109,11 +113,19 @@ func (cs *changeStreams) add(change notedChange, key []byte) {
 		}
 		return
 	}
+	progress := func(steps int) bool {
+		did(steps)
+		return true
+	}
 	for i := 0; i < len(d.changeStreams); i++ {
-		if (ofDB || Match(d.changeStreams[i].pattern, key)) && !cs.addEntry(change, i, key) {
+		if did(1); !ofDB && !match(d.changeStreams[i].pattern, key, progress) {
+			continue
+		}
+		if !cs.addEntry(change, i, key) {
 			cs.end(change.db, i)
 			i--
 		}
+		did(stepsFor(len(key) + changeValueMax))
 	}
 }
 
@@ -176,7 +188,10 @@ func changedValue(rec record) (text []byte, has bool) {
 		text, has = rec.Value(), true
 	case value.TypeJSON:
 		if doc := value.ReadJSON(rec); doc.Size() <= changeDocumentMax {
-			text, has = doc.AppendText(nil), true
+			const bytesPerPrintStep = 16 // the budget ends a text soon after it has become too long
+			p := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: (doc.Size() + 2*changeValueMax) / bytesPerPrintStep}}
+			p.Value(doc)
+			text, has = p.Text, p.Err == nil
 		}
 	}
 	return text, has && len(text) <= changeValueMax

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"encoding/binary"
+	"iter"
 	"math/bits"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -48,7 +49,11 @@ func bitAt(b []byte, i int64) int64 {
 	return int64(b[i>>3] >> (7 - uint(i&7)) & 1)
 }
 
-var _ = command("setbit", 4, Write|DenyOOM|Cheap|CatBitmap, cmdSetbit, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
+var _ = command("setbit", 4, Write|DenyOOM|Cheap|CatBitmap, cmdSetbit, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim().
+	multiplies(func(c *Call) bool {
+		bit, _ := value.ParseInt(c.Args[2])
+		return extendsString(c, bit/8+1)
+	})
 
 func cmdSetbit(c *Call) {
 	i, ok := c.argBitOffset(2, false, 1)
@@ -62,7 +67,7 @@ func cmdSetbit(c *Call) {
 	}
 	key := c.Args[1]
 	val, _, ok := c.GetString(key)
-	if !ok {
+	if !ok || !growsString(c, len(val), int(i>>3)+1) {
 		return
 	}
 	old := bitAt(val, i)
@@ -185,7 +190,23 @@ func cmdBitcount(c *Call) {
 	if !ok || c.tooSlow(int((r.to-r.from)/8/bytesPerStep)) {
 		return
 	}
-	c.Int(countBits(val, r.from, r.to))
+	n := int64(0)
+	for from, to := range r.pieces(c) {
+		n += countBits(val, from, to)
+	}
+	c.Int(n)
+}
+
+// pieceBytes is how many bytes of a bitmap a command handles before it counts its steps.
+const pieceBytes = 16 << 10
+
+// pieces divides the range, and counts the steps for each piece.
+func (r bitRange) pieces(c *Call) iter.Seq2[int64, int64] {
+	return func(yield func(from, to int64) bool) {
+		for from := r.from; from <= r.to && yield(from, min(from+8*pieceBytes-1, r.to)); from += 8 * pieceBytes {
+			c.did(stepsFor(pieceBytes))
+		}
+	}
 }
 
 // countBits counts the ones between two bits, both included.
@@ -235,12 +256,15 @@ func cmdBitpos(c *Call) {
 	if !ok || c.tooSlow(int((r.to-r.from)/8/bytesPerStep)) {
 		return
 	}
-	switch pos, hit := findBit(val, bit, r.from, r.to); {
-	case hit:
-		c.Int(pos)
-	case r.from > r.to || bit == 1 || r.endGiven:
+	for from, to := range r.pieces(c) {
+		if pos, hit := findBit(val, bit, from, to); hit {
+			c.Int(pos)
+			return
+		}
+	}
+	if r.from > r.to || bit == 1 || r.endGiven {
 		c.Int(-1)
-	default:
+	} else {
 		c.Int(int64(len(val)) * 8) // after the string all bits are 0
 	}
 }
@@ -264,7 +288,7 @@ func findBit(b []byte, bit, from, to int64) (int64, bool) {
 }
 
 var _ = command("bitop", -4, Write|DenyOOM|CatBitmap, cmdBitop,
-	KeyAt(2, KeyOW|KeyUpdate), KeysFrom(3, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+	KeyAt(2, KeyOW|KeyUpdate), KeysFrom(3, KeyRO|KeyAccess)).walksKeys(1).verbatim().multiplies(nil)
 
 // bitop combines strings: fold the first with each of the others, or if first is not nil, the others with
 // each other, and their result with the first.
@@ -288,45 +312,62 @@ var bitops = []bitop{
 	{name: "andor", level: 2, fold: bitOr, first: func(x, others byte) byte { return x & others }},
 }
 
-func (op *bitop) combine(size int, sources [][]byte) []byte {
-	at := func(s []byte, i int) byte {
-		if i < len(s) {
-			return s[i]
-		}
-		return 0
-	}
-	result := make([]byte, size)
+// combine returns the result, which has so many bytes. A shorter source continues with zeros.
+func (op *bitop) combine(c *Call, size int, sources [][]byte) []byte {
+	result, padded, twice := make([]byte, size), make([]byte, min(size, pieceBytes)), []byte(nil)
 	if op.name == "one" {
-		twice := make([]byte, size)
-		for _, s := range sources {
-			for i, b := range s {
+		twice = make([]byte, len(padded))
+	}
+	for from := 0; from < size; from += pieceBytes {
+		piece := result[from:min(from+pieceBytes, size)]
+		op.combinePiece(piece, twice, len(sources), func(i int) []byte {
+			c.did(1 + len(piece)/bitopBytesPerStep)
+			if s := sources[i]; len(s) >= from+len(piece) {
+				return s[from:][:len(piece)]
+			}
+			clear(padded[copy(padded, sources[i][min(from, len(sources[i])):]):])
+			return padded[:len(piece)]
+		})
+	}
+	return result
+}
+
+// bitopBytesPerStep is how many bytes BITOP combines in the time for one element.
+const bitopBytesPerStep = 64
+
+// combinePiece sets a piece of the result. source returns the same piece of one of the n sources, which is valid until
+// the next call. twice is memory for the operation ONE.
+func (op *bitop) combinePiece(result, twice []byte, n int, source func(i int) []byte) {
+	if op.name == "one" {
+		clear(twice)
+		for s := range n {
+			for i, b := range source(s) {
 				result[i], twice[i] = result[i]|b, twice[i]|result[i]&b
 			}
 		}
 		for i := range result {
 			result[i] &^= twice[i]
 		}
-		return result
+		return
 	}
-	folded := sources
+	folded := 0
 	if op.first != nil {
-		folded = sources[1:]
+		folded = 1
 	}
-	copy(result, folded[0])
-	for _, s := range folded[1:] {
-		for i := range result {
-			result[i] = op.fold(result[i], at(s, i))
+	copy(result, source(folded))
+	for s := folded + 1; s < n; s++ {
+		for i, b := range source(s) {
+			result[i] = op.fold(result[i], b)
 		}
 	}
-	for i := range result {
-		switch {
-		case op.name == "not":
-			result[i] = ^result[i]
-		case op.first != nil:
-			result[i] = op.first(at(sources[0], i), result[i])
+	if op.first != nil {
+		for i, b := range source(0) {
+			result[i] = op.first(b, result[i])
 		}
 	}
-	return result
+	for i := 0; op.name == "not" && i < len(result); i++ {
+		result[i] = ^result[i]
+	}
 }
 
 func cmdBitop(c *Call) {
@@ -352,6 +393,7 @@ func cmdBitop(c *Call) {
 			return
 		}
 		size = max(size, len(sources[i]))
+		c.did(1)
 	}
 	to := c.Args[2]
 	if size == 0 {
@@ -361,7 +403,10 @@ func cmdBitop(c *Call) {
 		c.Int(0)
 		return
 	}
-	result := op.combine(size, sources)
+	if !affords(c, cost(size/bitopBytesPerStep, len(sources))) || !c.fits(2*size) { // the keyspace copies the result
+		return
+	}
+	result := op.combine(c, size, sources)
 	c.setString(to, result, value.StringRaw, noTTL, false)
 	c.Notify(NotifyString, "set", to)
 	c.Int(int64(size))

@@ -17,7 +17,14 @@ type bitField struct {
 }
 
 var _ = command("bitfield", -2, Write|DenyOOM|CatBitmap, cmdBitfield,
-	KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(bitfieldKeyFlags)).verbatim()
+	KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(bitfieldKeyFlags)).verbatim().multiplies(bitfieldExtends)
+
+func bitfieldExtends(c *Call) bool {
+	silent := *c
+	silent.Reply, silent.applying = Discard, false
+	_, grow, ok := silent.parseBitfield(false)
+	return ok && extendsString(c, int64(grow))
+}
 
 func bitfieldKeyFlags(args [][]byte) KeyFlags {
 	for i := 2; i < len(args); i++ {
@@ -46,7 +53,7 @@ func (c *Call) bitfield(readOnly bool) {
 	}
 	key := c.Args[1]
 	val, _, ok := c.GetString(key)
-	if !ok {
+	if !ok || !growsString(c, len(val), grow) {
 		return
 	}
 	changed := grow > len(val)
@@ -55,6 +62,7 @@ func (c *Call) bitfield(readOnly bool) {
 	}
 	c.Array(len(fields))
 	for i := range fields {
+		c.did(1)
 		f := &fields[i]
 		old := f.read(val)
 		if f.op == 'g' {
@@ -88,6 +96,7 @@ func (c *Call) bitfield(readOnly bool) {
 func (c *Call) parseBitfield(readOnly bool) (fields []bitField, grow int, ok bool) {
 	overflow := byte('w')
 	for i := 2; i < len(c.Args); {
+		c.did(1)
 		left := len(c.Args) - i - 1
 		f := bitField{overflow: overflow}
 		switch {

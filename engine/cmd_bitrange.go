@@ -30,7 +30,7 @@ func cmdBitrangeintarray(c *Call) {
 		return
 	}
 	n := int64(0)
-	q.eachByte(val, from, to, func(_ int64, matches byte) bool {
+	q.eachByte(c, val, from, to, func(_ int64, matches byte) bool {
 		n += int64(bits.OnesCount8(matches))
 		return n < q.limit && n <= repliesMax
 	})
@@ -45,10 +45,11 @@ func cmdBitrangeintarray(c *Call) {
 		return
 	}
 	c.Array(int(n))
-	q.eachByte(val, from, to, func(at int64, matches byte) bool {
+	q.eachByte(c, val, from, to, func(at int64, matches byte) bool {
 		for ; matches != 0 && n > 0; n-- {
 			bit := bits.LeadingZeros8(matches)
 			c.Int(at + int64(bit))
+			c.did(1)
 			matches &^= 0x80 >> bit
 		}
 		return n > 0
@@ -111,8 +112,11 @@ func (q *bitQuery) span(size int) (from, to int64) {
 
 // eachByte calls f for each byte with matching bits between two bits, until it returns false. at is the offset of the
 // byte's first bit.
-func (q *bitQuery) eachByte(val []byte, from, to int64, f func(at int64, matches byte) bool) {
+func (q *bitQuery) eachByte(c *Call, val []byte, from, to int64, f func(at int64, matches byte) bool) {
 	for i, last := from>>3, to>>3; i <= last; i++ {
+		if i%bytesPerStep == 0 {
+			c.did(4)
+		}
 		matches := val[i] ^ q.flip
 		if matches == 0 {
 			continue

@@ -95,6 +95,7 @@ func (c *Call) bpop(front bool) {
 		return
 	}
 	for _, key := range c.waitKeys(c.Args[1:last]) {
+		c.did(1)
 		rec, found, ok := c.Find(key, value.TypeList)
 		if !ok {
 			return
@@ -192,6 +193,7 @@ func (c *Call) bzpop(fromMax bool) {
 		return
 	}
 	for _, key := range c.waitKeys(c.Args[1:last]) {
+		c.did(1)
 		rec, found, ok := c.Find(key, value.TypeZset)
 		if !ok {
 			return

@@ -3,7 +3,6 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -45,15 +44,13 @@ func cmdClusterscan(c *Call) {
 	if slot >= 0 { // keys are not kept by slot: hardly any of those that it looks at is one for the reply
 		o.count = scanWork
 	}
+	glob := globFilter{tally{c: c}, o.pattern}
 	keys, next := c.collect(cursor, o.count, func(key []byte, rec record) bool {
-		return (slot < 0 || SlotOf(key) == slot) && (o.pattern == nil || Match(o.pattern, key)) &&
-			(o.typeName == nil || value.TypeOf(rec) == want)
+		c.did(len(key) / globBytesPerStep) // for its slot
+		return (slot < 0 || SlotOf(key) == slot) && glob.keeps(key) && (o.typeName == nil || value.TypeOf(rec) == want)
 	})
-	c.Array(2)
-	c.BulkString(strconv.FormatUint(next, 10))
-	c.Array(len(keys))
-	for _, k := range keys {
-		c.Bulk(k)
+	if !glob.stopped {
+		c.replyScan(keys, next)
 	}
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"encoding/hex"
+	"slices"
 
 	"github.com/zeebo/xxh3"
 
@@ -41,16 +42,16 @@ func (x *expected) isValid() bool {
 }
 
 // holds reports whether a string, if there is one, is as expected.
-func (x *expected) holds(val []byte, found bool) bool {
+func (x *expected) holds(c *Call, val []byte, found bool) bool {
 	switch x.word {
 	case "ifeq":
 		return found && bytes.Equal(val, x.arg)
 	case "ifne":
 		return !found || !bytes.Equal(val, x.arg)
 	case "ifdeq":
-		return found && bytes.EqualFold(digest(val), x.arg)
+		return found && bytes.EqualFold(digest(c, val), x.arg)
 	case "ifdne":
-		return !found || !bytes.EqualFold(digest(val), x.arg)
+		return !found || !bytes.EqualFold(digest(c, val), x.arg)
 	}
 	return true
 }
@@ -58,8 +59,19 @@ func (x *expected) holds(val []byte, found bool) bool {
 const digestSize = 16
 
 // digest returns the hash of a string in hexadecimal.
-func digest(val []byte) []byte {
-	h := xxh3.Hash(val)
+func digest(c *Call, val []byte) []byte {
+	const pieceBytes = 64 << 10
+	var h uint64
+	if len(val) <= pieceBytes {
+		h = xxh3.Hash(val)
+	} else {
+		hasher := xxh3.New()
+		for piece := range slices.Chunk(val, pieceBytes) {
+			_, _ = hasher.Write(piece) // it never fails
+			c.did(stepsFor(len(piece)))
+		}
+		h = hasher.Sum64()
+	}
 	var b [8]byte
 	for i := range b {
 		b[i] = byte(h >> (56 - 8*i))
@@ -71,9 +83,9 @@ var _ = command("digest", 2, ReadOnly|Fast|CatString, cmdDigest, KeyAt(1, KeyRO|
 
 func cmdDigest(c *Call) {
 	switch val, found, ok := c.GetString(c.Args[1]); {
-	case !ok:
+	case !ok || !affords(c, len(val)/bytesPerStep):
 	case found:
-		c.Bulk(digest(val))
+		c.Bulk(digest(c, val))
 	default:
 		c.Null()
 	}
@@ -84,10 +96,10 @@ var _ = command("getmeta", 2, ReadOnly|Fast|CatString, cmdGetmeta, KeyAt(1, KeyR
 // cmdGetmeta is DIGEST, PTTL and GET at one moment, for a user who may only read: he has no MULTI.
 func cmdGetmeta(c *Call) {
 	switch rec, found, ok := c.Find(c.Args[1], value.TypeString); {
-	case !ok:
+	case !ok || found && !affords(c, len(rec.Value())/bytesPerStep):
 	case found:
 		c.Array(3)
-		c.Bulk(digest(rec.Value()))
+		c.Bulk(digest(c, rec.Value()))
 		if deadline := deadlineOf(rec); deadline == 0 {
 			c.Int(-1)
 		} else {
@@ -122,10 +134,10 @@ func cmdDelex(c *Call) {
 func (c *Call) deleteIf(x expected) {
 	key := c.Args[1]
 	val, found, ok := c.GetString(key)
-	if !ok {
+	if !ok || !affords(c, len(val)/bytesPerStep) {
 		return
 	}
-	if !found || !x.holds(val, true) {
+	if !found || !x.holds(c, val, true) {
 		c.Int(0)
 		return
 	}
@@ -164,6 +176,7 @@ func cmdMsetex(c *Call) {
 		return
 	}
 	for i := 0; i < len(pairs); i += 2 {
+		c.did(1)
 		if found := (o.nx || o.xx || o.keepTTL) && c.Exists(pairs[i]); o.nx && found || o.xx && !found {
 			c.Int(0)
 			return

@@ -71,13 +71,14 @@ func (c *Call) buildLibrary(code string) (*library, Error) {
 	if fault != "" {
 		return nil, fault
 	}
+	c.charge(len(code))
 	program := c.e.scripting.compileLibrary(code)
-	if program.fault != "" {
+	if c.did(len(code)); program.fault != "" {
 		return nil, program.fault
 	}
 	host := &scriptHost{caller: c, db: c.db, scriptRights: scriptRights{readOnly: true}}
 	functions, failure := c.machine().vm.Load(program.program, host)
-	if failure != "" {
+	if c.charge(c.machine().vm.Steps()); failure != "" {
 		return nil, Error(oneLine("ERR Error registering functions: " + failure))
 	}
 	if len(functions) == 0 {
@@ -195,11 +196,9 @@ func cmdFunctionList(c *Call) {
 			return
 		}
 	}
-	var list []*library
-	for _, l := range c.e.scripts.sorted() {
-		if pattern == nil || Match(bytes.ToLower(pattern), []byte(strings.ToLower(l.name))) {
-			list = append(list, l)
-		}
+	list, ok := librariesNamed(c, pattern)
+	if !ok {
+		return
 	}
 	c.Array(len(list))
 	for _, l := range list {
@@ -220,11 +219,38 @@ func cmdFunctionList(c *Call) {
 		if withCode {
 			c.BulkString("library_code")
 			c.BulkString(l.code)
+			c.did(stepsFor(len(l.code)))
 		}
 	}
 }
 
+// librariesNamed returns the libraries whose names match a pattern in any case; all for nil. If it returns false, the
+// handler must return.
+func librariesNamed(c *Call, pattern []byte) (list []*library, ok bool) {
+	if pattern == nil {
+		return c.e.scripts.sorted(), true
+	}
+	const stepsMax = 16 * ShortRead // the command can neither move to the background nor be ended halfway
+	spent, pattern := 0, bytes.ToLower(pattern)
+	progress := func(steps int) bool {
+		c.did(steps)
+		spent += steps
+		return spent <= stepsMax || c.applying && c.e.entry.level < 5
+	}
+	for _, l := range c.e.scripts.sorted() {
+		if match(pattern, []byte(strings.ToLower(l.name)), progress) {
+			list = append(list, l)
+		}
+		if !progress((len(l.name) + len(pattern)) / bytesPerStep) {
+			c.Err("ERR matching the LIBRARYNAME pattern takes too long: use a simpler pattern")
+			return nil, false
+		}
+	}
+	return list, true
+}
+
 func (c *Call) functionInfo(f *lua.FunctionInfo) {
+	c.did(stepsFor(len(f.Name) + len(f.Description)))
 	c.Map(3)
 	c.BulkString("name")
 	c.BulkString(f.Name)
@@ -348,7 +374,8 @@ func (c *Call) readLibraries(payload []byte) (list []*library, fault Error) {
 	if !ok {
 		return nil, "ERR DUMP payload version or checksum are wrong"
 	}
-	names := map[string]bool{}
+	const stepsMax = 30_000_000 // of all libraries together: the command cannot be ended halfway
+	names, steps := map[string]bool{}, 0
 	r := value.FunctionReader(p, c.e.opt.StringBytesMax)
 	for r.More() {
 		code, isFunction, ok := r.Next()
@@ -361,6 +388,9 @@ func (c *Call) readLibraries(payload []byte) (list []*library, fault Error) {
 		l, fault := c.buildLibrary(string(code))
 		if fault != "" {
 			return nil, "ERR Failed creating the library: " + fault[len("ERR "):]
+		}
+		if steps += len(code) + c.machine().vm.Steps(); steps > stepsMax && c.e.entry.level >= 5 {
+			return nil, "ERR the libraries take too long to load at once: load them one by one with FUNCTION LOAD"
 		}
 		if names[l.name] {
 			return nil, Error("ERR Library " + l.name + " already exists")

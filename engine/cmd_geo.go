@@ -11,6 +11,9 @@ var geoUnits = []struct {
 	metres float64
 }{{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}}
 
+// placeSteps is the work of decoding a place and computing with its coordinates.
+const placeSteps = 4
+
 func (c *Call) argUnit(i int) (metres float64, ok bool) {
 	for _, u := range geoUnits {
 		if c.ArgIs(i, u.name) {
@@ -22,6 +25,7 @@ func (c *Call) argUnit(i int) (metres float64, ok bool) {
 }
 
 func (c *Call) argPoint(i int) (p geoPoint, ok bool) {
+	c.did(placeSteps)
 	if p.lon, ok = c.ArgFloat(i); !ok {
 		return p, false
 	}
@@ -123,6 +127,7 @@ func cmdGeohash(c *Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
+		c.did(placeSteps + len(m)/bytesPerStep)
 		if score, has := s.Score(m); has {
 			c.BulkString(geoHash(geoPointOf(score)))
 		} else {
@@ -140,6 +145,7 @@ func cmdGeopos(c *Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
+		c.did(placeSteps + len(m)/bytesPerStep)
 		if score, has := s.Score(m); has {
 			c.replyPoint(geoPointOf(score))
 		} else {

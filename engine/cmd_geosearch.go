@@ -24,7 +24,7 @@ type geoSearch struct {
 	radius, canStore bool // by GEORADIUS' syntax, and with STORE
 	searchStore      bool // GEOSEARCHSTORE
 
-	onPlace func() // is called for each place that is looked at; may be nil
+	steps int // for each place that is looked at
 }
 
 // geoHit is a member that was found.
@@ -40,14 +40,15 @@ var _ = command("geosearch", -7, ReadOnly|CatGeo, cmdGeosearch, KeyAt(1, KeyRO|K
 func cmdGeosearch(c *Call) { c.geoSearch(1, geoSearch{}, 2) }
 
 var _ = command("geosearchstore", -8, Write|DenyOOM|CatGeo, cmdGeosearchstore,
-	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(geosearchPrice)
+	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(geosearchPrice).multiplies(nil)
 
 func cmdGeosearchstore(c *Call) {
 	c.geoSearch(2, geoSearch{searchStore: true, stored: true, store: c.Args[1]}, 3)
 }
 
 var _ = command("georadius", -6, Write|DenyOOM|CatGeo, cmdGeoradius,
-	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 6), keyOfLastStore("STOREDIST", 6)).walksKeys(1)
+	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 6), keyOfLastStore("STOREDIST", 6)).walksKeys(1).
+	multiplies(namesDestination)
 
 func cmdGeoradius(c *Call) { c.geoRadius(true) }
 
@@ -56,13 +57,20 @@ var _ = command("georadius_ro", -6, ReadOnly|CatGeo, cmdGeoradiusRo, KeyAt(1, Ke
 func cmdGeoradiusRo(c *Call) { c.geoRadius(false) }
 
 var _ = command("georadiusbymember", -5, Write|DenyOOM|CatGeo, cmdGeoradiusbymember,
-	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 5), keyOfLastStore("STOREDIST", 5)).walksKeys(1)
+	KeyAt(1, KeyRO|KeyAccess), keyOfLastStore("STORE", 5), keyOfLastStore("STOREDIST", 5)).walksKeys(1).
+	multiplies(namesDestination)
 
 func cmdGeoradiusbymember(c *Call) { c.geoRadiusByMember(true) }
 
 var _ = command("georadiusbymember_ro", -5, ReadOnly|CatGeo, cmdGeoradiusbymemberRo, KeyAt(1, KeyRO|KeyAccess)).walksKeys(1)
 
 func cmdGeoradiusbymemberRo(c *Call) { c.geoRadiusByMember(false) }
+
+// namesDestination reports whether GEORADIUS or a variant stores its result.
+func namesDestination(c *Call) bool {
+	keys, _ := c.cmd.KeysOf(c.Args, nil)
+	return len(keys) > 1
+}
 
 func (c *Call) geoRadius(canStore bool) {
 	g := geoSearch{radius: true, canStore: canStore, from: "fromlonlat", by: "byradius"}
@@ -144,10 +152,10 @@ const (
 // search must not run now; it has replied with an error if it never will.
 func (c *Call) affordsPolygon(g *geoSearch, s *value.Zset) bool {
 	vertices := len(g.area.polygon.vertices)
-	if c.tooSlow(vertices) {
+	if !affords(c, vertices) {
 		return false
 	}
-	g.area.center = g.area.polygon.center()
+	g.area.center = g.area.polygon.center(func() { c.did(placeSteps) })
 	below := func(score float64) int { return s.CountWhile(func(m value.ZsetEntry) bool { return m.Score < score }) }
 	places := s.Len() - below(1<<(2*geoSteps))
 	for _, cell := range g.area.cells() {
@@ -158,9 +166,8 @@ func (c *Call) affordsPolygon(g *geoSearch, s *value.Zset) bool {
 		c.Err("ERR the polygon has too many vertices for so many places")
 		return false
 	}
-	steps := 1 + vertices/edgesPerStep
-	g.onPlace = func() { c.did(steps) }
-	return !c.tooSlow(cost(places, steps))
+	g.steps += vertices / edgesPerStep
+	return true
 }
 
 // geosearchPrice takes all arguments for vertices, if there are more than other shapes have.
@@ -250,13 +257,14 @@ func (c *Call) geoFind(g *geoSearch, s *value.Zset, found bool, i int) {
 		}
 		return
 	}
-	if g.by == "bypolygon" && !c.affordsPolygon(g, s) {
+	if g.steps = placeSteps; g.by == "bypolygon" && !c.affordsPolygon(g, s) {
 		return
 	}
-	hits := g.find(s)
-	if g.stored {
+	switch hits, ok := g.find(c, s); {
+	case !ok:
+	case g.stored:
 		c.geoStore(g, hits)
-	} else {
+	default:
 		c.geoReply(g, hits)
 	}
 }
@@ -353,9 +361,10 @@ func (c *Call) geoFault(g *geoSearch) Error {
 	return ""
 }
 
-// find returns the members in the area, in order if the options ask for that.
-func (g *geoSearch) find(s *value.Zset) []geoHit {
-	var hits []geoHit
+// find returns the members in the area, in order if the options ask for that. If ok is false, the handler must
+// return.
+func (g *geoSearch) find(c *Call, s *value.Zset) (hits []geoHit, ok bool) {
+	work := tally{c: c}
 	search := func(from, to float64) bool {
 		rank := s.CountWhile(func(m value.ZsetEntry) bool { return m.Score < from })
 		more := true
@@ -363,12 +372,12 @@ func (g *geoSearch) find(s *value.Zset) []geoHit {
 			if m.Score >= to {
 				return false
 			}
-			if g.onPlace != nil {
-				g.onPlace()
+			if more = work.add(g.steps + len(m.Member.Str)/bytesPerStep); !more {
+				return false
 			}
 			point := geoPointOf(m.Score)
 			if metres, inside := g.area.distance(point); inside {
-				hits = append(hits, geoHit{string(m.Member.Append(nil)), m.Score, point, metres})
+				hits = append(hits, geoHit{string(elementText(m.Member)), m.Score, point, metres})
 				more = !g.any || int64(len(hits)) < g.count
 			}
 			return more
@@ -385,9 +394,12 @@ func (g *geoSearch) find(s *value.Zset) []geoHit {
 		// Points on the very edge, such as longitude 180, are behind all cells.
 		search(1<<(2*geoSteps), math.Inf(1))
 	}
+	if work.stopped {
+		return nil, false
+	}
 	if g.ascending || g.descending || g.count > 0 && !g.any {
 		slices.SortStableFunc(hits, func(a, b geoHit) int {
-			if g.descending {
+			if c.did(1); g.descending {
 				a, b = b, a
 			}
 			switch {
@@ -402,17 +414,21 @@ func (g *geoSearch) find(s *value.Zset) []geoHit {
 	if g.count > 0 {
 		hits = hits[:min(g.count, int64(len(hits)))]
 	}
-	return hits
+	return hits, true
 }
 
 func (c *Call) geoStore(g *geoSearch, hits []geoHit) {
-	members := make([]value.Scored, len(hits))
+	members, bytes := make([]value.Scored, len(hits)), 0
 	for i, h := range hits {
+		bytes += scoredBytes(len(h.member))
 		score := h.score
 		if g.storeDist {
 			score = h.metres / g.unit
 		}
 		members[i] = value.Scored{Score: score, Member: h.member}
+	}
+	if !c.fits(bytes) {
+		return
 	}
 	event := "georadiusstore"
 	if g.searchStore {
@@ -434,6 +450,7 @@ func (c *Call) geoReply(g *geoSearch, hits []geoHit) {
 			c.Array(1 + more)
 		}
 		c.BulkString(h.member)
+		c.did(more*placeSteps + stepsFor(len(h.member)))
 		if g.dist {
 			c.replyDistance(h.metres, g.unit)
 		}

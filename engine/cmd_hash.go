@@ -46,6 +46,7 @@ func (c *Call) hset() (added int64, ok bool) {
 		if h.Set(c.Args[i], c.Args[i+1]) {
 			added++
 		}
+		didIn(c, key, stepsFor(len(c.Args[i])+len(c.Args[i+1])))
 	}
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)
@@ -100,6 +101,7 @@ func cmdHmget(c *Call) {
 	c.Array(len(c.Args) - 2)
 	for _, field := range c.Args[2:] {
 		c.fieldValue(&h, field)
+		c.did(stepsFor(len(field)))
 	}
 }
 
@@ -112,12 +114,7 @@ func cmdHdel(c *Call) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	any := false
-	for _, field := range c.Args[2:] {
-		_, has := h.Get(field)
-		any = any || has
-	}
-	if !any {
+	if !anyOf(c, c.Args[2:], func(field []byte) bool { _, has := h.Get(field); return has }) {
 		c.Int(0)
 		return
 	}
@@ -127,6 +124,7 @@ func cmdHdel(c *Call) {
 		if h.Delete(field) {
 			n++
 		}
+		didIn(c, key, stepsFor(len(field)))
 	}
 	c.Notify(NotifyHash, "hdel", key)
 	c.save(key, h.Stored())
@@ -222,7 +220,7 @@ func cmdHincrbyfloat(c *Call) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	if val, has := h.Get(c.Args[2]); has && !sum.parse(val.Append(nil)) {
+	if val, has := h.Get(c.Args[2]); has && !sum.parse(elementText(val)) {
 		c.Err("ERR hash value is not a float")
 		return
 	}
@@ -337,6 +335,15 @@ func cmdHrandfield(c *Call) {
 	c.randReply(o, h.Len(), h.Random, h.RandomSome, func(val value.Element) { c.element(val) })
 }
 
+// stepsPerPick returns the work of picking one random element of the key at the first argument. While elements are past
+// their deadline, a single pick may go through all of them.
+func stepsPerPick(c *Call, o randOptions) int {
+	if rec, found := c.peek(c.Args[1]); found && o.repeats && value.HasDue(rec, c.dueMs) {
+		return value.Len(rec)
+	}
+	return 1
+}
+
 // randReply replies with random entries of a hash or sorted set: one entry or
 // nil, or an array. With values, RESP3 gets an array of pairs.
 func (c *Call) randReply(o randOptions, size int, pick func(value.Rand, func(a, b value.Element)),
@@ -355,7 +362,7 @@ func (c *Call) randReply(o randOptions, size int, pick func(value.Rand, func(a, 
 		c.Null()
 		return
 	case !o.counted:
-		pick(c.Rand(), one)
+		pick(countedRand{c}, one)
 		return
 	case size == 0 || o.count == 0:
 		c.Array(0)
@@ -367,7 +374,7 @@ func (c *Call) randReply(o randOptions, size int, pick func(value.Rand, func(a, 
 		o.count = min(o.count, int64(size))
 	}
 	n := int(o.count)
-	if c.tooSlow(n) {
+	if price := cost(n, stepsPerPick(c, o)); o.repeats && !mayRepeat(c, price) || c.tooSlow(price) {
 		return
 	}
 	if o.values && c.Proto() != 3 {
@@ -376,11 +383,11 @@ func (c *Call) randReply(o randOptions, size int, pick func(value.Rand, func(a, 
 		c.Array(n)
 	}
 	if !o.repeats {
-		pickSome(c.Rand(), n, one)
+		pickSome(countedRand{c}, n, one)
 		return
 	}
 	for range n {
-		pick(c.Rand(), one)
+		pick(countedRand{c}, one)
 	}
 }
 
@@ -404,16 +411,18 @@ func cmdHscan(c *Call) {
 		return
 	}
 	var hits []value.Element
+	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(field, val value.Element) bool {
-		if o.pattern == nil || Match(o.pattern, field.Append(nil)) {
+		if glob.keepsElement(field) {
 			if hits = append(hits, field); !o.noValues {
 				hits = append(hits, val)
 			}
 		}
 		return true
 	}
-	next := h.Scan(cursor, o.count, keep)
-	c.scanReply(next, hits)
+	if next := h.Scan(cursor, o.count, keep); !glob.stopped {
+		c.scanReply(next, hits)
+	}
 }
 
 func (c *Call) argCursor(i int) (uint64, bool) {
@@ -434,5 +443,6 @@ func (c *Call) scanReply(next uint64, hits []value.Element) {
 	c.Array(len(hits))
 	for _, e := range hits {
 		c.element(e)
+		c.did(1)
 	}
 }

@@ -173,17 +173,24 @@ func (c *Call) changeFields(fields [][]byte, do fieldChange) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	changes := slices.ContainsFunc(fields, func(field []byte) bool { return do.decide(deadlineOfField(&h, field)) > 0 })
+	changes := anyOf(c, fields, func(field []byte) bool { return do.decide(deadlineOfField(&h, field)) > 0 })
 	if changes {
 		h = c.editHash(key, rec, true)
 	}
 	c.Array(len(fields))
 	for _, field := range fields {
-		n := do.decide(deadlineOfField(&h, field))
+		n, steps := do.decide(deadlineOfField(&h, field)), 4*stepsFor(len(field))
 		if do.values {
+			val, _ := h.Get(field)
+			steps += len(val.Str) / bytesPerStep
 			c.fieldValue(&h, field)
 		} else {
 			c.Int(n)
+		}
+		if changes {
+			didIn(c, key, steps)
+		} else {
+			c.did(steps)
 		}
 		switch n {
 		case fieldChanged:
@@ -242,6 +249,7 @@ func (c *Call) fieldTimes(unit expireUnit) {
 	c.Array(len(fields))
 	for _, field := range fields {
 		c.fieldTime(deadlineOfField(&h, field), unit)
+		c.did(stepsFor(len(field)))
 	}
 }
 
@@ -348,6 +356,7 @@ func cmdHsetex(c *Call) {
 	}
 	h := value.ReadHash(rec, found)
 	for i := 0; i < len(pairs) && (o.fnx || o.fxx); i += 2 {
+		c.did(stepsFor(len(pairs[i])))
 		if _, has := h.Get(pairs[i]); has != o.fxx {
 			c.Int(0)
 			return
@@ -366,6 +375,7 @@ func cmdHsetex(c *Call) {
 			h.SetDeadline(field, o.unixMs)
 		}
 		c.sendsField(key, &h, field, true)
+		didIn(c, key, 4*stepsFor(len(field)+len(val)))
 	}
 	c.Notify(NotifyHash, "hset", key)
 	if o.expires && o.unixMs <= c.dueMs {

@@ -67,6 +67,7 @@ func cmdHimportSet(c *Call) {
 		var field []byte
 		field, list, _ = nextField(list)
 		h.Set(field, val)
+		c.did(stepsFor(len(field) + len(val)))
 	}
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)

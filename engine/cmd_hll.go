@@ -39,7 +39,7 @@ var _ = command("pfadd", -2, Write|DenyOOM|Fast|CatHyperLogLog, cmdPfadd, KeyAt(
 func cmdPfadd(c *Call) {
 	key := c.Args[1]
 	b, found, ok := c.readHll(key)
-	if !ok {
+	if !ok || !affords(c, cost(len(b)/bytesPerStep/64, len(c.Args))) { // only a forged value is so long
 		return
 	}
 	b = c.editHll(b, found)
@@ -51,6 +51,7 @@ func cmdPfadd(c *Call) {
 			return
 		}
 		changed = changed || added
+		c.did(8 + len(e)/bytesPerStep + len(b)/bytesPerStep/64)
 	}
 	if !changed {
 		c.Int(0)
@@ -60,10 +61,19 @@ func cmdPfadd(c *Call) {
 	c.Int(1)
 }
 
-// uniteHll merges the HyperLogLogs at some keys into u. It returns false if it
-// has replied with an error.
+const (
+	hllSteps      = 128      // the work of going through the registers of one HyperLogLog
+	hllDenseBytes = 12 << 10 // about the size of the largest one
+)
+
+// uniteHll merges the HyperLogLogs at some keys into u. If it returns false, the
+// handler must return.
 func (c *Call) uniteHll(keys [][]byte, u *value.HLLUnion) bool {
+	if !affords(c, cost(len(keys), hllSteps)) {
+		return false
+	}
 	for _, key := range keys {
+		c.did(hllSteps)
 		b, found, ok := c.readHll(key)
 		if !ok {
 			return false
@@ -86,7 +96,7 @@ func cmdPfcount(c *Call) {
 }
 
 var _ = command("pfmerge", -2, Write|DenyOOM|CatHyperLogLog, cmdPfmerge,
-	KeyAt(1, KeyRW|KeyAccess|KeyInsert), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+	KeyAt(1, KeyRW|KeyAccess|KeyInsert), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim().multiplies(nil)
 
 func cmdPfmerge(c *Call) {
 	var u value.HLLUnion
@@ -95,6 +105,9 @@ func cmdPfmerge(c *Call) {
 	}
 	key := c.Args[1]
 	b, found, _ := c.readHll(key)
+	if !c.fits(hllDenseBytes - len(b)) {
+		return
+	}
 	b, ok := u.AddTo(c.editHll(b, found), c.e.config.Limits.HllSparseMaxBytes)
 	if !ok {
 		c.Err(errCorruptHll)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -35,6 +36,11 @@ type jsonCall struct {
 	argBytes int
 	pause    func(steps int) // onProgress
 
+	charged int  // steps of the budget that the meter has got as a price
+	settled bool // the command has begun to reply or to write, so nothing is priced any more
+	refused bool // the reply is -OOM
+	grown   int  // bytes by which the drafts that are finished exceed their documents
+
 	parser  jsondoc.Parser
 	path    jsondoc.Path
 	found   jsondoc.Finder
@@ -45,6 +51,8 @@ type jsonCall struct {
 	doc     jsondoc.Value // of key
 	draft   jsondoc.Doc   // a clone of doc, which takes its place when all changes have been made
 	inPlace bool          // the key's own document is changed, and no draft
+
+	draftsOnly bool // no change is made in place
 
 	values  []jsondoc.Value // of arguments
 	results []jsonResult    // by match
@@ -66,10 +74,27 @@ func jsonCommand(name string, arity int, flags Flags, do func(*jsonCall) error, 
 			keys[i].reads = pathReadsValues
 		}
 	}
-	return command(name, arity, flags|CatJSON, func(c *Call) {
+	row := command(name, arity, flags|CatJSON, func(c *Call) {
 		j := c.beginJSON()
 		j.end(do(j))
 	}, keys...).from(4)
+	if flags&Write != 0 {
+		row.multiplies(mayMatchMany)
+	}
+	return row
+}
+
+// mayMatchMany reports whether a path of a write may have several matches, or replicas get whole documents for it.
+func mayMatchMany(c *Call) bool {
+	for at := 2; at < len(c.Args); at += 3 {
+		if bytes.ContainsAny(c.Args[at], "*,:?") || bytes.Contains(c.Args[at], []byte("..")) {
+			return true
+		}
+		if c.cmd.Keys[0].Last == 0 { // it has one key
+			break
+		}
+	}
+	return c.cmd.send == nil && hasReplicas(c)
 }
 
 // pathReadsValues reports whether the path after a key depends on the values of the document. The reply of any command
@@ -86,7 +111,8 @@ func (c *Call) beginJSON() *jsonCall {
 	}
 	j := *at
 	j.Call, j.size, j.argBytes = c, 0, 0
-	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause}, j.pause
+	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
+	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause, Strict: !c.applying || c.e.entry.level >= 5}, j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
 	for _, arg := range c.Args {
 		j.argBytes += len(arg)
@@ -104,17 +130,49 @@ func (j *jsonCall) allow(bytes int) {
 	}
 }
 
-// onProgress lets the entry be suspended, unless the key itself is being changed.
+// onProgress lets the entry be suspended, unless the key itself is being changed. It also prices the work and the memory
+// so far: the steps of a budget, and the moments of this call, follow from the contents alone.
 func (j *jsonCall) onProgress(steps int) {
-	if !j.inPlace {
-		j.did(steps / jsonStepsPerElement)
+	if j.inPlace {
+		return
 	}
+	if !j.settled && j.Call.budget == 0 {
+		if price := (j.budget.Spent - j.charged) / jsonStepsPerElement; price >= priceMin {
+			j.charged = j.budget.Spent
+			j.charge(price)
+		}
+		j.fitsSoFar()
+	}
+	j.did(steps / jsonStepsPerElement)
+}
+
+// jsonFreeBytes is how much temporary memory a command may take without a price.
+const jsonFreeBytes = 8 << 20
+
+// fitsSoFar prices the memory of drafts, matches and text. If that does not fit, it has replied, and ends the budget.
+func (j *jsonCall) fitsSoFar() bool {
+	temporary := 2*len(j.printer.Text) + j.found.Bytes()
+	if !j.refused && !j.fits(j.grown+j.draftGrowth()+max(0, temporary-jsonFreeBytes)) {
+		j.refused = true
+		j.budget.Stop()
+	}
+	return !j.refused
+}
+
+// draftGrowth returns by how many bytes the draft exceeds the document.
+func (j *jsonCall) draftGrowth() int {
+	if draft, changed := j.editor.Result(); changed && !j.inPlace {
+		return draft.Memory() - j.doc.Memory()
+	}
+	return 0
 }
 
 func (j *jsonCall) end(err error) {
-	if j.Call.budget > 0 && errors.Is(err, jsondoc.ErrSteps) {
+	switch {
+	case j.refused:
+	case j.Call.budget > 0 && errors.Is(err, jsondoc.ErrSteps):
 		j.long = true
-	} else if err != nil {
+	case err != nil:
 		j.Err(Error(err.Error()))
 	}
 	j.spent = min(j.budget.Spent, j.budget.Limit) + j.argBytes/64
@@ -238,7 +296,10 @@ const inPlaceBytesMax = 16 << 10
 // beginEdit prepares the editor for the matches. One small change of a tree is made in place: it fails before it
 // begins, or not at all. All others are made in a draft, so that they can fail or be suspended halfway.
 func (j *jsonCall) beginEdit() {
-	j.inPlace = j.doc.Packed() == nil && len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
+	j.inPlace = !j.draftsOnly && j.doc.Packed() == nil && len(j.found.Matches) == 1 && j.argBytes <= inPlaceBytesMax
+	if j.inPlace && j.found.Matches[0].Kind() == jsondoc.String { // a change copies it
+		j.charge(j.found.Matches[0].Size() / bytesPerStep)
+	}
 	j.editor.Begin(j, &j.found)
 }
 
@@ -251,18 +312,23 @@ func (j *jsonCall) Writable() *jsondoc.Doc {
 	return &j.draft
 }
 
-// saveEdit stores what the editor has made, if that is a change.
-func (j *jsonCall) saveEdit() {
+// saveEdit stores what the editor has made, if that is a change. It fails if the result does not fit into memory.
+func (j *jsonCall) saveEdit() error {
+	if !j.inPlace && !j.fitsSoFar() {
+		return jsondoc.ErrSteps
+	}
 	if v, changed := j.editor.Result(); changed && j.inPlace && v.Packed() == nil {
 		j.notify()
 	} else if changed {
 		j.store(v)
 	}
-	j.inPlace = false
+	j.inPlace, j.settled = false, true
+	return nil
 }
 
 // store makes v the document of key, which keeps its deadline.
 func (j *jsonCall) store(v jsondoc.Value) {
+	j.settled = true
 	j.save(j.key, value.StoredJSON(v))
 	j.notify()
 }
@@ -287,6 +353,7 @@ func (r *jsonResult) set(n int) { r.isSet, r.n = true, n }
 func (j *jsonCall) replyInts() {
 	j.Array(len(j.results))
 	for i := range j.results {
+		j.did(1)
 		if r := &j.results[i]; r.isSet {
 			j.Int(int64(r.n))
 		} else {

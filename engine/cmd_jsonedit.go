@@ -40,8 +40,7 @@ func (j *jsonCall) changeEach(path []byte, kind jsondoc.Kind, change func(jsondo
 			}
 		}
 	}
-	j.saveEdit()
-	return last, nil
+	return last, j.saveEdit()
 }
 
 // changeLengths is changeEach for commands that reply new lengths. none is the error for a legacy path without one.
@@ -111,7 +110,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 			return err
 		}
 		r.set(v.Size())
-		return j.editor.Replace(v, jsondoc.ShapeOf(v))
+		return j.editor.Replace(v, j.budget.ShapeOf(v))
 	})
 	switch {
 	case err != nil:
@@ -120,6 +119,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 		j.Array(len(j.results))
 		for i := range j.results {
 			j.replyScalar(j.results[i].value())
+			j.did(1)
 		}
 	case !j.path.IsLegacy():
 		text := append(j.printer.Text, '[')
@@ -128,6 +128,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 				text = append(text, ',')
 			}
 			text = j.results[i].value().AppendText(text)
+			j.did(1)
 		}
 		j.printer.Text = append(text, ']')
 		j.Bulk(j.printer.Text)
@@ -196,7 +197,7 @@ func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
 	if err := j.parseAll(texts); err != nil {
 		return err
 	}
-	shape := jsondoc.ShapeOf(j.values...)
+	shape := j.budget.ShapeOf(j.values...)
 	return j.changeLengths(j.Args[2], jsondoc.Array, errJSONNoArray, func(v jsondoc.Value) (int, error) {
 		n := v.Len()
 		at := place(int64(n))

@@ -178,7 +178,8 @@ func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 
 // replyPrinted replies a result that is text.
 func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
-	if !r.isSet {
+	j.settled = true
+	if j.did(stepsFor(r.to - r.from)); !r.isSet {
 		j.Null()
 		return
 	}
@@ -240,6 +241,7 @@ func cmdJSONMget(j *jsonCall) error {
 	}
 	j.results = append(j.results, make([]jsonResult, len(keys))...)
 	for i, key := range keys {
+		j.did(1)
 		if found, _ := j.open(key); !found || invalid != nil { // a key of another type gives null, too
 			continue
 		}

@@ -60,6 +60,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 		j.Array(len(matches))
 	}
 	for i, m := range matches {
+		j.did(1)
 		if r := &j.results[i]; r.isSet {
 			reply(j, m.Value, r)
 		} else {
@@ -173,6 +174,7 @@ func cmdJSONType(j *jsonCall) error {
 		j.Array(len(matches))
 		for _, m := range matches {
 			j.BulkString(m.TypeName())
+			j.did(1)
 		}
 	}
 	return nil
@@ -222,6 +224,7 @@ func cmdJSONMemory(j *jsonCall) error {
 		j.Array(len(matches))
 		for _, m := range matches {
 			j.Int(int64(m.Memory()))
+			j.did(1)
 		}
 	case !found:
 		j.Int(0)

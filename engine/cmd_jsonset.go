@@ -73,6 +73,9 @@ func (j *jsonCall) set(w jsonWrite) error {
 		if done, err = j.write(j.Args[2], v, w); err != nil {
 			return err
 		}
+		if err = j.saveEdit(); err != nil {
+			return err
+		}
 	}
 	j.replyDone(done)
 	return nil
@@ -113,14 +116,14 @@ func (j *jsonCall) places(path []byte, w jsonWrite) (adds bool, err error) {
 	return true, j.found.Locate(&parent, j.doc, &j.budget)
 }
 
-// write writes a value at a path of doc. It leaves out a place where the document would become too deep. It is done if
-// it has left out none, or for a merge, not all.
+// write writes a value at a path of doc, by the editor. It leaves out a place where the document would become too deep.
+// It is done if it has left out none, or for a merge, not all.
 func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, err error) {
 	adds, err := j.places(path, w)
 	if err != nil {
 		return false, err
 	}
-	shape, written := jsondoc.ShapeOf(v), 0
+	shape, written := j.budget.ShapeOf(v), 0
 	j.beginEdit()
 	for _, m := range j.found.Matches {
 		old, ok := j.editor.Seek(m)
@@ -140,7 +143,6 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 			return false, err
 		}
 	}
-	j.saveEdit()
 	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
 }
 
@@ -153,6 +155,7 @@ func cmdJSONMset(j *jsonCall) error {
 		return j.errArity()
 	}
 	for i := 1; i < len(j.Args); i += 3 {
+		j.did(1)
 		found, err := j.open(j.Args[i])
 		switch {
 		case err != nil || isJSONRoot(j.Args[i+1]):
@@ -168,23 +171,62 @@ func cmdJSONMset(j *jsonCall) error {
 			return err
 		}
 	}
-	all := true
+	return j.msetAll()
+}
+
+// msetAll does the writes of JSON.MSET. It makes all documents before it stores the first, so that it can be priced as a
+// whole.
+func (j *jsonCall) msetAll() error {
+	var changed [][]byte // a key for each write that has changed a document
+	drafts, all := map[string]jsondoc.Value{}, true
+	j.draftsOnly = true
 	for i, v := range j.values {
 		key, path := j.Args[1+3*i], j.Args[2+3*i]
-		if j.key = key; isJSONRoot(path) {
+		if j.did(1); !isJSONRoot(path) {
+			// An error concerns only this write: the reply tells that one has not been done.
+			done, err := j.draftOf(key, drafts)
+			if done {
+				done, err = j.write(path, v, jsonWrite{})
+			}
+			all = all && done && err == nil
+			draft, isChanged := j.editor.Result()
+			if isChanged = isChanged && err == nil; isChanged {
+				v, j.grown = draft.Detached(), j.grown+j.draftGrowth()
+			}
+			if j.editor.Reset(); !isChanged {
+				continue
+			}
+		}
+		drafts[string(key)], changed = v, append(changed, key)
+	}
+	for _, key := range changed {
+		if !j.refused && !affordsResending(j.Call, key) {
+			return nil
+		}
+	}
+	if !j.fitsSoFar() {
+		return jsondoc.ErrSteps
+	}
+	for _, j.key = range changed {
+		if v, isNew := drafts[string(j.key)]; isNew {
+			delete(drafts, string(j.key))
 			j.store(v)
-			j.did(1)
-			continue
+			j.did(stepsFor(len(v.Packed())))
+		} else {
+			j.notify()
 		}
-		// Other keys may have been written, so an error is too late: the reply tells that this one has not.
-		done, err := j.open(key)
-		if done {
-			done, err = j.write(path, v, jsonWrite{})
-		}
-		all, j.inPlace = all && done && err == nil, false
 	}
 	j.replyDone(all)
 	return nil
+}
+
+// draftOf is open for a key that may have a draft.
+func (j *jsonCall) draftOf(key []byte, drafts map[string]jsondoc.Value) (found bool, err error) {
+	if j.doc, found = drafts[string(key)]; !found {
+		return j.open(key)
+	}
+	j.allow(j.doc.Size())
+	return true, nil
 }
 
 var _ = jsonCommand("json.del", -2, Write, cmdJSONDel, KeyAt(1, KeyRW|KeyDelete)).verbatim()
@@ -215,11 +257,14 @@ func cmdJSONDel(j *jsonCall) error {
 		left, changed := j.editor.Result()
 		isGone = changed && left.IsEmpty()
 	}
+	if j.refused {
+		return jsondoc.ErrSteps
+	}
 	if isGone {
 		j.Delete(j.key)
 		j.notify()
-	} else {
-		j.saveEdit()
+	} else if err := j.saveEdit(); err != nil {
+		return err
 	}
 	j.Int(int64(len(j.found.Matches)))
 	return nil
@@ -246,7 +291,9 @@ func cmdJSONClear(j *jsonCall) error {
 			cleared++
 		}
 	}
-	j.saveEdit()
+	if err := j.saveEdit(); err != nil {
+		return err
+	}
 	j.Int(cleared)
 	return nil
 }

@@ -33,6 +33,7 @@ func (c *Call) countPresent() {
 		if c.Exists(key) {
 			n++
 		}
+		c.did(1)
 	}
 	c.Int(n)
 }
@@ -132,6 +133,14 @@ func cmdMove(c *Call) {
 		c.Int(0)
 		return
 	}
+	copied := 0 // an object moves as it is, unless replicas get its value
+	if rec, _ := c.peek(key); rec.Object() == nil || c.e.feed.on {
+		copied = rec.Size() / bytesPerStep
+	}
+	if !affords(c, copied) {
+		return
+	}
+	c.did(copied)
 	c.moveKey(key, to, key)
 	c.Notify(NotifyGeneric, "move_from", key)
 	c.notifyIn(to, NotifyGeneric, "move_to", key)
@@ -141,7 +150,7 @@ func cmdMove(c *Call) {
 const errCopyInCluster Error = "ERR Copying to another database is not allowed in cluster mode"
 
 var _ = command("copy", -3, Write|DenyOOM|CatKeyspace, cmdCopy,
-	KeyAt(1, KeyRO|KeyAccess), KeyAt(2, KeyOW|KeyUpdate)).walksKeys(1).sentBy(sendCopy).
+	KeyAt(1, KeyRO|KeyAccess), KeyAt(2, KeyOW|KeyUpdate)).walksKeys(1).sentBy(sendCopy).multiplies(nil).
 	NamingDBs(DBSpec{From: 3, Keyword: "db", Key: 2, InCluster: errCopyInCluster, AllowsZero: true})
 
 func cmdCopy(c *Call) {
@@ -168,6 +177,9 @@ func cmdCopy(c *Call) {
 	}
 	if !c.Exists(from) || !replace && c.existsIn(db, to) {
 		c.Int(0)
+		return
+	}
+	if rec, _ := c.peek(from); !affords(c, rec.Size()/bytesPerStep) || !c.fits(rec.Size()) {
 		return
 	}
 	c.copyKey(from, db, to)

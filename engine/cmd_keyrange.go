@@ -69,8 +69,8 @@ func cmdRange(c *Call) {
 	var keys names
 	steps, filter := 0, c.keyFilter()
 	c.eachBetween(&z, o.Reverse, func(rec record) bool {
-		steps++
-		c.did(1)
+		steps += stepsFor(len(rec.Key()))
+		c.did(stepsFor(len(rec.Key())))
 		if !isDue(rec, c.dueMs) && (filter == nil || filter(rec.Key())) {
 			keys.add(rec.Key())
 		}
@@ -90,7 +90,7 @@ func cmdRange(c *Call) {
 		c.Bulk(key)
 		c.db = c.e.data.numberOf(of, key)
 		if rec, found := c.find(key); found && value.TypeOf(rec) == value.TypeString {
-			c.value(rec)
+			replyString(c, rec)
 		} else {
 			c.Null()
 		}

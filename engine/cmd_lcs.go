@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"encoding/binary"
-
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -65,43 +63,62 @@ func cmdLcs(c *Call) {
 		c.Err("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}
-	if c.tooSlow(int(cells / bytesPerStep)) {
+	if c.tooSlow(int(cells / lcsCellsPerStep)) {
 		return
 	}
-	m := lcsFill(a, b)
+	m := lcsFill(c, a, b)
 	switch {
 	case o.idx:
 		c.replyLcsRanges(m, o)
 	case o.length:
-		c.Int(int64(m.at(len(a), len(b))))
+		c.Int(int64(m.length))
 	default:
 		c.Bulk(m.sequence())
 	}
 }
 
-// lcsMatrix holds the length of the longest common subsequence for every pair
-// of prefixes of a and b.
+// lcsCellsPerStep is how many pairs of bytes are compared in the time for one element.
+const lcsCellsPerStep = 32
+
+// lcsMatrix holds the way to one longest common subsequence of a and b. One bit for each pair of positions is enough
+// for that: a table of all lengths would take 32 times as much memory.
 type lcsMatrix struct {
-	a, b  []byte
-	cells []byte // 4 bytes each, without pointers
+	c      *Call
+	a, b   []byte
+	length uint32
+	skipsA []uint64 // whether leaving out the last byte of a prefix of a gives a longer result than that of b
 }
 
-func (m *lcsMatrix) at(i, j int) uint32 {
-	return binary.NativeEndian.Uint32(m.cells[(i*(len(m.b)+1)+j)*4:])
+// cell returns the number of the bit for a[i] and b[j].
+func (m *lcsMatrix) cell(i, j int) int {
+	if len(m.b) <= len(m.a) {
+		return i*len(m.b) + j
+	}
+	return j*len(m.a) + i
 }
 
-func lcsFill(a, b []byte) *lcsMatrix {
-	m := &lcsMatrix{a: a, b: b, cells: make([]byte, (len(a)+1)*(len(b)+1)*4)}
-	for i := 1; i <= len(a); i++ {
-		for j := 1; j <= len(b); j++ {
-			var n uint32
-			if a[i-1] == b[j-1] {
-				n = m.at(i-1, j-1) + 1
-			} else {
-				n = max(m.at(i-1, j), m.at(i, j-1))
+// lcsFill keeps one row of lengths, which runs along the shorter string.
+func lcsFill(c *Call, a, b []byte) *lcsMatrix {
+	m := &lcsMatrix{c: c, a: a, b: b, skipsA: make([]uint64, len(a)*len(b)/64+1)}
+	long, short, aIsLong := a, b, len(b) <= len(a)
+	if !aIsLong {
+		long, short = b, a
+	}
+	row, cell := make([]uint32, len(short)), 0
+	for _, x := range long {
+		var left, diagonal uint32
+		for j, y := range short {
+			above := row[j]
+			if aIsLong && above > left || !aIsLong && left > above {
+				m.skipsA[cell/64] |= 1 << (cell % 64)
 			}
-			binary.NativeEndian.PutUint32(m.cells[(i*(len(b)+1)+j)*4:], n)
+			if left = max(above, left); x == y {
+				left = diagonal + 1
+			}
+			row[j], diagonal, cell = left, above, cell+1
 		}
+		m.length = left
+		c.did(1 + len(short)/lcsCellsPerStep)
 	}
 	return m
 }
@@ -111,11 +128,12 @@ func lcsFill(a, b []byte) *lcsMatrix {
 func (m *lcsMatrix) back(f func(i, j int)) {
 	i, j := len(m.a), len(m.b)
 	for i > 0 && j > 0 {
-		switch {
+		m.c.did(1)
+		switch cell := m.cell(i-1, j-1); {
 		case m.a[i-1] == m.b[j-1]:
 			i, j = i-1, j-1
 			f(i, j)
-		case m.at(i-1, j) > m.at(i, j-1):
+		case m.skipsA[cell/64]>>(cell%64)&1 != 0:
 			i--
 		default:
 			j--
@@ -124,7 +142,7 @@ func (m *lcsMatrix) back(f func(i, j int)) {
 }
 
 func (m *lcsMatrix) sequence() []byte {
-	n := m.at(len(m.a), len(m.b))
+	n := m.length
 	out := make([]byte, n)
 	m.back(func(i, _ int) {
 		n--
@@ -178,5 +196,5 @@ func (c *Call) replyLcsRanges(m *lcsMatrix, o lcsOptions) {
 		}
 	}
 	c.BulkString("len")
-	c.Int(int64(m.at(len(m.a), len(m.b))))
+	c.Int(int64(m.length))
 }

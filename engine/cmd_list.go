@@ -36,6 +36,7 @@ func (c *Call) push(front, mustExist bool) {
 	l.GrowBy(values)
 	for _, v := range values {
 		l.Push(v, front)
+		didIn(c, key, stepsFor(len(v)))
 	}
 	n := l.Len()
 	c.save(key, c.work().StoredList(l))
@@ -106,14 +107,31 @@ func (c *Call) argPositive(i int) (int64, bool) {
 	return n, true
 }
 
-// element replies with one element.
+// element replies with one element. In a read, a large one counts its steps.
 func (c *Call) element(e value.Element) {
 	if e.IsInt {
 		var text [20]byte
 		c.Bulk(e.Append(text[:0]))
 		return
 	}
-	c.Bulk(e.Str)
+	if c.Bulk(e.Str); len(e.Str) >= largeElement && c.cmd.Flags&Write == 0 {
+		c.did(stepsFor(len(e.Str)))
+	}
+}
+
+// elementIn is element for a loop that may be changing a key in place, as for didIn.
+func elementIn(c *Call, key []byte, e value.Element) {
+	if c.element(e); len(e.Str) >= largeElement && c.cmd.Flags&Write != 0 {
+		didIn(c, key, stepsFor(len(e.Str)))
+	}
+}
+
+// elementText returns the bytes of an element, without a copy unless it is a number.
+func elementText(e value.Element) []byte {
+	if e.IsInt {
+		return e.Append(nil)
+	}
+	return e.Str
 }
 
 // popMany removes up to count elements from one end and replies with them.
@@ -125,11 +143,11 @@ func (c *Call) popMany(key []byte, rec record, front bool, count int64) {
 	for {
 		some := min(left, changeMax)
 		for range some {
-			c.element(l.Pop(front))
+			elementIn(c, key, l.Pop(front))
 		}
 		l.Shrink()
 		c.save(key, c.work().StoredList(l))
-		c.did(some)
+		didIn(c, key, some)
 		if left -= some; left == 0 {
 			return
 		}
@@ -284,8 +302,16 @@ func cmdLtrim(c *Call) {
 	if found {
 		l := c.editList(key, rec, true)
 		from, n := rangeIn(start, end, l.Len())
-		l.RemoveRange(from+n, l.Len()-from-n)
-		l.RemoveRange(0, from)
+		const elementsPerStep = 16 // whole blocks go at once
+		for l.Len() > from+n {     // from the tail inwards, because dropping a block moves all blocks behind it
+			some := min(l.Len()-from-n, changeMax)
+			l.RemoveRange(l.Len()-some, some)
+			didIn(c, key, 1+some/elementsPerStep)
+		}
+		for ; from > 0; from -= changeMax {
+			l.RemoveRange(0, min(from, changeMax))
+			didIn(c, key, 1+min(from, changeMax)/elementsPerStep)
+		}
 		l.Shrink()
 		c.Notify(NotifyList, "ltrim", key)
 		c.save(key, c.work().StoredList(l))
@@ -309,7 +335,7 @@ func cmdLinsert(c *Call) {
 		c.Int(0)
 		return
 	}
-	p, found := c.listOf(rec).Find(c.Args[3])
+	p, found := c.listOf(rec).First(c.Args[3], c.did)
 	if !found {
 		c.Int(-1)
 		return
@@ -340,14 +366,14 @@ func cmdLrem(c *Call) {
 		return
 	}
 	if found {
-		_, found = c.listOf(rec).Find(c.Args[3])
+		_, found = c.listOf(rec).First(c.Args[3], c.did)
 	}
 	if !found {
 		c.Int(0)
 		return
 	}
 	l := c.editList(key, rec, true)
-	n := l.Remove(c.Args[3], count)
+	n := l.RemoveEqual(c.Args[3], count, func(steps int) { didIn(c, key, steps) })
 	c.Notify(NotifyList, "lrem", key)
 	c.save(key, c.work().StoredList(l))
 	c.Int(int64(n))
@@ -372,7 +398,10 @@ func cmdLpos(c *Call) {
 		}
 		return
 	}
-	hits := l.Positions(c.Args[2], o.FindOptions)
+	hits, ok := positions(c, l, o.FindOptions)
+	if !ok {
+		return
+	}
 	if !o.counted {
 		if len(hits) == 0 {
 			c.Null()
@@ -384,7 +413,25 @@ func cmdLpos(c *Call) {
 	c.Array(len(hits))
 	for _, i := range hits {
 		c.Int(int64(i))
+		c.did(1)
 	}
+}
+
+// positions returns the indexes that LPOS asks for. If it returns false, the handler must return.
+func positions(c *Call, l *value.List, o value.FindOptions) (hits []int, ok bool) {
+	const elementsPerStep = 4
+	work, looked := tally{c: c}, uint64(0)
+	l.Search(c.Args[2], o.Backward, func(i int, isEqual bool) bool {
+		if isEqual && o.Skip > 0 {
+			o.Skip--
+		} else if isEqual {
+			hits = append(hits, i)
+		}
+		looked++
+		return (o.Count == 0 || uint64(len(hits)) < o.Count) && looked != o.Limit &&
+			(looked%elementsPerStep != 0 || work.add(stepsFor(elementsPerStep*len(c.Args[2]))))
+	})
+	return hits, !work.stopped
 }
 
 type lposOptions struct {

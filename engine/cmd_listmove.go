@@ -54,6 +54,17 @@ func (c *Call) lmove(fromFront, toFront bool) {
 	if _, _, ok := c.Find(to, value.TypeList); !ok {
 		return
 	}
+	if src.Size() >= priceMin*bytesPerStep {
+		l, end := c.listOf(src), 0
+		if !fromFront {
+			end = l.Len() - 1
+		}
+		steps := len(l.Get(l.Seek(end)).Str) / bytesPerStep
+		if !affords(c, steps) {
+			return
+		}
+		c.did(steps)
+	}
 	l := c.editList(from, src, true)
 	val := l.Pop(fromFront).Append(c.work().Copy(nil))
 	c.work().Keep(val)
@@ -78,6 +89,7 @@ func (c *Call) pushMoved(l *value.List, vals [][]byte, fromFront, toFront bool) 
 	l.GrowBy(vals)
 	for _, val := range vals {
 		l.Push(val, toFront)
+		didIn(c, to, stepsFor(len(val)))
 	}
 	c.save(to, c.work().StoredList(l))
 	c.Notify(NotifyList, pushEvent(toFront), to)
@@ -122,7 +134,8 @@ func (c *Call) parseLmovem(i int) (o lmovemOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("lmovem", -5, Write|DenyOOM|CatList, cmdLmovem, KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).from(2)
+var _ = command("lmovem", -5, Write|DenyOOM|CatList, cmdLmovem,
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).from(2).multiplies(movesMany)
 
 func cmdLmovem(c *Call) {
 	if o, ok := c.parseLmovem(5); ok && !c.lmovem(o) {
@@ -131,7 +144,8 @@ func cmdLmovem(c *Call) {
 }
 
 var _ = command("blmovem", -6, Write|DenyOOM|Blocking|CatList, cmdBlmovem,
-	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).readyWhen(hasEnoughToMove).from(4)
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyInsert)).readyWhen(hasEnoughToMove).from(4).
+	multiplies(movesMany)
 
 func cmdBlmovem(c *Call) {
 	o, ok := c.parseLmovem(6)
@@ -164,10 +178,15 @@ func (c *Call) lmovem(o lmovemOptions) (replied bool) {
 	if !found || o.exactly && int64(c.listOf(src).Len()) < o.count {
 		return false
 	}
+	n := int(min(o.count, int64(value.Len(src))))
+	if !affordsMove(c, src, n) || string(c.Args[1]) == string(c.Args[2]) && !affordsResending(c, c.Args[1]) {
+		return true
+	}
 	l := c.editList(c.Args[1], src, true)
-	vals := make([][]byte, min(o.count, int64(l.Len())))
+	vals := make([][]byte, n)
 	for i := range vals {
 		vals[i] = l.Pop(o.fromFront).Append(nil)
+		didIn(c, c.Args[1], stepsFor(len(vals[i])))
 	}
 	l.Shrink()
 	if !o.oneByOne && o.fromFront == o.toFront { // each push goes before or after the last one
@@ -181,8 +200,25 @@ func (c *Call) lmovem(o lmovemOptions) (replied bool) {
 	c.Array(len(vals))
 	for _, val := range vals {
 		c.Bulk(val)
+		didIn(c, c.Args[2], stepsFor(len(val)))
 	}
 	return true
+}
+
+// movedMin is the least memory that is priced for the copies of elements on their way to another key.
+const movedMin = 1 << 20
+
+// affordsMove prices moving n elements of a key to another one. If it returns false, the handler must return.
+func affordsMove(c *Call, from record, n int) bool {
+	const overhead = 48 // of the copy of an element
+	bytes := n * (overhead + from.Size()/value.Len(from))
+	return affords(c, 4*n+bytes/bytesPerStep) && (bytes < movedMin || c.fits(bytes))
+}
+
+// movesMany is for the rows of commands that call affordsMove for the key at their first argument.
+func movesMany(c *Call) bool {
+	rec, found := c.peek(c.Args[1])
+	return found && rec.Size() >= movedMin/32 || hasReplicas(c)
 }
 
 // sendsMoved says what LMOVEM has done, by commands that each version of Redis has. For one list it says nothing, so
@@ -222,6 +258,7 @@ func cmdLmpop(c *Call) {
 // reply, if none does.
 func (c *Call) lmpop(keys [][]byte, front bool, count int64) bool {
 	for _, key := range keys {
+		c.did(1)
 		rec, found, ok := c.Find(key, value.TypeList)
 		if !ok {
 			return true

@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/laurocaetano/foxtail/engine/value"
+
 // Commands on the bytes of strings.
 
 var _ = command("strlen", 2, ReadOnly|Fast|CatString, cmdStrlen, KeyAt(1, KeyRO))
@@ -80,7 +82,11 @@ func byteRange(b []byte, start, end int64) []byte {
 	return b[start : end+1]
 }
 
-var _ = command("setrange", 4, Write|DenyOOM|CatString, cmdSetrange, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
+var _ = command("setrange", 4, Write|DenyOOM|CatString, cmdSetrange, KeyAt(1, KeyRW|KeyUpdate)).verbatim().
+	multiplies(func(c *Call) bool {
+		offset, _ := value.ParseInt(c.Args[2])
+		return extendsString(c, offset)
+	})
 
 func cmdSetrange(c *Call) {
 	offset, ok := c.ArgInt(2)
@@ -100,7 +106,7 @@ func cmdSetrange(c *Call) {
 		c.Int(int64(len(val)))
 		return
 	}
-	if !c.checkStringLength(offset, int64(len(patch))) {
+	if !c.checkStringLength(offset, int64(len(patch))) || !growsString(c, len(val), int(offset)) {
 		return
 	}
 	size := c.WriteString(key, found, int(offset), patch)

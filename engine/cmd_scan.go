@@ -30,9 +30,13 @@ func cmdScan(c *Call) {
 	if filter {
 		want = typeNamed(o.typeName)
 	}
-	c.replyScan(c.collect(cursor, o.count, func(key []byte, rec record) bool {
-		return (o.pattern == nil || Match(o.pattern, key)) && (!filter || value.TypeOf(rec) == want)
-	}))
+	glob := globFilter{tally{c: c}, o.pattern}
+	keys, next := c.collect(cursor, o.count, func(key []byte, rec record) bool {
+		return glob.keeps(key) && (!filter || value.TypeOf(rec) == want)
+	})
+	if !glob.stopped {
+		c.replyScan(keys, next)
+	}
 }
 
 func (c *Call) replyScan(keys [][]byte, next uint64) {
@@ -40,7 +44,7 @@ func (c *Call) replyScan(keys [][]byte, next uint64) {
 	c.BulkString(strconv.FormatUint(next, 10))
 	c.Array(len(keys))
 	for _, k := range keys {
-		c.Bulk(k)
+		c.element(value.Element{Str: k})
 	}
 }
 
@@ -109,15 +113,18 @@ func cmdKeys(c *Call) {
 	} else if c.tooSlow(c.e.data.lenOf(c.db)) {
 		return
 	} else {
+		glob := globFilter{tally{c: c}, pattern}
 		c.eachWithPrefix(prefix, func(key []byte) {
-			c.did(1)
-			if Match(pattern, key) {
+			if glob.keeps(key) {
 				keys.add(key)
 			}
 		})
+		if glob.stopped {
+			return
+		}
 	}
 	c.Array(keys.n)
-	keys.each(c.Bulk)
+	keys.each(func(key []byte) { c.element(value.Element{Str: key}) })
 }
 
 // names holds many byte strings in chunks without pointers. A slice of a

@@ -152,6 +152,7 @@ var _ = command("script|exists", -3, NoScript|CatScripting, cmdScriptExists).Wit
 func cmdScriptExists(c *Call) {
 	c.Array(len(c.Args) - 2)
 	for _, a := range c.Args[2:] {
+		c.did(1)
 		n := int64(0)
 		if _, found := c.e.scripts.body(strings.ToLower(string(cut(a, 64)))); found {
 			n = 1

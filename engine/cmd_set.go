@@ -15,7 +15,7 @@ func cmdSadd(c *Call) {
 		return
 	}
 	s := value.ReadSet(rec, found)
-	members = s.SkipPresent(members)
+	members = skipPresent(c, &s, members)
 	if len(members) == 0 { // the set stays as it is, to WATCH and to clients' caches as well
 		c.Int(0)
 		return
@@ -27,12 +27,27 @@ func cmdSadd(c *Call) {
 		if s.Add(m) {
 			n++
 		}
+		didIn(c, key, stepsFor(len(m)))
 	}
 	c.save(key, s.Stored())
 	if n > 0 {
 		c.Notify(NotifySet, "sadd", key)
 	}
 	c.Int(n)
+}
+
+// skipPresent is Set.SkipPresent, which counts its steps.
+func skipPresent(c *Call, s *value.Set, members [][]byte) [][]byte {
+	for len(members) > 0 && len(s.SkipPresent(members[:1])) == 0 {
+		c.did(stepsFor(len(members[0])))
+		members = members[1:]
+	}
+	return members
+}
+
+// hasAny is Set.HasAny, which counts its steps.
+func hasAny(c *Call, s *value.Set, members [][]byte) bool {
+	return anyOf(c, members, func(m []byte) bool { return s.HasAny([][]byte{m}) })
 }
 
 var _ = command("srem", -3, Write|Fast|CatSet, cmdSrem, KeyAt(1, KeyRW|KeyDelete)).verbatim()
@@ -44,7 +59,7 @@ func cmdSrem(c *Call) {
 		return
 	}
 	s := value.ReadSet(rec, found)
-	if !s.HasAny(c.Args[2:]) {
+	if !hasAny(c, &s, c.Args[2:]) {
 		c.Int(0)
 		return
 	}
@@ -58,6 +73,7 @@ func (c *Call) removeMembers(key []byte, rec record, members [][]byte) (n int64)
 		if s.Remove(m) {
 			n++
 		}
+		didIn(c, key, stepsFor(len(m)))
 	}
 	c.Notify(NotifySet, "srem", key)
 	c.save(key, s.Stored())
@@ -147,7 +163,7 @@ func cmdSmismember(c *Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for i := range c.Args[2:] {
-		if s.HasAny(c.Args[2+i : 3+i]) {
+		if hasAny(c, &s, c.Args[2+i:3+i]) {
 			c.Int(1)
 		} else {
 			c.Int(0)
@@ -207,7 +223,7 @@ func cmdSpop(c *Call) {
 	if count >= int64(s.Len()) {
 		s.Each(func(m value.Element) bool {
 			c.element(m)
-			c.did(1)
+			c.did(stepsFor(len(m.Str)))
 			return true
 		})
 		c.Notify(NotifySet, "spop", key)
@@ -223,7 +239,7 @@ func cmdSpop(c *Call) {
 		}
 		s = c.editSet(key, rec, true)
 		s.PopRandom(c.Rand(), some, func(member []byte) {
-			if c.Bulk(member); c.e.feed.on {
+			if elementIn(c, key, value.Element{Str: member}); c.e.feed.on {
 				gone = append(gone, bytes.Clone(member))
 			}
 		})
@@ -254,11 +270,29 @@ func cmdSrandmember(c *Call) {
 	}
 	pick := func(r value.Rand, f func(a, b value.Element)) { f(s.Random(r), value.Element{}) }
 	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) {
+		if s.Len() > ShortRead && n*4 >= s.Len() {
+			sampleSet(&s, r, n, f)
+			return
+		}
 		for _, m := range s.RandomSome(r, n) {
 			f(m, value.Element{})
 		}
 	}
 	c.randReply(o, s.Len(), pick, pickSome, nil)
+}
+
+// sampleSet picks the same n members as Set.RandomSome does for a large share of a set. It draws while it walks through
+// the set, so the walk counts its steps.
+func sampleSet(s *value.Set, r value.Rand, n int, f func(a, b value.Element)) {
+	left := s.Len()
+	s.Each(func(m value.Element) bool {
+		if int(r.Uint64N(uint64(left))) < n {
+			f(m, value.Element{})
+			n--
+		}
+		left--
+		return true
+	})
 }
 
 var _ = command("sscan", -3, ReadOnly|CatSet, cmdSscan, KeyAt(1, KeyRO|KeyAccess)).priced(scanPrice)
@@ -281,12 +315,14 @@ func cmdSscan(c *Call) {
 		return
 	}
 	var hits []value.Element
+	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(m value.Element) bool {
-		if o.pattern == nil || Match(o.pattern, m.Append(nil)) {
+		if glob.keepsElement(m) {
 			hits = append(hits, m)
 		}
 		return true
 	}
-	next := s.Scan(cursor, o.count, keep)
-	c.scanReply(next, hits)
+	if next := s.Scan(cursor, o.count, keep); !glob.stopped {
+		c.scanReply(next, hits)
+	}
 }

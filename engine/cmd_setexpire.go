@@ -122,6 +122,11 @@ func (c *Call) changeMembers(members [][]byte, do fieldChange) {
 	var changed [][]byte
 	c.Array(len(members))
 	for _, m := range members {
+		if steps := 4 * stepsFor(len(m)); changed == nil {
+			c.did(steps)
+		} else {
+			didIn(c, key, steps)
+		}
 		n := do.decide(deadlineOfMember(&s, m))
 		if c.Int(n); n <= 0 {
 			continue
@@ -205,6 +210,7 @@ func (c *Call) memberTimes(unit expireUnit) {
 		c.Array(len(members))
 		for _, m := range members {
 			c.fieldTime(deadlineOfMember(&s, m), unit)
+			c.did(stepsFor(len(m)))
 		}
 	}
 }
@@ -245,12 +251,12 @@ func cmdSaddex(c *Call) {
 	}
 	s := value.ReadSet(rec, found)
 	switch {
-	case o.mnx && s.HasAny(members), o.mxx && len(s.SkipPresent(members)) > 0:
+	case o.mnx && hasAny(c, &s, members), o.mxx && len(skipPresent(c, &s, members)) > 0:
 		c.Int(0)
 		return
 	case !o.expires || o.unixMs > c.dueMs:
 		c.addMembers(key, c.editSet(key, rec, found), members, o.newDeadline)
-	case s.HasAny(members):
+	case hasAny(c, &s, members):
 		c.removeMembers(key, rec, members)
 		c.sendsMembers("SREM", key, members)
 	}
@@ -266,6 +272,7 @@ func (c *Call) addMembers(key []byte, s value.Set, members [][]byte, d newDeadli
 			s.SetDeadline(m, d.unixMs)
 			changed = true
 		}
+		didIn(c, key, 4*stepsFor(len(m)))
 	}
 	c.save(key, s.Stored())
 	if c.sendsMembers("SADD", key, members); changed {

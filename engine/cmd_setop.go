@@ -21,73 +21,104 @@ var _ = command("sdiff", -2, ReadOnly|CatSet, cmdSdiff, KeysFrom(1, KeyRO|KeyAcc
 func cmdSdiff(c *Call) { c.setOperation(diffSets, c.Args[1:]) }
 
 var _ = command("sinterstore", -3, Write|DenyOOM|CatSet, cmdSinterstore,
-	KeyAt(1, KeyRW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+	KeyAt(1, KeyRW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim().multiplies(nil)
 
 func cmdSinterstore(c *Call) { c.setStore(interSets, "sinterstore") }
 
 var _ = command("sunionstore", -3, Write|DenyOOM|CatSet, cmdSunionstore,
-	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim().multiplies(nil)
 
 func cmdSunionstore(c *Call) { c.setStore(unionSets, "sunionstore") }
 
 var _ = command("sdiffstore", -3, Write|DenyOOM|CatSet, cmdSdiffstore,
-	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), KeysFrom(2, KeyRO|KeyAccess)).walksKeys(1).verbatim().multiplies(nil)
 
 func cmdSdiffstore(c *Call) { c.setStore(diffSets, "sdiffstore") }
 
-// setOp calls f once for each member of the result, until f returns false.
-type setOp func(c *Call, sets []value.Set, f func(value.Element) bool)
+// setOp is an operation on sets.
+type setOp struct {
+	// each calls f once for each member of the result, until f returns false.
+	each func(c *Call, sets []value.Set, f func(value.Element) bool)
+	// price adds set i to the price of the sets before it. steps is the work of walking through that set once, and n is
+	// the number of all sets.
+	price func(before, steps, i, n int) int
+}
 
-func (c *Call) readSets(keys [][]byte) ([]value.Set, bool) {
-	sets := make([]value.Set, len(keys))
+var (
+	interSets = setOp{eachInAll, func(before, steps, i, n int) int {
+		if i > 0 { // only the smallest set is walked through
+			return min(before, cost(steps, n))
+		}
+		return cost(steps, n)
+	}}
+	unionSets = setOp{eachInAny, func(before, steps, i, _ int) int { return before + cost(steps, 1+i) }}
+	diffSets  = setOp{eachInFirstOnly, func(before, steps, i, n int) int {
+		if i > 0 {
+			return before
+		}
+		return cost(steps, n)
+	}}
+)
+
+// stepsToWalk returns the work of going through all elements of a key, or 0 if it is absent.
+func stepsToWalk(c *Call, key []byte) int {
+	if rec, found := c.peek(key); found {
+		return value.Len(rec) + rec.Size()/bytesPerStep
+	}
+	return 0
+}
+
+// readSets returns the sets of an operation, and states its price. If it returns false, the handler must return.
+func (c *Call) readSets(op setOp, keys [][]byte) ([]value.Set, bool) {
+	sets, price := make([]value.Set, len(keys)), 0
 	for i, key := range keys {
 		var ok bool
 		if sets[i], ok = c.readSet(key); !ok {
 			return nil, false
 		}
+		price = op.price(price, stepsToWalk(c, key), i, len(keys))
+		c.did(1)
 	}
-	return sets, true
-}
-
-// setsTooSlow reports whether walking through these sets takes so long that the
-// call must run in the background.
-func (c *Call) setsTooSlow(sets []value.Set) bool {
-	n := 0
-	for i := range sets {
-		n += sets[i].Len()
-	}
-	return c.tooSlow(n)
+	return sets, affords(c, price)
 }
 
 func (c *Call) setOperation(op setOp, keys [][]byte) {
-	sets, ok := c.readSets(keys)
-	if !ok || c.setsTooSlow(sets) {
+	sets, ok := c.readSets(op, keys)
+	if !ok {
 		return
 	}
 	var all []value.Element
-	op(c, sets, func(m value.Element) bool {
+	op.each(c, sets, func(m value.Element) bool {
 		all = append(all, m)
 		return true
 	})
 	c.Set(len(all))
 	for _, m := range all {
 		c.element(m)
+		c.did(1)
 	}
 }
 
 func (c *Call) setStore(op setOp, event string) {
 	key := c.Args[1]
-	sets, ok := c.readSets(c.Args[2:])
+	sets, ok := c.readSets(op, c.Args[2:])
 	if !ok {
 		return
 	}
 	result := c.work().Set(record{}, false, nil)
+	const memberOverhead = 16
 	var buf []byte
-	op(c, sets, func(m value.Element) bool {
-		buf = m.Append(buf[:0])
+	size := resultSize{c: c}
+	op.each(c, sets, func(m value.Element) bool {
+		if buf = m.Append(buf[:0]); !size.add(len(buf) + memberOverhead) {
+			return false
+		}
 		result.Add(buf)
 		return true
 	})
+	if !size.fits() {
+		return
+	}
 	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
 	n := result.Len()
@@ -100,14 +131,15 @@ func (c *Call) setStore(op setOp, event string) {
 	c.Int(int64(n))
 }
 
-func interSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+func eachInAll(c *Call, sets []value.Set, f func(value.Element) bool) {
 	sets = slices.Clone(sets)
 	slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
 	var buf []byte
 	sets[0].Each(func(m value.Element) bool {
-		c.did(len(sets))
+		steps := stepsFor(len(m.Str))
+		c.did(steps)
 		for i := range sets[1:] {
-			if !sets[1+i].Has(m, &buf) {
+			if c.did(steps); !sets[1+i].Has(m, &buf) {
 				return true
 			}
 		}
@@ -115,14 +147,15 @@ func interSets(c *Call, sets []value.Set, f func(value.Element) bool) {
 	})
 }
 
-func unionSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+func eachInAny(c *Call, sets []value.Set, f func(value.Element) bool) {
 	var buf []byte
 	for i := range sets {
 		more := true
 		sets[i].Each(func(m value.Element) bool {
-			c.did(1 + i)
+			steps := stepsFor(len(m.Str))
+			c.did(steps)
 			for j := range sets[:i] {
-				if sets[j].Has(m, &buf) {
+				if c.did(steps); sets[j].Has(m, &buf) {
 					return true
 				}
 			}
@@ -135,12 +168,13 @@ func unionSets(c *Call, sets []value.Set, f func(value.Element) bool) {
 	}
 }
 
-func diffSets(c *Call, sets []value.Set, f func(value.Element) bool) {
+func eachInFirstOnly(c *Call, sets []value.Set, f func(value.Element) bool) {
 	var buf []byte
 	sets[0].Each(func(m value.Element) bool {
-		c.did(len(sets))
+		steps := stepsFor(len(m.Str))
+		c.did(steps)
 		for j := range sets[1:] {
-			if sets[1+j].Has(m, &buf) {
+			if c.did(steps); sets[1+j].Has(m, &buf) {
 				return true
 			}
 		}
@@ -167,12 +201,12 @@ func (c *Call) setCard(op setOp, approx bool) {
 	if !ok {
 		return
 	}
-	sets, ok := c.readSets(keys)
-	if !ok || c.setsTooSlow(sets) {
+	sets, ok := c.readSets(op, keys)
+	if !ok {
 		return
 	}
 	n := int64(0)
-	op(c, sets, func(value.Element) bool {
+	op.each(c, sets, func(value.Element) bool {
 		n++
 		return n != limit
 	})

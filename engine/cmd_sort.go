@@ -25,7 +25,8 @@ type sortItem struct {
 }
 
 var _ = command("sort", -2, Write|DenyOOM|CatSet|CatSortedSet|CatList|CatDangerous, cmdSort,
-	KeyAt(1, KeyRO|KeyAccess), KeySpec{Flags: KeyRO | KeyAccess, Unknown: true}, KeySpec{Flags: KeyOW | KeyUpdate, Unknown: true, Sorted: true}).priced(sortPrice)
+	KeyAt(1, KeyRO|KeyAccess), KeySpec{Flags: KeyRO | KeyAccess, Unknown: true}, KeySpec{Flags: KeyOW | KeyUpdate, Unknown: true, Sorted: true}).priced(sortPrice).
+	multiplies(nil)
 
 func cmdSort(c *Call) { c.sort(true) }
 
@@ -39,7 +40,7 @@ func (c *Call) sort(mayStore bool) {
 	if !ok {
 		return
 	}
-	if !mayStore && c.tooSlowOn(c.Args[1]) {
+	if !o.affords(c, mayStore) {
 		return
 	}
 	items, ok := c.sortInput(&o)
@@ -51,7 +52,7 @@ func (c *Call) sort(mayStore bool) {
 			return
 		}
 		slices.SortStableFunc(items, func(a, b sortItem) int {
-			c.did(1)
+			c.did(stepsFor(min(len(a.element)+len(a.text), len(b.element)+len(b.text))))
 			if o.desc {
 				return o.compare(&b, &a)
 			}
@@ -70,13 +71,38 @@ func (c *Call) sort(mayStore bool) {
 		return
 	}
 	c.Array(len(items) * max(len(o.gets), 1))
-	c.sortOutput(&o, items, func(val []byte, found bool) {
+	c.sortOutput(&o, items, func(val []byte, found bool) bool {
 		if found {
 			c.Bulk(val)
 		} else {
 			c.Null()
 		}
+		return true
 	})
+}
+
+// affords prices sorting the key at the first argument: each pattern makes the name of a key for each element. If it
+// returns false, the handler must return.
+func (o *sortOptions) affords(c *Call, mayStore bool) bool {
+	const itemBytes = 80 // of a sortItem with the copy of a short element
+	rec, found := c.peek(c.Args[1])
+	if !found || value.TypeOf(rec) != value.TypeList && value.TypeOf(rec) != value.TypeSet &&
+		value.TypeOf(rec) != value.TypeZset {
+		return true
+	}
+	n, patternBytes := value.Len(rec), len(o.by)
+	for _, get := range o.gets {
+		patternBytes += len(get)
+	}
+	walk, names := stepsToWalk(c, c.Args[1]), patternBytes/bytesPerStep
+	price := cost(walk, 4+len(o.gets)) + cost(n, names)
+	if o.count >= 0 && o.count < int64(n) {
+		walk = int(o.count) * (walk / n)
+	}
+	if o.store == nil && !mayRepeat(c, cost(walk, max(len(o.gets)-1, 0)+names)) {
+		return false
+	}
+	return affords(c, price) && (!mayStore || c.fits(n*itemBytes+rec.Size()))
 }
 
 func (c *Call) parseSort(mayStore bool) (o sortOptions, ok bool) {
@@ -138,7 +164,7 @@ func (c *Call) sortInput(o *sortOptions) ([]sortItem, bool) {
 	}
 	var items []sortItem
 	add := func(e value.Element) bool {
-		c.did(1)
+		c.did(stepsFor(len(e.Str)))
 		items = append(items, sortItem{element: e.Append(nil)})
 		return true
 	}
@@ -170,8 +196,10 @@ func (c *Call) sortInput(o *sortOptions) ([]sortItem, bool) {
 	return items, true
 }
 
-// sortWeights sets the weight of each element.
+// sortWeights sets the weight of each element. If it returns false, the handler must return.
 func (c *Call) sortWeights(o *sortOptions, items []sortItem) bool {
+	const comparisons = 16 // about so many has each weight
+	work := tally{c: c}
 	for i := range items {
 		c.did(1)
 		item := &items[i]
@@ -181,8 +209,13 @@ func (c *Call) sortWeights(o *sortOptions, items []sortItem) bool {
 				continue
 			}
 		}
-		if o.alpha {
-			item.text = append([]byte{}, val...)
+		if len(val) >= bytesPerStep && !work.add(comparisons*stepsFor(len(val))) {
+			return false
+		}
+		if o.alpha { // without a copy, because many elements may have the same long weight
+			if item.text = val; val == nil {
+				item.text = []byte{}
+			}
 			continue
 		}
 		number, inRange, ok := value.Strtod(val)
@@ -218,6 +251,7 @@ func (o *sortOptions) compare(a, b *sortItem) int {
 // byPattern replaces the first star of the pattern by the element, and reads
 // the string of that name, or the field after "->" of that hash.
 func (c *Call) byPattern(pattern, element []byte) (val []byte, found bool) {
+	c.did(stepsFor(len(pattern) + len(element)))
 	star := bytes.IndexByte(pattern, '*')
 	if star < 0 {
 		return nil, false
@@ -237,34 +271,44 @@ func (c *Call) byPattern(pattern, element []byte) (val []byte, found bool) {
 		h := value.ReadHash(rec, true)
 		h.Hide(c.dueMs)
 		e, has := h.Get(field)
-		return e.Append(nil), has
+		return elementText(e), has
 	}
 	return nil, false
 }
 
-// sortOutput calls f for each value of the reply: the elements, or what GET
-// asks for.
-func (c *Call) sortOutput(o *sortOptions, items []sortItem, f func(val []byte, found bool)) {
+// sortOutput calls f for each value of the reply, until f returns false: the elements, or what GET asks for.
+func (c *Call) sortOutput(o *sortOptions, items []sortItem, f func(val []byte, found bool) bool) {
+	gets := o.gets
+	if len(gets) == 0 {
+		gets = [][]byte{[]byte("#")}
+	}
 	for i := range items {
-		c.did(1 + len(o.gets))
-		if len(o.gets) == 0 {
-			f(items[i].element, true)
-		}
-		for _, get := range o.gets {
-			if string(get) == "#" {
-				f(items[i].element, true)
-			} else {
-				f(c.byPattern(get, items[i].element))
+		for _, get := range gets {
+			val, found := items[i].element, true
+			if string(get) != "#" {
+				val, found = c.byPattern(get, val)
+			}
+			if c.did(stepsFor(len(val))); !f(val, found) {
+				return
 			}
 		}
 	}
 }
 
 func (c *Call) sortStore(o *sortOptions, items []sortItem) {
+	const valueOverhead = 64 // in values, which grows by copies, and in the list
 	var values [][]byte
-	c.sortOutput(o, items, func(val []byte, _ bool) {
+	size, work := resultSize{c: c}, tally{c: c}
+	c.sortOutput(o, items, func(val []byte, _ bool) bool {
+		if !size.add(2*len(val)+valueOverhead) || !work.add(len(val)/bytesPerStep) {
+			return false
+		}
 		values = append(values, append([]byte{}, val...)) // storing moves what it lies in
+		return true
 	})
+	if work.stopped || !size.fits() {
+		return
+	}
 	defer c.blessAgain(o.store, c.isBlessed(o.store))
 	existed := c.Delete(o.store)
 	switch {
@@ -273,6 +317,7 @@ func (c *Call) sortStore(o *sortOptions, items []sortItem) {
 		l.GrowBy(values)
 		for _, v := range values {
 			l.PushBack(v)
+			c.did(stepsFor(len(v)))
 		}
 		c.save(o.store, c.work().StoredList(l))
 		c.Notify(NotifyList, "sortstore", o.store)

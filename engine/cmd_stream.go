@@ -141,7 +141,8 @@ func (c *Call) checkTrim(o *xaddOptions) bool {
 	return true
 }
 
-var _ = command("xadd", -5, Write|DenyOOM|Fast|CatStream, cmdXadd, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("xadd", -5, Write|DenyOOM|Fast|CatStream, cmdXadd, KeyAt(1, KeyRW|KeyUpdate)).
+	multiplies(trimsReferences)
 
 func cmdXadd(c *Call) {
 	var o xaddOptions
@@ -177,6 +178,9 @@ func cmdXadd(c *Call) {
 		c.Err(fault)
 		return
 	}
+	if !affordsTrim(c, key, s, &o.trim, 1) {
+		return
+	}
 	if s == nil {
 		s = c.makeStream(key)
 	} else {
@@ -193,7 +197,7 @@ func cmdXadd(c *Call) {
 	if c.e.feed.on {
 		c.sends("XADD", append([][]byte{key, id.Append(nil)}, pairs...)...)
 	}
-	if s.Trim(&o.trim) > 0 {
+	if trimStream(c, key, s, &o.trim) > 0 {
 		c.trimmed(key, s, &o.trim)
 	}
 }
@@ -237,22 +241,24 @@ func (c *Call) streamID(id value.StreamID) {
 	c.Bulk(id.Append(c.scratch()))
 }
 
-// entry replies with an entry: its ID, and its fields with their values.
-func (c *Call) entry(e value.StreamEntry) {
+// entry replies with an entry of the stream at a key: its ID, and its fields with their values. It counts its steps as
+// didIn does.
+func (c *Call) entry(key []byte, e value.StreamEntry) {
 	c.Array(2)
-	c.entryParts(e)
+	c.entryParts(key, e)
 }
 
-func (c *Call) entryParts(e value.StreamEntry) {
+func (c *Call) entryParts(key []byte, e value.StreamEntry) {
 	c.streamID(e.ID)
 	c.Array(2 * e.Fields())
 	e.Each(func(field, val value.Element) {
 		c.element(field)
 		c.element(val)
+		didIn(c, key, stepsFor(len(field.Str)+len(val.Str)))
 	})
 }
 
-// entries replies with up to limit entries between two IDs; 0 is no limit.
+// entries replies with up to limit entries between two IDs, for a read; 0 is no limit.
 func (c *Call) entries(s *value.Stream, from, to value.StreamID, limit int64, reverse bool) {
 	if limit <= 0 {
 		limit = math.MaxInt
@@ -267,8 +273,7 @@ func (c *Call) entries(s *value.Stream, from, to value.StreamID, limit int64, re
 		each = s.Descend
 	}
 	each(from, to, func(e value.StreamEntry) bool {
-		c.entry(e)
-		c.did(1)
+		c.entry(nil, e)
 		left--
 		return left > 0
 	})
@@ -319,10 +324,9 @@ func (c *Call) xrange(low, high int, reverse bool) {
 	case count == 0:
 		c.NullArray()
 	default:
-		if most := int64(c.budget); most > 0 && int64(s.Length) > most && (count < 0 || count > most) && c.tooSlow(s.Count(from, to, int(most)+1)) {
-			return
+		if affords(c, entriesPrice(c, s, from, to, count)+s.StepsToFind(from)+s.StepsToFind(to)) {
+			c.entries(s, from, to, count, reverse)
 		}
-		c.entries(s, from, to, count, reverse)
 	}
 }
 
@@ -336,6 +340,7 @@ func (c *Call) argStreamIDs(i, end int) ([]value.StreamID, bool) {
 			return nil, false
 		}
 		ids = append(ids, id)
+		c.did(1)
 	}
 	return ids, true
 }
@@ -353,11 +358,16 @@ func cmdXdel(c *Call) {
 		return
 	}
 	ids, ok := c.argStreamIDs(2, len(c.Args))
-	if !ok {
+	if !ok || !affordsFinding(c, s, ids, 0) {
 		return
 	}
 	n := int64(0)
 	for _, id := range ids {
+		if steps := s.StepsToFind(id); n == 0 {
+			c.did(steps)
+		} else {
+			didIn(c, key, steps)
+		}
 		if _, found := s.Find(id); !found {
 			continue
 		}
@@ -373,7 +383,7 @@ func cmdXdel(c *Call) {
 	c.Int(n)
 }
 
-var _ = command("xtrim", -4, Write|CatStream, cmdXtrim, KeyAt(1, KeyRW|KeyDelete))
+var _ = command("xtrim", -4, Write|CatStream, cmdXtrim, KeyAt(1, KeyRW|KeyDelete)).multiplies(trimsReferences)
 
 func cmdXtrim(c *Call) {
 	var o xaddOptions
@@ -382,13 +392,13 @@ func cmdXtrim(c *Call) {
 	}
 	key := c.Args[1]
 	s, ok := c.readStream(key)
-	if !ok {
+	if !ok || !affordsTrim(c, key, s, &o.trim, 0) {
 		return
 	}
 	n := int64(0)
 	if s != nil && o.trim.Applies(s) {
 		s = c.editStream(key)
-		if n = s.Trim(&o.trim); n > 0 {
+		if n = trimStream(c, key, s, &o.trim); n > 0 {
 			c.trimmed(key, s, &o.trim)
 		}
 	}
@@ -441,6 +451,7 @@ func cmdXsetid(c *Call) {
 	case !ok:
 	case s == nil:
 		c.Err(ErrNoSuchKey)
+	case !affordsFinding(c, s, []value.StreamID{s.Last}, 0):
 	case last.Before(s.MaxRemoved) && !c.e.source.obeys: // Redis 7.0 allows it
 		c.Err("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case s.Length > 0 && last.Before(s.LastID()):

@@ -41,7 +41,9 @@ func claimAtMs(p value.PendingEntry, idleMs int64) int64 {
 // first one will have been; notYet: none is pending.
 func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (ready bool, againMs int64) {
 	againMs = notYet
+	g.OrderByAge(c.did)
 	g.EachOldest(func(p value.PendingEntry) bool {
+		c.did(s.StepsToFind(p.ID))
 		_, exists := s.Find(p.ID)
 		if exists {
 			againMs = claimAtMs(p, idleMs)
@@ -52,12 +54,15 @@ func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (r
 }
 
 // claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
-// first. Those that are no longer in the stream stay pending.
-func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64) (list []value.PendingEntry) {
+// first. Those that are no longer in the stream stay pending. It counts its steps by did.
+func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64, did func(steps int),
+) (list []value.PendingEntry) {
+	g.OrderByAge(did)
 	g.EachOldest(func(p value.PendingEntry) bool {
 		if claimAtMs(p, idleMs) > c.nowMs || int64(len(list)) == limit {
 			return false
 		}
+		did(s.StepsToFind(p.ID))
 		if _, exists := s.Find(p.ID); exists {
 			list = append(list, p)
 		}
@@ -68,17 +73,17 @@ func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, l
 
 // claim replies with a pending entry and delivers it to another consumer.
 func (c *Call) claim(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
-	e, _ := s.Find(p.ID)
-	c.entryWithHistory(e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
+	e, _ := findEntry(c, key, s, p.ID)
+	c.entryWithHistory(key, e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
 	p.DeliveredMs = c.nowMs
 	c.countDelivery(&p)
 	c.deliver(key, s, g, u, p)
 }
 
 // entryWithHistory replies with an entry, the milliseconds since it was delivered, and how often it was.
-func (c *Call) entryWithHistory(e value.StreamEntry, idleMs, deliveries int64) {
+func (c *Call) entryWithHistory(key []byte, e value.StreamEntry, idleMs, deliveries int64) {
 	c.Array(4)
-	c.entryParts(e)
+	c.entryParts(key, e)
 	c.Int(idleMs)
 	c.Int(deliveries)
 }
@@ -159,23 +164,28 @@ func (c *Call) parseXnack() (o xnackOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("xnack", -7, Write|Fast|CatStream, cmdXnack, KeyAt(1, KeyRW|KeyUpdate)).from(2)
+var _ = command("xnack", -7, Write|Fast|CatStream, cmdXnack, KeyAt(1, KeyRW|KeyUpdate)).from(2).multiplies(nil)
 
 func cmdXnack(c *Call) {
-	if _, _, ok := c.pendingGroup(); !ok {
-		return
-	}
-	o, ok := c.parseXnack()
+	s, _, ok := c.pendingGroup()
 	if !ok {
 		return
 	}
-	s := c.editStream(c.Args[1])
+	key := c.Args[1]
+	o, ok := c.parseXnack()
+	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) ||
+		o.force && !c.fits(len(o.ids)*value.PendingBytes) {
+		return
+	}
+	s = c.editStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
+	g.OrderByAge(func(steps int) { didIn(c, key, steps) })
 	n := int64(0)
 	for _, id := range o.ids {
+		didIn(c, key, 4)
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
 		if !had {
-			_, exists := s.Find(id)
+			_, exists := findEntry(c, key, s, id)
 			if !exists || !o.force {
 				continue
 			}
@@ -188,6 +198,6 @@ func cmdXnack(c *Call) {
 		n++
 	}
 	c.Int(n)
-	c.sendsValue(c.Args[1])
-	c.signalPending(c.Args[1])
+	c.sendsValue(key)
+	c.signalPending(key)
 }

@@ -202,7 +202,15 @@ func cmdXgroupDelconsumer(c *Call) {
 	}
 	s := c.editStream(c.Args[2])
 	g = s.MutableGroup(s.Group(c.Args[3]))
-	c.Int(int64(s.DropConsumer(g, g.Consumer(c.Args[4]))))
+	u := g.MutableConsumer(g.Consumer(c.Args[4]))
+	pending := u.Pending.Len()
+	for u.Pending.Len() > changeMax { // one by one, so that the entry can be suspended
+		id, _ := u.Pending.Min()
+		s.Acknowledge(g, id)
+		didIn(c, c.Args[2], 2)
+	}
+	s.DropConsumer(g, u)
+	c.Int(int64(pending))
 	c.Notify(NotifyStream, "xgroup-delconsumer", c.Args[2])
 }
 
@@ -228,6 +236,7 @@ func cmdXack(c *Call) {
 		if s.Acknowledge(g, id) {
 			n++
 		}
+		didIn(c, c.Args[1], 2)
 	}
 	c.Int(n)
 	if n > 0 {

@@ -46,6 +46,13 @@ func cmdXinfoStream(c *Call) {
 			}
 		}
 	}
+	price := s.StepsToFind(s.First) + s.StepsToFind(s.Last)
+	if full {
+		price += entriesPrice(c, s, value.StreamID{}, value.StreamIDMax, count) + groupsPrice(c, s, infoLimit(count))
+	}
+	if !affords(c, price) {
+		return
+	}
 	fields := 10
 	if full {
 		fields = 9
@@ -101,7 +108,7 @@ func (c *Call) infoID(name string, id value.StreamID) {
 // infoEntry replies with an entry, or nil if there is none.
 func (c *Call) infoEntry(s *value.Stream, id value.StreamID) {
 	if e, found := s.Find(id); found {
-		c.entry(e)
+		c.entry(nil, e)
 	} else {
 		c.Null()
 	}
@@ -109,6 +116,7 @@ func (c *Call) infoEntry(s *value.Stream, id value.StreamID) {
 
 // infoProgress replies with how far a group has read.
 func (c *Call) infoProgress(s *value.Stream, g *value.StreamGroup) {
+	c.did(4 * stepsFor(len(g.Name)))
 	c.infoID("last-delivered-id", g.Last)
 	c.BulkString("entries-read")
 	if g.Read != value.ReadUnknown {
@@ -128,6 +136,14 @@ func (c *Call) infoProgress(s *value.Stream, g *value.StreamGroup) {
 	}
 }
 
+// infoLimit returns how many elements of each kind XINFO STREAM FULL shows for a COUNT.
+func infoLimit(count int64) int {
+	if count == 0 {
+		return math.MaxInt32
+	}
+	return int(min(count, math.MaxInt32))
+}
+
 // infoFull replies with the entries and groups, up to count elements of each; 0
 // is no limit.
 func (c *Call) infoFull(s *value.Stream, count int64) {
@@ -135,10 +151,7 @@ func (c *Call) infoFull(s *value.Stream, count int64) {
 	c.entries(s, value.StreamID{}, value.StreamIDMax, count, false)
 	c.BulkString("groups")
 	c.Array(s.Groups.Len())
-	limit := int(min(count, math.MaxInt32))
-	if limit == 0 {
-		limit = math.MaxInt
-	}
+	limit := infoLimit(count)
 	s.Groups.Scan(func(x value.StreamGroupItem) bool {
 		g := x.Group
 		if g.Released > 0 {
@@ -176,6 +189,7 @@ func (c *Call) infoPending(g *value.StreamGroup, limit int) {
 		c.Array(4)
 		c.streamID(p.ID)
 		c.BulkString(p.Consumer)
+		c.did(stepsFor(len(p.Consumer)))
 		c.Int(max(p.DeliveredMs, 0))
 		c.Int(p.Deliveries)
 		return true
@@ -183,6 +197,7 @@ func (c *Call) infoPending(g *value.StreamGroup, limit int) {
 }
 
 func (c *Call) infoConsumer(g *value.StreamGroup, u *value.StreamConsumer, limit int) {
+	c.did(4 * stepsFor(len(u.Name)))
 	c.Map(5)
 	c.BulkString("name")
 	c.BulkString(u.Name)
@@ -198,6 +213,7 @@ func (c *Call) infoConsumer(g *value.StreamGroup, u *value.StreamConsumer, limit
 		}
 		left--
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
+		c.did(2)
 		c.Array(3)
 		c.streamID(p.ID)
 		c.Int(p.DeliveredMs)
@@ -210,7 +226,7 @@ var _ = command("xinfo|groups", 3, ReadOnly|CatStream, cmdXinfoGroups, KeyAt(2, 
 
 func cmdXinfoGroups(c *Call) {
 	s, ok := c.infoStream()
-	if !ok {
+	if !ok || !affords(c, 4*s.Groups.Len()) {
 		return
 	}
 	c.Array(s.Groups.Len())
@@ -238,9 +254,13 @@ func cmdXinfoConsumers(c *Call) {
 		c.Err(Error(oneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" + string(key) + "'")))
 		return
 	}
+	if !affords(c, 2*g.Consumers.Len()) {
+		return
+	}
 	c.Array(g.Consumers.Len())
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		u := x.Consumer
+		c.did(2 * stepsFor(len(u.Name)))
 		inactive := int64(-1)
 		if u.ActiveMs >= 0 {
 			inactive = max(c.shownMs-u.ActiveMs, 0)

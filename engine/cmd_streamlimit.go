@@ -61,6 +61,7 @@ func (c *Call) limitSources(o *xreadOptions, list []xreadSource) (within []xread
 		room.bytes -= headBytes(2) + bulkBytes(len(src.key)) + headBytes(1)
 		n := int64(0)
 		c.eachEntryBytes(o, src, room, func(bytes int64) bool {
+			c.did(stepsFor(int(bytes)) + findSteps)
 			n++
 			room.entries--
 			room.bytes -= bytes
@@ -91,7 +92,7 @@ func (c *Call) eachEntryBytes(o *xreadOptions, src *xreadSource, room xreadRoom,
 			if o.count > 0 {
 				most = min(most, o.count)
 			}
-			for _, p := range c.claimableEntries(s, g, o.idleMs, most) {
+			for _, p := range c.claimableEntries(s, g, o.idleMs, most, c.did) {
 				idleMs := max(c.nowMs-max(p.DeliveredMs, 0), 0)
 				if !f(pendingBytes(s, p.ID) + headBytes(idleMs) + headBytes(p.Deliveries)) {
 					return

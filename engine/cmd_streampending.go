@@ -2,6 +2,7 @@ package engine
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -76,7 +77,9 @@ func cmdXpending(c *Call) {
 	switch {
 	case !ok:
 	case n == 3:
-		c.pendingSummary(g)
+		if affords(c, g.Consumers.Len()) {
+			c.pendingSummary(g)
+		}
 	default:
 		c.pendingRange(&o, g)
 	}
@@ -97,13 +100,14 @@ func (c *Call) pendingSummary(g *value.StreamGroup) {
 	c.streamID(last.ID)
 	busy := 0
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
-		if x.Consumer.Pending.Len() > 0 {
+		if c.did(1); x.Consumer.Pending.Len() > 0 {
 			busy++
 		}
 		return true
 	})
 	c.Array(busy)
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
+		c.did(stepsFor(len(x.Name)))
 		if pending := x.Consumer.Pending.Len(); pending > 0 {
 			c.Array(2)
 			c.BulkString(x.Name)
@@ -122,8 +126,9 @@ func (c *Call) pendingRange(o *xpendingOptions, g *value.StreamGroup) {
 		}
 	}
 	var list []value.PendingEntry
+	work := tally{c: c}
 	keep := func(p value.PendingEntry) bool {
-		if o.to.Before(p.ID) || int64(len(list)) >= o.count {
+		if o.to.Before(p.ID) || int64(len(list)) >= o.count || !work.add(2) {
 			return false
 		}
 		if o.idleMs == 0 || c.shownMs-p.DeliveredMs >= o.idleMs {
@@ -139,8 +144,12 @@ func (c *Call) pendingRange(o *xpendingOptions, g *value.StreamGroup) {
 			return keep(p)
 		})
 	}
+	if work.stopped {
+		return
+	}
 	c.Array(len(list))
 	for _, p := range list {
+		c.did(stepsFor(len(p.Consumer)))
 		c.Array(4)
 		c.streamID(p.ID)
 		c.BulkString(p.Consumer)
@@ -209,11 +218,15 @@ func (c *Call) parseXclaim(at int) (o xclaimOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("xclaim", -6, Write|Fast|CatStream, cmdXclaim, KeyAt(1, KeyRW|KeyUpdate))
+var _ = command("xclaim", -6, Write|Fast|CatStream, cmdXclaim, KeyAt(1, KeyRW|KeyUpdate)).
+	multiplies(func(c *Call) bool { return slices.ContainsFunc(c.Args[5:], isForce) })
+
+func isForce(arg []byte) bool { return EqualFold(arg, "force") }
 
 func cmdXclaim(c *Call) {
 	key := c.Args[1]
-	if _, _, ok := c.pendingGroup(); !ok {
+	s, _, ok := c.pendingGroup()
+	if !ok {
 		return
 	}
 	idleMs, ok := c.argNamed(4, "min-idle-time argument")
@@ -228,12 +241,13 @@ func cmdXclaim(c *Call) {
 			break
 		}
 		ids = append(ids, id)
+		c.did(1)
 	}
 	o, ok := c.parseXclaim(at)
-	if !ok {
+	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.fits(len(ids)*value.PendingBytes) {
 		return
 	}
-	s := c.editStream(key)
+	s = c.editStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	if g.Last.Before(o.last) {
 		g.Last = o.last
@@ -242,9 +256,8 @@ func cmdXclaim(c *Call) {
 	var claimed []value.StreamID
 	for _, id := range ids {
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
-		if _, exists := s.Find(id); !exists {
-			s.Acknowledge(g, id)
-			c.sends("XACK", key, []byte(g.Name), id.Append(nil))
+		if _, exists := findEntry(c, key, s, id); !exists {
+			forgetPending(c, key, s, g, id)
 			continue
 		}
 		switch {
@@ -269,16 +282,24 @@ func cmdXclaim(c *Call) {
 	c.signalPending(key)
 }
 
+// forgetPending acknowledges a pending entry that is no longer in the stream.
+func forgetPending(c *Call, key []byte, s *value.Stream, g *value.StreamGroup, id value.StreamID) {
+	if s.Acknowledge(g, id); sendsElement(c, key, len(key)+len(g.Name)) {
+		c.sends("XACK", key, []byte(g.Name), id.Append(nil))
+	}
+}
+
 // claimed replies with entries, or only with their IDs.
 func (c *Call) claimed(s *value.Stream, ids []value.StreamID, justID bool) {
 	c.Array(len(ids))
 	for _, id := range ids {
 		if justID {
 			c.streamID(id)
+			didIn(c, c.Args[1], 1)
 			continue
 		}
-		e, _ := s.Find(id)
-		c.entry(e)
+		e, _ := findEntry(c, c.Args[1], s, id)
+		c.entry(c.Args[1], e)
 	}
 }
 
@@ -316,18 +337,25 @@ func cmdXautoclaim(c *Call) {
 			return
 		}
 	}
-	if _, _, ok := c.pendingGroup(); !ok {
+	s, g, ok := c.pendingGroup()
+	if !ok {
 		return
 	}
+	work := tally{c: c}
+	if list, cursor := idlePending(&work, s, g, from, c.nowMs-max(idleMs, 0), count); !work.stopped {
+		autoclaim(c, list, cursor, justID)
+	}
+}
+
+// autoclaim delivers pending entries to the consumer of XAUTOCLAIM, and replies.
+func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID bool) {
 	s := c.editStream(c.Args[1])
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	u := c.lookupConsumer(s, g, c.Args[3], c.Args[1])
-	list, cursor := idlePending(s, g, from, c.nowMs-max(idleMs, 0), count)
 	var claimed, gone []value.StreamID
 	for _, p := range list {
-		if _, exists := s.Find(p.ID); !exists {
-			s.Acknowledge(g, p.ID)
-			c.sends("XACK", c.Args[1], []byte(g.Name), p.ID.Append(nil))
+		if _, exists := findEntry(c, c.Args[1], s, p.ID); !exists {
+			forgetPending(c, c.Args[1], s, g, p.ID)
 			gone = append(gone, p.ID)
 			continue
 		}
@@ -345,6 +373,7 @@ func cmdXautoclaim(c *Call) {
 	c.Array(len(gone))
 	for _, id := range gone {
 		c.streamID(id)
+		didIn(c, c.Args[1], 1)
 	}
 	c.signalPending(c.Args[1])
 }
@@ -353,10 +382,11 @@ func cmdXautoclaim(c *Call) {
 // delivered at that time or earlier, or are no longer in the stream. It looks
 // at a limited number of entries. next is the ID to continue from, zero at the
 // end.
-func idlePending(s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64) (list []value.PendingEntry, next value.StreamID) {
+func idlePending(work *tally, s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64,
+) (list []value.PendingEntry, next value.StreamID) {
 	attempts := min(count, math.MaxInt64/claimAttempts) * claimAttempts
 	g.Pending.Ascend(value.PendingEntry{ID: from}, func(p value.PendingEntry) bool {
-		if attempts == 0 || int64(len(list)) == count {
+		if attempts == 0 || int64(len(list)) == count || !work.add(s.StepsToFind(p.ID)) {
 			next = p.ID
 			return false
 		}

@@ -35,6 +35,9 @@ type xreadOptions struct {
 	at, n                 int // the streams' keys and, after them, their IDs
 }
 
+// nameSteps returns the work of looking up the group and the consumer in one stream.
+func (o *xreadOptions) nameSteps() int { return stepsFor(len(o.group) + len(o.consumer)) }
+
 // fromNew is the ID ">": entries that the group has not delivered yet.
 var fromNew = value.StreamIDMax
 
@@ -117,25 +120,39 @@ type xreadSource struct {
 	count int64 // the most of these; 0: all
 
 	againMs int64 // if it has none: as in BlockOptions
+
+	last value.StreamID // of the stream's last entry; zero if it has none
 }
 
 // sources finds the streams, or the one that has become ready, and the IDs to
 // read after.
 func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
+	const stepsOnLoop = 16
+	if c.budget > 0 && !affords(c, stepsOnLoop*o.n) {
+		return nil, false
+	}
 	list = make([]xreadSource, 0, o.n)
+	lasts := map[*value.Stream]value.StreamID{} // finding one may take long, and a stream may be named many times
 	for i := o.at; i < o.at+o.n; i++ {
-		if c.serving != nil && string(c.serving[0]) != string(c.Args[i]) {
+		if c.serving != nil && (string(c.serving[0]) != string(c.Args[i]) || isServedOnce(c, list)) {
 			continue
 		}
 		src := xreadSource{key: c.Args[i], count: o.count}
 		if src.s, ok = c.readStream(src.key); !ok {
 			return nil, false
 		}
+		if c.did(o.nameSteps()); src.s != nil {
+			if src.last, ok = lasts[src.s]; !ok {
+				c.did(src.s.StepsToFind(src.s.Last) / 16)
+				src.last = src.s.LastID()
+				lasts[src.s] = src.last
+			}
+		}
 		if o.grouped && (src.s == nil || src.s.Group(o.group) == nil) {
 			c.Err(errNoGroup(src.key, o.group, " in XREADGROUP with GROUP option"))
 			return nil, false
 		}
-		if src.after, ok = c.xreadID(i+o.n, o.grouped, src.s); !ok {
+		if src.after, ok = c.xreadID(i+o.n, o.grouped, &src); !ok {
 			return nil, false
 		}
 		if len(c.e.data.dbs[c.db].changeStreams) > 0 && c.lacksChanges(o, &src, c.Args[i+o.n]) {
@@ -146,9 +163,19 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 	return list, true
 }
 
+// isServedOnce reports whether a blocked call that names its stream several times has enough sources. No verdict can end
+// a call that is being served, so from level 5 on it reads a long stream only once.
+func isServedOnce(c *Call, list []xreadSource) bool {
+	if len(list) == 0 || list[0].s == nil || c.e.entry.level < 5 {
+		return false
+	}
+	src := &list[len(list)-1]
+	return cost(len(list), src.s.Bytes()) > ShortRead*bytesPerStep && (src.after == fromNew || src.after.Before(src.last))
+}
+
 // xreadID reads the ID after which a stream is read.
-func (c *Call) xreadID(i int, grouped bool, s *value.Stream) (id value.StreamID, ok bool) {
-	if b := c.Args[i]; len(b) == 1 {
+func (c *Call) xreadID(i int, grouped bool, src *xreadSource) (id value.StreamID, ok bool) {
+	if b, s := c.Args[i], src.s; len(b) == 1 {
 		switch {
 		case b[0] == '$' && grouped:
 			c.Err(errXreadDollar)
@@ -161,7 +188,7 @@ func (c *Call) xreadID(i int, grouped bool, s *value.Stream) (id value.StreamID,
 			c.Err(errXreadPlus)
 			return id, false
 		case b[0] == '+' && c.e.entry.level >= 2 && s != nil && s.Length > 0: // the last entry
-			id, _ = s.LastID().Prev()
+			id, _ = src.last.Prev()
 			return id, true
 		case b[0] == '+' && c.e.entry.level >= 2: // the first that comes
 			return value.StreamID{}, true
@@ -189,12 +216,15 @@ func cmdXread(c *Call) {
 	ready := 0
 	for i := range list {
 		src := &list[i]
-		if src.ready = src.s != nil && src.s.HasNew(src.after); src.ready {
+		if src.ready = src.after.Before(src.last); src.ready {
 			ready++
 		}
 	}
 	if ready == 0 {
 		c.xreadWait(&o, list)
+		return
+	}
+	if !affordsRead(c, &o, list) {
 		return
 	}
 	if o.maxCount > 0 || o.maxSize > 0 {
@@ -253,7 +283,7 @@ func (c *Call) xreadWait(o *xreadOptions, list []xreadSource) {
 }
 
 var _ = command("xreadgroup", -7, Write|Blocking|UnblockOnDelete|CatStream, cmdXreadgroup,
-	keysOfStreams(4, KeyRO|KeyAccess)).readyWhen(readyXreadgroup).With(BlocksOnRequest)
+	keysOfStreams(4, KeyRO|KeyAccess)).readyWhen(readyXreadgroup).With(BlocksOnRequest).multiplies(nil)
 
 func cmdXreadgroup(c *Call) {
 	o := xreadOptions{grouped: true}
@@ -264,15 +294,9 @@ func cmdXreadgroup(c *Call) {
 	if !ok {
 		return
 	}
-	ready := 0
-	for i := range list {
-		src := &list[i]
-		if src.ready = src.after != fromNew || o.hasNew(list, i); !src.ready && o.claim {
-			src.ready, src.againMs = c.claimable(src.s, src.s.Group(o.group), o.idleMs)
-		}
-		if src.ready {
-			ready++
-		}
+	ready := o.findReady(c, list)
+	if !affordsRead(c, &o, list) {
+		return
 	}
 	if o.maxCount > 0 || o.maxSize > 0 {
 		list, ready = c.limitSources(&o, list)
@@ -288,25 +312,52 @@ func cmdXreadgroup(c *Call) {
 	}
 }
 
-// hasNew reports whether source i has a new entry after the sources before it
-// have been read.
-func (o *xreadOptions) hasNew(list []xreadSource, i int) bool {
-	read := int64(0)
-	for _, other := range list[:i] {
-		if other.after == fromNew && string(other.key) == string(list[i].key) {
-			if o.count == 0 {
-				return false
-			}
-			read += min(o.count, math.MaxInt32)
+// findReady sets ready and againMs of the sources of XREADGROUP, and returns how many are ready.
+func (o *xreadOptions) findReady(c *Call, list []xreadSource) (ready int) {
+	streams := map[*value.Stream]groupSupply{}
+	for i := range list {
+		src := &list[i]
+		if src.ready = src.after != fromNew; !src.ready {
+			c.did(o.nameSteps())
+			supply := streams[src.s]
+			supply.take(c, o, src)
+			streams[src.s] = supply
+		}
+		if src.ready {
+			ready++
 		}
 	}
-	s := list[i].s
-	last := s.Group(o.group).Last
-	if read == 0 {
-		return s.HasNew(last)
+	return ready
+}
+
+// groupSupply is what a group has to deliver of one stream, which XREADGROUP may name several times.
+type groupSupply struct {
+	readers int64 // sources so far that read new entries
+	fresh   int64 // the number of new entries; it is counted for the second reader
+
+	claimsKnown, claims bool
+	againMs             int64
+}
+
+// take sets ready and againMs of a source, which reads after the sources before it.
+func (u *groupSupply) take(c *Call, o *xreadOptions, src *xreadSource) {
+	s, g := src.s, src.s.Group(o.group)
+	if from, ok := g.Last.Next(); ok && u.readers == 1 && o.count > 0 {
+		u.fresh = int64(s.Count(from, value.StreamIDMax, s.Length))
+		c.did(int(u.fresh) / 16)
 	}
-	from, ok := last.Next()
-	return ok && int64(s.Count(from, value.StreamIDMax, int(read)+1)) > read
+	if u.readers == 0 {
+		src.ready = g.Last.Before(src.last)
+	} else {
+		src.ready = u.fresh > u.readers*min(o.count, math.MaxInt32)
+	}
+	if u.readers++; src.ready || !o.claim {
+		return
+	}
+	if !u.claimsKnown {
+		u.claims, u.againMs = c.claimable(s, g, o.idleMs)
+	}
+	src.ready, src.againMs, u.claimsKnown = u.claims, u.againMs, true
 }
 
 // xreadgroup reads one stream for a consumer, which it creates if necessary.
@@ -314,7 +365,8 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	s := c.editStream(src.key)
 	g := s.MutableGroup(s.Group(o.group))
 	u := c.lookupConsumer(s, g, o.consumer, src.key)
-	if !src.ready {
+	did := func(steps int) { didIn(c, src.key, steps) }
+	if did(o.nameSteps()); !src.ready {
 		return
 	}
 	c.xreadKey(src.key)
@@ -330,7 +382,7 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	}
 	var claimed []value.PendingEntry
 	if o.claim {
-		claimed = c.claimableEntries(s, g, o.idleMs, limit)
+		claimed = c.claimableEntries(s, g, o.idleMs, limit, did)
 		limit -= int64(len(claimed))
 	}
 	left := s.Count(from, value.StreamIDMax, int(limit))
@@ -354,9 +406,9 @@ func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value
 			s.Advance(g, e.ID)
 		}
 		if o.claim {
-			c.entryWithHistory(e, 0, 0)
+			c.entryWithHistory(key, e, 0, 0)
 		} else {
-			c.entry(e)
+			c.entry(key, e)
 		}
 		if !o.noAck {
 			c.deliver(key, s, g, u, value.PendingEntry{ID: e.ID, DeliveredMs: c.nowMs, Deliveries: 1})
@@ -373,19 +425,20 @@ func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGr
 	if from, ok := src.after.Next(); ok {
 		u.Pending.Ascend(from, func(id value.StreamID) bool {
 			ids = append(ids, id)
+			didIn(c, src.key, 1)
 			return src.count == 0 || int64(len(ids)) < src.count
 		})
 	}
 	c.Array(len(ids))
 	for _, id := range ids {
-		e, found := s.Find(id)
+		e, found := findEntry(c, src.key, s, id)
 		if !found {
 			c.Array(2)
 			c.streamID(id)
 			c.NullArray()
 			continue
 		}
-		c.entry(e)
+		c.entry(src.key, e)
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
 		p.DeliveredMs = c.nowMs
 		c.countDelivery(&p)
@@ -410,6 +463,7 @@ func (c *Call) lookupConsumer(s *value.Stream, g *value.StreamGroup, name, key [
 func (c *Call) deliver(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
 	s.Deliver(g, u, p)
 	c.sendsDelivery(key, g, u, p)
+	didIn(c, key, 4*stepsFor(len(u.Name)))
 }
 
 // readyXread and readyXreadgroup report whether a blocked call can reply: there
@@ -420,11 +474,11 @@ func readyXread(c *Call, key []byte, rec record, found bool) (ready bool, againM
 		return false, 0
 	}
 	s := rec.Object().(*value.Stream)
-	at := waitingStreams(c.Args).at
+	at, last := waitingStreams(c.Args).at, s.LastID()
 	n := (len(c.Args) - at) / 2
 	for i := at; i < at+n; i++ {
 		if string(c.Args[i]) == string(key) {
-			if after, ok := value.ParseStreamID(c.Args[i+n], 0); ok && (s.HasNew(after) || c.isTrimmed(key, s, after)) {
+			if after, ok := value.ParseStreamID(c.Args[i+n], 0); ok && (after.Before(last) || c.isTrimmed(key, s, after)) {
 				return true, 0
 			}
 		}

@@ -52,7 +52,8 @@ const (
 	entryKept    = 2 // a group still refers to it
 )
 
-var _ = command("xdelex", -5, Write|Fast|CatStream, cmdXdelex, KeyAt(1, KeyRW|KeyDelete)).from(2)
+var _ = command("xdelex", -5, Write|Fast|CatStream, cmdXdelex, KeyAt(1, KeyRW|KeyDelete)).from(2).
+	multiplies(hasReplicas)
 
 func cmdXdelex(c *Call) {
 	c.removeEntries(2, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
@@ -66,7 +67,8 @@ func cmdXdelex(c *Call) {
 	})
 }
 
-var _ = command("xackdel", -6, Write|Fast|CatStream, cmdXackdel, KeyAt(1, KeyRW|KeyDelete)).from(2)
+var _ = command("xackdel", -6, Write|Fast|CatStream, cmdXackdel, KeyAt(1, KeyRW|KeyDelete)).from(2).
+	multiplies(hasReplicas)
 
 func cmdXackdel(c *Call) {
 	c.removeEntries(3, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
@@ -93,7 +95,14 @@ func (c *Call) removeEntries(i int, remove func(s *value.Stream, id value.Stream
 	if !ok {
 		return
 	}
+	groups := 0 // that are compared with each entry
 	if s != nil {
+		if refs != value.KeepRefs {
+			groups = 2 * s.Groups.Len()
+		}
+		if !affordsFinding(c, s, ids, groups) || !affordsResending(c, key) {
+			return
+		}
 		s = c.editStream(key)
 	}
 	length := 0
@@ -101,8 +110,10 @@ func (c *Call) removeEntries(i int, remove func(s *value.Stream, id value.Stream
 	for _, id := range ids {
 		if s == nil {
 			c.Int(entryAbsent)
+			c.did(1)
 			continue
 		}
+		didIn(c, key, s.StepsToFind(id)+groups)
 		length = max(length, s.Length)
 		c.Int(remove(s, id, refs))
 	}

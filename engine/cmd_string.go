@@ -179,11 +179,15 @@ func (c *Call) set(key, val []byte, ttl int64, o setOptions) {
 		if !ok {
 			return
 		}
-		found, holds = exists, o.when.holds(old, exists)
+		if !affords(c, len(old)/bytesPerStep) {
+			return
+		}
+		found, holds = exists, o.when.holds(c, old, exists)
 		switch {
 		case !o.get:
 		case found:
 			c.Bulk(old)
+			c.did(len(old) / bytesPerStep)
 		default:
 			c.Null()
 		}
@@ -247,7 +251,15 @@ func cmdGet(c *Call) {
 		c.Null()
 		return
 	}
+	replyString(c, rec)
+}
+
+// replyString replies with the bytes of a string, and counts steps for a long one.
+func replyString(c *Call, rec record) {
 	c.value(rec)
+	if n := len(rec.Value()); n >= largeElement {
+		c.did(stepsFor(n))
+	}
 }
 
 var _ = command("getset", 3, Write|DenyOOM|Fast|CatString, cmdGetset, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
@@ -305,6 +317,7 @@ func cmdGetex(c *Call) {
 		}
 	}
 	c.Bulk(val)
+	c.did(len(val) / bytesPerStep)
 	switch {
 	case o.expire != expireNone && unixMs <= c.dueMs:
 		c.Delete(key)
@@ -327,10 +340,11 @@ func cmdMget(c *Call) {
 	for i, key := range c.Args[1:] {
 		c.prefetch(1+i, 1)
 		if rec, found := c.find(key); found && value.TypeOf(rec) == value.TypeString {
-			c.value(rec)
+			replyString(c, rec)
 		} else {
 			c.Null()
 		}
+		c.did(1)
 	}
 }
 
@@ -353,7 +367,7 @@ func cmdMsetnx(c *Call) {
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		if c.Exists(c.Args[i]) {
+		if c.did(1); c.Exists(c.Args[i]) {
 			c.Int(0)
 			return
 		}
@@ -371,6 +385,6 @@ func (c *Call) mset(from, to int, ttl int64) {
 		if ttl > 0 {
 			c.Notify(NotifyGeneric, "expire", c.Args[i])
 		}
-		c.did(1)
+		c.did(stepsFor(len(c.Args[i+1])))
 	}
 }

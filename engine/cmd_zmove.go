@@ -11,7 +11,7 @@ import (
 // Commands that move members, with their scores, from the sorted set at argument 1 to the one at argument 2.
 
 var _ = command("zmove", -4, Write|DenyOOM|CatSortedSet, cmdZmove,
-	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyUpdate)).from(4)
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyUpdate)).from(4).multiplies(movesMany)
 
 func cmdZmove(c *Call) {
 	z, ok := zrange{by: byScore}, false
@@ -30,7 +30,7 @@ func cmdZmove(c *Call) {
 }
 
 var _ = command("bzmove", -5, Write|DenyOOM|Blocking|CatSortedSet, cmdBzmove,
-	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyUpdate)).from(4)
+	KeyAt(1, KeyRW|KeyAccess|KeyDelete), KeyAt(2, KeyRW|KeyUpdate)).from(4).multiplies(movesMany)
 
 func cmdBzmove(c *Call) {
 	z, ok := c.argZmoveEnd(5)
@@ -78,10 +78,13 @@ func (c *Call) zmove(z zrange) (replied bool) {
 	if n == 0 {
 		return false
 	}
+	if rec, _ := c.peek(c.Args[1]); !affordsMove(c, rec, n) {
+		return true
+	}
 	members := make([]movedMember, 0, n)
 	z.walk(&src, from, n, func(m value.ZsetEntry) {
 		members = append(members, movedMember{m.Member.Append(nil), m.Score})
-		c.did(1)
+		c.did(stepsFor(len(m.Member.Str)))
 	})
 	event := "zrem"
 	if z.reverse {
@@ -158,11 +161,11 @@ func (c *Call) moveMembers(members []movedMember, event string) {
 			c.Array(2)
 			c.Bulk(m.name)
 			c.Double(m.score)
+			didIn(c, from, 2*stepsFor(len(m.name)))
 		}
 		c.save(from, s.Stored())
 		added = c.setScores(to, some) || added
 		c.sendsMove(some)
-		c.did(len(some))
 	}
 	if added {
 		c.Notify(NotifyZset, "zadd", to)
@@ -181,6 +184,7 @@ func (c *Call) setScores(key []byte, members []movedMember) (changed bool) {
 			s, changed = c.editZset(key, rec, found), true
 		}
 		s.Set(m.name, m.score)
+		didIn(c, key, 2*stepsFor(len(m.name)))
 	}
 	if changed {
 		c.save(key, s.Stored())

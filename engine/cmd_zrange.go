@@ -155,7 +155,7 @@ var _ = command("zrange", -4, ReadOnly|CatSortedSet, cmdZrange, KeyAt(1, KeyRO|K
 func cmdZrange(c *Call) { c.zrange(1, zrange{}, false) }
 
 var _ = command("zrangestore", -5, Write|DenyOOM|CatSortedSet, cmdZrangestore,
-	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(replacedPrice).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), KeyAt(2, KeyRO|KeyAccess)).priced(replacedPrice).verbatim().multiplies(nil)
 
 func cmdZrangestore(c *Call) { c.zrange(2, zrange{}, true) }
 
@@ -277,9 +277,18 @@ func (c *Call) zrangeParsed(key int, z zrange, store, free bool) {
 }
 
 func (c *Call) zrangeStore(z *zrange, s *value.Zset, from, n int) {
+	bytes, work := 0, tally{c: c}
+	z.walk(s, from, n, func(m value.ZsetEntry) {
+		bytes += scoredBytes(m.Member.Len())
+		work.add(4 * stepsFor(len(m.Member.Str)))
+	})
+	if work.stopped || !c.fits(bytes) {
+		return
+	}
 	members := make([]value.Scored, 0, n)
 	z.walk(s, from, n, func(m value.ZsetEntry) {
-		members = append(members, value.Scored{Score: m.Score, Member: string(m.Member.Append(nil))})
+		members = append(members, value.Scored{Score: m.Score, Member: string(elementText(m.Member))})
+		c.did(stepsFor(len(m.Member.Str)))
 	})
 	c.storeZset(c.Args[1], members, "zrangestore", true)
 }
@@ -330,12 +339,13 @@ func (c *Call) zremrange(by rangeBy, event string) {
 	if n > 0 {
 		c.Notify(NotifyZset, event, key)
 	}
-	for left := n; left > 0; left -= changeMax {
-		some := min(left, changeMax)
+	for left := n; left > 0; {
+		some, steps := changeSize(rec, left)
+		left -= some
 		s = c.editZset(key, rec, true)
 		s.DeleteRange(from, some)
 		c.save(key, s.Stored())
-		c.did(some)
+		c.did(steps)
 		rec, _ = c.find(key)
 	}
 	c.Int(int64(n))

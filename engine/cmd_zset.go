@@ -66,6 +66,7 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 			return
 		}
 		scores = append(scores, score)
+		c.did(stepsFor(16 * len(pairs[i])))
 	}
 	key := c.Args[1]
 	rec, found, ok := c.Find(key, value.TypeZset)
@@ -85,6 +86,11 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 	added, updated := int64(0), int64(0)
 	for i, score := range scores {
 		member := pairs[2*i+1]
+		if steps := 2 * stepsFor(len(member)); editing {
+			didIn(c, key, steps)
+		} else {
+			c.did(steps)
+		}
 		old, has := s.Score(member)
 		score, change, ok := o.newScore(score, old, has)
 		if !ok {
@@ -166,12 +172,7 @@ func cmdZrem(c *Call) {
 		return
 	}
 	s := value.ReadZset(rec, found)
-	any := false
-	for _, m := range c.Args[2:] {
-		_, has := s.Score(m)
-		any = any || has
-	}
-	if !any {
+	if !anyOf(c, c.Args[2:], func(m []byte) bool { _, has := s.Score(m); return has }) {
 		c.Int(0)
 		return
 	}
@@ -181,6 +182,7 @@ func cmdZrem(c *Call) {
 		if s.Delete(m) {
 			n++
 		}
+		didIn(c, key, 2*stepsFor(len(m)))
 	}
 	c.Notify(NotifyZset, "zrem", key)
 	c.save(key, s.Stored())
@@ -221,6 +223,7 @@ func cmdZmscore(c *Call) {
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
 		c.zscoreReply(&s, m)
+		c.did(stepsFor(len(m)))
 	}
 }
 
@@ -328,7 +331,7 @@ func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested boo
 		c.Notify(NotifyZset, "zpopmin", key)
 	}
 	for n > 0 {
-		popped := min(n, changeMax)
+		popped, steps := changeSize(rec, n)
 		some = popped
 		s := c.editZset(key, rec, true)
 		if fromMax {
@@ -339,7 +342,7 @@ func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested boo
 			s.DeleteRange(0, popped)
 		}
 		c.save(key, s.Stored())
-		c.did(popped)
+		didIn(c, key, steps)
 		if n -= popped; n > 0 {
 			rec, _ = c.find(key)
 		}
@@ -379,6 +382,7 @@ func (c *Call) argZmpop(i int) (keys [][]byte, fromMax bool, count int64, ok boo
 // without a reply, if none does.
 func (c *Call) zmpop(keys [][]byte, fromMax bool, count int64) bool {
 	for _, key := range keys {
+		c.did(1)
 		rec, found, ok := c.Find(key, value.TypeZset)
 		if !ok {
 			return true
@@ -433,9 +437,10 @@ func cmdZscan(c *Call) {
 		return
 	}
 	var hits []value.Element
+	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(m value.ZsetEntry) bool {
 		switch {
-		case o.pattern != nil && !Match(o.pattern, m.Member.Append(nil)):
+		case !glob.keepsElement(m.Member):
 		case o.noValues:
 			hits = append(hits, m.Member)
 		default:
@@ -443,6 +448,7 @@ func cmdZscan(c *Call) {
 		}
 		return true
 	}
-	next := s.Scan(cursor, o.count, keep)
-	c.scanReply(next, hits)
+	if next := s.Scan(cursor, o.count, keep); !glob.stopped {
+		c.scanReply(next, hits)
+	}
 }

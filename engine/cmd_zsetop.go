@@ -17,6 +17,7 @@ type zsource struct {
 	isSet  bool
 	weight float64
 	counts bool // each member has the score 1
+	steps  int  // for walking through it once
 }
 
 func (s *zsource) len() int {
@@ -92,6 +93,7 @@ type zopOptions struct {
 	sources    []zsource
 	aggregate  aggregate
 	withScores bool
+	size       resultSize // of a result that is stored
 }
 
 // parseZop reads the number of keys at argument i, the keys and the options.
@@ -132,10 +134,13 @@ func (c *Call) readSource(s *zsource, key []byte) bool {
 		c.Err(ErrWrongType)
 		return false
 	}
+	s.steps = stepsToWalk(c, key)
+	c.did(1)
 	return true
 }
 
 func (c *Call) parseZopOptions(o *zopOptions, i int, diff, store bool) bool {
+	count := false
 	for i < len(c.Args) {
 		left := len(c.Args) - i
 		switch {
@@ -151,10 +156,7 @@ func (c *Call) parseZopOptions(o *zopOptions, i int, diff, store bool) bool {
 				i++
 			}
 		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
-			count := c.ArgIs(i+1, "count") && c.e.entry.level >= 2
-			for j := range o.sources {
-				o.sources[j].counts = count
-			}
+			count = c.ArgIs(i+1, "count") && c.e.entry.level >= 2
 			switch {
 			case count || c.ArgIs(i+1, "sum"):
 				o.aggregate = aggregateSum
@@ -175,7 +177,32 @@ func (c *Call) parseZopOptions(o *zopOptions, i int, diff, store bool) bool {
 			return false
 		}
 	}
+	for j := range o.sources {
+		o.sources[j].counts = count
+	}
 	return true
+}
+
+// zsetOp is an operation on sorted sets.
+type zsetOp struct {
+	members func(*Call, *zopOptions) []value.Scored // of the result, in any order
+	price   func(before, steps, i, n int) int       // as in setOp
+}
+
+var (
+	zunion = zsetOp{zunionMembers, func(before, steps, _, _ int) int { return before + steps }}
+	zinter = zsetOp{zinterMembers, interSets.price}
+	zdiff  = zsetOp{zdiffMembers, diffSets.price}
+)
+
+// affords states the price of the operation. If it returns false, the handler must return.
+func (op zsetOp) affords(c *Call, sources []zsource) bool {
+	const stepsPerMember = 2
+	price := 0
+	for i := range sources {
+		price = op.price(price, sources[i].steps, i, len(sources))
+	}
+	return affords(c, stepsPerMember*price)
 }
 
 var _ = command("zunion", -3, ReadOnly|CatSortedSet, cmdZunion, keysCounted(1, KeyRO|KeyAccess)).walksKeys(2)
@@ -191,27 +218,27 @@ var _ = command("zdiff", -3, ReadOnly|CatSortedSet, cmdZdiff, keysCounted(1, Key
 func cmdZdiff(c *Call) { c.zop(zdiff, true) }
 
 var _ = command("zunionstore", -4, Write|DenyOOM|CatSortedSet, cmdZunionstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim().multiplies(nil)
 
 func cmdZunionstore(c *Call) { c.zopStore(zunion, false, "zunionstore") }
 
 var _ = command("zinterstore", -4, Write|DenyOOM|CatSortedSet, cmdZinterstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim().multiplies(nil)
 
 func cmdZinterstore(c *Call) { c.zopStore(zinter, false, "zinterstore") }
 
 var _ = command("zdiffstore", -4, Write|DenyOOM|CatSortedSet, cmdZdiffstore,
-	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim()
+	KeyAt(1, KeyOW|KeyUpdate), keysCounted(2, KeyRO|KeyAccess)).walksKeys(2).verbatim().multiplies(nil)
 
 func cmdZdiffstore(c *Call) { c.zopStore(zdiff, true, "zdiffstore") }
 
-func (c *Call) zop(op func(*Call, *zopOptions) []value.Scored, diff bool) {
+func (c *Call) zop(op zsetOp, diff bool) {
 	o, ok := c.parseZop(1, diff, false)
-	if !ok || c.sourcesTooSlow(o.sources) {
+	if !ok || !op.affords(c, o.sources) {
 		return
 	}
-	members := op(c, &o)
-	value.SortScored(members)
+	members := op.members(c, &o)
+	sortScored(c, members)
 	nested := o.withScores && c.Proto() == 3
 	if o.withScores && !nested {
 		c.Array(2 * len(members))
@@ -223,25 +250,21 @@ func (c *Call) zop(op func(*Call, *zopOptions) []value.Scored, diff bool) {
 			c.Array(2)
 		}
 		c.BulkString(m.Member)
+		c.did(stepsFor(len(m.Member)))
 		if o.withScores {
 			c.Double(m.Score)
 		}
 	}
 }
 
-// sourcesTooSlow reports whether walking through the sources takes so long that
-// the call must run in the background.
-func (c *Call) sourcesTooSlow(sources []zsource) bool {
-	n := 0
-	for i := range sources {
-		n += sources[i].len()
+func (c *Call) zopStore(op zsetOp, diff bool, event string) {
+	o, ok := c.parseZop(2, diff, true)
+	if !ok || !op.affords(c, o.sources) {
+		return
 	}
-	return c.tooSlow(n)
-}
-
-func (c *Call) zopStore(op func(*Call, *zopOptions) []value.Scored, diff bool, event string) {
-	if o, ok := c.parseZop(2, diff, true); ok {
-		c.storeZset(c.Args[1], op(c, &o), event, false)
+	o.size.c = c
+	if members := op.members(c, &o); o.size.fits() {
+		c.storeZset(c.Args[1], members, event, false)
 	}
 }
 
@@ -251,14 +274,14 @@ func (o *zopOptions) bySize() {
 	slices.SortStableFunc(o.sources, func(a, b zsource) int { return a.len() - b.len() })
 }
 
-func zunion(c *Call, o *zopOptions) []value.Scored {
+func zunionMembers(c *Call, o *zopOptions) []value.Scored {
 	o.bySize()
 	var members []value.Scored
 	places := map[string]int{}
-	for i := range o.sources {
+	for i := 0; i < len(o.sources) && !o.size.refused; i++ {
 		var buf []byte
 		o.sources[i].each(func(m value.Element, score float64) bool {
-			c.did(1)
+			c.did(2 * stepsFor(len(m.Str)))
 			buf = m.Append(buf[:0])
 			if at, has := places[string(buf)]; has {
 				members[at].Score = o.aggregate.of(members[at].Score, score)
@@ -267,20 +290,21 @@ func zunion(c *Call, o *zopOptions) []value.Scored {
 			name := string(buf)
 			places[name] = len(members)
 			members = append(members, value.Scored{Score: score, Member: name})
-			return true
+			return o.size.add(scoredBytes(len(name)))
 		})
 	}
 	return members
 }
 
-func zinter(c *Call, o *zopOptions) []value.Scored {
+func zinterMembers(c *Call, o *zopOptions) []value.Scored {
 	o.bySize()
 	var members []value.Scored
 	var buf []byte
 	o.sources[0].each(func(m value.Element, score float64) bool {
-		c.did(len(o.sources))
 		buf = m.Append(buf[:0])
+		c.did(stepsFor(len(buf)))
 		for i := range o.sources[1:] {
+			c.did(stepsFor(len(buf)))
 			other, has := o.sources[1+i].find(buf)
 			if !has {
 				return true
@@ -288,24 +312,25 @@ func zinter(c *Call, o *zopOptions) []value.Scored {
 			score = o.aggregate.of(score, other)
 		}
 		members = append(members, value.Scored{Score: score, Member: string(buf)})
-		return true
+		return o.size.add(scoredBytes(len(buf)))
 	})
 	return members
 }
 
-func zdiff(c *Call, o *zopOptions) []value.Scored {
+func zdiffMembers(c *Call, o *zopOptions) []value.Scored {
 	var members []value.Scored
 	var buf []byte
 	o.sources[0].each(func(m value.Element, score float64) bool {
-		c.did(len(o.sources))
 		buf = m.Append(buf[:0])
+		c.did(stepsFor(len(buf)))
 		for i := range o.sources[1:] {
+			c.did(stepsFor(len(buf)))
 			if _, has := o.sources[1+i].find(buf); has {
 				return true
 			}
 		}
 		members = append(members, value.Scored{Score: score, Member: string(buf)})
-		return true
+		return o.size.add(scoredBytes(len(buf)))
 	})
 	return members
 }
@@ -332,7 +357,7 @@ func cmdZintercard(c *Call) {
 		}
 	}
 	_, limit, ok := c.parseCard(false)
-	if !ok || c.sourcesTooSlow(o.sources) {
+	if !ok || !zinter.affords(c, o.sources) {
 		return
 	}
 	o.bySize()
@@ -340,7 +365,9 @@ func cmdZintercard(c *Call) {
 	var buf []byte
 	o.sources[0].each(func(m value.Element, _ float64) bool {
 		buf = m.Append(buf[:0])
+		c.did(stepsFor(len(buf)))
 		for i := range o.sources[1:] {
+			c.did(stepsFor(len(buf)))
 			if _, has := o.sources[1+i].find(buf); !has {
 				return true
 			}

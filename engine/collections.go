@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"math"
+	"slices"
+	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -131,7 +134,14 @@ func (c *Call) work() *value.Workspace { return &roomOf(c).work }
 func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneByOne bool) {
 	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
-	s := c.work().ZsetFrom(members, oneByOne)
+	sortScored(c, members)
+	// So many members decide how the sorted set is encoded.
+	first := min(len(members), c.e.config.Limits.ZsetMaxListpackEntries+1)
+	s := c.work().ZsetFrom(members[:first], oneByOne)
+	for _, m := range members[first:] {
+		s.Set([]byte(m.Member), m.Score)
+		c.did(4 * stepsFor(len(m.Member)))
+	}
 	if len(members) > 0 {
 		c.save(key, s.Stored())
 		c.Notify(NotifyZset, event, key)
@@ -140,6 +150,20 @@ func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneBy
 	}
 	c.Int(int64(len(members)))
 }
+
+// sortScored is value.SortScored, which counts its steps.
+func sortScored(c *Call, members []value.Scored) {
+	slices.SortFunc(members, func(a, b value.Scored) int {
+		if c.did(1); a.Score != b.Score {
+			return cmp.Compare(a.Score, b.Score)
+		}
+		c.did(min(len(a.Member), len(b.Member)) / bytesPerStep)
+		return strings.Compare(a.Member, b.Member)
+	})
+}
+
+// scoredBytes returns the memory that a member takes on its way to storeZset, and in the sorted set.
+func scoredBytes(member int) int { return 3*member + 128 }
 
 // readStream returns a stream to be read only; nil if the key is absent.
 func (c *Call) readStream(key []byte) (s *value.Stream, ok bool) {

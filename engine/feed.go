@@ -33,6 +33,7 @@ type feed struct {
 	said     bool      // the handler has said what the command did
 	touched  []touched // keys that it has changed
 	keys     []byte    // their names
+	repeated repetition
 	log      FeedLog
 
 	needs [Modules]bool // commands has a value of the module, or a command for one
@@ -145,23 +146,42 @@ func (c *Call) run() {
 	if c.applying && c.cmd.Flags&Write != 0 {
 		c.e.stats.writes++
 	}
-	switch {
-	case !c.e.events.observed || !c.applying:
-		c.cmd.Do(c)
-		return
-	case c.e.feed.on:
+	observed := c.e.events.observed && c.applying
+	if observed && c.e.feed.on {
 		c.runForFeed()
-	default:
+	} else {
 		c.cmd.Do(c)
 	}
-	c.e.changes.addNoted()
-	c.e.indexes.updateNoted(c)
+	if c.awaits != nil && c.cmd.Flags&Write != 0 {
+		recountKeys(c)
+	}
+	if observed {
+		c.e.changes.addNotedWith(func(steps int) { didAfter(c, steps) })
+		c.e.indexes.updateNoted(c)
+	}
+}
+
+// didAfter counts steps for what follows from a call. Only a write may be unwound then, because only it has a savepoint.
+func didAfter(c *Call, steps int) {
+	if p := pausesOf(c); c.cmd.Flags&Write != 0 && c.serving == nil {
+		c.did(steps)
+	} else if p != nil {
+		p.did(steps)
+	}
+}
+
+// pausesOf returns what suspends the entry after a call has run; nil if nothing may (see Call.did).
+func pausesOf(c *Call) *pauses {
+	if _, isHeld := c.Reply.(*servedReply); c.serving != nil && !isHeld {
+		return nil
+	}
+	return &c.e.pauses
 }
 
 func (c *Call) runForFeed() {
 	f := &c.e.feed
 	c.e.feed.sendTouched(nil) // what a script has done before
-	f.said = false
+	f.said, f.repeated = false, repetition{}
 	c.cmd.Do(c)
 	if c.cmd.Flags&CatVectorSet != 0 && len(f.touched) > 0 {
 		f.needs[ModuleVectorSets] = true
@@ -172,11 +192,8 @@ func (c *Call) runForFeed() {
 	if f.said {
 		f.forgetTouched()
 	}
-	if c.serving == nil { // see Call.did
-		f.sendTouched(&c.e.pauses)
-	} else {
-		f.sendTouched(nil)
-	}
+	f.sendRepeated(c.db, pausesOf(c))
+	f.sendTouched(pausesOf(c))
 	f.said = false
 }
 
@@ -205,7 +222,7 @@ func sendDeadline(c *Call) {
 
 // sendsField says what has become of a field of a hash; set: also of its value.
 func (c *Call) sendsField(key []byte, h *value.Hash, field []byte, set bool) {
-	if !c.e.feed.on {
+	if !sendsElement(c, key, len(key)) {
 		return
 	}
 	v, has := h.Get(field)
@@ -225,7 +242,7 @@ func (c *Call) sendsField(key []byte, h *value.Hash, field []byte, set bool) {
 
 // sendsDelivery says that an entry of a stream is pending for a consumer.
 func (c *Call) sendsDelivery(key []byte, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
-	if c.e.feed.on {
+	if sendsElement(c, key, len(key)+len(g.Name)+len(u.Name)) {
 		number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 		c.sends("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"), number(p.DeliveredMs),
 			[]byte("RETRYCOUNT"), number(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.Last.Append(nil))
@@ -234,7 +251,7 @@ func (c *Call) sendsDelivery(key []byte, g *value.StreamGroup, u *value.StreamCo
 
 // sendsGroup says how far a group has read.
 func (c *Call) sendsGroup(key []byte, g *value.StreamGroup) {
-	if c.e.feed.on {
+	if sendsElement(c, key, len(key)+len(g.Name)) {
 		c.sends("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.Read, 10))
 	}
 }
@@ -254,7 +271,7 @@ func (c *Call) sendsTrim(key []byte, s *value.Stream, t *value.StreamTrim) {
 func (c *Call) sendsValue(key []byte) {
 	if f := &c.e.feed; f.on {
 		f.said = true
-		c.e.feed.sendValue(c.db, key, nil)
+		f.sendValue(c.db, key, pausesOf(c))
 	}
 }
 
@@ -285,10 +302,13 @@ func (f *feed) forgetTouched() {
 
 // sendTouched sends the new values of the keys that were changed. If the entry may be suspended, p is not nil.
 func (f *feed) sendTouched(p *pauses) {
+	if len(f.touched) > 2 && f.entry.level >= 5 {
+		f.keepLastTouches(p)
+	}
 	for i := range f.touched {
 		if t := f.touched[i]; !t.isDB() && !f.isRepeated(i) {
 			if isJSONName(t.event) {
-				f.sendDocument(t.db, f.key(i))
+				f.sendDocument(t.db, f.key(i), p)
 			} else if f.sendValue(t.db, f.key(i), p); t.event == "move_to" || t.event == "copy_to" {
 				f.sendBlessing(t.db, f.key(i))
 			}
@@ -307,7 +327,15 @@ func (f *feed) isRepeated(i int) bool {
 	return next < len(f.touched) && f.touched[i].db == f.touched[next].db && string(f.key(i)) == string(f.key(next))
 }
 
+// sendValue sends the whole value of a key. If the entry may be suspended, p is not nil.
 func (f *feed) sendValue(db int, key []byte, p *pauses) {
+	before := len(f.commands)
+	if f.addValue(db, key, p); p != nil {
+		p.did(2 + (len(f.commands)-before)/elementBytes)
+	}
+}
+
+func (f *feed) addValue(db int, key []byte, p *pauses) {
 	rec, found := record{}, false
 	if space := f.data.dbs[db].space; space != nil {
 		rec, found = space.Get(key)

@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -67,10 +70,23 @@ func isJSONName(name string) bool {
 
 // sendDocument sends the text of a document that a JSON. command has changed. The key had no other type before, and
 // keeps its deadline.
-func (f *feed) sendDocument(db int, key []byte) {
+func (f *feed) sendDocument(db int, key []byte, p *pauses) {
 	if rec, found := f.data.dbs[db].space.Get(key); found && value.TypeOf(rec) == value.TypeJSON {
-		f.send(db, "JSON.SET", key, []byte("$"), value.ReadJSON(rec).AppendText(nil))
+		f.send(db, "JSON.SET", key, []byte("$"), documentText(value.ReadJSON(rec), p))
 	} else {
-		f.sendValue(db, key, nil)
+		f.sendValue(db, key, p)
 	}
+}
+
+// documentText returns the text of a document. If the entry may be suspended meanwhile, p is not nil.
+func documentText(doc jsondoc.Value, p *pauses) []byte {
+	if p != nil {
+		pause := func(steps int) { p.did(steps / jsonStepsPerElement) }
+		printer := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: math.MaxInt, Pause: pause}}
+		if printer.Value(doc); printer.Err == nil { // else the text is longer than a reply may be
+			p.did(1 + len(printer.Text)/bytesPerStep)
+			return printer.Text
+		}
+	}
+	return doc.AppendText(nil)
 }

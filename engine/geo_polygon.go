@@ -23,10 +23,12 @@ func newGeoPolygon(vertices []geoPoint) geoPolygon {
 	return g
 }
 
-// center returns where distances are measured from: the point above the mean of the vertices in space.
-func (g *geoPolygon) center() geoPoint {
+// center returns where distances are measured from: the point above the mean of the vertices in space. It calls
+// did for each vertex.
+func (g *geoPolygon) center(did func()) geoPoint {
 	var x, y, z float64
 	for _, v := range g.vertices {
+		did()
 		lon, lat := float64(v.lon*radian), float64(v.lat*radian)
 		fromAxis := exactmath.Cos(lat)
 		x += float64(fromAxis * exactmath.Cos(lon))

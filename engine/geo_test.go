@@ -38,10 +38,11 @@ func TestGeoSearchAgainstEveryPoint(t *testing.T) {
 				vertices[i] = geoPoint{near(g.area.center.lon, geoLonMax), near(g.area.center.lat, geoLatMax)}
 			}
 			g.area.polygon = newGeoPolygon(vertices)
-			g.area.center = g.area.polygon.center()
+			g.area.center = g.area.polygon.center(func() {})
 		}
 		var got, want []string
-		for _, h := range g.find(&s) {
+		hits, _ := g.find(&Call{e: new(Engine)}, &s)
+		for _, h := range hits {
 			got = append(got, h.member)
 		}
 		s.Ascend(0, func(m value.ZsetEntry) bool {

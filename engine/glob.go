@@ -1,27 +1,40 @@
 package engine
 
+import "github.com/laurocaetano/foxtail/engine/value"
+
 // Match reports whether s matches the glob-style pattern as Redis understands
 // it: * ? [abc] [^a-z] and \ to escape.
 //
 // A "*" only ever needs to be tried again from the last one seen, as a match
 // of what precedes it can't get better by moving an earlier one. So the work
 // is bounded by len(pattern) * len(s), however many stars there are.
-func Match(pattern, s []byte) bool {
+func Match(pattern, s []byte) bool { return match(pattern, s, nil) }
+
+// globBytesPerStep is how many bytes of a pattern are tried in the time for one element.
+const globBytesPerStep = 16
+
+// match is Match. If progress is not nil, a long match calls it now and then, and fails when it returns false.
+func match(pattern, s []byte, progress func(steps int) bool) bool {
+	const sliceSteps = 256
 	p, i := 0, 0
 	star, from := -1, 0 // the pattern after the last star, and where in s it was tried
-	for i < len(s) {
-		if p < len(pattern) && pattern[p] == '*' {
-			for p < len(pattern) && pattern[p] == '*' {
-				p++
+	for tried := 0; i < len(s); tried++ {
+		if tried >= sliceSteps*globBytesPerStep {
+			if progress != nil && !progress(tried/globBytesPerStep) {
+				return false
 			}
-			if p == len(pattern) {
+			tried = 0
+		}
+		if p < len(pattern) && pattern[p] == '*' {
+			if p++; p == len(pattern) {
 				return true
 			}
 			star, from = p, i
 			continue
 		}
 		if p < len(pattern) {
-			if next, ok := matchOne(pattern, p, s[i]); ok {
+			next, ok := matchOne(pattern, p, s[i])
+			if tried += next - p - 1; ok {
 				p, i = next, i+1
 				continue
 			}
@@ -37,6 +50,23 @@ func Match(pattern, s []byte) bool {
 	}
 	return p == len(pattern)
 }
+
+// globFilter matches the names that a command goes through against its pattern, and prices that work.
+type globFilter struct {
+	tally
+	pattern []byte // nil: all names match
+}
+
+// keeps reports whether a name matches. Once the tally has stopped, none does.
+func (f *globFilter) keeps(name []byte) bool {
+	if f.c.did(1); f.pattern == nil {
+		return true
+	}
+	return f.add((len(name)+len(f.pattern))/bytesPerStep) && match(f.pattern, name, f.add)
+}
+
+// keepsElement is keeps for a field or a member.
+func (f *globFilter) keepsElement(e value.Element) bool { return f.keeps(elementText(e)) }
 
 // matchOne matches one byte against the element of the pattern at p and
 // returns where the next element begins.

@@ -23,6 +23,9 @@ type Budget struct {
 	// Pause, if set, gets the steps now and then. It may take long, but must not change the document.
 	Pause    func(steps int)
 	unpaused int // steps since its last call
+	// Strict refuses regular expressions whose compilation, which cannot pause, takes long.
+	Strict  bool
+	stopped bool
 }
 
 const (
@@ -49,8 +52,11 @@ func (b *Budget) Spend(steps int) bool {
 		return false
 	}
 	b.progress(steps)
-	return true
+	return !b.stopped
 }
+
+// Stop ends the work as if the limit had been passed. Pause may call it.
+func (b *Budget) Stop() { b.stopped = true }
 
 // progress counts work for Pause alone.
 func (b *Budget) progress(steps int) {
@@ -64,7 +70,7 @@ func (b *Budget) progress(steps int) {
 
 // Err returns ErrSteps once the limit has been passed.
 func (b *Budget) Err() error {
-	if b.Spent > b.Limit {
+	if b.Spent > b.Limit || b.stopped {
 		return ErrSteps
 	}
 	return nil

@@ -83,6 +83,12 @@ func (f *Finder) Reset() {
 	f.root, f.err, f.patterns, f.made = Value{}, nil, nil, 0
 }
 
+// Bytes estimates the memory of the matches and of the values that were computed, by their numbers alone.
+func (f *Finder) Bytes() int {
+	const itemBytes = 128 // with what a command keeps for a match, and room to grow
+	return itemBytes*(len(f.Matches)+len(f.places)+len(f.values)) + f.made
+}
+
 // spend reports whether the search goes on.
 func (f *Finder) spend(steps int) bool { return f.budget.Spend(steps) && f.err == nil }
 
@@ -254,6 +260,7 @@ func (f *Finder) InnerFirst(order []int) []int {
 		order = append(order, i)
 	}
 	slices.SortFunc(order, func(i, j int) int {
+		f.budget.progress(1)
 		a, b := &f.places[f.Matches[i].place], &f.places[f.Matches[j].place]
 		return cmp.Or(int(b.depth-a.depth), b.index-a.index, i-j)
 	})

@@ -164,7 +164,7 @@ func (c chooser) change(e *Editor, s spot) error {
 	case choice < 16 && p.kind == Array:
 		at := min(n, c.IntN(2*n+1))
 		p.kids = slices.Insert(p.kids, at, arg, arg.clone())
-		return e.Insert(at, []Value{v, v}, ShapeOf(v, v))
+		return e.Insert(at, []Value{v, v}, e.budget.ShapeOf(v, v))
 	case choice < 19 && p.kind == Array:
 		from := c.IntN(n + 1)
 		to := from + c.IntN(n-from+1)
@@ -176,14 +176,14 @@ func (c chooser) change(e *Editor, s spot) error {
 		patch := &plain{kind: Object, names: []string{c.name()}, kids: []*plain{arg}}
 		v = must(Parse([]byte(patch.String())))
 		p.merge(patch)
-		return e.Merge(v, ShapeOf(v))
+		return e.Merge(v, e.budget.ShapeOf(v))
 	case p.kind == String && arg.kind == String:
 		p.text = p.text[:len(p.text)-1] + arg.text[1:]
 		_, err := e.AppendString(v)
 		return err
 	}
 	*p = *arg
-	return e.Replace(v, ShapeOf(v))
+	return e.Replace(v, e.budget.ShapeOf(v))
 }
 
 // checkValue holds J1, and the sums and limits of nodes.

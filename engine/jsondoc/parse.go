@@ -238,7 +238,7 @@ func ordinaryPrefix(s []byte) (n int) {
 func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 	p.at++
 	p.scratch = p.scratch[:0]
-	for {
+	for escapes := 0; ; {
 		s = p.text[p.at:]
 		s = s[:ordinaryPrefix(s)]
 		p.at += len(s)
@@ -256,6 +256,9 @@ func (p *Parser) str() (s []byte, needsEscape, ok bool) {
 			}
 			p.scratch = utf8.AppendRune(append(p.scratch, s...), r)
 			needsEscape = needsEscape || r < utf8.RuneSelf && isSpecial[r]
+			if escapes++; escapes%pauseSteps == 0 {
+				p.worked(pauseSteps)
+			}
 		case p.at == len(p.text):
 			return nil, false, p.fail(eofInString)
 		default:

@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"bytes"
 	"regexp"
 	"regexp/syntax"
 )
@@ -44,11 +45,37 @@ func (f *Finder) matches(s, expression []byte) bool {
 		f.patterns[string(expression)] = p
 	}
 	steps := min(int64(len(s)+1)*int64(p.size)/8, 2*stepsMax)
-	return f.spend(4+len(expression)/bytesPerStep+int(steps)) && p.re != nil && p.re.Match(s)
+	return f.spend(4+len(expression)/bytesPerStep+int(steps)) && p.re != nil && p.matches(s, f.budget)
+}
+
+// matches reports whether the pattern matches a part of s. It may pause.
+func (p pattern) matches(s []byte, b *Budget) bool {
+	const unpausedMax = 1 << 18 // bytes times instructions: a few milliseconds
+	if len(s)*p.size <= unpausedMax {
+		return p.re.Match(s)
+	}
+	return p.re.MatchReader(&pausingRunes{bytes.NewReader(s), b, 1 + p.size/8})
+}
+
+// pausingRunes counts so many steps of progress for each character that a match reads.
+type pausingRunes struct {
+	text   *bytes.Reader
+	budget *Budget
+	steps  int
+}
+
+// ReadRune implements io.RuneReader.
+func (r *pausingRunes) ReadRune() (ch rune, size int, err error) {
+	r.budget.progress(r.steps)
+	return r.text.ReadRune()
 }
 
 func (f *Finder) compile(expression string) pattern {
-	if !f.spend(256 + 64*len(expression) + foldSteps(expression)) {
+	steps := foldSteps(expression)
+	if f.budget.Strict && steps > foldStepsMax && ignoresCase.MatchString(expression) {
+		f.err = ErrPattern
+	}
+	if !f.spend(256 + 64*len(expression) + steps) {
 		return pattern{}
 	}
 	parsed, err := syntax.Parse(expression, syntax.Perl)
@@ -65,6 +92,11 @@ func (f *Finder) compile(expression string) pattern {
 	re, _ := regexp.Compile(expression) // nil if it is not valid
 	return pattern{re, size}
 }
+
+// foldStepsMax is the most foldSteps of a pattern that ignores case, for a strict Budget: 16 ranges beyond ASCII.
+const foldStepsMax = 1 << 21
+
+var ignoresCase = regexp.MustCompile(`\(\?[msU]*i`)
 
 // foldSteps is the work for classes of characters that may be large: those of Unicode, and ranges beyond ASCII, for
 // each of whose letters the other cases may be looked up.

@@ -1,6 +1,7 @@
 package jsondoc
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 	"math/bits"
@@ -102,6 +103,9 @@ func FromPacked(b []byte) Value { return Value{b: b} }
 
 // Packed returns the bytes of a value; nil if it is a tree, which only a Doc can keep.
 func (v Value) Packed() []byte { return v.b }
+
+// Detached returns the value in memory of its own, which outlasts the Parser or the Editor that has made it.
+func (v Value) Detached() Value { return Value{bytes.Clone(v.b), v.t} }
 
 func (v Value) exists() bool { return v.b != nil || v.t != nil }
 
@@ -308,12 +312,13 @@ func locate(b []byte, s step) (start, at, end int) {
 }
 
 // height returns how many containers are inside each other in the value.
-func (v Value) height() (n int) {
+func (v Value) height(b *Budget) (n int) {
 	if !v.IsContainer() {
 		return 0
 	}
 	for _, child := range v.children {
-		n = max(n, child.height())
+		b.progress(1)
+		n = max(n, child.height(b))
 	}
 	return n + 1
 }

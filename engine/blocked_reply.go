@@ -1,0 +1,49 @@
+package engine
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// servedReply holds the reply to a blocked call that may take many elements. The entry cannot be suspended while a
+// reply to another client is incomplete, so the client gets this one when the call has ended.
+type servedReply struct{ keptReply }
+
+func newServedReply() *servedReply {
+	return &servedReply{keptReply{Reply: Discard, proto: 3, most: math.MaxInt}}
+}
+
+// mayTakeMany reports whether a blocked call gets its reply through a servedReply.
+func mayTakeMany(call *blockedCall, rec record, found bool) bool {
+	if !found || value.Len(rec) <= ShortRead {
+		return false
+	}
+	// With several streams in a reply, playTo could not give it the form of RESP2.
+	return call.kind != value.TypeNone && (call.kind != value.TypeStream || namesKeysOnce(call))
+}
+
+func namesKeysOnce(call *blockedCall) bool {
+	return len(call.args)-waitingStreams(call.args).at == 2*len(call.keys)
+}
+
+// playTo hands the reply to its client.
+func (r *servedReply) playTo(client Reply) {
+	switch {
+	case client == Discard:
+	case client.Proto() == 3:
+		playReply(r.kept, client)
+	default:
+		playReply(r.kept, streamsInRESP2{client})
+	}
+}
+
+// streamsInRESP2 converts the one reply of a blocked call that depends on the protocol: that of XREAD and XREADGROUP,
+// for one stream.
+type streamsInRESP2 struct{ Reply }
+
+// Map implements Reply.
+func (r streamsInRESP2) Map(int) {
+	r.Array(1)
+	r.Array(2)
+}

@@ -1,0 +1,192 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Helpers with which handlers use the meter (meter.go) and the account of memory (memory.go). TestAmplification checks
+// every row of the command table against these rules:
+//
+//   - Each loop over arguments or elements counts its steps, by Call.did, or by didIn while it changes a key in place.
+//   - Work that is not bounded by the size of the request has a price: by affords if the handler can compute the price
+//     in advance, and else by a tally.
+//   - A write that can take more memory than its arguments is priced by Call.fits, or by a resultSize.
+
+// stepsFor returns the steps for copying, hashing or comparing one element of so many bytes.
+func stepsFor(bytes int) int { return 1 + bytes/bytesPerStep }
+
+// largeElement is the size from which a single element counts steps of its own in a reply.
+const largeElement = 4 << 10
+
+// didIn is Call.did for a loop that changes the object of a key in place, between two elements.
+// REQUIRES: the command only reads, or the key is absent, or the handler has called an edit method for the key.
+func didIn(c *Call, key []byte, steps int) {
+	p := &c.e.pauses
+	if c.did(steps); c.serving != nil {
+		if _, isHeld := c.Reply.(*servedReply); isHeld {
+			p.ifDue(false)
+		}
+	}
+	if p.work == 0 && c.applying && c.cmd.Flags&Write != 0 {
+		recount(c, key)
+	}
+}
+
+// recount makes the keyspace count the bytes of a changed object again. The node may have asked for its memory while
+// the entry was suspended, and the keyspace would not notice the changes after that.
+func recount(c *Call, key []byte) {
+	if space := c.e.data.dbs[c.db].space; space != nil {
+		space.Mutate(key, c.e.entry.index)
+	}
+}
+
+// recountKeys is recount for all keys of a long write, whose reply may have waited for the verdict at any point.
+func recountKeys(c *Call) {
+	keys, _ := c.cmd.KeysOf(c.Args, nil)
+	for _, key := range keys {
+		if rec, found := c.peek(key); found && rec.Version() == c.e.entry.index {
+			recount(c, key)
+		}
+	}
+}
+
+// affords states the price of the work that a handler is about to do, as Call.charge does. If it returns false, the
+// handler must return without a reply: either the read is too long for the event loop, or the command had bypassed the
+// meter because Redis calls it fast, and has now run again under the meter.
+// REQUIRES: the handler has neither replied nor written, and will not block.
+func affords(c *Call, price int) bool {
+	m := &c.e.meter
+	switch {
+	case c.budget > 0:
+		c.long = price > c.budget
+		return !c.long
+	case price < priceMin || c.serving != nil:
+		return true
+	case !c.metered && c.applying && m.on:
+		if c.cmd.Flags&Write != 0 {
+			c.e.stats.writes-- // the second run counts
+		}
+		m.run(c)
+		return false
+	case !c.metered && !c.applying && c.inScript && m.long.decide != nil:
+		m.run(c)
+		return false
+	}
+	c.mayBlock = false // so the command can run under a savepoint
+	c.charge(price)
+	return true
+}
+
+// repeatedPriceMax is the highest price of the repetitions in one reply: some seconds.
+const repeatedPriceMax = 100_000_000
+
+const errRepeatedReply Error = "ERR the reply would be too large: the request repeats too many keys, IDs or patterns"
+
+// mayRepeat limits the price of a reply that repeats data, from level 5 on. A verdict cannot end such a reply, because
+// the meter must ask for the verdict as soon as it cannot hold the reply back any more. If mayRepeat returns false, it
+// has replied with an error.
+func mayRepeat(c *Call, price int) bool {
+	if price > repeatedPriceMax && c.applying && c.e.entry.level >= 5 {
+		c.Err(errRepeatedReply)
+		return false
+	}
+	return true
+}
+
+// tally prices work whose amount shows only while the handler does it. The steps must follow from the arguments and
+// the logical state alone.
+type tally struct {
+	c             *Call
+	total, unpaid int
+	stopped       bool // the handler must return without a reply, as after affords
+}
+
+// add counts steps, and reports whether the handler may continue. REQUIRES: as for affords.
+func (t *tally) add(steps int) bool {
+	t.total, t.unpaid = t.total+steps, t.unpaid+steps
+	switch {
+	case t.stopped:
+		return false
+	case t.c.budget > 0:
+		t.stopped = !affords(t.c, t.total)
+	case t.unpaid >= priceMin:
+		t.stopped, t.unpaid = !affords(t.c, t.unpaid), 0
+	}
+	if !t.stopped {
+		t.c.did(steps)
+	}
+	return !t.stopped
+}
+
+// resultSize prices the memory of a result that a write builds aside, while the result grows. An estimate in advance would
+// refuse the intersection of two large sets even if it is empty.
+type resultSize struct {
+	c              *Call // nil: nothing is priced, because the command only reads
+	bytes, checked int
+	refused        bool // the reply is -OOM, and the handler must return
+}
+
+// growthStep is how many bytes a result may grow between two checks.
+const growthStep = 256 << 10
+
+// add counts bytes that the result is about to take, and reports whether the handler may continue.
+func (g *resultSize) add(bytes int) bool {
+	if g.bytes += bytes; g.bytes-g.checked >= growthStep {
+		return g.fits()
+	}
+	return !g.refused
+}
+
+// fits reports whether all bytes so far fit. REQUIRES: as for Call.fits.
+func (g *resultSize) fits() bool {
+	if !g.refused && g.c != nil {
+		g.refused, g.checked = !g.c.fits(g.bytes), g.bytes
+	}
+	return !g.refused
+}
+
+// growsString prices a write that extends a string with zeros. If it returns false, the handler must return.
+func growsString(c *Call, size, newSize int) bool {
+	more := newSize - size
+	return more < growthMin || affords(c, more/bytesPerStep) && c.fits(more)
+}
+
+// extendsString is for the rows of such writes: it reports whether the string at the first argument is much shorter
+// than newSize.
+func extendsString(c *Call, newSize int64) bool {
+	if rec, found := c.peek(c.Args[1]); found {
+		newSize -= int64(rec.Size())
+	}
+	return newSize >= growthMin
+}
+
+// changeSize returns how many of the n elements that a command removes from a key go in one change, and the steps for
+// that change. They are fewer than changeMax if they are large.
+func changeSize(rec record, n int) (some, steps int) {
+	if n == 1 {
+		return 1, 1
+	}
+	const bytesMax = 1 << 20
+	size := rec.Size() / value.Len(rec)
+	some = min(n, changeMax, 1+bytesMax/(1+size))
+	return some, some * stepsFor(size)
+}
+
+// anyOf is slices.ContainsFunc for a lookup of each argument, which counts its steps.
+func anyOf(c *Call, args [][]byte, f func(arg []byte) bool) bool {
+	return slices.ContainsFunc(args, func(arg []byte) bool {
+		c.did(stepsFor(len(arg)))
+		return f(arg)
+	})
+}
+
+// countedRand is the randomness of a call for picking elements. Each draw counts as a step.
+type countedRand struct{ c *Call }
+
+// Uint64N implements value.Rand.
+func (r countedRand) Uint64N(n uint64) uint64 {
+	r.c.did(1)
+	return r.c.Rand().Uint64N(n)
+}

@@ -1,0 +1,111 @@
+package value
+
+import (
+	"math"
+	"slices"
+)
+
+// Searches in lists. A list may be long, so they tell their caller how much they have done, in elements.
+
+// compareBytes is how many bytes are compared in the time for one element.
+const compareBytes = 256
+
+// Search compares the elements with s, from the head or from the tail, until f returns false. f gets the index of each
+// element, and whether it equals s.
+func (l *List) Search(s []byte, backward bool, f func(i int, isEqual bool) bool) {
+	w := want(s)
+	i, step, p, more := 0, 1, ListPosition{0, l.blocks()[0].head}, true
+	if backward {
+		i, step = l.Len()-1, -1
+		p = l.Seek(i)
+	}
+	for ; more && f(i, w.is(l.Get(p))); i += step {
+		if backward {
+			p, more = l.prev(p)
+		} else {
+			p, more = l.next(p)
+		}
+	}
+}
+
+// First returns the position of the first element that equals s. It calls did after each block.
+func (l *List) First(s []byte, did func(steps int)) (ListPosition, bool) {
+	w := want(s)
+	for i, b := range l.blocks() {
+		if pos := packFind(b.buf, b.head, 1, w); pos >= 0 {
+			return ListPosition{i, pos}, true
+		}
+		did(b.steps())
+	}
+	return ListPosition{}, false
+}
+
+func (b *listBlock) steps() int { return 1 + b.n/4 + b.size()/compareBytes }
+
+// RemoveEqual removes up to count elements that equal s, and returns how many it has removed. If count is negative, it
+// starts at the tail; 0 means all. It takes linear time, and calls did after each block. did must not use the list,
+// except for its size.
+func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed int) {
+	w, most := want(s), l.count
+	if count != 0 && count != math.MinInt64 {
+		most = int(min(max(count, -count), int64(most)))
+	}
+	for at, n := 0, len(l.blocks()); at < n && removed < most; at++ {
+		i := at
+		if count < 0 {
+			i = n - 1 - at
+		}
+		steps := l.blocks()[i].steps()
+		removed += l.removeFromBlock(i, w, most-removed, count < 0)
+		did(steps)
+	}
+	l.dropEmptyBlocks()
+	l.joinSmallBlocks()
+	l.Shrink()
+	return removed
+}
+
+// removeFromBlock removes the first or the last elements of block i that equal w, at most so many. The block stays in
+// the list even if it is empty then.
+func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
+	b, equal := l.blocks()[i], 0
+	for pos := packFind(b.buf, b.head, 1, w); pos >= 0; pos = packFind(b.buf, elementSkip(b.buf, pos), 1, w) {
+		if equal++; equal == most && !last {
+			break
+		}
+	}
+	if equal == 0 {
+		return 0
+	}
+	n := min(equal, most)
+	b = l.mutable(i)
+	to, from := b.head, b.head
+	for seen, pos := 0, b.head; seen < equal; seen++ {
+		found := packFind(b.buf, pos, 1, w)
+		if pos = elementSkip(b.buf, found); seen >= equal-n {
+			to, from = to+copy(b.buf[to:], b.buf[from:found]), pos
+		}
+	}
+	to += copy(b.buf[to:], b.buf[from:])
+	l.removed(len(b.buf)-to, n)
+	b.buf, b.n = b.buf[:to], b.n-n
+	return n
+}
+
+func (l *List) dropEmptyBlocks() {
+	left := slices.DeleteFunc(l.blocks(), func(b *listBlock) bool { return b.n == 0 })
+	l.spine = l.spine[:l.first+len(left)]
+}
+
+// joinSmallBlocks joins small neighbours. Without it, removals in the middle could leave one block for each element.
+func (l *List) joinSmallBlocks() {
+	joined := new(listBlock) // takes the place of each block that has become a part of its neighbour
+	for i := len(l.blocks()) - 1; i > 0; i-- {
+		if a, b := l.blocks()[i-1], l.blocks()[i]; !l.limits.exceeds(2*(a.size()+b.size()), 2*(a.n+b.n)) {
+			into := l.mutable(i - 1)
+			into.buf, into.n = append(into.buf, b.buf[b.head:]...), into.n+b.n
+			l.blocks()[i] = joined
+		}
+	}
+	l.dropEmptyBlocks()
+}

@@ -1,0 +1,36 @@
+package value
+
+// Prices of work on streams, in elements. They follow from the contents alone, so they are the same on every node.
+
+// StepsToFind returns the work of finding the entry with an ID and going through its fields.
+func (s *Stream) StepsToFind(id StreamID) int {
+	const sharedBytesMax = 4096 // by default, a larger node has a single entry
+	if n := s.nodeOf(id); n != nil {
+		return 1 + n.nfields/4 + min(len(n.buf), sharedBytesMax)/64
+	}
+	return 1
+}
+
+// StepsPerEntry returns the average work of replying with an entry.
+func (s *Stream) StepsPerEntry() int { return 1 + s.nodeBytes/max(s.Length, 1)/128 }
+
+// Memory that commands add to a stream, without names.
+const (
+	PendingBytes  = pendingBytes
+	ConsumerBytes = consumerBytesFixed
+)
+
+// OrderByAge builds the order that EachOldest and Release need, unless the group has it. It calls did for each pending
+// entry. Only the goroutine that changes the stream may call it.
+func (g *StreamGroup) OrderByAge(did func(steps int)) {
+	if g.oldest != nil {
+		return
+	}
+	oldest := newStreamTree(delivery.before)
+	g.Pending.Scan(func(p PendingEntry) bool {
+		oldest.Set(delivery{p.DeliveredMs, p.ID})
+		did(1)
+		return true
+	})
+	g.oldest = oldest
+}
