@@ -25,6 +25,7 @@ type Conn struct {
 	out   replyWriter // replies in order, to be sent
 	side  replyWriter // replies of session commands behind unanswered requests
 	queue queue
+	slice timeSlice
 
 	prefetched int // number of the next commands whose keys are prefetched
 	counted    int // of its memory in clients.bytes
@@ -166,14 +167,15 @@ func (c *Conn) Readable() {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, io.EOF) && !c.isBlocked():
+	case errors.Is(err, io.EOF) && !c.isBlocked() && !(c.face == Far && c.awaitsLongRead()):
 		c.inputClosed = true
+		c.srv.backgroundReads.noteInputClosed(c)
 	default:
 		c.kill()
 	}
 }
 
-// canRead reports whether the client's socket is to be read. While the client is blocked it
+// canRead reports whether the client's socket is to be read. While the client is blocked or waits for a long read it
 // is, so that the server notices when it goes away; what it sends waits in the input buffer.
 func (c *Conn) canRead() bool {
 	switch {
@@ -183,6 +185,8 @@ func (c *Conn) canRead() bool {
 		return false
 	case c.isBlocked():
 		return c.in.Buffered() < blockedInputMax
+	case c.queue.barriers == 1 && c.queue.front().barrier && c.awaitsLongRead(): // other barriers may refer to the input
+		return c.in.Buffered() < longReadInputMax
 	}
 	return !c.unparsed && c.out.Len() <= unsentReadMax
 }
@@ -198,6 +202,9 @@ func (c *Conn) isBlocked() bool {
 
 // blockedInputMax is how much a blocked client may send before it is not read any more.
 const blockedInputMax = 16 << 10
+
+// longReadInputMax is the same for a client that waits for a long read, behind which it may have a pipeline.
+const longReadInputMax = 256 << 10
 
 // growInBackgroundMin is the size of an input buffer from which a larger one is made in the
 // background.
@@ -244,9 +251,12 @@ func (c *Conn) kill() {
 	}
 	c.closed = true
 	c.count()
-	if call := c.blockedCall(); call != nil {
-		call.forget()
+	for i := c.queue.head; i < len(c.queue.requests); i++ { // a blocked call may be behind a read in the background
+		if call := c.queue.requests[i].blocked; call != nil {
+			call.forget()
+		}
 	}
+	c.endReadJobs()
 	s := c.srv
 	s.clients.remove(c)
 	c.endFars()
@@ -318,7 +328,9 @@ func (c *Conn) prepare(args [][]byte) bool {
 // next of the input.
 func (c *Conn) canContinue() bool {
 	switch {
-	case c.closed || c.closeAfterReply || c.out.Len()+c.side.Len() > unsentParseMax:
+	case c.queue.barriers > 0 && c.queue.front().yielded:
+		return !c.closed && !c.mustYield()
+	case c.closed || c.closeAfterReply || c.slice.isOver || c.out.Len()+c.side.Len() > unsentParseMax:
 		return false
 	case c.queue.barriers > 0:
 		r := c.queue.front()
@@ -342,8 +354,12 @@ func (c *Conn) postpone(cmd *command, args [][]byte) {
 	c.queue.push(request{kind: requestPostponed, cmd: cmd, barrier: true})
 }
 
-// resume runs the command that was postponed.
+// resume runs the command that was postponed, or the read that has yielded.
 func (c *Conn) resume() {
+	if c.queue.front().yielded {
+		c.drain()
+		return
+	}
 	waits, args := c.queue.waits, c.queue.postponed
 	now := waits.SetArrived(c.queue.front().arrived)
 	c.queue.postponed = nil

@@ -2,6 +2,7 @@ package resp
 
 // flush writes what the socket takes, and closes or reads on.
 func (c *Conn) flush() {
+	c.slice = timeSlice{}
 	switch {
 	case c.closed || c.out.Overflowed() || c.promises > 0 || c.dropUntil != 0:
 		c.holdBack()

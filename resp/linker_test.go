@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -154,25 +153,21 @@ func TestLinkerIsFairToSets(t *testing.T) {
 	l.finish()
 }
 
-// With one place left, long reads and steps take turns.
-func TestLinkerSharesItsPlace(t *testing.T) {
+// Long reads do not keep the linker's steps from starting, nor the steps the reads.
+func TestLinkerRunsBesideLongReads(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)
-	l.srv.backgroundReads.running = max(1, runtime.NumCPU()/2)
 	readers := []*testConn{l.dial(), l.dial()}
 	for _, c := range readers {
 		c.send("SMEMBERS", "set")
 	}
 	l.rest(readers...)
-	for i, c := range readers {
-		l.step()
-		if l.rest(readers...); l.rep.eng.Stats().LinkEdits != uint64(i+1) || c.got() != "" {
-			t.Fatalf("step %d has not come before a read", i)
-		}
-		l.wantSteps(1, "after a step")
-		l.step()
-		if l.rest(readers...); c.got() == "" {
-			t.Fatalf("read %d has not come after a step", i)
-		}
+	l.wantSteps(3, "one of the linker and two reads")
+	l.step()
+	l.rest(readers...)
+	l.wantSteps(3, "after a step of the linker")
+	l.step()
+	if l.rest(readers...); l.rep.eng.Stats().LinkEdits != 1 || readers[0].got() == "" {
+		t.Error("the first read has not run between two steps")
 	}
 }

@@ -331,12 +331,9 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 	return b
 }
 
-// mayTakeLong reports whether the transaction, which writes nothing, can run in the background.
-func (ex *exec) mayTakeLong() bool { return !ex.session && !ex.scripts }
-
-// runReads runs a transaction that writes nothing, all of it at the state of now. It returns
-// false, with nothing replied, if there is a budget for each read and it takes long.
-func (ex *exec) runReads(c *Conn, silent bool, budget int) (done bool) {
+// runReads runs a transaction that writes nothing, all of it at the state of now. It returns false if that takes too
+// long for the loop. Then nothing is replied, and a transaction with session commands has become a readJob.
+func (ex *exec) runReads(c *Conn, silent bool) (done bool) {
 	s, mark, began := c.srv, c.out.Mark(), time.Duration(0)
 	if fault := s.engine().Misplaced(ex.reads); fault != "" {
 		if !silent {
@@ -344,7 +341,7 @@ func (ex *exec) runReads(c *Conn, silent bool, budget int) (done bool) {
 		}
 		return true
 	}
-	timed := budget > 0 && s.clock != nil
+	timed := s.background != nil && s.clock != nil
 	if timed {
 		began = s.clock()
 	}
@@ -352,19 +349,32 @@ func (ex *exec) runReads(c *Conn, silent bool, budget int) (done bool) {
 	for i := range ex.steps {
 		st := &ex.steps[i]
 		if st.cmd.kind == kindSession {
-			c.inExec = true
-			c.callSession(st.cmd, st.args, &c.out)
-			c.inExec = false
-		} else if timed && i > 0 && s.clock()-began > readTimeMax || !c.view(st.cmd, st.db, st.args, ex.tracks, budget) {
-			c.out.Rollback(mark)
-			return false
+			c.callInExec(st, &c.out)
+			continue
 		}
+		isLong := timed && i > 0 && s.clock()-began > readTimeMax
+		if !isLong && c.view(st.cmd, st.db, st.args, ex.tracks, s.backgroundReads.budget(st.cmd)) {
+			continue
+		}
+		if ex.session && !c.closed {
+			ex.continueInBackground(c, i, mark)
+		} else {
+			c.out.Rollback(mark)
+		}
+		return c.closed
 	}
 	ex.note(c)
 	if silent {
 		c.out.Rollback(mark)
 	}
 	return true
+}
+
+// callInExec runs a session command of a transaction.
+func (c *Conn) callInExec(st *queuedCommand, r engine.Reply) {
+	c.inExec = true
+	c.callSession(st.cmd, st.args, r)
+	c.inExec = false
 }
 
 // reads calls yield for the steps of the engine.
@@ -462,9 +472,7 @@ func (x *execReply) session() {
 		if x.conn.closed && st.cmd.row.Flags&publishes == 0 {
 			continue // only what others receive is left to be done
 		}
-		x.conn.inExec = true
-		x.conn.callSession(st.cmd, st.args, x.Reply)
-		x.conn.inExec = false
+		x.conn.callInExec(st, x.Reply)
 	}
 }
 

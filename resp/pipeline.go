@@ -62,7 +62,7 @@ func (c *Conn) execMustWait() bool {
 			mayWrite = true
 		}
 	}
-	return mayWrite && c.queue.tickets > 0 // S3
+	return mayWrite && (c.queue.tickets > 0 || c.readsHoldBackWrites()) // S3
 }
 
 // mayOvertakeMoved reports whether a request might reach a database before an earlier one that is following it.
@@ -79,6 +79,13 @@ func (c *Conn) queueInPlace(cmd *command, args [][]byte) {
 
 // runInPlace runs the session command at the front of the queue.
 func (c *Conn) runInPlace() {
+	c.callFront()
+	c.queue.pop()
+	c.srv.pushes.deliver()
+}
+
+// callFront is runInPlace that leaves the request in the queue.
+func (c *Conn) callFront() {
 	s, r := c.srv, c.queue.front()
 	var to engine.Reply = &c.out
 	if r.silent || c.closed {
@@ -88,8 +95,6 @@ func (c *Conn) runInPlace() {
 	c.callSession(r.cmd, args, to)
 	clear(args)
 	s.reads.args = args[:0]
-	c.queue.pop()
-	s.pushes.deliver()
 }
 
 // publishRest is called when a write of a client that has gone is applied. Its later writes will be, too, so what it

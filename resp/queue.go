@@ -22,6 +22,9 @@ type queue struct {
 	barriers  int      // requests behind which nothing is parsed
 	lastWrite int      // place in requests of what was added last as a write, if that is still there
 	waits     *stats.Waits
+
+	costlyReads int  // requests with costly
+	looksAhead  bool // head is not the real front: Conn.readsAside is running
 }
 
 // requestKind says what a request waits for and how it is replied to. Every kind waits for the
@@ -46,6 +49,8 @@ type request struct {
 	silent  bool // CLIENT REPLY OFF: executed, not replied to
 	tracks  bool // CLIENT TRACKING: the keys are to be noted
 	barrier bool // nothing behind it is parsed until it is replied to
+	costly  bool // a read that may take long
+	yielded bool // a read that could run, and waits for the next turn or for room in the output
 	db      int32
 	size    int // of the reply in Conn.side, or of the arguments in queue.args
 	cmd     *command
@@ -56,6 +61,7 @@ type request struct {
 	err     engine.Error // of a requestFailed; "": errMasterDown
 	blocked *blockedCall // of a requestBlocked
 	far     *farCall     // of a requestFar
+	job     *readJob     // of a requestBackground that is a read
 	aside   *replyWriter // of a requestAside
 	arrived time.Duration
 }
@@ -96,6 +102,9 @@ func (q *queue) add() {
 	if r.barrier {
 		q.barriers++
 	}
+	if r.costly {
+		q.costlyReads++
+	}
 	q.held += r.held
 	if r.kind == requestWrite {
 		q.lastWrite = len(q.requests) - 1
@@ -116,6 +125,9 @@ func (q *queue) pop() {
 	}
 	if r.barrier {
 		q.barriers--
+	}
+	if r.costly {
+		q.costlyReads--
 	}
 	q.held -= r.held
 	q.head++
@@ -138,10 +150,10 @@ func (q *queue) canPiggyback(gathered *Batch) bool {
 	return r.kind == requestWrite && r.batch == gathered
 }
 
-// writesWait reports whether writes wait after the read at the front. The read must run at once
-// then, since they are about to be applied.
+// writesWait reports whether writes wait after the read at the front. The read must run, or freeze its
+// view, at once then, since they are about to be applied.
 func (q *queue) writesWait() bool {
-	for i := q.head; i < len(q.requests); i++ {
+	for i := q.head; i < len(q.requests) && i <= q.lastWrite; i++ {
 		if q.requests[i].kind == requestWrite {
 			return true
 		}
@@ -155,11 +167,14 @@ func (q *queue) hold(n int) {
 	q.held += n
 }
 
-// runsInBackground makes the read at the front one that runs on another goroutine.
-func (q *queue) runsInBackground() {
-	r := q.front()
-	r.kind = requestBackground
-	if !r.barrier {
+// keepAside gives a request that is not the first its reply.
+func (q *queue) keepAside(r *request, aside *replyWriter) {
+	r.kind, r.batch, r.exec, r.aside = requestAside, nil, nil, aside
+}
+
+// stopParsing makes the request at the front a barrier.
+func (q *queue) stopParsing() {
+	if r := q.front(); !r.barrier {
 		r.barrier = true
 		q.barriers++
 	}
@@ -172,9 +187,8 @@ func (q *queue) becomesWrite(b *Batch) {
 		q.tickets--
 	}
 	r.kind, r.batch, r.ticket = requestWrite, b, 0
-	if b.large && !r.barrier {
-		r.barrier = true
-		q.barriers++
+	if b.large {
+		q.stopParsing()
 	}
 }
 
@@ -231,12 +245,12 @@ func (q *queue) failReads(ticket uint64, e engine.Error) {
 }
 
 // nextOf returns the request of the connection's next operation, which is in a batch. It is the first one, unless that
-// waits for another shard.
+// waits for another shard or for a read in the background.
 func (q *queue) nextOf(b *Batch) *request {
 	for i := q.head; i < len(q.requests); i++ {
 		if r := &q.requests[i]; r.kind == requestWrite && r.batch == b {
 			return r
-		} else if r.kind == requestWrite || i == q.head && r.kind != requestFar && r.kind != requestAside {
+		} else if r.kind == requestWrite || i == q.head && r.kind != requestFar && r.kind != requestAside && r.job == nil {
 			break
 		}
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -16,6 +17,8 @@ const (
 	readReplyMax = 1 << 20
 	// readTimeMax is how long the reads of one transaction may take on the loop.
 	readTimeMax = time.Millisecond
+	// readSliceMax is how long the reads of one connection may take in one turn of the loop.
+	readSliceMax = 2 * time.Millisecond
 )
 
 // reads are those that wait for a ticket.
@@ -104,7 +107,7 @@ func (c *Conn) readNow(cmd *command, args [][]byte) {
 			c.proposeFront()
 			return
 		}
-		c.queue.push(request{kind: requestRead, cmd: cmd, silent: c.silent(), held: argsMemory(args)})
+		c.queue.push(request{kind: requestRead, cmd: cmd, db: int32(c.db), silent: c.silent(), held: argsMemory(args)})
 		c.readInBackground(&exec{steps: []queuedCommand{{cmd: cmd, args: engine.CloneArgs(args), db: c.db}}, tracks: c.tracks(), single: true})
 		return
 	}
@@ -142,7 +145,11 @@ func (c *Conn) pushRead(r request, args [][]byte) {
 	r.silent, r.tracks = c.silent(), c.tracks()
 	r.db = int32(c.db)
 	if r.exec == nil {
-		r.size = c.queue.pushArgs(args)
+		r.size, r.costly = c.queue.pushArgs(args), r.cmd.run == nil && r.cmd.isCostly(args)
+	} else {
+		r.costly = slices.ContainsFunc(r.exec.steps, func(st queuedCommand) bool {
+			return st.cmd.kind != kindSession && st.cmd.isCostly(st.args)
+		})
 	}
 	c.queue.push(r)
 }
@@ -159,42 +166,77 @@ func (c *Conn) runQueuedRead() (done bool) {
 	return done
 }
 
+// isCostly reports whether a read may take much longer than parsing it does.
+func (cmd *command) isCostly(args [][]byte) bool {
+	return cmd.row.Flags&engine.Fast == 0 || len(args) > engine.ShortRead
+}
+
+// timeSlice is a connection's share of one turn of the loop, so that a pipeline of reads that each stay within their
+// budget does not hold the loop either.
+type timeSlice struct {
+	began  time.Duration // when the first costly read of the turn ended; 0: there was none
+	isOver bool
+}
+
+func (t *timeSlice) note(now time.Duration) {
+	if t.began == 0 {
+		t.began = now
+	}
+	t.isOver = now-t.began > readSliceMax
+}
+
+// mustYield reports whether the connection's reads wait for the next turn, or for the client to read its replies.
+func (c *Conn) mustYield() bool { return c.slice.isOver || c.out.Len() > unsentParseMax }
+
+// yieldFront has the read at the front of the queue wait until mustYield is false (Conn.resume).
+func (c *Conn) yieldFront() {
+	c.queue.front().yielded, c.unparsed = true, true
+	c.queue.stopParsing()
+	c.queueFlush()
+}
+
 // readsAside runs the reads before a write that is about to be applied, though others before them wait for another
-// shard. What they reply waits, too.
+// shard or run in the background. Their replies wait, too.
 func (c *Conn) readsAside(write *request) {
 	q := &c.queue
-	head, taken, out := q.head, q.taken, c.out
-	for q.front() != write {
+	head, taken, out, afterFar := q.head, q.taken, c.out, false
+	for q.looksAhead = true; q.front() != write; q.head++ {
 		r := q.front()
-		if r.kind == requestRead {
+		afterFar = afterFar || r.kind == requestFar
+		if r.kind == requestRead || r.kind == requestInPlace && !afterFar {
 			c.out = *c.newAside()
-			if c.runFrontRead() {
-				aside := c.out
-				r.kind, r.batch, r.exec, r.aside = requestAside, nil, nil, &aside
+			if c.runFrontAside() {
+				q.keepAside(r, new(c.out))
 			}
 		}
 		if r.kind != requestReplied {
 			q.taken += r.size
 		}
-		q.head++
 	}
-	q.head, q.taken, c.out = head, taken, out
+	q.head, q.taken, c.out, q.looksAhead = head, taken, out, false
+	c.srv.pushes.deliver()
+}
+
+func (c *Conn) runFrontAside() (done bool) {
+	if c.queue.front().kind == requestRead {
+		return c.runFrontRead()
+	}
+	c.callFront()
+	return true
 }
 
 func (c *Conn) runFrontRead() (done bool) {
 	s, r, budget := c.srv, c.queue.front(), 0
 	mark := c.out.Mark()
-	mayTakeLong := r.cmd.run == nil // WATCH never does
-	if r.exec != nil {
-		mayTakeLong = r.exec.mayTakeLong()
-	}
-	if mayTakeLong && !c.queue.writesWait() {
+	if r.cmd.run == nil { // WATCH never takes long
 		budget = s.backgroundReads.budget(r.cmd)
 	}
 	if r.exec != nil {
-		if done = r.exec.runReads(c, r.silent, budget); !done && r.exec.scripts {
+		switch done = r.exec.runReads(c, r.silent); {
+		case done || r.job != nil:
+		case r.exec.scripts:
 			c.proposeFront()
-		} else if !done {
+		default:
 			c.readInBackground(r.exec)
 		}
 	} else {
@@ -260,6 +302,9 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 	}
 	if size := c.out.Len() - mark; s.meter.isLargeReply(size) {
 		s.meter.logCall(stats.LargeReplies, cmd, int64(size), args, c)
+	}
+	if s.clock != nil && cmd.isCostly(args) {
+		c.slice.note(s.clock())
 	}
 	s.meter.blame(cmd)
 	return done

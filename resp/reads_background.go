@@ -1,37 +1,55 @@
 package resp
 
 import (
+	"cmp"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/stats"
-	"github.com/laurocaetano/foxtail/resp/wire"
+	"github.com/laurocaetano/foxtail/resp/internal/share"
+	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// backgroundReads are the reads that run in the background, and those that wait for that. There
-// are never more at a time than leave the loop a processor. One that waits has no view of the
-// state yet: it reads what is true when it begins (S2 asks for no more).
+// backgroundReads schedules the reads that take too long for the event loop (reads_job.go). Each running read has a
+// goroutine and a frozen view of the state. The goroutines share half of the CPUs in slices of about a millisecond.
+//
+// A view keeps overwritten data alive, so only readsRunningMax reads run at once. A waiting read has no view yet: it
+// reads the state at its start, which S2 allows. When all places are taken, a read that has run for a while is
+// preempted and starts again later, so that a short read never waits for long ones to finish. The oldest reads are
+// never preempted, which guarantees progress.
 type backgroundReads struct {
 	*env
 	busy *busy
+	bell *turn.Bell
+	cpus share.CPUs
 
-	running int
-	waiting []backgroundRead
+	running  []*readJob // the oldest first
+	waiting  []*readJob
+	indexing []*readJob // wait for a search index to be complete
+	frozen   int        // reads with a view that was taken ahead of their start
 
-	indexing []backgroundRead // wait for a search index to be complete, and take no processor
-
-	guest        func() // starts other work that waits for a place (lend); nil: none does
-	guestWasLast bool
+	halfClosed []*Conn // have requests in their queues, and their input has ended
+	guest      func()  // starts the work of lend; nil: none waits
 }
 
-// indexWaitMax is how long a read waits for a search index.
-const indexWaitMax = 30 * time.Second
+const (
+	readsRunningMax   = 16
+	readsProtectedMax = 8  // of the running reads, these oldest ones are never preempted
+	readTrialSlices   = 32 // a new read preempts one that has had so many time slices
+	readsCheckPeriod  = 10 * time.Millisecond
 
-type backgroundRead struct {
-	conn  *Conn
-	reads *exec
-	since time.Duration // when it began to wait
+	// indexWaitMax is how long a read waits for a search index.
+	indexWaitMax = 30 * time.Second
+	// halfClosedWaitMax is how long a read continues after the client's input has ended. TCP does not tell a client
+	// that has gone from one that has only closed its sending side, and still waits for the reply.
+	halfClosedWaitMax = 2 * time.Second
+)
+
+const errReadAbandoned engine.Error = "ERR the read was canceled because the client has closed its side of the connection"
+
+func (b *backgroundReads) init(e *env, busy *busy) {
+	*b = backgroundReads{env: e, busy: busy, bell: e.flushing.AddIdle(b.turn), cpus: share.New(max(1, runtime.NumCPU()/2))}
 }
 
 // budget is how much work a read may be on the loop; 0: any, as it can't run elsewhere.
@@ -42,59 +60,154 @@ func (b *backgroundReads) budget(cmd *command) int {
 	return engine.ShortRead
 }
 
-// readInBackground runs reads, which are at the front of the queue, on another goroutine. Nothing
-// behind them is parsed until they are replied to.
-func (c *Conn) readInBackground(reads *exec) {
-	c.queue.runsInBackground()
-	s := c.srv
-	s.backgroundReads.waiting = append(s.backgroundReads.waiting, backgroundRead{c, reads, s.now.Mono})
-	s.backgroundReads.start()
+// add schedules a read that is at the front of its connection's queue.
+func (b *backgroundReads) add(j *readJob) {
+	j.isAdded, j.since = true, b.now.Mono
+	b.waiting = append(b.waiting, j)
+	b.start()
 }
 
 // start starts as many of the waiting reads as may run now.
 func (b *backgroundReads) start() {
-	for !b.busy.on && (len(b.waiting) > 0 || b.guest != nil) && b.running < max(1, runtime.NumCPU()/2) {
-		if b.guestWasLast = b.guest != nil && (!b.guestWasLast || len(b.waiting) == 0); b.guestWasLast {
-			start := b.guest
-			b.guest = nil
-			start()
-			continue
-		}
+	if b.busy.on {
+		return
+	}
+	if start := b.guest; start != nil {
+		b.guest = nil
+		start()
+	}
+	for len(b.waiting) > 0 && len(b.running) < readsRunningMax {
 		next := b.waiting[0]
-		b.waiting[0] = backgroundRead{}
+		b.waiting[0] = nil
 		b.waiting = b.waiting[1:]
 		switch {
-		case next.conn.closed:
-		case next.awaitsIndex():
+		case next.hasEnded:
+		case next.view == nil && next.awaitsIndex():
 			b.indexing = append(b.indexing, next)
 		default:
-			next.start()
+			b.run(next)
 		}
+	}
+	if len(b.running) > 0 {
+		b.bell.Ring()
 	}
 }
 
-// lend runs work of some milliseconds in the place of a read, and then done on the loop. If reads wait, they and such
-// work take turns. REQUIRES: done of the last call has been called.
-func (b *backgroundReads) lend(work, done func()) {
-	b.guest = func() {
-		b.running++
-		b.inBackground(work, func() {
-			b.running--
-			done()
-			b.start()
-		})
+func (b *backgroundReads) run(j *readJob) {
+	if j.view == nil && !j.takeView() {
+		j.conn.queueFlush()
+		return
 	}
+	b.running = append(b.running, j)
+	work := j.prepare(b.cpus)
+	b.background(func() { b.cpus.Run(work) }, func() {
+		b.running = slices.DeleteFunc(b.running, func(x *readJob) bool { return x == j })
+		if j.isPreempted && !j.isComplete && j.fault == "" && !j.conn.closed {
+			j.forgetRun()
+			b.prefer(b.shortestWaiting())
+			b.waiting = append(b.waiting, j)
+		} else {
+			j.end()
+		}
+		b.start()
+	})
+}
+
+// lend runs work of some milliseconds on the CPUs of the reads, and then done on the loop. REQUIRES: done of the last
+// call has been called.
+func (b *backgroundReads) lend(work, done func()) {
+	b.guest = func() { b.inBackground(func() { b.cpus.Run(work) }, done) }
 	b.start()
 }
 
-// awaitsIndex reports whether one of the reads needs a search index that is not complete.
-func (b backgroundRead) awaitsIndex() bool {
-	for cmd, read := range b.reads.reads {
-		if engine.AwaitsIndex(b.conn.srv.engine(), read.DB, cmd, read.Args) {
-			return true
+// turn watches over the running reads and the half-closed connections.
+func (b *backgroundReads) turn(now time.Duration) turn.Wake {
+	wake := b.endAbandoned(now)
+	if len(b.running) > 0 {
+		b.preempt()
+		wake = now + readsCheckPeriod
+	}
+	if wake == turn.Never {
+		return turn.Idle()
+	}
+	return turn.At(wake)
+}
+
+// shortestWaiting returns the index of the first waiting read that has run the least so far, or -1.
+func (b *backgroundReads) shortestWaiting() int {
+	b.waiting = slices.DeleteFunc(b.waiting, func(j *readJob) bool { return j.hasEnded })
+	if len(b.waiting) == 0 {
+		return -1
+	}
+	return slices.Index(b.waiting, slices.MinFunc(b.waiting, func(x, y *readJob) int { return cmp.Compare(x.lost, y.lost) }))
+}
+
+// prefer moves a waiting read to the front.
+func (b *backgroundReads) prefer(i int) {
+	if i > 0 {
+		j := b.waiting[i]
+		copy(b.waiting[1:], b.waiting[:i])
+		b.waiting[0] = j
+	}
+}
+
+// preempt stops one running read for the sake of a waiting one that may be shorter. A read that was preempted itself
+// displaces only reads that have run twice as long as it did, which bounds the work that is lost.
+func (b *backgroundReads) preempt() {
+	if len(b.running) < readsRunningMax {
+		return
+	}
+	next := b.shortestWaiting()
+	if next < 0 {
+		return
+	}
+	for _, j := range b.running[readsProtectedMax:] {
+		if !j.isFrozen && j.run.Slices() >= max(readTrialSlices, 2*b.waiting[next].lost) {
+			j.isPreempted = true
+			j.run.Stop()
+			return
 		}
 	}
-	return false
+}
+
+// noteInputClosed is called when a client's input has ended.
+func (b *backgroundReads) noteInputClosed(c *Conn) {
+	if !c.queue.empty() || c.unparsed {
+		c.active = b.now.Mono
+		b.halfClosed = append(b.halfClosed, c)
+		b.bell.Ring()
+	}
+}
+
+// endAbandoned cancels the long reads of half-closed connections, and returns when to look again.
+func (b *backgroundReads) endAbandoned(now time.Duration) (wake time.Duration) {
+	wake = turn.Never
+	b.halfClosed = slices.DeleteFunc(b.halfClosed, func(c *Conn) bool { return c.closed })
+	for _, c := range b.halfClosed {
+		due := c.active + halfClosedWaitMax
+		if now >= due && c.awaitsLongRead() {
+			if job := c.queue.front().job; job != nil {
+				job.cancel(errReadAbandoned)
+			} else {
+				c.kill() // which closes the session at the other shard
+			}
+		}
+		if due <= now {
+			due = now + halfClosedWaitMax
+		}
+		wake = min(wake, due)
+	}
+	return wake
+}
+
+// awaitsLongRead reports whether the client's oldest request is a read that runs in the background, or on another shard.
+func (c *Conn) awaitsLongRead() bool {
+	if c.queue.empty() {
+		return false
+	}
+	r := c.queue.front()
+	return r.job != nil || r.kind == requestFar && r.far.at != nil && r.far.reads && !r.far.isOnce() &&
+		(r.cmd.kind == kindRead || r.far.steps != nil)
 }
 
 // checkIndexes starts the reads whose indexes are complete now, and ends those that have waited too long. It needs no
@@ -105,67 +218,16 @@ func (b *backgroundReads) checkIndexes() {
 	}
 	reads := b.indexing
 	b.indexing = nil
-	for _, r := range reads {
+	for _, j := range reads {
 		switch {
-		case r.conn.closed:
-		case !r.awaitsIndex():
-			b.waiting = append(b.waiting, r)
-		case r.conn.srv.now.Mono-r.since >= indexWaitMax:
-			r.conn.finish(func(out engine.Reply) { out.Err(engine.ErrIndexing) })
+		case j.hasEnded:
+		case !j.awaitsIndex():
+			b.waiting = append(b.waiting, j)
+		case b.now.Mono-j.since >= indexWaitMax:
+			j.cancel(engine.ErrIndexing)
 		default:
-			b.indexing = append(b.indexing, r)
+			b.indexing = append(b.indexing, j)
 		}
 	}
 	b.start()
-}
-
-// start runs the reads on the state of now.
-func (b backgroundRead) start() {
-	c, reads, s := b.conn, b.reads, b.conn.srv
-	fault, isRelayed := s.engine().Misplaced(reads.reads), reads.single && reads.steps[0].cmd.isRelayed()
-	if (fault == engine.ErrElsewhere || fault != "" && isRelayed) && c.face != Far {
-		c.frontIsMisplaced(c.out.Mark())
-		return
-	}
-	s.backgroundReads.running++
-	cmd, args := c.queue.front().cmd, [][]byte(nil)
-	if reads.single {
-		args = reads.steps[0].args
-	}
-	reads.note(c)
-	dbs := make([]int, len(reads.steps))
-	for i := range reads.steps {
-		dbs[i] = reads.steps[i].db
-	}
-	state, nowMs := s.engine().ReadView(dbs...), s.now.UnixMs
-	state.ReadAs(c.user)
-	for cmd, read := range reads.reads {
-		state.FreezeIndex(read.DB, cmd, read.Args)
-	}
-	out := wire.NewWriter(s.scratch.Apart(), c.out.Proto())
-	began := time.Duration(0)
-	if s.clock != nil {
-		began = s.clock()
-		state.UseClock(func() int64 { return s.clock().Milliseconds() })
-	}
-	s.background(func() {
-		if !reads.single {
-			out.Array(len(reads.steps))
-		}
-		for i := range reads.steps {
-			st := &reads.steps[i]
-			state.View(st.db, st.cmd.row, st.args, nowMs, &out)
-		}
-	}, func() {
-		state.Release()
-		s.backgroundReads.running--
-		if s.clock != nil {
-			s.meter.recordCall(cmd, int64(s.clock()-began), args, c)
-		}
-		if s.meter.isLargeReply(out.Len()) {
-			s.meter.logCall(stats.LargeReplies, cmd, int64(out.Len()), args, c)
-		}
-		c.finish(func(engine.Reply) { c.out.Take(&out) })
-		s.backgroundReads.start()
-	})
 }

@@ -85,7 +85,7 @@ func TestBackgroundReadIsForgotten(t *testing.T) {
 	if got := c.got(); got != "+OK\r\n" {
 		t.Errorf("got %.60q", got)
 	}
-	if h.srv.backgroundReads.running != 0 || len(h.srv.backgroundReads.waiting) != 0 {
+	if len(h.srv.backgroundReads.running) != 0 || len(h.srv.backgroundReads.waiting) != 0 {
 		t.Errorf("%+v is left", h.srv.backgroundReads)
 	}
 	c.expect("$1\r\nv\r\n", "GET", "key:00001")

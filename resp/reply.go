@@ -71,8 +71,12 @@ func (c *Conn) replied(w *replyWriter, mark int) {
 func (c *Conn) drain() {
 	for !c.queue.empty() {
 		s := c.queue.front()
+		s.yielded = false
 		switch s.kind {
-		case requestWrite, requestPostponed, requestBlocked, requestBackground:
+		case requestWrite, requestPostponed, requestBlocked:
+			return
+		case requestBackground:
+			c.startFrontJob()
 			return
 		case requestReplied:
 			n := s.size
@@ -101,10 +105,14 @@ func (c *Conn) drain() {
 				c.srv.busy.waiting = append(c.srv.busy.waiting, c)
 				return
 			}
+			if c.mustYield() && !c.queue.writesWait() {
+				c.yieldFront()
+				return
+			}
 			if c.prefetched--; c.prefetched < 0 {
 				c.prefetched = c.prefetchQueued() - 1
 			}
-			if !c.runQueuedRead() {
+			if !c.runQueuedRead() && s.kind != requestFailed {
 				return
 			}
 		case requestAside:

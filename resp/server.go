@@ -211,7 +211,6 @@ func (s *Server) initParts(opt *Options) {
 	s.layout = layout{env: e, shards: opt.Shards, places: &Places{}}
 	s.meter = meter{env: e, table: s.table, ids: &s.ids}
 	s.monitors = monitors{env: e, running: &s.running}
-	s.backgroundReads = backgroundReads{env: e, busy: &s.busy}
 	s.ids.init(e)
 	s.running.init()
 	s.writes.init(s, opt.BatchMax)
@@ -224,6 +223,7 @@ func (s *Server) initParts(opt *Options) {
 	s.sentinel.init(e, &s.layout)
 	s.acks.init(e)
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)
+	s.backgroundReads.init(e, &s.busy)
 	s.questions.init(e, s.answer)
 	s.launches.init(e, opt.Launch)
 	s.leaving.init(e, &s.clients, &s.ids)

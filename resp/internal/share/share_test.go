@@ -1,0 +1,38 @@
+package share
+
+import (
+	"sync"
+	"testing"
+)
+
+// The long jobs end only after the short one, so the test hangs if they keep the only CPU.
+func TestShortJobPassesLongOnes(t *testing.T) {
+	cpus, inside := New(1), 0
+	var long [3]Job
+	var started, ended sync.WaitGroup
+	slice := func() {
+		if inside++; inside != 1 {
+			t.Errorf("%d jobs run on one CPU", inside)
+		}
+		inside--
+	}
+	for i := range long {
+		started.Add(1)
+		ended.Go(func() {
+			cpus.Run(func() {
+				for started.Done(); !long[i].Yield(cpus); {
+					slice()
+				}
+			})
+		})
+	}
+	started.Wait()
+	cpus.Run(slice)
+	for i := range long {
+		long[i].Stop()
+	}
+	ended.Wait()
+	if len(cpus) != 0 || long[0].Slices() == 0 {
+		t.Errorf("%d CPUs are still taken after %d slices", len(cpus), long[0].Slices())
+	}
+}

@@ -1,0 +1,262 @@
+package resp
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/share"
+	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// readJob is a read, or a read-only transaction, that runs in the background.
+//
+// Usually the job takes its view of the state when it starts. In two cases the view is frozen earlier, at the job's
+// place in the order of operations: when a later write of the same connection is about to be applied, and when a
+// transaction has session commands, which have run already. Such a job can't start again.
+type readJob struct {
+	conn  *Conn
+	cmd   *command
+	reads *exec
+	proto int
+	since time.Duration // when the job began to wait
+
+	view     *engine.ReadView // nil: the job has not started, and is not frozen
+	nowMs    int64            // the time of view
+	isFrozen bool
+	from     int            // the steps before this one have replied to out on the loop
+	sessions []*replyWriter // by step, from then on: the replies of session commands
+
+	run   *share.Job // nil: the job has no goroutine now
+	out   wire.Writer
+	began time.Duration
+	lost  int64 // time slices of the last run, which was preempted
+
+	isAdded     bool // to backgroundReads
+	isPreempted bool
+	isComplete  bool // out has the whole reply. The goroutine sets it
+	hasEnded    bool
+	fault       engine.Error // the reply, if the job was canceled
+}
+
+const (
+	// readsFrozenMax bounds the views that are taken ahead of their reads. Pipelines are slowed down well before that
+	// (Conn.readsHoldBackWrites), so only many connections that send such reads at the same instant can reach it.
+	readsFrozenMax = 1024
+	// readsBeforeWriteMax is how many potentially long reads of a connection may be queued before one of its writes.
+	readsBeforeWriteMax = 64
+
+	errReadsFrozen engine.Error = "TRYAGAIN too many long reads are waiting between pipelined writes; the read has not run"
+)
+
+// readsHoldBackWrites reports whether a write must wait until the connection's queued reads have their replies. Once
+// the write is proposed, those reads can only run before it on the loop, or keep a view each.
+func (c *Conn) readsHoldBackWrites() bool {
+	n := c.queue.costlyReads
+	return n > 0 && (n > readsBeforeWriteMax || c.srv.backgroundReads.frozen > readsBeforeWriteMax)
+}
+
+// newReadJob makes the read at the front of the queue one that runs in the background. Nothing behind it is parsed
+// until it has its reply.
+func (c *Conn) newReadJob(reads *exec) *readJob {
+	r := c.queue.front()
+	r.job = &readJob{conn: c, cmd: r.cmd, reads: reads, proto: c.out.Proto()}
+	r.kind = requestBackground
+	c.queue.stopParsing()
+	return r.job
+}
+
+// readInBackground runs reads, which are at the front of the queue, on another goroutine.
+func (c *Conn) readInBackground(reads *exec) {
+	j := c.newReadJob(reads)
+	if c.queue.writesWait() {
+		j.freeze()
+	}
+	if !c.queue.looksAhead {
+		c.startFrontJob()
+	}
+}
+
+// startFrontJob schedules the job at the front of the queue, if there is one and it is not scheduled yet.
+func (c *Conn) startFrontJob() {
+	if j := c.queue.front().job; j != nil && !j.isAdded {
+		c.srv.backgroundReads.add(j)
+	}
+}
+
+// endReadJobs cancels the jobs of a connection that is closed.
+func (c *Conn) endReadJobs() {
+	for i := c.queue.head; i < len(c.queue.requests); i++ {
+		if j := c.queue.requests[i].job; j != nil {
+			j.cancel(errReadAbandoned)
+		}
+	}
+}
+
+// freeze takes the view now. REQUIRES: the job is at the front of the queue, and the engine is between operations.
+func (j *readJob) freeze() {
+	b := &j.conn.srv.backgroundReads
+	if b.frozen >= readsFrozenMax && !j.reads.session {
+		r := j.conn.queue.front()
+		r.kind, r.err, r.job = requestFailed, errReadsFrozen, nil
+	} else if j.takeView() {
+		j.isFrozen = true
+		b.frozen++
+	}
+}
+
+// awaitsIndex reports whether one of the reads needs a search index that is not complete.
+func (j *readJob) awaitsIndex() bool {
+	for cmd, read := range j.reads.reads {
+		if engine.AwaitsIndex(j.conn.srv.engine(), read.DB, cmd, read.Args) {
+			return true
+		}
+	}
+	return false
+}
+
+// takeView gives the job the current state. It returns false if it has sent the request to another shard instead.
+func (j *readJob) takeView() (ok bool) {
+	c, reads, s := j.conn, j.reads, j.conn.srv
+	fault, isRelayed := s.engine().Misplaced(reads.reads), reads.single && reads.steps[0].cmd.isRelayed()
+	if (fault == engine.ErrElsewhere || fault != "" && isRelayed) && c.face != Far {
+		r := c.queue.front()
+		r.job = nil
+		if reads.single {
+			r.exec = reads // has the arguments
+		}
+		c.frontIsMisplaced(c.out.Mark())
+		return false
+	}
+	reads.note(c)
+	dbs := make([]int, len(reads.steps))
+	for i := range reads.steps {
+		dbs[i] = reads.steps[i].db
+	}
+	j.view, j.nowMs = s.engine().ReadView(dbs...), s.now.UnixMs
+	j.view.ReadAs(c.user)
+	for cmd, read := range reads.reads {
+		j.view.FreezeIndex(read.DB, cmd, read.Args)
+	}
+	j.out = wire.NewWriter(s.scratch.Apart(), j.proto)
+	return true
+}
+
+// continueInBackground has a transaction with session commands continue at a step that takes too long for the loop.
+// Its reply so far begins at mark. The remaining session commands run now, so that the transaction stays atomic.
+func (ex *exec) continueInBackground(c *Conn, from, mark int) {
+	j := c.newReadJob(ex)
+	j.freeze() // succeeds: runReads has found that the keys are on this shard
+	sessions := make([]*replyWriter, len(ex.steps))
+	j.from, j.sessions = from, sessions
+	c.out.MoveSince(mark, &j.out)
+	out := c.out
+	for i := from; i < len(ex.steps); i++ {
+		if st := &ex.steps[i]; st.cmd.kind == kindSession {
+			c.out = *c.newAside() // SUBSCRIBE replies there directly
+			c.callInExec(st, &c.out)
+			sessions[i] = new(c.out)
+		}
+	}
+	out.SetProto(c.out.Proto())
+	if c.out = out; !c.queue.looksAhead && !c.closed {
+		c.startFrontJob()
+	}
+}
+
+// prepare returns the work for the job's goroutine.
+func (j *readJob) prepare(cpus share.CPUs) (work func()) {
+	s, run := j.conn.srv, &share.Job{}
+	if j.run = run; s.clock != nil {
+		j.began = s.clock()
+		j.view.UseClock(func() int64 { return s.clock().Milliseconds() })
+	}
+	stopped := false
+	pause := func() bool {
+		stopped = stopped || j.out.LimitExceeded() || run.Yield(cpus)
+		return stopped
+	}
+	j.view.OnPause(pause)
+	return func() {
+		stopped = run.Stopped()
+		if !j.reads.single && j.sessions == nil {
+			j.out.Array(len(j.reads.steps))
+		}
+		for i := j.from; i < len(j.reads.steps) && !stopped; i++ {
+			if st := &j.reads.steps[i]; st.cmd.kind == kindSession {
+				j.out.SetProto(j.sessions[i].Proto())
+				j.out.Take(&j.sessions[i].Writer)
+			} else {
+				j.view.View(st.db, st.cmd.row, st.args, j.nowMs, &j.out)
+			}
+			if i%stepsPerSlice == stepsPerSlice-1 {
+				pause()
+			}
+		}
+		j.isComplete = !stopped
+	}
+}
+
+// stepsPerSlice makes a transaction of very many cheap commands yield, too.
+const stepsPerSlice = 256
+
+// forgetRun makes a preempted job ready to start again.
+func (j *readJob) forgetRun() {
+	j.view.Release()
+	j.lost = j.run.Slices()
+	j.view, j.run, j.out, j.isPreempted = nil, nil, wire.Writer{}, false
+}
+
+// cancel ends the job with an error: at once, or when its goroutine pauses next. REQUIRES: the job is at the front of
+// its queue, or its connection is closed.
+func (j *readJob) cancel(fault engine.Error) {
+	if j.fault = fault; j.run != nil {
+		j.run.Stop()
+	} else {
+		j.end()
+	}
+}
+
+// end releases the view, and replies.
+func (j *readJob) end() {
+	c, s := j.conn, j.conn.srv
+	if j.hasEnded {
+		return
+	}
+	if j.hasEnded = true; j.view != nil {
+		j.view.Release()
+	}
+	s.backgroundReads.frozen -= b2i(j.isFrozen)
+	if j.run != nil {
+		j.record()
+	}
+	out := j.out
+	j.view, j.run, j.out, j.sessions = nil, nil, wire.Writer{}, nil
+	c.finish(func(r engine.Reply) {
+		switch {
+		case j.isComplete:
+			c.out.Take(&out)
+		case j.reads.session: // an error would suggest that its session commands have not run
+			c.out.Overflow()
+		default:
+			r.Err(j.fault)
+		}
+		if j.isFrozen && j.reads.tracks && c.track != nil { // the client may have heard of later changes before
+			s.pushes.tracking.Tell(c.track, nil)
+		}
+	})
+}
+
+// record adds the run to the statistics.
+func (j *readJob) record() {
+	s, args := j.conn.srv, [][]byte(nil)
+	if j.reads.single {
+		args = j.reads.steps[0].args
+	}
+	if s.clock != nil {
+		s.meter.recordCall(j.cmd, int64(s.clock()-j.began), args, j.conn)
+	}
+	if s.meter.isLargeReply(j.out.Len()) {
+		s.meter.logCall(stats.LargeReplies, j.cmd, int64(j.out.Len()), args, j.conn)
+	}
+}
