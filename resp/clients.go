@@ -15,7 +15,11 @@ type clients struct {
 	order []*Conn // the same, by id; closed ones are swept out later
 	dead  int     // closed ones in order
 	far   int     // sessions for clients of other nodes, among the open ones
-	bytes int     // of all, as last counted; 0 without maxmemory-clients
+
+	// As last counted (Conn.count), for all connections:
+	bytes  int // all their memory
+	unsent int // their unsent replies
+	copied int // the part of the replies that does not refer to stored values
 
 	flushQueue []*Conn // those on which something has happened in this turn
 	flushed    []*Conn // scratch of flush
@@ -111,8 +115,8 @@ func (l *clients) flush() {
 	}
 	clear(l.flushed)
 	l.flushed = l.flushed[:0]
-	if l.bytes > l.lim.clientBytes {
-		l.shed()
+	if limit := l.lim.clientBytes; limit > 0 && l.bytes > limit {
+		l.shed(func(c *Conn) int { return c.counted }, func() bool { return l.bytes > limit })
 	}
 }
 

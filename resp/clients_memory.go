@@ -3,47 +3,40 @@ package resp
 import (
 	"cmp"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/resp/collector"
 )
 
 // maxmemory-clients bounds the memory of all clients together: input, queued commands
 // and unsent replies. Above it, the largest clients are disconnected, except for those
 // with CLIENT NO-EVICT.
 
-// count updates clients.bytes with the memory that the connection holds now.
+// count updates the sums of clients with the memory that the connection holds now.
 func (c *Conn) count() {
-	s := c.srv
-	if s.lim.clientBytes == 0 {
-		return
-	}
-	n := 0
+	l, n, unsent, copied := &c.srv.clients, 0, 0, 0
 	if !c.closed {
-		n = c.memory()
+		n, unsent, copied = c.memory(), c.out.Len(), c.out.Copied()+c.side.Copied()+c.queue.aside
 	}
-	s.clients.bytes += n - c.counted
-	c.counted = n
+	if freed := c.counted - n; freed > inputSizeKept {
+		collector.Release(freed)
+	}
+	l.bytes += n - c.counted
+	l.unsent += unsent - c.unsentCounted
+	l.copied += copied - c.copied
+	c.counted, c.unsentCounted, c.copied = n, unsent, copied
 }
 
-// recount counts every connection, since the limit may just have been set.
-func (l *clients) recount() {
-	l.bytes = 0
-	for _, c := range l.order {
-		c.counted = 0
-		c.count()
-	}
-}
-
-// shed closes the largest clients until the others are within the limit.
-func (l *clients) shed() {
-
+// shed closes clients, the largest first, while isOver returns true.
+func (l *clients) shed(size func(c *Conn) int, isOver func() bool) {
 	var largest []*Conn
 	for _, c := range l.order {
-		if !c.closed && !c.noEvict {
+		if !c.closed && !c.noEvict && size(c) > 0 {
 			largest = append(largest, c)
 		}
 	}
-	slices.SortStableFunc(largest, func(a, b *Conn) int { return cmp.Compare(b.counted, a.counted) })
+	slices.SortStableFunc(largest, func(a, b *Conn) int { return cmp.Compare(size(b), size(a)) })
 	for _, c := range largest {
-		if l.bytes <= l.lim.clientBytes {
+		if !isOver() {
 			return
 		}
 		l.stats.Evicted++

@@ -27,9 +27,11 @@ type Conn struct {
 	queue queue
 	slice timeSlice
 
-	prefetched int // number of the next commands whose keys are prefetched
-	counted    int // of its memory in clients.bytes
-	inFront    int // bytes that a socket of package rest holds
+	prefetched    int // number of the next commands whose keys are prefetched
+	counted       int // of its memory in clients.bytes
+	copied        int // its part of clients.copied
+	unsentCounted int // its part of clients.unsent
+	inFront       int // bytes that a socket of package rest holds
 
 	inExec bool // the session command being run is part of a transaction
 
@@ -230,6 +232,7 @@ func (c *Conn) growInBackground() bool {
 func (c *Conn) Writable() {
 	if !c.closed {
 		c.flush()
+		c.count()
 	}
 }
 
@@ -257,6 +260,7 @@ func (c *Conn) kill() {
 		}
 	}
 	c.endReadJobs()
+	c.queue.dropAsides()
 	s := c.srv
 	s.clients.remove(c)
 	c.endFars()
@@ -264,6 +268,7 @@ func (c *Conn) kill() {
 	c.in.Park()
 	c.in = wire.NewInput(s.scratch)
 	c.out.Reset()
+	c.out.Overflow() // a suspended operation may go on replying
 	c.side.Reset()
 	c.endMulti()
 	c.subs.UnsubscribeAll()

@@ -1,10 +1,12 @@
 package resp
 
+import "github.com/laurocaetano/foxtail/resp/collector"
+
 // flush writes what the socket takes, and closes or reads on.
 func (c *Conn) flush() {
 	c.slice = timeSlice{}
 	switch {
-	case c.closed || c.out.Overflowed() || c.promises > 0 || c.dropUntil != 0:
+	case c.closed || c.out.Overflowed() || c.side.Overflowed() || c.promises > 0 || c.dropUntil != 0:
 		c.holdBack()
 	case c.srv.leaving.on:
 		c.flushLeaving()
@@ -24,7 +26,7 @@ func (c *Conn) holdBack() {
 		if c.srv.now.Mono >= c.dropUntil {
 			c.kill()
 		}
-	case c.out.Overflowed():
+	case c.out.Overflowed() || c.side.Overflowed():
 		c.outputTooLarge()
 	default: // its promises are not kept yet
 		c.watch(false)
@@ -120,6 +122,7 @@ func (c *Conn) overLimit(unsent int) bool {
 }
 
 func (c *Conn) outputTooLarge() {
+	collector.Release(c.srv.replyMemory.size) // the dropped output may have been this large
 	c.srv.stats.OutputLimit++
 	c.srv.log.Warn("client closed for overcoming of output buffer limits", "client", c.describe())
 	c.kill()

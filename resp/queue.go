@@ -23,6 +23,7 @@ type queue struct {
 	lastWrite int      // place in requests of what was added last as a write, if that is still there
 	waits     *stats.Waits
 
+	aside       int  // bytes that the replies of keepAside have copied
 	costlyReads int  // requests with costly
 	looksAhead  bool // head is not the real front: Conn.readsAside is running
 }
@@ -64,6 +65,8 @@ type request struct {
 	job     *readJob     // of a requestBackground that is a read
 	aside   *replyWriter // of a requestAside
 	arrived time.Duration
+
+	asideSize int // its part of queue.aside
 }
 
 func (q *queue) empty() bool { return q.head == len(q.requests) }
@@ -73,7 +76,9 @@ func (q *queue) front() *request { return &q.requests[q.head] }
 func (q *queue) back() *request { return &q.requests[len(q.requests)-1] }
 
 // size is the memory that waiting requests hold.
-func (q *queue) size() int { return len(q.args) - q.taken + (len(q.requests)-q.head)*64 + q.held }
+func (q *queue) size() int {
+	return len(q.args) - q.taken + (len(q.requests)-q.head)*64 + q.held + q.aside
+}
 
 func (q *queue) push(r request) {
 	*q.next() = r
@@ -129,6 +134,10 @@ func (q *queue) pop() {
 	if r.costly {
 		q.costlyReads--
 	}
+	if r.kind == requestAside || r.job != nil { // the slot stays in the array, and must not keep a reply alive
+		q.aside -= r.asideSize
+		r.aside, r.job = nil, nil
+	}
 	q.held -= r.held
 	q.head++
 	if q.empty() && q.taken == len(q.args) {
@@ -165,11 +174,6 @@ func (q *queue) writesWait() bool {
 func (q *queue) hold(n int) {
 	q.front().held += n
 	q.held += n
-}
-
-// keepAside gives a request that is not the first its reply.
-func (q *queue) keepAside(r *request, aside *replyWriter) {
-	r.kind, r.batch, r.exec, r.aside = requestAside, nil, nil, aside
 }
 
 // stopParsing makes the request at the front a barrier.
@@ -271,6 +275,15 @@ func (q *queue) failFar(call *farCall, e engine.Error) {
 	for i := q.head; i < len(q.requests); i++ {
 		if r := &q.requests[i]; r.far == call {
 			r.kind, r.err, r.far = requestFailed, e, nil
+		}
+	}
+}
+
+// dropAsides frees the replies that wait in the queue of a closed connection.
+func (q *queue) dropAsides() {
+	for i := q.head; i < len(q.requests); i++ {
+		if aside := q.requests[i].aside; aside != nil {
+			aside.Reset()
 		}
 	}
 }

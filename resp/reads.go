@@ -206,7 +206,7 @@ func (c *Conn) readsAside(write *request) {
 		if r.kind == requestRead || r.kind == requestInPlace && !afterFar {
 			c.out = *c.newAside()
 			if c.runFrontAside() {
-				q.keepAside(r, new(c.out))
+				c.keepAside(r, new(c.out))
 			}
 		}
 		if r.kind != requestReplied {
@@ -292,10 +292,14 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 	}
 	if budget > 0 {
 		c.out.BeginLimited(readReplyMax)
+	} else {
+		c.out.BeginLimited(noLimit)
 	}
 	done = s.engine().View(db, cmd.row, args, s.now.UnixMs, &c.out, budget)
-	if budget > 0 {
-		done = !c.out.EndLimited() && done
+	if done {
+		done = c.endLimited(mark)
+	} else {
+		c.out.EndLimited()
 	}
 	if done && timed {
 		s.meter.recordCall(cmd, int64(s.clock()-began), args, c)

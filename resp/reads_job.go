@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/internal/share"
 	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/wire"
@@ -27,10 +28,12 @@ type readJob struct {
 	from     int            // the steps before this one have replied to out on the loop
 	sessions []*replyWriter // by step, from then on: the replies of session commands
 
-	run   *share.Job // nil: the job has no goroutine now
-	out   wire.Writer
-	began time.Duration
-	lost  int64 // time slices of the last run, which was preempted
+	run         *share.Job // nil: the job has no goroutine now
+	out         wire.Writer
+	scratch     *wire.Scratch // of out
+	heapAtStart int
+	began       time.Duration
+	lost        int64 // time slices of the last run, which was preempted
 
 	isAdded     bool // to backgroundReads
 	isPreempted bool
@@ -138,7 +141,8 @@ func (j *readJob) takeView() (ok bool) {
 	for cmd, read := range reads.reads {
 		j.view.FreezeIndex(read.DB, cmd, read.Args)
 	}
-	j.out = wire.NewWriter(s.scratch.Apart(), j.proto)
+	j.scratch, j.heapAtStart = s.scratch.Apart(), s.replyMemory.heap()
+	j.out = wire.NewWriter(j.scratch, j.proto)
 	return true
 }
 
@@ -173,12 +177,13 @@ func (j *readJob) prepare(cpus share.CPUs) (work func()) {
 	}
 	stopped := false
 	pause := func() bool {
-		stopped = stopped || j.out.LimitExceeded() || run.Yield(cpus)
+		stopped = stopped || j.out.LimitExceeded() || j.out.Overflowed() || run.Yield(cpus)
 		return stopped
 	}
 	j.view.OnPause(pause)
 	return func() {
 		stopped = run.Stopped()
+		j.out.BeginLimited(noLimit)
 		if !j.reads.single && j.sessions == nil {
 			j.out.Array(len(j.reads.steps))
 		}
@@ -189,11 +194,11 @@ func (j *readJob) prepare(cpus share.CPUs) (work func()) {
 			} else {
 				j.view.View(st.db, st.cmd.row, st.args, j.nowMs, &j.out)
 			}
-			if i%stepsPerSlice == stepsPerSlice-1 {
+			if i%stepsPerSlice == stepsPerSlice-1 || j.out.LimitExceeded() {
 				pause()
 			}
 		}
-		j.isComplete = !stopped
+		j.isComplete = !j.out.EndLimited() && !stopped
 	}
 }
 
@@ -231,12 +236,18 @@ func (j *readJob) end() {
 		j.record()
 	}
 	out := j.out
+	if out.Refused() || s.replyMemory.refuses(c, out.Len()) {
+		j.isComplete, j.fault = false, errReplyTooLarge
+	}
+	if !j.isComplete {
+		collector.Release(max(out.Copied(), b2i(out.Refused())*s.replyMemory.size))
+	}
 	j.view, j.run, j.out, j.sessions = nil, nil, wire.Writer{}, nil
 	c.finish(func(r engine.Reply) {
 		switch {
 		case j.isComplete:
 			c.out.Take(&out)
-		case j.reads.session: // an error would suggest that its session commands have not run
+		case out.Overflowed(), j.reads.session: // an error would suggest that the session commands have not run
 			c.out.Overflow()
 		default:
 			r.Err(j.fault)

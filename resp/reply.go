@@ -67,6 +67,21 @@ func (c *Conn) replied(w *replyWriter, mark int) {
 	}
 }
 
+// takeSide moves the next n bytes of side to the output.
+func (c *Conn) takeSide(n int) {
+	if c.closed || c.side.Overflowed() {
+		c.out.Overflow()
+		return
+	}
+	for n > 0 {
+		p := c.side.Pending()
+		p = p[:min(len(p), n)]
+		c.out.Raw(p)
+		c.side.Sent(len(p))
+		n -= len(p)
+	}
+}
+
 // drain replies from the front of the queue up to the first request that still waits.
 func (c *Conn) drain() {
 	for !c.queue.empty() {
@@ -81,8 +96,7 @@ func (c *Conn) drain() {
 		case requestReplied:
 			n := s.size
 			c.queue.pop()
-			c.out.Raw(c.side.Pending()[:n])
-			c.side.Sent(n)
+			c.takeSide(n)
 		case requestInPlace:
 			c.runInPlace()
 		case requestFailed:

@@ -145,6 +145,8 @@ type Server struct {
 	meter   meter
 	http    httpSite
 
+	replyMemory replyMemory
+
 	// What makes requests wait.
 	backgroundReads backgroundReads
 	blocked         blockedCalls
@@ -224,6 +226,7 @@ func (s *Server) initParts(opt *Options) {
 	s.acks.init(e)
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)
 	s.backgroundReads.init(e, &s.busy)
+	s.replyMemory.init(e, s.scratch, &s.clients, &s.backgroundReads, &s.busy)
 	s.questions.init(e, s.answer)
 	s.launches.init(e, opt.Launch)
 	s.leaving.init(e, &s.clients, &s.ids)
@@ -272,6 +275,7 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.linker.advance()
 	s.flushing.Run(now.Mono)
 	s.clients.flush()
+	s.replyMemory.endTurn()
 	s.meter.endWaits()
 	if len(s.clients.flushQueue) > 0 && !s.isThrottling() {
 		return now.Mono

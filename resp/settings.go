@@ -18,6 +18,7 @@ type limits struct {
 	timeout     time.Duration
 	keepAlive   int
 	queryBuffer int64
+	bulkMax     int64 // proto-max-bulk-len
 	output      outputLimit
 	pubsub      outputLimit
 	replica     outputLimit
@@ -88,6 +89,7 @@ func (s *Server) readConfig() error {
 		timeout:     time.Duration(c.Int("timeout")) * time.Second,
 		keepAlive:   int(c.Int("tcp-keepalive")),
 		queryBuffer: c.Int("client-query-buffer-limit"),
+		bulkMax:     c.Int("proto-max-bulk-len"),
 		output:      output,
 		pubsub:      pushes,
 		replica:     replicas,
@@ -102,7 +104,8 @@ func (s *Server) readConfig() error {
 	}
 	s.memory.configure()
 	s.access.users.SetPassword(c.Str("requirepass"))
-	s.clients.recount()
+	s.clients.each((*Conn).count)
+	s.replyMemory.configure()
 	s.clients.bell.Ring()
 	s.scratch.Limits.BulkSizeMax = c.Int("proto-max-bulk-len")
 	s.scratch.Limits.UnsentMax = max(wire.DefaultLimits.UnsentMax, 2*int(c.Int("proto-max-bulk-len")))

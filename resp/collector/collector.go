@@ -13,9 +13,13 @@
 // the memory to the system, if it is worth it: after a bulk load of small
 // collections that is a third of the memory. An idle process reads four counters
 // every few seconds.
+//
+// With maxmemory, the runtime also gets a soft memory limit, so that it collects sooner and returns free pages at once
+// when resident memory nears ResidentMax.
 package collector
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -29,6 +33,7 @@ const (
 	garbageShare  = 8        // and one part in so many of the live heap
 	liveMin       = 1 << 20
 	percentageMax = 6400
+	programSize   = 24 << 20 // resident memory that the runtime does not count: the executable
 
 	recheckAfter = 10 * time.Millisecond // after a collection, then twice as long each time
 
@@ -50,6 +55,9 @@ type pacer struct {
 	wait      time.Duration
 	allocated uint64 // since the start of the process, at the last look
 	stopped   bool
+
+	ownLimit   int64 // the soft memory limit that setPace set last
+	outerLimit int64 // the one that others have set: GOMEMLIMIT, or the container's
 }
 
 // sentinel is garbage from the start, so that each collection runs its finalizer.
@@ -58,12 +66,32 @@ type sentinel struct{ p *pacer }
 // Pace starts to set the pace. Call it once per process.
 func Pace() { pace(idleTime) }
 
-// limited reports whether the data have a limit.
-var limited atomic.Bool
+var (
+	maxMemory atomic.Int64 // 0: the data has no limit
+	liveHeap  atomic.Int64 // at the last collection
+	released  atomic.Int64 // by Release, since memory was last returned to the system
+)
 
 // SetMaxMemory allows less garbage if data may take only so many bytes; 0: any number. A limit is about
 // the process, and collections are cheap where old keys make room for new ones.
-func SetMaxMemory(bytes uint64) { limited.Store(bytes > 0) }
+func SetMaxMemory(bytes uint64) { maxMemory.Store(int64(min(bytes, math.MaxInt64))) }
+
+// ResidentMax returns the resident memory that a node may take if its data is limited to so many bytes.
+func ResidentMax(maxMemory int) int {
+	maxMemory = min(maxMemory, math.MaxInt/4)
+	return maxMemory + maxMemory/4 + 128<<20
+}
+
+// Live returns the size of the live heap at the last collection, or 0 if Pace was not called.
+func Live() int { return int(liveHeap.Load()) }
+
+// Release reports that about so many bytes have become garbage. The runtime counts them as live until the next
+// collection, and an idle process has none, so it would never return them. Values below 1 are ignored.
+func Release(bytes int) {
+	if bytes > 0 {
+		released.Add(int64(bytes))
+	}
+}
 
 func pace(period time.Duration) *pacer {
 	p := &pacer{period: period, heap: samples()}
@@ -113,14 +141,32 @@ func (p *pacer) follow() {
 // setPace also leaves the current figures in p.heap. REQUIRES: p.mu held.
 func (p *pacer) setPace() {
 	metrics.Read(p.heap)
-	debug.SetGCPercent(percentage(p.heap[0].Value.Uint64()))
+	live := p.heap[0].Value.Uint64()
+	liveHeap.Store(int64(live))
+	debug.SetGCPercent(percentage(live))
+	if now := debug.SetMemoryLimit(-1); now != p.ownLimit {
+		p.outerLimit = now
+	}
+	if p.ownLimit = min(p.outerLimit, memoryLimit(live)); p.ownLimit != debug.SetMemoryLimit(-1) {
+		debug.SetMemoryLimit(p.ownLimit)
+	}
+}
+
+// memoryLimit is the runtime's soft limit. It stays above the live heap, because the collector would otherwise run
+// without a pause when the data exceeds maxmemory, for example right after maxmemory was lowered.
+func memoryLimit(live uint64) int64 {
+	data := int(min(maxMemory.Load(), math.MaxInt))
+	if data == 0 {
+		return math.MaxInt64
+	}
+	return max(int64(ResidentMax(data)-programSize), int64(live+live/garbageShare+garbageMin))
 }
 
 // percentage is GOGC for a live heap of so many bytes.
 func percentage(live uint64) int {
 	live = max(live, liveMin)
 	garbage := max(garbageMin, live/garbageShare)
-	if limited.Load() {
+	if maxMemory.Load() > 0 {
 		garbage = max(garbageMin/8, live/(3*garbageShare))
 	}
 	return int(min(garbage*100/live, percentageMax))
@@ -137,7 +183,9 @@ func (p *pacer) look() {
 	live, objects, free, allocated := p.heap[0].Value.Uint64(), p.heap[1].Value.Uint64(), p.heap[2].Value.Uint64(), p.heap[3].Value.Uint64()
 	idle := allocated-p.allocated < idleBytes
 	p.allocated = allocated
-	if garbage := max(objects, live) - live; idle && garbage+free > max(freeMin, live/freeShare) {
+	garbage := max(objects, live) - live + min(uint64(released.Load()), live)
+	if idle && garbage+free > max(freeMin, live/freeShare) {
+		released.Store(0)
 		debug.FreeOSMemory()
 	}
 	p.idle.Reset(p.period)

@@ -120,3 +120,32 @@ func TestLooksFollowEachOther(t *testing.T) {
 		waitUntil(t, "the memory is returned", func() bool { return inUse() < 24<<20 })
 	}
 }
+
+// Buffers that were live at the last collection look live to an idle process, until Release says otherwise.
+func TestReleasedMemoryIsReturned(t *testing.T) {
+	p := start(t, time.Hour)
+	buffer := make([]byte, 64<<20)
+	runtime.GC()
+	p.look()
+	p.look()
+	runtime.KeepAlive(buffer)
+	Release(64 << 20)
+	if p.look(); inUse() > 24<<20 {
+		t.Errorf("%d MB are still held", inUse()>>20)
+	}
+}
+
+func TestMemoryLimit(t *testing.T) {
+	p := start(t, time.Hour)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30)) // as a container would
+	defer SetMaxMemory(0)
+	for _, c := range [][2]int64{{400 << 20, 604 << 20}, {4 << 30, 1 << 30}, {0, 1 << 30}} {
+		SetMaxMemory(uint64(c[0]))
+		if p.look(); debug.SetMemoryLimit(-1) != c[1] {
+			t.Errorf("maxmemory %d MB: the limit is %d MB", c[0]>>20, debug.SetMemoryLimit(-1)>>20)
+		}
+	}
+	if SetMaxMemory(1); memoryLimit(1<<30) < 1<<30+garbageMin {
+		t.Error("the limit leaves no room above the live heap")
+	}
+}

@@ -1,5 +1,7 @@
 package wire
 
+import "sync/atomic"
+
 // readSizeMax bounds one read of a connection, so that the others get their turn.
 const readSizeMax = 64 << 10
 
@@ -37,7 +39,9 @@ const unsentMax = 1 << 30
 // the goroutine of the loop.
 type Scratch struct {
 	Limits Limits
+	Budget *Budget // nil: replies are bounded only by Limits
 
+	charged atomic.Int64
 	read    []byte
 	holder  *Input // whose bytes lie in read; nil if none
 	args    [][]byte
@@ -57,7 +61,7 @@ func NewScratch(limits Limits) *Scratch {
 }
 
 // Apart is a Scratch with the same limits for a writer on another goroutine.
-func (s *Scratch) Apart() *Scratch { return &Scratch{Limits: s.Limits, apart: true} }
+func (s *Scratch) Apart() *Scratch { return &Scratch{Limits: s.Limits, Budget: s.Budget, apart: true} }
 
 // replyBuffer returns an empty buffer.
 func (s *Scratch) replyBuffer() []byte {
@@ -68,6 +72,9 @@ func (s *Scratch) replyBuffer() []byte {
 		s.replies = s.replies[:last]
 		s.kept -= cap(b)
 		return b
+	}
+	if s != nil && s.apart { // a pipeline may have thousands of these, each with one short reply
+		return make([]byte, 0, 64)
 	}
 	return make([]byte, 0, replySizeMin)
 }
@@ -81,7 +88,7 @@ func (s *Scratch) unsentMax() int {
 
 // giveBack keeps a buffer for the next reply, unless enough are kept.
 func (s *Scratch) giveBack(b []byte) {
-	if s == nil || cap(b) > replySizeMax || cap(b) < replySizeMin || s.kept+cap(b) > repliesKept {
+	if s == nil || s.apart || cap(b) > replySizeMax || cap(b) < replySizeMin || s.kept+cap(b) > repliesKept {
 		return
 	}
 	s.kept += cap(b)

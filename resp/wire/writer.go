@@ -16,12 +16,15 @@ type Writer struct {
 	sent   int       // buf[:sent] is sent
 	refs   []bulkRef // output between the bytes of buf, in order
 	rest   int       // unsent bytes of refs
-	limit  int       // of len(buf)
+	owned  int       // the part of rest that was copied, and that only this writer holds
+	limit  int       // of len(buf): above it, take calls check
 	over   bool      // replies were dropped: the connection must be closed
 
 	limited  bool // between BeginLimited and EndLimited
 	exceeded bool // the limited reply was dropped
+	refused  bool // the reason is the Budget
 	begun    int  // the Mark where it begins
+	copyMax  int  // of Copied, for the limited reply
 }
 
 var _ engine.Reply = (*Writer)(nil)
@@ -29,7 +32,9 @@ var _ engine.Reply = (*Writer)(nil)
 // NewWriter returns an empty writer of protocol 2 or 3. shared may be nil: then
 // buffers are not reused between writers.
 func NewWriter(shared *Scratch, proto int) Writer {
-	return Writer{shared: shared, proto: proto, limit: shared.unsentMax()}
+	w := Writer{shared: shared, proto: proto}
+	w.setLimit()
+	return w
 }
 
 // Proto is the protocol version, 2 or 3.
@@ -40,8 +45,9 @@ func (w *Writer) SetProto(proto int) { w.proto = proto }
 
 // bulkRef is a piece of output that lies elsewhere.
 type bulkRef struct {
-	at   int // its place in buf
-	data []byte
+	at    int // its place in buf
+	data  []byte
+	owned bool // data is a copy, not a stored value
 }
 
 // refMin is the size from which a reference is cheaper than a copy.
@@ -90,55 +96,75 @@ func (w *Writer) Sent(n int) {
 
 func (w *Writer) sentRef(n int) {
 	ref := &w.refs[0]
-	w.rest -= n
+	w.forget(ref, n)
 	if ref.data = ref.data[n:]; len(ref.data) == 0 {
 		w.refs[0] = bulkRef{}
 		w.refs = w.refs[1:]
 	}
 }
 
+// forget takes n bytes of a reference out of the sums.
+func (w *Writer) forget(ref *bulkRef, n int) {
+	if w.rest -= n; ref.owned {
+		w.owned -= n
+		w.shared.charge(-n)
+	}
+}
+
 // RawRef is Raw of bytes that never change again: if they are many, it does not copy
 // them.
 func (w *Writer) RawRef(data []byte) {
+	if w.shared.refusesRef(w.rest) {
+		w.refuse()
+	}
+	w.addRef(data, false)
+}
+
+func (w *Writer) addRef(data []byte, owned bool) {
 	if len(data) < refMin {
 		w.Raw(data)
 		return
 	}
 	w.buf = w.take() // may find that there is too much
-	if !w.over && !w.exceeded {
-		w.refs = append(w.refs, bulkRef{len(w.buf), data})
-		w.rest += len(data)
+	if w.over || w.exceeded {
+		return
+	}
+	w.refs = append(w.refs, bulkRef{len(w.buf), data, owned})
+	if w.rest += len(data); owned {
+		w.owned += len(data)
+		w.setLimit()
 	}
 }
 
 // Take moves the output of another writer to the end of this one. If the other has
 // overflowed, so has this one.
 func (w *Writer) Take(from *Writer) {
-	w.over = w.over || from.over
-	for len(from.refs) > 0 {
-		ref := from.refs[0]
-		w.RawRef(from.buf[from.sent:ref.at:ref.at])
-		w.RawRef(ref.data)
-		from.sent, from.refs = ref.at, from.refs[1:]
+	if from.over {
+		w.Overflow()
 	}
-	w.RawRef(from.buf[from.sent:])
-	from.buf, from.sent, from.refs, from.rest = nil, 0, nil, 0
+	for _, ref := range from.refs {
+		w.addRef(from.buf[from.sent:ref.at:ref.at], true)
+		w.addRef(ref.data, ref.owned)
+		from.sent = ref.at
+	}
+	w.addRef(from.buf[from.sent:], true)
+	from.buf, from.sent, from.refs, from.rest, from.owned = nil, 0, nil, 0, 0
 }
 
 // MoveSince moves what was appended since Mark to another writer.
 func (w *Writer) MoveSince(mark int, to *Writer) {
 	skip, from := mark, w.sent
-	add := func(p []byte, put func([]byte)) {
+	after := func(p []byte) []byte {
 		n := min(skip, len(p))
 		skip -= n
-		put(p[n:])
+		return p[n:]
 	}
 	for _, ref := range w.refs {
-		add(w.buf[from:ref.at], to.Raw)
-		add(ref.data, to.RawRef)
+		to.Raw(after(w.buf[from:ref.at]))
+		to.addRef(after(ref.data), ref.owned)
 		from = ref.at
 	}
-	add(w.buf[from:], to.Raw)
+	to.Raw(after(w.buf[from:]))
 	w.Rollback(mark)
 }
 
@@ -160,29 +186,8 @@ func (w *Writer) Reset() {
 	if w.buf != nil {
 		w.shared.giveBack(w.buf)
 	}
-	w.buf, w.sent, w.refs, w.rest = nil, 0, nil, 0
-	if !w.limited {
-		w.limit = w.shared.unsentMax()
-	}
-}
-
-// BeginLimited begins a reply that is dropped if it copies more than n bytes.
-func (w *Writer) BeginLimited(n int) {
-	w.limited, w.begun = true, w.Mark()
-	w.limit = min(w.limit, len(w.buf)+n)
-}
-
-// LimitExceeded reports whether the limited reply was dropped.
-func (w *Writer) LimitExceeded() bool { return w.exceeded }
-
-// EndLimited ends the limited reply and reports whether it was dropped.
-func (w *Writer) EndLimited() (dropped bool) {
-	if dropped = w.exceeded; dropped {
-		w.Rollback(w.begun)
-	}
-	w.limited, w.exceeded = false, false
-	w.limit = w.shared.unsentMax()
-	return dropped
+	w.buf, w.sent, w.refs, w.rest, w.owned = nil, 0, nil, 0, 0
+	w.setLimit()
 }
 
 // Mark is a place in the output for Rollback; Sent makes it invalid.
@@ -201,12 +206,14 @@ func (w *Writer) Rollback(mark int) {
 		}
 		cut := min(n, tail)
 		w.buf = w.buf[:len(w.buf)-cut]
-		if n -= cut; n > 0 { // a mark is never inside a reference
+		if n -= cut; n > 0 {
 			k := len(w.refs) - 1
-			n -= len(w.refs[k].data)
-			w.rest -= len(w.refs[k].data)
-			w.refs[k] = bulkRef{}
-			w.refs = w.refs[:k]
+			ref := &w.refs[k]
+			cut = min(n, len(ref.data))
+			w.forget(ref, cut)
+			if n, ref.data = n-cut, ref.data[:len(ref.data)-cut]; len(ref.data) == 0 {
+				*ref, w.refs = bulkRef{}, w.refs[:k]
+			}
 		}
 	}
 	if mark == 0 {
@@ -214,23 +221,10 @@ func (w *Writer) Rollback(mark int) {
 	}
 }
 
-// Overflowed reports whether more than UnsentMax bytes were unsent. Then the output
-// is lost.
-func (w *Writer) Overflowed() bool { return w.over }
-
-// Overflow drops the unsent output. The connection must be closed.
-func (w *Writer) Overflow() {
-	w.buf, w.sent, w.over = w.buf[:0], 0, true
-	w.refs, w.rest = nil, 0
-}
-
 // take returns the buffer to append to.
 func (w *Writer) take() []byte {
 	if len(w.buf) > w.limit {
-		w.tooMuch()
-	}
-	if len(w.buf) >= sealMin && w.shared != nil && w.shared.apart {
-		w.seal()
+		w.check()
 	}
 	if w.buf == nil {
 		return w.shared.replyBuffer()
@@ -238,48 +232,14 @@ func (w *Writer) take() []byte {
 	return w.buf
 }
 
-// sealMin is the size at which a writer on another goroutine takes the next buffer.
-const sealMin = 256 << 10
-
-// seal turns the buffer into references and begins a new one. A buffer that grew
-// would be copied in one piece, and when the garbage collector waits for that, so does
-// the loop. Marks become invalid.
-func (w *Writer) seal() {
-	pieces := make([]bulkRef, 0, len(w.refs)+2)
-	from := w.sent
-	for _, ref := range w.refs {
-		if ref.at > from {
-			pieces = append(pieces, bulkRef{0, w.buf[from:ref.at]})
-		}
-		from, ref.at = ref.at, 0
-		pieces = append(pieces, ref)
-	}
-	w.refs = append(pieces, bulkRef{0, w.buf[from:]})
-	w.rest += len(w.buf) - w.sent
-	w.limit -= len(w.buf) // it bounds all that was copied
-	w.buf, w.sent = make([]byte, 0, sealMin+replySizeMin), 0
-}
-
-// tooMuch drops the limited reply, or else all output.
-func (w *Writer) tooMuch() {
-	if w.limited && len(w.buf) <= w.shared.unsentMax() {
-		w.exceeded = true
-		w.Rollback(w.begun)
-		return
-	}
-	w.Overflow()
-}
-
-// drops reports whether n more bytes would be dropped anyway.
-func (w *Writer) drops(n int) bool {
-	if w.limited && len(w.buf)+n > w.limit {
-		w.exceeded = true
-	}
-	return w.over || w.exceeded
-}
-
 // Raw appends encoded replies.
-func (w *Writer) Raw(b []byte) { w.buf = append(w.take(), b...) }
+func (w *Writer) Raw(b []byte) {
+	if w.fits(len(b)) {
+		w.buf = append(w.take(), b...)
+	} else {
+		appendInPieces(w, b)
+	}
+}
 
 // OK appends the status OK.
 func (w *Writer) OK() { w.buf = append(w.take(), "+OK\r\n"...) }
@@ -360,15 +320,19 @@ func (w *Writer) BigNumber(decimal string) {
 
 // Bulk appends a binary-safe string.
 func (w *Writer) Bulk(p []byte) {
-	if !w.drops(len(p)) {
+	if w.fits(len(p)) {
 		w.buf = append(append(appendHeader(w.take(), '$', len(p)), p...), '\r', '\n')
+	} else {
+		bulkInPieces(w, p)
 	}
 }
 
 // BulkString appends a binary-safe string.
 func (w *Writer) BulkString(s string) {
-	if !w.drops(len(s)) {
+	if w.fits(len(s)) {
 		w.buf = redcon.AppendBulkString(w.take(), s)
+	} else {
+		bulkInPieces(w, s)
 	}
 }
 
@@ -386,9 +350,9 @@ func (w *Writer) Verbatim(format string, p []byte) {
 		}
 		b = append(b, c)
 	}
-	b = append(b, ':')
-	b = append(b, p...)
-	w.buf = append(b, '\r', '\n')
+	w.buf = append(b, ':')
+	w.Raw(p)
+	w.Raw(crlf)
 }
 
 // Array announces n elements.

@@ -1,0 +1,195 @@
+package wire
+
+import "sync/atomic"
+
+// A large output is a list of pieces, not one buffer. A buffer that grew would be copied as a whole, which takes twice
+// the memory and makes the garbage collector, and so the event loop, wait. Pieces are also freed as they are sent.
+const (
+	sealMin   = 256 << 10        // size of a piece
+	sealFirst = 2 * replySizeMax // of the first piece on the loop, so that ordinary pipelines reuse their buffers
+
+	// unbudgetedMax is how much a writer may copy even when the Budget is used up, so that one client with a huge
+	// reply does not make the ordinary replies of others fail.
+	unbudgetedMax = 1 << 20
+	// Overdraft is how far output that can't be replaced by an error may exceed the Budget. It leaves room for the
+	// replies that follow a refused read.
+	Overdraft = 8 << 20
+)
+
+// Budget is the memory that all writers of a Scratch, and of those made by Apart, may take for replies. Writers charge
+// it piece by piece while they build a reply. The owner corrects it in each turn, so a writer that is dropped without
+// a refund leaks nothing.
+type Budget struct {
+	// IsHeapFull reports whether the process is near its memory limit. Any goroutine calls it.
+	IsHeapFull func() bool
+
+	size, left atomic.Int64
+}
+
+// Set sets the size of the budget, and how much of it is in use.
+func (b *Budget) Set(size, used int) {
+	b.size.Store(int64(size))
+	b.left.Store(int64(size - used))
+}
+
+// Left returns the unused bytes, which may be negative.
+func (b *Budget) Left() int { return int(b.left.Load()) }
+
+// Charge takes n bytes from the budget.
+func (b *Budget) Charge(n int) { b.left.Add(-int64(n)) }
+
+func (s *Scratch) charge(n int) {
+	if s != nil && s.Budget != nil {
+		s.Budget.Charge(n)
+		s.charged.Add(int64(n))
+	}
+}
+
+// Charged returns how much the writer of a Scratch made by Apart has charged. Any goroutine may call it.
+func (s *Scratch) Charged() int { return int(s.charged.Load()) }
+
+// refusesRef reports whether a writer that refers to so many bytes may refer to no more. References to stored values
+// are free, unless the values have been overwritten since. Only the size of the heap shows that.
+func (s *Scratch) refusesRef(rest int) bool {
+	return s != nil && s.Budget != nil && int64(rest) > s.Budget.size.Load() && s.Budget.IsHeapFull()
+}
+
+// Copied is the part of BufferSize that only this writer holds, without stored values and unused capacity.
+func (w *Writer) Copied() int { return len(w.buf) + w.owned }
+
+// BeginLimited begins a reply that is dropped if it copies more than n bytes, or more than the Budget has left.
+func (w *Writer) BeginLimited(n int) {
+	w.limited, w.refused, w.begun, w.copyMax = true, false, w.Mark(), w.Copied()+n
+	w.limit = min(w.limit, len(w.buf)+n)
+}
+
+// LimitExceeded reports whether the limited reply was dropped.
+func (w *Writer) LimitExceeded() bool { return w.exceeded }
+
+// Refused reports whether the last limited reply was dropped because of the Budget.
+func (w *Writer) Refused() bool { return w.refused }
+
+// EndLimited ends the limited reply and reports whether it was dropped.
+func (w *Writer) EndLimited() (dropped bool) {
+	if dropped = w.exceeded; dropped {
+		w.Rollback(w.begun)
+	}
+	w.limited, w.exceeded = false, false
+	w.setLimit()
+	return dropped
+}
+
+// Overflowed reports whether more than UnsentMax bytes were unsent, or the Budget was exceeded outside a limited reply.
+// Then the output is lost.
+func (w *Writer) Overflowed() bool { return w.over }
+
+// Overflow drops the unsent output. The connection must be closed.
+func (w *Writer) Overflow() {
+	w.shared.charge(-w.owned)
+	w.buf, w.sent, w.over = w.buf[:0], 0, true
+	w.refs, w.rest, w.owned = nil, 0, 0
+}
+
+func (w *Writer) pieceSize() int {
+	if w.owned > 0 || w.shared != nil && w.shared.apart {
+		return sealMin
+	}
+	return sealFirst
+}
+
+func (w *Writer) setLimit() {
+	w.limit = min(w.pieceSize(), w.shared.unsentMax()-w.owned)
+	if w.limited {
+		w.limit = min(w.limit, w.copyMax-w.owned)
+	}
+}
+
+// fits reports whether n more bytes can be appended without a check.
+func (w *Writer) fits(n int) bool { return len(w.buf)+n <= w.limit && !w.over && !w.exceeded }
+
+// check drops output that exceeds a limit, or begins the next piece.
+func (w *Writer) check() {
+	switch {
+	case w.over, w.Copied() > w.shared.unsentMax():
+		w.Overflow()
+	case w.exceeded, w.limited && w.Copied() > w.copyMax:
+		w.exceeded = true
+		w.Rollback(w.begun)
+	case len(w.buf) <= w.pieceSize():
+	case w.isOverBudget():
+		w.refuse()
+	default:
+		w.seal()
+	}
+	w.setLimit()
+}
+
+func (w *Writer) isOverBudget() bool {
+	if w.shared == nil || w.shared.Budget == nil {
+		return false
+	}
+	b, own := w.shared.Budget, w.Copied()
+	left := min(b.Left()-len(w.buf), int(b.size.Load())-own)
+	if w.limited {
+		return left < 0 && own > unbudgetedMax
+	}
+	return left < -Overdraft && own > unbudgetedMax
+}
+
+// refuse drops the limited reply, or else all output.
+func (w *Writer) refuse() {
+	if !w.limited {
+		w.Overflow()
+		return
+	}
+	w.exceeded, w.refused = true, true
+	w.Rollback(w.begun)
+}
+
+// seal turns the buffer into references and begins a new one.
+func (w *Writer) seal() {
+	first := len(w.refs) // of those inside the buffer: the others stay as they are
+	for first > 0 && w.refs[first-1].at > 0 {
+		first--
+	}
+	inside, from := append([]bulkRef(nil), w.refs[first:]...), w.sent
+	w.refs = w.refs[:first]
+	for _, ref := range inside {
+		if ref.at > from {
+			w.refs = append(w.refs, bulkRef{0, w.buf[from:ref.at], true})
+		}
+		from, ref.at = ref.at, 0
+		w.refs = append(w.refs, ref)
+	}
+	if from < len(w.buf) {
+		w.refs = append(w.refs, bulkRef{0, w.buf[from:], true})
+	}
+	n := len(w.buf) - w.sent
+	w.rest, w.owned = w.rest+n, w.owned+n
+	w.shared.charge(n)
+	w.buf, w.sent = make([]byte, 0, sealMin+replySizeMin), 0
+}
+
+// drops reports whether n more bytes would be dropped anyway.
+func (w *Writer) drops(n int) bool {
+	if w.limited && w.Copied()+n > w.copyMax {
+		w.exceeded = true
+	}
+	return w.over || w.exceeded
+}
+
+func appendInPieces[T string | []byte](w *Writer, p T) {
+	for len(p) > 0 && !w.drops(len(p)) {
+		b := w.take()
+		n := min(len(p), max(w.limit+1-len(b), 1))
+		w.buf, p = append(b, p[:n]...), p[n:]
+	}
+}
+
+func bulkInPieces[T string | []byte](w *Writer, p T) {
+	if !w.drops(len(p)) {
+		w.buf = w.header('$', len(p))
+		appendInPieces(w, p)
+		w.Raw(crlf)
+	}
+}
