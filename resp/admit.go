@@ -74,8 +74,8 @@ func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
 // writeMustWait reports whether a write must wait for the requests before it: it would overtake a read (S3), or other
 // writes would overtake it.
 func (c *Conn) writeMustWait(cmd *command) bool {
-	return c.queue.tickets > 0 || c.readsHoldBackWrites() || c.in.CommandSize() > c.srv.writes.max ||
-		cmd.shared && c.srv.layout.spreads(cmd)
+	return c.queue.tickets > 0 || c.srv.backgroundReads.holdsBackWrites(&c.queue) ||
+		c.in.CommandSize() > c.srv.writes.max || cmd.shared && c.srv.layout.spreads(cmd)
 }
 
 // admitToShard finds the shard of a request outside a transaction. It returns wayOn if that is this one, and nothing

@@ -28,7 +28,8 @@ func writeTestFile(t *testing.T, path, text string) string {
 }
 
 func TestDbfilenameIsProtected(t *testing.T) {
-	const refused = "-ERR CONFIG SET failed (possibly related to argument 'DBfilename') - can't set protected config\r\n"
+	const refused = "-ERR CONFIG SET failed (possibly related to argument 'DBfilename') - " +
+		"can't set protected config\r\n"
 	for mode, want := range map[string][2]string{
 		"no": {refused, refused}, "local": {"+OK\r\n", refused}, "yes": {"+OK\r\n", "+OK\r\n"},
 	} {
@@ -67,7 +68,8 @@ func TestDbfilenameNamesNoFileOfTheNode(t *testing.T) {
 func TestStoredDbfilenameIsChecked(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"../x", "wal-0000000000000001.seg"} {
-		if _, err := config.Load([]string{writeTestFile(t, filepath.Join(dir, "conf"), "dbfilename "+name)}, nil); err == nil {
+		file := writeTestFile(t, filepath.Join(dir, "conf"), "dbfilename "+name)
+		if _, err := config.Load([]string{file}, nil); err == nil {
 			t.Errorf("dbfilename %s is accepted at startup", name)
 		}
 	}

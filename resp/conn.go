@@ -169,7 +169,7 @@ func (c *Conn) Readable() {
 	}
 	switch {
 	case err == nil:
-	case errors.Is(err, io.EOF) && !c.isBlocked() && !(c.face == Far && c.awaitsLongRead()):
+	case errors.Is(err, io.EOF) && !c.isBlocked() && !(c.face == Far && c.queue.awaitsLongRead()):
 		c.inputClosed = true
 		c.srv.backgroundReads.noteInputClosed(c)
 	default:
@@ -187,7 +187,8 @@ func (c *Conn) canRead() bool {
 		return false
 	case c.isBlocked():
 		return c.in.Buffered() < blockedInputMax
-	case c.queue.barriers == 1 && c.queue.front().barrier && c.awaitsLongRead(): // other barriers may refer to the input
+	case c.queue.barriers == 1 && c.queue.front().barrier && c.queue.awaitsLongRead():
+		// A second barrier could be a request whose arguments still lie in the input buffer.
 		return c.in.Buffered() < longReadInputMax
 	}
 	return !c.unparsed && c.out.Len() <= unsentReadMax
@@ -259,7 +260,7 @@ func (c *Conn) kill() {
 			call.forget()
 		}
 	}
-	c.endReadJobs()
+	c.queue.cancelJobs()
 	c.queue.dropAsides()
 	s := c.srv
 	s.clients.remove(c)

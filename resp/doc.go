@@ -30,6 +30,10 @@
 // Whether a connection is parsed, read or closed follows from its queue and its unsent output
 // (Conn.canContinue, Conn.watch).
 //
+// No read holds the loop. A long read runs in the background on a frozen view (reads_job.go), and shares the CPUs with
+// the other long reads (reads_background.go). A connection with many shorter reads continues in the next turn
+// (timeSlice). The memory of all unsent replies is bounded while they are built (reply_memory.go).
+//
 // # Parts
 //
 // Server is a list of parts. A part is a struct in a file of its own, with its state, its commands, and pointers to

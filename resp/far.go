@@ -478,7 +478,7 @@ func (b *Batch) settle(c *Conn, o *op, misplaced bool) {
 		c.becomesFar(r, once, args)
 		return
 	}
-	c.keepAside(r, aside)
+	c.srv.replyMemory.keepAside(&c.queue, r, aside)
 }
 
 // frontIsMisplaced has the read at the front of the queue run where its database is. What it has replied since mark is

@@ -37,7 +37,8 @@ func TestCutOverAfterAFault(t *testing.T) {
 			c.h.rest()
 		}
 		c.h.rest(c)
-		if got := c.got(); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "unknown command") || !strings.Contains(got, "NO WAIT") {
+		if got := c.got(); !strings.HasPrefix(got, "-ERR ") || !strings.Contains(got, "unknown command") ||
+			!strings.Contains(got, "NO WAIT") {
 			t.Errorf("the fault is %s: got %q", when, got)
 		}
 		c.expectError("READONLY", "SET", "k", "v")

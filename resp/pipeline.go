@@ -62,7 +62,7 @@ func (c *Conn) execMustWait() bool {
 			mayWrite = true
 		}
 	}
-	return mayWrite && (c.queue.tickets > 0 || c.readsHoldBackWrites()) // S3
+	return mayWrite && (c.queue.tickets > 0 || c.srv.backgroundReads.holdsBackWrites(&c.queue)) // S3
 }
 
 // mayOvertakeMoved reports whether a request might reach a database before an earlier one that is following it.

@@ -254,11 +254,16 @@ func (q *queue) nextOf(b *Batch) *request {
 	for i := q.head; i < len(q.requests); i++ {
 		if r := &q.requests[i]; r.kind == requestWrite && r.batch == b {
 			return r
-		} else if r.kind == requestWrite || i == q.head && r.kind != requestFar && r.kind != requestAside && r.job == nil {
+		} else if r.kind == requestWrite || i == q.head && !r.mayBeOvertaken() {
 			break
 		}
 	}
 	panic("resp: an operation is replied to that is not the connection's next") // S1
+}
+
+// mayBeOvertaken reports whether a later write can be applied while the request has not been replied to.
+func (r *request) mayBeOvertaken() bool {
+	return r.kind == requestFar || r.kind == requestAside || r.job != nil
 }
 
 // ofCall returns the request of a blocked call.

@@ -206,7 +206,7 @@ func (c *Conn) readsAside(write *request) {
 		if r.kind == requestRead || r.kind == requestInPlace && !afterFar {
 			c.out = *c.newAside()
 			if c.runFrontAside() {
-				c.keepAside(r, new(c.out))
+				c.srv.replyMemory.keepAside(&c.queue, r, new(c.out))
 			}
 		}
 		if r.kind != requestReplied {
@@ -297,7 +297,7 @@ func (c *Conn) view(cmd *command, db int, args [][]byte, tracks bool, budget int
 	}
 	done = s.engine().View(db, cmd.row, args, s.now.UnixMs, &c.out, budget)
 	if done {
-		done = c.endLimited(mark)
+		done = s.replyMemory.endLimited(c, mark)
 	} else {
 		c.out.EndLimited()
 	}

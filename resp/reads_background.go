@@ -46,10 +46,11 @@ const (
 	halfClosedWaitMax = 2 * time.Second
 )
 
-const errReadAbandoned engine.Error = "ERR the read was canceled because the client has closed its side of the connection"
+const errReadAbandoned engine.Error = "ERR the read was canceled because the client closed its side of the connection"
 
 func (b *backgroundReads) init(e *env, busy *busy) {
-	*b = backgroundReads{env: e, busy: busy, bell: e.flushing.AddIdle(b.turn), cpus: share.New(max(1, runtime.NumCPU()/2))}
+	*b = backgroundReads{env: e, busy: busy, cpus: share.New(max(1, runtime.NumCPU()/2))}
+	b.bell = e.flushing.AddIdle(b.turn)
 }
 
 // budget is how much work a read may be on the loop; 0: any, as it can't run elsewhere.
@@ -139,7 +140,8 @@ func (b *backgroundReads) shortestWaiting() int {
 	if len(b.waiting) == 0 {
 		return -1
 	}
-	return slices.Index(b.waiting, slices.MinFunc(b.waiting, func(x, y *readJob) int { return cmp.Compare(x.lost, y.lost) }))
+	shortest := slices.MinFunc(b.waiting, func(x, y *readJob) int { return cmp.Compare(x.lost, y.lost) })
+	return slices.Index(b.waiting, shortest)
 }
 
 // prefer moves a waiting read to the front.
@@ -185,7 +187,7 @@ func (b *backgroundReads) endAbandoned(now time.Duration) (wake time.Duration) {
 	b.halfClosed = slices.DeleteFunc(b.halfClosed, func(c *Conn) bool { return c.closed })
 	for _, c := range b.halfClosed {
 		due := c.active + halfClosedWaitMax
-		if now >= due && c.awaitsLongRead() {
+		if now >= due && c.queue.awaitsLongRead() {
 			if job := c.queue.front().job; job != nil {
 				job.cancel(errReadAbandoned)
 			} else {
@@ -200,12 +202,12 @@ func (b *backgroundReads) endAbandoned(now time.Duration) (wake time.Duration) {
 	return wake
 }
 
-// awaitsLongRead reports whether the client's oldest request is a read that runs in the background, or on another shard.
-func (c *Conn) awaitsLongRead() bool {
-	if c.queue.empty() {
+// awaitsLongRead reports whether the oldest request is a read that runs in the background, or on another shard.
+func (q *queue) awaitsLongRead() bool {
+	if q.empty() {
 		return false
 	}
-	r := c.queue.front()
+	r := q.front()
 	return r.job != nil || r.kind == requestFar && r.far.at != nil && r.far.reads && !r.far.isOnce() &&
 		(r.cmd.kind == kindRead || r.far.steps != nil)
 }

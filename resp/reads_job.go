@@ -44,24 +44,23 @@ type readJob struct {
 
 const (
 	// readsFrozenMax bounds the views that are taken ahead of their reads. Pipelines are slowed down well before that
-	// (Conn.readsHoldBackWrites), so only many connections that send such reads at the same instant can reach it.
+	// (holdsBackWrites), so only many connections that send such reads at the same instant can reach it.
 	readsFrozenMax = 1024
 	// readsBeforeWriteMax is how many potentially long reads of a connection may be queued before one of its writes.
 	readsBeforeWriteMax = 64
 
-	errReadsFrozen engine.Error = "TRYAGAIN too many long reads are waiting between pipelined writes; the read has not run"
+	errReadsFrozen engine.Error = "TRYAGAIN too many long reads are waiting between pipelined writes"
 )
 
-// readsHoldBackWrites reports whether a write must wait until the connection's queued reads have their replies. Once
-// the write is proposed, those reads can only run before it on the loop, or keep a view each.
-func (c *Conn) readsHoldBackWrites() bool {
-	n := c.queue.costlyReads
-	return n > 0 && (n > readsBeforeWriteMax || c.srv.backgroundReads.frozen > readsBeforeWriteMax)
+// holdsBackWrites reports whether a write must wait until the reads in its queue have their replies. Once the write is
+// proposed, those reads can only run before it on the loop, or keep a view each.
+func (b *backgroundReads) holdsBackWrites(q *queue) bool {
+	return q.costlyReads > 0 && (q.costlyReads > readsBeforeWriteMax || b.frozen > readsBeforeWriteMax)
 }
 
 // newReadJob makes the read at the front of the queue one that runs in the background. Nothing behind it is parsed
 // until it has its reply.
-func (c *Conn) newReadJob(reads *exec) *readJob {
+func newReadJob(c *Conn, reads *exec) *readJob {
 	r := c.queue.front()
 	r.job = &readJob{conn: c, cmd: r.cmd, reads: reads, proto: c.out.Proto()}
 	r.kind = requestBackground
@@ -71,26 +70,24 @@ func (c *Conn) newReadJob(reads *exec) *readJob {
 
 // readInBackground runs reads, which are at the front of the queue, on another goroutine.
 func (c *Conn) readInBackground(reads *exec) {
-	j := c.newReadJob(reads)
+	j := newReadJob(c, reads)
 	if c.queue.writesWait() {
 		j.freeze()
 	}
-	if !c.queue.looksAhead {
-		c.startFrontJob()
+	c.srv.backgroundReads.addFront(&c.queue)
+}
+
+// addFront schedules the job at the front of a queue, if there is one and it is not scheduled yet.
+func (b *backgroundReads) addFront(q *queue) {
+	if j := q.front().job; j != nil && !j.isAdded && !q.looksAhead {
+		b.add(j)
 	}
 }
 
-// startFrontJob schedules the job at the front of the queue, if there is one and it is not scheduled yet.
-func (c *Conn) startFrontJob() {
-	if j := c.queue.front().job; j != nil && !j.isAdded {
-		c.srv.backgroundReads.add(j)
-	}
-}
-
-// endReadJobs cancels the jobs of a connection that is closed.
-func (c *Conn) endReadJobs() {
-	for i := c.queue.head; i < len(c.queue.requests); i++ {
-		if j := c.queue.requests[i].job; j != nil {
+// cancelJobs cancels the jobs of a connection that is closed.
+func (q *queue) cancelJobs() {
+	for i := q.head; i < len(q.requests); i++ {
+		if j := q.requests[i].job; j != nil {
 			j.cancel(errReadAbandoned)
 		}
 	}
@@ -149,7 +146,7 @@ func (j *readJob) takeView() (ok bool) {
 // continueInBackground has a transaction with session commands continue at a step that takes too long for the loop.
 // Its reply so far begins at mark. The remaining session commands run now, so that the transaction stays atomic.
 func (ex *exec) continueInBackground(c *Conn, from, mark int) {
-	j := c.newReadJob(ex)
+	j := newReadJob(c, ex)
 	j.freeze() // succeeds: runReads has found that the keys are on this shard
 	sessions := make([]*replyWriter, len(ex.steps))
 	j.from, j.sessions = from, sessions
@@ -163,8 +160,8 @@ func (ex *exec) continueInBackground(c *Conn, from, mark int) {
 		}
 	}
 	out.SetProto(c.out.Proto())
-	if c.out = out; !c.queue.looksAhead && !c.closed {
-		c.startFrontJob()
+	if c.out = out; !c.closed {
+		c.srv.backgroundReads.addFront(&c.queue)
 	}
 }
 

@@ -67,7 +67,7 @@ func TestLongReadsBetweenWrites(t *testing.T) {
 			wantNoJobs(t, h)
 		}
 		if replies[0] != replies[1] {
-			t.Errorf("%s: %d bytes on the loop differ from %d in the background", kind.read, len(replies[0]), len(replies[1]))
+			t.Errorf("%s: %d bytes on the loop, %d in the background", kind.read, len(replies[0]), len(replies[1]))
 		}
 	}
 }
@@ -90,7 +90,8 @@ func TestManyLongReadsHoldBackWrites(t *testing.T) {
 func TestLongReadInTransactionWithSessionCommands(t *testing.T) {
 	h, b := newBackgroundHarness(t)
 	c, other := h.dial(), h.dial()
-	c.sendLines("MULTI", "ECHO a", "KEYS key:*0000", "ECHO b", "GET key:00000", "SELECT 1", "GET key:00000", "EXEC", "DBSIZE")
+	c.sendLines("MULTI", "ECHO a", "KEYS key:*0000", "ECHO b", "GET key:00000", "SELECT 1",
+		"GET key:00000", "EXEC", "DBSIZE")
 	if h.rest(c); len(*b) != 1 || strings.Contains(c.got(), "*") {
 		t.Fatalf("%d reads run in the background", len(*b))
 	}
@@ -103,7 +104,8 @@ func TestLongReadInTransactionWithSessionCommands(t *testing.T) {
 }
 
 func TestLongReadEndsWithItsClient(t *testing.T) {
-	for waited, want := range map[time.Duration]string{0: "*10000\r\n", halfClosedWaitMax: "-" + string(errReadAbandoned)} {
+	wants := map[time.Duration]string{0: "*10000\r\n", halfClosedWaitMax: "-" + string(errReadAbandoned)}
+	for waited, want := range wants {
 		h, b := newBackgroundHarness(t)
 		c := h.dial()
 		c.sendLines("SMEMBERS set", "PING")
@@ -138,7 +140,8 @@ func TestNewReadPreemptsALongOne(t *testing.T) {
 	h.rest()
 	(*b)[readsProtectedMax]() // returns at once, as it is stopped
 	(*b)[readsProtectedMax] = func() {}
-	if newest := reads.running[len(reads.running)-1]; newest.conn != conns[readsRunningMax].Conn || len(reads.waiting) != 1 {
+	newest := reads.running[len(reads.running)-1]
+	if newest.conn != conns[readsRunningMax].Conn || len(reads.waiting) != 1 {
 		t.Fatalf("the new read has not started, and %d wait", len(reads.waiting))
 	}
 	b.runAll(h, conns...)

@@ -91,7 +91,7 @@ func (c *Conn) drain() {
 		case requestWrite, requestPostponed, requestBlocked:
 			return
 		case requestBackground:
-			c.startFrontJob()
+			c.srv.backgroundReads.addFront(&c.queue)
 			return
 		case requestReplied:
 			n := s.size

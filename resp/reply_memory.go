@@ -128,9 +128,9 @@ func (m *replyMemory) refuses(c *Conn, size int) bool {
 
 // endLimited ends the reply to a read on the loop, which began at mark. It returns false if the reply was dropped, and
 // the read has to run in the background.
-func (c *Conn) endLimited(mark int) (done bool) {
+func (m *replyMemory) endLimited(c *Conn, mark int) (done bool) {
 	dropped := c.out.EndLimited()
-	if c.out.Refused() || c.srv.replyMemory.refuses(c, c.out.Len()-mark) {
+	if c.out.Refused() || m.refuses(c, c.out.Len()-mark) {
 		c.out.Rollback(mark)
 		c.out.Err(errReplyTooLarge)
 		return true
@@ -140,15 +140,15 @@ func (c *Conn) endLimited(mark int) (done bool) {
 
 // keepAside gives a request that is not the first of the queue its reply. Each such reply has its own writer, which
 // does not see the sum, so the sum is checked here.
-func (c *Conn) keepAside(r *request, aside *replyWriter) {
-	budget, n := &c.srv.replyMemory.budget, aside.Copied()
-	if budget.Charge(min(n, asideUnchargedMax)); budget.Left() < -wire.Overdraft && c.queue.aside > readReplyMax {
+func (m *replyMemory) keepAside(q *queue, r *request, aside *replyWriter) {
+	budget, n := &m.budget, aside.Copied()
+	if budget.Charge(min(n, asideUnchargedMax)); budget.Left() < -wire.Overdraft && q.aside > readReplyMax {
 		aside.Overflow()
 		aside.Reset()
 		n = 0
 	}
 	r.kind, r.batch, r.exec, r.aside, r.asideSize = requestAside, nil, nil, aside, n
-	c.queue.aside += n
+	q.aside += n
 }
 
 // asideUnchargedMax is how much of a reply its writer has not charged yet: the last piece.

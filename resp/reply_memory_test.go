@@ -41,7 +41,8 @@ func TestHugeReplyToAReadIsRefused(t *testing.T) {
 	} {
 		_, b, c := newSmallNode(t)
 		got, allocated := exchange(b, c, append(lines, "PING")...)
-		if !strings.Contains(got, string(errReplyTooLarge)) || !strings.HasSuffix(got, "+PONG\r\n") || allocated > 40<<20 {
+		if !strings.Contains(got, string(errReplyTooLarge)) || !strings.HasSuffix(got, "+PONG\r\n") ||
+			allocated > 40<<20 {
 			t.Errorf("%.40q: got %.200q, and allocated %d MB", lines, got, allocated>>20)
 		}
 		want := "*100\r\n" + strings.Repeat("$60000\r\n"+strings.Repeat("x", 60_000)+"\r\n", 100)

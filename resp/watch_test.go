@@ -71,7 +71,8 @@ func TestWatchRefusedOverHTTP(t *testing.T) {
 	h.dial().expect("+OK\r\n", "ACL", "SETUSER", "default", "-watch")
 	const body = `[["WATCH","n"],["MULTI"],["INCR","n"],["EXEC"]]`
 	web := h.dialHTTP()
-	web.send("POST /pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body)
+	web.send("POST /pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Length: " +
+		strconv.Itoa(len(body)) + "\r\n\r\n" + body)
 	if got := web.sock.out.String(); !strings.Contains(got, "NOPERM") {
 		t.Errorf("got %q", got)
 	}

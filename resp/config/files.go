@@ -21,7 +21,8 @@ var nodeFiles = []string{
 
 // tlsPaths are the directives whose files CONFIG SET reads.
 var tlsPaths = []string{
-	"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file", "tls-ca-cert-file", "tls-ca-cert-dir",
+	"tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file",
+	"tls-ca-cert-file", "tls-ca-cert-dir",
 }
 
 // tlsFileMax bounds a certificate or key file, which is read on the event loop. A bundle of all public CAs has 0.3 MB.
@@ -110,8 +111,9 @@ func (c *Config) CheckRDBFile(path string) error {
 		owned = append(owned, Pair{"aclfile", acl}, Pair{"the temporary copy of aclfile", acl + ".new"})
 	}
 	for _, p := range owned {
-		isSameName := strings.EqualFold(filepath.Base(p.Value), filepath.Base(path))
-		if p.Value != "" && (isSameFile(p.Value, path) || isSameName && isSameFile(filepath.Dir(p.Value), filepath.Dir(path))) {
+		isSameName := strings.EqualFold(filepath.Base(p.Value), filepath.Base(path)) &&
+			isSameFile(filepath.Dir(p.Value), filepath.Dir(path))
+		if p.Value != "" && (isSameFile(p.Value, path) || isSameName) {
 			return fmt.Errorf("dbfilename %q is the same file as %s", filepath.Base(path), p.Name)
 		}
 	}

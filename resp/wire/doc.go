@@ -30,7 +30,8 @@
 // Replies. A Writer is the engine.Reply that appends RESP2 or RESP3 to the
 // output of a connection. A connection without output has no buffer; it takes one
 // from Scratch when it needs it. Values are copied there, but large ones that never
-// change are sent from where they are (BulkRef).
+// change are sent from where they are (BulkRef). A large output is a list of pieces,
+// which all writers charge to one Budget.
 //
 // Doubles are printed as Redis 7.2 prints them, in both protocols; 7.0 used
 // seventeen digits. The shortest digits come from strconv, which is always

@@ -1,0 +1,108 @@
+package resp
+
+import "github.com/laurocaetano/foxtail/engine"
+
+// reply returns where the engine replies to the transaction.
+func (ex *exec) reply(c *Conn, out *replyWriter, silent bool) engine.Reply {
+	var to engine.Reply = out
+	if silent {
+		to = c.srv.running.quiet
+	} else if !ex.session {
+		ex.counts = countingReply{replyWriter: out, steps: ex.steps}
+		return &ex.counts
+	}
+	if !ex.session {
+		return to
+	}
+	ex.merge = execReply{Reply: to, ex: ex, conn: c}
+	return &ex.merge
+}
+
+// countingReply counts the commands that fail.
+type countingReply struct {
+	*replyWriter
+	steps []queuedCommand // those to come
+}
+
+// CommandDone is called by the engine.
+func (r *countingReply) CommandDone() {
+	r.srv.meter.blame(r.steps[0].cmd)
+	r.steps = r.steps[1:]
+}
+
+// execReply puts the replies of session commands between those of the engine. It counts the elements
+// of nested replies to see where that of a step ends.
+type execReply struct {
+	engine.Reply
+	ex   *exec
+	conn *Conn
+	next int   // the step whose reply comes next
+	open []int // elements still to come, per open aggregate; the first is EXEC's own
+}
+
+// element notes that a reply without elements was given.
+func (x *execReply) element() {
+	for len(x.open) > 0 {
+		top := len(x.open) - 1
+		x.open[top]--
+		if top == 0 {
+			x.conn.srv.meter.blame(x.ex.steps[x.next].cmd)
+			x.next++
+			x.session()
+			return
+		}
+		if x.open[top] > 0 {
+			return
+		}
+		x.open = x.open[:top]
+	}
+}
+
+// aggregate notes that n elements follow.
+func (x *execReply) aggregate(n int) {
+	if n == 0 {
+		x.element()
+		return
+	}
+	x.open = append(x.open, n)
+}
+
+// session runs the session commands up to the next step of the engine.
+func (x *execReply) session() {
+	for ; x.next < len(x.ex.steps); x.next++ {
+		st := &x.ex.steps[x.next]
+		if st.cmd.kind != kindSession {
+			return
+		}
+		if x.conn.closed && st.cmd.row.Flags&publishes == 0 {
+			continue // only what others receive is left to be done
+		}
+		x.conn.callInExec(st, x.Reply)
+	}
+}
+
+func (x *execReply) Array(n int) {
+	if x.open != nil {
+		x.Reply.Array(n)
+		x.aggregate(n)
+		return
+	}
+	x.Reply.Array(len(x.ex.steps))
+	x.open = append(x.open, n)
+	x.session()
+}
+
+func (x *execReply) OK()                              { x.Reply.OK(); x.element() }
+func (x *execReply) Null()                            { x.Reply.Null(); x.element() }
+func (x *execReply) NullArray()                       { x.Reply.NullArray(); x.element() }
+func (x *execReply) Status(s string)                  { x.Reply.Status(s); x.element() }
+func (x *execReply) Err(e engine.Error)               { x.Reply.Err(e); x.element() }
+func (x *execReply) Int(n int64)                      { x.Reply.Int(n); x.element() }
+func (x *execReply) Double(f float64)                 { x.Reply.Double(f); x.element() }
+func (x *execReply) Bool(b bool)                      { x.Reply.Bool(b); x.element() }
+func (x *execReply) Bulk(b []byte)                    { x.Reply.Bulk(b); x.element() }
+func (x *execReply) BulkString(s string)              { x.Reply.BulkString(s); x.element() }
+func (x *execReply) Verbatim(format string, b []byte) { x.Reply.Verbatim(format, b); x.element() }
+func (x *execReply) Set(n int)                        { x.Reply.Set(n); x.aggregate(n) }
+func (x *execReply) Map(n int)                        { x.Reply.Map(n); x.aggregate(2 * n) }
+func (x *execReply) Push(n int)                       { x.Reply.Push(n); x.aggregate(n) }
