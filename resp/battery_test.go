@@ -264,10 +264,9 @@ func queryBuffer(t *testing.T, tg *target) {
 func hugeMget(t *testing.T, tg *target) {
 	tg.do("SET", "v", strings.Repeat("x", 60<<10))
 	words := append([]string{"MGET"}, strings.Fields(strings.Repeat("v ", 3000))...)
-	c, _ := tg.dial()
-	go func() { _, _ = c.Write(client.AppendCommand(nil, words...)) }()
-	if n, err := io.Copy(io.Discard, c); n > 128<<20 {
-		t.Errorf("%d MB came, then %v", n>>20, err)
+	got := tg.send(string(client.AppendCommand(nil, words...))+"PING\r\n", "+PONG")
+	if got != "-"+string(errReplyTooLarge)+"\r\n+PONG\r\n" {
+		t.Errorf("got %.200q, want an error on a connection that stays open", got)
 	}
 }
 
