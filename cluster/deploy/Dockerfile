@@ -14,19 +14,19 @@ RUN mkdir -p /out/writable && mkdir -m 700 /out/writable/data && mkdir -m 1777 /
 FROM scratch
 ARG TARGETARCH
 COPY --from=build /out/$TARGETARCH/foxtail /foxtail
-# The authorities that S3 is believed by.
+# The certificate authorities for S3 over HTTPS.
 COPY --from=files /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # COPY keeps the modes of what is inside a directory, but not that of the directory.
 COPY --from=files --chown=65532:65532 /out/writable/ /
 # For: docker exec CONTAINER foxtail status
 ENV PATH=/:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
-# As in Redis' image, who can reach the container may connect. Give FOXTAIL_REQUIREPASS where that is not right.
+# As in Redis' image, anyone who can reach the container may connect. Set FOXTAIL_REQUIREPASS before publishing a port.
 ENV FOXTAIL_DIR=/data FOXTAIL_BIND="* -::*" FOXTAIL_PROTECTED_MODE=no FOXTAIL_HTTP_PORT=9121 FOXTAIL_HTTP_BIND="* -::*"
 USER 65532:65532
 VOLUME /data
 # Clients, other nodes, metrics with the console, and data by HTTP. The last needs FOXTAIL_REST_PORT=8079, best with a
 # password: whoever can make a program fetch an address could else change data.
 EXPOSE 6379 16379 9121 8079
-# It asks /readyz, which needs no login. It knows only the variables: FOXTAIL_HTTP_PORT moves that page for both.
+# The check calls /readyz, which needs no password. It sees only environment variables, so use FOXTAIL_HTTP_PORT.
 HEALTHCHECK --interval=5s --timeout=4s --start-period=60s CMD ["/foxtail", "status", "--ready"]
 ENTRYPOINT ["/foxtail"]

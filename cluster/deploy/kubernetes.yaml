@@ -4,8 +4,8 @@
 #	kubectl create secret generic foxtail --from-literal=password=SECRET
 #	kubectl apply -f cluster/deploy/kubernetes.yaml
 #
-# Set the image, the size of the volumes and the memory before. For an update, change the image:
-# one pod after the other restarts, each when the one before is ready.
+# Set the image, the size of the volumes and the memory first. To upgrade, change the image:
+# the pods restart one at a time, each when the previous one is ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -49,7 +49,7 @@ metadata:
 spec:
   serviceName: foxtail-nodes
   replicas: 3
-  podManagementPolicy: Parallel # a single node would wait for the others for ever
+  podManagementPolicy: Parallel # a single node would wait for the others indefinitely
   selector:
     matchLabels: {app: foxtail}
   template:

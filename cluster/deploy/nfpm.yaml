@@ -9,7 +9,7 @@ description: |
   It replicates every write with Raft, and never loses one that it has acknowledged.
 homepage: https://github.com/laurocaetano/foxtail
 license: MIT
-# For useradd, and for the authorities that S3 is believed by.
+# For useradd, and for the certificate authorities for S3 over HTTPS.
 overrides:
   deb: {depends: [passwd, ca-certificates]}
   rpm: {depends: [shadow-utils, ca-certificates]}

@@ -1,6 +1,6 @@
 #!/bin/sh
-# After the installation or the update of the package. A running node goes on with the old
-# version: its operator restarts one machine after the other.
+# Runs after the package is installed or upgraded. A running node keeps the old version, so that
+# the operator can do a rolling restart.
 set -e
 if ! getent passwd foxtail >/dev/null; then
 	useradd --system --user-group --home-dir /var/lib/foxtail --no-create-home --shell /usr/sbin/nologin foxtail

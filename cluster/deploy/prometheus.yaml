@@ -3,7 +3,7 @@ rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: foxtail
     scrape_interval: 15s
-    # The metrics need a login where clients do. Mount the secret "foxtail" here, or better the password of a user
+    # The metrics need credentials if clients do. Mount the secret "foxtail" here, or better the password of a user
     # that may do no more: ACL SETUSER prometheus on >SECRET +info
     basic_auth:
       username: default

@@ -182,7 +182,8 @@ func (b block) exchanges(prompt string) (all []exchange, err error) {
 }
 
 func TestParsePage(t *testing.T) {
-	p, err := parsePage("p.md", "text\n  <!-- on: fox1; retry; setup: a; b -->\n  ```console\n  $ c \\\n  d\n  e\n  ```\n")
+	p, err := parsePage("p.md", "text\n  <!-- on: fox1; retry; setup: a; b -->\n"+
+		"  ```console\n  $ c \\\n  d\n  e\n  ```\n")
 	must(t, err)
 	want := "[{p.md:2 sh  a; b map[on:fox1]} {p.md:3 console $ c \\\nd\ne\n map[on:fox1 retry:]}]"
 	if got := fmt.Sprint(p.blocks); got != want || strings.Join(p.prose, "") != "text" {

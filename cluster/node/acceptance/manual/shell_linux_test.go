@@ -59,7 +59,8 @@ func runIsolated(t *testing.T, p page) {
 	if out, err := isolated("ip", "link", "add", "lab", "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("it takes the permission to create namespaces and a bridge: %v %s", err, out)
 	}
-	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-thorough", "-test.run=^TestShellBlocks$/^"+p.name()+"$")
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-thorough",
+		"-test.run=^TestShellBlocks$/^"+p.name()+"$")
 	cmd.Env = append(os.Environ(), binaryVariable+"="+harness.Binary(t), "TMPDIR="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	if err != nil {

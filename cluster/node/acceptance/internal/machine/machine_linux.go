@@ -89,7 +89,8 @@ func (m *Machine) checkBooted() error {
 
 // Command returns a command that runs a shell script on the machine, and stops at the script's first error.
 func (m *Machine) Command(script string) *exec.Cmd {
-	cmd := exec.Command("nsenter", "--target", m.PID, "--mount", "--pid", "--uts", "--ipc", "--net", "sh", "-ec", script)
+	cmd := exec.Command("nsenter", "--target", m.PID, "--mount", "--pid", "--uts", "--ipc", "--net",
+		"sh", "-ec", script)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin"}
 	return cmd
 }
