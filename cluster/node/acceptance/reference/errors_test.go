@@ -28,10 +28,11 @@ var errorSections = []struct {
 			"Yes, preferably on another node."},
 		{"LOADING", "The node is starting or catching up, a full synchronization from Redis is in progress, " +
 			"or a search index is still being built.", "No", "Yes, after a delay or on another node."},
-		{"TRYAGAIN", "A database or an index is changing shards, or `REPLICAOF NO ONE` came before the full " +
-			"synchronization was complete.", "No", "Yes, after a delay. Repeat a transaction from `WATCH`."},
-		{"BUSY", "A script has been running for longer than `busy-reply-threshold`.", "No",
-			"Yes, after the script ends. `SCRIPT KILL` or `FUNCTION KILL` stops the script."},
+		{"TRYAGAIN", "A database or an index is changing shards, a long read was canceled for lack of memory, or " +
+			"`REPLICAOF NO ONE` came before the full synchronization was complete.", "No",
+			"Yes, after a delay. Repeat a transaction from `WATCH`."},
+		{"BUSY", "A script or a long command has been running for longer than `busy-reply-threshold`.", "No",
+			"Yes, after the command ends. `SCRIPT KILL` or `FUNCTION KILL` stops the command."},
 		{"MOVED", "Another node serves the hash slot. Only cluster-mode clients get this redirect.", "No",
 			"Yes, at the address in the error."},
 		{"UNBLOCKED", "`CLIENT UNBLOCK` or `REPLICAOF` ended a blocking command.", "No", "Yes."},
@@ -39,7 +40,8 @@ var errorSections = []struct {
 	}},
 	{"Errors that need an operator", []errorPrefix{
 		{"OOM", "The data has reached `maxmemory` or the limit derived from container memory, " +
-			"and no key can be evicted.", "No", "Yes, after you delete keys or raise `maxmemory`."},
+			"and no key can be evicted. Or the result or the search index would not fit.", "No",
+			"Yes, after you delete keys or raise `maxmemory`."},
 		{"NOSPACE", "The disk is full, `dir-quota` is reached, or the data directory is gone. Reads still work.", "No",
 			"Yes, after you free disk space. `foxtail status` names the node."},
 		{"READONLY", "The cluster replicates from a Redis primary.", "No", "Yes, after `REPLICAOF NO ONE`."},
@@ -71,7 +73,8 @@ var errorSections = []struct {
 	}},
 	{"Errors of ONCE, change streams and backups", []errorPrefix{
 		{"NOREPLY", "`ONCE` no longer has the reply for this number, because the reply left `once-window` or " +
-			"exceeded 64 KB.", "Not by this call; an earlier attempt may have been",
+			"exceeded 64 KB. From `EXEC` without `ONCE`: the reply exceeded 64 MB.",
+			"`EXEC`: **yes**. `ONCE`: not by this call; an earlier attempt may have been",
 			"No. Read the data to find the outcome."},
 		{"NOSESSION", "The `ONCE` session has expired or belongs to another user.", "Not by this call; an earlier " +
 			"attempt may have been",
