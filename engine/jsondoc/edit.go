@@ -114,7 +114,10 @@ func (e *Editor) current() Value { return e.parents[len(e.steps)] }
 // Shape is what an Editor must know of values to keep the limits.
 type Shape struct{ size, height int }
 
-// ShapeOf returns the shape of values. It goes through them, and may pause, but spends no steps.
+// ShapeOf returns the shape of values. It goes through them.
+func ShapeOf(values ...Value) Shape { return new(Budget).ShapeOf(values...) }
+
+// ShapeOf is the function ShapeOf that may pause, but spends no steps.
 func (b *Budget) ShapeOf(values ...Value) (s Shape) {
 	for _, v := range values {
 		s = Shape{s.size + v.Size(), max(s.height, v.height(b))}
