@@ -73,7 +73,7 @@ func queryPrice(args [][]byte, parts []*search.Index) int {
 
 func (s *searchRun) env() search.Env {
 	return search.Env{
-		Work:          s.searchWork,
+		Work:      s.searchWork,
 		OldLimits: s.c.applying && s.c.e.entry.level < 5,
 		Foresee: func(steps int) error {
 			if s.c.tooSlowSearch(s.steps + steps/searchStepsPerElement) {

@@ -86,9 +86,8 @@ type Engine struct {
 	pauses    pauses
 	scripting scripting
 	long      longScripts
-	meter     meter
-	memory    memory
 	reads     reads
+	Bounds
 
 	// This memory is used again by each command.
 	write      Call
@@ -159,7 +158,7 @@ func (e *Engine) connect() {
 		copies: catalogCopies{entry: &e.entry, data: &e.data, source: &e.source, indexes: &e.indexes},
 	}
 	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events, memory: &e.memory, pauses: &e.pauses}
-	e.indexes.countWork(e)
+	e.indexes.countWork(&e.promises, &e.reads)
 	e.Builds = Builds{&e.indexes}
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{

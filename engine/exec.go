@@ -51,11 +51,12 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 // execAll runs the commands of a transaction, and reports whether they have run. They have not if memory is short.
 func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
 	if e.memory.active {
-		if p := planTransaction(e, queued); p.fault != "" {
+		t := transaction{e, queued}
+		if p := t.plan(); p.fault != "" {
 			reply.Err(p.fault)
 			return false
 		} else if p.guarded {
-			return runGuarded(e, queued, reply)
+			return t.runGuarded(reply)
 		}
 	}
 	reply.Array(len(queued))

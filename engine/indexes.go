@@ -18,7 +18,8 @@ import (
 //   - X4 An index is for one keyspace.Space and one search.Definition. Whoever replaces either needs to tell nobody:
 //     the index is made anew. Whoever changes a key without an event calls update or reset.
 //   - X5 A write costs an index only what it has changed (indexes_change.go), and nothing for a key that the index does
-//     not cover (indexes_prefixes.go). That work may suspend the entry, but is never abandoned halfway.
+//     not cover (indexes_prefixes.go). That work may suspend the entry. A verdict ends it only between two indexes,
+//     so no index is left half changed; the rollback then makes all indexes follow the restored keys.
 
 // indexes keeps the search indexes of all databases equal to their keys.
 type indexes struct {
@@ -38,6 +39,7 @@ type indexes struct {
 
 	work     func(steps int) // counts index maintenance, and may suspend the entry
 	jsonWork func(steps int) // the same in the steps of package jsondoc
+	endable  *Call           // the write whose changes the indexes are following, if a verdict can end it
 
 	opt    *Options
 	entry  *currentEntry
@@ -53,13 +55,12 @@ type notedKey struct {
 	kind     changeKind
 }
 
-// countWork makes index maintenance count as the work of e's entries. It never ends a command, so no index is left half
-// changed. It suspends no call that is served, since that replies to another client than the operation, and no read that
-// a session runs between two operations.
-func (ix *indexes) countWork(e *Engine) {
+// countWork makes index maintenance count as the work of entries. Maintenance suspends no call that is served, since
+// that call replies to another client than the operation, and no read that a session runs between two operations.
+func (ix *indexes) countWork(p *promises, r *reads) {
 	ix.work = func(steps int) {
-		if ix.pausing || e.entry.index > e.entry.applied && !e.promises.serving && e.reads.call.Reply == nil {
-			e.pauses.did(steps)
+		if ix.pausing || ix.entry.index > ix.entry.applied && !p.serving && r.call.Reply == nil {
+			ix.pauses.did(steps)
 		}
 	}
 	ix.jsonWork = func(steps int) { ix.work(steps / jsonStepsPerElement) }
@@ -193,6 +194,10 @@ func (ix *indexes) followNoted(c *Call) {
 	if c != nil && c.serving != nil { // Apply follows when it can be suspended again
 		return
 	}
+	if c != nil && c.metered && c.cmd.Flags&Write != 0 && (c.awaits != nil || c.inScript) {
+		ix.endable = c
+		defer func() { ix.endable = nil; ix.changed.forget() }()
+	}
 	ch, isMset := &ix.changed, false
 	for _, n := range ix.noted {
 		if n.kind == changedPath && c != nil && c.cmd.Name == "json.mset" {
@@ -220,6 +225,9 @@ func (ix *indexes) update(number int, key []byte, ch *keyChange) {
 		return
 	}
 	ix.covering(number).each(key, func(i int, _ *definition) bool {
+		if c := ix.endable; c != nil {
+			c.e.meter.poll(c)
+		}
 		b := list[i]
 		b.index.OnWork(ix.work)
 		if rec, found := b.space.Get(key); found {

@@ -13,6 +13,7 @@ var bringsValue = []string{"rename", "renamenx", "move", "copy", "restore", "res
 // the arguments and the old values. Deletions are free, because their work is bounded by what the indexes hold.
 func indexingPrice(c *Call) int {
 	const bytesPerPrice = 4
+	const fieldsPerReader = 16 // several fields may read the same value
 	ix, isMove := &c.e.indexes, c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
 	if !isMove && c.cmd.Flags&(CatHash|CatJSON) == 0 {
 		return 0
@@ -22,7 +23,10 @@ func indexingPrice(c *Call) int {
 	size, readers := 0, 0
 	for _, key := range keys {
 		covering := 0
-		ix.covering(c.db).each(key, func(int, *definition) bool { covering++; return true })
+		ix.covering(c.db).each(key, func(_ int, def *definition) bool {
+			covering += 1 + len(def.Fields)/fieldsPerReader
+			return true
+		})
 		if readers = max(readers, covering); covering > 0 || isMove {
 			if rec, found := c.peek(key); found {
 				size += rec.Size()

@@ -1,7 +1,5 @@
 package engine
 
-import "slices"
-
 // Accounted memory is a function of the logical state: the keys by their lengths, the blocked calls, loaded scripts,
 // the definitions of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every node and after a
 // restart, so from level 5 on it decides -OOM inside an entry. A batch brings the limit along, because nodes may learn
@@ -47,16 +45,12 @@ const (
 	growthMin = 1 << 10
 	// argOverhead is about the memory that an element takes beside its bytes.
 	argOverhead = 24
-	// transactionReplyMax is how many bytes of its reply a transaction may hold back while it can still be undone.
-	transactionReplyMax = 64 << 20
 )
 
 const (
 	errNoRoom Error = "OOM command not allowed: its result would take used memory far above 'maxmemory'. " +
 		"It has changed nothing."
 	errScriptNoRoom Error = "OOM The script would take used memory far above 'maxmemory', and was undone."
-	errReplyDropped Error = "NOREPLY The transaction has run, but its reply is larger than 64 MB and was dropped"
-	errDiscarded    Error = "EXECABORT Transaction discarded because of: "
 )
 
 // memory applies the limit of the current entry. It has no state.
@@ -74,13 +68,6 @@ type memory struct {
 	indexes *indexes
 	scripts *scriptStore
 }
-
-// OnDiscard sets a function that is called when the whole of the current operation is undone, with its events and
-// messages.
-func (e *Engine) OnDiscard(f func()) { e.memory.discard = f }
-
-// SetLimit tells the limit for work outside the log: read-only scripts, and index builds between entries.
-func (e *Engine) SetLimit(l MemoryLimit) { e.memory.ownLimit = l }
 
 // accounted returns the accounted memory. In Apply, the entry may be suspended while indexes are completed.
 func (m *memory) accounted() int {
@@ -198,72 +185,6 @@ func (m *memory) admitsIndexing(c *Call) bool {
 	}
 	if growth > 0 {
 		m.indexes.shed(growth, nil)
-	}
-	return true
-}
-
-// plan is what is known of a transaction before it runs.
-type plan struct {
-	fault   Error // why it may not start
-	guarded bool  // it may have to be undone
-}
-
-// planTransaction prices a transaction as a whole (A2).
-func planTransaction(e *Engine, queued []Queued) (p plan) {
-	m, c := &e.memory, &e.write
-	flags, input, growth, writes, restorable := Flags(0), 0, 0, 0, true
-	for _, q := range queued {
-		cmd, fault := e.resolve(q.Args)
-		if fault != "" || q.DB >= e.data.selectable {
-			continue
-		}
-		flags, input = flags|cmd.Flags, input+inputBytes(cmd, q.Args)
-		if !cmd.Flags.Logged() || cmd.Has(Wraps) {
-			continue
-		}
-		writes++
-		restorable = restorable && (cmd.Flags&NoScript == 0 || cmd.runs != 0)
-		c.reset(e, q.DB, cmd, q.Args, Discard)
-		p.guarded = p.guarded || cmd.runs != 0 && !e.entry.soon || cmd.mayMultiply != nil && cmd.mayMultiply(c)
-		if m.indexes.used && cmd.Flags&Write != 0 {
-			growth += indexGrowth(c)
-		}
-	}
-	c.Reply, c.Args = nil, nil
-	if p.fault = m.admits(flags, input); p.fault != "" {
-		p.fault = errDiscarded + p.fault
-	}
-	p.guarded = writes > 1 && restorable && (p.guarded || growth > 0 && input+growth > m.room()/2)
-	return p
-}
-
-// runGuarded runs a transaction under a savepoint, and reports whether it was kept. The reply is held back until then.
-func runGuarded(e *Engine, queued []Queued, reply Reply) (kept bool) {
-	m, saved := &e.memory, e.save()
-	defer saved.release()
-	m.refused = false
-	held := keptReply{Reply: Discard, proto: reply.Proto(), most: transactionReplyMax}
-	to := Reply(&held)
-	if reply == Discard {
-		to = Discard
-	}
-	to.Array(len(queued))
-	if slices.ContainsFunc(queued, func(q Queued) bool {
-		e.execute(q.DB, q.Args, to, true)
-		e.pauses.ifDue(false)
-		return m.refused
-	}) {
-		e.restore(saved)
-		if m.discard != nil {
-			m.discard()
-		}
-		reply.Err(errDiscarded + errNoRoom)
-		return false
-	}
-	if held.tooLong {
-		reply.Err(errReplyDropped)
-	} else {
-		playReply(held.kept, reply)
 	}
 	return true
 }

@@ -300,16 +300,3 @@ func (m *meter) undo(c *Call, v Verdict) {
 		e.onceRun.withoutEffect = true
 	}
 }
-
-// Running returns the index of the entry that is being applied, and the name of its last command that was not of
-// constant time; "" if there was none. The engine's goroutine may call it while the entry is suspended, and after a
-// panic.
-func (e *Engine) Running() (index uint64, command string) { return e.entry.index, e.meter.name }
-
-// LongQuery returns the time limit of the work that OnLong's function was asked about last.
-func (e *Engine) LongQuery() TimeLimit {
-	if w := e.meter.work; w != nil {
-		return w.limit
-	}
-	return TimeLimit{}
-}

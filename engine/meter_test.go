@@ -233,3 +233,30 @@ func TestFirstVerdictCounts(t *testing.T) {
 		t.Error("a verdict is still known after Forget")
 	}
 }
+
+func TestVerdictEndsIndexMaintenance(t *testing.T) {
+	t.Parallel()
+	const indexes = 200
+	pauses := map[Verdict]int{}
+	for _, v := range []Verdict{Kill, Keep} {
+		n := newJudged(t, 20, always(v))
+		n.entry(func(b *BatchWriter) {
+			for i := range indexes {
+				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TEXT", i)))
+			}
+			b.Command(0, args("HSET d1 t old"))
+		})
+		n.e.OnPause(64, func(bool) { pauses[v]++ })
+		text := append(bytes.Repeat([]byte("a "), 20_000), "new"...)
+		n.entry(func(b *BatchWriter) { b.Command(0, append(args("HSET d1 t"), text)) })
+		for _, i := range []int{0, indexes - 1} {
+			query := fmt.Sprintf("FT.SEARCH i%d %s NOCONTENT", i, map[Verdict]string{Kill: "old", Keep: "new"}[v])
+			if got := n.entry(func(b *BatchWriter) { b.Command(0, args(query)) }); got != "*2 :1 $2 d1" {
+				t.Errorf("after verdict %v, %s replies %s", v, query, got)
+			}
+		}
+	}
+	if pauses[Kill] == 0 || pauses[Kill]*4 > pauses[Keep] {
+		t.Errorf("the killed write yielded %d times, and the whole write %d times", pauses[Kill], pauses[Keep])
+	}
+}

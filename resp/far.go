@@ -427,26 +427,31 @@ func (c *Conn) takeFar() (done bool) {
 				return true
 			}
 		default:
-			message = call.result(message)
-			if call.sofar != nil && message[0] != '-' {
-				call.addReply(message)
-				message = call.sofar
-			}
-			if !r.silent {
-				c.out.Raw(message)
-			}
-			c.queue.pop()
-			c.sendRest(call)
-			if call.cmd.watches && message[0] == '-' {
-				c.noteRefusedWatch()
-			}
-			if call.then != nil && message[0] != '-' {
-				call.then(message[0] == '_' || bytes.HasPrefix(message, []byte("*-1")))
-			}
+			call.finish(c, r.silent, message)
 			return true
 		}
 	}
 	return false
+}
+
+// finish sends the last reply to the call at the front of the queue, and removes the call.
+func (call *farCall) finish(c *Conn, silent bool, message []byte) {
+	message = call.result(message)
+	if call.sofar != nil && message[0] != '-' {
+		call.addReply(message)
+		message = call.sofar
+	}
+	if !silent {
+		c.out.Raw(message)
+	}
+	c.queue.pop()
+	c.sendRest(call)
+	if call.cmd.watches && message[0] == '-' {
+		c.noteRefusedWatch()
+	}
+	if call.then != nil && message[0] != '-' {
+		call.then(message[0] == '_' || bytes.HasPrefix(message, []byte("*-1")))
+	}
 }
 
 // resumeFar goes on with replies of other shards that have waited for a client to read.

@@ -18,7 +18,7 @@ var ceilings = []struct {
 	methods, fields int
 }{
 	{"resp", "Server", 75, 42},
-	{"engine", "Engine", 105, 33},
+	{"engine", "Engine", 105, 35},
 	{"cluster", "Node", 100, 26},
 }
 
