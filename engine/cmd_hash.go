@@ -46,7 +46,7 @@ func (c *Call) hset() (added int64, ok bool) {
 		if h.Set(c.Args[i], c.Args[i+1]) {
 			added++
 		}
-		didIn(c, key, stepsFor(len(c.Args[i])+len(c.Args[i+1])))
+		c.did(stepsFor(len(c.Args[i]) + len(c.Args[i+1])))
 	}
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)
@@ -124,7 +124,7 @@ func cmdHdel(c *Call) {
 		if h.Delete(field) {
 			n++
 		}
-		didIn(c, key, stepsFor(len(field)))
+		c.did(stepsFor(len(field)))
 	}
 	c.Notify(NotifyHash, "hdel", key)
 	c.save(key, h.Stored())

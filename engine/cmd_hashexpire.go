@@ -179,18 +179,12 @@ func (c *Call) changeFields(fields [][]byte, do fieldChange) {
 	}
 	c.Array(len(fields))
 	for _, field := range fields {
-		n, steps := do.decide(deadlineOfField(&h, field)), 4*stepsFor(len(field))
+		c.did(4 * stepsFor(len(field)))
+		n := do.decide(deadlineOfField(&h, field))
 		if do.values {
-			val, _ := h.Get(field)
-			steps += len(val.Str) / bytesPerStep
 			c.fieldValue(&h, field)
 		} else {
 			c.Int(n)
-		}
-		if changes {
-			didIn(c, key, steps)
-		} else {
-			c.did(steps)
 		}
 		switch n {
 		case fieldChanged:
@@ -375,7 +369,7 @@ func cmdHsetex(c *Call) {
 			h.SetDeadline(field, o.unixMs)
 		}
 		c.sendsField(key, &h, field, true)
-		didIn(c, key, 4*stepsFor(len(field)+len(val)))
+		c.did(4 * stepsFor(len(field)+len(val)))
 	}
 	c.Notify(NotifyHash, "hset", key)
 	if o.expires && o.unixMs <= c.dueMs {

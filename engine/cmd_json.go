@@ -130,8 +130,8 @@ func (j *jsonCall) allow(bytes int) {
 	}
 }
 
-// onProgress lets the entry be suspended, unless the key itself is being changed. It also prices the work and the memory
-// so far: the steps of a budget, and the moments of this call, follow from the contents alone.
+// onProgress lets the entry be suspended, unless the key itself is being changed. It also prices the work and the
+// memory so far: the steps of a budget, and the moments of this call, follow from the contents alone.
 func (j *jsonCall) onProgress(steps int) {
 	if j.inPlace {
 		return

@@ -174,8 +174,8 @@ func cmdJSONMset(j *jsonCall) error {
 	return j.msetAll()
 }
 
-// msetAll does the writes of JSON.MSET. It makes all documents before it stores the first, so that it can be priced as a
-// whole.
+// msetAll does the writes of JSON.MSET. It makes all documents before it stores the first, so that it can be priced as
+// a whole.
 func (j *jsonCall) msetAll() error {
 	var changed [][]byte // a key for each write that has changed a document
 	drafts, all := map[string]jsondoc.Value{}, true

@@ -36,7 +36,7 @@ func (c *Call) push(front, mustExist bool) {
 	l.GrowBy(values)
 	for _, v := range values {
 		l.Push(v, front)
-		didIn(c, key, stepsFor(len(v)))
+		c.did(stepsFor(len(v)))
 	}
 	n := l.Len()
 	c.save(key, c.work().StoredList(l))
@@ -107,22 +107,15 @@ func (c *Call) argPositive(i int) (int64, bool) {
 	return n, true
 }
 
-// element replies with one element. In a read, a large one counts its steps.
+// element replies with one element. A large one counts its steps.
 func (c *Call) element(e value.Element) {
 	if e.IsInt {
 		var text [20]byte
 		c.Bulk(e.Append(text[:0]))
 		return
 	}
-	if c.Bulk(e.Str); len(e.Str) >= largeElement && c.cmd.Flags&Write == 0 {
-		c.did(stepsFor(len(e.Str)))
-	}
-}
-
-// elementIn is element for a loop that may be changing a key in place, as for didIn.
-func elementIn(c *Call, key []byte, e value.Element) {
-	if c.element(e); len(e.Str) >= largeElement && c.cmd.Flags&Write != 0 {
-		didIn(c, key, stepsFor(len(e.Str)))
+	if c.Bulk(e.Str); len(e.Str) >= largeElement {
+		didServing(c, stepsFor(len(e.Str)))
 	}
 }
 
@@ -143,11 +136,11 @@ func (c *Call) popMany(key []byte, rec record, front bool, count int64) {
 	for {
 		some := min(left, changeMax)
 		for range some {
-			elementIn(c, key, l.Pop(front))
+			c.element(l.Pop(front))
 		}
 		l.Shrink()
 		c.save(key, c.work().StoredList(l))
-		didIn(c, key, some)
+		didServing(c, some)
 		if left -= some; left == 0 {
 			return
 		}
@@ -306,11 +299,11 @@ func cmdLtrim(c *Call) {
 		for l.Len() > from+n {     // from the tail inwards, because dropping a block moves all blocks behind it
 			some := min(l.Len()-from-n, changeMax)
 			l.RemoveRange(l.Len()-some, some)
-			didIn(c, key, 1+some/elementsPerStep)
+			c.did(1 + some/elementsPerStep)
 		}
 		for ; from > 0; from -= changeMax {
 			l.RemoveRange(0, min(from, changeMax))
-			didIn(c, key, 1+min(from, changeMax)/elementsPerStep)
+			c.did(1 + min(from, changeMax)/elementsPerStep)
 		}
 		l.Shrink()
 		c.Notify(NotifyList, "ltrim", key)
@@ -373,7 +366,7 @@ func cmdLrem(c *Call) {
 		return
 	}
 	l := c.editList(key, rec, true)
-	n := l.RemoveEqual(c.Args[3], count, func(steps int) { didIn(c, key, steps) })
+	n := l.RemoveEqual(c.Args[3], count, c.did)
 	c.Notify(NotifyList, "lrem", key)
 	c.save(key, c.work().StoredList(l))
 	c.Int(int64(n))

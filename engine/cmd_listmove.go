@@ -89,7 +89,7 @@ func (c *Call) pushMoved(l *value.List, vals [][]byte, fromFront, toFront bool) 
 	l.GrowBy(vals)
 	for _, val := range vals {
 		l.Push(val, toFront)
-		didIn(c, to, stepsFor(len(val)))
+		didServing(c, stepsFor(len(val)))
 	}
 	c.save(to, c.work().StoredList(l))
 	c.Notify(NotifyList, pushEvent(toFront), to)
@@ -186,7 +186,7 @@ func (c *Call) lmovem(o lmovemOptions) (replied bool) {
 	vals := make([][]byte, n)
 	for i := range vals {
 		vals[i] = l.Pop(o.fromFront).Append(nil)
-		didIn(c, c.Args[1], stepsFor(len(vals[i])))
+		didServing(c, stepsFor(len(vals[i])))
 	}
 	l.Shrink()
 	if !o.oneByOne && o.fromFront == o.toFront { // each push goes before or after the last one
@@ -200,7 +200,7 @@ func (c *Call) lmovem(o lmovemOptions) (replied bool) {
 	c.Array(len(vals))
 	for _, val := range vals {
 		c.Bulk(val)
-		didIn(c, c.Args[2], stepsFor(len(val)))
+		didServing(c, stepsFor(len(val)))
 	}
 	return true
 }

@@ -27,7 +27,7 @@ func cmdSadd(c *Call) {
 		if s.Add(m) {
 			n++
 		}
-		didIn(c, key, stepsFor(len(m)))
+		c.did(stepsFor(len(m)))
 	}
 	c.save(key, s.Stored())
 	if n > 0 {
@@ -73,7 +73,7 @@ func (c *Call) removeMembers(key []byte, rec record, members [][]byte) (n int64)
 		if s.Remove(m) {
 			n++
 		}
-		didIn(c, key, stepsFor(len(m)))
+		c.did(stepsFor(len(m)))
 	}
 	c.Notify(NotifySet, "srem", key)
 	c.save(key, s.Stored())
@@ -223,7 +223,7 @@ func cmdSpop(c *Call) {
 	if count >= int64(s.Len()) {
 		s.Each(func(m value.Element) bool {
 			c.element(m)
-			c.did(stepsFor(len(m.Str)))
+			c.did(1)
 			return true
 		})
 		c.Notify(NotifySet, "spop", key)
@@ -239,7 +239,7 @@ func cmdSpop(c *Call) {
 		}
 		s = c.editSet(key, rec, true)
 		s.PopRandom(c.Rand(), some, func(member []byte) {
-			if elementIn(c, key, value.Element{Str: member}); c.e.feed.on {
+			if c.element(value.Element{Str: member}); c.e.feed.on {
 				gone = append(gone, bytes.Clone(member))
 			}
 		})

@@ -122,11 +122,7 @@ func (c *Call) changeMembers(members [][]byte, do fieldChange) {
 	var changed [][]byte
 	c.Array(len(members))
 	for _, m := range members {
-		if steps := 4 * stepsFor(len(m)); changed == nil {
-			c.did(steps)
-		} else {
-			didIn(c, key, steps)
-		}
+		c.did(4 * stepsFor(len(m)))
 		n := do.decide(deadlineOfMember(&s, m))
 		if c.Int(n); n <= 0 {
 			continue
@@ -272,7 +268,7 @@ func (c *Call) addMembers(key []byte, s value.Set, members [][]byte, d newDeadli
 			s.SetDeadline(m, d.unixMs)
 			changed = true
 		}
-		didIn(c, key, 4*stepsFor(len(m)))
+		c.did(4 * stepsFor(len(m)))
 	}
 	c.save(key, s.Stored())
 	if c.sendsMembers("SADD", key, members); changed {

@@ -25,8 +25,8 @@ type sortItem struct {
 }
 
 var _ = command("sort", -2, Write|DenyOOM|CatSet|CatSortedSet|CatList|CatDangerous, cmdSort,
-	KeyAt(1, KeyRO|KeyAccess), KeySpec{Flags: KeyRO | KeyAccess, Unknown: true}, KeySpec{Flags: KeyOW | KeyUpdate, Unknown: true, Sorted: true}).priced(sortPrice).
-	multiplies(nil)
+	KeyAt(1, KeyRO|KeyAccess), KeySpec{Flags: KeyRO | KeyAccess, Unknown: true},
+	KeySpec{Flags: KeyOW | KeyUpdate, Unknown: true, Sorted: true}).priced(sortPrice).multiplies(nil)
 
 func cmdSort(c *Call) { c.sort(true) }
 

@@ -84,63 +84,6 @@ options:
 	return i, c.checkTrim(o)
 }
 
-// parseTrim reads MAXLEN or MINID at argument i, and returns the argument after
-// it.
-func (c *Call) parseTrim(o *xaddOptions, i int) (int, bool) {
-	t := &o.trim
-	if t.ByLength || t.ByID {
-		c.Err(errTrimBoth)
-		return 0, false
-	}
-	byLength := c.ArgIs(i, "maxlen")
-	i++
-	if b := c.Args[i]; i+1 < len(c.Args) && len(b) == 1 && (b[0] == '~' || b[0] == '=') {
-		t.Approx = b[0] == '~'
-		i++
-	}
-	var ok bool
-	if byLength {
-		t.ByLength = true
-		if t.MaxLen, ok = c.ArgInt(i); ok && t.MaxLen < 0 {
-			c.Err("ERR The MAXLEN argument must be >= 0.")
-			ok = false
-		}
-	} else {
-		t.ByID = true
-		t.MinID, ok = c.argStreamID(i, 0)
-	}
-	return i, ok
-}
-
-// Approximate trimming removes at most this many entries at once if there is no
-// LIMIT: a hundred nodes, within bounds.
-const (
-	trimNodesMax     = 100
-	trimLimitDefault = 10_000
-	trimLimitMax     = 1_000_000
-)
-
-func (c *Call) checkTrim(o *xaddOptions) bool {
-	t := &o.trim
-	switch {
-	case t.Limit != 0 && !t.ByLength && !t.ByID:
-		c.Err(errTrimLimitAlone)
-		return false
-	case o.limited && !t.Approx && c.e.source.obeys: // the server has put the result in the place of ~
-		t.Limit = 0
-	case o.limited && !t.Approx:
-		c.Err(errTrimLimitExact)
-		return false
-	case !o.limited && t.Approx:
-		t.Limit = int64(trimNodesMax * c.e.opt.Encoding.StreamNodeMaxEntries)
-		if t.Limit <= 0 {
-			t.Limit = trimLimitDefault
-		}
-		t.Limit = min(t.Limit, trimLimitMax)
-	}
-	return true
-}
-
 var _ = command("xadd", -5, Write|DenyOOM|Fast|CatStream, cmdXadd, KeyAt(1, KeyRW|KeyUpdate)).
 	multiplies(trimsReferences)
 
@@ -197,7 +140,7 @@ func cmdXadd(c *Call) {
 	if c.e.feed.on {
 		c.sends("XADD", append([][]byte{key, id.Append(nil)}, pairs...)...)
 	}
-	if trimStream(c, key, s, &o.trim) > 0 {
+	if trimStream(c, s, &o.trim) > 0 {
 		c.trimmed(key, s, &o.trim)
 	}
 }
@@ -241,24 +184,23 @@ func (c *Call) streamID(id value.StreamID) {
 	c.Bulk(id.Append(c.scratch()))
 }
 
-// entry replies with an entry of the stream at a key: its ID, and its fields with their values. It counts its steps as
-// didIn does.
-func (c *Call) entry(key []byte, e value.StreamEntry) {
+// entry replies with an entry: its ID, and its fields with their values.
+func (c *Call) entry(e value.StreamEntry) {
 	c.Array(2)
-	c.entryParts(key, e)
+	c.entryParts(e)
 }
 
-func (c *Call) entryParts(key []byte, e value.StreamEntry) {
+func (c *Call) entryParts(e value.StreamEntry) {
 	c.streamID(e.ID)
 	c.Array(2 * e.Fields())
 	e.Each(func(field, val value.Element) {
 		c.element(field)
 		c.element(val)
-		didIn(c, key, stepsFor(len(field.Str)+len(val.Str)))
+		didServing(c, 1)
 	})
 }
 
-// entries replies with up to limit entries between two IDs, for a read; 0 is no limit.
+// entries replies with up to limit entries between two IDs; 0 is no limit.
 func (c *Call) entries(s *value.Stream, from, to value.StreamID, limit int64, reverse bool) {
 	if limit <= 0 {
 		limit = math.MaxInt
@@ -273,7 +215,7 @@ func (c *Call) entries(s *value.Stream, from, to value.StreamID, limit int64, re
 		each = s.Descend
 	}
 	each(from, to, func(e value.StreamEntry) bool {
-		c.entry(nil, e)
+		c.entry(e)
 		left--
 		return left > 0
 	})
@@ -363,12 +305,7 @@ func cmdXdel(c *Call) {
 	}
 	n := int64(0)
 	for _, id := range ids {
-		if steps := s.StepsToFind(id); n == 0 {
-			c.did(steps)
-		} else {
-			didIn(c, key, steps)
-		}
-		if _, found := s.Find(id); !found {
+		if _, found := findEntry(c, s, id); !found {
 			continue
 		}
 		if n == 0 {
@@ -398,7 +335,7 @@ func cmdXtrim(c *Call) {
 	n := int64(0)
 	if s != nil && o.trim.Applies(s) {
 		s = c.editStream(key)
-		if n = trimStream(c, key, s, &o.trim); n > 0 {
+		if n = trimStream(c, s, &o.trim); n > 0 {
 			c.trimmed(key, s, &o.trim)
 		}
 	}

@@ -54,16 +54,14 @@ func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (r
 }
 
 // claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
-// first. Those that are no longer in the stream stay pending. It counts its steps by did.
-func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64, did func(steps int),
-) (list []value.PendingEntry) {
-	g.OrderByAge(did)
+// first. Those that are no longer in the stream stay pending.
+func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64) (list []value.PendingEntry) {
+	g.OrderByAge(c.did)
 	g.EachOldest(func(p value.PendingEntry) bool {
 		if claimAtMs(p, idleMs) > c.nowMs || int64(len(list)) == limit {
 			return false
 		}
-		did(s.StepsToFind(p.ID))
-		if _, exists := s.Find(p.ID); exists {
+		if _, exists := findEntry(c, s, p.ID); exists {
 			list = append(list, p)
 		}
 		return true
@@ -73,17 +71,17 @@ func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, l
 
 // claim replies with a pending entry and delivers it to another consumer.
 func (c *Call) claim(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
-	e, _ := findEntry(c, key, s, p.ID)
-	c.entryWithHistory(key, e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
+	e, _ := findEntry(c, s, p.ID)
+	c.entryWithHistory(e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
 	p.DeliveredMs = c.nowMs
 	c.countDelivery(&p)
 	c.deliver(key, s, g, u, p)
 }
 
 // entryWithHistory replies with an entry, the milliseconds since it was delivered, and how often it was.
-func (c *Call) entryWithHistory(key []byte, e value.StreamEntry, idleMs, deliveries int64) {
+func (c *Call) entryWithHistory(e value.StreamEntry, idleMs, deliveries int64) {
 	c.Array(4)
-	c.entryParts(key, e)
+	c.entryParts(e)
 	c.Int(idleMs)
 	c.Int(deliveries)
 }
@@ -179,13 +177,13 @@ func cmdXnack(c *Call) {
 	}
 	s = c.editStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
-	g.OrderByAge(func(steps int) { didIn(c, key, steps) })
+	g.OrderByAge(c.did)
 	n := int64(0)
 	for _, id := range o.ids {
-		didIn(c, key, 4)
+		c.did(4)
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
 		if !had {
-			_, exists := findEntry(c, key, s, id)
+			_, exists := findEntry(c, s, id)
 			if !exists || !o.force {
 				continue
 			}

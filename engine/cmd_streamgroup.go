@@ -207,7 +207,7 @@ func cmdXgroupDelconsumer(c *Call) {
 	for u.Pending.Len() > changeMax { // one by one, so that the entry can be suspended
 		id, _ := u.Pending.Min()
 		s.Acknowledge(g, id)
-		didIn(c, c.Args[2], 2)
+		c.did(2)
 	}
 	s.DropConsumer(g, u)
 	c.Int(int64(pending))
@@ -236,7 +236,7 @@ func cmdXack(c *Call) {
 		if s.Acknowledge(g, id) {
 			n++
 		}
-		didIn(c, c.Args[1], 2)
+		c.did(2)
 	}
 	c.Int(n)
 	if n > 0 {

@@ -108,7 +108,7 @@ func (c *Call) infoID(name string, id value.StreamID) {
 // infoEntry replies with an entry, or nil if there is none.
 func (c *Call) infoEntry(s *value.Stream, id value.StreamID) {
 	if e, found := s.Find(id); found {
-		c.entry(nil, e)
+		c.entry(e)
 	} else {
 		c.Null()
 	}

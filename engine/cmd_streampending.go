@@ -256,7 +256,7 @@ func cmdXclaim(c *Call) {
 	var claimed []value.StreamID
 	for _, id := range ids {
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
-		if _, exists := findEntry(c, key, s, id); !exists {
+		if _, exists := findEntry(c, s, id); !exists {
 			forgetPending(c, key, s, g, id)
 			continue
 		}
@@ -295,11 +295,11 @@ func (c *Call) claimed(s *value.Stream, ids []value.StreamID, justID bool) {
 	for _, id := range ids {
 		if justID {
 			c.streamID(id)
-			didIn(c, c.Args[1], 1)
+			c.did(1)
 			continue
 		}
-		e, _ := findEntry(c, c.Args[1], s, id)
-		c.entry(c.Args[1], e)
+		e, _ := findEntry(c, s, id)
+		c.entry(e)
 	}
 }
 
@@ -354,7 +354,7 @@ func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID
 	u := c.lookupConsumer(s, g, c.Args[3], c.Args[1])
 	var claimed, gone []value.StreamID
 	for _, p := range list {
-		if _, exists := findEntry(c, c.Args[1], s, p.ID); !exists {
+		if _, exists := findEntry(c, s, p.ID); !exists {
 			forgetPending(c, c.Args[1], s, g, p.ID)
 			gone = append(gone, p.ID)
 			continue
@@ -373,7 +373,7 @@ func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID
 	c.Array(len(gone))
 	for _, id := range gone {
 		c.streamID(id)
-		didIn(c, c.Args[1], 1)
+		c.did(1)
 	}
 	c.signalPending(c.Args[1])
 }

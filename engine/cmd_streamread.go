@@ -163,14 +163,15 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 	return list, true
 }
 
-// isServedOnce reports whether a blocked call that names its stream several times has enough sources. No verdict can end
-// a call that is being served, so from level 5 on it reads a long stream only once.
+// isServedOnce reports whether a blocked call that names its stream several times has enough sources. No verdict can
+// end a call that is being served, so from level 5 on it reads a long stream only once.
 func isServedOnce(c *Call, list []xreadSource) bool {
 	if len(list) == 0 || list[0].s == nil || c.e.entry.level < 5 {
 		return false
 	}
 	src := &list[len(list)-1]
-	return cost(len(list), src.s.Bytes()) > ShortRead*bytesPerStep && (src.after == fromNew || src.after.Before(src.last))
+	hasEntries := src.after == fromNew || src.after.Before(src.last)
+	return hasEntries && cost(len(list), src.s.Bytes()) > ShortRead*bytesPerStep
 }
 
 // xreadID reads the ID after which a stream is read.
@@ -312,61 +313,12 @@ func cmdXreadgroup(c *Call) {
 	}
 }
 
-// findReady sets ready and againMs of the sources of XREADGROUP, and returns how many are ready.
-func (o *xreadOptions) findReady(c *Call, list []xreadSource) (ready int) {
-	streams := map[*value.Stream]groupSupply{}
-	for i := range list {
-		src := &list[i]
-		if src.ready = src.after != fromNew; !src.ready {
-			c.did(o.nameSteps())
-			supply := streams[src.s]
-			supply.take(c, o, src)
-			streams[src.s] = supply
-		}
-		if src.ready {
-			ready++
-		}
-	}
-	return ready
-}
-
-// groupSupply is what a group has to deliver of one stream, which XREADGROUP may name several times.
-type groupSupply struct {
-	readers int64 // sources so far that read new entries
-	fresh   int64 // the number of new entries; it is counted for the second reader
-
-	claimsKnown, claims bool
-	againMs             int64
-}
-
-// take sets ready and againMs of a source, which reads after the sources before it.
-func (u *groupSupply) take(c *Call, o *xreadOptions, src *xreadSource) {
-	s, g := src.s, src.s.Group(o.group)
-	if from, ok := g.Last.Next(); ok && u.readers == 1 && o.count > 0 {
-		u.fresh = int64(s.Count(from, value.StreamIDMax, s.Length))
-		c.did(int(u.fresh) / 16)
-	}
-	if u.readers == 0 {
-		src.ready = g.Last.Before(src.last)
-	} else {
-		src.ready = u.fresh > u.readers*min(o.count, math.MaxInt32)
-	}
-	if u.readers++; src.ready || !o.claim {
-		return
-	}
-	if !u.claimsKnown {
-		u.claims, u.againMs = c.claimable(s, g, o.idleMs)
-	}
-	src.ready, src.againMs, u.claimsKnown = u.claims, u.againMs, true
-}
-
 // xreadgroup reads one stream for a consumer, which it creates if necessary.
 func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	s := c.editStream(src.key)
 	g := s.MutableGroup(s.Group(o.group))
 	u := c.lookupConsumer(s, g, o.consumer, src.key)
-	did := func(steps int) { didIn(c, src.key, steps) }
-	if did(o.nameSteps()); !src.ready {
+	if c.did(o.nameSteps()); !src.ready {
 		return
 	}
 	c.xreadKey(src.key)
@@ -382,7 +334,7 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	}
 	var claimed []value.PendingEntry
 	if o.claim {
-		claimed = c.claimableEntries(s, g, o.idleMs, limit, did)
+		claimed = c.claimableEntries(s, g, o.idleMs, limit)
 		limit -= int64(len(claimed))
 	}
 	left := s.Count(from, value.StreamIDMax, int(limit))
@@ -406,9 +358,9 @@ func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value
 			s.Advance(g, e.ID)
 		}
 		if o.claim {
-			c.entryWithHistory(key, e, 0, 0)
+			c.entryWithHistory(e, 0, 0)
 		} else {
-			c.entry(key, e)
+			c.entry(e)
 		}
 		if !o.noAck {
 			c.deliver(key, s, g, u, value.PendingEntry{ID: e.ID, DeliveredMs: c.nowMs, Deliveries: 1})
@@ -425,20 +377,20 @@ func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGr
 	if from, ok := src.after.Next(); ok {
 		u.Pending.Ascend(from, func(id value.StreamID) bool {
 			ids = append(ids, id)
-			didIn(c, src.key, 1)
+			didServing(c, 1)
 			return src.count == 0 || int64(len(ids)) < src.count
 		})
 	}
 	c.Array(len(ids))
 	for _, id := range ids {
-		e, found := findEntry(c, src.key, s, id)
+		e, found := findEntry(c, s, id)
 		if !found {
 			c.Array(2)
 			c.streamID(id)
 			c.NullArray()
 			continue
 		}
-		c.entry(src.key, e)
+		c.entry(e)
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
 		p.DeliveredMs = c.nowMs
 		c.countDelivery(&p)
@@ -463,62 +415,5 @@ func (c *Call) lookupConsumer(s *value.Stream, g *value.StreamGroup, name, key [
 func (c *Call) deliver(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
 	s.Deliver(g, u, p)
 	c.sendsDelivery(key, g, u, p)
-	didIn(c, key, 4*stepsFor(len(u.Name)))
-}
-
-// readyXread and readyXreadgroup report whether a blocked call can reply: there
-// is an entry for it, or, for XREADGROUP, its stream or group is gone.
-
-func readyXread(c *Call, key []byte, rec record, found bool) (ready bool, againMs int64) {
-	if !found || value.TypeOf(rec) != value.TypeStream {
-		return false, 0
-	}
-	s := rec.Object().(*value.Stream)
-	at, last := waitingStreams(c.Args).at, s.LastID()
-	n := (len(c.Args) - at) / 2
-	for i := at; i < at+n; i++ {
-		if string(c.Args[i]) == string(key) {
-			if after, ok := value.ParseStreamID(c.Args[i+n], 0); ok && (after.Before(last) || c.isTrimmed(key, s, after)) {
-				return true, 0
-			}
-		}
-	}
-	return false, 0
-}
-
-func readyXreadgroup(c *Call, key []byte, rec record, found bool) (ready bool, againMs int64) {
-	if !found || value.TypeOf(rec) != value.TypeStream {
-		return true, 0
-	}
-	s := rec.Object().(*value.Stream)
-	o := waitingStreams(c.Args)
-	g := s.Group(o.group)
-	if g == nil || s.HasNew(g.Last) || c.isTrimmed(key, s, g.Last) {
-		return true, 0
-	}
-	if o.claim {
-		return c.claimable(s, g, o.idleMs)
-	}
-	return false, 0
-}
-
-// waitingStreams reads what readyXread and readyXreadgroup need of the arguments of a blocked
-// call. These are known to be valid.
-func waitingStreams(args [][]byte) (o xreadOptions) {
-	for i := 1; ; i++ {
-		switch {
-		case EqualFold(args[i], "streams"):
-			o.at = i + 1
-			return o
-		case EqualFold(args[i], "group"):
-			o.group = args[i+1]
-			i += 2
-		case EqualFold(args[i], "claim"):
-			o.claim = true
-			o.idleMs, _ = value.ParseInt(args[i+1])
-			i++
-		case !EqualFold(args[i], "noack"):
-			i++ // all other options have one value
-		}
-	}
+	didServing(c, 4*stepsFor(len(u.Name)))
 }

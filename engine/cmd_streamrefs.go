@@ -113,7 +113,7 @@ func (c *Call) removeEntries(i int, remove func(s *value.Stream, id value.Stream
 			c.did(1)
 			continue
 		}
-		didIn(c, key, s.StepsToFind(id)+groups)
+		c.did(s.StepsToFind(id) + groups)
 		length = max(length, s.Length)
 		c.Int(remove(s, id, refs))
 	}

@@ -5,12 +5,12 @@ import "github.com/laurocaetano/foxtail/engine/value"
 // Trimming a stream for XTRIM and XADD, in pieces between which the entry can be suspended.
 
 // trimStream removes the oldest entries of a stream from editStream, and returns how many.
-func trimStream(c *Call, key []byte, s *value.Stream, t *value.StreamTrim) (removed int64) {
+func trimStream(c *Call, s *value.Stream, t *value.StreamTrim) (removed int64) {
 	if !t.Applies(s) {
 		return 0
 	}
 	if t.Refs != value.KeepRefs {
-		return trimReferenced(c, key, s, t)
+		return trimReferenced(c, s, t)
 	}
 	const pieceMax = 4 * changeMax
 	limit := t.Limit
@@ -21,7 +21,7 @@ func trimStream(c *Call, key []byte, s *value.Stream, t *value.StreamTrim) (remo
 			break
 		}
 		removed += n
-		didIn(c, key, changeMax)
+		c.did(changeMax)
 	}
 	t.Limit = max(limit-removed, 0)
 	return removed + s.Trim(t)
@@ -32,7 +32,8 @@ func trimStream(c *Call, key []byte, s *value.Stream, t *value.StreamTrim) (remo
 func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id value.StreamID, goes bool) bool) {
 	n := int64(0)
 	s.Ascend(value.StreamID{}, value.StreamIDMax, func(e value.StreamEntry) bool {
-		if t.ByLength && int64(length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) || t.Limit != 0 && n == t.Limit {
+		if t.ByLength && int64(length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) ||
+			t.Limit != 0 && n == t.Limit {
 			return false
 		}
 		goes := t.Refs != value.NoRefs || !s.IsReferenced(e.ID)
@@ -43,16 +44,16 @@ func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id val
 	})
 }
 
-func trimReferenced(c *Call, key []byte, s *value.Stream, t *value.StreamTrim) int64 {
+func trimReferenced(c *Call, s *value.Stream, t *value.StreamTrim) int64 {
 	var ids []value.StreamID
 	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
-		if didIn(c, key, 1+s.Groups.Len()); goes {
+		if c.did(1 + s.Groups.Len()); goes {
 			ids = append(ids, id)
 		}
 		return true
 	})
 	for _, id := range ids {
-		didIn(c, key, s.StepsToFind(id)+s.Groups.Len())
+		c.did(s.StepsToFind(id) + s.Groups.Len())
 		s.RemoveReferenced(id, t.Refs)
 	}
 	return int64(len(ids))
@@ -79,4 +80,61 @@ func trimsReferences(c *Call) bool {
 		}
 	}
 	return false
+}
+
+// parseTrim reads MAXLEN or MINID at argument i, and returns the argument after
+// it.
+func (c *Call) parseTrim(o *xaddOptions, i int) (int, bool) {
+	t := &o.trim
+	if t.ByLength || t.ByID {
+		c.Err(errTrimBoth)
+		return 0, false
+	}
+	byLength := c.ArgIs(i, "maxlen")
+	i++
+	if b := c.Args[i]; i+1 < len(c.Args) && len(b) == 1 && (b[0] == '~' || b[0] == '=') {
+		t.Approx = b[0] == '~'
+		i++
+	}
+	var ok bool
+	if byLength {
+		t.ByLength = true
+		if t.MaxLen, ok = c.ArgInt(i); ok && t.MaxLen < 0 {
+			c.Err("ERR The MAXLEN argument must be >= 0.")
+			ok = false
+		}
+	} else {
+		t.ByID = true
+		t.MinID, ok = c.argStreamID(i, 0)
+	}
+	return i, ok
+}
+
+// Approximate trimming removes at most this many entries at once if there is no
+// LIMIT: a hundred nodes, within bounds.
+const (
+	trimNodesMax     = 100
+	trimLimitDefault = 10_000
+	trimLimitMax     = 1_000_000
+)
+
+func (c *Call) checkTrim(o *xaddOptions) bool {
+	t := &o.trim
+	switch {
+	case t.Limit != 0 && !t.ByLength && !t.ByID:
+		c.Err(errTrimLimitAlone)
+		return false
+	case o.limited && !t.Approx && c.e.source.obeys: // the server has put the result in the place of ~
+		t.Limit = 0
+	case o.limited && !t.Approx:
+		c.Err(errTrimLimitExact)
+		return false
+	case !o.limited && t.Approx:
+		t.Limit = int64(trimNodesMax * c.e.opt.Encoding.StreamNodeMaxEntries)
+		if t.Limit <= 0 {
+			t.Limit = trimLimitDefault
+		}
+		t.Limit = min(t.Limit, trimLimitMax)
+	}
+	return true
 }

@@ -8,9 +8,9 @@ import (
 
 // Prices of commands on streams. See cmd_work.go.
 
-// findEntry is Stream.Find, which counts its steps as didIn does.
-func findEntry(c *Call, key []byte, s *value.Stream, id value.StreamID) (value.StreamEntry, bool) {
-	didIn(c, key, s.StepsToFind(id))
+// findEntry is Stream.Find, which counts its steps.
+func findEntry(c *Call, s *value.Stream, id value.StreamID) (value.StreamEntry, bool) {
+	didServing(c, s.StepsToFind(id))
 	return s.Find(id)
 }
 
@@ -43,8 +43,8 @@ func entriesPrice(c *Call, s *value.Stream, from, to value.StreamID, limit int64
 // findSteps is about the work of finding an entry among those of a full node.
 const findSteps = 64
 
-// affordsRead prices the reply of XREAD or XREADGROUP, and the pending entries and consumers that it adds. If it returns
-// false, the handler must return.
+// affordsRead prices the reply of XREAD or XREADGROUP, and the pending entries and consumers that it adds. If it
+// returns false, the handler must return.
 func affordsRead(c *Call, o *xreadOptions, list []xreadSource) bool {
 	limit := int64(math.MaxInt32)
 	for _, most := range [...]int64{o.count, o.maxCount, o.maxSize} {
@@ -69,7 +69,26 @@ func affordsRead(c *Call, o *xreadOptions, list []xreadSource) bool {
 			return false
 		}
 	}
+	if c.serving != nil && bytes >= growthMin {
+		o.deliverWhatFits(c, list)
+	}
 	return (len(list) == 1 || mayRepeat(c, work.total)) && c.fits(bytes)
+}
+
+// deliverWhatFits lowers the COUNT of a blocked XREADGROUP, which is never refused, to the pending entries that fit
+// below the ceiling of memory, but at least one. Otherwise one write could make each waiting group add all entries of a
+// stream.
+func (o *xreadOptions) deliverWhatFits(c *Call, list []xreadSource) {
+	if c.e.entry.limit.Bytes == 0 {
+		return
+	}
+	room := c.e.entry.limit.Ceiling() - c.e.data.memoryUsed() // counting the indexes could suspend the entry
+	if most := int64(max(1, room/value.PendingBytes/len(list))); o.count == 0 || o.count > most {
+		o.count = most
+		for i := range list {
+			list[i].count = most
+		}
+	}
 }
 
 // sourcePrice returns the price of reading up to limit entries of a stream, and how many of these a group delivers for
@@ -97,8 +116,8 @@ func sourcePrice(c *Call, o *xreadOptions, src *xreadSource, limit int64) (price
 	return price, 0
 }
 
-// groupsPrice returns the price of describing all groups of a stream, with up to limit pending entries of each group and
-// of each consumer.
+// groupsPrice returns the price of describing all groups of a stream, with up to limit pending entries of each group
+// and of each consumer.
 func groupsPrice(c *Call, s *value.Stream, limit int) (price int) {
 	s.Groups.Scan(func(x value.StreamGroupItem) bool {
 		c.did(1)

@@ -9,7 +9,7 @@ import (
 // Helpers with which handlers use the meter (meter.go) and the account of memory (memory.go). TestAmplification checks
 // every row of the command table against these rules:
 //
-//   - Each loop over arguments or elements counts its steps, by Call.did, or by didIn while it changes a key in place.
+//   - Each loop over arguments or elements counts its steps, by Call.did or didServing.
 //   - Work that is not bounded by the size of the request has a price: by affords if the handler can compute the price
 //     in advance, and else by a tally.
 //   - A write that can take more memory than its arguments is priced by Call.fits, or by a resultSize.
@@ -20,35 +20,11 @@ func stepsFor(bytes int) int { return 1 + bytes/bytesPerStep }
 // largeElement is the size from which a single element counts steps of its own in a reply.
 const largeElement = 4 << 10
 
-// didIn is Call.did for a loop that changes the object of a key in place, between two elements.
-// REQUIRES: the command only reads, or the key is absent, or the handler has called an edit method for the key.
-func didIn(c *Call, key []byte, steps int) {
-	p := &c.e.pauses
-	if c.did(steps); c.serving != nil {
-		if _, isHeld := c.Reply.(*servedReply); isHeld {
-			p.ifDue(false)
-		}
-	}
-	if p.work == 0 && c.applying && c.cmd.Flags&Write != 0 {
-		recount(c, key)
-	}
-}
-
-// recount makes the keyspace count the bytes of a changed object again. The node may have asked for its memory while
-// the entry was suspended, and the keyspace would not notice the changes after that.
-func recount(c *Call, key []byte) {
-	if space := c.e.data.dbs[c.db].space; space != nil {
-		space.Mutate(key, c.e.entry.index)
-	}
-}
-
-// recountKeys is recount for all keys of a long write, whose reply may have waited for the verdict at any point.
-func recountKeys(c *Call) {
-	keys, _ := c.cmd.KeysOf(c.Args, nil)
-	for _, key := range keys {
-		if rec, found := c.peek(key); found && rec.Version() == c.e.entry.index {
-			recount(c, key)
-		}
+// didServing is Call.did for the loops that a blocked call runs, too, when it is served. The entry can be suspended
+// then only if the reply is held back.
+func didServing(c *Call, steps int) {
+	if c.did(steps); c.serving != nil && pausesOf(c) != nil {
+		c.e.pauses.ifDue(false)
 	}
 }
 
@@ -120,8 +96,8 @@ func (t *tally) add(steps int) bool {
 	return !t.stopped
 }
 
-// resultSize prices the memory of a result that a write builds aside, while the result grows. An estimate in advance would
-// refuse the intersection of two large sets even if it is empty.
+// resultSize prices the memory of a result that a write builds aside, while the result grows. An estimate in advance
+// would refuse the intersection of two large sets even if it is empty.
 type resultSize struct {
 	c              *Call // nil: nothing is priced, because the command only reads
 	bytes, checked int

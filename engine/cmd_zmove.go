@@ -84,7 +84,7 @@ func (c *Call) zmove(z zrange) (replied bool) {
 	members := make([]movedMember, 0, n)
 	z.walk(&src, from, n, func(m value.ZsetEntry) {
 		members = append(members, movedMember{m.Member.Append(nil), m.Score})
-		c.did(stepsFor(len(m.Member.Str)))
+		didServing(c, stepsFor(len(m.Member.Str)))
 	})
 	event := "zrem"
 	if z.reverse {
@@ -161,7 +161,7 @@ func (c *Call) moveMembers(members []movedMember, event string) {
 			c.Array(2)
 			c.Bulk(m.name)
 			c.Double(m.score)
-			didIn(c, from, 2*stepsFor(len(m.name)))
+			didServing(c, 2*stepsFor(len(m.name)))
 		}
 		c.save(from, s.Stored())
 		added = c.setScores(to, some) || added
@@ -184,7 +184,7 @@ func (c *Call) setScores(key []byte, members []movedMember) (changed bool) {
 			s, changed = c.editZset(key, rec, found), true
 		}
 		s.Set(m.name, m.score)
-		didIn(c, key, 2*stepsFor(len(m.name)))
+		didServing(c, 2*stepsFor(len(m.name)))
 	}
 	if changed {
 		c.save(key, s.Stored())

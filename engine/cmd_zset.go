@@ -86,11 +86,7 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 	added, updated := int64(0), int64(0)
 	for i, score := range scores {
 		member := pairs[2*i+1]
-		if steps := 2 * stepsFor(len(member)); editing {
-			didIn(c, key, steps)
-		} else {
-			c.did(steps)
-		}
+		c.did(2 * stepsFor(len(member)))
 		old, has := s.Score(member)
 		score, change, ok := o.newScore(score, old, has)
 		if !ok {
@@ -182,7 +178,7 @@ func cmdZrem(c *Call) {
 		if s.Delete(m) {
 			n++
 		}
-		didIn(c, key, 2*stepsFor(len(m)))
+		c.did(2 * stepsFor(len(m)))
 	}
 	c.Notify(NotifyZset, "zrem", key)
 	c.save(key, s.Stored())
@@ -342,7 +338,7 @@ func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested boo
 			s.DeleteRange(0, popped)
 		}
 		c.save(key, s.Stored())
-		didIn(c, key, steps)
+		didServing(c, steps)
 		if n -= popped; n > 0 {
 			rec, _ = c.find(key)
 		}

@@ -51,13 +51,13 @@ func (f *feed) payloadOf(rec record, p *pauses) []byte {
 	for m, t := range moduleTypes {
 		f.needs[m] = f.needs[m] || value.TypeOf(rec) == t
 	}
-	s, isVectorSet := rec.Object().(*value.VectorSet)
-	if !isVectorSet {
-		return value.AppendRDB(nil, rec)
-	}
 	var work value.RDBWork
 	if p != nil {
 		work = p.did
+	}
+	s, isVectorSet := rec.Object().(*value.VectorSet)
+	if !isVectorSet {
+		return value.RDBMeter{Work: work}.Append(nil, rec)
 	}
 	return value.AppendRDBVectorSet(nil, s, !f.brief, work) // no Redis gets what a brief feed has
 }

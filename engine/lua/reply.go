@@ -249,7 +249,8 @@ func (a *Answer) Pay(steps int) bool {
 	return !a.vm.spent()
 }
 
-// SpendBudget makes the script long at once, in the middle of a command. REQUIRES: the script is unbounded, and not long.
+// SpendBudget makes the script long at once, in the middle of a command. REQUIRES: the script is unbounded, and not
+// long.
 func (a *Answer) SpendBudget() {
 	a.vm.bytes = max(a.vm.bytes, 0) // an error cannot be thrown in the middle of a command
 	a.vm.goBeyond()

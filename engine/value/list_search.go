@@ -61,6 +61,12 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 	}
 	l.dropEmptyBlocks()
 	l.joinSmallBlocks()
+	for i := 1; i < len(l.blocks())-1; i++ {
+		b := l.blocks()[i]
+		if l.fit(i, 0); l.blocks()[i] != b {
+			did(b.steps())
+		}
+	}
 	l.Shrink()
 	return removed
 }

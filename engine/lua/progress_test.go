@@ -1,0 +1,42 @@
+package lua
+
+import (
+	"strings"
+	"testing"
+)
+
+// pausingHost counts the turns that it gets.
+type pausingHost struct {
+	plainHost
+	pauses *int
+}
+
+func (h pausingHost) Pause() string {
+	*h.pauses++
+	return ""
+}
+
+// Work that had no price counts against the budget from level 5 on. At older levels it only yields.
+func TestSurcharges(t *testing.T) {
+	const long = "local s = ('a'):rep(20000) "
+	for _, src := range []string{
+		long + "local t, u = {[s] = 1}, s:sub(2) .. 'a' for i = 1, 3000 do local _ = t[u] end",
+		long + "local p = '[' .. s .. ']' for i = 1, 200 do (''):match(p) end",
+		long + "for i = 1, 200 do (''):find(s) end",
+		long + "s = '\"' .. s for i = 1, 200 do pcall(cjson.decode, s) end",
+		"local t, all = {}, {} for i = 1, 400 do t[i], all[i] = i, t end return all",
+	} {
+		p, err := Compile("user_script", src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for level, exceeds := range map[int]bool{4: false, 5: true} {
+			var out textReply
+			host := pausingHost{plainHost{steps: 100_000}, new(int)}
+			NewAt(level).Run(p, Run{Name: "sha"}, host, &out)
+			if strings.Contains(out.String(), string(abortSteps)) != exceeds || *host.pauses < 3 {
+				t.Errorf("%s at level %d: %.80q after %d pauses", src, level, out.String(), *host.pauses)
+			}
+		}
+	}
+}
