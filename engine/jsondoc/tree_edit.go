@@ -68,7 +68,7 @@ func (t *tree) editBelow(n *node, s step, how change, v Value) {
 	} else if leaves := t.editLeaf(kid, s, how, v); leaves != nil {
 		n.kids = slices.Replace(n.kids, i, i+1, leaves...)
 		n.recount()
-		n.joinLeaves()
+		n.joinSmall()
 		return
 	}
 	n.count, n.size = n.count+kid.count, n.size+kid.size
@@ -77,8 +77,8 @@ func (t *tree) editBelow(n *node, s step, how change, v Value) {
 		n.kids = slices.Delete(n.kids, i, i+1)
 	case len(kid.kids) > kidsMax:
 		n.kids = slices.Insert(n.kids, i+1, kid.split())
-	case kid.kids == nil && kid.size < runMax()/4:
-		n.joinLeaves()
+	case kid.kids == nil && kid.size < runMax()/4, kid.kids != nil && len(kid.kids) <= kidsMax/4:
+		n.joinSmall()
 	}
 }
 
@@ -154,15 +154,28 @@ func (t *tree) splitLeaf(leaf *node, at, end int, e entry) []*node {
 	return b.leaves
 }
 
-// joinLeaves makes one of neighbours that are small, so that the nodes take little memory beside their entries.
-func (n *node) joinLeaves() {
+// joinSmall makes one of neighbours that are small, so that the nodes take little memory beside their entries.
+func (n *node) joinSmall() {
 	for i := len(n.kids) - 1; i > 0; i-- {
 		a, b := n.kids[i-1], n.kids[i]
 		if a.kids == nil && a.size+b.size <= runMax()/2 {
 			n.kids[i-1] = &node{count: a.count + b.count, size: a.size + b.size, run: slices.Concat(a.run, b.run)}
 			n.kids = slices.Delete(n.kids, i, i+1)
+		} else if a.kids != nil && len(a.kids)+len(b.kids) <= kidsMax/2 {
+			n.kids[i-1] = joinInner(a, b)
+			n.kids = slices.Delete(n.kids, i, i+1)
 		}
 	}
+}
+
+// joinInner returns a node with the children of two neighbours. It changes neither.
+func joinInner(a, b *node) *node {
+	n := &node{count: a.count + b.count, size: a.size + b.size, kids: slices.Concat(a.kids, b.kids), run: a.run}
+	if first := b.kids[0]; first.kids != nil { // a first child may have got names below its own bound
+		n.kids[len(a.kids)] = &node{count: first.count, size: first.size, kids: first.kids, run: b.run}
+	}
+	n.joinSmall()
+	return n
 }
 
 // cut removes the elements from one index up to another below a node that its caller owns.
@@ -188,5 +201,5 @@ func (n *node) cut(from, to int) {
 	clear(n.kids[len(left):])
 	n.kids = left
 	n.recount()
-	n.joinLeaves()
+	n.joinSmall()
 }
