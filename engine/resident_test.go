@@ -115,12 +115,13 @@ func TestHeapFollowsAccountedMemory(t *testing.T) {
 			n := newSearchNode(t)
 			before := liveHeap()
 			s.each(n, s.add, func(int) bool { return true })
-			peakHeap, peak := liveHeap()-before, n.e.MemoryUsed()
+			peakHeap, peak, peakKeys := liveHeap()-before, n.e.MemoryUsed(), n.e.data.lenOf(0)
 			s.each(n, s.remove, func(item int) bool { return item%s.kept != 0 })
 			heap, accounted := liveHeap()-before, n.e.MemoryUsed()
 			t.Logf("full: heap %d kB, accounted %d kB (%.2f); then %d kB and %d kB (%.2f)", peakHeap>>10, peak>>10,
 				float64(peakHeap)/float64(peak), heap>>10, accounted>>10, float64(heap)/float64(accounted))
-			if int64(heap) > int64(accounted)*3/2+1<<20 {
+			// A keyspace keeps its table of deletions, and 12 bytes of side table for each object that it has had at once.
+			if heap > accounted+accounted/2+1<<20+12*(peakKeys-n.e.data.lenOf(0)) {
 				t.Errorf("the heap has %d bytes, of which %d are accounted for", heap, accounted)
 			}
 		})

@@ -45,6 +45,39 @@ func (x *vectorIndex) set(now epoch, doc uint32, numbers []float64) {
 	if x.store.Len() == 0 && x.store.Slots() > 0 {
 		x.store = vectors.NewStore(x.store.Options()) // searches take time for cleared slots
 	}
+	x.compact(now)
+}
+
+// compact moves vectors from the highest slots into free ones while more than a fifth of all slots is free. The signs
+// and owners of neighbouring slots share memory, which a free slot would not return. No result depends on slots.
+func (x *vectorIndex) compact(now epoch) {
+	used := uint32(x.store.Len())
+	for limit := used + used/4 + 64; x.slots.end > limit; {
+		if x.slots.trim(); x.slots.end > limit {
+			x.moveBelow(now, x.owners.get(x.slots.end-1).doc, used)
+		}
+	}
+}
+
+// moveBelow gives those vectors of a document lower slots whose slots are not below end. Their order stays.
+func (x *vectorIndex) moveBelow(now epoch, doc, end uint32) {
+	for previous, at := uint32(0), x.firsts.get(doc); at != 0; previous, at = at, x.owners.get(at-1).next {
+		from := at - 1
+		if x.work.Spend(1); from < end {
+			continue
+		}
+		x.work.Spend(4 + x.dim/32)
+		to := x.slots.take()
+		x.store.Move(from, to)
+		x.owners.set(now, to, x.owners.get(from))
+		x.owners.set(now, from, owner{})
+		x.slots.release(from)
+		if at = to + 1; previous == 0 {
+			x.firsts.set(now, doc, at)
+		} else {
+			x.owners.set(now, previous-1, owner{doc, at})
+		}
+	}
 }
 
 // add stores vectors up to the first that is outsized, and reports whether there is none.

@@ -205,6 +205,15 @@ func (s *Store) Clear(slot uint32) {
 	s.signs.clear(s, slot)
 }
 
+// Move moves the vector of a slot to a slot that is not set.
+func (s *Store) Move(from, to uint32) {
+	q := spareQueries.Get().(*Query)
+	defer spareQueries.Put(q)
+	s.PrepareSlot(q, from)
+	s.put(to, q)
+	s.Clear(from)
+}
+
 // hasWord reports whether any of the slots from 64*i on is set.
 func (s *Store) hasWord(i uint32) bool { return s.word(int(i), nil) != 0 }
 
