@@ -7,6 +7,7 @@ import (
 	"hash/crc64"
 	"math/bits"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -34,6 +35,22 @@ func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 		t.Errorf("%d searches were ended by %d verdicts: %.200s", killed, len(n.asked), got)
 	}
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
+}
+
+// Redis calls these commands fast, so they bypass the meter unless they are expensive.
+func TestFastVectorReadsCanBeEnded(t *testing.T) {
+	n := newJudged(t, 0, always(Kill))
+	for i := range 500 {
+		n.batch.Command(0, args(fmt.Sprintf("VADD v FP32 %s e%d", strings.Repeat("abcd", 4096), i)))
+	}
+	n.batch.Command(0, args("VSETATTR v e1 "+strings.Repeat("x", 1<<20)))
+	n.apply()
+	for _, line := range []string{"VEMB v e1", "VLINKS v e1", "VGETATTR v e1"} {
+		got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{line}, 14)...)) })
+		if killed := strings.Count(got, string(errKilled)); killed == 0 || killed == 14 {
+			t.Errorf("%s: %d of 14 commands were ended", line, killed)
+		}
+	}
 }
 
 // packedList returns a payload whose LZF string expands to a list of about so many elements, each of two bytes.

@@ -58,7 +58,9 @@ func cmdVgetattr(v *vectorCall) Error {
 	if s == nil {
 		return v.without(fault, Reply.Null)
 	}
-	v.replyAttributes(s, slot)
+	if affords(v.Call, len(s.Attributes(slot))/bytesPerStep) {
+		v.replyAttributes(s, slot)
+	}
 	return ""
 }
 
@@ -88,7 +90,7 @@ func cmdVemb(v *vectorCall) Error {
 		return v.without(fault, Reply.Null)
 	case len(v.Args) > 3:
 		v.replyRaw(s, slot)
-	case !v.tooSlow(s.Dim()):
+	case affords(v.Call, s.Dim()):
 		v.vector = s.Index().Store().Vector(v.vector[:0], slot)
 		v.Array(len(v.vector))
 		for _, x := range v.vector {
@@ -167,6 +169,13 @@ func cmdVrandmember(v *vectorCall) Error {
 		return v.without(fault, emptyArray)
 	} else if s == nil {
 		return v.without(fault, Reply.Null)
+	}
+	picks := min(o.count, repliesMax)
+	if !o.repeats {
+		picks = min(picks, int64(s.Len()))
+	}
+	if !affords(v.Call, cost(int(picks), s.NameBytes()/s.Len()/bytesPerStep)) {
+		return ""
 	}
 	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) {
 		s.RandomSome(r, n, func(name []byte) { f(value.Element{Str: name}, value.Element{}) })
@@ -249,7 +258,7 @@ func cmdVrange(v *vectorCall) Error {
 		if n--; n < 0 {
 			break
 		}
-		v.Bulk(s.Name(slot))
+		v.Call.element(value.Element{Str: s.Name(slot)})
 	}
 	return ""
 }

@@ -133,9 +133,9 @@ func (x *vectorSearch) match(s *value.VectorSet, e *filter.Expr) *vectors.Bitmap
 	return within
 }
 
-// linked is run for the elements to which a slot has links.
-func (x *vectorSearch) linked(c *Call, s *value.VectorSet, slot uint32) (found []vectors.Found, ok bool) {
-	for _, to := range s.Index().Links(slot, nil) {
+// linked is run for the elements to which links lead.
+func (x *vectorSearch) linked(c *Call, s *value.VectorSet, links []uint32) (found []vectors.Found, ok bool) {
+	for _, to := range links {
 		found = append(found, vectors.Found{Slot: to})
 	}
 	return s.Index().Store().Refine(&x.query, found, len(found), x.begin(c))
@@ -289,7 +289,7 @@ func (v *vectorCall) replyFound(s *value.VectorSet, found []vectors.Found, o *ve
 		v.Array(len(found))
 	}
 	for _, f := range found {
-		if v.Bulk(s.Name(f.Slot)); withPairs {
+		if v.Call.element(value.Element{Str: s.Name(f.Slot)}); withPairs {
 			v.Array(2)
 		}
 		if o.withScores {
@@ -314,17 +314,30 @@ func cmdVlinks(v *vectorCall) Error {
 	if s == nil {
 		return v.without(fault, Reply.Null)
 	}
+	links := s.Index().Links(slot, nil)
+	if v.applying && !affords(v.Call, linksPrice(s, len(links))) {
+		return ""
+	}
 	v.search.prepareSlot(s, slot)
-	found, ok := v.search.linked(v.Call, s, slot)
+	found, ok := v.search.linked(v.Call, s, links)
 	if m := s.Index().Options().M; ok && len(found) == 0 {
 		o.count = m + 1
 		found, ok = v.search.run(v.Call, s, &o)
 		found = slices.DeleteFunc(found, func(f vectors.Found) bool { return f.Slot == slot })
 		found = found[:min(len(found), m)]
 	}
-	if ok && !v.tooSlow(replySteps(s, found, &o)) {
+	if ok && affords(v.Call, replySteps(s, found, &o)) {
 		v.Array(1)
 		v.replyFound(s, found, &o)
 	}
 	return ""
+}
+
+// linksPrice returns the price of VLINKS for an element with so many links. Without any, the command searches.
+func linksPrice(s *value.VectorSet, links int) int {
+	x := s.Index()
+	if links > 0 {
+		return x.Store().ScanCost(links) / comparedPerStep
+	}
+	return x.Cost(x.Options().M+1, vectorSearchEffortDefault, false)/comparedPerStep + reserveFor(s, nil)
 }

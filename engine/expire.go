@@ -8,8 +8,7 @@ import (
 
 // expiry removes keys and fields that are past their deadline, and knows when the next one is.
 type expiry struct {
-	removals uint64 // how often it has; a script that is undone compares it
-	work     *value.Workspace
+	work *value.Workspace
 
 	entry   *currentEntry
 	data    *dataset
@@ -79,7 +78,6 @@ func (x *expiry) forgetSent(db int, key []byte, limit int) int {
 // if none is left. It returns how many it removed. REQUIRES: there is such a field.
 func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int) (n int) {
 	space := x.data.dbs[db].space
-	x.removals++
 	obj, _ := space.Mutate(key, x.entry.index)
 	watch := fieldWatch{ix: x.data.indexes, number: db, key: key}
 	send := func(name string) func([]byte) {
@@ -115,7 +113,6 @@ func (x *expiry) expired(db int, key []byte) {
 		x.blocked.signal(db, key)
 	}
 	x.stats.expired++
-	x.removals++
 	x.events.notify(db, NotifyExpired, "expired", key)
 }
 
