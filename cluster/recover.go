@@ -71,7 +71,7 @@ type Remains struct {
 func (r *Remains) IsOfShards() bool { return r.Shard != 0 || r.Meta }
 
 // ErrNothingToRecover is the error for a node that needs no other, or can reach enough of them.
-var ErrNothingToRecover = errors.New("nothing has lost its majority: this node works as it is")
+var ErrNothingToRecover = errors.New("no Raft group has lost quorum, so this node can start as it is")
 
 // OpenRemains opens the directory of a stopped node, and applies all entries of its log, in
 // memory only. Call Recover or Close next. Config.Announce does not matter.
@@ -138,7 +138,8 @@ func (s *survivor) remainsOfCluster(r Remains) (Remains, error) {
 	alone := s.truncation == nil
 	for _, g := range s.groups.all {
 		if g.applied == 0 {
-			return r, fmt.Errorf("group %d: %w: the others had not sent their data yet", g.id, ErrNotMember)
+			return r, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
+				ErrNotMember)
 		}
 		r.Uncertain = g.lastWritten() - min(g.commit, g.lastWritten())
 		if err := s.applyRest(g); err != nil {
@@ -287,7 +288,7 @@ func (s *survivor) complete() error {
 	}
 	for i, at := range metas {
 		if err := s.store.snaps.Prune(groups[i], at.GetIndex()); err != nil {
-			s.cfg.Log.Error("old snapshots stay", "group", groups[i], "err", err)
+			s.cfg.Log.Error("cannot delete old snapshots", "group", groups[i], "err", err)
 		}
 	}
 	return nil
@@ -328,7 +329,7 @@ func (s *survivor) goOnInMemory(done func(Remains, error)) {
 		if err != nil {
 			s.proc.fail(err) // it is neither the old member any more, nor the new one
 		} else {
-			s.cfg.Log.Warn("an operator lets what has lost its majority go on from this node",
+			s.cfg.Log.Warn("an operator is recovering the Raft groups that lost quorum from this node",
 				"cluster", s.id.ClusterID, "last", r.Last)
 		}
 		done(r, err)
@@ -340,7 +341,8 @@ func (s *survivor) mayRecover() error {
 	case s.id.Number == 0:
 		return ErrNotMember
 	case !s.cfg.InMemory:
-		return fmt.Errorf("%w: the data of this node are on disk: stop it, and run foxtail recover %s", ErrRefused,
+		return fmt.Errorf("%w: the data of this node is on disk: stop this node, and run foxtail recover %s",
+			ErrRefused,
 			s.cfg.Dir)
 	}
 	for _, g := range s.groups.all {
@@ -353,7 +355,7 @@ func (s *survivor) mayRecover() error {
 		switch {
 		case s.groups.hasShards() && g.incoming == nil && g.prepared == nil: // remainsOfShards looks at the rest
 		case g.applied == 0:
-			return fmt.Errorf("%w: this node had not got the data yet", ErrRefused)
+			return fmt.Errorf("%w: this node had not yet received the data", ErrRefused)
 		case g.isSoleMember():
 			return ErrNothingToRecover
 		case g.incoming != nil || g.prepared != nil:

@@ -40,7 +40,7 @@ func (rs *replicas) infos() (list []GroupInfo) {
 }
 
 // ErrSilent is Config.Ask's error for a node that is there and says nothing, as it wants a certificate.
-var ErrSilent = errors.New("the node does not say who it is")
+var ErrSilent = errors.New("the node does not identify itself")
 
 // askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done
 // before it returns.
@@ -164,7 +164,8 @@ func (s *survivor) mayRaise(r Remains, there []NodeInfo) error {
 			}
 		}
 		if len(left) > 0 {
-			return fmt.Errorf("%w: %s needs this version of the program first", ErrRefused, strings.Join(left, " and "))
+			return fmt.Errorf("%w: upgrade %s to this version of Foxtail first", ErrRefused, strings.Join(left,
+				" and "))
 		}
 		return nil
 	}
@@ -174,7 +175,8 @@ func (s *survivor) mayRaise(r Remains, there []NodeInfo) error {
 		}
 	}
 	if len(left) > 0 {
-		return fmt.Errorf("%w: the cluster still has members with an older program. Start this node, remove %s with RAFT SERVER REMOVE if they are lost for ever, and stop it again",
+		return fmt.Errorf("%w: the cluster still has members with an older version. Start this node, "+
+			"remove %s with RAFT SERVER REMOVE if they are permanently lost, and stop this node again",
 			ErrRefused, strings.Join(left, " and "))
 	}
 	return nil

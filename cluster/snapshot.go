@@ -164,7 +164,7 @@ func readStateStart(r io.Reader, path string) (unixMs int64, list []unfinished, 
 			return 0, nil, fmt.Errorf("%s: unfinished batches: %w", path, err)
 		}
 	default:
-		return 0, nil, fmt.Errorf("%s: version %d is not known to this version of the program", path, version)
+		return 0, nil, fmt.Errorf("%s: version %d requires a newer version of Foxtail", path, version)
 	}
 	return unixMs, list, nil
 }
@@ -398,7 +398,7 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	g.skipped()
 	g.confChanged()
 	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
-		g.n.cfg.Log.Error("old snapshots stay", "group", g.id, "err", err)
+		g.n.cfg.Log.Error("cannot delete old snapshots", "group", g.id, "err", err)
 	}
 	return nil
 }

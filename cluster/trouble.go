@@ -140,7 +140,7 @@ func (ts *troubles) ofPeer(p *peer) string {
 			return ""
 		}
 	}
-	return "it has no link to this node: it may not reach " + ts.cfg.Announce.Bus()
+	return "it has no peer connection to this node: check that it can reach " + ts.cfg.Announce.Bus()
 }
 
 // missingVoters says what keeps a group from electing a leader.
@@ -156,11 +156,12 @@ func (ts *troubles) missingVoters(g *group) string {
 	case len(voters) == 0:
 		return "this node has not heard of a leader since it joined"
 	case have <= len(voters)/2:
-		return fmt.Sprintf("%d of %d voters are there, and %d are needed; %s", have, len(voters), len(voters)/2+1, strings.Join(missing, "; "))
+		return fmt.Sprintf("%d of %d voters are reachable, and %d are needed; %s", have, len(voters), len(voters)/2+1,
+			strings.Join(missing, "; "))
 	case !g.isVoter():
-		return "this node has no vote, and waits for the others"
+		return "this node is a learner, and waits for the voters to elect a leader"
 	}
-	return "an election has not ended yet"
+	return "an election is in progress"
 }
 
 // noteFailure notes why a dialled link ends before the peer has taken it.

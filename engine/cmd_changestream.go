@@ -9,8 +9,9 @@ import (
 
 const (
 	errChangesSyntax Error = "ERR syntax error. Try FOXTAIL CHANGES stream MATCH pattern [MAXLEN n]"
-	errChangesCut    Error = "ERR database 0 is cut by slots, and has no stream of all its changes: use another database"
-	errChangesMany   Error = "ERR a database can have 16 streams of changes"
+	errChangesCut    Error = "ERR database 0 is partitioned by hash slot, and can't have a change stream: " +
+		"use another database"
+	errChangesMany   Error = "ERR a database is limited to 16 change streams"
 	errChangesLong   Error = "ERR the pattern is longer than 256 bytes"
 	errChangesMaxLen Error = "ERR MAXLEN must be positive"
 	errChangesFull   Error = "ERR The stream has exhausted the last possible ID, unable to add more items"
@@ -142,7 +143,7 @@ func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
 	text := "TRIMMED Changes after " + string(after.Append(nil)) + " are missing in the stream: "
 	switch {
 	case c.e.entry.level >= 3 && (s.Last.Before(after) || s.Length > 0 && !after.Before(s.First)):
-		text += "it has begun anew since then, as after a backup was restored. Copy again"
+		text += "the stream has restarted since then, for example after a backup was restored. Copy the keys again"
 	case s.Length > 0:
 		text += "the oldest entry left is " + string(s.First.Append(nil))
 	default:

@@ -340,5 +340,5 @@ var _ = ftCommand("ft.profile", -3, ReadOnly, notAnswered("Profiles of queries")
 // notAnswered is the handler of a command that search does not have. It is no unknown command, as programs take that
 // for a server without any search.
 func notAnswered(what string) func(c *Call) {
-	return func(c *Call) { c.Err(Error("ERR " + what + " are not answered yet: use FT.SEARCH")) }
+	return func(c *Call) { c.Err(Error("ERR " + what + " are not supported: use FT.SEARCH")) }
 }

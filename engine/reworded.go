@@ -20,6 +20,19 @@ var rewordings = []rewording{
 	{5, "", string(errSwapCut), "ERR database 0 is cut by slots, and can't be swapped"},
 	{5, "", string(ErrShared), "ERR users, settings, functions and scripts are the same on all shards, " +
 		"and change on the first one: not inside MULTI here"},
+	{5, "", string(errChangesCut),
+		"ERR database 0 is cut by slots, and has no stream of all its changes: use another database"},
+	{5, "", string(errChangesMany), "ERR a database can have 16 streams of changes"},
+	{5, "TRIMMED ", "the stream has restarted since then, for example after a backup was restored. Copy the keys again",
+		"it has begun anew since then, as after a backup was restored. Copy again"},
+	{5, "", "ERR Aggregations are not supported: use FT.SEARCH",
+		"ERR Aggregations are not answered yet: use FT.SEARCH"},
+	{5, "", "ERR Aggregations, and so their cursors, are not supported: use FT.SEARCH",
+		"ERR Aggregations, and so their cursors, are not answered yet: use FT.SEARCH"},
+	{5, "", "ERR Hybrid queries are not supported: use FT.SEARCH",
+		"ERR Hybrid queries are not answered yet: use FT.SEARCH"},
+	{5, "", "ERR Profiles of queries are not supported: use FT.SEARCH",
+		"ERR Profiles of queries are not answered yet: use FT.SEARCH"},
 }
 
 // atLevel returns the error in the words of a feature level.

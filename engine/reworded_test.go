@@ -38,6 +38,11 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 			t.Errorf("an error that only quotes the text was changed: %s", quoting.atLevel(1))
 		}
 	}
+	for level, want := range map[int]string{4: "not answered yet", 5: "not supported"} {
+		if got := replyAtLevel(t, level, args("FT.PROFILE i SEARCH")); !strings.Contains(got, want) {
+			t.Errorf("FT.PROFILE at level %d: got %q, want %q", level, got, want)
+		}
+	}
 	own := [][]byte{[]byte("EVAL"), []byte("return {err=ARGV[1]}"), []byte("0"), []byte(errSwapCut)}
 	if got := replyAtLevel(t, 4, own); got != "-"+string(errSwapCut)+"\r\n" {
 		t.Errorf("a script's own error was changed: %q", got)

@@ -29,7 +29,7 @@ func (a *access) compareFile(lines []string) {
 	file := slices.Sorted(slices.Values(lines))
 	slices.Sort(now)
 	if !slices.Equal(now, file) {
-		a.log.Warn("the users are those of the cluster, and aclfile has others: ACL LOAD would put the file's in "+
-			"force, ACL SAVE write the cluster's to it", "aclfile", a.path())
+		a.log.Warn("aclfile differs from the users of the cluster, which stay in effect: "+
+			"run ACL LOAD to apply the file, or ACL SAVE to overwrite it", "aclfile", a.path())
 	}
 }

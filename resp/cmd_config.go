@@ -80,7 +80,8 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if ofNode, ofAll, ok := splitSettings(c.srv.cfg, args); ok && ofAll && ofNode && !c.srv.layout.isHome() {
-		r.Err("ERR some of these settings are those of all nodes, and some of this one: set them one after the other")
+		r.Err("ERR some of these directives apply to all nodes, and some only to this node: " +
+			"set them in separate commands")
 		return
 	}
 	own, shared, err := c.srv.cfg.Split(pairs)
@@ -88,7 +89,7 @@ func cmdConfigSet(c *Conn, args [][]byte, r engine.Reply) {
 		own, shared = pairs, nil
 	}
 	if err == nil && len(shared) > 0 && c.inExec {
-		r.Err("ERR what all nodes share can't be changed inside MULTI")
+		r.Err("ERR directives that apply to all nodes can't be changed inside MULTI")
 		return
 	}
 	if err == nil {

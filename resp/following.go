@@ -174,7 +174,8 @@ func (o *followedSource) lacksCopy() (refusal engine.Error, mayPass bool) {
 	f, l := o.engine().Following(), o.link()
 	addr := net.JoinHostPort(f.Host, strconv.Itoa(f.Port))
 	failed := l.Error != "" && l.Began == f.Began
-	const giveUp = "; the cluster still follows it. REPLICAOF NO WAIT gives that up, and goes on with what is here"
+	const giveUp = "; the cluster still replicates from it. REPLICAOF NO WAIT stops replicating, " +
+		"and continues with the data that has arrived"
 	stopped := func(why string) engine.Error {
 		return engine.Error("ERR replication from " + addr + " has stopped with an error (" +
 			strings.Join(strings.Fields(why), " ") + "), so its later writes are missing. " +
@@ -191,7 +192,7 @@ func (o *followedSource) lacksCopy() (refusal engine.Error, mayPass bool) {
 		return "", false
 	case failed || f.Fault != "":
 		why := strings.Join(strings.Fields(cmp.Or(f.Fault, l.Error)), " ")
-		return engine.Error("ERR there is no whole copy of " + addr + " (" + why + ")" + giveUp), false
+		return engine.Error("ERR there is no complete copy of " + addr + " (" + why + ")" + giveUp), false
 	}
 	return engine.Error("TRYAGAIN the copy of " + addr + " is not complete yet" + giveUp), true
 }
@@ -234,9 +235,9 @@ func cmdReplicaof(c *Conn, args [][]byte, r engine.Reply) {
 	case s.loading.on:
 		r.Err(errLoading)
 	case !s.sharesSettings():
-		r.Err("ERR REPLICAOF works once all nodes have this version of the program")
+		r.Err("ERR REPLICAOF requires a newer cluster feature level: finish the upgrade of all nodes first")
 	case !leaves && s.layout.hasMoved():
-		r.Err("ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are")
+		r.Err("ERR REPLICAOF requires all databases to be on shard 1: FOXTAIL SHARDS shows where they are")
 	case givesUp:
 		s.source.leave(leavingClient{reply: c.await(), givesUp: true})
 	case leaves:

@@ -146,10 +146,11 @@ func (x *maxMemory) checkContainers() {
 	}
 	x.container = smallest
 	if err := x.readConfig(); err != nil {
-		x.log.Error("settings can't be read", "error", err)
+		x.log.Error("cannot read the cluster-wide directives", "error", err)
 	}
 	if x.cfg.Int("maxmemory") == 0 {
-		x.log.Info("the smallest container limits the data", "node", of, "container", smallest, "data", x.lim.maxMemory)
+		x.log.Info("maxmemory is not set, so the lowest container memory limit of any node limits the data", "node", of,
+			"container", smallest, "data", x.lim.maxMemory)
 	}
 }
 

@@ -112,7 +112,7 @@ func (f *rdbFile) keepForeign() error {
 			return err
 		}
 	}
-	f.log.Warn("an RDB file that no save point has written is kept under another name", "path", kept)
+	f.log.Warn("an RDB file that this node did not write was renamed instead of being overwritten", "path", kept)
 	return nil
 }
 

@@ -176,10 +176,11 @@ func TestChangesCommon(t *testing.T) {
 		}
 	}
 	l.nodes[0].srv.layout.shards.(*stubShards).put(3, 2)
-	l.nodes[0].dial().expect("-ERR all databases must be on shard 1 for this: FOXTAIL SHARDS shows where they are\r\n",
+	l.nodes[0].dial().expect("-ERR REPLICAOF requires all databases to be on shard 1: "+
+		"FOXTAIL SHARDS shows where they are\r\n",
 		"REPLICAOF", "host", "1")
 	got := c.do("CONFIG", "SET", "notify-keyspace-events", "KEA", "maxclients", "10")
-	if !strings.HasPrefix(got, "-ERR some of these settings") {
+	if !strings.HasPrefix(got, "-ERR some of these directives") {
 		t.Errorf("%q", got)
 	}
 }

@@ -276,7 +276,7 @@ func (c *Core) ShutdownDone() bool {
 func (c *Core) Close() {
 	c.server.Close()
 	if c.follower.link != nil {
-		c.follower.link.close(errors.New("the node has ended"))
+		c.follower.link.close(errors.New("the node has stopped"))
 	}
 	if c.machine.unwind != nil {
 		c.machine.unwind()

@@ -29,16 +29,19 @@ func inspect(dir string, own cluster.Addr) (*cluster.Directory, error) {
 	})
 }
 
-const checkUsage = `foxtail check [DIR] verifies a backup, or the directory of a stopped node (./foxtail-data), and changes nothing.
+const checkUsage = `foxtail check [DIR] verifies a backup, or the data directory of a stopped node (default
+./foxtail-data). The command changes nothing.
 
-Exit codes: 0 it is good; 1 it is damaged, incomplete or too old; 2 there is none, or that could not be found out.
+Exit codes: 0 good; 1 corrupted, incomplete or too old; 2 nothing was found, or the check itself failed.
 
 `
 
 // RefillUsage is the text of foxtail help refill.
-const RefillUsage = `foxtail refill [--directive value ...] starts a node whose files are damaged, with the arguments that it always has.
+const RefillUsage = `foxtail refill [--directive value ...] starts a node whose files are corrupted. Give its usual
+arguments.
 
-The files are set aside, and the other members of its cluster fill it again. If the files are good, it refuses.
+The node renames its files to *.damaged, and is resynchronized from the other members of its cluster.
+The command refuses to run if the files are intact.
 `
 
 // Check is foxtail check [DIR]: it verifies everything in a backup, or in a stopped node's
@@ -60,7 +63,8 @@ func Check(args []string) int {
 		return opt.Check(dir)
 	}
 	if opt != (backup.CheckOptions{}) {
-		fmt.Fprintf(os.Stderr, "foxtail check: --max-age and --cluster are for backups, and %s is a node's\n", dir)
+		fmt.Fprintf(os.Stderr,
+			"foxtail check: --max-age and --cluster apply only to backups, and %s is a data directory\n", dir)
 		return access.ExitUsage
 	}
 	d, err := inspect(dir, cluster.Addr{})
@@ -77,8 +81,9 @@ func Check(args []string) int {
 	return 0
 }
 
-const advice = `no node will serve what is here. If other members of its cluster are alive, start the node once as "foxtail refill", with the same arguments: ` +
-	`the files are set aside and it is filled by the others. A node without others needs a copy of its directory from before.`
+const advice = "no node will serve the data in this directory. If other members of the cluster are running, start " +
+	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
+	"from the others. A single node must be restored from a backup."
 
 // explain adds what to do to an error that keeps a node from starting.
 func explain(err error) error {
@@ -119,7 +124,7 @@ func Refill(cfg *config.Config) error {
 	}
 	names, err := d.SetAside(append(others, d.Others...))
 	for _, name := range names {
-		fmt.Println("set aside:", name)
+		fmt.Println("renamed:", name)
 	}
 	if err != nil {
 		return fmt.Errorf("refill %s: %w", dir, err)

@@ -169,7 +169,7 @@ func (m *machine) reload() error {
 	commit()
 	again, err := m.bytes()
 	if err == nil && !bytes.Equal(written, again) {
-		err = errors.New("the state loaded differs from the one saved; the node goes on with the latter")
+		err = errors.New("the loaded state differs from the saved one; the node keeps its previous state")
 	}
 	if err != nil {
 		m.engine = before

@@ -39,7 +39,7 @@ Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not 
 // nothing was done.
 func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
-	yes := flags.Bool("yes", false, "do not ask before the directory is changed")
+	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
 	var before uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
@@ -99,7 +99,7 @@ func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
 	case err != nil:
 		return nil, err
 	case found.Number == 0 && !found.Log.Damaged():
-		return nil, errors.New("no member of a cluster has left its data here")
+		return nil, errors.New("the directory has no data of a cluster member")
 	case found.Log.Damaged():
 		fmt.Fprint(out, found)
 		return nil, errors.New("the directory is corrupted, and its data would be incomplete: " +
@@ -137,9 +137,10 @@ func recoverDir(dir string, out io.Writer, confirmed func(question string) bool)
 	if r.IsOfShards() {
 		fmt.Fprint(out, describeShards(r, m.engine, time.Now()))
 		if len(r.Others) > 0 {
-			fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are lost for ever, or stay off until this one runs.")
+			fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are permanently lost, "+
+				"or stay stopped until this node runs.")
 		}
-		question, next = "Let this go on from here?", "The others follow it."
+		question, next = "Recover from this node?", "The other nodes adopt the recovered state."
 		if r.Shard != 0 {
 			next += fmt.Sprintf(" To add others, start them with --join, --shard %d and an empty directory.", r.Shard)
 		}
@@ -203,16 +204,17 @@ func describeShards(r cluster.Remains, e *engine.Engine, now time.Time) string {
 		fmt.Fprintln(&b, "these do not:", clientAddrs(r.Others))
 	}
 	if r.Meta {
-		fmt.Fprintln(&b, "\nWhat all shards share has lost its majority: the list of members, and which shard has which database.")
-		fmt.Fprintln(&b, "It goes on from here. No data is concerned, and all members stay.")
+		fmt.Fprintln(&b, "\nThe cluster metadata has lost quorum: the list of members, and the placement of databases.")
+		fmt.Fprintln(&b, "The metadata is recovered from this node. No data is affected, and all members stay.")
 	}
 	if r.Shard != 0 {
-		fmt.Fprintf(&b, "\nShard %d has lost its majority. It goes on from here:\n", r.Shard)
+		fmt.Fprintf(&b, "\nShard %d has lost quorum, and is recovered from this node:\n", r.Shard)
 		b.WriteString(describeData(r, e, now))
 		if len(r.Newer) > 0 {
 			fmt.Fprintln(&b, "RISK: the log of this shard is newer at", clientAddrs(r.Newer)+": recover that node instead")
 		}
-		fmt.Fprintln(&b, "Other nodes of the shard are filled again from this one. What they have now is set aside in their directories.")
+		fmt.Fprintln(&b, "The other nodes of the shard are resynchronized from this one. "+
+			"Each moves its current files to a backup directory.")
 	}
 	return b.String()
 }
@@ -224,7 +226,7 @@ func removals(r cluster.Remains) string {
 		text += fmt.Sprintf("\n  RAFT SERVER REMOVE %s   # %s", r.IDs[i], a.Client())
 	}
 	if text != "" {
-		text = "\nThen remove each node that is lost for ever, at any node that works:" + text
+		text = "\nThen remove each permanently lost node, by running this on any working node:" + text
 	}
 	return text
 }
@@ -259,7 +261,8 @@ func describeData(r cluster.Remains, e *engine.Engine, now time.Time) string {
 	}
 	fmt.Fprintln(&b, "may be missing: writes that the others acknowledged after that, without this node")
 	if !r.Voter {
-		fmt.Fprintln(&b, "RISK: it had no vote, so that it may lack more than a voter: recover one of those if there is any")
+		fmt.Fprintln(&b, "RISK: this node was a learner, so it may lack more writes than a voter: "+
+			"recover a voter instead if one survives")
 	}
 	if r.Quarantined != nil {
 		fmt.Fprintln(&b, "RISK:", r.Quarantined)

@@ -93,7 +93,7 @@ func IsRDBFile(data []byte) bool {
 // NewRDBFile begins to read a file, and verifies its end.
 func NewRDBFile(data []byte) (*RDBFile, error) {
 	if !IsRDBFile(data) {
-		return nil, errors.New("it is no RDB file")
+		return nil, errors.New("the file is not an RDB file")
 	}
 	digits := data[5:rdbHeader]
 	if digits[0] == 'Y' {
@@ -101,7 +101,7 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 	}
 	version, err := strconv.ParseUint(string(digits), 10, 16)
 	if err != nil || version == 0 {
-		return nil, fmt.Errorf("its version is %q, which is none", digits)
+		return nil, fmt.Errorf("the RDB version %q is invalid", digits)
 	}
 	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoder{b: data[rdbHeader:]}}}
 	f.work.Config = &Config{Limits: DefaultLimits()}
@@ -219,7 +219,7 @@ func (f *RDBFile) skipKeyData() (note string) {
 
 func (f *RDBFile) fault(begins int) error {
 	if f.d.failed {
-		return fmt.Errorf("offset %d: the file is damaged, or ends too early", begins)
+		return fmt.Errorf("offset %d: the file is corrupted or truncated", begins)
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 		}
 	}
 	if what := missingRDB(kind, f.Version); what != "" {
-		return false, fmt.Errorf("offset %d: key %q can't be read, nor what follows: there are no %s here. %s",
+		return false, fmt.Errorf("offset %d: key %q and the rest of the file can't be read: %s are not supported. %s",
 			from, r.Key, what, byKeys)
 	}
 	d, form := &f.d, kind
@@ -306,7 +306,7 @@ func (f *RDBFile) end(begins int) error {
 	}
 	sum := rdbChecksum(f.data[:begins+1])
 	if want := f.d.uint64(); f.d.failed || want != 0 && want != sum {
-		return fmt.Errorf("offset %d: the checksum of the file is wrong: it is damaged", begins)
+		return fmt.Errorf("offset %d: the checksum does not match, so the file is corrupted", begins)
 	}
 	return io.EOF
 }

@@ -41,7 +41,7 @@ func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err e
 	case !known:
 		return false, fmt.Errorf("%s, nor what follows. %s", what, byKeys)
 	case f.d.failed || !f.isWhole():
-		return false, fmt.Errorf("%s: the file is damaged, or ends too early", what)
+		return false, fmt.Errorf("%s: the file is corrupted or truncated", what)
 	case elements > 0:
 		r.Missing = fmt.Sprintf("malformed values (type %d)", kind)
 	}

@@ -90,7 +90,7 @@ func TestOddKeys(t *testing.T) {
 // What is malformed in a file whose checksum is wrong is damage, and nobody is told to go on without it.
 func TestOddKeyInADamagedFile(t *testing.T) {
 	file := bytes.Replace(fileWith("REDIS0009", "", []byte("\x02\x02\x01a\x01b")), []byte("\x01b"), []byte("\x01a"), 1)
-	if got := keysOf(t, file); !strings.HasSuffix(got, "the file is damaged, or ends too early") {
+	if got := keysOf(t, file); !strings.HasSuffix(got, "the file is corrupted or truncated") {
 		t.Error(got)
 	}
 }

@@ -76,7 +76,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.buf = append(f.buf, rdbNoEvict)
 	}
 	if f.valkey && RDBVersion(rec) == rdbVersion812 {
-		f.err = fmt.Errorf("members of the set %.64q expire, and Valkey has no form for that", rec.Key())
+		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {

@@ -14,10 +14,12 @@ import (
 	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
-const exportUsage = "foxtail export FILE writes all data of a running cluster into an RDB file for Redis or Valkey.\n" +
-	"The file has the lowest RDB version that can hold the data: version 10 (Redis 7.0), unless hash\nfields expire " +
-	"(Redis 7.4) or set members expire (Redis 8.12; not supported by Valkey). JSON\ndocuments and vector sets need a " +
-	"server with those modules. Search indexes are not exported.\n\n" + access.Usage + "\n\n"
+const exportUsage = `foxtail export FILE writes all data of a running cluster into an RDB file for Redis or Valkey.
+The file has the lowest RDB version that can hold the data: version 10 (Redis 7.0), unless hash
+fields expire (Redis 7.4) or set members expire (Redis 8.12; not supported by Valkey). JSON
+documents and vector sets need a server with those modules. Search indexes are not exported.
+
+` + access.Usage + "\n\n"
 
 // Export runs `foxtail export` and returns the exit code.
 func Export(args []string) int {

@@ -29,11 +29,13 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const usage = "foxtail import SOURCE migrates data from Redis or Valkey into a running cluster. SOURCE is one of:\n  " +
-	"FILE                                  an RDB file, an AOF, an appendonlydir, or their directory\n  " +
-	"redis://[USER:PASSWORD@]HOST[:PORT]   a running server or any Redis Cluster node; rediss:// for TLS\nExisting " +
-	"keys are kept, so the import can be repeated. To migrate without downtime, use REPLICAOF.\nDefinitions of " +
-	"search indexes are imported from a running server, but not from files.\n\n" + access.Usage + "\n\n"
+const usage = `foxtail import SOURCE migrates data from Redis or Valkey into a running cluster. SOURCE is one of:
+  FILE                                  an RDB file, an AOF, an appendonlydir, or their directory
+  redis://[USER:PASSWORD@]HOST[:PORT]   a running server or any Redis Cluster node; rediss:// for TLS
+Existing keys are kept, so the import can be repeated. To migrate without downtime, use REPLICAOF.
+Definitions of search indexes are imported from a running server, but not from files.
+
+` + access.Usage + "\n\n"
 
 // options are what the command line says.
 type options struct {

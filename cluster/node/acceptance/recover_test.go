@@ -150,14 +150,16 @@ func TestSharedByAllShardsIsRecovered(t *testing.T) {
 	if err := last.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if out := recoverDir(t, 0, "--yes", last.Dir); !strings.Contains(out, "What all shards share") || strings.Contains(out, "Shard 2") {
+	if out := recoverDir(t, 0, "--yes", last.Dir); !strings.Contains(out,
+		"The cluster metadata") || strings.Contains(out, "Shard 2") {
 		t.Errorf("a node of the second shard:\n%s", out)
 	}
 	last.Start()
 	if err := third.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if out := recoverDir(t, 0, "--yes", third.Dir); !strings.Contains(out, "Shard 1") || strings.Contains(out, "What all shards share") {
+	if out := recoverDir(t, 0, "--yes", third.Dir); !strings.Contains(out, "Shard 1") || strings.Contains(out,
+		"The cluster metadata") {
 		t.Errorf("the last node of the first shard:\n%s", out)
 	}
 	third.Start()

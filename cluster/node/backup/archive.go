@@ -90,7 +90,7 @@ func (a *Archive) report(err error) {
 	before := a.Trouble()
 	if err = cmp.Or(err, a.baseErr); err == nil {
 		if a.trouble.Store(nil); before != "" && a.next != nil {
-			a.log.Info("the archive gets what is written again", "archive", a.to)
+			a.log.Info("archiving has resumed", "archive", a.to)
 		}
 		return
 	}
@@ -98,7 +98,7 @@ func (a *Archive) report(err error) {
 	a.trouble.Store(&text)
 	if text != before || time.Since(a.reported) > reportPause {
 		a.reported = time.Now()
-		a.log.Error("the archive does not get what is written", "archive", a.to, "error", err)
+		a.log.Error("archiving has failed; retrying", "archive", a.to, "error", err)
 	}
 }
 
@@ -139,7 +139,8 @@ func (a *Archive) step(ctx context.Context) error {
 	if err != nil {
 		a.next = nil // what was written is in the store
 		if isCompacted(err) {
-			a.log.Warn("the archive lacks entries: the log did not have them any more", "archive", a.to, "after", before.Index)
+			a.log.Warn("the archive has a gap, because the log was compacted before its entries were archived",
+				"archive", a.to, "after", before.Index)
 			return nil
 		}
 		return err
@@ -210,7 +211,7 @@ func (a *Archive) begin(ctx context.Context) error {
 	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
 		a.marks = list[i].marks
 	}
-	a.log.Info("archiving, beginning with a snapshot", "archive", a.to, "after", a.newest.last.Index)
+	a.log.Info("archiving, starting with a snapshot", "archive", a.to, "after", a.newest.last.Index)
 	return nil
 }
 

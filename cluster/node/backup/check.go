@@ -34,7 +34,7 @@ func (o *CheckOptions) Add(to *flag.FlagSet) {
 		}
 		return nil
 	})
-	to.StringVar(&o.Cluster, "cluster", "", "only the backup of the cluster with this `ID`")
+	to.StringVar(&o.Cluster, "cluster", "", "check only the backup of the cluster with this `ID`")
 }
 
 // Check is CheckOptions.Check without any option.
@@ -147,7 +147,7 @@ func (h *history) checkFiles(ctx context.Context, from Store, out io.Writer) (fo
 		for _, f := range s.logs {
 			bytes += f.Size
 		}
-		fmt.Fprintf(out, "  any moment from %s (entry %d) to %s (entry %d): %s\n",
+		fmt.Fprintf(out, "  any point in time from %s (entry %d) to %s (entry %d): %s\n",
 			showTime(s.base.toMs), s.base.last.Index, showTime(s.endMs), s.end.Index, size(bytes))
 	}
 	if f, ok := h.unreachable(); ok {

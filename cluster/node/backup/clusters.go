@@ -154,7 +154,7 @@ func choose(list []*clusterBackup, at moment) (*clusterBackup, error) {
 		}
 	}
 	if len(meant) > 1 {
-		return nil, fmt.Errorf("it has the data of %d clusters: say with --cluster ID which one you want%s",
+		return nil, fmt.Errorf("the backup has the data of %d clusters: choose one with --cluster ID%s",
 			len(meant), describeAll(meant))
 	}
 	return meant[0], nil

@@ -13,16 +13,19 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const backupUsage = `foxtail backup [--from HOST:PORT] DEST copies a running cluster into the directory DEST.
-Again into the same DEST, it copies only what is new. It copies all shards.
+const backupUsage = `foxtail backup [--from HOST:PORT] DEST backs up all shards of a running cluster. DEST is a
+directory or s3://BUCKET/PREFIX. Later backups into the same DEST are incremental.
 
 ` + access.Usage + "\n\n"
 
-const restoreUsage = `foxtail restore [--at MOMENT] SOURCE --dir DIR makes DIR a directory with which a node begins a new
-cluster, with the data of a backup: the databases of all its shards.
-SOURCE can also be the directory of a stopped node, which has the databases of one shard and is not changed.
-With --keys PATTERN --to HOST:PORT instead, it puts single keys back into a running cluster. What they hold now is
-replaced. Keys that the backup lacks stay, and so do streams of FOXTAIL CHANGES.
+const restoreUsage = `foxtail restore [--at TIME] SOURCE --dir DIR creates the data directory DIR from a backup or an
+archive, optionally as of a point in time. A node that starts with DIR bootstraps a new cluster with the
+databases of all shards. SOURCE can also be the directory of a stopped node, which has the databases of
+one shard and is not changed.
+
+With --keys PATTERN --to HOST:PORT instead of --dir, the command restores the matching keys into a
+running cluster and overwrites their current values. Keys that the backup lacks, and the streams of
+FOXTAIL CHANGES, are not changed.
 
 ` + access.Usage + "\n\n"
 
@@ -33,8 +36,9 @@ func Backup(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail backup", flag.ContinueOnError)
 	from := flags.String("from", "",
-		"read all through this `node` (default: of each shard a follower that 127.0.0.1:6379 knows)")
-	keep := flags.String("keep", "", "keep only what restores the moments of this last `period`: 7d, 4w, 12h")
+		"read everything through this `node` (default: a follower of each shard, found through 127.0.0.1:6379)")
+	keep := flags.String("keep", "",
+		"retention `period`, such as 12h, 7d or 4w; files that only older points in time need are deleted")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, backupUsage, args, one)
 	if code >= 0 {
@@ -84,12 +88,12 @@ func numbers(entries []os.DirEntry) (list []int) {
 func Restore(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail restore", flag.ContinueOnError)
-	dir := flags.String("dir", "", "the new directory")
-	when := flags.String("at", "", "restore this `moment`: the number of an entry, "+timeForms)
-	keys := flags.String("keys", "", "only keys that match this `pattern`, into a running cluster")
-	to := flags.String("to", "", "any `node` of that cluster")
+	dir := flags.String("dir", "", "data directory to create")
+	when := flags.String("at", "", "point in `time` to restore: the index of a log entry, "+timeForms)
+	keys := flags.String("keys", "", "restore only the keys that match this `pattern`, into a running cluster")
+	to := flags.String("to", "", "address of any `node` of the cluster into which --keys restores")
 	var want wanted
-	flags.IntVar(&want.shard, "shard", 0, "only the data of the shard with this `number`")
+	flags.IntVar(&want.shard, "shard", 0, "restore only the shard with this `number`")
 	flags.StringVar(&want.cluster, "cluster", "", "the `ID` of the cluster, if SOURCE has several")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, restoreUsage, args, one)
@@ -101,7 +105,8 @@ func Restore(args []string) int {
 			return access.UsageError(err.Error())
 		}
 		if (*dir == "") != (*keys != "" && *to != "") || (*keys == "") != (*to == "") {
-			return access.UsageError("give --dir for a new cluster, or --keys and --to for keys of a running one")
+			return access.UsageError("give --dir to create a new cluster, " +
+				"or --keys and --to to restore keys into a running cluster")
 		}
 		if want.at.unixMs != 0 {
 			sayTime(*when, time.UnixMilli(want.at.unixMs))
@@ -143,13 +148,13 @@ func restoreDir(ctx context.Context, p *plan, dir string) error {
 	}
 	if isGiven {
 		if err := o.give(); err != nil {
-			return fmt.Errorf("%s is restored, and could not be given to the user %s: %w", dir, o, err)
+			return fmt.Errorf("%s is restored, but its owner could not be changed to the user %s: %w", dir, o, err)
 		}
 		p.note("%s belongs to the user %s", dir, o)
 	} else if os.Geteuid() == 0 {
 		p.note("only root can read it: for another user, chown -R USER %s", dir)
 	}
-	p.print("%s has %s. Start a node with --dir %[1]s. Keys whose time to live is over then expire.", dir, said)
+	p.print("%s has %s. Start a node with --dir %[1]s. Keys whose expiry time has passed will then expire.", dir, said)
 	return nil
 }
 

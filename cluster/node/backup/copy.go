@@ -120,7 +120,7 @@ func (c *copier) list(ctx context.Context) ([]*history, error) {
 	list := histories(stored)
 	// Older versions have left a lock where they looked for a backup.
 	if len(list) == 0 && slices.ContainsFunc(stored, func(s Stored) bool { return s.Name != wal.LockName }) {
-		return nil, fmt.Errorf("%s has files, and none is of a backup: name an empty directory, or a new one", c.to)
+		return nil, fmt.Errorf("%s is not empty and contains no backup: give an empty or new directory", c.to)
 	}
 	return list, nil
 }

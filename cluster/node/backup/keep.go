@@ -12,7 +12,7 @@ import (
 func parseKeep(text string) (time.Duration, error) {
 	d, ok := parsePeriod(text)
 	if !ok {
-		return 0, fmt.Errorf("%q is no time for which backups are kept: give 7d, 4w or 12h", text)
+		return 0, fmt.Errorf("%q is not a retention period: give 7d, 4w or 12h", text)
 	}
 	return d, nil
 }

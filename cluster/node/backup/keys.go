@@ -46,7 +46,7 @@ func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (sai
 		err = fmt.Errorf("in %s, no key matches %q", said, pattern)
 	}
 	if err != nil && put.keys > 0 {
-		err = fmt.Errorf("%w (%d keys were put back before that)", err, put.keys)
+		err = fmt.Errorf("%w (%d keys were restored before the error)", err, put.keys)
 	}
 	return fmt.Sprintf("%d keys of %s", put.keys, said), err
 }

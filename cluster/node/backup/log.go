@@ -23,10 +23,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
-const logUsage = `foxtail log SOURCE prints what was written, and when: of a backup, or of a stopped node's directory.
-With --from HOST:PORT instead, it prints what the log of a running node still has.
-The number after the time is that of the entry. foxtail restore --at takes either. Then come the first digits of the
-ID of the node that a client has used.
+const logUsage = `foxtail log SOURCE lists the writes in a backup, or in the data directory of a stopped node. With
+--from HOST:PORT instead of SOURCE, it lists the writes that are still in the log of a running node.
+Each line has the time, the index of the log entry, the first digits of the ID of the node that received
+the write, and the command. foxtail restore --at accepts the time or the index.
 
 ` + access.Usage + "\n\n"
 
@@ -34,9 +34,9 @@ ID of the node that a client has used.
 func Log(args []string) int {
 	var reach access.Flags
 	flags := flag.NewFlagSet("foxtail log", flag.ContinueOnError)
-	since := flags.String("since", "", "begin at this `time`: "+timeForms)
-	key := flags.String("keys", "", "only what concerns keys that match this `pattern`")
-	node := flags.String("from", "", "a running node")
+	since := flags.String("since", "", "start at this `time`: "+timeForms)
+	key := flags.String("keys", "", "list only the writes to keys that match this `pattern`")
+	node := flags.String("from", "", "address of a running node")
 	reach.Add(flags)
 	words, code := access.Arguments(flags, logUsage, args, func(words int) bool {
 		return words == 1 && *node == "" || words == 0 && *node != ""

@@ -35,7 +35,7 @@ func addressInName(address string) string {
 const addressChars = 150 // a name may have 255
 
 // errOldMark is the error for a mark that is written, and has not replaced the older ones.
-var errOldMark = errors.New("an old mark stays")
+var errOldMark = errors.New("cannot delete an old marker file")
 
 // writeMark writes a mark, and removes older ones.
 func writeMark(ctx context.Context, to Store, mark file, older []file) error {

@@ -83,7 +83,7 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	if ago, ok := parsePeriod(strings.TrimPrefix(strings.TrimSuffix(typed, " ago"), "-")); ok {
 		return now.Add(-ago), nil
 	}
-	noTime := fmt.Errorf("%q is no time: give %s", text, timeForms)
+	noTime := fmt.Errorf("%q is not a valid time: give %s", text, timeForms)
 	m := timePattern.FindStringSubmatch(typed)
 	if m == nil {
 		return t, noTime
@@ -94,7 +94,7 @@ func parseTime(text string, now time.Time) (t time.Time, err error) {
 	}
 	zone, ok := parseZone(m[4], now)
 	if !ok {
-		return t, fmt.Errorf("%q has a zone that is not known here: give UTC, or an offset such as +01:00", text)
+		return t, fmt.Errorf("%q has an unknown time zone: give UTC, or an offset such as +01:00", text)
 	}
 	if date == "" {
 		date = now.In(zone).Format(time.DateOnly)

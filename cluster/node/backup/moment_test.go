@@ -34,9 +34,11 @@ func TestMoments(t *testing.T) {
 		t.Errorf("77: %+v, %v", got, err)
 	}
 	for text, want := range map[string]string{
-		"0": "no time", "-1": "no time", "yesterday": "no time", "25:00:00": "no time", "2026-03-01": "no time",
-		"2026-02-30 10:00": "no time", "5M": "no time", "0m": "no time", "99999w": "no time", " ": "no time",
-		"1970-01-01T00:00:00Z": "no time", "14:03 EST": "zone", "2:03 pm": "zone",
+		"0": "not a valid time", "-1": "not a valid time", "yesterday": "not a valid time",
+		"25:00:00": "not a valid time", "2026-03-01": "not a valid time",
+		"2026-02-30 10:00": "not a valid time", "5M": "not a valid time", "0m": "not a valid time",
+		"99999w": "not a valid time", " ": "not a valid time",
+		"1970-01-01T00:00:00Z": "not a valid time", "14:03 EST": "zone", "2:03 pm": "zone",
 		"2026-10-25 02:30": "add +02:00 for the first, or +01:00", "2026-03-29 02:30": "left out",
 	} {
 		if got, err := parseMoment(text, now); err == nil || !strings.Contains(err.Error(), want) {

@@ -41,7 +41,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	v, err := f.near.Ask(ctx, "RAFT", "STATUS")
 	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
 		if f.near.address == "" {
-			fmt.Fprintln(os.Stderr, "only the shard of this node is copied: to see others, the user needs +raft|status")
+			fmt.Fprintln(os.Stderr,
+				"only the shard of this node is backed up: to find the other shards, the user needs +raft|status")
 		}
 		f.near.address = f.near.Addr
 		return []*remote{f.near}, false, nil

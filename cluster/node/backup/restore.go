@@ -38,7 +38,7 @@ func find(h *history, at moment) (s span, err error) {
 		}
 	}
 	if first := h.snapshots[0]; base == nil {
-		return s, fmt.Errorf("%w after %s: the first moment is %s, entry %d",
+		return s, fmt.Errorf("%w after %s: the earliest point in time is %s, entry %d",
 			errTooEarly, at, showTime(first.toMs), first.last.Index)
 	}
 	s = h.spanFrom(*base)
@@ -47,13 +47,14 @@ func find(h *history, at moment) (s span, err error) {
 	}
 	for _, f := range h.snapshots { // the first after the gap
 		if compareEnds(f.last, s.end) > 0 {
-			return s, fmt.Errorf("%w %d to %d: before %s, the last moment is %s, entry %d; "+
-				"after it, the first one is %s, entry %d",
+			return s, fmt.Errorf("%w %d to %d: before %s, the last point in time is %s, entry %d; after it, "+
+				"the first one is %s, entry %d",
 				errGap, s.end.Index+1, f.last.Index, at, showTime(s.endMs), s.end.Index, showTime(f.toMs), f.last.Index)
 		}
 	}
 	if at.index != 0 || at.unixMs > time.Now().UnixMilli() {
-		return s, fmt.Errorf("the backup ends before %s: the last moment is %s, entry %d", at, showTime(s.endMs), s.end.Index)
+		return s, fmt.Errorf("the backup ends before %s: the latest point in time is %s, entry %d", at,
+			showTime(s.endMs), s.end.Index)
 	}
 	return s, nil // nothing was written until then, or it was not backed up
 }
@@ -159,7 +160,7 @@ func (p *plan) restore(ctx context.Context, dir string) (said string, err error)
 			return buildErr
 		}
 		if f := data.engine.Following(); f.Began != 0 {
-			said += fmt.Sprintf(". It was a replica of %s:%d, and is none any more", f.Host, f.Port)
+			said += fmt.Sprintf(". The cluster was a replica of %s:%d; the restored data is not", f.Host, f.Port)
 			if f.Copying {
 				said += ". KEYS ARE MISSING, as they were being copied from there"
 			}

@@ -147,7 +147,7 @@ func (s *s3Store) Remove(ctx context.Context, name string) error {
 	}
 	if isRetained(err) {
 		if s.retentionWarning.isDue(24 * time.Hour) {
-			s.log.Warn("files that are not needed any more are NOT removed: a retention or a policy keeps them",
+			s.log.Warn("old files were NOT removed: an object lock or a bucket policy protects them",
 				"error", s.explain(name, err))
 		}
 		return errKept

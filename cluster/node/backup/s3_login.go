@@ -123,11 +123,11 @@ type loginSearch struct {
 	hasEnded  bool     // it has come to the last place, which nobody has to set up
 }
 
-var errNoLogin = errors.New("it has no login")
+var errNoLogin = errors.New("it has no credentials")
 
 // tell says what was tried.
 func (s *loginSearch) tell(last error) string {
-	return "no login for S3: " + strings.Join(append(s.empty, last.Error()), "; ")
+	return "no credentials for S3: " + strings.Join(append(s.empty, last.Error()), "; ")
 }
 
 func (s *loginSearch) find() (credentials.Value, error) {
@@ -197,7 +197,8 @@ func (s *loginSearch) ofProfile(name string, sourceOf []string) (credentials.Val
 func (s *loginSearch) ofRole(p awsSection, sourceOf []string) (v credentials.Value, err error) {
 	switch {
 	case p["mfa_serial"] != "":
-		err = errors.New("nobody can be asked for the code of mfa_serial: run `aws configure export-credentials`")
+		err = errors.New("mfa_serial is not supported, because Foxtail cannot prompt for a code: " +
+			"run `aws configure export-credentials`")
 	case p["source_profile"] != "":
 		v, err = s.ofProfile(p["source_profile"], sourceOf)
 	case p["credential_source"] == "Environment":

@@ -84,7 +84,7 @@ aws_access_key_id = half`))
 	const (
 		agent    = "AWS_CONTAINER_CREDENTIALS_FULL_URI "
 		metadata = "AWS_EC2_METADATA_DISABLED false AWS_EC2_METADATA_SERVICE_ENDPOINT "
-		noKey    = "no login for S3: AWS_ACCESS_KEY_ID is not set; "
+		noKey    = "no credentials for S3: AWS_ACCESS_KEY_ID is not set; "
 	)
 	noProfile := noKey + "profile default has none in " + config + " or " + keys + "; "
 	for _, test := range [][2]string{
@@ -97,7 +97,8 @@ aws_access_key_id = half`))
 		{agent + "LOGINS/flaky", "agent"},
 		{metadata + "LOGINS/", "metadata"},
 
-		{"AWS_ACCESS_KEY_ID key", "no login for S3: only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set"},
+		{"AWS_ACCESS_KEY_ID key",
+			"no credentials for S3: only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set"},
 		{"AWS_PROFILE half", noKey + "profile half: only one of aws_access_key_id and aws_secret_access_key is set"},
 		{"AWS_PROFILE fails", noKey + "profile fails: credential_process: exit status 3: locked"},
 		{"AWS_PROFILE hangs", noKey + "profile hangs: credential_process: no reply within 50ms"},

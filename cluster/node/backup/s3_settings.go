@@ -141,7 +141,7 @@ func (a *awsSettings) endpoint(service string) (*url.URL, error) {
 		}
 		u, err := url.Parse(strings.TrimSpace(place[1]))
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("%s is no URL such as https://HOST:PORT: %q", place[0], place[1])
+			return nil, fmt.Errorf("%s is not a URL such as https://HOST:PORT: %q", place[0], place[1])
 		}
 		return u, nil
 	}

@@ -56,7 +56,7 @@ func TestAWSSettings(t *testing.T) {
 		"AWS_PROFILE plugin":         "http://plugin fr-par",
 		"AWS_PROFILE lost":           "there is no section [services nowhere] in " + config + " or " + credentials,
 		"AWS_PROFILE unnamed":        "there is no profile unnamed in " + config + " or " + credentials,
-		"AWS_ENDPOINT_URL host:9000": `AWS_ENDPOINT_URL is no URL such as https://HOST:PORT: "host:9000"`,
+		"AWS_ENDPOINT_URL host:9000": `AWS_ENDPOINT_URL is not a URL such as https://HOST:PORT: "host:9000"`,
 
 		"AWS_PROFILE both AWS_ENDPOINT_URL http://all AWS_REGION a AWS_DEFAULT_REGION b": "http://all a",
 		"AWS_ENDPOINT_URL http://all AWS_ENDPOINT_URL_S3 http://s3":                      "http://s3 eu-west-3",

@@ -50,7 +50,7 @@ func (w wanted) plan(ctx context.Context, from Store) (*plan, error) {
 	case p.isAlone:
 		p.shards = c.shards[i : i+1]
 	case w.at.index != 0 && len(c.shards) > 1:
-		return nil, errors.New("each shard numbers its own entries: give --at a time, or name one with --shard")
+		return nil, errors.New("each shard numbers its own entries: give --at a time, or choose a shard with --shard")
 	}
 	if others := slices.DeleteFunc(list, func(o *clusterBackup) bool { return o == c }); len(others) > 0 {
 		p.note("%s also has these, which --cluster ID restores:%s", from, describeAll(others))

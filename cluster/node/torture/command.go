@@ -16,9 +16,12 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const usage = "foxtail torture starts a cluster on this machine, injects faults while clients use it, and checks\n" +
-	"its guarantees: linearizability, and that no acknowledged write is lost.\n\nExit codes: 0 PASS, 1 FAIL, " +
-	"2 the test cannot run on this machine.\n\n"
+const usage = `foxtail torture starts a cluster on this machine, injects faults while clients use it, and checks
+its guarantees: linearizability, and that no acknowledged write is lost.
+
+Exit codes: 0 PASS, 1 FAIL, 2 the test cannot run on this machine.
+
+`
 
 // Command runs foxtail torture and returns the exit code: 0 for PASS.
 func Command(args []string) int {

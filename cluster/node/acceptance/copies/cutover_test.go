@@ -33,7 +33,7 @@ func TestCutOverBeforeTheCopy(t *testing.T) {
 
 	expect("OK", "CONFIG", "SET", "masterauth", "wrong")
 	expect("OK", "REPLICAOF", host, port)
-	expect("ERR there is no whole copy of "+from+" (ERR", "REPLICAOF", "NO", "ONE")
+	expect("ERR there is no complete copy of "+from+" (ERR", "REPLICAOF", "NO", "ONE")
 	expect("READONLY", "SET", "k", "too early")
 	expect("OK", "REPLICAOF", "NO", "WAIT")
 	expect("ours", "GET", "k")
