@@ -58,6 +58,8 @@ var shapes = []shape{
 	{"small texts", "t TEXT", 300, 2, func(_, doc int) string { return namesOf(doc, 3, 1<<30, " ") }},
 	{"small vectors", "v VECTOR HNSW 6 TYPE FLOAT32 DIM 64 DISTANCE_METRIC L2", 200, 2,
 		func(_, _ int) string { return strings.Repeat("\x00\x00\x80\x3f", 64) }},
+	{"vectors", "v VECTOR FLAT 6 TYPE FLOAT32 DIM 16 DISTANCE_METRIC L2", 1, 10000,
+		func(_, _ int) string { return strings.Repeat("\x00\x00\x80\x3f", 16) }},
 	{"empty indexes", fieldsOf(30, "TEXT"), 100, 0, nil},
 	{"sparse numbers", fieldsOf(20, "NUMERIC"), 1, 10000, func(path, doc int) string { return oneIn(256, path, doc) }},
 	{"sparse tags", fieldsOf(20, "TAG INDEXMISSING SORTABLE"), 1, 10000,

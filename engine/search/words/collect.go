@@ -9,7 +9,6 @@ import (
 	"unsafe"
 
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
-	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
 // valueGap is the distance between the last word of a value and the first of the next value of the same field.
@@ -207,12 +206,4 @@ func contentOf(l Language, texts []Text, work *pace.Meter) uint64 {
 		}
 	}
 	return max(sum, 1)
-}
-
-// laterThan returns the mask of the fields after one.
-func laterThan(field int) (m query.Mask) {
-	for i := range m {
-		m[i] = ^uint64(0) << max(field+1-64*i, 0)
-	}
-	return m
 }

@@ -1,14 +1,56 @@
 package words
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
+	"github.com/laurocaetano/foxtail/engine/search/query"
 )
 
+// overlay has the uses that replace or complete those of a record, so that appending a text need not copy the record.
+// Each change makes a new overlay, and now and then merges it into the record. Words with many positions stay in the
+// overlay, where their positions grow in place.
+type overlay struct {
+	changed []changed // in the order of the words' numbers
+	ends    fieldEnds
+
+	words, size int // entries and bytes of the record with its overlay
+	field       int // changed has all words of the fields after this one
+	needed      int // entries of changed that the next change would bring back after a merge, at most
+	copied      int // bytes of positions that are in the record as well
+}
+
+// changed is a use in an overlay. Only the latest overlay appends to its positions, so a frozen copy reads what it had.
+type changed struct {
+	use
+	word uint32
+	last uint32 // the last position of use.positions
+}
+
+const (
+	// manyPositions is the size of a word's positions from which it stays in the overlay.
+	manyPositions = 512
+	// minOverlaid is the size of a record below which a merge is too quick to be worth the memory of an overlay.
+	minOverlaid = 4096
+)
+
+// find returns the use of a word, or nil. o may be nil.
+func (o *overlay) find(word uint32) *changed {
+	if o == nil {
+		return nil
+	}
+	i, ok := slices.BinarySearchFunc(o.changed, word, func(c changed, w uint32) int { return cmp.Compare(c.word, w) })
+	if !ok {
+		return nil
+	}
+	return &o.changed[i]
+}
+
 // Extend adds values to the end of one field of a document that x has, with the same result as a Put of all its texts.
-// It tokenizes only the new values, and writes only the entries of their words and of the words in later fields, whose
+// It tokenizes only the new values, and writes only the uses of their words and of the words in later fields, whose
 // positions move. REQUIRES: the document keeps its language, and s.NoFreqs is false, as the counts are needed.
 func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]byte) {
 	if len(values) == 0 {
@@ -26,26 +68,24 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 	for i, value := range values {
 		c.read(Text{field, value}, follows || i > 0)
 	}
-	if r.over != nil && r.over.field > field {
-		r.flatten(x.work)
+	o := &overlay{field: math.MaxInt}
+	if o.words, o.size = r.counts(); r.over != nil {
+		*o = *r.over
 	}
 	if hasLater && !s.NoOffsets {
-		c.includeLater(&r, field)
+		c.includeLater(&r.list, o, field)
 	}
 	x.count(&r, -1)
-	o := &overlay{ends: movedEnds(r.fieldEnds(), field, cut, c.position), field: field}
-	o.words, o.size = r.counts()
-	o.list = c.rewrite(doc, &r, o, cut)
-	if r.over != nil {
-		o.list, o.field = r.over.merged(&o.list, 0, x.work), min(field, r.over.field)
-	}
+	o.ends, o.field = movedEnds(r.fieldEnds(), field, cut, c.position), min(o.field, field)
+	c.rewrite(doc, &r, o, cut)
 	r.over, r.content, r.length = o, 0, addUpTo(r.length, c.length)
 	if !s.NoOffsets {
 		r.positions += c.positions
 	}
 	// Each change copies the overlay, and a merge copies the record. The square root balances the two.
-	if n := len(o.entries); n*n > len(r.entries) || len(o.data) > o.size/8 {
-		r.flatten(x.work)
+	if n := max(len(o.changed)-o.needed, 0); o.size < minOverlaid || 4*n*n > o.words || o.copied > o.size/8 ||
+		len(o.changed) > o.words/32+o.size/manyPositions {
+		r.merge(manyPositions, x.work)
 	}
 	x.count(&r, 1)
 	*x.records.Edit(x.now, doc) = r
@@ -53,19 +93,30 @@ func (x *Index) Extend(doc uint32, s *Schema, l Language, field int, values [][]
 }
 
 // includeLater includes the words that a document has in the fields after one.
-func (c *collector) includeLater(r *record, field int) {
-	l, later := &r.list, laterThan(field)
-	if r.over != nil {
-		l = &r.over.list
+func (c *collector) includeLater(l *list, o *overlay, field int) {
+	later := laterThan(field)
+	for i := range o.changed {
+		if c.x.work.Spend(1); o.changed[i].isIn(later) {
+			c.include(o.changed[i].word)
+		}
 	}
-	for i, e := range l.entries {
+	for i := 0; o.field > field && i < len(l.entries); i++ {
 		if l.use(i).isIn(later) {
-			c.include(e.word)
+			c.include(l.entries[i].word)
+			o.needed++
 		}
 		if i%16 == 0 {
 			c.x.work.Spend(1)
 		}
 	}
+}
+
+// laterThan returns the mask of the fields after one.
+func laterThan(field int) (m query.Mask) {
+	for i := range m {
+		m[i] = ^uint64(0) << max(field+1-64*i, 0)
+	}
+	return m
 }
 
 // movedEnds returns the ends of fields after that of one has moved.
@@ -84,26 +135,38 @@ func movedEnds(old fieldEnds, field int, from, to uint32) (ends fieldEnds) {
 	return ends
 }
 
-// rewrite returns the new entries of the words that were found behind the position cut. It updates their postings, the
-// figures of o, and r.maxCount.
-func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) list {
-	x, entries := c.x, make([]entry, 0, c.count)
+// rewrite gives o the new uses of the words that were found behind the position cut. It updates their postings, and
+// r.maxCount.
+func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) {
+	x, old := c.x, o.changed
+	o.changed = make([]changed, 0, len(old)+c.count)
+	x.work.Spend(len(old) / 16)
 	for f := range c.inOrder {
-		var old use
-		l, i, had := r.at(f.word)
-		if had {
-			old, o.size = l.use(i), o.size-(l.start(i+1)-l.start(i))
+		for len(old) > 0 && old[0].word < f.word {
+			o.changed, old = append(o.changed, old[0]), old[1:]
+		}
+		u, had := changed{word: f.word}, true
+		if len(old) > 0 && old[0].word == f.word {
+			u, old = old[0], old[1:]
+		} else if i, ok := r.find(f.word); ok {
+			u.use = r.use(i)
+			u.positions, u.later = nil, u.positions
+			o.copied += len(u.later)
 		} else {
+			had = false
 			o.words++
 		}
-		f.fields[0], f.fields[1] = f.fields[0]|old.fields[0], f.fields[1]|old.fields[1]
-		f.count = addUpTo(f.count, old.count)
-		r.maxCount = max(r.maxCount, f.count)
-		if c.encoded = f.appendHead(c.encoded); !c.schema.NoOffsets {
-			c.splice(old.positions, f, cut)
+		before := shortMask(u.fields)
+		if had {
+			o.size -= u.size()
 		}
-		entries = append(entries, entry{f.word, uint32(len(c.encoded))})
-		if fields := shortMask(f.fields); fields != shortMask(old.fields) {
+		u.fields[0], u.fields[1] = u.fields[0]|f.fields[0], u.fields[1]|f.fields[1]
+		if u.count = addUpTo(u.count, f.count); !c.schema.NoOffsets {
+			u.splitAt(cut, x.work)
+			u.insert(f, c.position-cut, x.work)
+		}
+		o.changed, o.size, r.maxCount = append(o.changed, u), o.size+u.size(), max(r.maxCount, u.count)
+		if fields := shortMask(u.fields); fields != before {
 			w := x.word(f.word)
 			if had {
 				w.remove(doc, x.now)
@@ -111,35 +174,73 @@ func (c *collector) rewrite(doc uint32, r *record, o *overlay, cut uint32) list 
 			w.add(posting{doc, fields}, x.now)
 		}
 	}
-	o.size += len(c.encoded)
-	return list{entries, slices.Clone(c.encoded)}
+	o.changed = append(o.changed, old...)
 }
 
-// splice encodes the old positions up to cut, then those of f, and then the other old ones, moved behind the new text.
-func (c *collector) splice(old []byte, f *found, cut uint32) {
-	work := c.x.work
-	last, at := uint32(0), 0
-	for next := pace.Piece; at < len(old); {
-		step, n := uint64(old[at]), 1
-		if step >= 0x80 {
-			step, n = binary.Uvarint(old[at:])
-		}
-		if last+uint32(step) > cut {
+// grow appends steps to the positions.
+func (u *changed) grow(steps []byte, work *pace.Meter) {
+	if size := len(u.positions) + len(steps); size > cap(u.positions) {
+		u.positions = pace.Append(work, make([]byte, 0, size+size/8+8), u.positions)
+	}
+	u.positions = pace.Append(work, u.positions, steps)
+}
+
+// splitAt leaves the positions up to cut in u.positions, and the others in u.later.
+func (u *changed) splitAt(cut uint32, work *pace.Meter) {
+	if u.last > cut {
+		u.positions, u.later, u.last = nil, slices.Concat(u.positions, u.later), 0
+	}
+	at := 0
+	for next := pace.Piece; at < len(u.later); {
+		step, n := binary.Uvarint(u.later[at:])
+		if u.last+uint32(step) > cut {
 			break
 		}
-		if last, at = last+uint32(step), at+n; at > next {
+		if u.last, at = u.last+uint32(step), at+n; at > next {
 			next += pace.Piece
 			work.Spend(pace.Piece / 128)
 		}
 	}
-	c.encoded = pace.Append(work, c.encoded, old[:at])
-	previous := last
+	u.grow(u.later[:at], work)
+	u.later = u.later[at:]
+}
+
+// insert adds the positions of f between the two parts, and moves the later ones by width. Afterwards u refers to no
+// part of a record.
+func (u *changed) insert(f *found, width uint32, work *pace.Meter) {
+	var room [binary.MaxVarintLen64]byte
+	last := u.last
 	if first, n := binary.Uvarint(f.positions); n > 0 {
-		c.encoded = binary.AppendUvarint(c.encoded, first-uint64(last))
-		c.encoded, previous = pace.Append(work, c.encoded, f.positions[n:]), f.last
+		u.grow(binary.AppendUvarint(room[:0], first-uint64(last)), work)
+		u.grow(f.positions[n:], work)
+		u.last = f.last
 	}
-	if step, n := binary.Uvarint(old[at:]); n > 0 {
-		c.encoded = binary.AppendUvarint(c.encoded, uint64(last+uint32(step)+c.position-cut-previous))
-		c.encoded = pace.Append(work, c.encoded, old[at+n:])
+	later := u.later
+	u.later = nil
+	if step, n := binary.Uvarint(later); n > 0 {
+		u.later = pace.Append(work, binary.AppendUvarint(nil, uint64(last+uint32(step)+width-u.last)), later[n:])
+	}
+}
+
+// merge writes the overlay into a new list of the record. Uses with at least so many bytes of positions stay in the
+// overlay, and get an entry without positions.
+func (r *record) merge(stayFrom int, work *pace.Meter) {
+	o := r.over
+	top := list{entries: make([]entry, 0, len(o.changed))}
+	var stay []changed
+	for _, u := range o.changed {
+		if top.data = u.appendHead(top.data); len(u.positions)+len(u.later) >= stayFrom {
+			stay = append(stay, u)
+		} else {
+			top.data = pace.Append(work, pace.Append(work, top.data, u.positions), u.later)
+		}
+		top.entries = append(top.entries, entry{u.word, uint32(len(top.data))})
+		work.Spend(1)
+	}
+	r.list, r.over = r.merged(&top, len(o.ends), work), nil
+	if r.data = append(r.data, o.ends...); stay != nil {
+		r.over = &overlay{
+			changed: stay, ends: o.ends, words: o.words, size: o.size, field: math.MaxInt, needed: len(stay),
+		}
 	}
 }

@@ -1,9 +1,11 @@
 package words
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 )
@@ -25,26 +27,44 @@ func TestExtendEqualsPut(t *testing.T) {
 	for _, noOffsets := range []bool{false, true} {
 		s := &Schema{Fields: []Field{{Weight: 1}, {Weight: 7, IndexesEmpty: true}, {Weight: 1}}, NoOffsets: noOffsets}
 		x, texts := New(), []Text(nil)
-		x.Put(0, s, 0, nil)
+		if !noOffsets { // a record that is large enough for an overlay, with a word of many positions
+			texts = []Text{{1, bytes.Repeat([]byte("runs "), manyPositions-30)}, {2, []byte("runs")}}
+		}
+		for i := range 1500 {
+			texts = slices.Insert(texts, 0, Text{1, fmt.Append(nil, "w", 500+i)})
+		}
+		x.Put(0, s, 0, texts)
+		var frozen *Index
+		var before map[string]string
 		for i := range 250 {
 			field, value := []int{2, 1, 1, 1, 1, 1, 1, 0}[r.IntN(8)], []byte{}
 			for range r.IntN(4) {
 				value = fmt.Appendf(value, "%s w%d ", []string{"runs", "running", "", "", ""}[r.IntN(5)], r.IntN(1000))
 			}
-			frozen, before := x.Freeze(), usesOf(x, 0)
+			if i%25 == 0 {
+				frozen, before = x.Freeze(), usesOf(x, 0)
+			}
 			x.Extend(0, s, 0, field, [][]byte{value})
 			texts = append(texts, Text{field, value})
 			slices.SortStableFunc(texts, func(a, b Text) int { return a.Field - b.Field })
 			if x.records.Get(0).over != nil {
 				overlays++
 			}
-			if i%10 != 9 {
+			if i%25 != 24 {
 				continue
 			}
 			fresh := New()
 			fresh.Put(0, s, 0, texts)
 			if !maps.Equal(usesOf(x, 0), usesOf(fresh, 0)) || x.Stats() != fresh.Stats() || x.Bytes() != fresh.Bytes() {
 				t.Fatalf("after %d values: %+v, not %+v", i, x.Stats(), fresh.Stats())
+			}
+			for _, phrase := range []string{`"runs runs"`, "running w22*", "w77* runs", "(run w33*)=>{$slop:0}"} {
+				o := plain
+				o.Schema = s
+				got, err := scores(parse(t, phrase), o, TFIDF, x)
+				if want, _ := scores(parse(t, phrase), o, TFIDF, fresh); err != nil || !maps.Equal(got, want) {
+					t.Fatalf("%s after %d values: %v, %v, want %v", phrase, i, got, err, want)
+				}
 			}
 			if !maps.Equal(usesOf(frozen, 0), before) {
 				t.Fatalf("value %d has changed a frozen copy", i)
@@ -56,5 +76,24 @@ func TestExtendEqualsPut(t *testing.T) {
 	}
 	if overlays == 0 {
 		t.Error("no record had an overlay")
+	}
+}
+
+// The bytes that are copied for a value grow far more slowly than the values before it, also if they all share a word.
+func TestExtendIsNotQuadratic(t *testing.T) {
+	s, x := &Schema{Fields: []Field{{Weight: 1}, {Weight: 1}}}, New()
+	x.Put(0, s, 0, []Text{{1, []byte("title of a message")}})
+	var allocated [10]uint64
+	for round := range allocated {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for i := range 2000 {
+			x.Extend(0, s, 0, 0, [][]byte{fmt.Append(nil, "message ", round*2000+i)})
+		}
+		runtime.ReadMemStats(&after)
+		allocated[round] = after.TotalAlloc - before.TotalAlloc
+	}
+	if t.Log(allocated); allocated[9] > 4*allocated[1] {
+		t.Errorf("2,000 values allocate %d bytes behind 2,000 others, and %d behind 18,000", allocated[1], allocated[9])
 	}
 }

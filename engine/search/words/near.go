@@ -20,17 +20,19 @@ func (s *Search) hold(positions int) bool {
 }
 
 // decode appends the positions of a use.
-func (s *Search) decode(list []uint32, data []byte) []uint32 {
+func (s *Search) decode(list []uint32, u use) []uint32 {
 	position := uint32(0)
-	for len(data) > 0 && s.err == nil {
-		before := len(list)
-		for len(data) > 0 && len(list)-before < 4096 {
-			step, n := binary.Uvarint(data)
-			position += uint32(step)
-			list, data = append(list, position), data[n:]
+	for _, data := range [...][]byte{u.positions, u.later} {
+		for len(data) > 0 && s.err == nil {
+			before := len(list)
+			for len(data) > 0 && len(list)-before < 4096 {
+				step, n := binary.Uvarint(data)
+				position += uint32(step)
+				list, data = append(list, position), data[n:]
+			}
+			s.spend((len(list) - before) / 2)
+			s.hold(len(list) - before)
 		}
-		s.spend((len(list) - before) / 2)
-		s.hold(len(list) - before)
 	}
 	return list
 }
@@ -39,7 +41,7 @@ func (s *Search) decode(list []uint32, data []byte) []uint32 {
 func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 	if st.isWords {
 		for _, h := range s.hits(st) {
-			list = s.decode(list, h.positions)
+			list = s.decode(list, h.use)
 		}
 		return list
 	}

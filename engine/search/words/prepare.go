@@ -229,7 +229,7 @@ func (q *Query) visit(x *Index, number uint32, mask query.Mask, yield func(doc u
 			common := p.fields & short
 			if common == laterFields {
 				q.spend(8)
-				if l, i, _ := x.records.Get(p.doc).at(number); !l.use(i).isIn(mask) {
+				if u, _ := x.records.Get(p.doc).useOf(number); !u.isIn(mask) {
 					continue
 				}
 			}

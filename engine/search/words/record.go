@@ -2,6 +2,7 @@ package words
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
@@ -30,14 +31,6 @@ type entry struct {
 	end  uint32 // of its part of data
 }
 
-// overlay has the entries that replace or complete those of a record, so that appending a text need not copy them all.
-type overlay struct {
-	list
-	ends        fieldEnds
-	field       int // list has all words of the fields after this one
-	words, size int // entries and bytes of the record with its overlay
-}
-
 // fieldEnds has two varints for each field with a value, in order: its number and its last position.
 type fieldEnds []byte
 
@@ -60,6 +53,7 @@ type use struct {
 	fields    query.Mask
 	count     uint32 // how often, each time by the weight of the field
 	positions []byte
+	later     []byte // in an overlay, the steps that follow positions
 }
 
 func (u use) isIn(m query.Mask) bool { return u.fields.And(m) != query.Mask{} }
@@ -69,6 +63,12 @@ func (u use) appendHead(data []byte) []byte {
 		data = binary.AppendUvarint(data, v)
 	}
 	return data
+}
+
+// size returns the bytes of the use in a list.
+func (u use) size() int {
+	var room [3 * binary.MaxVarintLen64]byte
+	return len(u.appendHead(room[:0])) + len(u.positions) + len(u.later)
 }
 
 // find returns the index of the entry of a word, or where it would be.
@@ -101,7 +101,7 @@ func (l *list) use(i int) use {
 		v, n := binary.Uvarint(data)
 		head[j], data = v, data[n:]
 	}
-	return use{query.Mask{head[0], head[1]}, uint32(head[2]), data}
+	return use{query.Mask{head[0], head[1]}, uint32(head[2]), data, nil}
 }
 
 // merged returns a list with the entries of top, and those of l for other words. Its data has room for extra bytes.
@@ -139,15 +139,15 @@ func (l *list) take(from *list, first, end int, work *pace.Meter) {
 	}
 }
 
-// at returns the list and the index of the entry of a word.
-func (r *record) at(word uint32) (l *list, i int, ok bool) {
-	if r.over != nil {
-		if i, ok = r.over.find(word); ok {
-			return &r.over.list, i, true
-		}
+// useOf returns how the document has a word.
+func (r *record) useOf(word uint32) (u use, ok bool) {
+	if c := r.over.find(word); c != nil {
+		return c.use, true
 	}
-	i, ok = r.find(word)
-	return &r.list, i, ok
+	if i, ok := r.find(word); ok {
+		return r.use(i), true
+	}
+	return u, false
 }
 
 // counts returns the number of the document's words and the size of their entries.
@@ -165,10 +165,9 @@ func (r *record) fieldEnds() fieldEnds {
 	return r.data[r.size():]
 }
 
-// flatten merges the overlay into the record.
+// flatten merges the whole overlay into the record.
 func (r *record) flatten(work *pace.Meter) {
-	if o := r.over; o != nil {
-		r.list, r.over = r.merged(&o.list, len(o.ends), work), nil
-		r.data = append(r.data, o.ends...)
+	if r.over != nil {
+		r.merge(math.MaxInt, work)
 	}
 }

@@ -177,8 +177,8 @@ func (s *Search) hits(st *step) []hit {
 	if state.sorted == nil || r.over != nil || len(r.entries) > 8*len(state.sorted) {
 		s.spend(1 + len(state.known))
 		for _, k := range state.known {
-			if l, i, ok := r.at(k.word); ok {
-				add(k, l.use(i))
+			if u, ok := r.useOf(k.word); ok {
+				add(k, u)
 			}
 		}
 		return state.hits
