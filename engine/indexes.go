@@ -17,7 +17,7 @@ import (
 //   - X3 No state, no reply in Apply and no price in a script depends on how far a node has built.
 //   - X4 An index is for one keyspace.Space and one search.Definition. Whoever replaces either needs to tell nobody:
 //     the index is made anew. Whoever changes a key without an event calls update or reset.
-//   - X5 A write costs an index only what it has changed (indexes_change.go), and nothing for a key that the index does
+//   - X8 A write costs an index only what it has changed (indexes_change.go), and nothing for a key that the index does
 //     not cover (indexes_prefixes.go). That work may suspend the entry. A verdict ends it only between two indexes,
 //     so no index is left half changed; the rollback then makes all indexes follow the restored keys.
 
@@ -35,7 +35,8 @@ type indexes struct {
 	document document   // used again for each key
 	changed  keyChange  // likewise
 	growth   growth
-	derived  []*derived // by database
+	sparse   []*search.Index // from which the noted keys have been discarded
+	derived  []*derived      // by database
 
 	work     func(steps int) // counts index maintenance, and may suspend the entry
 	jsonWork func(steps int) // the same in the steps of package jsondoc
@@ -207,11 +208,12 @@ func (ix *indexes) followNoted(c *Call) {
 		if ch.describe(c, n.kind); ch.kind == changedPath && len(ix.noted) == 1 && c.cmd.Name == "json.arrappend" {
 			ch.appended = len(c.Args) - 3
 		}
-		ix.update(n.number, ix.keys[n.from:n.to], ch)
+		ix.follow(n.number, ix.keys[n.from:n.to], ch)
 	}
 	if isMset {
 		ix.followMset(c)
 	}
+	ix.compact()
 	ch.forget()
 	if ix.noted, ix.keys = forget(ix.noted), ix.keys[:0]; cap(ix.keys) > scratchBytesMax {
 		ix.keys = nil
@@ -220,6 +222,20 @@ func (ix *indexes) followNoted(c *Call) {
 
 // update makes all indexes of a keyspace follow a key. ch may be nil. The entry may be suspended meanwhile.
 func (ix *indexes) update(number int, key []byte, ch *keyChange) {
+	ix.follow(number, key, ch)
+	ix.compact()
+}
+
+// compact returns the memory of the keys that follow has removed.
+func (ix *indexes) compact() {
+	for _, index := range ix.sparse {
+		index.Compact()
+	}
+	ix.sparse = forget(ix.sparse)
+}
+
+// follow is update for one of many keys. compact must be called after the last one.
+func (ix *indexes) follow(number int, key []byte, ch *keyChange) {
 	list, k := ix.of(number), &ix.data.dbs[number].indexes
 	if len(list) == 0 {
 		return
@@ -232,8 +248,8 @@ func (ix *indexes) update(number int, key []byte, ch *keyChange) {
 		b.index.OnWork(ix.work)
 		if rec, found := b.space.Get(key); found {
 			b.follow(rec, ch, ix.entry.clockMs, &ix.document)
-		} else {
-			b.index.Remove(key)
+		} else if b.index.Discard(key) {
+			ix.sparse = append(ix.sparse, b.index)
 		}
 		if k.touch(i); b.due.hidMs > k.settledMs || len(b.due.again) > 0 {
 			k.settledMs = 0

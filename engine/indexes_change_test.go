@@ -92,8 +92,8 @@ func TestIndexesFollowChangesOfPaths(t *testing.T) {
 		}
 		fresh := mustRestore(t, snapshotBytes(t, n.e))
 		for j := range schemas {
-			for _, query := range []string{"foxes,red SLOP 0 INORDER WITHSCORES", "red,run SLOP 100 SCORER TFIDF WITHSCORES"} {
-				line := fmt.Sprint("FT.SEARCH i", j, " ", query, " NOCONTENT")
+			for _, query := range []string{"foxes,red SLOP 0 INORDER", "red,run SLOP 100 SCORER TFIDF"} {
+				line := fmt.Sprint("FT.SEARCH i", j, " ", query, " WITHSCORES NOCONTENT")
 				if got, want := flat(n.e, 0, line), flat(fresh, 0, line); got != want || got[0] != '*' {
 					t.Fatalf("%s after %s:\n got %s\nwant %s", line, change, got, want)
 				}
@@ -127,7 +127,8 @@ func (n *node) indexSteps(line string) (steps int) {
 }
 
 func TestIndexingCostsWhatChanged(t *testing.T) {
-	n := indexedNode(t, "PREFIX 1 h SCHEMA t TEXT n NUMERIC", "ON JSON PREFIX 1 j SCHEMA $.t AS t TEXT $.n AS n NUMERIC",
+	n := indexedNode(t, "PREFIX 1 h SCHEMA t TEXT n NUMERIC",
+		"ON JSON PREFIX 1 j SCHEMA $.t AS t TEXT $.n AS n NUMERIC",
 		"ON JSON PREFIX 1 a SCHEMA $.a[*] AS t TEXT $.s AS s TEXT $.a AS g TAG SORTABLE $.o[*].n AS n NUMERIC")
 	text, list := manyWords(5000, ","), `"`+manyWords(5000, `","`)+`"`
 	for _, line := range []string{
@@ -143,7 +144,8 @@ func TestIndexingCostsWhatChanged(t *testing.T) {
 		"EXPIRE h 1000", "PERSIST h", "BLESS SET h NO-EVICT", "HSET h o 1", "HSETNX h p 1", "HINCRBYFLOAT h o 1.5",
 		"HSET h n 2", "HINCRBY h n 1", "HDEL h n p", "HSETEX h PX 5 FIELDS 1 o 1", "HEXPIRE h 1000 FIELDS 1 t",
 		"HPERSIST h FIELDS 1 t", "HGETEX h EX 1000 FIELDS 1 t", "HSET h q 1", "HGETDEL h FIELDS 1 q",
-		"PEXPIRE j 100000", "JSON.NUMINCRBY j $.n 1", "JSON.NUMINCRBY j .o.c 1", "JSON.SET j $.o.d 1", "JSON.DEL j $.o.d",
+		"PEXPIRE j 100000", "JSON.NUMINCRBY j $.n 1", "JSON.NUMINCRBY j .o.c 1", "JSON.SET j $.o.d 1",
+		"JSON.DEL j $.o.d",
 		`JSON.MERGE j $ {"n":3}`, "JSON.MSET j $.n 4 j $.o.c 1", "JSON.TOGGLE j $.o.b", `JSON.STRAPPEND j $.o.s "x"`,
 		"JSON.ARRAPPEND j $.o.a 1", "JSON.ARRINSERT j $.o.a 0 1", "JSON.ARRPOP j $.o.a", "JSON.ARRTRIM j $.o.a 1 0",
 		"JSON.CLEAR j $.o.*", `JSON.ARRAPPEND a $.a "new" "w7"`, `JSON.ARRAPPEND a $.o {"n":2}`,
@@ -213,7 +215,8 @@ func TestIndexMaintenanceIsSuspended(t *testing.T) {
 
 func TestIndexGrowthIsAnUpperEstimate(t *testing.T) {
 	n := indexedNode(t, "PREFIX 1 h SCHEMA t TEXT SORTABLE g TAG n NUMERIC", "PREFIX 1 h SCHEMA t TEXT NOSTEM",
-		"PREFIX 1 f FILTER @on=='1' SCHEMA t TEXT", "PREFIX 1 v SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1024 DISTANCE_METRIC L2",
+		"PREFIX 1 f FILTER @on=='1' SCHEMA t TEXT",
+		"PREFIX 1 v SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1024 DISTANCE_METRIC L2",
 		"ON JSON PREFIX 1 j SCHEMA $.t AS t TEXT $.a[*] AS a TAG $.o[*].n AS n NUMERIC",
 		"ON JSON PREFIX 1 k SCHEMA $.a[0] AS t TEXT $.o[?(@.n>1)].t AS f TEXT")
 	unique := 0
@@ -250,7 +253,8 @@ func TestIndexGrowthIsAnUpperEstimate(t *testing.T) {
 	}
 	for _, line := range []string{
 		"HSET h2 t " + fresh(","), "HSETEX h2 EX 100 FIELDS 1 g " + fresh(","), "HSET h3 n 1", "HSET f1 on 1",
-		"RENAME x1 h4", "COPY x2 h5", `JSON.SET j1 $.t "` + fresh(",") + `"`, `JSON.STRAPPEND j1 $.t "` + fresh(",") + `"`,
+		"RENAME x1 h4", "COPY x2 h5", `JSON.SET j1 $.t "` + fresh(",") + `"`,
+		`JSON.STRAPPEND j1 $.t "` + fresh(",") + `"`,
 		`JSON.ARRAPPEND j1 $.a "` + fresh(`" "`) + `"`, `JSON.MERGE j2 $ {"t":"` + fresh(",") + `"}`,
 		`JSON.MSET j2 $.x 1 j4 $ {"a":["` + fresh(`","`) + `"]}`, "JSON.SET j3 $.o[*].n 1",
 		"JSON.ARRPOP k1 $.a 0", "JSON.NUMINCRBY k1 $.o[0].n 1",

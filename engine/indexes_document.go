@@ -59,7 +59,7 @@ func (d *document) find(path *jsondoc.Path) (matches []jsondoc.Value, err error)
 }
 
 // findIn appends the matches of a path in a part of the JSON value.
-func (d *document) findIn(v jsondoc.Value, path *jsondoc.Path, to []jsondoc.Value) (matches []jsondoc.Value, err error) {
+func (d *document) findIn(v jsondoc.Value, path *jsondoc.Path, to []jsondoc.Value) (_ []jsondoc.Value, err error) {
 	if d.pause == nil {
 		d.pause = func(steps int) { d.did(steps / jsonStepsPerElement) }
 	}

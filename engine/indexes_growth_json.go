@@ -112,7 +112,8 @@ func (g *growth) ofJSONIndex(def *definition, key []byte) {
 		}
 		g.addContent(def, path, 0, func(c *search.Content) { g.countWritten(c, def, path) })
 		// Appending repairs nothing but a vector that was too short, and must not read the whole array.
-		admits = admits || !replaces && (def.Selects(path) || !isAppend || read.IsStatic()) && g.admits(def, path, isAppend)
+		mayAdmit := !replaces && (def.Selects(path) || !isAppend || read.IsStatic())
+		admits = admits || mayAdmit && g.admits(def, path, isAppend)
 	}
 	if admits {
 		g.addOld(def, key)

@@ -126,7 +126,7 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 func (d *Definition) KeyGrowth(key []byte) int64 {
 	const (
 		perKey   = indexBytes + 4*columnBytes + 4*stringPageBytes + 2*numberPageBytes + words.DocumentMemory
-		perField = fieldBytes + vectorBytes + setBytes + 2*chunkBytes + 64 // and its share of the other documents' pages
+		perField = fieldBytes + vectorBytes + setBytes + 2*chunkBytes + 64 // and its cells in columns
 	)
 	return perKey + int64(len(key))*5/4 + int64(len(d.Fields))*perField + d.vectorFieldBytes
 }
@@ -136,8 +136,8 @@ func (d *Definition) Selects(path int) bool {
 	return d.uses[path].isGlobal && (d.filter != nil || path == d.languagePath)
 }
 
-// Refuses reports whether the values of a document at a path do not fit their fields, so that a change of them may bring
-// all its other values into the index. work is as in Index.OnWork.
+// Refuses reports whether the values of a document at a path do not fit their fields, so that a change of them may
+// bring all its other values into the index. work is as in Index.OnWork.
 func (d *Definition) Refuses(path int, doc Document, onlyVectors bool, work func(steps int)) bool {
 	r := newReading(d, nil)
 	defer r.release()

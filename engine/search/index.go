@@ -162,7 +162,15 @@ func (x *Index) Fill(put func()) {
 
 // Remove forgets a key. It need not be there.
 func (x *Index) Remove(key []byte) {
+	x.Discard(key)
+	x.Compact()
+}
+
+// Discard is Remove for one of many keys: it moves no document, as that may be the next one to go. If it returns true,
+// Compact must follow when all have gone, to return their memory.
+func (x *Index) Discard(key []byte) (needsCompact bool) {
 	n, ok := x.keys.find(key)
+	wasSparse := x.keys.isSparse()
 	switch {
 	case !ok:
 	case x.keys.buckets == 1:
@@ -172,14 +180,19 @@ func (x *Index) Remove(key []byte) {
 		x.clear(n)
 		x.failures.remove(x.now, n)
 		x.keys.remove(x.now, n)
-		for x.keys.isSparse() {
-			x.move(x.keys.moveLast(x.now))
-		}
+	}
+	return !wasSparse && x.keys.isSparse()
+}
+
+// Compact makes the numbers of the documents dense, so that removed ones leave no half-empty pages. Each move lowers
+// the number of a document by a ninth or more, so no document moves often.
+func (x *Index) Compact() {
+	for x.keys.isSparse() {
+		x.move(x.keys.moveLast(x.now))
 	}
 }
 
-// move gives all values of a document to a free number. This keeps the numbers dense, so that removed documents leave
-// no half-empty pages. Each move lowers the number of a document by a ninth or more, so no document moves often.
+// move gives all values of a document to a free number.
 func (x *Index) move(from, to uint32) {
 	x.work.Spend(4 + 2*len(x.fields))
 	if !x.docs.has(from) {

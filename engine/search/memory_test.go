@@ -102,9 +102,9 @@ func TestBytesCoverTheHeap(t *testing.T) {
 			}
 			used := liveHeap() - before
 			if t.Logf("%s, %s: %d bytes count as %d", s.name, when, used, counted); used > counted*6/5+noise {
-				t.Errorf("%s, %s: the heap is %.2f times the counted memory", s.name, when, float64(used)/float64(counted))
+				t.Errorf("%s, %s: the heap is more than 1.2 times the counted memory", s.name, when)
 			} else if counted > 3*used+noise {
-				t.Errorf("%s, %s: %d bytes count as %d", s.name, when, used, counted)
+				t.Errorf("%s, %s: the counted memory is more than 3 times the heap", s.name, when)
 			}
 		}
 		for i := range indexes {

@@ -11,7 +11,8 @@ import (
 // Env.Work ends it: a single report before it would not.
 func TestLongPartsOfQueriesReportWork(t *testing.T) {
 	long := strings.Repeat("a", 1<<18)
-	s := newStore(t, "i SCHEMA t TEXT g TAG", fmt.Sprintf(`{"t":"%s %s","g":"%s"}`, long, strings.Repeat("x y ", 20_000), long))
+	content := fmt.Sprintf(`{"t":"%s %s","g":"%s"}`, long, strings.Repeat("x y ", 20_000), long)
+	s := newStore(t, "i SCHEMA t TEXT g TAG", content)
 	pattern := "w'*" + strings.Repeat("a", 1<<16) + "b'"
 	errEnough := errors.New("enough")
 	for _, line := range []string{

@@ -69,7 +69,7 @@ func (n *Node) Fits(value string) bool {
 	return false
 }
 
-// FitsCounting is Fits that tells spend of its work, in the steps of Cost. If spend returns false, so does FitsCounting.
+// FitsCounting is Fits that tells spend of its work, in the steps of Cost. It returns false if spend does.
 func (n *Node) FitsCounting(value string, spend func(steps int) bool) bool {
 	cost := n.Cost(value)
 	switch {

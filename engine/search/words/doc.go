@@ -12,8 +12,8 @@
 // candidates; phrases and scores read records. The record is also how a document is removed without its text.
 // A stem is indexed as a word of its own, behind a mark.
 //
-// A record also has a hash of its texts, so that Put does not tokenize unchanged ones. Extend appends values to a field:
-// it rewrites only the entries that change, and keeps them in an overlay until that is worth a merge.
+// A record also has a hash of its texts, so that Put does not tokenize unchanged ones. Extend appends values to a
+// field: it rewrites only the entries that change, and keeps them in an overlay until that is worth a merge.
 //
 // Postings are plain runs of numbers, not roaring bitmaps: most words have few documents, and a bitmap that is
 // copied on write changes its flags when it is read, so that two goroutines can't share it.

@@ -171,7 +171,8 @@ func (k *marking) add(start, end, position, node int) {
 
 // keepBest leaves the fragments with most words of the query, and of equal ones the first.
 func (k *marking) keepBest() {
-	pace.SortFunc(k.fragments, func(a, b fragment) int { return cmp.Or(b.nodes-a.nodes, a.start-b.start) }, k.meter.spend)
+	better := func(a, b fragment) int { return cmp.Or(b.nodes-a.nodes, a.start-b.start) }
+	pace.SortFunc(k.fragments, better, k.meter.spend)
 	k.fragments = k.fragments[:min(k.Fragments, len(k.fragments))]
 }
 
