@@ -57,8 +57,8 @@ type ReadView struct {
 	stopped bool // by the function of OnPause
 }
 
-// ReadView returns the current state of some databases, for reads that were too much for View. Don't
-// call it during Apply.
+// ReadView returns the current state of some databases, for reads that were too much for View. During
+// Apply, it may be called only between two operations.
 func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v := &ReadView{e: Engine{opt: e.opt, config: e.config}, live: &e.indexes}
 	v.e.connect()

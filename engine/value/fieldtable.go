@@ -230,10 +230,10 @@ func (s *segment) forget(offset uint32) {
 	s.dead += s.entrySize(offset)
 }
 
-// tidy rewrites data when a quarter of it is dead, and index when most of it is unused.
+// tidy rewrites data when a ninth of it is dead, and index when most of it is unused.
 func (s *segment) tidy() {
-	if live := len(s.data) - s.dead; s.dead > segmentDeadFree && 3*s.dead > live {
-		s.data = s.pack(make([]byte, 0, live+live/8+32))
+	if live := len(s.data) - s.dead; s.dead > segmentDeadFree && 8*s.dead > live {
+		s.data = s.pack(make([]byte, 0, live+live/16+32))
 		s.dead = 0
 	}
 	if n := len(s.index); cap(s.index) > 2*n+8 {

@@ -142,7 +142,7 @@ func (c *searcher) received(v respclient.Value) {
 		if r.Refused(); c.isLast {
 			c.lastAnswered++
 		}
-	case isOneOf(code, notApplied):
+	case isRefusal("-" + v.Str):
 		r.Refused()
 	default:
 		c.w.failf("node %d replies %q to %q", c.p.i, v.Str, r.Commands[0])

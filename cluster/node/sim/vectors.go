@@ -151,7 +151,7 @@ func (c *vectorClient) received(v respclient.Value) {
 			c.w.failf("node %d: %v", c.p.i, err)
 		}
 	case code == "-UNCERTAIN":
-	case isTooNew || isOneOf(code, notApplied):
+	case isTooNew || isRefusal("-"+v.Str):
 		r.Refused()
 	default:
 		c.w.failf("node %d replies %q to %q", c.p.i, v.Str, r.Command)

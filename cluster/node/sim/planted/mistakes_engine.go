@@ -96,7 +96,19 @@ var inEngine = []Mistake{
 			`if _, there := c.find(key); !there { o.Version = 1 }; o.Immutable =`},
 	}},
 	{"killed-script-stays", false, "the state of node|is not linearizable|is not that of", []change{
-		{"engine", "Engine.restore", `if !p.written && p.removals == e.expiry.removals {`, `if true {`},
+		{"engine", "savedDatabase.rollback", `isIndexed := ix.catalogOf(d.number).len() > 0`,
+			`if d.space != nil { return }; isIndexed := false`},
+	}},
+	{"killed-command-stays", false, "the state of node|is not linearizable|is not that of|the query", []change{
+		{"engine", "meter.undo", `e.restore(w.saved)`, ``},
+	}},
+	{"command-needs-no-verdict", false, "the state of node|is not linearizable|is not that of|the query", []change{
+		{"engine", "meter.settle", `m.long.decide(w.id, true); v != Keep`,
+			`m.long.decide(w.id, false); v != Keep && v != Undecided`},
+	}},
+	{"memory-by-own-limit", false, "the state of node|is not linearizable|is not that of", []change{
+		{"engine", "memory.admits", `full := used > limit.Bytes`,
+			`full := m.ownLimit.Bytes > 0 && m.accounted() > m.ownLimit.Bytes`},
 	}},
 	{"waits-dropped", false, "is well, and does not answer", []change{
 		{"engine", "Engine.begin", `e.blocked.allAbsent(e.entry.clockMs)`,

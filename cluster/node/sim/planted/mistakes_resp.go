@@ -26,13 +26,16 @@ var inResp = []Mistake{
 		{"resp", "Conn.writeMustWait", `c.queue.tickets > 0 ||`, ``},
 	}},
 	{"transaction-overtakes-read", true, "not the connection's next", []change{
-		{"resp", "Conn.execMustWait", `mayWrite && c.queue.tickets > 0`, `mayWrite && false`},
+		{"resp", "Conn.execMustWait", `c.queue.tickets > 0 ||`, ``},
 	}},
 	{"reply-order", true, "out of order|answers", []change{
 		{"resp", "Conn.replyTo", `if c.queue.empty() {`, `if true {`},
 	}},
 	{"pop-answer-lost", false, "is well, and does not answer", []change{
 		{"resp", "foreign.Unblock", `return f.srv.blocked.unblock(id)`, `return engine.Discard`},
+	}},
+	{"refused-watch-forgotten", false, "although the WATCH before it was refused", []change{
+		{"resp", "Conn.noteRefusedWatch", `c.watches.refused = true`, `c.watches.refused = false`},
 	}},
 	{"watch-at-proposal", true, "is not linearizable", []change{
 		{"resp", "Conn.encodeExec", `queued := c.srv.writes.queued[:0]`,
