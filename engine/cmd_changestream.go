@@ -49,6 +49,8 @@ func cmdFoxtailChanges(c *Call) {
 		c.Err(errChangesCut)
 		return
 	}
+	// If a power loss took the stream itself, its consumer would wait on a missing key instead of getting -TRIMMED.
+	c.promise()
 	c.record(r)
 }
 
