@@ -27,7 +27,8 @@ var sizedForms = []string{
 	`JSON.SET j# $$ {"a":[1,2.50],"s":"","n":1} NX`, `JSON.SET j# $$.@ "$"`, `JSON.ARRAPPEND j# $$.a "$" % {"@":-%e1}`,
 	`JSON.STRAPPEND j# $$.s "\n$"`, `JSON.STRAPPEND j# $$..* "@"`, "JSON.DEL j# $$.@", "JSON.ARRPOP j# $$.a 1",
 	"JSON.NUMMULTBY j# $$.n 1%.5", "JSON.ARRTRIM j# $$.a 1 %", `JSON.MERGE j# $$ {"@":null,"@":{"@":"$"}}`,
-	"VADD v# VALUES 3 % % -% @", `VADD v# VALUES 3 % -% % @ SETATTR {"@":"$","n":%,"l":[%,"@"]}`, "VREM v# @", "VREM v# @",
+	"VADD v# VALUES 3 % % -% @", `VADD v# VALUES 3 % -% % @ SETATTR {"@":"$","n":%,"l":[%,"@"]}`, "VREM v# @",
+	"VREM v# @",
 	`VSETATTR v# @ {"n":%,"@":"@"}`, "VADD r# REDUCE 2 VALUES 4 % % % % $ NOQUANT", "VADD b# VALUES 2 % -% @ BIN",
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
@@ -75,7 +76,8 @@ func sizesOf(t *testing.T, e *Engine) string {
 			return true
 		})
 		if sum != space.DataBytes() {
-			t.Fatalf("after entry %d, database %d counts %d bytes, and its keys have %d", e.Applied(), db, space.DataBytes(), sum)
+			t.Fatalf("after entry %d, database %d counts %d bytes, and its keys have %d", e.Applied(), db,
+				space.DataBytes(), sum)
 		}
 	}
 	return sizes.String()

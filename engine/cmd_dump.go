@@ -16,7 +16,8 @@ func cmdDump(c *Call) {
 		return
 	}
 	steps, meter := value.RDBSteps(rec), value.RDBMeter{Work: c.did}
-	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet && (c.tooSlowSearch(steps) || !c.fits(s.RDBBytes())) {
+	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet &&
+		(c.tooSlowSearch(steps) || !c.fits(s.RDBBytes())) {
 		return
 	}
 	if c.tooSlow(steps) {

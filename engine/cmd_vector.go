@@ -309,7 +309,8 @@ func keptAttributeBytes(s *value.VectorSet, name []byte) int {
 	return 0
 }
 
-// columnGrowth bounds the memory that attributes with many fields take beyond their text: each field may start a column.
+// columnGrowth bounds the memory that attributes with many fields take beyond their text: each field may start a
+// column.
 func columnGrowth(attributes []byte) int {
 	const few, most, bytesPerField = 16, 64, 256
 	if fields := bytes.Count(attributes, []byte(":")); fields > few {

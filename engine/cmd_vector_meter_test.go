@@ -31,7 +31,8 @@ func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 		lines = append(lines, search)
 	}
 	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(append(lines, "INCR n")...)) })
-	if killed := strings.Count(got, string(errKilled)); killed < 199 || len(n.asked) != 1 || !strings.HasSuffix(got, ":2") {
+	if killed := strings.Count(got, string(errKilled)); killed < 199 || len(n.asked) != 1 ||
+		!strings.HasSuffix(got, ":2") {
 		t.Errorf("%d searches were ended by %d verdicts: %.200s", killed, len(n.asked), got)
 	}
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
@@ -98,7 +99,8 @@ func TestPayloadsCountTheirWork(t *testing.T) {
 	const items = 3000
 	text := strings.Repeat("0123456789", 8)
 	for _, form := range []string{
-		"APPEND k TTTTTT", "RPUSH k T", "SADD k IT", "HSET k I T", "HSETEX k EX 999 FIELDS 1 I T", "ZADD k I IT", "XADD k * f T",
+		"APPEND k TTTTTT", "RPUSH k T", "SADD k IT", "HSET k I T", "HSETEX k EX 999 FIELDS 1 I T", "ZADD k I IT",
+		"XADD k * f T",
 		`JSON.MERGE k $ {"mI":"T"}`, "VADD k VALUES 2 I 1 IT",
 	} {
 		n, pauses := newNode(t), 0
@@ -114,7 +116,8 @@ func TestPayloadsCountTheirWork(t *testing.T) {
 		n.apply()
 		_, payload, _ := bytes.Cut(bytes.Clone(n.reply.out[len("*1\r\n"):len(n.reply.out)-2]), []byte("\r\n"))
 		dumping := pauses
-		if n.do(restoreOf("copy", payload)); dumping < 4 || pauses-dumping < 4 || n.do(args("EXISTS copy")) != ":1\r\n" {
+		if n.do(restoreOf("copy", payload)); dumping < 4 || pauses-dumping < 4 ||
+			n.do(args("EXISTS copy")) != ":1\r\n" {
 			t.Errorf("%s: DUMP has paused %d times, and RESTORE %d times", form, dumping, pauses-dumping)
 		}
 		n.run("SET old x")

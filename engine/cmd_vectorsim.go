@@ -109,8 +109,8 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 // make ordinary searches of a large set wait for a verdict.
 const reserveShare = 8
 
-// reserveFor returns the price of what an estimate cannot foresee: a walk that fails and compares all vectors after all,
-// and a filter that searches long strings. With it, no search takes more than a small multiple of its price.
+// reserveFor returns the price of what an estimate cannot foresee: a walk that fails and compares all vectors after
+// all, and a filter that searches long strings. With it, no search takes more than a small multiple of its price.
 func reserveFor(s *value.VectorSet, e *filter.Expr) int {
 	bytes := float64(s.Index().Store().ScanCost(s.Len()))
 	if e != nil {

@@ -119,9 +119,13 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 			c.Notify(NotifyZset, "zadd", key)
 		}
 	}
+	o.reply(c, scores[0], added, updated)
+}
+
+func (o *zaddOptions) reply(c *Call, firstScore float64, added, updated int64) {
 	switch {
 	case o.incr:
-		c.Double(scores[0])
+		c.Double(firstScore)
 	case o.ch:
 		c.Int(added + updated)
 	default:

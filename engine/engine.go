@@ -157,7 +157,8 @@ func (e *Engine) connect() {
 		events: &e.events, belongings: [...]belongings{&e.once, &e.changes, &e.locks, &e.moves.copies},
 		copies: catalogCopies{entry: &e.entry, data: &e.data, source: &e.source, indexes: &e.indexes},
 	}
-	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events, memory: &e.memory, pauses: &e.pauses}
+	e.indexes = indexes{opt: &e.opt, entry: &e.entry, data: &e.data, events: &e.events, memory: &e.memory,
+		pauses: &e.pauses}
 	e.indexes.countWork(&e.promises, &e.reads)
 	e.Builds = Builds{&e.indexes}
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}

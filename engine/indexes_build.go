@@ -98,7 +98,8 @@ func (d *dueKeys) noteFields(key []byte, h *value.Hash, nowMs int64) {
 	d.again[string(key)], d.againMs = next, min(d.againMs, next)
 }
 
-// build continues for so many steps. It returns the steps that are left, which are more than 0 if the index is complete.
+// build continues for so many steps. It returns the steps that are left, which are more than 0 if the index is
+// complete.
 func (ix *indexes) build(b *builtIndex, steps int) (left int) {
 	if !ix.frozen { // else what was walked has the time of the view, and the rest was complete
 		steps = ix.hideDue(b, steps)
@@ -270,8 +271,8 @@ func (ix *indexes) advance(def *definition, numbers []int) (complete bool) {
 	return true
 }
 
-// completeIndex returns the complete indexes of a definition for some keyspaces. If ok is false, the handler must return:
-// it has replied that the index does not fit, or the build takes too long for this read.
+// completeIndex returns the complete indexes of a definition for some keyspaces. If ok is false, the handler must
+// return: it has replied that the index does not fit, or the build takes too long for this read.
 func (c *Call) completeIndex(def *definition, numbers []int) (parts []*search.Index, ok bool) {
 	ix := &c.e.indexes
 	ix.isNeeded = !c.tooSlowSearch(math.MaxInt)

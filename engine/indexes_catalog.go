@@ -77,7 +77,8 @@ func pathOrNil(text string) *jsondoc.Path {
 func isJSONPath(text string) bool { return pathOrNil(text) != nil }
 
 func (d *definition) equals(other *definition) bool {
-	return d == other || bytes.Equal(d.encoded, other.encoded) && (d.state == indexFailed) == (other.state == indexFailed)
+	return d == other || bytes.Equal(d.encoded, other.encoded) &&
+		(d.state == indexFailed) == (other.state == indexFailed)
 }
 
 func (cat *catalog) all() []*definition {

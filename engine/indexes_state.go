@@ -11,8 +11,8 @@ import (
 // of FT.CREATE. It is pending until the log says whether it fits. The leader proposes to accept an index that it has
 // completed, and to fail one whose build has reached the limit. Without a memory limit, nothing is decided.
 //
-//   - X5 An accepted index counts with the size that it has when it is complete. A node that needs this figure completes
-//     the index first, as after a restart.
+//   - X5 An accepted index counts with the size that it has when it is complete. A node that needs this figure
+//     completes the index first, as after a restart.
 //   - X6 A pending index does not count, and no node lets it grow far past the limit. A command of an entry that needs
 //     it fails if the complete index does not fit, which every node finds out alike: an index only grows with its keys.
 //   - X7 A failed index is empty, follows no keys, and answers no query. The state belongs to a shard: a definition
@@ -22,8 +22,8 @@ import (
 type indexState uint8
 
 const (
-	// indexInherited is pending: the index was created without a limit, before level 5, or on another shard. It may have
-	// worked for a long time, so only the ceiling fails it.
+	// indexInherited is pending: the index was created without a limit, before level 5, or on another shard. It may
+	// have worked for a long time, so only the ceiling fails it.
 	indexInherited indexState = iota
 	indexCreated              // pending, and created under a limit
 	indexAccepted
@@ -238,7 +238,8 @@ func (bs Builds) Decide() (decisions []IndexDecision) {
 				bytes += int(b.index.Bytes())
 				if !ix.isComplete(b) && ix.data.isHere(number) {
 					// Eviction makes room for an index, unless the index alone is too large.
-					complete, held = false, held || ix.isHeld(b) && (!limit.Evicts || b.stoppedBy == limit || bytes > limit.Bytes)
+					complete, held = false, held || ix.isHeld(b) &&
+						(!limit.Evicts || b.stoppedBy == limit || bytes > limit.Bytes)
 				}
 			}
 			decision := IndexDecision{DB: db, Name: def.Name, Fits: complete}
@@ -272,7 +273,8 @@ func (b *BatchWriter) DecideIndexes(decisions []IndexDecision) {
 
 func (r *batchReader) indexDecisions() (decisions []IndexDecision) {
 	for n := r.count(); n > 0 && r.err == nil; n-- {
-		decisions = append(decisions, IndexDecision{DB: r.db(), Name: string(r.bytes()), hash: r.uint(), Fits: r.uint() != 0})
+		decisions = append(decisions, IndexDecision{DB: r.db(), Name: string(r.bytes()), hash: r.uint(),
+			Fits: r.uint() != 0})
 	}
 	return decisions
 }

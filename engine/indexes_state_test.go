@@ -58,7 +58,8 @@ func TestIndexThatDoesNotFitFails(t *testing.T) {
 		n.want("FT.SEARCH big *", "-"+string(errIndexNoRoom))
 		n.want("FT.DROPINDEX big DD", "-"+string(errIndexNoRoom))
 		n.want("FT.SEARCH small * LIMIT 0 0", "*1 :300")
-		if info := flat(n.e, 0, "FT.INFO big"); !strings.Contains(info, "+indexing :0") || !strings.Contains(info, "OOM failure") {
+		if info := flat(n.e, 0, "FT.INFO big"); !strings.Contains(info, "+indexing :0") ||
+			!strings.Contains(info, "OOM failure") {
 			t.Errorf("FT.INFO of the failed index: %s", info)
 		}
 		if got := n.limited(testLimit, pipelineOf("HSET d0 tags x", "FT.DROPINDEX big")); got != ":0 +OK" {
@@ -178,7 +179,8 @@ func TestLoadedScriptsCountAsMemory(t *testing.T) {
 	load := func(i int) string {
 		return n.limited(limit, pipelineOf(fmt.Sprintf("SCRIPT LOAD --%d%s", i, strings.Repeat("x", 400<<10))))
 	}
-	if first, second, again := load(1), load(2), load(1); first[0] != '$' || second != "-"+string(errNoRoom) || again != first {
+	if first, second, again := load(1), load(2), load(1); first[0] != '$' || second != "-"+string(errNoRoom) ||
+		again != first {
 		t.Errorf("the replies are %s; %s; %s", first, second, again)
 	}
 	if before, after := n.e.MemoryUsed(), restored(t, n).e.MemoryUsed(); before != after || before < 33_400_000 {

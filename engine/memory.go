@@ -1,9 +1,9 @@
 package engine
 
 // Accounted memory is a function of the logical state: the keys by their lengths, the blocked calls, loaded scripts,
-// the definitions of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every node and after a
-// restart, so from level 5 on it decides -OOM inside an entry. A batch brings the limit along, because nodes may learn
-// of a new maxmemory or container at different times.
+// the definitions of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every
+// node and after a restart, so from level 5 on it decides -OOM inside an entry. A batch brings the limit along, because
+// nodes may learn of a new maxmemory or container at different times.
 //
 // There are two bounds. Above the limit, no command that needs memory starts, as in Redis. The ceiling lies somewhat
 // higher and is never passed, so that resident memory stays within 1.25 times the limit and 128 MB:
@@ -168,7 +168,8 @@ func (c *Call) peek(key []byte) (rec record, found bool) {
 	return rec, false
 }
 
-// admitsIndexing prices what a write adds to search indexes, in work and in memory. If it returns false, it has replied.
+// admitsIndexing prices what a write adds to search indexes, in work and in memory. If it returns false, it has
+// replied.
 func (m *memory) admitsIndexing(c *Call) bool {
 	if !m.indexes.used || c.cmd.Flags&Write == 0 {
 		return true

@@ -51,7 +51,8 @@ func (t transaction) plan() (p plan) {
 	return p
 }
 
-// runGuarded runs the transaction under a savepoint, and reports whether it was kept. The reply is held back until then.
+// runGuarded runs the transaction under a savepoint, and reports whether it was kept. The reply is held back until
+// then.
 func (t transaction) runGuarded(reply Reply) (kept bool) {
 	e, m, saved := t.e, &t.e.memory, t.e.save()
 	defer saved.release()

@@ -48,11 +48,13 @@ func TestMemoryLimitInsideAnEntry(t *testing.T) {
 		want  string
 		keys  int
 	}{
-		{"pipeline", testLimit, pipelineOf(set("a"), set("b"), set("c"), "DEL a", set("d")), "+OK +OK " + oom + " :1 +OK", 2},
+		{"pipeline", testLimit, pipelineOf(set("a"), set("b"), set("c"), "DEL a", set("d")),
+			"+OK +OK " + oom + " :1 +OK", 2},
 		{"pipeline of a cache", evicting, pipelineOf(set("a"), set("b"), set("c")), "+OK +OK +OK", 3},
 		{"multiplying command", testLimit, pipelineOf(grow("a", 40), grow("b", 2), grow("c", 2)),
 			noRoom + " :2097152 " + oom, 1},
-		{"multiplying commands of a cache", evicting, pipelineOf(grow("a", 20), grow("b", 20)), ":20971520 " + noRoom, 1},
+		{"multiplying commands of a cache", evicting, pipelineOf(grow("a", 20), grow("b", 20)),
+			":20971520 " + noRoom, 1},
 		{"transaction past the limit", testLimit, transactionOf(set("a"), set("b"), set("c"), grow("d", 2)),
 			"*4 +OK +OK +OK :2097152", 4},
 		{"transaction past the ceiling", testLimit, transactionOf("INCR n", grow("a", 20), grow("b", 20), "INCR m"),
@@ -63,7 +65,8 @@ func TestMemoryLimitInsideAnEntry(t *testing.T) {
 		}, ":2097152 -" + string(errDiscarded+errOOM), 1},
 		{"script past the limit", testLimit, script(fmt.Sprintf(writes, 5)), ":1", 5},
 		{"script past the ceiling", testLimit, script(fmt.Sprintf(writes, 50)), "-" + string(errScriptNoRoom), 0},
-		{"script that multiplies", testLimit, script(`redis.call("INCR", "n") redis.pcall("SETRANGE", "a", 5e7, "x") return 1`),
+		{"script that multiplies", testLimit,
+			script(`redis.call("INCR", "n") redis.pcall("SETRANGE", "a", 5e7, "x") return 1`),
 			"-" + string(errScriptNoRoom), 0},
 		{"script in a transaction", testLimit, func(b *BatchWriter) {
 			b.Exec(0, nil, append(queuedOf("INCR n"), Queued{Args: evalOf(fmt.Sprintf(writes, 50))}))
@@ -88,7 +91,9 @@ func TestScriptCannotAllocatePastTheCeiling(t *testing.T) {
 	t.Parallel()
 	n := newJudged(t, 0, always(Keep))
 	for size, want := range map[int]string{20e6: ":20000000", 100e6: "not enough memory"} {
-		got := n.limited(testLimit, func(b *BatchWriter) { b.Command(0, evalOf(fmt.Sprintf(`return #string.rep("x", %d)`, size))) })
+		got := n.limited(testLimit, func(b *BatchWriter) {
+			b.Command(0, evalOf(fmt.Sprintf(`return #string.rep("x", %d)`, size)))
+		})
 		if !strings.Contains(got, want) {
 			t.Errorf("%d bytes: %s", size, got)
 		}

@@ -28,7 +28,8 @@ const (
 	priceMin = 1024
 	// unmeteredArgsMax is how many arguments a command of constant time may have and still bypass the meter.
 	unmeteredArgsMax = 64
-	// heldReplyMax is how many bytes of a reply are held back. A longer reply waits for the verdict before it continues.
+	// heldReplyMax is how many bytes of a reply are held back. A longer reply waits for the verdict before it
+	// continues.
 	heldReplyMax = 4 << 20
 	// readScriptWorkMax is how much work the commands of a read-only script may do on the event loop, where nothing can
 	// yield. A script that needs more runs again through the log.

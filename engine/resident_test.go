@@ -120,7 +120,8 @@ func TestHeapFollowsAccountedMemory(t *testing.T) {
 			heap, accounted := liveHeap()-before, n.e.MemoryUsed()
 			t.Logf("full: heap %d kB, accounted %d kB (%.2f); then %d kB and %d kB (%.2f)", peakHeap>>10, peak>>10,
 				float64(peakHeap)/float64(peak), heap>>10, accounted>>10, float64(heap)/float64(accounted))
-			// A keyspace keeps 512 kB of deletions, up to 1 MB of free slots, and 12 bytes for each object that it had at once.
+			// A keyspace keeps 512 kB of deletions, up to 1 MB of free slots, and 12 bytes for each object that it had
+			// at once.
 			if heap > accounted+accounted/2+512<<10+1<<20+12*(peakKeys-n.e.data.lenOf(0)) {
 				t.Errorf("the heap has %d bytes, of which %d are accounted for", heap, accounted)
 			}

@@ -16,9 +16,9 @@ import (
 // ErrSnapshot is wrapped by every error about a snapshot's bytes.
 var ErrSnapshot = errors.New("snapshot can't be read")
 
-// Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any goroutine. The search
-// indexes are built later, by Maintain or by the first command that needs one. So an index that takes long, or does not
-// fit, cannot keep a node from starting.
+// Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any goroutine. The
+// search indexes are built later, by Maintain or by the first command that needs one. So an index that takes long, or
+// does not fit, cannot keep a node from starting.
 func Restore(opt Options, r io.Reader) (*Engine, error) {
 	opt.NoDatabases = false // the snapshot says which there are
 	e := New(opt)

@@ -13,13 +13,13 @@ import (
 //	... e.restore(p)
 //
 // Taking one copies no data. Restoring takes time and memory in proportion to the keys that have changed. The search
-// indexes are kept, and only those keys are indexed again. While a savepoint is live, the first change of each collection
-// clones it, which copies its top level: a pointer for each segment or block.
+// indexes are kept, and only those keys are indexed again. While a savepoint is live, the first change of each
+// collection clones it, which copies its top level: a pointer for each segment or block.
 //
 // Savepoints nest; the inner one is restored or released first. A command may have been left in the middle of its work:
-// the objects that it has changed are dropped unseen, with the changes that it has noted for the feed, the change streams
-// and the indexes. A savepoint does not cover what only other operations change (users, settings, ownership), the replies
-// that ONCE keeps, blocked calls, or statistics.
+// the objects that it has changed are dropped unseen, with the changes that it has noted for the feed, the change
+// streams and the indexes. A savepoint does not cover what only other operations change (users, settings, ownership),
+// the replies that ONCE keeps, blocked calls, or statistics.
 
 // savepoint is what commands can change, as it was.
 type savepoint struct {
@@ -80,8 +80,8 @@ func (p *savepoint) release() {
 	*p = savepoint{} // it may hold the keyspace of a flushed database
 }
 
-// restore brings back what the savepoint has, which stays live. The entry may be suspended meanwhile. The random numbers
-// of the entry start again, because nodes may have drawn different amounts of them.
+// restore brings back what the savepoint has, which stays live. The entry may be suspended meanwhile. The random
+// numbers of the entry start again, because nodes may have drawn different amounts of them.
 func (e *Engine) restore(p *savepoint) {
 	e.entry.lastMicros, e.entry.rng, e.locks = p.micros, nil, p.locks.copy()
 	for _, k := range e.blocked.ready[p.ready:] {
@@ -110,8 +110,8 @@ func (e *Engine) restore(p *savepoint) {
 	}
 }
 
-// rollback restores the keys of a database and makes its indexes follow. An index that was dropped or replaced after the
-// savepoint has missed later changes, but only of keys that are restored here.
+// rollback restores the keys of a database and makes its indexes follow. An index that was dropped or replaced after
+// the savepoint has missed later changes, but only of keys that are restored here.
 func (d *savedDatabase) rollback(ix *indexes, p *pauses) {
 	isIndexed := ix.catalogOf(d.number).len() > 0
 	d.keys.Rollback(func(key []byte) {

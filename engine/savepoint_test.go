@@ -31,22 +31,26 @@ func (n *node) applyWith(level int, before func(op int)) {
 
 // undoableChange returns a command of any kind that a MULTI block can have.
 func undoableChange(r *rand.Rand, all []*Command) [][]byte {
-	library := fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return %d end)", r.IntN(3), r.IntN(9))
+	library := fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d', function() return %d end)", r.IntN(3),
+		r.IntN(9))
 	script := fmt.Sprint("return ", r.IntN(9))
 	switch r.IntN(16) {
 	case 0:
 		return [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"), []byte(library)}
 	case 1:
-		return [][][]byte{{[]byte("EVAL"), []byte(script), []byte("0")}, {[]byte("SCRIPT"), []byte("LOAD"), []byte(script)}}[r.IntN(5)/4]
+		return [][][]byte{{[]byte("EVAL"), []byte(script), []byte("0")},
+			{[]byte("SCRIPT"), []byte("LOAD"), []byte(script)}}[r.IntN(5)/4]
 	case 2:
-		return args([]string{"FOXTAIL CHANGES log MAXLEN 20", "BLESS SET k1 NO-EVICT", "LOCK k4 300", "SWAPDB 1 5", "SCRIPT FLUSH"}[r.IntN(5)])
+		return args([]string{"FOXTAIL CHANGES log MAXLEN 20", "BLESS SET k1 NO-EVICT", "LOCK k4 300", "SWAPDB 1 5",
+			"SCRIPT FLUSH"}[r.IntN(5)])
 	case 3, 4, 5, 6:
 		return args(indexedChange(r))
 	case 7, 8, 9, 10, 11:
 		return sizedChange(r, testStartMs)
 	}
 	for {
-		if c := all[r.IntN(len(all))]; c.Flags&Write != 0 && !c.Has(AllDBs) && c.Name != "once" || r.IntN(200) == 0 && c.Name == "flushall" {
+		if c := all[r.IntN(len(all))]; c.Flags&Write != 0 && !c.Has(AllDBs) && c.Name != "once" || r.IntN(200) == 0 &&
+			c.Name == "flushall" {
 			return randomArgs(r, c)
 		}
 	}
@@ -119,7 +123,8 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	for n.e.Maintain(16) {
 	}
 	index := n.e.indexes.of(0)[0]
-	script := asScript("while true do end", "HSET d:00001 t other", "DEL d:00002", "FT.DROPINDEX h", "HSET d:new t t1", "FLUSHALL")
+	script := asScript("while true do end", "HSET d:00001 t other", "DEL d:00002", "FT.DROPINDEX h", "HSET d:new t t1",
+		"FLUSHALL")
 	n.do(script) // compiles it
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

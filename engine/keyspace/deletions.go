@@ -130,8 +130,8 @@ func (s *Space) LoadDeletions(b []byte) error { return s.deleted.load(b) }
 // DeleteAll sets the version of all absent keys. FLUSHDB makes a new Space and then calls it, or DeleteThoseOf.
 func (s *Space) DeleteAll(version uint64) { s.deleted.floor = max(s.deleted.floor, version&versionMax) }
 
-// DeleteThoseOf is DeleteAll for a new Space that replaces old, with the same seed: the version of keys that were absent
-// there stays.
+// DeleteThoseOf is DeleteAll for a new Space that replaces old, with the same seed: the version of keys that were
+// absent there stays.
 func (s *Space) DeleteThoseOf(old *Space, version uint64) {
 	s.deleted = old.deleted.share()
 	note := func(r Ref) { s.noteDeletion(r.Hash(), version&versionMax) }

@@ -10,7 +10,7 @@ type Memory struct {
 	Side      int // big keys, big values
 	Objects   int // by Object.Bytes, what snapshots hold included
 	Deletions int
-	Limbo     int // number of records, inside Arena and Side, that only snapshots or savepoints hold, or that wait to be freed
+	Limbo     int // records in Arena and Side that only snapshots or savepoints hold, or that wait to be freed
 }
 
 // Total returns the sum of the parts. Free and Limbo are shares of others and not added again.

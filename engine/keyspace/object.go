@@ -13,8 +13,8 @@ type Object interface {
 	Bytes() int
 }
 
-// Padded is an Object that takes memory beyond Bytes. Replies show Bytes, which therefore never changes its formula. The
-// padding counts only for Record.Size and DataBytes.
+// Padded is an Object that takes memory beyond Bytes. Replies show Bytes, which therefore never changes its formula.
+// The padding counts only for Record.Size and DataBytes.
 type Padded interface {
 	Object
 	// Padding must follow from the state that a snapshot has, and be O(1).

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Savepoint is a state to which a Space can be rolled back. Unlike a Snapshot, it cannot be read, and so copies nothing:
-// until Release, the Space keeps the records that it replaces, and notes the records that it creates (K10).
+// Savepoint is a state to which a Space can be rolled back. Unlike a Snapshot, it cannot be read, and so copies
+// nothing: until Release, the Space keeps the records that it replaces, and notes the records that it creates (K10).
 //
 // Savepoints nest. Rollback and Release also end all later savepoints of the Space.
 type Savepoint struct {
@@ -39,15 +39,15 @@ type oldDeletion struct {
 }
 
 const (
-	// releaseMax is the most records of a layer that Release handles one by one, which takes about a millisecond. Release
-	// leaves a larger layer to Maintain, or to the savepoint below.
+	// releaseMax is the most records of a layer that Release handles one by one, which takes about a millisecond.
+	// Release leaves a larger layer to Maintain, or to the savepoint below.
 	releaseMax = 8192
 	// layerKept is the most records for which a layer keeps its memory for the next savepoint.
 	layerKept = 256
 )
 
-// Savepoint returns the present state for Rollback. It takes constant time, and usually allocates nothing. An object that
-// Mutate has returned must not be changed after it.
+// Savepoint returns the present state for Rollback. It takes constant time, and usually allocates nothing. An object
+// that Mutate has returned must not be changed after it.
 func (s *Space) Savepoint() Savepoint {
 	s.recountDirty()
 	j := &s.journal
@@ -81,8 +81,8 @@ func (p Savepoint) Rollback(restored func(key []byte)) {
 	}
 }
 
-// Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second Release
-// does nothing.
+// Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second
+// Release does nothing.
 func (p Savepoint) Release() {
 	if !p.isLive() {
 		return

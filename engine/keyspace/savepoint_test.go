@@ -50,7 +50,8 @@ func TestModelWithSavepoints(t *testing.T) {
 				m.step()
 				switch op, i := m.rnd.Intn(60), m.rnd.Intn(max(len(points), 1)); {
 				case op < 2 && len(points) < 4:
-					saved := modelSavepoint{m.s.Savepoint(), maps.Clone(m.m), maps.Clone(m.gone), m.s.AppendDeletions(nil)}
+					saved := modelSavepoint{m.s.Savepoint(), maps.Clone(m.m), maps.Clone(m.gone),
+						m.s.AppendDeletions(nil)}
 					points = append(points, saved)
 				case op == 2 && len(points) > 0:
 					m.rollback(points[i])

@@ -58,15 +58,15 @@ func (t *sideTable) release(id uint32) {
 	t.ids = append(t.ids, id)
 }
 
-// sidePinned reports whether x, the entry of the live record h, must not change: a snapshot, a savepoint or another record
-// may have it.
+// sidePinned reports whether x, the entry of the live record h, must not change: a snapshot, a savepoint or another
+// record may have it.
 func (s *Space) sidePinned(h handle, x *side) bool {
 	sn := s.newest()
 	return x.shared || x.refs > 1 || sn != nil && x.epoch <= sn.epoch || s.journal.keeps(h)
 }
 
-// heldMax is how many of the objects that were last handed out may still change. They are counted again on each request,
-// so DataBytes does not depend on whether somebody has asked in the middle of a command (K5).
+// heldMax is how many of the objects that were last handed out may still change. They are counted again on each
+// request, so DataBytes does not depend on whether somebody has asked in the middle of a command (K5).
 const heldMax = 4
 
 // markDirty marks an object whose size must be counted again, because the caller may change it.

@@ -312,8 +312,8 @@ func (s *Space) retire(h handle, r Record) {
 	}
 }
 
-// discard frees a record that no key and no savepoint refers to. If a snapshot may see the record, it goes to the newest
-// snapshot's limbo instead (K2).
+// discard frees a record that no key and no savepoint refers to. If a snapshot may see the record, it goes to the
+// newest snapshot's limbo instead (K2).
 func (s *Space) discard(h handle, r Record) {
 	if s.inSnapshot(r) {
 		s.newest().limbo.add(h)

@@ -2,8 +2,8 @@ package value
 
 import "slices"
 
-// Removals leave unused memory in a list. These functions return it, and so invalidate all positions. Elements that were
-// popped stay valid. No reply and no snapshot shows a capacity.
+// Removals leave unused memory in a list. These functions return it, and so invalidate all positions. Elements that
+// were popped stay valid. No reply and no snapshot shows a capacity.
 
 // fitEnds returns what pops and trims have left unused. The ends of a long list keep their room for the next pushes.
 func (l *List) fitEnds() {

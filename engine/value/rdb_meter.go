@@ -5,8 +5,8 @@ import "github.com/laurocaetano/foxtail/engine/keyspace"
 // A payload can stand for far more than its own size: a byte of LZF for 88 bytes, and two of those for an element of a
 // sorted set. So a reader reports its work and its memory while it builds the value.
 
-// RDBWork is told how long the work on a payload takes, in steps of about the time for an element. The steps follow from
-// the value or the payload alone. The function may be nil, and may end the work by a panic.
+// RDBWork is told how long the work on a payload takes, in steps of about the time for an element. The steps follow
+// from the value or the payload alone. The function may be nil, and may end the work by a panic.
 type RDBWork func(steps int)
 
 func (w RDBWork) did(steps int) {

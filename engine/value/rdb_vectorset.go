@@ -85,7 +85,8 @@ func (s *VectorSet) slots(work RDBWork) []uint32 {
 // graphForRedis returns nil if goOn has ended it.
 func graphForRedis(s *VectorSet, goOn func(steps int) bool) *hnsw.Graph {
 	x := s.Index()
-	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: s.slots(func(steps int) { goOn(steps) }), M: x.Options().M, Links: x.Links,
+	return hnsw.Build(hnsw.Source{Store: x.Store(), Slots: s.slots(func(steps int) { goOn(steps) }), M: x.Options().M,
+		Links:    x.Links,
 		Compared: func(n int) bool { return goOn(1 + rdbVectorSteps(s, n)) }})
 }
 

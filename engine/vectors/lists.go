@@ -92,8 +92,8 @@ func (l *lists) set(slot uint32, keep int, added []uint32) {
 	}
 }
 
-// dropIfEmpty frees a page if none of its lists has a link. A restored index has no such page either, and a walk treats a
-// list without a page differently from an empty one.
+// dropIfEmpty frees a page if none of its lists has a link. A restored index has no such page either, and a walk treats
+// a list without a page differently from an empty one.
 func (l *lists) dropIfEmpty(page uint32) {
 	for list := range slices.Chunk(unsafe.Slice(l.pages.find(page), listsPerPage*l.width), int(l.width)) {
 		if list[0] > 0 {

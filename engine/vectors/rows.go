@@ -15,12 +15,12 @@ const (
 	rowPageBlocks = 256
 )
 
-// rows is a sparse array of rows of bytes, all of one size, that is copied on write. Rows lie in blocks, and pages point
-// to blocks. A clone copies only the list of pages: one entry for 8 MB of large blocks.
+// rows is a sparse array of rows of bytes, all of one size, that is copied on write. Rows lie in blocks, and pages
+// point to blocks. A clone copies only the list of pages: one entry for 8 MB of large blocks.
 //
-// A block is dense, with each row at its place, or packed, with only the rows that are live (rows_packed.go). A block is
-// packed when it wastes more than an eighth of its memory, so memory follows the number of live rows, wherever they are.
-// The form of a block depends on its history, and no result shows it.
+// A block is dense, with each row at its place, or packed, with only the rows that are live (rows_packed.go). A block
+// is packed when it wastes more than an eighth of its memory, so memory follows the number of live rows, wherever they
+// are. The form of a block depends on its history, and no result shows it.
 //
 // A search reads nothing of a page but its pointers, so that these fit into the processor's cache for a million vectors
 // and only the row itself is a miss.

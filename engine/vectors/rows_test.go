@@ -40,7 +40,10 @@ func sameAsFresh(t *testing.T, r *rand.Rand, s *Store, want map[uint32][]float32
 		got, _ = s.Refine(&q, got, 5, nil)
 		expected, _ := search(fresh, &q, Wanted{Count: 5}, nil)
 		expected, _ = fresh.Refine(&q, expected, 5, nil)
-		if !slices.EqualFunc(got, expected, func(a, b Found) bool { return a.Slot == slots[b.Slot] && a.Distance == b.Distance }) {
+		if !slices.EqualFunc(got, expected, func(a, b Found) bool {
+			return a.Slot == slots[b.Slot] &&
+				a.Distance == b.Distance
+		}) {
 			t.Fatalf("found %v, and %v in dense slots", got, expected)
 		}
 	}

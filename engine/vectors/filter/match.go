@@ -44,11 +44,12 @@ func (c *Columns) Cost(e *Expr) int64 {
 	return int64(c.texts)*int64(1+e.root.cost(true)) + c.partialBytes*jsonByteCost*int64(len(e.names))
 }
 
-// Bound returns about the most nanoseconds that Match can add to Cost: each operator may go through all of each text, and
-// compare a constant with each.
+// Bound returns about the most nanoseconds that Match can add to Cost: each operator may go through all of each text,
+// and compare a constant with each.
 func (c *Columns) Bound(e *Expr) float64 {
 	operators, constantBytes := e.root.size()
-	return float64(float64(c.textBytes)*float64(jsonByteCost*operators)) + float64(float64(c.texts)*float64(constantBytes))
+	return float64(float64(c.textBytes)*float64(jsonByteCost*operators)) +
+		float64(float64(c.texts)*float64(constantBytes))
 }
 
 // size returns the number of operators below a node, and the bytes of its strings.

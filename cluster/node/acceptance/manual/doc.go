@@ -42,6 +42,6 @@
 //	varies: A B        The words A and B stand for IDs, tokens or times. The first output that shows such a word
 //	                   defines its value, which replaces the word in all later commands and outputs of the page.
 //	node: FLAGS        On a page's first redis block: the node's command-line flags.
-//	setup: COMMANDS    Shell commands that establish what the page assumes, such as a running cluster. This instruction
-//	                   comes last, as it takes the rest of the comment. It needs no block after it.
+//	setup: COMMANDS    Shell commands that establish what the page assumes, such as a running cluster.
+//	                   This instruction comes last, as it takes the rest of the comment. It needs no block after it.
 package manual
