@@ -43,7 +43,7 @@ func (st *store) setAside() error {
 	}
 	st.cfg.Log.Warn("this node had log entries that no other node has; its files were moved to a backup directory, "+
 		"and it rejoins the cluster", "kept", to,
-		"group", why.Group, "first", why.First, "last", why.Last)
+		"group", groupName(why.Group), "first", why.First, "last", why.Last)
 	return nil
 }
 

@@ -74,8 +74,9 @@ func (g *group) proposeGap() (done bool) {
 			if !g.proposeEntry(0, 0, fragment{}, sm.GapEntry()) {
 				return false
 			}
-			g.n.cfg.Log.Warn("log entries may be permanently lost; readers of change streams will get TRIMMED and "+
-				"must copy the keys again", "group", g.id, "term", g.term)
+			g.n.cfg.Log.Warn("the cluster may have returned to an earlier state, as after a restore, a recovery or "+
+				"a power loss; consumers of change streams will get TRIMMED and must copy the keys again",
+				"group", groupName(g.id), "term", g.term)
 		}
 	}
 	g.gapTerm, g.isFound = g.term, false

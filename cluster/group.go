@@ -122,7 +122,7 @@ func (g *group) startRaft() (err error) {
 		PreVote:                   true,
 		DisableProposalForwarding: true, // propose.go forwards, exactly once
 		StepDownOnRemoval:         true,
-		Logger:                    raftLogger{n.cfg.Log.With("group", g.id)},
+		Logger:                    raftLogger{n.cfg.Log.With("group", groupName(g.id))},
 	})
 	if err != nil {
 		return err
@@ -231,7 +231,7 @@ func (g *group) step(m *pb.Message) {
 	}
 	err := g.rn.Step(m)
 	if err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
-		g.n.cfg.Log.Debug("raft refused a message", "group", g.id, "type", m.GetType(), "err", err)
+		g.n.cfg.Log.Debug("raft refused a message", "group", groupName(g.id), "type", m.GetType(), "err", err)
 	}
 	g.refresh()
 	g.heard(m)
@@ -255,7 +255,7 @@ func (g *group) panicked(what string, r any) {
 		g.n.proc.fail(fmt.Errorf("group %d: %s: %w", g.id, what, err))
 		return
 	}
-	g.n.cfg.Log.Error("raft panicked", "group", g.id, "doing", what, "panic", r, "stack", string(debug.Stack()))
+	g.n.cfg.Log.Error("raft panicked", "group", groupName(g.id), "doing", what, "panic", r, "stack", string(debug.Stack()))
 	g.n.proc.fail(fmt.Errorf("group %d: %s: %v", g.id, what, r))
 }
 

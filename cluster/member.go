@@ -135,7 +135,7 @@ func (g *group) change(changes ...*pb.ConfChangeSingle) {
 	if err := g.rn.ProposeConfChange(cc); err != nil {
 		return // a transfer of leadership is under way
 	}
-	g.n.cfg.Log.Debug("changing members", "group", g.id, "change", pb.ConfChangesToString(changes))
+	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
 	g.confWait = g.n.proc.ticks + confWaitTicks // unless it is applied before
 }
 

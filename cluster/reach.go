@@ -101,7 +101,7 @@ func (g *group) wasAt(peer uint64, r reach) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
-				"until it has caught up", "group", g.id, "last", g.lastWritten(), "was", r.end.Index)
+				"until it has caught up", "group", groupName(g.id), "last", g.lastWritten(), "was", r.end.Index)
 			g.n.losses.note(g.id, lost)
 			g.n.writer.afterWrite(g.n.store.keepIdentity)
 			g.n.readiness.sendNews()

@@ -288,7 +288,7 @@ func (s *survivor) complete() error {
 	}
 	for i, at := range metas {
 		if err := s.store.snaps.Prune(groups[i], at.GetIndex()); err != nil {
-			s.cfg.Log.Error("cannot delete old snapshots", "group", groups[i], "err", err)
+			s.cfg.Log.Error("cannot delete old snapshots", "group", groupName(groups[i]), "err", err)
 		}
 	}
 	return nil

@@ -174,7 +174,7 @@ func (w *writer) transferFromSlowDisk() {
 		}
 		if g.transferLeadershipTo(quicker) {
 			p.stayUntil = w.proc.ticks + wait
-			w.cfg.Log.Warn("transferring leadership to a node with a faster disk", "group", g.id,
+			w.cfg.Log.Warn("transferring leadership to a node with a faster disk", "group", groupName(g.id),
 				"to", g.n.memberLog.address(g.rn.BasicStatus().LeadTransferee), "sync", took, "others",
 				w.peerLatencies())
 		}

@@ -281,7 +281,7 @@ func (g *group) snapshotTaken(info wal.SnapInfo, logBytes int64, err error) {
 		g.snapUnixMs = g.n.proc.now.UnixMs
 	} else {
 		g.snapFailed, g.snapWanted = g.n.proc.ticks, true
-		g.n.cfg.Log.Error("snapshot failed", "group", g.id, "err", err)
+		g.n.cfg.Log.Error("snapshot failed", "group", groupName(g.id), "err", err)
 	}
 	done := g.snapDone
 	g.snapDone = nil
@@ -398,7 +398,7 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	g.skipped()
 	g.confChanged()
 	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
-		g.n.cfg.Log.Error("cannot delete old snapshots", "group", g.id, "err", err)
+		g.n.cfg.Log.Error("cannot delete old snapshots", "group", groupName(g.id), "err", err)
 	}
 	return nil
 }

@@ -141,7 +141,7 @@ func (g *group) hashState() error {
 		c.report.Took = g.n.proc.now.Mono - c.began
 		c.nextAt = max(c.nextAt, c.began+stateCheckShare*c.report.Took)
 		if err != nil {
-			g.n.cfg.Log.Error("consistency check failed: cannot hash the state", "group", g.id, "err", err)
+			g.n.cfg.Log.Error("consistency check failed: cannot hash the state", "group", groupName(g.id), "err", err)
 			return
 		}
 		if c.at == at {
@@ -188,7 +188,7 @@ func (g *group) stateAgreed(own stateHash) {
 	if c.report.Index != c.at {
 		c.report.Index = c.at
 		c.report.Checks++
-		g.n.cfg.Log.Debug("state agreed", "group", g.id, "index", c.at)
+		g.n.cfg.Log.Debug("state agreed", "group", groupName(g.id), "index", c.at)
 	}
 	for _, number := range g.members() {
 		h, ok := c.hashes[number]
@@ -204,7 +204,7 @@ func (g *group) stateAgreed(own stateHash) {
 			id = r.ID
 		}
 		g.n.cfg.Log.Error("the state of another node has diverged from the majority; stop that node, "+
-			"and start it with foxtail refill", "group", g.id, "node", number, "address", g.n.memberLog.address(number),
+			"and start it with foxtail refill", "group", groupName(g.id), "node", number, "address", g.n.memberLog.address(number),
 			"id", id, "index", c.at)
 	}
 }

@@ -87,7 +87,7 @@ func whyUnreached(err error) (because, advice string) {
 			"With --tls, this may also be a port without TLS."
 	case slices.ContainsFunc(hangups, func(e error) bool { return errors.Is(err, e) }):
 		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
-			"Else it has just ended, or a proxy finds no node."
+			"Otherwise the node is stopping, or a proxy has no backend."
 	}
 	return "", ""
 }

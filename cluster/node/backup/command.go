@@ -126,7 +126,7 @@ func Restore(args []string) int {
 		defer r.close()
 		said, err := p.restoreKeys(ctx, *keys, r)
 		if err == nil {
-			p.print("%s has these again: %s", *to, said)
+			p.print("restored to %s: %s", *to, said)
 		}
 		return err
 	})
@@ -152,7 +152,7 @@ func restoreDir(ctx context.Context, p *plan, dir string) error {
 		}
 		p.note("%s belongs to the user %s", dir, o)
 	} else if os.Geteuid() == 0 {
-		p.note("only root can read it: for another user, chown -R USER %s", dir)
+		p.note("only root can read %s: to run the node as another user, run chown -R USER %[1]s", dir)
 	}
 	p.print("%s has %s. Start a node with --dir %[1]s. Keys whose expiry time has passed will then expire.", dir, said)
 	return nil

@@ -57,7 +57,7 @@ func TestReleaseCompilesEachTargetOnce(t *testing.T) {
 	}
 	need(t, "bash", "tar", "sha256sum")
 	dir := t.TempDir()
-	for _, path := range []string{".ci/release", "cluster/node/serve.go", "LICENSE", "README.md"} {
+	for _, path := range []string{".ci/release", "cluster/node/serve.go", "LICENSE", "README.md", "docs/tutorial.md"} {
 		write(t, filepath.Join(dir, path), read(t, filepath.Join(module, path)))
 	}
 	write(t, dir+"/bin/go", fakeGo)
