@@ -112,7 +112,7 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 		values: build(templatesDB, z.values()), keys: build(0, z.keys()), search: build(0, z.documents()),
 		scripts: build(0, z.scripts()),
 	}
-	f.search.discard() // Restore builds the indexes
+	f.search.discard() // open builds the indexes
 	f.values.templates = map[string]bool{}
 	f.values.engine.data.dbs[templatesDB].space.Range(nil, nil, false, func(rec record) bool {
 		f.values.templates[string(rec.Key())] = true
@@ -236,6 +236,8 @@ func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
 	}
 	if f.engine == nil {
 		f.engine = mustRestore(t, f.snapshot)
+		for f.engine.indexes.used && f.engine.Maintain(ShortRead) { // a session lets a query wait for the build
+		}
 	}
 	if f.templates != nil {
 		var b BatchWriter

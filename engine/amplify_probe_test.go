@@ -91,13 +91,22 @@ func (p *probe) enter() {
 		p.withoutVerdict += took
 	}
 	switch {
-	case p.sinceYield > p.gap:
+	case p.sinceYield > p.gap && p.sinceYield > p.gap+p.allocationTime():
 		panic(finding{escapesYield, fmt.Sprintf("for %v, after %v", p.sinceYield, p.spent-p.sinceYield)})
 	case p.killed && p.spent-p.killedAt > 2*p.gap, p.undecided && p.spent > p.patience+p.unpriced:
 		panic(finding{escapesKill, fmt.Sprintf("after %v", p.spent)})
 	case p.withoutVerdict > p.unpriced:
 		panic(finding{escapesPrice, fmt.Sprintf("for %v", p.withoutVerdict)})
 	}
+}
+
+// allocationTime is what the probe allows for a large allocation since its last look at the heap. Go cannot interrupt
+// the growth of one slice, whose new pages take up to a millisecond for a megabyte. The bound of the heap limits that.
+func (p *probe) allocationTime() time.Duration {
+	if megabytes := (heapBytes() - p.last) >> 20; megabytes >= 16 {
+		return time.Duration(megabytes) * time.Millisecond
+	}
+	return 0
 }
 
 // yield is the function for OnPause.

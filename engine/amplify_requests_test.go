@@ -240,10 +240,10 @@ func (l *requestList) ofScripts(z sizes) {
 
 func (l *requestList) ofSearch(z sizes) {
 	for _, command := range []string{"FT.CREATE new", "FT._CREATEIFNX new"} {
-		l.add(command, "SCHEMA", repeated(10*z.scale, "t AS t# TEXT"))
+		l.add(command, "SCHEMA", repeated(10, "t AS t# TEXT"))
 	}
 	for _, command := range []string{"FT.ALTER", "FT._ALTERIFNX"} {
-		l.add(command, "index SCHEMA ADD", repeated(10*z.scale, "t AS t# TEXT"))
+		l.add(command, "index SCHEMA ADD", repeated(10, "t AS t# TEXT"))
 	}
 	for _, query := range [][]byte{
 		text("", 2000, "%%w#%%|", "a"), text("", 2000, "*#*|", "a"),

@@ -180,14 +180,17 @@ type outcome struct {
 	killed bool
 }
 
-func (tr *trial) boundsFor(r request, limit MemoryLimit) bounds {
+func (tr *trial) boundsFor(r request, m mode, limit MemoryLimit) bounds {
 	scale := time.Duration(tr.scale)
 	b := bounds{
 		// Decoding a request and hashing it for ONCE do not yield.
 		gap:      10*time.Millisecond + time.Duration(len(r.args))*150*time.Nanosecond,
 		unpriced: 80 * time.Millisecond * scale,
-		patience: 2 * time.Millisecond * scale * scale,
+		patience: 2 * time.Millisecond * scale,
 		heap:     limit.Bytes/4 + 96<<20, // the manual allows 128 MB, for all that a node needs
+	}
+	if m == alone || m == replicated { // at the large size, one walk through a key gets to its end
+		b.patience *= scale
 	}
 	if r.outgrows || !tr.succeeded { // the request must get to its end
 		b.patience, b.unpriced = time.Second*scale, time.Second*scale
@@ -203,7 +206,7 @@ func (tr *trial) attempt(r request, m mode, collects bool) (out outcome, found f
 	if m == nearlyFull || r.outgrows {
 		limit = f.tightLimit(tr.t, input+64<<10)
 	}
-	p := &probe{bounds: tr.boundsFor(r, limit), collects: collects, engine: e}
+	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, engine: e}
 	p.keeps = r.outgrows || !tr.succeeded
 	reply := &clientReply{buffer: tr.buffer}
 	batch, commands := tr.batchFor(r, m, limit)
@@ -244,6 +247,7 @@ func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
 		p.yield(true)
 		v := e.ReadView(0)
 		defer v.Release()
+		v.FreezeIndex(0, row, args)
 		p.engine = nil
 		v.OnPause(p.stops)
 		v.View(0, row, args, testStartMs, reply)

@@ -66,6 +66,9 @@ func affordsTrim(c *Call, key []byte, s *value.Stream, t *value.StreamTrim, adds
 	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !c.e.meter.on && !c.e.memory.active {
 		return true
 	}
+	if !affords(c, s.Groups.Len()) { // the first entry is compared with all groups before the tally counts it
+		return false
+	}
 	work := tally{c: c}
 	eachTrimmed(s, t, s.Length+adds, func(value.StreamID, bool) bool { return work.add(2 * (1 + s.Groups.Len())) })
 	return !work.stopped && (work.total == 0 || affordsResending(c, key))

@@ -81,6 +81,7 @@ type tally struct {
 
 // add counts steps, and reports whether the handler may continue. REQUIRES: as for affords.
 func (t *tally) add(steps int) bool {
+	t.c.did(steps) // first, because affords may end the command after the work for these steps
 	t.total, t.unpaid = t.total+steps, t.unpaid+steps
 	switch {
 	case t.stopped:
@@ -89,9 +90,6 @@ func (t *tally) add(steps int) bool {
 		t.stopped = !affords(t.c, t.total)
 	case t.unpaid >= priceMin:
 		t.stopped, t.unpaid = !affords(t.c, t.unpaid), 0
-	}
-	if !t.stopped {
-		t.c.did(steps)
 	}
 	return !t.stopped
 }
