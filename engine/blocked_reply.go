@@ -15,12 +15,13 @@ func newServedReply() *servedReply {
 }
 
 // mayTakeMany reports whether a blocked call gets its reply through a servedReply.
-func mayTakeMany(call *blockedCall, rec record, found bool) bool {
+func mayTakeMany(call *blockedCall, rec record, found bool, level int) bool {
 	if !found || value.Len(rec) <= ShortRead {
 		return false
 	}
-	// With several streams in a reply, playTo could not give it the form of RESP2.
-	return call.kind != value.TypeNone && (call.kind != value.TypeStream || namesKeysOnce(call))
+	// With several streams in a reply, playTo could not give it the form of RESP2. From level 5 on, a long
+	// stream comes once (isServedOnce).
+	return call.kind != value.TypeNone && (call.kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
 }
 
 func namesKeysOnce(call *blockedCall) bool {

@@ -84,7 +84,7 @@ func (e *Engine) serveKey(sink Sink, db int, key []byte) {
 			continue
 		}
 		s.remove(call)
-		e.serveBlockedCall(sink, call, key, mayTakeMany(call, rec, found))
+		e.serveBlockedCall(sink, call, key, mayTakeMany(call, rec, found, e.entry.level))
 	}
 }
 

@@ -171,7 +171,7 @@ func isServedOnce(c *Call, list []xreadSource) bool {
 	}
 	src := &list[len(list)-1]
 	hasEntries := src.after == fromNew || src.after.Before(src.last)
-	return hasEntries && cost(len(list), src.s.Bytes()) > ShortRead*bytesPerStep
+	return hasEntries && (src.s.Length > ShortRead || cost(len(list), src.s.Bytes()) > ShortRead*bytesPerStep)
 }
 
 // xreadID reads the ID after which a stream is read.
