@@ -68,7 +68,7 @@ func TestPolygonOfManyVertices(t *testing.T) {
 	}
 	n.want("ZADD g"+add.String(), ":50000")
 	search := func(triangles int) string {
-		return fmt.Sprintf("GEOSEARCH g COUNT 1 ANY BYPOLYGON %d", 3*triangles) +
+		return fmt.Sprintf("GEOSEARCH g COUNT 1 BYPOLYGON %d", 3*triangles) +
 			strings.Repeat(" -1 -1 1 -1 0 1", triangles)
 	}
 	n.want(search(30_001), "-ERR the polygon has too many vertices for so many places")

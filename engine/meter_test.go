@@ -260,3 +260,20 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 		t.Errorf("the killed write yielded %d times, and the whole write %d times", pauses[Kill], pauses[Keep])
 	}
 }
+
+// One entry removes only a limited number of expired fields. A write to their hash removes the rest, and yields.
+func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
+	t.Parallel()
+	const fields = 200_000
+	n, set := newNode(t), args(fmt.Sprint("HSETEX h PX 10 FIELDS ", fields))
+	for i := range fields {
+		set = append(set, fmt.Append(nil, i), []byte("v"))
+	}
+	n.do(set)
+	n.nowMs += 1000
+	pauses := 0
+	n.e.OnPause(ShortRead, func(bool) { pauses++ })
+	if got := n.do(args("HSET h 1 v")); got != ":1\r\n" || pauses < fields/ShortRead {
+		t.Errorf("HSET replies %q after %d pauses", got, pauses)
+	}
+}

@@ -107,11 +107,12 @@ func parseOnceWindow(text string) (w onceWindow, ok bool) {
 }
 
 const (
-	errNoSession  Error = "NOSESSION This session of ONCE has ended, or is none of this user: ONCE NEW begins one. The command has not run now"
-	errNoReply    Error = "NOREPLY The reply to this number of the session is not kept any more. The command has not run again"
-	errLongReply  Error = "NOREPLY The command has run, and its reply was too long to be kept. It has not run again"
-	errOnceOther  Error = "ERR this number of the session was for another command"
-	errOnceNumber Error = "ERR the number of a call of ONCE must be an integer from 1 on"
+	errNoSession Error = "NOSESSION The ONCE session has expired or belongs to another user, " +
+		"so this call did not run. Use ONCE NEW"
+	errNoReply    Error = "NOREPLY The reply for this ONCE number is no longer stored. The command did not run again"
+	errLongReply  Error = "NOREPLY The command has run, but its reply was too large to store. It did not run again"
+	errOnceOther  Error = "ERR this ONCE number was already used for a different command"
+	errOnceNumber Error = "ERR the ONCE number must be a positive integer"
 	errOnceNested Error = "ERR ONCE can't be inside ONCE"
 	errOOM        Error = "OOM command not allowed when used memory > 'maxmemory'."
 )
@@ -294,16 +295,17 @@ func cmdOnce(c *Call) {
 
 // asked reads which call it is. It returns false if it has replied: the call has run, or must not run.
 func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCall, r *keptReply, mayRun bool) {
+	level := o.promises.entry.level
 	id, ok := parseSession(args[1])
 	n, isInt := value.ParseInt(args[2])
 	if !ok || !isInt || n < 1 {
-		reply.Err(errNoSession)
+		reply.Err(errNoSession.atLevel(level))
 		return call, nil, false
 	}
 	before, found, fault := o.once.find(id, uint64(n))
 	switch {
 	case fault != "":
-		reply.Err(fault)
+		reply.Err(fault.atLevel(level))
 	case !found:
 		r = &o.reply
 		*r = keptReply{Reply: reply, proto: 2, most: onceReplyMax, kept: r.kept[:0]}
@@ -312,9 +314,9 @@ func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCa
 		}
 		return onceCall{session: id, number: uint64(n), command: command}, r, true
 	case before.command != command:
-		reply.Err(errOnceOther)
+		reply.Err(errOnceOther.atLevel(level))
 	case before.isLong:
-		reply.Err(errLongReply)
+		reply.Err(errLongReply.atLevel(level))
 	default:
 		o.promises.again()
 		playReply(before.reply, reply)

@@ -33,9 +33,8 @@ func (p *pauses) worked(cmd *Command) {
 	}
 }
 
-// did counts steps inside a command that may take long, in elements or keys. The entry may be suspended then, so the
-// command must not be in the middle of a change of one key. A blocked call that is served can't be suspended, since the
-// reply goes to another client than that of the operation.
+// did counts steps inside a command that may take long, in elements or keys. The entry may be suspended then. A
+// blocked call that is served can't be suspended, since the reply goes to another client than that of the operation.
 //
 // did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
 // more. Code that must not be left halfway counts by pauses.did instead.

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,6 +22,9 @@ func TestEngineIsPure(t *testing.T) {
 	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster", module + "resp", "github.com/tidwall/redcon"}
 	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
+	// No result shows these hashes: two tables that are never walked, and a 64-bit test for an unchanged text. Their
+	// seed must be secret, or a client could construct collisions.
+	secretlyHashed := []string{"search/keys.go", "search/words/lookup.go", "search/words/collect.go"}
 	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
 		"search", "search/query", "search/words", "vectors", "vectors/filter", "vectors/hnsw", "vectors/kernel"} {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
@@ -38,8 +42,8 @@ func TestEngineIsPure(t *testing.T) {
 			}
 			for _, imp := range file.Imports {
 				name, _ := strconv.Unquote(imp.Path.Value)
-				if path == filepath.Join("search", "keys.go") && name == "hash/maphash" {
-					continue // a hash table that is never walked
+				if slices.Contains(secretlyHashed, filepath.ToSlash(path)) && name == "hash/maphash" {
+					continue
 				}
 				for _, f := range forbidden {
 					if name == f || strings.HasPrefix(name, f+"/") && name != "math/rand/v2" {

@@ -35,15 +35,6 @@ func (c *Call) tooSlow(steps int) bool {
 	return c.long
 }
 
-// tooSlowOn is tooSlow for a command that goes through all elements of a key.
-func (c *Call) tooSlowOn(key []byte) bool {
-	if c.budget == 0 {
-		return false
-	}
-	rec, found := c.findIn(c.db, key)
-	return found && c.tooSlow(rec.Size()/elementBytes)
-}
-
 // CanRunInBackground reports whether a read needs nothing but the keys of its databases, and so
 // can run on a ReadView.
 func (cmd *Command) CanRunInBackground() bool { return cmd.Flags&CatScripting == 0 }

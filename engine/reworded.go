@@ -17,6 +17,13 @@ type rewording struct {
 
 // rewordings lists the newest changes first, so that a text that changed twice is turned back step by step.
 var rewordings = []rewording{
+	{5, "", string(errNoSession), "NOSESSION This session of ONCE has ended, or is none of this user: " +
+		"ONCE NEW begins one. The command has not run now"},
+	{5, "", string(errNoReply),
+		"NOREPLY The reply to this number of the session is not kept any more. The command has not run again"},
+	{5, "", string(errLongReply),
+		"NOREPLY The command has run, and its reply was too long to be kept. It has not run again"},
+	{5, "", string(errOnceOther), "ERR this number of the session was for another command"},
 	{5, "", string(errSwapCut), "ERR database 0 is cut by slots, and can't be swapped"},
 	{5, "", string(ErrShared), "ERR users, settings, functions and scripts are the same on all shards, " +
 		"and change on the first one: not inside MULTI here"},

@@ -39,8 +39,9 @@ func TestOnce(t *testing.T) {
 		{"-" + string(errOnceData), id + " 9 ONCE NEW"},
 		{"-" + string(errOnceAlone), id + " 9"},
 		{"-" + string(errOnceAlone), id},
-		{"-ERR the number of a call of ONCE must be an integer from 1 on", id + " -1 GET a"},
-		{"-NOSESSION This session of ONCE has ended, or is none of this user: ONCE NEW begins one. The command has not run now", "x 1 GET a"},
+		{"-ERR the ONCE number must be a positive integer", id + " -1 GET a"},
+		{"-NOSESSION The ONCE session has expired or belongs to another user, so this call did not run. Use ONCE NEW",
+			"x 1 GET a"},
 	} {
 		c.expect(tt.want+"\r\n", append([]string{"ONCE"}, strings.Fields(tt.line)...)...)
 	}

@@ -148,6 +148,11 @@
 //	MULTI applied in part                                   C7   0
 //	what is new is used as soon as one node knows it        C8   3
 //	an entry means what the program knows, not its batch    C6   5
+//	EXEC runs after a refused WATCH                         C7  19
+//	a killed script is not undone                           C17  0
+//	a killed command is not undone                          C20 79
+//	a long command does not wait for its verdict            C6   0
+//	a node refuses writes by its own maxmemory              C6  13
 //	WATCH ignored                                           C7   0
 //	the source's commands applied at any place              C15 36
 //	eviction takes keys that must not vanish                C7   9
