@@ -5,8 +5,8 @@
 //	go test . -long                              all session scripts in all variants, with many restarts
 //	go test ./cluster/node/acceptance -long      thirty leaders killed, fifty paused; an update; two processors
 //	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
-//	go test ./cluster/node/acceptance/manual -thorough    the manual's shell blocks, on machines with systemd (as root)
-//	go test ./engine -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size; resident memory
+//	go test ./cluster/node/acceptance/manual -thorough    the manual's shell blocks (as root, with systemd)
+//	go test ./engine -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size
 //	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
 //	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
 //	go test ./cluster/foxtailtest -run TestHowLong -long -v    how long nodes in tests take to start and to end

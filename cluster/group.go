@@ -255,7 +255,8 @@ func (g *group) panicked(what string, r any) {
 		g.n.proc.fail(fmt.Errorf("group %d: %s: %w", g.id, what, err))
 		return
 	}
-	g.n.cfg.Log.Error("raft panicked", "group", groupName(g.id), "doing", what, "panic", r, "stack", string(debug.Stack()))
+	g.n.cfg.Log.Error("raft panicked", "group", groupName(g.id), "doing", what, "panic", r, "stack",
+		string(debug.Stack()))
 	g.n.proc.fail(fmt.Errorf("group %d: %s: %v", g.id, what, r))
 }
 

@@ -158,7 +158,8 @@ func (g *group) believes(m *pb.Message) {
 	if i <= last && (m.GetLogTerm() == 0 || err != nil && !errors.Is(err, raft.ErrCompacted) || err == nil && term == m.GetLogTerm()) {
 		return
 	}
-	g.n.cfg.Log.Warn("a follower has committed entries that this leader does not have", "group", groupName(g.id), "node",
+	g.n.cfg.Log.Warn("a follower has committed entries that this leader does not have", "group", groupName(g.id),
+		"node",
 		m.GetFrom(), "address", g.n.memberLog.address(m.GetFrom()), "up to", i)
 	if !slices.Contains(g.others, m.GetFrom()) {
 		g.others = append(g.others, m.GetFrom())

@@ -243,7 +243,8 @@ func (g *group) newTermFor(p *peer) {
 	if p == nil || p.lost[g.id].Term < g.term {
 		return
 	}
-	g.n.cfg.Log.Info("starting a new term, because a node may have lost log entries", "group", groupName(g.id), "node", p.number,
+	g.n.cfg.Log.Info("starting a new term, because a node may have lost log entries", "group", groupName(g.id), "node",
+		p.number,
 		"address", p.addr.Client())
 	g.beginTerm(g.term+2, p.number)
 }

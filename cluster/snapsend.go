@@ -79,7 +79,8 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 		g.n.proc.fail(fmt.Errorf("group %d: encode a snapshot header: %w", g.id, err))
 		return
 	}
-	g.n.cfg.Log.Info("sending a snapshot", "group", groupName(g.id), "to", g.n.memberLog.address(o.to), "index", info.Index,
+	g.n.cfg.Log.Info("sending a snapshot", "group", groupName(g.id), "to", g.n.memberLog.address(o.to), "index",
+		info.Index,
 		"bytes", o.size)
 	g.pumpSnapshot(o)
 }
@@ -222,7 +223,8 @@ func (g *group) beginIncoming(p *peer, stream uint64, size int64, m *pb.Message)
 		g.incomingFailed(in, err)
 		return
 	}
-	g.n.cfg.Log.Info("receiving a snapshot", "group", groupName(g.id), "from", p.addr.Client(), "index", meta.GetIndex(), "bytes",
+	g.n.cfg.Log.Info("receiving a snapshot", "group", groupName(g.id), "from", p.addr.Client(), "index",
+		meta.GetIndex(), "bytes",
 		size)
 	g.incoming = in
 }
@@ -285,7 +287,8 @@ func (g *group) restoreIncoming(in *incoming) {
 }
 
 func (g *group) incomingFailed(in *incoming, err error) {
-	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id), "from", g.n.memberLog.address(in.from), "err",
+	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id), "from",
+		g.n.memberLog.address(in.from), "err",
 		err)
 	g.ackSnapshot(in, snapFailed)
 	if in.rcv != nil {

@@ -204,7 +204,8 @@ func (g *group) stateAgreed(own stateHash) {
 			id = r.ID
 		}
 		g.n.cfg.Log.Error("the state of another node has diverged from the majority; stop that node, "+
-			"and start it with foxtail refill", "group", groupName(g.id), "node", number, "address", g.n.memberLog.address(number),
+			"and start it with foxtail refill", "group", groupName(g.id), "node", number, "address",
+			g.n.memberLog.address(number),
 			"id", id, "index", c.at)
 	}
 }

@@ -35,8 +35,9 @@ var argumentValues = map[string][]string{
 	"height": {"100000000"},
 	"path":   {"$..*", "$[*]"}, "value": {`"v"`, "1"}, "timeout": {"1"}, "seconds": {"1000"},
 	"milliseconds": {"1000000"},
-	"name":         {"index", "new"}, "query": {"a|b"}, "attribute": {"g"}, "alias": {"alias", "new"}, "library-name": {"lib"},
-	"type": {"string"}, "index2": {"0"},
+	"name":         {"index", "new"}, "query": {"a|b"}, "attribute": {"g"}, "alias": {"alias", "new"},
+	"library-name": {"lib"},
+	"type":         {"string"}, "index2": {"0"},
 
 	"pattern": {"*?*?*?*z"}, "unix-time": {"4000000000000", "4000000000"}, "integer": {"1"}, "double": {"1"},
 	"string": {"1"},

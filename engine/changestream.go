@@ -129,6 +129,25 @@ func (cs *changeStreams) add(change notedChange, key []byte, did func(steps int)
 	}
 }
 
+// changeStreamGrowth bounds the memory of the entries that a write which needs memory adds to change streams. Each
+// stream gets a copy of each key, and of short values.
+func changeStreamGrowth(c *Call) (n int) {
+	streams := len(c.e.data.dbs[shown(c.db)].changeStreams)
+	if streams == 0 || c.cmd.Flags&DenyOOM == 0 {
+		return 0
+	}
+	keys, _ := c.cmd.KeysOf(c.Args, nil)
+	for _, key := range keys {
+		n += len(key) + argOverhead
+	}
+	for _, arg := range c.Args {
+		if len(arg) <= changeValueMax {
+			n += len(arg)
+		}
+	}
+	return streams * n
+}
+
 // replaces reports whether the key that has changed is another one now, or none.
 func (c *notedChange) replaces() bool {
 	return c.class != NotifyStream && c.event != "expire" && c.event != "persist" &&

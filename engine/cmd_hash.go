@@ -220,7 +220,11 @@ func cmdHincrbyfloat(c *Call) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	if val, has := h.Get(c.Args[2]); has && !sum.parse(elementText(val)) {
+	val, has := h.Get(c.Args[2])
+	if !affords(c, floatPrice(val.Str)+floatPrice(c.Args[3])) {
+		return
+	}
+	if has && !sum.parse(elementText(val)) {
 		c.Err("ERR hash value is not a float")
 		return
 	}

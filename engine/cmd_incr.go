@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 
@@ -64,10 +65,20 @@ func (c *Call) incr(by int64) {
 
 var _ = command("incrbyfloat", 3, Write|DenyOOM|Fast|CatString, cmdIncrbyfloat, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
 
+// floatPrice returns the price of computing with a number. Only one with an exponent or very many digits takes notable
+// time, since the result can have 5,000 digits.
+func floatPrice(text []byte) int {
+	const shortMax, longest = 64, 2 * priceMin
+	if len(text) > shortMax || bytes.ContainsAny(text, "eEpP") {
+		return longest
+	}
+	return 0
+}
+
 func cmdIncrbyfloat(c *Call) {
 	key := c.Args[1]
 	val, found, ok := c.GetString(key)
-	if !ok {
+	if !ok || !affords(c, floatPrice(val)+floatPrice(c.Args[2])) {
 		return
 	}
 	sum := new(longDouble)

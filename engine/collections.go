@@ -44,7 +44,7 @@ func (c *Call) findFields(key []byte, t value.Type) (rec record, found, ok bool)
 func (c *Call) withoutDue(key []byte, t value.Type) (record, bool) {
 	f := &c.e.feed
 	touched := len(f.touched)
-	c.e.expiry.expireFields(c.db, key, t, math.MaxInt, pausesOf(c))
+	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
 	if t == value.TypeSet { // the command may still fail, and must not go into the feed for this
 		f.touched = f.touched[:touched]
 	}

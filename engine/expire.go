@@ -58,7 +58,7 @@ func (x *expiry) removeDue(budget int) {
 				budget -= x.forgetSent(db, bytes.Clone(rec.Key()), budget)
 				continue
 			}
-			budget -= x.expireFields(db, bytes.Clone(rec.Key()), value.TypeOf(rec), budget, nil)
+			budget -= x.expireFields(db, bytes.Clone(rec.Key()), value.TypeOf(rec), budget)
 		}
 	}
 	x.data.indexes.updateNoted(nil) // here, where the entry can be suspended, and no operation pays for it
@@ -75,9 +75,9 @@ func (x *expiry) forgetSent(db int, key []byte, limit int) int {
 }
 
 // expireFields removes at most limit fields of a hash, or members of a set, that are past their deadline, and the key
-// if none is left. It returns how many it removed. If p is not nil, the entry may be suspended meanwhile.
+// if none is left. It returns how many it removed. The entry may be suspended meanwhile.
 // REQUIRES: there is such a field.
-func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int, p *pauses) (n int) {
+func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int) (n int) {
 	space := x.data.dbs[db].space
 	obj, _ := space.Mutate(key, x.entry.index)
 	watch := fieldWatch{ix: x.data.indexes, number: db, key: key}
@@ -86,9 +86,7 @@ func (x *expiry) expireFields(db int, key []byte, t value.Type, limit int, p *pa
 			if watch.add(field); x.feed.on {
 				x.feed.send(db, name, key, field)
 			}
-			if p != nil {
-				p.did(4 * stepsFor(len(field)))
-			}
+			x.data.indexes.work(4 * stepsFor(len(field)))
 		}
 	}
 	var left value.Stored

@@ -253,7 +253,7 @@ func TestMembersInRDBFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	loaded.want("SPEXPIRETIME s MEMBERS 2 a b", "*2 :-1 :9000000000000")
-	if _, err := write(true); err == nil || !strings.Contains(err.Error(), `set "s" expire`) {
+	if _, err := write(true); err == nil || !strings.Contains(err.Error(), `set "s" have expiry times`) {
 		t.Errorf("for Valkey: %v", err)
 	}
 	n.do(args("SPERSIST s MEMBERS 1 b"))

@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/laurocaetano/foxtail/engine/value"
+
 // Accounted memory is a function of the logical state: the keys by their lengths, the blocked calls, loaded scripts,
 // the definitions of indexes, and the indexes that the log has accepted (indexes_state.go). It is the same on every
 // node and after a restart, so from level 5 on it decides -OOM inside an entry. A batch brings the limit along, because
@@ -58,6 +60,9 @@ type memory struct {
 	active  bool // the entry has a limit, and the current operation comes from a client
 	refused bool // something did not fit since the current transaction began
 
+	guarded  bool // a transaction runs under a savepoint
+	retained int  // bytes of old values that the savepoint of the transaction or script keeps
+
 	ownLimit MemoryLimit // SetLimit
 
 	discard func() // OnDiscard; may be nil
@@ -84,7 +89,28 @@ func (m *memory) used() int {
 }
 
 // room returns how many bytes are left below the ceiling.
-func (m *memory) room() int { return m.entry.limit.Ceiling() - m.accounted() }
+func (m *memory) room() int { return m.entry.limit.Ceiling() - m.accounted() - m.retained }
+
+// retain counts the old values that a savepoint keeps when a write is the first of its entry to change them. A large
+// collection shares most of its memory with its old version.
+func (m *memory) retain(c *Call) {
+	const collectionMax = 16 << 10
+	if !m.active || !c.applying || c.cmd.Flags&Write == 0 {
+		return
+	}
+	for i := range c.cmd.Keys {
+		first, last, step, ok := c.cmd.Keys[i].find(c.Args)
+		for at := first; ok && at <= last && c.cmd.Keys[i].Flags&KeyRO == 0; at += step {
+			switch rec, found := c.peek(c.Args[at]); {
+			case !found || rec.Version() == m.entry.index:
+			case value.TypeOf(rec) == value.TypeString:
+				m.retained += rec.Size()
+			default:
+				m.retained += min(rec.Size(), collectionMax)
+			}
+		}
+	}
+}
 
 // scriptRoomMin is what a script may allocate at once however full memory is, since it may be needed to delete keys.
 const scriptRoomMin = 8 << 20
@@ -168,10 +194,16 @@ func (c *Call) peek(key []byte) (rec record, found bool) {
 	return rec, false
 }
 
-// admitsIndexing prices what a write adds to search indexes, in work and in memory. If it returns false, it has
+// admitsIndexing prices what a write adds to change streams and search indexes. If it returns false, it has
 // replied.
 func (m *memory) admitsIndexing(c *Call) bool {
-	if !m.indexes.used || c.cmd.Flags&Write == 0 {
+	if c.cmd.Flags&Write == 0 {
+		return true
+	}
+	if m.active && !c.fits(changeStreamGrowth(c)) {
+		return false
+	}
+	if !m.indexes.used {
 		return true
 	}
 	if c.metered {

@@ -36,10 +36,10 @@ func (t transaction) plan() (p plan) {
 			continue
 		}
 		writes++
-		restorable = restorable && (cmd.Flags&NoScript == 0 || cmd.runs != 0)
+		restorable = restorable && (cmd.Flags&NoScript == 0 || cmd.Flags&CatScripting != 0)
 		c.reset(e, q.DB, cmd, q.Args, Discard)
 		p.guarded = p.guarded || cmd.runs != 0 && !e.entry.soon || cmd.mayMultiply != nil && cmd.mayMultiply(c)
-		if m.indexes.used && cmd.Flags&Write != 0 {
+		if growth += changeStreamGrowth(c); m.indexes.used && cmd.Flags&Write != 0 {
 			growth += indexGrowth(c)
 		}
 	}
@@ -56,7 +56,8 @@ func (t transaction) plan() (p plan) {
 func (t transaction) runGuarded(reply Reply) (kept bool) {
 	e, m, saved := t.e, &t.e.memory, t.e.save()
 	defer saved.release()
-	m.refused = false
+	defer func() { m.guarded, m.retained = false, 0 }()
+	m.refused, m.guarded = false, true
 	held := keptReply{Reply: Discard, proto: reply.Proto(), most: transactionReplyMax}
 	to := Reply(&held)
 	if reply == Discard {
@@ -64,9 +65,10 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 	}
 	to.Array(len(t.queued))
 	if slices.ContainsFunc(t.queued, func(q Queued) bool {
+		needsMemory := t.retain(q)
 		e.execute(q.DB, q.Args, to, true)
 		e.pauses.ifDue(false)
-		return m.refused
+		return m.refused || needsMemory && m.retained > growthStep && m.room() < 0
 	}) {
 		e.restore(saved)
 		if m.discard != nil {
@@ -81,4 +83,17 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 		playReply(held.kept, reply)
 	}
 	return true
+}
+
+// retain is memory.retain for a command that is about to run. It reports whether the command needs memory.
+func (t transaction) retain(q Queued) (needsMemory bool) {
+	e, c := t.e, &t.e.write
+	cmd, fault := e.resolve(q.Args)
+	if fault != "" || q.DB >= e.data.selectable || cmd.Flags&CatScripting != 0 { // a script counts its own writes
+		return false
+	}
+	c.reset(e, q.DB, cmd, q.Args, Discard)
+	c.applying = true
+	e.memory.retain(c)
+	return cmd.Flags&DenyOOM != 0
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -111,4 +112,55 @@ func TestWriteOfOnceThatDoesNotFitRunsAgain(t *testing.T) {
 	if got := n.limited(testLimit, pipelineOf(once)); got != ":40000001" {
 		t.Errorf("the kept reply in full memory: %s", got)
 	}
+}
+
+// Memory that is not in the data set counts too: copies for a savepoint, for arguments and for change streams.
+func TestCopiesCannotPassTheCeiling(t *testing.T) {
+	t.Parallel()
+	limit := MemoryLimit{Bytes: 1 << 20, Evicts: true}
+	const noRoom, aborted = "-" + string(errNoRoom), "-" + string(errDiscarded+errNoRoom)
+	values, setbits, streams, longKeys := []string{}, []string{"COPY no other"}, []string{}, "MSET"
+	for i := range 24 {
+		values = append(values, fmt.Sprint("SETRANGE ", i, " 1000000 x"))
+		setbits = append(setbits, fmt.Sprint("SETBIT ", i, " 0 1"))
+		longKeys += fmt.Sprint(" ", i, strings.Repeat("k", 100_000), " v")
+	}
+	for i := range changeStreamsMax {
+		streams = append(streams, fmt.Sprint("FOXTAIL CHANGES s", i, " MATCH *"))
+	}
+	script := func(body string) func(b *BatchWriter) { return func(b *BatchWriter) { b.Command(0, evalOf(body)) } }
+	for _, tt := range []struct {
+		name   string
+		before []string
+		fill   func(b *BatchWriter)
+		want   string
+	}{
+		{"script that changes all values", values, script(`for i = 0, 23 do redis.call("SETBIT", i, 0, 1) end`),
+			"-" + string(errScriptNoRoom)},
+		{"script that deletes all values", values,
+			script(`for i = 0, 23 do redis.call("DEL", i) end return redis.call("INCR", "n")`), ":1"},
+		{"transaction that changes all values", values, transactionOf(setbits...), aborted},
+		{"transaction that loads a script", nil, transactionOf("SCRIPT LOAD return", "SETRANGE a 50000000 x"), aborted},
+		{"repeated argument", nil, script(`local t, s = {}, string.rep("x", 2^20)
+			for i = 1, 100 do t[i] = s end return redis.call("EXISTS", unpack(t))`), "not enough memory"},
+		{"change streams", streams, pipelineOf(longKeys), noRoom},
+	} {
+		n := newJudged(t, 0, always(Keep))
+		n.entry(pipelineOf(append(tt.before, "SET k v")...))
+		if got := n.limited(limit, tt.fill); !strings.Contains(got, tt.want) {
+			t.Errorf("%s:\n got %.200s\nwant %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestCacheOfProgramsIsBounded(t *testing.T) {
+	n := newNode(t)
+	before := liveHeap()
+	for i := range 8 {
+		n.do(evalOf(fmt.Sprint("local a = ", i, strings.Repeat(" a=a+1", 20_000))))
+	}
+	if grown := liveHeap() - before; grown > programBytesMax*5/4 {
+		t.Errorf("eight scripts of 120 kB take %d MB", grown>>20)
+	}
+	runtime.KeepAlive(n)
 }

@@ -269,11 +269,24 @@ func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 	for i := range fields {
 		set = append(set, fmt.Append(nil, i), []byte("v"))
 	}
-	n.do(set)
+	if got := n.entry(func(b *BatchWriter) { b.Command(0, set) }); got != ":1" {
+		t.Fatalf("HSETEX replies %q", got)
+	}
 	n.nowMs += 1000
 	pauses := 0
 	n.e.OnPause(ShortRead, func(bool) { pauses++ })
 	if got := n.do(args("HSET h 1 v")); got != ":1\r\n" || pauses < fields/ShortRead {
 		t.Errorf("HSET replies %q after %d pauses", got, pauses)
+	}
+}
+
+func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"INCRBYFLOAT a 1e-4900", "HINCRBYFLOAT h f 1e-4900"} {
+		n := newJudged(t, 0, always(KillRest))
+		got := n.entry(transactionOf(slices.Repeat([]string{line}, 100)...))
+		if killed := strings.Count(got, string(errKilled)); killed < 70 {
+			t.Errorf("%s: %d of 100 commands were killed", line, killed)
+		}
 	}
 }

@@ -53,7 +53,7 @@ type compiled struct {
 
 const (
 	programsMax     = 1000
-	programBytesMax = 16 << 20
+	programBytesMax = 32 << 20 // by programBytes
 )
 
 // programKey is what a program is compiled from.
@@ -91,14 +91,14 @@ func (s *scripting) compileScript(source string) *compiled {
 }
 
 func (s *scripting) compile(key programKey, build func() *compiled) *compiled {
-	size := len(key.source)
 	if c := s.programs[key]; c != nil {
 		return c
 	}
 	c := build()
-	if size > lua.SourceMax {
+	if len(key.source) > lua.SourceMax {
 		return c
 	}
+	size := programBytes(key.source)
 	if s.programs == nil || len(s.programs) >= programsMax || s.programBytes+size > programBytesMax {
 		s.programs, s.programBytes, s.last = map[programKey]*compiled{}, 0, nil
 		clear(s.soon)
@@ -106,6 +106,20 @@ func (s *scripting) compile(key programKey, build func() *compiled) *compiled {
 	s.programs[key] = c
 	s.programBytes += size
 	return c
+}
+
+// programBytes estimates the memory of a source and its program, which has a closure for almost every token.
+func programBytes(source string) int {
+	const bytesPerToken = 90
+	tokens, inWord := 0, false
+	for _, b := range []byte(source) {
+		isWord := b == '_' || '0' <= b && b <= '9' || 'a' <= b|0x20 && b|0x20 <= 'z'
+		if b > ' ' && !(isWord && inWord) {
+			tokens++
+		}
+		inWord = isWord
+	}
+	return len(source) + bytesPerToken*tokens
 }
 
 func compileScript(body string) *compiled {
@@ -221,7 +235,7 @@ func (c *Call) runScript(p *lua.Program, run lua.Run, may scriptRights) {
 		return
 	}
 	s.runs, s.running, s.called, s.args = s.runs+1, true, run, c.Args
-	c.e.meter.script, c.e.memory.refused = h, false
+	c.e.meter.script, c.e.memory.refused, h.retainedBefore = h, false, c.e.memory.retained
 	m.vm.Run(p, run, h, &m.reply)
 	h.settle(m.vm.Steps())
 	s.running, s.called, s.args = false, lua.Run{}, nil
@@ -243,6 +257,9 @@ func (h *scriptHost) settle(steps int) {
 		e.meter.spent += steps
 	}
 	e.memory.refused = (h.outgrew || h.lackedRoom) && h.undone == ""
+	if !e.memory.guarded || h.undone != "" {
+		e.memory.retained = h.retainedBefore
+	}
 	if h.outgrew && h.undone == "" && h.saved != nil {
 		e.restore(h.saved)
 	}
@@ -296,8 +313,10 @@ type scriptHost struct {
 
 	refused    bool // a write, as memory is full
 	lackedRoom bool // its first write did not fit
-	wrote      bool // it has called a command that writes
-	outgrew    bool // it is undone, because it would pass the ceiling of memory
+
+	retainedBefore int  // memory.retained when it began
+	wrote          bool // it has called a command that writes
+	outgrew        bool // it is undone, because it would pass the ceiling of memory
 }
 
 const (
@@ -372,7 +391,9 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		Reply: commandReply{a}, Args: args, e: c.e, cmd: cmd, db: db,
 		nowMs: c.nowMs, shownMs: c.shownMs, dueMs: c.dueMs, applying: c.applying, inExec: true, inScript: true,
 	}
-	h.answer = a
+	if h.answer = a; h.saved != nil || c.e.memory.guarded {
+		c.e.memory.retain(&h.call)
+	}
 	if h.call.runMetered(); c.applying && c.e.memory.active && cmd.Flags.Logged() {
 		h.checkMemory(cmd, hadWritten)
 	}

@@ -86,7 +86,8 @@ func TestHelp(t *testing.T) {
 		}
 		for _, sub := range cmd.subs {
 			_, word, _ := strings.Cut(sub.name, "|")
-			if tells := strings.Contains(got, "\r\n+"+strings.ToUpper(word)); tells == engine.DocOf(sub.name).Internal {
+			tells := strings.Contains(got, "\r\n+"+strings.ToUpper(word))
+			if tells != engine.DocOf(sub.name).IsForUsers() {
 				t.Errorf("%s HELP tells of %s: %v", name, word, tells)
 			}
 		}

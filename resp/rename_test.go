@@ -52,8 +52,8 @@ func TestRenamedCommandsAreDescribed(t *testing.T) {
 func TestBadNamesStopTheStart(t *testing.T) {
 	for _, test := range []struct{ given, want string }{
 		{`nosuch x`, "there is no command 'nosuch'"},
-		{`get set`, "'set' is taken"},
-		{`get x set X`, "'x' is taken"},
+		{`get set`, "'set' is already in use"},
+		{`get x set X`, "'x' is already in use"},
 		{`get x GET y`, "there is no command 'GET'"},
 		{`get ` + strings.Repeat("x", 33), "or too long"},
 	} {

@@ -177,7 +177,8 @@ func (vm *VM) callHost(args []Value) (v Value, failed bool) {
 			return vm.errorTable("Lua redis lib command arguments must be strings or integers"), true
 		}
 	}
-	if room > argumentsMax && s.level >= 4 { // one long string can be given thousands of times
+	// One long string can be given thousands of times. The command may store the copy, so that gets half of the Room.
+	if room > argumentsMax && s.level >= 4 || vm.refill == bytesWithRoom && room > vm.allocMax/2 {
 		vm.throw("not enough memory")
 	}
 	list, all := s.args[:0], make([]byte, 0, room)

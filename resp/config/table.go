@@ -198,7 +198,8 @@ var directives = []Directive{
 	{Section: "Authentication and access control", Name: "requirepass", Is: Secret | ChangesUser,
 		Doc: "Password of the user default. Users are replicated, so CONFIG SET requirepass changes the password on " +
 			"all nodes. Until that user is first changed by a command, each node uses its own value, so give all " +
-			"nodes the same one. Afterwards, restarting a node with a new value also changes the password on all nodes."},
+			"nodes the same one. Afterwards, restarting a node with a new value also changes the password on all " +
+			"nodes."},
 	{Name: "enable-protected-configs", Kind: Enum, Default: "no", Values: []string{"no", "yes", "local"}, Is: Immutable,
 		Doc: "Controls which clients may use CONFIG SET to change dbfilename, or to name TLS files outside the " +
 			"directories of the current ones. local allows only clients on the same machine."},

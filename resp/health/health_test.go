@@ -55,6 +55,9 @@ const (
 )
 
 func TestWords(t *testing.T) {
+	sourceLost := up + "master_host=redis1 master_port=6379 master_link_status=down master_link_error=refused"
+	const cannotFollow = "Working, but the cluster can't follow redis1:6379"
+	lostAdvice := []string{"refused.", "REPLICAOF NO WAIT", "-READONLY"}
 	lines := func(l ...string) string { return strings.Join(l, "\n") }
 	for name, c := range map[string]struct {
 		status   string
@@ -99,19 +102,16 @@ func TestWords(t *testing.T) {
 		"two zones":        {lines(up+"availability_zone=a", up+"availability_zone=b", up+"availability_zone=b"), Warning, "Working, but zone b has 2 of 3 votes", []string{"If the zone fails", "REMOVE id3"}},
 		"clients":          {lines(up+"connected_clients=95 maxclients=100", up, up), Warning, "Working, but fox1 has nearly all the connections it takes", []string{"maxclients 200"}},
 		"cut off":          {lines(up, up+"unreached=fox3.example.org:6379", up), Warning, "Working, but fox2 and fox3 can't reach each other", []string{"Other nodes reach both"}},
-		"source lost": {
-			lines(up+"master_host=redis1 master_port=6379 master_link_status=down master_link_error=refused", up, up),
-			Warning, "Working, but the cluster can't follow redis1:6379",
-			[]string{"refused.", "REPLICAOF NO WAIT", "-READONLY"}},
-		"set aside":      {lines(up, up+"aside_dir=/data/history-1 aside_first=310 aside_last=457", up), Warning, "Working, but fox2 had writes that no other node has", []string{"entries 310 to 457", "foxtail log /data/history-1", "3 of 3 up, any one may fail"}},
-		"on no shard":    {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure, "Database 3 is on no shard", []string{"FOXTAIL SHARDS"}},
-		"shard lost":     {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure, "Shard 2 has lost all its data", []string{"FOXTAIL ABANDON SHARD 2"}},
-		"level waits":    {lines(up+"level_next=3 level_waits_for=2~3", up, up), Warning, "Working, but the update is not complete", []string{"waits for fox2 and fox3"}},
-		"stopping":       {lines(up, up+"stopping=1", up), Warning, "Working, but fox2 is stopping", []string{"3 of 3 up, none may fail"}},
-		"follows":        {lines(up+"master_host=redis1 master_port=6379 master_link_status=up", up, up), Well, "All is well", nil},
-		"two slow disks": {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000", up+"raft_disk_slow=1 raft_fsync_mean_usec=50000", up), Warning, "Working, but the disks of fox1 and fox2 are slow", []string{"takes 50 ms at fox2"}},
-		"two warnings":   {lines(up+"raft_disk_slow=1", up, down), Warning, "Working, with 2 troubles", []string{"Reads and writes go on.", "fox3 is down", "The disk of fox1 is slow"}},
-		"two troubles":   {lines(up+"raft_disk_slow=1", up+"aof_last_write_status=err", up), Failure, "fox2 can't serve: its disk is full, and 1 more trouble", []string{"is slow"}},
+		"source lost":      {lines(sourceLost, up, up), Warning, cannotFollow, lostAdvice},
+		"set aside":        {lines(up, up+"aside_dir=/data/history-1 aside_first=310 aside_last=457", up), Warning, "Working, but fox2 had writes that no other node has", []string{"entries 310 to 457", "foxtail log /data/history-1", "3 of 3 up, any one may fail"}},
+		"on no shard":      {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure, "Database 3 is on no shard", []string{"FOXTAIL SHARDS"}},
+		"shard lost":       {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure, "Shard 2 has lost all its data", []string{"FOXTAIL ABANDON SHARD 2"}},
+		"level waits":      {lines(up+"level_next=3 level_waits_for=2~3", up, up), Warning, "Working, but the update is not complete", []string{"waits for fox2 and fox3"}},
+		"stopping":         {lines(up, up+"stopping=1", up), Warning, "Working, but fox2 is stopping", []string{"3 of 3 up, none may fail"}},
+		"follows":          {lines(up+"master_host=redis1 master_port=6379 master_link_status=up", up, up), Well, "All is well", nil},
+		"two slow disks":   {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000", up+"raft_disk_slow=1 raft_fsync_mean_usec=50000", up), Warning, "Working, but the disks of fox1 and fox2 are slow", []string{"takes 50 ms at fox2"}},
+		"two warnings":     {lines(up+"raft_disk_slow=1", up, down), Warning, "Working, with 2 troubles", []string{"Reads and writes go on.", "fox3 is down", "The disk of fox1 is slow"}},
+		"two troubles":     {lines(up+"raft_disk_slow=1", up+"aof_last_write_status=err", up), Failure, "fox2 can't serve: its disk is full, and 1 more trouble", []string{"is slow"}},
 
 		"one down": {lines(up, up, down), Warning, "Working, but fox3 is down", []string{
 			"If another node fails before this one is back, they stop", "2 of 3 up, none may fail", "Start fox3",

@@ -121,7 +121,7 @@ func TestConsole(t *testing.T) {
 	b.until(fmt.Sprintf(`document.querySelector('.verdict').innerText.includes(%q) && document.title.startsWith('▲')`, down))
 	b.until(`document.querySelector('.votes').innerText.includes('2 of 3 up, none may fail')`)
 	b.do(chromedp.Click(chromedp.CSS("[data-do=remove]")))
-	b.until(`document.activeElement.innerText === 'Keep it'`)
+	b.until(`document.activeElement.innerText === 'Cancel'`)
 	b.do(chromedp.KeyEvent("\r"))
 	b.until(`!document.querySelector('dialog').open && document.querySelector('[data-do=remove]')`)
 	b.picture("real-trouble", true)
@@ -132,7 +132,7 @@ func TestConsole(t *testing.T) {
 	c.Nodes[1].Kill()
 	b.until(`document.querySelector('h1').innerText.startsWith('Reads and writes have stopped') && document.title.startsWith('✕')`)
 	c.Nodes[0].Kill()
-	b.until(`document.querySelector('h1').innerText.endsWith('does not answer this page')`)
+	b.until(`document.querySelector('h1').innerText.endsWith('does not answer the console')`)
 	b.hasNoErrors()
 }
 

@@ -59,6 +59,8 @@ func TestDemo(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	// A line that never comes must fail the test: the scanner ends when its pipe is closed.
+	defer time.AfterFunc(3*harness.WaitMax, func() { out.Close() }).Stop()
 	lines := bufio.NewScanner(out)
 	until := func(pattern string) []string {
 		t.Helper()
@@ -83,7 +85,7 @@ func TestDemo(t *testing.T) {
 	if err := child.Command("kill", "-9", pid).Run(); err != nil {
 		t.Fatal(err)
 	}
-	until("has ended: signal: killed")
+	until("has stopped: signal: killed")
 	words := strings.Fields(until(`^  (\S+ --port .*)$`)[1])
 	again := child.Command(words[0], words[1:]...)
 	if err := again.Start(); err != nil {

@@ -181,7 +181,7 @@ func TestNothingOfTheConsoleIsCutOff(t *testing.T) {
 			}
 		}
 		b.until(chartsAreFull)
-		b.until(`/Process\smemory[^]*Memory of the data/.test(document.body.innerText)`)
+		b.until(`/Process\smemory[^]*Data size/.test(document.body.innerText)`)
 	}
 	b.hasNoErrors()
 }

@@ -115,6 +115,7 @@ func TestLongQueriesInTheLogEnd(t *testing.T) {
 
 	// One SCRIPT KILL ends all queries of a transaction, and the commands between them run.
 	endless := []string{"FT.SEARCH", "i", query, "TIMEOUT", "0"}
+	do(t, followers[1], "DBSIZE") // else SCRIPT KILL could find the previous query there
 	reply := client.sendTransaction(incr, endless, endless, incr, endless, incr)
 	killWhenBusy(t, followers[1])
 	if got := reply(); strings.Count(got, "killed by user") != 3 || !strings.HasSuffix(got, " 5") {
