@@ -289,10 +289,17 @@ func (c *Conn) process() {
 		}
 		args, err := c.in.Next(c.authed)
 		if err != nil {
+			if errors.Is(err, wire.ErrDiscarded) {
+				refuseDiscarded(c, args)
+				continue
+			}
 			c.protocolError(err)
 			break
 		}
 		if args == nil {
+			if c.in.Buffered() > 0 && discardOversized(c) {
+				continue
+			}
 			c.unparsed = false
 			break
 		}

@@ -43,7 +43,6 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 		c.reply(func(r engine.Reply) { r.Status("QUEUED") })
 		return
 	}
-	st := queuedCommand{cmd: cmd, args: engine.CloneArgs(args), size: c.in.CommandSize()}
 	c.multi.size += argsMemory(args)
 	if int64(c.multi.size) > c.srv.lim.queryBuffer {
 		c.srv.log.Warn("closing client that queued more than max query buffer length", "client", c.describe())
@@ -51,9 +50,21 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 		c.closeAfterReply = true
 		return
 	}
+	if most, ok := requestMemoryMax(c); ok && c.multi.memory() > most {
+		c.multi.dropQueue()
+		c.reject(cmd, errOversized)
+		return
+	}
+	st := queuedCommand{cmd: cmd, args: engine.CloneArgs(args), size: c.in.CommandSize()}
 	c.multi.steps = append(c.multi.steps, st)
 	c.reply(func(r engine.Reply) { r.Status("QUEUED") })
 }
+
+// memory is what the queue takes, with the bookkeeping for each command.
+func (m *multi) memory() int { return m.size + len(m.steps)*stepBookkeeping }
+
+// dropQueue frees the commands of a transaction that will abort.
+func (m *multi) dropQueue() { m.steps, m.size, m.dirty = nil, 0, true }
 
 // argsMemory is what a copy of arguments takes.
 func argsMemory(args [][]byte) (n int) {

@@ -21,7 +21,8 @@
 //
 // A session that must stop in mid-pipeline simply stops calling Next, parks, and
 // calls Next again later. What a connection holds (BufferSize) is bounded by its
-// owner, who compares Buffered with client-query-buffer-limit.
+// owner, who compares Buffered with client-query-buffer-limit. The owner can also
+// have a command discarded as soon as its headers show that it is too large (Announced).
 //
 // Input splits the arguments itself. redcon.ReadNextCommand would be a second pass
 // over frames that are already checked, and costs about as much as the first

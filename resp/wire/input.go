@@ -27,11 +27,13 @@ type Input struct {
 	// The frame that begins at head, as far as it was checked.
 	pos  int   // the first byte not yet understood
 	scan int   // no line ends before it
+	args int   // arguments that the header announces
 	left int   // arguments still to come; 0: the header is not read yet
 	bulk int   // size of the argument at pos; -1: its header is not read yet
 	err  error // a protocol error is final
 
-	growing bool // between Growth and Grown
+	growing   bool    // between Growth and Grown
+	discarded *[]byte // the name of the command that is being discarded; nil: none is
 }
 
 const (
@@ -64,9 +66,9 @@ func (in *Input) BufferSize() int {
 func (in *Input) CommandSize() int { return in.size }
 
 // Lacking is the least number of bytes that complete the current command, 0 if it is
-// not known.
+// not known or if the command is being discarded.
 func (in *Input) Lacking() int {
-	if in.left == 0 || in.bulk < 0 {
+	if in.left == 0 || in.bulk < 0 || in.discarded != nil {
 		return 0
 	}
 	return max(0, in.pos+in.bulk+2-len(in.buf))
@@ -189,8 +191,16 @@ func (in *Input) nextSize() int {
 	if rest >= bigSizeMin {
 		size = 4 * rest // copies a third of what arrives instead of all of it
 	}
-	if lacking := in.Lacking(); lacking > 0 {
-		size = min(size, rest+lacking+parkedSizeMax) // with room for what may follow, as in SET key value EX 10
+	switch lacking := in.Lacking(); {
+	case lacking > 0:
+		spare := parkedSizeMax // for what may follow, as in SET key value EX 10
+		if in.left > 1 {
+			// As much again as the earlier arguments take, so that many arguments are copied in linear time.
+			spare += in.pos - in.head
+		}
+		return min(size, rest+lacking+spare)
+	case in.left > 0:
+		return min(size, 2*max(rest, parkedSizeMax))
 	}
 	return size
 }

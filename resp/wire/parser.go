@@ -2,6 +2,7 @@ package wire
 
 import (
 	"math"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -38,7 +39,8 @@ var (
 // nil when more bytes are needed, and a *ProtocolError when the connection must be
 // closed. The arguments are valid until the next call of Next or Space on any Input
 // of the same Scratch; their bytes may be overwritten, but not appended to. Commands
-// without arguments (*0, *-1, empty lines) are skipped.
+// without arguments (*0, *-1, empty lines) are skipped. At the end of a command that was
+// discarded, Next returns only its name, and ErrDiscarded.
 func (in *Input) Next(authenticated bool) ([][]byte, error) {
 	if n := shortCount(in.buf, in.pos); n > 0 && in.takesShort() {
 		if args, end := splitShort(in.slots(), in.buf, in.pos+4, n); end > 0 {
@@ -47,6 +49,9 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 		}
 	}
 	for in.err == nil && in.pos < len(in.buf) {
+		if in.discarded != nil {
+			return in.skip(authenticated)
+		}
 		var args [][]byte
 		var complete bool
 		if in.left > 0 || in.buf[in.pos] == '*' {
@@ -88,7 +93,7 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		case n <= 0:
 			return nil, true
 		}
-		in.left = int(n)
+		in.args, in.left = int(n), int(n)
 	}
 	args = in.slots()
 	buf := in.buf
@@ -229,7 +234,8 @@ func (in *Input) inline() (args [][]byte, complete bool) {
 
 // cut splits a frame that is complete and valid.
 func cut(args [][]byte, frame []byte) [][]byte {
-	_, i := length(frame, 0)
+	count, i := length(frame, 0)
+	args = slices.Grow(args, count)
 	for i < len(frame) {
 		n, start := length(frame, i)
 		args = append(args, frame[start:start+n:start+n])

@@ -1,0 +1,52 @@
+package resp
+
+import "github.com/laurocaetano/foxtail/engine"
+
+// Under a memory limit, a request or a transaction that is larger than the limit's ceiling is refused as soon as its
+// size is known, because buffering it would take the node far above the limit. The connection stays open.
+
+const errOversized engine.Error = "OOM command not allowed: the request or transaction is too large for 'maxmemory'."
+
+const (
+	// argBookkeeping is the memory that an argument takes besides its bytes, on its way from the parser to the engine.
+	argBookkeeping = 64
+	// stepBookkeeping is the same for a command of a transaction.
+	stepBookkeeping = 128
+	// discardedSizeMin is the size up to which a request is always parsed, so that EXEC and DISCARD can end a
+	// transaction that has left no room.
+	discardedSizeMin = 64 << 10
+)
+
+// requestMemoryMax returns the memory that a request or a transaction may take, if there is a bound. Requests from
+// other nodes have none: the node of the client has checked them.
+func requestMemoryMax(c *Conn) (most int, ok bool) {
+	limit := c.srv.memory.limit()
+	return limit.Ceiling(), limit.Bytes > 0 && c.face != Far
+}
+
+// discardOversized begins to discard the incomplete request if it is too large, and reports whether it has done so.
+func discardOversized(c *Conn) bool {
+	room, ok := requestMemoryMax(c)
+	if !ok {
+		return false
+	}
+	if c.multi != nil {
+		room -= c.multi.memory()
+	}
+	bytes, args := c.in.Announced()
+	if int64(bytes)+int64(args)*argBookkeeping <= int64(max(room, discardedSizeMin)) {
+		return false
+	}
+	c.in.Discard()
+	if c.multi != nil {
+		c.multi.dropQueue()
+	}
+	return true
+}
+
+// refuseDiscarded replies to a request that was discarded. args holds only its name.
+func refuseDiscarded(c *Conn, args [][]byte) {
+	if c.prepare(args) {
+		c.rejectUnresolved(nil, args[0], errOversized)
+	}
+}

@@ -1,0 +1,51 @@
+package wire
+
+import (
+	"bytes"
+	"errors"
+)
+
+// ErrDiscarded is the error of Next at the end of a command that was discarded. The Input remains usable.
+var ErrDiscarded = errors.New("wire: the command was discarded")
+
+// nameSizeMax bounds the name that is kept of a discarded command. No command has a longer name.
+const nameSizeMax = 1 << 10
+
+// Announced returns the least size of the incomplete command according to the headers that have arrived, and the number
+// of its arguments. Both are 0 if there is no such command, if its name is still to come, or if it is being discarded.
+// REQUIRES: the last call of Next returned neither a command nor an error.
+func (in *Input) Announced() (bytes, args int) {
+	if in.left == 0 || in.discarded != nil || in.left == in.args && in.bulk <= nameSizeMax {
+		return 0, 0
+	}
+	return in.pos - in.head + max(in.bulk, 0), in.args
+}
+
+// Discard makes Next drop the bytes of the incomplete command as they arrive. REQUIRES: Announced reports a command.
+func (in *Input) Discard() {
+	var name []byte
+	_, i := length(in.buf, in.head)
+	if n, start := length(in.buf, i); n <= nameSizeMax {
+		name = bytes.Clone(in.buf[start : start+n])
+	}
+	in.discarded, in.head = &name, in.pos
+}
+
+// skip is Next for a command that is being discarded. The headers are checked as usual.
+func (in *Input) skip(authenticated bool) ([][]byte, error) {
+	for in.left > 0 && (in.bulk >= 0 || in.bulkHeader(authenticated)) {
+		n := min(in.bulk, len(in.buf)-in.pos)
+		in.pos, in.bulk = in.pos+n, in.bulk-n
+		if in.pos+2 > len(in.buf) {
+			break
+		}
+		in.pos, in.bulk, in.left = in.pos+2, -1, in.left-1
+	}
+	if in.head = in.pos; in.left > 0 {
+		return nil, in.err
+	}
+	name := *in.discarded
+	in.discarded = nil
+	in.consume(in.pos)
+	return append(in.slots(), name), ErrDiscarded
+}
