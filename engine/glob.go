@@ -10,24 +10,44 @@ import "github.com/laurocaetano/foxtail/engine/value"
 // is bounded by len(pattern) * len(s), however many stars there are.
 func Match(pattern, s []byte) bool { return match(pattern, s, nil) }
 
+// MatchWithin is Match with a limit on the work, which is counted in bytes of the pattern that are tried. If the
+// returned work is above the limit, the match was abandoned, and matched is false.
+func MatchWithin(pattern, s []byte, limit int) (matched bool, work int) {
+	if len(pattern) > limit {
+		return false, len(pattern)
+	}
+	matched, rest := matchCounting(pattern, s, func(steps int) bool {
+		work += steps * globBytesPerStep
+		return work <= limit
+	})
+	work += rest
+	return matched && work <= limit, work
+}
+
 // globBytesPerStep is how many bytes of a pattern are tried in the time for one element.
 const globBytesPerStep = 16
 
 // match is Match. If progress is not nil, a long match calls it now and then, and fails when it returns false.
 func match(pattern, s []byte, progress func(steps int) bool) bool {
+	matched, _ := matchCounting(pattern, s, progress)
+	return matched
+}
+
+// matchCounting is match. It also returns how many bytes it has tried since the last call of progress.
+func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bool, tried int) {
 	const sliceSteps = 256
 	p, i := 0, 0
 	star, from := -1, 0 // the pattern after the last star, and where in s it was tried
-	for tried := 0; i < len(s); tried++ {
+	for ; i < len(s); tried++ {
 		if tried >= sliceSteps*globBytesPerStep {
 			if progress != nil && !progress(tried/globBytesPerStep) {
-				return false
+				return false, 0
 			}
 			tried = 0
 		}
 		if p < len(pattern) && pattern[p] == '*' {
 			if p++; p == len(pattern) {
-				return true
+				return true, tried
 			}
 			star, from = p, i
 			continue
@@ -40,15 +60,15 @@ func match(pattern, s []byte, progress func(steps int) bool) bool {
 			}
 		}
 		if star < 0 {
-			return false
+			return false, tried
 		}
 		from++
 		p, i = star, from
 	}
-	for p < len(pattern) && pattern[p] == '*' {
+	for ; p < len(pattern) && pattern[p] == '*'; tried++ {
 		p++
 	}
-	return p == len(pattern)
+	return p == len(pattern), tried
 }
 
 // globFilter matches the names that a command goes through against its pattern, and prices that work.

@@ -74,6 +74,7 @@ func subscribe(c *Conn, k pubsub.Kind, names [][]byte) {
 				hub = &c.srv.sentinel.hub
 			}
 			c.subs = hub.NewClient(c)
+			c.subs.Overflowed = func() bool { return c.out.Overflowed() }
 		}
 		c.subs.Subscribe(k, name)
 		confirm(c, confirmed[k].on, k, name)
@@ -148,7 +149,7 @@ func publish(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 		it.kind, message = pushOverflow, nil
 	}
 	if n > 0 {
-		s.pushes.pending.add(it, args[1], message)
+		s.pushes.hold(it, args[1], message)
 	}
 	s.pushes.broadcast(it, args[1], message)
 }
@@ -171,10 +172,12 @@ func listTopics(c *Conn, k pubsub.Kind, args [][]byte, r engine.Reply) {
 		r.Err(errSubcommandOrArity("PUBSUB", args[1]))
 		return
 	}
-	var names []string
-	for _, name := range c.srv.peers.others.Topics(k, c.srv.pushes.pubsub.Topics(k)) {
-		if len(args) == 2 || engine.Match(args[2], []byte(name)) {
-			names = append(names, name)
+	names := c.srv.peers.others.Topics(k, c.srv.pushes.pubsub.Topics(k))
+	if len(args) == 3 {
+		var ok bool
+		if names, ok = pubsub.Filter(names, args[2]); !ok {
+			r.Err("ERR the pattern takes too long to match against the channel names")
+			return
 		}
 	}
 	r.Array(len(names))

@@ -53,7 +53,7 @@ func (p *pushes) Event(ev engine.Event) {
 		p.onTrackedEvent(ev)
 	}
 	if ev.Class&p.lim.notify.Classes != 0 && (p.pubsub.Clients() > 0 || p.tellsShards()) {
-		p.pending.addEvent(&p.lim.notify, ev)
+		p.holdEvent(ev)
 	}
 }
 
@@ -72,7 +72,7 @@ func (p *pushes) onTrackedEvent(ev engine.Event) {
 		if p.running.caller != nil {
 			writer = p.running.caller.track
 		}
-		p.pending.add(pendingPush{kind: pushInvalid, writer: writer}, ev.Key, nil)
+		p.holdInvalidation(pendingPush{kind: pushInvalid, writer: writer}, ev.Key)
 	}
 }
 
@@ -83,7 +83,5 @@ func (p *pushes) onPublish(m engine.Message) {
 	if m.Shard {
 		k = pubsub.ShardChannel
 	}
-	if p.pubsub.Receivers(k, m.Channel) > 0 || p.tellsShards() {
-		p.pending.add(pendingPush{topic: k, logged: true}, m.Channel, m.Text)
-	}
+	p.holdLogged(k, m.Channel, m.Text)
 }

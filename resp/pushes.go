@@ -3,7 +3,6 @@ package resp
 import (
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 	"github.com/laurocaetano/foxtail/resp/tracking"
 	"github.com/laurocaetano/foxtail/resp/turn"
@@ -17,6 +16,8 @@ import (
 //	   order in which they were published, whether inside MULTI or not.
 //	P3 A subscriber that does not take its messages is disconnected at its output
 //	   limit; no other client waits for it.
+//	P4 The pending pushes are bounded. Beyond the bound, a subscriber that misses a
+//	   message is disconnected, and tracking clients get an invalidation of all keys.
 
 // pushes serves the clients that subscribe to channels, or track keys.
 type pushes struct {
@@ -26,18 +27,19 @@ type pushes struct {
 	running *running
 	bell    *turn.Bell
 
-	pending    pendingPushes
-	pubsub     pubsub.Hub
-	tracking   *tracking.Table
-	reached    bool // a node must be told all subscriptions
-	castBuffer []byte
+	pending     pendingPushes
+	pubsub      pubsub.Hub
+	tracking    *tracking.Table
+	reached     bool // a node must be told all subscriptions
+	castBuffer  []byte
+	eventBuffer []byte // the channel and the name of a keyspace event
 }
 
 func (p *pushes) init(e *env, clients *clients, layout *layout, shared *shared, running *running) {
 	*p = pushes{env: e, layout: layout, shared: shared, running: running, bell: e.flushing.AddIdle(p.turn)}
-	p.pubsub.OnNews = p.bell.Ring
+	p.pubsub.OnNews, e.peers.others.OnWork = p.bell.Ring, p.bell.Ring
 	p.tracking = tracking.NewTable(clients.invalidationReceiver, func(key string) {
-		p.pending.add(pendingPush{kind: pushEvicted}, []byte(key), nil)
+		p.holdInvalidation(pendingPush{kind: pushEvicted}, []byte(key))
 	})
 	e.peers.onMessage(castSubscriptions, e.peers.others.Learn)
 	e.peers.onReached(func() {
@@ -48,6 +50,8 @@ func (p *pushes) init(e *env, clients *clients, layout *layout, shared *shared, 
 
 // turn tells the other nodes who subscribes here, and the clients that track prefixes what has changed.
 func (p *pushes) turn(time.Duration) turn.Wake {
+	p.pubsub.EndTurn()
+	p.peers.others.EndTurn()
 	if p.reached || p.pubsub.HasNews() {
 		all := p.reached
 		p.reached = false
@@ -68,7 +72,9 @@ type pendingPushes struct {
 	items []pendingPush
 	bytes []byte // their texts, one after the other
 
-	keptItems, keptBytes int // of those from before the running script
+	lost, lostElsewhere pubsub.Losses // the topics here and at other shards whose messages did not fit (P4)
+
+	keptItems, keptBytes, keptLost, keptLostElsewhere int // of those from before the running script
 }
 
 type pendingPush struct {
@@ -105,28 +111,13 @@ func (n *pendingPushes) add(it pendingPush, first, second []byte) {
 func (n *pendingPushes) onUndo(undone bool) {
 	if !undone {
 		n.keptItems, n.keptBytes = len(n.items), len(n.bytes)
+		n.keptLost, n.keptLostElsewhere = n.lost.Len(), n.lostElsewhere.Len()
 		return
 	}
 	clear(n.items[n.keptItems:])
 	n.items, n.bytes = n.items[:n.keptItems], n.bytes[:n.keptBytes]
-}
-
-// addEvent adds the messages of a keyspace event.
-func (n *pendingPushes) addEvent(on *pubsub.Events, ev engine.Event) {
-	if on.Keyspace {
-		at := len(n.bytes)
-		n.bytes = pubsub.AppendKeyspace(n.bytes, ev.DB, ev.Key)
-		mid := len(n.bytes)
-		n.bytes = append(n.bytes, ev.Name...)
-		n.items = append(n.items, pendingPush{logged: true, at: at, mid: mid, end: len(n.bytes)})
-	}
-	if on.Keyevent {
-		at := len(n.bytes)
-		n.bytes = pubsub.AppendKeyevent(n.bytes, ev.DB, ev.Name)
-		mid := len(n.bytes)
-		n.bytes = append(n.bytes, ev.Key...)
-		n.items = append(n.items, pendingPush{logged: true, at: at, mid: mid, end: len(n.bytes)})
-	}
+	n.lost.Truncate(n.keptLost)
+	n.lostElsewhere.Truncate(n.keptLostElsewhere)
 }
 
 // addAllInvalid adds one invalidation for several databases that are emptied at once.
@@ -143,6 +134,11 @@ func (p *pushes) deliver() {
 	n := &p.pending
 	if len(n.items) == 0 {
 		return
+	}
+	if n.lost.Len()+n.lostElsewhere.Len() > 0 {
+		p.pubsub.DisconnectLosers(&n.lost)
+		p.tellShardsOfLosses(&n.lostElsewhere)
+		n.lost, n.lostElsewhere, n.keptLost, n.keptLostElsewhere = pubsub.Losses{}, pubsub.Losses{}, 0, 0
 	}
 	for i := range n.items {
 		it := &n.items[i]

@@ -27,6 +27,18 @@ func (p *pushes) tellShards(k pubsub.Kind, channel, message []byte) {
 	}
 }
 
+// tellShardsOfLosses makes the nodes of other shards disconnect the subscribers that have missed a message (P4).
+func (p *pushes) tellShardsOfLosses(l *pubsub.Losses) {
+	for _, number := range p.peers.others.Nodes() {
+		if p.shared.said[number].shard == p.layout.places.Own {
+			continue
+		}
+		for _, loss := range p.peers.others.LossesAt(number, l) {
+			p.peers.sendTo(number, pubsub.AppendLoss([]byte{castVersion, castOverflow}, loss))
+		}
+	}
+}
+
 // broadcast sends a message to the subscribers on the other nodes.
 func (p *pushes) broadcast(it pendingPush, channel, message []byte) {
 	b := append(p.castBuffer[:0], castVersion)
@@ -43,6 +55,10 @@ func (p *pushes) broadcast(it pendingPush, channel, message []byte) {
 // onMessage takes a message that a client of another node has published.
 func (p *pushes) onMessage(data []byte) error {
 	encoded, tooLarge := bytes.CutPrefix(data, []byte{castOverflow})
+	if pattern, ok := pubsub.DecodeLostPattern(encoded); ok && tooLarge {
+		p.pubsub.Disconnect(pubsub.Pattern, pattern)
+		return nil
+	}
 	k, channel, message, err := pubsub.DecodeMessage(encoded)
 	switch {
 	case err != nil:

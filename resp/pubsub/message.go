@@ -14,6 +14,22 @@ func AppendMessage(b []byte, k Kind, channel, message []byte) []byte {
 	return append(b, message...)
 }
 
+// AppendLoss encodes a loss for another node: a channel as a message without text, a pattern as kind and name.
+func AppendLoss(b []byte, l Loss) []byte {
+	if l.Kind == Pattern {
+		return append(append(b, byte(Pattern)), l.Name...)
+	}
+	return AppendMessage(b, l.Kind, readOnly(l.Name), nil)
+}
+
+// DecodeLostPattern decodes what AppendLoss encoded, if the loss is that of a pattern.
+func DecodeLostPattern(data []byte) (pattern string, ok bool) {
+	if len(data) == 0 || Kind(data[0]) != Pattern {
+		return "", false
+	}
+	return string(data[1:]), true
+}
+
 // DecodeMessage decodes what AppendMessage encoded on another node.
 func DecodeMessage(data []byte) (k Kind, channel, message []byte, err error) {
 	if len(data) == 0 || Kind(data[0]) >= Pattern {

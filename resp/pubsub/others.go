@@ -5,8 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // Nodes tell each other how many clients subscribe to what: all of it when a node is reached, and
@@ -21,9 +19,8 @@ type change struct {
 }
 
 func (h *Hub) note(c change) {
-	if h.changed = append(h.changed, c); h.OnNews != nil {
-		h.OnNews()
-	}
+	h.changed = append(h.changed, c)
+	h.wake()
 }
 
 // newsSize is the size of a message from which the rest goes into another one.
@@ -67,10 +64,34 @@ func (h *Hub) News(node uint64, all bool, send func(news []byte)) {
 }
 
 // Others knows the subscriptions at the other nodes. The zero value is ready.
-type Others struct{ nodes map[uint64]*counts }
+type Others struct {
+	// OnWork, if it is set, is called when EndTurn has work to do.
+	OnWork func()
 
-// counts has the number of subscribers by name.
-type counts [kinds]map[string]int
+	nodes  map[uint64]*counts
+	budget budget
+	found  []*topic // reused by matching
+}
+
+// counts has the topics of a node, with the numbers of their subscribers.
+type counts struct {
+	topics   [kinds]map[string]*topic
+	patterns patternIndex
+}
+
+func (c *counts) set(k Kind, name []byte, subscribers int) {
+	t := c.topics[k][string(name)]
+	if t == nil {
+		t = &topic{name: string(name), kind: k}
+		c.topics[k][t.name] = t
+	}
+	if t.remote = subscribers; subscribers == 0 {
+		delete(c.topics[k], t.name)
+		c.patterns.remove(t)
+	} else if k == Pattern {
+		c.patterns.add(t)
+	}
+}
 
 // Learn takes the news of a node.
 func (o *Others) Learn(news []byte) error {
@@ -81,8 +102,8 @@ func (o *Others) Learn(news []byte) error {
 	c := o.nodes[node]
 	if c == nil || all {
 		c = &counts{}
-		for k := range c {
-			c[k] = map[string]int{}
+		for k := range c.topics {
+			c.topics[k] = map[string]*topic{}
 		}
 		if o.nodes == nil {
 			o.nodes = map[uint64]*counts{}
@@ -98,11 +119,7 @@ func (o *Others) Learn(news []byte) error {
 		}
 		name := b[1+i+j:][:size]
 		b = b[1+i+j+int(size):]
-		if n == 0 {
-			delete(c[k], string(name))
-		} else {
-			c[k][string(name)] = int(min(n, 1<<32))
-		}
+		c.set(k, name, int(min(n, 1<<32)))
 	}
 	return nil
 }
@@ -116,29 +133,61 @@ func (o *Others) Nodes() []uint64 { return slices.Sorted(maps.Keys(o.nodes)) }
 // Subscribers returns the number of clients at other nodes that subscribe to this very name.
 func (o *Others) Subscribers(k Kind, name []byte) (n int) {
 	for _, c := range o.nodes {
-		n += c[k][string(name)]
+		if t := c.topics[k][string(name)]; t != nil {
+			n += t.remote
+		}
 	}
 	return n
 }
 
-// Receives reports whether some client of a node gets a message to the channel.
-func (o *Others) Receives(node uint64, k Kind, channel []byte) bool {
-	one := Others{nodes: map[uint64]*counts{node: o.nodes[node]}}
-	return o.nodes[node] != nil && one.Receivers(k, channel) > 0
+// matching calls f for each topic of a node whose subscribers get the messages to a channel. It returns false if some
+// patterns were left out for lack of budget. The node that has those patterns disconnects their subscribers if need be.
+func (o *Others) matching(c *counts, k Kind, channel []byte, f func(t *topic)) (complete bool) {
+	if t := c.topics[k][string(channel)]; t != nil {
+		f(t)
+	}
+	if k != Channel {
+		return true
+	}
+	o.found, complete = c.patterns.match(o.found[:0], channel, &o.budget)
+	for _, t := range o.found {
+		f(t)
+	}
+	clear(o.found)
+	if o.budget != (budget{}) && o.OnWork != nil {
+		o.OnWork()
+	}
+	return complete
+}
+
+// EndTurn refills the reserve of matching work.
+func (o *Others) EndTurn() { o.budget = budget{} }
+
+// Receives reports whether some client of a node may get a message to the channel.
+func (o *Others) Receives(node uint64, k Kind, channel []byte) (receives bool) {
+	c := o.nodes[node]
+	if c == nil {
+		return false
+	}
+	complete := o.matching(c, k, channel, func(*topic) { receives = true })
+	return receives || !complete
+}
+
+// AnyReceives reports whether some client of any other node may get a message to the channel.
+func (o *Others) AnyReceives(k Kind, channel []byte) bool {
+	for node := range o.nodes {
+		if o.Receives(node, k, channel) {
+			return true
+		}
+	}
+	return false
 }
 
 // Receivers returns how many clients at other nodes get a message to the channel, each as often as it
-// subscribes to it.
+// subscribes to it. Patterns beyond the budget of matching work are not counted.
 func (o *Others) Receivers(k Kind, channel []byte) (n int) {
 	for _, c := range o.nodes {
-		n += c[k][string(channel)]
-		if k == Channel {
-			for pattern, clients := range c[Pattern] {
-				if engine.Match([]byte(pattern), channel) {
-					n += clients
-				}
-			}
-		}
+		o.matching(c, k, channel, func(t *topic) { n += t.remote })
 	}
 	return n
 }
@@ -149,7 +198,7 @@ func (o *Others) Topics(k Kind, names []string) []string {
 		return names
 	}
 	for _, c := range o.nodes {
-		names = append(names, sortedNames(c[k])...)
+		names = append(names, sortedNames(c.topics[k])...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

@@ -11,8 +11,6 @@ import (
 	"slices"
 
 	"github.com/tidwall/redcon"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // Subscriber is a connection that receives messages.
@@ -39,16 +37,22 @@ const (
 type topic struct {
 	name    string
 	clients []*Client
-	index   int // of a pattern in Hub.patterns
+	remote  int  // the number of subscribers, of a topic in Others
+	index   int  // of a pattern among those with its prefix
+	indexed bool // a pattern is in a patternIndex
+	kind    Kind
 }
 
 // Hub holds the subscriptions of this node. The zero value is ready.
 type Hub struct {
-	// OnNews, if it is set, is called when a subscription begins or ends.
+	// OnNews, if it is set, is called when a subscription begins or ends, and when EndTurn has work to do.
 	OnNews func()
 
 	topics   [kinds]map[string]*topic
-	patterns []*topic // the values of topics[Pattern], in an order that is the same in every run
+	patterns patternIndex // topics[Pattern], except those whose subscribers are cut off
+	budget   budget
+	cut      []*Client // cut off, and not yet disconnected
+	found    []*topic  // reused by matching
 	clients  int
 	changed  []change // not yet in News
 	scratch  []byte
@@ -56,6 +60,10 @@ type Hub struct {
 
 // Client holds the subscriptions of one connection. A nil Client has none.
 type Client struct {
+	// Overflowed, if it is set, reports whether the connection has exceeded its output limit.
+	Overflowed func() bool
+
+	cut     bool // it gets no more messages
 	hub     *Hub
 	to      Subscriber
 	indexes [kinds]map[string]int // by topic: the client's place in topic.clients
@@ -119,6 +127,9 @@ func (c *Client) Subscribe(k Kind, name []byte) {
 	if t == nil {
 		t = h.add(k, string(name))
 	}
+	if k == Pattern && !c.cut {
+		h.patterns.add(t)
+	}
 	if c.indexes[k] == nil {
 		c.indexes[k] = map[string]int{}
 	}
@@ -165,29 +176,18 @@ func (c *Client) UnsubscribeAll() {
 }
 
 func (h *Hub) add(k Kind, name string) *topic {
-	t := &topic{name: name}
+	t := &topic{name: name, kind: k}
 	if h.topics[k] == nil {
 		h.topics[k] = map[string]*topic{}
 	}
 	h.topics[k][name] = t
-	if k == Pattern {
-		t.index = len(h.patterns)
-		h.patterns = append(h.patterns, t)
-	}
 	return t
 }
 
 // remove forgets a topic without subscribers.
 func (h *Hub) remove(k Kind, t *topic) {
 	delete(h.topics[k], t.name)
-	if k != Pattern {
-		return
-	}
-	last := len(h.patterns) - 1
-	h.patterns[t.index] = h.patterns[last]
-	h.patterns[t.index].index = t.index
-	h.patterns[last] = nil
-	h.patterns = h.patterns[:last]
+	h.patterns.remove(t)
 }
 
 // Clients returns the number of clients with a subscription.
@@ -212,12 +212,27 @@ func (h *Hub) matching(k Kind, channel []byte, f func(t *topic)) {
 	if t := h.topics[k][string(channel)]; t != nil {
 		f(t)
 	}
-	if k == Channel {
-		for _, t := range h.patterns {
-			if engine.Match([]byte(t.name), channel) {
-				f(t)
-			}
-		}
+	if k != Channel || len(h.patterns.byPrefix) == 0 {
+		return
+	}
+	found, complete := h.patterns.match(h.found[:0], channel, &h.budget)
+	if !complete {
+		clear(found)
+		found = h.shed(found[:0], channel)
+	}
+	if h.budget != (budget{}) {
+		h.wake()
+	}
+	for _, t := range found {
+		f(t)
+	}
+	clear(found)
+	h.found = found
+}
+
+func (h *Hub) wake() {
+	if h.OnNews != nil {
+		h.OnNews()
 	}
 }
 
@@ -229,44 +244,47 @@ func (h *Hub) Receivers(k Kind, channel []byte) (n int) {
 
 // Overflow disconnects the subscribers that Deliver would deliver a message to.
 func (h *Hub) Overflow(k Kind, channel []byte) {
-	h.matching(k, channel, func(t *topic) {
-		for _, c := range t.clients {
-			c.to.Overflow()
-		}
-	})
+	h.matching(k, channel, h.cutOffAll)
+	h.disconnect()
 }
 
 // Deliver pushes a message to the subscribers on this node.
 //
 // REQUIRES: no connection is in the middle of a reply.
 func (h *Hub) Deliver(k Kind, channel, message []byte) {
-	if t := h.topics[k][string(channel)]; t != nil {
-		header := ">3\r\n$7\r\nmessage\r\n"
-		if k == ShardChannel {
-			header = ">3\r\n$8\r\nsmessage\r\n"
-		}
-		h.push(t, append(h.scratch[:0], header...), channel, message)
-	}
-	if k != Channel {
-		return
-	}
-	for _, t := range h.patterns {
-		if engine.Match([]byte(t.name), channel) {
-			b := append(h.scratch[:0], ">4\r\n$8\r\npmessage\r\n"...)
-			h.push(t, redcon.AppendBulkString(b, t.name), channel, message)
-		}
-	}
+	h.matching(k, channel, func(t *topic) { h.push(t, channel, message) })
+	h.disconnect()
 }
 
 // scratchSizeKept is the size up to which the buffer of a message is reused.
 const scratchSizeKept = 64 << 10
 
-// push completes a message and pushes it to all subscribers of a topic.
-func (h *Hub) push(t *topic, b, channel, message []byte) {
+// headers begin the messages to the subscribers of each kind of topic.
+var headers = [kinds]string{
+	Channel:      ">3\r\n$7\r\nmessage\r\n",
+	ShardChannel: ">3\r\n$8\r\nsmessage\r\n",
+	Pattern:      ">4\r\n$8\r\npmessage\r\n",
+}
+
+// push encodes a message and pushes it to all subscribers of a topic.
+func (h *Hub) push(t *topic, channel, message []byte) {
+	if !slices.ContainsFunc(t.clients, func(c *Client) bool { return !c.cut }) {
+		h.patterns.remove(t)
+		return
+	}
+	b := append(h.scratch[:0], headers[t.kind]...)
+	if t.kind == Pattern {
+		b = redcon.AppendBulkString(b, t.name)
+	}
 	b = redcon.AppendBulk(b, channel)
 	b = redcon.AppendBulk(b, message)
 	for _, c := range t.clients {
-		c.to.Push(b)
+		if c.cut {
+			continue
+		}
+		if c.to.Push(b); c.Overflowed != nil && c.Overflowed() {
+			h.cutOff(c)
+		}
 	}
 	if cap(b) <= scratchSizeKept {
 		h.scratch = b[:0]

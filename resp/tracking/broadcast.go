@@ -13,14 +13,22 @@ type broadcasts struct {
 	lengths  []int       // of the prefixes, each once, ascending
 	counts   map[int]int // of prefixes by their length
 	pending  []*prefix   // with changes to tell, in the order of the first one
+	bytes    int         // about the memory of those changes
 }
+
+// Beyond changesBytesMax in a turn, the clients of a prefix get an invalidation of all keys instead of a list.
+const (
+	changesBytesMax = 8 << 20
+	changeBytes     = 64 // what a change takes besides its key
+)
 
 // prefix is one that clients have asked for.
 type prefix struct {
-	name    string
-	clients []*Client          // in the order in which they came
-	changed map[string]*Client // keys of this turn, and which client changed them; nil: several, or none that tracks
-	order   []string           // of changed
+	name       string
+	clients    []*Client          // in the order in which they came
+	changed    map[string]*Client // keys of this turn, and which client changed them; nil: several, or none that tracks
+	order      []string           // of changed
+	overflowed bool               // some changes of this turn did not fit into changed
 }
 
 func newBroadcasts() broadcasts {
@@ -62,7 +70,7 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 			return
 		}
 		p := b.prefixes[string(key[:n])]
-		if p == nil {
+		if p == nil || p.overflowed {
 			continue
 		}
 		by, known := p.changed[string(key)]
@@ -73,6 +81,10 @@ func (b *broadcasts) add(key []byte, writer *Client) {
 			if len(p.order) == 0 {
 				b.pending = append(b.pending, p)
 			}
+			if p.overflowed = b.bytes+len(key) > changesBytesMax; p.overflowed {
+				continue
+			}
+			b.bytes += len(key) + changeBytes
 			name := string(key)
 			p.changed[name] = writer
 			p.order = append(p.order, name)
@@ -88,6 +100,10 @@ func (t *Table) Broadcast() {
 	for i, p := range b.pending {
 		all := p.keys(nil)
 		for _, c := range p.clients {
+			if p.overflowed {
+				t.tell(c, nil)
+				continue
+			}
 			keys := all
 			if c.NoLoop {
 				keys = p.keys(c)
@@ -97,10 +113,10 @@ func (t *Table) Broadcast() {
 			}
 		}
 		clear(p.changed)
-		p.order = nil
+		p.order, p.overflowed = nil, false
 		b.pending[i] = nil
 	}
-	b.pending = b.pending[:0]
+	b.pending, b.bytes = b.pending[:0], 0
 }
 
 // keys is the encoded array of changed keys without those that one client changed;

@@ -1,0 +1,181 @@
+package pubsub
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// A subscriber never misses a message silently. If the node cannot afford to match or to hold a message, the
+// subscriber is cut off: it gets no more messages, and is disconnected as soon as no reply is under way.
+
+// shedShare is the part of the renewed reserve that the message which exhausted the reserve may take.
+const shedShare = 1024
+
+// shed matches a channel after the reserve has run out, and cuts off the subscribers of the patterns that do not fit
+// into a small budget. The clients with the fewest bytes of patterns to try go first, and no pattern gets more
+// than half of the remaining work, so that cheap patterns survive another client's expensive ones.
+func (h *Hub) shed(found []*topic, channel []byte) []*topic {
+	type ranked struct {
+		*topic
+		weight int
+	}
+	var order []ranked
+	load := map[*Client]int{}
+	h.patterns.candidates(channel, func(t *topic) bool {
+		for _, c := range t.clients {
+			load[c] += len(t.name) + patternSteps
+		}
+		order = append(order, ranked{t, math.MaxInt})
+		return true
+	})
+	for i := range order {
+		for _, c := range order[i].clients {
+			order[i].weight = min(order[i].weight, load[c])
+		}
+	}
+	slices.SortStableFunc(order, func(a, b ranked) int { return cmp.Compare(a.weight, b.weight) })
+	h.budget.renew()
+	left := allowance(channel) + h.budget.reserve()/shedShare
+	for _, r := range order {
+		if !r.indexed {
+			continue // its only subscriber was cut off
+		}
+		share := left / 2
+		left -= share
+		if matchWithin(readOnly(r.name), channel, &share) {
+			found = append(found, r.topic)
+		}
+		if left += max(share, 0); share < 0 {
+			h.cutOffAll(r.topic)
+		}
+	}
+	return found
+}
+
+// cutOffAll cuts off the subscribers of a topic.
+func (h *Hub) cutOffAll(t *topic) {
+	h.patterns.remove(t)
+	for _, c := range t.clients {
+		h.cutOff(c)
+	}
+}
+
+// cutOff ends the deliveries to a client, and the matching of the patterns that no other client has.
+func (h *Hub) cutOff(c *Client) {
+	if c.cut {
+		return
+	}
+	c.cut = true
+	h.cut = append(h.cut, c)
+	for _, name := range c.Names(Pattern) {
+		if t := h.topics[Pattern][name]; len(t.clients) == 1 {
+			h.patterns.remove(t)
+		}
+	}
+	h.wake()
+}
+
+// disconnect disconnects the clients that were cut off.
+func (h *Hub) disconnect() {
+	for _, c := range h.cut {
+		c.to.Overflow()
+	}
+	h.cut = nil
+}
+
+// EndTurn disconnects the clients that were cut off, and refills the reserve of matching work.
+//
+// REQUIRES: no connection is in the middle of a reply.
+func (h *Hub) EndTurn() {
+	h.disconnect()
+	h.budget = budget{}
+}
+
+// Disconnect disconnects the subscribers of this very name.
+//
+// REQUIRES: no connection is in the middle of a reply.
+func (h *Hub) Disconnect(k Kind, name string) {
+	if t := h.topics[k][name]; t != nil {
+		h.cutOffAll(t)
+	}
+	h.disconnect()
+}
+
+// Loss names a topic whose subscribers have missed a message.
+type Loss struct {
+	Kind Kind
+	Name string
+
+	unmatched bool // no topic: the patterns of other nodes could not all be matched
+}
+
+// Losses is a set of losses in the order of their arrival. Its size is bounded by the subscriptions, however many
+// messages are dropped. The zero value is ready.
+type Losses struct {
+	list []Loss
+	set  map[Loss]bool
+}
+
+func (l *Losses) add(loss Loss) {
+	if l.set[loss] {
+		return
+	}
+	if l.set == nil {
+		l.set = map[Loss]bool{}
+	}
+	l.set[loss] = true
+	l.list = append(l.list, loss)
+}
+
+// Len returns the number of losses.
+func (l *Losses) Len() int { return len(l.list) }
+
+// Truncate forgets all but the first n losses.
+func (l *Losses) Truncate(n int) {
+	for _, loss := range l.list[n:] {
+		delete(l.set, loss)
+	}
+	l.list = l.list[:n]
+}
+
+// Lose notes the topics of this node that miss a message to the channel.
+func (h *Hub) Lose(l *Losses, k Kind, channel []byte) {
+	h.matching(k, channel, func(t *topic) { l.add(Loss{Kind: t.kind, Name: t.name}) })
+}
+
+// DisconnectLosers disconnects the subscribers that have missed a message.
+//
+// REQUIRES: no connection is in the middle of a reply.
+func (h *Hub) DisconnectLosers(l *Losses) {
+	for _, loss := range l.list {
+		if !loss.unmatched {
+			h.Disconnect(loss.Kind, loss.Name)
+		}
+	}
+}
+
+// Lose notes the topics of other nodes that miss a message to the channel.
+func (o *Others) Lose(l *Losses, k Kind, channel []byte) {
+	for _, node := range o.Nodes() {
+		if !o.matching(o.nodes[node], k, channel, func(t *topic) { l.add(Loss{Kind: t.kind, Name: t.name}) }) {
+			l.add(Loss{unmatched: true})
+		}
+	}
+}
+
+// LossesAt returns the topics of a node whose subscribers must be disconnected.
+func (o *Others) LossesAt(node uint64, l *Losses) (losses []Loss) {
+	c := o.nodes[node]
+	for _, loss := range l.list {
+		switch {
+		case loss.unmatched:
+			for _, name := range sortedNames(c.topics[Pattern]) {
+				losses = append(losses, Loss{Kind: Pattern, Name: name})
+			}
+		case c.topics[loss.Kind][loss.Name] != nil:
+			losses = append(losses, loss)
+		}
+	}
+	return losses
+}
