@@ -221,7 +221,7 @@ func cmdHincrbyfloat(c *Call) {
 	}
 	h := value.ReadHash(rec, found)
 	val, has := h.Get(c.Args[2])
-	if !affords(c, floatPrice(val.Str)+floatPrice(c.Args[3])) {
+	if !affordsFloats(c, val.Str, c.Args[3]) {
 		return
 	}
 	if has && !sum.parse(elementText(val)) {

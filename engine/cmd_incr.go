@@ -65,20 +65,24 @@ func (c *Call) incr(by int64) {
 
 var _ = command("incrbyfloat", 3, Write|DenyOOM|Fast|CatString, cmdIncrbyfloat, KeyAt(1, KeyRW|KeyAccess|KeyUpdate))
 
-// floatPrice returns the price of computing with a number. Only one with an exponent or very many digits takes notable
-// time, since the result can have 5,000 digits.
-func floatPrice(text []byte) int {
-	const shortMax, longest = 64, 2 * priceMin
-	if len(text) > shortMax || bytes.ContainsAny(text, "eEpP") {
-		return longest
+// affordsFloats prices and counts the addition of two numbers. Only a number with an exponent or very many digits takes
+// notable time, since the result can have 5,000 digits. If affordsFloats returns false, the handler must return.
+func affordsFloats(c *Call, a, b []byte) bool {
+	const shortMax, price = 64, 4 * priceMin
+	if len(a)+len(b) <= shortMax && !bytes.ContainsAny(a, "eEpP") && !bytes.ContainsAny(b, "eEpP") {
+		return true
 	}
-	return 0
+	if !affords(c, price) {
+		return false
+	}
+	c.did(price)
+	return true
 }
 
 func cmdIncrbyfloat(c *Call) {
 	key := c.Args[1]
 	val, found, ok := c.GetString(key)
-	if !ok || !affords(c, floatPrice(val)+floatPrice(c.Args[2])) {
+	if !ok || !affordsFloats(c, val, c.Args[2]) {
 		return
 	}
 	sum := new(longDouble)

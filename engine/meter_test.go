@@ -284,9 +284,11 @@ func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"INCRBYFLOAT a 1e-4900", "HINCRBYFLOAT h f 1e-4900"} {
 		n := newJudged(t, 0, always(KillRest))
+		pauses := 0
+		n.e.OnPause(256, func(bool) { pauses++ })
 		got := n.entry(transactionOf(slices.Repeat([]string{line}, 100)...))
-		if killed := strings.Count(got, string(errKilled)); killed < 70 {
-			t.Errorf("%s: %d of 100 commands were killed", line, killed)
+		if killed := strings.Count(got, string(errKilled)); killed != 88 || pauses < 12 {
+			t.Errorf("%s: %d of 100 commands were killed, after %d pauses", line, killed, pauses)
 		}
 	}
 }
