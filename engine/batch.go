@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 )
 
 // The wire form of a batch, an entry's data:
@@ -318,6 +319,7 @@ func (r *batchReader) command(args [][]byte) (db int, _ [][]byte) {
 		r.pos = at
 	} else {
 		db, n = r.db(), r.count()
+		args = slices.Grow(args, n) // growing by copies takes seconds for millions of arguments
 	}
 	for ; n > 0 && r.err == nil; n-- {
 		args = append(args, r.bytes())

@@ -119,6 +119,9 @@ func (c *Command) KeysOf(args [][]byte, dst [][]byte) ([][]byte, bool) {
 		if !ok {
 			return dst, false
 		}
+		if last > first {
+			dst = slices.Grow(dst, (last-first)/step+1)
+		}
 		for k := first; k <= last; k += step {
 			dst = append(dst, args[k])
 		}
