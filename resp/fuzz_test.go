@@ -75,6 +75,7 @@ func TestConfigRewrite(t *testing.T) {
 func TestHelp(t *testing.T) {
 	h := newHarness(t, "--enable-debug-command", "yes")
 	c := h.dial()
+	c.do("SET", "k", "v") // raises the feature level, on which the texts depend
 	h.srv.table.each(func(cmd *command) {
 		if (cmd.subs == nil || cmd.name == "cluster") && cmd.name != "debug" {
 			return
