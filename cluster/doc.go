@@ -89,7 +89,7 @@
 //
 // When most voters are gone for ever, an operator makes a survivor the only member of a new
 // cluster (recover.go). Where there are several shards, the cluster stays, and the group that had lost its majority
-// goes on from there (epoch.go). A recovery can also stop before an entry that hangs or crashes (recoverbefore.go).
+// resumes there (epoch.go). A recovery can also stop before an entry that hangs or crashes (recoverbefore.go).
 //
 // # Clocks
 //
