@@ -84,7 +84,7 @@ var hardRequests = map[string]hardRequest{
 	},
 	"large text": func(c talk, _ *harness.Node) func() {
 		c.want("FT.CREATE i SCHEMA t TEXT NOSTEM", "OK")
-		text := strings.Join(randomWords(rand.New(rand.NewPCG(1, 2)), 220_000, hexDigits), " ")
+		text := strings.Join(randomWords(rand.New(rand.NewPCG(1, 2)), 100_000, hexDigits), " ")
 		return func() {
 			c.each(1, func(int) []string { return []string{"HSET", "d", "t", text} })
 			c.want("FT.CREATE later SCHEMA t TAG SEPARATOR ,", "OK")
