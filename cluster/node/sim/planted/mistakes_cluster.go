@@ -25,7 +25,7 @@ var inCluster = []Mistake{
 	{"owner-by-number", true, "is given to the owner|interface conversion", []change{
 		{"cluster", "group.takeLocal", `if h.incarnation != g.n.proc.incarnation {`, `if false {`},
 	}},
-	{"unknown-as-failed", true, "reported as not applied|surely not applied", []change{
+	{"unknown-as-failed", true, "reported as not applied|failed with: the write was not applied", []change{
 		{"cluster", "group.expire", `p.fail(ErrUncertain)`, `p.fail(ErrDropped)`},
 	}},
 	{"deadline-never", true, "liveness|is well, and does not answer", []change{
@@ -66,7 +66,7 @@ var inCluster = []Mistake{
 			}
 			if u.first != h.fragment.first ||`},
 	}},
-	{"parts-unknown-as-failed", true, "surely not applied|reported as not applied", []change{
+	{"parts-unknown-as-failed", true, "failed with: the write was not applied|reported as not applied", []change{
 		{"cluster", "large.Failed", `if lacking &&`, `if`},
 	}},
 	{"parts-not-in-snapshot", true, `entry \d+ is \(term|applies entry|the state of node`, []change{
