@@ -63,6 +63,10 @@ func TestEachRequestToS3IsTriedAgain(t *testing.T) {
 			}
 			s := mustOpenS3(t)
 			s.prefix = fmt.Sprint(size, "/")
+			// The next round changes the environment, so the credentials must be found before the store is in use.
+			if err := s.login.refresh(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			using.Go(func() { t.Run(fmt.Sprint(name, size), func(t *testing.T) { useS3(t, s, size) }) })
 		}
 	}

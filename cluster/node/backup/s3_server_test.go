@@ -31,8 +31,10 @@ func init() {
 
 // setAWS leaves of AWS' variables and files only these pairs of names and values, and a login.
 func setAWS(t *testing.T, pairs ...string) {
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // at no moment may a concurrent lookup find the metadata enabled
 	for _, pair := range os.Environ() {
-		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+		name, _, _ := strings.Cut(pair, "=")
+		if strings.HasPrefix(name, "AWS_") && name != "AWS_EC2_METADATA_DISABLED" {
 			t.Setenv(name, "")
 		}
 	}
