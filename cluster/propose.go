@@ -64,10 +64,6 @@ type forwarded struct {
 	data             []byte
 }
 
-// A proposal is given up only after the group has stood still for HoldMs, or
-// after this many times as long.
-const holdMaxFactor = 4
-
 // A log takes entries of 1 GiB, header included.
 const proposalBytesMax = 1<<30 - 4096
 
@@ -160,12 +156,6 @@ func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []
 	e.Data = appendEntry(e.Data[:0], h, data)
 	// Raft copies the entry. An error: a transfer of leadership is under way; or it is the log's last moment here.
 	return g.rn.Step(g.n.groups.proposal) == nil
-}
-
-func (g *group) proposeDeadline() {
-	if at, ok := g.deadline(); ok && !g.deadlineProposed && g.n.clocks.wallMs() >= at && !g.n.writer.noSpace {
-		g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)
-	}
 }
 
 // forwardLocal hands proposals to the leader in their order. What went over a link
@@ -301,29 +291,4 @@ func (g *group) failWhere(match func(p *Proposal) bool, err error) {
 	for _, p := range gone {
 		p.fail(err)
 	}
-}
-
-// expire gives up proposals that have waited too long.
-func (g *group) expire() {
-	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
-	if g.n.writer.writing {
-		g.progressAt = g.n.proc.now.Mono // a slow disk is at work
-	}
-	for len(g.local) > 0 {
-		p := g.local[0]
-		waited := g.n.proc.now.Mono - p.since
-		still := g.n.proc.now.Mono - max(p.since, g.progressAt)
-		if still <= hold && waited <= holdMaxFactor*hold {
-			break
-		}
-		g.local[0] = nil
-		g.local = g.local[1:]
-		if p.sentTerm != 0 {
-			p.fail(ErrUncertain)
-		} else {
-			p.fail(ErrDropped)
-		}
-	}
-	// Large ones wait for each other, however long that takes.
-	g.failLarge(func(l *large) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
 }
