@@ -73,10 +73,13 @@ func (p *latency) isSlow(now time.Duration) bool {
 }
 
 // syncTime returns how long a sync takes: the mean, or the present one if that takes longer already.
-func (w *writer) syncTime() time.Duration {
-	p := &w.latency
-	took := p.mean
-	for _, began := range [2]time.Duration{p.began, p.ahead.began} {
+func (w *writer) syncTime() time.Duration { return max(w.latency.mean, w.stalled()) }
+
+// DiskStalled returns for how long the present sync or write of the log has been under way; 0 if there is none.
+func (n *Node) DiskStalled() time.Duration { return n.writer.stalled() }
+
+func (w *writer) stalled() (took time.Duration) {
+	for _, began := range [2]time.Duration{w.latency.began, w.latency.ahead.began} {
 		if began != 0 {
 			took = max(took, w.cfg.Clock()-began)
 		}
