@@ -27,12 +27,20 @@ const (
 	ready
 	stopping
 	yielding // it is stopping, and gives its votes up before
+
+	// dataReady is between starting and ready: the node serves its shard, but has not caught up in group 0, which may
+	// have no quorum. Older versions treat it like starting.
+	dataReady phase = -1
 )
+
+// serves reports whether p can be reached and says that it serves the clients of its shard.
+func (p *peer) serves() bool { return p.up() && (p.phase == ready || p.phase == dataReady) }
 
 // readiness says how far this node is on its way to serve clients.
 type readiness struct {
 	serves     bool // a new member was filled once, and had the vote that is meant for it
-	caughtUp   bool // once since the start
+	caughtUp   bool // in all groups, once since the start
+	hasData    bool // caught up in the data groups, once since the start
 	ending     bool // PrepareStop was called
 	endingTick uint64
 	saidLeads  bool     // the others were told that this node leads
@@ -92,15 +100,20 @@ func (r *readiness) phase() phase {
 		return stopping
 	case r.serves && r.caughtUp:
 		return ready
+	case r.serves && r.hasData:
+		return dataReady
 	}
 	return starting
 }
 
 // tick notes that this node has caught up, and tells the others.
 func (r *readiness) tick() {
-	if !r.caughtUp && !slices.ContainsFunc(r.groups.all, func(g *group) bool { return !g.isLevel() }) {
-		r.caughtUp = true
-		r.sendNews()
+	if !r.caughtUp && !slices.ContainsFunc(r.groups.all, func(g *group) bool { return g.id != 0 && !g.isLevel() }) {
+		meta, hadData := r.groups.byID(0), r.hasData
+		r.hasData, r.caughtUp = true, meta == nil || meta.isLevel()
+		if r.caughtUp || !hadData {
+			r.sendNews()
+		}
 	}
 	data := r.groups.byID(r.groups.dataID())
 	leads := data != nil && data.isLeader()

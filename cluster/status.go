@@ -123,7 +123,7 @@ func (n *Node) memberStatus(r *NodeRecord) MemberStatus {
 	if p := n.peers.byNumber[r.Number]; p != nil {
 		m.SyncMean, m.Trouble, m.NoSpace = p.syncMean, n.troubles.ofPeer(p), p.noSpace
 		if p.up() {
-			m.Serves, m.Since, m.Leads = p.phase == ready, p.link.born, p.leads
+			m.Serves, m.Since, m.Leads = p.serves(), p.link.born, p.leads
 		}
 	}
 	return m
