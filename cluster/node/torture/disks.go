@@ -53,7 +53,7 @@ func (s *step) ballast() error {
 	for until := time.Now().Add(ballastTime); time.Now().Before(until); {
 		v, err := conn.Do("SET", "ballast", value)
 		switch {
-		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
+		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded) && !process.IsClosed(err):
 			return err
 		case err != nil || v.IsError():
 			return nil // full, or no leader

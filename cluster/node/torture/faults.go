@@ -346,6 +346,9 @@ func snapshot(s *step, _ int) error {
 
 // unlessBusy drops errors which say that the cluster could not do it just now.
 func unlessBusy(err error) error {
+	if process.IsClosed(err) {
+		return nil
+	}
 	for _, busy := range []string{"UNCERTAIN", "transfer", "i/o timeout"} {
 		if err != nil && strings.Contains(err.Error(), busy) {
 			return nil

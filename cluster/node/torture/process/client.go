@@ -3,8 +3,11 @@ package process
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -56,6 +59,12 @@ func (c *Conn) Receive() (client.Value, error) {
 
 func (c *Conn) renewDeadline() error {
 	return c.SetDeadline(time.Now().Add(cmp.Or(c.Timeout, 10*time.Second)))
+}
+
+// IsClosed reports whether err says that the node closed the connection, as a node that cannot serve does.
+func IsClosed(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // Ask connects, sends one command and reads its reply.
