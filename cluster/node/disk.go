@@ -17,6 +17,9 @@ func openDisk(cfg *config.Config) (disk wal.FS, err error) {
 	if disk = wal.OS; cfg.Bool("kill-loses-unsynced") {
 		disk = wal.NewUnsynced(disk)
 	}
+	if path := cfg.Str("stall-fsync-file"); path != "" {
+		disk = stallingFS{disk, path}
+	}
 	const directive = "dir-quota"
 	bytes := cfg.Int(directive)
 	if bytes == 0 {

@@ -154,6 +154,9 @@ var directives = []Directive{
 	{Name: "kill-loses-unsynced", Kind: Bool, Default: "no", Is: Immutable,
 		Doc: "Makes kill -9 lose the writes that were not yet fsynced, as a power failure would. " +
 			"Use this directive only in tests."},
+	{Name: "stall-fsync-file", Is: Immutable,
+		Doc: "Makes every fsync wait while a file exists at this path, as a stalled disk would. " +
+			"Use this directive only in tests."},
 	{Name: "dir-quota", Kind: Bytes, Default: "0",
 		Doc: "Maximum size of the files in dir. At the limit, writes fail with -NOSPACE. 0 disables the limit. " +
 			"CONFIG SET works only if the node was started with a quota."},
