@@ -158,7 +158,7 @@ type Config struct {
 	// Rand makes the cluster's secret, and numbers that strangers see. It must be a cryptographic generator,
 	// but in tests: those who know some of its numbers must not be able to tell the others.
 	Rand       *rand.Rand
-	Clock      func() time.Duration // monotonic, from any origin; only measures the disk. nil: nothing is measured
+	Clock      func() time.Duration // monotonic, from any origin; measures the disk and links. nil: nothing is measured
 	Log        *slog.Logger
 	Background func(work, done func())
 	// Dial connects to a peer. The link that done returns gets the socket's

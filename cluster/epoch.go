@@ -124,8 +124,7 @@ func (es *epochs) tick() {
 		}
 		switch isNew := es.id.Epochs[g.id].before(e); {
 		case !isNew && !g.departed || es.proc.fatal != nil:
-		case es.writer.writing || es.writer.noSpace || g.snapTaking || g.check.busy || g.prepared != nil ||
-			g.incoming != nil && g.incoming.last:
+		case es.writer.writing || es.writer.noSpace || g.snapTaking || g.check.busy || g.isInstalling():
 			// The next tick sees to it.
 		case g.id == 0 && isNew:
 			es.cfg.Log.Warn("an operator has recovered the cluster metadata on another node; "+
@@ -178,10 +177,7 @@ func (es *epochs) giveUpMeta(g *group, e epoch) {
 		es.proc.fail(fmt.Errorf("group 0: a new epoch: %w", err))
 		return
 	}
-	for _, number := range es.peers.order {
-		g.abortOutgoing(number)
-		g.abortIncoming(number)
-	}
+	g.abortTransfers()
 	next.seq = g.seq
 	g.failWhere(func(*Proposal) bool { return true }, ErrUncertain)
 	es.groups.all[0] = next

@@ -77,7 +77,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		p.nextAt = 0 // it is alive: dial it now
 	}
 	for _, g := range n.groups.all {
-		g.abortOutgoing(from) // its last reply about a snapshot may be lost with the old link
+		g.interruptOutgoing(p) // its last reply about a snapshot may be lost with the old link
 	}
 }
 
@@ -102,9 +102,6 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 		n.cfg.Cut(p.number)
 	}
 	if !l.isDialled {
-		for _, g := range n.groups.all {
-			g.abortIncoming(p.number)
-		}
 		if !n.peers.hears(p) {
 			n.cfg.Lost(p.number)
 		}
@@ -122,7 +119,7 @@ func (n *Node) onClosed(l *Link, wasUp bool) {
 	}
 	for _, g := range n.groups.all {
 		g.unreachable(p.number)
-		g.abortOutgoing(p.number)
+		g.interruptOutgoing(p)
 	}
 }
 

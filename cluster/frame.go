@@ -32,7 +32,7 @@ const (
 	fPong
 	fSnapBegin       // group 4 | stream 8 | size 8 | raft message
 	fSnapChunk       // group 4 | stream 8 | offset 8 | bytes
-	fSnapAck         // group 4 | stream 8 | bytes received 8 | state 1
+	fSnapAck         // group 4 | stream 8 | bytes received 8 | state 1 | flags 1
 	fBroadcast       // see broadcast.go
 	fState           // see statecheck.go
 	fDisk            // see slowdisk.go

@@ -353,12 +353,12 @@ func (s *survivor) mayRecover() error {
 			}
 		}
 		switch {
-		case s.groups.hasShards() && g.incoming == nil && g.prepared == nil: // remainsOfShards looks at the rest
+		case s.groups.hasShards() && !g.isInstalling(): // remainsOfShards looks at the rest
 		case g.applied == 0:
 			return fmt.Errorf("%w: this node had not yet received the data", ErrRefused)
 		case g.isSoleMember():
 			return ErrNothingToRecover
-		case g.incoming != nil || g.prepared != nil:
+		case g.isInstalling():
 			return fmt.Errorf("%w: a snapshot is being received", ErrBusy)
 		case g.lead != raft.None || up > len(g.conf.GetVoters())/2:
 			return fmt.Errorf("%w: a majority of the voters can be reached", ErrRefused)
@@ -387,10 +387,7 @@ func (s *survivor) refoundInMemory(plan recovery) error {
 	}
 	for _, id := range groups {
 		g := s.groups.byID(id)
-		for _, number := range s.peers.order {
-			g.abortOutgoing(number)
-			g.abortIncoming(number)
-		}
+		g.abortTransfers()
 		g.out, g.appends, g.appended, g.applies, g.gathered, g.prepared = nil, nil, nil, nil, nil, nil
 		g.snapIndex, g.logBytes, g.check, g.election = g.applied, 0, stateCheck{}, election{}
 		g.commitWanted, g.confWait = 0, 0

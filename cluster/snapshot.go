@@ -54,6 +54,8 @@ type snapshots struct {
 	snapFailed uint64 // tick of the last attempt that failed; 0: none
 	replay     replayCost
 
+	acceptedStream uint64 // the last transfer to this node that succeeded
+
 	outgoing map[uint64]*outgoing // by peer
 	incoming *incoming
 	prepared *prepared

@@ -46,8 +46,7 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 					s.reset, s.other.reset = true, true
 				}
 			}
-			c.until("the stream is given up", time.Second,
-				func() bool { write(); return f.n.groups.all[1].incoming == nil })
+			in := f.n.groups.all[1].incoming
 			worst := time.Duration(0)
 			c.until("caught up", 30*time.Second, func() bool {
 				at := c.net.now
@@ -57,6 +56,9 @@ func TestLaggingNodeCatchesUpUnderLoad(t *testing.T) {
 			})
 			if worst > 100*time.Millisecond {
 				t.Errorf("a write took %v while a snapshot was sent", worst)
+			}
+			if f.n.groups.all[1].acceptedStream != in.stream {
+				t.Error("the transfer was not resumed")
 			}
 			if f.n.groups.all[1].snapIndex < 100 {
 				t.Error("no snapshot was installed")

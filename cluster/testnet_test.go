@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +16,8 @@ type testNet struct {
 	now   time.Duration
 	rand  *rand.Rand
 	delay time.Duration
+	rate  int                  // bytes per second of each direction of a connection; 0: any
+	room  int                  // bytes that a connection holds; 0: testSocketBuffer
 	hosts map[string]*testHost // by bus address
 	cuts  map[[2]string]bool
 	dials []*testDial
@@ -44,6 +47,7 @@ type testSocket struct {
 	closed     bool
 	wantWrite  bool
 	link       *Link
+	busyUntil  time.Duration // with testNet.rate: when the bytes written so far have left
 }
 
 type testBytes struct {
@@ -132,7 +136,7 @@ func (t *testNet) deliver() (news []*testSocket) {
 }
 
 func (s *testSocket) room() int {
-	n := testSocketBuffer - len(s.readable)
+	n := cmp.Or(s.net.room, testSocketBuffer) - len(s.readable)
 	for _, a := range s.arriving {
 		n -= len(a.b)
 	}
@@ -164,6 +168,10 @@ func (s *testSocket) Write(p []byte) (int, error) {
 	n := min(len(p), s.other.room())
 	if n > 0 {
 		at := s.net.now + s.net.delay
+		if s.net.rate > 0 {
+			s.busyUntil = max(s.busyUntil, s.net.now) + time.Duration(n)*time.Second/time.Duration(s.net.rate)
+			at = s.busyUntil + s.net.delay
+		}
 		s.other.arriving = append(s.other.arriving, testBytes{at, append([]byte(nil), p[:n]...)})
 	}
 	return n, nil

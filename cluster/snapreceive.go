@@ -1,0 +1,200 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// incoming is a snapshot being received. The receiver checks all of it before it gives the leader's message to raft.
+type incoming struct {
+	from    uint64
+	stream  uint64
+	msg     *pb.Message
+	rcv     *wal.SnapReceiver
+	size    int64
+	got     int64 // queued or written
+	written int64
+	queue   []byte
+	spare   []byte // the memory of the previous queue
+	heard   uint64 // tick
+	busy    bool   // in Background
+	last    bool   // all is written: checking and restoring
+	aborted bool
+}
+
+// snapshotFrame handles a frame of a transfer.
+func (g *group) snapshotFrame(p *peer, t frameType, f fields) error {
+	stream, bytes := f.u64(), int64(f.u64())
+	switch {
+	case f.bad || bytes < 0 || t == fSnapAck && len(f.b) == 0:
+		return fmt.Errorf("%w: type %d", errFrame, t)
+	case t == fSnapAck:
+		state, flags := f.u8(), f.u8() // version 0.4 sends no flags
+		if o := g.outgoing[p.number]; o != nil && o.stream == stream {
+			g.snapshotAck(o, bytes, state, flags)
+		}
+	case t == fSnapBegin:
+		m := &pb.Message{}
+		if err := proto.Unmarshal(f.b, m); err != nil || bytes == 0 || m.GetType() != pb.MsgSnap ||
+			m.GetFrom() != p.number || m.GetTo() != g.n.Number || m.GetTerm() == 0 || raft.IsEmptySnap(m.GetSnapshot()) {
+			return fmt.Errorf("%w: snapshot header", errFrame)
+		}
+		g.beginIncoming(p, stream, bytes, m)
+	case g.incoming != nil && g.incoming.from == p.number && g.incoming.stream == stream:
+		return g.incomingChunk(g.incoming, bytes, f.b)
+	case stream == g.acceptedStream:
+		g.ackSnapshot(&incoming{from: p.number, stream: stream}, snapAccepted)
+	default:
+		g.ackSnapshot(&incoming{from: p.number, stream: stream}, snapFailed)
+	}
+	return nil
+}
+
+func (g *group) ackSnapshot(in *incoming, state byte) {
+	if state == snapAccepted {
+		g.acceptedStream = in.stream
+	}
+	if p := g.n.peers.byNumber[in.from]; p != nil && p.up() {
+		p.link.put(fSnapAck, append(appendSnapHead(nil, g.id, in.stream, in.written), state, snapResumes))
+	}
+}
+
+func (g *group) beginIncoming(p *peer, stream uint64, size int64, m *pb.Message) {
+	in := &incoming{from: p.number, stream: stream, size: size, msg: m, heard: g.n.proc.ticks}
+	meta := m.GetSnapshot().GetMetadata()
+	if meta.GetIndex() <= g.commit || m.GetTerm() < g.term {
+		g.step(m) // raft replies with the index that it has
+		g.ackSnapshot(in, snapAccepted)
+		return
+	}
+	if g.isInstalling() {
+		g.ackSnapshot(in, snapFailed) // one state at a time: it may be as large as the memory
+		return
+	}
+	if g.incoming != nil {
+		g.dropIncoming(g.incoming)
+	}
+	var err error
+	in.rcv, err = g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
+	if err != nil {
+		g.incomingFailed(in, err)
+		return
+	}
+	g.n.cfg.Log.Info("receiving a snapshot", "group", groupName(g.id), "from", p.addr.Client(),
+		"index", meta.GetIndex(), "bytes", size)
+	g.incoming = in
+	g.ackSnapshot(in, snapProgress) // the sender learns that it may resume
+}
+
+func (g *group) incomingChunk(in *incoming, off int64, b []byte) error {
+	end := off + int64(len(b))
+	if off > in.got || end > in.size || end-in.written > snapWindowMax {
+		return fmt.Errorf("%w: snapshot bytes at %d, want %d", errFrame, off, in.got)
+	}
+	in.heard = g.n.proc.ticks
+	if end <= in.got { // empty, or sent again after a broken link
+		g.ackSnapshot(in, snapProgress)
+		return nil
+	}
+	in.queue, in.got = append(in.queue, b[in.got-off:]...), end
+	g.writeIncoming(in)
+	return nil
+}
+
+func (g *group) writeIncoming(in *incoming) {
+	if in.busy || len(in.queue) == 0 {
+		return
+	}
+	b := in.queue
+	in.busy, in.queue, in.spare = true, in.spare, nil
+	var err error
+	g.n.cfg.Background(func() { _, err = in.rcv.Write(b) }, func() {
+		in.busy, in.spare, in.heard = false, b[:0], g.n.proc.ticks
+		switch {
+		case in.aborted:
+			_ = in.rcv.Abort() // nothing names the file
+		case err != nil:
+			g.incomingFailed(in, err)
+		default:
+			in.written += int64(len(b))
+			g.ackSnapshot(in, snapProgress)
+			if in.written == in.size {
+				g.restoreIncoming(in)
+			} else {
+				g.writeIncoming(in)
+			}
+		}
+	})
+}
+
+func (g *group) restoreIncoming(in *incoming) {
+	in.busy, in.last, in.queue, in.spare = true, true, nil, nil
+	p := &prepared{}
+	var err error
+	g.n.cfg.Background(func() {
+		if p.info, err = in.rcv.Install(); err == nil {
+			p.restored, err = g.n.store.readSnapshot(p.info, g.sm)
+		}
+	}, func() {
+		in.busy = false
+		if err != nil {
+			g.incomingFailed(in, err)
+			return
+		}
+		g.incoming, g.prepared = nil, p
+		g.step(in.msg)
+		if g.commit < p.info.Index {
+			g.prepared = nil // raft has refused it: its term is over
+		}
+		g.ackSnapshot(in, snapAccepted)
+	})
+}
+
+func (g *group) incomingFailed(in *incoming, err error) {
+	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id),
+		"from", g.n.memberLog.address(in.from), "err", err)
+	g.ackSnapshot(in, snapFailed)
+	if in.rcv != nil {
+		_ = in.rcv.Abort() // the error that matters was logged
+	}
+	if g.incoming == in {
+		g.incoming = nil
+	}
+	var fatal *wal.FatalError
+	if errors.As(err, &fatal) {
+		g.n.proc.fail(err)
+	}
+}
+
+func (g *group) dropIncoming(in *incoming) {
+	in.aborted = true
+	if !in.busy {
+		_ = in.rcv.Abort() // nothing names the file
+	}
+	g.incoming = nil
+}
+
+// incomingTick keeps a transfer alive, or drops it if the sender is silent or its term is over.
+func (g *group) incomingTick() {
+	switch in := g.incoming; {
+	case in == nil:
+	case !in.last && (in.msg.GetTerm() < g.term || !in.busy && g.n.proc.ticks-in.heard > snapStallTicks):
+		g.dropIncoming(in)
+		g.ackSnapshot(in, snapFailed)
+	case g.n.proc.every(snapAckTicks):
+		g.ackSnapshot(in, snapProgress)
+	}
+	if g.prepared != nil && g.applied >= g.prepared.info.Index {
+		g.prepared = nil // raft did not want it
+	}
+}
+
+// isInstalling reports whether a snapshot has arrived completely and is not in use yet.
+func (g *group) isInstalling() bool { return g.prepared != nil || g.incoming != nil && g.incoming.last }

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// joinFilled returns a cluster whose first node has so many bytes of data and has begun to send them to a second one.
+// prepare is called before the second node joins.
+func joinFilled(t *testing.T, bytes int, edit func(*Config), prepare func(*testCluster)) (c *testCluster, l, f *group) {
+	t.Helper()
+	c = newTestCluster(t, 70, 1, edit)
+	for i := range bytes >> 16 {
+		o := c.node(1).propose(fmt.Sprint(i, strings.Repeat("x", 1<<16)))
+		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+	}
+	prepare(c)
+	c.join(c.addNode().i, 1)
+	l, f = c.node(1).n.groups.all[1], c.node(2).n.groups.all[1]
+	c.until("a transfer begins", 20*time.Second, func() bool { return f.incoming != nil })
+	return c, l, f
+}
+
+func TestSnapshotFillsALongLink(t *testing.T) {
+	c, l, f := joinFilled(t, 16<<20, nil, func(c *testCluster) {
+		c.net.delay, c.net.rate, c.net.room = 40*time.Millisecond, 100<<20, 32<<20
+	})
+	began, most := c.net.now, int64(0)
+	c.until("it has arrived", 10*time.Second, func() bool {
+		if o := l.outgoing[f.n.Number]; o != nil {
+			most = max(most, o.off-o.acked)
+		}
+		return f.applied > 0
+	})
+	if took := c.net.now - began; most < 6<<20 || took > 800*time.Millisecond {
+		t.Errorf("16 MB took %v with at most %d kB in flight, on a link that holds 8 MB", took, most>>10)
+	}
+}
+
+// The connection holds many seconds of bytes, which heartbeats cannot overtake.
+func TestSnapshotLeavesRoomForHeartbeats(t *testing.T) {
+	const rate, size = 500 << 10, 3 << 20
+	c, _, f := joinFilled(t, size, nil, func(c *testCluster) { c.net.rate, c.net.room = rate, 32<<20 })
+	began := c.net.now
+	c.until("it has arrived", 20*time.Second, func() bool {
+		if f.lead == 0 {
+			t.Fatalf("the follower has lost its leader after %v", c.net.now-began)
+		}
+		return f.applied > 0
+	})
+	if took := c.net.now - began; took > size*time.Second/rate*11/10 {
+		t.Errorf("the transfer took %v, so the link was not full", took)
+	}
+}
+
+func TestSnapshotResumesAfterBrokenLinks(t *testing.T) {
+	c, l, f := joinFilled(t, 2<<20, nil, func(c *testCluster) { c.net.rate = 2 << 20 })
+	in, leader, follower := f.incoming, c.node(1), c.node(2)
+	for i := int64(1); i <= 4; i++ {
+		c.until("the transfer advances", 5*time.Second, func() bool {
+			return in.written > i*400<<10 && l.n.peers.active(f.n.Number) && f.n.peers.active(l.n.Number)
+		})
+		if i%2 == 0 {
+			c.breakLink(follower, leader)
+		} else {
+			c.breakLink(leader, follower)
+		}
+	}
+	c.until("settled", 5*time.Second, c.settled)
+	if f.acceptedStream != in.stream {
+		t.Error("the snapshot was sent again from its start")
+	}
+	checkLogs(t, c)
+}
+
+// Version 0.4 sends no flags. It accepts a small window only, and forgets a transfer when its link breaks.
+func TestSnapshotForAnOlderReceiver(t *testing.T) {
+	c, l, f := joinFilled(t, 4<<20, nil, func(*testCluster) {})
+	o, p := l.outgoing[f.n.Number], l.n.peers.byNumber[f.n.Number]
+	c.node(2).paused = true
+	c.net.room = 32 << 20
+	c.run(5 * time.Millisecond)
+	for o.off < o.size {
+		ack := append(appendSnapHead(nil, l.id, o.stream, o.off), snapProgress)
+		if err := l.n.onMessage(p, fSnapAck, ack); err != nil {
+			t.Fatal(err)
+		}
+		if c.run(3 * time.Millisecond); o.off-o.acked > 1<<20 {
+			t.Fatalf("%d bytes are in flight", o.off-o.acked)
+		}
+	}
+	c.breakLink(c.node(1), c.node(2))
+	c.until("the transfer ends", 10*time.Millisecond, func() bool { return o.end })
+}
