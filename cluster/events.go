@@ -206,7 +206,9 @@ func (n *Node) receivedRaft(p *peer, g *group, f fields) error {
 		return err
 	}
 	if m.GetType() == pb.MsgReadIndex {
-		n.outbox.clientsWait(p)
+		if isForClients(m) {
+			n.outbox.clientsWait(p)
+		}
 		if !g.isLeader() {
 			// Raft would send it on as a message of p, which no node takes from this one. p will ask again.
 			return nil

@@ -49,6 +49,8 @@ type peer struct {
 	opening             bool     // its port is open, but it takes no links yet
 	unsure              bool     // it was not there, and this node looks again, as it is about to end (PrepareStop)
 
+	serving ServingState // as it says
+
 	clock             peerClock
 	ends              []wal.End          // of its log, by group, when its last link began
 	lost              map[uint32]wal.End // what its log lacked then (lost.go)

@@ -46,7 +46,7 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 			continue
 		}
 		p := n.peers.byNumber[r.Number]
-		if p == nil || !p.serves() || !n.peers.hears(p) {
+		if p == nil || !n.peers.serves(p) || !n.peers.hears(p) {
 			continue
 		}
 		if p.leads {

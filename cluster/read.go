@@ -24,6 +24,9 @@ type reads struct {
 	term     uint64        // of the leader that confirmed the round
 	indexed  bool          // raft has confirmed the round: index is known
 
+	nextIsProbe bool // only Serving.ProbeRead waits for the next round
+	isProbe     bool // the same for the round under way
+
 	early []*pb.Message // what followers asked before this leader had applied an entry of its term: each one's last
 }
 
@@ -42,7 +45,7 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 	if g.readable() {
 		return 0, true
 	}
-	g.waiting = true
+	g.waiting, g.nextIsProbe = true, false
 	return g.gather, false
 }
 
@@ -70,7 +73,7 @@ func (g *group) startRead() {
 	g.answerEarly()
 	if g.inFlight == 0 && g.waiting {
 		g.inFlight, g.begun, g.asked, g.indexed = g.gather, g.n.proc.now.Mono, -1, false
-		g.gather, g.waiting = g.gather+1, false
+		g.gather, g.waiting, g.isProbe = g.gather+1, false, g.nextIsProbe
 	}
 	if g.inFlight == 0 || g.indexed || g.lead == raft.None {
 		return
@@ -88,17 +91,28 @@ func (g *group) startRead() {
 		return
 	}
 	g.asked = g.n.proc.now.Mono
-	ctx := make([]byte, 16)
+	ctx := make([]byte, readContextSize, readContextSize+1)
+	if g.isProbe {
+		ctx = append(ctx, 0)
+	}
 	binary.LittleEndian.PutUint64(ctx, g.n.proc.incarnation)
 	binary.LittleEndian.PutUint64(ctx[8:], g.inFlight)
 	defer g.guard("read index")
 	g.rn.ReadIndex(ctx)
 }
 
+// readContextSize is the size of the context of a round: incarnation 8 | number of the round 8. A round that only
+// probes has one more byte.
+const readContextSize = 16
+
+// isForClients reports whether clients wait for the round that a follower's MsgReadIndex asks for.
+func isForClients(m *pb.Message) bool { return len(m.GetEntries()[0].GetData()) == readContextSize }
+
 // readConfirmed notes raft's reply. It contains the incarnation, so that a reply to this
 // node's process before a restart confirms no new round.
 func (g *group) readConfirmed(rs raft.ReadState) {
-	if len(rs.RequestCtx) != 16 || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation ||
+	if len(rs.RequestCtx) < readContextSize ||
+		binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation ||
 		binary.LittleEndian.Uint64(rs.RequestCtx[8:]) != g.inFlight || g.inFlight == 0 || g.indexed {
 		return
 	}

@@ -18,6 +18,8 @@ type news struct {
 	Moved  map[uint64]Addr `json:"moved,omitempty"`  // peers that are not where group 0 has them
 
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"` // as in identity
+
+	Serving ServingState `json:"serving,omitzero"`
 }
 
 type phase int
@@ -34,7 +36,9 @@ const (
 )
 
 // serves reports whether p can be reached and says that it serves the clients of its shard.
-func (p *peer) serves() bool { return p.up() && (p.phase == ready || p.phase == dataReady) }
+func (ps *peers) serves(p *peer) bool {
+	return p.up() && (p.phase == ready || p.phase == dataReady) && !ps.servingOf(p).Unavailable
+}
 
 // readiness says how far this node is on its way to serve clients.
 type readiness struct {
@@ -46,6 +50,8 @@ type readiness struct {
 	saidLeads  bool     // the others were told that this node leads
 	learns     []uint32 // as the others were told
 	yields     bool     // its votes are to go to others
+
+	serving ServingState // as the others were told
 
 	cfg    *Config
 	id     *identity
@@ -139,6 +145,7 @@ func (r *readiness) sendNews() {
 
 func (r *readiness) sendNewsTo(to *peer) {
 	say := news{Phase: r.phase(), Yield: r.yields, Leads: r.saidLeads, Learns: r.learns, Gaps: r.id.Gaps}
+	say.Serving = r.serving
 	for _, number := range r.peers.order {
 		if p := r.peers.byNumber[number]; p != to && p.up() && p.addr != r.peers.metaAddr[number] {
 			if say.Moved == nil {
@@ -160,6 +167,7 @@ func (r *readiness) receivedNews(p *peer, f fields) error {
 	if err := json.Unmarshal(f.b, &say); err != nil {
 		return fmt.Errorf("%w: news: %v", errFrame, err)
 	}
+	p.serving = say.Serving
 	if p.phase, p.leads, p.learns, p.gaps = say.Phase, say.Leads, say.Learns, say.Gaps; say.Yield {
 		p.phase = yielding
 	}

@@ -48,7 +48,8 @@ type MemberStatus struct {
 	SyncMean time.Duration // of its log, as it reports
 	Active   bool          // this node has a link to it
 	NoSpace  bool          // its disk is full, as it reports
-	Serves   bool          // it says that it has caught up, and is not stopping
+	Serves   bool          // it says that it has caught up, is available, and is not stopping
+	Serving  ServingState  // as it says
 	Leads    bool          // its data group, as it says
 	Since    uint64        // tick of this node at which the link began
 	Trouble  string        // why it and this node can't speak to each other; empty: they can
@@ -123,7 +124,7 @@ func (n *Node) memberStatus(r *NodeRecord) MemberStatus {
 	if p := n.peers.byNumber[r.Number]; p != nil {
 		m.SyncMean, m.Trouble, m.NoSpace = p.syncMean, n.troubles.ofPeer(p), p.noSpace
 		if p.up() {
-			m.Serves, m.Since, m.Leads = p.serves(), p.link.born, p.leads
+			m.Serves, m.Since, m.Leads, m.Serving = n.peers.serves(p), p.link.born, p.leads, n.peers.servingOf(p)
 		}
 	}
 	return m

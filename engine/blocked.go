@@ -337,6 +337,15 @@ func (e *Engine) BlockedArgs(id uint64) (args [][]byte, ok bool) {
 	return call.args, true
 }
 
+// BlockedUntil returns the time in Unix milliseconds at which a blocked call times out; 0 if the call has no timeout or
+// is not blocked.
+func (e *Engine) BlockedUntil(id uint64) int64 {
+	if call, ok := e.blocked.find(id); ok {
+		return call.deadlineMs
+	}
+	return 0
+}
+
 // IsBlocked reports whether the call with an id is still blocked.
 func (e *Engine) IsBlocked(id uint64) bool {
 	_, ok := e.blocked.find(id)

@@ -40,7 +40,7 @@ func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
 		return
 	}
 	if e.data.owned.isSharded() && !e.source.obeys {
-		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
+		if fault := e.Misplaced(e.entry.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return
 		}

@@ -420,7 +420,7 @@ func (o *once) keepReply(call onceCall, r *keptReply, commands []Queued) {
 // execOnce runs a transaction that begins with ONCE, unless it has run before.
 func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 	if e.data.owned.isSharded() && !e.source.obeys {
-		if fault := e.Misplaced(e.commandsOf(watches, queued)); fault != "" {
+		if fault := e.Misplaced(e.entry.commandsOf(watches, queued)); fault != "" {
 			reply.Err(fault)
 			return
 		}

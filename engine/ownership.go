@@ -108,7 +108,7 @@ func (ds *dataset) misplaced(commands iter.Seq2[*Command, Queued]) Error {
 }
 
 // commandsOf returns what a transaction runs. Its watches count as reads.
-func (e *Engine) commandsOf(watches []Watch, queued []Queued) iter.Seq2[*Command, Queued] {
+func (en *currentEntry) commandsOf(watches []Watch, queued []Queued) iter.Seq2[*Command, Queued] {
 	return func(yield func(*Command, Queued) bool) {
 		exists := []byte("exists")
 		for _, w := range watches {
@@ -117,7 +117,7 @@ func (e *Engine) commandsOf(watches []Watch, queued []Queued) iter.Seq2[*Command
 			}
 		}
 		for _, q := range queued {
-			if cmd, fault := e.Resolve(q.Args); fault == "" && !yield(cmd, q) {
+			if cmd, fault := en.resolve(q.Args); fault == "" && !yield(cmd, q) {
 				return
 			}
 		}

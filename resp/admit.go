@@ -121,8 +121,7 @@ func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
 		return errNoAuth
 	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
 		return errSubscribed(cmd)
-	case s.loading.on && (flags&engine.Loading == 0 || flags&engine.Admin != 0 && !c.loggedIn):
-		// Until the users are loaded, only a password shows who is an administrator.
+	case s.loading.on && !mayRunWhileLoading(c, cmd):
 		return errLoading
 	case s.busy.late && c.multi == nil && cmd.kind != kindSession && cmd.run == nil && c.runsHere(cmd, args):
 		return s.busy.err()
@@ -133,6 +132,19 @@ func (c *Conn) refuses(cmd *command, args [][]byte) engine.Error {
 		return errOOM
 	}
 	return ""
+}
+
+// mayRunWhileLoading reports whether a command may run before the users are loaded. Until then, only a password shows
+// who is an administrator. RAFT STATUS, which explains why a node does not finish loading, needs none from this
+// machine, or while the node knows no cluster.
+func mayRunWhileLoading(c *Conn, cmd *command) bool {
+	switch flags := cmd.row.Flags; {
+	case flags&engine.Loading == 0:
+		return false
+	case flags&engine.Admin == 0 || c.loggedIn:
+		return true
+	}
+	return cmd.name == "raft|status" && (isLoopback(c.sock) || c.srv.replica.Status().Number == 0)
 }
 
 // runsHere reports whether a command runs at this shard. Else, another one refuses what it can't do.

@@ -209,6 +209,29 @@ func (l *blockedCalls) end(id uint64, mode engine.UnblockMode) {
 	})
 }
 
+// abandon replies -UNCERTAIN to a call whose end this node cannot learn from the log. Nil would be wrong, because the
+// other nodes may still pop an element for the call.
+func (l *blockedCalls) abandon(id uint64) {
+	l.unblock(id).Err(errUncertain)
+	l.failedEnds = append(l.failedEnds, id)
+	l.retryBell.Ring()
+}
+
+// abandonOverdue abandons the calls whose timeout has passed by more than hold. It is called while the log stands
+// still.
+func (l *blockedCalls) abandonOverdue(hold time.Duration) {
+	var overdue []uint64
+	for id := range l.byID {
+		if at := l.engine().BlockedUntil(id); at != 0 && l.now.UnixMs-at >= hold.Milliseconds() {
+			overdue = append(overdue, id)
+		}
+	}
+	slices.Sort(overdue)
+	for _, id := range overdue {
+		l.abandon(id)
+	}
+}
+
 // MarkAbsent proposes to serve no calls of a silent process until it proposes an entry again.
 func (s *Server) MarkAbsent(origin uint64) {
 	if !s.writes.mayRetry() || slices.Contains(s.blocked.markingAbsent, origin) {

@@ -60,16 +60,28 @@ var _ = clusterCommand("cluster|links", 2, engine.Stale, refusing(errSlots))
 var _ = clusterCommand("cluster|meet", -4, changesCluster, refusing(errSlots))
 var _ = clusterCommand("cluster|myid", 2, engine.Stale, clusterMyID)
 var _ = clusterCommand("cluster|myshardid", 2, engine.Stale, clusterMyShardID)
-var _ = clusterCommand("cluster|nodes", 2, engine.Stale, clusterNodes)
-var _ = clusterCommand("cluster|replicas", 3, asksCluster, clusterReplicas)
+var _ = clusterCommand("cluster|nodes", 2, engine.Stale, namingMasters(clusterNodes))
+var _ = clusterCommand("cluster|replicas", 3, asksCluster, namingMasters(clusterReplicas))
 var _ = clusterCommand("cluster|replicate", 3, changesCluster, refusing(errSlots))
 var _ = clusterCommand("cluster|reset", -2, engine.Admin|engine.NoScript|engine.Stale, refusing(errSlots))
 var _ = clusterCommand("cluster|saveconfig", 2, changesCluster, clusterOK)
 var _ = clusterCommand("cluster|set-config-epoch", 3, changesCluster, refusing(errSlots))
 var _ = clusterCommand("cluster|setslot", -4, changesCluster, refusing(errSlots))
-var _ = clusterCommand("cluster|shards", 2, engine.Stale, clusterShards)
-var _ = clusterCommand("cluster|slaves", 3, asksCluster, clusterReplicas)
-var _ = clusterCommand("cluster|slots", 2, engine.Stale, clusterSlots)
+var _ = clusterCommand("cluster|shards", 2, engine.Stale, namingMasters(clusterShards))
+var _ = clusterCommand("cluster|slaves", 3, asksCluster, namingMasters(clusterReplicas))
+var _ = clusterCommand("cluster|slots", 2, engine.Stale, namingMasters(clusterSlots))
+
+// namingMasters makes a command fail if this node is unavailable and knows no other master for its shard. Clients then
+// ask another node, whereas they would believe a list that names this node or no node.
+func namingMasters(run handler) handler {
+	return func(c *Conn, args [][]byte, r engine.Reply) {
+		if nodes, _ := c.shard(); nodes[0].Serving.Unavailable {
+			r.Err(errClusterDown)
+			return
+		}
+		run(c, args, r)
+	}
+}
 
 func clusterOK(_ *Conn, _ [][]byte, r engine.Reply) { r.OK() }
 
@@ -106,7 +118,7 @@ func (c *Conn) notHere(cmd *command, args [][]byte) engine.Error {
 	// A leader that has just died is no place to go: here, the command waits for the next one. Another shard's nodes
 	// say which of them leads.
 	nodes, st := c.srv.layout.leaderFirst(shard, c.sees())
-	if nodes[0].Number != st.Number && nodes[0].Active &&
+	if nodes[0].Number != st.Number && nodes[0].isAvailable() &&
 		(isHere || nodes[0].Leads) && c.srv.layout.slotsLeaders[number].isSettled(nodes[0].Number, c.srv.now.Mono) {
 		m := &nodes[0]
 		return engine.Error(fmt.Sprintf("MOVED %d %s:%d", engine.SlotOf(keys[0]), m.Host, m.ClusterPort)) // no brackets around IPv6: clients expect none
@@ -191,7 +203,10 @@ func clusterSlots(c *Conn, _ [][]byte, r engine.Reply) {
 	}
 	r.Array(ranges)
 	for _, shard := range list {
-		nodes := slices.DeleteFunc(shard.nodes, func(m MemberStatus) bool { return !m.Active })
+		master := shard.nodes[0].Number
+		nodes := slices.DeleteFunc(shard.nodes, func(m MemberStatus) bool {
+			return !m.Active || m.Number != master && m.Serving.Unavailable
+		})
 		for _, slots := range shard.slots {
 			r.Array(2 + len(nodes))
 			r.Int(int64(slots.first))
@@ -306,7 +321,7 @@ func clusterReplicas(c *Conn, args [][]byte, r engine.Reply) {
 func clusterInfo(c *Conn, _ [][]byte, r engine.Reply) {
 	list, _ := c.clusterShards()
 	state, epoch, known, size := "ok", list[0].epoch, 0, 0
-	if c.srv.replica.IsCutOff(c.srv.now.Mono) {
+	if c.srv.Ready() != nil {
 		state = "fail"
 	}
 	for _, shard := range list {

@@ -26,9 +26,9 @@ var _ = sessionCommand("ping", -1, engine.Fast|engine.CatConnection|light|whileS
 // cmdPing replies with an error where a load balancer should choose another node.
 func cmdPing(c *Conn, args [][]byte, r engine.Reply) {
 	subscribed := c.subs.Active() && c.out.Proto() == 2
-	switch {
-	case !subscribed && c.srv.replica.IsCutOff(c.srv.now.Mono):
-		r.Err(errMasterDown)
+	switch fault := c.srv.serving.pingError(); {
+	case !subscribed && fault != "":
+		r.Err(fault)
 	case len(args) <= 2 && subscribed: // in the form of a message, so that a client can tell
 		r.Array(2)
 		r.BulkString("pong")

@@ -32,7 +32,7 @@ func infoSections() []infoSection {
 		{"Latencystats", false, infoLatencystats},
 		{"Cluster", true, infoCluster},
 		{"Keyspace", true, infoKeyspace},
-		{"Raft", true, func(s *infoSource) []infoField { return s.status.raftInfo() }},
+		{"Raft", true, infoRaft},
 	}
 }
 
@@ -334,6 +334,9 @@ func infoReplication(s *infoSource) []infoField {
 		nodes, _ := s.of.shard()
 		leader := &nodes[0]
 		fields = []infoField{{"role", "slave"}, {"master_host", leader.Host}, {"master_port", leader.ClusterPort}, {"master_link_status", "up"}}
+		if leader.Serving.Unavailable {
+			fields[3].value = "down"
+		}
 	}
 	fields = append(fields, infoField{"connected_slaves", len(s.feeds.conns)})
 	for i, c := range s.feeds.conns {

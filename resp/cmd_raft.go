@@ -111,8 +111,8 @@ func cmdRaftInfo(c *Conn, args [][]byte, r engine.Reply) {
 	if len(args) == 3 {
 		pattern = args[2]
 	}
-	st := c.srv.replica.Status()
-	found := slices.DeleteFunc(st.raftInfo(), func(f infoField) bool { return !engine.Match(pattern, []byte(f.name)) })
+	all := infoRaft(&infoSource{Server: c.srv, status: c.srv.replica.Status()})
+	found := slices.DeleteFunc(all, func(f infoField) bool { return !engine.Match(pattern, []byte(f.name)) })
 	r.Map(len(found))
 	for _, f := range found {
 		r.BulkString(f.name)

@@ -10,10 +10,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("raft|status", 2, admin|engine.NoMulti, cmdRaftStatus).onAllNodes(answerRaftStatus)
+var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti, cmdRaftStatus).onAllNodes(answerRaftStatus)
 
-// cmdRaftStatus replies with a map for each member, in the order of their numbers. Package health reads it.
+// cmdRaftStatus replies with a map for each member, in the order of their numbers. Package health reads it. With
+// PROBE, each node first tries a read and a write (serving_check.go).
 func cmdRaftStatus(c *Conn, args [][]byte, r engine.Reply) {
+	if len(args) > 2 && !isProbe(args) {
+		r.Err(engine.ErrSyntax)
+		return
+	}
 	c.askOthers(args, r, func(r engine.Reply, replies [][]string) {
 		members := c.srv.ClusterStatus(replies)
 		r.Array(len(members))
@@ -66,6 +71,12 @@ func (l *layout) shardFields(number uint32) []string {
 	return fields
 }
 
+// isProbe reports whether a request is RAFT STATUS PROBE.
+func isProbe(args [][]byte) bool {
+	return len(args) == 3 && engine.EqualFold(args[0], "raft") && engine.EqualFold(args[1], "status") &&
+		engine.EqualFold(args[2], "probe")
+}
+
 func answerRaftStatus(s *Server, _ [][]byte) []string { return s.NodeStatus() }
 
 // statusFields are the fields of INFO that nodes tell each other.
@@ -85,13 +96,17 @@ var statusFields = []string{
 func (s *Server) NodeStatus() (texts []string) {
 	source := &infoSource{Server: s, status: s.replica.Status(), data: s.engine().Stats()}
 	values, peers := map[string]string{}, []string{"raft_node_id", source.status.NodeID}
-	for _, section := range []func(*infoSource) []infoField{infoServer, infoClients, infoMemory, infoPersistence, infoStats, infoReplication, func(s *infoSource) []infoField { return s.status.raftInfo() }} {
+	for _, section := range []func(*infoSource) []infoField{
+		infoServer, infoClients, infoMemory, infoPersistence, infoStats, infoReplication, infoRaft,
+	} {
 		for _, f := range section(source) {
 			if size, ok := f.value.(humanBytes); ok {
 				f.value = uint64(size)
 			}
 			if strings.HasPrefix(f.name, peerPrefix) && f.name != "raft_peers" {
 				peers = append(peers, f.name, f.text())
+			} else if strings.HasPrefix(f.name, "serving_") {
+				texts = append(texts, f.name, f.text())
 			} else {
 				values[f.name] = f.text()
 			}

@@ -106,13 +106,19 @@ var (
 	_ = sentinelCommand("get-master-addr-by-name", 3, sentinelGetMaster)
 	_ = sentinelCommand("help", 2, sentinelHelp)
 	_ = sentinelCommand("master", 3, ofMaster(func(c *Conn, _ [][]byte, r engine.Reply) {
-		nodes, _ := c.srv.layout.present()
-		c.replyMaster(nodes, r)
+		if nodes, _ := c.srv.layout.present(); nodes[0].isAvailable() {
+			c.replyMaster(nodes, r)
+		} else {
+			r.Err(errMasterDown)
+		}
 	}))
 	_ = sentinelCommand("masters", 2, func(c *Conn, _ [][]byte, r engine.Reply) {
-		nodes, _ := c.srv.layout.present()
-		r.Array(1)
-		c.replyMaster(nodes, r)
+		if nodes, _ := c.srv.layout.present(); nodes[0].isAvailable() {
+			r.Array(1)
+			c.replyMaster(nodes, r)
+		} else {
+			r.Array(0)
+		}
 	})
 	_ = sentinelCommand("myid", 2, func(c *Conn, _ [][]byte, r engine.Reply) { r.BulkString(c.srv.replica.Status().NodeID) })
 	_ = sentinelCommand("replicas", 3, ofMaster(sentinelReplicas))
@@ -120,23 +126,25 @@ var (
 	_ = sentinelCommand("slaves", 3, ofMaster(sentinelReplicas))
 )
 
-// present returns the nodes that are there, the leader first. Who asks without TLS is sent to a port without it.
+// present returns the available nodes, the leader first. If there is none, it returns this node, which must not be
+// named as the master then: clients ask the next Sentinel after nil or an error. A client without TLS gets ports
+// without TLS.
 func (l *layout) present() (nodes []MemberStatus, st Status) {
 	own, plain := l.cfg.Announce().Port, int(l.cfg.Int("port"))
 	return l.leaderFirst(l.shardOf(0), func(m *MemberStatus) bool {
 		if plain != 0 && l.cfg.PeersUseTLS() {
 			m.Port = sibling(plain, m.Port, own)
 		}
-		return m.Active
+		return m.isAvailable()
 	})
 }
 
 func sentinelGetMaster(c *Conn, args [][]byte, r engine.Reply) {
-	if string(args[2]) != c.srv.cfg.Str("sentinel-master-name") {
+	nodes, _ := c.srv.layout.present()
+	if string(args[2]) != c.srv.cfg.Str("sentinel-master-name") || !nodes[0].isAvailable() {
 		r.NullArray()
 		return
 	}
-	nodes, _ := c.srv.layout.present()
 	r.Array(2)
 	r.BulkString(nodes[0].Host)
 	r.BulkString(strconv.Itoa(nodes[0].Port))
@@ -186,7 +194,7 @@ func sentinelSentinels(c *Conn, _ [][]byte, r engine.Reply) {
 
 func sentinelCkquorum(c *Conn, _ [][]byte, r engine.Reply) {
 	nodes, _ := c.srv.layout.present()
-	if c.srv.replica.IsCutOff(c.srv.now.Mono) {
+	if c.srv.Ready() != nil {
 		r.Err(engine.Error(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master", len(nodes))))
 		return
 	}
@@ -194,7 +202,7 @@ func sentinelCkquorum(c *Conn, _ [][]byte, r engine.Reply) {
 }
 
 // turn tells these clients that another node leads.
-func (n *sentinel) turn(time.Duration) turn.Wake {
+func (n *sentinel) turn(now time.Duration) turn.Wake {
 	if n.hub.HasNews() {
 		n.hub.News(0, false, func([]byte) {}) // no other node wants them, and they must not pile up
 	}
@@ -207,6 +215,9 @@ func (n *sentinel) turn(time.Duration) turn.Wake {
 		return turn.Each(turn.Never)
 	}
 	nodes, _ := n.layout.present()
+	if !nodes[0].isAvailable() {
+		return turn.After(now + samplePeriod)
+	}
 	address := fmt.Sprintf("%s %d", nodes[0].Host, nodes[0].Port)
 	if n.told != 0 {
 		text := strings.Join([]string{n.cfg.Str("sentinel-master-name"), n.address, address}, " ")
@@ -218,7 +229,11 @@ func (n *sentinel) turn(time.Duration) turn.Wake {
 
 func infoSentinel(s *infoSource) []infoField {
 	nodes, _ := s.layout.present()
-	m := &nodes[0]
-	return []infoField{{"sentinel_masters", 1}, {"master0", fmt.Sprintf("name=%s,status=ok,address=%s:%d,slaves=%d,sentinels=%d",
-		s.cfg.Str("sentinel-master-name"), m.Host, m.Port, len(nodes)-1, len(nodes))}}
+	m, status := &nodes[0], "ok"
+	if !m.isAvailable() {
+		status = "odown"
+	}
+	master := fmt.Sprintf("name=%s,status=%s,address=%s:%d,slaves=%d,sentinels=%d",
+		s.cfg.Str("sentinel-master-name"), status, m.Host, m.Port, len(nodes)-1, len(nodes))
+	return []infoField{{"sentinel_masters", 1}, {"master0", master}}
 }

@@ -35,7 +35,7 @@ func cmdRole(c *Conn, _ [][]byte, r engine.Reply) {
 		r.BulkString("slave")
 		r.BulkString(leader.Host)
 		r.Int(int64(leader.ClusterPort))
-		r.BulkString("connected")
+		r.BulkString(map[bool]string{false: "connected", true: "connect"}[leader.Serving.Unavailable])
 		r.Int(offset)
 		return
 	}

@@ -53,6 +53,7 @@ type Conn struct {
 	feeding   *feeding // of a server that replicates from this node; nil: it is none
 
 	redirected bool          // it was told that this node stops, and where to go
+	dismissed  bool          // the node cannot serve, and closes the connection (dismissal.go)
 	promises   int           // that its replies wait for (promises.go)
 	dropUntil  time.Duration // the end was sent: what comes is dropped until then; 0: it was not
 	renames    *renames      // nil: there are none
@@ -84,12 +85,12 @@ func (s *Server) Accept(sock Socket, face Face) *Conn {
 	}
 	if s.clients.own() >= s.lim.maxClients {
 		s.stats.Rejected++
-		s.turnAway(sock, errMaxClients)
+		turnAway(sock, errMaxClients)
 		return nil
 	}
 	if s.lim.protected && !s.access.users.NeedPassword() && !isLoopback(sock) {
 		s.stats.Rejected++
-		s.turnAway(sock, deniedText+s.introduction())
+		turnAway(sock, deniedText+s.introduction())
 		return nil
 	}
 	if s.lim.keepAlive > 0 {
@@ -127,7 +128,7 @@ func (s *Server) newSession() session {
 }
 
 // turnAway sends an error, if the socket takes it at once, and closes.
-func (s *Server) turnAway(sock Socket, e engine.Error) {
+func turnAway(sock Socket, e engine.Error) {
 	// The client is gone either way: what the socket does not take is lost.
 	_, _ = sock.Write([]byte("-" + string(e) + "\r\n"))
 	sock.Close()

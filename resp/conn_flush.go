@@ -12,7 +12,7 @@ func (c *Conn) flush() {
 		c.flushLeaving()
 	case !c.send():
 	case c.isFinished():
-		c.kill()
+		c.closeFinished()
 	default:
 		c.goOn()
 	}

@@ -5,12 +5,14 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
+	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
 // layout knows where things are: the databases on the shards, and the nodes of each shard.
 type layout struct {
 	*env
-	shards Shards // nil: there is one only
+	serving *serving
+	shards  Shards // nil: there is one only
 
 	places       *Places
 	changes      uint64                      // of places, so far
@@ -85,14 +87,16 @@ func (l *layout) moves() []balance.Move {
 	return l.shards.Moves()
 }
 
-// leads is false if another node leads, and it is known which.
+// leads is false if another node leads and it is known which, or if this node is unavailable.
 func (l *layout) leads() bool {
 	leader, here := l.replica.Leader()
-	return here || leader == 0
+	return (here || leader == 0) && l.serving.unavailable() == cause.None
 }
 
 // leaderFirst returns the nodes of a shard that keep accepts, the leader first. This node takes the place of a leader
-// that there is not, or that keep has left out: every node takes every command.
+// that is missing, or that keep has left out, because every node takes every command. If this node is unavailable,
+// another node takes that place. An unavailable node comes first only if no other can: it must not be called the
+// master.
 func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes []MemberStatus, st Status) {
 	st = l.replica.Status()
 	if nodes = l.nodesOf(shard, &st, keep); len(nodes) == 0 {
@@ -104,8 +108,10 @@ func (l *layout) leaderFirst(shard uint32, keep func(*MemberStatus) bool) (nodes
 // self returns this node as others are to see it. They may not know yet what is new.
 func (l *layout) self(st *Status) MemberStatus {
 	a := l.cfg.Announce()
+	serves := l.serving.unavailable() == cause.None
 	return MemberStatus{ID: st.NodeID, Number: st.Number, Host: a.Host, Port: a.Port, BusPort: a.BusPort,
-		ClusterPort: a.ClusterPort, SentinelPort: a.SentinelPort, Active: true, Serves: true}
+		ClusterPort: a.ClusterPort, SentinelPort: a.SentinelPort, Active: true, Serves: serves,
+		Serving: ServingState{Unavailable: !serves}}
 }
 
 // nodesOf returns the nodes of a shard that keep accepts, the leader first, or what takes its place.
@@ -135,7 +141,7 @@ func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, fi
 		} else {
 			members = append(members, own)
 		}
-		return members, []uint64{g.Leader, st.Number}
+		return members, mastersOf(members, g.Leader, st.Number)
 	}
 	for _, other := range l.allShards() {
 		if other.Number == shard {
@@ -143,7 +149,8 @@ func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, fi
 		}
 	}
 	for _, isNext := range []func(m *MemberStatus) bool{
-		func(m *MemberStatus) bool { return m.Active && m.Leads },
+		func(m *MemberStatus) bool { return m.isAvailable() && m.Leads },
+		(*MemberStatus).isAvailable,
 		func(m *MemberStatus) bool { return m.Active },
 		func(*MemberStatus) bool { return true },
 	} {
@@ -155,3 +162,23 @@ func (l *layout) membersOf(shard uint32, st *Status) (members []MemberStatus, fi
 	}
 	return members, first
 }
+
+// mastersOf returns the numbers of the members of this node's shard that may be named as its master, the best first.
+// This node is the last resort.
+func mastersOf(members []MemberStatus, leader, own uint64) (first []uint64) {
+	for _, isNext := range []func(m *MemberStatus) bool{
+		func(m *MemberStatus) bool { return m.Number == leader && !m.Serving.Unavailable },
+		func(m *MemberStatus) bool { return m.Number == own && m.Serves },
+		func(m *MemberStatus) bool { return m.Serves },
+	} {
+		for i := range members {
+			if isNext(&members[i]) {
+				first = append(first, members[i].Number)
+			}
+		}
+	}
+	return append(first, own)
+}
+
+// isAvailable reports whether clients may be sent to a member.
+func (m *MemberStatus) isAvailable() bool { return m.Active && !m.Serving.Unavailable }

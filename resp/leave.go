@@ -128,7 +128,16 @@ func (c *Conn) end(replied bool) {
 			return // the next flush looks again
 		}
 	}
-	if !replied || c.sock.CloseWrite() != nil {
+	if !replied {
+		c.kill()
+		return
+	}
+	c.closeWrite()
+}
+
+// closeWrite sends the end of the connection. What the client still sends is dropped for a short time.
+func (c *Conn) closeWrite() {
+	if c.sock.CloseWrite() != nil {
 		c.kill()
 		return
 	}

@@ -35,19 +35,21 @@ type question struct {
 	conn  *Conn
 	asked []askedNode
 	end   func(r engine.Reply, replies [][]string)
+	wait  time.Duration // for the next message of a reply that has begun
 }
 
 // questions asks other nodes, and answers them.
 type questions struct {
 	*env
 	answer func(args [][]byte) []string
+	check  *servingCheck
 	bell   *turn.Bell
 
 	open []*question // the oldest first
 }
 
-func (l *questions) init(e *env, answer func(args [][]byte) []string) {
-	*l = questions{env: e, answer: answer, bell: e.flushing.AddIdle(l.turn)}
+func (l *questions) init(e *env, answer func(args [][]byte) []string, check *servingCheck) {
+	*l = questions{env: e, answer: answer, check: check, bell: e.flushing.AddIdle(l.turn)}
 	e.peers.onMessage(castQuestion, l.onQuestion)
 	e.peers.onMessage(castReply, l.onReply)
 	e.peers.onLost(l.forget)
@@ -62,7 +64,7 @@ func (s *Server) answer(args [][]byte) []string {
 }
 
 type askedNode struct {
-	number uint64
+	number uint64        // 0: this node, whose check a probe waits for
 	until  time.Duration // when it is left out; 0: it has replied, or is gone
 	reply  []string
 }
@@ -73,7 +75,10 @@ type askedNode struct {
 // REQUIRES: c.queue is empty, or c is in a transaction. Nothing was written to r.
 func (c *Conn) askOthers(args [][]byte, r engine.Reply, end func(r engine.Reply, replies [][]string)) {
 	s := c.srv
-	q := &question{conn: c, end: end}
+	q := &question{conn: c, end: end, wait: replyWait}
+	if isProbe(args) {
+		args = s.questions.probe(q, args)
+	}
 	if others := s.peers.others.Nodes(); !c.inExec && len(others) > 0 {
 		q.id = s.ids.next()
 		b := appendHead(castQuestion, q.id, s.replica.Status().Number)
@@ -86,13 +91,27 @@ func (c *Conn) askOthers(args [][]byte, r engine.Reply, end func(r engine.Reply,
 			}
 		}
 	}
-	if len(q.asked) == 0 {
+	if !slices.ContainsFunc(q.asked, func(a askedNode) bool { return a.until != 0 }) {
 		end(r, nil)
 		return
 	}
 	s.questions.open = append(s.questions.open, q)
 	s.questions.bell.Ring()
 	c.queue.push(request{kind: requestBackground, silent: c.silent(), cmd: c.last, barrier: true})
+}
+
+// probe makes a question wait for the check of this node, and for those of the others. It returns what they are asked.
+func (l *questions) probe(q *question, args [][]byte) [][]byte {
+	q.wait += l.check.timeMax()
+	q.asked = append(q.asked, askedNode{until: l.now.Mono + q.wait})
+	l.check.start(func() {
+		q.asked[0].until = 0
+		l.bell.Ring()
+	})
+	if l.replica.Status().Level < 5 { // older versions would not answer at all
+		return args[:2]
+	}
+	return args
 }
 
 // onQuestion answers for a command that a client has called at another node.
@@ -109,7 +128,12 @@ func (l *questions) onQuestion(data []byte) error {
 	for i, t := range texts {
 		args[i] = []byte(t)
 	}
-	l.sendReply(id, asking, l.answer(args))
+	if !isProbe(args) {
+		l.sendReply(id, asking, l.answer(args))
+	} else if l.peers.sendTo(asking, append(appendHead(castReply, id, l.replica.Status().Number), 1)) {
+		// That empty first message makes the asking node wait for the check.
+		l.check.start(func() { l.sendReply(id, asking, l.answer(args)) })
+	}
 	return nil
 }
 
@@ -155,7 +179,7 @@ func (l *questions) onReply(data []byte) error {
 			q.conn.queue.hold(len(data))
 			a.until = 0
 			if more {
-				a.until = l.now.Mono + replyWait
+				a.until = l.now.Mono + q.wait
 			}
 		}
 	}

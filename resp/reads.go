@@ -39,6 +39,7 @@ type readWaiter struct {
 // ReadsReady tells that reads with a ticket up to this one may run.
 func (s *Server) ReadsReady(ticket uint64) {
 	s.reads.readyTicket = max(s.reads.readyTicket, ticket)
+	s.serving.onRead(ticket, false)
 	s.reads.end(ticket, func(*Conn) {})
 	s.loading.onRead(ticket, false)
 }
@@ -47,6 +48,7 @@ func (s *Server) ReadsReady(ticket uint64) {
 func (s *Server) ReadsFailed(ticket uint64) {
 	s.reads.end(ticket, func(c *Conn) { c.queue.failReads(ticket, errMasterDown) })
 	s.loading.onRead(ticket, true)
+	s.serving.onRead(ticket, true)
 }
 
 // end has the queues go on in which reads wait for a ticket up to this one.

@@ -50,8 +50,7 @@ type Replica interface {
 	OpenSession(shard uint32, greeting []byte, owner SocketOwner) FarSocket
 	// Leader returns the number of the node that leads, 0 if it is unknown, and whether it is this one.
 	Leader() (number uint64, here bool)
-	// IsCutOff reports that no leader has been there for failover-hold: most nodes are missing, or this
-	// one was removed.
+	// IsCutOff reports that the replica cannot serve. The server asks only a replica that is no Observer.
 	IsCutOff(now time.Duration) bool
 	// KillScript ends the running script and undoes what it has done. It returns false if there is none.
 	KillScript() (running bool)
@@ -177,6 +176,10 @@ type Server struct {
 	save    saving
 	history history
 	leaving leaving
+
+	// Whether the node serves, and what happens to its clients if not.
+	serving   serving
+	dismissal dismissal
 }
 
 // process is what INFO says of this one.
@@ -210,7 +213,7 @@ func NewServer(opt Options) (*Server, error) {
 // initParts gives each part what it needs. Their turns come in this order.
 func (s *Server) initParts(opt *Options) {
 	e := &s.env
-	s.layout = layout{env: e, shards: opt.Shards, places: &Places{}}
+	s.layout = layout{env: e, serving: &s.serving, shards: opt.Shards, places: &Places{}}
 	s.meter = meter{env: e, table: s.table, ids: &s.ids}
 	s.monitors = monitors{env: e, running: &s.running}
 	s.ids.init(e)
@@ -227,7 +230,7 @@ func (s *Server) initParts(opt *Options) {
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)
 	s.backgroundReads.init(e, &s.busy)
 	s.replyMemory.init(e, s.scratch, &s.clients, &s.backgroundReads, &s.busy)
-	s.questions.init(e, s.answer)
+	s.questions.init(e, s.answer, &s.serving.check)
 	s.launches.init(e, opt.Launch)
 	s.leaving.init(e, &s.clients, &s.ids)
 	s.feeds.init(e, &s.writes, &s.loading)
@@ -242,6 +245,10 @@ func (s *Server) initParts(opt *Options) {
 	s.start.init(e, &s.access, &s.layout, &s.writes, &s.loading)
 	s.promises.init(e, &s.writes, &s.running)
 	s.save.init(e, &s.busy, &s.loading, opt.SyncLog)
+	s.serving = serving{env: e, loading: &s.loading, busy: &s.busy, pause: &s.pause, memory: &s.memory,
+		blocked: &s.blocked, dismissal: &s.dismissal}
+	s.serving.init(&s.writes)
+	s.dismissal.init(e, &s.clients, &s.writes, &s.reads, &s.blocked)
 }
 
 // Begin begins a turn at a time.

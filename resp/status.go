@@ -98,6 +98,8 @@ type MemberStatus struct {
 	Serves bool   // clients that leave this node can go there
 	Since  uint64 // grows with the time at which this node last reached it
 
+	Serving ServingState // as it says
+
 	SyncMean time.Duration // of its disk, as it says
 	Trouble  string        // why this node and it can't speak to each other; empty: they can
 	Level    int           // engine.Level of its program

@@ -37,6 +37,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader, while the other nodes have one"
           description: Its own clients get errors. If it was removed from the cluster, stop it, and take it out of the targets. Otherwise its log says which nodes it can't reach, and why.
+      - alert: FoxtailRequestsFail
+        # The omitted causes have their own alerts, or are intended.
+        expr: |
+          max by (job, instance, cause) (
+            foxtail_not_serving_seconds{cause!~"loading|removed|no-leader|disk-full|memory-full|read-only|copying"}
+          ) > 30
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests fail at {{ $labels.instance }}: {{ $labels.cause }}"
+          description: "`foxtail status` at that node gives the cause and the steps that restore service."
       - alert: FoxtailNodeIsDown
         expr: up{job=~"foxtail.*"} == 0 and on (job) up == 1
         for: 5m # a machine may start again

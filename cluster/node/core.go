@@ -51,10 +51,10 @@ type Core struct {
 	clock       loopClock
 	clockOffset int64 // ms, set by DEBUG CLOCK-OFFSET; the caller adds it to the wall clock
 
-	serves   bool          // clients get replies from the state
-	lostAt   time.Duration // when a turn first found no leader; 0: there is one
-	unsent   bool          // there are messages to peers since the node's turn
-	leaving  bool          // shutting down: connections close once another node leads
+	serves   bool   // clients get replies from the state
+	timedOut uint64 // see resp.Progress
+	unsent   bool   // there are messages to peers since the node's turn
+	leaving  bool   // shutting down: connections close once another node leads
 	shutdown Stopper
 	syncUsec func() uint64
 	diskFree func() int64
@@ -217,11 +217,6 @@ func (c *Core) Turn(now cluster.Instant) (wake time.Duration, err error) {
 	c.server.ProposeBatch()
 	if wake, err = c.node.Turn(now); err != nil {
 		return 0, err
-	}
-	if c.node.HasLeader(shard) {
-		c.lostAt = 0
-	} else if c.lostAt == 0 {
-		c.lostAt = now.Mono
 	}
 	if c.follower.isDue() {
 		c.follower.bell.Ring()

@@ -55,6 +55,7 @@
 //	machine.go        the engine as the replicated state machine
 //	backlog.go        what waits while an entry takes long
 //	replica.go        the node for the sessions
+//	serving.go        the facts from which the sessions derive the serving state
 //	operator.go       what operators ask of the cluster
 //	shards.go         what they ask of shards
 //

@@ -10,11 +10,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"syscall"
 
-	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/web"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -85,29 +83,13 @@ func (l loopClient) Ready(ctx context.Context) error {
 // DiskBytes implements web.Disk.
 func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
 
-// ready returns why clients should use another node, or nil.
+// ready is Core.Ready, but also fails as soon as the node is asked to stop. The node then still serves the clients that
+// it has, and load balancers should send no new ones.
 func (db *Node) ready() error {
-	switch {
-	case db.stopBy != 0:
+	if db.stopBy != 0 {
 		return errors.New("the node is stopping")
-	case db.node == nil:
-		return errors.New("the node is reading its log")
 	}
-	st := db.node.Status()
-	i := slices.IndexFunc(st.Groups, func(g cluster.GroupStatus) bool { return g.Group != 0 })
-	switch {
-	case st.Removed:
-		return errors.New("the node was removed from its cluster")
-	case st.Joining || i < 0:
-		return errors.New("the node has not joined its cluster yet")
-	case st.Groups[i].Leader == 0:
-		return errors.New("no leader is known: a majority of the voters must be reachable")
-	case !db.serves:
-		return errors.New("the node is new, and is catching up or waiting to be promoted")
-	case st.NoSpace && slices.ContainsFunc(st.Members, func(m cluster.MemberStatus) bool { return m.Number != st.Number && m.Active && !m.NoSpace }):
-		return errors.New("the disk is full, and another node has free space")
-	}
-	return nil
+	return db.Core.Ready()
 }
 
 // Ask implements web.Node.

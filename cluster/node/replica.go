@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"math"
-	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/resp"
@@ -27,6 +26,9 @@ func (o *proposer) Failed(err error) {
 		if files := o.core.node.Status().Files; files != "" {
 			said = resp.Refusal("NOSPACE " + files + ": the write was not applied, reads still work")
 		}
+	}
+	if said == resp.ErrDropped || said == resp.ErrUncertain {
+		o.core.timedOut++
 	}
 	o.batch.Failed(said)
 }
@@ -105,11 +107,6 @@ func (r replica) OpenSession(shard uint32, greeting []byte, owner resp.SocketOwn
 		return nil
 	}
 	return r.pipes.open(to, greeting, owner)
-}
-
-// IsCutOff implements resp.Replica.
-func (r replica) IsCutOff(now time.Duration) bool {
-	return r.lostAt != 0 && now-r.lostAt >= time.Duration(r.cfg.Int("failover-hold"))*time.Millisecond
 }
 
 // Status implements resp.Replica.

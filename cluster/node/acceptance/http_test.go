@@ -80,7 +80,7 @@ func TestNodeWithoutMajorityIsNotReady(t *testing.T) {
 		page(at+"/metrics", ca.client("prometheus"), 200, "foxtail_raft_leader_known 0\n")); err != nil {
 		t.Error(err)
 	}
-	if got := say(t, n, "PING"); got != "PONG" && !strings.HasPrefix(got, "MASTERDOWN") { // which it says after a while
+	if got := say(t, n, "PING"); !strings.HasPrefix(got, "MASTERDOWN") {
 		t.Error(got)
 	}
 }

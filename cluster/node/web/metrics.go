@@ -256,6 +256,18 @@ func (e emitter) raft(info map[string]string) {
 	}
 	e.emit("foxtail_raft_leader_known", "1 if the node knows a leader of its shard.", gauge,
 		truth(info["raft_leader"] != ""), shard...)
+	for _, kind := range []string{"reads", "writes"} {
+		cause, ok := info["serving_"+kind]
+		if !ok {
+			continue
+		}
+		e.emit("foxtail_serving", "1 if requests of this kind (reads or writes) succeed at this node.", gauge,
+			truth(cause == "ok"), "kind", kind)
+		if seconds, _ := number(info["serving_"+kind+"_seconds"]); cause != "ok" {
+			e.emit("foxtail_not_serving_seconds", "Time for which requests of this kind have failed at this node, "+
+				"with the cause. Absent while they succeed.", gauge, seconds, "kind", kind, "cause", cause)
+		}
+	}
 	differs := strings.FieldsFunc(info["raft_state_differs"], func(r rune) bool { return r == ',' || r == ' ' })
 	e.emit("foxtail_state_differs", "Members whose data has diverged from the majority. "+
 		"Any value above 0 needs attention.", gauge, float64(len(differs)))

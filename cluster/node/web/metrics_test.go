@@ -105,6 +105,10 @@ slave_repl_offset:600
 slave0:ip=10.0.0.9,port=6380,state=online,offset=1234,lag=2
 # Raft
 raft_role:leader
+serving_ready:1
+serving_reads:ok
+serving_writes:memory-full
+serving_writes_seconds:7
 raft_shard:2
 raft_leader:10.0.0.1:6379
 raft_state_differs:aa,bb
@@ -116,6 +120,10 @@ raft_peer1:id=dd,addr=10.0.0.3:6379,role=follower,active=0,match=0,lag=unknown,f
 const metrics = `
 foxtail_build_info{go_version="",version=""} 1
 foxtail_disk_size_bytes 4096
+foxtail_not_serving_seconds{cause="memory-full",kind="writes"} 7
+foxtail_ready 1
+foxtail_serving{kind="reads"} 1
+foxtail_serving{kind="writes"} 0
 foxtail_raft_leader_known{shard="2"} 1
 foxtail_raft_peer_connected{peer="10.0.0.2:6379"} 1
 foxtail_raft_peer_connected{peer="10.0.0.3:6379"} 0

@@ -215,6 +215,7 @@ var table = []row{
 	{field: "archive_lag_seconds", name: "foxtail_archive_lag_seconds", kind: gauge,
 		help: "Time for which the archive has lacked committed writes. Only the leader archives."},
 
+	{field: "serving_ready", name: "foxtail_ready", kind: gauge, help: "1 if the node replies PONG to PING."},
 	{field: "raft_term", name: "foxtail_raft_term", kind: gauge,
 		help: "Raft term. Every election increases the term, so changes() counts elections."},
 	{field: "raft_commit_index", name: "foxtail_raft_commit_index", kind: gauge,

@@ -55,6 +55,12 @@ var days = []struct {
 	{"nothing happens", nil, ""},
 	{"an election", series{"@abc foxtail_raft_leader_known": "1x9 0 1x169"}, ""},
 	{"no majority", series{"@abc foxtail_raft_leader_known": "1x9 0x170"}, "HasNoLeader"},
+	{"a node is far behind", series{
+		`@c foxtail_not_serving_seconds{kind="reads",cause="behind"}`: "_x9 10+60x170",
+	}, "RequestsFail@c"},
+	{"a script blocks requests for 10 s", series{
+		`@abc foxtail_not_serving_seconds{kind="writes",cause="busy"}`: "_x9 10 stale",
+	}, ""},
 	{"a node was removed", series{"@c foxtail_raft_leader_known": "1x9 0x170"}, "NodeHasNoLeader@c"},
 	{"a shard has no majority", series{`@de foxtail_raft_leader_known{shard="2"}`: "1x9 0x170"}, "HasNoLeader"},
 	{"a node reads a long log", series{

@@ -53,6 +53,15 @@ var infoFields = []struct{ section, name, text string }{
 	{"raft", "raft_state_checks", "Consistency checks that have been completed."},
 	{"raft", "raft_state_check_index", "Log index at which the last consistency check compared the data."},
 	{"raft", "raft_state_differs", "IDs of the members whose data has diverged."},
+	{"raft", "serving_ready", "1 if the node replies `PONG` to `PING`."},
+	{"raft", "serving_reads", "`ok` if linearizable reads succeed at this node. Otherwise the cause: `loading`, " +
+		"`removed`, `no-leader`, `no-quorum`, `behind`, `disk-stalled`, `disk-full`, `busy`, `paused`, `copying` or " +
+		"`database-missing`."},
+	{"raft", "serving_writes", "The same for writes, with the further causes `memory-full` and `read-only`."},
+	{"raft", "serving_reads_seconds", "Time for which reads have failed."},
+	{"raft", "serving_writes_seconds", "Time for which writes have failed."},
+	{"raft", "serving_shard_N", "`reads` and `writes` of another shard, for the clients of this node. The cause " +
+		"`unreachable` means that no node of that shard serves this node."},
 	{"raft", "raft_peerN", "Another member: `id`, `addr`, `role`, `active` (1 if connected), `match` (last " +
 		"replicated index), `lag` (in entries; only the leader knows), `fsync_mean_usec`, `level` (highest feature " +
 		"level that the member supports) and `memory` (its container memory limit in bytes)."},

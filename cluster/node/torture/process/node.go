@@ -74,13 +74,17 @@ func (n *Node) Command() *exec.Cmd {
 	return exec.Command(n.Exe, append(args, n.Args...)...)
 }
 
-// Start starts the process and waits until it replies to PING.
+// Start starts the process and waits until it has loaded its data. The node may still lack a leader, because a test
+// may start the nodes of a quorum one after the other.
 func (n *Node) Start() error {
 	if err := n.Launch(); err != nil {
 		return err
 	}
 	return n.WaitFor("PONG", func() error {
 		v, err := Ask(n.Addr(), "PING")
+		if err != nil && strings.Contains(err.Error(), "MASTERDOWN") {
+			return nil
+		}
 		if err == nil && v.Str != "PONG" {
 			err = fmt.Errorf("the reply to PING is %q", v.Str)
 		}

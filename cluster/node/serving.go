@@ -1,0 +1,57 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/resp"
+)
+
+var _ resp.Observer = replica{}
+
+// ProbeRead implements resp.Observer.
+func (r replica) ProbeRead() (ticket uint64, now bool) {
+	if r.node == nil {
+		return 0, false
+	}
+	return r.node.Serving().ProbeRead()
+}
+
+// Progress implements resp.Observer.
+func (r replica) Progress() resp.Progress {
+	if r.node == nil {
+		return resp.Progress{}
+	}
+	p := r.node.Serving().Progress()
+	return resp.Progress{
+		Applied: p.Applied, Removed: p.Removed, Leads: p.Leads, HearsLeader: p.HearsLeader, Behind: p.Behind,
+		Pending: p.Pending, DiskStalled: p.DiskStalled, DiskFull: p.DiskFull, LeaderDiskFull: p.LeaderDiskFull,
+		OthersHaveRoom: p.OthersHaveRoom, TimedOut: r.timedOut, LacksDatabase: len(r.Unserved()) > 0,
+	}
+}
+
+// Announce implements resp.Observer.
+func (r replica) Announce(state resp.ServingState) {
+	if r.node != nil && r.node.Serving().Announce(cluster.ServingState(state)) {
+		r.Core.unsent = true
+	}
+}
+
+// GiveUp implements resp.Observer.
+func (r replica) GiveUp() {
+	if r.node != nil {
+		r.node.Serving().GiveUp()
+	}
+}
+
+// IsCutOff implements resp.Replica.
+func (r replica) IsCutOff(time.Duration) bool { return r.server.Ready() != nil }
+
+// Ready returns why clients should use another node, or nil. It decides /readyz, and agrees with PING.
+func (c *Core) Ready() error {
+	if c.node == nil {
+		return errors.New("the node is reading its log")
+	}
+	return c.server.Ready()
+}

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// Serving is the part of a node that its owner uses to observe whether the data group serves requests here, and to
+// tell the other nodes the result. The owner decides, because only the owner sees whether a confirmed read runs.
+type Serving struct{ n *Node }
+
+// Serving returns the serving interface of the node.
+func (n *Node) Serving() Serving { return Serving{n} }
+
+// ServingState is what a node has observed of itself. Nodes pass it on without interpreting the causes.
+type ServingState struct {
+	Reads       string `json:"reads,omitempty"`       // why reads fail; "": they succeed
+	Writes      string `json:"writes,omitempty"`      // the same for writes
+	Unavailable bool   `json:"unavailable,omitempty"` // clients must use another node
+}
+
+// Progress describes the replication of the data group at this node.
+type Progress struct {
+	Applied     uint64
+	Removed     bool
+	Leads       bool
+	HearsLeader bool // this node is the leader, or has heard the leader within an election timeout
+	Behind      bool // entries are known to be committed that this node has not applied
+	Pending     bool // proposals of this node, or entries in its log, wait to be committed
+
+	DiskStalled    time.Duration // see Node.DiskStalled
+	DiskFull       bool
+	LeaderDiskFull bool
+	OthersHaveRoom bool // another member of the group is connected, and its disk is not full
+}
+
+func (s Serving) group() *group { return s.n.groups.byID(s.n.DataGroup()) }
+
+// ProbeRead is Node.Read for a read that no client waits for, so the leader may keep delaying its messages to this
+// node (delay.go). It returns (0, false) if this node is not a member of a data group.
+func (s Serving) ProbeRead() (ticket uint64, now bool) {
+	g := s.group()
+	switch {
+	case g == nil || g.removed:
+		return 0, false
+	case g.readable():
+		return 0, true
+	}
+	if !g.waiting {
+		g.waiting, g.nextIsProbe = true, true
+	}
+	return g.gather, false
+}
+
+// Progress returns the present progress. It does not allocate.
+func (s Serving) Progress() Progress {
+	n, g := s.n, s.group()
+	p := Progress{DiskStalled: n.DiskStalled(), DiskFull: n.writer.noSpace}
+	if g == nil {
+		return p
+	}
+	p.Applied, p.Removed, p.Leads = g.applied, g.removed, g.isLeader()
+	p.Behind = g.applied < max(g.commit, g.reads.index) || g.incoming != nil
+	p.Pending = len(g.local) > 0 || len(g.large) > 0 || len(g.appends) > 0 || g.lastWritten() > g.applied
+	p.HearsLeader = p.Leads
+	if leader := n.peers.byNumber[g.lead]; g.lead != raft.None && leader != nil {
+		p.HearsLeader = leader.up() && n.proc.ticks-leader.heardTick <= uint64(n.cfg.ElectionTicks)
+		p.LeaderDiskFull = leader.noSpace
+	}
+	p.OthersHaveRoom = p.DiskFull && slices.ContainsFunc(g.members(), func(number uint64) bool {
+		other := n.peers.byNumber[number]
+		return other != nil && other.up() && !other.noSpace
+	})
+	return p
+}
+
+// Announce tells the other nodes the state of this node if the state has changed, and reports whether it has.
+func (s Serving) Announce(state ServingState) (changed bool) {
+	r := &s.n.readiness
+	if changed = state != r.serving; changed {
+		r.serving = state
+		r.sendNews()
+	}
+	return changed
+}
+
+// GiveUp fails all proposals of this node that wait, as their timeout would.
+func (s Serving) GiveUp() {
+	g := s.group()
+	if g == nil {
+		return
+	}
+	g.skipped()
+	g.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 }, ErrDropped)
+	g.failLarge(func(*large) bool { return true }, ErrDropped)
+}
+
+// servingOf returns what a connected peer has last announced. A peer that has missed two pings is unavailable, whatever
+// it announced before: its process may be paused.
+func (ps *peers) servingOf(p *peer) ServingState {
+	if ps.proc.ticks-p.heardTick > 2*silentTicks {
+		return ServingState{Reads: Unreachable, Writes: Unreachable, Unavailable: true}
+	}
+	return p.serving
+}
+
+// Unreachable is the cause in the ServingState of a peer that does not reply.
+const Unreachable = "unreachable"

@@ -1,0 +1,67 @@
+// Package cause names the reasons why a node does not serve reads or writes. The names appear in INFO, in RAFT STATUS
+// and in messages between nodes, so a name never changes, and readers must expect names that they do not know.
+package cause
+
+// Cause is why requests fail or wait.
+type Cause string
+
+// The causes.
+const (
+	None            Cause = ""
+	Loading         Cause = "loading"
+	Removed         Cause = "removed"
+	NoLeader        Cause = "no-leader"
+	NoQuorum        Cause = "no-quorum"
+	Behind          Cause = "behind"
+	DiskStalled     Cause = "disk-stalled"
+	DiskFull        Cause = "disk-full"
+	Busy            Cause = "busy"
+	Paused          Cause = "paused"
+	MemoryFull      Cause = "memory-full"
+	ReadOnly        Cause = "read-only"
+	Copying         Cause = "copying"
+	DatabaseMissing Cause = "database-missing"
+	Unreachable     Cause = "unreachable" // only for another shard
+)
+
+var texts = map[Cause]string{
+	Loading:         "the node is loading its data or catching up",
+	Removed:         "the node was removed from its cluster",
+	NoLeader:        "no leader is reachable",
+	NoQuorum:        "the leader gets no replies from a quorum",
+	Behind:          "the node is far behind the leader",
+	DiskStalled:     "the disk of the node is stalled",
+	DiskFull:        "the disk is full",
+	Busy:            "a script or another long command is running",
+	Paused:          "CLIENT PAUSE is in effect",
+	MemoryFull:      "memory is full",
+	ReadOnly:        "the cluster is a read-only replica",
+	Copying:         "the cluster is loading a full copy from its primary",
+	DatabaseMissing: "a database is on no shard",
+	Unreachable:     "no node of the shard is reachable",
+}
+
+// Text returns the cause as a clause.
+func (c Cause) Text() string {
+	if text, ok := texts[c]; ok {
+		return text
+	}
+	return string(c)
+}
+
+// Word returns the cause as a value of INFO and RAFT STATUS.
+func (c Cause) Word() string {
+	if c == None {
+		return "ok"
+	}
+	return string(c)
+}
+
+// IsLocal reports whether another node may serve a client that this node does not serve for this cause, so that closing
+// the client's connection may help.
+func (c Cause) IsLocal() bool {
+	return c == Removed || c == NoLeader || c == NoQuorum || c == Behind || c == DiskStalled
+}
+
+// StopsLog reports whether the node applies no new entries, so that timeouts that the log decides do not expire.
+func (c Cause) StopsLog() bool { return c.IsLocal() || c == DiskFull || c == Loading }

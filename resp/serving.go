@@ -1,0 +1,333 @@
+package resp
+
+import (
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/cause"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// The serving state says whether reads and writes of this node's shard succeed here, and otherwise since when and why
+// they fail. PING, /readyz, the Sentinel and cluster ports, the closing of connections (dismissal.go), INFO and RAFT
+// STATUS all derive from it, so that they agree with each other and with what clients experience.
+//
+// Whether requests succeed is observed, and only the cause is inferred:
+//
+//   - Reads: twice a second the node starts a linearizable read, the probe. Reads fail if a read round has failed, or
+//     if the probe has waited for failover-hold, until a probe completes in time.
+//   - Writes: they fail if reads do, if the log has not advanced for failover-hold although entries wait, or if a write
+//     has timed out and the log has not advanced since. An idle node writes nothing, except for RAFT STATUS PROBE.
+//   - Refusals (-LOADING, -BUSY, -OOM, -READONLY, CLIENT PAUSE) come from the flags that admit requests.
+
+// Observer is implemented by a Replica whose serving state can be observed. Without it, the state follows IsCutOff.
+type Observer interface {
+	// ProbeRead is Replica.Read for a read that no client waits for. (0, false): no read is possible now.
+	ProbeRead() (ticket uint64, now bool)
+	// Progress returns the present progress of replication. It must be cheap.
+	Progress() Progress
+	// Announce tells the other nodes the serving state of this one.
+	Announce(state ServingState)
+	// GiveUp fails all batches that are proposed and not applied yet.
+	GiveUp()
+}
+
+// Progress describes the replication of a node's shard.
+type Progress struct {
+	Applied     uint64
+	Removed     bool
+	Leads       bool
+	HearsLeader bool // the node is the leader, or has heard the leader within an election timeout
+	Behind      bool // entries are known to be committed that the node has not applied
+	Pending     bool // proposals or entries wait to be committed
+
+	DiskStalled    time.Duration // for how long the present write or sync of the log has taken
+	DiskFull       bool
+	LeaderDiskFull bool
+	OthersHaveRoom bool // the disk is full, and that of another connected node of the shard is not
+
+	TimedOut      uint64 // batches that have failed because the log did not advance, since the start
+	LacksDatabase bool   // a database that belongs to this shard is on none
+}
+
+// ServingState is the serving state as other nodes learn it.
+type ServingState struct {
+	Reads       string // why reads fail; "": they succeed
+	Writes      string // the same for writes
+	Unavailable bool   // clients must use another node
+}
+
+const (
+	probePeriod  = 500 * time.Millisecond // between two probes while reads succeed
+	samplePeriod = 100 * time.Millisecond // between two samples of Progress
+	// sampleStepMax is the most time that counts between two samples. A process that was paused, or did not get a CPU,
+	// has observed nothing in that time.
+	sampleStepMax = 3 * samplePeriod
+	// longEntry is the time after which a suspended entry explains why reads wait. All nodes apply that entry, so
+	// clients would gain nothing from another node.
+	longEntry = 250 * time.Millisecond
+)
+
+// serving maintains the serving state.
+type serving struct {
+	*env
+	node      Observer
+	loading   *loading
+	busy      *busy
+	pause     *pause
+	memory    *maxMemory
+	blocked   *blockedCalls
+	dismissal *dismissal
+	bell      *turn.Bell
+
+	hold       time.Duration // failover-hold
+	closeAfter time.Duration // the time without service after which connections are closed
+
+	progress  Progress
+	sampledAt time.Duration
+
+	probe     readProbe
+	hasServed bool // a read has succeeded since the start
+	readsFail bool
+
+	logStoodStill time.Duration // for how long entries have waited while none was applied
+	timedOutUntil time.Duration // a write has timed out, and counts until then unless the log advances
+
+	reads, writes outcome
+	unserved      time.Duration // for how long another node might have served better
+	wasAvailable  bool
+	hadOutage     bool // the node was available, and then was not
+	check         servingCheck
+}
+
+// readProbe is the read by which a node observes itself.
+type readProbe struct {
+	ticket uint64        // 0: none is under way
+	waited time.Duration // by the probe that is under way
+	nextAt time.Duration
+	isSole bool // the last one needed no round, since this node is the only voter
+}
+
+// outcome says why requests of one kind fail, and since when.
+type outcome struct {
+	cause cause.Cause
+	since time.Duration
+}
+
+// set changes the cause. The time of an outage continues when only its cause changes.
+func (o *outcome) set(c cause.Cause, since time.Duration) {
+	if o.cause == cause.None {
+		o.since = since
+	}
+	o.cause = c
+}
+
+// init completes a serving whose parts are set.
+func (v *serving) init(writes *writes) {
+	v.hold, v.sampledAt = durationOf(v.cfg.Int("failover-hold"), time.Millisecond), v.now.Mono
+	v.check = servingCheck{serving: v, writes: writes}
+	// A normal election takes up to two election timeouts, and twice that after a split vote. Between the failure of
+	// PING and the closing, load balancers get time to take the node out of their rotation.
+	election := durationOf(v.cfg.Int("cluster-node-timeout"), time.Millisecond)
+	v.closeAfter = max(5*election, v.hold+2*election)
+	if node, ok := v.replica.(Observer); ok {
+		v.node, v.bell = node, v.flushing.Add(v.turn)
+	}
+}
+
+// turn takes a sample, starts a probe if one is due, and acts on the state.
+func (v *serving) turn(now time.Duration) turn.Wake {
+	v.sample(now)
+	started := v.probe.ticket == 0 && now >= v.probe.nextAt && v.startProbe()
+	v.update()
+	v.act()
+	switch next := now + samplePeriod; {
+	case started:
+		return turn.At(now) // the replica sends the round in its next turn
+	case !v.hasServed:
+		return turn.Each(next)
+	case v.probe.isSole && !v.progress.Pending && v.writes.cause == cause.None:
+		return turn.After(next) // an idle node without peers keeps sleeping
+	default:
+		return turn.After(next).Or(turn.At(next + samplePeriod)) // heartbeats usually wake the loop earlier
+	}
+}
+
+// sample notes how replication has progressed since the last sample.
+func (v *serving) sample(now time.Duration) {
+	step, before := min(now-v.sampledAt, sampleStepMax), v.progress
+	v.sampledAt, v.progress = now, v.node.Progress()
+	switch p := &v.progress; {
+	case p.Applied != before.Applied:
+		v.logStoodStill, v.timedOutUntil = 0, 0
+	case p.TimedOut != before.TimedOut:
+		v.timedOutUntil = now + 2*v.hold
+	case p.Pending && before.Pending:
+		v.logStoodStill += step
+	default:
+		v.logStoodStill = 0
+	}
+	if v.probe.ticket != 0 {
+		v.probe.waited += step
+		v.readsFail = v.readsFail || v.probe.waited > v.hold
+	}
+	waits := v.probe.ticket != 0 || v.readsFail
+	switch {
+	case v.progress.Removed, v.loading.on && v.hasServed, waits && !v.loading.on && v.obstacle().IsLocal():
+		v.unserved += step
+	default:
+		v.unserved = 0
+	}
+}
+
+// startProbe reports whether a read round has to start.
+func (v *serving) startProbe() bool {
+	ticket, now := v.node.ProbeRead()
+	v.probe = readProbe{ticket: ticket, isSole: now}
+	if now {
+		v.readSucceeded()
+	}
+	return ticket != 0
+}
+
+func (v *serving) readSucceeded() {
+	v.hasServed, v.readsFail = true, false
+	v.probe.nextAt = v.now.Mono + probePeriod
+	if !v.loading.on {
+		v.unserved = 0
+	}
+	v.check.readEnded()
+}
+
+// onRead is called when the reads up to a ticket may run, or have failed.
+func (v *serving) onRead(ticket uint64, failed bool) {
+	if v.node == nil {
+		return
+	}
+	isProbe := v.probe.ticket != 0 && v.probe.ticket <= ticket
+	if isProbe {
+		v.probe.ticket = 0
+	}
+	switch {
+	case failed:
+		v.readsFail, v.probe.nextAt = true, 0
+		v.check.readEnded()
+	case !isProbe && !v.readsFail:
+		return
+	case isProbe && v.probe.waited <= v.hold:
+		wasFailing := v.readsFail || !v.hasServed
+		if v.readSucceeded(); !wasFailing {
+			return
+		}
+	}
+	v.bell.Ring() // the state has changed, or the next probe is to show whether the node has recovered
+}
+
+// obstacle returns the most likely reason why a request waits.
+func (v *serving) obstacle() cause.Cause {
+	switch p, busy := &v.progress, v.busy; {
+	case p.DiskFull:
+		return cause.DiskFull
+	case !p.HearsLeader:
+		return cause.NoLeader
+	case busy.on && (p.Leads || busy.since != 0 && v.now.Mono-busy.since >= longEntry):
+		return cause.Busy
+	case p.DiskStalled >= v.hold/2:
+		return cause.DiskStalled
+	case p.Behind || busy.on:
+		return cause.Behind
+	}
+	return cause.NoQuorum
+}
+
+// sharedCause returns why both reads and writes fail.
+func (v *serving) sharedCause() cause.Cause {
+	switch {
+	case v.progress.Removed:
+		return cause.Removed
+	case v.loading.on:
+		return cause.Loading
+	case v.node == nil && v.replica.IsCutOff(v.now.Mono):
+		return cause.NoLeader
+	case v.readsFail:
+		return v.obstacle()
+	case v.busy.late:
+		return cause.Busy
+	case v.node != nil && !v.hasServed && !v.progress.HearsLeader:
+		return cause.NoLeader
+	case v.node != nil && !v.hasServed && v.obstacle() != cause.Busy:
+		return cause.Loading
+	case v.pause.on && v.pause.all:
+		return cause.Paused
+	case v.engine().Following().Copying:
+		return cause.Copying
+	case v.progress.LacksDatabase:
+		return cause.DatabaseMissing
+	}
+	return cause.None
+}
+
+// writeCause returns why writes fail while reads succeed.
+func (v *serving) writeCause() cause.Cause {
+	switch p := &v.progress; {
+	case p.DiskFull || p.LeaderDiskFull:
+		return cause.DiskFull
+	case v.logStoodStill > v.hold || v.now.Mono < v.timedOutUntil || v.check.writeIsOverdue():
+		return v.obstacle()
+	case v.pause.on:
+		return cause.Paused
+	case v.engine().Following().Began != 0:
+		return cause.ReadOnly
+	case v.memory.isFull:
+		return cause.MemoryFull
+	}
+	return cause.None
+}
+
+// update brings reads and writes up to date with the last sample and the present flags.
+func (v *serving) update() {
+	now, c := v.now.Mono, v.sharedCause()
+	if v.readsFail {
+		now -= v.hold // requests have waited for so long before the first one failed
+	}
+	v.reads.set(c, now)
+	if c == cause.None {
+		c = v.writeCause()
+	}
+	v.writes.set(c, now-v.logStoodStill)
+}
+
+// unavailable returns why clients should use another node; cause.None if they should not. A condition that all nodes
+// share, such as a long script, is no reason: load balancers would take all nodes out, and with them the way to end it.
+func (v *serving) unavailable() cause.Cause {
+	c := v.sharedCause()
+	switch {
+	case c.IsLocal() || c == cause.Loading || c == cause.DiskFull:
+		return c
+	case v.progress.OthersHaveRoom:
+		return cause.DiskFull
+	}
+	return cause.None
+}
+
+// act tells the other nodes and the log, and ends the waiting of clients that cannot be served.
+func (v *serving) act() {
+	why := v.unavailable()
+	v.node.Announce(ServingState{string(v.reads.cause), string(v.writes.cause), why != cause.None})
+	switch available := why == cause.None; {
+	case available == v.wasAvailable:
+	case !available:
+		v.hadOutage = true
+		v.log.Warn("this node is unavailable, and fails PING and /readyz", "because", why.Text())
+	case v.hadOutage:
+		v.log.Info("this node serves clients again")
+	}
+	if v.wasAvailable = why == cause.None; v.wasAvailable {
+		v.dismissal.isDone = false
+	} else if v.unserved >= v.closeAfter {
+		v.dismissal.begin(v.node, why)
+	}
+	if v.writes.cause.StopsLog() && !v.busy.suspended {
+		v.blocked.abandonOverdue(v.hold)
+	}
+	v.check.turn()
+}

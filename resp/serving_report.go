@@ -1,0 +1,80 @@
+package resp
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/cause"
+)
+
+// Ready returns why clients should use another node, or nil. PING fails exactly when Ready does.
+func (s *Server) Ready() error {
+	if why := s.serving.unavailable(); why != cause.None {
+		return errors.New(why.Text())
+	}
+	return nil
+}
+
+// pingError returns the error with which PING fails; "": it succeeds.
+func (v *serving) pingError() engine.Error {
+	switch why := v.unavailable(); why {
+	case cause.None:
+		return ""
+	case cause.Loading:
+		return errLoading
+	case cause.NoLeader:
+		return errMasterDown
+	case cause.DiskFull:
+		return "NOSPACE the disk of this node is full: use another node"
+	default:
+		return engine.Error("MASTERDOWN Link with MASTER is down: " + why.Text())
+	}
+}
+
+// infoRaft is the section Raft of INFO, and the reply to RAFT INFO.
+func infoRaft(s *infoSource) []infoField {
+	v := &s.serving
+	v.update()
+	fields := append(s.status.raftInfo(), []infoField{
+		{"serving_ready", v.unavailable() == cause.None},
+		{"serving_reads", v.reads.cause.Word()},
+		{"serving_writes", v.writes.cause.Word()},
+	}...)
+	if v.reads.cause != cause.None {
+		fields = append(fields, infoField{"serving_reads_seconds", int64((v.now.Mono - v.reads.since) / time.Second)})
+	}
+	if v.writes.cause != cause.None {
+		fields = append(fields, infoField{"serving_writes_seconds", int64((v.now.Mono - v.writes.since) / time.Second)})
+	}
+	for _, shard := range s.layout.otherShards() {
+		reads, writes := shard.servingCauses()
+		fields = append(fields, infoField{fmt.Sprintf("serving_shard_%d", shard.Number),
+			"reads=" + reads.Word() + ",writes=" + writes.Word()})
+	}
+	return fields
+}
+
+// servingCauses returns why another shard does not serve the clients of this node. Their requests go to a node of that
+// shard that serves, preferably the leader, so the result is what that node has observed.
+func (shard *Shard) servingCauses() (reads, writes cause.Cause) {
+	var best *MemberStatus
+	rank := func(m *MemberStatus) int {
+		return 4*b2i(m.Serves) + 2*b2i(m.Serving.Reads != string(cause.Unreachable)) + b2i(m.Leads)
+	}
+	for i := range shard.Members {
+		if m := &shard.Members[i]; m.Active && (best == nil || rank(m) > rank(best)) {
+			best = m
+		}
+	}
+	switch {
+	case best == nil:
+		return cause.Unreachable, cause.Unreachable
+	case !best.Serves && best.Serving.Writes == "": // it is starting or stopping, or has an older version
+		return cause.Unreachable, cause.Unreachable
+	case !best.Serves && best.Serving.Reads == "":
+		return cause.Cause(best.Serving.Writes), cause.Cause(best.Serving.Writes)
+	}
+	return cause.Cause(best.Serving.Reads), cause.Cause(best.Serving.Writes)
+}

@@ -1,0 +1,298 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// observedReplica is a follower whose read rounds and entries the test completes.
+type observedReplica struct {
+	*stubReplica
+	progress  Progress
+	announced ServingState
+	works     bool // rounds and entries complete
+}
+
+func (r *observedReplica) ProbeRead() (uint64, bool)   { return r.Read() }
+func (r *observedReplica) Announce(state ServingState) { r.announced = state }
+
+func (r *observedReplica) Progress() Progress {
+	p := r.progress
+	p.Applied, p.Pending = r.index, len(r.queue) > 0
+	return p
+}
+
+func (r *observedReplica) GiveUp() {
+	for len(r.queue) > 0 {
+		r.failOne(ErrUncertain)
+	}
+}
+
+type observedNode struct {
+	*harness
+	rep   *observedReplica
+	conns []*testConn
+}
+
+func newObservedNode(t *testing.T, flags ...string) *observedNode {
+	t.Helper()
+	h := newHarness(t, flags...)
+	h.rep.atOnce, h.rep.follows = false, true
+	h.rep.status.Groups[0].Role, h.rep.status.Groups[0].Leader = "follower", 0
+	n := &observedNode{harness: h, rep: &observedReplica{stubReplica: h.rep, progress: Progress{HearsLeader: true}}}
+	var err error
+	h.srv, err = NewServer(Options{Config: h.cfg, Engine: func() *engine.Engine { return h.rep.eng }, Replica: n.rep,
+		Now: h.now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.rep.srv = h.srv
+	return n
+}
+
+func newServingNode(t *testing.T, flags ...string) *observedNode {
+	t.Helper()
+	n := newObservedNode(t, flags...)
+	n.rep.works = true
+	n.pass(time.Second)
+	return n
+}
+
+func (n *observedNode) client(face Face) *testConn {
+	n.face = face
+	n.conns = append(n.conns, n.dial())
+	return n.conns[len(n.conns)-1]
+}
+
+// pass runs a turn every 10 ms.
+func (n *observedNode) pass(d time.Duration) {
+	n.t.Helper()
+	for ; d > 0; d -= 10 * time.Millisecond {
+		n.now.Mono, n.now.UnixMs = n.now.Mono+10*time.Millisecond, n.now.UnixMs+10
+		n.turn(n.conns...)
+		if !n.rep.works {
+			continue
+		}
+		for n.rep.unixMs = n.now.UnixMs; len(n.rep.queue) > 0; {
+			if err := n.rep.applyOne(); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+		n.rep.readsReady()
+	}
+}
+
+func (n *observedNode) cutOff() { n.rep.works, n.rep.progress.HearsLeader = false, false }
+
+func (n *observedNode) expectState(ping, reads, writes string) {
+	n.t.Helper()
+	c := n.client(Standalone)
+	if got := c.do("PING"); !strings.HasPrefix(got, ping) || (n.srv.Ready() == nil) != (ping == "+PONG") {
+		n.t.Errorf("PING replies %q and Ready returns %v, want %s", got, n.srv.Ready(), ping)
+	}
+	info := c.do("INFO", "raft")
+	for _, want := range []string{"serving_reads:" + reads + "\r", "serving_writes:" + writes + "\r"} {
+		if !strings.Contains(info, want) {
+			n.t.Errorf("INFO lacks %q:\n%s", want, info)
+		}
+	}
+}
+
+func TestNodeIsReadyAfterItsFirstRead(t *testing.T) {
+	n := newObservedNode(t)
+	n.cutOff()
+	n.pass(200 * time.Millisecond)
+	n.expectState("-MASTERDOWN", "no-leader", "no-leader")
+	n.rep.progress.HearsLeader = true
+	n.pass(time.Second)
+	n.expectState("-LOADING", "loading", "loading")
+	n.rep.works = true
+	n.pass(20 * time.Millisecond)
+	n.expectState("+PONG", "ok", "ok")
+	if n.pass(time.Minute); n.rep.index != 0 {
+		t.Errorf("an idle node has written %d entries", n.rep.index)
+	}
+}
+
+func TestServingStateNamesTheCause(t *testing.T) {
+	for want, c := range map[string]struct {
+		progress Progress
+		ping     string
+		closes   bool
+	}{
+		"no-leader":    {Progress{}, "-MASTERDOWN", true},
+		"no-quorum":    {Progress{HearsLeader: true}, "-MASTERDOWN", true},
+		"behind":       {Progress{HearsLeader: true, Behind: true}, "-MASTERDOWN", true},
+		"disk-stalled": {Progress{HearsLeader: true, Behind: true, DiskStalled: time.Second}, "-MASTERDOWN", true},
+		"removed":      {Progress{Removed: true}, "-MASTERDOWN", true},
+		"disk-full":    {Progress{HearsLeader: true, Behind: true, DiskFull: true}, "-NOSPACE", false},
+	} {
+		t.Run(want, func(t *testing.T) {
+			n := newServingNode(t)
+			idle := n.client(Standalone)
+			n.rep.works, n.rep.progress = false, c.progress
+			n.pass(2200 * time.Millisecond)
+			n.expectState(c.ping, want, want)
+			if idle.sock.ended || n.rep.announced != (ServingState{want, want, true}) {
+				t.Errorf("before load balancers can react: closed %v, announced %v", idle.sock.ended, n.rep.announced)
+			}
+			if n.pass(1500 * time.Millisecond); idle.sock.closed != c.closes {
+				t.Errorf("the connection is closed: %v, want %v", idle.sock.closed, c.closes)
+			}
+			n.rep.works, n.rep.progress = true, Progress{HearsLeader: true}
+			n.pass(200 * time.Millisecond)
+			n.expectState("+PONG", "ok", "ok")
+		})
+	}
+}
+
+func TestConnectionsStayOpen(t *testing.T) {
+	for name, disturb := range map[string]func(n *observedNode){
+		"election": func(n *observedNode) {
+			n.cutOff()
+			n.pass(1400 * time.Millisecond)
+			n.expectState("+PONG", "ok", "ok")
+		},
+		"paused process": func(n *observedNode) {
+			n.cutOff()
+			n.pass(600 * time.Millisecond)
+			n.now.Mono += time.Minute
+			n.pass(100 * time.Millisecond)
+		},
+		"long script": func(n *observedNode) {
+			n.rep.works = false
+			n.srv.Suspend(nil, true)
+			n.pass(time.Minute)
+			n.expectState("+PONG", "busy", "busy")
+			n.srv.Resume()
+			n.srv.EntryDone()
+			n.pass(200 * time.Millisecond) // the entries behind the script
+			n.srv.CaughtUp()
+		},
+		"client pause": func(n *observedNode) {
+			n.conns[0].do("CLIENT", "PAUSE", "10000", "WRITE")
+			n.pass(9 * time.Second)
+			n.expectState("+PONG", "ok", "paused")
+			n.pass(time.Second)
+		},
+		"directive": func(n *observedNode) {
+			n.conns[0].expect("+OK\r\n", "CONFIG", "SET", "close-clients-when-unavailable", "no")
+			n.cutOff()
+			n.pass(time.Minute)
+			n.expectState("-MASTERDOWN", "no-leader", "no-leader")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newServingNode(t)
+			c := n.client(Standalone)
+			disturb(n)
+			n.rep.works, n.rep.progress.HearsLeader = true, true
+			n.pass(5 * time.Second)
+			if n.expectState("+PONG", "ok", "ok"); c.sock.ended || c.sock.closed {
+				t.Error("the connection was closed")
+			}
+		})
+	}
+}
+
+func TestDismissalAnswersEachRequestOnce(t *testing.T) {
+	n := newServingNode(t)
+	worker, writer, reader := n.client(Standalone), n.client(Standalone), n.client(Standalone)
+	subscriber, operator := n.client(Standalone), n.client(Standalone)
+	worker.send("BLPOP", "jobs", "0")
+	subscriber.do("SUBSCRIBE", "news")
+	operator.do("RAFT", "INFO")
+	n.pass(100 * time.Millisecond)
+	n.cutOff()
+	writer.send("SET", "proposed", "1")
+	reader.send("GET", "k")
+	reader.send("SET", "behind the read", "1")
+	reader.send("GET", "k")
+	n.pass(4 * time.Second)
+	uncertain, down := "-"+string(errUncertain)+"\r\n", "-"+string(errMasterDown)+"\r\n"
+	for c, want := range map[*testConn]string{
+		worker: uncertain, writer: uncertain, reader: down + down + down, subscriber: "",
+	} {
+		if got := c.got(); got != want || !c.sock.ended || !c.sock.closed {
+			t.Errorf("got %q, want %q; half close: %v, closed: %v", got, want, c.sock.ended, c.sock.closed)
+		}
+	}
+	late := n.client(Standalone)
+	if n.pass(time.Minute); late.sock.closed || operator.sock.closed {
+		t.Errorf("closed: a new connection %v, that of an operator %v", late.sock.closed, operator.sock.closed)
+	}
+	n.rep.works = true
+	if n.pass(3 * time.Second); n.rep.eng.IsBlocked(1) {
+		t.Error("the abandoned call still waits in the engine, and would take the next element")
+	}
+	n.cutOff()
+	if n.pass(4 * time.Second); !late.sock.closed {
+		t.Error("the second outage closes no connection")
+	}
+}
+
+func TestBlockedCallEndsWhileTheLogStandsStill(t *testing.T) {
+	n := newServingNode(t, "--close-clients-when-unavailable", "no")
+	timed, endless := n.client(Standalone), n.client(Standalone)
+	timed.send("BLPOP", "jobs", "5")
+	endless.send("BLPOP", "jobs", "0")
+	n.pass(100 * time.Millisecond)
+	n.cutOff()
+	if n.pass(6300 * time.Millisecond); timed.got() != "" {
+		t.Error("the call has ended before its timeout and failover-hold")
+	}
+	n.pass(400 * time.Millisecond)
+	if got, other := timed.got(), endless.got(); got != "-"+string(errUncertain)+"\r\n" || other != "" {
+		t.Errorf("with a timeout: %q, without: %q", got, other)
+	}
+}
+
+func TestUnavailableNodeNamesNoMaster(t *testing.T) {
+	n := newServingNode(t, "--cluster-client-port", "7000", "--close-clients-when-unavailable", "no")
+	sentinel, cluster := n.client(Sentinel), n.client(Cluster)
+	master := func(host string) string { return "*2\r\n$9\r\n" + host + "\r\n$4\r\n6379\r\n" }
+	sentinel.expect(master("127.0.0.1"), "SENTINEL", "get-master-addr-by-name", "mymaster")
+	n.cutOff()
+	n.pass(3 * time.Second)
+	sentinel.expect("*-1\r\n", "SENTINEL", "get-master-addr-by-name", "mymaster")
+	sentinel.expect("*0\r\n", "SENTINEL", "masters")
+	for _, sub := range []string{"SLOTS", "SHARDS", "NODES"} {
+		cluster.expect("-"+string(errClusterDown)+"\r\n", "CLUSTER", sub)
+	}
+	if role := cluster.do("ROLE"); !strings.Contains(role, "slave") {
+		t.Errorf("ROLE at the cluster port: %q", role)
+	}
+
+	g := &n.rep.status.Groups[0] // a node that still reaches the leader
+	g.Members = append(g.Members,
+		MemberStatus{Number: 2, Host: "127.0.0.2", Port: 6379, ClusterPort: 7000, Active: true, Serves: true})
+	sentinel.expect(master("127.0.0.2"), "SENTINEL", "get-master-addr-by-name", "mymaster")
+	if slots := cluster.do("CLUSTER", "SLOTS"); strings.Contains(slots, "127.0.0.1") ||
+		!strings.Contains(slots, "127.0.0.2") {
+		t.Errorf("CLUSTER SLOTS: %q", slots)
+	}
+}
+
+func TestStatusProbeWrites(t *testing.T) {
+	n := newServingNode(t)
+	c := n.client(Standalone)
+	c.send("RAFT", "STATUS", "PROBE")
+	n.pass(100 * time.Millisecond)
+	if got := c.got(); n.rep.index != 1 || !strings.Contains(got, "serving_writes\r\n$2\r\nok\r") {
+		t.Errorf("%d entries, and the reply %q", n.rep.index, got)
+	}
+
+	c.send("RAFT", "STATUS", "PROBE")
+	for range 200 { // reads are confirmed, and nothing is committed
+		n.rep.works = false
+		n.pass(10 * time.Millisecond)
+		n.rep.readsReady()
+	}
+	if got := c.got(); !strings.Contains(got, "serving_writes\r\n$9\r\nno-quorum\r") {
+		t.Errorf("the reply is %q", got)
+	}
+	n.expectState("+PONG", "ok", "no-quorum")
+}
