@@ -135,6 +135,9 @@ func (ro *roster) checkJoin(req JoinRequest) error {
 			return fmt.Errorf("%w: node %s at %s", ErrAddressInUse, r.ID, req.Addr.Bus())
 		} else if p != nil {
 			ro.losses.lostAll(p) // a node without its log is there now
+			if req.Key != nil {  // the node itself asks, and not an operator
+				p.emptyUntil = ro.proc.now.Mono + emptyTime
+			}
 		}
 	}
 	return nil

@@ -62,6 +62,7 @@ type peer struct {
 	epochs            map[uint32]epoch   // of its groups, when its last link began (epoch.go)
 	castFrom, castSeq uint64             // of its last broadcast: incarnation and number
 	castMissed        bool               // it has not got all of this node's broadcasts
+	emptyUntil        time.Duration      // a node without data has lately asked to join from its address; 0: never
 	olderUntil        time.Duration      // it has shown version 0.1 lately (older.go); 0: never
 	mustProbe         bool               // the next link is to find that out
 	hasRefused        bool               // it has hung up in a handshake since its last link

@@ -24,6 +24,10 @@ const (
 	troubleRemind = 10 * time.Minute
 
 	silentTicks = pingTicks + 5 // without a reply to a ping
+
+	// emptyTime is how long a peer counts as empty after a request to join came from its address. An empty node asks
+	// each member in turn, and waits up to 3 s for each.
+	emptyTime = 10 * time.Second
 )
 
 // trouble is something that should not last.
@@ -130,6 +134,8 @@ func (ts *troubles) ofPeer(p *peer) string {
 	switch {
 	case !p.up() && p.olderUntil != 0 && ts.proc.now.Mono < p.olderUntil:
 		return errUnsigned.Error()
+	case !p.up() && ts.proc.now.Mono < p.emptyUntil && !errors.Is(p.failure, syscall.ECONNREFUSED):
+		return errEmpty.Error()
 	case !p.up() && p.failure != nil:
 		return why(p.failure)
 	case !p.up() || ts.proc.ticks-p.link.heard > silentTicks:
@@ -177,6 +183,7 @@ func (l *Link) noteFailure(err error) {
 
 var (
 	errStarting = errors.New("it hangs up at once: it is starting, can't join, or has other settings for encryption")
+	errEmpty    = errors.New("it has restarted without its data, and asks to join as a new member")
 	errSilent   = errors.New("it does not reply")
 	errUnproven = errors.New("it has not heard yet that this node is a member")
 )

@@ -33,7 +33,7 @@ func TestLeaderSeesWhoFollows(t *testing.T) {
 		t.Errorf("one stands still: %+v", r)
 	}
 	leader.Members[2].Match = leader.Commit - 5
-	if r := health.Judge(l.status(c)); r.MayFail != 1 || r.Headline != "All is well" {
+	if r := health.Judge(l.status(c)); r.MayFail != 1 || len(r.Troubles) > 0 {
 		t.Errorf("it has caught up: %+v", r)
 	}
 	leader.Term = 4 // another leader has just begun to look

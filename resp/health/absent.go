@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// A node that no other one has a link to may have ended, or run where they can't reach it. The one wants a start. The
-// other may serve clients, so that it must be neither started nor given up.
+// A node without any peer connection has either stopped, or runs behind a network fault. A stopped node needs a start.
+// An unreachable node may still have clients, so it must be neither started again nor given up.
 
 // Absence is what is known of a node whose state is Down.
 type Absence string
@@ -31,29 +31,41 @@ type cause struct {
 // otherCluster is the sign of a node that is not a member any more, for example because it was recovered.
 const otherCluster = "another cluster"
 
+// emptyNode is the sign of a member at whose address a node without data asks to join.
+const emptyNode = "without its data"
+
+// closesAtOnce is the sign of a node that closes peer connections. Released versions match these words, so nodes keep
+// reporting them.
+const closesAtOnce = "it hangs up at once"
+
 // causes are tried in this order. The last one fits all.
 var causes = []cause{
 	{"connection refused", Ended, nil},
 	{otherCluster, Refused, readLog}, // early, as the reason contains a path, which may have any word in it
+	{emptyNode, Refused, func(v *view, n *Node) []Step {
+		return []Step{v.watch("Wait until "+n.Name+" has joined as a new member", n)}
+	}},
 	{"older version", Refused, func(v *view, n *Node) []Step {
-		return v.restart("Install the new version for "+n.Name+", and restart it", n)
+		return v.restart(UpgradeNode, "Install the new version for "+n.Name+", and restart it", n)
 	}},
 	{"certificate", Refused, func(v *view, n *Node) []Step {
-		text := "On each node, see the dates and the issuer of tls-cert-file. All need the same authority:"
-		return []Step{{text, "openssl x509 -noout -dates -issuer -in FILE"}, v.log(n)}
+		text := "Give all nodes valid certificates of one CA. On each node, check the dates and issuer of tls-cert-file"
+		return []Step{step(FixCertificate, text, "openssl x509 -noout -dates -issuer -in FILE", n), v.log(n)}
 	}},
 	{"TLS", Refused, func(v *view, n *Node) []Step {
-		return v.restart("Give "+n.Name+" the same tls-cluster as the others, and restart it", n)
+		return v.restart(FixConfig, "Give "+n.Name+" the same tls-cluster as the other nodes, and restart it", n)
 	}},
 	{"another process", Refused, readLog},
-	{"hangs up", Refused, readLog},
+	{closesAtOnce, Refused, readLog},
 	{"is a member", Refused, readLog},
 	{"can't be resolved", Unreached, func(v *view, n *Node) []Step {
 		host, _, _ := net.SplitHostPort(n.Address)
-		return v.probe(n, Step{"On another node, see what the name leads to:", "getent hosts " + host})
+		text := "Repair the DNS name of " + n.Name + ". Test it on another node"
+		return v.probe(n, step(CheckNetwork, text, "getent hosts "+host, n))
 	}},
 	{"no route", Unreached, ping},
 	{"timed out", Unreached, ping},
+	{"no peer connection", Unreached, ping},
 	{"", Unreached, func(v *view, n *Node) []Step { return []Step{v.look(n), v.log(n)} }},
 }
 
@@ -61,14 +73,15 @@ func readLog(v *view, n *Node) []Step { return []Step{v.log(n)} }
 
 func ping(v *view, n *Node) []Step {
 	host, _, _ := net.SplitHostPort(n.Address)
-	text := "On another node, see whether the machine replies. If so, a firewall may close cluster-port:"
-	return v.probe(n, Step{text, "ping -c 3 " + host})
+	text := "Repair the network to " + n.Name + ". If its machine replies to another node, check the firewall for " +
+		"cluster-port"
+	return v.probe(n, step(CheckNetwork, text, "ping -c 3 "+host, n))
 }
 
-// probe returns the steps for a node whose machine is not found. For a container, that is the usual sign of its end.
+// probe returns the steps for a node whose machine is not found. For a container, that usually means it has stopped.
 func (v *view) probe(n *Node, network Step) []Step {
 	if v.launchOf(n).IsContainer() {
-		return v.start("A container that has stopped has no name and no address. If so, ", n)
+		return v.start("A stopped container has no name and no address. If that is the cause, ", n)
 	}
 	return []Step{network, v.look(n)}
 }
@@ -86,14 +99,14 @@ func absent(nodes []*Node, how ...Absence) []*Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !slices.Contains(how, n.Absence) })
 }
 
-// whoIsAbsent returns "a is down", "b can't be reached", or both.
+// whoIsAbsent returns "a is down", "b is unreachable", or both.
 func whoIsAbsent(nodes []*Node) string {
 	var parts []string
 	if ended := absent(nodes, Ended); len(ended) > 0 {
 		parts = append(parts, names(ended)+verb(ended, " is down", " are down"))
 	}
 	if others := absent(nodes, Unreached, Refused); len(others) > 0 {
-		parts = append(parts, names(others)+" can't be reached")
+		parts = append(parts, names(others)+verb(others, " is unreachable", " are unreachable"))
 	}
 	return strings.Join(parts, ", and ")
 }
@@ -101,143 +114,87 @@ func whoIsAbsent(nodes []*Node) string {
 // whyAbsent has a sentence for each reason.
 func whyAbsent(nodes []*Node) (text string) {
 	if ended := absent(nodes, Ended); len(ended) > 0 {
-		text = names(ended) + verb(ended, " does not run: its port is", " do not run: their ports are") + " closed. "
+		text = names(ended) + verb(ended, " is not running: its port is", " are not running: their ports are") +
+			" closed. "
 	}
 	for _, n := range absent(nodes, Unreached, Refused) {
-		text += n.Name + " can't be reached, because " + inClause(n.Fields["trouble"]) + ". "
+		text += n.Name + " is unreachable, because " + inClause(n.Fields["trouble"]) + ". "
 	}
 	return text
 }
 
-// inClause returns a reason as it goes on after "because".
+// inClause returns a reason for use after "because".
 func inClause(why string) string {
+	if rest, ok := strings.CutPrefix(why, closesAtOnce); ok {
+		return "it closes the connection at once" + rest
+	}
 	switch why {
 	case "timed out":
 		return "connections to it time out"
 	case "it does not reply":
-		return why + ": its process may hang"
+		return why + ": its process may hang, or the network drops packets"
 	}
 	return why
 }
 
-// recoveredNodes returns the absent nodes that belong to another cluster now.
-func recoveredNodes(nodes []*Node) []*Node {
-	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != otherCluster })
+// withSign returns the absent nodes that have one cause.
+func withSign(nodes []*Node, sign string) []*Node {
+	return slices.DeleteFunc(absent(nodes, Refused), func(n *Node) bool { return n.cause().sign != sign })
 }
 
-// startStopped returns the steps that start the nodes that have ended. If another node may have been recovered, their
-// old directories could form a majority, and thus a second cluster beside the recovered one.
+// startStopped returns the steps that start the stopped nodes. If another node may have been recovered, their old
+// directories could form a quorum, and thus a second cluster beside the recovered one.
 func (v *view) startStopped(nodes []*Node) []Step {
-	ended, recovered := absent(nodes, Ended), recoveredNodes(nodes)
+	ended, recovered := absent(nodes, Ended), withSign(nodes, otherCluster)
 	if len(ended) == 0 || len(recovered) == 0 {
 		return v.start("", ended...)
 	}
-	return []Step{{Text: fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would "+
-		"form a second cluster. Then give %[2]s a new, empty directory and --join %s.",
-		recovered[0].Name, names(ended), recovered[0].Address)}}
+	return []Step{step(RejoinNode, fmt.Sprintf("If %s was recovered, keep %s stopped, because the old members would "+
+		"form a second cluster. Then give %[2]s a new, empty directory and --join %s",
+		recovered[0].Name, names(ended), recovered[0].Address), "", ended...)}
 }
 
-// bringBack returns the steps that help against the absence of nodes.
+// bringBack returns the steps that make absent nodes take part again.
 func (v *view) bringBack(nodes []*Node) []Step {
 	steps := v.startStopped(nodes)
 	for _, n := range absent(nodes, Unreached, Refused) {
-		for _, s := range n.cause().steps(v, n) {
-			if !slices.Contains(steps, s) {
-				steps = append(steps, s)
-			}
-		}
+		steps = append(steps, n.cause().steps(v, n)...)
 	}
 	return steps
 }
 
-// giveUp returns the step that goes on without a majority. There is none while one of the missing nodes is known to
-// run: they may have the majority, and then there would be two clusters.
-func (v *view) giveUp(missing []*Node, here *Node, running, stopped string) []Step {
-	if len(absent(missing, Refused)) > 0 {
-		return nil
-	}
-	step := v.goOnFrom(here, running, stopped)
-	if len(absent(missing, Unreached)) > 0 {
-		step.Text = "Look there first: nodes that can't be reached may still serve clients. " + step.Text
-	}
-	return []Step{step}
-}
-
-func noMajority(v *view) []Trouble {
-	if v.voters == 0 || v.up >= v.needed {
-		return nil
-	}
-	down := v.where(func(n *Node) bool { return n.Voter && n.State == Down })
-	here := v.where(func(n *Node) bool { return n.State == Up })
-	t := Trouble{
-		Kind: "no-majority", Level: Failure, Headline: "Reads and writes have stopped", Nodes: ids(down),
-		Seconds: least(here, "leader_seconds"), Steps: v.bringBack(down),
-		Detail: fmt.Sprintf("%d nodes of %d are needed. %sClients get -MASTERDOWN. %s",
-			v.needed, v.voters, whyAbsent(down), whatIsSafe(here)),
-	}
-	// A recovered node that is stopped looks like any other stopped node.
-	if len(absent(down, Ended)) > 0 && len(down) > 1 && len(recoveredNodes(down)) == 0 {
-		t.Detail += " If foxtail recover was run on one of the missing nodes, start only that node."
-	}
-	if len(absent(down, Unreached, Refused)) >= v.needed {
-		t.Headline += " here" // the others may be well
-	}
-	if len(here) > 0 {
-		t.Steps = append(t.Steps, v.giveUp(down, here[0],
-			"Make "+here[0].Name+" the only member, with the data that it has:",
-			"Stop "+here[0].Name+", and make it the only member, with the data in its directory:")...)
-	}
-	return []Trouble{t}
-}
-
-func nodeDown(v *view) []Trouble {
+func nodeDown(v *view) []finding {
 	down := v.where(func(n *Node) bool { return n.State == Down && !v.differs(n) })
 	if v.up < v.needed || len(down) == 0 {
 		return nil
 	}
-	detail := whyAbsent(down) + "Reads and writes go on, and no acknowledged write is lost. "
-	spare := v.up - v.needed
-	if text, _ := v.unknown(); text == "" {
-		spare = v.spare()
-	}
-	switch {
-	case spare <= 0 && v.up < v.voters:
-		detail += "If another node fails before " + verb(down, "this one is", "one of these is") + " back, they stop."
-	case spare == 1:
-		detail += "Any one more may fail."
-	case spare > 1:
-		detail += fmt.Sprintf("Any %d more may fail.", spare)
-	}
 	steps := v.bringBack(down)
+	learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down })
 	for _, n := range absent(down, Ended, Unreached) {
-		text := "Is " + n.Name + " permanently lost? Start a new node with --join, then remove " + n.Name + ":"
-		steps = append(steps, Step{text, cli(v.host, "RAFT SERVER REMOVE "+n.ID)})
+		lost, remove := "If "+n.Name+" is permanently lost, ", cli(v.host, "RAFT SERVER REMOVE "+n.ID)
+		switch {
+		case !n.Voter:
+			steps = append(steps, step(RemoveNode, lost+"remove it", remove, n))
+		case len(learners) == 0:
+			steps = append(steps, step(RemoveNode, lost+"add a new node with --join, and then remove "+n.Name, remove,
+				n))
+		default:
+			steps = append(steps, v.replaceBy(learners[0], n, lost)...)
+			learners = learners[1:]
+		}
 	}
-	return []Trouble{{
-		Kind: "node-down", Level: Warning, Headline: whoIsAbsent(down), Detail: strings.TrimSpace(detail),
+	return []finding{{
+		Kind: "node-down", Headline: whoIsAbsent(down), Detail: strings.TrimSpace(whyAbsent(down)),
 		Seconds: least(down, "down_seconds"), Nodes: ids(down), Steps: steps,
 	}}
 }
 
-// cantJoin finds a new node that the others don't let in, or that does not find them.
-func cantJoin(v *view) []Trouble {
-	why, n := v.said("join_trouble")
-	if n == nil {
-		return nil
+// replaceBy returns the steps that replace a lost voter by a learner that has already joined.
+func (v *view) replaceBy(learner, lost *Node, when string) []Step {
+	text := when + "remove it. The learner " + learner.Name + " has already joined, and can take its place"
+	return []Step{
+		step(RemoveNode, text, cli(v.host, "RAFT SERVER REMOVE "+lost.ID), lost),
+		step(PromoteNode, "If "+learner.Name+" then remains a learner, promote it",
+			cli(v.host, "RAFT SERVER PROMOTE "+learner.ID), learner),
 	}
-	t := Trouble{
-		Kind: "cant-join", Level: Failure, Headline: "This node can't join its cluster", Nodes: []string{n.ID},
-		Detail: "Clients get -LOADING, and it goes on trying. The reason: " + strings.TrimSuffix(why, ".") + ".",
-		Steps:  []Step{{Text: "See that the nodes which join names run, and that this machine reaches their ports."}},
-	}
-	switch {
-	case strings.Contains(why, "WRONGPASS") || strings.Contains(why, "NOAUTH") || strings.Contains(why, "AUTH <pass"):
-		t.Headline += ": it has another password"
-		t.Steps = []Step{{Text: "Give it the requirepass of the others, and restart it."}}
-	case strings.Contains(why, "older version"):
-		t.Steps = []Step{{Text: "Update the others first."}}
-	case strings.Contains(why, "certificate"):
-		t.Steps = []Step{{Text: "Give it a certificate of the authority that the others have, and restart it."}}
-	}
-	return []Trouble{t}
 }

@@ -15,7 +15,7 @@ func said(t *testing.T, rd Reader, lines ...string) string {
 	}
 	r := Judge(nodes)
 	rd.Adapt(&r, nodes)
-	return fmt.Sprint(r.Headline, ". ", r.Troubles[0].Detail, r.Troubles[0].Steps)
+	return fmt.Sprint(r.Headline, ". ", r.Troubles[0].Headline, r.Troubles[0].Detail, r.Troubles[0].Steps)
 }
 
 const (
@@ -28,41 +28,45 @@ const (
 func TestWhyANodeIsAbsent(t *testing.T) {
 	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
 	unknown := because("the name certificate.example can't be resolved")
-	older := because("it has an older version: update it")
+	outdated := because("it has an older version: update it")
 	recovered := because("it belongs to another cluster. If so, delete the directory /TLS of fox1")
 	for _, c := range []struct {
 		lines      []string
 		has, lacks string // parts between |
 	}{
 		{[]string{up + service, up, because("connection refused")},
-			"fox3 is down|fox3 does not run|systemctl start foxtail|--join, then remove fox3:|REMOVE", "reached"},
+			"fox3 is down|fox3 is not running|systemctl start foxtail|--join, and then remove fox3:|REMOVE",
+			"unreachable"},
 		{[]string{up + service, recovered, down},
 			"If fox2 was recovered, keep fox3 stopped|empty directory and --join fox2",
 			"systemctl start|recover |tls-cluster"},
-		{[]string{up + "aof_enabled=0", down, down}, "Make fox1 the only member", "this node"},
+		{[]string{up + "aof_enabled=0", down, down}, "force a new quorum with the data of fox1", "this node"},
 		{[]string{up + service, up, down + byHand}, "/bin/f --port 7", "systemctl"},
 		{[]string{up + byHand, up, down}, "Start fox3 in the same way as before.", "systemctl|--port"},
 		{[]string{up + docker, up, down}, "docker ps --all", "systemctl|c0ffee"},
 		{[]string{up, up, down + pod}, "kubectl describe pod fox-0", "systemctl"},
 		{[]string{up, up, docker + unknown}, "docker start c0ffee", "systemctl"},
 		{[]string{up + service, up, unknown},
-			"but fox3 can't be reached|because the name|getent hosts fox3.example.org", "is down|systemctl start"},
+			"but fox3 is unreachable|because the name|getent hosts fox3.example.org", "is down|systemctl start"},
 		{[]string{up + service, up, because("there is no route to its address")},
 			"because there is no route|ping -c 3 fox3.example.org|systemctl status", "is down|systemctl start"},
 		{[]string{up + service, up, because("timed out")}, "because connections to it time out", "systemctl start"},
 		{[]string{up + service, up, because("its certificate has expired")}, "openssl|journalctl", "REMOVE|start"},
 		{[]string{up + service, up, because("it does not speak TLS")}, "tls-cluster", "REMOVE"},
 		{[]string{up + service, up, because("something new")}, "because something new", "systemctl start"},
-		{[]string{up + service, older, older}, "have stopped here|systemctl restart foxtail", "recover|RECOVER"},
-		{[]string{up + "aof_enabled=0", older, down}, "fox2 can't be reached", "redis-cli"},
-		{[]string{up + byHand, because("timed out"), down}, "may still serve clients|/bin/f recover /d", "DIR"},
+		{[]string{up + service, outdated, outdated}, "reachable from here|systemctl restart foxtail",
+			"recover|RECOVER"},
+		{[]string{up + "aof_enabled=0", outdated, down}, "fox2 is unreachable", "redis-cli"},
+		{[]string{up + byHand, because("timed out"), down}, "power off or erase those machines|/bin/f recover /d",
+			"DIR"},
 		{[]string{up + service, down, down},
-			"Start fox2 and fox3 on their machines|start only that node", "may still serve"},
-		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "What they have on their disks", "writes are safe"},
+			"Start fox2 and fox3 on their machines|start only that node", "unreachable"},
+		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "Keep the data of the missing nodes",
+			"writes are safe"},
 		{[]string{up, up, because("it does not reply")}, "its process may hang", "is down"},
-		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 can't be reached", "systemctl"},
+		{[]string{up, up, up, down, because("timed out")}, "fox4 is down, and fox5 is unreachable", "systemctl"},
 		{[]string{up, up + byHand + "data_dir_trouble=gone", up}, "fox2.example.org SHUTDOWN|Then start", "systemctl"},
-		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS"}, "it has another password", "systemctl"},
+		{[]string{"state=up voter=0 join_trouble=a:1:~WRONGPASS"}, "it has a different password", "systemctl"},
 	} {
 		got := said(t, Reader{}, c.lines...)
 		for part := range strings.SplitSeq(c.has, "|") {

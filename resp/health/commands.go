@@ -44,61 +44,66 @@ func startStep(l launch.Launch, nodes []*Node) Step {
 	who := names(nodes)
 	switch command := l.Start(); {
 	case strings.Contains(command, `:?}"`):
-		return Step{"Start " + who + " on its machine, with the secrets in these variables:", command}
+		return step(StartNode, "Start "+who+" on its machine, with the secrets in these environment variables",
+			command, nodes...)
 	case command != "":
-		return Step{"Start " + who + verb(nodes, " on its machine:", " on their machines:"), command}
+		return step(StartNode, "Start "+who+verb(nodes, " on its machine", " on their machines"), command, nodes...)
 	case l.By == launch.Kubernetes:
-		return Step{"See why Kubernetes does not start " + who + " again" + colon(l.Look()), l.Look()}
+		return step(StartNode, "Find out why Kubernetes does not restart "+who, l.Look(), nodes...)
 	case l.IsContainer():
-		return Step{"Find the container of " + who + ", and start it" + colon(l.Look()), l.Look()}
+		return step(StartNode, "Find the container of "+who+", and start it", l.Look(), nodes...)
 	}
-	return Step{Text: "Start " + who + " in the same way as before."}
+	return step(StartNode, "Start "+who+" in the same way as before", "", nodes...)
 }
 
-// colon ends the text of a step, which may have no command.
-func colon(command string) string {
-	if command == "" {
-		return "."
-	}
-	return ":"
-}
-
-// restart returns the steps that restart a node. text ends before its colon.
-func (v *view) restart(text string, n *Node) []Step {
+// restart returns the steps that restart a node.
+func (v *view) restart(action Action, text string, n *Node) []Step {
 	l := v.launchOf(n)
 	if l.By == launch.Hand && n.State == Up {
-		return append([]Step{{text + ":", cli(n.Address, "SHUTDOWN")}}, v.start("Then ", n)...)
+		return append([]Step{step(action, text, cli(n.Address, "SHUTDOWN"), n)}, v.start("Then ", n)...)
 	}
-	return []Step{{text + colon(l.Restart()), l.Restart()}}
+	return []Step{step(action, text, l.Restart(), n)}
 }
 
-// look returns the step that shows whether a node runs.
+// look returns the step that shows whether a node's process runs.
 func (v *view) look(n *Node) Step {
-	command := v.launchOf(n).Look()
-	return Step{"On the machine of " + n.Name + ", see whether it runs" + colon(command), command}
+	text := "On the machine of " + n.Name + ", check that the process runs, is not suspended, and has a network"
+	return step(CheckProcess, text, v.launchOf(n).Look(), n)
 }
 
 // log returns the step that shows a node's log.
 func (v *view) log(n *Node) Step {
-	command := v.launchOf(n).Log()
-	return Step{"Read what " + n.Name + " itself says in its log" + colon(command), command}
+	return step(Inspect, "Read the log of "+n.Name, v.launchOf(n).Log(), n)
 }
 
-// refill returns the step that lets the others fill a node anew. text ends before its colon.
+// watch returns the step that waits for nodes.
+func (v *view) watch(text string, nodes ...*Node) Step {
+	return step(Wait, text, "foxtail status --watch "+v.host, nodes...)
+}
+
+// checkPeers returns the step that repairs the network between nodes, with the command that shows it from one node.
+func checkPeers(from *Node, nodes ...*Node) Step {
+	text := "Repair the network or firewall at the cluster-port of " + names(nodes) + ". " + from.Name +
+		" lists its peer connections"
+	return step(CheckNetwork, text, cli(from.Address, "RAFT INFO 'raft_peer*'"), nodes...)
+}
+
+// refill returns the step that resynchronizes a node from the others.
 func (v *view) refill(text string, n *Node) Step {
 	if command := v.launchOf(n).Refill(); command != "" {
-		return Step{text + ":", command}
+		return step(RefillNode, text, command, n)
 	}
-	return Step{text + ", with its usual arguments:", "foxtail refill"}
+	return step(RefillNode, text+", with its usual arguments", "foxtail refill", n)
 }
 
-// goOnFrom returns the step that lets a survivor go on without the others. In memory, it must not be stopped.
-func (v *view) goOnFrom(n *Node, running, stopped string) Step {
-	const lost = "Are those machines lost for ever? "
+// recoverAt returns the step that forces a quorum at a survivor. An in-memory survivor must not be stopped.
+func (v *view) recoverAt(when string, n *Node) Step {
 	if n.mode() == inMemory {
-		return Step{lost + running, cli(n.Address, "RAFT RECOVER")}
+		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not stop that node",
+			cli(n.Address, "RAFT RECOVER"), n)
 	}
-	return Step{lost + stopped, cmp.Or(v.launchOf(n).OnDir("recover"), "foxtail recover DIR")}
+	return step(Recover, when+"stop "+n.Name+", force a new quorum with the data in its directory, and start it again",
+		cmp.Or(v.launchOf(n).OnDir("recover"), "foxtail recover DIR"), n)
 }
 
 // cli is a command for redis-cli at a node.

@@ -1,6 +1,6 @@
-// Package health says in words how a cluster is: what is wrong, what clients notice, and which commands
-// help. The console and `foxtail status` show the same words. It knows nothing but the reply to RAFT STATUS,
-// which any node gives:
+// Package health describes the state of a cluster: whether reads and writes succeed, what is wrong, and which commands
+// help. The console and `foxtail status` show the same texts. The only input is the reply to RAFT STATUS, which any
+// node gives:
 //
 //	v, err := client.Ask(ctx, "127.0.0.1:6379", nil, []string{"RAFT", "STATUS"})
 //	...
@@ -8,19 +8,32 @@
 //	...
 //	report := health.Judge(nodes)
 //	fmt.Println(report.Headline)
-//	for _, t := range report.Troubles { // the worst first; none: all is well
+//	for _, t := range report.Troubles { // the first step of the first one restores service
 //		fmt.Println(t.Headline, t.Detail)
 //		for _, s := range t.Steps {
 //			fmt.Println(s.Text, s.Command)
 //		}
 //	}
 //
-//	node.go      the members and their figures
-//	report.go    the verdict
-//	votes.go     how many nodes may fail, from what the leaders have seen
-//	promise.go   what an acknowledged write has behind it
-//	trouble.go   troubles that a node tells of itself, with their words
-//	absent.go    nodes that don't run, or can't be reached, and why
-//	commands.go  commands that fit the installation and the reader
-//	seen.go      troubles that the nodes see of each other
+// A report has two parts with separate sources. The verdict says where reads and writes fail, and sets the level. It
+// is made from the serving states that the nodes have observed. Findings give causes and steps. They have no level,
+// and never state an effect on clients, because a guess from one cause is wrong as soon as a second cause is present.
+//
+// To add a finding, write a finder and list it in finding.go. If its steps can end an outage, also list its kind in
+// remedies there.
+//
+//	node.go      the members and their fields
+//	report.go    Judge, and the report
+//	serving.go   what the nodes have observed of reads and writes
+//	verdict.go   the statement about reads and writes, and the levels
+//	finding.go   findings, steps, actions, and their order
+//	votes.go     fault tolerance, from what the leaders have seen
+//	promise.go   the durability of an acknowledged write
+//	commands.go  steps and commands that fit the installation and the reader
+//	quorum.go    findings on groups without a leader, and when to advise a recovery
+//	absent.go    findings on stopped and unreachable nodes
+//	seen.go      findings from what the nodes see of each other
+//	trouble.go   findings on disks, memory and other resources
+//	held.go      findings on long commands, pauses, starts and shutdowns
+//	whole.go     findings on shards, lost history and upgrades
 package health

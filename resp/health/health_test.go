@@ -50,79 +50,119 @@ func leads(number int, lines []string, shard string) string {
 }
 
 const (
-	up   = "state=up raft_leader=fox1.example.org:6379 aof_enabled=1 appendfsync=always maxmemory_policy=noeviction memory_full=0 "
+	up = "state=up raft_leader=fox1.example.org:6379 aof_enabled=1 appendfsync=always " +
+		"maxmemory_policy=noeviction memory_full=0 serving_reads=ok serving_writes=ok "
 	down = "state=down "
+
+	available = "Reads and writes are available"
+	but       = available + ", but "
 )
 
 func TestWords(t *testing.T) {
-	sourceLost := up + "master_host=redis1 master_port=6379 master_link_status=down master_link_error=refused"
-	const cannotFollow = "Working, but the cluster can't follow redis1:6379"
-	lostAdvice := []string{"refused.", "REPLICAOF NO WAIT", "-READONLY"}
 	lines := func(l ...string) string { return strings.Join(l, "\n") }
+	all := func(fields string) string { return lines(up+fields, up+fields, up+fields) }
+	first := func(fields string) string { return lines(up+fields, up, up) }
+	const everysec, zone = up + "appendfsync=everysec", up + "availability_zone="
+	const source = "master_host=redis1 master_port=6379 master_link_status="
+	full := up + "aof_last_write_status=err " + fails("ok", "disk-full")
+	oom, readOnly := "memory_full=1 "+fails("ok", "memory-full"), fails("ok", "read-only")
 	for name, c := range map[string]struct {
 		status   string
 		level    Level
 		headline string
-		mentions []string // in details, votes and steps
+		mentions string // in details, votes and steps; parts between |
 	}{
-		"healthy":          {lines(up, up, up), Well, "All is well", []string{"on the disks of a majority", "3 of 3 up, any one may fail"}},
-		"five":             {lines(up, up, up, up, up), Well, "All is well", []string{"any 2 may fail"}},
-		"alone":            {up, Well, "Nothing is wrong", []string{"on the disk.", "This node is alone", "1 of 1 up, none may fail"}},
-		"in memory":        {lines(up+"aof_enabled=0", up+"aof_enabled=0", up+"aof_enabled=0"), Well, "All is well", []string{"in the memory of a majority"}},
-		"every second":     {lines(up+"appendfsync=everysec", up+"appendfsync=everysec", up+"appendfsync=everysec"), Well, "All is well", []string{"reach the disks soon after: appendfsync is everysec."}},
-		"one in memory":    {lines(up, up+"aof_enabled=0", up), Well, "All is well", []string{"may be on 1 disk only: appendonly is no at fox2."}},
-		"one every second": {lines(up, up, up, up, up+"appendfsync=everysec"), Well, "All is well", []string{"may be on 2 disks only: appendfsync is everysec at fox5."}},
-		"one always":       {lines(up+"appendfsync=everysec", up+"appendfsync=no", up), Well, "All is well", []string{"may be on no disk yet: appendfsync is no at fox2, and appendfsync is everysec at fox1."}},
-		"two modes":        {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2 aof_enabled=0", up+"shard=2 aof_enabled=0", up+"shard=2 aof_enabled=0"), Well, "All is well", []string{"Shard 1: Every acknowledged write is on the disks of a majority. Shard 2: Every acknowledged write is in the memory of a majority."}},
-		"shards":           {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=10", up+"shard=2", up+"shard=2", up+"shard=2"), Well, "Nothing is wrong", []string{"shard 1: 3 of 3 up, any one may fail; shard 2: 3 of 3 up, any one may fail; shard 10: 1 of 1 up, none may fail", "disks of a majority. Shard 10: Every acknowledged write is on the disk. Shard 10 has one vote"}},
-		"slots of shards":  {lines(up+"shard=1 slots=0-8191", up+"shard=2 slots=0-1,2-3,4-5,6-7"), Well, "Nothing is wrong", []string{"shard 1 with slots 0-8191: 1 of 1 up, none may fail; shard 2 with slots 0-1 and 3 more ranges: 1"}},
-		"node of a shard":  {lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2", up+"shard=2", down+"shard=2"), Warning, "Working, but fox6 is down (shard 2)", []string{"none may fail"}},
-		"learner":          {lines(up, up, up, up+"voter=0 role=learner"), Well, "All is well", []string{"3 of 3 up"}},
-		"silent":           {lines(up, up, "state=silent"), Well, "All is well", nil},
-		"one of five":      {lines(up, up, up, up, down), Warning, "Working, but fox5 is down", []string{"Any one more may fail"}},
-		"learner down":     {lines(up, up, up, down+"voter=0"), Warning, "Working, but fox4 is down", []string{"Any one more may fail"}},
-		"no majority, RAM": {lines(up+"aof_enabled=0", down, down), Failure, "Reads and writes have stopped", []string{"redis-cli -h fox1.example.org RAFT RECOVER"}},
-		"no leader":        {lines(up+"raft_leader=", up+"raft_leader= leader_seconds=8", down), Failure, "Reads and writes wait for a leader, and 1 more trouble", []string{"RAFT INFO"}},
-		"election":         {lines(up+"raft_leader= leader_seconds=1", up+"raft_leader= leader_seconds=1", up+"raft_leader="), Well, "All is well", nil},
-		"disk full":        {lines(up, up+"aof_last_write_status=err", up), Failure, "fox2 can't serve: its disk is full", []string{"The other nodes take both", "du -xh", "2 of 3 take writes, none may fail"}},
-		"disks full":       {lines(up, up+"aof_last_write_status=err", up+"aof_last_write_status=err"), Failure, "Writes have stopped: disks are full", []string{"fox2 and fox3", "2 nodes of 3"}},
-		"disk nearly full": {lines(up+"raft_disk_free_bytes=157286400 used_memory_dataset=52428800", up, up), Warning, "Working, but the disk of fox1 is nearly full", []string{"150 MB are free", "178 MB"}},
-		"disk slow":        {lines(up, up, up+"raft_disk_slow=1 raft_fsync_mean_usec=38400"), Warning, "Working, but the disk of fox3 is slow", []string{"takes 38 ms"}},
-		"memory nearly":    {lines(up+"memory_counted=950 maxmemory=1000", up, up), Warning, "Working, but memory is at 95 % of its limit", []string{"-OOM", "--memkeys"}},
-		"cache":            {lines(up+"memory_counted=1000 maxmemory=1000 maxmemory_policy=allkeys-lru", up, up), Well, "All is well", nil},
-		"memory full":      {lines(up+"memory_counted=2147483648 maxmemory=2147483648 memory_full=1", up, up), Failure, "Writes are refused: memory is full", []string{"maxmemory 3072mb"}},
-		"nothing to evict": {lines(up+"memory_full=1 maxmemory_policy=volatile-lru", up, up), Failure, "Writes are refused: memory is full", []string{"volatile-lru finds none"}},
-		"machine":          {lines(up+"used_memory_rss=95 total_system_memory=100", up, up), Warning, "Working, but the machine of fox1 is short of memory", []string{"95 bytes of 100 bytes"}},
-		"container":        {lines(up+"used_memory_rss=95 total_system_memory=1000 container_memory=100", up, up), Warning, "Working, but the container of fox1 is short of memory", nil},
-		"differs":          {lines(up+"raft_state_differs=id3", up, down), Warning, "Working, but fox3 stopped: its data differed", []string{"foxtail refill", "2 of 3 up"}},
-		"snapshot":         {lines(up+"rdb_last_bgsave_status=err", up, up), Warning, "Working, but fox1 can't write a snapshot", []string{"df -h"}},
-		"archive":          {lines(up+"archive_last_error=denied", up, up), Warning, "Working, but the archive does not get what is written", []string{"denied.", "foxtail backup"}},
-		"zones":            {lines(up+"availability_zone=a", up+"availability_zone=b", up+"availability_zone=c"), Well, "All is well", nil},
-		"one zone":         {lines(up+"availability_zone=a", up+"availability_zone=a", up+"availability_zone=a"), Well, "All is well", nil},
-		"two zones":        {lines(up+"availability_zone=a", up+"availability_zone=b", up+"availability_zone=b"), Warning, "Working, but zone b has 2 of 3 votes", []string{"If the zone fails", "REMOVE id3"}},
-		"clients":          {lines(up+"connected_clients=95 maxclients=100", up, up), Warning, "Working, but fox1 has nearly all the connections it takes", []string{"maxclients 200"}},
-		"cut off":          {lines(up, up+"unreached=fox3.example.org:6379", up), Warning, "Working, but fox2 and fox3 can't reach each other", []string{"Other nodes reach both"}},
-		"source lost":      {lines(sourceLost, up, up), Warning, cannotFollow, lostAdvice},
-		"set aside":        {lines(up, up+"aside_dir=/data/history-1 aside_first=310 aside_last=457", up), Warning, "Working, but fox2 had writes that no other node has", []string{"entries 310 to 457", "foxtail log /data/history-1", "3 of 3 up, any one may fail"}},
-		"on no shard":      {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure, "Database 3 is on no shard", []string{"FOXTAIL SHARDS"}},
-		"shard lost":       {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure, "Shard 2 has lost all its data", []string{"FOXTAIL ABANDON SHARD 2"}},
-		"level waits":      {lines(up+"level_next=3 level_waits_for=2~3", up, up), Warning, "Working, but the update is not complete", []string{"waits for fox2 and fox3"}},
-		"stopping":         {lines(up, up+"stopping=1", up), Warning, "Working, but fox2 is stopping", []string{"3 of 3 up, none may fail"}},
-		"follows":          {lines(up+"master_host=redis1 master_port=6379 master_link_status=up", up, up), Well, "All is well", nil},
-		"two slow disks":   {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000", up+"raft_disk_slow=1 raft_fsync_mean_usec=50000", up), Warning, "Working, but the disks of fox1 and fox2 are slow", []string{"takes 50 ms at fox2"}},
-		"two warnings":     {lines(up+"raft_disk_slow=1", up, down), Warning, "Working, with 2 troubles", []string{"Reads and writes go on.", "fox3 is down", "The disk of fox1 is slow"}},
-		"two troubles":     {lines(up+"raft_disk_slow=1", up+"aof_last_write_status=err", up), Failure, "fox2 can't serve: its disk is full, and 1 more trouble", []string{"is slow"}},
-
-		"one down": {lines(up, up, down), Warning, "Working, but fox3 is down", []string{
-			"If another node fails before this one is back, they stop", "2 of 3 up, none may fail", "Start fox3",
-			"redis-cli -h fox1.example.org RAFT SERVER REMOVE id3"}},
-		"two of five": {lines(up, up, up, down, down), Warning, "Working, but fox4 and fox5 are down", []string{
-			"before one of these is back", "Start fox4 and fox5", "REMOVE id4", "REMOVE id5"}},
-		"no majority": {lines(up+"raft_leader=", down, down), Failure, "Reads and writes have stopped", []string{
-			"fox2 and fox3 do not run", "2 nodes of 3 are needed", "1 more needed", "foxtail recover DIR"}},
-		"one shard down": {
-			lines(up+"shard=1", up+"shard=1", up+"shard=1", up+"shard=2 raft_leader=", down+"shard=2", down+"shard=2"),
-			Failure, "Reads and writes have stopped (shard 2)", []string{"2 nodes of 3 are needed", "fox5 and fox6"}},
+		"healthy":       {all(""), Well, available, "on the disks of a quorum|3 of 3 up, tolerates 1 failure"},
+		"five":          {lines(up, up, up, up, up), Well, available, "tolerates 2 failures"},
+		"alone":         {up, Well, available, "on the disk.|This is the only node|1 of 1 up, no fault tolerance"},
+		"in memory":     {all("aof_enabled=0"), Well, available, "in the memory of a quorum"},
+		"every second":  {all("appendfsync=everysec"), Well, available, "after a delay: appendfsync is everysec."},
+		"one in memory": {first("aof_enabled=0"), Well, available, "may be on 1 disk only: appendonly is no at fox1."},
+		"one every second": {lines(up, up, up, up, everysec), Well, available,
+			"may be on 2 disks only: appendfsync is everysec at fox5."},
+		"one always": {lines(everysec, up+"appendfsync=no", up), Well, available,
+			"may be on no disk yet: appendfsync is no at fox2, and appendfsync is everysec at fox1."},
+		"two modes": {lines(all("shard=1"), all("shard=2 aof_enabled=0")), Well, available,
+			"Shard 1: Every acknowledged write is on the disks of a quorum. Shard 2: Every|in the memory"},
+		"shards": {lines(all("shard=1"), up+"shard=10", all("shard=2")), Well, available,
+			"shard 2: 3 of 3 up, tolerates 1 failure; shard 10: 1 of 1 up, no fault tolerance|Shard 10 has one voter"},
+		"slots of shards": {lines(up+"shard=1 slots=0-8191", up+"shard=2 slots=0-1,2-3,4-5,6-7"), Well, available,
+			"shard 1 with slots 0-8191: 1 of 1 up|shard 2 with slots 0-1 and 3 more ranges: 1"},
+		"node of a shard": {lines(all("shard=1"), up+"shard=2", up+"shard=2", down+"shard=2"), Warning,
+			but + "fox6 is down (shard 2)", "no fault tolerance"},
+		"learner":      {lines(all(""), up+"voter=0 role=learner"), Well, available, "3 of 3 up"},
+		"one of five":  {lines(up, up, up, up, down), Warning, but + "fox5 is down", "tolerates 1 failure"},
+		"learner down": {lines(all(""), down+"voter=0"), Warning, but + "fox4 is down", "tolerates 1 failure"},
+		"no quorum, in memory": {lines(leaderless+"aof_enabled=0", down, down), Failure,
+			"Reads and writes fail on fox1",
+			"redis-cli -h fox1.example.org RAFT RECOVER"},
+		"no leader": {lines(leaderless, leaderless, down), Failure, "Reads and writes fail on fox1 and fox2",
+			"RAFT INFO"},
+		"election": {all("raft_leader= leader_seconds=1"), Well, available, ""},
+		"disk full": {lines(up, full, up), Failure, "Writes fail on fox2",
+			"are available on fox1 and fox3|du -xh|2 of 3 up with a writable disk, no fault tolerance"},
+		"disks full": {lines(up+fails("ok", "disk-full"), full, full), Failure, "Writes fail on all nodes",
+			"The disks of fox2 and fox3 are full|a quorum needs 2"},
+		"disk nearly full": {first("raft_disk_free_bytes=157286400 used_memory_dataset=52428800"), Warning,
+			but + "the disk of fox1 is nearly full", "150 MB are free|178 MB"},
+		"disk slow": {first("raft_disk_slow=1 raft_fsync_mean_usec=38400"), Warning, but + "the disk of fox1 is slow",
+			"takes 38 ms"},
+		"memory nearly": {first("memory_counted=950 maxmemory=1000"), Warning, but + "memory is at 95 % of its limit",
+			"--memkeys"},
+		"cache": {first("memory_counted=1000 maxmemory=1000 maxmemory_policy=allkeys-lru"), Well, available, ""},
+		"memory full": {all(oom + "memory_counted=2147483648 maxmemory=2147483648"), Failure,
+			"Writes fail on all nodes",
+			"-OOM|maxmemory 3072mb"},
+		"limit far below the data": {all(oom + "memory_counted=2147483648 maxmemory=1"), Failure,
+			"Writes fail on all nodes", "maxmemory 3072mb"},
+		"nothing to evict": {all(oom + "maxmemory_policy=volatile-lru"), Failure, "Writes fail on all nodes",
+			"volatile-lru finds no key"},
+		"machine": {first("used_memory_rss=95 total_system_memory=100"), Warning,
+			but + "the machine of fox1 is short of memory", "95 bytes of 100 bytes"},
+		"container": {first("used_memory_rss=95 total_system_memory=1000 container_memory=100"), Warning,
+			but + "the container of fox1 is short of memory", ""},
+		"differs": {lines(up+"raft_state_differs=id3", up, down), Warning,
+			but + "fox3 stopped after a failed consistency check", "foxtail refill|2 of 3 up"},
+		"snapshot": {first("rdb_last_bgsave_status=err"), Warning, but + "fox1 cannot save a snapshot", "df -h"},
+		"archive": {first("archive_last_error=denied"), Warning, but + "the archive is not being updated",
+			"denied.|foxtail backup"},
+		"zones":    {lines(zone+"a", zone+"b", zone+"c"), Well, available, ""},
+		"one zone": {all("availability_zone=a"), Well, available, ""},
+		"two zones": {lines(zone+"a", zone+"b", zone+"b"), Warning, but + "zone b has 2 of 3 voters",
+			"If that zone fails|REMOVE id3"},
+		"clients": {first("connected_clients=95 maxclients=100"), Warning,
+			but + "fox1 is close to its connection limit",
+			"maxclients 200"},
+		"cut off": {lines(up, up+"unreached=fox3.example.org:6379", up), Warning,
+			but + "fox2 and fox3 have no peer connection", "connected to both"},
+		"source lost": {all(readOnly + source + "down master_link_error=refused"), Failure, "Writes fail on all nodes",
+			"cannot replicate from redis1:6379|refused.|REPLICAOF NO WAIT|-READONLY"},
+		"replica": {all(readOnly + source + "up"), Failure, "Writes fail on all nodes",
+			"a replica of redis1:6379|REPLICAOF NO ONE"},
+		"set aside": {first("aside_dir=/data/history-1 aside_first=310 aside_last=457"), Warning,
+			but + "acknowledged writes that only fox1 had may be lost",
+			"entries 310 to 457|foxtail log /data/history-1"},
+		"on no shard": {lines(up+"shard=1", up+"shard=2 databases_unserved=database~3"), Failure,
+			"Reads and writes fail for some databases on fox2", "Database 3 is on no shard|FOXTAIL SHARDS"},
+		"shard lost": {lines(up+"shard=1 shards_lost=2", up+"shard=2"), Failure,
+			"Reads and writes fail for shard 2 on fox1", "acknowledged writes are lost|FOXTAIL ABANDON SHARD 2"},
+		"level waits": {first("level_next=3 level_waits_for=2~3"), Warning,
+			but + "the cluster feature level cannot be raised", "wait for fox2 and fox3"},
+		"stopping": {lines(up, up+"stopping=1", up), Warning, but + "fox2 is stopping",
+			"3 of 3 up, no fault tolerance"},
+		"two slow disks": {lines(up+"raft_disk_slow=1 raft_fsync_mean_usec=30000",
+			up+"raft_disk_slow=1 raft_fsync_mean_usec=50000", up), Warning,
+			but + "the disks of fox1 and fox2 are slow", "takes 50 ms on fox2"},
+		"two warnings": {lines(up+"raft_disk_slow=1", up, down), Warning, but + "there are 2 problems",
+			"fox3 is down|The disk of fox1 is slow"},
+		"one down": {lines(up, up, down), Warning, but + "fox3 is down",
+			"2 of 3 up, no fault tolerance|Start fox3|redis-cli -h fox1.example.org RAFT SERVER REMOVE id3"},
+		"two of five": {lines(up, up, up, down, down), Warning, but + "fox4 and fox5 are down",
+			"Start fox4 and fox5|REMOVE id4|REMOVE id5"},
+		"no quorum": {lines(leaderless, down, down), Failure, "Reads and writes fail on fox1",
+			"fox2 and fox3 are not running|needs 2 of the 3 voters|a quorum needs 2|foxtail recover DIR"},
+		"one shard down": {lines(all("shard=1"), leaderless+"shard=2", down+"shard=2", down+"shard=2"), Failure,
+			"Reads and writes fail for shard 2 on fox4", "The quorum is lost (shard 2)|fox5 and fox6"},
 	} {
 		nodes, err := Read(reply(c.status))
 		if err != nil {
@@ -132,6 +172,9 @@ func TestWords(t *testing.T) {
 		all := r.Detail + "\n" + r.Votes
 		for _, trouble := range r.Troubles {
 			all += fmt.Sprintf("\n%s %s %s", trouble.Headline, trouble.Detail, trouble.Steps)
+			if slices.ContainsFunc(trouble.Steps, func(s Step) bool { return s.Action == "" }) {
+				t.Errorf("%s: a step has no action: %+v", name, trouble.Steps)
+			}
 			if len(trouble.Steps) == 0 || len(trouble.Nodes) == 0 || trouble.Kind == "" || trouble.Level == Well {
 				t.Errorf("%s: %+v lacks something", name, trouble)
 			}
@@ -139,7 +182,7 @@ func TestWords(t *testing.T) {
 		if r.Level != c.level || r.Headline != c.headline {
 			t.Errorf("%s: got %v, %q; want %v, %q", name, r.Level, r.Headline, c.level, c.headline)
 		}
-		for _, text := range c.mentions {
+		for text := range strings.SplitSeq(c.mentions, "|") {
 			if !strings.Contains(all, text) {
 				t.Errorf("%s: %q is not in %q", name, text, all)
 			}
@@ -201,10 +244,10 @@ func TestReadRefusesOtherReplies(t *testing.T) {
 
 func TestWhatIsSaidOfMissingNodes(t *testing.T) {
 	for want, lines := range map[string][]string{
-		"Acknowledged writes are safe.":     {up + "raft_leader=", down, down},
-		"safe, but for the last ones":       {up + "raft_leader= appendfsync=everysec", down, down},
-		"in memory only: do not stop fox1.": {up + "raft_leader= aof_enabled=0", down, down},
-		"because older version: update it.": {up, up, down + "trouble=older~version:~update~it"},
+		"the only copies of acknowledged writes":  {leaderless, down, down},
+		"no remaining node has received are lost": {leaderless + "aof_enabled=0", down, down},
+		"in memory only: do not stop fox1.":       {leaderless + "aof_enabled=0", down, down + "trouble=timed~out"},
+		"because older version: update it.":       {up, up, down + "trouble=older~version:~update~it"},
 	} {
 		nodes, err := Read(reply(strings.Join(lines, "\n")))
 		if err != nil {

@@ -20,6 +20,7 @@ type Node struct {
 	State   State             `json:"state"`
 	Absence Absence           `json:"absence,omitempty"` // if it is down
 	Voter   bool              `json:"voter"`
+	Asked   bool              `json:"-"`      // the status was requested at this node; set by the caller of Judge
 	Lag     int64             `json:"lag"`    // entries behind the leader; -1: unknown
 	Fields  map[string]string `json:"fields"` // all that RAFT STATUS has
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// promises says what an acknowledged write has behind it, for each shard where they differ, and how a cluster with one
-// vote gets safer.
+// promises states the durability of an acknowledged write, for each shard if the shards differ, and how a cluster with
+// one voter becomes fault tolerant.
 func promises(views []view) string {
 	var texts, single []string
 	for i := range views {
@@ -27,13 +27,14 @@ func promises(views []view) string {
 	case len(single) == 0:
 		return text
 	case len(views) == 1 && len(v.nodes) == 1:
-		return text + " This node is alone: with three, any one may fail."
+		return text + " This is the only node; three nodes would tolerate one failure."
 	case len(views) == 1:
-		return text + " Only " + names(v.where(func(n *Node) bool { return n.Voter })) + " has a vote: with three nodes, any one may fail."
+		return text + " Only " + names(v.where(func(n *Node) bool { return n.Voter })) +
+			" is a voter; three voters would tolerate one failure."
 	case len(single) == 1:
-		return text + " Shard " + single[0] + " has one vote: with three nodes, any one of them may fail."
+		return text + " Shard " + single[0] + " has one voter; three voters would tolerate one failure."
 	}
-	return text + " Shards " + list(single) + " have one vote each: with three nodes each, any one may fail."
+	return text + " Shards " + list(single) + " have one voter each; three voters would tolerate one failure."
 }
 
 // mode is how a node keeps its log, the weakest first.
@@ -79,7 +80,7 @@ func (v *view) promise() string {
 	case first == syncsAlways && v.voters == 1:
 		text = "Every acknowledged write is on the disk."
 	case first == syncsAlways:
-		text = "Every acknowledged write is on the disks of a majority."
+		text = "Every acknowledged write is on the disks of a quorum."
 	case synced > 0:
 		text = fmt.Sprintf("An acknowledged write may be on %s only: %s.", counted(synced, "disk", "disks"), reasons(voters))
 	case weak[len(weak)-1].mode() != first:
@@ -87,9 +88,10 @@ func (v *view) promise() string {
 	case first == inMemory && v.voters == 1:
 		text = "Every acknowledged write is in memory, and not on disk."
 	case first == inMemory:
-		text = "Every acknowledged write is in the memory of a majority."
+		text = "Every acknowledged write is in the memory of a quorum."
 	default:
-		text = "Acknowledged writes reach the disks soon after: appendfsync is " + weak[0].Fields["appendfsync"] + "."
+		text = "Acknowledged writes reach the disks after a delay: appendfsync is " +
+			weak[0].Fields["appendfsync"] + "."
 	}
 	return text
 }

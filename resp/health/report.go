@@ -14,8 +14,8 @@ type Level int
 // Levels, the least first.
 const (
 	Well    Level = iota
-	Warning       // clients notice nothing yet
-	Failure       // some clients get errors, or wait
+	Warning       // there is a problem, and no node is known to fail its clients
+	Failure       // reads or writes fail at some node
 )
 
 func (l Level) String() string { return [...]string{"well", "warning", "failure"}[l] }
@@ -25,12 +25,16 @@ func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
 // Report is the state of a cluster in words.
 type Report struct {
-	Level    Level     `json:"level"` // of the worst trouble
-	Headline string    `json:"headline"`
-	Detail   string    `json:"detail"`
-	Troubles []Trouble `json:"troubles"` // the worst first
-	Votes    string    `json:"votes"`    // such as "3 of 3 up, any one may fail"
-	Needed   int       `json:"needed"`   // voters that make a majority; all nodes if there are several shards, each with its own
+	Level    Level     `json:"level"`
+	Headline string    `json:"headline"` // the verdict on reads and writes
+	Detail   string    `json:"detail"`   // where they fail, why and since when, and what is not known
+	Troubles []Trouble `json:"troubles"` // ordered by what restores service
+	// Outages, Serving and Unknown are the verdict for programs. Each node that is not down is in at least one of them.
+	Outages []Outage `json:"outages,omitempty"`
+	Serving []string `json:"serving,omitempty"` // IDs of the nodes at which reads and writes succeed for all shards
+	Unknown []string `json:"unknown,omitempty"` // IDs of the nodes whose serving state is not known
+	Votes   string   `json:"votes"`             // such as "3 of 3 up, tolerates 1 failure"
+	Needed  int      `json:"needed"`            // voters that make a quorum; all nodes if there are several shards
 	// MayFail is how many nodes may fail, whichever they are, without a group that loses its majority. Below 0, there
 	// is none now, or it is not known.
 	MayFail int `json:"mayFail"`
@@ -38,7 +42,7 @@ type Report struct {
 	Faults map[string]fault `json:"faults,omitempty"`
 	// Shards has the votes of each shard, if there are several.
 	Shards []ShardVotes `json:"shards,omitempty"`
-	// IsPassing says that something is not known yet. A moment later it is, or there is a trouble.
+	// IsPassing says that something is not known yet. A moment later it is, or there is a finding.
 	IsPassing bool `json:"-"`
 }
 
@@ -49,57 +53,64 @@ type ShardVotes struct {
 	Needed int    `json:"needed"`
 }
 
-// Trouble is one thing that is wrong.
+// Trouble is one problem: a cause and its remedy. The effect on clients is in Report.Headline and Report.Detail.
 type Trouble struct {
-	Kind     string   `json:"kind"` // does not change with the words
-	Level    Level    `json:"level"`
+	Kind     string   `json:"kind"`  // does not change with the words
+	Level    Level    `json:"level"` // Failure if the problem explains an outage; Well for a mere notice
 	Headline string   `json:"headline"`
-	Detail   string   `json:"detail"`          // what clients notice, and what happens next
+	Detail   string   `json:"detail"`
 	Seconds  int64    `json:"seconds"`         // for how long; -1: unknown
-	Nodes    []string `json:"nodes,omitempty"` // IDs of the nodes that have it
+	Nodes    []string `json:"nodes,omitempty"` // IDs of the affected nodes
 	Steps    []Step   `json:"steps"`
 }
 
-// Step is what helps: when or where, and the command to run there.
-type Step struct {
-	Text    string `json:"text"`
-	Command string `json:"command"` // empty: none is known that works on this installation
-}
-
-// view is what the words are made from: a shard, or all nodes.
+// view is what findings are made from: a shard, or all nodes.
 type view struct {
+	shard  string // its number; empty for all nodes
 	nodes  []Node
-	groups []*group // of these nodes; a shard's view has only the one with its data. Empty if all nodes have an older version
+	groups []*group // a shard's view has only the group with its data. Empty if all nodes have an older version
 	voters int
-	up     int // voters that take part
+	up     int // voters that are not down
 	needed int
-	host   string // for commands that any living node takes
+	host   string // for commands that any running node accepts
 }
 
-// Judge says how a cluster is. nodes are those of Read.
+func (v *view) lacksQuorum() bool { return v.voters > 0 && v.up < v.needed }
+
+// Judge returns the report on a cluster. nodes are those of Read.
 func Judge(nodes []Node) Report {
 	r := Report{Troubles: []Trouble{}}
 	groups := groupsOf(nodes)
-	views, votes := shards(nodes, groups), []string(nil)
+	views, all := shards(nodes, groups), newView(nodes, groups)
+	var found []finding
 	for i := range views {
-		v, of := &views[i], ""
-		if len(views) > 1 {
-			of = "shard " + v.nodes[0].Fields["shard"]
-			votes = append(votes, of+slots(v.nodes[0].Fields["slots"])+": "+v.votes())
-			r.Shards = append(r.Shards, ShardVotes{v.nodes[0].Fields["shard"], votes[i], v.needed})
-		} else {
-			votes = []string{v.votes()}
+		found = append(found, find(&views[i], finders, views[i].shard)...)
+	}
+	found = append(found, find(&all, clusterFinders, "")...)
+	unknown := r.countVotes(views, &all)
+	s := observe(nodes, views)
+	r.verdict(&s, order(&all, found, s.outages))
+	if r.Level == Well {
+		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(unknown, promises(views)))
+	}
+	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
+	r.IsPassing = isStarting || len(s.unsure) > 0 || r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
+	return r
+}
+
+// countVotes sets the fields on fault tolerance. If that is not known, countVotes returns the reason.
+func (r *Report) countVotes(views []view, all *view) (unknown string) {
+	r.Needed, r.Votes = views[0].needed, views[0].votes()
+	if len(views) > 1 {
+		var votes []string
+		for i := range views {
+			v := &views[i]
+			votes = append(votes, "shard "+v.shard+slots(v.nodes[0].Fields["slots"])+": "+v.votes())
+			r.Shards = append(r.Shards, ShardVotes{v.shard, votes[i], v.needed})
 		}
-		r.find(v, finders, of)
+		r.Needed, r.Votes = len(all.nodes), strings.Join(votes, "; ")
 	}
-	all := newView(nodes, groups)
-	r.find(&all, clusterFinders, "")
-	if r.Needed, r.Votes = views[0].needed, strings.Join(votes, "; "); len(views) > 1 {
-		r.Needed = len(nodes)
-	}
-	slices.SortStableFunc(r.Troubles, func(a, b Trouble) int { return cmp.Compare(b.Level, a.Level) })
-	unknown := ""
-	for _, v := range append(views, all) {
+	for _, v := range append(slices.Clone(views), *all) {
 		if text, isPassing := v.unknown(); text != "" && (unknown == "" || !isPassing) {
 			unknown, r.IsPassing = text, isPassing
 		}
@@ -108,51 +119,10 @@ func Judge(nodes []Node) Report {
 	if r.MayFail = all.spare(); unknown != "" {
 		r.MayFail = -1
 	}
-	r.summarize(views, unknown)
-	return r
+	return unknown
 }
 
-func (r *Report) find(v *view, finders []func(*view) []Trouble, of string) {
-	for _, find := range finders {
-		for _, t := range find(v) {
-			if t.Seconds == 0 {
-				t.Seconds = -1
-			}
-			if of != "" {
-				t.Headline += " (" + of + ")"
-			}
-			r.Troubles = append(r.Troubles, t)
-		}
-	}
-}
-
-// summarize finds the headline. All is well only if that was seen, and if the next failure takes nothing away.
-func (r *Report) summarize(views []view, unknown string) {
-	n := len(r.Troubles)
-	if n == 0 {
-		r.Headline, r.Detail = "All is well", promises(views)
-		if r.MayFail == 0 {
-			r.Headline = "Nothing is wrong"
-		}
-		if unknown != "" {
-			r.Headline, r.Detail = "Nothing is known to be wrong", unknown
-		}
-		return
-	}
-	worst := r.Troubles[0]
-	r.Level, r.Headline, r.Detail = worst.Level, worst.Headline, worst.Detail
-	switch {
-	case r.Level == Warning && n > 1:
-		r.Headline, r.Detail = fmt.Sprintf("Working, with %d troubles", n), "Reads and writes go on."
-	case r.Level == Warning:
-		r.Headline = "Working, but " + inSentence(worst.Headline)
-	case n > 1:
-		r.Headline += ", and " + counted(n-1, "more trouble", "more troubles")
-		r.Detail = "Some clients get errors, or wait."
-	}
-}
-
-// slots says which ones a shard has; "": database 0 is not cut.
+// slots says which hash slots a shard has; empty if database 0 is not partitioned.
 func slots(text string) string {
 	if ranges := strings.Split(text, ","); len(ranges) > 3 {
 		text = fmt.Sprintf("%s and %d more ranges", ranges[0], len(ranges)-1)
@@ -175,7 +145,9 @@ func shards(nodes []Node, groups []*group) (views []view) {
 	}
 	for _, shard := range slices.Sorted(maps.Keys(parts)) {
 		own := slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return int64(g.number) != shard })
-		views = append(views, newView(parts[shard], own))
+		v := newView(parts[shard], own)
+		v.shard = fmt.Sprint(shard)
+		views = append(views, v)
 	}
 	return views
 }
@@ -198,9 +170,9 @@ func newView(nodes []Node, groups []*group) view {
 	return v
 }
 
-// inSentence returns a headline as it goes on after other words. Names keep their letters.
+// inSentence returns a headline for use after other words. Names of nodes keep their case.
 func inSentence(headline string) string {
-	for _, word := range []string{"The ", "Memory ", "Disks ", "Zone ", "Nothing ", "Neither "} {
+	for _, word := range []string{"The ", "A ", "An ", "No ", "Memory ", "Zone ", "Shard ", "Acknowledged "} {
 		if rest, ok := strings.CutPrefix(headline, word); ok {
 			return strings.ToLower(word) + rest
 		}
@@ -208,30 +180,33 @@ func inSentence(headline string) string {
 	return headline
 }
 
-// votes says how many voters there are, and how many more may fail.
+func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+
+// votes says how many voters there are, and how many more failures the quorum tolerates.
 func (v *view) votes() string {
 	if v.voters == 0 {
 		return "not in a cluster yet"
 	}
 	up, what := v.up, "up"
-	if full := v.where(func(n *Node) bool { return n.Voter && n.State != Down && (n.diskFull() || n.Fields[dirTrouble] != "") }); len(full) > 0 {
-		up, what = up-len(full), "take writes"
+	full := v.where(func(n *Node) bool {
+		return n.Voter && n.State != Down && (n.diskFull() || n.Fields[dirTrouble] != "")
+	})
+	if len(full) > 0 {
+		up, what = up-len(full), "up with a writable disk"
 	}
 	text := fmt.Sprintf("%d of %d %s", up, v.voters, what)
 	spare := v.spare()
 	switch unknown, _ := v.unknown(); {
 	case up < v.needed:
-		return text + fmt.Sprintf(", %d more needed", v.needed-up)
+		return text + fmt.Sprintf(", a quorum needs %d", v.needed)
 	case unknown != "":
 		return text
 	case spare < 0:
-		return text + fmt.Sprintf(", and %d must catch up", -spare)
+		return text + fmt.Sprintf(", %d must catch up", -spare)
 	case spare == 0:
-		return text + ", none may fail"
-	case spare == 1:
-		return text + ", any one may fail"
+		return text + ", no fault tolerance"
 	}
-	return text + fmt.Sprintf(", any %d may fail", spare)
+	return text + ", tolerates " + counted(spare, "failure", "failures")
 }
 
 // names lists nodes: "a", "a and b", "a, b and c".

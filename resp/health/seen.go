@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,10 +9,7 @@ import (
 	"time"
 )
 
-// Troubles that follow from what the nodes have seen of each other, rather than from what one says of itself.
-
-// clusterFinders look at all shards together.
-var clusterFinders = []func(*view) []Trouble{shardLost, unserved, noCommonLeader, setAside, levelWaits, wrongClocks, clocksApart, timeAhead}
+// This file has the findings that follow from what the nodes have seen of each other.
 
 // faulty returns the nodes of this view whose vote does not count for a reason, in any group that they are in.
 func (v *view) faulty(why fault) []*Node {
@@ -43,27 +41,92 @@ func (g *group) voter(n *Node) voter {
 	return voter{}
 }
 
-// consequence says what it means that some voters don't count.
-func (v *view) consequence() (text string, level Level) {
-	switch spare := v.spare(); {
-	case spare < 0:
-		return "Writes wait for it, as there is no majority without.", Failure
-	case spare == 0:
-		return "If another node fails meanwhile, reads and writes stop.", Warning
-	case spare == 1:
-		return "Any one more may fail.", Warning
-	default:
-		return fmt.Sprintf("Any %d more may fail.", spare), Warning
+// leader returns the node that leads the view's data group, or nil.
+func (v *view) leader() *Node {
+	if len(v.groups) == 0 {
+		return nil
 	}
+	number := v.groups[len(v.groups)-1].leader
+	if found := v.where(func(n *Node) bool { return number != 0 && n.Int("number") == number }); len(found) > 0 {
+		return found[0]
+	}
+	return nil
 }
 
-func behind(v *view) []Trouble {
-	nodes := v.faulty(isBehind)
+// lacks reports whether a node has no peer connection to another.
+func lacks(n, other *Node) bool {
+	return slices.Contains(strings.Split(n.Fields["unreached"], ","), other.Address)
+}
+
+// isCutFromLeader reports whether a running node and the leader of its shard do not hear each other.
+func (v *view) isCutFromLeader(n *Node) bool {
+	leader := v.leader()
+	if leader == nil || leader == n || leader.State == Down || n.State == Down {
+		return false
+	}
+	isUnheard := slices.Contains(v.faulty(isSilent), n)
+	if n.State == Silent { // other nodes have a connection, or the state would be Down
+		return lacks(leader, n)
+	}
+	return isUnheard || lacks(n, leader) || lacks(leader, n) || n.observes(NoLeader) && leader.Fields["trouble"] != ""
+}
+
+func cutFromLeader(v *view) []finding {
+	nodes := v.where(v.isCutFromLeader)
 	if len(nodes) == 0 {
 		return nil
 	}
-	var lacks []string
-	seconds := int64(0)
+	leader, from := v.leader(), nodes[0]
+	if from.State != Up {
+		from = leader
+	}
+	_, seconds := v.observing(NoLeader)
+	f := finding{
+		Kind: "cut-from-leader", Seconds: seconds, Nodes: ids(nodes),
+		Headline: names(nodes) + verb(nodes, " is", " are") + " cut off from the leader, " + leader.Name,
+		Detail:   "The peer connection to the leader fails in one direction or both, while other connections work.",
+		Steps:    []Step{checkPeers(from, append(nodes, leader)...)},
+	}
+	for _, n := range append(nodes, leader) {
+		if n.State == Silent {
+			f.Steps = append(f.Steps, v.look(n))
+		}
+	}
+	return []finding{f}
+}
+
+// cutOff finds pairs of running nodes without a peer connection, unless one of them is the leader.
+func cutOff(v *view) (found []finding) {
+	leader := v.leader()
+	for i := range v.nodes {
+		for j := range v.nodes[:i] {
+			a, b := &v.nodes[j], &v.nodes[i]
+			if a.State != Up || b.State != Up || !lacks(a, b) && !lacks(b, a) || a == leader || b == leader {
+				continue
+			}
+			f := finding{
+				Kind: "cut-off", Headline: a.Name + " and " + b.Name + " have no peer connection",
+				Detail: "Other nodes are connected to both.", Nodes: []string{a.ID, b.ID},
+				Steps: []Step{checkPeers(a, a, b)},
+			}
+			if why := a.Fields["trouble"] + b.Fields["trouble"]; why != "" {
+				f.Detail += " The reason: " + inClause(why) + "."
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// behind finds voters that the leader sees lagging, and nodes that have observed their own lag.
+func behind(v *view) []finding {
+	lagging := v.faulty(isBehind)
+	nodes := v.where(func(n *Node) bool { return slices.Contains(lagging, n) || n.observes(Behind) })
+	if len(nodes) == 0 {
+		return nil
+	}
+	var lags []string
+	_, seconds := v.observing(Behind)
 	for _, n := range nodes {
 		missing := int64(0)
 		for _, g := range v.groups {
@@ -71,156 +134,108 @@ func behind(v *view) []Trouble {
 				missing, seconds = max(missing, g.commit-one.match), max(seconds, one.behind)
 			}
 		}
-		lacks = append(lacks, n.Name+" lacks "+counted(int(missing), "entry", "entries"))
+		if missing = cmp.Or(missing, n.Lag); missing > 0 {
+			lags = append(lags, n.Name+" lacks "+counted(int(missing), "committed entry", "committed entries")+".")
+		} else {
+			lags = append(lags, n.Name+" has not applied all committed entries.")
+		}
 	}
-	then, level := v.consequence()
-	return []Trouble{{
-		Kind: "behind", Level: level, Headline: names(nodes) + " " + verb(nodes, "is", "are") + " behind", Seconds: seconds, Nodes: ids(nodes),
-		Detail: strings.Join(lacks, ", ") + " that a majority has. " + then,
+	first := nodes[0]
+	return []finding{{
+		Kind: "behind", Headline: names(nodes) + verb(nodes, " is", " are") + " behind the leader", Seconds: seconds,
+		Detail: strings.Join(lags, " "), Nodes: ids(nodes),
 		Steps: []Step{
-			{Text: "It catches up by itself if it can. See whether the lag falls:", Command: "foxtail status --watch " + v.host},
-			v.refill("If it does not, stop "+nodes[0].Name+", and let the others fill it anew", nodes[0]),
+			v.watch("Wait while the lag falls", nodes...),
+			step(CheckNetwork, "If the lag does not fall, check the bandwidth, disk and CPU of "+first.Name, "", first),
+			v.log(first),
 		},
 	}}
 }
 
-func silent(v *view) []Trouble {
-	nodes := v.faulty(isSilent)
+// silent finds nodes that reply neither to the leader nor to the node that was asked.
+func silent(v *view) []finding {
+	nodes := slices.DeleteFunc(v.faulty(isSilent), v.isCutFromLeader)
+	if stuck, _ := v.observing(NoQuorum); len(stuck) > 0 {
+		nodes = v.where(func(n *Node) bool { return slices.Contains(nodes, n) || n.State == Silent })
+	}
 	if len(nodes) == 0 {
 		return nil
 	}
-	then, level := v.consequence()
-	return []Trouble{{
-		Kind: "silent", Level: level, Headline: names(nodes) + " " + verb(nodes, "does", "do") + " not reply", Nodes: ids(nodes),
-		Detail: "There is a connection, and the leader hears nothing: the process hangs, or the network lets messages through in one direction only. " + then,
-		Steps:  []Step{v.look(nodes[0]), v.log(nodes[0])},
-	}}
+	f := finding{
+		Kind: "silent", Headline: names(nodes) + verb(nodes, " does", " do") + " not reply", Nodes: ids(nodes),
+		Detail: "The peer connection is open, but nothing arrives: the process hangs, or the network drops packets.",
+	}
+	for _, n := range nodes {
+		f.Steps = append(f.Steps, v.look(n))
+	}
+	f.Steps = append(f.Steps, v.log(nodes[0]))
+	return []finding{f}
 }
 
-func mayLack(v *view) []Trouble {
+func mayLack(v *view) []finding {
 	nodes := v.faulty(hasLost)
 	if len(nodes) == 0 {
 		return nil
 	}
-	then, level := v.consequence()
-	return []Trouble{{
-		Kind: "lost-entries", Level: level, Headline: names(nodes) + " may lack writes", Nodes: ids(nodes),
-		Detail: verb(nodes, "It", "They") + " came back without the end of the log, and can't replace another node before the leader has filled that in. " + then,
-		Steps:  []Step{{Text: "That goes by itself, and takes a moment once there is a leader:", Command: "foxtail status --watch " + v.host}},
+	return []finding{{
+		Kind: "lost-entries", Headline: names(nodes) + " may have lost the end of the log", Nodes: ids(nodes),
+		Detail: "After a power loss or a corrupted last record, a node does not count toward fault tolerance until " +
+			"it has caught up.",
+		Steps: []Step{v.watch("Wait until a leader has sent the missing entries", nodes...)},
 	}}
 }
 
-func hasOther(v *view) []Trouble {
+func hasOther(v *view) []finding {
 	nodes := v.faulty(isOther)
 	if len(nodes) == 0 {
 		return nil
 	}
-	then, level := v.consequence()
-	return []Trouble{{
-		Kind: "other-history", Level: level, Headline: names(nodes) + " " + verb(nodes, "has", "have") + " another history", Nodes: ids(nodes),
-		Detail: "The disk has gone back to an earlier state, or has writes that were never committed. Its files are set aside, and the others fill it again. " + then,
-		Steps:  []Step{{Text: "See how far that is:", Command: "foxtail status --watch " + v.host}},
+	return []finding{{
+		Kind: "other-history", Headline: names(nodes) + verb(nodes, " has", " have") + " a different history",
+		Detail: "The disk was restored to an earlier state, or has entries that the cluster does not have. The node " +
+			"moves its files to a backup directory, and is resynchronized from a snapshot.",
+		Nodes: ids(nodes), Steps: []Step{v.watch("Wait for the resynchronization", nodes...)},
 	}}
 }
 
-func stopping(v *view) []Trouble {
-	nodes := v.faulty(leaves)
-	if len(nodes) == 0 {
-		return nil
-	}
-	then, level := v.consequence()
-	return []Trouble{{
-		Kind: "stopping", Level: level, Headline: names(nodes) + " " + verb(nodes, "is", "are") + " stopping", Nodes: ids(nodes), Detail: "Someone has asked for it. " + then,
-		Steps: v.start("If it was not you, wait until it has ended, and ", nodes...),
-	}}
-}
-
-// filesGone finds nodes whose files have no names any more: someone has removed, renamed or replaced their directory.
-func filesGone(v *view) []Trouble {
-	nodes := v.where(func(n *Node) bool { return n.Fields[dirTrouble] != "" })
-	if len(nodes) == 0 {
-		return nil
-	}
-	t := Trouble{
-		Kind: "files-gone", Level: Failure, Headline: names(nodes) + " " + verb(nodes, "has lost its", "have lost their") + " files", Nodes: ids(nodes),
-		Detail: nodes[0].Fields[dirTrouble] + ". What is written there would be gone at the next start, so " + verb(nodes, "the node takes", "these nodes take") + " no writes.",
-	}
-	others := v.where(func(n *Node) bool { return n.Voter && n.State == Up && n.Fields[dirTrouble] == "" && !n.diskFull() })
-	if len(others) >= v.needed {
-		t.Detail += " The others go on."
-		t.Steps = v.restart("Put the directory back, and it goes on by itself. If it is gone for good, restart "+
-			nodes[0].Name+" with --join, and the others fill it", nodes[0])
-		return []Trouble{t}
-	}
-	t.Headline += ": writes have stopped"
-	t.Steps = []Step{
-		{Text: "Do not stop " + names(nodes) + ": all data is still in memory. Put the directory back, and writes go on. If it is gone for good, save the data elsewhere:", Command: "foxtail backup --from " + v.host + " BACKUP"},
-		{Text: "Then stop all nodes, because a restored node begins a new cluster. Start " + nodes[0].Name +
-			" with the restored directory, and the others with --join and empty directories:",
-			Command: "foxtail restore BACKUP --dir NEW"},
-	}
-	return []Trouble{t}
-}
-
-// dirTrouble is the field in which a node says that its files can't be found any more, and why.
-const dirTrouble = "data_dir_trouble"
-
-// twoVotes finds a cluster that survives less than a single node would: each of the two is needed.
-func twoVotes(v *view) []Trouble {
+// twoVotes finds a shard that is less robust than a single node, because it needs both of its voters.
+func twoVotes(v *view) []finding {
 	voters := v.where(func(n *Node) bool { return n.Voter })
 	if v.voters != 2 || v.up < 2 {
 		return nil
 	}
-	t := Trouble{
-		Kind: "two-votes", Level: Warning, Headline: "Neither " + voters[0].Name + " nor " + voters[1].Name + " may fail", Nodes: ids(voters),
-		Detail: "They have the only two votes, and both are needed for reads and writes. With three, any one may fail.",
-		Steps:  []Step{{Text: "Start a third node, on another machine:", Command: "foxtail --join " + v.host}},
+	f := finding{
+		Kind: "two-votes", Headline: names(voters) + " are the only voters", Nodes: ids(voters),
+		Detail: "A quorum needs both of them. Three voters would tolerate one failure.",
+		Steps:  []Step{step(AddNode, "Add a third node on another machine", "foxtail --join "+v.host)},
 	}
-	if others := v.where(func(n *Node) bool { return !n.Voter && n.State == Up }); len(others) > 0 {
-		t.Steps = []Step{{Text: "Give " + others[0].Name + " a vote:", Command: cli(v.host, "RAFT SERVER PROMOTE "+others[0].ID)}}
+	if learners := v.where(func(n *Node) bool { return !n.Voter && n.State != Down }); len(learners) > 0 {
+		n := learners[0]
+		f.Steps = []Step{step(PromoteNode, "Promote "+n.Name, cli(v.host, "RAFT SERVER PROMOTE "+n.ID), n)}
+		if n.Fields["joins"] == "1" {
+			f.Steps = []Step{v.watch("Wait until "+n.Name+" has caught up and is promoted", n)}
+		}
 	}
-	return []Trouble{t}
+	return []finding{f}
 }
 
-// joining finds new nodes that are to have a vote.
-func joining(v *view) []Trouble {
+// joining finds new nodes that are to become voters.
+func joining(v *view) []finding {
 	nodes := v.where(func(n *Node) bool { return !n.Voter && n.State != Down && n.Fields["joins"] == "1" })
 	if len(nodes) == 0 {
 		return nil
 	}
-	return []Trouble{{
-		Kind: "joining", Level: Warning, Headline: names(nodes) + " " + verb(nodes, "has", "have") + " no vote yet", Nodes: ids(nodes),
-		Detail: verb(nodes, "It is new, and gets it", "They are new, and get it") + " once all data is there.",
-		Steps:  []Step{{Text: "See how far the others are:", Command: "foxtail status --watch " + v.host}},
+	return []finding{{
+		Kind: "joining", Headline: names(nodes) + verb(nodes, " is still a learner", " are still learners"),
+		Detail: "A new node is promoted to voter when it has caught up.", Nodes: ids(nodes),
+		Steps: []Step{v.watch("Wait for the promotion", nodes...)},
 	}}
 }
 
-// noCommonLeader finds a cluster whose shards work, and can't change what they share.
-func noCommonLeader(v *view) []Trouble {
-	if len(v.groups) == 0 || v.groups[0].number != 0 || v.groups[0].leader != 0 || v.groups[0].leaderless < electionSeconds {
-		return nil
-	}
-	if !slices.ContainsFunc(v.groups[1:], func(g *group) bool { return g.leader != 0 }) {
-		return nil // that is another trouble
-	}
-	g := v.groups[0]
-	missing := v.where(func(n *Node) bool {
-		return n.State == Down && slices.ContainsFunc(g.voters, func(one voter) bool { return one.number == n.Int("number") })
-	})
-	t := Trouble{
-		Kind: "no-common-leader", Level: Warning, Headline: "Nothing that all nodes share can change", Seconds: g.leaderless, Nodes: ids(missing),
-		Detail: fmt.Sprintf("Members, users, settings and places of databases wait for a majority of the %d nodes that decide on them.", len(g.voters)),
-	}
-	t.Steps = v.bringBack(missing)
-	if here := v.where(func(n *Node) bool { return n.State == Up }); len(here) > 0 {
-		t.Steps = append(t.Steps, v.giveUp(missing, here[0], "Continue with the data of "+here[0].Name+":",
-			"Stop "+here[0].Name+", and go on with what it has:")...)
-	}
-	return []Trouble{t}
-}
+const showClock = "date; timedatectl"
 
 // wrongClocks finds nodes whose clock is far from most others, as any node has found.
-func wrongClocks(v *view) (found []Trouble) {
+func wrongClocks(v *view) (found []finding) {
 	for i := range v.nodes {
 		n := &v.nodes[i]
 		ahead := int64(0)
@@ -234,36 +249,39 @@ func wrongClocks(v *view) (found []Trouble) {
 		if ahead == 0 {
 			continue
 		}
-		found = append(found, Trouble{
-			Kind: "clock", Level: Warning, Headline: fmt.Sprintf("The clock of %s is %s", n.Name, off(ahead)), Nodes: []string{n.ID},
-			Detail: "Most others agree on another time. It does not lead until its clock is right, so that no key expires at a wrong time.",
-			Steps:  []Step{{Text: "On " + n.Name + ", look at the clock, and at what sets it:", Command: "date; timedatectl"}},
+		found = append(found, finding{
+			Kind: "clock", Headline: fmt.Sprintf("The clock of %s is %s", n.Name, off(ahead)), Nodes: []string{n.ID},
+			Detail: "Most nodes agree on a different time. " + n.Name + " does not become leader until its clock is " +
+				"correct, so that no key expires at the wrong time.",
+			Steps: []Step{step(FixClock, "On "+n.Name+", correct the clock and its synchronization", showClock, n)},
 		})
 	}
 	return found
 }
 
-func clocksApart(v *view) []Trouble {
+func clocksApart(v *view) []finding {
 	nodes := v.where(func(n *Node) bool { return n.Fields["clocks_apart_ms"] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
-	return []Trouble{{
-		Kind: "clocks-apart", Level: Warning, Headline: "The clocks of the two nodes differ by " + span(nodes[0].Int("clocks_apart_ms")), Nodes: ids(nodes),
-		Detail: "One of them is wrong, and keys may expire at a wrong time. With three nodes, the others know which it is.",
-		Steps:  []Step{{Text: "On both, look at the clock, and at what sets it:", Command: "date; timedatectl"}},
+	return []finding{{
+		Kind:     "clocks-apart",
+		Headline: "The clocks of the two nodes differ by " + span(nodes[0].Int("clocks_apart_ms")),
+		Detail:   "Keys may expire at the wrong time. Two nodes cannot tell which clock is wrong.", Nodes: ids(nodes),
+		Steps: []Step{step(FixClock, "On both nodes, check the clock and its synchronization", showClock, nodes...)},
 	}}
 }
 
-func timeAhead(v *view) []Trouble {
+func timeAhead(v *view) []finding {
 	nodes := v.where(func(n *Node) bool { return n.Fields["data_time_ahead_ms"] != "" })
 	if len(nodes) == 0 {
 		return nil
 	}
-	return []Trouble{{
-		Kind: "time-ahead", Level: Warning, Headline: "The time of the data is " + off(nodes[0].Int("data_time_ahead_ms")), Nodes: ids(nodes),
-		Detail: "A wrong clock has set it. No key expires before the clocks have caught up.",
-		Steps:  []Step{{Text: "Look at the clocks first (date). If they are right, set the time of the data back:", Command: cli(v.host, "RAFT TIME RESET")}},
+	return []finding{{
+		Kind: "time-ahead", Headline: "The cluster's time is " + off(nodes[0].Int("data_time_ahead_ms")),
+		Detail: "A wrong clock has set that time. No key expires until the clocks have caught up.", Nodes: ids(nodes),
+		Steps: []Step{step(ResetTime, "Check the clocks first (date). If they are correct, reset the cluster's time",
+			cli(v.host, "RAFT TIME RESET"))},
 	}}
 }
 

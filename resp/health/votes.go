@@ -37,11 +37,11 @@ const (
 	noFault  fault = ""
 	isDown   fault = "down"
 	isSilent fault = "silent" // its process hangs, or messages reach it in one direction only
-	isBehind fault = "behind" // it does not follow, or is being filled
+	isBehind fault = "behind" // it does not follow, or is catching up
 	hasLost  fault = "lost"   // it may lack entries that it has acknowledged, and does not vote for everyone
 	noRoom   fault = "full"
 	noFiles  fault = "gone"
-	isOther  fault = "other"    // it had another history, and is filled again
+	isOther  fault = "other"    // it had another history, and is being resynchronized
 	leaves   fault = "stopping" // it is asked to stop
 	unheard  fault = "unheard"  // the leader is new, and has not heard from it yet
 )
@@ -101,6 +101,8 @@ func groupsOf(nodes []Node) (groups []*group) {
 // isNewer reports whether one view of a group tells more than another.
 func (g *group) isNewer(other *group) bool {
 	switch {
+	case (len(g.voters) == 0) != (len(other.voters) == 0): // an empty copy knows nothing
+		return len(g.voters) > 0
 	case g.term != other.term:
 		return g.term > other.term
 	case g.isKnown != other.isKnown:
@@ -200,7 +202,7 @@ func (v *view) spare() int {
 	return slices.MinFunc(v.groups, func(a, b *group) int { return a.spare() - b.spare() }).spare()
 }
 
-// unknown says why it is not known how many nodes may fail; "": it is. isPassing: soon it is, or there is a trouble.
+// unknown says why it is not known how many nodes may fail; "": it is. isPassing: soon it is, or there is a finding.
 func (v *view) unknown() (why string, isPassing bool) {
 	up := v.where(func(n *Node) bool { return n.State == Up })
 	switch {
@@ -217,13 +219,13 @@ func (v *view) unknown() (why string, isPassing bool) {
 		leader := v.where(func(n *Node) bool { return n.Int("number") == g.leader })
 		switch {
 		case g.leader == 0:
-			return "A leader is being elected. Requests wait for that.", true
+			return "A leader is being elected.", true
 		case !g.isKnown && len(leader) == 1 && leader[0].State == Up && !leader[0].tells():
 			return olderVersion(leader), false
 		case !g.isKnown && len(leader) == 1:
-			return leader[0].Name + " leads, and did not say in time how far the others are.", true
+			return leader[0].Name + " is the leader, and did not report the replication progress in time.", true
 		case !g.isKnown, slices.ContainsFunc(g.voters, func(v voter) bool { return v.fault == unheard }):
-			return "The leader is new, and does not know yet how far the others are.", true
+			return "The leader is new, and does not know the replication progress yet.", true
 		}
 	}
 	return "", false
@@ -240,5 +242,6 @@ func (n *Node) tells() bool {
 }
 
 func olderVersion(nodes []*Node) string {
-	return names(nodes) + " " + verb(nodes, "has", "have") + " an older version, which does not tell how far the others are. So it is not known whether a node may fail."
+	return names(nodes) + " " + verb(nodes, "has", "have") +
+		" an older version that does not report the replication progress, so the fault tolerance is not known."
 }

@@ -9,6 +9,7 @@ import (
 // What three nodes, of which the first leads, have seen; and how many may fail then.
 func TestWhoMayFail(t *testing.T) {
 	const follows = "term=2,leader=1,commit=114,voters="
+	const inStep = follows + "1:114:0+2:114:0+3:114:0"
 	for name, c := range map[string]struct {
 		group    string // what the leader tells of its data
 		others   string // fields that the second node has as well
@@ -17,23 +18,38 @@ func TestWhoMayFail(t *testing.T) {
 		headline string
 		mentions string
 	}{
-		"all follow":             {follows + "1:114:0+2:114:0+3:114:0", "", "", 1, "All is well", "3 of 3 up, any one may fail"},
-		"close behind":           {follows + "1:114:0+2:100:2+3:114:0", "", "", 1, "All is well", ""},
-		"stuck":                  {follows + "1:114:0+2:12:40+3:114:0", "", "", 0, "Working, but fox2 is behind", "fox2 lacks 102 entries that a majority has. If another node fails meanwhile, reads and writes stop."},
-		"two are stuck":          {follows + "1:114:0+2:12:40+3:12:40", "", "", -1, "fox2 and fox3 are behind", "Writes wait"},
-		"hangs":                  {follows + "1:114:0+2:114:0:silent+3:114:0", "", "", 0, "Working, but fox2 does not reply", "in one direction only"},
-		"stuck in common":        {follows + "1:114:0+2:114:0+3:114:0", "", "term=9,leader=1,commit=30,voters=1:30:0+2:9:9+3:30:0", 0, "Working, but fox2 is behind", "fox2 lacks 21 entries"},
-		"may have lost entries":  {follows + "1:114:0+2:114:0+3:114:0", " raft_group_1=term=2,leader=1,commit=9,voters=1+2+3,lacks=1", "", 0, "Working, but fox2 may lack writes", "the leader has filled that in"},
-		"its files are gone":     {follows + "1:114:0+2:114:0+3:114:0", " aof_last_write_status=err data_dir_trouble=gone", "", 0, "fox2 has lost its files", "The others go on."},
-		"its disk is full":       {follows + "1:114:0+2:114:0+3:114:0", " aof_last_write_status=err", "", 0, "fox2 can't serve: its disk is full", "2 of 3 take writes, none may fail"},
-		"old voters count, too":  {follows + "1:114:0+2:114:0+3:114:0,leaving=1:114:0+2:114:0+7:100:0", "", "", 0, "Nothing is wrong", "none may fail"},
-		"a new leader":           {follows + "1:114:0+2:0:1+3:114:0", "", "", -1, "Nothing is known to be wrong", "The leader is new"},
-		"a new leader, for long": {follows + "1:114:0+2:0:3+3:114:0", "", "", 0, "Working, but fox2 is behind", ""},
-		"an election":            {"term=2,leader=0,commit=114,voters=1+2+3,leaderless=1", "", "", -1, "Nothing is known to be wrong", "A leader is being elected"},
-		"no leader in common":    {follows + "1:114:0+2:114:0+3:114:0", "", "term=9,leader=0,commit=30,voters=1+2+3,leaderless=9", -1, "Working, but nothing that all nodes share can change", "foxtail recover DIR"},
-		"the leader is silent":   {"term=2,leader=3,commit=114,voters=1+2+3", "", "", -1, "Nothing is known to be wrong", "fox3 leads, and did not say in time"},
-		"the leader is old":      {"term=2,leader=2,commit=114,voters=1+2+3", "", "", -1, "Nothing is known to be wrong", "fox2 has an older version"},
-		"the same, in memory":    {follows + "1:114:0+2:114:0+3:114:0", " aof_enabled=0", "term=9,leader=0,commit=30,voters=1+2+3,leaderless=9 aof_enabled=0", -1, "Working, but nothing that all nodes share can change", "RAFT RECOVER"},
+		"all follow": {inStep, "", "", 1,
+			available, "3 of 3 up, tolerates 1 failure"},
+		"close behind": {follows + "1:114:0+2:100:2+3:114:0", "", "", 1,
+			available, ""},
+		"stuck": {follows + "1:114:0+2:12:40+3:114:0", "", "", 0,
+			but + "fox2 is behind the leader", "fox2 lacks 102 committed entries."},
+		"two are stuck": {follows + "1:114:0+2:12:40+3:12:40", "", "", -1,
+			but + "fox2 and fox3 are behind the leader", "1 must catch up"},
+		"hangs": {follows + "1:114:0+2:114:0:silent+3:114:0", "", "", 0,
+			but + "fox2 is cut off from the leader, fox1", "in one direction"},
+		"stuck in common": {inStep, "", "term=9,leader=1,commit=30,voters=1:30:0+2:9:9+3:30:0", 0,
+			but + "fox2 is behind the leader", "fox2 lacks 21 committed"},
+		"may have lost entries": {inStep, " raft_group_1=term=2,leader=1,commit=9,voters=1+2+3,lacks=1", "", 0,
+			but + "fox2 may have lost the end of the log", "until it has caught up"},
+		"its files are gone": {inStep, " aof_last_write_status=err data_dir_trouble=gone", "", 0,
+			but + "fox2 has lost its files", "with --join"},
+		"its disk is full": {inStep, " aof_last_write_status=err", "", 0,
+			but + "the disk of fox2 is full", "2 of 3 up with a writable disk"},
+		"old voters count, too": {follows + "1:114:0+2:114:0+3:114:0,leaving=1:114:0+2:114:0+7:100:0", "", "", 0,
+			available, "no fault tolerance"},
+		"a new leader": {follows + "1:114:0+2:0:1+3:114:0", "", "", -1,
+			available, "The leader is new"},
+		"a new leader, for long": {follows + "1:114:0+2:0:3+3:114:0", "", "", 0,
+			but + "fox2 is behind the leader", ""},
+		"an election": {"term=2,leader=0,commit=114,voters=1+2+3,leaderless=1", "", "", -1,
+			available, "A leader is being elected"},
+		"no leader in common": {inStep, "", "term=9,leader=0,commit=30,voters=1+2+3,leaderless=9", -1,
+			but + "the metadata group has no leader", "raft_peer"},
+		"the leader is silent": {"term=2,leader=3,commit=114,voters=1+2+3", "", "", -1,
+			available + " on fox1 and fox2", "fox3 is the leader, and did not report"},
+		"the leader is old": {"term=2,leader=2,commit=114,voters=1+2+3", "", "", -1,
+			available, "fox2 has an older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			common := c.common
@@ -85,10 +101,10 @@ func TestSpare(t *testing.T) {
 
 func TestClocks(t *testing.T) {
 	for fields, want := range map[string]string{
-		"clocks_wrong_ms=3:7200000":   "Working, but the clock of fox3 is 2 hours ahead",
-		"clocks_wrong_ms=2:-90000":    "Working, but the clock of fox2 is 2 minutes behind",
-		"clocks_apart_ms=-61000":      "Working, but the clocks of the two nodes differ by 1 minute",
-		"data_time_ahead_ms=90000000": "Working, but the time of the data is 1 day ahead",
+		"clocks_wrong_ms=3:7200000":   but + "the clock of fox3 is 2 hours ahead",
+		"clocks_wrong_ms=2:-90000":    but + "the clock of fox2 is 2 minutes behind",
+		"clocks_apart_ms=-61000":      but + "the clocks of the two nodes differ by 1 minute",
+		"data_time_ahead_ms=90000000": but + "the cluster's time is 1 day ahead",
 	} {
 		nodes, err := Read(reply(up + fields + "\n" + up + "\n" + up))
 		if err != nil {

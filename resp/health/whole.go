@@ -2,10 +2,12 @@ package health
 
 import (
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 )
 
-// Troubles of the cluster as a whole, which single nodes tell of.
+// This file has the findings on the cluster as a whole, which single nodes report.
 
 // said returns the first value that a node has for a field, and the node.
 func (v *view) said(field string) (value string, by *Node) {
@@ -17,23 +19,22 @@ func (v *view) said(field string) (value string, by *Node) {
 	return "", nil
 }
 
-func shardLost(v *view) []Trouble {
+func shardLost(v *view) []finding {
 	shards, by := v.said("shards_lost")
 	if by == nil {
 		return nil
 	}
 	shard, _, _ := strings.Cut(shards, " ")
-	return []Trouble{{
-		Kind: "shard-lost", Level: Failure, Headline: "Shard " + shard + " has lost all its data", Nodes: []string{by.ID},
-		Detail: "Its nodes are there, and empty. Clients of its databases get errors. If one of its disks is left, start that node with it.",
-		Steps: []Step{{
-			Text:    "If nothing is left, abandon the data of shard " + shard + ". Its databases are then empty:",
-			Command: cli(v.host, "FOXTAIL ABANDON SHARD "+shard),
-		}},
+	return []finding{{
+		Kind: "shard-lost", Headline: "Shard " + shard + " has lost all its data", Nodes: []string{by.ID},
+		Detail: "The shard's nodes are running with empty directories. Its acknowledged writes are lost, unless one " +
+			"of the old directories still exists: in that case, start a node with that directory.",
+		Steps: []Step{step(AbandonShard, "If no directory is left, abandon the data of shard "+shard+
+			". Its databases are then empty", cli(v.host, "FOXTAIL ABANDON SHARD "+shard))},
 	}}
 }
 
-func unserved(v *view) []Trouble {
+func unserved(v *view) []finding {
 	what, by := v.said("databases_unserved")
 	if by == nil {
 		return nil
@@ -42,43 +43,83 @@ func unserved(v *view) []Trouble {
 	if strings.Contains(what, ", ") {
 		verb = " are"
 	}
-	return []Trouble{{
-		Kind: "unserved", Level: Failure, Headline: strings.ToUpper(what[:1]) + what[1:] + verb + " on no shard", Nodes: []string{by.ID},
-		Detail: "Clients get errors there. The shards settle that by themselves once each has a majority.",
-		Steps:  []Step{{Text: "See which shard has no leader, and start its nodes:", Command: cli(v.host, "FOXTAIL SHARDS")}},
+	return []finding{{
+		Kind: "unserved", Headline: capitalized(what) + verb + " on no shard", Nodes: []string{by.ID},
+		Detail: "The shards agree on an owner automatically once each shard has a quorum.",
+		Steps:  []Step{step(Wait, "Wait, and check that each shard has a leader", cli(v.host, "FOXTAIL SHARDS"))},
 	}}
 }
 
-// setAside finds nodes that had writes which no other node has.
-func setAside(v *view) (found []Trouble) {
+// setAside finds nodes that had committed entries which the cluster has continued without.
+func setAside(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["aside_dir"] != "" }) {
 		dir := n.Fields["aside_dir"]
-		found = append(found, Trouble{
-			Kind: "set-aside", Level: Warning, Headline: n.Name + " had writes that no other node has", Nodes: []string{n.ID},
-			Detail: fmt.Sprintf("They are not in the data any more: entries %s to %s. It has the data of the others, and its former files are in %s.", n.Fields["aside_first"], n.Fields["aside_last"], dir),
+		found = append(found, finding{
+			Kind: "set-aside", Headline: "Acknowledged writes that only " + n.Name + " had may be lost",
+			Detail: fmt.Sprintf("The cluster has continued without entries %s to %s of %s. That node now has the "+
+				"cluster's data, and keeps its former files in %s.",
+				n.Fields["aside_first"], n.Fields["aside_last"], n.Name, dir),
+			Nodes: []string{n.ID},
 			Steps: []Step{
-				{Text: "On " + n.Name + ", see what they were:", Command: "foxtail log " + dir},
-				{Text: "When nobody needs them any more, delete them on " + n.Name + ":", Command: "rm -r " + dir},
+				step(Inspect, "On "+n.Name+", list the lost commands, and repeat those that matter", "foxtail log "+dir,
+					n),
+				step(DeleteFiles, "When the files are no longer needed, delete them on "+n.Name, "rm -r "+dir, n),
 			},
 		})
 	}
 	return found
 }
 
-func levelWaits(v *view) []Trouble {
+// levelWaits finds a feature level that all members support, and that a group cannot use yet.
+func levelWaits(v *view) []finding {
 	_, by := v.said("level_next")
 	if by == nil {
 		return nil
 	}
 	waits := " " + by.Fields["level_waits_for"] + " "
 	nodes := v.where(func(n *Node) bool { return strings.Contains(waits, " "+n.Fields["number"]+" ") })
-	who, steps := "a node that was removed", []Step{{Text: "Start it with the new version, if it is still a member."}}
+	who := "a node that was removed"
+	steps := []Step{step(UpgradeNode, "If that node is still a member of a shard, start it with the new version", "")}
 	if len(nodes) > 0 {
-		who, steps = names(nodes), v.restart("Restart "+nodes[0].Name+" with the new version", nodes[0])
+		who, steps = names(nodes), v.restart(UpgradeNode, "Restart "+nodes[0].Name+" with the new version", nodes[0])
 	}
-	return []Trouble{{
-		Kind: "level-waits", Level: Warning, Headline: "The update is not complete", Nodes: ids(nodes),
-		Detail: "Everything works as before it. What is new waits for " + who + ".",
-		Steps:  steps,
+	return []finding{{
+		Kind: "level-waits", Headline: "The cluster feature level cannot be raised", Nodes: ids(nodes),
+		Detail: "The upgrade is not complete: new features wait for " + who + ".", Steps: steps,
 	}}
+}
+
+// mixedVersions finds a rolling upgrade that has not reached all nodes.
+func mixedVersions(v *view) []finding {
+	known := v.where(func(n *Node) bool { return n.version() != nil })
+	if len(known) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(known, func(a, b *Node) int { return slices.Compare(a.version(), b.version()) })
+	older := slices.DeleteFunc(known, func(n *Node) bool { return slices.Equal(n.version(), newest.version()) })
+	if len(older) == 0 {
+		return nil
+	}
+	version := newest.Fields["foxtail_version"]
+	return []finding{{
+		Kind: "upgrade-unfinished", Headline: "The upgrade to version " + version + " is not complete",
+		Detail: names(older) + verb(older, " runs", " run") + " an older version. New features stay off until all " +
+			"members are upgraded.",
+		Nodes: ids(older),
+		Steps: v.restart(UpgradeNode, "Upgrade one node at a time, while all others are up. Install version "+version+
+			" for "+older[0].Name+", and restart it", older[0]),
+	}}
+}
+
+// version returns the numbers of a node's release, or nil if the node has not reported one.
+func (n *Node) version() (numbers []int) {
+	release, _, _ := strings.Cut(n.Fields["foxtail_version"], "-")
+	for part := range strings.SplitSeq(release, ".") {
+		number, err := strconv.Atoi(part)
+		if err != nil {
+			return nil
+		}
+		numbers = append(numbers, number)
+	}
+	return numbers
 }

@@ -38,15 +38,27 @@ func (t terminal) headline(level health.Level, text, aside string) string {
 	return line + "\n"
 }
 
-// report says how the cluster is, and what helps.
+// screen returns the report, followed by the table of nodes if there are any.
+func (t terminal) screen(r *health.Report, nodes []health.Node) string {
+	if nodes == nil {
+		return t.report(r)
+	}
+	return t.report(r) + "\n" + t.nodes(nodes)
+}
+
+// report returns the verdict, and then each finding with its steps.
 func (t terminal) report(r *health.Report) string {
 	var b strings.Builder
 	b.WriteString(t.headline(r.Level, r.Headline, r.Votes))
-	fmt.Fprintf(&b, "  %s\n", r.Detail)
+	if r.Detail != "" {
+		fmt.Fprintf(&b, "  %s\n", r.Detail)
+	}
 	for _, trouble := range r.Troubles {
-		if len(r.Troubles) > 1 {
-			fmt.Fprintf(&b, "\n%s  %s\n", t.headline(trouble.Level, trouble.Headline, ""), trouble.Detail)
+		// The verdict quotes the headline of a single warning.
+		if len(r.Troubles) > 1 || !strings.HasSuffix(strings.ToLower(r.Headline), strings.ToLower(trouble.Headline)) {
+			b.WriteString("\n" + t.finding(&trouble))
 		}
+		fmt.Fprintf(&b, "  %s\n", trouble.Detail)
 		for _, s := range trouble.Steps {
 			fmt.Fprintf(&b, "  %s\n", s.Text)
 			if s.Command != "" {
@@ -55,6 +67,17 @@ func (t terminal) report(r *health.Report) string {
 		}
 	}
 	return b.String()
+}
+
+// finding returns the headline of a finding. A notice gets no check mark, which would read as "done".
+func (t terminal) finding(f *health.Trouble) string {
+	if f.Level == health.Well {
+		return t.style("1", "• "+f.Headline) + "\n"
+	}
+	if f.Seconds > 0 {
+		return t.headline(f.Level, f.Headline, "for "+duration(time.Duration(f.Seconds)*time.Second))
+	}
+	return t.headline(f.Level, f.Headline, "")
 }
 
 // headShard is a column that only a cluster of several shards has.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -31,7 +32,7 @@ const defaultAddr = "127.0.0.1:6379"
 const usage = `foxtail status [HOST:PORT] shows the health of the cluster, as seen from that node
 (default 127.0.0.1:6379).
 
-Exit codes: 0 healthy; 1 a problem that clients do not notice yet; 2 clients get errors, or no node replies.
+Exit codes: 0 healthy; 1 a problem, but no running node fails its clients; 2 reads or writes fail, or no reply.
 ` + access.Usage + "\n\n"
 
 // Command runs `foxtail status` and returns the exit code.
@@ -51,7 +52,7 @@ func Command(args []string) int {
 	}
 	node, err := reach.Node(append(words, defaultAddr)[0])
 	if err == nil && len(words) > 1 {
-		err = errors.New("one HOST:PORT is enough: each node knows all others")
+		err = errors.New("give only one HOST:PORT, because each node reports on all nodes")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "foxtail status:", err)
@@ -111,32 +112,44 @@ const (
 	pause    = 200 * time.Millisecond
 )
 
-// show prints the cluster's state once.
+// probeTime bounds RAFT STATUS PROBE, which waits for failover-hold at a node without a leader.
+const probeTime = 15 * time.Second
+
+// show prints the cluster's state once. It polls without side effects until the state has settled, and then has the
+// nodes try a read and a write.
 func (a asker) show(ctx context.Context, out terminal) int {
-	text, code, isPassing := a.screen(ctx, out)
-	for end := time.Now().Add(patience); isPassing && ctx.Err() == nil && time.Now().Before(end); {
+	report, nodes := a.judge(ctx, "RAFT", "STATUS")
+	for end := time.Now().Add(patience); report.IsPassing && ctx.Err() == nil && time.Now().Before(end); {
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
-			text, code, isPassing = a.screen(ctx, out)
+			report, nodes = a.judge(ctx, "RAFT", "STATUS")
 		}
 	}
-	if _, err := io.WriteString(out, text); err != nil {
+	if nodes != nil && ctx.Err() == nil {
+		probing, cancel := context.WithTimeout(ctx, probeTime)
+		defer cancel()
+		if report, nodes = a.judge(probing, "RAFT", "STATUS", "PROBE"); nodes == nil { // versions before 0.5 refuse
+			report, nodes = a.judge(ctx, "RAFT", "STATUS")
+		}
+	}
+	if _, err := io.WriteString(out, out.screen(&report, nodes)); err != nil {
 		return exitFailure
 	}
-	return code
+	return int(report.Level)
 }
 
-// watch prints it again and again, in place on a terminal, until ctx ends.
+// watch prints the state repeatedly, in place on a terminal, until ctx ends.
 func (a asker) watch(ctx context.Context, out terminal, pause time.Duration) (code int) {
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	for {
-		text, now, _ := a.screen(ctx, out)
+		report, nodes := a.judge(ctx, "RAFT", "STATUS")
 		if ctx.Err() != nil {
 			return code
 		}
-		code = now
+		code = int(report.Level)
+		text := out.screen(&report, nodes)
 		if out.styled {
 			text = "\x1b[H" + strings.ReplaceAll(text, "\n", "\x1b[K\n") + "\x1b[J"
 		}
@@ -151,20 +164,38 @@ func (a asker) watch(ctx context.Context, out terminal, pause time.Duration) (co
 	}
 }
 
-// screen returns the text to show, and the exit code that goes with it. isPassing: more is known in a moment.
-func (a asker) screen(ctx context.Context, out terminal) (text string, code int, isPassing bool) {
-	v, err := a.node.Ask(ctx, "RAFT", "STATUS")
-	var nodes []health.Node
+// judge sends a form of RAFT STATUS, and returns the report. nodes is nil if the node gave no status.
+func (a asker) judge(ctx context.Context, command ...string) (report health.Report, nodes []health.Node) {
+	v, err := a.node.Ask(ctx, command...)
 	if err == nil {
 		nodes, err = health.Read(v)
 	}
 	if err != nil {
-		t := unanswered(a.node.Addr, err, os.DirFS("/"))
-		report := health.Report{Level: t.Level, Headline: t.Headline, Detail: t.Detail, Troubles: []health.Trouble{t}}
+		report = unanswered(a.node.Addr, err, os.DirFS("/"))
 		health.Reader{Program: a.reader.Program}.Adapt(&report, nil)
-		return out.report(&report), exitFailure, strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ")
+		// A node that stops serving closes its connections once, and accepts new ones.
+		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || isHangup(err)
+		return report, nil
 	}
-	report := health.Judge(nodes)
+	if report = health.Judge(nodes); len(report.Outages) > 0 && report.Level != health.Failure {
+		a.markAsked(ctx, nodes)
+		report = health.Judge(nodes)
+	}
 	a.reader.Adapt(&report, nodes)
-	return out.report(&report) + "\n" + out.nodes(nodes), int(report.Level), report.IsPassing
+	return report, nodes
+}
+
+// markAsked marks the node that has replied. That matters only while some node is starting or stopping.
+func (a asker) markAsked(ctx context.Context, nodes []health.Node) {
+	i := slices.IndexFunc(nodes, func(n health.Node) bool { return n.Address == a.node.Addr })
+	if i < 0 {
+		info, err := a.node.Ask(ctx, "INFO", "raft")
+		if err != nil { // the user may lack the permission; the report then names the node with a warning
+			return
+		}
+		i = slices.IndexFunc(nodes, func(n health.Node) bool { return strings.Contains(info.Str, "_node_id:"+n.ID) })
+	}
+	if i >= 0 {
+		nodes[i].Asked = true
+	}
 }

@@ -61,9 +61,15 @@ func members(nodes ...string) string {
 }
 
 const (
-	first  = "id aa address 10.0.0.1:6379 number 1 raft_group_1 term=1,leader=1,commit=9,voters=1:9:0+2:9:0+3:9:0 state up voter 1 role leader lag 0 raft_leader aa aof_enabled 1 appendfsync always raft_fsync_mean_usec 700 raft_disk_free_bytes 212000000000 used_memory_dataset 9800000000 connected_clients 141 uptime_in_seconds 3564000 foxtail_version 0.1.0"
-	second = "id bb address 10.0.0.2:6379 number 2 state up voter 1 role follower lag 12 raft_leader aa aof_enabled 1 appendfsync always"
-	third  = "id cc address 10.0.0.3:6379 number 3 state up voter 1 role follower lag 0 raft_leader aa aof_enabled 1 appendfsync always"
+	durable = "raft_leader aa aof_enabled 1 appendfsync always"
+	serves  = "serving_reads ok serving_writes ok "
+	first   = serves + "id aa address 10.0.0.1:6379 number 1 " +
+		"raft_group_1 term=1,leader=1,commit=9,voters=1:9:0+2:9:0+3:9:0 " +
+		"state up voter 1 role leader lag 0 raft_leader aa aof_enabled 1 appendfsync always raft_fsync_mean_usec 700 " +
+		"raft_disk_free_bytes 212000000000 used_memory_dataset 9800000000 connected_clients 141 " +
+		"uptime_in_seconds 3564000 foxtail_version 0.1.0"
+	second = serves + "id bb address 10.0.0.2:6379 number 2 state up voter 1 role follower lag 12 " + durable
+	third  = serves + "id cc address 10.0.0.3:6379 number 3 state up voter 1 role follower lag 0 " + durable
 	gone   = "id cc address 10.0.0.3:6379 number 3 state down voter 1 role follower"
 )
 
@@ -75,12 +81,16 @@ func TestScreen(t *testing.T) {
 		want  []string
 	}{
 		{"well", members(first, second, third), exitWell, []string{
-			"✓ All is well", "NODE      ROLE      LAG    SYNC  DISK FREE    DATA  PROCESS  CLIENTS  REQ/S    UP FOR  VERSION\n" +
+			"✓ Reads and writes are available",
+			"NODE      ROLE      LAG    SYNC  DISK FREE    DATA  PROCESS  CLIENTS  REQ/S    UP FOR  VERSION\n" +
 				"10.0.0.1  leader      0  0.7 ms     197 GB  9.1 GB        –      141      –  41 d 6 h    0.1.0\n" +
 				"10.0.0.2  follower   12       –          –       –        –        –      –         –        –\n"}},
-		{"one is down", members(first, second, gone), exitWarning, []string{"▲ Working, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc", "\n10.0.0.3  down "}},
-		{"no majority", members(first, strings.Replace(second, "state up", "state down", 1), gone), exitFailure, []string{"✕ Reads and writes have stopped"}},
-		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"this user may not ask it\n", "NOPERM no\n"}},
+		{"one is down", members(first, second, gone), exitWarning, []string{
+			"▲ Reads and writes are available, but 10.0.0.3 is down", "RAFT SERVER REMOVE cc", "\n10.0.0.3  down "}},
+		{"no majority", members(strings.ReplaceAll(first, " ok", " no-leader"),
+			strings.Replace(second, "state up", "state down", 1), gone), exitFailure,
+			[]string{"✕ Reads and writes fail on 10.0.0.1", "\n✕ The quorum is lost\n"}},
+		{"no rights", "-NOPERM no\r\n", exitFailure, []string{"this user lacks permission\n", "NOPERM no\n"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			a := asker{node: &access.Node{Addr: serve(t, func(string) string { return test.reply })}}
@@ -100,7 +110,10 @@ func TestScreen(t *testing.T) {
 func TestWatchDrawsInPlaceUntilItIsStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var asked atomic.Int32
-	a := asker{node: &access.Node{Addr: serve(t, func(string) string {
+	a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+		if command != "RAFT STATUS" {
+			t.Errorf("polling sends %s", command)
+		}
 		if asked.Add(1) == 3 {
 			stop()
 		}
@@ -151,6 +164,39 @@ func TestCommandLine(t *testing.T) {
 		}
 		if strings.Join(got, "|") != test.heard {
 			t.Errorf("%q: the node heard %q, want %s", test.args, got, test.heard)
+		}
+	}
+}
+
+func TestProbesOnce(t *testing.T) {
+	stuck := members(strings.Replace(first, "writes ok", "writes no-quorum", 1), second, third)
+	for probed, want := range map[string]int{stuck: exitFailure, "-ERR wrong number of arguments\r\n": exitWell} {
+		var probes atomic.Int32
+		a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+			if command == "RAFT STATUS PROBE" {
+				probes.Add(1)
+				return probed
+			}
+			return members(first, second, third)
+		})}}
+		var out strings.Builder
+		if code := a.show(t.Context(), terminal{Writer: &out}); code != want || probes.Load() != 1 {
+			t.Errorf("exit code %d after %d probes, want %d after one: %s", code, probes.Load(), want, &out)
+		}
+	}
+}
+
+func TestStoppingNodeFailsOnlyWhereItIsAsked(t *testing.T) {
+	for id, want := range map[string]int{"aa": exitWarning, "bb": exitFailure} {
+		a := asker{node: &access.Node{Addr: serve(t, func(command string) string {
+			if command == "INFO raft" {
+				return "+raft_node_id:" + id + "\r\n"
+			}
+			return members(first, strings.ReplaceAll(second, " ok", " stopping"), third)
+		})}}
+		var out strings.Builder
+		if code := a.show(t.Context(), terminal{Writer: &out}); code != want {
+			t.Errorf("at %s: exit code %d, want %d: %s", id, code, want, &out)
 		}
 	}
 }

@@ -19,23 +19,23 @@ import (
 func TestWhyThereIsNoReply(t *testing.T) {
 	dial := func(err error) error { return &net.OpError{Op: "dial", Err: err} }
 	for want, err := range map[string]error{
-		"does not run": dial(syscall.ECONNREFUSED),
-		"can't be reached, because there is no route":        dial(syscall.EHOSTUNREACH),
-		"can't be reached, because the connection times":     dial(os.ErrDeadlineExceeded),
-		"can't be reached, because its name is unknown":      dial(&net.DNSError{IsNotFound: true}),
-		"can't be reached, because its name can't be":        dial(&net.DNSError{IsTimeout: true}),
-		"can't be reached, because its certificate is":       x509.UnknownAuthorityError{},
-		"can't be reached, because its certificate has":      x509.CertificateInvalidError{Reason: x509.Expired},
-		"can't be reached, because it takes the":             &net.OpError{Op: "read", Err: net.ErrClosed},
-		"can't be reached, because it closes the connection": io.EOF,
-		"runs, but the password is wrong":                    errors.New("WRONGPASS invalid"),
-		"runs, but has an older version":                     errors.New("ERR unknown subcommand 'STATUS'"),
-		"runs, but is no node of Foxtail":                    errors.New("ERR unknown command 'RAFT'"),
-		"runs, but speaks another protocol":                  errors.New("malformed reply: type byte 'H'"),
-		"does not tell how it is":                            errors.New("something new"),
+		"is not running": dial(syscall.ECONNREFUSED),
+		"is unreachable, because there is no route":        dial(syscall.EHOSTUNREACH),
+		"is unreachable, because the connection times":     dial(os.ErrDeadlineExceeded),
+		"is unreachable, because its name is unknown":      dial(&net.DNSError{IsNotFound: true}),
+		"is unreachable, because its name cannot be":       dial(&net.DNSError{IsTimeout: true}),
+		"is unreachable, because its certificate is":       x509.UnknownAuthorityError{},
+		"is unreachable, because its certificate has":      x509.CertificateInvalidError{Reason: x509.Expired},
+		"is unreachable, because it accepts the":           &net.OpError{Op: "read", Err: net.ErrClosed},
+		"is unreachable, because it closes the connection": io.EOF,
+		"is running, but the password is wrong":            errors.New("WRONGPASS invalid"),
+		"is running an older version":                      errors.New("ERR unknown subcommand 'STATUS'"),
+		"is running, but is not a Foxtail":                 errors.New("ERR unknown command 'RAFT'"),
+		"is running, but speaks another protocol":          errors.New("malformed reply: type byte 'H'"),
+		"does not report its status":                       errors.New("something new"),
 	} {
 		got := unanswered("fox:1", fmt.Errorf("fox:1: %w", err), fstest.MapFS{})
-		if !strings.HasPrefix(got.Headline, "fox:1 "+want) || len(got.Steps) > 0 {
+		if !strings.HasPrefix(got.Headline, "fox:1 "+want) || len(got.Troubles[0].Steps) > 0 {
 			t.Errorf("%v: got %+v, want %q", err, got, want)
 		}
 	}

@@ -36,7 +36,7 @@ func TestStatusStartsANode(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3, "--masterauth", "sesame")
 	c.Nodes[2].Kill()
-	const step = `(?s)is down.*does not run.*Start node \d+ on its machine.*?\n +(.*?)\n`
+	const step = `(?s)is down.*is not running.*Start node \d+ on its machine.*?\n +(.*?)\n`
 	out := statusSays(t, 1, step, "", c.Nodes[0].Addr())
 	if strings.Contains(out, "sesame") || strings.Contains(out, "systemctl") {
 		t.Fatalf("it says:\n%s", out)
@@ -53,7 +53,7 @@ func TestStatusStartsANode(t *testing.T) {
 		}
 		_ = again.Wait() // killed: the error says so
 	}()
-	statusSays(t, 0, "All is well", "", c.Nodes[0].Addr())
+	statusSays(t, 0, "^✓", "", c.Nodes[0].Addr())
 }
 
 func TestStatusKnowsAnotherPassword(t *testing.T) {
@@ -63,9 +63,9 @@ func TestStatusKnowsAnotherPassword(t *testing.T) {
 	second.Join = first.Addr()
 	first.Launch()
 	second.Launch()
-	statusSays(t, 2, "can't join its cluster: it has another password", "other", second.Addr())
-	statusSays(t, 2, "runs, but the password is wrong", "other", first.Addr())
-	statusSays(t, 2, "runs, and wants a password", "", first.Addr())
+	statusSays(t, 2, "cannot join its cluster: it has a different password", "other", second.Addr())
+	statusSays(t, 2, "running, but the password is wrong", "other", first.Addr())
+	statusSays(t, 2, "running, and requires a password", "", first.Addr())
 }
 
 // A node with a certificate of another authority runs: nobody is told to start it, or to go on without the others.
@@ -85,15 +85,16 @@ func TestStatusKnowsAnotherAuthority(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Launch()
 	}
-	const because = "can't be reached, because its certificate is not signed by an authority"
+	const because = "is unreachable, because its certificate is not signed by an authority"
 	for code, n := range map[int]*harness.Node{1: c.Nodes[0], 2: c.Nodes[2]} {
 		out := statusSays(t, code, because, "", n.Addr())
 		if wrong := regexp.MustCompile(`is down|Start |recover|REMOVE`).FindString(out); wrong != "" {
 			t.Errorf("%q is in:\n%s", wrong, out)
 		}
 	}
-	statusSays(t, 2, "because its certificate is of another authority", "", addrs[0], "--tls", "--cacert", theirs.file)
-	statusSays(t, 2, "because it wants a client certificate|closes the connection", "", addrs[0], "--tls", "--cacert",
+	statusSays(t, 2, "because its certificate is from an unknown CA", "", addrs[0], "--tls", "--cacert", theirs.file)
+	statusSays(t, 2, "because it requires a client certificate|closes the connection", "", addrs[0], "--tls",
+		"--cacert",
 		ours.file)
 	statusSays(t, 2, "ask with --tls", "", addrs[0])
 }

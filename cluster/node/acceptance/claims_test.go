@@ -29,11 +29,22 @@ func judge(n *harness.Node) (health.Report, error) {
 	return health.Judge(nodes), nil
 }
 
-// says waits until the status at a node has a headline with this text.
+// healthy stands for a report without findings, at level Well, that knows the fault tolerance.
+const healthy = "healthy"
+
+// says waits until the verdict or a finding at a node has a headline with this text.
 func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 	t.Helper()
 	within(t, noticedWithin, "the status of "+n.Name, func() (err error) {
-		if r, err = judge(n); err == nil && !strings.Contains(r.Headline, text) {
+		r, err = judge(n)
+		headlines := r.Headline
+		for _, f := range r.Troubles {
+			headlines += "\n" + f.Headline
+		}
+		if r.Level == health.Well && len(r.Troubles) == 0 && r.MayFail >= 0 {
+			headlines = healthy
+		}
+		if err == nil && !strings.Contains(headlines, text) {
 			err = fmt.Errorf("it says %q (%s) %s, and not %q", r.Headline, r.Votes, r.Detail, text)
 		}
 		return err
@@ -41,13 +52,13 @@ func says(t *testing.T, n *harness.Node, text string) (r health.Report) {
 	return r
 }
 
-// Whoever the status says may fail, may: the others go on, and say what is wrong. When it is back, all is well again.
+// If the status tolerates a failure, any node may fail: the others stay available, and name the missing node.
 func TestStatusIsTakenAtItsWord(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
 	for i, n := range c.Nodes[:rounds(1, 3, 3)] {
 		other := c.Nodes[(i+1)%3]
-		if r := says(t, other, "All is well"); r.MayFail != 1 || !strings.Contains(r.Votes, "any one may fail") {
+		if r := says(t, other, healthy); r.MayFail != 1 || !strings.Contains(r.Votes, "tolerates 1 failure") {
 			t.Fatalf("all is well, and %d may fail: %s", r.MayFail, r.Votes)
 		}
 		n.Kill()
@@ -62,19 +73,19 @@ func TestStatusIsTakenAtItsWord(t *testing.T) {
 		})
 		n.Start()
 	}
-	says(t, c.Nodes[0], "All is well")
+	says(t, c.Nodes[0], healthy)
 }
 
 // A node whose process hangs has a vote and a connection, and can't take the place of another.
 func TestStatusKnowsAProcessThatHangs(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
-	says(t, c.Nodes[0], "All is well")
+	says(t, c.Nodes[0], healthy)
 	hangs := c.Followers()[0]
 	hangs.Pause()
 	says(t, c.Leader(), "does not reply")
 	hangs.Signal(syscall.SIGCONT)
-	says(t, c.Leader(), "All is well")
+	says(t, c.Leader(), healthy)
 }
 
 func TestStatusNamesAWrongClock(t *testing.T) {
@@ -83,12 +94,13 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 	l := c.Leader()
 	do(t, l, "DEBUG", "CLOCK-OFFSET", "-7200000")
 	for _, n := range c.Nodes {
-		if r := says(t, n, "the clock of"); !strings.Contains(fmt.Sprint(r.Headline, r.Troubles), fmt.Sprintf("node %d is 2 hours behind", l.Port)) {
+		if r := says(t, n, "The clock of"); !strings.Contains(fmt.Sprint(r.Troubles),
+			fmt.Sprintf("node %d is 2 hours behind", l.Port)) {
 			t.Errorf("at %s: %+v", n.Name, r)
 		}
 	}
 	do(t, l, "DEBUG", "CLOCK-OFFSET", "0")
-	says(t, l, "All is well")
+	says(t, l, healthy)
 }
 
 // What a node writes into a directory that was removed is gone at its next start. So it takes no writes, and the others
@@ -101,7 +113,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 	if err := os.RemoveAll(l.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if r := says(t, c.Followers()[0], "has lost its files"); !strings.Contains(r.Detail, "was removed") {
+	if r := says(t, c.Followers()[0], "has lost its files"); !strings.Contains(r.Troubles[0].Detail, "was removed") {
 		t.Errorf("%+v", r)
 	}
 	waitReplaced(t, c, l)
@@ -117,7 +129,7 @@ func TestDirectoryIsRemovedUnderANode(t *testing.T) {
 	}
 	l.Join = c.Leader().Addr()
 	l.Start() // the others fill it
-	says(t, l, "All is well")
+	says(t, l, healthy)
 	for _, key := range []string{"before", "after"} {
 		if got := do(t, l, "GET", key); got != "1" {
 			t.Errorf("%s is %q", key, got)
@@ -133,7 +145,7 @@ func TestDirectoryIsRemovedUnderASingleNode(t *testing.T) {
 	if err := os.Rename(n.Dir, n.Dir+"-old"); err != nil {
 		t.Fatal(err)
 	}
-	says(t, n, "writes have stopped")
+	says(t, n, "Writes fail")
 	if v, _ := harness.Ask(n.Addr(), "SET", "after", "1"); !strings.HasPrefix(v.Str, "NOSPACE The directory") {
 		t.Errorf("a write gets %q", v.Str)
 	}
@@ -143,7 +155,7 @@ func TestDirectoryIsRemovedUnderASingleNode(t *testing.T) {
 	if err := os.Rename(n.Dir+"-old", n.Dir); err != nil {
 		t.Fatal(err)
 	}
-	says(t, n, "Nothing is wrong")
+	says(t, n, healthy)
 	do(t, n, "SET", "after", "1")
 }
 

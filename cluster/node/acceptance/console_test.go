@@ -104,7 +104,7 @@ func TestConsole(t *testing.T) {
 	c.WaitVoters(3)
 	do(t, c.Nodes[0], "SET", "<marquee>", "1")
 	b.do(chromedp.Navigate(fmt.Sprintf("http://127.0.0.1:%d/", port)))
-	b.until(`document.querySelector('.votes')?.innerText.includes('3 of 3 up, any one may fail')`)
+	b.until(`document.querySelector('.votes')?.innerText.includes('3 of 3 up, tolerates 1 failure')`)
 	b.until(`document.body.innerText.includes('<marquee>') && !document.querySelector('marquee')`)
 
 	if slow := b.text(`document.querySelector('#slow').innerText`); strings.Contains(slow, "RAFT HISTORY") {
@@ -119,7 +119,7 @@ func TestConsole(t *testing.T) {
 	c.Nodes[2].Kill()
 	down := "node " + c.Nodes[2].Addr()[len("127.0.0.1:"):] + " is down"
 	b.until(fmt.Sprintf(`document.querySelector('.verdict').innerText.includes(%q) && document.title.startsWith('▲')`, down))
-	b.until(`document.querySelector('.votes').innerText.includes('2 of 3 up, none may fail')`)
+	b.until(`document.querySelector('.votes').innerText.includes('2 of 3 up, no fault tolerance')`)
 	b.do(chromedp.Click(chromedp.CSS("[data-do=remove]")))
 	b.until(`document.activeElement.innerText === 'Cancel'`)
 	b.do(chromedp.KeyEvent("\r"))
@@ -130,7 +130,7 @@ func TestConsole(t *testing.T) {
 	b.picture("real-phone", true)
 
 	c.Nodes[1].Kill()
-	b.until(`document.querySelector('h1').innerText.startsWith('Reads and writes have stopped') && document.title.startsWith('✕')`)
+	b.until(`document.querySelector('h1').innerText.startsWith('Reads and writes fail') && document.title[0] === '✕'`)
 	c.Nodes[0].Kill()
 	b.until(`document.querySelector('h1').innerText.endsWith('does not answer the console')`)
 	b.hasNoErrors()

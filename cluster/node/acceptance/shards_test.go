@@ -101,7 +101,7 @@ func testShardCommands(t *testing.T, c *harness.Cluster) {
 		})
 	}
 	c.Nodes[4].WaitFor("the status of both shards", func() error {
-		const want = "shard 1: 3 of 3 up, any one may fail; shard 2: 3 of 3 up, any one may fail"
+		const want = "shard 1: 3 of 3 up, tolerates 1 failure; shard 2: 3 of 3 up, tolerates 1 failure"
 		r, err := judge(c.Nodes[4])
 		if err == nil && (r.Votes != want || len(r.Troubles) > 0) {
 			err = fmt.Errorf("%+v", r)

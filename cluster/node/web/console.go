@@ -155,8 +155,13 @@ func (c *console) data(w http.ResponseWriter, r *http.Request) {
 		c.refuse(w, r, err)
 		return
 	}
+	asked := parseInfo(replies[2].Str)["raft_node_id"]
+	for i := range nodes {
+		nodes[i].Asked = nodes[i].ID == asked
+	}
 	s := state{
-		Time: time.Now().UnixMilli(), Node: parseInfo(replies[2].Str)["raft_node_id"], LoggedIn: login != nil, Token: c.token, Report: health.Judge(nodes), Nodes: nodes,
+		Time: time.Now().UnixMilli(), Node: asked, LoggedIn: login != nil, Token: c.token,
+		Report: health.Judge(nodes), Nodes: nodes,
 		Samples: [][]int64{}, Events: [][]any{},
 	}
 	if login != nil {

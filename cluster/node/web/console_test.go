@@ -126,7 +126,9 @@ func TestConsoleShowsWhatTheNodeReplies(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, part := range []string{
-		`"headline":"Nothing is wrong"`, `"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[[9,"down","n2",""]]`, `"command":"SET \"a b\" \"\""`, `"slower":10000`,
+		`"level":"well"`,
+		`"node":"n1"`, `"name":"10.0.0.1"`, `"samples":[[10,7]]`, `"events":[[9,"down","n2",""]]`,
+		`"command":"SET \"a b\" \"\""`, `"slower":10000`,
 		`"node":1,"time":1700000000,"usec":12000`, `{"blocked":1,"connections":1,"library":"go 1","memory":2048,"name":"\u003cb\u003eshop\u003c/b\u003e"}`, `"name":"10.0.0.9"`,
 		`{"expires":1,"keys":3,"name":"db0","ttl":2000}`,
 	} {

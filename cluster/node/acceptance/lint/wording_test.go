@@ -40,10 +40,9 @@ var standardTerms = map[string]string{
 	`the foxtail way|not answered`:             "is not supported",
 }
 
-// wordingExempt lists the paths that are not checked: code that only tests and measures, the findings of foxtail
-// status, and the error texts that old feature levels must keep.
-var wordingExempt = []string{"bench", "cluster/node/sim", "cluster/node/acceptance", "resp/health",
-	"engine/reworded.go"}
+// wordingExempt lists the paths that are not checked: code that only tests and measures, and the
+// error texts that old feature levels must keep.
+var wordingExempt = []string{"bench", "cluster/node/sim", "cluster/node/acceptance", "engine/reworded.go"}
 
 // matchedByStatus starts a reason that nodes report and that foxtail status of released versions looks for.
 const matchedByStatus = "it hangs up at once"

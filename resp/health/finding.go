@@ -1,0 +1,175 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+)
+
+// finding is one problem: its cause, and the steps that remove the cause. A finding has no level, and its texts say
+// nothing about reads, writes or error replies, because a cause does not show what clients experience. Only verdict
+// says that, from the serving states. TestFindingsClaimNoEffect checks every text of this package.
+type finding struct {
+	Kind     string // stable name for programs
+	Headline string
+	Detail   string
+	Seconds  int64    // how long the cause has lasted; 0: unknown
+	Nodes    []string // IDs of the affected nodes
+	Steps    []Step   // the step that removes the cause comes first
+
+	shard string // set by find; empty if the finding concerns the whole cluster
+}
+
+// Step is one thing for the operator to do.
+type Step struct {
+	Text    string   `json:"text"`
+	Command string   `json:"command"` // empty if no command is known for this installation
+	Action  Action   `json:"action"`
+	Nodes   []string `json:"nodes,omitempty"` // IDs of the nodes to act on; empty if any node will do, or none is known
+}
+
+// Action names a step for programs. Unlike the texts, the values do not change between versions.
+type Action string
+
+// The actions of steps.
+const (
+	StartNode        Action = "start-node"        // start stopped nodes with their data directories
+	RestartNode      Action = "restart-node"      // stop the nodes, and start them again
+	UpgradeNode      Action = "upgrade-node"      // restart the nodes with the new version
+	RejoinNode       Action = "rejoin-node"       // restart the nodes with empty directories and --join
+	RefillNode       Action = "refill-node"       // foxtail refill
+	AddNode          Action = "add-node"          // start a new node with --join
+	PromoteNode      Action = "promote-node"      // RAFT SERVER PROMOTE
+	RemoveNode       Action = "remove-node"       // RAFT SERVER REMOVE
+	CheckNetwork     Action = "check-network"     // repair the connections of the nodes
+	CheckProcess     Action = "check-process"     // resume or restart processes that hang, or repair their connections
+	CheckDisk        Action = "check-disk"        // repair stalled or slow disks
+	FreeDisk         Action = "free-disk"         // free space on the nodes' disks
+	RestoreDirectory Action = "restore-directory" // put a moved data directory back
+	KillScript       Action = "kill-script"       // SCRIPT KILL
+	Unpause          Action = "unpause"           // CLIENT UNPAUSE
+	RaiseMaxmemory   Action = "raise-maxmemory"   // CONFIG SET maxmemory
+	EndReplication   Action = "end-replication"   // REPLICAOF NO ONE
+	Resynchronize    Action = "resynchronize"     // REPLICAOF HOST PORT
+	FixConfig        Action = "fix-config"        // change a directive
+	FixCertificate   Action = "fix-certificate"   // replace a certificate
+	FixClock         Action = "fix-clock"         // correct the nodes' clocks
+	ResetTime        Action = "reset-time"        // RAFT TIME RESET
+	Fence            Action = "fence"             // make sure that lost nodes never run again
+	Recover          Action = "recover"           // foxtail recover, or RAFT RECOVER on an in-memory node
+	AbandonShard     Action = "abandon-shard"     // FOXTAIL ABANDON SHARD
+	Backup           Action = "backup"            // foxtail backup
+	Restore          Action = "restore"           // foxtail restore
+	Snapshot         Action = "snapshot"          // RAFT SNAPSHOT NOW
+	DeleteFiles      Action = "delete-files"      // delete files that the node no longer uses
+	Inspect          Action = "inspect"           // collect information; changes nothing
+	Wait             Action = "wait"              // the cluster removes the cause without help
+)
+
+// step returns a step. text ends without punctuation, because that depends on whether there is a command.
+func step(action Action, text, command string, nodes ...*Node) Step {
+	if command == "" {
+		text += "."
+	} else {
+		text += ":"
+	}
+	return Step{Text: text, Command: command, Action: action, Nodes: ids(nodes)}
+}
+
+// finders each look for one kind of problem in one shard. Findings that explain no outage keep this order.
+var finders = []func(*view) []finding{
+	cantJoin, noMajority, noLeader, filesGone, stateDiffers, diskFull, diskStalled, memoryFull, busy, paused, removed,
+	nodeDown, cutFromLeader, behind, silent, mayLack, hasOther, stopping, loading, twoVotes, joining, cutOff,
+	diskNearlyFull, diskSlow, memoryNearlyFull, machineFull, snapshotFailed, archiveFailed, clientsNearlyFull,
+	sourceLost, replica, sameZone,
+}
+
+// clusterFinders look at all shards together.
+var clusterFinders = []func(*view) []finding{
+	shardLost, unserved, noCommonLeader, setAside, levelWaits, wrongClocks, clocksApart, timeAhead, mixedVersions,
+}
+
+// find runs finders on a view. shard is empty unless the view is one of several shards.
+func find(v *view, finders []func(*view) []finding, shard string) (found []finding) {
+	for _, finder := range finders {
+		for _, f := range finder(v) {
+			if f.shard = shard; shard != "" {
+				f.Headline += " (shard " + shard + ")"
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// withoutQuorum are the causes that nodes observe while their shard cannot commit.
+var withoutQuorum = []Cause{NoLeader, NoQuorum, Behind, Unreachable, Loading}
+
+// remedy says which observed causes a kind of finding can explain.
+type remedy struct {
+	kind     string
+	explains []Cause
+}
+
+// remedies are in the order in which their steps restore service: a quorum is needed before any command can help, and
+// a node catches up only after its disk and its network work.
+var remedies = []remedy{
+	{"cant-join", []Cause{Loading}},
+	{"removed", []Cause{Removed}},
+	{"shard-lost", []Cause{DataLost}},
+	{"no-majority", withoutQuorum},
+	{"files-gone", []Cause{DiskFull, NoLeader, NoQuorum, Behind}},
+	{"disk-full", []Cause{DiskFull, NoLeader, NoQuorum, Behind}},
+	{"disk-stalled", []Cause{DiskStalled, NoLeader, NoQuorum, Behind}},
+	{"no-leader", withoutQuorum},
+	{"cut-from-leader", withoutQuorum},
+	{"no-common-leader", []Cause{Loading, Unreachable, Unplaced}},
+	{"busy", []Cause{Busy}},
+	{"paused", []Cause{Paused}},
+	{"memory-full", []Cause{MemoryFull}},
+	{"source-lost", []Cause{ReadOnly}},
+	{"replica", []Cause{ReadOnly}},
+	{"silent", []Cause{NoQuorum, Unreachable}},
+	{"behind", []Cause{Behind, NoQuorum}},
+	{"unserved", []Cause{Unplaced}},
+	{"stopping", []Cause{Stopping}},
+	{"loading", []Cause{Loading}},
+	{"unexplained", nil},
+}
+
+// rank returns the position of a finding in remedies if it explains one of the outages, and else len(remedies).
+func (f *finding) rank(outages []Outage) int {
+	i := slices.IndexFunc(remedies, func(r remedy) bool { return r.kind == f.Kind })
+	if i < 0 || remedies[i].explains != nil && !slices.ContainsFunc(outages, func(o Outage) bool {
+		return (f.shard == "" || f.shard == o.Shard) &&
+			(slices.Contains(remedies[i].explains, o.Reads) || slices.Contains(remedies[i].explains, o.Writes))
+	}) {
+		return len(remedies)
+	}
+	return i
+}
+
+// order sorts findings by what restores service. If no finding explains an outage, order adds one that says so.
+func order(v *view, found []finding, outages []Outage) []finding {
+	explains := func(f finding) bool { return f.rank(outages) < len(remedies) }
+	if len(outages) > 0 && !slices.ContainsFunc(found, explains) {
+		found = append(found, unexplained(v, outages[0]))
+	}
+	slices.SortStableFunc(found, func(a, b finding) int { return cmp.Compare(a.rank(outages), b.rank(outages)) })
+	return found
+}
+
+// unexplained gives the steps for an outage whose cause no finder knows.
+func unexplained(v *view, o Outage) finding {
+	nodes := v.where(func(n *Node) bool { return slices.Contains(o.Nodes, n.ID) })
+	f := finding{
+		Kind: "unexplained", Headline: "The cause is not known", Nodes: o.Nodes,
+		Detail: "The nodes report no fault that accounts for this state.",
+	}
+	if down := v.where(func(n *Node) bool { return n.State == Down }); len(down) > 0 {
+		f.Steps = v.bringBack(down)
+	}
+	for _, n := range nodes[:min(1, len(nodes))] {
+		f.Steps = append(f.Steps, checkPeers(n, nodes...), v.log(n))
+	}
+	return f
+}

@@ -1,0 +1,97 @@
+package health
+
+import "slices"
+
+// This file has the findings on nodes whose Raft group works, and which a command or their own state holds back.
+
+func busy(v *view) []finding {
+	nodes, seconds := v.observing(Busy)
+	if len(nodes) == 0 {
+		return nil
+	}
+	at := nodes[0]
+	return []finding{{
+		Kind: "busy", Headline: "A script or another long command is running", Seconds: seconds, Nodes: ids(nodes),
+		Detail: "One log entry has run for longer than busy-reply-threshold on " + names(nodes) + ".",
+		Steps: []Step{
+			step(KillScript, "End the command. For a function, send FUNCTION KILL instead",
+				cli(at.Address, "SCRIPT KILL"), at),
+			step(Inspect, "The log of "+at.Name+" names the command and its index. If the command cannot be killed, "+
+				"drop its entry with foxtail recover --before, as the manual describes", v.launchOf(at).Log(), at),
+		},
+	}}
+}
+
+func paused(v *view) []finding {
+	nodes, seconds := v.observing(Paused)
+	if len(nodes) == 0 {
+		return nil
+	}
+	f := finding{
+		Kind: "paused", Headline: "CLIENT PAUSE is in effect on " + names(nodes), Seconds: seconds, Nodes: ids(nodes),
+		Detail: "The pause lasts until its timeout, or until CLIENT UNPAUSE.",
+	}
+	for _, n := range nodes {
+		f.Steps = append(f.Steps, step(Unpause, "End the pause on "+n.Name, cli(n.Address, "CLIENT UNPAUSE"), n))
+	}
+	return []finding{f}
+}
+
+// replica finds a cluster that replicates from another server.
+func replica(v *view) []finding {
+	nodes := v.where(func(n *Node) bool { return n.observes(ReadOnly) || n.Fields["master_host"] != "" })
+	if len(nodes) == 0 || slices.ContainsFunc(nodes, (*Node).hasLostSource) {
+		return nil
+	}
+	primary := "another server"
+	if _, by := v.said("master_host"); by != nil {
+		primary = by.primary()
+	}
+	return []finding{{
+		Kind: "replica", Headline: "The cluster is a replica of " + primary, Nodes: ids(nodes),
+		Detail: "REPLICAOF is in effect, which is expected during a migration.",
+		Steps: []Step{step(EndReplication, "When the applications have stopped writing to "+primary+
+			", complete the migration", cli(v.host, "REPLICAOF NO ONE"))},
+	}}
+}
+
+func loading(v *view) []finding {
+	nodes := v.where(func(n *Node) bool {
+		return (n.observes(Loading) || n.Fields["loading"] == "1") && n.Fields["join_trouble"] == ""
+	})
+	if len(nodes) == 0 {
+		return nil
+	}
+	_, seconds := v.observing(Loading)
+	return []finding{{
+		Kind: "loading", Headline: names(nodes) + verb(nodes, " is", " are") + " starting", Seconds: seconds,
+		Detail: "A starting node loads its data, and then catches up with the leader.", Nodes: ids(nodes),
+		Steps: []Step{v.watch("Wait for "+names(nodes), nodes...)},
+	}}
+}
+
+func stopping(v *view) []finding {
+	nodes := v.where(func(n *Node) bool { return n.Fields["stopping"] == "1" || n.observes(Stopping) })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []finding{{
+		Kind: "stopping", Headline: names(nodes) + verb(nodes, " is", " are") + " stopping", Nodes: ids(nodes),
+		Detail: "A signal or SHUTDOWN has requested a graceful shutdown.",
+		Steps:  v.start("If that was not intended, wait for the exit, and ", nodes...),
+	}}
+}
+
+func removed(v *view) []finding {
+	nodes, seconds := v.observing(Removed)
+	if len(nodes) == 0 {
+		return nil
+	}
+	who := names(nodes)
+	return []finding{{
+		Kind: "removed", Headline: who + verb(nodes, " was", " were") + " removed from the cluster", Seconds: seconds,
+		Detail: "The data of a removed node is out of date.", Nodes: ids(nodes),
+		Steps: []Step{step(RejoinNode, "Stop "+who+". To add "+who+" again, use a new, empty directory, and --join "+
+			"with the address of a current member", "", nodes...)},
+	}}
+}

@@ -1,0 +1,218 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// This file has the findings on a Raft group that cannot elect a leader, and decides when to advise a recovery. A
+// recovery creates a second cluster if the missing voters still have their data and ever form a quorum. It is therefore
+// the first step only if their data is known to be gone, and is never advised while one of them runs with its data.
+
+// electionSeconds is how long a group may be without a leader before that is a finding. Most elections take less than
+// one second.
+const electionSeconds = 3
+
+func noMajority(v *view) []finding {
+	if !v.lacksQuorum() {
+		return nil
+	}
+	down := v.where(func(n *Node) bool { return n.Voter && n.State == Down })
+	here := v.where(func(n *Node) bool { return n.State == Up })
+	f := finding{
+		Kind: "no-majority", Headline: "The quorum is lost", Nodes: ids(down), Seconds: least(here, "leader_seconds"),
+		Detail: fmt.Sprintf("A quorum needs %d of the %d voters. %s", v.needed, v.voters, whyAbsent(down)),
+		Steps:  v.regainQuorum(down, here, v.voters),
+	}
+	if len(absent(down, Unreached, Refused))-len(withSign(down, emptyNode)) >= v.needed {
+		f.Headline = "No quorum is reachable from here" // the other nodes may have one
+	}
+	// A recovered node that is stopped looks like any other stopped node.
+	if len(absent(down, Ended)) > 0 && len(down) > 1 && len(withSign(down, otherCluster)) == 0 {
+		f.Detail += "If foxtail recover was run on one of the missing nodes, start only that node. "
+	}
+	f.Detail = strings.TrimSpace(f.Detail + whereTheDataIs(down, here, v.voters))
+	return []finding{f}
+}
+
+// dataless returns the missing voters whose data is gone. Stopped nodes are assumed to use the mode of those here.
+func dataless(missing, here []*Node) []*Node {
+	gone := slices.DeleteFunc(slices.Clone(missing), func(n *Node) bool { return !n.lacksMetadata() })
+	gone = append(gone, withSign(missing, emptyNode)...)
+	if len(here) > 0 && !slices.ContainsFunc(here, func(n *Node) bool { return n.mode() != inMemory }) {
+		gone = append(gone, absent(missing, Ended)...)
+	}
+	return gone
+}
+
+// lacksMetadata reports whether a running node has an empty copy of the metadata group, as after it has discarded a
+// copy with a different history. Only a leader can replace that copy.
+func (n *Node) lacksMetadata() bool {
+	text := n.Fields[groupPrefix+"0"]
+	return text != "" && len(parseGroup(0, text).voters) == 0
+}
+
+// isBeyondRepair reports whether so many voters have lost their data that the rest can never form a quorum.
+func isBeyondRepair(missing, here []*Node, voters int) bool {
+	return voters-len(dataless(missing, here)) < voters/2+1
+}
+
+// whereTheDataIs says what the absence of voters means for durability.
+func whereTheDataIs(missing, here []*Node, voters int) string {
+	switch gone := dataless(missing, here); {
+	case isBeyondRepair(missing, here, voters):
+		return "The data of " + names(gone) + " is gone, so only a recovery restores the quorum. " +
+			"Acknowledged writes that no remaining node has received are lost."
+	case slices.ContainsFunc(here, func(n *Node) bool { return n.mode() == inMemory }):
+		return "The data is in memory only: do not stop " + strings.Replace(names(here), " and ", " or ", 1) + "."
+	}
+	return "Keep the data of the missing nodes, which may have the only copies of acknowledged writes."
+}
+
+// regainQuorum returns the steps for a group whose missing voters are needed. here are the nodes that replied.
+func (v *view) regainQuorum(missing, here []*Node, voters int) []Step {
+	if recovered := withSign(missing, otherCluster); len(recovered) > 0 && len(here) > 0 {
+		text := fmt.Sprintf("If %s was recovered, leave it unchanged. Stop %s, and start %[2]s again with a new, "+
+			"empty directory and --join %s", recovered[0].Name, names(here), recovered[0].Address)
+		return append([]Step{step(RejoinNode, text, "", here...)}, v.bringBack(missing)...)
+	}
+	gone := dataless(missing, here)
+	rest := slices.DeleteFunc(slices.Clone(missing), func(n *Node) bool { return slices.Contains(gone, n) })
+	if len(here) == 0 {
+		return v.bringBack(missing)
+	}
+	// The survivor with the most entries loses the fewest acknowledged writes.
+	best := slices.MaxFunc(here, func(a, b *Node) int {
+		return cmp.Compare(a.Int("raft_applied_index"), b.Int("raft_applied_index"))
+	})
+	if isBeyondRepair(missing, here, voters) {
+		when := "Unless the data of " + names(gone) + " can be put back, "
+		if ended := absent(gone, Ended); len(ended) > 0 {
+			when = "If " + names(ended) + " also kept the data in memory only, and " + verb(ended, "has", "have") +
+				" really stopped, "
+		}
+		return append([]Step{v.recoverAt(when, best)}, v.bringBack(rest)...)
+	}
+	steps := v.bringBack(rest)
+	if ended := absent(rest, Ended); voters-len(missing)+len(ended) < voters/2+1 { // a start alone is not enough
+		steps = append(v.bringBack(absent(rest, Unreached, Refused)), v.startStopped(ended)...)
+	}
+	if len(rest) == 0 || len(absent(rest, Refused)) > 0 {
+		return steps
+	}
+	fence := "Only if " + names(rest) + verb(rest, " is", " are") + " permanently lost: power off or erase " +
+		verb(rest, "that machine", "those machines") + ", because old members that run again form a second cluster"
+	return append(steps, step(Fence, fence, "", rest...), v.recoverAt("Only after that, ", best))
+}
+
+// noLeader finds a shard that has enough voters, and no leader at any node.
+func noLeader(v *view) []finding {
+	up := v.where(func(n *Node) bool { return n.State == Up })
+	if v.voters == 0 || v.lacksQuorum() || len(up) == 0 ||
+		slices.ContainsFunc(up, func(n *Node) bool { return n.Fields["raft_leader"] != "" }) {
+		return nil
+	}
+	seconds := least(up, "leader_seconds")
+	if observing, _ := v.observing(NoLeader); len(observing) == 0 && seconds > 0 && seconds < electionSeconds {
+		return nil
+	}
+	f := finding{Kind: "no-leader", Headline: "No leader can be elected", Seconds: seconds, Nodes: ids(up)}
+	down := v.where(func(n *Node) bool { return n.Voter && n.State == Down })
+	lacking, mute := v.faulty(hasLost), v.where(func(n *Node) bool { return n.State == Silent })
+	if len(lacking) > 0 && len(down) > 0 {
+		f.Detail = fmt.Sprintf("%s may have lost the end of the log, and cannot vote until %s can show which "+
+			"entries were committed.", names(lacking), names(down))
+		f.Steps = v.regainQuorum(down, up, v.voters)
+		return []finding{f}
+	}
+	f.Detail, f.Steps = "Enough voters are running, but no candidate gets a quorum of votes.", v.bringBack(down)
+	if len(mute) > 0 {
+		f.Headline = "No leader is reachable from here"
+		f.Detail = names(mute) + verb(mute, " is", " are") + " connected to some node, but did not reply."
+		f.Steps = append(f.Steps, checkPeers(up[0], slices.Concat(up, mute)...))
+	}
+	for _, n := range mute {
+		f.Steps = append(f.Steps, v.look(n))
+	}
+	if len(mute) == 0 {
+		f.Steps = append(f.Steps, checkPeers(up[0], up...), v.log(up[0]))
+	}
+	return []finding{f}
+}
+
+// noCommonLeader finds a cluster in which some shard has a leader, and the metadata group has none.
+func noCommonLeader(v *view) []finding {
+	if len(v.groups) == 0 || v.groups[0].number != 0 || v.groups[0].leader != 0 ||
+		v.groups[0].leaderless < electionSeconds ||
+		!slices.ContainsFunc(v.groups[1:], func(g *group) bool { return g.leader != 0 }) {
+		return nil
+	}
+	g := v.groups[0]
+	missing := v.where(func(n *Node) bool { return (n.State == Down || n.lacksMetadata()) && g.voter(n).number != 0 })
+	here := v.where(func(n *Node) bool { return n.State == Up && !n.lacksMetadata() })
+	f := finding{
+		Kind: "no-common-leader", Headline: "The metadata group has no leader", Seconds: g.leaderless,
+		Detail: fmt.Sprintf("Changes of membership and of database placement need %d of that group's %d voters. %s",
+			len(g.voters)/2+1, len(g.voters), whyAbsent(missing)),
+		Nodes: ids(missing),
+	}
+	if isBeyondRepair(missing, here, len(g.voters)) {
+		f.Detail += "The copies of the metadata on " + names(dataless(missing, here)) + " are gone, so only a " +
+			"recovery restores that group's quorum."
+	}
+	if f.Steps = v.regainQuorum(missing, here, len(g.voters)); len(f.Steps) == 0 {
+		f.Nodes, f.Steps = ids(here), []Step{checkPeers(&v.nodes[0], here...)}
+	}
+	f.Detail = strings.TrimSpace(f.Detail)
+	return []finding{f}
+}
+
+// cantJoin finds a node without data that has not found its cluster, or is not admitted.
+func cantJoin(v *view) []finding {
+	why, n := v.said("join_trouble")
+	if n == nil {
+		return nil
+	}
+	f := finding{
+		Kind: "cant-join", Headline: "This node cannot join its cluster", Nodes: []string{n.ID},
+		Detail: "The node keeps trying. The last attempt failed: " + strings.TrimSuffix(why, ".") + ".",
+	}
+	advise := func(action Action, text string, nodes ...*Node) { f.Steps = []Step{step(action, text, "", nodes...)} }
+	stopped, unreached := joinAddresses(why, true), joinAddresses(why, false)
+	switch {
+	case strings.Contains(why, "WRONGPASS") || strings.Contains(why, "NOAUTH") || strings.Contains(why, "AUTH <pass"):
+		f.Headline += ": it has a different password"
+		advise(FixConfig, "Give this node the requirepass of the other nodes, and restart it", n)
+	case strings.Contains(why, "older version"):
+		advise(UpgradeNode, "Upgrade the other nodes first")
+	case strings.Contains(why, "certificate"):
+		advise(FixCertificate, "Give this node a certificate from the CA of the other nodes, and restart it", n)
+	case strings.Contains(why, "was not applied") || strings.Contains(why, "MASTERDOWN"):
+		member, _, _ := strings.Cut(why, ": ")
+		f.Headline += ": the cluster has no quorum to admit it"
+		f.Steps = []Step{step(Inspect, "Follow the steps that a member shows. If most voters have lost their data, "+
+			"only foxtail recover on a member helps", "foxtail status "+member)}
+	case len(stopped) > 0:
+		f.Headline = "This node is waiting for " + list(slices.Concat(stopped, unreached))
+		advise(StartNode, "Start "+list(stopped)+", or correct the addresses in --join")
+	case len(unreached) > 0:
+		f.Headline = "This node is waiting for " + list(unreached)
+		advise(CheckNetwork, "Check that "+list(unreached)+" can be reached from this machine", n)
+	default:
+		advise(CheckNetwork, "Check that the nodes in --join are running, and that this machine reaches their ports", n)
+	}
+	return []finding{f}
+}
+
+// joinAddresses returns the addresses that a node failed to dial: those with a closed port, or the others.
+func joinAddresses(why string, isClosed bool) (addresses []string) {
+	for part := range strings.SplitSeq(why, "; ") {
+		address, reason, _ := strings.Cut(part, ": ")
+		if strings.Contains(reason, "dial ") && strings.Contains(reason, "refused") == isClosed {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
+}

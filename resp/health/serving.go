@@ -1,0 +1,197 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Cause is why reads or writes fail at a node, as that node has observed it. Later versions may add causes.
+type Cause string
+
+// The causes in the serving state of RAFT STATUS.
+const (
+	Loading     Cause = "loading"
+	NoLeader    Cause = "no-leader"
+	Behind      Cause = "behind"
+	DiskStalled Cause = "disk-stalled"
+	NoQuorum    Cause = "no-quorum"
+	Busy        Cause = "busy"
+	Paused      Cause = "paused"
+	MemoryFull  Cause = "memory-full"
+	DiskFull    Cause = "disk-full"
+	ReadOnly    Cause = "read-only"
+	Stopping    Cause = "stopping"
+	Removed     Cause = "removed"
+	Unreachable Cause = "unreachable" // no node of another shard is connected
+	DataLost    Cause = "data-lost"   // from the field shards_lost
+	Unplaced    Cause = "unplaced"    // from the field databases_unserved; concerns only those databases
+)
+
+// Outage says that reads, writes or both fail for the clients of some nodes.
+type Outage struct {
+	Nodes   []string `json:"nodes"`            // IDs of the nodes whose clients are affected
+	Shard   string   `json:"shard,omitempty"`  // the shard whose data is affected; empty if there is only one
+	Reads   Cause    `json:"reads,omitempty"`  // empty if reads are not known to fail
+	Writes  Cause    `json:"writes,omitempty"` // empty if writes are not known to fail
+	Seconds int64    `json:"seconds"`          // the longest duration at any of the nodes; -1: unknown
+}
+
+// serving is what the nodes have observed. The verdict is made from nothing else.
+type serving struct {
+	nodes   []Node
+	outages []Outage
+	working []*Node // reads and writes succeed for all shards
+	older   []*Node // the version reports no serving state
+	unsure  []*Node // too few voters are reachable, and the node has not noticed yet
+	silent  []*Node
+}
+
+// observe collects the serving states. views has one view for each shard.
+func observe(nodes []Node, views []view) serving {
+	s := serving{nodes: nodes}
+	for i := range nodes {
+		n := &nodes[i]
+		if n.State == Silent {
+			s.silent = append(s.silent, n)
+		}
+		if n.State != Up {
+			continue
+		}
+		outages, isUnsure := n.outages(views)
+		for _, o := range outages {
+			s.add(o)
+		}
+		switch {
+		case !n.reportsServing() && (len(outages) == 0 || outages[0].Reads == ""):
+			s.older = append(s.older, n)
+		case len(outages) > 0:
+		case isUnsure:
+			s.unsure = append(s.unsure, n)
+		default:
+			s.working = append(s.working, n)
+		}
+	}
+	slices.SortStableFunc(s.outages, func(a, b Outage) int {
+		return cmp.Or(cmp.Compare(len(a.Shard), len(b.Shard)), cmp.Compare(a.Shard, b.Shard))
+	})
+	return s
+}
+
+// add merges an outage with one that differs only in its nodes and duration.
+func (s *serving) add(o Outage) {
+	for i := range s.outages {
+		if same := &s.outages[i]; same.Shard == o.Shard && same.Reads == o.Reads && same.Writes == o.Writes {
+			same.Nodes, same.Seconds = append(same.Nodes, o.Nodes...), max(same.Seconds, o.Seconds)
+			return
+		}
+	}
+	s.outages = append(s.outages, o)
+}
+
+// outages returns what fails for the clients of a node. isUnsure reports that the node claims success for a shard that
+// has too few voters.
+func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
+	byShard := map[string]Outage{}
+	for i := range views {
+		v := &views[i]
+		o := n.observed(v)
+		if o.Reads == "" && o.Writes == "" {
+			isUnsure = isUnsure || v.lacksQuorum()
+			continue
+		}
+		byShard[o.Shard] = o
+	}
+	for _, shard := range strings.Fields(n.Fields["shards_lost"]) {
+		byShard[shard] = Outage{Nodes: []string{n.ID}, Shard: shard, Reads: DataLost, Writes: DataLost, Seconds: -1}
+	}
+	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
+		found = append(found, byShard[shard])
+	}
+	if n.Fields["databases_unserved"] != "" {
+		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: -1})
+	}
+	return found, isUnsure
+}
+
+// observed returns the state of one shard at a node. Both causes are empty if nothing is known to fail.
+func (n *Node) observed(v *view) Outage {
+	o := Outage{Nodes: []string{n.ID}, Shard: v.shard, Seconds: -1}
+	isOwn := v.shard == "" || v.shard == n.Fields["shard"]
+	switch {
+	case !n.reportsServing():
+		n.observedByOlder(&o, v, isOwn)
+	case isOwn:
+		o.Reads, o.Writes = causeOf(n.Fields["serving_reads"]), causeOf(n.Fields["serving_writes"])
+		o.Seconds = n.servingSeconds()
+	default:
+		for pair := range strings.SplitSeq(n.Fields["serving_shard_"+v.shard], ",") {
+			switch name, value, _ := strings.Cut(pair, "="); name {
+			case "reads":
+				o.Reads = causeOf(value)
+			case "writes":
+				o.Writes = causeOf(value)
+			}
+		}
+		if o.Reads == Unreachable {
+			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), "down_seconds"), -1)
+		}
+	}
+	return o
+}
+
+// observedByOlder fills in the failures that versions before 0.5 report in other fields. Those versions report no
+// successes, so the absence of a failure means nothing.
+func (n *Node) observedByOlder(o *Outage, v *view, isOwn bool) {
+	fails := func(reads, writes Cause, field string) {
+		o.Reads, o.Writes, o.Seconds = reads, writes, cmp.Or(least([]*Node{n}, field), -1)
+	}
+	switch {
+	case !isOwn && v.lacksQuorum():
+		fails(NoQuorum, NoQuorum, "")
+	case !isOwn:
+	case n.Fields["loading"] == "1" || n.Fields["join_trouble"] != "":
+		fails(Loading, Loading, "")
+	case v.lacksQuorum(), n.Fields["raft_leader"] == "" && n.Int("leader_seconds") >= electionSeconds:
+		fails(NoLeader, NoLeader, "leader_seconds")
+	case n.Fields["aof_last_write_status"] == "err":
+		fails("", DiskFull, "disk_full_seconds")
+	case n.Fields["master_host"] != "":
+		fails("", ReadOnly, "")
+	case n.Fields["memory_full"] == "1":
+		fails("", MemoryFull, "memory_full_seconds")
+	}
+}
+
+func causeOf(state string) Cause {
+	if state == "ok" {
+		return ""
+	}
+	return Cause(state)
+}
+
+func (n *Node) reportsServing() bool { return n.Fields["serving_reads"] != "" }
+
+// servingSeconds returns for how long reads or writes have failed in the node's own shard, or -1.
+func (n *Node) servingSeconds() int64 {
+	if n.Fields["serving_reads_seconds"] == "" && n.Fields["serving_writes_seconds"] == "" {
+		return -1
+	}
+	return max(n.Int("serving_reads_seconds"), n.Int("serving_writes_seconds"))
+}
+
+// observes reports whether a node gives one of these causes for its own shard.
+func (n *Node) observes(causes ...Cause) bool {
+	return slices.Contains(causes, Cause(n.Fields["serving_reads"])) ||
+		slices.Contains(causes, Cause(n.Fields["serving_writes"]))
+}
+
+// observing returns the nodes that give one of these causes, and the longest duration (0: unknown).
+func (v *view) observing(causes ...Cause) (nodes []*Node, seconds int64) {
+	nodes = v.where(func(n *Node) bool { return n.observes(causes...) })
+	for _, n := range nodes {
+		seconds = max(seconds, n.servingSeconds())
+	}
+	return nodes, seconds
+}

@@ -1,0 +1,200 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// verdict writes the only statement about reads and writes, and sets every level. The statement and the level Failure
+// depend on the serving states alone. Findings can only raise Well to Warning, and lend their headline.
+func (r *Report) verdict(s *serving, found []finding) {
+	r.Outages = s.outages
+	r.Serving, r.Unknown = ids(s.working), ids(slices.Concat(s.older, s.unsure, s.silent))
+	var problems []finding
+	for _, f := range found {
+		if !slices.Contains(notices, f.Kind) {
+			problems = append(problems, f)
+		}
+	}
+	switch {
+	case s.isFailure():
+		r.Level, r.Headline = Failure, s.whatFails()
+	case len(s.outages) > 0:
+		r.Level, r.Headline = Warning, s.whatWorks()
+	case len(problems) == 0:
+		r.Level, r.Headline = Well, s.whatWorks()
+	case len(problems) == 1:
+		r.Level, r.Headline = Warning, s.whatWorks()+s.conjunction()+inSentence(problems[0].Headline)
+	default:
+		r.Level = Warning
+		r.Headline = fmt.Sprintf("%s%sthere are %d problems", s.whatWorks(), s.conjunction(), len(problems))
+	}
+	r.Detail = s.detail()
+	for _, f := range found {
+		level := Warning
+		if slices.Contains(notices, f.Kind) {
+			level = Well
+		} else if f.rank(s.outages) < len(remedies) {
+			level = r.Level
+		}
+		if f.Seconds == 0 {
+			f.Seconds = -1
+		}
+		r.Troubles = append(r.Troubles, Trouble{
+			Kind: f.Kind, Level: level, Headline: f.Headline, Detail: f.Detail, Seconds: f.Seconds, Nodes: f.Nodes,
+			Steps: f.Steps,
+		})
+	}
+}
+
+// notices are the kinds of findings that leave the level at Well. A rolling upgrade waits for exit code 0 after each
+// node, so mixed versions must not change the exit code.
+var notices = []string{"upgrade-unfinished"}
+
+// isFailure reports whether clients get errors. A node that is starting, stopping or removed counts like a stopped
+// node, unless the status was requested there.
+func (s *serving) isFailure() bool {
+	if len(s.outages) > 0 && len(s.working)+len(s.older)+len(s.unsure) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(s.affected(s.outages...), func(n *Node) bool {
+		return n.Asked || !n.observes(Loading, Stopping, Removed) && n.Fields["loading"] != "1"
+	})
+}
+
+// affected returns the nodes of outages.
+func (s *serving) affected(outages ...Outage) []*Node {
+	return (&view{nodes: s.nodes}).where(func(n *Node) bool {
+		return slices.ContainsFunc(outages, func(o Outage) bool { return slices.Contains(o.Nodes, n.ID) })
+	})
+}
+
+// on names nodes, or says that they are all.
+func (s *serving) on(nodes []*Node) string {
+	if len(nodes) > 1 && len(nodes) == len(s.nodes) {
+		return "on all nodes"
+	}
+	return "on " + names(nodes)
+}
+
+// operations returns the subject of a sentence about an outage.
+func (o *Outage) operations() string {
+	switch {
+	case o.Reads == "":
+		return "writes"
+	case o.Writes == "":
+		return "reads"
+	}
+	return "reads and writes"
+}
+
+// scope says which data an outage affects; empty if all.
+func (o *Outage) scope() string {
+	switch {
+	case o.Reads == Unplaced:
+		return " for some databases"
+	case o.Shard != "":
+		return " for shard " + o.Shard
+	}
+	return ""
+}
+
+// whatFails is the headline of a failure: one clause for each kind of operation and shard.
+func (s *serving) whatFails() string {
+	var subjects, clauses []string
+	alike := map[string][]Outage{}
+	for _, o := range s.outages {
+		subject := o.operations() + " fail" + o.scope()
+		if alike[subject] == nil {
+			subjects = append(subjects, subject)
+		}
+		alike[subject] = append(alike[subject], o)
+	}
+	for _, subject := range subjects {
+		clauses = append(clauses, subject+" "+s.on(s.affected(alike[subject]...)))
+	}
+	return capitalized(strings.Join(clauses, "; "))
+}
+
+// whatWorks begins the headline if there is no failure.
+func (s *serving) whatWorks() string {
+	switch {
+	case len(s.working) == 0:
+		return "It is not known whether reads and writes are available"
+	case len(s.outages)+len(s.older)+len(s.unsure)+len(s.silent) > 0:
+		return "Reads and writes are available " + s.on(s.working)
+	}
+	return "Reads and writes are available"
+}
+
+func (s *serving) conjunction() string {
+	if len(s.working) == 0 {
+		return ", and "
+	}
+	return ", but "
+}
+
+// detail has a sentence for each outage, for the nodes that work meanwhile, and for those whose state is not known.
+func (s *serving) detail() string {
+	var sentences []string
+	for _, o := range s.outages {
+		sentence := capitalized(o.operations()) + o.scope()
+		if o.Seconds < 0 {
+			sentence += " fail " + s.on(s.affected(o))
+		} else {
+			sentence += " have failed " + s.on(s.affected(o)) + " for " + span(max(o.Seconds, 1)*1000)
+		}
+		sentences = append(sentences, sentence+": "+o.why()+".")
+	}
+	if s.isFailure() && len(s.working) > 0 {
+		sentences = append(sentences, "Reads and writes are available "+s.on(s.working)+".")
+	}
+	unknown := func(nodes []*Node, why string) {
+		if len(nodes) > 0 {
+			sentences = append(sentences, "The serving state of "+names(nodes)+" is not known: "+why+".")
+		}
+	}
+	unknown(s.older, "versions before 0.5 do not report it")
+	unknown(s.unsure, "too few voters are reachable, and no request has failed yet")
+	unknown(s.silent, "no reply arrived in time")
+	return strings.Join(sentences, " ")
+}
+
+// effects describes each cause, with the reply that clients get.
+var effects = map[Cause]string{
+	Loading:     "the data is not loaded yet (-LOADING)",
+	NoLeader:    "no leader is known (-MASTERDOWN)",
+	Behind:      "replication is too far behind the leader (-MASTERDOWN)",
+	DiskStalled: "the disk is stalled",
+	NoQuorum:    "no quorum confirms requests (-MASTERDOWN or -UNCERTAIN)",
+	Busy:        "a script or another long command is running (-BUSY)",
+	Paused:      "CLIENT PAUSE holds the requests",
+	MemoryFull:  "the data has reached maxmemory, so commands that need memory get -OOM",
+	DiskFull:    "the log cannot be written (-NOSPACE)",
+	ReadOnly:    "the cluster is a read-only replica (-READONLY)",
+	Stopping:    "a shutdown is in progress",
+	Removed:     "the membership has ended",
+	Unreachable: "no node of that shard is reachable (-MASTERDOWN)",
+	DataLost:    "the shard has lost its data (-MASTERDOWN)",
+	Unplaced:    "no shard owns them",
+}
+
+func (o *Outage) why() string {
+	var reasons []string
+	for _, cause := range slices.Compact([]Cause{o.Reads, o.Writes}) {
+		if text, isKnown := effects[cause]; isKnown {
+			reasons = append(reasons, text)
+		} else if cause != "" { // of a later version
+			reasons = append(reasons, string(cause))
+		}
+	}
+	return strings.Join(reasons, ", and ")
+}
+
+// Unanswered returns the report for a node that gave no status. The level is Failure, because the node that was asked
+// is not known to serve.
+func Unanswered(headline, detail string, steps ...Step) Report {
+	t := Trouble{Kind: "no-reply", Level: Failure, Headline: headline, Detail: detail, Seconds: -1, Steps: steps}
+	return Report{Level: Failure, Headline: headline, Troubles: []Trouble{t}, MayFail: -1}
+}

@@ -1,0 +1,222 @@
+package health
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// fails returns the fields of a serving state that has lasted for 12 seconds.
+func fails(reads, writes string) string {
+	return "serving_reads=" + reads + " serving_writes=" + writes + " serving_writes_seconds=12 "
+}
+
+// older is a node of version 0.4, which reports no serving state.
+const older = up + "serving_reads= serving_writes= "
+
+var leaderless = up + "raft_leader= " + fails("no-leader", "no-leader")
+
+func judged(t *testing.T, lines ...string) Report {
+	t.Helper()
+	nodes, err := Read(reply(strings.Join(lines, "\n")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes[0].Asked = true
+	return Judge(nodes)
+}
+
+func TestVerdict(t *testing.T) {
+	oom, busy := up+"memory_full=1 "+fails("ok", "memory-full"), up+fails("busy", "busy")
+	loading := up + "loading=1 " + fails("loading", "loading")
+	const lostShard = "shard=1 serving_shard_2=reads=unreachable,writes=unreachable"
+	for _, c := range []struct {
+		lines            []string
+		level            Level
+		headline, detail string
+	}{
+		{[]string{up, up, up}, Well, available, "on the disks of a quorum"},
+		{[]string{up, up, down}, Warning, available + ", but fox3 is down", ""},
+		{[]string{oom, oom, down}, Failure, "Writes fail on fox1 and fox2",
+			"on fox1 and fox2 for 12 seconds: the data"},
+		{[]string{busy, busy, busy}, Failure, "Reads and writes fail on all nodes", "-BUSY"},
+		{[]string{up, leaderless, up}, Failure, "Reads and writes fail on fox2", "are available on fox1 and fox3."},
+		{[]string{oom, leaderless, up}, Failure, "Writes fail on fox1; reads and writes fail on fox2", "-OOM"},
+		{[]string{up + fails("behind", "ok"), up, up}, Failure, "Reads fail on fox1", "behind the leader"},
+		{[]string{up + fails("ok", "new-cause")}, Failure, "Writes fail on fox1", "12 seconds: new-cause."},
+		{[]string{up, loading, up}, Warning, available + " on fox1 and fox3", "have failed on fox2"},
+		{[]string{loading, up, up}, Failure, "Reads and writes fail on fox1", "-LOADING"},
+		{[]string{up + lostShard, down + "shard=2 down_seconds=180"}, Failure,
+			"Reads and writes fail for shard 2 on fox1", "for 3 minutes: no node of that shard"},
+		{[]string{up, up, "state=silent"}, Well, available + " on fox1 and fox2", "fox3 is not known: no reply"},
+		{[]string{up, older, older}, Well, available + " on fox1", "fox2 and fox3 is not known: versions before 0.5"},
+		{[]string{older, older, older}, Well, "It is not known whether reads and writes are available", "before 0.5"},
+		{[]string{older + "raft_leader=", down, down}, Failure, "Reads and writes fail on fox1", "no leader"},
+		{[]string{older + "memory_full=1"}, Failure, "Writes fail on fox1", "fox1 is not known"},
+		{[]string{up, down, down}, Warning,
+			"It is not known whether reads and writes are available, and the quorum is lost", "too few voters"},
+		// A cause alone never makes a failure.
+		{[]string{up + "aof_last_write_status=err", up, up}, Warning, available + ", but the disk of fox1 is full", ""},
+	} {
+		r := judged(t, c.lines...)
+		r.Headline, r.Detail = strings.ReplaceAll(r.Headline, ".example.org", ""),
+			strings.ReplaceAll(r.Detail, ".example.org", "")
+		if r.Level != c.level || r.Headline != c.headline || !strings.Contains(r.Detail, c.detail) {
+			t.Errorf("got %v, %q, %q; want %v, %q, %q", r.Level, r.Headline, r.Detail, c.level, c.headline, c.detail)
+		}
+	}
+}
+
+func TestVerdictForPrograms(t *testing.T) {
+	r := judged(t, up, up+fails("ok", "disk-full"), older, down, "state=silent")
+	if got := fmt.Sprint(r.Serving, r.Outages, r.Unknown); got != "[id1] [{[id2]   disk-full 12}] [id3 id5]" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestFirstStepRestoresService(t *testing.T) {
+	because := func(why string) string { return down + "trouble=" + strings.ReplaceAll(why, " ", "~") }
+	timedOut, empty, recovered := because("timed out"), because("a node without its data"), because("another cluster")
+	oom, noQuorum := up+"memory_full=1 "+fails("ok", "memory-full"), up+fails("no-quorum", "no-quorum")
+	const (
+		noLeader = "term=2,leader=0,commit=9,leaderless=9,voters="
+		leads    = "raft_group_1=term=2,leader=2,commit=9,voters=1+2+3 "
+		first    = "join_trouble=no~existing~cluster~found;~fox3:6379:~dial~tcp:~connection~refused"
+	)
+	blank := up + "loading=1 " + fails("loading", "loading") + "raft_group_0=term=3,leader=0,commit=0,voters=,lacks=1 "
+	for name, c := range map[string]struct {
+		lines []string
+		want  string // kind, action and target nodes
+	}{
+		"two stopped":       {[]string{leaderless, down, down}, "no-majority start-node [id2 id3]"},
+		"partitioned":       {[]string{leaderless, timedOut, timedOut}, "no-majority check-network [id2]"},
+		"a start is enough": {[]string{leaderless, timedOut, down}, "no-majority start-node [id3]"},
+		"a start is too few": {[]string{leaderless, down, timedOut, timedOut, timedOut},
+			"no-majority check-network [id3]"},
+		"two came back empty": {[]string{leaderless, empty, empty}, "no-majority recover [id1]"},
+		"one came back empty": {[]string{leaderless, empty, down}, "no-majority start-node [id3]"},
+		"in memory, stopped":  {[]string{leaderless + "aof_enabled=0", down, down}, "no-majority recover [id1]"},
+		"in memory, cut off": {[]string{leaderless + "aof_enabled=0", down, timedOut},
+			"no-majority check-network [id3]"},
+		"left behind":          {[]string{leaderless, recovered, down}, "no-majority rejoin-node [id1]"},
+		"memory, and one down": {[]string{oom + "raft_disk_slow=1", oom, down}, "memory-full raise-maxmemory []"},
+		"memory, and no quorum": {[]string{leaderless + "memory_full=1", down, down},
+			"no-majority start-node [id2 id3]"},
+		"script, and one down": {[]string{up + fails("busy", "busy"), up, down}, "busy kill-script [id1]"},
+		"pause":                {[]string{up, up + fails("ok", "paused"), down}, "paused unpause [id2]"},
+		"replica": {[]string{up + "master_host=r " + fails("ok", "read-only")},
+			"replica end-replication []"},
+		"full and behind": {[]string{up + "aof_last_write_status=err " + fails("behind", "disk-full"), up, up},
+			"disk-full free-disk [id1]"},
+		"stalled": {[]string{noQuorum, up + fails("disk-stalled", "disk-stalled"), down},
+			"disk-stalled check-disk [id2]"},
+		"two hang":   {[]string{noQuorum, "state=silent", "state=silent"}, "silent check-process [id2]"},
+		"far behind": {[]string{up, up, up + "lag=9000 " + fails("behind", "behind")}, "behind wait [id3]"},
+		"cut from the leader": {[]string{leaderless + "old", "state=silent trouble=it~does~not~reply", up + leads},
+			"cut-from-leader check-network [id1 id2]"},
+		"only the third node helps": {[]string{leaderless + "raft_group_1=" + noLeader + "1+2+3",
+			leaderless + "raft_group_1=" + noLeader + "1+2+3,lacks=1", down}, "no-leader start-node [id3]"},
+		"first start": {[]string{"state=up voter=0 old " + fails("loading", "loading") + first},
+			"cant-join start-node []"},
+		"late nodes": {[]string{blank + "shard=2 raft_group_2=term=1,leader=1,voters=1", blank + "shard=3",
+			up + "shard=1 raft_group_0=" + noLeader + "1+2+3"}, "no-common-leader recover [id3]"},
+		"no known cause": {[]string{up + fails("ok", "new-cause"), up, up}, "unexplained check-network [id1]"},
+	} {
+		r := judged(t, c.lines...)
+		f := r.Troubles[0]
+		if got := fmt.Sprint(f.Kind, " ", f.Steps[0].Action, " ", f.Steps[0].Nodes); got != c.want ||
+			f.Level != Failure {
+			t.Errorf("%s: got %s at level %v, want %s: %+v", name, got, f.Level, c.want, r.Troubles)
+		}
+	}
+}
+
+// Whatever keeps two of three voters away, no step may create a second cluster.
+func TestNoStepCreatesASecondCluster(t *testing.T) {
+	reasons := []string{"connection~refused", "timed~out", "another~cluster", "older~version", "without~its~data"}
+	for _, second := range reasons {
+		for _, third := range reasons {
+			r := judged(t, leaderless, down+"trouble="+second, down+"trouble="+third)
+			var actions []Action
+			for _, s := range r.Troubles[0].Steps {
+				actions = append(actions, s.Action)
+			}
+			both, at := second+" "+third, slices.Index(actions, Recover)
+			switch {
+			case strings.Contains(both, "cluster") && slices.Contains(actions, StartNode):
+				t.Errorf("%s: old members are started beside a recovered node: %v", both, actions)
+			case at >= 0 && (strings.Contains(both, "cluster") || strings.Contains(both, "version")):
+				t.Errorf("%s: a recovery beside a running member: %v", both, actions)
+			case at >= 0 && strings.Count(both, "data") < 2 && (at == 0 || actions[at-1] != Fence):
+				t.Errorf("%s: a recovery without fencing: %v", both, actions)
+			}
+		}
+	}
+}
+
+func TestLearnerThatHasJoinedReplacesALostVoter(t *testing.T) {
+	got := fmt.Sprint(judged(t, up, up, down, up+"voter=0").Troubles)
+	if strings.Contains(got, "--join") || !strings.Contains(got, "fox4 has already joined") {
+		t.Errorf("got %s", got)
+	}
+}
+
+// A rolling upgrade waits for exit code 0 after each node.
+func TestUnfinishedUpgradeIsANotice(t *testing.T) {
+	r := judged(t, up+"foxtail_version=0.10.0", older+"foxtail_version=0.4.0", older+"foxtail_version=0.4.0")
+	if r.Level != Well || len(r.Troubles) != 1 ||
+		r.Troubles[0].Headline != "The upgrade to version 0.10.0 is not complete" ||
+		!slices.Equal(r.Troubles[0].Nodes, []string{"id2", "id3"}) {
+		t.Errorf("got %+v", r)
+	}
+}
+
+// effect matches a statement about what clients experience. Durability ("acknowledged writes") is not one.
+var effect = regexp.MustCompile(`(?i:\b(reads|writes|serv(e|es|ed|ing)|(un)?available|requests|` +
+	`clients? (gets?|waits?|notices?|sees?))\b)|(^|[ (])-[A-Z]{3,}`)
+
+// Only verdict.go may say what clients experience, or name a level.
+func TestFindingsClaimNoEffect(t *testing.T) {
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	durability, texts := regexp.MustCompile(`(?i)acknowledged writes`), 0
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") || name == "verdict.go" {
+			continue
+		}
+		fset := token.NewFileSet()
+		file, err := parser.ParseFile(fset, name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			if id, ok := n.(*ast.Ident); ok && name != "report.go" && (id.Name == "Failure" || id.Name == "Trouble") {
+				t.Errorf("%s: only the verdict uses %s", fset.Position(id.Pos()), id.Name)
+			}
+			literal, ok := n.(*ast.BasicLit)
+			if !ok || literal.Kind != token.STRING || !strings.Contains(literal.Value, " ") {
+				return true
+			}
+			text, err := strconv.Unquote(literal.Value)
+			if texts++; err != nil {
+				t.Fatal(err)
+			}
+			if claim := effect.FindString(durability.ReplaceAllString(text, "")); claim != "" {
+				t.Errorf("%s: %q states an effect on clients; give only the cause", fset.Position(n.Pos()), claim)
+			}
+			return true
+		})
+	}
+	if texts < 100 || !effect.MatchString("Reads and writes go on.") || !effect.MatchString("gives -OOM") {
+		t.Errorf("the check is blind: it saw %d texts", texts)
+	}
+}
