@@ -34,6 +34,9 @@
 // the other long reads (reads_background.go). A connection with many shorter reads continues in the next turn
 // (timeSlice). The memory of all unsent replies is bounded while they are built (reply_memory.go).
 //
+// Whether the node serves at all is one observed state (serving.go), from which PING, readiness, redirection and the
+// closing of connections (dismissal.go) follow.
+//
 // # Parts
 //
 // Server is a list of parts. A part is a struct in a file of its own, with its state, its commands, and pointers to

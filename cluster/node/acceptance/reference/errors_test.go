@@ -18,11 +18,13 @@ var errorSections = []struct {
 	prefixes []errorPrefix
 }{
 	{"Unknown outcome", []errorPrefix{
-		{"UNCERTAIN", "The node lost the leader, or a disk filled up, while the write was in progress.", "**Unknown**",
+		{"UNCERTAIN", "The node lost the leader, or a disk stalled or filled up, while the write or the blocking " +
+			"command was in progress.", "**Unknown**",
 			"Only if the write is idempotent or was sent with `ONCE`. Otherwise read first."},
 	}},
 	{"Temporary errors", []errorPrefix{
-		{"MASTERDOWN", "The node found no leader within `failover-hold`, or the shard has lost all its data.", "No",
+		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, or the shard has lost " +
+			"all its data.", "No",
 			"Yes, preferably on another node. If the error persists, run `foxtail status`."},
 		{"CLUSTERDOWN", "The node knows no leader to which it could redirect a cluster-mode client.", "No",
 			"Yes, preferably on another node."},
