@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -29,29 +30,31 @@ func newBigMessage(t frameType, spans ...[]byte) *bigMessage {
 
 const pieceHeaderSize = 1 + 4
 
-// size is what all its frames will take.
-func (m *bigMessage) size() int {
-	pieces := (m.left + pieceBytes - 1) / pieceBytes
-	return m.left + pieces*(frameHeaderSize+pieceHeaderSize)
-}
+// lentMin is the size from which a span is sent from its own memory.
+const lentMin = 32 << 10
 
-// appendPiece appends the frame of the next piece.
-func (m *bigMessage) appendPiece(b []byte) []byte {
+// appendPiece appends the frame of the next piece. If the frame ends with a large span, that part is returned as lent
+// instead.
+func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 	at := len(b)
-	n := min(m.left, pieceBytes)
-	m.left -= n
-	b = append(beginFrame(b, fPiece), byte(m.t))
-	b = binary.LittleEndian.AppendUint32(b, uint32(m.left))
-	for n > 0 {
-		k := min(n, len(m.spans[0]))
-		b = append(b, m.spans[0][:k]...)
-		n -= k
+	b = append(beginFrame(b, fPiece), byte(m.t), 0, 0, 0, 0)
+	for room := pieceBytes; room > 0 && len(m.spans) > 0 && lent == nil; {
+		k := min(room, len(m.spans[0]))
+		if k >= lentMin {
+			lent = m.spans[0][:k]
+		} else {
+			b = append(b, m.spans[0][:k]...)
+		}
+		room, m.left = room-k, m.left-k
 		if m.spans[0] = m.spans[0][k:]; len(m.spans[0]) == 0 {
 			m.spans = m.spans[1:]
 		}
 	}
-	endFrame(b, at)
-	return b
+	f := b[at:]
+	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.left))
+	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(lent)-framePrefix))
+	binary.LittleEndian.PutUint32(f[4:], crc32.Update(frameSum(f), crcTable, lent))
+	return b, lent
 }
 
 // Fields of raft's messages, by their numbers in raft.proto.
@@ -86,7 +89,7 @@ func raftSpans(group uint32, m *pb.Message) ([][]byte, error) {
 		b = protowire.AppendTag(b, messageEntries, protowire.BytesType)
 		b = protowire.AppendVarint(b, uint64(len(header)+len(data)))
 		b = append(b, header...)
-		if len(data) < pieceBytes/8 {
+		if len(data) < lentMin {
 			b = append(b, data...)
 			continue
 		}

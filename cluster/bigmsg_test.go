@@ -37,11 +37,12 @@ func TestBigMessages(t *testing.T) {
 			t.Fatalf("seed %d: the message was changed", seed)
 		}
 		big := newBigMessage(fRaft, spans...)
-		size, sent := big.size(), 0
+		size, sent := big.left, 0
 		var got []byte
 		for last := false; !last; last = big.left == 0 {
-			f := big.appendPiece(nil)
-			sent += len(f)
+			f, lent := big.appendPiece(nil)
+			f = append(f, lent...)
+			sent += len(f) - frameHeaderSize - pieceHeaderSize
 			ft, payload, n, err := splitFrame(f, frameBytesMax)
 			if err != nil || n != len(f) || ft != fPiece || payload[0] != byte(fRaft) {
 				t.Fatalf("seed %d: frame %d of %d bytes, %v", seed, ft, n, err)

@@ -105,6 +105,7 @@ type Entry struct {
 	Seed        uint64
 	Origin      uint64    // the incarnation of the process that proposed it; 0: none
 	Data        []byte    // never changes, unless Config.ReuseMax allows it
+	Immutable   bool      // Data is large, never changes, and shares its buffer with little else
 	SetsTime    bool      // UnixMs may be before the times so far; there is no data
 	Own         *Proposal // not nil: proposed by this process, whose owner waits
 

@@ -112,6 +112,7 @@
 // A large batch is cut into entries of at most 1 MiB (fragments.go), which small ones
 // overtake. Logs of older versions have batches of any size in one entry; they are
 // read, and sent to others, as they are. A snapshot has another version only if it holds fragments.
+// The proposal, the log, the links and the state machine share the memory of large data (shared.go).
 //
 // # Versions of the program
 //

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -166,7 +164,11 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 			return fmt.Errorf("%w: forwarded proposal", errFrame)
 		}
 		n.outbox.clientsWait(p)
-		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, slices.Clone(f.b)})
+		buffer := n.transport.offer.take(len(f.b))
+		if buffer == nil {
+			f.b = slices.Clone(f.b)
+		}
+		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.b, buffer})
 	case fRefuse:
 		term, inc, seq := f.u64(), f.u64(), f.u64()
 		if !f.bad && inc == n.proc.incarnation {
@@ -199,7 +201,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 // receivedRaft hands a message of a peer's raft to this node's.
 func (n *Node) receivedRaft(p *peer, g *group, f fields) error {
 	m := &pb.Message{}
-	if err := proto.Unmarshal(f.b, m); err != nil {
+	if err := unmarshalRaft(f.b, m, &n.transport.offer); err != nil {
 		return fmt.Errorf("%w: raft message: %v", errFrame, err)
 	}
 	if err := checkMessage(m, p.number, n.Number); err != nil {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
-	"unsafe"
 )
 
 // A large batch, one of more than Config.PartBytes, goes through the log in fragments,
@@ -65,6 +63,7 @@ type unfinished struct {
 	dueMs  int64  // when it counts as abandoned, unless another fragment comes
 	warned bool   // it was due once: a leader's clock that jumps ahead costs no batch
 	data   []byte // the fragments so far; its memory has room for all
+	isOwn  bool   // that memory is the proposal's, and so has all fragments already
 }
 
 // fragments is a group's large batches.
@@ -161,7 +160,7 @@ func (g *group) joinFragment(h entryHeader, data []byte, own *Proposal) (batch [
 	if h.fragment.offset == 0 && h.fragment.total <= proposalBytesMax {
 		u = unfinished{origin: h.incarnation, first: h.fragment.first, total: int(h.fragment.total)}
 		if l != nil {
-			u.data = l.Data[:0:u.total] // the fragments are written over what they were made of
+			u.data, u.isOwn = l.Data[:0:u.total], true
 		} else {
 			u.data = unclearedBytes(u.total)
 		}
@@ -174,7 +173,11 @@ func (g *group) joinFragment(h entryHeader, data []byte, own *Proposal) (batch [
 		}
 		return nil, nil
 	}
-	u.data = append(u.data, data...)
+	if u.isOwn {
+		u.data = u.data[:len(u.data)+len(data)]
+	} else {
+		u.data = append(u.data, data...)
+	}
 	if len(u.data) < u.total {
 		u.dueMs, u.warned = h.unixMs+g.n.cfg.PartsWaitMs/2, false
 		g.unfinished = append(g.unfinished, u)
@@ -184,15 +187,6 @@ func (g *group) joinFragment(h entryHeader, data []byte, own *Proposal) (batch [
 		l.over, p = true, l.Proposal
 	}
 	return u.data, p
-}
-
-// unclearedBytes returns an empty slice with room for so many bytes. To clear them,
-// as make does, takes 10 ms for 100 MB.
-func unclearedBytes(size int) []byte {
-	var b strings.Builder
-	b.Grow(size)
-	b.WriteByte(0)
-	return unsafe.Slice(unsafe.StringData(b.String()), size)[:0]
 }
 
 // makeRoom drops the unfinished batches that have waited the longest for a fragment

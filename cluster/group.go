@@ -435,6 +435,7 @@ func (g *group) applyRun() error {
 	if len(g.run) == 0 {
 		return nil
 	}
+	markImmutable(g)
 	err := g.sm.Apply(g.run)
 	clear(g.run)
 	g.run = g.run[:0]

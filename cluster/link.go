@@ -16,7 +16,6 @@ const (
 	readBytesMax       = 1 << 20  // of one Readable
 	writeBytesMax      = 1 << 20  // of one flush, while big messages are sent
 	unsentBytesMax     = 64 << 20 // beyond it, raft's messages are dropped
-	piecesKept         = 2 << 20  // room for a big message that is kept for the next one
 	chunkBytes         = 64 << 10 // small frames are gathered up to this size
 	unauthenticatedMax = 1024     // accepted links before the handshake ends
 	handshakeTicks     = 60
@@ -39,19 +38,18 @@ type Link struct {
 	nonces        []byte
 	closeWhenSent bool
 
-	in          []byte // read, not yet handled
-	pieces      []byte // of a big message, so far
-	piecesOf    frameType
-	piecesTotal int // size of that message
+	in     []byte // read, not yet handled
+	pieces pieces
 
 	out       []byte            // being written
 	outAt     int               // written so far
+	lent      []byte            // the rest of the frame in out, which is written from the memory of its message
 	urgent    []byte            // frames that may overtake the bulk
 	bulk      []chunk           // in order
 	bigs      int               // chunks of bulk that are big messages
 	freeChunk []byte            // of a chunk that was sent
 	appends   map[uint32]uint64 // by group: index before the first entry of the last append
-	unsent    int               // bytes in all three
+	unsent    int               // bytes in all four
 	blocked   bool              // the socket's buffer is full; Writable will be called
 	delayed   delayed
 }
@@ -65,14 +63,10 @@ type chunk struct {
 // Readable reads from the socket and handles the complete frames.
 func (l *Link) Readable() {
 	for total := 0; l.state != linkClosed && total < readBytesMax; {
-		if cap(l.in)-len(l.in) < 4<<10 {
-			l.in = append(make([]byte, 0, max(16<<10, 2*cap(l.in))), l.in...)
-		}
-		k, err := l.sock.Read(l.in[len(l.in):cap(l.in)])
-		l.in = l.in[:len(l.in)+k]
+		k, err := l.sock.Read(l.space())
 		total += k
 		if k > 0 {
-			if err := l.handleFrames(); err != nil {
+			if err := l.filled(k); err != nil {
 				l.close(err)
 				return
 			}
@@ -88,6 +82,35 @@ func (l *Link) Readable() {
 			return
 		}
 	}
+}
+
+// space returns the memory for the next read.
+func (l *Link) space() []byte {
+	const readMin = 4 << 10
+	if l.pieces.lacking > 0 {
+		return l.pieces.space()
+	}
+	if cap(l.in)-len(l.in) < readMin {
+		l.in = append(make([]byte, 0, max(16<<10, 2*cap(l.in))), l.in...)
+	}
+	free := l.in[len(l.in):cap(l.in)]
+	if len(l.pieces.buf) > 0 { // a piece follows, whose bytes would have to be copied from here
+		return free[:readMin]
+	}
+	return free
+}
+
+// filled handles k bytes that were read into space.
+func (l *Link) filled(k int) error {
+	if l.pieces.lacking == 0 {
+		l.in = l.in[:len(l.in)+k]
+		return l.handleFrames()
+	}
+	if err := l.pieces.filled(k); err != nil || l.pieces.lacking > 0 {
+		return err
+	}
+	l.heard = l.t.proc.ticks
+	return l.handlePieces()
 }
 
 // Writable continues to write, as the socket has room again.
@@ -116,6 +139,12 @@ func (l *Link) handleFrames() error {
 			return err
 		}
 		if k == 0 {
+			if l.state == linkUp && beginsPiece(l.in[at:]) {
+				if err := l.pieces.beginFrame(l.in[at:]); err != nil {
+					return err
+				}
+				at = len(l.in)
+			}
 			break
 		}
 		at += k
@@ -145,22 +174,30 @@ func (l *Link) handleFrames() error {
 // handle handles one frame of a peer.
 func (l *Link) handle(t frameType, payload []byte) error {
 	if t == fPiece {
-		f := fields{b: payload}
-		of, left := frameType(f.u8()), int(f.u32())
-		total := len(l.pieces) + len(f.b) + left
-		if f.bad || len(l.pieces) > 0 && (of != l.piecesOf || total != l.piecesTotal) || total > messageBytesMax {
-			return fmt.Errorf("%w: a fragment is out of order", errFrame)
+		if err := l.pieces.add(payload, 0); err != nil {
+			return err
 		}
-		l.piecesOf, l.piecesTotal = of, total
-		l.pieces = append(slices.Grow(l.pieces, total-len(l.pieces)), f.b...)
-		if left > 0 {
-			return nil
-		}
-		t, payload, l.pieces = of, l.pieces, l.pieces[:0]
-		if cap(l.pieces) > piecesKept {
-			l.pieces = nil
-		}
+		return l.handlePieces()
 	}
+	return l.handleMessage(t, payload)
+}
+
+// handlePieces handles the big message, if it is complete.
+func (l *Link) handlePieces() error {
+	if !l.pieces.isComplete() {
+		return nil
+	}
+	t, buf := l.pieces.of, l.pieces.buf
+	l.pieces, l.t.offer = pieces{}, buf
+	err := l.handleMessage(t, buf[piecesRoom:])
+	if l.t.offer != nil && cap(buf) <= piecesKept && l.state != linkClosed {
+		l.pieces.buf = buf[:0]
+	}
+	l.t.offer = nil
+	return err
+}
+
+func (l *Link) handleMessage(t frameType, payload []byte) error {
 	switch {
 	case t == fPing && !l.isDialled:
 		l.put(fPong)
@@ -214,7 +251,7 @@ func (l *Link) putBulk(t frameType, size int, write func(b []byte) ([]byte, erro
 // putBig queues a message that goes in pieces, in order.
 func (l *Link) putBig(m *bigMessage) {
 	l.bulk = append(l.bulk, chunk{big: m})
-	l.unsent += m.size()
+	l.unsent += m.left // next adds the header of each piece
 	l.bigs++
 }
 
@@ -235,7 +272,7 @@ func (l *Link) putRaft(group uint32, m *pb.Message) error {
 	write := func(b []byte) ([]byte, error) {
 		return proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(binary.LittleEndian.AppendUint32(b, group), m)
 	}
-	if size > pieceBytes && len(m.GetEntries()) > 0 {
+	if size > sharedMin && len(m.GetEntries()) > 0 {
 		spans, err := raftSpans(group, m)
 		if err == nil {
 			l.putBig(newBigMessage(fRaft, spans...))
@@ -260,21 +297,23 @@ func (l *Link) putRaft(group uint32, m *pb.Message) error {
 // one chunk at a time.
 func (l *Link) flush() {
 	for turn := 0; l.state != linkClosed && !l.blocked; {
-		if l.outAt == len(l.out) && !l.next() {
+		if l.outAt == len(l.out) && len(l.lent) == 0 && !l.next() {
 			if l.closeWhenSent {
 				l.close(nil)
 			}
 			return
 		}
-		k, err := l.sock.Write(l.out[l.outAt:])
-		l.outAt += k
+		k, err := writePair(l.sock, l.out[l.outAt:], l.lent)
+		ofOut := min(k, len(l.out)-l.outAt)
+		l.outAt, l.lent = l.outAt+ofOut, l.lent[k-ofOut:]
 		l.unsent -= k
 		turn += k
 		if err != nil {
 			l.close(err)
 			return
 		}
-		if l.outAt < len(l.out) || turn > writeBytesMax && l.bigs > 0 { // a big message must not keep other work waiting
+		// A big message must not keep other work waiting.
+		if l.outAt < len(l.out) || len(l.lent) > 0 || turn > writeBytesMax && l.bigs > 0 {
 			l.blocked = true
 			l.sock.WantWrite(true)
 			return
@@ -282,9 +321,31 @@ func (l *Link) flush() {
 	}
 }
 
+// pairWriter is a Socket that can write two slices with one system call.
+type pairWriter interface {
+	WritePair(first, second []byte) (n int, err error)
+}
+
+// writePair is Socket.Write for the concatenation of two slices.
+func writePair(sock Socket, first, second []byte) (n int, err error) {
+	if len(second) == 0 {
+		return sock.Write(first)
+	}
+	if len(first) > 0 {
+		if w, ok := sock.(pairWriter); ok {
+			return w.WritePair(first, second)
+		}
+		if n, err = sock.Write(first); n < len(first) || err != nil {
+			return n, err
+		}
+	}
+	k, err := sock.Write(second)
+	return n + k, err
+}
+
 // next fills out with the next bytes to write. It returns false if there are none.
 func (l *Link) next() bool {
-	l.outAt = 0
+	l.outAt, l.lent = 0, nil
 	if len(l.urgent) > 0 {
 		l.out, l.urgent = l.urgent, l.out[:0]
 		for len(l.bulk) > 0 && l.bulk[0].big == nil && len(l.out)+len(l.bulk[0].frames) <= chunkBytes { // one write is enough
@@ -298,9 +359,11 @@ func (l *Link) next() bool {
 		c := &l.bulk[0]
 		if c.big == nil {
 			l.freeChunk, l.out = l.out[:0], c.frames
-		} else if l.out = c.big.appendPiece(l.out[:0]); c.big.left > 0 {
-			return true
 		} else {
+			l.unsent += frameHeaderSize + pieceHeaderSize
+			if l.out, l.lent = c.big.appendPiece(l.out[:0]); c.big.left > 0 {
+				return true
+			}
 			l.bigs--
 		}
 		l.bulk[0] = chunk{}
@@ -322,7 +385,7 @@ func (l *Link) close(err error) {
 	l.noteFailure(err)
 	l.state = linkClosed
 	_ = l.sock.Close()
-	l.in, l.pieces, l.out, l.urgent, l.bulk, l.freeChunk = nil, nil, nil, nil, nil, nil
+	l.in, l.pieces, l.out, l.lent, l.urgent, l.bulk, l.freeChunk = nil, pieces{}, nil, nil, nil, nil, nil
 	if err != nil {
 		l.t.cfg.Log.Debug("link closed", "remote", l.sock.RemoteAddr(), "err", err)
 	}

@@ -84,6 +84,10 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 			p.fragment.append(appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq)), p.Data))
 		return true
 	}
+	if p.Buffer != nil { // nor does this
+		to.link.putBig(newBigMessage(fForward, appendProposalID(nil, g.id, g.term, o.proc.incarnation, p.seq), p.Data))
+		return true
+	}
 	t := fForward
 	if p.fragment.setsTime {
 		t = fForwardTime

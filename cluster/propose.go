@@ -20,12 +20,16 @@ type Proposal struct {
 	// Large says that the proposal may be overtaken by later ones, and that Data is
 	// never changed: above Config.PartBytes it goes through the log in fragments.
 	Large bool
+	// Buffer, if it is not nil, ends with Data and is never changed by the proposer. The node may write a header in
+	// front of Data, and keep the memory.
+	Buffer []byte
 
-	fragment fragment // of a large proposal; else zero
-	seq      uint64
-	sentTerm uint64        // the term it was handed to a leader for; 0: it never was, or it is proven dead
-	sentOver *Link         // over which it was forwarded
-	since    time.Duration // when it was proposed
+	hasHeader bool     // Buffer was used for an entry
+	fragment  fragment // of a large proposal; else zero
+	seq       uint64
+	sentTerm  uint64        // the term it was handed to a leader for; 0: it never was, or it is proven dead
+	sentOver  *Link         // over which it was forwarded
+	since     time.Duration // when it was proposed
 }
 
 // proposals is the way of a group's proposals into its log, exactly once and
@@ -62,6 +66,7 @@ type forwarded struct {
 	incarnation, seq uint64
 	fragment         fragment
 	data             []byte
+	buffer           []byte // as of a Proposal
 }
 
 // A log takes entries of 1 GiB, header included.
@@ -71,7 +76,8 @@ const proposalBytesMax = 1<<30 - 4096
 // turn, in the next Turn.
 func (n *Node) Propose(group uint32, p *Proposal) {
 	g := n.groups.byID(group)
-	isWhole := len(p.Data) <= proposalBytesMax && (!p.Large || len(p.Data) <= n.cfg.PartBytes)
+	isWhole := len(p.Data) <= proposalBytesMax && (!p.Large || len(p.Data) <= n.cfg.PartBytes ||
+		p.Buffer != nil && n.cfg.InMemory && g != nil && g.isDirect) // no disk and no link has to carry the entry
 	switch {
 	case isWhole && g != nil && !g.removed && !n.writer.noSpace:
 		g.seq++
@@ -138,22 +144,40 @@ func (g *group) proposeOwn() {
 		if p.sentTerm != 0 {
 			continue
 		}
-		if !g.proposeEntry(g.n.proc.incarnation, p.seq, p.fragment, p.Data) {
+		if !proposeIn(g, p.takeBuffer(), g.n.proc.incarnation, p.seq, p.fragment, p.Data) {
 			return
 		}
 		p.sentTerm = g.term
 	}
 }
 
+// proposeEntry reports whether the log has taken the entry.
 func (g *group) proposeEntry(incarnation, seq uint64, fragment fragment, data []byte) bool {
+	return proposeIn(g, nil, incarnation, seq, fragment, data)
+}
+
+// proposeIn is proposeEntry for data that may lie in a Proposal.Buffer.
+func proposeIn(g *group, buffer []byte, incarnation, seq uint64, fragment fragment, data []byte) bool {
 	h := entryHeader{incarnation, seq, g.stamp(fragment.setsTime), g.n.cfg.Rand.Uint64(), fragment}
+	var entry []byte
+	if buffer != nil {
+		entry = entryAround(buffer, len(data), h)
+	}
 	if g.isDirect {
-		g.appendDirect(appendEntry(g.entryBuffer(entryHeaderMax+len(data), fragment), h, data))
+		if entry == nil {
+			entry = appendEntry(g.entryBuffer(entryHeaderMax+len(data), fragment), h, data)
+		}
+		g.appendDirect(entry)
 		return true
 	}
 	defer g.guard("propose")
 	e := g.n.groups.proposal.Entries[0]
-	e.Data = appendEntry(e.Data[:0], h, data)
+	if entry == nil {
+		e.Data = appendEntry(e.Data[:0], h, data)
+	} else {
+		defer func(scratch []byte) { e.Data = scratch }(e.Data)
+		e.Data = entry
+	}
 	// Raft copies the entry. An error: a transfer of leadership is under way; or it is the log's last moment here.
 	return g.rn.Step(g.n.groups.proposal) == nil
 }
@@ -211,7 +235,7 @@ const forwardedBytesMax = 64 << 20
 
 func (g *group) proposeForwarded() {
 	for i, f := range g.forwarded {
-		if !g.proposeEntry(f.incarnation, f.seq, f.fragment, f.data) {
+		if !proposeIn(g, f.buffer, f.incarnation, f.seq, f.fragment, f.data) {
 			n := copy(g.forwarded, g.forwarded[i:])
 			clear(g.forwarded[n:])
 			g.forwarded = g.forwarded[:n]

@@ -11,6 +11,9 @@ type reusedEntries []byte
 func (g *group) entryBuffer(n int, of fragment) []byte {
 	most := g.n.cfg.ReuseMax
 	if n > most || !g.n.cfg.InMemory || g.id == 0 || of != (fragment{}) { // fragments are kept until the last one comes
+		if n >= sharedMin {
+			return unclearedBytes(n)
+		}
 		return make([]byte, 0, n)
 	}
 	if g.reused == nil {
@@ -24,9 +27,10 @@ func (g *group) entryBuffer(n int, of fragment) []byte {
 	return g.reused[at : at : at+n]
 }
 
-// reuseEntries cuts the log if that makes enough room.
+// reuseEntries cuts the log if that makes enough room, or frees large entries.
 func (g *group) reuseEntries() {
-	if len(g.reused) <= g.n.cfg.ReuseMax/2 || g.applied != g.last || g.isBehind() || g.snapWanted || g.snapTaking ||
+	isWorthIt := len(g.reused) > g.n.cfg.ReuseMax/2 || g.n.cfg.InMemory && g.id != 0 && g.logBytes > aloneLogBytes
+	if !isWorthIt || g.applied != g.last || g.isBehind() || g.snapWanted || g.snapTaking ||
 		g.keepForBackup(g.last) != g.last {
 		return
 	}

@@ -21,6 +21,8 @@ const (
 
 // transport accepts and dials links, and closes those that are silent. It does not know what they carry.
 type transport struct {
+	offer offer
+
 	unauthenticated map[*Link]struct{} // accepted links before the handshake ends
 	accepts         uint64
 

@@ -48,6 +48,9 @@ const (
 type BatchWriter struct {
 	data []byte
 	ops  int
+
+	omitted []byte // the argument that Around leaves in place, until it is added
+	gap     int    // where that argument belongs in data
 }
 
 // Watch is a key from WATCH. Index is what Engine.Applied returned at that time.
@@ -179,8 +182,8 @@ func (b *BatchWriter) command(db int, args [][]byte) {
 	data := binary.AppendUvarint(binary.AppendUvarint(b.data, uint64(db)), uint64(len(args)))
 	for _, a := range args {
 		data = binary.AppendUvarint(data, uint64(len(a)))
-		if len(a) > copyMax {
-			data = appendLarge(data, a)
+		if len(a) >= largeArgMin {
+			data = b.appendLargeArg(data, a)
 		} else {
 			data = append(data, a...)
 		}

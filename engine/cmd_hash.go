@@ -42,6 +42,7 @@ func (c *Call) hset() (added int64, ok bool) {
 		return 0, false
 	}
 	h := c.editHash(key, rec, found)
+	h.ImmutableMin = c.immutableMin
 	for i := 2; i < len(c.Args); i += 2 {
 		if h.Set(c.Args[i], c.Args[i+1]) {
 			added++
@@ -68,6 +69,7 @@ func cmdHsetnx(c *Call) {
 		return
 	}
 	h = c.editHash(key, rec, found)
+	h.ImmutableMin = c.immutableMin
 	h.Set(c.Args[2], c.Args[3])
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)

@@ -357,6 +357,7 @@ func cmdHsetex(c *Call) {
 		}
 	}
 	h = c.editHash(key, rec, found)
+	h.ImmutableMin = c.immutableMin
 	for i := 0; i < len(pairs); i += 2 {
 		field, val := pairs[i], pairs[i+1]
 		switch {

@@ -220,7 +220,7 @@ func cmdSetnx(c *Call) {
 		c.Int(0)
 		return
 	}
-	c.SetString(c.Args[1], c.Args[2], noTTL)
+	c.setString(c.Args[1], c.Args[2], value.StringCompact, noTTL, true)
 	c.Notify(NotifyString, "set", c.Args[1])
 	c.Int(1)
 }
@@ -274,7 +274,7 @@ func cmdGetset(c *Call) {
 	} else {
 		c.Null()
 	}
-	c.SetString(c.Args[1], c.Args[2], noTTL)
+	c.setString(c.Args[1], c.Args[2], value.StringCompact, noTTL, true)
 	c.Notify(NotifyString, "set", c.Args[1])
 }
 
@@ -380,7 +380,7 @@ func cmdMsetnx(c *Call) {
 func (c *Call) mset(from, to int, ttl int64) {
 	for i := from; i < to; i += 2 {
 		c.prefetch(i, 2)
-		c.SetString(c.Args[i], c.Args[i+1], ttl)
+		c.setString(c.Args[i], c.Args[i+1], value.StringCompact, ttl, true)
 		c.Notify(NotifyString, "set", c.Args[i])
 		if ttl > 0 {
 			c.Notify(NotifyGeneric, "expire", c.Args[i])

@@ -290,7 +290,7 @@ func (e *Engine) begin(entry Entry) {
 	e.entry.immutableMin, e.entry.limit = 0, MemoryLimit{}
 	e.meter.beginEntry()
 	if entry.Immutable { // the whole entry stays in memory with a value, so only a large one may refer to it
-		e.entry.immutableMin = max(len(entry.Data)/2, 1)
+		e.entry.immutableMin = max(len(entry.Data)-len(entry.Data)/16, largeArgMin)
 	}
 	if entry.SetsClock && entry.UnixMs < e.entry.clockMs {
 		e.setClockBack(entry.UnixMs)

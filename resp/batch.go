@@ -2,11 +2,11 @@ package resp
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/stats"
+	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // Batch becomes one entry of the log. It holds the writes of one turn, or of several while other
@@ -29,6 +29,9 @@ type Batch struct {
 	aside   *replyWriter       // where it is replied to if others before it wait for another shard; nil: in the output
 	limit   engine.MemoryLimit // that its operations have so far
 	large   bool               // it has one operation, and may go through the log in fragments
+
+	buffer    []byte      // see Buffer
+	countedIn *batchCount // of the blobWindow; nil: it is not in the window
 }
 
 // op is the owner of one operation.
@@ -139,6 +142,10 @@ func (b *Batch) Size() int { return b.enc.Size() }
 // Large reports whether other batches may overtake this one. If so, its Bytes never
 // change.
 func (b *Batch) Large() bool { return b.large }
+
+// Buffer returns memory that ends with Bytes, and has room for a header in front of them. The server never changes
+// that memory, so the Replica may keep it. Buffer returns nil for a batch whose memory is reused.
+func (b *Batch) Buffer() []byte { return b.buffer }
 
 // Bytes returns the entry's data, for nodes that use a level (engine.Level). It stays as it is until
 // Done or Failed.
@@ -273,6 +280,11 @@ func (c *Conn) write(cmd *command, args [][]byte) {
 // encode adds a command of so many bytes to the batch that it returns.
 func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	s := c.srv
+	if size >= wire.BlobMin {
+		if b := encodeInBlob(c, cmd, db, args, size); b != nil {
+			return b
+		}
+	}
 	b := s.writes.batch
 	if size > s.writes.max/4 {
 		b = s.writes.batchFor(size)
@@ -326,10 +338,9 @@ func (c *Conn) proposeFront() {
 	c.queue.becomesWrite(c.encode(r.cmd, int(r.db), c.queue.frontArgs(nil), r.size))
 }
 
-// writeLarge adds a large command to a batch of its own. The arguments stay where they
-// are: the connection, whose buffer they are in, waits.
+// writeLarge adds a large command to a batch of its own.
 func (c *Conn) writeLarge(b *Batch, size, db int, args [][]byte) {
-	args = slices.Clone(args)
+	args = keepArgs(&c.in, args)
 	c.proposeLarge(b, size, func() { b.enc.Command(db, args) })
 }
 
@@ -340,7 +351,8 @@ func (c *Conn) proposeLarge(b *Batch, size int, encode func()) {
 		b.enc.Grow(b.Size() + size)
 		encode()
 	}, func() {
-		c.in.Park() // the arguments were copied: let their buffer go
+		c.in.Park() // the arguments were copied: let their buffers go
+		c.in.ReleaseBlobs()
 		c.srv.writes.propose(b)
 	})
 }

@@ -3,7 +3,6 @@ package resp
 import (
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -158,7 +157,7 @@ func (c *Conn) Readable() {
 		c.unparsed = true
 		return
 	}
-	if c.srv.background != nil && c.in.BufferSize() >= growInBackgroundMin && c.growInBackground() {
+	if c.srv.background != nil && c.in.FrameBufferSize() >= growInBackgroundMin && c.growInBackground() {
 		return
 	}
 	n, err := c.sock.Read(c.in.Space())
@@ -298,8 +297,11 @@ func (c *Conn) process() {
 			break
 		}
 		if args == nil {
-			if c.in.Buffered() > 0 && discardOversized(c) {
-				continue
+			if c.in.Buffered() > 0 {
+				if discardOversized(c) {
+					continue
+				}
+				beginBlob(c)
 			}
 			c.unparsed = false
 			break
@@ -320,6 +322,7 @@ func (c *Conn) process() {
 	}
 	if c.in.BufferSize() > inputSizeKept && c.queue.barriers == 0 {
 		c.in.Park() // a large argument was consumed: let its buffer go
+		c.in.ReleaseBlobs()
 	}
 	c.queueFlush()
 }
@@ -359,12 +362,7 @@ func (c *Conn) postpone(cmd *command, args [][]byte) {
 	if c.once != nil {
 		args = append(c.once[:3:3], args...)
 	}
-	if c.in.BufferSize() < growInBackgroundMin {
-		args = engine.CloneArgs(args)
-	} else {
-		args = slices.Clone(args) // their buffer stays where it is until they have run
-	}
-	c.queue.postponed = args
+	c.queue.postponed = keepArgs(&c.in, args)
 	c.queue.push(request{kind: requestPostponed, cmd: cmd, barrier: true})
 }
 

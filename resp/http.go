@@ -42,7 +42,8 @@ func AcceptHTTP(s *Server, sock Socket) *rest.Front {
 
 // Limits implements rest.Host, as do the next methods.
 func (h *httpSite) Limits() rest.Limits {
-	return rest.Limits{Request: h.lim.queryBuffer, Argument: h.srv.scratch.Limits.BulkSizeMax}
+	return rest.Limits{Request: h.lim.queryBuffer, Argument: h.srv.scratch.Limits.BulkSizeMax,
+		Reserve: reserveMax(h.srv)}
 }
 
 func (h *httpSite) Now() time.Duration           { return h.now.Mono }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 const (
@@ -22,9 +23,10 @@ type multi struct {
 	dirty bool // a command was refused: EXEC will abort
 	once  bool // it begins with ONCE
 	size  int
+	blob  *wire.Blob // of the largest argument that has one; may be nil
 }
 
-// queuedCommand is one queued command. Its arguments are its own copy.
+// queuedCommand is one queued command. Its arguments are its own copy, or lie in Blobs.
 type queuedCommand struct {
 	cmd  *command
 	args [][]byte
@@ -55,7 +57,10 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 		c.reject(cmd, errOversized)
 		return
 	}
-	st := queuedCommand{cmd: cmd, args: engine.CloneArgs(args), size: c.in.CommandSize()}
+	st := queuedCommand{cmd: cmd, args: c.in.Keep(args), size: c.in.CommandSize()}
+	if b, ok := c.in.TakeBlob(args); ok && (c.multi.blob == nil || len(b.Buf) > len(c.multi.blob.Buf)) {
+		c.multi.blob = new(b)
+	}
 	c.multi.steps = append(c.multi.steps, st)
 	c.reply(func(r engine.Reply) { r.Status("QUEUED") })
 }
@@ -64,7 +69,7 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 func (m *multi) memory() int { return m.size + len(m.steps)*stepBookkeeping }
 
 // dropQueue frees the commands of a transaction that will abort.
-func (m *multi) dropQueue() { m.steps, m.size, m.dirty = nil, 0, true }
+func (m *multi) dropQueue() { m.steps, m.size, m.blob, m.dirty = nil, 0, nil, true }
 
 // argsMemory is what a copy of arguments takes.
 func argsMemory(args [][]byte) (n int) {
@@ -155,14 +160,15 @@ type exec struct {
 	session bool // some steps are session commands, which this package runs in between
 	barrier bool // one of these uses the session, so that nothing behind it is parsed
 	writes  bool
-	scripts bool // some steps run scripts
-	once    bool // it begins with ONCE
-	asUser  bool // some steps run scripts that the engine must check against the user's ACL
-	data    bool // some steps are the engine's
-	size    int  // as of multi
-	tracks  bool // CLIENT TRACKING: the keys of its reads are to be noted
-	single  bool // it is no transaction: one read that runs in the background
-	watches bool // it depends on keys that were watched
+	scripts bool       // some steps run scripts
+	once    bool       // it begins with ONCE
+	asUser  bool       // some steps run scripts that the engine must check against the user's ACL
+	data    bool       // some steps are the engine's
+	size    int        // as of multi
+	tracks  bool       // CLIENT TRACKING: the keys of its reads are to be noted
+	single  bool       // it is no transaction: one read that runs in the background
+	watches bool       // it depends on keys that were watched
+	blob    *wire.Blob // as of multi, until the transaction is encoded
 	counts  countingReply
 	merge   execReply
 }
@@ -186,7 +192,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		m.abort(r)
 		return
 	}
-	ex := &exec{cmd: c.last, steps: m.steps, once: m.once, size: m.size, tracks: c.tracks()}
+	ex := &exec{cmd: c.last, steps: m.steps, once: m.once, size: m.size, blob: m.blob, tracks: c.tracks()}
 	ex.resolve(c.db, s.lim.databases)
 	for i := range ex.steps {
 		st := &ex.steps[i]
@@ -303,8 +309,8 @@ func (c *Conn) writeExec(ex *exec, watches []engine.Watch) {
 }
 
 // encodeExec adds a transaction to the batch that it returns.
-func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
-	b := c.srv.writes.batchFor(ex.size)
+func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) (b *Batch) {
+	w, db := &c.srv.writes, c.db
 	queued := c.srv.writes.queued[:0]
 	concernsLock := false
 	for i := range ex.steps {
@@ -313,6 +319,36 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 			concernsLock = concernsLock || c.srv.engine().ConcernsLock(st.cmd.row, st.args)
 		}
 	}
+	encode := func(b *Batch) {
+		ex.encodeAttributes(c, b)
+		if b.enc.Exec(db, watches, queued); concernsLock && !b.large {
+			b.enc.Sync()
+		}
+	}
+	if ex.blob != nil {
+		b, ex.blob = w.batchAround(*ex.blob, ex.size, encode), nil
+	}
+	if b != nil {
+		w.submit(b)
+	} else if b = w.batchFor(ex.size); b.large {
+		ex.encodeAttributes(c, b)
+		large, steps, watched := b, queued, watches // copies, so that the variables stay on the stack
+		c.proposeLarge(b, ex.size, func() { large.enc.Exec(db, watched, steps) })
+		queued = nil
+	} else {
+		encode(b)
+	}
+	clear(queued)
+	w.queued = queued[:0]
+	b.own(c, ex.cmd, -1)
+	if ex.session {
+		b.execs = append(b.execs, ownedExec{len(b.ops) - 1, ex})
+	}
+	return b
+}
+
+// encodeAttributes adds what the engine must know before the transaction.
+func (ex *exec) encodeAttributes(c *Conn, b *Batch) {
 	b.limitMemory()
 	if ex.asUser {
 		b.enc.AsUser(c.userName)
@@ -320,26 +356,10 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) *Batch {
 	if (ex.scripts || ex.once) && c.srv.memory.isFull {
 		b.enc.OverMaxMemory()
 	}
-	if ex.scripts && !slices.ContainsFunc(ex.steps, func(st queuedCommand) bool { return !c.srv.engine().EndsSoon(st.cmd.row, st.args) }) {
+	mayTakeLong := func(st queuedCommand) bool { return !c.srv.engine().EndsSoon(st.cmd.row, st.args) }
+	if ex.scripts && !slices.ContainsFunc(ex.steps, mayTakeLong) {
 		b.enc.EndsSoon()
 	}
-	if b.large {
-		c.srv.writes.queued = nil
-		db := c.db
-		c.proposeLarge(b, ex.size, func() { b.enc.Exec(db, watches, queued) })
-	} else {
-		b.enc.Exec(c.db, watches, queued)
-		if concernsLock {
-			b.enc.Sync()
-		}
-		clear(queued)
-		c.srv.writes.queued = queued[:0]
-	}
-	b.own(c, ex.cmd, -1)
-	if ex.session {
-		b.execs = append(b.execs, ownedExec{len(b.ops) - 1, ex})
-	}
-	return b
 }
 
 // runReads runs a transaction that writes nothing, all of it at the state of now. It returns false if that takes too

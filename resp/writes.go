@@ -27,6 +27,7 @@ type writes struct {
 	retired []*Batch        // applied or failed this turn; free after it
 	queued  []engine.Queued // scratch: the transaction being encoded
 	packer  engine.VectorPacker
+	window  blobWindow
 
 	retryAt time.Duration // until then, the server proposes nothing again on its own
 }
@@ -41,10 +42,11 @@ func (w *writes) init(s *Server, batchMax int) {
 // themselves with the time an entry takes.
 func (s *Server) ProposeBatch() {
 	w := &s.writes
-	for len(w.sealed) > 0 && w.hasRoom() {
+	for w.mayProposeSealed() {
 		b := w.sealed[0]
 		w.sealed[0] = nil
 		w.sealed = w.sealed[1:]
+		w.window.proposed(b)
 		w.propose(b)
 	}
 	if !w.hasRoom() {
@@ -64,12 +66,26 @@ func (w *writes) propose(b *Batch) {
 	w.replica.Propose(b)
 }
 
-func (w *writes) hasRoom() bool { return w.replica.InFlight() < batchesInFlight }
+// hasRoom reports whether the batch being gathered may be proposed.
+func (w *writes) hasRoom() bool { return len(w.sealed) == 0 && w.ordinaryInFlight() < batchesInFlight }
+
+func (w *writes) ordinaryInFlight() int { return w.replica.InFlight() - w.window.inFlight.batches }
+
+// mayProposeSealed reports whether there is a sealed batch, and the first one may be proposed.
+func (w *writes) mayProposeSealed() bool {
+	switch {
+	case len(w.sealed) == 0:
+		return false
+	case w.sealed[0].countedIn == nil:
+		return w.ordinaryInFlight() < batchesInFlight
+	}
+	return w.ordinaryInFlight() <= batchesInFlight && w.window.inFlight.bytes < blobWindowBytes
+}
 
 // due returns when ProposeBatch has to be called at the latest. Room for a batch comes with a turn anyway.
 func (w *writes) due() time.Duration {
 	switch {
-	case (len(w.sealed) > 0 || !w.batch.isEmpty()) && w.hasRoom():
+	case w.mayProposeSealed() || !w.batch.isEmpty() && w.hasRoom():
 		return w.now.Mono
 	case !w.mayRetry():
 		return w.retryAt
@@ -83,7 +99,8 @@ func (w *writes) due() time.Duration {
 // up in a batch that can't be proposed yet.
 func (s *Server) isThrottling() bool {
 	w := &s.writes
-	return !s.busy.on && (w.batch.Size() > w.max/4*3 || len(w.sealed) > 0)
+	return !s.busy.on && (w.batch.Size() > w.max/4*3 || len(w.sealed) > w.window.waiting.batches ||
+		w.window.waiting.bytes >= blobWindowBytes)
 }
 
 // own notes that the operation just encoded is the server's own. done is as for whenDone.
@@ -107,6 +124,7 @@ func (w *writes) retire(b *Batch, failed bool) {
 		}
 	}
 	b.whenDone = nil
+	w.window.remove(b)
 	w.retired = append(w.retired, b)
 }
 
@@ -165,7 +183,7 @@ func (w *writes) closeBatch() {
 func (w *writes) recycle() {
 	for i, b := range w.retired {
 		w.retired[i] = nil
-		if len(w.free) < freeBatches && !b.large {
+		if len(w.free) < freeBatches && !b.large && b.buffer == nil {
 			b.reset()
 			w.free = append(w.free, b)
 		}

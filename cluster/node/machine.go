@@ -99,7 +99,7 @@ const reuseMax = 512 << 10
 func engineEntry(e *cluster.Entry) engine.Entry {
 	return engine.Entry{
 		Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: e.Data,
-		SetsClock: e.SetsTime, Immutable: len(e.Data) > reuseMax,
+		SetsClock: e.SetsTime, Immutable: e.Immutable || len(e.Data) > reuseMax,
 	}
 }
 

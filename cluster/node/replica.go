@@ -50,7 +50,7 @@ func sessionError(err error) error {
 // Propose implements resp.Replica.
 func (r replica) Propose(b *resp.Batch) {
 	o := &proposer{batch: b, core: r.Core}
-	o.Data, o.Large, o.Proposer = b.Bytes(r.node.Level()), b.Large(), o
+	o.Data, o.Buffer, o.Large, o.Proposer = b.Bytes(r.node.Level()), b.Buffer(), b.Large(), o
 	r.propose(&o.Proposal)
 }
 

@@ -86,9 +86,6 @@ func (s *Space) Version(key []byte) uint64 {
 	return s.deleted.last(hash)
 }
 
-// immutableMin is the size from which an immutable value is not copied.
-const immutableMin = 1 << 20
-
 // Share promises that the bytes of a big value will never change, so that the caller can keep them. It returns false
 // for a small value, whose bytes are valid until the next change.
 func (s *Space) Share(r Record) bool {
@@ -112,14 +109,14 @@ func (s *Space) Set(key, value []byte, o SetOptions) {
 		s.store(hash, &l, h, r)
 		return
 	}
-	if h != 0 && r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) && fitsBig(r.x.data, len(value)) {
+	if h != 0 && !o.Immutable && r.word()&flagValSide != 0 && !s.sidePinned(h, r.x) && fitsBig(r.x.data, len(value)) {
 		s.data += len(value) - len(r.x.data)
 		r.x.data = r.x.data[:len(value)]
 		copy(r.x.data, value)
 		l.keep(r)
 	} else {
 		l.sideFlags = flagValSide
-		if o.Immutable && len(value) >= immutableMin {
+		if o.Immutable {
 			s.putSide(&l, h, r, value[:len(value):len(value)])
 			s.sides.entries[l.side].shared = true
 		} else {

@@ -41,9 +41,12 @@ type segment struct {
 	// value (varint), value. A zero first byte says that the entry is big[n],
 	// n being the four bytes that follow.
 	data []byte
-	dead int      // bytes of data that no entry uses
-	big  [][]byte // long entries, never changed in place; nil: free
+	dead int        // bytes of data that no entry uses
+	big  []bigEntry // long entries
 }
+
+// bigEntry is never changed in place, so its value may be shared with a log entry. A nil field marks a free one.
+type bigEntry struct{ field, value []byte }
 
 const (
 	segmentMax      = 64  // entries, unless dir must not grow
@@ -83,7 +86,8 @@ func (t *fieldTable) place(hash uint32) int {
 func (s *segment) entry(offset uint32) (field, value []byte) {
 	b := s.data[offset:]
 	if b[0] == 0 {
-		b = s.big[binary.LittleEndian.Uint32(b[1:])]
+		e := &s.big[binary.LittleEndian.Uint32(b[1:])]
+		return e.field, e.value
 	}
 	n, w := uint64(b[0]), 1
 	if n >= 0x80 {
@@ -145,7 +149,10 @@ func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
 }
 
 // set stores a value and reports whether the field is new.
-func (t *fieldTable) set(field, value []byte) bool {
+func (t *fieldTable) set(field, value []byte) bool { return t.store(field, value, false) }
+
+// store is set. A long value that is immutable is not copied.
+func (t *fieldTable) store(field, value []byte, isImmutable bool) bool {
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, old, found := s.find(hash, field)
@@ -156,7 +163,7 @@ func (t *fieldTable) set(field, value []byte) bool {
 			return false
 		}
 		s.forget(uint32(s.index[i]))
-		s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
+		s.index[i] = uint64(hash)<<32 | uint64(s.store(field, value, isImmutable))
 		s.tidy()
 		return false
 	}
@@ -164,7 +171,7 @@ func (t *fieldTable) set(field, value []byte) bool {
 	t.bytes += len(field) + len(value)
 	s.index = append(s.index, 0)
 	copy(s.index[i+1:], s.index[i:])
-	s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
+	s.index[i] = uint64(hash)<<32 | uint64(s.store(field, value, isImmutable))
 	// Many fields whose hashes begin with the same bits would double dir again and
 	// again. Clients don't know the seed, so this is rare, but dir must never have
 	// more places than there are fields.
@@ -195,21 +202,29 @@ func (t *fieldTable) delete(field []byte) bool {
 }
 
 // put adds an entry to data. REQUIRES: field is not a part of data.
-func (s *segment) put(field, value []byte) (offset uint32) {
+func (s *segment) put(field, value []byte) (offset uint32) { return s.store(field, value, false) }
+
+// store is put. A long value that is immutable is not copied.
+func (s *segment) store(field, value []byte, isImmutable bool) (offset uint32) {
 	offset = uint32(len(s.data))
 	if len(field)+len(value) <= entryInlineMax {
 		s.data = appendEntry(s.data, field, value)
 		return offset
 	}
-	b := appendEntry(make([]byte, 0, len(field)+len(value)+2*binary.MaxVarintLen32), field, value)
+	if isImmutable {
+		field = append([]byte{}, field...)
+	} else {
+		both := bytes.Join([][]byte{field, value}, nil)
+		field, value = both[:len(field)], both[len(field):]
+	}
 	n := 0
-	for n < len(s.big) && s.big[n] != nil {
+	for n < len(s.big) && s.big[n].field != nil {
 		n++
 	}
 	if n == len(s.big) {
-		s.big = append(s.big, nil)
+		s.big = append(s.big, bigEntry{})
 	}
-	s.big[n] = b
+	s.big[n] = bigEntry{field[:len(field):len(field)], value[:len(value):len(value)]}
 	s.data = append(s.data, 0)
 	s.data = binary.LittleEndian.AppendUint32(s.data, uint32(n))
 	return offset
@@ -225,7 +240,7 @@ func appendEntry(b, field, value []byte) []byte {
 // forget counts the bytes of an entry as dead, and frees it if it is a long one.
 func (s *segment) forget(offset uint32) {
 	if s.data[offset] == 0 {
-		s.big[binary.LittleEndian.Uint32(s.data[offset+1:])] = nil
+		s.big[binary.LittleEndian.Uint32(s.data[offset+1:])] = bigEntry{}
 	}
 	s.dead += s.entrySize(offset)
 }
@@ -258,7 +273,7 @@ func (t *fieldTable) mutable(at int) *segment {
 	if s.token == t.token {
 		return s
 	}
-	c := &segment{token: t.token, depth: s.depth, big: append([][]byte(nil), s.big...)}
+	c := &segment{token: t.token, depth: s.depth, big: append([]bigEntry(nil), s.big...)}
 	c.index = append(make([]uint64, 0, len(s.index)+len(s.index)/4+4), s.index...)
 	c.data = append(make([]byte, 0, len(s.data)+len(s.data)/8+32), s.data...)
 	c.dead = s.dead

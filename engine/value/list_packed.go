@@ -81,7 +81,9 @@ func (w *workList) detach() *List {
 	l := newList(w.list.limits)
 	l.quick, l.count, l.bytes = w.list.quick, w.list.count, w.list.bytes
 	for _, b := range w.list.blocks() {
-		if b == &w.block {
+		if b == &w.block && cap(b.buf) > bufferBytesMax { // the workspace does not keep so large a buffer
+			b, w.block = new(w.block), listBlock{}
+		} else if b == &w.block {
 			b = l.newBlock(2 * w.block.size())
 			b.buf = append(b.buf, w.block.buf[w.block.head:]...)
 			b.n = w.block.n

@@ -1,9 +1,16 @@
 package rest
 
-import "runtime"
+import (
+	"runtime"
+
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
 
 // pieceMax is how many bytes the loop copies or encodes at a time (H6).
 const pieceMax = 256 << 10
+
+// blobReadMax is how many bytes of a body in a Blob the loop reads or hashes at a time.
+const blobReadMax = 1 << 20
 
 // body gathers the body of a request that does not come with its head.
 type body struct {
@@ -12,6 +19,7 @@ type body struct {
 	refusal fault // the request is refused for this, and its body only passed over (H2)
 
 	pieces [][]byte
+	blob   wire.Blob // instead of pieces, if it has a Buf: the body may become an argument without a copy
 	size   int64
 
 	left   int64 // of the body, or of the present chunk
@@ -99,8 +107,39 @@ func (b *body) frame(c byte) bool {
 	return c == want
 }
 
-// keep copies data. Memory is taken as it comes, and not by what the head has announced.
+// reserve moves a large body of known length to a Blob, once enough of it has arrived, including fresh bytes that take
+// has not got yet. room is the most that may be allocated for an announced length.
+func (b *body) reserve(fresh int, room int64) {
+	length := b.head.length
+	if b.blob.Buf != nil || b.head.chunked || b.refusal != "" || length <= gatherMax || length > room ||
+		!wire.DeservesBlob(int(length), int(b.size)+fresh) {
+		return
+	}
+	b.blob = wire.NewBlob(int(length), len(b.head.path))
+	rest := b.blob.Bytes()
+	for _, piece := range b.pieces {
+		rest = rest[copy(rest, piece):]
+	}
+	b.pieces = nil
+}
+
+// space returns where the next bytes of a body in a Blob belong. It is empty for any other body.
+func (b *body) space() []byte {
+	if b.blob.Buf == nil {
+		return nil
+	}
+	return b.blob.Bytes()[b.size:][:min(b.left, blobReadMax)]
+}
+
+// memory is what the body holds.
+func (b *body) memory() int { return max(int(b.size), len(b.blob.Buf)) }
+
+// keep copies data, unless it was read into space. Without a Blob, memory is allocated as the bytes arrive.
 func (b *body) keep(data []byte) {
+	if b.blob.Buf != nil {
+		copy(b.blob.Bytes()[b.size:], data)
+		return
+	}
 	for len(data) > 0 {
 		if n := len(b.pieces); n == 0 || len(b.pieces[n-1]) >= pieceMax {
 			b.pieces = append(b.pieces, make([]byte, 0, min(b.size+int64(len(data)), pieceMax)))
@@ -114,6 +153,9 @@ func (b *body) keep(data []byte) {
 // bytes returns the body in one piece. It yields in between: a goroutine that copies can't be stopped, and when the
 // garbage collector waits for it, so does the loop.
 func (b *body) bytes() []byte {
+	if b.blob.Buf != nil {
+		return b.blob.Bytes()
+	}
 	if len(b.pieces) == 1 {
 		return b.pieces[0]
 	}

@@ -67,6 +67,8 @@ func (f *Front) Readable() {
 	room := f.site.read
 	if f.phase != phaseBody {
 		room = room[:gatherMax]
+	} else if space := f.body.space(); len(space) > 0 {
+		room = space
 	}
 	n, err := f.Socket.Read(room)
 	f.eof = f.eof || errors.Is(err, io.EOF)
@@ -188,7 +190,7 @@ func (f *Front) watch(isActive bool) {
 	}
 	held := cap(f.in) + cap(f.unsent)
 	if f.body != nil && f.body.refusal == "" {
-		held += int(f.body.size)
+		held += f.body.memory()
 	}
 	if f.x != nil {
 		held += f.x.commands.len() + cap(f.x.out.body) + cap(f.x.list.after)

@@ -73,18 +73,21 @@ func (f *Front) admit(h *head) fault {
 // takeBody takes what belongs to the body, and returns the rest.
 func (f *Front) takeBody(in []byte) (rest []byte) {
 	s, b := f.site, f.body
+	b.reserve(len(in), s.host.Limits().Reserve)
 	rest, problem := b.take(in)
+	_, isKV := b.head.key()
 	switch {
 	case problem != "":
 		f.reject(problem)
 	case !b.isWhole():
 	case b.refusal != "":
 		f.respond(b.refusal, &b.head)
-	case b.size <= gatherMax:
+	case b.size <= gatherMax || isKV && b.blob.Buf != nil && b.size <= blobReadMax:
+		f.x.commands.blob = b.blob
 		f.planNow(&b.head, b.bytes())
 	default:
 		f.phase = phasePlan
-		var p plan
+		p := plan{commands: commands{blob: b.blob}}
 		own := planner{limits: s.host.Limits()}
 		s.host.Background(func() { problem = own.plan(&p, &b.head, b.bytes()) }, func() {
 			if f.phase == phasePlan {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"io"
 	"net"
+
+	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // The methods of a Front that its session calls. None of them calls the session to go on: that waits for the next turn.
@@ -23,6 +25,18 @@ func (f *Front) Read(p []byte) (n int, err error) {
 		x.commands = commands{}
 	}
 	return n, nil
+}
+
+// TakeBlob returns the argument that Read would return next, if it has this size and lies in a Blob. Read then
+// continues behind it.
+func (f *Front) TakeBlob(size int) (b wire.Blob, ok bool) {
+	if f.phase != phaseRun || f.x.commands.len()-f.x.gate < size {
+		return wire.Blob{}, false
+	}
+	if b, ok = f.x.commands.takeBlob(size); ok {
+		f.watch(false) // the session counts the memory from now on
+	}
+	return b, ok
 }
 
 // Write takes replies.

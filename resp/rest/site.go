@@ -40,8 +40,8 @@ type Login struct {
 	ForEvents     bool // it needs the commands that subscribe
 }
 
-// Limits are the most bytes of a request, and of one argument.
-type Limits struct{ Request, Argument int64 }
+// Limits are the most bytes of a request, of one argument, and of a buffer for a length that was only announced.
+type Limits struct{ Request, Argument, Reserve int64 }
 
 // Host is the server of a Site.
 type Host interface {

@@ -15,10 +15,10 @@ const nameSizeMax = 1 << 10
 // of its arguments. Both are 0 if there is no such command, if its name is still to come, or if it is being discarded.
 // REQUIRES: the last call of Next returned neither a command nor an error.
 func (in *Input) Announced() (bytes, args int) {
-	if in.left == 0 || in.discarded != nil || in.left == in.args && in.bulk <= nameSizeMax {
+	if in.left == 0 || in.discarded != nil || in.left == in.args && in.bulk+in.blobs.size <= nameSizeMax {
 		return 0, 0
 	}
-	return in.pos - in.head + max(in.bulk, 0), in.args
+	return in.pos - in.head + max(in.bulk, 0) + in.blobs.size, in.args
 }
 
 // Discard makes Next drop the bytes of the incomplete command as they arrive. REQUIRES: Announced reports a command.
@@ -29,6 +29,7 @@ func (in *Input) Discard() {
 		name = bytes.Clone(in.buf[start : start+n])
 	}
 	in.discarded, in.head = &name, in.pos
+	in.bulk, in.blobs = in.bulk+in.blobs.lacking, blobs{}
 }
 
 // skip is Next for a command that is being discarded. The headers are checked as usual.

@@ -24,6 +24,9 @@
 // owner, who compares Buffered with client-query-buffer-limit. The owner can also
 // have a command discarded as soon as its headers show that it is too large (Announced).
 //
+// The owner can also have a large argument read straight into a Blob, a buffer of its final size that the log and the
+// keyspace can share (Incoming, ReadIntoBlob). DeservesBlob keeps that memory proportional to the bytes that arrived.
+//
 // Input splits the arguments itself. redcon.ReadNextCommand would be a second pass
 // over frames that are already checked, and costs about as much as the first
 // (BenchmarkNext and BenchmarkNextThenRedcon).

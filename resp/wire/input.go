@@ -32,6 +32,8 @@ type Input struct {
 	bulk int   // size of the argument at pos; -1: its header is not read yet
 	err  error // a protocol error is final
 
+	blobs blobs
+
 	growing   bool    // between Growth and Grown
 	discarded *[]byte // the name of the command that is being discarded; nil: none is
 }
@@ -48,19 +50,19 @@ func NewInput(shared *Scratch) Input { return Input{shared: shared, bulk: -1} }
 
 // Buffered is the number of bytes received and not yet consumed by a complete
 // command: what client-query-buffer-limit bounds.
-func (in *Input) Buffered() int { return len(in.buf) - in.head }
+func (in *Input) Buffered() int { return in.framed() + in.blobs.size - in.blobs.lacking }
+
+// framed is Buffered without the bytes in Blobs.
+func (in *Input) framed() int { return len(in.buf) - in.head }
 
 // Held returns the used and the free bytes of the current buffer, as CLIENT LIST
 // shows them. Commands that were parsed from it count as used.
-func (in *Input) Held() (bytes, free int) { return len(in.buf), cap(in.buf) - len(in.buf) }
+func (in *Input) Held() (bytes, free int) {
+	return len(in.buf) + in.blobs.size - in.blobs.lacking, cap(in.buf) - len(in.buf) + in.blobs.lacking
+}
 
 // BufferSize is the memory this connection holds for its input.
-func (in *Input) BufferSize() int {
-	if in.shared.holder == in {
-		return cap(in.own)
-	}
-	return cap(in.buf)
-}
+func (in *Input) BufferSize() int { return in.FrameBufferSize() + in.blobs.memory }
 
 // CommandSize is the encoded size of the command that Next returned last.
 func (in *Input) CommandSize() int { return in.size }
@@ -71,17 +73,24 @@ func (in *Input) Lacking() int {
 	if in.left == 0 || in.bulk < 0 || in.discarded != nil {
 		return 0
 	}
-	return max(0, in.pos+in.bulk+2-len(in.buf))
+	return max(0, in.pos+in.bulk+2-len(in.buf)) + in.blobs.lacking
 }
 
 // Space returns where the next bytes are to be read to; Filled says how many
 // came. Between the two no other Input of the same Scratch may be used, and
 // arguments returned by any Next of that Scratch are no longer valid.
 func (in *Input) Space() []byte {
-	rest := in.Buffered()
+	if in.blobs.lacking > 0 {
+		return in.blobs.space()
+	}
+	rest := in.framed()
 	if rest+in.Lacking() <= len(in.shared.read) && rest <= parkedSizeMax {
 		in.moveToShared()
-		return in.buf[len(in.buf):min(len(in.buf)+readSizeMax, cap(in.buf))]
+		size := readSizeMax
+		if in.blobs.nextRead > 0 {
+			size, in.blobs.nextRead = min(size, in.blobs.nextRead), 0
+		}
+		return in.buf[len(in.buf):min(len(in.buf)+size, cap(in.buf))]
 	}
 	if in.shared.holder == in {
 		in.Park()
@@ -98,7 +107,13 @@ func (in *Input) Space() []byte {
 }
 
 // Filled takes over n bytes read into what Space returned.
-func (in *Input) Filled(n int) { in.buf = in.buf[:len(in.buf)+n] }
+func (in *Input) Filled(n int) {
+	if in.blobs.lacking > 0 {
+		in.buf = append(in.buf, in.blobs.filled(n)...)
+		return
+	}
+	in.buf = in.buf[:len(in.buf)+n]
+}
 
 // Park ends the connection's use of the shared buffer: unparsed bytes move to
 // a buffer of their own. It must be called before another connection reads;
@@ -124,13 +139,13 @@ func (in *Input) Close() {
 	if in.shared.holder == in {
 		in.shared.holder = nil
 	}
-	in.buf, in.own = nil, nil
+	in.buf, in.own, in.blobs = nil, nil, blobs{}
 	in.head, in.pos, in.scan, in.left, in.bulk = 0, 0, 0, 0, -1
 }
 
 // release drops a buffer of our own that is empty and not small.
 func (in *Input) release() {
-	if in.Buffered() > 0 {
+	if in.framed() > 0 {
 		return
 	}
 	in.rebase()
@@ -178,7 +193,7 @@ func (in *Input) grow() {
 func (in *Input) full() bool {
 	// This is less than doubling adds. So there is no new buffer before the content
 	// has grown by a third, however small the reads are.
-	wanted := min(in.Buffered()/2, readSizeMax/2)
+	wanted := min(in.framed()/2, readSizeMax/2)
 	if lacking := in.Lacking(); lacking > 0 {
 		wanted = min(wanted, lacking)
 	}
@@ -186,7 +201,7 @@ func (in *Input) full() bool {
 }
 
 func (in *Input) nextSize() int {
-	rest := in.Buffered()
+	rest := in.framed()
 	size := max(2*rest, 2*parkedSizeMax)
 	if rest >= bigSizeMin {
 		size = 4 * rest // copies a third of what arrives instead of all of it
@@ -214,7 +229,7 @@ const bigSizeMin = 1 << 20
 // called.
 func (in *Input) Growth() func() []byte {
 	rest, size := in.buf[in.head:], in.nextSize()
-	if in.shared.holder == in || size < bigSizeMin || !in.full() {
+	if in.shared.holder == in || size < bigSizeMin || in.blobs.lacking > 0 || !in.full() {
 		return nil
 	}
 	in.growing = true

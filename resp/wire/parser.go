@@ -2,7 +2,6 @@ package wire
 
 import (
 	"math"
-	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -38,9 +37,9 @@ var (
 // Next returns the arguments of the next complete command, at least one. It returns
 // nil when more bytes are needed, and a *ProtocolError when the connection must be
 // closed. The arguments are valid until the next call of Next or Space on any Input
-// of the same Scratch; their bytes may be overwritten, but not appended to. Commands
-// without arguments (*0, *-1, empty lines) are skipped. At the end of a command that was
-// discarded, Next returns only its name, and ErrDiscarded.
+// of the same Scratch; their bytes may be overwritten, except in a Blob, but not appended to.
+// Commands without arguments (*0, *-1, empty lines) are skipped. At the end of a command that
+// was discarded, Next returns only its name, and ErrDiscarded.
 func (in *Input) Next(authenticated bool) ([][]byte, error) {
 	if n := shortCount(in.buf, in.pos); n > 0 && in.takesShort() {
 		if args, end := splitShort(in.slots(), in.buf, in.pos+4, n); end > 0 {
@@ -62,7 +61,9 @@ func (in *Input) Next(authenticated bool) ([][]byte, error) {
 		if !complete {
 			break
 		}
-		in.consume(in.pos)
+		if in.consume(in.pos); in.blobs.size > 0 {
+			in.size += in.blobs.finish()
+		}
 		if len(args) > 0 {
 			return args, nil
 		}
@@ -115,7 +116,10 @@ func (in *Input) multibulk(authenticated bool) (args [][]byte, complete bool) {
 		in.left--
 	}
 	if resumed {
-		args = cut(args, buf[in.head:in.pos])
+		if in.blobs.size > 0 { // the shared slots would keep the Blobs alive
+			return in.blobs.cut(nil, buf[in.head:in.pos]), true
+		}
+		args = in.blobs.cut(args, buf[in.head:in.pos])
 	}
 	in.shared.args = args
 	return args, true
@@ -230,18 +234,6 @@ func (in *Input) inline() (args [][]byte, complete bool) {
 	in.shared.args = args
 	in.pos = end + 1
 	return args, true
-}
-
-// cut splits a frame that is complete and valid.
-func cut(args [][]byte, frame []byte) [][]byte {
-	count, i := length(frame, 0)
-	args = slices.Grow(args, count)
-	for i < len(frame) {
-		n, start := length(frame, i)
-		args = append(args, frame[start:start+n:start+n])
-		i = start + n + 2
-	}
-	return args
 }
 
 // length reads the number of a valid header at i and returns where it ends.

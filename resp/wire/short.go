@@ -83,11 +83,14 @@ type Series struct {
 // BeginSeries reports whether the command that Next has just returned, which has these arguments, is followed by one
 // that looks like it.
 func (in *Input) BeginSeries(s *Series, args [][]byte) bool {
+	if in.size >= BlobMin { // the buffer may hold only a part of the command
+		return false
+	}
 	frame, size := in.buf[in.head-in.size:in.head], len("*1\r\n$1\r\n\r\n")+len(args[0])
 	if len(args[0]) > 9 {
 		size++
 	}
-	if size > min(len(frame), in.Buffered()) || string(frame[:size]) != string(in.buf[in.head:][:size]) {
+	if size > min(len(frame), in.framed()) || string(frame[:size]) != string(in.buf[in.head:][:size]) {
 		return false
 	}
 	s.head, s.n = frame[:size], len(args)

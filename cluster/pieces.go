@@ -1,0 +1,121 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+const (
+	piecesKept = 2 << 20 // the largest buffer of a big message that is kept for the next one
+	// piecesRoom lies in front of a message, so that a forwarded proposal can become an entry where it is.
+	piecesRoom = 8
+)
+
+// pieces puts a big message together. Most of its bytes are read from the socket straight into place.
+type pieces struct {
+	buf   []byte // piecesRoom, and the message so far; empty between messages
+	of    frameType
+	total int // len(buf) when the message is complete
+
+	// The frame that is being read into place.
+	lacking      int
+	sum, wantSum uint32
+}
+
+// add takes the payload of an fPiece frame, except for its last lacking bytes.
+func (p *pieces) add(payload []byte, lacking int) error {
+	f := fields{b: payload}
+	of, left := frameType(f.u8()), int(f.u32())
+	total := max(len(p.buf), piecesRoom) + len(f.b) + lacking + left
+	if f.bad || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
+		return fmt.Errorf("%w: a fragment is out of order", errFrame)
+	}
+	if len(p.buf) == 0 {
+		if cap(p.buf) < total {
+			p.buf = unclearedBytes(total)
+		}
+		p.buf, p.of, p.total = p.buf[:piecesRoom], of, total
+	}
+	p.buf, p.lacking = append(p.buf, f.b...), lacking
+	return nil
+}
+
+// beginsPiece reports whether b has the headers of an fPiece frame.
+func beginsPiece(b []byte) bool {
+	return len(b) >= frameHeaderSize+pieceHeaderSize && frameType(b[framePrefix]) == fPiece &&
+		b[framePrefix+1] == frameVersion
+}
+
+// beginFrame takes the beginning of an fPiece frame, whose length splitFrame has checked. The rest goes to space.
+func (p *pieces) beginFrame(b []byte) error {
+	p.sum, p.wantSum = frameSum(b), binary.LittleEndian.Uint32(b[4:])
+	return p.add(b[frameHeaderSize:], framePrefix+int(binary.LittleEndian.Uint32(b))-len(b))
+}
+
+// space returns where the rest of the frame belongs.
+func (p *pieces) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lacking] }
+
+// filled takes over n bytes that were read into space.
+func (p *pieces) filled(n int) error {
+	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
+	p.buf, p.lacking = p.buf[:len(p.buf)+n], p.lacking-n
+	if p.lacking == 0 && p.sum != p.wantSum {
+		return fmt.Errorf("%w: wrong checksum", errFrame)
+	}
+	return nil
+}
+
+func (p *pieces) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
+
+// offer is the buffer of the big message that is being handled, which ends with that message; else nil.
+type offer []byte
+
+// take returns the buffer for the handler to keep, if it holds little else than the size bytes that the handler needs.
+// Otherwise the result is nil, and the buffer is reused.
+func (o *offer) take(size int) (buf []byte) {
+	if size >= sharedMin && size >= cap(*o)-cap(*o)/32 {
+		buf, *o = *o, nil
+	}
+	return buf
+}
+
+// unmarshalRaft decodes a message. If that has one large entry, the entry's data stays in the buffer on offer.
+func unmarshalRaft(b []byte, m *pb.Message, o *offer) error {
+	if len(b) < sharedMin {
+		return proto.Unmarshal(b, m)
+	}
+	head, entry := lastField(b, messageEntries)
+	entryHead, data := lastField(entry, entryData)
+	if o.take(len(data)) == nil {
+		return proto.Unmarshal(b, m)
+	}
+	e := &pb.Entry{}
+	err := errors.Join(proto.Unmarshal(head, m), proto.Unmarshal(entryHead, e))
+	e.Data, m.Entries = data, []*pb.Entry{e}
+	return err
+}
+
+// lastField returns the bytes of the field with this number, and the fields before it. Both are nil unless the field
+// occurs once, at the end of b.
+func lastField(b []byte, number protowire.Number) (before, field []byte) {
+	for at := 0; at < len(b); {
+		n, t, size := protowire.ConsumeField(b[at:])
+		if size < 0 || n == number && (t != protowire.BytesType || at+size != len(b)) {
+			break
+		}
+		if n == number {
+			_, _, tagSize := protowire.ConsumeTag(b[at:])
+			field, _ = protowire.ConsumeBytes(b[at+tagSize:])
+			return b[:at], field[:len(field):len(field)]
+		}
+		at += size
+	}
+	return nil, nil
+}

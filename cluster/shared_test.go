@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// proposeInBuffer is propose for data with room for a header in front of it.
+func (d *testNode) proposeInBuffer(data string) (*call, *Proposal) {
+	o, buffer := &call{}, []byte(strings.Repeat("?", 64)+data)
+	p := &Proposal{Data: buffer[64:], Buffer: buffer, Large: len(data) > 1<<20, Proposer: o}
+	d.n.Propose(1, p)
+	d.kicked = true
+	return o, p
+}
+
+// Proposals in buffers reach all nodes intact, from the leader and from followers, whole and in fragments.
+func TestProposalsInBuffers(t *testing.T) {
+	c := newTestCluster(t, 41, 3, func(cfg *Config) { cfg.InMemory = true })
+	var want []string
+	for _, d := range c.nodes {
+		for _, size := range []int{pieceBytes - 20, 1<<20 + 5, sharedMin + 1} {
+			want = append(want, strings.Repeat(d.addr.Host, size)[:size])
+			o, _ := d.proposeInBuffer(want[len(want)-1])
+			c.until("the write is applied", 5*time.Second, func() bool { return o.applied == 1 })
+		}
+	}
+	c.until("settled", 5*time.Second, c.settled)
+	for _, d := range c.nodes {
+		if !slices.Equal(d.sm.entries, want) {
+			t.Errorf("node %d has %d entries, or other ones", d.i, len(d.sm.entries))
+		}
+	}
+}
+
+// A lone node's entry is the proposal's buffer, whose header is written only once.
+func TestEntryIsBuiltInItsBuffer(t *testing.T) {
+	c := newTestCluster(t, 42, 1, func(*Config) {})
+	d := c.node(1)
+	c.run(time.Second)
+	o, p := d.proposeInBuffer(strings.Repeat("v", sharedMin))
+	c.until("the write is applied", time.Second, func() bool { return o.applied == 1 })
+	g := d.n.groups.all[1]
+	entries, err := g.st.Entries(g.applied, g.applied+1, 1<<30)
+	if err != nil || &entries[0].Data[entryHeaderMin] != &p.Data[0] || p.takeBuffer() != nil {
+		t.Errorf("the entry is a copy, or its buffer can be used again: %v", err)
+	}
+}
+
+// A piece that is read into place is verified like any other frame.
+func TestPiecesInPlaceHaveChecksums(t *testing.T) {
+	message := bytes.Repeat([]byte("piece"), 20_000)
+	head, lent := newBigMessage(fForward, message).appendPiece(nil)
+	for _, flip := range []byte{0, 1} {
+		var p pieces
+		if err := p.beginFrame(head); err != nil || !beginsPiece(head) {
+			t.Fatal(err)
+		}
+		n := copy(p.space(), lent)
+		p.space()[n/2] ^= flip
+		if err := p.filled(n); (err == nil) != (flip == 0) || bytes.Equal(p.buf[piecesRoom:], message) != (flip == 0) {
+			t.Errorf("with %d flipped bits: %v", flip, err)
+		}
+	}
+}

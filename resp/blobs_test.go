@@ -1,0 +1,209 @@
+package resp
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// blobOf returns a value in which a misplaced byte shows.
+func blobOf(size int) string {
+	var b strings.Builder
+	for i := 0; b.Len() < size; i++ {
+		fmt.Fprint(&b, size+i, strings.Repeat("\r\n$*", 100))
+	}
+	return b.String()[:size]
+}
+
+// doLong is do for a reply that takes several turns to send.
+func (c *testConn) doLong(words ...string) string {
+	reply := c.do(words...)
+	for c.out.Len() > 0 {
+		c.h.turn(c)
+	}
+	return reply + c.got()
+}
+
+func allocatedBy(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
+}
+
+// applyShared runs turns until a connection is idle, and applies its batches without a copy, as a lone node does. It
+// returns the entries' data.
+func applyShared(h *harness, turn func()) (entries [][]byte) {
+	h.rep.atOnce = false
+	defer func() { h.rep.atOnce = true }()
+	for range 40 {
+		turn()
+		for _, b := range h.rep.queue {
+			h.rep.index++
+			entry := h.rep.entry(b.Bytes(engine.Level))
+			entry.Immutable = b.Buffer() != nil
+			if err := h.rep.eng.Apply(entry, b); err != nil {
+				h.t.Fatal(err)
+			}
+			entries = append(entries, entry.Data)
+		}
+		h.rep.queue = nil
+	}
+	return entries
+}
+
+// A large value is allocated once on its way from the socket into a string or a hash, and twice into a list or stream.
+func TestLargeValueIsAllocatedOnce(t *testing.T) {
+	for _, size := range []int{400_000, 1_100_000} {
+		h, v := newHarness(t), blobOf(size)
+		c := h.dial()
+		session := strings.Split(c.do("ONCE", "NEW"), "\r\n")
+		c.expect("+OK\r\n", "SET", "warm", v)
+		for _, test := range []struct {
+			writes [][]string
+			read   []string
+			copies int
+		}{
+			{[][]string{{"SET", "a", v}}, []string{"GET", "a"}, 1},
+			{[][]string{{"SET", "x", "1"}, {"SET", "b", v, "EX", "100"}, {"PING"}}, []string{"GET", "b"}, 1},
+			{[][]string{{"SETEX", "c", "100", v}}, []string{"GET", "c"}, 1},
+			{[][]string{{"MSET", "x", "1", "d", v, "y", "2"}}, []string{"GET", "d"}, 1},
+			{[][]string{{"SETNX", "e", v}}, []string{"GET", "e"}, 1},
+			{[][]string{{"ONCE", session[len(session)-2], "1", "SET", "f", v}}, []string{"GET", "f"}, 1},
+			{[][]string{{"MULTI"}, {"INCR", "n"}, {"SET", "g", v}, {"EXPIRE", "g", "9"}, {"EXEC"}}, []string{"GET", "g"}, 1},
+			{[][]string{{"HSET", "h", "small", "1", "", v}}, []string{"HGET", "h", ""}, 1},
+			{[][]string{{"RPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 2},
+			{[][]string{{"LPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 2},
+			{[][]string{{"XADD", "s", "1-1", "f", v}}, []string{"XRANGE", "s", "-", "+"}, 2},
+		} {
+			for _, w := range test.writes {
+				c.send(w...)
+			}
+			bytes := allocatedBy(func() { applyShared(h, func() { h.turn(c) }) })
+			if bytes > test.copies*size+size/2 {
+				t.Errorf("%.8q with %d bytes allocated %d", test.writes, size, bytes)
+			}
+			if replies := c.got(); !strings.HasSuffix(c.doLong(test.read...), fmt.Sprintf("$%d\r\n%s\r\n", size, v)) {
+				t.Errorf("%.8q with %d bytes replied %.40q, and stored another value", test.writes, size, replies)
+			}
+		}
+		if c.in.BufferSize() > inputSizeKept || h.srv.writes.window != (blobWindow{}) {
+			t.Errorf("%d bytes of input and the window %v remain", c.in.BufferSize(), h.srv.writes.window)
+		}
+	}
+}
+
+func TestLargePutIsAllocatedOnce(t *testing.T) {
+	for _, size := range []int{600_000, 2_000_000} {
+		h, v := newHarness(t), blobOf(size)
+		c := h.dialHTTP()
+		c.do("PUT /kv/warm", v)
+		c.sock.in = []byte(webRequest("PUT /kv/a?ttl=100", v))
+		if bytes := allocatedBy(func() { applyShared(h, func() { c.turn() }) }); bytes > size+size/2 {
+			t.Errorf("a PUT of %d bytes allocated %d", size, bytes)
+		}
+		if got := c.response("PUT"); !strings.HasPrefix(got, "204") {
+			t.Errorf("the response is %q", got)
+		}
+		if h.dial().doLong("GET", "a") != fmt.Sprintf("$%d\r\n%s\r\n", size, v) {
+			t.Errorf("a PUT of %d bytes stored another value", size)
+		}
+	}
+}
+
+// Commands that change a value leave the log entry alone that the value shares.
+func TestSharedValueIsNotChangedInPlace(t *testing.T) {
+	h, v := newHarness(t), blobOf(100_000)
+	c, other := h.dial(), strings.Repeat("o", len(v))
+	for _, change := range [][]string{
+		{"APPEND", "k", "x"}, {"SETRANGE", "k", "5", "x"}, {"SETBIT", "k", "7", "0"}, {"SET", "k", other},
+		{"BITFIELD", "k", "SET", "u8", "0", "1"}, {"EVAL", "redis.call('SET', 'k', ARGV[1])", "0", other},
+		{"HSET", "h", "f", other}, {"EVAL", "redis.call('RENAME', 'k', 'j') redis.call('SETRANGE', 'j', 0, 'x')", "0"},
+	} {
+		c.send("SET", "k", v)
+		c.send("HSET", "h", "f", v)
+		entries := applyShared(h, func() { h.turn(c) })
+		before := fmt.Sprintf("%s", entries)
+		if got := c.do(change...); strings.Contains(got, "-") && !strings.HasSuffix(got, "$-1\r\n") {
+			t.Fatalf("%.8q: %q", change, got)
+		}
+		if len(entries) != 2 || fmt.Sprintf("%s", entries) != before {
+			t.Errorf("%.8q changed one of %d entries", change, len(entries))
+		}
+	}
+}
+
+// Requests that do not fit around one large argument are copied, with the same result.
+func TestSeveralLargeArguments(t *testing.T) {
+	h := newHarness(t)
+	c, key, a, b := h.dial(), blobOf(70_000), blobOf(300_000), blobOf(900_000)
+	c.send("SET", key, a)
+	c.send("MSET", "a", a, "b", b)
+	c.send("MSET", "c", b, "d", key[:30_000])
+	c.send("MULTI")
+	c.send("SET", "e", a)
+	c.send("SET", "f", b)
+	c.send("EXEC")
+	h.rest(c)
+	c.got()
+	for k, want := range map[string]string{key: a, "a": a, "b": b, "c": b, "d": key[:30_000], "e": a, "f": b} {
+		if c.doLong("GET", k) != fmt.Sprintf("$%d\r\n%s\r\n", len(want), want) {
+			t.Errorf("%.8q has another value", k)
+		}
+	}
+}
+
+// An announced size is allocated only for a client that has sent a part of it, and only within maxmemory-clients.
+func TestAnnouncedSizeIsBounded(t *testing.T) {
+	h := newHarness(t, "--maxmemory-clients", "10mb")
+	announce := func(size, sent int) *testConn {
+		c := h.dial()
+		c.sock.in = fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s", size, make([]byte, sent))
+		h.rest(c)
+		return c
+	}
+	if bytes := allocatedBy(func() { announce(512<<20, 0); announce(8<<20, 100) }); bytes > 1<<20 {
+		t.Errorf("announcements alone allocated %d bytes", bytes)
+	}
+	first, second := announce(6<<20, 60_000), announce(6<<20, 60_000)
+	if first.counted < 6<<20 || second.counted > 1<<20 || first.closed || second.closed {
+		t.Errorf("the clients count for %d and %d bytes", first.counted, second.counted)
+	}
+	first.Closed()
+	second.sock.in = append(make([]byte, 6<<20-60_000), "\r\n"...)
+	if h.rest(second); second.got() != "+OK\r\n" {
+		t.Error("the second client's write has failed")
+	}
+}
+
+// Batches of large values are in flight together, also between small writes, up to the size of the window.
+func TestLargeBatchesShareASync(t *testing.T) {
+	h, v := newHarness(t), blobOf(500_000)
+	h.rep.atOnce = false
+	c := h.dial()
+	for range 20 {
+		c.send("INCR", "n")
+		c.send("SET", "k", v)
+	}
+	for range 80 {
+		h.turn(c)
+	}
+	bytes := 0
+	for _, b := range h.rep.queue {
+		bytes += b.Size()
+	}
+	if bytes < blobWindowBytes || bytes > blobWindowBytes+2*len(v) {
+		t.Errorf("%d batches with %d bytes are in flight", len(h.rep.queue), bytes)
+	}
+	h.rep.atOnce = true
+	for range 40 {
+		h.turn(c)
+	}
+	if got := c.got(); !strings.HasSuffix(got, ":19\r\n+OK\r\n:20\r\n+OK\r\n") {
+		t.Errorf("the replies are %q", got)
+	}
+}

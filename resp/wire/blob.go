@@ -1,0 +1,189 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+const (
+	// BlobMin is the size from which an argument may be read into a Blob.
+	BlobMin = 64 << 10
+	// blobShare bounds the memory that a client can claim by announcing a size: one part in so many must have arrived.
+	blobShare = 128
+	// blobRoom is the least room on each side of a Blob's argument.
+	blobRoom = 256
+	// blobReadSizeMax bounds one read into a Blob, so that other connections get their turn.
+	blobReadSizeMax = 1 << 20
+	// readAheadMax is how much a read may take beyond the end of a Blob, which saves a read for the rest of the command.
+	readAheadMax = blobRoom
+)
+
+// Blob is a buffer for one large argument, Buf[From:To]. The argument never changes once it is complete, and the buffer
+// is never reused. The bytes around the argument are room in which a log entry can be built. They are not cleared.
+type Blob struct {
+	Buf      []byte
+	From, To int
+}
+
+// NewBlob allocates a Blob for an argument that follows so many bytes of its request or transaction. If those are too
+// many for the argument to dominate a log entry, the Blob has no room for them.
+func NewBlob(size, before int) Blob {
+	room := blobRoom + size/512
+	from := room
+	if before <= size/32 {
+		from += before
+	}
+	buf := uncleared(from + size + room)
+	return Blob{Buf: buf[:cap(buf)], From: from, To: from + size}
+}
+
+// DeservesBlob reports whether an argument is large, and enough of it has arrived to allocate all of it.
+func DeservesBlob(size, arrived int) bool { return size >= BlobMin && arrived >= size/blobShare }
+
+// Bytes returns the argument.
+func (b Blob) Bytes() []byte { return b.Buf[b.From:b.To:b.To] }
+
+// Is reports whether arg is the argument itself, and not a copy.
+func (b Blob) Is(arg []byte) bool {
+	return len(arg) > 0 && len(arg) == b.To-b.From && &arg[0] == &b.Buf[b.From]
+}
+
+// blobs are the arguments of an Input that lie outside its buffer. Its frame has their headers, but not their bytes.
+type blobs struct {
+	open    []placedBlob // of the incomplete command
+	size    int          // of the arguments in open
+	lacking int          // of the last of these
+	done    []placedBlob // of the last command that had any
+	memory  int          // of open and done
+
+	// nextRead is a shorter size for the first read after a command with a Blob; 0: none. The next command is probably
+	// similar, and bytes that are read together with its header must be copied.
+	nextRead int
+}
+
+// placedBlob is a Blob with the number of its argument.
+type placedBlob struct {
+	Blob
+	arg int
+}
+
+// Incoming returns the size of the argument that is arriving, and how much of it has arrived. Both are 0 if there is
+// none, or if it has a Blob. REQUIRES: the last call of Next returned neither a command nor an error.
+func (in *Input) Incoming() (size, arrived int) {
+	if in.left == 0 || in.bulk <= len(in.buf)-in.pos || in.discarded != nil {
+		return 0, 0
+	}
+	return in.bulk, len(in.buf) - in.pos
+}
+
+// ReadIntoBlob moves the incoming argument to a new Blob, into which Space directs its remaining bytes. earlier is the
+// size of the transaction so far. REQUIRES: Incoming reports an argument.
+func (in *Input) ReadIntoBlob(earlier int) {
+	b := NewBlob(in.bulk, earlier+in.pos-in.head+in.blobs.size)
+	in.blobs.lacking = in.bulk - copy(b.Bytes(), in.buf[in.pos:])
+	in.UseBlob(b)
+}
+
+// UseBlob takes b for the bytes of the incoming argument, so the input continues with the line end after them.
+// REQUIRES: Incoming reports an argument of that size, of which nothing has arrived.
+func (in *Input) UseBlob(b Blob) {
+	s := &in.blobs
+	s.open = append(s.open, placedBlob{b, in.args - in.left})
+	s.size, s.memory = s.size+in.bulk, s.memory+len(b.Buf)
+	in.buf, in.bulk = in.buf[:in.pos], 0
+	if in.shared.holder == in {
+		in.Park()
+	} else if in.framed() <= parkedSizeMax && cap(in.buf) > 2*parkedSizeMax {
+		in.buf = bytes.Clone(in.buf[in.head:])
+		in.rebase()
+	}
+}
+
+// space is Input.Space while a Blob lacks bytes.
+func (s *blobs) space() []byte {
+	b := &s.open[len(s.open)-1]
+	return b.Buf[b.To-s.lacking:][:min(s.lacking+readAheadMax, blobReadSizeMax)]
+}
+
+// filled takes over n bytes that were read into space, and returns those that follow the argument.
+func (s *blobs) filled(n int) (beyond []byte) {
+	b, extra := &s.open[len(s.open)-1], max(0, n-s.lacking)
+	s.lacking -= n - extra
+	return b.Buf[b.To:][:extra]
+}
+
+// cut splits a frame that is complete and valid.
+func (s *blobs) cut(args [][]byte, frame []byte) [][]byte {
+	count, i := length(frame, 0)
+	args = slices.Grow(args, count)
+	for open := s.open; i < len(frame); {
+		n, start := length(frame, i)
+		if len(open) > 0 && open[0].arg == len(args) {
+			args, open, n = append(args, open[0].Bytes()), open[1:], 0
+		} else {
+			args = append(args, frame[start:start+n:start+n])
+		}
+		i = start + n + 2
+	}
+	return args
+}
+
+// finish ends the open command, and returns the size of its arguments in Blobs.
+func (s *blobs) finish() (size int) {
+	size, s.nextRead = s.size, 4<<10+s.size/blobShare
+	s.release()
+	s.open, s.done, s.size, s.lacking = s.done, s.open, 0, 0
+	return size
+}
+
+func (s *blobs) release() {
+	for _, b := range s.done {
+		s.memory -= len(b.Buf)
+	}
+	s.done = nil
+}
+
+// ReleaseBlobs ends the Input's use of the Blobs of complete commands. Their arguments stay valid.
+func (in *Input) ReleaseBlobs() { in.blobs.release() }
+
+// TakeBlob returns the Blob of a command that has exactly one. Only the first call for a command succeeds, because the
+// room around the argument belongs to the caller from then on.
+func (in *Input) TakeBlob(args [][]byte) (b Blob, ok bool) {
+	s := &in.blobs
+	if len(s.done) != 1 || s.done[0].arg < 0 || !slices.ContainsFunc(args, s.done[0].Is) {
+		return Blob{}, false
+	}
+	s.done[0].arg = -1
+	return s.done[0].Blob, true
+}
+
+// Keep is engine.CloneArgs, except that arguments in Blobs are not copied.
+func (in *Input) Keep(args [][]byte) [][]byte {
+	done := in.blobs.done
+	if len(done) == 0 {
+		return engine.CloneArgs(args)
+	}
+	others := slices.Clone(args)
+	for i, a := range args {
+		if len(done) > 0 && done[0].Is(a) {
+			others[i], done = nil, done[1:]
+		}
+	}
+	kept := engine.CloneArgs(others)
+	for i, a := range args {
+		if len(a) != len(kept[i]) {
+			kept[i] = a
+		}
+	}
+	return kept
+}
+
+// FrameBufferSize is BufferSize without Blobs.
+func (in *Input) FrameBufferSize() int {
+	if in.shared.holder == in {
+		return cap(in.own)
+	}
+	return cap(in.buf)
+}
