@@ -21,6 +21,8 @@ type contender struct {
 	once       bool   // each request is inside ONCE
 
 	secure *tls.Config // for its clients; nil: they don't speak TLS
+
+	settle func() error // waits for work that follows the replies, whose CPU time counts; may be nil
 }
 
 // at makes a contender of the first server; the CPU is that of all of them.
@@ -220,6 +222,9 @@ func (b *bench) read(ctx context.Context, c cell, who contender) ([]metric, erro
 		return nil, err
 	}
 	r, err := b.load(ctx, c.Closed, who)
+	if err == nil && who.settle != nil {
+		err = who.settle()
+	}
 	if err != nil {
 		return nil, err
 	}

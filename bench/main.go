@@ -159,4 +159,5 @@ var measurements = []measurement{
 	{"clients", "scaling with the number of clients", false, measureClients},
 	{"pipeline", "scaling with the depth of the pipeline", false, measurePipeline},
 	{"values", "scaling with the size of values", false, measureValues},
+	{"large-values", "SET and GET of 100 kB to 3 MB: in memory, replicated and on disk", false, measureLargeValues},
 }

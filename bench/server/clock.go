@@ -58,16 +58,23 @@ func (p *Process) RSS() (int64, error) { return p.status("VmRSS:") }
 // PeakRSS is the highest that RSS has been.
 func (p *Process) PeakRSS() (int64, error) { return p.status("VmHWM:") }
 
+// Written is how many bytes the process and its finished children have sent to storage.
+func (p *Process) Written() (int64, error) { return p.procField("io", "write_bytes:") }
+
 func (p *Process) status(field string) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+	kb, err := p.procField("status", field)
+	return kb << 10, err
+}
+
+func (p *Process) procField(file, field string) (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", p.PID(), file))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, field); ok {
-			kb, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-			return kb << 10, err
+			return strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 		}
 	}
-	return 0, fmt.Errorf("process %d has no memory left", p.PID())
+	return 0, fmt.Errorf("/proc/%d/%s has no field %s", p.PID(), file, field)
 }

@@ -1,0 +1,48 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// StartReplicatedRedis starts a redis-server with so many replicas, and returns them, the primary first. The primary
+// never disconnects a replica that falls behind, because a full resynchronization would skip the replicas' work.
+func (f *Fleet) StartReplicatedRedis(ctx context.Context, replicas int) ([]*Server, error) {
+	primary, err := f.StartRedis(ctx, "--client-output-buffer-limit", "replica 0 0 0", "--repl-diskless-sync-delay", "0")
+	if err != nil {
+		return nil, err
+	}
+	host, port, err := net.SplitHostPort(primary.Addr)
+	if err != nil {
+		return nil, err
+	}
+	servers := []*Server{primary}
+	for range replicas {
+		replica, err := f.StartRedis(ctx, "--replicaof", host, port)
+		if err != nil {
+			return nil, err
+		}
+		servers = append(servers, replica)
+	}
+	return servers, primary.waitFor(ctx, time.Minute, func(ctx context.Context) bool {
+		info, err := primary.Ask(ctx, "INFO", "replication")
+		return err == nil && strings.Count(info, "state=online") == replicas
+	})
+}
+
+// Replicated waits until so many replicas have applied all writes so far.
+func (s *Server) Replicated(ctx context.Context, replicas int) error {
+	// WAIT concerns only the writes of its own connection.
+	wait := []string{"WAIT", strconv.Itoa(replicas), "30000"}
+	reply, err := client.Ask(ctx, s.Addr, nil, []string{"SET", "replicated", "1"}, wait)
+	if err == nil && reply.Int < int64(replicas) {
+		err = fmt.Errorf("%d of %d replicas have caught up", reply.Int, replicas)
+	}
+	return err
+}
