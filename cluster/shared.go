@@ -53,7 +53,8 @@ func markImmutable(g *group) {
 		case e.Own != nil && e.Own.Buffer != nil && &e.Own.Data[0] == &e.Data[0]:
 			e.Immutable = true
 		default: // the log reads older entries from the disk, several into one buffer
-			e.Immutable = e.Index > g.began.end.Index && !(g.isDirect && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax)
+			mayBeReused := g.isDirect && g.n.cfg.InMemory && len(e.Data) <= g.n.cfg.ReuseMax
+			e.Immutable = e.Index > g.began.end.Index && !mayBeReused
 		}
 	}
 }

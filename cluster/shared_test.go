@@ -6,6 +6,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
 // proposeInBuffer is propose for data with room for a header in front of it.
@@ -63,6 +69,38 @@ func TestPiecesInPlaceHaveChecksums(t *testing.T) {
 		p.space()[n/2] ^= flip
 		if err := p.filled(n); (err == nil) != (flip == 0) || bytes.Equal(p.buf[piecesRoom:], message) != (flip == 0) {
 			t.Errorf("with %d flipped bits: %v", flip, err)
+		}
+	}
+}
+
+// A follower keeps the buffer of a message only for an entry that fills it, so that no entry pins much other memory.
+func TestOnlyALoneEntryKeepsItsMessage(t *testing.T) {
+	for _, test := range []struct {
+		sizes  []int
+		spare  int
+		isKept bool
+	}{
+		{[]int{sharedMin}, 0, true}, {[]int{sharedMin}, sharedMin, false}, {[]int{10, sharedMin}, 0, false},
+		{[]int{sharedMin, sharedMin}, 0, false}, {[]int{100}, 0, false},
+	} {
+		sent := &pb.Message{Type: pb.MsgApp.Enum(), Term: new(uint64(3)), Commit: new(uint64(7))}
+		for i, size := range test.sizes {
+			data := bytes.Repeat([]byte{'v'}, size)
+			sent.Entries = append(sent.Entries, wal.NewEntry(3, uint64(8+i), pb.EntryNormal, data))
+		}
+		spans, err := raftSpans(1, sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		message := bytes.Join(spans, nil)
+		buf := append(make([]byte, 0, len(message)+test.spare), message...)
+		o, got := offer(buf), &pb.Message{}
+		if err := unmarshalRaft(buf[4:], got, &o); err != nil || !proto.Equal(got, sent) {
+			t.Fatalf("%+v: another message was decoded: %v", test, err)
+		}
+		clear(buf)
+		if isShared := !proto.Equal(got, sent); isShared != test.isKept || (o == nil) != test.isKept {
+			t.Errorf("%+v: the entry shares the buffer: %v; the buffer was taken: %v", test, isShared, o == nil)
 		}
 	}
 }

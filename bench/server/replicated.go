@@ -14,7 +14,8 @@ import (
 // StartReplicatedRedis starts a redis-server with so many replicas, and returns them, the primary first. The primary
 // never disconnects a replica that falls behind, because a full resynchronization would skip the replicas' work.
 func (f *Fleet) StartReplicatedRedis(ctx context.Context, replicas int) ([]*Server, error) {
-	primary, err := f.StartRedis(ctx, "--client-output-buffer-limit", "replica 0 0 0", "--repl-diskless-sync-delay", "0")
+	primary, err := f.StartRedis(ctx, "--client-output-buffer-limit", "replica 0 0 0",
+		"--repl-diskless-sync-delay", "0")
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -65,6 +66,9 @@ func (m *machine) AfterEntry(f func(*cluster.Entry) bool) { m.afterEntry = f }
 
 // applyNow applies an entry. It runs in the coroutine.
 func (m *machine) applyNow(e *cluster.Entry) error {
+	if e.Immutable {
+		collector.NoteLarge(len(e.Data))
+	}
 	if e.Own != nil {
 		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {
 			return m.engine.Apply(engineEntry(e), own.batch)

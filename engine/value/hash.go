@@ -15,7 +15,7 @@ type Hash struct {
 	kept  bool        // the key has the table, or timed, already
 	work  *Workspace
 
-	// ImmutableMin promises that values of this size or more never change, so Set need not copy them. 0 promises nothing.
+	// ImmutableMin promises that values of this size or more never change, so Set need not copy them. 0: none.
 	ImmutableMin int
 }
 

@@ -14,6 +14,9 @@
 // collections that is a third of the memory. An idle process reads four counters
 // every few seconds.
 //
+// Large values produce garbage so fast that collections, and page faults for memory that was returned in between, take
+// a fifth of the CPU time. Without maxmemory, garbage may therefore grow further while they are written (NoteLarge).
+//
 // With maxmemory, the runtime also gets a soft memory limit, so that it collects sooner and returns free pages at once
 // when resident memory nears ResidentMax.
 package collector
@@ -31,6 +34,8 @@ import (
 const (
 	garbageMin    = 32 << 20 // this much garbage is always allowed
 	garbageShare  = 8        // and one part in so many of the live heap
+	largeExtraMax = 96 << 20 // garbage that large values may add to garbageMin
+	largeSizeMax  = 16 << 20 // a larger value causes a collection anyway
 	liveMin       = 1 << 20
 	percentageMax = 6400
 	programSize   = 24 << 20 // resident memory that the runtime does not count: the executable
@@ -67,9 +72,11 @@ type sentinel struct{ p *pacer }
 func Pace() { pace(idleTime) }
 
 var (
-	maxMemory atomic.Int64 // 0: the data has no limit
-	liveHeap  atomic.Int64 // at the last collection
-	released  atomic.Int64 // by Release, since memory was last returned to the system
+	maxMemory  atomic.Int64 // 0: the data has no limit
+	liveHeap   atomic.Int64 // at the last collection
+	released   atomic.Int64 // by Release, since memory was last returned to the system
+	largeBytes atomic.Int64 // by NoteLarge, since the last collection
+	largeExtra atomic.Int64 // garbage that is allowed for them until the next collection
 )
 
 // SetMaxMemory allows less garbage if data may take only so many bytes; 0: any number. A limit is about
@@ -92,6 +99,16 @@ func Release(bytes int) {
 		released.Add(int64(bytes))
 	}
 }
+
+// NoteLarge reports that a large value of so many bytes was written.
+func NoteLarge(bytes int) {
+	if bytes <= largeSizeMax {
+		largeBytes.Add(int64(bytes))
+	}
+}
+
+// renewLargeExtra sets the garbage for large values by those that were written since the last call.
+func renewLargeExtra() { largeExtra.Store(min(largeBytes.Swap(0), largeExtraMax)) }
 
 func pace(period time.Duration) *pacer {
 	p := &pacer{period: period, heap: samples()}
@@ -116,6 +133,7 @@ func (s *sentinel) collected() {
 	p := s.p
 	p.mu.Lock()
 	if !p.stopped {
+		renewLargeExtra()
 		runtime.SetFinalizer(&sentinel{p}, (*sentinel).collected)
 		p.idle.Reset(p.period)
 		p.wait = recheckAfter
@@ -165,7 +183,7 @@ func memoryLimit(live uint64) int64 {
 // percentage is GOGC for a live heap of so many bytes.
 func percentage(live uint64) int {
 	live = max(live, liveMin)
-	garbage := max(garbageMin, live/garbageShare)
+	garbage := max(garbageMin+uint64(largeExtra.Load()), live/garbageShare)
 	if maxMemory.Load() > 0 {
 		garbage = max(garbageMin/8, live/(3*garbageShare))
 	}

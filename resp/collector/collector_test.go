@@ -149,3 +149,20 @@ func TestMemoryLimit(t *testing.T) {
 		t.Error("the limit leaves no room above the live heap")
 	}
 }
+
+func TestLargeValuesAllowMoreGarbage(t *testing.T) {
+	defer renewLargeExtra()
+	for _, c := range []struct {
+		values, size int
+		maxMemory    uint64
+		want         int
+	}{{32, 1 << 20, 0, 100}, {500, 1 << 20, 0, 200}, {500, 1 << 20, 1 << 30, 6}, {1, 100 << 20, 0, 50}, {0, 0, 0, 50}} {
+		SetMaxMemory(c.maxMemory)
+		for range c.values {
+			NoteLarge(c.size)
+		}
+		if renewLargeExtra(); percentage(64<<20) != c.want {
+			t.Errorf("%+v: %d %%", c, percentage(64<<20))
+		}
+	}
+}

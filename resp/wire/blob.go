@@ -16,7 +16,7 @@ const (
 	blobRoom = 256
 	// blobReadSizeMax bounds one read into a Blob, so that other connections get their turn.
 	blobReadSizeMax = 1 << 20
-	// readAheadMax is how much a read may take beyond the end of a Blob, which saves a read for the rest of the command.
+	// readAheadMax is how much a read may take beyond the end of a Blob, to save a read for the command's rest.
 	readAheadMax = blobRoom
 )
 

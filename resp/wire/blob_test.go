@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// Commands arrive intact wherever reads cut the stream and whichever arguments get a Blob, also around a command that is
-// discarded in the middle of a Blob.
+// Commands arrive intact wherever reads cut the stream and whichever arguments get a Blob, also around a command that
+// is discarded in the middle of a Blob.
 func TestBlobsArriveIntact(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 1))
