@@ -156,6 +156,9 @@ type Config struct {
 	TailEntries   uint64      // kept in the log before a snapshot, for followers that lag a little
 	WAL           wal.Options // Rand is the node's own
 
+	// Spare returns the memory for catching up and for snapshots (brake.go). nil: a reserve of 256 MiB.
+	Spare func() Spare
+
 	// Rand makes the cluster's secret, and numbers that strangers see. It must be a cryptographic generator,
 	// but in tests: those who know some of its numbers must not be able to tell the others.
 	Rand       *rand.Rand

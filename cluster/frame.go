@@ -42,6 +42,7 @@ const (
 	fPipes           // see pipes.go
 	fReach           // see reach.go
 	fUnlisted        // group 4 (0): see unlisted.go
+	fBrake           // see brake.go
 )
 
 const (

@@ -80,7 +80,9 @@ type group struct {
 	transfer
 	history
 	arrivals
-	check stateCheck
+	check   stateCheck
+	catchUp catchUp
+	brake   brake
 }
 
 // newGroup makes a replica whose state machine is at the snapshot m.
@@ -332,6 +334,9 @@ func (g *group) apply() (bytes int, err error) {
 		}
 		g.written(m)
 	}
+	if g.brake.applied || g.catchUp.appliedBytes > g.brake.checkAt {
+		g.updateBrake()
+	}
 	return bytes, nil
 }
 
@@ -383,6 +388,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 		}
 	}
 	g.logBytes += bytes
+	g.noteApplied(len(ents), bytes)
 	g.progressAt = g.n.proc.now.Mono
 	return g.applyRun()
 }

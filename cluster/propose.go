@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -96,9 +97,12 @@ func (n *Node) Propose(group uint32, p *Proposal) {
 }
 
 // InFlight is the number of own proposals neither applied nor failed, but for large
-// ones.
+// ones. While writes have to wait (brake.go), it is larger than any limit.
 func (n *Node) InFlight(group uint32) int {
 	if g := n.groups.byID(group); g != nil {
+		if g.brake.holds {
+			return math.MaxInt32
+		}
 		return g.ordinary()
 	}
 	return 0
@@ -119,7 +123,7 @@ func (g *group) pump() {
 	g.chooseDirect()
 	switch {
 	case g.leaderReady():
-		if !g.proposeGap() {
+		if !g.proposeGap() || !g.admitsProposals() {
 			return
 		}
 		g.proposeForwarded()

@@ -231,12 +231,13 @@ func (g *group) abortTransfers() {
 	}
 }
 
-// outgoingTick resumes the transfers that have a new link, and ends those that have stalled or whose term is over.
+// outgoingTick resumes the transfers that have a new link, and ends those that have stalled or are of no use.
 func (g *group) outgoingTick() {
 	for _, to := range slices.Sorted(maps.Keys(g.outgoing)) {
 		o := g.outgoing[to]
 		silence := g.n.proc.ticks - o.heard
-		if silence > snapStallTicks || o.term != g.term || !g.isLeader() || g.n.peers.byNumber[to] == nil {
+		isUseless := o.term != g.term || !g.isLeader() || g.n.peers.byNumber[to] == nil || !g.hasEntriesAfter(o.index)
+		if isUseless || silence > snapStallTicks {
 			g.endSnapshot(o, raft.SnapshotFailure)
 			continue
 		}
@@ -263,6 +264,7 @@ func (g *group) snapshotTick() {
 	}
 	g.incomingTick()
 	g.outgoingTick()
+	g.brakeTick()
 	if g.n.proc.every(snapRetryTicks) {
 		g.dropFiles()
 		g.closeExports()

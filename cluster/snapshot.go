@@ -9,7 +9,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -28,8 +27,8 @@ const (
 )
 
 // A snapshot leaves the last Config.TailEntries entries before it in the log, or tailBytes
-// of them, for followers that lag a little. A leader keeps those that its slowest active
-// follower needs, too, unless the log is tailPatience times SnapshotBytes long.
+// of them, for followers that lag a little. A leader keeps more for followers that
+// catch up (catchup.go): on disk, at least tailPatience times SnapshotBytes.
 const (
 	tailBytes    = 16 << 20
 	tailPatience = 4
@@ -303,6 +302,9 @@ func (g *group) cutLog(info wal.SnapInfo, logBytes int64) error {
 	if err := log.Compact(g.id, g.keepForBackup(g.compactTo(info.Index))); err != nil {
 		return err
 	}
+	if first, err := g.st.FirstIndex(); err == nil {
+		g.catchUp.dropMarks(first - 1)
+	}
 	if err := g.n.writer.syncLog(); err != nil {
 		return err
 	}
@@ -320,20 +322,7 @@ func (g *group) compactTo(snapIndex uint64) uint64 {
 	}
 	bytes := g.n.store.log.Size(g.id)
 	tail := min(g.n.cfg.TailEntries, tailBytes/uint64(bytes/int64(g.applied-first+1)+1))
-	if !g.isLeader() || bytes > tailPatience*g.n.cfg.SnapshotBytes {
-		return snapIndex - min(tail, snapIndex)
-	}
-	to := snapIndex - min(tail, snapIndex)
-	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		has := pr.Match
-		if o := g.outgoing[id]; o != nil {
-			has = max(has, o.index)
-		}
-		if id != g.n.Number && pr.RecentActive {
-			to = min(to, has)
-		}
-	})
-	return to
+	return g.keepForFollowers(snapIndex - min(tail, snapIndex))
 }
 
 // forgetLog cuts a log in memory without writing a snapshot. No node restarts from one,
@@ -396,7 +385,7 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.lastMs, g.unfinished = max(g.lastMs, p.lastMs), p.unfinished
 	g.snapIndex, g.snapBytes, g.logBytes = p.info.Index, p.info.FileBytes, 0
-	g.replay.covered = g.replay.applyTime()
+	g.replay.covered, g.catchUp.marks = g.replay.applyTime(), nil
 	g.skipped()
 	g.confChanged()
 	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {

@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Some work holds on to more memory or disk with each write until it ends, such as the log for a follower that catches
+// up (catchup.go). Each has a budget. Writes run freely until half of the budget is used. The rest is handed out in
+// proportion to the work's progress, so that writes slow down and do not stop. Work that makes no progress slows
+// nothing, and is given up at its budget.
+//
+// A node that needs slower writes applies the brake, and tells the other members:
+//
+//	fBrake = group 4 | applied 1
+//
+// While any member's brake is applied, InFlight reports no room, so writes wait at their origin and do not time out.
+// The leader delays the proposals that ignore InFlight, such as those of version 0.4, by less than their timeout.
+type brake struct {
+	holds   bool              // writes wait
+	applied bool              // by this node
+	until   map[uint64]uint64 // the peers that have applied theirs, and the tick at which that expires
+	passAt  time.Duration     // when the leader next lets the waiting proposals pass
+	checkAt int64             // appliedBytes at which the budgets are checked before the next tick
+}
+
+const (
+	brakeRepeatTicks = 4
+	brakeExpiryTicks = 3 * brakeRepeatTicks
+
+	// Work makes progress if it advances by strideBytes within stallTimeouts election timeouts. So it never slows writes
+	// down to nearly nothing.
+	strideBytes   = 256 << 10
+	stallTimeouts = 4
+
+	spareBytesDefault = 256 << 20
+)
+
+// allowance returns how much of its budget some work may use. start is its use when it began, and share is how much of
+// it is done, from 0 to 1. The last eighth of the budget is for writes that are already under way.
+func allowance(budget, start int64, share float64) int64 {
+	low, high := max(budget/2, start), budget-budget/8
+	return min(low+int64(float64(high-low)*min(share, 1)), high)
+}
+
+// headway tells whether some work makes progress.
+type headway struct {
+	bytes int64  // since the last stride
+	at    uint64 // tick of the last stride
+}
+
+func (h *headway) advance(bytes, stride int64, tick uint64) {
+	if h.bytes += bytes; h.bytes >= stride {
+		h.bytes, h.at = 0, tick
+	}
+}
+
+// stride is strideBytes, or less if the log is configured to be tiny.
+func (g *group) stride() int64 { return min(strideBytes, g.n.cfg.SnapshotBytes/4+1) }
+
+func (g *group) isAdvancing(h headway) bool {
+	return g.n.proc.ticks-h.at <= uint64(stallTimeouts*g.n.cfg.ElectionTicks)
+}
+
+// updateBrake applies or releases this node's brake.
+func (g *group) updateBrake() {
+	b := &g.brake
+	b.checkAt = g.catchUp.appliedBytes + g.stride()
+	if needed := g.id != 0 && g.followersNeedBrake(); needed != b.applied {
+		b.applied = needed
+		g.sendBrake()
+	}
+	b.holds = b.applied || len(b.until) > 0
+}
+
+func (g *group) brakeTick() {
+	b := &g.brake
+	maps.DeleteFunc(b.until, func(_, tick uint64) bool { return tick < g.n.proc.ticks })
+	if g.updateBrake(); b.applied && g.n.proc.every(brakeRepeatTicks) {
+		g.sendBrake()
+	}
+	g.endCatchUps()
+}
+
+func (g *group) sendBrake() {
+	b := append(binary.LittleEndian.AppendUint32(nil, g.id), 0)
+	if g.brake.applied {
+		b[len(b)-1] = 1
+	}
+	for _, number := range g.members() {
+		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
+			p.link.put(fBrake, b)
+		}
+	}
+}
+
+func (g *group) receivedBrake(p *peer, f fields) error {
+	b, applied := &g.brake, f.u8() != 0
+	if f.bad {
+		return fmt.Errorf("%w: brake", errFrame)
+	}
+	delete(b.until, p.number)
+	if applied && slices.Contains(g.members(), p.number) {
+		if b.until == nil {
+			b.until = map[uint64]uint64{}
+		}
+		b.until[p.number] = g.n.proc.ticks + brakeExpiryTicks
+	}
+	b.holds = b.applied || len(b.until) > 0
+	return nil
+}
+
+// admitsProposals reports whether the leader appends the waiting proposals now.
+func (g *group) admitsProposals() bool {
+	b, now := &g.brake, g.n.proc.now.Mono
+	if b.holds && now < b.passAt {
+		return false
+	}
+	b.passAt = now + time.Duration(g.n.cfg.HoldMs)*time.Millisecond/4
+	return true
+}
+
+// Spare is the memory that a node may use for catching up and for snapshots, in bytes.
+type Spare struct {
+	Reserve int64 // beyond the limit of the data
+	Free    int64 // by which the data is below its limit
+}
+
+func (g *group) spare() Spare {
+	if g.n.cfg.Spare == nil {
+		return Spare{Reserve: spareBytesDefault}
+	}
+	return g.n.cfg.Spare()
+}

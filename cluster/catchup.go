@@ -1,0 +1,210 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// A leader keeps the entries that a follower needs for as long as that follower makes progress, so one snapshot is
+// enough. The lag, which is the size of those entries, has a budget (brake.go). Once the lag has reached half of it,
+// writes get at most seven eighths of the rate at which the follower receives entries, so the follower catches up under
+// any load. Raft's RecentActive is of no use here: raft clears it in each election timeout.
+type catchUp struct {
+	appliedBytes int64     // of all entries that this process has applied
+	marks        []logMark // ascending, about a quarter of a stride apart
+
+	term      uint64 // in which this leader has observed the followers
+	followers map[uint64]*follower
+}
+
+// logMark is appliedBytes after an entry.
+type logMark struct {
+	index uint64
+	bytes int64
+}
+
+// follower is what a leader has observed of another member.
+type follower struct {
+	has      uint64    // the last entry that it has, or gets with a snapshot
+	transfer *outgoing // nil: none is under way
+	acked    int64     // of the transfer
+	startLag int64     // when the transfer began
+	ceiling  int64     // of the lag, while it catches up from the log; negative: none
+	headway  headway
+	wasFar   bool // it was far behind when it last advanced
+}
+
+const (
+	// memEntryOverhead is about what an entry takes in memory, in addition to entryOverhead.
+	memEntryOverhead = 128
+	// catchUpShare is the part of a follower's rate that writes leave to it.
+	catchUpShare = 8
+	// nearShare is the part of the budget below which a lag is ordinary.
+	nearShare = 16
+)
+
+// noteApplied counts entries that were just applied.
+func (g *group) noteApplied(entries int, bytes int64) {
+	c := &g.catchUp
+	if g.n.cfg.InMemory {
+		bytes += int64(entries) * memEntryOverhead
+	}
+	if len(c.marks) == 0 {
+		c.marks = append(c.marks, logMark{g.applied - uint64(entries), c.appliedBytes})
+	}
+	if c.appliedBytes += bytes; c.appliedBytes-c.marks[len(c.marks)-1].bytes > g.stride()/4 {
+		c.marks = append(c.marks, logMark{g.applied, c.appliedBytes})
+	}
+}
+
+// markAt returns the position in marks of the last mark at or before an entry, or of the first mark.
+func (c *catchUp) markAt(index uint64) int {
+	i, found := slices.BinarySearchFunc(c.marks, index, func(m logMark, i uint64) int { return cmp.Compare(m.index, i) })
+	if !found {
+		i--
+	}
+	return max(i, 0)
+}
+
+// bytesAfter returns about how many bytes of applied entries follow an entry.
+func (g *group) bytesAfter(index uint64) int64 {
+	c := &g.catchUp
+	if index >= g.applied || len(c.marks) == 0 {
+		return 0
+	}
+	return c.appliedBytes - c.marks[c.markAt(index)].bytes
+}
+
+// dropMarks forgets the marks of the entries up to one that the log has dropped.
+func (c *catchUp) dropMarks(index uint64) { c.marks = slices.Delete(c.marks, 0, c.markAt(index)) }
+
+// logBudget returns how many bytes of entries the log may keep for followers.
+func (g *group) logBudget() int64 {
+	if !g.n.cfg.InMemory {
+		return max(tailPatience*g.n.cfg.SnapshotBytes, 2*g.snapBytes)
+	}
+	s := g.spare()
+	return tailBytes + s.Reserve/2 + s.Free/2
+}
+
+// hasEntriesAfter reports whether the log can continue from an entry.
+func (g *group) hasEntriesAfter(index uint64) bool {
+	first, err := g.st.FirstIndex()
+	return err == nil && index+1 >= first
+}
+
+// observeFollowers brings catchUp.followers up to date. Only a leader has any.
+func (g *group) observeFollowers() {
+	c := &g.catchUp
+	if !g.isLeader() || g.isDirect || c.term != g.term {
+		c.followers, c.term = nil, g.term
+	}
+	if !g.isLeader() || g.isDirect || g.isSoleMember() {
+		return
+	}
+	if c.followers == nil {
+		c.followers = map[uint64]*follower{}
+	}
+	g.rn.WithProgress(func(number uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if number == g.n.Number {
+			return
+		}
+		if c.followers[number] == nil {
+			c.followers[number] = &follower{ceiling: -1}
+		}
+		g.observe(c.followers[number], pr.Match, g.outgoing[number])
+	})
+}
+
+func (g *group) observe(f *follower, match uint64, o *outgoing) {
+	tick := g.n.proc.ticks
+	if o != nil && o != f.transfer {
+		*f = follower{has: o.index, startLag: g.bytesAfter(o.index), ceiling: -1, headway: headway{at: tick}}
+	}
+	if o == nil && f.transfer != nil { // the entries after the snapshot come next
+		f.ceiling, f.headway.at = allowance(g.logBudget(), 0, 1), max(f.headway.at, f.transfer.heard)
+	}
+	if f.transfer = o; o != nil {
+		f.headway.advance(o.acked-f.acked, g.stride(), tick)
+		f.acked, f.wasFar = o.acked, true
+	}
+	if match > f.has {
+		moved := g.bytesAfter(f.has) - g.bytesAfter(match)
+		f.headway.advance(moved, g.stride(), tick)
+		f.has, f.wasFar = match, g.bytesAfter(match) > max(g.logBudget()/nearShare, 4*g.stride())
+		if f.ceiling > 0 {
+			f.ceiling = max(f.ceiling-moved/catchUpShare, 0)
+		}
+	}
+	if match > 0 && g.bytesAfter(match) < g.stride() {
+		f.headway.at, f.wasFar = tick, false // it has nothing to catch up with
+	}
+}
+
+// followersNeedBrake reports whether a follower that makes progress lags by more than it may.
+func (g *group) followersNeedBrake() (needed bool) {
+	if g.observeFollowers(); len(g.catchUp.followers) == 0 {
+		return false
+	}
+	budget := g.logBudget()
+	for number, f := range g.catchUp.followers {
+		lag := g.bytesAfter(f.has)
+		switch o := f.transfer; {
+		case !g.isCatchingUp(number, f):
+			f.ceiling = -1
+		case o != nil:
+			needed = needed || lag > allowance(budget, f.startLag, float64(o.acked)/float64(o.size))
+		case f.ceiling >= 0 || lag > budget/2:
+			if f.ceiling < 0 {
+				f.ceiling = lag
+			}
+			f.ceiling = min(f.ceiling, lag+budget/4, allowance(budget, 0, 1))
+			needed = needed || lag > f.ceiling
+		}
+	}
+	return needed
+}
+
+// isCatchingUp reports whether a follower is connected, makes progress, and can continue from this log.
+func (g *group) isCatchingUp(number uint64, f *follower) bool {
+	p := g.n.peers.byNumber[number]
+	return p != nil && p.up() && g.n.proc.ticks-p.heardTick <= uint64(g.n.cfg.ElectionTicks) &&
+		g.isAdvancing(f.headway) && g.hasEntriesAfter(f.has) && !g.n.writer.noSpace
+}
+
+// endCatchUps lifts the ceiling of the followers that have caught up. It runs in the tick, just before reconcile looks
+// for learners that may get their vote.
+func (g *group) endCatchUps() {
+	members := g.members()
+	for number, f := range g.catchUp.followers {
+		switch {
+		case !slices.Contains(members, number):
+			delete(g.catchUp.followers, number)
+		case f.ceiling >= 0 && f.has+caughtUpEntries/2 >= g.applied && g.bytesAfter(f.has) <= g.logBudget()/nearShare:
+			f.ceiling = -1
+		}
+	}
+}
+
+// keepForFollowers returns the last entry that the log can drop, which is to at the latest. A follower that pauses
+// keeps its entries for a while, within the budget, if it is still connected or was in the middle of catching up.
+func (g *group) keepForFollowers(to uint64) uint64 {
+	if g.observeFollowers(); g.n.writer.noSpace {
+		return to
+	}
+	for number, f := range g.catchUp.followers {
+		budget := g.logBudget()
+		if f.transfer != nil && !g.n.cfg.InMemory {
+			budget *= 2 // the receiver reports no progress while it verifies the file
+		}
+		pauses := f.transfer != nil ||
+			(f.wasFar || g.n.peers.active(number)) && g.n.proc.ticks-f.headway.at <= snapStallTicks
+		if g.isCatchingUp(number, f) || pauses && g.hasEntriesAfter(f.has) && g.bytesAfter(f.has) <= budget {
+			to = min(to, f.has)
+		}
+	}
+	return to
+}
