@@ -321,9 +321,9 @@ func (l *Link) flush() {
 	}
 }
 
-// pairWriter is a Socket that can write two slices with one system call.
-type pairWriter interface {
-	WritePair(first, second []byte) (n int, err error)
+// partsWriter is a Socket that can write several slices with one system call.
+type partsWriter interface {
+	WriteParts(parts [3][]byte) (n int, err error)
 }
 
 // writePair is Socket.Write for the concatenation of two slices.
@@ -332,8 +332,8 @@ func writePair(sock Socket, first, second []byte) (n int, err error) {
 		return sock.Write(first)
 	}
 	if len(first) > 0 {
-		if w, ok := sock.(pairWriter); ok {
-			return w.WritePair(first, second)
+		if w, ok := sock.(partsWriter); ok {
+			return w.WriteParts([3][]byte{first, second})
 		}
 		if n, err = sock.Write(first); n < len(first) || err != nil {
 			return n, err

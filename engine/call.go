@@ -194,7 +194,7 @@ func (c *Call) GetString(key []byte) (val []byte, found, ok bool) {
 }
 
 // refMin is the size from which a reply refers to a value instead of copying it.
-const refMin = 256 << 10
+const refMin = 64 << 10
 
 // refReplier is a Reply that can refer to bytes, which must never change after this.
 type refReplier interface{ BulkRef(b []byte) }

@@ -1,6 +1,9 @@
 package resp
 
-import "github.com/laurocaetano/foxtail/resp/collector"
+import (
+	"github.com/laurocaetano/foxtail/resp/collector"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
 
 // flush writes what the socket takes, and closes or reads on.
 func (c *Conn) flush() {
@@ -74,23 +77,42 @@ func (c *Conn) watch(writes bool) {
 // writeOut writes what the socket takes, up to writeSizeMax: the other clients wait meanwhile.
 func (c *Conn) writeOut() error {
 	for total := 0; total < writeSizeMax && c.out.Len() > 0; {
-		p := c.out.Pending()
-		p = p[:min(len(p), writeSizeMax)]
-		n, err := c.sock.Write(p)
+		n, size, err := writeNext(c.sock, &c.out.Writer)
 		if err != nil {
 			return err
 		}
 		if n > 0 {
 			c.srv.stats.BytesOut += uint64(n)
-			c.out.Sent(n)
+			c.out.SentParts(n)
 			c.active = c.srv.now.Mono
 			total += n
 		}
-		if n < len(p) {
+		if n < size {
 			break
 		}
 	}
 	return nil
+}
+
+// partsWriter is a Socket that can write several slices with one system call.
+type partsWriter interface {
+	WriteParts(parts [3][]byte) (n int, err error)
+}
+
+// writeNext offers size bytes of the output to a socket, which takes n. A large value leaves together with its header
+// and its line end, because a packet of their own costs as much as tens of kilobytes.
+func writeNext(sock Socket, out *wire.Writer) (n, size int, err error) {
+	if out.HasRefs() {
+		if w, ok := sock.(partsWriter); ok {
+			parts, size := out.PendingParts(writeSizeMax)
+			n, err = w.WriteParts(parts)
+			return n, size, err
+		}
+	}
+	p := out.Pending()
+	size = min(len(p), writeSizeMax)
+	n, err = sock.Write(p[:size])
+	return n, size, err
 }
 
 // unsentStrangerMax is the output limit of a client that has never logged in. Above it, the client would not be read

@@ -5,4 +5,4 @@ package reactor
 // newPoller returns nil: other systems than Linux use the portable reactor.
 func newPoller() (poller, error) { return nil, nil }
 
-func writePair(socket, []byte, []byte) (n int, ok bool, err error) { return 0, false, nil }
+func writeParts(socket, *[3][]byte) (n int, ok bool, err error) { return 0, false, nil }

@@ -150,6 +150,36 @@ func (c *epollConn) writeNow(p []byte) (int, error) {
 	return sent, nil
 }
 
+// writeParts is Conn.WriteParts in one system call. ok is false if the parts must be written one by one.
+func writeParts(s socket, parts *[3][]byte) (n int, ok bool, err error) {
+	c, isPlain := s.(*epollConn)
+	if !isPlain {
+		return 0, false, nil
+	}
+	if c.sendAll(); c.gathers.unsentErr != nil || len(c.gathers.unsent) > 0 {
+		return 0, true, c.gathers.unsentErr
+	}
+	var vectors [len(parts)]unix.Iovec
+	for i, p := range parts {
+		vectors[i].Base = unsafe.SliceData(p)
+		vectors[i].SetLen(len(p))
+	}
+	message := unix.Msghdr{Iov: &vectors[0]}
+	message.SetIovlen(len(vectors))
+	for {
+		switch n, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, uintptr(c.fd), uintptr(unsafe.Pointer(&message)),
+			unix.MSG_NOSIGNAL); errno {
+		case 0:
+			return int(n), true, nil
+		case unix.EAGAIN:
+			return 0, true, nil
+		case unix.EINTR:
+		default:
+			return 0, true, os.NewSyscallError("write", errno)
+		}
+	}
+}
+
 func (c *epollConn) want(read, on bool) {
 	bit := uint32(unix.EPOLLOUT)
 	if read {

@@ -92,6 +92,12 @@ func TestLent(t *testing.T) {
 				}
 				w.Take(&from)
 			default:
+				if w.HasRefs() && r.IntN(2) == 0 {
+					parts, size := w.PendingParts(1 + r.IntN(3*refMin))
+					n := max(r.IntN(1+size), size*r.IntN(2))
+					got = append(got, bytes.Join(parts[:], nil)[:n]...)
+					w.SentParts(n)
+				}
 				n := r.IntN(1 + len(w.Pending()))
 				got = append(got, w.Pending()[:n]...)
 				w.Sent(n)
