@@ -33,6 +33,14 @@ func cmdHmset(c *Call) {
 	}
 }
 
+// setField is Hash.Set for a value that is one of Args, and so may stay in the log entry.
+func setField(c *Call, h *value.Hash, field, val []byte) (isNew bool) {
+	if c.immutableMin > 0 && len(val) >= c.immutableMin {
+		return h.SetImmutable(field, val)
+	}
+	return h.Set(field, val)
+}
+
 // hset stores the fields and values among the arguments, and returns how many
 // fields are new.
 func (c *Call) hset() (added int64, ok bool) {
@@ -42,9 +50,8 @@ func (c *Call) hset() (added int64, ok bool) {
 		return 0, false
 	}
 	h := c.editHash(key, rec, found)
-	h.ImmutableMin = c.immutableMin
 	for i := 2; i < len(c.Args); i += 2 {
-		if h.Set(c.Args[i], c.Args[i+1]) {
+		if setField(c, &h, c.Args[i], c.Args[i+1]) {
 			added++
 		}
 		c.did(stepsFor(len(c.Args[i]) + len(c.Args[i+1])))
@@ -69,8 +76,7 @@ func cmdHsetnx(c *Call) {
 		return
 	}
 	h = c.editHash(key, rec, found)
-	h.ImmutableMin = c.immutableMin
-	h.Set(c.Args[2], c.Args[3])
+	setField(c, &h, c.Args[2], c.Args[3])
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)
 	c.Int(1)

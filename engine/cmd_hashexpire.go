@@ -357,16 +357,17 @@ func cmdHsetex(c *Call) {
 		}
 	}
 	h = c.editHash(key, rec, found)
-	h.ImmutableMin = c.immutableMin
 	for i := 0; i < len(pairs); i += 2 {
 		field, val := pairs[i], pairs[i+1]
 		switch {
 		case o.keepTTL:
-			h.Replace(field, val)
+			unixMs := h.Deadline(field)
+			setField(c, &h, field, val)
+			h.SetDeadline(field, unixMs)
 		case o.expires && o.unixMs <= c.dueMs:
 			h.Delete(field)
 		default:
-			h.Set(field, val)
+			setField(c, &h, field, val)
 			h.SetDeadline(field, o.unixMs)
 		}
 		c.sendsField(key, &h, field, true)

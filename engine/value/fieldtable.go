@@ -149,10 +149,7 @@ func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
 }
 
 // set stores a value and reports whether the field is new.
-func (t *fieldTable) set(field, value []byte) bool { return t.store(field, value, false) }
-
-// store is set. A long value that is immutable is not copied.
-func (t *fieldTable) store(field, value []byte, isImmutable bool) bool {
+func (t *fieldTable) set(field, value []byte) bool {
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, old, found := s.find(hash, field)
@@ -163,7 +160,7 @@ func (t *fieldTable) store(field, value []byte, isImmutable bool) bool {
 			return false
 		}
 		s.forget(uint32(s.index[i]))
-		s.index[i] = uint64(hash)<<32 | uint64(s.store(field, value, isImmutable))
+		s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
 		s.tidy()
 		return false
 	}
@@ -171,7 +168,7 @@ func (t *fieldTable) store(field, value []byte, isImmutable bool) bool {
 	t.bytes += len(field) + len(value)
 	s.index = append(s.index, 0)
 	copy(s.index[i+1:], s.index[i:])
-	s.index[i] = uint64(hash)<<32 | uint64(s.store(field, value, isImmutable))
+	s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
 	// Many fields whose hashes begin with the same bits would double dir again and
 	// again. Clients don't know the seed, so this is rare, but dir must never have
 	// more places than there are fields.
@@ -202,21 +199,19 @@ func (t *fieldTable) delete(field []byte) bool {
 }
 
 // put adds an entry to data. REQUIRES: field is not a part of data.
-func (s *segment) put(field, value []byte) (offset uint32) { return s.store(field, value, false) }
-
-// store is put. A long value that is immutable is not copied.
-func (s *segment) store(field, value []byte, isImmutable bool) (offset uint32) {
-	offset = uint32(len(s.data))
+func (s *segment) put(field, value []byte) (offset uint32) {
 	if len(field)+len(value) <= entryInlineMax {
+		offset = uint32(len(s.data))
 		s.data = appendEntry(s.data, field, value)
 		return offset
 	}
-	if isImmutable {
-		field = append([]byte{}, field...)
-	} else {
-		both := bytes.Join([][]byte{field, value}, nil)
-		field, value = both[:len(field)], both[len(field):]
-	}
+	both := append(append(make([]byte, 0, len(field)+len(value)), field...), value...)
+	return s.putBig(both[:len(field)], both[len(field):])
+}
+
+// putBig adds a long entry without copying it. REQUIRES: field is not nil.
+func (s *segment) putBig(field, value []byte) (offset uint32) {
+	offset = uint32(len(s.data))
 	n := 0
 	for n < len(s.big) && s.big[n].field != nil {
 		n++

@@ -14,9 +14,6 @@ type Hash struct {
 	timed *timedValue // has the deadlines of fields; nil: none ever had one
 	kept  bool        // the key has the table, or timed, already
 	work  *Workspace
-
-	// ImmutableMin promises that values of this size or more never change, so Set need not copy them. 0: none.
-	ImmutableMin int
 }
 
 // Len returns the number of fields.
@@ -77,7 +74,7 @@ func (h *Hash) Set(field, value []byte) bool {
 		h.spread()
 	}
 	if h.table != nil {
-		return h.table.store(field, value, h.ImmutableMin > 0 && len(value) >= h.ImmutableMin)
+		return h.table.set(field, value)
 	}
 	if pos := packFind(h.pack, packHead, 2, want(field)); pos >= 0 {
 		h.pack = packReplace(h.pack, elementSkip(h.pack, pos), value)

@@ -1,0 +1,25 @@
+package value
+
+// SetImmutable is Set for a value whose bytes never change. A table refers to such a value instead of copying it. The
+// hash has the same state as after Set, because nodes differ in which of the two they call.
+func (h *Hash) SetImmutable(field, value []byte) bool {
+	if len(value) <= max(entryInlineMax, h.work.Config.Limits.HashMaxListpackValue) {
+		return h.Set(field, value)
+	}
+	if h.timed != nil {
+		h.SetDeadline(field, 0)
+	}
+	if h.table == nil {
+		h.spread()
+	}
+	t := h.table
+	isNew := t.set(field, nil)
+	hash := hashField(t.seed, field)
+	s := t.mutable(t.place(hash))
+	i, _, _ := s.find(hash, field)
+	s.forget(uint32(s.index[i]))
+	s.index[i] = uint64(hash)<<32 | uint64(s.putBig(append([]byte{}, field...), value))
+	s.tidy()
+	t.bytes += len(value)
+	return isNew
+}
