@@ -34,6 +34,7 @@ func newNode(cfg Config) *Node {
 	n.readiness = readiness{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 	}
+	n.readiness.archive = ArchiveTracker{id: id, meta: n.meta, store: &n.store, writer: &n.writer, peers: &n.peers}
 	n.seek = seeker{cfg: c, id: id, proc: proc, groups: groups, store: &n.store, peers: &n.peers, founder: &n.founder}
 	n.founder = founder{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, roster: &n.roster,

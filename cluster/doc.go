@@ -41,6 +41,7 @@
 //	survivor    recover.go    going on without a majority
 //	troubles    trouble.go    what the log says of all that
 //	memberLog   memberlog.go  log lines for elections and membership changes
+//	archive     archived.go   since when the archive of the shard lacks writes
 //	hurry       hurry.go      a cluster in a test is whole without waiting for ticks
 //
 // A group (group.go) points back to the whole Node, since it needs most of these. So does Places, by a small interface.

@@ -41,6 +41,8 @@ type identity struct {
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
 	// By group: up to this term, committed entries may be missing (gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
+
+	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archived.go)
 }
 
 // The identity is a version byte and JSON, in the log's own checked record.

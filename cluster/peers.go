@@ -39,6 +39,8 @@ type peer struct {
 	failure error   // of the last attempt to reach it
 	trouble trouble // it can't be reached
 
+	archive ArchiveProgress // of its shard, as it says
+
 	heardTick           uint64   // when its last message arrived
 	clientsWaitingUntil uint64   // tick until which its clients are likely to wait for commits
 	delayable           bool     // the groups led here have a quorum without it: small messages to it may wait

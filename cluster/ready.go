@@ -11,6 +11,8 @@ import (
 //
 //	fNews = group 4 (0) | news (JSON)
 type news struct {
+	Archive ArchiveProgress `json:"archive,omitzero"`
+
 	Phase  phase           `json:"phase"`
 	Yield  bool            `json:"yield,omitempty"`  // it stops, and gives its votes up before (yield.go)
 	Leads  bool            `json:"leads,omitempty"`  // its data group
@@ -42,6 +44,8 @@ func (ps *peers) serves(p *peer) bool {
 
 // readiness says how far this node is on its way to serve clients.
 type readiness struct {
+	archive ArchiveTracker
+
 	serves     bool // a new member was filled once, and had the vote that is meant for it
 	caughtUp   bool // in all groups, once since the start
 	hasData    bool // caught up in the data groups, once since the start
@@ -154,6 +158,7 @@ func (r *readiness) sendNewsTo(to *peer) {
 			say.Moved[number] = p.addr
 		}
 	}
+	say.Archive = r.archive.progress
 	b, err := json.Marshal(say)
 	if err != nil {
 		r.proc.fail(err)
@@ -171,6 +176,7 @@ func (r *readiness) receivedNews(p *peer, f fields) error {
 	if p.phase, p.leads, p.learns, p.gaps = say.Phase, say.Leads, say.Learns, say.Gaps; say.Yield {
 		p.phase = yielding
 	}
+	p.archive = say.Archive
 	for _, number := range r.peers.order {
 		if a, ok := say.Moved[number]; ok {
 			r.peers.learn(number, a)

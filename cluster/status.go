@@ -53,6 +53,8 @@ type MemberStatus struct {
 	Leads    bool          // its data group, as it says
 	Since    uint64        // tick of this node at which the link began
 	Trouble  string        // why it and this node can't speak to each other; empty: they can
+
+	NeverReached bool // it was admitted, and no leader has connected to it since (unreached.go)
 }
 
 // GroupStatus is one group as this node sees it.
@@ -100,6 +102,8 @@ func (n *Node) Status() Status {
 	}
 	if s.Joining {
 		s.JoinTrouble = strings.ReplaceAll(n.seek.said, "\n", "; ")
+	} else if n.Filling {
+		s.JoinTrouble = n.troubles.ofAdmitted()
 	}
 	for i := range n.meta.Nodes {
 		s.Members = append(s.Members, n.memberStatus(&n.meta.Nodes[i]))
@@ -118,6 +122,7 @@ func (n *Node) memberStatus(r *NodeRecord) MemberStatus {
 		ID: r.ID, Number: r.Number, Addr: r.Addr, NonVoter: r.NonVoter, Level: r.Level, Memory: r.Memory, Zone: r.Zone,
 		Active: n.peers.active(r.Number), SyncMean: n.writer.latency.mean,
 	}
+	m.NeverReached = !m.Active && n.groups.isUnreached(r.Number)
 	if r.Number == n.Number {
 		_, m.Leads = n.Leads(n.DataGroup())
 	}

@@ -108,6 +108,9 @@ func cmdInfo(c *Conn, args [][]byte, r engine.Reply) {
 	usual := len(wanted) == 0 || slices.Contains(wanted, "default")
 	source := &infoSource{Server: c.srv, status: c.srv.replica.Status(), data: c.srv.engine().Stats(), of: c}
 	sections := infoSections()
+	if len(source.status.Certificates) > 0 {
+		sections = append(sections, infoSection{"TLS", true, infoTLS})
+	}
 	if c.face == Sentinel {
 		sections = append(sections, infoSection{"Sentinel", true, infoSentinel})
 	}
@@ -267,6 +270,7 @@ func infoPersistence(s *infoSource) []infoField {
 		{"aof_current_rewrite_time_sec", -1},
 		{"aof_last_write_status", status(st.DiskError != "")},
 		{"aof_current_size", st.LogBytes},
+		{"archive_enabled", st.Archive != ""},
 	}
 	if st.Archives {
 		fields = append(fields, infoField{"archive_lag_seconds", int64(st.ArchiveLag / time.Second)})

@@ -44,6 +44,7 @@ func (st *Status) raftInfo() []infoField {
 		{"raft_first_index", g.FirstIndex},
 		{"raft_last_index", g.LastIndex},
 		{"raft_shard", max(g.Group, homeShard)},
+		{"raft_shards", max(st.Shards, 1)},
 		{"raft_groups", len(st.Groups)},
 		{"raft_level", st.Level},
 		{"raft_log_bytes", st.LogBytes},

@@ -3,6 +3,7 @@ package resp
 import (
 	"fmt"
 	"math"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,6 +46,7 @@ func (s *Server) ClusterStatus(replies [][]string) (members [][]string) {
 	if len(g.Members) == 0 { // it has no cluster yet
 		return [][]string{append([]string{"id", st.NodeID, "state", "up"}, withoutPeers(parts[0])...)}
 	}
+	g = s.layout.withAdmitted(g)
 	shards := s.layout.otherShards()
 	for i := range g.Members {
 		fields := mergeStatus(g, &g.Members[i], parts)
@@ -141,6 +143,7 @@ func (s *Server) NodeStatus() (texts []string) {
 		members = slices.Concat(members, shard.Members)
 	}
 	texts = append(texts, s.launches.fields(members)...)
+	texts = append(texts, maintenanceFields(&source.status, &s.layout)...)
 	return slices.Concat(texts, s.history.durations(s.now, &source.status), s.history.groupFields(s.now, &source.status), alarmFields(&source.status), clockFields(&source.status.Clocks), peers)
 }
 
@@ -197,6 +200,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 	}
 	if m.Trouble != "" {
 		fields = append(fields, "trouble", m.Trouble)
+	}
+	if m.NeverReached && state == "down" {
+		fields = append(fields, "never_reached", net.JoinHostPort(m.Host, strconv.Itoa(m.BusPort)))
 	}
 	if m.Joins {
 		fields = append(fields, "joins", "1")

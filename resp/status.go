@@ -32,6 +32,11 @@ type Status struct {
 	ArchiveLag         time.Duration // for how long the archive has not had all that was committed
 	ArchiveError       string        // why the archive does not get what is written, if so
 
+	Archive      string // the destination of the archive; empty: this node has none
+	Certificates []Certificate
+	Stuck        StuckCopy
+	Shards       int // how many the cluster has; 0 counts as 1
+
 	JoinTrouble string // why a new node is not in its cluster yet, once that takes long
 
 	Clocks     Clocks
@@ -105,6 +110,8 @@ type MemberStatus struct {
 	Level    int           // engine.Level of its program
 	Memory   int64         // bytes that its container may take; 0: any number
 	Zone     string        // of availability
+
+	NeverReached bool // it was admitted, and no leader has connected to it since
 }
 
 // data returns the status of the group with this node's keys.

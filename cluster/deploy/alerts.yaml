@@ -188,3 +188,26 @@ groups:
         annotations:
           summary: The archive lacks what was written in the last {{ $value }} seconds
           description: Archiving resumes automatically. `foxtail status` says what is wrong. Until then, make a backup elsewhere with `foxtail backup`.
+      - alert: FoxtailArchiveIsMissing
+        expr: foxtail_archive_enabled == 0 and on (job) foxtail_archive_enabled == 1
+        for: 15m # a rolling restart enables the archive on one node at a time
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} lacks the archive that other nodes have"
+          description: While this node is the leader, the writes of its shard are not archived. Give it the directive archive of the other nodes, and restart it.
+      - alert: FoxtailCertificateExpiresSoon
+        expr: foxtail_tls_cert_renewal_due == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A TLS certificate of {{ $labels.instance }} is due for renewal
+          description: "`foxtail status` names the file and the remaining time. Overwrite the file with a renewed certificate; the node reloads it within 10 seconds."
+      - alert: FoxtailCertificateHasExpired
+        expr: |
+          foxtail_tls_server_cert_expires_in_seconds == 0
+          or foxtail_tls_client_cert_expires_in_seconds == 0
+          or foxtail_tls_ca_cert_expires_in_seconds == 0
+        labels: {severity: critical}
+        annotations:
+          summary: A TLS certificate of {{ $labels.instance }} has expired
+          description: New connections that depend on the certificate fail, so do not restart any node. The node's log names the file. Overwrite the file with a renewed certificate; the node reloads it within 10 seconds.

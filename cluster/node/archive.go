@@ -26,6 +26,11 @@ func (db *Node) startArchive() (stop func(), err error) {
 		return nil, fmt.Errorf("archive: %w", err)
 	}
 	a.Address, db.archive = cluster.Addr(db.cfg.Announce()).Client(), a
+	a.Completed = func(at time.Time) { // only a leader completes the archive, so the node is open
+		db.reactor.Post(func() {
+			db.node.ArchiveTracker().Completed(at.UnixMilli() + db.clockOffset + db.forwardedMs)
+		})
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

@@ -59,7 +59,8 @@ type Core struct {
 	syncUsec func() uint64
 	diskFree func() int64
 
-	archive *backup.Archive // nil: there is none
+	archive      *backup.Archive           // nil: there is none
+	certificates func() []resp.Certificate // nil: the node does not use TLS
 }
 
 // CoreOptions configure a Core.

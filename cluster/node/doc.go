@@ -85,6 +85,9 @@
 //	savepoints.go     the log beside an RDB file
 //	join.go           how the cluster asks other nodes who and where they are
 //	tls.go            certificates
+//	tls_expiry.go     certificates that are due for renewal
+//	stuck.go          moves and REPLICAOF that make no progress
+//	maintenance.go    the status of these, and of the archive
 //	files.go          the limit of open files
 //	disk.go           the file system, with a quota
 //	space.go          its free space

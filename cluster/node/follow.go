@@ -57,6 +57,7 @@ type follower struct {
 	endAt   time.Duration // until when what the source still has is waited for, after REPLICAOF NO ONE
 	fault   string
 	failure resp.SourceLink // why the last link has ended
+	stall   stallWatch
 }
 
 const (
@@ -130,6 +131,8 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		wake = now + sourceTell
 	}
 	state := f.machine.engine.Followed()
+	stage, received := attemptOf(f.link)
+	f.stall.observe(now, state, stage, received)
 	if state.Began == 0 && f.began == 0 || f.machine.isBehind() {
 		return wake
 	}
@@ -265,6 +268,8 @@ func (f *follower) ended(l *sourceLink, err error) {
 		f.retryAt = 0
 		return
 	}
+	f.stall.stage, _ = attemptOf(l)
+	f.stall.failed(f.clock.turn, err)
 	if l.wasUp = l.wasUp || l.state.Load() == "connected"; l.wasUp {
 		f.pause = 0
 	}

@@ -112,7 +112,9 @@ func (r replica) OpenSession(shard uint32, greeting []byte, owner resp.SocketOwn
 // Status implements resp.Replica.
 func (r replica) Status() resp.Status {
 	if r.node == nil {
-		return resp.Status{AppendOnly: r.cfg.Bool("appendonly"), DiskFree: r.diskFree()}
+		s := resp.Status{AppendOnly: r.cfg.Bool("appendonly"), DiskFree: r.diskFree()}
+		r.addMaintenance(&s)
+		return s
 	}
 	always := r.cfg.Bool("appendonly") && r.cfg.Str("appendfsync") == "always"
 	n := r.node.Status()
@@ -128,10 +130,7 @@ func (r replica) Status() resp.Status {
 	for i := range n.Members {
 		known[n.Members[i].Number] = member(&n.Members[i])
 	}
-	if r.archive != nil {
-		s.ArchiveError = r.archive.Trouble()
-		s.ArchiveLag, s.Archives = r.archive.Lag()
-	}
+	r.addMaintenance(&s)
 	if s.Files = n.Files; n.NoSpace || n.Files != "" {
 		s.DiskError = cmp.Or(n.Files, "no space left for the log")
 	}

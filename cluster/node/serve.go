@@ -111,6 +111,7 @@ func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
 	db.afterTurn.Add(db.announceReady)
 	db.startSupervisor()
 	if db.security.current.Load() != nil {
+		db.certificates = func() []resp.Certificate { return db.security.certificates(time.Now()) }
 		db.undo = append(db.undo, db.watchCertificates())
 	}
 	return nil
@@ -150,7 +151,7 @@ func (db *Node) closeLog() {
 func (db *Node) watchCertificates() (stop func()) {
 	ticker, done := time.NewTicker(certificatesPause), make(chan struct{})
 	changed := func() { db.reactor.Post(func() { db.security.reread(db.log) }) }
-	db.others.Go(func() { db.security.watch(ticker.C, done, changed) })
+	db.others.Go(func() { db.security.watch(ticker.C, done, changed, db.log) })
 	return func() {
 		close(done)
 		ticker.Stop()

@@ -11,6 +11,10 @@ func (c *Core) addTasks() {
 	c.leaveBell = c.tasks.Add(c.leave)
 	c.tasks.Add(c.beginServing)
 
+	if c.archive != nil {
+		c.tasks.Add(archiveStatus{c}.turn)
+	}
+
 	c.pipes.node, c.pipes.last = c.node, c.node.Incarnation()
 	c.pipes.bell = c.tasks.Add(c.pipes.turn)
 

@@ -47,10 +47,12 @@ func (s *security) reread(log *slog.Logger) {
 	log.Info("TLS certificates were reloaded")
 }
 
-// watch calls changed when it finds other files than before at a tick. It returns when done is closed.
-func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func()) {
-	tried := ""
+// watch calls changed when it finds other files than before at a tick, and logs certificates that are due for renewal.
+// It returns when done is closed.
+func (s *security) watch(ticks <-chan time.Time, done <-chan struct{}, changed func(), log *slog.Logger) {
+	tried, expiry := "", expiryLog{log: log}
 	for {
+		expiry.check(s.certificates(time.Now()), time.Now())
 		select {
 		case <-done:
 			return

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"log/slog"
 	"math/big"
 	"os"
 	"path/filepath"
@@ -53,7 +54,7 @@ func TestChangedCertificatesAreNoticed(t *testing.T) {
 	ticks, done := make(chan time.Time), make(chan struct{})
 	ended := make(chan struct{})
 	go func() {
-		s.watch(ticks, done, func() { changes.Add(1) })
+		s.watch(ticks, done, func() { changes.Add(1) }, slog.New(slog.DiscardHandler))
 		close(ended)
 	}()
 	ticks <- time.Time{}

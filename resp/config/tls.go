@@ -28,6 +28,8 @@ type TLS struct {
 	Peers   *tls.Config // how other nodes are served
 	Dial    *tls.Config // for links to other nodes: our CA must have signed their certificate, their name may be any
 
+	Expiring []Certificate // of each kind that is configured, the certificate that expires first
+
 	files []string
 	stamp string // of the files, before they were read
 }
@@ -69,20 +71,21 @@ func (c *Config) TLS() (*TLS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert-file, tls-key-file: %w", err)
 	}
-	own := cert
+	own, ownChain := cert, []Certificate(nil)
 	if c.Str("tls-client-cert-file") != "" {
 		if own, err = keyPair(c.Str("tls-client-cert-file"), c.Str("tls-client-key-file")); err != nil {
 			return nil, fmt.Errorf("tls-client-cert-file, tls-client-key-file: %w", err)
 		}
+		ownChain = chainOf("client", c.Str("tls-client-cert-file"), own)
 	}
 	auth := map[string]tls.ClientAuthType{
 		"no": tls.NoClientCert, "yes": tls.RequireAndVerifyClientCert, "optional": tls.VerifyClientCertIfGiven,
 	}[c.Str("tls-auth-clients")]
-	var roots *x509.CertPool
-	if auth != tls.NoClientCert || c.PeersUseTLS() {
-		if roots, err = c.authorities(); err != nil {
-			return nil, err
-		}
+	roots, authorities, err := c.authorities()
+	if auth == tls.NoClientCert && !c.PeersUseTLS() {
+		roots = nil // nothing is verified, so the files are optional
+	} else if err != nil {
+		return nil, err
 	}
 	base := tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
 	if p := c.Words("tls-protocols"); len(p) > 0 {
@@ -92,6 +95,7 @@ func (c *Config) TLS() (*TLS, error) {
 	server.Certificates, server.ClientCAs = []tls.Certificate{cert}, roots
 	server.SessionTicketsDisabled = !c.Bool("tls-session-caching")
 	t := &TLS{Clients: server, Peers: server.Clone(), Dial: base.Clone(), files: files, stamp: stamp}
+	t.Expiring = firstToExpire(chainOf("server", c.Str("tls-cert-file"), cert), ownChain, authorities)
 	t.Clients.ClientAuth, t.Peers.ClientAuth = auth, tls.RequireAndVerifyClientCert
 	t.Dial.Certificates = []tls.Certificate{own}
 	t.Dial.InsecureSkipVerify = true // of the name; VerifyConnection checks the rest
@@ -117,10 +121,11 @@ func keyPair(cert, key string) (tls.Certificate, error) {
 }
 
 // authorities are those whose certificates are believed.
-func (c *Config) authorities() (*x509.CertPool, error) {
+func (c *Config) authorities() (pool *x509.CertPool, list []Certificate, err error) {
 	file, dir := c.Str("tls-ca-cert-file"), c.Str("tls-ca-cert-dir")
 	if file == "" && dir == "" {
-		return nil, errors.New("Either tls-ca-cert-file or tls-ca-cert-dir must be specified when tls-cluster, tls-replication or tls-auth-clients are enabled!")
+		return nil, nil, errors.New("Either tls-ca-cert-file or tls-ca-cert-dir must be specified when " +
+			"tls-cluster, tls-replication or tls-auth-clients are enabled!")
 	}
 	var files []string
 	if file != "" {
@@ -129,28 +134,29 @@ func (c *Config) authorities() (*x509.CertPool, error) {
 	if dir != "" {
 		inside, err := filepath.Glob(filepath.Join(dir, "*"))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		files = append(files, inside...)
 	}
 	pool, found := x509.NewCertPool(), false
 	for _, f := range files {
 		if err := checkTLSFile(f); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		text, err := os.ReadFile(f)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		list = append(list, authoritiesIn(f, text)...)
 		ok := pool.AppendCertsFromPEM(text)
 		if found = found || ok; !ok && f == file {
-			return nil, fmt.Errorf("%s: contains no certificate in PEM format", f)
+			return nil, nil, fmt.Errorf("%s: contains no certificate in PEM format", f)
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("%s: contains no certificate in PEM format", dir)
+		return nil, nil, fmt.Errorf("%s: contains no certificate in PEM format", dir)
 	}
-	return pool, nil
+	return pool, list, nil
 }
 
 var tlsVersions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}

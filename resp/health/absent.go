@@ -91,6 +91,8 @@ func (n *Node) cause() cause {
 	why := cmp.Or(n.Fields["trouble"], causes[0].sign)
 	if strings.HasPrefix(why, "the name ") { // which may have any word in it
 		why = "can't be resolved"
+	} else if n.isNeverReached() && why == causes[0].sign { // a firewall can refuse connections, too
+		why = "no route"
 	}
 	return causes[slices.IndexFunc(causes, func(c cause) bool { return strings.Contains(why, c.sign) })]
 }
@@ -164,7 +166,7 @@ func (v *view) bringBack(nodes []*Node) []Step {
 }
 
 func nodeDown(v *view) []finding {
-	down := v.where(func(n *Node) bool { return n.State == Down && !v.differs(n) })
+	down := v.where(func(n *Node) bool { return n.State == Down && !v.differs(n) && !n.isNeverReached() })
 	if v.up < v.needed || len(down) == 0 {
 		return nil
 	}

@@ -36,4 +36,7 @@
 //	trouble.go   findings on disks, memory and other resources
 //	held.go      findings on long commands, pauses, starts and shutdowns
 //	whole.go     findings on shards, lost history and upgrades
+//
+// These files have the findings on one topic each: archive.go, certificate.go, stuck.go (moves and REPLICAOF) and
+// unreached.go (members that were never reachable).
 package health

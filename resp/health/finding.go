@@ -57,6 +57,7 @@ const (
 	Fence            Action = "fence"             // make sure that lost nodes never run again
 	Recover          Action = "recover"           // foxtail recover, or RAFT RECOVER on an in-memory node
 	AbandonShard     Action = "abandon-shard"     // FOXTAIL ABANDON SHARD
+	CancelMove       Action = "cancel-move"       // FOXTAIL MOVE back to the source shard
 	Backup           Action = "backup"            // foxtail backup
 	Restore          Action = "restore"           // foxtail restore
 	Snapshot         Action = "snapshot"          // RAFT SNAPSHOT NOW
@@ -80,11 +81,12 @@ var finders = []func(*view) []finding{
 	cantJoin, noMajority, noLeader, filesGone, stateDiffers, diskFull, diskStalled, memoryFull, busy, paused, removed,
 	nodeDown, cutFromLeader, behind, silent, mayLack, hasOther, stopping, loading, twoVotes, joining, cutOff,
 	diskNearlyFull, diskSlow, memoryNearlyFull, machineFull, snapshotFailed, archiveFailed, clientsNearlyFull,
-	sourceLost, replica, sameZone,
+	sourceLost, stuckCopy, replica, sameZone, archiveBehind,
 }
 
 // clusterFinders look at all shards together.
 var clusterFinders = []func(*view) []finding{
+	certificateDue, neverReached, archiveMissing,
 	shardLost, unserved, noCommonLeader, setAside, levelWaits, wrongClocks, clocksApart, timeAhead, mixedVersions,
 }
 
@@ -127,6 +129,7 @@ var remedies = []remedy{
 	{"paused", []Cause{Paused}},
 	{"memory-full", []Cause{MemoryFull}},
 	{"source-lost", []Cause{ReadOnly}},
+	{"import-stuck", []Cause{ReadOnly, Loading}},
 	{"replica", []Cause{ReadOnly}},
 	{"silent", []Cause{NoQuorum, Unreachable}},
 	{"behind", []Cause{Behind, NoQuorum}},

@@ -18,6 +18,8 @@ import (
 type Archive struct {
 	// Address is that of the node for clients, by which users know the cluster in the store. It is set before Run.
 	Address string
+	// Completed, if it is set before Run, is called whenever the store has all that was committed at a time.
+	Completed func(at time.Time)
 
 	copier
 	leads func(context.Context) bool
@@ -102,6 +104,9 @@ func (a *Archive) report(err error) {
 	}
 }
 
+// Destination names the store, without credentials. It may be called on any goroutine.
+func (a *Archive) Destination() string { return a.to.String() }
+
 // Trouble returns why the archive does not get what is written now, or nothing. It may be called on any goroutine.
 func (a *Archive) Trouble() string {
 	if text := a.trouble.Load(); text != nil {
@@ -151,7 +156,9 @@ func (a *Archive) step(ctx context.Context) error {
 	if err := a.mark(ctx, time.UnixMilli(began)); err != nil {
 		return err
 	}
-	a.wholeMs.Store(began)
+	if a.wholeMs.Store(began); a.Completed != nil {
+		a.Completed(time.UnixMilli(began))
+	}
 	return a.renew(ctx)
 }
 

@@ -14,6 +14,7 @@
 //	command.go  the command lines
 //	nodes.go    which node of each shard is copied
 //	rounds.go   all shards, while databases move
+//	verify.go   whether a backup can be restored
 //	copy.go     from a node into a store
 //	archive.go  the same all the time
 //	moment.go   times as users type them

@@ -40,12 +40,13 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	}
 	v, err := f.near.Ask(ctx, "RAFT", "STATUS")
 	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
-		if f.near.address == "" {
+		known, err := f.near.lacksShards(ctx)
+		if !known && f.near.address == "" {
 			fmt.Fprintln(os.Stderr,
 				"only the shard of this node is backed up: to find the other shards, the user needs +raft|status")
 		}
 		f.near.address = f.near.Addr
-		return []*remote{f.near}, false, nil
+		return []*remote{f.near}, false, err
 	}
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
@@ -54,6 +55,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
+	err = missingData(nodes)
 	shards := map[int64][]health.Node{}
 	for _, n := range nodes {
 		number := max(n.Int("shard"), 1) // a cluster with one only does not tell it

@@ -16,6 +16,7 @@ type shardCopy struct {
 	whole   time.Time // it has all that was acknowledged until then
 	bytes   int64
 	took    time.Duration
+	copier  *copier // of the first round
 }
 
 // roundsMost bounds the rounds of a backup whose nodes drop their logs faster than it copies them.
@@ -52,7 +53,7 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 			}
 			i := slices.IndexFunc(copies, func(s *shardCopy) bool { return s.node == node })
 			if i < 0 {
-				i, copies = len(copies), append(copies, &shardCopy{node: node})
+				i, copies = len(copies), append(copies, &shardCopy{node: node, copier: c})
 			}
 			s := copies[i]
 			s.history, s.whole, s.bytes, s.took = h, began, s.bytes+c.bytes, s.took+time.Since(start)
@@ -60,6 +61,10 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 		}
 	}
 	for _, s := range copies {
+		if err := s.copier.verifyBase(ctx, s.history); err != nil {
+			failed = errors.Join(failed, err)
+			continue
+		}
 		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil))
 	}
 	if failed != nil { // old files may be needed then

@@ -135,6 +135,25 @@ var days = []struct {
 	{"an archive gets nothing, at one leader after the other", series{
 		"@a foxtail_archive_lag_seconds": "0+60x4 stale", "@b foxtail_archive_lag_seconds": "_x5 300+60x3 stale",
 	}, "ArchiveIsBehind"},
+	{"the archive is enabled by a rolling restart", series{
+		"@a foxtail_archive_enabled": "1x180", "@bc foxtail_archive_enabled": "0x9 1x170",
+	}, ""},
+	{"no node has an archive", series{"@abc foxtail_archive_enabled": "0x180"}, ""},
+	{"one node lacks the archive", series{
+		"@ab foxtail_archive_enabled": "1x180", "@c foxtail_archive_enabled": "0x180",
+	}, "ArchiveIsMissing@c"},
+	{"a short-lived certificate is renewed in time", series{
+		"@a foxtail_tls_cert_renewal_due": "0x180",
+
+		"@a foxtail_tls_server_cert_expires_in_seconds": "1800-60x9 3600x170",
+	}, ""},
+	{"a certificate is not renewed", series{
+		"@a foxtail_tls_cert_renewal_due": "0x9 1x170", "@a foxtail_tls_server_cert_expires_in_seconds": "9e5-60x180",
+	}, "CertificateExpiresSoon@a"},
+	{"certificates expire", series{
+		"@a foxtail_tls_server_cert_expires_in_seconds": "600-60x10 0x169",
+		"@b foxtail_tls_client_cert_expires_in_seconds": "0x180", "@ac foxtail_tls_ca_cert_expires_in_seconds": "0x180",
+	}, "CertificateHasExpired@a CertificateHasExpired@b CertificateHasExpired@c"},
 	{"an update is forgotten, for 25 hours", series{
 		`@ab foxtail_build_info{version="1"}`: "1x1500", `@c foxtail_build_info{version="2"}`: "1x1500",
 	}, "UpdateIsUnfinished"},

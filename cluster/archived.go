@@ -1,0 +1,86 @@
+package cluster
+
+import "time"
+
+// ArchiveProgress says since when the archive of a shard may lack writes. The zero value means unknown.
+type ArchiveProgress struct {
+	UnixMs int64 `json:"ms"`
+	// Complete says that the archive had all committed writes at that time. Otherwise the archive has never been
+	// seen complete, and the time is when archiving was enabled.
+	Complete bool `json:"complete,omitempty"`
+}
+
+// supersedes reports whether p is more accurate than other.
+func (p ArchiveProgress) supersedes(other ArchiveProgress) bool {
+	switch {
+	case p.UnixMs == 0 || other.UnixMs == 0:
+		return p.UnixMs != 0
+	case p.Complete != other.Complete:
+		return p.Complete
+	case p.Complete:
+		return p.UnixMs > other.UnixMs
+	}
+	return p.UnixMs < other.UnixMs
+}
+
+const (
+	// archiveLagSaved is the lag from which the progress is saved on disk. A healthy archive thus causes no writes.
+	archiveLagSaved = 5 * time.Second
+	// archiveClockSkew is how far in the future a time may be. A later time comes from a wrong clock, and would hide
+	// the lag.
+	archiveClockSkew = 5 * time.Second
+)
+
+// ArchiveTracker keeps the progress of a shard's archive across elections and restarts, because a new leader cannot
+// read the progress from an archive that is unreachable. The nodes of a shard exchange it with every ping (news).
+type ArchiveTracker struct {
+	progress ArchiveProgress
+
+	id     *identity
+	meta   *meta
+	store  *store
+	writer *writer
+	peers  *peers
+}
+
+// ArchiveTracker returns the node's tracker, which is idle until the first Update.
+func (n *Node) ArchiveTracker() *ArchiveTracker { return &n.readiness.archive }
+
+// Completed records that the archive had all writes that were committed at a time.
+func (t *ArchiveTracker) Completed(unixMs int64) {
+	t.progress = ArchiveProgress{UnixMs: unixMs, Complete: true}
+}
+
+// Lag returns for how long the archive has lacked writes.
+func (t *ArchiveTracker) Lag(nowMs int64) time.Duration {
+	if t.progress.UnixMs == 0 {
+		return 0
+	}
+	return time.Duration(max(nowMs-t.progress.UnixMs, 0)) * time.Millisecond
+}
+
+// Update merges the progress that the disk and the other nodes of the shard report, and saves the result while the
+// archive is behind or failing. A node with an archive calls Update about once a second.
+func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
+	best := ArchiveProgress{UnixMs: nowMs}
+	merge := func(p ArchiveProgress) {
+		if p.UnixMs <= nowMs+archiveClockSkew.Milliseconds() && p.supersedes(best) {
+			best = p
+		}
+	}
+	merge(t.progress)
+	merge(t.id.Archive)
+	for _, r := range t.meta.Nodes {
+		if p := t.peers.byNumber[r.Number]; p != nil && r.Shard == t.id.Shard {
+			merge(p.archive)
+		}
+	}
+	t.progress = best
+	if !failing && t.Lag(nowMs) < archiveLagSaved && best != t.id.Archive {
+		best = ArchiveProgress{}
+	}
+	if best != t.id.Archive && t.id.Number != 0 {
+		t.id.Archive = best
+		t.writer.afterWrite(t.store.keepIdentity)
+	}
+}

@@ -1,0 +1,71 @@
+package acceptance
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+func TestStatusNamesAMemberThatWasNeverReachable(t *testing.T) {
+	t.Parallel()
+	first := harness.Start(t, 1).Nodes[0]
+	closed := strconv.Itoa(harness.NewNode(t, "never started").Bus)
+	second := harness.NewNode(t, "second", "--cluster-announce-bus-port", closed)
+	second.Join = first.Addr()
+	second.Launch()
+	out := statusSays(t, 1, `(?s)never reachable.*`+closed+`.*firewall`, "", first.Addr())
+	_, port, _ := net.SplitHostPort(second.Addr())
+	if !strings.Contains(out, port) || strings.Contains(out, "is down") {
+		t.Errorf("the status must name the node, and must not call it down:\n%s", out)
+	}
+	statusSays(t, 2, `admitted,\s+but\s+has\s+no\s+peer\s+connection`, "", second.Addr())
+}
+
+func TestStatusNamesAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	cert, key := ca.issue("node")
+	port := strconv.Itoa(harness.NewNode(t, "never started").Bus)
+	n := harness.Start(t, 1, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
+		"--tls-ca-cert-file", ca.file).Nodes[0]
+	statusSays(t, 0, "", "", n.Addr())
+	ca.life = -time.Minute
+	cert, key = ca.issue("expired")
+	do(t, n, "CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key)
+	statusSays(t, 1, `(?s)server certificate of \S+ has expired.*expired\.crt`, "", n.Addr())
+	if info := do(t, n, "INFO", "tls"); field(info, "tls_server_cert_expires_in_seconds") != "0" ||
+		field(info, "tls_cert_renewal_due") != "1" || len(field(info, "tls_ca_cert_expires_in_seconds")) != 4 {
+		t.Errorf("INFO tls:\n%s", info)
+	}
+}
+
+// Shard 2 lacks the archive. Then a move from shard 2 gets stuck, because its only node is down.
+func TestStatusNamesAMissingArchiveAndAStuckMove(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 1, "--archive", t.TempDir())
+	first, second := c.Nodes[0], c.Add("--shard", "2")
+	statusSays(t, 1, "archive is not configured on shard 2", "", first.Addr())
+	move := func(to string) {
+		first.WaitFor("the start of a move", func() error {
+			_, err := harness.Ask(first.Addr(), "FOXTAIL", "MOVE", "DB", "2", "TO", to)
+			return err
+		})
+	}
+	move("2")
+	second.WaitFor("the end of the move", func() error {
+		_, err := harness.Ask(second.Addr(), "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+		if err != nil && strings.Contains(err.Error(), "is on shard 2") {
+			return nil
+		}
+		return fmt.Errorf("the move has not ended: %v", err)
+	})
+	second.Kill()
+	move("1")
+	statusSays(t, 2, `(?s)move of database 2 from shard 2 is stuck.*attempts have failed.*FOXTAIL MOVE DB 2 TO 2`, "",
+		first.Addr())
+}

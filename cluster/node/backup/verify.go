@@ -1,0 +1,72 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// `foxtail backup` exits with 0 only if the latest state of the cluster can be restored from the destination.
+
+// verifyBase reads the files of earlier runs on which the latest state of a history depends. If one is corrupted, it
+// copies a new snapshot so that the next restore has the current data, and still returns an error.
+func (c *copier) verifyBase(ctx context.Context, h *history) error {
+	if c.snapshots > 0 { // this run has copied the base, and has checked it on the way
+		return nil
+	}
+	s, err := find(h, moment{})
+	if err != nil {
+		return err
+	}
+	for _, f := range slices.Concat([]file{s.base}, s.logs) {
+		err := f.verify(ctx, c.to)
+		switch {
+		case err == nil, f.isLog() && errors.Is(err, fs.ErrNotExist): // an archive has merged the file
+			continue
+		case !wal.IsDamage(err):
+			return fmt.Errorf("cannot verify %s in %s: %w", f.Name, c.to, err)
+		}
+		if _, failed := c.copySnapshot(ctx); failed != nil {
+			return fmt.Errorf("the backup cannot be restored: %w; copying a new snapshot has failed: %w", err, failed)
+		}
+		return fmt.Errorf("a file of an earlier backup is corrupted: %w. A new snapshot was copied, but earlier "+
+			"points in time may be lost: run foxtail check %s", err, c.to)
+	}
+	return nil
+}
+
+// missingData returns an error if the nodes report that the cluster itself lacks data, which a backup would lack too.
+func missingData(nodes []health.Node) error {
+	for _, n := range nodes {
+		if dbs := n.Fields["databases_unserved"]; dbs != "" {
+			return fmt.Errorf("%w: no shard has %s; foxtail status shows why", errIncomplete, dbs)
+		}
+		if n.Role == "leader" && n.Fields["loading"] == "1" && n.Fields["master_host"] != "" {
+			return fmt.Errorf("%w: the full synchronization from %s has not ended", errIncomplete,
+				n.Fields["master_host"])
+		}
+	}
+	return nil
+}
+
+// lacksShards returns an error if a backup of only this node's shard is incomplete. It serves users who may not run
+// RAFT STATUS. known is false if the node has an older version that does not report the number of shards.
+func (r *remote) lacksShards(ctx context.Context) (known bool, err error) {
+	v, err := r.Ask(ctx, "RAFT", "INFO", "raft_shard*")
+	if err != nil {
+		return false, err
+	}
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		known = known || v.Elems[i].Str == "raft_shards"
+		if v.Elems[i+1].Str != "1" { // the number of this shard, or the number of shards
+			return true, fmt.Errorf("%w: the cluster has several shards, and only the shard of %s is copied. "+
+				"To find the other shards, the user needs +raft|status", errIncomplete, r.Addr)
+		}
+	}
+	return known, nil
+}

@@ -1,0 +1,142 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp"
+)
+
+// stallWatch detects a database move or a REPLICAOF that makes no progress. Each attempt of such a copy can look
+// healthy until it fails, so the watch remembers the failures of earlier attempts. Only the node that connects to the
+// source observes them.
+type stallWatch struct {
+	job   copyJob
+	fault string // Following.Fault at the last observation
+
+	failures int
+	reason   string        // of the last failure
+	failedIn copyStage     // how far that attempt got
+	firstAt  time.Duration // time of the first failure
+
+	stage      copyStage // of the current attempt
+	stageAt    time.Duration
+	position   copyPosition
+	progressAt time.Duration // when position last changed
+}
+
+// copyJob identifies a move or a REPLICAOF across its attempts. The zero value means none.
+type copyJob struct {
+	move uint64
+	host string
+	port int
+}
+
+// copyPosition changes whenever data is received or applied.
+type copyPosition struct{ received, applied int64 }
+
+type copyStage int
+
+const (
+	stageWaiting copyStage = iota // between two attempts
+	stageConnecting
+	stageCopying
+	stageStreaming
+)
+
+const (
+	// A copy is stuck after stallFailures failures, if the first one is stallAge ago. An election causes less.
+	stallFailures = 2
+	stallAge      = 3 * time.Second
+	// An attempt that has streamed for stallRecovered is no longer reported. The failures are forgotten only after
+	// stallForgotten, because an attempt may fail at a large key that takes long to arrive.
+	stallRecovered = 5 * time.Second
+	stallForgotten = time.Minute
+	// stallSilence is for how long an attempt may neither receive nor apply anything.
+	stallSilence = 30 * time.Second
+	// stallHandover is for how long a move may stream until the source shard hands the database over (lagWaitMs).
+	stallHandover = 30 * time.Second
+)
+
+// attemptOf returns the stage of a link, which may be nil, and the bytes that it has received.
+func attemptOf(l *sourceLink) (stage copyStage, received int64) {
+	if l == nil {
+		return stageWaiting, 0
+	}
+	switch l.state.Load() {
+	case "sync":
+		return stageCopying, l.counted
+	case "connected":
+		return stageStreaming, l.counted
+	}
+	return stageConnecting, l.counted
+}
+
+// observe records the state of the copy. It is called in each turn in which the shard follows a source.
+func (w *stallWatch) observe(now time.Duration, state engine.Following, stage copyStage, received int64) {
+	if job := (copyJob{state.Move, state.Host, state.Port}); job != w.job {
+		*w = stallWatch{job: job}
+	}
+	if state.Fault != w.fault && state.Fault != "" {
+		w.failed(now, errors.New(state.Fault))
+	}
+	w.fault = state.Fault
+	if position := (copyPosition{received, state.Offset}); position != w.position || stage != w.stage {
+		w.position, w.progressAt = position, now
+	}
+	if stage != w.stage {
+		w.stage, w.stageAt = stage, now
+	}
+	if stage == stageStreaming && now-w.stageAt >= stallForgotten {
+		w.failures = 0
+	}
+}
+
+// failed records the end of an attempt.
+func (w *stallWatch) failed(now time.Duration, why error) {
+	if w.failures++; w.failures == 1 {
+		w.firstAt = now
+	}
+	w.reason, w.failedIn = why.Error(), max(w.stage, stageConnecting)
+}
+
+// report returns why the copy is stuck, or the zero value.
+func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
+	streamed := time.Duration(0)
+	if w.stage == stageStreaming {
+		streamed = now - w.stageAt
+	}
+	switch silence := now - w.progressAt; {
+	case w.failures >= stallFailures && now-w.firstAt >= stallAge && w.stage <= w.failedIn && streamed < stallRecovered:
+		return resp.StuckCopy{Reason: w.reason, For: now - w.firstAt, Failures: w.failures}
+	case w.stage == stageWaiting, w.stage == stageStreaming && w.job.move == 0: // a primary may be idle
+	case silence >= stallSilence:
+		return resp.StuckCopy{Reason: "no data has been received or applied", For: silence}
+	case streamed >= stallHandover:
+		return resp.StuckCopy{Reason: "the data is copied, but the source shard has not handed it over", For: streamed}
+	}
+	return resp.StuckCopy{}
+}
+
+// stuck returns why the move to this shard, or the REPLICAOF, makes no progress.
+func (f *follower) stuck() resp.StuckCopy {
+	state := f.machine.engine.Followed()
+	if _, leads := f.node.Leads(f.node.DataGroup()); state.Began == 0 || !leads && f.link == nil {
+		return resp.StuckCopy{}
+	}
+	stuck := f.stall.report(f.clock.turn)
+	if stuck.Reason == "" || state.Move == 0 {
+		return stuck
+	}
+	move := f.mover.wanted(state.Move)
+	if move == nil {
+		return resp.StuckCopy{}
+	}
+	if why := f.node.Awaits(*move); why != "" && stuck.Failures == 0 {
+		stuck.Reason = fmt.Sprint("the move ", why)
+	}
+	stuck.DB, stuck.From = move.DB, move.From
+	return stuck
+}

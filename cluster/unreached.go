@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A node is admitted through a member's client port, but a leader adds the node to a group only after it has connected
+// to the node's cluster-port. A firewall can thus leave a member outside all groups.
+
+// isUnreached reports whether a member was admitted, but the leader of group 0 has never connected to it.
+func (rs *replicas) isUnreached(number uint64) bool {
+	g := rs.byID(0)
+	return g != nil && !slices.Contains(g.members(), number)
+}
+
+// ofAdmitted returns why this node was admitted and has received no data yet. The result is empty until a peer has been
+// unreachable for long enough to be logged.
+func (ts *troubles) ofAdmitted() string {
+	if g := ts.groups.byID(0); g == nil || len(g.members()) > 0 {
+		return ""
+	}
+	var reasons []string
+	for _, number := range ts.peers.order {
+		if p := ts.peers.byNumber[number]; p.trouble.reason != "" {
+			reasons = append(reasons, fmt.Sprintf("%s (%s)", p.addr.Bus(), p.trouble.reason))
+		}
+	}
+	if len(reasons) == 0 {
+		return ""
+	}
+	return "the node was admitted, but has no peer connection to " + strings.Join(reasons, " or ") +
+		"; cluster-port must be open between all nodes"
+}

@@ -1,0 +1,80 @@
+package health
+
+import "github.com/laurocaetano/foxtail/resp/launch"
+
+// archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. Nodes of older
+// versions do not report the directive, so they are not judged.
+func archiveMissing(v *view) (found []finding) {
+	destination, by := v.said("archive")
+	if by == nil {
+		return nil
+	}
+	for _, shard := range shards(v.nodes, v.groups) {
+		lacking := shard.where(func(n *Node) bool {
+			return n.Fields["archive_enabled"] == "0" && (n.Voter || n.Role == "leader" || n.Fields["joins"] == "1")
+		})
+		if len(lacking) == 0 {
+			continue
+		}
+		own, has := shard.said("archive")
+		f := finding{
+			Kind: "archive-missing", Nodes: ids(lacking),
+			Headline: "The archive is not configured on " + names(lacking),
+			Detail:   "Only the leader archives, so archiving stops when a node without the archive is elected.",
+		}
+		for i, n := range lacking {
+			if n.Role == "leader" {
+				f.Headline = "The archive is not configured on the leader " + n.Name
+				f.Detail = "Only the leader archives, so the archive is not being updated."
+				lacking[0], lacking[i] = n, lacking[0]
+			}
+		}
+		if len(lacking) > 1 && lacking[0].Role == "leader" {
+			f.Headline += ", nor on " + names(lacking[1:])
+		}
+		if has == nil && shard.shard != "" {
+			f.Headline = "The archive is not configured on shard " + shard.shard
+			f.Detail = "A restore needs the archive of every shard."
+		}
+		if has == nil {
+			own = destination
+		}
+		f.Steps = shard.addArchive(lacking, own)
+		found = append(found, f)
+	}
+	return found
+}
+
+// addArchive returns the steps that give nodes an archive.
+func (v *view) addArchive(lacking []*Node, destination string) []Step {
+	text := "Add the directive archive " + launch.Quote(destination) + " to the configuration of " + names(lacking)
+	if len(lacking) > 1 {
+		text += ", and restart one node at a time"
+	} else {
+		text += ", and restart the node"
+	}
+	return []Step{step(FixConfig, text, "", lacking...)}
+}
+
+// archiveLagMost is the lag in seconds from which an archive without an error is reported. A first snapshot takes time.
+const archiveLagMost = 300
+
+// archiveBehind finds an archive that lags without an error, because its destination hangs or is too slow.
+func archiveBehind(v *view) (found []finding) {
+	for _, n := range v.where(func(n *Node) bool {
+		return n.Int("archive_lag_seconds") >= archiveLagMost && n.Fields["archive_last_error"] == ""
+	}) {
+		lag := n.Int("archive_lag_seconds")
+		found = append(found, finding{
+			Kind: "archive-behind", Headline: "The archive is " + span(lag*1000) + " behind", Seconds: lag,
+			Detail: "The destination " + n.Fields["archive"] + " is slow or hangs, or the snapshot is large.",
+			Nodes:  []string{n.ID},
+			Steps: []Step{
+				step(Backup, "Until the archive has caught up, take a backup elsewhere",
+					"foxtail backup --from "+n.Address+" DIR"),
+				v.log(n),
+			},
+		})
+	}
+	return found
+}

@@ -1,0 +1,51 @@
+package health
+
+import "slices"
+
+// certificateKinds are the certificates that a node reports, by the word in their fields.
+var certificateKinds = []struct{ field, name string }{
+	{"server", "server certificate"}, {"client", "client certificate"}, {"ca", "CA certificate"},
+}
+
+// certificateDue finds certificates that have expired, or that a node considers due for renewal.
+func certificateDue(v *view) (found []finding) {
+	for _, expired := range []bool{true, false} {
+		for _, kind := range certificateKinds {
+			file, left := "tls_"+kind.field+"_cert_due", "tls_"+kind.field+"_cert_expires_in_seconds"
+			nodes := v.where(func(n *Node) bool { return n.Fields[file] != "" && (n.Int(left) == 0) == expired })
+			if len(nodes) == 0 {
+				continue
+			}
+			f := finding{
+				Kind: "certificate-expired", Nodes: ids(nodes),
+				Headline: "The " + kind.name + " of " + names(nodes) + " has expired",
+				Detail:   "New TLS handshakes that depend on the certificate fail, so do not restart any node now.",
+			}
+			if !expired {
+				f.Kind = "certificate-expiring"
+				f.Headline = "The " + kind.name + " of " + names(nodes) + " expires in " + span(least(nodes, left)*1000)
+				f.Detail = "The certificate has not been renewed, or the new certificate was not loaded."
+			}
+			f.Steps = renewalSteps(nodes, file, kind.field == "ca")
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// renewalSteps returns one step for each file name that the nodes have in a field.
+func renewalSteps(nodes []*Node, field string, isCA bool) (steps []Step) {
+	for len(nodes) > 0 {
+		file := nodes[0].Fields[field]
+		hasFile := func(n *Node) bool { return n.Fields[field] == file }
+		alike := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return !hasFile(n) })
+		nodes = slices.DeleteFunc(slices.Clone(nodes), hasFile)
+		text := "On " + names(alike) + ", replace the certificate in " + file
+		if isCA {
+			text += ", or remove it if that CA is no longer used"
+		}
+		text += ". A node reloads the file within 10 seconds. Verify the result"
+		steps = append(steps, step(FixCertificate, text, cli(alike[0].Address, "INFO tls"), alike...))
+	}
+	return steps
+}

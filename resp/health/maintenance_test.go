@@ -1,0 +1,67 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestMaintenanceFindings(t *testing.T) {
+	const (
+		has, lacks = up + "archive_enabled=1 archive=s3://b/fox ", up + "archive_enabled=0 "
+		caDue      = up + "tls_ca_cert_due=/ca.crt tls_ca_cert_expires_in_seconds="
+		unreached  = down + "voter=0 role=learner never_reached=fox2:16379 trouble="
+		stuck      = up + "stuck_seconds=9 stuck_failures=3 stuck_reason=SET~failed~for~big:~OOM~x "
+		primary    = "master_host=redis1 master_port=6379 master_link_status=down "
+	)
+	for name, c := range map[string]struct {
+		lines    []string
+		kinds    string
+		mentions string // parts between |
+	}{
+		"valid certificate": {[]string{up + "tls_server_cert_expires_in_seconds=9000000"}, "", ""},
+		"certificates": {
+			[]string{caDue + "900000", caDue + "260000",
+				up + "tls_server_cert_due=/a.crt tls_server_cert_expires_in_seconds=0"},
+			"certificate-expired certificate-expiring",
+			"server certificate of fox3 has expired|/a.crt|CA certificate of fox1 and fox2 expires in 3 days|/ca.crt"},
+
+		"no archive":        {[]string{lacks, lacks, lacks}, "", ""},
+		"older version":     {[]string{has, up, up}, "", ""},
+		"learner lacks it":  {[]string{has, lacks + "voter=0 role=learner"}, "", ""},
+		"follower lacks it": {[]string{has, lacks, has}, "archive-missing", "configured on fox2|s3://b/fox"},
+		"leader lacks it": {[]string{lacks, has, lacks + "role=leader"}, "archive-missing",
+			"on the leader fox3, nor on fox1|not being updated"},
+		"shard lacks it": {[]string{has + "shard=1", lacks + "shard=2 role=leader"}, "archive-missing",
+			"not configured on shard 2|archive s3://b/fox to the configuration of fox2"},
+		"first snapshot": {[]string{has + "archive_lag_seconds=100"}, "", ""},
+		"archive hangs":  {[]string{has + "archive_lag_seconds=600"}, "archive-behind", "10 minutes behind"},
+		"archive fails":  {[]string{has + "archive_lag_seconds=600 archive_last_error=x"}, "archive-failed", ""},
+
+		"firewall": {[]string{up, unreached + "connection~refused"}, "never-reached",
+			"fox2 has joined, but was never reachable|Open fox2:16379 in the firewall|REMOVE id2"},
+		"other CA": {[]string{up, unreached + "its~certificate~is~not~signed"}, "never-reached", "one CA"},
+
+		"move": {[]string{up + "shard=1", stuck + "shard=2 stuck_move=slots~0-255 stuck_move_from=1"}, "move-stuck",
+			"slots 0-255 from shard 1 is stuck|3 attempts|failed for big|CONFIG SET maxmemory|MOVE SLOTS 0-255 TO 1"},
+		"import":      {[]string{stuck + primary}, "import-stuck", "from redis1:6379 is stuck|failed for big"},
+		"same reason": {[]string{stuck + primary + "master_link_error=x"}, "source-lost", ""},
+	} {
+		r := judged(t, c.lines...)
+		var kinds []string
+		for _, trouble := range r.Troubles {
+			kinds = append(kinds, trouble.Kind)
+		}
+		kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == "replica" })
+		text := fmt.Sprint(r.Troubles)
+		if strings.Join(kinds, " ") != c.kinds || (r.Level == Warning) != (c.kinds != "") {
+			t.Errorf("%s: level %v, %s, want %q", name, r.Level, text, c.kinds)
+		}
+		for part := range strings.SplitSeq(c.mentions, "|") {
+			if !strings.Contains(text, part) {
+				t.Errorf("%s: %q is missing in %s", name, part, text)
+			}
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package resp
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Certificate describes the certificate in one TLS directive that expires first.
+type Certificate struct {
+	Kind   string // server, client or ca
+	File   string
+	Serial string        // hexadecimal
+	Left   time.Duration // until it expires; 0: it has expired
+	Due    bool          // it has expired, or expires so soon that it should have been renewed
+}
+
+// secondsLeft rounds up, so that 0 means expired.
+func (c *Certificate) secondsLeft() int64 { return int64((c.Left + time.Second - 1) / time.Second) }
+
+// StuckCopy describes a database move or a REPLICAOF that makes no progress. The zero value means that there is none.
+type StuckCopy struct {
+	Reason   string
+	For      time.Duration
+	Failures int
+
+	DB   int    // of a move: the database or slot range
+	From uint32 // of a move: the source shard; 0 for REPLICAOF
+}
+
+// infoTLS has the fields of Valkey for each certificate that is configured.
+func infoTLS(s *infoSource) (fields []infoField) {
+	due := false
+	for _, c := range s.status.Certificates {
+		switch due = due || c.Due; c.Kind {
+		case "server":
+			fields = append(fields, infoField{"tls_server_cert_serial", c.Serial},
+				infoField{"tls_server_cert_expires_in_seconds", c.secondsLeft()})
+		case "client":
+			fields = append(fields, infoField{"tls_client_cert_serial", c.Serial},
+				infoField{"tls_client_cert_expires_in_seconds", c.secondsLeft()})
+		case "ca":
+			fields = append(fields, infoField{"tls_ca_cert_serial", c.Serial},
+				infoField{"tls_ca_cert_expires_in_seconds", c.secondsLeft()})
+		}
+	}
+	return append(fields, infoField{"tls_cert_renewal_due", due})
+}
+
+// maintenanceFields are the fields of RAFT STATUS about certificates, the archive, moves and REPLICAOF.
+func maintenanceFields(st *Status, l *layout) (texts []string) {
+	add := func(name string, value any) { texts = append(texts, name, fmt.Sprint(value)) }
+	for _, c := range st.Certificates {
+		if add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft()); c.Due {
+			add("tls_"+c.Kind+"_cert_due", c.File)
+		}
+	}
+	if add("archive_enabled", b2i(st.Archive != "")); st.Archive != "" {
+		add("archive", st.Archive)
+	}
+	if st.Archives {
+		add("archive_lag_seconds", int64(st.ArchiveLag/time.Second))
+	}
+	stuck := st.Stuck
+	if st.data().Role == "leader" && stuck.Reason == "" {
+		stuck = l.waitingMove()
+	}
+	if stuck.Reason == "" {
+		return texts
+	}
+	add("stuck_reason", strings.Join(strings.Fields(stuck.Reason), " "))
+	add("stuck_seconds", int64(stuck.For/time.Second))
+	add("stuck_failures", stuck.Failures)
+	if stuck.From != 0 {
+		add("stuck_move", nameOf(stuck.DB, stuck.DB))
+		add("stuck_move_from", stuck.From)
+	}
+	return texts
+}
+
+// waitingMove returns the first move to this node's shard that waits for a node.
+func (l *layout) waitingMove() StuckCopy {
+	moves := l.moves()
+	for _, shard := range l.otherShards() {
+		for _, w := range shard.Waiting {
+			if w.To == l.ownShard() && slices.Contains(moves, w.Move) {
+				return StuckCopy{Reason: "the move " + w.Why, DB: w.DB, From: w.From}
+			}
+		}
+	}
+	return StuckCopy{}
+}
+
+// withAdmitted returns the data group with the members of this node's shard that are not in the group yet, because no
+// leader has connected to them.
+func (l *layout) withAdmitted(g *GroupStatus) *GroupStatus {
+	all := *g
+	all.Members = slices.Clone(g.Members)
+	for _, shard := range l.allShards() {
+		for _, m := range shard.Members {
+			if shard.Number == l.ownShard() && g.member(m.Number) == nil {
+				m.Voter = false
+				all.Members = append(all.Members, m)
+			}
+		}
+	}
+	slices.SortStableFunc(all.Members, func(a, b MemberStatus) int { return cmp.Compare(a.Number, b.Number) })
+	return &all
+}
