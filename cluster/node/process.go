@@ -19,6 +19,8 @@ import (
 func Serve(cfg *config.Config, version string) error {
 	asked := make(chan os.Signal, 8)
 	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	// A write to a closed standard error must fail instead of killing the process, also after Serve has returned.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	defer close(asked)
 	defer signal.Stop(asked)
 	started := launch.Detect(cfg.Str("dir"))
@@ -75,8 +77,10 @@ func (db *Node) signals(asked <-chan os.Signal) {
 	for s := range asked {
 		switch {
 		case s == syscall.SIGHUP:
-			db.reactor.Post(db.reopen)
+			go db.reopenLog()
+			db.reactor.Post(func() { db.security.reread(db.log) })
 		case db.signalled.Swap(true):
+			db.logFile.Flush()
 			os.Exit(1)
 		default:
 			db.reactor.Post(func() { db.stop(s.String(), false) })
@@ -84,12 +88,11 @@ func (db *Node) signals(asked <-chan os.Signal) {
 	}
 }
 
-// reopen opens the files anew that others may have replaced: the log, and TLS certificates.
-func (db *Node) reopen() {
+// reopenLog opens the log file again, which may have been rotated. It can block, so it does not run on the loop.
+func (db *Node) reopenLog() {
 	if err := db.logFile.Reopen(); err != nil {
 		db.log.Warn("cannot reopen logfile; logging continues in the old file", "error", err)
 	} else {
 		db.log.Info("SIGHUP: the log file was reopened")
 	}
-	db.security.reread(db.log)
 }

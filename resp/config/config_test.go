@@ -123,6 +123,7 @@ func TestLogFileIsOpenedAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	log.Info("second")
+	file.Flush()
 	for name, want := range map[string]string{path: "second", path + ".1": "first"} {
 		if text, err := os.ReadFile(name); err != nil || strings.Count(string(text), "\n") != 1 || !strings.Contains(string(text), want) {
 			t.Errorf("%s has %q, %v; want %q", name, text, err, want)
@@ -401,7 +402,7 @@ func TestSyslog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer out.Close()
-	log := slog.New(newSyslogHandler(out, slog.LevelInfo))
+	log := slog.New(newLineHandler(syslogFormat(slog.LevelInfo), syslogWriter(out)))
 	log.Debug("not this")
 	log.With("node", 2).Warn("hot", "degrees", 40)
 	log.Info("cold")

@@ -8,6 +8,7 @@ import (
 	"log/syslog"
 	"os"
 	"syscall"
+	"time"
 )
 
 // isJournal reports whether systemd has connected a writer to its journal. Child processes inherit the variable, also
@@ -45,11 +46,19 @@ func writeJournal(w io.Writer, level slog.Level, text []byte) error {
 }
 
 // PrintFatal says on standard error why a node does not run, so that the journal takes it for an error.
+// It waits only for a bounded time, so that a blocked output does not keep the process from ending.
 func PrintFatal(err error) {
-	text := fmt.Appendln(nil, "foxtail:", err)
-	if isJournal(os.Stderr) {
-		_ = writeJournal(os.Stderr, slog.LevelError, text) // there is no place left to tell of an error
-		return
+	text, stderr, written := fmt.Appendln(nil, "foxtail:", err), os.Stderr, make(chan struct{})
+	go func() {
+		defer close(written)
+		if isJournal(stderr) {
+			_ = writeJournal(stderr, slog.LevelError, text) // there is no place left to tell of an error
+			return
+		}
+		stderr.Write(text)
+	}()
+	select {
+	case <-written:
+	case <-time.After(flushLimit):
 	}
-	os.Stderr.Write(text)
 }

@@ -37,7 +37,7 @@ func TestJournalGetsPriorities(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		log, _, err := cfg.OpenLogTo(out)
+		log, file, err := cfg.OpenLogTo(out)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,6 +45,7 @@ func TestJournalGetsPriorities(t *testing.T) {
 		log.Info("b")
 		log.With("k", "v").Warn("c")
 		log.Error("d")
+		file.Flush()
 		stderr := os.Stderr
 		os.Stderr = out
 		PrintFatal(errors.New("e\nf"))

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"log/syslog"
@@ -9,48 +10,105 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/logqueue"
 )
 
-// LogFile is where the log goes. Any goroutine may use it.
+// flushLimit is how long a node that ends waits for a blocked log output.
+const flushLimit = time.Second
+
+// LogFile is where the log goes. Lines pass through a bounded queue, so a blocked output blocks no caller. Any
+// goroutine may use it.
 type LogFile struct {
-	path string // "": standard error
-	mu   sync.Mutex
-	to   io.Writer
-	file *os.File // nil: standard error
+	path   string // "": standard error
+	stderr io.Writer
+	queues []*logqueue.Queue // of the file, and of syslog if that is enabled
+
+	mu     sync.Mutex // never held during a write
+	file   *os.File   // nil: standard error
+	closed bool
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. It queues p as one line.
 func (f *LogFile) Write(p []byte) (int, error) {
+	f.queues[0].Add(slog.LevelInfo, p)
+	return len(p), nil
+}
+
+// output returns the current destination of the queued lines.
+func (f *LogFile) output() io.Writer {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.to.Write(p)
+	switch {
+	case f.closed:
+		return io.Discard
+	case f.file == nil:
+		return f.stderr
+	}
+	return f.file
 }
 
-// Reopen opens the file anew, as it was renamed or removed. After an error the log goes on in the old one.
+// Reopen opens the file again after it was renamed or removed. After an error the log continues in the old file.
+// Reopen can block, so the event loop must not call it.
 func (f *LogFile) Reopen() error {
 	if f.path == "" {
 		return nil
 	}
-	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	access := os.O_WRONLY
+	if info, err := os.Stat(f.path); err == nil && info.Mode()&os.ModeNamedPipe != 0 {
+		access = os.O_RDWR // opening a named pipe only for writing would wait for a reader
+	}
+	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_APPEND|access, 0o644)
 	if err != nil {
 		return err
 	}
+	f.Flush()
 	f.mu.Lock()
-	old := f.file
-	f.to, f.file = file, file
+	if !f.closed {
+		file, f.file = f.file, file
+	}
 	f.mu.Unlock()
-	if old == nil {
+	if file == nil {
 		return nil
 	}
-	return old.Close()
+	return file.Close()
 }
 
-// Close closes the file, if it is not standard error.
+// Flush waits until the queued lines are written, but only for a bounded time.
+func (f *LogFile) Flush() {
+	for _, q := range f.queues {
+		q.Flush(flushLimit)
+	}
+}
+
+// Close flushes the log, and closes the file if it is not standard error. Later lines are discarded.
 func (f *LogFile) Close() error {
-	if f.path == "" {
+	f.Flush()
+	f.mu.Lock()
+	file := f.file
+	f.file, f.closed = nil, true
+	f.mu.Unlock()
+	if file == nil {
 		return nil
 	}
-	return f.file.Close()
+	return file.Close()
+}
+
+// queued returns a handler that formats records and passes them through a new queue to write.
+func (f *LogFile) queued(format func(io.Writer) slog.Handler, write func(slog.Level, []byte) error) slog.Handler {
+	direct := newLineHandler(format, write)
+	q := logqueue.New(write, func(dropped int) error {
+		const text = "log lines were dropped because the output was blocked or failed"
+		r := slog.NewRecord(time.Now(), slog.LevelWarn, text, 0)
+		r.AddAttrs(slog.Int("lines", dropped))
+		return direct.Handle(context.Background(), r)
+	})
+	f.queues = append(f.queues, q)
+	return newLineHandler(format, func(level slog.Level, line []byte) error {
+		q.Add(level, line)
+		return nil
+	})
 }
 
 // OpenLog makes the logger that loglevel, log-format, logfile and syslog-enabled ask for. Its first lines say which
@@ -65,7 +123,7 @@ func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 	var now slog.LevelVar
 	now.Set(level[c.Str("loglevel")])
 	c.OnChange("loglevel", func(v string) error { now.Set(level[v]); return nil })
-	out := &LogFile{path: c.Str("logfile"), to: stderr}
+	out := &LogFile{path: c.Str("logfile"), stderr: stderr}
 	if err := out.Reopen(); err != nil {
 		return nil, nil, err
 	}
@@ -75,17 +133,21 @@ func (c *Config) OpenLogTo(stderr io.Writer) (*slog.Logger, *LogFile, error) {
 		}
 		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: &now})
 	}
-	handler := format(out)
-	if out.path == "" && isJournal(stderr) {
-		handler = newLineHandler(format, func(l slog.Level, line []byte) error { return writeJournal(out, l, line) })
-	}
+	toJournal := out.path == "" && isJournal(stderr)
+	handler := out.queued(format, func(level slog.Level, line []byte) error {
+		if toJournal {
+			return writeJournal(out.output(), level, line)
+		}
+		_, err := out.output().Write(line)
+		return err
+	})
 	log := slog.New(handler)
 	if c.Bool("syslog-enabled") {
 		system, err := syslog.New(facilities[c.Str("syslog-facility")]|syslog.LOG_NOTICE, c.Str("syslog-ident"))
 		if err != nil {
 			log.Warn("can't connect to syslog, so syslog-enabled has no effect", "error", err)
 		} else {
-			log = slog.New(slog.NewMultiHandler(handler, newSyslogHandler(system, &now)))
+			log = slog.New(slog.NewMultiHandler(handler, out.queued(syslogFormat(&now), syslogWriter(system))))
 		}
 	}
 	for _, name := range c.unknownEnv {

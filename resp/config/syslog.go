@@ -14,18 +14,22 @@ var facilities = map[string]syslog.Priority{
 	"local4": syslog.LOG_LOCAL4, "local5": syslog.LOG_LOCAL5, "local6": syslog.LOG_LOCAL6, "local7": syslog.LOG_LOCAL7,
 }
 
-// newSyslogHandler writes records to the system's log, which adds time and priority to each.
-func newSyslogHandler(out *syslog.Writer, level slog.Leveler) slog.Handler {
+// syslogFormat formats records for the system's log, which adds time and priority to each.
+func syslogFormat(level slog.Leveler) func(io.Writer) slog.Handler {
 	own := func(groups []string, a slog.Attr) slog.Attr {
 		if len(groups) == 0 && (a.Key == slog.TimeKey || a.Key == slog.LevelKey) {
 			return slog.Attr{}
 		}
 		return a
 	}
-	format := func(w io.Writer) slog.Handler {
+	return func(w io.Writer) slog.Handler {
 		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: own})
 	}
-	return newLineHandler(format, func(level slog.Level, line []byte) error {
+}
+
+// syslogWriter returns a function that sends a line with the priority of its level.
+func syslogWriter(out *syslog.Writer) func(slog.Level, []byte) error {
+	return func(level slog.Level, line []byte) error {
 		switch {
 		case level >= slog.LevelError:
 			return out.Err(string(line))
@@ -35,7 +39,7 @@ func newSyslogHandler(out *syslog.Writer, level slog.Leveler) slog.Handler {
 			return out.Notice(string(line))
 		}
 		return out.Debug(string(line))
-	})
+	}
 }
 
 // lineHandler formats each record, and sends the line with its level.
