@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"syscall"
 )
 
 // A broadcast is a message to all nodes that can be reached now. It is not in the log.
@@ -52,6 +54,17 @@ func (bc *broadcasts) sendTo(number uint64, data []byte) bool {
 	}
 	bc.seq++
 	return bc.cast(p, data)
+}
+
+// HasUnreachable reports whether some peer is silent although it may be running. A peer whose port refuses connections
+// has stopped.
+func HasUnreachable(n *Node) bool {
+	for _, p := range n.peers.byNumber {
+		if n.proc.ticks-p.heardTick > 3*pingTicks && !errors.Is(p.failure, syscall.ECONNREFUSED) {
+			return true
+		}
+	}
+	return false
 }
 
 // cast sends the latest broadcast to p, unless its link is down or slow.

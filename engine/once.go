@@ -63,6 +63,7 @@ type onceRun struct {
 	inner Call
 
 	withoutEffect bool // the last script was undone, or refused before it wrote anything
+	repeating     bool // a kept reply is being written
 
 	once     *once
 	promises *promises
@@ -319,7 +320,9 @@ func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCa
 		reply.Err(errLongReply.atLevel(level))
 	default:
 		o.promises.again()
+		o.repeating = true
 		playReply(before.reply, reply)
+		o.repeating = false
 	}
 	return call, nil, false
 }

@@ -24,6 +24,7 @@ type scripting struct {
 	running bool     // the last one has not ended
 	called  lua.Run  // what it is
 	args    [][]byte // of its command
+	failing bool     // see IsScriptError
 
 	calls  uint64 // in database 0, before that is cut
 	strays string // see StrayingScript
@@ -276,13 +277,24 @@ func (r scriptReply) Err(text string) {
 	switch h := r.call.e.meter.script; {
 	case r.call.long: // it runs again through the log
 	case !r.call.applying || !h.outgrew || h.undone != "":
-		r.Reply.Err(Error(oneLine(text)))
+		r.call.e.scripting.fail(r.Reply, Error(oneLine(text)))
 	case h.wroteBefore:
-		r.Reply.Err(errScriptNoRoom + firstWritesStay)
+		r.call.e.scripting.fail(r.Reply, errScriptNoRoom+firstWritesStay)
 	default:
 		r.Reply.Err(errScriptNoRoom)
 	}
 }
+
+// fail replies with the error of a script that has run.
+func (s *scripting) fail(r Reply, e Error) {
+	s.failing = true
+	r.Err(e)
+	s.failing = false
+}
+
+// IsScriptError reports, during Reply.Err, whether the error comes from a script that has run or is a reply that ONCE
+// repeats. Whatever its text says, such an error is not a refusal.
+func IsScriptError(e *Engine) bool { return e.scripting.failing || e.onceRun.repeating }
 
 // BigNumber implements lua.Reply.
 func (r scriptReply) BigNumber(decimal string) { BigNumber(r.Reply, decimal) }

@@ -93,6 +93,7 @@ func (b *Batch) logCall(log int, o *op, value int64) {
 func (b *Batch) begin(i int) {
 	s := b.srv
 	b.current, s.meter.blamed = i+1, s.stats.Errors
+	s.running.scriptError = ""
 	if b.timing = s.clock != nil && b.ops[i].cmd.stats.NextIsTimed(); b.timing {
 		b.began = s.clock()
 	}
@@ -120,6 +121,9 @@ func (b *Batch) end() {
 			c.publishRest()
 		}
 		return
+	}
+	if s.running.scriptError != "" {
+		c.out.markScriptError(c, b.mark)
 	}
 	if b.aside != nil || misplaced && c.face != Far {
 		b.settle(c, o, misplaced && c.face != Far)

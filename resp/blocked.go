@@ -273,6 +273,7 @@ func (l *blockedCalls) retryEnds(time.Duration) turn.Wake {
 // Restored is called when the engine was replaced by one from a snapshot. Calls that do not wait in
 // it any more have ended in entries that this node never saw, so their outcome is unknown.
 func (s *Server) Restored() {
+	s.pushes.relay.restored()
 	s.subscribeToEngine()
 	s.pushes.tracking.InvalidateAll() // this node does not know what has changed
 	for _, id := range slices.Sorted(maps.Keys(s.blocked.byID)) {

@@ -75,6 +75,11 @@ func subscribe(c *Conn, k pubsub.Kind, names [][]byte) {
 			}
 			c.subs = hub.NewClient(c)
 			c.subs.Overflowed = func() bool { return c.out.Overflowed() }
+			c.subs.Missed = func() { closeAfterGap(c) }
+		}
+		if p := &c.srv.pushes; p.pubsub.Clients() == 0 {
+			p.relay.subscribedAt = p.now.Mono
+			p.relay.bell.Ring()
 		}
 		c.subs.Subscribe(k, name)
 		confirm(c, confirmed[k].on, k, name)
@@ -87,6 +92,19 @@ func subscribe(c *Conn, k pubsub.Kind, names [][]byte) {
 		c.srv.log.Warn("closing client whose subscriptions take more than max query buffer length", "client", c.describe())
 		c.srv.stats.QueryLimit++
 		c.closeAfterReply = true
+	}
+}
+
+// closeAfterGap disconnects a subscriber that has missed a message (P5). It still gets the messages before the gap,
+// unless it waits for a reply, which could take any time.
+func closeAfterGap(c *Conn) {
+	switch {
+	case c.closed:
+	case c.queue.empty():
+		c.closeAfterReply = true
+		c.queueFlush()
+	default:
+		c.kill()
 	}
 }
 

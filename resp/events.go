@@ -17,6 +17,7 @@ func (s *Server) subscribeToEngine() {
 	if e == nil {
 		return
 	}
+	s.pushes.relay.adopt(e)
 	e.OnSettings(func(values map[string]string) {
 		// adoptState comes after all entries of a turn, which is too late for their events.
 		if classes, isSet := values["notify-keyspace-events"]; isSet {
@@ -52,8 +53,19 @@ func (p *pushes) Event(ev engine.Event) {
 	if p.tracking.Clients() > 0 {
 		p.onTrackedEvent(ev)
 	}
-	if ev.Class&p.lim.notify.Classes != 0 && (p.pubsub.Clients() > 0 || p.tellsShards()) {
+	if ev.Class&p.lim.notify.Classes == 0 {
+		return
+	}
+	if p.noteUnrecorded(); p.pubsub.Clients() > 0 || p.layout.places.Shards {
 		p.holdEvent(ev)
+	}
+}
+
+// noteUnrecorded notes a message that the shard's stream does not get. A node that starts may apply entries before it
+// knows that there are other shards.
+func (p *pushes) noteUnrecorded() {
+	if !p.layout.places.Shards {
+		p.relay.unrecorded = p.engine().Begun()
 	}
 }
 
@@ -83,5 +95,6 @@ func (p *pushes) onPublish(m engine.Message) {
 	if m.Shard {
 		k = pubsub.ShardChannel
 	}
+	p.noteUnrecorded()
 	p.holdLogged(k, m.Channel, m.Text)
 }

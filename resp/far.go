@@ -93,6 +93,8 @@ type farCall struct {
 	reply   []byte          // that was taken before its turn; nil: none was
 	then    func(isNull bool)
 
+	scriptFailed bool // its reply is the error of a script (script_errors.go)
+
 	pause, retryAt, until time.Duration
 }
 
@@ -407,6 +409,9 @@ func (c *Conn) takeFar() (done bool) {
 		case !ok:
 			return r.kind != requestFar
 		case message == nil:
+		case call.scriptFailed:
+			call.finish(c, r.silent, message)
+			return true
 		case isElsewhere(message) && call.watches:
 			c.loseWatch(r, call.isOnce())
 			return true
@@ -417,6 +422,7 @@ func (c *Conn) takeFar() (done bool) {
 			c.sendHop(call)
 		case len(call.after) > 0 && message[0] != '-':
 			call.addReply(message)
+			call.ran = call.ran || call.cmd.kind == kindWrite // a refusal by the next shard does not undo it
 			call.shard, call.after = call.after[0], call.after[1:]
 			switch sent := c.farAt(call.shard).send(call); {
 			case !sent && call.reads:
@@ -436,7 +442,10 @@ func (c *Conn) takeFar() (done bool) {
 
 // finish sends the last reply to the call at the front of the queue, and removes the call.
 func (call *farCall) finish(c *Conn, silent bool, message []byte) {
-	message = call.result(message)
+	if !call.scriptFailed {
+		message = call.result(message)
+	}
+	c.out.scriptFailed = call.mayBeScriptError(c.srv.engine(), message)
 	if call.sofar != nil && message[0] != '-' {
 		call.addReply(message)
 		message = call.sofar
@@ -467,7 +476,7 @@ func (c *Conn) resumeFar() {
 
 // newAside returns a writer for the reply to a request that is not the first, as those before it wait for other shards.
 func (c *Conn) newAside() *replyWriter {
-	return &replyWriter{wire.NewWriter(c.srv.scratch.Apart(), c.out.Proto()), c.srv}
+	return &replyWriter{Writer: wire.NewWriter(c.srv.scratch.Apart(), c.out.Proto()), srv: c.srv}
 }
 
 // settle ends the operation just run, whose reply is aside, or which is to run where its database is.

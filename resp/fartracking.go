@@ -66,6 +66,7 @@ func (f *farSession) push(message []byte) {
 	c := f.conn
 	keys, ok := bytes.CutPrefix(message, []byte(invalidation))
 	switch {
+	case f.takeScriptErrorMark(message):
 	case !ok || c.track == nil: // nothing else comes
 	case keys[0] == '_':
 		c.srv.pushes.tracking.Tell(c.track, nil)

@@ -96,6 +96,7 @@ type httpSession struct {
 func (h *httpSession) Begin(l rest.Login) (proven bool, refusal string) {
 	c, s := h.Conn, h.srv
 	before := c.userName
+	c.out.scriptFailed = false
 	if len(c.fars) > 0 {
 		c.unwatchElsewhere()
 	}

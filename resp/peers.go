@@ -25,6 +25,9 @@ const (
 	castSource = 23 // SourceLink as JSON
 	castShared = 24 // see shared.go
 	castLaunch = 25 // see launches.go
+
+	castRelay  = 32 // a frame of package relay
+	castRelays = 33 // the sender reads castRelay: node
 )
 
 var errNotWhole = errors.New("the message is truncated")

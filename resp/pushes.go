@@ -18,6 +18,8 @@ import (
 //	   limit; no other client waits for it.
 //	P4 The pending pushes are bounded. Beyond the bound, a subscriber that misses a
 //	   message is disconnected, and tracking clients get an invalidation of all keys.
+//	P5 A subscriber gets every message of other nodes and of the log, or is
+//	   disconnected (pushes_relay.go).
 
 // pushes serves the clients that subscribe to channels, or track keys.
 type pushes struct {
@@ -27,6 +29,7 @@ type pushes struct {
 	running *running
 	bell    *turn.Bell
 
+	relay       relaying
 	pending     pendingPushes
 	pubsub      pubsub.Hub
 	tracking    *tracking.Table
@@ -41,7 +44,6 @@ func (p *pushes) init(e *env, clients *clients, layout *layout, shared *shared, 
 	p.tracking = tracking.NewTable(clients.invalidationReceiver, func(key string) {
 		p.holdInvalidation(pendingPush{kind: pushEvicted}, []byte(key))
 	})
-	e.peers.onMessage(castSubscriptions, e.peers.others.Learn)
 	e.peers.onReached(func() {
 		p.reached = true
 		p.bell.Ring()
@@ -53,9 +55,11 @@ func (p *pushes) turn(time.Duration) turn.Wake {
 	p.pubsub.EndTurn()
 	p.peers.others.EndTurn()
 	if p.reached || p.pubsub.HasNews() {
-		all := p.reached
-		p.reached = false
-		p.pubsub.News(p.replica.Status().Number, all, func(news []byte) {
+		all, node := p.reached, p.replica.Status().Number
+		if p.reached = false; all {
+			p.relay.greet(node)
+		}
+		p.pubsub.News(node, all, func(news []byte) {
 			p.peers.cast(append([]byte{castVersion, castSubscriptions}, news...))
 		})
 	}
@@ -75,12 +79,15 @@ type pendingPushes struct {
 	lost, lostElsewhere pubsub.Losses // the topics here and at other shards whose messages did not fit (P4)
 
 	keptItems, keptBytes, keptLost, keptLostElsewhere int // of those from before the running script
+
+	relayed, keptRelayed relayedPushes
 }
 
 type pendingPush struct {
 	kind         pushKind
 	topic        pubsub.Kind
-	logged       bool             // of pushMessage: all nodes of this shard have it from the log
+	logged       bool             // of pushMessage: the leader sends it to other shards, outside the shard's stream
+	isEvent      bool             // of pushRelayed
 	writer       *tracking.Client // of pushInvalid: the client that changed the key, if it is one of this node that tracks
 	at, mid, end int              // bytes[at:mid] is the channel or key, bytes[mid:end] the message
 }
@@ -90,6 +97,7 @@ type pushKind uint8
 const (
 	pushMessage    pushKind = iota
 	pushOverflow            // a message was too large for any subscriber
+	pushRelayed             // a message from the log, for the other shards
 	pushInvalid             // a key has changed
 	pushEvicted             // a key is no longer tracked
 	pushAllInvalid          // all keys have changed
@@ -112,10 +120,12 @@ func (n *pendingPushes) onUndo(undone bool) {
 	if !undone {
 		n.keptItems, n.keptBytes = len(n.items), len(n.bytes)
 		n.keptLost, n.keptLostElsewhere = n.lost.Len(), n.lostElsewhere.Len()
+		n.keptRelayed = n.relayed
 		return
 	}
 	clear(n.items[n.keptItems:])
 	n.items, n.bytes = n.items[:n.keptItems], n.bytes[:n.keptBytes]
+	n.relayed = n.keptRelayed
 	n.lost.Truncate(n.keptLost)
 	n.lostElsewhere.Truncate(n.keptLostElsewhere)
 }
@@ -149,6 +159,8 @@ func (p *pushes) deliver() {
 			if it.logged && p.tellsShards() {
 				p.tellShards(it.topic, first, n.bytes[it.mid:it.end])
 			}
+		case pushRelayed:
+			p.relayLogged(it, first, n.bytes[it.mid:it.end])
 		case pushOverflow:
 			p.pubsub.Overflow(it.topic, first)
 		case pushInvalid:
@@ -158,6 +170,9 @@ func (p *pushes) deliver() {
 		case pushAllInvalid:
 			p.tracking.InvalidateAll()
 		}
+	}
+	if n.relayed.size > 0 {
+		p.endRelayed()
 	}
 	clear(n.items)
 	n.items, n.bytes = n.items[:0], n.bytes[:0]

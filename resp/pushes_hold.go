@@ -4,6 +4,7 @@ import (
 	"unsafe"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 )
 
@@ -13,7 +14,7 @@ const pendingPushesMax = 32 << 20
 // isFull reports whether the pending pushes have reached their bound. The last push may exceed the bound, so that a
 // single message is limited only by the output limit.
 func (p *pushes) isFull() bool {
-	size := len(p.pending.bytes) + len(p.pending.items)*int(unsafe.Sizeof(pendingPush{}))
+	size := len(p.pending.bytes) + len(p.pending.items)*int(unsafe.Sizeof(pendingPush{})) - p.pending.relayed.size
 	return int64(size) >= max(pendingPushesMax, p.lim.pubsub.hard)
 }
 
@@ -31,23 +32,65 @@ func (p *pushes) hold(it pendingPush, channel, message []byte) {
 
 // holdLogged holds a message that comes from the log. A message without subscribers takes no room.
 func (p *pushes) holdLogged(k pubsub.Kind, channel, message []byte) {
-	if p.isFull() || p.pubsub.Receivers(k, channel) > 0 || p.tellsShards() && p.peers.others.AnyReceives(k, channel) {
-		p.hold(pendingPush{topic: k, logged: true}, channel, message)
+	p.holdFromEngine(pendingPush{topic: k}, p.relay.recordsLog(), channel, message)
+}
+
+// holdFromEngine holds a message for the subscribers here and at other shards. inStream says that the other shards get
+// it by the shard's stream.
+func (p *pushes) holdFromEngine(it pendingPush, inStream bool, channel, message []byte) {
+	if it.logged = !inStream; inStream {
+		p.holdRelayed(it, channel, message)
 	}
+	if p.isFull() || p.pubsub.Receivers(it.topic, channel) > 0 ||
+		it.logged && p.tellsShards() && p.peers.others.AnyReceives(it.topic, channel) {
+		p.hold(it, channel, message)
+	}
+}
+
+// relayedPushesMax bounds the pending messages for other shards. They have a bound of their own, so that they never
+// displace the messages for the subscribers here.
+const relayedPushesMax = 16 << 20
+
+// relayedPushes accounts for the pending pushes of kind pushRelayed.
+type relayedPushes struct {
+	size      int
+	lost      int // messages that did not fit. They follow all that did
+	lostClass relay.Class
+}
+
+func (it *pendingPush) class() relay.Class {
+	if it.isEvent {
+		return relay.Events
+	}
+	return relay.Any
+}
+
+// holdRelayed holds a message for the shard's stream. The stream has all messages, because a subscription at another
+// node may not be known here yet.
+func (p *pushes) holdRelayed(it pendingPush, channel, message []byte) {
+	n := &p.pending.relayed
+	if n.size >= relayedPushesMax {
+		n.lost, n.lostClass = n.lost+1, max(n.lostClass, it.class())
+		return
+	}
+	it.kind = pushRelayed
+	n.size += len(channel) + len(message) + int(unsafe.Sizeof(it))
+	p.pending.add(it, channel, message)
 }
 
 // holdEvent holds the messages of a keyspace event.
 func (p *pushes) holdEvent(ev engine.Event) {
-	b := p.eventBuffer
+	b, it := p.eventBuffer, pendingPush{topic: pubsub.Channel, isEvent: true}
+	inStream := ev.Class != engine.NotifyKeyMiss && p.relay.recordsLog() // reads cause misses, and are not in the log
 	if p.lim.notify.Keyspace {
 		b = pubsub.AppendKeyspace(b[:0], ev.DB, ev.Key)
 		channelEnd := len(b)
 		b = append(b, ev.Name...)
-		p.holdLogged(pubsub.Channel, b[:channelEnd], b[channelEnd:])
+		p.holdFromEngine(it, inStream, b[:channelEnd], b[channelEnd:])
 	}
 	if p.lim.notify.Keyevent {
 		b = pubsub.AppendKeyevent(b[:0], ev.DB, ev.Name)
-		p.holdLogged(pubsub.Channel, b, ev.Key)
+		p.holdFromEngine(it, inStream, b, ev.Key)
 	}
 	if cap(b) <= pendingPushesKept {
 		p.eventBuffer = b

@@ -9,7 +9,8 @@ import (
 // castBufferKept is the size up to which the buffer of a broadcast is reused.
 const castBufferKept = 64 << 10
 
-// tellsShards reports whether subscribers at the nodes of other shards get from this node what its shard has logged.
+// tellsShards reports whether this node sends to other shards the messages that are not in its shard's stream: key
+// misses, and all messages while the cluster has nodes of version 0.4.
 func (p *pushes) tellsShards() bool {
 	if !p.layout.places.Shards {
 		return false
@@ -46,7 +47,27 @@ func (p *pushes) broadcast(it pendingPush, channel, message []byte) {
 		b = append(b, castOverflow)
 	}
 	p.castBuffer = pubsub.AppendMessage(b, it.topic, channel, message)
-	p.peers.cast(p.castBuffer)
+	p.relay.publish(p.castBuffer)
+	p.trimCastBuffer()
+}
+
+// relayLogged adds a message from the log to the shard's stream.
+func (p *pushes) relayLogged(it *pendingPush, channel, message []byte) {
+	p.castBuffer = pubsub.AppendMessage(p.castBuffer[:0], it.topic, channel, message)
+	p.relay.shardStream().Add(p.engine().Begun(), it.class(), p.castBuffer)
+	p.trimCastBuffer()
+}
+
+// endRelayed follows the last relayLogged of the pending pushes.
+func (p *pushes) endRelayed() {
+	if n := p.pending.relayed; n.lost > 0 {
+		p.relay.shardStream().Lose(p.engine().Begun(), n.lostClass, n.lost)
+	}
+	p.pending.relayed, p.pending.keptRelayed = relayedPushes{}, relayedPushes{}
+	p.relay.bell.Ring()
+}
+
+func (p *pushes) trimCastBuffer() {
 	if cap(p.castBuffer) > castBufferKept {
 		p.castBuffer = nil
 	}

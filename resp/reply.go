@@ -11,6 +11,8 @@ import (
 type replyWriter struct {
 	wire.Writer
 	srv *Server
+
+	scriptFailed bool // it has written the error of a script (script_errors.go)
 }
 
 func (w *replyWriter) init(s *Server) {
@@ -20,7 +22,7 @@ func (w *replyWriter) init(s *Server) {
 
 // Err appends an error and counts it by its code.
 func (w *replyWriter) Err(e engine.Error) {
-	w.srv.running.noteMisplaced(e)
+	w.noteError(e)
 	w.srv.stats.CountError(string(e))
 	w.Writer.Err(e)
 }

@@ -9,6 +9,8 @@ type running struct {
 	served    *Conn        // whose blocked call it has served last; nil: another node's
 	misplaced bool         // it has done nothing, as its database is elsewhere
 	quiet     engine.Reply // a quietReply
+
+	scriptError engine.Error // that a script has returned in this operation; "": none
 }
 
 func (o *running) init() { o.quiet = quietReply{engine.Discard, o} }

@@ -110,6 +110,8 @@ type Options struct {
 	Broadcast func(data []byte)
 	// SendTo is Broadcast to one node. It returns false if that can't be reached. nil: there are none.
 	SendTo func(node uint64, data []byte) bool
+	// Unreachable reports whether some node is silent without being known to have stopped. nil: none is.
+	Unreachable func() bool
 	// BatchMax is the most bytes that operations of several clients, or several of one,
 	// have in a batch. A larger operation gets a batch of its own. 0: 1 MiB.
 	BatchMax int
@@ -225,6 +227,7 @@ func (s *Server) initParts(opt *Options) {
 	s.pause.init(e, &s.clients)
 	s.shared.init(e, &s.layout, &s.writes, &s.busy)
 	s.pushes.init(e, &s.clients, &s.layout, &s.shared, &s.running)
+	s.pushes.relay.init(s, opt.Unreachable)
 	s.sentinel.init(e, &s.layout)
 	s.acks.init(e)
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)

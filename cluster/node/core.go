@@ -137,6 +137,8 @@ func NewCore(opt CoreOptions) (*Core, error) {
 		Now: resp.Instant(opt.Now), Version: opt.Version, Multiplexing: opt.Multiplexing, Broadcast: c.broadcast, SendTo: c.sendTo, Background: opt.Background, Wait: opt.Wait, BatchMax: opt.BatchMax, Shards: shards{c},
 		Launch:  opt.Launch,
 		SyncLog: opt.SyncLog,
+
+		Unreachable: func() bool { return c.node != nil && cluster.HasUnreachable(c.node) },
 	})
 	if err != nil {
 		return nil, err
@@ -216,6 +218,7 @@ func (c *Core) Turn(now cluster.Instant) (wake time.Duration, err error) {
 	if leads && !c.machine.isBehind() {
 		c.lead()
 	}
+	resp.SendPublished(c.server)
 	c.server.ProposeBatch()
 	if wake, err = c.node.Turn(now); err != nil {
 		return 0, err

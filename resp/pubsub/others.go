@@ -93,12 +93,20 @@ func (c *counts) set(k Kind, name []byte, subscribers int) {
 	}
 }
 
+// NewsOf returns the node that has sent news, and whether they begin the list of all its subscriptions.
+func NewsOf(news []byte) (node uint64, all bool) {
+	if len(news) < 9 {
+		return 0, false
+	}
+	return binary.LittleEndian.Uint64(news), news[8] == 1
+}
+
 // Learn takes the news of a node.
 func (o *Others) Learn(news []byte) error {
 	if len(news) < 9 {
 		return errors.New("news of subscriptions: too short")
 	}
-	node, all := binary.LittleEndian.Uint64(news), news[8] == 1
+	node, all := NewsOf(news)
 	c := o.nodes[node]
 	if c == nil || all {
 		c = &counts{}

@@ -4,7 +4,7 @@
 //
 // Subscriptions live in the process, and messages go past the log: to the
 // subscribers here at once, and over the links between the nodes to those of the
-// others, at most once (message.go). Nothing here is safe for concurrent use.
+// others (message.go). Nothing here is safe for concurrent use.
 package pubsub
 
 import (
@@ -62,7 +62,10 @@ type Hub struct {
 type Client struct {
 	// Overflowed, if it is set, reports whether the connection has exceeded its output limit.
 	Overflowed func() bool
+	// Missed, if it is set, takes the place of Subscriber.Overflow after CutOffAfterGap.
+	Missed func()
 
+	missed  bool
 	cut     bool // it gets no more messages
 	hub     *Hub
 	to      Subscriber

@@ -79,7 +79,11 @@ func (h *Hub) cutOff(c *Client) {
 // disconnect disconnects the clients that were cut off.
 func (h *Hub) disconnect() {
 	for _, c := range h.cut {
-		c.to.Overflow()
+		if c.missed && c.Missed != nil {
+			c.Missed()
+		} else {
+			c.to.Overflow()
+		}
 	}
 	h.cut = nil
 }

@@ -63,7 +63,9 @@ func (f *Front) Write(p []byte) (n int, err error) {
 		x.out.head = f.site.buffer(x.out.head)
 	}
 	wasStream := x.isStream()
+	x.session = f.session
 	complete := x.take(piece)
+	x.session = nil
 	if !wasStream && x.isStream() {
 		f.site.after(commentPause, &f.site.streams, f)
 	}

@@ -13,7 +13,7 @@ const (
 	gatherMax = 64 << 10
 )
 
-// statusOf returns the status for an error.
+// statusOf returns the status for an error of the server itself. The codes that give 503 are those of refusals.
 func statusOf(f fault) int {
 	switch f {
 	case errNoKey:
@@ -29,9 +29,7 @@ func statusOf(f fault) int {
 	case "NOPERM", "DENIED":
 		return 403
 	case "MASTERDOWN", "LOADING", "CLUSTERDOWN", "OOM", "NOSPACE", "BUSY", "TRYAGAIN", "READONLY":
-		if !strings.Contains(string(f), " script: ") { // else it may have written before
-			return 503
-		}
+		return 503
 	case "UNCERTAIN":
 		return 504
 	}

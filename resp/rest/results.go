@@ -14,7 +14,8 @@ type exchange struct {
 	encoder encoder
 	sink    sink // one of those below
 
-	hasRun  bool // the session has got commands
+	session Session // that replies; nil outside take
+	hasRun  bool    // the session has got commands
 	results results
 	key     keyReplies
 	list    listReplies
@@ -58,9 +59,17 @@ func (x *exchange) take(p []byte) (complete bool) {
 // isStream reports whether the response is one of events, which does not end.
 func (x *exchange) isStream() bool { return x.kind == kindEvents && x.out.status == 200 }
 
+// statusOf returns the status for an error. A script chooses the text of its error, and may have written before.
+func (x *exchange) statusOf(f fault) int {
+	if x.session != nil && x.session.ScriptFailed() {
+		return 400
+	}
+	return statusOf(f)
+}
+
 // refuse makes the response an error.
 func (x *exchange) refuse(f fault) {
-	status := statusOf(f)
+	status := x.statusOf(f)
 	if x.kind >= kindGet && strings.HasPrefix(string(f), "WRONGTYPE ") {
 		status = 409
 	}
@@ -174,7 +183,7 @@ func (r *rawReplies) value(v *value) {
 	switch {
 	case r.out.status != 0:
 	case v.kind == '-' && r.kind == kindCommand:
-		r.out.begin(statusOf(fault(v.line)), typeBytes)
+		r.out.begin((*exchange)(r).statusOf(fault(v.line)), typeBytes)
 	default:
 		r.out.begin(200, typeBytes)
 	}

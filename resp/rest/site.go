@@ -31,6 +31,8 @@ type Session interface {
 	Holds(bytes int)
 	// IsBlocked reports whether a command waits for other clients.
 	IsBlocked() bool
+	// ScriptFailed reports whether a script has returned an error since Begin.
+	ScriptFailed() bool
 }
 
 // Login is who sends a request. Its bytes are valid during the call.

@@ -11,6 +11,11 @@ var inResp = []Mistake{
 		{"resp", "farSession.lost", `call.reads && !(call.ran && again)`, `true`},
 	}},
 
+	// Subscribers
+	{"gap-is-skipped", false, "has missed message|each subscriber has every message", []change{
+		{"resp/internal/relay", "Relay.receive", `f.resumes == 0 && subscribed &&`, `false && subscribed &&`},
+	}},
+
 	// Ranges
 	{"range-out-of-order", false, "which is not so|replies to .* without", []change{
 		{"resp", "joinRanges", `(bytes.Compare(bulkIn(b), bulkIn(a)) < 0) != o.Reverse`, `false`},

@@ -1,0 +1,192 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// In some runs a few clients publish numbered messages, by PUBLISH or from a script, and others subscribe at any node.
+// A subscriber must get each message once that was published after its subscription, or lose its connection. The only
+// exception is the last messages of a publishing process that has ended.
+
+func init() {
+	casts = append(casts, func(w *world) actor {
+		if !w.sessions || w.disaster || w.rng("audience", 0).IntN(2) == 0 {
+			return nil
+		}
+		x := &audience{w: w, byText: map[string]*published{}}
+		logIsKept := w.mode == Always && !w.mixed && !w.updates && w.source == nil
+		for i := range 2 {
+			c := &publisher{x: x, byScript: i == 1 && logIsKept, talker: talker{w: w, rand: w.rng("publisher", i)}}
+			c.of = c
+			x.publishers = append(x.publishers, c)
+		}
+		for i := range 4 {
+			c := &subscriber{x: x, talker: talker{w: w, rand: w.rng("subscriber", i)}}
+			c.of = c
+			x.subscribers = append(x.subscribers, c)
+		}
+		return x
+	})
+}
+
+const audienceChannel = "audience"
+
+type audience struct {
+	w           *world
+	publishers  []*publisher
+	subscribers []*subscriber
+	messages    []*published
+	byText      map[string]*published
+	stopped     bool
+}
+
+// published is a message that a publisher has sent.
+type published struct {
+	number       int
+	before       *published // the previous one of the same connection, unless scripts published them
+	origin       *proc      // nil: the message is in the log
+	generation   int
+	acknowledged bool
+}
+
+func (x *audience) start() {
+	for _, c := range x.publishers {
+		c.dropped()
+	}
+	for _, c := range x.subscribers {
+		c.dropped()
+	}
+}
+
+// end waits for the messages that are still on their way.
+func (x *audience) end() {
+	x.stopped = true
+	x.w.until("each subscriber has every message, or is disconnected", settleLimit, func() bool {
+		for _, c := range x.subscribers {
+			if c.isOwed() {
+				return false
+			}
+		}
+		return true
+	})
+	for _, c := range x.subscribers {
+		c.hangUp()
+	}
+}
+
+// check has nothing to add to subscriber.received and end.
+func (x *audience) check() { x.w.trace.add(0, "audience", "%d messages", len(x.messages)) }
+
+// publisher has one message under way at a time.
+type publisher struct {
+	talker
+	x        *audience
+	byScript bool
+	last     *published // of this connection
+}
+
+func (c *publisher) next() {
+	switch {
+	case c.x.stopped:
+		c.hangUp()
+	case c.sock == nil:
+		c.connect(c.next)
+	case c.rand.IntN(30) == 0:
+		c.dropped()
+	default:
+		c.publish()
+	}
+}
+
+func (c *publisher) publish() {
+	m := &published{number: len(c.x.messages)}
+	text := fmt.Sprint("message ", m.number)
+	command := []string{"EVAL", "return redis.call('PUBLISH', ARGV[1], ARGV[2])", "0", audienceChannel, text}
+	if !c.byScript {
+		m.before, m.origin, m.generation = c.last, c.p, c.sock.other.generation
+		command = []string{"PUBLISH", audienceChannel, text}
+	}
+	c.x.messages, c.x.byText[text], c.last = append(c.x.messages, m), m, m
+	c.then(giveUpAfter, c.dropped)
+	c.send(command)
+}
+
+// received implements talking.
+func (c *publisher) received(v respclient.Value) {
+	if v.IsError() {
+		c.dropped()
+		return
+	}
+	c.last.acknowledged = true
+	c.then(between(c.rand, 0, 200*time.Millisecond), c.next)
+}
+
+// dropped implements talking.
+func (c *publisher) dropped() {
+	c.hangUp()
+	c.last = nil
+	c.then(between(c.rand, 0, 200*time.Millisecond), c.next)
+}
+
+// subscriber keeps its connection until the node ends it.
+type subscriber struct {
+	talker
+	x    *audience
+	got  map[*published]bool // nil: the subscription is not confirmed
+	from int                 // the number of the first message that was sent after the confirmation
+}
+
+func (c *subscriber) next() {
+	switch {
+	case c.x.stopped:
+	case c.sock == nil:
+		c.connect(c.next)
+	default:
+		c.send([]string{"SUBSCRIBE", audienceChannel})
+	}
+}
+
+// received implements talking.
+func (c *subscriber) received(v respclient.Value) {
+	if v.IsError() {
+		c.dropped()
+		return
+	}
+	if v.Elems[0].Str == "subscribe" {
+		c.got, c.from = map[*published]bool{}, len(c.x.messages)
+		return
+	}
+	switch m := c.x.byText[v.Elems[2].Str]; {
+	case m == nil || c.got[m]:
+		c.w.failf("a subscriber at node %d gets %q more often than it was published", c.p.i, v.Elems[2].Str)
+	case m.before != nil && m.before.number >= c.from && !c.got[m.before]:
+		c.w.failf("a subscriber at node %d has missed message %d, and is not disconnected", c.p.i, m.before.number)
+	default:
+		c.got[m] = true
+	}
+}
+
+// isOwed reports whether the subscriber still has to get a message. It skips the messages that are settled.
+func (c *subscriber) isOwed() bool {
+	if c.got == nil || c.p.node == nil || !c.p.member() {
+		return false
+	}
+	for ; c.from < len(c.x.messages); c.from++ {
+		m := c.x.messages[c.from]
+		survives := m.origin == nil || m.origin.generation == m.generation && m.origin.member()
+		if m.acknowledged && survives && !c.got[m] {
+			return true
+		}
+	}
+	return false
+}
+
+// dropped implements talking.
+func (c *subscriber) dropped() {
+	c.hangUp()
+	c.got = nil
+	c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+}

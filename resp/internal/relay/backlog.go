@@ -1,0 +1,111 @@
+package relay
+
+import (
+	"bytes"
+	"time"
+)
+
+// Class says which subscribers a loss concerns. A higher class includes the lower ones.
+type Class uint64
+
+// The classes of messages.
+const (
+	None   Class = iota
+	Events       // keyspace events
+	Any          // messages to any channel
+)
+
+const (
+	originBytesMax = 16 << 20 // backlog of a stream that this node may have to send
+	copyBytesMax   = 2 << 20  // backlog of a stream that it receives
+	batchOverhead  = 128
+	backlogAgeMax  = 30 * time.Second
+)
+
+// backlog has the latest messages of a stream.
+type backlog struct {
+	head uint64 // the position up to which the stream was recorded or skipped
+	last mark   // no message has a higher position
+
+	batches []batch
+	size    int
+	dropped [Any + 1]mark // by class: the latest message that is no longer kept
+	unknown uint64        // the log entries up to this position were not recorded, and may have had messages
+}
+
+// mark is the position of a message, and a time by which it was published.
+type mark struct {
+	position uint64
+	at       time.Duration
+}
+
+// batch is the records of one frame.
+type batch struct {
+	mark     // of the last record
+	class    Class
+	replayed bool // from the log while the node started, so the messages may be much older than the mark
+	records  []byte
+}
+
+// keep adds a copy of a batch, and drops the oldest ones to stay within limit.
+func (l *backlog) keep(b batch, limit int) {
+	size := len(b.records) + batchOverhead
+	if size > limit {
+		l.drop(b.mark, b.class)
+		return
+	}
+	for l.size+size > limit {
+		l.dropOldest()
+	}
+	b.records = bytes.Clone(b.records)
+	l.batches, l.size = append(l.batches, b), l.size+size
+	l.head, l.last = max(l.head, b.position), b.mark
+}
+
+// drop notes messages up to m that are not kept. The older ones are of no use without them.
+func (l *backlog) drop(m mark, class Class) {
+	for len(l.batches) > 0 {
+		l.dropOldest()
+	}
+	l.dropped[class], l.head, l.last = m, max(l.head, m.position), m
+}
+
+func (l *backlog) dropOldest() {
+	b := &l.batches[0]
+	l.dropped[b.class], l.size = b.mark, l.size-len(b.records)-batchOverhead
+	*b = batch{}
+	if l.batches = l.batches[1:]; len(l.batches) == 0 {
+		l.batches = nil
+	}
+}
+
+func (l *backlog) expire(now time.Duration) {
+	for len(l.batches) > 0 && now-l.batches[0].at > backlogAgeMax {
+		l.dropOldest()
+	}
+}
+
+// resume finds what a receiver gets that has the stream up to position, and whose subscriptions began at since: the
+// batches after from. lost is the class of the messages that it needs and cannot get. Position 0 is that of a receiver
+// that has never heard of the stream.
+func (l *backlog) resume(position uint64, since time.Duration) (from uint64, batches []batch, lost Class) {
+	from = max(position, l.unknown)
+	if position != 0 && position < l.unknown {
+		lost = Any
+	}
+	skip := func(m mark, class Class) {
+		if m.position > position && m.at >= since {
+			lost = max(lost, class)
+		}
+		from = max(from, m.position)
+	}
+	skip(l.dropped[Events], Events)
+	skip(l.dropped[Any], Any)
+	for i, b := range l.batches {
+		if b.position > from && b.at >= since && !(b.replayed && position == 0) {
+			return from, l.batches[i:], lost
+		}
+		skip(b.mark, b.class)
+	}
+	return from, nil, lost
+}

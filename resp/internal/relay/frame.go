@@ -1,0 +1,83 @@
+package relay
+
+import (
+	"encoding/binary"
+	"errors"
+	"time"
+)
+
+var errTruncated = errors.New("relay: the frame is truncated")
+
+// The kinds of frames. Frames of other kinds are ignored. The link adds a version and a checksum.
+const (
+	kindOrigin  = iota // from the process that owns the stream, or from the leader of its shard
+	kindCopy           // from a node that has received the stream
+	kindRequest        // asks to resend
+)
+
+// frame is a header of varints, followed by records:
+//
+//	record = position, relative to the previous record or to 0 | size | message
+type frame struct {
+	kind    uint64
+	node    uint64 // the sender
+	process uint64 // the sender's; in a request, the receiver's
+	clock   uint64 // the sender's time; in a request, the receiver's time before which messages are of no interest
+	stream  uint64
+
+	from, to uint64 // the records are all messages after from, up to to
+	last     uint64 // no message that the sender knows of has a higher position
+	lastAge  uint64 // the minimum age of that message
+
+	resumes uint64 // 1: it answers a request, and nothing up to from will be sent
+	lost    uint64 // the Class of the messages of interest that are skipped by this
+
+	term, limit uint64 // of a shard's stream: the leader's term, and the position at which its log ends
+}
+
+func (f *frame) fields() [13]*uint64 {
+	return [...]*uint64{
+		&f.kind, &f.node, &f.process, &f.clock, &f.stream, &f.from, &f.to, &f.last, &f.lastAge, &f.resumes, &f.lost,
+		&f.term, &f.limit,
+	}
+}
+
+func (f *frame) append(b []byte) []byte {
+	for _, field := range f.fields() {
+		b = binary.AppendUvarint(b, *field)
+	}
+	return b
+}
+
+func (f *frame) decode(b []byte) (records []byte, err error) {
+	for _, field := range f.fields() {
+		v, n := binary.Uvarint(b)
+		if n <= 0 {
+			return nil, errTruncated
+		}
+		*field, b = v, b[n:]
+	}
+	return b, nil
+}
+
+// micros encodes a time or an age. Times before 0 become 0.
+func micros(d time.Duration) uint64 { return uint64(max(d, 0) / time.Microsecond) }
+
+func duration(micros uint64) time.Duration { return time.Duration(micros) * time.Microsecond }
+
+// eachRecord calls f for the messages whose position is higher than after.
+func eachRecord(records []byte, after uint64, f func(message []byte)) error {
+	for position := uint64(0); len(records) > 0; {
+		step, i := binary.Uvarint(records)
+		size, j := binary.Uvarint(records[max(i, 0):])
+		if i <= 0 || j <= 0 || size > uint64(len(records)-i-j) {
+			return errTruncated
+		}
+		message := records[i+j:][:size]
+		records = records[i+j+len(message):]
+		if position += step; position > after {
+			f(message)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,121 @@
+package relay
+
+import "time"
+
+// A node asks for a copy when the origin has been silent, or has not answered, for so many ticks.
+const originTicks = announceTicks + 2
+
+// stream is a stream that this node receives. Its backlog is the copy that other nodes can ask for.
+type stream struct {
+	backlog
+	id   uint64
+	term uint64 // the highest one of a shard's leaders
+
+	wanted  mark   // the latest message that is known to exist; the node is behind while that is beyond head
+	helper  helper // the node to ask
+	stalled int    // ticks for which the node has been behind without progress
+	asked   bool   // a request was sent since the last progress
+
+	originSilent int // ticks since the last frame of the origin
+	unmentioned  int // ticks since the last frame of any node
+
+	doubted      bool // the origin's frames are behind what this node has
+	doubtedSince time.Duration
+}
+
+// helper is a process that has missing messages.
+type helper struct {
+	node, process uint64
+	since         uint64 // a time on its clock that is no later than the start of the subscriptions here
+}
+
+// receive delivers the messages of a frame, or asks for those before it.
+func (r *Relay) receive(f *frame, records []byte) error {
+	s, now := r.streams[f.stream], r.host.Now()
+	if s == nil {
+		s = &stream{id: f.stream, originSilent: originTicks}
+		r.streams[f.stream] = s
+	}
+	if s.unmentioned = 0; f.kind == kindOrigin {
+		r.checkHistory(s, f)
+		s.originSilent = 0
+	}
+	s.term = max(s.term, f.term)
+	before, last := s.head, mark{f.last, now - duration(f.lastAge)}
+	if f.from > s.head && f.last > s.head {
+		switch since, subscribed := r.host.Subscribed(); {
+		case f.resumes == 0 && subscribed && last.at >= since:
+			r.fallBehind(s, f, last, since)
+			return nil
+		case f.lost != 0:
+			r.host.Missed(min(Class(f.lost), Any))
+		}
+		s.drop(mark{min(f.from, f.last), last.at}, Any)
+	}
+	var err error
+	if len(records) > 0 && f.to > s.head {
+		err = eachRecord(records, s.head, r.host.Deliver)
+		s.keep(batch{mark: mark{f.to, last.at}, class: Any, records: records}, copyBytesMax)
+	}
+	if s.head = max(s.head, f.to); s.head > before {
+		s.stalled, s.asked = 0, false
+	}
+	return err
+}
+
+// fallBehind notes that the sender of a frame has messages that this node has not got.
+func (r *Relay) fallBehind(s *stream, f *frame, last mark, since time.Duration) {
+	if last.position > s.wanted.position {
+		s.wanted = last
+	}
+	if f.kind == kindCopy && s.originSilent < originTicks && s.stalled < originTicks {
+		return
+	}
+	isOther := s.helper.process != f.process
+	s.helper = helper{f.node, f.process, micros(duration(f.clock) - (r.host.Now() - since))}
+	if !s.asked || isOther {
+		r.request(s)
+	}
+}
+
+// request asks for the missing messages of a stream, if there are any.
+func (r *Relay) request(s *stream) {
+	if h := s.helper; s.wanted.position > s.head && h.process != 0 {
+		f := frame{kind: kindRequest, node: r.Node, process: h.process, clock: h.since, stream: s.id, from: s.head}
+		s.asked = true
+		r.host.SendTo(h.node, r.encode(&f, nil)) // each tick repeats the request
+	}
+}
+
+// chase repeats the request for missing messages, and finally reports them as a gap.
+func (r *Relay) chase(s *stream) {
+	if s.originSilent++; s.wanted.position <= s.head {
+		return
+	}
+	switch s.stalled++; {
+	case s.stalled > PatienceTicks:
+		r.host.Missed(Any)
+		s.drop(s.wanted, Any)
+		s.stalled, s.asked = 0, false
+	case s.stalled > 1:
+		r.request(s)
+	}
+}
+
+// checkHistory starts a shard's stream again if the shard has lost committed entries, for example by a recovery. New
+// messages would otherwise be taken for duplicates. A deposed leader is behind as well, but only briefly.
+func (r *Relay) checkHistory(s *stream, f *frame) {
+	if f.term == 0 || f.term >= s.term && f.limit >= s.head {
+		s.doubted = false
+		return
+	}
+	now := r.host.Now()
+	if !s.doubted {
+		s.doubted, s.doubtedSince = true, now
+	}
+	if f.term > s.term || now-s.doubtedSince > PatienceTicks*TickPeriod {
+		r.host.Missed(Any)
+		*s = stream{id: s.id}
+		s.drop(mark{f.from, now}, Any)
+	}
+}

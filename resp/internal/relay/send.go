@@ -1,0 +1,163 @@
+package relay
+
+import (
+	"encoding/binary"
+	"time"
+)
+
+const (
+	// batchBytes is the size from which a batch is sent without waiting for Flush.
+	batchBytes = 32 << 10
+	// resendPause is how long a repeated request is ignored, because the answer may still be on its way.
+	resendPause = 500 * time.Millisecond
+	// entryBits is how many low bits of a position in a shard's stream count the messages of one log entry.
+	entryBits = 24
+)
+
+// Source is a stream that this node produces.
+type Source struct {
+	// Replaying says that the messages come from old log entries.
+	Replaying bool
+
+	backlog
+	relay  *Relay
+	stream uint64
+
+	sends       bool // false at the followers of a shard, which only record
+	term, limit uint64
+	announced   uint64 // the position that was broadcast last
+
+	open batch // not sent yet
+}
+
+// endOf returns the position after all messages of a log entry.
+func endOf(index uint64) uint64 { return (index+1)<<entryBits - 1 }
+
+// next returns the position of the next message of a log entry.
+func (s *Source) next(index uint64) uint64 {
+	return max(s.head+1, s.open.position+1, index<<entryBits)
+}
+
+// Add appends a message. index is that of its log entry, or 0 for Relay.Own. Flush must follow in the same turn.
+func (s *Source) Add(index uint64, class Class, message []byte) {
+	position, b := s.next(index), &s.open
+	b.records = binary.AppendUvarint(b.records, position-b.position)
+	b.records = append(binary.AppendUvarint(b.records, uint64(len(message))), message...)
+	if b.position, b.class = position, max(b.class, class); len(b.records) >= batchBytes {
+		s.Flush()
+	}
+}
+
+// Flush sends the messages that were added.
+func (s *Source) Flush() {
+	b, r := s.open, s.relay
+	if b.position == 0 {
+		return
+	}
+	from, limit := s.head, originBytesMax
+	if r.Alone {
+		limit = 0
+	}
+	b.at, b.replayed = r.host.Now(), s.Replaying
+	s.keep(b, limit)
+	if s.open = (batch{}); cap(b.records) <= bufferKept {
+		s.open.records = b.records[:0]
+	}
+	s.broadcast(from, b.records)
+}
+
+// Lose takes the place of Add for count messages of a log entry that this node could not hold.
+func (s *Source) Lose(index uint64, class Class, count int) {
+	s.Flush()
+	s.drop(mark{s.next(index) + uint64(count) - 1, s.relay.host.Now()}, class)
+	s.announce()
+}
+
+// Skip notes that the messages of the log entries up to index were not added, if those entries had any.
+func (s *Source) Skip(index uint64) {
+	if s.Flush(); endOf(index) > s.head {
+		s.head, s.unknown = endOf(index), endOf(index)
+		s.last = mark{s.head, s.relay.host.Now()}
+	}
+}
+
+// Advance notes that all messages of the log entries up to index were added.
+func (s *Source) Advance(index uint64) {
+	s.Flush()
+	s.head = max(s.head, endOf(index))
+}
+
+// Lead makes this node the sender of its shard's stream. lastIndex is the end of its log.
+func (s *Source) Lead(term, lastIndex uint64) {
+	isNew := !s.sends || term != s.term
+	if s.sends, s.term, s.limit = true, term, endOf(lastIndex); isNew {
+		s.announce()
+	}
+}
+
+// Follow ends what Lead began.
+func (s *Source) Follow() { s.sends = false }
+
+// Leads reports whether this node sends the stream.
+func (s *Source) Leads() bool { return s.sends }
+
+func (s *Source) announce() { s.broadcast(s.head, nil) }
+
+func (s *Source) broadcast(from uint64, records []byte) {
+	if r := s.relay; s.sends && s.head != 0 {
+		f := s.header()
+		f.from, s.announced = from, s.head
+		r.host.Broadcast(r.encode(&f, records))
+	}
+}
+
+func (s *Source) header() frame {
+	f := s.relay.header(kindOrigin, s.stream, &s.backlog)
+	if s.term != 0 {
+		f.term, f.limit = s.term, max(s.limit, s.head)
+	}
+	return f
+}
+
+// resending names a node that has asked for a stream.
+type resending struct{ node, stream uint64 }
+
+// answer resends what a request asks for, as far as the link takes it.
+func (r *Relay) answer(request *frame) {
+	l, f := r.backlogOf(request.stream)
+	key, now := resending{request.node, request.stream}, r.host.Now()
+	before, isRepeated := r.resent[key]
+	isRepeated = isRepeated && before.position == request.from && now-before.at < resendPause
+	if l == nil || request.process != r.process || request.from >= l.head || isRepeated {
+		return
+	}
+	from, batches, lost := l.resume(request.from, duration(request.clock))
+	if lost != None && f.kind == kindCopy {
+		return // the origin has a longer backlog
+	}
+	f.resumes, f.lost, f.to = 1, uint64(lost), from
+	for _, b := range batches {
+		if f.from, f.to = f.to, b.position; !r.host.SendTo(request.node, r.encode(&f, b.records)) {
+			return
+		}
+		f.resumes, f.lost = 0, 0
+		r.resent[key] = mark{request.from, now}
+	}
+	f.from, f.to = f.to, l.head
+	r.host.SendTo(request.node, r.encode(&f, nil)) // if this is lost, the next announcement takes its place
+}
+
+// backlogOf returns the backlog of a stream and the header for its frames; nil: this node has none.
+func (r *Relay) backlogOf(stream uint64) (*backlog, frame) {
+	switch s := r.streams[stream]; {
+	case stream == r.Own.stream:
+		return &r.Own.backlog, r.Own.header()
+	case stream == r.Shard.stream && r.Shard.sends:
+		return &r.Shard.backlog, r.Shard.header()
+	case s != nil:
+		f := r.header(kindCopy, stream, &s.backlog)
+		f.term = s.term
+		return &s.backlog, f
+	}
+	return nil, frame{}
+}

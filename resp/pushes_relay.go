@@ -1,0 +1,215 @@
+package resp
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// relayLevel is the feature level from which every node reads the streams of package relay.
+const relayLevel = 5
+
+// relaying connects the subscribers to package relay, and disconnects them after a gap (P5). Nodes of version 0.4 do
+// not know that package: they get each message by itself, and nothing is resent to them.
+type relaying struct {
+	*env
+	pushes      *pushes
+	loading     *loading
+	unreachable func() bool // Options.Unreachable
+	streams     *relay.Relay
+	bell        *turn.Bell
+
+	hasPeers     bool // some node has been reached
+	reached      bool // since the last turn
+	tickAt       time.Duration
+	cutOff       int           // ticks for which this node has been cut off
+	subscribedAt time.Duration // when the first of the present subscribers arrived
+
+	greeted map[uint64]bool // the nodes whose castRelays has come, until their subscriptions follow
+	older   []uint64        // the nodes of version 0.4
+
+	state      *engine.Engine
+	unrecorded uint64 // the log entry up to which the shard's stream lacks messages; 0: the stream knows
+}
+
+func (r *relaying) init(s *Server, unreachable func() bool) {
+	*r = relaying{env: &s.env, pushes: &s.pushes, loading: &s.loading, unreachable: unreachable}
+	r.greeted = map[uint64]bool{}
+	process := fnv.New64a()
+	process.Write([]byte(s.process.runID))
+	r.streams = relay.New(r, []byte{castVersion, castRelay}, process.Sum64())
+	r.bell = s.flushing.AddIdle(r.turn)
+	r.peers.onMessage(castRelay, r.streams.Receive)
+	r.peers.onMessage(castRelays, r.onGreeting)
+	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
+	r.peers.onLost(r.forgetOlder)
+	r.peers.onReached(func() {
+		r.hasPeers, r.reached, r.streams.Alone = true, true, false
+		r.bell.Ring()
+	})
+}
+
+// SendPublished sends the messages that clients have published in this turn to the other nodes. The turn calls it
+// before it waits for the disk, and before the publishers get their replies.
+func SendPublished(s *Server) { s.pushes.relay.streams.Own.Flush() }
+
+// turn sends the messages of this turn, and keeps the time for the streams.
+func (r *relaying) turn(now time.Duration) turn.Wake {
+	s := r.streams
+	leader, leads := r.replica.Leader()
+	s.Alone = !r.hasPeers && leads && !r.loading.on && !r.pushes.layout.places.Shards
+	if s.Own.Flush(); !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
+		s.Shard.Flush()
+		return turn.Idle()
+	}
+	if s.Node == 0 {
+		s.Node = r.replica.Status().Number
+	}
+	isTick := now >= r.tickAt
+	wake := turn.At
+	if r.pushes.layout.places.Shards {
+		s.SetShard(r.pushes.layout.ownShard())
+		r.followLog(leads, isTick)
+		wake = turn.Each // a new leader announces its position at once
+	}
+	if r.reached {
+		r.reached = false
+		s.Reached()
+	}
+	if isTick {
+		r.tickAt = now + relay.TickPeriod
+		s.Tick()
+		r.watchIsolation(leader != 0)
+	}
+	return wake(r.tickAt)
+}
+
+// followLog brings the shard's stream up to the last applied entry. Only the leader sends the stream.
+func (r *relaying) followLog(leads, isTick bool) {
+	if !r.recordsLog() {
+		return
+	}
+	s := r.shardStream()
+	if !leads {
+		s.Follow()
+	} else if isTick || !s.Leads() {
+		for _, g := range r.replica.Status().Groups {
+			if g.Group != 0 {
+				s.Lead(g.Term, g.LastIndex)
+			}
+		}
+	}
+	s.Advance(r.engine().Applied())
+}
+
+// recordsLog reports whether the messages from the log go to other shards by the shard's stream.
+func (r *relaying) recordsLog() bool {
+	return r.pushes.layout.places.Shards && r.engine().Level() >= relayLevel
+}
+
+// shardStream returns the shard's stream, ready for the entry that is being applied.
+func (r *relaying) shardStream() *relay.Source {
+	r.streams.SetShard(r.pushes.layout.ownShard())
+	s := &r.streams.Shard
+	if s.Replaying = r.loading.on; r.unrecorded != 0 {
+		s.Skip(r.unrecorded)
+		r.unrecorded = 0
+	}
+	return s
+}
+
+// adopt notes the current state. If that comes from a snapshot, this node has not seen the entries in the snapshot.
+func (r *relaying) adopt(e *engine.Engine) {
+	if e != r.state {
+		r.state, r.unrecorded = e, e.Applied()
+	}
+}
+
+// restored disconnects the subscribers if a snapshot has taken the place of log entries, which may have had messages.
+func (r *relaying) restored() {
+	if r.state != nil && r.engine().Applied() != r.state.Applied() {
+		r.disconnect(relay.Any, "a snapshot has replaced log entries")
+	}
+}
+
+// watchIsolation disconnects the subscribers of a node that stays cut off. No third node can tell such a node whether
+// it misses messages.
+func (r *relaying) watchIsolation(hasLeader bool) {
+	if r.cutOff++; hasLeader || r.unreachable == nil || !r.unreachable() {
+		r.cutOff = 0
+	} else if r.cutOff > relay.PatienceTicks {
+		r.cutOff = 0
+		r.pushes.tracking.InvalidateAll()
+		r.disconnect(relay.Any, "this node is cut off from other nodes")
+	}
+}
+
+func (r *relaying) disconnect(class relay.Class, cause string) {
+	if n := r.pushes.pubsub.CutOffAfterGap(class == relay.Events); n > 0 {
+		r.log.Warn("disconnecting subscribers that may have missed messages", "subscribers", n, "because", cause)
+	}
+}
+
+// publish sends a message that a client of this node has published.
+func (r *relaying) publish(cast []byte) {
+	r.streams.Own.Add(0, relay.Any, cast[1:])
+	r.bell.Ring()
+	for _, node := range r.older {
+		r.peers.sendTo(node, cast)
+	}
+}
+
+// greet tells the other nodes that this node reads streams. All of its subscriptions must be sent next.
+func (r *relaying) greet(node uint64) {
+	r.peers.cast(binary.LittleEndian.AppendUint64([]byte{castVersion, castRelays}, node))
+}
+
+func (r *relaying) onGreeting(body []byte) error {
+	if len(body) < 8 {
+		return errNotWhole
+	}
+	node := binary.LittleEndian.Uint64(body)
+	r.forgetOlder(node)
+	r.greeted[node] = true
+	return nil
+}
+
+// onSubscriptions takes the subscriptions of a node. A node that sends all of them without a greeting is an older one.
+func (r *relaying) onSubscriptions(news []byte) error {
+	if node, all := pubsub.NewsOf(news); all {
+		if !r.greeted[node] && !slices.Contains(r.older, node) {
+			r.older = append(r.older, node)
+		}
+		delete(r.greeted, node)
+	}
+	return r.peers.others.Learn(news)
+}
+
+func (r *relaying) forgetOlder(node uint64) {
+	r.older = slices.DeleteFunc(r.older, func(n uint64) bool { return n == node })
+}
+
+// Now implements relay.Host, as do the next methods.
+func (r *relaying) Now() time.Duration { return r.now.Mono }
+
+func (r *relaying) Broadcast(frame []byte)                { r.peers.cast(frame) }
+func (r *relaying) SendTo(node uint64, frame []byte) bool { return r.peers.sendTo(node, frame) }
+func (r *relaying) Subscribed() (time.Duration, bool) {
+	return r.subscribedAt, r.pushes.pubsub.Clients() > 0
+}
+
+func (r *relaying) Deliver(message []byte) {
+	if err := r.pushes.onMessage(message); err != nil {
+		r.log.Debug("cannot decode a relayed message", "error", err)
+	}
+}
+
+func (r *relaying) Missed(class relay.Class) {
+	r.disconnect(class, "messages from another node were lost and could not be resent")
+}

@@ -1,0 +1,62 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/internal/relay"
+	"github.com/laurocaetano/foxtail/resp/pubsub"
+)
+
+func TestSnapshotDisconnectsSubscribers(t *testing.T) {
+	h, ahead := newHarness(t), newHarness(t)
+	sub, caching := h.dial(), h.dial()
+	sub.do("PSUBSCRIBE", "a*")
+	caching.do("SUBSCRIBE", "__redis__:invalidate")
+	h.srv.Restored() // as after DEBUG RELOAD, which skips no entry
+	if h.rest(sub); sub.sock.closed {
+		t.Fatal("the subscriber is disconnected without a gap")
+	}
+	for range h.rep.index + 1 {
+		ahead.dial().do("INCR", "n")
+	}
+	h.rep.eng = ahead.rep.eng
+	h.srv.Restored()
+	if h.rest(sub, caching); !sub.sock.closed || caching.sock.closed {
+		t.Errorf("closed: subscriber %v, tracking client %v; want only the first", sub.sock.closed, caching.sock.closed)
+	}
+}
+
+func TestGapInEventsSparesOtherSubscribers(t *testing.T) {
+	h := newHarness(t)
+	for line, want := range map[string]bool{
+		"SUBSCRIBE __keyevent@0__:set": true, "PSUBSCRIBE *": true, "PSUBSCRIBE __keyspace@0__:a*": true,
+		"SUBSCRIBE news": false, "PSUBSCRIBE news*": false, "SSUBSCRIBE __key": false,
+	} {
+		c := h.dial()
+		c.do(strings.Fields(line)...)
+		h.srv.pushes.relay.Missed(relay.Events)
+		if h.rest(c); c.sock.closed != want {
+			t.Errorf("%s: closed %v, want %v", line, c.sock.closed, want)
+		}
+	}
+}
+
+func TestOlderNodeGetsPlainMessages(t *testing.T) {
+	h, modern := newHarness(t), newHarness(t)
+	modern.rep.status.Number, modern.srv.peers.cast = 2, h.srv.Deliver
+	modern.srv.Reached()
+	modern.turn()
+	new(pubsub.Hub).News(3, true, func(news []byte) {
+		h.srv.Deliver(append([]byte{castVersion, castSubscriptions}, news...))
+	})
+	got := map[uint64]string{}
+	h.srv.peers.sendTo = func(node uint64, data []byte) bool {
+		got[node] += string(data)
+		return true
+	}
+	h.dial().do("PUBLISH", "a", "x")
+	if len(got) != 1 || got[3] != "\x01\x00\x01ax" {
+		t.Errorf("got %v, want one message for node 3", got)
+	}
+}

@@ -1,0 +1,55 @@
+package resp
+
+import (
+	"bytes"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// A script can write and then return any error, including the exact text of one of the server's refusals. So the
+// origin of an error is tracked apart from its text: the error of a script never leads to HTTP 503, and never makes
+// the request run again at another shard.
+
+// scriptErrorMark is the push by which a session at another shard says that its next reply is the error of a script.
+const scriptErrorMark = ">1\r\n+script-error\r\n"
+
+// scriptErrorLevel is the feature level from which every node sends scriptErrorMark.
+const scriptErrorLevel = 5
+
+// noteError notes the origin of an error that is about to be written.
+func (w *replyWriter) noteError(e engine.Error) {
+	if s := w.srv; engine.IsScriptError(s.engine()) {
+		w.scriptFailed, s.running.scriptError = true, e
+	} else {
+		s.running.noteMisplaced(e)
+	}
+}
+
+// markScriptError puts scriptErrorMark before the reply that begins at mark, if that reply is the error of a script and
+// goes to a client of another node.
+func (w *replyWriter) markScriptError(c *Conn, mark int) {
+	e := w.srv.running.scriptError
+	if c.face == Far && !c.actsForNode() && w.Len()-mark == len("-\r\n")+len(e) {
+		w.Rollback(mark)
+		w.Raw([]byte(scriptErrorMark))
+		w.Writer.Err(e)
+	}
+}
+
+// takeScriptErrorMark reports whether a push is scriptErrorMark, and passes the mark on to the call that it concerns.
+func (f *farSession) takeScriptErrorMark(message []byte) bool {
+	isMark := bytes.Equal(message, []byte(scriptErrorMark))
+	if isMark && len(f.calls) > 0 {
+		f.calls[0].scriptFailed = true
+	}
+	return isMark
+}
+
+// mayBeScriptError reports whether an error from another shard may come from a script.
+func (call *farCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
+	return call.scriptFailed || call.cmd.row.Flags&engine.CatScripting != 0 && e.Level() < scriptErrorLevel &&
+		!bytes.HasPrefix(message, []byte("-UNCERTAIN "))
+}
+
+// ScriptFailed implements rest.Session.
+func (h *httpSession) ScriptFailed() bool { return h.out.scriptFailed }

@@ -1,0 +1,75 @@
+package resp
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+func failingScript(text engine.Error) string {
+	return fmt.Sprintf("redis.call('INCR', 'n') return redis.error_reply(%q)", text)
+}
+
+func evalBody(script string) string { return fmt.Sprintf(`["EVAL", %q, 0]`, script) }
+
+func TestErrorOfAScriptIsNoRefusal(t *testing.T) {
+	c := newHarness(t).dialHTTP()
+	var begun struct{ Result string }
+	if got := c.do("POST /once/new", ""); json.Unmarshal([]byte(got[4:]), &begun) != nil {
+		t.Fatal(got)
+	}
+	for i, text := range []engine.Error{errBusy, errOOM, errMasterDown, engine.ErrElsewhere} {
+		body := evalBody(failingScript(text))
+		c.expect("400 ...", "POST /", body)
+		c.expect("400 ...", "POST /", body, "Upstash-Response-Format: resp2")
+		c.expect("200 ...", "POST /multi-exec", "["+body+"]")
+		c.expect("200 ...", "POST /pipeline", "["+body+"]")
+		for range 2 {
+			c.expect("400 ...", "POST /", body, fmt.Sprint("Idempotency-Key: ", begun.Result, " ", i+1))
+		}
+	}
+	library := "#!lua name=l\nredis.register_function('f', function() " + failingScript(errBusy) + " end)"
+	c.expect("200 ...", "POST /function/load", library)
+	c.expect("400 ...", "POST /fcall/f/0", "")
+	c.expect(`200 {"result":"21"}`, "GET /get/n", "")
+
+	c.expect("200 ...", "POST /config/set/maxmemory/1", "")
+	c.expect("503 ...", "POST /", evalBody("#!lua\n"+failingScript(errBusy)))
+}
+
+func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
+	s := newShardPair(t)
+	s.place(0, 2)
+	s.apply(s.here, func(*engine.BatchWriter) {}) // raises the feature level
+	web := s.here.dialHTTP()
+	status := func(body string) string {
+		web.send(webRequest("POST /", body))
+		s.rest()
+		return web.response("POST")[:3]
+	}
+	for _, text := range []engine.Error{errBusy, engine.ErrElsewhere} {
+		if got := status(evalBody(failingScript(text))); got != "400" {
+			t.Errorf("status %s for a script that has written and returns %s", got, text)
+		}
+	}
+	s.expect(s.here.dial(), "$1\r\n2\r\n", "GET n")
+	s.far.srv.SetLoading(true)
+	if got := status(evalBody("return 1")); got != "503" {
+		t.Errorf("status %s for a script that the other shard has refused", got)
+	}
+}
+
+func TestRefusalByTheSecondShardIsUncertain(t *testing.T) {
+	s := newShardPair(t)
+	c := s.here.dial()
+	s.expect(c, "+OK\r\n", "SET a 1")
+	s.far.srv.SetLoading(true)
+	c.send("FLUSHALL")
+	if s.rest(c); !strings.HasPrefix(c.got(), "-UNCERTAIN ") {
+		t.Error("FLUSHALL is reported as not applied after it has emptied the first shard")
+	}
+	s.expect(c, "$-1\r\n", "GET a")
+}
