@@ -1,0 +1,219 @@
+package deploy
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
+	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
+)
+
+const (
+	// outageMax is the manual's limit for the time in which a client is not served.
+	outageMax = 5 * time.Second
+	// faultTime is how long a fault lasts at least. A client that only the repair helps must exceed outageMax.
+	faultTime = outageMax + 2*time.Second
+)
+
+// balanced is a cluster of three nodes behind HAProxy.
+type balanced struct {
+	nodes     []*process.Node
+	httpPorts []int
+	addr      string // of HAProxy
+	links     interface {
+		Set(from, to int, c network.Condition)
+		Heal()
+		Close() error
+	}
+}
+
+// nodeFault breaks node i and returns the repair.
+type nodeFault func(b *balanced, i int) (repair func() error, err error)
+
+func killNode(b *balanced, i int) (func() error, error) { return b.nodes[i].Launch, b.nodes[i].Kill() }
+func pauseNode(b *balanced, i int) (func() error, error) {
+	return b.nodes[i].Resume, b.nodes[i].Pause()
+}
+
+func stallNode(b *balanced, i int) (func() error, error) {
+	return b.nodes[i].EndStall, b.nodes[i].Stall()
+}
+
+// partitionNode cuts the node off from its peers. HAProxy still reaches the node.
+func partitionNode(b *balanced, i int) (func() error, error) {
+	for other := range b.nodes {
+		b.links.Set(i, other, network.Condition{Cut: true})
+		b.links.Set(other, i, network.Condition{Cut: true})
+	}
+	return b.heal, nil
+}
+
+// unplugNode drops all packets of the node, including those of HAProxy.
+func unplugNode(b *balanced, i int) (func() error, error) {
+	b.links.(*network.Switch).SetAll(i, network.Condition{Cut: true})
+	return b.heal, nil
+}
+
+func (b *balanced) heal() error { b.links.Heal(); return nil }
+
+// TestLoadBalancer checks the guarantee of docs/operate/load-balancer.md. The test measures time, so it does not run in
+// parallel with others.
+func TestLoadBalancer(t *testing.T) {
+	if !*harness.Thorough {
+		t.Skip("takes more than a minute: -thorough")
+	}
+	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin")
+	need(t, "haproxy")
+	t.Run("loopback", func(t *testing.T) {
+		b := startBalanced(t, false)
+		b.try(t, "killed", killNode)
+		b.try(t, "paused", pauseNode)
+		b.try(t, "partitioned", partitionNode)
+		b.try(t, "stalled", stallNode)
+	})
+	t.Run("namespaces", func(t *testing.T) {
+		if err := network.Supported(); err != nil {
+			t.Skip(err)
+		}
+		startBalanced(t, true).try(t, "unplugged", unplugNode)
+	})
+}
+
+// try injects the fault at the leader, and then at a follower.
+func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
+	for offset, role := range []string{"leader", "follower"} {
+		t.Run(name+"-"+role, func(t *testing.T) {
+			b.waitHealthy(t)
+			clients := startClients(t, b)
+			leader, err := process.Leader(b.nodes)
+			must(t, err)
+			repair, err := fault(b, (leader+offset)%len(b.nodes))
+			must(t, err)
+			time.Sleep(faultTime) // the duration is the fault
+			outages := clients.stop(t)
+			must(t, repair())
+			for _, kind := range clientKinds {
+				t.Logf("%s: longest outage %v", kind.name, outages[kind.name].Round(10*time.Millisecond))
+				if outages[kind.name] > outageMax {
+					t.Errorf("%s was not served for more than %v", kind.name, outageMax)
+				}
+			}
+			b.waitHealthy(t)
+			clients.verify(t, b.nodes)
+		})
+	}
+}
+
+// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them.
+func (b *balanced) waitHealthy(t *testing.T) {
+	for _, n := range b.nodes {
+		must(t, n.WaitReady())
+	}
+	must(t, process.WaitVoters(b.nodes, len(b.nodes)))
+	reached := map[string]bool{}
+	must(t, process.Until("HAProxy to use every node", func() error {
+		v, err := process.Ask(b.addr, "CLIENT", "INFO")
+		if err != nil {
+			return err
+		}
+		if reached[nodeOf(v.Str)] = true; len(reached) < len(b.nodes) {
+			return fmt.Errorf("only %v were reached", reached)
+		}
+		return nil
+	}))
+}
+
+// nodeOf returns the node's address from a reply to CLIENT INFO.
+func nodeOf(info string) string { return regexp.MustCompile(`laddr=\S+`).FindString(info) }
+
+func startBalanced(t *testing.T, namespaces bool) *balanced {
+	b := &balanced{addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))}
+	var busPorts []int
+	for i := range 3 {
+		n := harness.NewNode(t, fmt.Sprint("fox", i+1)).Node
+		n.AllowStall()
+		b.nodes, busPorts = append(b.nodes, n), append(busPorts, n.Bus)
+		b.httpPorts = append(b.httpPorts, harness.FreePort(t))
+		n.Args = append(n.Args, "--http-port", strconv.Itoa(b.httpPorts[i]))
+	}
+	if namespaces {
+		packets, err := network.NewSwitch(len(b.nodes), 1)
+		must(t, err)
+		b.links = packets
+		for i, n := range b.nodes {
+			n.Host, n.Starter = packets.Addr(i), func(cmd *exec.Cmd) error { return packets.Start(i, cmd) }
+			n.Args = append(n.Args, "--http-bind", n.Host, "--protected-mode", "no")
+		}
+	} else {
+		proxies, err := network.NewProxies(busPorts)
+		must(t, err)
+		b.links = proxies
+		for i, n := range b.nodes {
+			n.Announced = proxies.Port(i)
+		}
+	}
+	t.Cleanup(func() { must(t, b.links.Close()) })
+	for _, n := range b.nodes {
+		n.Join = strings.Join([]string{b.nodes[0].Addr(), b.nodes[1].Addr(), b.nodes[2].Addr()}, ",")
+		must(t, n.Launch())
+	}
+	b.startHAProxy(t)
+	return b
+}
+
+func (b *balanced) startHAProxy(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "haproxy.cfg")
+	write(t, path, b.configuration(t))
+	var log strings.Builder
+	cmd := child.Command("haproxy", "-db", "-f", path)
+	cmd.Stdout, cmd.Stderr = &log, &log
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		killErr := cmd.Process.Kill()
+		if waitErr := cmd.Wait(); t.Failed() {
+			t.Logf("HAProxy (%v, %v):\n%s", killErr, waitErr, &log)
+		}
+	})
+}
+
+// configuration returns the page's configuration with the addresses of this cluster. It fails the test if any other
+// address remains, because HAProxy would listen on that address or connect to it.
+func (b *balanced) configuration(t *testing.T) string {
+	page := read(t, module+"/docs/operate/load-balancer.md")
+	_, text, _ := strings.Cut(page, "```haproxy\n")
+	text, _, _ = strings.Cut(text, "```")
+	lines := map[string]string{"bind 127.0.0.1:6379": "bind " + b.addr}
+	for i, n := range b.nodes {
+		lines[fmt.Sprintf("server %s 10.0.0.%d:6379 port 9121", n.Name, i+1)] =
+			fmt.Sprintf("server %s %s port %d", n.Name, n.Addr(), b.httpPorts[i])
+	}
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		word, _, _ := strings.Cut(line, " ")
+		switch replacement, ok := lines[line]; {
+		case ok:
+			delete(lines, line)
+			line = replacement
+		case word == "bind" || word == "server" || strings.ContainsAny(line, ":."):
+			t.Fatalf("the page has an address that the test does not replace: %s", line)
+		case (word == "user" || word == "group") && os.Getuid() != 0:
+			continue // only root can change its user
+		}
+		out.WriteString(line + "\n")
+	}
+	if len(lines) > 0 {
+		t.Fatalf("the page lacks the lines %q", lines)
+	}
+	return out.String()
+}
