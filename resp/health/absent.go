@@ -120,6 +120,10 @@ func whyAbsent(nodes []*Node) (text string) {
 			" closed. "
 	}
 	for _, n := range absent(nodes, Unreached, Refused) {
+		if n.cause().sign == emptyNode {
+			text += n.Name + " has restarted without its data, and asks to join as a new member. "
+			continue
+		}
 		text += n.Name + " is unreachable, because " + inClause(n.Fields["trouble"]) + ". "
 	}
 	return text

@@ -57,7 +57,7 @@ func TestWhyANodeIsAbsent(t *testing.T) {
 		{[]string{up + service, outdated, outdated}, "reachable from here|systemctl restart foxtail",
 			"recover|RECOVER"},
 		{[]string{up + "aof_enabled=0", outdated, down}, "fox2 is unreachable", "redis-cli"},
-		{[]string{up + byHand, because("timed out"), down}, "power off or erase those machines|/bin/f recover /d",
+		{[]string{up + byHand, because("timed out"), down}, "keep those machines powered off|/bin/f recover /d",
 			"DIR"},
 		{[]string{up + service, down, down},
 			"Start fox2 and fox3 on their machines|start only that node", "unreachable"},

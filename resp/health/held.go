@@ -27,19 +27,16 @@ func paused(v *view) []finding {
 	if len(nodes) == 0 {
 		return nil
 	}
-	f := finding{
-		Kind: "paused", Headline: "CLIENT PAUSE is in effect on " + names(nodes), Seconds: seconds, Nodes: ids(nodes),
-		Detail: "The pause lasts until its timeout, or until CLIENT UNPAUSE.",
-	}
-	for _, n := range nodes {
-		f.Steps = append(f.Steps, step(Unpause, "End the pause on "+n.Name, cli(n.Address, "CLIENT UNPAUSE"), n))
-	}
-	return []finding{f}
+	return []finding{{
+		Kind: "paused", Headline: "CLIENT PAUSE is in effect", Seconds: seconds, Nodes: ids(nodes),
+		Detail: "The pause applies to all nodes, and lasts until its timeout or until CLIENT UNPAUSE.",
+		Steps:  []Step{step(Unpause, "End the pause", cli(nodes[0].Address, "CLIENT UNPAUSE"), nodes[0])},
+	}}
 }
 
 // replica finds a cluster that replicates from another server.
 func replica(v *view) []finding {
-	nodes := v.where(func(n *Node) bool { return n.observes(ReadOnly) || n.Fields["master_host"] != "" })
+	nodes := v.where(func(n *Node) bool { return n.observes(ReadOnly, Copying) || n.Fields["master_host"] != "" })
 	if len(nodes) == 0 || slices.ContainsFunc(nodes, (*Node).hasLostSource) {
 		return nil
 	}
@@ -47,11 +44,15 @@ func replica(v *view) []finding {
 	if _, by := v.said("master_host"); by != nil {
 		primary = by.primary()
 	}
+	var steps []Step
+	if copying, _ := v.observing(Copying); len(copying) > 0 {
+		steps = []Step{v.watch("Wait for the end of the full synchronization", copying...)}
+	}
 	return []finding{{
 		Kind: "replica", Headline: "The cluster is a replica of " + primary, Nodes: ids(nodes),
 		Detail: "REPLICAOF is in effect, which is expected during a migration.",
-		Steps: []Step{step(EndReplication, "When the applications have stopped writing to "+primary+
-			", complete the migration", cli(v.host, "REPLICAOF NO ONE"))},
+		Steps: append(steps, step(EndReplication, "When the applications have stopped writing to "+primary+
+			", complete the migration", cli(v.host, "REPLICAOF NO ONE"))),
 	}}
 }
 

@@ -102,8 +102,8 @@ func (v *view) regainQuorum(missing, here []*Node, voters int) []Step {
 	if len(rest) == 0 || len(absent(rest, Refused)) > 0 {
 		return steps
 	}
-	fence := "Only if " + names(rest) + verb(rest, " is", " are") + " permanently lost: power off or erase " +
-		verb(rest, "that machine", "those machines") + ", because old members that run again form a second cluster"
+	fence := "Only if " + names(rest) + verb(rest, " is", " are") + " permanently lost: keep " +
+		verb(rest, "that machine", "those machines") + " powered off, because old members would form a second cluster"
 	return append(steps, step(Fence, fence, "", rest...), v.recoverAt("Only after that, ", best))
 }
 

@@ -24,9 +24,10 @@ const (
 	ReadOnly    Cause = "read-only"
 	Stopping    Cause = "stopping"
 	Removed     Cause = "removed"
-	Unreachable Cause = "unreachable" // no node of another shard is connected
-	DataLost    Cause = "data-lost"   // from the field shards_lost
-	Unplaced    Cause = "unplaced"    // from the field databases_unserved; concerns only those databases
+	Copying     Cause = "copying"          // a full synchronization of REPLICAOF
+	Unreachable Cause = "unreachable"      // no node of another shard is connected
+	DataLost    Cause = "data-lost"        // from the field shards_lost
+	Unplaced    Cause = "database-missing" // concerns only the databases in databases_unserved
 )
 
 // Outage says that reads, writes or both fail for the clients of some nodes.
@@ -109,7 +110,8 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
 		found = append(found, byShard[shard])
 	}
-	if n.Fields["databases_unserved"] != "" {
+	isNamed := slices.ContainsFunc(found, func(o Outage) bool { return o.Reads == Unplaced })
+	if n.Fields["databases_unserved"] != "" && !isNamed {
 		found = append(found, Outage{Nodes: []string{n.ID}, Reads: Unplaced, Writes: Unplaced, Seconds: -1})
 	}
 	return found, isUnsure
@@ -134,7 +136,10 @@ func (n *Node) observed(v *view) Outage {
 				o.Writes = causeOf(value)
 			}
 		}
-		if o.Reads == Unreachable {
+		// The duration is known only in the shard itself.
+		if _, seconds := v.observing(cmp.Or(o.Writes, o.Reads)); seconds > 0 {
+			o.Seconds = seconds
+		} else if o.Reads == Unreachable {
 			o.Seconds = cmp.Or(least(v.where(func(*Node) bool { return true }), "down_seconds"), -1)
 		}
 	}
@@ -189,7 +194,7 @@ func (n *Node) observes(causes ...Cause) bool {
 
 // observing returns the nodes that give one of these causes, and the longest duration (0: unknown).
 func (v *view) observing(causes ...Cause) (nodes []*Node, seconds int64) {
-	nodes = v.where(func(n *Node) bool { return n.observes(causes...) })
+	nodes = v.where(func(n *Node) bool { return n.reportsServing() && n.observes(causes...) })
 	for _, n := range nodes {
 		seconds = max(seconds, n.servingSeconds())
 	}

@@ -173,6 +173,7 @@ var effects = map[Cause]string{
 	MemoryFull:  "the data has reached maxmemory, so commands that need memory get -OOM",
 	DiskFull:    "the log cannot be written (-NOSPACE)",
 	ReadOnly:    "the cluster is a read-only replica (-READONLY)",
+	Copying:     "a full synchronization from the primary is in progress",
 	Stopping:    "a shutdown is in progress",
 	Removed:     "the membership has ended",
 	Unreachable: "no node of that shard is reachable (-MASTERDOWN)",
@@ -190,6 +191,12 @@ func (o *Outage) why() string {
 		}
 	}
 	return strings.Join(reasons, ", and ")
+}
+
+// PausedAt returns the report for a node that holds RAFT STATUS, and replies to the commands that CLIENT PAUSE exempts.
+func PausedAt(address string) Report {
+	return Unanswered("Reads and writes wait on "+address, "The node answers only CLIENT commands, as under CLIENT "+
+		"PAUSE ALL. The pause lasts until its timeout.", step(Unpause, "End the pause", cli(address, "CLIENT UNPAUSE")))
 }
 
 // Unanswered returns the report for a node that gave no status. The level is Failure, because the node that was asked

@@ -123,6 +123,7 @@ func TestFirstStepRestoresService(t *testing.T) {
 			"cut-from-leader check-network [id1 id2]"},
 		"only the third node helps": {[]string{leaderless + "raft_group_1=" + noLeader + "1+2+3",
 			leaderless + "raft_group_1=" + noLeader + "1+2+3,lacks=1", down}, "no-leader start-node [id3]"},
+		"copying": {[]string{up + fails("copying", "copying")}, "replica wait [id1]"},
 		"first start": {[]string{"state=up voter=0 old " + fails("loading", "loading") + first},
 			"cant-join start-node []"},
 		"late nodes": {[]string{blank + "shard=2 raft_group_2=term=1,leader=1,voters=1", blank + "shard=3",

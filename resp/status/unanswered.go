@@ -57,7 +57,6 @@ func whyUnreached(err error) (because, advice string) {
 		op      *net.OpError
 		invalid x509.CertificateInvalidError
 		misname x509.HostnameError
-		timeout net.Error
 	)
 	errors.As(err, &op)
 	switch {
@@ -79,9 +78,9 @@ func whyUnreached(err error) (because, advice string) {
 		return "it does not speak TLS on this port", runs + "Ask without --tls, or use its tls-port."
 	case op != nil && op.Op == "dial" && op.Timeout():
 		return "the connection times out", "The machine is off, or a firewall drops the packets." + mayRun
-	case errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout():
-		return "it accepts the connection and does not reply", "The process hangs or is overloaded. " +
-			"With --tls, the port may also be one without TLS."
+	case isUnanswered(err):
+		return "it accepts the connection and does not reply", "The process hangs, is overloaded, " +
+			"or is under CLIENT PAUSE ALL. With --tls, the port may also be one without TLS."
 	case isHangup(err):
 		return "it closes the connection", "If this is its tls-port, ask with --tls, --cacert, --cert and --key. " +
 			"Otherwise the node is stopping, or a proxy has no backend."
@@ -90,6 +89,12 @@ func whyUnreached(err error) (because, advice string) {
 }
 
 const runs = "The node is running. "
+
+// isUnanswered reports whether the time for a reply has run out.
+func isUnanswered(err error) bool {
+	var timeout net.Error
+	return errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout()
+}
 
 // isHangup reports whether the other side has closed the connection.
 func isHangup(err error) bool {

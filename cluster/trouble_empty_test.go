@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Package health advises a recovery only if it knows that the missing voters have lost their data.
+func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
+	c := newTestCluster(t, 335, 3, nil)
+	n := c.node(1).n
+	c.kill(2)
+	c.run(time.Second)
+	p := n.peers.byNumber[2]
+	req := JoinRequest{NodeID: strings.Repeat("ab", 20), Addr: p.addr, Key: []byte("key")}
+	if err := n.roster.checkJoin(req); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.troubles.ofPeer(p); got != "connection refused" {
+		t.Errorf("while its port is closed: %q", got)
+	}
+	p.failure = io.EOF
+	if got := n.troubles.ofPeer(p); !strings.Contains(got, "without its data") {
+		t.Errorf("while it asks to join: %q", got)
+	}
+	c.run(emptyTime)
+	p.failure = io.EOF
+	if got := n.troubles.ofPeer(p); got != errStarting.Error() {
+		t.Errorf("after it has stopped asking: %q", got)
+	}
+}
