@@ -129,7 +129,7 @@ var remedies = []remedy{
 	{"paused", []Cause{Paused}},
 	{"memory-full", []Cause{MemoryFull}},
 	{"source-lost", []Cause{ReadOnly, Copying}},
-	{"import-stuck", []Cause{ReadOnly, Loading}},
+	{"import-stuck", []Cause{ReadOnly, Copying, Loading}},
 	{"replica", []Cause{ReadOnly, Copying}},
 	{"silent", []Cause{NoQuorum, Unreachable}},
 	{"behind", []Cause{Behind, NoQuorum}},
