@@ -112,7 +112,9 @@ func TestBackupIsRestored(t *testing.T) {
 		t.Fatalf("%d entries after the snapshot: the large batch was over before it", len(b.entries))
 	}
 	seen := map[int]bool{}
-	for i := last.Index; i <= b.entries[len(b.entries)-1].GetIndex(); i += 5 {
+	end := b.entries[len(b.entries)-1].GetIndex()
+	for next := last.Index; next < end+5; next += 5 {
+		i := min(next, end)
 		fs := wal.NewMemFS()
 		if err := b.restore(fs, i); err != nil {
 			t.Fatal(err)

@@ -15,7 +15,8 @@ func newNode(cfg Config) *Node {
 		cfg: c, id: id, proc: proc, groups: groups, writer: &n.writer,
 		asides: &n.Aside, membersFile: membersFile(cfg.Announce),
 	}
-	n.writer = writer{cfg: c, proc: proc, groups: groups, store: &n.store, peers: &n.peers}
+	n.writer = writer{cfg: c, proc: proc, groups: groups, store: &n.store, peers: &n.peers, clocks: &n.clocks}
+	n.writer.run, n.writer.ended = n.writer.runWrite, n.writer.endedLater
 	n.losses = losses{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 	}

@@ -165,6 +165,10 @@ type Config struct {
 	Clock      func() time.Duration // monotonic, from any origin; measures the disk and links. nil: nothing is measured
 	Log        *slog.Logger
 	Background func(work, done func())
+	// Inline runs work, which calls the disk, on the loop, and returns true if the disk does not stall. Otherwise the
+	// work continues as in Background, and Inline returns false. Or it never returns, and another goroutine continues
+	// the loop with a new turn. nil: the loop waits for the work however long it takes.
+	Inline func(work, done func()) bool
 	// Dial connects to a peer. The link that done returns gets the socket's
 	// events; it is nil if err is not.
 	Dial func(addr string, done func(s Socket, err error) *Link)

@@ -43,6 +43,7 @@ func (g *group) onlyWrites() bool {
 
 // endDirect lets raft begin with the log as it is. What is not in the log yet is proposed again in the next term (I5).
 func (g *group) endDirect() {
+	g.n.store.log.Wait()
 	g.direct = direct{}
 	g.appends, g.appended, g.applies, g.gathered = nil, nil, nil, nil
 	if err := g.startRaft(); err != nil {
@@ -52,14 +53,14 @@ func (g *group) endDirect() {
 
 // appendDirect adds an entry to those that this round writes to the log.
 func (g *group) appendDirect(data []byte) {
-	if len(g.appends) == 0 {
+	if n := len(g.appends); n == 0 || g.appends[n-1] == g.gathered {
 		if g.idle == nil {
 			g.idle = &pb.Message{}
 		}
 		g.appends, g.idle = append(g.appends, g.idle), nil
 	}
 	g.last++
-	m := g.appends[0]
+	m := g.appends[len(g.appends)-1]
 	m.Entries = append(m.Entries, wal.NewEntry(g.term, g.last, pb.EntryNormal, data))
 }
 

@@ -174,6 +174,8 @@ func TestEverySyncMakesEntriesDurable(t *testing.T) {
 		t.Fatal("durable at once")
 	}
 	d.n.SaveStart("whatever")
+	d.kicked = true
+	c.run(time.Millisecond)
 	if g := d.n.Status().Groups[1]; g.Durable != g.Last {
 		t.Errorf("all is synced, and entries are durable up to %d of %d", g.Durable, g.Last)
 	}

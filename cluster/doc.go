@@ -25,7 +25,7 @@
 //	process     process.go    time, work for the next turn, the error that ends the node
 //	replicas    replicas.go   the groups that this node has
 //	store       store.go      the directory: log, snapshots, identity, notes
-//	writer      writer.go     appends and syncs; full and slow disks; appendfsync everysec
+//	writer      writer.go     appends and syncs; full (diskfull.go) and slow disks; appendfsync everysec
 //	losses      lost.go       disks that lack what they had
 //	peers       peers.go      the other members and their addresses
 //	transport   transport.go  accepting, dialling and watching links, and their handshake

@@ -53,16 +53,21 @@ func (w *writer) syncSometimes() {
 	}
 	var err error
 	w.cfg.Background(func() { err = run() }, func() {
-		w.syncing, a.syncing, a.began = false, 0, 0
-		if err := done(err); err != nil {
-			w.proc.fail(err)
-			return
-		}
-		for _, g := range w.groups.all {
-			g.durable = max(g.durable, g.syncingUpTo) // another sync may have gone further meanwhile
-		}
-		if w.latency.slow || w.latency.mean == 0 { // else, a sync of much data says little about the disk
-			w.tookSync(w.cfg.Clock() - begin)
-		}
+		took := w.cfg.Clock() - begin
+		a.began = 0
+		w.tookWrite(took)
+		w.afterWrite(func() {
+			w.syncing, a.syncing = false, 0
+			if err := done(err); err != nil {
+				w.proc.fail(err)
+				return
+			}
+			for _, g := range w.groups.all {
+				g.durable = max(g.durable, g.syncingUpTo) // another sync may have gone further meanwhile
+			}
+			if w.latency.slow || w.latency.mean == 0 { // else, a sync of much data says little about the disk
+				w.tookSync(took)
+			}
+		})
 	})
 }

@@ -63,8 +63,8 @@ type group struct {
 
 	out       []*pb.Message // to peers, in this round of the turn
 	appends   []*pb.Message // MsgStorageAppend not yet written
-	gathered  *pb.Message   // the first of appends, while it is being written
-	hardState pb.HardState  // the one in gathered
+	gathered  *pb.Message   // the last of the appends that are being written
+	hardState pb.HardState  // the first one among those
 	appended  []*pb.Message // written in this turn, and not yet synced
 	applies   []*pb.Message // MsgStorageApply not yet applied
 	run       []Entry       // reused by apply

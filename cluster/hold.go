@@ -9,8 +9,8 @@ const holdMaxFactor = 4
 // expire gives up proposals that have waited too long.
 func (g *group) expire() {
 	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
-	if g.n.writer.writing {
-		g.progressAt = g.n.proc.now.Mono // a slow disk is at work
+	if g.n.writer.awaitsDisks(g) {
+		g.progressAt = g.n.proc.now.Mono // no other node would answer sooner
 	}
 	for len(g.local) > 0 {
 		p := g.local[0]
@@ -29,4 +29,24 @@ func (g *group) expire() {
 	}
 	// Large ones wait for each other, however long that takes.
 	g.failLarge(func(l *large) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
+}
+
+// awaitsDisks reports whether the group has a leader, and stands still only because disks stall that its quorum needs.
+// If the quorum continues without this node's disk, clients had better go to another node.
+func (w *writer) awaitsDisks(g *group) bool {
+	own := w.isStalled()
+	if !own && !w.peers.anyIsStalled || g.lead == 0 {
+		return false
+	}
+	isUp := func(number uint64) bool {
+		p := w.peers.byNumber[number]
+		return number == g.n.Number || p != nil && p.up()
+	}
+	works := func(number uint64) bool {
+		if number == g.n.Number {
+			return !own
+		}
+		return isUp(number) && w.peers.byNumber[number].disk&diskStalled == 0
+	}
+	return g.hasQuorumOf(isUp) && !g.hasQuorumOf(works)
 }

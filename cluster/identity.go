@@ -92,8 +92,43 @@ func (st *store) saveIdentity() error {
 }
 
 // keepIdentity is saveIdentity for what is not needed at once: while the disk is full, the next one has it.
-func (st *store) keepIdentity() {
-	if err := st.saveIdentity(); err != nil && !errors.Is(err, wal.ErrNoSpace) {
-		st.proc.fail(err)
+func (st *store) keepIdentity() { st.keepIdentityOr(func() {}) }
+
+// keepIdentityOr saves the identity with the log's next Write, so that the loop does not wait for a stalled disk. It
+// calls onFull if the disk is full.
+func (st *store) keepIdentityOr(onFull func()) {
+	var fileErr error
+	done := func(err error) {
+		if err = errors.Join(err, fileErr); errors.Is(err, wal.ErrNoSpace) {
+			onFull()
+		} else if err != nil {
+			st.proc.fail(fmt.Errorf("cluster: identity: %w", err))
+		}
 	}
+	if st.cfg.InMemory {
+		done(st.saveIdentity())
+		return
+	}
+	st.unsaved++
+	start := func() *wal.Write {
+		st.unsaved--
+		b, err := json.Marshal(*st.id)
+		if fileErr = err; err != nil {
+			return nil
+		}
+		saveMembers := st.membersSaver()
+		return st.log.StartMeta(wal.NodeMeta, append([]byte{identityVersion}, b...), func() { fileErr = saveMembers() })
+	}
+	st.writer.chores = append(st.writer.chores, chore{start, done})
+}
+
+// flushIdentity saves an identity that keepIdentity has not begun to write, when the node closes.
+func (st *store) flushIdentity() error {
+	if st.unsaved == 0 {
+		return nil
+	}
+	if err := st.saveIdentity(); !errors.Is(err, wal.ErrNoSpace) {
+		return err
+	}
+	return nil
 }

@@ -31,8 +31,14 @@ func (n *Node) SavedMembers() []string { return n.store.savedMembers }
 
 // saveMembers writes the file, or removes it if the node is alone or was removed.
 func (st *store) saveMembers() error {
+	st.log.Wait() // its Write may be at the same file
+	return st.membersSaver()()
+}
+
+// membersSaver returns the work of saveMembers for the present members. It may run on any goroutine.
+func (st *store) membersSaver() func() error {
 	if st.id.Number == 0 || st.cfg.Dir == "" {
-		return nil
+		return func() error { return nil }
 	}
 	var others []Addr
 	for _, number := range slices.Sorted(maps.Keys(st.id.Peers)) {
@@ -41,14 +47,15 @@ func (st *store) saveMembers() error {
 		}
 	}
 	name := filepath.Join(st.cfg.Dir, st.membersFile)
-	if len(others) == 0 || st.groups.removedAnywhere() {
-		err := st.cfg.FS.Remove(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		return err
+	if len(others) > 0 && !st.groups.removedAnywhere() {
+		return func() error { return writeNote(st.cfg.FS, name, membersMagic, others) }
 	}
-	return writeNote(st.cfg.FS, name, membersMagic, others)
+	return func() error {
+		if err := st.cfg.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
 }
 
 // loadMembers reads the file. Without one it returns no members and no error.

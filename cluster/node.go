@@ -211,7 +211,7 @@ func (n *Node) Flush() { n.outbox.flush() }
 func (n *Node) Close() error {
 	var err error
 	if n.proc.fatal == nil {
-		err = n.losses.closedWell()
+		err = errors.Join(n.store.flushIdentity(), n.losses.closedWell())
 	}
 	n.proc.fail(ErrStopped)
 	for _, number := range n.peers.order {

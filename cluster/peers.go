@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,8 @@ import (
 
 // peers are the other members, and where they are.
 type peers struct {
+	anyIsFull, anyIsStalled bool // some peer has said so of its disk (noteDisks)
+
 	byNumber map[uint64]*peer
 	order    []uint64           // of byNumber: loops must not depend on a map's order
 	metaAddr map[uint64]Addr    // a peer's address as last read from group 0
@@ -61,6 +62,7 @@ type peer struct {
 	gaps              map[uint32]uint64  // and what all may lack (gap.go)
 	syncMean          time.Duration      // of its log, as it reports
 	noSpace           bool               // its disk is full, as it reports
+	disk              diskFlags          // as it reports
 	epochs            map[uint32]epoch   // of its groups, when its last link began (epoch.go)
 	castFrom, castSeq uint64             // of its last broadcast: incarnation and number
 	castMissed        bool               // it has not got all of this node's broadcasts
@@ -109,11 +111,7 @@ func (ps *peers) update() {
 		want = maps.Clone(ps.id.Peers)
 	} else if newKeys || !maps.Equal(want, ps.id.Peers) {
 		ps.id.Peers = maps.Clone(want)
-		if err := ps.store.saveIdentity(); errors.Is(err, wal.ErrNoSpace) {
-			ps.id.Peers = nil // so that the next tick tries again
-		} else if err != nil {
-			ps.proc.fail(err)
-		}
+		ps.store.keepIdentityOr(func() { ps.id.Peers = nil }) // so that the next tick tries again
 	}
 	for number, p := range ps.byNumber {
 		if _, ok := want[number]; !ok && (ps.groups.named(number) || ps.isAhead(p)) {

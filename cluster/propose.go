@@ -59,7 +59,8 @@ type proposals struct {
 
 	forwardedBytes int // of forwarded
 
-	deadlineProposed bool // the empty entry for the deadline is under way
+	deadlineProposed bool          // the empty entry for the deadline is under way
+	deadlineAfter    time.Duration // on a full disk, the next one waits until then
 }
 
 type forwarded struct {
@@ -80,7 +81,7 @@ func (n *Node) Propose(group uint32, p *Proposal) {
 	isWhole := len(p.Data) <= proposalBytesMax && (!p.Large || len(p.Data) <= n.cfg.PartBytes ||
 		p.Buffer != nil && n.cfg.InMemory && g != nil && g.isDirect) // no disk and no link has to carry the entry
 	switch {
-	case isWhole && g != nil && !g.removed && !n.writer.noSpace:
+	case isWhole && g != nil && !g.removed && !n.writer.refusesWrites(g):
 		g.seq++
 		p.seq, p.sentTerm, p.since = g.seq, 0, undated
 		g.local = append(g.local, p)
@@ -88,7 +89,7 @@ func (n *Node) Propose(group uint32, p *Proposal) {
 		n.proc.nextTurn(func() { p.fail(ErrNotMember) })
 	case len(p.Data) > proposalBytesMax:
 		n.proc.nextTurn(func() { p.fail(ErrTooBig) })
-	case n.writer.noSpace: // a follower with a full disk could not apply it, and so not reply
+	case n.writer.refusesWrites(g): // a follower with a full disk could not apply it, and so not reply
 		n.proc.nextTurn(func() { p.fail(ErrNoSpace) })
 	default:
 		p.since = n.proc.now.Mono
@@ -217,7 +218,7 @@ func (g *group) acceptForwarded(term uint64, f forwarded) {
 	}
 	g.acceptedSeq[f.incarnation] = f.seq
 	switch {
-	case g.n.writer.noSpace:
+	case g.n.writer.refusesWrites(g):
 		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
 	case g.forwardedBytes > forwardedBytesMax:
 		g.n.outbox.sendRefusal(g, f, refusedBusy)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -12,19 +13,29 @@ import (
 // gather, and the next turn makes one batch of them. Syncs in the background let the node read and parse instead, but
 // batches get smaller, and goroutines wait for each other. With 50 clients on two cores, 0.7 times as many SETs went
 // through one by one, and 0.8 times in pipelines of 16 and of 64, for 2.3 to 1.3 times the processor time of each. On a
-// slow disk, syncs run in the background, so that heartbeats, reads and applying go on, and a leader transfers
-// leadership to a voter whose disk is much faster. With every ping, nodes tell each other how long theirs take, and
-// whether their clients wait for entries (delay.go):
+// slow disk, syncs run in the background, so that heartbeats, reads and applying continue. So does a write that stalls
+// without warning (Config.Inline).
 //
-//	fDisk = group 4 (0) | time of a sync in microseconds 8 | 1: clients wait; else 0, or missing |
-//	        wall clock 8, or missing | 1: the disk is full; else 0, or missing
+// A leader transfers leadership if its disk stays slow or stalled, and most voters have much faster ones. A stall may
+// be shared, so the leader needs recent figures: while its disk is stalled, a node reports at each tick, and the
+// followers of a stalled leader probe their own disks. Otherwise nodes report with every ping, and also say whether
+// their clients wait for entries (delay.go). Older versions send only the first fields:
+//
+//	fDisk = group 4 (0) | time of a sync in microseconds 8 | 1: clients wait; else 0 | wall clock 8 |
+//	        1: the disk is full; else 0 | diskFlags 1
 type latency struct {
 	mean      time.Duration    // recent syncs weigh more
 	worst     [2]time.Duration // of the present span of time, and of the one before
 	spanUntil time.Duration
 	slow      bool
 	tookAt    time.Duration // when the last one ended
-	began     time.Duration // when the sync in the background began; 0: there is none
+	began     time.Duration // when the Write that is under way began; 0: there is none
+	slowRun   int           // number of the latest syncs that were all slow
+	slowFor   time.Duration // their sum
+	stall     time.Duration // length of the last stall
+	stallEnd  time.Duration // its end
+	saidStall bool          // the peers were told of a stall, and not yet of its end
+	probeAt   time.Duration // no probe begins before
 	stayUntil uint64        // tick before which leadership is not transferred again
 	ahead                   // of the disk, with appendfsync everysec
 }
@@ -34,8 +45,37 @@ const (
 	paceOld      = 500 * time.Millisecond // after so long without a sync, the mean says less
 	paceQuicker  = 4                      // a disk must be so many times faster to be worth a transfer
 	paceMoveWait = 200                    // ticks between two transfers
-	paceHangs    = 700 * time.Millisecond // one sync: longer than it takes until the others have said how long theirs do
+	paceHangs    = 700 * time.Millisecond // a leader hands over if one write takes so long
+	paceSlowRun  = 3                      // or if so many syncs in a row were slow
+	paceSlowFor  = time.Second            // and took so long together
+	paceStall    = 100 * time.Millisecond // a write that takes so long is a stall
+	paceRecent   = time.Second            // a stall is still reported so long after its end
+	paceProbe    = 250 * time.Millisecond // between two probes
 )
+
+// diskFlags is the state of a node's disk.
+type diskFlags byte
+
+const (
+	diskStalled   diskFlags = 1 << iota // a write has been under way for paceStall
+	diskExhausted                       // no entry can be written (space.isExhausted)
+)
+
+// tookWrite notes a stall that has ended.
+func (w *writer) tookWrite(d time.Duration) {
+	if p := &w.latency; d >= paceStall {
+		p.stall, p.stallEnd = max(d, w.recentStall()), w.proc.now.Mono
+	}
+}
+
+// recentStall returns the length of a stall that has just ended, or 0. A shared stall ends a little earlier on some
+// nodes, whose disks are no faster for that.
+func (w *writer) recentStall() time.Duration {
+	if w.proc.now.Mono-w.latency.stallEnd > paceRecent {
+		return 0
+	}
+	return w.latency.stall
+}
 
 // tookSync notes how long a sync of the log took.
 func (w *writer) tookSync(d time.Duration) {
@@ -51,6 +91,9 @@ func (w *writer) tookSync(d time.Duration) {
 	p.worst[0], p.tookAt = max(p.worst[0], d), w.proc.now.Mono
 	p.mean += (d - p.mean) / weight
 	tick := time.Duration(w.cfg.TickMs) * time.Millisecond
+	if p.slowRun, p.slowFor = p.slowRun+1, p.slowFor+d; d < tick/4 {
+		p.slowRun, p.slowFor = 0, 0
+	}
 	switch {
 	case !p.slow && p.mean <= tick/2:
 	case !p.slow:
@@ -87,6 +130,8 @@ func (w *writer) stalled() (took time.Duration) {
 	return took
 }
 
+func (w *writer) isStalled() bool { return w.stalled() >= paceStall }
+
 func (p *latency) worstLately() time.Duration { return max(p.worst[0], p.worst[1]) }
 
 func (w *writer) peerLatencies() string {
@@ -97,56 +142,43 @@ func (w *writer) peerLatencies() string {
 	return s
 }
 
-// sync makes the log durable. On a slow disk it does so in the background, and also while another sync is under way,
-// which may hang. Then done is false, and until it has ended, nothing is written to the log.
-func (w *writer) sync() (done bool, err error) {
-	if w.cfg.BeforeSync != nil {
-		w.cfg.BeforeSync()
+// watchStalls runs at each tick. It tells the peers of a stall and of its end, and probes the disk if a leader's has
+// stalled: this node may have nothing to sync, and its last figure would say nothing about a shared stall.
+func (w *writer) watchStalls() {
+	p := &w.latency
+	if stalled := w.isStalled(); stalled || p.saidStall {
+		p.saidStall = stalled
+		w.tellPeers()
 	}
-	begin := w.cfg.Clock()
-	if !w.latency.slow && !w.syncing {
-		err := w.syncLog()
-		w.tookSync(w.cfg.Clock() - begin)
-		return true, err
-	}
-	w.syncInBackground(begin)
-	return false, nil
-}
-
-func (w *writer) syncInBackground(begin time.Duration) {
-	run, settle := w.store.log.StartSync()
-	w.writing, w.latency.began = true, max(begin, 1)
-	var err error // of a function that returns nothing: a named result would be set by both goroutines
-	w.cfg.Background(func() { err = run() }, func() {
-		w.writing, w.latency.began = false, 0
-		w.tookSync(w.cfg.Clock() - begin)
-		if err = settle(err); err == nil {
-			w.synced()
-			err = w.storedAll()
-		}
-		if err != nil {
-			w.proc.fail(err)
-		}
-		w.runUnwritten()
-	})
-}
-
-// afterWrite runs f once no sync is under way in the background: what f writes to
-// the log would have to wait for it, and the whole loop with it.
-func (w *writer) afterWrite(f func()) {
-	if w.writing {
-		w.unwritten = append(w.unwritten, f)
+	w.peers.noteDisks()
+	if !w.peers.anyIsStalled || w.cfg.InMemory || w.writing || w.syncing || w.noSpace || len(w.chores) > 0 ||
+		w.proc.now.Mono < p.probeAt {
 		return
 	}
-	f()
+	if slices.ContainsFunc(w.groups.all, func(g *group) bool {
+		leader := w.peers.byNumber[g.lead]
+		return leader != nil && leader.disk&diskStalled != 0
+	}) {
+		p.probeAt = w.proc.now.Mono + paceProbe
+		w.chores = append(w.chores, chore{w.store.log.StartProbe, func(error) { w.tellPeers() }})
+	}
 }
 
-func (w *writer) runUnwritten() {
-	fs := w.unwritten
-	w.unwritten = nil
-	for _, f := range fs {
-		if w.proc.fatal == nil {
-			f()
+// noteDisks sums up the peers' reports, which spares each proposal and each turn the look at all voters.
+func (ps *peers) noteDisks() {
+	ps.anyIsFull, ps.anyIsStalled = false, false
+	for _, number := range ps.order {
+		p := ps.byNumber[number]
+		ps.anyIsFull = ps.anyIsFull || p.noSpace
+		ps.anyIsStalled = ps.anyIsStalled || p.up() && p.disk&diskStalled != 0
+	}
+}
+
+// tellPeers reports the state of the disk without waiting for the next ping.
+func (w *writer) tellPeers() {
+	for _, number := range w.peers.order {
+		if p := w.peers.byNumber[number]; p.up() {
+			w.sendSyncLatency(p.link, w.clocks.toldMs())
 		}
 	}
 }
@@ -158,21 +190,23 @@ func (w *writer) runUnwritten() {
 func (w *writer) transferFromSlowDisk() {
 	p := &w.latency
 	took, wait := w.syncTime(), uint64(paceMoveWait)
-	if !p.slow && took < paceHangs || w.proc.ticks < p.stayUntil {
+	staysSlow := p.slow && p.slowRun >= paceSlowRun && p.slowFor >= paceSlowFor && w.proc.now.Mono-p.tookAt < paceRecent
+	if !staysSlow && w.stalled() < paceHangs || w.proc.ticks < p.stayUntil {
 		return
 	}
 	if took > time.Duration(w.cfg.ElectionTicks*w.cfg.TickMs)*time.Millisecond {
 		wait = 2 * uint64(w.cfg.ElectionTicks)
 	}
 	for _, g := range w.groups.all {
-		if !g.leaderReady() || g.isSoleVoter() || g.rn.BasicStatus().LeadTransferee != raft.None {
+		if !g.isLeader() || g.isSoleVoter() || g.rn.BasicStatus().LeadTransferee != raft.None {
 			continue
 		}
 		quicker := func(v uint64) bool {
 			peer := w.peers.byNumber[v]
-			return peer != nil && peer.syncMean > 0 && peer.syncMean*paceQuicker < took
+			return peer != nil && peer.up() && peer.disk&diskStalled == 0 && peer.syncMean > 0 &&
+				peer.syncMean*paceQuicker < took
 		}
-		if voters := g.conf.GetVoters(); countOf(voters, quicker) <= len(voters)/2 {
+		if !g.hasQuorumOf(quicker) {
 			continue // the next leader could not be elected, or would be no quicker
 		}
 		if g.transferLeadershipTo(quicker) {
@@ -196,7 +230,7 @@ func countOf[T any](list []T, is func(T) bool) (n int) {
 // sendSyncLatency sends how long syncs take, and this node's clock, after a ping.
 func (w *writer) sendSyncLatency(l *Link, unixMs int64) {
 	b := binary.LittleEndian.AppendUint32(nil, 0)
-	b = binary.LittleEndian.AppendUint64(b, uint64(w.syncTime()/time.Microsecond))
+	b = binary.LittleEndian.AppendUint64(b, uint64(max(w.syncTime(), w.recentStall())/time.Microsecond))
 	waiting, full := byte(0), byte(0)
 	if w.cfg.ClientsWaiting != nil && w.cfg.ClientsWaiting() {
 		waiting = 1
@@ -204,7 +238,14 @@ func (w *writer) sendSyncLatency(l *Link, unixMs int64) {
 	if w.noSpace {
 		full = 1
 	}
-	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(unixMs)), full))
+	var flags diskFlags
+	if w.isStalled() {
+		flags |= diskStalled
+	}
+	if w.isExhausted {
+		flags |= diskExhausted
+	}
+	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(unixMs)), full, byte(flags)))
 }
 
 func (n *Node) receivedSyncLatency(p *peer, f fields) error {
@@ -220,5 +261,9 @@ func (n *Node) receivedSyncLatency(p *peer, f fields) error {
 		p.clock.unixMs = int64(f.u64())
 	}
 	p.noSpace = len(f.b) > 0 && f.u8() == 1
+	if p.disk = 0; len(f.b) > 0 {
+		p.disk = diskFlags(f.u8())
+	}
+	n.peers.noteDisks()
 	return nil
 }

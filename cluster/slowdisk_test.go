@@ -132,11 +132,11 @@ func TestSnapshotWaitsForSync(t *testing.T) {
 	n.writer.writing = true
 	g.takeSnapshot()
 	c.run(100 * time.Millisecond)
-	if !g.snapTaking || g.snapIndex != before || len(n.writer.unwritten) != 1 {
-		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapIndex, g.snapTaking, len(n.writer.unwritten))
+	if !g.snapTaking || g.snapIndex != before || len(n.writer.chores) != 1 {
+		t.Fatalf("snapshot at %d, taking %v, %d waiting", g.snapIndex, g.snapTaking, len(n.writer.chores))
 	}
 	n.writer.writing = false
-	n.writer.runUnwritten()
+	c.run(200 * time.Millisecond)
 	if g.snapTaking || g.snapIndex <= before || g.snapError != nil {
 		t.Errorf("snapshot at %d, taking %v, error %v", g.snapIndex, g.snapTaking, g.snapError)
 	}

@@ -221,20 +221,22 @@ func (g *group) startSnapshot(at position) {
 	logBytes, applyTime, began := g.logBytes, g.replay.applyTime(), g.n.proc.now.Mono
 	state, write, err := g.beginSnapshot(at)
 	if err != nil {
-		g.snapshotTaken(wal.SnapInfo{}, logBytes, err)
+		g.snapshotTaken(err)
 		return
 	}
 	g.snapTaking, g.snapWanted = true, false
 	var info wal.SnapInfo
+	end := func(err error) {
+		g.snapTaking = false
+		g.snapshotTaken(err)
+	}
 	g.n.cfg.Background(func() { info, err = write() }, func() {
-		state.Release()
-		g.n.writer.afterWrite(func() {
-			g.snapTaking = false
-			if err == nil {
-				g.replay.covered, g.replay.took = max(g.replay.covered, applyTime), g.n.proc.now.Mono-began
-			}
-			g.snapshotTaken(info, logBytes, err)
-		})
+		if state.Release(); err != nil {
+			end(err)
+			return
+		}
+		g.replay.covered, g.replay.took = max(g.replay.covered, applyTime), g.n.proc.now.Mono-began
+		g.n.writer.cutLog(g, info, logBytes, end)
 	})
 }
 
@@ -269,12 +271,8 @@ func writeSnapshot(w *wal.SnapWriter, header []byte, state Snapshot) (info wal.S
 	return info, err
 }
 
-// snapshotTaken cuts the log before a written snapshot, unless a newer one was received
-// meanwhile.
-func (g *group) snapshotTaken(info wal.SnapInfo, logBytes int64, err error) {
-	if err == nil && info.Index > g.snapIndex {
-		err = g.cutLog(info, logBytes)
-	}
+// snapshotTaken reports the result of a snapshot.
+func (g *group) snapshotTaken(err error) {
 	if fatal := (*wal.FatalError)(nil); errors.As(err, &fatal) {
 		g.n.proc.fail(err)
 	}
@@ -291,14 +289,20 @@ func (g *group) snapshotTaken(info wal.SnapInfo, logBytes int64, err error) {
 	}
 }
 
+// noteCut notes that the log names a new snapshot.
+func (g *group) noteCut(info wal.SnapInfo, logBytes int64) {
+	g.snapIndex, g.snapBytes = info.Index, info.FileBytes
+	g.logBytes -= logBytes
+	g.snapSpread = g.n.cfg.Rand.IntN(spreadMax)
+}
+
+// cutLog is writer.cutLog for a log in memory.
 func (g *group) cutLog(info wal.SnapInfo, logBytes int64) error {
 	log := g.n.store.log
 	if err := log.SetSnapshot(g.id, info.Meta()); err != nil {
 		return err
 	}
-	g.snapIndex, g.snapBytes = info.Index, info.FileBytes
-	g.logBytes -= logBytes
-	g.snapSpread = g.n.cfg.Rand.IntN(spreadMax)
+	g.noteCut(info, logBytes)
 	if err := log.Compact(g.id, g.keepForBackup(g.compactTo(info.Index))); err != nil {
 		return err
 	}

@@ -102,7 +102,9 @@ func TestSlowSnapshotsAreRare(t *testing.T) {
 	}
 	untilSnapshot()
 	c.run(time.Minute)
-	d.posts, d.delayed = append(d.posts, d.delayed...), nil
+	d.endStall()
+	c.run(time.Second)
+	d.delay = true
 	if work := untilSnapshot(); work < 115 || work > 155 {
 		t.Errorf("the next snapshot began after %d s of work", work)
 	}

@@ -15,6 +15,7 @@ type store struct {
 	torn    map[uint32]wal.End // what an append held that was unfinished when the node started
 	asides  *[]Aside           // Node.Aside
 
+	unsaved      int // calls of keepIdentity that wait for their Write
 	membersFile  string
 	savedMembers []string // as that file had them when a node without a log started
 	forgot       bool     // the node was removed, and has removed that file
@@ -36,7 +37,7 @@ func (st *store) open() (err error) {
 		return err
 	}
 	opt := st.cfg.WAL
-	opt.Rand = st.cfg.Rand.Uint64
+	opt.Rand, opt.RemoveLater = st.cfg.Rand.Uint64, true
 	var found *wal.Recovered
 	if st.log, found, err = wal.Open(st.cfg.FS, st.cfg.Dir, opt); err != nil {
 		return err

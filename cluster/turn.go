@@ -44,7 +44,8 @@ func (n *Node) Turn(now Instant) (wake time.Duration, err error) {
 	if n.proc.fatal != nil {
 		return 0, n.proc.fatal
 	}
-	if busy || len(n.proc.nextTurnFuncs) > 0 || slices.ContainsFunc(n.groups.all, (*group).hasFragmentToSend) {
+	if busy || len(n.proc.nextTurnFuncs) > 0 || len(n.writer.chores) > 0 && !n.writer.writing ||
+		slices.ContainsFunc(n.groups.all, (*group).hasFragmentToSend) {
 		return now.Mono, nil
 	}
 	return n.wake(), nil
@@ -205,7 +206,7 @@ func (n *Node) isSteady() bool {
 
 // isQuiescent reports whether only requests of clients can make this node act.
 func (n *Node) isQuiescent() bool {
-	if len(n.peers.byNumber) > 0 || len(n.transport.unauthenticated) > 0 || n.writer.noSpace ||
+	if len(n.peers.byNumber) > 0 || len(n.transport.unauthenticated) > 0 || n.writer.noSpace || n.writer.writing ||
 		n.cfg.Sync == EverySec && n.store.log.Unsynced() {
 		return false
 	}
@@ -221,6 +222,8 @@ func (n *Node) isQuiescent() bool {
 func (n *Node) housekeep() {
 	n.writer.syncSometimes()
 	n.writer.markLog()
+	n.writer.removeSegments()
+	n.writer.watchStalls()
 	if len(n.groups.all) == 0 {
 		n.transport.checkLinks()
 		return

@@ -1,10 +1,8 @@
 package cluster
 
 import (
-	"cmp"
 	"errors"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -12,75 +10,180 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// writer writes what the groups have for the log, and syncs it: in the turn, in the background if the disk is slow
-// (slowdisk.go), or a little later (everysec.go).
+// writer writes what the groups have for the log, and syncs it. It has one wal.Write under way at a time. A turn waits
+// for that Write while the disk is fast, and continues without it if the disk is slow or stalls (slowdisk.go). With
+// appendfsync everysec, the sync comes later (everysec.go).
 type writer struct {
 	updates     []wal.Update // of one append; used again
 	loggedBytes uint64       // written to the log by the last tick
 	latency     latency
+	space
 
-	noSpace bool
-	spaceAt time.Duration // when to try again
+	writing   bool       // a Write is under way, and nothing else is written meanwhile
+	write     *wal.Write // that one
+	chore     chore      // which has started it; the zero value for an append
+	chores    []chore    // they wait for their Write
+	unwritten []func()   // to be run when the Write has ended
+	syncing   bool       // a sync of everysec is under way in Background
+	removing  bool       // so is the removal of segments
 
-	writing   bool     // a slow sync is under way in Background, and nothing is written meanwhile
-	unwritten []func() // to be run when it has ended
-	syncing   bool     // a sync of everysec is under way in Background
+	run, ended func() // runWrite and endedLater, which would be allocated for each Write
 
 	cfg    *Config
 	proc   *process
 	groups *replicas
 	store  *store
 	peers  *peers
+	clocks *clocks
 }
 
-// persist writes the updates of all groups with one append and one sync. After a
-// full disk a group may have several; they are written one after the other.
+// chore is a Write that is not an append of the groups' updates.
+type chore struct {
+	start func() *wal.Write // nil result: the chore has become unnecessary
+	done  func(error)       // gets any error that is not fatal
+}
+
+// overlapBytes is the size from which an append runs in the background, so that the loop reads the next values while
+// the disk takes these. Copying them takes much longer than the change of goroutine.
+const overlapBytes = 512 << 10
+
+// persist writes the updates of all groups with one append and one sync. It reports whether a Write has ended that may
+// have left more work.
 func (w *writer) persist() (wrote bool, err error) {
-	if w.writing || w.noSpace && w.proc.now.Mono < w.spaceAt {
+	switch {
+	case w.writing:
+		return false, nil
+	case len(w.chores) > 0:
+		return w.startChore()
+	case w.isBlocked && w.proc.now.Mono < w.spaceAt:
 		return false, nil
 	}
-	if w.isAhead() {
-		w.syncInBackground(w.cfg.Clock())
+	sync := w.gatherUpdates() || w.isAhead()
+	if len(w.updates) == 0 && !sync && (!w.noSpace || w.proc.now.Mono < w.spaceAt) {
 		return false, nil
 	}
-	sync, full := false, false
-	for !full {
-		sync = w.gatherUpdates() || sync
-		if len(w.updates) == 0 {
-			break
-		}
-		err = w.store.log.Append(w.updates)
-		clear(w.updates)
-		switch full = errors.Is(err, wal.ErrNoSpace); {
-		case err == nil:
-			w.updatesAppended()
-			wrote = true
-		case !full:
-			return false, err
-		}
+	if w.cfg.InMemory {
+		return true, w.appended(w.store.log.Append(w.updates), sync)
 	}
-	if full || w.noSpace {
-		w.setNoSpace(full)
-	}
-	if sync {
-		if done, err := w.sync(); err != nil || !done {
-			return false, err
-		}
-	}
-	return wrote, w.storedAll()
+	return w.perform(w.store.log.StartAppend(w.updates, sync))
 }
 
-// gatherUpdates makes w.updates of the first message that each group has to write. It reports whether they need a
-// sync, or a commit index that is written already does (I10).
+func (w *writer) startChore() (wrote bool, err error) {
+	c := w.chores[0]
+	w.chores = slices.Delete(w.chores, 0, 1)
+	write := c.start()
+	if write == nil {
+		c.done(nil)
+		return true, nil
+	}
+	w.chore = c
+	return w.perform(write)
+}
+
+// perform runs a Write, and reports whether it has ended.
+func (w *writer) perform(write *wal.Write) (ended bool, err error) {
+	if w.write = write; !write.NeedsDisk() {
+		return true, w.finish()
+	}
+	if write.Syncs() && w.cfg.BeforeSync != nil {
+		w.cfg.BeforeSync()
+	}
+	w.writing, w.latency.began = true, max(w.cfg.Clock(), 1)
+	switch {
+	case write.Syncs() && (w.latency.slow || w.syncing), write.Bytes() >= overlapBytes && w.cfg.Inline != nil:
+		w.cfg.Background(w.run, w.ended)
+		return false, nil
+	case w.cfg.Inline == nil:
+		w.runWrite()
+	case !w.cfg.Inline(w.run, w.ended):
+		return false, nil
+	}
+	return true, w.endWrite()
+}
+
+func (w *writer) runWrite() { w.write.Run() }
+
+// endedLater ends a Write that has outlasted its turn.
+func (w *writer) endedLater() {
+	if err := w.endWrite(); err != nil {
+		w.proc.fail(err)
+	}
+}
+
+func (w *writer) endWrite() error {
+	took := w.cfg.Clock() - w.latency.began
+	w.writing, w.latency.began = false, 0
+	if w.tookWrite(took); w.write.Syncs() {
+		w.tookSync(took)
+	}
+	if err := w.finish(); err != nil {
+		return err
+	}
+	if w.cfg.Sync == EverySec && w.write.Bytes() >= overlapBytes { // each tick may find such a Write under way
+		w.syncSometimes()
+	}
+	w.runUnwritten()
+	return nil
+}
+
+// finish acts on the result of the Write.
+func (w *writer) finish() error {
+	err, done := w.write.Finish(), w.chore.done
+	w.chore = chore{}
+	switch {
+	case err != nil && isFatal(err):
+		return err
+	case done == nil:
+		return w.appended(err, w.write.Syncs())
+	case w.write.Syncs() && err == nil:
+		w.synced()
+	}
+	done(err)
+	return nil
+}
+
+// isFatal reports whether an error of the log stops the node.
+func isFatal(err error) bool {
+	return !errors.Is(err, wal.ErrNoSpace) || errors.As(err, new(*wal.FatalError))
+}
+
+// appended acts on the result of an append. A full disk has prevented the append, but not the sync.
+func (w *writer) appended(err error, isSynced bool) error {
+	if clear(w.updates); err == nil {
+		w.updatesAppended()
+	} else if isFatal(err) {
+		return err
+	}
+	if isSynced {
+		w.synced()
+	}
+	if err != nil || w.noSpace || w.store.log.IsLow() {
+		w.noteSpace(err != nil)
+	}
+	if w.isAhead() { // the append has taken so long that the next Write must sync before anything is confirmed
+		return nil
+	}
+	return w.storedAll()
+}
+
+// gatherUpdates makes w.updates of the messages that the groups have to write. After a failed append it takes only the
+// first of each group, which may fit. It reports whether the updates need a sync, or a commit index that is written
+// already does (I10).
 func (w *writer) gatherUpdates() (sync bool) {
 	w.updates = w.updates[:0]
 	for _, g := range w.groups.all {
-		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted
-		if g.gathered = nil; len(g.appends) > 0 {
-			g.gathered = g.appends[0]
-			u, must := g.update(g.appends[0])
-			sync = sync || must
-			w.updates = append(w.updates, u)
+		sync = sync || g.commitWanted > g.commitDurable && g.commitWritten >= g.commitWanted || len(g.appended) > 0
+		g.gathered = nil
+		for _, m := range g.appends {
+			hardState := &g.hardState
+			if g.gathered != nil {
+				hardState = &pb.HardState{}
+			}
+			u, must := g.update(m, hardState)
+			g.gathered, sync = m, sync || must
+			if w.updates = append(w.updates, u); w.isBlocked {
+				break
+			}
 		}
 	}
 	return sync
@@ -88,17 +191,20 @@ func (w *writer) gatherUpdates() (sync bool) {
 
 // updatesAppended notes that the updates of gatherUpdates are in the log.
 func (w *writer) updatesAppended() {
-	w.noteAhead()
+	if w.store.log.Unsynced() {
+		w.noteAhead()
+	}
 	for _, g := range w.groups.all {
-		if len(g.appends) > 0 && g.gathered == g.appends[0] {
-			m := g.appends[0]
+		n := slices.Index(g.appends, g.gathered) + 1
+		for _, m := range g.appends[:n] {
 			g.commitWritten = max(g.commitWritten, m.GetCommit())
-			g.appended, g.appends = append(g.appended, m), slices.Delete(g.appends, 0, 1)
 		}
+		g.appended, g.gathered = append(g.appended, g.appends[:n]...), nil
+		g.appends = slices.Delete(g.appends, 0, n)
 	}
 }
 
-// syncLog makes everything written to the log durable.
+// syncLog makes everything written to the log durable. The loop waits for the disk.
 func (w *writer) syncLog() error {
 	if err := w.store.log.Sync(); err != nil {
 		return err
@@ -144,7 +250,7 @@ func (g *group) lastWritten() uint64 {
 // append) has nothing to write. With appendfsync everysec or no, the system decides
 // when entries become durable, but never when votes, terms, snapshots, changes of members and what Config.MustSync
 // names do.
-func (g *group) update(m *pb.Message) (u wal.Update, mustSync bool) {
+func (g *group) update(m *pb.Message, hardState *pb.HardState) (u wal.Update, mustSync bool) {
 	u.Group, u.Entries = g.id, m.GetEntries()
 	if len(u.Entries) > 0 { // they may replace entries that are durable
 		before := u.Entries[0].GetIndex() - 1
@@ -155,7 +261,7 @@ func (g *group) update(m *pb.Message) (u wal.Update, mustSync bool) {
 		return u, mustSync
 	}
 	if m.Term != nil {
-		u.HardState = &g.hardState
+		u.HardState = hardState
 		u.HardState.Term, u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit
 		mustSync = mustSync || m.GetTerm() != g.savedTerm || m.GetVote() != g.savedVote
 	}
@@ -194,71 +300,30 @@ func isConfChange(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 // markLog marks the log as complete if nothing was written since the last tick. Later
 // damage to its end is then reported, and not taken for an unfinished append.
 func (w *writer) markLog() {
-	written := w.store.log.Stats().BytesWritten
-	if written == w.loggedBytes && !w.writing && !w.syncing && !w.noSpace {
-		if err := w.store.log.Mark(); err != nil {
-			w.proc.fail(err)
-		}
+	log := w.store.log
+	written := log.Stats().BytesWritten
+	if written == w.loggedBytes && len(w.chores) == 0 && !w.syncing && !w.noSpace && log.NeedsMark() {
+		w.chores = append(w.chores, chore{log.StartMark, func(error) {}}) // on a full disk the mark is left out
 	}
 	w.loggedBytes = written
 }
 
-// setNoSpace notes that the disk is full, or has room again. While it is full, this
-// node refuses writes and serves reads, updates wait in their groups, and leadership
-// goes to a voter whose disk has room.
-func (w *writer) setNoSpace(full bool) {
-	if full {
-		w.spaceAt = w.proc.now.Mono + spaceRetryTime
-	}
-	if full == w.noSpace {
+// afterWrite runs f once no Write is under way: what f writes to the log would have to wait for that Write, and the
+// whole loop with it.
+func (w *writer) afterWrite(f func()) {
+	if w.writing {
+		w.unwritten = append(w.unwritten, f)
 		return
 	}
-	w.noSpace = full
-	if !full {
-		w.cfg.Log.Info("the disk accepts writes again")
-		return
-	}
-	w.cfg.Log.Error("writes are refused until the disk accepts them; free disk space or repair the data directory",
-		"because", w.refusal())
-	for _, g := range w.groups.all {
-		g.refuseAll()
-		if g.isLeader() && !g.isSoleVoter() {
-			g.transferLeadership()
+	f()
+}
+
+func (w *writer) runUnwritten() {
+	fs := w.unwritten
+	w.unwritten = nil
+	for _, f := range fs {
+		if w.proc.fatal == nil {
+			f()
 		}
 	}
-}
-
-// lostFiles says what has happened to the files of the log, once this node takes no writes for that reason.
-func (w *writer) lostFiles() string {
-	if !w.noSpace {
-		return ""
-	}
-	return w.filesTrouble()
-}
-
-// filesTrouble says what has happened to the files of the log; "": nothing.
-func (w *writer) filesTrouble() string {
-	if disk, ok := w.cfg.FS.(wal.Named); ok && !w.cfg.InMemory {
-		return disk.Trouble()
-	}
-	return ""
-}
-
-// checkFiles has this node take no writes while its files can't be found by their names: what it wrote would be gone at
-// the next start. As with a full disk, others lead, reads go on, and so does all the rest when the files are back.
-func (w *writer) checkFiles() {
-	what := w.filesTrouble()
-	if what == "" {
-		return
-	}
-	if !w.noSpace {
-		w.cfg.Log.Error("writes of this node would be lost at its next start: "+
-			"do not stop this node until foxtail status shows that other nodes have the data", "because", what)
-	}
-	w.setNoSpace(true)
-}
-
-// refusal says why this node takes no writes.
-func (w *writer) refusal() string {
-	return cmp.Or(w.lostFiles(), "the disk is full")
 }

@@ -24,6 +24,8 @@ type Options struct {
 	LinksFrom int
 	// LinkSteps is for how many vectors LinkJob.Work chooses links at a time, and need not be the same; 0: the usual.
 	LinkSteps int
+	// Overdue may be changed by its owner between two calls of the engine; nil: no key is ever overdue.
+	Overdue *Overdue
 
 	onceWindow onceWindow
 }

@@ -403,6 +403,9 @@ func (h *scriptHost) run(cmd *Command, args [][]byte, a *lua.Answer) (fault stri
 		Reply: commandReply{a}, Args: args, e: c.e, cmd: cmd, db: db,
 		nowMs: c.nowMs, shownMs: c.shownMs, dueMs: c.dueMs, applying: c.applying, inExec: true, inScript: true,
 	}
+	if h.refusesOverdue() {
+		return ""
+	}
 	if h.answer = a; h.saved != nil || c.e.memory.guarded {
 		c.e.memory.retain(&h.call)
 	}

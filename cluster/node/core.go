@@ -32,6 +32,7 @@ type Core struct {
 	node     *cluster.Node // nil while the log is being opened
 	machine  *machine      // while the log is opened, it belongs to the goroutine that does that
 	empty    *engine.Engine
+	overdue  engine.Overdue
 	foreign  engine.Sink // of entries that other nodes proposed
 	orphan   engine.Sink // of entries from here whose clients are gone
 	propose  func(*cluster.Proposal)
@@ -122,6 +123,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 	}
 	c.machine = &machine{core: c, engine: firstState(1, opt.Level), level: opt.Level, opening: true, backlog: backlog{mustStop: opt.Pause, budget: opt.ScriptSteps}}
 	c.machine.sizes = engine.Options{BuildSteps: opt.BuildSteps, LinksFrom: opt.LinksFrom, LinkSteps: opt.LinkSteps}
+	c.machine.sizes.Overdue = &c.overdue
 	if c.syncUsec == nil {
 		c.syncUsec = func() uint64 { return 0 }
 	}
@@ -180,6 +182,9 @@ func (c *Core) Opened(n *cluster.Node) {
 // Begin begins a turn and sets its time.
 func (c *Core) Begin(now cluster.Instant) {
 	c.clock.turn, c.clock.unixMs = now.Mono, now.UnixMs
+	if c.node != nil {
+		c.refuseOverdue(now.UnixMs)
+	}
 	c.server.Begin(resp.Instant(now))
 }
 

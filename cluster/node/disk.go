@@ -11,6 +11,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/config"
 )
 
+// logGrace is the space that the log keeps allocated for a full disk. It takes the writes that were under way, and then
+// the entries that expire keys, which need about 250 bytes each.
+const logGrace = 4 << 20
+
 // openDisk is the operating system's file system, or as much of it as
 // dir-quota grants, without what it does for a process that is killed.
 func openDisk(cfg *config.Config) (disk wal.FS, err error) {

@@ -75,7 +75,7 @@ func (e *Embedded) run(cfg cluster.Config) {
 	// The log is opened first, so that the loop never ends while another goroutine takes the directory.
 	err := withoutPanic(func() error {
 		db.open(cfg)
-		return db.loop()
+		return db.takeover.supervise(db.others.Go, func() error { return withoutPanic(db.loop) })
 	})
 	db.release()
 	err = errors.Join(err, withoutPanic(func() error {

@@ -50,6 +50,9 @@ func (f *openFile) Close() error {
 	return f.File.Close()
 }
 
+// Allocate implements wal.Allocator.
+func (f *openFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
+
 // close closes the files that are still open.
 func (d *openFiles) close() (err error) {
 	d.mu.Lock()

@@ -39,7 +39,7 @@ func Serve(cfg *config.Config, version string) error {
 	nodeCfg.Memory = containerMemory(db.log)
 	go db.open(nodeCfg)
 	go db.signals(asked)
-	if err := db.loop(); err != nil {
+	if err := db.takeover.supervise(db.others.Go, db.loop); err != nil {
 		return err
 	}
 	return db.closeNode()

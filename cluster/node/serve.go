@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/reactor"
@@ -46,6 +47,7 @@ type Node struct {
 	security  security
 	disk      timedFS
 	space     diskSpace
+	takeover  takeover
 	sayAt     time.Duration // when the log says that it waits for others; 0: it has
 	stayBy    time.Duration // when it leaves the cluster at the latest
 	stopBy    time.Duration // when it ends at the latest; 0: it was not asked to
@@ -81,6 +83,7 @@ func (db *Node) prepare(cfg *config.Config, stderr io.Writer) (err error) {
 		return err
 	}
 	db.undo = append(db.undo, func() { db.reactor.Close() })
+	db.takeover.post = db.reactor.Post
 	if db.Core, err = db.newCore(cfg); err != nil {
 		return err
 	}
@@ -293,9 +296,10 @@ func (db *Node) nodeConfig() cluster.Config {
 		TickMs: int(db.cfg.Int("cluster-node-timeout")) / ticks, ElectionTicks: ticks, HoldMs: int(db.cfg.Int("failover-hold")),
 		StateCheck:    time.Duration(db.cfg.Int("state-check-period")) * time.Second,
 		SnapshotBytes: db.cfg.Int("auto-aof-rewrite-min-size"),
+		WAL:           wal.Options{GraceBytes: logGrace},
 		Rand:          rand.New(rand.NewChaCha8(seed)),
 		Clock:         func() time.Duration { return time.Since(db.started) },
-		Log:           db.log, Background: db.background, Dial: db.dial,
+		Log:           db.log, Background: db.background, Inline: db.takeover.inline, Dial: db.dial,
 		Zone: db.cfg.Str("availability-zone"),
 	}
 	if !db.cfg.OnlyLoopback() {

@@ -45,6 +45,8 @@ type stallingFile struct {
 	fs stallingFS
 }
 
+func (f stallingFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
+
 func (f stallingFile) Sync() error {
 	f.fs.wait()
 	return f.File.Sync()

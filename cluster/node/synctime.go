@@ -45,6 +45,9 @@ func (f timedFile) Sync() error {
 	return err
 }
 
+// Allocate implements wal.Allocator.
+func (f timedFile) Allocate(from, to int64) error { return wal.Allocate(f.File, from, to) }
+
 // timeSyncs measures the log's syncs, for LATENCY and INFO.
 func (db *Node) timeSyncs() {
 	db.disk.tell = func(event string, d time.Duration) {

@@ -14,24 +14,36 @@ import (
 // errors.Is ErrNoSpace: the disk is full, and nothing of the updates is in the log.
 // errors.As *FatalError: the node must stop.
 func (l *Log) Append(updates []Update) error {
-	if l.failed != nil {
+	if l.Wait(); l.failed != nil {
 		return l.failed
 	}
 	size, urgent, err := l.measure(updates)
+	if err == nil {
+		err = l.regainSpace()
+	}
 	if err != nil || size == 0 {
 		return err
 	}
-	l.places = l.places[:0]
 	if l.fs != nil {
-		err := l.write(size, urgent, func() {
-			for i := range updates {
-				l.putUpdate(&updates[i])
-			}
-		})
-		if err != nil {
+		if err := l.writeUpdates(updates, size, urgent); err != nil {
 			return err
 		}
 	}
+	l.rememberUpdates(updates)
+	return nil
+}
+
+func (l *Log) writeUpdates(updates []Update, size int64, urgent bool) error {
+	l.places = l.places[:0]
+	return l.write(size, urgent, func() {
+		for i := range updates {
+			l.putUpdate(&updates[i])
+		}
+	})
+}
+
+// rememberUpdates applies the updates that were just written to the groups in memory.
+func (l *Log) rememberUpdates(updates []Update) {
 	l.stats.Appends++
 	places := l.places
 	for i := range updates {
@@ -40,7 +52,6 @@ func (l *Log) Append(updates []Update) error {
 	if l.fs != nil && l.tailBytes > l.tailLimit {
 		l.shrinkTails()
 	}
-	return nil
 }
 
 // measure returns the size of a batch's records, and checks that its entries follow the
@@ -54,7 +65,7 @@ func (l *Log) measure(updates []Update) (size int64, urgent bool, err error) {
 		}
 		if len(u.Entries) > 0 {
 			urgent = false
-			l.checkFollows(u)
+			l.checkFollows(updates[:i+1])
 		}
 		for _, e := range u.Entries {
 			n := int64(len(e.GetData()))
@@ -84,15 +95,25 @@ func (u *Update) stateSize() (size int64) {
 	return size
 }
 
-// checkFollows panics if the entries would leave a gap in the log.
-func (l *Log) checkFollows(u *Update) {
+// checkFollows panics if the entries of the last update would leave a gap in the log that the others leave.
+func (l *Log) checkFollows(updates []Update) {
+	u := &updates[len(updates)-1]
 	var base, last uint64
 	if g := l.groups[u.Group]; g != nil {
 		base, last = g.base, g.last
 	}
-	if u.Snapshot != nil {
-		base = u.Snapshot.GetIndex()
-		last = base
+	for i := range updates {
+		earlier := &updates[i]
+		if earlier.Group != u.Group {
+			continue
+		}
+		if earlier.Snapshot != nil {
+			base = earlier.Snapshot.GetIndex()
+			last = base
+		}
+		if n := len(earlier.Entries); n > 0 && earlier != u && !earlier.moved {
+			last = earlier.Entries[n-1].GetIndex()
+		}
 	}
 	for i, e := range u.Entries[1:] {
 		want := u.Entries[0].GetIndex() + 1 + uint64(i)
@@ -148,6 +169,7 @@ func (l *Log) remember(u *Update, places []loc) []loc {
 		}
 		if u.moved {
 			l.move(g, e.GetIndex(), e.GetTerm(), at)
+			l.stats.Moved++
 			continue
 		}
 		l.place(g, e.GetIndex(), e.GetTerm(), at)
@@ -190,11 +212,9 @@ func (l *Log) shrinkTails() {
 // SetSnapshot records that a snapshot of the state after entry m.Index is in
 // the store. The group's entries stay until Compact.
 func (l *Log) SetSnapshot(group uint32, m *raftpb.SnapshotMetadata) error {
+	l.Wait()
 	g := l.Storage(group).group()
-	if t, ok := g.term(m.GetIndex()); g.id != group || m.GetIndex() > g.last || ok && t != m.GetTerm() {
-		panic(fmt.Sprintf("wal: group %d: snapshot (%d, term %d) is not of a log up to %d", group, m.GetIndex(), m.GetTerm(), g.last))
-	}
-	h := header{kind: kindSnapshot, group: group, term: m.GetTerm(), index: m.GetIndex()}
+	h := g.snapshotRecord(group, m)
 	if err := l.writeOne(&h, encodeConf(nil, m.GetConfState())); err != nil {
 		return err
 	}
@@ -202,22 +222,41 @@ func (l *Log) SetSnapshot(group uint32, m *raftpb.SnapshotMetadata) error {
 	return nil
 }
 
+// snapshotRecord returns the header for a snapshot of the group's own log.
+func (g *group) snapshotRecord(id uint32, m *raftpb.SnapshotMetadata) header {
+	if t, ok := g.term(m.GetIndex()); g.id != id || m.GetIndex() > g.last || ok && t != m.GetTerm() {
+		panic(fmt.Sprintf("wal: group %d: snapshot (%d, term %d) is not of a log up to %d", id, m.GetIndex(),
+			m.GetTerm(), g.last))
+	}
+	return header{kind: kindSnapshot, group: id, term: m.GetTerm(), index: m.GetIndex()}
+}
+
+// compactRecord returns the header that drops the entries up to index, or false if they are dropped already.
+func (g *group) compactRecord(index, snapIndex uint64) (h header, needed bool) {
+	if index <= g.base {
+		return h, false
+	}
+	term, ok := g.term(index)
+	if !ok || index > snapIndex {
+		panic(fmt.Sprintf("wal: group %d: compact to %d of a log of (%d, %d], snapshot %d", g.id, index, g.base, g.last,
+			snapIndex))
+	}
+	return header{kind: kindCompact, group: g.id, term: term, index: index}, true
+}
+
 // Compact drops a group's entries up to index, which the last snapshot must
 // cover. The disk space comes back after a later Sync.
 func (l *Log) Compact(group uint32, index uint64) error {
+	l.Wait()
 	g := l.Storage(group).group()
-	if index <= g.base {
+	h, needed := g.compactRecord(index, g.snap.index)
+	if !needed {
 		return nil
 	}
-	term, ok := g.term(index)
-	if !ok || index > g.snap.index {
-		panic(fmt.Sprintf("wal: group %d: compact to %d of a log of (%d, %d], snapshot %d", group, index, g.base, g.last, g.snap.index))
-	}
-	h := header{kind: kindCompact, group: group, term: term, index: index}
 	if err := l.writeOne(&h, nil); err != nil {
 		return err
 	}
-	l.compact(g, index, term)
+	l.compact(g, index, h.term)
 	return l.moveForward()
 }
 
@@ -236,7 +275,7 @@ func (l *Log) SetMeta(group uint32, data []byte) error {
 
 // writeOne writes a single record, which may use the reserve.
 func (l *Log) writeOne(h *header, payload []byte) error {
-	if l.failed != nil {
+	if l.Wait(); l.failed != nil {
 		return l.failed
 	}
 	if l.fs == nil {

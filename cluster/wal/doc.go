@@ -8,13 +8,13 @@
 //	node.storage = log.Storage(1)  // a raft.Storage
 //
 // The package starts no goroutine. A Log and its Storages belong to one
-// goroutine; only the function returned by StartSync to be run, and a SnapWriter
-// or SnapReader, may run on another one.
+// goroutine; only Write.Run, RemoveRetired, the function returned by StartSync to be run,
+// and a SnapWriter or SnapReader, may run on another one.
 //
 // # Files
 //
-// The log is a chain of segment files, wal-<sequence>.seg, each filled with zeros ahead of
-// the records, so that a sync does not have to write metadata.
+// The log is a chain of segment files, wal-<sequence>.seg, with space allocated ahead of the
+// records. While appends are small, that space is filled with zeros, so that a sync does not have to write metadata.
 // A segment is a 4096-byte header, then records aligned to 8 bytes. Its first
 // record is a checkpoint of every group's state except the entries themselves,
 // its last one a seal that names the next segment, so only entries keep an old
@@ -43,7 +43,7 @@
 //	W6  After a failed sync the log accepts nothing more. It is unknown which pages
 //	    reached the disk, and a second fsync may succeed though some did not.
 //	W7  A full disk leaves the log as it was. Space for votes and terms is set
-//	    aside beforehand (Options.ReserveBytes).
+//	    aside beforehand (Options.ReserveBytes), and so is space for some more entries (space.go).
 //	W8  After the last record there are only zeros. A disk writes a sector whole or not at
 //	    all, so an append that was under way when the power went has left a sector of zeros
 //	    in some record. That record was never synced, nor was anything after it.

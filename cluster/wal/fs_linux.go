@@ -19,6 +19,15 @@ func syncData(f *os.File) error {
 	}
 }
 
+// Allocate implements Allocator.
+func (f osFile) Allocate(from, to int64) error {
+	for {
+		if err := syscall.Fallocate(int(f.Fd()), 0, from, to-from); err != syscall.EINTR {
+			return noSpace(os.NewSyscallError("fallocate", err))
+		}
+	}
+}
+
 // blockBytes returns the unit in which a file system counts its blocks. Bsize is only the best size for a write: with
 // virtiofs it is 256 times as large. The kernel fills in Frsize where a file system does not.
 func blockBytes(st *syscall.Statfs_t) int64 { return int64(st.Frsize) }

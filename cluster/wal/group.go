@@ -248,7 +248,8 @@ func (l *Log) drop(at loc) { l.segmentOf(at).live-- }
 
 // segmentOf finds a segment by the sequence in a place.
 func (l *Log) segmentOf(at loc) *segment {
-	return l.segs[uint64(at.seq)-l.segs[0].seq]
+	segs := l.readable()
+	return segs[uint64(at.seq)-segs[0].seq]
 }
 
 // tail holds the newest entries of a group in memory, as the caller's own

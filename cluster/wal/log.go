@@ -17,6 +17,11 @@ type Options struct {
 	ReserveBytes int64 // space that only records without entries may use: 256 KiB
 	TailBytes    int64 // newest entries kept in memory, over all groups: 32 MiB
 
+	// GraceBytes is the space that entries may still use when the disk is full (IsLow). Default: none.
+	GraceBytes int64
+	// RemoveLater leaves the files of unnecessary segments to RemoveRetired.
+	RemoveLater bool
+
 	// Rand gives salts. Default: the system's random source. A simulator passes
 	// its own, so that a seed gives the same bytes.
 	Rand func() uint64
@@ -95,7 +100,13 @@ type Log struct {
 	reclaim bool // a segment may have become unnecessary
 	failed  error
 
-	stats Stats
+	isLow          bool  // the file could not grow, so that entries use the grace
+	cannotAllocate bool  // the files are no Allocators
+	meanBatch      int64 // bytes of a write; recent ones weigh more
+
+	pending Write
+	retired retired
+	stats   Stats
 }
 
 // Stats counts what the log did since it was opened.
@@ -138,6 +149,9 @@ func (l *Log) diskBytes() (n int64) {
 
 // Stats returns the counters.
 func (l *Log) Stats() Stats {
+	if l.pending.isOpen {
+		return l.pending.stats
+	}
 	st := l.stats
 	st.Segments = len(l.segs)
 	st.DiskBytes = l.diskBytes()
@@ -146,7 +160,9 @@ func (l *Log) Stats() Stats {
 }
 
 // Unsynced reports whether records wait for a Sync.
-func (l *Log) Unsynced() bool {
+func (l *Log) Unsynced() bool { return l.pending.isOpen || l.unsynced() }
+
+func (l *Log) unsynced() bool {
 	return l.fs != nil && len(l.segs) > 0 && l.active().used > l.synced && !l.marked
 }
 
@@ -155,7 +171,16 @@ func (l *Log) Unsynced() bool {
 // (W2). Call it when the log is at rest. While records wait for a sync, or the disk is
 // full, it does nothing.
 func (l *Log) Mark() error {
-	if l.fs == nil || l.failed != nil || l.marked || l.Unsynced() || l.active().used == segmentHeader {
+	l.Wait()
+	return l.mark()
+}
+
+func (l *Log) needsMark() bool {
+	return l.fs != nil && l.failed == nil && !l.marked && !l.unsynced() && l.active().used > segmentHeader
+}
+
+func (l *Log) mark() error {
+	if !l.needsMark() {
 		return l.failed
 	}
 	err := l.writeMark()
@@ -185,7 +210,7 @@ func (l *Log) fatal(op, file string, err error) error {
 // Close syncs the log and releases the directory. One more record after the synced ones
 // lets the next Open distinguish damage in them from a torn tail.
 func (l *Log) Close() error {
-	if errors.Is(l.failed, ErrClosed) {
+	if l.Wait(); errors.Is(l.failed, ErrClosed) {
 		return nil
 	}
 	var err error
@@ -199,6 +224,7 @@ func (l *Log) Close() error {
 			}
 		}
 	}
+	err = errors.Join(err, l.RemoveRetired())
 	for _, s := range l.segs {
 		err = errors.Join(err, s.file.Close())
 	}

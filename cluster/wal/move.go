@@ -3,6 +3,8 @@ package wal
 import (
 	"errors"
 	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // livesIn reports whether a segment contains an entry that the group needs.
@@ -15,52 +17,51 @@ func (g *group) livesIn(seq uint64) bool {
 	return false
 }
 
-// moveForward writes the few entries of quiet groups again if only they keep the oldest
-// segment. Otherwise a group with ten entries a day would keep gigabytes. It writes at most
-// a quarter of what it frees, and moves all entries of a group, so that they do not keep the
-// next segment either.
+// moveForward appends updatesToMove. A crash in the middle leaves some places new and some old: both hold the same
+// entries.
 func (l *Log) moveForward() error {
-	if l.fs == nil || len(l.segs) < 3 || l.segs[0].live == 0 {
-		return nil
+	updates, err := l.updatesToMove()
+	if err == nil && len(updates) > 0 {
+		err = l.Append(updates)
 	}
-	oldest := l.segs[0]
-	var sum int64
-	var move []*group
-	for _, id := range l.ids {
-		g := l.groups[id]
-		if !g.livesIn(oldest.seq) {
-			continue
-		}
-		if sum += g.bytes; sum > l.opt.SegmentBytes/4 {
-			return nil
-		}
-		move = append(move, g)
+	if errors.Is(err, ErrNoSpace) {
+		return nil // it was only to save space
 	}
-	for _, g := range move {
-		if err := l.moveGroup(g); err != nil {
-			if errors.Is(err, ErrNoSpace) {
-				return nil // it was only to save space
-			}
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
-// moveGroup appends a group's entries again, as they are. A crash in the middle
-// leaves some places new and some old: both hold the same entries.
-func (l *Log) moveGroup(g *group) error {
-	s := Storage{l: l, id: g.id}
-	for i := g.base + 1; i <= g.last; {
-		list, err := s.Entries(i, g.last+1, math.MaxUint64)
-		if err != nil {
-			return err
-		}
-		if err := l.Append([]Update{{Group: g.id, Entries: list, moved: true}}); err != nil {
-			return err
-		}
-		i += uint64(len(list))
-		l.stats.Moved += uint64(len(list))
+// updatesToMove returns the few entries of quiet groups, to be written again, if only they keep the oldest segment.
+// Otherwise a group with ten entries a day would keep gigabytes. They are at most a quarter of the space that they
+// free, and are all entries of a group, so that they do not keep the next segment either.
+func (l *Log) updatesToMove() (updates []Update, err error) {
+	if l.fs == nil || len(l.segs) < 3 || l.segs[0].live == 0 {
+		return nil, nil
 	}
-	return nil
+	var sum int64
+	for _, id := range l.ids {
+		if g := l.groups[id]; g.livesIn(l.segs[0].seq) {
+			sum += g.bytes
+			updates = append(updates, Update{Group: id, moved: true})
+		}
+	}
+	if sum > l.opt.SegmentBytes/4 || l.isLow && sum > l.opt.GraceBytes/16 {
+		return nil, nil
+	}
+	for i := range updates {
+		if updates[i].Entries, err = l.allEntries(l.groups[updates[i].Group]); err != nil {
+			return nil, err
+		}
+	}
+	return updates, nil
+}
+
+func (l *Log) allEntries(g *group) (all []*raftpb.Entry, err error) {
+	for next := g.base + 1; next <= g.last; next = g.base + 1 + uint64(len(all)) {
+		list, err := l.Storage(g.id).Entries(next, g.last+1, math.MaxUint64)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, list...)
+	}
+	return all, nil
 }

@@ -167,6 +167,18 @@ func (f quotaFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
+// Allocate implements Allocator.
+func (f quotaFile) Allocate(from, to int64) error {
+	if err := f.q.grow(f.size, to); err != nil {
+		return err
+	}
+	err := Allocate(f.File, from, to)
+	if errors.Is(err, errors.ErrUnsupported) {
+		f.q.set(f.size, from)
+	}
+	return err
+}
+
 // Truncate implements File.
 func (f quotaFile) Truncate(size int64) error {
 	if err := f.q.grow(f.size, size); err != nil {

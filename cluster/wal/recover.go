@@ -84,7 +84,7 @@ func (l *Log) open() (*Recovered, error) {
 	if len(l.segs) == 0 {
 		rec.Fresh = true
 		l.id = l.opt.Rand()
-		s, err := l.newSegment(1)
+		s, err := l.newSegment(1, l.opt.ExtendBytes)
 		if err != nil {
 			return nil, fmt.Errorf("wal: make the first segment: %w", err)
 		}
@@ -112,7 +112,7 @@ func (l *Log) open() (*Recovered, error) {
 	for _, s := range l.segs {
 		s.checkpointed = s.used > segmentHeader
 	}
-	if err := l.release(); err != nil {
+	if err := errors.Join(l.release(), l.RemoveRetired()); err != nil {
 		return nil, err
 	}
 	rec.Segments = len(l.segs)
@@ -214,6 +214,7 @@ func (rp *replay) list() error {
 		if s.size, err = s.file.Size(); err != nil {
 			return fmt.Errorf("wal: size of %s: %w", s.name, err)
 		}
+		s.filled = s.size
 		id, err := s.readSegmentHeader()
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ func (l *Log) rotate() error {
 		}
 		return l.fatal("write", old.name, err)
 	}
-	s, err := l.newSegment(old.seq + 1)
+	s, err := l.newSegment(old.seq+1, l.opt.ExtendBytes+l.opt.GraceBytes)
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,12 @@ func (l *Log) rotate() error {
 		l.broken = true
 		return l.abandon(s, l.w.err)
 	}
-	old.used = l.w.next
+	if old.used = l.w.next; l.opt.GraceBytes > 0 { // the new segment has its own grace
+		if err := l.cutBack(old, old.used, nil); err != nil {
+			s.file.Close()
+			return err
+		}
+	}
 	if err := old.file.Sync(); err != nil {
 		s.file.Close()
 		return l.fatal("sync", old.name, err)
@@ -62,10 +67,15 @@ func (l *Log) abandon(s *segment, err error) error {
 
 // Sync makes everything appended durable. An error is fatal to the node.
 func (l *Log) Sync() error {
+	l.Wait()
+	return l.sync()
+}
+
+func (l *Log) sync() error {
 	if l.failed != nil {
 		return l.failed
 	}
-	if !l.Unsynced() {
+	if !l.unsynced() {
 		return nil
 	}
 	s := l.active()
@@ -80,13 +90,14 @@ func (l *Log) Sync() error {
 // and then done, with run's result, on the log's own. Each must be called once. Then what
 // was appended before StartSync is durable.
 func (l *Log) StartSync() (run func() error, done func(error) error) {
-	if l.failed != nil || !l.Unsynced() {
+	if l.Wait(); l.failed != nil || !l.unsynced() {
 		err := l.failed
 		return func() error { return nil }, func(error) error { return err }
 	}
 	s, upto := l.active(), l.active().used
 	s.syncs++
 	return s.sync, func(err error) error {
+		l.Wait()
 		s.syncs--
 		if l.failed != nil {
 			return l.failed
@@ -110,41 +121,8 @@ func (l *Log) nowDurable(s *segment, upto int64) error {
 			}
 		}
 	}
-	if l.reclaim && !l.Unsynced() {
+	if l.reclaim && !l.unsynced() {
 		return l.release()
-	}
-	return nil
-}
-
-// release removes the oldest segments, as far as no group needs them.
-// REQUIRES: everything appended is durable (W4).
-func (l *Log) release() error {
-	l.reclaim = false
-	for len(l.segs) > 1 && l.segs[0].live == 0 && l.segs[1].checkpointed {
-		s := l.segs[0]
-		if s.syncs > 0 {
-			l.reclaim = true
-			return nil
-		}
-		if err := l.remove(s); err != nil {
-			return err
-		}
-		l.segs = l.segs[1:]
-	}
-	return nil
-}
-
-// remove removes a segment. It syncs the directory each time: otherwise a removal could be
-// durable before an older one, which leaves a gap.
-func (l *Log) remove(s *segment) error {
-	if err := s.file.Close(); err != nil {
-		return l.fatal("close", s.name, err)
-	}
-	if err := l.fs.Remove(s.name); err != nil {
-		return l.fatal("remove", s.name, err)
-	}
-	if err := l.fs.SyncDir(l.dir); err != nil {
-		return l.fatal("sync", l.dir, err)
 	}
 	return nil
 }

@@ -33,8 +33,9 @@ type segment struct {
 	name string // path
 	file File
 
-	size int64 // bytes of the file: all of them written, with zeros or more
-	used int64 // end of the records
+	size   int64 // bytes of the file
+	filled int64 // end of the zeros that were written; the space after them is only allocated
+	used   int64 // end of the records
 
 	durable uint64 // at recovery: up to where some record knew it to be durable
 
@@ -134,14 +135,15 @@ func (s *segment) damage(off int64, reason string) error {
 }
 
 // newSegment makes segment seq, durably: its name appears only when the header is on the disk.
-func (l *Log) newSegment(seq uint64) (*segment, error) {
+// It has room bytes of space for records.
+func (l *Log) newSegment(seq uint64, room int64) (*segment, error) {
 	s := &segment{seq: seq, salt: l.opt.Rand(), name: filepath.Join(l.dir, segmentName(seq)), used: segmentHeader}
 	unfinished := filepath.Join(l.dir, spareName(seq))
 	var err error
 	if s.file, err = l.fs.Create(unfinished); err != nil {
 		return nil, err
 	}
-	if err := l.prepareSegment(s, unfinished); err != nil {
+	if err := l.prepareSegment(s, unfinished, room); err != nil {
 		s.file.Close()
 		var fatal *FatalError
 		if !errors.As(err, &fatal) {
@@ -155,13 +157,13 @@ func (l *Log) newSegment(seq uint64) (*segment, error) {
 	return s, nil
 }
 
-func (l *Log) prepareSegment(s *segment, unfinished string) error {
+func (l *Log) prepareSegment(s *segment, unfinished string, room int64) error {
 	b, crc := encodeSegmentHeader(l.id, s.seq, s.salt)
 	s.crc, s.size = crc, segmentHeader
 	if _, err := s.file.WriteAt(b, 0); err != nil {
 		return err
 	}
-	if err := l.extend(s, segmentHeader+l.opt.ExtendBytes); err != nil {
+	if err := l.grow(s, segmentHeader+room); err != nil {
 		return err
 	}
 	if err := s.file.Sync(); err != nil {
@@ -172,20 +174,6 @@ func (l *Log) prepareSegment(s *segment, unfinished string) error {
 	}
 	if err := l.fs.SyncDir(l.dir); err != nil {
 		return l.fatal("sync", l.dir, err)
-	}
-	return nil
-}
-
-// extend writes zeros until the file has at least want bytes, so that a later
-// sync of records has no metadata to write and a full disk is met before any
-// record is. What was written of it when the disk became full is kept.
-func (l *Log) extend(s *segment, want int64) error {
-	for s.size < want {
-		n, err := s.file.WriteAt(l.zeros[:min(int64(len(l.zeros)), want-s.size)], s.size)
-		s.size += int64(n)
-		if err != nil {
-			return err
-		}
 	}
 	return nil
 }

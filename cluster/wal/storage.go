@@ -136,7 +136,7 @@ const readBytes = 256 << 10
 
 // read returns entries [lo, hi) from the segments.
 func (l *Log) read(g *group, lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if l.failed != nil && errors.Is(l.failed, ErrClosed) {
+	if !l.pending.isOpen && errors.Is(l.failed, ErrClosed) {
 		return nil, ErrClosed
 	}
 	var list []*raftpb.Entry

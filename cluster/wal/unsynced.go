@@ -172,6 +172,17 @@ func (f unsyncedFile) Truncate(size int64) error {
 	return nil
 }
 
+// Allocate implements Allocator.
+func (f unsyncedFile) Allocate(from, to int64) error {
+	f.in.mu.Lock()
+	defer f.in.mu.Unlock()
+	err := Allocate(f.File, from, to)
+	if err == nil {
+		f.in.size = max(f.in.size, to)
+	}
+	return err
+}
+
 // Size implements File.
 func (f unsyncedFile) Size() (int64, error) {
 	f.in.mu.Lock()

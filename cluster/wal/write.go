@@ -137,58 +137,6 @@ func (l *Log) flush() {
 	w.buf = w.buf[:0]
 }
 
-// makeRoom sees to it that size bytes of records fit, beginning a new segment if
-// the last one is full. It returns the size to cut the file back to should the
-// write fail.
-func (l *Log) makeRoom(size int64, urgent bool) (restore int64, err error) {
-	s := l.active()
-	need := size + l.overhead()
-	if s.used+need+sealBytes > l.opt.SegmentBytes && s.used > segmentHeader && size > 0 {
-		err := l.rotate()
-		switch {
-		case err == nil:
-			s = l.active()
-			need = size + l.overhead()
-		case !errors.Is(err, ErrNoSpace) || !urgent:
-			return 0, err
-		}
-	}
-	need += sealBytes
-	want := s.used + need
-	if !urgent {
-		want += l.opt.ReserveBytes
-	}
-	restore = s.size
-	if want <= s.size {
-		return restore, nil
-	}
-	if need > l.opt.ExtendBytes {
-		// Writing zeros first would double the work of a big batch. So only the reserve
-		// after it is written now; the space before the reserve is a hole until the
-		// records are there.
-		s.size = max(s.size, s.used+need)
-		if err = l.extend(s, want); err == nil {
-			return restore, nil
-		}
-		if terr := s.file.Truncate(restore); terr != nil {
-			return 0, l.fatal("truncate", s.name, terr)
-		}
-		s.size = restore
-	} else {
-		err = l.extend(s, max(want, min(s.size+l.opt.ExtendBytes, l.opt.SegmentBytes)))
-		if err == nil || s.size >= want {
-			return s.size, nil
-		}
-	}
-	if !errors.Is(err, ErrNoSpace) {
-		return 0, l.fatal("write", s.name, err)
-	}
-	if urgent && s.used+need <= s.size {
-		return s.size, nil
-	}
-	return 0, err
-}
-
 // overhead is what the next write carries besides its own records.
 func (l *Log) overhead() (n int64) {
 	if l.active().used == segmentHeader {

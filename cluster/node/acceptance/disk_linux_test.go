@@ -27,8 +27,7 @@ func smallDisk(t *testing.T, megabytes int) string {
 }
 
 // With a full disk writes are refused and leave nothing, reads are served, and writes work
-// again when there is space. The write that finds the disk full was proposed already, so its
-// outcome is unknown.
+// again when there is space. The write that finds the disk full still fits into the log's grace.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := smallDisk(t, 24)
@@ -62,7 +61,7 @@ func TestFullDisk(t *testing.T) {
 			acked++
 		}
 	}
-	if !strings.HasPrefix(refused, "UNCERTAIN ") || acked < 10 {
+	if !strings.HasPrefix(refused, "NOSPACE ") || acked < 10 {
 		t.Errorf("after %d writes: %q", acked, refused)
 	}
 	read := func() {
@@ -101,4 +100,36 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("what was written after the disk had room: %q", got)
 	}
 	t.Logf("%d writes of %d bytes were taken, then %q", acked, len(value), refused)
+}
+
+func TestExpiryOnAFullDisk(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, 12)
+	n := harness.NewNode(t, "node")
+	n.Dir = filepath.Join(disk, "data")
+	n.Start()
+	n.WaitReady()
+	expiresOnAFullDisk(t, []*harness.Node{n}, func() { writeUntilFull(t, n, 1<<20) })
+}
+
+// Without its files, a node cannot record an expiry.
+func TestOverdueKeyIsAnError(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "node")
+	n.Dir = filepath.Join(n.Dir, "data")
+	n.Start()
+	n.WaitReady()
+	do(t, n, "SET", "stays", "1")
+	do(t, n, "SET", "session", "secret", "PX", "4000")
+	if err := os.Rename(n.Dir, n.Dir+".gone"); err != nil {
+		t.Fatal(err)
+	}
+	within(t, harness.WaitMax, "the error", repliesWith(n, "NOSPACE the TTL", "GET", "session"))
+	if got := do(t, n, "GET", "stays"); got != "1" {
+		t.Errorf("GET of a key without a TTL: %q", got)
+	}
+	if err := os.Rename(n.Dir+".gone", n.Dir); err != nil {
+		t.Fatal(err)
+	}
+	within(t, harness.WaitMax, "the expiry", repliesWith(n, "-2", "TTL", "session"))
 }

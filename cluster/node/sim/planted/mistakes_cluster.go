@@ -93,10 +93,12 @@ var inCluster = []Mistake{
 	// The disk
 	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
 		`entry \d+ is \(term|others have skipped|does not start`, []change{
-		{"cluster", "writer.persist", `w.sync()`, `true, func() error { w.synced(); return nil }()`},
+		{"cluster", "writer.persist", `StartAppend(w.updates, sync)`, `StartAppend(w.updates, false)`},
+		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
 	}},
 	{"sync-error-ignored", false, "goes on after a failed sync", []change{
 		{"cluster", "writer.syncLog", `return err`, ``},
+		{"cluster/wal", "Write.Run", `w.err = err`, ``},
 	}},
 	{"vote-forgotten", false, "two leaders", []change{
 		{"cluster", "group.update", `u.HardState.Vote, u.HardState.Commit = m.Term, m.Vote, m.Commit`,

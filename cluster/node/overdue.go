@@ -1,0 +1,18 @@
+package node
+
+import "github.com/laurocaetano/foxtail/engine"
+
+const (
+	errOverdueFull engine.Error = "NOSPACE the TTL of a key has passed, and the log cannot record the expiry " +
+		"until the disk accepts writes"
+	errOverdueStalled engine.Error = "MASTERDOWN the TTL of a key has passed, and the log cannot record the expiry " +
+		"while disks are stalled"
+)
+
+// refuseOverdue tells the engine which keys should have expired, in a turn at a time of the wall clock.
+func (c *Core) refuseOverdue(unixMs int64) {
+	upToMs, isFull := c.node.Overdue(unixMs)
+	if c.overdue = (engine.Overdue{UpToMs: upToMs, Fault: errOverdueStalled}); isFull {
+		c.overdue.Fault = errOverdueFull
+	}
+}

@@ -1,0 +1,199 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Write is a change of the log in three steps, so that the log's goroutine need not wait for the disk:
+//
+//	w := log.StartAppend(updates, true)
+//	w.Run()            // on any goroutine: all calls of the disk
+//	err := w.Finish()  // on the log's goroutine: the change in memory
+//
+// A log has one Write at a time. Until Finish, the log can be read and shows the state before the Write. Any method
+// that changes the log first completes the Write, and so waits for the disk.
+type Write struct {
+	l      *Log
+	sync   bool
+	isOpen bool // between Start and Finish
+
+	updates []Update // of an append
+	size    int64
+	urgent  bool
+
+	// Any other Write has functions for its records and for its change in memory. The second may be nil.
+	records  func() error
+	remember func()
+
+	// Run changes the log's list of segments and its counters. Readers use these copies meanwhile.
+	segs  []*segment
+	stats Stats
+
+	mu     sync.Mutex // held while Run works
+	hasRun bool
+	err    error
+}
+
+func (l *Log) start(sync bool) *Write {
+	l.Wait()
+	w := &l.pending
+	w.segs, w.stats = l.segs, l.Stats()
+	w.l, w.sync, w.isOpen, w.hasRun, w.err = l, sync, true, l.failed != nil, l.failed
+	w.updates, w.size, w.records, w.remember = nil, 0, nil, nil
+	return w
+}
+
+// StartAppend begins Append, followed by Sync if sync is set. The updates must not change until Finish.
+func (l *Log) StartAppend(updates []Update, sync bool) *Write {
+	w := l.start(sync)
+	if w.err == nil {
+		w.updates = updates
+		w.size, w.urgent, w.err = l.measure(updates)
+		w.hasRun = w.err != nil || w.size == 0 && !l.isLow && !(sync && l.unsynced()) || l.fs == nil
+	}
+	return w
+}
+
+// NeedsMark reports whether Mark would write a record.
+func (l *Log) NeedsMark() bool { return !l.pending.isOpen && l.needsMark() }
+
+// StartMark begins Mark.
+func (l *Log) StartMark() *Write {
+	w := l.start(false)
+	w.records = l.mark
+	return w
+}
+
+// StartProbe begins to write and sync a record without content, which shows whether the disk works.
+func (l *Log) StartProbe() *Write {
+	w := l.start(true)
+	w.records = l.writeMark
+	w.hasRun = w.hasRun || l.fs == nil
+	return w
+}
+
+// StartCut begins SetSnapshot, Compact up to index, and Sync. StartMove should follow.
+func (l *Log) StartCut(group uint32, m *raftpb.SnapshotMetadata, index uint64) *Write {
+	w := l.start(true)
+	g := l.Storage(group).group()
+	snapshot, conf := g.snapshotRecord(group, m), encodeConf(nil, m.GetConfState())
+	compaction, compacts := g.compactRecord(index, m.GetIndex())
+	w.records = func() error {
+		return l.write(recordSize(int64(len(conf)))+recordSize(0), true, func() {
+			if l.put(&snapshot, conf); compacts {
+				l.put(&compaction, nil)
+			}
+		})
+	}
+	w.remember = func() {
+		if l.installed(g, metaOf(m), false); compacts {
+			l.compact(g, index, compaction.term)
+		}
+	}
+	w.hasRun = w.hasRun || l.fs == nil
+	return w
+}
+
+// StartMeta begins SetMeta and Sync. Run calls also once the record is durable, for a file that belongs with it.
+// REQUIRES: the log is on disk.
+func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
+	w := l.start(true)
+	w.records = func() error {
+		if len(data) > maxMetaBytes {
+			return fmt.Errorf("%w: metadata of %d bytes", ErrTooBig, len(data))
+		}
+		h := header{kind: kindMeta, group: group}
+		err := l.write(recordSize(int64(len(data))), true, func() { l.put(&h, data) })
+		if err == nil {
+			err = l.sync()
+		}
+		if err == nil {
+			also()
+		}
+		return err
+	}
+	w.remember = func() { l.groupOf(group).meta = data }
+	return w
+}
+
+// StartMove begins to write and sync again the few entries that alone keep the oldest segment (move.go). There may be
+// none. ErrNoSpace from Finish is harmless, since the purpose was only to save space.
+func (l *Log) StartMove() *Write {
+	l.Wait()
+	updates, err := l.updatesToMove()
+	w := l.StartAppend(updates, true)
+	if err != nil {
+		w.hasRun, w.err = true, err
+	}
+	return w
+}
+
+// NeedsDisk reports whether Run will call the disk. It must be called before Run.
+func (w *Write) NeedsDisk() bool { return !w.hasRun }
+
+// Syncs reports whether the Write ends with a sync, which also takes place if the disk is full.
+func (w *Write) Syncs() bool { return w.sync }
+
+// Bytes returns the size of an append's records.
+func (w *Write) Bytes() int64 { return w.size }
+
+// Run writes and syncs. A second call only waits for the first.
+func (w *Write) Run() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.hasRun {
+		return
+	}
+	l := w.l
+	if w.hasRun = true; w.records != nil {
+		w.err = w.records()
+	} else if w.err = l.regainSpace(); w.err == nil && w.size > 0 {
+		w.err = l.writeUpdates(w.updates, w.size, w.urgent)
+	}
+	if w.sync && (w.err == nil || errors.Is(w.err, ErrNoSpace)) {
+		if err := l.sync(); err != nil {
+			w.err = err
+		}
+	}
+}
+
+// Finish waits for Run, or calls it, and makes the change in memory. The errors are those of Append and Sync.
+func (w *Write) Finish() error {
+	if !w.isOpen {
+		return w.err
+	}
+	w.Run()
+	l := w.l
+	w.isOpen = false
+	switch {
+	case w.err != nil:
+	case w.remember != nil:
+		w.remember()
+	case w.size > 0:
+		l.rememberUpdates(w.updates)
+	}
+	w.updates, w.segs = nil, nil
+	if w.err == nil && w.sync && l.reclaim && l.fs != nil && !l.unsynced() {
+		w.err = l.release()
+	}
+	return w.err
+}
+
+// Wait completes the Write that is under way, if there is one. Its Finish still returns its error.
+func (l *Log) Wait() {
+	if l.pending.isOpen {
+		_ = l.pending.Finish()
+	}
+}
+
+// readable returns the segments from which entries may be read.
+func (l *Log) readable() []*segment {
+	if l.pending.isOpen {
+		return l.pending.segs
+	}
+	return l.segs
+}

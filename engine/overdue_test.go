@@ -1,0 +1,33 @@
+package engine
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestOverdueKeysAreRefused(t *testing.T) {
+	n := newNode(t)
+	for _, line := range []string{
+		"SET due secret PX 1000", "SET later 1 PX 5000", "SET plain 1", "RPUSH names due",
+		"HSET hash f secret", "HPEXPIRE hash 1000 FIELDS 1 f",
+	} {
+		if got := n.do(args(line)); got[0] == '-' {
+			t.Fatalf("%s: %s", line, got)
+		}
+	}
+	n.nowMs += 1000
+	n.e.opt.Overdue = &Overdue{n.nowMs, "OVERDUE"}
+	for _, line := range []string{
+		"GET due", "MGET plain due", "TTL due", "DUMP due", "HGETALL hash", "SORT_RO names BY nosort GET *",
+		"EVAL_RO return(redis.call('get','due')) 0",
+	} {
+		if got := n.do(args(line)); !strings.Contains(got, "OVERDUE") || strings.Contains(got, "secret") {
+			t.Errorf("%s: %q", line, got)
+		}
+	}
+	n.want("MGET plain later absent", "*3 $1 1 $1 1 $-1")
+	n.want("SORT_RO names ALPHA", "*1 $3 due")
+	n.apply()
+	n.want("GET due", "$-1")
+	n.want("HGETALL hash", "*0")
+}
