@@ -320,7 +320,9 @@ func digestOfDB(e *Engine) (sum [sha1.Size]byte) {
 	if space := e.data.dbs[0].space; space != nil {
 		space.Range(nil, nil, false, func(rec record) bool {
 			if string(rec.Key()) != "changes" || value.Len(rec) > 0 {
-				xor(&sum, sha1.Sum(appendState(slices.Clone(rec.Key()), rec)))
+				d := newStateDigest()
+				d.write(rec.Key())
+				xor(&sum, d.finish(rec))
 			}
 			return true
 		})

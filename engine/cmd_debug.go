@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"hash"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -33,28 +34,55 @@ func cmdDebugObject(c *Call) {
 		c.Err("ERR no such key")
 		return
 	}
+	size := 0
+	count := func(p []byte) []byte {
+		size += len(p)
+		return p[:0]
+	}
+	count(encodeState(nil, rec, count))
 	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
-		rec.Version(), value.EncodingOf(rec), len(appendState(nil, rec)),
+		rec.Version(), value.EncodingOf(rec), size,
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
-// appendState appends what a key holds, in the form of a snapshot. Of a vector set it leaves out slots and links, which
-// are others at a replica of the cluster.
-func appendState(dst []byte, rec record) []byte {
+// encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots and
+// links, which are others at a replica of the cluster.
+func encodeState(dst []byte, rec record, flush func([]byte) []byte) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {
 		dst[len(dst)-1] |= 0x80
 	}
 	dst = binary.AppendUvarint(dst, uint64(deadlineOf(rec)))
-	if s, ok := rec.Object().(*value.VectorSet); ok {
-		return s.AppendContents(dst)
+	switch obj := rec.Object().(type) {
+	case *value.VectorSet:
+		return obj.ContentsPieces(dst, flush)
+	case value.Piecewise:
+		return obj.EncodePieces(dst, flush)
 	}
-	if obj := rec.Object(); obj != nil {
-		codec, _ := value.CodecOf(value.TypeOf(rec))
-		return codec.Encode(dst, obj)
-	}
-	return append(dst, rec.Value()...)
+	dst = flush(dst)
+	flush(rec.Value())
+	return dst
+}
+
+// stateDigest computes digests of keys in bounded memory.
+type stateDigest struct {
+	hash hash.Hash
+	buf  []byte
+}
+
+func newStateDigest() *stateDigest { return &stateDigest{hash: sha1.New()} }
+
+func (d *stateDigest) write(p []byte) []byte {
+	d.hash.Write(p)
+	return p[:0]
+}
+
+// finish adds what a key holds, returns the digest, and begins the next one.
+func (d *stateDigest) finish(rec record) [sha1.Size]byte {
+	d.buf = d.hash.Sum(d.write(encodeState(d.buf[:0], rec, d.write)))
+	d.hash.Reset()
+	return [sha1.Size]byte(d.buf)
 }
 
 // cmdDebugDigest replies with a digest of all databases. Replicas that have
@@ -62,7 +90,7 @@ func appendState(dst []byte, rec record) []byte {
 // after a restart.
 func cmdDebugDigest(c *Call) {
 	var sum [sha1.Size]byte
-	var buf []byte
+	d := newStateDigest()
 	for i := range c.e.data.dbs {
 		space := c.e.data.dbs[i].space
 		if space == nil || !c.e.data.isHere(i) {
@@ -70,10 +98,9 @@ func cmdDebugDigest(c *Call) {
 		}
 		snap := space.Snapshot()
 		snap.Each(func(rec record) bool {
-			buf = binary.AppendUvarint(buf[:0], uint64(i))
-			buf = binary.AppendUvarint(buf, uint64(len(rec.Key())))
-			buf = append(buf, rec.Key()...)
-			xor(&sum, sha1.Sum(appendState(buf, rec)))
+			d.buf = d.write(binary.AppendUvarint(binary.AppendUvarint(d.buf[:0], uint64(i)), uint64(len(rec.Key()))))
+			d.write(rec.Key())
+			xor(&sum, d.finish(rec))
 			return true
 		})
 		snap.Release()
@@ -92,7 +119,7 @@ func cmdDebugDigestValue(c *Call) {
 	for _, key := range c.Args[2:] {
 		var sum [sha1.Size]byte
 		if rec, found := c.find(key); found {
-			sum = sha1.Sum(appendState(nil, rec))
+			sum = newStateDigest().finish(rec)
 		}
 		c.Status(hex.EncodeToString(sum[:]))
 	}

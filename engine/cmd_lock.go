@@ -225,13 +225,15 @@ func (l *locks) write(b *blockWriter) {
 	if l.last == 0 {
 		return
 	}
-	dst := binary.AppendUvarint(binary.AppendUvarint(nil, l.last), l.next)
-	dst = binary.AppendUvarint(dst, uint64(l.len()))
-	l.given.Scan(func(g givenLock) bool {
-		dst = g.append(dst)
-		return true
+	b.longBlock(blockLocks, func(dst []byte, flush func([]byte) []byte) []byte {
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, l.last), l.next)
+		dst = binary.AppendUvarint(dst, uint64(l.len()))
+		l.given.Scan(func(g givenLock) bool {
+			dst = appendTextPieces(binary.AppendUvarint(dst, g.token), g.key, flush)
+			return true
+		})
+		return dst
 	})
-	b.block(blockLocks, dst, nil)
 }
 
 func (g givenLock) append(dst []byte) []byte {

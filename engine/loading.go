@@ -49,12 +49,18 @@ func (c *Call) loadRecord(r *value.RDBRecord) error {
 	}
 	*c = Call{Reply: Discard, e: e, cmd: c.cmd, db: r.DB, applying: true}
 	if r.Parsed.Type == value.TypeString {
-		c.SetString(r.Key, r.Parsed.Blob, r.UntilMs)
+		setOwnedString(c, r.Key, r.Parsed.Blob, r.UntilMs)
 	} else if saveRestored(c, r.Key, r.Parsed); r.UntilMs != 0 {
 		c.SetDeadline(r.Key, r.UntilMs)
 	}
 	c.space().Bless(r.Key, r.Blessed, e.entry.index)
 	return nil
+}
+
+// setOwnedString is SetString for a value that, if it has at least value.OwnedStringMin bytes, nothing else changes.
+func setOwnedString(c *Call, key, val []byte, ttl int64) {
+	c.immutableMin = value.OwnedStringMin
+	c.setString(key, val, value.StringCompact, ttl, true)
 }
 
 // loadRecords loads what the keys of the next records need into the CPU cache.

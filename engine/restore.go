@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
-	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -112,7 +111,7 @@ func (b *blockReader) database(seed [4]uint64, fits func(uint64) bool) (db uint6
 	b.next()
 	d = payload{b: b}
 	err := space.Load(func() (keyspace.Item, bool) {
-		for b.err == nil && b.kind == blockKeys && d.pos == len(b.payload) {
+		for b.err == nil && b.kind == blockKeys && d.left() == 0 {
 			b.next()
 			d = payload{b: b}
 		}
@@ -145,10 +144,11 @@ type blockReader struct {
 	blocks  uint64
 	kind    byte
 	payload []byte // of the current block; the next one uses the same memory
+	unread  uint64 // bytes of a long block that follow payload: see restore_long.go
 }
 
 func (b *blockReader) fail(format string, args ...any) {
-	if b.err == nil {
+	if b.skipUnread(); b.err == nil {
 		b.err = fmt.Errorf("%w: block at byte %d: %s", ErrSnapshot, b.start, fmt.Sprintf(format, args...))
 	}
 }
@@ -186,23 +186,15 @@ func (b *blockReader) next() {
 	var head [blockHeadBytes]byte
 	b.read(head[:])
 	b.kind = head[0]
-	size := binary.LittleEndian.Uint64(head[1:])
-	// size may be wrong, as the checksum comes last: the buffer grows with what is really there.
-	b.payload = b.payload[:0]
-	for left := size; left > 0 && b.err == nil; {
-		n := int(min(left, uint64(max(len(b.payload), blockBytesAim+directBytes))))
-		at := len(b.payload)
-		b.payload = slices.Grow(b.payload, n)[:at+n]
-		b.read(b.payload[at:])
-		left -= uint64(n)
-	}
-	var sum [4]byte
-	b.read(sum[:])
-	b.crc = crc32.Update(chain(b.crc, head[:]), castagnoli, b.payload)
-	if b.err == nil && b.crc != binary.LittleEndian.Uint32(sum[:]) {
-		b.fail("its checksum does not match")
-	}
+	b.unread, b.crc = binary.LittleEndian.Uint64(head[1:]), chain(b.crc, head[:])
 	b.blocks++
+	size := b.unread
+	if size == 0 {
+		b.readPayload(nil)
+	} else if isLongKind(b.kind) {
+		size = min(size, restoreWindowBytes)
+	}
+	b.payload = b.appendPayload(b.payload[:0], size)
 }
 
 func (b *blockReader) expect(kind byte) {
@@ -232,8 +224,8 @@ func (b *blockReader) end(keys uint64) {
 	}
 }
 
-// payload decodes the current block. The checksum was right, so an error here means that the block
-// was written wrong.
+// payload decodes the current block. An error here means that the block was written wrong, since
+// blockReader.fail reports a wrong checksum first.
 type payload struct {
 	b   *blockReader
 	pos int
@@ -241,6 +233,9 @@ type payload struct {
 
 func (d *payload) uint() uint64 {
 	n, size := binary.Uvarint(d.b.payload[d.pos:])
+	if size == 0 && d.load(len(d.b.payload)-d.pos+1) {
+		n, size = binary.Uvarint(d.b.payload)
+	}
 	if size <= 0 {
 		d.b.fail("a number is cut off at byte %d of it", d.pos)
 		return 0
@@ -252,7 +247,7 @@ func (d *payload) uint() uint64 {
 // count reads a number of items that take at least a byte each.
 func (d *payload) count() int {
 	n := d.uint()
-	if n > uint64(len(d.b.payload)-d.pos) {
+	if n > uint64(d.left()) {
 		d.b.fail("a count is too large at byte %d of it", d.pos)
 		return 0
 	}
@@ -261,7 +256,7 @@ func (d *payload) count() int {
 
 // take returns the next n bytes. If there are fewer, it fails and returns up to eight zeros.
 func (d *payload) take(n int) []byte {
-	if n > len(d.b.payload)-d.pos {
+	if n > len(d.b.payload)-d.pos && !d.load(n) {
 		d.b.fail("bytes are missing at byte %d of it", d.pos)
 		return make([]byte, min(n, 8))
 	}
@@ -271,8 +266,8 @@ func (d *payload) take(n int) []byte {
 }
 
 func (d *payload) done() {
-	if d.b.err == nil && d.pos != len(d.b.payload) {
-		d.b.fail("%d bytes of it are not understood", len(d.b.payload)-d.pos)
+	if d.b.err == nil && d.left() != 0 {
+		d.b.fail("%d bytes of it are not understood", d.left())
 	}
 }
 
@@ -286,7 +281,7 @@ func (d *payload) item() keyspace.Item {
 		it.DeadlineMs = int64(d.uint())
 	}
 	it.Key = d.take(d.count())
-	it.Value = d.take(d.count())
+	size := d.count()
 	if d.b.err == nil && (it.Version > versionMax || it.DeadlineMs < 0) {
 		d.b.fail("key %q has version %d and deadline %d", cut(it.Key, 64), it.Version, it.DeadlineMs)
 	}
@@ -298,11 +293,19 @@ func (d *payload) item() keyspace.Item {
 		d.b.fail("key %q has type %d with flags %d, which this program does not know", cut(it.Key, 64), it.Type, flags)
 		return it
 	}
-	if flags&flagObject != 0 {
-		var err error
-		if it.Object, err = codec.Decode(it.Value); err != nil {
-			d.b.fail("key %q: %v", cut(it.Key, 64), err)
-		}
+	var err error
+	switch isLong := size > len(d.b.payload)-d.pos; {
+	case isLong && flags&flagObject != 0:
+		it.Object, err = codec.DecodeFrom(d, d.confirmed(size))
+	case isLong:
+		it.Value, it.OwnsValue = d.takeLong(d.confirmed(size)), true
+	case flags&flagObject != 0:
+		it.Object, err = codec.Decode(d.take(size))
+	default:
+		it.Value = d.take(size)
+	}
+	if err != nil {
+		d.b.fail("key %q: %v", cut(it.Key, 64), err)
 	}
 	return it
 }

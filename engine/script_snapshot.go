@@ -42,19 +42,22 @@ func appendText(dst []byte, s string) []byte {
 }
 
 func (s *snapshotScripts) write(b *blockWriter) {
-	if len(s.loaded)+len(s.evals)+len(s.libraries) == 0 {
-		return
+	if len(s.loaded)+len(s.evals)+len(s.libraries) > 0 {
+		b.longBlock(blockScripts, s.encode)
 	}
-	dst := []byte{scriptsVersion}
+}
+
+func (s *snapshotScripts) encode(dst []byte, flush func([]byte) []byte) []byte {
+	dst = append(dst, scriptsVersion)
 	for _, list := range [][]*storedScript{s.loaded, s.evals} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, sc := range list {
-			dst = appendText(dst, sc.body)
+			dst = appendTextPieces(dst, sc.body, flush)
 		}
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(s.libraries)))
 	for _, l := range s.libraries {
-		dst = appendText(appendText(dst, l.name), l.code)
+		dst = appendTextPieces(appendText(dst, l.name), l.code, flush)
 		dst = binary.AppendUvarint(dst, uint64(len(l.functions)))
 		for _, f := range l.functions {
 			described := uint64(0)
@@ -68,7 +71,7 @@ func (s *snapshotScripts) write(b *blockWriter) {
 			}
 		}
 	}
-	b.block(blockScripts, dst, nil)
+	return dst
 }
 
 // restore reads the block of scripts and functions, if b is at one.

@@ -38,7 +38,7 @@ const (
 	blockBytesAim = 64 << 10
 	// directBytes is the size from which a value is written without a copy.
 	directBytes = 16 << 10
-	// piecewiseBytes is the size from which an object is written in pieces, if it can be.
+	// piecewiseBytes is the size from which an object is written in pieces.
 	piecewiseBytes = 1 << 20
 
 	flagDeadline = 1
@@ -280,14 +280,17 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(rec.Key())))
 	dst = append(dst, rec.Key()...)
-	if large, ok := obj.(value.Piecewise); ok && obj.Bytes() >= piecewiseBytes {
-		b.endKeysWith(dst, large)
-		return
-	}
 	val := rec.Value()
 	if obj != nil {
-		codec, _ := value.CodecOf(value.TypeOf(rec))
-		b.object = codec.Encode(b.object[:0], obj)
+		encode, size := obj.(value.Piecewise).EncodePieces, 0
+		_, isVectorSet := obj.(*value.VectorSet)
+		if obj.Bytes() >= piecewiseBytes {
+			if size = b.measure(encode); size >= directBytes || isVectorSet {
+				b.keys = b.blockInPieces(blockKeys, binary.AppendUvarint(dst, uint64(size)), size, encode)
+				return
+			}
+		}
+		b.object = encode(b.object[:0], nil)
 		val = b.object
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(val)))
@@ -302,19 +305,41 @@ func (b *blockWriter) record(rec keyspace.Record) {
 	}
 }
 
-// endKeysWith writes a block of keys that lacks only its last value. That is encoded twice, as its size comes first.
-func (b *blockWriter) endKeysWith(keys []byte, val value.Piecewise) {
-	size := 0
+// pieceEncoder is value.Piecewise.EncodePieces, or a function like it. Each call must produce the same bytes.
+type pieceEncoder func(buf []byte, flush func([]byte) []byte) []byte
+
+// measure returns how many bytes encode produces.
+func (b *blockWriter) measure(encode pieceEncoder) (size int) {
 	count := func(p []byte) []byte {
 		size += len(p)
 		return p[:0]
 	}
-	b.object = count(val.EncodePieces(b.object[:0], count))
-	keys = binary.AppendUvarint(keys, uint64(size))
-	b.beginBlock(blockKeys, len(keys)+size)
-	b.keys = b.piece(keys)
-	b.object = b.piece(val.EncodePieces(b.object, b.piece))
+	b.object = count(encode(b.object[:0], count))
+	return size
+}
+
+// blockInPieces writes a block whose payload is head and the size bytes of encode. It returns the memory of head.
+func (b *blockWriter) blockInPieces(kind byte, head []byte, size int, encode pieceEncoder) []byte {
+	b.beginBlock(kind, len(head)+size)
+	head = b.piece(head)
+	b.object = b.piece(encode(b.object[:0], b.piece))
 	b.endBlock()
+	return head
+}
+
+// longBlock writes a block of any size. The payload is encoded twice, as its size comes first.
+func (b *blockWriter) longBlock(kind byte, encode pieceEncoder) {
+	b.blockInPieces(kind, nil, b.measure(encode), encode)
+}
+
+// appendTextPieces is appendText for a pieceEncoder.
+func appendTextPieces(dst []byte, s string, flush func([]byte) []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(s)))
+	for len(dst)+len(s) > blockBytesAim {
+		n := min(len(s), blockBytesAim)
+		dst, s = flush(append(dst, s[:n]...)), s[n:]
+	}
+	return append(dst, s...)
 }
 
 func (b *blockWriter) flush() {

@@ -56,14 +56,17 @@ func (p *Parser) Reset() {
 }
 
 // Parse is as the function Parse.
-func (p *Parser) Parse(text []byte) (Value, error) {
+func (p *Parser) Parse(text []byte) (Value, error) { return p.parseAt(text, 1) }
+
+// parseAt parses a value that has a depth in its document.
+func (p *Parser) parseAt(text []byte, depth int) (Value, error) {
 	if !utf8.Valid(text) {
 		return Value{}, ErrNotUTF8
 	}
 	start := len(p.buf)
 	p.text, p.at, p.checked, p.err, p.members = text, 0, 0, nil, p.members[:0]
 	var v Value
-	if p.value(1) {
+	if p.value(depth) {
 		if v = p.valueAt(start); p.skipSpace() {
 			p.failAtNext("trailing characters")
 		} else if v.Size() > SizeMax {

@@ -6,11 +6,7 @@ import "strconv"
 const TextMax = 512 << 20
 
 // AppendText appends the value as JSON without white space.
-func (v Value) AppendText(dst []byte) []byte {
-	p := Printer{Text: dst}
-	p.value(v)
-	return p.Text
-}
+func (v Value) AppendText(dst []byte) []byte { return v.AppendTextPieces(dst, nil) }
 
 // Printer makes JSON text, of values and of containers that its caller puts together.
 type Printer struct {
@@ -24,6 +20,8 @@ type Printer struct {
 	Budget *Budget
 	// Err is the first error. After it, Text is incomplete.
 	Err error
+
+	flush func([]byte) []byte // of AppendTextPieces
 
 	depth   int
 	isEmpty bool // the open container has nothing yet
@@ -99,6 +97,9 @@ func (p *Printer) pay(more int) bool {
 }
 
 func (p *Printer) value(v Value) {
+	if p.flush != nil && p.inPieces(v) {
+		return
+	}
 	switch kind := v.Kind(); kind {
 	case Null:
 		p.Text = append(p.Text, "null"...)
@@ -133,16 +134,18 @@ func (p *Printer) child(name []byte, v Value) bool {
 		p.colon()
 	}
 	p.value(v)
+	p.flushIfFull()
 	return p.Err == nil && (len(p.Text)-p.paid < 4096 || p.pay(0))
 }
 
-func appendQuoted(dst, s []byte) []byte {
+func appendQuoted(dst, s []byte) []byte { return append(appendEscaped(append(dst, '"'), s), '"') }
+
+func appendEscaped(dst, s []byte) []byte {
 	const hex = "0123456789abcdef"
-	dst = append(dst, '"')
 	for {
 		n := ordinaryPrefix(s)
 		if dst = append(dst, s[:n]...); n == len(s) {
-			return append(dst, '"')
+			return dst
 		}
 		switch ch := s[n]; {
 		case ch >= ' ':

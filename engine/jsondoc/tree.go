@@ -161,20 +161,21 @@ type slot struct {
 	at, serial int
 }
 
-func (n *node) appendSlots(slots []slot) []slot {
+func (n *node) eachSlot(f func(slot)) {
 	for _, kid := range n.kids {
-		slots = kid.appendSlots(slots)
+		kid.eachSlot(f)
 	}
 	for at := 0; n.kids == nil && at < len(n.run); {
 		e, end := n.entryAt(at, true)
-		slots, at = append(slots, slot{n, at, e.serial}), end
+		f(slot{n, at, e.serial})
+		at = end
 	}
-	return slots
 }
 
 // members goes through an object by its serial numbers.
 func (t *tree) members(yield func([]byte, Value) bool) {
-	slots := t.root.appendSlots(make([]slot, 0, t.root.count))
+	slots := make([]slot, 0, t.root.count)
+	t.root.eachSlot(func(s slot) { slots = append(slots, s) })
 	var order []int32 // the numbers of slots, plus one
 	if t.serial <= 8*len(slots) {
 		order = make([]int32, t.serial)
@@ -207,9 +208,8 @@ type builder struct {
 
 func (b *builder) add(e entry) {
 	if e.isLarge() {
-		b.flush()
-		leaf := &node{count: 1, size: e.size(), run: e.appendHead(nil), owner: b.owner}
-		leaf.large, b.leaves = Value{bytes.Clone(e.value.b), e.value.t}, append(b.leaves, leaf)
+		e.value = e.value.Detached()
+		b.addLarge(e)
 		return
 	}
 	if len(b.open.run)+e.size() > b.limit {
@@ -218,6 +218,12 @@ func (b *builder) add(e entry) {
 	b.open.run = append(e.appendHead(b.open.run), e.value.b...)
 	b.open.count++
 	b.open.size += e.size()
+}
+
+// addLarge adds a leaf that refers to the value of e.
+func (b *builder) addLarge(e entry) {
+	b.flush()
+	b.leaves = append(b.leaves, &node{count: 1, size: e.size(), run: e.appendHead(nil), large: e.value, owner: b.owner})
 }
 
 func (b *builder) flush() {

@@ -62,7 +62,10 @@ func (b *loader) add(it *Item) {
 		}
 	case len(it.Value) > valueInlineMax:
 		l.sideFlags = flagValSide
-		s.putSide(&l, 0, Record{}, bytes.Clone(it.Value))
+		if !it.OwnsValue {
+			it.Value = bytes.Clone(it.Value)
+		}
+		s.putSide(&l, 0, Record{}, it.Value)
 	default:
 		l.value, l.valueLen = it.Value, len(it.Value)
 		s.putSide(&l, 0, Record{})

@@ -48,4 +48,6 @@ type Item struct {
 	Version    uint64
 	DeadlineMs int64
 	Blessed    bool
+	// OwnsValue says that nothing else refers to Value, so that a long one needs no copy.
+	OwnsValue bool
 }

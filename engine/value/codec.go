@@ -2,7 +2,6 @@ package value
 
 import (
 	"encoding/binary"
-	"errors"
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -16,164 +15,90 @@ import (
 
 const codecVersion = 1
 
-var errMalformed = errors.New("malformed value")
+func appendLength(dst []byte, n int) []byte { return binary.AppendUvarint(dst, uint64(n)) }
 
-// decoder reads what the encoders wrote. After the first error it reads zeros.
-type decoder struct {
-	b      []byte
-	failed bool
-}
-
-func (d *decoder) fail() { d.b, d.failed = nil, true }
-
-func (d *decoder) byte() byte {
-	if len(d.b) == 0 {
-		d.fail()
-		return 0
-	}
-	c := d.b[0]
-	d.b = d.b[1:]
-	return c
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) uint64() uint64 {
-	if len(d.b) < 8 {
-		d.fail()
-		return 0
-	}
-	v := binary.LittleEndian.Uint64(d.b)
-	d.b = d.b[8:]
-	return v
-}
-
-// bytes reads a length and as many bytes, which are part of the input.
-func (d *decoder) bytes() []byte { return d.take(d.uvarint()) }
-
-func (d *decoder) take(n uint64) []byte {
-	if n > uint64(len(d.b)) {
-		d.fail()
-		return nil
-	}
-	p := d.b[:n:n]
-	d.b = d.b[n:]
-	return p
-}
-
-// count reads a number of items that take at least size bytes each. It fails for
-// more than the input can hold, so that callers may allocate for that many.
-func (d *decoder) count(size int) int {
-	n := d.uvarint()
-	if n > uint64(len(d.b)/size) {
-		d.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (d *decoder) version() {
-	if d.byte() != codecVersion {
-		d.fail()
-	}
-}
-
-// done returns errMalformed if reading has failed or bytes are left.
-func (d *decoder) done() error {
-	if d.failed || len(d.b) != 0 {
-		return errMalformed
-	}
-	return nil
-}
-
-func appendBytes(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
-}
-
-func encodeList(dst []byte, obj keyspace.Object) []byte {
-	l := obj.(*List)
-	dst = append(dst, codecVersion, 0)
-	if l.quick {
-		dst[len(dst)-1] = 1
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(l.blocks())))
-	for _, b := range l.blocks() {
-		dst = appendBytes(dst, b.buf[b.head:])
+func appendSeed(dst []byte, seed *[4]uint64) []byte {
+	for _, word := range seed {
+		dst = binary.LittleEndian.AppendUint64(dst, word)
 	}
 	return dst
 }
 
-func decodeList(b []byte) (keyspace.Object, error) {
-	d := decoder{b: b}
+func (d *decoder) seed() *[4]uint64 {
+	return &[4]uint64{d.uint64(), d.uint64(), d.uint64(), d.uint64()}
+}
+
+// EncodePieces implements Piecewise.
+func (l *List) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
+	dst = append(dst, codecVersion, 0)
+	if l.quick {
+		dst[len(dst)-1] = 1
+	}
+	dst = appendLength(dst, len(l.blocks()))
+	for _, b := range l.blocks() {
+		dst = flusher(flush).bytes(dst, b.buf[b.head:])
+	}
+	return dst
+}
+
+func decodeList(d *decoder) (keyspace.Object, error) {
 	d.version()
 	l := newList(listLimitsOf(-2))
 	l.quick = d.byte() != 0
 	for range d.count(2) {
-		p := d.bytes()
-		n, ok := elementsCheck(p)
-		if !ok || n == 0 {
+		d.advance()
+		size := d.count(1)
+		block := l.newBlock(size)
+		block.buf = block.buf[:block.head+size]
+		d.readInto(block.buf[block.head:])
+		n, ok := elementsCheck(block.buf[block.head:])
+		if !ok || n == 0 || d.failed {
 			return nil, errMalformed
 		}
-		block := l.newBlock(len(p))
-		block.buf = append(block.buf, p...)
 		block.n = n
 		l.spine = append(l.spine, block)
 		l.count += n
-		l.bytes += len(p)
+		l.bytes += size
 	}
-	return l, d.done()
+	return l, nil
 }
 
-func encodeTable(dst []byte, obj keyspace.Object) []byte {
-	t := obj.(*fieldTable)
-	dst = append(dst, codecVersion)
-	for _, word := range t.seed {
-		dst = binary.LittleEndian.AppendUint64(dst, word)
-	}
+// EncodePieces implements Piecewise.
+func (t *fieldTable) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
+	out := flusher(flush)
+	dst = appendSeed(append(dst, codecVersion), t.seed)
 	t.segments(func(s *segment) bool {
-		dst = append(dst, s.depth)
-		dst = binary.AppendUvarint(dst, uint64(len(s.index)))
+		dst = appendLength(append(dst, s.depth), len(s.index))
 		for _, x := range s.index {
 			field, value := s.entry(uint32(x))
-			dst = appendBytes(appendBytes(dst, field), value)
+			dst = out.bytes(out.bytes(dst, field), value)
 		}
 		return true
 	})
 	return dst
 }
 
-func decodeTable(b []byte) (keyspace.Object, error) {
-	d := decoder{b: b}
+func decodeTable(d *decoder) (keyspace.Object, error) {
 	d.version()
-	t := newFieldTable(new([4]uint64))
-	for i := range t.seed {
-		t.seed[i] = d.uint64()
-	}
+	t := newFieldTable(d.seed())
 	var segments []*segment
+	var data []byte // segments are built here, so that each is allocated once and has no spare capacity
 	end := uint64(1) << 32
 	for from := uint64(0); from < end; {
-		s := &segment{token: t.token, depth: d.byte()}
+		s := &segment{token: t.token, depth: d.byte(), data: data[:0]}
 		if s.depth > depthMax {
 			d.fail()
 		}
 		width := end >> s.depth
-		if n := d.count(2); !d.failed && from%width == 0 && d.entries(t, s, n, from, from+width-1) {
-			segments = append(segments, s)
-			from += width
-			continue
+		if n := d.count(2); d.failed || from%width != 0 || !d.entries(t, s, n, from, from+width-1) {
+			return nil, errMalformed
 		}
-		return nil, errMalformed
+		data, s.data = s.data, append([]byte(nil), s.data...)
+		segments = append(segments, s)
+		from += width
 	}
 	t.fillFrom(segments)
-	return t, d.done()
+	return t, nil
 }
 
 // entries reads n entries of a segment. It returns false unless they are in order
@@ -181,20 +106,39 @@ func decodeTable(b []byte) (keyspace.Object, error) {
 func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) bool {
 	var last []byte
 	lastHash := uint32(0)
-	s.index = make([]uint64, 0, n)
+	s.index = make([]uint64, 0, min(n, 2*segmentMax))
 	for i := range n {
-		field, value := d.bytes(), d.bytes()
-		hash := hashField(t.seed, field)
-		inOrder := i == 0 || hash > lastHash || hash == lastHash && string(field) > string(last)
-		if d.failed || !inOrder || uint64(hash) < from || uint64(hash) > to {
+		offset := d.entry(s)
+		if d.failed {
 			return false
 		}
-		s.index = append(s.index, uint64(hash)<<32|uint64(s.put(field, value)))
+		field, value := s.entry(offset)
+		hash := hashField(t.seed, field)
+		inOrder := i == 0 || hash > lastHash || hash == lastHash && string(field) > string(last)
+		if !inOrder || uint64(hash) < from || uint64(hash) > to {
+			return false
+		}
+		s.index = append(s.index, uint64(hash)<<32|uint64(offset))
 		last, lastHash = field, hash
 		t.count++
 		t.bytes += len(field) + len(value)
 	}
 	return true
+}
+
+// entry reads a field and its value into the data of a segment. A long one goes directly into its final buffer.
+func (d *decoder) entry(s *segment) (offset uint32) {
+	d.advance()
+	n := d.count(1)
+	if n > entryInlineMax {
+		field := d.own(n)
+		return s.putBig(field, d.ownBytes())
+	}
+	field := d.take(uint64(n))
+	if n = d.count(1); len(field)+n <= aheadBytes/2 {
+		return s.put(field, d.take(uint64(n)))
+	}
+	return s.putBig(append([]byte{}, field...), d.own(n))
 }
 
 // fillFrom builds dir from segments that are in order and cover all hashes.
@@ -216,37 +160,32 @@ func (t *fieldTable) fillFrom(segments []*segment) {
 	}
 }
 
-func encodeZset(dst []byte, obj keyspace.Object) []byte {
-	z := obj.(*bigZset)
-	dst = append(dst, codecVersion)
-	for _, word := range z.index.seed {
-		dst = binary.LittleEndian.AppendUint64(dst, word)
-	}
-	dst = binary.AppendUvarint(dst, uint64(z.len()))
+// EncodePieces implements Piecewise.
+func (z *bigZset) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
+	dst = appendLength(appendSeed(append(dst, codecVersion), z.index.seed), z.len())
 	z.order.ascend(0, func(x Scored) bool {
 		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(x.Score))
-		dst = binary.AppendUvarint(dst, uint64(len(x.Member)))
-		dst = append(dst, x.Member...)
+		dst = flusher(flush).bytes(dst, stringBytes(x.Member))
 		return true
 	})
 	return dst
 }
 
-func decodeZset(b []byte) (keyspace.Object, error) {
-	d := decoder{b: b}
+func decodeZset(d *decoder) (keyspace.Object, error) {
 	d.version()
-	z := newBigZset(new([4]uint64))
-	for i := range z.index.seed {
-		z.index.seed[i] = d.uint64()
-	}
+	z := newBigZset(d.seed())
 	var last Scored
+	var score [8]byte
 	for i := range d.count(9) {
-		score := math.Float64frombits(d.uint64())
-		x := Scored{score, string(d.bytes())}
-		if d.failed || math.IsNaN(score) || i > 0 && !last.before(x) || !z.set([]byte(x.Member), score) {
+		d.advance()
+		d.readInto(score[:])
+		x := Scored{scoreOf(score[:]), d.text()}
+		if d.failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) ||
+			!z.index.set(stringBytes(x.Member), score[:]) {
 			return nil, errMalformed
 		}
+		z.order.insert(x)
 		last = x
 	}
-	return z, d.done()
+	return z, nil
 }

@@ -55,7 +55,7 @@ func checkTable(t *testing.T, what string, table *fieldTable, want map[string]st
 	if deepest != table.deepest || len(table.dir) != 1<<table.depth {
 		t.Fatalf("%s: %d segments of depth %d, counts %d", what, deepest, table.depth, table.deepest)
 	}
-	checkCodec(t, what, table, encodeTable, decodeTable)
+	checkCodec(t, what, table, encodeObject, codecFor(decodeTable).Decode)
 }
 
 // checkCodec restores a value twice: what it writes again must be the same
@@ -331,7 +331,7 @@ func checkZset(t *testing.T, what string, z *bigZset, model map[string]float64) 
 			t.Fatalf("%s: descend from %d ended early", what, from)
 		}
 	}
-	checkCodec(t, what, z, encodeZset, decodeZset)
+	checkCodec(t, what, z, encodeObject, codecFor(decodeZset).Decode)
 }
 
 func FuzzDecodeValue(f *testing.F) {
@@ -343,30 +343,30 @@ func FuzzDecodeValue(f *testing.F) {
 		table.set(s, s)
 		z.set(s, r.Float64())
 	}
-	f.Add(encodeList(nil, l))
-	f.Add(encodeTable(nil, table))
-	f.Add(encodeZset(nil, z))
+	f.Add(encodeObject(nil, l))
+	f.Add(encodeObject(nil, table))
+	f.Add(encodeObject(nil, z))
 	w := Workspace{Config: &Config{Limits: DefaultLimits()}}
 	h := w.Hash(keyspace.Record{}, false, nil)
 	for i := range 600 { // packed, then a table; and so are the deadlines
 		field := fmt.Append(nil, i)
 		h.Set(field, field)
 		if h.SetDeadline(field, int64(1000-i)); i == 9 || i == 200 || i == 599 {
-			f.Add(encodeFields(nil, h.Stored().Object))
+			f.Add(encodeObject(nil, h.Stored().Object))
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if o, err := decodeList(b); err == nil {
-			checkCodec(t, "list", o, encodeList, decodeList)
+		if o, err := codecFor(decodeList).Decode(b); err == nil {
+			checkCodec(t, "list", o, encodeObject, codecFor(decodeList).Decode)
 		}
-		if o, err := decodeTable(b); err == nil {
-			checkCodec(t, "table", o, encodeTable, decodeTable)
+		if o, err := codecFor(decodeTable).Decode(b); err == nil {
+			checkCodec(t, "table", o, encodeObject, codecFor(decodeTable).Decode)
 		}
-		if o, err := decodeZset(b); err == nil {
-			checkCodec(t, "zset", o, encodeZset, decodeZset)
+		if o, err := codecFor(decodeZset).Decode(b); err == nil {
+			checkCodec(t, "zset", o, encodeObject, codecFor(decodeZset).Decode)
 		}
-		if o, err := decodeHash(b); err == nil {
-			checkCodec(t, "hash", o, encodeFields, decodeHash)
+		if o, err := codecFor(decodeHash).Decode(b); err == nil {
+			checkCodec(t, "hash", o, encodeObject, codecFor(decodeHash).Decode)
 		}
 	})
 }

@@ -32,13 +32,19 @@ func StoredJSON(v jsondoc.Value) Stored {
 	return Stored{Type: TypeJSON, Len: 1, Object: &LargeJSON{jsondoc.NewDoc(v)}}
 }
 
-// encodeJSON writes the text, which does not show the shape of the tree.
-func encodeJSON(dst []byte, obj keyspace.Object) []byte {
-	return obj.(*LargeJSON).Value().AppendText(dst)
+// EncodePieces implements Piecewise. It writes the text, which does not show the shape of the tree.
+func (j *LargeJSON) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
+	return j.Value().AppendTextPieces(dst, flush)
 }
 
-func decodeJSON(b []byte) (keyspace.Object, error) {
-	v, err := jsondoc.Parse(b)
+func decodeJSON(d *decoder) (keyspace.Object, error) {
+	var v jsondoc.Value
+	var err error
+	if d.more == nil {
+		v, err = jsondoc.Parse(d.take(uint64(d.left())))
+	} else {
+		v, err = jsondoc.ParseFrom(d)
+	}
 	if err != nil {
 		return nil, err
 	}

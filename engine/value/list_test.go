@@ -121,7 +121,7 @@ func checkList(t *testing.T, what string, l *List, want []string) {
 		}
 		bytes += b.size()
 	}
-	checkCodec(t, what, l, encodeList, decodeList)
+	checkCodec(t, what, l, encodeObject, codecFor(decodeList).Decode)
 	if bytes != l.bytes {
 		t.Fatalf("%s: counts %d bytes, holds %d", what, l.bytes, bytes)
 	}

@@ -17,6 +17,12 @@ import (
 type RDBFile struct {
 	Version uint16
 	Values  RDBValues
+	// LongFrom is the size from which a payload is in RDBRecord.Long instead of Value; 0: none is.
+	LongFrom int
+	// Evict, if set, gets parts of the data that have been read, so that those of a mapped file can leave the resident
+	// memory. The parts begin at multiples of 64 KB, and must remain readable.
+	Evict   func(part []byte)
+	evicted int // up to where
 
 	data []byte
 	d    rdbReader
@@ -48,12 +54,13 @@ type RDBRecord struct {
 	DB      int
 	Keys    int // about how many the database has; 0: unknown
 	Key     []byte
-	UntilMs int64  // when the key expires; 0: never
-	Blessed bool   // the key has the flag NO-EVICT
-	Value   []byte // see RDBFile.Values
-	Parsed  Stored // instead of Value, by EachParsed
-	Missing string // what the value is that can't be read; then there is no Value
-	Note    string // in what the key is not as the file has it, as the rest of a sentence about it
+	UntilMs int64        // when the key expires; 0: never
+	Blessed bool         // the key has the flag NO-EVICT
+	Value   []byte       // see RDBFile.Values
+	Long    *LongPayload // instead of Value: see RDBFile.LongFrom
+	Parsed  Stored       // instead of Value, by EachParsed
+	Missing string       // what the value is that can't be read; then there is no Value
+	Note    string       // in what the key is not as the file has it, as the rest of a sentence about it
 
 	Function []byte // the code of a library; nil: it is a key
 }
@@ -104,6 +111,7 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 		return nil, fmt.Errorf("the RDB version %q is invalid", digits)
 	}
 	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoder{b: data[rdbHeader:]}}}
+	f.d.meter.Work = func(int) { f.evictRead() }
 	f.work.Config = &Config{Limits: DefaultLimits()}
 	return f, nil
 }
@@ -134,6 +142,7 @@ func (f *RDBFile) at() int { return len(f.data) - len(f.d.b) }
 // name the offset, and the key.
 func (f *RDBFile) Next() (r RDBRecord, err error) {
 	for {
+		f.evictRead()
 		begins := f.at()
 		kind := f.d.byte()
 		switch kind {
@@ -280,13 +289,17 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 	if d.mended {
 		r.Note = noteMended
 	}
-	switch {
+	switch data = data[:len(data)-len(d.b)]; {
+	case f.into != nil && v.Type == TypeString && len(v.Blob) >= OwnedStringMin && data[0] != rdbSpecial|rdbLZF:
+		v.Blob = f.copyRead(len(v.Blob))
+		r.Parsed = v
 	case f.into != nil || f.Values == RDBNoValues:
 		r.Parsed = v
 	case d.mended:
 		r.Value = AppendRDBStream(nil, v.Object.(*Stream))
+	case f.LongFrom > 0 && len(data) >= f.LongFrom && d == &f.d:
+		r.Long = f.longPayload(kind, len(data))
 	default:
-		data = data[:len(data)-len(d.b)]
 		p := append(append(make([]byte, 0, len(data)+1+rdbFooter), kind), data...)
 		p = binary.LittleEndian.AppendUint16(p, f.Version)
 		sum := uint64(0)
@@ -304,7 +317,7 @@ func (f *RDBFile) end(begins int) error {
 	if f.Version < summedFrom && len(f.d.b) == 0 {
 		return io.EOF
 	}
-	sum := rdbChecksum(f.data[:begins+1])
+	sum := f.checksum(0, 0, begins+1)
 	if want := f.d.uint64(); f.d.failed || want != 0 && want != sum {
 		return fmt.Errorf("offset %d: the checksum does not match, so the file is corrupted", begins)
 	}

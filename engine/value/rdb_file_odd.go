@@ -30,7 +30,7 @@ func (f *RDBFile) withEarliest(kind byte) (laterKind byte, data []byte) {
 // odd is called for a value that was not read, and begins with rest. isEmpty: it has no elements, so that there is no
 // such key.
 func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err error) {
-	f.d = rdbReader{decoder: decoder{b: rest}}
+	f.d = rdbReader{decoder: decoder{b: rest}, meter: f.d.meter}
 	what := fmt.Sprintf("offset %d: the value of key %q can't be read (type %d in a file of version %d)",
 		f.at(), r.Key, kind, f.Version)
 	elements, known := f.skipValue(kind)

@@ -118,7 +118,7 @@ func TestSkipStream(t *testing.T) {
 	s.Sent.add([]byte("producer"), []byte("id"), StreamID{1, 1})
 	for _, kind := range []byte{rdbStream2, rdbStream3, rdbStream4, rdbStream5} {
 		f := RDBFile{Version: rdbVersion88}
-		f.d.b = append(appendRDBStreamAs(nil, s, kind, nil)[1:], "rest"...)
+		f.d.b = append(appendRDBStreamAs(nil, s, kind, rdbOutput{})[1:], "rest"...)
 		if _, known := f.skipValue(kind); !known || f.d.failed || string(f.d.b) != "rest" {
 			t.Errorf("type %d leaves %q", kind, f.d.b)
 		}

@@ -18,7 +18,7 @@ type parsedRecords struct {
 
 // EachParsed hands all records to do, some at a time, until that returns an error. Their values are in the form that a
 // Workspace with this Config makes. It reads ahead in what background starts. What do gets is valid during the call
-// only.
+// only, except for objects and for strings of at least OwnedStringMin bytes.
 func (f *RDBFile) EachParsed(config *Config, background func(func()), do func([]RDBRecord) error) (err error) {
 	f.into = &Workspace{Config: config}
 	read, free := make(chan *parsedRecords), make(chan *parsedRecords, 2)

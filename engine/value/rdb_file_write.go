@@ -21,9 +21,13 @@ type RDBWriter struct {
 	sum     uint64 // of what has left buf
 	written int64
 	err     error
-	value   []byte
 	valkey  bool
 	version uint16
+
+	value     []byte  // a buffer for pieces
+	key       []byte  // that is being written
+	isBegun   bool    // key is in the file
+	takePiece flusher // piece, bound once so that Key does not allocate
 
 	silentSteps int // since the last note of graphFor
 }
@@ -33,10 +37,11 @@ const rdbWriteBytes = 256 << 10
 // NewRDBWriter begins a file of a version, which must be the highest that RDBVersion returns for its values. Where it
 // is one with fields that expire, Valkey needs another file than Redis.
 func NewRDBWriter(w io.Writer, version uint16, valkey bool) *RDBWriter {
-	if valkey && version >= rdbVersion74 {
-		return &RDBWriter{w: w, buf: fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), valkey: true, version: version}
+	f := &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version), version: version}
+	if f.takePiece = f.piece; valkey && version >= rdbVersion74 {
+		f.buf, f.valkey = fmt.Appendf(nil, "VALKEY%03d", rdbVersionValkey), true
 	}
-	return &RDBWriter{w: w, buf: fmt.Appendf(nil, "REDIS%04d", version), version: version}
+	return f
 }
 
 // Note adds a name with a value about the file.
@@ -79,22 +84,33 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
+	out, last := rdbOutput{flush: f.takePiece}, []byte(nil)
+	f.key, f.isBegun = rec.Key(), false
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
-		f.value = appendRDBValkeyHash(f.value[:0], hashOf(t, nil))
+		last = appendRDBValkeyHash(f.value[:0], hashOf(t, nil), out)
 	} else if s, ok := rec.Object().(*Stream); ok && f.version >= RDBVersion72 {
-		f.value = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s), nil)
+		last = appendRDBStreamAs(f.value[:0], s, rdbWholeStreamKind(s), out)
 	} else if isVectorSet {
-		f.value = appendRDBVectorSet(f.value[:0], vectorSet, graph, nil)
+		last = appendRDBVectorSet(f.value[:0], vectorSet, graph, out)
 	} else {
-		f.value = AppendRDBValue(f.value[:0], rec)
+		last = appendRDBValue(f.value[:0], rec, out)
 	}
-	f.buf = appendRDBRaw(append(f.buf, f.value[0]), rec.Key())
-	f.buf = append(f.buf, f.value[1:]...)
-	if cap(f.value) > rdbWriteBytes {
-		f.value = nil
-	}
-	f.flush(rdbWriteBytes)
+	f.value = f.piece(last)
 	return f.err == nil
+}
+
+// piece writes the next piece of a value. The key stands behind the first byte of the value.
+func (f *RDBWriter) piece(p []byte) []byte {
+	rest := p
+	if !f.isBegun {
+		f.buf, rest, f.isBegun = appendRDBRaw(append(f.buf, p[0]), f.key), p[1:], true
+	}
+	for len(rest) > 0 && f.err == nil {
+		n := min(len(rest), pieceBytes)
+		f.buf, rest = append(f.buf, rest[:n]...), rest[n:]
+		f.flush(rdbWriteBytes)
+	}
+	return p[:0]
 }
 
 // flush writes what is in the buffer if that is at least so much.

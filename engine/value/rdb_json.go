@@ -102,10 +102,16 @@ func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok boo
 	return d.document(textBytesMax)
 }
 
-func appendRDBJSON(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBJSON(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, rdbModule, rdbLen64), moduleID(moduleJSON, jsonAsText))
-	dst = appendRDBRaw(append(dst, moduleString), documentText(ReadJSON(rec), work))
-	return append(dst, moduleEnd)
+	dst = append(dst, moduleString)
+	doc := ReadJSON(rec)
+	if out.flush != nil && doc.Size() > pieceBytes {
+		if size := encodedSize(doc.AppendTextPieces); size > lzfMax {
+			return append(doc.AppendTextPieces(appendRDBLen(dst, size), out.flush), moduleEnd)
+		}
+	}
+	return append(out.raw(dst, documentText(doc, out.RDBWork)), moduleEnd)
 }
 
 func documentText(doc jsondoc.Value, work RDBWork) []byte {

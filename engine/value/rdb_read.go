@@ -9,7 +9,8 @@ import (
 // in them is trusted. After the first error it reads zeros.
 type rdbReader struct {
 	decoder
-	room int64 // how many bytes may still be decompressed
+	room     int64 // how many bytes may still be decompressed
+	itemRoom int64 // the same for each item of a payload that is not in memory at once
 
 	mends  bool // counters that contradict what they count are put right, and no error
 	mended bool // one was
@@ -20,6 +21,14 @@ type rdbReader struct {
 	expanded  int        // bytes of the last string that was decompressed
 	aside     int        // bytes that are kept until the value takes them
 	nextCheck int        // bytes from which meter is asked again
+}
+
+// nextItem is decoder.advance. A payload that is read in pieces may have any size, so only each of its items is bounded.
+func (d *rdbReader) nextItem() {
+	if d.more != nil {
+		d.room = d.itemRoom
+		d.advance()
+	}
 }
 
 // agrees takes whether a counter is right, and reports whether reading goes on.

@@ -1,6 +1,7 @@
 package value
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 )
@@ -59,19 +60,25 @@ func AppendRDBStream(dst []byte, s *Stream) []byte {
 
 // AppendStream is AppendRDBStream that reports its work.
 func (m RDBMeter) AppendStream(dst []byte, s *Stream) []byte {
-	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s), m.Work), len(dst), m.Work)
+	out := rdbOutput{RDBWork: m.Work}
+	return appendRDBFooter(appendRDBStreamAs(dst, s, rdbWholeStreamKind(s), out), len(dst), m.Work)
 }
 
-func appendRDBStreamAs(dst []byte, s *Stream, kind byte, work RDBWork) []byte {
+func appendRDBStreamAs(dst []byte, s *Stream, kind byte, out rdbOutput) []byte {
 	dst = appendRDBLen(append(dst, kind), s.Nodes.Len())
 	var pack []byte
 	s.Nodes.Scan(func(x streamNodeItem) bool {
-		dst = appendRDBString(dst, appendRawStreamID(nil, x.ID))
+		dst = out.string(dst, appendRawStreamID(nil, x.ID))
 		pack = appendIntElement(appendIntElement(pack[:0], int64(x.node.live)), int64(x.node.dead))
-		pack = append(pack, x.node.buf...)
-		n, _ := elementsCheck(pack)
-		dst = appendRDBPack(dst, pack, n)
-		work.wrote(len(pack))
+		n, _ := elementsCheck(x.node.buf)
+		size := len(pack) + len(x.node.buf)
+		if size > lzfMax {
+			dst = out.longPack(dst, pack, x.node.buf, n+2)
+		} else {
+			pack = append(pack, x.node.buf...)
+			dst = out.pack(dst, pack, n+2)
+		}
+		out.wrote(size)
 		return true
 	})
 	dst = appendRDBLen(dst, s.Length)
@@ -81,16 +88,16 @@ func appendRDBStreamAs(dst []byte, s *Stream, kind byte, work RDBWork) []byte {
 	dst = appendRDBUint(dst, uint64(s.Added))
 	dst = appendRDBLen(dst, s.Groups.Len())
 	s.Groups.Scan(func(x StreamGroupItem) bool {
-		dst = appendRDBGroup(dst, x.Group, kind, work)
+		dst = appendRDBGroup(dst, x.Group, kind, out)
 		return true
 	})
 	if kind >= rdbStream4 {
-		dst = appendRDBSent(dst, s.Sent, work)
+		dst = appendRDBSent(dst, s.Sent, out)
 	}
 	return dst
 }
 
-func appendRDBSent(dst []byte, s *SentIDs, work RDBWork) []byte {
+func appendRDBSent(dst []byte, s *SentIDs, out rdbOutput) []byte {
 	if s == nil {
 		s = newSentIDs()
 	}
@@ -98,40 +105,40 @@ func appendRDBSent(dst []byte, s *SentIDs, work RDBWork) []byte {
 		dst = appendRDBUint(dst, uint64(n))
 	}
 	s.eachProducer(func(p producer) {
-		dst = appendRDBLen(appendRDBString(dst, stringBytes(p.name)), p.n)
-		work.wrote(len(p.name))
+		dst = appendRDBLen(out.string(dst, stringBytes(p.name)), p.n)
+		out.wrote(len(p.name))
 	}, func(x *sentID) {
-		dst = appendRDBStreamID(appendRDBString(dst, stringBytes(x.id)), x.entry)
-		work.wrote(len(x.id))
+		dst = appendRDBStreamID(out.string(dst, stringBytes(x.id)), x.entry)
+		out.wrote(len(x.id))
 	})
 	return appendRDBUint(appendRDBUint(dst, uint64(s.Added)), uint64(s.Repeated))
 }
 
-func appendRDBGroup(dst []byte, g *StreamGroup, kind byte, work RDBWork) []byte {
-	work.wrote(len(g.Name))
-	dst = appendRDBStreamID(appendRDBString(dst, stringBytes(g.Name)), g.Last)
+func appendRDBGroup(dst []byte, g *StreamGroup, kind byte, out rdbOutput) []byte {
+	out.wrote(len(g.Name))
+	dst = appendRDBStreamID(out.string(dst, stringBytes(g.Name)), g.Last)
 	dst = appendRDBUint(dst, uint64(g.Read))
 	dst = appendRDBLen(dst, g.Pending.Len())
 	g.Pending.Scan(func(p PendingEntry) bool {
-		dst = appendRawStreamID(dst, p.ID)
+		dst = appendRawStreamID(out.flush.ifFull(dst), p.ID)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(max(p.DeliveredMs, 0)))
 		dst = appendRDBUint(dst, uint64(p.Deliveries))
-		work.did(1)
+		out.did(1)
 		return true
 	})
 	dst = appendRDBLen(dst, g.Consumers.Len())
 	g.Consumers.Scan(func(x StreamConsumerItem) bool {
 		u := x.Consumer
-		dst = appendRDBString(dst, stringBytes(u.Name))
-		work.wrote(len(u.Name))
+		dst = out.string(dst, stringBytes(u.Name))
+		out.wrote(len(u.Name))
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(u.SeenMs))
 		if kind >= rdbStream3 {
 			dst = binary.LittleEndian.AppendUint64(dst, uint64(u.ActiveMs))
 		}
 		dst = appendRDBLen(dst, u.Pending.Len())
 		u.Pending.Scan(func(id StreamID) bool {
-			dst = appendRawStreamID(dst, id)
-			work.did(1)
+			dst = appendRawStreamID(out.flush.ifFull(dst), id)
+			out.did(1)
 			return true
 		})
 		return true
@@ -139,7 +146,7 @@ func appendRDBGroup(dst []byte, g *StreamGroup, kind byte, work RDBWork) []byte 
 	if kind >= rdbStream5 {
 		dst = appendRDBLen(dst, g.Released)
 		for _, p := range g.releasedEntries() {
-			dst = appendRawStreamID(dst, p.ID)
+			dst = appendRawStreamID(out.flush.ifFull(dst), p.ID)
 		}
 	}
 	return dst
@@ -227,7 +234,7 @@ func (d *rdbReader) sentIDs(s *Stream) bool {
 	used := seconds*1000 != sentDurationMs || perMax != sentPerMax
 	sent.DurationMs, sent.PerMax = int64(seconds)*1000, int(perMax)
 	ok := d.times(func() bool {
-		name := d.string()
+		name := bytes.Clone(d.string())
 		return d.times(func() bool {
 			id, entry := d.string(), d.streamID()
 			if _, twice := sent.Find(name, id); twice || d.failed {
@@ -262,7 +269,7 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 	if counts.failed {
 		return nil
 	}
-	n, ok := readStreamNode(o, rawStreamID(key), buf[counts.pos:], d.work)
+	n, ok := readStreamNode(o, rawStreamID(key), bytes.Clone(buf[counts.pos:]), d.work)
 	if !ok || !d.agrees(int64(n.live) == live && int64(n.dead) == dead) {
 		return nil
 	}

@@ -25,7 +25,7 @@ func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax in
 
 // readRDB reads the value that follows its kind.
 func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	d.room, d.size = stringBytesMax, nil
+	d.room, d.itemRoom, d.size = stringBytesMax, stringBytesMax, nil
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
 		return v, false
 	}
@@ -96,10 +96,10 @@ func pairs(f func(a, b []byte) bool) (each func(Element) bool, complete func() b
 }
 
 // times reads a length and calls f as often, until f returns false or reading fails. It
-// allocates nothing by the length, which may be wrong.
+// allocates nothing by the length, which may be wrong. Strings that were read before are invalid from now on.
 func (d *rdbReader) times(f func() bool) bool {
 	for n := d.number(); n > 0 && !d.failed; n-- {
-		if !f() || !d.did(1) {
+		if d.nextItem(); !f() || !d.did(1) {
 			return false
 		}
 	}
@@ -283,7 +283,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 	}
 	if kind == rdbHashNames {
 		for next := one(set); len(names) > 0; {
-			if !next() || !d.did(1) {
+			if d.nextItem(); !next() || !d.did(1) {
 				return false
 			}
 		}

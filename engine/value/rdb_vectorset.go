@@ -68,7 +68,7 @@ func AppendRDBVectorSet(dst []byte, s *VectorSet, links bool, work RDBWork) []by
 		graph = graphForRedis(s, work.always)
 	}
 	from := len(dst)
-	return appendRDBFooter(appendRDBVectorSet(dst, s, graph, work), from, work)
+	return appendRDBFooter(appendRDBVectorSet(dst, s, graph, rdbOutput{RDBWork: work}), from, work)
 }
 
 // slots returns the slots of all elements, in the order of their names.
@@ -121,13 +121,13 @@ func appendModuleNumbers(dst []byte, numbers ...uint64) []byte {
 	return dst
 }
 
-func appendModuleString(dst, s []byte) []byte { return appendRDBRaw(append(dst, moduleString), s) }
+func (out rdbOutput) moduleString(dst, s []byte) []byte { return out.raw(append(dst, moduleString), s) }
 
 // appendRDBVectorSet writes for Foxtail alone if there is no graph.
-func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWork) []byte {
+func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, out rdbOutput) []byte {
 	x, hasAttributes := s.Index(), s.Columns().Len() > 0
-	slots, m := s.slots(work), x.Options().M
-	dst = appendRDBVectorHead(dst, s, work)
+	slots, m := s.slots(out.RDBWork), x.Options().M
+	dst = appendRDBVectorHead(dst, s, out)
 	var raw vectors.Raw
 	var numbers []uint64
 	var ids []uint32
@@ -143,8 +143,8 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWor
 				}
 			}
 		}
-		if dst = appendModuleString(dst, s.Name(slot)); hasAttributes {
-			dst = appendModuleString(dst, stringBytes(s.Attributes(slot)))
+		if dst = out.moduleString(dst, s.Name(slot)); hasAttributes {
+			dst = out.moduleString(dst, stringBytes(s.Attributes(slot)))
 		}
 		if graph == nil && x.Options().Form == vectors.Floats { // dividing by the length would cost a last digit
 			raw = vectors.Raw{Data: x.Store().AppendEncoded(raw.Data[:0], slot), Length: 1}
@@ -152,14 +152,14 @@ func appendRDBVectorSet(dst []byte, s *VectorSet, graph *hnsw.Graph, work RDBWor
 			raw = x.Store().Raw(raw.Data[:0], slot)
 		}
 		numbers = append(numbers, uint64(math.Float32bits(raw.Range))<<32|uint64(math.Float32bits(raw.Length)))
-		dst = appendModuleNumbers(appendModuleString(dst, raw.Data), uint64(len(numbers)))
+		dst = appendModuleNumbers(out.moduleString(dst, raw.Data), uint64(len(numbers)))
 		dst = appendModuleNumbers(dst, numbers...)
-		work.did(2 + (len(raw.Data)+len(s.Name(slot))+len(s.Attributes(slot)))/lzfBytesPerStep)
+		out.did(2 + (len(raw.Data)+len(s.Name(slot))+len(s.Attributes(slot)))/lzfBytesPerStep)
 	}
 	return append(dst, moduleEnd)
 }
 
-func appendRDBVectorHead(dst []byte, s *VectorSet, work RDBWork) []byte {
+func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 	o, p, flags := s.Index().Options(), s.Projection(), uint64(0)
 	if p != nil {
 		flags |= vectorsHaveMatrix
@@ -174,14 +174,16 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, work RDBWork) []byte {
 		return dst
 	}
 	size := 4 * p.In() * p.Out()
-	dst = slices.Grow(appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size), size)
+	if dst = appendRDBLen(append(appendModuleNumbers(dst, uint64(p.In())), moduleString), size); out.flush == nil {
+		dst = slices.Grow(dst, size)
+	}
 	var row []float32
 	for i := range p.Out() {
-		row = p.AppendRow(row[:0], i)
+		dst, row = out.flush.ifFull(dst), p.AppendRow(row[:0], i)
 		for _, f := range row {
 			dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(f))
 		}
-		work.did(1 + len(row)/floatsPerStep)
+		out.did(1 + len(row)/floatsPerStep)
 	}
 	return dst
 }
@@ -219,6 +221,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	s := NewVectorSet(0, vectors.IndexOptions{StoreOptions: stored, M: int(m), LinkFrom: config.LinksFrom}, p)
 	d.size = s.Bytes
 	for ; count > 0; count-- {
+		d.nextItem()
 		var attributes []byte
 		name := d.moduleString()
 		if flags&vectorsHaveAttributes != 0 {

@@ -116,7 +116,7 @@ func vectorPayload(parts ...any) []byte {
 		case int:
 			p = appendModuleNumbers(p, uint64(part))
 		case string:
-			p = appendModuleString(p, []byte(part))
+			p = rdbOutput{}.moduleString(p, []byte(part))
 		}
 	}
 	return append(p, moduleEnd)

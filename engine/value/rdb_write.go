@@ -12,33 +12,35 @@ func AppendRDB(dst []byte, rec keyspace.Record) []byte { return RDBMeter{}.Appen
 
 // Append is AppendRDB that reports its work.
 func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
-	return appendRDBFooter(appendRDBValue(dst, rec, m.Work), len(dst), m.Work)
+	return appendRDBFooter(appendRDBValue(dst, rec, rdbOutput{RDBWork: m.Work}), len(dst), m.Work)
 }
 
 // AppendRDBValue appends a value as an RDB file has it, but for the key, which stands behind the first byte there.
-func AppendRDBValue(dst []byte, rec keyspace.Record) []byte { return appendRDBValue(dst, rec, nil) }
+func AppendRDBValue(dst []byte, rec keyspace.Record) []byte {
+	return appendRDBValue(dst, rec, rdbOutput{})
+}
 
-func appendRDBValue(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBValue(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	switch TypeOf(rec) {
 	case TypeString:
-		dst = appendRDBString(append(dst, rdbString), rec.Value())
-		work.wrote(len(rec.Value()))
+		dst = out.string(append(dst, rdbString), rec.Value())
+		out.wrote(len(rec.Value()))
 	case TypeList:
-		dst = appendRDBList(dst, rec, work)
+		dst = appendRDBList(dst, rec, out)
 	case TypeSet:
-		dst = appendRDBSet(dst, rec, work)
+		dst = appendRDBSet(dst, rec, out)
 	case TypeHash:
-		dst = appendRDBHash(dst, rec, work)
+		dst = appendRDBHash(dst, rec, out)
 	case TypeZset:
-		dst = appendRDBZset(dst, rec, work)
+		dst = appendRDBZset(dst, rec, out)
 	case TypeStream:
 		s := rec.Object().(*Stream)
-		dst = appendRDBStreamAs(dst, s, rdbStreamKind(s), work)
+		dst = appendRDBStreamAs(dst, s, rdbStreamKind(s), out)
 	case TypeJSON:
-		dst = appendRDBJSON(dst, rec, work)
+		dst = appendRDBJSON(dst, rec, out)
 	case TypeVectorSet:
 		s := rec.Object().(*VectorSet)
-		dst = appendRDBVectorSet(dst, s, graphForRedis(s, work.always), work)
+		dst = appendRDBVectorSet(dst, s, graphForRedis(s, out.always), out)
 	}
 	return dst
 }
@@ -94,51 +96,51 @@ func appendRDBInt(dst []byte, n int32) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, rdbSpecial|rdbInt32), uint32(n))
 }
 
-func appendRDBList(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	const packed = 2 // the kind of a node; 1 is a single plain element
 	dst = append(dst, rdbListQuick2)
 	l, _ := rec.Object().(*List)
 	if l == nil {
 		blob := rec.Value()
 		dst = append(appendRDBLen(dst, 1), packed)
-		return appendRDBPack(dst, blob[packHead:], packLen(blob))
+		return out.pack(dst, blob[packHead:], packLen(blob))
 	}
 	dst = appendRDBLen(dst, len(l.blocks()))
 	for _, b := range l.blocks() {
-		dst = appendRDBPack(append(dst, packed), b.buf[b.head:], b.n)
-		work.wrote(b.size())
+		dst = out.pack(append(dst, packed), b.buf[b.head:], b.n)
+		out.wrote(b.size())
 	}
 	return dst
 }
 
-func appendRDBSet(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBSet(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	s := ReadSet(rec, true)
 	if s.timed != nil && s.timed.deadlines.Len() > 0 {
-		return appendRDBTimedSet(dst, &s, work)
+		return appendRDBTimedSet(dst, &s, out)
 	}
 	if s.kind == setInts {
-		return appendRDBRaw(append(dst, rdbSetIntset), s.blob)
+		return out.raw(append(dst, rdbSetIntset), s.blob)
 	}
 	dst = appendRDBLen(append(dst, rdbSet), s.Len())
-	var text []byte
+	var digits []byte
 	s.Each(func(m Element) bool {
-		text = m.Append(text[:0])
-		dst = appendRDBString(dst, text)
-		work.wrote(len(text))
+		text := textOf(m, &digits)
+		dst = out.string(dst, text)
+		out.wrote(len(text))
 		return true
 	})
 	return dst
 }
 
-func appendRDBTimedSet(dst []byte, s *Set, work RDBWork) []byte {
+func appendRDBTimedSet(dst []byte, s *Set, out rdbOutput) []byte {
 	first := s.timed.NextDeadlineMs()
 	dst = binary.LittleEndian.AppendUint64(append(dst, rdbSetTimed), uint64(first))
 	dst = appendRDBLen(dst, s.Len())
-	var text []byte
+	var digits []byte
 	s.Each(func(m Element) bool {
-		text = m.Append(text[:0])
-		dst = appendRDBString(appendRDBDeadline(dst, s.Deadline(text), first), text)
-		work.wrote(len(text))
+		text := textOf(m, &digits)
+		dst = out.string(appendRDBDeadline(dst, s.Deadline(text), first), text)
+		out.wrote(len(text))
 		return true
 	})
 	return dst
@@ -152,67 +154,67 @@ func appendRDBDeadline(dst []byte, unixMs, first int64) []byte {
 	return appendRDBLen(dst, int(unixMs-first+1))
 }
 
-func appendRDBHash(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBHash(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	h := ReadHash(rec, true)
 	if h.timed != nil && h.timed.deadlines.Len() > 0 {
-		return appendRDBTimedHash(dst, &h, work)
+		return appendRDBTimedHash(dst, &h, out)
 	}
 	if h.table == nil {
-		return appendRDBPack(append(dst, rdbHashListpack), h.pack[packHead:], packLen(h.pack))
+		return out.pack(append(dst, rdbHashListpack), h.pack[packHead:], packLen(h.pack))
 	}
 	dst = appendRDBLen(append(dst, rdbHash), h.Len())
 	h.table.each(func(field, value []byte) bool {
-		dst = appendRDBString(appendRDBString(dst, field), value)
-		work.wrote(len(field) + len(value))
+		dst = out.string(out.string(dst, field), value)
+		out.wrote(len(field) + len(value))
 		return true
 	})
 	return dst
 }
 
-func appendRDBTimedHash(dst []byte, h *Hash, work RDBWork) []byte {
+func appendRDBTimedHash(dst []byte, h *Hash, out rdbOutput) []byte {
 	first := h.timed.NextDeadlineMs()
 	dst = binary.LittleEndian.AppendUint64(append(dst, rdbHashTimed), uint64(first))
 	dst = appendRDBLen(dst, h.Len())
-	var text []byte
+	var digits []byte
 	h.Each(func(field, value Element) bool {
-		text = field.Append(text[:0])
-		dst = appendRDBString(appendRDBDeadline(dst, h.Deadline(text), first), text)
-		text = value.Append(text[:0])
-		dst = appendRDBString(dst, text)
-		work.wrote(len(field.Str) + len(text))
+		text := textOf(field, &digits)
+		dst = out.string(appendRDBDeadline(dst, h.Deadline(text), first), text)
+		text = textOf(value, &digits)
+		dst = out.string(dst, text)
+		out.wrote(len(field.Str) + len(text))
 		return true
 	})
 	return dst
 }
 
 // appendRDBValkeyHash appends the form that valkeyHash reads.
-func appendRDBValkeyHash(dst []byte, h Hash) []byte {
+func appendRDBValkeyHash(dst []byte, h Hash, out rdbOutput) []byte {
 	dst = appendRDBLen(append(dst, rdbHashValkey), h.Len())
-	var text []byte
+	var digits []byte
 	h.Each(func(field, value Element) bool {
-		text = field.Append(text[:0])
+		text := textOf(field, &digits)
 		ms := int64(-1)
 		if until := h.Deadline(text); until != 0 {
 			ms = until
 		}
-		dst = appendRDBString(dst, text)
-		text = value.Append(text[:0])
-		dst = binary.LittleEndian.AppendUint64(appendRDBString(dst, text), uint64(ms))
+		dst = out.string(dst, text)
+		text = textOf(value, &digits)
+		dst = binary.LittleEndian.AppendUint64(out.string(dst, text), uint64(ms))
 		return true
 	})
 	return dst
 }
 
-func appendRDBZset(dst []byte, rec keyspace.Record, work RDBWork) []byte {
+func appendRDBZset(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	s := ReadZset(rec, true)
 	if s.z == nil {
-		return appendRDBPack(append(dst, rdbZsetListpack), s.pack[packHead:], packLen(s.pack))
+		return out.pack(append(dst, rdbZsetListpack), s.pack[packHead:], packLen(s.pack))
 	}
 	dst = appendRDBLen(append(dst, rdbZset2), s.Len())
 	s.z.order.ascend(0, func(x Scored) bool {
-		dst = appendRDBString(dst, stringBytes(x.Member))
+		dst = out.string(dst, stringBytes(x.Member))
 		dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(x.Score))
-		work.wrote(len(x.Member))
+		out.wrote(len(x.Member))
 		return true
 	})
 	return dst

@@ -39,8 +39,8 @@ func (d *decoder) timeMs() int64 {
 	return n
 }
 
-func encodeStream(dst []byte, obj keyspace.Object) []byte {
-	s := obj.(*Stream)
+// EncodePieces implements Piecewise.
+func (s *Stream) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	version := byte(codecVersion)
 	if s.Sent != nil || s.released() > 0 {
 		version = streamVersion2
@@ -52,21 +52,21 @@ func encodeStream(dst []byte, obj keyspace.Object) []byte {
 	dst = binary.AppendUvarint(dst, uint64(s.Nodes.Len()))
 	s.Nodes.Scan(func(x streamNodeItem) bool {
 		dst = appendStreamID(dst, x.ID)
-		dst = appendBytes(dst, x.node.buf)
+		dst = flusher(flush).bytes(dst, x.node.buf)
 		return true
 	})
 	dst = binary.AppendUvarint(dst, uint64(s.Groups.Len()))
 	s.Groups.Scan(func(x StreamGroupItem) bool {
-		dst = x.Group.encode(dst)
+		dst = x.Group.encode(dst, flush)
 		return true
 	})
 	if version == streamVersion2 {
-		dst = s.Sent.encode(dst)
+		dst = s.Sent.encode(dst, flush)
 	}
 	return dst
 }
 
-func (s *SentIDs) encode(dst []byte) []byte {
+func (s *SentIDs) encode(dst []byte, out flusher) []byte {
 	if s == nil {
 		return append(dst, 0)
 	}
@@ -74,9 +74,9 @@ func (s *SentIDs) encode(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
 	s.eachProducer(func(p producer) {
-		dst = binary.AppendUvarint(appendBytes(dst, stringBytes(p.name)), uint64(p.n))
+		dst = binary.AppendUvarint(out.bytes(dst, stringBytes(p.name)), uint64(p.n))
 	}, func(x *sentID) {
-		dst = appendBytes(appendStreamID(dst, x.entry), stringBytes(x.id))
+		dst = out.bytes(appendStreamID(dst, x.entry), stringBytes(x.id))
 	})
 	return dst
 }
@@ -92,14 +92,15 @@ func (d *decoder) sentIDs() *SentIDs {
 	if ms > SentDurationSecMax*1000 || s.PerMax < 1 || s.PerMax > SentPerMaxMax {
 		d.fail()
 	}
-	for range d.count(2) {
-		name := d.bytes()
+	for left := d.count(2); left > 0 && !d.failed; left-- {
+		name := d.ownBytes()
 		last, _ := s.producers.Max()
 		n := d.count(3)
 		if n == 0 || s.producers.Len() > 0 && string(name) <= last.name {
 			d.fail()
 		}
 		for ; n > 0 && !d.failed; n-- {
+			d.advance()
 			entry, id := d.streamID(), d.bytes()
 			if _, twice := s.Find(name, id); twice {
 				d.fail()
@@ -111,15 +112,15 @@ func (d *decoder) sentIDs() *SentIDs {
 	return s
 }
 
-func (g *StreamGroup) encode(dst []byte) []byte {
-	dst = appendBytes(dst, stringBytes(g.Name))
+func (g *StreamGroup) encode(dst []byte, out flusher) []byte {
+	dst = out.bytes(dst, stringBytes(g.Name))
 	dst = appendStreamID(dst, g.Last)
 	dst = binary.AppendUvarint(dst, uint64(g.Read))
 	dst = binary.AppendUvarint(dst, uint64(g.Consumers.Len()))
 	number := make(map[string]uint64, g.Consumers.Len())
 	g.Consumers.Scan(func(x StreamConsumerItem) bool {
 		number[x.Name] = uint64(len(number))
-		dst = appendBytes(dst, stringBytes(x.Name))
+		dst = out.bytes(dst, stringBytes(x.Name))
 		dst = binary.AppendUvarint(dst, uint64(x.Consumer.SeenMs))
 		dst = binary.AppendUvarint(dst, uint64(x.Consumer.ActiveMs+1))
 		return true
@@ -133,14 +134,13 @@ func (g *StreamGroup) encode(dst []byte) []byte {
 		dst = appendStreamID(dst, p.ID)
 		dst = binary.AppendUvarint(dst, consumer)
 		dst = binary.AppendUvarint(dst, uint64(ms))
-		dst = binary.AppendUvarint(dst, uint64(p.Deliveries))
+		dst = out.ifFull(binary.AppendUvarint(dst, uint64(p.Deliveries)))
 		return true
 	})
 	return dst
 }
 
-func decodeStream(b []byte) (keyspace.Object, error) {
-	d := decoder{b: b}
+func decodeStream(d *decoder) (keyspace.Object, error) {
 	version := d.byte()
 	if version != streamVersion2 && version != codecVersion {
 		return nil, errMalformed
@@ -161,7 +161,7 @@ func decodeStream(b []byte) (keyspace.Object, error) {
 		s.nodeBytes += len(n.buf)
 		s.Length += n.live
 	}
-	for range d.count(5) {
+	for n := d.count(5); n > 0 && !d.failed; n-- {
 		d.group(s, version == streamVersion2)
 	}
 	if version == streamVersion2 {
@@ -173,7 +173,7 @@ func decodeStream(b []byte) (keyspace.Object, error) {
 		return nil, errMalformed
 	}
 	s.findFirst()
-	return s, d.done()
+	return s, nil
 }
 
 // top returns the ID of the last entry of n that is not removed; zero if they are not in
@@ -195,8 +195,9 @@ func (n *streamNode) top(above StreamID, none bool, work RDBWork) StreamID {
 
 // streamNode reads a node; nil if it is malformed.
 func (d *decoder) streamNode(o *cowToken) *streamNode {
+	d.advance()
 	id := d.streamID()
-	buf := d.bytes()
+	buf := d.ownBytes()
 	if _, ok := elementsCheck(buf); !ok || d.failed {
 		d.fail()
 		return nil
@@ -208,10 +209,10 @@ func (d *decoder) streamNode(o *cowToken) *streamNode {
 	return n
 }
 
-// readStreamNode makes a node of a copy of buf. ok false: the elements are not those of a
+// readStreamNode makes a node that keeps buf. ok false: the elements are not those of a
 // node. REQUIRES: buf has well-formed elements.
 func readStreamNode(o *cowToken, id StreamID, buf []byte, work RDBWork) (_ *streamNode, ok bool) {
-	n := &streamNode{token: o, ID: id, buf: append([]byte(nil), buf...)}
+	n := &streamNode{token: o, ID: id, buf: buf}
 	e := nodeReader{buf: n.buf, work: work}
 	n.nfields = e.count()
 	e.skip(n.nfields)
@@ -291,6 +292,7 @@ func (r *nodeReader) skip(n int) {
 
 // group reads a group into s. It fails unless names and pending entries are in order.
 func (d *decoder) group(s *Stream, released bool) {
+	d.advance()
 	name := d.bytes()
 	last, _ := s.Groups.Max()
 	if d.failed || s.Groups.Len() > 0 && string(name) <= last.Name {
@@ -300,6 +302,7 @@ func (d *decoder) group(s *Stream, released bool) {
 	g := s.AddGroup(name, d.streamID(), int64(d.uvarint()))
 	var consumers []*StreamConsumer
 	for i := range d.count(3) {
+		d.advance()
 		name, seenMs, activeMs := d.bytes(), d.timeMs(), d.timeMs()-1
 		if d.failed || i > 0 && string(name) <= consumers[i-1].Name {
 			d.fail()
@@ -311,6 +314,7 @@ func (d *decoder) group(s *Stream, released bool) {
 	}
 	var before StreamID
 	for i := range d.count(5) {
+		d.advance()
 		p := PendingEntry{ID: d.streamID()}
 		number := d.uvarint()
 		p.DeliveredMs, p.Deliveries = d.timeMs(), int64(d.uvarint())

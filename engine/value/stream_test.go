@@ -81,7 +81,7 @@ func checkStream(t *testing.T, what string, r *rand.Rand, s *Stream, m *streamMo
 	for name, want := range m.groups {
 		checkGroup(t, what, s.Group([]byte(name)), want)
 	}
-	checkCodec(t, what, s, encodeStream, decodeStream)
+	checkCodec(t, what, s, encodeObject, codecFor(decodeStream).Decode)
 }
 
 func checkGroup(t *testing.T, what string, g *StreamGroup, want map[StreamID]string) {
@@ -202,13 +202,13 @@ func FuzzDecodeStream(f *testing.F) {
 	s.AddGroup([]byte("g"), StreamID{2, 0}, ReadUnknown)
 	g := s.Group([]byte("g"))
 	s.Deliver(g, s.AddConsumer(g, []byte("c"), 1), PendingEntry{ID: StreamID{2, 0}})
-	f.Add(encodeStream(nil, s))
+	f.Add(encodeObject(nil, s))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		o, err := decodeStream(b)
+		o, err := codecFor(decodeStream).Decode(b)
 		if err != nil {
 			return
 		}
-		checkCodec(t, "stream", o, encodeStream, decodeStream)
+		checkCodec(t, "stream", o, encodeObject, codecFor(decodeStream).Decode)
 		s := o.(*Stream)
 		n := 0
 		s.Descend(StreamID{}, StreamIDMax, func(e StreamEntry) bool {
@@ -234,13 +234,13 @@ func TestDamagedStreamsAreRefused(t *testing.T) {
 	}
 	g := s.AddGroup([]byte("g"), StreamID{}, 0)
 	s.Deliver(g, s.AddConsumer(g, []byte("c"), 1), PendingEntry{ID: StreamID{1, 0}, Deliveries: 1})
-	data := encodeStream(nil, s)
+	data := encodeObject(nil, s)
 	r := rand.New(rand.NewPCG(3, 3))
 	for range repeats(5000, 30_000) {
 		b := bytes.Clone(data)
 		b[r.IntN(len(b))] = byte(r.IntN(256))
-		if o, err := decodeStream(b); err == nil {
-			checkCodec(t, fmt.Sprintf("%x", b), o, encodeStream, decodeStream)
+		if o, err := codecFor(decodeStream).Decode(b); err == nil {
+			checkCodec(t, fmt.Sprintf("%x", b), o, encodeObject, codecFor(decodeStream).Decode)
 			o.(*Stream).Descend(StreamID{}, StreamIDMax, func(e StreamEntry) bool { entryText(e); return true })
 		}
 	}

@@ -140,59 +140,53 @@ func HasDue(rec keyspace.Record, nowMs int64) bool {
 // table. Four byte strings follow: pack, table, and both forms of deadlines; two are empty.
 const timedVersion = 2
 
-// encodeFields encodes the object of a hash or a set.
-func encodeFields(dst []byte, obj keyspace.Object) []byte {
-	t, ok := obj.(*timedValue)
-	if !ok {
-		return encodeTable(dst, obj)
+// EncodePieces implements Piecewise.
+func (t *timedValue) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
+	out := flusher(flush)
+	if dst = out.bytes(append(dst, timedVersion), t.pack); t.table != nil {
+		dst = out.nested(dst, t.table)
+	} else {
+		dst = appendLength(dst, 0)
 	}
-	var table, deadlines []byte
-	if t.table != nil {
-		table = encodeTable(nil, t.table)
+	if dst = out.bytes(dst, t.deadlines.pack); t.deadlines.z != nil {
+		return out.nested(dst, t.deadlines.z)
 	}
-	if t.deadlines.z != nil {
-		deadlines = encodeZset(nil, t.deadlines.z)
-	}
-	dst = append(dst, timedVersion)
-	dst = appendBytes(appendBytes(dst, t.pack), table)
-	return appendBytes(appendBytes(dst, t.deadlines.pack), deadlines)
+	return appendLength(dst, 0)
 }
 
-func decodeHash(b []byte) (keyspace.Object, error) { return decodeFields(b, 2) }
+func decodeHash(d *decoder) (keyspace.Object, error) { return decodeFields(d, 2) }
 
-func decodeSet(b []byte) (keyspace.Object, error) { return decodeFields(b, 1) }
+func decodeSet(d *decoder) (keyspace.Object, error) { return decodeFields(d, 1) }
 
 // decodeFields decodes the object of a hash or a set, whose pack has width elements for each field.
-func decodeFields(b []byte, width int) (keyspace.Object, error) {
-	if len(b) == 0 || b[0] != timedVersion {
-		return decodeTable(b)
+func decodeFields(d *decoder, width int) (keyspace.Object, error) {
+	if len(d.b) == 0 || d.b[0] != timedVersion {
+		return decodeTable(d)
 	}
-	d := decoder{b: b[1:]}
-	t := &timedValue{pack: bytes.Clone(d.bytes())}
-	table := d.bytes()
-	t.deadlines.pack = bytes.Clone(d.bytes())
-	deadlines := d.bytes()
-	if err := d.done(); err != nil {
-		return nil, err
-	}
-	if len(table) > 0 {
-		o, err := decodeTable(table)
-		if err != nil {
-			return nil, err
-		}
-		t.table = o.(*fieldTable)
-	}
-	if len(deadlines) > 0 {
-		o, err := decodeZset(deadlines)
-		if err != nil {
-			return nil, err
-		}
-		t.deadlines.z = o.(*bigZset)
-	}
-	if !t.complete(width) {
+	d.byte()
+	t := &timedValue{pack: d.ownBytes()}
+	t.table, _ = d.nested(decodeTable).(*fieldTable)
+	t.deadlines.pack = d.ownBytes()
+	t.deadlines.z, _ = d.nested(decodeZset).(*bigZset)
+	if d.failed || !t.complete(width) {
 		return nil, errMalformed
 	}
 	return t, nil
+}
+
+// nested reads what flusher.nested has written; nil if the string is empty or malformed.
+func (d *decoder) nested(decode func(*decoder) (keyspace.Object, error)) keyspace.Object {
+	size := d.count(1)
+	if size == 0 {
+		return nil
+	}
+	after := d.left() - size
+	obj, err := decode(d)
+	if err != nil || d.left() != after {
+		d.fail()
+		return nil
+	}
+	return obj
 }
 
 // complete reports whether t has one form of each part, and only fields that are there have

@@ -1,6 +1,11 @@
 package value
 
-import "github.com/laurocaetano/foxtail/engine/keyspace"
+import (
+	"cmp"
+	"io"
+
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
 
 // Type is what a key holds. The numbers are part of the snapshot format.
 type Type uint8
@@ -120,34 +125,40 @@ func EncodingOf(rec keyspace.Record) string {
 type Codec struct {
 	Encode func(dst []byte, obj keyspace.Object) []byte
 	Decode func(b []byte) (keyspace.Object, error)
+	// DecodeFrom is Decode for the next size bytes of r, of which only a small part is in memory at a time. An error of
+	// r makes the value malformed.
+	DecodeFrom func(r io.Reader, size int) (keyspace.Object, error)
 }
 
-// Piecewise is an object that can hand over the bytes of its Codec in pieces, so that they are never in memory at once.
-type Piecewise interface {
-	// EncodePieces appends to buf. Now and then it calls flush, which takes all of buf and returns the next one. It
-	// returns the last piece.
-	EncodePieces(buf []byte, flush func([]byte) []byte) []byte
+var codecs = [...]Codec{
+	TypeList: codecFor(decodeList), TypeSet: codecFor(decodeSet), TypeHash: codecFor(decodeHash),
+	TypeZset: codecFor(decodeZset), TypeStream: codecFor(decodeStream), TypeJSON: codecFor(decodeJSON),
+	TypeVectorSet: codecFor(decodeVectorSet),
+}
+
+func codecFor(decode func(d *decoder) (keyspace.Object, error)) Codec {
+	all := func(d decoder) (keyspace.Object, error) {
+		obj, err := decode(&d)
+		if err = cmp.Or(err, d.done()); err != nil {
+			return nil, err
+		}
+		return obj, nil
+	}
+	return Codec{
+		Encode:     encodeObject,
+		Decode:     func(b []byte) (keyspace.Object, error) { return all(decoder{b: b}) },
+		DecodeFrom: func(r io.Reader, size int) (keyspace.Object, error) { return all(decoderOf(r, size)) },
+	}
+}
+
+func encodeObject(dst []byte, obj keyspace.Object) []byte {
+	return obj.(Piecewise).EncodePieces(dst, nil)
 }
 
 // CodecOf finds the codec of a type; false: there is no such type.
 func CodecOf(t Type) (Codec, bool) {
-	switch t {
-	case TypeString:
-		return Codec{}, true
-	case TypeList:
-		return Codec{encodeList, decodeList}, true
-	case TypeSet:
-		return Codec{encodeFields, decodeSet}, true
-	case TypeHash:
-		return Codec{encodeFields, decodeHash}, true
-	case TypeZset:
-		return Codec{encodeZset, decodeZset}, true
-	case TypeStream:
-		return Codec{encodeStream, decodeStream}, true
-	case TypeJSON:
-		return Codec{encodeJSON, decodeJSON}, true
-	case TypeVectorSet:
-		return Codec{encodeVectorSet, decodeVectorSet}, true
+	if int(t) >= len(codecs) {
+		return Codec{}, false
 	}
-	return Codec{}, false
+	return codecs[t], t == TypeString || codecs[t].Decode != nil
 }

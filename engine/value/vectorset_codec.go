@@ -17,59 +17,51 @@ import (
 // Package vectors has the form of the index, which says how many elements follow. They are in the order of their names.
 // n is 0 for a projection with its own matrix.
 
-// pieceBytes is the size after which EncodePieces hands a piece over.
-const pieceBytes = 64 << 10
-
-func encodeVectorSet(dst []byte, obj keyspace.Object) []byte {
-	return obj.(*VectorSet).EncodePieces(dst, func(all []byte) []byte { return all })
-}
-
 // EncodePieces implements Piecewise.
 func (s *VectorSet) EncodePieces(buf []byte, flush func([]byte) []byte) []byte {
 	buf = binary.AppendUvarint(binary.AppendUvarint(append(buf, codecVersion), s.id), s.added)
-	buf = appendProjection(s.index.Encode(buf, flush), s.projection)
+	buf = appendProjection(s.index.Encode(buf, flush), s.projection, flush)
 	for slot := range s.From(0) {
-		if buf = s.appendElement(binary.AppendUvarint(buf, uint64(slot)), slot); len(buf) >= pieceBytes {
-			buf = flush(buf)
-		}
+		buf = s.appendElement(binary.AppendUvarint(buf, uint64(slot)), slot, flush)
 	}
 	return buf
 }
 
-func (s *VectorSet) appendElement(dst []byte, slot uint32) []byte {
-	attributes := s.Attributes(slot)
-	return append(binary.AppendUvarint(appendBytes(dst, s.Name(slot)), uint64(len(attributes))), attributes...)
+func (s *VectorSet) appendElement(dst []byte, slot uint32, out flusher) []byte {
+	return out.bytes(out.bytes(dst, s.Name(slot)), stringBytes(s.Attributes(slot)))
 }
 
-func appendProjection(dst []byte, p *vectors.Projection) []byte {
+func appendProjection(dst []byte, p *vectors.Projection, out flusher) []byte {
 	if p == nil {
 		return append(dst, 0)
 	}
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(p.In())), uint64(len(p.Matrix())))
 	for _, f := range p.Matrix() {
-		dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(f))
+		dst = out.ifFull(binary.LittleEndian.AppendUint32(dst, math.Float32bits(f)))
 	}
 	return dst
 }
 
 // AppendContents appends what clients have put into s, for a digest. It depends neither on slots nor on links.
-func (s *VectorSet) AppendContents(dst []byte) []byte {
+func (s *VectorSet) AppendContents(dst []byte) []byte { return s.ContentsPieces(dst, nil) }
+
+// ContentsPieces is AppendContents in the manner of Piecewise.
+func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte {
 	o := s.index.Options()
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(o.Form)), uint64(o.Dim)), uint64(o.M))
-	dst = appendProjection(dst, s.projection)
+	dst = appendProjection(dst, s.projection, flush)
 	for slot := range s.From(0) {
-		dst = s.index.Store().AppendEncoded(s.appendElement(dst, slot), slot)
+		dst = s.index.Store().AppendEncoded(s.appendElement(dst, slot, flush), slot)
 	}
 	return dst
 }
 
-func decodeVectorSet(b []byte) (keyspace.Object, error) {
-	d := decoder{b: b}
+func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	d.version()
 	s := &VectorSet{id: d.uvarint(), added: d.uvarint(), names: newNameIndex()}
 	var err error
-	if s.index, d.b, err = vectors.DecodeIndex(d.b); err == nil {
-		s.projection, err = decodeProjection(&d, s.Dim())
+	if s.index, err = vectors.ReadIndex(d.next); err == nil {
+		s.projection, err = decodeProjection(d, s.Dim())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
@@ -77,20 +69,29 @@ func decodeVectorSet(b []byte) (keyspace.Object, error) {
 	isNamed := make([]bool, s.index.Slots())
 	var last []byte
 	for i := range s.Len() {
-		slot, name, attributes := d.uvarint(), d.bytes(), d.bytes()
-		if slot >= uint64(len(isNamed)) || isNamed[slot] || !s.index.Has(uint32(slot)) ||
+		d.advance()
+		slot, name := d.uvarint(), d.bytes()
+		if d.failed || slot >= uint64(len(isNamed)) || isNamed[slot] || !s.index.Has(uint32(slot)) ||
 			i > 0 && string(name) <= string(last) {
 			return nil, errMalformed
 		}
-		isNamed[slot], last = true, name
-		if s.names.insert(name, uint32(slot)); len(attributes) > 0 {
-			s.attributes.Set(uint32(slot), string(attributes))
+		isNamed[slot], last = true, append(last[:0], name...)
+		s.names.insert(name, uint32(slot))
+		if attributes := d.text(); attributes != "" {
+			s.attributes.Set(uint32(slot), attributes)
 		}
 	}
 	if s.Len() == 0 {
 		d.fail()
 	}
-	return s, d.done()
+	return s, nil
+}
+
+// next is take for a caller that uses no earlier slice any more.
+func (d *decoder) next(n int) (b []byte, ok bool) {
+	d.advance()
+	b = d.take(uint64(n))
+	return b, !d.failed
 }
 
 func decodeProjection(d *decoder, out int) (*vectors.Projection, error) {
@@ -99,8 +100,15 @@ func decodeProjection(d *decoder, out int) (*vectors.Projection, error) {
 		return nil, nil
 	}
 	var matrix []float32
-	for b := d.take(4 * uint64(d.count(4))); len(b) > 0; b = b[4:] {
-		matrix = append(matrix, math.Float32frombits(binary.LittleEndian.Uint32(b)))
+	if n := d.count(4); n > 0 {
+		matrix = make([]float32, n)
+	}
+	for i := range matrix {
+		b, ok := d.next(4)
+		if !ok {
+			return nil, errMalformed
+		}
+		matrix[i] = math.Float32frombits(binary.LittleEndian.Uint32(b))
 	}
 	return vectors.NewProjection(in, out, matrix)
 }

@@ -51,15 +51,28 @@ func (x *Index) sets() [4]*slotSet { return [...]*slotSet{&x.used, &x.live, &x.l
 // DecodeIndex reads and checks what AppendTo has appended, and returns the bytes that follow.
 func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
 	r := &indexReader{rest: b}
+	if x, err = r.index(); err != nil {
+		return nil, nil, err
+	}
+	return x, r.rest, nil
+}
+
+// ReadIndex is DecodeIndex for bytes that are not in memory at once. next returns the next n bytes, which need to be
+// valid only until its next call, or false if there are fewer.
+func ReadIndex(next func(n int) ([]byte, bool)) (*Index, error) {
+	return (&indexReader{next: next}).index()
+}
+
+func (r *indexReader) index() (x *Index, err error) {
 	if version := r.byte(); version != indexVersion && !r.isBad {
-		return nil, nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
+		return nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
 	}
 	var o IndexOptions
 	o.Form, o.Metric, o.Dim, o.M = Form(r.byte()), Metric(r.byte()), int(r.uint32()), int(r.uint32())
 	effort, slots := r.uint32(), r.uint32()
 	o.LinkFrom = int(min(r.uint64(), math.MaxInt))
 	if o.Check() != nil || o.M == 0 || o.LinkFrom == 0 || effort == 0 || effort >= maxSlots || slots > maxSlots {
-		return nil, nil, errIndexDamaged
+		return nil, errIndexDamaged
 	}
 	x = NewIndex(o)
 	x.effort, x.slots, x.edits, x.stamp = int(effort), slots, r.uint64(), r.uint64()
@@ -69,16 +82,16 @@ func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
 		reached = max(reached, x.decodeSlots(r, first))
 	}
 	if r.isBad || reached > slots || x.checkSets() != nil {
-		return nil, nil, errIndexDamaged
+		return nil, errIndexDamaged
 	}
 	// Apply cannot rule out links to free slots, and to follow them these need memory. Few bytes must not take much.
 	if x.used.firstAbsent(0) < reached && x.checkLinks() != nil {
-		if int64(reached)*int64(x.store.ScanCost(1)) > 64*int64(len(b)-len(r.rest))+1<<20 {
-			return nil, nil, errIndexDamaged
+		if int64(reached)*int64(x.store.ScanCost(1)) > 64*int64(r.taken)+1<<20 {
+			return nil, errIndexDamaged
 		}
 		x.store.Reserve(int(reached))
 	}
-	return x, r.rest, nil
+	return x, nil
 }
 
 // decodeSlots reads 64 slots, and returns a number above all that their links lead to.
@@ -175,10 +188,17 @@ func appendCounted(b []byte, numbers []uint32) []byte {
 // indexReader reads snapshots and edits. What is missing reads as zero, and sets isBad.
 type indexReader struct {
 	rest  []byte
+	next  func(n int) ([]byte, bool) // if set, it takes the place of rest
+	taken int
 	isBad bool
 }
 
 func (r *indexReader) take(n int) []byte {
+	if r.taken += n; r.next != nil && n >= 0 && !r.isBad {
+		taken, ok := r.next(n)
+		r.isBad = !ok
+		return taken
+	}
 	if n < 0 || n > len(r.rest) {
 		r.rest, r.isBad = nil, true
 		return nil

@@ -1,0 +1,91 @@
+package value
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc64"
+	"io"
+)
+
+// An RDB file is about as large as its data, and one value may be most of it. So no step needs all of the file, or all
+// of a value's bytes, in the resident memory.
+
+const (
+	// OwnedStringMin is the length from which a string of EachParsed, or of RDBMeter.ReadPieces, has its own memory.
+	OwnedStringMin = 1 << 20
+
+	evictBytes     = 4 << 20
+	evictAlignment = 64 << 10 // the largest size of a page
+)
+
+// evictRead hands to Evict what has been read since the last time, if that is much.
+func (f *RDBFile) evictRead() {
+	if f.Evict != nil && !f.d.failed && f.at()-f.evicted >= evictBytes {
+		f.evict(f.evicted, f.at())
+		f.evicted = f.at()
+	}
+}
+
+// evict also covers some bytes before from, which may have been used since they were evicted.
+func (f *RDBFile) evict(from, to int) {
+	if f.Evict != nil {
+		f.Evict(f.data[max(from-evictBytes, 0)&^(evictAlignment-1) : to])
+	}
+}
+
+// eachPart calls do for the parts of the data between two offsets, and evicts each afterwards.
+func (f *RDBFile) eachPart(from, to int, do func(part []byte)) {
+	for ; from < to; from += evictBytes {
+		end := min(from+evictBytes, to)
+		do(f.data[from:end])
+		f.evict(from, end)
+	}
+}
+
+// checksum continues a checksum with the data between two offsets.
+func (f *RDBFile) checksum(sum uint64, from, to int) uint64 {
+	f.eachPart(from, to, func(part []byte) { sum = continueChecksum(sum, part) })
+	return sum
+}
+
+func continueChecksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, rdbTable, b) }
+
+// copyRead returns a copy of the last n bytes that were read.
+func (f *RDBFile) copyRead(n int) []byte {
+	b := make([]byte, 0, n)
+	f.eachPart(f.at()-n, f.at(), func(part []byte) { b = append(b, part...) })
+	return b
+}
+
+// LongPayload is a payload that is read once, in pieces. It is valid as long as the data of its file.
+type LongPayload struct {
+	io.Reader
+	Size int
+}
+
+// longPayload returns the payload of the value that was just read, which has size bytes in the file.
+func (f *RDBFile) longPayload(kind byte, size int) *LongPayload {
+	data := &fileReader{f, f.at() - size, f.at()}
+	footer, sum := binary.LittleEndian.AppendUint16(nil, f.Version), uint64(0)
+	if f.Values == RDBDumps {
+		sum = continueChecksum(f.checksum(rdbChecksum([]byte{kind}), data.from, data.to), footer)
+	}
+	footer = binary.LittleEndian.AppendUint64(footer, sum)
+	return &LongPayload{io.MultiReader(bytes.NewReader([]byte{kind}), data, bytes.NewReader(footer)), 1 + size + rdbFooter}
+}
+
+// fileReader reads a part of a file's data, and evicts it.
+type fileReader struct {
+	file     *RDBFile
+	from, to int
+}
+
+// Read implements io.Reader.
+func (r *fileReader) Read(p []byte) (n int, err error) {
+	if r.from == r.to {
+		return 0, io.EOF
+	}
+	r.file.eachPart(r.from, min(r.to, r.from+len(p)), func(part []byte) { n += copy(p[n:], part) })
+	r.from += n
+	return n, nil
+}
