@@ -17,6 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/torture"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/demo"
 	"github.com/laurocaetano/foxtail/resp/importer"
@@ -33,6 +34,9 @@ var subcommands = map[string]func(args []string) int{
 	"testserver": testserver.Command,
 }
 
+// holdsData has the subcommands that build the data in memory. They allow as little garbage as a node does.
+var holdsData = map[string]bool{"restore": true, "check": true, "recover": true, "import": true, "export": true}
+
 func main() { os.Exit(run(os.Args[1:])) }
 
 func run(args []string) int {
@@ -43,6 +47,9 @@ func run(args []string) int {
 	case name == "help" || isHelp(name):
 		return help(rest)
 	case subcommands[name] != nil:
+		if holdsData[name] {
+			collector.Pace()
+		}
 		return subcommands[name](rest)
 	case len(rest) == 1 && isHelp(rest[0]) && topics[name] != "":
 		return help(args[:1])

@@ -46,8 +46,8 @@ func cmdDebugObject(c *Call) {
 		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
-// encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots and
-// links, which are others at a replica of the cluster.
+// encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots
+// and links, which are others at a replica of the cluster.
 func encodeState(dst []byte, rec record, flush func([]byte) []byte) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {

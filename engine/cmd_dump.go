@@ -69,6 +69,8 @@ func previewMeter(c *Call) value.RDBMeter {
 	return meter
 }
 
+const errPayloadChecksum Error = "ERR DUMP payload version or checksum are wrong"
+
 type restoreOptions struct {
 	replace, absolute bool
 }
@@ -77,8 +79,12 @@ type restoreOptions struct {
 // nothing here depends on them.
 func (c *Call) restoreOptions() (o restoreOptions, ok bool) {
 	idle, freq := false, false
-	for i := 4; i < len(c.Args); i++ {
-		more := i+1 < len(c.Args)
+	end := len(c.Args)
+	if hasPiece(c) {
+		end -= pieceArgs
+	}
+	for i := 4; i < end; i++ {
+		more := i+1 < end
 		switch {
 		case c.ArgIs(i, "replace"):
 			o.replace = true
@@ -137,10 +143,14 @@ func (c *Call) restore() {
 	if ttl > 0 && !o.absolute {
 		ttl += min(c.nowMs, math.MaxInt64-ttl)
 	}
+	if hasPiece(c) {
+		restoreInPieces(c, ttl, exists)
+		return
+	}
 	price := payloadPrice{c: c}
 	p, version, ok := price.meter().Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
 	if !ok {
-		c.Err("ERR DUMP payload version or checksum are wrong")
+		c.Err(errPayloadChecksum)
 		return
 	}
 	if level := c.e.entry.level; level >= 2 && level < 4 && value.IsTimedSetRDB(p, version) {
@@ -154,11 +164,12 @@ func (c *Call) restore() {
 		}
 		return
 	}
-	storeRestored(c, v, ttl, exists)
+	storeRestored(c, v, ttl, exists, false)
 }
 
-// storeRestored stores the value of RESTORE, unless it has expired, and replies. ttl is a time, or 0.
-func storeRestored(c *Call, v value.Stored, ttl int64, exists bool) {
+// storeRestored stores the value of RESTORE, unless it has expired, and replies. ttl is a time, or 0. isOwned
+// says that a long string does not refer to the entry.
+func storeRestored(c *Call, v value.Stored, ttl int64, exists, isOwned bool) {
 	key := c.Args[1]
 	if exists {
 		defer c.blessAgain(key, c.isBlessed(key))
@@ -171,7 +182,9 @@ func storeRestored(c *Call, v value.Stored, ttl int64, exists bool) {
 		c.OK()
 		return
 	}
-	if v.Type == value.TypeString {
+	if v.Type == value.TypeString && isOwned {
+		setOwnedString(c, key, v.Blob, noTTL)
+	} else if v.Type == value.TypeString {
 		c.SetString(key, v.Blob, noTTL)
 	} else {
 		saveRestored(c, key, v)

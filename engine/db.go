@@ -15,6 +15,8 @@ type dataset struct {
 	selectable int  // Options.Databases
 	loading    bool // the keys come from another server, see BeginLoading
 
+	transfers transfers // keys that have partly arrived
+
 	config  *value.Config
 	entry   *currentEntry
 	indexes *indexes

@@ -48,6 +48,7 @@
 //	locks          cmd_lock.go      locks whose tokens only rise
 //	promises       promise.go       holds back the reply that gives a lock until that is on disk
 //	once           once*.go         keeps replies, so that a command that comes again does not run again
+//	transfers      transfers.go     holds the pieces of a payload of RESTORE that is too long for one entry
 //	pauses         pause.go         lets the node do other work while an entry takes long
 //	prefetched     prefetch.go      loads what the next commands will read into the CPU cache
 //

@@ -163,6 +163,7 @@ func (e *Engine) connect() {
 		pauses: &e.pauses}
 	e.indexes.countWork(&e.promises, &e.reads)
 	e.Builds = Builds{&e.indexes}
+	e.data.transfers = transfers{entry: &e.entry, source: &e.source}
 	e.events = events{data: &e.data, feed: &e.feed, changes: &e.changes, indexes: &e.indexes}
 	e.expiry = expiry{
 		entry: &e.entry, data: &e.data, blocked: &e.blocked, source: &e.source, feed: &e.feed,
@@ -207,6 +208,9 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 	e.entry.raise(r)
 	e.promises.note(r.synced)
 	e.begin(entry)
+	if len(e.data.transfers.list) > 0 {
+		e.data.transfers.removeDue()
+	}
 	if e.blocked.len() > 0 || e.feed.on || len(e.changes.noted.list) > 0 || e.data.hasDeadlines() {
 		e.passTime(sink)
 	}

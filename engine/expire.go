@@ -121,7 +121,9 @@ func (x *expiry) expired(db int, key []byte) {
 // Deadline returns the earliest time at which a key or field expires or a blocked call times out.
 // This takes effect with the next entry after that time, so one must be proposed, without
 // data if there is nothing else.
-func (e *Engine) Deadline() (unixMs int64, ok bool) { return e.expiry.deadline() }
+func (e *Engine) Deadline() (unixMs int64, ok bool) {
+	return e.data.transfers.before(e.expiry.deadline())
+}
 
 func (x *expiry) deadline() (unixMs int64, ok bool) {
 	if x.blocked.len() == 0 && !x.data.hasDeadlines() {

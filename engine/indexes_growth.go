@@ -247,8 +247,7 @@ func (g *growth) ofRestore() {
 	if !g.ix.covers(c.db, key) {
 		return
 	}
-	meter := previewMeter(c)
-	p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
+	p, read, ok := previewPayload(c, previewMeter(c))
 	t := value.TypeJSON
 	if ok && value.IsHashRDB(p) {
 		t = value.TypeHash
@@ -259,7 +258,7 @@ func (g *growth) ofRestore() {
 		return
 	}
 	defer g.end()
-	v, ok := readPayload(c, meter, p, version)
+	v, ok := read()
 	switch {
 	case !ok || v.Type != t:
 		return

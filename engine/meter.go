@@ -281,6 +281,7 @@ func (m *meter) undo(c *Call, v Verdict) {
 		return
 	}
 	m.work = nil
+	e.data.transfers.undone(c)
 	if w != nil && w.saved != nil {
 		e.restore(w.saved)
 		w.saved.release()

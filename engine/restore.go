@@ -43,6 +43,7 @@ func Restore(opt Options, r io.Reader) (*Engine, error) {
 		keys += e.data.restoreDatabase(b)
 	}
 	e.scripts.restore(b)
+	e.data.transfers.restore(b)
 	b.end(keys)
 	if b.err != nil {
 		return nil, b.err

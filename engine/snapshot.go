@@ -12,7 +12,8 @@ import (
 // The form of a snapshot, version 1:
 //
 //	snapshot = "FOXTAIL" version header [waits waiters*] [users] [settings] [following] [feed] [shared] [ownership]
-//	           [locks] [once] [changestreams] [catalogs [indexstates]] (database keys*)* [scripts] end
+//	           [locks] [once] [changestreams] [catalogs [indexstates]] (database keys*)* [scripts]
+//	           (transfer piece+)* end
 //	block    = kind length(8) payload crc(4)
 //	header   = applied term clock seed(4*8) nmarks (index ms){nmarks} ndb swappedAt{ndb} [level micros]
 //	database = number keys deletions
@@ -66,6 +67,7 @@ type Snapshot struct {
 	owned         ownership
 	locks         locks
 	once          onceSnapshot
+	transfers     transfersSnapshot
 
 	changesEndedMs int64
 
@@ -92,6 +94,7 @@ func (e *Engine) Snapshot() *Snapshot {
 		users:   e.users, settings: e.settings, following: e.source.state, feed: e.feed, shared: e.shared,
 		owned: e.data.owned, locks: e.locks.copy(), once: e.once.snapshot(),
 		changesEndedMs: e.changes.endedMs,
+		transfers:      e.data.transfers.snapshot(),
 		dbs:            e.data.snapshot(),
 
 		scripts: e.scripts.snapshot(),
@@ -121,6 +124,7 @@ func (s *Snapshot) Release() { s.Keep(-1) }
 // REQUIRES: no WriteTo is running.
 func (s *Snapshot) Keep(db int) {
 	s.once.release()
+	s.transfers = nil
 	for i := range s.dbs {
 		if s.dbs[i].space != nil && i != db {
 			s.dbs[i].space.Release()
@@ -153,6 +157,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 		keys += b.database(db, space)
 	}
 	s.scripts.write(b)
+	s.transfers.write(b)
 	end := binary.AppendUvarint(nil, b.blocks)
 	b.block(blockEnd, binary.AppendUvarint(end, keys), nil)
 	return b.written, b.err

@@ -141,7 +141,8 @@ func TestLargeKeysTakeBoundedMemory(t *testing.T) {
 }
 
 func checkWritesInPieces(t *testing.T, n *node) {
-	most := 1<<20 + largeKeyBytes()/8 // consumers, vectors and members of a JSON object are numbered first
+	// Buffers take a constant amount. Consumers, vectors and members of a JSON object are numbered first.
+	most := 2<<20 + largeKeyBytes()/8
 	s := n.e.Snapshot()
 	defer s.Release()
 	var rdb bytes.Buffer

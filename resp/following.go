@@ -28,6 +28,11 @@ type SourceLink struct {
 	Shard   uint32 // that follows; 0: the node has an older version
 	Began   uint64 // the Following.Began that Error is about
 	Absent  bool   // the error is that nothing is there
+
+	// LastError is why the last attempts have failed. It stays during the next attempt.
+	LastError string `json:",omitempty"`
+	Moves     bool   `json:",omitempty"` // the source is the shard from which database DB moves
+	DB        int    `json:",omitempty"`
 }
 
 // followedSource is what this node knows of the connection.
@@ -74,12 +79,13 @@ func (s *Server) SetSource(l SourceLink) {
 	known.noteFailure(l)
 	l.Node = known.Node
 	if known.isHere && s.now.Mono-known.at < time.Second && l.Status == known.Status && l.Error == known.Error &&
-		l.Began == known.Began {
+		l.Began == known.Began && l.LastError == known.LastError {
 		known.SourceLink = l
 		return
 	}
 	l.Node, l.Shard = s.replica.Status().Number, s.layout.places.Own
 	known.SourceLink, known.at, known.isHere = l, s.now.Mono, true
+	s.layout.failing.note(l, s.now.Mono)
 	if text, err := json.Marshal(l); err == nil {
 		s.peers.cast(append([]byte{castVersion, castSource}, text...))
 	}
@@ -99,8 +105,11 @@ func (s *Server) OtherNodeFollows() bool {
 
 func (o *followedSource) onMessage(text []byte) error {
 	var l SourceLink
-	if err := json.Unmarshal(text, &l); err != nil || l.Shard != 0 && l.Shard != o.layout.places.Own {
+	if err := json.Unmarshal(text, &l); err != nil {
 		return err
+	}
+	if o.layout.failing.note(l, o.now.Mono); l.Shard != 0 && l.Shard != o.layout.places.Own {
+		return nil
 	}
 	o.noteFailure(l)
 	o.SourceLink, o.at, o.isHere = l, o.now.Mono, false
@@ -273,6 +282,8 @@ func infoOfReplica(s *infoSource, f engine.Following) []infoField {
 	}
 	if f.Fault != "" {
 		l.Error = f.Fault
+	} else if l.Error == "" && status == "down" {
+		l.Error = l.LastError
 	}
 	if l.Error != "" {
 		fields = append(fields, infoField{"master_link_error", strings.Join(strings.Fields(l.Error), " ")})

@@ -17,6 +17,7 @@ type layout struct {
 	places       *Places
 	changes      uint64                      // of places, so far
 	slotsLeaders [engine.Numbers]slotsLeader // by database, or part
+	failing      failingMoves
 }
 
 // Shards are those of the cluster. Places says which databases they have.
@@ -60,7 +61,9 @@ func (l *layout) isHome() bool { return l.ownShard() == homeShard }
 
 func (l *layout) allShards() []Shard {
 	if l.shards != nil {
-		return l.shards.All()
+		list := l.shards.All()
+		l.failing.addTo(list, l.shards, l.now.Mono)
+		return list
 	}
 	st := l.replica.Status()
 	return []Shard{{Number: homeShard, Members: st.data().Members}}

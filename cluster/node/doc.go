@@ -69,6 +69,8 @@
 //	cut.go            database 0 is cut into parts, which can be on several shards
 //	follow.go         the cluster as a replica of a Redis
 //	follow_link.go    its connection
+//	follow_copy.go    the full copy
+//	follow_errors.go  why connections fail
 //	follow_stream.go  operations from what it receives
 //	follow_shard.go   another shard in the place of that Redis
 //	shardconn.go      a pipe as the net.Conn to that shard

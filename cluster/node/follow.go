@@ -58,6 +58,8 @@ type follower struct {
 	fault   string
 	failure resp.SourceLink // why the last link has ended
 	stall   stallWatch
+
+	failures linkFailures
 }
 
 const (
@@ -148,6 +150,8 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 	}
 	if state.Move == 0 {
 		f.reportFault(state.Fault)
+	} else if state.Fault != "" {
+		f.failures.noteFault(state)
 	}
 	if state.Began == 0 || state.Fault != "" {
 		f.retryAt, f.pause = 0, 0
@@ -181,7 +185,7 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 	}
 	f.link.propose()
 	f.link.count()
-	f.server.SetSource(f.link.status())
+	f.tell(f.link.status())
 	if len(f.link.failed) > 0 {
 		return now + againPause
 	}
@@ -195,14 +199,14 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 // that does not hear of it begins the copy anew.
 func (l *sourceLink) keepKnown(now time.Duration) {
 	if l.acknowledgeEach(now, time.Second); l.f.machine.isBehind() {
-		l.f.server.SetSource(l.status())
+		l.f.tell(l.status())
 	}
 }
 
 // inPause repeats why there is no link, which the nodes would else forget.
 func (f *follower) inPause(now time.Duration) (wake time.Duration) {
 	if f.failure.Error != "" {
-		f.server.SetSource(f.failure)
+		f.tell(f.failure)
 	}
 	return min(f.retryAt, now+sourceTell)
 }
@@ -230,7 +234,7 @@ func (f *follower) drop() {
 		f.link.count()
 		f.link.close(errors.New("the connection is no longer needed"))
 		f.link = nil
-		f.server.SetSource(resp.SourceLink{Status: "connect"})
+		f.tell(resp.SourceLink{Status: "connect"})
 	}
 }
 
@@ -262,8 +266,10 @@ func (f *follower) ended(l *sourceLink, err error) {
 	var dial *net.OpError
 	absent := errors.As(err, &dial) && dial.Op == "dial"
 	f.failure = resp.SourceLink{Status: "connect", Error: err.Error(), Began: l.began, Absent: absent}
-	f.server.SetSource(f.failure)
-	if errors.Is(err, errOvertaken) {
+	if !errors.Is(err, errOvertaken) {
+		f.failures.note(err.Error(), l.state.Load() != "connecting", f.machine.engine.Followed())
+	}
+	if f.tell(f.failure); errors.Is(err, errOvertaken) {
 		f.log.Info("reconnecting to the Redis primary", "source", l.addr, "because", err)
 		f.retryAt = 0
 		return
@@ -370,12 +376,8 @@ func (l *sourceLink) proposeAgain() {
 func (s *stretch) Failed(err error) {
 	l := s.link
 	l.inFlight, l.largeInFlight = l.inFlight-1, false
-	if errors.Is(err, cluster.ErrNoSpace) {
+	if errors.Is(err, cluster.ErrNoSpace) || errors.Is(err, cluster.ErrTooBig) { // to propose it again would not help
 		l.close(fmt.Errorf("the cluster did not accept the replicated data: %w", err))
-		return
-	}
-	if errors.Is(err, cluster.ErrTooBig) { // to propose it again would not help
-		l.close(fmt.Errorf("received a key of %d MB, but a key must be smaller than 1024 MB: %w", s.Size()>>20, err))
 		return
 	}
 	l.keep(s)

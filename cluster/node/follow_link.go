@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/source"
 )
@@ -32,6 +29,7 @@ type sourceLink struct {
 	cancel    context.CancelCauseFunc
 	databases int
 	hasKeys   bool
+	inPieces  bool         // the cluster's level lets a long payload go through the log in pieces
 	state     atomic.Value // string: as ROLE has it
 	received  atomic.Int64 // offset in the stream
 	applied   atomic.Int64 // the same, as replicated; negative before the copy is complete
@@ -75,6 +73,7 @@ const sourceBytesMax = 16 << 20
 
 func newSourceLink(f *follower, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
+	l.inPieces = f.node.Level() >= engine.PiecesLevel
 	l.databases = int(f.cfg.Int("databases"))
 	if from.Move != 0 {
 		l.stretchMax = movingStretchMax
@@ -417,142 +416,4 @@ func (l *sourceLink) findEnd(c SourceConn) {
 	} else {
 		c.SetPatience(finishPause)
 	}
-}
-
-// errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
-var errEmpty = errors.New("the primary has lost all its data")
-
-// copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
-// is selected where the stream goes on.
-func (l *sourceLink) copy(c SourceConn) (db int, err error) {
-	id, offset, _ := c.Stream()
-	data, err := receiveCopy(c, l.f.dir)
-	if err != nil {
-		return 0, err
-	}
-	defer syscall.Munmap(data)
-	rest, err := tempFile(l.f.dir)
-	if err != nil {
-		return 0, err
-	}
-	c.Spool(rest, spoolMax)
-	l.applied.Store(0) // the stream may begin
-	keys := 0
-	unread, err := eachRecord(data, value.RDBNoValues, func(r *value.RDBRecord) error {
-		if r.Function == nil {
-			keys++
-		}
-		if r.Note != "" {
-			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the primary %s", r.Key, r.DB, r.Note))
-		}
-		if r.Missing != "" {
-			return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
-		}
-		return nil
-	})
-	if err != nil {
-		return 0, l.fail(fmt.Errorf("the data of the primary can't be loaded: %w", err))
-	}
-	if unread != "" {
-		l.f.log.Warn("in the full synchronization, " + unread + ", after REPLICAOF NO ONE")
-	}
-	if keys == 0 && l.hasKeys && l.from.ID != "" {
-		return 0, l.fail(errEmpty)
-	}
-	err = l.step(
-		func(b *engine.BatchWriter, began uint64) {
-			if f := l.f.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
-				f.Copying != l.from.Copying {
-				l.close(errOtherCopies)
-			}
-			b.BeginCopy(began)
-		},
-		func(f engine.Following, index uint64) bool {
-			l.copyAt = l.f.clock.turn
-			return f.Began == index
-		})
-	if err != nil {
-		return 0, err
-	}
-	db = value.RDBStreamDB(data)
-	records, err := l.load(data, db)
-	if err != nil {
-		return 0, err
-	}
-	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
-		func(f engine.Following, _ uint64) bool {
-			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
-				len(data), "keys", records,
-				"took", (l.f.clock.turn - l.copyAt).Round(time.Millisecond))
-			return !f.Copying && f.ID == id && f.Offset == offset
-		})
-	return db, err
-}
-
-// load adds the records of a copy, and returns how many there are. db is as in copy.
-func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
-	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
-		return 0, err
-	}
-	// The file has a checksum, and so has the log.
-	_, err = eachRecord(data, value.RDBUnsummed, func(r *value.RDBRecord) error {
-		records++
-		err := l.add(records-1, records, db, false, func(b *engine.BatchWriter) {
-			for _, args := range engine.CommandsFor(r) {
-				b.Command(l.into(r.DB), args)
-			}
-		})
-		if records%1000 == 1 {
-			l.wake()
-		}
-		return err
-	})
-	return records, err
-}
-
-// spoolMax is how many bytes of the stream a node takes while the copy is loaded.
-const spoolMax = 1 << 30
-
-// tempFile returns a file without a name, which goes when it is closed.
-func tempFile(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	file, err := os.CreateTemp(dir, "copy-*.tmp")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(file.Name()); err != nil {
-		file.Close()
-		return nil, err
-	}
-	return file, nil
-}
-
-// receiveCopy returns the RDB file, mapped into memory.
-func receiveCopy(c SourceConn, dir string) ([]byte, error) {
-	file, err := tempFile(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	if err := c.ReceiveCopy(file); err != nil {
-		return nil, err
-	}
-	size, err := file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return nil, err
-	}
-	return syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_PRIVATE)
-}
-
-// eachRecord returns RDBFile.Unread.
-func eachRecord(data []byte, values value.RDBValues, f func(r *value.RDBRecord) error) (unread string, err error) {
-	file, err := value.NewRDBFile(data)
-	if err != nil {
-		return "", err
-	}
-	file.Values = values
-	err = file.Each(f)
-	return file.Unread(), err
 }

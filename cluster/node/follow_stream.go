@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +21,7 @@ type stream struct {
 	begins int64 // where the transaction that is being received began
 	inside bool  // there is one
 	queued []engine.Queued
+	bytes  int                           // of the arguments in queued
 	then   []func(b *engine.BatchWriter) // what follows it: messages
 
 	leftOut string // the last command that was, so that many of a kind are logged once
@@ -153,7 +155,7 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 		}
 		s.db = db
 	case is("multi"):
-		s.inside, s.begins, s.queued, s.then = true, from, nil, nil
+		s.inside, s.begins, s.queued, s.bytes, s.then = true, from, nil, 0, nil
 		return nil
 	case is("exec"):
 		s.inside, from = false, s.begins
@@ -176,11 +178,8 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 	case engine.Lookup(args[0]) == nil:
 		return l.fail(fmt.Errorf("the primary uses %s, which Foxtail does not support",
 			strings.ToUpper(fmt.Sprintf("%.64q", name))))
-	case s.inside:
-		s.queued = append(s.queued, engine.Queued{DB: l.into(s.db), Args: engine.CloneArgs(args)})
-		return nil
 	default:
-		encode = func(b *engine.BatchWriter) { b.Command(l.into(s.db), args) }
+		return s.takeWrite(from, to, args)
 	}
 	if s.inside {
 		if encode != nil {
@@ -189,4 +188,47 @@ func (s *stream) take(from, to int64, args [][]byte) error {
 		return nil
 	}
 	return l.add(from, to, s.db, wantsAck, encode)
+}
+
+// takeWrite is take for a command that the engine runs.
+func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
+	l, db := s.link, s.link.into(s.db)
+	if s.inside {
+		from = s.begins
+	} else {
+		s.bytes = 0
+	}
+	if l.inPieces {
+		args, err = engine.SplitRestore(args, to, func(piece [][]byte) error { return s.sendAhead(from, db, piece) })
+		if err != nil {
+			return err
+		}
+	}
+	for _, arg := range args {
+		s.bytes += len(arg) + binary.MaxVarintLen32
+	}
+	if s.bytes > commandBytesMax {
+		return l.fail(fmt.Errorf("%.40s for key %.200q makes a write of the primary larger than %d MB, "+
+			"which is the limit of a log entry", args[0], args[min(1, len(args)-1)], commandBytesMax>>20))
+	}
+	if s.inside {
+		s.queued = append(s.queued, engine.Queued{DB: db, Args: engine.CloneArgs(args)})
+		return nil
+	}
+	return l.add(from, to, s.db, false, func(b *engine.BatchWriter) { b.Command(db, args) })
+}
+
+// sendAhead proposes a piece of a payload, and waits until it is applied. The stream stays at its offset until the last
+// piece, so another leader can continue from there.
+func (s *stream) sendAhead(offset int64, db int, piece [][]byte) error {
+	l := s.link
+	piece = engine.CloneArgs(piece) // the loop may use it after the link has ended
+	l.waitApplied(0)
+	return l.step(func(b *engine.BatchWriter, began uint64) {
+		b.FromSource()
+		b.Command(db, piece)
+		b.Leads(began, offset, offset, l.f.machine.engine.Followed().DB)
+	}, func(f engine.Following, _ uint64) bool {
+		return f.Began == l.began && f.Fault == "" && f.Offset == offset
+	})
 }

@@ -59,6 +59,7 @@ type RDBRecord struct {
 	Value   []byte       // see RDBFile.Values
 	Long    *LongPayload // instead of Value: see RDBFile.LongFrom
 	Parsed  Stored       // instead of Value, by EachParsed
+	Bytes   int          // of the value in the file
 	Missing string       // what the value is that can't be read; then there is no Value
 	Note    string       // in what the key is not as the file has it, as the rest of a sentence about it
 
@@ -275,6 +276,7 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	if !f.read(d, form, r) {
 		return f.odd(kind, rest, r)
 	}
+	r.Bytes = f.at() - from
 	return false, nil
 }
 

@@ -71,7 +71,8 @@ func (f *RDBFile) longPayload(kind byte, size int) *LongPayload {
 		sum = continueChecksum(f.checksum(rdbChecksum([]byte{kind}), data.from, data.to), footer)
 	}
 	footer = binary.LittleEndian.AppendUint64(footer, sum)
-	return &LongPayload{io.MultiReader(bytes.NewReader([]byte{kind}), data, bytes.NewReader(footer)), 1 + size + rdbFooter}
+	all := io.MultiReader(bytes.NewReader([]byte{kind}), data, bytes.NewReader(footer))
+	return &LongPayload{all, 1 + size + rdbFooter}
 }
 
 // fileReader reads a part of a file's data, and evicts it.

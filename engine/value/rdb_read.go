@@ -23,7 +23,7 @@ type rdbReader struct {
 	nextCheck int        // bytes from which meter is asked again
 }
 
-// nextItem is decoder.advance. A payload that is read in pieces may have any size, so only each of its items is bounded.
+// nextItem is decoder.advance. A payload that is read in pieces may have any size, so only its items are bounded.
 func (d *rdbReader) nextItem() {
 	if d.more != nil {
 		d.room = d.itemRoom

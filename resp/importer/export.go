@@ -80,11 +80,13 @@ func countKeys(path string) (keys int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer source{{data: data, mapped: true}}.close()
-	f, err := value.NewRDBFile(data)
+	file := sourceFile{data: data, mapped: true}
+	defer source{file}.close()
+	f, err := file.openRDB()
 	if err != nil {
 		return 0, err
 	}
+	f.Values = value.RDBNoValues
 	err = f.Each(func(r *value.RDBRecord) error {
 		if r.Function == nil {
 			keys++

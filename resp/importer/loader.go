@@ -58,8 +58,8 @@ func (s source) load(r report) (*engine.Engine, error) {
 }
 
 // loadRDB loads a file, and returns what follows it. The engine takes the values as they are read.
-func (l *loader) loadRDB(data []byte) (rest []byte, err error) {
-	file, err := value.NewRDBFile(data)
+func (l *loader) loadRDB(f sourceFile) (rest []byte, err error) {
+	file, err := f.openRDB()
 	if err != nil {
 		return nil, err
 	}

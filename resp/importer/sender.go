@@ -19,17 +19,18 @@ import (
 // sender sends commands without waiting for their replies, which a goroutine reads meanwhile: a node reads on
 // only while its replies are read.
 type sender struct {
-	o      *options
-	conn   net.Conn
-	out    *bufio.Writer
-	stop   func() bool
-	asked  *master     // the node again, for commands whose replies are waited for
-	due    chan string // what each command is about whose reply has not come, for errors
-	ended  chan error  // of the goroutine
-	db     int
-	report // kept and known are the goroutine's until it has ended
+	o     *options
+	conn  net.Conn
+	out   *bufio.Writer
+	stop  func() bool
+	asked *master     // the node again, for commands whose replies are waited for
+	due   chan string // what each command is about whose reply has not come, for errors
+	ended chan error  // of the goroutine
+	db    int
+	report
 
-	refused report // what the goroutine has left out
+	// What the replies say: those that the goroutine reads, and those from asked.
+	pipelined, direct replyCounts
 
 	began    time.Time
 	terminal bool
@@ -57,7 +58,7 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 		asked: asked, began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
 		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
 	}
-	s.refused = s.report
+	s.pipelined.report, s.direct.report = s.report, s.report
 	go s.read(in)
 	return s, nil
 }
@@ -67,7 +68,10 @@ func (s *sender) end() error {
 	sent := s.out.Flush()
 	close(s.due)
 	err := <-s.ended
-	s.keys, s.leftOut = s.keys-s.refused.leftOut, s.leftOut+s.refused.leftOut
+	for _, c := range []*replyCounts{&s.pipelined, &s.direct} {
+		s.keys, s.leftOut = s.keys-c.leftOut, s.leftOut+c.leftOut
+		s.kept, s.known = s.kept+c.kept, s.known+c.known
+	}
 	s.asked.close()
 	s.stop()
 	s.conn.Close()
@@ -101,11 +105,20 @@ func (s *sender) record(r *value.RDBRecord) error {
 	if s.o.rate > 0 {
 		time.Sleep(time.Until(s.began.Add(time.Duration(s.keys) * time.Second / time.Duration(s.o.rate))))
 	}
-	args := []string{"RESTORE", string(r.Key), strconv.FormatInt(r.UntilMs, 10), string(r.Value), "ABSTTL"}
+	options := append([]string{"ABSTTL"}, replace...)
+	if isLong(r) {
+		return s.sendLong(r, options)
+	}
+	return s.restore(r, string(r.Value), options)
+}
+
+// restore sends a key in one command.
+func (s *sender) restore(r *value.RDBRecord, payload string, options []string) error {
+	args := []string{"RESTORE", string(r.Key), strconv.FormatInt(r.UntilMs, 10), payload}
 	if r.Blessed {
 		args = append([]string{"EVAL", restoreBlessed, "1"}, args[1:]...)
 	}
-	return s.add(fmt.Sprintf("key %q", r.Key), append(args, replace...)...)
+	return s.add(fmt.Sprintf("key %q", r.Key), append(args, options...)...)
 }
 
 func (s *sender) selectDB(db int) error {
@@ -157,16 +170,25 @@ func (s *sender) read(in *bufio.Reader) {
 
 func (s *sender) reply(name string, in *bufio.Reader) error {
 	v, err := client.ReadReply(in, 0)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	return s.pipelined.count(name, v)
+}
+
+// replyCounts counts the keys and libraries that a node has not taken.
+type replyCounts struct{ report }
+
+// count judges the reply to a command about something.
+func (c *replyCounts) count(name string, v client.Value) error {
+	switch {
 	case !v.IsError():
 	case strings.HasPrefix(v.Str, "BUSYKEY"):
-		s.kept++
+		c.kept++
 	case strings.HasPrefix(v.Str, "ERR Library") && strings.HasSuffix(v.Str, "already exists"):
-		s.known++
+		c.known++
 	case strings.HasPrefix(v.Str, "ERR Bad data format"):
-		return s.refused.leaveOut(name, v.Str)
+		return c.leaveOut(name, v.Str)
 	case strings.HasPrefix(v.Str, "ERR DB index"):
 		return fmt.Errorf("%s: the cluster has too few databases: raise the directive databases, and repeat the import",
 			name)

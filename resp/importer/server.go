@@ -34,6 +34,9 @@ type master struct {
 	oldTTL bool // the server says only how long keys stay, and not until when
 }
 
+// replyBytesMax leaves room for the DUMP of any key.
+const replyBytesMax = 1 << 40
+
 // scanCount is how many keys a server is asked for at a time.
 const scanCount = 500
 
@@ -155,7 +158,7 @@ func (m *master) ask(commands ...[]string) ([]client.Value, error) {
 	replies := make([]client.Value, len(commands))
 	for i := range replies {
 		var err error
-		if replies[i], err = client.ReadReply(m.in, 0); err != nil {
+		if replies[i], err = client.ReadReply(m.in, replyBytesMax); err != nil {
 			return nil, err
 		}
 	}

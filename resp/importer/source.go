@@ -11,7 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
+	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
 // source is the data of one server: an RDB file, an AOF, or the files of an appendonlydir in their order.
@@ -166,9 +168,9 @@ func (s source) read(to reader) error {
 	for i, f := range s {
 		rest, err := f.data, error(nil)
 		if l, ok := to.(*loader); ok && value.IsRDBFile(rest) {
-			rest, err = l.loadRDB(rest)
+			rest, err = l.loadRDB(f)
 		} else if value.IsRDBFile(rest) {
-			rest, err = readRDB(rest, to)
+			rest, err = readRDB(f, to)
 		}
 		if err == nil {
 			err = readAOF(f.data, len(f.data)-len(rest), i == len(s)-1, to)
@@ -180,14 +182,29 @@ func (s source) read(to reader) error {
 	return nil
 }
 
-// readRDB returns what follows the RDB file in data.
-func readRDB(data []byte, to reader) (rest []byte, err error) {
-	file, err := value.NewRDBFile(data)
+// openRDB begins to read an RDB file. Of a mapped one, only the part that is being read stays in the resident memory.
+func (f sourceFile) openRDB() (*value.RDBFile, error) {
+	file, err := value.NewRDBFile(f.data)
+	if err == nil && f.mapped {
+		file.Evict = link.EvictMapped
+	}
+	return file, err
+}
+
+// readRDB returns what follows the RDB file in f.
+func readRDB(f sourceFile, to reader) (rest []byte, err error) {
+	file, err := f.openRDB()
 	if err != nil {
 		return nil, err
 	}
+	switch to.(type) {
+	case *checker:
+		file.Values = value.RDBNoValues
+	case *sender:
+		file.LongFrom = engine.PiecesFrom
+	}
 	err = file.Each(func(r *value.RDBRecord) error {
-		to.progress(len(data)-len(file.Rest()), len(data))
+		to.progress(len(f.data)-len(file.Rest()), len(f.data))
 		return to.record(r)
 	})
 	if unread := file.Unread(); unread != "" {

@@ -1,0 +1,173 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/source"
+)
+
+// errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
+var errEmpty = errors.New("the primary has lost all its data")
+
+// copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
+// is selected where the stream goes on.
+func (l *sourceLink) copy(c SourceConn) (db int, err error) {
+	id, offset, _ := c.Stream()
+	data, err := receiveCopy(c, l.f.dir)
+	if err != nil {
+		return 0, err
+	}
+	defer syscall.Munmap(data)
+	rest, err := tempFile(l.f.dir)
+	if err != nil {
+		return 0, err
+	}
+	c.Spool(rest, spoolMax)
+	l.applied.Store(0) // the stream may begin
+	keys := 0
+	unread, err := eachRecord(data, value.RDBNoValues, 0, func(r *value.RDBRecord) error {
+		if r.Function == nil {
+			keys++
+		}
+		if r.Note != "" {
+			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the primary %s", r.Key, r.DB, r.Note))
+		}
+		if r.Missing != "" {
+			return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
+		}
+		if !l.inPieces && r.Bytes+len(r.Key) > commandBytesMax {
+			return fmt.Errorf("key %.200q in database %d has %d MB, and more than %d MB requires a newer cluster "+
+				"feature level: finish the upgrade of all nodes", r.Key, r.DB, r.Bytes>>20, commandBytesMax>>20)
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, l.fail(fmt.Errorf("the data of the primary can't be loaded: %w", err))
+	}
+	if unread != "" {
+		l.f.log.Warn("in the full synchronization, " + unread + ", after REPLICAOF NO ONE")
+	}
+	if keys == 0 && l.hasKeys && l.from.ID != "" {
+		return 0, l.fail(errEmpty)
+	}
+	err = l.step(
+		func(b *engine.BatchWriter, began uint64) {
+			if f := l.f.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
+				f.Copying != l.from.Copying {
+				l.close(errOtherCopies)
+			}
+			b.BeginCopy(began)
+		},
+		func(f engine.Following, index uint64) bool {
+			l.copyAt = l.f.clock.turn
+			return f.Began == index
+		})
+	if err != nil {
+		return 0, err
+	}
+	db = value.RDBStreamDB(data)
+	records, err := l.load(data, db)
+	if err != nil {
+		return 0, err
+	}
+	err = l.step(func(b *engine.BatchWriter, began uint64) { b.EndCopy(began, records, offset, id) },
+		func(f engine.Following, _ uint64) bool {
+			l.f.log.Info("full synchronization from the Redis primary is complete", "source", l.addr, "bytes",
+				len(data), "keys", keys,
+				"took", (l.f.clock.turn - l.copyAt).Round(time.Millisecond))
+			return !f.Copying && f.ID == id && f.Offset == offset
+		})
+	return db, err
+}
+
+// commandBytesMax is the most that the arguments of a command, or of a transaction, may have to fit into a log entry.
+const commandBytesMax = 1020 << 20
+
+// load adds the records of a copy, and returns how many there are. Each command of a record that comes in pieces counts
+// as a record. db is as in copy.
+func (l *sourceLink) load(data []byte, db int) (records int64, err error) {
+	if err := l.add(0, 0, db, false, nil); err != nil { // a copy without records has a database, too
+		return 0, err
+	}
+	longFrom := 0
+	if l.inPieces {
+		longFrom = engine.PiecesFrom
+	}
+	add := func(encode func(b *engine.BatchWriter), isUrgent bool) error {
+		records++
+		err := l.add(records-1, records, db, false, encode)
+		if records%1000 == 1 || isUrgent {
+			l.wake()
+		}
+		return err
+	}
+	// The file has a checksum, and so has the log.
+	_, err = eachRecord(data, value.RDBUnsummed, longFrom, func(r *value.RDBRecord) error {
+		if r.Long != nil {
+			return engine.EachCommandFor(r, records, func(args [][]byte) error {
+				return add(func(b *engine.BatchWriter) { b.Command(l.into(r.DB), args) }, true)
+			})
+		}
+		return add(func(b *engine.BatchWriter) {
+			for _, args := range engine.CommandsFor(r) {
+				b.Command(l.into(r.DB), args)
+			}
+		}, false)
+	})
+	return records, err
+}
+
+// spoolMax is how many bytes of the stream a node takes while the copy is loaded.
+const spoolMax = 1 << 30
+
+// tempFile returns a file without a name, which goes when it is closed.
+func tempFile(dir string) (*os.File, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	file, err := os.CreateTemp(dir, "copy-*.tmp")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(file.Name()); err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
+}
+
+// receiveCopy returns the RDB file, mapped into memory.
+func receiveCopy(c SourceConn, dir string) ([]byte, error) {
+	file, err := tempFile(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if err := c.ReceiveCopy(file); err != nil {
+		return nil, err
+	}
+	size, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil, err
+	}
+	return syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_PRIVATE)
+}
+
+// eachRecord reads what receiveCopy has returned, and returns RDBFile.Unread.
+func eachRecord(data []byte, values value.RDBValues, longFrom int,
+	f func(r *value.RDBRecord) error) (unread string, err error) {
+	file, err := value.NewRDBFile(data)
+	if err != nil {
+		return "", err
+	}
+	file.Values, file.LongFrom, file.Evict = values, longFrom, source.EvictMapped
+	err = file.Each(f)
+	return file.Unread(), err
+}
