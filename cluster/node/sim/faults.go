@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
 )
 
 // faults breaks things while the load runs. One fault begins after the other, and many
@@ -22,6 +23,8 @@ type faults struct {
 	at, soon time.Duration // when the last one began or ended, and when the next one begins
 	under    int           // number of faults that last
 	alone    time.Duration // until when no other fault may begin
+	holding  bool          // no fault ends by itself (kinds_held.go)
+	held     []func()      // the ends that became due meanwhile
 
 	restarting bool          // one node after the other
 	striking   bool          // a disaster is under way
@@ -31,8 +34,10 @@ type faults struct {
 
 // lasting is a fault that has to be undone.
 type lasting struct {
-	undo  func()
-	ended bool
+	undo   func()
+	ended  bool
+	remedy audit.Remedy // ends the fault at any of the nodes in at
+	at     []*proc
 }
 
 // fault is one kind of fault. run returns false if it makes no sense now.
@@ -69,13 +74,13 @@ func (f *faults) next() {
 		f.n++
 		f.at = f.w.now
 		if id := f.n; !f.w.opt.Skip[id] {
-			f.inject(id, f.w.rng("fault", id))
+			f.inject(id, f.w.rng("fault", id), kinds)
 		}
 		f.next()
 	})
 }
 
-func (f *faults) inject(id int, r *rand.Rand) {
+func (f *faults) inject(id int, r *rand.Rand, kinds []fault) {
 	total := 0
 	for _, k := range kinds {
 		total += k.weight
@@ -106,7 +111,7 @@ func (f *faults) lasts(d time.Duration, undo func()) *lasting {
 	l := &lasting{undo: undo}
 	f.lasting = append(f.lasting, l)
 	f.under++
-	f.w.after(d, func() { f.end(l) })
+	f.w.after(d, func() { f.unlessHeld(func() { f.end(l) }) })
 	return l
 }
 

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
 )
 
 // Faults after which a group may have an even number of voters.
@@ -383,7 +385,7 @@ func (f *faults) transferAfter(d time.Duration, from, to *proc) {
 
 func (f *faults) stallFor(a, b *proc, d time.Duration) *lasting {
 	f.w.net.stall(a, b)
-	return f.lasts(d, func() { f.w.net.heal(a, b) })
+	return f.lasts(d, func() { f.w.net.heal(a, b) }).endsBy(audit.FixNetwork, a, b)
 }
 
 func (f *faults) stallBoth(a, b *proc, d time.Duration) {
@@ -489,14 +491,14 @@ func slowPath(f *faults, r *rand.Rand) bool {
 	} else {
 		p.bytesPerS = int64(20<<10 + r.IntN(500<<10))
 	}
-	f.lasts(spell(r), func() { f.w.net.fast(a, b) })
+	f.lasts(spell(r), func() { f.w.net.fast(a, b) }).endsBy(audit.FixNetwork, a, b)
 	return true
 }
 
 func slowDisk(f *faults, r *rand.Rand) bool {
 	p := f.likelyLeader(r)
 	p.disk.slow = between(r, 5*time.Millisecond, 150*time.Millisecond)
-	f.lasts(spell(r), func() { p.disk.slow = 0 })
+	f.lasts(spell(r), func() { p.disk.slow = 0 }).endsBy(audit.FixDisk, p)
 	return true
 }
 
@@ -528,7 +530,7 @@ func fillDisk(f *faults, r *rand.Rand) bool {
 		if p.fs == fs {
 			p.disk.quota = false
 		}
-	})
+	}).endsBy(audit.FreeDisk, p)
 	return true
 }
 

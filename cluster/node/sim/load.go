@@ -95,6 +95,9 @@ func (l *load) again(c *client, at time.Duration) {
 // there are no faults: requests are made when they may find a mistake.
 func (l *load) think(r *rand.Rand) time.Duration {
 	d := min(time.Duration(r.ExpFloat64()*float64(l.w.cfg.think)), time.Second)
+	if l.w.auditing {
+		return auditThink + d
+	}
 	factor, atMost := l.w.faults.rest()
 	ahead := time.Duration(l.asked)*time.Second/askedPerS - (l.w.now - l.began)
 	return max(d, min(d*factor, atMost), min(ahead, 200*time.Millisecond), l.hush-l.w.now)
@@ -210,7 +213,7 @@ func (l *load) composeFor(s *session, i int) *op {
 		}
 	}
 	switch k := s.rand.IntN(20); {
-	case k == 0 && l.w.evicts && l.w.now >= l.w.hung && s.rand.IntN(2) == 0:
+	case k == 0 && l.w.evicts && l.w.now >= l.w.hung && !l.w.faults.holding && s.rand.IntN(2) == 0:
 		return l.limitMemory(s)
 	case k == 0 && !l.w.updates && (s.once.id == "" || s.rand.IntN(10) == 0):
 		return &op{load: l, begins: true}

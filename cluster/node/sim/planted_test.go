@@ -68,6 +68,7 @@ func TestHunt(t *testing.T) {
 		}
 	}
 	disaster := strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "disaster-")
+	isAudited := strings.Contains(os.Getenv("PLANT_MISTAKE"), "audit-")
 	debug.SetGCPercent(400)
 	longest := 3 * time.Minute
 	if *plantedMax > 0 {
@@ -75,7 +76,7 @@ func TestHunt(t *testing.T) {
 	}
 	began := time.Now()
 	for s := *seed; time.Since(began) < longest; s++ {
-		if r := Run(Options{Seed: s, Mode: mode, Disaster: disaster}); r.Err != nil {
+		if r := Run(Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited}); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
 				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)
 			}

@@ -82,6 +82,7 @@ type disk struct {
 	stall    time.Duration // added to the next one
 	hangs    time.Duration // since when no sync ends; 0: they do
 	hangsTo  time.Duration // until when
+	waitedTo time.Duration // an earlier sync of the same turn has waited until then
 	failSync bool          // the next sync of a log file fails
 	failed   bool          // a sync has failed: the process must stop
 	cut      bool          // a power cut is planned at some change
@@ -112,8 +113,9 @@ func (p *proc) newDisk() { p.use(wal.NewMemFS()) }
 func (p *proc) use(fs *wal.MemFS) {
 	p.fs, p.disk = fs, disk{}
 	p.fs.SyncCost = func(bytes int64) time.Duration {
-		d := p.w.cfg.syncCost + time.Duration(p.rand.Int64N(int64(p.w.cfg.syncCost)+1)) + p.disk.stall + max(p.disk.hangsTo-p.w.now, 0)
-		p.disk.stall = 0
+		d := p.w.cfg.syncCost + time.Duration(p.rand.Int64N(int64(p.w.cfg.syncCost)+1)) + p.disk.stall
+		d += max(p.disk.hangsTo-max(p.w.now, p.disk.waitedTo), 0)
+		p.disk.stall, p.disk.waitedTo = 0, p.disk.hangsTo
 		if p.disk.slow > 0 {
 			d += time.Duration(p.rand.Int64N(int64(p.disk.slow)))
 		}
@@ -266,10 +268,13 @@ func (p *proc) powerCut() {
 }
 
 func (p *proc) restartAfter(d time.Duration) {
-	p.after(d, func() {
-		if p.node == nil {
-			p.start("join")
-		}
+	generation := p.generation
+	p.w.after(d, func() {
+		p.w.faults.unlessHeld(func() {
+			if p.generation == generation && p.node == nil {
+				p.start("join")
+			}
+		})
 	})
 }
 
@@ -353,7 +358,11 @@ func (p *proc) post(f func()) {
 // background stands for another goroutine: the work is done later, and no turn waits for
 // it.
 func (p *proc) background(work, done func()) {
-	p.after(max(between(p.rand, 10*time.Microsecond, 3*time.Millisecond), p.disk.hangsTo-p.w.now), func() {
+	p.after(between(p.rand, 10*time.Microsecond, 3*time.Millisecond), func() {
+		if p.w.now < p.disk.hangsTo { // a repair may end the stall earlier
+			p.after(20*time.Millisecond, func() { p.background(work, done) })
+			return
+		}
 		base := p.fs.SyncTime()
 		work()
 		took := p.fs.SyncTime() - base
@@ -382,7 +391,7 @@ func (p *proc) wakeUp() {
 
 func (p *proc) pause(d time.Duration) {
 	p.paused++
-	p.w.after(d, p.resume)
+	p.w.after(d, func() { p.w.faults.unlessHeld(p.resume) })
 }
 
 func (p *proc) resume() {

@@ -13,7 +13,8 @@ type Total struct {
 	Seeds     int
 	Simulated time.Duration
 	Took      time.Duration
-	Answered  int            // requests
+	Answered  int // requests
+	Audits    AuditStats
 	Faults    map[string]int // by name
 }
 
@@ -65,6 +66,10 @@ func (t *Total) add(r Result) {
 	t.Seeds++
 	t.Simulated += r.Simulated
 	t.Answered += r.Stats.Acked + r.Stats.Reads
+	t.Audits.Unstable += r.Stats.Audits.Unstable
+	t.Audits.Compared += r.Stats.Audits.Compared
+	t.Audits.Failing += r.Stats.Audits.Failing
+	t.Audits.Steps += r.Stats.Audits.Steps
 	for kind, n := range r.Kinds {
 		t.Faults[kind] += n
 	}

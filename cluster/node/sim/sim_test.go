@@ -27,6 +27,7 @@ var (
 	skip   = flag.String("skip", "", "numbers of faults to leave out, with commas")
 	shrink = flag.Int("shrink", 0, "after a failure, make so many runs to find one with fewer faults")
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
+	audits = flag.Bool("audit", false, "every fault of each run is audited")
 	repeat = flag.Int("repeat", 1, "how many more times TestSameSeedSameRun runs each seed")
 	follow = flag.Bool("follow", false, "print the whole trace")
 )
@@ -36,6 +37,7 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 // TestSeeds runs one simulation for each seed.
 func TestSeeds(t *testing.T) {
 	opt := Options{Seed: *seed, Faulty: *faulty, Nodes: *nodes, Mode: mode, Disaster: *strike, Skip: skipped(t)}
+	opt.Audit = *audits
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
@@ -43,7 +45,10 @@ func TestSeeds(t *testing.T) {
 		report(t, opt, r)
 		return !*first || !t.Failed()
 	})
-	t.Logf("%v: %v", total, total.Faults)
+	t.Logf("%v: %v; audits: %+v", total, total.Faults, total.Audits)
+	if a := total.Audits; *audits && *seeds >= 10 && (a.Failing < *seeds/2 || a.Steps < *seeds/2 || a.Unstable > *seeds) {
+		t.Errorf("the audits have tested too little: %+v", a)
+	}
 }
 
 func skipped(t *testing.T) map[int]bool {
@@ -76,6 +81,9 @@ func report(t *testing.T, opt Options, r Result) {
 	if *strike {
 		again += " -disaster"
 	}
+	if *audits {
+		again += " -audit"
+	}
 	if len(opt.Skip) > 0 {
 		var ids []string
 		for _, id := range slices.Sorted(maps.Keys(opt.Skip)) {
@@ -94,6 +102,7 @@ func TestSameSeedSameRun(t *testing.T) {
 	for _, opt := range []Options{
 		{Seed: 102, Faulty: 4 * time.Second},
 		{Seed: 103, Faulty: 4 * time.Second},
+		{Seed: 104, Faulty: timePerAudit, Nodes: 3, Audit: true},
 		{Seed: 400004, Mode: Always}, // databases move in it
 	} {
 		t.Run(strconv.FormatUint(opt.Seed, 10), func(t *testing.T) {

@@ -20,6 +20,7 @@ type Options struct {
 	Mode   Mode          // Any: the seed decides
 
 	Disaster bool // one comes in any case (kinds_copies.go)
+	Audit    bool // every fault is audited in any case (audit.go)
 
 	// Skip leaves out faults, by their numbers in the trace. The others do not change:
 	// each has its own random source.
@@ -96,6 +97,7 @@ type Stats struct {
 	Restarts, Joins           int
 	Damaged                   int           // damaged disks that a node refused to start with
 	Outage                    time.Duration // from the end of the faults to the first write at every node
+	Audits                    AuditStats
 }
 
 // failure is the panic with which a check ends the run.
@@ -134,6 +136,8 @@ type world struct {
 	vectors  *vectorClients // nil: none
 	actors   []actor
 	disaster bool          // one comes in which a majority of the disks goes back, or is lost
+	audited  bool          // every fault is audited
+	auditing bool          // an audit is under way
 	mixed    bool          // each process has an appendfsync of its own
 	hung     time.Duration // until when a majority of the disks hangs, and then loses its power
 	outside  *proc         // the machine of the sessions' clients, which runs no node
@@ -199,7 +203,8 @@ func newWorld(opt Options) *world {
 		think:         pick(r, 10*time.Millisecond, 40*time.Millisecond, 100*time.Millisecond),
 		sendBuffer:    pick(r, 16<<10, 64<<10, 1<<20),
 	}
-	w.sessions = w.rng("sessions", 0).IntN(3) > 0
+	w.sessions = w.rng("sessions", 0).IntN(3) > 0 || opt.Audit
+	w.audited = opt.Audit || w.sessions && !opt.Disaster && w.rng("audited", 0).IntN(auditedOneIn) == 0
 	w.lists = w.rng("lists", 0).IntN(2) == 0
 	w.net = newNetwork(w)
 	w.outside = newProc(w, 0)
@@ -216,9 +221,10 @@ func newWorld(opt Options) *world {
 			p.skew /= 100
 		}
 	}
-	w.updates = !w.shards && !w.disaster && w.rng("updates", 0).IntN(4) == 0
+	w.updates = !w.shards && !w.disaster && !w.audited && w.rng("updates", 0).IntN(4) == 0
 	w.evicts = w.sessions && !w.updates && !w.shards && w.rng("evicts", 0).IntN(3) == 0
-	if w.sessions && !w.updates && !w.evicts && !w.shards && !w.disaster && w.rng("source", 0).IntN(4) == 0 {
+	if w.sessions && !w.updates && !w.evicts && !w.shards && !w.disaster && !w.audited &&
+		w.rng("source", 0).IntN(4) == 0 {
 		w.source = newSource(w)
 	}
 	w.load = newLoad(w)
@@ -285,13 +291,10 @@ func (w *world) run() {
 	for _, a := range w.actors {
 		a.start()
 	}
-	w.faults.start()
-	w.runFor(w.opt.Faulty)
-	if w.disaster {
-		isOver := func() bool { return !w.faults.striking }
-		w.until("the disaster is over", settleLimit, isOver)
-		w.runFor(w.opt.Faulty / 2)
-		w.until("a late disaster is over", settleLimit, isOver)
+	if w.audited {
+		w.runAudited()
+	} else {
+		w.runFaults()
 	}
 	w.heal()
 	w.beCalm()
@@ -314,6 +317,18 @@ func (w *world) run() {
 	}
 	if w.opt.fail != nil && w.opt.fail(w) {
 		w.failf("a test asked for this failure")
+	}
+}
+
+// runFaults injects random faults, which overlap.
+func (w *world) runFaults() {
+	w.faults.start()
+	w.runFor(w.opt.Faulty)
+	if w.disaster {
+		isOver := func() bool { return !w.faults.striking }
+		w.until("the disaster is over", settleLimit, isOver)
+		w.runFor(w.opt.Faulty / 2)
+		w.until("a late disaster is over", settleLimit, isOver)
 	}
 }
 

@@ -127,6 +127,35 @@ func recoverOne(s *step, i int) error {
 	})
 }
 
+// oldMember stops all nodes, recovers one, and starts another one with its old directory. The status of that node must
+// not advise a start of the other old members, because they would form a second cluster.
+func oldMember(s *step, _ int) error {
+	order := s.rng.Perm(len(s.nodes))
+	survivor, returned, stopped := order[0], order[1], order[2:]
+	s.note("node %d is recovered, node %d returns", survivor+1, returned+1)
+	return s.newLife(func() error {
+		if err := each(order[1:], func(i int) error { return s.nodes[i].Kill() }); err != nil {
+			return err
+		}
+		if err := errors.Join(s.recover(s.nodes[survivor]), s.nodes[returned].Launch()); err != nil {
+			return err
+		}
+		if err := s.nodes[returned].WaitFor("a reply", func() error {
+			_, err := process.Ask(s.nodes[returned].Addr(), "RAFT", "STATUS")
+			return err
+		}); err != nil {
+			return err
+		}
+		if err := s.audit(returned); err != nil {
+			return err
+		}
+		return each(stopped, func(i int) error {
+			s.nodes[i].Cleanup()
+			return s.joinAgain(i)
+		})
+	})
+}
+
 func (s *step) recover(n *process.Node) error {
 	if s.setup.mode == sim.Memory {
 		return n.WaitFor("RAFT RECOVER", func() error {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
@@ -36,7 +37,14 @@ func (s *step) fill(i int) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return s.set(i, []string{"CONFIG", "SET", "dir-quota"}, fmt.Sprint(used+int64(s.rng.IntN(64<<10))), noQuota)
+	err = s.set(i, []string{"CONFIG", "SET", "dir-quota"}, fmt.Sprint(used+int64(s.rng.IntN(64<<10))), noQuota)
+	s.remedies[remedyAt{audit.FreeDisk, i}] = s.repairs[len(s.repairs)-1]
+	return err
+}
+
+func stallDisk(s *step, i int) error {
+	s.repair(s.nodes[i].EndStall)
+	return s.nodes[i].Stall()
 }
 
 const ballastTime = 2 * time.Second

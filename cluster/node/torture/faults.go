@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
 	"github.com/laurocaetano/foxtail/cluster/node/sim"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
@@ -42,6 +43,9 @@ var faults = []fault{
 	{name: "cut-leader", what: "the leader is cut off", node: leader, do: cutOff},
 	{name: "cut-follower", what: "a follower is cut off", node: follower, do: cutOff},
 	{name: "cut-one-way", what: "the leader sends but does not receive, or the other way round", node: leader, do: cutOneWay},
+	{name: "cut-from-leader", what: "a follower is cut off from the leader only", node: follower, do: cutFromLeader},
+	{name: "far-behind", what: "a follower receives entries more slowly than clients write", node: follower,
+		do: farBehind},
 	{name: "wake-alone", what: "the leader is paused, and cut off when it wakes", node: leader, do: wakeAlone},
 	{name: "partition", what: "groups of nodes that don't reach each other", do: partition, outage: true},
 	{name: "cut-some", what: "some links are cut, each in one direction", do: cutSome, outage: true},
@@ -51,6 +55,7 @@ var faults = []fault{
 	{name: "lossy", what: "links that stall as if packets were lost", do: lossy, gentle: true},
 	{name: "disk-full", what: "a node's disk is full", node: anyNode, do: diskFull, disk: true},
 	{name: "disks-full", what: "all disks are full", do: disksFull, outage: true, disk: true},
+	{name: "disk-stalled", what: "no fsync of a node completes", node: leaderOrAny, do: stallDisk, disk: true},
 	{name: "damage", what: "flipped bits in a follower's files, which it must report", node: follower, do: damage,
 		instant: true, alone: true, disk: true},
 	{name: "wipe", what: "a node loses its directory and joins again", node: leaderOrAny, do: wipe, instant: true, alone: true},
@@ -60,6 +65,8 @@ var faults = []fault{
 		instant: true, alone: true, outage: true, disk: true, oneShard: true},
 	{name: "recover", what: "all nodes but one are permanently lost, that one is recovered, and new nodes join",
 		node: anyNode, do: recoverOne, instant: true, alone: true, outage: true, oneShard: true},
+	{name: "old-member", what: "one node is recovered, and another node starts with its old directory", do: oldMember,
+		instant: true, alone: true, outage: true, disk: true, oneShard: true},
 	{name: "remove", what: "a follower is removed, and added again as a new member", node: follower, do: remove, instant: true, alone: true},
 	{name: "transfer", what: "leadership is transferred", node: leader, do: transfer, instant: true, gentle: true},
 	{name: "snapshot", what: "all nodes take a snapshot", do: snapshot, instant: true, gentle: true},
@@ -144,7 +151,7 @@ func each(nodes []int, do func(i int) error) error {
 }
 
 func (s *step) killThese(nodes []int) error {
-	s.repair(func() error { return each(nodes, func(i int) error { return s.nodes[i].Launch() }) })
+	s.repair(func() error { return each(nodes, func(i int) error { return launchIfStopped(s.nodes[i]) }) })
 	return each(nodes, func(i int) error { return s.nodes[i].Kill() })
 }
 
@@ -179,7 +186,7 @@ func (s *step) ms(lo, hi int) time.Duration {
 }
 
 func stop(s *step, i int) error {
-	s.repair(s.nodes[i].Launch)
+	s.restartLater(s.nodes[i])
 	return s.nodes[i].Stop()
 }
 
@@ -219,6 +226,7 @@ func (r *run) moveNode(i int) (err error) {
 
 func pause(s *step, i int) error {
 	s.repair(s.nodes[i].Resume)
+	s.remedies[remedyAt{audit.Unblock, i}] = s.nodes[i].Resume
 	return s.nodes[i].Pause()
 }
 
@@ -250,6 +258,30 @@ func cutOneWay(s *step, i int) error {
 	} else {
 		s.note("which only sends")
 		s.link(cut, func(_, to int) bool { return to == i })
+	}
+	return nil
+}
+
+func cutFromLeader(s *step, i int) error {
+	l, err := leader(s)
+	s.link(cut, func(from, to int) bool { return from == i && to == l || from == l && to == i })
+	return err
+}
+
+// farBehind narrows the links to a node, and writes more than they carry during an audit. Proxies delay each piece of
+// a stream, which limits their rate too.
+func farBehind(s *step, i int) error {
+	s.link(network.Condition{Delay: 150 * time.Millisecond, Rate: 200_000}, func(_, to int) bool { return to == i })
+	l, err := leader(s)
+	if err != nil {
+		return err
+	}
+	for range 16 {
+		_, err := process.Ask(s.nodes[l].Addr(), "SET", "ballast", strings.Repeat("x", 256<<10))
+		if err != nil { // there was an election; the audit examines whatever state results
+			s.note("%v", err)
+			break
+		}
 	}
 	return nil
 }

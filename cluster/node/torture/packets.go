@@ -63,6 +63,7 @@ func blink(s *step, i int) error {
 // degrade makes all links bad, or those of one node, or only what that node sends.
 func (s *step) degrade(c network.Condition) error {
 	s.repair(s.heal)
+	s.degradesClients = true
 	i := s.rng.IntN(2 * len(s.nodes))
 	switch {
 	case i >= len(s.nodes):

@@ -64,12 +64,18 @@ type run struct {
 	lives   uint64 // that ended in disasters
 	idle    bool   // the load has ended for one
 	tally   map[string]*tally
+
+	readyURLs []string // by node, those of the second shard last
+	audits    audits
 }
 
 // links between the nodes: network.Proxies or a network.Switch.
 type links interface {
 	Set(from, to int, c network.Condition)
 	Heal()
+	HealNode(node int) (wasBad bool)
+	Refuse(node int)
+	Accept(node int) error
 	Break(from, to int)
 	Move(node, port int) (announced int, err error)
 	Close() error
@@ -174,6 +180,9 @@ func (r *run) start() error {
 	if err := r.connect(); err != nil {
 		return err
 	}
+	if err := r.prepareAudits(); err != nil {
+		return err
+	}
 	r.listAll()
 	for _, n := range r.nodes {
 		if err := n.Launch(); err != nil {
@@ -248,6 +257,7 @@ func (r *run) torture(ctx context.Context, faults []fault) error {
 	var bag []fault
 	for n := uint64(1); (n == 1 || time.Since(r.begin) < r.opt.Time) && ctx.Err() == nil; n++ {
 		s := &step{run: r, rng: rand.New(rand.NewPCG(r.opt.Seed, n))}
+		s.formerAddrs, s.remedies = r.clientAddrs(), map[remedyAt]func() error{}
 		if len(bag) == 0 {
 			bag = slices.Clone(faults)
 			s.rng.Shuffle(len(bag), func(i, k int) { bag[i], bag[k] = bag[k], bag[i] })
@@ -271,6 +281,10 @@ type step struct {
 	rng     *rand.Rand
 	text    strings.Builder // what was done, for the log
 	repairs []func() error
+
+	formerAddrs     []string                  // of the nodes, before the fault
+	remedies        map[remedyAt]func() error // repairs that an audit may make earlier, and that can be repeated
+	degradesClients bool                      // the fault also loses or delays the packets of clients
 }
 
 // note adds a detail to the log.
@@ -301,6 +315,9 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 	f := hit[len(hit)-1]
 	if lasts := time.Duration(s.rng.IntN(2500)) * time.Millisecond; !f.instant {
 		sleep(ctx, lasts)
+	}
+	if err := s.audit(s.rng.IntN(len(s.formerAddrs))); err != nil {
+		return err
 	}
 	for _, repair := range slices.Backward(s.repairs) {
 		if err := repair(); err != nil {

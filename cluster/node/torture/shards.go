@@ -41,7 +41,24 @@ func (r *run) startShard() error {
 	if err := ready(r.others); err != nil || len(r.others) == 0 {
 		return err
 	}
+	if err := r.placeAuditDatabase(); err != nil {
+		return err
+	}
 	return r.fill()
+}
+
+// placeAuditDatabase moves the database in which audits test the second shard.
+func (r *run) placeAuditDatabase() error {
+	if err := process.Until("the move of database 2 to begin", func() error {
+		v, err := process.Ask(r.nodes[0].Addr(), "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+		if strings.Contains(v.Str, "is on shard") || strings.Contains(v.Str, "is moving to") { // by an earlier attempt
+			return nil
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	return process.WaitMoves(r.nodes[0].Addr())
 }
 
 // fill writes so many keys that a move takes a second or more, in which other faults happen.
@@ -67,13 +84,13 @@ func (r *run) fill() error {
 func killOther(s *step, _ int) error {
 	n := s.others[s.rng.IntN(len(s.others))]
 	s.note("%s", n.Name)
-	s.repair(n.Launch)
+	s.restartLater(n)
 	return n.Kill()
 }
 
 func killOthers(s *step, _ int) error {
 	for _, n := range s.others {
-		s.repair(n.Launch)
+		s.restartLater(n)
 		if err := n.Kill(); err != nil {
 			return err
 		}
@@ -156,7 +173,7 @@ func killMoving(s *step, _ int) error {
 	}
 	for _, n := range hit {
 		s.note("%s", n.Name)
-		s.repair(n.Launch)
+		s.restartLater(n)
 		if err := n.Kill(); err != nil {
 			return err
 		}

@@ -95,6 +95,9 @@ func (r *run) summary() string {
 			longest, during = t.gap, name
 		}
 	}
-	return fmt.Sprintf("faults       %s\nunavailable  %v at most with a quorum (%s), %v without\n",
+	a := r.audits
+	audited := fmt.Sprintf("status       compared with GET and SET in %d of %d audits, %d with failing nodes; "+
+		"%d steps followed\n", a.compared, a.all, a.failing, a.steps)
+	return audited + fmt.Sprintf("faults       %s\nunavailable  %v at most with a quorum (%s), %v without\n",
 		strings.Join(parts, ", "), longest.Round(time.Millisecond), during, expected.Round(time.Millisecond))
 }

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
 // Proxies are the links between nodes that dial each other through a proxy. The
@@ -18,7 +20,8 @@ type Proxies struct {
 	mu        sync.Mutex
 	ports     []int // the nodes' cluster ports
 	listeners []net.Listener
-	announced map[int]int // nodes by all ports that they have announced so far
+	announced map[int]int  // nodes by all ports that they have announced so far
+	refusing  map[int]bool // by node
 	links     map[way]Condition
 	changed   chan struct{} // closed when links change
 	conns     map[*conn]bool
@@ -45,6 +48,7 @@ func NewProxies(ports []int) (*Proxies, error) {
 	n := &Proxies{
 		ports: make([]int, len(ports)), listeners: make([]net.Listener, len(ports)), announced: map[int]int{},
 		links: map[way]Condition{}, changed: make(chan struct{}), conns: map[*conn]bool{},
+		refusing: map[int]bool{},
 	}
 	for i, port := range ports {
 		if _, err := n.Move(i, port); err != nil {
@@ -62,7 +66,11 @@ func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 // Move starts a new proxy for a node that listens on another port now. It returns the port
 // that the node has to announce.
 func (n *Proxies) Move(node, port int) (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	free, err := process.FreePort() // no ephemeral port, which a connection could take during Refuse
+	if err != nil {
+		return 0, err
+	}
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", free))
 	if err != nil {
 		return 0, err
 	}

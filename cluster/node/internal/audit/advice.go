@@ -1,0 +1,66 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// advice is a step of the status, in terms of the cluster under test.
+type advice struct {
+	text     string
+	nodes    []int
+	remedies []Remedy
+}
+
+func (a advice) String() string { return a.text }
+
+// remedies are what an operator does for each action. Other actions, such as inspect and wait, change nothing.
+var remedies = map[health.Action][]Remedy{
+	health.StartNode:      {Start},
+	health.RestartNode:    {Unblock, Start},
+	health.RejoinNode:     {Rejoin},
+	health.RefillNode:     {Rejoin},
+	health.CheckNetwork:   {FixNetwork},
+	health.CheckDisk:      {FixDisk},
+	health.FreeDisk:       {FreeDisk},
+	health.RaiseMaxmemory: {RaiseMemory},
+	health.Recover:        {Recover},
+	// Peers cannot tell why a node is silent, so this step sends the operator to its machine.
+	health.CheckProcess: {Unblock, FixDisk, FixNetwork},
+}
+
+// firstStep returns the first step that a node's status advises.
+func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
+	i := slices.IndexFunc(s.report.Troubles, func(t health.Trouble) bool { return len(t.Steps) > 0 })
+	if i < 0 {
+		return advice{}, false
+	}
+	trouble := s.report.Troubles[i]
+	step := trouble.Steps[0]
+	a := advice{
+		text: fmt.Sprintf("the first step at %s (%s: %s: %q)", nodes[asked].Name, trouble.Kind, step.Action, step.Text),
+
+		remedies: remedies[step.Action],
+	}
+	for k := range s.members {
+		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 && slices.Contains(step.Nodes, s.members[k].ID) {
+			a.nodes = append(a.nodes, node)
+		}
+	}
+	if len(step.Nodes) > 0 {
+		return a, true
+	}
+	// The step is for any node, or its text has the addresses of nodes whose IDs are not known.
+	for node, n := range nodes {
+		if strings.Contains(step.Text, n.Address) {
+			a.nodes = append(a.nodes, node)
+		}
+	}
+	if len(a.nodes) == 0 {
+		a.nodes = []int{asked}
+	}
+	return a, true
+}

@@ -1,0 +1,154 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Options adapt an audit to its cluster.
+type Options struct {
+	// Operator is the node whose status the operator reads. If that node has no advice, another node is asked.
+	Operator int
+	// Patience is how long a contradiction must persist. It must exceed the time that a node needs to notice a change.
+	Patience time.Duration
+	// ServiceLimit is how long service may take to return after the last step that changed something.
+	ServiceLimit time.Duration
+}
+
+// Result shows whether an audit has tested anything.
+type Result struct {
+	Compared bool     // the outcomes under the fault were stable, so the statements were compared with them
+	Failing  bool     // GET or SET failed at a running node in that comparison
+	Steps    []string // that were carried out
+}
+
+const (
+	roundsMin  = 3 // in which a contradiction must persist
+	roundPause = 250 * time.Millisecond
+)
+
+type auditor struct {
+	Cluster
+	opt    Options
+	result Result
+}
+
+// observation is a set of statements with the outcomes around them.
+type observation struct {
+	outcomes
+	statements []statement
+	isStable   bool // the outcomes were the same before and after, and agree with the statements
+}
+
+// Run audits a cluster whose faults hold until Repair ends them. The caller repairs the remaining faults afterwards.
+func Run(c Cluster, opt Options) (Result, error) {
+	a := &auditor{Cluster: c, opt: opt}
+	seen, err := a.observe()
+	if err == nil && seen.isStable {
+		a.result.Compared, a.result.Failing = true, !seen.isServed()
+		err = a.followAdvice(seen)
+	}
+	return a.result, err
+}
+
+// observe compares statements with outcomes until they agree (A1, A2), and then checks A4.
+func (a *auditor) observe() (seen observation, err error) {
+	seen.outcomes = try(a)
+	begin := a.Now()
+	since, rounds := begin, 0
+	for rounds > 0 || a.Now()-begin < 3*a.opt.Patience {
+		before := seen.outcomes
+		if seen.statements, err = interview(a, before.nodes); err != nil {
+			return seen, err
+		}
+		if seen.outcomes = try(a); !seen.equal(before) {
+			since, rounds = a.Now(), 0
+			continue
+		}
+		err = contradiction(seen.outcomes, seen.statements)
+		if seen.isStable = err == nil; seen.isStable {
+			return seen, checkOneCluster(a, seen.outcomes)
+		}
+		if rounds++; rounds >= roundsMin && a.Now()-since >= a.opt.Patience {
+			return seen, fmt.Errorf("%w%s%v", err, a.history(), seen.outcomes)
+		}
+		a.Sleep(roundPause)
+	}
+	return seen, nil
+}
+
+// followAdvice carries out the first step of the status, and reads the status again, until service has returned (A3).
+// Only the first step counts, so a step that changes nothing must be followed by service without further help.
+func (a *auditor) followAdvice(seen observation) (err error) {
+	for changedAt := a.Now(); ; {
+		advice := a.chooseAdvice(seen)
+		changed := false
+		if seen.isStable && (!seen.isServed() || len(a.result.Steps) == 0) {
+			if changed, err = a.carryOut(advice); err != nil {
+				return fmt.Errorf("A3: carrying out %v: %w", advice, err)
+			}
+		}
+		switch {
+		case changed && len(a.result.Steps) <= 2*len(seen.nodes):
+			changedAt = a.Now()
+		case seen.isServed():
+			return nil
+		case changed || a.Now()-changedAt > a.opt.ServiceLimit:
+			return fmt.Errorf("A3: service does not return with %v%s%v", advice, a.history(), seen.outcomes)
+		default:
+			a.Sleep(roundPause)
+		}
+		if seen, err = a.observe(); err != nil {
+			return err
+		}
+	}
+}
+
+// unreachableRemedies are for a cluster in which no node replies, so that status cannot advise anything.
+var unreachableRemedies = []Remedy{Start, Unblock, FixDisk, FixNetwork}
+
+// chooseAdvice returns the advice of the operator's node, or else of another node.
+func (a *auditor) chooseAdvice(seen observation) advice {
+	count := len(seen.statements)
+	for i := range count {
+		at := (a.opt.Operator + i) % count
+		if found, ok := firstStep(seen.nodes, at, seen.statements[at]); ok {
+			return found
+		}
+	}
+	if slices.ContainsFunc(seen.statements, func(s statement) bool { return s.members != nil }) {
+		return advice{text: "a status that advises nothing"}
+	}
+	everyNode := advice{text: "no reply to status", remedies: unreachableRemedies}
+	for i := range seen.nodes {
+		everyNode.nodes = append(everyNode.nodes, i)
+	}
+	return everyNode
+}
+
+func (a *auditor) carryOut(step advice) (changed bool, err error) {
+	nodes := a.Nodes()
+	var done []string
+	for _, i := range step.nodes {
+		for _, remedy := range step.remedies {
+			if changed, err = a.Repair(i, remedy); err != nil {
+				return false, err
+			} else if changed {
+				done = append(done, string(remedy)+" "+nodes[i].Name)
+			}
+		}
+	}
+	if len(done) > 0 {
+		a.result.Steps = append(a.result.Steps, strings.Join(done, " and "))
+	}
+	return len(done) > 0, nil
+}
+
+func (a *auditor) history() string {
+	if len(a.result.Steps) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", after the steps %q", a.result.Steps)
+}

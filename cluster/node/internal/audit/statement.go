@@ -1,0 +1,90 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// statusTimeout exceeds the time for which RAFT STATUS PROBE waits for other nodes.
+const statusTimeout = 3 * time.Second
+
+// statement is what one node says about itself and the cluster.
+type statement struct {
+	ping, readyz, status *Request
+
+	members []health.Node // nil: there was no reply to RAFT STATUS
+	report  health.Report
+}
+
+// interview asks every node for its statement.
+func interview(c Cluster, nodes []Node) ([]statement, error) {
+	all := make([]statement, len(nodes))
+	var requests []*Request
+	for i := range all {
+		s := &all[i]
+		s.ping, s.readyz = &Request{Node: i, Commands: [][]string{{"PING"}}}, &Request{Node: i}
+		s.status = &Request{Node: i, Commands: [][]string{{"RAFT", "STATUS", "PROBE"}}}
+		requests = append(requests, s.ping, s.readyz, s.status)
+	}
+	c.Ask(statusTimeout, requests)
+	for i := range all {
+		if s := &all[i]; s.status.succeeded() {
+			var err error
+			if s.members, err = health.Read(s.status.Reply); err != nil {
+				return nil, fmt.Errorf("A2: the reply to RAFT STATUS PROBE is malformed: %w", err)
+			}
+			for k := range s.members {
+				s.members[k].Asked = indexOf(nodes, i, &s.members[k]) == i
+			}
+			s.report = health.Judge(s.members)
+		}
+	}
+	return all, nil
+}
+
+// contradiction returns the first statement that the outcomes contradict, or nil.
+func contradiction(o outcomes, statements []statement) error {
+	for i, s := range statements {
+		if err := checkReadiness(o, i, s); err != nil {
+			return fmt.Errorf("A1: %s: %w; PING: %v; /readyz: %v", o.nodes[i].Name, err, s.ping, s.readyz)
+		}
+	}
+	for i, s := range statements {
+		if s.status.Reply.IsError() {
+			return fmt.Errorf("A2: %s refuses RAFT STATUS PROBE: %v", o.nodes[i].Name, s.status)
+		}
+		if s.members == nil {
+			continue
+		}
+		if err := checkVerdict(o, i, s); err != nil {
+			return fmt.Errorf("A2: the status at %s says %q (%s), but %w",
+				o.nodes[i].Name, s.report.Headline, s.report.Detail, err)
+		}
+	}
+	return nil
+}
+
+// checkReadiness checks A1 for one node.
+func checkReadiness(o outcomes, node int, s statement) error {
+	own, isReady := o.own(node), s.ping.succeeded()
+	othersWrite := slices.ContainsFunc(o.all, func(a access) bool {
+		return a.shard == own.shard && o.nodes[a.node].Shard == own.shard && a.set.succeeded()
+	})
+	switch {
+	case o.isInconclusive(own), o.nodes[node].Lossy && (s.ping.Err != nil || s.readyz.Err != nil):
+	case isReady != s.readyz.succeeded():
+		return errors.New("PING and /readyz disagree")
+	case !isReady && own.isServed():
+		return errors.New("the node is not ready although GET and SET succeed")
+	case isReady && !own.get.succeeded() && client.ReplyError(own.get.Reply.Str).Code() != "BUSY":
+		return errors.New("the node is ready although GET fails")
+	case isReady && !own.set.succeeded() && othersWrite:
+		return errors.New("the node is ready although SET succeeds only at other nodes")
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// indexOf returns the node that a member is, or -1. A node that has not joined yet reports itself without an address.
+func indexOf(nodes []Node, asked int, member *health.Node) int {
+	if member.Address == "" {
+		return asked
+	}
+	return slices.IndexFunc(nodes, func(n Node) bool {
+		return n.Address == member.Address || n.FormerAddress == member.Address
+	})
+}
+
+// checkVerdict checks A2 for the status of one node. The verdict must cover every node that has replied to that node.
+func checkVerdict(o outcomes, asked int, s statement) error {
+	anyFails, isCovered := false, false
+	for i := range s.members {
+		member := &s.members[i]
+		node := indexOf(o.nodes, asked, member)
+		if member.State != health.Up || node < 0 {
+			continue
+		}
+		isCovered = isCovered || node == asked
+		for _, a := range o.all {
+			if a.node != node {
+				continue
+			}
+			anyFails = anyFails || !a.isServed()
+			if o.isInconclusive(a) {
+				continue
+			}
+			if err := checkAccess(&s.report, member, a); err != nil {
+				return fmt.Errorf("%w at %s for shard %d", err, o.nodes[node].Name, a.shard)
+			}
+		}
+	}
+	switch {
+	case !isCovered:
+		return fmt.Errorf("omits %s itself", o.nodes[asked].Name)
+	case s.report.Level == health.Failure && !anyFails:
+		return fmt.Errorf("the level is %v although every node serves", s.report.Level)
+	}
+	return nil
+}
+
+// checkAccess compares the verdict on one node and shard with GET and SET.
+func checkAccess(r *health.Report, member *health.Node, a access) error {
+	isMentioned, readsFail, writesFail := slices.Contains(r.Serving, member.ID), false, false
+	for _, outage := range r.Outages {
+		if !slices.Contains(outage.Nodes, member.ID) {
+			continue
+		}
+		if isMentioned = true; outage.Shard == "" || outage.Shard == strconv.Itoa(a.shard) {
+			readsFail, writesFail = readsFail || outage.Reads != "", writesFail || outage.Writes != ""
+		}
+	}
+	// A node that is starting, stopping or removed counts like a stopped node, unless the status was requested there.
+	isAbsent := slices.Contains([]health.Cause{health.Loading, health.Stopping, health.Removed},
+		health.Cause(member.Fields["serving_reads"]))
+	switch {
+	case !isMentioned:
+		return errors.New("says nothing about reads and writes")
+	case readsFail == a.get.succeeded():
+		return fmt.Errorf("the result of GET is %v", a.get)
+	case writesFail == a.set.succeeded():
+		return fmt.Errorf("the result of SET is %v", a.set)
+	case !a.isServed() && r.Level != health.Failure && (member.Asked || !isAbsent):
+		return fmt.Errorf("the level is %v although requests fail", r.Level)
+	}
+	return nil
+}

@@ -1,0 +1,165 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
+)
+
+// In an audited run, faults come one or two at a time, and hold until package audit has compared the status, PING and
+// /readyz with GET and SET, and has followed the advice of the status. Other runs keep their faults short and
+// overlapping, so their state rarely settles.
+
+const (
+	auditedOneIn  = 5               // of the runs with sessions
+	timePerAudit  = 3 * time.Second // an audited run has one audit for each such part of Options.Faulty
+	auditPatience = 5 * time.Second
+	auditThink    = time.Second // least pause of a client during an audit, which keeps the run cheap
+)
+
+// runAudited replaces the phase of random faults.
+func (w *world) runAudited() {
+	f := w.faults
+	w.placeAuditDatabase()
+	for range max(1, w.opt.Faulty/timePerAudit) {
+		f.n++
+		r := w.rng("fault", f.n)
+		if f.at = w.now; !w.opt.Skip[f.n] {
+			f.injectAudited(r)
+		}
+		w.runFor(between(r, 300*time.Millisecond, 1500*time.Millisecond))
+		f.awaitEnd()
+		w.audit(f.any(r))
+		w.runFor(500 * time.Millisecond)
+	}
+	if w.disaster {
+		w.auditAbandoned(w.rng("disaster", 1))
+	}
+}
+
+// placeAuditDatabase moves the database in which the audit tests the second shard.
+func (w *world) placeAuditDatabase() {
+	if !w.shards {
+		return
+	}
+	via := w.leader(0)
+	via.post(func() {
+		via.node.Places().WantMove(otherShard, otherShard, func(_ cluster.Move, err error) {
+			if err != nil {
+				w.failf("database %d does not move: %v", otherShard, err)
+			}
+		})
+	})
+	w.until("the audit's database is on the second shard", formLimit, func() bool {
+		return via.node.Places().ShardOf(otherShard) == otherShard && len(via.node.Places().Moves()) == 0
+	})
+}
+
+// awaitEnd lets a fault that cannot be held run its course.
+func (f *faults) awaitEnd() {
+	for end := f.w.now + settleLimit; !f.holding && f.w.now < end; f.w.runFor(100 * time.Millisecond) {
+		isRestarting := slices.ContainsFunc(f.others(), func(p *proc) bool { return p.node == nil || p.leaving })
+		if f.under == 0 && f.changing == 0 && f.w.now >= f.alone && !isRestarting {
+			return
+		}
+	}
+}
+
+// audit holds all faults for one audit, and then ends them. The operator reads the status at the given node.
+func (w *world) audit(operator *proc) {
+	f := w.faults
+	f.holding, w.auditing = true, true
+	nodes := auditedCluster{w, f.others()}
+	result, err := audit.Run(nodes, audit.Options{
+		Operator: slices.Index(nodes.procs, operator), Patience: auditPatience, ServiceLimit: 2 * healLimit,
+	})
+	w.trace.add(operator.i, "audit", "%+v", result)
+	if err != nil {
+		w.failf("audit: %v\n%s", err, w.describe())
+	}
+	w.stats.Audits.add(result)
+	w.auditing = false
+	f.release()
+}
+
+// AuditStats show whether the audits of a run have tested anything.
+type AuditStats struct {
+	Unstable int // the outcomes of GET and SET kept changing, so nothing was compared
+	Compared int
+	Failing  int // of the compared ones: GET or SET failed at a running node
+	Steps    int // carried out
+}
+
+func (s *AuditStats) add(r audit.Result) {
+	s.Steps += len(r.Steps)
+	switch {
+	case !r.Compared:
+		s.Unstable++
+	case r.Failing:
+		s.Failing++
+		fallthrough
+	default:
+		s.Compared++
+	}
+}
+
+// auditedCluster implements audit.Cluster. Its methods advance the virtual time, so only world.run may call them.
+type auditedCluster struct {
+	w     *world
+	procs []*proc
+}
+
+func (c auditedCluster) Now() time.Duration    { return c.w.now }
+func (c auditedCluster) Sleep(d time.Duration) { c.w.runFor(d) }
+
+func (c auditedCluster) Nodes() (nodes []audit.Node) {
+	for _, p := range c.procs {
+		nodes = append(nodes, audit.Node{
+			Name: "node " + strconv.Itoa(p.i), Address: p.addr.Client(), Shard: int(p.group()), Runs: p.node != nil,
+		})
+	}
+	return nodes
+}
+
+func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err error) {
+	f, p := c.w.faults, c.procs[node]
+	switch remedy {
+	case audit.Start:
+		if changed = p.node == nil; changed {
+			p.start("join")
+		}
+	case audit.Unblock:
+		for changed = p.paused > 0; p.paused > 0; {
+			p.resume()
+		}
+	case audit.RaiseMemory:
+		if changed = c.w.evicts; changed {
+			err = c.setMaxmemory(node, 0)
+		}
+	case audit.Rejoin:
+		changed = true
+		p.wipe()
+	case audit.Recover:
+		p.crash(false)
+		changed = p.recover()
+		p.start("")
+	default:
+		changed = f.repair(p, remedy)
+	}
+	if changed {
+		c.w.trace.add(p.i, "repair", "%s", remedy)
+	}
+	return changed, err
+}
+
+func (c auditedCluster) setMaxmemory(node, bytes int) error {
+	set := &audit.Request{Node: node, Commands: [][]string{{"CONFIG", "SET", "maxmemory", strconv.Itoa(bytes)}}}
+	if c.Ask(giveUpAfter, []*audit.Request{set}); set.Reply.IsError() {
+		return errors.New(set.Reply.Str)
+	}
+	return set.Err
+}
