@@ -5,7 +5,9 @@ import "slices"
 // Mistake is one that the simulator finds within minutes, from each of three
 // first seeds.
 type Mistake struct {
-	Name    string // "everysec-..." is looked for in that mode, "disaster-..." in runs with a disaster
+	// Name selects the runs: "everysec-..." is looked for in that mode, "disaster-..." in runs with a disaster, and
+	// "...audit-..." in audited runs.
+	Name    string
 	Seed1   bool   // seed 1 shows it
 	Caught  string // matches what the check that is there for it says
 	changes []change
@@ -19,4 +21,4 @@ type change struct {
 }
 
 // Mistakes are all that can be planted. Each package has a file with those in its code.
-var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp)
+var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus)

@@ -1,0 +1,36 @@
+package planted
+
+// inStatus are mistakes in what nodes say about themselves, and in the advice of foxtail status.
+var inStatus = []Mistake{
+	// Readiness
+	{"audit-ready-while-behind", true, "A1: .* ready although GET fails", []change{
+		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.Behind ||`},
+	}},
+	{"audit-ready-without-leader", true, "A1: .* ready although GET fails", []change{
+		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.NoLeader ||`},
+	}},
+	{"audit-readyz-always", true, "A1: .* PING and /readyz disagree", []change{
+		{"cluster/node", "Core.Ready", `return c.server.Ready()`, `return nil`},
+	}},
+
+	// The verdict
+	{"audit-verdict-ignores-followers", true, "A2: .* the result of GET", []change{
+		{"resp/health", "observe", `outages, isUnsure := n.outages(views)`,
+			`outages, isUnsure := n.outages(views); if n.Role != "leader" { outages, isUnsure = nil, false }`},
+	}},
+	{"audit-verdict-ignores-writes", true, "A2: .* the result of SET", []change{
+		{"resp/health", "Node.outages", `o.Reads == "" && o.Writes == ""`, `o.Reads == ""`},
+	}},
+
+	// The advice
+	{"audit-useless-first-step", true, "A3: service does not return", []change{
+		{"resp/health", "noMajority", `v.regainQuorum(down, here, v.voters)`,
+			`append([]Step{v.log(down[0])}, v.regainQuorum(down, here, v.voters)...)`},
+	}},
+	// The simulator sees the second cluster in its log before a client does.
+	{"disaster-audit-revives-old-cluster", true, "A4: |is lost|differs|two leaders", []change{
+		{"resp/health", "view.regainQuorum", `if recovered := withSign(missing, otherCluster);`,
+			`if ended := absent(missing, Ended); len(ended) > 0 { return v.start("", ended...) }
+			if recovered := withSign(missing, otherCluster);`},
+	}},
+}
