@@ -60,6 +60,9 @@
 // (setback.go). What more than half of the voters lacked at one moment may be lost. Everything
 // else must stay, and all nodes go on from one log.
 //
+// One in five runs with sessions is audited, and -audit selects only such runs (audit.go). Their faults come one or two
+// at a time, and hold until C22 is checked. With a disaster, one node is recovered, and an old member returns.
+//
 // # Checks
 //
 //	C1  Every entry that a state machine gets is the same on all nodes: index, term,
@@ -100,6 +103,8 @@
 //	    At each snapshot, after each restore and at the end, each index equals one made anew (searchers.go).
 //	C21 Each reply of VSIM is that of a scan. Edits of links change only the set that they were chosen for, each graph
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
+//	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the
+//	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
 //
 // # What catches what
 //
@@ -182,6 +187,11 @@
 //	a search returns a removed vector                       C21
 //	a clone shares its links without copying them           C21
 //	a node that starts forgets which sets wait for links    C21
+//	a node is ready while behind, or without a leader       C22
+//	/readyz ignores the serving state                       C22
+//	the verdict ignores followers, or failing writes        C22
+//	the first step does not help                            C22
+//	the first step revives an abandoned cluster             C13
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -110,7 +110,8 @@ func fallBehind(f *faults, r *rand.Rand) bool {
 	if p == nil {
 		return false
 	}
-	f.w.net.path(l, p).bytesPerS = int64(2<<10 + r.IntN(8<<10))
+	path := f.w.net.path(l, p)
+	path.bytesPerS, path.segments = int64(8<<10+r.IntN(8<<10)), true
 	f.w.load.large = f.w.now + time.Second
 	f.lasts(spell(r), func() { f.w.net.fast(l, p) }).endsBy(audit.FixNetwork, l, p)
 	return true

@@ -30,6 +30,7 @@ type path struct {
 	stalls    int // number of faults that stall it
 	slow      time.Duration
 	bytesPerS int64 // 0: no limit
+	segments  bool  // a write arrives in small packets, so the receiver hears the sender however long its frames take
 }
 
 // dialing is a connection being made. It waits while a path is stalled or the
@@ -49,7 +50,10 @@ type user interface {
 	Closed()
 }
 
-const dialTimeout = time.Second
+const (
+	dialTimeout  = time.Second
+	segmentBytes = 1460
+)
 
 func newNetwork(w *world) *network {
 	return &network{w: w, rand: w.rng("network", 0), paths: map[[2]int]*path{}}
@@ -102,7 +106,7 @@ func (n *network) released() {
 // fast makes a slow path normal again, also for packets that are on their way.
 func (n *network) fast(from, to *proc) {
 	k := n.path(from, to)
-	k.slow, k.bytesPerS = 0, 0
+	k.slow, k.bytesPerS, k.segments = 0, 0, false
 	for _, s := range n.sockets {
 		if s.p != to || s.other.p != from {
 			continue
@@ -413,8 +417,12 @@ func (s *socket) Write(p []byte) (int, error) {
 		return 0, syscall.ECONNRESET
 	}
 	k := min(len(p), s.room())
-	if k > 0 {
-		s.send(packet{data: append([]byte(nil), p[:k]...)})
+	size := max(k, 1)
+	if s.net.path(s.p, s.other.p).segments {
+		size = segmentBytes
+	}
+	for data := range slices.Chunk(p[:k], size) {
+		s.send(packet{data: slices.Clone(data)})
 	}
 	return k, nil
 }

@@ -33,6 +33,9 @@
 //	    every node.
 //	T4  Then all nodes have the same state (DEBUG DIGEST).
 //	T5  Every directory is undamaged (foxtail check).
+//	T6  While each fault holds, the status, PING and /readyz agree with GET and SET at
+//	    every node. The first step that the status advises restores service, and
+//	    creates no second cluster (package audit, A1 to A4).
 //
 // # It can fail
 //

@@ -27,7 +27,7 @@ var visible = []struct {
 	{"token-by-clock", `L8: `, "--faults kill-leader,pause-leader"},
 	{"once-runs-again", `L1: `, "--faults kill-leader,pause-leader"},
 	{"moved-unknown", `waiting for`, "--faults move"},
-	{"audit-ready-while-behind", `A1: `, "--faults far-behind"},
+	{"audit-ready-while-behind", `A1: `, "--mode always --faults far-behind,disk-stalled"},
 	{"audit-readyz-always", `A1: `, "--faults cut-leader,cut-follower"},
 	{"audit-verdict-ignores-followers", `A2: `, "--faults cut-follower"},
 	{"audit-useless-first-step", `A3: `, "--mode always --faults kill-majority"},

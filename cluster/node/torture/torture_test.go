@@ -39,6 +39,8 @@ func TestShortRun(t *testing.T) {
 			{"--seed", "3", "--time", "3s", "--faults", "kill-leader,rolling-restart", "--mode", "memory"},
 			{"--seed", "3", "--time", "1s", "--faults", "old-copies"},
 			{"--seed", "3", "--time", "1s", "--faults", "recover"},
+			{"--seed", "3", "--time", "1s", "--faults", "old-member"},
+			{"--seed", "3", "--time", "20s", "--rate", "500", "--faults", "cut-from-leader,far-behind,disk-stalled"},
 			{"--seed", "3", "--time", "3s", "--faults", "kill-moving,kill-leader", "--shards", "2"},
 			{"--seed", "4", "--time", "6s", "--faults", "kill-moving,move-database,kill-leader", "--shards", "2"},
 		}

@@ -3,8 +3,10 @@ package planted
 // inStatus are mistakes in what nodes say about themselves, and in the advice of foxtail status.
 var inStatus = []Mistake{
 	// Readiness
+	// A follower that hears its leader may still be far behind, or wait for its disk.
 	{"audit-ready-while-behind", true, "A1: .* ready although GET fails", []change{
-		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.Behind ||`},
+		{"resp", "serving.unavailable", `case c.IsLocal() ||`,
+			`case c.IsLocal() && (v.progress.Leads || !v.progress.HearsLeader) ||`},
 	}},
 	{"audit-ready-without-leader", true, "A1: .* ready although GET fails", []change{
 		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.NoLeader ||`},
@@ -28,7 +30,7 @@ var inStatus = []Mistake{
 			`append([]Step{v.log(down[0])}, v.regainQuorum(down, here, v.voters)...)`},
 	}},
 	// The simulator sees the second cluster in its log before a client does.
-	{"disaster-audit-revives-old-cluster", true, "A4: |is lost|differs|two leaders", []change{
+	{"disaster-audit-revives-old-cluster", true, "A4: |place of a lost one|is lost, though|two leaders", []change{
 		{"resp/health", "view.regainQuorum", `if recovered := withSign(missing, otherCluster);`,
 			`if ended := absent(missing, Ended); len(ended) > 0 { return v.start("", ended...) }
 			if recovered := withSign(missing, otherCluster);`},
