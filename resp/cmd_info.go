@@ -219,7 +219,7 @@ func infoMemory(s *infoSource) []infoField {
 		{"used_memory_dataset_perc", fmt.Sprintf("%.2f%%", 100*stats.Ratio(data, m.Heap))},
 		{"maxmemory", humanBytes(int64(s.lim.maxMemory))},
 		{"maxmemory_policy", s.cfg.Str("maxmemory-policy")},
-		{"total_system_memory", humanBytes(stats.SystemMemory())},
+		{"total_system_memory", humanBytes(m.System())},
 		{"allocator_allocated", m.Heap},
 		{"allocator_active", m.Held},
 		{"allocator_resident", m.Resident},

@@ -120,6 +120,8 @@ type Options struct {
 	Background func(work, done func())
 	// SyncLog makes durable what the log has written. It is called in the background. nil: there is no need.
 	SyncLog func() error
+	// Simulated hides the memory figures of the process and the machine, which differ from run to run.
+	Simulated bool
 	// Wait is how that goroutine waits for a condition; nil: as any.
 	Wait   func(*sync.Cond)
 	Shards Shards // nil: there is one only
@@ -217,6 +219,7 @@ func (s *Server) initParts(opt *Options) {
 	e := &s.env
 	s.layout = layout{env: e, serving: &s.serving, shards: opt.Shards, places: &Places{}}
 	s.meter = meter{env: e, table: s.table, ids: &s.ids}
+	s.meter.memory.IsSimulated = opt.Simulated
 	s.monitors = monitors{env: e, running: &s.running}
 	s.ids.init(e)
 	s.running.init()

@@ -98,6 +98,8 @@ type CoreOptions struct {
 	Background func(work, done func())
 	// SyncLog is as in resp.Options.
 	SyncLog func() error
+	// Simulated is as in resp.Options.
+	Simulated bool
 	// Wait is how that goroutine waits for a condition; nil: as any.
 	Wait func(*sync.Cond)
 }
@@ -138,7 +140,7 @@ func NewCore(opt CoreOptions) (*Core, error) {
 		Config: opt.Config, Engine: c.engine, Replica: replica{c}, Log: opt.Log, Rand: opt.Rand, Clock: opt.Clock,
 		Now: resp.Instant(opt.Now), Version: opt.Version, Multiplexing: opt.Multiplexing, Broadcast: c.broadcast, SendTo: c.sendTo, Background: opt.Background, Wait: opt.Wait, BatchMax: opt.BatchMax, Shards: shards{c},
 		Launch:  opt.Launch,
-		SyncLog: opt.SyncLog,
+		SyncLog: opt.SyncLog, Simulated: opt.Simulated,
 
 		Unreachable: func() bool { return c.node != nil && cluster.HasUnreachable(c.node) },
 	})

@@ -8,10 +8,24 @@ type Memory struct {
 	Held     uint64 // taken from the system and not returned
 	Resident uint64 // in the machine's memory; Held where the system does not tell
 	Peak     uint64 // the largest Heap that was read
+
+	// IsSimulated keeps all figures at 0, because the replies of a simulated node must depend only on the seed.
+	IsSimulated bool
+}
+
+// System returns the memory of the machine in bytes, or 0 if that is not known.
+func (m *Memory) System() uint64 {
+	if m.IsSimulated {
+		return 0
+	}
+	return SystemMemory()
 }
 
 // Read updates the figures.
 func (m *Memory) Read() {
+	if m.IsSimulated {
+		return
+	}
 	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 	metrics.Read(s)
 	m.Heap, m.Held = s[0].Value.Uint64(), s[1].Value.Uint64()-s[2].Value.Uint64()

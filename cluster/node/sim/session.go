@@ -31,7 +31,7 @@ func newCore(p *proc) *node.Core {
 			background, batchMax = p.inTask, 0
 		}
 		c, err = node.NewCore(node.CoreOptions{
-			Background: background, Wait: p.Wait,
+			Background: background, Wait: p.Wait, Simulated: true,
 			Config: cfg, Log: p.w.trace.logger(p.i), Rand: p.w.rng("sessions", p.i<<20+p.generation), Now: p.instant(), Propose: p.relay, BatchMax: batchMax, Level: p.level,
 			Pause: func() bool { return p.rand.IntN(8) == 0 }, ScriptSteps: scriptSteps, DivideKeys: 2,
 			BuildSteps: 2, LinksFrom: vectorsets.LinksFrom, LinkSteps: 2,
