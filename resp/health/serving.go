@@ -99,7 +99,7 @@ func (n *Node) outages(views []view) (found []Outage, isUnsure bool) {
 		v := &views[i]
 		o := n.observed(v)
 		if o.Reads == "" && o.Writes == "" {
-			isUnsure = isUnsure || v.lacksQuorum()
+			isUnsure = isUnsure || v.lacksQuorum() && (v.shard == "" || v.shard == n.Fields["shard"])
 			continue
 		}
 		byShard[o.Shard] = o
