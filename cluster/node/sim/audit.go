@@ -46,16 +46,22 @@ func (w *world) placeAuditDatabase() {
 	if !w.shards {
 		return
 	}
-	via := w.leader(0)
-	via.post(func() {
-		via.node.Places().WantMove(otherShard, otherShard, func(_ cluster.Move, err error) {
-			if err != nil {
-				w.failf("database %d does not move: %v", otherShard, err)
-			}
-		})
-	})
-	w.until("the audit's database is on the second shard", formLimit, func() bool {
-		return via.node.Places().ShardOf(otherShard) == otherShard && len(via.node.Places().Moves()) == 0
+	askAt := w.now
+	w.until("the audit's database is on the second shard", settleLimit, func() bool {
+		via := w.leader(0)
+		if via == nil || len(via.node.Places().Moves()) > 0 {
+			return false
+		}
+		isPlaced := via.node.Places().ShardOf(otherShard) == otherShard
+		if !isPlaced && w.now >= askAt { // repeated, because clients of locks may cut the power meanwhile
+			askAt = w.now + time.Second
+			via.post(func() {
+				via.node.Places().WantMove(otherShard, otherShard, func(_ cluster.Move, err error) {
+					w.trace.add(via.i, "move", "the audit's database: %v", err)
+				})
+			})
+		}
+		return isPlaced
 	})
 }
 

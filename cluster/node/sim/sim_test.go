@@ -46,7 +46,8 @@ func TestSeeds(t *testing.T) {
 		return !*first || !t.Failed()
 	})
 	t.Logf("%v: %v; audits: %+v", total, total.Faults, total.Audits)
-	if a := total.Audits; *audits && *seeds >= 10 && (a.Failing < *seeds/2 || a.Steps < *seeds/2 || a.Unstable > *seeds) {
+	a := total.Audits
+	if *audits && *seeds >= 10 && (a.Failing < *seeds/2 || a.Steps < *seeds/2 || a.Unstable > *seeds) {
 		t.Errorf("the audits have tested too little: %+v", a)
 	}
 }
