@@ -143,9 +143,7 @@ func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err
 			p.resume()
 		}
 	case audit.RaiseMemory:
-		if changed = c.w.evicts; changed {
-			err = c.setMaxmemory(node, 0)
-		}
+		changed = c.w.evicts && c.setMaxmemory(node, 0) == nil // a step that the node refuses changes nothing
 	case audit.Rejoin:
 		changed = true
 		p.wipe()
@@ -159,7 +157,7 @@ func (c auditedCluster) Repair(node int, remedy audit.Remedy) (changed bool, err
 	if changed {
 		c.w.trace.add(p.i, "repair", "%s", remedy)
 	}
-	return changed, err
+	return changed, nil
 }
 
 func (c auditedCluster) setMaxmemory(node, bytes int) error {
