@@ -226,7 +226,11 @@ func (p *proc) relay(q *cluster.Proposal) {
 	b.proposals = append(b.proposals, proposal{})
 	t := &batch{p: p, generation: p.generation, checker: b, id: uint64(len(b.proposals)), behind: q.Proposer}
 	p.w.load.proposedIn(q.Data, inProposal{b, t.id})
-	q.Data = append(binary.LittleEndian.AppendUint64(nil, t.id), q.Data...)
+	room := max(len(q.Buffer)-len(q.Data), 0) // for the entry's header; a Buffer must end with Data
+	buffer := append(binary.LittleEndian.AppendUint64(make([]byte, room), t.id), q.Data...)
+	if q.Data = buffer[room:]; q.Buffer != nil {
+		q.Buffer = buffer
+	}
 	q.Proposer = t
 	p.batches = append(p.batches, t)
 	p.node.Propose(p.group(), q)
