@@ -80,6 +80,7 @@ type group struct {
 	transfer
 	history
 	arrivals
+	reloading
 	check   stateCheck
 	catchUp catchUp
 	brake   brake
@@ -180,7 +181,7 @@ func (g *group) leaderChanged(term, lead uint64, role raft.StateType) {
 // isBehind reports whether the state machine is not as far as applied says.
 func (g *group) isBehind() bool {
 	behind, _ := g.n.cfg.Behind(g.id)
-	return behind
+	return behind || g.unloaded
 }
 
 func (g *group) isLeader() bool { return g.role == raft.StateLeader }
@@ -230,6 +231,7 @@ func (g *group) step(m *pb.Message) {
 			return
 		}
 		g.noteLate(m)
+		g.noteAppend(m)
 	}
 	err := g.rn.Step(m)
 	if err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) && !errors.Is(err, raft.ErrProposalDropped) {
@@ -322,7 +324,7 @@ func (g *group) apply() (bytes int, err error) {
 		if len(ents) > 0 && ents[0].GetIndex() <= g.applied {
 			ents = nil // while they waited, a snapshot that contains them was installed
 		}
-		if _, full := g.n.cfg.Behind(g.id); full || !g.isDirect && g.delayConfChange(ents) {
+		if _, full := g.n.cfg.Behind(g.id); full || g.unloaded || !g.isDirect && g.delayConfChange(ents) {
 			return bytes, nil
 		}
 		g.applies = slices.Delete(g.applies, 0, 1)

@@ -170,7 +170,7 @@ func (ls *losses) forget() {
 func (g *group) mayElect(candidate uint64, end wal.End) bool {
 	lost, some := g.n.Lost[g.id]
 	switch {
-	case g.isOutdone(candidate, end):
+	case g.barsElection(candidate, end), g.isOutdone(candidate, end):
 		return false
 	case !some:
 		return true

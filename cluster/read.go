@@ -128,6 +128,9 @@ func (g *group) reissueReads() {
 // finishReads lets the reads of a confirmed round run once its index is applied. It
 // reports whether another round can begin.
 func (g *group) finishReads() bool {
+	if g.unloaded {
+		return false
+	}
 	if g.inFlight == 0 || !g.indexed || g.applied < g.index || g.appliedTerm < g.reads.term { // the leader has committed an entry of its term
 		return false
 	}

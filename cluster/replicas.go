@@ -81,7 +81,7 @@ func (rs *replicas) ends() (list []wal.End) {
 		for int(g.id) >= len(list) {
 			list = append(list, wal.End{})
 		}
-		list[g.id] = g.end()
+		list[g.id] = g.announcedEnd()
 	}
 	return list
 }

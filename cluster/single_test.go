@@ -74,6 +74,8 @@ func (r *register) Snapshot() (Snapshot, error) {
 	return registerSnapshot(r.entries[:len(r.entries):len(r.entries)]), nil
 }
 
+func (r *register) Unload() { r.entries = nil }
+
 func (r *register) Restore(rd io.Reader) (func(), error) {
 	b, err := io.ReadAll(rd)
 	if err != nil {

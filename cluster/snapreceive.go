@@ -17,7 +17,7 @@ type incoming struct {
 	from    uint64
 	stream  uint64
 	msg     *pb.Message
-	rcv     *wal.SnapReceiver
+	sink    snapSink
 	size    int64
 	got     int64 // queued or written
 	written int64
@@ -69,20 +69,21 @@ func (g *group) ackSnapshot(in *incoming, state byte) {
 func (g *group) beginIncoming(p *peer, stream uint64, size int64, m *pb.Message) {
 	in := &incoming{from: p.number, stream: stream, size: size, msg: m, heard: g.n.proc.ticks}
 	meta := m.GetSnapshot().GetMetadata()
-	if meta.GetIndex() <= g.commit || m.GetTerm() < g.term {
+	if g.needsNoSnapshot(m) {
 		g.step(m) // raft replies with the index that it has
 		g.ackSnapshot(in, snapAccepted)
 		return
 	}
-	if g.isInstalling() {
-		g.ackSnapshot(in, snapFailed) // one state at a time: it may be as large as the memory
+	// One state at a time: it may be as large as the memory.
+	if g.isInstalling() || g.n.cfg.InMemory && g.unloadsFor(size) && !g.wipeFor(m) {
+		g.ackSnapshot(in, snapFailed)
 		return
 	}
 	if g.incoming != nil {
 		g.dropIncoming(g.incoming)
 	}
 	var err error
-	in.rcv, err = g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
+	in.sink, err = g.newSink(meta, size)
 	if err != nil {
 		g.incomingFailed(in, err)
 		return
@@ -109,17 +110,17 @@ func (g *group) incomingChunk(in *incoming, off int64, b []byte) error {
 }
 
 func (g *group) writeIncoming(in *incoming) {
-	if in.busy || len(in.queue) == 0 {
+	if in.busy || len(in.queue) == 0 || g.holdsOldState() {
 		return
 	}
 	b := in.queue
 	in.busy, in.queue, in.spare = true, in.spare, nil
 	var err error
-	g.n.cfg.Background(func() { _, err = in.rcv.Write(b) }, func() {
+	g.n.cfg.Background(func() { _, err = in.sink.Write(b) }, func() {
 		in.busy, in.spare, in.heard = false, b[:0], g.n.proc.ticks
 		switch {
 		case in.aborted:
-			_ = in.rcv.Abort() // nothing names the file
+			_ = in.sink.Abort() // nothing names the file
 		case err != nil:
 			g.incomingFailed(in, err)
 		default:
@@ -136,13 +137,9 @@ func (g *group) writeIncoming(in *incoming) {
 
 func (g *group) restoreIncoming(in *incoming) {
 	in.busy, in.last, in.queue, in.spare = true, true, nil, nil
-	p := &prepared{}
+	var p *prepared
 	var err error
-	g.n.cfg.Background(func() {
-		if p.info, err = in.rcv.Install(); err == nil {
-			p.restored, err = g.n.store.readSnapshot(p.info, g.sm)
-		}
-	}, func() {
+	g.n.cfg.Background(func() { p, err = in.sink.finish() }, func() {
 		in.busy = false
 		if err != nil {
 			g.incomingFailed(in, err)
@@ -161,8 +158,8 @@ func (g *group) incomingFailed(in *incoming, err error) {
 	g.n.cfg.Log.Error("a snapshot could not be received", "group", groupName(g.id),
 		"from", g.n.memberLog.address(in.from), "err", err)
 	g.ackSnapshot(in, snapFailed)
-	if in.rcv != nil {
-		_ = in.rcv.Abort() // the error that matters was logged
+	if in.sink != nil {
+		_ = in.sink.Abort() // the error that matters was logged
 	}
 	if g.incoming == in {
 		g.incoming = nil
@@ -176,7 +173,7 @@ func (g *group) incomingFailed(in *incoming, err error) {
 func (g *group) dropIncoming(in *incoming) {
 	in.aborted = true
 	if !in.busy {
-		_ = in.rcv.Abort() // nothing names the file
+		_ = in.sink.Abort() // nothing names the file
 	}
 	g.incoming = nil
 }
@@ -188,8 +185,13 @@ func (g *group) incomingTick() {
 	case !in.last && (in.msg.GetTerm() < g.term || !in.busy && g.n.proc.ticks-in.heard > snapStallTicks):
 		g.dropIncoming(in)
 		g.ackSnapshot(in, snapFailed)
-	case g.n.proc.every(snapAckTicks):
-		g.ackSnapshot(in, snapProgress)
+	default:
+		if g.writeIncoming(in); g.n.proc.every(snapAckTicks) {
+			g.ackSnapshot(in, snapProgress)
+		}
+	}
+	if g.loadIfDue(); !g.end().Less(g.former) {
+		g.former = wal.End{}
 	}
 	if g.prepared != nil && g.applied >= g.prepared.info.Index {
 		g.prepared = nil // raft did not want it

@@ -282,6 +282,11 @@ func (g *group) snapshotTaken(err error) {
 		g.snapFailed, g.snapWanted = g.n.proc.ticks, true
 		g.n.cfg.Log.Error("snapshot failed", "group", groupName(g.id), "err", err)
 	}
+	g.reportSnapshot(err)
+}
+
+// reportSnapshot tells those who wait for a snapshot how the attempt has ended.
+func (g *group) reportSnapshot(err error) {
 	done := g.snapDone
 	g.snapDone = nil
 	for _, f := range done {
@@ -341,7 +346,7 @@ func (g *group) forgetLog() {
 
 // dropFiles frees the memory of snapshots that no peer needs any more.
 func (g *group) dropFiles() {
-	if !g.n.cfg.InMemory || len(g.outgoing) > 0 || g.snapTaking || g.incoming != nil || g.prepared != nil {
+	if !g.n.cfg.InMemory || len(g.outgoing) > 0 || g.snapTaking {
 		return
 	}
 	if err := g.n.store.snaps.RemoveGroup(g.id); err != nil {
@@ -369,13 +374,14 @@ func (n *Node) Snapshot(group uint32, done func(error)) {
 	}
 }
 
-// prepared is the state of a received snapshot that raft has not installed yet.
+// prepared is a received snapshot that is not in use yet.
 type prepared struct {
-	info wal.SnapInfo
-	restored
+	info     wal.SnapInfo
+	restored      // zero if the state is built only after the old one is released (reload.go)
+	isDue    bool // that can begin
 }
 
-// installed switches to the state of a received snapshot, now that the log on disk begins
+// installed switches to the state of a received snapshot, or begins to load it, now that the log on disk begins
 // after it.
 func (g *group) installed(snap *pb.Snapshot) error {
 	m := snap.GetMetadata()
@@ -383,17 +389,26 @@ func (g *group) installed(snap *pb.Snapshot) error {
 	if p == nil || p.info.Index != m.GetIndex() || p.info.Term != m.GetTerm() {
 		return fmt.Errorf("group %d: raft installs snapshot %d, which was not received", g.id, m.GetIndex())
 	}
+	if p.info.Conf = m.GetConfState(); p.commit == nil {
+		g.beginLoading(p)
+	} else {
+		g.switchTo(p)
+	}
+	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
+		g.n.cfg.Log.Error("cannot delete old snapshots", "group", groupName(g.id), "err", err)
+	}
+	return nil
+}
+
+// switchTo makes the state of an installed snapshot that of the group.
+func (g *group) switchTo(p *prepared) {
 	p.commit()
-	g.prepared = nil
-	g.applied, g.appliedTerm = m.GetIndex(), m.GetTerm()
-	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
+	g.prepared, g.unloaded = nil, false
+	g.applied, g.appliedTerm = p.info.Index, p.info.Term
+	g.conf, g.confIndex = p.info.Conf, p.info.Index
 	g.lastMs, g.unfinished = max(g.lastMs, p.lastMs), p.unfinished
 	g.snapIndex, g.snapBytes, g.logBytes = p.info.Index, p.info.FileBytes, 0
 	g.replay.covered, g.catchUp.marks = g.replay.applyTime(), nil
 	g.skipped()
 	g.confChanged()
-	if err := g.n.store.snaps.Prune(g.id, m.GetIndex()); err != nil {
-		g.n.cfg.Log.Error("cannot delete old snapshots", "group", groupName(g.id), "err", err)
-	}
-	return nil
 }

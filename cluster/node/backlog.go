@@ -24,6 +24,8 @@ type backlog struct {
 	items []backlogItem
 	size  int
 
+	unloaded bool // the machine has no state, and waits for that of a snapshot (unload.go)
+
 	entry     cluster.Entry // the one in the coroutine
 	running   bool          // there is one
 	suspended bool          // it was suspended once
@@ -61,7 +63,7 @@ const (
 )
 
 // isBehind reports whether the engine has not finished what package cluster takes for applied.
-func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 }
+func (b *backlog) isBehind() bool { return b.running || len(b.items) > 0 || b.unloaded }
 
 // isFull reports whether no more entries are wanted for now. A verdict that is waited for is.
 func (b *backlog) isFull() bool { return b.size > backlogMax && !b.isLong }
@@ -187,7 +189,7 @@ func (m *machine) isSliceOver(between bool) bool {
 
 // catchUp goes on with the suspended entry and those after it, for a slice. REQUIRES: the machine is behind.
 func (m *machine) catchUp() error {
-	if !m.mayGoOn() {
+	if m.unloaded || !m.mayGoOn() {
 		return nil
 	}
 	m.beginSlice()
@@ -253,12 +255,17 @@ func (m *machine) readsReady(ticket uint64) {
 	m.core.server.ReadsReady(ticket)
 }
 
-// drop forgets the suspended entry and the backlog: a snapshot contains them.
-func (m *machine) drop() {
+// endEntry ends the coroutine, also in the middle of an entry.
+func (m *machine) endEntry() {
 	if m.unwind != nil {
 		m.unwind()
 		m.watch.end()
 	}
+}
+
+// drop forgets the suspended entry and the backlog: a snapshot contains them.
+func (m *machine) drop() {
+	m.endEntry()
 	wasBehind, suspended, items := m.isBehind(), m.entry, m.items
 	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget}
 	if !wasBehind {

@@ -121,6 +121,10 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 
 // use makes another state this machine's.
 func (m *machine) use(e *engine.Engine) {
+	if m.unloaded {
+		m.reloaded(e)
+		return
+	}
 	m.engine = e
 	m.drop()
 	if !m.opening {
@@ -139,7 +143,7 @@ func (m *machine) Deadline() (unixMs int64, ok bool) {
 // maintain reclaims some memory between two entries, and reports whether the machine has work for the next turn.
 func (m *machine) maintain() (more bool) {
 	if m.isBehind() {
-		return m.mayGoOn()
+		return !m.unloaded && m.mayGoOn()
 	}
 	if m.resume == nil {
 		m.hookEngine() // so that an index build leaves large documents to the coroutine

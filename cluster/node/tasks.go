@@ -41,7 +41,7 @@ func (c *Core) addTasks() {
 
 // beginServing ends -LOADING as soon as the node may serve clients.
 func (c *Core) beginServing(time.Duration) turn.Wake {
-	if !c.node.MayServe() {
+	if c.machine.unloaded || !c.node.MayServe() {
 		return turn.Each(turn.Never)
 	}
 	c.serves = true

@@ -173,6 +173,15 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	}, nil
 }
 
+// Unload implements cluster.Unloader.
+func (m *machine) Unload() {
+	if m.p.w.trace.add(m.p.i, "unload", "group %d", m.group); m.behind != nil {
+		m.behind.(cluster.Unloader).Unload()
+	} else {
+		engine.DropData(m.engine)
+	}
+}
+
 // Deadline implements cluster.StateMachine.
 func (m *machine) Deadline() (unixMs int64, ok bool) {
 	if m.behind != nil {

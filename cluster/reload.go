@@ -1,0 +1,178 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// A state may fill the memory, so a node releases its old state before it builds that of a large snapshot.
+//
+//	R1  A durable node releases its state only when the snapshot is on disk, verified, accepted by raft and named by the
+//	    log. From then on a restart would load the same file. While it loads, it appends to its log and votes as
+//	    usual, but it applies nothing, serves no read and does not campaign.
+//	R2  A node in memory has no room for the file, so it releases its state and its log before the first byte. It is
+//	    then no voter in its own configuration, acknowledges nothing, and any leader sends it a snapshot.
+//	R3  It does that only if its log lacks the snapshot's last entry, which is committed. Such a log can win no
+//	    election, and a majority has more, so nothing is lost.
+//	R4  It keeps its term and its vote, and helps to elect only those that it would have helped with its former log. If
+//	    it refused all votes, the death of the leader during a transfer would leave three nodes without a majority.
+
+// Unloader is a StateMachine that can release its state before Restore builds the next one.
+type Unloader interface {
+	StateMachine
+	// Unload releases the state. Until the commit function of a Restore is called, the state machine gets no entries
+	// and no request for a snapshot.
+	Unload()
+}
+
+// reloading is the state of a group between two states.
+type reloading struct {
+	unloaded  bool
+	former    wal.End // of the log before R2, until the log is as long again
+	wipedTerm uint64  // whose leader may count on that log; 0: none
+}
+
+// twoCopiesBytes is the size of a snapshot up to which a node keeps its old state meanwhile, and so replies as usual.
+const twoCopiesBytes = 8 << 20
+
+// unloadsFor reports whether the old state is released before that of a snapshot of this size is built.
+func (g *group) unloadsFor(size int64) bool {
+	_, can := g.sm.(Unloader)
+	return can && (g.unloaded || size > min(twoCopiesBytes, g.n.cfg.SnapshotBytes))
+}
+
+func (g *group) unload() {
+	if !g.unloaded {
+		g.unloaded = true
+		g.sm.(Unloader).Unload()
+	}
+	g.unfinished = nil
+}
+
+// holdsOldState reports whether background work still reads the state that was released.
+func (g *group) holdsOldState() bool { return g.unloaded && (g.snapTaking || g.check.busy) }
+
+// beginLoading releases the state, now that the log on disk begins after a snapshot (R1).
+func (g *group) beginLoading(p *prepared) {
+	g.n.cfg.Log.Info("loading a snapshot; this node replies -LOADING until it has finished", "group", groupName(g.id),
+		"index", p.info.Index)
+	g.snapIndex, p.isDue = p.info.Index, true
+	g.unload()
+	g.skipped()
+	g.loadIfDue()
+}
+
+// loadIfDue builds the state of the installed snapshot in the background, as soon as the old one is garbage.
+func (g *group) loadIfDue() {
+	p := g.prepared
+	if p == nil || !p.isDue || g.holdsOldState() {
+		return
+	}
+	p.isDue = false
+	var state restored
+	var err error
+	g.n.cfg.Background(func() { state, err = g.n.store.readSnapshot(p.info, g.sm) }, func() {
+		if err != nil { // a restart would fail in the same way, or succeed
+			g.n.proc.fail(fmt.Errorf("group %d: restore snapshot %d: %w", g.id, p.info.Index, err))
+			return
+		}
+		p.restored = state
+		g.switchTo(p)
+	})
+}
+
+// hasUnwritten reports whether raft has entries or a snapshot that are not in the log yet.
+func (g *group) hasUnwritten() bool {
+	g.collect()
+	return slices.ContainsFunc(slices.Concat(g.appends, g.appended), func(m *pb.Message) bool {
+		return len(m.GetEntries()) > 0 || !raft.IsEmptySnap(m.GetSnapshot())
+	})
+}
+
+// needsNoSnapshot reports whether raft would refuse a leader's snapshot, or use the log in its place.
+func (g *group) needsNoSnapshot(m *pb.Message) bool {
+	meta := m.GetSnapshot().GetMetadata()
+	conf := meta.GetConfState()
+	if meta.GetIndex() <= g.commit || m.GetTerm() < g.term ||
+		!slices.Contains(slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetVotersOutgoing()), g.n.Number) {
+		return true
+	}
+	term, err := g.st.Term(meta.GetIndex())
+	return err == nil && term == meta.GetTerm() && !g.hasUnwritten()
+}
+
+// wipeFor releases the state and the log of a node in memory for a leader's snapshot (R2). It returns false if the node
+// cannot do that now. REQUIRES: needsNoSnapshot is false.
+func (g *group) wipeFor(m *pb.Message) bool {
+	if g.unloaded || g.lastWritten() == 0 { // it has nothing to release
+		g.wipedTerm = m.GetTerm()
+		return true
+	}
+	if g.term != m.GetTerm() || g.role != raft.StateFollower || g.snapTaking || g.hasUnwritten() {
+		return false
+	}
+	g.n.cfg.Log.Warn("this node is too far behind the leader and releases its data to make room for a snapshot; "+
+		"it replies -LOADING until it has finished", "group", groupName(g.id), "last", g.lastWritten())
+	if g.former.Less(g.end()) {
+		g.former = g.end()
+	}
+	g.wipedTerm = g.term
+	if err := g.wipe(); err != nil {
+		g.n.proc.fail(fmt.Errorf("group %d: release the log: %w", g.id, err))
+		return false
+	}
+	return true
+}
+
+// wipe makes this replica an empty one with the same term and vote.
+func (g *group) wipe() error {
+	hs := &pb.HardState{Term: new(g.term), Vote: new(g.vote), Commit: new(uint64)}
+	if err := g.n.store.log.Append([]wal.Update{{Group: g.id, Remove: true, HardState: hs}}); err != nil {
+		return err
+	}
+	g.out, g.appends, g.appended, g.applies, g.gathered = nil, nil, nil, nil, nil
+	g.applied, g.appliedTerm, g.lastMs, g.durable, g.syncingUpTo, g.commitWanted = 0, 0, 0, 0, 0, 0
+	g.conf, g.confIndex, g.history, g.catchUp.marks = &pb.ConfState{}, 0, history{}, nil
+	g.snapIndex, g.logBytes, g.snapWanted = 0, 0, false
+	if err := g.startRaft(); err != nil {
+		return err
+	}
+	g.unload()
+	g.skipped()
+	g.reportSnapshot(ErrBusy)
+	return nil
+}
+
+// announcedEnd is the end of the log for the handshake. A leader that sees a shorter log than it remembers begins a new
+// term (lost.go), which would end the transfer that is about to fill the log.
+func (g *group) announcedEnd() wal.End {
+	if end := g.end(); !end.Less(g.former) || g.incoming == nil && g.prepared == nil {
+		return end
+	}
+	return g.former
+}
+
+// noteAppend handles an append from a leader that counts on the log from before R2, after the transfer has failed. That
+// leader would take each rejection for a stale one. The next handshake tells it that the log is gone.
+func (g *group) noteAppend(m *pb.Message) {
+	if !g.unloaded || m.GetType() != pb.MsgApp || m.GetTerm() != g.wipedTerm || g.inFlightSnapshots() {
+		return
+	}
+	g.wipedTerm = 0
+	g.n.proc.nextTurn(func() {
+		if p := g.n.peers.byNumber[m.GetFrom()]; p != nil && p.link != nil {
+			p.link.close(errors.New("the leader has to learn that this node's log is empty"))
+		}
+	})
+}
+
+// barsElection reports whether R1 or R4 forbids this node to help elect a candidate whose log ends at end.
+func (g *group) barsElection(candidate uint64, end wal.End) bool {
+	return end.Less(g.former) || g.unloaded && candidate == g.n.Number
+}

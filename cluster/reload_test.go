@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// cutOffAndBack returns a cluster with a follower that has missed more than the leader's log keeps, and has just begun
+// to receive a snapshot.
+func cutOffAndBack(t *testing.T, inMemory bool) (c *testCluster, leader, follower *testNode) {
+	t.Helper()
+	c = newTestCluster(t, 72, 3, func(cfg *Config) {
+		cfg.SnapshotBytes, cfg.TailEntries, cfg.InMemory = 32<<10, 2, inMemory
+	})
+	l := c.leader()
+	f := c.node(1 + l.i%3)
+	write := func() {
+		o := l.propose(fmt.Sprint(c.net.now, strings.Repeat("x", 16<<10)))
+		c.until("applied", time.Second, func() bool { return o.applied == 1 })
+		c.run(20 * time.Millisecond)
+	}
+	write()
+	c.net.cut(l.addr.Bus(), f.addr.Bus())
+	c.breakLink(l, f)
+	for range 24 {
+		write()
+	}
+	c.net.rate = 1 << 20
+	clear(c.net.cuts)
+	c.until("a transfer begins", 20*time.Second, func() bool { return f.n.groups.all[1].incoming != nil })
+	return c, l, f
+}
+
+// reloadSteps are the moments of a transfer, in order.
+var reloadSteps = []struct {
+	name    string
+	reached func(g *group) bool
+}{
+	{"begun", func(g *group) bool { return g.incoming != nil }},
+	{"half", func(g *group) bool { return g.incoming != nil && g.incoming.written > g.incoming.size/2 }},
+	{"arrived", func(g *group) bool { return g.incoming != nil && g.incoming.last }},
+	{"accepted", func(g *group) bool { return g.incoming == nil && g.snapIndex > 20 }},
+}
+
+// The two nodes that are left elect a leader, and nothing is lost.
+func TestLeaderDiesDuringATransfer(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		for _, step := range reloadSteps {
+			t.Run(fmt.Sprint(step.name, " inMemory=", inMemory), func(t *testing.T) {
+				c, l, f := cutOffAndBack(t, inMemory)
+				g, want := f.n.groups.all[1], len(l.sm.entries)
+				c.until(step.name, 5*time.Second, func() bool { return step.reached(g) })
+				if released := len(f.sm.entries) == 0; released != (inMemory == (step.name != "accepted")) {
+					t.Errorf("the follower has %d entries in its state", len(f.sm.entries))
+				}
+				c.kill(l.i)
+				c.until("the follower is filled", 10*time.Second, func() bool {
+					return len(f.sm.entries) == want && c.leader() != nil && c.leader().n.groups.all[1].leaderReady()
+				})
+				o := f.propose("after")
+				c.until("a write", 5*time.Second, func() bool { return o.applied == 1 })
+				checkLogs(t, c)
+			})
+		}
+	}
+}
+
+// A durable node keeps its state. Both kinds get the snapshot again.
+func TestSnapshotIsCorruptedOnItsWay(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		for _, offset := range []int64{20, 200_000, -5} { // header, block, trailer
+			t.Run(fmt.Sprint(offset, " inMemory=", inMemory), func(t *testing.T) {
+				c, _, f := cutOffAndBack(t, inMemory)
+				g := f.n.groups.all[1]
+				in := g.incoming
+				in.sink = &corruptingSink{snapSink: in.sink, at: (offset + in.size) % in.size}
+				c.until("the transfer ends", 5*time.Second, func() bool { return g.incoming != in })
+				if g.prepared != nil || g.acceptedStream == in.stream || g.unloaded != inMemory {
+					t.Fatalf("prepared %v, unloaded %v", g.prepared, g.unloaded)
+				}
+				c.until("settled", 10*time.Second, c.settled)
+				checkLogs(t, c)
+			})
+		}
+	}
+}
+
+// corruptingSink flips one bit of a snapshot.
+type corruptingSink struct {
+	snapSink
+	at int64
+}
+
+func (s *corruptingSink) Write(p []byte) (int, error) {
+	if s.at >= 0 && s.at < int64(len(p)) {
+		p[s.at] ^= 1
+	}
+	s.at -= int64(len(p))
+	return s.snapSink.Write(p)
+}
+
+// loadingFollower returns a durable follower whose log names a snapshot that it has not loaded yet.
+func loadingFollower(t *testing.T) (c *testCluster, leader, follower *testNode) {
+	t.Helper()
+	c, l, f := cutOffAndBack(t, false)
+	g := f.n.groups.all[1]
+	c.until("it has arrived", 5*time.Second, func() bool { return g.incoming != nil && g.incoming.last })
+	f.delay = true
+	c.until("it is unloaded", time.Second, func() bool { return g.unloaded })
+	return c, l, f
+}
+
+func TestLoadingNodeAcknowledgesAndServesNothing(t *testing.T) {
+	c, l, f := loadingFollower(t)
+	c.kill(6 - l.i - f.i)
+	o, r := l.propose("needs the loading node"), f.read()
+	c.until("the write is committed", time.Second, func() bool { return o.applied == 1 })
+	c.until("the read ends", 3*time.Second, func() bool { return r.done })
+	if r.err == nil || len(f.sm.entries) > 0 {
+		t.Fatalf("a read has ended with %v, and the state has %d entries", r.err, len(f.sm.entries))
+	}
+	c.crash(f.i)
+	f.delay, f.delayed = false, nil
+	c.restart(f.i)
+	c.until("it has all", 5*time.Second, func() bool { return len(f.sm.entries) == len(l.sm.entries) })
+	checkLogs(t, c)
+}
+
+func TestSnapshotIsCorruptedBeforeItIsLoaded(t *testing.T) {
+	c, _, f := loadingFollower(t)
+	path := f.n.groups.all[1].prepared.info.Path
+	if err := f.fs.Corrupt(path, 100_000, 4); err != nil {
+		t.Fatal(err)
+	}
+	f.expect = func(err error) bool { return strings.Contains(err.Error(), path) }
+	f.posts, f.delay = f.delayed, false
+	c.until("the node stops", time.Second, func() bool { return f.err != nil })
+}
+
+func TestWipedNodeElectsNoShorterLog(t *testing.T) {
+	_, l, f := cutOffAndBack(t, true)
+	g := f.n.groups.all[1]
+	short := g.former
+	short.Index--
+	if g.lastWritten() != 0 || g.mayElect(l.n.Number, short) || g.mayElect(f.n.Number, g.former) ||
+		!g.mayElect(l.n.Number, g.former) {
+		t.Errorf("the log ends at %v, and did at %v", g.end(), g.former)
+	}
+}
