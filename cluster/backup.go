@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -25,7 +24,8 @@ var ErrCompacted = errors.New("the log does not have this entry")
 // exported is a snapshot that a backup reads. The open file keeps the contents when the node
 // removes its name.
 type exported struct {
-	file    wal.File
+	file    snapFile
+	view    *viewFile // the same file, of a node in memory; else nil
 	reading int
 	heard   uint64 // tick
 }
@@ -41,6 +41,13 @@ func (n *Node) OpenSnapshot(group uint32, done func(info wal.SnapInfo, unixMs in
 	least := g.applied
 	var try func(error)
 	try = func(err error) {
+		if f := g.exportView(least); f != nil {
+			done(f.info, f.unixMs, nil)
+			return
+		}
+		if err == nil && g.unloaded {
+			err = fmt.Errorf("%w: a snapshot is being received", ErrBusy)
+		}
 		list := n.store.snaps.List(group)
 		// A file after the log's own snapshot may be left from an interrupted recovery, and lack entries.
 		i := slices.IndexFunc(list, func(s wal.SnapInfo) bool { return s.Index >= least && s.Index <= g.snapIndex })
@@ -57,6 +64,29 @@ func (n *Node) OpenSnapshot(group uint32, done func(info wal.SnapInfo, unixMs in
 		done(list[i], unixMs, err)
 	}
 	n.proc.nextTurn(func() { try(nil) })
+}
+
+// exportView returns an open file of a node in memory that has the entries up to least, or nil if there is none.
+func (g *group) exportView(least uint64) *viewFile {
+	f := g.offer()
+	if f == nil || f.info.Index < least {
+		f = nil
+	}
+	at := wal.End{Term: g.appliedTerm, Index: g.applied}
+	if f != nil {
+		at = wal.End{Term: f.info.Term, Index: f.info.Index}
+	}
+	if g.exports[at] == nil && f != nil {
+		if g.exports == nil {
+			g.exports = map[wal.End]*exported{}
+		}
+		g.exports[at], g.offered, f.isBackup = &exported{file: f, view: f}, nil, true
+	}
+	if x := g.exports[at]; x != nil && x.view != nil {
+		x.heard = g.n.proc.ticks
+		return x.view
+	}
+	return nil
 }
 
 func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
@@ -87,7 +117,7 @@ func (g *group) export(info wal.SnapInfo) (unixMs int64, err error) {
 // snapshot that is not read for some time is closed.
 func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done func([]byte, error)) {
 	g := n.groups.byID(group)
-	if g == nil || g.exports[at] == nil {
+	if g == nil || g.exports[at] == nil || g.unloaded && g.exports[at].view != nil {
 		n.proc.nextTurn(func() { done(nil, fmt.Errorf("%w: no snapshot is open at this entry", ErrCompacted)) })
 		return
 	}
@@ -110,12 +140,16 @@ func (n *Node) ReadSnapshot(group uint32, at wal.End, off int64, size int, done 
 
 // closeExports closes the snapshots that no backup reads any more.
 func (g *group) closeExports() {
-	for at, x := range maps.Clone(g.exports) {
-		if x.reading == 0 && g.n.proc.ticks-x.heard > snapStallTicks {
-			_ = x.file.Close() // read only
-			delete(g.exports, at)
+	for at, x := range g.exports {
+		if x.reading == 0 && (g.n.proc.ticks-x.heard > snapStallTicks || g.unloaded && x.view != nil) {
+			g.closeExport(at)
 		}
 	}
+}
+
+func (g *group) closeExport(at wal.End) {
+	_ = g.exports[at].file.Close() // read only
+	delete(g.exports, at)
 }
 
 // EntriesAfter returns committed entries that this node has applied, from the one after another on, about
@@ -158,11 +192,19 @@ func (g *group) keepForBackup(to uint64) uint64 {
 	if g.n.cfg.InMemory {
 		limit = min(limit, memLogBytes)
 	}
-	if g.readFrom == 0 || g.n.writer.noSpace || g.n.proc.now.Mono-g.readAt > backupPatience ||
-		g.n.store.log.Size(g.id) > tailPatience*limit {
+	if g.n.writer.noSpace || g.n.store.log.Size(g.id) > tailPatience*limit {
 		return to
 	}
-	return min(to, g.readFrom)
+	fits := func(from uint64) bool { return !g.n.cfg.InMemory || g.bytesAfter(from) <= g.logBudget() }
+	if g.readFrom != 0 && g.n.proc.now.Mono-g.readAt <= backupPatience && fits(g.readFrom) {
+		to = min(to, g.readFrom)
+	}
+	for at, x := range g.exports {
+		if x.view != nil && fits(at.Index) { // the entries after a snapshot are read next
+			to = min(to, at.Index)
+		}
+	}
+	return to
 }
 
 // backupPatience is for how long a backup may not read on, as when the store of an archive can't be reached.

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// Some work holds on to more memory or disk with each write until it ends, such as the log for a follower that catches
-// up (catchup.go). Each has a budget. Writes run freely until half of the budget is used. The rest is handed out in
-// proportion to the work's progress, so that writes slow down and do not stop. Work that makes no progress slows
-// nothing, and is given up at its budget.
+// Some work holds on to more memory or disk with each write until it ends, namely the log for a follower that catches
+// up (catchup.go), and the old values of a frozen state (view.go). Each has a budget. Writes run freely until half of
+// the budget is used. The rest is handed out in proportion to the work's progress, so that writes slow down and do not
+// stop. Work that makes no progress slows nothing, and is given up at its budget.
 //
 // A node that needs slower writes applies the brake, and tells the other members:
 //
@@ -62,14 +62,21 @@ func (h *headway) advance(bytes, stride int64, tick uint64) {
 func (g *group) stride() int64 { return min(strideBytes, g.n.cfg.SnapshotBytes/4+1) }
 
 func (g *group) isAdvancing(h headway) bool {
-	return g.n.proc.ticks-h.at <= uint64(stallTimeouts*g.n.cfg.ElectionTicks)
+	return g.n.proc.ticks-h.at <= g.stallTicks()
 }
+
+func (g *group) stallTicks() uint64 { return uint64(stallTimeouts * g.n.cfg.ElectionTicks) }
 
 // updateBrake applies or releases this node's brake.
 func (g *group) updateBrake() {
 	b := &g.brake
 	b.checkAt = g.catchUp.appliedBytes + g.stride()
-	if needed := g.id != 0 && g.followersNeedBrake(); needed != b.applied {
+	needed := false
+	if g.id != 0 {
+		needed = g.followersNeedBrake()
+		needed = g.viewsNeedBrake() || needed
+	}
+	if needed != b.applied {
 		b.applied = needed
 		g.sendBrake()
 	}

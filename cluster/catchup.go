@@ -87,7 +87,7 @@ func (g *group) logBudget() int64 {
 		return max(tailPatience*g.n.cfg.SnapshotBytes, 2*g.snapBytes)
 	}
 	s := g.spare()
-	return tailBytes + s.Reserve/2 + s.Free/2
+	return tailBytes + s.Reserve/2 + max(s.Free-g.retainedByViews(), 0)/2
 }
 
 // hasEntriesAfter reports whether the log can continue from an entry.
@@ -194,6 +194,9 @@ func (g *group) endCatchUps() {
 func (g *group) keepForFollowers(to uint64) uint64 {
 	if g.observeFollowers(); g.n.writer.noSpace {
 		return to
+	}
+	if f := g.offered; f != nil && (f.view.isAdvancing() || g.bytesAfter(f.info.Index) <= g.logBudget()) {
+		to = min(to, f.info.Index)
 	}
 	for number, f := range g.catchUp.followers {
 		budget := g.logBudget()

@@ -56,7 +56,7 @@ func (g *group) unload() {
 }
 
 // holdsOldState reports whether background work still reads the state that was released.
-func (g *group) holdsOldState() bool { return g.unloaded && (g.snapTaking || g.check.busy) }
+func (g *group) holdsOldState() bool { return g.unloaded && len(g.views) > 0 }
 
 // beginLoading releases the state, now that the log on disk begins after a snapshot (R1).
 func (g *group) beginLoading(p *prepared) {
@@ -123,6 +123,7 @@ func (g *group) wipeFor(m *pb.Message) bool {
 		g.former = g.end()
 	}
 	g.wipedTerm = g.term
+	g.abortTransfers()
 	if err := g.wipe(); err != nil {
 		g.n.proc.fail(fmt.Errorf("group %d: release the log: %w", g.id, err))
 		return false

@@ -104,6 +104,10 @@ func (g *group) sendSnapshot(p *peer, m *pb.Message) {
 
 // openToSend opens the file of a snapshot. It returns nil if it cannot.
 func (g *group) openToSend(meta *pb.SnapshotMetadata) (file snapFile, size int64) {
+	if f := g.offer(); f != nil && f.info.Index == meta.GetIndex() {
+		g.offered = nil
+		return f, f.info.FileBytes
+	}
 	info, ok := g.n.store.snaps.Find(g.id, meta.GetTerm(), meta.GetIndex())
 	if !ok {
 		return nil, 0
@@ -229,6 +233,7 @@ func (g *group) abortTransfers() {
 	if in := g.incoming; in != nil && !in.last {
 		g.dropIncoming(in)
 	}
+	g.withdrawOffer()
 }
 
 // outgoingTick resumes the transfers that have a new link, and ends those that have stalled or are of no use.
@@ -253,20 +258,27 @@ func (g *group) inFlightSnapshots() bool {
 	return len(g.outgoing) > 0 || g.incoming != nil || g.prepared != nil
 }
 
+// hasSnapshotWork reports whether a node without peers needs ticks for its snapshots.
+func (g *group) hasSnapshotWork() bool {
+	return len(g.exports) > 0 || g.snapWanted || len(g.views) > 0 || g.brake.holds
+}
+
 // snapshotTick takes a snapshot if one is due, and looks after the transfers.
 func (g *group) snapshotTick() {
 	switch {
-	case !g.snapshotDue() || g.snapFailed != 0 && g.n.proc.ticks-g.snapFailed < snapRetryTicks:
 	case g.n.cfg.InMemory && !g.snapWanted:
-		g.forgetLog()
+	case !g.snapshotDue() || g.snapFailed != 0 && g.n.proc.ticks-g.snapFailed < snapRetryTicks:
 	default:
 		g.takeSnapshot()
+	}
+	if g.n.cfg.InMemory && g.isLogCostly() && !g.unloaded {
+		g.forgetLog()
+	}
+	if f := g.offer(); f != nil && g.n.proc.ticks-f.readyAt > snapRetryTicks {
+		g.withdrawOffer()
 	}
 	g.incomingTick()
 	g.outgoingTick()
 	g.brakeTick()
-	if g.n.proc.every(snapRetryTicks) {
-		g.dropFiles()
-		g.closeExports()
-	}
+	g.closeExports()
 }

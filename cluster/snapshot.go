@@ -58,6 +58,8 @@ type snapshots struct {
 	outgoing map[uint64]*outgoing // by peer
 	incoming *incoming
 	prepared *prepared
+	views    []*view // oldest first
+	offered  *viewFile
 	exports  map[wal.End]*exported // for backups, by last entry
 	readFrom uint64                // the last entry that a backup had when it last read the log; 0: none ever did
 	readAt   time.Duration         // when it did
@@ -95,6 +97,9 @@ func (s groupStorage) Snapshot() (*pb.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.g.n.cfg.InMemory {
+		return s.g.offeredSnapshot()
+	}
 	m := snap.GetMetadata()
 	_, ok := s.g.n.store.snaps.Find(s.g.id, m.GetTerm(), m.GetIndex())
 	isOld := m.GetIndex() < s.g.confIndex
@@ -103,6 +108,16 @@ func (s groupStorage) Snapshot() (*pb.Snapshot, error) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return snap, nil
+}
+
+// offeredSnapshot is groupStorage.Snapshot for a node in memory.
+func (g *group) offeredSnapshot() (*pb.Snapshot, error) {
+	f := g.offer()
+	if f != nil && g.hasEntriesAfter(f.info.Index) && (f.info.Index >= g.confIndex || g.isBehind()) {
+		return &pb.Snapshot{Metadata: f.info.Meta()}, nil
+	}
+	g.snapWanted = g.snapWanted || !g.snapTaking
+	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }
 
 // restoreGroup restores a state machine from the snapshot before the log's first entry.
@@ -180,9 +195,9 @@ func (g *group) snapshotDue() bool { return g.snapWanted || g.isLogCostly() }
 func (g *group) isLogCostly() bool {
 	limit := max(g.n.cfg.SnapshotBytes, g.snapBytes)
 	if g.n.cfg.InMemory {
-		limit = min(limit, memLogBytes)
-		if g.isSoleMember() {
-			limit = min(limit, aloneLogBytes)
+		limit = min(limit, aloneLogBytes)
+		if !g.isSoleMember() {
+			limit = min(g.n.cfg.SnapshotBytes, memLogBytes, g.logBudget()/4)
 		}
 	}
 	return g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax ||
@@ -201,6 +216,10 @@ func (g *group) takeSnapshot() {
 		}
 		return
 	}
+	if g.n.cfg.InMemory {
+		g.offerView(g.appliedPosition())
+		return
+	}
 	g.startSnapshot(g.appliedPosition())
 }
 
@@ -210,6 +229,15 @@ type position struct {
 	conf        *pb.ConfState
 	unixMs      int64
 	unfinished  []unfinished
+}
+
+// header returns the bytes with which the data of a snapshot at this position begins.
+func (at position) header() []byte {
+	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(at.unixMs))
+	if len(at.unfinished) > 0 {
+		header[0] = fragmentsSnapshotVersion
+	}
+	return header
 }
 
 func (g *group) appliedPosition() position {
@@ -243,11 +271,8 @@ func (g *group) startSnapshot(at position) {
 // beginSnapshot freezes the state, which is at the given position. write puts it into a file,
 // on any goroutine. The caller releases the state after that.
 func (g *group) beginSnapshot(at position) (state Snapshot, write func() (wal.SnapInfo, error), err error) {
-	header := binary.LittleEndian.AppendUint64([]byte{snapshotVersion}, uint64(at.unixMs))
-	if len(at.unfinished) > 0 {
-		header[0] = fragmentsSnapshotVersion
-	}
-	if state, err = g.freeze(at.unfinished); err != nil {
+	header := at.header()
+	if state, err = g.openView(at.unfinished); err != nil {
 		return nil, nil, err
 	}
 	w, err := g.n.store.snaps.Create(g.id, at.term, at.index, at.conf)
@@ -344,16 +369,6 @@ func (g *group) forgetLog() {
 	}
 }
 
-// dropFiles frees the memory of snapshots that no peer needs any more.
-func (g *group) dropFiles() {
-	if !g.n.cfg.InMemory || len(g.outgoing) > 0 || g.snapTaking {
-		return
-	}
-	if err := g.n.store.snaps.RemoveGroup(g.id); err != nil {
-		g.n.proc.fail(err)
-	}
-}
-
 // Snapshots lists the snapshots of a group on this node, oldest first.
 func (n *Node) Snapshots(group uint32) []wal.SnapInfo { return n.store.snaps.List(group) }
 
@@ -366,7 +381,7 @@ func (n *Node) Snapshot(group uint32, done func(error)) {
 	case n.cfg.InMemory && g.applied > g.snapIndex:
 		g.forgetLog()
 		n.proc.nextTurn(func() { done(nil) })
-	case g.applied <= g.snapIndex && !g.snapTaking:
+	case g.applied <= g.snapIndex && (!g.snapTaking || n.cfg.InMemory):
 		n.proc.nextTurn(func() { done(nil) })
 	default:
 		g.snapDone = append(g.snapDone, done)

@@ -124,7 +124,7 @@ func (g *group) hashState() error {
 	if c.busy || g.isBehind() {
 		return nil // this node still hashes an earlier state, or makes it, and takes no part in this comparison
 	}
-	state, err := g.freeze(g.unfinished)
+	state, err := g.openView(g.unfinished)
 	if err != nil {
 		return fmt.Errorf("group %d: state: %w", g.id, err)
 	}

@@ -30,8 +30,8 @@ type store struct {
 func (st *store) open() (err error) {
 	if st.cfg.InMemory {
 		st.log = wal.OpenMemory()
-		st.snaps, _, err = wal.OpenSnaps(wal.NewMemFS(), "snapshots", st.cfg.Rand.Uint64)
-		return err
+		st.snaps = &wal.SnapStore{} // it stays empty: snapshots are streamed (viewfile.go, snapsink.go)
+		return nil
 	}
 	if err := st.loadAsides(); err != nil {
 		return err

@@ -107,9 +107,6 @@ func engineEntry(e *cluster.Entry) engine.Entry {
 	}
 }
 
-// Snapshot implements cluster.StateMachine.
-func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.engine.Snapshot(), nil }
-
 // Restore implements cluster.StateMachine.
 func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 	e, err := engine.Restore(m.options(false), r)

@@ -1,6 +1,10 @@
 package node
 
-import "github.com/laurocaetano/foxtail/cluster"
+import (
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/collector"
+)
 
 // A node may take a quarter more than maxmemory, and 128 MB. Garbage, the program and buffers need most of that margin.
 // The rest is the reserve for catching up and for snapshots.
@@ -19,4 +23,34 @@ func (m *machine) spare() cluster.Spare {
 	}
 	limit = min(limit, 1<<60)
 	return cluster.Spare{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
+}
+
+// frozenState implements cluster.Measured.
+type frozenState struct {
+	*engine.Snapshot
+	machine    *machine
+	used, heap int // Engine.MemoryUsed and the live heap when the state was frozen
+}
+
+// Snapshot implements cluster.StateMachine.
+func (m *machine) Snapshot() (cluster.Snapshot, error) {
+	return &frozenState{m.engine.Snapshot(), m, m.engine.MemoryUsed(), collector.Live()}, nil
+}
+
+// Size implements cluster.Measured.
+func (s *frozenState) Size() int64 { return int64(s.used) }
+
+// Retained implements cluster.Measured. The engine cannot tell how much of a large collection was copied, so the growth
+// of the heap decides that. Without maxmemory there is no limit to keep.
+func (s *frozenState) Retained() int64 {
+	if s.machine.core.cfg.Int("maxmemory") <= 0 {
+		return 0
+	}
+	e := s.machine.engine
+	r := s.Snapshot.Retained(e)
+	unexplained := collector.Live() - s.heap - (e.MemoryUsed() - s.used) - r.Certain
+	if s.heap == 0 { // the heap is not measured
+		unexplained = 0
+	}
+	return int64(r.Certain + min(r.Possible, max(unexplained, 0)))
 }

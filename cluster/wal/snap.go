@@ -219,16 +219,16 @@ func (st *SnapStore) newTmp(info SnapInfo) (*tmpFile, error) {
 	return t, nil
 }
 
-// write appends p, and syncs after every snapSyncBytes.
-func (t *tmpFile) write(p []byte) error {
+// Write appends p, and syncs after every snapSyncBytes.
+func (t *tmpFile) Write(p []byte) (int, error) {
 	if _, err := t.file.WriteAt(p, t.off); err != nil {
-		return fmt.Errorf("wal: write a snapshot: %w", err)
+		return 0, fmt.Errorf("wal: write a snapshot: %w", err)
 	}
 	t.off += int64(len(p))
 	if t.unsynced += int64(len(p)); t.unsynced >= snapSyncBytes {
-		return t.sync()
+		return len(p), t.sync()
 	}
-	return nil
+	return len(p), nil
 }
 
 func (t *tmpFile) sync() error {

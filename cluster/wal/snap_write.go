@@ -4,18 +4,80 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
+
+// SnapEncoder writes the bytes of a snapshot file. After the first error it writes nothing.
+type SnapEncoder struct {
+	to     io.Writer
+	salt   uint64
+	block  []byte // header of 8 bytes, then data
+	blocks uint64
+	bytes  int64 // of data
+	err    error
+}
+
+// NewSnapEncoder begins a snapshot of the state after entry (term, index), with the members at that time. The same
+// arguments and data give the same bytes.
+func NewSnapEncoder(to io.Writer, group uint32, term, index uint64, conf *raftpb.ConfState, salt uint64) *SnapEncoder {
+	e := &SnapEncoder{to: to, salt: salt, block: make([]byte, 8, 4<<10)} // it grows to a block, if there is so much
+	_, e.err = to.Write(encodeSnapHeader(group, term, index, salt, encodeConf(nil, conf)))
+	return e
+}
+
+// SnapFileBytes returns the size of the file that a SnapEncoder makes of so many bytes of data.
+func SnapFileBytes(conf *raftpb.ConfState, data int64) int64 {
+	blocks := (data + snapBlock - 1) / snapBlock
+	return snapHeader + int64(len(encodeConf(nil, conf))) + 8*blocks + data + snapTrailer
+}
+
+// Write adds data.
+func (e *SnapEncoder) Write(p []byte) (n int, err error) {
+	for len(p) > 0 && e.err == nil {
+		k := min(len(p), 8+snapBlock-len(e.block))
+		e.block = append(e.block, p[:k]...)
+		p = p[k:]
+		n += k
+		if len(e.block) == 8+snapBlock {
+			e.flush()
+		}
+	}
+	if e.err != nil {
+		return 0, e.err
+	}
+	return n, nil
+}
+
+// flush writes the current block.
+func (e *SnapEncoder) flush() {
+	n := len(e.block) - 8
+	if n == 0 || e.err != nil {
+		return
+	}
+	le := binary.LittleEndian
+	le.PutUint32(e.block, uint32(n))
+	le.PutUint32(e.block[4:], blockCRC(e.salt, e.blocks, uint32(n), e.block[8:]))
+	_, e.err = e.to.Write(e.block)
+	e.blocks++
+	e.bytes += int64(n)
+	e.block = e.block[:8]
+}
+
+// Close writes the last block and the trailer.
+func (e *SnapEncoder) Close() error {
+	if e.flush(); e.err == nil {
+		_, e.err = e.to.Write(encodeSnapTrailer(e.salt, e.blocks, uint64(e.bytes)))
+	}
+	return e.err
+}
 
 // SnapWriter writes one snapshot. It is visible when Finish has returned without an
 // error. After an error, and to give up, call Abort.
 type SnapWriter struct {
 	*tmpFile
-	salt   uint64
-	block  []byte // header of 8 bytes, then data
-	blocks uint64
-	err    error
+	encoder *SnapEncoder
 }
 
 // Create begins a snapshot of the state after entry (term, index), with the members
@@ -25,58 +87,27 @@ func (st *SnapStore) Create(group uint32, term, index uint64, conf *raftpb.ConfS
 	if err != nil {
 		return nil, err
 	}
-	w := &SnapWriter{tmpFile: t, salt: st.rand(), block: make([]byte, 8, 4<<10)} // it grows to a block, if there is so much
-	if err := w.write(encodeSnapHeader(group, term, index, w.salt, encodeConf(nil, conf))); err != nil {
+	w := &SnapWriter{t, NewSnapEncoder(t, group, term, index, conf, st.rand())}
+	if err := w.encoder.err; err != nil {
 		return nil, errors.Join(err, w.Abort())
 	}
 	return w, nil
 }
 
 // Write adds data. errors.Is ErrNoSpace: the disk is full.
-func (w *SnapWriter) Write(p []byte) (n int, err error) {
-	for len(p) > 0 && w.err == nil {
-		k := min(len(p), 8+snapBlock-len(w.block))
-		w.block = append(w.block, p[:k]...)
-		p = p[k:]
-		n += k
-		if len(w.block) == 8+snapBlock {
-			w.flush()
-		}
-	}
-	if w.err != nil {
-		return 0, w.err
-	}
-	return n, nil
-}
-
-// flush writes the current block.
-func (w *SnapWriter) flush() {
-	n := len(w.block) - 8
-	if n == 0 || w.err != nil {
-		return
-	}
-	le := binary.LittleEndian
-	le.PutUint32(w.block, uint32(n))
-	le.PutUint32(w.block[4:], blockCRC(w.salt, w.blocks, uint32(n), w.block[8:]))
-	w.err = w.write(w.block)
-	w.blocks++
-	w.info.DataBytes += int64(n)
-	w.block = w.block[:8]
-}
+func (w *SnapWriter) Write(p []byte) (n int, err error) { return w.encoder.Write(p) }
 
 // Finish makes the snapshot complete, durable and visible.
 func (w *SnapWriter) Finish() (info SnapInfo, err error) {
-	if w.flush(); w.err == nil {
-		w.err = w.write(encodeSnapTrailer(w.salt, w.blocks, uint64(w.info.DataBytes)))
+	e := w.encoder
+	if e.Close() == nil {
+		e.err = w.sync()
 	}
-	if w.err == nil {
-		w.err = w.sync()
+	if e.err == nil {
+		w.info.FileBytes, w.info.DataBytes = w.off, e.bytes
+		info, e.err = w.install()
 	}
-	if w.err == nil {
-		w.info.FileBytes = w.off
-		info, w.err = w.install()
-	}
-	return info, w.err
+	return info, e.err
 }
 
 // SnapReceiver writes a snapshot file that a peer sends, in order. After an error, and
@@ -98,10 +129,7 @@ func (r *SnapReceiver) Write(p []byte) (int, error) {
 	if r.off+int64(len(p)) > r.info.FileBytes {
 		return 0, fmt.Errorf("wal: receive a snapshot: %d bytes announced, more sent", r.info.FileBytes)
 	}
-	if err := r.write(p); err != nil {
-		return 0, err
-	}
-	return len(p), nil
+	return r.tmpFile.Write(p)
 }
 
 // Install checks every block, and that the file is the announced snapshot. Then it makes

@@ -3,3 +3,46 @@ package keyspace
 // Drop empties the space at once, whoever else refers to it. Its snapshots stay readable, and its savepoints must not
 // be used any more.
 func (s *Space) Drop() { *s = *New(s.seed) }
+
+// Retained is the memory that stays in use only because of a snapshot, in bytes.
+type Retained struct {
+	// Certain counts the records that were replaced or deleted.
+	Certain int
+	// Possible counts large values that may still share most of their memory with a live one, as a collection does with
+	// its clone.
+	Possible int
+}
+
+// Add adds other memory to r.
+func (r *Retained) Add(o Retained) { r.Certain, r.Possible = r.Certain+o.Certain, r.Possible+o.Possible }
+
+// sharedMin is the size from which an object may share memory with its clone.
+const sharedMin = 16 << 10
+
+// retain keeps a record that is no longer live until the snapshot is released (K2).
+func (sn *Snapshot) retain(h handle, r Record) {
+	sn.limbo.add(h)
+	size := r.settledSize()
+	if r.x != nil && (r.x.refs > 1 || r.x.bytes >= sharedMin) {
+		sn.limbo.retained.Possible += size
+	} else {
+		sn.limbo.retained.Certain += size
+	}
+}
+
+// Bytes returns DataBytes as it was when the snapshot was made.
+func (sn *Snapshot) Bytes() int { return sn.data }
+
+// IsOf reports whether the snapshot was made of a space.
+func (sn *Snapshot) IsOf(s *Space) bool { return sn.space == s }
+
+// Retained returns the memory that the snapshot retains, together with the newer ones. Only the owner may call it.
+func (sn *Snapshot) Retained() (r Retained) {
+	all := sn.space.snapshots
+	for i := len(all) - 1; i >= 0; i-- {
+		if r.Add(all[i].limbo.retained); all[i] == sn {
+			return r
+		}
+	}
+	return Retained{Certain: sn.data} // the space was dropped
+}

@@ -167,6 +167,7 @@ func (s *Space) discardReplaced(l *layer) {
 	to := &s.limbo
 	if sn := s.newest(); sn != nil {
 		to = &sn.limbo
+		to.retained.Possible += sn.data // counting the records would take as long as freeing them
 	}
 	to.join(&limbo{chunks: [][]handle{l.replaced}, n: len(l.replaced)})
 	l.replaced = nil

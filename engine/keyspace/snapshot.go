@@ -18,6 +18,7 @@ type Snapshot struct {
 	seed    [4]uint64
 	deleted deletions
 	n       int
+	data    int
 	latest  uint64 // K2: records up to this version may be seen here
 	epoch   uint32 // leaves and side entries up to this epoch may be seen here
 
@@ -39,7 +40,7 @@ func (s *Space) Snapshot() *Snapshot {
 	s.stopCompaction()
 	sn := &Snapshot{
 		space: s, tree: s.order.tree.Copy(), pages: s.arena.pages, sides: s.sides.entries,
-		seed: s.seed, deleted: s.deleted.share(), n: s.index.n, latest: s.latest, epoch: s.epoch,
+		seed: s.seed, deleted: s.deleted.share(), n: s.index.n, data: s.data, latest: s.latest, epoch: s.epoch,
 	}
 	u := &s.unsorted
 	sn.waiting = buckets{all: slices.Clone(u.all), prefix: u.prefix, words: slices.Clone(u.words)}
@@ -111,6 +112,8 @@ func (sn *Snapshot) Release() {
 type limbo struct {
 	chunks [][]handle
 	n      int
+
+	retained Retained // by the records, in the limbo of a snapshot
 }
 
 const limboChunk = 2048
@@ -131,6 +134,7 @@ func (l *limbo) add(h handle) {
 func (l *limbo) join(from *limbo) {
 	l.chunks = append(l.chunks, from.chunks...)
 	l.n += from.n
+	l.retained.Add(from.retained)
 	*from = limbo{}
 }
 

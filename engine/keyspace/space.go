@@ -313,7 +313,7 @@ func (s *Space) retire(h handle, r Record) {
 // newest snapshot's limbo instead (K2).
 func (s *Space) discard(h handle, r Record) {
 	if s.inSnapshot(r) {
-		s.newest().limbo.add(h)
+		s.newest().retain(h, r)
 		return
 	}
 	s.free(h)

@@ -140,6 +140,9 @@ func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	m.checkIndexes()
 	m.checkLinks()
 	m.p.w.stats.Snapshots++
+	if m.behind != nil {
+		return m.behind.Snapshot()
+	}
 	return m.state().Snapshot(), nil
 }
 

@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"io"
+	"slices"
+	"sync/atomic"
+)
+
+// Measured is a Snapshot that reports its cost. Its WriteTo may be called several times, also concurrently, and writes
+// the same bytes each time.
+type Measured interface {
+	Snapshot
+	// Size estimates the bytes that WriteTo writes.
+	Size() int64
+	// Retained returns the bytes of old values that only stay in memory because the snapshot is not released. It is
+	// called on the loop.
+	Retained() int64
+}
+
+// view is a frozen state that is in use. The old values that it retains have a budget (brake.go).
+type view struct {
+	Snapshot
+	g        *group
+	measured Measured  // nil: its cost is unknown
+	file     *viewFile // nil: it is written once
+
+	written atomic.Int64 // by all calls of WriteTo
+	seen    int64        // written, at the last look
+	headway headway
+}
+
+// backupPatienceFactor lengthens the pause that counts as progress for a backup, whose store takes the file in parts.
+const backupPatienceFactor = 5
+
+// openView freezes the state, together with the batches that are unfinished at the same entry.
+func (g *group) openView(batches []unfinished) (*view, error) {
+	state, err := g.freeze(batches)
+	if err != nil {
+		return nil, err
+	}
+	v := &view{Snapshot: state, g: g, headway: headway{at: g.n.proc.ticks}}
+	if f, ok := state.(frozen); ok {
+		state = f.Snapshot
+	}
+	v.measured, _ = state.(Measured)
+	g.views = append(g.views, v)
+	return v, nil
+}
+
+// WriteTo implements Snapshot.
+func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, &v.written}) }
+
+// Release implements Snapshot.
+func (v *view) Release() {
+	v.Snapshot.Release()
+	v.g.views = slices.DeleteFunc(v.g.views, func(o *view) bool { return o == v })
+}
+
+// counter counts the bytes that pass through it.
+type counter struct {
+	to    io.Writer
+	bytes *atomic.Int64
+}
+
+func (c counter) Write(p []byte) (int, error) {
+	c.bytes.Add(int64(len(p)))
+	return c.to.Write(p)
+}
+
+func (v *view) retained() int64 {
+	if v.measured == nil {
+		return 0
+	}
+	return v.measured.Retained()
+}
+
+// share returns how much of the view's work is done, from 0 to 1.
+func (v *view) share() float64 {
+	first := 0.0
+	if v.measured != nil {
+		first = min(float64(v.seen)/float64(v.measured.Size()+1), 1)
+	}
+	switch f := v.file; {
+	case f == nil:
+		return first
+	case f.info.FileBytes == 0:
+		return first * sizingShare
+	default:
+		return sizingShare + (1-sizingShare)*float64(f.reached.Load())/float64(f.info.FileBytes)
+	}
+}
+
+// isAdvancing reports whether the view's reader makes progress.
+func (v *view) isAdvancing() bool {
+	g, written := v.g, v.written.Load()
+	v.headway.advance(written-v.seen, g.stride(), g.n.proc.ticks)
+	v.seen = written
+	if f := v.file; f != nil && f.isBackup {
+		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.stallTicks()
+	}
+	return g.isAdvancing(v.headway)
+}
+
+// viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
+func (g *group) viewBudget(s Spare) int64 {
+	if g.n.cfg.InMemory {
+		return s.Reserve / 2 // the log has the other half
+	}
+	return s.Reserve - s.Reserve/4
+}
+
+// retainedByViews returns the bytes of old values that all views retain. The oldest view retains those of the others.
+func (g *group) retainedByViews() int64 {
+	if len(g.views) == 0 {
+		return 0
+	}
+	return g.views[0].retained()
+}
+
+// viewsNeedBrake reports whether a view that makes progress retains more than it may. It gives up the transfers and
+// backups that have used their budget and make no progress.
+func (g *group) viewsNeedBrake() (needed bool) {
+	if len(g.views) == 0 {
+		return false
+	}
+	spare := g.spare()
+	budget := g.viewBudget(spare)
+	for _, v := range slices.Clone(g.views) {
+		used := v.retained() - spare.Free
+		switch f := v.file; {
+		case v.isAdvancing():
+			needed = needed || used > allowance(budget, 0, v.share())
+			if f != nil && f == g.offered { // no follower accounts for the entries after it yet
+				needed = needed || g.bytesAfter(f.info.Index) > allowance(g.logBudget(), 0, v.share())
+			}
+		case f != nil && used > budget:
+			g.giveUp(f)
+		}
+	}
+	return needed
+}

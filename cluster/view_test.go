@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// overwriting is a register whose snapshots retain as much as was applied since they were made, as in a full cache.
+type overwriting struct{ *register }
+
+type overwritten struct {
+	Snapshot
+	of      *register
+	entries int
+}
+
+func (o overwriting) Snapshot() (Snapshot, error) {
+	s, err := o.register.Snapshot()
+	return overwritten{s, o.register, len(o.entries)}, err
+}
+
+func (o overwritten) Size() int64     { return int64(o.entries) << 16 }
+func (o overwritten) Retained() int64 { return int64(len(o.of.entries)-o.entries) << 14 }
+
+const reserveTest = 1 << 20
+
+func fullCache(inMemory bool) func(*Config) {
+	return func(cfg *Config) {
+		sm := cfg.NewStateMachine
+		cfg.NewStateMachine = func(id uint32) StateMachine { return overwriting{sm(id).(*register)} }
+		cfg.InMemory, cfg.Spare = inMemory, func() Spare { return Spare{Reserve: reserveTest} }
+	}
+}
+
+func TestTransferFromAViewSlowsWrites(t *testing.T) {
+	c, l, f := joinFilled(t, 2<<20, fullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
+	in, most := f.incoming, int64(0)
+	longest := c.writeFreely(c.node(1), 5*time.Second, func() bool {
+		most = max(most, l.retainedByViews())
+		return f.applied > 0
+	})
+	if f.acceptedStream != in.stream || most < reserveTest/4 || most > reserveTest/2 || longest > 500*time.Millisecond {
+		t.Errorf("the view retained %d bytes, and writes stood still for %v", most, longest)
+	}
+	c.until("the view is released", time.Second, func() bool { return len(l.views) == 0 })
+}
+
+func TestStalledTransferReleasesItsView(t *testing.T) {
+	c, l, _ := joinFilled(t, 1<<20, fullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
+	c.node(2).paused = true
+	c.writeFreely(c.node(1), 3*time.Second, func() bool {
+		if n := l.retainedByViews(); n > reserveTest {
+			t.Fatalf("the view retains %d bytes", n)
+		}
+		return len(l.views) == 0
+	})
+}
+
+// The follower's snapshot does not get on, so its brake is released after a while.
+func TestSnapshotOfAFollowerSlowsWrites(t *testing.T) {
+	c := newTestCluster(t, 73, 3, fullCache(false))
+	l := c.leader()
+	f := c.node(1 + l.i%3)
+	c.fill(1, "x")
+	c.run(200 * time.Millisecond)
+	f.delay = true
+	f.n.Snapshot(1, func(error) {})
+	end := c.net.now + time.Second
+	c.writeFreely(l, 2*time.Second, func() bool { return c.net.now > end })
+	if n := f.n.groups.all[1].retainedByViews(); n < reserveTest/4 || n > reserveTest*3/4 || l.n.InFlight(1) == 0 {
+		t.Errorf("the view retains %d bytes, and InFlight is %d", n, l.n.InFlight(1))
+	}
+	c.until("writes may run", 2*time.Second, func() bool { return l.n.InFlight(1) == 0 })
+}
+
+func TestViewFileIsReadInAnyOrder(t *testing.T) {
+	c := newTestCluster(t, 74, 1, fullCache(true))
+	d := c.node(1)
+	for i := range 9 {
+		d.propose(fmt.Sprintf("%*d", 1<<16, i))
+	}
+	c.run(10 * time.Millisecond)
+	whole, at := d.openSnapshot()
+	f := d.n.groups.all[1].exports[at].view
+	r, err := wal.ReadSnap(bytes.NewReader(whole), f.info.FileBytes, "file")
+	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	if err != nil || int64(len(whole)) != f.info.FileBytes {
+		t.Fatalf("%d bytes of %d: %v", len(whole), f.info.FileBytes, err)
+	}
+	for _, off := range []int{500_000, 400_000, 300_000, 200_000, 100_000, 0, 262_000, len(whole) - 10} {
+		b := make([]byte, 5000)
+		n, err := f.ReadAt(b, int64(off))
+		if !bytes.Equal(b[:n], whole[off:min(off+len(b), len(whole))]) || (n < len(b)) != errors.Is(err, io.EOF) {
+			t.Errorf("at %d: %d bytes, %v", off, n, err)
+		}
+	}
+}

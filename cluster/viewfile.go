@@ -1,0 +1,222 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// viewFile is the snapshot file of a node in memory. It is never stored: a read encodes its bytes from a view. Peers
+// and backups need the size first, so a first pass only counts the bytes. Equal passes give equal bytes, so a read
+// before the encoder's position, as after a broken link, starts another pass.
+//
+// The group offers a new file until a transfer or a backup takes it. The one that takes it closes it.
+type viewFile struct {
+	view   *view
+	info   wal.SnapInfo // FileBytes is 0 during the first pass
+	header []byte
+	unixMs int64
+	salt   uint64
+	whole  []byte // the state's bytes, if its snapshot can be written only once
+
+	readyAt  uint64 // tick at which the first pass ended
+	isBackup bool
+	reached  atomic.Int64 // the highest offset that was read
+
+	mu     sync.Mutex // guards passes: backups of the same entry share the file
+	passes []*pass    // the one used last comes last
+}
+
+const (
+	sizingShare = 0.25 // of the work on a viewFile that is its first pass
+	passesMax   = 4
+)
+
+var errPassEnded = errors.New("nobody reads the snapshot any more")
+
+// pass is one run of the encoder. It is a coroutine that runs only during a read, so it never waits for the loop.
+type pass struct {
+	off  int64  // of data in the file
+	data []byte // encoded, and not read yet
+	err  error
+	next func() ([]byte, bool)
+	stop func()
+}
+
+// yielder hands what is written to the reader of a pass.
+type yielder func([]byte) bool
+
+func (yield yielder) Write(p []byte) (int, error) {
+	if !yield(p) {
+		return 0, errPassEnded
+	}
+	return len(p), nil
+}
+
+// encode writes the file.
+func (f *viewFile) encode(to io.Writer) (err error) {
+	w := wal.NewSnapEncoder(to, f.info.Group, f.info.Term, f.info.Index, f.info.Conf, f.salt)
+	if _, err = w.Write(f.header); err != nil {
+		return err
+	}
+	if f.view.measured != nil {
+		_, err = f.view.WriteTo(w)
+	} else {
+		_, err = w.Write(f.whole)
+	}
+	if err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+// measure makes the first pass, and returns the size of the file.
+func (f *viewFile) measure() (size int64, err error) {
+	var whole bytes.Buffer
+	to := io.Discard
+	if f.view.measured == nil {
+		to = &whole
+	}
+	if _, err = f.view.WriteTo(to); err != nil {
+		return 0, err
+	}
+	f.whole = whole.Bytes()
+	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.written.Load()), nil
+}
+
+// passFor returns the pass that is nearest before an offset. REQUIRES: f.mu is held.
+func (f *viewFile) passFor(off int64) *pass {
+	var best *pass
+	for _, p := range f.passes {
+		if p.off <= off && (best == nil || p.off > best.off) {
+			best = p
+		}
+	}
+	if best == nil {
+		p := &pass{}
+		p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = f.encode(yielder(yield)) })
+		best = p
+	}
+	f.passes = append(slices.DeleteFunc(f.passes, func(p *pass) bool { return p == best }), best)
+	if len(f.passes) > passesMax {
+		f.passes[0].stop()
+		f.passes = slices.Delete(f.passes, 0, 1)
+	}
+	return best
+}
+
+// ReadAt implements io.ReaderAt. It runs in the background.
+func (f *viewFile) ReadAt(b []byte, off int64) (n int, err error) {
+	if off >= f.info.FileBytes {
+		return 0, io.EOF
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.passFor(off)
+	for n < len(b) {
+		if len(p.data) == 0 {
+			var more bool
+			if p.data, more = p.next(); !more {
+				if err = p.err; err == nil {
+					err = io.EOF
+				}
+				break
+			}
+		}
+		k := int(min(max(off-p.off, 0), int64(len(p.data)))) // skipped
+		if k == 0 {
+			k = copy(b[n:], p.data)
+			n += k
+		}
+		p.data, p.off = p.data[k:], p.off+int64(k)
+	}
+	if p.off > f.reached.Load() {
+		f.reached.Store(p.off)
+	}
+	if p.off == f.info.FileBytes {
+		p.next() // the encoder returns, and its buffers become garbage
+	}
+	return n, err
+}
+
+func (f *viewFile) isRead() bool { return f.reached.Load() == f.info.FileBytes }
+
+// Close releases the view. REQUIRES: no read is running.
+func (f *viewFile) Close() error {
+	for _, p := range f.passes {
+		p.stop()
+	}
+	f.passes = nil
+	f.view.Release()
+	return nil
+}
+
+// offerView freezes the state of a node in memory, and offers it as a file once its size is known.
+func (g *group) offerView(at position) {
+	g.withdrawOffer()
+	v, err := g.openView(at.unfinished)
+	if err != nil {
+		g.snapshotTaken(wal.SnapInfo{}, 0, err)
+		return
+	}
+	f := &viewFile{
+		view: v, info: wal.SnapInfo{Group: g.id, Term: at.term, Index: at.index, Conf: at.conf},
+		header: at.header(), unixMs: at.unixMs, salt: g.n.cfg.Rand.Uint64(),
+	}
+	v.file, g.offered, g.snapTaking, g.snapWanted = f, f, true, false
+	var size int64
+	g.n.cfg.Background(func() { size, err = f.measure() }, func() {
+		f.info.FileBytes, f.readyAt, g.snapTaking = size, g.n.proc.ticks, false
+		if err != nil {
+			g.withdrawOffer()
+		}
+		g.snapshotTaken(wal.SnapInfo{}, 0, err)
+	})
+}
+
+// offer returns the file that a transfer or a backup may take now, or nil.
+func (g *group) offer() *viewFile {
+	if g.snapTaking {
+		return nil
+	}
+	return g.offered
+}
+
+// withdrawOffer closes the offered file, unless its first pass is running.
+func (g *group) withdrawOffer() {
+	if f := g.offer(); f != nil {
+		g.offered = nil
+		_ = f.Close() // it never fails
+	}
+}
+
+// giveUp ends the transfer or the backup that reads a file.
+func (g *group) giveUp(f *viewFile) {
+	if f == g.offered {
+		g.withdrawOffer()
+	}
+	for _, to := range slices.Sorted(maps.Keys(g.outgoing)) {
+		if o := g.outgoing[to]; o.file == snapFile(f) {
+			g.n.cfg.Log.Warn("giving up a snapshot transfer that makes no progress, to stay within the memory limit",
+				"group", groupName(g.id), "to", g.n.memberLog.address(to))
+			g.endSnapshot(o, raft.SnapshotFailure)
+		}
+	}
+	at := wal.End{Term: f.info.Term, Index: f.info.Index}
+	if x := g.exports[at]; x != nil && x.file == snapFile(f) && x.reading == 0 {
+		if !f.isRead() {
+			g.n.cfg.Log.Warn("giving up a backup that makes no progress, to stay within the memory limit",
+				"group", groupName(g.id))
+		}
+		g.closeExport(at)
+	}
+}

@@ -1,0 +1,29 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// Retained returns the memory that the snapshot keeps from being freed, now that the state is e. It differs between
+// replicas, so no result may depend on it. Call it on the engine's goroutine.
+func (s *Snapshot) Retained(e *Engine) (r keyspace.Retained) {
+	live := e.data.dbs
+	for i := range s.dbs {
+		frozen := s.dbs[i].space
+		if frozen == nil {
+			continue
+		}
+		isOf := func(d database) bool { return frozen.IsOf(d.space) }
+		if i < len(live) && isOf(live[i]) || slices.ContainsFunc(live, isOf) {
+			r.Add(frozen.Retained())
+		} else { // flushed, or moved to another shard
+			r.Certain += frozen.Bytes()
+		}
+	}
+	if calls := s.once.kept[0]; calls != nil {
+		r.Add(calls.Retained())
+	}
+	return r
+}
