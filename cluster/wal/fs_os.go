@@ -53,7 +53,11 @@ func (osFS) Open(name string) (File, error) { return openFile(name, os.O_RDWR) }
 func (osFS) OpenRead(name string) (File, error) { return openFile(name, os.O_RDONLY) }
 
 func (osFS) Create(name string) (File, error) {
-	return openFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	f, err := openFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return nil, err
+	}
+	return bypassCache(f, name), nil
 }
 
 func openFile(name string, flag int) (File, error) {

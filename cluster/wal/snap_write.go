@@ -77,6 +77,7 @@ func (e *SnapEncoder) Close() error {
 // error. After an error, and to give up, call Abort.
 type SnapWriter struct {
 	*tmpFile
+	aligned alignedWriter
 	encoder *SnapEncoder
 }
 
@@ -87,7 +88,8 @@ func (st *SnapStore) Create(group uint32, term, index uint64, conf *raftpb.ConfS
 	if err != nil {
 		return nil, err
 	}
-	w := &SnapWriter{t, NewSnapEncoder(t, group, term, index, conf, st.rand())}
+	w := &SnapWriter{tmpFile: t, aligned: alignedWriter{to: t}}
+	w.encoder = NewSnapEncoder(&w.aligned, group, term, index, conf, st.rand())
 	if err := w.encoder.err; err != nil {
 		return nil, errors.Join(err, w.Abort())
 	}
@@ -101,6 +103,9 @@ func (w *SnapWriter) Write(p []byte) (n int, err error) { return w.encoder.Write
 func (w *SnapWriter) Finish() (info SnapInfo, err error) {
 	e := w.encoder
 	if e.Close() == nil {
+		e.err = w.aligned.flush()
+	}
+	if e.err == nil {
 		e.err = w.sync()
 	}
 	if e.err == nil {
