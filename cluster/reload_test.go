@@ -61,6 +61,7 @@ func TestLeaderDiesDuringATransfer(t *testing.T) {
 				})
 				o := f.propose("after")
 				c.until("a write", 5*time.Second, func() bool { return o.applied == 1 })
+				c.until("both have it", time.Second, func() bool { return len(c.node(6-l.i-f.i).sm.entries) > want })
 				checkLogs(t, c)
 			})
 		}

@@ -39,7 +39,11 @@ func fullCache(inMemory bool) func(*Config) {
 }
 
 func TestTransferFromAViewSlowsWrites(t *testing.T) {
-	c, l, f := joinFilled(t, 2<<20, fullCache(true), func(c *testCluster) { c.net.rate = 2 << 20 })
+	small := func(cfg *Config) { // the budgets are checked after each quarter of SnapshotBytes
+		fullCache(true)(cfg)
+		cfg.SnapshotBytes = 64 << 10
+	}
+	c, l, f := joinFilled(t, 2<<20, small, func(c *testCluster) { c.net.rate = 2 << 20 })
 	in, most := f.incoming, int64(0)
 	longest := c.writeFreely(c.node(1), 5*time.Second, func() bool {
 		most = max(most, l.retainedByViews())

@@ -30,7 +30,7 @@ func (w *alignedWriter) Write(p []byte) (n int, err error) {
 		if w.piece == nil {
 			b := make([]byte, directPiece+directAlign)
 			at := (directAlign - misalignment(b)) % directAlign
-			w.piece = b[at:at:at+directPiece]
+			w.piece = b[at : at : at+directPiece]
 		}
 		k := min(len(p)-n, directPiece-len(w.piece))
 		w.piece, n = append(w.piece, p[n:n+k]...), n+k
@@ -50,4 +50,6 @@ func (w *alignedWriter) flush() (err error) {
 }
 
 // misalignment returns by how many bytes b begins after an aligned address.
-func misalignment(b []byte) int { return int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) % directAlign) }
+func misalignment(b []byte) int {
+	return int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) % directAlign)
+}
