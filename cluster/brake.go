@@ -31,8 +31,8 @@ const (
 	brakeRepeatTicks = 4
 	brakeExpiryTicks = 3 * brakeRepeatTicks
 
-	// Work makes progress if it advances by strideBytes within stallTimeouts election timeouts. So it never slows writes
-	// down to nearly nothing.
+	// Work makes progress if it advances by strideBytes within stallTimeouts election timeouts. So it never slows
+	// writes down to nearly nothing.
 	strideBytes   = 256 << 10
 	stallTimeouts = 4
 

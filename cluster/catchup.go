@@ -62,7 +62,8 @@ func (g *group) noteApplied(entries int, bytes int64) {
 
 // markAt returns the position in marks of the last mark at or before an entry, or of the first mark.
 func (c *catchUp) markAt(index uint64) int {
-	i, found := slices.BinarySearchFunc(c.marks, index, func(m logMark, i uint64) int { return cmp.Compare(m.index, i) })
+	compare := func(m logMark, i uint64) int { return cmp.Compare(m.index, i) }
+	i, found := slices.BinarySearchFunc(c.marks, index, compare)
 	if !found {
 		i--
 	}

@@ -108,6 +108,13 @@
 // (history.go). Whoever has another history, or is not known to the others any more (unlisted.go), sets its files aside
 // and joins again (aside.go).
 //
+// # Catching up
+//
+// A follower that is behind the leader's log gets a snapshot, in a transfer that resumes after a broken link
+// (snapsend.go). It never holds two large states (reload.go). A node in memory stores no snapshot file (viewfile.go,
+// snapsink.go). The log that a follower needs (catchup.go) and the old values of a frozen state (view.go) have budgets,
+// at which writes slow down (brake.go).
+//
 // # Large batches
 //
 // A large batch is cut into entries of at most 1 MiB (fragments.go), which small ones

@@ -13,15 +13,15 @@ import (
 
 // A state may fill the memory, so a node releases its old state before it builds that of a large snapshot.
 //
-//	R1  A durable node releases its state only when the snapshot is on disk, verified, accepted by raft and named by the
-//	    log. From then on a restart would load the same file. While it loads, it appends to its log and votes as
+//	R1  A durable node releases its state only when the snapshot is on disk, verified, accepted by raft and named by
+//	    the log. From then on a restart would load the same file. While it loads, it appends to its log and votes as
 //	    usual, but it applies nothing, serves no read and does not campaign.
 //	R2  A node in memory has no room for the file, so it releases its state and its log before the first byte. It is
 //	    then no voter in its own configuration, acknowledges nothing, and any leader sends it a snapshot.
 //	R3  It does that only if its log lacks the snapshot's last entry, which is committed. Such a log can win no
 //	    election, and a majority has more, so nothing is lost.
-//	R4  It keeps its term and its vote, and helps to elect only those that it would have helped with its former log. If
-//	    it refused all votes, the death of the leader during a transfer would leave three nodes without a majority.
+//	R4  It keeps its term and its vote, and helps to elect only those that it would have helped with its former log.
+//	    If it refused all votes, the leader's death during a transfer would leave three nodes without a majority.
 
 // Unloader is a StateMachine that can release its state before Restore builds the next one.
 type Unloader interface {

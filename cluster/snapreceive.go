@@ -43,7 +43,8 @@ func (g *group) snapshotFrame(p *peer, t frameType, f fields) error {
 	case t == fSnapBegin:
 		m := &pb.Message{}
 		if err := proto.Unmarshal(f.b, m); err != nil || bytes == 0 || m.GetType() != pb.MsgSnap ||
-			m.GetFrom() != p.number || m.GetTo() != g.n.Number || m.GetTerm() == 0 || raft.IsEmptySnap(m.GetSnapshot()) {
+			m.GetFrom() != p.number || m.GetTo() != g.n.Number || m.GetTerm() == 0 ||
+			raft.IsEmptySnap(m.GetSnapshot()) {
 			return fmt.Errorf("%w: snapshot header", errFrame)
 		}
 		g.beginIncoming(p, stream, bytes, m)

@@ -211,7 +211,8 @@ func (n *Node) isQuiescent() bool {
 		return false
 	}
 	for _, g := range n.groups.all {
-		if !g.isSoleVoter() || !g.leaderReady() || g.inFlight != 0 || len(g.local) > 0 || len(g.large) > 0 || g.hasSnapshotWork() {
+		if !g.isSoleVoter() || !g.leaderReady() || g.inFlight != 0 || len(g.local) > 0 || len(g.large) > 0 ||
+			g.hasSnapshotWork() {
 			return false
 		}
 	}

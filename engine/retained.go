@@ -6,10 +6,10 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// Retained returns the memory that the snapshot keeps from being freed, now that the state is e. It differs between
-// replicas, so no result may depend on it. Call it on the engine's goroutine.
-func (s *Snapshot) Retained(e *Engine) (r keyspace.Retained) {
-	live := e.data.dbs
+// Retained returns the memory that a snapshot keeps from being freed. It differs between replicas, so no result may
+// depend on it. Call it on the engine's goroutine.
+func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
+	live := b.memory.data.dbs
 	for i := range s.dbs {
 		frozen := s.dbs[i].space
 		if frozen == nil {

@@ -13,7 +13,8 @@ func TestRetainedBySnapshot(t *testing.T) {
 	const keys, size = 100, 10_000
 	set := func(n int, version uint64) {
 		for i := range n {
-			e.data.space(0).Set(fmt.Append(nil, i), bytes.Repeat([]byte{1}, size), keyspace.SetOptions{Version: version})
+			val := bytes.Repeat([]byte{1}, size)
+			e.data.space(0).Set(fmt.Append(nil, i), val, keyspace.SetOptions{Version: version})
 		}
 	}
 	set(keys, 1)
@@ -21,7 +22,7 @@ func TestRetainedBySnapshot(t *testing.T) {
 	defer s.Release()
 	check := func(when string, values int) {
 		t.Helper()
-		if r := s.Retained(e); r.Certain < values*size || r.Certain > values*(size+200) || r.Possible != 0 {
+		if r := e.Retained(s); r.Certain < values*size || r.Certain > values*(size+200) || r.Possible != 0 {
 			t.Errorf("%s: %+v, want %d values", when, r, values)
 		}
 	}

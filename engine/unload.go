@@ -3,16 +3,13 @@ package engine
 // DropData releases the keys of an engine and all that is derived from them, before a snapshot replaces the engine. The
 // users, the settings and the statistics stay readable. The engine may be in the middle of an entry that was abandoned.
 // It must not apply entries or run reads afterwards.
-func DropData(e *Engine) {
-	for i := range e.data.dbs {
-		d := &e.data.dbs[i]
+func (b *Bounds) DropData() {
+	m := &b.memory
+	for i := range m.data.dbs {
+		d := &m.data.dbs[i]
 		if d.indexes = (keyspaceIndexes{}); d.space != nil {
 			d.space.Drop()
 		}
 	}
-	e.indexes.used = false
-	if e.once.calls != nil {
-		e.once.calls.Drop()
-		e.once.sessions.Drop()
-	}
+	m.indexes.used = false
 }

@@ -47,7 +47,7 @@ func (s *frozenState) Retained() int64 {
 		return 0
 	}
 	e := s.machine.engine
-	r := s.Snapshot.Retained(e)
+	r := e.Retained(s.Snapshot)
 	unexplained := collector.Live() - s.heap - (e.MemoryUsed() - s.used) - r.Certain
 	if s.heap == 0 { // the heap is not measured
 		unexplained = 0

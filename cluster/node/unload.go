@@ -12,7 +12,7 @@ func (m *machine) Unload() {
 	suspended, items := m.entry, m.items
 	m.backlog = backlog{mustStop: m.mustStop, budget: m.budget, unloaded: true}
 	m.core.server.Abandon()
-	resp.Unloading(m.core.server)
+	resp.Reload{Server: m.core.server}.Begin()
 	fail(&suspended)
 	for i := range items {
 		if it := &items[i]; it.ticket != 0 {
@@ -21,7 +21,7 @@ func (m *machine) Unload() {
 			fail(&it.Entry)
 		}
 	}
-	engine.DropData(m.engine)
+	m.engine.DropData()
 }
 
 // reloaded makes a state the machine's after Unload.
@@ -32,7 +32,7 @@ func (m *machine) reloaded(e *engine.Engine) {
 	if m.core.serves {
 		m.core.server.SetLoading(false)
 	}
-	resp.Reloaded(m.core.server, wentBack)
+	resp.Reload{Server: m.core.server}.End(wentBack)
 	for i := range items {
 		if run := items[i].run; run != nil {
 			run()

@@ -14,7 +14,9 @@ type Retained struct {
 }
 
 // Add adds other memory to r.
-func (r *Retained) Add(o Retained) { r.Certain, r.Possible = r.Certain+o.Certain, r.Possible+o.Possible }
+func (r *Retained) Add(o Retained) {
+	r.Certain, r.Possible = r.Certain+o.Certain, r.Possible+o.Possible
+}
 
 // sharedMin is the size from which an object may share memory with its clone.
 const sharedMin = 16 << 10

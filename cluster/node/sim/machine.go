@@ -181,7 +181,7 @@ func (m *machine) Unload() {
 	if m.p.w.trace.add(m.p.i, "unload", "group %d", m.group); m.behind != nil {
 		m.behind.(cluster.Unloader).Unload()
 	} else {
-		engine.DropData(m.engine)
+		m.engine.DropData()
 	}
 }
 
