@@ -165,7 +165,7 @@ func (g *group) offerView(at position) {
 	g.withdrawOffer()
 	v, err := g.openView(at.unfinished)
 	if err != nil {
-		g.snapshotTaken(wal.SnapInfo{}, 0, err)
+		g.snapshotTaken(err)
 		return
 	}
 	f := &viewFile{
@@ -179,7 +179,7 @@ func (g *group) offerView(at position) {
 		if err != nil {
 			g.withdrawOffer()
 		}
-		g.snapshotTaken(wal.SnapInfo{}, 0, err)
+		g.snapshotTaken(err)
 	})
 }
 
