@@ -514,7 +514,8 @@ func (m *model) reload() {
 	var items []Item
 	m.s.Range(nil, nil, false, func(r Record) bool {
 		ms, _ := r.DeadlineMs()
-		items = append(items, Item{r.Key(), r.Value(), r.Object(), r.Type(), r.Encoding(), r.Version(), ms, false})
+		items = append(items, Item{Key: r.Key(), Value: r.Value(), Object: r.Object(), Type: r.Type(),
+			Encoding: r.Encoding(), Version: r.Version(), DeadlineMs: ms})
 		return true
 	})
 	i := 0

@@ -3,6 +3,7 @@ package acceptance
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -38,9 +39,13 @@ func TestStatusNamesAnExpiredCertificate(t *testing.T) {
 	cert, key = ca.issue("expired")
 	do(t, n, "CONFIG", "SET", "tls-cert-file", cert, "tls-key-file", key)
 	statusSays(t, 1, `(?s)server certificate of \S+ has expired.*expired\.crt`, "", n.Addr())
-	if info := do(t, n, "INFO", "tls"); field(info, "tls_server_cert_expires_in_seconds") != "0" ||
-		field(info, "tls_cert_renewal_due") != "1" || len(field(info, "tls_ca_cert_expires_in_seconds")) != 4 {
-		t.Errorf("INFO tls:\n%s", info)
+	info := do(t, n, "INFO", "tls")
+	for _, want := range []string{
+		`tls_server_cert_expires_in_seconds:0`, `tls_cert_renewal_due:1`, `tls_ca_cert_expires_in_seconds:\d{4}`,
+	} {
+		if !regexp.MustCompile(want + "\r").MatchString(info) {
+			t.Errorf("INFO tls lacks %s:\n%s", want, info)
+		}
 	}
 }
 

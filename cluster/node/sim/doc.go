@@ -105,6 +105,7 @@
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
 //	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
+//	C23 A subscriber gets every message once, or is disconnected (talker_pubsub.go).
 //
 // # What catches what
 //
