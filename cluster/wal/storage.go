@@ -184,7 +184,9 @@ func (l *Log) readAhead(g *group, i, hi, maxSize uint64) int64 {
 		next := g.locs[i-g.have]
 		stop := int64(next.off8)*8 + recordHeader + int64(next.size)
 		size += uint64(next.size)
-		if next.seq != at.seq || stop < end || stop-start > readBytes || size > maxSize {
+		// A key may keep the buffer of a large entry, and must not keep other entries alive with it.
+		isLarge := max(at.size, next.size) >= 64<<10
+		if next.seq != at.seq || stop < end || stop-start > readBytes || size > maxSize || isLarge {
 			break
 		}
 		end = stop
