@@ -11,7 +11,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti, cmdRaftStatus).onAllNodes(answerRaftStatus)
+var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti|duringPause, cmdRaftStatus).
+	onAllNodes(answerRaftStatus)
 
 // cmdRaftStatus replies with a map for each member, in the order of their numbers. Package health reads it. With
 // PROBE, each node first tries a read and a write (serving_check.go).

@@ -193,12 +193,6 @@ func (o *Outage) why() string {
 	return strings.Join(reasons, ", and ")
 }
 
-// PausedAt returns the report for a node that holds RAFT STATUS, and replies to the commands that CLIENT PAUSE exempts.
-func PausedAt(address string) Report {
-	return Unanswered("Reads and writes wait on "+address, "The node answers only CLIENT commands, as under CLIENT "+
-		"PAUSE ALL. The pause lasts until its timeout.", step(Unpause, "End the pause", cli(address, "CLIENT UNPAUSE")))
-}
-
 // Unanswered returns the report for a node that gave no status. The level is Failure, because the node that was asked
 // is not known to serve.
 func Unanswered(headline, detail string, steps ...Step) Report {

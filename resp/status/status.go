@@ -172,11 +172,6 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 	}
 	if err != nil {
 		report = unanswered(a.node.Addr, err, os.DirFS("/"))
-		if isUnanswered(err) && a.isPaused(ctx) {
-			report = health.PausedAt(a.node.Addr)
-			a.reader.Adapt(&report, nil)
-			return report, nil
-		}
 		health.Reader{Program: a.reader.Program}.Adapt(&report, nil)
 		// A node that stops serving closes its connections once, and accepts new ones.
 		report.IsPassing = strings.HasPrefix(err.Error(), a.node.Addr+": LOADING ") || isHangup(err)
@@ -188,14 +183,6 @@ func (a asker) judge(ctx context.Context, command ...string) (report health.Repo
 	}
 	a.reader.Adapt(&report, nodes)
 	return report, nodes
-}
-
-// isPaused reports whether a node that has not replied answers a command that CLIENT PAUSE exempts.
-func (a asker) isPaused(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_, err := a.node.Ask(ctx, "CLIENT", "ID")
-	return err == nil
 }
 
 // markAsked marks the node that has replied. That matters only while some node is starting or stopping.
