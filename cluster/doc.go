@@ -167,8 +167,8 @@
 //	    be sent again without being applied twice.
 //	I6  A leader accepts each proposal at most once in its term, and those of one
 //	    process in their order.
-//	I7  A read runs after the index that a leader confirmed by a round of
-//	    heartbeats that began after the read arrived. This does not depend on clocks.
+//	I7  A read runs after the index that a leader confirmed with a quorum that was still
+//	    in its term after the read arrived (readquorum.go). This does not depend on clocks.
 //	    A sole voter needs no round once it has applied an entry of its term.
 //	I8  A node applies what is committed before it sends a message that says so. A state
 //	    machine that is behind (Config.Behind) has the entries by then.

@@ -213,14 +213,8 @@ func (n *Node) receivedRaft(p *peer, g *group, f fields) error {
 		if isForClients(m) {
 			n.outbox.clientsWait(p)
 		}
-		if !g.isLeader() {
-			// Raft would send it on as a message of p, which no node takes from this one. p will ask again.
-			return nil
-		}
-		if !g.leaderReady() { // see startRead
-			g.early = append(slices.DeleteFunc(g.early, func(e *pb.Message) bool { return e.GetFrom() == p.number }), m)
-			return nil
-		}
+		g.receivedRead(m)
+		return nil
 	}
 	g.step(m)
 	return nil

@@ -492,5 +492,8 @@ func (g *group) wake(at time.Duration) time.Duration {
 		ms := min(dueMs-nowMs, quiescentWake.Milliseconds()) // a Duration has room for 292 years only
 		at = min(at, g.n.proc.now.Mono+time.Duration(ms)*time.Millisecond)
 	}
+	if next, ok := g.nextRoundAt(); ok {
+		at = min(at, next)
+	}
 	return min(at, cmp.Or(g.fastAt, at))
 }

@@ -8,27 +8,47 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// reads makes local reads linearizable, many with one round of messages. A read joins
-// the next round; at most one round is under way. The reads of a round may run when
-// raft has confirmed it (the leader still led after the round began) and the entries up
-// to the round's index are applied. This does not depend on clocks (I7). If the leader
-// changes or messages are lost, the node asks again. A reply to any attempt confirms the
-// round, since all its reads began before the first.
+// reads makes local reads linearizable, many with one round of messages. A read joins the next round. The reads of a
+// round may run when the leader has confirmed the round (readquorum.go) and the entries up to the round's index are
+// applied. This does not depend on clocks (I7). If the leader changes or messages are lost, the node asks again.
+//
+// Several rounds may be under way, so that a read does not wait for the round trip of earlier reads. A reply to any
+// attempt of a round confirms that round and all earlier ones, since all their reads began before the attempt.
 type reads struct {
-	gather   uint64        // number of the next round
-	waiting  bool          // the next round has reads
-	inFlight uint64        // number of the round under way; 0: none
-	begun    time.Duration // time of the first attempt
-	asked    time.Duration // time of the last attempt; -1: the present leader was not asked yet
-	index    uint64        // its reads run when this entry is applied
-	term     uint64        // of the leader that confirmed the round
-	indexed  bool          // raft has confirmed the round: index is known
+	gather      uint64 // number of the next round
+	waiting     bool   // the next round has reads
+	nextIsProbe bool   // only Serving.ProbeRead waits for the next round
 
-	nextIsProbe bool // only Serving.ProbeRead waits for the next round
-	isProbe     bool // the same for the round under way
+	rounds   [roundsMax]readRound // the oldest first
+	inFlight int                  // how many of rounds are under way
+
+	readIndex uint64        // the highest index of a confirmed round
+	roundTrip time.Duration // until a round is confirmed; recent rounds weigh more
+
+	awaitedDisksAt time.Duration // when a round last waited for a stall of the quorum's disks
 
 	early []*pb.Message // what followers asked before this leader had applied an entry of its term: each one's last
 }
+
+// readRound is a round that is under way.
+type readRound struct {
+	number  uint64
+	begun   time.Duration // time of the first attempt
+	asked   time.Duration // time of the last attempt; -1: the present leader was not asked yet
+	isProbe bool          // no client waits for it
+
+	confirmed bool
+	index     uint64 // its reads run when this entry is applied
+	term      uint64 // of the leader that confirmed it
+}
+
+const (
+	roundsMax = 8
+	// roundsPerTrip rounds begin in the time of one round trip, so a read waits for a quarter of a round trip at most.
+	roundsPerTrip = 4
+	// roundGapMin keeps batches of reads large where a round trip is short, and CPU time rather than latency limits them.
+	roundGapMin = 500 * time.Microsecond
+)
 
 // Read reports whether a linearizable read may run at once. If not, it may when
 // ReadsReady gets the ticket.
@@ -51,101 +71,138 @@ func (n *Node) Read(group uint32) (ticket uint64, now bool) {
 
 // readable reports whether the state here is linearizable without a round: this node
 // alone decides what is committed, and has applied all of it.
-func (g *group) readable() bool {
-	return g.leaderReady() && g.isSoleVoter() && g.applied == g.commit && !g.isBehind()
+func (g *group) readable() bool { return g.leadsAndIsLevel() && g.isSoleVoter() }
+
+// leadsAndIsLevel reports whether this node takes itself for the leader, and has applied all that it has committed.
+func (g *group) leadsAndIsLevel() bool {
+	return g.leaderReady() && g.applied == g.commit && !g.isBehind()
 }
 
-// answerEarly lets followers' rounds begin that have waited for this leader. Followers ask again only after a while.
-func (g *group) answerEarly() {
-	if len(g.early) == 0 || g.isLeader() && !g.leaderReady() {
-		return
+// nextRoundAt returns when the next round may begin, if it has reads and there is room for it.
+func (r *reads) nextRoundAt() (at time.Duration, ok bool) {
+	switch {
+	case !r.waiting || r.inFlight == roundsMax:
+		return 0, false
+	case r.inFlight == 0:
+		return 0, true
 	}
-	for _, m := range g.early {
-		if g.isLeader() { // else they ask the next one
-			g.step(m)
-		}
+	last := &r.rounds[r.inFlight-1]
+	if last.isProbe { // a probe must not delay clients
+		return 0, !r.nextIsProbe
 	}
-	g.early = nil
+	return last.begun + max(roundGapMin, r.roundTrip/roundsPerTrip), true
 }
 
-// startRead begins the next round, or asks again for the one under way.
+// startRead begins the next round, or asks again for the newest one under way.
 func (g *group) startRead() {
 	g.answerEarly()
-	if g.inFlight == 0 && g.waiting {
-		g.inFlight, g.begun, g.asked, g.indexed = g.gather, g.n.proc.now.Mono, -1, false
-		g.gather, g.waiting, g.isProbe = g.gather+1, false, g.nextIsProbe
+	now := g.n.proc.now.Mono
+	if at, ok := g.nextRoundAt(); ok && now >= at {
+		g.rounds[g.inFlight] = readRound{number: g.gather, begun: now, asked: -1, isProbe: g.nextIsProbe}
+		g.inFlight, g.gather, g.waiting = g.inFlight+1, g.gather+1, false
 	}
-	if g.inFlight == 0 || g.indexed || g.lead == raft.None {
+	if g.inFlight == 0 || g.lead == raft.None {
 		return
 	}
-	again := time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2) * time.Millisecond
-	if g.asked >= 0 && g.n.proc.now.Mono-g.asked < again {
-		return
+	r, again := &g.rounds[g.inFlight-1], time.Duration(g.n.cfg.TickMs*g.n.cfg.ElectionTicks/2)*time.Millisecond
+	switch {
+	case r.confirmed, r.asked >= 0 && now-r.asked < again:
+	case g.isLeader() && !g.leaderReady():
+		// Until a leader has committed an entry of its own term, it may not know all that is committed.
+	case g.isLeader() && g.isSoleVoter(): // no other node can have committed more
+		g.confirmRounds(r.number, g.commit, g.term)
+	default:
+		r.asked = now
+		defer g.guard("read index")
+		g.rn.ReadIndex(r.context(g.n.proc.incarnation))
 	}
-	// Until a leader has committed an entry of its own term, it may not know all that is committed.
-	if g.isLeader() && !g.leaderReady() {
-		return
-	}
-	if g.isLeader() && g.isSoleVoter() { // no other node can have committed more
-		g.index, g.reads.term, g.indexed = g.commit, g.term, true
-		return
-	}
-	g.asked = g.n.proc.now.Mono
-	ctx := make([]byte, readContextSize, readContextSize+1)
-	if g.isProbe {
-		ctx = append(ctx, 0)
-	}
-	binary.LittleEndian.PutUint64(ctx, g.n.proc.incarnation)
-	binary.LittleEndian.PutUint64(ctx[8:], g.inFlight)
-	defer g.guard("read index")
-	g.rn.ReadIndex(ctx)
 }
 
 // readContextSize is the size of the context of a round: incarnation 8 | number of the round 8. A round that only
-// probes has one more byte.
+// probes has one more byte. The incarnation keeps a reply to this node's process before a restart from confirming a new
+// round.
 const readContextSize = 16
+
+func (r *readRound) context(incarnation uint64) []byte {
+	ctx := binary.LittleEndian.AppendUint64(make([]byte, 0, readContextSize+1), incarnation)
+	if ctx = binary.LittleEndian.AppendUint64(ctx, r.number); r.isProbe {
+		ctx = append(ctx, 0)
+	}
+	return ctx
+}
 
 // isForClients reports whether clients wait for the round that a follower's MsgReadIndex asks for.
 func isForClients(m *pb.Message) bool { return len(m.GetEntries()[0].GetData()) == readContextSize }
 
-// readConfirmed notes raft's reply. It contains the incarnation, so that a reply to this
-// node's process before a restart confirms no new round.
+// readConfirmed notes raft's reply.
 func (g *group) readConfirmed(rs raft.ReadState) {
-	if len(rs.RequestCtx) < readContextSize ||
-		binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation ||
-		binary.LittleEndian.Uint64(rs.RequestCtx[8:]) != g.inFlight || g.inFlight == 0 || g.indexed {
+	if len(rs.RequestCtx) < readContextSize || binary.LittleEndian.Uint64(rs.RequestCtx) != g.n.proc.incarnation {
 		return
 	}
-	g.index, g.reads.term, g.indexed = rs.Index, g.term, true
+	number := binary.LittleEndian.Uint64(rs.RequestCtx[8:])
+	for i := range g.inFlight {
+		if r := &g.rounds[i]; r.number == number && !r.confirmed && r.asked == r.begun {
+			g.noteRoundTrip(g.n.proc.now.Mono - r.begun)
+		}
+	}
+	g.confirmRounds(number, rs.Index, g.term)
 }
 
-func (g *group) reissueReads() {
-	if g.inFlight != 0 && !g.indexed {
-		g.asked = -1
+func (r *reads) noteRoundTrip(d time.Duration) {
+	if r.roundTrip == 0 || d < r.roundTrip/2 { // one slow round must not space out the next ones for long
+		r.roundTrip = d
+	}
+	r.roundTrip += (d - r.roundTrip) / 4
+}
+
+// confirmRounds confirms the rounds up to a number.
+func (r *reads) confirmRounds(number, index, term uint64) {
+	for i := range r.inFlight {
+		if round := &r.rounds[i]; round.number <= number && !round.confirmed {
+			round.confirmed, round.index, round.term = true, index, term
+			r.readIndex = index
+		}
 	}
 }
 
-// finishReads lets the reads of a confirmed round run once its index is applied. It
+func (r *reads) reissueReads() {
+	if r.inFlight != 0 {
+		r.rounds[r.inFlight-1].asked = -1
+	}
+}
+
+// endRounds removes the n oldest rounds, and returns the number of the last of them.
+func (r *reads) endRounds(n int) (ticket uint64) {
+	ticket = r.rounds[n-1].number
+	r.inFlight = copy(r.rounds[:], r.rounds[n:r.inFlight])
+	return ticket
+}
+
+// finishReads lets the reads of confirmed rounds run once their index is applied. It
 // reports whether another round can begin.
 func (g *group) finishReads() bool {
-	if g.unloaded {
-		return false
+	for n := g.inFlight; n > 0 && !g.unloaded; n-- {
+		// With appliedTerm, the leader has committed an entry of its term (L4).
+		if r := &g.rounds[n-1]; r.confirmed && g.applied >= r.index && g.appliedTerm >= r.term {
+			g.n.cfg.ReadsReady(g.id, g.endRounds(n))
+			return g.waiting
+		}
 	}
-	if g.inFlight == 0 || !g.indexed || g.applied < g.index || g.appliedTerm < g.reads.term { // the leader has committed an entry of its term
-		return false
-	}
-	ticket := g.inFlight
-	g.inFlight = 0
-	g.n.cfg.ReadsReady(g.id, ticket)
-	return g.waiting
+	return false
 }
 
-// expireReads fails the reads of a round that was not confirmed in time.
+// expireReads fails the reads of the rounds that have not finished in time.
 func (g *group) expireReads() {
-	hold := time.Duration(g.n.cfg.HoldMs) * time.Millisecond
-	if g.inFlight != 0 && g.n.proc.now.Mono-g.begun > hold {
-		ticket := g.inFlight
-		g.inFlight = 0
-		g.n.cfg.ReadsFailed(g.id, ticket, ErrNoLeader)
+	now, hold, n := g.n.proc.now.Mono, time.Duration(g.n.cfg.HoldMs)*time.Millisecond, 0
+	if g.inFlight > 0 && g.n.writer.awaitsDisks(g) {
+		g.awaitedDisksAt = now // as for proposals: no other node would answer sooner
+	}
+	for ; n < g.inFlight; n++ {
+		if begun := g.rounds[n].begun; now-max(begun, g.awaitedDisksAt) <= hold && now-begun <= holdMaxFactor*hold {
+			break
+		}
+	}
+	if n > 0 {
+		g.n.cfg.ReadsFailed(g.id, g.endRounds(n), ErrNoLeader)
 	}
 }

@@ -34,3 +34,33 @@ func TestReadsGoOnThroughATransfer(t *testing.T) {
 		t.Errorf("leadership moved %d times", moved)
 	}
 }
+
+// With three voters, a read takes one round trip at any node, and at most half a round trip more beside other readers.
+func TestReadTakesOneRoundTrip(t *testing.T) {
+	const roundTrip = 40 * time.Millisecond
+	c := newTestCluster(t, 144, 3, nil)
+	c.net.delay = roundTrip / 2
+	for _, d := range c.nodes {
+		for _, others := range []bool{false, true} {
+			var total time.Duration
+			const reads = 20
+			for i := range reads {
+				for range i % 7 {
+					c.step()
+				}
+				began, r := c.net.now, d.read()
+				c.until("a read", time.Second, func() bool {
+					if others {
+						d.read()
+					}
+					return r.done
+				})
+				total += c.net.now - began
+			}
+			limit := map[bool]float64{false: 1.1, true: 1.5}[others]
+			if trips := float64(total) / reads / float64(roundTrip); trips > limit {
+				t.Errorf("leader: %v, other readers: %v: %.2f round trips", d == c.leader(), others, trips)
+			}
+		}
+	}
+}

@@ -31,6 +31,7 @@ type Progress struct {
 	Pending     bool // proposals of this node, or entries in its log, wait to be committed
 
 	DiskStalled    time.Duration // see Node.DiskStalled
+	AwaitsDisks    bool          // the group stands still only because disks stall that its quorum needs
 	DiskFull       bool
 	LeaderDiskFull bool
 	OthersHaveRoom bool // another member of the group is connected, and its disk is not full
@@ -62,9 +63,9 @@ func (s Serving) Progress() Progress {
 		return p
 	}
 	p.Applied, p.Removed, p.Leads = g.applied, g.removed, g.isLeader()
-	p.Behind = g.applied < max(g.commit, g.reads.index) || g.incoming != nil
+	p.Behind = g.applied < max(g.commit, g.readIndex) || g.incoming != nil
 	p.Pending = len(g.local) > 0 || len(g.large) > 0 || len(g.appends) > 0 || g.lastWritten() > g.applied
-	p.HearsLeader = p.Leads
+	p.HearsLeader, p.AwaitsDisks = p.Leads, n.writer.awaitsDisks(g)
 	if leader := n.peers.byNumber[g.lead]; g.lead != raft.None && leader != nil {
 		p.HearsLeader = leader.up() && n.proc.ticks-leader.heardTick <= uint64(n.cfg.ElectionTicks)
 		p.LeaderDiskFull = leader.noSpace
@@ -74,6 +75,21 @@ func (s Serving) Progress() Progress {
 		return other != nil && other.up() && !other.noSpace
 	})
 	return p
+}
+
+// LeadsAndIsLevel reports whether this node takes itself for the leader of the data group, and has applied all that it
+// has committed. Unless another node leads by now, the state here then has every acknowledged write.
+func (s Serving) LeadsAndIsLevel() bool {
+	g := s.group()
+	return g != nil && !g.removed && g.leadsAndIsLevel()
+}
+
+// RoundTrip returns how long the confirmation of a read round has taken recently.
+func (s Serving) RoundTrip() time.Duration {
+	if g := s.group(); g != nil {
+		return g.roundTrip
+	}
+	return 0
 }
 
 // Announce tells the other nodes the state of this node if the state has changed, and reports whether it has.

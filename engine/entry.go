@@ -32,6 +32,13 @@ type Sink interface {
 	Unblock(id uint64) Reply
 }
 
+// WatchSink is a Sink that learns the outcome of each transaction with watched keys, just before the transaction runs.
+type WatchSink interface {
+	// Watched gets the Origin of the entry. unchanged is false if a watched key has changed. watches are valid during
+	// the call.
+	Watched(origin uint64, watches []Watch, unchanged bool)
+}
+
 // NoClients is for entries that no client of this node waits for.
 var NoClients Sink = noClients{}
 

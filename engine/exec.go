@@ -25,7 +25,11 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		queued = append(queued, Queued{DB: db, Args: args[from:]})
 	}
 	if r.err == nil {
-		e.exec(watches, queued, sink.Reply(op))
+		reply := sink.Reply(op)
+		if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
+			s.Watched(e.entry.origin, watches, e.Unchanged(watches))
+		}
+		e.exec(watches, queued, reply)
 	}
 	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
 }

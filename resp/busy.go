@@ -157,9 +157,11 @@ func (b *Batch) replying() *Conn {
 	return nil
 }
 
-// stops reports whether a command has to wait: for the end of a pause, or for the engine.
+// stops reports whether a command has to wait: for the end of a pause, for the engine, or for another node's
+// transaction.
 func (s *Server) stops(c *Conn, cmd *command, args [][]byte) bool {
-	return s.pause.on && s.pause.stops(c, cmd, args) || s.busy.on && !s.busy.late && c.needsKeys(cmd)
+	return s.pause.on && s.pause.stops(c, cmd, args) || s.busy.on && !s.busy.late && c.needsKeys(cmd) ||
+		cmd.watches && s.contention.delays(c, args)
 }
 
 // needsKeys reports whether a command reads or changes keys now.

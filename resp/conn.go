@@ -57,6 +57,8 @@ type Conn struct {
 	dropUntil  time.Duration // the end was sent: what comes is dropped until then; 0: it was not
 	renames    *renames      // nil: there are none
 
+	watchesAtStop watchesAtStop
+
 	route      route // of the request just admitted to other shards
 	fars       []*farSession
 	placesSeen uint64 // layout.changes, as of the last command

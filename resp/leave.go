@@ -12,7 +12,7 @@ import (
 //   - A client that is told another address goes by itself (redirect.go).
 //   - Others get the end of the connection in one packet with the reply to their next request, so that no request
 //     crosses it. A client that has sent nothing for a while will hardly do so in this very moment.
-//   - MULTI and WATCH get time to come to EXEC.
+//   - MULTI and WATCH get time to come to EXEC, and to the UNWATCH that some clients send after it.
 //   - Blocked calls end as at their timeout; subscribers connect anew, and subscribe.
 //   - The clients of a node without others can go nowhere else. It waits only for those that are at work.
 //
@@ -108,14 +108,50 @@ func (c *Conn) leaves(replied bool) bool {
 		return false
 	case c.receivesPushes():
 		return true
-	case c.multi != nil || len(c.watches.list) > 0 || c.in.Buffered() > 0:
+	case c.isWatching():
+		c.watchesAtStop.note()
 		return false
+	case c.multi != nil || c.in.Buffered() > 0:
+		return false
+	case c.watchesAtStop.mayUnwatch(c.last):
+		return idle >= leaveIdle
 	case c.srv.leaving.isAlone:
 		return replied || c.srv.now.Mono-c.active >= leaveAlone
 	case c.redirected:
 		return idle >= redirectIdle
 	}
 	return replied || idle >= leaveIdle
+}
+
+func (c *Conn) isWatching() bool {
+	return len(c.watches.list) > 0 || slices.ContainsFunc(c.fars, func(f *farSession) bool { return f.isWatch })
+}
+
+// watchesAtStop follows the transactions with WATCH of a connection during a shutdown. go-redis sends UNWATCH after
+// EXEC, and reports an error if that fails, so the connection does not end with the reply to the first such EXEC. A
+// client that begins another transaction instead sends no UNWATCH, and its connection ends with the next EXEC.
+type watchesAtStop uint8
+
+const (
+	notWatching watchesAtStop = iota
+	watchingFirst
+	endedFirst
+	watchingAgain
+)
+
+// note is called while the connection watches keys.
+func (w *watchesAtStop) note() {
+	if *w == notWatching || *w == endedFirst {
+		*w++
+	}
+}
+
+// mayUnwatch reports whether UNWATCH may follow. It is called while the connection watches no keys.
+func (w *watchesAtStop) mayUnwatch(last *command) bool {
+	if *w == watchingFirst {
+		*w = endedFirst
+	}
+	return *w == endedFirst && last != nil && (last.name == "exec" || last.name == "discard")
 }
 
 // end ends the connection, unless the client has sent more. replied: it may be reading a reply, and about to send

@@ -185,3 +185,31 @@ func TestShutdownOfALoneNode(t *testing.T) {
 		t.Errorf("at work: ended %v; told to come again: ended %v", busy.sock.ended, told.sock.ended)
 	}
 }
+
+// go-redis sends UNWATCH after EXEC. A client that does not is closed with its next transaction.
+func TestShutdownWaitsForUnwatch(t *testing.T) {
+	h := newHarness(t)
+	unwatches, repeats, stops := h.dial(), h.dial(), h.dial()
+	all := []*testConn{unwatches, repeats, stops}
+	commit := func(c *testConn) {
+		c.expect("+OK\r\n", "MULTI")
+		c.expect("*0\r\n", "EXEC")
+	}
+	for _, c := range all {
+		c.expect("+OK\r\n", "WATCH", "a")
+	}
+	h.srv.BeginShutdown()
+	h.rest(all...)
+	for _, c := range all {
+		if commit(c); c.sock.ended || c.sock.closed {
+			t.Fatal("the connection ends with the reply to EXEC")
+		}
+	}
+	unwatches.expect("+OK\r\n", "UNWATCH")
+	repeats.expect("+OK\r\n", "WATCH", "a")
+	commit(repeats)
+	if h.leaveFor(leaveIdle, all...); !unwatches.sock.ended || !repeats.sock.ended || !stops.sock.closed {
+		t.Errorf("ended: %v after UNWATCH, %v after another transaction, %v when idle", unwatches.sock.ended,
+			repeats.sock.ended, stops.sock.closed)
+	}
+}

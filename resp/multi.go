@@ -128,6 +128,12 @@ func cmdWatch(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(errLoading)
 		return
 	}
+	// The leader needs no read round. Every write that starts after the reply gets a later entry than those applied
+	// here, so none is missed. If another node leads by now, the index is too early, and EXEC fails more easily.
+	if node, ok := c.srv.replica.(Leadership); ok && node.LeadsAndIsLevel() {
+		watchKeys(c, args, r)
+		return
+	}
 	ticket, now := c.srv.replica.Read()
 	if now {
 		watchKeys(c, args, r)

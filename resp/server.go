@@ -157,6 +157,7 @@ type Server struct {
 	promises        promises
 	busy            busy
 	pause           pause
+	contention      contention
 
 	// What clients get without asking.
 	pushes   pushes
@@ -254,6 +255,7 @@ func (s *Server) initParts(opt *Options) {
 	s.serving = serving{env: e, loading: &s.loading, busy: &s.busy, pause: &s.pause, memory: &s.memory,
 		blocked: &s.blocked, dismissal: &s.dismissal}
 	s.serving.init(&s.writes)
+	s.contention.init(e, &s.blocked)
 	s.dismissal.init(e, &s.clients, &s.writes, &s.reads, &s.blocked)
 }
 

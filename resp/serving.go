@@ -41,6 +41,7 @@ type Progress struct {
 	Pending     bool // proposals or entries wait to be committed
 
 	DiskStalled    time.Duration // for how long the present write or sync of the log has taken
+	AwaitsDisks    bool          // the shard stands still only because disks stall that its quorum needs
 	DiskFull       bool
 	LeaderDiskFull bool
 	OthersHaveRoom bool // the disk is full, and that of another connected node of the shard is not
@@ -166,11 +167,12 @@ func (v *serving) sample(now time.Duration) {
 	default:
 		v.logStoodStill = 0
 	}
-	if v.probe.ticket != 0 {
+	// While the disks of the quorum stall, requests wait for longer than failover-hold, and no other node serves better.
+	if v.probe.ticket != 0 && !v.progress.AwaitsDisks {
 		v.probe.waited += step
 		v.readsFail = v.readsFail || v.probe.waited > v.hold
 	}
-	waits := v.probe.ticket != 0 || v.readsFail
+	waits := (v.probe.ticket != 0 || v.readsFail) && !v.progress.AwaitsDisks
 	switch {
 	case v.progress.Removed, v.loading.on && v.hasServed, waits && !v.loading.on && v.obstacle().IsLocal():
 		v.unserved += step
@@ -231,7 +233,7 @@ func (v *serving) obstacle() cause.Cause {
 		return cause.NoLeader
 	case busy.on && (p.Leads || busy.since != 0 && v.now.Mono-busy.since >= longEntry):
 		return cause.Busy
-	case p.DiskStalled >= v.hold/2:
+	case p.DiskStalled >= v.hold/2 || p.AwaitsDisks:
 		return cause.DiskStalled
 	case p.Behind || busy.on:
 		return cause.Behind

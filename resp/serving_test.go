@@ -172,6 +172,11 @@ func TestConnectionsStayOpen(t *testing.T) {
 			n.pass(200 * time.Millisecond) // the entries behind the script
 			n.srv.CaughtUp()
 		},
+		"stall of all disks": func(n *observedNode) {
+			n.rep.works, n.rep.progress.AwaitsDisks = false, true
+			n.pass(5 * time.Second)
+			n.rep.progress.AwaitsDisks = false
+		},
 		"client pause": func(n *observedNode) {
 			n.conns[0].do("CLIENT", "PAUSE", "10000", "WRITE")
 			n.pass(9 * time.Second)

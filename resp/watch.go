@@ -2,6 +2,7 @@ package resp
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -20,6 +21,9 @@ type watchList struct {
 	bytes int
 
 	refused bool // a WATCH has failed, so the next transaction would run unguarded
+
+	delayedUntil time.Duration // WATCH waits for other nodes' transactions until then at most; 0: it has not waited
+	isDelayed    bool          // the connection is in contention.delayed
 }
 
 // add notes a key. The earlier WATCH of a key is the stricter one and stays.

@@ -8,7 +8,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-var _ resp.Observer = replica{}
+var (
+	_ resp.Observer   = replica{}
+	_ resp.Leadership = replica{}
+)
 
 // ProbeRead implements resp.Observer.
 func (r replica) ProbeRead() (ticket uint64, now bool) {
@@ -28,6 +31,7 @@ func (r replica) Progress() resp.Progress {
 		Applied: p.Applied, Removed: p.Removed, Leads: p.Leads, HearsLeader: p.HearsLeader, Behind: p.Behind,
 		Pending: p.Pending, DiskStalled: p.DiskStalled, DiskFull: p.DiskFull, LeaderDiskFull: p.LeaderDiskFull,
 		OthersHaveRoom: p.OthersHaveRoom, TimedOut: r.timedOut, LacksDatabase: len(r.Unserved()) > 0,
+		AwaitsDisks: p.AwaitsDisks,
 	}
 }
 
@@ -43,6 +47,17 @@ func (r replica) GiveUp() {
 	if r.node != nil {
 		r.node.Serving().GiveUp()
 	}
+}
+
+// LeadsAndIsLevel implements resp.Leadership.
+func (r replica) LeadsAndIsLevel() bool { return r.node != nil && r.node.Serving().LeadsAndIsLevel() }
+
+// RoundTrip implements resp.Leadership.
+func (r replica) RoundTrip() time.Duration {
+	if r.node == nil {
+		return 0
+	}
+	return r.node.Serving().RoundTrip()
 }
 
 // IsCutOff implements resp.Replica.

@@ -68,7 +68,7 @@ func TestSharedDiskStall(t *testing.T) {
 	}{{1, "always"}, {3, "always"}, {3, "everysec"}} {
 		t.Run(fmt.Sprint(test), func(t *testing.T) {
 			t.Parallel()
-			c := startStallable(t, test.nodes, "--appendfsync", test.fsync, "--failover-hold", "2500")
+			c := startStallable(t, test.nodes, "--appendfsync", test.fsync)
 			leader := c.Leader()
 			logged := len(leader.Log())
 			end := stall(t, c.Nodes...)

@@ -9,7 +9,13 @@ var inCluster = []Mistake{
 		{"cluster", "Node.Read", `if g.readable() {`, `if g.readable() || g.isLeader() {`},
 	}},
 	{"read-unapplied", false, "is not linearizable", []change{
-		{"cluster", "group.finishReads", `|| g.applied < g.index`, ``},
+		{"cluster", "group.finishReads", `&& g.applied >= r.index`, ``},
+	}},
+	{"read-without-quorum", false, "is not linearizable", []change{
+		{"cluster", "group.answerRead", `!g.isQuorumWith(m.GetFrom())`, `g.isDirect`},
+	}},
+	{"read-confirms-later-rounds", false, "is not linearizable", []change{
+		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
 	}},
 
 	// Proposals

@@ -42,6 +42,10 @@ var inResp = []Mistake{
 	{"refused-watch-forgotten", false, "although the WATCH before it was refused", []change{
 		{"resp", "Conn.noteRefusedWatch", `c.watches.refused = true`, `c.watches.refused = false`},
 	}},
+	{"leader-watches-ahead", false, "is not linearizable", []change{
+		{"resp", "cmdWatch", `ok && node.LeadsAndIsLevel() {`, `ok && node.LeadsAndIsLevel() {
+			defer func() { for i := range c.watches.list { c.watches.list[i].Index += 4 } }()`},
+	}},
 	{"watch-at-proposal", true, "is not linearizable", []change{
 		{"resp", "Conn.encodeExec", `queued := c.srv.writes.queued[:0]`,
 			`if c.srv.engine().Unchanged(watches) { watches = nil }; queued := c.srv.writes.queued[:0]`},

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// A leader may confirm a read round with its commit index once it knows that no later leader had committed a write when
+// the reads of the round arrived. A later leader needs the votes of a quorum, and a node that has voted never returns
+// to an earlier term. So it is enough that every node of some quorum was in the leader's term, or an earlier one, at
+// some time after the reads arrived. Raft finds that out with a round of heartbeats.
+//
+// For a follower's reads, two nodes are known to qualify without heartbeats:
+//
+//   - the leader, because it still leads when the request arrives, which is after the reads did;
+//   - the follower, because it accepts the reply only if its own term is not higher than the leader's.
+//
+// If these two are a quorum, the leader replies at once, and the read takes one round trip instead of two. That is
+// the evidence that a reply of that follower to a heartbeat would give, so the rules are the same as for heartbeats:
+//
+//   - With three voters, the two are a quorum. With five they are not, and heartbeats go out as usual.
+//   - In a joint configuration, they must be a quorum of both the old and the new voters.
+//   - A learner counts for nothing. A node whose vote was taken away is a learner in the leader's configuration, and a
+//     node that lost its whole log has a new number (I9).
+//   - A node that may have lost entries of this term may have lost a later term too. It counts for nothing until the
+//     leader has begun a new term (L2).
+
+// answerRead handles a follower's MsgReadIndex at a leader that has applied an entry of its term.
+func (g *group) answerRead(m *pb.Message) {
+	if !g.isQuorumWith(m.GetFrom()) {
+		g.step(m)
+		return
+	}
+	g.out = append(g.out, &pb.Message{
+		Type: pb.MsgReadIndexResp.Enum(), From: m.To, To: m.From, Term: new(g.term), Index: new(g.commit),
+		Entries: m.GetEntries(),
+	})
+}
+
+// isQuorumWith reports whether this node and a follower are a quorum.
+func (g *group) isQuorumWith(follower uint64) bool {
+	if p := g.n.peers.byNumber[follower]; p == nil || p.lost[g.id].Term >= g.term || g.isDirect {
+		return false
+	}
+	areQuorum := func(voters []uint64) bool {
+		return countOf(voters, func(v uint64) bool { return v == g.n.Number || v == follower }) > len(voters)/2
+	}
+	outgoing := g.conf.GetVotersOutgoing()
+	return areQuorum(g.conf.GetVoters()) && (len(outgoing) == 0 || areQuorum(outgoing))
+}
+
+// receivedRead takes a follower's MsgReadIndex.
+func (g *group) receivedRead(m *pb.Message) {
+	switch {
+	case !g.isLeader():
+		// Raft would send it on as a message of the follower, which no node takes from this one. The follower asks again.
+	case !g.leaderReady(): // see startRead
+		g.early = append(slices.DeleteFunc(g.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
+	default:
+		g.answerRead(m)
+	}
+}
+
+// answerEarly answers the followers that have waited for this leader, because they ask again only after a while.
+func (g *group) answerEarly() {
+	if len(g.early) == 0 || g.isLeader() && !g.leaderReady() {
+		return
+	}
+	for _, m := range g.early {
+		if g.isLeader() { // else they ask the next one
+			g.answerRead(m)
+		}
+	}
+	g.early = nil
+}
