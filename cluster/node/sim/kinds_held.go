@@ -149,6 +149,9 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 	f := w.faults
 	f.awaitEnd()
 	w.runFor(time.Second)
+	for end := w.now + healLimit; w.now < end && !w.settled(); { // under load, all nodes are level only at moments
+		w.runFor(10 * time.Millisecond)
+	}
 	all := slices.Clone(w.procs[:w.size])
 	if w.mode == Memory || w.shards || !w.isWhole() || !w.settled() || len(w.voters()) < 3 {
 		return

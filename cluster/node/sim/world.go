@@ -214,7 +214,9 @@ func newWorld(opt Options) *world {
 	for i := 1; i <= w.size+1; i++ { // one can be added
 		w.procs = append(w.procs, newProc(w, i))
 	}
-	w.addShard()
+	if !opt.Audit || !opt.Disaster { // the disaster of an audited run needs a single shard
+		w.addShard()
+	}
 	w.disaster = w.disasters() > 0 && w.size > 1 && (opt.Disaster || w.rng("disaster", 0).IntN(100) < disasterPercent)
 	for _, p := range w.procs {
 		if w.disaster { // a history that begins anew is told from others by the time: no clock goes back by more than copies are apart
