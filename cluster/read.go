@@ -46,7 +46,7 @@ const (
 	roundsMax = 8
 	// roundsPerTrip rounds begin in the time of one round trip, so a read waits for a quarter of a round trip at most.
 	roundsPerTrip = 4
-	// roundGapMin keeps batches of reads large where a round trip is short, and CPU time rather than latency limits them.
+	// roundGapMin keeps batches of reads large where a round trip is short, and CPU time limits the reads.
 	roundGapMin = 500 * time.Microsecond
 )
 

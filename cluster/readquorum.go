@@ -54,7 +54,7 @@ func (g *group) isQuorumWith(follower uint64) bool {
 func (g *group) receivedRead(m *pb.Message) {
 	switch {
 	case !g.isLeader():
-		// Raft would send it on as a message of the follower, which no node takes from this one. The follower asks again.
+		// Raft would send it on under the follower's name, which no node accepts. The follower asks again.
 	case !g.leaderReady(): // see startRead
 		g.early = append(slices.DeleteFunc(g.early, func(e *pb.Message) bool { return e.GetFrom() == m.GetFrom() }), m)
 	default:

@@ -15,16 +15,16 @@ func TestLeaderAndFollowerAreAQuorum(t *testing.T) {
 		lostTerm uint64
 		want     bool
 	}{
-		"three voters":                 {&pb.ConfState{Voters: ids{1, 2, 3}}, 0, true},
-		"five voters":                  {&pb.ConfState{Voters: ids{1, 2, 3, 4, 5}}, 0, false},
-		"a learner":                    {&pb.ConfState{Voters: ids{1, 3, 4}, Learners: ids{2}}, 0, false},
-		"a learner of a sole voter":    {&pb.ConfState{Voters: ids{1}, Learners: ids{2}}, 0, true},
-		"the third voter is replaced":  {&pb.ConfState{Voters: ids{1, 2, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, true},
-		"the follower is a new voter":  {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 3, 4}}, 0, false},
-		"the leader leaves":            {&pb.ConfState{Voters: ids{2, 3, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, false},
-		"five voters become three":     {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 2, 3, 4, 5}}, 0, false},
-		"entries of this term lost":    {&pb.ConfState{Voters: ids{1, 2, 3}}, 7, false},
-		"entries of an older one lost": {&pb.ConfState{Voters: ids{1, 2, 3}}, 6, true},
+		"three voters":            {&pb.ConfState{Voters: ids{1, 2, 3}}, 0, true},
+		"five voters":             {&pb.ConfState{Voters: ids{1, 2, 3, 4, 5}}, 0, false},
+		"a learner":               {&pb.ConfState{Voters: ids{1, 3, 4}, Learners: ids{2}}, 0, false},
+		"learner of a sole voter": {&pb.ConfState{Voters: ids{1}, Learners: ids{2}}, 0, true},
+		"a voter is replaced":     {&pb.ConfState{Voters: ids{1, 2, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, true},
+		"the follower is new":     {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 3, 4}}, 0, false},
+		"the leader leaves":       {&pb.ConfState{Voters: ids{2, 3, 4}, VotersOutgoing: ids{1, 2, 3}}, 0, false},
+		"four become three":       {&pb.ConfState{Voters: ids{1, 2, 3}, VotersOutgoing: ids{1, 2, 3, 4}}, 0, false},
+		"present entries lost":    {&pb.ConfState{Voters: ids{1, 2, 3}}, 7, false},
+		"older entries lost":      {&pb.ConfState{Voters: ids{1, 2, 3}}, 6, true},
 	} {
 		n := &Node{}
 		n.Number = 1

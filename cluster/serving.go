@@ -23,12 +23,13 @@ type ServingState struct {
 
 // Progress describes the replication of the data group at this node.
 type Progress struct {
-	Applied     uint64
-	Removed     bool
-	Leads       bool
-	HearsLeader bool // this node is the leader, or has heard the leader within an election timeout
-	Behind      bool // entries are known to be committed that this node has not applied
-	Pending     bool // proposals of this node, or entries in its log, wait to be committed
+	Applied      uint64
+	Removed      bool
+	Leads        bool
+	HearsLeader  bool // this node is the leader, or has heard the leader within an election timeout
+	LeaderServes bool // the leader is another node, and says that its reads succeed
+	Behind       bool // entries are known to be committed that this node has not applied
+	Pending      bool // proposals of this node, or entries in its log, wait to be committed
 
 	DiskStalled    time.Duration // see Node.DiskStalled
 	AwaitsDisks    bool          // the group stands still only because disks stall that its quorum needs
@@ -68,7 +69,7 @@ func (s Serving) Progress() Progress {
 	p.HearsLeader, p.AwaitsDisks = p.Leads, n.writer.awaitsDisks(g)
 	if leader := n.peers.byNumber[g.lead]; g.lead != raft.None && leader != nil {
 		p.HearsLeader = leader.up() && n.proc.ticks-leader.heardTick <= uint64(n.cfg.ElectionTicks)
-		p.LeaderDiskFull = leader.noSpace
+		p.LeaderDiskFull, p.LeaderServes = leader.noSpace, leader.serving.Reads == ""
 	}
 	p.OthersHaveRoom = p.DiskFull && slices.ContainsFunc(g.members(), func(number uint64) bool {
 		other := n.peers.byNumber[number]

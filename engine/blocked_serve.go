@@ -75,7 +75,7 @@ func (e *Engine) serveKey(sink Sink, db int, key []byte) {
 		from = call.turn() + 1
 		e.pauses.did(len(call.args))
 		rec, found := e.write.findIn(db, key)
-		ready, againMs := e.canServe(call, key, rec, found)
+		ready, againMs := e.blocked.canServe(&e.write, call, key, rec, found)
 		if !ready {
 			s.lookAgain(call, againMs)
 			if !found && s.customReady == 0 || found && call.kind == value.TypeNone {
@@ -115,12 +115,12 @@ func (s *blockedCalls) signalAgain(nowMs int64) {
 
 // canServe reports whether a blocked call would get something from a key. If not, againMs is when
 // time alone will have changed that; notYet: never, 0: it does not for this command.
-func (e *Engine) canServe(call *blockedCall, key []byte, rec record, found bool) (ready bool, againMs int64) {
-	if !e.blocked.present(call.origin) {
+func (s *blockedCalls) canServe(c *Call, call *blockedCall, key []byte, rec record,
+	found bool) (ready bool, againMs int64) {
+	if !s.present(call.origin) {
 		return false, 0
 	}
 	if call.cmd.ready != nil {
-		c := &e.write
 		c.cmd, c.Args = call.cmd, call.args
 		return call.cmd.ready(c, key, rec, found)
 	}

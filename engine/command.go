@@ -144,7 +144,7 @@ type Command struct {
 	// and for those that sessions run.
 	Do func(c *Call)
 
-	// ready reports whether a blocked call can be served from key, and is as Engine.canServe. It is
+	// ready reports whether a blocked call can be served from key, and is as blockedCalls.canServe. It is
 	// nil if any key of the call's type can serve it.
 	ready readyFunc
 

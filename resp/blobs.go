@@ -31,7 +31,7 @@ func beginBlob(c *Conn) {
 			return
 		}
 	}
-	if !wire.DeservesBlob(size, arrived) || int64(size) > reserveMax(c.srv) {
+	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() {
 		return
 	}
 	earlier := 0
@@ -43,11 +43,11 @@ func beginBlob(c *Conn) {
 }
 
 // reserveMax returns the largest buffer that the limits for clients allow for an announced size.
-func reserveMax(s *Server) int64 {
-	if s.lim.clientBytes <= 0 {
-		return s.lim.queryBuffer
+func (l *clients) reserveMax() int64 {
+	if l.lim.clientBytes <= 0 {
+		return l.lim.queryBuffer
 	}
-	return min(s.lim.queryBuffer, int64(s.lim.clientBytes-s.clients.bytes))
+	return min(l.lim.queryBuffer, int64(l.lim.clientBytes-l.bytes))
 }
 
 // keepArgs returns arguments that stay valid while the connection waits for their command. Those in Blobs or in a large

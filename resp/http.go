@@ -43,7 +43,7 @@ func AcceptHTTP(s *Server, sock Socket) *rest.Front {
 // Limits implements rest.Host, as do the next methods.
 func (h *httpSite) Limits() rest.Limits {
 	return rest.Limits{Request: h.lim.queryBuffer, Argument: h.srv.scratch.Limits.BulkSizeMax,
-		Reserve: reserveMax(h.srv)}
+		Reserve: h.srv.clients.reserveMax()}
 }
 
 func (h *httpSite) Now() time.Duration           { return h.now.Mono }

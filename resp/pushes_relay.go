@@ -38,13 +38,13 @@ type relaying struct {
 	unrecorded uint64 // the log entry up to which the shard's stream lacks messages; 0: the stream knows
 }
 
-func (r *relaying) init(s *Server, unreachable func() bool) {
-	*r = relaying{env: &s.env, pushes: &s.pushes, loading: &s.loading, unreachable: unreachable}
+func (r *relaying) init(e *env, pushes *pushes, loading *loading, runID string, unreachable func() bool) {
+	*r = relaying{env: e, pushes: pushes, loading: loading, unreachable: unreachable}
 	r.greeted = map[uint64]bool{}
 	process := fnv.New64a()
-	process.Write([]byte(s.process.runID))
+	process.Write([]byte(runID))
 	r.streams = relay.New(r, []byte{castVersion, castRelay}, process.Sum64())
-	r.bell = s.flushing.AddIdle(r.turn)
+	r.bell = e.flushing.AddIdle(r.turn)
 	r.peers.onMessage(castRelay, r.streams.Receive)
 	r.peers.onMessage(castRelays, r.onGreeting)
 	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
@@ -54,10 +54,6 @@ func (r *relaying) init(s *Server, unreachable func() bool) {
 		r.bell.Ring()
 	})
 }
-
-// SendPublished sends the messages that clients have published in this turn to the other nodes. The turn calls it
-// before it waits for the disk, and before the publishers get their replies.
-func SendPublished(s *Server) { s.pushes.relay.streams.Own.Flush() }
 
 // turn sends the messages of this turn, and keeps the time for the streams.
 func (r *relaying) turn(now time.Duration) turn.Wake {

@@ -231,7 +231,7 @@ func (s *Server) initParts(opt *Options) {
 	s.pause.init(e, &s.clients)
 	s.shared.init(e, &s.layout, &s.writes, &s.busy)
 	s.pushes.init(e, &s.clients, &s.layout, &s.shared, &s.running)
-	s.pushes.relay.init(s, opt.Unreachable)
+	s.pushes.relay.init(e, &s.pushes, &s.loading, s.process.runID, opt.Unreachable)
 	s.sentinel.init(e, &s.layout)
 	s.acks.init(e)
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)

@@ -33,12 +33,13 @@ type Observer interface {
 
 // Progress describes the replication of a node's shard.
 type Progress struct {
-	Applied     uint64
-	Removed     bool
-	Leads       bool
-	HearsLeader bool // the node is the leader, or has heard the leader within an election timeout
-	Behind      bool // entries are known to be committed that the node has not applied
-	Pending     bool // proposals or entries wait to be committed
+	Applied      uint64
+	Removed      bool
+	Leads        bool
+	HearsLeader  bool // the node is the leader, or has heard the leader within an election timeout
+	LeaderServes bool // the leader is another node, and says that its reads succeed
+	Behind       bool // entries are known to be committed that the node has not applied
+	Pending      bool // proposals or entries wait to be committed
 
 	DiskStalled    time.Duration // for how long the present write or sync of the log has taken
 	AwaitsDisks    bool          // the shard stands still only because disks stall that its quorum needs
@@ -89,6 +90,7 @@ type serving struct {
 	probe     readProbe
 	hasServed bool // a read has succeeded since the start
 	readsFail bool
+	failedAt  time.Duration // when a read round last failed; 0: never
 
 	logStoodStill time.Duration // for how long entries have waited while none was applied
 	timedOutUntil time.Duration // a write has timed out, and counts until then unless the log advances
@@ -167,7 +169,7 @@ func (v *serving) sample(now time.Duration) {
 	default:
 		v.logStoodStill = 0
 	}
-	// While the disks of the quorum stall, requests wait for longer than failover-hold, and no other node serves better.
+	// While the quorum's disks stall, requests wait for longer than failover-hold, and no other node serves better.
 	if v.probe.ticket != 0 && !v.progress.AwaitsDisks {
 		v.probe.waited += step
 		v.readsFail = v.readsFail || v.probe.waited > v.hold
@@ -211,10 +213,12 @@ func (v *serving) onRead(ticket uint64, failed bool) {
 	}
 	switch {
 	case failed:
-		v.readsFail, v.probe.nextAt = true, 0
+		v.readsFail, v.failedAt, v.probe.nextAt = true, v.now.Mono, 0
 		v.check.readEnded()
 	case !isProbe && !v.readsFail:
 		return
+	case isProbe && v.probe.waited > v.hold/2 && v.hasFailedLately():
+		// Reads that take about failover-hold succeed and fail in turn. The state must not flap with them.
 	case isProbe && v.probe.waited <= v.hold:
 		wasFailing := v.readsFail || !v.hasServed
 		if v.readSucceeded(); !wasFailing {
@@ -224,6 +228,8 @@ func (v *serving) onRead(ticket uint64, failed bool) {
 	v.bell.Ring() // the state has changed, or the next probe is to show whether the node has recovered
 }
 
+func (v *serving) hasFailedLately() bool { return v.failedAt != 0 && v.now.Mono-v.failedAt < 3*v.hold }
+
 // obstacle returns the most likely reason why a request waits.
 func (v *serving) obstacle() cause.Cause {
 	switch p, busy := &v.progress, v.busy; {
@@ -231,6 +237,8 @@ func (v *serving) obstacle() cause.Cause {
 		return cause.DiskFull
 	case !p.HearsLeader:
 		return cause.NoLeader
+	case busy.on && p.LeaderServes && v.hasFailedLately():
+		return cause.Behind // a long entry alone fails no read round, and the leader has finished that entry
 	case busy.on && (p.Leads || busy.since != 0 && v.now.Mono-busy.since >= longEntry):
 		return cause.Busy
 	case p.DiskStalled >= v.hold/2 || p.AwaitsDisks:

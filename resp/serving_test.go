@@ -301,3 +301,18 @@ func TestStatusProbeWrites(t *testing.T) {
 	}
 	n.expectState("+PONG", "ok", "no-quorum")
 }
+
+func TestSlowReadsDoNotEndAnOutage(t *testing.T) {
+	n := newServingNode(t, "--close-clients-when-unavailable", "no")
+	n.rep.works, n.rep.progress.LeaderServes = false, true
+	n.pass(2 * time.Second)
+	n.rep.ticket++
+	n.srv.ReadsFailed(n.rep.ticket)
+	n.pass(1400 * time.Millisecond)
+	n.rep.readsReady()
+	n.expectState("-MASTERDOWN", "no-quorum", "no-quorum")
+
+	n.srv.Suspend(nil, true) // a script that the leader finished long ago
+	n.pass(time.Second)
+	n.expectState("-MASTERDOWN", "behind", "behind")
+}

@@ -101,7 +101,7 @@ func (r *stubReplica) InFlight() int    { return len(r.queue) }
 func (r *stubReplica) Status() Status   { return r.status }
 func (r *stubReplica) KillScript() bool { return false }
 func (r *stubReplica) Leader() (uint64, bool) {
-	return r.status.Groups[0].Leader, !r.follows
+	return r.status.data().Leader, !r.follows
 }
 
 func (r *stubReplica) Places() *Places { return cmp.Or(r.places, noPlaces) }

@@ -40,7 +40,11 @@ func (w *writes) init(s *Server, batchMax int) {
 // ProposeBatch proposes what the turn gathered, unless enough is in flight: then the
 // batch keeps growing. Batches need no timer and no minimum size, since they grow by
 // themselves with the time an entry takes.
+//
+// It also sends the messages that clients have published in this turn to the other nodes, so that the messages leave
+// before the turn waits for the disk, and before the publishers get their replies.
 func (s *Server) ProposeBatch() {
+	s.pushes.relay.streams.Own.Flush()
 	w := &s.writes
 	for w.mayProposeSealed() {
 		b := w.sealed[0]

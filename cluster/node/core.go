@@ -225,7 +225,6 @@ func (c *Core) Turn(now cluster.Instant) (wake time.Duration, err error) {
 	if leads && !c.machine.isBehind() {
 		c.lead()
 	}
-	resp.SendPublished(c.server)
 	c.server.ProposeBatch()
 	if wake, err = c.node.Turn(now); err != nil {
 		return 0, err

@@ -54,6 +54,9 @@
 //	tasks.go          the list of tasks, and what wakes them
 //	machine.go        the engine as the replicated state machine
 //	backlog.go        what waits while an entry takes long
+//	unload.go         the machine drops its state to make room for a snapshot
+//	spare.go          the memory reserve for catching up and for snapshots
+//	overdue.go        reads of keys whose expiry cannot commit
 //	replica.go        the node for the sessions
 //	serving.go        the facts from which the sessions derive the serving state
 //	operator.go       what operators ask of the cluster
@@ -83,6 +86,8 @@
 //	embed_wait.go     what that program waits for
 //	embed_disk.go     files that it must not be left with
 //	turn.go           the loop: sockets with events, then the turn
+//	takeover.go       the loop continues on another goroutine while the disk stalls
+//	stall.go          a disk that stalls on request, for tests
 //	begin.go          a cluster begins with what Redis has left
 //	savepoints.go     the log beside an RDB file
 //	join.go           how the cluster asks other nodes who and where they are

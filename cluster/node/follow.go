@@ -177,7 +177,12 @@ func (f *follower) work(now time.Duration) (wake time.Duration) {
 		}
 		f.connect(state)
 	}
-	if state.Ending {
+	return f.advance(now, state.Ending, move)
+}
+
+// advance proposes what the link has received, and returns when it has more work. move is nil for a Redis primary.
+func (f *follower) advance(now time.Duration, ending bool, move *cluster.Move) (wake time.Duration) {
+	if ending {
 		f.link.finish(now)
 	}
 	if move != nil {

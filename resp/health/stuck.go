@@ -13,7 +13,8 @@ func stuckCopy(v *view) []finding {
 	}
 	f := finding{Seconds: n.Int("stuck_seconds"), Nodes: []string{n.ID}, Detail: capitalized(reason) + "."}
 	if failures := n.Int("stuck_failures"); failures > 0 {
-		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures, strings.TrimSuffix(reason, "."))
+		f.Detail = fmt.Sprintf("%d attempts have failed. The last error: %s.", failures,
+			strings.TrimSuffix(reason, "."))
 	}
 	if strings.Contains(reason, "OOM ") {
 		f.Steps = append(f.Steps, v.limitOfMemory()[0])
