@@ -30,7 +30,7 @@ type backlog struct {
 	batches []batch
 	size    int
 	dropped [Any + 1]mark // by class: the latest message that is no longer kept
-	unknown uint64        // the log entries up to this position were not recorded, and may have had messages
+	unknown mark          // the log entries up to this position were not recorded, and may have had messages
 }
 
 // mark is the position of a message, and a time by which it was published.
@@ -89,16 +89,14 @@ func (l *backlog) expire(now time.Duration) {
 // batches after from. lost is the class of the messages that it needs and cannot get. Position 0 is that of a receiver
 // that has never heard of the stream.
 func (l *backlog) resume(position uint64, since time.Duration) (from uint64, batches []batch, lost Class) {
-	from = max(position, l.unknown)
-	if position != 0 && position < l.unknown {
-		lost = Any
-	}
+	from = position
 	skip := func(m mark, class Class) {
 		if m.position > position && m.at >= since {
 			lost = max(lost, class)
 		}
 		from = max(from, m.position)
 	}
+	skip(l.unknown, Any)
 	skip(l.dropped[Events], Events)
 	skip(l.dropped[Any], Any)
 	for i, b := range l.batches {

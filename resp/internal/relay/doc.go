@@ -16,7 +16,7 @@
 //
 // A gap is reported when the origin's backlog no longer has the messages, or when messages that are known to exist do
 // not arrive in time. The silence of a node alone is no gap. Messages that are older than all subscriptions of the
-// receiver are skipped.
+// receiver are skipped, with a margin for the difference between the clocks.
 //
 // The package reads no clock, and belongs to one goroutine.
 package relay

@@ -3,6 +3,7 @@ package relay
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"time"
 )
 
@@ -57,6 +58,14 @@ func (f *frame) decode(b []byte) (records []byte, err error) {
 		}
 		*field, b = v, b[n:]
 	}
+	if f.kind > kindCopy {
+		return nil, nil
+	}
+	// Without records, a frame may only pass over positions that have no messages.
+	end, isWhole := eachRecord(b, math.MaxUint64, nil)
+	if !isWhole || len(b) > 0 && end != f.to || len(b) == 0 && f.from < f.last && f.from < f.to {
+		return nil, errTruncated
+	}
 	return b, nil
 }
 
@@ -65,13 +74,13 @@ func micros(d time.Duration) uint64 { return uint64(max(d, 0) / time.Microsecond
 
 func duration(micros uint64) time.Duration { return time.Duration(micros) * time.Microsecond }
 
-// eachRecord calls f for the messages whose position is higher than after.
-func eachRecord(records []byte, after uint64, f func(message []byte)) error {
-	for position := uint64(0); len(records) > 0; {
+// eachRecord calls f for the messages whose position is higher than after, and returns the last position.
+func eachRecord(records []byte, after uint64, f func(message []byte)) (position uint64, isWhole bool) {
+	for len(records) > 0 {
 		step, i := binary.Uvarint(records)
 		size, j := binary.Uvarint(records[max(i, 0):])
 		if i <= 0 || j <= 0 || size > uint64(len(records)-i-j) {
-			return errTruncated
+			return position, false
 		}
 		message := records[i+j:][:size]
 		records = records[i+j+len(message):]
@@ -79,5 +88,5 @@ func eachRecord(records []byte, after uint64, f func(message []byte)) error {
 			f(message)
 		}
 	}
-	return nil
+	return position, true
 }

@@ -5,6 +5,13 @@ import "time"
 // A node asks for a copy when the origin has been silent, or has not answered, for so many ticks.
 const originTicks = announceTicks + 2
 
+// The clocks of two nodes run at different rates, and each is read only at the start of a turn. A subscription
+// therefore counts as older by marginMin and by a share of its age.
+const (
+	marginMin   = 250 * time.Millisecond
+	marginShare = 8
+)
+
 // stream is a stream that this node receives. Its backlog is the copy that other nodes can ask for.
 type stream struct {
 	backlog
@@ -29,8 +36,14 @@ type helper struct {
 	since         uint64 // a time on its clock that is no later than the start of the subscriptions here
 }
 
+// subscribed returns a time before which no message is of interest here. The time may be negative.
+func (r *Relay) subscribed() (since time.Duration, ok bool) {
+	since, ok = r.host.Subscribed()
+	return since - marginMin - (r.host.Now()-since)/marginShare, ok
+}
+
 // receive delivers the messages of a frame, or asks for those before it.
-func (r *Relay) receive(f *frame, records []byte) error {
+func (r *Relay) receive(f *frame, records []byte) {
 	s, now := r.streams[f.stream], r.host.Now()
 	if s == nil {
 		s = &stream{id: f.stream, originSilent: originTicks}
@@ -43,24 +56,22 @@ func (r *Relay) receive(f *frame, records []byte) error {
 	s.term = max(s.term, f.term)
 	before, last := s.head, mark{f.last, now - duration(f.lastAge)}
 	if f.from > s.head && f.last > s.head {
-		switch since, subscribed := r.host.Subscribed(); {
+		switch since, subscribed := r.subscribed(); {
 		case f.resumes == 0 && subscribed && last.at >= since:
 			r.fallBehind(s, f, last, since)
-			return nil
+			return
 		case f.lost != 0:
 			r.host.Missed(min(Class(f.lost), Any))
 		}
 		s.drop(mark{min(f.from, f.last), last.at}, Any)
 	}
-	var err error
 	if len(records) > 0 && f.to > s.head {
-		err = eachRecord(records, s.head, r.host.Deliver)
+		eachRecord(records, s.head, r.host.Deliver)
 		s.keep(batch{mark: mark{f.to, last.at}, class: Any, records: records}, copyBytesMax)
 	}
 	if s.head = max(s.head, f.to); s.head > before {
 		s.stalled, s.asked = 0, false
 	}
-	return err
 }
 
 // fallBehind notes that the sender of a frame has messages that this node has not got.

@@ -62,7 +62,7 @@ func New(host Host, prefix []byte, process uint64) *Relay {
 // SetShard names this node's shard. The streams of shards have even numbers, and those of processes odd ones.
 func (r *Relay) SetShard(shard uint32) { r.Shard.stream = 2 * uint64(shard) }
 
-// Receive takes a frame without its prefix.
+// Receive takes a frame without its prefix. A frame that is refused counts as lost, and is requested again.
 func (r *Relay) Receive(data []byte) error {
 	var f frame
 	records, err := f.decode(data)
@@ -74,7 +74,7 @@ func (r *Relay) Receive(data []byte) error {
 	case f.kind > kindRequest, f.kind == kindCopy && f.stream == r.Own.stream:
 	case f.stream%2 == 0 && (f.stream == r.Shard.stream || r.Shard.stream == 0): // it is, or may be, this node's log
 	default:
-		return r.receive(&f, records)
+		r.receive(&f, records)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ type node struct {
 	net    *network
 	born   time.Duration
 	since  time.Duration
+	drift  float64 // of the clock
 	got    []string
 	missed Class
 }
@@ -44,7 +45,10 @@ func (w *network) start(number uint64) *node {
 	return n
 }
 
-func (n *node) Now() time.Duration                { return n.net.now - n.born }
+func (n *node) Now() time.Duration {
+	return time.Duration(float64(n.net.now-n.born) * (1 + n.drift))
+}
+
 func (n *node) Subscribed() (time.Duration, bool) { return n.since, true }
 func (n *node) Deliver(m []byte)                  { n.got = append(n.got, string(m[:min(len(m), 8)])) }
 func (n *node) Missed(class Class)                { n.missed = max(n.missed, class) }
@@ -216,6 +220,61 @@ func TestShardStream(t *testing.T) {
 	b.Shard.Lead(4, 7) // the shard was recovered from this node
 	apply(b, 8, "8")
 	c.expect(Any, "8")
+}
+
+func TestMessageJustAfterSubscriptionIsResent(t *testing.T) {
+	for _, drift := range []float64{-0.05, -0.0001, 0.0001, 0.05} {
+		w := newNetwork(t)
+		a, c := w.nodes[0], w.nodes[2]
+		a.drift = drift
+		w.isolate(3, true)
+		a.publish("before")
+		w.run(20)
+		c.since = c.Now()
+		a.publish("1")
+		w.run(40)
+		a.publish("2")
+		w.isolate(3, false)
+		w.run(2 * PatienceTicks)
+		c.expect(None, "1", "2")
+	}
+}
+
+func TestUnrecordedEntriesOfUnknownStream(t *testing.T) {
+	for since, want := range map[time.Duration]Class{0: Any, 9 * time.Second: None} {
+		w := newNetwork(t)
+		a, c := w.nodes[0], w.nodes[2]
+		a.SetShard(2)
+		c.SetShard(1)
+		w.run(20)
+		a.Shard.Skip(20) // the only leader that node 3 hears of has started from a snapshot
+		w.run(20)
+		c.since = since
+		a.Shard.Lead(1, 21)
+		a.Shard.Add(21, Any, []byte("21"))
+		a.Shard.Advance(21)
+		w.run(2 * PatienceTicks)
+		c.expect(want, "21")
+	}
+}
+
+func TestTruncatedFrameIsResent(t *testing.T) {
+	records := []byte{1, 1, '1', 1, 1, '2'}
+	for missing := 1; missing <= len(records)+3; missing++ {
+		w := newNetwork(t)
+		a, c := w.nodes[0], w.nodes[2]
+		w.isolate(3, true)
+		a.publish("1", "2")
+		f := a.Own.header()
+		f.from = 0
+		data := a.encode(&f, records)
+		if err := c.Receive(data[:len(data)-missing]); err == nil {
+			t.Errorf("a frame without its last %d bytes is accepted", missing)
+		}
+		w.isolate(3, false)
+		w.run(2 * PatienceTicks)
+		c.expect(None, "1", "2")
+	}
 }
 
 func FuzzReceive(f *testing.F) {

@@ -76,8 +76,9 @@ func (s *Source) Lose(index uint64, class Class, count int) {
 // Skip notes that the messages of the log entries up to index were not added, if those entries had any.
 func (s *Source) Skip(index uint64) {
 	if s.Flush(); endOf(index) > s.head {
-		s.head, s.unknown = endOf(index), endOf(index)
+		s.head = endOf(index)
 		s.last = mark{s.head, s.relay.host.Now()}
+		s.unknown = s.last
 	}
 }
 
