@@ -48,7 +48,7 @@ func (r *relaying) init(e *env, pushes *pushes, loading *loading, runID string, 
 	r.peers.onMessage(castRelay, r.streams.Receive)
 	r.peers.onMessage(castRelays, r.onGreeting)
 	r.peers.onMessage(castSubscriptions, r.onSubscriptions)
-	r.peers.onLost(r.forgetOlder)
+	r.peers.onLost(r.forgetVersion)
 	r.peers.onReached(func() {
 		r.hasPeers, r.reached, r.streams.Alone = true, true, false
 		r.bell.Ring()
@@ -121,9 +121,13 @@ func (r *relaying) shardStream() *relay.Source {
 }
 
 // adopt notes the current state. If that comes from a snapshot, this node has not seen the entries in the snapshot.
+// The stream has no messages from before relayLevel, so the first state of a new shard is no gap.
 func (r *relaying) adopt(e *engine.Engine) {
-	if e != r.state {
-		r.state, r.unrecorded = e, e.Applied()
+	if e == r.state {
+		return
+	}
+	if r.state, r.unrecorded = e, 0; e.Level() >= relayLevel {
+		r.unrecorded = e.Applied()
 	}
 }
 
@@ -171,7 +175,7 @@ func (r *relaying) onGreeting(body []byte) error {
 		return errNotWhole
 	}
 	node := binary.LittleEndian.Uint64(body)
-	r.forgetOlder(node)
+	r.forgetVersion(node)
 	r.greeted[node] = true
 	return nil
 }
@@ -187,7 +191,9 @@ func (r *relaying) onSubscriptions(news []byte) error {
 	return r.peers.others.Learn(news)
 }
 
-func (r *relaying) forgetOlder(node uint64) {
+// forgetVersion drops what is known of a node's version, because the node may return with another one.
+func (r *relaying) forgetVersion(node uint64) {
+	delete(r.greeted, node)
 	r.older = slices.DeleteFunc(r.older, func(n uint64) bool { return n == node })
 }
 

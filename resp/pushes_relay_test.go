@@ -3,6 +3,7 @@ package resp
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/resp/internal/relay"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
@@ -47,6 +48,8 @@ func TestOlderNodeGetsPlainMessages(t *testing.T) {
 	modern.rep.status.Number, modern.srv.peers.cast = 2, h.srv.Deliver
 	modern.srv.Reached()
 	modern.turn()
+	h.srv.Deliver([]byte{castVersion, castRelays, 3, 0, 0, 0, 0, 0, 0, 0}) // node 3 greets, and is then downgraded
+	h.srv.Lost(3)
 	new(pubsub.Hub).News(3, true, func(news []byte) {
 		h.srv.Deliver(append([]byte{castVersion, castSubscriptions}, news...))
 	})
@@ -58,5 +61,37 @@ func TestOlderNodeGetsPlainMessages(t *testing.T) {
 	h.dial().do("PUBLISH", "a", "x")
 	if len(got) != 1 || got[3] != "\x01\x00\x01ax" {
 		t.Errorf("got %v, want one message for node 3", got)
+	}
+}
+
+func TestIsolationDisconnectsSubscribers(t *testing.T) {
+	h := newHarness(t)
+	sub, other := h.dial(), h.dial()
+	sub.do("SUBSCRIBE", "a")
+	h.srv.Reached()
+	h.rep.follows = true
+	for _, phase := range []struct {
+		name           string
+		leader         uint64
+		silent, closed bool
+		lasts          time.Duration
+	}{
+		{"a silent peer and a leader", 2, true, false, 10 * time.Second},
+		{"no leader and no silent peer", 0, false, false, 10 * time.Second},
+		{"5 s of isolation", 0, true, false, 5 * time.Second},
+		{"a leader again", 2, true, false, relay.TickPeriod},
+		{"another 5 s of isolation", 0, true, false, 5 * time.Second},
+		{"more than 5 s of isolation", 0, true, true, relay.TickPeriod},
+	} {
+		h.rep.status.Groups[0].Leader = phase.leader
+		h.srv.pushes.relay.unreachable = func() bool { return phase.silent }
+		for range phase.lasts / relay.TickPeriod {
+			h.now.Mono += relay.TickPeriod
+			h.rest(sub, other)
+		}
+		if sub.sock.closed != phase.closed || other.sock.closed {
+			t.Fatalf("after %s: subscriber closed %v, want %v; other client closed %v",
+				phase.name, sub.sock.closed, phase.closed, other.sock.closed)
+		}
 	}
 }
