@@ -12,7 +12,7 @@ var inResp = []Mistake{
 	}},
 
 	// Subscribers
-	{"gap-is-skipped", false, "has missed message|each subscriber has every message", []change{
+	{"gap-is-skipped", true, "has missed message|each subscriber has every message", []change{
 		{"resp/internal/relay", "Relay.receive", `f.resumes == 0 && subscribed &&`, `false && subscribed &&`},
 	}},
 
