@@ -20,6 +20,8 @@ type bench struct {
 	book  *report.Book
 	group string // the measurement under way
 	redis bool   // redis-server is installed
+
+	failed error // of measurements that make the run exit with an error
 }
 
 // measure runs the chosen measurements. One that fails, or is interrupted, is a
@@ -52,7 +54,7 @@ func measure(ctx context.Context, opt options, chosen []measurement) (err error)
 	}
 	b.say("\n%s in all. The table is in %s; docs/reference/benchmarks.md explains the figures",
 		time.Since(began).Round(time.Second), filepath.Join(b.out, report.TableFile))
-	return ctx.Err()
+	return errors.Join(ctx.Err(), b.failed)
 }
 
 // limited runs a measurement; what hangs ends at the limit.

@@ -17,7 +17,7 @@
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
 //	documents.go, search.go, vectors.go                           JSON, indexes and vectors
-//	archive.go                                                    backups
+//	archive.go, lifecycle*.go                                     backups, and copies of all data
 //
 // Packages: server starts programs, load sends requests, report writes.
 package main
@@ -152,6 +152,7 @@ var measurements = []measurement{
 	{"migrationfaults", "the same, while the leader is killed and redis-server restarts",
 		false, measureMigrationFaults},
 	{"archive", "a busy leader's snapshot into an archive and a backup: 200 MB, with -full 2 GB", true, measureArchive},
+	{"lifecycle", "peak memory and disk of full nodes in join, catch-up, backup and restore", false, measureLifecycle},
 	{"cache", "three nodes as a cache that is too small, compared with redis-server: hit rate and memory", false, measureCache},
 	{"idle", "a node without clients: CPU, memory, time to the first PONG", true, measureIdle},
 	{"connections", "50 busy connections among 10,000 idle ones", false, measureConnections},

@@ -1,0 +1,359 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/report"
+)
+
+const (
+	lifecycleFullPercent = 95 // the data's share of maxmemory
+	megabyte             = 1e6
+)
+
+// lifecycle takes a nearly full cluster through the operations that copy all data, in one durability mode.
+type lifecycle struct {
+	testCluster
+	b       *bench
+	mode    string
+	durable bool
+	data    *dataset
+	limit   int64 // of the resident memory of each process
+	backups string
+
+	fail        func(error) // ends the current step
+	stopWriters func()
+	exceeded    error // the peaks above the limit so far
+}
+
+// lifecycleStep returns the members that have received or loaded the data, which are then verified.
+type lifecycleStep func(ctx context.Context) ([]*member, error)
+
+// measureLifecycle fails the whole run if a step fails, data is lost or a peak exceeds the documented limit.
+func measureLifecycle(ctx context.Context, b *bench) error {
+	size := b.size(200e6, 2e9)
+	err := errors.Join(runLifecycle(ctx, b, "durable", size, true), runLifecycle(ctx, b, "in memory", size, false))
+	b.failed = errors.Join(b.failed, err)
+	return err
+}
+
+func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable bool) (err error) {
+	maxmemory := int64(size) * 100 / lifecycleFullPercent
+	l := &lifecycle{b: b, mode: mode, durable: durable, data: newDataset(size), stopWriters: func() {},
+		limit: maxmemory + maxmemory/4 + 128<<20}
+	if l.backups, err = b.fleet.Dir(); err != nil {
+		return err
+	}
+	peaks, stopPeaks := startPeaks()
+	defer stopPeaks()
+	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks,
+		directives: []string{"--maxmemory", strconv.FormatInt(maxmemory, 10)}}
+	if !durable {
+		l.directives = append(l.directives, "--appendonly", "no")
+	}
+	defer func() { err = errors.Join(l.exceeded, err, l.destroy(), os.RemoveAll(l.backups)) }()
+	for _, step := range []struct {
+		name string
+		run  lifecycleStep
+	}{
+		{"load", l.load}, {"join", l.join}, {"catch-up", l.catchUp}, {"leader kill", l.killLeader},
+		{"backup", l.backup}, {"restore", l.restore}, {"rolling restart", l.rollingRestart},
+	} {
+		if err := l.step(ctx, mode+", "+step.name, step.run); err != nil {
+			b.say("%s", l.logs())
+			return fmt.Errorf("%s, %s: %w", mode, step.name, err)
+		}
+	}
+	return nil
+}
+
+// step runs, reports and verifies one step. The verification is not part of the step's time and peaks.
+func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(l.b.size(2, 10))*time.Minute)
+	defer cancel()
+	ctx, l.fail = context.WithCancelCause(ctx)
+	l.peaks.reset()
+	began, written := time.Now(), l.data.written.Load()
+	changed, err := run(ctx)
+	if err != nil {
+		l.fail(err)
+	}
+	l.stopWriters()
+	if err == nil {
+		err = context.Cause(ctx)
+	}
+	took := time.Since(began)
+	if err = errors.Join(err, l.reportPeaks(name)); err != nil {
+		return err
+	}
+	l.b.row(report.Row{Name: name + ": time", Value: took.Seconds(), Unit: "s",
+		Ours: fmt.Sprintf("%.0f MB overwritten", float64(l.data.written.Load()-written)/megabyte)})
+	for _, m := range changed {
+		if err := l.data.verify(ctx, m.Addr); err != nil {
+			return fmt.Errorf("verifying %s: %w", m.name, errors.Join(err, context.Cause(ctx)))
+		}
+	}
+	return nil
+}
+
+func (l *lifecycle) reportPeaks(step string) error {
+	memory, disk, err := l.peaks.take()
+	row := func(name string, peaks map[string]int64, goal report.Goal) {
+		r := report.Row{Name: step + ": " + name, Unit: "MB", Goal: goal}
+		var each []string
+		for _, process := range slices.Sorted(maps.Keys(peaks)) {
+			r.Value = max(r.Value, float64(peaks[process])/megabyte)
+			each = append(each, fmt.Sprintf("%s: %.0f", process, float64(peaks[process])/megabyte))
+		}
+		r.Ours = strings.Join(each, ", ")
+		l.b.row(r)
+	}
+	row("peak memory", memory, atMost(float64(l.limit)/megabyte, 0))
+	row("peak disk", disk, report.Goal{})
+	for _, process := range slices.Sorted(maps.Keys(memory)) {
+		if memory[process] > l.limit {
+			l.exceeded = errors.Join(l.exceeded, fmt.Errorf("%s: %s used %.1f MB of memory, and the limit is %.1f MB",
+				step, process, float64(memory[process])/megabyte, float64(l.limit)/megabyte))
+		}
+	}
+	return err
+}
+
+// write starts the writers at the leader, and returns the leader once writes are being acknowledged.
+func (l *lifecycle) write(ctx context.Context) (*member, error) {
+	leader, err := l.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l.stopWriters = l.data.startWriters(ctx, l.addrs(), l.fail)
+	return leader, l.awaitWrites(ctx, 1<<20)
+}
+
+func (l *lifecycle) awaitWrites(ctx context.Context, bytes int64) error {
+	want := l.data.written.Load() + bytes
+	return l.await(ctx, "acknowledged writes", func() bool { return l.data.written.Load() >= want })
+}
+
+func (l *lifecycle) load(ctx context.Context) ([]*member, error) {
+	m, err := l.add()
+	if err == nil {
+		err = l.healthy(ctx)
+	}
+	if err == nil {
+		err = l.data.load(ctx, &m.Server)
+	}
+	return l.running, err
+}
+
+// join adds two empty nodes to a single node at the same time, and returns those two.
+func (l *lifecycle) join(ctx context.Context) ([]*member, error) {
+	_, err := l.write(ctx)
+	for err == nil && len(l.running) < 3 {
+		_, err = l.add()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return l.running[1:], l.healthy(ctx)
+}
+
+// catchUp lets a follower with old data return after the leader has compacted its log. An in-memory follower is
+// suspended instead of killed, because it would otherwise return without data.
+func (l *lifecycle) catchUp(ctx context.Context) ([]*member, error) {
+	leader, err := l.write(ctx)
+	if err != nil {
+		return nil, err
+	}
+	follower := l.running[2]
+	before, err := follower.snapshots()
+	if err != nil {
+		return nil, err
+	}
+	leave, comeBack := l.kill, l.start
+	if !l.durable {
+		leave = func(m *member) error { return syscall.Kill(m.PID(), syscall.SIGSTOP) }
+		comeBack = func(m *member) error { return syscall.Kill(m.PID(), syscall.SIGCONT) }
+	}
+	if err := leave(follower); err != nil {
+		return nil, err
+	}
+	if err := l.compactLogs(ctx, leader, l.running[1]); err != nil {
+		return nil, err
+	}
+	if err := comeBack(follower); err != nil {
+		return nil, err
+	}
+	if err := l.awaitSnapshots(ctx, follower, len(before)+1); err != nil {
+		return nil, err
+	}
+	return []*member{follower}, errors.Join(l.awaitApplied(ctx, follower, leader), l.healthy(ctx))
+}
+
+// compactLogs returns when the members have dropped the entries that an absent follower needs next.
+func (l *lifecycle) compactLogs(ctx context.Context, members ...*member) error {
+	const beyondSocketBuffers = 16 << 20
+	if err := l.awaitWrites(ctx, beyondSocketBuffers); err != nil {
+		return err
+	}
+	needed, err := infoNumber(ctx, &members[0].Server, "raft", "raft_commit_index")
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		for {
+			first, err := infoNumber(ctx, &m.Server, "raft", "raft_first_index")
+			if err == nil && first > needed {
+				break
+			}
+			if err == nil {
+				err = l.awaitWrites(ctx, 2*beyondSocketBuffers)
+			}
+			if err == nil && l.durable { // an in-memory node trims its log without a snapshot
+				_, err = m.Ask(ctx, "RAFT", "SNAPSHOT", "NOW")
+			}
+			if err != nil {
+				return fmt.Errorf("compacting the log of %s: %w", m.name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// awaitSnapshots waits until a member has begun to receive that many snapshots since its first start.
+func (l *lifecycle) awaitSnapshots(ctx context.Context, m *member, count int) error {
+	var errLog error
+	err := l.await(ctx, fmt.Sprintf("%s to receive snapshot %d", m.name, count), func() bool {
+		var sizes []float64
+		sizes, errLog = m.snapshots()
+		return errLog != nil || len(sizes) >= count
+	})
+	return errors.Join(err, errLog)
+}
+
+// awaitApplied waits until a member has applied the entries that another member knows to be committed now.
+func (l *lifecycle) awaitApplied(ctx context.Context, m, other *member) error {
+	committed, err := infoNumber(ctx, &other.Server, "raft", "raft_commit_index")
+	if err != nil {
+		return err
+	}
+	return l.await(ctx, m.name+" to catch up", func() bool {
+		applied, err := infoNumber(ctx, &m.Server, "raft", "raft_applied_index")
+		return err == nil && applied >= committed // an error is expected while the member loads
+	})
+}
+
+// killLeader kills the leader while it sends a snapshot to a new node, which then replaces the leader. The receiver is
+// a fourth node because three in-memory nodes do not tolerate the loss of the leader while one of them has no data.
+func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
+	if _, err := l.write(ctx); err != nil {
+		return nil, err
+	}
+	receiver, err := l.add()
+	if err == nil {
+		err = l.awaitSnapshots(ctx, receiver, 1)
+	}
+	if err != nil {
+		return nil, err
+	}
+	killed, err := l.leader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	id := killed.Raft(ctx)["node_id"]
+	if err := l.kill(killed); err != nil {
+		return nil, err
+	}
+	leader, err := l.leader(ctx)
+	if err == nil {
+		err = l.awaitApplied(ctx, receiver, leader)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var refusal error
+	err = l.await(ctx, "the removal of the killed leader", func() bool {
+		if leader.Raft(ctx)["peers"] == "2" {
+			return true
+		}
+		_, refusal = leader.Ask(ctx, "RAFT", "SERVER", "REMOVE", id) // refused during another membership change
+		return refusal == nil
+	})
+	if err != nil {
+		return nil, errors.Join(err, refusal)
+	}
+	sizes, err := receiver.snapshots()
+	if err != nil {
+		return nil, err
+	}
+	l.b.row(report.Row{Name: l.mode + ", leader kill: size of the snapshot", Value: sizes[0] / megabyte, Unit: "MB",
+		Ours: fmt.Sprintf("%d transfers begun", len(sizes))})
+	return []*member{leader, receiver}, l.healthy(ctx)
+}
+
+// backup copies the leader's data under writes. A second run adds the remaining writes, so that the restored cluster
+// must have every acknowledged write.
+func (l *lifecycle) backup(ctx context.Context) ([]*member, error) {
+	leader, err := l.write(ctx)
+	if err == nil {
+		err = l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.stopWriters()
+	return []*member{leader}, l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
+}
+
+// restore replaces the cluster with a node that has the backup's data, which two nodes then join under writes. An
+// in-memory node has no data directory, so the keys are restored into the running node.
+func (l *lifecycle) restore(ctx context.Context) ([]*member, error) {
+	if err := l.destroy(); err != nil {
+		return nil, err
+	}
+	l.peaks.reset() // the peaks of the old cluster belong to the previous step
+	m, err := l.newMember()
+	if err == nil && l.durable {
+		err = l.tool(ctx, m.dataDir(), "restore", l.backups, "--dir", m.dataDir())
+	}
+	if err == nil {
+		err = l.start(m)
+	}
+	if err == nil {
+		err = l.healthy(ctx)
+	}
+	if err == nil && !l.durable {
+		err = l.tool(ctx, "", "restore", l.backups, "--keys", "*", "--to", m.Addr)
+	}
+	if err == nil {
+		_, err = l.join(ctx)
+	}
+	return l.running, err
+}
+
+func (l *lifecycle) rollingRestart(ctx context.Context) ([]*member, error) {
+	if _, err := l.write(ctx); err != nil {
+		return nil, err
+	}
+	for _, m := range slices.Clone(l.running) {
+		err := l.shutDown(ctx, m)
+		if err == nil {
+			err = l.start(m)
+		}
+		if err == nil {
+			err = l.healthy(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return l.running, nil
+}
