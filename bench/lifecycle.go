@@ -55,8 +55,10 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 	}
 	peaks, stopPeaks := startPeaks()
 	defer stopPeaks()
-	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks,
-		directives: []string{"--maxmemory", strconv.FormatInt(maxmemory, 10)}}
+	l.testCluster = testCluster{fleet: b.fleet, peaks: peaks, directives: []string{
+		"--maxmemory", strconv.FormatInt(maxmemory, 10),
+		"--cluster-node-timeout", "2000", // all nodes and clients share the cores, which must not cause elections
+	}}
 	if !durable {
 		l.directives = append(l.directives, "--appendonly", "no")
 	}
@@ -69,7 +71,7 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 		{"backup", l.backup}, {"restore", l.restore}, {"rolling restart", l.rollingRestart},
 	} {
 		if err := l.step(ctx, mode+", "+step.name, step.run); err != nil {
-			b.say("%s", l.logs())
+			b.say("%s, %s: %v\n%s", mode, step.name, err, l.logs())
 			return fmt.Errorf("%s, %s: %w", mode, step.name, err)
 		}
 	}

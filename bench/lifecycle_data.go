@@ -68,7 +68,9 @@ func collectionParts(bytes int) []*part {
 			func(i int, _ string) []string { return []string{"ZRANGE", key("zset:", i), at(i), at(i)} }},
 		{size, make([]int, bytes/size),
 			func(i int, v string) []string { return []string{"XADD", key("stream:", i), "1-" + at(i), "f", v} },
-			func(i int, _ string) []string { return []string{"XRANGE", key("stream:", i), "1-" + at(i), "1-" + at(i)} }},
+			func(i int, _ string) []string {
+				return []string{"XRANGE", key("stream:", i), "1-" + at(i), "1-" + at(i)}
+			}},
 	}
 }
 
@@ -92,7 +94,7 @@ func (d *dataset) value(p *part, i int) string {
 	return d.pool[offset : offset+p.size]
 }
 
-// load writes all parts, and then more strings until used_memory has reached the size of the data set.
+// load writes all parts, and then more strings until the node counts the size of the data set against maxmemory.
 func (d *dataset) load(ctx context.Context, node *server.Server) error {
 	send := func(p *part, from int) error {
 		return load.Each(ctx, node.Addr, len(p.versions)-from, func(buf []byte, i int) []byte {
@@ -105,13 +107,13 @@ func (d *dataset) load(ctx context.Context, node *server.Server) error {
 		}
 	}
 	for {
-		used, err := infoNumber(ctx, node, "memory", "used_memory")
+		used, err := countedMemory(ctx, node)
 		if err != nil {
 			return err
 		}
 		have, missing := len(d.filler.versions), (d.bytes-int(used))/d.filler.size
 		if missing < 100 && have < datasetWriters {
-			return fmt.Errorf("used_memory is %d bytes before the data set of %d bytes is complete", used, d.bytes)
+			return fmt.Errorf("the node counts %d bytes before the data set of %d bytes is complete", used, d.bytes)
 		}
 		if missing < 100 {
 			return nil

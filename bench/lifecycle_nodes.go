@@ -201,6 +201,21 @@ func infoNumber(ctx context.Context, node *server.Server, section, field string)
 	if err != nil {
 		return 0, err
 	}
+	return infoField(text, field)
+}
+
+// countedMemory returns the bytes that the node compares with maxmemory.
+func countedMemory(ctx context.Context, node *server.Server) (int64, error) {
+	text, err := node.Ask(ctx, "INFO", "memory")
+	if err != nil {
+		return 0, err
+	}
+	used, errUsed := infoField(text, "used_memory")
+	exempt, errExempt := infoField(text, "mem_not_counted_for_evict")
+	return used - exempt, errors.Join(errUsed, errExempt)
+}
+
+func infoField(text, field string) (int64, error) {
 	_, rest, _ := strings.Cut(text, "\n"+field+":")
 	value, _, _ := strings.Cut(rest, "\r")
 	return strconv.ParseInt(value, 10, 64)
