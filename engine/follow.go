@@ -88,6 +88,8 @@ const (
 
 	followMessage = 8 // shard channel text: a PUBLISH among the source's commands
 	followArrived = 9 // offset ms: the stream has the mark of a move there
+
+	followIDAt = 10 // offset id: followID, if the stream is applied up to exactly this offset; from level 5 on
 )
 
 // blockFollowing is the block of a snapshot with Following: all fields in their order, if there is a source.
@@ -154,6 +156,16 @@ func (b *BatchWriter) EndCopy(began uint64, records, after int64, id string) {
 // ContinueAs adds a new ID of the source's stream.
 func (b *BatchWriter) ContinueAs(began uint64, id string) {
 	b.follow(followID, began)
+	b.bytes([]byte(id))
+}
+
+// ContinueAtLevel is the level from which ContinueAt may be used.
+const ContinueAtLevel = 5
+
+// ContinueAt is ContinueAs without an effect unless Following.Offset is the offset from which the source has offered
+// the new stream. Entries of an earlier connection may have advanced it since, with bytes that only the old stream has.
+func (b *BatchWriter) ContinueAt(began uint64, offset int64, id string) {
+	b.follow(followIDAt, began, uint64(offset))
 	b.bytes([]byte(id))
 }
 
@@ -224,6 +236,8 @@ func (r *batchReader) followChange() []Change {
 		numbers, texts = 3, 1
 	case followArrived:
 		numbers = 3
+	case followIDAt:
+		numbers, texts = 2, 1
 	case followID, followFault:
 		texts = 1
 	case followMessage:
@@ -320,18 +334,22 @@ func (s *source) applyStep(r *batchReader, what byte, sink Sink) {
 	if what == followCopied || what == followArrived {
 		records, after = int64(r.uint()), int64(r.uint())
 	}
-	if what == followCopied || what == followID || what == followFault {
+	renamesAt := what == followIDAt && s.entry.level >= ContinueAtLevel
+	if renamesAt {
+		after = int64(r.uint())
+	}
+	if what == followCopied || what == followID || what == followFault || renamesAt {
 		text = string(r.bytes())
 	}
 	switch {
-	case what < followCopy || what > followEnd && what != followArrived:
+	case what < followCopy || what > followEnd && what != followArrived && !renamesAt:
 		r.fail("a change of what is followed")
 	case r.err != nil || !f.isCurrent(began):
 	case what == followCopy:
 		s.beginCopy(sink)
 	case what == followCopied && f.isAt(began, records) && f.Copying:
 		f.Copying, f.ID, f.Offset = false, text, after // and DB is what the copy's last data said
-	case what == followID:
+	case what == followID, renamesAt && f.isAt(began, after) && !f.Copying:
 		f.ID, f.Began = text, s.entry.index
 	case what == followFault:
 		f.Fault = text

@@ -75,6 +75,26 @@ func TestOnlyTheSourceWrites(t *testing.T) {
 	}
 }
 
+// An entry of the last connection may be applied after the source has offered a new stream from an earlier offset.
+func TestNewIDIsForOneOffset(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 0")
+	n.source(1000, 1100, "INCR a")
+	for _, step := range []struct {
+		offset int64
+		want   string
+	}{{1000, "id"}, {1100, "new"}} {
+		n.batch.ContinueAt(n.e.Following().Began, step.offset, "new")
+		if list, err := Changes(n.batch.Bytes()); err != nil || len(list) != 0 {
+			t.Errorf("the entry reads as %v, %v", list, err)
+		}
+		n.apply()
+		if f := n.e.Following(); f.ID != step.want || f.Offset != 1100 {
+			t.Errorf("after a new ID for offset %d: %+v", step.offset, f)
+		}
+	}
+}
+
 // TestSourceIsAppliedOnce: entries that come again, too late, or from a leader that has another copy have no effect.
 func TestSourceIsAppliedOnce(t *testing.T) {
 	n := newNode(t)

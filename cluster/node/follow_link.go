@@ -207,8 +207,7 @@ func (l *sourceLink) follow() error {
 		l.connected(c)
 		l.f.sources.Go(func() { l.acknowledge(c) })
 		if id != l.from.ID {
-			err = l.step(func(b *engine.BatchWriter, began uint64) { b.ContinueAs(began, id) },
-				func(f engine.Following, index uint64) bool { return f.Began == index })
+			err = l.continueAs(id)
 		}
 	}
 	if err == nil {
@@ -218,6 +217,17 @@ func (l *sourceLink) follow() error {
 		return err
 	}
 	return l.end()
+}
+
+// continueAs takes over the new ID of the source's stream, which is valid only for the offset that the link asked for.
+func (l *sourceLink) continueAs(id string) error {
+	return l.step(func(b *engine.BatchWriter, began uint64) {
+		if l.f.node.Level() >= engine.ContinueAtLevel {
+			b.ContinueAt(began, l.from.Offset, id)
+		} else {
+			b.ContinueAs(began, id)
+		}
+	}, func(f engine.Following, index uint64) bool { return f.Began == index })
 }
 
 func (l *sourceLink) dial() (SourceConn, error) {
