@@ -10,16 +10,33 @@ import (
 type FeedOf struct {
 	DB       int
 	Selected int // the database that the stream has selected at the replica's offset
+
+	// Lost is set once Next has found no complete command at an offset. The offset then belongs to another stream.
+	Lost bool
+}
+
+// CanResume reports whether the log ends at an offset, or has a complete command or transaction there.
+func (f FeedOf) CanResume(log *FeedLog, offset int64) bool {
+	f.Next(log, offset, 1)
+	return !f.Lost
 }
 
 // Next returns the first piece after an offset that the replica needs, and the database that is selected before it. If
-// there is none in the next limit bytes or more, the piece is empty. REQUIRES: the log has all from the offset on,
-// which is the end of a command outside a transaction.
+// there is none in the next limit bytes or more, the piece is empty. The offset must be the end of a command outside
+// a transaction. Where the log has no command, the piece is empty and Lost is set.
 func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int) {
+	if !log.Has(offset) {
+		f.Lost = true
+		return offset, offset, f.Selected
+	}
 	r := feedReader{log: log, at: offset}
 	for r.at < log.last && r.at-offset < limit {
 		from, db = r.at, f.Selected
-		if f.needs(&r) {
+		switch needed := f.needs(&r); {
+		case r.failed:
+			f.Lost = true
+			return from, from, db
+		case needed:
 			return from, r.at, db
 		}
 	}
@@ -30,11 +47,15 @@ func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int
 func (f *FeedOf) needs(r *feedReader) (needed bool) {
 	for inside := false; ; {
 		name, arg1, arg2 := r.command()
+		if r.failed {
+			return false
+		}
 		name = strings.ToUpper(name)
 		switch name { // the words that frame the commands in a stream of Redis
 		case "MULTI":
 			inside = true
 		case "EXEC":
+			r.failed = !inside
 			return needed
 		case "SELECT":
 			f.Selected, _ = strconv.Atoi(arg1) // the feed has written it
@@ -60,9 +81,10 @@ func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
 
 // feedReader reads commands of a FeedLog, as the feed writes them.
 type feedReader struct {
-	log *FeedLog
-	at  int64
-	arg [3]struct { // the first words of the last command
+	log    *FeedLog
+	at     int64
+	failed bool        // the log has no complete command here
+	arg    [3]struct { // the first words of the last command
 		at   int64
 		size int
 	}
@@ -98,15 +120,19 @@ func Concerns(number, selected int, args [][]byte) bool {
 // command returns the beginnings of the name and of two arguments, and goes on to the next command.
 func (r *feedReader) command() (name, arg1, arg2 string) {
 	words := [3]string{}
-	n := r.number()
-	for i := range n {
-		size := r.number()
+	clear(r.arg[:])
+	n := r.number('*')
+	r.failed = r.failed || n == 0
+	for i := 0; i < n && !r.failed; i++ {
+		size := r.number('$')
 		if i < len(words) {
 			r.arg[i].at, r.arg[i].size = r.at, size
 			words[i] = string(r.bytes(min(size, feedWordMax)))
 			size -= len(words[i])
 		}
-		r.at += int64(size) + 2
+		r.at += int64(size)
+		r.expect('\r')
+		r.expect('\n')
 	}
 	return words[0], words[1], words[2]
 }
@@ -114,18 +140,37 @@ func (r *feedReader) command() (name, arg1, arg2 string) {
 // feedWordMax is longer than all that FeedOf looks at, but for keys.
 const feedWordMax = 32
 
-// number reads a line with a number after its kind.
-func (r *feedReader) number() (n int) {
-	for r.at++; ; r.at++ {
-		c := r.log.After(r.at)[0]
-		if c == '\r' {
-			r.at += 2
-			return n
-		}
-		n = 10*n + int(c-'0')
+// number reads a line with a count or a size after its kind. The log has at least so many bytes after the line.
+func (r *feedReader) number(kind byte) int {
+	r.expect(kind)
+	n := int64(0)
+	for c := r.next(); c != '\r' && !r.failed; c = r.next() {
+		n = 10*n + int64(c-'0')
+		r.failed = c < '0' || c > '9' || n > r.log.last-r.at
+	}
+	if r.expect('\n'); r.failed || n > r.log.last-r.at {
+		r.failed = true
+		return 0
+	}
+	return int(n)
+}
+
+// next reads a byte.
+func (r *feedReader) next() byte {
+	if r.failed = r.failed || r.at >= r.log.last; r.failed {
+		return 0
+	}
+	r.at++
+	return r.log.After(r.at - 1)[0]
+}
+
+func (r *feedReader) expect(c byte) {
+	if r.next() != c {
+		r.failed = true
 	}
 }
 
+// bytes reads n bytes. REQUIRES: the log has them.
 func (r *feedReader) bytes(n int) (b []byte) {
 	for len(b) < n {
 		p := r.log.After(r.at)

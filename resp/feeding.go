@@ -230,7 +230,7 @@ func (l *feeds) turn(now time.Duration) turn.Wake {
 		case f.state == feedingWaits:
 			c.startFeeding(id)
 		case f.rdbOnly: // no feed follows its file
-		case !e.FeedGoesOn(f.id, f.offset):
+		case !e.FeedGoesOn(f.id, f.offset), f.only != nil && f.only.Lost:
 			l.log.Warn("closing a Redis replica that is too slow, or whose stream has ended", "client", c.describe())
 			c.kill()
 			continue
@@ -320,7 +320,7 @@ func (c *Conn) startFeeding(id string) {
 		return
 	case s.engine().FeedIsBrief() && f.only == nil && !f.rdbOnly: // until its wish is applied, vector sets lack links
 		return
-	case s.engine().FeedGoesOn(f.id, f.offset) && !f.rdbOnly && c.feedObstacle() == "":
+	case f.canResume(s.engine()) && !f.rdbOnly && c.feedObstacle() == "":
 		f.state, f.id, f.told = feedingLive, id, f.offset
 		c.out.Raw([]byte("+CONTINUE " + id + "\r\n"))
 		s.stats.PartialSyncs++
@@ -338,6 +338,11 @@ func (c *Conn) startFeeding(id string) {
 	c.queueFlush()
 }
 
+// canResume reports whether the feed continues the stream that the replica has.
+func (f *feeding) canResume(e *engine.Engine) bool {
+	return e.FeedGoesOn(f.id, f.offset) && (f.only == nil || f.only.CanResume(e.FeedLog(), f.offset))
+}
+
 // feedMore hands the connection what comes next, if it has room for it. more: it has, and is to be called again soon.
 func (c *Conn) feedMore() (more bool) {
 	f := c.feeding
@@ -345,6 +350,11 @@ func (c *Conn) feedMore() (more bool) {
 		c.takePiece(f.file)
 	}
 	if f.state != feedingLive || c.feedObstacle() != "" {
+		return false
+	}
+	// A flush may come before the turn that closes the connection. Bytes of a new stream must not go out under the old
+	// ID: if they are lost with their entries, the replica would resume the old stream at an offset of the new one.
+	if id, _ := c.srv.engine().FeedState(); id != f.id {
 		return false
 	}
 	log := c.srv.engine().FeedLog()
@@ -384,6 +394,9 @@ func (c *Conn) feedDatabase(log *engine.FeedLog) (more bool) {
 			return true
 		}
 		from, to, db := f.only.Next(log, f.offset, feedChunk)
+		if f.only.Lost {
+			return true // the next turn closes the connection
+		}
 		if from != f.told && (from < to || from-f.told > feedSkipMax) {
 			c.out.Raw(client.AppendCommand(nil, "REPLCONF", "SKIP", strconv.FormatInt(from, 10), strconv.Itoa(db)))
 			f.told = from

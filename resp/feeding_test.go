@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // A replica gets all data, and what follows once it has loaded them. Another connection can go on from there.
@@ -112,5 +114,63 @@ func TestDatabaseIsCopiedAsItIsNow(t *testing.T) {
 			t.Errorf("cut off %v: closed %v, %q", isCutOff, sock.closed, got)
 		}
 		h.srv.Close()
+	}
+}
+
+// resumedShard returns the connection of a shard that asks for the stream of database 0 after an offset.
+func resumedShard(h *harness, offset int64) *testConn {
+	sock := newSocket()
+	node := &testConn{Conn: h.srv.AcceptFar(sock, []byte(`{"proto":2}`)), h: h, sock: sock}
+	node.expect("+OK\r\n", "REPLCONF", "capa", "eof", "capa", "psync2", "database", "0")
+	id, _ := h.rep.eng.FeedState()
+	node.send("PSYNC", id, fmt.Sprint(offset+1))
+	h.rest(node)
+	return node
+}
+
+// feedingHarness returns a server whose feed has a write, and a client.
+func feedingHarness(t *testing.T) (*harness, *testConn) {
+	h := newHarness(t)
+	t.Cleanup(h.srv.Close)
+	h.srv.background = func(work, _ func()) { go work() }
+	h.rep.status.Level = 2
+	h.srv.feeds.wish(engine.FeedOn)
+	client := h.dial()
+	client.expect("+OK\r\n", "SET", "a", "1")
+	return h, client
+}
+
+// An offset inside a command belongs to another stream, so the shard gets a full copy.
+func TestShardDoesNotResumeInsideACommand(t *testing.T) {
+	h, _ := feedingHarness(t)
+	if got := resumedShard(h, 0).got(); !strings.HasPrefix(got, "+CONTINUE") {
+		t.Errorf("at the start of a command: %q", got)
+	}
+	node := resumedShard(h, h.rep.eng.FeedLog().Last()-3)
+	h.now.Mono += 2 * feedAheadMax
+	h.rest(node)
+	if got := node.got(); !strings.HasPrefix(got, "+FULLRESYNC") {
+		t.Errorf("inside a command: %q", got)
+	}
+}
+
+// While the state is loading, no turn closes the connections of a stream that has ended.
+func TestNewStreamIsNotSentUnderTheOldID(t *testing.T) {
+	h, _ := feedingHarness(t)
+	node := resumedShard(h, 0)
+	if got := node.got(); !strings.Contains(got, "SET") {
+		t.Fatalf("the stream begins with %q", got)
+	}
+	h.srv.SetLoading(true)
+	h.rep.term++
+	h.srv.writes.batch.enc.Feed(engine.FeedPing)
+	h.srv.writes.own(nil)
+	before := h.rep.eng.FeedLog().Last()
+	h.now.Mono += time.Second
+	h.rest(node)
+	node.Writable()
+	h.rest(node)
+	if got := node.got(); got != "" || h.rep.eng.FeedLog().Last() == before {
+		t.Errorf("the shard gets %q; the feed grew from %d to %d", got, before, h.rep.eng.FeedLog().Last())
 	}
 }
