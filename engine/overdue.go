@@ -7,7 +7,8 @@ import "github.com/laurocaetano/foxtail/engine/value"
 // TTL may still commit with an earlier time.
 //
 // View replies with Fault to a read of a key whose deadline, or that of one of its fields or members, is at or before
-// UpToMs and has not taken effect. Apply is not affected.
+// UpToMs and has not taken effect. Apply is not affected, nor is a View with the time 0, which inspects the state as of
+// its last entry and serves no client.
 type Overdue struct {
 	UpToMs int64 // 0: the log advances
 	Fault  Error

@@ -25,6 +25,11 @@ func TestOverdueKeysAreRefused(t *testing.T) {
 			t.Errorf("%s: %q", line, got)
 		}
 	}
+	n.reply.out = n.reply.out[:0]
+	n.e.View(0, Lookup([]byte("get")), args("GET due"), 0, &n.reply, 0)
+	if got := string(n.reply.out); got != "$6\r\nsecret\r\n" {
+		t.Errorf("an inspection of the state gets %q", got)
+	}
 	n.want("MGET plain later absent", "*3 $1 1 $1 1 $-1")
 	n.want("SORT_RO names ALPHA", "*1 $3 due")
 	n.apply()

@@ -52,7 +52,7 @@ func (e *Engine) View(db int, cmd *Command, args [][]byte, nowMs int64, r Reply,
 	c := &e.reads.call
 	c.reset(e, db, cmd, args, r)
 	c.shownMs, c.budget = max(nowMs, e.entry.clockMs), budget
-	if o := e.opt.Overdue; !o.isSet(c) || !o.refuses(c) {
+	if o := e.opt.Overdue; nowMs == 0 || !o.isSet(c) || !o.refuses(c) {
 		cmd.Do(c)
 	}
 	c.Reply, c.Args = nil, nil
