@@ -154,11 +154,11 @@ var (
 // inScripts72 are commands that 7.2 lets scripts call, as they don't block there.
 var inScripts72 = map[string]bool{"blmove": true, "blpop": true, "brpop": true, "brpoplpush": true, "bzpopmax": true, "bzpopmin": true, "wait": true}
 
-// isNewer: the row is that of 7.2 or later, and the oracle may be a 7.0.
+// isNewer: the row is that of 7.2 or later, or has an option of Foxtail, and the oracle may be a 7.0.
 func isNewer(row *engine.Command) bool {
 	newer := row.Doc().Since >= "7.2" || row.Doc().Since < "1" || inScripts72[row.Name]
 	for _, h := range row.Doc().History {
-		newer = newer || h[0] >= "7.2"
+		newer = newer || h[0] >= "7.2" || h[0] < "1"
 	}
 	return newer
 }

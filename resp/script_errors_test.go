@@ -43,7 +43,7 @@ func TestErrorOfAScriptIsNoRefusal(t *testing.T) {
 func TestErrorOfAScriptAtAnotherShard(t *testing.T) {
 	s := newShardPair(t)
 	s.place(0, 2)
-	s.apply(s.here, func(*engine.BatchWriter) {}) // raises the feature level
+	s.apply(s.here, (*engine.BatchWriter).Sync) // raises the feature level
 	web := s.here.dialHTTP()
 	status := func(body string) string {
 		web.send(webRequest("POST /", body))

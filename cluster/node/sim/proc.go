@@ -179,6 +179,7 @@ func (p *proc) begin(join string) cluster.Config {
 		Background: p.background,
 		Dial:       func(addr string, done func(cluster.Socket, error) *cluster.Link) { w.net.dial(p, addr, done) },
 		Clock:      p.clock,
+		Inline:     p.inline,
 		Level:      p.level, Shard: p.shard,
 	}
 	if w.lists {
@@ -323,6 +324,16 @@ func (p *proc) localNow() time.Duration {
 		return p.w.now + p.fs.SyncTime() - p.syncBase
 	}
 	return p.w.now
+}
+
+// inline implements cluster.Config.Inline: the loop waits for the disk unless the disk hangs.
+func (p *proc) inline(work, done func()) bool {
+	if p.w.now < p.disk.hangsTo {
+		p.background(work, done)
+		return false
+	}
+	work()
+	return true
 }
 
 // clock is localNow for the node, which measures with it: work in the background may end before
