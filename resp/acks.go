@@ -121,12 +121,16 @@ func (a *acks) statusOfEntry() *Status {
 }
 
 // waitForAcks blocks the client, if there is anything to wait for. All writes of the connection
-// are applied by now.
+// have their replies by now.
 func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 	s := c.srv
 	timeout, e := parseTimeout(timeoutMs)
 	if e != "" {
 		r.Err(e)
+		return
+	}
+	if s.engine().Applied() < c.uncertainUntil { // a count would confirm a write that no other node may have
+		r.Err(errUncertain)
 		return
 	}
 	mayBlock := c.queue.empty() // else it is part of a transaction, or runs in its place

@@ -244,15 +244,25 @@ func (b *Batch) Failed(err error) {
 	} else if errors.Is(err, ErrDropped) {
 		reply = errMasterDown
 	}
+	answered := map[*Conn]bool{} // failing scans a connection's whole queue, so once per operation would be quadratic
 	for i := range b.ops {
 		c := b.ops[i].conn
 		if c == nil {
 			continue
 		}
-		c.queue.failWrites(b, reply)
-		c.queue.failPiggybacked(b)
 		if !c.closed {
 			b.ops[i].cmd.stats.Failed++
+		}
+		if answered[c] {
+			continue
+		}
+		answered[c] = true
+		c.queue.failWrites(b, reply)
+		c.queue.failPiggybacked(b)
+		if reply == errUncertain {
+			c.uncertainUntil = b.srv.engine().Applied() + 1
+		}
+		if !c.closed {
 			c.drain()
 			c.queueFlush()
 		}

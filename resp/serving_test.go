@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
 // observedReplica is a follower whose read rounds and entries the test completes.
@@ -315,4 +316,42 @@ func TestSlowReadsDoNotEndAnOutage(t *testing.T) {
 	n.srv.Suspend(nil, true) // a script that the leader finished long ago
 	n.pass(time.Second)
 	n.expectState("-MASTERDOWN", "behind", "behind")
+}
+
+func TestWaitDoesNotConfirmAnUncertainWrite(t *testing.T) {
+	n := newServingNode(t)
+	c := n.client(Standalone)
+	n.cutOff()
+	c.do("SET", "k", "1")
+	n.rep.GiveUp()
+	uncertain := "-" + string(errUncertain) + "\r\n"
+	c.expect(uncertain+uncertain, "WAIT", "0", "0")
+	c.expect(uncertain, "WAITAOF", "0", "0", "0")
+	n.rep.works = true
+	c.send("SET", "k", "2")
+	n.pass(100 * time.Millisecond)
+	c.expect("+OK\r\n:0\r\n", "WAIT", "0", "0")
+}
+
+// A failed batch looks at each connection's queue once. Once per write took seconds for these pipelines.
+func TestLongPipelinesFailQuickly(t *testing.T) {
+	const writes = 10000
+	n := newServingNode(t)
+	n.cutOff()
+	for range 8 {
+		c := n.client(Standalone)
+		for range writes {
+			c.send("SET", "k", "1")
+		}
+	}
+	n.pass(200 * time.Millisecond)
+	user, system := stats.CPUSeconds()
+	n.rep.GiveUp()
+	n.srv.writes.refuseAll(errMasterDown)
+	userAfter, systemAfter := stats.CPUSeconds()
+	n.pass(10 * time.Millisecond)
+	failed := strings.Count(n.conns[0].got(), "\r\n")
+	if took := userAfter + systemAfter - user - system; failed < writes/4 || took > 0.25 {
+		t.Errorf("%d writes of the first client have failed, in %.2f s of CPU time", failed, took)
+	}
 }
