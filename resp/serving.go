@@ -283,6 +283,8 @@ func (v *serving) writeCause() cause.Cause {
 		return cause.DiskFull
 	case v.logStoodStill > v.hold || v.now.Mono < v.timedOutUntil || v.check.writeIsOverdue():
 		return v.obstacle()
+	case p.DiskStalled > v.hold: // with appendfsync everysec, no entry has to be waiting yet
+		return cause.DiskStalled
 	case v.pause.on:
 		return cause.Paused
 	case v.engine().Following().Began != 0:

@@ -192,7 +192,7 @@ func memoryNearlyFull(v *view) []finding {
 	percent := near[0].Int("memory_counted") * 100 / near[0].Int("maxmemory")
 	return []finding{{
 		Kind: "memory-nearly-full", Headline: fmt.Sprintf("Memory is at %d %% of its limit", percent),
-		Detail: "The data is close to maxmemory, and eviction is off.", Nodes: ids(near), Steps: v.limitOfMemory(),
+		Detail: "The data is near or above maxmemory, and eviction is off.", Nodes: ids(near), Steps: v.limitOfMemory(),
 	}}
 }
 
