@@ -44,7 +44,7 @@ func TestRestoreInPieces(t *testing.T) {
 	for _, k := range keysOfEachType {
 		t.Run(k.name, func(t *testing.T) {
 			payload := value.AppendRDB(nil, k.build(t).record("k"))
-			commands := piecesOf(payload, (len(payload)-4)/5) // the checksum is in two pieces
+			commands := piecesOf(payload, (len(payload)-4)/9) // the checksum is in two pieces
 			half := commands[:len(commands)/2]
 			whole, n := newNode(t), newNode(t)
 			n.wantOK(half...)
@@ -156,7 +156,7 @@ func TestAbandonedTransfersEnd(t *testing.T) {
 
 // Nodes learn of a verdict at different times, and must have the same state afterwards.
 func TestKilledPieceEndsItsTransfer(t *testing.T) {
-	pieces := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/3)
+	pieces := piecesOf(value.AppendRDB(nil, keysOfEachType[1].build(t).record("k")), largeKeyBytes()/8)
 	var states [][]byte
 	for _, asks := range []int{0, 3, 1 << 30} {
 		n := newJudged(t, asks, always(Kill))

@@ -132,9 +132,11 @@ func (s *SentIDs) remove(x *sentID) {
 
 // eachProducer calls of for each producer, and after it each for its IDs, the oldest first.
 func (s *SentIDs) eachProducer(of func(producer), each func(*sentID)) {
+	pivot := &sentID{} // one for all producers, of which there may be millions
 	s.producers.Scan(func(p producer) bool {
 		of(p)
-		s.byProducer.Ascend(&sentID{producer: p.name}, func(x *sentID) bool {
+		pivot.producer = p.name
+		s.byProducer.Ascend(pivot, func(x *sentID) bool {
 			if x.producer == p.name {
 				each(x)
 			}
