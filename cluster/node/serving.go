@@ -68,5 +68,9 @@ func (c *Core) Ready() error {
 	if c.node == nil {
 		return errors.New("the node is reading its log")
 	}
-	return c.server.Ready()
+	err := c.server.Ready()
+	if err != nil && c.node.Joining() {
+		return errors.New("the node has not joined its cluster yet")
+	}
+	return err
 }
