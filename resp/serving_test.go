@@ -344,14 +344,20 @@ func TestLongPipelinesFailQuickly(t *testing.T) {
 			c.send("SET", "k", "1")
 		}
 	}
-	n.pass(200 * time.Millisecond)
-	user, system := stats.CPUSeconds()
-	n.rep.GiveUp()
-	n.srv.writes.refuseAll(errMasterDown)
-	userAfter, systemAfter := stats.CPUSeconds()
+	cpuSeconds := func(work func()) float64 {
+		user, system := stats.CPUSeconds()
+		work()
+		userAfter, systemAfter := stats.CPUSeconds()
+		return userAfter + systemAfter - user - system
+	}
+	parsing := cpuSeconds(func() { n.pass(200 * time.Millisecond) })
+	failing := cpuSeconds(func() {
+		n.rep.GiveUp()
+		n.srv.writes.refuseAll(errMasterDown)
+	})
 	n.pass(10 * time.Millisecond)
-	failed := strings.Count(n.conns[0].got(), "\r\n")
-	if took := userAfter + systemAfter - user - system; failed < writes/4 || took > 0.25 {
-		t.Errorf("%d writes of the first client have failed, in %.2f s of CPU time", failed, took)
+	if failed := strings.Count(n.conns[0].got(), "\r\n"); failed < writes/4 || failing > 4*parsing+0.1 {
+		t.Errorf("%d writes of the first client have failed; %.2f s of CPU time for failing, %.2f s for parsing",
+			failed, failing, parsing)
 	}
 }
