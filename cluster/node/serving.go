@@ -68,9 +68,8 @@ func (c *Core) Ready() error {
 	if c.node == nil {
 		return errors.New("the node is reading its log")
 	}
-	err := c.server.Ready()
-	if err != nil && c.node.Joining() {
+	if c.node.Joining() {
 		return errors.New("the node has not joined its cluster yet")
 	}
-	return err
+	return c.server.Ready()
 }

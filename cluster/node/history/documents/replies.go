@@ -54,6 +54,9 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 		if len(v.Elems) != len(r.Commands) {
 			return fmt.Errorf("the transaction with %q has %d replies", r.Commands[0], len(v.Elems))
 		}
+		if slices.ContainsFunc(v.Elems, isOverdue) {
+			return nil // a refused read shows nothing
+		}
 		v, read = v.Elems[0], v.Elems[1:]
 	}
 	if q.noIndex = isNoIndex(v); !q.noIndex {
@@ -64,6 +67,11 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 	}
 	r.history.queries = append(r.history.queries, q)
 	return nil
+}
+
+// isOverdue reports whether a read was refused because a key is due and its expiry cannot commit.
+func isOverdue(v client.Value) bool {
+	return v.IsError() && strings.Contains(v.Str, "the log cannot record the expiry")
 }
 
 // read takes the hits of a reply, and returns what is wrong with them whatever the keys have.

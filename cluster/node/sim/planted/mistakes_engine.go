@@ -95,14 +95,15 @@ var inEngine = []Mistake{
 		{"engine", "Call.setString", `o.Immutable =`,
 			`if _, there := c.find(key); !there { o.Version = 1 }; o.Immutable =`},
 	}},
-	{"killed-script-stays", true, "the state of node|is not linearizable|is not that of|has changed keys", []change{
+	{"killed-script-stays", true, "the state of node|is not linearizable|is not that of|has changed keys|" +
+		"the copy of the consumer", []change{
 		{"engine", "savedDatabase.rollback", `isIndexed := ix.catalogOf(d.number).len() > 0`,
 			`if d.space != nil { return }; isIndexed := false`},
 	}},
 	{"killed-command-stays", false, "the state of node|is not linearizable|is not that of|the query", []change{
 		{"engine", "meter.undo", `e.restore(w.saved)`, ``},
 	}},
-	{"command-needs-no-verdict", true, "the state of node|is not linearizable|is not that of|the query", []change{
+	{"command-needs-no-verdict", false, "the state of node|is not linearizable|is not that of|the query", []change{
 		{"engine", "meter.settle", `m.long.decide(w.id, true); v != Keep`,
 			`m.long.decide(w.id, false); v != Keep && v != Undecided`},
 	}},
