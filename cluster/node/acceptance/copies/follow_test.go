@@ -277,7 +277,7 @@ func TestCopySurvivesPause(t *testing.T) {
 		ask(t, redis, "EVAL", "for i = 1, 10000 do redis.call('set', ARGV[1] .. i, ('v'):rep(i % 100)) end", "0",
 			strconv.Itoa(i)+":")
 	}
-	c := harness.Start(t, 3)
+	c := harness.Start(t, 3, "--close-clients-when-unavailable", "no") // one connection outlasts the outage
 	first, others := c.Leader(), c.Followers()
 	connected := dial(t, first.Addr())
 	host, port, _ := strings.Cut(addr, ":")
