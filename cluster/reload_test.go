@@ -96,6 +96,7 @@ type corruptingSink struct {
 
 func (s *corruptingSink) Write(p []byte) (int, error) {
 	if s.at >= 0 && s.at < int64(len(p)) {
+		p = append([]byte(nil), p...)
 		p[s.at] ^= 1
 	}
 	s.at -= int64(len(p))

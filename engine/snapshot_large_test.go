@@ -62,8 +62,8 @@ func (k largeKey) build(t *testing.T) *node {
 	const padBytes = 1000
 	n := newNode(t)
 	for _, line := range k.once {
-		if strings.Contains(line, "ALL") {
-			line = strings.Replace(line, "ALL", noise(0, largeKeyBytes()), 1)
+		if before, after, ok := strings.Cut(line, "ALL"); ok {
+			line = before + noise(0, largeKeyBytes()) + after
 		}
 		n.batch.Command(0, bytes.Split([]byte(line), []byte(" ")))
 	}

@@ -18,7 +18,7 @@ func (r replica) addMaintenance(s *resp.Status) {
 	if r.node == nil {
 		return
 	}
-	if a := (archiveStatus{r.Core}); r.archive != nil && a.leads() {
+	if a := archiveStatus(r); r.archive != nil && a.leads() {
 		s.Archives, s.ArchiveError = true, r.archive.Trouble()
 		s.ArchiveLag = r.node.ArchiveTracker().Lag(r.clock.unixMs)
 	}
