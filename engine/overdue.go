@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/laurocaetano/foxtail/engine/value"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
 
 // Overdue guards reads while the log cannot take the entry that expires keys. The state's time then stands still, and a
 // read would return a value after its TTL. The read cannot report the key as absent either: a write that extends the
@@ -12,6 +16,37 @@ import "github.com/laurocaetano/foxtail/engine/value"
 type Overdue struct {
 	UpToMs int64 // 0: the log advances
 	Fault  Error
+
+	// A ReadView has no index of deadlines, so forView searches the index in advance.
+	isOfView bool
+	viewDBs  []int // the view's databases that have an overdue key
+}
+
+// forView returns the copy of o for a ReadView of some databases, which is created at the state's time stateMs.
+func (o *Overdue) forView(ds *dataset, dbs []int, stateMs int64) *Overdue {
+	if o == nil || o.UpToMs <= stateMs {
+		return nil
+	}
+	view := &Overdue{UpToMs: o.UpToMs, Fault: o.Fault, isOfView: true}
+	for _, db := range dbs {
+		if o.affects(ds, db, stateMs) {
+			view.viewDBs = append(view.viewDBs, db)
+		}
+	}
+	return view
+}
+
+// affects reports whether a database has an overdue key.
+func (o *Overdue) affects(ds *dataset, db int, stateMs int64) bool {
+	if o.isOfView {
+		return slices.Contains(o.viewDBs, db)
+	}
+	for _, space := range ds.spaces(db) {
+		if ms, has := space.NextDeadlineAfter(stateMs); has && ms <= o.UpToMs {
+			return true
+		}
+	}
+	return false
 }
 
 // isSet reports whether any key can be overdue for a call.
@@ -37,10 +72,7 @@ func (o *Overdue) refuses(c *Call) (refused bool) {
 		}
 	}
 	if !refused && c.readsUnnamedKeys() {
-		for _, space := range c.e.data.spaces(shown(c.db)) {
-			ms, has := space.NextDeadlineAfter(c.dueMs)
-			refused = refused || has && ms <= o.UpToMs
-		}
+		refused = o.affects(&c.e.data, shown(c.db), c.dueMs)
 	}
 	if refused {
 		c.Err(o.Fault)

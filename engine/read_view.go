@@ -56,9 +56,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
 	v.e.data.used = e.data.used
-	if o := e.opt.Overdue; o != nil {
-		v.e.opt.Overdue = new(*o)
-	}
+	v.e.opt.Overdue = e.opt.Overdue.forView(&e.data, dbs, e.entry.clockMs)
 	v.e.indexes.frozen, v.e.settings.values = true, e.settings.values
 	for _, of := range dbs {
 		v.e.data.dbs[of].catalog = e.data.dbs[of].catalog
