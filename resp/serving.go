@@ -237,11 +237,13 @@ func (v *serving) obstacle() cause.Cause {
 		return cause.DiskFull
 	case !p.HearsLeader:
 		return cause.NoLeader
+	case p.DiskStalled >= v.hold/2: // before busy, because a long entry waits for its verdict, which needs the disk
+		return cause.DiskStalled
 	case busy.on && p.LeaderServes && v.hasFailedLately():
 		return cause.Behind // a long entry alone fails no read round, and the leader has finished that entry
 	case busy.on && (p.Leads || busy.since != 0 && v.now.Mono-busy.since >= longEntry):
 		return cause.Busy
-	case p.DiskStalled >= v.hold/2 || p.AwaitsDisks:
+	case p.AwaitsDisks:
 		return cause.DiskStalled
 	case p.Behind || busy.on:
 		return cause.Behind
