@@ -129,7 +129,7 @@ func waitForAcks(c *Conn, w *acksWanted, timeoutMs []byte, r engine.Reply) {
 		r.Err(e)
 		return
 	}
-	if s.engine().Applied() < c.uncertainUntil { // a count would confirm a write that no other node may have
+	if c.lastWriteIsUncertain { // a count would confirm a write that no other node may have
 		r.Err(errUncertain)
 		return
 	}

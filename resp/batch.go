@@ -122,6 +122,7 @@ func (b *Batch) end() {
 		}
 		return
 	}
+	c.lastWriteIsUncertain = false // the log has an earlier write before this one, or never
 	if s.running.scriptError != "" {
 		c.out.markScriptError(c, b.mark)
 	}
@@ -260,7 +261,7 @@ func (b *Batch) Failed(err error) {
 		c.queue.failWrites(b, reply)
 		c.queue.failPiggybacked(b)
 		if reply == errUncertain {
-			c.uncertainUntil = b.srv.engine().Applied() + 1
+			c.lastWriteIsUncertain = true
 		}
 		if !c.closed {
 			c.drain()

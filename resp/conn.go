@@ -57,8 +57,8 @@ type Conn struct {
 	dropUntil  time.Duration // the end was sent: what comes is dropped until then; 0: it was not
 	renames    *renames      // nil: there are none
 
-	watchesAtStop  watchesAtStop
-	uncertainUntil uint64 // a write has got -UNCERTAIN, and the log cannot have it before this entry is applied
+	watchesAtStop        watchesAtStop
+	lastWriteIsUncertain bool // a write has got -UNCERTAIN, and no later write has been applied
 
 	route      route // of the request just admitted to other shards
 	fars       []*farSession

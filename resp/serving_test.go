@@ -316,6 +316,10 @@ func TestSlowReadsDoNotEndAnOutage(t *testing.T) {
 	n.srv.Suspend(nil, true) // a script that the leader finished long ago
 	n.pass(time.Second)
 	n.expectState("-MASTERDOWN", "behind", "behind")
+
+	n.rep.progress.DiskStalled = 2 * time.Second // the script's verdict cannot be written, so waiting does not help
+	n.pass(time.Second)
+	n.expectState("-MASTERDOWN", "disk-stalled", "disk-stalled")
 }
 
 func TestWaitDoesNotConfirmAnUncertainWrite(t *testing.T) {
@@ -328,6 +332,11 @@ func TestWaitDoesNotConfirmAnUncertainWrite(t *testing.T) {
 	c.expect(uncertain+uncertain, "WAIT", "0", "0")
 	c.expect(uncertain, "WAITAOF", "0", "0", "0")
 	n.rep.works = true
+	other := n.client(Standalone)
+	other.send("SET", "other", "1") // the log advances, which proves nothing about the uncertain write
+	n.pass(100 * time.Millisecond)
+	other.expect("+OK\r\n:0\r\n", "WAIT", "0", "0")
+	c.expect(uncertain, "WAIT", "0", "0")
 	c.send("SET", "k", "2")
 	n.pass(100 * time.Millisecond)
 	c.expect("+OK\r\n:0\r\n", "WAIT", "0", "0")
