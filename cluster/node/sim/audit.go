@@ -61,8 +61,19 @@ func (w *world) placeAuditDatabase() {
 				})
 			})
 		}
-		return isPlaced
+		return isPlaced && !slices.ContainsFunc(w.procs, awaitsAuditDatabase)
 	})
+}
+
+// awaitsAuditDatabase reports whether a node has not learned yet that the audit's database has moved. If a fault isolated
+// the node now, the audit's requests for the second shard would depend on the first one.
+func awaitsAuditDatabase(p *proc) bool {
+	if !p.member() {
+		return false
+	}
+	places := p.node.Places()
+	isMoving := slices.ContainsFunc(places.Moves(), func(m cluster.Move) bool { return m.DB == otherShard })
+	return isMoving || places.ShardOf(otherShard) != otherShard
 }
 
 // awaitEnd lets a fault that cannot be held run its course.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
@@ -77,7 +78,7 @@ func (w *world) update(r *rand.Rand) {
 	switch {
 	case p.level < engine.Level && (p.level <= lowest || r.IntN(2) == 0):
 		p.level += 1 + r.IntN(engine.Level-p.level)
-	case lowest < p.level:
+	case lowest < p.level && !w.hasLeftLevel(lowest):
 		p.level = lowest
 	default:
 		return
@@ -90,6 +91,18 @@ func (w *world) update(r *rand.Rand) {
 	f.whenTrue(w.levelsKnown, func() {
 		f.changing--
 		f.changedAt = w.now
+	})
+}
+
+// hasLeftLevel reports whether a node knows that all members support a higher level, as after the removal of the last
+// older node. From then on, no node can go back to that level.
+func (w *world) hasLeftLevel(level int) bool {
+	return slices.ContainsFunc(w.procs, func(p *proc) bool {
+		if p.node == nil {
+			return false
+		}
+		waiting, _ := p.node.WaitingLevel()
+		return max(waiting, p.node.Level()) > level
 	})
 }
 
