@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
@@ -30,6 +31,7 @@ type epoll struct {
 	resumeAt   time.Time // when resting listeners try again
 	resting    []*epollListener
 	gather     gatherer
+	pace       pace
 }
 
 // watched is the connection or listener of a descriptor. The generation, which events
@@ -108,14 +110,23 @@ func (p *epoll) poll() (int, error) {
 // processor meanwhile. Both alternatives cost an idle node more CPU time: waiting for sockets and the disk without
 // telling the scheduler, and parking the loop in Go's own poller (1.3 % of a core at the leader instead of 0.8 %).
 func (p *epoll) block(timeout time.Duration) (int, error) {
-	for began := time.Now(); ; {
-		ms := -1
+	began := time.Now()
+	p.pace.begin(began)
+	for now := began; ; now = time.Now() {
+		rest, ms := timeout, -1
 		if timeout >= 0 {
+			rest = max(timeout-now.Sub(began), 0)
+		}
+		slice, yields := p.pace.next(now, rest)
+		if yields {
+			runtime.Gosched()
+		}
+		if slice >= 0 {
 			// Rounded up: a timer that fires early would only spin.
-			ms = int(min((max(timeout-time.Since(began), 0)+time.Millisecond-1)/time.Millisecond, 1<<30))
+			ms = int(min((slice+time.Millisecond-1)/time.Millisecond, 1<<30))
 		}
 		n, err := unix.EpollWait(p.fd, p.ready[:], ms)
-		if err != unix.EINTR {
+		if err != unix.EINTR && (n != 0 || slice == rest) {
 			return n, os.NewSyscallError("epoll_wait", err)
 		}
 	}

@@ -276,6 +276,7 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if r.closed {
 		return nil, ErrClosed
 	}
+	wasBusy := len(r.events) > 1
 	r.events = r.events[:0]
 	ran := r.runPosts()
 	if r.closed {
@@ -290,7 +291,7 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	if ran || len(r.events) > 0 {
 		timeout = 0
 	}
-	if err := r.sleep(timeout); err != nil {
+	if err := r.sleep(timeout, wasBusy); err != nil {
 		return nil, err
 	}
 	if r.closed {
@@ -299,9 +300,10 @@ func (r *Reactor) Wait(until time.Time) ([]Event, error) {
 	return r.events, nil
 }
 
-// sleep looks for ready sockets and, if there are none, blocks.
-func (r *Reactor) sleep(timeout time.Duration) error {
-	if r.poll != nil {
+// sleep looks for ready sockets and, if there are none, blocks. After a turn with a single event the look would rarely
+// find any, so the blocking call does both.
+func (r *Reactor) sleep(timeout time.Duration, wasBusy bool) error {
+	if r.poll != nil && (timeout == 0 || wasBusy) {
 		if err := r.poll.wait(r, 0); err != nil {
 			return err
 		}
@@ -310,17 +312,15 @@ func (r *Reactor) sleep(timeout time.Duration) error {
 		return nil
 	}
 	r.asleep.Store(true)
-	// What was posted before asleep was set did not wake us: look again.
-	if r.idle() {
-		var err error
-		if r.poll != nil {
-			err = r.poll.wait(r, timeout)
-		} else {
-			r.portable.sleep(timeout)
-		}
-		if err != nil {
+	if !r.idle() { // what was posted before asleep was set did not wake the loop
+		timeout = 0
+	}
+	if r.poll != nil {
+		if err := r.poll.wait(r, timeout); err != nil {
 			return err
 		}
+	} else if timeout != 0 {
+		r.portable.sleep(timeout)
 	}
 	r.asleep.Store(false)
 	r.portable.collect()

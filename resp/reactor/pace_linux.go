@@ -1,0 +1,46 @@
+package reactor
+
+import "time"
+
+// pace keeps Go's monitor thread asleep while the loop serves a steady stream of requests.
+//
+// The monitor takes the processor from a goroutine in a system call if the call has lasted 10 ms, or if the goroutine
+// has not passed through the scheduler for 10 ms. It then polls every 20 µs, about 60 times in a row. A loop that only
+// ever waits in system calls causes that all the time, which costs up to a quarter of the CPU time of single requests. So a
+// steadily used loop yields to the scheduler, and cuts long waits into short ones. A loop with occasional events, such
+// as heartbeats, does neither, because there the extra wake-ups would only add to the cost.
+type pace struct {
+	steadyFrom time.Time // the first wait after a pause
+	lastWait   time.Time // when the latest wait began
+	yieldedAt  time.Time
+}
+
+const (
+	pacePause    = 30 * time.Millisecond // so long without a new wait ends steady use
+	paceSteady   = 60 * time.Millisecond // use is steady after so long without a pause
+	paceYieldMin = 6 * time.Millisecond  // between two yields
+	paceYieldMax = 8 * time.Millisecond  // a wait ends then; rounded up, this is still within the monitor's 10 ms
+)
+
+// begin notes that a wait begins.
+func (p *pace) begin(now time.Time) {
+	if now.Sub(p.lastWait) > pacePause {
+		p.steadyFrom = now
+	}
+	p.lastWait = now
+}
+
+// next returns how much of the rest of a wait (negative: unlimited) the next system call takes, and whether to yield
+// before that call.
+func (p *pace) next(now time.Time, rest time.Duration) (slice time.Duration, yields bool) {
+	if now.Sub(p.lastWait) > pacePause || p.lastWait.Sub(p.steadyFrom) < paceSteady {
+		return rest, false
+	}
+	if yields = now.Sub(p.yieldedAt) >= paceYieldMin; yields {
+		p.yieldedAt = now
+	}
+	if slice = paceYieldMax - now.Sub(p.yieldedAt); rest < 0 {
+		return slice, yields
+	}
+	return min(rest, slice), yields
+}
