@@ -22,20 +22,29 @@ import (
 // whose clients write, read or listen (blocked calls, subscriptions, tracking) go
 // at once.
 //
+// In a chain of single requests, each is complete before the next begins. The delay then starts again with each
+// request, up to delayChainMax, because no client waits for the earlier messages.
+//
+// A follower delays its reply to an append that has only a new commit index: the leader learns nothing from that reply.
+//
 // Large messages are not delayed, because that makes in-memory SET 8 % slower with pipelines of 16.
 const (
 	delayMax          = 4 * time.Millisecond
+	delayChainMax     = 20 * time.Millisecond
 	delayedBytesMax   = 128 << 10 // of one link
 	delayableBytesMax = 16 << 10  // a bigger message goes at once: the first of two replies to it comes sooner than that of one
 )
 
-// delayed are the messages that wait on a link: for each group an append and a
-// heartbeat at most.
+// delayed are the messages that wait on a link: for each group, at most one of each type.
 type delayed struct {
 	since    time.Duration // 0: none waits
+	due      time.Duration
 	bytes    int64
 	messages []groupMessage
 }
+
+// ack is a follower's acknowledgement of the entries up to an index.
+type ack struct{ term, index uint64 }
 
 type groupMessage struct {
 	g *group
@@ -49,6 +58,8 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 	d := &p.link.delayed
 	size := entriesBytes(m.GetEntries())
 	may := g.mayDelay(p, m, size)
+	continuesChain := may && (size > 0 || m.GetType() == pb.MsgHeartbeat) &&
+		!slices.ContainsFunc(d.messages, groupMessage.isAwaited)
 	same := func(e groupMessage) bool { return e.g == g && e.m.GetType() == m.GetType() }
 	if i := slices.IndexFunc(d.messages, same); i >= 0 && join(d.messages[i].m, m) {
 		d.messages = slices.Delete(d.messages, i, i+1)
@@ -60,11 +71,21 @@ func (o *outbox) delay(g *group, p *peer, m *pb.Message) bool {
 		return false
 	}
 	if d.since == 0 {
-		d.since = max(o.proc.now.Mono, 1)
+		d.since, d.due = max(o.proc.now.Mono, 1), o.proc.now.Mono+delayMax
+	} else if continuesChain {
+		d.due = min(o.proc.now.Mono+delayMax, d.since+delayChainMax)
 	}
 	d.bytes += size
 	d.messages = append(d.messages, groupMessage{g, m})
 	return true
+}
+
+// isAwaited reports whether a client may still need the reply to a delayed message, when a new request begins.
+func (e groupMessage) isAwaited() bool {
+	if e.m.GetType() == pb.MsgHeartbeat {
+		return e.g.inFlight != 1 // else the only read round is the new one
+	}
+	return e.m.GetIndex()+uint64(len(e.m.GetEntries())) > e.g.commit
 }
 
 func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
@@ -77,6 +98,8 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 		return size == 0 || p.delayable && size < delayableBytesMax
 	case pb.MsgHeartbeat:
 		return p.delayable && len(m.GetContext()) > 0
+	case pb.MsgAppResp:
+		return !m.GetReject() && p.link.acks[g.id] == ack{m.GetTerm(), m.GetIndex()}
 	}
 	return false
 }
@@ -85,6 +108,9 @@ func (g *group) mayDelay(p *peer, m *pb.Message, size int64) bool {
 func join(old, m *pb.Message) bool {
 	if m.GetType() == pb.MsgHeartbeat {
 		return len(m.GetContext()) > 0 // a reply to it confirms all reads before
+	}
+	if m.GetType() == pb.MsgAppResp {
+		return !m.GetReject() && m.GetTerm() == old.GetTerm() && m.GetIndex() >= old.GetIndex()
 	}
 	if old.GetTerm() != m.GetTerm() || old.GetIndex()+uint64(len(old.GetEntries())) != m.GetIndex() {
 		return false
@@ -107,11 +133,10 @@ func (o *outbox) release(p *peer) {
 	d.messages = d.messages[:0]
 }
 
-// releaseDue releases the messages to p that have waited for delayMax, or notes in
-// releaseAt when they will have.
+// releaseDue releases the messages to p that are due, or notes in releaseAt when they will be.
 func (o *outbox) releaseDue(p *peer) {
-	switch due := p.link.delayed.since + delayMax; {
-	case due == delayMax:
+	switch due := p.link.delayed.due; {
+	case p.link.delayed.since == 0:
 	case due <= o.proc.now.Mono:
 		o.release(p)
 	case o.releaseAt == 0 || due < o.releaseAt:

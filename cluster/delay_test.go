@@ -128,3 +128,46 @@ func TestDelayableFollowerOfANewLeader(t *testing.T) {
 	}
 	c.until("the old leader knows", time.Second, func() bool { return moved })
 }
+
+// In a chain of single requests, the follower that no majority needs gets one message per delayChainMax.
+func TestChainOfRequestsSparesTheDelayableFollower(t *testing.T) {
+	c := newTestCluster(t, 146, 3, nil)
+	c.net.delay = time.Millisecond
+	lead, _, delayable := delayablePeer(t, c)
+	for name, request := range map[string]func(){
+		"writes": func() {
+			o := lead.propose("x")
+			c.until("committed", time.Second, func() bool { return o.applied == 1 })
+		},
+		"reads": func() {
+			r := lead.read()
+			c.until("read", time.Second, func() bool { return r.done })
+		},
+	} {
+		const span = time.Second
+		before := delayable.n.outbox.sent
+		for end := c.net.now + span; c.net.now < end; {
+			request()
+		}
+		// Heartbeats add replies, and cut some delays short.
+		if replies := delayable.n.outbox.sent - before; replies > uint64(2*span/delayChainMax) {
+			t.Errorf("%s: the delayable follower replied %d times", name, replies)
+		}
+	}
+}
+
+// A follower acknowledges each entry at once, and does not reply to the commit index that follows.
+func TestChainOfWritesTakesOneReplyEach(t *testing.T) {
+	c := newTestCluster(t, 147, 3, nil)
+	c.net.delay = time.Millisecond
+	_, quick, _ := delayablePeer(t, c)
+	const writes = 100
+	before := quick.n.outbox.sent
+	for range writes {
+		o := quick.propose("x")
+		c.until("committed", 7*time.Millisecond, func() bool { return o.applied == 1 })
+	}
+	if replies := quick.n.outbox.sent - before; replies > writes*3/2 {
+		t.Errorf("%d replies for %d writes", replies, writes)
+	}
+}

@@ -49,6 +49,7 @@ type Link struct {
 	bigs      int               // chunks of bulk that are big messages
 	freeChunk []byte            // of a chunk that was sent
 	appends   map[uint32]uint64 // by group: index before the first entry of the last append
+	acks      map[uint32]ack    // by group: the last one sent
 	unsent    int               // bytes in all four
 	blocked   bool              // the socket's buffer is full; Writable will be called
 	delayed   delayed
@@ -60,10 +61,11 @@ type chunk struct {
 	big    *bigMessage
 }
 
-// Readable reads from the socket and handles the complete frames.
+// Readable reads from the socket and handles the complete frames. It must be called again while data remains.
 func (l *Link) Readable() {
 	for total := 0; l.state != linkClosed && total < readBytesMax; {
-		k, err := l.sock.Read(l.space())
+		space := l.space()
+		k, err := l.sock.Read(space)
 		total += k
 		if k > 0 {
 			if err := l.filled(k); err != nil {
@@ -78,7 +80,7 @@ func (l *Link) Readable() {
 		case err != nil:
 			l.close(err)
 			return
-		case k == 0:
+		case k < len(space): // another read would most likely find nothing
 			return
 		}
 	}
@@ -267,6 +269,12 @@ func (l *Link) putRaft(group uint32, m *pb.Message) error {
 			l.appends = map[uint32]uint64{}
 		}
 		l.appends[group] = m.GetIndex()
+	}
+	if m.GetType() == pb.MsgAppResp && !m.GetReject() {
+		if l.acks == nil {
+			l.acks = map[uint32]ack{}
+		}
+		l.acks[group] = ack{m.GetTerm(), m.GetIndex()}
 	}
 	size := 4 + proto.Size(m)
 	write := func(b []byte) ([]byte, error) {
