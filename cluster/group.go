@@ -220,6 +220,10 @@ func (g *group) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgHeartbeat:
 		g.limitCommit(m)
+	case pb.MsgHeartbeatResp:
+		if g.mayHaveLostTerm(m.GetFrom()) {
+			m.Context = nil // it confirms no read
+		}
 	case pb.MsgAppResp:
 		if m.GetIndex() == 0 && !m.GetReject() && m.GetTerm() == g.term {
 			return // a follower's word on its term: raft would take it for an empty log, and send everything

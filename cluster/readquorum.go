@@ -23,8 +23,12 @@ import (
 //   - In a joint configuration, they must be a quorum of both the old and the new voters.
 //   - A learner counts for nothing. A node whose vote was taken away is a learner in the leader's configuration, and a
 //     node that lost its whole log has a new number (I9).
-//   - A node that may have lost entries of this term may have lost a later term too. It counts for nothing until the
-//     leader has begun a new term (L2).
+//   - A node that may have lost entries of this term may have lost a later term too. It counts for nothing, nor do its
+//     replies to heartbeats, until the leader has begun a new term (L2).
+//
+// The commit index covers the writes of earlier leaders only once this leader has committed an entry of its own term,
+// so requests wait until then (receivedRead). A transfer of leadership needs no rule of its own: the successor, too,
+// needs the votes of a quorum. Followers of version 0.4 drop replies of earlier terms as well, because raft does that.
 
 // answerRead handles a follower's MsgReadIndex at a leader that has applied an entry of its term.
 func (g *group) answerRead(m *pb.Message) {
@@ -40,7 +44,7 @@ func (g *group) answerRead(m *pb.Message) {
 
 // isQuorumWith reports whether this node and a follower are a quorum.
 func (g *group) isQuorumWith(follower uint64) bool {
-	if p := g.n.peers.byNumber[follower]; p == nil || p.lost[g.id].Term >= g.term || g.isDirect {
+	if g.mayHaveLostTerm(follower) || g.isDirect {
 		return false
 	}
 	areQuorum := func(voters []uint64) bool {
@@ -48,6 +52,12 @@ func (g *group) isQuorumWith(follower uint64) bool {
 	}
 	outgoing := g.conf.GetVotersOutgoing()
 	return areQuorum(g.conf.GetVoters()) && (len(outgoing) == 0 || areQuorum(outgoing))
+}
+
+// mayHaveLostTerm reports whether a peer may have been in a later term than this node's, and have forgotten that.
+func (g *group) mayHaveLostTerm(number uint64) bool {
+	p := g.n.peers.byNumber[number]
+	return p == nil || p.lost[g.id].Term >= g.term
 }
 
 // receivedRead takes a follower's MsgReadIndex.

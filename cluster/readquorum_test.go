@@ -34,3 +34,30 @@ func TestLeaderAndFollowerAreAQuorum(t *testing.T) {
 		}
 	}
 }
+
+// The fallback to heartbeats must not count a node that isQuorumWith has refused to count.
+func TestHeartbeatOfNodeThatLostItsTermConfirmsNoRead(t *testing.T) {
+	for _, hasLost := range []bool{false, true} {
+		c := newTestCluster(t, 148, 3, nil)
+		lead := c.leader()
+		g, follower := lead.n.groups.byID(1), c.node(lead.i%3+1).n.Number
+		if hasLost {
+			lead.n.peers.byNumber[follower].lost = map[uint32]wal.End{1: {Term: g.term}}
+		}
+		sent := func(kind pb.MessageType) *pb.Message {
+			g.collect()
+			for _, m := range g.out {
+				if m.GetType() == kind && m.GetTo() == follower {
+					return m
+				}
+			}
+			return nil
+		}
+		g.step(&pb.Message{Type: pb.MsgReadIndex.Enum(), From: &follower, To: &lead.n.Number, Entries: []*pb.Entry{{}}})
+		g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &follower, To: &lead.n.Number, Term: new(g.term),
+			Context: sent(pb.MsgHeartbeat).GetContext()})
+		if isConfirmed := sent(pb.MsgReadIndexResp) != nil; isConfirmed == hasLost {
+			t.Errorf("may have lost its term: %v, confirmed: %v", hasLost, isConfirmed)
+		}
+	}
+}
