@@ -108,10 +108,7 @@ func (c *Conn) leaves(replied bool) bool {
 		return false
 	case c.receivesPushes():
 		return true
-	case c.isWatching():
-		c.watchesAtStop.note()
-		return false
-	case c.multi != nil || c.in.Buffered() > 0:
+	case c.isWatching() || c.multi != nil || c.in.Buffered() > 0:
 		return false
 	case c.watchesAtStop.mayUnwatch(c.last):
 		return idle >= leaveIdle
@@ -127,31 +124,24 @@ func (c *Conn) isWatching() bool {
 	return len(c.watches.list) > 0 || slices.ContainsFunc(c.fars, func(f *farSession) bool { return f.isWatch })
 }
 
-// watchesAtStop follows the transactions with WATCH of a connection during a shutdown. go-redis sends UNWATCH after
-// EXEC, and reports an error if that fails, so the connection does not end with the reply to the first such EXEC. A
-// client that begins another transaction instead sends no UNWATCH, and its connection ends with the next EXEC.
-type watchesAtStop uint8
-
-const (
-	notWatching watchesAtStop = iota
-	watchingFirst
-	endedFirst
-	watchingAgain
-)
-
-// note is called while the connection watches keys.
-func (w *watchesAtStop) note() {
-	if *w == notWatching || *w == endedFirst {
-		*w++
-	}
+// watchesAtStop follows the transactions with WATCH of a connection, for a shutdown. go-redis sends UNWATCH after
+// EXEC, and reports an error if that fails, so the connection does not end with the reply to an EXEC that is under way
+// when the shutdown begins, nor to the first one after that. A client that begins another transaction instead sends no
+// UNWATCH, and its connection ends with the next EXEC.
+type watchesAtStop struct {
+	awaitsUnwatch bool // after the last transaction
+	hasWaited     bool // a transaction with WATCH has ended during the shutdown
 }
 
-// mayUnwatch reports whether UNWATCH may follow. It is called while the connection watches no keys.
+// noteEnd is called by EXEC and DISCARD, before they forget the watched keys.
+func (w *watchesAtStop) noteEnd(isWatching, isLeaving bool) {
+	w.awaitsUnwatch = isWatching && !w.hasWaited
+	w.hasWaited = w.hasWaited || isWatching && isLeaving
+}
+
+// mayUnwatch reports whether UNWATCH may follow the last command.
 func (w *watchesAtStop) mayUnwatch(last *command) bool {
-	if *w == watchingFirst {
-		*w = endedFirst
-	}
-	return *w == endedFirst && last != nil && (last.name == "exec" || last.name == "discard")
+	return w.awaitsUnwatch && last != nil && (last.name == "exec" || last.name == "discard")
 }
 
 // end ends the connection, unless the client has sent more. replied: it may be reading a reply, and about to send

@@ -213,3 +213,23 @@ func TestShutdownWaitsForUnwatch(t *testing.T) {
 			repeats.sock.ended, stops.sock.closed)
 	}
 }
+
+// The shutdown begins while EXEC waits for its entry, when the connection watches no keys any more.
+func TestShutdownDuringExecWaitsForUnwatch(t *testing.T) {
+	h := newHarness(t)
+	c := h.dial()
+	c.expect("+OK\r\n", "WATCH", "a")
+	c.expect("+OK\r\n", "MULTI")
+	h.rep.atOnce = false
+	c.send("EXEC")
+	h.turn(c)
+	h.srv.BeginShutdown()
+	h.rep.atOnce = true
+	h.rest(c)
+	if got := c.got(); got != "*0\r\n" || c.sock.ended || c.sock.closed {
+		t.Fatalf("EXEC: got %q, and the connection has ended: %v", got, c.sock.ended || c.sock.closed)
+	}
+	if c.expect("+OK\r\n", "UNWATCH"); !c.sock.ended {
+		t.Error("the connection does not end with the reply to UNWATCH")
+	}
+}

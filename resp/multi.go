@@ -100,6 +100,7 @@ func cmdDiscard(c *Conn, _ [][]byte, r engine.Reply) {
 		r.Err(errDiscardAlone)
 		return
 	}
+	c.watchesAtStop.noteEnd(c.isWatching(), c.srv.leaving.on)
 	c.endMulti()
 	c.unwatchElsewhere()
 	r.OK()
@@ -192,6 +193,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		return
 	}
 	watches, isUnguarded := c.watches.list, c.watches.refused
+	c.watchesAtStop.noteEnd(c.isWatching(), c.srv.leaving.on)
 	c.endMulti()
 	if m.dirty || isUnguarded {
 		c.unwatchElsewhere()
