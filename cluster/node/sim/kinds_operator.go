@@ -62,7 +62,9 @@ func (p *proc) recover() bool {
 		cfg.Ask = p.askNow
 	}
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
-		p.machines[group] = &machine{p: p, group: group, checker: p.w.checkers[group-1], engine: engine.New(engine.Options{Level: p.level, NoDatabases: group > 1 && p.w.shards})}
+		opt := p.engineOptions()
+		opt.NoDatabases = group > 1 && p.w.shards
+		p.machines[group] = &machine{p: p, group: group, checker: p.w.checkers[group-1], engine: engine.New(opt)}
 		return &stopped{machine: p.machines[group]}
 	}
 	p.keeps(true)

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/history/vectorsets"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -42,7 +43,7 @@ func (p *proc) connect(cfg *cluster.Config) {
 		if core != nil && group == p.group() {
 			m.behind = behind(group)
 		} else {
-			m.engine = engine.New(engine.Options{Level: p.level})
+			m.engine = engine.New(p.engineOptions())
 		}
 		p.machines[group] = m
 		return m
@@ -61,6 +62,12 @@ func (p *proc) connect(cfg *cluster.Config) {
 		}
 		p.settleReads(group, ticket, func(o *op) { o.failed(true, p.localNow()) })
 	}
+}
+
+// engineOptions are those of an engine without sessions. They agree with the options of node.Core in all that affects
+// the state, because such an engine replays the log of a node that is being recovered.
+func (p *proc) engineOptions() engine.Options {
+	return engine.Options{Level: p.level, LinksFrom: vectorsets.LinksFrom}
 }
 
 // sessionsGroup is the group that sessions serve, but at the nodes of a second shard.
@@ -122,12 +129,12 @@ func (m *machine) apply(e cluster.Entry, data []byte) error {
 	return m.engine.Apply(engine.Entry{Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin, Data: data}, sink)
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
+// hash returns a checksum of the whole state. It must not be CRC-32C: each block of a snapshot ends with its own
+// CRC-32C, which cancels the contents of the block, so that only a difference in length would show.
 func (m *machine) hash() uint64 {
 	s := m.state().Snapshot()
 	defer s.Release()
-	h := crc32.New(castagnoli)
+	h := crc32.NewIEEE()
 	if _, err := s.WriteTo(h); err != nil {
 		m.p.w.failf("node %d: snapshot: %v", m.p.i, err)
 	}
@@ -153,7 +160,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		take, err = m.behind.Restore(r)
 	} else {
 		var next *engine.Engine
-		next, err = engine.Restore(engine.Options{Level: m.p.level}, r)
+		next, err = engine.Restore(m.p.engineOptions(), r)
 		take = func() { m.engine = next }
 	}
 	if err != nil {

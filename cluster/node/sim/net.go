@@ -319,7 +319,7 @@ func (s *socket) arrive() {
 			}
 			continue
 		}
-		n.w.trace.mix(uint64(n.w.now) ^ uint64(s.p.i)<<56 ^ uint64(crc32.Checksum(k.data, castagnoli))<<8)
+		n.w.trace.mix(uint64(n.w.now) ^ uint64(s.p.i)<<56 ^ uint64(crc32.ChecksumIEEE(k.data))<<8)
 		if len(s.readable) == 0 {
 			s.readable = k.data
 		} else {
