@@ -6,9 +6,9 @@ import "time"
 //
 // The monitor takes the processor from a goroutine in a system call if the call has lasted 10 ms, or if the goroutine
 // has not passed through the scheduler for 10 ms. It then polls every 20 µs, about 60 times in a row. A loop that only
-// ever waits in system calls causes that all the time, which costs up to a quarter of the CPU time of single requests. So a
-// steadily used loop yields to the scheduler, and cuts long waits into short ones. A loop with occasional events, such
-// as heartbeats, does neither, because there the extra wake-ups would only add to the cost.
+// ever waits in system calls causes that all the time, which costs up to a quarter of the CPU time of single requests.
+// So a steadily used loop yields to the scheduler, and cuts long waits into short ones. A loop with occasional events,
+// such as heartbeats, does neither, because there the extra wake-ups would only add to the cost.
 type pace struct {
 	steadyFrom time.Time // the first wait after a pause
 	lastWait   time.Time // when the latest wait began
