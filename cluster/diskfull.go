@@ -116,7 +116,7 @@ func (w *writer) filesTrouble() string {
 }
 
 // checkFiles has this node take no writes while its files can't be found by their names: what it wrote would be gone at
-// the next start. As with a full disk, others lead, reads go on, and so does all the rest when the files are back.
+// the next start. As with a full disk, another node leads and reads continue. Writes resume when the files are back.
 func (w *writer) checkFiles() {
 	what := w.filesTrouble()
 	if what == "" {

@@ -65,8 +65,8 @@ func (w *world) placeAuditDatabase() {
 	})
 }
 
-// awaitsAuditDatabase reports whether a node has not learned yet that the audit's database has moved. If a fault isolated
-// the node now, the audit's requests for the second shard would depend on the first one.
+// awaitsAuditDatabase reports whether a node has not learned yet that the audit's database has moved. If a fault
+// isolated the node now, the audit's requests for the second shard would depend on the first one.
 func awaitsAuditDatabase(p *proc) bool {
 	if !p.member() {
 		return false
