@@ -14,6 +14,7 @@
 //	bench.go    a run; compare.go: contenders that take turns
 //	throughput.go, scaling.go, keys.go, shards.go, promises.go, mixed.go, tls.go    requests per second
 //	latency.go, snapshot.go, hostile.go, failover.go              waiting
+//	roundtrips*.go                                                single requests over long links
 //	bytes.go, cache.go, restart.go, idle.go, connections.go       memory and time
 //	migration.go                                                  from redis-server and back
 //	documents.go, search.go, vectors.go                           JSON, indexes and vectors
@@ -139,6 +140,8 @@ var measurements = []measurement{
 	{"vectors", "GET while vectors are searched, added and linked", false, measureVectors},
 	{"indexstart", "start of a node with an index; with -full, over ten million hashes", false, measureSearchStart},
 	{"one", "one client that waits for each reply: median latency", true, measureOne},
+	{"round-trips", "single requests and transactions with 0, 1 and 20 ms between three nodes",
+		false, measureRoundTrips},
 	{"latency", "latency of 50 clients at half of redis-server's throughput", true, measureLatency},
 	{"snapshot", "GET at half load while keys are overwritten and a snapshot of five million keys is taken", false, measureSnapshot},
 	{"hostile", "GET of one client while others send a huge pipeline, a huge value or KEYS, or do not read", false, measureHostile},

@@ -1,0 +1,265 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/bench/server"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+const (
+	farRoundTrip = 20 * time.Millisecond // long enough for counting round trips by time
+	otherReaders = 4
+)
+
+// chain is a sequence of requests, each of which waits for the reply to the one before.
+type chain struct {
+	name       string
+	send       func(*loneClient) error
+	hasReaders bool       // other clients read at the same node, and the figure is the mean instead of the median
+	goals      [2]float64 // round trips at the leader and at a follower; 0: none
+}
+
+var chains = []chain{
+	{"GET", (*loneClient).get, false, [2]float64{1, 1}},
+	{"GET beside other readers", (*loneClient).get, true, [2]float64{1.5, 1.5}},
+	{"SET", (*loneClient).set, false, [2]float64{}},
+	{"WATCH, GET, EXEC", (*loneClient).transact, false, [2]float64{2, 4}},
+}
+
+// roundTrips is one run of the measurement.
+type roundTrips struct {
+	*bench
+	nodes   []*server.Server // the leader first
+	term    int
+	cell    time.Duration      // how long each figure is measured
+	between time.Duration      // the present round-trip time between nodes
+	link    float64            // the same as measured, in ms
+	nearby  map[string]float64 // the figures without delay, by name, in ms
+}
+
+// measureRoundTrips measures chains of single requests with 0, 1 and 20 ms of round-trip time between three nodes.
+func measureRoundTrips(ctx context.Context, b *bench) error {
+	links := &longLinks{}
+	defer links.running.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	nodes, err := links.startThree(ctx, b.fleet)
+	if err != nil {
+		return err
+	}
+	r := &roundTrips{
+		bench: b, nodes: nodes, term: nodes[0].Term(ctx), cell: min(3*b.reading, time.Second),
+		nearby: map[string]float64{},
+	}
+	for _, r.between = range []time.Duration{0, time.Millisecond, farRoundTrip} {
+		links.roundTrip.Store(int64(r.between))
+		if r.link, err = links.measureRoundTrip(ctx, r.cell/3); err != nil {
+			return err
+		}
+		if r.between == 0 {
+			r.nearby["link"] = r.link
+		}
+		r.add(ctx, report.Row{Name: "round trip of the link", Value: r.link, Unit: "ms"})
+		for _, c := range chains {
+			if err := errors.Join(r.measureChain(ctx, c, 0), r.measureChain(ctx, c, 1)); err != nil {
+				return err
+			}
+		}
+		if err := r.measureContention(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add adds a row for the present round-trip time.
+func (r *roundTrips) add(ctx context.Context, row report.Row) {
+	row.Name = fmt.Sprintf("%d ms: %s", r.between.Milliseconds(), row.Name)
+	if r.nodes[0].Term(ctx) != r.term {
+		row.Noise = "an election may have changed the roles"
+	}
+	r.book.Sample(report.Sample{
+		Group: r.group, Cell: row.Name, Who: foxtail, Round: 1, Metric: "value", Unit: row.Unit, Value: row.Value,
+	})
+	r.row(row)
+}
+
+// measureChain measures one client at the leader (node 0) or at a follower (node 1). Its round trips are the time that
+// the chain gains with the delay, divided by the time that the link gains, so CPU and disk time do not count.
+func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error {
+	name := c.name + [...]string{" at the leader", " at a follower"}[node]
+	processes := []*server.Process{r.nodes[0].Process, r.nodes[1].Process, r.nodes[2].Process}
+	cpuBefore, err := server.CPU(processes)
+	if err != nil {
+		return err
+	}
+	at := []*server.Server{r.nodes[node]}
+	if c.hasReaders {
+		at = slices.Repeat(at, 1+otherReaders)
+	}
+	times, err := r.runClients(ctx, at, r.cell, func(_ int, lone *loneClient) error { return c.send(lone) })
+	if err != nil {
+		return err
+	}
+	cpuAfter, err := server.CPU(processes)
+	if err != nil {
+		return err
+	}
+	latency, statistic := report.Median(times), "median"
+	if c.hasReaders {
+		latency, statistic = 0, "mean"
+		for _, t := range times {
+			latency += t / float64(len(times))
+		}
+	}
+	r.add(ctx, report.Row{Name: name + ": " + statistic, Value: latency, Unit: "ms"})
+	switch r.between {
+	case 0:
+		if r.nearby[name] = latency; !c.hasReaders {
+			each := micros(cpuAfter-cpuBefore) / float64(len(times))
+			r.add(ctx, report.Row{Name: name + ": CPU time of all nodes", Value: each, Unit: "µs"})
+		}
+	case farRoundTrip:
+		trips := math.Round(10*(latency-r.nearby[name])/(r.link-r.nearby["link"])) / 10
+		r.add(ctx, report.Row{Name: name + ": round trips", Value: trips, Goal: atMost(c.goals[node], 0)})
+	}
+	return nil
+}
+
+// measureContention lets one client at each node increment the same key with WATCH, and reports who commits.
+func (r *roundTrips) measureContention(ctx context.Context) error {
+	key, commits := "contended "+r.between.String(), make([]int, len(r.nodes))
+	d := 2 * r.cell
+	if r.between == farRoundTrip {
+		d = 8 * r.cell // a commit takes several round trips
+	}
+	_, err := r.runClients(ctx, r.nodes, d, func(i int, lone *loneClient) error {
+		isCommitted, err := lone.increment(key)
+		if isCommitted {
+			commits[i]++
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	total := commits[0] + commits[1] + commits[2]
+	if counter, err := r.nodes[0].Ask(ctx, "GET", key); err != nil || counter != strconv.Itoa(total) {
+		return errors.Join(err, fmt.Errorf("the counter is %q after %d commits", counter, total))
+	}
+	for i, who := range []string{"the leader", "follower 1", "follower 2"} {
+		r.add(ctx, report.Row{
+			Name: "share of contended commits at " + who, Value: 100 * float64(commits[i]) / float64(total), Unit: "%",
+			Goal: atLeast(10, 0), Ours: fmt.Sprintf("%d of %d", commits[i], total),
+		})
+	}
+	return nil
+}
+
+// runClients repeats send with one client at each of some nodes, and returns the times of all calls in ms. Several
+// clients pause for a random part of a round trip between calls, because clients in step would share their rounds.
+func (r *roundTrips) runClients(ctx context.Context, at []*server.Server, d time.Duration,
+	send func(i int, lone *loneClient) error) ([]float64, error) {
+	var pauseMax time.Duration
+	if len(at) > 1 {
+		pauseMax = r.between
+	}
+	times, errs := make([][]float64, len(at)), make([]error, len(at))
+	var clients sync.WaitGroup
+	for i, node := range at {
+		clients.Go(func() {
+			conn, err := net.Dial("tcp", node.Addr)
+			if errs[i] = err; err != nil {
+				return
+			}
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			lone := &loneClient{conn, bufio.NewReader(conn)}
+			times[i], errs[i] = timeEach(d, pauseMax, func() error { return send(i, lone) })
+		})
+	}
+	clients.Wait()
+	return slices.Concat(times...), errors.Join(errs...)
+}
+
+// timeEach calls f for the time d, and at least once. It returns how long each call took, in ms.
+func timeEach(d, pauseMax time.Duration, f func() error) (times []float64, err error) {
+	for end := time.Now().Add(d); len(times) == 0 || time.Now().Before(end); time.Sleep(rand.N(pauseMax + 1)) {
+		began := time.Now()
+		if err := f(); err != nil {
+			return nil, err
+		}
+		times = append(times, millis(time.Since(began)))
+	}
+	return times, nil
+}
+
+// loneClient is a connection that waits for each reply.
+type loneClient struct {
+	conn    net.Conn
+	replies *bufio.Reader
+}
+
+// do sends commands in one write, and returns the reply to the last one.
+func (c *loneClient) do(commands ...[]string) (v client.Value, err error) {
+	var request []byte
+	for _, args := range commands {
+		request = client.AppendCommand(request, args...)
+	}
+	if _, err := c.conn.Write(request); err != nil {
+		return v, err
+	}
+	for range commands {
+		if v, err = client.ReadReply(c.replies, 1<<10); err != nil {
+			return v, err
+		}
+		if v.IsError() {
+			return v, client.ReplyError(v.Str)
+		}
+	}
+	return v, nil
+}
+
+func (c *loneClient) get() error {
+	_, err := c.do([]string{"GET", "key"})
+	return err
+}
+
+func (c *loneClient) set() error {
+	_, err := c.do([]string{"SET", "key", "value"})
+	return err
+}
+
+func (c *loneClient) transact() error {
+	_, err := c.increment("uncontended")
+	return err
+}
+
+// increment makes one attempt to increment a key in an optimistic transaction, in three steps as client libraries do.
+func (c *loneClient) increment(key string) (isCommitted bool, err error) {
+	if _, err := c.do([]string{"WATCH", key}); err != nil {
+		return false, err
+	}
+	v, err := c.do([]string{"GET", key})
+	n := 0
+	if err == nil && !v.Null {
+		n, err = strconv.Atoi(v.Str)
+	}
+	if err != nil {
+		return false, err
+	}
+	v, err = c.do([]string{"MULTI"}, []string{"SET", key, strconv.Itoa(n + 1)}, []string{"EXEC"})
+	return err == nil && !v.Null, err
+}
