@@ -22,7 +22,8 @@ func newNode(cfg Config) *Node {
 	}
 	n.peers = peers{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, keys: &n.keys,
-		byNumber: map[uint64]*peer{}, metaAddr: map[uint64]Addr{}, inbound: map[*Link]struct{}{},
+		preference: &n.preference,
+		byNumber:   map[uint64]*peer{}, metaAddr: map[uint64]Addr{}, inbound: map[*Link]struct{}{},
 	}
 	n.transport = transport{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, keys: &n.keys, founder: &n.founder,
@@ -54,6 +55,10 @@ func newNode(cfg Config) *Node {
 	}
 	n.troubles = troubles{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
 	n.memberLog = memberLog{cfg: c, id: id, meta: n.meta, peers: &n.peers}
+	n.preference = preference{
+		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, writer: &n.writer, peers: &n.peers, clocks: &n.clocks,
+		memberLog: &n.memberLog, contests: map[uint32]*contest{},
+	}
 	n.hurry = hurry{
 		cfg: c, proc: proc, groups: groups, peers: &n.peers, transport: &n.transport, seek: &n.seek,
 		readiness: &n.readiness,

@@ -140,6 +140,12 @@ type Config struct {
 	TickMs, ElectionTicks, HeartbeatTicks, HoldMs int
 	NoFastFailover                                bool // wait for the election timeout even if the leader's process died
 
+	// Priority returns how much this node is preferred as a leader, from 0 up (preference.go). It is called at each
+	// tick, so it may change. nil: 0.
+	Priority func() int
+	// StableTicks is how long a preferred node must be healthy before it gets the leadership. 0: 10 election timeouts.
+	StableTicks int
+
 	StateCheck time.Duration // between two comparisons of the nodes' states (statecheck.go); 0: never
 
 	// UncommittedBytes limits what a leader takes while nothing is committed, as
@@ -207,6 +213,7 @@ func (c *Config) setDefaults() error {
 	def(&c.TickMs, 50)
 	def(&c.ElectionTicks, 10)
 	def(&c.HeartbeatTicks, 2)
+	def(&c.StableTicks, stableTimeouts*c.ElectionTicks)
 	def(&c.HoldMs, 1500)
 	def(&c.MaxVoters, 5)
 	def(&c.PartBytes, 1<<20)
@@ -238,6 +245,9 @@ func (c *Config) setDefaults() error {
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Priority == nil {
+		c.Priority = func() int { return 0 }
 	}
 	if c.Clock == nil {
 		c.Clock = func() time.Duration { return 0 }

@@ -43,6 +43,7 @@
 //	memberLog   memberlog.go  log lines for elections and membership changes
 //	archive     archived.go   since when the archive of the shard lacks writes
 //	hurry       hurry.go      a cluster in a test is whole without waiting for ticks
+//	preference  preference.go leadership goes to the healthy voter with the highest priority (candidacy.go)
 //
 // A group (group.go) points back to the whole Node, since it needs most of these. So does Places, by a small interface.
 //

@@ -40,6 +40,7 @@ type Node struct {
 	troubles   troubles
 	memberLog  memberLog
 	hurry      hurry
+	preference preference
 }
 
 // Open starts a node from its directory. If that has no log, the node looks for its cluster,

@@ -24,6 +24,8 @@ type peers struct {
 	groups *replicas
 	store  *store
 	keys   *keyring
+
+	preference *preference // adds to the reports that peers get
 }
 
 // peer is another member, with the link that this node dialled to it. Accepted links have
@@ -52,7 +54,9 @@ type peer struct {
 	opening             bool     // its port is open, but it takes no links yet
 	unsure              bool     // it was not there, and this node looks again, as it is about to end (PrepareStop)
 
-	serving ServingState // as it says
+	serving     ServingState // as it says
+	candidacy   candidacy    // as it says
+	hasReported bool         // its candidacy, which may be zero
 
 	clock             peerClock
 	ends              []wal.End          // of its log, by group, when its last link began

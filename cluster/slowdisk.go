@@ -22,7 +22,7 @@ import (
 // their clients wait for entries (delay.go). Older versions send only the first fields:
 //
 //	fDisk = group 4 (0) | time of a sync in microseconds 8 | 1: clients wait; else 0 | wall clock 8 |
-//	        1: the disk is full; else 0 | diskFlags 1
+//	        1: the disk is full; else 0 | diskFlags 1 | candidacy (JSON, or nothing)
 type latency struct {
 	mean      time.Duration    // recent syncs weigh more
 	worst     [2]time.Duration // of the present span of time, and of the one before
@@ -151,17 +151,22 @@ func (w *writer) watchStalls() {
 		w.tellPeers()
 	}
 	w.peers.noteDisks()
-	if !w.peers.anyIsStalled || w.cfg.InMemory || w.writing || w.syncing || w.noSpace || len(w.chores) > 0 ||
-		w.proc.now.Mono < p.probeAt {
-		return
-	}
-	if slices.ContainsFunc(w.groups.all, func(g *group) bool {
+	if w.peers.anyIsStalled && slices.ContainsFunc(w.groups.all, func(g *group) bool {
 		leader := w.peers.byNumber[g.lead]
 		return leader != nil && leader.disk&diskStalled != 0
 	}) {
-		p.probeAt = w.proc.now.Mono + paceProbe
-		w.chores = append(w.chores, chore{w.store.log.StartProbe, func(error) { w.tellPeers() }})
+		w.probe()
 	}
+}
+
+// probe measures a sync and reports it to the peers, unless the disk is busy or was probed a moment ago.
+func (w *writer) probe() {
+	p := &w.latency
+	if w.cfg.InMemory || w.writing || w.syncing || w.noSpace || len(w.chores) > 0 || w.proc.now.Mono < p.probeAt {
+		return
+	}
+	p.probeAt = w.proc.now.Mono + paceProbe
+	w.chores = append(w.chores, chore{w.store.log.StartProbe, func(error) { w.tellPeers() }})
 }
 
 // noteDisks sums up the peers' reports, which spares each proposal and each turn the look at all voters.
@@ -245,7 +250,8 @@ func (w *writer) sendSyncLatency(l *Link, unixMs int64) {
 	if w.isExhausted {
 		flags |= diskExhausted
 	}
-	l.put(fDisk, append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(unixMs)), full, byte(flags)))
+	b = append(binary.LittleEndian.AppendUint64(append(b, waiting), uint64(unixMs)), full, byte(flags))
+	l.put(fDisk, w.peers.preference.appendCandidacy(b))
 }
 
 func (n *Node) receivedSyncLatency(p *peer, f fields) error {
@@ -265,5 +271,5 @@ func (n *Node) receivedSyncLatency(p *peer, f fields) error {
 		p.disk = diskFlags(f.u8())
 	}
 	n.peers.noteDisks()
-	return nil
+	return n.preference.receivedCandidacy(p, f.b)
 }

@@ -1,13 +1,15 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// transferLeadership gives leadership to the voter with the most of the log.
+// transferLeadership gives leadership to the most preferred voter, and among equals to the one with the most of
+// the log.
 func (g *group) transferLeadership() bool {
 	return g.transferLeadershipTo(func(uint64) bool { return true })
 }
@@ -27,7 +29,9 @@ func (g *group) transferLeadershipTo(ok func(uint64) bool) bool {
 			!g.n.peers.active(v) {
 			continue
 		}
-		if best == 0 || best == g.handedTo || v != g.handedTo && pr.Match >= match {
+		order := cmp.Or(cmp.Compare(g.n.preference.rank(g, v), g.n.preference.rank(g, best)),
+			cmp.Compare(pr.Match, match))
+		if best == 0 || best == g.handedTo || v != g.handedTo && order >= 0 {
 			best, match = v, pr.Match
 		}
 	}
@@ -49,7 +53,7 @@ type transfer struct {
 }
 
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
-// is empty. done gets nil once that node leads.
+// is empty. done gets nil once that node leads. Priorities do not undo the transfer for some time (preference.go).
 func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g := n.groups.byID(group)
 	fail := func(err error) { n.proc.nextTurn(func() { done(err) }) }
@@ -75,6 +79,7 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		fail(ErrNoLeader)
 		return
 	case to == g.lead:
+		n.preference.noteChoice(g)
 		fail(nil)
 		return
 	case to == 0 && !g.isLeader():
@@ -91,7 +96,9 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g.transfer.to, g.transfer.done, g.transfer.until = to, done, n.proc.ticks+2*uint64(n.cfg.ElectionTicks)
 }
 
+// transferTick begins a transfer to a preferred leader if one is due, and reports the outcome of an operator's.
 func (g *group) transferTick() {
+	g.n.preference.tick(g)
 	t := &g.transfer
 	if t.done == nil {
 		return
@@ -103,6 +110,7 @@ func (g *group) transferTick() {
 	done := t.done
 	t.done = nil
 	if there {
+		g.n.preference.noteChoice(g)
 		done(nil)
 	} else {
 		done(ErrNotMoved)

@@ -172,6 +172,7 @@ func infoServer(s *infoSource) []infoField {
 		{"configured_hz", s.cfg.Int("hz")},
 		{"lru_clock", s.now.UnixMs / 1000 & (1<<24 - 1)},
 		{"availability_zone", s.cfg.Str("availability-zone")},
+		{"leader_priority", s.cfg.Int("leader-priority")},
 	}
 	if exe, err := os.Executable(); err == nil {
 		fields = append(fields, infoField{"executable", filepath.Clean(exe)})

@@ -84,7 +84,7 @@ func answerRaftStatus(s *Server, _ [][]byte) []string { return s.NodeStatus() }
 
 // statusFields are the fields of INFO that nodes tell each other.
 var statusFields = []string{
-	"foxtail_version", "uptime_in_seconds", "loading", "availability_zone",
+	"foxtail_version", "uptime_in_seconds", "loading", "availability_zone", "leader_priority",
 	"raft_role", "raft_term", "raft_leader", "raft_applied_index",
 	"connected_clients", "blocked_clients", "maxclients",
 	"used_memory_dataset", "maxmemory", "maxmemory_policy", "used_memory_rss", "total_system_memory",

@@ -300,7 +300,7 @@ func (db *Node) nodeConfig() cluster.Config {
 		Rand:          rand.New(rand.NewChaCha8(seed)),
 		Clock:         func() time.Duration { return time.Since(db.started) },
 		Log:           db.log, Background: db.background, Inline: db.takeover.inline, Dial: db.dial,
-		Zone: db.cfg.Str("availability-zone"),
+		Zone: db.cfg.Str("availability-zone"), Priority: func() int { return int(db.cfg.Int("leader-priority")) },
 	}
 	if !db.cfg.OnlyLoopback() {
 		cfg.AloneWait = aloneWait

@@ -121,6 +121,10 @@ var directives = []Directive{
 	{Name: "availability-zone", Is: Immutable,
 		Doc: "Name of the availability zone of this node. Foxtail spreads the voters of a shard over different zones " +
 			"if possible, and clients can prefer a node in their own zone."},
+	{Name: "leader-priority", Kind: Int, Default: "0", Max: 1000,
+		Doc: "Preference for this node as the leader: the healthy voter with the highest value leads. " +
+			"The leader hands over after that voter has been healthy for 10 election timeouts, " +
+			"or longer after repeated failures. A node with 0 can still be elected."},
 	{Name: "moving-endpoint", Check: checkHostPort,
 		Doc: "Address (HOST:PORT) of a load balancer or service that leads to any node. Before a shutdown, " +
 			"the node redirects clients that support maintenance notifications to this address."},

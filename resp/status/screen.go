@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -80,8 +81,10 @@ func (t terminal) finding(f *health.Trouble) string {
 	return t.headline(f.Level, f.Headline, "")
 }
 
-// headShard is a column that only a cluster of several shards has.
-const headShard = "SHARD"
+const (
+	headShard    = "SHARD"    // a column that only a cluster of several shards has
+	headPriority = "PRIORITY" // a column that is shown only if some node has a leader-priority
+)
 
 // column is a figure of each node.
 type column struct {
@@ -93,6 +96,7 @@ var columns = []column{
 	{"NODE", func(n *health.Node) string { return n.Name }},
 	{"ROLE", role},
 	{headShard, figure("shard", decimal)},
+	{headPriority, figure("leader_priority", decimal)},
 	{"LAG", func(n *health.Node) string {
 		if n.Lag < 0 {
 			return ""
@@ -147,8 +151,9 @@ func duration(d time.Duration) string {
 // nodes has a line for each node. The first two columns are words, the others figures, which end below each other.
 func (t terminal) nodes(nodes []health.Node) string {
 	lines := make([]strings.Builder, len(nodes)+1)
+	hasPriority := slices.ContainsFunc(nodes, func(n health.Node) bool { return n.Int("leader_priority") > 0 })
 	for i, c := range columns {
-		if c.head == headShard && nodes[0].Fields["shard"] == "" {
+		if c.head == headShard && nodes[0].Fields["shard"] == "" || c.head == headPriority && !hasPriority {
 			continue
 		}
 		cells, width := []string{c.head}, utf8.RuneCountInString(c.head)

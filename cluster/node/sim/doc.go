@@ -106,6 +106,7 @@
 //	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
 //	C23 A subscriber gets every message once, or is disconnected (talker_pubsub.go).
+//	C24 With -priorities, the voters with the highest priority lead all groups in the end, and stay (priorities.go).
 //
 // # What catches what
 //
@@ -193,6 +194,8 @@
 //	the verdict ignores followers, or failing writes        C22
 //	the first step does not help                            C22
 //	the first step revives an abandoned cluster             C13
+//	leaders hand over to an equal priority                  C24
+//	an operator's transfer outlasts a new priority          C24
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

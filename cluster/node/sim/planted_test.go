@@ -76,7 +76,9 @@ func TestHunt(t *testing.T) {
 	}
 	began := time.Now()
 	for s := *seed; time.Since(began) < longest; s++ {
-		if r := Run(Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited}); r.Err != nil {
+		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited}
+		opt.Priorities = strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "priority-")
+		if r := Run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
 				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)
 			}

@@ -182,6 +182,7 @@ func (p *proc) begin(join string) cluster.Config {
 		Inline:     p.inline,
 		Level:      p.level, Shard: p.shard,
 	}
+	p.prefer(&cfg)
 	if w.lists {
 		p.list = w.addresses()
 		cfg.Join = p.list

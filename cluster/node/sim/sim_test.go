@@ -28,6 +28,7 @@ var (
 	shrink = flag.Int("shrink", 0, "after a failure, make so many runs to find one with fewer faults")
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
 	audits = flag.Bool("audit", false, "every fault of each run is audited")
+	prefer = flag.Bool("priorities", false, "the nodes have leader priorities")
 	repeat = flag.Int("repeat", 1, "how many more times TestSameSeedSameRun runs each seed")
 	follow = flag.Bool("follow", false, "print the whole trace")
 )
@@ -37,7 +38,7 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 // TestSeeds runs one simulation for each seed.
 func TestSeeds(t *testing.T) {
 	opt := Options{Seed: *seed, Faulty: *faulty, Nodes: *nodes, Mode: mode, Disaster: *strike, Skip: skipped(t)}
-	opt.Audit = *audits
+	opt.Audit, opt.Priorities = *audits, *prefer
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
@@ -84,6 +85,9 @@ func report(t *testing.T, opt Options, r Result) {
 	}
 	if *audits {
 		again += " -audit"
+	}
+	if opt.Priorities {
+		again += " -priorities"
 	}
 	if len(opt.Skip) > 0 {
 		var ids []string

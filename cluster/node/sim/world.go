@@ -22,6 +22,8 @@ type Options struct {
 	Disaster bool // one comes in any case (kinds_copies.go)
 	Audit    bool // every fault is audited in any case (audit.go)
 
+	Priorities bool // the nodes have leader priorities, which change at times (priorities.go)
+
 	// Skip leaves out faults, by their numbers in the trace. The others do not change:
 	// each has its own random source.
 	Skip map[int]bool
@@ -307,6 +309,7 @@ func (w *world) run() {
 	}
 	w.endMoves()
 	w.until("all members have caught up", settleLimit, w.settled)
+	w.checkPriorities()
 	w.endConsumer()
 	w.load.lastReads()
 	w.until("replies to the last reads, and all is applied", readLimit, func() bool { return w.load.idle() && w.level() && w.replied() })

@@ -12,6 +12,7 @@ import (
 var infoFields = []struct{ section, name, text string }{
 	{"server", "foxtail_version", "Version of Foxtail. `redis_version` is the Redis version that Foxtail emulates."},
 	{"server", "go_version", "Version of the Go compiler that built the program."},
+	{"server", "leader_priority", "Value of `leader-priority` at this node."},
 	{"clients", "cluster_blocked_clients", "Clients of all nodes that wait in a blocking command such as `BLPOP`."},
 	{"clients", "cluster_blocked_absent", "Blocked clients whose nodes do not respond."},
 	{"memory", "mem_search_indexes", "Bytes of all search indexes, which count toward `maxmemory`."},

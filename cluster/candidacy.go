@@ -1,0 +1,133 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// candidacy is what a node tells its peers for the choice of a preferred leader (preference.go). It travels as JSON
+// at the end of the node's disk report (fDisk), where older versions ignore it. A zero candidacy is not sent.
+type candidacy struct {
+	Priority int      `json:"priority,omitempty"`
+	Fit      []uint32 `json:"fit,omitempty"`     // the groups that the node could lead now
+	Reaches  []uint64 `json:"reaches,omitempty"` // the peers that answer its pings
+	Choice   choice   `json:"choice,omitzero"`   // the last transfer that an operator requested at the node
+}
+
+// choice names the term of a leader that an operator has chosen.
+type choice struct {
+	Group uint32 `json:"group"`
+	Term  uint64 `json:"term"`
+	Tick  uint64 `json:"tick"` // distinguishes two choices of the same leader
+}
+
+// appendCandidacy appends this node's candidacy to a disk report.
+func (pf *preference) appendCandidacy(b []byte) []byte {
+	own := candidacy{Priority: pf.cfg.Priority(), Choice: pf.choice}
+	if own.Priority == 0 && own.Choice == (choice{}) {
+		return b
+	}
+	for _, g := range pf.groups.all {
+		if c := pf.contests[g.id]; c != nil && c.isFit {
+			own.Fit = append(own.Fit, g.id)
+		}
+	}
+	for _, number := range pf.peers.order {
+		if pf.reaches(number) {
+			own.Reaches = append(own.Reaches, number)
+		}
+	}
+	text, err := json.Marshal(own)
+	if err != nil {
+		pf.proc.fail(err)
+	}
+	return append(b, text...)
+}
+
+// receivedCandidacy takes the end of a peer's disk report, which is empty for a zero candidacy.
+func (pf *preference) receivedCandidacy(p *peer, text []byte) error {
+	var said candidacy
+	if len(text) > 0 {
+		if err := json.Unmarshal(text, &said); err != nil {
+			return fmt.Errorf("%w: candidacy: %v", errFrame, err)
+		}
+	}
+	if p.hasReported && said.Priority != p.candidacy.Priority {
+		pf.startOver()
+	}
+	if said.Choice != p.candidacy.Choice && said.Choice != (choice{}) {
+		pf.obey(said.Choice)
+	}
+	p.candidacy, p.hasReported = said, true
+	return nil
+}
+
+// reaches reports whether a node is this one, or a peer that answers this node's pings.
+func (pf *preference) reaches(number uint64) bool {
+	p := pf.peers.byNumber[number]
+	return number == pf.id.Number || p != nil && p.up() && pf.proc.ticks-p.link.heard <= 2*silentTicks
+}
+
+// assess decides whether this node could lead a group, from the facts that only this node knows, and tells the peers
+// when the answer changes. The leader judges the node's disk and log (isHealthy).
+func (pf *preference) assess(g *group, c *contest) {
+	hasApplied := g.applied >= min(c.applying.goal, g.commit) && !g.isBehind() // a recovery can lower the commit index
+	lag := c.applying.measure(hasApplied, g.commit, pf.proc.ticks)
+	_, hasLostEntries := pf.id.Lost[g.id]
+	isFit := pf.priority > 0 && g.isVoter() && !g.removed && g.lead != raft.None && lag <= pf.timeouts(1) &&
+		!hasLostEntries && !g.unloaded && !pf.proc.stopping && pf.proc.muteTicks == 0 && pf.clocks.aheadMs == 0 &&
+		g.hasQuorumOf(pf.reaches)
+	if isFit != c.isFit {
+		c.isFit = isFit
+		pf.writer.tellPeers()
+	}
+	// Without writes, nothing else would show that a slow disk has recovered.
+	if disk := &pf.writer.latency; isFit && pf.proc.now.Mono-disk.tookAt > paceRecent && pf.isSlow(g, disk.mean) {
+		pf.writer.probe()
+	}
+}
+
+// isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
+// timeout. A peer that is starting, loading or stopping does not serve.
+func (pf *preference) isAvailable(p *peer) bool {
+	return p != nil && pf.peers.serves(p) && !p.noSpace && pf.proc.ticks-p.heardTick <= pf.timeouts(1)
+}
+
+// isHealthy reports whether a peer could lead a group now, apart from the length of its log.
+func (pf *preference) isHealthy(g *group, number uint64) bool {
+	p := pf.peers.byNumber[number]
+	return pf.isAvailable(p) && slices.Contains(p.candidacy.Fit, g.id) && pf.clocks.isRight(number) &&
+		slices.Contains(pf.meta.wanted(g.id), number) && !pf.isSlow(g, p.syncMean)
+}
+
+// isSlow reports whether a sync time is long, and much longer than the times of most voters. The factor is half of the
+// one at which a leader leaves a slow disk (paceQuicker), so that the two rules never undo each other.
+func (pf *preference) isSlow(g *group, syncTime time.Duration) bool {
+	return syncTime >= pf.tickLength()/4 && g.hasQuorumOf(func(number uint64) bool {
+		took := pf.writer.syncTime()
+		if other := pf.peers.byNumber[number]; other != nil {
+			took = other.syncMean
+		}
+		return took*paceQuicker/2 < syncTime
+	})
+}
+
+// pursuit measures in ticks how far a position in a log trails the commit index. A number of entries would mean
+// another delay at each rate of writes.
+type pursuit struct {
+	goal  uint64 // the commit index at the tick since
+	since uint64
+	took  uint64 // ticks until the previous goal was reached
+}
+
+// measure returns how long the present goal has been pursued. A goal that was reached is replaced by commit.
+func (p *pursuit) measure(isReached bool, commit, now uint64) (lag uint64) {
+	if isReached {
+		p.goal, p.since, p.took = commit, now, now-p.since
+	}
+	return now - p.since
+}

@@ -1,0 +1,337 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// stableTest is Config.StableTicks of these tests, as a duration.
+const stableTest = 2 * time.Second
+
+// preferring is a cluster whose nodes have priorities. Node 1 leads at first.
+type preferring struct {
+	*testCluster
+	priorities map[string]int // by host
+	calls      []*call
+}
+
+func newPreferring(t *testing.T, seed uint64, size int, edit func(*Config)) *preferring {
+	t.Helper()
+	c := &preferring{priorities: map[string]int{}}
+	c.testCluster = newTestCluster(t, seed, size, func(cfg *Config) {
+		host := cfg.Announce.Host
+		cfg.Priority, cfg.StableTicks = func() int { return c.priorities[host] }, 40
+		if edit != nil {
+			edit(cfg)
+		}
+	})
+	for _, d := range c.nodes {
+		d.n.MayServe() // a node serves once its owner has asked
+	}
+	return c
+}
+
+func (c *preferring) prefer(i, priority int) { c.priorities[c.node(i).addr.Host] = priority }
+
+// leadsAll reports whether a node leads all of its groups.
+func (d *testNode) leadsAll() bool {
+	return d.live() && countOf(d.n.groups.all, (*group).leaderReady) == len(d.n.groups.all)
+}
+
+// work lets 50 ms pass, in which each live node proposes a write.
+func (c *preferring) work() {
+	for _, d := range c.nodes {
+		if d.live() && d.n.MayServe() {
+			c.calls = append(c.calls, d.propose(fmt.Sprint("write ", len(c.calls))))
+		}
+	}
+	c.run(50 * time.Millisecond)
+}
+
+// leadsAfter checks that a node comes to lead all groups, under load, after a wait and not much later.
+func (c *preferring) leadsAfter(i int, wait time.Duration) {
+	c.t.Helper()
+	began := c.net.now
+	for !c.node(i).leadsAll() {
+		if c.net.now > began+wait+2*time.Second {
+			c.t.Fatalf("node %d does not lead after %v, want %v\n%s", i, c.net.now-began, wait, c)
+		}
+		c.work()
+	}
+	if took := c.net.now - began; took < wait-200*time.Millisecond {
+		c.t.Fatalf("node %d leads after %v, want %v", i, took, wait)
+	}
+}
+
+// keepsLeader checks that the data group keeps its leader and its term under load, and that no transfer begins.
+func (c *preferring) keepsLeader(d time.Duration) {
+	c.t.Helper()
+	g := c.leader().n.groups.all[1]
+	for term, end := g.term, c.net.now+d; c.net.now < end; c.work() {
+		if g.term != term || !g.isLeader() || g.rn.BasicStatus().LeadTransferee != 0 {
+			c.t.Fatalf("the leadership of term %d moves\n%s", term, c)
+		}
+	}
+}
+
+// appliedAll checks that each write so far is applied once.
+func (c *preferring) appliedAll() {
+	c.t.Helper()
+	c.until("all writes have an outcome", 5*time.Second, func() bool {
+		return countOf(c.nodes, func(d *testNode) bool { return d.live() && !d.n.Idle() }) == 0
+	})
+	for i, o := range c.calls {
+		if o.applied != 1 || o.err != nil {
+			c.t.Fatalf("write %d of %d was applied %d times: %v", i, len(c.calls), o.applied, o.err)
+		}
+	}
+}
+
+// losesLeadership waits until another node leads the data group.
+func (c *preferring) losesLeadership(i int) {
+	c.t.Helper()
+	for end := c.net.now + 5*time.Second; c.leader() == nil || c.leader() == c.node(i); c.work() {
+		if c.net.now > end {
+			c.t.Fatalf("no other node than %d leads\n%s", i, c)
+		}
+	}
+}
+
+// transfer is an operator's request at one node that another node lead the data group.
+func (c *preferring) transfer(via, to int) {
+	c.t.Helper()
+	done := false
+	c.node(via).n.Transfer(1, c.node(to).n.NodeID, func(err error) {
+		if done = true; err != nil {
+			c.t.Errorf("transfer to node %d: %v", to, err)
+		}
+	})
+	c.node(via).kicked = true
+	c.until("the transfer ends", 2*time.Second, func() bool { return done })
+}
+
+func TestHighestPriorityLeadsAllGroups(t *testing.T) {
+	c := newPreferring(t, 701, 5, func(cfg *Config) { cfg.Groups, cfg.PartBytes = 2, fragmentBytesTest })
+	term := c.leader().n.groups.all[1].term
+	c.prefer(2, 1)
+	c.prefer(4, 7)
+	c.leadsAfter(4, stableTest)
+	if got := c.node(4).n.groups.all[1].term; got != term+1 {
+		t.Errorf("term %d follows term %d, want one handover", got, term)
+	}
+	c.prefer(3, 7)
+	c.keepsLeader(2 * stableTest)
+	c.prefer(4, 0)
+	for end := c.net.now + 2*stableTest; !c.node(3).leadsAll() && c.net.now < end; c.run(10 * time.Millisecond) {
+		c.calls = append(c.calls, c.node(5).proposeLarge(fmt.Sprintf("%0*d", 2*fragmentBytesTest, len(c.calls))))
+	}
+	c.leadsAfter(3, 0)
+	c.appliedAll()
+}
+
+func TestEqualPrioritiesMoveNothing(t *testing.T) {
+	c := newPreferring(t, 702, 3, nil)
+	c.transfer(1, 2)
+	for _, d := range c.nodes {
+		if said := d.n.preference.appendCandidacy(nil); len(said) > 0 {
+			t.Errorf("without priorities, node %d sends %s", d.i, said)
+		}
+		c.prefer(d.i, 5)
+	}
+	c.keepsLeader(3 * stableTest)
+}
+
+// The wait doubles with each failure after the first, also for a node that returns as a new member.
+func TestPreferredLeaderReturnsWithBackoff(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		c := newPreferring(t, 703, 3, func(cfg *Config) { cfg.InMemory = inMemory })
+		c.prefer(2, 1)
+		c.leadsAfter(2, stableTest)
+		for _, factor := range []time.Duration{1, 2, 4} {
+			c.kill(2)
+			c.losesLeadership(2)
+			if inMemory {
+				c.node(2).fs = wipedDisk()
+				c.join(2, c.leader().i)
+			} else {
+				c.restart(2)
+			}
+			c.leadsAfter(2, factor*stableTest)
+		}
+	}
+}
+
+func TestLongLeadershipCancelsTheBackoff(t *testing.T) {
+	const stable = 10 * 50 * time.Millisecond
+	c := newPreferring(t, 704, 3, func(cfg *Config) { cfg.StableTicks = 10 })
+	c.prefer(2, 1)
+	c.leadsAfter(2, stable)
+	fail := func(wait time.Duration) {
+		t.Helper()
+		c.kill(2)
+		c.losesLeadership(2)
+		c.restart(2)
+		c.leadsAfter(2, wait)
+	}
+	for _, factor := range []time.Duration{1, 2, 4} {
+		fail(factor * stable)
+	}
+	c.run(provenAfter*stable + time.Second)
+	fail(stable)
+}
+
+func TestNodeThatKeepsFailingNeverLeads(t *testing.T) {
+	c := newPreferring(t, 705, 3, nil)
+	c.prefer(3, 1)
+	for range 4 {
+		c.keepsLeader(stableTest * 3 / 4)
+		c.node(3).paused = true
+		c.keepsLeader(800 * time.Millisecond)
+		c.node(3).paused = false
+	}
+	c.leadsAfter(3, stableTest)
+}
+
+// A preferred node gets no leadership while it has one of these problems, and gets it when the problem has ended.
+func TestUnhealthyNodeIsNotPreferred(t *testing.T) {
+	setLink := func(d *testNode, isCut bool, others ...int) {
+		for _, i := range others {
+			if d.c.net.heal(d.addr.Bus(), d.c.node(i).addr.Bus()); isCut {
+				d.c.net.cut(d.addr.Bus(), d.c.node(i).addr.Bus())
+			}
+		}
+	}
+	for name, set := range map[string]func(d *testNode, on bool){
+		"stopping":    func(d *testNode, on bool) { d.n.readiness.ending = on },
+		"unavailable": func(d *testNode, on bool) { d.n.Serving().Announce(ServingState{Unavailable: on}) },
+		"applies slowly": func(d *testNode, on bool) {
+			d.n.cfg.Behind = func(uint32) (bool, bool) { return on, on }
+		},
+		"wrong clock": func(d *testNode, on bool) {
+			if d.wrong = 0; on {
+				d.wrong = time.Hour
+			}
+		},
+		"no quorum":          func(d *testNode, on bool) { setLink(d, on, 2, 3, 4) },
+		"cuts off one voter": func(d *testNode, on bool) { setLink(d, on, 2) },
+		"learner": func(d *testNode, on bool) {
+			change := map[bool]func(string, func(error)){true: d.c.node(1).n.Demote, false: d.c.node(1).n.Promote}
+			change[on](d.n.NodeID, func(err error) {
+				if err != nil {
+					d.c.t.Error(err)
+				}
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newPreferring(t, 706, 5, nil)
+			c.prefer(5, 1)
+			c.run(100 * time.Millisecond)
+			set(c.node(5), true)
+			c.keepsLeader(2 * stableTest)
+			set(c.node(5), false)
+			c.until("the preferred node leads", 4*stableTest, c.node(5).leadsAll)
+		})
+	}
+}
+
+func TestPriorityYieldsToASlowDisk(t *testing.T) {
+	c := newPreferring(t, 707, 3, nil)
+	for _, d := range c.nodes {
+		d.slowDisk(time.Millisecond)
+	}
+	c.prefer(1, 1)
+	c.keepsLeader(time.Second)
+	c.node(1).slowDisk(200 * time.Millisecond)
+	c.losesLeadership(1)
+	c.keepsLeader(4 * stableTest)
+	c.node(1).slowDisk(time.Millisecond)
+	c.until("the node leads again, although no write shows that its disk is fast", 10*stableTest, c.node(1).leadsAll)
+}
+
+func TestPriorityCountsIfAllDisksAreSlow(t *testing.T) {
+	c := newPreferring(t, 708, 3, nil)
+	for _, d := range c.nodes {
+		d.slowDisk(30 * time.Millisecond)
+	}
+	c.keepsLeader(time.Second)
+	c.prefer(3, 1)
+	c.leadsAfter(3, stableTest)
+	c.appliedAll()
+}
+
+func TestPriorityYieldsToAFullDisk(t *testing.T) {
+	c := newPreferring(t, 709, 3, nil)
+	c.prefer(1, 1)
+	d := c.node(1)
+	d.fs.SetQuota(d.fs.UsedBytes())
+	c.until("the disk is full", 10*time.Second, func() bool {
+		d.propose(fmt.Sprintf("%01000d", c.net.now))
+		return d.n.writer.noSpace
+	})
+	c.losesLeadership(1)
+	c.keepsLeader(3 * stableTest)
+	d.fs.SetQuota(0)
+	c.leadsAfter(1, stableTest)
+}
+
+// A leader that stops chooses the next priority at once, and does not get the leadership back.
+func TestPriorityYieldsToAGracefulStop(t *testing.T) {
+	for _, next := range []int{2, 3} {
+		c := newPreferring(t, 710, 3, nil)
+		c.prefer(1, 2)
+		c.prefer(next, 1)
+		c.keepsLeader(time.Second)
+		c.node(1).n.Shutdown()
+		c.run(100 * time.Millisecond)
+		if !c.node(next).leadsAll() {
+			t.Fatalf("node %d does not lead\n%s", next, c)
+		}
+		c.keepsLeader(3 * stableTest)
+		c.appliedAll()
+	}
+}
+
+func TestPriorityYieldsToAnOperator(t *testing.T) {
+	for via := 1; via <= 3; via++ {
+		c := newPreferring(t, 711, 3, nil)
+		c.prefer(1, 1)
+		c.keepsLeader(time.Second)
+		c.transfer(via, 2)
+		c.keepsLeader(3 * stableTest)
+		switch via {
+		case 1: // a new priority ends the operator's choice
+			c.prefer(1, 2)
+			c.leadsAfter(1, stableTest)
+		case 2: // so does another leader
+			c.kill(2)
+			c.until("the preferred node leads", 2*stableTest, c.node(1).leadsAll)
+		case 3: // and time
+			pf := &c.node(2).n.preference
+			pf.contests[1].chosenUntil -= uint64((choiceTime - 4*stableTest) / pf.tickLength())
+			c.leadsAfter(1, stableTest)
+		}
+	}
+}
+
+// A handover that the successor ignores ends before writes time out, even if the election timeout is longer than
+// theirs, and the attempts become rarer.
+func TestFailedHandoverFailsNoWrite(t *testing.T) {
+	c := newPreferring(t, 712, 3, func(cfg *Config) { cfg.HoldMs = 300 })
+	c.prefer(3, 1)
+	g, successor := c.node(1).n.groups.all[1], c.node(3).n.groups.all[1]
+	successor.former.Term = 1 << 40 // it refuses to campaign, although it calls itself fit
+	var attempts []time.Duration
+	for end, was := c.net.now+9*stableTest, false; c.net.now < end; c.work() {
+		is := g.rn.BasicStatus().LeadTransferee != 0
+		if is && !was {
+			attempts = append(attempts, c.net.now)
+		}
+		was = is
+	}
+	if len(attempts) != 4 || attempts[3]-attempts[2] < 4*stableTest || !g.isLeader() {
+		t.Errorf("attempts at %v, want four with growing pauses\n%s", attempts, c)
+	}
+	c.appliedAll()
+}
