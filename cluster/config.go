@@ -240,6 +240,12 @@ func (c *Config) setDefaults() error {
 	case c.ElectionTicks <= c.HeartbeatTicks:
 		return fmt.Errorf("cluster: the election timeout (%d ticks) must be longer than a heartbeat (%d)", c.ElectionTicks, c.HeartbeatTicks)
 	}
+	c.setDefaultHooks()
+	return nil
+}
+
+// setDefaultHooks replaces the optional interfaces and functions that are nil.
+func (c *Config) setDefaultHooks() {
 	if c.FS == nil {
 		c.FS = wal.OS
 	}
@@ -276,5 +282,4 @@ func (c *Config) setDefaults() error {
 	if c.ReadsFailed == nil {
 		c.ReadsFailed = func(uint32, uint64, error) {}
 	}
-	return nil
 }
