@@ -51,6 +51,8 @@ type BatchWriter struct {
 
 	omitted []byte // the argument that Around leaves in place, until it is added
 	gap     int    // where that argument belongs in data
+
+	originals *originals // nil: none was offered
 }
 
 // Watch is a key from WATCH. Index is what Engine.Applied returned at that time.
@@ -67,7 +69,7 @@ type Queued struct {
 }
 
 // Reset empties the batch and keeps its memory.
-func (b *BatchWriter) Reset() { b.data, b.ops = b.data[:0], 0 }
+func (b *BatchWriter) Reset() { b.data, b.ops, b.originals = b.data[:0], 0, nil }
 
 // Grow makes room for a batch of so many bytes.
 func (b *BatchWriter) Grow(size int) { b.data = append(make([]byte, 0, size), b.data...) }

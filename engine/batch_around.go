@@ -22,11 +22,22 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 	return buf[:to:to]
 }
 
+// Into moves the batch to buf[room:], and calls encode to add operations. It returns buf up to the end of the batch, or
+// nil if the batch has outgrown buf. REQUIRES: encode adds an operation, and the batch is then not extended or reused.
+func (b *BatchWriter) Into(buf []byte, room int, encode func()) []byte {
+	b.data = append(buf[room:room], b.data...)
+	if encode(); &b.data[0] != &buf[room] {
+		return nil
+	}
+	return buf[: room+len(b.data) : room+len(b.data)]
+}
+
 // appendLargeArg appends the bytes of an argument, unless the batch is built around them.
 func (b *BatchWriter) appendLargeArg(data, arg []byte) []byte {
 	if len(arg) == len(b.omitted) && &arg[0] == &b.omitted[0] {
 		b.omitted, b.gap = nil, len(data)
 		return data
 	}
+	b.originals.note(arg, len(data))
 	return appendLarge(data, arg)
 }

@@ -226,7 +226,11 @@ func (c *Call) SetString(key, val []byte, ttl int64) {
 // setString is SetString. isArg says that val is one of Args.
 func (c *Call) setString(key, val []byte, encoding uint8, ttl int64, isArg bool) {
 	o := keyspace.SetOptions{Type: uint8(value.TypeString), Encoding: encoding, Version: c.e.entry.index}
-	o.Immutable = isArg && c.immutableMin > 0 && len(val) >= c.immutableMin
+	kept := immutableArg(c, val)
+	o.Immutable = isArg && kept != nil
+	if o.Immutable {
+		val = kept
+	}
 	if ttl == keepTTL {
 		o.KeepDeadline = true
 	} else {

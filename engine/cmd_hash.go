@@ -35,8 +35,8 @@ func cmdHmset(c *Call) {
 
 // setField is Hash.Set for a value that is one of Args, and so may stay in the log entry.
 func setField(c *Call, h *value.Hash, field, val []byte) (isNew bool) {
-	if c.immutableMin > 0 && len(val) >= c.immutableMin {
-		return h.SetImmutable(field, val)
+	if kept := immutableArg(c, val); kept != nil {
+		return h.SetImmutable(field, kept)
 	}
 	return h.Set(field, val)
 }

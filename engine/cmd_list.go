@@ -35,7 +35,11 @@ func (c *Call) push(front, mustExist bool) {
 	l := c.editList(key, rec, found)
 	l.GrowBy(values)
 	for _, v := range values {
-		l.Push(v, front)
+		if kept := immutableArg(c, v); kept != nil {
+			l.PushImmutable(kept, front)
+		} else {
+			l.Push(v, front)
+		}
 		c.did(stepsFor(len(v)))
 	}
 	n := l.Len()
@@ -224,7 +228,11 @@ func cmdLset(c *Call) {
 	}
 	l := c.editList(key, rec, true)
 	l.Grow(len(c.Args[3]), 0)
-	l.Set(l.Seek(at), c.Args[3])
+	if kept := immutableArg(c, c.Args[3]); kept != nil {
+		l.SetImmutable(l.Seek(at), kept)
+	} else {
+		l.Set(l.Seek(at), c.Args[3])
+	}
 	l.Shrink()
 	c.save(key, c.work().StoredList(l))
 	c.Notify(NotifyList, "lset", key)
@@ -335,7 +343,9 @@ func cmdLinsert(c *Call) {
 	}
 	l := c.editList(key, rec, true)
 	l.Grow(len(c.Args[4]), 1)
-	if after {
+	if kept := immutableArg(c, c.Args[4]); kept != nil {
+		l.InsertImmutable(p, kept, after)
+	} else if after {
 		l.InsertAfter(p, c.Args[4])
 	} else {
 		l.InsertBefore(p, c.Args[4])

@@ -130,7 +130,7 @@ func cmdXadd(c *Call) {
 		s = c.editStream(key)
 		c.signal(c.db, key)
 	}
-	s.Append(id, pairs, &c.e.opt.Encoding)
+	s.AppendImmutable(id, pairs, &c.e.opt.Encoding, func(v []byte) []byte { return immutableArg(c, v) })
 	if o.producer != nil {
 		s.AddSent(o.producer, o.sentID)
 		c.space().ElementsChanged(key)

@@ -223,7 +223,7 @@ func (e *Engine) Apply(entry Entry, sink Sink) error {
 		e.feed.endOperation(true)
 		e.pauses.ifDue(true)
 	}
-	r.data = nil
+	r.data, e.entry.originals = nil, nil
 	if r.err != nil {
 		return fmt.Errorf("entry %d: %w", entry.Index, r.err)
 	}
@@ -294,6 +294,7 @@ func (e *Engine) begin(entry Entry) {
 	e.entry.index, e.entry.origin = entry.Index, entry.Origin
 	e.entry.seed, e.entry.rng, e.long.count = entry.Seed, nil, 0
 	e.entry.immutableMin, e.entry.limit = 0, MemoryLimit{}
+	e.entry.originals = originalsOf(&entry)
 	e.meter.beginEntry()
 	if entry.Immutable { // the whole entry stays in memory with a value, so only a large one may refer to it
 		e.entry.immutableMin = max(len(entry.Data)-len(entry.Data)/16, largeArgMin)

@@ -16,6 +16,8 @@ type Entry struct {
 	// Immutable promises that Data never changes, so that big values in it need no copy. Else nothing refers to it
 	// after Apply.
 	Immutable bool
+	// Originals are those of the BatchWriter that encoded Data, on the node that has it. They never change a result.
+	Originals []Original
 }
 
 // Sink is where an entry's effects on this node's own clients go. It never
@@ -68,6 +70,8 @@ type currentEntry struct {
 	rng          *rand.Rand // nil until a command asks
 	reader       batchReader
 	limit        MemoryLimit // of the batch
+
+	originals map[*byte][]byte // originalsOf the entry, while it is applied
 
 	// These are attributes of the current operation.
 	full bool   // memory was above maxmemory when it was proposed

@@ -32,6 +32,7 @@ type Batch struct {
 
 	buffer    []byte      // see Buffer
 	countedIn *batchCount // of the blobWindow; nil: it is not in the window
+	hasBlobs  bool        // it has copies of arguments that lie in Blobs
 }
 
 // op is the owner of one operation.
@@ -55,7 +56,7 @@ func (b *Batch) reset() {
 	b.ops = b.ops[:0]
 	clear(b.execs)
 	b.execs = b.execs[:0]
-	b.large, b.held, b.limit = false, nil, engine.MemoryLimit{}
+	b.large, b.hasBlobs, b.held, b.limit = false, false, nil, engine.MemoryLimit{}
 }
 
 // own notes the owner of the operation just encoded.
@@ -304,6 +305,9 @@ func (c *Conn) encode(cmd *command, db int, args [][]byte, size int) *Batch {
 	if size > s.writes.max/4 {
 		b = s.writes.batchFor(size)
 	}
+	if size >= wire.BlobMin {
+		b.offerOriginals(c.in.InBlobs(args))
+	}
 	b.limitMemory()
 	argsAt, concernsLock := b.enc.Size(), s.engine().ConcernsLock(cmd.row, args)
 	if c.user != nil || c.once != nil || cmd.row.Flags&engine.CatScripting != 0 {
@@ -362,10 +366,7 @@ func (c *Conn) writeLarge(b *Batch, size, db int, args [][]byte) {
 // proposeLarge proposes a batch of one large operation, which encode adds in the
 // background. Other batches overtake it, so its request must be a barrier.
 func (c *Conn) proposeLarge(b *Batch, size int, encode func()) {
-	c.srv.inBackground(func() {
-		b.enc.Grow(b.Size() + size)
-		encode()
-	}, func() {
+	c.srv.inBackground(func() { b.encodeLarge(size, encode) }, func() {
 		c.in.Park() // the arguments were copied: let their buffers go
 		c.in.ReleaseBlobs()
 		c.srv.writes.propose(b)

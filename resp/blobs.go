@@ -9,6 +9,7 @@ import (
 
 // A large argument is read into a buffer of its final size, a wire.Blob. If the argument is nearly all of a write or of
 // a transaction, the batch is built around it in that buffer, which the log and the keyspace then share.
+// Otherwise the batch has a copy, and only the keyspace keeps the Blob (engine.Original).
 
 // entryRoom is the least number of bytes that Batch.Buffer has in front of the batch.
 const entryRoom = 64
@@ -94,6 +95,28 @@ func (w *writes) batchAround(blob wire.Blob, size int, encode func(b *Batch)) *B
 		return nil
 	}
 	return b
+}
+
+// offerOriginals lets the keyspace keep arguments in Blobs, which are about to be copied into a batch.
+func (b *Batch) offerOriginals(inBlobs [][]byte) {
+	for _, arg := range inBlobs {
+		b.enc.OfferOriginal(arg)
+	}
+	b.hasBlobs = b.hasBlobs || len(inBlobs) > 0
+}
+
+// Originals returns the value of engine.Entry.Originals for the batch's entry.
+func (b *Batch) Originals() []engine.Original { return b.enc.Originals() }
+
+// encodeLarge has encode add the one operation of a large batch, whose request has so many bytes. A batch with copies
+// of Blobs gets a Buffer, so that the log does not copy them again.
+func (b *Batch) encodeLarge(size int, encode func()) {
+	if !b.hasBlobs {
+		b.enc.Grow(b.Size() + size)
+		encode()
+		return
+	}
+	b.buffer = b.enc.Into(wire.NewBlob(b.Size()+size, 0).Buf, entryRoom, encode)
 }
 
 // submit proposes a batch from batchAround: at once if it may be overtaken, else behind the writes gathered so far.

@@ -24,6 +24,8 @@ type multi struct {
 	once  bool // it begins with ONCE
 	size  int
 	blob  *wire.Blob // of the largest argument that has one; may be nil
+
+	inBlobs [][]byte // all arguments that have one
 }
 
 // queuedCommand is one queued command. Its arguments are its own copy, or lie in Blobs.
@@ -61,6 +63,7 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 	if b, ok := c.in.TakeBlob(args); ok && (c.multi.blob == nil || len(b.Buf) > len(c.multi.blob.Buf)) {
 		c.multi.blob = new(b)
 	}
+	c.multi.inBlobs = append(c.multi.inBlobs, c.in.InBlobs(args)...)
 	c.multi.steps = append(c.multi.steps, st)
 	c.reply(func(r engine.Reply) { r.Status("QUEUED") })
 }
@@ -69,7 +72,7 @@ func (c *Conn) addToMulti(cmd *command, args [][]byte) {
 func (m *multi) memory() int { return m.size + len(m.steps)*stepBookkeeping }
 
 // dropQueue frees the commands of a transaction that will abort.
-func (m *multi) dropQueue() { m.steps, m.size, m.blob, m.dirty = nil, 0, nil, true }
+func (m *multi) dropQueue() { m.steps, m.size, m.blob, m.inBlobs, m.dirty = nil, 0, nil, nil, true }
 
 // argsMemory is what a copy of arguments takes.
 func argsMemory(args [][]byte) (n int) {
@@ -176,6 +179,7 @@ type exec struct {
 	single  bool       // it is no transaction: one read that runs in the background
 	watches bool       // it depends on keys that were watched
 	blob    *wire.Blob // as of multi, until the transaction is encoded
+	inBlobs [][]byte   // likewise
 	counts  countingReply
 	merge   execReply
 }
@@ -201,6 +205,7 @@ func cmdExec(c *Conn, _ [][]byte, r engine.Reply) {
 		return
 	}
 	ex := &exec{cmd: c.last, steps: m.steps, once: m.once, size: m.size, blob: m.blob, tracks: c.tracks()}
+	ex.inBlobs = m.inBlobs
 	ex.resolve(c.db, s.lim.databases)
 	for i := range ex.steps {
 		st := &ex.steps[i]
@@ -339,13 +344,16 @@ func (c *Conn) encodeExec(ex *exec, watches []engine.Watch) (b *Batch) {
 	if b != nil {
 		w.submit(b)
 	} else if b = w.batchFor(ex.size); b.large {
+		b.offerOriginals(ex.inBlobs)
 		ex.encodeAttributes(c, b)
 		large, steps, watched := b, queued, watches // copies, so that the variables stay on the stack
 		c.proposeLarge(b, ex.size, func() { large.enc.Exec(db, watched, steps) })
 		queued = nil
 	} else {
+		b.offerOriginals(ex.inBlobs)
 		encode(b)
 	}
+	ex.inBlobs = nil
 	clear(queued)
 	w.queued = queued[:0]
 	b.own(c, ex.cmd, -1)

@@ -71,7 +71,9 @@ func (m *machine) applyNow(e *cluster.Entry) error {
 	}
 	if e.Own != nil {
 		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {
-			return m.engine.Apply(engineEntry(e), own.batch)
+			entry := engineEntry(e)
+			entry.Originals = own.batch.Originals()
+			return m.engine.Apply(entry, own.batch)
 		}
 	}
 	sink := m.core.foreign

@@ -36,7 +36,11 @@ func (l *List) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	}
 	dst = appendLength(dst, len(l.blocks()))
 	for _, b := range l.blocks() {
-		dst = flusher(flush).bytes(dst, b.buf[b.head:])
+		if b.shared != nil {
+			dst = flusher(flush).parts(dst, packParts{}.withShared(b.shared))
+		} else {
+			dst = flusher(flush).bytes(dst, b.buf[b.head:])
+		}
 	}
 	return dst
 }

@@ -28,6 +28,8 @@ type listBlock struct {
 	buf   []byte
 	head  int
 	n     int
+
+	shared []byte // the only element, if buf has just its placeholder (list_shared.go); such a block never changes
 }
 
 // listLimits are the limits of one block.
@@ -69,9 +71,14 @@ func (l *List) Bytes() int { return l.bytes + 64*len(l.blocks()) + 64 }
 func (l *List) Len() int             { return l.count }
 func (l *List) blocks() []*listBlock { return l.spine[l.first:] }
 
-func (b *listBlock) size() int { return len(b.buf) - b.head }
+func (b *listBlock) size() int {
+	if b.shared != nil {
+		return elementSize(b.shared)
+	}
+	return len(b.buf) - b.head
+}
 
-// mutable returns block i, after copying it if a clone shares it.
+// mutable returns block i, after copying it if a clone shares it. REQUIRES: its element is not shared.
 func (l *List) mutable(i int) *listBlock {
 	b := l.spine[l.first+i]
 	if b.token != l.token {
@@ -222,6 +229,9 @@ func (b *listBlock) openTail(size int) {
 
 func (l *List) popBack() Element {
 	i := len(l.blocks()) - 1
+	if l.blocks()[i].shared != nil {
+		return l.dropShared(i)
+	}
 	b := l.mutable(i)
 	pos := elementBefore(b.buf, len(b.buf))
 	e, _ := elementAt(b.buf, pos)
@@ -234,6 +244,9 @@ func (l *List) popBack() Element {
 }
 
 func (l *List) popFront() Element {
+	if l.blocks()[0].shared != nil {
+		return l.dropShared(0)
+	}
 	b := l.mutable(0)
 	e, next := elementAt(b.buf, b.head)
 	l.removed(next-b.head, 1)
@@ -287,7 +300,7 @@ func (l *List) Seek(i int) ListPosition {
 
 // Get reads the element at p.
 func (l *List) Get(p ListPosition) Element {
-	e, _ := elementAt(l.blocks()[p.block].buf, p.pos)
+	e, _ := l.blocks()[p.block].elementAt(p.pos)
 	return e
 }
 
@@ -322,6 +335,9 @@ func (l *List) prev(p ListPosition) (ListPosition, bool) {
 
 // Set overwrites the element at p.
 func (l *List) Set(p ListPosition, s []byte) {
+	if l.blocks()[p.block].shared != nil {
+		l.replaceBlock(p.block, l.newPlaceholder(nil))
+	}
 	b := l.blocks()[p.block]
 	old, size := elementSkip(b.buf, p.pos)-p.pos, elementSize(s)
 	if size > old && b.n > 1 && l.limits.exceeds(b.size()+packOverhead+size-old, b.n) {
@@ -383,15 +399,7 @@ func (l *List) openAt(p ListPosition, size int) ListPosition {
 		l.addBlock(p.block+1, l.newBlock(size))
 		return ListPosition{p.block + 1, packHead}
 	}
-	offset := p.pos - b.head
-	b = l.mutable(p.block)
-	pos := b.head + offset
-	tail := l.newBlock(len(b.buf) - pos)
-	tail.buf = append(tail.buf, b.buf[pos:]...)
-	tail.n, _ = elementsCheck(tail.buf[packHead:])
-	b.buf = b.buf[:pos]
-	b.n -= tail.n
-	l.addBlock(p.block+1, tail)
+	pos := l.split(p)
 	if !l.fits(p.block, size) {
 		l.addBlock(p.block+1, l.newBlock(size))
 		return ListPosition{p.block + 1, packHead}
@@ -399,9 +407,26 @@ func (l *List) openAt(p ListPosition, size int) ListPosition {
 	return ListPosition{p.block, pos}
 }
 
+// split moves the elements from p on to a new block, and returns the new end of their old block.
+func (l *List) split(p ListPosition) int {
+	offset := p.pos - l.blocks()[p.block].head
+	b := l.mutable(p.block)
+	pos := b.head + offset
+	tail := l.newBlock(len(b.buf) - pos)
+	tail.buf = append(tail.buf, b.buf[pos:]...)
+	tail.n, _ = elementsCheck(tail.buf[packHead:])
+	b.buf = b.buf[:pos]
+	b.n -= tail.n
+	l.addBlock(p.block+1, tail)
+	return pos
+}
+
 // remove deletes the element at p and returns the position of the next one. At the
 // end of the list, its block is one past the last.
 func (l *List) remove(p ListPosition) ListPosition {
+	if l.blocks()[p.block].shared != nil {
+		l.replaceBlock(p.block, l.newPlaceholder(nil))
+	}
 	offset := p.pos - l.blocks()[p.block].head
 	b := l.mutable(p.block)
 	pos := b.head + offset
@@ -501,7 +526,7 @@ func (l *List) Each(f func(Element) bool) {
 	for _, b := range l.blocks() {
 		for pos := b.head; pos < len(b.buf); {
 			var e Element
-			e, pos = elementAt(b.buf, pos)
+			e, pos = b.elementAt(pos)
 			if !f(e) {
 				return
 			}
@@ -537,7 +562,7 @@ func (l *List) Find(s []byte) (ListPosition, bool) { return l.find(want(s)) }
 
 func (l *List) find(w wanted) (ListPosition, bool) {
 	for i, b := range l.blocks() {
-		if pos := packFind(b.buf, b.head, 1, w); pos >= 0 {
+		if pos := b.find(b.head, w); pos >= 0 {
 			return ListPosition{i, pos}, true
 		}
 	}
@@ -640,7 +665,7 @@ func (l *List) Range(i, n int, f func(Element)) {
 	for b := blocks[p.block]; ; b = blocks[p.block] {
 		for pos := p.pos; pos < len(b.buf); {
 			var e Element
-			e, pos = elementAt(b.buf, pos)
+			e, pos = b.elementAt(pos)
 			f(e)
 			if n--; n == 0 {
 				return

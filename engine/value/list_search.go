@@ -32,7 +32,7 @@ func (l *List) Search(s []byte, backward bool, f func(i int, isEqual bool) bool)
 func (l *List) First(s []byte, did func(steps int)) (ListPosition, bool) {
 	w := want(s)
 	for i, b := range l.blocks() {
-		if pos := packFind(b.buf, b.head, 1, w); pos >= 0 {
+		if pos := b.find(b.head, w); pos >= 0 {
 			return ListPosition{i, pos}, true
 		}
 		did(b.steps())
@@ -75,13 +75,18 @@ func (l *List) RemoveEqual(s []byte, count int64, did func(steps int)) (removed 
 // the list even if it is empty then.
 func (l *List) removeFromBlock(i int, w wanted, most int, last bool) int {
 	b, equal := l.blocks()[i], 0
-	for pos := packFind(b.buf, b.head, 1, w); pos >= 0; pos = packFind(b.buf, elementSkip(b.buf, pos), 1, w) {
+	for pos := b.find(b.head, w); pos >= 0; pos = b.find(elementSkip(b.buf, pos), w) {
 		if equal++; equal == most && !last {
 			break
 		}
 	}
 	if equal == 0 {
 		return 0
+	}
+	if b.shared != nil {
+		l.removed(b.size(), 1)
+		l.blocks()[i] = new(listBlock)
+		return 1
 	}
 	n := min(equal, most)
 	b = l.mutable(i)

@@ -31,17 +31,20 @@ func (out rdbOutput) raw(dst, s []byte) []byte {
 // pack is appendRDBPack.
 func (out rdbOutput) pack(dst, elements []byte, n int) []byte {
 	if len(elements) > lzfMax {
-		return out.longPack(dst, nil, elements, n)
+		return out.longPack(dst, packParts{elements}, n)
 	}
 	return out.flush.ifFull(appendRDBPack(dst, elements, n))
 }
 
-// longPack is pack for elements in two parts that are too long to be compressed.
-func (out rdbOutput) longPack(dst, first, rest []byte, n int) []byte {
-	size := len(first) + len(rest) + rdbPackOverhead
+// longPack is pack for elements in parts that are too long to be compressed.
+func (out rdbOutput) longPack(dst []byte, p packParts, n int) []byte {
+	size := p.size() + rdbPackOverhead
 	dst = binary.LittleEndian.AppendUint32(appendRDBLen(dst, size), uint32(size))
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(min(n, math.MaxUint16)))
-	return append(out.flush.raw(append(dst, first...), rest), rdbPackEnd)
+	for _, part := range p {
+		dst = out.flush.raw(dst, part)
+	}
+	return append(dst, rdbPackEnd)
 }
 
 // textOf returns the text of an element without a copy. That of a number is in digits, and valid until the next call.

@@ -71,9 +71,9 @@ func appendRDBStreamAs(dst []byte, s *Stream, kind byte, out rdbOutput) []byte {
 		dst = out.string(dst, appendRawStreamID(nil, x.ID))
 		pack = appendIntElement(appendIntElement(pack[:0], int64(x.node.live)), int64(x.node.dead))
 		n, _ := elementsCheck(x.node.buf)
-		size := len(pack) + len(x.node.buf)
-		if size > lzfMax {
-			dst = out.longPack(dst, pack, x.node.buf, n+2)
+		size := len(pack) + x.node.size()
+		if size > lzfMax || len(x.node.shared) > 0 {
+			dst = out.packParts(dst, x.node.appendParts(packParts{pack}), n+2)
 		} else {
 			pack = append(pack, x.node.buf...)
 			dst = out.pack(dst, pack, n+2)

@@ -107,7 +107,11 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	}
 	dst = appendRDBLen(dst, len(l.blocks()))
 	for _, b := range l.blocks() {
-		dst = out.pack(append(dst, packed), b.buf[b.head:], b.n)
+		if dst = append(dst, packed); b.shared != nil {
+			dst = out.packParts(dst, packParts{}.withShared(b.shared), b.n)
+		} else {
+			dst = out.pack(dst, b.buf[b.head:], b.n)
+		}
 		out.wrote(b.size())
 	}
 	return dst

@@ -67,6 +67,11 @@ func (s *Stream) mutable(n *streamNode) *streamNode {
 
 // Append adds an entry. REQUIRES: id is above s.Last.
 func (s *Stream) Append(id StreamID, pairs [][]byte, limits *Limits) {
+	s.AppendImmutable(id, pairs, limits, nil)
+}
+
+// AppendImmutable is Append, except that it does not copy the long values that are immutable.
+func (s *Stream) AppendImmutable(id StreamID, pairs [][]byte, limits *Limits, immutable Immutable) {
 	bytes := 0
 	for _, p := range pairs {
 		bytes += len(p)
@@ -74,13 +79,13 @@ func (s *Stream) Append(id StreamID, pairs [][]byte, limits *Limits) {
 	var n *streamNode
 	if tail, ok := s.Nodes.Max(); ok && tail.node.takes(bytes, limits) {
 		n = s.mutable(tail.node)
-		s.nodeBytes -= len(n.buf)
+		s.nodeBytes -= n.size()
 	} else {
-		n = newStreamNode(s.token, id, pairs)
+		n = newStreamNode(s.token, id, pairs, immutable)
 		s.Nodes.Set(streamNodeItem{id, n})
 	}
-	n.append(id, pairs)
-	s.nodeBytes += len(n.buf)
+	n.append(id, pairs, immutable)
+	s.nodeBytes += n.size()
 	if s.Length == 0 {
 		s.First = id
 	}
@@ -131,7 +136,7 @@ func (s *Stream) Remove(id StreamID) bool {
 // drop removes a whole node.
 func (s *Stream) drop(n *streamNode) {
 	s.Nodes.Delete(streamNodeItem{ID: n.ID})
-	s.nodeBytes -= len(n.buf)
+	s.nodeBytes -= n.size()
 	s.Length -= n.live
 }
 

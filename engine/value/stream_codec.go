@@ -52,7 +52,11 @@ func (s *Stream) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(s.Nodes.Len()))
 	s.Nodes.Scan(func(x streamNodeItem) bool {
 		dst = appendStreamID(dst, x.ID)
-		dst = flusher(flush).bytes(dst, x.node.buf)
+		if len(x.node.shared) > 0 {
+			dst = flusher(flush).parts(dst, x.node.appendParts(nil))
+		} else {
+			dst = flusher(flush).bytes(dst, x.node.buf)
+		}
 		return true
 	})
 	dst = binary.AppendUvarint(dst, uint64(s.Groups.Len()))

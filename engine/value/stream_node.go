@@ -1,5 +1,7 @@
 package value
 
+import "slices"
+
 // streamNode has up to stream-node-max-entries entries in the same form as a listpack of
 // a stream in Redis: where nodes end decides what XTRIM ~ removes. buf has the elements
 // after the two counters with which Redis begins:
@@ -20,6 +22,7 @@ type streamNode struct {
 	nfields int
 	head    int // where the first entry begins
 	buf     []byte
+	shared  []sharedValue // in the order of their positions
 }
 
 const (
@@ -39,11 +42,13 @@ type StreamEntry struct {
 }
 
 // newStreamNode makes an empty node for an entry with these fields.
-func newStreamNode(o *cowToken, id StreamID, pairs [][]byte) *streamNode {
+func newStreamNode(o *cowToken, id StreamID, pairs [][]byte, immutable Immutable) *streamNode {
 	n := &streamNode{token: o, ID: id, last: id, nfields: len(pairs) / 2}
 	size := 64
-	for _, p := range pairs {
-		size += len(p) + 4
+	for i, p := range pairs {
+		if size += 4; i%2 == 0 || immutable.shared(p) == nil {
+			size += len(p)
+		}
 	}
 	n.buf = appendIntElement(make([]byte, 0, size), int64(n.nfields))
 	for i := 0; i < len(pairs); i += 2 {
@@ -56,14 +61,14 @@ func newStreamNode(o *cowToken, id StreamID, pairs [][]byte) *streamNode {
 
 func (n *streamNode) clone(o *cowToken) *streamNode {
 	c := *n
-	c.token = o
+	c.token, c.shared = o, slices.Clip(n.shared)
 	c.buf = append(make([]byte, 0, len(n.buf)+len(n.buf)/8+64), n.buf...)
 	return &c
 }
 
 // listpackBytes returns the size that the node has in Redis.
 func (n *streamNode) listpackBytes() int {
-	return packOverhead + intElementSize(int64(n.live)) + intElementSize(int64(n.dead)) + len(n.buf)
+	return packOverhead + intElementSize(int64(n.live)) + intElementSize(int64(n.dead)) + n.size()
 }
 
 func intElementSize(v int64) int {
@@ -85,7 +90,7 @@ func (n *streamNode) takes(bytes int, limits *Limits) bool {
 }
 
 // append adds an entry. REQUIRES: n is from Stream.mutable or new.
-func (n *streamNode) append(id StreamID, pairs [][]byte) {
+func (n *streamNode) append(id StreamID, pairs [][]byte, immutable Immutable) {
 	flags, elements := int64(0), int64(len(pairs)+4)
 	if n.sameFields(pairs) {
 		flags, elements = flagSameFields, int64(len(pairs)/2+3)
@@ -100,7 +105,7 @@ func (n *streamNode) append(id StreamID, pairs [][]byte) {
 		if flags&flagSameFields == 0 {
 			b = appendElement(b, pairs[i])
 		}
-		b = appendElement(b, pairs[i+1])
+		b = n.appendValue(b, pairs[i+1], immutable)
 	}
 	n.buf = appendIntElement(b, elements)
 	n.live++
@@ -199,7 +204,7 @@ func (e StreamEntry) Each(f func(field, value Element)) {
 		} else {
 			field, at = elementAt(buf, at)
 		}
-		value, at = elementAt(buf, at)
+		value, at = e.node.valueAt(at)
 		f(field, value)
 	}
 }

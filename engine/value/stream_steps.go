@@ -6,7 +6,7 @@ package value
 func (s *Stream) StepsToFind(id StreamID) int {
 	const sharedBytesMax = 4096 // by default, a larger node has a single entry
 	if n := s.nodeOf(id); n != nil {
-		return 1 + n.nfields/4 + min(len(n.buf), sharedBytesMax)/64
+		return 1 + n.nfields/4 + min(n.size(), sharedBytesMax)/64
 	}
 	return 1
 }

@@ -101,6 +101,9 @@ func (in *Input) UseBlob(b Blob) {
 	}
 }
 
+// IsInBlob reports whether the next bytes belong to an argument that has a Blob.
+func (in *Input) IsInBlob() bool { return in.blobs.lacking > 0 }
+
 // space is Input.Space while a Blob lacks bytes.
 func (s *blobs) space() []byte {
 	b := &s.open[len(s.open)-1]
@@ -157,6 +160,17 @@ func (in *Input) TakeBlob(args [][]byte) (b Blob, ok bool) {
 	}
 	s.done[0].arg = -1
 	return s.done[0].Blob, true
+}
+
+// InBlobs returns the arguments of the last command that lie in Blobs.
+func (in *Input) InBlobs(args [][]byte) (large [][]byte) {
+	done := in.blobs.done
+	for i := 0; i < len(args) && len(done) > 0; i++ {
+		if done[0].Is(args[i]) {
+			large, done = append(large, args[i]), done[1:]
+		}
+	}
+	return large
 }
 
 // Keep is engine.CloneArgs, except that arguments in Blobs are not copied.
