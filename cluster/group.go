@@ -278,6 +278,7 @@ func (g *group) collect() bool {
 		return false
 	}
 	rd := g.rn.Ready()
+	g.tickets.redeem(rd.Messages)
 	for _, rs := range rd.ReadStates {
 		g.readConfirmed(rs)
 	}

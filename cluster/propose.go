@@ -58,6 +58,7 @@ type proposals struct {
 	acceptedSeq map[uint64]uint64 // origin's incarnation -> last number taken in this term
 
 	forwardedBytes int // of forwarded
+	tickets        tickets
 
 	deadlineProposed bool          // the empty entry for the deadline is under way
 	deadlineAfter    time.Duration // on a full disk, the next one waits until then
@@ -177,6 +178,12 @@ func proposeIn(g *group, buffer []byte, incarnation, seq uint64, fragment fragme
 	}
 	defer g.guard("propose")
 	e := g.n.groups.proposal.Entries[0]
+	if len(data) >= sharedMin && g.tickets.hasRoom(g.rn, entryHeaderMax+len(data)) {
+		if entry == nil {
+			entry = appendEntry(unclearedBytes(entryHeaderMax+len(data)), h, data)
+		}
+		return g.tickets.propose(g.rn, g.n.groups.proposal, entry)
+	}
 	if entry == nil {
 		e.Data = appendEntry(e.Data[:0], h, data)
 	} else {

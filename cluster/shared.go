@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// Large data is not copied on its way from a proposal to the state machine, except once by raft at a leader with peers.
+// Large data is not copied on its way from a proposal to the state machine. Raft gets a ticket (tickets.go).
 // The header of an entry is written in front of the data (Proposal.Buffer), links send from that memory (bigmsg.go),
 // a follower keeps the buffer of the message (pieces.go), and the state machine may keep the entry (Entry.Immutable).
 

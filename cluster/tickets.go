@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// Raft copies every entry that is proposed. For a large entry it gets a ticket instead, a few bytes that no real entry
+// can be. Raft hands out each new entry with its next Ready, and the tickets in that Ready are replaced by their data
+// before anything else sees them. Raft's own log has the same entry objects, and so has the data from then on.
+//
+// Raft's limits on uncommitted bytes and on bytes in flight count the ticket instead of the data. So tickets stand for
+// at most ticketBytesMax that are not yet acknowledged, and further entries are copied as usual.
+
+const (
+	ticketSize     = 4 // less than entryHeaderMin
+	ticketBytesMax = 16 << 20
+)
+
+// tickets are the large entries that a leader has proposed without a copy.
+type tickets struct {
+	open    [][]byte     // the data of the tickets that were issued since the last Ready, by number
+	unacked []ticketSpan // the entries of earlier tickets
+	bytes   int          // of both
+}
+
+type ticketSpan struct {
+	index uint64
+	size  int
+}
+
+// hasRoom reports whether an entry of so many bytes may get a ticket.
+func (t *tickets) hasRoom(rn *raft.RawNode, size int) bool {
+	if t.bytes+size > ticketBytesMax {
+		t.forgetAcknowledged(rn)
+	}
+	return t.bytes+size <= ticketBytesMax
+}
+
+// forgetAcknowledged drops the entries that are committed, and that all followers have to which raft streams entries.
+func (t *tickets) forgetAcknowledged(rn *raft.RawNode) {
+	status := rn.BasicStatus()
+	acked := status.GetCommit()
+	rn.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if pr.State == tracker.StateReplicate {
+			acked = min(acked, pr.Match)
+		}
+	})
+	t.unacked = slices.DeleteFunc(t.unacked, func(s ticketSpan) bool {
+		if s.index <= acked {
+			t.bytes -= s.size
+		}
+		return s.index <= acked
+	})
+}
+
+// propose proposes an entry that never changes, in a message that has one entry. It reports whether raft has taken it.
+func (t *tickets) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
+	e := m.Entries[0]
+	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.open)))
+	if rn.Step(m) != nil {
+		return false
+	}
+	t.open, t.bytes = append(t.open, entry), t.bytes+len(entry)
+	return true
+}
+
+// redeem replaces the tickets in the messages of a Ready. A ticket that is in none of them was truncated from the log.
+func (t *tickets) redeem(messages []*pb.Message) {
+	if len(t.open) == 0 {
+		return
+	}
+	for _, data := range t.open {
+		t.bytes -= len(data)
+	}
+	for _, m := range messages {
+		for _, e := range m.GetEntries() {
+			if len(e.GetData()) != ticketSize || e.GetType() != pb.EntryNormal {
+				continue
+			}
+			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
+			t.unacked, t.bytes = append(t.unacked, ticketSpan{e.GetIndex(), len(e.Data)}), t.bytes+len(e.Data)
+		}
+	}
+	clear(t.open)
+	t.open = t.open[:0]
+}
