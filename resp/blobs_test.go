@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -45,7 +46,7 @@ func applyShared(h *harness, turn func()) (entries [][]byte) {
 		for _, b := range h.rep.queue {
 			h.rep.index++
 			entry := h.rep.entry(b.Bytes(engine.Level))
-			entry.Immutable = b.Buffer() != nil
+			entry.Immutable, entry.Originals = b.Buffer() != nil, b.Originals()
 			if err := h.rep.eng.Apply(entry, b); err != nil {
 				h.t.Fatal(err)
 			}
@@ -56,7 +57,8 @@ func applyShared(h *harness, turn func()) (entries [][]byte) {
 	return entries
 }
 
-// A large value is allocated once on its way from the socket into a string or a hash, and twice into a list or stream.
+// A large value is allocated once on its way from the socket into a key. Several in one request are copied
+// once, into the log.
 func TestLargeValueIsAllocatedOnce(t *testing.T) {
 	for _, size := range []int{400_000, 1_100_000} {
 		h, v := newHarness(t), blobOf(size)
@@ -77,9 +79,15 @@ func TestLargeValueIsAllocatedOnce(t *testing.T) {
 			{[][]string{{"MULTI"}, {"INCR", "n"}, {"SET", "g", v}, {"EXPIRE", "g", "9"}, {"EXEC"}},
 				[]string{"GET", "g"}, 1},
 			{[][]string{{"HSET", "h", "small", "1", "", v}}, []string{"HGET", "h", ""}, 1},
-			{[][]string{{"RPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 2},
-			{[][]string{{"LPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 2},
-			{[][]string{{"XADD", "s", "1-1", "f", v}}, []string{"XRANGE", "s", "-", "+"}, 2},
+			{[][]string{{"RPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 1},
+			{[][]string{{"LPUSH", "l", v}}, []string{"LINDEX", "l", "0"}, 1},
+			{[][]string{{"XADD", "s", "1-1", "f", v}}, []string{"XRANGE", "s", "-", "+"}, 1},
+			{[][]string{{"LSET", "l", "0", v}}, []string{"LINDEX", "l", "0"}, 1},
+			{[][]string{{"RPUSH", "l", "p"}, {"LINSERT", "l", "AFTER", "p", v}}, []string{"LINDEX", "l", "-1"}, 1},
+			{[][]string{{"MSET", "i", v, "j", v, "k", v}}, []string{"GET", "j"}, 6},
+			{[][]string{{"RPUSH", "m", v, "x", v, v}}, []string{"LINDEX", "m", "2"}, 6},
+			{[][]string{{"MULTI"}, {"HSET", "h", "a", v, "b", v}, {"XADD", "s", "2-1", "f", v}, {"EXEC"}},
+				[]string{"XRANGE", "s", "2", "+"}, 6},
 		} {
 			for _, w := range test.writes {
 				c.send(w...)
@@ -206,5 +214,22 @@ func TestLargeBatchesShareASync(t *testing.T) {
 	}
 	if got := c.got(); !strings.HasSuffix(got, ":19\r\n+OK\r\n:20\r\n+OK\r\n") {
 		t.Errorf("the replies are %q", got)
+	}
+}
+
+// A turn sends large values whole until it has sent burstBytes, and then in pieces, so that the turn stays short.
+func TestWriteBurstIsBoundedPerTurn(t *testing.T) {
+	var b writeBurst
+	for _, step := range []struct {
+		turn          time.Duration
+		want, written int
+	}{
+		{1, burstBytes, 3 << 20}, {1, burstBytes - 3<<20, burstBytes - 3<<20}, {1, writeSizeMax, writeSizeMax},
+		{1, writeSizeMax, 0}, {2, burstBytes, 0},
+	} {
+		if got := b.limit(step.turn); got != step.want {
+			t.Errorf("%+v: the limit is %d", step, got)
+		}
+		b.written += step.written
 	}
 }

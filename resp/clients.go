@@ -22,6 +22,7 @@ type clients struct {
 	copied int // the part of the replies that does not refer to stored values
 
 	flushQueue []*Conn // those on which something has happened in this turn
+	burst      writeBurst
 	flushed    []*Conn // scratch of flush
 
 	nextSweep     time.Duration

@@ -143,7 +143,7 @@ func isLoopback(sock Socket) bool {
 		strings.HasPrefix(addr, "/") || strings.HasPrefix(addr, "@") || addr == ""
 }
 
-// Readable reads once and runs what is complete.
+// Readable reads once, or twice if a large argument begins, and runs what is complete.
 func (c *Conn) Readable() {
 	if c.closed {
 		return
@@ -163,6 +163,7 @@ func (c *Conn) Readable() {
 	if c.srv.background != nil && c.in.FrameBufferSize() >= growInBackgroundMin && c.growInBackground() {
 		return
 	}
+	wasInBlob := c.in.IsInBlob()
 	n, err := c.sock.Read(c.in.Space())
 	if n > 0 {
 		c.in.Filled(n)
@@ -172,6 +173,9 @@ func (c *Conn) Readable() {
 	}
 	switch {
 	case err == nil:
+		if !wasInBlob && c.in.IsInBlob() {
+			c.Readable() // the rest of the argument has probably arrived, and the socket is still in the CPU cache
+		}
 	case errors.Is(err, io.EOF) && !c.isBlocked() && !(c.face == Far && c.queue.awaitsLongRead()):
 		c.inputClosed = true
 		c.srv.backgroundReads.noteInputClosed(c)

@@ -1,8 +1,9 @@
 package resp
 
 import (
+	"time"
+
 	"github.com/laurocaetano/foxtail/resp/collector"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // flush writes what the socket takes, and closes or reads on.
@@ -74,10 +75,10 @@ func (c *Conn) watch(writes bool) {
 	}
 }
 
-// writeOut writes what the socket takes, up to writeSizeMax: the other clients wait meanwhile.
+// writeOut writes what the socket takes, up to writeSizeMax or one burst: the other clients wait meanwhile.
 func (c *Conn) writeOut() error {
 	for total := 0; total < writeSizeMax && c.out.Len() > 0; {
-		n, size, err := writeNext(c.sock, &c.out.Writer)
+		n, size, err := writeNext(c, &c.srv.clients.burst)
 		if err != nil {
 			return err
 		}
@@ -94,6 +95,24 @@ func (c *Conn) writeOut() error {
 	return nil
 }
 
+// burstBytes is how much of large values a turn sends before it limits each connection to writeSizeMax.
+const burstBytes = 16 << 20
+
+// writeBurst lets a large value leave in one system call unless the turn is already long. Pieces of writeSizeMax take
+// a fifth more CPU time.
+type writeBurst struct {
+	turn    time.Duration // the time of the turn
+	written int           // in that turn
+}
+
+// limit returns the size of the next write of a large value.
+func (b *writeBurst) limit(now time.Duration) int {
+	if now != b.turn {
+		*b = writeBurst{turn: now}
+	}
+	return max(burstBytes-b.written, writeSizeMax)
+}
+
 // partsWriter is a Socket that can write several slices with one system call.
 type partsWriter interface {
 	WriteParts(parts [3][]byte) (n int, err error)
@@ -101,11 +120,13 @@ type partsWriter interface {
 
 // writeNext offers size bytes of the output to a socket, which takes n. A large value leaves together with its header
 // and its line end, because a packet of their own costs as much as tens of kilobytes.
-func writeNext(sock Socket, out *wire.Writer) (n, size int, err error) {
+func writeNext(c *Conn, burst *writeBurst) (n, size int, err error) {
+	sock, out := c.sock, &c.out.Writer
 	if out.HasRefs() {
 		if w, ok := sock.(partsWriter); ok {
-			parts, size := out.PendingParts(writeSizeMax)
+			parts, size := out.PendingParts(burst.limit(c.srv.now.Mono))
 			n, err = w.WriteParts(parts)
+			burst.written += n
 			return n, size, err
 		}
 	}
