@@ -14,7 +14,6 @@ import (
 // Other shards are masters without slots to them.
 
 const (
-	errNoCluster   engine.Error = "ERR This instance has cluster support disabled"
 	errClusterDown engine.Error = "CLUSTERDOWN The cluster is down"
 	errSlots       engine.Error = "ERR This CLUSTER subcommand is not supported: add a node with --join, " +
 		"remove one with RAFT SERVER REMOVE, and move slots with FOXTAIL MOVE"
@@ -27,7 +26,7 @@ const (
 func clusterCommand(name string, arity int, flags engine.Flags, run handler) *sessionRow {
 	return sessionCommand(name, arity, flags, func(c *Conn, args [][]byte, r engine.Reply) {
 		if c.face != Cluster {
-			r.Err(errNoCluster)
+			r.Err(noClusterError(name))
 			return
 		}
 		run(c, args, r)

@@ -42,7 +42,8 @@ func TestSentinel(t *testing.T) {
 	}
 	h.face = Standalone
 	plain := h.dial()
-	plain.expect("-ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' \r\n", "SENTINEL", "MASTERS")
+	plain.expect("-ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' "+sentinelAdvice+"\r\n",
+		"SENTINEL", "MASTERS")
 	plain.expect("*0\r\n", "PUBSUB", "CHANNELS")
 }
 

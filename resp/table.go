@@ -236,7 +236,7 @@ func (t *table) resolve(args [][]byte, last *command) (*command, engine.Error) {
 		cmd = t.find(args[0])
 	}
 	if cmd == nil {
-		return nil, engine.UnknownCommand(args)
+		return nil, unknownCommandError(args)
 	}
 	if cmd.subs != nil && len(args) > 1 {
 		sub := cmd.sub(args[1])

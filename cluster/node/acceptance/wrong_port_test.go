@@ -1,0 +1,44 @@
+package acceptance
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// At the plain port, cluster-mode and Sentinel clients report the directive that they need, and a client that detects
+// the mode works.
+func TestClientsAtTheWrongPort(t *testing.T) {
+	t.Parallel()
+	addrs, ctx := harness.Start(t, 1).Addrs(), t.Context()
+	names := func(client string, err error, directive string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), directive) {
+			t.Errorf("%s: got %v, want an error that names %s", client, err, directive)
+		}
+	}
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs})
+	defer cluster.Close()
+	names("go-redis in cluster mode", cluster.Get(ctx, "a").Err(), "--cluster-client-port")
+	failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: addrs})
+	defer failover.Close()
+	names("go-redis with Sentinel", failover.Get(ctx, "a").Err(), "--sentinel-port")
+	_, err := rueidis.NewClient(rueidis.ClientOption{
+		InitAddress: addrs, Sentinel: rueidis.SentinelOption{MasterSet: "mymaster"},
+	})
+	names("rueidis with Sentinel", err, "--sentinel-port")
+
+	detecting, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer detecting.Close()
+	err = detecting.Do(ctx, detecting.B().Set().Key("a").Value("1").Build()).Error()
+	if mode := detecting.Mode(); err != nil || mode != rueidis.ClientModeStandalone {
+		t.Errorf("rueidis has detected the mode %s: %v", mode, err)
+	}
+}
