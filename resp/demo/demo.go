@@ -66,6 +66,13 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 		}
 		defer os.RemoveAll(dir)
 	}
+	// The scripts that restart the nodes must work in any directory.
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
 	began := time.Now()
 	c := &cluster{exe: exe, dir: dir, perShard: nodes / shards, ended: make(chan *child)}
 	defer func() { err = errors.Join(err, c.stop()) }()
@@ -77,40 +84,32 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 	if err := c.waitForMembers(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d nodes in %s, data in %s\n\n", nodes, time.Since(began).Round(10*time.Millisecond), dir)
-	for i, n := range c.nodes {
-		of := ""
-		if shards > 1 {
-			of = fmt.Sprintf(" of shard %d", c.shard(i))
+	fmt.Fprintf(out, "The cluster started in %s, with its data in %s\n\n",
+		time.Since(began).Round(10*time.Millisecond), dir)
+	c.printNodes(out)
+	c.printCommands(out)
+	var app *application
+	if c.perShard > 2 { // a smaller shard tolerates no failure
+		if app, err = c.startApplication(ctx, out); err != nil {
+			return err
 		}
-		fmt.Fprintf(out, "  node %d%s  redis-cli -p %d   (pid %d)%s\n", i+1, of, n.port, n.cmd.Process.Pid, n.page())
+		defer app.db.Close()
 	}
-	fmt.Fprintf(out, "\nAny node takes any command. Try:\n  redis-cli -p %d SET greeting hello\n  redis-cli -p %d GET greeting\n  redis-cli -p %d RAFT SERVER LIST\n", port, port+nodes-1, port)
-	if at := c.nodes[nodes-1].restPort; at != 0 {
-		url := fmt.Sprintf("http://127.0.0.1:%d/kv/fox", at)
-		fmt.Fprintf(out, "  curl -X PUT -d quick %s && curl %s\n", url, url)
-	}
-	fmt.Fprintf(out, "  %s status %s\n", launch.Quote(exe), c.nodes[nodes-1].addr())
-	if shards > 1 {
-		fmt.Fprintf(out, "  redis-cli -p %d FOXTAIL MOVE DB 0 TO 2    (stays available)\n  redis-cli -p %d FOXTAIL "+
-			"BALANCE CUT    (partitions database 0 by hash slot)\n  redis-cli -p %d FOXTAIL SHARDS\n", port, port, port)
-	}
-	if c.perShard > 2 {
-		fmt.Fprintf(out, "  kill -9 %d    (tolerates one failure; no acknowledged write is lost)\n",
-			c.nodes[0].cmd.Process.Pid)
-	}
-	if page := c.nodes[nodes-1].page(); page != "" {
-		fmt.Fprintf(out, "\nWatch the cluster in a browser:\n%s\n", page[1:])
-	}
-	fmt.Fprintln(out, "\nCtrl-C stops them all.")
+	fmt.Fprintln(out, "\nCtrl-C stops all nodes.")
 	for {
 		select {
 		case <-ctx.Done():
 			fmt.Fprintln(out)
 			return nil
 		case n := <-c.ended:
-			fmt.Fprintf(out, "\nThe node at port %d has stopped: %v. To start it again:\n  %s\n",
-				n.port, n.cmd.ProcessState, n.line())
+			if ctx.Err() != nil {
+				continue // a terminal sends Ctrl-C to the nodes too
+			}
+			fmt.Fprintf(out, "\nThe node at port %d has stopped: %v. To start it again:\n  sh %s\n",
+				n.port, n.cmd.ProcessState, launch.Quote(n.script))
+			if app != nil {
+				app.reportFailover(ctx, out)
+			}
 		}
 	}
 }
@@ -124,28 +123,22 @@ type cluster struct {
 	stopping sync.WaitGroup // until every process has ended
 }
 
+// child is a node. The demo names a node by its port, because node IDs depend on the order in which the nodes join.
 type child struct {
 	cmd      *exec.Cmd
+	script   string // the file with the command that starts the node
 	port     int
 	httpPort int // 0: its port was taken
 	restPort int // the same
 }
 
-// page says where the node shows the cluster.
-func (n *child) page() string {
-	if n.httpPort == 0 {
-		return ""
-	}
-	return fmt.Sprintf("   http://127.0.0.1:%d/", n.httpPort)
-}
-
-// line returns the node's command for a shell.
-func (n *child) line() string {
-	var words []string
+// writeScript stores the node's command line, which is too long to print.
+func (n *child) writeScript() error {
+	line := "exec"
 	for _, arg := range n.cmd.Args {
-		words = append(words, launch.Quote(arg))
+		line += " " + launch.Quote(arg)
 	}
-	return strings.Join(words, " ")
+	return os.WriteFile(n.script, []byte(line+"\n"), 0o600)
 }
 
 func (n *child) addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(n.port)) }
@@ -170,13 +163,14 @@ func (c *cluster) shard(node int) int { return node/c.perShard + 1 }
 
 // start starts the next node. What is at its port already would be taken for it.
 func (c *cluster) start(port int) error {
-	n := &child{port: port}
+	n := &child{port: port, script: filepath.Join(c.dir, fmt.Sprintf("start-%d.sh", port))}
 	l, err := net.Listen("tcp", n.addr())
 	if err != nil {
 		return fmt.Errorf("%w (is another demo running? Use --port N to choose other ports)", err)
 	}
 	l.Close()
-	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)), "--loglevel", "warning"}
+	args := []string{"--port", strconv.Itoa(port), "--dir", filepath.Join(c.dir, strconv.Itoa(len(c.nodes)+1)),
+		"--loglevel", "warning"}
 	n.httpPort, n.restPort = ifFree(port+httpOffset), ifFree(port+restOffset)
 	args = append(args, "--http-port", strconv.Itoa(n.httpPort), "--rest-port", strconv.Itoa(n.restPort))
 	if i := len(c.nodes); i > 0 {
@@ -187,6 +181,9 @@ func (c *cluster) start(port int) error {
 	}
 	n.cmd = exec.Command(c.exe, args...)
 	n.cmd.Stderr = os.Stderr
+	if err := n.writeScript(); err != nil {
+		return err
+	}
 	if err := n.cmd.Start(); err != nil {
 		return err
 	}

@@ -35,8 +35,8 @@ func demoPorts(t *testing.T, nodes int) int {
 	return 0
 }
 
-// The demo says how to start a node again that died, and a second one does not
-// take the first one's nodes for its own.
+// The demo's client survives the death of its node, the demo says how to start that node again, and a second demo
+// does not take the first one's nodes for its own.
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	port := demoPorts(t, 6)
@@ -72,11 +72,16 @@ func TestDemo(t *testing.T) {
 		t.Fatalf("the demo ended without %q", pattern)
 		return nil
 	}
-	curl := restNode{until(`curl -X PUT -d quick (\S+) && curl`)[1], &http.Client{}}
+	set := until(`redis-cli -p (\d+) (SET .*)`)
+	if _, err := harness.Ask("127.0.0.1:"+set[1], strings.Fields(set[2])...); err != nil {
+		t.Fatal(err)
+	}
+	curl := restNode{"http://" + until(`curl (\S+)$`)[1], &http.Client{}}
 	defer curl.client.CloseIdleConnections()
-	if curl.must(t, 204, "PUT", "", "quick"); string(curl.must(t, 200, "GET", "", "")) != "quick" {
+	if string(curl.must(t, 200, "GET", "", "")) != "hello" {
 		t.Error("the line with curl does not work")
 	}
+	killed := until(`A client is connected to port (\d+)`)[1]
 	pid := until(`kill -9 (\d+)`)[1]
 	until("Ctrl-C")
 	if said, err := demo().CombinedOutput(); err == nil || !strings.Contains(string(said), "another demo running?") {
@@ -86,8 +91,11 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	until("has stopped: signal: killed")
-	words := strings.Fields(until(`^  (\S+ --port .*)$`)[1])
-	again := child.Command(words[0], words[1:]...)
+	again := child.Command("sh", until(`^  sh (\S+)$`)[1])
+	outcome := until(`^The client continues at port (\d+): INCR demo:counter returned 2 |^The client.*`)
+	if outcome[1] == "" || outcome[1] == killed {
+		t.Errorf("after the death of the node at port %s: %s", killed, outcome[0])
+	}
 	if err := again.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +106,7 @@ func TestDemo(t *testing.T) {
 		_ = again.Wait() // killed: the error says so
 	}()
 	for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) { // between questions; the answer decides
-		_, err := harness.Ask(fmt.Sprint("127.0.0.1:", port), "EXISTS", "a")
+		_, err := harness.Ask("127.0.0.1:"+killed, "EXISTS", "a")
 		if err == nil {
 			break
 		}
