@@ -20,6 +20,7 @@ require (
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
 	go.yaml.in/yaml/v3 v3.0.6 // tests: reads the files of cluster/deploy
+	golang.org/x/net v0.62.0 // tests: a DNS server
 	golang.org/x/sys v0.50.0 // epoll; network namespaces for foxtail torture
 	gonum.org/v1/plot v0.17.0 // bench: charts
 	google.golang.org/protobuf v1.36.12 // Raft's messages
@@ -67,7 +68,6 @@ require (
 	golang.org/x/exp/typeparams v0.0.0-20260811152304-ee035b5b010f // indirect
 	golang.org/x/image v0.30.0 // indirect
 	golang.org/x/mod v0.42.0 // indirect
-	golang.org/x/net v0.62.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 	golang.org/x/tools v0.52.0 // indirect

@@ -114,12 +114,17 @@ func (b *balanced) try(t *testing.T, name string, fault nodeFault) {
 	}
 }
 
-// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them.
-func (b *balanced) waitHealthy(t *testing.T) {
+// waitVoting waits until all nodes serve and vote.
+func (b *balanced) waitVoting(t *testing.T) {
 	for _, n := range b.nodes {
 		must(t, n.WaitReady())
 	}
 	must(t, process.WaitVoters(b.nodes, len(b.nodes)))
+}
+
+// waitHealthy waits until all nodes serve and vote, and HAProxy uses all of them.
+func (b *balanced) waitHealthy(t *testing.T) {
+	b.waitVoting(t)
 	reached := map[string]bool{}
 	must(t, process.Until("HAProxy to use every node", func() error {
 		v, err := process.Ask(b.addr, "CLIENT", "INFO")
@@ -137,7 +142,15 @@ func (b *balanced) waitHealthy(t *testing.T) {
 func nodeOf(info string) string { return regexp.MustCompile(`laddr=\S+`).FindString(info) }
 
 func startBalanced(t *testing.T, namespaces bool) *balanced {
-	b := &balanced{addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))}
+	b := startNodes(t, namespaces)
+	b.addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))
+	b.startHAProxy(t)
+	return b
+}
+
+// startNodes starts the cluster without HAProxy. In namespaces, the nodes have different addresses and one client port.
+func startNodes(t *testing.T, namespaces bool) *balanced {
+	b := &balanced{}
 	var busPorts []int
 	for i := range 3 {
 		n := harness.NewNode(t, fmt.Sprint("fox", i+1)).Node
@@ -152,6 +165,7 @@ func startBalanced(t *testing.T, namespaces bool) *balanced {
 		b.links = packets
 		for i, n := range b.nodes {
 			n.Host, n.Starter = packets.Addr(i), func(cmd *exec.Cmd) error { return packets.Start(i, cmd) }
+			n.Port = b.nodes[0].Port
 			n.Args = append(n.Args, "--http-bind", n.Host, "--protected-mode", "no")
 		}
 	} else {
@@ -167,7 +181,6 @@ func startBalanced(t *testing.T, namespaces bool) *balanced {
 		n.Join = strings.Join([]string{b.nodes[0].Addr(), b.nodes[1].Addr(), b.nodes[2].Addr()}, ",")
 		must(t, n.Launch())
 	}
-	b.startHAProxy(t)
 	return b
 }
 

@@ -5,5 +5,8 @@
 // for its network and its mounts, and -thorough, as they compile a static binary. With -long, .ci/release builds the
 // package that systemd gets. A test skips, and says why, where a tool or a right is missing.
 //
-// TestLoadBalancer (-thorough) runs HAProxy with the configuration of docs/operate/load-balancer.md.
+// The tests of the Helm chart (-thorough) need helm on the PATH, and no Kubernetes cluster. They start the pods that
+// the chart renders in the same way. kubernetes.yaml is generated from the chart: -thorough -update writes the file.
+//
+// TestLoadBalancer and TestDNS (-thorough) follow the recipes of docs/operate/load-balancer.md.
 package deploy

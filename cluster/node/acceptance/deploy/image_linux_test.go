@@ -15,11 +15,11 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// certificate returns a certificate that is its own authority, and its key.
-func certificate(t *testing.T) (cert, key string) {
+// certificate returns a certificate that is its own authority, and its key. The options are for openssl req.
+func certificate(t *testing.T, options ...string) (cert, key string) {
 	dir := t.TempDir()
-	run(t, "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-		"-subj", "/CN=node", "-keyout", dir+"/key", "-out", dir+"/cert")
+	run(t, "openssl", append([]string{"req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+		"-subj", "/CN=node", "-keyout", dir + "/key", "-out", dir + "/cert"}, options...)...)
 	return read(t, dir+"/cert"), read(t, dir+"/key")
 }
 

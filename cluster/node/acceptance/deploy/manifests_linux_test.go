@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -61,14 +64,28 @@ type statefulSet struct {
 			Spec     struct {
 				Grace      int64 `yaml:"terminationGracePeriodSeconds"`
 				Containers []podContainer
+				Volumes    []podVolume
 			}
 		}
 	}
 }
 
+type podVolume struct {
+	Name   string
+	Secret struct {
+		Name string      `yaml:"secretName"`
+		Mode os.FileMode `yaml:"defaultMode"`
+	}
+}
+
 type podContainer struct {
-	Args  []string
-	Env   []struct{ Name, Value string }
+	Args []string
+	Env  []struct {
+		Name, Value string
+		From        struct {
+			Secret struct{ Name, Key string } `yaml:"secretKeyRef"`
+		} `yaml:"valueFrom"`
+	}
 	Ports []struct {
 		Name string
 		Port int `yaml:"containerPort"`
@@ -79,23 +96,24 @@ type podContainer struct {
 		PreStop struct{ Sleep struct{ Seconds int64 } } `yaml:"preStop"`
 	}
 	Mounts []struct {
+		Name string
 		Path string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
 }
 
 type probe struct {
-	Get struct{ Path, Port string } `yaml:"httpGet"`
+	Get struct{ Path, Port, Scheme string } `yaml:"httpGet"`
 }
 
-func readStatefulSet(t *testing.T) (set statefulSet) {
-	for in := yaml.NewDecoder(strings.NewReader(read(t, files+"kubernetes.yaml"))); set.Kind != "StatefulSet"; {
+func statefulSetOf(t *testing.T, manifests string) (set statefulSet) {
+	for in := yaml.NewDecoder(strings.NewReader(manifests)); set.Kind != "StatefulSet"; {
 		must(t, in.Decode(&set))
 	}
 	return set
 }
 
 func TestPodsLeaveTheirServiceBeforeTheyStop(t *testing.T) {
-	pod := readStatefulSet(t).Spec.Template
+	pod := statefulSetOf(t, read(t, plainManifests)).Spec.Template
 	sleep, stop := pod.Spec.Containers[0].Lifecycle.PreStop.Sleep.Seconds, config.New().Int("shutdown-timeout")
 	if sleep < 2 || sleep+stop >= pod.Spec.Grace {
 		t.Errorf("a pod serves on for %d s, may take %d s to stop, and is killed after %d", sleep, stop, pod.Spec.Grace)
@@ -106,9 +124,11 @@ func TestPodsLeaveTheirServiceBeforeTheyStop(t *testing.T) {
 }
 
 // page returns a condition: a page is there, and has a text.
+// Like the kubelet, page neither verifies nor presents a certificate.
 func page(url, mention string) func() error {
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	return func() error {
-		reply, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get(url)
+		reply, err := (&http.Client{Transport: transport}).Get(url)
 		if err != nil {
 			return err
 		}
@@ -121,40 +141,50 @@ func page(url, mention string) func() error {
 	}
 }
 
-// newPod returns a container that can write to its volumes only. All secrets are "secret".
-func newPod(t *testing.T, spec podContainer) *container {
+// secrets has the data of Kubernetes Secrets, by name and key.
+type secrets map[string]map[string]string
+
+// newPod returns a container with the environment and the volumes of a pod of the set.
+func newPod(t *testing.T, set statefulSet, given secrets) *container {
+	pod := set.Spec.Template.Spec
 	c := newContainer(t, "FOXTAIL_PORT=tcp://10.0.0.1:6379", "FOXTAIL_SERVICE_HOST=10.0.0.1") // of the service
-	values := map[string]string{"": "secret"}
-	for _, v := range spec.Env {
-		value, ok := values[v.Value]
-		if !ok {
-			value = v.Value
+	values := map[string]string{}
+	for _, v := range pod.Containers[0].Env {
+		value := cmp.Or(values[v.Value], v.Value, given[v.From.Secret.Name][v.From.Secret.Key])
+		if value == "" {
+			t.Fatalf("%s needs the missing Secret %+v", v.Name, v.From.Secret)
 		}
 		values["$("+v.Name+")"], c.env = value, append(c.env, v.Name+"="+value)
 	}
 	mount(t, c.root, c.root, "", syscall.MS_BIND)
-	for _, m := range spec.Mounts {
+	for _, m := range pod.Containers[0].Mounts {
+		must(t, os.MkdirAll(c.root+m.Path, 0o755))
 		mount(t, "tmpfs", c.root+m.Path, "tmpfs", 0)
+		for _, v := range pod.Volumes {
+			if v.Name != m.Name {
+				continue
+			}
+			for key, text := range given[v.Secret.Name] {
+				path := filepath.Join(c.root, m.Path, key)
+				must(t, os.WriteFile(path, []byte(text), v.Secret.Mode))
+				must(t, os.Chown(path, 0, int(c.user.Gid))) // fsGroup
+			}
+		}
 	}
 	return c
 }
 
-func TestPodsAreReadyAndScraped(t *testing.T) {
-	need(t, "prometheus")
-	if !isIsolated(t) {
-		return
-	}
-	set := readStatefulSet(t)
+// startPods starts the pods of the set, which can write to their volumes only, and waits until their probes succeed.
+func startPods(t *testing.T, set statefulSet, given secrets) (pods []*container) {
 	spec := set.Spec.Template.Spec.Containers[0]
-	var pods []*container
 	var names []string
 	for i := range set.Spec.Replicas {
-		pods = append(pods, newPod(t, spec))
+		pods = append(pods, newPod(t, set, given))
 		names = append(names, fmt.Sprintf("%s-%d.%s", set.Metadata.Name, i, set.Spec.ServiceName))
 	}
-	dir := t.TempDir()
-	write(t, dir+"/hosts", nameNodes(pods, names))
-	mount(t, dir+"/hosts", "/etc/hosts", "", syscall.MS_BIND)
+	hosts := t.TempDir() + "/hosts"
+	write(t, hosts, nameNodes(pods, names))
+	mount(t, hosts, "/etc/hosts", "", syscall.MS_BIND)
 	for _, c := range pods {
 		must(t, syscall.Mount("", c.root, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, ""))
 		c.run(spec.Args...)
@@ -163,12 +193,22 @@ func TestPodsAreReadyAndScraped(t *testing.T) {
 	for _, p := range spec.Ports {
 		ports[p.Name] = p.Port
 	}
-	for _, name := range names {
+	for i := range pods {
 		for _, p := range []probe{spec.Liveness, spec.Readiness} {
-			at := fmt.Sprintf("http://%s:%d%s", name, ports[p.Get.Port], p.Get.Path)
+			at := fmt.Sprintf("%s://127.0.0.%d:%d%s", strings.ToLower(p.Get.Scheme), i+1, ports[p.Get.Port], p.Get.Path)
 			harness.Within(t, harness.WaitMax, at, page(at, "ok"))
 		}
 	}
+	return pods
+}
+
+func TestPodsAreReadyAndScraped(t *testing.T) {
+	need(t, "prometheus")
+	if !isIsolated(t) {
+		return
+	}
+	pods := startPods(t, statefulSetOf(t, read(t, plainManifests)), secrets{"foxtail": {"password": "secret"}})
+	dir := t.TempDir()
 	output(t, pods[0].command("foxtail", "export", "/tmp/dump.rdb"))
 
 	write(t, dir+"/secrets/foxtail/password", "secret")
