@@ -79,8 +79,8 @@ func newChecker(w *world, group uint32) *stateChecker {
 // at the same index.
 func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 	m := p.machines[b.group]
-	sum := crc32.ChecksumIEEE(e.Data)
-	sum = crc32.Update(sum, crc32.IEEETable, binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(e.UnixMs)), e.Seed))
+	timeAndSeed := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, uint64(e.UnixMs)), e.Seed)
+	sum := crc32.Update(crc32.ChecksumIEEE(e.Data), crc32.IEEETable, timeAndSeed)
 	got := entry{term: e.Term, prev: m.given, sum: sum, node: p.i, at: p.localNow(), turn: b.w.now, ms: e.UnixMs}
 	if len(e.Data) >= proposalIDBytes {
 		got.proposal = binary.LittleEndian.Uint64(e.Data)
