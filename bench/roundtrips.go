@@ -21,6 +21,10 @@ import (
 const (
 	farRoundTrip = 20 * time.Millisecond // long enough for counting round trips by time
 	otherReaders = 4
+
+	// quickShare is the quantile of the times by which round trips are counted. A busy machine adds time to many
+	// requests, but no round trip.
+	quickShare = 0.1
 )
 
 // chain is a sequence of requests, each of which waits for the reply to the one before.
@@ -65,7 +69,7 @@ func measureRoundTrips(ctx context.Context, b *bench) error {
 	}
 	for _, r.between = range []time.Duration{0, time.Millisecond, farRoundTrip} {
 		links.roundTrip.Store(int64(r.between))
-		if r.link, err = links.measureRoundTrip(ctx, r.cell/3); err != nil {
+		if r.link, err = links.measureRoundTrip(ctx, r.cell/2); err != nil {
 			return err
 		}
 		if r.between == 0 {
@@ -117,22 +121,23 @@ func (r *roundTrips) measureChain(ctx context.Context, c chain, node int) error 
 	if err != nil {
 		return err
 	}
-	latency, statistic := report.Median(times), "median"
+	latency, statistic, counted := report.Median(times), "median", report.Quantile(times, quickShare)
 	if c.hasReaders {
 		latency, statistic = 0, "mean"
 		for _, t := range times {
 			latency += t / float64(len(times))
 		}
+		counted = latency
 	}
 	r.add(ctx, report.Row{Name: name + ": " + statistic, Value: latency, Unit: "ms"})
 	switch r.between {
 	case 0:
-		if r.nearby[name] = latency; !c.hasReaders {
+		if r.nearby[name] = counted; !c.hasReaders {
 			each := micros(cpuAfter-cpuBefore) / float64(len(times))
 			r.add(ctx, report.Row{Name: name + ": CPU time of all nodes", Value: each, Unit: "µs"})
 		}
 	case farRoundTrip:
-		trips := math.Round(10*(latency-r.nearby[name])/(r.link-r.nearby["link"])) / 10
+		trips := math.Round(10*(counted-r.nearby[name])/(r.link-r.nearby["link"])) / 10
 		r.add(ctx, report.Row{Name: name + ": round trips", Value: trips, Goal: atMost(c.goals[node], 0)})
 	}
 	return nil

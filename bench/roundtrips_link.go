@@ -87,7 +87,7 @@ func (l *longLinks) carry(from, to net.Conn) {
 	}
 }
 
-// measureRoundTrip returns the median time in ms that a byte takes through a proxy and back.
+// measureRoundTrip returns the time in ms that a byte takes through a proxy and back, at the quantile quickShare.
 func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (float64, error) {
 	echo, err := l.serve(ctx, func(c net.Conn) { _, _ = io.Copy(c, c) }) // a failure shows at the other end
 	if err != nil {
@@ -108,7 +108,7 @@ func (l *longLinks) measureRoundTrip(ctx context.Context, d time.Duration) (floa
 		_, readErr := conn.Read(one)
 		return errors.Join(writeErr, readErr)
 	})
-	return report.Median(times), err
+	return report.Quantile(times, quickShare), err
 }
 
 // startThree starts three durable nodes that reach each other through proxies, and returns them, the leader first.
