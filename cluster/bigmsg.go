@@ -3,6 +3,8 @@ package cluster
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"runtime"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -53,8 +55,23 @@ func (m *bigMessage) appendPiece(b []byte) (_, lent []byte) {
 	f := b[at:]
 	binary.LittleEndian.PutUint32(f[frameHeaderSize+1:], uint32(m.left))
 	binary.LittleEndian.PutUint32(f, uint32(len(f)+len(lent)-framePrefix))
-	binary.LittleEndian.PutUint32(f[4:], crc32.Update(frameSum(f), crcTable, lent))
+	binary.LittleEndian.PutUint32(f[4:], sumUncached(frameSum(f), lent))
 	return b, lent
+}
+
+// sumUncached is crc32.Update for data that is probably not in the CPU cache. The checksum reads three parts of each
+// block at once, which hardware prefetching does not follow. Loading the block in order first halves the time.
+func sumUncached(sum uint32, data []byte) uint32 {
+	const blockSize, cacheLine = 4032, 64 // hash/crc32 works on such blocks
+	for block := range slices.Chunk(data, blockSize) {
+		var loaded byte
+		for i := 0; i < len(block); i += cacheLine {
+			loaded += block[i]
+		}
+		runtime.KeepAlive(loaded)
+		sum = crc32.Update(sum, crcTable, block)
+	}
+	return sum
 }
 
 // Fields of raft's messages, by their numbers in raft.proto.
