@@ -39,6 +39,8 @@ func (f *Fleet) StartReplicatedRedis(ctx context.Context, replicas int) ([]*Serv
 
 // Replicated waits until so many replicas have applied all writes so far.
 func (s *Server) Replicated(ctx context.Context, replicas int) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // longer than the WAIT, unlike the client's default
+	defer cancel()
 	// WAIT concerns only the writes of its own connection.
 	wait := []string{"WAIT", strconv.Itoa(replicas), "30000"}
 	reply, err := client.Ask(ctx, s.Addr, nil, []string{"SET", "replicated", "1"}, wait)
