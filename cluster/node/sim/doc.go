@@ -12,6 +12,7 @@
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -follow
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -shrink 100
+//	go test ./cluster/node/sim -run TestSeeds -seeds 100 -only "kill scripts"
 //
 // The package is for tests and foxtail torture: nothing that serves clients
 // imports it. A run starts no goroutine but coroutines. One core goes through 140
@@ -134,6 +135,9 @@
 //
 //	follower serves reads from its own state                C7   0
 //	leader serves reads without a round                     C7   9
+//	leader and follower of five confirm a read alone        C7
+//	a confirmed round confirms later rounds                 C7
+//	WATCH at the leader notes too late an index             C7
 //	acknowledgement before the sync                         C3   0
 //	failed sync ignored                                     C8   1
 //	forwarded proposal taken twice in one term              C4   3

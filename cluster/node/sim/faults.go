@@ -74,10 +74,24 @@ func (f *faults) next() {
 		f.n++
 		f.at = f.w.now
 		if id := f.n; !f.w.opt.Skip[id] {
-			f.inject(id, f.w.rng("fault", id), kinds)
+			f.inject(id, f.w.rng("fault", id), f.allowed())
 		}
 		f.next()
 	})
+}
+
+// allowed returns the kinds of faults that Options.Only allows.
+func (f *faults) allowed() []fault {
+	only := f.w.opt.Only
+	if only == "" {
+		return kinds
+	}
+	i := slices.IndexFunc(kinds, func(k fault) bool { return k.name == only })
+	if i < 0 {
+		f.w.failf("no fault has the name %q", only)
+		return kinds
+	}
+	return kinds[i : i+1]
 }
 
 func (f *faults) inject(id int, r *rand.Rand, kinds []fault) {

@@ -225,16 +225,25 @@ func pause(f *faults, r *rand.Rand) bool {
 }
 
 // pauseAndCut has the others elect a new leader. When the old one wakes up, clients are
-// still connected to it.
+// still connected to it. With five voters, a follower may share its fate, and then asks it to confirm reads.
 func pauseAndCut(f *faults, r *rand.Rand) bool {
 	l := f.w.leader(1)
 	if l == nil {
 		return false
 	}
 	d := between(r, time.Second, 3*time.Second)
-	l.pause(d)
-	for _, p := range f.others(l) {
-		f.stallBoth(p, l, d+between(r, 0, time.Second))
+	minority := []*proc{l}
+	if len(f.w.voters()) >= 5 && r.IntN(2) == 0 {
+		if p := f.follower(r, l); p != nil {
+			minority = append(minority, p)
+			f.w.load.rush(p, r, d)
+		}
+	}
+	for _, cut := range minority {
+		cut.pause(d)
+		for _, p := range f.others(minority...) {
+			f.stallBoth(p, cut, d+between(r, 0, time.Second))
+		}
 	}
 	return true
 }

@@ -69,6 +69,7 @@ func TestHunt(t *testing.T) {
 	}
 	disaster := strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "disaster-")
 	isAudited := strings.Contains(os.Getenv("PLANT_MISTAKE"), "audit-")
+	focus := planted.Focuses[os.Getenv("PLANT_MISTAKE")]
 	debug.SetGCPercent(400)
 	longest := 3 * time.Minute
 	if *plantedMax > 0 {
@@ -76,7 +77,7 @@ func TestHunt(t *testing.T) {
 	}
 	began := time.Now()
 	for s := *seed; time.Since(began) < longest; s++ {
-		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited}
+		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited, Only: focus.Fault, Nodes: focus.Nodes}
 		opt.Priorities = strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "priority-")
 		if r := Run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {

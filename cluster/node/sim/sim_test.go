@@ -25,6 +25,7 @@ var (
 	mode   Mode
 	first  = flag.Bool("first", false, "stop at the first failure")
 	skip   = flag.String("skip", "", "numbers of faults to leave out, with commas")
+	only   = flag.String("only", "", "the name of the only kind of fault")
 	shrink = flag.Int("shrink", 0, "after a failure, make so many runs to find one with fewer faults")
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
 	audits = flag.Bool("audit", false, "every fault of each run is audited")
@@ -38,7 +39,7 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 // TestSeeds runs one simulation for each seed.
 func TestSeeds(t *testing.T) {
 	opt := Options{Seed: *seed, Faulty: *faulty, Nodes: *nodes, Mode: mode, Disaster: *strike, Skip: skipped(t)}
-	opt.Audit, opt.Priorities = *audits, *prefer
+	opt.Audit, opt.Priorities, opt.Only = *audits, *prefer, *only
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}
@@ -79,6 +80,9 @@ func report(t *testing.T, opt Options, r Result) {
 	}
 	if *nodes != 0 {
 		again += fmt.Sprintf(" -nodes %d", *nodes)
+	}
+	if *only != "" {
+		again += fmt.Sprintf(" -only %q", *only)
 	}
 	if *strike {
 		again += " -disaster"

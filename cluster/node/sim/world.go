@@ -24,6 +24,8 @@ type Options struct {
 
 	Priorities bool // the nodes have leader priorities, which change at times (priorities.go)
 
+	Only string // the name of the only kind of random fault (kinds.go); empty: all kinds
+
 	// Skip leaves out faults, by their numbers in the trace. The others do not change:
 	// each has its own random source.
 	Skip map[int]bool

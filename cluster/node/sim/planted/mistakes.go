@@ -13,6 +13,18 @@ type Mistake struct {
 	changes []change
 }
 
+// Focus is a kind of run in which a mistake shows much sooner than in runs with all faults.
+type Focus struct {
+	Fault string // the only kind of fault
+	Nodes int    // 0: the seed decides
+}
+
+// Focuses are those of the mistakes that need a rare coincidence, by the mistakes' names.
+var Focuses = map[string]Focus{
+	"read-without-quorum":      {"pause the leader, cut it off, and resume it", 5},
+	"command-needs-no-verdict": {"kill scripts", 3},
+}
+
 // change replaces a text of a function, which must stand there once; white space may
 // differ. A mistake changes a function once.
 type change struct {

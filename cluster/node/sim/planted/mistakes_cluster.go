@@ -11,10 +11,10 @@ var inCluster = []Mistake{
 	{"read-unapplied", false, "is not linearizable", []change{
 		{"cluster", "group.finishReads", `&& g.applied >= r.index`, ``},
 	}},
-	{"read-without-quorum", false, "is not linearizable", []change{
+	{"read-without-quorum", true, "is not linearizable", []change{
 		{"cluster", "group.answerRead", `!g.isQuorumWith(m.GetFrom())`, `g.isDirect`},
 	}},
-	{"read-confirms-later-rounds", false, "is not linearizable", []change{
+	{"read-confirms-later-rounds", true, "is not linearizable", []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
 	}},
 

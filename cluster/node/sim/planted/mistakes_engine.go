@@ -103,7 +103,7 @@ var inEngine = []Mistake{
 	{"killed-command-stays", false, "the state of node|is not linearizable|is not that of|the query", []change{
 		{"engine", "meter.undo", `e.restore(w.saved)`, ``},
 	}},
-	{"command-needs-no-verdict", false, "the state of node|is not linearizable|is not that of|the query", []change{
+	{"command-needs-no-verdict", true, "the state of node|is not linearizable|is not that of|the query", []change{
 		{"engine", "meter.settle", `m.long.decide(w.id, true); v != Keep`,
 			`m.long.decide(w.id, false); v != Keep && v != Undecided`},
 	}},

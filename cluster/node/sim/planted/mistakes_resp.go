@@ -42,7 +42,7 @@ var inResp = []Mistake{
 	{"refused-watch-forgotten", false, "although the WATCH before it was refused", []change{
 		{"resp", "Conn.noteRefusedWatch", `c.watches.refused = true`, `c.watches.refused = false`},
 	}},
-	{"leader-watches-ahead", false, "is not linearizable", []change{
+	{"leader-watches-ahead", true, "is not linearizable", []change{
 		{"resp", "cmdWatch", `ok && node.LeadsAndIsLevel() {`, `ok && node.LeadsAndIsLevel() {
 			defer func() { for i := range c.watches.list { c.watches.list[i].Index += 4 } }()`},
 	}},
