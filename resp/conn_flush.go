@@ -95,8 +95,8 @@ func (c *Conn) writeOut() error {
 	return nil
 }
 
-// burstBytes is how much of large values a turn sends before it limits each connection to writeSizeMax.
-const burstBytes = 16 << 20
+// burstBytes is how much of large values a turn sends, in about 30 ms, before it limits each write to writeSizeMax.
+const burstBytes = 128 << 20
 
 // writeBurst lets a large value leave in one system call unless the turn is already long. Pieces of writeSizeMax take
 // a fifth more CPU time.
