@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/backup"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/config"
@@ -258,6 +259,11 @@ func (db *Node) background(work, done func()) {
 // open makes the node from its data directory, in the background. Meanwhile the loop
 // replies -LOADING, and owns the configuration.
 func (db *Node) open(cfg cluster.Config) {
+	if cfg.InMemory && backup.IsNode(cfg.Dir) {
+		db.log.Warn("the data in the directory is NOT loaded, because the node runs in memory only (appendonly no); "+
+			"the files stay unchanged. To use them, start the node without --appendonly no. To copy their keys into "+
+			"this node, run foxtail restore DIR --keys '*' --to HOST:PORT", "dir", cfg.Dir)
+	}
 	node, err := cluster.Open(cfg)
 	db.reactor.Post(func() {
 		if err != nil {
