@@ -185,7 +185,7 @@ func storeRestored(c *Call, v value.Stored, ttl int64, exists, isOwned bool) {
 	if v.Type == value.TypeString && isOwned {
 		setOwnedString(c, key, v.Blob, noTTL)
 	} else if v.Type == value.TypeString {
-		c.SetString(key, v.Blob, noTTL)
+		c.setString(key, v.Blob, value.StringCompact, noTTL, true) // it is a part of an argument, or new
 	} else {
 		saveRestored(c, key, v)
 	}

@@ -42,6 +42,19 @@ func (s *Snapshot) WriteRDBWithoutKeys(w io.Writer, functions bool) (int64, erro
 	return s.writeRDB(w, rdbFormat{}, libraries, func(int) bool { return false })
 }
 
+// EachKey calls do with the keys of the databases that this shard has, until do returns false.
+func (s *Snapshot) EachKey(do func(db int, rec keyspace.Record) bool) {
+	more := true
+	for db := 0; db < len(s.dbs) && more; db++ {
+		if space := s.dbs[db].space; space != nil && !s.owned.away.has(db) {
+			space.Each(func(rec keyspace.Record) bool {
+				more = do(shown(db), rec)
+				return more
+			})
+		}
+	}
+}
+
 // rdbFormat is what a file is like, beyond what its values need.
 type rdbFormat struct {
 	valkey     bool

@@ -9,6 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -21,6 +23,8 @@ const (
 // putter writes keys into a running cluster.
 type putter struct {
 	to       *remote
+	db       int    // that is selected; -1: none
+	payload  []byte // of the current key, if it is small
 	commands []byte
 	names    []string // of the keys in commands
 	keys     int
@@ -36,11 +40,19 @@ func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (sai
 	if p.into != nil {
 		data.engine.Detach() // all databases count as here from now on
 	}
-	put := &putter{to: to}
-	for _, db := range engine.Whole(data.engine.Stats().DBs) {
-		if err == nil {
-			err = put.database(ctx, data, db.DB, pattern)
+	put := &putter{to: to, db: -1}
+	frozen := data.engine.Snapshot()
+	defer frozen.Release()
+	glob := []byte(pattern)
+	frozen.EachKey(func(db int, rec keyspace.Record) bool {
+		// Restoring a change stream would end the recording, and its readers would wait forever.
+		if engine.Match(glob, rec.Key()) && !data.engine.IsChangeStream(db, rec.Key()) {
+			err = put.key(ctx, db, rec)
 		}
+		return err == nil
+	})
+	if err == nil {
+		err = put.send(ctx)
 	}
 	if err == nil && put.keys == 0 {
 		err = fmt.Errorf("in %s, no key matches %q", said, pattern)
@@ -51,42 +63,67 @@ func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (sai
 	return fmt.Sprintf("%d keys of %s", put.keys, said), err
 }
 
-// database puts the keys of one database back.
-func (p *putter) database(ctx context.Context, data *state, db int, pattern string) error {
-	keys, err := data.ask(db, "KEYS", pattern)
-	if err != nil || len(keys.Elems) == 0 {
+// key restores a key, unless it has expired.
+func (p *putter) key(ctx context.Context, db int, rec keyspace.Record) error {
+	until, expires := rec.DeadlineMs()
+	if !expires {
+		until = 0
+	} else if until <= time.Now().UnixMilli() {
+		return nil
+	}
+	if err := p.selectDB(ctx, db); err != nil {
 		return err
 	}
-	if _, err := p.to.Ask(ctx, "SELECT", strconv.Itoa(db)); err != nil {
-		return err
+	name, size := string(rec.Key()), 0
+	p.payload = p.payload[:0]
+	value.EachPayloadPiece(rec, func(piece []byte) {
+		if size += len(piece); size <= bytesInFlight {
+			p.payload = append(p.payload, piece...)
+		}
+	})
+	p.commands = fmt.Appendf(p.commands, "*6\r\n$7\r\nRESTORE\r\n$%d\r\n%s\r\n$%d\r\n%d\r\n$%d\r\n",
+		len(name), name, len(strconv.FormatInt(until, 10)), until, size)
+	if size <= bytesInFlight {
+		p.commands = append(p.commands, p.payload...)
+	} else if err := p.stream(ctx, rec); err != nil {
+		return fmt.Errorf("key %q: %w", name, err)
 	}
-	for _, k := range keys.Elems {
-		if data.engine.IsChangeStream(db, []byte(k.Str)) {
-			continue // it would end the recording, and its readers would wait for ever
-		}
-		until, err := data.ask(db, "PEXPIRETIME", k.Str)
-		if err != nil {
-			return err
-		}
-		if until.Int >= 0 && until.Int <= time.Now().UnixMilli() {
-			continue
-		}
-		value, err := data.ask(db, "DUMP", k.Str)
-		if err != nil {
-			return err
-		}
-		p.commands = client.AppendCommand(p.commands, "RESTORE", k.Str, strconv.FormatInt(max(until.Int, 0), 10), value.Str, "REPLACE", "ABSTTL")
-		if p.names = append(p.names, k.Str); len(p.names) == keysInFlight || len(p.commands) > bytesInFlight {
-			if err := p.send(ctx); err != nil {
-				return err
-			}
-		}
+	p.commands = append(p.commands, "\r\n$7\r\nREPLACE\r\n$6\r\nABSTTL\r\n"...)
+	if p.names = append(p.names, name); len(p.names) == keysInFlight || max(len(p.commands), size) > bytesInFlight {
+		return p.send(ctx)
 	}
-	return p.send(ctx)
+	return nil
+}
+
+func (p *putter) selectDB(ctx context.Context, db int) error {
+	if db == p.db {
+		return nil
+	}
+	err := p.send(ctx)
+	if p.db = db; err == nil {
+		_, err = p.to.Ask(ctx, "SELECT", strconv.Itoa(db))
+	}
+	return err
+}
+
+// stream sends the commands so far, and then a large payload while it is encoded a second time.
+func (p *putter) stream(ctx context.Context, rec keyspace.Record) error {
+	defer context.AfterFunc(ctx, func() { p.to.conn.Close() })()
+	_, err := p.to.conn.Write(p.commands)
+	p.commands = p.commands[:0]
+	value.EachPayloadPiece(rec, func(piece []byte) {
+		if err == nil {
+			_, err = p.to.conn.Write(piece)
+		}
+	})
+	return err
 }
 
 // send sends the commands, and reads their replies.
 func (p *putter) send(ctx context.Context) error {
+	if len(p.names) == 0 {
+		return nil
+	}
 	defer context.AfterFunc(ctx, func() { p.to.conn.Close() })()
 	if _, err := p.to.conn.Write(p.commands); err != nil {
 		return err

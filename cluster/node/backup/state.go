@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"io"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
-	"github.com/laurocaetano/foxtail/resp/client"
-	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
 // state is the data without clients, as a cluster.StateMachine.
@@ -90,13 +87,4 @@ func (s *state) lineage() (engine.Lineage, error) {
 		return engine.Lineage{}, err
 	}
 	return engine.ReadLineage(&b)
-}
-
-// ask runs a command that reads, and returns its reply.
-func (s *state) ask(db int, words ...string) (v client.Value, err error) {
-	v, err = client.ReadReply(bufio.NewReader(bytes.NewReader(wire.Ask(s.engine, db, words...))), replyMax)
-	if err == nil && v.IsError() {
-		err = errors.New(v.Str)
-	}
-	return v, err
 }
