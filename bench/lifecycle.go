@@ -67,9 +67,13 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 		name string
 		run  lifecycleStep
 	}{
-		{"load", l.load}, {"join", l.join}, {"catch-up", l.catchUp}, {"leader kill", l.killLeader},
+		{"load", l.load}, {"join", l.join}, {"blob overwrites", l.overwriteBlobs}, {"snapshot", l.snapshot},
+		{"catch-up", l.catchUp}, {"leader kill", l.killLeader},
 		{"backup", l.backup}, {"restore", l.restore}, {"rolling restart", l.rollingRestart},
 	} {
+		if step.name == "snapshot" && !durable {
+			continue // an in-memory node makes a snapshot only for another node or a backup
+		}
 		if err := l.step(ctx, mode+", "+step.name, step.run); err != nil {
 			b.say("%s, %s: %v\n%s", mode, step.name, err, l.logs())
 			return fmt.Errorf("%s, %s: %w", mode, step.name, err)
@@ -80,7 +84,7 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 
 // step runs, reports and verifies one step. The verification is not part of the step's time and peaks.
 func (l *lifecycle) step(ctx context.Context, name string, run lifecycleStep) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(l.b.size(2, 10))*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(l.b.size(5, 15))*time.Minute)
 	defer cancel()
 	ctx, l.fail = context.WithCancelCause(ctx)
 	l.peaks.reset()
@@ -306,7 +310,9 @@ func (l *lifecycle) killLeader(ctx context.Context) ([]*member, error) {
 func (l *lifecycle) backup(ctx context.Context) ([]*member, error) {
 	leader, err := l.write(ctx)
 	if err == nil {
-		err = l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
+		err = l.compareWrites(ctx, "backup", func() error {
+			return l.tool(ctx, l.backups, "backup", "--from", leader.Addr, l.backups)
+		})
 	}
 	if err != nil {
 		return nil, err

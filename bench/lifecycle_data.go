@@ -31,6 +31,7 @@ type dataset struct {
 	pool  string // random bytes, of which every value is a substring
 	parts []*part
 
+	blobs       *part
 	filler      *part   // grows until the node holds the wanted amount of data
 	overwritten []*part // in each round of a writer, in this order
 	rounds      [datasetWriters]int64
@@ -83,8 +84,8 @@ func newDataset(bytes int) *dataset {
 	large, filler := stringPart("large:", bytes/10, 100_000), stringPart("medium:", 0, 1000)
 	d := &dataset{bytes: bytes, pool: string(pool), filler: filler}
 	d.overwritten = []*part{large, filler, hash, filler, hash}
-	d.parts = []*part{stringPart("blob:", max(2*blobBytes, bytes/4), blobBytes), hash, large,
-		stringPart("small:", bytes/100, 64)}
+	d.blobs = stringPart("blob:", max(2*blobBytes, bytes/4), blobBytes)
+	d.parts = []*part{d.blobs, hash, large, stringPart("small:", bytes/100, 64)}
 	d.parts = append(append(d.parts, collectionParts(bytes/100)...), filler)
 	return d
 }
@@ -154,15 +155,9 @@ func counterKey(writer int) string { return "rounds:" + strconv.Itoa(writer) }
 func (d *dataset) writeRound(ctx context.Context, c *client.Client, writer int) error {
 	for _, p := range d.overwritten {
 		i := rand.IntN(len(p.versions)/datasetWriters)*datasetWriters + writer
-		p.versions[i]++
-		var args []any
-		for _, word := range p.write(i, d.value(p, i)) {
-			args = append(args, word)
-		}
-		if _, err := c.Do(ctx, args...); err != nil {
+		if err := d.overwrite(ctx, c, p, i); err != nil {
 			return err
 		}
-		d.written.Add(int64(p.size))
 	}
 	d.rounds[writer]++
 	v, err := c.Do(ctx, "INCR", counterKey(writer))
@@ -170,6 +165,20 @@ func (d *dataset) writeRound(ctx context.Context, c *client.Client, writer int) 
 		err = fmt.Errorf("%w, or repeated: INCR returned %d instead of %d", errDataLost, v.Int, d.rounds[writer])
 	}
 	return err
+}
+
+// overwrite gives an item its next value.
+func (d *dataset) overwrite(ctx context.Context, c *client.Client, p *part, i int) error {
+	p.versions[i]++
+	var args []any
+	for _, word := range p.write(i, d.value(p, i)) {
+		args = append(args, word)
+	}
+	if _, err := c.Do(ctx, args...); err != nil {
+		return err
+	}
+	d.written.Add(int64(p.size))
+	return nil
 }
 
 // verify reads every item from a node, and compares the item with the last acknowledged write. No writer may run.

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/laurocaetano/foxtail/bench/report"
+	"github.com/laurocaetano/foxtail/resp/client"
+)
+
+// overwriteBlobs has two clients overwrite a 50 MB blob each, several times and at the same time, under other writes.
+func (l *lifecycle) overwriteBlobs(ctx context.Context) ([]*member, error) {
+	const rounds = 3
+	leader, err := l.write(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var wg sync.WaitGroup
+	errs := make([]error, 2)
+	for i := range errs {
+		wg.Go(func() { errs[i] = l.data.overwriteBlob(ctx, l.addrs(), i, rounds) })
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	for _, m := range l.running {
+		if err := l.awaitApplied(ctx, m, leader); err != nil {
+			return nil, err
+		}
+	}
+	return l.running[len(l.running)-1:], l.healthy(ctx)
+}
+
+func (d *dataset) overwriteBlob(ctx context.Context, addrs []string, i, rounds int) error {
+	c, err := client.Dial(ctx, addrs, client.Options{Once: true})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for range rounds {
+		if err := d.overwrite(ctx, c, d.blobs, i); err != nil {
+			return fmt.Errorf("overwriting blob %d: %w", i, err)
+		}
+	}
+	return nil
+}
+
+// snapshot has the leader of a durable cluster write a snapshot under writes.
+func (l *lifecycle) snapshot(ctx context.Context) ([]*member, error) {
+	leader, err := l.write(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return nil, l.compareWrites(ctx, "snapshot", func() error {
+		_, err := leader.Ask(ctx, "RAFT", "SNAPSHOT", "NOW")
+		return err
+	})
+}
+
+// compareWrites reports the throughput of the running writers during some work, relative to that before and after.
+func (l *lifecycle) compareWrites(ctx context.Context, name string, work func() error) error {
+	const window, leastShare = time.Second, 0.7
+	idle := func() error {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(window):
+			return nil
+		}
+	}
+	var rates [3]float64
+	for i, during := range []func() error{idle, work, idle} {
+		began, written := time.Now(), l.data.written.Load()
+		if err := during(); err != nil {
+			return err
+		}
+		rates[i] = float64(l.data.written.Load()-written) / megabyte / time.Since(began).Seconds()
+	}
+	if usual := (rates[0] + rates[2]) / 2; usual > 0 {
+		l.b.row(report.Row{Name: l.mode + ", " + name + ": share of the write throughput", Value: rates[1] / usual,
+			Ours: fmt.Sprintf("%.1f MB/s before, %.1f during, %.1f after", rates[0], rates[1], rates[2]),
+			Goal: atLeast(leastShare, 0)})
+	}
+	return nil
+}
