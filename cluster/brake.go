@@ -27,6 +27,9 @@ type brake struct {
 	checkAt int64             // appliedBytes at which the budgets are checked before the next tick
 }
 
+// WritesHeld is the result of Node.InFlight while a brake is applied. It is larger than any limit.
+const WritesHeld = 1 << 30
+
 const (
 	brakeRepeatTicks = 4
 	brakeExpiryTicks = 3 * brakeRepeatTicks

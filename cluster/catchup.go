@@ -79,6 +79,15 @@ func (g *group) bytesAfter(index uint64) int64 {
 	return c.appliedBytes - c.marks[c.markAt(index)].bytes
 }
 
+// indexBefore returns the newest marked entry that at least so many bytes of applied entries follow, or 0.
+func (c *catchUp) indexBefore(bytes int64) uint64 {
+	compare := func(m logMark, at int64) int { return cmp.Compare(m.bytes, at) }
+	if i, _ := slices.BinarySearchFunc(c.marks, c.appliedBytes-bytes+1, compare); i > 0 {
+		return c.marks[i-1].index
+	}
+	return 0
+}
+
 // dropMarks forgets the marks of the entries up to one that the log has dropped.
 func (c *catchUp) dropMarks(index uint64) { c.marks = slices.Delete(c.marks, 0, c.markAt(index)) }
 

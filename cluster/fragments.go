@@ -100,7 +100,7 @@ func (g *group) cutFragment() {
 	p.fragment = fragment{first: l.first, offset: uint64(l.cut), total: uint64(len(l.Data))}
 	g.local = append(g.local, p)
 	if l.cut = end; end == len(l.Data) {
-		g.large = g.large[1:]
+		g.large = slices.Delete(g.large, 0, 1) // the array must not keep the batch alive
 	}
 }
 

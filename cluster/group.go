@@ -343,6 +343,9 @@ func (g *group) apply() (bytes int, err error) {
 	}
 	if g.brake.applied || g.catchUp.appliedBytes > g.brake.checkAt {
 		g.updateBrake()
+		if g.n.cfg.InMemory && g.logBytes > earlyCutBytes && g.isLogCostly() && !g.unloaded {
+			g.forgetLog()
+		}
 	}
 	return bytes, nil
 }

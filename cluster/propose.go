@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -99,11 +98,11 @@ func (n *Node) Propose(group uint32, p *Proposal) {
 }
 
 // InFlight is the number of own proposals neither applied nor failed, but for large
-// ones. While writes have to wait (brake.go), it is larger than any limit.
+// ones. While writes have to wait (brake.go), it is WritesHeld.
 func (n *Node) InFlight(group uint32) int {
 	if g := n.groups.byID(group); g != nil {
 		if g.brake.holds {
-			return math.MaxInt32
+			return WritesHeld
 		}
 		return g.ordinary()
 	}

@@ -56,7 +56,9 @@ func (g *group) unload() {
 }
 
 // holdsOldState reports whether background work still reads the state that was released.
-func (g *group) holdsOldState() bool { return g.unloaded && len(g.views) > 0 }
+func (g *group) holdsOldState() bool {
+	return g.unloaded && slices.ContainsFunc(g.views, func(v *view) bool { return !v.isKept })
+}
 
 // beginLoading releases the state, now that the log on disk begins after a snapshot (R1).
 func (g *group) beginLoading(p *prepared) {

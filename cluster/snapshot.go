@@ -36,6 +36,10 @@ const (
 	memLogBytes   = 64 << 20 // of a log in memory
 	aloneLogBytes = 1 << 20  // what a node without others keeps of its log in memory
 	spreadMax     = 16
+
+	// earlyCutBytes is the growth from which a log in memory is cut without waiting for the next tick, because large
+	// values can add hundreds of megabytes within one tick.
+	earlyCutBytes = 4 << 20
 )
 
 // snapshots is the state of a group's snapshots: those that this node writes, sends and
@@ -356,7 +360,11 @@ func (g *group) compactTo(snapIndex uint64) uint64 {
 	}
 	bytes := g.n.store.log.Size(g.id)
 	tail := min(g.n.cfg.TailEntries, tailBytes/uint64(bytes/int64(g.applied-first+1)+1))
-	return g.keepForFollowers(snapIndex - min(tail, snapIndex))
+	to := snapIndex - min(tail, snapIndex)
+	if g.n.cfg.InMemory { // the newest entries may be much larger than the average
+		to = max(to, min(g.catchUp.indexBefore(tailBytes), snapIndex))
+	}
+	return g.keepForFollowers(to)
 }
 
 // forgetLog cuts a log in memory without writing a snapshot. No node restarts from one,

@@ -23,6 +23,8 @@ type view struct {
 	g        *group
 	measured Measured  // nil: its cost is unknown
 	file     *viewFile // nil: it is written once
+	isKept   bool      // by Views.Keep
+	giveUp   func()    // of Views.Keep; may be nil
 
 	written atomic.Int64 // by all calls of WriteTo
 	seen    int64        // written, at the last look
@@ -53,7 +55,28 @@ func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(c
 // Release implements Snapshot.
 func (v *view) Release() {
 	v.Snapshot.Release()
+	v.forget()
+}
+
+func (v *view) forget() {
 	v.g.views = slices.DeleteFunc(v.g.views, func(o *view) bool { return o == v })
+}
+
+// Views extends the budget of frozen states to those that the owner of a state machine reads by itself.
+type Views struct{ groups *replicas }
+
+// Keep slows down the writes of a group when a state retains too much, until end is called. The owner writes the bytes
+// that it makes of the state to progress, on any goroutine. giveUp, if not nil, is called once if the budget is used up
+// and the owner makes no progress.
+func (vs Views) Keep(group uint32, state Measured, giveUp func()) (progress io.Writer, end func()) {
+	g := vs.groups.byID(group)
+	if g == nil {
+		return io.Discard, func() {}
+	}
+	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp}
+	v.headway.at = g.n.proc.ticks
+	g.views = append(g.views, v)
+	return counter{io.Discard, &v.written}, v.forget
 }
 
 // counter counts the bytes that pass through it.
@@ -109,12 +132,12 @@ func (g *group) viewBudget(s Spare) int64 {
 	return s.Reserve - s.Reserve/4
 }
 
-// retainedByViews returns the bytes of old values that all views retain. The oldest view retains those of the others.
-func (g *group) retainedByViews() int64 {
-	if len(g.views) == 0 {
-		return 0
+// retainedByViews returns the bytes of old values that all views retain. An older view retains those of newer ones.
+func (g *group) retainedByViews() (most int64) {
+	for _, v := range g.views {
+		most = max(most, v.retained())
 	}
-	return g.views[0].retained()
+	return most
 }
 
 // viewsNeedBrake reports whether a view that makes progress retains more than it may. It gives up the transfers and
@@ -135,6 +158,9 @@ func (g *group) viewsNeedBrake() (needed bool) {
 			}
 		case f != nil && used > budget:
 			g.giveUp(f)
+		case v.giveUp != nil && used > budget:
+			v.forget()
+			v.giveUp()
 		}
 	}
 	return needed

@@ -107,3 +107,37 @@ func TestViewFileIsReadInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+// A state that the owner of the state machine reads, such as an RDB file for a replica, has the same budget.
+func TestKeptViewSlowsWritesAndIsGivenUp(t *testing.T) {
+	c := newTestCluster(t, 75, 1, func(cfg *Config) {
+		fullCache(true)(cfg)
+		cfg.SnapshotBytes = 64 << 10
+	})
+	d := c.leader()
+	for range 32 {
+		d.propose("x")
+	}
+	c.run(10 * time.Millisecond)
+	g, givenUp := d.n.groups.all[1], 0
+	frozen, err := g.sm.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	state := frozen.(Measured)
+	progress, end := d.n.Views.Keep(1, state, func() { givenUp++ })
+	defer end()
+	written, piece := int64(0), make([]byte, 4<<10)
+	c.writeFreely(d, 5*time.Second, func() bool {
+		n, _ := progress.Write(piece)
+		written += int64(n)
+		return written > state.Size()
+	})
+	if n := state.Retained(); n < reserveTest/4 || n > reserveTest/2 || givenUp != 0 {
+		t.Errorf("while it is read, the view retains %d bytes, and is given up %d times", n, givenUp)
+	}
+	c.writeFreely(d, 10*time.Second, func() bool { return len(g.views) == 0 })
+	if givenUp != 1 {
+		t.Errorf("without progress, the view is given up %d times", givenUp)
+	}
+}

@@ -27,3 +27,13 @@ func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
 	}
 	return r
 }
+
+// Bytes returns the memory of the keys that the snapshot still has.
+func (s *Snapshot) Bytes() (n int) {
+	for i := range s.dbs {
+		if frozen := s.dbs[i].space; frozen != nil {
+			n += frozen.Bytes()
+		}
+	}
+	return n
+}

@@ -42,6 +42,9 @@ func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
 		if cmd.row.Flags&notQueued == 0 {
 			return wayQueued, ""
 		}
+		if s.isThrottling() && execWrites(c.multi, cmd) && s.writes.postponesWrite(c) {
+			return wayPostponed, ""
+		}
 	case cmd.mayCross || s.layout.places.Shards:
 		if way, problem := c.admitToShard(cmd, args); way != wayOn {
 			return way, problem
@@ -65,7 +68,7 @@ func (c *Conn) admit(cmd *command, args [][]byte) (way, engine.Error) {
 	default:
 		return wayRead, ""
 	}
-	if !c.queue.empty() && c.writeMustWait(cmd) {
+	if !c.queue.empty() && c.writeMustWait(cmd) || s.isThrottling() && s.writes.postponesWrite(c) {
 		return wayPostponed, ""
 	}
 	return wayWrite, ""

@@ -32,7 +32,8 @@ func beginBlob(c *Conn) {
 			return
 		}
 	}
-	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() {
+	if !wire.DeservesBlob(size, arrived) || int64(size) > c.srv.clients.reserveMax() ||
+		!c.srv.writes.uploads.admits(c, size) {
 		return
 	}
 	earlier := 0

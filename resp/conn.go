@@ -156,7 +156,7 @@ func (c *Conn) Readable() {
 	if !c.canRead() {
 		return // the flush tells the socket
 	}
-	if c.srv.isThrottling() {
+	if c.srv.isThrottling() && c.srv.writes.mustWait(c) {
 		c.unparsed = true
 		return
 	}
@@ -289,7 +289,7 @@ func (c *Conn) kill() {
 func (c *Conn) process() {
 	s := c.srv
 	c.unparsed = true
-	for c.canContinue() && !s.isThrottling() {
+	for c.canContinue() && !(s.isThrottling() && s.writes.mustWait(c)) {
 		if c.queue.barriers > 0 {
 			c.resume()
 			continue
@@ -308,9 +308,12 @@ func (c *Conn) process() {
 				if discardOversized(c) {
 					continue
 				}
+				if s.isThrottling() && s.writes.mustWait(c) {
+					break
+				}
 				beginBlob(c)
 			}
-			c.unparsed = false
+			c.unparsed = c.queue.awaitsUpload
 			break
 		}
 		if c.skip == skipNone && c.track == nil && c.renames == nil {
@@ -354,7 +357,8 @@ func (c *Conn) canContinue() bool {
 	switch {
 	case c.queue.barriers > 0 && c.queue.front().yielded:
 		return !c.closed && !c.mustYield()
-	case c.closed || c.closeAfterReply || c.slice.isOver || c.out.Len()+c.side.Len() > unsentParseMax:
+	case c.closed || c.closeAfterReply || c.slice.isOver || c.queue.awaitsUpload ||
+		c.out.Len()+c.side.Len() > unsentParseMax:
 		return false
 	case c.queue.barriers > 0:
 		r := c.queue.front()
@@ -381,7 +385,7 @@ func (c *Conn) resume() {
 	}
 	waits, args := c.queue.waits, c.queue.postponed
 	now := waits.SetArrived(c.queue.front().arrived)
-	c.queue.postponed = nil
+	c.queue.postponed, c.queue.isThrottled = nil, false
 	c.queue.pop()
 	c.dispatchTimed(args)
 	waits.SetArrived(now)

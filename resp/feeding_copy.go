@@ -117,21 +117,26 @@ func (c *Conn) sendCopy(state *engine.Snapshot) {
 	if f := c.feeding; f.noKeys {
 		write = func(w io.Writer) (int64, error) { return state.WriteRDBWithoutKeys(w, !f.noFunctions) }
 	}
+	progress, release := c.srv.keepView(state, 1+b2i(!byMark), func() {
+		c.srv.log.Warn("giving up a full synchronization that makes no progress, to stay within the memory limit",
+			"client", c.describe())
+		c.kill()
+	})
 	c.srv.background(func() {
 		defer w.end(false)
 		head := "$EOF:" + mark + "\r\n"
 		if !byMark {
-			size, _ := write(io.Discard) // which takes everything
+			size, _ := write(progress) // which takes everything
 			head = "$" + strconv.FormatInt(size, 10) + "\r\n"
 		}
 		_, err := w.Write([]byte(head))
 		if err == nil {
-			_, err = write(w)
+			_, err = write(io.MultiWriter(w, progress))
 		}
 		if err == nil && byMark {
 			_, _ = w.Write([]byte(mark)) // the only error is errGone
 		}
-	}, state.Release)
+	}, release)
 }
 
 func (c *Conn) takePiece(w *copying) {

@@ -23,9 +23,11 @@ type queue struct {
 	lastWrite int      // place in requests of what was added last as a write, if that is still there
 	waits     *stats.Waits
 
-	aside       int  // bytes that the replies of keepAside have copied
-	costlyReads int  // requests with costly
-	looksAhead  bool // head is not the real front: Conn.readsAside is running
+	aside        int  // bytes that the replies of keepAside have copied
+	costlyReads  int  // requests with costly
+	looksAhead   bool // head is not the real front: Conn.readsAside is running
+	isThrottled  bool // the requestPostponed is a write that waits for room (throttle.go)
+	awaitsUpload bool // the connection is in uploads.waiting
 }
 
 // requestKind says what a request waits for and how it is replied to. Every kind waits for the
@@ -138,6 +140,7 @@ func (q *queue) pop() {
 		q.aside -= r.asideSize
 		r.aside, r.job = nil, nil
 	}
+	r.batch, r.exec, r.far, r.blocked = nil, nil, nil, nil // nor a large argument, whose key may get another value
 	q.held -= r.held
 	q.head++
 	if q.empty() && q.taken == len(q.args) {

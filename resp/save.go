@@ -58,8 +58,10 @@ func (v *saving) begin(done func(error)) {
 	state, mark, file := v.engine().Snapshot(), v.mark(), v.newFile()
 	v.running, v.file = true, file
 	var err error
+	var release func()
+	file.progress, release = v.keepView(state, 1, nil)
 	v.inBackground(func() { err = file.write(state) }, func() {
-		state.Release()
+		release()
 		v.running, v.file = false, nil
 		v.noteOutcome(mark, err)
 		v.bell.Ring()

@@ -28,6 +28,7 @@ type rdbFile struct {
 	hasLog    bool         // so the directory is this node's alone
 	syncLog   func() error // may be nil
 	log       *slog.Logger
+	progress  io.Writer // gets the bytes of the file too
 
 	life  context.Context
 	stop  context.CancelFunc
@@ -37,7 +38,7 @@ type rdbFile struct {
 func (v *saving) newFile() *rdbFile {
 	f := &rdbFile{
 		dir: v.cfg.Str("dir"), path: v.cfg.RDBFile(), hasPoints: len(v.points) > 0, hasLog: v.cfg.Bool("appendonly"),
-		syncLog: v.syncLog, log: v.log, ended: make(chan struct{}),
+		syncLog: v.syncLog, log: v.log, progress: io.Discard, ended: make(chan struct{}),
 	}
 	f.refusal = v.cfg.CheckRDBFile(f.path) // CONFIG REWRITE of an earlier version may have stored any name
 	f.life, f.stop = context.WithCancel(context.Background())
@@ -61,7 +62,7 @@ func (f *rdbFile) write(state *engine.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if _, err = state.WriteRDB(cancellable{f.life, temp}, false); err == nil {
+	if _, err = state.WriteRDB(io.MultiWriter(cancellable{f.life, temp}, f.progress), false); err == nil {
 		err = temp.Sync()
 	}
 	if err = errors.Join(err, temp.Close()); err == nil && f.hasLog && f.syncLog != nil {

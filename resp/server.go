@@ -36,7 +36,8 @@ type Socket interface {
 type Replica interface {
 	// Propose takes the batch over until it calls Done or Failed of it.
 	Propose(b *Batch)
-	// InFlight is the number of own batches proposed and not yet applied or failed.
+	// InFlight is the number of own batches proposed and not yet applied or failed. It is WritesHeld while
+	// the replica holds back all writes to stay within its memory.
 	InFlight() int
 	// Read asks for a linearizable read. now: the engine's state is good at
 	// this instant. Else the read may run when ReadsReady(ticket) was called.
@@ -237,6 +238,7 @@ func (s *Server) initParts(opt *Options) {
 	s.busy.init(e, &s.clients, &s.writes, &s.reads)
 	s.backgroundReads.init(e, &s.busy)
 	s.replyMemory.init(e, s.scratch, &s.clients, &s.backgroundReads, &s.busy)
+	s.writes.uploads.init(e, &s.writes, &s.replyMemory.free)
 	s.questions.init(e, s.answer, &s.serving.check)
 	s.launches.init(e, opt.Launch)
 	s.leaving.init(e, &s.clients, &s.ids)
@@ -292,7 +294,7 @@ func (s *Server) Flush(now Instant) (wake time.Duration) {
 	s.clients.flush()
 	s.replyMemory.endTurn()
 	s.meter.endWaits()
-	if len(s.clients.flushQueue) > 0 && !s.isThrottling() {
+	if len(s.clients.flushQueue) > 0 && !(s.isThrottling() && s.writes.allWait(s.clients.flushQueue)) {
 		return now.Mono
 	}
 	return max(now.Mono, min(s.flushing.Due(), s.writes.due()))

@@ -28,6 +28,7 @@ type writes struct {
 	queued  []engine.Queued // scratch: the transaction being encoded
 	packer  engine.VectorPacker
 	window  blobWindow
+	uploads uploads
 
 	retryAt time.Duration // until then, the server proposes nothing again on its own
 }
@@ -99,7 +100,7 @@ func (w *writes) due() time.Duration {
 	return turn.Never
 }
 
-// isThrottling reports whether clients are not read for now: their writes would only pile
+// isThrottling reports whether clients have to wait (throttle.go): their writes would only pile
 // up in a batch that can't be proposed yet.
 func (s *Server) isThrottling() bool {
 	w := &s.writes

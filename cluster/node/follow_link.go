@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/source"
@@ -330,11 +331,21 @@ func (l *sourceLink) canPropose() bool {
 	if len(l.waiting) == 0 || len(l.failed) > 0 || l.largeInFlight || l.ctx.Err() != nil {
 		return false
 	}
+	if l.isBraked() {
+		return false
+	}
 	if l.copiesShard() && (l.inFlight > 0 || l.f.clock.turn < l.nextAt) {
 		return false
 	}
 	size := l.waiting[0].Size()
 	return l.inFlight == 0 || size <= 2*stretchMax && (l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
+}
+
+// isBraked reports whether the link has to wait like any client, because the cluster slows down writes. The end of a
+// move does not wait: little is left to apply then, and the clients of the database are blocked until it has arrived.
+func (l *sourceLink) isBraked() bool {
+	node := l.f.node
+	return !l.mayLeave.Load() && node.InFlight(node.DataGroup()) == cluster.WritesHeld
 }
 
 // copiesShard reports whether a database that moves is being loaded. That goes on in small steps, with pauses while

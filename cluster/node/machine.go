@@ -68,6 +68,7 @@ func (m *machine) AfterEntry(f func(*cluster.Entry) bool) { m.afterEntry = f }
 func (m *machine) applyNow(e *cluster.Entry) error {
 	if e.Immutable {
 		collector.NoteLarge(len(e.Data))
+		defer collector.MakeRoom(len(e.Data))
 	}
 	if e.Own != nil {
 		if own, isBatch := e.Own.Proposer.(*proposer); isBatch {

@@ -60,7 +60,10 @@ func (r replica) InFlight() int {
 	if r.node == nil || r.machine.isBehind() {
 		return math.MaxInt
 	}
-	return r.node.InFlight(r.node.DataGroup())
+	if n := r.node.InFlight(r.node.DataGroup()); n != cluster.WritesHeld {
+		return n
+	}
+	return resp.WritesHeld
 }
 
 // Read implements resp.Replica.

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"io"
+
 	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/collector"
@@ -30,15 +32,27 @@ type frozenState struct {
 	*engine.Snapshot
 	machine    *machine
 	used, heap int // Engine.MemoryUsed and the live heap when the state was frozen
+	size       int // about what will be written
 }
 
 // Snapshot implements cluster.StateMachine.
 func (m *machine) Snapshot() (cluster.Snapshot, error) {
-	return &frozenState{m.engine.Snapshot(), m, m.engine.MemoryUsed(), collector.Live()}, nil
+	used := m.engine.MemoryUsed()
+	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used}, nil
+}
+
+// KeepView implements resp.ViewKeeper.
+func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (progress io.Writer, end func()) {
+	if r.node == nil {
+		return io.Discard, func() {}
+	}
+	m := r.machine
+	frozen := &frozenState{state, m, m.engine.MemoryUsed(), collector.Live(), passes * state.Bytes()}
+	return r.node.Views.Keep(r.node.DataGroup(), frozen, giveUp)
 }
 
 // Size implements cluster.Measured.
-func (s *frozenState) Size() int64 { return int64(s.used) }
+func (s *frozenState) Size() int64 { return int64(s.size) }
 
 // Retained implements cluster.Measured. The engine cannot tell how much of a large collection was copied, so the growth
 // of the heap decides that. Without maxmemory there is no limit to keep.

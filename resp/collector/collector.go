@@ -36,9 +36,12 @@ const (
 	garbageShare  = 8        // and one part in so many of the live heap
 	largeExtraMax = 96 << 20 // garbage that large values may add to garbageMin
 	largeSizeMax  = 16 << 20 // a larger value causes a collection anyway
+	roomSizeMin   = 8 << 20  // a smaller write never waits for a collection
+	roomShare     = 16       // nor does one of less than one part in so many of the heap
 	liveMin       = 1 << 20
 	percentageMax = 6400
 	programSize   = 24 << 20 // resident memory that the runtime does not count: the executable
+	overshoot     = 24 << 20 // for what is allocated before the runtime has reacted to its soft limit
 
 	recheckAfter = 10 * time.Millisecond // after a collection, then twice as long each time
 
@@ -105,6 +108,22 @@ func NoteLarge(bytes int) {
 	if bytes <= largeSizeMax {
 		largeBytes.Add(int64(bytes))
 	}
+}
+
+// MakeRoom is called after a write of so many bytes, which has probably turned as many into garbage. It collects now if
+// another such write would otherwise take the process near its limit: one allocation outruns a concurrent collection.
+// Only a write that is a sizable part of the heap can cause that, so the wait is in proportion to the write.
+func MakeRoom(bytes int) {
+	if bytes >= roomSizeMin && maxMemory.Load() > 0 && needsRoom(bytes) {
+		runtime.GC()
+	}
+}
+
+func needsRoom(bytes int) bool {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+	metrics.Read(heap)
+	objects, limit := int64(heap[0].Value.Uint64()), int64(ResidentMax(int(min(maxMemory.Load(), math.MaxInt))))
+	return int64(bytes) >= objects/roomShare && objects+2*int64(bytes) > limit-programSize-garbageMin
 }
 
 // renewLargeExtra sets the garbage for large values by those that were written since the last call.
@@ -177,7 +196,11 @@ func memoryLimit(live uint64) int64 {
 	if data == 0 {
 		return math.MaxInt64
 	}
-	return max(int64(ResidentMax(data)-programSize), int64(live+live/garbageShare+garbageMin))
+	limit, garbage := int64(ResidentMax(data)-programSize-overshoot), live/garbageShare+garbageMin
+	if int64(live+garbage/2) <= limit {
+		return limit
+	}
+	return int64(live + garbage)
 }
 
 // percentage is GOGC for a live heap of so many bytes.

@@ -139,7 +139,7 @@ func TestMemoryLimit(t *testing.T) {
 	p := start(t, time.Hour)
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30)) // as a container would
 	defer SetMaxMemory(0)
-	for _, c := range [][2]int64{{400 << 20, 604 << 20}, {4 << 30, 1 << 30}, {0, 1 << 30}} {
+	for _, c := range [][2]int64{{400 << 20, 580 << 20}, {4 << 30, 1 << 30}, {0, 1 << 30}} {
 		SetMaxMemory(uint64(c[0]))
 		if p.look(); debug.SetMemoryLimit(-1) != c[1] {
 			t.Errorf("maxmemory %d MB: the limit is %d MB", c[0]>>20, debug.SetMemoryLimit(-1)>>20)

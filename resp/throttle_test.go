@@ -1,0 +1,143 @@
+package resp
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+	"weak"
+)
+
+// heldReplica holds back all writes while isHeld is set.
+type heldReplica struct {
+	Replica
+	isHeld bool
+}
+
+func (r *heldReplica) InFlight() int {
+	if r.isHeld {
+		return WritesHeld
+	}
+	return r.Replica.InFlight()
+}
+
+func holdWrites(h *harness) *heldReplica {
+	r := &heldReplica{h.srv.replica, true}
+	h.srv.replica = r
+	return r
+}
+
+func runTurns(h *harness, conns ...*testConn) {
+	for range 200 {
+		h.turn(conns...)
+	}
+}
+
+func TestOthersAreServedWhileWritesAreHeld(t *testing.T) {
+	h := newHarness(t)
+	flood, reader, late, tx, large := h.dial(), h.dial(), h.dial(), h.dial(), h.dial()
+	all := []*testConn{flood, reader, late, tx, large}
+	reader.expect("+OK\r\n", "SET", "k", "old")
+	held := holdWrites(h)
+	const writes = 2000
+	for range writes {
+		flood.send("SET", "flood", strings.Repeat("x", 1000))
+	}
+	if runTurns(h, all...); !h.srv.isThrottling() {
+		t.Fatal("the server does not throttle")
+	}
+	gathered := h.srv.writes.batch.Size()
+
+	reader.sendAll("PING|GET k|MULTI|GET k|EXEC")
+	late.sendAll("PING|SET k new|GET k")
+	tx.sendAll("MULTI|INCR n|EXEC")
+	large.send("SET", "large", strings.Repeat("y", 300_000))
+	runTurns(h, all...)
+	check := func(when string, want ...string) {
+		t.Helper()
+		for i, c := range all {
+			if got := c.got(); got != want[i] {
+				t.Errorf("%s, client %d got %.80q, want %.80q", when, i, got, want[i])
+			}
+		}
+	}
+	check("while writes are held",
+		"", "+PONG\r\n$3\r\nold\r\n+OK\r\n+QUEUED\r\n*1\r\n$3\r\nold\r\n", "+PONG\r\n", "+OK\r\n+QUEUED\r\n", "")
+	if w := &h.srv.writes; w.batch.Size() != gathered || len(w.sealed) > 0 || large.in.BufferSize() > 200_000 {
+		t.Errorf("writes pile up: the batch grew from %d to %d bytes, %d are sealed, and an input has %d bytes",
+			gathered, w.batch.Size(), len(w.sealed), large.in.BufferSize())
+	}
+	if wake := h.srv.Flush(h.now); wake <= h.now.Mono {
+		t.Error("the loop spins while all clients wait")
+	}
+
+	held.isHeld = false
+	runTurns(h, all...)
+	check("afterwards", strings.Repeat("+OK\r\n", writes), "", "+OK\r\n$3\r\nnew\r\n", "*1\r\n:1\r\n", "+OK\r\n")
+}
+
+func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
+	h := newHarness(t)
+	c, held := h.dial(), holdWrites(h)
+	c.send("SET", "k", strings.Repeat("x", 2<<20))
+	if runTurns(h, c); c.got() != "" || c.in.BufferSize() > 1<<20 {
+		t.Fatalf("the write was received: its input has %d bytes", c.in.BufferSize())
+	}
+	held.isHeld = false
+	if runTurns(h, c); c.got() != "+OK\r\n" {
+		t.Error("the write was not applied")
+	}
+}
+
+func TestUploadsTakeTurns(t *testing.T) {
+	const size = 17 << 20 // two exceed the free memory
+	h := newHarness(t, "--maxmemory", "1mb")
+	first, second, third := h.dial(), h.dial(), h.dial()
+	value := strings.Repeat("x", size)
+	var ends [][]byte
+	for _, c := range []*testConn{first, second, third} {
+		c.send("ECHO", value)
+		c.sock.in, ends = c.sock.in[:1<<20], append(ends, c.sock.in[1<<20:])
+		runTurns(h, c)
+	}
+	check := func(when string, want ...bool) {
+		t.Helper()
+		runTurns(h, first, second, third)
+		for i, c := range []*testConn{first, second, third} {
+			if has := c.in.BufferSize() >= size; has != want[i] {
+				t.Fatalf("%s, client %d has an input of %d bytes", when, i, c.in.BufferSize())
+			}
+		}
+	}
+	check("at first", true, false, false)
+	first.sock.in = ends[0]
+	check("after the first request", false, true, false)
+	h.now.Mono += 2 * uploadSilenceMax
+	check("after the second client was silent", false, true, true)
+}
+
+// An idle connection must not keep the value of its last write alive.
+func TestAnsweredWriteIsGarbage(t *testing.T) {
+	for _, inTransaction := range []bool{false, true} {
+		h := newHarness(t)
+		c := h.dial()
+		h.rep.atOnce = false
+		if inTransaction {
+			c.send("MULTI")
+		}
+		if c.send("SET", "k", strings.Repeat("x", 2<<20)); inTransaction {
+			c.send("EXEC")
+		}
+		runTurns(h, c)
+		buffer := weak.Make(&h.rep.queue[0].Buffer()[0])
+		if err := h.rep.applyOne(); err != nil {
+			t.Fatal(err)
+		}
+		clear(h.rep.queue[:1])
+		h.rep.atOnce = true
+		h.dial().expect("+OK\r\n", "SET", "k", "small")
+		if runtime.GC(); buffer.Value() != nil {
+			t.Errorf("in a transaction: %v; the overwritten value is still in memory", inTransaction)
+		}
+		runtime.KeepAlive(c)
+	}
+}

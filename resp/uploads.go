@@ -1,0 +1,97 @@
+package resp
+
+import (
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// uploads makes clients take turns with arguments that are too large for a batch. Such an argument takes its whole
+// memory before maxmemory sees it, and bypasses the limit on batches in flight. So it is received only if it fits into
+// the resident memory that the data leaves free, or if it is the only one, and not while the replica holds back writes.
+type uploads struct {
+	*env
+	writes *writes
+	room   *int // replyMemory.free
+	bell   *turn.Bell
+
+	admitted []upload
+	waiting  []upload // oldest first
+}
+
+type upload struct {
+	conn    *Conn
+	size    int
+	since   time.Duration // when it was admitted
+	isBegun bool          // it has its buffer
+}
+
+// A client that is silent or slow does not hold up the others for longer than this.
+const (
+	uploadSilenceMax = 5 * time.Second
+	uploadTimeMax    = 30 * time.Second
+	uploadRecheck    = 100 * time.Millisecond
+)
+
+func (u *uploads) init(e *env, w *writes, room *int) {
+	*u = uploads{env: e, writes: w, room: room, bell: e.flushing.AddIdle(u.turn)}
+}
+
+// admits reports whether the incoming argument may get its buffer now. If not, the connection waits for its turn.
+func (u *uploads) admits(c *Conn, size int) bool {
+	if size <= u.writes.max || c.face == Far || c.face == HTTP || *u.room == noLimit && !u.writes.areHeld() {
+		return true
+	}
+	if i := slices.IndexFunc(u.admitted, func(a upload) bool { return a.conn == c }); i >= 0 {
+		if a := &u.admitted[i]; !a.isBegun {
+			a.isBegun = true
+			return true
+		}
+		u.admitted = slices.Delete(u.admitted, i, i+1) // an earlier argument
+	}
+	u.bell.Ring()
+	if len(u.waiting) == 0 && u.fits(size) {
+		u.admitted = append(u.admitted, upload{c, size, u.now.Mono, true})
+		return true
+	}
+	c.queue.awaitsUpload = true
+	u.waiting = append(u.waiting, upload{conn: c, size: size})
+	return false
+}
+
+func (u *uploads) fits(size int) bool {
+	for _, a := range u.admitted {
+		size += a.size
+	}
+	return !u.writes.areHeld() && (len(u.admitted) == 0 || size <= *u.room)
+}
+
+// isOver reports whether an upload no longer counts: its write was answered, or its client is too slow.
+func (u *uploads) isOver(a upload) bool {
+	switch c, now := a.conn, u.now.Mono; {
+	case c.closed:
+		return true
+	case c.in.Lacking() > 0:
+		return now-max(c.active, a.since) > uploadSilenceMax || now-a.since > uploadTimeMax
+	default:
+		return c.queue.held < a.size || c.isBlocked()
+	}
+}
+
+func (u *uploads) turn(now time.Duration) turn.Wake {
+	u.admitted = slices.DeleteFunc(u.admitted, u.isOver)
+	for len(u.waiting) > 0 && (u.waiting[0].conn.closed || u.fits(u.waiting[0].size)) {
+		next := u.waiting[0]
+		u.waiting = slices.Delete(u.waiting, 0, 1)
+		if c := next.conn; !c.closed {
+			next.since, c.queue.awaitsUpload = now, false
+			u.admitted = append(u.admitted, next)
+			c.queueFlush()
+		}
+	}
+	if len(u.admitted)+len(u.waiting) == 0 {
+		return turn.Idle()
+	}
+	return turn.Each(now + uploadRecheck)
+}
