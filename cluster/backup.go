@@ -195,7 +195,9 @@ func (g *group) keepForBackup(to uint64) uint64 {
 	if g.n.writer.noSpace || g.n.store.log.Size(g.id) > tailPatience*limit {
 		return to
 	}
-	fits := func(from uint64) bool { return !g.n.cfg.InMemory || g.bytesAfter(from) <= g.logBudget() }
+	fits := func(from uint64) bool {
+		return !g.n.cfg.InMemory || g.catchUp.bytesAfter(from) <= g.catchUp.logBudget()
+	}
 	if g.readFrom != 0 && g.n.proc.now.Mono-g.readAt <= backupPatience && fits(g.readFrom) {
 		to = min(to, g.readFrom)
 	}
@@ -228,7 +230,9 @@ type Replay struct{ g *group }
 // NewReplay returns a Replay that hands entries to sm, from the one after another on.
 func NewReplay(sm StateMachine, after wal.End) *Replay {
 	n := &Node{cfg: Config{PartsWaitMs: fragmentsWaitMs}}
-	return &Replay{&group{n: n, id: 1, sm: sm, applied: after.Index, appliedTerm: after.Term}}
+	g := &group{n: n, id: 1, sm: sm, applied: after.Index, appliedTerm: after.Term}
+	g.brake.g, g.catchUp.g = g, g
+	return &Replay{g}
 }
 
 // OnCut calls f for each large batch whose first fragments came before the entries of the Replay. It is not applied.

@@ -20,6 +20,8 @@ import (
 // While any member's brake is applied, InFlight reports no room, so writes wait at their origin and do not time out.
 // The leader delays the proposals that ignore InFlight, such as those of version 0.4, by less than their timeout.
 type brake struct {
+	g *group
+
 	holds   bool              // writes wait
 	applied bool              // by this node
 	until   map[uint64]uint64 // the peers that have applied theirs, and the tick at which that expires
@@ -62,74 +64,75 @@ func (h *headway) advance(bytes, stride int64, tick uint64) {
 }
 
 // stride is strideBytes, or less if the log is configured to be tiny.
-func (g *group) stride() int64 { return min(strideBytes, g.n.cfg.SnapshotBytes/4+1) }
+func (b *brake) stride() int64 { return min(strideBytes, b.g.n.cfg.SnapshotBytes/4+1) }
 
-func (g *group) isAdvancing(h headway) bool {
-	return g.n.proc.ticks-h.at <= g.stallTicks()
+func (b *brake) isAdvancing(h headway) bool {
+	return b.g.n.proc.ticks-h.at <= b.stallTicks()
 }
 
-func (g *group) stallTicks() uint64 { return uint64(stallTimeouts * g.n.cfg.ElectionTicks) }
+func (b *brake) stallTicks() uint64 { return uint64(stallTimeouts * b.g.n.cfg.ElectionTicks) }
 
-// updateBrake applies or releases this node's brake.
-func (g *group) updateBrake() {
-	b := &g.brake
-	b.checkAt = g.catchUp.appliedBytes + g.stride()
+// update applies or releases this node's brake.
+func (b *brake) update() {
+	g := b.g
+	b.checkAt = g.catchUp.appliedBytes + b.stride()
 	needed := false
 	if g.id != 0 {
-		needed = g.followersNeedBrake()
-		needed = g.viewsNeedBrake() || needed
+		needed = g.catchUp.needsBrake()
+		needed = b.isNeededByViews() || needed
 	}
 	if needed != b.applied {
 		b.applied = needed
-		g.sendBrake()
+		b.send()
 	}
 	b.holds = b.applied || len(b.until) > 0
 }
 
-func (g *group) brakeTick() {
-	b := &g.brake
+func (b *brake) tick() {
+	g := b.g
 	maps.DeleteFunc(b.until, func(_, tick uint64) bool { return tick < g.n.proc.ticks })
-	if g.updateBrake(); b.applied && g.n.proc.every(brakeRepeatTicks) {
-		g.sendBrake()
+	if b.update(); b.applied && g.n.proc.every(brakeRepeatTicks) {
+		b.send()
 	}
-	g.endCatchUps()
+	g.catchUp.liftCeilings()
 }
 
-func (g *group) sendBrake() {
-	b := append(binary.LittleEndian.AppendUint32(nil, g.id), 0)
-	if g.brake.applied {
-		b[len(b)-1] = 1
+func (b *brake) send() {
+	g := b.g
+	frame := append(binary.LittleEndian.AppendUint32(nil, g.id), 0)
+	if b.applied {
+		frame[len(frame)-1] = 1
 	}
 	for _, number := range g.members() {
 		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
-			p.link.put(fBrake, b)
+			p.link.put(fBrake, frame)
 		}
 	}
 }
 
-func (g *group) receivedBrake(p *peer, f fields) error {
-	b, applied := &g.brake, f.u8() != 0
+func (b *brake) received(p *peer, f fields) error {
+	applied := f.u8() != 0
 	if f.bad {
 		return fmt.Errorf("%w: brake", errFrame)
 	}
 	delete(b.until, p.number)
-	if applied && slices.Contains(g.members(), p.number) {
+	if applied && slices.Contains(b.g.members(), p.number) {
 		if b.until == nil {
 			b.until = map[uint64]uint64{}
 		}
-		b.until[p.number] = g.n.proc.ticks + brakeExpiryTicks
+		b.until[p.number] = b.g.n.proc.ticks + brakeExpiryTicks
 	}
 	b.holds = b.applied || len(b.until) > 0
 	return nil
 }
 
 // admitsProposals reports whether the leader appends the waiting proposals now.
-func (g *group) admitsProposals() bool {
-	b, now := &g.brake, g.n.proc.now.Mono
+func (b *brake) admitsProposals() bool {
+	now := b.g.n.proc.now.Mono
 	if b.holds && now < b.passAt {
 		return false
 	}
-	b.passAt = now + time.Duration(g.n.cfg.HoldMs)*time.Millisecond/4
+	b.passAt = now + time.Duration(b.g.n.cfg.HoldMs)*time.Millisecond/4
 	return true
 }
 
@@ -139,9 +142,9 @@ type Spare struct {
 	Free    int64 // by which the data is below its limit
 }
 
-func (g *group) spare() Spare {
-	if g.n.cfg.Spare == nil {
+func (b *brake) spare() Spare {
+	if b.g.n.cfg.Spare == nil {
 		return Spare{Reserve: spareBytesDefault}
 	}
-	return g.n.cfg.Spare()
+	return b.g.n.cfg.Spare()
 }

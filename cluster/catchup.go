@@ -13,6 +13,8 @@ import (
 // writes get at most seven eighths of the rate at which the follower receives entries, so the follower catches up under
 // any load. Raft's RecentActive is of no use here: raft clears it in each election timeout.
 type catchUp struct {
+	g *group
+
 	appliedBytes int64     // of all entries that this process has applied
 	marks        []logMark // ascending, about a quarter of a stride apart
 
@@ -47,15 +49,15 @@ const (
 )
 
 // noteApplied counts entries that were just applied.
-func (g *group) noteApplied(entries int, bytes int64) {
-	c := &g.catchUp
+func (c *catchUp) noteApplied(entries int, bytes int64) {
+	g := c.g
 	if g.n.cfg.InMemory {
 		bytes += int64(entries) * memEntryOverhead
 	}
 	if len(c.marks) == 0 {
 		c.marks = append(c.marks, logMark{g.applied - uint64(entries), c.appliedBytes})
 	}
-	if c.appliedBytes += bytes; c.appliedBytes-c.marks[len(c.marks)-1].bytes > g.stride()/4 {
+	if c.appliedBytes += bytes; c.appliedBytes-c.marks[len(c.marks)-1].bytes > g.brake.stride()/4 {
 		c.marks = append(c.marks, logMark{g.applied, c.appliedBytes})
 	}
 }
@@ -71,9 +73,8 @@ func (c *catchUp) markAt(index uint64) int {
 }
 
 // bytesAfter returns about how many bytes of applied entries follow an entry.
-func (g *group) bytesAfter(index uint64) int64 {
-	c := &g.catchUp
-	if index >= g.applied || len(c.marks) == 0 {
+func (c *catchUp) bytesAfter(index uint64) int64 {
+	if index >= c.g.applied || len(c.marks) == 0 {
 		return 0
 	}
 	return c.appliedBytes - c.marks[c.markAt(index)].bytes
@@ -92,12 +93,13 @@ func (c *catchUp) indexBefore(bytes int64) uint64 {
 func (c *catchUp) dropMarks(index uint64) { c.marks = slices.Delete(c.marks, 0, c.markAt(index)) }
 
 // logBudget returns how many bytes of entries the log may keep for followers.
-func (g *group) logBudget() int64 {
+func (c *catchUp) logBudget() int64 {
+	g := c.g
 	if !g.n.cfg.InMemory {
 		return max(tailPatience*g.n.cfg.SnapshotBytes, 2*g.snapBytes)
 	}
-	s := g.spare()
-	return tailBytes + s.Reserve/2 + max(s.Free-g.retainedByViews(), 0)/2
+	s := g.brake.spare()
+	return tailBytes + s.Reserve/2 + max(s.Free-g.brake.retainedByViews(), 0)/2
 }
 
 // hasEntriesAfter reports whether the log can continue from an entry.
@@ -107,8 +109,8 @@ func (g *group) hasEntriesAfter(index uint64) bool {
 }
 
 // observeFollowers brings catchUp.followers up to date. Only a leader has any.
-func (g *group) observeFollowers() {
-	c := &g.catchUp
+func (c *catchUp) observeFollowers() {
+	g := c.g
 	if !g.isLeader() || g.isDirect || c.term != g.term {
 		c.followers, c.term = nil, g.term
 	}
@@ -125,45 +127,46 @@ func (g *group) observeFollowers() {
 		if c.followers[number] == nil {
 			c.followers[number] = &follower{ceiling: -1}
 		}
-		g.observe(c.followers[number], pr.Match, g.outgoing[number])
+		c.observe(c.followers[number], pr.Match, g.outgoing[number])
 	})
 }
 
-func (g *group) observe(f *follower, match uint64, o *outgoing) {
+func (c *catchUp) observe(f *follower, match uint64, o *outgoing) {
+	g := c.g
 	tick := g.n.proc.ticks
 	if o != nil && o != f.transfer {
-		*f = follower{has: o.index, startLag: g.bytesAfter(o.index), ceiling: -1, headway: headway{at: tick}}
+		*f = follower{has: o.index, startLag: c.bytesAfter(o.index), ceiling: -1, headway: headway{at: tick}}
 	}
 	if o == nil && f.transfer != nil { // the entries after the snapshot come next
-		f.ceiling, f.headway.at = allowance(g.logBudget(), 0, 1), max(f.headway.at, f.transfer.heard)
+		f.ceiling, f.headway.at = allowance(c.logBudget(), 0, 1), max(f.headway.at, f.transfer.heard)
 	}
 	if f.transfer = o; o != nil {
-		f.headway.advance(o.acked-f.acked, g.stride(), tick)
+		f.headway.advance(o.acked-f.acked, g.brake.stride(), tick)
 		f.acked, f.wasFar = o.acked, true
 	}
 	if match > f.has {
-		moved := g.bytesAfter(f.has) - g.bytesAfter(match)
-		f.headway.advance(moved, g.stride(), tick)
-		f.has, f.wasFar = match, g.bytesAfter(match) > max(g.logBudget()/nearShare, 4*g.stride())
+		moved := c.bytesAfter(f.has) - c.bytesAfter(match)
+		f.headway.advance(moved, g.brake.stride(), tick)
+		f.has, f.wasFar = match, c.bytesAfter(match) > max(c.logBudget()/nearShare, 4*g.brake.stride())
 		if f.ceiling > 0 {
 			f.ceiling = max(f.ceiling-moved/catchUpShare, 0)
 		}
 	}
-	if match > 0 && g.bytesAfter(match) < g.stride() {
+	if match > 0 && c.bytesAfter(match) < g.brake.stride() {
 		f.headway.at, f.wasFar = tick, false // it has nothing to catch up with
 	}
 }
 
-// followersNeedBrake reports whether a follower that makes progress lags by more than it may.
-func (g *group) followersNeedBrake() (needed bool) {
-	if g.observeFollowers(); len(g.catchUp.followers) == 0 {
+// needsBrake reports whether a follower that makes progress lags by more than it may.
+func (c *catchUp) needsBrake() (needed bool) {
+	if c.observeFollowers(); len(c.followers) == 0 {
 		return false
 	}
-	budget := g.logBudget()
-	for number, f := range g.catchUp.followers {
-		lag := g.bytesAfter(f.has)
+	budget := c.logBudget()
+	for number, f := range c.followers {
+		lag := c.bytesAfter(f.has)
 		switch o := f.transfer; {
-		case !g.isCatchingUp(number, f):
+		case !c.isCatchingUp(number, f):
 			f.ceiling = -1
 		case o != nil:
 			needed = needed || lag > allowance(budget, f.startLag, float64(o.acked)/float64(o.size))
@@ -179,21 +182,22 @@ func (g *group) followersNeedBrake() (needed bool) {
 }
 
 // isCatchingUp reports whether a follower is connected, makes progress, and can continue from this log.
-func (g *group) isCatchingUp(number uint64, f *follower) bool {
+func (c *catchUp) isCatchingUp(number uint64, f *follower) bool {
+	g := c.g
 	p := g.n.peers.byNumber[number]
 	return p != nil && p.up() && g.n.proc.ticks-p.heardTick <= uint64(g.n.cfg.ElectionTicks) &&
-		g.isAdvancing(f.headway) && g.hasEntriesAfter(f.has) && !g.n.writer.noSpace
+		g.brake.isAdvancing(f.headway) && g.hasEntriesAfter(f.has) && !g.n.writer.noSpace
 }
 
-// endCatchUps lifts the ceiling of the followers that have caught up. It runs in the tick, just before reconcile looks
+// liftCeilings lifts the ceiling of the followers that have caught up. It runs in the tick, just before reconcile looks
 // for learners that may get their vote.
-func (g *group) endCatchUps() {
-	members := g.members()
-	for number, f := range g.catchUp.followers {
+func (c *catchUp) liftCeilings() {
+	members := c.g.members()
+	for number, f := range c.followers {
 		switch {
 		case !slices.Contains(members, number):
-			delete(g.catchUp.followers, number)
-		case f.ceiling >= 0 && f.has+caughtUpEntries/2 >= g.applied && g.bytesAfter(f.has) <= g.logBudget()/nearShare:
+			delete(c.followers, number)
+		case f.ceiling >= 0 && f.has+caughtUpEntries/2 >= c.g.applied && c.bytesAfter(f.has) <= c.logBudget()/nearShare:
 			f.ceiling = -1
 		}
 	}
@@ -201,21 +205,22 @@ func (g *group) endCatchUps() {
 
 // keepForFollowers returns the last entry that the log can drop, which is to at the latest. A follower that pauses
 // keeps its entries for a while, within the budget, if it is still connected or was in the middle of catching up.
-func (g *group) keepForFollowers(to uint64) uint64 {
-	if g.observeFollowers(); g.n.writer.noSpace {
+func (c *catchUp) keepForFollowers(to uint64) uint64 {
+	g := c.g
+	if c.observeFollowers(); g.n.writer.noSpace {
 		return to
 	}
-	if f := g.offered; f != nil && (f.view.isAdvancing() || g.bytesAfter(f.info.Index) <= g.logBudget()) {
+	if f := g.offered; f != nil && (f.view.isAdvancing() || c.bytesAfter(f.info.Index) <= c.logBudget()) {
 		to = min(to, f.info.Index)
 	}
-	for number, f := range g.catchUp.followers {
-		budget := g.logBudget()
+	for number, f := range c.followers {
+		budget := c.logBudget()
 		if f.transfer != nil && !g.n.cfg.InMemory {
 			budget *= 2 // the receiver reports no progress while it verifies the file
 		}
 		pauses := f.transfer != nil ||
 			(f.wasFar || g.n.peers.active(number)) && g.n.proc.ticks-f.headway.at <= snapStallTicks
-		if g.isCatchingUp(number, f) || pauses && g.hasEntriesAfter(f.has) && g.bytesAfter(f.has) <= budget {
+		if c.isCatchingUp(number, f) || pauses && g.hasEntriesAfter(f.has) && c.bytesAfter(f.has) <= budget {
 			to = min(to, f.has)
 		}
 	}

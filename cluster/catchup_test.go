@@ -34,10 +34,10 @@ func TestCatchUpConvergesUnderAnyLoad(t *testing.T) {
 		func(c *testCluster) { c.net.rate = 4 << 20 })
 	stream, index := f.incoming.stream, l.outgoing[f.n.Number].index
 	longest := c.writeFreely(c.node(1), 20*time.Second, func() bool {
-		if lag := l.bytesAfter(max(f.applied, index)); lag > l.logBudget() {
-			t.Fatalf("the lag is %d bytes, and the budget %d", lag, l.logBudget())
+		if lag := l.catchUp.bytesAfter(max(f.applied, index)); lag > l.catchUp.logBudget() {
+			t.Fatalf("the lag is %d bytes, and the budget %d", lag, l.catchUp.logBudget())
 		}
-		return f.applied > 0 && l.bytesAfter(f.applied) < l.logBudget()/8
+		return f.applied > 0 && l.catchUp.bytesAfter(f.applied) < l.catchUp.logBudget()/8
 	})
 	if f.acceptedStream != stream {
 		t.Error("the follower needed a second snapshot")
@@ -73,7 +73,7 @@ func TestBrakeOfAPeer(t *testing.T) {
 	f := c.node(1 + l.i%3)
 	g := f.n.groups.all[1]
 	g.brake.applied = true
-	g.sendBrake()
+	g.brake.send()
 	f.n.Flush()
 	f.paused = true
 	c.until("the brake holds", 10*time.Millisecond, func() bool { return l.n.InFlight(1) > 1000 })

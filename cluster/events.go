@@ -181,7 +181,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	case fSnapBegin, fSnapChunk, fSnapAck:
 		return g.snapshotFrame(p, t, f)
 	case fBrake:
-		return g.receivedBrake(p, f)
+		return g.brake.received(p, f)
 	case fDisk:
 		return n.receivedSyncLatency(p, f)
 	case fState:

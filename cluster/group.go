@@ -92,7 +92,7 @@ func (n *Node) newGroup(id uint32, st raft.Storage, sm StateMachine, m *pb.Snaps
 	g.conf, g.confIndex = m.GetConfState(), m.GetIndex()
 	g.snapIndex = m.GetIndex()
 	g.replay.machine, _ = sm.(Backlogged)
-	g.gather = 1
+	g.gather, g.brake.g, g.catchUp.g = 1, g, g
 	g.resetTimeout()
 	if err := g.startRaft(); err != nil {
 		return nil, fmt.Errorf("group %d: %w", id, err)
@@ -342,7 +342,7 @@ func (g *group) apply() (bytes int, err error) {
 		g.written(m)
 	}
 	if g.brake.applied || g.catchUp.appliedBytes > g.brake.checkAt {
-		g.updateBrake()
+		g.brake.update()
 		if g.n.cfg.InMemory && g.logBytes > earlyCutBytes && g.isLogCostly() && !g.unloaded {
 			g.forgetLog()
 		}
@@ -398,7 +398,7 @@ func (g *group) applyEntries(ents []*pb.Entry) error {
 		}
 	}
 	g.logBytes += bytes
-	g.noteApplied(len(ents), bytes)
+	g.catchUp.noteApplied(len(ents), bytes)
 	g.progressAt = g.n.proc.now.Mono
 	return g.applyRun()
 }

@@ -124,7 +124,7 @@ func (g *group) pump() {
 	g.chooseDirect()
 	switch {
 	case g.leaderReady():
-		if !g.proposeGap() || !g.admitsProposals() {
+		if !g.proposeGap() || !g.brake.admitsProposals() {
 			return
 		}
 		g.proposeForwarded()

@@ -279,6 +279,6 @@ func (g *group) snapshotTick() {
 	}
 	g.incomingTick()
 	g.outgoingTick()
-	g.brakeTick()
+	g.brake.tick()
 	g.closeExports()
 }

@@ -201,7 +201,7 @@ func (g *group) isLogCostly() bool {
 	if g.n.cfg.InMemory {
 		limit = min(limit, aloneLogBytes)
 		if !g.isSoleMember() {
-			limit = min(g.n.cfg.SnapshotBytes, memLogBytes, g.logBudget()/4)
+			limit = min(g.n.cfg.SnapshotBytes, memLogBytes, g.catchUp.logBudget()/4)
 		}
 	}
 	return g.logBytes-limit > limit/4*int64(g.snapSpread)/spreadMax ||
@@ -364,7 +364,7 @@ func (g *group) compactTo(snapIndex uint64) uint64 {
 	if g.n.cfg.InMemory { // the newest entries may be much larger than the average
 		to = max(to, min(g.catchUp.indexBefore(tailBytes), snapIndex))
 	}
-	return g.keepForFollowers(to)
+	return g.catchUp.keepForFollowers(to)
 }
 
 // forgetLog cuts a log in memory without writing a snapshot. No node restarts from one,

@@ -116,45 +116,46 @@ func (v *view) share() float64 {
 // isAdvancing reports whether the view's reader makes progress.
 func (v *view) isAdvancing() bool {
 	g, written := v.g, v.written.Load()
-	v.headway.advance(written-v.seen, g.stride(), g.n.proc.ticks)
+	v.headway.advance(written-v.seen, g.brake.stride(), g.n.proc.ticks)
 	v.seen = written
 	if f := v.file; f != nil && f.isBackup {
-		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.stallTicks()
+		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.brake.stallTicks()
 	}
-	return g.isAdvancing(v.headway)
+	return g.brake.isAdvancing(v.headway)
 }
 
 // viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
-func (g *group) viewBudget(s Spare) int64 {
-	if g.n.cfg.InMemory {
+func (b *brake) viewBudget(s Spare) int64 {
+	if b.g.n.cfg.InMemory {
 		return s.Reserve / 2 // the log has the other half
 	}
 	return s.Reserve - s.Reserve/4
 }
 
 // retainedByViews returns the bytes of old values that all views retain. An older view retains those of newer ones.
-func (g *group) retainedByViews() (most int64) {
-	for _, v := range g.views {
+func (b *brake) retainedByViews() (most int64) {
+	for _, v := range b.g.views {
 		most = max(most, v.retained())
 	}
 	return most
 }
 
-// viewsNeedBrake reports whether a view that makes progress retains more than it may. It gives up the transfers and
+// isNeededByViews reports whether a view that makes progress retains more than it may. It gives up the transfers and
 // backups that have used their budget and make no progress.
-func (g *group) viewsNeedBrake() (needed bool) {
+func (b *brake) isNeededByViews() (needed bool) {
+	g := b.g
 	if len(g.views) == 0 {
 		return false
 	}
-	spare := g.spare()
-	budget := g.viewBudget(spare)
+	spare := b.spare()
+	budget := b.viewBudget(spare)
 	for _, v := range slices.Clone(g.views) {
 		used := v.retained() - spare.Free
 		switch f := v.file; {
 		case v.isAdvancing():
 			needed = needed || used > allowance(budget, 0, v.share())
 			if f != nil && f == g.offered { // no follower accounts for the entries after it yet
-				needed = needed || g.bytesAfter(f.info.Index) > allowance(g.logBudget(), 0, v.share())
+				needed = needed || g.catchUp.bytesAfter(f.info.Index) > allowance(g.catchUp.logBudget(), 0, v.share())
 			}
 		case f != nil && used > budget:
 			g.giveUp(f)
