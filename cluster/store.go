@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"math"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -53,13 +52,14 @@ func (st *store) open() (err error) {
 	return nil
 }
 
-// limitTail limits the entries that the log keeps in memory if there are no followers to
-// read them.
+// limitTail limits the entries that the log keeps in memory: to a few if there are no followers to read them, and
+// otherwise to the part of the spare memory that frozen states leave (view.go).
 func (st *store) limitTail() {
 	limit := int64(aloneLogBytes)
 	for _, g := range st.groups.all {
 		if !g.isSoleMember() {
-			limit = math.MaxInt64
+			spare := g.brake.spare()
+			limit = spare.Reserve/4 + spare.Free/4
 		}
 	}
 	st.log.LimitTail(limit)

@@ -27,7 +27,7 @@ type queue struct {
 	costlyReads  int  // requests with costly
 	looksAhead   bool // head is not the real front: Conn.readsAside is running
 	isThrottled  bool // the requestPostponed is a write that waits for room (throttle.go)
-	awaitsUpload bool // the connection is in uploads.waiting
+	awaitsUpload bool // uploads has stopped the connection
 }
 
 // requestKind says what a request waits for and how it is replied to. Every kind waits for the

@@ -78,9 +78,17 @@ func TestOthersAreServedWhileWritesAreHeld(t *testing.T) {
 func TestLargeWriteWaitsWhileWritesAreHeld(t *testing.T) {
 	h := newHarness(t)
 	c, held := h.dial(), holdWrites(h)
-	c.send("SET", "k", strings.Repeat("x", 2<<20))
+	c.send("SET", "k", strings.Repeat("x", 5<<20))
 	if runTurns(h, c); c.got() != "" || c.in.BufferSize() > 1<<20 {
 		t.Fatalf("the write was received: its input has %d bytes", c.in.BufferSize())
+	}
+	held.isHeld = false
+	for c.in.Buffered() < 1<<20 {
+		h.turn(c)
+	}
+	held.isHeld = true
+	if runTurns(h, c); c.in.Lacking() == 0 || c.got() != "" {
+		t.Fatal("a write that had begun was received")
 	}
 	held.isHeld = false
 	if runTurns(h, c); c.got() != "+OK\r\n" {

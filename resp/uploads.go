@@ -23,7 +23,7 @@ type uploads struct {
 type upload struct {
 	conn    *Conn
 	size    int
-	since   time.Duration // when it was admitted
+	since   time.Duration // when it was admitted, or last paused
 	isBegun bool          // it has its buffer
 }
 
@@ -79,7 +79,26 @@ func (u *uploads) isOver(a upload) bool {
 	}
 }
 
+// pauseWhileHeld stops receiving while the replica holds back writes. Another node may ask for that only after it has
+// applied the previous upload, when the next one has already begun.
+func (u *uploads) pauseWhileHeld() {
+	isHeld := u.writes.areHeld()
+	for i := range u.admitted {
+		a := &u.admitted[i]
+		c := a.conn
+		pauses := isHeld && !c.closed && c.in.Lacking() > 0
+		if pauses || c.queue.awaitsUpload {
+			a.since = u.now.Mono
+		}
+		if pauses != c.queue.awaitsUpload && !c.closed {
+			c.queue.awaitsUpload, c.unparsed = pauses, true
+			c.queueFlush()
+		}
+	}
+}
+
 func (u *uploads) turn(now time.Duration) turn.Wake {
+	u.pauseWhileHeld()
 	u.admitted = slices.DeleteFunc(u.admitted, u.isOver)
 	for len(u.waiting) > 0 && (u.waiting[0].conn.closed || u.fits(u.waiting[0].size)) {
 		next := u.waiting[0]

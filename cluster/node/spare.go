@@ -33,12 +33,13 @@ type frozenState struct {
 	machine    *machine
 	used, heap int // Engine.MemoryUsed and the live heap when the state was frozen
 	size       int // about what will be written
+	retained   int // the last result of Retained
 }
 
 // Snapshot implements cluster.StateMachine.
 func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	used := m.engine.MemoryUsed()
-	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used}, nil
+	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}, nil
 }
 
 // KeepView implements resp.ViewKeeper.
@@ -47,8 +48,14 @@ func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (pr
 		return io.Discard, func() {}
 	}
 	m := r.machine
-	frozen := &frozenState{state, m, m.engine.MemoryUsed(), collector.Live(), passes * state.Bytes()}
+	frozen := &frozenState{state, m, m.engine.MemoryUsed(), collector.Live(), passes * state.Bytes(), 0}
 	return r.node.Views.Keep(r.node.DataGroup(), frozen, giveUp)
+}
+
+// Release implements cluster.Snapshot. The old values become garbage at the moment when delayed writes resume.
+func (s *frozenState) Release() {
+	s.Snapshot.Release()
+	collector.MakeRoom(s.retained)
 }
 
 // Size implements cluster.Measured.
@@ -66,5 +73,6 @@ func (s *frozenState) Retained() int64 {
 	if s.heap == 0 { // the heap is not measured
 		unexplained = 0
 	}
-	return int64(r.Certain + min(r.Possible, max(unexplained, 0)))
+	s.retained = r.Certain + min(r.Possible, max(unexplained, 0))
+	return int64(s.retained)
 }

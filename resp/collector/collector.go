@@ -110,9 +110,9 @@ func NoteLarge(bytes int) {
 	}
 }
 
-// MakeRoom is called after a write of so many bytes, which has probably turned as many into garbage. It collects now if
-// another such write would otherwise take the process near its limit: one allocation outruns a concurrent collection.
-// Only a write that is a sizable part of the heap can cause that, so the wait is in proportion to the write.
+// MakeRoom is called when so many bytes have probably become garbage at once, as after a large write. It collects now
+// if another such write would take the process near its limit, because one allocation outruns a concurrent collection.
+// Only a sizable part of the heap can cause that, so the wait is in proportion to the bytes.
 func MakeRoom(bytes int) {
 	if bytes >= roomSizeMin && maxMemory.Load() > 0 && needsRoom(bytes) {
 		runtime.GC()
