@@ -57,6 +57,7 @@ type Link struct {
 	conn    net.Conn
 	in      *bufio.Reader
 	input   wire.Input
+	args    [][]byte              // that Next returned last
 	spool   atomic.Pointer[spool] // nil: Next reads from the connection
 	heardAt atomic.Int64          // unix milliseconds
 	bytes   atomic.Int64          // received
@@ -283,12 +284,19 @@ func (l *Link) receiveUntil(mark []byte, to io.Writer) error {
 
 // Next returns the next command, valid until the next call.
 func (l *Link) Next() ([][]byte, error) {
+	if l.input.CommandSize() >= wire.BlobMin { // its memory must be free before the next command takes as much
+		clear(l.args)
+		l.input.ReleaseBlobs()
+	}
 	for {
 		before := l.input.Buffered()
 		args, err := l.input.Next(true)
 		l.Offset += int64(before - l.input.Buffered())
-		if args != nil || err != nil {
+		if l.args = args; args != nil || err != nil {
 			return args, err
+		}
+		if wire.DeservesBlob(l.input.Incoming()) {
+			l.input.ReadIntoBlob(0)
 		}
 		from := reader(l.read)
 		if s := l.spool.Load(); s != nil {
