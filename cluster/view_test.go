@@ -77,7 +77,8 @@ func TestSnapshotOfAFollowerSlowsWrites(t *testing.T) {
 	f.n.Snapshot(1, func(error) {})
 	end := c.net.now + time.Second
 	c.writeFreely(l, 2*time.Second, func() bool { return c.net.now > end })
-	if n := f.n.groups.all[1].brake.retainedByViews(); n < reserveTest/4 || n > reserveTest*3/4 || l.n.InFlight(1) == 0 {
+	n := f.n.groups.all[1].brake.retainedByViews()
+	if n < reserveTest/4 || n > reserveTest*3/4 || l.n.InFlight(1) == 0 {
 		t.Errorf("the view retains %d bytes, and InFlight is %d", n, l.n.InFlight(1))
 	}
 	c.until("writes may run", 2*time.Second, func() bool { return l.n.InFlight(1) == 0 })
