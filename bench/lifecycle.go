@@ -67,7 +67,7 @@ func runLifecycle(ctx context.Context, b *bench, mode string, size int, durable 
 		name string
 		run  lifecycleStep
 	}{
-		{"load", l.load}, {"join", l.join}, {"blob overwrites", l.overwriteBlobs}, {"snapshot", l.snapshot},
+		{"load", l.load}, {"blob overwrites", l.overwriteBlobs}, {"join", l.join}, {"snapshot", l.snapshot},
 		{"catch-up", l.catchUp}, {"leader kill", l.killLeader},
 		{"backup", l.backup}, {"restore", l.restore}, {"rolling restart", l.rollingRestart},
 	} {
