@@ -34,6 +34,9 @@
 // the other long reads (reads_background.go). A connection with many shorter reads continues in the next turn
 // (timeSlice). The memory of all unsent replies is bounded while they are built (reply_memory.go).
 //
+// Writes wait while the replica has no room for them (throttle.go), large arguments take turns (uploads.go), and frozen
+// states for RDB files count against the replica's memory budget (viewkeeper.go).
+//
 // Whether the node serves at all is one observed state (serving.go), from which PING, readiness, redirection and the
 // closing of connections (dismissal.go) follow.
 //
