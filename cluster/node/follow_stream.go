@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/collector"
 	"github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -52,10 +53,15 @@ func (s *stream) receive() error {
 		if unixMs, left := engine.ReadLeft(args, l.from.Move); left {
 			return s.arrive(from, to, unixMs)
 		}
+		collector.MakeRoom(int(to - from)) // take copies the command
 		if fault := s.take(from, to, args); fault != nil {
 			return fault
 		}
 		l.received.Store(to)
+		if to-from > sourceBytesMax { // the next command may need as much memory
+			l.waitApplied(sourceBytesMax)
+			collector.MakeRoom(int(to - from))
+		}
 		if !s.conn.HasMore() {
 			l.wake()
 		}
@@ -215,7 +221,13 @@ func (s *stream) takeWrite(from, to int64, args [][]byte) (err error) {
 		s.queued = append(s.queued, engine.Queued{DB: db, Args: engine.CloneArgs(args)})
 		return nil
 	}
-	return l.add(from, to, s.db, false, func(b *engine.BatchWriter) { b.Command(db, args) })
+	return l.add(from, to, s.db, false, func(b *engine.BatchWriter) {
+		const headerMax = 64
+		if s.bytes > stretchMax { // growing in steps would leave several times the size as garbage
+			b.Grow(b.Size() + s.bytes + headerMax)
+		}
+		b.Command(db, args)
+	})
 }
 
 // sendAhead proposes a piece of a payload, and waits until it is applied. The stream stays at its offset until the last
