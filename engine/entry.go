@@ -35,10 +35,12 @@ type Sink interface {
 }
 
 // WatchSink is a Sink that learns the outcome of each transaction with watched keys, just before the transaction runs.
+// Its methods get the Origin of the entry, and keys that are valid during the call.
 type WatchSink interface {
-	// Watched gets the Origin of the entry. unchanged is false if a watched key has changed. watches are valid during
-	// the call.
-	Watched(origin uint64, watches []Watch, unchanged bool)
+	// WatchesHeld is called if no watched key has changed.
+	WatchesHeld(origin uint64, watches []Watch)
+	// WatchFailed is called otherwise, for each of the first few keys that have changed.
+	WatchFailed(origin uint64, changed Watch)
 }
 
 // NoClients is for entries that no client of this node waits for.

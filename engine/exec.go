@@ -27,11 +27,27 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 	if r.err == nil {
 		reply := sink.Reply(op)
 		if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
-			s.Watched(e.entry.origin, watches, e.Unchanged(watches))
+			reportWatches(s, &e.data, e.entry.origin, watches)
 		}
 		e.exec(watches, queued, reply)
 	}
 	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
+}
+
+// changesReportedMax is how many changed keys of one transaction a WatchSink learns.
+const changesReportedMax = 8
+
+func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
+	changed := 0
+	for i := 0; i < len(watches) && changed < changesReportedMax; i++ {
+		if !ds.unchanged(watches[i : i+1]) {
+			changed++
+			s.WatchFailed(origin, watches[i])
+		}
+	}
+	if changed == 0 {
+		s.WatchesHeld(origin, watches)
+	}
 }
 
 func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {

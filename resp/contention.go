@@ -12,7 +12,7 @@ import (
 // contention makes optimistic transactions fair between nodes. From WATCH to the entry of its EXEC, a transaction takes
 // about three times as long at a follower as at the leader, so a busy client at the leader would win every time.
 //
-// Every node sees in the log which transactions fail on which keys, and which node proposed them. A node whose
+// Every node sees in the log which keys make transactions fail, and which node proposed them. A node whose
 // transactions have failed on a key twice in a row has a claim on the key. Other nodes delay WATCH of that key until
 // the claimant commits, or until the time for about one attempt has passed. Claims are served in the order in which
 // they arose. Only a failed EXEC makes a claim, so an idle watcher delays nobody, and no other command ever waits.
@@ -28,9 +28,19 @@ type contention struct {
 	retryAt time.Duration // when they look again
 }
 
-// claim is a node whose transactions fail on a key.
+// party is the clients of one node. Clients of other shards' nodes are slower than those of the node that relays their
+// transactions, so that node, which alone can tell them apart, counts them as a party of their own.
+type party struct {
+	origin    uint64
+	isRelayed bool
+}
+
+// partyOf returns the party of a connection of this node, which may be nil.
+func partyOf(origin uint64, c *Conn) party { return party{origin, c != nil && c.face == Far} }
+
+// claim is a party whose transactions fail on a key.
 type claim struct {
-	origin   uint64
+	party    party
 	failures int
 	failedAt time.Duration
 	patience time.Duration // for how long others wait for its next attempt
@@ -40,10 +50,12 @@ type claim struct {
 const (
 	claimFailures    = 2
 	contendedKeysMax = 1024
-	claimKeysMax     = 8 // of one transaction
-	claimsMax        = 8 // on one key
+	watchedKeysMax   = 1024 // of one transaction, which are compared with the claims
+	claimsMax        = 8    // on one key
+	// attemptRoundTrips is the time of WATCH, GET and EXEC at a follower, with a margin.
+	attemptRoundTrips = 6
 	// Others wait for a claimant for so many round trips between nodes at most, plus claimSlack. A client that pauses
-	// for longer between its attempts would slow the others more than they slow that client.
+	// for longer between its attempts would slow the others more than they slow that client, and gets no claim.
 	claimRoundTrips = 20
 	claimSlack      = 10 * time.Millisecond
 	claimTimeMax    = time.Second
@@ -67,37 +79,43 @@ var watchHashes = crc64.MakeTable(crc64.ECMA)
 
 func watchHash(db int, key []byte) uint64 { return crc64.Update(uint64(db), watchHashes, key) }
 
-// Watched implements engine.WatchSink.
-func (b *Batch) Watched(origin uint64, watches []engine.Watch, ran bool) {
-	b.srv.contention.note(origin, watches, ran)
+// WatchesHeld implements engine.WatchSink.
+func (b *Batch) WatchesHeld(origin uint64, watches []engine.Watch) {
+	b.srv.contention.noteCommits(partyOf(origin, b.ops[b.current-1].conn), watches)
 }
 
-// Watched implements engine.WatchSink.
-func (f foreign) Watched(origin uint64, watches []engine.Watch, ran bool) {
-	f.srv.contention.note(origin, watches, ran)
+// WatchFailed implements engine.WatchSink.
+func (b *Batch) WatchFailed(origin uint64, changed engine.Watch) {
+	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), partyOf(origin, b.ops[b.current-1].conn))
 }
 
-// note records the outcome of a transaction of any node.
-func (n *contention) note(origin uint64, watches []engine.Watch, ran bool) {
-	if ran && len(n.keys) == 0 {
+// WatchesHeld implements engine.WatchSink.
+func (f foreign) WatchesHeld(origin uint64, watches []engine.Watch) {
+	f.srv.contention.noteCommits(party{origin: origin}, watches)
+}
+
+// WatchFailed implements engine.WatchSink.
+func (f foreign) WatchFailed(origin uint64, changed engine.Watch) {
+	f.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), party{origin: origin})
+}
+
+// noteCommits ends the claims of a party on the keys of its transaction.
+func (n *contention) noteCommits(by party, watches []engine.Watch) {
+	if len(n.keys) == 0 {
 		return
 	}
-	for _, w := range watches[:min(len(watches), claimKeysMax)] {
-		if key := watchHash(w.DB, w.Key); ran {
-			n.noteCommit(key, origin)
-		} else {
-			n.noteFailure(key, origin)
-		}
+	for _, w := range watches[:min(len(watches), watchedKeysMax)] {
+		n.noteCommit(watchHash(w.DB, w.Key), by)
 	}
-	if ran && len(n.delayed) > 0 {
+	if len(n.delayed) > 0 {
 		n.retryAt = 0
 		n.bell.Ring()
 	}
 }
 
-func (n *contention) noteCommit(key, origin uint64) {
+func (n *contention) noteCommit(key uint64, by party) {
 	claims := n.keys[key]
-	i := slices.IndexFunc(claims, func(c claim) bool { return c.origin == origin })
+	i := slices.IndexFunc(claims, func(c claim) bool { return c.party == by })
 	if i < 0 {
 		return
 	}
@@ -115,7 +133,7 @@ func (n *contention) noteCommit(key, origin uint64) {
 	}
 }
 
-func (n *contention) noteFailure(key, origin uint64) {
+func (n *contention) noteFailure(key uint64, by party) {
 	now := n.now.Mono
 	isOld := func(c claim) bool { return now-c.failedAt > claimForgetTime }
 	claims, isKnown := n.keys[key]
@@ -123,24 +141,27 @@ func (n *contention) noteFailure(key, origin uint64) {
 		clear(n.keys) // keys that stay contended are back after two failures
 	}
 	claims = slices.DeleteFunc(claims, isOld)
-	i := slices.IndexFunc(claims, func(c claim) bool { return c.origin == origin })
-	switch {
+	first, trip := claim{party: by, failures: 1, failedAt: now}, n.roundTrip()
+	patienceMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
+	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.party == by }); {
+	case i >= 0 && now-claims[i].failedAt > patienceMax: // the claim would expire before the next attempt
+		claims[i] = first
 	case i >= 0:
+		// The failures of a node's many clients come in bursts, so the time between two is no measure of an attempt.
 		c := &claims[i]
-		c.patience = min(max(c.patience/2, (now-c.failedAt)*3/2), n.patienceMax())
+		c.patience = min(max(c.patience, (now-c.failedAt)*3/2, attemptRoundTrips*trip), patienceMax)
 		c.failures, c.failedAt, c.until = c.failures+1, now, now+c.patience
 	case len(claims) < claimsMax:
-		claims = append(claims, claim{origin: origin, failures: 1, failedAt: now})
+		claims = append(claims, first)
 	}
 	n.keys[key] = claims
 }
 
-func (n *contention) patienceMax() time.Duration {
-	node, ok := n.replica.(Leadership)
-	if !ok {
-		return 0
+func (n *contention) roundTrip() time.Duration {
+	if node, ok := n.replica.(Leadership); ok {
+		return node.RoundTrip()
 	}
-	return min(claimRoundTrips*node.RoundTrip()+claimSlack, claimTimeMax)
+	return 0
 }
 
 // claimant returns the claim that goes first; nil if there is none.
@@ -159,8 +180,9 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 		return false
 	}
 	var other *claim
-	for _, key := range args[1:min(len(args), 1+claimKeysMax)] {
-		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.origin != n.blocked.origin {
+	own := partyOf(n.blocked.origin, c)
+	for _, key := range args[1:min(len(args), 1+watchedKeysMax)] {
+		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.party != own {
 			other = first
 		}
 	}

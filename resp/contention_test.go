@@ -1,86 +1,161 @@
 package resp
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// leadingReplica is a leader whose read rounds never complete.
+// leadingReplica is a leader with 20 ms to its followers.
 type leadingReplica struct{ *stubReplica }
 
 func (leadingReplica) LeadsAndIsLevel() bool    { return true }
 func (leadingReplica) RoundTrip() time.Duration { return 20 * time.Millisecond }
 
-func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
-	const own, other, third, attempt = 1, 2, 3, 80 * time.Millisecond
+const (
+	ownNode, otherNode, thirdNode = 1, 2, 3
+
+	watchAttempt = 80 * time.Millisecond
+)
+
+// contended is a leader with one client, which competes with the clients of other nodes.
+type contended struct {
+	*harness
+	t *testing.T
+	c *testConn
+}
+
+func newContended(t *testing.T) contended {
 	h := newHarness(t)
-	h.rep.atOnce, h.srv.replica = false, leadingReplica{h.rep}
-	h.srv.SetOrigin(own)
-	c := h.dial()
-	pass := func(d time.Duration) {
-		h.now.Mono += d
-		h.rest(c)
+	h.srv.replica = leadingReplica{h.rep}
+	h.rep.origin = ownNode
+	h.srv.SetOrigin(ownNode)
+	return contended{h, t, h.dial()}
+}
+
+func (n contended) pass(d time.Duration) {
+	n.now.Mono += d
+	n.rest(n.c)
+}
+
+// exec reports a transaction on the key "hot".
+func (n contended) exec(origin uint64, commits bool) {
+	sink, hot := n.srv.Foreign().(engine.WatchSink), engine.Watch{Key: []byte("hot")}
+	if commits {
+		sink.WatchesHeld(origin, []engine.Watch{hot})
+	} else {
+		sink.WatchFailed(origin, hot)
 	}
-	exec := func(origin uint64, commits bool) {
-		h.srv.Foreign().(engine.WatchSink).Watched(origin, []engine.Watch{{Key: []byte("hot")}}, commits)
-		h.rest(c)
-	}
-	starve := func(origins ...uint64) {
-		for range claimFailures {
-			pass(attempt)
-			for _, origin := range origins {
-				exec(origin, false)
-			}
+	n.rest(n.c)
+}
+
+func (n contended) starve(origins ...uint64) {
+	for range claimFailures {
+		n.pass(watchAttempt)
+		for _, origin := range origins {
+			n.exec(origin, false)
 		}
 	}
-	granted := func(when string, want bool) {
-		t.Helper()
-		if got := c.got(); (got == "+OK\r\n") != want {
-			t.Fatalf("%s: the reply to WATCH is %q", when, got)
-		}
-		if want {
-			c.expect("+OK\r\n", "UNWATCH")
-		}
+}
+
+func (n contended) watch(keys ...string) {
+	n.c.send(append([]string{"WATCH"}, keys...)...)
+	n.rest(n.c)
+}
+
+func (n contended) granted(when string, want bool) {
+	n.t.Helper()
+	if got := n.c.got(); (got == "+OK\r\n") != want {
+		n.t.Fatalf("%s: the reply to WATCH is %q", when, got)
 	}
-	watch := func(key string) {
-		c.send("WATCH", key)
-		h.rest(c)
+	if want {
+		n.c.expect("+OK\r\n", "UNWATCH")
 	}
+}
 
-	exec(other, false)
-	watch("hot")
-	granted("after one failure, and without a read round", true)
+func TestWatchWaitsOnlyForANodeThatKeepsFailing(t *testing.T) {
+	n := newContended(t)
+	n.rep.atOnce = false // read rounds never complete
+	n.exec(otherNode, false)
+	n.watch("hot")
+	n.granted("after one failure, and without a read round", true)
 
-	starve(other, third)
-	watch("cold")
-	granted("for another key", true)
-	watch("hot")
-	granted("while two nodes starve", false)
-	exec(other, true)
-	granted("while one node starves", false)
-	exec(third, true)
-	granted("after both have committed", true)
+	n.starve(otherNode, thirdNode)
+	n.watch("cold")
+	n.granted("for another key", true)
+	n.watch("hot")
+	n.granted("while two nodes starve", false)
+	n.exec(otherNode, true)
+	n.granted("while one node starves", false)
+	n.exec(thirdNode, true)
+	n.granted("after both have committed", true)
 
-	starve(other)
-	watch("hot")
-	pass(attempt)
-	granted("during the next attempt", false)
-	pass(attempt)
-	granted("after the other client has given up", true)
+	n.starve(otherNode)
+	n.watch("hot")
+	n.pass(watchAttempt)
+	n.granted("during the next attempt", false)
+	n.pass(watchAttempt)
+	n.granted("after the other client has given up", true)
 
-	pass(claimForgetTime)
-	starve(own)
-	watch("hot")
-	granted("while this node starves", true)
-	exec(own, true)
+	n.pass(claimForgetTime)
+	n.starve(ownNode)
+	n.watch("hot")
+	n.granted("while this node starves", true)
+	n.exec(ownNode, true)
 
-	starve(other)
-	watch("hot")
+	n.starve(otherNode)
+	n.watch("hot")
 	for range 7 { // it fails because of writes without WATCH
-		pass(attempt)
-		exec(other, false)
+		n.pass(watchAttempt)
+		n.exec(otherNode, false)
 	}
-	granted("while the other node never commits", true)
+	n.granted("while the other node never commits", true)
+}
+
+func TestClaimOutlastsABurstOfFailures(t *testing.T) {
+	n := newContended(t)
+	for range 100 {
+		n.exec(otherNode, false)
+	}
+	n.pass(watchAttempt)
+	n.watch("hot")
+	n.granted("during the next attempt of the other node's clients", false)
+}
+
+func TestSlowClientGetsNoClaim(t *testing.T) {
+	n := newContended(t)
+	for range 3 {
+		n.pass(700 * time.Millisecond)
+		n.exec(otherNode, false)
+		n.watch("hot")
+		n.granted("beside a client that could not use a claim", true)
+	}
+}
+
+// A client of another shard's node starves beside the relaying node's own client, on the last of its many keys.
+func TestRelayedClientClaimsOnlyChangedKeys(t *testing.T) {
+	n := newContended(t)
+	relayed, watch := n.dial(), []string{"WATCH"}
+	relayed.face = Far
+	for i := range 20 {
+		watch = append(watch, fmt.Sprint("unchanged", i))
+	}
+	watch = append(watch, "hot")
+	for range claimFailures {
+		relayed.expect("+OK\r\n", watch...)
+		n.c.expect("+OK\r\n", "SET", "hot", "1")
+		relayed.expect("+OK\r\n", "MULTI")
+		relayed.expect("*-1\r\n", "EXEC")
+	}
+	n.watch("unchanged0")
+	n.granted("for a key that has not changed", true)
+	n.watch(watch[1:]...)
+	n.granted("while the relayed client starves", false)
+	relayed.expect("+OK\r\n", watch...)
+	relayed.expect("+OK\r\n", "MULTI")
+	relayed.expect("*0\r\n", "EXEC")
+	n.rest(n.c)
+	n.granted("after the relayed client has committed", true)
 }
