@@ -57,6 +57,7 @@ type peer struct {
 	serving     ServingState // as it says
 	candidacy   candidacy    // as it says
 	hasReported bool         // its candidacy, which may be zero
+	stoppingAt  uint64       // the tick at which it last announced a shutdown
 
 	clock             peerClock
 	ends              []wal.End          // of its log, by group, when its last link began

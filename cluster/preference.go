@@ -173,7 +173,8 @@ func (pf *preference) obey(chosen choice) {
 	}
 }
 
-// followLeader counts a setback when a node with a priority loses the leadership, except to a more preferred node.
+// followLeader counts a setback when a node with a priority loses the leadership, except to a more preferred node or
+// by a graceful shutdown.
 func (pf *preference) followLeader(g *group, c *contest) {
 	now, stable, last := pf.proc.ticks, uint64(pf.cfg.StableTicks), c.leader
 	c.setbacks = slices.DeleteFunc(c.setbacks, func(s setback) bool {
@@ -184,7 +185,8 @@ func (pf *preference) followLeader(g *group, c *contest) {
 		return
 	}
 	if g.lead != last.number {
-		if last.priority > 0 && last.priority >= pf.priorityOf(g.lead) {
+		p := pf.peers.byNumber[last.number]
+		if last.priority > 0 && last.priority >= pf.priorityOf(g.lead) && (p == nil || p.stoppingAt < last.since) {
 			c.addSetback(last.number, last.address, now)
 		}
 		c.leader = tenure{number: g.lead, address: pf.memberLog.address(g.lead), since: now}

@@ -293,6 +293,20 @@ func TestPriorityYieldsToAGracefulStop(t *testing.T) {
 	}
 }
 
+func TestGracefulRestartsDoNotLengthenTheWait(t *testing.T) {
+	c := newPreferring(t, 713, 3, nil)
+	c.prefer(1, 1)
+	for range 4 {
+		c.keepsLeader(time.Second)
+		c.node(1).n.PrepareStop()
+		c.node(1).n.Shutdown()
+		c.losesLeadership(1)
+		c.kill(1)
+		c.restart(1)
+		c.leadsAfter(1, stableTest)
+	}
+}
+
 func TestPriorityYieldsToAnOperator(t *testing.T) {
 	for via := 1; via <= 3; via++ {
 		c := newPreferring(t, 711, 3, nil)

@@ -176,6 +176,9 @@ func (r *readiness) receivedNews(p *peer, f fields) error {
 	if p.phase, p.leads, p.learns, p.gaps = say.Phase, say.Leads, say.Learns, say.Gaps; say.Yield {
 		p.phase = yielding
 	}
+	if p.phase >= stopping {
+		p.stoppingAt = r.proc.ticks
+	}
 	p.archive = say.Archive
 	for _, number := range r.peers.order {
 		if a, ok := say.Moved[number]; ok {
