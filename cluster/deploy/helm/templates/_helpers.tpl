@@ -21,6 +21,9 @@
 
 {{/* foxtail.validate refuses the mistakes that the schema cannot explain. */}}
 {{- define "foxtail.validate" -}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" .Release.Name) -}}
+  {{- fail "the release name becomes the name of a Service: start it with a letter, and use no dots" -}}
+{{- end -}}
 {{- with .Values.maxmemory -}}
   {{- $needed := add (div (mul (include "foxtail.megabytes" .) 5) 4) 128 -}}
   {{- if gt $needed (include "foxtail.megabytes" $.Values.resources.memory | int64) -}}
@@ -35,7 +38,7 @@
     {{- fail (printf "config.%s would expose a password: use password.secretName or envSecrets" $name) -}}
   {{- end -}}
   {{- if has $name (list "join" "dir" "maxmemory" "port" "cluster-port" "http-port" "rest-port" "tls-port"
-      "tls-cluster" "tls-auth-clients" "tls-cert-file" "tls-key-file" "tls-ca-cert-file") -}}
+      "bind" "http-bind" "tls-cluster" "tls-auth-clients" "tls-cert-file" "tls-key-file" "tls-ca-cert-file") -}}
     {{- fail (printf "config.%s is set by the chart: see values.yaml" $name) -}}
   {{- end -}}
 {{- end -}}

@@ -16,7 +16,7 @@ spec:
     metadata:
       labels: {{ $app }}
     spec:
-      terminationGracePeriodSeconds: 30 # longer than preStop and shutdown-timeout together
+      terminationGracePeriodSeconds: {{ add 20 (index .Values.config "shutdown-timeout" | default 10 | int) }} # longer than preStop and shutdown-timeout together
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true

@@ -116,6 +116,8 @@ func TestChartRefusesMistakes(t *testing.T) {
 	needHelm(t)
 	for values, want := range map[string]string{
 		"replicas: 2":                            "replicas",
+		"replicas: null":                         "replicas",
+		"config: {bind: 127.0.0.1}":              "is set by the chart",
 		"replica: 3":                             "replica",
 		"password: {value: secret}":              "value",
 		"resources: {memory: 2GB}":               "memory",
