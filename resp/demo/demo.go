@@ -95,7 +95,7 @@ func Run(ctx context.Context, out io.Writer, exe string, nodes, shards, port int
 		}
 		defer app.db.Close()
 	}
-	fmt.Fprintln(out, "\nCtrl-C stops all nodes.")
+	fmt.Fprintln(out, "\nCtrl-C stops the demo and its nodes. Stop a node that you have restarted in its own terminal.")
 	for {
 		select {
 		case <-ctx.Done():
