@@ -29,7 +29,6 @@ func newNode(cfg Config) *Node {
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, keys: &n.keys, founder: &n.founder,
 		events: n, unauthenticated: map[*Link]struct{}{},
 	}
-	n.Views = Views{groups}
 	n.outbox = outbox{proc: proc, groups: groups, peers: &n.peers}
 	n.keys = keyring{cfg: c, id: id, meta: n.meta, groups: groups}
 	n.broadcasts = broadcasts{cfg: c, proc: proc, peers: &n.peers}

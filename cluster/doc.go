@@ -42,7 +42,6 @@
 //	troubles    trouble.go    what the log says of all that
 //	memberLog   memberlog.go  log lines for elections and membership changes
 //	archive     archived.go   since when the archive of the shard lacks writes
-//	Views       view.go       the budget of frozen states that the state machine's owner reads
 //	hurry       hurry.go      a cluster in a test is whole without waiting for ticks
 //	preference  preference.go leadership goes to the healthy voter with the highest priority (candidacy.go)
 //

@@ -19,8 +19,6 @@ type Node struct {
 	meta  *meta   // group 0's state
 	level int     // in use (level.go)
 
-	Views Views
-
 	// The components, as doc.go lists them. newNode connects them.
 	proc       process
 	groups     replicas

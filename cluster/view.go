@@ -23,8 +23,8 @@ type view struct {
 	g        *group
 	measured Measured  // nil: its cost is unknown
 	file     *viewFile // nil: it is written once
-	isKept   bool      // by Views.Keep
-	giveUp   func()    // of Views.Keep; may be nil
+	isKept   bool      // by Serving.KeepView
+	giveUp   func()    // of Serving.KeepView; may be nil
 
 	written atomic.Int64 // by all calls of WriteTo
 	seen    int64        // written, at the last look
@@ -62,14 +62,12 @@ func (v *view) forget() {
 	v.g.views = slices.DeleteFunc(v.g.views, func(o *view) bool { return o == v })
 }
 
-// Views extends the budget of frozen states to those that the owner of a state machine reads by itself.
-type Views struct{ groups *replicas }
-
-// Keep slows down the writes of a group when a state retains too much, until end is called. The owner writes the bytes
-// that it makes of the state to progress, on any goroutine. giveUp, if not nil, is called once if the budget is used up
-// and the owner makes no progress.
-func (vs Views) Keep(group uint32, state Measured, giveUp func()) (progress io.Writer, end func()) {
-	g := vs.groups.byID(group)
+// KeepView extends the budget of frozen states to one that the owner of the data group's state machine reads by itself:
+// writes slow down when that state retains too much, until end is called. The owner writes the bytes that it makes of
+// the state to progress, on any goroutine. giveUp, if not nil, is called once if the budget is used up and the owner
+// makes no progress.
+func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, end func()) {
+	g := s.group()
 	if g == nil {
 		return io.Discard, func() {}
 	}

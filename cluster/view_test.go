@@ -126,7 +126,7 @@ func TestKeptViewSlowsWritesAndIsGivenUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := frozen.(Measured)
-	progress, end := d.n.Views.Keep(1, state, func() { givenUp++ })
+	progress, end := d.n.Serving().KeepView(state, func() { givenUp++ })
 	defer end()
 	written, piece := int64(0), make([]byte, 4<<10)
 	c.writeFreely(d, 5*time.Second, func() bool {

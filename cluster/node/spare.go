@@ -49,7 +49,7 @@ func (r replica) KeepView(state *engine.Snapshot, passes int, giveUp func()) (pr
 	}
 	m := r.machine
 	frozen := &frozenState{state, m, m.engine.MemoryUsed(), collector.Live(), passes * state.Bytes(), 0}
-	return r.node.Views.Keep(r.node.DataGroup(), frozen, giveUp)
+	return r.node.Serving().KeepView(frozen, giveUp)
 }
 
 // Release implements cluster.Snapshot. The old values become garbage at the moment when delayed writes resume.

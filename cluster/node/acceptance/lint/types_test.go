@@ -19,7 +19,7 @@ var ceilings = []struct {
 }{
 	{"resp", "Server", 75, 42},
 	{"engine", "Engine", 105, 35},
-	{"cluster", "Node", 100, 27},
+	{"cluster", "Node", 100, 26},
 }
 
 func TestBigTypesDoNotGrow(t *testing.T) {
