@@ -43,7 +43,8 @@ const (
 	programSize   = 24 << 20 // resident memory that the runtime does not count: the executable
 	overshoot     = 24 << 20 // for what is allocated before the runtime has reacted to its soft limit
 
-	recheckAfter = 10 * time.Millisecond // after a collection, then twice as long each time
+	roomWaitMax  = 100 * time.Millisecond // well below an election timeout
+	recheckAfter = 10 * time.Millisecond  // after a collection, then twice as long each time
 
 	idleTime  = 2 * time.Second // between two looks, and after a collection
 	idleBytes = 1 << 20         // a process that allocates more in this time is not idle
@@ -112,10 +113,19 @@ func NoteLarge(bytes int) {
 
 // MakeRoom is called when so many bytes have probably become garbage at once, as after a large write. It collects now
 // if another such write would take the process near its limit, because one allocation outruns a concurrent collection.
-// Only a sizable part of the heap can cause that, so the wait is in proportion to the bytes.
+// The caller may be the event loop, so MakeRoom returns after roomWaitMax even if a large heap takes longer.
 func MakeRoom(bytes int) {
-	if bytes >= roomSizeMin && maxMemory.Load() > 0 && needsRoom(bytes) {
+	if bytes < roomSizeMin || maxMemory.Load() == 0 || !needsRoom(bytes) {
+		return
+	}
+	collected := make(chan struct{})
+	go func() {
 		runtime.GC()
+		close(collected)
+	}()
+	select {
+	case <-collected:
+	case <-time.After(roomWaitMax):
 	}
 }
 
