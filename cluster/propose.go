@@ -177,7 +177,7 @@ func proposeIn(g *group, buffer []byte, incarnation, seq uint64, fragment fragme
 	}
 	defer g.guard("propose")
 	e := g.n.groups.proposal.Entries[0]
-	if len(data) >= sharedMin && g.tickets.hasRoom(g.rn, entryHeaderMax+len(data)) {
+	if len(data) >= sharedMin && g.tickets.hasRoom(g.rn, &g.n.cfg, entryHeaderMax+len(data)) {
 		if entry == nil {
 			entry = appendEntry(unclearedBytes(entryHeaderMax+len(data)), h, data)
 		}

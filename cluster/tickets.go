@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -14,11 +15,11 @@ import (
 // before anything else sees them. Raft's own log has the same entry objects, and so has the data from then on.
 //
 // Raft's limits on uncommitted bytes and on bytes in flight count the ticket instead of the data. So tickets stand for
-// at most ticketBytesMax that are not yet acknowledged, and further entries are copied as usual.
+// a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as usual.
 
 const (
-	ticketSize     = 4 // less than entryHeaderMin
-	ticketBytesMax = 16 << 20
+	ticketSize  = 4  // less than entryHeaderMin
+	ticketShare = 16 // one part in so many of Config.UncommittedBytes: 16 MiB by default
 )
 
 // tickets are the large entries that a leader has proposed without a copy.
@@ -34,11 +35,12 @@ type ticketSpan struct {
 }
 
 // hasRoom reports whether an entry of so many bytes may get a ticket.
-func (t *tickets) hasRoom(rn *raft.RawNode, size int) bool {
-	if t.bytes+size > ticketBytesMax {
+func (t *tickets) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
+	limit := int(min(cfg.UncommittedBytes/ticketShare, math.MaxInt32))
+	if t.bytes+size > limit {
 		t.forgetAcknowledged(rn)
 	}
-	return t.bytes+size <= ticketBytesMax
+	return t.bytes+size <= limit
 }
 
 // forgetAcknowledged drops the entries that are committed, and that all followers have to which raft streams entries.

@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A leader with peers logs a proposal's buffer itself. Beyond ticketBytesMax it copies, until followers have caught up.
+// A leader with peers logs a proposal's buffer itself. Beyond ticketShare it copies, until followers have caught up.
 func TestLeaderLogsTheBufferOfAProposal(t *testing.T) {
 	c := newTestCluster(t, 43, 3, func(cfg *Config) { cfg.InMemory = true })
 	c.until("settled", 5*time.Second, c.settled)
