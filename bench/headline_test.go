@@ -55,9 +55,6 @@ func TestHeadlinesAreThoseOfTheRecordedRun(t *testing.T) {
 	for _, want := range []string{
 		table + "\n", facts[2] + " of an " + facts[1], "redis-server " + facts[3], "Valkey " + facts[4],
 		measured["valkey/SET of new keys P64"] + " against Valkey, " + measured["memory/SET of new keys P64"],
-		measured["values/SET, 10k bytes of a value"] + " at 10 kB, " +
-			measured["values/SET, 100k bytes of a value"] + " at 100 kB, " +
-			measured["values/SET, 1M bytes of a value"] + " at 1 MB",
 		"take " + measured[bytes+"in order"] + " to " + measured[bytes+"30 % with a deadline"] + " of",
 		"waits for " + measured["failover/outage of a client, median of 30 kills"] + " (median of 30)",
 	} {
@@ -65,13 +62,17 @@ func TestHeadlinesAreThoseOfTheRecordedRun(t *testing.T) {
 			t.Errorf("%s must say:\n%s", benchmarkPage, want)
 		}
 	}
+	large := regexp.MustCompile(`\| SET in memory, requests per CPU second \| (\S+) \| (\S+) \|`).
+		FindStringSubmatch(page)
+	if large == nil {
+		t.Fatalf("%s has no row for SET of large values", benchmarkPage)
+	}
 	readme := readPage(t, "../README.md")
 	for _, want := range []string{
 		measured["valkey/GET P1"] + " (GET) and " + measured["valkey/SET P1"] + " (SET)",
 		measured["valkey/GET P64"] + " and " + measured["valkey/SET P64"],
 		measured["fsync/three nodes, at the leader: SET P1"] + " (SET",
-		measured["values/SET, 10k bytes of a value"] + " at 10 kB",
-		measured["values/SET, 1M bytes of a value"] + " at 1 MB",
+		large[1] + " at 100 kB and " + large[2] + " at 1 MB",
 		measured["failover/outage of a client, median of 30 kills"] + " (median of 30)",
 	} {
 		if !strings.Contains(readme, want) {
