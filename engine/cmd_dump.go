@@ -15,7 +15,7 @@ func cmdDump(c *Call) {
 		c.Null()
 		return
 	}
-	steps, meter := value.RDBSteps(rec), value.RDBMeter{Work: c.did}
+	steps, meter := value.RDBSteps(rec), value.RDBMeter{Work: c.did, LongBackLenOnly: c.e.entry.level < 5}
 	if s, isVectorSet := rec.Object().(*value.VectorSet); isVectorSet &&
 		(c.tooSlowSearch(steps) || !c.fits(s.RDBBytes())) {
 		return
@@ -43,7 +43,9 @@ type payloadPrice struct {
 	refused bool // the reply is -OOM
 }
 
-func (p *payloadPrice) meter() value.RDBMeter { return value.RDBMeter{Work: p.work, Fits: p.fits} }
+func (p *payloadPrice) meter() value.RDBMeter {
+	return value.RDBMeter{Work: p.work, Fits: p.fits, LongBackLenOnly: p.c.e.entry.level < 5}
+}
 
 func (p *payloadPrice) work(steps int) {
 	if p.unpaid += steps; p.unpaid >= priceMin {
@@ -61,7 +63,7 @@ func (p *payloadPrice) fits(bytes int) bool {
 // previewMeter is for reading a payload before RESTORE runs. It neither replies nor ends the command: if the value does
 // not fit, reading fails, and RESTORE finds out why.
 func previewMeter(c *Call) value.RDBMeter {
-	meter := value.RDBMeter{Work: c.e.indexes.work}
+	meter := value.RDBMeter{Work: c.e.indexes.work, LongBackLenOnly: c.e.entry.level < 5}
 	if m := &c.e.memory; m.active {
 		room := m.room()
 		meter.Fits = func(bytes int) bool { return bytes < growthMin || bytes <= room }

@@ -57,7 +57,7 @@ func (f *feed) payloadOf(rec record, p *pauses) []byte {
 	}
 	s, isVectorSet := rec.Object().(*value.VectorSet)
 	if !isVectorSet {
-		return value.RDBMeter{Work: work}.Append(nil, rec)
+		return value.RDBMeter{Work: work, LongBackLenOnly: true}.Append(nil, rec)
 	}
 	return value.AppendRDBVectorSet(nil, s, !f.brief, work) // no Redis gets what a brief feed has
 }

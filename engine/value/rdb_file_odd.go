@@ -116,9 +116,9 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		packed(eachZiplist)
 	case rdbHashListpackTimed, rdbSetListpackTimed:
 		d.take(8)
-		packed(eachListpack)
+		packed(d.meter.eachListpack)
 	case rdbHashListpack, rdbZsetListpack, rdbSetListpack, rdbHashTemplateListpack:
-		packed(eachListpack)
+		packed(d.meter.eachListpack)
 	case rdbSetIntset:
 		const header = 8
 		if len(f.text()) != header {
@@ -127,7 +127,7 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 	case rdbListQuick:
 		d.times(func() bool { packed(eachZiplist); return true })
 	case rdbListQuick2:
-		d.times(func() bool { d.number(); packed(eachListpack); return true })
+		d.times(func() bool { d.number(); packed(d.meter.eachListpack); return true })
 	default:
 		return 1, f.skipOther(kind)
 	}

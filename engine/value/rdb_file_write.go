@@ -84,7 +84,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
-	out, last := rdbOutput{flush: f.takePiece}, []byte(nil)
+	out, last := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true}, []byte(nil)
 	f.key, f.isBegun = rec.Key(), false
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		last = appendRDBValkeyHash(f.value[:0], hashOf(t, nil), out)

@@ -51,6 +51,8 @@ type RDBMeter struct {
 	// Fits is asked whether a value that is being read may take so many bytes, temporary ones included: while the value
 	// grows, and at its end. If Fits returns false, reading fails. The bytes follow from the payload alone.
 	Fits func(bytes int) bool
+	// LongBackLenOnly reads and writes listpacks as the levels below 5 do (rdb_backlen.go).
+	LongBackLenOnly bool
 }
 
 // did counts the steps of a reader, and reports whether reading continues.
@@ -100,7 +102,7 @@ func (d *rdbReader) counting(f func(Element) bool) func(Element) bool {
 // listpack, ziplist and zipmap read a string, and call f for the elements in it.
 
 func (d *rdbReader) listpack(f func(Element) bool) bool {
-	return eachListpack(d.string(), d.counting(f))
+	return d.meter.eachListpack(d.string(), d.counting(f))
 }
 func (d *rdbReader) ziplist(f func(Element) bool) bool { return eachZiplist(d.string(), d.counting(f)) }
 func (d *rdbReader) zipmap(f func(Element) bool) bool  { return eachZipmap(d.string(), d.counting(f)) }

@@ -10,6 +10,8 @@ import (
 type rdbOutput struct {
 	RDBWork
 	flush flusher
+
+	avoidsTwoBackLens bool // see rdb_backlen.go
 }
 
 // string is appendRDBString.

@@ -12,7 +12,7 @@ const (
 
 // eachListpack calls f for the elements of a Redis listpack. It returns false as soon as
 // f does, or the listpack is malformed.
-func eachListpack(p []byte, f func(Element) bool) (ok bool) {
+func (m *RDBMeter) eachListpack(p []byte, f func(Element) bool) (ok bool) {
 	if len(p) < rdbPackOverhead || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != rdbPackEnd {
 		return false
 	}
@@ -20,7 +20,7 @@ func eachListpack(p []byte, f func(Element) bool) (ok bool) {
 	body := p[rdbPackHead : len(p)-1]
 	n := 0
 	for ; len(body) > 0; n++ {
-		size := elementSizeAt(body)
+		size, _ := m.packedSizeAt(body)
 		if size < 0 {
 			return false
 		}

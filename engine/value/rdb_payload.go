@@ -10,7 +10,7 @@ import (
 // to hold all of the payload. A piece is valid during the call only. Calls for the same value give the same bytes.
 func EachPayloadPiece(rec keyspace.Record, do func(piece []byte)) {
 	version, sum, isBegun := uint16(RDBVersionMin), uint64(0), false
-	out := rdbOutput{flush: func(piece []byte) []byte {
+	out := rdbOutput{avoidsTwoBackLens: true, flush: func(piece []byte) []byte {
 		if len(piece) > 0 && !isBegun {
 			version, isBegun = rdbVersionOf(piece[0]), true
 		}

@@ -261,8 +261,14 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 	}
 	buf := pack[fixed-1 : len(pack)-1]
 	total := int(binary.LittleEndian.Uint16(pack[4:]))
-	if n, ok := d.checkElements(buf); !ok || total != math.MaxUint16 && n != total || !d.reserve(len(buf)) {
+	elements, hasShort, ok := d.checkElements(buf)
+	if !ok || total != math.MaxUint16 && elements != total || !d.reserve(len(buf)) {
 		return nil
+	}
+	if hasShort {
+		if buf = d.withLongBackLens(buf); d.failed {
+			return nil
+		}
 	}
 	counts := nodeReader{buf: buf}
 	live, dead := counts.int(), counts.int()
@@ -276,16 +282,16 @@ func (d *rdbReader) streamNode(o *cowToken) *streamNode {
 	return n
 }
 
-// checkElements is elementsCheck that counts its steps.
-func (d *rdbReader) checkElements(b []byte) (n int, ok bool) {
+// checkElements is elementsCheck that counts its steps. hasShort says that a trailing length has the short form.
+func (d *rdbReader) checkElements(b []byte) (n int, hasShort, ok bool) {
 	for ; len(b) > 0; n++ {
-		size := elementSizeAt(b)
+		size, isShort := d.meter.packedSizeAt(b)
 		if size < 0 || n%elementsPerStep == 0 && !d.did(1) {
-			return 0, false
+			return 0, false, false
 		}
-		b = b[size:]
+		b, hasShort = b[size:], hasShort || isShort
 	}
-	return n, true
+	return n, hasShort, true
 }
 
 // group reads a consumer group into s. Each pending entry must belong to one consumer.

@@ -43,7 +43,7 @@ func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) 
 		}
 	} else {
 		namedKind = rdbHashNamesListpack
-		eachListpack(f.text(), func(e Element) bool {
+		f.d.meter.eachListpack(f.text(), func(e Element) bool {
 			n, _ := ParseInt(e.Append(nil))
 			id = uint64(n)
 			return false

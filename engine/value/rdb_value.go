@@ -134,7 +134,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 		case plain:
 			return !d.failed && add(s)
 		case packed:
-			return eachListpack(s, d.counting(each))
+			return d.meter.eachListpack(s, d.counting(each))
 		}
 		return false
 	})

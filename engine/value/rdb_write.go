@@ -7,12 +7,15 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
-// AppendRDB appends the payload of a value, as DUMP replies it.
-func AppendRDB(dst []byte, rec keyspace.Record) []byte { return RDBMeter{}.Append(dst, rec) }
+// AppendRDB appends the payload of a value, in the form that is the same at all levels.
+func AppendRDB(dst []byte, rec keyspace.Record) []byte {
+	return RDBMeter{LongBackLenOnly: true}.Append(dst, rec)
+}
 
 // Append is AppendRDB that reports its work.
 func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
-	return appendRDBFooter(appendRDBValue(dst, rec, rdbOutput{RDBWork: m.Work}), len(dst), m.Work)
+	out := rdbOutput{RDBWork: m.Work, avoidsTwoBackLens: !m.LongBackLenOnly}
+	return appendRDBFooter(appendRDBValue(dst, rec, out), len(dst), m.Work)
 }
 
 // AppendRDBValue appends a value as an RDB file has it, but for the key, which stands behind the first byte there.
@@ -97,7 +100,7 @@ func appendRDBInt(dst []byte, n int32) []byte {
 }
 
 func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
-	const packed = 2 // the kind of a node; 1 is a single plain element
+	const plain, packed = 1, 2 // the kinds of nodes: a single element, or a listpack
 	dst = append(dst, rdbListQuick2)
 	l, _ := rec.Object().(*List)
 	if l == nil {
@@ -107,10 +110,13 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	}
 	dst = appendRDBLen(dst, len(l.blocks()))
 	for _, b := range l.blocks() {
-		if dst = append(dst, packed); b.shared != nil {
-			dst = out.packParts(dst, packParts{}.withShared(b.shared), b.n)
-		} else {
-			dst = out.pack(dst, b.buf[b.head:], b.n)
+		switch text := out.plainElement(b); {
+		case text != nil:
+			dst = out.string(append(dst, plain), text)
+		case b.shared != nil:
+			dst = out.packParts(append(dst, packed), packParts{}.withShared(b.shared), b.n)
+		default:
+			dst = out.pack(append(dst, packed), b.buf[b.head:], b.n)
 		}
 		out.wrote(b.size())
 	}
