@@ -2,8 +2,12 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"math/rand/v2"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -28,6 +32,8 @@ type putter struct {
 	commands []byte
 	names    []string // of the keys in commands
 	keys     int
+
+	argumentMax int // the node's limit for one argument
 }
 
 // restoreKeys puts keys back into a running cluster as they were at a moment. Keys that did not exist then stay as
@@ -41,6 +47,9 @@ func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (sai
 		data.engine.Detach() // all databases count as here from now on
 	}
 	put := &putter{to: to, db: -1}
+	if put.argumentMax, err = argumentMax(ctx, to); err != nil {
+		return "", err
+	}
 	frozen := data.engine.Snapshot()
 	defer frozen.Release()
 	glob := []byte(pattern)
@@ -63,6 +72,19 @@ func (p *plan) restoreKeys(ctx context.Context, pattern string, to *remote) (sai
 	return fmt.Sprintf("%d keys of %s", put.keys, said), err
 }
 
+// argumentMax returns the proto-max-bulk-len of a node, or the default if the user may not read the configuration.
+func argumentMax(ctx context.Context, node *remote) (int, error) {
+	v, err := node.Ask(ctx, "CONFIG", "GET", "proto-max-bulk-len")
+	var refused *replyError
+	switch {
+	case errors.As(err, &refused), err == nil && len(v.Elems) != 2:
+		return int(engine.DefaultOptions().StringBytesMax), nil
+	case err != nil:
+		return 0, err
+	}
+	return strconv.Atoi(v.Elems[1].Str)
+}
+
 // key restores a key, unless it has expired.
 func (p *putter) key(ctx context.Context, db int, rec keyspace.Record) error {
 	until, expires := rec.DeadlineMs()
@@ -81,6 +103,9 @@ func (p *putter) key(ctx context.Context, db int, rec keyspace.Record) error {
 			p.payload = append(p.payload, piece...)
 		}
 	})
+	if size > p.argumentMax {
+		return p.keyInPieces(ctx, rec, until, size)
+	}
 	p.commands = fmt.Appendf(p.commands, "*6\r\n$7\r\nRESTORE\r\n$%d\r\n%s\r\n$%d\r\n%d\r\n$%d\r\n",
 		len(name), name, len(strconv.FormatInt(until, 10)), until, size)
 	if size <= bytesInFlight {
@@ -93,6 +118,36 @@ func (p *putter) key(ctx context.Context, db int, rec keyspace.Record) error {
 		return p.send(ctx)
 	}
 	return nil
+}
+
+// keyInPieces restores a key whose payload is too large for one argument.
+func (p *putter) keyInPieces(ctx context.Context, rec keyspace.Record, until int64, size int) error {
+	if err := p.send(ctx); err != nil {
+		return err
+	}
+	payload, encoder := io.Pipe()
+	var encoding sync.WaitGroup
+	defer encoding.Wait()
+	defer payload.Close()
+	encoding.Go(func() {
+		// A write fails only when the transfer has failed, whose error is returned below.
+		value.EachPayloadPiece(rec, func(piece []byte) { _, _ = encoder.Write(piece) })
+		encoder.Close()
+	})
+	name := string(rec.Key())
+	return engine.EachPiece(payload, size, rand.Int64(), func(piece []byte, option [][]byte, isLast bool) error {
+		words := []string{"RESTORE", name, strconv.FormatInt(until, 10), string(piece), "REPLACE", "ABSTTL"}
+		for _, word := range option {
+			words = append(words, string(word))
+		}
+		if _, err := p.to.try(ctx, words); err != nil {
+			return fmt.Errorf("key %q exceeds proto-max-bulk-len, and was sent in pieces: %w", name, err)
+		}
+		if isLast {
+			p.keys++
+		}
+		return nil
+	})
 }
 
 func (p *putter) selectDB(ctx context.Context, db int) error {

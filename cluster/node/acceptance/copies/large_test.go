@@ -73,3 +73,31 @@ func TestLargeKeyArrivesInPieces(t *testing.T) {
 	mustAsk(t, from, "EVAL", "redis.call('del', 'copied'); redis.call('restore', 'both', 0, ARGV[1])", "0", payload)
 	check("both", -1)
 }
+
+func TestKeyAboveTheArgumentLimitIsRestoredByName(t *testing.T) {
+	t.Parallel()
+	n := harness.Start(t, 1, "--appendonly", "no", "--proto-max-bulk-len", "2mb").Nodes[0]
+	values, dest := make([]string, 5), filepath.Join(t.TempDir(), "backup")
+	for i := range values {
+		b := make([]byte, 1<<20)
+		rand.Read(b)
+		values[i] = string(b)
+		mustAsk(t, n.Addr(), "RPUSH", "large", values[i])
+	}
+	mustAsk(t, n.Addr(), "MSET", "a", "1", "z", "2")
+	mustAsk(t, n.Addr(), "EXPIREAT", "large", "4000000000")
+	foxtail(t, 0, "backup", "--from", n.Addr(), dest)
+	mustAsk(t, n.Addr(), "FLUSHALL")
+	if out := foxtail(t, 0, "restore", dest, "--keys", "*", "--to", n.Addr()); !strings.Contains(out, "3 keys") {
+		t.Errorf("restore prints %q", out)
+	}
+	until, keys := mustAsk(t, n.Addr(), "EXPIRETIME", "large").Int, mustAsk(t, n.Addr(), "DBSIZE").Int
+	if until != 4e9 || keys != 3 {
+		t.Errorf("the deadline is %d, and there are %d keys", until, keys)
+	}
+	for i, want := range values {
+		if mustAsk(t, n.Addr(), "LPOP", "large").Str != want {
+			t.Errorf("element %d differs", i)
+		}
+	}
+}
