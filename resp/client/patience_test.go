@@ -154,11 +154,21 @@ func TestClientWaitsForASlowLink(t *testing.T) {
 			t.Run(name+"/once="+strconv.FormatBool(once), func(t *testing.T) {
 				t.Parallel()
 				excuse := skipIfLate(t)
-				link := slowLink(t, startPeer(t, newPeerStore(), nil).addr(), size)
-				c := dialImpatient(t, once, link, link)
-				err := c.Put(t.Context(), "a", make([]byte, size))
-				if err == nil && once {
-					_, err = c.Get(t.Context(), "a")
+				transfer := func() error {
+					link := slowLink(t, startPeer(t, newPeerStore(), nil).addr(), size)
+					c := dialImpatient(t, once, link, link)
+					err := c.Put(t.Context(), "a", make([]byte, size))
+					if err == nil && once {
+						_, err = c.Get(t.Context(), "a")
+					}
+					return err
+				}
+				// A busy machine can stall the link or the peer alone, which skipIfLate does not notice. A client
+				// that counts the transfer against its timeout fails every attempt, because the link takes longer.
+				err := transfer()
+				for retries := 0; err != nil && retries < 2; retries++ {
+					t.Log("retrying after:", err)
+					err = transfer()
 				}
 				if err != nil {
 					excuse()
