@@ -322,6 +322,9 @@ func (c *transactor) prepared(command, text string, failed bool) {
 
 // replied handles the last reply to a transaction.
 func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value) {
+	if t.form == serial.Block && t.once == nil && len(v.Elems) == len(t.Ops)-t.Watched && t.dropKilled(&v) {
+		text = history.ReplyText(v)
+	}
 	switch refused := isRefusal(text); {
 	case t.once != nil && (strings.HasPrefix(text, "-UNCERTAIN") || refused && t.doubted):
 		if t.doubted = true; !refused || !c.x.stopped { // the memory may stay full
@@ -346,6 +349,22 @@ func (c *transactor) replied(t *sentTransaction, text string, v respclient.Value
 		}
 		c.watched = append(c.watched, t.Ops...)
 	}
+}
+
+// dropKilled removes the killed commands from a transaction and from the reply to its EXEC, if others have run.
+// SCRIPT KILL undoes only the long command, like any other error inside EXEC.
+func (t *sentTransaction) dropKilled(v *respclient.Value) (dropped bool) {
+	ops, replies := slices.Clone(t.Ops[:t.Watched]), []respclient.Value(nil)
+	for i, reply := range v.Elems {
+		if !reply.IsError() || !strings.Contains(reply.Str, killedScript) {
+			ops, replies = append(ops, t.Ops[t.Watched+i]), append(replies, reply)
+		}
+	}
+	if len(replies) == 0 || len(replies) == len(v.Elems) {
+		return false
+	}
+	t.Ops, v.Elems = ops, replies
+	return true
 }
 
 // over adds a transaction to the history.
