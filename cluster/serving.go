@@ -34,7 +34,7 @@ type Progress struct {
 	DiskStalled    time.Duration // see Node.DiskStalled
 	AwaitsDisks    bool          // the group stands still only because disks stall that its quorum needs
 	DiskFull       bool
-	LeaderDiskFull bool
+	LeaderDiskFull bool // or the disks of so many voters that no quorum has room
 	OthersHaveRoom bool // another member of the group is connected, and its disk is not full
 }
 
@@ -71,6 +71,7 @@ func (s Serving) Progress() Progress {
 		p.HearsLeader = leader.up() && n.proc.ticks-leader.heardTick <= uint64(n.cfg.ElectionTicks)
 		p.LeaderDiskFull, p.LeaderServes = leader.noSpace, leader.serving.Reads == ""
 	}
+	p.LeaderDiskFull = p.LeaderDiskFull || n.peers.anyIsFull && !g.hasQuorumOf(n.writer.hasRoom)
 	p.OthersHaveRoom = p.DiskFull && slices.ContainsFunc(g.members(), func(number uint64) bool {
 		other := n.peers.byNumber[number]
 		return other != nil && other.up() && !other.noSpace

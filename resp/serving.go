@@ -44,7 +44,7 @@ type Progress struct {
 	DiskStalled    time.Duration // for how long the present write or sync of the log has taken
 	AwaitsDisks    bool          // the shard stands still only because disks stall that its quorum needs
 	DiskFull       bool
-	LeaderDiskFull bool
+	LeaderDiskFull bool // or the disks of so many voters that no quorum has room
 	OthersHaveRoom bool // the disk is full, and that of another connected node of the shard is not
 
 	TimedOut      uint64 // batches that have failed because the log did not advance, since the start
