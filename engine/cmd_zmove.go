@@ -82,9 +82,9 @@ func (c *Call) zmove(z zrange) (replied bool) {
 		return true
 	}
 	members := make([]movedMember, 0, n)
-	z.walk(&src, from, n, func(m value.ZsetEntry) {
-		members = append(members, movedMember{m.Member.Append(nil), m.Score})
-		didServing(c, stepsFor(len(m.Member.Str)))
+	src.Walk(from, n, z.reverse, true, func(member value.Element, score float64) {
+		members = append(members, movedMember{member.Append(nil), score})
+		didServing(c, stepsFor(len(member.Str)))
 	})
 	event := "zrem"
 	if z.reverse {
@@ -177,13 +177,14 @@ func (c *Call) setScores(key []byte, members []movedMember) (changed bool) {
 	rec, found := c.find(key)
 	s := value.ReadZset(rec, found)
 	for _, m := range members {
-		if old, has := s.Score(m.name); has && old == m.score {
+		spot := s.Find(m.name)
+		if spot.Found && spot.Score == m.score {
 			continue
 		}
 		if !changed {
 			s, changed = c.editZset(key, rec, found), true
 		}
-		s.Set(m.name, m.score)
+		s.Put(spot, m.name, m.score)
 		didServing(c, 2*stepsFor(len(m.name)))
 	}
 	if changed {

@@ -90,11 +90,11 @@ func (z *zrange) ranks(s *value.Zset) (from, n int) {
 		}
 		return from, n
 	case byScore:
-		from = s.CountWhile(func(m value.ZsetEntry) bool { return m.Score < z.min || z.minOpen && m.Score == z.min })
-		n = s.CountWhile(func(m value.ZsetEntry) bool { return m.Score < z.max || !z.maxOpen && m.Score == z.max }) - from
+		from = s.CountBelow(z.min, z.minOpen)
+		n = s.CountBelow(z.max, !z.maxOpen) - from
 	default:
-		from = s.CountWhile(func(m value.ZsetEntry) bool { return before(m.Member, z.minLex, z.minEnd, z.minOpen) })
-		n = s.CountWhile(func(m value.ZsetEntry) bool { return before(m.Member, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
+		from = s.CountWhile(func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
+		n = s.CountWhile(func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
 	}
 	n = max(n, 0)
 	if z.limited {
@@ -131,23 +131,6 @@ func (z *zrange) limit(from, n int) (int, int) {
 		return from + n - int(z.offset) - take, take
 	}
 	return from + int(z.offset), take
-}
-
-// walk calls f for the members of the range in the order of the reply.
-func (z *zrange) walk(s *value.Zset, from, n int, f func(value.ZsetEntry)) {
-	if n == 0 {
-		return
-	}
-	step := func(m value.ZsetEntry) bool {
-		f(m)
-		n--
-		return n > 0
-	}
-	if z.reverse {
-		s.Descend(from+n-1, step)
-	} else {
-		s.Ascend(from, step)
-	}
 }
 
 var _ = command("zrange", -4, ReadOnly|CatSortedSet, cmdZrange, KeyAt(1, KeyRO|KeyAccess))
@@ -265,32 +248,27 @@ func (c *Call) zrangeParsed(key int, z zrange, store, free bool) {
 	} else {
 		c.Array(n)
 	}
-	z.walk(&s, from, n, func(m value.ZsetEntry) {
+	s.Walk(from, n, z.reverse, withScores, func(member value.Element, score float64) {
 		if nested {
 			c.Array(2)
 		}
-		c.element(m.Member)
+		c.element(member)
 		if withScores {
-			c.Double(m.Score)
+			c.Double(score)
 		}
 	})
 }
 
 func (c *Call) zrangeStore(z *zrange, s *value.Zset, from, n int) {
 	bytes, work := 0, tally{c: c}
-	z.walk(s, from, n, func(m value.ZsetEntry) {
-		bytes += scoredBytes(m.Member.Len())
-		work.add(4 * stepsFor(len(m.Member.Str)))
+	s.Walk(from, n, z.reverse, false, func(member value.Element, _ float64) {
+		bytes += scoredBytes(member.Len())
+		work.add(4 * stepsFor(len(member.Str)))
 	})
 	if work.stopped || !c.fits(bytes) {
 		return
 	}
-	members := make([]value.Scored, 0, n)
-	z.walk(s, from, n, func(m value.ZsetEntry) {
-		members = append(members, value.Scored{Score: m.Score, Member: string(elementText(m.Member))})
-		c.did(stepsFor(len(m.Member.Str)))
-	})
-	c.storeZset(c.Args[1], members, "zrangestore", true)
+	c.storeZset(c.Args[1], s.Range(from, n, c.did), "zrangestore", true)
 }
 
 var _ = command("zcount", 4, ReadOnly|Fast|CatSortedSet, cmdZcount, KeyAt(1, KeyRO|KeyAccess))

@@ -2,6 +2,8 @@ package engine
 
 import (
 	"math"
+	"slices"
+	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -57,8 +59,8 @@ func cmdZincrby(c *Call) { c.zadd(zaddOptions{incr: true}, c.Args[2:4]) }
 
 // zadd stores pairs of score and member.
 func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
-	var few [4]float64
-	scores := few[:0]
+	var few [16]float64
+	scores := slices.Grow(few[:0], len(pairs)/2)
 	for i := 0; i < len(pairs); i += 2 {
 		score, ok := value.ParseFloat(pairs[i])
 		if !ok {
@@ -87,7 +89,8 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 	for i, score := range scores {
 		member := pairs[2*i+1]
 		c.did(2 * stepsFor(len(member)))
-		old, has := s.Score(member)
+		spot := s.Find(member)
+		old, has := spot.Score, spot.Found
 		score, change, ok := o.newScore(score, old, has)
 		if !ok {
 			c.Err("ERR resulting score is not a number (NaN)")
@@ -109,7 +112,7 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 		if !editing {
 			s, editing = c.editZset(key, rec, found), true
 		}
-		s.Set(member, score)
+		s.Put(spot, member, score)
 	}
 	if editing {
 		c.save(key, s.Stored())
@@ -245,8 +248,8 @@ func (c *Call) zrank(reverse bool) {
 	if !ok {
 		return
 	}
-	score, has := s.Score(c.Args[2])
-	if !has {
+	spot := s.Find(c.Args[2])
+	if !spot.Found {
 		if withScore {
 			c.NullArray()
 		} else {
@@ -254,7 +257,7 @@ func (c *Call) zrank(reverse bool) {
 		}
 		return
 	}
-	rank := s.Rank(c.Args[2], score)
+	rank := s.Rank(spot, c.Args[2])
 	if reverse {
 		rank = s.Len() - 1 - rank
 	}
@@ -263,7 +266,7 @@ func (c *Call) zrank(reverse bool) {
 	}
 	c.Int(int64(rank))
 	if withScore {
-		c.Double(score)
+		c.Double(spot.Score)
 	}
 }
 
@@ -315,15 +318,12 @@ func (c *Call) zpopReply(key []byte, rec record, fromMax bool, count int64, nest
 // zpopPairs does so within an array that has been announced. n is no more than
 // there are.
 func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested bool) {
-	some := 0
-	reply := func(m value.ZsetEntry) bool {
+	reply := func(member value.Element, score float64) {
 		if nested {
 			c.Array(2)
 		}
-		c.element(m.Member)
-		c.Double(m.Score)
-		some--
-		return some > 0
+		c.element(member)
+		c.Double(score)
 	}
 	if fromMax {
 		c.Notify(NotifyZset, "zpopmax", key)
@@ -332,15 +332,12 @@ func (c *Call) zpopPairs(key []byte, rec record, fromMax bool, n int, nested boo
 	}
 	for n > 0 {
 		popped, steps := changeSize(rec, n)
-		some = popped
-		s := c.editZset(key, rec, true)
+		s, from := c.editZset(key, rec, true), 0
 		if fromMax {
-			s.Descend(s.Len()-1, reply)
-			s.DeleteRange(s.Len()-popped, popped)
-		} else {
-			s.Ascend(0, reply)
-			s.DeleteRange(0, popped)
+			from = s.Len() - popped
 		}
+		s.Walk(from, popped, fromMax, true, reply)
+		s.DeleteRange(from, popped)
 		c.save(key, s.Stored())
 		didServing(c, steps)
 		if n -= popped; n > 0 {
@@ -409,10 +406,19 @@ func cmdZrandmember(c *Call) {
 		return
 	}
 	// A score travels in the bits of a number.
-	pair := func(f func(a, b value.Element)) func(value.ZsetEntry) {
-		return func(m value.ZsetEntry) { f(m.Member, value.Element{Num: int64(math.Float64bits(m.Score))}) }
+	pair := func(f func(a, b value.Element)) func(value.Element, float64) {
+		return func(m value.Element, score float64) { f(m, value.Element{Num: int64(math.Float64bits(score))}) }
 	}
-	pick := func(r value.Rand, f func(a, b value.Element)) { s.Random(r, pair(f)) }
+	pick := func(r value.Rand, f func(a, b value.Element)) {
+		s.Walk(int(r.Uint64N(uint64(s.Len()))), 1, false, o.values, pair(f))
+	}
+	if o.repeats && o.count > 16 && s.IsPacked() { // decoding all members once is cheaper than so many seeks
+		all := s.View().From(0)
+		pick = func(r value.Rand, f func(a, b value.Element)) {
+			m := all[r.Uint64N(uint64(len(all)))]
+			pair(f)(value.Element{Str: m.Bytes()}, m.Score)
+		}
+	}
 	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) { s.RandomSome(r, n, pair(f)) }
 	c.randReply(o, s.Len(), pick, pickSome, func(e value.Element) { c.Double(math.Float64frombits(uint64(e.Num))) })
 }
@@ -436,19 +442,33 @@ func cmdZscan(c *Call) {
 	if !ok {
 		return
 	}
-	var hits []value.Element
+	expected := s.Len()
+	if !s.IsPacked() {
+		expected = min(expected, o.count)
+	}
+	hits := make([]value.ZsetEntry, 0, min(expected, 1024))
 	glob := globFilter{tally{c: c}, o.pattern}
-	keep := func(m value.ZsetEntry) bool {
-		switch {
-		case !glob.keepsElement(m.Member):
-		case o.noValues:
-			hits = append(hits, m.Member)
-		default:
-			hits = append(hits, m.Member, value.Element{Str: s.AppendScanned(nil, m.Score)})
+	next := s.Scan(cursor, o.count, func(m value.ZsetEntry) bool {
+		if glob.keepsElement(m.Member) {
+			hits = append(hits, m)
 		}
 		return true
+	})
+	if glob.stopped {
+		return
 	}
-	if next := s.Scan(cursor, o.count, keep); !glob.stopped {
-		c.scanReply(next, hits)
+	c.Array(2)
+	text := strconv.AppendUint(make([]byte, 0, 32), next, 10)
+	c.Bulk(text)
+	if o.noValues {
+		c.Array(len(hits))
+	} else {
+		c.Array(2 * len(hits))
+	}
+	for i := range hits {
+		if c.element(hits[i].Member); !o.noValues {
+			c.Bulk(s.AppendScanned(text[:0], hits[i].Score))
+		}
+		c.did(2)
 	}
 }

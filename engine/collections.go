@@ -1,10 +1,7 @@
 package engine
 
 import (
-	"cmp"
 	"math"
-	"slices"
-	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -134,14 +131,7 @@ func (c *Call) work() *value.Workspace { return &roomOf(c).work }
 func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneByOne bool) {
 	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
-	sortScored(c, members)
-	// So many members decide how the sorted set is encoded.
-	first := min(len(members), c.e.config.Limits.ZsetMaxListpackEntries+1)
-	s := c.work().ZsetFrom(members[:first], oneByOne)
-	for _, m := range members[first:] {
-		s.Set([]byte(m.Member), m.Score)
-		c.did(4 * stepsFor(len(m.Member)))
-	}
+	s := c.work().ZsetFrom(members, oneByOne, c.did)
 	if len(members) > 0 {
 		c.save(key, s.Stored())
 		c.Notify(NotifyZset, event, key)
@@ -149,17 +139,6 @@ func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneBy
 		c.Notify(NotifyGeneric, "del", key)
 	}
 	c.Int(int64(len(members)))
-}
-
-// sortScored is value.SortScored, which counts its steps.
-func sortScored(c *Call, members []value.Scored) {
-	slices.SortFunc(members, func(a, b value.Scored) int {
-		if c.did(1); a.Score != b.Score {
-			return cmp.Compare(a.Score, b.Score)
-		}
-		c.did(min(len(a.Member), len(b.Member)) / bytesPerStep)
-		return strings.Compare(a.Member, b.Member)
-	})
 }
 
 // scoredBytes returns the memory that a member takes on its way to storeZset, and in the sorted set.

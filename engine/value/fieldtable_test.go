@@ -320,12 +320,12 @@ func checkZset(t *testing.T, what string, z *bigZset, model map[string]float64) 
 		if from == len(want) {
 			break
 		}
-		z.order.descend(from, func(x Scored) bool {
+		z.order.walk(from, from+1, -1, func(member Element, score float64) {
+			x := Scored{score, string(member.Str)}
 			i--
 			if at := from - (len(want) - 1 - i); x != want[at] {
 				t.Fatalf("%s: descend from %d: %v, want %v", what, from, x, want[at])
 			}
-			return true
 		})
 		if i != len(want)-from-1 {
 			t.Fatalf("%s: descend from %d ended early", what, from)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/fpconv"
 )
 
 // ParseInt parses s if it is exactly the text that the integer would be printed
@@ -66,6 +68,9 @@ func ParseCursor(b []byte) (uint64, bool) {
 // ParseFloat parses a double as Redis does: decimal, hexadecimal or "inf". It refuses
 // "nan", blanks, and numbers that are too large or too small for a double.
 func ParseFloat(b []byte) (float64, bool) {
+	if f, ok := fpconv.ParseShort(b); ok {
+		return f, true
+	}
 	f, inRange, ok := parseDouble(b)
 	return f, ok && inRange
 }
@@ -74,6 +79,9 @@ func ParseFloat(b []byte) (float64, bool) {
 // byte. An empty string is 0. inRange false: the number is too large or too small for
 // a double, and f is infinite or 0. It refuses "nan".
 func Strtod(b []byte) (f float64, inRange, ok bool) {
+	if f, ok := fpconv.ParseShort(b); ok {
+		return f, true, true
+	}
 	b, _, _ = bytes.Cut(b, []byte{0})
 	if len(b) == 0 {
 		return 0, true, true

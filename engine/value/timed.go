@@ -85,7 +85,7 @@ func (t *timedValue) hiding(nowMs int64) *timedValue {
 	}
 	c := *t
 	c.nowMs = nowMs
-	c.due = c.deadlines.CountWhile(func(e ZsetEntry) bool { return int64(e.Score) <= nowMs })
+	c.due = c.deadlines.CountBelow(float64(nowMs), true)
 	return &c
 }
 

@@ -52,13 +52,19 @@ func scoreOf(value []byte) float64 {
 // set stores the score of a member and reports whether the member is new.
 func (z *bigZset) set(member []byte, score float64) bool {
 	old, found := z.score(member)
+	z.put(ZsetSpot{Score: old, Found: found}, member, score)
+	return !found
+}
+
+// put stores the score of a member that has been looked up.
+func (z *bigZset) put(old ZsetSpot, member []byte, score float64) {
 	name := ""
-	if found {
-		if old == score {
-			return false
+	if old.Found {
+		if old.Score == score {
+			return
 		}
 		// The tree keeps the string that it has: no need for another copy.
-		name = z.order.take(Scored{old, string(member)})
+		name = z.order.take(Scored{old.Score, string(member)})
 	} else {
 		name = string(member)
 	}
@@ -66,7 +72,6 @@ func (z *bigZset) set(member []byte, score float64) bool {
 	binary.LittleEndian.PutUint64(value[:], math.Float64bits(score))
 	z.index.set(member, value[:])
 	z.order.insert(Scored{score, name})
-	return !found
 }
 
 // delete removes a member and reports whether it was there.
@@ -78,4 +83,20 @@ func (z *bigZset) delete(member []byte) bool {
 	z.index.delete(member)
 	z.order.delete(Scored{score, string(member)})
 	return true
+}
+
+// deleteRange removes n members from a rank on.
+func (z *bigZset) deleteRange(rank, n int) {
+	if n == z.len() {
+		*z = *newBigZset(z.index.seed)
+		return
+	}
+	for n > 0 {
+		run := z.order.removable(rank, n)
+		for _, x := range run {
+			z.index.delete(stringBytes(x.Member))
+		}
+		z.order.takeRun(run[0], len(run))
+		n -= len(run)
+	}
 }

@@ -1,0 +1,221 @@
+package value
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/radix"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
+
+// Sorted sets are built here from all their members at once. A function with the parameter did calls it with the
+// number of steps since the last call, so that a long build can be suspended.
+
+// stepBytes is how many bytes of a member count as one more step.
+const stepBytes = 256
+
+func uncounted(int) {}
+
+// SortScored sorts members as a sorted set does: by score, then by name.
+func SortScored(members []Scored, did func(steps int)) {
+	ordered := 1
+	for ; ordered < len(members) && members[ordered-1].Score <= members[ordered].Score; ordered++ {
+		if ordered%1024 == 0 {
+			did(1024)
+		}
+	}
+	if ordered < len(members) {
+		keys := radix.Keys(len(members), func(i int) uint64 { return radix.FloatBits(members[i].Score) }, did)
+		radix.Arrange(members, keys, did)
+	}
+	for from, to := 0, 1; to <= len(members); to++ {
+		if to%1024 == 0 {
+			did(1024)
+		}
+		if to < len(members) && members[to].Score == members[from].Score {
+			continue
+		}
+		if to-from > 1 {
+			slices.SortFunc(members[from:to], func(a, b Scored) int {
+				did(1 + min(len(a.Member), len(b.Member))/stepBytes)
+				return strings.Compare(a.Member, b.Member)
+			})
+		}
+		from = to
+	}
+}
+
+// ZsetFrom builds a sorted set of members, which must be different. It sorts them, and may keep their strings.
+// oneByOne gives the result of single commands that add them in order. As in Redis, this shows in a big set with a
+// score of -0: built one by one it begins as bytes, where -0 is 0.
+func (w *Workspace) ZsetFrom(members []Scored, oneByOne bool, did func(steps int)) Zset {
+	SortScored(members, did)
+	limits, fit := &w.Config.Limits, 0
+	for fit < min(len(members), limits.ZsetMaxListpackEntries) && len(members[fit].Member) <= limits.ZsetMaxListpackValue {
+		fit++
+	}
+	s := w.Zset(keyspace.Record{}, false, nil)
+	if fit == len(members) {
+		for _, m := range members {
+			s.pack = appendPair(s.pack, stringBytes(m.Member), m.Score)
+		}
+		packSetLen(s.pack, 2*len(members))
+		did(len(members))
+		return s
+	}
+	for i := 0; oneByOne && i < fit; i++ {
+		if members[i].Score == 0 {
+			members[i].Score = 0
+		}
+	}
+	s.z = loadBigZset(&w.Config.Seed, members, did)
+	return s
+}
+
+// loadBigZset builds a bigZset of different members that are in order.
+func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
+	l := indexLoader{table: &fieldTable{token: new(cowToken), seed: seed, count: len(members)}, members: members, did: did}
+	l.load(radix.Keys(len(members), func(i int) uint64 {
+		name := members[i].Member
+		if len(name) >= stepBytes {
+			did(len(name) / stepBytes)
+		}
+		return uint64(hashField(seed, stringBytes(name)))
+	}, did), 0)
+	l.table.fillFrom(l.segments)
+	return &bigZset{index: l.table, order: loadScoreTree(members, did)}
+}
+
+// indexLoader makes the segments of a bigZset's index in their final size. No reply depends on these segments,
+// because a sorted set picks random members by rank.
+type indexLoader struct {
+	table    *fieldTable
+	members  []Scored
+	segments []*segment
+	did      func(int)
+}
+
+// load adds the segments for the sorted hashes in keys, which are equal in their first depth bits.
+func (l *indexLoader) load(keys []radix.Key, depth uint8) {
+	if len(keys) > segmentMax && depth < depthMax && 1<<(depth+1) <= len(l.members) {
+		cut, _ := slices.BinarySearchFunc(keys, 1, func(k radix.Key, one int) int { return int(k.Bits>>(31-depth)&1) - one })
+		l.load(keys[:cut], depth+1)
+		l.load(keys[cut:], depth+1)
+		return
+	}
+	size, bytes := 0, 0
+	for i, k := range keys {
+		name := l.members[k.At].Member
+		if bytes += len(name) + 8; len(name)+8 <= entryInlineMax {
+			size += len(name) + 10 + min(len(name)/127, 1)
+		}
+		for ; i > 0 && keys[i-1].Bits == k.Bits && l.members[keys[i-1].At].Member > name; i-- {
+			keys[i-1], keys[i] = keys[i], keys[i-1] // equal hashes are in the order of their members
+		}
+	}
+	s := &segment{token: l.table.token, depth: depth, index: make([]uint64, len(keys)), data: make([]byte, 0, size)}
+	for i, k := range keys {
+		m := &l.members[k.At]
+		var score [8]byte
+		binary.LittleEndian.PutUint64(score[:], math.Float64bits(m.Score))
+		s.index[i] = k.Bits<<32 | uint64(s.put(stringBytes(m.Member), score[:]))
+	}
+	l.table.bytes += bytes
+	l.segments = append(l.segments, s)
+	l.did(len(keys) + bytes/stepBytes)
+}
+
+// loadScoreTree builds the tree that inserting items in their order would build.
+func loadScoreTree(items []Scored, did func(int)) *scoreTree {
+	t := &scoreTree{token: new(cowToken)}
+	const leafFill = scoreLeafMax + 1 - scoreLeafEdge
+	nodes := make([]*scoreNode, 0, len(items)/leafFill+1)
+	for len(nodes) == 0 || len(items) > 0 {
+		n := len(items)
+		if n > scoreLeafMax {
+			n = leafFill
+		}
+		nodes = append(nodes, &scoreNode{token: t.token, count: n, items: slices.Clone(items[:n])})
+		items = items[n:]
+		did(n)
+	}
+	for len(nodes) > 1 {
+		parents := nodes[:0]
+		for len(nodes) > 0 {
+			n := len(nodes)
+			if n > scoreKidsMax {
+				n = (scoreKidsMax + 1) / 2
+			}
+			p := &scoreNode{token: t.token, kids: slices.Clone(nodes[:n]), first: make([]Scored, n)}
+			for i, kid := range p.kids {
+				p.count += kid.count
+				if i > 0 || len(parents) > 0 { // the leftmost nodes have no lower bound
+					p.first[i] = kid.least()
+				}
+			}
+			parents, nodes = append(parents, p), nodes[n:]
+		}
+		nodes = parents
+	}
+	t.root = nodes[0]
+	return t
+}
+
+// ZsetUnion collects different members.
+type ZsetUnion struct {
+	Members []Scored // in the order of their arrival
+
+	seed  *[4]uint64
+	slots []uint64 // open addressing: hash<<32 | index in Members + 1; 0 is free
+}
+
+// ZsetUnion returns an empty union with room for about so many members.
+func (w *Workspace) ZsetUnion(expected int) ZsetUnion {
+	expected = min(expected, 1<<14) // a larger union grows in steps, between which its memory is checked
+	u := ZsetUnion{Members: make([]Scored, 0, expected), seed: &w.Config.Seed}
+	size := 8
+	for size < 2*expected {
+		size *= 2
+	}
+	u.slots = make([]uint64, size)
+	return u
+}
+
+// Add appends a member unless the union has its name already. It returns the union's member of that name, which is
+// valid until the next Add.
+func (u *ZsetUnion) Add(m Scored, did func(steps int)) (member *Scored, isNew bool) {
+	if 2*len(u.Members) >= len(u.slots) {
+		u.grow(did)
+	}
+	hash, mask := uint64(hashField(u.seed, stringBytes(m.Member))), uint64(len(u.slots)-1)
+	i := hash & mask
+	for ; u.slots[i] != 0; i = (i + 1) & mask {
+		if slot := u.slots[i]; slot>>32 == hash && u.Members[uint32(slot)-1].Member == m.Member {
+			return &u.Members[uint32(slot)-1], false
+		}
+	}
+	u.Members = append(u.Members, m)
+	u.slots[i] = hash<<32 | uint64(len(u.Members))
+	return &u.Members[len(u.Members)-1], true
+}
+
+func (u *ZsetUnion) grow(did func(int)) {
+	slots := make([]uint64, 2*len(u.slots))
+	mask := uint64(len(slots) - 1)
+	for part := range slices.Chunk(u.slots, 1024) {
+		for _, slot := range part {
+			if slot == 0 {
+				continue
+			}
+			i := slot >> 32 & mask
+			for slots[i] != 0 {
+				i = (i + 1) & mask
+			}
+			slots[i] = slot
+		}
+		did(len(part))
+	}
+	u.slots = slots
+}

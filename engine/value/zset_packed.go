@@ -1,0 +1,138 @@
+package value
+
+import (
+	"math"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/fpconv"
+)
+
+// A packed sorted set has pairs of elements, a member and its score, in order. A position is that of a pair.
+
+// elementScore parses a score that appendScore wrote.
+func elementScore(e Element) float64 {
+	if e.IsInt {
+		return float64(e.Num)
+	}
+	if f, ok := fpconv.ParseShort(e.Str); ok {
+		return f
+	}
+	f, err := strconv.ParseFloat(string(e.Str), 64)
+	if err != nil {
+		panic("engine: a sorted set holds the score " + string(e.Str))
+	}
+	return f
+}
+
+// scoreAt returns the score in the element at pos, and the position of the next pair.
+func scoreAt(p []byte, pos int) (score float64, next int) {
+	if c := p[pos]; c&0xC0 == 0x80 {
+		next = pos + int(c&0x3F) + 2
+		if f, ok := fpconv.ParseShort(p[pos+1 : next-1]); ok {
+			return f, next
+		}
+	}
+	e, next := elementAt(p, pos)
+	return elementScore(e), next
+}
+
+func isWholeScore(score float64) bool { return score == math.Trunc(score) && math.Abs(score) < 1e17 }
+
+// appendScore appends the shortest text that is parsed as the same score.
+func appendScore(dst []byte, score float64) []byte {
+	switch abs := math.Abs(score); {
+	case isWholeScore(score):
+		return strconv.AppendInt(dst, int64(score), 10)
+	case math.IsInf(score, 1):
+		return append(dst, "inf"...)
+	case math.IsInf(score, -1):
+		return append(dst, "-inf"...)
+	case abs >= 1e-4 && abs < 1e17:
+		return fpconv.AppendPlain(dst, score)
+	}
+	return strconv.AppendFloat(dst, score, 'e', -1, 64)
+}
+
+// appendPair appends the elements of a member and its score.
+func appendPair(dst, member []byte, score float64) []byte {
+	dst = appendElement(dst, member)
+	if isWholeScore(score) {
+		return appendIntElement(dst, int64(score))
+	}
+	head := len(dst)
+	dst = appendScore(append(dst, 0), score) // a string of fewer than 64 bytes
+	size := len(dst) - head
+	dst[head] = 0x80 | byte(size-1)
+	return append(dst, byte(size))
+}
+
+// skipPairs returns the position n pairs after pos, or the end.
+func skipPairs(p []byte, pos, n int) int {
+	for n *= 2; n > 0 && pos < len(p); n-- {
+		if c := p[pos]; c&0xC0 == 0x80 {
+			pos += int(c) - 0x80 + 2
+		} else {
+			pos = elementSkip(p, pos)
+		}
+	}
+	return pos
+}
+
+// searchPairs returns the position of the first pair from pos on that is not before a bound, and the number of pairs
+// that it has passed. Skipping a pair is cheaper than parsing its score, so it asks before in shrinking strides.
+func searchPairs(p []byte, pos int, before func(pos int) bool) (at, passed int) {
+	for _, stride := range [...]int{16, 4} {
+		for {
+			ahead := skipPairs(p, pos, stride)
+			if ahead == len(p) || !before(ahead) {
+				break
+			}
+			pos, passed = ahead, passed+stride
+		}
+	}
+	for pos < len(p) && before(pos) {
+		pos, passed = skipPairs(p, pos, 1), passed+1
+	}
+	return pos, passed
+}
+
+// placePair returns the position where a member belongs that p lacks. hint is a position near which it may belong.
+func placePair(p []byte, hint int, member []byte, score float64) int {
+	before := func(pos int) bool {
+		if there, _ := scoreAt(p, elementSkip(p, pos)); there != score {
+			return !(there > score)
+		}
+		m, _ := elementAt(p, pos)
+		if m.IsInt {
+			var text [20]byte
+			return string(m.Append(text[:0])) < string(member)
+		}
+		return string(m.Str) < string(member)
+	}
+	if hint > packHead && !before(elementBefore(p, elementBefore(p, hint))) {
+		p, hint = p[:hint], packHead
+	} else if hint == len(p) || !before(hint) {
+		return hint
+	}
+	at, _ := searchPairs(p, hint, before)
+	return at
+}
+
+// putPair stores a member with its score. old is the position of the member, or -1 if p lacks it.
+func putPair(p []byte, old int, member []byte, score float64) []byte {
+	hint := len(p)
+	if old >= 0 {
+		p, hint = openGap(p, old, skipPairs(p, old, 1)-old, 0), old
+	} else {
+		packSetLen(p, packLen(p)+2)
+	}
+	at := placePair(p, hint, member, score)
+	if at == len(p) {
+		return appendPair(p, member, score)
+	}
+	var room [128]byte
+	pair := appendPair(room[:0], member, score)
+	p = openGap(p, at, 0, len(pair))
+	copy(p[at:], pair)
+	return p
+}
