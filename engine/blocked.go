@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -23,10 +21,10 @@ type blockedCalls struct {
 	bytes       int // of all calls
 	customReady int // blocked calls whose command has a Ready function
 
-	byID       *btree.BTreeG[*blockedCall]
-	byKey      *btree.BTreeG[blockedOnKey]
-	byDeadline *btree.BTreeG[*blockedCall] // those with a deadline
-	byAgain    *btree.BTreeG[*blockedCall] // those with againMs
+	byID       blockedTree
+	byKey      blockedKeyTree
+	byDeadline blockedTree // those with a deadline
+	byAgain    blockedTree // those with againMs
 
 	ready    []readyKey // the keys that were signalled, in order
 	readySet map[readyKey]struct{}
@@ -75,10 +73,6 @@ type readyKey struct {
 	key string
 }
 
-func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-}
-
 func lessID(a, b *blockedCall) bool { return a.id < b.id }
 
 func lessDeadline(a, b *blockedCall) bool {
@@ -121,8 +115,9 @@ func (call *blockedCall) size() int {
 
 // add adds a call. REQUIRES: its id is above all others.
 func (s *blockedCalls) add(call *blockedCall) {
-	if s.byID == nil {
-		s.byID, s.byKey, s.byDeadline, s.byAgain = newTree(lessID), newTree(lessKey), newTree(lessDeadline), newTree(lessAgain)
+	if !s.byID.Exists() {
+		s.byID, s.byKey = newBlockedTree(lessID), newBlockedKeyTree(lessKey)
+		s.byDeadline, s.byAgain = newBlockedTree(lessDeadline), newBlockedTree(lessAgain)
 	}
 	s.last = call.id
 	s.count++
@@ -179,7 +174,7 @@ func (s *blockedCalls) replace(old, call *blockedCall) {
 }
 
 func (s *blockedCalls) find(id uint64) (*blockedCall, bool) {
-	if s.byID == nil {
+	if !s.byID.Exists() {
 		return nil, false
 	}
 	return s.byID.Get(&blockedCall{id: id})

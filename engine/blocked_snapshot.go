@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/tidwall/btree"
-
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -28,7 +26,7 @@ const (
 type blockedSnapshot struct {
 	last    uint64
 	origins []origin
-	byID    *btree.BTreeG[*blockedCall]
+	byID    blockedTree
 	again   bool // a call has againMs
 }
 
@@ -55,7 +53,7 @@ func (s *blockedSnapshot) write(b *blockWriter) {
 		dst = binary.AppendUvarint(dst, uint64(o.absentMs))
 	}
 	b.block(blockBlocked, dst, nil)
-	if s.byID == nil {
+	if !s.byID.Exists() {
 		return
 	}
 	dst = dst[:0]

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"strconv"
 
-	"github.com/tidwall/btree"
-
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -23,7 +21,7 @@ type locks struct {
 	// given has the tokens of locks that may still be held: eviction must not take these. Each LOCK adds one, and looks
 	// at two others, from next on, whether they are still there. So it has about twice as many as are held. A
 	// LOCK with a long name looks at more.
-	given *btree.BTreeG[givenLock]
+	given lockTree
 	next  uint64
 
 	entry *currentEntry
@@ -100,8 +98,8 @@ func (s *blockedCalls) hasLocker(db int, key []byte) bool {
 func (c *Call) newToken(key []byte) uint64 {
 	l := &c.e.locks
 	l.last = max(l.last+1, uint64(min(c.nowMs, tokenTimeMax/1000)*1000))
-	if l.given == nil {
-		l.given = newTree(lessToken)
+	if !l.given.Exists() {
+		l.given = newLockTree(lessToken)
 	}
 	for range 2 {
 		l.forgetNext()
@@ -180,7 +178,7 @@ func tokenIn(rec record) uint64 {
 
 // has reports whether a key is a lock that is held.
 func (l *locks) has(rec record) bool {
-	if l.given == nil || l.given.Len() == 0 {
+	if !l.given.Exists() || l.given.Len() == 0 {
 		return false
 	}
 	token := tokenIn(rec)
@@ -203,7 +201,7 @@ func (l *locks) isGiven(key, token []byte) bool {
 
 // len returns how many locks are held at most.
 func (l *locks) len() int {
-	if l.given == nil {
+	if !l.given.Exists() {
 		return 0
 	}
 	return l.given.Len()
@@ -212,7 +210,7 @@ func (l *locks) len() int {
 // copy returns what later changes leave as it is.
 func (l *locks) copy() locks {
 	c := *l
-	if l.given != nil {
+	if l.given.Exists() {
 		c.given = l.given.Copy()
 	}
 	return c
@@ -248,7 +246,7 @@ func (l *locks) restore(b *blockReader) {
 		return
 	}
 	d := payload{b: b}
-	l.last, l.next, l.given = d.uint(), d.uint(), newTree(lessToken)
+	l.last, l.next, l.given = d.uint(), d.uint(), newLockTree(lessToken)
 	for n := d.count(); n > 0 && b.err == nil; n-- {
 		l.given.Set(d.givenLock())
 	}
@@ -280,8 +278,8 @@ func (l *locks) pack(number int, yield func(piece []byte)) {
 
 // unpack implements belongings.
 func (l *locks) unpack(_ int, d *payload) {
-	if l.given == nil {
-		l.given = newTree(lessToken)
+	if !l.given.Exists() {
+		l.given = newLockTree(lessToken)
 	}
 	if g := d.givenLock(); d.b.err == nil {
 		l.last = max(l.last, g.token)

@@ -135,3 +135,8 @@
 //   - E5 An element goes to the call that has been blocked longest, but never to one of a
 //     process that may be dead (blocked_origin.go).
 package engine
+
+//go:generate go run ./internal/treegen
+//treegen:tree blockedTree *blockedCall
+//treegen:tree blockedKeyTree blockedOnKey
+//treegen:tree lockTree givenLock

@@ -58,7 +58,7 @@ func (p *promises) again() {
 // ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show
 // it.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
-	return cmd.lockOf != nil && (e.locks.given != nil || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
+	return cmd.lockOf != nil && (e.locks.given.Exists() || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
 }
 
 // lock sets lockOf.

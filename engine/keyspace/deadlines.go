@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"math/bits"
 	"sort"
-
-	"github.com/tidwall/btree"
 )
 
 // deadlineItem is a key with a deadline, or with an element that has one. The order is (ms, hash, key) (K8); the key is
@@ -36,12 +34,12 @@ func elementMs(obj Object) int64 {
 // deadlines keeps exactly the records with a deadline (K1). No snapshot copies its tree, so the comparison may read the
 // arena.
 type deadlines struct {
-	tree         *btree.BTreeG[deadlineItem]
+	tree         deadlineTree
 	sumHi, sumLo uint64
 }
 
 func (s *Space) newDeadlines() deadlines {
-	return deadlines{tree: btree.NewBTreeGOptions(func(a, b deadlineItem) bool {
+	return deadlines{tree: newDeadlineTree(func(a, b deadlineItem) bool {
 		if a.ms != b.ms {
 			return a.ms < b.ms
 		}
@@ -49,7 +47,7 @@ func (s *Space) newDeadlines() deadlines {
 			return a.hash < b.hash
 		}
 		return a.h != b.h && bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key()) < 0
-	}, btree.Options{NoLocks: true})}
+	})}
 }
 
 // change updates d when a record gets another handle or deadline (0: none). REQUIRES: both handles still hold the

@@ -56,3 +56,7 @@
 // itself what waits. TestBytesPerKey and the benchmarks measure it. In a large space, nearly all of that time is cache
 // misses; a Prefetcher lets those of several keys overlap.
 package keyspace
+
+//go:generate go run ../internal/treegen
+//treegen:tree leafTree leafItem
+//treegen:tree deadlineTree deadlineItem

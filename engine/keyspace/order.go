@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
-
-	"github.com/tidwall/btree"
 )
 
 // order keeps the keys in order: a B-tree of leaves. A record's handle is in exactly one leaf (K1).
 //
 // A leaf made before the newest live snapshot was taken is never written (K2): the epoch tells.
 type order struct {
-	tree    *btree.BTreeG[leafItem]
+	tree    leafTree
 	bytes   int
 	leaves  int
 	changes int // how often a leaf has come or gone
@@ -65,7 +63,7 @@ func leafLess(a, b leafItem) bool {
 }
 
 func (o *order) init() {
-	o.tree = btree.NewBTreeGOptions(leafLess, btree.Options{NoLocks: true})
+	o.tree = newLeafTree(leafLess)
 	o.take = func(it leafItem) bool {
 		o.found = it
 		return false

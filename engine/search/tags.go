@@ -6,8 +6,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/tidwall/btree"
-
+	"github.com/laurocaetano/foxtail/engine/search/internal/dictionary"
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/internal/sparse"
 )
@@ -27,7 +26,7 @@ const (
 // tagIndex has the tags of one field. Tags have numbers from 1. Each document keeps those of its own, because its
 // old value is gone when the index learns of a change.
 type tagIndex struct {
-	numbers *btree.Map[string, uint32]
+	numbers dictionary.Dictionary
 	tags    sparse.Array[tag] // by number minus 1
 	ofDoc   array[uint32]
 	several stringColumn // numbers of 4 bytes
@@ -48,7 +47,7 @@ type tag struct {
 
 func (t tag) len() int { return max(t.docs.len(), 1) }
 
-func newTagIndex() *tagIndex { return &tagIndex{numbers: btree.NewMap[string, uint32](32)} }
+func newTagIndex() *tagIndex { return &tagIndex{numbers: dictionary.New()} }
 
 func (x *tagIndex) freeze() *tagIndex {
 	frozen := *x

@@ -18,3 +18,13 @@
 // its form. So nothing here depends on addresses, on Go's maps or on a seed that
 // is not in Config.
 package value
+
+//go:generate go run ../internal/treegen
+//treegen:tree GroupTree StreamGroupItem
+//treegen:tree ConsumerTree StreamConsumerItem
+//treegen:tree PendingTree PendingEntry
+//treegen:tree IDTree StreamID
+//treegen:tree nodeTree streamNodeItem
+//treegen:tree deliveryTree delivery
+//treegen:tree sentTree *sentID
+//treegen:tree producerTree producer

@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 	"unsafe"
-
-	"github.com/tidwall/btree"
 )
 
 // StreamGroup is a consumer group.
@@ -17,13 +15,13 @@ type StreamGroup struct {
 	// Read is entries-read in XINFO: how many entries were ever added up to Last;
 	// ReadUnknown if removed entries make it impossible to say.
 	Read      int64
-	Pending   *btree.BTreeG[PendingEntry]
-	Consumers *btree.BTreeG[StreamConsumerItem]
+	Pending   PendingTree
+	Consumers ConsumerTree
 	Released  int // pending entries of no consumer
 
 	// oldest has the same entries as Pending in the order of their delivery. It is nil until
 	// something needs it, which it never does in most groups.
-	oldest *btree.BTreeG[delivery]
+	oldest deliveryTree
 }
 
 const ReadUnknown = -1
@@ -56,7 +54,7 @@ type StreamConsumer struct {
 	Name     string
 	SeenMs   int64 // when it last tried to read or claim
 	ActiveMs int64 // when it last got an entry; -1: never
-	Pending  *btree.BTreeG[StreamID]
+	Pending  IDTree
 }
 
 type StreamGroupItem struct {
@@ -93,7 +91,7 @@ func (s *Stream) MutableGroup(g *StreamGroup) *StreamGroup {
 	c := *g
 	c.token = s.token
 	c.Pending, c.Consumers = g.Pending.Copy(), g.Consumers.Copy()
-	if g.oldest != nil {
+	if g.oldest.Exists() {
 		c.oldest = g.oldest.Copy()
 	}
 	s.Groups.Set(StreamGroupItem{c.Name, &c})
@@ -107,8 +105,8 @@ func (s *Stream) AddGroup(name []byte, last StreamID, read int64) *StreamGroup {
 	}
 	g := &StreamGroup{
 		token: s.token, Name: string(name), Last: last, Read: read,
-		Pending:   newStreamTree(func(a, b PendingEntry) bool { return a.ID.Before(b.ID) }),
-		Consumers: newStreamTree(func(a, b StreamConsumerItem) bool { return a.Name < b.Name }),
+		Pending:   newPendingTree(func(a, b PendingEntry) bool { return a.ID.Before(b.ID) }),
+		Consumers: newConsumerTree(func(a, b StreamConsumerItem) bool { return a.Name < b.Name }),
 	}
 	s.Groups.Set(StreamGroupItem{g.Name, g})
 	s.groupBytes += groupBytesFixed + len(g.Name)
@@ -152,7 +150,7 @@ func (s *Stream) AddConsumer(g *StreamGroup, name []byte, nowMs int64) *StreamCo
 	}
 	u := &StreamConsumer{
 		token: g.token, Name: string(name), SeenMs: nowMs, ActiveMs: -1,
-		Pending: newStreamTree(StreamID.Before),
+		Pending: newIDTree(StreamID.Before),
 	}
 	g.Consumers.Set(StreamConsumerItem{u.Name, u})
 	s.groupBytes += consumerBytesFixed + len(u.Name)
@@ -234,7 +232,7 @@ func (s *Stream) setPending(g *StreamGroup, p PendingEntry) (old PendingEntry, h
 	if p.IsReleased() {
 		g.Released++
 	}
-	if g.oldest != nil {
+	if g.oldest.Exists() {
 		g.oldest.Set(delivery{p.DeliveredMs, p.ID})
 	}
 	return old, had
@@ -253,7 +251,7 @@ func (g *StreamGroup) unindex(p PendingEntry) {
 	if p.IsReleased() {
 		g.Released--
 	}
-	if g.oldest != nil {
+	if g.oldest.Exists() {
 		g.oldest.Delete(delivery{p.DeliveredMs, p.ID})
 	}
 }
@@ -269,10 +267,10 @@ func (g *StreamGroup) EachOldest(f func(p PendingEntry) bool) {
 }
 
 func (g *StreamGroup) indexOldest() {
-	if g.oldest != nil {
+	if g.oldest.Exists() {
 		return
 	}
-	g.oldest = newStreamTree(delivery.before)
+	g.oldest = newDeliveryTree(delivery.before)
 	g.Pending.Scan(func(p PendingEntry) bool {
 		g.oldest.Set(delivery{p.DeliveredMs, p.ID})
 		return true
@@ -301,7 +299,3 @@ func (s *Stream) Acknowledge(g *StreamGroup, id StreamID) bool {
 
 // HasNew reports whether there is an entry after an ID.
 func (s *Stream) HasNew(after StreamID) bool { return s.Length > 0 && after.Before(s.LastID()) }
-
-func newStreamTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-}

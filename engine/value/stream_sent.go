@@ -1,7 +1,5 @@
 package value
 
-import "github.com/tidwall/btree"
-
 // SentIDs remembers the entries that producers have added with IDs of their own (XADD IDMP), so
 // that one that is sent again is not added again. Clones share its trees until either side changes.
 type SentIDs struct {
@@ -10,10 +8,10 @@ type SentIDs struct {
 	Added      int64 // IDs that were new
 	Repeated   int64 // IDs that were known
 
-	byID       *btree.BTreeG[*sentID]
-	byProducer *btree.BTreeG[*sentID] // and by age
-	byAge      *btree.BTreeG[*sentID]
-	producers  *btree.BTreeG[producer]
+	byID       sentTree
+	byProducer sentTree // and by age
+	byAge      sentTree
+	producers  producerTree
 	bytes      int
 }
 
@@ -55,12 +53,14 @@ func newSentIDs() *SentIDs {
 
 // Forget removes all IDs.
 func (s *SentIDs) Forget() {
-	s.byID = newStreamTree((*sentID).before)
-	s.byProducer = newStreamTree(func(a, b *sentID) bool {
+	s.byID = newSentTree((*sentID).before)
+	s.byProducer = newSentTree(func(a, b *sentID) bool {
 		return a.producer < b.producer || a.producer == b.producer && (a.entry.Before(b.entry) || a.entry == b.entry && a.id < b.id)
 	})
-	s.byAge = newStreamTree(func(a, b *sentID) bool { return a.entry.Before(b.entry) || a.entry == b.entry && a.before(b) })
-	s.producers = newStreamTree(func(a, b producer) bool { return a.name < b.name })
+	s.byAge = newSentTree(func(a, b *sentID) bool {
+		return a.entry.Before(b.entry) || a.entry == b.entry && a.before(b)
+	})
+	s.producers = newProducerTree(func(a, b producer) bool { return a.name < b.name })
 	s.bytes = 0
 }
 

@@ -23,10 +23,10 @@ const (
 // OrderByAge builds the order that EachOldest and Release need, unless the group has it. It calls did for each pending
 // entry. Only the goroutine that changes the stream may call it.
 func (g *StreamGroup) OrderByAge(did func(steps int)) {
-	if g.oldest != nil {
+	if g.oldest.Exists() {
 		return
 	}
-	oldest := newStreamTree(delivery.before)
+	oldest := newDeliveryTree(delivery.before)
 	g.Pending.Scan(func(p PendingEntry) bool {
 		oldest.Set(delivery{p.DeliveredMs, p.ID})
 		did(1)

@@ -18,7 +18,8 @@ var importRules = []struct {
 	// The module of the stemmers imports log, for a function that none of them calls.
 	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net"},
 		[]string{"os", "syscall", "crypto/rand", "log"}},
-	{"engine/transcript", []string{"/cluster", "/bench"}, nil}, // runs sessions against any server
+	{"engine/internal/treegen", []string{"/engine", "/cluster", "/resp", "/bench"}, nil}, // a tool
+	{"engine/transcript", []string{"/cluster", "/bench"}, nil},                           // runs sessions against any server
 	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
 	// Users import the client.
