@@ -15,6 +15,26 @@ func (p *Process) CPU() (time.Duration, error) {
 	return ran, err
 }
 
+// SettledCPU is CPU after all threads have gone to sleep, or after 100 ms. The wait includes background work, such as
+// garbage collection, and makes the result exact: the kernel updates the clock of a running thread only at its ticks.
+func (p *Process) SettledCPU() (time.Duration, error) {
+	for end := time.Now().Add(100 * time.Millisecond); p.isRunning() && time.Now().Before(end); {
+		time.Sleep(100 * time.Microsecond)
+	}
+	return p.CPU()
+}
+
+// isRunning reports whether a thread of the process runs or waits for a core.
+func (p *Process) isRunning() bool {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.PID())) // the pattern is well-formed
+	for _, f := range files {
+		if text, err := os.ReadFile(f); err == nil && strings.Contains(string(text), ") R ") {
+			return true
+		}
+	}
+	return false
+}
+
 // threads returns how long all threads of a process have run, and how long they had
 // to wait for a core, from the scheduler's own nanosecond clocks.
 func threads(pid int) (ran, waited time.Duration, err error) {

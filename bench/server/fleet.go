@@ -140,6 +140,9 @@ func (p *Process) Start() error {
 // PID is the process' number.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
+// Dir is the directory in which the process was started.
+func (p *Process) Dir() string { return filepath.Dir(p.log) }
+
 // Done is closed when the process has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 

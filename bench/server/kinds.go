@@ -63,7 +63,12 @@ func (f *Fleet) StartFoxtail(ctx context.Context, directives ...string) (*Server
 // StartRedis starts redis-server, which saves nothing unless directives say so, and
 // waits until it is ready.
 func (f *Fleet) StartRedis(ctx context.Context, directives ...string) (*Server, error) {
-	return f.start(ctx, "redis-server", redisArguments, append([]string{"--save", ""}, directives...))
+	return f.StartRedisBinary(ctx, "redis-server", directives...)
+}
+
+// StartRedisBinary is StartRedis for a given binary.
+func (f *Fleet) StartRedisBinary(ctx context.Context, binary string, directives ...string) (*Server, error) {
+	return f.start(ctx, binary, redisArguments, append([]string{"--save", ""}, directives...))
 }
 
 const redisArguments = "--bind 127.0.0.1 --port PORT --dir DIR"

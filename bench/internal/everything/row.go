@@ -1,0 +1,95 @@
+package everything
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// family is a list of rows that work on the same data. Each row is measured at each size.
+type family struct {
+	fill  string // creates the key k%k
+	other string // creates the key o%k, for the rows that name it
+	sizes []size
+	rows  []row
+}
+
+// size is the amount of data of a workload.
+type size struct {
+	label string
+	n     int    // %N: elements or bytes per key
+	keys  int    // 1, or a multiple of the number of connections, so that one connection sends all requests of a key
+	text  string // %T
+}
+
+// row is one operation. Its strings are templates, except for name. Only send and waiter are measured.
+type row struct {
+	name string // default: the first word of send
+	send string
+
+	setup   string // runs once for each key, after the family's fill
+	value   string // runs once; Foxtail's reply is %v for both servers
+	connect string // runs once on each connection
+
+	// before and after keep the data in a steady state: they run for each operation of a pass, before and after the
+	// pass. If the row uses %j or %n, a pass has many operations per key; otherwise it has one.
+	before, after string
+
+	waiter string // a blocking command on another connection, which send serves
+	listen string // the command of %N subscribers, each of which gets one message per operation
+	plain  string // the baseline is this request to Foxtail, instead of send to the reference server
+
+	zero bool // a reply may be nil, empty, zero or negative, which otherwise means that the operation found no data
+}
+
+// refill, as a row's before, recreates the key with the family's fill.
+const refill = "refill"
+
+// workload is a row at one size.
+type workload struct {
+	row
+	size
+}
+
+func families() []family {
+	return slices.Concat(stringFamilies, collectionFamilies, sortedFamilies, keyFamilies(), scriptFamilies,
+		messageFamilies, documentFamilies)
+}
+
+// workloads returns every row at each of its sizes.
+func workloads() (all []workload) {
+	for _, f := range families() {
+		for _, r := range f.rows {
+			command, _, _ := strings.Cut(r.send, " ")
+			name := cmp.Or(r.name, command)
+			if r.before == refill {
+				r.before = "DEL k%k; " + f.fill
+			}
+			if strings.Contains(r.send+r.before, " o%k") {
+				r.setup = f.other + "; " + r.setup
+			}
+			r.setup = f.fill + "; " + r.setup
+			for _, s := range f.sizes {
+				r.name = name + ", " + s.label
+				all = append(all, workload{r, s})
+			}
+		}
+	}
+	return all
+}
+
+// passLimit is the highest number of operations between before and after.
+func (w workload) passLimit() int {
+	switch all := w.before + w.send + w.after; {
+	case all == w.send:
+		return 200_000
+	case strings.Contains(all, "%j") || strings.Contains(all, "%n"):
+		return max(w.keys, 2000)
+	}
+	return w.keys
+}
+
+// elements are the usual sizes of a collection: one in the packed encoding and one beyond it.
+func elements(kind string) []size {
+	return []size{{label: kind + " of 10", n: 10, keys: 2000}, {label: kind + " of 1000", n: 1000, keys: 20}}
+}
