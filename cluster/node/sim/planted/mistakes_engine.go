@@ -75,7 +75,7 @@ var inEngine = []Mistake{
 		{"engine", "locks.pack", `if l.last == 0 {`, `if true {`},
 	}},
 	{"evicts-locks", false, "ms left", []change{
-		{"engine", "locks.has", `if l.given == nil || l.given.Len() == 0 {`, `if true {`},
+		{"engine", "locks.has", `if !l.given.Exists() || l.given.Len() == 0 {`, `if true {`},
 	}},
 
 	// The state
