@@ -21,6 +21,7 @@
 //
 //	go test ./resp -run Differ -differ-commands 100000 -differ-seed 3
 //	go test ./resp -run 'TestDiffer$' -differ-commands 300000 -differ-server valkey-server    or any other program
+//	go test ./resp -run DifferFoxtail -differ-commands 300000 -differ-foxtail RELEASE -timeout 1h
 //	go test ./resp -run RandomDatabases -long -timeout 1h
 //
 // A release is built, and its package runs under systemd (as root):

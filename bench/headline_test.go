@@ -1,6 +1,8 @@
 package main
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"regexp"
 	"slices"
@@ -97,6 +99,26 @@ func TestMigrationHasBothNames(t *testing.T) {
 		i := slices.IndexFunc(measurements, func(m measurement) bool { return m.matches(regexp.MustCompile(run)) })
 		if i < 0 || measurements[i].name != want {
 			t.Errorf("-run %s does not choose %s", run, want)
+		}
+	}
+}
+
+func TestReadmeHasTheRecordedSummaryOfEveryCommand(t *testing.T) {
+	recorded, err := os.ReadFile("results/" + everythingFile)
+	readme := readPage(t, "../README.md")
+	if errors.Is(err, fs.ErrNotExist) && !strings.Contains(readme, "geometric mean") {
+		t.Skip("no run is recorded, and README.md has no figure")
+	}
+	summary := regexp.MustCompile(`(?s)Redis server v=8\.8\..*\ngeometric mean (\S+) of (\d+) rows;.* worst (\S+):`).
+		FindStringSubmatch(string(recorded))
+	if summary == nil || strings.Contains(string(recorded), "FAILED") || strings.Contains(string(recorded), "skipped") {
+		t.Fatalf("results/%s is not a complete run against Redis 8.8 (%v)", everythingFile, err)
+	}
+	for _, want := range []string{
+		summary[2] + " workloads", "geometric mean is " + summary[1], "the worst is " + summary[3],
+	} {
+		if !strings.Contains(readme, want) {
+			t.Errorf("README.md must say: %s", want)
 		}
 	}
 }

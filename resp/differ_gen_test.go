@@ -361,7 +361,7 @@ func (g *gen) command(client int, only func(*engine.Command) bool) []string {
 		b.out = append(b.out, strings.Split(c.Name, "|")...)
 		b.args(c.Doc().Args)
 		b.lexical()
-		if b.unfit() || g.server.disagreesOn(b.out) {
+		if !g.server.foxtail && b.unfit() || g.server.disagreesOn(b.out) {
 			continue
 		}
 		if g.chance(8) {

@@ -34,7 +34,8 @@ func startDifferServer(t *testing.T) *oracle {
 // product is which server an oracle is, and so which commands and options it can be asked for.
 type product struct {
 	valkey  bool
-	version int // 704 for 7.4
+	foxtail bool // it must agree on every command
+	version int  // 704 for 7.4
 	oracle  *oracle
 	docs    map[string]string // replies of COMMAND DOCS, in upper case
 	arities map[string]int
@@ -133,7 +134,7 @@ func (p *product) takesNumberOf(c *engine.Command, words int) bool {
 // disagreesOn reports whether servers answer a command differently, and Foxtail follows another one than this.
 func (p *product) disagreesOn(w []string) bool {
 	c := rowOf(w)
-	if c == nil {
+	if c == nil || p.foxtail {
 		return false
 	}
 	if p.takesNumberOf(c, len(w)) != c.ArityOK(len(w)) { // for an option that only one of the two has

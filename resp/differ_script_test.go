@@ -18,6 +18,9 @@ redis.register_function('fail', function(keys, args) return redis.error_reply('M
 // inScript tells whether a command's answer in a script is the same on both
 // servers without putting it in order.
 func (p *product) inScript(c *engine.Command) bool {
+	if p.foxtail {
+		return true
+	}
 	name := c.Name
 	if _, ok := rules[name]; ok || c.Flags&(engine.NoScript|engine.Log) != 0 || c.Name == "spop" || c.Name == "xclaim" || c.Name == "xautoclaim" || c.Name == "xreadgroup" || strings.HasPrefix(c.Name, "xinfo|") || strings.HasPrefix(c.Name, "flush") || c.Name == "swapdb" {
 		return false

@@ -94,12 +94,12 @@ func (o *oracle) do(words ...string) string {
 			o.buf = o.buf[n:]
 			return reply
 		}
-		chunk := make([]byte, 64<<10)
-		n, err := o.r.Read(chunk)
+		o.buf = slices.Grow(o.buf, max(len(o.buf), 4096))
+		n, err := o.r.Read(o.buf[len(o.buf):cap(o.buf)])
 		if err != nil {
 			o.t.Fatal(err)
 		}
-		o.buf = append(o.buf, chunk[:n]...)
+		o.buf = o.buf[:len(o.buf)+n]
 	}
 }
 

@@ -1,0 +1,233 @@
+package resp
+
+import (
+	"bufio"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	osexec "os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	nodeprocess "github.com/laurocaetano/foxtail/cluster/node/torture/process"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+var differFoxtail = flag.String("differ-foxtail", "", "the Foxtail binary that TestDifferFoxtail compares with")
+
+// TestDifferFoxtail compares this tree's engine with another Foxtail binary, such as the last release:
+//
+//	go test ./resp -run DifferFoxtail -differ-foxtail PROGRAM -differ-commands 300000 -timeout 0
+//
+// A node of that binary answers random commands. This tree then applies the node's log, and runs the reads at the
+// same positions in the log. Both have the same times, seeds and feature level, so the replies must be equal byte for
+// byte, including iteration order, random choices, encodings, MEMORY USAGE and DUMP. The node chooses its own
+// seeds, so -differ-seed repeats a session only approximately.
+func TestDifferFoxtail(t *testing.T) {
+	binary, left := *differFoxtail, *differCommands
+	if binary == "" {
+		t.Skip("needs -differ-foxtail")
+	}
+	const sessionLength = 5000
+	for seed := *differSeed; left > 0; seed, left = seed+1, left-sessionLength {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			dir, conn, stop := startFoxtailAt(t, binary)
+			replay := &logReplay{t: t, engine: engine.New(engine.DefaultOptions()), proto: 2 + int(seed%2)}
+			replay.left = recordSession(conn, seed, replay.proto, min(left, sessionLength))
+			stop()
+			replay.run(dir)
+		})
+	}
+}
+
+// startFoxtailAt starts a node that writes its log without waiting for the disk, and connects to the node.
+func startFoxtailAt(t *testing.T, binary string) (dir string, o *oracle, stop func()) {
+	node, err := nodeprocess.New("reference", binary, t.TempDir(), "--appendfsync", "no")
+	if err != nil {
+		t.Fatal(err)
+	}
+	node.Starter = func(cmd *osexec.Cmd) error {
+		child.Tie(cmd)
+		return cmd.Start()
+	}
+	stop = sync.OnceFunc(func() {
+		if err := node.Kill(); err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(stop)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := net.Dial("tcp", node.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	o = &oracle{t: t, conn: conn, r: bufio.NewReader(conn)}
+	o.product = productOf(o)
+	o.foxtail = true
+	return node.Dir, o, stop
+}
+
+// recorded is a command, and what the other binary did with it.
+type recorded struct {
+	words   []string
+	reply   string
+	applied uint64 // the node's index after the reply
+}
+
+var appliedIndex = regexp.MustCompile(`raft_applied_index:(\d+)`)
+
+// needsLog matches the reads that use the node's own clock or random numbers, unless they are in the log.
+var needsLog = regexp.MustCompile(`rand|ttl$|^(xinfo|xpending|getmeta|object\|idletime)`)
+
+// recordSession sends random commands to a node.
+func recordSession(node *oracle, seed uint64, proto, length int) (record []recorded) {
+	node.do("HELLO", strconv.Itoa(proto))
+	g := newLargeGen(rand.New(rand.NewPCG(seed, 1)), node)
+	ask := func(words []string) {
+		x := recorded{words: words}
+		if c := rowOf(words); fitsArity(words) &&
+			(c.Flags&engine.Blocking != 0 || needsLog.MatchString(c.Name) || g.chance(8)) {
+			node.do("MULTI") // in which no command blocks
+			node.do("DEL", "none")
+			node.do(words...)
+			words = []string{"EXEC"}
+		}
+		x.reply = node.do(words...)
+		x.applied, _ = strconv.ParseUint(appliedIndex.FindStringSubmatch(node.do("INFO", "raft"))[1], 10, 64) // digits
+		record = append(record, x)
+	}
+	ask([]string{"FUNCTION", "LOAD", testLibrary}) // the first write also raises the level
+	for range length {
+		ask(g.words())
+	}
+	keys, _ := parseReply(node.do("KEYS", "*"))
+	for _, key := range keys.sub {
+		ask([]string{"DUMP", key.text})
+	}
+	return record
+}
+
+// logReplay is a state machine that compares its replies with recorded ones.
+type logReplay struct {
+	nobody
+	t      *testing.T
+	engine *engine.Engine
+	proto  int
+	out    wire.Writer
+	left   []recorded
+
+	matched                   bool // left[0] is a read that had the recorded reply before the last entry
+	equal, refused, different int
+	errors                    int // among the equal replies
+}
+
+func (r *logReplay) run(dir string) {
+	log, err := cluster.OpenStoppedLog(wal.OS, dir)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.out = wire.NewWriter(wire.NewScratch(wire.DefaultLimits), r.proto)
+	replay := cluster.NewReplay(r, wal.End{})
+	if err = log.LoadSnapshot(replay); err == nil {
+		first, _ := replay.End()
+		err = log.Read(first.Index+1, func(e *pb.Entry) error {
+			err := replay.Apply([]*pb.Entry{e})
+			r.compareUpTo(e.GetIndex())
+			return err
+		})
+	}
+	if err = errors.Join(err, log.Close()); err != nil || len(r.left) > 0 {
+		r.t.Fatalf("%d commands were not compared: %v", len(r.left), err)
+	}
+	r.t.Logf("%d equal replies, of which %d are errors; %d refused by the session; %d different",
+		r.equal, r.errors, r.refused, r.different)
+}
+
+// compareUpTo compares the commands that had been answered when the node was at an index.
+func (r *logReplay) compareUpTo(index uint64) {
+	for len(r.left) > 0 && r.left[0].applied <= index {
+		x, got := r.left[0], r.take()
+		if got == "" && r.matched {
+			got = x.reply
+		} else if got == "" {
+			got = r.view(x.words)
+		}
+		switch {
+		case got == x.reply:
+			r.equal++
+			if strings.HasPrefix(strings.TrimPrefix(got, "*2\r\n:0\r\n"), "-") {
+				r.errors++
+			}
+		case got == "" && strings.HasPrefix(x.reply, "-"):
+			r.refused++
+		default:
+			if r.different++; r.different <= 3 || *differSurvey { // later ones may be consequences
+				r.t.Errorf("entry %d: %s", index, difference(x.words, got, x.reply))
+			}
+		}
+		r.left, r.matched = r.left[1:], false
+	}
+	// An entry that removes expired keys may come between a read and the question for the index.
+	if len(r.left) > 0 && !r.matched && r.out.Len() == 0 {
+		r.matched = r.view(r.left[0].words) == r.left[0].reply
+	}
+}
+
+// view returns the reply to a read, and "" for any other command.
+func (r *logReplay) view(words []string) string {
+	var args [][]byte
+	for _, w := range words {
+		args = append(args, []byte(w))
+	}
+	if c, fault := r.engine.Resolve(args); fault != "" {
+		r.out.Err(fault)
+	} else if !c.Flags.Logged() && !c.Blocks(args) {
+		r.engine.View(0, c, args, 0, &r.out, 0)
+	}
+	return r.take()
+}
+
+func (r *logReplay) take() string {
+	var b strings.Builder
+	for r.out.Len() > 0 {
+		n, _ := b.Write(r.out.Pending()) // it never fails
+		r.out.Sent(n)
+	}
+	return b.String()
+}
+
+func (r *logReplay) Reply(int) engine.Reply { return &r.out }
+
+func (r *logReplay) Apply(run []cluster.Entry) error {
+	for _, e := range run {
+		entry := engine.Entry{Index: e.Index, Term: e.Term, UnixMs: e.UnixMs, Seed: e.Seed, Origin: e.Origin,
+			Data: slices.Clone(e.Data), SetsClock: e.SetsTime, Immutable: e.Index%2 == 0}
+		if err := r.engine.Apply(entry, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *logReplay) Snapshot() (cluster.Snapshot, error) { return r.engine.Snapshot(), nil }
+func (r *logReplay) Deadline() (int64, bool)             { return r.engine.Deadline() }
+
+func (r *logReplay) Restore(io.Reader) (func(), error) {
+	return nil, errors.New("the node took a snapshot, so its log is incomplete")
+}
