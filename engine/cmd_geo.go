@@ -3,6 +3,8 @@ package engine
 import (
 	"math"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/fpconv"
 )
 
 // geoUnits are the units of distance, in metres.
@@ -69,13 +71,17 @@ options:
 		c.Err(ErrSyntax)
 		return
 	}
-	args := append([][]byte{}, c.Args[:i]...)
+	const scoreDigitsMax = 17
+	places := (len(c.Args) - i) / 3
+	args, scores := append(make([][]byte, 0, i+2*places), c.Args[:i]...), make([]byte, 0, scoreDigitsMax*places)
 	for ; i < len(c.Args); i += 3 {
 		p, ok := c.argPoint(i)
 		if !ok {
 			return
 		}
-		args = append(args, strconv.AppendInt(nil, int64(geoScore(p)), 10), c.Args[i+2])
+		from := len(scores)
+		scores = strconv.AppendInt(scores, int64(geoScore(p)), 10)
+		args = append(args, scores[from:len(scores):len(scores)], c.Args[i+2])
 	}
 	c.Args = args
 	cmdZadd(c)
@@ -84,12 +90,8 @@ options:
 // sendGeoadd relies on cmdGeoadd, which has made the arguments those of ZADD.
 func sendGeoadd(c *Call) { c.sends("ZADD", c.Args[1:]...) }
 
-// replyDistance replies with metres converted to a unit, with four digits after
-// the point.
-func (c *Call) replyDistance(metres, unit float64) {
-	var text [32]byte
-	c.Bulk(strconv.AppendFloat(text[:0], metres/unit, 'f', 4, 64))
-}
+// replyDistance replies with four digits after the point.
+func (c *Call) replyDistance(distance float64) { c.Bulk(fpconv.AppendFixed(c.scratch(), distance, 4)) }
 
 var _ = command("geodist", -4, ReadOnly|CatGeo, cmdGeodist, KeyAt(1, KeyRO|KeyAccess))
 
@@ -115,7 +117,9 @@ func cmdGeodist(c *Call) {
 		c.Null()
 		return
 	}
-	c.replyDistance(geoDistance(geoPointOf(a), geoPointOf(b)), unit)
+	from, to := geoPointOf(a), geoPointOf(b)
+	metres := estimateDistance(from, to, float64(estimateCosLat(from.lat)*estimateCosLat(to.lat)))
+	c.replyDistance(printableDistance(from, to, metres, unit))
 }
 
 var _ = command("geohash", -2, ReadOnly|CatGeo, cmdGeohash, KeyAt(1, KeyRO|KeyAccess))
@@ -129,7 +133,7 @@ func cmdGeohash(c *Call) {
 	for _, m := range c.Args[2:] {
 		c.did(placeSteps + len(m)/bytesPerStep)
 		if score, has := s.Score(m); has {
-			c.BulkString(geoHash(geoPointOf(score)))
+			c.Bulk(appendGeoHash(c.scratch(), geoPointOf(score)))
 		} else {
 			c.Null()
 		}
@@ -162,14 +166,6 @@ func (c *Call) replyPoint(p geoPoint) {
 			c.Double(f)
 			continue
 		}
-		var text [64]byte
-		b := strconv.AppendFloat(text[:0], f, 'f', 17, 64)
-		for b[len(b)-1] == '0' {
-			b = b[:len(b)-1]
-		}
-		if b[len(b)-1] == '.' {
-			b = b[:len(b)-1]
-		}
-		c.Bulk(b)
+		c.Bulk(fpconv.AppendTrimmed(c.scratch(), f, 17))
 	}
 }

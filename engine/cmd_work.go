@@ -71,6 +71,10 @@ func mayRepeat(c *Call, price int) bool {
 	return true
 }
 
+// isShortRead reports whether prices only decide if the call may finish on the event loop. Such prices may follow
+// the real work, since no result depends on them.
+func isShortRead(c *Call) bool { return c.budget > 0 }
+
 // tally prices work whose amount shows only while the handler does it. The steps must follow from the arguments and
 // the logical state alone.
 type tally struct {
