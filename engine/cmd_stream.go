@@ -305,7 +305,8 @@ func cmdXdel(c *Call) {
 	}
 	n := int64(0)
 	for _, id := range ids {
-		if _, found := findEntry(c, s, id); !found {
+		entries := s.Finder()
+		if _, found := findEntry(c, &entries, id); !found {
 			continue
 		}
 		if n == 0 {

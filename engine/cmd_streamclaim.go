@@ -57,11 +57,12 @@ func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (r
 // first. Those that are no longer in the stream stay pending.
 func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64) (list []value.PendingEntry) {
 	g.OrderByAge(c.did)
+	entries := s.Finder()
 	g.EachOldest(func(p value.PendingEntry) bool {
 		if claimAtMs(p, idleMs) > c.nowMs || int64(len(list)) == limit {
 			return false
 		}
-		if _, exists := findEntry(c, s, p.ID); exists {
+		if _, exists := findEntry(c, &entries, p.ID); exists {
 			list = append(list, p)
 		}
 		return true
@@ -70,8 +71,8 @@ func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, l
 }
 
 // claim replies with a pending entry and delivers it to another consumer.
-func (c *Call) claim(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
-	e, _ := findEntry(c, s, p.ID)
+func (c *Call) claim(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry,
+	e value.StreamEntry) {
 	c.entryWithHistory(e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
 	p.DeliveredMs = c.nowMs
 	c.countDelivery(&p)
@@ -178,12 +179,12 @@ func cmdXnack(c *Call) {
 	s = c.editStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	g.OrderByAge(c.did)
-	n := int64(0)
+	n, entries := int64(0), s.Finder()
 	for _, id := range o.ids {
 		c.did(4)
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
 		if !had {
-			_, exists := findEntry(c, s, id)
+			_, exists := findEntry(c, &entries, id)
 			if !exists || !o.force {
 				continue
 			}

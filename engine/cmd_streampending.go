@@ -125,7 +125,7 @@ func (c *Call) pendingRange(o *xpendingOptions, g *value.StreamGroup) {
 			return
 		}
 	}
-	var list []value.PendingEntry
+	list := make([]value.PendingEntry, 0, max(0, min(o.count, int64(g.Pending.Len()), 128)))
 	work := tally{c: c}
 	keep := func(p value.PendingEntry) bool {
 		if o.to.Before(p.ID) || int64(len(list)) >= o.count || !work.add(2) {
@@ -233,7 +233,7 @@ func cmdXclaim(c *Call) {
 	if !ok {
 		return
 	}
-	var ids []value.StreamID
+	ids := make([]value.StreamID, 0, min(len(c.Args)-5, 1024))
 	at := 5
 	for ; at < len(c.Args); at++ {
 		id, ok := value.ParseStreamID(c.Args[at], 0)
@@ -253,10 +253,10 @@ func cmdXclaim(c *Call) {
 		g.Last = o.last
 	}
 	u := c.lookupConsumer(s, g, c.Args[3], key)
-	var claimed []value.StreamID
+	claimed, entries := ids[:0], s.Finder()
 	for _, id := range ids {
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
-		if _, exists := findEntry(c, s, id); !exists {
+		if _, exists := findEntry(c, &entries, id); !exists {
 			forgetPending(c, key, s, g, id)
 			continue
 		}
@@ -292,13 +292,14 @@ func forgetPending(c *Call, key []byte, s *value.Stream, g *value.StreamGroup, i
 // claimed replies with entries, or only with their IDs.
 func (c *Call) claimed(s *value.Stream, ids []value.StreamID, justID bool) {
 	c.Array(len(ids))
+	entries := s.Finder()
 	for _, id := range ids {
 		if justID {
 			c.streamID(id)
 			c.did(1)
 			continue
 		}
-		e, _ := findEntry(c, s, id)
+		e, _ := findEntry(c, &entries, id)
 		c.entry(e)
 	}
 }
@@ -352,9 +353,10 @@ func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID
 	s := c.editStream(c.Args[1])
 	g := s.MutableGroup(s.Group(c.Args[2]))
 	u := c.lookupConsumer(s, g, c.Args[3], c.Args[1])
-	var claimed, gone []value.StreamID
+	var gone []value.StreamID
+	claimed, entries := make([]value.StreamID, 0, len(list)), s.Finder()
 	for _, p := range list {
-		if _, exists := findEntry(c, s, p.ID); !exists {
+		if _, exists := findEntry(c, &entries, p.ID); !exists {
 			forgetPending(c, c.Args[1], s, g, p.ID)
 			gone = append(gone, p.ID)
 			continue
@@ -385,13 +387,16 @@ func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID
 func idlePending(work *tally, s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64,
 ) (list []value.PendingEntry, next value.StreamID) {
 	attempts := min(count, math.MaxInt64/claimAttempts) * claimAttempts
+	list = make([]value.PendingEntry, 0, min(count, int64(g.Pending.Len()), claimCountDefault))
+	entries := s.Finder()
 	g.Pending.Ascend(value.PendingEntry{ID: from}, func(p value.PendingEntry) bool {
-		if attempts == 0 || int64(len(list)) == count || !work.add(s.StepsToFind(p.ID)) {
+		_, exists, steps := entries.Find(p.ID)
+		if attempts == 0 || int64(len(list)) == count || !work.add(steps) {
 			next = p.ID
 			return false
 		}
 		attempts--
-		if _, exists := s.Find(p.ID); !exists || p.DeliveredMs <= untilMs {
+		if !exists || p.DeliveredMs <= untilMs {
 			list = append(list, p)
 		}
 		return true

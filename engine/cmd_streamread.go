@@ -339,8 +339,10 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 	}
 	left := s.Count(from, value.StreamIDMax, int(limit))
 	c.Array(len(claimed) + left)
+	entries := s.Finder()
 	for _, p := range claimed {
-		c.claim(src.key, s, g, u, p)
+		e, _ := findEntry(c, &entries, p.ID)
+		c.claim(src.key, s, g, u, p, e)
 	}
 	if left > 0 {
 		c.deliverNew(o, src.key, s, g, u, from, left)
@@ -382,8 +384,9 @@ func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGr
 		})
 	}
 	c.Array(len(ids))
+	entries := s.Finder()
 	for _, id := range ids {
-		e, found := findEntry(c, s, id)
+		e, found := findEntry(c, &entries, id)
 		if !found {
 			c.Array(2)
 			c.streamID(id)

@@ -8,10 +8,11 @@ import (
 
 // Prices of commands on streams. See cmd_work.go.
 
-// findEntry is Stream.Find, which counts its steps.
-func findEntry(c *Call, s *value.Stream, id value.StreamID) (value.StreamEntry, bool) {
-	didServing(c, s.StepsToFind(id))
-	return s.Find(id)
+// findEntry finds an entry, and counts the steps.
+func findEntry(c *Call, entries *value.StreamFinder, id value.StreamID) (value.StreamEntry, bool) {
+	e, found, steps := entries.Find(id)
+	didServing(c, steps)
+	return e, found
 }
 
 // affordsFinding prices looking up entries, with so many more steps for each. If it returns false, the handler must

@@ -21,6 +21,7 @@ type streamNode struct {
 	dead    int // removed entries
 	nfields int
 	head    int // where the first entry begins
+	skipped int // so many bytes after head are known to have only removed entries
 	buf     []byte
 	shared  []sharedValue // in the order of their positions
 }
@@ -129,47 +130,25 @@ func (n *streamNode) sameFields(pairs [][]byte) bool {
 
 // entry returns the entry at pos. REQUIRES: pos < len(n.buf).
 func (n *streamNode) entry(pos int) StreamEntry {
-	flags, at := elementAt(n.buf, pos)
-	ms, at := elementAt(n.buf, at)
-	seq, at := elementAt(n.buf, at)
-	e := StreamEntry{
-		node: n, pos: pos, body: at,
-		ID:      StreamID{n.ID.Ms + uint64(ms.Num), n.ID.Seq + uint64(seq.Num)},
-		removed: flags.Num&flagRemoved != 0, same: flags.Num&flagSameFields != 0,
+	id, flags, body := n.header(pos)
+	return StreamEntry{
+		node: n, ID: id, pos: pos, body: body, next: n.after(flags, body),
+		removed: flags&flagRemoved != 0, same: flags&flagSameFields != 0,
 	}
-	left := n.nfields
-	if !e.same {
-		var k Element
-		k, at = elementAt(n.buf, at)
-		left = 2 * int(k.Num)
-	}
-	for ; left > 0; left-- {
-		at = elementSkip(n.buf, at)
-	}
-	e.next = elementSkip(n.buf, at)
-	return e
 }
 
 // before returns the position of the entry that ends at pos. REQUIRES: pos > n.head.
 func (n *streamNode) before(pos int) int {
-	pos = elementBefore(n.buf, pos)
-	count, _ := elementAt(n.buf, pos)
-	for left := count.Num; left > 0; left-- {
-		pos = elementBefore(n.buf, pos)
+	buf := n.buf
+	pos = elementBefore(buf, pos)
+	for left, _ := intAt(buf, pos); left > 0; left-- {
+		if size := buf[pos-1]; size < 0x80 {
+			pos -= int(size) + 1
+		} else {
+			pos = elementBefore(buf, pos)
+		}
 	}
 	return pos
-}
-
-// find returns the entry with an ID, unless it is removed.
-func (n *streamNode) find(id StreamID) (StreamEntry, bool) {
-	for pos := n.head; pos < len(n.buf); {
-		e := n.entry(pos)
-		if e.ID == id && !e.removed {
-			return e, true
-		}
-		pos = e.next
-	}
-	return StreamEntry{}, false
 }
 
 // remove marks the entry at pos as removed. REQUIRES: it is not removed yet, and n is from
@@ -178,6 +157,7 @@ func (n *streamNode) remove(pos int) {
 	n.buf[pos] |= flagRemoved // a number below 128 is encoded as itself
 	n.live--
 	n.dead++
+	n.skipped = n.seekFrom(n.head+n.skipped, StreamID{}) - n.head
 }
 
 // Fields returns the number of fields.

@@ -3,12 +3,15 @@ package value
 // Prices of work on streams, in elements. They follow from the contents alone, so they are the same on every node.
 
 // StepsToFind returns the work of finding the entry with an ID and going through its fields.
-func (s *Stream) StepsToFind(id StreamID) int {
+func (s *Stream) StepsToFind(id StreamID) int { return s.nodeOf(id).stepsToFind() }
+
+// stepsToFind is StepsToFind for an entry of n, which may be nil.
+func (n *streamNode) stepsToFind() int {
 	const sharedBytesMax = 4096 // by default, a larger node has a single entry
-	if n := s.nodeOf(id); n != nil {
-		return 1 + n.nfields/4 + min(n.size(), sharedBytesMax)/64
+	if n == nil {
+		return 1
 	}
-	return 1
+	return 1 + n.nfields/4 + min(n.size(), sharedBytesMax)/64
 }
 
 // StepsPerEntry returns the average work of replying with an entry.

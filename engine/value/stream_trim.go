@@ -46,7 +46,11 @@ func (s *Stream) Trim(t *StreamTrim) (removed int64) {
 
 // trimNode removes entries of the first node n until t is satisfied.
 func (s *Stream) trimNode(n *streamNode, t *StreamTrim) (removed int64) {
-	for pos := n.head; pos < len(n.buf); {
+	pos := n.head
+	if !t.ByID { // a removed entry may end a trim by ID, and skipped differs between replicas
+		pos += n.skipped
+	}
+	for pos < len(n.buf) {
 		e := n.entry(pos)
 		if t.ByLength && int64(s.Length) <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
 			break
