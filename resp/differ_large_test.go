@@ -17,8 +17,10 @@ type largeGen struct {
 	node *oracle
 }
 
-// ofTheNode lists the commands of the engine whose replies describe a process or a version instead of the data.
-var ofTheNode = []string{"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo"}
+// ofTheNode lists the commands of the engine whose replies describe a process, and those that only nodes may send.
+var ofTheNode = []string{
+	"function|stats", "function|kill", "script|kill", "script|debug", "ft.info", "vinfo", "ft._relay", "ft._relaywrite",
+}
 
 func newLargeGen(r *rand.Rand, node *oracle) *largeGen {
 	g := &gen{r: r, server: node.product, blocked: func(int) bool { return false }}

@@ -143,6 +143,7 @@ func (r *logReplay) run(dir string) {
 		r.t.Fatal(err)
 	}
 	r.out = wire.NewWriter(wire.NewScratch(wire.DefaultLimits), r.proto)
+	r.engine.OnLong(0, func(engine.LongScript, bool) engine.Verdict { return engine.Keep }) // no script was killed
 	replay := cluster.NewReplay(r, wal.End{})
 	if err = log.LoadSnapshot(replay); err == nil {
 		first, _ := replay.End()
