@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/exactmath"
@@ -36,7 +37,7 @@ type geoFinder struct {
 // return.
 func (g *geoSearch) find(c *Call, s *value.Zset) (hits []geoHit, ok bool) {
 	f := geoFinder{geoSearch: g, view: s.View(), window: g.area.window(), cosCenter: estimateCosLat(g.area.center.lat),
-		hits: make([]geoHit, 0, min(s.Len(), 128)), work: tally{c: c}, byTime: isShortRead(c)}
+		hits: make([]geoHit, 0, min(s.Len(), 128)), work: tally{c: c}, byTime: isUnpriced(c)}
 	more := true
 	for _, cell := range g.area.cells() {
 		from, to := cell.scores()
@@ -48,7 +49,7 @@ func (g *geoSearch) find(c *Call, s *value.Zset) (hits []geoHit, ok bool) {
 		f.window = wholeEarth
 		f.search(1<<(2*geoSteps), math.Inf(1))
 	}
-	if !f.work.add(f.steps) {
+	if !f.flush() {
 		return nil, false
 	}
 	if g.ascending || g.descending || g.count > 0 && !g.any {
@@ -64,31 +65,51 @@ func (g *geoSearch) find(c *Call, s *value.Zset) (hits []geoHit, ok bool) {
 func (f *geoFinder) search(from, to float64) (more bool) {
 	for rank := f.view.CountBelow(from); ; {
 		run := f.view.From(rank)
+		if len(run) == 0 {
+			return true
+		}
+		if rank += len(run); f.byTime && run[len(run)-1].Score < to && f.misses(run) {
+			if !f.did(1) {
+				return false
+			}
+			continue
+		}
 		for i := range run {
 			m := &run[i]
 			if m.Score >= to {
 				return true
 			}
-			bits := exactmath.Uint64(m.Score)
-			near := f.window.overlaps(bits, bits)
+			cell := exactmath.Uint64(m.Score)
+			near := f.window.overlaps(cell, cell)
+			steps := 1
 			if near || !f.byTime {
-				f.steps += f.geoSearch.steps + len(m.Member)/bytesPerStep
-			} else {
-				f.steps++
+				steps = f.geoSearch.steps + len(m.Member)/bytesPerStep
 			}
-			if steps := f.steps; steps >= priceMin { // a tally charges nothing before that many steps
-				if f.steps = 0; !f.work.add(steps) {
-					return false
-				}
-			}
-			if near && !f.consider(m) {
+			if !f.did(steps) || near && !f.consider(m) {
 				return false
 			}
 		}
-		if rank += len(run); len(run) == 0 {
-			return true
-		}
 	}
+}
+
+// misses reports whether the smallest cell that has all these places is outside the window.
+func (f *geoFinder) misses(run []value.Scored) bool {
+	first, last := exactmath.Uint64(run[0].Score), exactmath.Uint64(run[len(run)-1].Score)
+	differing := uint64(1)<<bits.Len64(first^last) - 1
+	return !f.window.overlaps(first&^differing, first|differing)
+}
+
+// did counts steps, and reports whether the search may continue. A tally charges nothing before priceMin steps, so
+// passing them on in such amounts states the same prices.
+func (f *geoFinder) did(steps int) bool {
+	f.steps += steps
+	return f.steps < priceMin || f.flush()
+}
+
+func (f *geoFinder) flush() bool {
+	steps := f.steps
+	f.steps = 0
+	return f.work.add(steps)
 }
 
 // consider keeps a place if it is in the area, and reports whether more are wanted.

@@ -71,9 +71,9 @@ func mayRepeat(c *Call, price int) bool {
 	return true
 }
 
-// isShortRead reports whether prices only decide if the call may finish on the event loop. Such prices may follow
-// the real work, since no result depends on them.
-func isShortRead(c *Call) bool { return c.budget > 0 }
+// isUnpriced reports whether prices at most decide if the call, a read, may finish on the event loop. Such prices may
+// follow the real work, since no result depends on them.
+func isUnpriced(c *Call) bool { return !c.applying && !c.inScript && !c.metered }
 
 // tally prices work whose amount shows only while the handler does it. The steps must follow from the arguments and
 // the logical state alone.

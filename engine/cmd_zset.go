@@ -70,19 +70,42 @@ func (c *Call) zadd(o zaddOptions, pairs [][]byte) {
 		scores = append(scores, score)
 		c.did(stepsFor(16 * len(pairs[i])))
 	}
-	key := c.Args[1]
-	rec, found, ok := c.Find(key, value.TypeZset)
+	rec, found, ok := c.Find(c.Args[1], value.TypeZset)
 	if !ok {
 		return
 	}
-	if !found && o.xx {
-		if o.incr {
-			c.Null()
-		} else {
-			c.Int(0)
-		}
-		return
+	switch {
+	case !found && o.xx && o.incr:
+		c.Null()
+	case !found && o.xx:
+		c.Int(0)
+	case found || !zaddInBulk(c, pairs, scores):
+		zaddEach(c, o, rec, found, pairs, scores)
 	}
+}
+
+// zaddInBulk is ZADD for an absent key and many different members. In other cases it does nothing and returns false.
+func zaddInBulk(c *Call, pairs [][]byte, scores []float64) bool {
+	if len(scores) <= max(c.work().Config.Limits.ZsetMaxListpackEntries, 1) {
+		return false
+	}
+	members := make([]value.Scored, len(scores))
+	for i, score := range scores {
+		members[i] = value.Scored{Score: score, Member: string(pairs[2*i+1])}
+		c.did(stepsFor(len(pairs[2*i+1])))
+	}
+	s, ok := c.work().BigZsetOf(members, c.did)
+	if ok {
+		c.save(c.Args[1], s.Stored())
+		c.Notify(NotifyZset, "zadd", c.Args[1])
+		c.Int(int64(len(members)))
+	}
+	return ok
+}
+
+// zaddEach stores the pairs one by one.
+func zaddEach(c *Call, o zaddOptions, rec record, found bool, pairs [][]byte, scores []float64) {
+	key := c.Args[1]
 	s := value.ReadZset(rec, found)
 	editing := false
 	added, updated := int64(0), int64(0)
@@ -442,11 +465,18 @@ func cmdZscan(c *Call) {
 	if !ok {
 		return
 	}
-	expected := s.Len()
-	if !s.IsPacked() {
-		expected = min(expected, o.count)
+	if s.IsPacked() && o.pattern == nil && !o.noValues && s.Len() < priceMin {
+		c.Array(2)
+		c.BulkString("0")
+		c.Array(2 * s.Len())
+		s.EachPacked(func(member, score value.Element) bool {
+			c.element(member)
+			c.element(score)
+			return true
+		})
+		return
 	}
-	hits := make([]value.ZsetEntry, 0, min(expected, 1024))
+	hits := make([]value.ZsetEntry, 0, min(s.Len(), o.count, 1024))
 	glob := globFilter{tally{c: c}, o.pattern}
 	next := s.Scan(cursor, o.count, func(m value.ZsetEntry) bool {
 		if glob.keepsElement(m.Member) {

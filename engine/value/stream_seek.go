@@ -75,7 +75,9 @@ func (n *streamNode) seek(id StreamID) int {
 			if there.Before(id) {
 				break
 			}
-			found = pos
+			if found = pos; there == id {
+				break
+			}
 		}
 	}
 	return found

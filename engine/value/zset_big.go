@@ -91,12 +91,17 @@ func (z *bigZset) deleteRange(rank, n int) {
 		*z = *newBigZset(z.index.seed)
 		return
 	}
+	left := z.len() - n
+	reloads := n >= 16 && left <= 2*n && z.index.bytes <= 128*z.len() // a new index is cheaper than so many removals
 	for n > 0 {
 		run := z.order.removable(rank, n)
-		for _, x := range run {
-			z.index.delete(stringBytes(x.Member))
+		for i := 0; i < len(run) && !reloads; i++ {
+			z.index.delete(stringBytes(run[i].Member))
 		}
 		z.order.takeRun(run[0], len(run))
 		n -= len(run)
+	}
+	if reloads {
+		z.index, _ = loadIndex(z.index.seed, (&Zset{z: z}).Range(0, left, uncounted), uncounted)
 	}
 }

@@ -52,11 +52,7 @@ func SortScored(members []Scored, did func(steps int)) {
 // score of -0: built one by one it begins as bytes, where -0 is 0.
 func (w *Workspace) ZsetFrom(members []Scored, oneByOne bool, did func(steps int)) Zset {
 	SortScored(members, did)
-	limits, fit := &w.Config.Limits, 0
-	for fit < min(len(members), limits.ZsetMaxListpackEntries) && len(members[fit].Member) <= limits.ZsetMaxListpackValue {
-		fit++
-	}
-	s := w.Zset(keyspace.Record{}, false, nil)
+	s, fit := w.Zset(keyspace.Record{}, false, nil), w.packable(members)
 	if fit == len(members) {
 		for _, m := range members {
 			s.pack = appendPair(s.pack, stringBytes(m.Member), m.Score)
@@ -65,27 +61,87 @@ func (w *Workspace) ZsetFrom(members []Scored, oneByOne bool, did func(steps int
 		did(len(members))
 		return s
 	}
-	for i := 0; oneByOne && i < fit; i++ {
-		if members[i].Score == 0 {
-			members[i].Score = 0
-		}
+	if oneByOne {
+		dropZeroSigns(members[:fit])
 	}
 	s.z = loadBigZset(&w.Config.Seed, members, did)
 	return s
 }
 
+// BigZsetOf returns the sorted set that results from adding members one by one, in the given order. It may keep their
+// strings. ok is false if the result would be packed, or if a member is given twice.
+func (w *Workspace) BigZsetOf(members []Scored, did func(steps int)) (s Zset, ok bool) {
+	fit := w.packable(members)
+	if fit == len(members) {
+		return s, false
+	}
+	dropZeroSigns(members[:fit])
+	index, ok := loadIndex(&w.Config.Seed, members, did)
+	if !ok {
+		return s, false
+	}
+	SortScored(members[:fit], did)
+	z := &bigZset{index: index, order: loadScoreTree(members[:fit], did)}
+	for _, m := range members[fit:] {
+		z.order.insert(m)
+		did(1 + len(m.Member)/stepBytes)
+	}
+	return Zset{z: z, work: w}, true
+}
+
+// packable returns how many of the first members fit into the packed form.
+func (w *Workspace) packable(members []Scored) int {
+	limits := &w.Config.Limits
+	members = members[:min(len(members), limits.ZsetMaxListpackEntries)]
+	for i := range members {
+		if len(members[i].Member) > limits.ZsetMaxListpackValue {
+			return i
+		}
+	}
+	return len(members)
+}
+
+// dropZeroSigns turns scores of -0 into 0, as the packed form does.
+func dropZeroSigns(members []Scored) {
+	for i := range members {
+		if members[i].Score == 0 {
+			members[i].Score = 0
+		}
+	}
+}
+
 // loadBigZset builds a bigZset of different members that are in order.
 func loadBigZset(seed *[4]uint64, members []Scored, did func(int)) *bigZset {
-	l := indexLoader{table: &fieldTable{token: new(cowToken), seed: seed, count: len(members)}, members: members, did: did}
-	l.load(radix.Keys(len(members), func(i int) uint64 {
+	index, _ := loadIndex(seed, members, did)
+	return &bigZset{index: index, order: loadScoreTree(members, did)}
+}
+
+// loadIndex builds the index of a bigZset. ok is false if a member is given twice.
+func loadIndex(seed *[4]uint64, members []Scored, did func(int)) (index *fieldTable, ok bool) {
+	keys := radix.Keys(len(members), func(i int) uint64 {
 		name := members[i].Member
 		if len(name) >= stepBytes {
 			did(len(name) / stepBytes)
 		}
 		return uint64(hashField(seed, stringBytes(name)))
-	}, did), 0)
+	}, did)
+	for last := 1; last < len(keys); last++ { // equal hashes must be in the order of their members
+		if last%1024 == 0 {
+			did(1024)
+		}
+		for i := last; i > 0 && keys[i-1].Bits == keys[i].Bits; i-- {
+			switch strings.Compare(members[keys[i-1].At].Member, members[keys[i].At].Member) {
+			case 0:
+				return nil, false
+			case 1:
+				keys[i-1], keys[i] = keys[i], keys[i-1]
+			}
+		}
+	}
+	l := indexLoader{table: &fieldTable{token: new(cowToken), seed: seed, count: len(members)}, members: members, did: did}
+	l.load(keys, 0)
 	l.table.fillFrom(l.segments)
-	return &bigZset{index: l.table, order: loadScoreTree(members, did)}
+	return l.table, true
 }
 
 // indexLoader makes the segments of a bigZset's index in their final size. No reply depends on these segments,
@@ -106,13 +162,10 @@ func (l *indexLoader) load(keys []radix.Key, depth uint8) {
 		return
 	}
 	size, bytes := 0, 0
-	for i, k := range keys {
+	for _, k := range keys {
 		name := l.members[k.At].Member
 		if bytes += len(name) + 8; len(name)+8 <= entryInlineMax {
 			size += len(name) + 10 + min(len(name)/127, 1)
-		}
-		for ; i > 0 && keys[i-1].Bits == k.Bits && l.members[keys[i-1].At].Member > name; i-- {
-			keys[i-1], keys[i] = keys[i], keys[i-1] // equal hashes are in the order of their members
 		}
 	}
 	s := &segment{token: l.table.token, depth: depth, index: make([]uint64, len(keys)), data: make([]byte, 0, size)}
@@ -132,12 +185,17 @@ func loadScoreTree(items []Scored, did func(int)) *scoreTree {
 	t := &scoreTree{token: new(cowToken)}
 	const leafFill = scoreLeafMax + 1 - scoreLeafEdge
 	nodes := make([]*scoreNode, 0, len(items)/leafFill+1)
+	room := scoreLeafMax + 1 // as after a split: an insertion would double a smaller capacity
+	if len(items) <= scoreLeafMax/2 {
+		room = len(items)
+	}
 	for len(nodes) == 0 || len(items) > 0 {
 		n := len(items)
 		if n > scoreLeafMax {
 			n = leafFill
 		}
-		nodes = append(nodes, &scoreNode{token: t.token, count: n, items: slices.Clone(items[:n])})
+		leaf := append(make([]Scored, 0, room), items[:n]...)
+		nodes = append(nodes, &scoreNode{token: t.token, count: n, items: leaf})
 		items = items[n:]
 		did(n)
 	}

@@ -83,6 +83,28 @@ func TestZsetInBulkEqualsOneByOne(t *testing.T) {
 	}
 }
 
+func TestBigZsetOfEqualsOneByOne(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 7))
+	w := Workspace{Config: &Config{Limits: DefaultLimits()}}
+	for round, n := range []int{128, 128, 129, 129, 3000} {
+		members, want := someScored(r, n, round%2 == 1), w.Zset(keyspace.Record{}, false, nil)
+		for _, m := range members {
+			want.Set(m.Bytes(), m.Score)
+		}
+		if _, ok := w.BigZsetOf(append(slices.Clone(members), members[n/2]), uncounted); ok {
+			t.Fatalf("%d members: a duplicate is accepted", n)
+		}
+		got, ok := w.BigZsetOf(members, uncounted)
+		if ok == want.IsPacked() {
+			t.Fatalf("%d members: built: %v", n, ok)
+		}
+		if ok && (!bytes.Equal(scanned(&got), scanned(&want)) || got.z.Bytes() != want.z.Bytes() ||
+			!sameTree(got.z.order.root, want.z.order.root)) {
+			t.Fatalf("%d members: the sorted sets differ", n)
+		}
+	}
+}
+
 func TestZsetIndexWithEqualHashes(t *testing.T) {
 	seed, seen := new([4]uint64), map[uint32]string{}
 	for i := 0; ; i++ {
