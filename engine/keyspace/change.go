@@ -4,7 +4,11 @@ import "bytes"
 
 // restate stores key's record again with the same value but another encoding, version and deadline.
 func (s *Space) restate(hash uint32, h handle, r Record, key []byte, encoding uint8, version uint64, deadline int64) Record {
-	if deadline == r.deadline() && !s.pinned(h, r) {
+	if old := r.deadline(); (deadline == 0) == (old == 0) && !s.pinned(h, r) {
+		if deadline != old {
+			r.setDeadline(deadline)
+			s.deadlines.move(hash, h, old, h, deadline)
+		}
 		version &= versionMax
 		s.latest = max(s.latest, version)
 		r.restamp(encoding, version)
@@ -17,8 +21,7 @@ func (s *Space) restate(hash uint32, h handle, r Record, key []byte, encoding ui
 
 // Touch sets the version of key. It returns false if the key is absent.
 func (s *Space) Touch(key []byte, version uint64) bool {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	if h == 0 {
 		return false
 	}
@@ -29,8 +32,7 @@ func (s *Space) Touch(key []byte, version uint64) bool {
 // SetDeadline sets the deadline of key, or removes it if ms is 0, and sets the version. It returns false if the key is
 // absent.
 func (s *Space) SetDeadline(key []byte, ms int64, version uint64) bool {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	if h == 0 {
 		return false
 	}
@@ -102,8 +104,7 @@ func (s *Space) growBig(x *side, n int) {
 // version. It returns false if the key is absent or holds bytes. The object may be changed until its key changes, a
 // snapshot or savepoint is taken, or heldMax other objects of s are handed out.
 func (s *Space) Mutate(key []byte, version uint64) (Object, bool) {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	if h == 0 || r.word()&flagObject == 0 {
 		return nil, false
 	}

@@ -74,7 +74,7 @@ func check(t *testing.T, s *Space) {
 			data += r.Size()
 			if ms, ok := r.DeadlineMs(); ok {
 				expires++
-				if it, ok := s.deadlines.tree.Get(deadlineItem{ms, hash, h}); !ok || it.h != h {
+				if !s.deadlines.tree.has(deadlineItem{ms, hash, h}) {
 					t.Fatalf("key %.40q is not in the deadlines", r.Key())
 				}
 			}
@@ -84,7 +84,7 @@ func check(t *testing.T, s *Space) {
 				if _, next, _ := s.NextElement(); next > ms {
 					t.Fatalf("key %.40q: an element expires at %d, before the first one at %d", r.Key(), ms, next)
 				}
-				if it, ok := s.elements.tree.Get(deadlineItem{ms, hash, h}); !ok || it.h != h || r.elementMs() != ms {
+				if !s.elements.tree.has(deadlineItem{ms, hash, h}) || r.elementMs() != ms {
 					t.Fatalf("key %.40q is not in the elements", r.Key())
 				}
 			}
@@ -100,10 +100,10 @@ func check(t *testing.T, s *Space) {
 		t.Fatalf("keys with elements that expire, by type: %v, counted %v", s.withElements, byType)
 	}
 	if n != s.index.n || slots != s.index.slots || data != s.data || expires != s.Expires() ||
-		elements != s.elements.tree.Len() {
+		elements != s.elements.tree.n {
 		t.Fatalf("keys %d counted %d, slots %d counted %d, data %d counted %d, expires %d counted %d, "+
 			"elements %d counted %d",
-			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.tree.Len(), elements)
+			s.index.n, n, s.index.slots, slots, s.data, data, s.Expires(), expires, s.elements.tree.n, elements)
 	}
 	checkArena(t, s)
 }

@@ -2,12 +2,13 @@ package keyspace
 
 import (
 	"bytes"
+	"math"
 	"math/bits"
-	"sort"
+	"runtime"
+	"slices"
 )
 
-// deadlineItem is a key with a deadline, or with an element that has one. The order is (ms, hash, key) (K8); the key is
-// read only if the rest is equal.
+// deadlineItem is a key with a deadline, or with an element that has one.
 type deadlineItem struct {
 	ms   int64
 	hash uint32
@@ -31,23 +32,63 @@ func elementMs(obj Object) int64 {
 	return 0
 }
 
-// deadlines keeps exactly the records with a deadline (K1). No snapshot copies its tree, so the comparison may read the
-// arena.
+// isTiedWith reports whether only the keys decide the order of two items (K8).
+func (d deadlineItem) isTiedWith(o deadlineItem) bool { return d.ms == o.ms && d.hash == o.hash }
+
+// deadlines keeps exactly the records with a deadline (K1). Its tree orders items of equal time and hash by their
+// handles, which differ between replicas. So keys are taken from it only by itemAt and ascend, which order such ties by
+// key (K8).
 type deadlines struct {
 	tree         deadlineTree
 	sumHi, sumLo uint64
 }
 
-func (s *Space) newDeadlines() deadlines {
-	return deadlines{tree: newDeadlineTree(func(a, b deadlineItem) bool {
-		if a.ms != b.ms {
-			return a.ms < b.ms
+// itemAt returns the item of a rank in the order of K8. REQUIRES: 0 <= rank < d.tree.n.
+func (s *Space) itemAt(d *deadlines, rank int) deadlineItem {
+	items := d.tree.from(rank)
+	it, first := items[0], rank
+	for first > 0 && d.tree.from(first - 1)[0].isTiedWith(it) {
+		first--
+	}
+	if first == rank && len(items) > 1 && !items[1].isTiedWith(it) {
+		return it
+	}
+	var room [2]deadlineItem
+	return s.appendTies(room[:0], d, first)[rank-first]
+}
+
+// appendTies appends the item of a rank and the items behind it that are tied with it to an empty list, ordered by key.
+func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadlineItem {
+	for ; rank < d.tree.n; rank++ {
+		it := d.tree.from(rank)[0]
+		if len(ties) > 0 && !it.isTiedWith(ties[0]) {
+			break
 		}
-		if a.hash != b.hash {
-			return a.hash < b.hash
+		ties = append(ties, it)
+	}
+	slices.SortFunc(ties, func(a, b deadlineItem) int { return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key()) })
+	return ties
+}
+
+// ascend calls f for the items from a rank on, in the order of K8, until f returns false. REQUIRES: the item of that rank
+// is not tied with the one before it.
+func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
+	var room [2]deadlineItem
+	for rank < d.tree.n {
+		items, untied := d.tree.from(rank), 0
+		for untied+1 < len(items) && !items[untied].isTiedWith(items[untied+1]) {
+			untied++
 		}
-		return a.h != b.h && bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key()) < 0
-	})}
+		if items = items[:untied]; untied == 0 {
+			items = s.appendTies(room[:0], d, rank)
+		}
+		for _, it := range items {
+			if !f(it) {
+				return
+			}
+		}
+		rank += len(items)
+	}
 }
 
 // change updates d when a record gets another handle or deadline (0: none). REQUIRES: both handles still hold the
@@ -60,15 +101,13 @@ func (d *deadlines) change(hash uint32, from handle, fromMs int64, to handle, to
 
 func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs int64) {
 	if fromMs != 0 {
-		if _, ok := d.tree.Delete(deadlineItem{fromMs, hash, from}); !ok {
-			panic("keyspace: a record is not in the deadlines")
-		}
+		d.tree.remove(deadlineItem{fromMs, hash, from})
 		var borrow uint64
 		d.sumLo, borrow = bits.Sub64(d.sumLo, uint64(fromMs), 0)
 		d.sumHi -= borrow
 	}
 	if toMs != 0 {
-		d.tree.Set(deadlineItem{toMs, hash, to})
+		d.tree.insert(deadlineItem{toMs, hash, to})
 		var carry uint64
 		d.sumLo, carry = bits.Add64(d.sumLo, uint64(toMs), 0)
 		d.sumHi += carry
@@ -76,19 +115,24 @@ func (d *deadlines) move(hash uint32, from handle, fromMs int64, to handle, toMs
 }
 
 // Expires returns the number of keys with a deadline.
-func (s *Space) Expires() int { return s.deadlines.tree.Len() }
+func (s *Space) Expires() int { return s.deadlines.tree.n }
 
 // HasDeadlines reports whether a key or an element of one expires.
-func (s *Space) HasDeadlines() bool { return s.deadlines.tree.Len() > 0 || s.elements.tree.Len() > 0 }
+func (s *Space) HasDeadlines() bool { return s.deadlines.tree.n > 0 || s.elements.tree.n > 0 }
 
 // DeadlineSumMs returns the sum of all deadlines in milliseconds as the high and low word of 128 bits, for the average
 // time to live.
 func (s *Space) DeadlineSumMs() (hi, lo uint64) { return s.deadlines.sumHi, s.deadlines.sumLo }
 
 // NextDeadline returns the earliest deadline.
-func (s *Space) NextDeadline() (int64, bool) {
-	d, ok := s.deadlines.tree.Min()
-	return d.ms, ok
+func (s *Space) NextDeadline() (int64, bool) { return s.deadlines.msAt(0) }
+
+// msAt returns the deadline of a rank, if there are so many.
+func (d *deadlines) msAt(rank int) (int64, bool) {
+	if rank >= d.tree.n {
+		return 0, false
+	}
+	return d.tree.from(rank)[0].ms, true
 }
 
 // NextDeadlineAfter returns the earliest time after ms at which a key or an element of one expires.
@@ -102,22 +146,12 @@ func (s *Space) NextDeadlineAfter(ms int64) (next int64, ok bool) {
 }
 
 func (d *deadlines) after(ms int64) (int64, bool) {
-	first, ok := d.tree.Min()
-	if !ok || first.ms > ms {
-		return first.ms, ok
-	}
-	i := sort.Search(d.tree.Len(), func(i int) bool {
-		at, _ := d.tree.GetAt(i)
-		return at.ms > ms
-	})
-	next, ok := d.tree.GetAt(i)
-	return next.ms, ok
+	return d.msAt(d.tree.rankAfter(deadlineItem{max(ms, 0), math.MaxUint32, math.MaxUint32}))
 }
 
 // ElementsChanged must be called after a Timed object was changed by Mutate. REQUIRES: key is there and has an object.
 func (s *Space) ElementsChanged(key []byte) {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	before := r.firstElement()
 	r.x.elementMs = elementMs(r.x.obj)
 	s.changeElements(hash, h, before, h, r.firstElement())
@@ -158,36 +192,38 @@ func (s *Space) WithExpiringElements(kind uint8) int { return s.withElements[kin
 
 // NextElement returns the key whose object has the element that expires first, and when.
 func (s *Space) NextElement() (Record, int64, bool) {
-	d, ok := s.elements.tree.Min()
-	if !ok {
+	if s.elements.tree.n == 0 {
 		return Record{}, 0, false
 	}
+	d := s.itemAt(&s.elements, 0)
 	return s.record(d.h), d.ms, true
 }
 
 // RandomExpiring returns a key with a deadline, chosen by the random number r; false only if there is none.
 func (s *Space) RandomExpiring(r uint64) (Ref, bool) {
-	n := s.deadlines.tree.Len()
+	n := s.deadlines.tree.n
 	if n == 0 {
 		return 0, false
 	}
-	d, _ := s.deadlines.tree.GetAt(int(r % uint64(n)))
-	return d.ref(), true
+	return s.itemAt(&s.deadlines, int(r%uint64(n))).ref(), true
 }
 
 // EachExpiring calls f for the keys with a deadline, the earliest first, until it returns false.
 func (s *Space) EachExpiring(f func(Ref) bool) {
-	s.deadlines.tree.Scan(func(d deadlineItem) bool { return f(d.ref()) })
+	s.ascend(&s.deadlines, 0, func(d deadlineItem) bool { return f(d.ref()) })
 }
 
 // PopDue removes at most max keys whose deadline is not after nowMs, in the order (ms, hash, key) (K8), and returns how
 // many. f, if not nil, sees each record before it is removed and must not change s.
 func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int {
 	n := 0
-	for ; n < max; n++ {
-		d, ok := s.deadlines.tree.Min()
-		if !ok || d.ms > nowMs {
+	for loaded := 0; n < max && s.deadlines.tree.n > 0; n++ {
+		d := s.itemAt(&s.deadlines, 0)
+		if d.ms > nowMs {
 			break
+		}
+		if n == loaded {
+			loaded += s.loadDue(nowMs, min(max-n, PrefetchMax))
 		}
 		r := s.record(d.h)
 		if f != nil {
@@ -195,6 +231,18 @@ func (s *Space) PopDue(nowMs int64, max int, version uint64, f func(Record)) int
 		}
 		s.remove(d.hash, d.h, r, version&versionMax)
 	}
+	return n
+}
+
+// loadDue gets the records and index slots of the first keys that are due into the CPU cache, with cache misses that
+// overlap. It returns how many keys it has loaded.
+func (s *Space) loadDue(nowMs int64, most int) (n int) {
+	items, sum := s.deadlines.tree.from(0), uint64(0)
+	for ; n < min(most, len(items)) && items[n].ms <= nowMs; n++ {
+		g := s.index.segment(items[n].hash)
+		sum += g.slots[g.home(items[n].hash)] + uint64(s.arena.at(items[n].h)[0])
+	}
+	runtime.KeepAlive(sum)
 	return n
 }
 

@@ -59,4 +59,3 @@ package keyspace
 
 //go:generate go run ../internal/treegen
 //treegen:tree leafTree leafItem
-//treegen:tree deadlineTree deadlineItem

@@ -1,6 +1,6 @@
 package keyspace
 
-import "sort"
+import "math"
 
 // DueCursor is a position in the order of deadlines (K8). The zero value is before all of them.
 type DueCursor struct {
@@ -36,7 +36,7 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 		return
 	}
 	more := true
-	d.tree.Ascend(first, func(it deadlineItem) bool {
+	s.ascend(d, first, func(it deadlineItem) bool {
 		if it.ms > nowMs || !more && c.isBefore(it) {
 			return false
 		}
@@ -46,14 +46,9 @@ func (s *Space) eachDue(d *deadlines, c *DueCursor, nowMs int64, f func(Record) 
 	})
 }
 
-// firstDue returns the first item after a cursor, if it is due.
-func (d *deadlines) firstDue(c DueCursor, nowMs int64) (deadlineItem, bool) {
-	first, found := d.tree.Min()
-	if found && !c.isBefore(first) {
-		first, found = d.tree.GetAt(sort.Search(d.tree.Len(), func(i int) bool {
-			at, _ := d.tree.GetAt(i)
-			return c.isBefore(at)
-		}))
-	}
-	return first, found && first.ms <= nowMs
+// firstDue returns the rank of the first item after a cursor, if it is due.
+func (d *deadlines) firstDue(c DueCursor, nowMs int64) (rank int, isDue bool) {
+	rank = d.tree.rankAfter(deadlineItem{c.ms, c.hash, math.MaxUint32})
+	ms, found := d.msAt(rank)
+	return rank, found && ms <= nowMs
 }

@@ -4,7 +4,25 @@ package keyspace
 // is a position in hash order below 2^33: a key that is there during the whole scan is seen exactly once, whatever else
 // changes between the calls (K4). f must not change s.
 func (s *Space) Scan(cursor uint64, count int, f func(Record)) uint64 {
-	return s.ScanRefs(cursor, count, func(r Ref) { f(s.At(r)) })
+	var group [2 * PrefetchMax]handle
+	n := 0
+	next := s.ScanRefs(cursor, count, func(r Ref) {
+		group[n] = handle(r)
+		if n++; n == len(group) {
+			s.visit(group[:], f)
+			n = 0
+		}
+	})
+	s.visit(group[:n], f)
+	return next
+}
+
+// visit calls f for some records. It loads them first, so that their cache misses overlap.
+func (s *Space) visit(handles []handle, f func(Record)) {
+	s.loadKeys(handles)
+	for _, h := range handles {
+		f(s.record(h))
+	}
 }
 
 // Ref names a record until s changes.

@@ -1,0 +1,91 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func (t *deadlineTree) has(it deadlineItem) bool {
+	rank := t.rankAfter(it)
+	return rank > 0 && t.from(rank - 1)[0] == it
+}
+
+func (n *deadlineNode) nodes() int {
+	count := 1
+	for i := 0; n.children != nil && i < n.n; i++ {
+		count += n.children[i].node.nodes()
+	}
+	return count
+}
+
+// The tree holds the items of a sorted list, in few nodes, whichever items come and go.
+func TestDeadlineTree(t *testing.T) {
+	const size = 12_000 // three levels
+	compare := func(a, b deadlineItem) int { return cmp.Or(cmp.Compare(a.ms, b.ms), cmp.Compare(a.ref(), b.ref())) }
+	r := rand.New(rand.NewPCG(1, 2))
+	times := []func(i int) int{
+		func(i int) int { return i / 100 }, func(i int) int { return 1<<40 - i }, func(int) int { return r.IntN(500) },
+	}
+	victims := []func(n int) int{func(int) int { return 0 }, func(n int) int { return n - 1 }, r.IntN}
+	for round := range len(times) * len(victims) {
+		var tree deadlineTree
+		var want []deadlineItem
+		for i := 0; i < 2*size || len(want) > 0; i++ {
+			if i < 2*size {
+				it := deadlineItem{int64(1 + times[round%3](i)), r.Uint32(), handle(i + 1)}
+				at, _ := slices.BinarySearchFunc(want, it, compare)
+				want = slices.Insert(want, at, it)
+				tree.insert(it)
+			}
+			if i >= size {
+				at := victims[round/3](len(want))
+				tree.remove(want[at])
+				want = slices.Delete(want, at, at+1)
+			}
+			if i%1999 != 0 {
+				continue
+			}
+			for rank, it := range want {
+				if tree.from(rank)[0] != it || tree.rankAfter(it) != rank+1 {
+					t.Fatalf("round %d, step %d: %v does not have rank %d", round, i, it, rank)
+				}
+			}
+			if nodes := tree.root.nodes(); tree.n != len(want) || nodes > 4+len(want)*5/2/nodeItems {
+				t.Fatalf("round %d, step %d: %d of %d items in %d nodes", round, i, tree.n, len(want), nodes)
+			}
+		}
+	}
+}
+
+// Keys of equal deadline and hash come in their own order, whatever their handles are (K8).
+func TestTiedDeadlinesComeByKey(t *testing.T) {
+	s := New([4]uint64{}) // with this seed, all short keys have the same hash
+	var want [][]byte
+	for i := range 300 {
+		want = append(want, fmt.Appendf(nil, "%d:%03d", 1+i/100, i))
+	}
+	for _, i := range rand.New(rand.NewPCG(3, 4)).Perm(len(want)) {
+		if s.Set(want[i], nil, SetOptions{DeadlineMs: int64(1 + i/100)}); s.Hash(want[i]) != s.Hash(want[0]) {
+			t.Fatalf("%q has another hash", want[i])
+		}
+	}
+	var chosen, walked, popped [][]byte
+	for i := range want {
+		ref, _ := s.RandomExpiring(uint64(i))
+		chosen = append(chosen, bytes.Clone(s.At(ref).Key()))
+	}
+	s.EachExpiring(func(ref Ref) bool {
+		walked = append(walked, bytes.Clone(s.At(ref).Key()))
+		return true
+	})
+	s.PopDue(3, len(want), 1, func(r Record) { popped = append(popped, bytes.Clone(r.Key())) })
+	for i, got := range [][][]byte{chosen, walked, popped} {
+		if !slices.EqualFunc(got, want, bytes.Equal) {
+			t.Errorf("way %d: %q", i, got)
+		}
+	}
+}
