@@ -3,13 +3,11 @@ package engine
 import (
 	"bytes"
 	"encoding/binary"
-	"encoding/hex"
 	"math"
 	"strconv"
 	"strings"
 
-	"github.com/zeebo/xxh3"
-
+	"github.com/laurocaetano/foxtail/engine/internal/oncelog"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -24,10 +22,10 @@ import (
 //   - O1 A call whose reply was lost, or whose session is not known any more, is an error. It never runs a second time.
 //   - O2 Only what has run is kept: a command that was refused may come again with its number.
 
-// once has the replies that are kept, in keyspaces of their own: these have the order in which they came instead of
-// deadlines.
+// once has the replies that are kept. Calls and sessions have an order, in which they came. The keyspace of the sessions
+// has it instead of deadlines.
 type once struct {
-	calls    *keyspace.Space // by callKey; nil: there was never one
+	calls    *oncelog.Log    // nil: there was never one
 	sessions *keyspace.Space // those with replies that are gone, by ID: the highest number of these
 
 	last   int64     // the last order
@@ -43,7 +41,7 @@ type once struct {
 
 // sessionID is a time in microseconds and a random number, both with the highest byte first. Later sessions have higher
 // ones.
-type sessionID [12]byte
+type sessionID = oncelog.Session
 
 // onceCall is a call that has run, or is about to.
 type onceCall struct {
@@ -58,7 +56,7 @@ type onceCall struct {
 
 // onceRun is what each call of ONCE needs, used again by the next one.
 type onceRun struct {
-	hash  xxh3.Hasher
+	hash  commandHasher
 	reply keptReply
 	inner Call
 
@@ -67,10 +65,6 @@ type onceRun struct {
 
 	once     *once
 	promises *promises
-}
-
-func callKey(session sessionID, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 20), session[:]...), number)
 }
 
 const onceHeadBytes = 12 // of a value before the reply
@@ -125,49 +119,37 @@ func (o *once) bytes() int {
 	if o.calls == nil {
 		return 0
 	}
-	return spaceUsed(o.calls)
+	return o.calls.Bytes() + onceCallOverhead*o.calls.Len()
 }
+
+// onceCallOverhead is what a call counts beside its key and value. It decides which replies are dropped, so it must not
+// change.
+const onceCallOverhead = 88
 
 func (o *once) begin() {
 	if o.calls == nil {
-		o.calls, o.sessions = keyspace.New(o.config.Seed), keyspace.New(o.config.Seed)
+		o.calls, o.sessions = oncelog.New(o.config.Seed), keyspace.New(o.config.Seed)
 	}
 }
 
 // find returns the call of a session with a number. If there is none, fault says why it must not run; "": it may.
 func (o *once) find(session sessionID, number uint64) (call onceCall, found bool, fault Error) {
 	if o.calls != nil {
-		if rec, found := o.calls.Get(callKey(session, number)); found {
+		if rec := o.calls.Get(session, number); rec != nil {
 			return readCall(rec.Key(), rec.Value()), true, ""
 		}
-		if rec, known := o.sessions.Get(session[:]); known {
+		o.scratch = append(o.scratch[:0], session[:]...) // a key on the stack would escape
+		if rec, known := o.sessions.Get(o.scratch); known {
 			if number <= binary.BigEndian.Uint64(rec.Value()) {
 				fault = errNoReply
 			}
 			return call, false, fault
 		}
 	}
-	if bytes.Compare(session[:], o.ended[:]) <= 0 && len(o.numbersOf(session, 1)) == 0 {
+	if bytes.Compare(session[:], o.ended[:]) <= 0 && (o.calls == nil || !o.calls.Has(session)) {
 		fault = errNoSession
 	}
 	return call, false, fault
-}
-
-// numbersOf returns the keys of at most so many calls of a session.
-func (o *once) numbersOf(session sessionID, most int) (keys [][]byte) {
-	if o.calls != nil {
-		o.calls.Prefix(session[:], func(rec record) bool {
-			keys = append(keys, bytes.Clone(rec.Key()))
-			return len(keys) < most
-		})
-	}
-	return keys
-}
-
-// put stores a value with the next order.
-func (o *once) put(in *keyspace.Space, key, val []byte, version uint64) {
-	o.last++
-	in.Set(key, val, keyspace.SetOptions{Type: uint8(value.TypeString), DeadlineMs: o.last, Version: version})
 }
 
 // keep adds a call, and drops the oldest ones.
@@ -175,13 +157,12 @@ func (o *once) keep(call *onceCall) {
 	o.begin()
 	w := o.opt.onceWindow
 	o.scratch = call.value(o.scratch[:0])
-	o.put(o.calls, callKey(call.session, call.number), o.scratch, o.entry.index)
+	o.last++
+	o.calls.Put(call.session, call.number, o.scratch, o.last, o.entry.index)
 	o.scratch = trimmed(o.scratch)
 	for o.calls.Len() > w.calls || o.bytes() > w.bytes && o.calls.Len() > 0 {
-		o.calls.PopDue(math.MaxInt64, 1, 0, func(rec record) {
-			old := readCall(rec.Key(), rec.Value())
-			o.lose(old.session, old.number)
-		})
+		old := o.calls.Pop()
+		o.lose(old.Session(), old.Number())
 	}
 }
 
@@ -189,10 +170,15 @@ func (o *once) keep(call *onceCall) {
 // lost none for longest.
 func (o *once) lose(session sessionID, number uint64) {
 	o.begin()
-	if rec, known := o.sessions.Get(session[:]); known {
+	o.scratch = append(o.scratch[:0], session[:]...)
+	if rec, known := o.sessions.Get(o.scratch); known {
 		number = max(number, binary.BigEndian.Uint64(rec.Value()))
 	}
-	o.put(o.sessions, session[:], binary.BigEndian.AppendUint64(nil, number), o.entry.index)
+	o.scratch = binary.BigEndian.AppendUint64(o.scratch, number)
+	o.last++
+	o.sessions.Set(o.scratch[:len(session)], o.scratch[len(session):], keyspace.SetOptions{
+		Type: uint8(value.TypeString), DeadlineMs: o.last, Version: o.entry.index,
+	})
 	if o.sessions.Len() > onceSessionsMax {
 		o.sessions.PopDue(math.MaxInt64, 1, 0, func(rec record) { o.endUpTo(sessionID(rec.Key())) })
 	}
@@ -213,69 +199,12 @@ func newSessionID(micros int64, random uint32) (id sessionID) {
 	return id
 }
 
-// A session's ID is for one user: its last digits are a checksum of that and the others. So no state is needed until it
-// is used.
-const (
-	sessionDigits = 22 // of a sessionID, whose first byte is 0
-	sessionLength = sessionDigits + 8
-)
-
 // newSession returns the ID of a session that begins.
 func (c *Call) newSession(user string) string {
 	o := &c.e.once
 	o.newest = max(c.nowMs*1000, o.newest+1, int64(binary.BigEndian.Uint64(o.ended[:]))+1)
 	id := newSessionID(o.newest, c.Rand().Uint32())
-	text := hex.EncodeToString(id[1:])
-	return text + sessionCheck(text, user)
-}
-
-func sessionCheck(text, user string) string {
-	return hex.EncodeToString(binary.BigEndian.AppendUint32(nil, uint32(xxh3.HashString(text+user))))
-}
-
-// parseSession reads an ID.
-func parseSession(text []byte) (id sessionID, ok bool) {
-	if len(text) < sessionLength || len(text) > sessionLength+1 {
-		return id, false
-	}
-	_, err := hex.Decode(id[1:], text[:sessionDigits])
-	return id, err == nil
-}
-
-// CheckOnce returns why a user can't call ONCE with these arguments; "": it can.
-func CheckOnce(args [][]byte, user string) Error {
-	text := strings.ToLower(string(args[1]))
-	if _, ok := parseSession(args[1]); !ok || text[sessionDigits:sessionLength] != sessionCheck(text[:sessionDigits], user) {
-		return errNoSession
-	}
-	if n, isInt := value.ParseInt(args[2]); !isInt || n < 1 {
-		return errOnceNumber
-	}
-	return ""
-}
-
-// In the log, the ID of a session is followed by the version of the client's protocol, as a kept reply has its form.
-// After NEW comes the user.
-
-// OnceArgs returns the arguments of ONCE for the log. What was in a log may be given, too.
-func OnceArgs(args [][]byte, user string, proto int) [][]byte {
-	if EqualFold(args[1], "new") {
-		return [][]byte{args[0], args[1], []byte(user)}
-	}
-	session := strconv.AppendInt(bytes.ToLower(args[1][:sessionLength]), int64(proto), 10)
-	return append([][]byte{args[0], session}, args[2:]...)
-}
-
-// IsOnce reports whether a command has the form ONCE session number, with which a transaction begins, or a command
-// follows.
-func IsOnce(args [][]byte) bool { return len(args) > 2 && EqualFold(args[0], "once") }
-
-// SplitOnce returns the command inside ONCE, and the words before it, if there are any.
-func SplitOnce(args [][]byte) (command, once [][]byte) {
-	if len(args) > 3 && EqualFold(args[0], "once") {
-		return args[3:], args[:3]
-	}
-	return args, nil
+	return string(appendSession(nil, id, user))
 }
 
 var _ = command("once", -2, Log|NoScript|Cheap|CatConnection, cmdOnce,
@@ -327,15 +256,6 @@ func (o *onceRun) asked(args [][]byte, reply Reply, command uint64) (call onceCa
 	return call, nil, false
 }
 
-// commandHash tells commands apart.
-func commandHash(h *xxh3.Hasher, db int, args [][]byte) {
-	head := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(db)), uint64(len(args)))
-	for _, a := range args {
-		_, _ = h.Write(binary.AppendUvarint(head, uint64(len(a)))) // it never fails
-		_, _ = h.Write(a)
-	}
-}
-
 // runOnce runs a command, unless the call has run before.
 func (c *Call) runOnce(args [][]byte) {
 	e, db := c.e, c.db
@@ -352,10 +272,8 @@ func (c *Call) runOnce(args [][]byte) {
 		c.Err(fault)
 		return
 	}
-	h := &e.onceRun.hash
-	h.Reset()
-	commandHash(h, c.db, args)
-	call, reply, mayRun := e.onceRun.asked(c.Args, c.Reply, h.Sum64())
+	e.onceRun.hash.add(c.db, args)
+	call, reply, mayRun := e.onceRun.asked(c.Args, c.Reply, e.onceRun.hash.sum())
 	if !mayRun {
 		return
 	}
@@ -378,7 +296,8 @@ func (c *Call) runOnce(args [][]byte) {
 		e.onceRun.withoutEffect = true
 	}
 	if !e.onceRun.withoutEffect {
-		e.once.keepReply(call, reply, []Queued{{c.db, args}})
+		call.place(c.db, cmd.keysAt(e.entry.level), args)
+		e.once.keepReply(&call, reply)
 	}
 	e.onceRun.withoutEffect = false
 	*inner = Call{}
@@ -401,23 +320,29 @@ func (s *source) refusesNow(cmd *Command) (fault Error) {
 	return fault
 }
 
-// keepReply keeps the reply of a call beside the first key of its commands.
-func (o *once) keepReply(call onceCall, r *keptReply, commands []Queued) {
+// place puts a call beside the first key of a command, and reports whether the command has one.
+func (call *onceCall) place(db int, cmd *Command, args [][]byte) bool {
+	slot, _ := SlotFor(cmd, args)
+	call.db, call.slot = shown(db), max(slot, 0)
+	return slot >= 0
+}
+
+// placeTransaction puts a call beside the first key of its commands.
+func (o *once) placeTransaction(call *onceCall, commands []Queued) {
 	for _, q := range commands {
 		call.db = shown(q.DB)
-		cmd, fault := o.entry.resolve(q.Args)
-		if fault != "" {
-			continue
-		}
-		if slot, _ := SlotFor(cmd.keysAt(o.entry.level), q.Args); slot >= 0 {
-			call.slot = slot
-			break
+		if cmd, fault := o.entry.resolve(q.Args); fault == "" && call.place(q.DB, cmd.keysAt(o.entry.level), q.Args) {
+			return
 		}
 	}
+}
+
+// keepReply keeps a call with its reply.
+func (o *once) keepReply(call *onceCall, r *keptReply) {
 	if call.isLong = r.tooLong; !r.tooLong {
 		call.reply = r.kept
 	}
-	o.keep(&call)
+	o.keep(call)
 }
 
 // execOnce runs a transaction that begins with ONCE, unless it has run before.
@@ -429,14 +354,13 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 		}
 	}
 	h, refused := &e.onceRun.hash, Error("")
-	h.Reset()
 	for _, q := range queued[1:] {
-		commandHash(h, q.DB, q.Args)
+		h.add(q.DB, q.Args)
 		if cmd, fault := e.Resolve(q.Args); fault == "" && refused == "" {
 			refused = e.source.refusesNow(cmd)
 		}
 	}
-	call, r, mayRun := e.onceRun.asked(queued[0].Args, reply, h.Sum64())
+	call, r, mayRun := e.onceRun.asked(queued[0].Args, reply, h.sum())
 	switch {
 	case !mayRun:
 	case refused != "":
@@ -444,6 +368,7 @@ func (e *Engine) execOnce(watches []Watch, queued []Queued, reply Reply) {
 	case !e.Unchanged(watches):
 		reply.NullArray()
 	case e.execAll(queued, r):
-		e.once.keepReply(call, r, queued[1:])
+		e.once.placeTransaction(&call, queued[1:])
+		e.once.keepReply(&call, r)
 	}
 }

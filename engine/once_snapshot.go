@@ -1,11 +1,12 @@
 package engine
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/oncelog"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // What ONCE has kept is in a snapshot, if there is any:
@@ -17,36 +18,66 @@ const blockOnce = 15
 // onceSnapshot is the part of a Snapshot for it.
 type onceSnapshot struct {
 	once
-	kept [2]*keyspace.Snapshot // calls, sessions; nil: there was never one
+	frozenCalls    *oncelog.Snapshot // nil: there was never one
+	frozenSessions *keyspace.Snapshot
 }
 
 func (o *once) snapshot() (s onceSnapshot) {
 	if s.once = *o; o.calls != nil {
-		s.kept = [...]*keyspace.Snapshot{o.calls.Snapshot(), o.sessions.Snapshot()}
+		s.frozenCalls, s.frozenSessions = o.calls.Snapshot(), o.sessions.Snapshot()
 	}
 	return s
 }
 
 func (s *onceSnapshot) release() {
-	for i, kept := range s.kept {
-		if kept != nil {
-			kept.Release()
-			s.kept[i] = nil
-		}
+	if s.frozenCalls != nil {
+		s.frozenSessions.Release()
+		s.frozenCalls, s.frozenSessions = nil, nil
 	}
 }
 
 func (s *onceSnapshot) write(b *blockWriter) (keys uint64) {
-	if s.newest == 0 && s.ended == (sessionID{}) && s.kept[0] == nil {
+	if s.newest == 0 && s.ended == (sessionID{}) && s.frozenCalls == nil {
 		return 0
 	}
 	head := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(s.last)), uint64(s.newest))
-	if head = append(head, s.ended[:]...); s.kept[0] == nil {
+	if head = append(head, s.ended[:]...); s.frozenCalls == nil {
 		b.block(blockOnce, head, nil)
 		return 0
 	}
 	b.block(blockOnce, append(head, 1), nil)
-	return b.database(Numbers, s.kept[0]) + b.database(Numbers+1, s.kept[1])
+	return writeCalls(b, s.frozenCalls) + b.database(Numbers+1, s.frozenSessions)
+}
+
+// writeCalls writes the calls as a database of strings whose deadlines are their orders.
+func writeCalls(b *blockWriter, calls *oncelog.Snapshot) (keys uint64) {
+	head := binary.AppendUvarint(binary.AppendUvarint(nil, Numbers), uint64(calls.Len()))
+	b.block(blockDatabase, append(head, 0, 0), nil) // its table of deletions is empty
+	calls.Sorted(func(rec oncelog.Record) bool {
+		keys++
+		dst := binary.AppendUvarint(append(b.keys, uint8(value.TypeString)<<4, flagDeadline), rec.Version())
+		dst = binary.AppendUvarint(dst, uint64(rec.Order()))
+		b.endRecord(append(append(dst, oncelog.KeyBytes), rec.Key()...), rec.Value())
+		return b.err == nil
+	})
+	b.flush()
+	return keys
+}
+
+// restoreCalls takes over the database that writeCalls has written.
+func (o *once) restoreCalls(b *blockReader, from *keyspace.Space) {
+	o.calls = oncelog.New(o.config.Seed)
+	from.EachExpiring(func(at keyspace.Ref) bool {
+		rec := from.At(at)
+		if len(rec.Key()) == oncelog.KeyBytes && len(rec.Value()) >= onceHeadBytes {
+			call := readCall(rec.Key(), rec.Value())
+			o.calls.Put(call.session, call.number, rec.Value(), deadlineOf(rec), rec.Version())
+		}
+		return true
+	})
+	if o.calls.Len() != from.Len() {
+		b.fail("a call of ONCE is malformed")
+	}
 }
 
 // restore reads what ONCE has kept, if b is at its first block.
@@ -62,10 +93,14 @@ func (o *once) restore(b *blockReader) (keys uint64) {
 	if b.next(); !hasKept {
 		return 0
 	}
-	for i, to := range []**keyspace.Space{&o.calls, &o.sessions} {
+	var calls *keyspace.Space
+	for i, to := range []**keyspace.Space{&calls, &o.sessions} {
 		b.expect(blockDatabase)
 		_, space, n := b.database(o.config.Seed, func(db uint64) bool { return db == uint64(Numbers+i) })
 		*to, keys = space, keys+n
+	}
+	if b.err == nil {
+		o.restoreCalls(b, calls)
 	}
 	return keys
 }
@@ -76,10 +111,6 @@ const (
 	itemSession = 2
 )
 
-func packItem(dst []byte, kind byte, rec record) []byte {
-	return appendText(appendText(append(dst, kind), string(rec.Key())), string(rec.Value()))
-}
-
 // pack implements belongings. All sessions go with the calls of a database, as a number whose reply is gone may have
 // been for it.
 func (o *once) pack(number int, yield func(piece []byte)) {
@@ -87,20 +118,22 @@ func (o *once) pack(number int, yield func(piece []byte)) {
 		return
 	}
 	var piece []byte
-	add := func(in *keyspace.Space, kind byte, belongs func(rec record) bool) {
-		in.EachExpiring(func(at keyspace.Ref) bool {
-			if rec := in.At(at); belongs(rec) {
-				piece = packItem(piece, kind, rec)
-			}
-			if len(piece) >= packedMax {
-				yield(piece)
-				piece = piece[:0]
-			}
-			return true
-		})
+	add := func(kind byte, key, val []byte) {
+		if piece = appendText(appendText(append(piece, kind), string(key)), string(val)); len(piece) >= packedMax {
+			yield(piece)
+			piece = piece[:0]
+		}
 	}
-	add(o.sessions, itemSession, func(record) bool { return true })
-	add(o.calls, itemCall, func(rec record) bool { return callBelongs(rec, number) })
+	o.sessions.EachExpiring(func(at keyspace.Ref) bool {
+		rec := o.sessions.At(at)
+		add(itemSession, rec.Key(), rec.Value())
+		return true
+	})
+	o.calls.Each(func(rec oncelog.Record) {
+		if callBelongs(rec, number) {
+			add(itemCall, rec.Key(), rec.Value())
+		}
+	})
 	if len(piece) > 0 {
 		yield(piece)
 	}
@@ -123,23 +156,13 @@ func (o *once) unpack(_ int, d *payload) {
 
 // drop implements belongings.
 func (o *once) drop(number int) {
-	if o.calls == nil {
-		return
-	}
-	var keys [][]byte
-	o.calls.EachExpiring(func(at keyspace.Ref) bool {
-		if rec := o.calls.At(at); callBelongs(rec, number) {
-			keys = append(keys, bytes.Clone(rec.Key()))
-		}
-		return true
-	})
-	for _, key := range keys {
-		o.calls.Delete(key, 0)
+	if o.calls != nil {
+		o.calls.DeleteFunc(func(rec oncelog.Record) bool { return callBelongs(rec, number) })
 	}
 }
 
 // callBelongs reports whether a call was for a database or part.
-func callBelongs(rec record, number int) bool {
+func callBelongs(rec oncelog.Record, number int) bool {
 	call := readCall(rec.Key(), rec.Value())
 	if number >= PartsFrom {
 		return call.db == 0 && PartOf(call.slot) == number

@@ -110,24 +110,103 @@ func (p *prefetched) decode(r *batchReader) {
 func (p *prefetched) loadDecoded() {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
-		if args := p.args[x.from:x.to]; len(args) > 1 && x.db == p.commands[0].db {
+		if args, _ := SplitOnce(p.args[x.from:x.to]); len(args) > 1 && x.db == p.commands[0].db {
 			p.keys = append(p.keys, args[1])
 			p.args2, p.args3 = append(p.args2, nthOf(args, 2)), append(p.args3, nthOf(args, 3))
 		}
 	}
-	if len(p.keys) < 2 || p.commands[0].db >= len(p.data.dbs) {
+	p.loadNoted(p.commands[0].db)
+}
+
+// note adds a key for loadNoted, with the arguments behind it. It returns false if there is no room.
+func (p *prefetched) note(key, arg2, arg3 []byte) bool {
+	if len(p.keys) == PrefetchMax {
+		return false
+	}
+	p.keys, p.args2, p.args3 = append(p.keys, key), append(p.args2, arg2), append(p.args3, arg3)
+	return true
+}
+
+// loadNoted loads keys, and the fields or members in args2 and args3.
+func (p *prefetched) loadNoted(db int) {
+	if len(p.keys) < 2 || db >= len(p.data.dbs) {
 		return
 	}
-	if p.load(p.commands[0].db, p.keys) {
+	if p.load(db, p.keys) {
 		for i := range p.keys {
 			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
 		}
 		p.fields.Run()
 		if p.data.indexes.used {
-			p.data.indexes.prefetch(p.commands[0].db, p.keys)
+			p.data.indexes.prefetch(db, p.keys)
 		}
 	}
 	p.records.Done()
+}
+
+// noteCommand is note for the first argument of a command, if it has one.
+func (p *prefetched) noteCommand(args [][]byte) bool {
+	return len(args) < 2 || IsOnce(args) || p.note(args[1], nthOf(args, 2), nthOf(args, 3))
+}
+
+// loadQueued loads the keys of the next commands of a transaction, and returns for how many commands it has done so.
+func (p *prefetched) loadQueued(queued []Queued) (n int) {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	for n < len(queued) && queued[n].DB == queued[0].DB && p.noteCommand(queued[n].Args) {
+		n++
+	}
+	p.loadNoted(queued[0].DB)
+	p.forgetNoted()
+	return n
+}
+
+// loadTransactions loads the keys of a short transaction together with those of the transactions behind it, because one
+// alone has too few keys for their cache misses to overlap. It returns how many transactions it has loaded in full.
+// REQUIRES: r has read the kind of the first.
+func (p *prefetched) loadTransactions(r batchReader) (n int) {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	db := r.db()
+	for p.noteTransaction(&r, db) {
+		if n++; n == PrefetchMax || !r.more() || r.kind() != opExec || r.db() != db {
+			break
+		}
+	}
+	p.loadNoted(db)
+	p.forgetNoted()
+	return n
+}
+
+// forgetNoted lets go of the entry, which may be large.
+func (p *prefetched) forgetNoted() {
+	clear(p.keys[:PrefetchMax])
+	clear(p.args2[:PrefetchMax])
+	clear(p.args3[:PrefetchMax])
+}
+
+// noteTransaction notes the keys of the transaction that r reads. If they do not fit or are of another database, it
+// notes none, and returns false.
+func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
+	const argsMax = 64 // skipping more takes longer than a cache miss
+	before, fits := len(p.keys), true
+	for n := r.count(); n > 0 && fits; n-- {
+		fits = r.db() == db && p.note(r.bytes(), nil, nil)
+		r.uint()
+	}
+	commands := r.count()
+	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
+		var first [4][]byte
+		in, n := r.db(), r.count()
+		for i := range min(n, argsMax) {
+			if arg := r.bytes(); i < len(first) {
+				first[i] = arg
+			}
+		}
+		fits = in == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
+	}
+	if fits = fits && r.err == nil; !fits {
+		p.keys, p.args2, p.args3 = p.keys[:before], p.args2[:before], p.args3[:before]
+	}
+	return fits
 }
 
 func nthOf(args [][]byte, i int) []byte {

@@ -22,8 +22,8 @@ func (b *Bounds) Retained(s *Snapshot) (r keyspace.Retained) {
 			r.Certain += frozen.Bytes()
 		}
 	}
-	if calls := s.once.kept[0]; calls != nil {
-		r.Add(calls.Retained())
+	if calls := s.once.frozenCalls; calls != nil {
+		r.Certain += calls.Retained()
 	}
 	return r
 }

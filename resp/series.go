@@ -31,6 +31,9 @@ func (c *Conn) runSeries(first [][]byte) bool {
 		return false
 	}
 	defer series.End()
+	if engine.IsOnce(first) {
+		return runOnceSeries(c, cmd, first)
+	}
 	if !cmd.mayRepeat() || !c.mayRepeat() || !engine.EqualFold(first[0], cmd.name) || !cmd.row.ArityOK(len(first)) {
 		return false
 	}

@@ -80,3 +80,40 @@ func runRequests(t *testing.T, session string, requests [][]string, depth int) [
 	}
 	return [3]string{c.got(), listener.got(), fmt.Sprint(counted)}
 }
+
+// Requests inside ONCE form a series only as far as session and command are the same. Transactions share memory only
+// after their replies.
+func TestPipelineOfOnceAndTransactions(t *testing.T) {
+	h, _ := newBackgroundHarness(t)
+	id := h.dial().newSession()
+	var requests [][]string
+	for i := range 120 {
+		words := []string{"ONCE", id, fmt.Sprint(1 + i%100), []string{"INCR", "GET", "incr"}[i/20%3], fmt.Sprint("k", i%10)}
+		if wrong := []string{"", id[:29] + "x", "0", "PING", "list"}; i%7 == 6 {
+			words[1+i%4] = wrong[1+i%4]
+		}
+		requests = append(requests, words)
+	}
+	for i := range 40 {
+		requests = append(requests, []string{"MULTI"})
+		for j := range i % 6 {
+			if key := fmt.Sprint("t", j); i%3 > 0 {
+				requests = append(requests, []string{"SET", key, strings.Repeat(fmt.Sprint(i), i*j*3), "GET"})
+			}
+			requests = append(requests, []string{"GET", fmt.Sprint("t", i%4)})
+		}
+		requests = append(requests, []string{"EXEC"})
+	}
+	for len(requests)%25 != 0 {
+		requests = append(requests, []string{"PING"})
+	}
+	for _, session := range []string{"PING", "tickets", "HELLO 3", "AUTH some pw", "CONFIG SET maxmemory 1"} {
+		alone, together := runRequests(t, session, requests, 1), runRequests(t, session, requests, 25)
+		for i := range alone {
+			if at := firstDifference(alone[i], together[i]); at >= 0 {
+				t.Errorf("%s, part %d from byte %d on:\none by one %.200q\ntogether   %.200q",
+					session, i, at, alone[i][at:], together[i][at:])
+			}
+		}
+	}
+}

@@ -1,0 +1,258 @@
+// Package oncelog stores the replies of ONCE: a queue of records that also finds a record by its key.
+//
+// Records are appended to chunks and never change, so a snapshot only shares the chunks. The index is a hash table whose
+// chains run through the records, from the newest to the oldest. Removing the oldest record therefore needs no change of
+// the index: a chain ends at the first position before the front of the queue. Consecutive numbers of a session have
+// neighbouring buckets, so that most calls find their bucket in the CPU cache.
+//
+// One goroutine calls all methods of a Log. Another one may read a Snapshot meanwhile. No result depends on the seed.
+package oncelog
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+)
+
+// Session is the ID of a session.
+type Session [12]byte
+
+// KeyBytes is the length of a key: the session, and the number of the call with its highest byte first.
+const KeyBytes = 20
+
+// Record is one stored call. Its bytes never change.
+//
+//	previous in the chain(8) order(8) version(8) length of the value(4) key value
+type Record []byte
+
+const (
+	keyAt   = 28
+	valueAt = keyAt + KeyBytes
+)
+
+func (r Record) previous() position { return position(binary.LittleEndian.Uint64(r)) }
+
+// Order returns the order that Put was given.
+func (r Record) Order() int64 { return int64(binary.LittleEndian.Uint64(r[8:])) }
+
+// Version returns the version that Put was given.
+func (r Record) Version() uint64 { return binary.LittleEndian.Uint64(r[16:]) }
+
+// Key returns the session and the number as bytes.
+func (r Record) Key() []byte { return r[keyAt:valueAt] }
+
+// Session returns the first part of the key.
+func (r Record) Session() Session { return Session(r[keyAt:]) }
+
+// Number returns the second part of the key.
+func (r Record) Number() uint64 { return binary.BigEndian.Uint64(r[keyAt+len(Session{}):]) }
+
+// Value returns the value.
+func (r Record) Value() []byte { return r[valueAt:] }
+
+// position is the number of a chunk, and an offset in its lower offsetBits. Newer records have higher positions.
+type position uint64
+
+const (
+	offsetBits = 20
+	chunkMin   = 4 << 10
+	chunkMax   = 1 << offsetBits // a larger record has a chunk of its own
+
+	bucketsMin = 256
+	runLength  = 16 // so many consecutive numbers have neighbouring buckets
+)
+
+// queue holds the records, oldest first.
+type queue struct {
+	chunks   [][]byte          // the first one has front
+	front    position          // of the oldest record; never 0
+	replaced map[position]bool // records in the chunks whose key has a newer record
+	n, bytes int               // of the records that are not replaced
+}
+
+func (q *queue) at(p position) Record {
+	b := q.chunks[p>>offsetBits-q.front>>offsetBits][p%chunkMax:]
+	end := valueAt + int(binary.LittleEndian.Uint32(b[24:]))
+	return b[:end:end]
+}
+
+// Len returns the number of records.
+func (q *queue) Len() int { return q.n }
+
+// Bytes returns the total length of their keys and values.
+func (q *queue) Bytes() int { return q.bytes }
+
+// each calls f for the records, oldest first.
+func (q *queue) each(f func(position, Record)) {
+	offset := q.front % chunkMax
+	for i, chunk := range q.chunks {
+		start := (q.front>>offsetBits + position(i)) << offsetBits
+		for int(offset) < len(chunk) {
+			r := q.at(start + offset)
+			if !q.replaced[start+offset] {
+				f(start+offset, r)
+			}
+			offset += position(len(r))
+		}
+		offset = 0
+	}
+}
+
+// table has the newest record of each bucket. It is never rehashed, which would take long: when the number of records no
+// longer suits the table, new records go into another table, and this one is dropped with its last record.
+type table struct {
+	heads []position
+	last  position // the newest record
+}
+
+// Log is the queue with its index.
+type Log struct {
+	queue
+	seed     [4]uint64
+	tables   []table // oldest first
+	sessions map[Session]int
+	gone     int // memory of all records that were ever removed
+}
+
+// New returns an empty Log. The seed must be secret, so that clients cannot choose keys of the same bucket.
+func New(seed [4]uint64) *Log {
+	return &Log{queue: queue{front: chunkMax}, seed: seed, sessions: map[Session]int{}}
+}
+
+func fold(a, b uint64) uint64 {
+	hi, lo := bits.Mul64(a, b)
+	return hi ^ lo
+}
+
+func (l *Log) hash(s *Session, number uint64) uint64 {
+	const odd = 0x9e3779b97f4a7c15
+	h := fold(binary.LittleEndian.Uint64(s[:])^l.seed[0], binary.LittleEndian.Uint64(s[4:])^l.seed[1]^odd)
+	h = fold(h^l.seed[2], number/runLength^l.seed[3]^odd)
+	return fold(h, odd) + number%runLength
+}
+
+// find returns the record of a key; nil: there is none. A chain has the newest record of a key first, so find never
+// reaches a replaced one.
+func (l *Log) find(hash uint64, s *Session, number uint64) (position, Record) {
+	for i := len(l.tables) - 1; i >= 0; i-- {
+		heads := l.tables[i].heads
+		for p := heads[hash&uint64(len(heads)-1)]; p >= l.front; {
+			r := l.at(p)
+			if r.Number() == number && r.Session() == *s {
+				return p, r
+			}
+			p = r.previous()
+		}
+	}
+	return 0, nil
+}
+
+// Get returns the record of a call; nil: there is none.
+func (l *Log) Get(s Session, number uint64) Record {
+	_, r := l.find(l.hash(&s, number), &s, number)
+	return r
+}
+
+// Has reports whether a session has any record.
+func (l *Log) Has(s Session) bool { return l.sessions[s] > 0 }
+
+// Put adds a copy of value as the newest record. It replaces a record with the same key.
+func (l *Log) Put(s Session, number uint64, value []byte, order int64, version uint64) {
+	hash := l.hash(&s, number)
+	if p, old := l.find(hash, &s, number); old != nil {
+		if l.replaced == nil {
+			l.replaced = map[position]bool{}
+		}
+		l.replaced[p] = true
+		l.uncount(old)
+	}
+	t := l.tableForNew()
+	head := &t.heads[hash&uint64(len(t.heads)-1)]
+	p, r := l.extend(valueAt + len(value))
+	binary.LittleEndian.PutUint64(r, uint64(*head))
+	binary.LittleEndian.PutUint64(r[8:], uint64(order))
+	binary.LittleEndian.PutUint64(r[16:], version)
+	binary.LittleEndian.PutUint32(r[24:], uint32(len(value)))
+	*(*Session)(r[keyAt:]) = s
+	binary.BigEndian.PutUint64(r[keyAt+len(s):], number)
+	copy(r[valueAt:], value)
+	*head, t.last = p, p
+	l.n, l.bytes = l.n+1, l.bytes+KeyBytes+len(value)
+	l.sessions[s]++
+}
+
+// tableForNew returns the table for the next record.
+func (l *Log) tableForNew() *table {
+	size := 0
+	if len(l.tables) > 0 {
+		size = len(l.tables[len(l.tables)-1].heads)
+	}
+	if l.n >= size || size > bucketsMin && l.n < size/16 {
+		l.tables = append(l.tables, table{heads: make([]position, max(bucketsMin, 2<<bits.Len(uint(l.n))))})
+	}
+	return &l.tables[len(l.tables)-1]
+}
+
+// extend returns room for a record behind all others.
+func (q *queue) extend(size int) (position, Record) {
+	last := len(q.chunks) - 1
+	if last < 0 || cap(q.chunks[last])-len(q.chunks[last]) < size {
+		q.chunks = append(q.chunks, make([]byte, 0, max(size, min(max(q.bytes/8, chunkMin), chunkMax))))
+		last++
+	}
+	offset := len(q.chunks[last])
+	q.chunks[last] = q.chunks[last][:offset+size]
+	return (q.front>>offsetBits+position(last))<<offsetBits + position(offset), q.chunks[last][offset:]
+}
+
+func (l *Log) uncount(r Record) {
+	l.n, l.bytes, l.gone = l.n-1, l.bytes-len(r)+keyAt, l.gone+len(r)
+	if s := r.Session(); l.sessions[s] == 1 {
+		delete(l.sessions, s)
+	} else {
+		l.sessions[s]--
+	}
+}
+
+// Pop removes the oldest record, and returns it. REQUIRES: there is one.
+func (l *Log) Pop() Record {
+	for {
+		p := l.front
+		r := l.at(p)
+		if int(p%chunkMax)+len(r) < len(l.chunks[0]) {
+			l.front += position(len(r))
+		} else {
+			l.chunks[0] = nil
+			l.chunks, l.front = l.chunks[1:], (p>>offsetBits+1)<<offsetBits
+		}
+		for len(l.tables) > 1 && l.tables[0].last < l.front {
+			l.tables = slices.Delete(l.tables, 0, 1)
+		}
+		if len(l.replaced) == 0 || !l.replaced[p] {
+			l.uncount(r)
+			return r
+		}
+		delete(l.replaced, p)
+	}
+}
+
+// Each calls f for the records, oldest first. f must not change the Log.
+func (l *Log) Each(f func(Record)) { l.each(func(_ position, r Record) { f(r) }) }
+
+// DeleteFunc removes the records for which goes returns true. If there are any, it copies all others.
+func (l *Log) DeleteFunc(goes func(Record) bool) {
+	found := false
+	if l.Each(func(r Record) { found = found || goes(r) }); !found {
+		return
+	}
+	rest := New(l.seed)
+	rest.gone = l.gone + l.memory()
+	l.Each(func(r Record) {
+		if !goes(r) {
+			rest.Put(r.Session(), r.Number(), r.Value(), r.Order(), r.Version())
+		}
+	})
+	*l = *rest
+}
+
+func (q *queue) memory() int { return q.bytes + keyAt*q.n }
