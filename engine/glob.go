@@ -52,7 +52,12 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			star, from = p, i
 			continue
 		}
-		if p < len(pattern) {
+		if p < len(pattern) && !isSpecial(pattern[p]) {
+			if pattern[p] == s[i] {
+				p, i = p+1, i+1
+				continue
+			}
+		} else if p < len(pattern) {
 			next, ok := matchOne(pattern, p, s[i])
 			if tried += next - p - 1; ok {
 				p, i = next, i+1
@@ -63,6 +68,11 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 			return false, tried
 		}
 		from++
+		if lit := pattern[star]; !isSpecial(lit) { // each attempt that fails at its first byte counts as one
+			for ; from < len(s) && s[from] != lit && tried+1 < sliceSteps*globBytesPerStep; from++ {
+				tried++
+			}
+		}
 		p, i = star, from
 	}
 	for ; p < len(pattern) && pattern[p] == '*'; tried++ {
@@ -70,6 +80,9 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 	}
 	return p == len(pattern), tried
 }
+
+// isSpecial reports whether a byte of a pattern stands for something else than itself.
+func isSpecial(c byte) bool { return c == '*' || c == '?' || c == '[' || c == '\\' }
 
 // globFilter matches the names that a command goes through against its pattern, and prices that work.
 type globFilter struct {
@@ -139,7 +152,7 @@ func matchClass(pattern []byte, p int, c byte) (next int, ok bool) {
 // prefix itself matches.
 func literalPrefix(pattern []byte) (prefix []byte, exact bool) {
 	for i, c := range pattern {
-		if c == '*' || c == '?' || c == '[' || c == '\\' {
+		if isSpecial(c) {
 			return pattern[:i], false
 		}
 	}

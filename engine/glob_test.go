@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 )
@@ -103,4 +104,22 @@ func matchPlainly(pattern, s []byte) bool {
 	}
 	next, ok := matchOne(pattern, 0, s[0])
 	return ok && matchPlainly(pattern[next:], s[1:])
+}
+
+// Scripts pay for the work of a match, so it must stay as recorded.
+func TestMatchWork(t *testing.T) {
+	for _, tt := range []struct {
+		pattern, name string
+		matched       bool
+		work          int
+	}{
+		{"*99*", "k123", false, 5},
+		{"*99*", "k91994", true, 8},
+		{"*[9]", "k19", true, 10},
+		{"*9", strings.Repeat("x", 10_000), false, 10_001},
+	} {
+		if matched, work := MatchWithin([]byte(tt.pattern), []byte(tt.name), 1<<20); matched != tt.matched || work != tt.work {
+			t.Errorf("%s on %.10s: %v after %d steps", tt.pattern, tt.name, matched, work)
+		}
+	}
 }

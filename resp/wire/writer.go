@@ -306,7 +306,8 @@ func (w *Writer) Double(f float64) {
 		return
 	}
 	var digits [doubleSizeMax]byte
-	w.buf = redcon.AppendBulk(w.take(), AppendDouble(digits[:0], f))
+	text := AppendDouble(digits[:0], f)
+	w.buf = append(append(appendHeader(w.take(), '$', len(text)), text...), '\r', '\n')
 }
 
 // BigNumber appends an integer of any size given in decimal; a bulk string in RESP2.
@@ -320,20 +321,50 @@ func (w *Writer) BigNumber(decimal string) {
 
 // Bulk appends a binary-safe string.
 func (w *Writer) Bulk(p []byte) {
-	if w.fits(len(p)) {
-		w.buf = append(append(appendHeader(w.take(), '$', len(p)), p...), '\r', '\n')
-	} else {
+	switch {
+	case !w.fits(len(p)):
 		bulkInPieces(w, p)
+	case w.hasRoomForShort(len(p)):
+		copy(w.frameShort(len(p)), p)
+	default:
+		w.buf = append(append(appendHeader(w.take(), '$', len(p)), p...), '\r', '\n')
 	}
 }
 
 // BulkString appends a binary-safe string.
 func (w *Writer) BulkString(s string) {
-	if w.fits(len(s)) {
-		w.buf = redcon.AppendBulkString(w.take(), s)
-	} else {
+	switch {
+	case !w.fits(len(s)):
 		bulkInPieces(w, s)
+	case w.hasRoomForShort(len(s)):
+		copy(w.frameShort(len(s)), s)
+	default:
+		w.buf = append(append(appendHeader(w.take(), '$', len(s)), s...), '\r', '\n')
 	}
+}
+
+// hasRoomForShort reports whether a string of n bytes is short, and the buffer need not grow for it.
+func (w *Writer) hasRoomForShort(n int) bool {
+	return n < 1000 && cap(w.buf)-len(w.buf) >= n+len("$999\r\n\r\n")
+}
+
+// frameShort appends a bulk string of n bytes, and returns these for the caller to fill. It stores only a new length of
+// the buffer, where append stores three words, one of them behind a write barrier. REQUIRES: hasRoomForShort.
+func (w *Writer) frameShort(n int) []byte {
+	at := len(w.buf)
+	b, size := w.buf[at:at+n+len("$999\r\n\r\n")], uint(n)
+	h, head := (*[6]byte)(b), 0
+	switch {
+	case size < 10:
+		h[0], h[1], h[2], h[3], head = '$', byte('0'+size), '\r', '\n', 4
+	case size < 100:
+		h[0], h[1], h[2], h[3], h[4], head = '$', byte('0'+size/10), byte('0'+size%10), '\r', '\n', 5
+	default:
+		*h, head = [6]byte{'$', byte('0' + size/100), byte('0' + size/10%10), byte('0' + size%10), '\r', '\n'}, 6
+	}
+	b[head+n], b[head+n+1] = '\r', '\n'
+	w.buf = w.buf[:at+head+n+2]
+	return b[head : head+n]
 }
 
 // Verbatim appends a string with its format ("txt", "mkd"); a bulk string in RESP2.

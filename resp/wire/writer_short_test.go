@@ -1,0 +1,29 @@
+package wire
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Short strings have a quicker way into the buffer, which gives the same bytes at every size and amount of room.
+func TestBulkOfEverySize(t *testing.T) {
+	for _, sizes := range []int{12, 1100} {
+		w, want := NewWriter(nil, 2), []byte(nil)
+		for i := range 1100 {
+			s := strings.Repeat(string(rune('a'+i%26)), i%sizes)
+			w.Bulk([]byte(s))
+			w.BulkString(s)
+			want = fmt.Appendf(want, "$%d\r\n%s\r\n$%[1]d\r\n%s\r\n", len(s), s)
+		}
+		var got []byte
+		for w.Len() > 0 {
+			p := w.Pending()
+			got = append(got, p...)
+			w.Sent(len(p))
+		}
+		if string(got) != string(want) {
+			t.Errorf("sizes below %d: the output differs", sizes)
+		}
+	}
+}
