@@ -74,7 +74,7 @@ func cmdBlessScan(c *Call) {
 		return
 	}
 	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
-	c.replyScan(c.collect(cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
+	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
 		func(_ []byte, rec record) bool { return rec.Blessed() }))
 }
 

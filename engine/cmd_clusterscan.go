@@ -45,7 +45,7 @@ func cmdClusterscan(c *Call) {
 		o.count = scanWork
 	}
 	glob := globFilter{tally{c: c}, o.pattern}
-	keys, next := c.collect(cursor, o.count, func(key []byte, rec record) bool {
+	keys, next := c.collect(nil, cursor, o.count, func(key []byte, rec record) bool {
 		c.did(len(key) / globBytesPerStep) // for its slot
 		return (slot < 0 || SlotOf(key) == slot) && glob.keeps(key) && (o.typeName == nil || value.TypeOf(rec) == want)
 	})

@@ -31,7 +31,8 @@ func cmdScan(c *Call) {
 		want = typeNamed(o.typeName)
 	}
 	glob := globFilter{tally{c: c}, o.pattern}
-	keys, next := c.collect(cursor, o.count, func(key []byte, rec record) bool {
+	var room [128][]byte // the usual counts need no allocation
+	keys, next := c.collect(room[:0], cursor, o.count, func(key []byte, rec record) bool {
 		return glob.keeps(key) && (!filter || value.TypeOf(rec) == want)
 	})
 	if !glob.stopped {

@@ -155,16 +155,12 @@ func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 // cursorMax is above all cursors that Scan returns.
 const cursorMax = 1 << 53
 
-// collectedFirst is for how many keys collect makes room at once. A pattern may match none.
-const collectedFirst = 128
-
-// collect returns the keys of one step of SCAN for which keep returns true.
-func (c *Call) collect(cursor uint64, count int, keep func(key []byte, rec record) bool) (keys [][]byte, next uint64) {
+// collect appends the keys of one step of SCAN for which keep returns true.
+func (c *Call) collect(keys [][]byte, cursor uint64, count int, keep func([]byte, record) bool) ([][]byte, uint64) {
 	if cursor > cursorMax {
 		return nil, 0
 	}
-	keys = make([][]byte, 0, min(count, collectedFirst)+1)
-	next = c.e.data.scan(c.db, cursor, count, func(rec record) {
+	next := c.e.data.scan(c.db, cursor, count, func(rec record) {
 		if !isDue(rec, c.dueMs) && keep(rec.Key(), rec) {
 			keys = append(keys, rec.Key())
 		}

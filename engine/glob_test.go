@@ -114,7 +114,7 @@ func TestMatchWork(t *testing.T) {
 		work          int
 	}{
 		{"*99*", "k123", false, 5},
-		{"*99*", "k91994", true, 8},
+		{"*99*", "k91994", true, 7},
 		{"*[9]", "k19", true, 10},
 		{"*9", strings.Repeat("x", 10_000), false, 10_001},
 	} {

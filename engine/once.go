@@ -27,6 +27,7 @@ import (
 type once struct {
 	calls    *oncelog.Log    // nil: there was never one
 	sessions *keyspace.Space // those with replies that are gone, by ID: the highest number of these
+	latest   lossOfSession   // newer than the record of its session in sessions
 
 	last   int64     // the last order
 	newest int64     // the time in the last ID that was given
@@ -37,6 +38,15 @@ type once struct {
 	opt    *Options
 	config *value.Config
 	entry  *currentEntry
+}
+
+// lossOfSession is the record of a session whose replies are gone up to a number. Replies mostly go in long runs of one
+// session, so the keyspace gets only the last record of a run.
+type lossOfSession struct {
+	session sessionID
+	number  uint64
+	order   int64 // 0: there is no record
+	version uint64
 }
 
 // sessionID is a time in microseconds and a random number, both with the highest byte first. Later sessions have higher
@@ -138,9 +148,8 @@ func (o *once) find(session sessionID, number uint64) (call onceCall, found bool
 		if rec := o.calls.Get(session, number); rec != nil {
 			return readCall(rec.Key(), rec.Value()), true, ""
 		}
-		o.scratch = append(o.scratch[:0], session[:]...) // a key on the stack would escape
-		if rec, known := o.sessions.Get(o.scratch); known {
-			if number <= binary.BigEndian.Uint64(rec.Value()) {
+		if upTo, known := o.lostUpTo(session); known {
+			if number <= upTo {
 				fault = errNoReply
 			}
 			return call, false, fault
@@ -170,18 +179,42 @@ func (o *once) keep(call *onceCall) {
 // lost none for longest.
 func (o *once) lose(session sessionID, number uint64) {
 	o.begin()
-	o.scratch = append(o.scratch[:0], session[:]...)
-	if rec, known := o.sessions.Get(o.scratch); known {
-		number = max(number, binary.BigEndian.Uint64(rec.Value()))
+	upTo, known := o.lostUpTo(session)
+	if o.latest.session != session {
+		o.storeLatest()
 	}
-	o.scratch = binary.BigEndian.AppendUint64(o.scratch, number)
 	o.last++
-	o.sessions.Set(o.scratch[:len(session)], o.scratch[len(session):], keyspace.SetOptions{
-		Type: uint8(value.TypeString), DeadlineMs: o.last, Version: o.entry.index,
-	})
+	if o.latest = (lossOfSession{session, max(number, upTo), o.last, o.entry.index}); !known {
+		o.storeLatest()
+	}
 	if o.sessions.Len() > onceSessionsMax {
+		o.storeLatest()
 		o.sessions.PopDue(math.MaxInt64, 1, 0, func(rec record) { o.endUpTo(sessionID(rec.Key())) })
 	}
+}
+
+// lostUpTo returns the highest number of a session whose reply is gone, if there is any.
+func (o *once) lostUpTo(session sessionID) (number uint64, known bool) {
+	if o.latest.order != 0 && o.latest.session == session {
+		return o.latest.number, true
+	}
+	o.scratch = append(o.scratch[:0], session[:]...) // a key on the stack would escape
+	if rec, known := o.sessions.Get(o.scratch); known {
+		return binary.BigEndian.Uint64(rec.Value()), true
+	}
+	return 0, false
+}
+
+// storeLatest brings sessions up to date.
+func (o *once) storeLatest() {
+	l := o.latest
+	if o.latest = (lossOfSession{}); l.order == 0 {
+		return
+	}
+	o.scratch = binary.BigEndian.AppendUint64(append(o.scratch[:0], l.session[:]...), l.number)
+	o.sessions.Set(o.scratch[:len(l.session)], o.scratch[len(l.session):], keyspace.SetOptions{
+		Type: uint8(value.TypeString), DeadlineMs: l.order, Version: l.version,
+	})
 }
 
 func (o *once) endUpTo(id sessionID) {

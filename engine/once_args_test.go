@@ -82,3 +82,21 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 			space.Len(), got.Len(), e.OnceBytes(), want.Len(), spaceUsed(space))
 	}
 }
+
+// A snapshot has the losses of a session that were not stored yet.
+func TestOnceLossesSurviveASnapshot(t *testing.T) {
+	n := newNode(t)
+	a, b := n.newSession(), n.newSession()
+	n.e.opt.onceWindow.calls = 1
+	for number := 1; number <= 4; number++ {
+		n.once(b, number, "INCR b")
+	}
+	for _, number := range []int{1, 5, 3, 6} {
+		n.once(a, number, "INCR a")
+	}
+	for _, n := range []*node{n, restored(t, n)} {
+		n.wantOnce(a, 5, "INCR a", "-"+string(errNoReply))
+		n.wantOnce(b, 4, "INCR b", "-"+string(errNoReply))
+		n.wantOnce(a, 6, "INCR a", ":4")
+	}
+}

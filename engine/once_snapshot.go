@@ -23,6 +23,7 @@ type onceSnapshot struct {
 }
 
 func (o *once) snapshot() (s onceSnapshot) {
+	o.storeLatest()
 	if s.once = *o; o.calls != nil {
 		s.frozenCalls, s.frozenSessions = o.calls.Snapshot(), o.sessions.Snapshot()
 	}
@@ -124,6 +125,7 @@ func (o *once) pack(number int, yield func(piece []byte)) {
 			piece = piece[:0]
 		}
 	}
+	o.storeLatest()
 	o.sessions.EachExpiring(func(at keyspace.Ref) bool {
 		rec := o.sessions.At(at)
 		add(itemSession, rec.Key(), rec.Value())

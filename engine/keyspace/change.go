@@ -4,11 +4,8 @@ import "bytes"
 
 // restate stores key's record again with the same value but another encoding, version and deadline.
 func (s *Space) restate(hash uint32, h handle, r Record, key []byte, encoding uint8, version uint64, deadline int64) Record {
-	if old := r.deadline(); (deadline == 0) == (old == 0) && !s.pinned(h, r) {
-		if deadline != old {
-			r.setDeadline(deadline)
-			s.deadlines.move(hash, h, old, h, deadline)
-		}
+	if old := r.deadline(); !s.pinned(h, r) && (deadline == old || r.setDeadline(deadline)) {
+		s.deadlines.change(hash, h, old, h, deadline)
 		version &= versionMax
 		s.latest = max(s.latest, version)
 		r.restamp(encoding, version)

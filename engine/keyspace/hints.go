@@ -18,6 +18,9 @@ type hint struct {
 
 func addressOf(key []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(key))) }
 
+// isInside reports whether part begins in the memory of whole.
+func isInside(part, whole []byte) bool { return addressOf(part)-addressOf(whole) < uintptr(len(whole)) }
+
 // locate is lookup that also returns the hash of key.
 func (s *Space) locate(key []byte) (uint32, handle, Record) {
 	if t := &s.hints; t.next < t.n {

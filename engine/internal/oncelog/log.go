@@ -110,13 +110,13 @@ type Log struct {
 	queue
 	seed     [4]uint64
 	tables   []table // oldest first
-	sessions map[Session]int
+	sessions counts
 	gone     int // memory of all records that were ever removed
 }
 
 // New returns an empty Log. The seed must be secret, so that clients cannot choose keys of the same bucket.
 func New(seed [4]uint64) *Log {
-	return &Log{queue: queue{front: chunkMax}, seed: seed, sessions: map[Session]int{}}
+	return &Log{queue: queue{front: chunkMax}, seed: seed}
 }
 
 func fold(a, b uint64) uint64 {
@@ -154,7 +154,7 @@ func (l *Log) Get(s Session, number uint64) Record {
 }
 
 // Has reports whether a session has any record.
-func (l *Log) Has(s Session) bool { return l.sessions[s] > 0 }
+func (l *Log) Has(s Session) bool { return l.sessions.of(s) > 0 }
 
 // Put adds a copy of value as the newest record. It replaces a record with the same key.
 func (l *Log) Put(s Session, number uint64, value []byte, order int64, version uint64) {
@@ -178,7 +178,7 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 	copy(r[valueAt:], value)
 	*head, t.last = p, p
 	l.n, l.bytes = l.n+1, l.bytes+KeyBytes+len(value)
-	l.sessions[s]++
+	l.sessions.change(&l.sessions.added, s, 1)
 }
 
 // tableForNew returns the table for the next record.
@@ -207,11 +207,7 @@ func (q *queue) extend(size int) (position, Record) {
 
 func (l *Log) uncount(r Record) {
 	l.n, l.bytes, l.gone = l.n-1, l.bytes-len(r)+keyAt, l.gone+len(r)
-	if s := r.Session(); l.sessions[s] == 1 {
-		delete(l.sessions, s)
-	} else {
-		l.sessions[s]--
-	}
+	l.sessions.change(&l.sessions.removed, r.Session(), -1)
 }
 
 // Pop removes the oldest record, and returns it. REQUIRES: there is one.
