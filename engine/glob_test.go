@@ -118,7 +118,8 @@ func TestMatchWork(t *testing.T) {
 		{"*[9]", "k19", true, 10},
 		{"*9", strings.Repeat("x", 10_000), false, 10_001},
 	} {
-		if matched, work := MatchWithin([]byte(tt.pattern), []byte(tt.name), 1<<20); matched != tt.matched || work != tt.work {
+		matched, work := MatchWithin([]byte(tt.pattern), []byte(tt.name), 1<<20)
+		if matched != tt.matched || work != tt.work {
 			t.Errorf("%s on %.10s: %v after %d steps", tt.pattern, tt.name, matched, work)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 //   - O1 A call whose reply was lost, or whose session is not known any more, is an error. It never runs a second time.
 //   - O2 Only what has run is kept: a command that was refused may come again with its number.
 
-// once has the replies that are kept. Calls and sessions have an order, in which they came. The keyspace of the sessions
-// has it instead of deadlines.
+// once has the replies that are kept. Calls and sessions have an order, in which they came. The keyspace of the
+// sessions has it instead of deadlines.
 type once struct {
 	calls    *oncelog.Log    // nil: there was never one
 	sessions *keyspace.Space // those with replies that are gone, by ID: the highest number of these

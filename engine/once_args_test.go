@@ -26,7 +26,8 @@ func TestCommandHashIsStable(t *testing.T) {
 			for i := range words {
 				words[i] = bytes.Repeat([]byte{byte(r.Uint32())}, r.IntN(1<<r.IntN(14)))
 				head := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(db)), uint64(len(words)))
-				if _, err := want.Write(append(binary.AppendUvarint(head, uint64(len(words[i]))), words[i]...)); err != nil {
+				head = binary.AppendUvarint(head, uint64(len(words[i])))
+				if _, err := want.Write(append(head, words[i]...)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -63,8 +64,8 @@ func TestOnceCallsAreStoredAsAKeyspace(t *testing.T) {
 	e.opt.onceWindow.calls = 2000
 	for i := range 3000 {
 		e.entry.index = uint64(1 + i/7)
-		call := onceCall{session: newSessionID(r.Int64N(5), 1), number: r.Uint64N(2000), reply: make([]byte, r.IntN(300))}
-		if i%500 == 0 {
+		call := onceCall{session: newSessionID(r.Int64N(5), 1), number: r.Uint64N(2000)}
+		if call.reply = make([]byte, r.IntN(300)); i%500 == 0 {
 			call.reply = make([]byte, onceReplyMax)
 		}
 		e.once.keep(&call)

@@ -88,7 +88,8 @@ func TestPipelineOfOnceAndTransactions(t *testing.T) {
 	id := h.dial().newSession()
 	var requests [][]string
 	for i := range 120 {
-		words := []string{"ONCE", id, fmt.Sprint(1 + i%100), []string{"INCR", "GET", "incr"}[i/20%3], fmt.Sprint("k", i%10)}
+		name := []string{"INCR", "GET", "incr"}[i/20%3]
+		words := []string{"ONCE", id, fmt.Sprint(1 + i%100), name, fmt.Sprint("k", i%10)}
 		if wrong := []string{"", id[:29] + "x", "0", "PING", "list"}; i%7 == 6 {
 			words[1+i%4] = wrong[1+i%4]
 		}

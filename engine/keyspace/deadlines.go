@@ -66,12 +66,14 @@ func (s *Space) appendTies(ties []deadlineItem, d *deadlines, rank int) []deadli
 		}
 		ties = append(ties, it)
 	}
-	slices.SortFunc(ties, func(a, b deadlineItem) int { return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key()) })
+	slices.SortFunc(ties, func(a, b deadlineItem) int {
+		return bytes.Compare(s.record(a.h).Key(), s.record(b.h).Key())
+	})
 	return ties
 }
 
-// ascend calls f for the items from a rank on, in the order of K8, until f returns false. REQUIRES: the item of that rank
-// is not tied with the one before it.
+// ascend calls f for the items from a rank on, in the order of K8, until f returns false. REQUIRES: the item of that
+// rank is not tied with the one before it.
 func (s *Space) ascend(d *deadlines, rank int, f func(deadlineItem) bool) {
 	var room [2]deadlineItem
 	for rank < d.tree.n {

@@ -17,7 +17,7 @@
 //	                   |                         BUCKETS: handles of new keys, by key range, unsorted
 //	                    \                          /
 //	           ARENA: handle = page<<8 | slot; a record = header, key, value; pages hold no pointers
-//	           DEADLINES: B-tree of (ms, hash, handle), only keys with a deadline
+//	           DEADLINES: B+-tree of (ms, hash, handle), only keys with a deadline
 //	           ELEMENTS: the same for objects with elements that expire before the key, by the first of these
 //	           SIDE TABLE: big values, big keys, objects; the record holds an id
 //

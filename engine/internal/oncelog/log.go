@@ -1,9 +1,9 @@
 // Package oncelog stores the replies of ONCE: a queue of records that also finds a record by its key.
 //
-// Records are appended to chunks and never change, so a snapshot only shares the chunks. The index is a hash table whose
-// chains run through the records, from the newest to the oldest. Removing the oldest record therefore needs no change of
-// the index: a chain ends at the first position before the front of the queue. Consecutive numbers of a session have
-// neighbouring buckets, so that most calls find their bucket in the CPU cache.
+// Records are appended to chunks and never change, so a snapshot only shares the chunks. The index is a hash table
+// whose chains run through the records, from the newest to the oldest. Removing the oldest record therefore needs no
+// change of the index: a chain ends at the first position before the front of the queue. Consecutive numbers of a
+// session have neighbouring buckets, so that most calls find their bucket in the CPU cache.
 //
 // One goroutine calls all methods of a Log. Another one may read a Snapshot meanwhile. No result depends on the seed.
 package oncelog
@@ -98,8 +98,8 @@ func (q *queue) each(f func(position, Record)) {
 	}
 }
 
-// table has the newest record of each bucket. It is never rehashed, which would take long: when the number of records no
-// longer suits the table, new records go into another table, and this one is dropped with its last record.
+// table has the newest record of each bucket. It is never rehashed, which would take long: when the number of records
+// no longer suits the table, new records go into another table, and this one is dropped with its last record.
 type table struct {
 	heads []position
 	last  position // the newest record

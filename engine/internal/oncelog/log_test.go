@@ -40,7 +40,9 @@ func TestLogEqualsList(t *testing.T) {
 				c.value = make([]byte, chunkMax-valueAt+step/1000-1)
 			}
 			copy(c.value, []byte{byte(order), byte(order >> 8)})
-			at := slices.IndexFunc(list, func(o modelCall) bool { return o.number == c.number && o.session == c.session })
+			at := slices.IndexFunc(list, func(o modelCall) bool {
+				return o.number == c.number && o.session == c.session
+			})
 			if got := l.Get(c.session, c.number); at < 0 && got != nil || at >= 0 && !list[at].is(got) {
 				t.Fatalf("round %d, step %d: Get is wrong for item %d", round, step, at)
 			}
@@ -83,7 +85,8 @@ func checkLog(t *testing.T, l *Log, list []modelCall) {
 		}
 	}
 	if l.Len() != len(list) || l.Bytes() != size || len(l.tables) > 3 {
-		t.Fatalf("%d records of %d bytes in %d tables, want %d of %d", l.Len(), l.Bytes(), len(l.tables), len(list), size)
+		t.Fatalf("%d records of %d bytes in %d tables, want %d of %d",
+			l.Len(), l.Bytes(), len(l.tables), len(list), size)
 	}
 }
 
