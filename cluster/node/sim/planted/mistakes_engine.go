@@ -88,7 +88,7 @@ var inEngine = []Mistake{
 			space.Each(func(rec keyspace.Record) bool { if drop { drop = false; return true }`},
 	}},
 	{"multi-torn", true, "is not linearizable|the reply to (RPUSH|LRANGE) is", []change{
-		{"engine", "Engine.execAll", `for _, q := range queued {`, `for i, q := range queued {
+		{"engine", "Engine.execAll", `for i, q := range queued {`, `for i, q := range queued {
 			if i > 0 && e.entry.index%4 == 0 { reply.OK(); continue }`},
 	}},
 	{"watch-aba", true, "is not linearizable", []change{
@@ -145,8 +145,7 @@ var inEngine = []Mistake{
 			case !mayRun:`},
 	}},
 	{"watch-misses-lists", true, "transactions is not linearizable", []change{
-		{"engine", "dataset.hasChanged", `if space.Version(w.Key) > w.Index {`,
-			`if rec, found := space.Get(w.Key); space.Version(w.Key) > w.Index &&
-				!(found && rec.Type() == uint8(value.TypeList)) {`},
+		{"engine", "dataset.hasChanged", `rec.Version() > w.Index`,
+			`rec.Version() > w.Index && rec.Type() != uint8(value.TypeList)`},
 	}},
 }
