@@ -422,10 +422,10 @@ func cmdHscan(c *Call) {
 	if !ok {
 		return
 	}
-	var hits []value.Element
+	hits := c.work().Elements()
 	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(field, val value.Element) bool {
-		if glob.keepsElement(field) {
+		if glob.keeps(c.work().Text(field)) {
 			if hits = append(hits, field); !o.noValues {
 				hits = append(hits, val)
 			}
@@ -435,6 +435,7 @@ func cmdHscan(c *Call) {
 	if next := h.Scan(cursor, o.count, keep); !glob.stopped {
 		c.scanReply(next, hits)
 	}
+	c.work().KeepElements(hits)
 }
 
 func (c *Call) argCursor(i int) (uint64, bool) {
@@ -451,7 +452,7 @@ func (c *Call) argCursor(i int) (uint64, bool) {
 // scanReply replies with one step of HSCAN, SSCAN or ZSCAN.
 func (c *Call) scanReply(next uint64, hits []value.Element) {
 	c.Array(2)
-	c.BulkString(strconv.FormatUint(next, 10))
+	c.element(value.Element{Num: int64(next), IsInt: true}) // a cursor has 32 bits
 	c.Array(len(hits))
 	for _, e := range hits {
 		c.element(e)

@@ -114,8 +114,7 @@ func (c *Call) argPositive(i int) (int64, bool) {
 // element replies with one element. A large one counts its steps.
 func (c *Call) element(e value.Element) {
 	if e.IsInt {
-		var text [20]byte
-		c.Bulk(e.Append(text[:0]))
+		c.Bulk(c.work().Text(e))
 		return
 	}
 	if c.Bulk(e.Str); len(e.Str) >= largeElement {
@@ -423,18 +422,41 @@ func cmdLpos(c *Call) {
 // positions returns the indexes that LPOS asks for. If it returns false, the handler must return.
 func positions(c *Call, l *value.List, o value.FindOptions) (hits []int, ok bool) {
 	const elementsPerStep = 4
-	work, looked := tally{c: c}, uint64(0)
-	l.Search(c.Args[2], o.Backward, func(i int, isEqual bool) bool {
-		if isEqual && o.Skip > 0 {
+	work, steps, paid := tally{c: c}, stepsFor(elementsPerStep*len(c.Args[2])), 0
+	limit := l.Len()
+	if o.Limit != 0 && o.Limit < uint64(limit) {
+		limit = int(o.Limit)
+	}
+	l.Search(c.Args[2], o.Backward, limit, func(compared int, isEqual bool) bool {
+		switch {
+		case !isEqual:
+		case o.Skip > 0:
 			o.Skip--
-		} else if isEqual {
-			hits = append(hits, i)
+		case o.Backward:
+			hits = append(hits, l.Len()-compared)
+		default:
+			hits = append(hits, compared-1)
 		}
-		looked++
-		return (o.Count == 0 || uint64(len(hits)) < o.Count) && looked != o.Limit &&
-			(looked%elementsPerStep != 0 || work.add(stepsFor(elementsPerStep*len(c.Args[2]))))
+		more := (o.Count == 0 || uint64(len(hits)) < o.Count) && uint64(compared) != o.Limit
+		if !more {
+			compared-- // the element that ends the search has no price
+		}
+		groups := compared/elementsPerStep - paid
+		paid += groups
+		return addRepeatedly(&work, steps, groups) && more
 	})
 	return hits, !work.stopped
+}
+
+// addRepeatedly states the same prices as n calls of work.add(steps), in fewer calls.
+func addRepeatedly(work *tally, steps, n int) bool {
+	for n > 0 {
+		some := min(n, max((priceMin-work.unpaid+steps-1)/steps, 1))
+		if n -= some; !work.add(some * steps) {
+			return false
+		}
+	}
+	return true
 }
 
 type lposOptions struct {

@@ -38,7 +38,7 @@ func cmdSadd(c *Call) {
 
 // skipPresent is Set.SkipPresent, which counts its steps.
 func skipPresent(c *Call, s *value.Set, members [][]byte) [][]byte {
-	for len(members) > 0 && len(s.SkipPresent(members[:1])) == 0 {
+	for len(members) > 0 && s.Has(value.Element{Str: members[0]}, nil) {
 		c.did(stepsFor(len(members[0])))
 		members = members[1:]
 	}
@@ -47,7 +47,7 @@ func skipPresent(c *Call, s *value.Set, members [][]byte) [][]byte {
 
 // hasAny is Set.HasAny, which counts its steps.
 func hasAny(c *Call, s *value.Set, members [][]byte) bool {
-	return anyOf(c, members, func(m []byte) bool { return s.HasAny([][]byte{m}) })
+	return anyOf(c, members, func(m []byte) bool { return s.Has(value.Element{Str: m}, nil) })
 }
 
 var _ = command("srem", -3, Write|Fast|CatSet, cmdSrem, KeyAt(1, KeyRW|KeyDelete)).verbatim()
@@ -162,8 +162,8 @@ func cmdSmismember(c *Call) {
 		return
 	}
 	c.Array(len(c.Args) - 2)
-	for i := range c.Args[2:] {
-		if hasAny(c, &s, c.Args[2+i:3+i]) {
+	for _, m := range c.Args[2:] {
+		if c.did(stepsFor(len(m))); s.Has(value.Element{Str: m}, nil) {
 			c.Int(1)
 		} else {
 			c.Int(0)
@@ -314,10 +314,10 @@ func cmdSscan(c *Call) {
 	if !ok {
 		return
 	}
-	var hits []value.Element
+	hits := c.work().Elements()
 	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(m value.Element) bool {
-		if glob.keepsElement(m) {
+		if glob.keeps(c.work().Text(m)) {
 			hits = append(hits, m)
 		}
 		return true
@@ -325,4 +325,5 @@ func cmdSscan(c *Call) {
 	if next := s.Scan(cursor, o.count, keep); !glob.stopped {
 		c.scanReply(next, hits)
 	}
+	c.work().KeepElements(hits)
 }

@@ -37,7 +37,7 @@ func cmdSdiffstore(c *Call) { c.setStore(diffSets, "sdiffstore") }
 
 // setOp is an operation on sets.
 type setOp struct {
-	// each calls f once for each member of the result, until f returns false.
+	// each calls f once for each member of the result, until f returns false. It may reorder sets.
 	each func(c *Call, sets []value.Set, f func(value.Element) bool)
 	// price adds set i to the price of the sets before it. steps is the work of walking through that set once, and n is
 	// the number of all sets.
@@ -68,6 +68,9 @@ func stepsToWalk(c *Call, key []byte) int {
 	return 0
 }
 
+// indexedSetsMax is how many sets of one operation may build an index, since a command may name a key many times.
+const indexedSetsMax = 64
+
 // readSets returns the sets of an operation, and states its price. If it returns false, the handler must return.
 func (c *Call) readSets(op setOp, keys [][]byte) ([]value.Set, bool) {
 	sets, price := make([]value.Set, len(keys)), 0
@@ -75,6 +78,9 @@ func (c *Call) readSets(op setOp, keys [][]byte) ([]value.Set, bool) {
 		var ok bool
 		if sets[i], ok = c.readSet(key); !ok {
 			return nil, false
+		}
+		if i >= indexedSetsMax {
+			sets[i].LimitMemory()
 		}
 		price = op.price(price, stepsToWalk(c, key), i, len(keys))
 		c.did(1)
@@ -87,7 +93,7 @@ func (c *Call) setOperation(op setOp, keys [][]byte) {
 	if !ok {
 		return
 	}
-	var all []value.Element
+	all := c.work().Elements()
 	op.each(c, sets, func(m value.Element) bool {
 		all = append(all, m)
 		return true
@@ -97,6 +103,7 @@ func (c *Call) setOperation(op setOp, keys [][]byte) {
 		c.element(m)
 		c.did(1)
 	}
+	c.work().KeepElements(all)
 }
 
 func (c *Call) setStore(op setOp, event string) {
@@ -110,10 +117,10 @@ func (c *Call) setStore(op setOp, event string) {
 	var buf []byte
 	size := resultSize{c: c}
 	op.each(c, sets, func(m value.Element) bool {
-		if buf = m.Append(buf[:0]); !size.add(len(buf) + memberOverhead) {
+		if !size.add(m.Len() + memberOverhead) {
 			return false
 		}
-		result.Add(buf)
+		result.AddNew(m, &buf)
 		return true
 	})
 	if !size.fits() {
@@ -132,7 +139,6 @@ func (c *Call) setStore(op setOp, event string) {
 }
 
 func eachInAll(c *Call, sets []value.Set, f func(value.Element) bool) {
-	sets = slices.Clone(sets)
 	slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
 	var buf []byte
 	sets[0].Each(func(m value.Element) bool {

@@ -1,7 +1,6 @@
 package value
 
 import (
-	"bytes"
 	"encoding/binary"
 	"runtime"
 
@@ -80,65 +79,6 @@ func (t *fieldTable) Bytes() int { return t.bytes + 16*t.count + 128 }
 
 func (t *fieldTable) place(hash uint32) int {
 	return int(uint64(hash) >> (32 - t.depth))
-}
-
-// entry reads the entry at an offset.
-func (s *segment) entry(offset uint32) (field, value []byte) {
-	b := s.data[offset:]
-	if b[0] == 0 {
-		e := &s.big[binary.LittleEndian.Uint32(b[1:])]
-		return e.field, e.value
-	}
-	n, w := uint64(b[0]), 1
-	if n >= 0x80 {
-		n, w = binary.Uvarint(b)
-	}
-	field, b = b[w:w+int(n)-1:w+int(n)-1], b[w+int(n)-1:]
-	n, w = uint64(b[0]), 1
-	if n >= 0x80 {
-		n, w = binary.Uvarint(b)
-	}
-	return field, b[w : w+int(n) : w+int(n)]
-}
-
-// entrySize is how many bytes of data the entry at an offset takes.
-func (s *segment) entrySize(offset uint32) int {
-	b := s.data[offset:]
-	if b[0] == 0 {
-		return 5
-	}
-	n, w := binary.Uvarint(b)
-	size := w + int(n) - 1
-	n, w = binary.Uvarint(b[size:])
-	return size + w + int(n)
-}
-
-// lower returns the place of the first entry whose hash is at least hash.
-func (s *segment) lower(hash uint32) int {
-	low, high := 0, len(s.index)
-	for low < high {
-		mid := int(uint(low+high) / 2)
-		if uint32(s.index[mid]>>32) < hash {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	return low
-}
-
-// find returns the place of a field in index, or the place where it would go.
-func (s *segment) find(hash uint32, field []byte) (i int, value []byte, found bool) {
-	for i = s.lower(hash); i < len(s.index) && uint32(s.index[i]>>32) == hash; i++ {
-		f, v := s.entry(uint32(s.index[i]))
-		switch c := bytes.Compare(f, field); {
-		case c == 0:
-			return i, v, true
-		case c > 0:
-			return i, nil, false
-		}
-	}
-	return i, nil, false
 }
 
 // get returns the value of a field. It is valid until the table changes.

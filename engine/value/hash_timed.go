@@ -16,7 +16,7 @@ func (h *Hash) Hide(nowMs int64) {
 }
 
 // Deadline returns when a field expires, in unix milliseconds; 0: never.
-func (h *Hash) Deadline(field []byte) int64 { return h.timed.deadline(field) }
+func (h *Hash) Deadline(field []byte) int64 { return h.timed.deadline(field, &h.deadlineSearch) }
 
 // SetDeadline sets when a field expires; 0: never. REQUIRES: h is from Workspace.Hash, and
 // the field is there unless unixMs is 0.
@@ -28,7 +28,7 @@ func (h *Hash) SetDeadline(field []byte, unixMs int64) {
 		h.pack = bytes.Clone(h.pack) // it is in the memory of h.work
 		h.timed, h.kept = newTimedValue(), false
 	}
-	h.timed.setDeadline(h.work, field, unixMs)
+	h.timed.setDeadline(h.work, field, unixMs, &h.deadlineSearch)
 }
 
 // DeleteDue removes at most limit fields that are past their deadline, those with the earliest

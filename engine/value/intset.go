@@ -38,19 +38,31 @@ func intsetPut(p []byte, width, i int, v int64) {
 
 // intsetFind returns the place of v, or the place where it would go.
 func intsetFind(p []byte, v int64) (i int, found bool) {
-	low, high := 0, intsetLen(p)
-	if high > 0 && v > intsetAt(p, high-1) {
-		return high, false
+	n := intsetLen(p)
+	if n == 0 || v > intsetAt(p, n-1) {
+		return n, false
 	}
-	for low < high {
-		mid := int(uint(low+high) / 2)
-		if intsetAt(p, mid) < v {
-			low = mid + 1
-		} else {
-			high = mid
+	for ; n > 1; n -= n / 2 { // without a branch on the comparison, which the processor could not predict
+		below := 0
+		if intsetAt(p, i+n/2-1) < v {
+			below = 1
+		}
+		i += n / 2 & -below
+	}
+	return i, intsetAt(p, i) == v
+}
+
+// intsetFindNear is intsetFind, and is faster if v belongs at the place near or just after it. So looking up the
+// members of another intset takes linear time.
+func intsetFindNear(p []byte, v int64, near int) (i int, found bool) {
+	if n := intsetLen(p); near <= n && (near == 0 || intsetAt(p, near-1) < v) {
+		for i = near; i < min(near+4, n); i++ {
+			if there := intsetAt(p, i); there >= v {
+				return i, there == v
+			}
 		}
 	}
-	return low, low < intsetLen(p) && intsetAt(p, low) == v
+	return intsetFind(p, v)
 }
 
 func intsetWidthOf(v int64) int {

@@ -284,18 +284,7 @@ func (l *List) Seek(i int) ListPosition {
 		i = blocks[at].n - i
 	}
 	b := blocks[at]
-	if i <= b.n/2 {
-		pos := b.head
-		for ; i > 0; i-- {
-			pos = elementSkip(b.buf, pos)
-		}
-		return ListPosition{at, pos}
-	}
-	pos := len(b.buf)
-	for ; i < b.n; i++ {
-		pos = elementBefore(b.buf, pos)
-	}
-	return ListPosition{at, pos}
+	return ListPosition{at, elementsSeek(b.buf, b.head, b.n, i)}
 }
 
 // Get reads the element at p.

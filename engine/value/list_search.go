@@ -10,22 +10,56 @@ import (
 // compareBytes is how many bytes are compared in the time for one element.
 const compareBytes = 256
 
-// Search compares the elements with s, from the head or from the tail, until f returns false. f gets the index of each
-// element, and whether it equals s.
-func (l *List) Search(s []byte, backward bool, f func(i int, isEqual bool) bool) {
-	w := want(s)
-	i, step, p, more := 0, 1, ListPosition{0, l.blocks()[0].head}, true
-	if backward {
-		i, step = l.Len()-1, -1
-		p = l.Seek(i)
-	}
-	for ; more && f(i, w.is(l.Get(p))); i += step {
+// Search compares at most limit elements with s, from the head or from the tail, until f returns false. It calls f for
+// each element that equals s and after each block, with the number of elements that it has compared so far.
+func (l *List) Search(s []byte, backward bool, limit int, f func(compared int, isEqual bool) bool) {
+	w, blocks, compared := want(s), l.blocks(), 0
+	for i := 0; i < len(blocks) && compared < limit; i++ {
+		b := blocks[i]
+		pos := b.head
 		if backward {
-			p, more = l.prev(p)
-		} else {
-			p, more = l.next(p)
+			b = blocks[len(blocks)-1-i]
+			pos = len(b.buf)
+		}
+		for end := min(compared+b.n, limit); compared < end; {
+			n, isEqual := b.passEqual(&pos, w, backward, end-compared)
+			if compared += n; !f(compared, isEqual) {
+				return
+			}
 		}
 	}
+}
+
+// passEqual moves *pos over at most limit elements, and stops after one that equals w. It returns how many elements it
+// has passed. REQUIRES: the block has so many in that direction.
+func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n int, isEqual bool) {
+	if b.shared != nil {
+		return 1, b.find(b.head, w) >= 0
+	}
+	first, last := w.ends()
+	p, next := b.buf, *pos
+	for n < limit {
+		at := next
+		if n++; backward {
+			at = elementBefore(p, next)
+			next = at
+		}
+		if c := p[at]; c&0xC0 == 0x80 && (c != first || p[at+int(c)-0x80] != last) {
+			if !backward {
+				next += int(c) - 0x80 + 2
+			}
+			continue
+		}
+		e, after := elementAt(p, at)
+		if !backward {
+			next = after
+		}
+		if w.is(e) {
+			*pos = next
+			return n, true
+		}
+	}
+	return n, false
 }
 
 // First returns the position of the first element that equals s. It calls did after each block.

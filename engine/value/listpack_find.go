@@ -1,22 +1,17 @@
 package value
 
+import "math/bits"
+
 // packFind returns the position of the first element that is w, looking at every step-th one from pos on; -1 if there
 // is none. step is 1 or 2.
 //
 // Short strings and small integers are compared as they are encoded. The first byte holds the length of a string, and
 // names of one length mostly differ in their last byte, so these two bytes reject nearly all other elements.
 func packFind(p []byte, pos, step int, w wanted) int {
-	const none = 0xFF // starts no element
-	first, last, int13 := byte(none), byte(0x80), -1
-	switch n := len(w.Str); {
-	case w.IsInt && w.Num >= -4096 && w.Num <= 4095:
-		if int13 = 0xC000 | int(w.Num)&0x1FFF; uint64(w.Num) < 0x80 {
-			first = byte(w.Num)
-		}
-	case !w.IsInt && n < 64:
-		if first = 0x80 | byte(n); n > 0 {
-			last = w.Str[n-1]
-		}
+	first, last := w.ends()
+	int13 := -1
+	if w.IsInt && w.Num >= -4096 && w.Num <= 4095 {
+		int13 = 0xC000 | int(w.Num)&0x1FFF
 	}
 	for uint(pos) < uint(len(p)) {
 		at, c := pos, p[pos]
@@ -50,9 +45,117 @@ func packFind(p []byte, pos, step int, w wanted) int {
 			pos += 2
 		case c < 0xE0:
 			pos += 3
+		case c == 0xF4: // deadlines, among others
+			pos += 10
 		default:
 			pos = elementSkip(p, pos)
 		}
 	}
 	return -1
+}
+
+// ends returns the first byte of w as a short string or a 7-bit integer, and the last byte before the trailing length
+// of a short string. If w is neither, no element starts with first.
+func (w wanted) ends() (first, last byte) {
+	switch n := len(w.Str); {
+	case w.IsInt && uint64(w.Num) < 0x80:
+		return byte(w.Num), 0
+	case w.IsInt || n >= 64:
+		return 0xFF, 0
+	case n == 0:
+		return 0x80, 0x80
+	default:
+		return 0x80 | byte(n), w.Str[n-1]
+	}
+}
+
+// packSearch makes repeated searches in one blob cheap during a command. Each search starts at the last hit, because
+// clients tend to name fields in the order in which they stored them. Once the searches have read the blob several
+// times over, an index is built. The elements that are searched must be distinct, so neither changes a result.
+//
+// The zero value is ready for use. Elements may be appended without notice; moved must follow any other change in size.
+type packSearch struct {
+	at      int // position of the last hit, or 0
+	scanned int // bytes read since the last move
+	index   *packIndex
+}
+
+const (
+	indexAfterScans = 5  // building an index costs about as much as so many scans
+	indexEntriesMin = 16 // fewer entries are scanned as fast as an index is probed
+	indexBytesMax   = 1 << 20
+)
+
+// find is packFind from the first element on.
+func (s *packSearch) find(p []byte, step int, w wanted) int {
+	if s.scanned > indexAfterScans*len(p) && s.index == nil && packLen(p) >= step*indexEntriesMin {
+		s.index = new(packIndex)
+	}
+	if s.index != nil && len(p) <= indexBytesMax {
+		return s.index.find(p, step, w)
+	}
+	from := max(s.at, packHead)
+	pos := packFind(p, from, step, w)
+	if pos >= 0 {
+		s.at, s.scanned = pos, s.scanned+pos-from
+		return pos
+	}
+	if s.scanned += len(p); from > packHead {
+		if pos = packFind(p[:from], packHead, step, w); pos >= 0 {
+			s.at = pos
+		}
+	}
+	return pos
+}
+
+// moved notes that elements from pos on have moved. pos is the position of an entry, or the end of the blob.
+func (s *packSearch) moved(pos int) { *s = packSearch{at: pos} }
+
+// packIndex is a hash table, with open addressing, of the entries of a blob. Its hash needs no secret: if all entries
+// collide, a search compares each entry once, as a scan does.
+type packIndex struct {
+	slots []uint32 // position<<8 | the low byte of the hash; 0: free
+	end   int      // entries before this position are in slots
+}
+
+func (w wanted) hash() uint32 {
+	if w.IsInt {
+		return uint32(mulFold(uint64(w.Num)^hashWord0, hashWord1) >> 32)
+	}
+	return hashField(new([4]uint64), w.Str)
+}
+
+func (x *packIndex) find(p []byte, step int, w wanted) int {
+	if x.end < len(p) {
+		x.extend(p, step)
+	}
+	hash, mask := w.hash(), uint32(len(x.slots)-1)
+	for i := hash >> 8 & mask; x.slots[i] != 0; i = (i + 1) & mask {
+		if slot := x.slots[i]; byte(slot) == byte(hash) {
+			if e, _ := elementAt(p, int(slot>>8)); w.is(e) {
+				return int(slot >> 8)
+			}
+		}
+	}
+	return -1
+}
+
+// extend adds the entries that were appended to the blob. At most half of the slots are used.
+func (x *packIndex) extend(p []byte, step int) {
+	if n := packLen(p) >> (step - 1); 2*n > len(x.slots) {
+		x.slots, x.end = make([]uint32, max(256, 4<<bits.Len(uint(n-1)))), packHead
+	}
+	mask := uint32(len(x.slots) - 1)
+	for x.end < len(p) {
+		e, next := elementAt(p, x.end)
+		hash := wanted(e).hash()
+		i := hash >> 8 & mask
+		for x.slots[i] != 0 {
+			i = (i + 1) & mask
+		}
+		x.slots[i] = uint32(x.end)<<8 | hash&0xFF
+		if x.end = next; step == 2 {
+			x.end = elementSkip(p, next)
+		}
+	}
 }

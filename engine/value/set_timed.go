@@ -14,7 +14,7 @@ func (s *Set) Hide(nowMs int64) {
 }
 
 // Deadline returns when a member expires, in unix milliseconds; 0: never.
-func (s *Set) Deadline(member []byte) int64 { return s.timed.deadline(member) }
+func (s *Set) Deadline(member []byte) int64 { return s.timed.deadline(member, &s.deadlineSearch) }
 
 // SetDeadline sets when a member expires; 0: never. REQUIRES: s is from Workspace.Set, and the member is there unless
 // unixMs is 0.
@@ -25,7 +25,7 @@ func (s *Set) SetDeadline(member []byte, unixMs int64) {
 	case s.timed == nil:
 		s.beginDeadlines()
 	}
-	s.timed.setDeadline(s.work, member, unixMs)
+	s.timed.setDeadline(s.work, member, unixMs, &s.deadlineSearch)
 }
 
 // beginDeadlines gives s a form that has room for deadlines. An intset has none.

@@ -49,6 +49,9 @@ func (t *timedValue) Bytes() int {
 
 // NextDeadlineMs returns when the first field expires; 0: none does.
 func (t *timedValue) NextDeadlineMs() (ms int64) {
+	if p := t.deadlines.pack; t.deadlines.z == nil && len(p) > packHead {
+		return deadlineAt(p, packHead)
+	}
 	t.deadlines.Ascend(0, func(e ZsetEntry) bool {
 		ms = int64(e.Score)
 		return false
@@ -61,20 +64,32 @@ func (t *timedValue) hasDue(nowMs int64) bool {
 	return ms != 0 && ms <= nowMs
 }
 
+// deadlineAt returns the deadline of the field at pos of packed deadlines, which are integers.
+func deadlineAt(p []byte, pos int) int64 {
+	e, _ := elementAt(p, elementSkip(p, pos))
+	return e.Num
+}
+
 // deadline returns when a field expires; 0: never. t may be nil.
-func (t *timedValue) deadline(field []byte) int64 {
+func (t *timedValue) deadline(field []byte, search *packSearch) int64 {
 	if t == nil {
 		return 0
 	}
-	ms, _ := t.deadlines.Score(field)
-	return int64(ms)
+	if t.deadlines.z != nil {
+		ms, _ := t.deadlines.Score(field)
+		return int64(ms)
+	}
+	if pos := search.find(t.deadlines.pack, 2, want(field)); pos >= 0 {
+		return deadlineAt(t.deadlines.pack, pos)
+	}
+	return 0
 }
 
 func (t *timedValue) isDue(field Element) bool {
 	if field.IsInt {
 		field.Str = field.Append(nil)
 	}
-	ms := t.deadline(field.Str)
+	ms := t.deadline(field.Str, new(packSearch))
 	return ms != 0 && ms <= t.nowMs
 }
 
@@ -90,17 +105,59 @@ func (t *timedValue) hiding(nowMs int64) *timedValue {
 }
 
 // setDeadline sets when a field expires; 0: never.
-func (t *timedValue) setDeadline(w *Workspace, field []byte, unixMs int64) {
+func (t *timedValue) setDeadline(w *Workspace, field []byte, unixMs int64, search *packSearch) {
 	d := &t.deadlines
-	if unixMs == 0 {
+	if d.z == nil {
+		if pos := search.find(d.pack, 2, want(field)); pos >= 0 {
+			d.pack = packDelete(d.pack, pos, 2)
+			search.moved(0)
+		} else if unixMs != 0 && (d.Len() >= w.Config.Limits.ZsetMaxListpackEntries ||
+			len(field) > w.Config.Limits.ZsetMaxListpackValue) {
+			d.work = w
+			d.spread()
+			d.pack = nil
+		}
+	}
+	switch {
+	case d.z != nil && unixMs == 0:
 		d.Delete(field)
-		return
+	case d.z != nil:
+		d.work = w
+		d.Set(field, float64(unixMs))
+	case unixMs != 0:
+		d.pack = insertDeadline(d.pack, field, unixMs)
+		search.moved(0)
 	}
-	d.work = w
-	d.Set(field, float64(unixMs))
-	if d.z != nil {
-		d.pack = nil
+}
+
+// insertDeadline is Zset.Set for a field that packed deadlines do not have. It searches from the end, because a new
+// deadline is usually the latest.
+func insertDeadline(p, field []byte, unixMs int64) []byte {
+	var text [20]byte
+	pos := len(p)
+	for pos > packHead {
+		at := elementBefore(p, pos)
+		ms, _ := elementAt(p, at)
+		if ms.Num < unixMs {
+			break
+		}
+		if at = elementBefore(p, at); ms.Num == unixMs {
+			other, _ := elementAt(p, at)
+			if other.IsInt {
+				other.Str = other.Append(text[:0])
+			}
+			if string(other.Str) < string(field) {
+				break
+			}
+		}
+		pos = at
 	}
+	var buf [96]byte
+	entry := appendIntElement(appendElement(buf[:0], field), unixMs)
+	p = openGap(p, pos, 0, len(entry))
+	copy(p[pos:], entry)
+	packSetLen(p, packLen(p)+2)
+	return p
 }
 
 // popDue calls remove for at most limit fields that are past their deadline, the earliest first, and returns for how

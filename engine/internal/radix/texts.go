@@ -1,0 +1,99 @@
+package radix
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+)
+
+// TextOrder sorts items by a number, and then by a text. Texts become keys eight bytes at a time.
+type TextOrder struct {
+	// Text returns the text of an item. nil sorts before the empty text.
+	Text func(at int) []byte
+	// Descending reverses the order of numbers and texts. Items that are equal in both stay in the order of At.
+	Descending bool
+	// Did receives the number of keys that were handled since its last call.
+	Did func(int)
+}
+
+const (
+	prefixMax    = 64  // texts that share a longer prefix are compared
+	compareBytes = 256 // are compared in the time for one key
+)
+
+// Sort sorts keys whose Bits are the numbers. It overwrites Bits.
+func (o *TextOrder) Sort(keys []Key) {
+	var spare []Key
+	if len(keys) > insertionMax {
+		spare = make([]Key, len(keys))
+	}
+	o.sort(keys, spare, 0)
+}
+
+// sort sorts by Bits, and then by the texts from an offset on.
+func (o *TextOrder) sort(keys, spare []Key, offset int) {
+	for i := 0; i < len(keys) && o.Descending; i++ {
+		if keys[i].Bits = ^keys[i].Bits; i%chunk == chunk-1 {
+			o.Did(chunk)
+		}
+	}
+	if len(keys) > insertionMax {
+		distribute(keys, spare, o.Did)
+	} else {
+		insert(keys)
+	}
+	first := 0
+	for i := 1; i <= len(keys); i++ {
+		if i%chunk == 0 {
+			o.Did(chunk)
+		}
+		if i < len(keys) && keys[i].Bits == keys[first].Bits {
+			continue
+		}
+		if i-first > 1 {
+			o.sortTexts(keys[first:i], spare, offset)
+		}
+		first = i
+	}
+}
+
+// sortTexts sorts keys whose texts are equal before an offset, if short texts are padded with zeros.
+func (o *TextOrder) sortTexts(keys, spare []Key, offset int) {
+	if len(keys) > 2 && offset < prefixMax && o.loadBits(keys, offset) {
+		o.sort(keys, spare, offset+8)
+		return
+	}
+	slices.SortFunc(keys, func(a, b Key) int {
+		x, y := o.Text(a.At), o.Text(b.At)
+		if o.Did(1 + min(len(x), len(y))/compareBytes); o.Descending {
+			x, y = y, x
+		}
+		switch {
+		case x == nil && y != nil:
+			return -1
+		case x != nil && y == nil:
+			return 1
+		}
+		return cmp.Or(bytes.Compare(x, y), a.At-b.At)
+	})
+}
+
+// loadBits sets each key to eight bytes of its text, and reports whether any text is longer than the offset.
+func (o *TextOrder) loadBits(keys []Key, offset int) (more bool) {
+	for part := range slices.Chunk(keys, chunk) {
+		for i := range part {
+			text, word := o.Text(part[i].At), uint64(0)
+			if len(text) >= offset+8 {
+				word = binary.BigEndian.Uint64(text[offset:])
+			} else {
+				for j := offset; j < len(text); j++ {
+					word |= uint64(text[j]) << ((56 - 8*(j-offset)) & 63)
+				}
+			}
+			part[i].Bits, more = word, more || len(text) > offset
+		}
+		o.Did(len(part))
+	}
+	return more
+}
