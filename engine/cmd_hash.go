@@ -425,9 +425,9 @@ func cmdHscan(c *Call) {
 	hits := c.work().Elements()
 	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(field, val value.Element) bool {
-		if glob.keeps(c.work().Text(field)) {
-			if hits = append(hits, field); !o.noValues {
-				hits = append(hits, val)
+		if glob.keeps(c.work().Text(&field)) {
+			if hits = value.Collect(hits, &field); !o.noValues {
+				hits = value.Collect(hits, &val)
 			}
 		}
 		return true

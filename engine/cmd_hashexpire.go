@@ -361,14 +361,11 @@ func cmdHsetex(c *Call) {
 		field, val := pairs[i], pairs[i+1]
 		switch {
 		case o.keepTTL:
-			unixMs := h.Deadline(field)
-			setField(c, &h, field, val)
-			h.SetDeadline(field, unixMs)
+			setFieldUntil(c, &h, field, val, h.Deadline(field))
 		case o.expires && o.unixMs <= c.dueMs:
 			h.Delete(field)
 		default:
-			setField(c, &h, field, val)
-			h.SetDeadline(field, o.unixMs)
+			setFieldUntil(c, &h, field, val, o.unixMs)
 		}
 		c.sendsField(key, &h, field, true)
 		c.did(4 * stepsFor(len(field)+len(val)))
@@ -381,6 +378,16 @@ func cmdHsetex(c *Call) {
 	}
 	c.save(key, h.Stored())
 	c.Int(1)
+}
+
+// setFieldUntil is setField for a field that gets a deadline; 0: none.
+func setFieldUntil(c *Call, h *value.Hash, field, val []byte, unixMs int64) {
+	if kept := immutableArg(c, val); kept != nil {
+		h.SetImmutable(field, kept)
+		h.SetDeadline(field, unixMs)
+		return
+	}
+	h.SetUntil(field, val, unixMs)
 }
 
 func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {

@@ -114,7 +114,7 @@ func (c *Call) argPositive(i int) (int64, bool) {
 // element replies with one element. A large one counts its steps.
 func (c *Call) element(e value.Element) {
 	if e.IsInt {
-		c.Bulk(c.work().Text(e))
+		c.Bulk(c.work().Text(&e))
 		return
 	}
 	if c.Bulk(e.Str); len(e.Str) >= largeElement {

@@ -317,8 +317,8 @@ func cmdSscan(c *Call) {
 	hits := c.work().Elements()
 	glob := globFilter{tally{c: c}, o.pattern}
 	keep := func(m value.Element) bool {
-		if glob.keeps(c.work().Text(m)) {
-			hits = append(hits, m)
+		if glob.keeps(c.work().Text(&m)) {
+			hits = value.Collect(hits, &m)
 		}
 		return true
 	}

@@ -36,29 +36,39 @@ var _ = command("sdiffstore", -3, Write|DenyOOM|CatSet, cmdSdiffstore,
 func cmdSdiffstore(c *Call) { c.setStore(diffSets, "sdiffstore") }
 
 // setOp is an operation on sets.
-type setOp struct {
-	// each calls f once for each member of the result, until f returns false. It may reorder sets.
-	each func(c *Call, sets []value.Set, f func(value.Element) bool)
-	// price adds set i to the price of the sets before it. steps is the work of walking through that set once, and n is
-	// the number of all sets.
-	price func(before, steps, i, n int) int
+type setOp int
+
+const (
+	interSets setOp = iota
+	unionSets
+	diffSets
+)
+
+// each calls f once for each member of the result, until f returns false. It may reorder sets.
+func (op setOp) each(c *Call, sets []value.Set, f func(value.Element) bool) {
+	switch op {
+	case interSets:
+		eachInAll(c, sets, f)
+	case unionSets:
+		eachInAny(c, sets, f)
+	default:
+		eachInFirstOnly(c, sets, f)
+	}
 }
 
-var (
-	interSets = setOp{eachInAll, func(before, steps, i, n int) int {
-		if i > 0 { // only the smallest set is walked through
-			return min(before, cost(steps, n))
-		}
+// price adds set i to the price of the sets before it. steps is the work of walking through that set once, and n is
+// the number of all sets.
+func (op setOp) price(before, steps, i, n int) int {
+	switch {
+	case op == unionSets:
+		return before + cost(steps, 1+i)
+	case i == 0:
 		return cost(steps, n)
-	}}
-	unionSets = setOp{eachInAny, func(before, steps, i, _ int) int { return before + cost(steps, 1+i) }}
-	diffSets  = setOp{eachInFirstOnly, func(before, steps, i, n int) int {
-		if i > 0 {
-			return before
-		}
-		return cost(steps, n)
-	}}
-)
+	case op == interSets: // only the smallest set is walked through
+		return min(before, cost(steps, n))
+	}
+	return before
+}
 
 // stepsToWalk returns the work of going through all elements of a key, or 0 if it is absent.
 func stepsToWalk(c *Call, key []byte) int {
@@ -95,7 +105,7 @@ func (c *Call) setOperation(op setOp, keys [][]byte) {
 	}
 	all := c.work().Elements()
 	op.each(c, sets, func(m value.Element) bool {
-		all = append(all, m)
+		all = value.Collect(all, &m)
 		return true
 	})
 	c.Set(len(all))
@@ -114,13 +124,12 @@ func (c *Call) setStore(op setOp, event string) {
 	}
 	result := c.work().Set(record{}, false, nil)
 	const memberOverhead = 16
-	var buf []byte
 	size := resultSize{c: c}
 	op.each(c, sets, func(m value.Element) bool {
 		if !size.add(m.Len() + memberOverhead) {
 			return false
 		}
-		result.AddNew(m, &buf)
+		result.AddNew(m)
 		return true
 	})
 	if !size.fits() {

@@ -25,6 +25,7 @@ type fieldTable struct {
 	seed    *[4]uint64
 	dir     []*segment // 1 << depth of them
 	depth   uint8      // the greatest depth of a segment
+	staged  bool       // see fieldtable_build.go
 	deepest int        // how many segments have that depth
 	count   int
 	bytes   int // of all fields and values
@@ -90,6 +91,9 @@ func (t *fieldTable) get(field []byte) (value []byte, ok bool) {
 
 // set stores a value and reports whether the field is new.
 func (t *fieldTable) set(field, value []byte) bool {
+	if t.staged {
+		t.settle()
+	}
 	hash := hashField(t.seed, field)
 	s := t.mutable(t.place(hash))
 	i, old, found := s.find(hash, field)
@@ -104,11 +108,18 @@ func (t *fieldTable) set(field, value []byte) bool {
 		s.tidy()
 		return false
 	}
+	t.insert(s, i, hash, s.put(field, value), len(field)+len(value))
+	return true
+}
+
+// insert adds the entry at an offset of s.data to the index, at place i. size is the length of its field and value.
+func (t *fieldTable) insert(s *segment, i int, hash, offset uint32, size int) {
 	t.count++
-	t.bytes += len(field) + len(value)
-	s.index = append(s.index, 0)
-	copy(s.index[i+1:], s.index[i:])
-	s.index[i] = uint64(hash)<<32 | uint64(s.put(field, value))
+	t.bytes += size
+	if s.index = append(s.index, 0); i+1 < len(s.index) {
+		copy(s.index[i+1:], s.index[i:])
+	}
+	s.index[i] = uint64(hash)<<32 | uint64(offset)
 	// Many fields whose hashes begin with the same bits would double dir again and
 	// again. Clients don't know the seed, so this is rare, but dir must never have
 	// more places than there are fields.
@@ -116,11 +127,13 @@ func (t *fieldTable) set(field, value []byte) bool {
 		t.split(hash)
 		s = t.dir[t.place(hash)]
 	}
-	return true
 }
 
 // delete removes a field and reports whether it was there.
 func (t *fieldTable) delete(field []byte) bool {
+	if t.staged {
+		t.settle()
+	}
 	hash := hashField(t.seed, field)
 	at := t.place(hash)
 	i, value, found := t.dir[at].find(hash, field)
@@ -166,6 +179,9 @@ func (s *segment) putBig(field, value []byte) (offset uint32) {
 }
 
 func appendEntry(b, field, value []byte) []byte {
+	if len(field) < 0x7F && len(value) == 0 {
+		return append(append(append(b, byte(len(field)+1)), field...), 0)
+	}
 	b = binary.AppendUvarint(b, uint64(len(field))+1)
 	b = append(b, field...)
 	b = binary.AppendUvarint(b, uint64(len(value)))
@@ -239,7 +255,12 @@ func (t *fieldTable) split(hash uint32) {
 	for cut < len(s.index) && s.index[cut]&bit == 0 {
 		cut++
 	}
-	low, high := t.part(s, s.index[:cut]), t.part(s, s.index[cut:])
+	var low, high *segment
+	if t.staged {
+		low, high = splitStaged(s, cut)
+	} else {
+		low, high = t.part(s, s.index[:cut]), t.part(s, s.index[cut:])
+	}
 	if low.depth == t.depth {
 		t.deepest++
 	}
@@ -262,17 +283,17 @@ func (t *fieldTable) double() {
 // part makes a segment, one bit deeper than s, with some of its entries.
 func (t *fieldTable) part(s *segment, index []uint64) *segment {
 	p := &segment{token: t.token, depth: s.depth + 1}
-	p.index = append(make([]uint64, 0, max(len(index)+8, segmentMax*3/4)), index...)
-	size := 0
-	for _, x := range index {
-		size += s.entrySize(uint32(x))
-	}
+	p.index = append(make([]uint64, 0, indexRoom(len(index))), index...)
+	size := s.sizeOf(index)
 	p.data = make([]byte, 0, size+size/4)
 	for i, x := range p.index {
 		p.index[i] = x>>32<<32 | uint64(p.take(s, uint32(x)))
 	}
 	return p
 }
+
+// indexRoom is the capacity of the index of a new segment with n entries.
+func indexRoom(n int) int { return max(n+8, segmentMax*3/4) }
 
 // take copies an entry from another segment.
 func (s *segment) take(from *segment, offset uint32) uint32 {

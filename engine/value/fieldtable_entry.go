@@ -42,8 +42,16 @@ func (s *segment) entrySize(offset uint32) int {
 	return size + w + int(n)
 }
 
-// lower returns the place of the first entry whose hash is at least hash. Hashes are spread evenly, so the search starts
-// where the hash is expected, and usually reads one cache line.
+// sizeOf is how many bytes of data some entries take.
+func (s *segment) sizeOf(index []uint64) (size int) {
+	for _, x := range index {
+		size += s.entrySize(uint32(x))
+	}
+	return size
+}
+
+// lower returns the place of the first entry whose hash is at least hash. Hashes are spread evenly, so the search
+// starts where the hash is expected, and usually reads one cache line.
 func (s *segment) lower(hash uint32) int {
 	index, least := s.index, uint64(hash)<<32
 	if len(index) > segmentMax {

@@ -6,8 +6,6 @@ import "bytes"
 
 func (h *Hash) hidesSome() bool { return h.timed != nil && h.timed.due > 0 }
 
-func (h *Hash) hides(field Element) bool { return h.hidesSome() && h.timed.isDue(field) }
-
 // Hide hides fields that are past their deadline. REQUIRES: h is from ReadHash.
 func (h *Hash) Hide(nowMs int64) {
 	if h.timed != nil {

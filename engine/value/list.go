@@ -234,13 +234,13 @@ func (l *List) popBack() Element {
 	}
 	b := l.mutable(i)
 	pos := elementBefore(b.buf, len(b.buf))
-	e, _ := elementAt(b.buf, pos)
+	str, num, isInt, _ := decodeAt(b.buf, pos)
 	l.removed(len(b.buf)-pos, 1)
 	b.buf = b.buf[:pos]
 	if b.n--; b.n == 0 {
 		l.dropBlock(i)
 	}
-	return e
+	return Element{str, num, isInt}
 }
 
 func (l *List) popFront() Element {
@@ -248,13 +248,13 @@ func (l *List) popFront() Element {
 		return l.dropShared(0)
 	}
 	b := l.mutable(0)
-	e, next := elementAt(b.buf, b.head)
+	str, num, isInt, next := decodeAt(b.buf, b.head)
 	l.removed(next-b.head, 1)
 	b.head = next
 	if b.n--; b.n == 0 {
 		l.dropBlock(0)
 	}
-	return e
+	return Element{str, num, isInt}
 }
 
 func (l *List) removed(bytes, n int) {
@@ -514,9 +514,11 @@ func (l *List) Shrink() {
 func (l *List) Each(f func(Element) bool) {
 	for _, b := range l.blocks() {
 		for pos := b.head; pos < len(b.buf); {
-			var e Element
-			e, pos = b.elementAt(pos)
-			if !f(e) {
+			str, num, isInt, next := decodeAt(b.buf, pos)
+			if pos = next; b.shared != nil {
+				str = b.shared
+			}
+			if !f(Element{str, num, isInt}) {
 				return
 			}
 		}
@@ -653,9 +655,11 @@ func (l *List) Range(i, n int, f func(Element)) {
 	blocks := l.blocks()
 	for b := blocks[p.block]; ; b = blocks[p.block] {
 		for pos := p.pos; pos < len(b.buf); {
-			var e Element
-			e, pos = b.elementAt(pos)
-			f(e)
+			str, num, isInt, next := decodeAt(b.buf, pos)
+			if pos = next; b.shared != nil {
+				str = b.shared
+			}
+			f(Element{str, num, isInt})
 			if n--; n == 0 {
 				return
 			}

@@ -50,11 +50,11 @@ func (b *listBlock) passEqual(pos *int, w wanted, backward bool, limit int) (n i
 			}
 			continue
 		}
-		e, after := elementAt(p, at)
+		str, num, isInt, after := decodeAt(p, at)
 		if !backward {
 			next = after
 		}
-		if w.is(e) {
+		if w.equals(str, num, isInt) {
 			*pos = next
 			return n, true
 		}

@@ -30,8 +30,8 @@ func packFind(p []byte, pos, step int, w wanted) int {
 				return at
 			}
 		default:
-			var e Element
-			if e, pos = elementAt(p, at); w.is(e) {
+			str, num, isInt, next := decodeAt(p, at)
+			if pos = next; w.equals(str, num, isInt) {
 				return at
 			}
 		}
@@ -56,7 +56,7 @@ func packFind(p []byte, pos, step int, w wanted) int {
 
 // ends returns the first byte of w as a short string or a 7-bit integer, and the last byte before the trailing length
 // of a short string. If w is neither, no element starts with first.
-func (w wanted) ends() (first, last byte) {
+func (w *wanted) ends() (first, last byte) {
 	switch n := len(w.Str); {
 	case w.IsInt && uint64(w.Num) < 0x80:
 		return byte(w.Num), 0
@@ -118,21 +118,21 @@ type packIndex struct {
 	end   int      // entries before this position are in slots
 }
 
-func (w wanted) hash() uint32 {
-	if w.IsInt {
-		return uint32(mulFold(uint64(w.Num)^hashWord0, hashWord1) >> 32)
+func hashElement(str []byte, num int64, isInt bool) uint32 {
+	if isInt {
+		return uint32(mulFold(uint64(num)^hashWord0, hashWord1) >> 32)
 	}
-	return hashField(new([4]uint64), w.Str)
+	return hashField(new([4]uint64), str)
 }
 
 func (x *packIndex) find(p []byte, step int, w wanted) int {
 	if x.end < len(p) {
 		x.extend(p, step)
 	}
-	hash, mask := w.hash(), uint32(len(x.slots)-1)
+	hash, mask := hashElement(w.Str, w.Num, w.IsInt), uint32(len(x.slots)-1)
 	for i := hash >> 8 & mask; x.slots[i] != 0; i = (i + 1) & mask {
 		if slot := x.slots[i]; byte(slot) == byte(hash) {
-			if e, _ := elementAt(p, int(slot>>8)); w.is(e) {
+			if str, num, isInt, _ := decodeAt(p, int(slot>>8)); w.equals(str, num, isInt) {
 				return int(slot >> 8)
 			}
 		}
@@ -147,8 +147,8 @@ func (x *packIndex) extend(p []byte, step int) {
 	}
 	mask := uint32(len(x.slots) - 1)
 	for x.end < len(p) {
-		e, next := elementAt(p, x.end)
-		hash := wanted(e).hash()
+		str, num, isInt, next := decodeAt(p, x.end)
+		hash := hashElement(str, num, isInt)
 		i := hash >> 8 & mask
 		for x.slots[i] != 0 {
 			i = (i + 1) & mask

@@ -60,13 +60,12 @@ func TestAddNewEqualsAdd(t *testing.T) {
 		for _, texts := range []int{0, 1, 128, 129} {
 			got := (&Workspace{Config: config}).Set(keyspace.Record{}, false, nil)
 			want := (&Workspace{Config: config}).Set(keyspace.Record{}, false, nil)
-			var buf []byte
 			for i, n := range r.Perm(numbers + texts) {
 				m := Element{Num: int64(n) << 8, IsInt: true}
 				if i >= numbers {
 					m = Element{Str: m.Append([]byte("m"))}
 				}
-				got.AddNew(m, &buf)
+				got.AddNew(m)
 				want.Add(m.Append(nil))
 			}
 			if got.kind != want.kind || got.Len() != numbers+texts || !bytes.Equal(got.blob, want.blob) {

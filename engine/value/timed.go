@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
+	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
@@ -66,8 +67,8 @@ func (t *timedValue) hasDue(nowMs int64) bool {
 
 // deadlineAt returns the deadline of the field at pos of packed deadlines, which are integers.
 func deadlineAt(p []byte, pos int) int64 {
-	e, _ := elementAt(p, elementSkip(p, pos))
-	return e.Num
+	_, unixMs, _, _ := decodeAt(p, elementSkip(p, pos))
+	return unixMs
 }
 
 // deadline returns when a field expires; 0: never. t may be nil.
@@ -137,16 +138,16 @@ func insertDeadline(p, field []byte, unixMs int64) []byte {
 	pos := len(p)
 	for pos > packHead {
 		at := elementBefore(p, pos)
-		ms, _ := elementAt(p, at)
-		if ms.Num < unixMs {
+		_, ms, _, _ := decodeAt(p, at)
+		if ms < unixMs {
 			break
 		}
-		if at = elementBefore(p, at); ms.Num == unixMs {
-			other, _ := elementAt(p, at)
-			if other.IsInt {
-				other.Str = other.Append(text[:0])
+		if at = elementBefore(p, at); ms == unixMs {
+			other, num, isInt, _ := decodeAt(p, at)
+			if isInt {
+				other = strconv.AppendInt(text[:0], num, 10)
 			}
-			if string(other.Str) < string(field) {
+			if string(other) < string(field) {
 				break
 			}
 		}
