@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"encoding/binary"
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -22,7 +23,7 @@ var _ = command("bitfield", -2, Write|DenyOOM|CatBitmap, cmdBitfield,
 func bitfieldExtends(c *Call) bool {
 	silent := *c
 	silent.Reply, silent.applying = Discard, false
-	_, grow, ok := silent.parseBitfield(false)
+	_, grow, ok := silent.parseBitfield(false, make([]bitField, 0, fewBitFields))
 	return ok && extendsString(c, int64(grow))
 }
 
@@ -47,7 +48,7 @@ var _ = command("bitfield_ro", -2, ReadOnly|Fast|CatBitmap, cmdBitfieldRo, KeyAt
 func cmdBitfieldRo(c *Call) { c.bitfield(true) }
 
 func (c *Call) bitfield(readOnly bool) {
-	fields, grow, ok := c.parseBitfield(readOnly)
+	fields, grow, ok := c.parseBitfield(readOnly, make([]bitField, 0, fewBitFields))
 	if !ok {
 		return
 	}
@@ -91,9 +92,12 @@ func (c *Call) bitfield(readOnly bool) {
 	}
 }
 
-// parseBitfield reads the operations. grow is the length in bytes that the
+// fewBitFields is how many operations need no allocation.
+const fewBitFields = 8
+
+// parseBitfield appends the operations to fields. grow is the length in bytes that the
 // string needs for those that write.
-func (c *Call) parseBitfield(readOnly bool) (fields []bitField, grow int, ok bool) {
+func (c *Call) parseBitfield(readOnly bool, fields []bitField) (_ []bitField, grow int, ok bool) {
 	overflow := byte('w')
 	for i := 2; i < len(c.Args); {
 		c.did(1)
@@ -162,29 +166,28 @@ func (c *Call) parseFieldType(f *bitField, i int) bool {
 	return false
 }
 
+// A field lies within nine bytes. The methods below take the first eight as a big-endian word.
+
 // read returns the field's value. A string reads as zeros after its end.
 func (f *bitField) read(b []byte) int64 {
-	v := uint64(0)
-	for i := range int64(f.width) {
-		v = v<<1 | uint64(bitAt(b, f.offset+i))
-	}
+	var window [9]byte
+	copy(window[:], b[min(f.offset>>3, int64(len(b))):])
+	skip := uint(f.offset & 7)
+	v := binary.BigEndian.Uint64(window[:])<<skip | uint64(window[8])>>(8-skip)
 	if f.signed {
-		shift := uint(64 - f.width)
-		return int64(v<<shift) >> shift
+		return int64(v) >> (64 - f.width)
 	}
-	return int64(v)
+	return int64(v >> (64 - f.width))
 }
 
 func (f *bitField) write(b []byte, val int64) {
-	for i := range f.width {
-		at := f.offset + int64(i)
-		mask := byte(1) << (7 - uint(at&7))
-		if uint64(val)>>uint(f.width-1-i)&1 != 0 {
-			b[at>>3] |= mask
-		} else {
-			b[at>>3] &^= mask
-		}
-	}
+	var window [9]byte
+	b = b[f.offset>>3:]
+	copy(window[:], b)
+	skip, mask, v := uint(f.offset&7), ^uint64(0)<<(64-f.width), uint64(val)<<(64-f.width)
+	binary.BigEndian.PutUint64(window[:], binary.BigEndian.Uint64(window[:])&^(mask>>skip)|v>>skip)
+	window[8] = window[8]&^byte(mask<<(8-skip)) | byte(v<<(8-skip))
+	copy(b, window[:])
 }
 
 // apply returns what the field becomes. fits is false if it overflowed; the

@@ -3,6 +3,8 @@ package engine
 import (
 	"math"
 	"math/bits"
+
+	"github.com/laurocaetano/foxtail/engine/internal/bytekernel"
 )
 
 var _ = command("bitrangeintarray", -4, ReadOnly|CatBitmap, cmdBitrangeintarray,
@@ -119,6 +121,7 @@ func (q *bitQuery) eachByte(c *Call, val []byte, from, to int64, f func(at int64
 		}
 		matches := val[i] ^ q.flip
 		if matches == 0 {
+			i += int64(bytekernel.Span(val[i+1:min(last+1, (i/bytesPerStep+1)*bytesPerStep)], q.flip))
 			continue
 		}
 		if i == from>>3 {

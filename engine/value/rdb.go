@@ -2,10 +2,10 @@ package value
 
 import (
 	"encoding/binary"
-	"hash/crc64"
 	"math"
-	"math/bits"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/bytekernel"
 )
 
 // The payload of DUMP and RESTORE is Redis' own: a value as an RDB file holds
@@ -82,19 +82,17 @@ const (
 	rdbLZF   = 3
 )
 
-// rdbTable is for the Jones polynomial, which Redis uses.
-var rdbTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
-
-// rdbChecksum is CRC-64 without the inversions that package crc64 adds.
+// rdbChecksum is the CRC-64 of Redis.
 func rdbChecksum(b []byte) uint64 { return RDBWork(nil).checksum(b) }
 
-func (w RDBWork) checksum(b []byte) uint64 {
-	sum := ^uint64(0)
+func continueChecksum(sum uint64, b []byte) uint64 { return bytekernel.CRC64(sum, b) }
+
+func (w RDBWork) checksum(b []byte) (sum uint64) {
 	for piece := range slices.Chunk(b, rdbPieceBytes) {
-		sum = crc64.Update(sum, rdbTable, piece)
+		sum = continueChecksum(sum, piece)
 		w.did(len(piece) / checksumBytesPerStep)
 	}
-	return ^sum
+	return sum
 }
 
 // rdbVersionOf returns the version in which a form that is written here came.

@@ -3,7 +3,6 @@ package value
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc64"
 	"io"
 )
 
@@ -47,8 +46,6 @@ func (f *RDBFile) checksum(sum uint64, from, to int) uint64 {
 	f.eachPart(from, to, func(part []byte) { sum = continueChecksum(sum, part) })
 	return sum
 }
-
-func continueChecksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, rdbTable, b) }
 
 // copyRead returns a copy of the last n bytes that were read.
 func (f *RDBFile) copyRead(n int) []byte {

@@ -3,7 +3,6 @@ package value
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc64"
 	"io"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -118,7 +117,7 @@ func (f *RDBWriter) flush(least int) {
 	if len(f.buf) < least || f.err != nil {
 		return
 	}
-	f.sum = ^crc64.Update(^f.sum, rdbTable, f.buf)
+	f.sum = continueChecksum(f.sum, f.buf)
 	n, err := f.w.Write(f.buf)
 	f.written, f.err = f.written+int64(n), err
 	if f.buf = f.buf[:0]; cap(f.buf) > 2*rdbWriteBytes {

@@ -1,0 +1,55 @@
+package value
+
+import (
+	"bytes"
+	"sync"
+)
+
+// hllCounts remembers recent estimates, because a read must not store one in the value as Redis does. An entry is used
+// only for a HyperLogLog with the very same bytes, so it never changes a result. All entries take less than 1 MiB.
+var hllCounts [64]struct {
+	sync.Mutex
+	of    []byte
+	count int64
+}
+
+// CountHLL estimates the number of different elements of b. ok false: b is corrupt. The key only chooses the entry of a
+// cache. CountHLL is safe for concurrent use.
+func CountHLL(key, b []byte) (count int64, ok bool) {
+	const cachedMin, keyBytesMax = 64, 128
+	if len(b) < cachedMin || len(b) > hllDenseBytes {
+		return hllEstimate(b)
+	}
+	entry := &hllCounts[murmur64(key[max(len(key)-keyBytesMax, 0):], 0)%uint64(len(hllCounts))]
+	entry.Lock()
+	defer entry.Unlock()
+	if bytes.Equal(entry.of, b) {
+		return entry.count, true
+	}
+	if count, ok = hllEstimate(b); ok {
+		entry.of, entry.count = append(entry.of[:0], b...), count
+	}
+	return count, ok
+}
+
+func hllEstimate(b []byte) (count int64, ok bool) {
+	if b[4] == hllDense {
+		var u HLLUnion
+		u.Add(b)
+		return u.Count(), true
+	}
+	var histogram [64]int
+	registers := 0
+	for pos := hllHead; pos < len(b); {
+		value, n, size := hllOpcode(b, pos)
+		if registers += n; size == 0 || registers > hllRegisters {
+			return 0, false
+		}
+		histogram[value] += n
+		pos += size
+	}
+	if registers != hllRegisters {
+		return 0, false
+	}
+	return hllCount(&histogram), true
+}
