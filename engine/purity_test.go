@@ -25,7 +25,8 @@ func TestEngineIsPure(t *testing.T) {
 	// No result shows these hashes: two tables that are never walked, and a 64-bit test for an unchanged text. Their
 	// seed must be secret, or a client could construct collisions.
 	secretlyHashed := []string{"search/keys.go", "search/words/lookup.go", "search/words/collect.go"}
-	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc", "internal/radix",
+	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
+		"internal/bytekernel", "internal/radix",
 		"search", "search/query", "search/words", "vectors", "vectors/filter", "vectors/hnsw", "vectors/kernel"} {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(paths) == 0 {
