@@ -23,11 +23,14 @@ func cmdDump(c *Call) {
 	if c.tooSlow(steps) {
 		return
 	}
+	payload := c.work().Copy(nil)
 	if s, isStream := rec.Object().(*value.Stream); isStream && c.e.entry.level >= 4 {
-		c.Bulk(meter.AppendStream(nil, s))
-		return
+		payload = meter.AppendStream(payload, s)
+	} else {
+		payload = meter.Append(payload, rec)
 	}
-	c.Bulk(meter.Append(nil, rec))
+	c.Bulk(payload)
+	c.work().Keep(payload)
 }
 
 // dumpsVectorSet reports whether DUMP can take much more memory than its key has.

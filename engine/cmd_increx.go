@@ -2,7 +2,6 @@ package engine
 
 import (
 	"math"
-	"math/big"
 	"strconv"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -10,17 +9,24 @@ import (
 
 var _ = command("increx", -2, Write|DenyOOM|Fast|CatString, cmdIncrex, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).from(2)
 
-// increxOptions are the options of INCREX. Numbers are long doubles, which hold each 64-bit integer exactly.
+// increxOptions are the options of INCREX.
 type increxOptions struct {
-	by           *longDouble // nil: 1
+	by           increxNumber
+	hasBy        bool
 	isFloat      bool
 	lower, upper []byte // arguments; nil: the limits of the type
-	least, most  longDouble
+	least, most  increxNumber
 	saturate     bool
 	persist, enx bool // ENX: only a key without a deadline gets one
 	expire       expireUnit
 	expireAt     []byte
 	deadline     int64
+}
+
+// increxNumber is an integer, or with BYFLOAT a finite long double. Only a missing bound is infinite.
+type increxNumber struct {
+	n int64
+	x *longDouble
 }
 
 // cmdIncrex adds to a number within bounds, and sets the key's deadline. It replies with the new number
@@ -30,24 +36,58 @@ func cmdIncrex(c *Call) {
 	if !ok {
 		return
 	}
-	key := c.Args[1]
-	val, found, ok := c.GetString(key)
+	val, found, ok := c.GetString(c.Args[1])
 	if !ok {
 		return
 	}
-	old := new(longDouble)
-	if found && !old.parseAs(val, o.isFloat) {
+	var old increxNumber
+	switch {
+	case found && !old.parse(val, o.isFloat):
 		c.Err(o.notNumber())
+	case !o.isFloat:
+		increxInteger(c, &o, old.n)
+	case found:
+		increxFloat(c, &o, old.x)
+	default:
+		increxFloat(c, &o, new(longDouble))
+	}
+}
+
+func increxInteger(c *Call, o *increxOptions, old int64) {
+	sum := old + o.by.n
+	if wraps := sum < old != (o.by.n < 0); wraps || sum > o.most.n || sum < o.least.n {
+		if !o.saturate {
+			c.Array(2)
+			c.Int(old)
+			c.Int(0)
+			return
+		}
+		if wraps && o.by.n > 0 || !wraps && sum > o.most.n {
+			sum = o.most.n
+		} else {
+			sum = o.least.n
+		}
+	}
+	added := sum - old
+	if added < 0 != (sum < old) {
+		c.Err("ERR increment or decrement would overflow")
 		return
 	}
+	c.storeIncrex(strconv.AppendInt(c.scratch(), sum, 10), o)
+	c.Array(2)
+	c.Int(sum)
+	c.Int(added)
+}
+
+func increxFloat(c *Call, o *increxOptions, old *longDouble) {
 	sum := new(longDouble)
 	sum.f.Copy(&old.f)
-	finite := sum.add(o.by)
+	finite := sum.add(o.by.x)
 	if bound := o.passed(sum); bound != nil || !finite {
 		if !o.saturate {
 			c.Array(2)
-			c.number(old, o.isFloat)
-			c.number(new(longDouble), o.isFloat)
+			c.Double(old.double())
+			c.Double(0)
 			return
 		}
 		if sum = bound; !finite || sum.f.IsInf() {
@@ -57,14 +97,10 @@ func cmdIncrex(c *Call) {
 	}
 	added := new(longDouble)
 	added.f.Sub(&sum.f, &old.f)
-	if _, accuracy := added.f.Int64(); !o.isFloat && accuracy != big.Exact {
-		c.Err("ERR increment or decrement would overflow")
-		return
-	}
-	c.storeIncrex(sum, &o)
+	c.storeIncrex(sum.appendTo(c.scratch()), o)
 	c.Array(2)
-	c.number(sum, o.isFloat)
-	c.number(added, o.isFloat)
+	c.Double(sum.double())
+	c.Double(added.double())
 }
 
 // notNumber is the error for what is no number of the increment's kind.
@@ -78,15 +114,15 @@ func (o *increxOptions) notNumber() Error {
 // passed returns the bound that a sum is beyond; nil if it is within both.
 func (o *increxOptions) passed(sum *longDouble) *longDouble {
 	switch {
-	case sum.f.Cmp(&o.most.f) > 0:
-		return &o.most
-	case sum.f.Cmp(&o.least.f) < 0:
-		return &o.least
+	case sum.f.Cmp(&o.most.x.f) > 0:
+		return o.most.x
+	case sum.f.Cmp(&o.least.x.f) < 0:
+		return o.least.x
 	}
 	return nil
 }
 
-func (c *Call) storeIncrex(sum *longDouble, o *increxOptions) {
+func (c *Call) storeIncrex(sum []byte, o *increxOptions) {
 	key, ttl := c.Args[1], keepTTL
 	if o.persist {
 		ttl = noTTL
@@ -97,7 +133,7 @@ func (c *Call) storeIncrex(sum *longDouble, o *increxOptions) {
 	if o.isFloat {
 		encoding = value.StringText
 	}
-	c.setString(key, sum.appendAs(c.scratch(), o.isFloat), encoding, ttl, false)
+	c.setString(key, sum, encoding, ttl, false)
 	c.Notify(NotifyString, "incrby", key)
 	if ttl > 0 {
 		c.Notify(NotifyGeneric, "expire", key)
@@ -125,9 +161,9 @@ func (c *Call) parseIncrex() (o increxOptions, ok bool) {
 		case next == nil:
 			c.Err(ErrSyntax)
 			return o, false
-		case (EqualFold(a, "byint") || EqualFold(a, "byfloat")) && o.by == nil:
-			o.by, o.isFloat = new(longDouble), EqualFold(a, "byfloat")
-			if !o.by.parseAs(next, o.isFloat) {
+		case (EqualFold(a, "byint") || EqualFold(a, "byfloat")) && !o.hasBy:
+			o.hasBy, o.isFloat = true, EqualFold(a, "byfloat")
+			if !o.by.parse(next, o.isFloat) {
 				c.Err(o.notNumber())
 				return o, false
 			}
@@ -152,27 +188,14 @@ func (c *Call) parseIncrex() (o increxOptions, ok bool) {
 
 // boundIncrex reads the bounds, whose kind is that of the increment, and the deadline.
 func (c *Call) boundIncrex(o *increxOptions) (ok bool) {
-	if o.by == nil {
-		o.by = new(longDouble)
-		o.by.f.SetPrec(longDoubleBits).SetInt64(1)
+	if !o.hasBy {
+		o.by.n = 1
 	}
-	for _, b := range []struct {
-		arg   []byte
-		to    *longDouble
-		limit int64
-	}{{o.lower, &o.least, math.MinInt64}, {o.upper, &o.most, math.MaxInt64}} {
-		b.to.f.SetPrec(longDoubleBits)
-		switch {
-		case b.arg != nil && !b.to.parseAs(b.arg, o.isFloat):
-			c.Err(o.notNumber())
-			return false
-		case b.arg == nil && o.isFloat:
-			b.to.f.SetInf(b.limit < 0)
-		case b.arg == nil:
-			b.to.f.SetInt64(b.limit)
-		}
+	if !o.least.parseBound(o.lower, o.isFloat, math.MinInt64) || !o.most.parseBound(o.upper, o.isFloat, math.MaxInt64) {
+		c.Err(o.notNumber())
+		return false
 	}
-	if o.least.f.Cmp(&o.most.f) > 0 {
+	if o.least.n > o.most.n || o.isFloat && o.least.x.f.Cmp(&o.most.x.f) > 0 {
 		c.Err("ERR LBOUND can't be greater than UBOUND")
 		return false
 	}
@@ -183,31 +206,31 @@ func (c *Call) boundIncrex(o *increxOptions) (ok bool) {
 	return true
 }
 
-// parseAs reads a finite float, or an integer.
-func (x *longDouble) parseAs(b []byte, isFloat bool) bool {
+// parse reads a finite float, or an integer.
+func (v *increxNumber) parse(b []byte, isFloat bool) (ok bool) {
 	if isFloat {
-		return x.parse(b) && !x.inf
+		v.x = new(longDouble)
+		return v.x.parse(b) && !v.x.inf
 	}
-	n, ok := value.ParseInt(b)
-	x.f.SetPrec(longDoubleBits).SetInt64(n)
+	v.n, ok = value.ParseInt(b)
 	return ok
 }
 
-func (x *longDouble) appendAs(dst []byte, isFloat bool) []byte {
-	if isFloat {
-		return x.appendTo(dst)
+// parseBound is parse for an argument that may be nil. Then the bound is limit, or the infinity with its sign.
+func (v *increxNumber) parseBound(arg []byte, isFloat bool, limit int64) bool {
+	if arg != nil {
+		return v.parse(arg, isFloat)
 	}
-	n, _ := x.f.Int64()
-	return strconv.AppendInt(dst, n, 10)
+	if v.n = limit; isFloat {
+		*v = increxNumber{x: new(longDouble)}
+		v.x.f.SetPrec(longDoubleBits).SetInf(limit < 0)
+	}
+	return true
 }
 
-// number replies with a number of either kind.
-func (c *Call) number(x *longDouble, isFloat bool) {
-	if !isFloat {
-		n, _ := x.f.Int64()
-		c.Int(n)
-		return
-	}
-	f, _ := strconv.ParseFloat(string(x.appendTo(nil)), 64) // only too many digits, which round
-	c.Double(f)
+// double returns the double that is nearest to the digits of x.
+func (x *longDouble) double() float64 {
+	var text [48]byte
+	f, _ := strconv.ParseFloat(string(x.appendTo(text[:0])), 64) // only too many digits, which round
+	return f
 }

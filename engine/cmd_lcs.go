@@ -1,6 +1,10 @@
 package engine
 
 import (
+	"math"
+	"math/bits"
+	"slices"
+
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -66,7 +70,7 @@ func cmdLcs(c *Call) {
 	if c.tooSlow(int(cells / lcsCellsPerStep)) {
 		return
 	}
-	m := lcsFill(c, a, b)
+	m := lcsFill(c, a, b, !o.length)
 	switch {
 	case o.idx:
 		c.replyLcsRanges(m, o)
@@ -77,7 +81,7 @@ func cmdLcs(c *Call) {
 	}
 }
 
-// lcsCellsPerStep is how many pairs of bytes are compared in the time for one element.
+// lcsCellsPerStep is how many pairs of bytes count as the work for one element.
 const lcsCellsPerStep = 32
 
 // lcsMatrix holds the way to one longest common subsequence of a and b. One bit for each pair of positions is enough
@@ -97,30 +101,66 @@ func (m *lcsMatrix) cell(i, j int) int {
 	return j*len(m.a) + i
 }
 
-// lcsFill keeps one row of lengths, which runs along the shorter string.
-func lcsFill(c *Call, a, b []byte) *lcsMatrix {
-	m := &lcsMatrix{c: c, a: a, b: b, skipsA: make([]uint64, len(a)*len(b)/64+1)}
+// lcsFill keeps one row of lengths, which runs along the shorter string, and computes 64 cells at a time (Crochemore et
+// al., 2001). A bit of the row is 0 where the length grows from the previous cell. A carry of the addition marks a cell
+// whose length has grown from the previous row. Without needsWay, lcsFill finds only the length.
+func lcsFill(c *Call, a, b []byte, needsWay bool) *lcsMatrix {
+	m := &lcsMatrix{c: c, a: a, b: b}
 	long, short, aIsLong := a, b, len(b) <= len(a)
 	if !aIsLong {
 		long, short = b, a
 	}
-	row, cell := make([]uint32, len(short)), 0
-	for _, x := range long {
-		var left, diagonal uint32
-		for j, y := range short {
-			above := row[j]
-			if aIsLong && above > left || !aIsLong && left > above {
-				m.skipsA[cell/64] |= 1 << (cell % 64)
+	if needsWay {
+		m.skipsA = make([]uint64, len(a)*len(b)/64+2)
+	}
+	words := (len(short) + 63) / 64
+	places, matches := lcsMatches(short, words)
+	row := slices.Repeat([]uint64{math.MaxUint64}, words)
+	for i, x := range long {
+		carry := uint64(0)
+		for w, match := range matches[places[x]:][:words] {
+			var sum uint64
+			above := row[w]
+			sum, carry = bits.Add64(above, above&match, carry)
+			if row[w] = sum | above&^match; !needsWay {
+				continue
 			}
-			if left = max(above, left); x == y {
-				left = diagonal + 1
+			skips := ^row[w]
+			if !aIsLong {
+				skips = above&match | above&^sum
 			}
-			row[j], diagonal, cell = left, above, cell+1
+			m.setSkips(i*len(short)+64*w, skips, len(short)-64*w)
 		}
-		m.length = left
 		c.did(1 + len(short)/lcsCellsPerStep)
 	}
+	for _, w := range row {
+		m.length += uint32(bits.OnesCount64(^w))
+	}
 	return m
+}
+
+// lcsMatches returns for each byte where its words are in matches. These have a bit for each place of that byte in s.
+func lcsMatches(s []byte, words int) (places [256]int32, matches []uint64) {
+	size := words // the first words are for the bytes that s lacks
+	for _, x := range s {
+		if places[x] == 0 {
+			places[x] = int32(size)
+			size += words
+		}
+	}
+	matches = make([]uint64, size)
+	for j, x := range s {
+		matches[int(places[x])+j/64] |= 1 << (j % 64)
+	}
+	return places, matches
+}
+
+// setSkips stores up to n of the bits in skips, from a cell on.
+func (m *lcsMatrix) setSkips(cell int, skips uint64, n int) {
+	skips &= 1<<uint(n) - 1
+	word, shift := uint(cell)/64, uint(cell)%64
+	m.skipsA[word] |= skips << shift
+	m.skipsA[word+1] |= skips >> 1 >> (63 - shift)
 }
 
 // back walks along one longest common subsequence from its end, and calls f for

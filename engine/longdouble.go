@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math/big"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/extended"
 )
 
 // longDouble is the 80-bit extended double in which Redis computes
@@ -27,6 +29,9 @@ func (x *longDouble) parse(b []byte) bool {
 	if len(b) == 0 || len(b) > longDoubleBytesMax {
 		return false
 	}
+	if extended.Parse(x.f.SetPrec(longDoubleBits).SetMode(big.ToNearestEven), b) {
+		return true
+	}
 	digits := b
 	if b[0] == '-' || b[0] == '+' {
 		digits = b[1:]
@@ -40,7 +45,6 @@ func (x *longDouble) parse(b []byte) bool {
 		return false
 	}
 	zero, sane := numberSize(digits, base)
-	x.f.SetPrec(longDoubleBits).SetMode(big.ToNearestEven)
 	if zero || !sane {
 		return zero
 	}
@@ -104,7 +108,10 @@ func (x *longDouble) add(y *longDouble) bool {
 // most, without zeros at the end.
 func (x *longDouble) appendTo(dst []byte) []byte {
 	start := len(dst)
-	dst = x.f.Append(dst, 'f', 17)
+	dst, ok := extended.Append17(dst, &x.f)
+	if !ok {
+		dst = x.f.Append(dst, 'f', 17)
+	}
 	text := bytes.TrimRight(dst[start:], "0")
 	text = bytes.TrimSuffix(text, []byte("."))
 	if string(text) == "-0" || len(text) == 0 {

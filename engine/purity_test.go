@@ -26,7 +26,7 @@ func TestEngineIsPure(t *testing.T) {
 	// seed must be secret, or a client could construct collisions.
 	secretlyHashed := []string{"search/keys.go", "search/words/lookup.go", "search/words/collect.go"}
 	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
-		"internal/bytekernel", "internal/radix",
+		"internal/bytekernel", "internal/extended", "internal/radix",
 		"search", "search/query", "search/words", "vectors", "vectors/filter", "vectors/hnsw", "vectors/kernel"} {
 		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(paths) == 0 {

@@ -41,8 +41,7 @@ func (s *Space) SetDeadline(key []byte, ms int64, version uint64) bool {
 // encoding and version. Growth is amortized. It returns false if the key is absent or holds an object. The bytes may be
 // written until the next call of any method of s.
 func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) ([]byte, bool) {
-	hash := s.hashOf(key)
-	h, r := s.lookup(hash, key)
+	hash, h, r := s.locate(key)
 	if h == 0 || r.word()&flagObject != 0 {
 		return nil, false
 	}
@@ -68,8 +67,7 @@ func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, en
 		s.growBig(r.x, n)
 		return s.restate(hash, h, r, key, encoding, version, r.deadline()).x.data
 	}
-	data := make([]byte, n, bigCap(len(value), n))
-	copy(data, value)
+	data := grown(value, n)
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key, sideFlags: flagValSide}
 	s.putSide(&l, h, r, data)
 	return s.store(hash, &l, h, r).x.data
@@ -83,11 +81,18 @@ func bigCap(old, n int) int {
 	return n + n/8
 }
 
+// grown returns a copy of a big value, extended with zeros to n bytes.
+func grown(value []byte, n int) []byte {
+	size := bigCap(len(value), n)
+	data := make([]byte, size) // followed by copy, and without a capacity, it clears only the bytes after the copy
+	copy(data, value)
+	return data[:n]
+}
+
 func (s *Space) growBig(x *side, n int) {
 	old := len(x.data)
 	if n > cap(x.data) {
-		data := make([]byte, n, bigCap(old, n))
-		copy(data, x.data)
+		data := grown(x.data, n)
 		s.sides.bytes += cap(data) - cap(x.data)
 		x.data = data
 	} else {

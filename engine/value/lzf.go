@@ -2,6 +2,7 @@ package value
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"sync"
 )
 
@@ -34,31 +35,19 @@ func (z *lzf) compress(in []byte) []byte {
 	}
 	end := len(in) - 4 // it must be four bytes shorter
 	base, out := z.begin(len(in))
-	slot := func(i int) *uint32 { // of the three bytes at i
-		h := uint32(in[i])<<16 | uint32(in[i+1])<<8 | uint32(in[i+2])
-		return &z.table[(h>>8-h*5)&(1<<16-1)]
-	}
-	lit, op := 0, 1
-	literal := func(b byte) {
-		out[op] = b
-		op++
-		if lit++; lit == lzfLit {
-			out[op-lit-1] = byte(lit - 1)
-			lit = 0
-			op++
-		}
-	}
-	ip := 0
+	lit, op, ip := 0, 1, 0
 	for ip < len(in)-2 {
-		s := slot(ip)
+		three := threeAt(in, ip)
+		s := z.slot(three)
 		ref := int(*s) - int(base)
 		*s = base + uint32(ip)
 		off := ip - ref - 1
-		if !(ref > 0 && off < lzfOffMax && in[ref+2] == in[ip+2] && in[ref+1] == in[ip+1] && in[ref] == in[ip]) {
+		// The bytes are compared first, also for a useless ref: they rarely match, so the branch is predictable.
+		if threeAt(in, ref&^(ref>>63)) != three || ref <= 0 || off >= lzfOffMax {
 			if op >= end {
 				return nil
 			}
-			literal(in[ip])
+			op, lit = putLiteral(out, op, lit, in[ip])
 			ip++
 			continue
 		}
@@ -77,20 +66,38 @@ func (z *lzf) compress(in []byte) []byte {
 		if ip += n; ip >= len(in)-2 {
 			break
 		}
-		*slot(ip - 2) = base + uint32(ip-2)
-		*slot(ip - 1) = base + uint32(ip-1)
+		*z.slot(threeAt(in, ip-2)) = base + uint32(ip-2)
+		*z.slot(threeAt(in, ip-1)) = base + uint32(ip-1)
 	}
 	if op+3 > end {
 		return nil
 	}
 	for ; ip < len(in); ip++ {
-		literal(in[ip])
+		op, lit = putLiteral(out, op, lit, in[ip])
 	}
 	out[op-lit-1] = byte(lit - 1)
 	if lit == 0 {
 		op--
 	}
 	return out[:op]
+}
+
+// threeAt returns the three bytes at i as a big-endian number.
+func threeAt(in []byte, i int) uint32 {
+	b := in[i : i+3]
+	return uint32(binary.BigEndian.Uint16(b))<<8 | uint32(b[2])
+}
+
+func (z *lzf) slot(three uint32) *uint32 { return &z.table[uint16(three>>8-three*5)] }
+
+// putLiteral adds a byte at op to a run of lit literals, and begins a new run if that one is full.
+func putLiteral(out []byte, op, lit int, b byte) (newOp, newLit int) {
+	out[op] = b
+	if lit+1 < lzfLit {
+		return op + 1, lit + 1
+	}
+	out[op-lzfLit] = lzfLit - 1
+	return op + 2, 0
 }
 
 // begin returns where positions of the next input begin in the table, and room for
@@ -125,17 +132,19 @@ func putReference(out []byte, op, off, n int) int {
 // liblzf, it does not check the bound in the first sixteen steps.
 func matchLen(in []byte, ref, ip int) int {
 	most := min(len(in)-ip-2, lzfRefMax)
-	n := 2
 	if most > 16 {
-		for range 16 {
-			if n++; in[ref+n] != in[ip+n] {
-				return n
-			}
+		most = max(most, 19)
+	}
+	n := 3
+	for ; n < most && ip+n+8 <= len(in); n += 8 {
+		if differ := binary.LittleEndian.Uint64(in[ref+n:]) ^ binary.LittleEndian.Uint64(in[ip+n:]); differ != 0 {
+			return min(n+bits.TrailingZeros64(differ)/8, most)
 		}
 	}
-	for n++; n < most && in[ref+n] == in[ip+n]; n++ {
+	for n < most && in[ref+n] == in[ip+n] {
+		n++
 	}
-	return n
+	return min(n, max(most, 3))
 }
 
 // appendRDBRaw writes a string as it is, or compressed where that is shorter.

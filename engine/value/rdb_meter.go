@@ -65,6 +65,16 @@ func (d *rdbReader) did(steps int) bool {
 	return !d.failed
 }
 
+// didEach is did(1) for each of n elements.
+func (d *rdbReader) didEach(n int) bool {
+	for n > 0 && !d.failed {
+		steps := min(n, rdbStepsAtOnce-d.steps)
+		d.did(steps)
+		n -= steps
+	}
+	return !d.failed
+}
+
 // work is did as an RDBWork.
 func (d *rdbReader) work(steps int) { d.did(steps) }
 
@@ -101,11 +111,14 @@ func (d *rdbReader) counting(f func(Element) bool) func(Element) bool {
 
 // listpack, ziplist and zipmap read a string, and call f for the elements in it.
 
-func (d *rdbReader) listpack(f func(Element) bool) bool {
-	return d.meter.eachListpack(d.string(), d.counting(f))
+func (d *rdbReader) listpack(f func(Element) bool) bool { return d.elementsOf(d.string(), f) }
+func (d *rdbReader) ziplist(f func(Element) bool) bool  { return eachZiplist(d.string(), d.counting(f)) }
+func (d *rdbReader) zipmap(f func(Element) bool) bool   { return eachZipmap(d.string(), d.counting(f)) }
+
+// elementsOf calls f for the elements of a listpack that has been read.
+func (d *rdbReader) elementsOf(p []byte, f func(Element) bool) bool {
+	return d.meter.eachListpack(p, d.counting(f))
 }
-func (d *rdbReader) ziplist(f func(Element) bool) bool { return eachZiplist(d.string(), d.counting(f)) }
-func (d *rdbReader) zipmap(f func(Element) bool) bool  { return eachZipmap(d.string(), d.counting(f)) }
 
 // tableBytes returns the memory of a hash or set that is being built. A packed form is small.
 func tableBytes(table *fieldTable, timed *timedValue) (n int) {

@@ -8,16 +8,17 @@ const (
 	rdbPackHead     = 6 // bytes in all, number of elements
 	rdbPackOverhead = rdbPackHead + 1
 	rdbPackEnd      = 0xFF
+
+	rdbPackUncounted = 0xFFFF // as the number of elements: there may be any number
 )
 
 // eachListpack calls f for the elements of a Redis listpack. It returns false as soon as
 // f does, or the listpack is malformed.
 func (m *RDBMeter) eachListpack(p []byte, f func(Element) bool) (ok bool) {
-	if len(p) < rdbPackOverhead || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != rdbPackEnd {
+	body, told, ok := listpackBody(p)
+	if !ok {
 		return false
 	}
-	told := int(binary.LittleEndian.Uint16(p[4:]))
-	body := p[rdbPackHead : len(p)-1]
 	n := 0
 	for ; len(body) > 0; n++ {
 		size, _ := m.packedSizeAt(body)
@@ -30,8 +31,7 @@ func (m *RDBMeter) eachListpack(p []byte, f func(Element) bool) (ok bool) {
 		}
 		body = body[size:]
 	}
-	const unknown = 0xFFFF
-	return n == told || told == unknown
+	return n == told || told == rdbPackUncounted
 }
 
 const (
@@ -64,8 +64,7 @@ func eachZiplist(p []byte, f func(Element) bool) (ok bool) {
 		pos += size + used
 		before = pos - start
 	}
-	const unknown = 0xFFFF
-	return n == told || told == unknown
+	return n == told || told == rdbPackUncounted
 }
 
 // ziplistElement reads the element at b, without the size of the previous one that

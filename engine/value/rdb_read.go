@@ -3,6 +3,9 @@ package value
 import (
 	"encoding/binary"
 	"math"
+	"slices"
+	"strconv"
+	"sync"
 )
 
 // rdbReader reads a payload. Clients can make payloads with a valid checksum, so nothing
@@ -21,7 +24,21 @@ type rdbReader struct {
 	expanded  int        // bytes of the last string that was decompressed
 	aside     int        // bytes that are kept until the value takes them
 	nextCheck int        // bytes from which meter is asked again
+
+	scratch *rdbScratch // while a value other than a string is read
 }
+
+// rdbScratch is the temporary memory for reading one value.
+type rdbScratch struct {
+	digits   [2][intTextMax]byte
+	expanded [2][]byte
+	loader   tableLoader
+}
+
+var rdbScratches = sync.Pool{New: func() any { return new(rdbScratch) }}
+
+// newMemory stands for no buffer of rdbScratch.
+const newMemory = -1
 
 // nextItem is decoder.advance. A payload that is read in pieces may have any size, so only its items are bounded.
 func (d *rdbReader) nextItem() {
@@ -74,7 +91,15 @@ func (d *rdbReader) number() uint64 {
 }
 
 // string reads a string in any form. The result may be part of the input.
-func (d *rdbReader) string() []byte {
+func (d *rdbReader) string() []byte { return d.transient(newMemory) }
+
+// transient is string whose result is valid only until the same buffer, 0 or 1, is used again or the value ends.
+func (d *rdbReader) transient(buffer int) []byte {
+	if b := d.b; len(b) > 0 && b[0] < 1<<6 && int(b[0]) < len(b) { // the most frequent form, too short for a step
+		end := 1 + int(b[0])
+		d.b = b[end:]
+		return b[1:end:end]
+	}
 	n, special := d.length()
 	if !special {
 		s := d.take(n)
@@ -83,27 +108,44 @@ func (d *rdbReader) string() []byte {
 	}
 	switch n {
 	case rdbInt8:
-		return Element{Num: int64(int8(d.byte())), IsInt: true}.Append(nil)
+		return d.intText(int64(int8(d.byte())), buffer)
 	case rdbInt16:
 		if b := d.take(2); b != nil {
-			return Element{Num: int64(int16(binary.LittleEndian.Uint16(b))), IsInt: true}.Append(nil)
+			return d.intText(int64(int16(binary.LittleEndian.Uint16(b))), buffer)
 		}
 	case rdbInt32:
 		if b := d.take(4); b != nil {
-			return Element{Num: int64(int32(binary.LittleEndian.Uint32(b))), IsInt: true}.Append(nil)
+			return d.intText(int64(int32(binary.LittleEndian.Uint32(b))), buffer)
 		}
 	case rdbLZF:
-		return d.compressed()
+		return d.compressed(buffer)
 	default:
 		d.fail()
 	}
 	return nil
 }
 
+func (d *rdbReader) intText(n int64, buffer int) []byte {
+	if buffer == newMemory {
+		return strconv.AppendInt(nil, n, 10)
+	}
+	return strconv.AppendInt(d.scratch.digits[buffer][:0], n, 10)
+}
+
+// memoryFor returns an empty slice with a capacity of exactly size bytes.
+func (d *rdbReader) memoryFor(size, buffer int) []byte {
+	if buffer == newMemory || size == 0 || size > bufferBytesMax {
+		return make([]byte, 0, size)
+	}
+	b := &d.scratch.expanded[buffer]
+	*b = slices.Grow(*b, size)
+	return (*b)[:0:size]
+}
+
 // lzfGain is the most bytes that one byte of LZF stands for: three stand for up to 264.
 const lzfGain = 88
 
-func (d *rdbReader) compressed() []byte {
+func (d *rdbReader) compressed(buffer int) []byte {
 	packed, size := d.number(), d.number()
 	in := d.take(packed)
 	if d.failed || size > packed*lzfGain || size > uint64(max(d.room, 0)) {
@@ -113,56 +155,12 @@ func (d *rdbReader) compressed() []byte {
 	if d.room, d.expanded = d.room-int64(size), int(size); !d.reserve(0) {
 		return nil
 	}
-	out, ok := lzfExpand(make([]byte, 0, size), in, d.work)
+	out, ok := lzfExpand(d.memoryFor(int(size), buffer), in, d.work)
 	if !ok || uint64(len(out)) != size {
 		d.fail()
 		return nil
 	}
 	return out
-}
-
-// lzfExpand decompresses in and appends the result to out. It fails if that exceeds the
-// capacity of out.
-func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
-	reported := len(out)
-	for len(in) > 0 {
-		if len(out)-reported >= rdbPieceBytes {
-			work.did((len(out) - reported) / lzfBytesPerStep)
-			reported = len(out)
-		}
-		ctrl := int(in[0])
-		in = in[1:]
-		if ctrl < 32 { // ctrl+1 literals
-			n := ctrl + 1
-			if n > len(in) || len(out)+n > cap(out) {
-				return nil, false
-			}
-			out = append(out, in[:n]...)
-			in = in[n:]
-			continue
-		}
-		n := ctrl>>5 + 2
-		if n == 7+2 {
-			if len(in) == 0 {
-				return nil, false
-			}
-			n += int(in[0])
-			in = in[1:]
-		}
-		if len(in) == 0 {
-			return nil, false
-		}
-		from := len(out) - (ctrl&31)<<8 - int(in[0]) - 1
-		in = in[1:]
-		if from < 0 || len(out)+n > cap(out) {
-			return nil, false
-		}
-		for i := range n { // byte by byte: the source may overlap what is written
-			out = append(out, out[from+i])
-		}
-	}
-	work.did((len(out) - reported) / lzfBytesPerStep)
-	return out, true
 }
 
 // scoreText reads a score in the old form: a byte for the length, then the text.

@@ -2,7 +2,6 @@ package value
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math"
 
 	"github.com/laurocaetano/foxtail/engine/keyspace"
@@ -29,10 +28,28 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 	if kind >= rdbHashValkey && (version < rdbVersion74 || (version >= rdbVersionValkey) != (kind == rdbHashValkey)) {
 		return v, false
 	}
-	switch kind {
-	case rdbString:
+	if kind == rdbString {
 		s := d.string()
-		v, ok = Stored{Type: TypeString, Blob: s, Len: len(s)}, int64(len(s)) <= stringBytesMax
+		return Stored{Type: TypeString, Blob: s, Len: len(s)}, int64(len(s)) <= stringBytesMax
+	}
+	d.scratch = rdbScratches.Get().(*rdbScratch)
+	defer func() {
+		rdbScratches.Put(d.scratch)
+		d.scratch = nil
+	}()
+	var packed []byte
+	if isPackedKind(kind) {
+		packed = d.transient(0)
+		if v, elements := w.adopt(kind, packed); elements > 0 {
+			return v, d.didEach(elements)
+		}
+	}
+	return w.buildRDB(d, kind, packed, stringBytesMax)
+}
+
+// buildRDB reads any value but a string. packed is the string of a packed kind, which has been read.
+func (w *Workspace) buildRDB(d *rdbReader, kind byte, packed []byte, stringBytesMax int64) (v Stored, ok bool) {
+	switch kind {
 	case rdbList, rdbListZiplist, rdbListQuick, rdbListQuick2:
 		l := w.List(keyspace.Record{}, false, nil)
 		d.size = l.Bytes
@@ -44,18 +61,18 @@ func (w *Workspace) readRDB(d *rdbReader, kind byte, version uint16, stringBytes
 	case rdbSet, rdbSetIntset, rdbSetListpack, rdbSetListpackTimed, rdbSetTimed:
 		s := w.Set(keyspace.Record{}, false, nil)
 		d.size = func() int { return tableBytes(s.table, s.timed) }
-		ok = d.set(kind, &s) && s.Len() > 0
+		ok = d.set(kind, packed, &s) && s.Len() > 0
 		v = s.Stored()
 	case rdbHash, rdbHashZipmap, rdbHashZiplist, rdbHashListpack,
 		rdbHashValkey, rdbHashTimed, rdbHashListpackTimed, rdbHashNamesListpack, rdbHashNames:
 		h := w.Hash(keyspace.Record{}, false, nil)
 		d.size = func() int { return tableBytes(h.table, h.timed) }
-		ok = d.hash(kind, &h) && h.Len() > 0
+		ok = d.hash(kind, packed, &h) && h.Len() > 0
 		v = h.Stored()
 	case rdbZset, rdbZset2, rdbZsetZiplist, rdbZsetListpack:
 		z := w.Zset(keyspace.Record{}, false, nil)
 		d.size = z.bigBytes
-		ok = d.zset(kind, &z) && z.Len() > 0
+		ok = d.zset(kind, packed, &z) && z.Len() > 0
 		v = z.Stored()
 	case rdbStream, rdbStream2, rdbStream3, rdbStream4, rdbStream5: // one without entries is a stream, too
 		var s *Stream
@@ -97,8 +114,11 @@ func pairs(f func(a, b []byte) bool) (each func(Element) bool, complete func() b
 
 // times reads a length and calls f as often, until f returns false or reading fails. It
 // allocates nothing by the length, which may be wrong. Strings that were read before are invalid from now on.
-func (d *rdbReader) times(f func() bool) bool {
-	for n := d.number(); n > 0 && !d.failed; n-- {
+func (d *rdbReader) times(f func() bool) bool { return d.repeat(d.number(), f) }
+
+// repeat is times for a length that has been read.
+func (d *rdbReader) repeat(n uint64, f func() bool) bool {
+	for ; n > 0 && !d.failed; n-- {
 		if d.nextItem(); !f() || !d.did(1) {
 			return false
 		}
@@ -130,31 +150,30 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 		const plain, packed = 1, 2
 		nodes++
 		l.quick = l.quick || nodes > 1
-		switch container, s := d.number(), d.string(); container {
+		switch container, s := d.number(), d.transient(0); container {
 		case plain:
 			return !d.failed && add(s)
 		case packed:
-			return d.meter.eachListpack(s, d.counting(each))
+			return d.listNode(s, l, each)
 		}
 		return false
 	})
 }
 
-func (d *rdbReader) set(kind byte, v *Set) bool {
+func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 	switch kind {
 	case rdbSetIntset:
-		p := d.string()
-		if !intsetCheck(p) {
+		if !intsetCheck(packed) {
 			return false
 		}
-		for i := range intsetLen(p) {
-			if v.Add(Element{Num: intsetAt(p, i), IsInt: true}.Append(nil)); !d.did(1) {
+		for i := range intsetLen(packed) {
+			if v.Add(d.intText(intsetAt(packed, i), 1)); !d.did(1) {
 				return false
 			}
 		}
 		return true
 	case rdbSetListpack:
-		return d.listpack(texts(func(s []byte) bool { return v.Add(s) }))
+		return d.elementsOf(packed, texts(v.Add))
 	case rdbSetListpackTimed: // the earliest deadline, then members and deadlines in turn; 0: none
 		d.uint64()
 		add, complete := pairs(func(member, text []byte) bool {
@@ -169,7 +188,7 @@ func (d *rdbReader) set(kind byte, v *Set) bool {
 			return !d.failed && v.addUntil(member, unixMs)
 		})
 	}
-	return d.times(func() bool { s := d.string(); return !d.failed && v.Add(s) })
+	return d.plainSet(v)
 }
 
 // addUntil is Hash.setUntil for a member.
@@ -189,7 +208,7 @@ func (d *rdbReader) deadline(first uint64) (unixMs uint64) {
 	return unixMs
 }
 
-func (d *rdbReader) hash(kind byte, v *Hash) bool {
+func (d *rdbReader) hash(kind byte, packed []byte, v *Hash) bool {
 	add, complete := pairs(func(field, value []byte) bool { return v.Set(field, value) })
 	switch kind {
 	case rdbHashZipmap:
@@ -197,7 +216,7 @@ func (d *rdbReader) hash(kind byte, v *Hash) bool {
 	case rdbHashZiplist:
 		return d.ziplist(add) && complete()
 	case rdbHashListpack:
-		return d.listpack(add) && complete()
+		return d.elementsOf(packed, add) && complete()
 	case rdbHashTimed:
 		return d.timedHash(v)
 	case rdbHashListpackTimed:
@@ -207,10 +226,7 @@ func (d *rdbReader) hash(kind byte, v *Hash) bool {
 	case rdbHashNamesListpack, rdbHashNames:
 		return d.namesHash(kind, v)
 	}
-	return d.times(func() bool {
-		field, value := d.string(), d.string()
-		return !d.failed && v.Set(field, value)
-	})
+	return d.plainHash(v)
 }
 
 // timedHash reads the earliest deadline, and then each field after its own.
@@ -309,35 +325,16 @@ func (h *Hash) setUntil(field, value []byte, unixMs uint64) bool {
 	return true
 }
 
-func (d *rdbReader) zset(kind byte, v *Zset) bool {
-	set := func(member []byte, score float64) bool {
-		return !math.IsNaN(score) && v.Set(member, score)
+func (d *rdbReader) zset(kind byte, packed []byte, v *Zset) bool {
+	if kind == rdbZset || kind == rdbZset2 {
+		return d.plainZset(kind, v)
 	}
 	add, complete := pairs(func(member, text []byte) bool {
 		score, ok := ParseFloat(text)
-		return ok && set(member, score)
+		return ok && !math.IsNaN(score) && v.Set(member, score)
 	})
-	switch kind {
-	case rdbZsetZiplist:
+	if kind == rdbZsetZiplist {
 		return d.ziplist(add) && complete()
-	case rdbZsetListpack:
-		return d.listpack(add) && complete()
 	}
-	v.spread() // at once, as a set that grows from the packed form loses the sign of -0
-	longest := 0
-	ok := d.times(func() bool {
-		member := d.string()
-		longest = max(longest, len(member))
-		score := 0.0
-		if kind == rdbZset {
-			score = d.scoreText()
-		} else if b := d.take(8); b != nil {
-			score = math.Float64frombits(binary.LittleEndian.Uint64(b))
-		}
-		return !d.failed && set(member, score)
-	})
-	if limits := &v.work.Config.Limits; v.Len() <= limits.ZsetMaxListpackEntries && longest <= limits.ZsetMaxListpackValue {
-		v.fold()
-	}
-	return ok
+	return d.elementsOf(packed, add) && complete()
 }

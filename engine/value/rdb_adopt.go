@@ -1,0 +1,234 @@
+package value
+
+import (
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/fpconv"
+)
+
+// A payload mostly has its packed elements exactly as commands would have stored them. Such elements are checked in one
+// pass and copied as they are. Anything else, valid or not, is left to the functions that build a value element by
+// element. Both ways give the same value, and tell the meter the same steps and bytes at the same moments.
+
+const (
+	// adoptedBytesMax bounds the work that is done before the meter hears of it.
+	adoptedBytesMax = 64 << 10
+	intTextMax      = len("-9223372036854775808")
+)
+
+// plainEnd returns the end of the untrusted element at pos, if appendElement would write the same bytes and the element
+// counts as one step. Otherwise it returns 0.
+func plainEnd(p []byte, pos int) int {
+	switch c := p[pos]; {
+	case c&0xC0 == 0x80:
+		end := pos + int(c) - 0x80 + 2
+		if end > len(p) || p[end-1] != c-0x80+1 {
+			return 0
+		}
+		if p[pos+1] <= '9' {
+			if _, isInt := ParseInt(p[pos+1 : end-1]); isInt {
+				return 0
+			}
+		}
+		return end
+	case c < 0x80:
+		if pos+2 > len(p) || p[pos+1] != 1 {
+			return 0
+		}
+		return pos + 2
+	}
+	size := elementSizeAt(p[pos:])
+	if size < 0 {
+		return 0
+	}
+	e, end := elementAt(p, pos)
+	if e.IsInt && size == intElementSize(e.Num) {
+		return end
+	}
+	if !e.IsInt && len(e.Str) >= 64 && len(e.Str) < checksumBytesPerStep && p[pos] == 0xE0 {
+		return end
+	}
+	return 0
+}
+
+// isPackedKind reports whether a value of this kind is one string that adopt may take.
+func isPackedKind(kind byte) bool {
+	return kind == rdbSetIntset || kind == rdbSetListpack || kind == rdbHashListpack || kind == rdbZsetListpack
+}
+
+// adopt returns the value for the string of a packed kind, and the number of its elements; 0 if the value must be built.
+func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
+	if len(p) > adoptedBytesMax {
+		return v, 0
+	}
+	limits := &w.Config.Limits
+	if kind == rdbSetIntset {
+		if !isPlainIntset(p, limits.SetMaxIntsetEntries) {
+			return v, 0
+		}
+		v = Stored{Type: TypeSet, Encoding: setInts, Len: intsetLen(p), Blob: w.Copy(p)}
+		w.Keep(v.Blob)
+		return v, v.Len
+	}
+	body, n, ok := listpackBody(p)
+	switch {
+	case !ok || n == 0:
+		return v, 0
+	case kind == rdbHashListpack:
+		v = Stored{Type: TypeHash, Len: n / 2}
+		ok = v.Len <= limits.HashMaxListpackEntries && w.arePlain(body, n, 2, limits.HashMaxListpackValue)
+	case kind == rdbZsetListpack:
+		v = Stored{Type: TypeZset, Len: n / 2}
+		ok = v.Len <= limits.ZsetMaxListpackEntries && w.arePlain(body, n, 2, limits.ZsetMaxListpackValue) &&
+			arePlainScores(body)
+	default:
+		v = Stored{Type: TypeSet, Encoding: setPack, Len: n}
+		if ok = n <= limits.SetMaxListpackEntries && w.arePlain(body, n, 1, limits.SetMaxListpackValue); ok {
+			first, _ := elementAt(body, 0)
+			ok = !first.IsInt // a set that begins with integers begins as an intset, which sorts them
+		}
+	}
+	if !ok {
+		return v, 0
+	}
+	v.Blob = append(packNew(w.Copy(nil)), body...)
+	packSetLen(v.Blob, n)
+	w.Keep(v.Blob)
+	return v, n
+}
+
+func isPlainIntset(p []byte, entriesMax int) bool {
+	if !intsetCheck(p) || intsetLen(p) == 0 || intsetLen(p) > entriesMax {
+		return false
+	}
+	return intsetWidth(p) == max(intsetWidthOf(intsetAt(p, 0)), intsetWidthOf(intsetAt(p, intsetLen(p)-1)))
+}
+
+// arePlain reports whether p has exactly n plain elements of at most textMax bytes, in entries of step elements whose
+// first elements differ. It compares only their hashes, so it may refuse elements that are fine.
+func (w *Workspace) arePlain(p []byte, n, step, textMax int) bool {
+	if n%step != 0 || n > len(p) || textMax < intTextMax {
+		return false
+	}
+	var few [256]uint32
+	hashes := few[:]
+	if 2*n/step > len(few) {
+		hashes = make([]uint32, 2<<bits.Len(uint(n/step-1)))
+	}
+	pos, mask := 0, uint32(len(hashes)-1)
+	for i := range n {
+		if pos == len(p) {
+			return false
+		}
+		end := plainEnd(p, pos)
+		if end == 0 {
+			return false
+		}
+		if end-pos > textMax {
+			if e, _ := elementAt(p, pos); len(e.Str) > textMax {
+				return false
+			}
+		}
+		if i&(step-1) == 0 {
+			hash := hashField(&w.Config.Seed, p[pos:end]) | 1<<31
+			slot := hash & mask
+			for ; hashes[slot] != 0; slot = (slot + 1) & mask {
+				if hashes[slot] == hash {
+					return false
+				}
+			}
+			hashes[slot] = hash
+		}
+		pos = end
+	}
+	return pos == len(p)
+}
+
+// arePlainScores reports whether well-formed pairs are in the order of a sorted set, with scores as appendPair writes
+// them.
+func arePlainScores(p []byte) bool {
+	last, lastPos := 0.0, 0
+	for pos := 0; pos < len(p); {
+		e, next := elementAt(p, elementSkip(p, pos))
+		score, ok := plainScore(e)
+		if !ok || pos > 0 && (score < last || score == last && !isTextBefore(p, lastPos, pos)) {
+			return false
+		}
+		last, lastPos, pos = score, pos, next
+	}
+	return true
+}
+
+func isTextBefore(p []byte, first, second int) bool {
+	var digits [2][intTextMax]byte
+	a, _ := elementAt(p, first)
+	b, _ := elementAt(p, second)
+	return string(a.Append(digits[0][:0])) < string(b.Append(digits[1][:0]))
+}
+
+// plainScore returns the score in a plain element, and whether appendPair would write that element for it.
+func plainScore(e Element) (score float64, ok bool) {
+	if e.IsInt {
+		return float64(e.Num), e.Num >= -1<<53 && e.Num <= 1<<53
+	}
+	// Up to 15 digits survive the conversion to a double, so they are the shortest form unless zeros pad them.
+	if score, ok = fpconv.ParseShort(e.Str); ok && len(e.Str) <= 16 && math.Abs(score) >= 1e-4 {
+		digits := e.Str
+		if score < 0 {
+			digits = digits[1:]
+		}
+		return score, digits[len(digits)-1] > '0' && (digits[0] != '0' || digits[1] == '.')
+	}
+	var text [32]byte
+	score, ok = ParseFloat(e.Str)
+	return score, ok && string(appendScore(text[:0], score)) == string(e.Str)
+}
+
+// listpackBody returns the elements of a Redis listpack, unchecked, and the number that its header states.
+func listpackBody(p []byte) (body []byte, told int, ok bool) {
+	if len(p) < rdbPackOverhead || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != rdbPackEnd {
+		return nil, 0, false
+	}
+	return p[rdbPackHead : len(p)-1], int(binary.LittleEndian.Uint16(p[4:])), true
+}
+
+// listNode appends the elements of a listpack to a list. add takes those that pushPlain leaves.
+func (d *rdbReader) listNode(p []byte, l *List, add func(Element) bool) bool {
+	body, told, ok := listpackBody(p)
+	n := 0
+	for ok && len(body) > 0 {
+		size, pushed := l.pushPlain(body, rdbStepsAtOnce-1-d.steps) // stops before the meter is due
+		if d.steps += pushed; pushed == 0 {
+			if size, _ = d.meter.packedSizeAt(body); size < 0 {
+				return false
+			}
+			e, _ := elementAt(body, 0)
+			ok, pushed = d.did(1+len(e.Str)/checksumBytesPerStep) && add(e), 1
+		}
+		body, n = body[size:], n+pushed
+	}
+	return ok && (n == told || told == rdbPackUncounted)
+}
+
+// pushPlain appends the plain elements at the beginning of p, as many as fit the last block but no more than most. It
+// returns their size and number. REQUIRES: the list has a block, and no shared element.
+func (l *List) pushPlain(p []byte, most int) (size, n int) {
+	b := l.mutable(len(l.blocks()) - 1)
+	p = p[:min(len(p), max(l.limits.bytes-packOverhead-b.size(), 0))]
+	for most = min(most, l.limits.count-b.n); n < most && size < len(p); n++ {
+		end := plainEnd(p, size)
+		if end == 0 {
+			break
+		}
+		size = end
+	}
+	if n > 0 {
+		l.Grow(size, n)
+		b.buf, b.n = append(slices.Grow(b.buf, len(p)), p[:size]...), b.n+n
+		l.bytes, l.count = l.bytes+size, l.count+n
+	}
+	return size, n
+}

@@ -1,0 +1,283 @@
+package value
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// tableLoader collects the entries of a payload, and then builds a fieldTable with all segments in their final size.
+// That saves the searches, moves and splits of adding entries one by one. Its memory is used again for the next value.
+type tableLoader struct {
+	seed    *[4]uint64
+	data    []byte   // the entries in the order of their arrival, encoded as in a segment
+	offsets []uint32 // of each entry in data, and of the end
+	bytes   int      // of all fields and values
+
+	// slots has hash<<32 | number of the entry + 1, in the order of a table, with gaps. An entry is at or after its
+	// share of the first spread slots. 0 is a free slot.
+	slots    []uint64
+	spread   uint64
+	segments []*segment
+	members  []Scored
+}
+
+// Limits of a tableLoader. They bound the work of its last step, which the meter does not see.
+const (
+	loadedMin      = 8
+	loadedMax      = 1 << 15
+	loadedBytesMax = 4 << 20
+	loadedRunMax   = 256 // slots without a gap; only chosen hashes come near it
+)
+
+func (l *tableLoader) reset(seed *[4]uint64, n int) {
+	l.seed, l.data, l.offsets, l.bytes = seed, l.data[:0], append(l.offsets[:0], 0), 0
+	l.spread = uint64(2 * n)
+	l.slots = slices.Grow(l.slots[:0], 3*n+1)[:3*n+1]
+	clear(l.slots)
+}
+
+func (l *tableLoader) len() int { return len(l.offsets) - 1 }
+
+func (l *tableLoader) entry(i int) (field, value []byte) {
+	s := segment{data: l.data}
+	return s.entry(l.offsets[i])
+}
+
+// add takes an entry. It returns false and changes nothing if the field is not new, or exceeds a limit of the loader.
+// REQUIRES: reset has expected this entry.
+func (l *tableLoader) add(field, value []byte) bool {
+	if len(field)+len(value) > entryInlineMax || len(l.data) > loadedBytesMax {
+		return false
+	}
+	hash := uint64(hashField(l.seed, field))
+	run := l.slots[hash*l.spread>>32:]
+	at, end := 0, 0
+	for ; run[end] != 0; end++ {
+		switch there := run[end] >> 32; {
+		case end == loadedRunMax:
+			return false
+		case there < hash:
+			at++
+		case there == hash:
+			other, _ := l.entry(int(uint32(run[end])) - 1)
+			order := bytes.Compare(other, field)
+			if order == 0 {
+				return false
+			}
+			at += max(-order, 0)
+		}
+	}
+	for ; end > at; end-- {
+		run[end] = run[end-1]
+	}
+	run[at] = hash<<32 | uint64(len(l.offsets))
+	l.data = appendEntry(l.data, field, value)
+	l.offsets, l.bytes = append(l.offsets, uint32(len(l.data))), l.bytes+len(field)+len(value)
+	return true
+}
+
+// table returns the table that adding the entries one by one builds, even if the first reordered ones are added in
+// another order. It returns nil if the segments may depend on that order. No entry can be added after this.
+func (l *tableLoader) table(reordered int) *fieldTable {
+	n := 0
+	for _, slot := range l.slots {
+		l.slots[n] = slot
+		n += int((slot | -slot) >> 63) // no branch: half of the slots are free
+	}
+	t := &fieldTable{token: new(cowToken), seed: l.seed, count: n, bytes: l.bytes}
+	ok := l.divide(t, l.slots[:n], 0, reordered)
+	if ok {
+		t.fillFrom(l.segments)
+	}
+	clear(l.segments)
+	if l.segments = l.segments[:0]; !ok {
+		return nil
+	}
+	return t
+}
+
+// divide makes the segments for the slots whose hashes are equal in their first depth bits.
+func (l *tableLoader) divide(t *fieldTable, slots []uint64, depth uint8, reordered int) bool {
+	if len(slots) <= segmentMax {
+		l.segments = append(l.segments, l.segment(t, slots, depth))
+		return true
+	}
+	// fieldTable.set does not split a full segment while the table has fewer than 2<<depth entries.
+	if 2<<depth > segmentMax {
+		early := 0
+		for _, slot := range slots {
+			if int(uint32(slot)) <= max(2<<depth, reordered) {
+				early++
+			}
+		}
+		if early > segmentMax {
+			return false
+		}
+	}
+	cut, _ := slices.BinarySearch(slots, (slots[0]>>(63-depth)|1)<<(63-depth))
+	return l.divide(t, slots[:cut], depth+1, reordered) && l.divide(t, slots[cut:], depth+1, reordered)
+}
+
+func (l *tableLoader) segment(t *fieldTable, slots []uint64, depth uint8) *segment {
+	size := uint32(0)
+	for _, slot := range slots {
+		size += l.offsets[uint32(slot)] - l.offsets[uint32(slot)-1]
+	}
+	index, data := make([]uint64, len(slots)), make([]byte, 0, size)
+	for i, slot := range slots {
+		index[i] = slot>>32<<32 | uint64(len(data))
+		data = append(data, l.data[l.offsets[uint32(slot)-1]:l.offsets[uint32(slot)]]...)
+	}
+	return &segment{token: t.token, depth: depth, index: index, data: data}
+}
+
+// bigZset returns the sorted set for a table from members to scores, which this loader has built.
+func (l *tableLoader) bigZset(index *fieldTable) *bigZset {
+	members := l.members[:0]
+	for i := range l.len() {
+		member, score := l.entry(i)
+		members = append(members, Scored{scoreOf(score), string(member)})
+	}
+	if members[len(members)-1].before(members[0]) { // Redis writes the greatest member first
+		slices.Reverse(members)
+	}
+	SortScored(members, uncounted)
+	z := &bigZset{index: index, order: loadScoreTree(members, uncounted)}
+	clear(members)
+	l.members = members
+	return z
+}
+
+// tableReader says how the entries of one type are read and stored.
+type tableReader struct {
+	seed       *[4]uint64
+	entriesMin int // a value with fewer entries is unlikely to become a table
+	reordered  int // see tableLoader.table
+
+	next func() (field, value []byte, ok bool)
+	set  func(field, value []byte) (isNew bool) // adds one entry, as a command does
+	// spreads is told of each new entry, the n-th one, until it reports that set would have made a table by now.
+	spreads func(n int, field, value []byte) bool
+	bytes   func(t *fieldTable) int // the memory of a value with such a table
+}
+
+// entries reads a count and as many entries. It returns either a table of all entries, or nil after it has given them
+// to r.set. The meter cannot tell the difference.
+func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
+	n, l, size := d.number(), &d.scratch.loader, d.size
+	loads, isTable := n >= uint64(max(r.entriesMin, loadedMin)) && n <= uint64(min(loadedMax, d.left())), false
+	giveUp := func() {
+		for i := range l.len() {
+			r.set(l.entry(i))
+		}
+		loads, d.size = false, size
+	}
+	if loads {
+		l.reset(r.seed, int(n))
+		d.size = func() int {
+			if !isTable {
+				return size()
+			}
+			return r.bytes(&fieldTable{count: l.len(), bytes: l.bytes})
+		}
+	}
+	ok = d.repeat(n, func() bool {
+		field, value, ok := r.next()
+		if ok && loads && l.add(field, value) {
+			isTable = isTable || r.spreads(l.len(), field, value)
+			return true
+		}
+		if ok && loads {
+			giveUp()
+		}
+		return ok && r.set(field, value)
+	})
+	if ok && loads && isTable {
+		t = l.table(r.reordered)
+	}
+	if ok && loads && t == nil {
+		giveUp()
+	}
+	d.size = size
+	return t, ok
+}
+
+// plainHash reads a count, and then fields and values in turn.
+func (d *rdbReader) plainHash(v *Hash) bool {
+	limits := &v.work.Config.Limits
+	t, ok := d.entries(&tableReader{
+		seed: &v.work.Config.Seed,
+		next: func() (field, value []byte, ok bool) {
+			field, value = d.transient(0), d.transient(1)
+			return field, value, !d.failed
+		},
+		set: v.Set,
+		spreads: func(n int, field, value []byte) bool {
+			return n > limits.HashMaxListpackEntries || max(len(field), len(value)) > limits.HashMaxListpackValue
+		},
+		bytes: (*fieldTable).Bytes,
+	})
+	if t != nil {
+		*v = Hash{table: t, work: v.work}
+	}
+	return ok
+}
+
+// plainSet reads a count and as many members.
+func (d *rdbReader) plainSet(v *Set) bool {
+	limits, allInts, longest := &v.work.Config.Limits, true, 0
+	t, ok := d.entries(&tableReader{
+		seed: &v.work.Config.Seed, entriesMin: limits.SetMaxListpackEntries + 1,
+		reordered: min(limits.SetMaxIntsetEntries, loadedMax) + 1,
+		next: func() (member, _ []byte, ok bool) {
+			member = d.transient(0)
+			return member, nil, !d.failed
+		},
+		set: func(member, _ []byte) bool { return v.Add(member) },
+		spreads: func(n int, member, _ []byte) bool {
+			if longest = max(longest, len(member)); allInts {
+				_, allInts = ParseInt(member)
+			}
+			if allInts {
+				return n > limits.SetMaxIntsetEntries
+			}
+			return n > limits.SetMaxListpackEntries || longest > limits.SetMaxListpackValue
+		},
+		bytes: (*fieldTable).Bytes,
+	})
+	if t != nil {
+		*v = Set{kind: setTable, table: t, work: v.work}
+	}
+	return ok
+}
+
+// plainZset reads a count, and then members and scores in turn.
+func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
+	v.spread() // at once, as a set that grows from the packed form loses the sign of -0
+	longest := 0
+	t, ok := d.entries(&tableReader{
+		seed: &v.work.Config.Seed,
+		next: func() (member, score []byte, ok bool) {
+			member = d.transient(0)
+			if longest = max(longest, len(member)); kind == rdbZset {
+				score = binary.LittleEndian.AppendUint64(d.scratch.digits[1][:0], math.Float64bits(d.scoreText()))
+			} else {
+				score = d.take(8)
+			}
+			return member, score, !d.failed && !math.IsNaN(scoreOf(score))
+		},
+		set:     func(member, score []byte) bool { return v.Set(member, scoreOf(score)) },
+		spreads: func(int, []byte, []byte) bool { return true },
+		bytes:   func(t *fieldTable) int { return (&bigZset{index: t}).Bytes() },
+	})
+	if t != nil {
+		v.z = d.scratch.loader.bigZset(t)
+	}
+	limits := &v.work.Config.Limits
+	if v.Len() <= limits.ZsetMaxListpackEntries && longest <= limits.ZsetMaxListpackValue {
+		v.fold()
+	}
+	return ok
+}
