@@ -6,6 +6,8 @@ type localVar struct {
 	name     string
 	slot     int
 	captured bool // a closure uses it, so it is in a cell
+	numeric  bool // it is always a number, so it is in a register
+	register int
 }
 
 // upvalDesc says where a new closure gets an upvalue from: from a local variable of the function
@@ -29,7 +31,8 @@ type proto struct {
 	depth             int // how deep the tree is, and so the stack that a call may take
 	body              block
 
-	run execFn
+	run   execFn
+	binds bool // a call needs frame.bind
 }
 
 type (

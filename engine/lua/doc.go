@@ -9,8 +9,10 @@
 // # Where things are
 //
 //   - lex.go, parse.go and ast.go turn source into a syntax tree, and compile*.go the tree into Go
-//     closures; ops.go has the operators; vm.go has calls, errors, coroutines and the limits;
-//     table.go is Lua's table.
+//     closures; weight.go prices the tree; registers.go and builtin.go save type checks and lookups.
+//   - ops.go has the operators; vm.go has the limits and errors; call.go has calls and the stack;
+//     coroutine.go has coroutines; table*.go is Lua's table.
+//   - scratch.go and box.go have the memory of a run; library.go keeps loaded libraries for FCALL.
 //   - lib_*.go, pattern.go, format.go: base, table, string, math, coroutine, os.
 //   - json_*.go, msgpack.go, struct.go, bit.go: cjson, cmsgpack, struct, bit.
 //   - redis.go has the functions of redis.*; reply.go converts between replies and Lua values;
@@ -32,8 +34,8 @@
 // Effects and reply of a script depend on nothing but the program, its arguments and the host.
 // Tables have the layout of Lua's ltable.c, so that pairs, # and cjson.encode give the same results
 // as in Redis. Keys that are tables or functions are hashed by the order of their creation, not by
-// address. The host seeds math.random, and os.clock counts steps. Nothing is left after a run: the
-// variables of a library are set by its code at each FCALL, while Redis keeps them in memory.
+// address. The host seeds math.random, and os.clock counts steps. Nothing is left after a run: each
+// FCALL sees the variables of a library as its code has set them, while Redis keeps their changes.
 //
 // math.exp, math.log and others come from package exactmath, with the same bits on every processor.
 //
@@ -42,7 +44,8 @@
 // A run has a budget of stepsMax steps and bytesMax bytes. Tables, strings, calls of the
 // database and work inside the libraries count, too. When it is spent, the host may let the run go on
 // (Host.Unbounded). Otherwise the run ends, which pcall can't catch, and its earlier writes stay, as after
-// any error.
+// any error. Prices are part of the log's meaning: no shortcut or cache may change them, and
+// TestRecordedPrices holds them to testdata/prices.txt.
 //
 // The package starts no goroutine of its own. Coroutines use iter.Pull, which switches stacks, so
 // that only one of them runs at a time.

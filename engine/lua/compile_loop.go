@@ -1,0 +1,183 @@
+package lua
+
+// afterLoop returns how a loop ends whose body has ended with a break or a return.
+func afterLoop(ctl control) control {
+	if ctl == broken {
+		return goOn
+	}
+	return ctl
+}
+
+func (c *compiler) while(s *sWhile) execFn {
+	cost, line, cond, body := c.price(weigh(s.cond)), s.line, c.cond(s.cond), c.block(s.body)
+	return func(f *frame) control {
+		for {
+			f.vm.step(cost)
+			if f.line = line; !cond(f) {
+				return goOn
+			}
+			if ctl := body(f); ctl != goOn {
+				return afterLoop(ctl)
+			}
+		}
+	}
+}
+
+func (c *compiler) repeat(s *sRepeat) execFn {
+	cost, cond, body := c.price(weigh(s.cond)), c.cond(s.cond), c.block(s.body)
+	return func(f *frame) control {
+		for {
+			if ctl := body(f); ctl != goOn {
+				return afterLoop(ctl)
+			}
+			if f.vm.step(cost); cond(f) {
+				return goOn
+			}
+		}
+	}
+}
+
+func (vm *VM) forNumber(v Value, what string) float64 {
+	n, ok := toNumber(v)
+	if !ok {
+		vm.throw("'for' %s must be a number", what)
+	}
+	return n
+}
+
+func (c *compiler) numFor(s *sNumFor) execFn {
+	cost, line := c.price(weigh(s.from).and(weigh(s.limit)).and(weigh(s.step))), s.line
+	from, limit, step := c.expr(s.from), c.expr(s.limit), c.expr(s.step)
+	v, body := s.v, c.block(s.body)
+	return func(f *frame) control {
+		vm := f.vm
+		vm.step(cost)
+		f.line = line
+		a, b, d := from(f), limit(f), step(f)
+		i, end, by := vm.forNumber(a, "initial value"), vm.forNumber(b, "limit"), vm.forNumber(d, "step")
+		if v.numeric && by > 0 {
+			return f.countUp(&f.registers[v.register], i, end, by, body)
+		}
+		for ; by > 0 && i <= end || by <= 0 && i >= end; i += by {
+			if vm.step(1); v.numeric {
+				f.registers[v.register] = i
+			} else {
+				f.declare(v, vm.num(i))
+			}
+			if ctl := body(f); ctl != goOn {
+				return afterLoop(ctl)
+			}
+		}
+		return goOn
+	}
+}
+
+// countUp runs the most common kind of numeric loop.
+//
+//go:noinline
+func (f *frame) countUp(register *float64, i, end, by float64, body execFn) control {
+	for ; i <= end; i += by {
+		f.vm.step(1)
+		*register = i
+		if ctl := body(f); ctl != goOn {
+			return afterLoop(ctl)
+		}
+	}
+	return goOn
+}
+
+// iteration is a generic for loop.
+type iteration struct {
+	vars []*localVar
+	line int
+	body execFn
+}
+
+var generatorSite = &callSite{short: "(for generator)"}
+
+func (c *compiler) genFor(s *sGenFor) execFn {
+	cost, list := c.price(weighList(s.exprs)), c.list(s.exprs)
+	loop := &iteration{s.vars, s.line, c.block(s.body)}
+	return func(f *frame) control {
+		vm := f.vm
+		vm.step(cost)
+		f.line = loop.line
+		top := vm.top
+		values := list.values(f)
+		next, state, key := arg(values, 1), arg(values, 2), arg(values, 3)
+		vm.top = top
+		if t, ok := state.(*Table); ok && next == vm.script.next {
+			return loop.pairs(f, t, key)
+		} else if ok && next == vm.script.ipairs && key == 0.0 {
+			return loop.ipairs(f, t)
+		}
+		return loop.generate(f, next, state, key)
+	}
+}
+
+// generate runs the loop with any generator.
+func (l *iteration) generate(f *frame, next, state, key Value) control {
+	vm := f.vm
+	for top := vm.top; ; {
+		vm.step(1)
+		f.line, f.site = l.line, generatorSite
+		if _, ok := next.(*Function); !ok && vm.metaOf(next, "__call") == nil {
+			vm.typeFail(next, "call", "")
+		}
+		results := vm.call(next, vm.list(state, key))
+		if key = first(results); key != nil {
+			f.declareAll(l.vars, results)
+		}
+		if vm.top = top; key == nil {
+			return goOn
+		}
+		if ctl := l.body(f); ctl != goOn {
+			return afterLoop(ctl)
+		}
+	}
+}
+
+// pairs is generate for the generator next. It pays for the calls that it saves.
+func (l *iteration) pairs(f *frame, t *Table, key Value) control {
+	vm := f.vm
+	for c := (cursor{t: t, key: key, hash: hashOf(key)}); ; {
+		vm.step(1)
+		f.line, f.site = l.line, generatorSite
+		if vm.enterGo(2); !c.advance() {
+			vm.throw(errInvalidKey)
+		}
+		if vm.calls--; c.key == nil {
+			return goOn
+		}
+		l.declare(f, c.key, c.val)
+		if ctl := l.body(f); ctl != goOn {
+			return afterLoop(ctl)
+		}
+	}
+}
+
+// ipairs is generate for the generator of ipairs. It pays for the calls that it saves.
+func (l *iteration) ipairs(f *frame, t *Table) control {
+	vm := f.vm
+	for i := 1; ; i++ {
+		vm.step(1)
+		f.line, f.site = l.line, generatorSite
+		vm.enterGo(2)
+		v := t.getInt(i)
+		if vm.calls--; v == nil {
+			return goOn
+		}
+		l.declare(f, vm.num(float64(i)), v)
+		if ctl := l.body(f); ctl != goOn {
+			return afterLoop(ctl)
+		}
+	}
+}
+
+func (l *iteration) declare(f *frame, key, val Value) {
+	if vars := l.vars; len(vars) == 2 && !vars[0].captured && !vars[1].captured {
+		f.slots[vars[0].slot], f.slots[vars[1].slot] = key, val
+		return
+	}
+	f.declareAll(l.vars, []Value{key, val})
+}

@@ -1,0 +1,236 @@
+package lua
+
+// stringKey is a constant string whose hash is computed once.
+type stringKey struct {
+	text  string
+	hash  uint32
+	value Value // text
+}
+
+func newStringKey(s string) *stringKey { return &stringKey{s, stringHash(s), s} }
+
+// key returns one stringKey for equal strings, so that most lookups compare only addresses.
+func (c *compiler) key(s string) *stringKey {
+	if c.keys[s] == nil {
+		c.keys[s] = newStringKey(s)
+	}
+	return c.keys[s]
+}
+
+func constantText(e expr) (s string, ok bool) {
+	if k, isConstant := e.(*eConst); isConstant {
+		s, ok = k.v.(string)
+	}
+	return s, ok
+}
+
+// constantKey returns nil unless an expression is a constant string.
+func (c *compiler) constantKey(e expr) *stringKey {
+	if s, ok := constantText(e); ok {
+		return c.key(s)
+	}
+	return nil
+}
+
+func (c *compiler) global(e *eGlobal) evalFn {
+	key, line := c.key(e.name), e.line
+	return func(f *frame) Value {
+		if v := f.vm.globals.getKey(key); v != nil {
+			return v
+		}
+		if f.vm.script.level >= 2 { // else it has the line of the statement
+			f.line = line
+		}
+		return f.vm.index(f.vm.globals, key.value, "")
+	}
+}
+
+// element is a table and a key in the source. Closures capture it as one pointer, which is quicker.
+type element struct {
+	obj, key operand
+	field    *stringKey // the key, if it is a constant string
+	number   numberFn   // the key, if it is numeric
+	name     string     // of obj
+	line     int
+}
+
+func (c *compiler) element(e *eIndex, line int) *element {
+	x := &element{obj: c.operand(e.obj), field: c.constantKey(e.key), name: describe(e.obj), line: line}
+	if x.field != nil {
+		return x
+	}
+	if t := c.term(e.key); t.isNumeric() {
+		x.number = t.asNumber()
+	} else {
+		x.key = t.asOperand()
+	}
+	return x
+}
+
+func (c *compiler) getElement(e *eIndex) evalFn {
+	x := c.element(e, e.line)
+	switch {
+	case x.field != nil:
+		return func(f *frame) Value {
+			o := x.obj.value(f)
+			if t, ok := o.(*Table); ok {
+				if v := t.getKey(x.field); v != nil || t.meta == nil {
+					return v
+				}
+			}
+			f.line = x.line
+			return f.vm.indexField(o, x.field, x.name)
+		}
+	case x.number != nil:
+		return func(f *frame) Value {
+			o, n := x.obj.value(f), x.number(f)
+			f.line = x.line
+			if t, ok := o.(*Table); ok {
+				if at := t.inArray(n); at != nil && *at != nil {
+					return *at
+				}
+			}
+			return f.vm.index(o, f.vm.num(n), x.name)
+		}
+	}
+	return func(f *frame) Value {
+		o, key := x.obj.value(f), x.key.value(f)
+		f.line = x.line
+		if t, ok := o.(*Table); ok && t.meta == nil {
+			if n, ok := key.(float64); ok {
+				if at := t.inArray(n); at != nil {
+					return *at
+				}
+			}
+			return t.get(key)
+		}
+		return f.vm.index(o, key, x.name)
+	}
+}
+
+// setElement compiles an assignment to an element.
+func (c *compiler) setElement(e *eIndex, value operand, cost, line int) execFn {
+	x := c.element(e, line)
+	switch {
+	case x.field != nil:
+		return func(f *frame) control {
+			f.vm.step(cost)
+			f.line = x.line
+			o, v := x.obj.value(f), value.value(f)
+			f.line = x.line
+			if t, ok := o.(*Table); ok && t.access == writable && (t.meta == nil || t.meta.lacks(newindexKey)) {
+				t.setKey(x.field, v)
+			} else {
+				f.vm.setIndex(o, x.field.value, v, x.name)
+			}
+			return goOn
+		}
+	case x.number != nil:
+		return func(f *frame) control {
+			f.vm.step(cost)
+			f.line = x.line
+			o, n, v := x.obj.value(f), x.number(f), value.value(f)
+			f.line = x.line
+			if t, ok := o.(*Table); ok && t.access == writable && t.meta == nil {
+				if at := t.inArray(n); at != nil {
+					*at = v
+					return goOn
+				}
+			}
+			f.vm.setIndex(o, f.vm.num(n), v, x.name)
+			return goOn
+		}
+	}
+	return func(f *frame) control {
+		f.vm.step(cost)
+		f.line = x.line
+		o, key, v := x.obj.value(f), x.key.value(f), value.value(f)
+		f.line = x.line
+		f.vm.setIndex(o, key, v, x.name)
+		return goOn
+	}
+}
+
+// byteSize rounds a size as the bytecode of Lua does, in a mantissa of three
+// bits (luaO_int2fb): a constructor's table starts with such a size.
+func byteSize(n int) int {
+	if n < 8 {
+		return n
+	}
+	e := 0
+	for n >= 16 {
+		n = (n + 1) >> 1
+		e++
+	}
+	return n << e
+}
+
+// itemsPerFlush is LFIELDS_PER_FLUSH of Lua: a constructor adds the items without a key in groups, after
+// those with a key that stand between them. So an item wins over the same number as a key.
+const itemsPerFlush = 50
+
+// addItems adds items after the first n, and returns their new number.
+func (t *Table) addItems(n int, items []Value) int {
+	for _, v := range items {
+		n++
+		t.setInt(n, v)
+	}
+	return n
+}
+
+// tableField is a field of a constructor.
+type tableField struct {
+	name  *stringKey // the key, if it is a constant string
+	key   evalFn     // any other key
+	value operand
+}
+
+func (c *compiler) table(e *eTable) evalFn {
+	var fields []tableField
+	var rest multiFn
+	narray := e.narray
+	for i, v := range e.values {
+		if e.keys[i] == nil && i == len(e.values)-1 && isMulti(v) {
+			rest = c.multi(v)
+			narray--
+			break
+		}
+		field := tableField{name: c.constantKey(e.keys[i]), value: c.operand(v)}
+		if field.name == nil && e.keys[i] != nil {
+			field.key = c.expr(e.keys[i])
+		}
+		fields = append(fields, field)
+	}
+	asize, hsize := byteSize(narray), byteSize(e.nhash)
+	mixed := asize > 0 && hsize > 0
+	return func(f *frame) Value {
+		t := f.vm.newTable(asize, hsize)
+		n, late := 0, []Value(nil)
+		for i := range fields {
+			fd := &fields[i]
+			switch {
+			case fd.name != nil:
+				t.setKey(fd.name, fd.value.value(f))
+			case fd.key != nil:
+				f.vm.rawSet(t, fd.key(f), fd.value.value(f))
+			case mixed && f.vm.script.level >= 2:
+				if len(late) == itemsPerFlush {
+					n, late = t.addItems(n, late), late[:0]
+				}
+				late = append(late, fd.value.value(f))
+			default:
+				n++
+				t.setInt(n, fd.value.value(f))
+			}
+		}
+		n = t.addItems(n, late)
+		if rest != nil {
+			top := f.vm.top
+			more := rest(f)
+			t.growArray(n + len(more))
+			t.addItems(n, more)
+			f.vm.top = top
+		}
+		return t
+	}
+}

@@ -1,0 +1,119 @@
+package lua
+
+import (
+	"iter"
+	"slices"
+)
+
+// endCoroutines ends the coroutines that are still suspended after a run.
+func (vm *VM) endCoroutines() {
+	for _, co := range vm.running {
+		if co.stop != nil {
+			co.stop()
+		}
+	}
+	vm.running = nil
+}
+
+// Coroutine is a coroutine of Lua, by means of iter.Pull: only one runs at a time.
+type Coroutine struct {
+	id     uint32
+	fn     *Function
+	th     thread
+	status string // suspended, running, normal, dead
+	in     []Value
+	next   func() ([]Value, bool)
+	stop   func()
+	err    any // what ended it: *luaError, or a panic to pass on
+	yield  func([]Value) bool
+	base   int // goCalls of its thread when it was resumed
+}
+
+// killed is the panic that unwinds a coroutine of endCoroutines.
+type killed struct{}
+
+func (vm *VM) newCoroutine(fn *Function) *Coroutine {
+	vm.alloc(4096)
+	vm.step(400)
+	vm.ids++
+	co := &Coroutine{id: vm.ids, fn: fn, status: "suspended"}
+	co.th = newThread(vm, co)
+	co.next, co.stop = iter.Pull(iter.Seq[[]Value](func(yield func([]Value) bool) {
+		defer func() {
+			if r := recover(); r != nil {
+				if _, isKill := r.(killed); !isKill {
+					co.err = r
+				}
+			}
+		}()
+		co.yield = yield
+		out := vm.call(co.fn, co.in)
+		co.status = "dead"
+		yield(out)
+	}))
+	vm.running = append(vm.running, co)
+	return co
+}
+
+// resume continues a coroutine. ok false: ret is the error value.
+func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
+	if co.status != "suspended" {
+		return []Value{"cannot resume " + adjective(co.status) + " coroutine"}, false
+	}
+	before, depth := vm.thread, vm.depth
+	if before.goCalls >= goCallsMax {
+		return []Value{"C stack overflow"}, false
+	}
+	if before.co != nil {
+		before.co.status = "normal"
+	}
+	vm.step(50)
+	co.status, co.in = "running", slices.Clone(args) // the coroutine may keep them after they are popped
+	co.th.goCalls = before.goCalls + 1
+	co.base = co.th.goCalls
+	vm.thread = co.th
+	ret, more := co.next()
+	vm.thread.dropUnused()
+	co.th, vm.thread, vm.depth = vm.thread, before, depth
+	if before.co != nil {
+		before.co.status = "running"
+	}
+	if !more || co.err != nil {
+		co.status, co.th = "dead", thread{}
+		if e, isError := co.err.(*luaError); isError {
+			return []Value{e.value}, false
+		}
+		if co.err != nil {
+			panic(co.err)
+		}
+	}
+	if co.status == "running" {
+		co.status = "suspended"
+	}
+	return ret, true
+}
+
+func adjective(status string) string {
+	if status == "normal" {
+		return "normal"
+	}
+	if status == "running" {
+		return "running"
+	}
+	return "dead"
+}
+
+// suspend yields from the running coroutine until it is resumed.
+func (vm *VM) suspend(values []Value) []Value {
+	co := vm.co
+	if co == nil {
+		vm.throw("attempt to yield from outside a coroutine")
+	}
+	if vm.goCalls > co.base {
+		vm.throw("attempt to yield across metamethod/C-call boundary")
+	}
+	if !co.yield(values) {
+		panic(killed{})
+	}
+	return co.in
+}

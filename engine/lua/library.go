@@ -1,0 +1,185 @@
+package lua
+
+import "slices"
+
+// Each FCALL sees the variables of its library as the library's code leaves them, and pays for running that code. The
+// code cannot see keys, arguments or the host, so it does the same each time. A VM therefore runs it once, keeps the
+// result as an image, and undoes after each call what the call has changed in the image.
+
+// image is the state of a VM after the code of a library.
+type image struct {
+	before, after meters
+	callbacks     map[string]*Function // nil: the library has state that cannot be restored
+	logged        []logLine
+	bytes         int
+}
+
+type logLine struct {
+	level int
+	text  string
+}
+
+// meters are all counters that the code of a library depends on or changes.
+type meters struct {
+	steps, later, slice, bytes, unpaused, level int
+	ids                                         uint32
+}
+
+func (vm *VM) meters() meters {
+	return meters{vm.steps, vm.later, vm.slice, vm.bytes, vm.unpaused, vm.script.level, vm.ids}
+}
+
+const (
+	imageBytesMax  = scratchBytesMax // as scripts pay them
+	imagesBytesMax = 2 * imageBytesMax
+	imageOverhead  = 1 << 10
+	entryOverhead  = 64 // of a registered function or a log line
+)
+
+// libraryCache has the images of a VM, and the journal of the current run.
+type libraryCache struct {
+	images   map[*Program]*image
+	bytes    int
+	building *image
+
+	tables []saved[Table]
+	cells  []saved[cell]
+}
+
+// saved is an object of an image, and the contents that it gets back after the run.
+type saved[T any] struct {
+	object   *T
+	contents T
+}
+
+// ForgetPrograms drops the VM's references to programs. It changes no result, and may be called during a run.
+func (vm *VM) ForgetPrograms() { vm.libraries.images, vm.libraries.bytes = nil, 0 }
+
+// callback loads a library, and returns the function that it registers under a name; nil if there is none.
+func (vm *VM) callback(p *Program, name string) *Function {
+	im := vm.libraries.images[p]
+	var functions []FunctionInfo
+	switch {
+	case im == nil || im.before != vm.meters():
+		functions = vm.buildImage(p)
+	case im.callbacks == nil:
+		functions = vm.load(p)
+	default:
+		m := &im.after
+		vm.steps, vm.later, vm.bytes, vm.unpaused, vm.ids = m.steps, m.later, m.bytes, m.unpaused, m.ids
+		for _, line := range im.logged {
+			vm.script.host.Log(line.level, line.text)
+		}
+		return im.callbacks[name]
+	}
+	for i := range functions {
+		if functions[i].Name == name {
+			return functions[i].callback
+		}
+	}
+	return nil
+}
+
+// buildImage is load that keeps the result.
+func (vm *VM) buildImage(p *Program) []FunctionInfo {
+	cache, im, memory := &vm.libraries, &image{before: vm.meters()}, vm.scratch
+	cache.building, vm.scratch = im, scratch{} // the image outlives the run
+	defer func() { cache.building, vm.scratch = nil, memory }()
+	functions := vm.load(p)
+	im.after = vm.meters()
+	im.bytes += vm.allocatedBytes() + len(functions)*entryOverhead
+	if vm.long || im.bytes > imageBytesMax || !vm.share(functions) {
+		im.logged, im.bytes = nil, 0
+	} else {
+		im.callbacks = make(map[string]*Function, len(functions))
+		for _, fn := range functions {
+			im.callbacks[fn.Name] = fn.callback
+		}
+	}
+	if cache.images == nil || cache.bytes+im.bytes > imagesBytesMax {
+		cache.images, cache.bytes = map[*Program]*image{}, 0
+	}
+	cache.images[p] = im
+	cache.bytes += im.bytes + imageOverhead
+	return functions
+}
+
+// noteLog keeps a line of redis.log for the image that is being built, if there is one.
+func (c *libraryCache) noteLog(level int, text string) {
+	if im := c.building; im != nil {
+		if im.bytes += len(text) + entryOverhead; im.bytes <= imageBytesMax {
+			im.logged = append(im.logged, logLine{level, text})
+		}
+	}
+}
+
+// share marks all tables and cells that the functions can reach, so that a run saves each before changing it. It
+// returns false if they reach an object that has state elsewhere, such as an iterator of string.gmatch.
+func (vm *VM) share(functions []FunctionInfo) bool {
+	var todo []Value
+	for _, fn := range functions {
+		todo = append(todo, fn.callback)
+	}
+	for len(todo) > 0 {
+		v := todo[len(todo)-1]
+		todo = todo[:len(todo)-1]
+		switch v := v.(type) {
+		case *Table:
+			if v != nil && v.access == writable {
+				v.access = shared
+				todo = append(append(todo, v.meta), v.array...)
+				for _, n := range v.nodes {
+					todo = append(todo, n.key, n.val)
+				}
+			}
+		case *Function:
+			if v.goFn != nil && v.id > vm.baseIDs {
+				return false
+			}
+			for _, c := range v.up {
+				if !c.shared {
+					c.shared, todo = true, append(todo, c.v)
+				}
+			}
+		case *Coroutine:
+			return false
+		}
+	}
+	return true
+}
+
+// beforeWrite must precede each change that a script makes to a table that is not writable.
+func (vm *VM) beforeWrite(t *Table) {
+	if t.access == readOnly {
+		vm.throw("Attempt to modify a readonly table")
+	}
+	vm.libraries.tables = append(vm.libraries.tables, saved[Table]{t, *t})
+	array := vm.scratch.arrays.take(len(t.array))
+	copy(array, t.array)
+	t.access, t.array = writable, array
+	if t.nodes != nil {
+		nodes := vm.scratch.nodes.take(len(t.nodes))
+		copy(nodes, t.nodes)
+		t.nodes = nodes
+	}
+}
+
+// saveCell must precede each change of a shared cell.
+func (c *libraryCache) saveCell(up *cell) {
+	c.cells = append(c.cells, saved[cell]{up, *up})
+	up.shared = false
+}
+
+// restore undoes the changes that the run has made to an image.
+func (c *libraryCache) restore() { c.tables, c.cells = undo(c.tables), undo(c.cells) }
+
+// undo restores the objects of a journal, and returns an empty journal.
+func undo[T any](journal []saved[T]) []saved[T] {
+	for _, s := range journal {
+		*s.object = s.contents
+	}
+	if len(journal) > poolMax {
+		return nil
+	}
+	return slices.Delete(journal, 0, len(journal))
+}

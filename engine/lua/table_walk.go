@@ -1,0 +1,92 @@
+package lua
+
+// length returns a border n: t[n] is not nil, and t[n+1] is nil (luaH_getn).
+func (t *Table) length() int {
+	j := len(t.array)
+	if j > 0 && t.array[j-1] == nil {
+		i := 0
+		for j-i > 1 {
+			m := (i + j) / 2
+			if t.array[m-1] == nil {
+				j = m
+			} else {
+				i = m
+			}
+		}
+		return i
+	}
+	if t.nodes == nil {
+		return j
+	}
+	i := j
+	for j++; t.getInt(j) != nil; {
+		i = j
+		j *= 2
+		if j > 1<<31-3 {
+			for i = 1; t.getInt(i) != nil; i++ {
+				t.vm.step(1)
+			}
+			return i - 1
+		}
+	}
+	for j-i > 1 {
+		m := (i + j) / 2
+		if t.getInt(m) == nil {
+			j = m
+		} else {
+			i = m
+		}
+	}
+	return i
+}
+
+// cursor traverses a table in the order of next.
+type cursor struct {
+	t        *Table
+	key, val Value  // key is nil before the first element and after the last
+	hash     uint32 // of key, if that is a string
+}
+
+// advance moves to the next element. It returns false if the key is not in the table.
+func (c *cursor) advance() bool {
+	t, from := c.t, 0
+	if c.key != nil {
+		if from = arrayIndex(c.key); from <= 0 || from > len(t.array) {
+			n := t.find(c.key, c.hash)
+			if n < 0 {
+				c.key, c.val = nil, nil
+				return false
+			}
+			from = len(t.array) + n + 1
+		}
+	}
+	i := from
+	for ; i < len(t.array); i++ {
+		if t.array[i] != nil {
+			t.vm.step((i - from) / 4)
+			c.key, c.val = t.vm.num(float64(i+1)), t.array[i]
+			return true
+		}
+	}
+	for n := i - len(t.array); n < len(t.nodes); n++ {
+		if t.nodes[n].val != nil {
+			t.vm.step((n + len(t.array) - from) / 4)
+			c.key, c.val, c.hash = t.nodes[n].key, t.nodes[n].val, t.nodes[n].hash
+			return true
+		}
+	}
+	t.vm.step((len(t.array) + len(t.nodes) - from) / 4)
+	c.key, c.val = nil, nil
+	return true
+}
+
+// more advances in a table that does not change, and reports whether there was another element.
+func (c *cursor) more() bool { return c.advance() && c.key != nil }
+
+// next returns the key and value that follow a key; the first ones for nil, and nil after the last. ok
+// is false if the key is not in the table.
+func (t *Table) next(key Value) (k, v Value, ok bool) {
+	c := cursor{t: t, key: key, hash: hashOf(key)}
+	ok = c.advance()
+	return c.key, c.val, ok
+}
