@@ -412,8 +412,7 @@ var _ = command("fcall_ro", -3, ReadOnly|NoScript|Stale|SkipMonitor|NoMandatoryK
 func cmdFcallRo(c *Call) { c.fcall(true) }
 
 func (c *Call) fcall(readOnly bool) {
-	name := string(c.Args[1])
-	l := c.e.scripts.functions[strings.ToLower(name)]
+	l, fn := c.e.scripting.functionByName(c.Args[1])
 	if l == nil {
 		c.Err("ERR Function not found")
 		return
@@ -423,11 +422,10 @@ func (c *Call) fcall(readOnly bool) {
 		return
 	}
 	rights := scriptRights{readOnly: readOnly, refusesGrowth: c.e.entry.full}
-	fn := l.function(name)
 	if !c.declared(fn.Flags, &rights) {
 		return
 	}
-	program := c.e.scripting.compileLibrary(l.code)
+	program := c.e.scripting.programOf(l)
 	if program.fault != "" {
 		c.Err(program.fault)
 		return

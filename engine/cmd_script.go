@@ -80,21 +80,19 @@ func (c *Call) evalsha(readOnly bool) {
 	if !ok {
 		return
 	}
-	sha := strings.ToLower(string(c.Args[1]))
-	body, found := c.e.scripts.body(sha)
-	if !found {
+	script := c.e.scripting.storedScript(c.Args[1])
+	if script == nil {
 		c.Err(errNoScript)
 		return
 	}
 	if c.applying {
-		c.e.scripts.used(sha)
+		c.e.scripts.used(script.sha)
 	}
-	script := c.e.scripting.compileScript(body)
 	if fault := script.faultAt(c.e.entry.level); fault != "" {
 		c.Err(fault)
 		return
 	}
-	c.runCompiled(script, lua.Run{Name: sha, Keys: keys, Args: args}, readOnly)
+	c.runCompiled(script, lua.Run{Name: script.sha, Keys: keys, Args: args}, readOnly)
 }
 
 func (c *Call) runCompiled(s *compiled, run lua.Run, readOnly bool) {

@@ -33,7 +33,8 @@ type storedScript struct {
 // library is a set of functions with the code that registers them.
 type library struct {
 	name, code string
-	functions  []lua.FunctionInfo // by name
+	functions  []lua.FunctionInfo           // by name
+	byName     map[string]*lua.FunctionInfo // in lower case; of names that differ only in case, the first
 }
 
 const (
@@ -139,6 +140,13 @@ func (s *scriptStore) addLibrary(l *library) {
 	for _, f := range l.functions {
 		s.functions[strings.ToLower(f.Name)] = l
 	}
+	if l.byName != nil { // other stores may share the library
+		return
+	}
+	l.byName = make(map[string]*lua.FunctionInfo, len(l.functions))
+	for i, f := range slices.Backward(l.functions) {
+		l.byName[strings.ToLower(f.Name)] = &l.functions[i]
+	}
 }
 
 func (s *scriptStore) removeLibrary(l *library) {
@@ -158,14 +166,4 @@ func (s *scriptStore) sorted() []*library {
 	}
 	slices.SortFunc(out, func(a, b *library) int { return strings.Compare(a.name, b.name) })
 	return out
-}
-
-// function returns a function by its name, in any case; nil if there is none.
-func (l *library) function(name string) *lua.FunctionInfo {
-	for i := range l.functions {
-		if strings.EqualFold(l.functions[i].Name, name) {
-			return &l.functions[i]
-		}
-	}
-	return nil
 }
