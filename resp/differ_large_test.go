@@ -46,7 +46,8 @@ var largeKeys = map[string]string{
 }
 
 // largeCommands are well-formed commands with much work. A word of one letter is a placeholder (see word), a word with
-// bars is a choice, and the words after * are repeated up to 3000 times.
+// bars is a choice, and the words after * are repeated up to 3000 times. Ranges by member have a key with equal
+// scores, because their result is undefined for any other.
 var largeCommands = []string{
 	"SET B b", "APPEND B b", "SETRANGE B o b", "SETBIT B o 0|1", "BITCOUNT B i i BYTE|BIT", "BITCOUNT B",
 	"BITPOS B 0|1 i i BYTE|BIT", "BITPOS B 0|1", "BITOP AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE B B B", "BITOP NOT B B",
@@ -63,7 +64,9 @@ var largeCommands = []string{
 	"SINTERCARD|SUNIONCARD|SDIFFCARD 2 S S LIMIT c", "SSCAN S 0 COUNT c", "SPEXPIRE S 20|90000 MEMBERS 2 m n",
 	"ZADD Z * s m", "ZADD Z * 0 m", "ZADD Z GT|LT|NX|XX CH * s m", "ZREM Z * m", "ZINCRBY Z s m", "ZRANK|ZREVRANK Z m",
 	"ZRANGE|ZREVRANGE Z i i WITHSCORES", "ZRANGEBYSCORE Z s s WITHSCORES LIMIT c c", "ZCOUNT Z s s",
-	"ZRANGEBYLEX Z [f1|- (f5|+ LIMIT c c", "ZRANGESTORE Z Z i i", "ZRANGESTORE Z Z s s BYSCORE REV LIMIT 0 c",
+	"ZADD lex * 0 m", "ZREMRANGEBYLEX lex [f1|(f3 [f4|+", "ZRANGEBYLEX lex [f1|- (f5|+ LIMIT c c",
+	"ZLEXCOUNT lex [f2|- [f7|+",
+	"ZRANGESTORE Z Z i i", "ZRANGESTORE Z Z s s BYSCORE REV LIMIT 0 c",
 	"ZREMRANGEBYRANK Z i i", "ZREMRANGEBYSCORE Z s s", "ZPOPMIN|ZPOPMAX Z c", "ZRANDMEMBER Z i WITHSCORES",
 	"ZUNIONSTORE|ZINTERSTORE Z 2 Z Z|S WEIGHTS s s AGGREGATE SUM|MIN|MAX", "ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE Z 2 Z Z",
 	"ZUNION|ZINTER|ZDIFF 3 Z Z|S Z WITHSCORES", "ZINTERCARD 2 Z Z", "ZSCAN Z 0 COUNT c",
