@@ -25,6 +25,7 @@ type geoFinder struct {
 	window    geoWindow
 	cosCenter float64
 	hits      []geoHit
+	last      *geoHit // with COUNT: the last of the best hits at the time of narrow; nil before that
 
 	work  tally
 	steps int // that work lacks yet
@@ -114,10 +115,32 @@ func (f *geoFinder) flush() bool {
 
 // consider keeps a place if it is in the area, and reports whether more are wanted.
 func (f *geoFinder) consider(m *value.Scored) (more bool) {
-	if metres, inside := f.area.estimate(geoPointOf(m.Score), f.cosCenter); inside {
-		f.hits = append(f.hits, geoHit{m.Member, m.Score, metres})
+	metres, inside := f.area.estimate(geoPointOf(m.Score), f.cosCenter)
+	if !inside || f.last != nil && (metres > f.last.metres) != f.descending && !isNear(metres, f.last.metres) {
+		return true
+	}
+	f.hits = append(f.hits, geoHit{m.Member, m.Score, metres})
+	if f.count > 0 && !f.any && int64(len(f.hits)-16)/2 >= f.count {
+		f.narrow()
 	}
 	return !f.any || int64(len(f.hits)) < f.count
+}
+
+// narrow drops the hits that COUNT excludes already, and shrinks the window to the places that can still be among the
+// nearest.
+func (f *geoFinder) narrow() {
+	const quarterMetres = 1e7 // of the equator; see sortExactly for what may be farther
+	if f.area.polygon.vertices != nil || f.area.reach() > quarterMetres {
+		return
+	}
+	f.sort(f.work.c, f.hits)
+	f.hits = f.hits[:f.count]
+	f.last = &f.hits[f.count-1]
+	if !f.descending && f.window != wholeEarth {
+		w, circle := f.window, (&geoArea{center: f.area.center, radius: f.last.metres}).window()
+		f.window = geoWindow{max(w.west, circle.west), min(w.east, circle.east),
+			max(w.south, circle.south), min(w.north, circle.north)}
+	}
 }
 
 // exactMetres returns the distance of a hit from the center.

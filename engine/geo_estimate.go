@@ -59,7 +59,7 @@ func estimateDistance(a, b geoPoint, cosines float64) float64 {
 }
 
 // isNear reports whether the order of two distances may differ from the order of their estimates.
-func isNear(a, b float64) bool { return math.Abs(a-b) <= float64(2*geoTolerance*min(a, b)) }
+func isNear(a, b float64) bool { return math.Abs(a-b) <= float64(2*geoTolerance*a) }
 
 // estimate is distance, except that metres is an estimate. cosCenter is estimateCosLat of the center.
 func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, inside bool) {

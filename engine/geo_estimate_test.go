@@ -72,3 +72,23 @@ func TestGeoSortSettlesNearTies(t *testing.T) {
 		}
 	}
 }
+
+func TestGeoCountKeepsTheBest(t *testing.T) {
+	r := rand.New(rand.NewPCG(9, 9))
+	members := make([]value.Scored, 3000)
+	for i := range members { // with many ties
+		p := geoPoint{13 + float64(r.IntN(40))/40, 52 + float64(r.IntN(40))/40}
+		members[i] = value.Scored{Score: geoScore(p), Member: strconv.Itoa(i)}
+	}
+	w := value.Workspace{Config: &value.Config{Limits: value.DefaultLimits()}}
+	s, c := w.ZsetFrom(members, false, func(int) {}), &Call{e: new(Engine)}
+	for round := range 60 {
+		g := geoSearch{ascending: round%2 == 0, descending: round%2 == 1, area: geoArea{
+			center: geoPointOf(members[r.IntN(len(members))].Score), box: round%3 == 0, radius: 4e4, width: 6e4, height: 5e4}}
+		all, _ := g.find(c, &s)
+		g.count = 1 + r.Int64N(40)
+		if got, _ := g.find(c, &s); !slices.Equal(got, all[:g.count]) {
+			t.Fatalf("%+v: COUNT %d finds other places than a complete search", g.area, g.count)
+		}
+	}
+}
