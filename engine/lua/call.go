@@ -1,11 +1,11 @@
 package lua
 
-import "fmt"
+import "strconv"
 
 // thread is the state of the main program or of a coroutine.
 type thread struct {
 	// stack holds local variables, arguments and results. The code that consumes a list of values pops the list, by
-	// setting top back. A list that does not fit is on the heap, as are all lists of a coroutine.
+	// setting top back. A list that does not fit is on the heap.
 	stack []Value
 	top   int
 	high  int // the highest top that was asked for
@@ -101,7 +101,7 @@ func (vm *VM) where(level int) string {
 	for at := vm.calls - 1; at >= 0 && level >= 0; at-- {
 		if f.at == at {
 			if level == 0 {
-				return fmt.Sprintf("%s:%d: ", f.fn.code.chunk, f.line)
+				return f.fn.code.chunk + ":" + strconv.Itoa(f.line) + ": "
 			}
 			level, f = level-f.tails, f.caller
 		}

@@ -8,7 +8,7 @@ type exprList struct {
 }
 
 func (c *compiler) list(exprs []expr) *exprList {
-	l := &exprList{}
+	l := &exprList{single: make([]operand, 0, len(exprs))}
 	for i, e := range exprs {
 		if i == len(exprs)-1 && isMulti(e) {
 			l.rest = c.multi(e)

@@ -186,7 +186,7 @@ type tableField struct {
 }
 
 func (c *compiler) table(e *eTable) evalFn {
-	var fields []tableField
+	fields := make([]tableField, 0, len(e.values))
 	var rest multiFn
 	narray := e.narray
 	for i, v := range e.values {

@@ -1,9 +1,6 @@
 package lua
 
-import (
-	"iter"
-	"slices"
-)
+import "iter"
 
 // endCoroutines ends the coroutines that are still suspended after a run.
 func (vm *VM) endCoroutines() {
@@ -20,14 +17,17 @@ type Coroutine struct {
 	id     uint32
 	fn     *Function
 	th     thread
-	status string // suspended, running, normal, dead
-	in     []Value
+	status string  // suspended, running, normal, dead
+	in     []Value // on the stack of the resumer, so the coroutine copies them to its own
 	next   func() ([]Value, bool)
 	stop   func()
 	err    any // what ended it: *luaError, or a panic to pass on
 	yield  func([]Value) bool
 	base   int // goCalls of its thread when it was resumed
 }
+
+// coroutineStackLength is small because a script may have many coroutines.
+const coroutineStackLength = 48
 
 // killed is the panic that unwinds a coroutine of endCoroutines.
 type killed struct{}
@@ -38,6 +38,7 @@ func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 	vm.ids++
 	co := &Coroutine{id: vm.ids, fn: fn, status: "suspended"}
 	co.th = newThread(vm, co)
+	co.th.stack = make([]Value, coroutineStackLength)
 	co.next, co.stop = iter.Pull(iter.Seq[[]Value](func(yield func([]Value) bool) {
 		defer func() {
 			if r := recover(); r != nil {
@@ -47,7 +48,7 @@ func (vm *VM) newCoroutine(fn *Function) *Coroutine {
 			}
 		}()
 		co.yield = yield
-		out := vm.call(co.fn, co.in)
+		out := vm.call(co.fn, vm.list(co.in...))
 		co.status = "dead"
 		yield(out)
 	}))
@@ -68,12 +69,14 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 		before.co.status = "normal"
 	}
 	vm.step(50)
-	co.status, co.in = "running", slices.Clone(args) // the coroutine may keep them after they are popped
+	co.status, co.in = "running", args
 	co.th.goCalls = before.goCalls + 1
 	co.base = co.th.goCalls
 	vm.thread = co.th
 	ret, more := co.next()
-	vm.thread.dropUnused()
+	if !vm.scratch.open {
+		vm.thread.dropUnused()
+	}
 	co.th, vm.thread, vm.depth = vm.thread, before, depth
 	if before.co != nil {
 		before.co.status = "running"
@@ -90,7 +93,7 @@ func (vm *VM) resume(co *Coroutine, args []Value) (ret []Value, ok bool) {
 	if co.status == "running" {
 		co.status = "suspended"
 	}
-	return ret, true
+	return vm.list(ret...), true
 }
 
 func adjective(status string) string {
@@ -115,5 +118,5 @@ func (vm *VM) suspend(values []Value) []Value {
 	if !co.yield(values) {
 		panic(killed{})
 	}
-	return co.in
+	return vm.list(co.in...)
 }

@@ -84,6 +84,8 @@ func TestRuns(t *testing.T) {
 		{`local t={3,1,2} table.sort(t) return t`, `*3 1 2 3`},
 		{`return table.concat({1,2,3},",")`, `"1,2,3"`},
 		{`return #ARGV`, `0`},
+		{`return {redis.sha1hex(("x"):rep(512)), redis.sha1hex(("x"):rep(513))}`,
+			fmt.Sprintf("*2 %q %q", SHA1Hex(strings.Repeat("x", 512)), SHA1Hex(strings.Repeat("x", 513)))},
 		{`local r = {} for i = 3,1,-1 do r[#r+1]=i end return r`, `*3 3 2 1`},
 		{`local function f(...) return select("#",...), ... end return {f(1,nil,3)}`, `*2 3 1`},
 		{`local goto = 1 return goto`, `1`},
