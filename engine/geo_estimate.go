@@ -63,7 +63,8 @@ func isNear(a, b float64) bool { return math.Abs(a-b) <= float64(2*geoTolerance*
 
 // estimate is distance, except that metres is an estimate. cosCenter is estimateCosLat of the center.
 func (a *geoArea) estimate(p geoPoint, cosCenter float64) (metres float64, inside bool) {
-	if a.polygon.vertices != nil && !a.polygon.contains(p) || a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
+	if a.polygon.vertices != nil && !a.polygon.contains(p) ||
+		a.box && geoLatDistance(p.lat, a.center.lat) > a.height/2 {
 		return 0, false
 	}
 	cos := estimateCosLat(p.lat)

@@ -84,7 +84,8 @@ func TestGeoCountKeepsTheBest(t *testing.T) {
 	s, c := w.ZsetFrom(members, false, func(int) {}), &Call{e: new(Engine)}
 	for round := range 60 {
 		g := geoSearch{ascending: round%2 == 0, descending: round%2 == 1, area: geoArea{
-			center: geoPointOf(members[r.IntN(len(members))].Score), box: round%3 == 0, radius: 4e4, width: 6e4, height: 5e4}}
+			center: geoPointOf(members[r.IntN(len(members))].Score), box: round%3 == 0,
+			radius: 4e4, width: 6e4, height: 5e4}}
 		all, _ := g.find(c, &s)
 		g.count = 1 + r.Int64N(40)
 		if got, _ := g.find(c, &s); !slices.Equal(got, all[:g.count]) {

@@ -61,7 +61,8 @@ func TestParseShortEqualsStrconv(t *testing.T) {
 	for _, text := range texts {
 		if got, ok := ParseShort([]byte(text)); ok {
 			parsed++
-			if want, err := strconv.ParseFloat(text, 64); err != nil || math.Float64bits(got) != math.Float64bits(want) {
+			want, err := strconv.ParseFloat(text, 64)
+			if err != nil || math.Float64bits(got) != math.Float64bits(want) {
 				t.Fatalf("%q: %v, want %v, %v", text, got, want, err)
 			}
 		}

@@ -41,7 +41,8 @@ func TestStreamSeekEqualsScan(t *testing.T) {
 			e, foundNext, steps := finder.Find(id)
 			if found != has || foundNext != has || has && e.ID != id || steps != s.StepsToFind(id) ||
 				!slices.Equal(up, live[at:min(at+2, len(live))]) || !slices.Equal(down, live[max(end-1, 0):end]) {
-				t.Fatalf("gap %d, %v: found %v and %v, want %v; up %v, down %v", gap, id, found, foundNext, has, up, down)
+				t.Fatalf("gap %d, %v: found %v and %v, want %v; up %v, down %v",
+					gap, id, found, foundNext, has, up, down)
 			}
 		}
 	}

@@ -138,10 +138,11 @@ func loadIndex(seed *[4]uint64, members []Scored, did func(int)) (index *fieldTa
 			}
 		}
 	}
-	l := indexLoader{table: &fieldTable{token: new(cowToken), seed: seed, count: len(members)}, members: members, did: did}
+	index = &fieldTable{token: new(cowToken), seed: seed, count: len(members)}
+	l := indexLoader{table: index, members: members, did: did}
 	l.load(keys, 0)
-	l.table.fillFrom(l.segments)
-	return l.table, true
+	index.fillFrom(l.segments)
+	return index, true
 }
 
 // indexLoader makes the segments of a bigZset's index in their final size. No reply depends on these segments,
@@ -156,7 +157,9 @@ type indexLoader struct {
 // load adds the segments for the sorted hashes in keys, which are equal in their first depth bits.
 func (l *indexLoader) load(keys []radix.Key, depth uint8) {
 	if len(keys) > segmentMax && depth < depthMax && 1<<(depth+1) <= len(l.members) {
-		cut, _ := slices.BinarySearchFunc(keys, 1, func(k radix.Key, one int) int { return int(k.Bits>>(31-depth)&1) - one })
+		cut, _ := slices.BinarySearchFunc(keys, 1, func(k radix.Key, one int) int {
+			return int(k.Bits>>(31-depth)&1) - one
+		})
 		l.load(keys[:cut], depth+1)
 		l.load(keys[cut:], depth+1)
 		return

@@ -135,8 +135,12 @@ func TestZsetRanksAndRanges(t *testing.T) {
 		for i, m := range want {
 			plain = packAppend(packAppend(plain, m.Bytes()), appendScore(nil, m.Score))
 			below := slices.IndexFunc(want, func(x Scored) bool { return x.Score == m.Score })
-			upTo := slices.IndexFunc(append(want, Scored{Score: math.NaN()}), func(x Scored) bool { return !(x.Score <= m.Score) })
-			got := fmt.Sprint(s.Rank(s.Find(m.Bytes()), m.Bytes()), s.CountBelow(m.Score, false), s.CountBelow(m.Score, true))
+			upTo := i
+			for upTo < n && want[upTo].Score == m.Score {
+				upTo++
+			}
+			rank := s.Rank(s.Find(m.Bytes()), m.Bytes())
+			got := fmt.Sprint(rank, s.CountBelow(m.Score, false), s.CountBelow(m.Score, true))
 			if got != fmt.Sprint(i, below, upTo) {
 				t.Fatalf("%d members: ranks of %v: %s, want %d %d %d", n, m, got, i, below, upTo)
 			}
