@@ -50,15 +50,28 @@ func (c *Call) hset() (added int64, ok bool) {
 		return 0, false
 	}
 	h := c.editHash(key, rec, found)
-	for i := 2; i < len(c.Args); i += 2 {
-		if setField(c, &h, c.Args[i], c.Args[i+1]) {
-			added++
-		}
-		c.did(stepsFor(len(c.Args[i]) + len(c.Args[i+1])))
+	expectsTable := !found && h.IsTooMany(len(c.Args)/2-1)
+	if expectsTable {
+		h.StartAsTable()
+	}
+	if added = setFields(c, &h); expectsTable && !h.IsTooMany(h.Len()) { // fields were repeated
+		h = c.editHash(key, rec, false)
+		setFields(c, &h)
 	}
 	c.save(key, h.Stored())
 	c.Notify(NotifyHash, "hset", key)
 	return added, true
+}
+
+// setFields stores the fields and values of HSET, and returns how many fields are new.
+func setFields(c *Call, h *value.Hash) (added int64) {
+	for i := 2; i < len(c.Args); i += 2 {
+		if setField(c, h, c.Args[i], c.Args[i+1]) {
+			added++
+		}
+		c.did(stepsFor(len(c.Args[i]) + len(c.Args[i+1])))
+	}
+	return added
 }
 
 var _ = command("hsetnx", 4, Write|DenyOOM|Fast|CatHash, cmdHsetnx, KeyAt(1, KeyRW|KeyInsert)).verbatim().

@@ -34,13 +34,19 @@ func (c *Call) push(front, mustExist bool) {
 	}
 	l := c.editList(key, rec, found)
 	l.GrowBy(values)
-	for _, v := range values {
+	for i := 0; i < len(values); i++ {
+		v := values[i]
 		if kept := immutableArg(c, v); kept != nil {
 			l.PushImmutable(kept, front)
 		} else {
 			l.Push(v, front)
 		}
-		c.did(stepsFor(len(v)))
+		more := 0
+		if !front && i+1 < len(values) {
+			more = l.FillBack(values[i+1:])
+		}
+		i += more
+		c.did(stepsFor(len(v)) + more)
 	}
 	n := l.Len()
 	c.save(key, c.work().StoredList(l))

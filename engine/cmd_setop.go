@@ -48,11 +48,16 @@ const (
 func (op setOp) each(c *Call, sets []value.Set, f func(value.Element) bool) {
 	switch op {
 	case interSets:
-		eachInAll(c, sets, f)
+		slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
+		sets[0].EachIn(sets[1:], true, c.did, f)
 	case unionSets:
-		eachInAny(c, sets, f)
+		for i := range sets {
+			if !sets[i].EachIn(sets[:i], false, c.did, f) {
+				return
+			}
+		}
 	default:
-		eachInFirstOnly(c, sets, f)
+		sets[0].EachIn(sets[1:], false, c.did, f)
 	}
 }
 
@@ -145,56 +150,6 @@ func (c *Call) setStore(op setOp, event string) {
 		c.Notify(NotifyGeneric, "del", key)
 	}
 	c.Int(int64(n))
-}
-
-func eachInAll(c *Call, sets []value.Set, f func(value.Element) bool) {
-	slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
-	var buf []byte
-	sets[0].Each(func(m value.Element) bool {
-		steps := stepsFor(len(m.Str))
-		c.did(steps)
-		for i := range sets[1:] {
-			if c.did(steps); !sets[1+i].Has(m, &buf) {
-				return true
-			}
-		}
-		return f(m)
-	})
-}
-
-func eachInAny(c *Call, sets []value.Set, f func(value.Element) bool) {
-	var buf []byte
-	for i := range sets {
-		more := true
-		sets[i].Each(func(m value.Element) bool {
-			steps := stepsFor(len(m.Str))
-			c.did(steps)
-			for j := range sets[:i] {
-				if c.did(steps); sets[j].Has(m, &buf) {
-					return true
-				}
-			}
-			more = f(m)
-			return more
-		})
-		if !more {
-			return
-		}
-	}
-}
-
-func eachInFirstOnly(c *Call, sets []value.Set, f func(value.Element) bool) {
-	var buf []byte
-	sets[0].Each(func(m value.Element) bool {
-		steps := stepsFor(len(m.Str))
-		c.did(steps)
-		for j := range sets[1:] {
-			if c.did(steps); sets[1+j].Has(m, &buf) {
-				return true
-			}
-		}
-		return f(m)
-	})
 }
 
 var _ = command("sintercard", -3, ReadOnly|CatSet, cmdSintercard, keysCounted(1, KeyRO|KeyAccess)).walksKeys(1)

@@ -22,14 +22,8 @@ const (
 	compareBytes = 256 // are compared in the time for one key
 )
 
-// Sort sorts keys whose Bits are the numbers. It overwrites Bits.
-func (o *TextOrder) Sort(keys []Key) {
-	var spare []Key
-	if len(keys) > insertionMax {
-		spare = make([]Key, len(keys))
-	}
-	o.sort(keys, spare, 0)
-}
+// Sort sorts keys whose Bits are the numbers. It overwrites Bits, and spare, which must be at least as long as keys.
+func (o *TextOrder) Sort(keys, spare []Key) { o.sort(keys, spare, 0) }
 
 // sort sorts by Bits, and then by the texts from an offset on.
 func (o *TextOrder) sort(keys, spare []Key, offset int) {

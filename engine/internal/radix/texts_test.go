@@ -26,7 +26,7 @@ func TestTextOrderEqualsStableSort(t *testing.T) {
 				keys[i], want[i] = Key{FloatBits(numbers[i]), i}, i
 			}
 			o := TextOrder{Text: func(at int) []byte { return texts[at] }, Descending: round%2 == 1, Did: func(int) {}}
-			o.Sort(keys)
+			o.Sort(keys, make([]Key, n))
 			slices.SortStableFunc(want, func(a, b int) int {
 				if o.Descending {
 					a, b = b, a

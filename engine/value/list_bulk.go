@@ -1,0 +1,35 @@
+package value
+
+import "slices"
+
+// FillBack is PushBack for as many short values from the start of values as the last block has room for, and returns
+// their number. The block grows only once.
+func (l *List) FillBack(values [][]byte) (n int) {
+	const shortMax = 256
+	last := len(l.blocks()) - 1
+	if last < 0 || l.blocks()[last].shared != nil {
+		return 0
+	}
+	b, size := l.blocks()[last], 0
+	room, most := l.limits.bytes-packOverhead-b.size(), min(len(values), l.limits.count-b.n)
+	for ; n < most && len(values[n]) <= shortMax; n++ {
+		grown := size + elementSize(values[n])
+		if grown > room {
+			break
+		}
+		size = grown
+	}
+	if n == 0 {
+		return 0
+	}
+	b = l.mutable(last)
+	b.openTail(size)
+	buf := slices.Grow(b.buf, size)
+	for _, v := range values[:n] {
+		buf = appendElement(buf, v)
+	}
+	b.buf, b.n = buf, b.n+n
+	l.count += n
+	l.bytes += size
+	return n
+}

@@ -1,0 +1,93 @@
+package value
+
+// EachIn calls f for the members of s that are in all others, or in none of them if in is false, in the order of Each.
+// It returns false as soon as f does. It calls did with the steps since the last call.
+func (s *Set) EachIn(others []Set, in bool, did func(steps int), f func(Element) bool) bool {
+	if s.Len() == 0 {
+		return true
+	}
+	work := stepBatch{did: did}
+	alike, more := !s.hidesSome(), true
+	for i := 0; i < len(others) && alike; i++ {
+		o := &others[i]
+		alike = o.kind == s.kind && !o.hidesSome() && (s.kind != setTable || o.table.seed == s.table.seed)
+	}
+	switch work.add(len(others) / 16); {
+	case alike && s.kind == setInts:
+		more = filterInts(s.blob, others, in, &work, f)
+	case alike && s.kind == setTable:
+		more = filterTable(s.table, others, in, &work, f)
+	default:
+		var buf []byte
+		s.Each(func(m Element) bool {
+			steps := 1 + len(m.Str)/stepBytes
+			work.add(steps)
+			for i := range others {
+				if work.add(steps); others[i].Has(m, &buf) != in {
+					return true
+				}
+			}
+			more = f(m)
+			return more
+		})
+	}
+	did(work.steps)
+	return more
+}
+
+// stepBatch saves most calls of did.
+type stepBatch struct {
+	did   func(int)
+	steps int
+}
+
+func (b *stepBatch) add(steps int) {
+	if b.steps += steps; b.steps >= 64 {
+		b.did(b.steps)
+		b.steps = 0
+	}
+}
+
+// filterInts is EachIn for intsets. They are all sorted, so each lookup continues where the last one has ended.
+func filterInts(p []byte, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
+members:
+	for i := range intsetLen(p) {
+		v := intsetAt(p, i)
+		work.add(1)
+		for j := range others {
+			o, found := &others[j], false
+			o.near, found = intsetFindNear(o.blob, v, o.near)
+			if work.add(1); found != in {
+				continue members
+			}
+		}
+		if !f(Element{Num: v, IsInt: true}) {
+			return false
+		}
+	}
+	return true
+}
+
+// filterTable is EachIn for tables with the same seed, so no member is hashed again.
+func filterTable(t *fieldTable, others []Set, in bool, work *stepBatch, f func(Element) bool) bool {
+	for at := 0; at < len(t.dir); at += 1 << (t.depth - t.dir[at].depth) {
+		s := t.dir[at]
+	members:
+		for _, x := range s.index {
+			member, _ := s.entry(uint32(x))
+			hash, steps := uint32(x>>32), 1+len(member)/stepBytes
+			work.add(steps)
+			for j := range others {
+				o := others[j].table
+				_, _, found := o.dir[o.place(hash)].find(hash, member)
+				if work.add(steps); found != in {
+					continue members
+				}
+			}
+			if !f(Element{Str: member}) {
+				return false
+			}
+		}
+	}
+	return true
+}
