@@ -134,7 +134,7 @@ func setKeyFlags(args [][]byte) KeyFlags {
 
 func cmdSet(c *Call) {
 	if len(c.Args) == 3 { // the most frequent write of all
-		c.setString(c.Args[1], c.Args[2], value.StringCompact, noTTL, true)
+		c.setString(c.Args[1], c.Args[2], value.StringCompact, noTTL, isWorthSharing(c, c.Args[1], c.Args[2]))
 		c.Notify(NotifyString, "set", c.Args[1])
 		c.OK()
 		return
@@ -150,6 +150,21 @@ func cmdSet(c *Call) {
 	if ttl, ok := c.ttlOf(o); ok {
 		c.set(c.Args[1], c.Args[2], ttl, o)
 	}
+}
+
+// isWorthSharing reports whether a key should refer to a long argument instead of copying it. A string that was changed
+// in place is likely to be changed again, which would copy a shared value to new memory. Overwriting the string's own
+// memory is much cheaper.
+func isWorthSharing(c *Call, key, val []byte) bool {
+	return len(val) < refMin || !isEdited(c, key, len(val))
+}
+
+// isEdited reports whether key has a string of a similar, moderate size that was changed in place.
+func isEdited(c *Call, key []byte, size int) bool {
+	const copiedMax = 1 << 20
+	rec, found := c.peek(key)
+	return found && size <= copiedMax && value.TypeOf(rec) == value.TypeString && rec.Encoding() == value.StringRaw &&
+		len(rec.Value()) >= size && len(rec.Value()) <= size+size/8
 }
 
 // sendSet leaves a SET with options to the feed, which sends the new value.
@@ -175,9 +190,13 @@ func (c *Call) ttlOf(o setOptions) (ttl int64, ok bool) {
 func (c *Call) set(key, val []byte, ttl int64, o setOptions) {
 	found, holds := false, true
 	if o.get || o.when.word != "" {
-		old, exists, ok := c.GetString(key)
+		rec, exists, ok := c.Find(key, value.TypeString)
 		if !ok {
 			return
+		}
+		var old []byte
+		if exists {
+			old = rec.Value()
 		}
 		if !affords(c, len(old)/bytesPerStep) {
 			return
@@ -186,7 +205,7 @@ func (c *Call) set(key, val []byte, ttl int64, o setOptions) {
 		switch {
 		case !o.get:
 		case found:
-			c.Bulk(old)
+			c.value(rec)
 			c.did(len(old) / bytesPerStep)
 		default:
 			c.Null()
@@ -200,7 +219,7 @@ func (c *Call) set(key, val []byte, ttl int64, o setOptions) {
 		}
 		return
 	}
-	c.setString(key, val, value.StringCompact, ttl, true)
+	c.setString(key, val, value.StringCompact, ttl, isWorthSharing(c, key, val))
 	c.Notify(NotifyString, "set", key)
 	if o.expire != expireNone {
 		c.Notify(NotifyGeneric, "expire", key)
@@ -265,12 +284,12 @@ func replyString(c *Call, rec record) {
 var _ = command("getset", 3, Write|DenyOOM|Fast|CatString, cmdGetset, KeyAt(1, KeyRW|KeyAccess|KeyUpdate)).verbatim()
 
 func cmdGetset(c *Call) {
-	old, found, ok := c.GetString(c.Args[1])
+	old, found, ok := c.Find(c.Args[1], value.TypeString)
 	if !ok {
 		return
 	}
 	if found {
-		c.Bulk(old)
+		c.value(old)
 	} else {
 		c.Null()
 	}
@@ -281,7 +300,7 @@ func cmdGetset(c *Call) {
 var _ = command("getdel", 2, Write|Fast|CatString, cmdGetdel, KeyAt(1, KeyRW|KeyAccess|KeyDelete)).verbatim()
 
 func cmdGetdel(c *Call) {
-	val, found, ok := c.GetString(c.Args[1])
+	rec, found, ok := c.Find(c.Args[1], value.TypeString)
 	if !ok {
 		return
 	}
@@ -289,7 +308,7 @@ func cmdGetdel(c *Call) {
 		c.Null()
 		return
 	}
-	c.Bulk(val)
+	c.value(rec)
 	c.Delete(c.Args[1])
 	c.Notify(NotifyGeneric, "del", c.Args[1])
 }
@@ -302,7 +321,7 @@ func cmdGetex(c *Call) {
 		return
 	}
 	key := c.Args[1]
-	val, found, ok := c.GetString(key)
+	rec, found, ok := c.Find(key, value.TypeString)
 	if !ok {
 		return
 	}
@@ -316,8 +335,8 @@ func cmdGetex(c *Call) {
 			return
 		}
 	}
-	c.Bulk(val)
-	c.did(len(val) / bytesPerStep)
+	c.value(rec)
+	c.did(len(rec.Value()) / bytesPerStep)
 	switch {
 	case o.expire != expireNone && unixMs <= c.dueMs:
 		c.Delete(key)

@@ -57,8 +57,19 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
 	l.value, l.valueLen = value, newLen
 	s.putSide(&l, h, r)
+	if len(value) >= roomyMin && encoding == r.Encoding() && l.size() > len(r.b) {
+		// A value that grows repeatedly would move every few percent. So it moves to a slot with room: it is stored
+		// longer than it is, and then shortened in place.
+		l.valueLen = min(newLen+newLen/8, valueInlineMax)
+		s.store(hash, &l, h, r)
+		h, r = s.lookup(hash, key)
+		l.value, l.valueLen = r.Value()[:newLen], newLen
+	}
 	return s.store(hash, &l, h, r).Value(), true
 }
+
+// roomyMin is the length from which Extend leaves room in the slot of a growing value.
+const roomyMin = 1 << 10
 
 // extendBig is Extend for a value that is, or becomes, a big one.
 func (s *Space) extendBig(hash uint32, h handle, r Record, key []byte, n int, encoding uint8, version uint64) []byte {

@@ -36,14 +36,16 @@ func (z *lzf) compress(in []byte) []byte {
 	end := len(in) - 4 // it must be four bytes shorter
 	base, out := z.begin(len(in))
 	lit, op, ip := 0, 1, 0
+	two := uint32(binary.BigEndian.Uint16(in)) // the bytes at ip and after it
 	for ip < len(in)-2 {
-		three := threeAt(in, ip)
+		three := two<<8 | uint32(in[ip+2])
+		two = three & 0xFFFF
 		s := z.slot(three)
 		ref := int(*s) - int(base)
 		*s = base + uint32(ip)
 		off := ip - ref - 1
 		// The bytes are compared first, also for a useless ref: they rarely match, so the branch is predictable.
-		if threeAt(in, ref&^(ref>>63)) != three || ref <= 0 || off >= lzfOffMax {
+		if fourAt(in, ref&^(ref>>63))>>8 != three || ref <= 0 || off >= lzfOffMax {
 			if op >= end {
 				return nil
 			}
@@ -66,8 +68,10 @@ func (z *lzf) compress(in []byte) []byte {
 		if ip += n; ip >= len(in)-2 {
 			break
 		}
-		*z.slot(threeAt(in, ip-2)) = base + uint32(ip-2)
-		*z.slot(threeAt(in, ip-1)) = base + uint32(ip-1)
+		four := fourAt(in, ip-2)
+		*z.slot(four >> 8) = base + uint32(ip-2)
+		*z.slot(four & 0xFFFFFF) = base + uint32(ip-1)
+		two = four & 0xFFFF
 	}
 	if op+3 > end {
 		return nil
@@ -82,12 +86,11 @@ func (z *lzf) compress(in []byte) []byte {
 	return out[:op]
 }
 
-// threeAt returns the three bytes at i as a big-endian number.
-func threeAt(in []byte, i int) uint32 {
-	b := in[i : i+3]
-	return uint32(binary.BigEndian.Uint16(b))<<8 | uint32(b[2])
-}
+func fourAt(in []byte, i int) uint32 { return binary.BigEndian.Uint32(in[i : i+4]) }
 
+func eightAt(in []byte, i int) uint64 { return binary.LittleEndian.Uint64(in[i : i+8]) }
+
+// slot returns the place in the table for three bytes.
 func (z *lzf) slot(three uint32) *uint32 { return &z.table[uint16(three>>8-three*5)] }
 
 // putLiteral adds a byte at op to a run of lit literals, and begins a new run if that one is full.
@@ -137,7 +140,7 @@ func matchLen(in []byte, ref, ip int) int {
 	}
 	n := 3
 	for ; n < most && ip+n+8 <= len(in); n += 8 {
-		if differ := binary.LittleEndian.Uint64(in[ref+n:]) ^ binary.LittleEndian.Uint64(in[ip+n:]); differ != 0 {
+		if differ := eightAt(in, ref+n) ^ eightAt(in, ip+n); differ != 0 {
 			return min(n+bits.TrailingZeros64(differ)/8, most)
 		}
 	}

@@ -59,7 +59,7 @@ func isPackedKind(kind byte) bool {
 	return kind == rdbSetIntset || kind == rdbSetListpack || kind == rdbHashListpack || kind == rdbZsetListpack
 }
 
-// adopt returns the value for the string of a packed kind, and the number of its elements; 0 if the value must be built.
+// adopt returns the value for the string of a packed kind, and the number of its elements; 0 if it must be built.
 func (w *Workspace) adopt(kind byte, p []byte) (v Stored, elements int) {
 	if len(p) > adoptedBytesMax {
 		return v, 0
@@ -189,7 +189,8 @@ func plainScore(e Element) (score float64, ok bool) {
 
 // listpackBody returns the elements of a Redis listpack, unchecked, and the number that its header states.
 func listpackBody(p []byte) (body []byte, told int, ok bool) {
-	if len(p) < rdbPackOverhead || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) || p[len(p)-1] != rdbPackEnd {
+	if len(p) < rdbPackOverhead || uint64(binary.LittleEndian.Uint32(p)) != uint64(len(p)) ||
+		p[len(p)-1] != rdbPackEnd {
 		return nil, 0, false
 	}
 	return p[rdbPackHead : len(p)-1], int(binary.LittleEndian.Uint16(p[4:])), true

@@ -109,6 +109,15 @@ func (d *rdbReader) counting(f func(Element) bool) func(Element) bool {
 	return func(e Element) bool { return d.did(1+len(e.Str)/checksumBytesPerStep) && f(e) }
 }
 
+// workEach is work(1) for each of n elements: unlike didEach, it continues after a failure.
+func (d *rdbReader) workEach(n int) {
+	for n > 0 {
+		steps := min(n, rdbStepsAtOnce-d.steps)
+		d.did(steps)
+		n -= steps
+	}
+}
+
 // listpack, ziplist and zipmap read a string, and call f for the elements in it.
 
 func (d *rdbReader) listpack(f func(Element) bool) bool { return d.elementsOf(d.string(), f) }

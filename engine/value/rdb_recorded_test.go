@@ -48,7 +48,8 @@ func (m *payloadMaker) name(i int) []byte {
 
 func (m *payloadMaker) score(i int) []byte {
 	odd := []string{"-0", "inf", "-inf", "nan", "1.50", "01.5", "1.", ".5", "0.0001", "0.00001", "1e-05", "1e+17", "x",
-		"9007199254740993", "0.10000000000000001", "0.30000000000000004", "-0.5", "99999.9999999999", "99999.99999999999"}
+		"9007199254740993", "0.10000000000000001", "0.30000000000000004", "-0.5",
+		"99999.9999999999", "99999.99999999999"}
 	if m.isOdd() {
 		return []byte(odd[m.IntN(len(odd))])
 	}
@@ -206,7 +207,8 @@ func TestHyperLogLogIsAsRecorded(t *testing.T) {
 				var one HLLUnion
 				isValid = one.Add(b)
 				for range 2 { // the second count is cached
-					if n, counted := CountHLL(nil, b); counted != isValid || counted && n != one.Count() || changed && !mayChange {
+					n, counted := CountHLL(nil, b)
+					if counted != isValid || counted && n != one.Count() || changed && !mayChange {
 						t.Fatalf("%q: count %d, %t; may change: %t", b, n, counted, mayChange)
 					}
 				}
@@ -215,6 +217,33 @@ func TestHyperLogLogIsAsRecorded(t *testing.T) {
 			if fmt.Fprintln(out, ok); ok {
 				b, ok = u.AddTo(b, bytesMax)
 				fmt.Fprintf(out, "%d %s %t\n", u.Count(), b, ok)
+			}
+		}
+	})
+}
+
+// Nodes with one changed byte are accepted, refused and metered as recorded.
+func TestStreamNodesAreReadAsRecorded(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	checkDigest(t, "aef4d33673837c1d", func(out io.Writer) {
+		for i := range 3000 {
+			s, n := NewStream(), 1+r.IntN(1<<r.IntN(8))
+			entry := slices.Repeat([][]byte{{'f'}, {'0' + byte(r.IntN(20))}}, []int{1, 1, 2, 16, 17}[r.IntN(5)])
+			node := newStreamNode(s.token, StreamID{1, 1}, entry, nil)
+			for j := range n {
+				node.append(StreamID{1 + uint64(j*j), 1 - uint64(j%2)}, entry, nil)
+			}
+			elements, _ := elementsCheck(node.buf)
+			body := append(appendIntElement(appendIntElement(nil, int64(n)), 0), node.buf...)
+			body[r.IntN(len(body))] ^= byte(r.IntN(2) << r.IntN(8))
+			p := appendRDBString([]byte{rdbStream, 1}, appendRawStreamID(nil, node.ID))
+			p = append(appendRDBStreamID(appendRDBLen(appendRDBPack(p, body, elements+2), n), node.last), 0)
+			v, ok := RDBMeter{
+				Work: func(steps int) { fmt.Fprintln(out, "steps", steps) },
+				Fits: func(bytes int) bool { fmt.Fprintln(out, "bytes", bytes); return i%9 != 0 },
+			}.Read(&Workspace{Config: &Config{}}, p, RDBVersion72, 1<<20)
+			if fmt.Fprintln(out, ok); ok {
+				fmt.Fprintf(out, "%s\n", encodeObject(nil, v.Object))
 			}
 		}
 	})

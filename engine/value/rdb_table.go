@@ -152,12 +152,13 @@ func (l *tableLoader) bigZset(index *fieldTable) *bigZset {
 
 // tableReader says how the entries of one type are read and stored.
 type tableReader struct {
-	seed       *[4]uint64
-	entriesMin int // a value with fewer entries is unlikely to become a table
-	reordered  int // see tableLoader.table
+	seed      *[4]uint64
+	reordered int // see tableLoader.table
 
 	next func() (field, value []byte, ok bool)
 	set  func(field, value []byte) (isNew bool) // adds one entry, as a command does
+	// setNew is set for a field that is known to be new; nil if that would not be faster.
+	setNew func(field, value []byte) bool
 	// spreads is told of each new entry, the n-th one, until it reports that set would have made a table by now.
 	spreads func(n int, field, value []byte) bool
 	bytes   func(t *fieldTable) int // the memory of a value with such a table
@@ -167,10 +168,14 @@ type tableReader struct {
 // to r.set. The meter cannot tell the difference.
 func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	n, l, size := d.number(), &d.scratch.loader, d.size
-	loads, isTable := n >= uint64(max(r.entriesMin, loadedMin)) && n <= uint64(min(loadedMax, d.left())), false
-	giveUp := func() {
+	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.left())), false
+	addEach := func() {
+		set := r.set
+		if r.setNew != nil {
+			set = r.setNew
+		}
 		for i := range l.len() {
-			r.set(l.entry(i))
+			set(l.entry(i))
 		}
 		loads, d.size = false, size
 	}
@@ -190,7 +195,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 			return true
 		}
 		if ok && loads {
-			giveUp()
+			addEach()
 		}
 		return ok && r.set(field, value)
 	})
@@ -198,7 +203,7 @@ func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 		t = l.table(r.reordered)
 	}
 	if ok && loads && t == nil {
-		giveUp()
+		addEach()
 	}
 	d.size = size
 	return t, ok
@@ -229,13 +234,14 @@ func (d *rdbReader) plainHash(v *Hash) bool {
 func (d *rdbReader) plainSet(v *Set) bool {
 	limits, allInts, longest := &v.work.Config.Limits, true, 0
 	t, ok := d.entries(&tableReader{
-		seed: &v.work.Config.Seed, entriesMin: limits.SetMaxListpackEntries + 1,
+		seed:      &v.work.Config.Seed,
 		reordered: min(limits.SetMaxIntsetEntries, loadedMax) + 1,
 		next: func() (member, _ []byte, ok bool) {
 			member = d.transient(0)
 			return member, nil, !d.failed
 		},
-		set: func(member, _ []byte) bool { return v.Add(member) },
+		set:    func(member, _ []byte) bool { return v.Add(member) },
+		setNew: func(member, _ []byte) bool { return v.add(member) },
 		spreads: func(n int, member, _ []byte) bool {
 			if longest = max(longest, len(member)); allInts {
 				_, allInts = ParseInt(member)

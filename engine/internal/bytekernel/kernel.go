@@ -1,6 +1,7 @@
 // Package bytekernel has the inner loops over the bytes of strings: bitmaps, the registers of a HyperLogLog, and the
-// checksum of RDB payloads. Each loop exists for AVX2, for NEON and in plain Go, and the best one that the processor
-// supports is chosen at the start. All give the same results, so the choice is no part of the state.
+// checksum of RDB payloads. Each loop exists for AVX2, for NEON and in plain Go; OnesCount also for AVX-512. The best
+// one that the processor supports is chosen at the start. All give the same results, so the choice is no part of the
+// state.
 //
 // The exported functions check lengths and handle the bytes after the last whole block, so the assembly gets whole
 // blocks only, at least one, and never touches memory beyond them. No function allocates or needs aligned memory.

@@ -11,7 +11,7 @@ var best = func() int {
 	switch x := &cpu.X86; {
 	case !x.HasAVX2:
 		return portable
-	case !x.HasAVX512VPOPCNTDQ:
+	case !x.HasAVX512VPOPCNTDQ || !x.HasAVX512BW:
 		return avx2
 	}
 	return avx512Popcount

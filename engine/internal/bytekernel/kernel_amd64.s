@@ -53,18 +53,33 @@ loop:
 	VZEROUPPER
 	RET
 
+// A load across two cache lines takes twice as long, so this loop reads aligned blocks. Masks keep the first and the
+// last load within b.
+//
 // func onesCountAVX512(b []byte) int
 TEXT ·onesCountAVX512(SB), NOSPLIT, $0-32
-	MOVQ  b_base+0(FP), SI
-	MOVQ  b_len+8(FP), CX
-	VPXOR Y0, Y0, Y0
+	MOVQ       b_base+0(FP), SI
+	MOVQ       b_len+8(FP), DX
+	MOVQ       SI, CX
+	MOVQ       $-1, AX
+	SHLQ       CX, AX
+	KMOVQ      AX, K1
+	KNOTQ      K1, K2
+	ANDQ       $-64, SI
+	VMOVDQU8.Z (SI), K1, Z0
+	VMOVDQU8   (SI)(DX*1), K2, Z0
+	VPOPCNTQ   Z0, Z0
+	SUBQ       $64, DX
+	JZ         done
 
 loop:
-	VPOPCNTQ      (SI), Z1
-	VPADDQ        Z1, Z0, Z0
-	ADDQ          $64, SI
-	SUBQ          $64, CX
-	JNZ           loop
+	ADDQ     $64, SI
+	VPOPCNTQ (SI), Z1
+	VPADDQ   Z1, Z0, Z0
+	SUBQ     $64, DX
+	JNZ      loop
+
+done:
 	VEXTRACTI64X4 $1, Z0, Y1
 	VPADDQ        Y1, Y0, Y0
 	SUM_WORDS

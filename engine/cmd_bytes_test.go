@@ -189,3 +189,17 @@ func TestIncrexOfIntegersNearTheLimits(t *testing.T) {
 		}
 	}
 }
+
+// SET overwrites the memory of a long string that APPEND has changed, and GETSET replies with the old bytes.
+func TestLongStringIsReplacedAfterAppend(t *testing.T) {
+	r, n := rand.New(rand.NewPCG(5, 5)), newNode(t)
+	for round := range 6 {
+		val := randomBytes(r, refMin+100, 256)
+		n.do(append(args("SET k"), val))
+		n.do(args("APPEND k tail"))
+		read := [][][]byte{args("GETEX k"), append(args("GETSET k"), val[1:]), args("GETRANGE k 0 -1")}[round%3]
+		if n.do(read) != fmt.Sprintf("$%d\r\n%stail\r\n", len(val)+4, val) {
+			t.Fatalf("round %d: %s replies with other bytes", round, read[0])
+		}
+	}
+}

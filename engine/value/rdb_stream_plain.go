@@ -1,0 +1,84 @@
+package value
+
+import "bytes"
+
+// Most nodes of a stream have no removed entries, and the same fields in all entries. Such a node is checked here in
+// one pass instead of three. Any other node, valid or not, is left to rdbReader.streamNode.
+
+// plainNodeReader reads untrusted elements. After an unusual or malformed one, it stays at the end.
+type plainNodeReader struct {
+	buf    []byte
+	pos    int
+	failed bool
+}
+
+func (r *plainNodeReader) fail() { r.pos, r.failed = len(r.buf), true }
+
+// int reads an integer in its shortest form.
+func (r *plainNodeReader) int() int64 {
+	if b := r.buf[r.pos:]; len(b) >= 2 && b[0] < 0x80 && b[1] == 1 {
+		r.pos += 2
+		return int64(b[0])
+	}
+	pos := r.pos
+	if r.skip(1); r.failed {
+		return 0
+	}
+	e, _ := elementAt(r.buf, pos)
+	if !e.IsInt || r.pos-pos != intElementSize(e.Num) {
+		r.fail()
+	}
+	return e.Num
+}
+
+func (r *plainNodeReader) skip(n int) {
+	for ; n > 0; n-- {
+		b := r.buf[r.pos:]
+		if len(b) == 0 {
+			r.fail()
+			return
+		}
+		size := int(b[0]) - 0x80 + 2
+		if b[0]&0xC0 != 0x80 || size > len(b) || int(b[size-1]) != size-1 {
+			if size = elementSizeAt(b); size < 0 {
+				r.fail()
+				return
+			}
+		}
+		r.pos += size
+	}
+}
+
+// plainStreamNode returns the node for the elements of a listpack, of which there are total; nil if it is not plain.
+func plainStreamNode(o *cowToken, id StreamID, buf []byte, total int) *streamNode {
+	r := plainNodeReader{buf: buf}
+	live, dead := r.int(), r.int()
+	start := r.pos
+	fields := r.int()
+	if len(buf) > adoptedBytesMax || dead != 0 || min(live, fields) <= 0 || max(live, fields) > int64(len(buf)) ||
+		int64(total) != 4+fields+live*(fields+4) {
+		return nil
+	}
+	r.skip(int(fields))
+	if r.int() != 0 {
+		return nil
+	}
+	head, last := r.pos-start, id
+	for i := range live {
+		flags, ms, seq := r.int(), r.int(), r.int()
+		entry := StreamID{id.Ms + uint64(ms), id.Seq + uint64(seq)}
+		r.skip(int(fields))
+		if flags != flagSameFields || r.int() != fields+3 || i == 0 && entry != id || i > 0 && !last.Before(entry) {
+			return nil
+		}
+		last = entry
+	}
+	if r.failed || r.pos != len(buf) {
+		return nil
+	}
+	return &streamNode{token: o, ID: id, last: last, live: int(live), nfields: int(fields), head: head,
+		buf: bytes.Clone(buf[start:])}
+}
+
+// stepsToSkip returns the steps for checking or skipping so many elements.
+func stepsToSkip(elements int) int { return (elements + elementsPerStep - 1) / elementsPerStep }
