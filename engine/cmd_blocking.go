@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"math"
 	"math/big"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -19,6 +20,9 @@ const (
 func (c *Call) argTimeout(i int) (deadlineMs int64, ok bool) {
 	if c.serving != nil {
 		return 0, true // the call has waited; its deadline is known
+	}
+	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
+		return c.deadlineAfter(seconds * 1000)
 	}
 	var x longDouble
 	if !x.parse(c.Args[i]) {

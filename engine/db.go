@@ -146,6 +146,10 @@ func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 		space.SetObject(to, obj, o)
 		return
 	}
+	if o.Immutable = space.Share(rec); o.Immutable { // both keys refer to a large string, until one changes
+		space.Set(to, rec.Value(), o)
+		return
+	}
 	// A copy, because the bytes may belong to the database that Set changes.
 	c.e.scratch = append(c.e.scratch[:0], rec.Value()...)
 	space.Set(to, c.e.scratch, o)

@@ -47,3 +47,38 @@ func TestSoftLimitForCenturies(t *testing.T) {
 		t.Error("the client was closed after three hours")
 	}
 }
+
+// A pipeline of barriers gets its replies in one write while commits are immediate, and never waits for a later one.
+func TestRepliesOfBarriersAreGathered(t *testing.T) {
+	const reply = "*2\r\n$1\r\nl\r\n$1\r\nx\r\n"
+	h := newHarness(t)
+	c := h.dial()
+	c.do("RPUSH", "l", "x", "x", "x", "x", "x", "x", "x")
+	pop := func(n int) {
+		for range n {
+			c.send("BLPOP", "l", "0")
+		}
+	}
+	turn := func(replies int) {
+		t.Helper()
+		h.turn(c)
+		if got := c.got(); got != strings.Repeat(reply, replies) {
+			t.Fatalf("a turn sends %q, want %d replies", got, replies)
+		}
+	}
+	pop(3)
+	turn(0)
+	turn(0)
+	turn(3)
+
+	pop(9)
+	turn(0)
+	h.now.Mono += gatherTimeMax
+	turn(2) // the time is over
+	turn(0)
+	h.rep.atOnce = false
+	turn(1) // the next write is proposed, but not applied
+	h.rep.atOnce = true
+	turn(0)
+	turn(1) // the next call blocks
+}
