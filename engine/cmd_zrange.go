@@ -93,8 +93,8 @@ func (z *zrange) ranks(s *value.Zset) (from, n int) {
 		from = s.CountBelow(z.min, z.minOpen)
 		n = s.CountBelow(z.max, !z.maxOpen) - from
 	default:
-		from = s.CountWhile(func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
-		n = s.CountWhile(func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
+		from = s.CountMembersWhile(func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
+		n = s.CountMembersWhile(func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
 	}
 	n = max(n, 0)
 	if z.limited {

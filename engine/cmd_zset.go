@@ -280,7 +280,7 @@ func (c *Call) zrank(reverse bool) {
 		}
 		return
 	}
-	rank := s.Rank(spot, c.Args[2])
+	rank := s.RankAt(spot, c.Args[2])
 	if reverse {
 		rank = s.Len() - 1 - rank
 	}
@@ -442,7 +442,7 @@ func cmdZrandmember(c *Call) {
 			pair(f)(value.Element{Str: m.Bytes()}, m.Score)
 		}
 	}
-	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) { s.RandomSome(r, n, pair(f)) }
+	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) { s.Sample(r, n, pair(f)) }
 	c.randReply(o, s.Len(), pick, pickSome, func(e value.Element) { c.Double(math.Float64frombits(uint64(e.Num))) })
 }
 

@@ -127,11 +127,11 @@ func (c *Call) save(key []byte, s value.Stored) {
 func (c *Call) work() *value.Workspace { return &roomOf(c).work }
 
 // storeZset replaces what a key holds by a sorted set, and replies the number of members,
-// which must be different. event is the notification. For oneByOne see value.ZsetFrom.
+// which must be different. event is the notification. For oneByOne see value.BuildZset.
 func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneByOne bool) {
 	defer c.blessAgain(key, c.isBlessed(key))
 	existed := c.Delete(key)
-	s := c.work().ZsetFrom(members, oneByOne, c.did)
+	s := c.work().BuildZset(members, oneByOne, c.did)
 	if len(members) > 0 {
 		c.save(key, s.Stored())
 		c.Notify(NotifyZset, event, key)

@@ -81,7 +81,7 @@ func TestGeoCountKeepsTheBest(t *testing.T) {
 		members[i] = value.Scored{Score: geoScore(p), Member: strconv.Itoa(i)}
 	}
 	w := value.Workspace{Config: &value.Config{Limits: value.DefaultLimits()}}
-	s, c := w.ZsetFrom(members, false, func(int) {}), &Call{e: new(Engine)}
+	s, c := w.BuildZset(members, false, func(int) {}), &Call{e: new(Engine)}
 	for round := range 60 {
 		g := geoSearch{ascending: round%2 == 0, descending: round%2 == 1, area: geoArea{
 			center: geoPointOf(members[r.IntN(len(members))].Score), box: round%3 == 0,

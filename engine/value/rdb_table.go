@@ -143,7 +143,7 @@ func (l *tableLoader) bigZset(index *fieldTable) *bigZset {
 	if members[len(members)-1].before(members[0]) { // Redis writes the greatest member first
 		slices.Reverse(members)
 	}
-	SortScored(members, uncounted)
+	SortMembers(members, uncounted)
 	z := &bigZset{index: index, order: loadScoreTree(members, uncounted)}
 	clear(members)
 	l.members = members

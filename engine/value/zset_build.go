@@ -18,8 +18,8 @@ const stepBytes = 256
 
 func uncounted(int) {}
 
-// SortScored sorts members as a sorted set does: by score, then by name.
-func SortScored(members []Scored, did func(steps int)) {
+// SortMembers sorts members as a sorted set does: by score, then by name.
+func SortMembers(members []Scored, did func(steps int)) {
 	ordered := 1
 	for ; ordered < len(members) && members[ordered-1].Score <= members[ordered].Score; ordered++ {
 		if ordered%1024 == 0 {
@@ -47,11 +47,11 @@ func SortScored(members []Scored, did func(steps int)) {
 	}
 }
 
-// ZsetFrom builds a sorted set of members, which must be different. It sorts them, and may keep their strings.
+// BuildZset builds a sorted set of members, which must be different. It sorts them, and may keep their strings.
 // oneByOne gives the result of single commands that add them in order. As in Redis, this shows in a big set with a
 // score of -0: built one by one it begins as bytes, where -0 is 0.
-func (w *Workspace) ZsetFrom(members []Scored, oneByOne bool, did func(steps int)) Zset {
-	SortScored(members, did)
+func (w *Workspace) BuildZset(members []Scored, oneByOne bool, did func(steps int)) Zset {
+	SortMembers(members, did)
 	s, fit := w.Zset(keyspace.Record{}, false, nil), w.packable(members)
 	if fit == len(members) {
 		for _, m := range members {
@@ -80,7 +80,7 @@ func (w *Workspace) BigZsetOf(members []Scored, did func(steps int)) (s Zset, ok
 	if !ok {
 		return s, false
 	}
-	SortScored(members[:fit], did)
+	SortMembers(members[:fit], did)
 	z := &bigZset{index: index, order: loadScoreTree(members[:fit], did)}
 	for _, m := range members[fit:] {
 		z.order.insert(m)

@@ -59,7 +59,7 @@ func TestZsetInBulkEqualsOneByOne(t *testing.T) {
 		for _, m := range inOrder(members) {
 			want.Set(m.Bytes(), m.Score)
 		}
-		got := (&Workspace{Config: config}).ZsetFrom(members, true, uncounted)
+		got := (&Workspace{Config: config}).BuildZset(members, true, uncounted)
 		for {
 			if got.IsPacked() != want.IsPacked() || !bytes.Equal(scanned(&got), scanned(&want)) {
 				t.Fatalf("%d members: the contents differ", n)
@@ -139,7 +139,7 @@ func TestZsetRanksAndRanges(t *testing.T) {
 			for upTo < n && want[upTo].Score == m.Score {
 				upTo++
 			}
-			rank := s.Rank(s.Find(m.Bytes()), m.Bytes())
+			rank := s.RankAt(s.Find(m.Bytes()), m.Bytes())
 			got := fmt.Sprint(rank, s.CountBelow(m.Score, false), s.CountBelow(m.Score, true))
 			if got != fmt.Sprint(i, below, upTo) {
 				t.Fatalf("%d members: ranks of %v: %s, want %d %d %d", n, m, got, i, below, upTo)

@@ -19,7 +19,8 @@ var importRules = []struct {
 	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net"},
 		[]string{"os", "syscall", "crypto/rand", "log"}},
 	{"engine/internal/treegen", []string{"/engine", "/cluster", "/resp", "/bench"}, nil}, // a tool
-	{"engine/transcript", []string{"/cluster", "/bench"}, nil},                           // runs sessions against any server
+	// runs sessions against any server
+	{"engine/transcript", []string{"/cluster", "/bench"}, nil},
 	{"resp", []string{"/cluster", "/bench", "go.etcd.io/"}, nil},
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
 	// Users import the client.
