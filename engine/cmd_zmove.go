@@ -74,7 +74,7 @@ func (c *Call) zmove(z zrange) (replied bool) {
 	if !ok {
 		return true
 	}
-	from, n := z.ranks(&src)
+	from, n := z.ranks(c, &src)
 	if n == 0 {
 		return false
 	}

@@ -81,7 +81,7 @@ func lexBound(b []byte) (member []byte, open bool, end int8, ok bool) {
 
 // ranks converts the range into the rank of its first member and the number of
 // members.
-func (z *zrange) ranks(s *value.Zset) (from, n int) {
+func (z *zrange) ranks(c *Call, s *value.Zset) (from, n int) {
 	switch z.by {
 	case byRank:
 		from, n = rangeIn(z.start, z.end, s.Len())
@@ -93,14 +93,22 @@ func (z *zrange) ranks(s *value.Zset) (from, n int) {
 		from = s.CountBelow(z.min, z.minOpen)
 		n = s.CountBelow(z.max, !z.maxOpen) - from
 	default:
-		from = s.CountMembersWhile(func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
-		n = s.CountMembersWhile(func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
+		from = countMembers(c, s, func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
+		n = countMembers(c, s, func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
 	}
 	n = max(n, 0)
 	if z.limited {
 		from, n = z.limit(from, n)
 	}
 	return from, n
+}
+
+// countMembers returns how many members come before a bound of a lexicographical range.
+func countMembers(c *Call, s *value.Zset, isBefore func(value.Element) bool) int {
+	if c.e.entry.level < 5 {
+		return s.CountMembersWhile(isBefore)
+	}
+	return s.CountMembersByRank(isBefore)
 }
 
 // before reports whether a member is below a bound, or, if inclusive is set, at
@@ -234,7 +242,7 @@ func (c *Call) zrangeParsed(key int, z zrange, store, free bool) {
 		c.NullArray()
 		return
 	}
-	from, n := z.ranks(&s)
+	from, n := z.ranks(c, &s)
 	if store {
 		c.zrangeStore(&z, &s, from, n)
 		return
@@ -285,7 +293,7 @@ func (c *Call) zcount(by rangeBy) {
 		return
 	}
 	if s, ok := c.readZset(c.Args[1]); ok {
-		_, n := z.ranks(&s)
+		_, n := z.ranks(c, &s)
 		c.Int(int64(n))
 	}
 }
@@ -313,7 +321,7 @@ func (c *Call) zremrange(by rangeBy, event string) {
 		return
 	}
 	s := value.ReadZset(rec, found)
-	from, n := z.ranks(&s)
+	from, n := z.ranks(c, &s)
 	if n > 0 {
 		c.Notify(NotifyZset, event, key)
 	}
