@@ -39,7 +39,11 @@ func (p *prefetched) pop() (db int, args [][]byte) {
 
 func (p *prefetched) popped() {
 	if !p.waiting() {
-		p.commands, p.next, p.args = p.commands[:0], 0, forget(p.args)
+		const argsKept = 16 << 10 // growing the list again would take a tenth of a command with many elements
+		if clear(p.args); cap(p.args) > argsKept {
+			p.args = nil
+		}
+		p.commands, p.next, p.args = p.commands[:0], 0, p.args[:0]
 	}
 }
 

@@ -48,7 +48,7 @@ func sortPrice(h *scriptHost, cmd *Command, args [][]byte) int {
 
 // sizeOfKeys is how much all keys of a call hold.
 func (h *scriptHost) sizeOfKeys(cmd *Command, args [][]byte) (n int) {
-	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, nil)
+	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
 		n += h.sizeOf(key)
 	}
