@@ -12,7 +12,7 @@ func TestPackedNaNHasOneForm(t *testing.T) {
 		script := "return struct.pack('>df', " + nan + ", " + nan + ") .. cmsgpack.pack(" + nan + ")"
 		const double = "\xff\xf8\x00\x00\x00\x00\x00\x00"
 		got := n.do([][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
-		if want := double + "\xff\xc0\x00\x00\xcb" + double; !strings.Contains(string(got), want) {
+		if want := double + "\xff\xc0\x00\x00\xcb" + double; !strings.Contains(got, want) {
 			t.Errorf("%s is packed as %q, want %q", nan, got, want)
 		}
 	}
