@@ -2,6 +2,7 @@
 // machine. It leaves out these runs, of which the first has all further rounds and variants (-thorough):
 //
 //	.ci/run                                      what CI does
+//	go test -tags integration ./...              adds go-redis, rueidis, a browser, and the check of the Go API
 //	go test . -long                              all session scripts in all variants, with many restarts
 //	go test ./cluster/node/acceptance -long      thirty leaders killed, fifty paused; an update; two processors
 //	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
@@ -9,7 +10,7 @@
 //	go test ./engine -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size
 //	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
 //	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
-//	go test ./cluster/foxtailtest -run TestHowLong -long -v    how long nodes in tests take to start and to end
+//	go test -tags integration ./cluster/foxtailtest -run TestHowLong -long -v    start and stop times of test nodes
 //	go test ./cluster -schedules 300             so many random schedules
 //	go test ./cluster/wal -run EveryByte -long   each byte of a log and of a snapshot flipped in turn
 //	go test ./resp -run Battery -long            hostile clients: gigabytes, a million commands, half-open connections

@@ -2,7 +2,6 @@ package foxtailtest_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -16,13 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/laurocaetano/foxtail/cluster/foxtailtest"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
-
-var long = flag.Bool("long", false, "measure how long nodes take to start and to end")
 
 // do sends one command, and returns its reply about as redis-cli prints it.
 func do(t *testing.T, addr string, args ...string) string {
@@ -41,6 +36,32 @@ func do(t *testing.T, addr string, args ...string) string {
 	default:
 		return strconv.Quote(v.Str)
 	}
+}
+
+// ask sends one command, which must succeed. The client retries while the cluster has no leader.
+func ask(t *testing.T, addr string, args ...any) client.Value {
+	t.Helper()
+	db, err := client.Dial(t.Context(), []string{addr}, client.Options{Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	v, err := db.Do(t.Context(), args...)
+	if err != nil {
+		t.Fatalf("%v at %s: %v", args, addr, err)
+	}
+	return v
+}
+
+// timeAt returns a node's reply to TIME.
+func timeAt(t *testing.T, addr string) time.Time {
+	t.Helper()
+	v := ask(t, addr, "TIME")
+	var seconds, micros int64
+	if _, err := fmt.Sscan(v.Elems[0].Str+" "+v.Elems[1].Str, &seconds, &micros); err != nil {
+		t.Fatal(err)
+	}
+	return time.Unix(seconds, micros*1000)
 }
 
 func expect(t *testing.T, addr, want string, args ...string) {
@@ -140,18 +161,17 @@ func TestFastForward(t *testing.T) {
 		expect(t, last, "integer", "LOCK", "lock", "1000")
 
 		expect(t, last, "OK", "DEBUG", "FAST-FORWARD", "3600000")
-		rdb := redis.NewClient(&redis.Options{Addr: first})
-		defer rdb.Close()
-		if ttl := rdb.TTL(t.Context(), "stays").Val(); ttl > time.Hour || ttl < 55*time.Minute {
+		if ttl := time.Duration(ask(t, first, "TTL", "stays").Int) * time.Second; ttl > time.Hour ||
+			ttl < 55*time.Minute {
 			t.Errorf("two of three hours have passed, and the TTL is %v", ttl)
 		}
-		before, now := srv.Now(), rdb.Time(t.Context()).Val()
+		before, now := srv.Now(), timeAt(t, first)
 		if now.Before(before.Add(-time.Second)) || now.After(srv.Now()) || time.Until(now) < 119*time.Minute {
 			t.Errorf("TIME is %v, and Now %v", now, before)
 		}
 
 		srv.Nodes()[0].Restart()
-		if now := rdb.Time(t.Context()).Val(); time.Until(now) < 115*time.Minute {
+		if now := timeAt(t, first); time.Until(now) < 115*time.Minute {
 			t.Errorf("after a restart, TIME is %v", now)
 		}
 		for _, ms := range []string{"-1", "x", "9223372036854775807", "9000000000000"} {
@@ -360,46 +380,6 @@ func TestManySideBySide(t *testing.T) {
 	for range servers {
 		if said := <-ended; said != "" {
 			t.Error(said)
-		}
-	}
-}
-
-// go test ./cluster/foxtailtest -run TestHowLong -long -v
-func TestHowLongItTakes(t *testing.T) {
-	if !*long {
-		t.Skip("a measurement: -long")
-	}
-	for _, nodes := range []int{1, 3} {
-		for _, durable := range []string{"no", "yes"} {
-			var starts, turns, ends []time.Duration
-			for range 50 {
-				var began time.Time
-				var rdb *redis.Client
-				said, _ := fake(func(f *fakeTest) {
-					began = time.Now()
-					srv := foxtailtest.StartCluster(f, nodes, "--appendonly", durable)
-					rdb = redis.NewClient(&redis.Options{Addr: srv.Addr(), MaxRetries: -1})
-					if err := rdb.Set(t.Context(), "a", "1", time.Hour).Err(); err != nil {
-						f.Fatalf("%v", err)
-					}
-					starts, began = append(starts, time.Since(began)), time.Now()
-					srv.FastForward(time.Hour)
-					turns, began = append(turns, time.Since(began)), time.Now()
-				})
-				if ends = append(ends, time.Since(began)); said != "" {
-					t.Fatal(said)
-				}
-				rdb.Close()
-			}
-			median := func(all []time.Duration) time.Duration {
-				return slices.Sorted(slices.Values(all))[len(all)/2].Round(10 * time.Microsecond)
-			}
-			t.Logf("%d nodes, appendonly %-3s  start and first write %v (at most %v), FastForward %v, end %v", nodes,
-				durable, median(starts), slices.Max(starts).Round(time.Millisecond), median(turns), median(ends))
-			isSlow := median(starts) > 25*time.Millisecond || median(ends) > 5*time.Millisecond
-			if nodes == 1 && durable == "no" && isSlow {
-				t.Error("want a start in 25 ms, and an end in 5 ms")
-			}
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package acceptance
 
 import (
@@ -7,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +20,34 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
+
+// The libraries share one cluster, as the tests of TestHealthyCluster do.
+func TestClientLibraries(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3)
+	c.Run(t, "GoRedis", testGoRedis)
+	c.Run(t, "Rueidis", testRueidis)
+	c.Run(t, "RueidisCaches", testRueidisCaches)
+}
+
+func TestGoRedisOverTLS(t *testing.T) {
+	t.Parallel()
+	ca, port := newAuthority(t), strconv.Itoa(harness.FreePort(t))
+	cert, key := ca.issue("server")
+	harness.Start(t, 1, "--tls-port", port, "--tls-ca-cert-file", ca.file, "--tls-cert-file", cert,
+		"--tls-key-file", key)
+	db := redis.NewClient(&redis.Options{
+		Addr: "127.0.0.1:" + port, TLSConfig: ca.client("fox"), ReadTimeout: harness.WaitMax,
+	})
+	defer db.Close()
+	big := strings.Repeat("fox\r\n\x00", 1<<18)
+	if err := db.Set(t.Context(), "big", big, 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := db.Get(t.Context(), "big").Result(); err != nil || got != big {
+		t.Errorf("got %d bytes, %v", len(got), err)
+	}
+}
 
 // eachNode runs a client library's smoke at the leader and at a follower.
 // Libraries of other languages are in bench/smoke.
@@ -222,5 +253,32 @@ func TestClusterAndSentinelClients(t *testing.T) {
 	all.Wait()
 	if n, err := goRedis.DBSize(ctx).Result(); n != int64(keys*len(clients)) || err != nil {
 		t.Errorf("%d keys, %v", n, err)
+	}
+}
+
+// A client of Redis Cluster that knows nodes of another shard only finds the one with database 0.
+func TestClusterClientWithShards(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 0)
+	var addrs []string
+	for i := range 4 {
+		port := strconv.Itoa(harness.FreePort(t))
+		c.Add("--shard", strconv.Itoa(1+i/3), "--cluster-client-port", port)
+		addrs = append(addrs, "127.0.0.1:"+port)
+	}
+	db := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs[3:]})
+	defer db.Close()
+	for i := range 50 {
+		key := fmt.Sprint("key", i)
+		if err := db.Set(t.Context(), key, i, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := db.Get(t.Context(), key).Int(); got != i || err != nil {
+			t.Fatalf("%s: %d, %v", key, got, err)
+		}
+	}
+	first, err := db.MasterForKey(t.Context(), "key")
+	if err != nil || first.Options().Addr == addrs[3] {
+		t.Errorf("it went to %v, %v", first, err)
 	}
 }

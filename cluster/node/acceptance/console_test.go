@@ -1,3 +1,5 @@
+//go:build integration
+
 package acceptance
 
 import (
@@ -33,6 +35,13 @@ func browser() string {
 		}
 	}
 	return ""
+}
+
+// startBrowser leaves a browser running until the test ends, if one is installed.
+func startBrowser(t *testing.T) {
+	if browser() != "" {
+		newTab(t).until("true")
+	}
 }
 
 // newTab starts a browser, if one is installed.

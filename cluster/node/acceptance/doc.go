@@ -6,6 +6,8 @@
 //	go test ./cluster/node/acceptance -thorough    a few rounds of each, as in CI; needs a quiet machine
 //	go test ./cluster/node/acceptance -long        as many as a release takes
 //
+// Tests that need go-redis, rueidis or a browser compile only with -tags integration.
+//
 // A test that hurts no node joins TestHealthyCluster. Each test must pass on a busy machine: it waits for states, and
 // tries again what has to be quick.
 package acceptance

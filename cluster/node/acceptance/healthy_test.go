@@ -11,9 +11,6 @@ func TestHealthyCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.Start(t, 3)
 	c.Run(t, "BlockedClientsOnAllNodes", testBlockedClientsOnAllNodes)
-	c.Run(t, "GoRedis", testGoRedis)
-	c.Run(t, "Rueidis", testRueidis)
-	c.Run(t, "RueidisCaches", testRueidisCaches)
 	c.Run(t, "ScriptsPublishAcrossNodes", testScriptsPublishAcrossNodes)
 	c.Run(t, "SlowSubscriberIsCutOff", testSlowSubscriberIsCutOff)
 }

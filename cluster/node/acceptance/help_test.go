@@ -11,8 +11,8 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
 	"github.com/laurocaetano/foxtail/resp/config"
-	"github.com/redis/go-redis/v9"
 )
 
 // commandLine runs the program in an empty directory, checks its exit code, and returns what it has printed.
@@ -81,11 +81,18 @@ func TestHelpNamesVersionsThatExist(t *testing.T) {
 func TestHelpAgreesWithANode(t *testing.T) {
 	t.Parallel()
 	n := harness.Start(t, 1, "--appendonly", "no", "--cluster-enabled", "yes").Nodes[0]
-	db := redis.NewClient(&redis.Options{Addr: n.Addr()})
-	defer db.Close()
+	ask := func(words ...string) (client.Value, error) {
+		ctx, cancel := context.WithTimeout(t.Context(), harness.WaitMax)
+		defer cancel()
+		return client.Ask(ctx, n.Addr(), nil, []string{"HELLO", "3"}, words)
+	}
 
 	printed, _ := commandLine(t, 0, "help FOXTAIL")
-	for _, list := range []string{printed, db.Do(t.Context(), "FOXTAIL", "HELP").String()} {
+	replied, err := ask("FOXTAIL", "HELP")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, list := range []string{printed, fmt.Sprint(replied.Elems)} {
 		if !strings.Contains(list, "DRAIN SHARD") || regexp.MustCompile(`FOUND|JOIN|WHO`).MatchString(list) {
 			t.Errorf("want what users send, and nothing that only nodes send:\n%s", list)
 		}
@@ -94,12 +101,13 @@ func TestHelpAgreesWithANode(t *testing.T) {
 	info := harness.Do(t, n, "INFO", "everything")
 	for _, words := range [][2]string{{"RAFT", "STATUS"}, {"FOXTAIL", "SHARDS"}} {
 		help, _ := commandLine(t, 0, "help "+words[0]+" "+words[1])
-		maps, err := db.Do(t.Context(), words[0], words[1]).Slice()
-		if err != nil {
-			t.Fatal(err)
+		maps, err := ask(words[0], words[1])
+		if err != nil || len(maps.Elems) == 0 || maps.Elems[0].Kind != client.Map {
+			t.Fatalf("%v: got %v, %v; want a list of maps", words, maps, err)
 		}
-		for field := range maps[0].(map[any]any) {
-			name := strings.TrimRight(field.(string), "0123456789")
+		for pair := range slices.Chunk(maps.Elems[0].Elems, 2) {
+			field := pair[0].Str
+			name := strings.TrimRight(field, "0123456789")
 			if !strings.Contains(help, " "+name) && !strings.Contains(info, "\n"+name+":") {
 				t.Errorf("the help of %v lacks %s", words, field)
 			}
@@ -108,7 +116,7 @@ func TestHelpAgreesWithANode(t *testing.T) {
 
 	for _, d := range engine.Docs() {
 		if sub, ok := strings.CutPrefix(d.Name, "cluster|"); ok && len(d.Args) == 0 {
-			if err := db.Do(t.Context(), "CLUSTER", sub).Err(); err != nil != d.IsUnsupported() {
+			if _, err := ask("CLUSTER", sub); err != nil != d.IsUnsupported() {
 				t.Errorf("%s: error %v, and its help says: %s", d.Name, err, d.Summary)
 			}
 		}

@@ -30,8 +30,8 @@ func TestDoomed(t *testing.T) {
 		_, err := harness.Ask("127.0.0.1:"+port, "PING")
 		return err
 	})
-	if *harness.Thorough && browser() != "" { // chromedp has its own way to end it
-		newTab(t).until("true")
+	if *harness.Thorough { // chromedp has its own way to end it
+		startBrowser(t)
 	}
 	fmt.Println("ready")
 	_, err := os.Stdin.Read(make([]byte, 1))

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
@@ -110,33 +108,6 @@ func testShardCommands(t *testing.T, c *harness.Cluster) {
 	})
 	if got := say(t, c.Nodes[5], "FOXTAIL", "MOVE", "DB", "3", "TO", "1"); !strings.Contains(got, "database 3 is on shard 1") {
 		t.Error(got)
-	}
-}
-
-// A client of Redis Cluster that knows nodes of another shard only finds the one with database 0.
-func TestClusterClientWithShards(t *testing.T) {
-	t.Parallel()
-	c := harness.Start(t, 0)
-	var addrs []string
-	for i := range 4 {
-		port := strconv.Itoa(harness.FreePort(t))
-		c.Add("--shard", strconv.Itoa(1+i/3), "--cluster-client-port", port)
-		addrs = append(addrs, "127.0.0.1:"+port)
-	}
-	db := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs[3:]})
-	defer db.Close()
-	for i := range 50 {
-		key := fmt.Sprint("key", i)
-		if err := db.Set(t.Context(), key, i, 0).Err(); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := db.Get(t.Context(), key).Int(); got != i || err != nil {
-			t.Fatalf("%s: %d, %v", key, got, err)
-		}
-	}
-	first, err := db.MasterForKey(t.Context(), "key")
-	if err != nil || first.Options().Addr == addrs[3] {
-		t.Errorf("it went to %v, %v", first, err)
 	}
 }
 

@@ -1,7 +1,7 @@
 package acceptance
 
 import (
-	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -20,9 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // authority makes certificates for a test.
@@ -151,25 +150,26 @@ func TestTLS(t *testing.T) {
 	}
 	leader, follower := c.Leader(), c.Followers()[0]
 
-	client := redis.NewClient(&redis.Options{Addr: secure[follower], TLSConfig: ca.client("fox")})
-	defer client.Close()
-	ctx := t.Context()
-	big := bytes.Repeat([]byte("fox\r\n\x00"), 1<<18)
-	set := func(key string, value any) {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*harness.WaitMax)
+	defer cancel()
+	fox, big := ca.client("fox"), strings.Repeat("fox\r\n\x00", 1<<18)
+	fox.ServerName = "127.0.0.1"
+	ask := func(words ...string) string {
 		t.Helper()
 		for {
-			err := client.Set(ctx, key, value, 0).Err()
+			v, err := client.Ask(ctx, secure[follower], fox, words)
 			if err == nil {
-				return
+				return v.Str
 			}
-			if !strings.HasPrefix(err.Error(), "UNCERTAIN") { // on a machine so busy that elections are held
+			// These two errors occur during an election.
+			if code := client.ReplyError(v.Str).Code(); code != "UNCERTAIN" && code != "MASTERDOWN" {
 				t.Fatal(err)
 			}
 		}
 	}
-	set("big", big)
-	if got, err := client.Get(ctx, "big").Bytes(); err != nil || !bytes.Equal(got, big) {
-		t.Fatalf("got %d bytes, %v", len(got), err)
+	ask("SET", "big", big)
+	if got := ask("GET", "big"); got != big {
+		t.Fatalf("got %d bytes, which differ from the %d that were written", len(got), len(big))
 	}
 
 	for name, test := range map[string]struct {
@@ -192,7 +192,7 @@ func TestTLS(t *testing.T) {
 	}
 
 	leader.Kill()
-	set("after", "x")
+	ask("SET", "after", "x")
 	leader.Start()
 	leader.WaitReady()
 	if got, err := harness.Ask(leader.Addr(), "STRLEN", "big"); err != nil || int(got.Int) != len(big) {

@@ -8,5 +8,5 @@
 // The tests of the Helm chart (-thorough) need helm on the PATH, and no Kubernetes cluster. They start the pods that
 // the chart renders in the same way. kubernetes.yaml is generated from the chart: -thorough -update writes the file.
 //
-// TestLoadBalancer and TestDNS (-thorough) follow the recipes of docs/operate/load-balancer.md.
+// TestLoadBalancer and TestDNS (-tags integration -thorough) follow the recipes of docs/operate/load-balancer.md.
 package deploy

@@ -61,6 +61,22 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
+// slowToCompile are modules that only tests with the build tag integration may import.
+var slowToCompile = []string{"github.com/redis/", "github.com/chromedp/", "golang.org/x/exp/"}
+
+func TestDefaultTestsAvoidSlowModules(t *testing.T) {
+	goFiles(t) // go test keeps a result until a file changes that the test itself has read
+	const form = `{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}`
+	out, err := exec.Command("go", "list", "-tags=", "-f", form, "./...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(out)) {
+		paths := strings.Fields(line)
+		forbid(t, paths[0]+" without the build tag integration", "", paths[1:], slowToCompile)
+	}
+}
+
 func below(pkg string, dirs ...string) bool {
 	for _, d := range dirs {
 		if pkg == d || strings.HasPrefix(pkg, d+"/") {

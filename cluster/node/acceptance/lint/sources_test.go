@@ -52,8 +52,8 @@ func TestSourcesAreFormatted(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
 	tools := [][]string{{"gofmt", "-l", "."}}
 	if *long { // as .ci/run does
-		tools = append(tools, []string{"go", "vet", "./..."},
-			[]string{"go", "tool", "staticcheck", "-checks", "inherit,-ST1005", "./..."})
+		tools = append(tools, []string{"go", "vet", "-tags", "integration", "./..."},
+			[]string{"go", "tool", "staticcheck", "-tags", "integration", "-checks", "inherit,-ST1005", "./..."})
 	}
 	for _, tool := range tools {
 		if out, err := exec.Command(tool[0], tool[1:]...).CombinedOutput(); err != nil || len(out) > 0 {
