@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 
+	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -21,3 +22,6 @@ var ErrClientClosed = client.ErrClosed
 func Dial(ctx context.Context, addrs []string, opt ClientOptions) (*Client, error) {
 	return client.Dial(ctx, addrs, opt)
 }
+
+// KeySlot is engine.SlotOf, under the name that it had in version 0.1.
+func KeySlot(key []byte) int { return engine.SlotOf(key) }
