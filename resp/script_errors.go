@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/rest"
 )
 
 // A script can write and then return any error, including the exact text of one of the server's refusals. So the
@@ -51,5 +52,7 @@ func (call *farCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
 		!bytes.HasPrefix(message, []byte("-UNCERTAIN "))
 }
 
-// ScriptFailed implements rest.Session.
+var _ rest.ScriptSession = (*httpSession)(nil)
+
+// ScriptFailed implements rest.ScriptSession.
 func (h *httpSession) ScriptFailed() bool { return h.out.scriptFailed }

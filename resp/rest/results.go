@@ -61,7 +61,7 @@ func (x *exchange) isStream() bool { return x.kind == kindEvents && x.out.status
 
 // statusOf returns the status for an error. A script chooses the text of its error, and may have written before.
 func (x *exchange) statusOf(f fault) int {
-	if x.session != nil && x.session.ScriptFailed() {
+	if s, ok := x.session.(ScriptSession); ok && s.ScriptFailed() {
 		return 400
 	}
 	return statusOf(f)

@@ -31,6 +31,11 @@ type Session interface {
 	Holds(bytes int)
 	// IsBlocked reports whether a command waits for other clients.
 	IsBlocked() bool
+}
+
+// ScriptSession is a Session that can tell the errors of scripts from those of the server.
+type ScriptSession interface {
+	Session
 	// ScriptFailed reports whether a script has returned an error since Begin.
 	ScriptFailed() bool
 }

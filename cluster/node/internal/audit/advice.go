@@ -46,11 +46,11 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 		remedies: remedies[step.Action],
 	}
 	for k := range s.members {
-		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 && slices.Contains(step.Nodes, s.members[k].ID) {
+		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 && slices.Contains(step.Nodes.List(), s.members[k].ID) {
 			a.nodes = append(a.nodes, node)
 		}
 	}
-	if len(step.Nodes) > 0 {
+	if len(step.Nodes.List()) > 0 {
 		return a, true
 	}
 	// The step is for any node, or its text has the addresses of nodes whose IDs are not known.
