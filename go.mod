@@ -20,6 +20,7 @@ require (
 	github.com/zeebo/xxh3 v1.1.0 // the hash of DIGEST
 	go.etcd.io/raft/v3 v3.7.0 // the Raft core of etcd; cluster/doc.go says why this one
 	go.yaml.in/yaml/v3 v3.0.6 // tests: reads the files of cluster/deploy
+	golang.org/x/exp v0.0.0-20260811152304-ee035b5b010f // tests: apidiff
 	golang.org/x/net v0.62.0 // tests: a DNS server
 	golang.org/x/sys v0.50.0 // epoll; network namespaces for foxtail torture
 	gonum.org/v1/plot v0.17.0 // bench: charts

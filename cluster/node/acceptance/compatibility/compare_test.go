@@ -1,0 +1,140 @@
+//go:build integration
+
+package compatibility
+
+import (
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"golang.org/x/exp/apidiff"
+)
+
+// incompatibilities returns the changes that can break a program, as "directory: name: change". It adds aliases to the
+// packages of today, so today must not be used again.
+//
+// apidiff takes a type that has moved to another package for a different type, even if an alias remains, and does not
+// compare its fields and methods. So such a type is compared in its new package, and messages in which only its name
+// differs are dropped.
+func incompatibilities(old, today *version) (found []string) {
+	compare := func(before, after *types.Package, concerns func(name string) bool) {
+		for _, change := range apidiff.Changes(before, after).Changes {
+			if !change.Compatible && concerns(subject.FindString(change.Message)) &&
+				!today.isOnlyRenamed(change.Message, before.Path(), after.Path()) {
+				found = append(found, strings.TrimPrefix(before.Path(), modulePath+"/")+": "+change.Message)
+			}
+		}
+	}
+	var kept []string
+	for _, path := range old.public {
+		if !slices.Contains(today.public, path) {
+			found = append(found, strings.TrimPrefix(path, modulePath+"/")+": removed")
+			continue
+		}
+		kept = append(kept, path)
+		compare(old.packages[path], today.packages[path], func(string) bool { return true })
+	}
+	for _, path := range kept {
+		before := old.packages[path]
+		for home, names := range today.movedTypes(before) {
+			for _, name := range names {
+				home.Scope().Insert(types.NewTypeName(token.NoPos, home, name, today.definition(path, name)))
+			}
+			compare(before, home, func(name string) bool { return !token.IsExported(name) || slices.Contains(names, name) })
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
+var (
+	subject    = regexp.MustCompile(`\w+`) // the first name in a message
+	typeChange = regexp.MustCompile(`: changed from (.*) to (.*)$`)
+	typeName   = regexp.MustCompile(`(?:(` + regexp.QuoteMeta(modulePath) + `[\w/]*)\.)?(\w[\w./]*)`)
+)
+
+// definition returns the type that a name stands for, or nil.
+func (v *version) definition(path, name string) *types.Named {
+	if pkg := v.packages[path]; pkg != nil {
+		if object, ok := pkg.Scope().Lookup(name).(*types.TypeName); ok {
+			named, _ := types.Unalias(object.Type()).(*types.Named)
+			return named
+		}
+	}
+	return nil
+}
+
+// movedTypes returns the exported types of an old package that are aliases in v, by the package that defines them.
+func (v *version) movedTypes(before *types.Package) map[*types.Package][]string {
+	moved := map[*types.Package][]string{}
+	for _, name := range before.Scope().Names() {
+		old, isType := before.Scope().Lookup(name).(*types.TypeName)
+		named := v.definition(before.Path(), name)
+		if isType && old.Exported() && !old.IsAlias() && named != nil && named.Obj().Pkg().Path() != before.Path() {
+			moved[named.Obj().Pkg()] = append(moved[named.Obj().Pkg()], name)
+		}
+	}
+	return moved
+}
+
+// isOnlyRenamed reports whether a message names two types that are the same in v. The paths are those of the packages
+// to which unqualified names in the old and in the new type belong.
+func (v *version) isOnlyRenamed(message, oldPath, newPath string) bool {
+	resolve := func(text, path string) string {
+		return typeName.ReplaceAllStringFunc(text, func(name string) string {
+			parts, path := typeName.FindStringSubmatch(name), path
+			if parts[1] != "" {
+				path = parts[1]
+			}
+			if named := v.definition(path, parts[2]); named != nil {
+				return named.Obj().Pkg().Path() + "." + named.Obj().Name()
+			}
+			return name
+		})
+	}
+	change := typeChange.FindStringSubmatch(message)
+	return change != nil && !strings.Contains(message, ": value changed") &&
+		resolve(change[1], oldPath) == resolve(change[2], newPath)
+}
+
+func TestTypesMayMoveBehindAnAlias(t *testing.T) {
+	module := func(sources map[string]string) *version {
+		files := fstest.MapFS{}
+		for dir, text := range sources {
+			files[dir+"/p.go"] = &fstest.MapFile{Data: []byte(strings.ReplaceAll(text, `"/`, `"`+modulePath+"/"))}
+		}
+		return load(t, files)
+	}
+	const user = `package b; import "/a"; func Use(*a.T, []a.Kind) {}`
+	old := module(map[string]string{"b": user, "gone": "package gone", "a": `package a
+		type T struct{ Kept Kind; Lost int; Changed int }
+		type Kind int
+		const First Kind = 1
+		func New() *T { return nil }
+		func Hidden() {}
+		func (*T) Keeps(Kind) {}
+		func (*T) Loses() {}
+		func (*T) Changes(Kind) {}`})
+	today := module(map[string]string{"b": user, "a": `package a
+		import "/a/internal/core"
+		type (T = core.T; Kind = core.Class)
+		const First = core.First
+		func New() *T { return nil }`, "a/internal/core": `package core
+		type T struct{ Kept Class; Changed string }
+		type Class int
+		const First Class = 1
+		func Hidden() {}
+		func (*T) Keeps(Class) {}
+		func (*T) Changes(*T) {}`})
+	want := []string{
+		"a: (*T).Changes: changed from func(Kind) to func(*T)", "a: (*T).Loses: removed", "a: Hidden: removed",
+		"a: T.Changed: changed from int to string", "a: T.Lost: removed", "gone: removed",
+	}
+	if got := incompatibilities(old, today); !slices.Equal(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+}

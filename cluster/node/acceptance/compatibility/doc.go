@@ -1,0 +1,11 @@
+// Package compatibility tests that Go programs written against a released version still compile. It compares the
+// exported API of each package outside internal directories with each released commit, by golang.org/x/exp/apidiff:
+//
+//	go test -tags integration ./cluster/node/acceptance/compatibility
+//
+// The test needs git's history. It type-checks the declarations of each version, and builds none of them. A type may
+// move to another package, or get another name, if an alias keeps the old name.
+//
+// Versions 0.2 to 0.4 were released without this check, and broke parts of the API of their predecessors.
+// testdata/broken.txt lists those names. The package has no other code.
+package compatibility
