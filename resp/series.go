@@ -7,21 +7,7 @@ import (
 
 // A long pipeline mostly repeats one command with other keys. Of such a series, only the first request is looked up
 // and admitted; the others are parsed once, in groups whose keys are prefetched together. Each is run and counted as it
-// would be alone.
-
-// mayRepeat reports whether admit finds the same way for all requests of a command, whatever their arguments are, and
-// also behind those before them.
-func (cmd *command) mayRepeat() bool {
-	return cmd.kind != kindSession && cmd.run == nil && !cmd.isSub && cmd.subs == nil &&
-		!cmd.once && !cmd.shared && !cmd.mayCross && !cmd.row.Has(engine.UsesFieldsets) &&
-		cmd.row.Flags&(engine.Slow|engine.Blocking|engine.CatScripting) == 0
-}
-
-// mayRepeat reports the same of a session.
-func (c *Conn) mayRepeat() bool {
-	s := c.srv
-	return c.user == nil && c.multi == nil && c.face != Cluster && !s.layout.places.Shards && !s.pause.on && !s.busy.on
-}
+// would be alone. Only plain requests form a series (Conn.isPlain), because admit treats all of those alike.
 
 // runSeries runs a request that has just been parsed, and those behind it that are like it, as far as the connection
 // can continue. It returns false if it has run none.
@@ -34,7 +20,7 @@ func (c *Conn) runSeries(first [][]byte) bool {
 	if engine.IsOnce(first) {
 		return runOnceSeries(c, cmd, first)
 	}
-	if !cmd.mayRepeat() || !c.mayRepeat() || !engine.EqualFold(first[0], cmd.name) || !cmd.row.ArityOK(len(first)) {
+	if !c.isPlain(cmd) || !engine.EqualFold(first[0], cmd.name) || !cmd.row.ArityOK(len(first)) {
 		return false
 	}
 	switch way, _ := c.admit(cmd, first); {
