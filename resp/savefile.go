@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/laurocaetano/foxtail/cluster/fsync"
 	"github.com/laurocaetano/foxtail/engine"
 )
 
@@ -80,7 +81,7 @@ func (f *rdbFile) write(state *engine.Snapshot) error {
 	if f.hasPoints {
 		err = f.note()
 	}
-	return errors.Join(err, syncDir(f.dir))
+	return errors.Join(err, fsync.Dir(f.dir))
 }
 
 // createTemp takes one name where it can, so that processes that are killed leave one file in all.
@@ -142,14 +143,6 @@ func markOfRDB(path string) (string, error) {
 	sum := make([]byte, min(size, 8))
 	_, err = f.ReadAt(sum, size-int64(len(sum)))
 	return fmt.Sprintf("foxtail rdb 1 %d %s\n", size, hex.EncodeToString(sum)), err
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // cancellable is a writer that fails once its context has ended.

@@ -39,10 +39,6 @@ func unlock(*os.File) error { return nil }
 
 func isLocked(err error) bool { return errors.Is(err, errorLockViolation) }
 
-// syncDir does nothing: Windows has no such call, and its file system journals
-// names.
-func syncDir(string) error { return nil }
-
 func (osFS) FreeBytes(dir string) (int64, error) {
 	free, _, err := diskSpace(dir)
 	return free, err

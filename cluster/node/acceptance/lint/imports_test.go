@@ -34,6 +34,9 @@ var importRules = []struct {
 	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
 }
 
+// utilities are the packages that any layer may import. They import nothing else of the module.
+var utilities = []string{"cluster/fsync"}
+
 func TestImportsPointOneWay(t *testing.T) {
 	goFiles(t) // go test keeps a result until a file changes that the test itself has read
 	const form = `{{.ImportPath}}|{{join .Imports " "}}|{{join .Deps " "}}`
@@ -54,7 +57,13 @@ func TestImportsPointOneWay(t *testing.T) {
 		}
 		used[rule.below] = true
 		forbid(t, pkg, module, strings.Fields(parts[1]), rule.mentions)
-		forbid(t, pkg, module, strings.Fields(parts[2]), rule.needs)
+		needs := slices.DeleteFunc(strings.Fields(parts[2]), func(path string) bool {
+			return slices.Contains(utilities, strings.TrimPrefix(path, module+"/"))
+		})
+		forbid(t, pkg, module, needs, rule.needs)
+		if slices.Contains(utilities, pkg) {
+			forbid(t, pkg, module, strings.Fields(parts[2]), []string{"/engine", "/resp", "/cluster"})
+		}
 	}
 	if len(used) != len(importRules) {
 		t.Errorf("only the rules for %v were used", slices.Sorted(maps.Keys(used)))
