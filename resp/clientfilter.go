@@ -54,7 +54,7 @@ func (f *clientFilter) parse(s *Server, args [][]byte, badID engine.Error) (e en
 			}
 			f.isOfID = !negated && taken == 1
 		case name == "user" && s.access.users.Named(string(args[1])) == nil:
-			return engine.Error(oneLine(fmt.Sprintf("ERR No such user '%s'", clip(args[1]))))
+			return errorLine(fmt.Sprintf("ERR No such user '%s'", clip(args[1])))
 		case name == "db":
 			test, e = testOfDB(option, args[1], s.lim.databases)
 		default:
@@ -115,14 +115,14 @@ func clientType(arg []byte) (clientTest, engine.Error) {
 	case "master", "primary":
 		return func(*Conn) bool { return false }, ""
 	}
-	return nil, engine.Error(oneLine(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg))))
+	return nil, errorLine(fmt.Sprintf("ERR Unknown client type '%s'", clip(arg)))
 }
 
 // testOfLetters returns the test for clients that have all the wanted letters.
 func testOfLetters(name, want, known string, of func(c *Conn) string) (clientTest, engine.Error) {
 	if strings.Trim(want, known) != "" {
 		text := fmt.Sprintf("ERR Unknown %s found in the provided filter: %.128s", name, want)
-		return nil, engine.Error(oneLine(text))
+		return nil, errorLine(text)
 	}
 	letters := slices.DeleteFunc([]rune(known), func(r rune) bool { return !strings.ContainsRune(want, r) })
 	return func(c *Conn) bool {

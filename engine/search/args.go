@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/replytext"
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 )
 
@@ -28,7 +29,7 @@ func badArguments(option string, err error) error {
 
 // shown returns a client's text as it can stand in an error: short, and in one line.
 func shown(text string) string {
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(text[:min(len(text), 256)])
+	return replytext.OneLine(text[:min(len(text), 256)])
 }
 
 // cursor reads the arguments of a command from left to right. What it returns is copied.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/replytext"
 )
 
 // The limits of an expression. That of tokens also limits the depth of its tree.
@@ -25,7 +27,7 @@ type SyntaxError struct {
 
 // Error returns the words of Redis, in one line.
 func (e *SyntaxError) Error() string {
-	return "syntax error in FILTER expression near: " + strings.NewReplacer("\r", " ", "\n", " ").Replace(e.Near)
+	return "syntax error in FILTER expression near: " + replytext.OneLine(e.Near)
 }
 
 func syntaxError(text string, at int) error {
