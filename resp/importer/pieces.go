@@ -21,6 +21,20 @@ var errReplied = errors.New("the node has refused a piece")
 // isLong reports whether the payload of a record should be sent in pieces.
 func isLong(r *value.RDBRecord) bool { return r.Long != nil || len(r.Value) >= engine.PiecesFrom }
 
+// RestoreInPieces reads a DUMP payload of a size, and calls send with one RESTORE command for each piece, until send
+// returns an error. untilMs and options are the TTL argument and the options of RESTORE.
+func RestoreInPieces(key string, untilMs int64, options []string, payload io.Reader, size int,
+	send func(command []string, piece []byte) error) error {
+	head := []string{"RESTORE", key, strconv.FormatInt(untilMs, 10)}
+	return engine.EachPiece(payload, size, rand.Int64(), func(piece []byte, position [][]byte, _ bool) error {
+		command := slices.Concat(head, []string{string(piece)}, options)
+		for _, word := range position {
+			command = append(command, string(word))
+		}
+		return send(command, piece)
+	})
+}
+
 // sendLong sends a key in pieces, and waits for each reply. options are those of RESTORE.
 func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	payload := r.Long
@@ -32,13 +46,8 @@ func (s *sender) sendLong(r *value.RDBRecord, options []string) error {
 	if err != nil || reply.IsError() {
 		return errors.Join(err, s.direct.count("database "+strconv.Itoa(r.DB), reply))
 	}
-	head := []string{"RESTORE", string(r.Key), strconv.FormatInt(r.UntilMs, 10)}
-	sent := 0
-	err = engine.EachPiece(payload, payload.Size, rand.Int64(), func(piece []byte, option [][]byte, _ bool) error {
-		args := slices.Concat(head, []string{string(piece)}, options)
-		for _, word := range option {
-			args = append(args, string(word))
-		}
+	key, sent := string(r.Key), 0
+	err = RestoreInPieces(key, r.UntilMs, options, payload, payload.Size, func(args []string, piece []byte) error {
 		var err error
 		reply, err = s.askIn(r.DB, args...)
 		if err == nil && sent == 0 && reply.IsError() && strings.HasPrefix(reply.Str, string(engine.ErrSyntax)) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strconv"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/importer"
 )
 
 // Commands on their way to the node, of which it has not replied to any.
@@ -134,20 +134,16 @@ func (p *putter) keyInPieces(ctx context.Context, rec keyspace.Record, until int
 		value.EachPayloadPiece(rec, func(piece []byte) { _, _ = encoder.Write(piece) })
 		encoder.Close()
 	})
-	name := string(rec.Key())
-	return engine.EachPiece(payload, size, rand.Int64(), func(piece []byte, option [][]byte, isLast bool) error {
-		words := []string{"RESTORE", name, strconv.FormatInt(until, 10), string(piece), "REPLACE", "ABSTTL"}
-		for _, word := range option {
-			words = append(words, string(word))
-		}
-		if _, err := p.to.try(ctx, words); err != nil {
-			return fmt.Errorf("key %q exceeds proto-max-bulk-len, and was sent in pieces: %w", name, err)
-		}
-		if isLast {
-			p.keys++
-		}
-		return nil
+	name, options := string(rec.Key()), []string{"REPLACE", "ABSTTL"}
+	err := importer.RestoreInPieces(name, until, options, payload, size, func(command []string, _ []byte) error {
+		_, err := p.to.try(ctx, command)
+		return err
 	})
+	if err != nil {
+		return fmt.Errorf("key %q exceeds proto-max-bulk-len, and was sent in pieces: %w", name, err)
+	}
+	p.keys++
+	return nil
 }
 
 func (p *putter) selectDB(ctx context.Context, db int) error {
