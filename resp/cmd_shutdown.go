@@ -30,7 +30,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case given["abort"]:
 		err := s.replica.AbortShutdown()
 		if err == nil {
-			s.save.notAtEnd = false
+			s.save.SkipAtEnd(false)
 			s.acks.refuseShutdown()
 		}
 		replyOutcome(r, err)
@@ -38,8 +38,8 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 		r.Err(s.busy.err())
 	default:
 		c.block(&blockedCall{shutdown: true}, 0)
-		s.save.notAtEnd = given["nosave"]
-		save := given["save"] || len(s.save.points) > 0 && !given["nosave"] && s.save.checkRoom() == nil
+		s.save.SkipAtEnd(given["nosave"])
+		save := given["save"] || s.save.HasPoints() && !given["nosave"] && s.save.CheckRoom() == nil
 		s.saveAndShutdown(save, given["now"], given["force"] || s.cfg.Bool("appendonly"))
 	}
 }
@@ -49,8 +49,7 @@ func (s *Server) saveAndShutdown(save, now, force bool) {
 		s.replica.Shutdown(now)
 		return
 	}
-	s.save.bell.Ring()
-	s.save.waiting = append(s.save.waiting, func(err error) {
+	s.save.Schedule(func(err error) {
 		if err != nil && !force {
 			s.acks.refuseShutdown()
 			return

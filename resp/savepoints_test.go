@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/internal/save"
 )
 
 // savedHas reports whether the RDB file is there, and has a text.
@@ -49,11 +51,11 @@ func TestSavePoints(t *testing.T) {
 	c.expect("+OK\r\n", "SET", "a", "third")
 	h.rep.status.DiskFree = 1000
 	step(time.Hour, "second", true, "bgsave_status:err")
-	h.rep.status.DiskFree, h.srv.save.syncLog = -1, func() error { return errors.New("no") }
-	step(saveRetryPause, "second", true, "bgsave_status:err")
-	h.srv.save.syncLog = nil
+	h.rep.status.DiskFree, h.srv.save.SyncLog = -1, func() error { return errors.New("no") }
+	step(save.RetryPause, "second", true, "bgsave_status:err")
+	h.srv.save.SyncLog = nil
 	step(time.Second, "third", false, "bgsave_status:err")
-	step(saveRetryPause, "third", true, "bgsave_status:ok")
+	step(save.RetryPause, "third", true, "bgsave_status:ok")
 
 	c.expect("+OK\r\n", "CONFIG", "SET", "save", "")
 	c.expect("+OK\r\n", "SET", "a", "fourth")

@@ -1,0 +1,116 @@
+// Package save writes the RDB file of SAVE, BGSAVE, SHUTDOWN and save points. The file is for Redis servers and for
+// tools that copy it. The node itself does not need the file, because the node has its log and its snapshots.
+//
+// A Saver belongs to the event loop, and writes one file at a time in the background (file.go). With save points, it
+// decides by itself when a file is due (points.go). The command handlers are in package resp.
+package save
+
+import (
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// Env is what a Saver needs from its server. The Saver calls the functions on the event loop, except for SyncLog.
+type Env struct {
+	Config *config.Config
+	Log    *slog.Logger
+	Engine func() *engine.Engine
+	// Now returns the time of the current loop iteration, by the monotonic clock and by the wall clock.
+	Now func() (mono time.Duration, unixMs int64)
+	// IsLoading reports whether the node is still restoring its state.
+	IsLoading func() bool
+	// IsBusy reports whether the engine is in the middle of a long entry.
+	IsBusy func() bool
+	// LogDiskFree returns the free bytes on the disk of the log. It returns 0 or less if that is unknown, or if the log
+	// is in memory.
+	LogDiskFree func() int64
+	// SyncLog makes the log durable. It is called on the goroutine that writes the file, and may be nil.
+	SyncLog func() error
+	// KeepView counts a frozen state against the memory budget. The encoded bytes must be written to progress too, and
+	// release ends the accounting and releases the state.
+	KeepView func(state *engine.Snapshot) (progress io.Writer, release func())
+	// InBackground runs work on another goroutine, and then done on the event loop.
+	InBackground func(work, done func())
+}
+
+// Saver writes RDB files, and remembers the outcome of the last one.
+type Saver struct {
+	Env
+	bell *turn.Bell
+
+	points     []config.SavePoint
+	waiting    []func(error) // for a file that has not begun yet
+	skipsAtEnd bool          // SHUTDOWN NOSAVE
+
+	file    *rdbFile // that is being written; nil: none
+	failed  bool
+	endedAt time.Duration // of the last attempt
+
+	saved   dataMark      // what the last complete file has
+	savedAt time.Duration // when that file was complete, or else when the process started
+	lastMs  int64         // the same by the wall clock
+	hasFile bool          // this process has completed a file
+}
+
+// New returns a Saver that runs as one of tasks, and follows changes of the directive save.
+func New(env Env, tasks *turn.List) *Saver {
+	s := &Saver{Env: env, points: env.Config.SavePoints()}
+	s.savedAt, s.lastMs = env.Now()
+	s.bell = tasks.Add(s.turn)
+	env.Config.OnChange("save", func(string) error {
+		s.points = env.Config.SavePoints()
+		s.bell.Ring()
+		return nil
+	})
+	return s
+}
+
+// HasPoints reports whether save points are configured.
+func (s *Saver) HasPoints() bool { return len(s.points) > 0 }
+
+// IsRunning reports whether a file is being written.
+func (s *Saver) IsRunning() bool { return s.file != nil }
+
+// Last returns when the last file was complete, or else when the process started, and whether the last attempt failed.
+func (s *Saver) Last() (unixMs int64, failed bool) { return s.lastMs, s.failed }
+
+// SkipAtEnd sets whether AtEnd writes no file, as SHUTDOWN NOSAVE demands.
+func (s *Saver) SkipAtEnd(skips bool) { s.skipsAtEnd = skips }
+
+// Schedule writes a file as soon as no other one is being written and the engine is not busy, and then calls done.
+func (s *Saver) Schedule(done func(error)) {
+	s.bell.Ring()
+	s.waiting = append(s.waiting, done)
+}
+
+// Begin writes the current data in the background, and then calls done.
+// REQUIRES: no file is being written, and the engine is not busy.
+func (s *Saver) Begin(done func(error)) {
+	state, mark, file := s.Engine().Snapshot(), s.mark(), s.newFile()
+	s.file = file
+	var err error
+	var release func()
+	file.progress, release = s.KeepView(state)
+	s.InBackground(func() { err = file.write(state) }, func() {
+		release()
+		s.file = nil
+		s.noteOutcome(mark, err)
+		s.bell.Ring()
+		done(err)
+	})
+}
+
+func (s *Saver) noteOutcome(mark dataMark, err error) {
+	now, unixMs := s.Now()
+	if s.endedAt, s.failed = now, err != nil; s.failed {
+		s.Log.Error("the RDB file can't be written", "error", err)
+		return
+	}
+	s.saved, s.savedAt, s.lastMs, s.hasFile = mark, now, unixMs, true
+	s.Log.Info("saved", "dir", s.Config.Str("dir"), "file", s.Config.Str("dbfilename"))
+}

@@ -1,0 +1,43 @@
+package save
+
+import (
+	"io"
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// The tests of package resp cover the commands and the save points.
+func TestScheduledFileWaitsForALongEntry(t *testing.T) {
+	cfg, err := config.Load([]string{"--dir", t.TempDir()}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e, isBusy := engine.New(engine.Options{}), true
+	var tasks turn.List
+	saver := New(Env{
+		Config: cfg, Log: slog.New(slog.DiscardHandler),
+		Engine:       func() *engine.Engine { return e },
+		Now:          func() (time.Duration, int64) { return 0, 1 },
+		IsBusy:       func() bool { return isBusy },
+		KeepView:     func(state *engine.Snapshot) (io.Writer, func()) { return io.Discard, state.Release },
+		InBackground: func(work, done func()) { work(); done() },
+	}, &tasks)
+	var outcomes []error
+	saver.Schedule(func(err error) { outcomes = append(outcomes, err) })
+	if tasks.Run(0); len(outcomes) > 0 {
+		t.Fatalf("a file was written in the middle of an entry: %v", outcomes)
+	}
+	isBusy = false
+	if tasks.Run(0); len(outcomes) != 1 || outcomes[0] != nil {
+		t.Fatalf("got the outcomes %v, want one success", outcomes)
+	}
+	if _, err := os.Stat(cfg.RDBFile()); err != nil {
+		t.Error(err)
+	}
+}
