@@ -11,15 +11,49 @@ import (
 	"testing"
 )
 
-// ceilings hold the three types that each feature is tempted to add to. A feature gets a type of its own instead, as
+// ceilings hold the types that each feature is tempted to add to. A feature gets a type of its own instead, as
 // the doc.go of its package tells. That takes one field, and only this is a reason to raise a number.
 var ceilings = []struct {
 	dir, name       string
 	methods, fields int
 }{
 	{"resp", "Server", 75, 42},
+	{"resp", "Conn", 1, 1},
 	{"engine", "Engine", 105, 35},
 	{"cluster", "Node", 100, 26},
+	{"cluster", "group", 1, 1},
+}
+
+// packageLinesMax limits the lines of a package, without its tests.
+const packageLinesMax = 8000
+
+// largePackages have more lines than packageLinesMax. A ceiling here only falls: to add to such a package, first move
+// a part of it into a package of its own.
+var largePackages = map[string]int{}
+
+// packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
+const packageSlackMax = 300
+
+func TestPackagesDoNotGrow(t *testing.T) {
+	fset, files := goFiles(t)
+	lines := map[string]int{}
+	for path, f := range files {
+		if !strings.HasSuffix(path, "_test.go") {
+			lines[filepath.ToSlash(filepath.Dir(path))] += fset.File(f.Pos()).LineCount()
+		}
+	}
+	for dir, n := range lines {
+		if ceiling := max(largePackages[dir], packageLinesMax); n > ceiling {
+			t.Errorf("%s has %d lines, at most %d", dir, n, ceiling)
+		}
+	}
+	for dir, ceiling := range largePackages {
+		if n := lines[dir]; n <= packageLinesMax {
+			t.Errorf("%s has only %d lines: delete its ceiling", dir, n)
+		} else if ceiling > n+packageSlackMax {
+			t.Errorf("%s has only %d lines: lower its ceiling of %d", dir, n, ceiling)
+		}
+	}
 }
 
 func TestBigTypesDoNotGrow(t *testing.T) {
