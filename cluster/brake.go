@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Some work holds on to more memory or disk with each write until it ends, namely the log for a follower that catches
@@ -110,9 +112,9 @@ func (b *brake) send() {
 	}
 }
 
-func (b *brake) received(p *peer, f fields) error {
-	applied := f.u8() != 0
-	if f.bad {
+func (b *brake) received(p *peer, f binread.Reader) error {
+	applied := f.Byte() != 0
+	if f.Failed {
 		return fmt.Errorf("%w: brake", errFrame)
 	}
 	delete(b.until, p.number)

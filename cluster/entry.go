@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Each proposed entry begins with a header: who proposed it, and the time and
@@ -69,24 +71,24 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 		h.unixMs, h.seed = int64(le.Uint64(b[17:])), le.Uint64(b[25:])
 		return h, b[entryHeaderMin:], nil
 	}
-	f := fields{b: b}
-	version := f.u8()
-	h.incarnation, h.seq, h.unixMs, h.seed = f.u64(), f.u64(), int64(f.u64()), f.u64()
+	f := binread.Reader{Rest: b}
+	version := f.Byte()
+	h.incarnation, h.seq, h.unixMs, h.seed = f.Uint64(), f.Uint64(), int64(f.Uint64()), f.Uint64()
 	if version == fragmentEntryVersion {
-		h.fragment = f.fragment()
+		h.fragment = readFragment(&f)
 	}
 	h.fragment.setsTime = version == timeEntryVersion
 	switch {
 	case len(b) > 0 && (version < entryVersion || version > timeEntryVersion):
 		return h, nil, fmt.Errorf("entry version %d requires a newer version of Foxtail", version)
-	case f.bad:
+	case f.Failed:
 		return h, nil, fmt.Errorf("entry of %d bytes is shorter than its header", len(b))
 	case version == fragmentEntryVersion && h.fragment.total == 0:
 		return h, nil, errors.New("fragment of an empty batch")
-	case h.fragment.setsTime && len(f.b) > 0:
+	case h.fragment.setsTime && len(f.Rest) > 0:
 		return h, nil, errors.New("an entry that sets the time has data")
 	}
-	return h, f.b, nil
+	return h, f.Rest, nil
 }
 
 // entry returns what the state machine gets for e, which has this header.

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // The dialling node proves first that it knows the cluster's secret. The proof covers
@@ -108,16 +109,16 @@ func (l *Link) verify(payload []byte) error {
 	if p := l.unsigned(payload); p != nil {
 		return l.t.noteOlder(p)
 	}
-	f := fields{b: payload}
-	ids, mac, signature := f.take(3*8), f.take(macBytes), f.take(ed25519.SignatureSize)
+	f := binread.Reader{Rest: payload}
+	ids, mac, signature := f.Take(3*8), f.Take(macBytes), f.Take(ed25519.SignatureSize)
 	isMember := l.t.id.Number != 0 &&
-		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.b...)))
+		hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, append(append([]byte(nil), ids...), f.Rest...)))
 	var peer announcement
-	if err := json.Unmarshal(f.b, &peer); err != nil || f.bad {
+	if err := json.Unmarshal(f.Rest, &peer); err != nil || f.Failed {
 		return fmt.Errorf("%w: announcement: %v", errFrame, err)
 	}
-	id := fields{b: ids}
-	from, to, incarnation := id.u64(), id.u64(), id.u64()
+	id := binread.Reader{Rest: ids}
+	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
 	if !isMember {
 		l.t.founder.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
@@ -161,15 +162,15 @@ func (t *transport) checkPeer(from, to, incarnation uint64) verdict {
 var errStranger = fmt.Errorf("%w: the other side is not a member of this cluster", errFrame)
 
 func (l *Link) welcomed(payload []byte) error {
-	f := fields{b: payload}
-	v, mac, signature := f.take(1), f.take(macBytes), f.take(ed25519.SignatureSize)
+	f := binread.Reader{Rest: payload}
+	v, mac, signature := f.Take(1), f.Take(macBytes), f.Take(ed25519.SignatureSize)
 	var shown []admission
-	if err := json.Unmarshal(f.b, &shown); err != nil || f.bad {
+	if err := json.Unmarshal(f.Rest, &shown); err != nil || f.Failed {
 		return fmt.Errorf("%w: admissions: %v", errFrame, err)
 	}
 	number := l.peer.number
 	switch {
-	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.b))):
+	case !hmac.Equal(mac, l.t.keys.mac("acceptor", l.nonces, slices.Concat(v, f.Rest))):
 		return errStranger
 	case verdict(v[0]) == wrongNode:
 		return fmt.Errorf("node %d is not at %s", number, l.sock.RemoteAddr())

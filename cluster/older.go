@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Version 0.1 has a handshake without signatures, and can't work with later ones. It hangs up on them without a word,
@@ -66,9 +68,10 @@ func whyUnanswered(err error) error {
 
 // unsigned returns the peer that dials if its handshake is that of version 0.1; nil: it is not.
 func (l *Link) unsigned(payload []byte) *peer {
-	f := fields{b: payload}
-	ids, mac := f.take(3*8), f.take(macBytes)
-	if f.bad || l.t.id.Number == 0 || !hmac.Equal(mac, l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.b))) {
+	f := binread.Reader{Rest: payload}
+	ids, mac := f.Take(3*8), f.Take(macBytes)
+	if f.Failed || l.t.id.Number == 0 || !hmac.Equal(mac,
+		l.t.keys.mac("dialler", l.nonces, slices.Concat(ids, f.Rest))) {
 		return nil
 	}
 	return l.t.peers.byNumber[binary.LittleEndian.Uint64(ids)]

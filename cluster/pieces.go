@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 const (
@@ -31,10 +33,10 @@ type pieces struct {
 
 // add takes the payload of an fPiece frame, except for its last lacking bytes.
 func (p *pieces) add(payload []byte, lacking int) error {
-	f := fields{b: payload}
-	of, left := frameType(f.u8()), int(f.u32())
-	total := max(len(p.buf), piecesRoom) + len(f.b) + lacking + left
-	if f.bad || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
+	f := binread.Reader{Rest: payload}
+	of, left := frameType(f.Byte()), int(f.Uint32())
+	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
+	if f.Failed || len(p.buf) > 0 && (of != p.of || total != p.total) || total > piecesRoom+messageBytesMax {
 		return fmt.Errorf("%w: a fragment is out of order", errFrame)
 	}
 	if len(p.buf) == 0 {
@@ -43,7 +45,7 @@ func (p *pieces) add(payload []byte, lacking int) error {
 		}
 		p.buf, p.of, p.total = p.buf[:piecesRoom], of, total
 	}
-	p.buf, p.lacking = append(p.buf, f.b...), lacking
+	p.buf, p.lacking = append(p.buf, f.Rest...), lacking
 	return nil
 }
 

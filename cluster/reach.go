@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // The members remember how far each other's logs and terms were, and say so when one comes back. If its disk was put
@@ -82,10 +83,10 @@ func (g *group) putReach(p *peer, whose uint64, r reach) {
 	p.link.put(fReach, b)
 }
 
-func (g *group) receivedReach(p *peer, f fields) error {
-	whose, r := f.u64(), reach{f.u64(), wal.End{Term: f.u64(), Index: f.u64()}}
+func (g *group) receivedReach(p *peer, f binread.Reader) error {
+	whose, r := f.Uint64(), reach{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
 	switch {
-	case f.bad:
+	case f.Failed:
 		return fmt.Errorf("%w: log position", errFrame)
 	case whose == 0 && p.reaches.now != nil:
 		p.reaches.now[g.id] = p.reaches.now[g.id].max(r)

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Nodes tell each other with every ping, and when it changes, how far they are, and which
@@ -167,9 +169,9 @@ func (r *readiness) sendNewsTo(to *peer) {
 	to.link.put(fNews, make([]byte, 4), b)
 }
 
-func (r *readiness) receivedNews(p *peer, f fields) error {
+func (r *readiness) receivedNews(p *peer, f binread.Reader) error {
 	var say news
-	if err := json.Unmarshal(f.b, &say); err != nil {
+	if err := json.Unmarshal(f.Rest, &say); err != nil {
 		return fmt.Errorf("%w: news: %v", errFrame, err)
 	}
 	p.serving = say.Serving

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/stats"
@@ -299,14 +300,13 @@ func (h *historySum) addSample(text string) {
 	if len(text) < len(waits) {
 		return
 	}
-	b := []byte(text[copy(waits[:], text):])
+	r := binread.Reader{Rest: []byte(text[copy(waits[:], text):])}
 	var n [7]uint64
 	for i := range n {
-		size := 0
-		if n[i], size = binary.Uvarint(b); size <= 0 {
-			return
-		}
-		b = b[size:]
+		n[i] = r.Uvarint()
+	}
+	if r.Failed {
+		return
 	}
 	slot := h.slots[uint32(n[0])]
 	if slot == nil {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/turn"
 	"github.com/laurocaetano/foxtail/resp/wire"
@@ -223,32 +224,24 @@ func (h *shared) onMessage(data []byte) error {
 	if len(data) == 0 || h.layout.shards == nil {
 		return errNotWhole
 	}
-	kind, data, bad := data[0], data[1:], false
-	number := func() uint64 {
-		n, size := binary.Uvarint(data)
-		if bad = bad || size <= 0; bad {
-			return 0
-		}
-		data = data[size:]
-		return n
-	}
-	from, first := number(), number()
+	kind, r := data[0], binread.Reader{Rest: data[1:]}
+	from, first := r.Uvarint(), r.Uvarint()
 	_, leads := h.replica.Leader()
 	switch {
 	case kind == sharedSays:
-		h.said[from] = sharedNode{uint32(first), number()}
+		h.said[from] = sharedNode{uint32(first), r.Uvarint()}
 	case h.busy.on: // the engine is in the middle of an entry. The other node asks again
 	case kind == sharedWants && h.layout.isHome() && first < h.engine().CommonVersion(true):
 		c := h.engine().Common()
 		h.peers.sendTo(from, append(h.message(sharedHas, c.Version, c.Flushed), c.Data...))
 	case kind == sharedHas && !h.layout.isHome() && leads:
-		c := (engine.Common{Version: first, Flushed: number(), Data: data})
-		if !bad && c.Version > h.engine().CommonVersion(false) {
+		c := engine.Common{Version: first, Flushed: r.Uvarint()}
+		if c.Data = r.Rest; !r.Failed && c.Version > h.engine().CommonVersion(false) {
 			h.writes.batch.enc.TakeCommon(c)
 			h.writes.own(nil)
 		}
 	}
-	if bad {
+	if r.Failed {
 		return errNotWhole
 	}
 	return nil

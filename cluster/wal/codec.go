@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 var errShort = errors.New("payload is truncated")
@@ -30,55 +32,32 @@ func encodeConf(b []byte, cs *raftpb.ConfState) []byte {
 func confSize(cs *raftpb.ConfState) int { return len(encodeConf(nil, cs)) }
 
 func decodeConf(b []byte) (*raftpb.ConfState, error) {
-	d := decoder{b: b}
+	d := binread.Reader{Rest: b}
 	cs := &raftpb.ConfState{}
 	for _, list := range []*[]uint64{&cs.Voters, &cs.Learners, &cs.VotersOutgoing, &cs.LearnersNext} {
-		for n := d.uvarint(); n > 0 && d.err == nil; n-- {
-			*list = append(*list, d.uvarint())
+		for n := d.Uvarint(); n > 0 && !d.Failed; n-- {
+			*list = append(*list, d.Uvarint())
 		}
 	}
-	if auto := d.uvarint() == 1; auto {
+	if auto := d.Uvarint() == 1; auto {
 		cs.AutoLeave = &auto
 	}
-	return cs, d.end()
+	return cs, checkEnd(&d)
 }
 
 func metaOf(m *raftpb.SnapshotMetadata) snapMeta {
 	return snapMeta{index: m.GetIndex(), term: m.GetTerm(), conf: encodeConf(nil, m.GetConfState())}
 }
 
-// decoder reads uvarints and byte strings; after the first error it reads zeros.
-type decoder struct {
-	b   []byte
-	err error
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.err, d.b = errShort, nil
-		return 0
+// checkEnd returns an error unless a payload was read completely.
+func checkEnd(d *binread.Reader) error {
+	switch {
+	case d.Failed:
+		return errShort
+	case len(d.Rest) > 0:
+		return errors.New("extra bytes after the payload")
 	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.uvarint()
-	if n > uint64(len(d.b)) {
-		d.err, d.b = errShort, nil
-		return nil
-	}
-	p := d.b[:n:n]
-	d.b = d.b[n:]
-	return p
-}
-
-func (d *decoder) end() error {
-	if d.err == nil && len(d.b) > 0 {
-		d.err = errors.New("extra bytes after the payload")
-	}
-	return d.err
+	return nil
 }
 
 // A checkpoint is a count of groups, then the groups in ascending order.
@@ -105,24 +84,24 @@ func (g *group) encodeState(b []byte) []byte {
 
 // decodeCheckpoint returns the groups, with none of their entries.
 func decodeCheckpoint(b []byte) ([]*group, error) {
-	d := decoder{b: b}
+	d := binread.Reader{Rest: b}
 	var list []*group
-	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
-		g := newGroup(uint32(d.uvarint()))
-		g.hard = hardState{term: d.uvarint(), vote: d.uvarint(), commit: d.uvarint()}
-		g.base, g.baseTerm, g.last = d.uvarint(), d.uvarint(), d.uvarint()
-		g.snap.index, g.snap.term = d.uvarint(), d.uvarint()
-		g.snap.conf = append([]byte(nil), d.bytes()...)
-		if m := d.bytes(); len(m) > 0 {
+	for n := d.Uvarint(); n > 0 && !d.Failed; n-- {
+		g := newGroup(uint32(d.Uvarint()))
+		g.hard = hardState{term: d.Uvarint(), vote: d.Uvarint(), commit: d.Uvarint()}
+		g.base, g.baseTerm, g.last = d.Uvarint(), d.Uvarint(), d.Uvarint()
+		g.snap.index, g.snap.term = d.Uvarint(), d.Uvarint()
+		g.snap.conf = append([]byte(nil), d.Bytes()...)
+		if m := d.Bytes(); len(m) > 0 {
 			g.meta = append([]byte(nil), m...)
 		}
-		if d.err == nil && (g.last < g.base || g.last == ^uint64(0) || len(list) > 0 && g.id <= list[len(list)-1].id) {
-			d.err = errors.New("a group's state contradicts itself")
+		if !d.Failed && (g.last < g.base || g.last == ^uint64(0) || len(list) > 0 && g.id <= list[len(list)-1].id) {
+			return nil, errors.New("a group's state contradicts itself")
 		}
 		g.have = g.last + 1
 		list = append(list, g)
 	}
-	return list, d.end()
+	return list, checkEnd(&d)
 }
 
 func leU64(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"maps"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Nodes tell each other how many clients subscribe to what: all of it when a node is reached, and
@@ -118,15 +120,11 @@ func (o *Others) Learn(news []byte) error {
 		}
 		o.nodes[node] = c
 	}
-	for b := news[9:]; len(b) > 0; {
-		k := Kind(b[0])
-		n, i := binary.Uvarint(b[1:])
-		size, j := binary.Uvarint(b[1+max(i, 0):])
-		if k >= kinds || i <= 0 || j <= 0 || size > uint64(len(b)-1-i-j) {
+	for r := (binread.Reader{Rest: news[9:]}); len(r.Rest) > 0; {
+		k, n, name := Kind(r.Byte()), r.Uvarint(), r.Bytes()
+		if k >= kinds || r.Failed {
 			return errors.New("news of subscriptions: not whole")
 		}
-		name := b[1+i+j:][:size]
-		b = b[1+i+j+int(size):]
 		c.set(k, name, int(min(n, 1<<32)))
 	}
 	return nil

@@ -44,7 +44,10 @@ func incompatibilities(old, today *version) (found []string) {
 			for _, name := range names {
 				home.Scope().Insert(types.NewTypeName(token.NoPos, home, name, today.definition(path, name)))
 			}
-			compare(before, home, func(name string) bool { return !token.IsExported(name) || slices.Contains(names, name) })
+			compare(before, home, func(name string) bool {
+				return !token.IsExported(name) ||
+					slices.Contains(names, name)
+			})
 		}
 	}
 	slices.Sort(found)

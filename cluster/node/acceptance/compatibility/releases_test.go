@@ -49,7 +49,8 @@ func TestReleasedAPIStillCompiles(t *testing.T) {
 				name := changedName.FindString(change)
 				if _, isListed := isSeen[name]; isListed {
 					isSeen[name] = true
-				} else if !slices.ContainsFunc(permitted, func(r *regexp.Regexp) bool { return r.MatchString(change) }) {
+				} else if !slices.ContainsFunc(permitted,
+					func(r *regexp.Regexp) bool { return r.MatchString(change) }) {
 					t.Error(change)
 				}
 			}

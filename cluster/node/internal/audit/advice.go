@@ -46,7 +46,8 @@ func firstStep(nodes []Node, asked int, s statement) (advice, bool) {
 		remedies: remedies[step.Action],
 	}
 	for k := range s.members {
-		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 && slices.Contains(step.Nodes.List(), s.members[k].ID) {
+		if node := indexOf(nodes, asked, &s.members[k]); node >= 0 &&
+			slices.Contains(step.Nodes.List(), s.members[k].ID) {
 			a.nodes = append(a.nodes, node)
 		}
 	}

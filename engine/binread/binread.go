@@ -1,0 +1,196 @@
+// Package binread reads binary formats from untrusted bytes: log records, messages between nodes, snapshots and RDB
+// payloads. It imports only the standard library, so any layer may use it.
+package binread
+
+import (
+	"encoding/binary"
+	"io"
+	"strings"
+)
+
+// Reader reads numbers and byte strings. A read beyond the end of the input sets Failed, and all later reads return
+// zeros, so a caller needs to check Failed only once. Reader{Rest: data} reads bytes that are in memory.
+//
+// From returns a Reader that streams its input. Rest is then only the next part of the input, and the slices that the
+// Reader returns are valid until the next call of Advance.
+type Reader struct {
+	Rest   []byte // the bytes that have not been read
+	more   *input // nil: Rest is all that is left
+	Failed bool
+}
+
+// input is what a Reader has not read into memory yet.
+type input struct {
+	r      io.Reader
+	left   int
+	window []byte
+}
+
+const (
+	windowBytes = 256 << 10
+	// AheadBytes is how much of the input is in memory after Advance. A longer item takes a buffer of its own.
+	AheadBytes = 64 << 10
+)
+
+// From returns a Reader for the next size bytes of source. An error of source only sets Failed, so the owner of source
+// must keep that error.
+func From(source io.Reader, size int) Reader {
+	r := Reader{more: &input{r: source, left: size, window: make([]byte, min(size, windowBytes))}}
+	r.Advance()
+	return r
+}
+
+// IsStreaming reports whether the input comes from an io.Reader, and no read has failed.
+func (r *Reader) IsStreaming() bool { return r.more != nil }
+
+// Fail sets Failed, and drops the rest of the input.
+func (r *Reader) Fail() { r.Rest, r.more, r.Failed = nil, nil, true }
+
+// Left returns how many bytes have not been decoded.
+func (r *Reader) Left() int {
+	if r.more == nil {
+		return len(r.Rest)
+	}
+	return len(r.Rest) + r.more.left
+}
+
+// Advance declares that the slices returned so far are no longer used. Call it between the items of a stream.
+func (r *Reader) Advance() {
+	if r.more != nil && len(r.Rest) < AheadBytes && r.more.left > 0 {
+		r.refill(r.more.window)
+	}
+}
+
+// refill makes buf the next part of the input.
+func (r *Reader) refill(buf []byte) {
+	if buf = buf[:min(len(buf), r.Left())]; r.ReadInto(buf) {
+		r.Rest = buf
+	}
+}
+
+// ReadInto fills p with the next bytes, and reports whether there are so many.
+func (r *Reader) ReadInto(p []byte) bool {
+	if len(p) > r.Left() {
+		r.Fail()
+		return false
+	}
+	n := copy(p, r.Rest)
+	if r.Rest = r.Rest[n:]; n < len(p) {
+		r.more.left -= len(p) - n
+		if _, err := io.ReadFull(r.more.r, p[n:]); err != nil { // the owner of the reader knows the error
+			r.Fail()
+		}
+	}
+	return !r.Failed
+}
+
+// load brings n bytes into Rest, which has fewer, and fails if the input ends before.
+func (r *Reader) load(n uint64) bool {
+	const spare = 256 // for the numbers that follow a long string
+	if n > uint64(r.Left()) {
+		r.Fail()
+		return false
+	}
+	r.refill(make([]byte, n+spare))
+	return !r.Failed
+}
+
+// Byte reads one byte.
+func (r *Reader) Byte() byte {
+	if len(r.Rest) == 0 && !r.load(1) {
+		return 0
+	}
+	c := r.Rest[0]
+	r.Rest = r.Rest[1:]
+	return c
+}
+
+// Uvarint reads a number in the form of binary.AppendUvarint.
+func (r *Reader) Uvarint() uint64 {
+	v, n := binary.Uvarint(r.Rest)
+	if n == 0 && r.load(uint64(len(r.Rest))+1) {
+		v, n = binary.Uvarint(r.Rest)
+	}
+	if n <= 0 {
+		r.Fail()
+		return 0
+	}
+	r.Rest = r.Rest[n:]
+	return v
+}
+
+// Uint32 reads a little-endian number of four bytes.
+func (r *Reader) Uint32() uint32 {
+	if b := r.Take(4); b != nil {
+		return binary.LittleEndian.Uint32(b)
+	}
+	return 0
+}
+
+// Uint64 reads a little-endian number of eight bytes.
+func (r *Reader) Uint64() uint64 {
+	if b := r.Take(8); b != nil {
+		return binary.LittleEndian.Uint64(b)
+	}
+	return 0
+}
+
+// Bytes reads a length as a uvarint, and returns that many bytes without copying them.
+// Byte reads one byte.
+func (r *Reader) Bytes() []byte { return r.Take(r.Uvarint()) }
+
+// Take returns the next n bytes without copying them, or nil if there are fewer.
+func (r *Reader) Take(n uint64) []byte {
+	if n > uint64(len(r.Rest)) && !r.load(n) {
+		return nil
+	}
+	p := r.Rest[:n:n]
+	r.Rest = r.Rest[n:]
+	return p
+}
+
+// OwnBytes is like Bytes, and returns a copy, or nil if the length is 0.
+func (r *Reader) OwnBytes() []byte { return r.Own(r.Count(1)) }
+
+// Own is like Take, and returns a copy, or nil if n is 0.
+func (r *Reader) Own(n int) []byte {
+	if n == 0 {
+		return nil
+	}
+	b := make([]byte, n)
+	r.ReadInto(b)
+	return b
+}
+
+// Text is like Bytes, and returns a string. Even a long string is copied only once. Text may call Advance.
+func (r *Reader) Text() string {
+	n := r.Count(1)
+	if n <= len(r.Rest) {
+		return string(r.Take(uint64(n)))
+	}
+	var s strings.Builder
+	for s.Grow(n); s.Len() < n && !r.Failed; {
+		r.Advance()
+		s.Write(r.Take(uint64(min(n-s.Len(), len(r.Rest)))))
+	}
+	return s.String()
+}
+
+// Count reads, as a uvarint, a number of items that take at least size bytes each. It fails for
+// more than the input can hold, so that callers may allocate for that many.
+func (r *Reader) Count(size int) int {
+	n := r.Uvarint()
+	if n > uint64(r.Left()/size) {
+		r.Fail()
+		return 0
+	}
+	return int(n)
+}
+
+// Read implements io.Reader, for the decoders of other packages.
+func (r *Reader) Read(p []byte) (int, error) {
+	if p = p[:min(len(p), r.Left())]; len(p) == 0 || !r.ReadInto(p) {
+		return 0, io.EOF
+	}
+	return len(p), nil
+}
