@@ -15,7 +15,7 @@ import (
 
 // The dialling node proves first that it knows the cluster's secret. The proof covers
 // random numbers of both sides. Before it, the accepting node reveals nothing. Then both
-// prove with their own keys (keys.go) that they are the members they say they are.
+// prove with their own keys (member_keys.go) that they are the members they say they are.
 //
 //	dialler   fHello      nonce 16
 //	acceptor  fChallenge  nonce 16
@@ -33,7 +33,7 @@ type announcement struct {
 	Addr
 	ClusterID string             `json:"cluster_id,omitempty"`
 	Ends      []wal.End          `json:"ends"` // of its log, by group
-	Lost      map[uint32]wal.End `json:"lost"` // what the log may lack (lost.go)
+	Lost      map[uint32]wal.End `json:"lost"` // what the log may lack (log_loss.go)
 
 	Admissions []admission `json:"admissions"`
 

@@ -25,7 +25,7 @@ type identity struct {
 
 	PrivateKey ed25519.PrivateKey `json:"private_key"`
 	Keys       map[uint64][]byte  `json:"keys"`       // public ones, of the members as last known
-	Admissions []admission        `json:"admissions"` // this node's own first (keys.go)
+	Admissions []admission        `json:"admissions"` // this node's own first (member_keys.go)
 
 	Quarantined *DivergedError  `json:"quarantined,omitempty"` // the state here must not be served
 	Elsewhere   *ElsewhereError `json:"elsewhere,omitempty"`   // so must that of a cluster that should not have begun
@@ -36,13 +36,13 @@ type identity struct {
 	Agreed      ballot          `json:"agreed,omitzero"`       // to whom this node has left it to begin a cluster
 
 	// Boot is the Config.Boot at which the log may lack a sync; empty: all is on disk. Lost
-	// is what each group may have lost (lost.go): entries up to this one.
+	// is what each group may have lost (log_loss.go): entries up to this one.
 	Boot string             `json:"boot,omitempty"`
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
 	// By group: up to this term, committed entries may be missing (gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
 
-	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archived.go)
+	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archive_progress.go)
 }
 
 // The identity is a version byte and JSON, in the log's own checked record.

@@ -17,7 +17,7 @@ type Measured interface {
 	Retained() int64
 }
 
-// view is a frozen state that is in use. The old values that it retains have a budget (brake.go).
+// view is a frozen state that is in use. The old values that it retains have a budget (backpressure.go).
 type view struct {
 	Snapshot
 	g        *group

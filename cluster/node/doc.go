@@ -52,11 +52,11 @@
 //
 //	core.go           sessions, groups and state, and the order of a turn
 //	tasks.go          the list of tasks, and what wakes them
-//	machine.go        the engine as the replicated state machine
+//	state_machine.go        the engine as the replicated state machine
 //	backlog.go        what waits while an entry takes long
 //	unload.go         the machine drops its state to make room for a snapshot
-//	spare.go          the memory reserve for catching up and for snapshots
-//	overdue.go        reads of keys whose expiry cannot commit
+//	memory_reserve.go          the memory reserve for catching up and for snapshots
+//	overdue_keys.go        reads of keys whose expiry cannot commit
 //	replica.go        the node for the sessions
 //	serving.go        the facts from which the sessions derive the serving state
 //	operator.go       what operators ask of the cluster
@@ -67,15 +67,15 @@
 //	verdict.go        verdicts on long scripts, commands and queries
 //	pipes.go          sessions at nodes of other shards
 //	move.go           databases go to other shards
-//	settle.go         a shard and group 0 agree where databases are
+//	move_reconcile.go         a shard and group 0 agree where databases are
 //	move_steps.go     what these two propose
-//	cut.go            database 0 is cut into parts, which can be on several shards
-//	follow.go         the cluster as a replica of a Redis
-//	follow_link.go    its connection
-//	follow_copy.go    the full copy
-//	follow_errors.go  why connections fail
-//	follow_stream.go  operations from what it receives
-//	follow_shard.go   another shard in the place of that Redis
+//	partition.go            database 0 is cut into parts, which can be on several shards
+//	replicaof.go         the cluster as a replica of a Redis
+//	replicaof_link.go    its connection
+//	replicaof_fullsync.go    the full copy
+//	replicaof_errors.go  why connections fail
+//	replicaof_stream.go  operations from what it receives
+//	replicaof_shard.go   another shard in the place of that Redis
 //	shardconn.go      a pipe as the net.Conn to that shard
 //
 // The process:
@@ -85,25 +85,25 @@
 //	embed.go          a node in the process of another program, as package testserver starts it
 //	embed_wait.go     what that program waits for
 //	embed_disk.go     files that it must not be left with
-//	turn.go           the loop: sockets with events, then the turn
-//	takeover.go       the loop continues on another goroutine while the disk stalls
-//	stall.go          a disk that stalls on request, for tests
-//	begin.go          a cluster begins with what Redis has left
+//	loop.go           the loop: sockets with events, then the turn
+//	loop_takeover.go       the loop continues on another goroutine while the disk stalls
+//	fsync_stall.go          a disk that stalls on request, for tests
+//	bootstrap_import.go          a cluster begins with what Redis has left
 //	savepoints.go     the log beside an RDB file
 //	join.go           how the cluster asks other nodes who and where they are
 //	tls.go            certificates
 //	tls_expiry.go     certificates that are due for renewal
-//	stuck.go          moves and REPLICAOF that make no progress
+//	copy_progress.go          moves and REPLICAOF that make no progress
 //	maintenance.go    the status of these, and of the archive
-//	files.go          the limit of open files
+//	file_limit.go          the limit of open files
 //	disk.go           the file system, with a quota
-//	space.go          its free space
+//	disk_space.go          its free space
 //	synctime.go       how long its syncs take
-//	names.go          files of the log that are removed under the node
+//	log_files.go          files of the log that are removed under the node
 //	systemd.go        what systemd is told
 //	watchdog.go       reports entries that hang, panic or kill the process
-//	marker.go         the file that names such an entry for the next process
-//	summary.go        the commands of entries, without their values
+//	entry_marker.go         the file that names such an entry for the next process
+//	entry_summary.go        the commands of entries, without their values
 //	pprof.go          profiles for operators
 //	http.go           how monitoring (package web) asks the loop
 //	archive.go        how the archive (package backup) asks it
@@ -113,5 +113,5 @@
 //	directory.go      check and refill
 //	recover.go        a survivor goes on without the others
 //	recover_before.go a recovery that drops an entry and all later ones
-//	askmembers.go     it asks them first who is there
+//	recover_probe.go     it asks them first who is there
 package node

@@ -9,7 +9,7 @@
 // A Client keeps a pool of connections to one node and changes to the next node
 // when that one fails. It repeats reads. It repeats a write only if the write was
 // certainly not applied; if that is unknown, the error is an *UncertainError. A call
-// lasts as long as its command waits, and as its bytes take (patience.go).
+// lasts as long as its command waits, and as its bytes take (timeouts.go).
 //
 // ReadReply and AppendCommand are the protocol itself, for programs that keep
 // connections of their own. Ask is for a single question.

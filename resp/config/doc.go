@@ -11,8 +11,8 @@
 // GET and SET use the same table; CONFIG REWRITE writes changes back into the
 // file, keeping its comments and order.
 //
-// A redis.conf works as it is, or the error says what to write instead (faults.go). Where a node starts and does
-// something else than Redis would, its log says so (remarks.go). persistence.go has what appendonly and save mean.
+// A redis.conf works as it is, or the error says what to write instead (errors.go). Where a node starts and does
+// something else than Redis would, its log says so (warnings.go). persistence.go has what appendonly and save mean.
 //
 // A Config belongs to one goroutine. It knows nothing of sockets or sessions:
 // who needs to hear of a change registers with OnChange.

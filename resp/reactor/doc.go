@@ -50,7 +50,7 @@
 // wait itself does. (To wait for the epoll descriptor in
 // Go's own poller instead took a tenth more processor time with one client, and up to
 // three times the latency with fifty. BenchmarkEcho* compares with plain net.) A loop in steady use
-// also yields to the scheduler every few milliseconds (pace_linux.go).
+// also yields to the scheduler every few milliseconds (yield_linux.go).
 //
 // A short request costs little but the two system calls that read it and send its reply. UseRing lets connections that
 // call Gather share them by io_uring: epoll says who is ready, one call reads them all, and one sends all replies. With

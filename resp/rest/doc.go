@@ -7,7 +7,7 @@
 //
 //	head.go      the head of a request
 //	body.go      its body, whole or in chunks
-//	login.go     tokens, and what keeps web pages out
+//	auth.go     tokens, and what keeps web pages out
 //	plan.go      a request becomes commands; kv.go has those of /kv/
 //	json.go      commands in JSON; commands.go: in the Redis protocol
 //	replies.go   reads replies in pieces

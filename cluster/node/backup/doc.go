@@ -13,25 +13,25 @@
 //
 //	command.go  the command lines
 //	nodes.go    which node of each shard is copied
-//	rounds.go   all shards, while databases move
+//	copy_shards.go   all shards, while databases move
 //	verify.go   whether a backup can be restored
 //	copy.go     from a node into a store
 //	archive.go  the same all the time
-//	moment.go   times as users type them
-//	wanted.go   which cluster, shards and moment a user wants
+//	point_in_time.go   times as users type them
+//	selection.go   which cluster, shards and moment a user wants
 //	clusters.go several clusters in one store
-//	gather.go   one state of those of all shards
+//	merge_shards.go   one state of those of all shards
 //	owner.go    who gets what root restores
 //	restore.go  from a store into a directory
-//	keys.go     single keys into a running cluster
+//	restore_keys.go     single keys into a running cluster
 //	state.go    the data, without a node
 //	decisions.go what became of long scripts
 //	directory.go a stopped node as the source of a restore
 //	check.go    verifies a backup
 //	log.go      prints what was written
-//	keep.go     removes what is old
+//	retention.go     removes what is old
 //	files.go    what the names of files say
-//	marks.go    those that say when a store had all
+//	markers.go    those that say when a store had all
 //	entries.go  log files
 //	store.go    where files are kept: directories
 //	s3.go       and buckets

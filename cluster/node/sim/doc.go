@@ -26,12 +26,12 @@
 // stall, slow down or break anywhere (net.go). Disks lose what was not synced, tear it, fill
 // up, stall, and fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of
 // package history, most of them around the faults (load.go, op.go). Operators add, remove,
-// replace, promote and demote nodes (operator.go). kinds.go lists the faults.
+// replace, promote and demote nodes (operator.go). faults_table.go lists the faults.
 //
 // In half of the runs all nodes start alike: with one list of addresses, in any order, and some
 // without the disk that they had a moment ago. They find their cluster by themselves, also at
-// new addresses (kinds_moves.go). In a quarter of the runs they begin with a released version, and
-// an operator updates one after the other, and back at times (update.go).
+// new addresses (faults_addresses.go). In a quarter of the runs they begin with a released version, and
+// an operator updates one after the other, and back at times (upgrade.go).
 //
 // In two of three runs the clients of group 1 speak RESP over simulated sockets to
 // node.Core, as in production (session.go): they send pipelines in pieces of random sizes,
@@ -51,14 +51,14 @@
 // the others have all entries. With everysec and no, a majority that loses power may lose what
 // it had not synced. In a quarter of these runs, each process has an appendfsync of its own.
 //
-// In one of ten runs there is a disaster (kinds_copies.go, kinds_operator.go), and -disaster brings
+// In one of ten runs there is a disaster (faults_disk_snapshots.go, faults_operator.go), and -disaster brings
 // one to each. Either all machines lose power and get old copies of their disks, which were taken
 // one after the other while clients wrote and no database moved, and start in any order. Or all nodes but one are lost
 // for ever, an operator recovers that one, and new nodes join. Calm follows, so that what is written afterwards is
 // tested. Clocks are right in these runs.
 //
 // The checkers know of each disk since when it may lack something, by which act, and until when
-// (setback.go). What more than half of the voters lacked at one moment may be lost. Everything
+// (rollback.go). What more than half of the voters lacked at one moment may be lost. Everything
 // else must stay, and all nodes go on from one log.
 //
 // One in five runs with sessions is audited, and -audit selects only such runs (audit.go). Their faults come one or two
@@ -98,15 +98,15 @@
 //	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has another last entry. A consumer that
 //	    copies all keys and follows it has what the database was after one of the log's entries (consumer.go).
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
-//	    holder until that releases it, or its time is over. Then all who wait for it get it (lockers.go).
+//	    holder until that releases it, or its time is over. Then all who wait for it get it (locks.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
 //	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction.
-//	    At each snapshot, after each restore and at the end, each index equals one made anew (searchers.go).
+//	    At each snapshot, after each restore and at the end, each index equals one made anew (search.go).
 //	C21 Each reply of VSIM is that of a scan. Edits of links change only the set that they were chosen for, each graph
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
 //	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
-//	C23 A subscriber gets every message once, or is disconnected (talker_pubsub.go).
+//	C23 A subscriber gets every message once, or is disconnected (pubsub.go).
 //	C24 With -priorities, the voters with the highest priority lead all groups in the end, and stay (priorities.go).
 //
 // # What catches what

@@ -7,7 +7,7 @@
 //
 //	web.go      paths, limits, logins
 //	console.go  the data and the actions of the console, which is console.html
-//	login.go    who uses it
+//	auth.go    who uses it
 //	metrics.go  replies become metrics
 //	table.go    which field of INFO becomes which metric
 package web

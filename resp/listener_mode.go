@@ -7,7 +7,7 @@ const (
 	Standalone Face = iota // a single Redis: every node takes every command
 	Cluster                // Redis Cluster: its clients ask for all nodes, and are sent to the leader, which spares them the way through another one
 	Sentinel               // Redis Sentinel: its clients ask where the master is, and go there
-	Far                    // no listener: sessions that act for clients of other nodes (far.go)
+	Far                    // no listener: sessions that act for clients of other nodes (forward.go)
 	HTTP                   // of a listener only: its clients go to AcceptHTTP, and have sessions that are Standalone
 )
 

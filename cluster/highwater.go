@@ -15,7 +15,7 @@ import (
 
 // The members remember how far each other's logs and terms were, and say so when one comes back. If its disk was put
 // back from a copy, it can't know by itself what it has acknowledged and whom it has voted for. Then the rules of
-// lost.go hold for it, and it votes in no term of its former life.
+// log_loss.go hold for it, and it votes in no term of its former life.
 //
 //	fReach = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
 //

@@ -12,7 +12,7 @@ import (
 // again. It must never do so while a node with data may come back. So each node whose copy is empty says so in group 0:
 //
 //   - In memory, nothing is left when all members have said it: the shard begins anew by itself, as a whole cluster
-//     does (ballot.go).
+//     does (bootstrap_vote.go).
 //   - On disk, the data may still be somewhere. An operator says that it is lost (Abandon).
 //
 // A member could say that it is empty, and then get the data from another one, which then loses it. So what was said

@@ -67,7 +67,7 @@ func (g *group) spare() int {
 	return least
 }
 
-// groupPrefix, with the number of a group, names the field in which a node tells of it (resp/followers.go).
+// groupPrefix, with the number of a group, names the field in which a node tells of it (resp/member_progress.go).
 const groupPrefix = "raft_group_"
 
 // groupsOf returns the groups by number, each as its leader has it, or else as its other members have it.

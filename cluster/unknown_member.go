@@ -9,7 +9,7 @@ import (
 
 // When disks are put back from copies that are older than a node's admission, the cluster does not know that node any
 // more. Its key is good, as a member has signed it, but no leader will ever send it anything. So the others tell it
-// that it is not on their list. It then sets its files aside, and joins again (aside.go).
+// that it is not on their list. It then sets its files aside, and joins again (quarantine.go).
 
 // aboveLevel is the level from which on a new member's number can be higher than the next one.
 const aboveLevel = 3
