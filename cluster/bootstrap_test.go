@@ -36,7 +36,8 @@ func TestOneFounderAtATime(t *testing.T) {
 		{founder: "c", round: 1, present: map[string]string{at("b"): "b"}},
 		{founder: "c", round: 1, present: map[string]string{at("b"): "new"}, agrees: true},
 	} {
-		err := d.n.founder.agree(ballot{Founder: x.founder, At: at(x.founder), Round: x.round, Present: x.present,
+		err := d.n.bootstrapper.agree(bootstrapVote{Founder: x.founder, At: at(x.founder), Round: x.round,
+			Present: x.present,
 			GivenUp: x.givenUp})
 		if x.agrees != (err == nil) || err != nil && !errors.Is(err, ErrRefused) {
 			t.Errorf("ballot %d: %v, want agreement %v", i, err, x.agrees)
@@ -56,7 +57,8 @@ func TestClusterBeginsWithData(t *testing.T) {
 				cfg.Begin = func(uint32) (*Beginning, error) {
 					begun++
 					sm := cfg.NewStateMachine(1).(*register)
-					return &Beginning{Index: 7, UnixMs: 5, State: registerSnapshot{"old"}, Commit: func() { sm.entries = []string{"old"} }}, nil
+					return &Beginning{Index: 7, UnixMs: 5, State: registerSnapshot{"old"},
+						Commit: func() { sm.entries = []string{"old"} }}, nil
 				}
 			})
 			c.node(2).propose("new")
@@ -83,9 +85,10 @@ func TestClusterDoesNotBeginWithHalfItsData(t *testing.T) {
 	bad := errors.New("bad data")
 	fs := wal.NewMemFS()
 	cfg := Config{
-		Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(1, 2)), NewStateMachine: func(uint32) StateMachine { return &register{} },
-		Background: func(work, done func()) { work(); done() },
-		Begin:      func(uint32) (*Beginning, error) { return nil, bad },
+		Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(1, 2)),
+		NewStateMachine: func(uint32) StateMachine { return &register{} },
+		Background:      func(work, done func()) { work(); done() },
+		Begin:           func(uint32) (*Beginning, error) { return nil, bad },
 	}
 	if _, err := Open(cfg); !errors.Is(err, bad) {
 		t.Fatalf("opened: %v", err)

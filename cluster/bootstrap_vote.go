@@ -10,9 +10,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// ballot asks a node without data to agree that another begins their cluster. A node agrees
+// bootstrapVote asks a node without data to agree that another begins their cluster. A node agrees
 // to one founder at a time. It is free again if that one gives up, or is gone.
-type ballot struct {
+type bootstrapVote struct {
 	Founder string            `json:"founder"` // node id
 	At      string            `json:"at"`      // its address for clients
 	Round   uint64            `json:"round"`   // counts the founder's attempts
@@ -24,7 +24,7 @@ type ballot struct {
 // each. If another node is at a former founder's address now, then that founder is gone.
 
 // agree replies to a ballot.
-func (f *founder) agree(b ballot) error {
+func (f *bootstrapper) agree(b bootstrapVote) error {
 	now := f.id.Agreed
 	switch {
 	case f.id.Number != 0 && b.GivenUp:
@@ -37,7 +37,7 @@ func (f *founder) agree(b ballot) error {
 		if now.Founder != b.Founder || now.Round != b.Round {
 			return nil
 		}
-		b = ballot{}
+		b = bootstrapVote{}
 	case now.Founder == "":
 	case now.Founder == b.Founder && now.Round <= b.Round:
 	case now.Founder != b.Founder && b.Present[now.At] != "" && b.Present[now.At] != now.Founder:
@@ -57,8 +57,8 @@ func (f *founder) agree(b ballot) error {
 	return err
 }
 
-// founding says whom this node must ask before it begins a cluster.
-type founding struct {
+// bootstrapAttempt says whom this node must ask before it begins a cluster.
+type bootstrapAttempt struct {
 	others  []seen
 	need    int // of them must agree
 	present map[string]string
@@ -66,18 +66,19 @@ type founding struct {
 
 // tryToFound begins a cluster if this node may, as doc.go says. All addresses were asked,
 // and no node there is a member.
-func (s *seeker) tryToFound() {
+func (s *discovery) tryToFound() {
 	f, err := s.mayFound()
 	if err != nil {
 		s.endRound(err)
 		return
 	}
 	if len(f.others) == 0 { // Config.Join names this node only
-		s.founder.alone = true
+		s.bootstrapper.alone = true
 		return
 	}
-	b := ballot{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.id.Agreed.Round + 1, Present: f.present}
-	if err := s.founder.agree(b); err != nil {
+	b := bootstrapVote{Founder: s.id.NodeID, At: s.cfg.Announce.Client(), Round: s.id.Agreed.Round + 1,
+		Present: f.present}
+	if err := s.bootstrapper.agree(b); err != nil {
 		s.endRound(err)
 		return
 	}
@@ -93,17 +94,17 @@ func (s *seeker) tryToFound() {
 		switch {
 		case pending > 0:
 		case agreed >= f.need && s.id.Number == 0 && s.id.Agreed.Founder == s.id.NodeID && s.id.Agreed.Round == b.Round:
-			s.founder.begin()
+			s.bootstrapper.begin()
 			s.endRound(nil)
 		default:
 			b.GivenUp, b.Present = true, nil
 			s.sendBallot(f.others, b, func(seen, error) {})
-			s.endRound(errors.Join(s.founder.agree(b), refused))
+			s.endRound(errors.Join(s.bootstrapper.agree(b), refused))
 		}
 	})
 }
 
-func (s *seeker) sendBallot(to []seen, b ballot, done func(at seen, err error)) {
+func (s *discovery) sendBallot(to []seen, b bootstrapVote, done func(at seen, err error)) {
 	body, err := json.Marshal(b)
 	if err != nil {
 		s.proc.fail(err)
@@ -114,7 +115,7 @@ func (s *seeker) sendBallot(to []seen, b ballot, done func(at seen, err error)) 
 	}
 }
 
-func (s *seeker) mayFound() (f founding, err error) {
+func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	lost, first, missing := []string{}, "", []string{}
 	ids := map[string]bool{s.id.NodeID: true}
 	f.present = map[string]string{}
@@ -155,7 +156,7 @@ func (s *seeker) mayFound() (f founding, err error) {
 		f.present = nil
 	}
 	if len(lost) > 0 {
-		return s.mayBeginAnew(f, lost, missing)
+		return s.mayRestartEmpty(f, lost, missing)
 	}
 	f.need = total/2 + 1
 	switch {
@@ -175,9 +176,9 @@ func (s *seeker) mayFound() (f founding, err error) {
 	return f, nil
 }
 
-// mayBeginAnew says whether this node begins a cluster after all members have lost their
+// mayRestartEmpty says whether this node begins a cluster after all members have lost their
 // data, which those in memory do if none of them is left.
-func (s *seeker) mayBeginAnew(f founding, lost, missing []string) (founding, error) {
+func (s *discovery) mayRestartEmpty(f bootstrapAttempt, lost, missing []string) (bootstrapAttempt, error) {
 	f.need = len(f.others)
 	switch {
 	case len(missing) > 0:

@@ -17,7 +17,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.writer = writer{cfg: c, proc: proc, groups: groups, store: &n.store, peers: &n.peers, clocks: &n.clocks}
 	n.writer.run, n.writer.ended = n.writer.runWrite, n.writer.endedLater
-	n.losses = losses{
+	n.lossDetector = lossDetector{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 	}
 	n.peers = peers{
@@ -26,8 +26,8 @@ func newNode(cfg Config) *Node {
 		byNumber:   map[uint64]*peer{}, metaAddr: map[uint64]Addr{}, inbound: map[*Link]struct{}{},
 	}
 	n.transport = transport{
-		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, keys: &n.keys, founder: &n.founder,
-		events: n, unauthenticated: map[*Link]struct{}{},
+		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, keys: &n.keys,
+		bootstrapper: &n.bootstrapper, events: n, unauthenticated: map[*Link]struct{}{},
 	}
 	n.outbox = outbox{proc: proc, groups: groups, peers: &n.peers}
 	n.keys = keyring{cfg: c, id: id, meta: n.meta, groups: groups}
@@ -37,30 +37,32 @@ func newNode(cfg Config) *Node {
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 	}
 	n.readiness.archive = ArchiveTracker{id: id, meta: n.meta, store: &n.store, writer: &n.writer, peers: &n.peers}
-	n.seek = seeker{cfg: c, id: id, proc: proc, groups: groups, store: &n.store, peers: &n.peers, founder: &n.founder}
-	n.founder = founder{
+	n.discovery = discovery{
+		cfg: c, id: id, proc: proc, groups: groups, store: &n.store, peers: &n.peers, bootstrapper: &n.bootstrapper,
+	}
+	n.bootstrapper = bootstrapper{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, roster: &n.roster,
 		start: n.start,
 	}
 	n.roster = roster{
-		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, losses: &n.losses, peers: &n.peers, keys: &n.keys,
-		seek: &n.seek, epochs: &n.epochs, propose: n.Propose,
+		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, lossDetector: &n.lossDetector, peers: &n.peers,
+		keys: &n.keys, discovery: &n.discovery, epochs: &n.epochs, propose: n.Propose,
 	}
 	n.epochs = epochs{
-		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, losses: &n.losses,
-		peers: &n.peers, newGroup: n.newGroup,
+		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer,
+		lossDetector: &n.lossDetector, peers: &n.peers, newGroup: n.newGroup,
 	}
-	n.survivor = survivor{
+	n.forcedRecovery = forcedRecovery{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, peers: &n.peers, epochs: &n.epochs,
 	}
-	n.troubles = troubles{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
+	n.problemLog = problemLog{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
 	n.memberLog = memberLog{cfg: c, id: id, meta: n.meta, peers: &n.peers}
 	n.preference = preference{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, writer: &n.writer, peers: &n.peers, clocks: &n.clocks,
 		memberLog: &n.memberLog, contests: map[uint32]*contest{},
 	}
-	n.hurry = hurry{
-		cfg: c, proc: proc, groups: groups, peers: &n.peers, transport: &n.transport, seek: &n.seek,
+	n.fastBootstrap = fastBootstrap{
+		cfg: c, proc: proc, groups: groups, peers: &n.peers, transport: &n.transport, discovery: &n.discovery,
 		readiness: &n.readiness,
 	}
 	return n

@@ -7,10 +7,10 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// hurry takes the steps towards a whole cluster more often than once per tick, while Config.Hurry asks for that: a
-// cluster takes some ten ticks to begin, which is long for one that a test starts. Each step is safe at any time.
-// Timeouts stay as they are, so that a busy machine causes no election.
-type hurry struct {
+// fastBootstrap takes the steps towards a whole cluster more often than once per tick, while Config.Hurry asks for
+// that: a cluster takes some ten ticks to begin, which is long for one that a test starts. Each step is safe at any
+// time. Timeouts stay as they are, so that a busy machine causes no election.
+type fastBootstrap struct {
 	nextAt time.Duration // of the next step; 0: there is no hurry
 
 	cfg       *Config
@@ -18,11 +18,11 @@ type hurry struct {
 	groups    *replicas
 	peers     *peers
 	transport *transport
-	seek      *seeker
+	discovery *discovery
 	readiness *readiness
 }
 
-func (h *hurry) turn() {
+func (h *fastBootstrap) turn() {
 	now := h.proc.now.Mono
 	if h.cfg.Hurry == nil || now < h.nextAt {
 		return
@@ -31,7 +31,7 @@ func (h *hurry) turn() {
 	if h.nextAt = 0; pause == 0 {
 		return
 	}
-	h.nextAt, h.seek.nextAt = now+pause, 0
+	h.nextAt, h.discovery.nextAt = now+pause, 0
 	if len(h.groups.all) == 0 {
 		return
 	}

@@ -120,7 +120,7 @@ func (l *Link) verify(payload []byte) error {
 	id := binread.Reader{Rest: ids}
 	from, to, incarnation := id.Uint64(), id.Uint64(), id.Uint64()
 	if !isMember {
-		l.t.founder.onClaimed(to, peer)
+		l.t.bootstrapper.onClaimed(to, peer)
 		return fmt.Errorf("%w: not a member of this cluster", errFrame)
 	}
 	v := l.t.checkPeer(from, to, incarnation)

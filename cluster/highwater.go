@@ -20,21 +20,21 @@ import (
 //	fReach = group 4 | whose 8 | term 8 | term of the last entry 8 | index of the last entry 8
 //
 // whose is 0 for the sender. Else it is the receiver's, in the life with this incarnation, or in one before.
-type reach struct {
+type highWaterMark struct {
 	term uint64  // the last one on its disk
 	end  wal.End // the same of its log
 }
 
-// reaches is what is known of a peer, by group.
-type reaches struct {
-	now    map[uint32]reach // as it has said since it last started
-	before map[uint32]reach // the furthest that it ever was before
+// highWaterMarks is what is known of a peer, by group.
+type highWaterMarks struct {
+	now    map[uint32]highWaterMark // as it has said since it last started
+	before map[uint32]highWaterMark // the furthest that it ever was before
 }
 
 // formerLife is no incarnation, as those are odd.
 const formerLife = 2
 
-func (r reach) max(o reach) reach {
+func (r highWaterMark) max(o highWaterMark) highWaterMark {
 	if r.term = max(r.term, o.term); r.end.Less(o.end) {
 		r.end = o.end
 	}
@@ -42,38 +42,38 @@ func (r reach) max(o reach) reach {
 }
 
 // restarted notes that the peer is another process now.
-func (r *reaches) restarted() {
+func (r *highWaterMarks) restarted() {
 	if r.before == nil {
-		r.before = map[uint32]reach{}
+		r.before = map[uint32]highWaterMark{}
 	}
 	for id, now := range r.now {
 		r.before[id] = r.before[id].max(now)
 	}
-	r.now = map[uint32]reach{}
+	r.now = map[uint32]highWaterMark{}
 }
 
-func (g *group) reach() reach {
+func (g *group) reach() highWaterMark {
 	term, _ := g.st.Term(g.durable) // 0 if it was compacted meanwhile
-	return reach{g.savedTerm, wal.End{Term: term, Index: g.durable}}
+	return highWaterMark{g.savedTerm, wal.End{Term: term, Index: g.durable}}
 }
 
 // sendReach tells a peer how far this node is.
-func (ls *losses) sendReach(p *peer) {
+func (ls *lossDetector) sendReach(p *peer) {
 	for _, g := range ls.groups.all {
 		g.putReach(p, 0, g.reach())
 	}
 }
 
 // remind tells a peer how far it was.
-func (ls *losses) remind(p *peer) {
+func (ls *lossDetector) remind(p *peer) {
 	for _, g := range ls.groups.all {
-		g.putReach(p, p.incarnation, p.reaches.now[g.id])
-		g.putReach(p, formerLife, p.reaches.before[g.id])
+		g.putReach(p, p.incarnation, p.highWaterMarks.now[g.id])
+		g.putReach(p, formerLife, p.highWaterMarks.before[g.id])
 	}
 }
 
-func (g *group) putReach(p *peer, whose uint64, r reach) {
-	if r == (reach{}) {
+func (g *group) putReach(p *peer, whose uint64, r highWaterMark) {
+	if r == (highWaterMark{}) {
 		return
 	}
 	b := binary.LittleEndian.AppendUint32(nil, g.id)
@@ -84,12 +84,12 @@ func (g *group) putReach(p *peer, whose uint64, r reach) {
 }
 
 func (g *group) receivedReach(p *peer, f binread.Reader) error {
-	whose, r := f.Uint64(), reach{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
+	whose, r := f.Uint64(), highWaterMark{f.Uint64(), wal.End{Term: f.Uint64(), Index: f.Uint64()}}
 	switch {
 	case f.Failed:
 		return fmt.Errorf("%w: log position", errFrame)
-	case whose == 0 && p.reaches.now != nil:
-		p.reaches.now[g.id] = p.reaches.now[g.id].max(r)
+	case whose == 0 && p.highWaterMarks.now != nil:
+		p.highWaterMarks.now[g.id] = p.highWaterMarks.now[g.id].max(r)
 	case whose != 0 && whose != g.n.proc.incarnation:
 		g.wasAt(p.number, r)
 	}
@@ -97,20 +97,23 @@ func (g *group) receivedReach(p *peer, f binread.Reader) error {
 }
 
 // wasAt compares how far this node was when it started with how far it had been in a former life, as a peer says.
-func (g *group) wasAt(peer uint64, r reach) {
+func (g *group) wasAt(peer uint64, r highWaterMark) {
 	if g.began.end.Less(r.end) {
 		g.outgrown = g.isSoleVoter() && !slices.Contains(g.members(), peer)
 		if lost := (wal.End{Term: r.end.Term, Index: math.MaxUint64}); g.end().Less(lost) && g.n.Lost[g.id].Less(lost) {
 			g.n.cfg.Log.Warn("the data directory is older than this node's previous run; the node will not vote "+
 				"until it has caught up", "group", groupName(g.id), "last", g.lastWritten(), "was", r.end.Index)
-			g.n.losses.note(g.id, lost)
+			g.n.lossDetector.note(g.id, lost)
 			g.n.writer.afterWrite(g.n.store.keepIdentity)
 			g.n.readiness.sendNews()
 		}
 	}
-	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) || g.outgrown && g.isLeader() {
+	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) ||
+		g.outgrown && g.isLeader() {
 		defer g.guard("forget a vote")
-		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number, Term: new(max(r.term, g.term) + 1)}) // it is well formed
+		// it is well formed
+		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
+			Term: new(max(r.term, g.term) + 1)})
 		g.refresh()
 	}
 }
@@ -119,10 +122,11 @@ func (g *group) wasAt(peer uint64, r reach) {
 // joined, and then they have the votes. So it first asks those that it is configured with.
 func (g *group) mayLeadAlone() bool {
 	n := g.n
-	if g.outgrown || n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join, func(a string) bool { return a != n.cfg.Announce.Client() }) {
+	if g.outgrown || n.cfg.Ask == nil || !slices.ContainsFunc(n.cfg.Join,
+		func(a string) bool { return a != n.cfg.Announce.Client() }) {
 		return !g.outgrown
 	}
-	return n.seek.wait > 0 && !slices.ContainsFunc(n.seek.seen, func(at seen) bool {
+	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at seen) bool {
 		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID &&
 			!n.groups.hasAdmitted(at.info)
 	})

@@ -33,7 +33,8 @@ type identity struct {
 	Started     string          `json:"password,omitempty"`    // what sessions keep of the last start (SaveStart)
 	Filling     bool            `json:"filling,omitempty"`     // a new member that has not served yet
 	Restoring   bool            `json:"restoring,omitempty"`   // Restore has not ended here
-	Agreed      ballot          `json:"agreed,omitzero"`       // to whom this node has left it to begin a cluster
+	// to whom this node has left it to begin a cluster
+	Agreed bootstrapVote `json:"agreed,omitzero"`
 
 	// Boot is the Config.Boot at which the log may lack a sync; empty: all is on disk. Lost
 	// is what each group may have lost (log_loss.go): entries up to this one.

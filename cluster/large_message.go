@@ -94,7 +94,8 @@ func raftSpans(group uint32, m *pb.Message) ([][]byte, error) {
 	var header []byte
 	for _, e := range entries {
 		// e itself may be read by another goroutine, which writes it to the log.
-		header, err = proto.MarshalOptions{}.MarshalAppend(header[:0], &pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type})
+		header, err = proto.MarshalOptions{}.MarshalAppend(header[:0],
+			&pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type})
 		if err != nil {
 			return nil, err
 		}

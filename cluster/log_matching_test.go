@@ -67,7 +67,8 @@ func TestDisksFromCopies(t *testing.T) {
 				c.restart(d.i)
 			}
 		}
-		c.until("the last one finds out that its history is another", 10*time.Second, func() bool { return last.err != nil })
+		c.until("the last one finds out that its history is another", 10*time.Second,
+			func() bool { return last.err != nil })
 		c.kill(last.i)
 		c.until("a leader without it", 5*time.Second, func() bool { return c.leader() != nil })
 		c.join(last.i, c.leader().i)
@@ -100,7 +101,8 @@ func TestNewestCopyDecides(t *testing.T) {
 		had := newest.n.groups.all[1].end()
 		c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
 		if term, err := c.leader().n.groups.all[1].st.Term(had.Index); err != nil || term != had.Term {
-			t.Errorf("seed %d: node %d leads without entry %d, which node %d has", seed, c.leader().i, had.Index, newest.i)
+			t.Errorf("seed %d: node %d leads without entry %d, which node %d has", seed, c.leader().i, had.Index,
+				newest.i)
 		}
 		c.until("settled", 10*time.Second, c.settled)
 		checkLogs(t, c)
@@ -139,7 +141,8 @@ func checkAside(t *testing.T, d *testNode) {
 	if err != nil || r.Log.Damaged() {
 		t.Fatalf("%v %v", r, err)
 	}
-	if at := slices.IndexFunc(r.Log.Groups, func(g wal.RecoveredGroup) bool { return g.Group == a.Group }); at < 0 || a.First > a.Last || r.Log.Groups[at].Last != a.Last {
+	if at := slices.IndexFunc(r.Log.Groups, func(g wal.RecoveredGroup) bool { return g.Group == a.Group }); at < 0 ||
+		a.First > a.Last || r.Log.Groups[at].Last != a.Last {
 		t.Errorf("%+v is said of %+v", a, r.Log.Groups)
 	}
 }
@@ -243,9 +246,11 @@ func TestLeaderBelievesNoAnswerFromAnotherHistory(t *testing.T) {
 		if match == 0 || match >= said {
 			t.Fatalf("%s: the leader knows of entry %d, nothing is tested", name, match)
 		}
-		g.step(&pb.Message{Type: pb.MsgAppResp.Enum(), From: &number, To: &l.n.Number, Term: new(g.term), Index: &said, LogTerm: new(g.term - 1)})
+		g.step(&pb.Message{Type: pb.MsgAppResp.Enum(), From: &number, To: &l.n.Number, Term: new(g.term), Index: &said,
+			LogTerm: new(g.term - 1)})
 		if now, _ := g.progress(number); now > match {
-			t.Errorf("%s: the leader counts on entries up to %d at the follower, which has its entries up to %d", name, now, match)
+			t.Errorf("%s: the leader counts on entries up to %d at the follower, which has its entries up to %d", name,
+				now, match)
 		}
 	}
 }
@@ -333,7 +338,8 @@ func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 	c := newTestCluster(t, 517, 1, nil)
 	n := c.node(1).n
 	g := n.groups.all[1]
-	n.cfg.Join, n.cfg.Ask = []string{n.cfg.Announce.Client(), "n2:1"}, func(string, Question, []byte, func([]byte, error)) {}
+	n.cfg.Join, n.cfg.Ask = []string{n.cfg.Announce.Client(), "n2:1"},
+		func(string, Question, []byte, func([]byte, error)) {}
 	member := seen{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
 	for _, test := range []struct {
 		what  string
@@ -346,9 +352,9 @@ func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 		{"a member is there that joined later", true, member, false},
 		{"an empty node is there", true, seen{info: NodeInfo{State: isEmpty}}, true},
 	} {
-		n.seek.wait, n.seek.seen = 0, []seen{test.seen}
+		n.discovery.wait, n.discovery.seen = 0, []seen{test.seen}
 		if test.ended {
-			n.seek.wait = seekMin
+			n.discovery.wait = seekMin
 		}
 		if got := g.mayLeadAlone(); got != test.want {
 			t.Errorf("%s: may lead alone: %v", test.what, got)
@@ -373,7 +379,8 @@ func TestShardKeepsItsDataWhenGroup0GoesBack(t *testing.T) {
 	c.node(1).fs = older
 	c.restart(1)
 	c.restart(2)
-	c.until("they agree on group 0", 20*time.Second, func() bool { return c.agreesOnMeta() && c.node(2).n.HasLeader(2) })
+	c.until("they agree on group 0", 20*time.Second,
+		func() bool { return c.agreesOnMeta() && c.node(2).n.HasLeader(2) })
 	c.writeTo(2, "after", 2)
 	if got := fmt.Sprint(c.node(2).sm.entries); got != "[before after]" {
 		t.Errorf("the other shard has %s", got)

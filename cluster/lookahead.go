@@ -6,8 +6,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// foreseer is a state machine that must know what later entries say before it applies one.
-type foreseer interface {
+// lookaheadMachine is a state machine that must know what later entries say before it applies one.
+type lookaheadMachine interface {
 	Foresee(data []byte)
 }
 
@@ -27,9 +27,9 @@ func WholeBatch(e *pb.Entry) ([]byte, error) {
 	return data, nil
 }
 
-// foresee shows a state machine all entries that it is about to get, up to one.
-func (g *group) foresee(last uint64) error {
-	f, ok := g.sm.(foreseer)
+// lookAhead shows a state machine all entries that it is about to get, up to one.
+func (g *group) lookAhead(last uint64) error {
+	f, ok := g.sm.(lookaheadMachine)
 	for next := g.applied + 1; ok && next <= last; {
 		ents, err := g.st.Entries(next, last+1, turnBytesMax)
 		if err != nil {

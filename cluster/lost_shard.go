@@ -31,7 +31,8 @@ func (g *GroupRecord) isEmptyAt(number uint64) bool {
 
 // isLost reports whether all members of a shard are there, and none has any data.
 func (m *meta) isLost(g *GroupRecord) bool {
-	return len(g.Empty) > 0 && !slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return g.isFor(&r) && !g.isEmptyAt(r.Number) })
+	return len(g.Empty) > 0 && !slices.ContainsFunc(m.Nodes,
+		func(r NodeRecord) bool { return g.isFor(&r) && !g.isEmptyAt(r.Number) })
 }
 
 // LostShards returns the shards whose members are all there without any data. They wait for Abandon.
@@ -45,7 +46,7 @@ func (n *Node) LostShards() (list []uint32) {
 }
 
 // sayEmpty tells group 0 that this node has nothing of its shard, and finds no leader that would fill it.
-func (f *founder) sayEmpty(g *group, record *GroupRecord) {
+func (f *bootstrapper) sayEmpty(g *group, record *GroupRecord) {
 	if f.meta.Level < epochLevel || !f.proc.every(lostTicks) || g.applied != 0 || g.lead != raft.None ||
 		record.Founder == 0 || record.Founder == f.id.Number || record.isEmptyAt(f.id.Number) ||
 		f.groups.byID(0).lead == raft.None {
@@ -69,15 +70,16 @@ func (m *meta) beginLost() {
 	for i := range m.Groups {
 		g := &m.Groups[i]
 		if m.isLost(g) && !slices.ContainsFunc(g.Empty, func(c emptyCopy) bool { return !c.InMemory }) {
-			m.beginAnew(g, slices.MinFunc(g.Empty, func(a, b emptyCopy) int { return int(a.Number) - int(b.Number) }).Number)
+			m.restartEmpty(g, slices.MinFunc(g.Empty,
+				func(a, b emptyCopy) int { return int(a.Number) - int(b.Number) }).Number)
 			m.abandon(g.ID, g.ID)
 		}
 	}
 }
 
-// beginAnew lets a node begin a shard; 0: the next one that has none of its data. It wins over a survivor that was
+// restartEmpty lets a node begin a shard; 0: the next one that has none of its data. It wins over a survivor that was
 // recovered at the same time, whose epoch is named by hexadecimal digits.
-func (m *meta) beginAnew(g *GroupRecord, founder uint64) {
+func (m *meta) restartEmpty(g *GroupRecord, founder uint64) {
 	g.Epoch = epoch{max(g.Epoch.Number+1, uint64(max(m.now, 0))), "new"}
 	g.Founder, g.Empty = founder, nil
 }
@@ -136,19 +138,19 @@ func (m *meta) wantAbandon(op metaOp) error {
 	case g == nil || !g.Shard || m.Level < epochLevel:
 		return fmt.Errorf("%w: there is no shard %d that can be abandoned", ErrRefused, op.Shard)
 	case op.NodeID == "":
-		m.beginAnew(g, 0)
+		m.restartEmpty(g, 0)
 		m.abandon(op.Shard, homeShard)
 		return nil
 	case founder == nil || !g.isEmptyAt(founder.Number):
 		return fmt.Errorf("%w: the membership changed in the meantime; try again", ErrRefused)
 	}
-	m.beginAnew(g, founder.Number)
+	m.restartEmpty(g, founder.Number)
 	m.abandon(op.Shard, op.Shard)
 	return nil
 }
 
 // tellEpoch notes in group 0 that this shard goes on from here, so that all nodes tell it to those that come back.
-func (f *founder) tellEpoch(g *group, record *GroupRecord) {
+func (f *bootstrapper) tellEpoch(g *group, record *GroupRecord) {
 	if e := f.id.Epochs[g.id]; f.meta.Level >= epochLevel && g.leaderReady() && record.Epoch.before(e) &&
 		f.proc.every(lostTicks) {
 		// A later tick says it again.

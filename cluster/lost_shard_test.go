@@ -29,7 +29,10 @@ func TestShardInMemoryBeginsAnew(t *testing.T) {
 	c.loseAll(1, 4)
 	c.loseAll(1, 5)
 	c.loseAll(1, 6) // one after the other, as for an update: nothing is lost
-	c.until("all are filled", 20*time.Second, func() bool { return c.hasVoters(2, 8, 9, 10) || c.hasVoters(2, 7, 8, 9) })
+	c.until("all are filled", 20*time.Second, func() bool {
+		return c.hasVoters(2, 8, 9, 10) ||
+			c.hasVoters(2, 7, 8, 9)
+	})
 	c.writeTo(2, "before", 4, 5, 6)
 	c.run(time.Second)
 	c.kill(4)
@@ -84,7 +87,8 @@ func TestShardIsAbandoned(t *testing.T) {
 	}
 	kept := c.node(6).fs
 	c.loseAll(1, 4, 5, 6)
-	c.until("group 0 knows that all is lost", 20*time.Second, func() bool { return slices.Equal(c.node(2).n.LostShards(), []uint32{2}) })
+	c.until("group 0 knows that all is lost", 20*time.Second,
+		func() bool { return slices.Equal(c.node(2).n.LostShards(), []uint32{2}) })
 	c.run(5 * time.Second)
 	if c.node(4).n.HasLeader(2) {
 		t.Fatal("it has begun anew by itself")

@@ -17,20 +17,20 @@ const settleLevel = 3
 
 // Kept returns the moves whose database has arrived, and whose old shard still has its copy. The caller must not change
 // them.
-func (p Places) Kept() []Move { return p.m.Kept }
+func (p Placement) Kept() []Move { return p.m.Kept }
 
 // IsKept reports whether a database has arrived, and its old shard still has a copy, as far as this node knows.
-func (p Places) IsKept(db int) bool { return isOf(db, p.m.Kept) }
+func (p Placement) IsKept(db int) bool { return isOf(db, p.m.Kept) }
 
 // IsMoving reports whether a database is to go to another shard, and has not arrived, as far as this node knows.
-func (p Places) IsMoving(db int) bool { return isOf(db, p.m.Moves) }
+func (p Placement) IsMoving(db int) bool { return isOf(db, p.m.Moves) }
 
 func isOf(db int, moves []Move) bool {
 	return slices.ContainsFunc(moves, func(v Move) bool { return v.DB == db })
 }
 
 // HasEnded reports whether a move has ended, and no other shard keeps a copy for it, as far as this node knows.
-func (p Places) HasEnded(number uint64) bool {
+func (p Placement) HasEnded(number uint64) bool {
 	isIt := func(v Move) bool { return v.Number == number }
 	return number <= p.m.LastMove && !slices.ContainsFunc(p.m.Moves, isIt) && !slices.ContainsFunc(p.m.Kept, isIt)
 }
@@ -43,29 +43,31 @@ func (n *Node) MaySettle() bool {
 }
 
 // PlacedBy returns the last move that could change on which shard a database is, as far as this node knows.
-func (p Places) PlacedBy(db int) uint64 { return p.m.placedBy(db) }
+func (p Placement) PlacedBy(db int) uint64 { return p.m.placedBy(db) }
 
 // CancelMove notes that a database is to stay in its shard, or to return there, if it has not arrived. It may be
 // repeated.
-func (p Places) CancelMove(number uint64, done func(error)) {
+func (p Placement) CancelMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "cancel", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
 // SettleMove notes that enough nodes have a database that has arrived: its old shard may forget it. It may be repeated.
-func (p Places) SettleMove(number uint64, done func(error)) {
+func (p Placement) SettleMove(number uint64, done func(error)) {
 	p.n.changePlaces(metaOp{Kind: "settled", Move: number}, func(_ uint64, err error) { done(err) })
 }
 
 // HasPlace notes that this node's shard has a database since a move, in case that group 0 does not know that. It may be
 // repeated.
-func (p Places) HasPlace(db int, number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number}, func(_ uint64, err error) { done(err) })
+func (p Placement) HasPlace(db int, number uint64, done func(error)) {
+	p.n.changePlaces(metaOp{Kind: "has", DB: db, Shard: p.n.DataGroup(), Move: number},
+		func(_ uint64, err error) { done(err) })
 }
 
 // WantBack notes that a database has left this node's shard by a move that group 0 does not know. It is to return. It
 // may be repeated.
-func (p Places) WantBack(db int, number uint64, done func(error)) {
-	p.n.changePlaces(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number}, func(_ uint64, err error) { done(err) })
+func (p Placement) WantBack(db int, number uint64, done func(error)) {
+	p.n.changePlaces(metaOp{Kind: "back", DB: db, Shard: p.n.DataGroup(), Move: number},
+		func(_ uint64, err error) { done(err) })
 }
 
 // Awaits returns what a move waits for, as this node sees it, in words for an operator; "": it goes on. A database goes
@@ -89,7 +91,8 @@ func (n *Node) Awaits(v Move) string {
 	case up >= need && (!isKept || len(down) == 0):
 		return ""
 	case len(down) > 0:
-		return fmt.Sprintf("waits for %s, which can't be reached: start it, or remove it with RAFT SERVER REMOVE", strings.Join(down, " and "))
+		return fmt.Sprintf("waits for %s, which can't be reached: start it, or remove it with RAFT SERVER REMOVE",
+			strings.Join(down, " and "))
 	}
 	return fmt.Sprintf("waits for another node in shard %d: it has %d and needs %d, as many as shard %d", v.To, up,
 		need, v.From)
@@ -163,7 +166,8 @@ func (m *meta) returnKept(number uint64) {
 	kept := m.Kept[i]
 	m.place(kept.DB, kept.From, number)
 	m.settle(number)
-	m.Moves = slices.DeleteFunc(slices.Clone(m.Moves), func(v Move) bool { return v.DB == kept.DB && v.To == kept.From })
+	m.Moves = slices.DeleteFunc(slices.Clone(m.Moves),
+		func(v Move) bool { return v.DB == kept.DB && v.To == kept.From })
 	for i := range m.Moves {
 		if m.Moves[i].DB == kept.DB {
 			m.Moves[i].From = kept.From
@@ -247,7 +251,8 @@ func (m *meta) askNext(number uint64) bool {
 	m.Moves = slices.Clone(m.Moves)
 	v, next := m.move(number), uint32(0)
 	for _, g := range m.Groups {
-		if (g.ID == homeShard || g.Shard) && g.ID != v.From && g.ID > v.To && len(g.Voters) > 0 && (next == 0 || g.ID < next) {
+		if (g.ID == homeShard || g.Shard) && g.ID != v.From && g.ID > v.To && len(g.Voters) > 0 &&
+			(next == 0 || g.ID < next) {
 			next = g.ID
 		}
 	}

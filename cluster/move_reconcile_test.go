@@ -13,7 +13,8 @@ func settled(t *testing.T, steps ...metaOp) *meta {
 	t.Helper()
 	m := newMeta(settleLevel, new(uint64))
 	m.ClusterID, m.Level = "c", settleLevel
-	m.Groups = []GroupRecord{{ID: 0}, {ID: 1, Voters: []uint64{1, 2, 3}}, {ID: 2, Shard: true, Voters: []uint64{4, 5, 6}, Founder: 4}}
+	m.Groups = []GroupRecord{{ID: 0}, {ID: 1, Voters: []uint64{1, 2, 3}},
+		{ID: 2, Shard: true, Voters: []uint64{4, 5, 6}, Founder: 4}}
 	for _, op := range append([]metaOp{{Kind: "move", DB: 3, Shard: 2}}, steps...) {
 		if _, err := m.apply(op); err != nil {
 			t.Fatalf("%+v: %v", op, err)
@@ -40,16 +41,23 @@ func TestKeptCopies(t *testing.T) {
 		{"cancelled", []metaOp{{Kind: "cancel", Move: 1}, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 1, 1},
 		{"cancelled too late", []metaOp{arrived, {Kind: "cancel", Move: 1}}, nil, 2, 0, 1, 1, 1},
 		{"lost by the new shard", []metaOp{arrived, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 1, 1},
-		{"lost after it was settled", []metaOp{arrived, {Kind: "settled", Move: 1}, {Kind: "moved", Move: 1}}, nil, 2, 0, 0, 1, 1},
-		{"lost by the new shard, after it was to go on", []metaOp{arrived, {Kind: "move", DB: 3, Shard: 1}, {Kind: "moved", Move: 2}, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 2, 2},
-		{"lost by the new shard, and wanted back", []metaOp{arrived, {Kind: "move", DB: 3, Shard: 1}, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 1, 2},
+		{"lost after it was settled", []metaOp{arrived, {Kind: "settled", Move: 1}, {Kind: "moved", Move: 1}}, nil, 2,
+			0, 0, 1, 1},
+		{"lost by the new shard, after it was to go on", []metaOp{arrived, {Kind: "move", DB: 3, Shard: 1},
+			{Kind: "moved", Move: 2}, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 2, 2},
+		{"lost by the new shard, and wanted back",
+			[]metaOp{arrived, {Kind: "move", DB: 3, Shard: 1}, {Kind: "moved", Move: 1}}, nil, 1, 0, 0, 1, 2},
 		{"wanted back", []metaOp{arrived, {Kind: "move", DB: 3, Shard: 1}}, nil, 2, 1, 1, 1, 2},
 		{"group 0 lacks the arrival", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 1}}, nil, 2, 0, 1, 1, 1},
-		{"group 0 lacks later moves", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 9}, {Kind: "has", DB: 4, Shard: 2, Move: 8}, {Kind: "has", DB: 3, Shard: 1, Move: 7}}, nil, 2, 0, 0, 9, 9},
+		{"group 0 lacks later moves", []metaOp{{Kind: "has", DB: 3, Shard: 2, Move: 9},
+			{Kind: "has", DB: 4, Shard: 2, Move: 8}, {Kind: "has", DB: 3, Shard: 1, Move: 7}}, nil, 2, 0, 0, 9, 9},
 		{"the new shard is lost while it moves", nil, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 1, 1},
-		{"the new shard is lost, and a copy is left", []metaOp{arrived}, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 1, 1},
-		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 2, 2},
-		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 2) }, 2, 0, 0, 1, 1},
+		{"the new shard is lost, and a copy is left", []metaOp{arrived}, func(m *meta) { m.abandon(2, 1) }, 1, 0, 0, 1,
+			1},
+		{"the new shard is lost", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 1) }, 1,
+			0, 0, 2, 2},
+		{"the new shard begins anew", []metaOp{arrived, {Kind: "settled", Move: 1}}, func(m *meta) { m.abandon(2, 2) },
+			2, 0, 0, 1, 1},
 		{"the old shard is lost while it moves", nil, func(m *meta) { m.abandon(1, 1) }, 2, 0, 0, 1, 1},
 		{"the old shard is lost with its copy", []metaOp{arrived}, func(m *meta) { m.abandon(1, 1) }, 2, 0, 0, 1, 1},
 	} {
@@ -57,8 +65,10 @@ func TestKeptCopies(t *testing.T) {
 		if c.then != nil {
 			c.then(m)
 		}
-		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept || m.placedBy(3) != c.placed || m.LastMove != c.moves {
-			t.Errorf("%s: on shard %d since move %d of %d, moving %v, kept %v", c.name, m.shardOf(3), m.placedBy(3), m.LastMove, m.Moves, m.Kept)
+		if m.shardOf(3) != c.shard || len(m.Moves) != c.moving || len(m.Kept) != c.kept || m.placedBy(3) != c.placed ||
+			m.LastMove != c.moves {
+			t.Errorf("%s: on shard %d since move %d of %d, moving %v, kept %v", c.name, m.shardOf(3), m.placedBy(3),
+				m.LastMove, m.Moves, m.Kept)
 		}
 		for db, want := range map[int]uint32{2: 1, 4: m.shardOf(4)} {
 			if m.shardOf(db) != want {
@@ -91,7 +101,8 @@ func TestMoveOfAnOlderLevelEnds(t *testing.T) {
 	if len(m.Kept) != 1 || len(m.Moves) != 2 || m.FirstKept != 4 {
 		t.Errorf("%+v", m.metaState)
 	}
-	for db, want := range []uint64{3, 3, 3, 3} { // a database that has moved before may have any of these numbers in its shard
+	for db, want := range []uint64{3, 3, 3, 3} {
+		// a database that has moved before may have any of these numbers in its shard
 		if got := m.placedBy(db); got != want {
 			t.Errorf("database %d: %d", db, got)
 		}
@@ -116,8 +127,10 @@ func TestMayHaveLeft(t *testing.T) {
 		{"it has arrived", []metaOp{arrived}, 2, 1, 0, false},
 		{"it has arrived, and is wanted back", []metaOp{arrived, back}, 2, 1, 0, false},
 		{"the other shard has it, and it is wanted back", []metaOp{arrived, back}, 1, 0, 1, true},
-		{"it has returned", []metaOp{arrived, {Kind: "settled", Move: 1}, back, {Kind: "moved", Move: 2, Arrived: true}}, 1, 2, 0, false},
-		{"it had returned before it left again", []metaOp{arrived, {Kind: "settled", Move: 1}, back, {Kind: "moved", Move: 2, Arrived: true}, {Kind: "settled", Move: 2}, {Kind: "move", DB: 3, Shard: 2}}, 1, 2, 3, true},
+		{"it has returned", []metaOp{arrived, {Kind: "settled", Move: 1}, back,
+			{Kind: "moved", Move: 2, Arrived: true}}, 1, 2, 0, false},
+		{"it had returned before it left again", []metaOp{arrived, {Kind: "settled", Move: 1}, back, {Kind: "moved",
+			Move: 2, Arrived: true}, {Kind: "settled", Move: 2}, {Kind: "move", DB: 3, Shard: 2}}, 1, 2, 3, true},
 		{"group 0 has an old state", []metaOp{arrived}, 1, 5, 0, false},
 	} {
 		m := settled(t, c.steps...)
@@ -182,11 +195,13 @@ func TestForgottenMove(t *testing.T) {
 		{"all have let go", []metaOp{back, ended(2), ended(5), back}, 0, 1, 8},
 		{"one has it", []metaOp{back, ended(2), {Kind: "has", DB: 3, Shard: 5, Move: 7}}, 0, 5, 7},
 		{"one had it before", []metaOp{{Kind: "has", DB: 3, Shard: 5, Move: 7}, back}, 0, 5, 7},
-		{"it is known", []metaOp{{Kind: "move", DB: 3, Shard: 2}, {Kind: "back", DB: 3, Shard: 1, Move: 1}, {Kind: "moved", Move: 1, Shard: 2}}, 0, 1, 1},
+		{"it is known", []metaOp{{Kind: "move", DB: 3, Shard: 2}, {Kind: "back", DB: 3, Shard: 1, Move: 1},
+			{Kind: "moved", Move: 1, Shard: 2}}, 0, 1, 1},
 	} {
 		m := newMeta(settleLevel, new(uint64))
 		m.ClusterID, m.Level = "c", settleLevel
-		m.Groups = []GroupRecord{{ID: 0}, {ID: 1, Voters: []uint64{1}}, {ID: 5, Shard: true, Voters: []uint64{2}}, {ID: 2, Shard: true, Voters: []uint64{3}}}
+		m.Groups = []GroupRecord{{ID: 0}, {ID: 1, Voters: []uint64{1}}, {ID: 5, Shard: true, Voters: []uint64{2}},
+			{ID: 2, Shard: true, Voters: []uint64{3}}}
 		for _, op := range c.steps {
 			if _, err := m.apply(op); err != nil {
 				t.Fatalf("%s: %+v: %v", c.name, op, err)

@@ -24,10 +24,11 @@ func (rs *replicas) whereabouts() *whereabouts {
 // disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of
 // these after they had ended. This node may have missed that, so the newest copy counts that another one has. What the
 // shard lacks, its leader finds when it runs.
-func (s *survivor) disown(g *group) {
+func (s *forcedRecovery) disown(g *group) {
 	m := *s.meta
 	if w := s.where; w != nil && w.Applied > s.groups.metaIndex() {
-		m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided = w.Places, w.Moves, w.Kept, w.LastMove, w.FirstKept, w.Divided
+		m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided = w.Places, w.Moves, w.Kept, w.LastMove,
+			w.FirstKept, w.Divided
 	}
 	if d, ok := g.sm.(disowner); ok {
 		d.Disown(m.Divided, func(db int, last uint64) (uint64, bool) { return m.mayHaveLeft(db, g.id, last) })

@@ -22,20 +22,20 @@ const (
 	ticketShare = 16 // one part in so many of Config.UncommittedBytes: 16 MiB by default
 )
 
-// tickets are the large entries that a leader has proposed without a copy.
-type tickets struct {
-	open    [][]byte     // the data of the tickets that were issued since the last Ready, by number
-	unacked []ticketSpan // the entries of earlier tickets
-	bytes   int          // of both
+// placeholders are the large entries that a leader has proposed without a copy.
+type placeholders struct {
+	open    [][]byte          // the data of the tickets that were issued since the last Ready, by number
+	unacked []placeholderSpan // the entries of earlier tickets
+	bytes   int               // of both
 }
 
-type ticketSpan struct {
+type placeholderSpan struct {
 	index uint64
 	size  int
 }
 
 // hasRoom reports whether an entry of so many bytes may get a ticket.
-func (t *tickets) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
+func (t *placeholders) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
 	limit := int(min(cfg.UncommittedBytes/ticketShare, math.MaxInt32))
 	if t.bytes+size > limit {
 		t.forgetAcknowledged(rn)
@@ -44,7 +44,7 @@ func (t *tickets) hasRoom(rn *raft.RawNode, cfg *Config, size int) bool {
 }
 
 // forgetAcknowledged drops the entries that are committed, and that all followers have to which raft streams entries.
-func (t *tickets) forgetAcknowledged(rn *raft.RawNode) {
+func (t *placeholders) forgetAcknowledged(rn *raft.RawNode) {
 	status := rn.BasicStatus()
 	acked := status.GetCommit()
 	rn.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
@@ -52,7 +52,7 @@ func (t *tickets) forgetAcknowledged(rn *raft.RawNode) {
 			acked = min(acked, pr.Match)
 		}
 	})
-	t.unacked = slices.DeleteFunc(t.unacked, func(s ticketSpan) bool {
+	t.unacked = slices.DeleteFunc(t.unacked, func(s placeholderSpan) bool {
 		if s.index <= acked {
 			t.bytes -= s.size
 		}
@@ -61,7 +61,7 @@ func (t *tickets) forgetAcknowledged(rn *raft.RawNode) {
 }
 
 // propose proposes an entry that never changes, in a message that has one entry. It reports whether raft has taken it.
-func (t *tickets) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
+func (t *placeholders) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
 	e := m.Entries[0]
 	e.Data = binary.LittleEndian.AppendUint32(e.Data[:0], uint32(len(t.open)))
 	if rn.Step(m) != nil {
@@ -72,7 +72,7 @@ func (t *tickets) propose(rn *raft.RawNode, m *pb.Message, entry []byte) bool {
 }
 
 // redeem replaces the tickets in the messages of a Ready. A ticket that is in none of them was truncated from the log.
-func (t *tickets) redeem(messages []*pb.Message) {
+func (t *placeholders) redeem(messages []*pb.Message) {
 	if len(t.open) == 0 {
 		return
 	}
@@ -85,7 +85,7 @@ func (t *tickets) redeem(messages []*pb.Message) {
 				continue
 			}
 			e.Data = t.open[binary.LittleEndian.Uint32(e.Data)]
-			t.unacked, t.bytes = append(t.unacked, ticketSpan{e.GetIndex(), len(e.Data)}), t.bytes+len(e.Data)
+			t.unacked, t.bytes = append(t.unacked, placeholderSpan{e.GetIndex(), len(e.Data)}), t.bytes+len(e.Data)
 		}
 	}
 	clear(t.open)

@@ -18,16 +18,16 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	if err := n.roster.checkJoin(req); err != nil {
 		t.Fatal(err)
 	}
-	if got := n.troubles.ofPeer(p); got != "connection refused" {
+	if got := n.problemLog.ofPeer(p); got != "connection refused" {
 		t.Errorf("while its port is closed: %q", got)
 	}
 	p.failure = io.EOF
-	if got := n.troubles.ofPeer(p); !strings.Contains(got, "without its data") {
+	if got := n.problemLog.ofPeer(p); !strings.Contains(got, "without its data") {
 		t.Errorf("while it asks to join: %q", got)
 	}
 	c.run(emptyTime)
 	p.failure = io.EOF
-	if got := n.troubles.ofPeer(p); got != errStarting.Error() {
+	if got := n.problemLog.ofPeer(p); got != errStarting.Error() {
 		t.Errorf("after it has stopped asking: %q", got)
 	}
 }

@@ -41,7 +41,8 @@ func (c *testCluster) quiet(logs map[string]*bytes.Buffer, d time.Duration) {
 	}
 	c.run(d)
 	for host, b := range logs {
-		if s := b.String(); strings.Contains(s, "reach") || strings.Contains(s, "leader") || strings.Contains(s, "WARN") || strings.Contains(s, "ERROR") {
+		if s := b.String(); strings.Contains(s, "reach") || strings.Contains(s, "leader") ||
+			strings.Contains(s, "WARN") || strings.Contains(s, "ERROR") {
 			c.t.Errorf("%s is not quiet:\n%s", host, s)
 		}
 	}
@@ -115,7 +116,8 @@ func TestWhyPeersFail(t *testing.T) {
 	}{
 		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, "connection refused", true},
 		{&net.OpError{Op: "dial", Err: &net.DNSError{Name: "fox.example", Err: "no such host"}}, "fox.example", false},
-		{fmt.Errorf("tls: %w", x509.CertificateInvalidError{Reason: x509.Expired, Detail: "at 12:01"}), "has expired", false},
+		{fmt.Errorf("tls: %w", x509.CertificateInvalidError{Reason: x509.Expired, Detail: "at 12:01"}), "has expired",
+			false},
 		{fmt.Errorf("tls: %w", x509.UnknownAuthorityError{}), "authority", false},
 		{&net.OpError{Op: "dial", Err: &net.DNSError{Name: "x", IsTimeout: true}}, "can't be resolved", false},
 		{fmt.Errorf("dial: %w", syscall.ETIMEDOUT), "timed out", false},

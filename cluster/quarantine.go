@@ -9,9 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// A node whose history is not that of the others (log_matching.go) keeps its files in a directory below its own, and joins
-// again as a new member in its old place: with a new number, so that no vote and no acknowledgement of its former life
-// counts. The directory is that of a stopped node: foxtail log, check and recover take it.
+// A node whose history is not that of the others (log_matching.go) keeps its files in a directory below its own, and
+// joins again as a new member in its old place: with a new number, so that no vote and no acknowledgement of its former
+// life counts. The directory is that of a stopped node: foxtail log, check and recover take it.
 
 // Aside is a history that this node had, and the others have not.
 type Aside struct {

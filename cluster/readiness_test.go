@@ -28,7 +28,10 @@ func TestNodeStaysUntilVotersHaveChanged(t *testing.T) {
 	c.until("the address is free", 5*time.Second, func() bool { return !l.n.peers.byNumber[number].up() })
 	c.join(gone.i, l.i)
 	g := l.n.groups.byID(1)
-	c.until("voters change", 5*time.Second, func() bool { gone.n.MayServe(); return len(g.conf.GetVotersOutgoing()) > 0 })
+	c.until("voters change", 5*time.Second, func() bool {
+		gone.n.MayServe()
+		return len(g.conf.GetVotersOutgoing()) > 0
+	})
 	c.net.cut(l.addr.Bus(), other.addr.Bus())
 	for end := c.net.now + 300*time.Millisecond; c.net.now < end && !l.n.MayStop(); c.step() {
 		gone.n.MayServe()

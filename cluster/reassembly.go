@@ -20,8 +20,8 @@ const (
 	piecesRoom = 8
 )
 
-// pieces puts a big message together. Most of its bytes are read from the socket straight into place.
-type pieces struct {
+// reassembly puts a big message together. Most of its bytes are read from the socket straight into place.
+type reassembly struct {
 	buf   []byte // piecesRoom, and the message so far; empty between messages
 	of    frameType
 	total int // len(buf) when the message is complete
@@ -32,7 +32,7 @@ type pieces struct {
 }
 
 // add takes the payload of an fPiece frame, except for its last lacking bytes.
-func (p *pieces) add(payload []byte, lacking int) error {
+func (p *reassembly) add(payload []byte, lacking int) error {
 	f := binread.Reader{Rest: payload}
 	of, left := frameType(f.Byte()), int(f.Uint32())
 	total := max(len(p.buf), piecesRoom) + len(f.Rest) + lacking + left
@@ -56,16 +56,16 @@ func beginsPiece(b []byte) bool {
 }
 
 // beginFrame takes the beginning of an fPiece frame, whose length splitFrame has checked. The rest goes to space.
-func (p *pieces) beginFrame(b []byte) error {
+func (p *reassembly) beginFrame(b []byte) error {
 	p.sum, p.wantSum = frameSum(b), binary.LittleEndian.Uint32(b[4:])
 	return p.add(b[frameHeaderSize:], framePrefix+int(binary.LittleEndian.Uint32(b))-len(b))
 }
 
 // space returns where the rest of the frame belongs.
-func (p *pieces) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lacking] }
+func (p *reassembly) space() []byte { return p.buf[len(p.buf) : len(p.buf)+p.lacking] }
 
 // filled takes over n bytes that were read into space.
-func (p *pieces) filled(n int) error {
+func (p *reassembly) filled(n int) error {
 	p.sum = crc32.Update(p.sum, crcTable, p.space()[:n])
 	p.buf, p.lacking = p.buf[:len(p.buf)+n], p.lacking-n
 	if p.lacking == 0 && p.sum != p.wantSum {
@@ -74,7 +74,7 @@ func (p *pieces) filled(n int) error {
 	return nil
 }
 
-func (p *pieces) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
+func (p *reassembly) isComplete() bool { return len(p.buf) > 0 && len(p.buf) == p.total }
 
 // offer is the buffer of the big message that is being handled, which ends with that message; else nil.
 type offer []byte

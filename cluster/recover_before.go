@@ -31,7 +31,7 @@ var ErrInSnapshot = errors.New("the entry is already in this node's snapshot")
 func OpenRemainsBefore(cfg Config, t Truncation) (*Node, Remains, error) { return openRemains(cfg, &t) }
 
 // remainsBefore is remains for a truncation. REQUIRES: the committed entries of group 0 are applied.
-func (s *survivor) remainsBefore(r Remains) (Remains, error) {
+func (s *forcedRecovery) remainsBefore(r Remains) (Remains, error) {
 	g, before := s.groups.byID(s.groups.dataID()), s.truncation.Before
 	switch {
 	case g.applied == 0:
@@ -58,7 +58,7 @@ func (s *survivor) remainsBefore(r Remains) (Remains, error) {
 }
 
 // ofOwnShard returns the addresses of those nodes that have the same data as this one.
-func (s *survivor) ofOwnShard(nodes []NodeInfo) (addrs []string) {
+func (s *forcedRecovery) ofOwnShard(nodes []NodeInfo) (addrs []string) {
 	for _, m := range s.meta.Nodes {
 		if m.Shard == s.id.Shard && slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Number == m.Number }) {
 			addrs = append(addrs, m.Addr.Client())
@@ -69,7 +69,7 @@ func (s *survivor) ofOwnShard(nodes []NodeInfo) (addrs []string) {
 
 // applyRest applies the rest of a group's log, committed or not, except for the entries that a truncation drops.
 // Changes of members do not matter any more.
-func (s *survivor) applyRest(g *group) error {
+func (s *forcedRecovery) applyRest(g *group) error {
 	if t := s.truncation; t != nil && g.id == s.groups.dataID() {
 		if err := g.applyUpTo(t.Before-1, withoutMembers); err != nil {
 			return err

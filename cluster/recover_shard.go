@@ -44,7 +44,7 @@ var ErrSilent = errors.New("the node does not identify itself")
 
 // askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done
 // before it returns.
-func (s *survivor) askMembers() (there []NodeInfo) {
+func (s *forcedRecovery) askMembers() (there []NodeInfo) {
 	if s.cfg.Ask == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (s *survivor) askMembers() (there []NodeInfo) {
 }
 
 // linkedMembers returns the other members that this node has a link to.
-func (s *survivor) linkedMembers() (there []NodeInfo) {
+func (s *forcedRecovery) linkedMembers() (there []NodeInfo) {
 	for i := range s.meta.Nodes {
 		if r := &s.meta.Nodes[i]; r.Number != s.id.Number && s.peers.active(r.Number) {
 			there = append(there, NodeInfo{Number: r.Number, Addr: r.Addr, Level: r.Level})
@@ -85,7 +85,7 @@ func (s *survivor) linkedMembers() (there []NodeInfo) {
 }
 
 // hasMajority reports whether this node and those that are there can elect a leader of a group.
-func (s *survivor) hasMajority(group uint32, there []NodeInfo) bool {
+func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	g := s.groups.byID(group)
 	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
 	up := []uint64{s.id.Number}
@@ -108,7 +108,7 @@ func (s *survivor) hasMajority(group uint32, there []NodeInfo) bool {
 
 // remainsOfShards says which of this node's groups have lost their majority, as only these other members are there, and
 // applies all entries of these groups.
-func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
+func (s *forcedRecovery) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
 	g := s.groups.byID(s.groups.dataID())
 	r.Meta = !s.hasMajority(0, there)
 	if g.applied > 0 && (s.truncation != nil || !s.hasMajority(g.id, there)) {
@@ -155,7 +155,7 @@ func (s *survivor) remainsOfShards(r Remains, there []NodeInfo) (Remains, error)
 }
 
 // mayRaise refuses what nodes with an older program would not understand.
-func (s *survivor) mayRaise(r Remains, there []NodeInfo) error {
+func (s *forcedRecovery) mayRaise(r Remains, there []NodeInfo) error {
 	var left []string
 	if r.Meta {
 		for _, info := range there {
@@ -194,7 +194,7 @@ func (r *Remains) groups() (list []uint32) {
 }
 
 // recoverGroups makes this node the only voter of the groups that have lost their majority.
-func (s *survivor) recoverGroups() error {
+func (s *forcedRecovery) recoverGroups() error {
 	plan := recovery{Groups: s.lacking}
 	for _, id := range plan.Groups {
 		g := s.groups.byID(id)

@@ -55,7 +55,8 @@ func TestSurvivorOfAShard(t *testing.T) {
 		}
 		c.restart(survivor)
 		c.writeTo(group, "after", survivor)
-		if want := []string{[]string{"one", "two"}[group-1], "after"}; d.n.Number != number || !slices.Contains(d.sm.entries, want[0]) || !slices.Contains(d.sm.entries, want[1]) {
+		if want := []string{[]string{"one", "two"}[group-1], "after"}; d.n.Number != number ||
+			!slices.Contains(d.sm.entries, want[0]) || !slices.Contains(d.sm.entries, want[1]) {
 			t.Errorf("number %d, was %d; %q", d.n.Number, number, d.sm.entries)
 		}
 		if group == 2 {

@@ -58,7 +58,8 @@ func TestTwoSurvivorsAreRecovered(t *testing.T) {
 			c.refill(i, 3)
 		}
 		c.until("all are back", 30*time.Second, func() bool {
-			return c.agreesOnMeta() && !slices.ContainsFunc(c.nodes, func(d *testNode) bool { return !d.n.Status().Ready })
+			return c.agreesOnMeta() && !slices.ContainsFunc(c.nodes,
+				func(d *testNode) bool { return !d.n.Status().Ready })
 		})
 		for i, d := range c.nodes {
 			want := [][]string{{"one", "three"}, {"two", "four"}}[i/3]
@@ -94,7 +95,8 @@ func TestWrongSurvivorIsRecovered(t *testing.T) {
 	c.restart(4)
 	c.node(4).mayBeRefilled()
 	c.refill(4, 1)
-	c.until("it has what the other one has", 20*time.Second, func() bool { return slices.Contains(c.node(4).sm.entries, "on the right one") })
+	c.until("it has what the other one has", 20*time.Second,
+		func() bool { return slices.Contains(c.node(4).sm.entries, "on the right one") })
 	if got := c.node(4).sm.entries; slices.Contains(got, "on the wrong one") || !slices.Contains(got, "new") {
 		t.Errorf("%q", got)
 	}

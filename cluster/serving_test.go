@@ -16,7 +16,7 @@ func TestProgressReportsAQuorumWithoutRoom(t *testing.T) {
 			leader.propose(fmt.Sprintf("%01000d", c.net.now))
 			return !leader.n.writer.hasRoom(d.n.Number)
 		})
-		if p := leader.n.Serving().Progress(); p.DiskFull || p.LeaderDiskFull != (i == 1) {
+		if p := leader.n.Serving().Progress(); p.DiskFull || p.QuorumLacksSpace != (i == 1) {
 			t.Errorf("with %d full followers: %+v", i+1, p)
 		}
 	}

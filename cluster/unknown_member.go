@@ -18,7 +18,7 @@ const aboveLevel = 3
 const unlistedTicks = 5 * pingTicks
 
 // tellUnlisted tells a peer that group 0 does not know it, if this node knows all of that.
-func (ls *losses) tellUnlisted(p *peer) {
+func (ls *lossDetector) tellUnlisted(p *peer) {
 	if ls.groups.byID(0).isLevel() && ls.meta.byNumber(p.number) == nil && !ls.meta.isRemoved(p.number) {
 		p.link.put(fUnlisted, make([]byte, 4))
 	}
@@ -26,7 +26,7 @@ func (ls *losses) tellUnlisted(p *peer) {
 
 // onUnlisted notes that a peer does not know this node. Only a majority of those that decided in this node's history
 // can have gone back to before it: a single one just has an old disk.
-func (ls *losses) onUnlisted(p *peer) {
+func (ls *lossDetector) onUnlisted(p *peer) {
 	p.deniedAt = ls.proc.ticks
 	g := ls.groups.byID(0)
 	voters := g.conf.GetVoters()

@@ -17,14 +17,14 @@ func (rs *replicas) isUnreached(number uint64) bool {
 
 // ofAdmitted returns why this node was admitted and has received no data yet. The result is empty until a peer has been
 // unreachable for long enough to be logged.
-func (ts *troubles) ofAdmitted() string {
+func (ts *problemLog) ofAdmitted() string {
 	if g := ts.groups.byID(0); g == nil || len(g.members()) > 0 {
 		return ""
 	}
 	var reasons []string
 	for _, number := range ts.peers.order {
-		if p := ts.peers.byNumber[number]; p.trouble.reason != "" {
-			reasons = append(reasons, fmt.Sprintf("%s (%s)", p.addr.Bus(), p.trouble.reason))
+		if p := ts.peers.byNumber[number]; p.problem.reason != "" {
+			reasons = append(reasons, fmt.Sprintf("%s (%s)", p.addr.Bus(), p.problem.reason))
 		}
 	}
 	if len(reasons) == 0 {

@@ -18,8 +18,8 @@ type heardCommit struct{ tick, index uint64 }
 // lateTicks is after how many ticks an entry is late.
 const lateTicks = 2
 
-// noteLate notes whether the entries of an append come late.
-func (g *group) noteLate(m *pb.Message) {
+// noteUnsyncedCommit notes whether the entries of an append come late.
+func (g *group) noteUnsyncedCommit(m *pb.Message) {
 	if m.GetType() != pb.MsgApp {
 		return
 	}

@@ -114,16 +114,16 @@ func (v *view) share() float64 {
 // isAdvancing reports whether the view's reader makes progress.
 func (v *view) isAdvancing() bool {
 	g, written := v.g, v.written.Load()
-	v.headway.advance(written-v.seen, g.brake.stride(), g.n.proc.ticks)
+	v.headway.advance(written-v.seen, g.backpressure.stride(), g.n.proc.ticks)
 	v.seen = written
 	if f := v.file; f != nil && f.isBackup {
-		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.brake.stallTicks()
+		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.backpressure.stallTicks()
 	}
-	return g.brake.isAdvancing(v.headway)
+	return g.backpressure.isAdvancing(v.headway)
 }
 
 // viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
-func (b *brake) viewBudget(s Spare) int64 {
+func (b *backpressure) viewBudget(s Spare) int64 {
 	if b.g.n.cfg.InMemory {
 		return s.Reserve / 2 // the log has the other half
 	}
@@ -131,7 +131,7 @@ func (b *brake) viewBudget(s Spare) int64 {
 }
 
 // retainedByViews returns the bytes of old values that all views retain. An older view retains those of newer ones.
-func (b *brake) retainedByViews() (most int64) {
+func (b *backpressure) retainedByViews() (most int64) {
 	for _, v := range b.g.views {
 		most = max(most, v.retained())
 	}
@@ -140,7 +140,7 @@ func (b *brake) retainedByViews() (most int64) {
 
 // isNeededByViews reports whether a view that makes progress retains more than it may. It gives up the transfers and
 // backups that have used their budget and make no progress.
-func (b *brake) isNeededByViews() (needed bool) {
+func (b *backpressure) isNeededByViews() (needed bool) {
 	g := b.g
 	if len(g.views) == 0 {
 		return false

@@ -53,7 +53,8 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 		for len(g.Voters) < size {
 			var next *NodeRecord
 			for _, r := range among {
-				if !slices.Contains(g.Voters, r.Number) && mayHave(r) && (next == nil || m.near(g, r) < m.near(g, next)) {
+				if !slices.Contains(g.Voters, r.Number) && mayHave(r) &&
+					(next == nil || m.near(g, r) < m.near(g, next)) {
 					next = r
 				}
 			}
@@ -75,7 +76,8 @@ func (m *meta) spreadVotes(g *GroupRecord) bool {
 	hasRoom := func(r *NodeRecord) bool { return votes[r.Shard] < most(r) }
 	give(voters, hasRoom)
 	give(all, hasRoom)
-	give(all, func(*NodeRecord) bool { return true }) // the first shard has no votes to give, and of the others one is too small
+	// the first shard has no votes to give, and of the others one is too small
+	give(all, func(*NodeRecord) bool { return true })
 	slices.Sort(g.Voters)
 	return true
 }

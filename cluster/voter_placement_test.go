@@ -37,17 +37,21 @@ func TestVotesOfGroup0AreSpread(t *testing.T) {
 			if late {
 				level = shardLevel
 			}
-			do(metaOp{Kind: "init", ClusterID: "c", MaxVoters: test.max, Groups: 1, NodeID: "1", Addr: Addr{Host: "h1", BusPort: 1}, Level: level})
+			do(metaOp{Kind: "init", ClusterID: "c", MaxVoters: test.max, Groups: 1, NodeID: "1",
+				Addr: Addr{Host: "h1", BusPort: 1}, Level: level})
 			for i, shard := range test.shards[1:] {
-				do(metaOp{Kind: "admit", NodeID: fmt.Sprint(i + 2), Addr: Addr{Host: fmt.Sprint("h", i+2), BusPort: 1}, Level: level, Shard: shard})
+				do(metaOp{Kind: "admit", NodeID: fmt.Sprint(i + 2), Addr: Addr{Host: fmt.Sprint("h", i+2), BusPort: 1},
+					Level: level, Shard: shard})
 			}
 			if late {
 				for i := range test.shards {
-					do(metaOp{Kind: "addr", NodeID: fmt.Sprint(i + 1), Addr: Addr{Host: fmt.Sprint("h", i+1), BusPort: 1}, Level: votesLevel})
+					do(metaOp{Kind: "addr", NodeID: fmt.Sprint(i + 1),
+						Addr: Addr{Host: fmt.Sprint("h", i+1), BusPort: 1}, Level: votesLevel})
 				}
 			}
 			if got := m.wanted(0); !slices.Equal(got, test.want) {
-				t.Errorf("shards %v, %d votes at most, late %t: nodes %v vote, want %v", test.shards, test.max, late, got, test.want)
+				t.Errorf("shards %v, %d votes at most, late %t: nodes %v vote, want %v", test.shards, test.max, late,
+					got, test.want)
 			}
 		}
 	}
@@ -66,7 +70,8 @@ func TestVotesMoveWithTheProgram(t *testing.T) {
 		c.addNode()
 		c.join(i, 1)
 	}
-	c.until("all shards have three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) && c.hasVoters(3, 7, 8, 9) })
+	c.until("all shards have three voters", 20*time.Second,
+		func() bool { return c.hasVoters(2, 4, 5, 6) && c.hasVoters(3, 7, 8, 9) })
 	voters := func() []uint64 { return c.node(1).n.groups.byID(0).conf.GetVoters() }
 	if got := voters(); !slices.Equal(got, []uint64{1, 2, 3, 4, 5}) {
 		t.Fatalf("nodes %v vote", got)
@@ -77,7 +82,8 @@ func TestVotesMoveWithTheProgram(t *testing.T) {
 		c.restart(i + 1)
 		c.until("the node is back", 20*time.Second, func() bool { return c.node(i + 1).n.Status().Ready })
 	}
-	c.until("the votes are spread", 20*time.Second, func() bool { return slices.Equal(voters(), []uint64{1, 2, 4, 5, 7}) })
+	c.until("the votes are spread", 20*time.Second,
+		func() bool { return slices.Equal(voters(), []uint64{1, 2, 4, 5, 7}) })
 	for _, i := range []int{1, 2, 3} {
 		c.kill(i)
 	}

@@ -6,8 +6,9 @@ import (
 )
 
 // Large data is not copied on its way from a proposal to the state machine. Raft gets a ticket (placeholders.go).
-// The header of an entry is written in front of the data (Proposal.Buffer), links send from that memory (large_message.go),
-// a follower keeps the buffer of the message (reassembly.go), and the state machine may keep the entry (Entry.Immutable).
+// The header of an entry is written in front of the data (Proposal.Buffer), links send from that memory
+// (large_message.go), a follower keeps the buffer of the message (reassembly.go), and the state machine may keep the
+// entry (Entry.Immutable).
 
 // sharedMin is the size from which data is worth sharing.
 const sharedMin = 64 << 10

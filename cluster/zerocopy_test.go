@@ -61,7 +61,7 @@ func TestPiecesInPlaceHaveChecksums(t *testing.T) {
 	message := bytes.Repeat([]byte("piece"), 20_000)
 	head, lent := newBigMessage(fForward, message).appendPiece(nil)
 	for _, flip := range []byte{0, 1} {
-		var p pieces
+		var p reassembly
 		if err := p.beginFrame(head); err != nil || !beginsPiece(head) {
 			t.Fatal(err)
 		}

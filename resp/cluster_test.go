@@ -187,7 +187,7 @@ func TestPortsWithAndWithoutTLS(t *testing.T) {
 	for _, test := range []struct {
 		peersTLS, local, moved string
 		leader                 int // what the others know of it
-		face                   Face
+		face                   ListenerMode
 	}{
 		{"no", "10.0.0.2:7002", "7001", 7001, Cluster},
 		{"no", "10.0.0.2:7102", "7101", 7001, Cluster},

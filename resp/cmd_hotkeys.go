@@ -58,7 +58,7 @@ func cmdHotkeysStart(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	h := &hotKeys{env: m.env, isOn: true}
-	if e := h.parse(args[2:], c.face == Cluster); e != "" {
+	if e := h.parse(args[2:], c.mode == Cluster); e != "" {
 		r.Err(e)
 		return
 	}

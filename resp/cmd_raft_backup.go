@@ -67,12 +67,12 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	switch {
 	case err == nil && shard == l.ownShard():
 		cmdRaftBackup(c, rest, r)
-	case err != nil, c.face == Far,
+	case err != nil, c.mode == Forwarded,
 		!slices.ContainsFunc(l.otherShards(), func(s Shard) bool { return s.Number == shard }):
 		r.Err("ERR there is no such shard")
 	case c.operator(r) != nil:
-		call := &farCall{shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
-		c.pushFar(c.farAt(shard), call, c.last, argsMemory(rest), true)
+		call := &forwardedCall{shard: shard, db: c.db, cmd: c.last, args: engine.CloneArgs(rest), reads: true}
+		c.pushForwarded(c.forwardTo(shard), call, c.last, argsMemory(rest), true)
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 // other nodes have none: the node of the client has checked them.
 func requestMemoryMax(c *Conn) (most int, ok bool) {
 	limit := c.srv.memory.limit()
-	return limit.Ceiling(), limit.Bytes > 0 && c.face != Far
+	return limit.Ceiling(), limit.Bytes > 0 && c.mode != Forwarded
 }
 
 // discardOversized begins to discard the incomplete request if it is too large, and reports whether it has done so.

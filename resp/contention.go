@@ -36,7 +36,7 @@ type party struct {
 }
 
 // partyOf returns the party of a connection of this node, which may be nil.
-func partyOf(origin uint64, c *Conn) party { return party{origin, c != nil && c.face == Far} }
+func partyOf(origin uint64, c *Conn) party { return party{origin, c != nil && c.mode == Forwarded} }
 
 // claim is a party whose transactions fail on a key.
 type claim struct {

@@ -138,7 +138,7 @@ func TestSlowClientGetsNoClaim(t *testing.T) {
 func TestRelayedClientClaimsOnlyChangedKeys(t *testing.T) {
 	n := newContended(t)
 	relayed, watch := n.dial(), []string{"WATCH"}
-	relayed.face = Far
+	relayed.mode = Forwarded
 	for i := range 20 {
 		watch = append(watch, fmt.Sprint("unchanged", i))
 	}

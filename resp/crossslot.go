@@ -76,22 +76,23 @@ func (ex *exec) crossesSlots(watches []engine.Watch) bool {
 // changesCommand is a crossing that lasts as long as there is a stream of all changes.
 const changesCommand = "FOXTAIL CHANGES"
 
-// crossing is a command by which a client has needed several slots.
-type crossing struct{ command, client string }
+// crossSlotUse is a command by which a client has needed several slots.
+type crossSlotUse struct{ command, client string }
 
-func (x *crossing) values() []any { return []any{&x.command, &x.client} }
+func (x *crossSlotUse) values() []any { return []any{&x.command, &x.client} }
 
-func (s *Server) crossings() (list []crossing) {
+func (s *Server) crossings() (list []crossSlotUse) {
 	s.table.each(func(cmd *command) {
 		if cmd.crosses != "" {
-			list = append(list, crossing{strings.ToUpper(cmd.name), cmd.crosses})
+			list = append(list, crossSlotUse{strings.ToUpper(cmd.name), cmd.crosses})
 		}
 	})
 	if stream, has := s.engine().ChangeStream(0); has {
-		list = append(list, crossing{changesCommand, fmt.Sprintf("database 0 records its changes in %.64q", stream)})
+		list = append(list, crossSlotUse{changesCommand,
+			fmt.Sprintf("database 0 records its changes in %.64q", stream)})
 	}
 	if script := s.engine().StrayingScript(); script != "" {
-		list = append(list, crossing{script, "a script that accesses undeclared keys"})
+		list = append(list, crossSlotUse{script, "a script that accesses undeclared keys"})
 	}
 	return list
 }

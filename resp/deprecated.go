@@ -15,6 +15,17 @@ type (
 	UncertainError = client.UncertainError
 )
 
+// Released versions have these names for types of this package.
+type (
+	Face      = ListenerMode
+	FarSocket = ForwardSocket
+	Foresight = Prefetcher
+	Places    = Placement
+)
+
+// Far is the name that released versions have for Forwarded.
+const Far = Forwarded
+
 // ErrClientClosed is client.ErrClosed.
 var ErrClientClosed = client.ErrClosed
 

@@ -26,7 +26,8 @@ func TestClientOfFirstVersion(t *testing.T) {
 		defer conn.Close()
 		r := bufio.NewReader(conn)
 		for _, reply := range []string{"+PONG\r\n", "$3\r\nfox\r\n", "-WRONGTYPE no string\r\n"} {
-			for line, err := r.ReadString('\n'); line != "PING\r\n" && line != "key\r\n"; line, err = r.ReadString('\n') {
+			for line, err := r.ReadString('\n'); line != "PING\r\n" &&
+				line != "key\r\n"; line, err = r.ReadString('\n') {
 				if err != nil {
 					return
 				}
@@ -37,7 +38,8 @@ func TestClientOfFirstVersion(t *testing.T) {
 		}
 	}()
 	ctx := context.Background()
-	client, err := resp.Dial(ctx, []string{l.Addr().String()}, resp.ClientOptions{ConnsMax: 1, DialTimeout: time.Second})
+	client, err := resp.Dial(ctx, []string{l.Addr().String()},
+		resp.ClientOptions{ConnsMax: 1, DialTimeout: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +48,8 @@ func TestClientOfFirstVersion(t *testing.T) {
 	}
 	var said resp.ReplyError
 	var uncertain *resp.UncertainError
-	if v, err := client.Do(ctx, "GET", "key"); !errors.As(err, &said) || said.Code() != "WRONGTYPE" || errors.As(err, &uncertain) {
+	if v, err := client.Do(ctx, "GET", "key"); !errors.As(err, &said) || said.Code() != "WRONGTYPE" ||
+		errors.As(err, &uncertain) {
 		t.Errorf("%v, %v", v.Str, err)
 	}
 	client.Close()

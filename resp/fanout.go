@@ -113,7 +113,7 @@ func (l *layout) shardsFor(db int, cmd *command) []uint32 {
 }
 
 // addReply adds what a shard has replied.
-func (call *farCall) addReply(message []byte) {
+func (call *forwardedCall) addReply(message []byte) {
 	if call.sofar == nil {
 		call.sofar = bytes.Clone(message)
 	} else {

@@ -15,7 +15,7 @@ func (c *command) isRelayed() bool {
 }
 
 // beginRelay makes the call the first hop of its command.
-func (call *farCall) beginRelay() {
+func (call *forwardedCall) beginRelay() {
 	hop := engine.FirstHop(call.cmd.row)
 	call.hop, call.shard, call.after = &hop, 0, nil
 	if !hop.Writes {
@@ -24,7 +24,7 @@ func (call *farCall) beginRelay() {
 }
 
 // takeHop reports whether a reply says where the call goes next. If so, the call is that hop from now on.
-func (call *farCall) takeHop(message []byte) bool {
+func (call *forwardedCall) takeHop(message []byte) bool {
 	if call.hop == nil || !bytes.HasPrefix(message, []byte("*5\r\n+"+engine.HopWord+"\r\n")) {
 		return false
 	}
@@ -41,15 +41,15 @@ func (call *farCall) takeHop(message []byte) bool {
 }
 
 // sendHop sends the next hop, now or when its shard can be reached.
-func (c *Conn) sendHop(call *farCall) {
-	if !c.farAgain(call.place(&c.srv.layout)).send(call) {
+func (c *Conn) sendHop(call *forwardedCall) {
+	if !c.forwardAgain(call.place(&c.srv.layout)).send(call) {
 		call.sendAgain(c)
 	}
 }
 
 // refusesHop returns why a command with engine.Relays may not run. The node of the client has checked its rights.
 func (c *Conn) refusesHop(args [][]byte) engine.Error {
-	if c.face != Far {
+	if c.mode != Forwarded {
 		return engine.UnknownCommand(args)
 	}
 	inner, isFirst := engine.Relayed(args)

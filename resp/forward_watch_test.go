@@ -23,10 +23,11 @@ func TestWatchAtBrokenSession(t *testing.T) {
 			s.leave(s.far, 3)
 			s.place(3, 1)
 		}},
-		{"the database leaves, inside ONCE", "+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + string(errOnceMoved) + "\r\n", []string{"MULTI", "ONCE", "INCR a", "EXEC"}, func(s *shardPair) {
-			s.leave(s.far, 3)
-			s.place(3, 1)
-		}},
+		{"the database leaves, inside ONCE", "+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + string(errOnceMoved) + "\r\n",
+			[]string{"MULTI", "ONCE", "INCR a", "EXEC"}, func(s *shardPair) {
+				s.leave(s.far, 3)
+				s.place(3, 1)
+			}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newShardPair(t)

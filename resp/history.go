@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/turn"

@@ -89,6 +89,6 @@ func TestRangeOfCutDatabase(t *testing.T) {
 		s.expect(c, reply(want, test.val), "RANGE "+test.args)
 	}
 	s.expect(c, "*0\r\n", "RANGE [x +")
-	c.face = Cluster // such a client gets no less, as it would not merge replies
+	c.mode = Cluster // such a client gets no less, as it would not merge replies
 	s.expect(c, reply(keys, false), "RANGE - +")
 }

@@ -14,7 +14,7 @@ type layout struct {
 	serving *serving
 	shards  Shards // nil: there is one only
 
-	places       *Places
+	places       *Placement
 	changes      uint64                      // of places, so far
 	slotsLeaders [engine.Numbers]slotsLeader // by database, or part
 	failing      failingMoves

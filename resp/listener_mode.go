@@ -1,16 +1,21 @@
 package resp
 
-// Face is what a listener looks like to its clients.
-type Face uint8
+// ListenerMode is the kind of server that a listener appears to be to its clients.
+type ListenerMode uint8
 
 const (
-	Standalone Face = iota // a single Redis: every node takes every command
-	Cluster                // Redis Cluster: its clients ask for all nodes, and are sent to the leader, which spares them the way through another one
-	Sentinel               // Redis Sentinel: its clients ask where the master is, and go there
-	Far                    // no listener: sessions that act for clients of other nodes (forward.go)
-	HTTP                   // of a listener only: its clients go to AcceptHTTP, and have sessions that are Standalone
+	// Standalone is a single Redis server: every node accepts every command.
+	Standalone ListenerMode = iota
+	// Cluster is Redis Cluster. Clients discover the nodes and are redirected to the leader, which saves a network hop.
+	Cluster
+	// Sentinel is Redis Sentinel. Clients ask for the primary, and connect to it.
+	Sentinel
+	// Forwarded belongs to no listener. It marks sessions that act for the clients of other nodes (forward.go).
+	Forwarded
+	// HTTP belongs to listeners only. Their clients go to AcceptHTTP, and get sessions that are Standalone.
+	HTTP
 )
 
-func (f Face) String() string {
-	return [...]string{"standalone", "cluster", "sentinel", "far", "http"}[f]
+func (m ListenerMode) String() string {
+	return [...]string{"standalone", "cluster", "sentinel", "far", "http"}[m]
 }

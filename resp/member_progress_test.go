@@ -29,7 +29,8 @@ func TestLeaderSeesWhoFollows(t *testing.T) {
 		l.pass(1)
 	}
 	nodes := l.status(c)
-	if r := health.Judge(nodes); r.MayFail != 0 || !strings.Contains(r.Headline, "10.0.0.3 is behind") || !slices.Equal(r.Troubles[0].Nodes, []string{"id3"}) || r.Troubles[0].Seconds < 5 {
+	if r := health.Judge(nodes); r.MayFail != 0 || !strings.Contains(r.Headline, "10.0.0.3 is behind") ||
+		!slices.Equal(r.Troubles[0].Nodes, []string{"id3"}) || r.Troubles[0].Seconds < 5 {
 		t.Errorf("one stands still: %+v", r)
 	}
 	leader.Members[2].Match = leader.Commit - 5

@@ -14,7 +14,7 @@ import (
 // have none by default, but they can't get more than they ask for.
 type monitors struct {
 	*env
-	running *running
+	execution *execution
 
 	conns []*Conn
 	line  []byte // scratch
@@ -56,8 +56,8 @@ func (l *monitors) show(c *Conn, cmd *command, db int, args [][]byte) {
 // onScriptCall shows the monitors what a script of this node's clients calls. The script's own client may be a
 // monitor, but its reply must not be interrupted (P1).
 func (l *monitors) onScriptCall(db int, args [][]byte) {
-	if l.running.caller != nil {
-		l.showAll(l.running.caller, "lua", db, args, func(int) bool { return false })
+	if l.execution.caller != nil {
+		l.showAll(l.execution.caller, "lua", db, args, func(int) bool { return false })
 	}
 }
 

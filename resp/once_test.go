@@ -136,7 +136,7 @@ func TestOnceAtOtherShard(t *testing.T) {
 
 	// When it can't be asked again, the outcome is unknown.
 	open := s.here.rep.open
-	s.here.rep.open = func(uint32, []byte, SocketOwner) FarSocket { return nil }
+	s.here.rep.open = func(uint32, []byte, SocketOwner) ForwardSocket { return nil }
 	c.send("ONCE", id, "9", "INCR", "b")
 	s.here.turn(c)
 	s.pipes[len(s.pipes)-2].owner.Closed()

@@ -25,7 +25,7 @@ var replicaModules = [engine.Modules]struct {
 
 // noteCapability notes what a replica says by REPLCONF capa. Nodes of Foxtail name their modules. Redis 8 does not,
 // but has vector sets built in, and is the first with a channel for the file.
-func (f *feeding) noteCapability(word []byte) {
+func (f *replicaStream) noteCapability(word []byte) {
 	for m := range engine.Modules {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
@@ -39,7 +39,7 @@ func (f *feeding) noteCapability(word []byte) {
 // lacksModule reports whether the connection may not get the values of a module. Who wants nothing but the file only
 // stores it.
 func (c *Conn) lacksModule(m engine.Module) bool {
-	f := c.feeding
+	f := c.replicaStream
 	return !f.modules[m] && f.only == nil && !f.rdbOnly && !c.srv.cfg.Bool(replicaModules[m].directive)
 }
 
@@ -56,7 +56,7 @@ func (c *Conn) lackedModules() (lacked []engine.Module) {
 // feedObstacle returns why the connection may not get what the feed goes on with; "": it may.
 func (c *Conn) feedObstacle() string {
 	for m := range engine.Modules {
-		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.feeding.offset) && c.lacksModule(m) {
+		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.replicaStream.offset) && c.lacksModule(m) {
 			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
 				" is set to no"
 		}
@@ -79,7 +79,7 @@ func copyObstacle(state *engine.Snapshot, lacked []engine.Module) string {
 // refusalPause is how long a node logs no further refusal: a replica asks twice a second.
 const refusalPause = time.Minute
 
-func (l *feeds) logRefusal(c *Conn, why string) {
+func (l *replicaStreams) logRefusal(c *Conn, why string) {
 	if l.now.Mono >= l.refusalAt {
 		l.refusalAt = l.now.Mono + refusalPause
 		l.log.Warn("refusing the full synchronization of a Redis replica: "+why, "client", c.describe())

@@ -28,7 +28,8 @@ func TestReplicaIsFed(t *testing.T) {
 		(<-posts)()
 		h.rest(tool)
 	}
-	if id, _ := h.rep.eng.FeedState(); id != "" || !strings.HasPrefix(file, "+FULLRESYNC "+strings.Repeat("a", 40)+" ") || !strings.Contains(file, "REDIS0010") {
+	if id, _ := h.rep.eng.FeedState(); id != "" ||
+		!strings.HasPrefix(file, "+FULLRESYNC "+strings.Repeat("a", 40)+" ") || !strings.Contains(file, "REDIS0010") {
 		t.Errorf("who wants only the file gets %q, and the feed is %q", file, id)
 	}
 	const library = "#!lua name=l\nredis.register_function('f', function() end)"
@@ -46,12 +47,13 @@ func TestReplicaIsFed(t *testing.T) {
 	}
 	replica.expect("+OK\r\n", "REPLCONF", "listening-port", "7000", "capa", "eof", "capa", "psync2")
 	got := replica.do("PSYNC", "?", "-1")
-	for ; replica.feeding.state != feedingLoads; got += replica.got() {
+	for ; replica.replicaStream.state != replicaLoads; got += replica.got() {
 		(<-posts)()
 		h.rest(replica)
 	}
 	var id, mark string
-	if _, err := fmt.Sscanf(got, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", &id, &mark); err != nil || !strings.Contains(got, "REDIS0010") || !strings.HasSuffix(got, mark) {
+	if _, err := fmt.Sscanf(got, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", &id, &mark); err != nil ||
+		!strings.Contains(got, "REDIS0010") || !strings.HasSuffix(got, mark) {
 		t.Fatalf("PSYNC: %v %q", err, got)
 	}
 
@@ -77,7 +79,8 @@ func TestReplicaIsFed(t *testing.T) {
 	if got := client.do("CLIENT", "LIST", "TYPE", "replica"); strings.Count(got, "flags=S") != 2 {
 		t.Errorf("CLIENT LIST TYPE replica: %q", got)
 	}
-	if got := client.do("INFO", "replication"); !strings.Contains(got, "connected_slaves:2") || !strings.Contains(got, "port=7000,state=online,offset=0") {
+	if got := client.do("INFO", "replication"); !strings.Contains(got, "connected_slaves:2") ||
+		!strings.Contains(got, "port=7000,state=online,offset=0") {
 		t.Errorf("INFO replication: %q", got)
 	}
 }
@@ -134,7 +137,7 @@ func feedingHarness(t *testing.T) (*harness, *testConn) {
 	t.Cleanup(h.srv.Close)
 	h.srv.background = func(work, _ func()) { go work() }
 	h.rep.status.Level = 2
-	h.srv.feeds.wish(engine.FeedOn)
+	h.srv.replicaStreams.wish(engine.FeedOn)
 	client := h.dial()
 	client.expect("+OK\r\n", "SET", "a", "1")
 	return h, client

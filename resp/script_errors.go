@@ -20,17 +20,17 @@ const scriptErrorLevel = 5
 // noteError notes the origin of an error that is about to be written.
 func (w *replyWriter) noteError(e engine.Error) {
 	if s := w.srv; engine.IsScriptError(s.engine()) {
-		w.scriptFailed, s.running.scriptError = true, e
+		w.scriptFailed, s.execution.scriptError = true, e
 	} else {
-		s.running.noteMisplaced(e)
+		s.execution.noteMisplaced(e)
 	}
 }
 
 // markScriptError puts scriptErrorMark before the reply that begins at mark, if that reply is the error of a script and
 // goes to a client of another node.
 func (w *replyWriter) markScriptError(c *Conn, mark int) {
-	e := w.srv.running.scriptError
-	if c.face == Far && !c.actsForNode() && w.Len()-mark == len("-\r\n")+len(e) {
+	e := w.srv.execution.scriptError
+	if c.mode == Forwarded && !c.actsForNode() && w.Len()-mark == len("-\r\n")+len(e) {
 		w.Rollback(mark)
 		w.Raw([]byte(scriptErrorMark))
 		w.Writer.Err(e)
@@ -38,7 +38,7 @@ func (w *replyWriter) markScriptError(c *Conn, mark int) {
 }
 
 // takeScriptErrorMark reports whether a push is scriptErrorMark, and passes the mark on to the call that it concerns.
-func (f *farSession) takeScriptErrorMark(message []byte) bool {
+func (f *forwardSession) takeScriptErrorMark(message []byte) bool {
 	isMark := bytes.Equal(message, []byte(scriptErrorMark))
 	if isMark && len(f.calls) > 0 {
 		f.calls[0].scriptFailed = true
@@ -47,7 +47,7 @@ func (f *farSession) takeScriptErrorMark(message []byte) bool {
 }
 
 // mayBeScriptError reports whether an error from another shard may come from a script.
-func (call *farCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
+func (call *forwardedCall) mayBeScriptError(e *engine.Engine, message []byte) bool {
 	return call.scriptFailed || call.cmd.row.Flags&engine.CatScripting != 0 && e.Level() < scriptErrorLevel &&
 		!bytes.HasPrefix(message, []byte("-UNCERTAIN "))
 }

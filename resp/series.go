@@ -23,10 +23,10 @@ func (c *Conn) runSeries(first [][]byte) bool {
 	if !c.isPlain(cmd) || !engine.EqualFold(first[0], cmd.name) || !cmd.row.ArityOK(len(first)) {
 		return false
 	}
-	switch way, _ := c.admit(cmd, first); {
-	case way == wayWrite && s.writes.max >= wire.ShortMax:
+	switch next, _ := c.admit(cmd, first); {
+	case next == actionWrite && s.writes.max >= wire.ShortMax:
 		c.writeSeries(cmd, first)
-	case way == wayRead && len(first) > 1:
+	case next == actionRead && len(first) > 1:
 		c.readSeries(cmd, first)
 	default:
 		return false

@@ -17,9 +17,9 @@ type shardView struct {
 
 	arriving arrivingRecord // what there is of a database that moves here; without keys: nothing
 
-	replies   int           // of its nodes
-	uptime    time.Duration // the shortest of theirs
-	crossings []crossing    // that they have noted
+	replies   int            // of its nodes
+	uptime    time.Duration  // the shortest of theirs
+	crossings []crossSlotUse // that they have noted
 }
 
 // nodeRecord begins what a node answers to FOXTAIL SHARDS. A databaseRecord follows for each database with keys, an
@@ -109,7 +109,7 @@ func (v *shardView) addNode(l *layout, node nodeRecord, records []string) {
 		var db databaseRecord
 		switch {
 		case !decodeRecord(text, &db):
-			if x := (crossing{}); decodeRecord(text, &x) {
+			if x := (crossSlotUse{}); decodeRecord(text, &x) {
 				v.crossings = append(v.crossings, x)
 			}
 		case !counts || db.DB < 0 || db.DB >= engine.Numbers:

@@ -61,7 +61,7 @@ func newSharded(t *testing.T, n int) *linked {
 	l := newLinked(t, n)
 	shards := &stubShards{nodes: l.nodes}
 	for i, h := range l.nodes {
-		h.srv.layout.shards, h.rep.places = shards, &Places{Own: uint32(i + 1), Shards: true}
+		h.srv.layout.shards, h.rep.places = shards, &Placement{Own: uint32(i + 1), Shards: true}
 		for db := range h.rep.places.Of {
 			h.rep.places.Of[db] = uint32(i + 1) // each node runs all commands itself
 		}

@@ -39,8 +39,10 @@ func TestCutDatabase(t *testing.T) {
 	s := newShardPair(t)
 	s.cut()
 	c, crossSlot := s.here.dial(), "-"+string(engine.ErrCrossSlot)+"\r\n"
-	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n$1\r\n2\r\n$1\r\n1\r\n", "SET a 1", "SET b 1", "SET {a}x 7", "INCR a", "GET a", "GET b")
-	if here, far := s.here.rep.eng.Stats().DBs, s.far.rep.eng.Stats().DBs; len(here) != 1 || here[0].Keys != 1 || len(far) != 1 || far[0].Keys != 2 {
+	s.expect(c, "+OK\r\n+OK\r\n+OK\r\n:2\r\n$1\r\n2\r\n$1\r\n1\r\n", "SET a 1", "SET b 1", "SET {a}x 7", "INCR a",
+		"GET a", "GET b")
+	if here, far := s.here.rep.eng.Stats().DBs, s.far.rep.eng.Stats().DBs; len(here) != 1 || here[0].Keys != 1 ||
+		len(far) != 1 || far[0].Keys != 2 {
 		t.Fatalf("the keys are not where their slots are: %v %v", here, far)
 	}
 	s.expect(c, crossSlot+crossSlot+"*2\r\n$1\r\n2\r\n$1\r\n7\r\n", "MGET a b", "MSET b 1 c 2", "MGET a {a}x")
@@ -128,7 +130,8 @@ func TestCrossingsAreNoted(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, line := range []string{
-		"SET a 1", "MGET a {a}b", "DEL a", "MSET a 1 b 2", "EVAL return{1} 2 a {a}b", "SELECT 1", "MGET a b", "SWAPDB 1 2", "SELECT 0",
+		"SET a 1", "MGET a {a}b", "DEL a", "MSET a 1 b 2", "EVAL return{1} 2 a {a}b", "SELECT 1", "MGET a b",
+		"SWAPDB 1 2", "SELECT 0",
 		"MULTI", "SET a 1", "SET {a}b 1", "EXEC", "WATCH b", "MULTI", "SET b 2", "EXEC",
 	} {
 		c.do(strings.Fields(line)...)
@@ -136,10 +139,12 @@ func TestCrossingsAreNoted(t *testing.T) {
 	if got := fmt.Sprint(h.srv.crossings()); got != "[{MSET 127.0.0.1:40000}]" {
 		t.Errorf("noted: %s", got)
 	}
-	for _, line := range []string{"CLIENT SETNAME shop", "WATCH b", "MULTI", "SET a 1", "EXEC", "EVAL return{1} 2 a b", "DEL a b"} {
+	for _, line := range []string{"CLIENT SETNAME shop", "WATCH b", "MULTI", "SET a 1", "EXEC", "EVAL return{1} 2 a b",
+		"DEL a b"} {
 		c.do(strings.Fields(line)...)
 	}
-	if got := fmt.Sprint(h.srv.crossings()); got != "[{DEL 127.0.0.1:40000 shop} {EVAL 127.0.0.1:40000 shop} {EXEC 127.0.0.1:40000 shop} {MSET 127.0.0.1:40000}]" {
+	if got := fmt.Sprint(h.srv.crossings()); got != "[{DEL 127.0.0.1:40000 shop} {EVAL 127.0.0.1:40000 shop} {EXEC "+
+		"127.0.0.1:40000 shop} {MSET 127.0.0.1:40000}]" {
 		t.Errorf("noted: %s", got)
 	}
 }
@@ -149,7 +154,7 @@ func TestClusterWithParts(t *testing.T) {
 	h := newCluster(t)
 	id := func(digit string) string { return strings.Repeat(digit, 40) }
 	h.rep.status.Groups = append(h.rep.status.Groups, GroupStatus{Group: 0, Term: 5})
-	h.rep.places = &Places{Own: 2, Shards: true, Cut: true}
+	h.rep.places = &Placement{Own: 2, Shards: true, Cut: true}
 	for i := range h.rep.places.Of {
 		h.rep.places.Of[i] = 1 + uint32(i%2)
 	}
@@ -160,7 +165,8 @@ func TestClusterWithParts(t *testing.T) {
 		h.rep.places.Of[part] = 2
 	}
 	h.srv.layout.shards = fixedShards{&stubShards{}, []Shard{{Number: 1, Members: []MemberStatus{
-		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true, Leads: true},
+		{ID: id("1"), Number: 11, Host: "10.0.1.1", ClusterPort: 7000, BusPort: 16379, Active: true, Serves: true,
+			Leads: true},
 	}}, {Number: 2, Members: h.rep.status.Groups[0].Members}}}
 	c := h.dial()
 	c.expect("-MOVED 3300 10.0.1.1:7000\r\n", "GET", "b")
@@ -180,20 +186,23 @@ func TestClusterWithParts(t *testing.T) {
 
 	words := func(ask string) string { return strings.ReplaceAll(c.do(strings.Fields(ask)...), "\r\n", " ") }
 	slots := words("CLUSTER SLOTS")
-	if !strings.Contains(slots, "*5 :0 :2559 *4 $8 10.0.0.2 ") && !strings.Contains(slots, " :0 :2559 *4 $8 10.0.0.1 ") {
+	if !strings.Contains(slots, "*5 :0 :2559 *4 $8 10.0.0.2 ") &&
+		!strings.Contains(slots, " :0 :2559 *4 $8 10.0.0.1 ") {
 		t.Errorf("CLUSTER SLOTS: %s", slots)
 	}
 	covered := 0
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		first, last := engine.SlotsOf(part)
 		for _, r := range h.srv.layout.slotsOf(h.rep.places.Of[part]) {
-			covered += b2i(r.first <= first && last <= r.last && strings.Contains(slots, fmt.Sprintf(" :%d :%d *4 ", r.first, r.last)))
+			covered += b2i(r.first <= first && last <= r.last &&
+				strings.Contains(slots, fmt.Sprintf(" :%d :%d *4 ", r.first, r.last)))
 		}
 	}
 	if covered != engine.Parts {
 		t.Errorf("CLUSTER SLOTS has %d parts: %s", covered, slots)
 	}
-	if got := words("CLUSTER NODES"); !strings.Contains(got, " 10.0.0.1:7000@16379 master - 0 0 5 connected 0-2559 ") || !strings.Contains(got, " 10.0.1.1:7000@16379 master - 0 0 5 connected 2560-") {
+	if got := words("CLUSTER NODES"); !strings.Contains(got, " 10.0.0.1:7000@16379 master - 0 0 5 connected 0-2559 ") ||
+		!strings.Contains(got, " 10.0.1.1:7000@16379 master - 0 0 5 connected 2560-") {
 		t.Errorf("CLUSTER NODES: %s", got)
 	}
 	if got := words("CLUSTER INFO"); !strings.Contains(got, "cluster_size:2 ") {
@@ -202,7 +211,8 @@ func TestClusterWithParts(t *testing.T) {
 	for i := range h.rep.places.Of {
 		h.rep.places.Of[i] = 1
 	}
-	for ask, want := range map[string]string{"DBSIZE": ":0 ", "KEYS *": "*0 ", "RANDOMKEY": "$-1 ", "FLUSHDB": "+OK ", "SCAN 0": "*2 $1 0 *0 "} {
+	for ask, want := range map[string]string{"DBSIZE": ":0 ", "KEYS *": "*0 ", "RANDOMKEY": "$-1 ", "FLUSHDB": "+OK ",
+		"SCAN 0": "*2 $1 0 *0 "} {
 		if got := words(ask); got != want {
 			t.Errorf("%s at a shard without parts: %q", ask, got)
 		}
@@ -242,7 +252,8 @@ func TestShardCommandsWithParts(t *testing.T) {
 	client.do("DEL", "all")
 	expect("FOXTAIL BALANCE", "But a node has been running for only 1s")
 	l.settle(time.Hour)
-	expect("FOXTAIL BALANCE DRYRUN", "no command has needed several slots in the 1h0m1s since the nodes started slots 8960-16383 from shard 1 to 2")
+	expect("FOXTAIL BALANCE DRYRUN", "no command has needed several slots in the 1h0m1s since the nodes started "+
+		"slots 8960-16383 from shard 1 to 2")
 	if shards.nodes[0].rep.places.Cut || len(shards.moves) > 0 {
 		t.Fatal("a dry run has an effect")
 	}
@@ -281,7 +292,7 @@ func TestStrayingScriptIsNoted(t *testing.T) {
 // Parts with about as many keys move next to each other, so that each shard has few ranges of slots.
 func TestBalanceKeepsSlotsTogether(t *testing.T) {
 	h := newHarness(t)
-	h.srv.layout.places = &Places{Own: 1, Shards: true, Cut: true}
+	h.srv.layout.places = &Placement{Own: 1, Shards: true, Cut: true}
 	dbs := []engine.DBStats{}
 	for part := engine.PartsFrom; part < engine.Numbers; part++ {
 		dbs = append(dbs, engine.DBStats{DB: part, Bytes: 10_000 + part*37%900})

@@ -19,7 +19,8 @@ type nodeStart struct {
 	loading *loading
 	bell    *turn.Bell
 
-	given, last []string           // the password's hash, and "name value" of each shared setting; last is empty if it is not known
+	// the password's hash, and "name value" of each shared setting; last is empty if it is not known
+	given, last []string
 	save        func(given string) // keeps given for the next start; nil: there is nothing left to do
 	proposed    bool
 }

@@ -14,11 +14,14 @@ func TestRequirepassAndACLAsRedis(t *testing.T) {
 	o := startOracle(t)
 	c := newHarness(t).dial()
 	steps := [][]string{
-		{"CONFIG", "SET", "requirepass", "a"}, {"CONFIG", "SET", "requirepass", "b"}, {"CONFIG", "SET", "requirepass", ""},
+		{"CONFIG", "SET", "requirepass", "a"}, {"CONFIG", "SET", "requirepass", "b"},
+		{"CONFIG", "SET", "requirepass", ""},
 		{"ACL", "SETUSER", "default", ">b"}, {"ACL", "SETUSER", "default", ">c"}, {"ACL", "SETUSER", "default", "<a"},
-		{"ACL", "SETUSER", "default", "nopass"}, {"ACL", "SETUSER", "default", "resetpass"}, {"ACL", "SETUSER", "default", "-debug"},
+		{"ACL", "SETUSER", "default", "nopass"}, {"ACL", "SETUSER", "default", "resetpass"},
+		{"ACL", "SETUSER", "default", "-debug"},
 	}
-	probes := [][]string{{"AUTH", "default", "a"}, {"AUTH", "default", "b"}, {"AUTH", "default", "c"}, {"ACL", "LIST"}, {"CONFIG", "GET", "requirepass"}}
+	probes := [][]string{{"AUTH", "default", "a"}, {"AUTH", "default", "b"}, {"AUTH", "default", "c"}, {"ACL", "LIST"},
+		{"CONFIG", "GET", "requirepass"}}
 	r := rand.New(rand.NewPCG(1, 2))
 	requirepass := ""
 	for i := range 300 {

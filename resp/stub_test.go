@@ -89,8 +89,8 @@ type stubReplica struct {
 	follows  bool
 	applying *Batch
 	data     []byte // of the last entry
-	places   *Places
-	open     func(shard uint32, greeting []byte, owner SocketOwner) FarSocket
+	places   *Placement
+	open     func(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket
 
 	keepLog bool
 	log     []engine.Entry // what was applied, if it is kept
@@ -104,9 +104,9 @@ func (r *stubReplica) Leader() (uint64, bool) {
 	return r.status.data().Leader, !r.follows
 }
 
-func (r *stubReplica) Places() *Places { return cmp.Or(r.places, noPlaces) }
+func (r *stubReplica) Places() *Placement { return cmp.Or(r.places, noPlaces) }
 
-func (r *stubReplica) OpenSession(shard uint32, greeting []byte, owner SocketOwner) FarSocket {
+func (r *stubReplica) OpenSession(shard uint32, greeting []byte, owner SocketOwner) ForwardSocket {
 	if r.open == nil {
 		return nil // none can be reached
 	}
@@ -234,7 +234,7 @@ func (r *stubReplica) readsReady() {
 
 // harness is a server with its stub.
 type harness struct {
-	face Face
+	face ListenerMode
 	t    testing.TB
 	srv  *Server
 	rep  *stubReplica
@@ -255,7 +255,7 @@ func newHarness(t testing.TB, flags ...string) *harness {
 		t.Fatal(err)
 	}
 	h := &harness{t: t, cfg: cfg, now: Instant{Mono: time.Second, UnixMs: 1_700_000_000_000}}
-	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, atOnce: true, places: &Places{}}
+	h.rep = &stubReplica{eng: newEngine(), unixMs: h.now.UnixMs, atOnce: true, places: &Placement{}}
 	h.rep.status = Status{NodeID: strings.Repeat("a", 40), Number: 1, Ready: true, AppendOnly: true, Groups: []GroupStatus{{
 		Group: 1, Role: "leader", Term: 3, Leader: 1, Commit: 10, Applied: 10,
 		Members: []MemberStatus{{ID: strings.Repeat("a", 40), Number: 1, Host: "127.0.0.1", Port: 6379, BusPort: 16379, Voter: true, Match: 10, Active: true}},

@@ -7,18 +7,18 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// linker is the leader's work on large vector sets (engine/links.go). It has one job at a time. Each step of the job
-// runs in the place of a long read, and its edits go into the batch that is being gathered, so they take no entry from
-// clients. The next step does not wait until they are applied.
+// graphBuilder is the leader's work on large vector sets (engine/links.go). It has one job at a time. Each step of the
+// job runs in the place of a long read, and its edits go into the batch that is being gathered, so they take no entry
+// from clients. The next step does not wait until they are applied.
 //
 // A job keeps its clone as long as that has work: after each new clone, the loop copies the links that it changes.
-type linker struct {
+type graphBuilder struct {
 	*env
-	writes  *writes
-	places  *backgroundReads
-	busy    *busy
-	leaving *leaving
-	bell    *turn.Bell // only ends a rest
+	writes   *writes
+	places   *backgroundReads
+	busy     *busy
+	draining *draining
+	bell     *turn.Bell // only ends a rest
 
 	job       *engine.LinkJob // nil: none
 	steps     int             // that it has made
@@ -38,8 +38,8 @@ const (
 	linkRest = 20 * time.Millisecond
 )
 
-func (l *linker) init(e *env, writes *writes, places *backgroundReads, busy *busy, leaving *leaving) {
-	*l = linker{env: e, writes: writes, places: places, busy: busy, leaving: leaving}
+func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, busy *busy, leaving *draining) {
+	*l = graphBuilder{env: e, writes: writes, places: places, busy: busy, draining: leaving}
 	l.bell = e.flushing.AddIdle(func(now time.Duration) turn.Wake {
 		if now < l.restUntil {
 			return turn.At(l.restUntil)
@@ -50,14 +50,14 @@ func (l *linker) init(e *env, writes *writes, places *backgroundReads, busy *bus
 
 // advance does what can be done now. It is called in each turn, after entries were applied: all that it waits for
 // comes with a turn.
-func (l *linker) advance() {
+func (l *graphBuilder) advance() {
 	for !l.isWorking && !l.busy.on && l.hasStep() {
 		l.step()
 	}
 }
 
 // hasStep ends and begins jobs, and reports whether a step is due.
-func (l *linker) hasStep() bool {
+func (l *graphBuilder) hasStep() bool {
 	e := l.engine()
 	if l.job != nil {
 		l.isOver = l.isOver || l.hasFailed || !l.mayWork() || !e.Links.IsWanted(l.job)
@@ -73,12 +73,12 @@ func (l *linker) hasStep() bool {
 	return true
 }
 
-func (l *linker) mayWork() bool {
+func (l *graphBuilder) mayWork() bool {
 	_, leads := l.replica.Leader()
-	return leads && !l.leaving.on && l.writes.mayRetry()
+	return leads && !l.draining.on && l.writes.mayRetry()
 }
 
-func (l *linker) end() {
+func (l *graphBuilder) end() {
 	if l.hasFailed || l.steps <= 1 {
 		l.restUntil = l.now.Mono + linkRest
 		l.bell.Ring()
@@ -86,7 +86,7 @@ func (l *linker) end() {
 	l.job, l.steps, l.isOver, l.hasFailed = nil, 0, false, false
 }
 
-func (l *linker) step() {
+func (l *graphBuilder) step() {
 	if l.steps > 0 && l.steps%linkShare == 0 && l.engine().Links.HasRivals(l.job) {
 		l.isOver = true
 		return
@@ -104,7 +104,7 @@ func (l *linker) step() {
 	})
 }
 
-func (l *linker) propose(edits []byte) {
+func (l *graphBuilder) propose(edits []byte) {
 	l.steps++
 	l.underWay++
 	b := l.writes.batchFor(min(len(edits), l.writes.max))
@@ -119,8 +119,8 @@ func (l *linker) propose(edits []byte) {
 // linksReply notes that edits did nothing.
 type linksReply struct {
 	engine.Reply
-	linker *linker
+	graphBuilder *graphBuilder
 }
 
 // Err implements engine.Reply.
-func (r linksReply) Err(engine.Error) { r.linker.hasFailed = true }
+func (r linksReply) Err(engine.Error) { r.graphBuilder.hasFailed = true }

@@ -51,14 +51,14 @@ func (l *linking) finish() {
 	for range 1000 {
 		if l.rest(l.c); len(l.steps) > 0 {
 			l.step()
-		} else if l.now.Mono < l.srv.linker.restUntil {
+		} else if l.now.Mono < l.srv.graphBuilder.restUntil {
 			l.now.Mono = l.srv.flushing.Due()
 		} else {
 			break
 		}
 	}
 	info := l.c.do("INFO", "stats")
-	if !strings.Contains(info, "vector_links_pending:0\r\n") || l.srv.linker.job != nil {
+	if !strings.Contains(info, "vector_links_pending:0\r\n") || l.srv.graphBuilder.job != nil {
 		l.t.Fatalf("work is left: %s", info)
 	}
 }
@@ -128,12 +128,12 @@ func TestLinkerBeginsAgain(t *testing.T) {
 	if err := l.rep.eng.Apply(l.rep.entry(b.Bytes()), l.srv.Foreign()); err != nil {
 		t.Fatal(err)
 	}
-	job := l.srv.linker.job
+	job := l.srv.graphBuilder.job
 	for range 2 {
 		l.step()
 		l.turn()
 	}
-	if l.srv.linker.job == job {
+	if l.srv.graphBuilder.job == job {
 		t.Error("the job goes on though its edits do nothing")
 	}
 	l.finish()
@@ -153,7 +153,7 @@ func TestLinkerIsFairToSets(t *testing.T) {
 	l.finish()
 }
 
-// Long reads do not keep the linker's steps from starting, nor the steps the reads.
+// Long reads do not keep the graph builder's steps from starting, nor the steps the reads.
 func TestLinkerRunsBesideLongReads(t *testing.T) {
 	l := newLinking(t, 20, "v")
 	l.c.do(append([]string{"SADD", "set"}, numbers(5000)...)...)

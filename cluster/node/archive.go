@@ -21,7 +21,7 @@ func (db *Node) startArchive() (stop func(), err error) {
 	if dest == "" {
 		return func() {}, nil
 	}
-	a, err := backup.NewArchive(archived{db}, dest, db.cfg.Str("archive-keep"), archived{db}.leads, db.log)
+	a, err := backup.NewArchive(archiveSource{db}, dest, db.cfg.Str("archive-keep"), archiveSource{db}.leads, db.log)
 	if err != nil {
 		return nil, fmt.Errorf("archive: %w", err)
 	}
@@ -43,8 +43,8 @@ func (db *Node) startArchive() (stop func(), err error) {
 	}, nil
 }
 
-// archived is this node as its archive sees it. It implements backup.Node.
-type archived struct{ db *Node }
+// archiveSource is this node as its archive sees it. It implements backup.Node.
+type archiveSource struct{ db *Node }
 
 // onLoop has the loop do something, and waits for the result.
 func onLoop[T any](ctx context.Context, db *Node, do func(op operator, done func(T, error))) (v T, err error) {
@@ -68,7 +68,7 @@ func onLoop[T any](ctx context.Context, db *Node, do func(op operator, done func
 	}
 }
 
-func (a archived) leads(ctx context.Context) bool {
+func (a archiveSource) leads(ctx context.Context) bool {
 	leads, err := onLoop(ctx, a.db, func(op operator, done func(bool, error)) {
 		_, leads := op.node.Leads(op.node.DataGroup())
 		done(leads, nil)
@@ -77,24 +77,24 @@ func (a archived) leads(ctx context.Context) bool {
 }
 
 // Applied implements backup.Node.
-func (a archived) Applied(ctx context.Context) (uint64, error) {
+func (a archiveSource) Applied(ctx context.Context) (uint64, error) {
 	return onLoop(ctx, a.db, func(op operator, done func(uint64, error)) { done(op.State().Applied(), nil) })
 }
 
 // Log implements backup.Node.
-func (a archived) Log(ctx context.Context, cluster string, after wal.End) (backup.Piece, error) {
+func (a archiveSource) Log(ctx context.Context, cluster string, after wal.End) (backup.Piece, error) {
 	ents, err := onLoop(ctx, a.db, func(op operator, done func([]*pb.Entry, error)) { done(op.entriesAfter(cluster, after)) })
 	return backup.Piece{Entries: ents}, err
 }
 
 // CPU implements backup.Node.
-func (a archived) CPU(context.Context) (time.Duration, error) {
+func (a archiveSource) CPU(context.Context) (time.Duration, error) {
 	user, sys := stats.CPUSeconds()
 	return time.Duration((user + sys) * float64(time.Second)), nil
 }
 
 // OpenSnapshot implements backup.Node.
-func (a archived) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
+func (a archiveSource) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
 	return onLoop(ctx, a.db, func(op operator, done func(backup.Snapshot, error)) {
 		op.OpenSnapshot(func(s resp.OpenSnapshot, err error) {
 			done(backup.Snapshot{Cluster: s.Cluster, Last: wal.End{Term: s.Term, Index: s.Index}, UnixMs: s.UnixMs, Bytes: s.Bytes}, err)
@@ -103,7 +103,7 @@ func (a archived) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
 }
 
 // ReadSnapshot implements backup.Node.
-func (a archived) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (string, error) {
+func (a archiveSource) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (string, error) {
 	piece, err := onLoop(ctx, a.db, func(op operator, done func([]byte, error)) {
 		op.ReadSnapshot(last.Term, last.Index, offset, done)
 	})

@@ -121,7 +121,7 @@ func (w *stallWatch) report(now time.Duration) resp.StuckCopy {
 }
 
 // stuck returns why the move to this shard, or the REPLICAOF, makes no progress.
-func (f *follower) stuck() resp.StuckCopy {
+func (f *replicator) stuck() resp.StuckCopy {
 	state := f.machine.engine.Followed()
 	if _, leads := f.node.Leads(f.node.DataGroup()); state.Began == 0 || !leads && f.link == nil {
 		return resp.StuckCopy{}

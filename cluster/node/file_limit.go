@@ -32,7 +32,8 @@ func limitClients(cfg *config.Config, log *slog.Logger) error {
 	}
 	cfg.OnChange("maxclients", func(string) error {
 		if cfg.Int("maxclients") > most {
-			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d", most)
+			return fmt.Errorf("The operating system is not able to handle the specified number of clients, try with %d",
+				most)
 		}
 		return nil
 	})

@@ -20,9 +20,9 @@ import (
 // namesPause is the time between two looks at the names of the log's files.
 const namesPause = time.Second
 
-// names are those of the log's files, and which file each led to when the log was opened. A later look finds out
+// logFileWatch are those of the log's files, and which file each led to when the log was opened. A later look finds out
 // whether they still do. Safe for concurrent use.
-type names struct {
+type logFileWatch struct {
 	mu    sync.Mutex
 	dir   string // absolute: the working directory may be renamed as well
 	files map[string]os.FileInfo
@@ -38,7 +38,7 @@ var namesEpoch = time.Now()
 func isOfLog(name string) bool { return strings.HasPrefix(filepath.Base(name), "wal-") }
 
 // note notes the file that a name leads to.
-func (n *names) note(name string) {
+func (n *logFileWatch) note(name string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.files == nil {
@@ -68,21 +68,21 @@ func (f *timedFS) Create(name string) (wal.File, error) {
 
 // Rename implements wal.FS.
 func (f *timedFS) Rename(from, to string) error {
-	f.names.mu.Lock()
-	defer f.names.mu.Unlock()
+	f.logFileWatch.mu.Lock()
+	defer f.logFileWatch.mu.Unlock()
 	err := f.FS.Rename(from, to)
-	if info, ok := f.names.files[filepath.Base(from)]; ok && err == nil {
-		f.names.files[filepath.Base(to)] = info
-		delete(f.names.files, filepath.Base(from))
+	if info, ok := f.logFileWatch.files[filepath.Base(from)]; ok && err == nil {
+		f.logFileWatch.files[filepath.Base(to)] = info
+		delete(f.logFileWatch.files, filepath.Base(from))
 	}
 	return missing(to, err)
 }
 
 // Remove implements wal.FS.
 func (f *timedFS) Remove(name string) error {
-	f.names.mu.Lock()
-	defer f.names.mu.Unlock()
-	delete(f.names.files, filepath.Base(name))
+	f.logFileWatch.mu.Lock()
+	defer f.logFileWatch.mu.Unlock()
+	delete(f.logFileWatch.files, filepath.Base(name))
 	if err := f.FS.Remove(name); !isOfLog(name) || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -107,7 +107,7 @@ func missing(name string, err error) error {
 
 // Trouble implements wal.Named.
 func (f *timedFS) Trouble() string {
-	n := &f.names
+	n := &f.logFileWatch
 	if now := int64(time.Since(namesEpoch)); now >= n.lookAt.Load() && !n.looking.Swap(true) {
 		go func() {
 			text := n.look()
@@ -123,7 +123,7 @@ func (f *timedFS) Trouble() string {
 }
 
 // look says what has happened to the files.
-func (n *names) look() string {
+func (n *logFileWatch) look() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(n.files)) {

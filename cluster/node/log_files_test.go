@@ -14,7 +14,8 @@ import (
 )
 
 func entry(index uint64) []wal.Update {
-	return []wal.Update{{Group: 1, Entries: []*pb.Entry{{Index: &index, Term: new(uint64(1)), Data: make([]byte, 4000)}}}}
+	return []wal.Update{{Group: 1, Entries: []*pb.Entry{{Index: &index, Term: new(uint64(1)),
+		Data: make([]byte, 4000)}}}}
 }
 
 func TestFilesThatHaveLostTheirNamesAreNoticed(t *testing.T) {
@@ -22,14 +23,20 @@ func TestFilesThatHaveLostTheirNamesAreNoticed(t *testing.T) {
 		do, undo func(dir string) error
 		want     string
 	}{
-		"removed":  {os.RemoveAll, nil, "was removed or renamed"},
-		"renamed":  {func(dir string) error { return os.Rename(dir, dir+"-old") }, func(dir string) error { return os.Rename(dir+"-old", dir) }, "was removed or renamed"},
-		"emptied":  {func(dir string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)) }, nil, "is not in"},
-		"replaced": {replaceByCopy, func(dir string) error { return errors.Join(os.RemoveAll(dir), os.Rename(dir+"-old", dir)) }, "was replaced by another one"},
+		"removed": {os.RemoveAll, nil, "was removed or renamed"},
+		"renamed": {func(dir string) error { return os.Rename(dir, dir+"-old") },
+			func(dir string) error { return os.Rename(dir+"-old", dir) }, "was removed or renamed"},
+		"emptied": {func(dir string) error { return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)) }, nil,
+			"is not in"},
+		"replaced": {replaceByCopy, func(dir string) error {
+			return errors.Join(os.RemoveAll(dir),
+				os.Rename(dir+"-old", dir))
+		}, "was replaced by another one"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk, dir := &timedFS{FS: wal.OS}, filepath.Join(t.TempDir(), "data")
-			log, _, err := wal.Open(disk, dir, wal.Options{SegmentBytes: 32 << 10, ExtendBytes: 4 << 10, ReserveBytes: 4 << 10})
+			log, _, err := wal.Open(disk, dir,
+				wal.Options{SegmentBytes: 32 << 10, ExtendBytes: 4 << 10, ReserveBytes: 4 << 10})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -40,7 +47,7 @@ func TestFilesThatHaveLostTheirNamesAreNoticed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if trouble := disk.names.look(); trouble != "" {
+			if trouble := disk.logFileWatch.look(); trouble != "" {
 				t.Fatalf("all is well, and it says: %s", trouble)
 			}
 			if err := c.do(dir); err != nil {
@@ -57,7 +64,7 @@ func TestFilesThatHaveLostTheirNamesAreNoticed(t *testing.T) {
 			if err := c.undo(dir); err != nil {
 				t.Fatal(err)
 			}
-			if trouble := disk.names.look(); trouble != "" {
+			if trouble := disk.logFileWatch.look(); trouble != "" {
 				t.Errorf("the files are back, and it says: %s", trouble)
 			}
 		})
@@ -93,7 +100,8 @@ func TestLogOutlivesItsDirectory(t *testing.T) {
 	if !errors.Is(err, wal.ErrNoSpace) {
 		t.Fatalf("after %d entries: %v, want a full disk", next, err)
 	}
-	if err := errors.Join(log.Append([]wal.Update{{Group: 1, Remove: true}}), log.Sync()); err != nil || log.Stats().Segments != 1 {
+	if err := errors.Join(log.Append([]wal.Update{{Group: 1, Remove: true}}), log.Sync()); err != nil ||
+		log.Stats().Segments != 1 {
 		t.Errorf("the log can't remove its old files, and has %d: %v", log.Stats().Segments, err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {

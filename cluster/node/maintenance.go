@@ -25,7 +25,7 @@ func (r replica) addMaintenance(s *resp.Status) {
 	if r.node.HasShards() {
 		s.Shards = len(r.node.Shards())
 	}
-	s.Stuck = r.follower.stuck()
+	s.Stuck = r.replicator.stuck()
 }
 
 // archiveStatus connects the archive to the node's cluster.ArchiveTracker. REQUIRES: the node is open.

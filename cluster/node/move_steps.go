@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// steps takes the steps of moves, in the shard's log and in group 0. The mover and the settler may ask for one in each
-// turn until it has its effect.
+// steps takes the steps of moves, in the shard's log and in group 0. The mover and the reconciler may ask for one in
+// each turn until it has its effect.
 type steps struct {
 	node  *cluster.Node
 	log   *slog.Logger

@@ -76,7 +76,7 @@ func TestBusyShardWantsItsDatabaseBack(t *testing.T) {
 	l.leave()
 	l.until("it is wanted back", leftMax+time.Second, func() bool {
 		l.machine.running = true // as while a long command is suspended
-		l.settler.turn(l.now.Mono)
+		l.reconciler.turn(l.now.Mono)
 		l.machine.running = false
 		return l.node.Places().Moves()[0].Cancelled
 	})

@@ -9,9 +9,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// divider cuts database 0 when group 0 wants that. The leader of its shard proposes one step after the other, and
+// partitioner cuts database 0 when group 0 wants that. The leader of its shard proposes one step after the other, and
 // pauses in between while clients are at work. Any leader can go on, as the state says how many keys are left.
-type divider struct {
+type partitioner struct {
 	node       *cluster.Node
 	machine    *machine
 	log        *slog.Logger
@@ -30,7 +30,7 @@ type divider struct {
 const divideKeys = 1000
 
 // turn proposes the next step. It needs a turn when the view changes.
-func (d *divider) turn(now time.Duration) turn.Wake {
+func (d *partitioner) turn(now time.Duration) turn.Wake {
 	e, node := d.machine.engine, d.node
 	wanted, divided := node.Places().Cut()
 	switch {
@@ -58,7 +58,7 @@ func (d *divider) turn(now time.Duration) turn.Wake {
 }
 
 // applied is called when the entry was applied.
-func (d *divider) applied(uint64) {
+func (d *partitioner) applied(uint64) {
 	if e := d.machine.engine; !e.IsCut() { // it has had no effect
 		if stream, has := e.ChangeStream(0); has {
 			d.log.Warn("cannot partition database 0 while it has a change stream; delete the stream",
@@ -71,9 +71,9 @@ func (d *divider) applied(uint64) {
 }
 
 // Failed implements cluster.Proposer.
-func (d *divider) Failed(error) { d.ended(againPause) }
+func (d *partitioner) Failed(error) { d.ended(againPause) }
 
-func (d *divider) ended(pause time.Duration) {
+func (d *partitioner) ended(pause time.Duration) {
 	d.underWay, d.nextAt = false, d.clock.now()+pause
 	d.bell.Ring()
 }

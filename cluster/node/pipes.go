@@ -340,7 +340,7 @@ func (s *pipe) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// Interrupt implements resp.FarSocket.
+// Interrupt implements resp.ForwardSocket.
 func (s *pipe) Interrupt(mode engine.UnblockMode) { s.of.put(s, pipeInterrupt, int(mode), nil) }
 
 // WantRead implements resp.Socket.

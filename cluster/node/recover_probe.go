@@ -51,7 +51,8 @@ func askWho(addr string) ([]byte, error) {
 	if err == nil {
 		return said, nil
 	}
-	secure := &tls.Config{InsecureSkipVerify: true} // nothing secret is sent, and the reply is only compared with what the directory has
+	// nothing secret is sent, and the reply is only compared with what the directory has
+	secure := &tls.Config{InsecureSkipVerify: true}
 	conn, dialErr := (&tls.Dialer{Config: secure}).DialContext(ctx, "tcp", addr)
 	var alert tls.AlertError
 	if dialErr != nil && !errors.As(dialErr, &alert) {

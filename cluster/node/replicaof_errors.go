@@ -44,6 +44,6 @@ func (f *linkFailures) describe(l resp.SourceLink, now engine.Following) resp.So
 }
 
 // tell tells all nodes of the link.
-func (f *follower) tell(l resp.SourceLink) {
+func (f *replicator) tell(l resp.SourceLink) {
 	f.server.SetSource(f.failures.describe(l, f.machine.engine.Followed()))
 }

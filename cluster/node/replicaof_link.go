@@ -20,7 +20,7 @@ import (
 // sourceLink is a connection to the source of REPLICAOF, or to a shard that has the database that moves here. Its
 // goroutine receives, and waits while much of that is not applied yet.
 type sourceLink struct {
-	f       *follower
+	f       *replicator
 	addr    string
 	source  Source
 	from    engine.Following // at the beginning
@@ -72,7 +72,7 @@ type sourceLink struct {
 // sourceBytesMax is how much a link may have received that is not applied.
 const sourceBytesMax = 16 << 20
 
-func newSourceLink(f *follower, from engine.Following) *sourceLink {
+func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	l := &sourceLink{f: f, from: from, began: from.Began, stretchMax: stretchMax}
 	l.inPieces = f.node.Level() >= engine.PiecesLevel
 	l.databases = int(f.cfg.Int("databases"))
@@ -268,7 +268,8 @@ func (l *sourceLink) fail(fault error) error {
 }
 
 // step proposes an operation of the link, and waits until it has its effect.
-func (l *sourceLink) step(encode func(b *engine.BatchWriter, began uint64), worked func(f engine.Following, index uint64) bool) error {
+func (l *sourceLink) step(encode func(b *engine.BatchWriter, began uint64),
+	worked func(f engine.Following, index uint64) bool) error {
 	s := &stretch{link: l, encode: encode, worked: worked}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -297,7 +298,8 @@ func (l *sourceLink) add(from, to int64, db int, wantsAck bool, encode func(b *e
 		return context.Cause(l.ctx)
 	}
 	var s *stretch
-	if n := len(l.waiting); n > 0 && l.waiting[n-1].encode == nil && !l.waiting[n-1].again && l.waiting[n-1].Size() < l.stretchMax {
+	if n := len(l.waiting); n > 0 && l.waiting[n-1].encode == nil && !l.waiting[n-1].again &&
+		l.waiting[n-1].Size() < l.stretchMax {
 		s = l.waiting[n-1]
 	} else {
 		s = &stretch{link: l, before: from}
@@ -338,7 +340,8 @@ func (l *sourceLink) canPropose() bool {
 		return false
 	}
 	size := l.waiting[0].Size()
-	return l.inFlight == 0 || size <= 2*stretchMax && (l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
+	return l.inFlight == 0 || size <= 2*stretchMax &&
+		(l.inFlight < stretchesMax || size >= stretchMax && l.inFlight < fullStretchMax)
 }
 
 // isBraked reports whether the link has to wait like any client, because the cluster slows down writes. The end of a

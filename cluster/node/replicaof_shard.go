@@ -15,7 +15,7 @@ type shardSource struct {
 	link  *sourceLink
 }
 
-func (f *follower) shardSource(l *sourceLink) shardSource {
+func (f *replicator) shardSource(l *sourceLink) shardSource {
 	from := l.from
 	s := shardSource{shard: f.node.Places().ShardOf(from.Into), from: from, link: l}
 	if move := f.mover.wanted(from.Move); move != nil {

@@ -29,7 +29,7 @@ func (r replica) Progress() resp.Progress {
 	p := r.node.Serving().Progress()
 	return resp.Progress{
 		Applied: p.Applied, Removed: p.Removed, Leads: p.Leads, HearsLeader: p.HearsLeader, Behind: p.Behind,
-		Pending: p.Pending, DiskStalled: p.DiskStalled, DiskFull: p.DiskFull, LeaderDiskFull: p.LeaderDiskFull,
+		Pending: p.Pending, DiskStalled: p.DiskStalled, DiskFull: p.DiskFull, QuorumLacksSpace: p.QuorumLacksSpace,
 		OthersHaveRoom: p.OthersHaveRoom, TimedOut: r.timedOut, LacksDatabase: len(r.Unserved()) > 0,
 		AwaitsDisks: p.AwaitsDisks, LeaderServes: p.LeaderServes,
 	}

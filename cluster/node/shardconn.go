@@ -35,7 +35,7 @@ var errNoNode = errors.New("no node of the shard can be reached")
 
 // dialShard connects to a node of another shard: the leader if possible. If there is none, Read and Write fail. Any
 // goroutine may call it.
-func (f *follower) dialShard(shard uint32) net.Conn {
+func (f *replicator) dialShard(shard uint32) net.Conn {
 	s := &shardConn{sources: f.sources}
 	s.changed = sync.NewCond(&s.mu)
 	s.sources.Post(func() {

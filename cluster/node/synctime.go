@@ -11,10 +11,10 @@ import (
 // concurrent use.
 type timedFS struct {
 	wal.FS
-	names    names
-	syncUsec atomic.Uint64
-	slow     atomic.Int64                        // latency-monitor-threshold in ns; 0: off
-	tell     func(event string, d time.Duration) // reports a sync that took so long; called on any goroutine
+	logFileWatch logFileWatch
+	syncUsec     atomic.Uint64
+	slow         atomic.Int64                        // latency-monitor-threshold in ns; 0: off
+	tell         func(event string, d time.Duration) // reports a sync that took so long; called on any goroutine
 }
 
 func (f *timedFS) Open(name string) (wal.File, error) { return f.timed(name)(f.FS.Open(name)) }
@@ -24,7 +24,7 @@ func (f *timedFS) timed(name string) func(wal.File, error) (wal.File, error) {
 		if err != nil || !isOfLog(name) {
 			return file, err
 		}
-		f.names.note(name)
+		f.logFileWatch.note(name)
 		return timedFile{file, f}, nil
 	}
 }

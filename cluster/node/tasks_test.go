@@ -12,7 +12,7 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// Group 0 wakes the divider, and so does the end of each step.
+// Group 0 wakes the partitioner, and so does the end of each step.
 func TestDividerWakesUp(t *testing.T) {
 	l := newLone(t)
 	l.node.Places().WantCut(func(err error) {

@@ -120,8 +120,8 @@ func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
 	return w
 }
 
-// StartMove begins to write and sync again the few entries that alone keep the oldest segment (relocate.go). There may be
-// none. ErrNoSpace from Finish is harmless, since the purpose was only to save space.
+// StartMove begins to write and sync again the few entries that alone keep the oldest segment (relocate.go). There may
+// be none. ErrNoSpace from Finish is harmless, since the purpose was only to save space.
 func (l *Log) StartMove() *Write {
 	l.Wait()
 	updates, err := l.updatesToMove()

@@ -21,9 +21,9 @@ const (
 // errSilent ends an attempt at a node that does not reply.
 var errSilent = errors.New("the node does not reply")
 
-// patience decides for how long a connection waits, during one attempt. There are three reasons to take long: bytes
+// timeouts decides for how long a connection waits, during one attempt. There are three reasons to take long: bytes
 // flow, the command waits at the server, or the request is still on its way.
-type patience struct {
+type timeouts struct {
 	end      time.Time     // of the call, without the time that has a reason; zero: its context ends it
 	quiet    time.Duration // how long the node may be silent without a reason; 0: until the end
 	period   time.Duration // between two looks
@@ -37,21 +37,21 @@ type patience struct {
 }
 
 // onReply notes that the first bytes of the reply are there. From now on, only their flow is a reason.
-func (p *patience) onReply() {
+func (p *timeouts) onReply() {
 	p.began = p.began.Add(max(time.Since(p.excusedUntil()), 0))
 	p.replies, p.waits, p.buffered = true, 0, 0
 }
 
 // excusedUntil returns up to when the attempt has a reason to last.
-func (p *patience) excusedUntil() time.Time { return p.moved.Add(p.waits + p.buffered) }
+func (p *timeouts) excusedUntil() time.Time { return p.moved.Add(p.waits + p.buffered) }
 
 // excused returns how much of the attempt so far had a reason.
-func (p *patience) excused() time.Duration {
+func (p *timeouts) excused() time.Duration {
 	return min(time.Since(p.began), p.excusedUntil().Sub(p.began))
 }
 
 // limit returns when the attempt ends if nothing moves, and with which error; nil: it does not.
-func (p *patience) limit() (at time.Time, err error) {
+func (p *timeouts) limit() (at time.Time, err error) {
 	if !p.end.IsZero() {
 		at, err = p.end.Add(p.excusedUntil().Sub(p.began)), context.DeadlineExceeded
 	}
@@ -62,7 +62,7 @@ func (p *patience) limit() (at time.Time, err error) {
 }
 
 // nextLook returns the deadline for the connection.
-func (p *patience) nextLook() time.Time {
+func (p *timeouts) nextLook() time.Time {
 	next := time.Now().Add(p.period)
 	if at, err := p.limit(); err != nil && at.Before(next) {
 		return at
@@ -71,7 +71,7 @@ func (p *patience) nextLook() time.Time {
 }
 
 // look is called when nothing has moved up to nextLook. An error ends the attempt.
-func (p *patience) look() error {
+func (p *timeouts) look() error {
 	matters := p.quiet > 0 || p.buffered > 0 && !p.end.IsZero()
 	if matters && time.Now().Before(p.excusedUntil()) && !p.isAlive() {
 		if p.buffered = 0; p.quiet > 0 {
@@ -87,7 +87,7 @@ func (p *patience) look() error {
 // Read reads from the connection for as long as its patience lasts.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.move(c.Conn.Read, b)
-	if p := c.patience; p != nil && n > 0 {
+	if p := c.timeouts; p != nil && n > 0 {
 		if !p.replies {
 			p.onReply()
 		}
@@ -101,8 +101,8 @@ func (c *conn) Write(b []byte) (n int, err error) {
 	for n < len(b) && err == nil {
 		var more int
 		more, err = c.move(c.Conn.Write, b[n:])
-		if n += more; c.patience != nil && more > 0 {
-			c.patience.moved = time.Now()
+		if n += more; c.timeouts != nil && more > 0 {
+			c.timeouts.moved = time.Now()
 		}
 	}
 	return n, err
@@ -110,7 +110,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 
 // move reads or writes some bytes.
 func (c *conn) move(readOrWrite func([]byte) (int, error), b []byte) (int, error) {
-	p := c.patience
+	p := c.timeouts
 	if p == nil {
 		return readOrWrite(b)
 	}

@@ -82,7 +82,8 @@ func (v *view) promise() string {
 	case first == syncsAlways:
 		text = "Every acknowledged write is on the disks of a quorum."
 	case synced > 0:
-		text = fmt.Sprintf("An acknowledged write may be on %s only: %s.", counted(synced, "disk", "disks"), reasons(voters))
+		text = fmt.Sprintf("An acknowledged write may be on %s only: %s.", counted(synced, "disk", "disks"),
+			reasons(voters))
 	case weak[len(weak)-1].mode() != first:
 		text = "An acknowledged write may be on no disk yet: " + reasons(voters) + "."
 	case first == inMemory && v.voters == 1:
@@ -99,8 +100,10 @@ func (v *view) promise() string {
 // reasons names the nodes that acknowledge what is not on their disk.
 func reasons(nodes []*Node) string {
 	var all []string
-	for m, why := range []string{inMemory: "appendonly is no", syncsNever: "appendfsync is no", syncsLater: "appendfsync is everysec"} {
-		if of := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return n.mode() != mode(m) }); len(of) > 0 {
+	for m, why := range []string{inMemory: "appendonly is no", syncsNever: "appendfsync is no",
+		syncsLater: "appendfsync is everysec"} {
+		if of := slices.DeleteFunc(slices.Clone(nodes),
+			func(n *Node) bool { return n.mode() != mode(m) }); len(of) > 0 {
 			all = append(all, why+" at "+names(of))
 		}
 	}

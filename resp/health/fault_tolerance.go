@@ -165,7 +165,8 @@ func (g *group) judgeVoters(nodes []Node) {
 			v := &voters[i]
 			at := slices.IndexFunc(nodes, func(n Node) bool { return n.Int("number") == v.number })
 			switch {
-			case at < 0 || nodes[at].State == Down: // one that was removed, or replaced, keeps its vote until the change has ended
+			case at < 0 || nodes[at].State == Down:
+				// one that was removed, or replaced, keeps its vote until the change has ended
 				v.fault = isDown
 			case nodes[at].ownFault(g.number) != noFault:
 				v.fault = nodes[at].ownFault(g.number)

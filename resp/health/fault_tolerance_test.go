@@ -60,7 +60,8 @@ func TestWhoMayFail(t *testing.T) {
 			if strings.Contains(c.group, "leader=3") {
 				third = "state=silent"
 			}
-			nodes, err := Read(reply(strings.Join([]string{up + "raft_group_0=" + common + " raft_group_1=" + c.group, up + "old" + c.others, third}, "\n")))
+			nodes, err := Read(reply(strings.Join([]string{up + "raft_group_0=" + common + " raft_group_1=" + c.group,
+				up + "old" + c.others, third}, "\n")))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -81,7 +82,8 @@ func TestSpare(t *testing.T) {
 		voters, leaving string // a letter for each: . counts, x does not
 		want            int
 	}{
-		{".", "", 0}, {"x", "", -1}, {"..", "", 0}, {".x", "", -1}, {"...", "", 1}, {"..x", "", 0}, {"....", "", 1}, {".....", "", 2}, {"...xx", "", 0}, {"..xxx", "", -1},
+		{".", "", 0}, {"x", "", -1}, {"..", "", 0}, {".x", "", -1}, {"...", "", 1}, {"..x", "", 0}, {"....", "", 1},
+		{".....", "", 2}, {"...xx", "", 0}, {"..xxx", "", -1},
 		{"...", ".", 0}, {"...", "x..", 0}, {"..x", "...", 0}, {"...", "xx.", -1},
 	} {
 		group := group{}
@@ -111,7 +113,8 @@ func TestClocks(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := Judge(nodes)
-		if r.Headline != want || len(r.Troubles) != 1 || !strings.Contains(fmt.Sprint(r.Troubles[0].Steps, r.Troubles[0].Detail), "date") && !strings.Contains(fields, "ahead") {
+		if r.Headline != want || len(r.Troubles) != 1 || !strings.Contains(fmt.Sprint(r.Troubles[0].Steps,
+			r.Troubles[0].Detail), "date") && !strings.Contains(fields, "ahead") {
 			t.Errorf("%s: got %q, %+v", fields, r.Headline, r.Troubles)
 		}
 	}

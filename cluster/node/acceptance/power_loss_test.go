@@ -47,7 +47,8 @@ func TestPowerCutsWithEverysec(t *testing.T) {
 		do(t, c.Nodes[0], "INCR", "after")
 		want := ""
 		for _, n := range c.Nodes {
-			v, err := harness.Ask(n.Addr(), "MGET", "kept", "after", "late 0", "late 1", "late 2", "late 3", "late 4", "late 5", "late 6")
+			v, err := harness.Ask(n.Addr(), "MGET", "kept", "after", "late 0", "late 1", "late 2", "late 3", "late 4",
+				"late 5", "late 6")
 			if err != nil || len(v.Elems) != 9 {
 				t.Fatalf("%s: %v %v", n.Name, v, err)
 			}

@@ -143,7 +143,8 @@ func build(t *testing.T, commit string) string {
 	if out, err := exec.Command("git", "-C", root, "archive", "-o", tarball, commit).CombinedOutput(); err != nil {
 		t.Skipf("there is no history here to build %s: %v: %s", commit, err, out)
 	}
-	for _, cmd := range []*exec.Cmd{exec.Command("tar", "-xf", tarball), exec.Command("go", "build", "-trimpath", "-o", exe, ".")} {
+	for _, cmd := range []*exec.Cmd{exec.Command("tar", "-xf", tarball),
+		exec.Command("go", "build", "-trimpath", "-o", exe, ".")} {
 		cmd.Dir = dir
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", cmd, err, out)

@@ -29,7 +29,7 @@ func keysOf(t *testing.T, data *state) string {
 }
 
 // keysAt returns the keys that a backup has at a moment.
-func keysAt(t *testing.T, from Store, at moment) (keys string, err error) {
+func keysAt(t *testing.T, from Store, at pointInTime) (keys string, err error) {
 	t.Helper()
 	stored, err := from.List(t.Context())
 	if err != nil {
@@ -45,7 +45,7 @@ func keysAt(t *testing.T, from Store, at moment) (keys string, err error) {
 }
 
 // restoreTo restores into a directory, and returns all that the user is told.
-func restoreTo(t *testing.T, from Store, w wanted, dir string) (said string, err error) {
+func restoreTo(t *testing.T, from Store, w selection, dir string) (said string, err error) {
 	p, err := w.plan(t.Context(), from)
 	if err != nil {
 		return "", err
@@ -77,22 +77,25 @@ func TestBackups(t *testing.T) {
 		t.Errorf("nothing is new, and %d bytes were copied", c.bytes)
 	}
 	for _, tc := range []struct {
-		at   moment
+		at   pointInTime
 		want string
 	}{
-		{moment{}, "b c d"}, {moment{index: index}, "b c"}, {moment{index: index - 1}, "a b c"},
-		{moment{unixMs: unixMs}, "b c"}, {moment{unixMs: unixMs - 1}, "a b c"}, {moment{unixMs: unixMs - 1000}, "a b c"}, {moment{unixMs: unixMs + 5000}, "b c d"},
+		{pointInTime{}, "b c d"}, {pointInTime{index: index}, "b c"}, {pointInTime{index: index - 1}, "a b c"},
+		{pointInTime{unixMs: unixMs}, "b c"}, {pointInTime{unixMs: unixMs - 1}, "a b c"},
+		{pointInTime{unixMs: unixMs - 1000}, "a b c"}, {pointInTime{unixMs: unixMs + 5000}, "b c d"},
 	} {
 		if got, err := keysAt(t, to, tc.at); got != tc.want || err != nil {
 			t.Errorf("%s: %q, %v, want %q", tc.at, got, err, tc.want)
 		}
 	}
 	for _, tc := range []struct {
-		at   moment
+		at   pointInTime
 		want string
 	}{
-		{moment{index: 2}, "begins after entry 2"}, {moment{unixMs: firstMs}, "begins after 2026-03-04 10:00:00"},
-		{moment{index: index + 9}, "ends before entry"}, {moment{unixMs: time.Now().Add(time.Hour).UnixMilli()}, "ends before"},
+		{pointInTime{index: 2}, "begins after entry 2"},
+		{pointInTime{unixMs: firstMs}, "begins after 2026-03-04 10:00:00"},
+		{pointInTime{index: index + 9}, "ends before entry"},
+		{pointInTime{unixMs: time.Now().Add(time.Hour).UnixMilli()}, "ends before"},
 	} {
 		if _, err := keysAt(t, to, tc.at); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: %v, want %q", tc.at, err, tc.want)
@@ -121,7 +124,7 @@ func TestBackupOfShards(t *testing.T) {
 	}
 	for shard, want := range map[int]string{1: "a0 a1 a2", 12: "b0 b1 b2"} {
 		dir := filepath.Join(t.TempDir(), "data")
-		if _, err := restoreTo(t, to, wanted{shard: shard}, dir); err != nil {
+		if _, err := restoreTo(t, to, selection{shard: shard}, dir); err != nil {
 			t.Fatal(err)
 		}
 		restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
@@ -129,7 +132,7 @@ func TestBackupOfShards(t *testing.T) {
 			t.Errorf("shard %d: %s", shard, got)
 		}
 	}
-	if _, err := restoreTo(t, to, wanted{shard: 2}, t.TempDir()); err == nil {
+	if _, err := restoreTo(t, to, selection{shard: 2}, t.TempDir()); err == nil {
 		t.Error("there is no shard 2")
 	}
 }
@@ -149,10 +152,11 @@ func TestGap(t *testing.T) {
 	if n := len(h.spans()); n != 2 {
 		t.Errorf("%d spans, want 2", n)
 	}
-	if got, err := keysAt(t, to, moment{}); got != "a b c d" || err != nil {
+	if got, err := keysAt(t, to, pointInTime{}); got != "a b c d" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
-	if _, err := keysAt(t, to, moment{unixMs: missing}); err == nil || !strings.Contains(err.Error(), "lacks the entries") {
+	if _, err := keysAt(t, to, pointInTime{unixMs: missing}); err == nil ||
+		!strings.Contains(err.Error(), "lacks the entries") {
 		t.Errorf("a moment that is missing: %v", err)
 	}
 }
@@ -167,7 +171,7 @@ func TestKeepAsksForAnotherSnapshot(t *testing.T) {
 	if len(h.snapshots) != 2 || len(h.spans()) != 1 {
 		t.Errorf("%d snapshots, %d spans, want 2 and 1", len(h.snapshots), len(h.spans()))
 	}
-	if got, err := keysAt(t, to, moment{index: index - 1}); got != "a" || err != nil {
+	if got, err := keysAt(t, to, pointInTime{index: index - 1}); got != "a" || err != nil {
 		t.Errorf("before the second snapshot: %q, %v", got, err)
 	}
 }
@@ -214,7 +218,8 @@ func TestDamage(t *testing.T) {
 				t.Fatal(err)
 			}
 			var version *wal.VersionError
-			if _, err := keysAt(t, to, moment{}); !wal.IsDamage(err) && !errors.As(err, &version) || !strings.Contains(fmt.Sprint(err), filepath.Base(name)) {
+			if _, err := keysAt(t, to, pointInTime{}); !wal.IsDamage(err) && !errors.As(err, &version) ||
+				!strings.Contains(fmt.Sprint(err), filepath.Base(name)) {
 				t.Fatalf("%s %s: %v", filepath.Base(name), what, err)
 			}
 		}
@@ -230,7 +235,7 @@ func TestDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, err := keysAt(t, to, moment{}); got != "a b" || err != nil {
+	if got, err := keysAt(t, to, pointInTime{}); got != "a b" || err != nil {
 		t.Errorf("%q, %v", got, err)
 	}
 }
@@ -257,7 +262,7 @@ func TestThinOut(t *testing.T) {
 		t.Errorf("%d removed, %v", n, err)
 	}
 	for i, ms := range times {
-		got, err := keysAt(t, to, moment{unixMs: ms})
+		got, err := keysAt(t, to, pointInTime{unixMs: ms})
 		if want := "0 1 2 3 4 5"[:2*i+1]; i >= 3 && (got != want || err != nil) || i < 3 && err == nil {
 			t.Errorf("as of the write %d: %q, %v", i, got, err)
 		}
@@ -350,11 +355,11 @@ func TestRestoredDataFollowNothing(t *testing.T) {
 			d.propose(&b)
 		}
 		copyAll(t, &copier{node: d, to: to})
-		said, err := restoreTo(t, to, wanted{}, dir)
+		said, err := restoreTo(t, to, selection{}, dir)
 		if err != nil || !strings.Contains(said, "replica of redis:6379") {
 			t.Fatalf("%q, %v", said, err)
 		}
-		if _, err := restoreTo(t, to, wanted{}, dir); err == nil {
+		if _, err := restoreTo(t, to, selection{}, dir); err == nil {
 			t.Error("restored over the data of a node")
 		}
 		restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })
@@ -383,7 +388,7 @@ func TestRestoreOfCutDatabase(t *testing.T) {
 		d.propose(&b)
 	}
 	copyAll(t, &copier{node: d, to: to})
-	if _, err := restoreTo(t, to, wanted{}, dir); err != nil {
+	if _, err := restoreTo(t, to, selection{}, dir); err != nil {
 		t.Fatal(err)
 	}
 	restored := newTestNode(t, 11, func(cfg *cluster.Config) { cfg.FS, cfg.Dir = wal.OS, dir })

@@ -48,7 +48,8 @@ func TestCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectVerdict(t, to, CheckOptions{}, incomplete, "be restored")
-		if said, err := restoreTo(t, to, wanted{}, t.TempDir()); err == nil && !strings.Contains(said, "ARE MISSING") {
+		if said, err := restoreTo(t, to, selection{}, t.TempDir()); err == nil &&
+			!strings.Contains(said, "ARE MISSING") {
 			t.Errorf("without %s: %s", f.Name, said)
 		}
 		if err := os.Rename(aside, name); err != nil {

@@ -22,7 +22,7 @@ func TestRootRestoresForAnotherUser(t *testing.T) {
 		if err := os.Chown(top, 1234, 5678); err != nil {
 			t.Fatal(err)
 		}
-		p, err := wanted{}.plan(t.Context(), to)
+		p, err := selection{}.plan(t.Context(), to)
 		if err == nil {
 			err = restoreDir(t.Context(), p, filepath.Join(top, below))
 		}

@@ -10,20 +10,20 @@ import (
 	"time"
 )
 
-// moment is after an entry, or after all entries up to a time. Its zero value is the end of the backup.
-type moment struct {
+// pointInTime is after an entry, or after all entries up to a time. Its zero value is the end of the backup.
+type pointInTime struct {
 	index  uint64
 	unixMs int64
 }
 
-func (m moment) isEnd() bool { return m == moment{} }
+func (m pointInTime) isEnd() bool { return m == pointInTime{} }
 
 // includes reports whether an entry belongs to the state at this moment.
-func (m moment) includes(index uint64, unixMs int64) bool {
+func (m pointInTime) includes(index uint64, unixMs int64) bool {
 	return (m.index == 0 || index <= m.index) && (m.unixMs == 0 || unixMs <= m.unixMs)
 }
 
-func (m moment) String() string {
+func (m pointInTime) String() string {
 	if m.index != 0 {
 		return fmt.Sprintf("entry %d", m.index)
 	}
@@ -62,7 +62,7 @@ func showAge(d time.Duration) string {
 }
 
 // parseMoment reads what a user gives as --at.
-func parseMoment(text string, now time.Time) (at moment, err error) {
+func parseMoment(text string, now time.Time) (at pointInTime, err error) {
 	if text == "" {
 		return at, nil
 	}
@@ -70,7 +70,7 @@ func parseMoment(text string, now time.Time) (at moment, err error) {
 		return at, nil
 	}
 	t, err := parseTime(text, now)
-	return moment{unixMs: t.UnixMilli()}, err
+	return pointInTime{unixMs: t.UnixMilli()}, err
 }
 
 var timePattern = regexp.MustCompile(

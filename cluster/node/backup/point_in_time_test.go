@@ -30,7 +30,7 @@ func TestMoments(t *testing.T) {
 			t.Errorf("%q: %s, %v, want %s", text, shown, err, want)
 		}
 	}
-	if got, err := parseMoment("77", now); err != nil || got != (moment{index: 77}) {
+	if got, err := parseMoment("77", now); err != nil || got != (pointInTime{index: 77}) {
 		t.Errorf("77: %+v, %v", got, err)
 	}
 	for text, want := range map[string]string{

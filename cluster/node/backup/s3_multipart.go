@@ -15,11 +15,11 @@ const (
 	s3CleanTime  = 5 * time.Second // a write waits for it; what is left is for the next time
 )
 
-// seldom lets something happen once in a while. It may be used on any goroutine.
-type seldom struct{ nextMs atomic.Int64 }
+// rateLimit lets something happen once in a while. It may be used on any goroutine.
+type rateLimit struct{ nextMs atomic.Int64 }
 
 // isDue reports true to one caller, and then false for a pause.
-func (s *seldom) isDue(pause time.Duration) bool {
+func (s *rateLimit) isDue(pause time.Duration) bool {
 	now, next := time.Now(), s.nextMs.Load()
 	return now.UnixMilli() >= next && s.nextMs.CompareAndSwap(next, now.Add(pause).UnixMilli())
 }

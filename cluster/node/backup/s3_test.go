@@ -57,7 +57,7 @@ func TestBackupInS3(t *testing.T) {
 	index, _ := d.write("SET", "b", "1")
 	d.write("SET", "c", "1")
 	copyAll(t, &copier{node: d, to: to})
-	if keys, err := keysAt(t, to, moment{index: index}); keys != "a b" || err != nil {
+	if keys, err := keysAt(t, to, pointInTime{index: index}); keys != "a b" || err != nil {
 		t.Errorf("%q, %v", keys, err)
 	}
 	stored, err := to.List(t.Context())

@@ -11,8 +11,8 @@ import (
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
-// talker is a client's connection to some node, over which it sends commands without waiting for replies.
-type talker struct {
+// asyncClient is a client's connection to some node, over which it sends commands without waiting for replies.
+type asyncClient struct {
 	w    *world
 	rand *rand.Rand
 	of   talking
@@ -30,7 +30,7 @@ type talking interface {
 }
 
 // then has the client do something after a while, if nothing else happens before.
-func (t *talker) then(d time.Duration, f func()) {
+func (t *asyncClient) then(d time.Duration, f func()) {
 	t.made++
 	made := t.made
 	t.w.after(d, func() {
@@ -41,7 +41,7 @@ func (t *talker) then(d time.Duration, f func()) {
 }
 
 // connect connects to a random node, and then calls next. It does so as well when that fails.
-func (t *talker) connect(next func()) {
+func (t *asyncClient) connect(next func()) {
 	p := t.w.load.somewhere(t.rand)
 	if !p.used || p.node == nil {
 		t.then(10*time.Millisecond, next)
@@ -63,14 +63,14 @@ func (t *talker) connect(next func()) {
 }
 
 // hangUp closes the connection.
-func (t *talker) hangUp() {
+func (t *asyncClient) hangUp() {
 	if t.sock != nil {
 		t.sock.Close()
 	}
 	t.sock, t.in, t.out = nil, nil, nil
 }
 
-func (t *talker) send(commands ...[]string) {
+func (t *asyncClient) send(commands ...[]string) {
 	for _, args := range commands {
 		t.out = respclient.AppendCommand(t.out, args...)
 	}
@@ -80,7 +80,7 @@ func (t *talker) send(commands ...[]string) {
 }
 
 // Writable implements user. Some of the output may go in a packet of its own.
-func (t *talker) Writable() {
+func (t *asyncClient) Writable() {
 	piece := len(t.out)
 	if piece > 0 && t.rand.IntN(4) == 0 {
 		piece = 1 + t.rand.IntN(piece)
@@ -94,10 +94,10 @@ func (t *talker) Writable() {
 }
 
 // Closed implements user.
-func (t *talker) Closed() { t.of.dropped() }
+func (t *asyncClient) Closed() { t.of.dropped() }
 
 // Readable implements user.
-func (t *talker) Readable() {
+func (t *asyncClient) Readable() {
 	var buf [4096]byte
 	sock := t.sock
 	for t.sock == sock {

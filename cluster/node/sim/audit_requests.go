@@ -12,7 +12,7 @@ import (
 
 // auditRequest is one request of an audit, on a connection of its own.
 type auditRequest struct {
-	talker
+	asyncClient
 	*audit.Request
 	replies int
 	isDone  bool
@@ -23,7 +23,7 @@ func (c auditedCluster) Ask(timeout time.Duration, requests []*audit.Request) {
 	var all []*auditRequest
 	for i, request := range requests {
 		q := &auditRequest{Request: request}
-		q.talker = talker{w: c.w, rand: c.w.rng("audit", i), of: q, p: c.procs[request.Node]}
+		q.asyncClient = asyncClient{w: c.w, rand: c.w.rng("audit", i), of: q, p: c.procs[request.Node]}
 		all = append(all, q)
 		q.start()
 	}
@@ -63,7 +63,7 @@ func (q *auditRequest) connected(sock *socket, err error) user {
 	}
 	q.sock = sock
 	q.w.after(0, func() { q.send(q.Commands...) })
-	return &q.talker
+	return &q.asyncClient
 }
 
 func (q *auditRequest) received(v respclient.Value) {

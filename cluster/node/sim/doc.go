@@ -207,6 +207,6 @@
 // scripts of package cluster check), and the time of a received snapshot forgotten.
 //
 // What a node believes of another one's past has several guards, and a status that claims too much rarely meets the
-// failure that shows it. So tests check each guard by itself: history_test.go, settle_test.go and recovershard_test.go
-// of package cluster, and votes_test.go of resp/health.
+// failure that shows it. So tests check each guard by itself: log_matching_test.go,
+// move_reconcile_test.go and recover_shard_test.go of package cluster, and fault_tolerance_test.go of resp/health.
 package sim

@@ -195,7 +195,8 @@ func (w *world) isAtRest() bool {
 		for range p.core.State().Left {
 			return true
 		}
-		return len(p.node.Places().Moves())+len(p.node.Places().Kept()) > 0 || wanted != divided || p.core.State().Undivided() > 0
+		return len(p.node.Places().Moves())+len(p.node.Places().Kept()) > 0 || wanted != divided ||
+			p.core.State().Undivided() > 0
 	})
 }
 
@@ -207,13 +208,15 @@ func (f *faults) copyAll(r *rand.Rand) {
 	}
 	f.later(window+between(r, 0, time.Second), func() {
 		all := f.others()
-		if !joinsBetweenCopies && slices.ContainsFunc(all, func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }) {
+		if !joinsBetweenCopies && slices.ContainsFunc(all,
+			func(p *proc) bool { return copies[p] != nil && copies[p].number != f.w.newest() }) {
 			f.whenTrue(func() bool { return oldCopies(f, r) }, func() {})
 			return
 		}
 		f.striking = false
 		for _, p := range all {
-			if since := p.lacksSince(); since < never { // others may be the only ones that have it, and get their copies
+			if since := p.lacksSince(); since < never {
+				// others may be the only ones that have it, and get their copies
 				p.goesBack(wasBehind, since)
 			}
 		}

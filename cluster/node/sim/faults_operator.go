@@ -117,7 +117,8 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 // it.
 func (p *proc) refill() bool {
 	p.stop(false)
-	d, err := cluster.Inspect(p.fs, "data", p.addr, func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
+	d, err := cluster.Inspect(p.fs, "data", p.addr,
+		func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
 	if err != nil {
 		p.w.failf("node %d: a damaged directory can't be inspected: %v", p.i, err)
 	}

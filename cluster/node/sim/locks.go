@@ -64,7 +64,8 @@ func newLockers(w *world) *lockers {
 		return l
 	}
 	for i := range locksCount {
-		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock", i), owners: map[uint64]int{}, released: map[uint64]bool{}, freed: map[uint64]time.Duration{}})
+		l.locks = append(l.locks, &lock{name: fmt.Sprint("lock", i), owners: map[uint64]int{},
+			released: map[uint64]bool{}, freed: map[uint64]time.Duration{}})
 	}
 	for i := range lockersCount {
 		l.all = append(l.all, &locker{l: l, id: i, rand: w.rng("locker", i)})
@@ -118,12 +119,15 @@ func (l *lockers) look(m *machine) {
 		}
 		switch {
 		case lost && k.freed[token] != 0 && k.freed[token] < m.checker.replaced.last().moment:
-			l.w.failf("after entry %d of group %d, %s has token %d, which was released", e.Applied(), m.group, k.name, token)
+			l.w.failf("after entry %d of group %d, %s has token %d, which was released", e.Applied(), m.group, k.name,
+				token)
 		case token == k.token:
 		case k.token != 0 && !k.released[k.token] && k.untilMs > e.ClockMs():
-			l.w.failf("after entry %d of group %d, %s is %d, and token %d had %d ms left", e.Applied(), m.group, k.name, token, k.token, k.untilMs-e.ClockMs())
+			l.w.failf("after entry %d of group %d, %s is %d, and token %d had %d ms left", e.Applied(), m.group, k.name,
+				token, k.token, k.untilMs-e.ClockMs())
 		case token != 0 && token <= k.highest:
-			l.w.failf("after entry %d of group %d, %s has token %d after %d", e.Applied(), m.group, k.name, token, k.highest)
+			l.w.failf("after entry %d of group %d, %s has token %d after %d", e.Applied(), m.group, k.name, token,
+				k.highest)
 		}
 		k.token, k.highest, k.lookedAt = token, max(k.highest, token), l.w.now
 		until, _ := l.read(e, "PEXPIRETIME", k.name)
@@ -291,7 +295,8 @@ func (c *locker) hold() {
 		c.drop()
 	case 1:
 		c.writes = c.rand.IntN(3)
-		c.on.released[c.token] = true // until the reply: the new time can be an earlier one, and over before the next look
+		// until the reply: the new time can be an earlier one, and over before the next look
+		c.on.released[c.token] = true
 		c.ask("SET", c.on.name, token, "IFEQ", token, "PX", c.time())
 	default:
 		c.on.released[c.token] = true
@@ -325,7 +330,8 @@ func (c *locker) ask(args ...string) {
 	c.asked = args[0]
 	c.out = respclient.AppendCommand(c.out, args...)
 	c.Writable()
-	if patience := giveUpAfter + between(c.rand, 0, 2*time.Second); c.l.w.calm == 0 || c.asked != "LOCK" { // without faults, each LOCK gets its reply
+	if patience := giveUpAfter + between(c.rand, 0, 2*time.Second); c.l.w.calm == 0 || c.asked != "LOCK" {
+		// without faults, each LOCK gets its reply
 		c.then(patience, c.drop)
 	} else {
 		c.made++
@@ -339,7 +345,8 @@ func (c *locker) replied(text string) {
 	code, _, _ := strings.Cut(text, " ")
 	switch {
 	case text[0] == '-':
-		if c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command") || code == "-UNCERTAIN" || isOneOf(code, notApplied) {
+		if c.l.w.updates && strings.HasPrefix(text, "-ERR unknown command") || code == "-UNCERTAIN" ||
+			isOneOf(code, notApplied) {
 			break
 		}
 		c.l.w.failf("node %d replies %q to %s", c.p.i, short(text), asked)
@@ -372,7 +379,8 @@ func (c *locker) got(text string) {
 		c.l.w.failf("node %d gives client %d token %s for %s, after %d", c.p.i, c.id, text, c.on.name, c.least)
 	}
 	if other, given := c.on.owners[token]; given {
-		c.l.w.failf("node %d gives client %d token %d for %s, which client %d has", c.p.i, c.id, token, c.on.name, other)
+		c.l.w.failf("node %d gives client %d token %d for %s, which client %d has", c.p.i, c.id, token, c.on.name,
+			other)
 	}
 	c.on.owners[token], c.on.told = c.id, max(c.on.told, token)
 	c.token, c.writes = token, c.rand.IntN(4)

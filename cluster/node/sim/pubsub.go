@@ -19,12 +19,13 @@ func init() {
 		x := &audience{w: w, byText: map[string]*published{}}
 		logIsKept := w.mode == Always && !w.mixed && !w.updates && w.source == nil
 		for i := range 2 {
-			c := &publisher{x: x, byScript: i == 1 && logIsKept, talker: talker{w: w, rand: w.rng("publisher", i)}}
+			c := &publisher{x: x, byScript: i == 1 &&
+				logIsKept, asyncClient: asyncClient{w: w, rand: w.rng("publisher", i)}}
 			c.of = c
 			x.publishers = append(x.publishers, c)
 		}
 		for i := range 4 {
-			c := &subscriber{x: x, talker: talker{w: w, rand: w.rng("subscriber", i)}}
+			c := &subscriber{x: x, asyncClient: asyncClient{w: w, rand: w.rng("subscriber", i)}}
 			c.of = c
 			x.subscribers = append(x.subscribers, c)
 		}
@@ -82,7 +83,7 @@ func (x *audience) check() { x.w.trace.add(0, "audience", "%d messages", len(x.m
 
 // publisher has one message under way at a time.
 type publisher struct {
-	talker
+	asyncClient
 	x        *audience
 	byScript bool
 	last     *published // of this connection
@@ -133,7 +134,7 @@ func (c *publisher) dropped() {
 
 // subscriber keeps its connection until the node ends it.
 type subscriber struct {
-	talker
+	asyncClient
 	x    *audience
 	got  map[*published]bool // nil: the subscription is not confirmed
 	from int                 // the number of the first message that was sent after the confirmation

@@ -10,16 +10,18 @@ import (
 // A setback takes a disk back to an earlier state: its machine loses power with appendfsync everysec or no, the disk is
 // put back from a copy, or it is lost for ever. What more than half of the voters lack at one moment may be gone, and
 // then the cluster goes on without it. Everything else must stay.
-type setback struct {
+type diskRollback struct {
 	act         string
 	since       time.Duration // what was applied after that may be missing
 	from, until time.Duration // from the act until the others have filled the node again
 }
 
 const (
-	always      = time.Duration(-1) // since: nothing may be left
-	lossMax     = 5 * time.Second   // before a loss of power, or before syncs began to hang: everysec may lose what was applied later
-	hangMax     = 2 * time.Second   // a second, and what is on its way: so much of what was applied may be lost if syncs hang
+	always = time.Duration(-1) // since: nothing may be left
+	// before a loss of power, or before syncs began to hang: everysec may lose what was applied later
+	lossMax = 5 * time.Second
+	// a second, and what is on its way: so much of what was applied may be lost if syncs hang
+	hangMax     = 2 * time.Second
 	powerLoss   = "lost power"
 	diskLoss    = "lost its disk"
 	copyPutBack = "got an old copy of its disk"
@@ -37,7 +39,7 @@ func (p *proc) goesBack(act string, since time.Duration) {
 		}
 		return
 	}
-	p.setbacks = append(p.setbacks, setback{act, since, now, never})
+	p.setbacks = append(p.setbacks, diskRollback{act, since, now, never})
 }
 
 // isFilled notes that the others have filled the node again.
@@ -86,7 +88,7 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 		for _, act := range p.wentBack {
 			lack, lost := 0, 0
 			for _, q := range b.w.procs {
-				if !q.has(b.group) || !slices.ContainsFunc(q.setbacks, func(s setback) bool {
+				if !q.has(b.group) || !slices.ContainsFunc(q.setbacks, func(s diskRollback) bool {
 					return s.since <= at && at <= s.until && s.from <= act && act <= s.until
 				}) {
 					continue
@@ -106,7 +108,8 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 		}
 	}
 	if most <= b.voters/2 {
-		b.w.failf("group %d: entry %d, applied at %v, is lost, though at most %d of %d voters lacked it at one time", b.group, index, at, most, b.voters)
+		b.w.failf("group %d: entry %d, applied at %v, is lost, though at most %d of %d voters lacked it at one time",
+			b.group, index, at, most, b.voters)
 	}
 	if all != never {
 		return all
@@ -117,11 +120,12 @@ func (b *stateChecker) mayBeLost(index uint64, at time.Duration) (moment time.Du
 // replacing is what a group's checker knows of entries that are lost, and that the cluster has replaced by others.
 // Until a node learns of it, its state is another one: it is stray.
 type replacing struct {
-	all     []replacement
-	strays  map[*proc]uint64 // what these nodes have behind this entry may be replaced
-	led     time.Duration    // when the leader was elected whose log counts
-	kept    *proc            // whose log an operator has chosen to go on with
-	doubted uint64           // proposals up to this one may come back from a copy, even if they were reported as not applied
+	all    []replacement
+	strays map[*proc]uint64 // what these nodes have behind this entry may be replaced
+	led    time.Duration    // when the leader was elected whose log counts
+	kept   *proc            // whose log an operator has chosen to go on with
+	// proposals up to this one may come back from a copy, even if they were reported as not applied
+	doubted uint64
 }
 
 type replacement struct {
@@ -151,7 +155,8 @@ func (b *stateChecker) isStray(p *proc, e *cluster.Entry, got entry) bool {
 	was, ok := b.entries[e.Index]
 	if m.stray {
 		if ok && was.term == e.Term && e.Index > b.replaced.last().to {
-			b.w.failf("node %d group %d: entry %d is applied to a state with entries that were replaced", p.i, b.group, e.Index)
+			b.w.failf("node %d group %d: entry %d is applied to a state with entries that were replaced", p.i, b.group,
+				e.Index)
 		}
 		return true
 	}
@@ -189,7 +194,8 @@ func (b *stateChecker) replace(p *proc, to uint64) {
 	for i := to + 1; i <= b.last; i++ {
 		if e, ok := b.entries[i]; ok {
 			if oldest = min(oldest, e.turn); b.w.now < b.w.hung && e.turn > oldest+hangMax {
-				b.w.failf("group %d: entries %d to %d are lost, which were applied from %v to %v: everysec loses a second", b.group, to+1, i, oldest, e.turn)
+				b.w.failf("group %d: entries %d to %d are lost, which were applied from %v to %v: everysec loses a "+
+					"second", b.group, to+1, i, oldest, e.turn)
 			}
 			r.moment = max(r.moment, b.mayBeLost(i, e.turn))
 			if e.proposal != 0 {

@@ -19,7 +19,7 @@ func init() {
 		}
 		x := &searchers{w: w, history: documents.History{Cut: w.cuts}}
 		for i := range searchersCount {
-			c := &searcher{x: x, talker: talker{w: w, rand: w.rng("searcher", i)}}
+			c := &searcher{x: x, asyncClient: asyncClient{w: w, rand: w.rng("searcher", i)}}
 			c.of = c
 			x.all = append(x.all, c)
 		}
@@ -78,7 +78,7 @@ func (m *machine) checkIndexes() {
 
 // searcher is one of these clients. It has one request under way at a time.
 type searcher struct {
-	talker
+	asyncClient
 	x            *searchers
 	asked        *documents.Request // nil: none
 	isLast       bool               // it is one of the last queries

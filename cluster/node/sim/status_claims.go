@@ -54,7 +54,8 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 // isExplained reports whether a trouble is one that the simulation leaves: the memory of this machine, a maxmemory that
 // clients have set, clocks that no one sets right, and files that nobody removes.
 func (w *world) isExplained(t health.Trouble) bool {
-	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" || strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
+	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" ||
+		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
 }
 
 // takeAtItsWord ends a process for as long as it takes, if a node says that any one may fail. What nobody can have seen
@@ -72,7 +73,8 @@ func takeAtItsWord(f *faults, r *rand.Rand) bool {
 		return false
 	}
 	up := slices.DeleteFunc(f.others(), func(p *proc) bool {
-		return !p.member() || !slices.ContainsFunc(nodes, func(n health.Node) bool { return n.ID == p.stats.NodeID && n.State == health.Up })
+		return !p.member() || !slices.ContainsFunc(nodes,
+			func(n health.Node) bool { return n.ID == p.stats.NodeID && n.State == health.Up })
 	})
 	if len(up) == 0 {
 		return false
@@ -103,14 +105,18 @@ func takeAtItsWord(f *faults, r *rand.Rand) bool {
 // awaitOthers waits until each other node has taken a write, and fails the run if that takes too long.
 func (f *faults) awaitOthers(dead *proc, end time.Duration, says health.Report, then func()) {
 	f.w.after(20*time.Millisecond, func() {
-		waits := slices.IndexFunc(f.w.procs, func(p *proc) bool { return p != dead && p.used && p.member() && !f.w.load.progress[p] })
+		waits := slices.IndexFunc(f.w.procs, func(p *proc) bool {
+			return p != dead && p.used && p.member() &&
+				!f.w.load.progress[p]
+		})
 		switch {
 		case f.stopped: // all nodes run again
 			f.changing--
 		case waits < 0:
 			then()
 		case f.w.now > end:
-			f.w.failf("claim: %q (%s), and without node %d, node %d takes no write for %v\n%s", says.Headline, says.Votes, dead.i, f.w.procs[waits].i, claimLimit, f.w.describe())
+			f.w.failf("claim: %q (%s), and without node %d, node %d takes no write for %v\n%s", says.Headline,
+				says.Votes, dead.i, f.w.procs[waits].i, claimLimit, f.w.describe())
 		default:
 			f.awaitOthers(dead, end, says, then)
 		}
@@ -140,7 +146,8 @@ func (c *claims) end() {
 	}
 	for end := c.w.now + wellLimit; !isWell(); c.w.runFor(100 * time.Millisecond) {
 		if c.w.now > end {
-			c.w.failf("claim: %v after the last fault, the status says %q (%s) %s: %+v\n%s", wellLimit, said.Headline, said.Votes, said.Detail, said.Troubles, c.w.describe())
+			c.w.failf("claim: %v after the last fault, the status says %q (%s) %s: %+v\n%s", wellLimit, said.Headline,
+				said.Votes, said.Detail, said.Troubles, c.w.describe())
 		}
 	}
 }

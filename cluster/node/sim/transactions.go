@@ -56,7 +56,7 @@ func newTransactions(w *world) *transactions {
 	}
 	x.begin()
 	for i := range transactorsCount {
-		c := &transactor{x: x, id: i, talker: talker{w: w, rand: w.rng("transactor", i)}}
+		c := &transactor{x: x, id: i, asyncClient: asyncClient{w: w, rand: w.rng("transactor", i)}}
 		c.of = c
 		x.all = append(x.all, c)
 	}
@@ -139,7 +139,7 @@ func (x *transactions) lastReads() (all []*sentTransaction) {
 
 // transactor is a client that makes transactions.
 type transactor struct {
-	talker
+	asyncClient
 	x     *transactions
 	id    int
 	names int                // of transactions so far

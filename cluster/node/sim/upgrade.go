@@ -70,7 +70,8 @@ func (w *world) update(r *rand.Rand) {
 		return
 	}
 	lowest := w.lowestLevel(p)
-	if p.level < lowest && r.IntN(2) == 0 && f.mayLose(p) { // the others use what is new once no group has this node any more
+	if p.level < lowest && r.IntN(2) == 0 && f.mayLose(p) {
+		// the others use what is new once no group has this node any more
 		via, id := f.any(r), p.stats.NodeID
 		f.change(via, func(done func(error)) { via.node.RemoveMember(id, done) })
 		return

@@ -19,7 +19,7 @@ func init() {
 		}
 		w.vectors = &vectorClients{w: w}
 		for i := range vectorClientsCount {
-			c := &vectorClient{x: w.vectors, talker: talker{w: w, rand: w.rng("vector client", i)}}
+			c := &vectorClient{x: w.vectors, asyncClient: asyncClient{w: w, rand: w.rng("vector client", i)}}
 			c.of = c
 			w.vectors.all = append(w.vectors.all, c)
 		}
@@ -108,7 +108,7 @@ func (m *machine) watchEdits(data []byte) (after func()) {
 
 // vectorClient is one of these clients. It has one request under way at a time.
 type vectorClient struct {
-	talker
+	asyncClient
 	x            *vectorClients
 	asked        *vectorsets.Request // nil: none
 	isLast       bool                // it is one of the last queries

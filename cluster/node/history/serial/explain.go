@@ -83,7 +83,8 @@ func (t *Transaction) String() string {
 		if n := len(op.List); op.Append == "" && n == 0 {
 			text = fmt.Sprintf("read %s: empty", op.Key)
 		} else if op.Append == "" {
-			text = fmt.Sprintf("read %s: %d elements, the last ones are %s", op.Key, n, strings.Join(op.List[max(0, n-3):], " "))
+			text = fmt.Sprintf("read %s: %d elements, the last ones are %s", op.Key, n,
+				strings.Join(op.List[max(0, n-3):], " "))
 		} else if op.Len > 0 {
 			text += fmt.Sprintf(" as number %d", op.Len)
 		}

@@ -89,8 +89,8 @@ var inCluster = []Mistake{
 		{"cluster", "readiness.mayServe", `r.id.Filling && !r.isFilled()`, `false`},
 	}},
 	{"two-founders", false, "two leaders|is \\(term|liveness", []change{
-		{"cluster", "seeker.mayFound", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
-		{"cluster", "founder.agree", `case now.Founder == "":`, `case true:`},
+		{"cluster", "discovery.mayFound", `s.seen[0].err != nil || first != s.id.NodeID`, `false`},
+		{"cluster", "bootstrapper.agree", `case now.Founder == "":`, `case true:`},
 	}},
 	{"moved-unknown", false, "liveness", []change{
 		{"cluster", "peers.learn", `p != nil &&`, `false &&`},
