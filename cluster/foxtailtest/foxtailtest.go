@@ -3,11 +3,11 @@
 //	srv := foxtailtest.Start(t)
 //	rdb := redis.NewClient(&redis.Options{Addr: srv.Addr()})
 //
-// The server has a free port, and ends with the test. It takes no signals, changes no setting of the process, and
-// leaves no goroutine, descriptor or file. Any number can run side by side. Its log is shown if the test fails.
+// The server has a free port, and ends with the test. It handles no signals, changes no setting of the process, and
+// leaves no goroutine, descriptor or file. Any number can run concurrently. Its log is shown if the test fails.
 //
-// docs/develop/testing.md is the guide. Where there is no test to end with, as in TestMain, use package testserver,
-// of which this one is a thin layer.
+// docs/develop/testing.md is the guide. Where no testing.T exists, as in TestMain, use package testserver,
+// which this package wraps.
 package foxtailtest
 
 import (

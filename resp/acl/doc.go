@@ -1,7 +1,7 @@
-// Package acl is what a node adds to the users that the engine replicates: the default user by
-// this node's configuration, passwords at login, the ACL file, and ACL LOG.
+// Package acl has the node-local part of access control: the default user from this node's configuration, the password
+// check at login, the ACL file, and ACL LOG.
 //
-// It knows neither connections nor the log of the cluster. Users themselves, their rules and the
-// check of a command against them are engine's (ACLUser), because scripts are checked there, too.
-// Nothing here is safe for concurrent use.
+// The package knows neither connections nor the Raft log. The users, their rules and the permission check of a command
+// are in package engine (ACLUser), which replicates them and checks scripts too. Nothing here is safe for concurrent
+// use.
 package acl

@@ -1,5 +1,5 @@
-// Package balance decides which databases should go to other shards. It is a pure function of what there is: the same
-// on every node, and a second run after the moves wants no more.
+// Package balance decides which databases should move to other shards. The plan is a pure function of the current
+// state, so every node computes the same plan, and a second run after the moves plans no further move.
 package balance
 
 import (

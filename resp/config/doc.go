@@ -1,19 +1,17 @@
-// Package config knows the server's directives: their names (Redis' own where
-// Redis has one), types, defaults and limits, in one table (table.go), and how
-// they are given and changed:
+// Package config defines the server's directives in one table (table.go): their names, which are those of Redis where
+// Redis has the directive, and their types, defaults and limits. The package also loads and changes them:
 //
 //	foxtail [FILE.conf] [--directive value ...]
 //
-// A flag wins over the environment (FOXTAIL_<DIRECTIVE>, in capitals, with _
-// for -), the environment over the file, the file over the default. An unknown
-// or bad directive is an error that names its place and the reason; in the
-// environment, where others put variables too, an unknown one is a warning. CONFIG
-// GET and SET use the same table; CONFIG REWRITE writes changes back into the
-// file, keeping its comments and order.
+// A flag overrides the environment (FOXTAIL_<DIRECTIVE>, in capitals, with _ for -), the environment overrides the
+// file, and the file overrides the default. An unknown or invalid directive is an error that names its location and the
+// reason. An unknown environment variable is only a warning, because other programs set variables too. CONFIG GET and
+// CONFIG SET use the same table. CONFIG REWRITE writes changes back into the file, and keeps its comments and order.
 //
-// A redis.conf works as it is, or the error says what to write instead (errors.go). Where a node starts and does
-// something else than Redis would, its log says so (warnings.go). persistence.go has what appendonly and save mean.
+// A redis.conf either works unchanged, or the error says what to write instead (errors.go). If a node starts but
+// behaves differently from Redis, it logs a warning (warnings.go). persistence.go defines what appendonly and save
+// mean.
 //
-// A Config belongs to one goroutine. It knows nothing of sockets or sessions:
-// who needs to hear of a change registers with OnChange.
+// A Config belongs to one goroutine, and knows nothing of sockets or sessions. Code that must react to a change
+// registers with OnChange.
 package config

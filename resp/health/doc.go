@@ -22,20 +22,21 @@
 // To add a finding, write a finder and list it in finding.go. If its steps can end an outage, also list its kind in
 // remedies there.
 //
-//	node.go      the members and their fields
-//	report.go    Judge, and the report
-//	serving.go   what the nodes have observed of reads and writes
-//	verdict.go   the statement about reads and writes, and the levels
-//	finding.go   findings, steps, actions, and their order
-//	fault_tolerance.go     fault tolerance, from what the leaders have seen
-//	durability.go   the durability of an acknowledged write
-//	commands.go  steps and commands that fit the installation and the reader
-//	quorum.go    findings on groups without a leader, and when to advise a recovery
-//	absent.go    findings on stopped and unreachable nodes
-//	peers.go      findings from what the nodes see of each other
-//	resources.go   findings on disks, memory and other resources
-//	busy.go      findings on long commands, pauses, starts and shutdowns
-//	cluster.go     findings on shards, lost history and upgrades
+//	node.go             the members and their fields
+//	nodeids.go          the list of nodes in a step
+//	report.go           Judge, and the report
+//	serving.go          what the nodes have observed of reads and writes
+//	verdict.go          the statement about reads and writes, and the levels
+//	finding.go          findings, steps, actions, and their order
+//	fault_tolerance.go  fault tolerance, from what the leaders have seen
+//	durability.go       the durability of an acknowledged write
+//	commands.go         steps and commands that fit the installation and the reader
+//	quorum.go           findings on groups without a leader, and when to advise a recovery
+//	absent.go           findings on stopped and unreachable nodes
+//	peers.go            findings from what the nodes see of each other
+//	resources.go        findings on disks, memory and other resources
+//	busy.go             findings on long commands, pauses, starts and shutdowns
+//	cluster.go          findings on shards, lost history and upgrades
 //
 // These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF)
 // and unreachable.go (members that were never reachable).

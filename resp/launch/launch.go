@@ -1,5 +1,6 @@
-// Package launch knows how a node was started, and so which commands start it, restart it and show its log. Each node
-// finds that out for itself and tells the others, which remember it for the time when it is gone.
+// Package launch detects how a node was started, and derives the commands that start the node, restart it and show its
+// log. Each node detects this for itself and tells the other nodes, which remember it in case the node becomes
+// unreachable.
 package launch
 
 import (

@@ -1,10 +1,10 @@
-// Package pubsub knows which connections of this node subscribe to which
-// channels, how many do at the other nodes, and delivers messages to them. It does not know commands: package
-// resp calls it, and says when a connection can take a push.
+// Package pubsub tracks which connections of this node subscribe to which channels, and how many subscribers the other
+// nodes have, and delivers messages. The package knows no commands: package resp calls it, and reports when a
+// connection can accept a push.
 //
-// Subscriptions live in the process, and messages go past the log: to the
-// subscribers here at once, and over the links between the nodes to those of the
-// others (message.go). Nothing here is safe for concurrent use.
+// Subscriptions exist only in the process, and messages bypass the Raft log. A message goes to the local subscribers at
+// once, and to those of other nodes over the connections between the nodes (message.go). Nothing here is safe for
+// concurrent use.
 package pubsub
 
 import (

@@ -1,6 +1,5 @@
-// Package reactor knows descriptors, wake-ups and one timer, and nothing else. It
-// tells one goroutine, the loop, which sockets are ready; the loop does all the
-// work between two calls of Wait.
+// Package reactor waits for sockets, wake-ups and one timer. It tells one goroutine, the event loop, which sockets are
+// ready. The loop does all its work between two calls of Wait.
 //
 //	r, err := reactor.New()
 //	l, err := r.Listen("tcp", "127.0.0.1:6379")
@@ -19,7 +18,7 @@
 // # Rules
 //
 // R1. All methods of Reactor, Listener and Conn belong to the loop's goroutine,
-// but for Reactor.Post, which any goroutine may call, also after Close.
+// except for Reactor.Post, which any goroutine may call, also after Close.
 //
 // R2. Interest is level-triggered: a connection whose bytes were not all read is
 // reported again by the next Wait. Read and Write never block. Interest in
@@ -36,32 +35,33 @@
 // Read returns what is left, then the error or io.EOF.
 //
 // R6. No connection can starve another: each is reported once per Wait, the
-// kernel hands out ready ones in turns, and a listener hands out a bounded
+// kernel reports ready connections round-robin, and a listener hands out a bounded
 // number of connections per Wait.
 //
-// R7. Without events, posts and a timer, no processor time is used.
+// R7. Without events, posts and a timer, no CPU time is used.
 //
-// R8. What a connection that gathers has written leaves with the next Wait.
+// R8. What a connection has written after Gather is sent by the next Wait.
 //
 // # Ways to wait
 //
 // On Linux sockets are watched by epoll and read and written by non-blocking
 // system calls that do not tell Go's scheduler, because they never block; the
 // wait itself does. (To wait for the epoll descriptor in
-// Go's own poller instead took a tenth more processor time with one client, and up to
+// Go's own poller instead took a tenth more CPU time with one client, and up to
 // three times the latency with fifty. BenchmarkEcho* compares with plain net.) A loop in steady use
 // also yields to the scheduler every few milliseconds (yield_linux.go).
 //
 // A short request costs little but the two system calls that read it and send its reply. UseRing lets connections that
-// call Gather share them by io_uring: epoll says who is ready, one call reads them all, and one sends all replies. With
-// fifty clients that halves the processor time of a request. Many containers forbid io_uring; there, and with a kernel
-// before 6.3, each connection makes its own calls. A ring that also waits, with buffers that the kernel chooses, gained
-// nothing more.
+// call Gather share them by io_uring: epoll reports the ready connections, one call reads them all, and one sends all
+// replies. With fifty clients that halves the CPU time of a request. Many containers forbid io_uring; there, and with a
+// kernel before 6.3, each connection makes its own calls. A ring that also waits, with buffers that the kernel chooses,
+// gained nothing more.
 //
-// A TLS connection is portable, see below, during its handshake, which takes long and can't be interrupted. On Linux
-// its descriptor then goes to epoll: the loop decrypts in Read and encrypts in Write, a bounded amount per turn, and
-// the records travel like the bytes of a plain connection, also by io_uring. Readable may then come for records without
-// data, or for a part of one. crypto/tls allocates a few bytes whenever it asks for input; nothing else does.
+// A TLS connection is served by goroutines, as described below, during its handshake, which takes long and cannot be
+// interrupted. On Linux its descriptor then moves to epoll: the loop decrypts in Read and encrypts in Write, a bounded
+// amount per iteration, and the records travel like the bytes of a plain connection, also by io_uring. Readable may
+// then be reported for records without data, or for a part of a record. crypto/tls allocates a few bytes whenever it
+// asks for input; nothing else allocates.
 //
 // Everywhere else a connection is served by goroutines of its own: one
 // reads a bounded chunk and waits until the loop has consumed it, so that back-pressure

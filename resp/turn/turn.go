@@ -1,13 +1,14 @@
-// Package turn gives the parts of a loop their turns. Each part says when it wants the next one, so a part that has
-// nothing to do costs nothing:
+// Package turn schedules the components of an event loop. A turn is one call of a component, which the code calls a
+// part. Each part returns when it wants its next turn, and has a Bell as its wake-up signal, so an idle part costs
+// nothing:
 //
 //	p.bell = list.Add(p.turn) // once
 //	p.bell.Ring()             // wherever p gets work
 //
-//	list.Run(now)             // in each turn of the loop,
+//	list.Run(now)             // in each iteration of the loop,
 //	sleepUntil(list.Due())    // and at its end
 //
-// It reads no clock, and all of it belongs to the loop's goroutine. Times are those of a clock that never jumps.
+// The package reads no clock, and belongs to the loop's goroutine. Times come from a monotonic clock.
 package turn
 
 import (

@@ -1,11 +1,10 @@
-// Package wire is the Redis protocol as bytes: requests in, replies out. It knows
-// no sockets, no sessions and no commands, starts no goroutine and reads no clock.
-// Package client has the other side.
+// Package wire parses requests and encodes replies in the Redis protocol. It knows no sockets, sessions or commands,
+// starts no goroutine and reads no clock. Package client has the client side.
 //
 // Requests. An Input takes the bytes of one connection and returns complete
 // commands. Any client may send anything: memory and time grow with the bytes that
 // arrived, never with what a header announces. An incomplete frame is continued
-// where it was left. Errors have the words of Redis.
+// where it was left. Errors have the same text as in Redis.
 //
 //	shared := wire.NewScratch(wire.DefaultLimits)   // one per loop
 //	in := wire.NewInput(shared)                     // one per connection

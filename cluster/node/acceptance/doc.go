@@ -8,6 +8,6 @@
 //
 // Tests that need go-redis, rueidis or a browser compile only with -tags integration.
 //
-// A test that hurts no node joins TestHealthyCluster. Each test must pass on a busy machine: it waits for states, and
-// tries again what has to be quick.
+// A test that injects no fault joins TestHealthyCluster. Each test must pass on a busy machine: it waits for states,
+// and retries steps that have a time limit.
 package acceptance

@@ -1,49 +1,49 @@
-// Package backup copies running clusters, and makes new ones of the copies: `foxtail backup`,
+// Package backup backs up running clusters, and restores new clusters from the backups. It implements `foxtail backup`,
 // `foxtail restore`, `foxtail log`, and `foxtail check` for backups.
 //
-// A backup is a snapshot and the log after it, both as nodes keep them. So any moment after the
-// snapshot can be restored, and the next backup only copies the log that is new. If a node has no
-// longer all of that, or the log has become long, another snapshot comes.
+// A backup is a snapshot and the log after it, both in the format of the nodes. Any point in time after the snapshot
+// can therefore be restored, and the next backup copies only the new part of the log. A backup takes another snapshot
+// if the node no longer has all of that part, or if the log has become long.
 //
-// The copier asks a node on its port for clients, in pieces (RAFT BACKUP). So memory is bounded,
-// a broken connection costs a piece, and logins, rights and TLS are those of all clients.
+// The copier reads from a node's client port, in pieces (RAFT BACKUP). So memory is bounded, a broken connection costs
+// one piece, and authentication, permissions and TLS work as for all clients.
 //
-// With the directive archive, the leader copies its log all the time. Small files are merged to larger
-// ones. While a copier reads a node's log, the node keeps what follows, unless the log gets too long.
+// With the directive archive, the leader copies its log continuously, and merges small files into larger ones. While a
+// copier reads a node's log, the node keeps the entries that follow, unless the log gets too long.
 //
-//	command.go  the command lines
-//	nodes.go    which node of each shard is copied
-//	copy_shards.go   all shards, while databases move
-//	verify.go   whether a backup can be restored
-//	copy.go     from a node into a store
-//	archive.go  the same all the time
-//	point_in_time.go   times as users type them
-//	selection.go   which cluster, shards and moment a user wants
-//	clusters.go several clusters in one store
-//	merge_shards.go   one state of those of all shards
-//	owner.go    who gets what root restores
-//	restore.go  from a store into a directory
-//	restore_keys.go     single keys into a running cluster
-//	state.go    the data, without a node
-//	decisions.go what became of long scripts
-//	directory.go a stopped node as the source of a restore
-//	check.go    verifies a backup
-//	log.go      prints what was written
-//	retention.go     removes what is old
-//	files.go    what the names of files say
-//	markers.go    those that say when a store had all
-//	entries.go  log files
-//	store.go    where files are kept: directories
-//	s3.go       and buckets
-//	remote.go   a node at the other end of a connection
+//	command.go        the command lines
+//	nodes.go          choosing the node of each shard that is copied
+//	copy_shards.go    copying all shards while databases move
+//	verify.go         whether a backup can be restored
+//	copy.go           copying from a node into a store
+//	archive.go        continuous log archiving
+//	point_in_time.go  times as users type them
+//	selection.go      the cluster, shards and point in time that a user selects
+//	clusters.go       several clusters in one store
+//	merge_shards.go   merging the states of all shards into one
+//	owner.go          the owner of a directory that root restores
+//	restore.go        restoring from a store into a directory
+//	restore_keys.go   restoring single keys into a running cluster
+//	state.go          the data, without a node
+//	decisions.go      the outcomes of long scripts
+//	directory.go      a stopped node as the source of a restore
+//	check.go          verifying a backup
+//	log.go            printing the logged writes
+//	retention.go      removing old files
+//	files.go          the names of files
+//	markers.go        empty files that record when a store was complete
+//	entries.go        log files
+//	store.go          stores in directories
+//	s3.go             stores in S3 buckets
+//	remote.go         a node at the other end of a connection
 //
 // # Invariants
 //
-//	B1  A file has its name only when it is complete and durable. No file is changed after that.
-//	B2  A log file begins after an entry that its name tells, by term and index. Two files
-//	    follow each other only if these fit, so what a cluster has lost is never mixed with what
-//	    came instead. Files may overlap: two backups may run at the same time.
-//	B3  Names begin with the cluster's ID, which a restored or recovered cluster has anew. No cluster
-//	    removes files of another one, unless it has replaced that.
-//	B4  Only who writes a backup changes a store.
+//	B1  A file gets its name only when it is complete and durable. No file is changed after that.
+//	B2  The name of a log file has the term and the index of the entry before its first one. Two files follow each
+//	    other only if these match, so entries that a cluster has lost are never mixed with those that replaced
+//	    them. Files may overlap, because two backups may run at the same time.
+//	B3  Names begin with the cluster's ID. A restored or recovered cluster has a new ID. No cluster removes the
+//	    files of another cluster, unless it has replaced that cluster.
+//	B4  Only a process that writes a backup changes a store.
 package backup

@@ -1,5 +1,4 @@
-// Package history makes calls on keys whose replies can be checked: it knows the
-// commands, and finds out with porcupine whether the replies are linearizable.
+// Package history generates calls on single keys, and checks with porcupine whether their replies are linearizable.
 //
 //	k := history.Key{Type: history.Register, Name: "r1"}
 //	a := history.Call{Client: 1, Kind: history.Write, Arg: "x", Begin: 0, End: 10}

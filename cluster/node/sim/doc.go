@@ -1,12 +1,12 @@
-// Package sim runs whole clusters of the real node code (sessions, cluster, its
-// log, and the engine as its state) in one goroutine, in virtual time, and breaks
-// them in every way it knows, while it compares what the nodes do and reply.
+// Package sim is a deterministic simulator. It runs whole clusters of the real node code (sessions, Raft, the log, and
+// the engine as the state machine) in one goroutine and in virtual time, injects faults, and checks what the nodes do
+// and reply.
 //
 //	r := sim.Run(sim.Options{Seed: 42})
-//	if r.Err != nil { ... }              // what is wrong; r.Tail is the way there
+//	if r.Err != nil { ... }              // what is wrong; r.Tail has the events before
 //
 // A seed decides everything. The same seed gives the same run, bit for bit
-// (Result.Hash; a test holds this). More of them, and one again:
+// (Result.Hash; a test checks this). These commands run many seeds, or repeat one:
 //
 //	foxtail torture --sim 1000 --seed 5000
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1000 -seed 5000
@@ -28,38 +28,39 @@
 // package history, most of them around the faults (load.go, op.go). Operators add, remove,
 // replace, promote and demote nodes (operator.go). faults_table.go lists the faults.
 //
-// In half of the runs all nodes start alike: with one list of addresses, in any order, and some
-// without the disk that they had a moment ago. They find their cluster by themselves, also at
-// new addresses (faults_addresses.go). In a quarter of the runs they begin with a released version, and
-// an operator updates one after the other, and back at times (upgrade.go).
+// In half of the runs, all nodes start with the same list of addresses, in any order, and some start without the disk
+// that they had a moment ago. The nodes discover their cluster by themselves, also at new addresses
+// (faults_addresses.go). In a quarter of the runs, the nodes start with a released version, and an operator upgrades
+// them one at a time, and sometimes rolls back (upgrade.go).
 //
 // In two of three runs the clients of group 1 speak RESP over simulated sockets to
 // node.Core, as in production (session.go): they send pipelines in pieces of random sizes,
 // do not always wait for replies, block, WATCH over several turns, and disconnect. Entries are
 // suspended at random. A script is long after 60 steps, so that it needs a verdict, and some are
 // killed. In some runs they change maxmemory for all nodes as they go, so that writes are refused, and
-// keys go that may vanish. The other groups, and group 1 in the third run, are used without sessions.
+// evictable keys are evicted. The other groups, and group 1 in the third run, are used without sessions.
 //
-// In some runs the cluster first follows a Redis (source.go), whose connections break, and which restarts with
-// another history, until REPLICAOF NO ONE.
+// In some runs the cluster first replicates from Redis (source.go), until REPLICAOF NO ONE. The connections to that
+// primary break, and the primary restarts with another history.
 //
-// In others there is a second shard with as many nodes, and the database of all clients moves to and fro between the
-// two (shards.go). In half of these it is cut at some time, and then its parts do.
+// In other runs there is a second shard with as many nodes, and the database of all clients moves back and forth
+// between the two shards (shards.go). In half of these runs the database is partitioned at some time, and then its slot
+// ranges move.
 //
-// Faults never go beyond what Foxtail promises to survive. Where disks are lost for ever or put
-// back from an old copy, or nothing is on disk, only a minority of voters is hit, and only when
-// the others have all entries. With everysec and no, a majority that loses power may lose what
-// it had not synced. In a quarter of these runs, each process has an appendfsync of its own.
+// Faults never exceed what Foxtail guarantees to survive. Where disks are permanently lost or restored from an old
+// copy, or nothing is on disk, only a minority of the voters is hit, and only when the other voters have all entries.
+// With everysec and no, a majority that loses power may lose what it had not synced. In a quarter of these runs, each
+// process has its own appendfsync.
 //
-// In one of ten runs there is a disaster (faults_disk_snapshots.go, faults_operator.go), and -disaster brings
-// one to each. Either all machines lose power and get old copies of their disks, which were taken
-// one after the other while clients wrote and no database moved, and start in any order. Or all nodes but one are lost
-// for ever, an operator recovers that one, and new nodes join. Calm follows, so that what is written afterwards is
-// tested. Clocks are right in these runs.
+// One in ten runs has a disaster (faults_disk_snapshots.go, faults_operator.go), and with -disaster every run has one.
+// Either all machines lose power, get old snapshots of their disks, and start in any order. Those snapshots were taken
+// one at a time, while clients wrote and no database moved. Or all nodes but one are permanently lost, an operator
+// recovers that node, and new nodes join. A period without faults follows, so that later writes are tested. Clocks are
+// correct in these runs.
 //
-// The checkers know of each disk since when it may lack something, by which act, and until when
-// (rollback.go). What more than half of the voters lacked at one moment may be lost. Everything
-// else must stay, and all nodes go on from one log.
+// For each disk, the checkers know from when to when it may lack entries, and because of which fault (rollback.go).
+// Entries that more than half of the voters lacked at the same time may be lost. All other entries must remain, and all
+// nodes must continue from the same log.
 //
 // One in five runs with sessions is audited, and -audit selects only such runs (audit.go). Their faults come one or two
 // at a time, and hold until C22 is checked. With a disaster, one node is recovered, and an old member returns.
@@ -87,8 +88,8 @@
 //	C11 A damaged or misdirected sector is found at the start, or changes nothing that is
 //	    read.
 //	C12 A node without events and without work sleeps.
-//	C13 Entries vanish only if more than half of the voters lacked them at one moment. Then all nodes
-//	    go on from the same log, and none serves reads from another one. Keys that are first used
+//	C13 Entries vanish only if more than half of the voters lacked them at the same time. Then all nodes
+//	    continue from the same log, and none serves reads from another one. Keys that are first used
 //	    after such a loss are checked as always (C7). While syncs hang, everysec loses two seconds at most.
 //	C14 All entries are soon durable at every node, as WAITAOF needs it.
 //	C15 While the cluster follows a Redis, each node has what that had at the same place of its stream, and all
@@ -98,10 +99,10 @@
 //	C17 After each entry that changes keys, the stream of FOXTAIL CHANGES has another last entry. A consumer that
 //	    copies all keys and follows it has what the database was after one of the log's entries (consumer.go).
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
-//	    holder until that releases it, or its time is over. Then all who wait for it get it (locks.go).
+//	    holder until that releases it, or it expires. Then each waiting client gets it (locks.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
 //	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction.
-//	    At each snapshot, after each restore and at the end, each index equals one made anew (search.go).
+//	    At each snapshot, after each restore and at the end, each index equals a rebuilt one (search.go).
 //	C21 Each reply of VSIM is that of a scan. Edits of links change only the set that they were chosen for, each graph
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.
 //	C22 While a fault holds, the status, PING and /readyz agree with GET and SET at each node. The first step that the

@@ -1,5 +1,5 @@
 // Package testserver runs real nodes inside this process, for the tests of other programs: on free ports, with a clock
-// that can be turned, and without leaving anything behind. Go tests use it through package foxtailtest, or directly
+// that can be advanced, and without leaving anything behind. Go tests use it through package foxtailtest, or directly
 // where they have no testing.T, as in TestMain. Other languages run `foxtail testserver` (command.go).
 package testserver
 

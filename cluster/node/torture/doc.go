@@ -1,7 +1,6 @@
-// Package torture is the command with which anybody can check that Foxtail keeps
-// its promises. It starts a cluster of real processes on this machine, breaks it
-// while clients use it, compares every reply with what may be true, and prints
-// PASS or FAIL.
+// Package torture implements `foxtail torture`, with which anyone can check Foxtail's guarantees. The command starts a
+// cluster of real processes on this machine, injects faults while clients use the cluster, checks every reply against
+// the possible states, and prints PASS or FAIL.
 //
 //	foxtail torture --seed 7 --time 120s --nodes 5
 //	foxtail torture --netns    # Linux, root: also breaks packets
@@ -14,11 +13,10 @@
 // durable. Processes and sockets have their own timing, so a seed that fails fails again often, but not always. In
 // cluster/node/sim a seed repeats to the bit.
 //
-// Faults never go beyond what Foxtail promises to survive: disks are damaged, lost or put back
-// to an older copy only while a majority of other nodes runs, and all nodes are members
-// again before the next fault. Of nodes in memory, a majority always runs. In a disaster
-// (disasters.go), a majority loses what its copies lack: what clients have seen is checked before,
-// and others begin after it.
+// Faults never exceed what Foxtail guarantees to survive. Disks are corrupted, lost or restored from an older copy only
+// while a majority of other nodes runs, and all nodes are members again before the next fault. Of in-memory nodes, a
+// majority always runs. In a disaster (disasters.go), a majority loses the writes that its disk snapshots lack. The
+// histories of the clients are checked before the disaster, and new clients start after it.
 //
 // # Checks
 //
@@ -28,7 +26,7 @@
 //	    back, within process.WaitMax.
 //	T2  No process ends by itself, unless its directory is damaged: then it names
 //	    the file.
-//	T3  At the end all nodes are killed at once, or restart one after the other if
+//	T3  At the end all nodes are killed at once, or restart one at a time if
 //	    their data is in memory. Then all acknowledged writes are read again at
 //	    every node.
 //	T4  Then all nodes have the same state (DEBUG DIGEST).
@@ -37,7 +35,7 @@
 //	    every node. The first step that the status advises restores service, and
 //	    creates no second cluster (package audit, A1 to A4).
 //
-// # It can fail
+// # Planted mistakes
 //
 // Nodes make a mistake on purpose (package planted), and a run must find it:
 //

@@ -1,13 +1,12 @@
-// Package web serves by HTTP what people and monitoring ask of a node: the console, metrics for Prometheus,
-// and whether the node lives and serves.
+// Package web serves a node's HTTP port: the console, metrics for Prometheus, and the liveness and readiness checks.
 //
-// The metrics have the names, labels and types of redis_exporter, so that dashboards and alerts for
-// Redis work as they are. Their source is what that program reads: the replies to INFO and a few other
-// commands, which the node gives to a session of its own. So the users' rights hold here, too.
+// The metrics have the names, labels and types of redis_exporter, so that dashboards and alerts for Redis work
+// unchanged. They also have the same source: the replies to INFO and a few other commands, which the node runs in an
+// internal session. The users' permissions therefore apply here too.
 //
-//	web.go      paths, limits, logins
+//	web.go      paths, limits and credentials
 //	console.go  the data and the actions of the console, which is console.html
-//	auth.go    who uses it
-//	metrics.go  replies become metrics
+//	auth.go     the users of the console
+//	metrics.go  translating replies into metrics
 //	table.go    which field of INFO becomes which metric
 package web

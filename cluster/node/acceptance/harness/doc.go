@@ -8,6 +8,6 @@
 //	c.Leader().Kill()                  // kill -9
 //	c.Leader()                         // waits for the next one
 //
-// If a test fails, the end of each node's log is shown. Nodes do not outlive the test binary; for other processes,
-// package child sees to that.
+// If a test fails, the end of each node's log is shown. Nodes do not outlive the test binary. Package child ensures the
+// same for other processes.
 package harness

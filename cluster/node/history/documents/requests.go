@@ -6,14 +6,15 @@
 //	err := r.Done(reply, now)   // or r.Refused(), or nothing if the outcome is unknown
 //	err = h.Check(0)
 //
-// Most keys are firm: each write replaces the whole document or deletes it. So the history says what such a key can
-// have had at each moment. A query must have a moment between its request and its reply at which its index can have
-// existed, and a scan of the firm keys can have given its reply.
+// Most keys are "firm": each write replaces the whole document or deletes it. So the history determines the possible
+// values of such a key at any time. For each query, there must be a time between its request and its reply at which its
+// index can have existed, and at which a scan of the firm keys can have given its reply.
 //
-// The other keys are loose: they expire, change field by field, and are renamed. Some queries are in a transaction that
-// reads all keys, the loose ones too. Their replies must equal a scan of what that has read.
+// The other keys are "loose": they expire, change field by field, and are renamed. Some queries run in a transaction
+// that reads all keys, including the loose ones. Their replies must equal a scan of what the transaction has read.
 //
-// The number n of a document is also its vector, as the byte of its digit. So the nearest to "0" have the least n.
+// The number n of a document is also its vector, as the byte of its digit. So the nearest neighbours of "0" have the
+// smallest n.
 package documents
 
 import (

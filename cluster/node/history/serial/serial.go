@@ -1,5 +1,5 @@
-// Package serial finds out whether transactions over several keys are strictly serializable: whether they can have
-// happened one after the other, each at one moment between its call and its reply.
+// Package serial checks whether transactions over several keys are strictly serializable: whether they can have run in
+// a serial order, each atomically at some time between its call and its reply.
 //
 //	t := serial.Draw(rng, []string{"a", "b", "c"}, "1.7") // appends to some keys and reads others
 //	...                                                   // send t.Commands(form), then t.Replied(reply)

@@ -6,13 +6,13 @@
 //	err := r.Done(reply, now)   // or r.Refused(), or nothing if the outcome is unknown
 //	err = h.Check(0)
 //
-// The attributes of an element name the write that has stored it. So the history says what each element can have been
-// while a query ran, and the reply must be that of a scan of these: it has no vector that was removed or replaced
-// before, and lacks none that was acknowledged and is nearer than its last one. A query with little effort may lack
-// some.
+// The attributes of an element name the write that has stored it. So the history determines the possible values of each
+// element while a query ran, and the reply must match a scan of those values. The reply must have no vector that was
+// removed or replaced before the query, and must lack no acknowledged vector that is nearer than its last result. A
+// query with a low search effort may lack some.
 //
-// Now and then a script puts a copy in the place of a set. That changes no element, and makes links that are under way
-// useless.
+// Occasionally a script replaces a set by a copy. That changes no element, and invalidates graph construction that is
+// in progress.
 package vectorsets
 
 import (

@@ -1,5 +1,5 @@
-// Package load is clients that use a cluster while it is broken, and check every reply.
-// They know the nodes' addresses and nothing else.
+// Package load runs clients that use a cluster during faults, and checks every reply. The clients know only the
+// addresses of the nodes.
 //
 //	l := load.Start(load.Options{Addrs: addrs, Seed: 7})
 //	...                          // break things
@@ -12,7 +12,7 @@
 //	L1  The calls on every key are linearizable (package history): registers with SET,
 //	    WATCH and scripts, counters, texts, pairs written in MULTI, queues with blocked
 //	    clients, keys that expire. After some calls a new key takes the place of the old
-//	    one, which is read a last time and checked while the load goes on.
+//	    one, which is read a last time and checked while the load continues.
 //	L2  No acknowledged write is ever lost: keys that no client writes any more are read
 //	    again all the time, and all of them by Verify.
 //	L3  A counter that all clients share counts each acknowledged INCR once, and no other
@@ -21,12 +21,12 @@
 //	    their order.
 //	L5  A key does not expire before its time, unless clocks were moved (Moved).
 //	L6  Error replies are those that docs/reference/errors.md names.
-//	L7  Who follows the changes of that counter by FOXTAIL CHANGES gets each once, and in order.
+//	L7  A reader of the changes of that counter by FOXTAIL CHANGES gets each once, in order.
 //	L8  The tokens of a lock only rise, and none is given twice. Nobody takes a lock from its holder before its time,
 //	    unless clocks were moved.
 //	L9  Transactions over several keys are strictly serializable (package serial): lists that grow and are read whole,
 //	    in MULTI and in scripts, some after WATCH, in pipelines, or sent again by ONCE. After some transactions, new
-//	    keys take the place of the old ones, which are read a last time and checked while the load goes on.
+//	    keys take the place of the old ones, which are read a last time and checked while the load continues.
 //	L10 Each reply of FT.SEARCH is that of a scan at a moment between request and reply (package documents), while
 //	    hashes and JSON documents change and expire, and indexes are created over them and dropped.
 //	L11 Each reply of VSIM is that of a scan (package vectorsets), while vectors are added, replaced and removed, and
