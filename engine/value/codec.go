@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -25,7 +26,7 @@ func appendSeed(dst []byte, seed *[4]uint64) []byte {
 }
 
 func (d *decoder) seed() *[4]uint64 {
-	return &[4]uint64{d.uint64(), d.uint64(), d.uint64(), d.uint64()}
+	return &[4]uint64{d.Uint64(), d.Uint64(), d.Uint64(), d.Uint64()}
 }
 
 // EncodePieces implements Piecewise.
@@ -48,15 +49,15 @@ func (l *List) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 func decodeList(d *decoder) (keyspace.Object, error) {
 	d.version()
 	l := newList(listLimitsOf(-2))
-	l.quick = d.byte() != 0
-	for range d.count(2) {
-		d.advance()
-		size := d.count(1)
+	l.quick = d.Byte() != 0
+	for range d.Count(2) {
+		d.Advance()
+		size := d.Count(1)
 		block := l.newBlock(size)
 		block.buf = block.buf[:block.head+size]
-		d.readInto(block.buf[block.head:])
+		d.ReadInto(block.buf[block.head:])
 		n, ok := elementsCheck(block.buf[block.head:])
-		if !ok || n == 0 || d.failed {
+		if !ok || n == 0 || d.Failed {
 			return nil, errMalformed
 		}
 		block.n = n
@@ -89,12 +90,12 @@ func decodeTable(d *decoder) (keyspace.Object, error) {
 	var data []byte // segments are built here, so that each is allocated once and has no spare capacity
 	end := uint64(1) << 32
 	for from := uint64(0); from < end; {
-		s := &segment{token: t.token, depth: d.byte(), data: data[:0]}
+		s := &segment{token: t.token, depth: d.Byte(), data: data[:0]}
 		if s.depth > depthMax {
-			d.fail()
+			d.Fail()
 		}
 		width := end >> s.depth
-		if n := d.count(2); d.failed || from%width != 0 || !d.entries(t, s, n, from, from+width-1) {
+		if n := d.Count(2); d.Failed || from%width != 0 || !d.entries(t, s, n, from, from+width-1) {
 			return nil, errMalformed
 		}
 		data, s.data = s.data, append([]byte(nil), s.data...)
@@ -113,7 +114,7 @@ func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) boo
 	s.index = make([]uint64, 0, min(n, 2*segmentMax))
 	for i := range n {
 		offset := d.entry(s)
-		if d.failed {
+		if d.Failed {
 			return false
 		}
 		field, value := s.entry(offset)
@@ -132,17 +133,17 @@ func (d *decoder) entries(t *fieldTable, s *segment, n int, from, to uint64) boo
 
 // entry reads a field and its value into the data of a segment. A long one goes directly into its final buffer.
 func (d *decoder) entry(s *segment) (offset uint32) {
-	d.advance()
-	n := d.count(1)
+	d.Advance()
+	n := d.Count(1)
 	if n > entryInlineMax {
-		field := d.own(n)
-		return s.putBig(field, d.ownBytes())
+		field := d.Own(n)
+		return s.putBig(field, d.OwnBytes())
 	}
-	field := d.take(uint64(n))
-	if n = d.count(1); len(field)+n <= aheadBytes/2 {
-		return s.put(field, d.take(uint64(n)))
+	field := d.Take(uint64(n))
+	if n = d.Count(1); len(field)+n <= binread.AheadBytes/2 {
+		return s.put(field, d.Take(uint64(n)))
 	}
-	return s.putBig(append([]byte{}, field...), d.own(n))
+	return s.putBig(append([]byte{}, field...), d.Own(n))
 }
 
 // fillFrom builds dir from segments that are in order and cover all hashes.
@@ -180,11 +181,11 @@ func decodeZset(d *decoder) (keyspace.Object, error) {
 	z := newBigZset(d.seed())
 	var last Scored
 	var score [8]byte
-	for i := range d.count(9) {
-		d.advance()
-		d.readInto(score[:])
-		x := Scored{scoreOf(score[:]), d.text()}
-		if d.failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) ||
+	for i := range d.Count(9) {
+		d.Advance()
+		d.ReadInto(score[:])
+		x := Scored{scoreOf(score[:]), d.Text()}
+		if d.Failed || math.IsNaN(x.Score) || i > 0 && !last.before(x) ||
 			!z.index.set(stringBytes(x.Member), score[:]) {
 			return nil, errMalformed
 		}

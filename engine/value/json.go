@@ -40,8 +40,8 @@ func (j *LargeJSON) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
 func decodeJSON(d *decoder) (keyspace.Object, error) {
 	var v jsondoc.Value
 	var err error
-	if d.more == nil {
-		v, err = jsondoc.Parse(d.take(uint64(d.left())))
+	if !d.IsStreaming() {
+		v, err = jsondoc.Parse(d.Take(uint64(d.Left())))
 	} else {
 		v, err = jsondoc.ParseFrom(d)
 	}

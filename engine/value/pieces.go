@@ -33,7 +33,7 @@ func (flush flusher) raw(buf, b []byte) []byte {
 	return buf
 }
 
-// bytes appends what decoder.bytes reads.
+// bytes appends what decoder.Bytes reads.
 func (flush flusher) bytes(buf, b []byte) []byte {
 	return flush.raw(appendLength(buf, len(b)), b)
 }

@@ -111,7 +111,7 @@ func NewRDBFile(data []byte) (*RDBFile, error) {
 	if err != nil || version == 0 {
 		return nil, fmt.Errorf("the RDB version %q is invalid", digits)
 	}
-	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoder{b: data[rdbHeader:]}}}
+	f := &RDBFile{Version: uint16(version), data: data, d: rdbReader{decoder: decoderIn(data[rdbHeader:])}}
 	f.d.meter.Work = func(int) { f.evictRead() }
 	f.work.Config = &Config{Limits: DefaultLimits()}
 	return f, nil
@@ -126,7 +126,7 @@ func RDBStreamDB(data []byte) int { return int(max(rdbNote(data, "repl-stream-db
 // rdbNote returns a number from the beginning of a file; 0: it has none.
 func rdbNote(data []byte, name string) (n int64) {
 	f, err := NewRDBFile(data)
-	for err == nil && !f.d.failed && f.d.byte() == rdbInfo {
+	for err == nil && !f.d.Failed && f.d.Byte() == rdbInfo {
 		if is, text := string(f.text()), f.text(); is == name {
 			n, _ = ParseInt(text)
 		}
@@ -135,9 +135,9 @@ func rdbNote(data []byte, name string) (n int64) {
 }
 
 // Rest returns what follows the last record that was read.
-func (f *RDBFile) Rest() []byte { return f.d.b }
+func (f *RDBFile) Rest() []byte { return f.d.Rest }
 
-func (f *RDBFile) at() int { return len(f.data) - len(f.d.b) }
+func (f *RDBFile) at() int { return len(f.data) - len(f.d.Rest) }
 
 // Next returns the next record. After the last one it verifies the checksum and returns io.EOF. Other errors
 // name the offset, and the key.
@@ -145,18 +145,18 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 	for {
 		f.evictRead()
 		begins := f.at()
-		kind := f.d.byte()
+		kind := f.d.Byte()
 		switch kind {
 		case rdbUntilSeconds:
-			if b := f.d.take(4); b != nil {
+			if b := f.d.Take(4); b != nil {
 				r.UntilMs = 1000 * int64(binary.LittleEndian.Uint32(b))
 			}
 		case rdbUntilMs:
-			r.UntilMs = int64(f.d.uint64())
+			r.UntilMs = int64(f.d.Uint64())
 		case rdbDB:
 			f.db, f.keys = int(f.d.number()), 0
 		case rdbSizes:
-			f.keys = int(min(f.d.number(), uint64(len(f.d.b)/rdbRecordMin)))
+			f.keys = int(min(f.d.number(), uint64(len(f.d.Rest)/rdbRecordMin)))
 			f.d.number()
 		case rdbSlotInfo:
 			f.d.number()
@@ -171,7 +171,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 		case rdbIdle, rdbInMemory:
 			f.d.number()
 		case rdbFrequency:
-			f.d.byte()
+			f.d.Byte()
 		case rdbInfo:
 			r.Blessed = string(f.text()) == rdbNoteNoEvict || r.Blessed
 			f.text()
@@ -183,7 +183,7 @@ func (f *RDBFile) Next() (r RDBRecord, err error) {
 		case rdbModuleData: // Redis 8 has some in each file
 			f.skipModuleData()
 		default:
-			if f.d.failed {
+			if f.d.Failed {
 				return r, f.fault(begins)
 			}
 			r.DB, r.Keys = f.db, f.keys
@@ -223,12 +223,12 @@ func (f *RDBFile) skipKeyData() (note string) {
 		f.d.times(func() bool { f.d.number(); f.d.number(); return true })
 		return ""
 	}
-	f.d.times(func() bool { f.d.take(4); f.skipModule(); return true })
+	f.d.times(func() bool { f.d.Take(4); f.skipModule(); return true })
 	return "lacks what a module kept beside its value"
 }
 
 func (f *RDBFile) fault(begins int) error {
-	if f.d.failed {
+	if f.d.Failed {
 		return fmt.Errorf("offset %d: the file is corrupted or truncated", begins)
 	}
 	return nil
@@ -242,13 +242,13 @@ func (f *RDBFile) text() []byte {
 
 // value reads a key and its value. isEmpty: there is no such key.
 func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
-	if r.Key = f.text(); f.d.failed {
+	if r.Key = f.text(); f.d.Failed {
 		return false, f.fault(f.at())
 	}
-	from, rest := f.at(), f.d.b
+	from, rest := f.at(), f.d.Rest
 	if f.skips {
 		if _, known := f.skipValue(kind); !known {
-			f.d.fail()
+			f.d.Fail()
 		}
 		return false, f.fault(from)
 	}
@@ -266,12 +266,12 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 	switch {
 	case kind == rdbHashTemplate || kind == rdbHashTemplateListpack:
 		d, f.named = &f.named, rdbReader{}
-		if form, d.b, err = f.withNames(kind); err != nil {
+		if form, d.Rest, err = f.withNames(kind); err != nil {
 			return false, fmt.Errorf("offset %d: key %q can't be read: %w", from, r.Key, err)
 		}
 	case f.isEarlyHash(kind):
 		d, f.named = &f.named, rdbReader{}
-		form, d.b = f.withEarliest(kind)
+		form, d.Rest = f.withEarliest(kind)
 	}
 	if !f.read(d, form, r) {
 		return f.odd(kind, rest, r)
@@ -282,16 +282,16 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 
 // read reads a value, which is how its end is found.
 func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
-	data := d.b
+	data := d.Rest
 	d.mends, d.mended = true, false
 	v, ok := cmp.Or(f.into, &f.work).readRDB(d, kind, f.Version, int64(len(f.data))*lzfGain)
-	if !ok || d.failed || f.d.failed {
+	if !ok || d.Failed || f.d.Failed {
 		return false
 	}
 	if d.mended {
 		r.Note = noteMended
 	}
-	switch data = data[:len(data)-len(d.b)]; {
+	switch data = data[:len(data)-len(d.Rest)]; {
 	case f.into != nil && v.Type == TypeString && len(v.Blob) >= OwnedStringMin && data[0] != rdbSpecial|rdbLZF:
 		v.Blob = f.copyRead(len(v.Blob))
 		r.Parsed = v
@@ -316,11 +316,11 @@ func (f *RDBFile) read(d *rdbReader, kind byte, r *RDBRecord) (ok bool) {
 // end verifies the checksum. It is 0 if rdbchecksum was off, and files before Redis 2.6 have none.
 func (f *RDBFile) end(begins int) error {
 	const summedFrom = 5
-	if f.Version < summedFrom && len(f.d.b) == 0 {
+	if f.Version < summedFrom && len(f.d.Rest) == 0 {
 		return io.EOF
 	}
 	sum := f.checksum(0, 0, begins+1)
-	if want := f.d.uint64(); f.d.failed || want != 0 && want != sum {
+	if want := f.d.Uint64(); f.d.Failed || want != 0 && want != sum {
 		return fmt.Errorf("offset %d: the checksum does not match, so the file is corrupted", begins)
 	}
 	return io.EOF

@@ -19,7 +19,7 @@ const (
 
 // evictRead hands to Evict what has been read since the last time, if that is much.
 func (f *RDBFile) evictRead() {
-	if f.Evict != nil && !f.d.failed && f.at()-f.evicted >= evictBytes {
+	if f.Evict != nil && !f.d.Failed && f.at()-f.evicted >= evictBytes {
 		f.evict(f.evicted, f.at())
 		f.evicted = f.at()
 	}

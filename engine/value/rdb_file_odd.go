@@ -21,16 +21,16 @@ func (f *RDBFile) isEarlyHash(kind byte) bool {
 
 // withEarliest reads an early hash, and returns it in the later form.
 func (f *RDBFile) withEarliest(kind byte) (laterKind byte, data []byte) {
-	from := f.d.b
+	from := f.d.Rest
 	f.skipValue(kind)
 	data = []byte{1, 0, 0, 0, 0, 0, 0, 0} // deadlines count from one millisecond before it
-	return kind + rdbHashTimed - rdbHashTimedEarly, append(data, from[:len(from)-len(f.d.b)]...)
+	return kind + rdbHashTimed - rdbHashTimedEarly, append(data, from[:len(from)-len(f.d.Rest)]...)
 }
 
 // odd is called for a value that was not read, and begins with rest. isEmpty: it has no elements, so that there is no
 // such key.
 func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err error) {
-	f.d = rdbReader{decoder: decoder{b: rest}, meter: f.d.meter}
+	f.d = rdbReader{decoder: decoderIn(rest), meter: f.d.meter}
 	what := fmt.Sprintf("offset %d: the value of key %q can't be read (type %d in a file of version %d)",
 		f.at(), r.Key, kind, f.Version)
 	elements, known := f.skipValue(kind)
@@ -40,7 +40,7 @@ func (f *RDBFile) odd(kind byte, rest []byte, r *RDBRecord) (isEmpty bool, err e
 	switch {
 	case !known:
 		return false, fmt.Errorf("%s, nor what follows. %s", what, byKeys)
-	case f.d.failed || !f.isWhole():
+	case f.d.Failed || !f.isWhole():
 		return false, fmt.Errorf("%s: the file is corrupted or truncated", what)
 	case elements > 0:
 		r.Missing = fmt.Sprintf("malformed values (type %d)", kind)
@@ -92,30 +92,30 @@ func (f *RDBFile) skipValue(kind byte) (elements int, known bool) {
 		each(text)
 	case rdbZset:
 		each(func() {
-			if text(); len(d.b) > 0 && d.b[0] >= 253 { // no number, or an infinite one
-				d.byte()
+			if text(); len(d.Rest) > 0 && d.Rest[0] >= 253 { // no number, or an infinite one
+				d.Byte()
 			} else {
-				d.take(uint64(d.byte()))
+				d.Take(uint64(d.Byte()))
 			}
 		})
 	case rdbZset2:
-		each(func() { text(); d.take(8) })
+		each(func() { text(); d.Take(8) })
 	case rdbHash:
 		each(func() { text(); text() })
 	case rdbHashValkey:
-		each(func() { text(); text(); d.take(8) })
+		each(func() { text(); text(); d.Take(8) })
 	case rdbHashTimed:
-		d.take(8)
+		d.Take(8)
 		each(func() { d.number(); text(); text() })
 	case rdbSetTimed:
-		d.take(8)
+		d.Take(8)
 		each(func() { d.number(); text() })
 	case rdbHashZipmap:
 		packed(eachZipmap)
 	case rdbListZiplist, rdbZsetZiplist, rdbHashZiplist:
 		packed(eachZiplist)
 	case rdbHashListpackTimed, rdbSetListpackTimed:
-		d.take(8)
+		d.Take(8)
 		packed(d.meter.eachListpack)
 	case rdbHashListpack, rdbZsetListpack, rdbSetListpack, rdbHashTemplateListpack:
 		packed(d.meter.eachListpack)
@@ -161,7 +161,7 @@ func (f *RDBFile) skipStream(kind byte) {
 			d.number()
 		}
 	}
-	id := func() { d.take(16) }
+	id := func() { d.Take(16) }
 	each(func() { f.text(); f.text() })
 	numbers(3, rdbStream)
 	numbers(5, rdbStream2)
@@ -169,11 +169,11 @@ func (f *RDBFile) skipStream(kind byte) {
 		f.text()
 		numbers(2, rdbStream)
 		numbers(1, rdbStream2)
-		each(func() { id(); d.take(8); d.number() })
+		each(func() { id(); d.Take(8); d.number() })
 		each(func() { // a consumer
 			f.text()
-			if d.take(8); kind >= rdbStream3 {
-				d.take(8)
+			if d.Take(8); kind >= rdbStream3 {
+				d.Take(8)
 			}
 			each(id)
 		})
@@ -207,7 +207,7 @@ func (r *RDBRecord) Inspect() {
 	if r.Missing = MissingRDB(p, version); r.Missing != "" || !isRDBStream(p[0]) {
 		return
 	}
-	d := rdbReader{decoder: decoder{b: p[1:]}, room: int64(len(p)) * lzfGain, mends: true}
+	d := rdbReader{decoder: decoderIn(p[1:]), room: int64(len(p)) * lzfGain, mends: true}
 	if s, ok := d.stream(p[0]); ok && d.mended && d.done() == nil {
 		r.Value, r.Note = AppendRDBStream(nil, s), noteMended
 	}

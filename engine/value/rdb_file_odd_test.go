@@ -111,16 +111,16 @@ func TestInspectMends(t *testing.T) {
 
 // Passing over a stream ends where reading it does, in each form.
 func TestSkipStream(t *testing.T) {
-	s, _ := (&rdbReader{decoder: decoder{b: oneEntry(1, 1, 1)[1:]}}).stream(rdbStream)
+	s, _ := (&rdbReader{decoder: decoderIn(oneEntry(1, 1, 1)[1:])}).stream(rdbStream)
 	g := s.AddGroup([]byte("g"), StreamID{}, 0)
 	s.Deliver(g, s.AddConsumer(g, []byte("c"), 5), PendingEntry{ID: StreamID{1, 1}, DeliveredMs: 5, Deliveries: 1})
 	s.Sent = newSentIDs()
 	s.Sent.add([]byte("producer"), []byte("id"), StreamID{1, 1})
 	for _, kind := range []byte{rdbStream2, rdbStream3, rdbStream4, rdbStream5} {
 		f := RDBFile{Version: rdbVersion88}
-		f.d.b = append(appendRDBStreamAs(nil, s, kind, rdbOutput{})[1:], "rest"...)
-		if _, known := f.skipValue(kind); !known || f.d.failed || string(f.d.b) != "rest" {
-			t.Errorf("type %d leaves %q", kind, f.d.b)
+		f.d.Rest = append(appendRDBStreamAs(nil, s, kind, rdbOutput{})[1:], "rest"...)
+		if _, known := f.skipValue(kind); !known || f.d.Failed || string(f.d.Rest) != "rest" {
+			t.Errorf("type %d leaves %q", kind, f.d.Rest)
 		}
 	}
 }

@@ -19,18 +19,18 @@ type RDBFunctions struct{ d rdbReader }
 // FunctionReader reads what OpenRDB gave. The code may take up to codeBytesMax
 // when it is decompressed.
 func FunctionReader(p []byte, codeBytesMax int64) RDBFunctions {
-	return RDBFunctions{rdbReader{decoder: decoder{b: p}, room: codeBytesMax}}
+	return RDBFunctions{rdbReader{decoder: decoderIn(p), room: codeBytesMax}}
 }
 
 // More reports whether there is another library.
-func (r *RDBFunctions) More() bool { return len(r.d.b) > 0 }
+func (r *RDBFunctions) More() bool { return len(r.d.Rest) > 0 }
 
 // Next reads the code of a library. isFunction false: the payload holds
 // something else; ok false: it is malformed.
 func (r *RDBFunctions) Next() (code []byte, isFunction, ok bool) {
-	if r.d.byte() != rdbFunction {
+	if r.d.Byte() != rdbFunction {
 		return nil, false, false
 	}
 	code = r.d.string()
-	return code, true, !r.d.failed
+	return code, true, !r.d.Failed
 }

@@ -64,7 +64,7 @@ var moduleTypes = map[string]string{
 
 // missingModule returns what the values are that begin with the number of a module's type; "": they can be read.
 func missingModule(p []byte) string {
-	d := rdbReader{decoder: decoder{b: p}}
+	d := rdbReader{decoder: decoderIn(p)}
 	switch name, encoding := moduleOf(d.number()); {
 	case name == moduleJSON && encoding >= jsonAsTextAndIndex && encoding <= jsonAsCBOR:
 		return ""
@@ -85,8 +85,8 @@ func IsJSONRDB(p []byte) bool { return moduleOfRDB(p) == moduleJSON }
 
 // moduleOfRDB returns the name of the type of a value from OpenRDB; "" if it is not that of a module.
 func moduleOfRDB(p []byte) string {
-	d := rdbReader{decoder: decoder{b: p}}
-	if d.byte() != rdbModule {
+	d := rdbReader{decoder: decoderIn(p)}
+	if d.Byte() != rdbModule {
 		return ""
 	}
 	name, _ := moduleOf(d.number())
@@ -150,7 +150,7 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 	default:
 		return v, false
 	}
-	if d.expect(moduleEnd); d.failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
+	if d.expect(moduleEnd); d.Failed || int64(len(text)) > textBytesMax || !d.reserve(documentBytesPerText*len(text)) {
 		return v, false
 	}
 	parser := jsondoc.Parser{Pause: func(steps int) { d.did(steps / jsonStepsPerStep) }}
@@ -168,26 +168,26 @@ func (d *rdbReader) moduleString() []byte {
 
 func (d *rdbReader) expect(number uint64) {
 	if d.number() != number {
-		d.fail()
+		d.Fail()
 	}
 }
 
 // skipModule reads over what a module has written.
 func (f *RDBFile) skipModule() {
-	for !f.d.failed {
+	for !f.d.Failed {
 		switch f.d.number() {
 		case moduleEnd:
 			return
 		case moduleSigned, moduleUnsigned:
 			f.d.number()
 		case moduleFloat:
-			f.d.take(4)
+			f.d.Take(4)
 		case moduleDouble:
-			f.d.take(8)
+			f.d.Take(8)
 		case moduleString:
 			f.text()
 		default:
-			f.d.fail()
+			f.d.Fail()
 		}
 	}
 }

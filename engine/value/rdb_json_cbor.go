@@ -45,26 +45,26 @@ type cborReader struct {
 }
 
 func (d *rdbReader) textOfCBOR(p []byte, bytesMax int64) (text []byte, ok bool) {
-	r := &cborReader{decoder: decoder{b: p}, from: d, bytesMax: bytesMax}
+	r := &cborReader{decoder: decoderIn(p), from: d, bytesMax: bytesMax}
 	d.size = func() int { return len(r.text) }
 	r.item(0)
 	return r.text, r.goesOn() && r.done() == nil
 }
 
 func (r *cborReader) goesOn() bool {
-	return !r.failed && !r.from.failed && int64(len(r.text)) <= r.bytesMax
+	return !r.Failed && !r.from.Failed && int64(len(r.text)) <= r.bytesMax
 }
 
 // head reads the major type of an item, and its number, which had so many bytes of its own.
 func (r *cborReader) head() (major byte, n uint64, size int) {
-	first := r.byte()
+	first := r.Byte()
 	major, n = first>>5, uint64(first&31)
 	switch {
 	case n > 27:
-		r.fail()
+		r.Fail()
 	case n >= 24:
 		size, n = 1<<(n-24), 0
-		for _, b := range r.take(uint64(size)) {
+		for _, b := range r.Take(uint64(size)) {
 			n = n<<8 | uint64(b)
 		}
 	}
@@ -75,13 +75,13 @@ func (r *cborReader) item(depth int) {
 	major, n, size := r.head()
 	switch {
 	case depth > jsondoc.DepthMax:
-		r.fail()
+		r.Fail()
 	case major == cborUnsigned:
 		r.text = strconv.AppendUint(r.text, n, 10)
 	case major == cborNegative && n <= math.MaxInt64:
 		r.text = strconv.AppendInt(r.text, -1-int64(n), 10)
 	case major == cborText:
-		r.string(r.take(n))
+		r.string(r.Take(n))
 	case major == cborArray:
 		r.list("[]", n, func() { r.item(depth + 1) })
 	case major == cborMap:
@@ -97,7 +97,7 @@ func (r *cborReader) item(depth int) {
 	case major == cborSimple && n >= 20 && n <= 22:
 		r.text = append(r.text, [...]string{"false", "true", "null"}[n-20]...)
 	default:
-		r.fail()
+		r.Fail()
 	}
 }
 
@@ -132,9 +132,9 @@ func (r *cborReader) string(s []byte) {
 // numbers reads the bytes of an array that follow its tag.
 func (r *cborReader) numbers(e cborElement) {
 	major, n, _ := r.head()
-	p := r.take(n)
+	p := r.Take(n)
 	if major != cborBytes || e.bytes == 0 || len(p)%e.bytes != 0 {
-		r.fail()
+		r.Fail()
 		return
 	}
 	r.list("[]", uint64(len(p)/e.bytes), func() {

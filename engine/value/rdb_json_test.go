@@ -17,7 +17,7 @@ func moduleValue(encoding byte, text string, more ...byte) []byte {
 }
 
 func documentOf(p []byte, bytesMax int64) (text string, ok bool) {
-	d := rdbReader{decoder: decoder{b: p[1:]}, room: bytesMax}
+	d := rdbReader{decoder: decoderIn(p[1:]), room: bytesMax}
 	v, ok := d.document(bytesMax)
 	if !ok || d.done() != nil {
 		return "", false

@@ -62,17 +62,17 @@ func (d *rdbReader) did(steps int) bool {
 		d.steps = 0
 		d.reserve(0)
 	}
-	return !d.failed
+	return !d.Failed
 }
 
 // didEach is did(1) for each of n elements.
 func (d *rdbReader) didEach(n int) bool {
-	for n > 0 && !d.failed {
+	for n > 0 && !d.Failed {
 		steps := min(n, rdbStepsAtOnce-d.steps)
 		d.did(steps)
 		n -= steps
 	}
-	return !d.failed
+	return !d.Failed
 }
 
 // work is did as an RDBWork.
@@ -80,18 +80,18 @@ func (d *rdbReader) work(steps int) { d.did(steps) }
 
 // reserve reports whether the value so far leaves room for more bytes. If not, reading fails.
 func (d *rdbReader) reserve(more int) bool {
-	if d.meter.Fits == nil || d.failed {
-		return !d.failed
+	if d.meter.Fits == nil || d.Failed {
+		return !d.Failed
 	}
 	if d.size != nil {
 		more += d.size()
 	}
 	if more += d.expanded + d.aside; more >= d.nextCheck {
 		if d.nextCheck = more + rdbGrowthAtOnce; !d.meter.Fits(more) {
-			d.fail()
+			d.Fail()
 		}
 	}
-	return !d.failed
+	return !d.Failed
 }
 
 // finish reports the last steps, and whether the value that was read fits.

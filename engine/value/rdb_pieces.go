@@ -77,6 +77,6 @@ func (m RDBMeter) ReadPieces(w *Workspace, p RDBPieces, version uint16, stringBy
 		size += len(piece)
 	}
 	d := rdbReader{decoder: decoderOf(&p, size), meter: m}
-	v, ok = w.readRDB(&d, d.byte(), version, stringBytesMax)
+	v, ok = w.readRDB(&d, d.Byte(), version, stringBytesMax)
 	return v, ok && d.done() == nil && d.finish(v)
 }

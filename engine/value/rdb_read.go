@@ -40,11 +40,11 @@ var rdbScratches = sync.Pool{New: func() any { return new(rdbScratch) }}
 // newMemory stands for no buffer of rdbScratch.
 const newMemory = -1
 
-// nextItem is decoder.advance. A payload that is read in pieces may have any size, so only its items are bounded.
+// nextItem is decoder.Advance. A payload that is read in pieces may have any size, so only its items are bounded.
 func (d *rdbReader) nextItem() {
-	if d.more != nil {
+	if d.IsStreaming() {
 		d.room = d.itemRoom
-		d.advance()
+		d.Advance()
 	}
 }
 
@@ -56,26 +56,26 @@ func (d *rdbReader) agrees(right bool) bool {
 
 // length reads a length. special true: n is the form of a string that has no length.
 func (d *rdbReader) length() (n uint64, special bool) {
-	head := d.byte()
+	head := d.Byte()
 	switch head >> 6 {
 	case rdbLen6 >> 6:
 		return uint64(head & 63), false
 	case rdbLen14 >> 6:
-		return uint64(head&63)<<8 | uint64(d.byte()), false
+		return uint64(head&63)<<8 | uint64(d.Byte()), false
 	case rdbSpecial >> 6:
 		return uint64(head & 63), true
 	}
 	switch head {
 	case rdbLen32:
-		if b := d.take(4); b != nil {
+		if b := d.Take(4); b != nil {
 			return uint64(binary.BigEndian.Uint32(b)), false
 		}
 	case rdbLen64:
-		if b := d.take(8); b != nil {
+		if b := d.Take(8); b != nil {
 			return binary.BigEndian.Uint64(b), false
 		}
 	default:
-		d.fail()
+		d.Fail()
 	}
 	return 0, false
 }
@@ -84,7 +84,7 @@ func (d *rdbReader) length() (n uint64, special bool) {
 func (d *rdbReader) number() uint64 {
 	n, special := d.length()
 	if special {
-		d.fail()
+		d.Fail()
 		return 0
 	}
 	return n
@@ -95,32 +95,32 @@ func (d *rdbReader) string() []byte { return d.transient(newMemory) }
 
 // transient is string whose result is valid only until the same buffer, 0 or 1, is used again or the value ends.
 func (d *rdbReader) transient(buffer int) []byte {
-	if b := d.b; len(b) > 0 && b[0] < 1<<6 && int(b[0]) < len(b) { // the most frequent form, too short for a step
+	if b := d.Rest; len(b) > 0 && b[0] < 1<<6 && int(b[0]) < len(b) { // the most frequent form, too short for a step
 		end := 1 + int(b[0])
-		d.b = b[end:]
+		d.Rest = b[end:]
 		return b[1:end:end]
 	}
 	n, special := d.length()
 	if !special {
-		s := d.take(n)
+		s := d.Take(n)
 		d.did(len(s) / checksumBytesPerStep)
 		return s
 	}
 	switch n {
 	case rdbInt8:
-		return d.intText(int64(int8(d.byte())), buffer)
+		return d.intText(int64(int8(d.Byte())), buffer)
 	case rdbInt16:
-		if b := d.take(2); b != nil {
+		if b := d.Take(2); b != nil {
 			return d.intText(int64(int16(binary.LittleEndian.Uint16(b))), buffer)
 		}
 	case rdbInt32:
-		if b := d.take(4); b != nil {
+		if b := d.Take(4); b != nil {
 			return d.intText(int64(int32(binary.LittleEndian.Uint32(b))), buffer)
 		}
 	case rdbLZF:
 		return d.compressed(buffer)
 	default:
-		d.fail()
+		d.Fail()
 	}
 	return nil
 }
@@ -147,9 +147,9 @@ const lzfGain = 88
 
 func (d *rdbReader) compressed(buffer int) []byte {
 	packed, size := d.number(), d.number()
-	in := d.take(packed)
-	if d.failed || size > packed*lzfGain || size > uint64(max(d.room, 0)) {
-		d.fail()
+	in := d.Take(packed)
+	if d.Failed || size > packed*lzfGain || size > uint64(max(d.room, 0)) {
+		d.Fail()
 		return nil
 	}
 	if d.room, d.expanded = d.room-int64(size), int(size); !d.reserve(0) {
@@ -157,7 +157,7 @@ func (d *rdbReader) compressed(buffer int) []byte {
 	}
 	out, ok := lzfExpand(d.memoryFor(int(size), buffer), in, d.work)
 	if !ok || uint64(len(out)) != size {
-		d.fail()
+		d.Fail()
 		return nil
 	}
 	return out
@@ -165,18 +165,18 @@ func (d *rdbReader) compressed(buffer int) []byte {
 
 // scoreText reads a score in the old form: a byte for the length, then the text.
 func (d *rdbReader) scoreText() float64 {
-	switch n := d.byte(); n {
+	switch n := d.Byte(); n {
 	case 255:
 		return math.Inf(-1)
 	case 254:
 		return math.Inf(1)
 	case 253:
-		d.fail()
+		d.Fail()
 		return 0
 	default:
-		f, ok := ParseFloat(d.take(uint64(n)))
+		f, ok := ParseFloat(d.Take(uint64(n)))
 		if !ok {
-			d.fail()
+			d.Fail()
 		}
 		return f
 	}

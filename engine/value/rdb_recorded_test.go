@@ -178,7 +178,7 @@ func TestCompressionIsAsRecorded(t *testing.T) {
 			}
 			packed := slices.Clone(appendRDBRaw(nil, in[:size]))
 			packed[r.IntN(len(packed))] ^= byte(r.IntN(2) << r.IntN(8))
-			d := rdbReader{decoder: decoder{b: packed}, room: 1 << 20}
+			d := rdbReader{decoder: decoderIn(packed), room: 1 << 20}
 			fmt.Fprintf(out, "%s %s %d\n", packed, d.string(), d.steps)
 		}
 	})

@@ -168,7 +168,7 @@ type tableReader struct {
 // to r.set. The meter cannot tell the difference.
 func (d *rdbReader) entries(r *tableReader) (t *fieldTable, ok bool) {
 	n, l, size := d.number(), &d.scratch.loader, d.size
-	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.left())), false
+	loads, isTable := n >= loadedMin && n <= uint64(min(loadedMax, d.Left())), false
 	addEach := func() {
 		set := r.set
 		if r.setNew != nil {
@@ -216,7 +216,7 @@ func (d *rdbReader) plainHash(v *Hash) bool {
 		seed: &v.work.Config.Seed,
 		next: func() (field, value []byte, ok bool) {
 			field, value = d.transient(0), d.transient(1)
-			return field, value, !d.failed
+			return field, value, !d.Failed
 		},
 		set: v.Set,
 		spreads: func(n int, field, value []byte) bool {
@@ -238,7 +238,7 @@ func (d *rdbReader) plainSet(v *Set) bool {
 		reordered: min(limits.SetMaxIntsetEntries, loadedMax) + 1,
 		next: func() (member, _ []byte, ok bool) {
 			member = d.transient(0)
-			return member, nil, !d.failed
+			return member, nil, !d.Failed
 		},
 		set:    func(member, _ []byte) bool { return v.Add(member) },
 		setNew: func(member, _ []byte) bool { return v.add(member) },
@@ -270,9 +270,9 @@ func (d *rdbReader) plainZset(kind byte, v *Zset) bool {
 			if longest = max(longest, len(member)); kind == rdbZset {
 				score = binary.LittleEndian.AppendUint64(d.scratch.digits[1][:0], math.Float64bits(d.scoreText()))
 			} else {
-				score = d.take(8)
+				score = d.Take(8)
 			}
-			return member, score, !d.failed && !math.IsNaN(scoreOf(score))
+			return member, score, !d.Failed && !math.IsNaN(scoreOf(score))
 		},
 		set:     func(member, score []byte) bool { return v.Set(member, scoreOf(score)) },
 		spreads: func(int, []byte, []byte) bool { return true },

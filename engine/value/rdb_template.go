@@ -18,14 +18,14 @@ type template struct {
 
 // readTemplate reads a record: the template's number, and names.
 func (f *RDBFile) readTemplate() {
-	id, from, t := f.d.number(), f.d.b, template{}
+	id, from, t := f.d.number(), f.d.Rest, template{}
 	f.d.times(func() bool {
 		f.text()
 		t.fields++
 		return true
 	})
 	const plain = 1
-	if t.names = append([]byte{plain}, from[:len(from)-len(f.d.b)]...); f.templates == nil {
+	if t.names = append([]byte{plain}, from[:len(from)-len(f.d.Rest)]...); f.templates == nil {
 		f.templates = map[uint64]template{}
 	}
 	f.templates[id] = t
@@ -34,11 +34,11 @@ func (f *RDBFile) readTemplate() {
 // withNames reads a hash that names a template, and returns it in a form that has the names.
 func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) {
 	var id uint64
-	from := f.d.b
+	from := f.d.Rest
 	if kind == rdbHashTemplate {
 		namedKind, id = rdbHashNames, f.d.number()
-		from = f.d.b
-		for n := f.templates[id].fields; n > 0 && !f.d.failed; n-- {
+		from = f.d.Rest
+		for n := f.templates[id].fields; n > 0 && !f.d.Failed; n-- {
 			f.text()
 		}
 	} else {
@@ -53,5 +53,5 @@ func (f *RDBFile) withNames(kind byte) (namedKind byte, data []byte, err error) 
 	if !known {
 		return 0, nil, fmt.Errorf("the file has no template %d for its fields", id)
 	}
-	return namedKind, append(t.names[:len(t.names):len(t.names)], from[:len(from)-len(f.d.b)]...), nil
+	return namedKind, append(t.names[:len(t.names):len(t.names)], from[:len(from)-len(f.d.Rest)]...), nil
 }

@@ -17,8 +17,8 @@ func (w *Workspace) ReadRDB(p []byte, version uint16, stringBytesMax int64) (v S
 
 // Read is Workspace.ReadRDB that reports its work and its memory. A vector set has no ID yet.
 func (m RDBMeter) Read(w *Workspace, p []byte, version uint16, stringBytesMax int64) (v Stored, ok bool) {
-	d := rdbReader{decoder: decoder{b: p}, meter: m}
-	v, ok = w.readRDB(&d, d.byte(), version, stringBytesMax)
+	d := rdbReader{decoder: decoderIn(p), meter: m}
+	v, ok = w.readRDB(&d, d.Byte(), version, stringBytesMax)
 	return v, ok && d.done() == nil && d.finish(v)
 }
 
@@ -118,12 +118,12 @@ func (d *rdbReader) times(f func() bool) bool { return d.repeat(d.number(), f) }
 
 // repeat is times for a length that has been read.
 func (d *rdbReader) repeat(n uint64, f func() bool) bool {
-	for ; n > 0 && !d.failed; n-- {
+	for ; n > 0 && !d.Failed; n-- {
 		if d.nextItem(); !f() || !d.did(1) {
 			return false
 		}
 	}
-	return !d.failed
+	return !d.Failed
 }
 
 func (d *rdbReader) list(kind byte, l *List) bool {
@@ -136,7 +136,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 	each := texts(add)
 	switch kind {
 	case rdbList:
-		return d.times(func() bool { s := d.string(); return !d.failed && add(s) })
+		return d.times(func() bool { s := d.string(); return !d.Failed && add(s) })
 	case rdbListZiplist:
 		return d.ziplist(each)
 	case rdbListQuick:
@@ -152,7 +152,7 @@ func (d *rdbReader) list(kind byte, l *List) bool {
 		l.quick = l.quick || nodes > 1
 		switch container, s := d.number(), d.transient(0); container {
 		case plain:
-			return !d.failed && add(s)
+			return !d.Failed && add(s)
 		case packed:
 			return d.listNode(s, l, each)
 		}
@@ -175,17 +175,17 @@ func (d *rdbReader) set(kind byte, packed []byte, v *Set) bool {
 	case rdbSetListpack:
 		return d.elementsOf(packed, texts(v.Add))
 	case rdbSetListpackTimed: // the earliest deadline, then members and deadlines in turn; 0: none
-		d.uint64()
+		d.Uint64()
 		add, complete := pairs(func(member, text []byte) bool {
 			unixMs, ok := ParseInt(text)
 			return ok && v.addUntil(member, uint64(unixMs))
 		})
 		return d.listpack(add) && complete()
 	case rdbSetTimed: // as timedHash, without values
-		first := d.uint64()
+		first := d.Uint64()
 		return first <= deadlineMsMax && d.times(func() bool {
 			unixMs, member := d.deadline(first), d.string()
-			return !d.failed && v.addUntil(member, unixMs)
+			return !d.Failed && v.addUntil(member, unixMs)
 		})
 	}
 	return d.plainSet(v)
@@ -231,17 +231,17 @@ func (d *rdbReader) hash(kind byte, packed []byte, v *Hash) bool {
 
 // timedHash reads the earliest deadline, and then each field after its own.
 func (d *rdbReader) timedHash(v *Hash) bool {
-	first := d.uint64()
+	first := d.Uint64()
 	return first <= deadlineMsMax && d.times(func() bool {
 		unixMs, field, value := d.deadline(first), d.string(), d.string()
-		return !d.failed && v.setUntil(field, value, unixMs)
+		return !d.Failed && v.setUntil(field, value, unixMs)
 	})
 }
 
 // timedListpack reads the earliest deadline, which the listpack has, too, and then fields, values
 // and deadlines in turn; 0: none.
 func (d *rdbReader) timedListpack(v *Hash) bool {
-	d.uint64()
+	d.Uint64()
 	n := 0
 	var field, value []byte
 	ok := d.listpack(func(e Element) bool {
@@ -262,8 +262,8 @@ func (d *rdbReader) timedListpack(v *Hash) bool {
 // valkeyHash reads fields, each with its value and deadline; -1: none. Valkey has later ones than there are here.
 func (d *rdbReader) valkeyHash(v *Hash) bool {
 	return d.times(func() bool {
-		field, value, unixMs := d.string(), d.string(), int64(d.uint64())
-		return !d.failed && unixMs >= -1 && v.setUntil(field, value, uint64(min(max(unixMs, 0), FieldDeadlineMax)))
+		field, value, unixMs := d.string(), d.string(), int64(d.Uint64())
+		return !d.Failed && unixMs >= -1 && v.setUntil(field, value, uint64(min(max(unixMs, 0), FieldDeadlineMax)))
 	})
 }
 
@@ -285,7 +285,7 @@ func (d *rdbReader) namesHash(kind byte, v *Hash) bool {
 		return v.Set(name, value)
 	}
 	one := func(f func([]byte) bool) func() bool {
-		return func() bool { s := d.string(); return !d.failed && f(s) }
+		return func() bool { s := d.string(); return !d.Failed && f(s) }
 	}
 	ok := false
 	switch d.number() {

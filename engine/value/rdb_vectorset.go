@@ -190,7 +190,7 @@ func appendRDBVectorHead(dst []byte, s *VectorSet, out rdbOutput) []byte {
 
 // ReadRDBVectorSet is ReadRDB for a value that may be a vector set. The set has no ID yet.
 func (w *Workspace) ReadRDBVectorSet(p []byte, stringBytesMax int64, work RDBWork) (v Stored, ok bool) {
-	d := rdbReader{decoder: decoder{b: p}, room: stringBytesMax, meter: RDBMeter{Work: work}}
+	d := rdbReader{decoder: decoderIn(p), room: stringBytesMax, meter: RDBMeter{Work: work}}
 	d.expect(rdbModule)
 	v, ok = d.vectorSet(w.Config)
 	return v, ok && d.done() == nil && d.finish(v)
@@ -207,7 +207,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 	d.expect(moduleID(moduleVectorSet, 0))
 	dim, count, options, flags := d.moduleNumber(), d.moduleNumber(), d.moduleNumber(), d.moduleNumber()
 	form, m := options&0xff, options>>8 // an M of 0 stands for the default
-	if d.failed || dim == 0 || dim > vectors.MaxDim || count == 0 || form >= uint64(len(vectorForms)) ||
+	if d.Failed || dim == 0 || dim > vectors.MaxDim || count == 0 || form >= uint64(len(vectorForms)) ||
 		m != 0 && m < VectorMMin || m > VectorMMax || flags&^(vectorsHaveMatrix|vectorsHaveAttributes) != 0 {
 		return v, false
 	}
@@ -228,7 +228,7 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 			attributes = d.moduleString()
 		}
 		raw := vectors.Raw{Data: d.moduleString()}
-		if raw.Length, raw.Range = d.vectorNumbers(); d.failed {
+		if raw.Length, raw.Range = d.vectorNumbers(); d.Failed {
 			return v, false
 		}
 		if stored.Form != vectors.Bytes {
@@ -242,13 +242,13 @@ func (d *rdbReader) vectorSet(config *Config) (v Stored, ok bool) {
 		d.did(4 + rdbVectorSteps(s, 4) + len(attributes)/lzfBytesPerStep)
 	}
 	d.expect(moduleEnd)
-	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.failed
+	return Stored{Type: TypeVectorSet, Len: s.Len(), Object: s}, !d.Failed
 }
 
 // projection returns nil for one that is malformed.
 func (d *rdbReader) projection(out uint64) *vectors.Projection {
 	in, data := d.moduleNumber(), d.moduleString()
-	if d.failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
+	if d.Failed || in > vectors.MaxDim || uint64(len(data)) != 4*in*out {
 		return nil
 	}
 	p, err := vectors.NewProjection(int(in), int(out), nil)
@@ -259,7 +259,7 @@ func (d *rdbReader) projection(out uint64) *vectors.Projection {
 		}
 		p, err = vectors.NewProjection(int(in), int(out), matrix)
 	}
-	if err != nil || d.failed {
+	if err != nil || d.Failed {
 		return nil
 	}
 	return p
@@ -290,7 +290,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 	left := d.moduleNumber()
 	next := func() uint64 {
 		if left == 0 {
-			d.fail()
+			d.Fail()
 			return 0
 		}
 		left--
@@ -302,9 +302,9 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 	for range level + 1 {
 		links, room := next(), next()
 		if version > vectorVersionMax || links > room || links > left {
-			d.fail()
+			d.Fail()
 		}
-		for n := links + version; n > 0 && !d.failed; n-- {
+		for n := links + version; n > 0 && !d.Failed; n-- {
 			if next(); n%elementsPerStep == 0 {
 				d.did(1)
 			}
@@ -312,7 +312,7 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 	}
 	last := next()
 	if left != 0 {
-		d.fail()
+		d.Fail()
 	}
 	return math.Float32frombits(uint32(last)), math.Float32frombits(uint32(last >> 32))
 }
@@ -320,8 +320,8 @@ func (d *rdbReader) vectorNumbers() (length, peak float32) {
 // isEmptyVectorSet reports whether what follows the kind of a value is a vector set without elements. A VADD that fails
 // can leave one in Redis.
 func isEmptyVectorSet(p []byte) bool {
-	d := rdbReader{decoder: decoder{b: p}}
+	d := rdbReader{decoder: decoderIn(p)}
 	d.expect(moduleID(moduleVectorSet, 0))
 	d.moduleNumber()
-	return d.moduleNumber() == 0 && !d.failed
+	return d.moduleNumber() == 0 && !d.Failed
 }

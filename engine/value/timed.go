@@ -218,15 +218,15 @@ func decodeSet(d *decoder) (keyspace.Object, error) { return decodeFields(d, 1) 
 
 // decodeFields decodes the object of a hash or a set, whose pack has width elements for each field.
 func decodeFields(d *decoder, width int) (keyspace.Object, error) {
-	if len(d.b) == 0 || d.b[0] != timedVersion {
+	if len(d.Rest) == 0 || d.Rest[0] != timedVersion {
 		return decodeTable(d)
 	}
-	d.byte()
-	t := &timedValue{pack: d.ownBytes()}
+	d.Byte()
+	t := &timedValue{pack: d.OwnBytes()}
 	t.table, _ = d.nested(decodeTable).(*fieldTable)
-	t.deadlines.pack = d.ownBytes()
+	t.deadlines.pack = d.OwnBytes()
 	t.deadlines.z, _ = d.nested(decodeZset).(*bigZset)
-	if d.failed || !t.complete(width) {
+	if d.Failed || !t.complete(width) {
 		return nil, errMalformed
 	}
 	return t, nil
@@ -234,14 +234,14 @@ func decodeFields(d *decoder, width int) (keyspace.Object, error) {
 
 // nested reads what flusher.nested has written; nil if the string is empty or malformed.
 func (d *decoder) nested(decode func(*decoder) (keyspace.Object, error)) keyspace.Object {
-	size := d.count(1)
+	size := d.Count(1)
 	if size == 0 {
 		return nil
 	}
-	after := d.left() - size
+	after := d.Left() - size
 	obj, err := decode(d)
-	if err != nil || d.left() != after {
-		d.fail()
+	if err != nil || d.Left() != after {
+		d.Fail()
 		return nil
 	}
 	return obj

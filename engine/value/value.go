@@ -146,7 +146,7 @@ func codecFor(decode func(d *decoder) (keyspace.Object, error)) Codec {
 	}
 	return Codec{
 		Encode:     encodeObject,
-		Decode:     func(b []byte) (keyspace.Object, error) { return all(decoder{b: b}) },
+		Decode:     func(b []byte) (keyspace.Object, error) { return all(decoderIn(b)) },
 		DecodeFrom: func(r io.Reader, size int) (keyspace.Object, error) { return all(decoderOf(r, size)) },
 	}
 }

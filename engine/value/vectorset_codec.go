@@ -58,9 +58,9 @@ func (s *VectorSet) ContentsPieces(dst []byte, flush func([]byte) []byte) []byte
 
 func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	d.version()
-	s := &VectorSet{id: d.uvarint(), added: d.uvarint(), names: newNameIndex()}
+	s := &VectorSet{id: d.Uvarint(), added: d.Uvarint(), names: newNameIndex()}
 	var err error
-	if s.index, err = vectors.ReadIndex(d.next); err == nil {
+	if s.index, err = vectors.ReadIndex(&d.Reader); err == nil {
 		s.projection, err = decodeProjection(d, s.Dim())
 	}
 	if err != nil {
@@ -69,38 +69,38 @@ func decodeVectorSet(d *decoder) (keyspace.Object, error) {
 	isNamed := make([]bool, s.index.Slots())
 	var last []byte
 	for i := range s.Len() {
-		d.advance()
-		slot, name := d.uvarint(), d.bytes()
-		if d.failed || slot >= uint64(len(isNamed)) || isNamed[slot] || !s.index.Has(uint32(slot)) ||
+		d.Advance()
+		slot, name := d.Uvarint(), d.Bytes()
+		if d.Failed || slot >= uint64(len(isNamed)) || isNamed[slot] || !s.index.Has(uint32(slot)) ||
 			i > 0 && string(name) <= string(last) {
 			return nil, errMalformed
 		}
 		isNamed[slot], last = true, append(last[:0], name...)
 		s.names.insert(name, uint32(slot))
-		if attributes := d.text(); attributes != "" {
+		if attributes := d.Text(); attributes != "" {
 			s.attributes.Set(uint32(slot), attributes)
 		}
 	}
 	if s.Len() == 0 {
-		d.fail()
+		d.Fail()
 	}
 	return s, nil
 }
 
-// next is take for a caller that uses no earlier slice any more.
+// next is Take for a caller that uses no earlier slice any more.
 func (d *decoder) next(n int) (b []byte, ok bool) {
-	d.advance()
-	b = d.take(uint64(n))
-	return b, !d.failed
+	d.Advance()
+	b = d.Take(uint64(n))
+	return b, !d.Failed
 }
 
 func decodeProjection(d *decoder, out int) (*vectors.Projection, error) {
-	in := int(min(d.uvarint(), math.MaxInt32))
+	in := int(min(d.Uvarint(), math.MaxInt32))
 	if in == 0 {
 		return nil, nil
 	}
 	var matrix []float32
-	if n := d.count(4); n > 0 {
+	if n := d.Count(4); n > 0 {
 		matrix = make([]float32, n)
 	}
 	for i := range matrix {

@@ -65,10 +65,10 @@ func decodeEdits(b []byte) (*edits, error) {
 	if b[0] != editsVersion {
 		return nil, fmt.Errorf("edits have the unknown version %d", b[0])
 	}
-	r := indexReader{rest: b[1:end]}
+	r := readerOf(b[1:end])
 	e := &edits{after: r.uint64(), isReset: r.flag(), tidy: r.tidying()}
 	e.starts, e.linked, e.doomed, e.freed = r.slots(), r.slots(), r.slots(), r.slots()
-	if e.changes = r.rest; r.isBad {
+	if e.changes = r.Rest; r.Failed {
 		return nil, errors.New("edits are damaged")
 	}
 	return e, nil
@@ -94,7 +94,7 @@ func (x *Index) Apply(encoded []byte) error {
 		x.markLinked(slot)
 	}
 	var links [maxWidth]uint32
-	for r := (indexReader{rest: e.changes}); len(r.rest) > 0; {
+	for r := readerOf(e.changes); len(r.Rest) > 0; {
 		layer, slot, keep, added := nextChange(&r, links[:])
 		x.layers[layer].set(slot, keep, added)
 	}
@@ -160,9 +160,9 @@ func (x *Index) checkSlots(e *edits) error {
 // lists. Such a link does no harm: searches return only live vectors.
 func (x *Index) checkChanges(e *edits) error {
 	var links [maxWidth]uint32
-	for r := (indexReader{rest: e.changes}); len(r.rest) > 0; {
+	for r := readerOf(e.changes); len(r.Rest) > 0; {
 		layer, slot, keep, added := nextChange(&r, links[:])
-		if r.isBad || layer >= layers || !isOn(layer, slot) || !x.linked.has(slot) && !isAmong(e.linked, slot) {
+		if r.Failed || layer >= layers || !isOn(layer, slot) || !x.linked.has(slot) && !isAmong(e.linked, slot) {
 			return fmt.Errorf("edits change a list of slot %d that does not exist", slot)
 		}
 		if keep+len(added) > x.layers[layer].most() || !x.used.hasAll(added) {

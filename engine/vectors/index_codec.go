@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 const indexVersion = 1
@@ -50,21 +52,23 @@ func (x *Index) sets() [4]*slotSet { return [...]*slotSet{&x.used, &x.live, &x.l
 
 // DecodeIndex reads and checks what AppendTo has appended, and returns the bytes that follow.
 func DecodeIndex(b []byte) (x *Index, rest []byte, err error) {
-	r := &indexReader{rest: b}
+	r := readerOf(b)
 	if x, err = r.index(); err != nil {
 		return nil, nil, err
 	}
-	return x, r.rest, nil
+	return x, r.Rest, nil
 }
 
-// ReadIndex is DecodeIndex for bytes that are not in memory at once. next returns the next n bytes, which need to be
-// valid only until its next call, or false if there are fewer.
-func ReadIndex(next func(n int) ([]byte, bool)) (*Index, error) {
-	return (&indexReader{next: next}).index()
+// ReadIndex is DecodeIndex for bytes that need not be in memory at once. It calls Advance on from.
+func ReadIndex(from *binread.Reader) (*Index, error) {
+	r := indexReader{Reader: *from}
+	x, err := r.index()
+	*from = r.Reader
+	return x, err
 }
 
 func (r *indexReader) index() (x *Index, err error) {
-	if version := r.byte(); version != indexVersion && !r.isBad {
+	if version := r.byte(); version != indexVersion && !r.Failed {
 		return nil, fmt.Errorf("the index of vectors has the unknown version %d", version)
 	}
 	var o IndexOptions
@@ -78,10 +82,10 @@ func (r *indexReader) index() (x *Index, err error) {
 	x.effort, x.slots, x.edits, x.stamp = int(effort), slots, r.uint64(), r.uint64()
 	x.isLinking, x.tidy, x.starts = r.flag(), r.tidying(), r.slots()
 	var reached uint32 // all links lead below
-	for first := uint32(0); first < slots && !r.isBad; first += 64 {
+	for first := uint32(0); first < slots && !r.Failed; first += 64 {
 		reached = max(reached, x.decodeSlots(r, first))
 	}
-	if r.isBad || reached > slots || x.checkSets() != nil {
+	if r.Failed || reached > slots || x.checkSets() != nil {
 		return nil, errIndexDamaged
 	}
 	// Apply cannot rule out links to free slots, and to follow them these need memory. Few bytes must not take much.
@@ -102,7 +106,7 @@ func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 	var links [maxWidth]uint32
 	for slot := range slotsIn(first, first+64, x.used.word) {
 		if slot >= x.slots || x.store.SetEncoded(slot, r.take(x.store.EncodedBytes())) != nil {
-			r.isBad = true
+			r.Failed = true
 			return 0
 		}
 		if !x.linked.has(slot) {
@@ -114,7 +118,7 @@ func (x *Index) decodeSlots(r *indexReader, first uint32) (reached uint32) {
 		for layer := range layersOf(slot) {
 			list := r.counted(links[:0], int(r.byte()))
 			if len(list) > x.layers[layer].most() {
-				r.isBad = true
+				r.Failed = true
 				return 0
 			}
 			if x.layers[layer].set(slot, 0, list); len(list) > 0 {
@@ -185,27 +189,19 @@ func appendCounted(b []byte, numbers []uint32) []byte {
 	return b
 }
 
-// indexReader reads snapshots and edits. What is missing reads as zero, and sets isBad.
+// indexReader reads snapshots and edits. What is missing reads as zero, and sets Failed.
 type indexReader struct {
-	rest  []byte
-	next  func(n int) ([]byte, bool) // if set, it takes the place of rest
-	taken int
-	isBad bool
+	binread.Reader
+	taken int // bytes so far
 }
 
+func readerOf(b []byte) indexReader { return indexReader{Reader: binread.Reader{Rest: b}} }
+
+// take returns n bytes, which are valid until the next call.
 func (r *indexReader) take(n int) []byte {
-	if r.taken += n; r.next != nil && n >= 0 && !r.isBad {
-		taken, ok := r.next(n)
-		r.isBad = !ok
-		return taken
-	}
-	if n < 0 || n > len(r.rest) {
-		r.rest, r.isBad = nil, true
-		return nil
-	}
-	taken := r.rest[:n]
-	r.rest = r.rest[n:]
-	return taken
+	r.taken += n
+	r.Advance()
+	return r.Take(uint64(n))
 }
 
 func (r *indexReader) number(bytes int) uint64 {
@@ -220,13 +216,13 @@ func (r *indexReader) uint64() uint64 { return r.number(8) }
 
 func (r *indexReader) flag() bool {
 	b := r.byte()
-	r.isBad = r.isBad || b > 1
+	r.Failed = r.Failed || b > 1
 	return b == 1
 }
 
 func (r *indexReader) tidying() tidying {
 	t := tidying{tidyStage(r.byte()), r.uint32()}
-	r.isBad = r.isBad || t.stage > freeing
+	r.Failed = r.Failed || t.stage > freeing
 	return t
 }
 
