@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,48 +26,58 @@ func TestEngineIsPure(t *testing.T) {
 	// No result shows these hashes: two tables that are never walked, and a 64-bit test for an unchanged text. Their
 	// seed must be secret, or a client could construct collisions.
 	secretlyHashed := []string{"search/keys.go", "search/words/lookup.go", "search/words/collect.go"}
-	for _, dir := range []string{".", "value", "keyspace", "lua", "fpconv", "exactmath", "jsondoc",
-		"internal/bytekernel", "internal/extended", "internal/radix",
-		"search", "search/query", "search/words", "vectors", "vectors/filter", "vectors/hnsw", "vectors/kernel"} {
-		paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
-		if err != nil || len(paths) == 0 {
-			t.Fatalf("no source in %s: %v", dir, err)
+	for _, path := range replicatedSources(t) {
+		set := token.NewFileSet()
+		file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
 		}
-		for _, path := range paths {
-			if strings.HasSuffix(path, "_test.go") {
+		for _, imp := range file.Imports {
+			name, _ := strconv.Unquote(imp.Path.Value)
+			if slices.Contains(secretlyHashed, filepath.ToSlash(path)) && name == "hash/maphash" {
 				continue
 			}
-			set := token.NewFileSet()
-			file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, imp := range file.Imports {
-				name, _ := strconv.Unquote(imp.Path.Value)
-				if slices.Contains(secretlyHashed, filepath.ToSlash(path)) && name == "hash/maphash" {
-					continue
-				}
-				for _, f := range forbidden {
-					if name == f || strings.HasPrefix(name, f+"/") && name != "math/rand/v2" {
-						t.Errorf("%s: imports %s", set.Position(imp.Pos()), name)
-					}
+			for _, f := range forbidden {
+				if name == f || strings.HasPrefix(name, f+"/") && name != "math/rand/v2" {
+					t.Errorf("%s: imports %s", set.Position(imp.Pos()), name)
 				}
 			}
-			ast.Inspect(file, func(n ast.Node) bool {
-				switch n := n.(type) {
-				case *ast.GoStmt:
-					t.Errorf("%s: starts a goroutine", set.Position(n.Pos()))
-				case *ast.SelectorExpr:
-					if x, ok := n.X.(*ast.Ident); ok && x.Name == "rand" && !allowedRand[n.Sel.Name] {
-						t.Errorf("%s: global randomness, rand.%s", set.Position(n.Pos()), n.Sel.Name)
-					} else if ok && x.Name == "math" && inexact.MatchString(n.Sel.Name) {
-						t.Errorf("%s: math.%s gives other digits on other processors: see package exactmath", set.Position(n.Pos()), n.Sel.Name)
-					}
-				}
-				return true
-			})
 		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.GoStmt:
+				t.Errorf("%s: starts a goroutine", set.Position(n.Pos()))
+			case *ast.SelectorExpr:
+				if x, ok := n.X.(*ast.Ident); ok && x.Name == "rand" && !allowedRand[n.Sel.Name] {
+					t.Errorf("%s: global randomness, rand.%s", set.Position(n.Pos()), n.Sel.Name)
+				} else if ok && x.Name == "math" && inexact.MatchString(n.Sel.Name) {
+					t.Errorf("%s: math.%s gives other digits on other processors: see package exactmath", set.Position(n.Pos()), n.Sel.Name)
+				}
+			}
+			return true
+		})
 	}
+}
+
+// replicatedSources returns the source files of all packages below engine, so that a new package is checked without
+// being listed. The exceptions serve only tests and the build, and no node runs their code.
+func replicatedSources(t *testing.T) (paths []string) {
+	exempt := []string{"transcript", "internal/testhelp", "internal/treegen"}
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.Name() == "testdata" || slices.Contains(exempt, filepath.ToSlash(path)):
+			return filepath.SkipDir
+		case strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go"):
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	if err != nil || !slices.Contains(paths, filepath.Join("search", "words", "index.go")) {
+		t.Fatalf("found %d source files, and not those of all subdirectories: %v", len(paths), err)
+	}
+	return paths
 }
 
 // TestNothingIsFused looks for products that the compiler adds without rounding them first, which it does on
