@@ -45,7 +45,8 @@ func TestScriptsOfUsersThatChange(t *testing.T) {
 		t.Helper()
 		b := &BatchWriter{}
 		b.SetUser("u", nil, rules)
-		if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()}, &errorSink{}); err != nil {
+		if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()},
+			&errorSink{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -54,19 +55,23 @@ func TestScriptsOfUsersThatChange(t *testing.T) {
 	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); got != "" {
 		t.Errorf("allowed: %s", got)
 	}
-	if got := applyAs(t, e, "u", "EVAL", script, "1", "b"); !strings.Contains(got, "ACL failure in script: No permissions to access a key") {
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "b"); !strings.Contains(got,
+		"ACL failure in script: No permissions to access a key") {
 		t.Errorf("another key: %q", got)
 	}
 	set("-set")
-	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got, "ACL failure in script: User u has no permissions to run the 'set' command") {
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got,
+		"ACL failure in script: User u has no permissions to run the 'set' command") {
 		t.Errorf("without SET: %q", got)
 	}
 	b := &BatchWriter{}
 	b.DelUsers([]string{"u"})
-	if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()}, &errorSink{}); err != nil {
+	if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()},
+		&errorSink{}); err != nil {
 		t.Fatal(err)
 	}
-	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got, "ACL failure in script: User u has no permissions to run the 'set' command") {
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got,
+		"ACL failure in script: User u has no permissions to run the 'set' command") {
 		t.Errorf("without the user: %q", got)
 	}
 }

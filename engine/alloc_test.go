@@ -16,7 +16,8 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	}
 	var sink Sink = oneReply{Discard}
 	index := n.e.Applied()
-	for _, line := range []string{"SET key:1 9876543210987654321098765432109876543210", "INCR n", "SETEX key:1 100 9876543210987654321098765432109876543210"} {
+	for _, line := range []string{"SET key:1 9876543210987654321098765432109876543210", "INCR n",
+		"SETEX key:1 100 9876543210987654321098765432109876543210"} {
 		a := args(line)
 		n.batch.Reset()
 		n.batch.Command(0, a)
@@ -29,7 +30,8 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 		}
 		apply := func() {
 			index++
-			if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: 1, Data: n.batch.Bytes()}, sink); err != nil {
+			if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: 1, Data: n.batch.Bytes()},
+				sink); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -69,7 +71,8 @@ func applySets(b *testing.B, e *Engine) {
 		batch.Command(0, a)
 		if batch.Len() == 64 {
 			index++
-			if err := e.Apply(Entry{Index: index, UnixMs: testStartMs, Data: batch.Bytes()}, oneReply{Discard}); err != nil {
+			if err := e.Apply(Entry{Index: index, UnixMs: testStartMs, Data: batch.Bytes()},
+				oneReply{Discard}); err != nil {
 				b.Fatal(err)
 			}
 			batch.Reset()

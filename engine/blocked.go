@@ -40,10 +40,11 @@ type blockedCall struct {
 	db         int
 	kind       value.Type // of the keys that can serve it; TypeNone: an absent one
 	deadlineMs int64      // 0: none
-	againMs    int64      // when time alone may have made a key ready; notYet: no key is waiting for that; 0: time does not matter
-	cmd        *Command
-	args       [][]byte
-	keys       [][]byte // each once, in the order of the arguments
+	// when time alone may have made a key ready; notYet: no key is waiting for that; 0: time does not matter
+	againMs int64
+	cmd     *Command
+	args    [][]byte
+	keys    [][]byte // each once, in the order of the arguments
 }
 
 // notYet is a time that never comes.

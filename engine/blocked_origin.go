@@ -31,7 +31,8 @@ const absentMaxMs = 10_000
 // Replies to calls that end without an element, in Redis' words.
 const (
 	errUnblocked     Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
-	errInstanceMoved Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
+	errInstanceMoved Error = "UNBLOCKED force unblock from blocking operation, instance state changed (master -> " +
+		"replica?)"
 )
 
 func (s *blockedCalls) origin(id uint64) *origin {

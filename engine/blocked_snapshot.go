@@ -145,7 +145,8 @@ func (s *blockedCalls) restoreCall(d *payload, again bool, dbs int) *blockedCall
 		d.b.fail("call %d waits with a command that does not: %s", call.id, fault)
 	case call.id <= s.last || db >= uint64(dbs) || kind > uint64(value.TypeStream) && kind != uint64(value.TypeNone) ||
 		deadline > math.MaxInt64 || len(call.keys) == 0:
-		d.b.fail("call %d waits in database %d for type %d until %d for %d keys", call.id, db, kind, deadline, len(call.keys))
+		d.b.fail("call %d waits in database %d for type %d until %d for %d keys", call.id, db, kind, deadline,
+			len(call.keys))
 	}
 	call.db, call.kind, call.deadlineMs = int(min(db, math.MaxInt32)), value.Type(kind), int64(deadline)
 	return call

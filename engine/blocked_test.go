@@ -47,7 +47,8 @@ func (c *crowd) apply(origin uint64) string {
 	c.t.Helper()
 	c.reply.out, c.ids = c.reply.out[:0], nil
 	entry := Entry{
-		Index: c.e.Applied() + 1, Term: c.term, UnixMs: c.nowMs, Seed: c.e.Applied() + 1, Origin: origin, Data: c.batch.Bytes(),
+		Index: c.e.Applied() + 1, Term: c.term, UnixMs: c.nowMs, Seed: c.e.Applied() + 1, Origin: origin,
+		Data: c.batch.Bytes(),
 	}
 	if err := c.e.Apply(entry, c); err != nil {
 		c.t.Fatal(err)
@@ -143,7 +144,8 @@ func TestUnblock(t *testing.T) {
 		id   uint64
 		mode UnblockMode
 		want string
-	}{{a, UnblockTimeout, ":1\r\n"}, {b, UnblockError, ":1\r\n"}, {b, UnblockError, ":0\r\n"}, {99, UnblockTimeout, ":0\r\n"}} {
+	}{{a, UnblockTimeout, ":1\r\n"}, {b, UnblockError, ":1\r\n"}, {b, UnblockError, ":0\r\n"},
+		{99, UnblockTimeout, ":0\r\n"}} {
 		c.batch.Unblock(u.id, u.mode)
 		if got := c.apply(2); got != u.want {
 			t.Errorf("unblocking %d: %q, want %q", u.id, got, u.want)
@@ -181,7 +183,8 @@ func TestTimeoutIsExact(t *testing.T) {
 // call has emptied in between.
 func TestServedInTheOrderOfTheKeys(t *testing.T) {
 	c := newCrowd(t)
-	fromB, fromD, last := c.block(1, "BRPOPLPUSH b d 0"), c.block(1, "BLMOVE d a LEFT RIGHT 0"), c.block(1, "BRPOP a b d 0")
+	fromB, fromD, last := c.block(1, "BRPOPLPUSH b d 0"), c.block(1, "BLMOVE d a LEFT RIGHT 0"),
+		c.block(1, "BRPOP a b d 0")
 	c.batch.Exec(0, nil, []Queued{{Args: args("RPUSH d 1")}, {Args: args("RPUSH b 2")}})
 	c.apply(2)
 	c.answered(fromD, "$1 1 ")
@@ -501,7 +504,8 @@ func FuzzRestoreBlocked(f *testing.F) {
 		for i, line := range []string{"RPUSH a 1 2 3", "ZADD b 1 m", "RPUSH b 1"} {
 			var batch BatchWriter
 			batch.Command(0, args(line))
-			if err := e.Apply(Entry{Index: e.Applied() + 1, UnixMs: testStartMs + int64(i), Origin: 1, Data: batch.Bytes()}, oneReply{Discard}); err != nil {
+			if err := e.Apply(Entry{Index: e.Applied() + 1, UnixMs: testStartMs + int64(i), Origin: 1,
+				Data: batch.Bytes()}, oneReply{Discard}); err != nil {
 				t.Fatal(err)
 			}
 		}

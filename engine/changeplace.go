@@ -29,7 +29,8 @@ func GapBatch() []byte {
 }
 
 const (
-	changeStepMax = 1 << 23 // so the numbers take little room, and two histories that share a millisecond hardly ever share an ID
+	// so the numbers take little room, and two histories that share a millisecond hardly ever share an ID
+	changeStepMax = 1 << 23
 	changeSeqMax  = 1 << 53 // programs may read them as floating point numbers
 )
 

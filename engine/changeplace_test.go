@@ -43,7 +43,8 @@ func (n *node) other(line string) string {
 	n.t.Helper()
 	n.reply.out = n.reply.out[:0]
 	n.batch.Command(0, args(line))
-	entry := Entry{Index: n.e.Applied() + 1, Term: 2, UnixMs: n.nowMs, Seed: (n.e.Applied() + 77) * 15485863, Data: n.batch.Bytes()}
+	entry := Entry{Index: n.e.Applied() + 1, Term: 2, UnixMs: n.nowMs, Seed: (n.e.Applied() + 77) * 15485863,
+		Data: n.batch.Bytes()}
 	if err := n.e.Apply(entry, oneReply{&n.reply}); err != nil {
 		n.t.Fatal(err)
 	}
@@ -75,7 +76,8 @@ func TestPlacesOfAHistoryThatIsGone(t *testing.T) {
 				reads := func(place string, trimmed bool) {
 					t.Helper()
 					if got := m.in(0, "XREAD STREAMS changes "+place); strings.HasPrefix(got, "-TRIMMED ") != trimmed {
-						t.Fatalf("clock %d, known %v, after %d new changes: reading on after %s: %.200s", clock, known, i, place, got)
+						t.Fatalf("clock %d, known %v, after %d new changes: reading on after %s: %.200s", clock, known,
+							i, place, got)
 					}
 				}
 				for _, place := range gone {
@@ -136,7 +138,8 @@ func TestReadersThatWaitDuringALoss(t *testing.T) {
 		n.apply()
 	}
 	sink := &unblocked{replies: map[uint64]*wireReply{}}
-	if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: 5, Data: GapBatch()}, sink); err != nil {
+	if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: 5, Data: GapBatch()},
+		sink); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range sink.order {
@@ -174,7 +177,8 @@ func TestReturnedIDIsAPlace(t *testing.T) {
 	n := newNode(t)
 	n.in(0, "DEL none")
 	n.in(0, "FOXTAIL CHANGES changes MATCH k*")
-	for _, change := range []string{"SET k1 x", "XSETID changes 1900000000000-5", "XADD changes * f v", "XTRIM changes MAXLEN 0", "SET k2 x", "XDEL changes LAST", "FLUSHALL"} {
+	for _, change := range []string{"SET k1 x", "XSETID changes 1900000000000-5", "XADD changes * f v",
+		"XTRIM changes MAXLEN 0", "SET k2 x", "XDEL changes LAST", "FLUSHALL"} {
 		n.in(0, strings.ReplaceAll(change, "LAST", string(n.changes().Last.Append(nil))))
 		place := idOf(n.in(0, "FOXTAIL CHANGES changes MATCH k*"))
 		n.wantStarts("XREAD STREAMS changes "+place, "*-1")

@@ -14,7 +14,8 @@ func TestChanges(t *testing.T) {
 	b.Absent(7)
 	b.AsUser("ann")
 	b.OverMaxMemory()
-	b.Exec(0, []Watch{{DB: 1, Key: []byte("w"), Index: 4}}, []Queued{{DB: 0, Args: [][]byte{[]byte("DEL"), []byte("b")}}, {DB: 2, Args: [][]byte{[]byte("FLUSHDB")}}})
+	b.Exec(0, []Watch{{DB: 1, Key: []byte("w"), Index: 4}},
+		[]Queued{{DB: 0, Args: [][]byte{[]byte("DEL"), []byte("b")}}, {DB: 2, Args: [][]byte{[]byte("FLUSHDB")}}})
 	b.Unblock(4, UnblockError)
 	b.Feed(FeedPing)
 	b.SetUser("bob", []string{"on"}, []string{"+get"})
@@ -28,7 +29,8 @@ func TestChanges(t *testing.T) {
 	for _, c := range list {
 		fmt.Fprintf(&got, "%d %s %s %v\n", c.DB, c.User, bytes.Join(c.Args, []byte(" ")), c.Queued)
 	}
-	if want := "3  SET a 1 false\n0 ann DEL b true\n2 ann FLUSHDB true\n0  ACL SETUSER bob +get false\n0  ACL LOAD false\n0  CONFIG SET maxmemory 5 false\n"; got.String() != want {
+	if want := "3  SET a 1 false\n0 ann DEL b true\n2 ann FLUSHDB true\n0  ACL SETUSER bob +get false\n0  ACL LOAD " +
+		"false\n0  CONFIG SET maxmemory 5 false\n"; got.String() != want {
 		t.Errorf("got\n%swant\n%s", got.String(), want)
 	}
 	for n := 1; n < b.Size(); n++ { // each prefix has fewer, or is an error

@@ -26,7 +26,8 @@ import (
 type changeStream struct {
 	key, pattern []byte
 	maxLen       int64
-	since        value.StreamID // all changes after this one are in the stream; of entries that XDEL removed, the stream itself knows
+	// all changes after this one are in the stream; of entries that XDEL removed, the stream itself knows
+	since value.StreamID
 }
 
 const (
@@ -378,7 +379,8 @@ func (s *changeStream) append(dst []byte) []byte {
 }
 
 func readChangeStream(d *payload) changeStream {
-	s := changeStream{key: bytes.Clone(d.take(d.count())), pattern: bytes.Clone(d.take(d.count())), maxLen: int64(d.uint())}
+	s := changeStream{key: bytes.Clone(d.take(d.count())), pattern: bytes.Clone(d.take(d.count())),
+		maxLen: int64(d.uint())}
 	s.since = value.StreamID{Ms: d.uint(), Seq: d.uint()}
 	return s
 }

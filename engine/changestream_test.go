@@ -81,7 +81,8 @@ func (f *consumer) check(t *testing.T, after string) (entries []string) {
 	entries = f.readOn()
 	got := f.keys
 	if f.copyAll(); fmt.Sprint(got) != fmt.Sprint(f.keys) {
-		t.Fatalf("after %s, with the entries %q\n the copy has %.2000q\nthe database has %.2000q", after, entries, got, f.keys)
+		t.Fatalf("after %s, with the entries %q\n the copy has %.2000q\nthe database has %.2000q", after, entries, got,
+			f.keys)
 	}
 	return entries
 }
@@ -92,7 +93,8 @@ func TestConsumerHasAllChanges(t *testing.T) {
 	rnd := testRand(t)
 	var writes []*Command
 	for _, c := range Commands() {
-		if c.Flags&Write != 0 && c.Do != nil && c.Flags&CatBitmap == 0 && c.Name != "setrange" { // these make values of hundreds of megabytes
+		// these make values of hundreds of megabytes
+		if c.Flags&Write != 0 && c.Do != nil && c.Flags&CatBitmap == 0 && c.Name != "setrange" {
 			writes = append(writes, c)
 		}
 	}
@@ -103,7 +105,8 @@ func TestConsumerHasAllChanges(t *testing.T) {
 		for i := range 500 {
 			c := writes[rnd.IntN(len(writes))]
 			a := randomArgs(rnd, c)
-			if _, fault := n.e.Resolve(a); fault != "" || c.Name == "swapdb" && rnd.IntN(4) > 0 || c.Name == "flushall" && rnd.IntN(4) > 0 {
+			if _, fault := n.e.Resolve(a); fault != "" || c.Name == "swapdb" && rnd.IntN(4) > 0 ||
+				c.Name == "flushall" && rnd.IntN(4) > 0 {
 				continue
 			}
 			n.nowMs += int64(rnd.IntN(3)) * 400
@@ -140,7 +143,8 @@ func TestChangeStreamsUnderFire(t *testing.T) {
 			}
 			a := randomArgs(rnd, c)
 			if rnd.IntN(10) == 0 {
-				a = args(fmt.Sprintf("FOXTAIL CHANGES k%d MATCH %s MAXLEN %d", rnd.IntN(5), []string{"*", "k1"}[rnd.IntN(2)], 1+rnd.IntN(200)))
+				a = args(fmt.Sprintf("FOXTAIL CHANGES k%d MATCH %s MAXLEN %d", rnd.IntN(5),
+					[]string{"*", "k1"}[rnd.IntN(2)], 1+rnd.IntN(200)))
 			}
 			n.nowMs += int64(rnd.IntN(3)) * 400
 			n.reply.out = n.reply.out[:0]
@@ -197,7 +201,8 @@ func TestKilledScriptIsNotRecorded(t *testing.T) {
 	f := n.consumer(t)
 	n.in(0, "SET k1 a")
 	want := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +")
-	n.do([][]byte{[]byte("EVAL"), []byte(`for i = 1, 300 do redis.call("SET", "k1", i) end redis.call("DEL", "changes") while true do end`), []byte("0")})
+	const endless = `for i = 1, 300 do redis.call("SET", "k1", i) end redis.call("DEL", "changes") while true do end`
+	n.do([][]byte{[]byte("EVAL"), []byte(endless), []byte("0")})
 	if got := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +"); got != want {
 		t.Errorf("after the script\n got %s\nwant %s", got, want)
 	}
@@ -260,8 +265,10 @@ func TestRightsToChanges(t *testing.T) {
 		rules, pattern string
 		want           Denial
 	}{
-		{"~*", "*", Allowed}, {"~s %R~*", "k:*", Allowed}, {"~s %R~k:*", "k:*", Allowed}, {"~s %R~k:*", "k:1*", Allowed}, {"~s %R~k:[ab]", "k:[ab]", Allowed},
-		{"~s %W~*", "*", DeniedKey}, {"~s %R~k:*", "*", DeniedKey}, {"~s %R~k:?", "k:*", DeniedKey}, {"~s %R~k:1*", "k:*", DeniedKey}, {"~s %R~k:[ab]*", "k:[ab]c", DeniedKey},
+		{"~*", "*", Allowed}, {"~s %R~*", "k:*", Allowed}, {"~s %R~k:*", "k:*", Allowed},
+		{"~s %R~k:*", "k:1*", Allowed}, {"~s %R~k:[ab]", "k:[ab]", Allowed},
+		{"~s %W~*", "*", DeniedKey}, {"~s %R~k:*", "*", DeniedKey}, {"~s %R~k:?", "k:*", DeniedKey},
+		{"~s %R~k:1*", "k:*", DeniedKey}, {"~s %R~k:[ab]*", "k:[ab]c", DeniedKey},
 		{"%R~s %R~k:*", "k:*", DeniedKey}, {"~k:*", "k:*", DeniedKey}, {"~s %R~k\\:*", "k*", DeniedKey},
 	} {
 		n := newNode(t)

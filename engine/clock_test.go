@@ -21,7 +21,8 @@ func TestClockIsSetBack(t *testing.T) {
 	c.batch.Absent(2)
 	c.apply(1)
 	c.nowMs -= tenYearsMs - 1000
-	if err := c.e.Apply(Entry{Index: c.e.Applied() + 1, Term: c.term, UnixMs: c.nowMs, SetsClock: true}, c); err != nil {
+	if err := c.e.Apply(Entry{Index: c.e.Applied() + 1, Term: c.term, UnixMs: c.nowMs, SetsClock: true},
+		c); err != nil {
 		t.Fatal(err)
 	}
 	if c.e.ClockMs() != c.nowMs {

@@ -111,11 +111,13 @@ func cmdGetmeta(c *Call) {
 	}
 }
 
-var _ = command("delifeq", 3, Write|Cheap|CatString, cmdDelifeq, KeyAt(1, KeyRM|KeyAccess|KeyDelete)).from(2).lock(locksLast)
+var _ = command("delifeq", 3, Write|Cheap|CatString, cmdDelifeq, KeyAt(1, KeyRM|KeyAccess|KeyDelete)).from(2).
+	lock(locksLast)
 
 func cmdDelifeq(c *Call) { c.deleteIf(expected{"ifeq", c.Args[2]}) }
 
-var _ = command("delex", -2, Write|Fast|CatString, cmdDelex, KeyAt(1, KeyRM|KeyAccess|KeyDelete)).from(2).lock(locksIfEqual)
+var _ = command("delex", -2, Write|Fast|CatString, cmdDelex, KeyAt(1, KeyRM|KeyAccess|KeyDelete)).from(2).
+	lock(locksIfEqual)
 
 func cmdDelex(c *Call) {
 	var x expected

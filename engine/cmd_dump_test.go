@@ -140,51 +140,78 @@ func oldForms() []oldForm {
 	stream5 := bytes.Join([][]byte{
 		{dumpStream5, 0, 0, 5, 0, 0, 0, 0, 0, 0},                      // nodes, length; last, first, removed ID; added
 		{1, 1, 'g', 5, 0, 0, 1}, id, make([]byte, 8), {2, 0}, {1}, id, // pending entries, consumers, released entries
-		{64, 100, 64, 100, 1, 1, 'p', 1, 1, 'i', dumpLen64}, binary.BigEndian.AppendUint64(nil, 9_000_000_000_000), {0, 1, 0}, // seconds, IDs of each producer; producers; counters
+		// seconds, IDs of each producer; producers; counters
+		{64, 100, 64, 100, 1, 1, 'p', 1, 1, 'i', dumpLen64}, binary.BigEndian.AppendUint64(nil, 9_000_000_000_000),
+		{0, 1, 0},
 	}, nil)
 	return []oldForm{
 		{"text", "GET k", "$3\r\nabc\r\n", sealed(6, []byte{dumpString}, rdbText("abc"))},
 		{"long length", "STRLEN k", ":20000\r\n", sealed(9, []byte{dumpString}, rdbText(long))},
-		{"64 bit length", "GET k", "$3\r\nabc\r\n", sealed(9, []byte{dumpString, dumpLen64, 0, 0, 0, 0, 0, 0, 0, 3}, []byte("abc"))},
+		{"64 bit length", "GET k", "$3\r\nabc\r\n",
+			sealed(9, []byte{dumpString, dumpLen64, 0, 0, 0, 0, 0, 0, 0, 3}, []byte("abc"))},
 		{"int8", "GET k", "$2\r\n-1\r\n", sealed(9, []byte{dumpString, 0xC0, 0xFF})},
 		{"int16", "GET k", "$6\r\n-32768\r\n", sealed(9, []byte{dumpString, 0xC1, 0, 0x80})},
 		{"int32", "GET k", "$10\r\n2147483647\r\n", sealed(9, []byte{dumpString, 0xC2, 0xFF, 0xFF, 0xFF, 0x7F})},
-		{"compressed", "GET k", "$20\r\nabababababababababac\r\n", sealed(9, []byte{dumpString, dumpLZF, 8, 20, 1, 'a', 'b', 0xE0, 8, 1, 0, 'c'})},
-		{"list", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\n7\r\n", sealed(6, []byte{dumpList}, two, rdbText("a"), []byte{0xC0, 7})},
-		{"list ziplist", "LRANGE k 0 -1", "*9\r\n$1\r\na\r\n$2\r\n12\r\n$2\r\n13\r\n$2\r\n-1\r\n$4\r\n1000\r\n$6\r\n100000\r\n$9\r\n100000000\r\n$11\r\n10000000000\r\n$1\r\nb\r\n",
-			sealed(6, []byte{dumpListZiplist}, rdbText(ziplist("a", "12", "13", "-1", "1000", "100000", "100000000", "10000000000", "b")))},
-		{"long ziplist", "LINDEX k -1", "$3\r\nend\r\n", sealed(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
-		{"quicklist2", "LRANGE k 0 -1", "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$1\r\nb\r\n", sealed(10, []byte{dumpListQuick2}, two, two, rdbText(redisPack("a", "-7")), one, rdbText("b"))},
+		{"compressed", "GET k", "$20\r\nabababababababababac\r\n",
+			sealed(9, []byte{dumpString, dumpLZF, 8, 20, 1, 'a', 'b', 0xE0, 8, 1, 0, 'c'})},
+		{"list", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\n7\r\n",
+			sealed(6, []byte{dumpList}, two, rdbText("a"), []byte{0xC0, 7})},
+		{"list ziplist", "LRANGE k 0 -1", "*9\r\n$1\r\na\r\n$2\r\n12\r\n$2\r\n13\r\n$2\r\n-1\r\n$4\r\n1000\r\n" +
+			"$6\r\n100000\r\n$9\r\n100000000\r\n$11\r\n10000000000\r\n$1\r\nb\r\n",
+			sealed(6, []byte{dumpListZiplist},
+				rdbText(ziplist("a", "12", "13", "-1", "1000", "100000", "100000000", "10000000000", "b")))},
+		{"long ziplist", "LINDEX k -1", "$3\r\nend\r\n",
+			sealed(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
+		{"quicklist2", "LRANGE k 0 -1", "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$1\r\nb\r\n",
+			sealed(10, []byte{dumpListQuick2}, two, two, rdbText(redisPack("a", "-7")), one, rdbText("b"))},
 		{"set", "SCARD k", ":2\r\n", sealed(6, []byte{dumpSet}, two, rdbText("a"), []byte{0xC0, 7})},
-		{"intset", "SISMEMBER k 70000", ":1\r\n", sealed(6, []byte{dumpSetIntset}, rdbText("\x04\x00\x00\x00\x02\x00\x00\x00\xff\xff\xff\xff\x70\x11\x01\x00"))},
+		{"intset", "SISMEMBER k 70000", ":1\r\n", sealed(6, []byte{dumpSetIntset},
+			rdbText("\x04\x00\x00\x00\x02\x00\x00\x00\xff\xff\xff\xff\x70\x11\x01\x00"))},
 		{"set listpack", "SISMEMBER k 7", ":1\r\n", sealed(11, []byte{dumpSetListpack}, rdbText(redisPack("a", "7")))},
 		{"set with deadlines", "SPEXPIRETIME k MEMBERS 3 a b 7", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
 			sealed(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"), []byte{10, 0xC0, 7})},
 		{"set listpack with deadlines", "SPEXPIRETIME k MEMBERS 2 7 a", "*2\r\n:9000000000000\r\n:-1\r\n",
 			sealed(17, []byte{34}, next, rdbText(redisPack("7", "9000000000000", "a", "0")))},
-		{"hash", "HGETALL k", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n", sealed(6, []byte{dumpHash}, one, rdbText("f"), rdbText("v"))},
-		{"hash zipmap", "HGETALL k", "*4\r\n$1\r\nf\r\n$2\r\nvw\r\n$1\r\ng\r\n$0\r\n\r\n", sealed(6, []byte{dumpHashZipmap}, rdbText("\x02\x01f\x02\x01vw.\x01g\x00\x00\xff"))},
-		{"hash ziplist", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\nv\r\n$1\r\n1\r\n$1\r\n2\r\n", sealed(6, []byte{dumpHashZiplist}, rdbText(ziplist("f", "v", "1", "2")))},
-		{"hash listpack", "HGETALL k", "*2\r\n$1\r\nf\r\n$5\r\n-5000\r\n", sealed(10, []byte{dumpHashListpack}, rdbText(redisPack("f", "-5000")))},
+		{"hash", "HGETALL k", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
+			sealed(6, []byte{dumpHash}, one, rdbText("f"), rdbText("v"))},
+		{"hash zipmap", "HGETALL k", "*4\r\n$1\r\nf\r\n$2\r\nvw\r\n$1\r\ng\r\n$0\r\n\r\n",
+			sealed(6, []byte{dumpHashZipmap}, rdbText("\x02\x01f\x02\x01vw.\x01g\x00\x00\xff"))},
+		{"hash ziplist", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\nv\r\n$1\r\n1\r\n$1\r\n2\r\n",
+			sealed(6, []byte{dumpHashZiplist}, rdbText(ziplist("f", "v", "1", "2")))},
+		{"hash listpack", "HGETALL k", "*2\r\n$1\r\nf\r\n$5\r\n-5000\r\n",
+			sealed(10, []byte{dumpHashListpack}, rdbText(redisPack("f", "-5000")))},
 		{"hash with deadlines", "HPEXPIRETIME k FIELDS 3 f g h", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
-			sealed(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"), rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
+			sealed(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"),
+				rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
 		{"hash listpack with deadlines", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
-			sealed(12, []byte{dumpHashListpackTimed}, next, rdbText(redisPack("f", "7", "9000000000000", "g", "v", "0")))},
-		{"zset", "ZRANGE k 0 -1 WITHSCORES", "*6\r\n$1\r\na\r\n$4\r\n-inf\r\n$1\r\nb\r\n$3\r\n1.5\r\n$1\r\nc\r\n$3\r\ninf\r\n",
-			sealed(6, []byte{dumpZset, 3}, rdbText("a"), []byte{255}, rdbText("c"), []byte{254}, rdbText("b"), []byte{3}, []byte("1.5"))},
-		{"zset2", "ZRANGE k 0 -1 WITHSCORES", "*2\r\n$1\r\na\r\n$4\r\n-2.5\r\n", sealed(8, []byte{dumpZset2, 1}, rdbText("a"), score)},
-		{"zset ziplist", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n", sealed(6, []byte{dumpZsetZiplist}, rdbText(ziplist("a", "1", "b", "2.5")))},
-		{"zset listpack", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n", sealed(10, []byte{dumpZsetListpack}, rdbText(redisPack("a", "1", "b", "2.5")))},
+			sealed(12, []byte{dumpHashListpackTimed}, next,
+				rdbText(redisPack("f", "7", "9000000000000", "g", "v", "0")))},
+		{"zset", "ZRANGE k 0 -1 WITHSCORES",
+			"*6\r\n$1\r\na\r\n$4\r\n-inf\r\n$1\r\nb\r\n$3\r\n1.5\r\n$1\r\nc\r\n$3\r\ninf\r\n",
+			sealed(6, []byte{dumpZset, 3}, rdbText("a"), []byte{255}, rdbText("c"), []byte{254}, rdbText("b"),
+				[]byte{3}, []byte("1.5"))},
+		{"zset2", "ZRANGE k 0 -1 WITHSCORES", "*2\r\n$1\r\na\r\n$4\r\n-2.5\r\n",
+			sealed(8, []byte{dumpZset2, 1}, rdbText("a"), score)},
+		{"zset ziplist", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
+			sealed(6, []byte{dumpZsetZiplist}, rdbText(ziplist("a", "1", "b", "2.5")))},
+		{"zset listpack", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
+			sealed(10, []byte{dumpZsetListpack}, rdbText(redisPack("a", "1", "b", "2.5")))},
 		{"string of Valkey", "GET k", "$3\r\nabc\r\n", sealed(80, []byte{dumpString}, rdbText("abc"))},
 		{"hash of Valkey", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
-			sealed(80, []byte{dumpHashValkey}, two, rdbText("f"), rdbText("v"), next, rdbText("g"), rdbText("v"), none)},
-		{"hash of Valkey with a late deadline", "HPEXPIRETIME k FIELDS 1 f", "*1\r\n:70368744177663\r\n", sealed(80, []byte{dumpHashValkey}, one, rdbText("f"), rdbText("v"), binary.LittleEndian.AppendUint64(nil, math.MaxInt64))},
+			sealed(80, []byte{dumpHashValkey}, two, rdbText("f"), rdbText("v"), next, rdbText("g"), rdbText("v"),
+				none)},
+		{"hash of Valkey with a late deadline", "HPEXPIRETIME k FIELDS 1 f", "*1\r\n:70368744177663\r\n",
+			sealed(80, []byte{dumpHashValkey}, one, rdbText("f"), rdbText("v"),
+				binary.LittleEndian.AppendUint64(nil, math.MaxInt64))},
 		{"hash with names and listpack", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
-			sealed(15, []byte{dumpHashNamesListpack, 0}, rdbText(redisPack("f", "gg")), rdbText(redisPack("3", "7", "v")))},
+			sealed(15, []byte{dumpHashNamesListpack, 0}, rdbText(redisPack("f", "gg")),
+				rdbText(redisPack("3", "7", "v")))},
 		{"hash with names", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
 			sealed(15, []byte{dumpHashNames, 1}, two, rdbText("f"), rdbText("gg"), []byte{0xC0, 7}, rdbText("v"))},
-		{"stream with a released entry", "XPENDING k g - + 9", "*1\r\n*4\r\n$3\r\n5-0\r\n$0\r\n\r\n:-1\r\n:2\r\n", sealed(14, stream5)},
-		{"stream with the IDs of producers", "XADD k IDMP p i * f v", "$15\r\n9000000000000-0\r\n", sealed(14, stream5)},
+		{"stream with a released entry", "XPENDING k g - + 9", "*1\r\n*4\r\n$3\r\n5-0\r\n$0\r\n\r\n:-1\r\n:2\r\n",
+			sealed(14, stream5)},
+		{"stream with the IDs of producers", "XADD k IDMP p i * f v", "$15\r\n9000000000000-0\r\n",
+			sealed(14, stream5)},
 	}
 }
 
@@ -207,7 +234,8 @@ func TestRestoreOldFormsAsRedis(t *testing.T) {
 		if f.payload[len(f.payload)-dumpFooter] > 10 {
 			continue
 		}
-		if got := o.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload, []byte("REPLACE")}); got != "+OK\r\n" {
+		if got := o.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload,
+			[]byte("REPLACE")}); got != "+OK\r\n" {
 			t.Errorf("%s: RESTORE answers %q", f.name, got)
 			continue
 		}
@@ -281,20 +309,23 @@ func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines
 	}
 	for _, text := range []string{
 		"XGROUP CREATE %s g 0", "XGROUP CREATE %s 12 $", "XREADGROUP GROUP g one COUNT 40 STREAMS %s >",
-		"XGROUP CREATECONSUMER %s g two", "XREADGROUP GROUP g two COUNT 3 STREAMS %s >", "XGROUP CREATECONSUMER %s 12 3", "XDEL %s 1-1 5-2 7-1", "XACK %s g 2-1",
+		"XGROUP CREATECONSUMER %s g two", "XREADGROUP GROUP g two COUNT 3 STREAMS %s >",
+		"XGROUP CREATECONSUMER %s 12 3", "XDEL %s 1-1 5-2 7-1", "XACK %s g 2-1",
 	} {
 		lines = append(lines, args(fmt.Sprintf(text, key)))
 	}
 	return lines
 }
 
-var shows = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s", "zset": "ZRANGE %s 0 -1 WITHSCORES"}
+var shows = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
+	"zset": "ZRANGE %s 0 -1 WITHSCORES"}
 
 // show is what a key holds, in an order of its own.
 func show(t *testing.T, do func([][]byte) string, key string) string {
 	kind := strings.Trim(do(args("TYPE "+key)), "+\r\n")
 	if kind == "stream" {
-		return do(args("XRANGE "+key+" - +")) + do(args("XINFO GROUPS "+key)) + do(args("XPENDING "+key+" g")) + do(args("XADD "+key+" NOMKSTREAM 1-1 f v"))
+		return do(args("XRANGE "+key+" - +")) + do(args("XINFO GROUPS "+key)) + do(args("XPENDING "+key+" g")) +
+			do(args("XADD "+key+" NOMKSTREAM 1-1 f v"))
 	}
 	got := do(args(fmt.Sprintf(shows[kind], key)))
 	switch kind {
@@ -337,7 +368,8 @@ func TestDumpBothWays(t *testing.T) {
 				rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
 				payload = value.AppendRDB(nil, rec) // as a replica gets it: Redis may be 7.0
 			}
-			if got := way.to([][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), payload, []byte("REPLACE")}); got != "+OK\r\n" {
+			if got := way.to([][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), payload,
+				[]byte("REPLACE")}); got != "+OK\r\n" {
 				t.Fatalf("%s: RESTORE of %s answers %q for %q", way.name, key, got, payload)
 			}
 			if got := show(t, way.to, "copy"); got != want {
@@ -437,13 +469,15 @@ func TestRestoreBounded(t *testing.T) {
 		want string
 	}{{1 + 264*1<<10, "+OK\r\n"}, {1 << 29, "-ERR Bad data format\r\n"}, {math.MaxUint32, "-ERR Bad data format\r\n"}} {
 		val := append(binary.BigEndian.AppendUint32(append(bytes.Clone(claims), dumpLen32), c.size), packed...)
-		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val), []byte("REPLACE")}); got != c.want {
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+			[]byte("REPLACE")}); got != c.want {
 			t.Errorf("%d bytes claimed: %q", c.size, got)
 		}
 	}
 	for _, kind := range []byte{dumpList, dumpSet, dumpHash, dumpZset, dumpZset2, dumpListQuick, dumpListQuick2} {
 		val := []byte{kind, dumpLen64, 255, 255, 255, 255, 255, 255, 255, 255}
-		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val), []byte("REPLACE")}); got != "-ERR Bad data format\r\n" {
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+			[]byte("REPLACE")}); got != "-ERR Bad data format\r\n" {
 			t.Errorf("kind %d: %q", kind, got)
 		}
 	}
@@ -457,7 +491,8 @@ func TestCompressedAsRedis(t *testing.T) {
 	for i := range 400 {
 		var b strings.Builder
 		for b.Len() < 15+r.IntN(1+i*20) {
-			fmt.Fprintf(&b, "%s%d", []string{"job:", "aaaaaaaa", "{\"id\":", "\x00\x00\x00", "the quick brown fox "}[r.IntN(5)], r.IntN(1+i))
+			fmt.Fprintf(&b, "%s%d", []string{"job:", "aaaaaaaa", "{\"id\":", "\x00\x00\x00",
+				"the quick brown fox "}[r.IntN(5)], r.IntN(1+i))
 		}
 		set := [][]byte{[]byte("SET"), []byte("k"), []byte(b.String())}
 		n.do(set)
@@ -467,8 +502,10 @@ func TestCompressedAsRedis(t *testing.T) {
 		}
 	}
 	// Small values are one compressed listpack.
-	for _, line := range []string{"RPUSH l aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 1 2 3", "HSET h f1 vvvvvvvvvvvvvvvvvvvvvvvvvvv f2 vvvvvvvvvvvvvvvvvvvvvvvvv",
-		"ZADD z 1 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2.5 b", "SADD i 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21"} {
+	for _, line := range []string{"RPUSH l aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 1 2 3",
+		"HSET h f1 vvvvvvvvvvvvvvvvvvvvvvvvvvv f2 vvvvvvvvvvvvvvvvvvvvvvvvv",
+		"ZADD z 1 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2.5 b",
+		"SADD i 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21"} {
 		n.do(args(line))
 		o.do(args(line))
 		dump := args("DUMP " + strings.Fields(line)[1])
@@ -482,7 +519,8 @@ func TestCompressedAsRedis(t *testing.T) {
 func TestFunctionDumpBothWays(t *testing.T) {
 	o := newOracle(t, 2)
 	n := newNode(t)
-	code := "#!lua name=lib\n" + strings.Repeat("-- a comment that compresses\n", 20) + "redis.register_function('f', function() return 'here' end)\n"
+	code := "#!lua name=lib\n" + strings.Repeat("-- a comment that compresses\n", 20) +
+		"redis.register_function('f', function() return 'here' end)\n"
 	load := [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte(code)}
 	if got, want := n.do(load), o.do(load); got != want {
 		t.Fatalf("FUNCTION LOAD: %q, want %q", got, want)

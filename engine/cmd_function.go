@@ -12,7 +12,8 @@ import (
 // libraryMeta is what a library's first line says.
 type libraryMeta struct{ name, engine, source string }
 
-const errLibraryName Error = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long"
+const errLibraryName Error = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at " +
+	"least one character long"
 
 // readLibraryMeta takes a name in quotes as well, from level 2 on.
 func readLibraryMeta(code string, level int) (m libraryMeta, fault Error) {
@@ -35,7 +36,8 @@ func readLibraryMeta(code string, level int) (m libraryMeta, fault Error) {
 			return m, "ERR Invalid metadata value, name argument was given multiple times"
 		}
 		named, m.name = true, w[5:]
-		if n := len(m.name); level >= 2 && n > 2 && (m.name[0] == '"' || m.name[0] == '\'') && m.name[n-1] == m.name[0] {
+		if n := len(m.name); level >= 2 && n > 2 && (m.name[0] == '"' || m.name[0] == '\'') &&
+			m.name[n-1] == m.name[0] {
 			m.name = m.name[1 : n-1]
 		}
 	}

@@ -42,7 +42,8 @@ func (c *Call) parseLcsOptions() (o lcsOptions, ok bool) {
 	return o, true
 }
 
-var _ = command("lcs", -3, ReadOnly|CatString, cmdLcs, KeySpec{Flags: KeyRO | KeyAccess, Index: 1, Last: 1, Step: 1}).priced(lcsPrice)
+var _ = command("lcs", -3, ReadOnly|CatString, cmdLcs, KeySpec{Flags: KeyRO | KeyAccess, Index: 1, Last: 1, Step: 1}).
+	priced(lcsPrice)
 
 func cmdLcs(c *Call) {
 	var text [2][]byte

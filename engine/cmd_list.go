@@ -489,7 +489,8 @@ func (c *Call) parseLpos() (o lposOptions, ok bool) {
 				return o, false
 			}
 			if n == 0 {
-				c.Err("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list")
+				c.Err("ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use " +
+					"negative to start from the end of the list")
 				return o, false
 			}
 			o.Backward = n < 0

@@ -72,7 +72,8 @@ func TestLockPassesOverTheDead(t *testing.T) {
 
 // A lock is no cache: eviction takes all around it, however it was extended, and wherever it was restored.
 func TestEvictionSparesLocks(t *testing.T) {
-	for _, policy := range []Eviction{{By: EvictRandom}, {By: EvictLRU}, {By: EvictLRU, Volatile: true}, {By: EvictTTL, Volatile: true}} {
+	for _, policy := range []Eviction{{By: EvictRandom}, {By: EvictLRU}, {By: EvictLRU, Volatile: true},
+		{By: EvictTTL, Volatile: true}} {
 		n := newCache(t)
 		n.want("DEL l", ":0") // the first entry brings the level
 		for i := range 100 {
@@ -153,7 +154,8 @@ func TestTokensRiseWithAnyClock(t *testing.T) {
 	last := tokenOf(t, n.do(args("LOCK l 1000")))
 	for _, ms := range []int64{testStartMs + 5, 1 << 61, testStartMs} {
 		n.nowMs = ms
-		if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: ms, SetsClock: true}, oneReply{&n.reply}); err != nil {
+		if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: ms, SetsClock: true},
+			oneReply{&n.reply}); err != nil {
 			t.Fatal(err)
 		}
 		n.do(args("DEL l"))

@@ -107,7 +107,8 @@ func BenchmarkStream(b *testing.B) {
 			b.ResetTimer()
 			for i := 0; i < b.N; i += 64 {
 				index++
-				if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs + int64(index), Seed: index, Data: batch.Bytes()}, sink); err != nil {
+				if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs + int64(index), Seed: index,
+					Data: batch.Bytes()}, sink); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -126,7 +127,8 @@ func BenchmarkStream(b *testing.B) {
 			batch.Command(0, args("XREADGROUP GROUP g c COUNT 1 STREAMS q >"))
 			batch.Command(0, args("XACK q g "+id))
 			index := n.e.Applied() + 1
-			if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: batch.Bytes()}, sink); err != nil {
+			if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: batch.Bytes()},
+				sink); err != nil {
 				b.Fatal(err)
 			}
 		}

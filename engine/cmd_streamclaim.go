@@ -55,7 +55,8 @@ func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (r
 
 // claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
 // first. Those that are no longer in the stream stay pending.
-func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs, limit int64) (list []value.PendingEntry) {
+func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs,
+	limit int64) (list []value.PendingEntry) {
 	g.OrderByAge(c.did)
 	entries := s.Finder()
 	g.EachOldest(func(p value.PendingEntry) bool {

@@ -8,7 +8,8 @@ import (
 
 // Commands on consumer groups.
 
-const errGroupNeedsKey Error = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM " +
+const errGroupNeedsKey Error = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may " +
+	"want to use the MKSTREAM " +
 	"option to create an empty stream automatically."
 
 // xgroupOptions are those of XGROUP CREATE and SETID.
@@ -45,7 +46,8 @@ func (c *Call) parseXgroup(create bool) (o xgroupOptions, ok bool) {
 func (c *Call) subcommandSyntax() {
 	name := string(cut(c.Args[1], 128))
 	parent, _, _ := strings.Cut(c.cmd.Name, "|")
-	c.Err(Error(oneLine("ERR unknown subcommand or wrong number of arguments for '" + name + "'. Try " + strings.ToUpper(parent) + " HELP.")))
+	c.Err(Error(oneLine("ERR unknown subcommand or wrong number of arguments for '" + name + "'. Try " +
+		strings.ToUpper(parent) + " HELP.")))
 }
 
 // argGroupID reads argument 4 as an ID; "$" is the last ID of s.
@@ -119,7 +121,8 @@ func (c *Call) findGroup() (s *value.Stream, g *value.StreamGroup, ok bool) {
 	}
 	if g = s.Group(c.Args[3]); g == nil {
 		key, name := cut(c.Args[2], len(c.Args[2])), cut(c.Args[3], len(c.Args[3]))
-		c.Err(Error(oneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" + string(key) + "'")))
+		c.Err(Error(oneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" + string(key) +
+			"'")))
 		return nil, nil, false
 	}
 	return s, g, true

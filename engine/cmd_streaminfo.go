@@ -251,7 +251,8 @@ func cmdXinfoConsumers(c *Call) {
 	g := s.Group(c.Args[3])
 	if g == nil {
 		key, name := cut(c.Args[2], len(c.Args[2])), cut(c.Args[3], len(c.Args[3]))
-		c.Err(Error(oneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" + string(key) + "'")))
+		c.Err(Error(oneLine("NOGROUP No such consumer group '" + string(name) + "' for key name '" + string(key) +
+			"'")))
 		return
 	}
 	if !affords(c, 2*g.Consumers.Len()) {

@@ -7,11 +7,14 @@ import (
 )
 
 const (
-	errXreadDollar Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+	errXreadDollar Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history " +
+		"of this consumer by " +
 		"specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
-	errXreadPlus Error = "ERR The + ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+	errXreadPlus Error = "ERR The + ID is meaningless in the context of XREADGROUP: you want to read the history of " +
+		"this consumer by " +
 		"specifying a proper ID, or use the > ID to get new messages. The + ID would just return an empty result set."
-	errXreadNew     Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+	errXreadNew Error = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> " +
+		"<consumer> option."
 	errXreadGroup   Error = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
 	errXreadNoack   Error = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
 	errXreadClaim   Error = "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."
@@ -20,7 +23,8 @@ const (
 
 // errNoGroup is the error for a key or group that does not exist.
 func errNoGroup(key, group []byte, where string) Error {
-	return Error(oneLine("NOGROUP No such key '" + string(cut(key, len(key))) + "' or consumer group '" + string(cut(group, len(group))) + "'" + where))
+	return Error(oneLine("NOGROUP No such key '" + string(cut(key, len(key))) + "' or consumer group '" +
+		string(cut(group, len(group))) + "'" + where))
 }
 
 // xreadOptions are the arguments of XREAD and XREADGROUP.
@@ -76,7 +80,8 @@ func (c *Call) parseXread(o *xreadOptions) bool {
 				if o.grouped {
 					name, id = "xreadgroup", ">"
 				}
-				c.Err(Error("ERR Unbalanced '" + name + "' list of streams: for each stream key an ID or '" + id + "' must be specified."))
+				c.Err(Error("ERR Unbalanced '" + name + "' list of streams: for each stream key an ID or '" + id +
+					"' must be specified."))
 				return false
 			}
 			o.at, o.n = i+1, more/2
@@ -203,7 +208,8 @@ func (c *Call) xreadID(i int, grouped bool, src *xreadSource) (id value.StreamID
 	return c.argStreamID(i, 0)
 }
 
-var _ = command("xread", -4, ReadOnly|Blocking|CatStream, cmdXread, keysOfStreams(1, KeyRO|KeyAccess)).readyWhen(readyXread)
+var _ = command("xread", -4, ReadOnly|Blocking|CatStream, cmdXread, keysOfStreams(1, KeyRO|KeyAccess)).
+	readyWhen(readyXread)
 
 func cmdXread(c *Call) {
 	var o xreadOptions
@@ -352,7 +358,8 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 }
 
 // deliverNew replies with the next n entries, which begin at an ID, and delivers them.
-func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, from value.StreamID, left int) {
+func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer,
+	from value.StreamID, left int) {
 	s.Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
 		if c.e.entry.level >= 4 {
 			s.AdvanceExactly(g, e.ID)
@@ -415,7 +422,8 @@ func (c *Call) lookupConsumer(s *value.Stream, g *value.StreamGroup, name, key [
 }
 
 // deliver notes that an entry is pending for a consumer.
-func (c *Call) deliver(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
+func (c *Call) deliver(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer,
+	p value.PendingEntry) {
 	s.Deliver(g, u, p)
 	c.sendsDelivery(key, g, u, p)
 	didServing(c, 4*stepsFor(len(u.Name)))

@@ -43,7 +43,8 @@ func applier(t testing.TB, n *node, lines []string) func() {
 	index := n.e.Applied()
 	return func() {
 		index++
-		if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: n.batch.Bytes()}, sink); err != nil {
+		if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: n.batch.Bytes()},
+			sink); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -61,7 +62,8 @@ func BenchmarkCollections(b *testing.B) {
 			const members = 100_000
 			n := newNode(b)
 			for i := range members {
-				for _, f := range []string{"RPUSH mylist xxx", "SADD myset element:%012d", "ZADD myzset %d element:%012[1]d"} {
+				for _, f := range []string{"RPUSH mylist xxx", "SADD myset element:%012d",
+					"ZADD myzset %d element:%012[1]d"} {
 					n.batch.Command(0, args(fmt.Sprintf(f+"%[2]v", i, "")))
 				}
 				if i%64 == 0 {
@@ -85,7 +87,8 @@ func BenchmarkCollections(b *testing.B) {
 			b.ResetTimer()
 			for i := 0; i < b.N; i += 64 {
 				index++
-				if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: batches[i/64%256]}, sink); err != nil {
+				if err := n.e.Apply(Entry{Index: index, UnixMs: testStartMs, Seed: index, Data: batches[i/64%256]},
+					sink); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -13,10 +13,12 @@ func TestSnapshotOfCollectionsDuringWrites(t *testing.T) {
 	change := func(round int) {
 		for i := range 400 {
 			x := (i*31 + round*17) % 3000
-			for _, f := range []string{"RPUSH l %d-%d", "HSET h f%d %d", "SADD s m%d-%d", "ZADD z %[2]d m%[1]d", "HSET small f%[1]d %[2]d", "SREM s m%d-%d"} {
+			for _, f := range []string{"RPUSH l %d-%d", "HSET h f%d %d", "SADD s m%d-%d", "ZADD z %[2]d m%[1]d",
+				"HSET small f%[1]d %[2]d", "SREM s m%d-%d"} {
 				n.batch.Command(0, args(fmt.Sprintf(f, x%(1500), round)))
 			}
-			for _, line := range []string{"LPOP l", "LSET l 3 changed", "HDEL h f7", "ZPOPMIN z", "SPOP s", "LREM l 1 changed"} {
+			for _, line := range []string{"LPOP l", "LSET l 3 changed", "HDEL h f7", "ZPOPMIN z", "SPOP s",
+				"LREM l 1 changed"} {
 				n.batch.Command(0, args(line))
 			}
 			n.batch.Command(0, args(fmt.Sprintf("RPUSH l again%d", x)))

@@ -241,7 +241,10 @@ func (c *Command) priced(price func(h *scriptHost, cmd *Command, args [][]byte) 
 // walksKeys sets the price of a command that goes through all that its keys hold:
 // so many steps for an element.
 func (c *Command) walksKeys(steps int) *Command {
-	return c.priced(func(h *scriptHost, cmd *Command, args [][]byte) int { return cost(h.sizeOfKeys(cmd, args), steps) })
+	return c.priced(func(h *scriptHost, cmd *Command,
+		args [][]byte) int {
+		return cost(h.sizeOfKeys(cmd, args), steps)
+	})
 }
 
 // from sets level.

@@ -15,7 +15,8 @@ var flagNames = []struct {
 	{NoScript, "noscript"}, {Blocking, "blocking"}, {Loading, "loading"}, {Stale, "stale"},
 	{SkipMonitor, "skip_monitor"}, {SkipSlowlog, "skip_slowlog"}, {Asking, "asking"}, {Fast, "fast"},
 	{NoAuth, "no_auth"}, {NoMandatoryKeys, "no_mandatory_keys"},
-	{NoAsyncLoading, "no_async_loading"}, {NoMulti, "no_multi"}, {MovableKeys, "movablekeys"}, {AllowBusy, "allow_busy"},
+	{NoAsyncLoading, "no_async_loading"}, {NoMulti, "no_multi"}, {MovableKeys, "movablekeys"},
+	{AllowBusy, "allow_busy"},
 }
 
 // Names lists the flags that COMMAND INFO shows, in Redis' order.
@@ -196,9 +197,11 @@ func (k *KeySpec) reply(r Reply, note string) {
 	case k.Unknown:
 		findKeys = beginSearch
 	case k.KeyNum:
-		findKeys = keySearch("keynum", pair{"keynumidx", k.KeyNumIndex}, pair{"firstkey", k.FirstKey}, pair{"keystep", k.Step})
+		findKeys = keySearch("keynum", pair{"keynumidx", k.KeyNumIndex}, pair{"firstkey", k.FirstKey},
+			pair{"keystep", k.Step})
 	}
-	replyPairs(r, pair{"notes", note}, pair{"flags", k.Flags.Names()}, pair{"begin_search", beginSearch}, pair{"find_keys", findKeys})
+	replyPairs(r, pair{"notes", note}, pair{"flags", k.Flags.Names()}, pair{"begin_search", beginSearch},
+		pair{"find_keys", findKeys})
 }
 
 func keySearch(kind string, spec ...pair) []pair {

@@ -47,7 +47,8 @@ func TestCutDoesTheSame(t *testing.T) {
 	rnd, key := testRand(t), regexp.MustCompile(`^k\d$`)
 	var all []*Command
 	for _, c := range Commands() {
-		if c.Do != nil && len(c.Keys) > 0 && c.Name != "setrange" && c.Flags&CatBitmap == 0 && // these make values of hundreds of megabytes
+		// these make values of hundreds of megabytes
+		if c.Do != nil && len(c.Keys) > 0 && c.Name != "setrange" && c.Flags&CatBitmap == 0 &&
 			c.Name != "foxtail|changes" { // not in a cut one
 			all = append(all, c)
 		}
@@ -79,7 +80,8 @@ func TestCutDoesTheSame(t *testing.T) {
 			cmd, fault := whole.e.Resolve(a)
 			if fault == "" {
 				_, fault = SlotFor(cmd, a)
-				if fault != "" || strings.HasPrefix(cmd.Name, "sort") && slices.ContainsFunc(a, func(b []byte) bool { return strings.Contains(string(b), "*") }) {
+				if fault != "" || strings.HasPrefix(cmd.Name, "sort") &&
+					slices.ContainsFunc(a, func(b []byte) bool { return strings.Contains(string(b), "*") }) {
 					continue
 				}
 			}
@@ -179,7 +181,8 @@ func TestOneSlotAtATime(t *testing.T) {
 	n := newNode(t)
 	n.wantIn(0, "MSET a 1 b 2 {a}2 3", "+OK")
 	n.wantIn(3, "MSET a 3 b 3", "+OK")
-	watched := []Watch{{DB: 0, Key: []byte("a"), Index: n.e.Applied()}, {DB: 0, Key: []byte("absent{a}"), Index: n.e.Applied()}}
+	watched := []Watch{{DB: 0, Key: []byte("a"), Index: n.e.Applied()},
+		{DB: 0, Key: []byte("absent{a}"), Index: n.e.Applied()}}
 	n.cut()
 	queue := func(lines ...string) (queued []Queued) {
 		for _, line := range lines {
@@ -204,15 +207,18 @@ func TestOneSlotAtATime(t *testing.T) {
 		n.wantIn(0, "MGET a {a}2", "*2 $1 1 $1 3")
 		n.wantIn(3, "MGET a b", "*2 $1 3 $1 3")
 		n.wantIn(0, "SWAPDB 0 3", "-"+string(errSwapCut))
-		n.wantIn(0, "SORT a BY w*", "-ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
+		n.wantIn(0, "SORT a BY w*",
+			"-ERR BY option of SORT denied in cluster mode when keys formed by the pattern may be in different slots.")
 		for _, test := range [][2]string{
 			{n.exec(nil, queue("GET a", "GET b")...), crossSlot},
 			{n.exec(watched, queue("GET b")...), crossSlot},
 			{n.exec(watched, queue("GET a", "GET {a}2")...), "*2 $1 1 $1 3"},
 			{eval(0, "return redis.call('GET', KEYS[1])", "a"), "$1 1"},
 			{eval(0, "return redis.call('GET', '{a}2')", "a"), "$1 3"},
-			{eval(0, "return redis.call('GET', 'b')", "a"), "-ERR Script attempted to access keys that do not hash to the same slot"},
-			{eval(0, "return redis.call('GET', 'b')"), "-ERR Script attempted to access keys that do not hash to the same slot"},
+			{eval(0, "return redis.call('GET', 'b')", "a"),
+				"-ERR Script attempted to access keys that do not hash to the same slot"},
+			{eval(0, "return redis.call('GET', 'b')"),
+				"-ERR Script attempted to access keys that do not hash to the same slot"},
 			{eval(3, "return redis.call('GET', 'b')", "a"), "$1 3"},
 		} {
 			if got, _, _ := strings.Cut(test[0], " script: "); got != test[1] {
@@ -269,7 +275,8 @@ func TestPartsAreWithTheirDatabase(t *testing.T) {
 		option := DefaultOptions()
 		option.NoDatabases = away
 		if e := New(option); e.IsHere(PartsFrom) == away || e.IsHere(Numbers-1) == away {
-			t.Errorf("without databases %v: the first part is here %v, the last %v", away, e.IsHere(PartsFrom), e.IsHere(Numbers-1))
+			t.Errorf("without databases %v: the first part is here %v, the last %v", away, e.IsHere(PartsFrom),
+				e.IsHere(Numbers-1))
 		}
 	}
 }

@@ -107,7 +107,8 @@ func (s *docSet) readEntry(group, entry string) {
 		case first == "since":
 			d.Since, d.Complexity, _ = strings.Cut(rest, ", ")
 		case first == "help":
-			s.add(&Doc{Group: group, Syntax: strings.ToUpper(d.Name) + " HELP", Name: d.Name + "|help", Since: rest, Complexity: "O(1)", Summary: "Lists these subcommands."})
+			s.add(&Doc{Group: group, Syntax: strings.ToUpper(d.Name) + " HELP", Name: d.Name + "|help", Since: rest,
+				Complexity: "O(1)", Summary: "Lists these subcommands."})
 		case first == "tips":
 			d.Tips = strings.Fields(rest)
 		case first == "keys":

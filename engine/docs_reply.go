@@ -34,7 +34,8 @@ func (c *Command) ReplyDocs(r Reply) {
 		}
 	}
 	r.BulkString(c.Name)
-	replyPairs(r, pair{"summary", d.Summary}, pair{"since", d.Since}, pair{"group", d.Group}, pair{"complexity", d.Complexity},
+	replyPairs(r, pair{"summary", d.Summary}, pair{"since", d.Since}, pair{"group", d.Group},
+		pair{"complexity", d.Complexity},
 		pair{"doc_flags", flags}, pair{"deprecated_since", d.DeprecatedSince}, pair{"replaced_by", d.ReplacedBy},
 		pair{"history", history}, pair{"arguments", args}, pair{"subcommands", sub})
 }
@@ -80,8 +81,10 @@ func (r *argReplier) arg(a *Arg) {
 	if len(a.Args) > 0 {
 		args = func() { r.list(a.Args) }
 	}
-	replyPairs(r, pair{"name", a.Name}, pair{"type", a.Type}, pair{"key_spec_index", r.keySpec(a.Type)}, pair{"token", token},
-		pair{"since", a.Since}, pair{"deprecated_since", a.DeprecatedSince}, pair{"flags", flags}, pair{"arguments", args})
+	replyPairs(r, pair{"name", a.Name}, pair{"type", a.Type}, pair{"key_spec_index", r.keySpec(a.Type)},
+		pair{"token", token},
+		pair{"since", a.Since}, pair{"deprecated_since", a.DeprecatedSince}, pair{"flags", flags},
+		pair{"arguments", args})
 }
 
 // keySpec returns the index of the key spec for an argument, nil if it is no

@@ -27,7 +27,8 @@ type syntaxReader struct {
 	terms map[string]string
 }
 
-var syntaxBrackets = strings.NewReplacer("[", " [ ", "]", " ] ", "<", " < ", ">", " > ", "{", " { ", "}", " } ", "(", " (")
+var syntaxBrackets = strings.NewReplacer("[", " [ ", "]", " ] ", "<", " < ", ">", " > ", "{", " { ", "}", " } ", "(",
+	" (")
 
 func readSyntax(line string, terms map[string]string) []Arg {
 	r := syntaxReader{words: strings.Fields(syntaxBrackets.Replace(line + "]")), terms: terms}

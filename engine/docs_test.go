@@ -13,8 +13,10 @@ func showArgs(args []Arg) string {
 		for _, fact := range []struct {
 			holds bool
 			text  string
-		}{{a.Token != "", " token=" + a.Token}, {a.Since != "", " since=" + a.Since}, {a.DeprecatedSince != "", " until=" + a.DeprecatedSince},
-			{a.Optional, " optional"}, {a.Multiple, " multiple"}, {a.MultipleToken, " multiple_token"}, {len(a.Args) > 0, "(" + showArgs(a.Args) + ")"}} {
+		}{{a.Token != "", " token=" + a.Token}, {a.Since != "", " since=" + a.Since},
+			{a.DeprecatedSince != "", " until=" + a.DeprecatedSince},
+			{a.Optional, " optional"}, {a.Multiple, " multiple"}, {a.MultipleToken, " multiple_token"},
+			{len(a.Args) > 0, "(" + showArgs(a.Args) + ")"}} {
 			if fact.holds {
 				s += fact.text
 			}
@@ -30,7 +32,8 @@ func TestSyntax(t *testing.T) {
 		{"key member", "key:key, member:string"},
 		{"key score(double)", "key:key, score:double"},
 		{"[count]", "count:integer optional"},
-		{"[COUNT count] [ANY] CH", "count:integer token=COUNT optional, any:pure-token token=ANY optional, change:pure-token token=CH"},
+		{"[COUNT count] [ANY] CH",
+			"count:integer token=COUNT optional, any:pure-token token=ANY optional, change:pure-token token=CH"},
 		{"key [key ...]", "key:key multiple"},
 		{"[key [key ...]]", "key:key optional multiple"},
 		{"a b [a b ...]", "a_b:block multiple(a:string, b:string)"},
@@ -82,12 +85,15 @@ key key
 		t.Fatalf("entries: %s", got)
 	}
 	d := set.byName["box|put"]
-	got := strings.Join([]string{d.Group, d.Syntax, d.Summary, d.Since, d.Complexity, d.DeprecatedSince, d.ReplacedBy, strings.Join(d.Tips, "+"), d.KeyNotes[0]}, "; ")
-	want := "first; BOX PUT key [A | B] [c d]; Puts a thing into the box.; 1.0.0; O(N) for N things; 2.0.0; `BAG`; x+y; One."
+	got := strings.Join([]string{d.Group, d.Syntax, d.Summary, d.Since, d.Complexity, d.DeprecatedSince, d.ReplacedBy,
+		strings.Join(d.Tips, "+"), d.KeyNotes[0]}, "; ")
+	want := "first; BOX PUT key [A | B] [c d]; Puts a thing into the box.; 1.0.0; O(N) for N things; 2.0.0; `BAG`; " +
+		"x+y; One."
 	if got != want {
 		t.Errorf("entry\n got %s\nwant %s", got, want)
 	}
-	want = "key:key until=1.2.0, a_b:oneof since=1.1.0 optional(a:pure-token token=A, b:pure-token token=B), c_d:block optional(c:string, d:string)"
+	want = "key:key until=1.2.0, a_b:oneof since=1.1.0 optional(a:pure-token token=A, b:pure-token token=B), " +
+		"c_d:block optional(c:string, d:string)"
 	if got := showArgs(d.Args); got != want {
 		t.Errorf("arguments\n got %s\nwant %s", got, want)
 	}

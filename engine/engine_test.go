@@ -38,7 +38,8 @@ func (s oneReply) Unblock(uint64) Reply { return Discard }
 func (n *node) apply() {
 	n.t.Helper()
 	entry := Entry{
-		Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: n.e.Applied()*7919 + 1, Data: bytes.Clone(n.batch.Bytes()),
+		Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Seed: n.e.Applied()*7919 + 1,
+		Data: bytes.Clone(n.batch.Bytes()),
 	}
 	n.log = append(n.log, entry)
 	entry.Data = n.batch.Bytes()
@@ -116,7 +117,8 @@ func TestExecWatch(t *testing.T) {
 	}
 	n.want("SET a 1", "+OK")
 	at := n.e.Applied()
-	if got := exec(at, "a", "GET a", "SET a 2", "GET", "NOSUCH x"); got != "*4 $1 1 +OK -ERR wrong number of arguments for 'get' command -ERR unknown command 'NOSUCH', with args beginning with: 'x'  " {
+	if got := exec(at, "a", "GET a", "SET a 2", "GET", "NOSUCH x"); got != "*4 $1 1 +OK -ERR wrong number of "+
+		"arguments for 'get' command -ERR unknown command 'NOSUCH', with args beginning with: 'x'  " {
 		t.Errorf("EXEC: %q", got)
 	}
 	if got := exec(at, "a", "SET a 3"); got != "*-1 " {

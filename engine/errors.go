@@ -60,7 +60,8 @@ func UnknownCommand(args [][]byte) Error {
 
 // UnknownSubcommand is the reply to an unknown subcommand of parent.
 func UnknownSubcommand(parent *Command, args [][]byte) Error {
-	return Error(oneLine(fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", cut(args[1], 128), strings.ToUpper(parent.Name))))
+	return Error(oneLine(fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", cut(args[1], 128),
+		strings.ToUpper(parent.Name))))
 }
 
 // cut shortens a client's bytes for an error text: at most so many, and up to

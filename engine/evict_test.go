@@ -9,7 +9,8 @@ import (
 // newCache returns a node that notes the use of keys. Its hashes are as well mixed as in production.
 func newCache(t *testing.T) *node {
 	n := newNode(t)
-	n.e = New(Options{HashSeed: [4]uint64{0x9e3779b97f4a7c15, 0xbf58476d1ce4e5b9, 0x94d049bb133111eb, 0xd6e8feb86659fd93}})
+	n.e = New(Options{HashSeed: [4]uint64{0x9e3779b97f4a7c15, 0xbf58476d1ce4e5b9, 0x94d049bb133111eb,
+		0xd6e8feb86659fd93}})
 	n.e.TrackUse(true)
 	return n
 }
@@ -117,7 +118,8 @@ func TestUseElsewhere(t *testing.T) {
 // One entry frees as much as is asked for, however many keys that takes: clients can add as many in the
 // meantime.
 func TestEvictionKeepsUp(t *testing.T) {
-	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true}, {By: EvictTTL, Volatile: true}} {
+	for _, policy := range []Eviction{{By: EvictLRU}, {By: EvictRandom}, {By: EvictLRU, Volatile: true},
+		{By: EvictTTL, Volatile: true}} {
 		n := newCache(t)
 		for i := range 60_000 {
 			n.batch.Command(0, args(fmt.Sprintf("SET key:%d x PX 1000000", i)))

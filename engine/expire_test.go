@@ -87,8 +87,10 @@ func TestEvents(t *testing.T) {
 	var got eventLog
 	n.e.Listen(&got)
 	for _, line := range []string{
-		"SET a 1 EX 10", "GET a", "INCR a", "APPEND a x", "SETRANGE a 0 z", "RENAME a b", "COPY b c", "MOVE c 1", "PERSIST b",
-		"GETEX b PX 1000", "DEL b nothing", "SET n 5 NX", "SET n 6 NX", "INCRBYFLOAT n 1", "GETDEL n", "MSET x 1 y 2", "EXPIRE x -1",
+		"SET a 1 EX 10", "GET a", "INCR a", "APPEND a x", "SETRANGE a 0 z", "RENAME a b", "COPY b c", "MOVE c 1",
+		"PERSIST b",
+		"GETEX b PX 1000", "DEL b nothing", "SET n 5 NX", "SET n 6 NX", "INCRBYFLOAT n 1", "GETDEL n", "MSET x 1 y 2",
+		"EXPIRE x -1",
 		"SETEX y 1 v", "FLUSHALL",
 	} {
 		n.do(args(line))
@@ -97,9 +99,12 @@ func TestEvents(t *testing.T) {
 	n.nowMs += 5
 	n.apply()
 	want := []string{
-		"0 set a", "0 expire a", "0 incrby a", "0 append a", "0 setrange a", "0 rename_from a", "0 rename_to b", "0 copy_to c",
-		"0 move_from c", "1 move_to c", "0 persist b", "0 expire b", "0 del b", "0 set n", "0 incrbyfloat n", "0 del n", "0 set x",
-		"0 set y", "0 del x", "0 set y", "0 expire y", "0 flush ", "1 flush ", "0 set last", "0 expire last", "0 expired last",
+		"0 set a", "0 expire a", "0 incrby a", "0 append a", "0 setrange a", "0 rename_from a", "0 rename_to b",
+		"0 copy_to c",
+		"0 move_from c", "1 move_to c", "0 persist b", "0 expire b", "0 del b", "0 set n", "0 incrbyfloat n", "0 del n",
+		"0 set x",
+		"0 set y", "0 del x", "0 set y", "0 expire y", "0 flush ", "1 flush ", "0 set last", "0 expire last",
+		"0 expired last",
 	}
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {

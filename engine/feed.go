@@ -113,7 +113,8 @@ func (f *feed) renew() {
 // FeedGoesOn reports whether the log has all that follows an offset of a stream, by any ID that it had.
 func (e *Engine) FeedGoesOn(id string, offset int64) bool {
 	f := &e.feed
-	known := id == f.id || slices.ContainsFunc(f.former, func(x formerFeed) bool { return x.id == id && offset <= x.until })
+	known := id == f.id ||
+		slices.ContainsFunc(f.former, func(x formerFeed) bool { return x.id == id && offset <= x.until })
 	return f.on && known && f.log.Has(offset)
 }
 
@@ -242,15 +243,18 @@ func (c *Call) sendsField(key []byte, h *value.Hash, field []byte, set bool) {
 func (c *Call) sendsDelivery(key []byte, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
 	if sendsElement(c, key, len(key)+len(g.Name)+len(u.Name)) {
 		number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
-		c.sends("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"), number(p.DeliveredMs),
-			[]byte("RETRYCOUNT"), number(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"), g.Last.Append(nil))
+		c.sends("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"),
+			number(p.DeliveredMs),
+			[]byte("RETRYCOUNT"), number(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"),
+			g.Last.Append(nil))
 	}
 }
 
 // sendsGroup says how far a group has read.
 func (c *Call) sendsGroup(key []byte, g *value.StreamGroup) {
 	if sendsElement(c, key, len(key)+len(g.Name)) {
-		c.sends("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"), strconv.AppendInt(nil, g.Read, 10))
+		c.sends("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
+			strconv.AppendInt(nil, g.Read, 10))
 	}
 }
 

@@ -26,8 +26,10 @@ func TestSessionsOnAReplica(t *testing.T) {
 			if err := b.Apply(func(w *engine.BatchWriter) { w.Feed(engine.FeedOn) }); err != nil {
 				t.Fatal(err)
 			}
-			r := &replica{e: engine.New(engine.DefaultOptions()), sameClock: strings.Contains(f.Name, "stream") || strings.Contains(f.Name, "script")}
-			rep, err := f.Run(b, transcript.Options{Bare: true, Between: func() error { return r.follow(b.Engines()[0]) }})
+			r := &replica{e: engine.New(engine.DefaultOptions()),
+				sameClock: strings.Contains(f.Name, "stream") || strings.Contains(f.Name, "script")}
+			rep, err := f.Run(b, transcript.Options{Bare: true,
+				Between: func() error { return r.follow(b.Engines()[0]) }})
 			report(t, rep, err)
 		})
 	}
@@ -116,7 +118,8 @@ func TestReplicaOfLostHistory(t *testing.T) {
 		var b engine.BatchWriter
 		fill(&b)
 		at++
-		if err := e.Apply(engine.Entry{Index: at, Term: term, UnixMs: 1, Seed: at, Data: b.Bytes()}, &replica{}); err != nil {
+		if err := e.Apply(engine.Entry{Index: at, Term: term, UnixMs: 1, Seed: at, Data: b.Bytes()},
+			&replica{}); err != nil {
 			t.Fatal(err)
 		}
 		id, _ = e.FeedState()

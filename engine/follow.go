@@ -80,7 +80,8 @@ const opFollow = 13
 const (
 	followSource = 1 // host port: REPLICAOF; no host: NO ONE
 	followCopy   = 2 // empties the databases, for a full copy
-	followData   = 3 // before(8) after(8) db(8): the rest of the entry is from the source, and leads from one offset to another
+	// before(8) after(8) db(8): the rest of the entry is from the source, and leads from one offset to another
+	followData   = 3
 	followCopied = 4 // records after id: the full copy had so many, and the stream goes on from after
 	followID     = 5 // id: the source's stream has a new name
 	followFault  = 6 // text: sets Following.Fault
@@ -305,7 +306,8 @@ func (s *source) apply(r *batchReader, sink Sink, op int) {
 		return
 	}
 	if what == followData {
-		if began, before, after, db := r.fixed(), int64(r.fixed()), int64(r.fixed()), int(r.fixed()); r.err == nil && f.isAt(began, before) {
+		if began, before, after, db := r.fixed(), int64(r.fixed()), int64(r.fixed()),
+			int(r.fixed()); r.err == nil && f.isAt(began, before) {
 			f.Offset, f.DB = after, db
 			s.runner.applyFromSource(r, sink, op)
 		}
@@ -370,7 +372,8 @@ func (s *source) set(host string, port int, sink Sink) {
 		switch {
 		case f.Fault != "": // only a full copy leads past it
 			*f = Following{Host: host, Port: port, Began: s.entry.index, Copying: f.Copying}
-		case f.Host != host || f.Port != port || f.Ending: // another server may have the same stream: it was a replica of the last one
+		// another server may have the same stream: it was a replica of the last one
+		case f.Host != host || f.Port != port || f.Ending:
 			*f = Following{Host: host, Port: port, Began: s.entry.index,
 				ID: f.ID, Offset: f.Offset, DB: f.DB, Copying: f.Copying}
 		}
@@ -463,7 +466,8 @@ func (s *sourceSink) Err(fault Error) {
 	}
 	s.fault = "a command of the source failed: " + string(fault)
 	if args := s.call.Args; len(args) > 1 {
-		s.fault = fmt.Sprintf("%s of the source failed for %q: %s", strings.ToUpper(string(cut(args[0], NameMax))), cut(args[1], 64), fault)
+		s.fault = fmt.Sprintf("%s of the source failed for %q: %s", strings.ToUpper(string(cut(args[0], NameMax))),
+			cut(args[1], 64), fault)
 	}
 }
 

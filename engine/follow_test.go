@@ -57,7 +57,8 @@ func TestOnlyTheSourceWrites(t *testing.T) {
 	n.want("SET a 2", readOnly)
 	n.want("BLPOP l 0", readOnly)
 	n.want("FUNCTION FLUSH", readOnly)
-	if got := n.do([][]byte{[]byte("EVAL"), []byte("return redis.call('set','a','2')"), []byte("0")}); !strings.HasPrefix(got, readOnly) {
+	if got := n.do([][]byte{[]byte("EVAL"), []byte("return redis.call('set','a','2')"),
+		[]byte("0")}); !strings.HasPrefix(got, readOnly) {
 		t.Errorf("a script's write: %q", got)
 	}
 	n.reply.out = n.reply.out[:0]
@@ -137,7 +138,8 @@ func TestSourceIsAppliedOnce(t *testing.T) {
 // TestLateDeadlinesOfFields: a Valkey has later ones than there are here.
 func TestLateDeadlinesOfFields(t *testing.T) {
 	n := newNode(t)
-	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a", "HSETEX h PXAT 70368744177664 FIELDS 1 b 4")
+	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
+		"HSETEX h PXAT 70368744177664 FIELDS 1 b 4")
 	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
 }
 
@@ -148,7 +150,8 @@ func TestSourceDecidesWhatExpires(t *testing.T) {
 	n.batch.Command(0, args("SET x 1"))
 	n.batch.SetSettings(nil) // fields that expire are of level 2
 	n.apply()
-	n.follow("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3", "HPEXPIRE h 1000 FIELDS 2 f g")
+	n.follow("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3",
+		"HPEXPIRE h 1000 FIELDS 2 f g")
 	if at, ok := n.e.Deadline(); !ok || at != n.nowMs+1000 {
 		t.Fatalf("Deadline = %d %v: no entry makes the keys vanish", at, ok)
 	}
@@ -265,7 +268,8 @@ func TestChangesOfSource(t *testing.T) {
 			got = append(got, string(bytes.Join(c.Args, []byte(" "))))
 		}
 	}
-	if all := strings.Join(got, "; "); all != "REPLICAOF redis 6379; FLUSHALL; SET a 1; INCR a; REPLICAOF NO ONE; SET a refused" {
+	if all := strings.Join(got,
+		"; "); all != "REPLICAOF redis 6379; FLUSHALL; SET a 1; INCR a; REPLICAOF NO ONE; SET a refused" {
 		t.Errorf("the log has %s", all)
 	}
 }
@@ -289,7 +293,8 @@ func TestStepsThatArePutOnDiskAtOnce(t *testing.T) {
 		"the end of a copy":  {func(b *BatchWriter) { b.EndFollowing(7) }, true},
 		"a database leaves":  {func(b *BatchWriter) { b.Leave(1, 0) }, true},
 		"a database arrives": {func(b *BatchWriter) { b.Arrive(7, 0, 0) }, true},
-		"SET":                {func(b *BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}) }, false},
+		"SET": {func(b *BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}) },
+			false},
 	} {
 		var b BatchWriter
 		c.fill(&b)

@@ -10,7 +10,8 @@ import (
 // makes libraries that can be dumped, restored, and written to a snapshot.
 func FuzzFunctionRestore(f *testing.F) {
 	n := newNode(f)
-	n.do([][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("#!lua name=l\nredis.register_function{function_name='f', callback=function(k, a) return 1 end, flags={'no-writes'}}")})
+	n.do([][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("#!lua name=l\n" +
+		"redis.register_function{function_name='f', callback=function(k, a) return 1 end, flags={'no-writes'}}")})
 	payload := dumped(n)
 	f.Add(payload[:len(payload)-dumpFooter])
 	f.Fuzz(func(t *testing.T, val []byte) {
@@ -45,7 +46,8 @@ func dumped(n *node) []byte {
 // FuzzUser: the description of a user is refused, or describes it for good.
 func FuzzUser(f *testing.F) {
 	for _, line := range []string{
-		"user default on nopass ~* &* +@all", "user a off >p <q #" + string(bytes.Repeat([]byte("a1"), 32)) + " ~k* %R~r %W~w allchannels -@all +get|x (+set ~s*)",
+		"user default on nopass ~* &* +@all", "user a off >p <q #" + string(bytes.Repeat([]byte("a1"), 32)) +
+			" ~k* %R~r %W~w allchannels -@all +get|x (+set ~s*)",
 		"user b resetkeys clearselectors sanitize-payload", "user c (", "user d +@nosuch",
 	} {
 		f.Add(line)

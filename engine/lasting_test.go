@@ -53,7 +53,8 @@ func TestBigValuesAreNotCopied(t *testing.T) {
 	if &first[0] != &b.Bytes()[bytes.Index(b.Bytes(), val)] {
 		t.Error("the value was copied")
 	}
-	for _, args := range [][]string{{"SETRANGE", "k", "5", "yyy"}, {"APPEND", "k", "z"}, {"RENAME", "k", "j"}, {"SETBIT", "j", "1", "0"}, {"APPEND", "j", "z"}, {"SETRANGE", "j", "0", "a"}} {
+	for _, args := range [][]string{{"SETRANGE", "k", "5", "yyy"}, {"APPEND", "k", "z"}, {"RENAME", "k", "j"},
+		{"SETBIT", "j", "1", "0"}, {"APPEND", "j", "z"}, {"SETRANGE", "j", "0", "a"}} {
 		key := "k"
 		if args[1] == "j" {
 			key = "j"

@@ -14,7 +14,8 @@ func TestOlderVersionStops(t *testing.T) {
 	b.SetLevel(3)
 	entry := Entry{Index: 1, Data: b.Bytes()}
 	const reason = "its level is 3, and this version of the program knows 2: install the newer one again"
-	if err := New(Options{Level: 2}).Apply(entry, oneReply{Discard}); !errors.Is(err, ErrBatch) || !strings.Contains(err.Error(), reason) {
+	if err := New(Options{Level: 2}).Apply(entry, oneReply{Discard}); !errors.Is(err, ErrBatch) ||
+		!strings.Contains(err.Error(), reason) {
 		t.Errorf("the entry: %v", err)
 	}
 	newer := New(Options{Level: 3})
@@ -22,7 +23,8 @@ func TestOlderVersionStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	data := snapshotBytes(t, newer)
-	if _, err := Restore(Options{Level: 2}, bytes.NewReader(data)); !errors.Is(err, ErrSnapshot) || !strings.Contains(err.Error(), reason) {
+	if _, err := Restore(Options{Level: 2}, bytes.NewReader(data)); !errors.Is(err, ErrSnapshot) ||
+		!strings.Contains(err.Error(), reason) {
 		t.Errorf("the snapshot: %v", err)
 	}
 	if again, err := Restore(Options{Level: 3}, bytes.NewReader(data)); err != nil || again.entry.level != 3 {

@@ -14,7 +14,8 @@ func (e *Engine) BeginLoading() { e.data.loading, e.source.obeys = true, true }
 
 // LoadRDB takes the values of an RDB file, as one entry. each gets every record first, and says whether it is a key to
 // be taken. background starts what reads the file meanwhile.
-func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()), each func(r *value.RDBRecord) (take bool, err error)) error {
+func (e *Engine) LoadRDB(f *value.RDBFile, seed uint64, background func(func()),
+	each func(r *value.RDBRecord) (take bool, err error)) error {
 	e.entry.level = e.opt.Level
 	e.begin(Entry{Index: e.entry.applied + 1, Term: 1, Seed: seed})
 	e.write.e, e.write.cmd = e, Lookup([]byte("restore"))

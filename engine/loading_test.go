@@ -13,7 +13,8 @@ import (
 func TestRDBFileAndBack(t *testing.T) {
 	for _, valkey := range []bool{false, true} {
 		n := newNode(t)
-		for _, line := range []string{"SET a 1 PXAT 1900000000000", "HSET h f v g w", "HPEXPIREAT h 1900000000001 FIELDS 1 f", "RPUSH l 1 2", "ZADD z 1.5 m"} {
+		for _, line := range []string{"SET a 1 PXAT 1900000000000", "HSET h f v g w",
+			"HPEXPIREAT h 1900000000001 FIELDS 1 f", "RPUSH l 1 2", "ZADD z 1.5 m"} {
 			n.do(args(line))
 		}
 		s := n.e.Snapshot()
@@ -31,11 +32,13 @@ func TestRDBFileAndBack(t *testing.T) {
 		}
 		m := newNode(t)
 		m.e.BeginLoading()
-		if err := m.e.LoadRDB(f, 1, func(read func()) { go read() }, func(*value.RDBRecord) (bool, error) { return true, nil }); err != nil {
+		if err := m.e.LoadRDB(f, 1, func(read func()) { go read() },
+			func(*value.RDBRecord) (bool, error) { return true, nil }); err != nil {
 			t.Fatal(err)
 		}
 		m.e.EndLoading(testStartMs)
-		for _, line := range []string{"GET a", "PEXPIRETIME a", "HGETALL h", "HPEXPIRETIME h FIELDS 2 f g", "LRANGE l 0 -1", "ZRANGE z 0 -1 WITHSCORES", "DBSIZE"} {
+		for _, line := range []string{"GET a", "PEXPIRETIME a", "HGETALL h", "HPEXPIRETIME h FIELDS 2 f g",
+			"LRANGE l 0 -1", "ZRANGE z 0 -1 WITHSCORES", "DBSIZE"} {
 			if got, want := m.do(args(line)), n.do(args(line)); got != want {
 				t.Errorf("valkey %v: %s: %q, and was %q", valkey, line, got, want)
 			}
@@ -76,7 +79,8 @@ func TestLoadingStops(t *testing.T) {
 		})
 		<-ended
 		m.e.EndLoading(testStartMs)
-		if want := min(last, 2000); seen != want || (err == full) != (last <= 2000) || m.do(args("DBSIZE")) != fmt.Sprintf(":%d\r\n", min(last-1, 2000)) {
+		if want := min(last, 2000); seen != want || (err == full) != (last <= 2000) ||
+			m.do(args("DBSIZE")) != fmt.Sprintf(":%d\r\n", min(last-1, 2000)) {
 			t.Errorf("stopped at %d: %d records, %v, %s", last, seen, err, m.do(args("DBSIZE")))
 		}
 	}

@@ -11,7 +11,8 @@ import (
 const longScript = `
 local function change(i)
 	redis.call("SET", "s" .. i % 50, i) redis.call("APPEND", "old", i) redis.call("RPUSH", "list", i)
-	redis.call("DEL", "gone" .. i % 20) redis.call("HSET", "h", i % 30, redis.call("TIME")[2]) redis.call("ZADD", "z", math.random(), i % 40)
+	redis.call("DEL", "gone" .. i % 20) redis.call("HSET", "h", i % 30, redis.call("TIME")[2])
+		redis.call("ZADD", "z", math.random(), i % 40)
 	redis.call("GET", "due" .. i % 100) redis.call("LOCK", "lock" .. i % 7, 1000)
 	redis.call("VADD", "v", "VALUES", 2, i, 1, i % 20, "SETATTR", i) redis.call("VREM", "v", i * 7 % 20)
 end
@@ -49,7 +50,8 @@ func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, 
 	}
 	eval := [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0"), fmt.Append(nil, repeats(2000, 15000))}
 	n.batch.Exec(0, nil, []Queued{{0, args("SET first 1")}, {0, eval}, {0, args("SET last 1")}})
-	n.batch.Command(0, [][]byte{[]byte("EVAL"), []byte(`return redis.call("SET", "random", math.random() .. redis.call("TIME")[2])`), []byte("0")})
+	n.batch.Command(0, [][]byte{[]byte("EVAL"),
+		[]byte(`return redis.call("SET", "random", math.random() .. redis.call("TIME")[2])`), []byte("0")})
 	n.apply()
 	replies = string(n.reply.out)
 	var b bytes.Buffer
@@ -79,7 +81,8 @@ func TestLongScriptsEndAlikeEverywhere(t *testing.T) {
 		}
 		for _, asks := range []int{7, 1 << 30} {
 			if again, _ := runLong(t, tt.verdict, asks, tt.soon); !bytes.Equal(first, again) {
-				t.Errorf("verdict %d, soon %v: another state when it is known after asking %d times", tt.verdict, tt.soon, asks)
+				t.Errorf("verdict %d, soon %v: another state when it is known after asking %d times", tt.verdict,
+					tt.soon, asks)
 			}
 		}
 	}

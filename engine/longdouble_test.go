@@ -21,7 +21,8 @@ func TestLongDouble(t *testing.T) {
 			t.Errorf("%s + %s = %s, want %s", test.a, test.b, got, test.sum)
 		}
 	}
-	for _, s := range []string{"", "-", "+", ".", "e5", "1e", "1e+", "nan", "1p3", "0b1", "1__0", "1e4933", "1e99999999999999999999",
+	for _, s := range []string{"", "-", "+", ".", "e5", "1e", "1e+", "nan", "1p3", "0b1", "1__0", "1e4933",
+		"1e99999999999999999999",
 		"1e-5000", "1e-99999999999999999999", "0x", "0xg", "--1", "1 ", "0x1p99999"} {
 		var x longDouble
 		if x.parse([]byte(s)) {

@@ -31,7 +31,8 @@ func TestMaintenanceDuringWrites(t *testing.T) {
 				case p < 40:
 					b.Command(0, [][]byte{[]byte("SET"), []byte("probe"), fmt.Append(nil, n)})
 				case p < 70:
-					b.Command(0, [][]byte{[]byte("SET"), fmt.Appendf(nil, "register:%d:%d", rng.IntN(4), n/300), []byte(val)})
+					b.Command(0, [][]byte{[]byte("SET"), fmt.Appendf(nil, "register:%d:%d", rng.IntN(4), n/300),
+						[]byte(val)})
 				case p < 85:
 					b.Command(0, [][]byte{[]byte("INCR"), fmt.Appendf(nil, "counter:%d:%d", rng.IntN(4), n/300)})
 				case p < 90:
@@ -40,7 +41,8 @@ func TestMaintenanceDuringWrites(t *testing.T) {
 					b.Command(0, [][]byte{[]byte("SET"), []byte("ledger:" + val), []byte(val)})
 				}
 			}
-			if err := e.Apply(engine.Entry{Index: uint64(n + 1), Term: 1, UnixMs: int64(n), Seed: uint64(n), Data: b.Bytes()}, quietSink{}); err != nil {
+			if err := e.Apply(engine.Entry{Index: uint64(n + 1), Term: 1, UnixMs: int64(n), Seed: uint64(n),
+				Data: b.Bytes()}, quietSink{}); err != nil {
 				t.Fatal(err)
 			}
 			for range rng.IntN(4) {

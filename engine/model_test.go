@@ -126,7 +126,8 @@ func TestAgainstMap(t *testing.T) {
 	n := newNode(t)
 	m := &model{keys: map[string]modelKey{}}
 	forms := []string{
-		"SET k v", "SET k v", "GET k", "GET k", "DEL k", "APPEND k v", "INCR k", "SETEX k s v", "PEXPIRE k ms", "PERSIST k", "PTTL k",
+		"SET k v", "SET k v", "GET k", "GET k", "DEL k", "APPEND k v", "INCR k", "SETEX k s v", "PEXPIRE k ms",
+		"PERSIST k", "PTTL k",
 		"RENAME k k", "KEYS *",
 	}
 	rounds := 7000
@@ -144,7 +145,8 @@ func TestAgainstMap(t *testing.T) {
 			case "k":
 				a = append(a, fmt.Sprintf("key:%d", r.IntN(200)))
 			case "v":
-				a = append(a, []string{"", "7", "text", string(bytes.Repeat([]byte("x"), r.IntN(2000))), "9223372036854775807"}[r.IntN(5)])
+				a = append(a, []string{"", "7", "text", string(bytes.Repeat([]byte("x"), r.IntN(2000))),
+					"9223372036854775807"}[r.IntN(5)])
 			case "s":
 				a = append(a, strconv.Itoa(1+r.IntN(5)))
 			case "ms":

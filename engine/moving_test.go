@@ -40,7 +40,8 @@ func (s *shards) applyAt(index uint64, e *engine.Engine, fill func(b *engine.Bat
 		b.SetLevel(s.level)
 	}
 	s.reply.failed = ""
-	if err := e.Apply(engine.Entry{Index: index, Term: 1, UnixMs: s.nowMs, Seed: index, Data: b.Bytes()}, &s.reply); err != nil {
+	if err := e.Apply(engine.Entry{Index: index, Term: 1, UnixMs: s.nowMs, Seed: index, Data: b.Bytes()},
+		&s.reply); err != nil {
 		s.t.Fatal(err)
 	}
 	return s.reply.failed
@@ -172,7 +173,8 @@ func (m *move) follow(f engine.Following) {
 	case !f.MustArrive:
 		m.apply(m.to, func(b *engine.BatchWriter) { b.MustArrive(m.number, m.db) })
 	default:
-		if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) }); e != "" || m.from.IsHere(m.db) {
+		if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) }); e != "" ||
+			m.from.IsHere(m.db) {
 			m.t.Fatalf("the database does not leave: %s", e)
 		}
 	}
@@ -226,7 +228,8 @@ func TestMovesChangeNothing(t *testing.T) {
 	rnd, writes := engine.TestRand(t), []*engine.Command(nil)
 	for _, c := range engine.Commands() {
 		// Others choose by how a set lies in memory, make values of hundreds of megabytes, or concern the whole shard.
-		others := c.Name == "spop" || c.Name == "setrange" || c.Flags&(engine.CatBitmap|engine.Blocking|engine.CatScripting) != 0
+		others := c.Name == "spop" || c.Name == "setrange" ||
+			c.Flags&(engine.CatBitmap|engine.Blocking|engine.CatScripting) != 0
 		if c.Flags&engine.Write != 0 && c.Do != nil && !others {
 			writes = append(writes, c)
 		}

@@ -89,7 +89,8 @@ func (call *onceCall) value(dst []byte) []byte {
 func readCall(key, value []byte) (call onceCall) {
 	call.session, call.number = sessionID(key[:12]), binary.BigEndian.Uint64(key[12:])
 	call.command, call.db = binary.LittleEndian.Uint64(value), int(value[8])
-	call.slot, call.isLong, call.reply = int(binary.LittleEndian.Uint16(value[9:])), value[11] != 0, value[onceHeadBytes:]
+	call.slot, call.isLong, call.reply = int(binary.LittleEndian.Uint16(value[9:])), value[11] != 0,
+		value[onceHeadBytes:]
 	return call
 }
 

@@ -47,7 +47,8 @@ func TestOnceGivesTheFirstReply(t *testing.T) {
 		{"BLPOP none 0", "*-1"},
 		{"HGETALL none", "*0"},
 		{"LOCK guard 1000 BLOCK 0", ":1700000007000000"},
-		{"SELECT 1", "-ERR unknown command 'SELECT', with args beginning with: '1' "}, // a session keeps such commands from the log
+		// a session keeps such commands from the log
+		{"SELECT 1", "-ERR unknown command 'SELECT', with args beginning with: '1' "},
 	} {
 		for range 2 {
 			n.wantOnce(s, i+1, tt.line, tt.reply)
@@ -93,9 +94,11 @@ func snapshotOf(t *testing.T, e *Engine) []byte {
 func TestOnceSessionIsForOneUser(t *testing.T) {
 	s := newNode(t).newSession()
 	for _, tt := range []struct{ session, number, user string }{
-		{s, "1", "alice"}, {s[:29], "1", "default"}, {"1" + s[1:], "1", "default"}, {"", "1", "default"}, {s + "22", "1", "default"}, {s, "0", "default"}, {s, "x", "default"},
+		{s, "1", "alice"}, {s[:29], "1", "default"}, {"1" + s[1:], "1", "default"}, {"", "1", "default"},
+		{s + "22", "1", "default"}, {s, "0", "default"}, {s, "x", "default"},
 	} {
-		if CheckOnce([][]byte{[]byte("ONCE"), []byte(tt.session), []byte(tt.number), []byte("GET"), []byte("a")}, tt.user) == "" {
+		if CheckOnce([][]byte{[]byte("ONCE"), []byte(tt.session), []byte(tt.number), []byte("GET"), []byte("a")},
+			tt.user) == "" {
 			t.Errorf("%s may use number %s of %q", tt.user, tt.number, tt.session)
 		}
 	}
@@ -171,7 +174,8 @@ func TestOnceKeepsOnlyWhatHasRun(t *testing.T) {
 	if got := full(1, "INCR", "a"); got != ":1\r\n" {
 		t.Errorf("with full memory, what has run gets %q", got)
 	}
-	for number, words := range map[int][]string{2: {"INCR", "a"}, 3: {"EVAL", "return redis.call('INCR', KEYS[1])", "1", "a"}} {
+	for number, words := range map[int][]string{2: {"INCR", "a"},
+		3: {"EVAL", "return redis.call('INCR', KEYS[1])", "1", "a"}} {
 		if got := full(number, words...); !strings.HasPrefix(got, "-OOM") {
 			t.Errorf("with full memory, %s gets %q", words, got)
 		}
@@ -181,7 +185,8 @@ func TestOnceKeepsOnlyWhatHasRun(t *testing.T) {
 
 	verdict := Kill
 	n.e.OnLong(1000, func(LongScript, bool) Verdict { return verdict })
-	long := []string{"EVAL", "redis.call('INCR', KEYS[1]) for i = 1, 100000 do end return redis.call('GET', KEYS[1])", "1", "a"}
+	long := []string{"EVAL", "redis.call('INCR', KEYS[1]) for i = 1, 100000 do end return redis.call('GET', KEYS[1])",
+		"1", "a"}
 	run := func() string {
 		a := args(fmt.Sprintf("ONCE %s 4", s))
 		for _, w := range long {
@@ -277,14 +282,16 @@ func TestOnceForATransaction(t *testing.T) {
 		t.Errorf("with a key that has changed: %q", got)
 	}
 	n.e.source.protected = true // as while the cluster follows a source
-	if got := n.exec(nil, begin, Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
+	if got := n.exec(nil, begin,
+		Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
 		t.Errorf("at a replica: %q", got)
 	}
 	n.e.source.protected = false
 	for range 2 { // looked up before WATCH is judged
 		watch = []Watch{{0, []byte("a"), n.e.Applied()}}
 		for range 2 {
-			if got := n.exec(watch, begin, Queued{0, args("INCR a")}, Queued{1, args("SET b 1")}); got != "*3 +OK :2 +OK" {
+			if got := n.exec(watch, begin, Queued{0, args("INCR a")},
+				Queued{1, args("SET b 1")}); got != "*3 +OK :2 +OK" {
 				t.Errorf("the transaction gets %q", got)
 			}
 		}

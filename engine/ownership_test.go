@@ -63,7 +63,8 @@ func TestDatabaseElsewhere(t *testing.T) {
 		n.apply()
 		return strings.TrimSpace(string(n.reply.out))
 	}
-	for _, line := range []string{"GET a", "SET a 4", "DEL a", "DBSIZE", "KEYS *", "FLUSHDB", "BLPOP l 0", "MOVE a 0", "SWAPDB 0 1"} {
+	for _, line := range []string{"GET a", "SET a 4", "DEL a", "DBSIZE", "KEYS *", "FLUSHDB", "BLPOP l 0", "MOVE a 0",
+		"SWAPDB 0 1"} {
 		n.wantIn(3, line, elsewhere)
 	}
 	for _, line := range []string{"MOVE a 3", "COPY a b DB 3", "SWAPDB 0 3", "SWAPDB 3 1"} {
@@ -88,7 +89,8 @@ func TestDatabaseElsewhere(t *testing.T) {
 		{"*1 $1 0", []Watch{{0, []byte("a"), n.e.Applied()}}, []Queued{{0, args("GET a")}}},
 	} {
 		if got := n.exec(c.watches, c.queued...); got != c.want {
-			t.Errorf("a transaction of %d commands and %d watches: %s, want %s", len(c.queued), len(c.watches), got, c.want)
+			t.Errorf("a transaction of %d commands and %d watches: %s, want %s", len(c.queued), len(c.watches), got,
+				c.want)
 		}
 	}
 	if s := n.e.Stats(); len(s.DBs) != 1 || s.DBs[0].DB != 0 {
@@ -123,8 +125,10 @@ func TestStepsOfAMoveRepeated(t *testing.T) {
 		got, want string
 		keys      int
 	}{
-		{forget(7), refused, 1}, {n.leaves(7, 3), "+OK", 1}, {n.leaves(7, 3), "+OK", 1}, {n.leaves(8, 3), refused, 1}, {n.leaves(6, 3), refused, 1},
-		{forget(6), refused, 1}, {forget(7), "+OK", 0}, {forget(7), "+OK", 0}, {n.leaves(7, 3), "+OK", 0}, {n.leaves(9, 99), refused, 0},
+		{forget(7), refused, 1}, {n.leaves(7, 3), "+OK", 1}, {n.leaves(7, 3), "+OK", 1}, {n.leaves(8, 3), refused, 1},
+		{n.leaves(6, 3), refused, 1},
+		{forget(6), refused, 1}, {forget(7), "+OK", 0}, {forget(7), "+OK", 0}, {n.leaves(7, 3), "+OK", 0},
+		{n.leaves(9, 99), refused, 0},
 	} {
 		if c.got != c.want {
 			t.Errorf("step %d: %s, want %s", i, c.got, c.want)
@@ -144,7 +148,8 @@ func TestBlockedCallsOfADatabaseThatLeaves(t *testing.T) {
 	n.apply()
 	sink := &unblocked{replies: map[uint64]*wireReply{}}
 	n.batch.Leave(1, 3)
-	if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Data: n.batch.Bytes()}, sink); err != nil {
+	if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: n.nowMs, Data: n.batch.Bytes()},
+		sink); err != nil {
 		t.Fatal(err)
 	}
 	for id, r := range sink.replies {

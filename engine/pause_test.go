@@ -15,7 +15,8 @@ func TestLongCommandsPause(t *testing.T) {
 		n.do(args(fmt.Sprintf("SET k%d x", i)))
 	}
 	for _, line := range []string{
-		"SORT s0 STORE to", "SUNIONSTORE to s0 s1", "SINTERSTORE to s0 s0", "SDIFFSTORE to s0 s1", "ZUNIONSTORE to 2 z s0", "ZINTERSTORE to 2 z s0",
+		"SORT s0 STORE to", "SUNIONSTORE to s0 s1", "SINTERSTORE to s0 s0", "SDIFFSTORE to s0 s1",
+		"ZUNIONSTORE to 2 z s0", "ZINTERSTORE to 2 z s0",
 		"ZDIFFSTORE to 2 z s1", "MSET" + manyKeys(200, " x"), "DEL" + manyKeys(200, ""),
 	} {
 		pauses := 0
@@ -49,7 +50,8 @@ func TestLongReadsPause(t *testing.T) {
 	for range 2 * ShortRead {
 		n.do(args("XADD x * a b"))
 	}
-	for _, read := range []string{"LRANGE l 0 -1", "SMEMBERS s", "HGETALL h", "HKEYS h", "ZRANGE z 0 -1", "KEYS *", "KEYS *x", "XRANGE x - +"} {
+	for _, read := range []string{"LRANGE l 0 -1", "SMEMBERS s", "HGETALL h", "HKEYS h", "ZRANGE z 0 -1", "KEYS *",
+		"KEYS *x", "XRANGE x - +"} {
 		pauses := 0
 		n.e.OnPause(50, func(between bool) {
 			if !between {
@@ -81,10 +83,12 @@ func TestRemovingARangePauses(t *testing.T) {
 	if want := fmt.Sprintf(":%d\r\n", 4*changeMax); got != want || pauses != 4 {
 		t.Errorf("%q after %d pauses, want %q after 4", got, pauses, want)
 	}
-	if got, want := n.do(args("ZRANGE z 8 11")), n.do(args(fmt.Sprintf("ZRANGEBYSCORE z 8 %d", 4*changeMax+11))); got != want {
+	if got, want := n.do(args("ZRANGE z 8 11")),
+		n.do(args(fmt.Sprintf("ZRANGEBYSCORE z 8 %d", 4*changeMax+11))); got != want {
 		t.Errorf("%q stay, want %q", got, want)
 	}
-	if got := n.do(args("ZREMRANGEBYRANK z 0 -1")) + n.do(args("EXISTS z")); got != fmt.Sprintf(":%d\r\n:0\r\n", changeMax) {
+	if got := n.do(args("ZREMRANGEBYRANK z 0 -1")) +
+		n.do(args("EXISTS z")); got != fmt.Sprintf(":%d\r\n:0\r\n", changeMax) {
 		t.Errorf("removing the rest: %q", got)
 	}
 }
@@ -117,7 +121,8 @@ func TestPoppingManyPauses(t *testing.T) {
 func TestPoppingFromAnEndPauses(t *testing.T) {
 	n := newNode(t)
 	const total = 3*changeMax + 100
-	for _, pop := range []string{"LPOP l", "RPOP l", "ZPOPMIN z", "ZPOPMAX z", "LMPOP 1 l LEFT COUNT", "ZMPOP 1 z MAX COUNT"} {
+	for _, pop := range []string{"LPOP l", "RPOP l", "ZPOPMIN z", "ZPOPMAX z", "LMPOP 1 l LEFT COUNT",
+		"ZMPOP 1 z MAX COUNT"} {
 		for i := range total {
 			n.do(args(fmt.Sprintf("RPUSH l %d", i)))
 			n.do(args(fmt.Sprintf("ZADD z %d %d", i, i)))

@@ -56,7 +56,8 @@ func (p *prefetched) drop() {
 func (p *prefetched) init() {
 	p.nowhere = keyspace.New([4]uint64{})
 	p.commands = make([]prefetchedCommand, 0, PrefetchMax)
-	p.keys, p.args2, p.args3 = make([][]byte, 0, PrefetchMax), make([][]byte, 0, PrefetchMax), make([][]byte, 0, PrefetchMax)
+	p.keys, p.args2, p.args3 = make([][]byte, 0, PrefetchMax), make([][]byte, 0, PrefetchMax),
+		make([][]byte, 0, PrefetchMax)
 }
 
 // Prefetch loads these keys into the CPU cache, so that the cache misses of the next reads overlap.

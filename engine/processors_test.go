@@ -27,8 +27,10 @@ func TestState(t *testing.T) {
 	b := transcript.NewBare(1, reopen)
 	for i := range 300 {
 		for _, line := range []string{
-			"GEOADD geo %d.37 %[1]d.21 m%[1]d", "GEODIST geo m0 m%d", "GEOSEARCHSTORE near geo FROMMEMBER m%d BYRADIUS 3000 km STOREDIST",
-			"EVAL return{redis.call('hset','h',%d,string.format('%%.17g|%%.17g|%%.17g',math.exp(%[1]d/9),%[1]d^0.37,math.sin(%[1]d)))} 0",
+			"GEOADD geo %d.37 %[1]d.21 m%[1]d", "GEODIST geo m0 m%d",
+			"GEOSEARCHSTORE near geo FROMMEMBER m%d BYRADIUS 3000 km STOREDIST",
+			"EVAL return{redis.call('hset','h',%d,string.format('%%.17g|%%.17g|%%.17g'," +
+				"math.exp(%[1]d/9),%[1]d^0.37,math.sin(%[1]d)))} 0",
 			"PFADD hll %d", "PFCOUNT hll %d", "INCRBYFLOAT float 0.%d",
 		} {
 			line = fmt.Sprintf(line, i%80)
@@ -70,7 +72,8 @@ func TestSameStateOnAllProcessors(t *testing.T) {
 			t.Setenv(p.variable, p.value)
 			run(t, "go", "test", "-c", "-o", dir, ".", "./exactmath")
 			run(t, p.emulator, dir+"/exactmath.test", "-test.run=^TestRecordedBits$")
-			if got := state.FindString(run(t, p.emulator, dir+"/engine.test", "-test.run=^TestState$", "-test.v")); got != want || got == "" {
+			if got := state.FindString(run(t, p.emulator, dir+"/engine.test", "-test.run=^TestState$",
+				"-test.v")); got != want || got == "" {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})

@@ -7,8 +7,9 @@ package engine
 
 // promises is not part of the state.
 type promises struct {
-	made  func(served bool) // OnPromise; may be nil
-	since uint64            // the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
+	made func(served bool) // OnPromise; may be nil
+	// the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
+	since uint64
 
 	serving bool // a call that was blocked runs again
 

@@ -20,8 +20,10 @@ import (
 // of an entry, and no function whose rounding package math leaves open.
 func TestEngineIsPure(t *testing.T) {
 	const module = "github.com/laurocaetano/foxtail/"
-	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster", module + "resp", "github.com/tidwall/redcon"}
-	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
+	forbidden := []string{"net", "os", "time", "math/rand", "hash/maphash", "crypto/rand", module + "cluster",
+		module + "resp", "github.com/tidwall/redcon"}
+	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|` +
+		`Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
 	// No result shows these hashes: two tables that are never walked, and a 64-bit test for an unchanged text. Their
 	// seed must be secret, or a client could construct collisions.
@@ -51,7 +53,8 @@ func TestEngineIsPure(t *testing.T) {
 				if x, ok := n.X.(*ast.Ident); ok && x.Name == "rand" && !allowedRand[n.Sel.Name] {
 					t.Errorf("%s: global randomness, rand.%s", set.Position(n.Pos()), n.Sel.Name)
 				} else if ok && x.Name == "math" && inexact.MatchString(n.Sel.Name) {
-					t.Errorf("%s: math.%s gives other digits on other processors: see package exactmath", set.Position(n.Pos()), n.Sel.Name)
+					t.Errorf("%s: math.%s gives other digits on other processors: see package exactmath",
+						set.Position(n.Pos()), n.Sel.Name)
 				}
 			}
 			return true

@@ -30,17 +30,21 @@ func TestScriptsInFullMemory(t *testing.T) {
 			t.Errorf("%q\n got %q\nwant %q", words, got, want)
 		}
 	}
-	eval("-OOM command not allowed when used memory > 'maxmemory'. script: ", "EVAL", "return redis.call('set', 'a', '1')", "0")
+	eval("-OOM command not allowed when used memory > 'maxmemory'. script: ", "EVAL",
+		"return redis.call('set', 'a', '1')", "0")
 	eval(":0\r\n", "EVAL", "return redis.call('del', 'a')", "0")
 	// What has begun to write is not stopped in the middle.
 	eval("+OK\r\n", "EVAL", "redis.call('del', 'a') return redis.call('set', 'a', '1')", "0")
 	eval("$1\r\n1\r\n", "EVAL", "redis.pcall('append', 'a', '2') return redis.call('get', 'a')", "0")
-	eval("-OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'\r\n", "EVAL", "#!lua\nreturn 1", "0")
+	eval("-OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'\r\n", "EVAL",
+		"#!lua\nreturn 1", "0")
 	eval(":1\r\n", "EVAL", "#!lua flags=no-writes\nreturn 1", "0")
 	eval("+OK\r\n", "EVAL", "#!lua flags=allow-oom\nreturn redis.call('set', 'a', '2')", "0")
 	full = false
-	eval("$3\r\nlib", "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('w', function() return redis.call('set', 'a', '3') end)\n"+
-		"redis.register_function{function_name='o', callback=function() return redis.call('set', 'a', '4') end, flags={'allow-oom'}}")
+	eval("$3\r\nlib", "FUNCTION", "LOAD",
+		"#!lua name=lib\nredis.register_function('w', function() return redis.call('set', 'a', '3') end)\n"+
+			"redis.register_function{function_name='o', callback=function() return redis.call('set', 'a', '4') end, "+
+			"flags={'allow-oom'}}")
 	eval("+OK\r\n", "FCALL", "w", "0")
 	full = true
 	eval("-OOM allow-oom flag is not set", "FCALL", "w", "0")
@@ -59,14 +63,16 @@ func TestScriptsPayForTheirCommands(t *testing.T) {
 	n.do(fill)
 	n.do(sadd)
 	n.want("SETRANGE big 8000000 x", ":8000001")
-	for _, call := range []string{"'lpos', 'list', 'none'", "'sinterstore', 'to', 'set', 'set'", "'bitcount', 'big'", "'sscan', 'set', '0', 'match', 'none', 'count', '1000000'"} {
+	for _, call := range []string{"'lpos', 'list', 'none'", "'sinterstore', 'to', 'set', 'set'", "'bitcount', 'big'",
+		"'sscan', 'set', '0', 'match', 'none', 'count', '1000000'"} {
 		got := n.do([][]byte{[]byte("EVAL"), []byte("while true do redis.pcall(" + call + ") end"), []byte("0")})
 		if !strings.HasPrefix(got, "-ERR Script exceeded its instruction budget") {
 			t.Errorf("%s: %q", call, got)
 		}
 	}
 	// What costs little stays cheap on big keys.
-	got := n.do([][]byte{[]byte("EVAL"), []byte("for i = 1, 20000 do redis.call('lrange', 'list', 0, 3) redis.call('rpush', 'list', 'x') redis.call('sismember', 'set', 'e1') end return 'done'"), []byte("0")})
+	got := n.do([][]byte{[]byte("EVAL"), []byte("for i = 1, 20000 do redis.call('lrange', 'list', 0, 3) " +
+		"redis.call('rpush', 'list', 'x') redis.call('sismember', 'set', 'e1') end return 'done'"), []byte("0")})
 	if got != "$4\r\ndone\r\n" {
 		t.Error(got)
 	}
@@ -92,7 +98,8 @@ func TestEncodingAtConfiguredSizes(t *testing.T) {
 	names("listpack listpack listpack intset listpack ")
 	n.e.ShowLimits(value.Limits{ListMaxListpackSize: 1, HashMaxListpackEntries: 1, HashMaxListpackValue: 64})
 	names("hashtable skiplist hashtable hashtable quicklist ")
-	if got := n.do([][]byte{[]byte("EVAL"), []byte("return redis.call('object', 'encoding', 'h')"), []byte("0")}); got != "$8\r\nlistpack\r\n" {
+	if got := n.do([][]byte{[]byte("EVAL"), []byte("return redis.call('object', 'encoding', 'h')"),
+		[]byte("0")}); got != "$8\r\nlistpack\r\n" {
 		t.Errorf("in a script: %q", got)
 	}
 	var all []string
@@ -106,7 +113,8 @@ func TestEncodingAtConfiguredSizes(t *testing.T) {
 	n.do(args("RPUSH l " + strings.Repeat("v", 10_000)))
 	n.e.ShowLimits(value.Limits{})
 	names("hashtable skiplist hashtable hashtable quicklist ")
-	n.e.ShowLimits(value.Limits{ListMaxListpackSize: -5, HashMaxListpackEntries: 3, HashMaxListpackValue: 100, SetMaxIntsetEntries: 2000, SetMaxListpackEntries: 1002,
+	n.e.ShowLimits(value.Limits{ListMaxListpackSize: -5, HashMaxListpackEntries: 3, HashMaxListpackValue: 100,
+		SetMaxIntsetEntries: 2000, SetMaxListpackEntries: 1002,
 		SetMaxListpackValue: 4, ZsetMaxListpackEntries: 3, ZsetMaxListpackValue: 100})
 	names("listpack listpack listpack intset listpack ")
 }

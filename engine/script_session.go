@@ -35,7 +35,8 @@ var (
 	}
 	refusedCommands = func() map[string]bool {
 		m := map[string]bool{}
-		for _, name := range strings.Fields(`acl asking auth bgrewriteaof bgsave client cluster config debug discard exec
+		for _, name := range strings.Fields(`acl asking auth bgrewriteaof bgsave client cluster config
+		debug discard exec
 			failover ft.config hello latency migrate module monitor multi psubscribe psync punsubscribe quit readonly
 			readwrite replicaof replconf reset role save shutdown slaveof slowlog ssubscribe subscribe sunsubscribe
 			sync unsubscribe unwatch waitaof watch raft`) {
@@ -114,7 +115,8 @@ func (h *scriptHost) info(args [][]byte, a *lua.Answer) string {
 	var out strings.Builder
 	for _, s := range sections {
 		if len(args) > 1 && !slices.ContainsFunc(args[1:], func(b []byte) bool {
-			return EqualFold(b, strings.ToLower(s.name)) || EqualFold(b, "all") || EqualFold(b, "default") || EqualFold(b, "everything")
+			return EqualFold(b, strings.ToLower(s.name)) || EqualFold(b, "all") || EqualFold(b, "default") ||
+				EqualFold(b, "everything")
 		}) {
 			continue
 		}

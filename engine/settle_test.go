@@ -23,11 +23,13 @@ func TestDatabaseReturns(t *testing.T) {
 		m := newMove(t)
 		m.until(func(engine.Following) bool { return !m.from.IsHere(m.db) })
 		f, keys, number := m.to.Followed(), 0, m.number+later
-		if e := m.apply(m.to, func(b *engine.BatchWriter) { b.CancelMove(number, m.db) }); e != "" || m.to.Followed().Began != 0 {
+		if e := m.apply(m.to, func(b *engine.BatchWriter) { b.CancelMove(number, m.db) }); e != "" ||
+			m.to.Followed().Began != 0 {
 			t.Fatalf("%v, %+v", e, m.to.Followed())
 		}
 		for range 2 {
-			if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Take(number, m.db) }); e != "" || !m.from.IsHere(m.db) {
+			if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Take(number, m.db) }); e != "" ||
+				!m.from.IsHere(m.db) {
 				t.Fatalf("the database does not return: %v", e)
 			}
 			keys = keysOf(m.from, m.db)
@@ -36,7 +38,8 @@ func TestDatabaseReturns(t *testing.T) {
 		m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) })
 		m.apply(m.from, func(b *engine.BatchWriter) { b.Forget(m.number, m.db) })
 		if got := keysOf(m.from, m.db); !m.from.IsHere(m.db) || m.to.IsHere(m.db) || got != keys || keys == 0 {
-			t.Errorf("after late steps: here %v, there %v, with %d of %d keys", m.from.IsHere(m.db), m.to.IsHere(m.db), got, keys)
+			t.Errorf("after late steps: here %v, there %v, with %d of %d keys", m.from.IsHere(m.db), m.to.IsHere(m.db),
+				got, keys)
 		}
 		m.number = number + 1
 		m.until(func(engine.Following) bool { return m.to.IsHere(m.db) })
@@ -51,7 +54,8 @@ func TestTakeWhatThereIs(t *testing.T) {
 	m := newMove(t)
 	m.until(func(f engine.Following) bool { return f.ID != "" })
 	arrived, _, _ := m.to.Arriving()
-	if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Take(m.number, m.db) }); e != "" || !m.to.IsHere(m.db) || m.to.Followed().Began != 0 {
+	if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Take(m.number, m.db) }); e != "" || !m.to.IsHere(m.db) ||
+		m.to.Followed().Began != 0 {
 		t.Fatalf("%v, %+v", e, m.to.Followed())
 	}
 	if got := keysOf(m.to, m.db); got != arrived.Keys || got == 0 {
@@ -97,7 +101,9 @@ func TestDisown(t *testing.T) {
 		e := engine.New(engine.DefaultOptions())
 		for db := range 3 {
 			for _, key := range []string{"a", "b", "c"} {
-				s.apply(e, func(b *engine.BatchWriter) { b.Command(db, [][]byte{[]byte("SET"), []byte(key), []byte("1")}) })
+				s.apply(e, func(b *engine.BatchWriter) {
+					b.Command(db, [][]byte{[]byte("SET"), []byte(key), []byte("1")})
+				})
 			}
 		}
 		s.apply(e, func(b *engine.BatchWriter) {
@@ -106,7 +112,8 @@ func TestDisown(t *testing.T) {
 		part := engine.PartOf(engine.SlotOf([]byte("a")))
 		gone := []int{1, part}
 		e.Disown(cut, func(db int, last uint64) (uint64, bool) { return 7, db == gone[0] || db == gone[1] })
-		if e.IsCut() != cut || e.Undivided() > 0 || e.IsHere(1) || !e.IsHere(2) || e.IsHere(part) == cut || e.LastMove(1) != 7 || e.LastMove(2) != 0 {
+		if e.IsCut() != cut || e.Undivided() > 0 || e.IsHere(1) || !e.IsHere(2) || e.IsHere(part) == cut ||
+			e.LastMove(1) != 7 || e.LastMove(2) != 0 {
 			t.Errorf("cut %v: here %v, %v, %v", cut, e.IsHere(1), e.IsHere(2), e.IsHere(part))
 		}
 		left, keys := 0, 0
@@ -116,7 +123,8 @@ func TestDisown(t *testing.T) {
 		for _, db := range e.Stats().DBs {
 			keys += db.Keys
 		}
-		if wantLeft, wantKeys := 1, 6; cut && (left != wantLeft+1 || keys != wantKeys-1) || !cut && (left != wantLeft || keys != wantKeys) {
+		if wantLeft, wantKeys := 1,
+			6; cut && (left != wantLeft+1 || keys != wantKeys-1) || !cut && (left != wantLeft || keys != wantKeys) {
 			t.Errorf("cut %v: %+v, and %d have left", cut, e.Stats().DBs, left)
 		}
 		if again, err := reopen(e); err != nil || again.IsHere(1) {

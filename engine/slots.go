@@ -27,7 +27,8 @@ func SlotOf(key []byte) int {
 	}
 	crc, t := uint16(0), &crc16
 	for ; len(key) >= 8; key = key[8:] {
-		crc = t[7][byte(crc>>8)^key[0]] ^ t[6][byte(crc)^key[1]] ^ t[5][key[2]] ^ t[4][key[3]] ^ t[3][key[4]] ^ t[2][key[5]] ^ t[1][key[6]] ^ t[0][key[7]]
+		crc = t[7][byte(crc>>8)^key[0]] ^ t[6][byte(crc)^key[1]] ^ t[5][key[2]] ^ t[4][key[3]] ^
+			t[3][key[4]] ^ t[2][key[5]] ^ t[1][key[6]] ^ t[0][key[7]]
 	}
 	for _, b := range key {
 		crc = crc<<8 ^ t[0][byte(crc>>8)^b]

@@ -90,7 +90,8 @@ func TestSameLogSameState(t *testing.T) {
 func smallState(t testing.TB) *Engine {
 	n := newNode(t)
 	for _, line := range []string{
-		"SET a 1", "SET b hello PX 5000", "APPEND a 2", "SETRANGE raw 3 x", "SET gone 1", "DEL gone", "INCRBYFLOAT f 2.5",
+		"SET a 1", "SET b hello PX 5000", "APPEND a 2", "SETRANGE raw 3 x", "SET gone 1", "DEL gone",
+		"INCRBYFLOAT f 2.5",
 		"MSET k1 v1 k2 v2", "MOVE k1 3", "SWAPDB 3 4", "SET z 0",
 	} {
 		n.do(args(line))
@@ -123,7 +124,8 @@ func TestRestoreKeepsEverything(t *testing.T) {
 	n := newNode(t)
 	n.e = mustRestore(t, snapshotBytes(t, e))
 	if n.e.Applied() != e.Applied() || n.e.ClockMs() != e.ClockMs() {
-		t.Errorf("restored index %d and clock %d, want %d and %d", n.e.Applied(), n.e.ClockMs(), e.Applied(), e.ClockMs())
+		t.Errorf("restored index %d and clock %d, want %d and %d", n.e.Applied(), n.e.ClockMs(), e.Applied(),
+			e.ClockMs())
 	}
 	if got, want := n.e.MemoryUsed(), e.MemoryUsed(); got != want {
 		t.Errorf("restored %d bytes, want %d", got, want)

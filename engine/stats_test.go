@@ -4,7 +4,8 @@ import "testing"
 
 func TestStats(t *testing.T) {
 	n := newNode(t)
-	for _, line := range []string{"SET a 1", "SET b 2 PX 4000", "SET c 3 PX 2000", "GET a", "GET none", "EXISTS a b none", "TTL a", "INCR a", "SET none2 1 XX"} {
+	for _, line := range []string{"SET a 1", "SET b 2 PX 4000", "SET c 3 PX 2000", "GET a", "GET none",
+		"EXISTS a b none", "TTL a", "INCR a", "SET none2 1 XX"} {
 		n.do(args(line))
 	}
 	n.batch.Command(3, args("SET x 1"))

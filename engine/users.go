@@ -43,7 +43,8 @@ func (u *users) named(name string) *ACLUser {
 }
 
 func (u *users) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(u.list, name, func(x *ACLUser, name string) int { return strings.Compare(x.Name, name) })
+	return slices.BinarySearchFunc(u.list, name,
+		func(x *ACLUser, name string) int { return strings.Compare(x.Name, name) })
 }
 
 func (u *users) put(user *ACLUser, index uint64) {
