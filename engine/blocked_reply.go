@@ -25,7 +25,7 @@ func mayTakeMany(call *blockedCall, rec record, found bool, level int) bool {
 }
 
 func namesKeysOnce(call *blockedCall) bool {
-	return len(call.args)-waitingStreams(call.args).at == 2*len(call.keys)
+	return len(call.args)-ParseBlockedRead(call.args).KeysAt == 2*len(call.keys)
 }
 
 // playTo hands the reply to its client.
@@ -47,4 +47,32 @@ type streamsInRESP2 struct{ Reply }
 func (r streamsInRESP2) Map(int) {
 	r.Array(1)
 	r.Array(2)
+}
+
+// BlockedRead has those arguments of XREAD or XREADGROUP that decide whether a blocked call can be served.
+type BlockedRead struct {
+	KeysAt int    // the index of the first key
+	Group  []byte // nil for XREAD
+	Claim  bool   // the option CLAIM is given, with IdleMs
+	IdleMs int64
+}
+
+// ParseBlockedRead reads the arguments of a blocked XREAD or XREADGROUP. REQUIRES: the handler has accepted them.
+func ParseBlockedRead(args [][]byte) (o BlockedRead) {
+	for i := 1; ; i++ {
+		switch {
+		case EqualFold(args[i], "streams"):
+			o.KeysAt = i + 1
+			return o
+		case EqualFold(args[i], "group"):
+			o.Group = args[i+1]
+			i += 2
+		case EqualFold(args[i], "claim"):
+			o.Claim = true
+			o.IdleMs, _ = value.ParseInt(args[i+1])
+			i++
+		case !EqualFold(args[i], "noack"):
+			i++ // all other options have one value
+		}
+	}
 }

@@ -148,3 +148,6 @@ func (e *Engine) serveBlockedCall(sink Sink, call *blockedCall, key []byte, take
 		held.playTo(sink.Unblock(call.id))
 	}
 }
+
+// HasTimedWaiters reports whether any blocked call can become ready by the passage of time alone.
+func HasTimedWaiters(c *Call) bool { return c.e.blocked.len() > 0 && c.e.blocked.byAgain.Len() > 0 }

@@ -318,3 +318,20 @@ func (c *Call) scratch() []byte { return c.e.scratch[:0] }
 
 // space returns the call's database, for a write.
 func (c *Call) space() *keyspace.Space { return c.e.data.space(c.db) }
+
+// ExtendString makes the string at key at least size bytes long, filling it with zeros, and returns its bytes, which
+// the handler may change until its next write. REQUIRES: the key holds a string.
+func (c *Call) ExtendString(key []byte, size int) []byte {
+	val, _ := c.space().Extend(key, size, value.StringRaw, c.e.entry.index)
+	return val
+}
+
+// ElementsChanged tells the keyspace that the earliest expiry time among the elements of key may have changed.
+func (c *Call) ElementsChanged(key []byte) { c.space().ElementsChanged(key) }
+
+// Signal lets the calls that are blocked on key run again after this command. Put, PutObject, Mutate, SetString and
+// Delete signal their key themselves.
+func (c *Call) Signal(key []byte) { c.signal(c.db, key) }
+
+// FindQuietly is Call.Lookup for a second look at a key: it counts no hit, miss or use, and sends no miss event.
+func FindQuietly(c *Call, key []byte) (keyspace.Record, bool) { return c.findIn(c.db, key) }

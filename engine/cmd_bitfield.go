@@ -21,9 +21,8 @@ var _ = command("bitfield", -2, Write|DenyOOM|CatBitmap, cmdBitfield,
 	KeyAt(1, KeyRW|KeyAccess|KeyUpdate).dependingOn(bitfieldKeyFlags)).verbatim().multiplies(bitfieldExtends)
 
 func bitfieldExtends(c *Call) bool {
-	silent := *c
-	silent.Reply, silent.applying = Discard, false
-	_, grow, ok := silent.parseBitfield(false, make([]bitField, 0, fewBitFields))
+	silent := SilentCopy(c)
+	_, grow, ok := (&silent).parseBitfield(false, make([]bitField, 0, fewBitFields))
 	return ok && extendsString(c, int64(grow))
 }
 

@@ -81,7 +81,7 @@ func cmdBlessScan(c *Call) {
 // blessScanCount is the COUNT of a BLESS SCAN without one.
 const blessScanCount = 1024
 
-func blessScanPrice(h *scriptHost, _ *Command, _ [][]byte) int {
+func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
 	return min(h.caller.e.data.lenOf(h.db), scanWork)
 }
 

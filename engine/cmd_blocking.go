@@ -1,79 +1,6 @@
 package engine
 
-import (
-	"math"
-	"math/big"
-
-	"github.com/laurocaetano/foxtail/engine/value"
-)
-
-const (
-	errTimeoutFloat    Error = "ERR timeout is not a float or out of range"
-	errTimeoutInt      Error = "ERR timeout is not an integer or out of range"
-	errTimeoutRange    Error = "ERR timeout is out of range"
-	errTimeoutNegative Error = "ERR timeout is negative"
-)
-
-// argTimeout reads argument i as seconds and returns the time at which they are
-// over; 0 is never. Parts of a millisecond count as a whole one. It computes in
-// extended precision, as Redis does.
-func (c *Call) argTimeout(i int) (deadlineMs int64, ok bool) {
-	if c.serving != nil {
-		return 0, true // the call has waited; its deadline is known
-	}
-	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
-		return c.deadlineAfter(seconds * 1000)
-	}
-	var x longDouble
-	if !x.parse(c.Args[i]) {
-		c.Err(errTimeoutFloat)
-		return 0, false
-	}
-	if x.inf {
-		if c.Args[i][0] == '-' {
-			c.Err(errTimeoutNegative)
-		} else {
-			c.Err(errTimeoutRange)
-		}
-		return 0, false
-	}
-	x.f.Mul(&x.f, new(big.Float).SetPrec(longDoubleBits).SetInt64(1000))
-	ms, exact := x.f.Int64()
-	if !x.f.IsInt() && x.f.Sign() > 0 {
-		ms++
-	} else if x.f.IsInt() && exact != big.Exact && x.f.Sign() > 0 {
-		c.Err(errTimeoutRange)
-		return 0, false
-	}
-	return c.deadlineAfter(ms)
-}
-
-// argTimeoutMs is argTimeout for milliseconds.
-func (c *Call) argTimeoutMs(i int) (deadlineMs int64, ok bool) {
-	if c.serving != nil {
-		return 0, true
-	}
-	ms, isInt := value.ParseInt(c.Args[i])
-	if !isInt {
-		c.Err(errTimeoutInt)
-		return 0, false
-	}
-	return c.deadlineAfter(ms)
-}
-
-func (c *Call) deadlineAfter(ms int64) (deadlineMs int64, ok bool) {
-	switch {
-	case ms < 0:
-		c.Err(errTimeoutNegative)
-		return 0, false
-	case ms == 0:
-		return 0, true
-	case ms > 1<<63-1-c.nowMs:
-		c.Err(errTimeoutRange)
-		return 0, false
-	}
-	return c.nowMs + ms, true
-}
+import "github.com/laurocaetano/foxtail/engine/value"
 
 // wait blocks the call, or replies that there is nothing if it may not block.
 func (c *Call) wait(kind value.Type, keys [][]byte, deadlineMs int64) {
@@ -228,12 +155,12 @@ func cmdBzmpop(c *Call) {
 }
 
 // popAs sends a blocking pop as the command that does not block, with the key that it has taken an element from.
-func popAs(name string) effect { return func(c *Call) { c.sends(name, c.e.feed.key(0)) } }
+func popAs(name string) effect { return func(c *Call) { c.sends(name, FirstChangedKey(c)) } }
 
 // multiPopAs is popAs for a command with a number of keys, and options after these.
 func multiPopAs(name string) effect {
 	return func(c *Call) {
 		n, _ := value.ParseInt(c.Args[2])
-		c.sends(name, append([][]byte{[]byte("1"), c.e.feed.key(0)}, c.Args[3+n:]...)...)
+		c.sends(name, append([][]byte{[]byte("1"), FirstChangedKey(c)}, c.Args[3+n:]...)...)
 	}
 }

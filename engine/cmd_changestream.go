@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 const (
@@ -124,21 +126,15 @@ func (c *Call) replyChangeStreams() {
 	}
 }
 
-// lacksChanges replies with an error if a change stream has not all changes after an ID: they were trimmed away, or
-// they came before it began, or the ID is of another stream that was here, or of a history that is gone. Reading from 0
-// means what there is, and from + the last entry.
-func (c *Call) lacksChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
-	d, s, after := &c.e.data.dbs[c.db], src.s, src.after
-	i := d.changeStreamAt(src.key)
-	if i < 0 || s == nil || string(id) == "+" {
+// LacksChanges reports whether s, the value of key, is a change stream that no longer has all changes after an ID. If
+// LacksChanges returns true, it has replied with an error.
+func LacksChanges(c *Call, key []byte, s *value.Stream, after value.StreamID) bool {
+	d := &c.e.data.dbs[c.db]
+	i := d.changeStreamAt(key)
+	if i < 0 {
 		return false
 	}
 	r := &d.changeStreams[i]
-	if after == fromNew && o.grouped {
-		after = s.Group(o.group).Last
-	} else if o.grouped { // what the consumer has got before
-		return false
-	}
 	if after.IsZero() || c.e.changes.isPlace(r, s, after) {
 		return false
 	}
@@ -163,4 +159,14 @@ func (s *ACLSelector) readsAll(pattern []byte) bool {
 		isPrefix = isPrefix && !strings.ContainsAny(prefix, `*?[\`) && strings.HasPrefix(string(pattern), prefix)
 		return k.Read && (isPrefix || k.Pattern == string(pattern))
 	})
+}
+
+// HasChangeStreams reports whether the call's database has any change stream.
+func HasChangeStreams(c *Call) bool { return len(c.e.data.dbs[c.db].changeStreams) > 0 }
+
+// NoteTrimmedChanges records that the stream at key has lost its entries up to last, if it is a change stream.
+func NoteTrimmedChanges(c *Call, key []byte, last value.StreamID) {
+	if d := &c.e.data.dbs[c.db]; len(d.changeStreams) > 0 {
+		d.lostChanges(key, last)
+	}
 }

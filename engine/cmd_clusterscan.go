@@ -19,7 +19,7 @@ func ParseSlot(arg []byte) (slot int, ok bool) {
 // Unlike SCAN, it goes through all shards for a client of Redis Cluster, too. Any node takes any cursor, so the cursors
 // are those of SCAN, and need no tag that leads to a node.
 var _ = command("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).from(4).
-	priced(func(*scriptHost, *Command, [][]byte) int { return scanWork }).
+	priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
 	ForWholeDB(JoinNone, nil).With(ByCursor)
 
 func cmdClusterscan(c *Call) {
@@ -44,12 +44,13 @@ func cmdClusterscan(c *Call) {
 	if slot >= 0 { // keys are not kept by slot: hardly any of those that it looks at is one for the reply
 		o.count = scanWork
 	}
-	glob := globFilter{tally{c: c}, o.pattern}
+	matcher := newGlobFilter(c, o.pattern)
 	keys, next := c.collect(nil, cursor, o.count, func(key []byte, rec record) bool {
 		c.did(len(key) / globBytesPerStep) // for its slot
-		return (slot < 0 || SlotOf(key) == slot) && glob.keeps(key) && (o.typeName == nil || value.TypeOf(rec) == want)
+		return (slot < 0 || SlotOf(key) == slot) && matcher.keeps(key) &&
+			(o.typeName == nil || value.TypeOf(rec) == want)
 	})
-	if !glob.stopped {
+	if !matcher.stopped {
 		c.replyScan(keys, next)
 	}
 }

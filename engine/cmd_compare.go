@@ -103,7 +103,7 @@ func cmdGetmeta(c *Call) {
 		if deadline := deadlineOf(rec); deadline == 0 {
 			c.Int(-1)
 		} else {
-			c.Int(max(deadline-c.shownMs, 0))
+			c.Int(max(deadline-c.ShownMs(), 0))
 		}
 		c.value(rec)
 	default:

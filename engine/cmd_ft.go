@@ -108,7 +108,7 @@ var _ = ftCommand("ft.create", -5, Write|DenyOOM, cmdFtCreate).priced(catalogPri
 var _ = ftCommand("ft._createifnx", -5, Write|DenyOOM, cmdFtCreate).priced(catalogPrice)
 
 // catalogPrice is the price of a command that copies the catalog.
-func catalogPrice(h *scriptHost, _ *Command, args [][]byte) int {
+func catalogPrice(h *Pricer, _ *Command, args [][]byte) int {
 	cat := h.caller.e.indexes.catalogOf(h.db)
 	if cat == nil {
 		return len(args)

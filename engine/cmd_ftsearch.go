@@ -155,7 +155,7 @@ func (c *Call) parseSearch(def *definition) *search.Request {
 }
 
 // searchPrice is the price of a query. It can't be the steps that one takes, which depend on the history of the index.
-func searchPrice(h *scriptHost, _ *Command, args [][]byte) int {
+func searchPrice(h *Pricer, _ *Command, args [][]byte) int {
 	size := 0
 	for _, arg := range args {
 		size += 8 + len(arg)

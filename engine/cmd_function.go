@@ -78,7 +78,7 @@ func (c *Call) buildLibrary(code string) (*library, Error) {
 	if c.did(len(code)); program.fault != "" {
 		return nil, program.fault
 	}
-	host := &scriptHost{caller: c, db: c.db, scriptRights: scriptRights{readOnly: true}}
+	host := &scriptHost{Pricer: Pricer{c, c.db}, scriptRights: scriptRights{readOnly: true}}
 	functions, failure := c.machine().vm.Load(program.program, host)
 	if c.charge(c.machine().vm.Steps()); failure != "" {
 		return nil, Error(oneLine("ERR Error registering functions: " + failure))

@@ -21,6 +21,7 @@ type geoHit struct {
 // geoFinder collects the members in the area of a search.
 type geoFinder struct {
 	*geoSearch
+	c         *Call
 	view      value.ZsetView
 	window    geoWindow
 	cosCenter float64
@@ -37,8 +38,9 @@ type geoFinder struct {
 // find returns the members in the area, in order if the options ask for that. If ok is false, the handler must
 // return.
 func (g *geoSearch) find(c *Call, s *value.Zset) (hits []geoHit, ok bool) {
-	f := geoFinder{geoSearch: g, view: s.View(), window: g.area.window(), cosCenter: estimateCosLat(g.area.center.lat),
-		hits: make([]geoHit, 0, min(s.Len(), 128)), work: tally{c: c}, byTime: isUnpriced(c)}
+	f := geoFinder{geoSearch: g, c: c, view: s.View(), window: g.area.window(),
+		cosCenter: estimateCosLat(g.area.center.lat),
+		hits:      make([]geoHit, 0, min(s.Len(), 128)), work: newTally(c), byTime: isUnpriced(c)}
 	more := true
 	for _, cell := range g.area.cells() {
 		from, to := cell.scores()
@@ -133,7 +135,7 @@ func (f *geoFinder) narrow() {
 	if f.area.polygon.vertices != nil || f.area.reach() > quarterMetres {
 		return
 	}
-	f.sort(f.work.c, f.hits)
+	f.sort(f.c, f.hits)
 	f.hits = f.hits[:f.count]
 	f.last = &f.hits[f.count-1]
 	if !f.descending && f.window != wholeEarth {

@@ -12,7 +12,7 @@ var _ = command("hset", -4, Write|DenyOOM|Fast|CatHash, cmdHset, KeyAt(1, KeyRW|
 
 func cmdHset(c *Call) {
 	if len(c.Args)%2 != 0 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	if n, ok := c.hset(); ok {
@@ -25,7 +25,7 @@ var _ = command("hmset", -4, Write|DenyOOM|Fast|CatHash, cmdHmset, KeyAt(1, KeyR
 
 func cmdHmset(c *Call) {
 	if len(c.Args)%2 != 0 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	if _, ok := c.hset(); ok {
@@ -263,7 +263,7 @@ func cmdHincrbyfloat(c *Call) {
 
 // sendHincrbyfloat sends the result, as a replica may round in another way.
 func sendHincrbyfloat(c *Call) {
-	rec, _ := c.findIn(c.db, c.Args[1])
+	rec, _ := FindQuietly(c, c.Args[1])
 	h := value.ReadHash(rec, true)
 	c.sendsField(c.Args[1], &h, c.Args[2], true)
 }
@@ -363,7 +363,7 @@ func cmdHrandfield(c *Call) {
 // stepsPerPick returns the work of picking one random element of the key at the first argument. While elements are past
 // their deadline, a single pick may go through all of them.
 func stepsPerPick(c *Call, o randOptions) int {
-	if rec, found := c.peek(c.Args[1]); found && o.repeats && value.HasDue(rec, c.dueMs) {
+	if rec, found := c.peek(c.Args[1]); found && o.repeats && value.HasDue(rec, c.DueMs()) {
 		return value.Len(rec)
 	}
 	return 1
@@ -436,16 +436,16 @@ func cmdHscan(c *Call) {
 		return
 	}
 	hits := c.work().Elements()
-	glob := globFilter{tally{c: c}, o.pattern}
+	matcher := newGlobFilter(c, o.pattern)
 	keep := func(field, val value.Element) bool {
-		if glob.keeps(c.work().Text(&field)) {
+		if matcher.keeps(c.work().Text(&field)) {
 			if hits = value.Collect(hits, &field); !o.noValues {
 				hits = value.Collect(hits, &val)
 			}
 		}
 		return true
 	}
-	if next := h.Scan(cursor, o.count, keep); !glob.stopped {
+	if next := h.Scan(cursor, o.count, keep); !matcher.stopped {
 		c.scanReply(next, hits)
 	}
 	c.work().KeepElements(hits)
@@ -453,7 +453,7 @@ func cmdHscan(c *Call) {
 
 func (c *Call) argCursor(i int) (uint64, bool) {
 	cursor, isInt := value.ParseCursor(c.Args[i])
-	if c.e.entry.level >= 4 && isInt {
+	if c.Level() >= 4 && isInt {
 		isInt = len(c.Args[i]) > 0 && (c.Args[i][0] != '-' || cursor == 0)
 	}
 	if !isInt {

@@ -68,7 +68,7 @@ func (c *Call) putFieldsLast(i, width int) {
 	for i < len(c.Args) && !c.ArgIs(i, "fields") {
 		i++
 	}
-	if c.e.entry.level < 4 || i+2 >= len(c.Args) {
+	if c.Level() < 4 || i+2 >= len(c.Args) {
 		return
 	}
 	n, _ := value.ParseInt(c.Args[i+1])
@@ -98,10 +98,10 @@ func (c *Call) argFieldDeadline(i int, unit expireUnit) (unixMs int64, ok bool) 
 	}
 	unixMs, ok = c.toUnixMs(n, unit)
 	switch {
-	case ok && c.e.source.obeys: // a Valkey has later ones
+	case ok && c.IsFromPrimary(): // a Valkey has later ones
 		unixMs = min(unixMs, value.FieldDeadlineMax)
 	case !ok || unixMs > value.FieldDeadlineMax:
-		c.Err(errInvalidExpire(c.cmd))
+		c.Err(errInvalidExpire(c.Command()))
 		return 0, false
 	}
 	return unixMs, true
@@ -133,7 +133,7 @@ func (c *Call) expiry(unixMs int64, o expireConditions) func(deadline int64) int
 			return fieldAbsent
 		case !o.allow(max(deadline, 0), unixMs):
 			return fieldKept
-		case unixMs <= c.dueMs:
+		case unixMs <= c.DueMs():
 			return fieldDeleted
 		}
 		return fieldChanged
@@ -250,7 +250,7 @@ func (c *Call) fieldTimes(unit expireUnit) {
 // fieldTime replies with what deadlineOfField has returned. A part of a second counts as a whole one.
 func (c *Call) fieldTime(deadline int64, unit expireUnit) {
 	if deadline > 0 && (unit == expireSeconds || unit == expireMs) {
-		deadline = max(deadline-c.shownMs, 0)
+		deadline = max(deadline-c.ShownMs(), 0)
 	}
 	if deadline > 0 && (unit == expireSeconds || unit == expireUnixSeconds) {
 		deadline = (deadline + 999) / 1000
@@ -362,7 +362,7 @@ func cmdHsetex(c *Call) {
 		switch {
 		case o.keepTTL:
 			setFieldUntil(c, &h, field, val, h.Deadline(field))
-		case o.expires && o.unixMs <= c.dueMs:
+		case o.expires && o.unixMs <= c.DueMs():
 			h.Delete(field)
 		default:
 			setFieldUntil(c, &h, field, val, o.unixMs)
@@ -371,7 +371,7 @@ func cmdHsetex(c *Call) {
 		c.did(4 * stepsFor(len(field)+len(val)))
 	}
 	c.Notify(NotifyHash, "hset", key)
-	if o.expires && o.unixMs <= c.dueMs {
+	if o.expires && o.unixMs <= c.DueMs() {
 		c.Notify(NotifyHash, "hdel", key)
 	} else if o.expires {
 		c.Notify(NotifyHash, "hexpire", key)
@@ -397,7 +397,7 @@ func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {
 		case c.ArgIs(i, "fields"):
 			pairs, ok = c.argPairs(i)
 			return o, pairs, ok
-		case c.e.entry.level >= 4 && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
+		case c.Level() >= 4 && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
 			if o.nx, o.xx = o.nx || c.ArgIs(i, "nx"), o.xx || c.ArgIs(i, "xx"); o.nx && o.xx {
 				c.Err(ErrSyntax)
 				return o, nil, false
@@ -422,7 +422,7 @@ func (c *Call) parseHsetex() (o hsetexOptions, pairs [][]byte, ok bool) {
 // argPairs returns the fields and values after FIELDS, at argument i, and their number.
 func (c *Call) argPairs(i int) (pairs [][]byte, ok bool) {
 	if i+3 >= len(c.Args) {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return nil, false
 	}
 	n, isInt := value.ParseInt(c.Args[i+1])
@@ -432,7 +432,7 @@ func (c *Call) argPairs(i int) (pairs [][]byte, ok bool) {
 		c.Err("ERR invalid number of fields")
 		return nil, false
 	case 2*n != int64(len(pairs)):
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return nil, false
 	}
 	return pairs, true

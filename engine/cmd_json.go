@@ -90,11 +90,11 @@ func mayMatchMany(c *Call) bool {
 		if bytes.ContainsAny(c.Args[at], "*,:?") || bytes.Contains(c.Args[at], []byte("..")) {
 			return true
 		}
-		if c.cmd.Keys[0].Last == 0 { // it has one key
+		if c.Command().Keys[0].Last == 0 { // it has one key
 			break
 		}
 	}
-	return c.cmd.send == nil && hasReplicas(c)
+	return c.Command().ReplicatesValues() && c.HasReplicas()
 }
 
 // pathReadsValues reports whether the path after a key depends on the values of the document. The reply of any command
@@ -104,15 +104,13 @@ func pathReadsValues(args [][]byte, key int) bool {
 }
 
 func (c *Call) beginJSON() *jsonCall {
-	at := &roomOf(c).json
-	if *at == nil {
-		*at = new(jsonCall)
-		(*at).pause = (*at).onProgress
+	j := Room[jsonCall](c, RoomJSON)
+	if j.pause == nil {
+		j.pause = j.onProgress
 	}
-	j := *at
 	j.Call, j.size, j.argBytes = c, 0, 0
 	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
-	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause, Strict: !c.applying || c.e.entry.level >= 5}, j.pause
+	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause, Strict: !c.IsApplying() || c.Level() >= 5}, j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
 	for _, arg := range c.Args {
 		j.argBytes += len(arg)
@@ -125,7 +123,7 @@ func (c *Call) beginJSON() *jsonCall {
 func (j *jsonCall) allow(bytes int) {
 	j.size += bytes
 	j.budget.Limit = jsondoc.StepsFor(j.size)
-	if short := j.Call.budget; short > 0 {
+	if short := j.ReadBudget(); short > 0 {
 		j.budget.Limit = min(j.budget.Limit, short*jsonStepsPerElement)
 	}
 }
@@ -136,7 +134,7 @@ func (j *jsonCall) onProgress(steps int) {
 	if j.inPlace {
 		return
 	}
-	if !j.settled && j.Call.budget == 0 {
+	if !j.settled && j.ReadBudget() == 0 {
 		if price := (j.budget.Spent - j.charged) / jsonStepsPerElement; price >= priceMin {
 			j.charged = j.budget.Spent
 			j.charge(price)
@@ -170,12 +168,12 @@ func (j *jsonCall) draftGrowth() int {
 func (j *jsonCall) end(err error) {
 	switch {
 	case j.refused:
-	case j.Call.budget > 0 && errors.Is(err, jsondoc.ErrSteps):
-		j.long = true
+	case j.ReadBudget() > 0 && errors.Is(err, jsondoc.ErrSteps):
+		j.DeferRead()
 	case err != nil:
 		j.Err(Error(err.Error()))
 	}
-	j.spent = min(j.budget.Spent, j.budget.Limit) + j.argBytes/64
+	j.SetSpent(min(j.budget.Spent, j.budget.Limit) + j.argBytes/64)
 	j.parser.Reset()
 	j.found.Reset()
 	j.editor.Reset()
@@ -236,7 +234,7 @@ func (j *jsonCall) intArg(i int) (int64, error) {
 }
 
 func (j *jsonCall) errArity() error {
-	return jsondoc.Error(errArity(j.cmd))
+	return jsondoc.Error(j.Command().ArityError())
 }
 
 func (j *jsonCall) parse(text []byte) (jsondoc.Value, error) {
@@ -335,7 +333,7 @@ func (j *jsonCall) store(v jsondoc.Value) {
 
 // notify announces the change of key by the name of the command.
 func (j *jsonCall) notify() {
-	event := j.cmd.Name
+	event := j.Command().Name
 	if event == "json.forget" {
 		event = "json.del"
 	}

@@ -44,7 +44,7 @@ func ReadRangeOptions(args [][]byte) (o RangeOptions, fault Error) {
 }
 
 // rangePrice is the most keys that RANGE looks at.
-func rangePrice(h *scriptHost, _ *Command, args [][]byte) int {
+func rangePrice(h *Pricer, _ *Command, args [][]byte) int {
 	all := h.caller.e.data.lenOf(h.db)
 	if o, _ := ReadRangeOptions(args); h.caller.e.entry.user == "" {
 		return min(o.Count, all)
@@ -62,8 +62,13 @@ func cmdRange(c *Call) {
 	if o.Reverse {
 		lower, upper = upper, lower
 	}
-	z := zrange{by: byLex}
-	if !c.parseBounds(&z, lower, upper) {
+	var z keyBounds
+	var ok bool
+	if z.minLex, z.minOpen, z.minEnd, ok = lexBound(c.Args[lower]); ok {
+		z.maxLex, z.maxOpen, z.maxEnd, ok = lexBound(c.Args[upper])
+	}
+	if !ok {
+		c.Err(errLexRange)
 		return
 	}
 	var keys names
@@ -135,7 +140,7 @@ func (c *Call) selectors() (may []ACLSelector, isLimited bool) {
 }
 
 // eachBetween calls f for the keys between two bounds in their order, until f returns false.
-func (c *Call) eachBetween(z *zrange, reverse bool, f func(record) bool) {
+func (c *Call) eachBetween(z *keyBounds, reverse bool, f func(record) bool) {
 	if z.minEnd > 0 || z.maxEnd < 0 {
 		return
 	}
@@ -201,4 +206,11 @@ func (r *keyRun) fill() bool {
 		r.from = after(last)
 	}
 	return len(r.keys) > 0
+}
+
+// keyBounds are the two ends of a range of keys, as lexBound returns them.
+type keyBounds struct {
+	minLex, maxLex   []byte
+	minOpen, maxOpen bool
+	minEnd, maxEnd   int8
 }

@@ -64,7 +64,7 @@ func cmdLcs(c *Call) {
 	}
 	a, b := text[0], text[1]
 	cells := (uint64(len(a)) + 1) * (uint64(len(b)) + 1)
-	if cells*4 > uint64(c.e.opt.StringBytesMax) {
+	if cells*4 > uint64(c.StringBytesMax()) {
 		c.Err("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 		return
 	}

@@ -78,7 +78,7 @@ func cmdRpop(c *Call) { c.pop(false) }
 
 func (c *Call) pop(front bool) {
 	if len(c.Args) > 3 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	key, counted, count := c.Args[1], len(c.Args) == 3, int64(1)
@@ -428,7 +428,7 @@ func cmdLpos(c *Call) {
 // positions returns the indexes that LPOS asks for. If it returns false, the handler must return.
 func positions(c *Call, l *value.List, o value.FindOptions) (hits []int, ok bool) {
 	const elementsPerStep = 4
-	work, steps, paid := tally{c: c}, stepsFor(elementsPerStep*len(c.Args[2])), 0
+	work, steps, paid := newTally(c), stepsFor(elementsPerStep*len(c.Args[2])), 0
 	limit := l.Len()
 	if o.Limit != 0 && o.Limit < uint64(limit) {
 		limit = int(o.Limit)
@@ -449,20 +449,9 @@ func positions(c *Call, l *value.List, o value.FindOptions) (hits []int, ok bool
 		}
 		groups := compared/elementsPerStep - paid
 		paid += groups
-		return addRepeatedly(&work, steps, groups) && more
+		return work.addRepeatedly(steps, groups) && more
 	})
 	return hits, !work.stopped
-}
-
-// addRepeatedly states the same prices as n calls of work.add(steps), in fewer calls.
-func addRepeatedly(work *tally, steps, n int) bool {
-	for n > 0 {
-		some := min(n, max((priceMin-work.unpaid+steps-1)/steps, 1))
-		if n -= some; !work.add(some * steps) {
-			return false
-		}
-	}
-	return true
 }
 
 type lposOptions struct {

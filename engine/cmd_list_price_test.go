@@ -6,9 +6,9 @@ import "testing"
 func TestAddRepeatedlyEqualsSingleAdds(t *testing.T) {
 	c := &Call{e: New(Options{})}
 	for _, steps := range []int{1, 3, priceMin - 1, priceMin, priceMin + 1} {
-		got, want := tally{c: c}, tally{c: c}
+		got, want := newTally(c), newTally(c)
 		for _, n := range []int{0, 1, 340, 1, 682, priceMin, 3*priceMin + 1} {
-			addRepeatedly(&got, steps, n)
+			got.addRepeatedly(steps, n)
 			for range n {
 				want.add(steps)
 			}

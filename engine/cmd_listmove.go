@@ -218,13 +218,13 @@ func affordsMove(c *Call, from record, n int) bool {
 // movesMany is for the rows of commands that call affordsMove for the key at their first argument.
 func movesMany(c *Call) bool {
 	rec, found := c.peek(c.Args[1])
-	return found && rec.Size() >= movedMin/32 || hasReplicas(c)
+	return found && rec.Size() >= movedMin/32 || c.HasReplicas()
 }
 
 // sendsMoved says what LMOVEM has done, by commands that each version of Redis has. For one list it says nothing, so
 // that the feed gets the value: a pop of all elements would remove the key's deadline.
 func (c *Call) sendsMoved(vals [][]byte, o lmovemOptions) {
-	if from, to := c.Args[1], c.Args[2]; c.e.feed.on && c.e.entry.level >= 4 && string(from) != string(to) {
+	if from, to := c.Args[1], c.Args[2]; c.HasReplicas() && c.Level() >= 4 && string(from) != string(to) {
 		c.sends(strings.ToUpper(popEvent(o.fromFront)), from, strconv.AppendInt(nil, int64(len(vals)), 10))
 		c.sends(strings.ToUpper(pushEvent(o.toFront)), append([][]byte{to}, vals...)...)
 	}

@@ -36,7 +36,7 @@ func cmdAppend(c *Call) {
 // checkStringLength replies with an error, and returns false, if a string would
 // be longer than a client can send or read.
 func (c *Call) checkStringLength(size, more int64) bool {
-	if total := size + more; total > c.e.opt.StringBytesMax || total < size {
+	if total := size + more; total > c.StringBytesMax() || total < size {
 		c.Err(ErrTooLong)
 		return false
 	}

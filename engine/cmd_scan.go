@@ -30,12 +30,12 @@ func cmdScan(c *Call) {
 	if filter {
 		want = typeNamed(o.typeName)
 	}
-	glob := globFilter{tally{c: c}, o.pattern}
+	matcher := newGlobFilter(c, o.pattern)
 	var room [128][]byte // the usual counts need no allocation
 	keys, next := c.collect(room[:0], cursor, o.count, func(key []byte, rec record) bool {
-		return glob.keeps(key) && (!filter || value.TypeOf(rec) == want)
+		return matcher.keeps(key) && (!filter || value.TypeOf(rec) == want)
 	})
-	if !glob.stopped {
+	if !matcher.stopped {
 		c.replyScan(keys, next)
 	}
 }
@@ -114,13 +114,13 @@ func cmdKeys(c *Call) {
 	} else if c.tooSlow(c.e.data.lenOf(c.db)) {
 		return
 	} else {
-		glob := globFilter{tally{c: c}, pattern}
+		matcher := newGlobFilter(c, pattern)
 		c.eachWithPrefix(prefix, func(key []byte) {
-			if glob.keeps(key) {
+			if matcher.keeps(key) {
 				keys.add(key)
 			}
 		})
-		if glob.stopped {
+		if matcher.stopped {
 			return
 		}
 	}

@@ -234,12 +234,12 @@ func cmdSpop(c *Call) {
 	gone := [][]byte{key}
 	for left := int(count); left > 0; {
 		some := left
-		if c.e.entry.level >= 2 { // in steps, others are picked
+		if c.Level() >= 2 { // in steps, others are picked
 			some = min(left, changeMax)
 		}
 		s = c.editSet(key, rec, true)
 		s.PopRandom(c.Rand(), some, func(member []byte) {
-			if c.element(value.Element{Str: member}); c.e.feed.on {
+			if c.element(value.Element{Str: member}); c.HasReplicas() {
 				gone = append(gone, bytes.Clone(member))
 			}
 		})
@@ -315,14 +315,14 @@ func cmdSscan(c *Call) {
 		return
 	}
 	hits := c.work().Elements()
-	glob := globFilter{tally{c: c}, o.pattern}
+	matcher := newGlobFilter(c, o.pattern)
 	keep := func(m value.Element) bool {
-		if glob.keeps(c.work().Text(&m)) {
+		if matcher.keeps(c.work().Text(&m)) {
 			hits = value.Collect(hits, &m)
 		}
 		return true
 	}
-	if next := s.Scan(cursor, o.count, keep); !glob.stopped {
+	if next := s.Scan(cursor, o.count, keep); !matcher.stopped {
 		c.scanReply(next, hits)
 	}
 	c.work().KeepElements(hits)

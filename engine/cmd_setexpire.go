@@ -68,7 +68,7 @@ func (c *Call) argMembersAmong(i int, fault Error, option func(i int) int) (memb
 			return nil, false
 		}
 		if i += 2; i > len(c.Args) {
-			c.Err(errArity(c.cmd))
+			c.Err(c.Command().ArityError())
 			return nil, false
 		}
 		switch n, isInt := value.ParseInt(c.Args[i-1]); {
@@ -162,14 +162,14 @@ func deadlineOfMember(s *value.Set, member []byte) int64 {
 
 // sendsMembers says that members were added or removed, as name does it.
 func (c *Call) sendsMembers(name string, key []byte, members [][]byte) {
-	if c.e.feed.on {
+	if c.HasReplicas() {
 		c.sends(name, append([][]byte{key}, members...)...)
 	}
 }
 
 // sendsDeadlines says when members expire; 0: never.
 func (c *Call) sendsDeadlines(key []byte, unixMs int64, members [][]byte) {
-	if !c.e.feed.on {
+	if !c.HasReplicas() {
 		return
 	}
 	name, head := "SPERSIST", [][]byte{key}
@@ -250,7 +250,7 @@ func cmdSaddex(c *Call) {
 	case o.mnx && hasAny(c, &s, members), o.mxx && len(skipPresent(c, &s, members)) > 0:
 		c.Int(0)
 		return
-	case !o.expires || o.unixMs > c.dueMs:
+	case !o.expires || o.unixMs > c.DueMs():
 		c.addMembers(key, c.editSet(key, rec, found), members, o.newDeadline)
 	case hasAny(c, &s, members):
 		c.removeMembers(key, rec, members)

@@ -129,7 +129,7 @@ func (c *Call) setStore(op setOp, event string) {
 	}
 	result := c.work().Set(record{}, false, nil)
 	const memberOverhead = 16
-	size := resultSize{c: c}
+	size := newResultSize(c)
 	op.each(c, sets, func(m value.Element) bool {
 		if !size.add(m.Len() + memberOverhead) {
 			return false

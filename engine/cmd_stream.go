@@ -54,9 +54,9 @@ options:
 			o.limited = true
 		case xadd && c.ArgIs(i, "nomkstream"):
 			o.noMkstream = true
-		case c.e.entry.level >= 2 && c.isRefs(i):
+		case c.Level() >= 2 && c.isRefs(i):
 			o.trim.Refs, _ = parseRefs(c.Args[i])
-		case xadd && more && c.e.entry.level >= 2 &&
+		case xadd && more && c.Level() >= 2 &&
 			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
 			if i, ok = c.parseSent(o, i); !ok {
 				return 0, false
@@ -77,7 +77,7 @@ options:
 			return 0, false
 		}
 	}
-	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.e.entry.level >= 4 {
+	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= 4 {
 		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
 		return 0, false
 	}
@@ -94,7 +94,7 @@ func cmdXadd(c *Call) {
 		return
 	}
 	if at+2 >= len(c.Args) || (len(c.Args)-at)%2 == 0 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	if o.given && !o.autoSeq && o.id.IsZero() {
@@ -128,16 +128,16 @@ func cmdXadd(c *Call) {
 		s = c.makeStream(key)
 	} else {
 		s = c.editStream(key)
-		c.signal(c.db, key)
+		c.Signal(key)
 	}
-	s.AppendImmutable(id, pairs, &c.e.opt.Encoding, func(v []byte) []byte { return immutableArg(c, v) })
+	s.AppendImmutable(id, pairs, c.Encoding(), func(v []byte) []byte { return immutableArg(c, v) })
 	if o.producer != nil {
 		s.AddSent(o.producer, o.sentID)
-		c.space().ElementsChanged(key)
+		c.ElementsChanged(key)
 	}
 	c.streamID(id)
 	c.Notify(NotifyStream, "xadd", key)
-	if c.e.feed.on {
+	if c.HasReplicas() {
 		c.sends("XADD", append([][]byte{key, id.Append(nil)}, pairs...)...)
 	}
 	if trimStream(c, s, &o.trim) > 0 {
@@ -156,8 +156,8 @@ func (c *Call) xaddID(o *xaddOptions, s *value.Stream) (value.StreamID, Error) {
 	}
 	id := o.id
 	switch {
-	case !o.given && uint64(c.nowMs) > last.Ms:
-		id = value.StreamID{Ms: uint64(c.nowMs), Seq: 0}
+	case !o.given && uint64(c.NowMs()) > last.Ms:
+		id = value.StreamID{Ms: uint64(c.NowMs()), Seq: 0}
 	case !o.given:
 		id, _ = last.Next()
 	case o.autoSeq && id.Ms == last.Ms:
@@ -347,9 +347,7 @@ func cmdXtrim(c *Call) {
 func (c *Call) trimmed(key []byte, s *value.Stream, t *value.StreamTrim) {
 	c.Notify(NotifyStream, "xtrim", key)
 	c.sendsTrim(key, s, t)
-	if d := &c.e.data.dbs[c.db]; len(d.changeStreams) > 0 {
-		d.lostChanges(key, t.Last)
-	}
+	NoteTrimmedChanges(c, key, t.Last)
 }
 
 var _ = command("xsetid", -3, Write|DenyOOM|Fast|CatStream, cmdXsetid, KeyAt(1, KeyRW|KeyUpdate)).verbatim()
@@ -390,7 +388,7 @@ func cmdXsetid(c *Call) {
 	case s == nil:
 		c.Err(ErrNoSuchKey)
 	case !affordsFinding(c, s, []value.StreamID{s.Last}, 0):
-	case last.Before(s.MaxRemoved) && !c.e.source.obeys: // Redis 7.0 allows it
+	case last.Before(s.MaxRemoved) && !c.IsFromPrimary(): // Redis 7.0 allows it
 		c.Err("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	case s.Length > 0 && last.Before(s.LastID()):
 		c.Err("ERR The ID specified in XSETID is smaller than the target stream top item")

@@ -50,7 +50,7 @@ func (c *Call) claimable(s *value.Stream, g *value.StreamGroup, idleMs int64) (r
 		}
 		return !exists
 	})
-	return againMs <= c.nowMs, againMs
+	return againMs <= c.NowMs(), againMs
 }
 
 // claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
@@ -60,7 +60,7 @@ func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs,
 	g.OrderByAge(c.did)
 	entries := s.Finder()
 	g.EachOldest(func(p value.PendingEntry) bool {
-		if claimAtMs(p, idleMs) > c.nowMs || int64(len(list)) == limit {
+		if claimAtMs(p, idleMs) > c.NowMs() || int64(len(list)) == limit {
 			return false
 		}
 		if _, exists := findEntry(c, &entries, p.ID); exists {
@@ -74,8 +74,8 @@ func (c *Call) claimableEntries(s *value.Stream, g *value.StreamGroup, idleMs,
 // claim replies with a pending entry and delivers it to another consumer.
 func (c *Call) claim(key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry,
 	e value.StreamEntry) {
-	c.entryWithHistory(e, max(c.nowMs-max(p.DeliveredMs, 0), 0), p.Deliveries)
-	p.DeliveredMs = c.nowMs
+	c.entryWithHistory(e, max(c.NowMs()-max(p.DeliveredMs, 0), 0), p.Deliveries)
+	p.DeliveredMs = c.NowMs()
 	c.countDelivery(&p)
 	c.deliver(key, s, g, u, p)
 }
@@ -91,14 +91,14 @@ func (c *Call) entryWithHistory(e value.StreamEntry, idleMs, deliveries int64) {
 // signalPending signals a stream for which entries have become pending, as time alone may let
 // blocked calls claim them.
 func (c *Call) signalPending(key []byte) {
-	if c.e.blocked.len() > 0 && c.e.blocked.byAgain.Len() > 0 {
-		c.signal(c.db, key)
+	if HasTimedWaiters(c) {
+		c.Signal(key)
 	}
 }
 
 // countDelivery counts one more delivery.
 func (c *Call) countDelivery(p *value.PendingEntry) {
-	if p.Deliveries < math.MaxInt64 || c.e.entry.level < 2 {
+	if p.Deliveries < math.MaxInt64 || c.Level() < 2 {
 		p.Deliveries++
 	}
 }
@@ -194,7 +194,7 @@ func cmdXnack(c *Call) {
 			continue
 		}
 		p.Deliveries = o.deliveries(p.Deliveries)
-		s.Release(g, p, c.nowMs)
+		s.Release(g, p, c.NowMs())
 		n++
 	}
 	c.Int(n)

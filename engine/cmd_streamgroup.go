@@ -45,7 +45,7 @@ func (c *Call) parseXgroup(create bool) (o xgroupOptions, ok bool) {
 // not fit.
 func (c *Call) subcommandSyntax() {
 	name := string(cut(c.Args[1], 128))
-	parent, _, _ := strings.Cut(c.cmd.Name, "|")
+	parent, _, _ := strings.Cut(c.Command().Name, "|")
 	c.Err(Error(oneLine("ERR unknown subcommand or wrong number of arguments for '" + name + "'. Try " +
 		strings.ToUpper(parent) + " HELP.")))
 }
@@ -169,7 +169,7 @@ func cmdXgroupDestroy(c *Call) {
 		s = c.editStream(key)
 		s.DropGroup(s.Group(c.Args[3]))
 		c.Int(1)
-		c.signal(c.db, key) // calls blocked on the group end with an error
+		c.Signal(key) // calls blocked on the group end with an error
 		c.Notify(NotifyStream, "xgroup-destroy", key)
 	}
 }
@@ -187,7 +187,7 @@ func cmdXgroupCreateconsumer(c *Call) {
 		return
 	}
 	s := c.editStream(c.Args[2])
-	s.AddConsumer(s.MutableGroup(s.Group(c.Args[3])), c.Args[4], c.nowMs)
+	s.AddConsumer(s.MutableGroup(s.Group(c.Args[3])), c.Args[4], c.NowMs())
 	c.Int(1)
 	c.Notify(NotifyStream, "xgroup-createconsumer", c.Args[2])
 }

@@ -126,7 +126,7 @@ func (c *Call) infoProgress(s *value.Stream, g *value.StreamGroup) {
 	}
 	c.BulkString("lag")
 	lagOf := s.ExactLag
-	if c.e.entry.level < 4 {
+	if c.Level() < 4 {
 		lagOf = s.Lag
 	}
 	if lag, ok := lagOf(g); ok {
@@ -264,13 +264,13 @@ func cmdXinfoConsumers(c *Call) {
 		c.did(2 * stepsFor(len(u.Name)))
 		inactive := int64(-1)
 		if u.ActiveMs >= 0 {
-			inactive = max(c.shownMs-u.ActiveMs, 0)
+			inactive = max(c.ShownMs()-u.ActiveMs, 0)
 		}
 		c.Map(4)
 		c.BulkString("name")
 		c.BulkString(u.Name)
 		c.infoInt("pending", int64(u.Pending.Len()))
-		c.infoInt("idle", max(c.shownMs-u.SeenMs, 0))
+		c.infoInt("idle", max(c.ShownMs()-u.SeenMs, 0))
 		c.infoInt("inactive", inactive)
 		return true
 	})

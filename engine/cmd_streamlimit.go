@@ -93,7 +93,7 @@ func (c *Call) eachEntryBytes(o *xreadOptions, src *xreadSource, room xreadRoom,
 				most = min(most, o.count)
 			}
 			for _, p := range c.claimableEntries(s, g, o.idleMs, most) {
-				idleMs := max(c.nowMs-max(p.DeliveredMs, 0), 0)
+				idleMs := max(c.NowMs()-max(p.DeliveredMs, 0), 0)
 				if !f(pendingBytes(s, p.ID) + headBytes(idleMs) + headBytes(p.Deliveries)) {
 					return
 				}

@@ -126,12 +126,12 @@ func (c *Call) pendingRange(o *xpendingOptions, g *value.StreamGroup) {
 		}
 	}
 	list := make([]value.PendingEntry, 0, max(0, min(o.count, int64(g.Pending.Len()), 128)))
-	work := tally{c: c}
+	work := newTally(c)
 	keep := func(p value.PendingEntry) bool {
 		if o.to.Before(p.ID) || int64(len(list)) >= o.count || !work.add(2) {
 			return false
 		}
-		if o.idleMs == 0 || c.shownMs-p.DeliveredMs >= o.idleMs {
+		if o.idleMs == 0 || c.ShownMs()-p.DeliveredMs >= o.idleMs {
 			list = append(list, p)
 		}
 		return true
@@ -156,7 +156,7 @@ func (c *Call) pendingRange(o *xpendingOptions, g *value.StreamGroup) {
 		if p.IsReleased() {
 			c.Int(-1)
 		} else {
-			c.Int(max(c.shownMs-p.DeliveredMs, 0))
+			c.Int(max(c.ShownMs()-p.DeliveredMs, 0))
 		}
 		c.Int(p.Deliveries)
 	}
@@ -174,7 +174,7 @@ type xclaimOptions struct {
 func (c *Call) argNamed(i int, what string) (int64, bool) {
 	n, ok := value.ParseInt(c.Args[i])
 	if !ok {
-		c.Err(Error("ERR Invalid " + what + " for " + strings.ToUpper(c.cmd.Name)))
+		c.Err(Error("ERR Invalid " + what + " for " + strings.ToUpper(c.Command().Name)))
 	}
 	return n, ok
 }
@@ -193,7 +193,7 @@ func (c *Call) parseXclaim(at int) (o xclaimOptions, ok bool) {
 			i++
 			var idle int64
 			idle, ok = c.argNamed(i, "IDLE option argument")
-			deliveredMs = c.nowMs - idle
+			deliveredMs = c.NowMs() - idle
 		case more && c.ArgIs(i, "time"):
 			i++
 			deliveredMs, ok = c.argNamed(i, "TIME option argument")
@@ -211,8 +211,8 @@ func (c *Call) parseXclaim(at int) (o xclaimOptions, ok bool) {
 			return o, false
 		}
 	}
-	if deliveredMs < 0 || deliveredMs > c.nowMs {
-		deliveredMs = c.nowMs
+	if deliveredMs < 0 || deliveredMs > c.NowMs() {
+		deliveredMs = c.NowMs()
 	}
 	o.deliveredMs = deliveredMs
 	return o, true
@@ -265,7 +265,7 @@ func cmdXclaim(c *Call) {
 			continue
 		case !had:
 			p = value.PendingEntry{ID: id, Deliveries: 1}
-		case idleMs > 0 && c.nowMs-p.DeliveredMs < idleMs:
+		case idleMs > 0 && c.NowMs()-p.DeliveredMs < idleMs:
 			continue
 		}
 		p.DeliveredMs = o.deliveredMs
@@ -275,7 +275,7 @@ func cmdXclaim(c *Call) {
 			c.countDelivery(&p)
 		}
 		c.deliver(key, s, g, u, p)
-		u.ActiveMs = c.nowMs
+		u.ActiveMs = c.NowMs()
 		claimed = append(claimed, id)
 	}
 	c.claimed(s, claimed, o.justID)
@@ -342,8 +342,8 @@ func cmdXautoclaim(c *Call) {
 	if !ok {
 		return
 	}
-	work := tally{c: c}
-	if list, cursor := idlePending(&work, s, g, from, c.nowMs-max(idleMs, 0), count); !work.stopped {
+	work := newTally(c)
+	if list, cursor := idlePending(&work, s, g, from, c.NowMs()-max(idleMs, 0), count); !work.stopped {
 		autoclaim(c, list, cursor, justID)
 	}
 }
@@ -361,12 +361,12 @@ func autoclaim(c *Call, list []value.PendingEntry, cursor value.StreamID, justID
 			gone = append(gone, p.ID)
 			continue
 		}
-		p.DeliveredMs = c.nowMs
+		p.DeliveredMs = c.NowMs()
 		if !justID {
 			c.countDelivery(&p)
 		}
 		c.deliver(c.Args[1], s, g, u, p)
-		u.ActiveMs = c.nowMs
+		u.ActiveMs = c.NowMs()
 		claimed = append(claimed, p.ID)
 	}
 	c.Array(3)

@@ -64,12 +64,12 @@ func (c *Call) parseXread(o *xreadOptions) bool {
 				return false
 			}
 			o.count = max(o.count, 0)
-		case more > 0 && c.e.entry.level >= 4 && (c.ArgIs(i, "maxcount") || c.ArgIs(i, "maxsize")):
+		case more > 0 && c.Level() >= 4 && (c.ArgIs(i, "maxcount") || c.ArgIs(i, "maxsize")):
 			i++
 			if !c.parseXreadLimit(o, i) {
 				return false
 			}
-		case more > 0 && c.e.entry.level >= 2 && c.ArgIs(i, "claim"):
+		case more > 0 && c.Level() >= 2 && c.ArgIs(i, "claim"):
 			i++
 			if !c.parseClaim(o, i) {
 				return false
@@ -133,13 +133,13 @@ type xreadSource struct {
 // read after.
 func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 	const stepsOnLoop = 16
-	if c.budget > 0 && !affords(c, stepsOnLoop*o.n) {
+	if c.ReadBudget() > 0 && !affords(c, stepsOnLoop*o.n) {
 		return nil, false
 	}
 	list = make([]xreadSource, 0, o.n)
 	lasts := map[*value.Stream]value.StreamID{} // finding one may take long, and a stream may be named many times
 	for i := o.at; i < o.at+o.n; i++ {
-		if c.serving != nil && (string(c.serving[0]) != string(c.Args[i]) || isServedOnce(c, list)) {
+		if c.IsServing() && (string(c.ServedKey()) != string(c.Args[i]) || isServedOnce(c, list)) {
 			continue
 		}
 		src := xreadSource{key: c.Args[i], count: o.count}
@@ -160,7 +160,7 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 		if src.after, ok = c.xreadID(i+o.n, o.grouped, &src); !ok {
 			return nil, false
 		}
-		if len(c.e.data.dbs[c.db].changeStreams) > 0 && c.lacksChanges(o, &src, c.Args[i+o.n]) {
+		if HasChangeStreams(c) && c.missesChanges(o, &src, c.Args[i+o.n]) {
 			return nil, false
 		}
 		list = append(list, src)
@@ -171,7 +171,7 @@ func (c *Call) sources(o *xreadOptions) (list []xreadSource, ok bool) {
 // isServedOnce reports whether a blocked call that names its stream several times has enough sources. No verdict can
 // end a call that is being served, so from level 5 on it reads a long stream only once.
 func isServedOnce(c *Call, list []xreadSource) bool {
-	if len(list) == 0 || list[0].s == nil || c.e.entry.level < 5 {
+	if len(list) == 0 || list[0].s == nil || c.Level() < 5 {
 		return false
 	}
 	src := &list[len(list)-1]
@@ -190,13 +190,13 @@ func (c *Call) xreadID(i int, grouped bool, src *xreadSource) (id value.StreamID
 			return value.StreamID{}, true
 		case b[0] == '$':
 			return s.Last, true
-		case b[0] == '+' && grouped && c.e.entry.level >= 2:
+		case b[0] == '+' && grouped && c.Level() >= 2:
 			c.Err(errXreadPlus)
 			return id, false
-		case b[0] == '+' && c.e.entry.level >= 2 && s != nil && s.Length > 0: // the last entry
+		case b[0] == '+' && c.Level() >= 2 && s != nil && s.Length > 0: // the last entry
 			id, _ = src.last.Prev()
 			return id, true
-		case b[0] == '+' && c.e.entry.level >= 2: // the first that comes
+		case b[0] == '+' && c.Level() >= 2: // the first that comes
 			return value.StreamID{}, true
 		case b[0] == '>' && !grouped:
 			c.Err(errXreadNew)
@@ -267,7 +267,7 @@ func (c *Call) xreadKey(key []byte) {
 // xreadWait blocks the call until there is an entry, or replies that there is
 // none. "$" becomes the last ID of this moment.
 func (c *Call) xreadWait(o *xreadOptions, list []xreadSource) {
-	if !o.block || !c.mayBlock {
+	if !o.block || !c.MayBlock() {
 		c.NullArray()
 		return
 	}
@@ -332,7 +332,7 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 		c.xreadHistory(src, s, g, u)
 		return
 	}
-	u.ActiveMs = c.nowMs
+	u.ActiveMs = c.NowMs()
 	from, _ := g.Last.Next()
 	limit := src.count
 	if limit == 0 {
@@ -361,7 +361,7 @@ func (c *Call) xreadgroup(o *xreadOptions, src *xreadSource) {
 func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer,
 	from value.StreamID, left int) {
 	s.Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
-		if c.e.entry.level >= 4 {
+		if c.Level() >= 4 {
 			s.AdvanceExactly(g, e.ID)
 		} else {
 			s.Advance(g, e.ID)
@@ -372,7 +372,7 @@ func (c *Call) deliverNew(o *xreadOptions, key []byte, s *value.Stream, g *value
 			c.entry(e)
 		}
 		if !o.noAck {
-			c.deliver(key, s, g, u, value.PendingEntry{ID: e.ID, DeliveredMs: c.nowMs, Deliveries: 1})
+			c.deliver(key, s, g, u, value.PendingEntry{ID: e.ID, DeliveredMs: c.NowMs(), Deliveries: 1})
 		}
 		left--
 		return left > 0
@@ -402,7 +402,7 @@ func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGr
 		}
 		c.entry(e)
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
-		p.DeliveredMs = c.nowMs
+		p.DeliveredMs = c.NowMs()
 		c.countDelivery(&p)
 		c.deliver(src.key, s, g, u, p)
 	}
@@ -412,10 +412,10 @@ func (c *Call) xreadHistory(src *xreadSource, s *value.Stream, g *value.StreamGr
 func (c *Call) lookupConsumer(s *value.Stream, g *value.StreamGroup, name, key []byte) *value.StreamConsumer {
 	if u := g.Consumer(name); u != nil {
 		u = g.MutableConsumer(u)
-		u.SeenMs = c.nowMs
+		u.SeenMs = c.NowMs()
 		return u
 	}
-	u := s.AddConsumer(g, name, c.nowMs)
+	u := s.AddConsumer(g, name, c.NowMs())
 	c.Notify(NotifyStream, "xgroup-createconsumer", key)
 	c.sends("XGROUP", []byte("CREATECONSUMER"), key, []byte(g.Name), name)
 	return u
@@ -427,4 +427,17 @@ func (c *Call) deliver(key []byte, s *value.Stream, g *value.StreamGroup, u *val
 	s.Deliver(g, u, p)
 	c.sendsDelivery(key, g, u, p)
 	didServing(c, 4*stepsFor(len(u.Name)))
+}
+
+// missesChanges reports whether a source of XREAD or XREADGROUP is a change stream that lacks changes after the
+// reader's position. If missesChanges returns true, it has replied with an error.
+func (c *Call) missesChanges(o *xreadOptions, src *xreadSource, id []byte) bool {
+	switch {
+	case src.s == nil || string(id) == "+":
+		return false
+	case !o.grouped:
+		return LacksChanges(c, src.key, src.s, src.after)
+	}
+	// With any other ID, a consumer reads entries that it has received before.
+	return src.after == fromNew && LacksChanges(c, src.key, src.s, src.s.Group(o.group).Last)
 }

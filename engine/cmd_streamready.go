@@ -93,23 +93,8 @@ func readyXreadgroup(c *Call, key []byte, rec record, found bool) (ready bool, a
 	return false, 0
 }
 
-// waitingStreams reads what readyXread and readyXreadgroup need of the arguments of a blocked
-// call. These are known to be valid.
-func waitingStreams(args [][]byte) (o xreadOptions) {
-	for i := 1; ; i++ {
-		switch {
-		case EqualFold(args[i], "streams"):
-			o.at = i + 1
-			return o
-		case EqualFold(args[i], "group"):
-			o.group = args[i+1]
-			i += 2
-		case EqualFold(args[i], "claim"):
-			o.claim = true
-			o.idleMs, _ = value.ParseInt(args[i+1])
-			i++
-		case !EqualFold(args[i], "noack"):
-			i++ // all other options have one value
-		}
-	}
+// waitingStreams returns the options that readyXread and readyXreadgroup need of a blocked call.
+func waitingStreams(args [][]byte) xreadOptions {
+	r := ParseBlockedRead(args)
+	return xreadOptions{at: r.KeysAt, group: r.Group, claim: r.Claim, idleMs: r.IdleMs}
 }

@@ -53,7 +53,7 @@ const (
 )
 
 var _ = command("xdelex", -5, Write|Fast|CatStream, cmdXdelex, KeyAt(1, KeyRW|KeyDelete)).from(2).
-	multiplies(hasReplicas)
+	multiplies((*Call).HasReplicas)
 
 func cmdXdelex(c *Call) {
 	c.removeEntries(2, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
@@ -68,7 +68,7 @@ func cmdXdelex(c *Call) {
 }
 
 var _ = command("xackdel", -6, Write|Fast|CatStream, cmdXackdel, KeyAt(1, KeyRW|KeyDelete)).from(2).
-	multiplies(hasReplicas)
+	multiplies((*Call).HasReplicas)
 
 func cmdXackdel(c *Call) {
 	c.removeEntries(3, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {

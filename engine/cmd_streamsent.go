@@ -115,7 +115,7 @@ func cmdXcfgset(c *Call) {
 	if perMax != 0 {
 		sent.PerMax = int(perMax)
 	}
-	c.space().ElementsChanged(key)
+	c.ElementsChanged(key)
 	c.OK()
 }
 

@@ -63,13 +63,13 @@ func trimReferenced(c *Call, s *value.Stream, t *value.StreamTrim) int64 {
 // Other trims only undo the work of earlier commands. s may be nil, and adds is how many entries it gets first. If
 // affordsTrim returns false, the handler must return.
 func affordsTrim(c *Call, key []byte, s *value.Stream, t *value.StreamTrim, adds int) bool {
-	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !c.e.meter.on && !c.e.memory.active {
+	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !IsMetered(c) {
 		return true
 	}
 	if !affords(c, s.Groups.Len()) { // the first entry is compared with all groups before the tally counts it
 		return false
 	}
-	work := tally{c: c}
+	work := newTally(c)
 	eachTrimmed(s, t, s.Length+adds, func(value.StreamID, bool) bool { return work.add(2 * (1 + s.Groups.Len())) })
 	return !work.stopped && (work.total == 0 || affordsResending(c, key))
 }
@@ -77,7 +77,7 @@ func affordsTrim(c *Call, key []byte, s *value.Stream, t *value.StreamTrim, adds
 // trimsReferences is for the rows of commands that call affordsTrim.
 func trimsReferences(c *Call) bool {
 	const optionsMax = 12
-	for i := 2; c.e.feed.on && i < min(len(c.Args), optionsMax); i++ {
+	for i := 2; c.HasReplicas() && i < min(len(c.Args), optionsMax); i++ {
 		if c.isRefs(i) {
 			return true
 		}
@@ -127,13 +127,13 @@ func (c *Call) checkTrim(o *xaddOptions) bool {
 	case t.Limit != 0 && !t.ByLength && !t.ByID:
 		c.Err(errTrimLimitAlone)
 		return false
-	case o.limited && !t.Approx && c.e.source.obeys: // the server has put the result in the place of ~
+	case o.limited && !t.Approx && c.IsFromPrimary(): // the server has put the result in the place of ~
 		t.Limit = 0
 	case o.limited && !t.Approx:
 		c.Err(errTrimLimitExact)
 		return false
 	case !o.limited && t.Approx:
-		t.Limit = int64(trimNodesMax * c.e.opt.Encoding.StreamNodeMaxEntries)
+		t.Limit = int64(trimNodesMax * c.Encoding().StreamNodeMaxEntries)
 		if t.Limit <= 0 {
 			t.Limit = trimLimitDefault
 		}

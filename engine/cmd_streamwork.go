@@ -18,7 +18,7 @@ func findEntry(c *Call, entries *value.StreamFinder, id value.StreamID) (value.S
 // affordsFinding prices looking up entries, with so many more steps for each. If it returns false, the handler must
 // return.
 func affordsFinding(c *Call, s *value.Stream, ids []value.StreamID, more int) bool {
-	work := tally{c: c}
+	work := newTally(c)
 	for i := 0; i < len(ids) && work.add(s.StepsToFind(ids[i])+more); {
 		i++
 	}
@@ -31,8 +31,8 @@ func entriesPrice(c *Call, s *value.Stream, from, to value.StreamID, limit int64
 	if limit > 0 {
 		most = int(min(limit, int64(most)))
 	}
-	if c.budget > 0 {
-		most = min(most, c.budget+1)
+	if c.ReadBudget() > 0 {
+		most = min(most, c.ReadBudget()+1)
 	}
 	if cost(most, s.StepsPerEntry()) >= priceMin {
 		most = s.Count(from, to, most)
@@ -53,7 +53,7 @@ func affordsRead(c *Call, o *xreadOptions, list []xreadSource) bool {
 			limit = min(limit, most)
 		}
 	}
-	work, bytes := tally{c: c}, 0
+	work, bytes := newTally(c), 0
 	for i := range list {
 		src := &list[i]
 		if c.did(o.nameSteps()); o.grouped && src.s.Group(o.group).Consumer(o.consumer) == nil {
@@ -70,7 +70,7 @@ func affordsRead(c *Call, o *xreadOptions, list []xreadSource) bool {
 			return false
 		}
 	}
-	if c.serving != nil && bytes >= growthMin {
+	if c.IsServing() && bytes >= growthMin {
 		o.deliverWhatFits(c, list)
 	}
 	return (len(list) == 1 || mayRepeat(c, work.total)) && c.fits(bytes)
@@ -80,10 +80,10 @@ func affordsRead(c *Call, o *xreadOptions, list []xreadSource) bool {
 // below the ceiling of memory, but at least one. Otherwise one write could make each waiting group add all entries of a
 // stream.
 func (o *xreadOptions) deliverWhatFits(c *Call, list []xreadSource) {
-	if c.e.entry.limit.Bytes == 0 {
+	room, isLimited := MemoryLeft(c)
+	if !isLimited {
 		return
 	}
-	room := c.e.entry.limit.Ceiling() - c.e.data.memoryUsed() // counting the indexes could suspend the entry
 	if most := int64(max(1, room/value.PendingBytes/len(list))); o.count == 0 || o.count > most {
 		o.count = most
 		for i := range list {
@@ -124,7 +124,7 @@ func groupsPrice(c *Call, s *value.Stream, limit int) (price int) {
 		c.did(1)
 		consumers := x.Group.Consumers.Len()
 		price += 4 * (1 + consumers + min(x.Group.Pending.Len(), cost(limit, 1+consumers)))
-		return c.budget == 0 || price <= c.budget
+		return c.ReadBudget() == 0 || price <= c.ReadBudget()
 	})
 	return price
 }

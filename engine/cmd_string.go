@@ -54,7 +54,7 @@ func (c *Call) parseSetOptions(i int, getex bool) (o setOptions, ok bool) {
 			o.xx = true
 		case EqualFold(a, "get") && !getex:
 			o.get = true
-		case !getex && !o.nx && !o.xx && o.when.word == "" && c.e.entry.level >= 2 &&
+		case !getex && !o.nx && !o.xx && o.when.word == "" && c.Level() >= 2 &&
 			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1]):
 			i++
 		case EqualFold(a, "keepttl") && o.expire == expireNone && !getex:
@@ -94,7 +94,7 @@ func (c *Call) deadline(arg []byte, unit expireUnit) (unixMs int64, ok bool) {
 			return unixMs, true
 		}
 	}
-	c.Err(errInvalidExpire(c.cmd))
+	c.Err(errInvalidExpire(c.Command()))
 	return 0, false
 }
 
@@ -108,10 +108,10 @@ func (c *Call) toUnixMs(n int64, unit expireUnit) (unixMs int64, ok bool) {
 		n *= 1000
 	}
 	if unit == expireSeconds || unit == expireMs {
-		if n > math.MaxInt64-c.nowMs {
+		if n > math.MaxInt64-c.NowMs() {
 			return 0, false
 		}
-		n += c.nowMs
+		n += c.NowMs()
 	}
 	return n, true
 }
@@ -338,7 +338,7 @@ func cmdGetex(c *Call) {
 	c.value(rec)
 	c.did(len(rec.Value()) / bytesPerStep)
 	switch {
-	case o.expire != expireNone && unixMs <= c.dueMs:
+	case o.expire != expireNone && unixMs <= c.DueMs():
 		c.Delete(key)
 		c.Notify(NotifyGeneric, "del", key)
 	case o.expire != expireNone:
@@ -371,7 +371,7 @@ var _ = command("mset", -3, Write|DenyOOM|CatString, cmdMset, keysInPairs(1, Key
 
 func cmdMset(c *Call) {
 	if len(c.Args)%2 == 0 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	c.mset(1, len(c.Args), noTTL)
@@ -382,7 +382,7 @@ var _ = command("msetnx", -3, Write|DenyOOM|CatString, cmdMsetnx, keysInPairs(1,
 
 func cmdMsetnx(c *Call) {
 	if len(c.Args)%2 == 0 {
-		c.Err(errArity(c.cmd))
+		c.Err(c.Command().ArityError())
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {

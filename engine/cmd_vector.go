@@ -47,11 +47,7 @@ type vectorCall struct {
 // vectorCommand puts a row into the table. Its handler replies, or returns an error and has changed nothing.
 func vectorCommand(name string, arity int, flags Flags, do func(*vectorCall) Error, key KeyFlags) *Command {
 	return command(name, arity, flags|CatVectorSet, func(c *Call) {
-		at := &roomOf(c).vectors
-		if *at == nil {
-			*at = new(vectorCall)
-		}
-		v := *at
+		v := Room[vectorCall](c, RoomVectors)
 		v.Call = c
 		if fault := do(v); fault != "" {
 			c.Err(fault)
@@ -179,7 +175,7 @@ func (v *vectorCall) parseAdd() (o vectorAdd, fault Error) {
 		return o, errVector
 	}
 	if len(args) == 0 {
-		return o, errArity(v.cmd)
+		return o, v.Command().ArityError()
 	}
 	o.name = args[0]
 	for i := 1; i < len(args); i++ {
@@ -229,7 +225,7 @@ func (v *vectorCall) checkAdd(o *vectorAdd, s *value.VectorSet) Error {
 
 // newSet returns an empty set for the arguments of VADD.
 func (v *vectorCall) newSet(o *vectorAdd) (*value.VectorSet, Error) {
-	options := vectors.IndexOptions{M: o.m, LinkFrom: v.e.config.LinksFrom}
+	options := vectors.IndexOptions{M: o.m, LinkFrom: v.Config().LinksFrom}
 	options.Dim, options.Form = cmp.Or(o.reduce, len(v.vector)), o.form
 	var p *vectors.Projection
 	if o.reduce != 0 {
@@ -245,7 +241,7 @@ func (v *vectorCall) newSet(o *vectorAdd) (*value.VectorSet, Error) {
 	return value.NewVectorSet(newVectorSetID(v.Call), options, p), ""
 }
 
-var vaddRow = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim().
+var _ = vectorCommand("vadd", -5, Write|DenyOOM, cmdVadd, KeyRW|KeyUpdate).verbatim().
 	multiplies(addsManyFields)
 
 func cmdVadd(v *vectorCall) Error {
@@ -291,7 +287,7 @@ func cmdVadd(v *vectorCall) Error {
 	if isNewKey {
 		v.PutObject(v.Args[1], value.TypeVectorSet, 0, s)
 	}
-	v.spent = steps
+	v.SetSpent(steps)
 	v.Notify(NotifyModule, "vadd", v.Args[1])
 	v.did(steps + moved)
 	v.Bool(isNew)
@@ -362,9 +358,10 @@ func cmdVsetattr(v *vectorCall) Error {
 			return ""
 		}
 		v.edit().SetAttributes(slot, string(v.Args[3]))
-		v.spent = len(v.Args[3]) / elementBytes
+		steps := len(v.Args[3]) / elementBytes
+		v.SetSpent(steps)
 		v.Notify(NotifyModule, "vsetattr", v.Args[1])
-		v.did(v.spent)
+		v.did(steps)
 	}
 	v.Bool(s != nil)
 	return ""

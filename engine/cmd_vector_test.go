@@ -133,7 +133,7 @@ func TestVectorsMustBeFinite(t *testing.T) {
 	for _, f := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 		blob := fp32(1, float32(f))
 		for _, command := range [][]string{{"VADD", "v", "FP32", blob, "a"}, {"VSIM", "v", "FP32", blob}} {
-			if got := n.doWords(command...); got != "-"+string(errVector) {
+			if got := n.doWords(command...); got != "-ERR invalid vector specification" {
 				t.Errorf("%s of %v: %s", command[0], f, got)
 			}
 		}
@@ -319,7 +319,8 @@ func TestAFilterThatWouldTakeTooLongIsRefused(t *testing.T) {
 	n.apply()
 	n.reply.out = nil
 	powers := strings.Repeat(".n**.n+", 2000) + "1"
-	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER", powers); got != "-"+string(errFilterWork) {
+	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER",
+		powers); got != "-ERR FILTER expression is too much work for a set of this size" {
 		t.Errorf("2000 powers for each element: %.80s", got)
 	}
 	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER", ".n**.n == 27"); strings.HasPrefix(got, "-") {

@@ -150,7 +150,7 @@ var _ = vectorCommand("vrandmember", -2, ReadOnly, cmdVrandmember, KeyRO|KeyAcce
 func cmdVrandmember(v *vectorCall) Error {
 	o := randOptions{count: 1}
 	if len(v.Args) > 3 {
-		return errArity(v.cmd)
+		return v.Command().ArityError()
 	}
 	if len(v.Args) == 3 {
 		n, ok := value.ParseInt(v.Args[2])
@@ -181,7 +181,7 @@ func cmdVrandmember(v *vectorCall) Error {
 		s.RandomSome(r, n, func(name []byte) { f(value.Element{Str: name}, value.Element{}) })
 	}
 	pick := func(r value.Rand, f func(a, b value.Element)) { f(value.Element{Str: s.Random(r)}, value.Element{}) }
-	v.randReply(o, s.Len(), pick, pickSome, nil)
+	v.Call.randReply(o, s.Len(), pick, pickSome, nil)
 	return ""
 }
 
@@ -231,7 +231,7 @@ func cmdVrange(v *vectorCall) Error {
 	start, end := nameBound(v.Args[2]), nameBound(v.Args[3])
 	switch {
 	case len(v.Args) > 5:
-		return errArity(v.cmd)
+		return v.Command().ArityError()
 	case !ok:
 		return "ERR invalid COUNT value"
 	case !start.isValid():

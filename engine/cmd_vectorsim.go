@@ -86,11 +86,12 @@ func (x *vectorSearch) run(c *Call, s *value.VectorSet, o *vectorSim) (found []v
 		bytes += int(nanos) * comparedPerNano
 	}
 	// A script pays by the estimate, which is a function of the state.
-	if c.spent = bytes/comparedPerStep + search.Count; c.tooSlowSearch(c.spent) {
+	price := bytes/comparedPerStep + search.Count
+	if c.SetSpent(price); c.tooSlowSearch(price) {
 		return nil, false
 	}
-	if c.applying {
-		c.charge(c.spent + reserveFor(s, o.filter))
+	if c.IsApplying() {
+		c.charge(price + reserveFor(s, o.filter))
 	}
 	search.Work = x.begin(c)
 	if o.filter != nil {
@@ -308,14 +309,14 @@ var _ = vectorCommand("vlinks", -3, ReadOnly|Fast, cmdVlinks, KeyRO|KeyAccess)
 func cmdVlinks(v *vectorCall) Error {
 	o := vectorSim{effort: vectorSearchEffortDefault, withScores: len(v.Args) > 3}
 	if len(v.Args) > 4 || o.withScores && !v.ArgIs(3, "withscores") {
-		return errArity(v.cmd)
+		return v.Command().ArityError()
 	}
 	s, slot, fault := v.element()
 	if s == nil {
 		return v.without(fault, Reply.Null)
 	}
 	links := s.Index().Links(slot, nil)
-	if v.applying && !affords(v.Call, linksPrice(s, len(links))) {
+	if v.IsApplying() && !affords(v.Call, linksPrice(s, len(links))) {
 		return ""
 	}
 	v.search.prepareSlot(s, slot)

@@ -78,10 +78,14 @@ func isUnpriced(c *Call) bool { return !c.applying && !c.inScript && !c.metered 
 // tally prices work whose amount shows only while the handler does it. The steps must follow from the arguments and
 // the logical state alone.
 type tally struct {
-	c             *Call
-	total, unpaid int
-	stopped       bool // the handler must return without a reply, as after affords
+	c       *Call
+	total   int // steps so far
+	unpaid  int
+	stopped bool // the handler must return without a reply, as after affords
 }
+
+// newTally returns an empty tally for a call.
+func newTally(c *Call) tally { return tally{c: c} }
 
 // add counts steps, and reports whether the handler may continue. REQUIRES: as for affords.
 func (t *tally) add(steps int) bool {
@@ -98,6 +102,17 @@ func (t *tally) add(steps int) bool {
 	return !t.stopped
 }
 
+// addRepeatedly states the same prices as n calls of Add, in fewer calls.
+func (t *tally) addRepeatedly(steps, n int) bool {
+	for n > 0 {
+		some := min(n, max((priceMin-t.unpaid+steps-1)/steps, 1))
+		if n -= some; !t.add(some * steps) {
+			return false
+		}
+	}
+	return true
+}
+
 // resultSize prices the memory of a result that a write builds aside, while the result grows. An estimate in advance
 // would refuse the intersection of two large sets even if it is empty.
 type resultSize struct {
@@ -105,6 +120,12 @@ type resultSize struct {
 	bytes, checked int
 	refused        bool // the reply is -OOM, and the handler must return
 }
+
+// newResultSize returns an empty account of the result of a write.
+func newResultSize(c *Call) resultSize { return resultSize{c: c} }
+
+// isPriced reports whether g belongs to a write. The zero value prices nothing.
+func (g *resultSize) isPriced() bool { return g.c != nil }
 
 // growthStep is how many bytes a result may grow between two checks.
 const growthStep = 256 << 10
@@ -167,4 +188,17 @@ type countedRand struct{ c *Call }
 func (r countedRand) Uint64N(n uint64) uint64 {
 	r.c.did(1)
 	return r.c.Rand().Uint64N(n)
+}
+
+// IsMetered reports whether prices of work or memory have any effect on the call. If not, a handler can skip
+// computing an expensive price.
+func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
+
+// MemoryLeft returns the bytes between the accounted memory of the keys and the ceiling of the memory limit.
+// isLimited is false if there is no limit. Indexes are left out, because counting them could suspend the entry.
+func MemoryLeft(c *Call) (bytes int, isLimited bool) {
+	if c.e.entry.limit.Bytes == 0 {
+		return 0, false
+	}
+	return c.e.entry.limit.Ceiling() - c.e.data.memoryUsed(), true
 }

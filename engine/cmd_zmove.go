@@ -195,7 +195,7 @@ func (c *Call) setScores(key []byte, members []movedMember) (changed bool) {
 
 // sendsMove says that members have moved, by commands that each version of Redis has.
 func (c *Call) sendsMove(members []movedMember) {
-	if !c.e.feed.on {
+	if !c.HasReplicas() {
 		return
 	}
 	gone, come := [][]byte{c.Args[1]}, [][]byte{c.Args[2]}

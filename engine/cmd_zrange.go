@@ -51,7 +51,7 @@ func (c *Call) parseBounds(z *zrange, lower, upper int) bool {
 			z.maxLex, z.maxOpen, z.maxEnd, ok = lexBound(c.Args[upper])
 		}
 		if !ok {
-			c.Err("ERR min or max not valid string range item")
+			c.Err(errLexRange)
 		}
 		return ok
 	}
@@ -105,7 +105,7 @@ func (z *zrange) ranks(c *Call, s *value.Zset) (from, n int) {
 
 // countMembers returns how many members come before a bound of a lexicographical range.
 func countMembers(c *Call, s *value.Zset, isBefore func(value.Element) bool) int {
-	if c.e.entry.level < 5 {
+	if c.Level() < 5 {
 		return s.CountMembersWhile(isBefore)
 	}
 	return s.CountMembersByRank(isBefore)
@@ -184,7 +184,7 @@ func (c *Call) zrangeOptions(key int, z *zrange, store, free bool) (withScores, 
 		switch {
 		case !store && c.ArgIs(i, "withscores"):
 			withScores = true
-		case !store && c.e.entry.level >= 4 && c.ArgIs(i, "xx"):
+		case !store && c.Level() >= 4 && c.ArgIs(i, "xx"):
 			z.needsKey = true
 		case c.ArgIs(i, "limit") && i+2 < len(c.Args):
 			if z.offset, ok = c.ArgInt(i + 1); !ok {
@@ -268,7 +268,7 @@ func (c *Call) zrangeParsed(key int, z zrange, store, free bool) {
 }
 
 func (c *Call) zrangeStore(z *zrange, s *value.Zset, from, n int) {
-	bytes, work := 0, tally{c: c}
+	bytes, work := 0, newTally(c)
 	s.Walk(from, n, z.reverse, false, func(member value.Element, _ float64) {
 		bytes += scoredBytes(member.Len())
 		work.add(4 * stepsFor(len(member.Str)))

@@ -477,14 +477,14 @@ func cmdZscan(c *Call) {
 		return
 	}
 	hits := make([]value.ZsetEntry, 0, min(s.Len(), o.count, 1024))
-	glob := globFilter{tally{c: c}, o.pattern}
+	matcher := newGlobFilter(c, o.pattern)
 	next := s.Scan(cursor, o.count, func(m value.ZsetEntry) bool {
-		if glob.keepsElement(m.Member) {
+		if matcher.keepsElement(m.Member) {
 			hits = append(hits, m)
 		}
 		return true
 	})
-	if glob.stopped {
+	if matcher.stopped {
 		return
 	}
 	c.Array(2)

@@ -158,7 +158,7 @@ type Command struct {
 	send effect
 
 	// price is the price of a call in a script beyond its reply, in steps.
-	price func(h *scriptHost, cmd *Command, args [][]byte) int
+	price func(h *Pricer, cmd *Command, args [][]byte) int
 
 	// mayMultiply is set by multiplies; nil: the command stores no more than its arguments.
 	mayMultiply func(c *Call) bool
@@ -233,7 +233,7 @@ func (c *Command) readyWhen(ready readyFunc) *Command {
 }
 
 // priced sets price.
-func (c *Command) priced(price func(h *scriptHost, cmd *Command, args [][]byte) int) *Command {
+func (c *Command) priced(price func(h *Pricer, cmd *Command, args [][]byte) int) *Command {
 	c.price = price
 	return c
 }
@@ -241,7 +241,7 @@ func (c *Command) priced(price func(h *scriptHost, cmd *Command, args [][]byte) 
 // walksKeys sets the price of a command that goes through all that its keys hold:
 // so many steps for an element.
 func (c *Command) walksKeys(steps int) *Command {
-	return c.priced(func(h *scriptHost, cmd *Command,
+	return c.priced(func(h *Pricer, cmd *Command,
 		args [][]byte) int {
 		return cost(h.sizeOfKeys(cmd, args), steps)
 	})

@@ -219,56 +219,6 @@ func sendDeadline(c *Call) {
 	}
 }
 
-// sendsField says what has become of a field of a hash; set: also of its value.
-func (c *Call) sendsField(key []byte, h *value.Hash, field []byte, set bool) {
-	if !sendsElement(c, key, len(key)) {
-		return
-	}
-	v, has := h.Get(field)
-	if !has {
-		c.sends("HDEL", key, field)
-		return
-	}
-	if set {
-		c.sends("HSET", key, field, v.Append(nil))
-	}
-	if ms := h.Deadline(field); ms != 0 {
-		c.sends("HPEXPIREAT", key, strconv.AppendInt(nil, ms, 10), []byte("FIELDS"), []byte("1"), field)
-	} else if !set {
-		c.sends("HPERSIST", key, []byte("FIELDS"), []byte("1"), field)
-	}
-}
-
-// sendsDelivery says that an entry of a stream is pending for a consumer.
-func (c *Call) sendsDelivery(key []byte, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
-	if sendsElement(c, key, len(key)+len(g.Name)+len(u.Name)) {
-		number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
-		c.sends("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"),
-			number(p.DeliveredMs),
-			[]byte("RETRYCOUNT"), number(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"),
-			g.Last.Append(nil))
-	}
-}
-
-// sendsGroup says how far a group has read.
-func (c *Call) sendsGroup(key []byte, g *value.StreamGroup) {
-	if sendsElement(c, key, len(key)+len(g.Name)) {
-		c.sends("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
-			strconv.AppendInt(nil, g.Read, 10))
-	}
-}
-
-// sendsTrim says that a stream was trimmed.
-func (c *Call) sendsTrim(key []byte, s *value.Stream, t *value.StreamTrim) {
-	switch {
-	case !c.e.feed.on:
-	case t.Refs != value.KeepRefs: // other entries than the oldest may have gone
-		c.sendsValue(key)
-	default:
-		c.sends("XTRIM", key, []byte("MAXLEN"), []byte("="), strconv.AppendInt(nil, int64(s.Length), 10))
-	}
-}
-
 // sendsValue sends the whole value of a key.
 func (c *Call) sendsValue(key []byte) {
 	if f := &c.e.feed; f.on {
@@ -450,3 +400,10 @@ func (f *feed) restore(b *blockReader) {
 	d.done()
 	b.next()
 }
+
+// ReplicatesValues reports whether replicas get the new values of the command's keys, because the row knows no shorter
+// way.
+func (c *Command) ReplicatesValues() bool { return c.send == nil }
+
+// FirstChangedKey returns the first key that the call has changed. REQUIRES: the caller is the row's Effect.
+func FirstChangedKey(c *Call) []byte { return c.e.feed.key(0) }

@@ -77,6 +77,3 @@ func affordsResending(c *Call, key []byte) bool {
 	}
 	return affords(c, rec.Size()/elementBytes) && c.fits(len(c.e.feed.commands))
 }
-
-// hasReplicas is for the rows of commands that call affordsResending.
-func hasReplicas(c *Call) bool { return c.e.feed.on }

@@ -191,7 +191,7 @@ func TestSourceTrims(t *testing.T) {
 	n.source(1000, 1100, "XTRIM s MAXLEN = 1 LIMIT 5")
 	n.want("XLEN s", ":1")
 	n.leave()
-	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-"+string(errTrimLimitExact))
+	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-ERR syntax error, LIMIT cannot be used without the special ~ option")
 }
 
 // TestSourceFails: a command that fails here ends the copying, with all that was there.

@@ -1,7 +1,5 @@
 package engine
 
-import "github.com/laurocaetano/foxtail/engine/value"
-
 // Match reports whether s matches the glob-style pattern as Redis understands
 // it: * ? [abc] [^a-z] and \ to escape.
 //
@@ -84,23 +82,6 @@ func matchCounting(pattern, s []byte, progress func(steps int) bool) (matched bo
 // isSpecial reports whether a byte of a pattern stands for something else than itself.
 func isSpecial(c byte) bool { return c == '*' || c == '?' || c == '[' || c == '\\' }
 
-// globFilter matches the names that a command goes through against its pattern, and prices that work.
-type globFilter struct {
-	tally
-	pattern []byte // nil: all names match
-}
-
-// keeps reports whether a name matches. Once the tally has stopped, none does.
-func (f *globFilter) keeps(name []byte) bool {
-	if f.c.did(1); f.pattern == nil {
-		return true
-	}
-	return f.add((len(name)+len(f.pattern))/bytesPerStep) && match(f.pattern, name, f.add)
-}
-
-// keepsElement is keeps for a field or a member.
-func (f *globFilter) keepsElement(e value.Element) bool { return f.keeps(elementText(e)) }
-
 // matchOne matches one byte against the element of the pattern at p and
 // returns where the next element begins.
 func matchOne(pattern []byte, p int, c byte) (next int, ok bool) {
@@ -157,21 +138,4 @@ func literalPrefix(pattern []byte) (prefix []byte, exact bool) {
 		}
 	}
 	return pattern, true
-}
-
-// EqualFold reports whether b is a word, in any case. REQUIRES: word is in lower case.
-func EqualFold(b []byte, word string) bool {
-	if len(b) != len(word) {
-		return false
-	}
-	for i := 0; i < len(b); i++ {
-		c := b[i]
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != word[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -32,8 +32,8 @@ func TestOptionsOfLevel4Wait(t *testing.T) {
 		"ZSCAN z 0 NOSCORES":          "-ERR syntax error",
 		"HSETEX h NX FIELDS 1 a 1":    "-ERR unknown argument: NX",
 		"HSETEX h FIELDS 1 a 1 FNX":   "-ERR wrong number of arguments for 'hsetex' command",
-		"HEXPIRE h 1 FIELDS 1 a NX":   "-" + string(errFieldsMismatch),
-		"HGETEX h FIELDS 1 a PERSIST": "-" + string(errFieldsMismatch),
+		"HEXPIRE h 1 FIELDS 1 a NX":   "-ERR The `numfields` parameter must match the number of arguments",
+		"HGETEX h FIELDS 1 a PERSIST": "-ERR The `numfields` parameter must match the number of arguments",
 	} {
 		n := newNode(t)
 		n.atLevel(3, "ZADD", "z", "1", "a")

@@ -36,7 +36,7 @@ func (x *longDouble) parse(b []byte) bool {
 	if b[0] == '-' || b[0] == '+' {
 		digits = b[1:]
 	}
-	if EqualFold(digits, "inf") || EqualFold(digits, "infinity") {
+	if bytes.EqualFold(digits, []byte("inf")) || bytes.EqualFold(digits, []byte("infinity")) {
 		x.inf = true
 		return true
 	}

@@ -52,7 +52,7 @@ type meter struct {
 	script *scriptHost // the script that is being applied; nil: none is
 	work   *longWork   // the command that waits for its verdict; nil: none does
 	name   string      // of the last command that was not of constant time
-	pricer scriptHost  // for the prices of rows, which were made for scripts
+	pricer Pricer      // for the prices of rows, which were made for scripts
 
 	readWork int // of the script that runs outside the log
 

@@ -10,17 +10,24 @@ import (
 // each element, or for 64 bytes, that a command goes through. These prices depend only
 // on the state, so that a script ends at the same call on every node.
 
+// Pricer tells the price function of a row how large the keys of the selected database are. A lookup through a Pricer
+// has no effect, and counts keys that have expired but are not removed yet.
+type Pricer struct {
+	caller *Call
+	db     int
+}
+
 // workBefore is the price of a call before it is made, in steps.
 func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 	if cmd.price == nil {
 		return 0
 	}
-	return cmd.price(h, cmd, args)
+	return cmd.price(&h.Pricer, cmd, args)
 }
 
-func keysPrice(h *scriptHost, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
+func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
 
-func scanPrice(h *scriptHost, cmd *Command, args [][]byte) int {
+func scanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
 			size := h.caller.e.data.lenOf(h.db)
@@ -34,20 +41,20 @@ func scanPrice(h *scriptHost, cmd *Command, args [][]byte) int {
 }
 
 // replacedPrice is the size of the value that a command replaces.
-func replacedPrice(h *scriptHost, _ *Command, args [][]byte) int { return h.sizeOf(args[1]) }
+func replacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.sizeOf(args[1]) }
 
-func lcsPrice(h *scriptHost, _ *Command, args [][]byte) int {
+func lcsPrice(h *Pricer, _ *Command, args [][]byte) int {
 	const byteSteps = 64 // bytes of a step elsewhere
 	return cost(h.sizeOf(args[1])+1, (h.sizeOf(args[2])+1)*byteSteps/8)
 }
 
 // sortPrice is the price of SORT: each GET looks up a key for each element.
-func sortPrice(h *scriptHost, cmd *Command, args [][]byte) int {
+func sortPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	return cost(h.sizeOfKeys(cmd, args), 4+len(args)/2)
 }
 
 // sizeOfKeys is how much all keys of a call hold.
-func (h *scriptHost) sizeOfKeys(cmd *Command, args [][]byte) (n int) {
+func (h *Pricer) sizeOfKeys(cmd *Command, args [][]byte) (n int) {
 	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
 		n += h.sizeOf(key)
@@ -72,7 +79,7 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 }
 
 // sizeOf is how much a key holds: elements, or 64 bytes of a string.
-func (h *scriptHost) sizeOf(key []byte) int {
+func (h *Pricer) sizeOf(key []byte) int {
 	space := h.caller.e.data.dbs[h.caller.e.data.numberOf(h.db, key)].space
 	if space == nil {
 		return 0
@@ -86,3 +93,6 @@ func (h *scriptHost) sizeOf(key []byte) int {
 	}
 	return value.Len(rec)
 }
+
+// Level returns the cluster feature level of the log, on which a price may depend.
+func (h *Pricer) Level() int { return h.caller.Level() }

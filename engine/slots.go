@@ -79,3 +79,6 @@ func SlotFor(cmd *Command, args [][]byte) (slot int, fault Error) {
 	}
 	return slot, ""
 }
+
+// IsPartitioned reports whether the call runs in a slot range of a partitioned database 0.
+func IsPartitioned(c *Call) bool { return c.db >= PartsFrom }

@@ -23,7 +23,7 @@ var wordFP32 = []byte("FP32")
 // Pack returns arguments with the same effect and reply, which are valid until the next call. REQUIRES: their number
 // fits the command.
 func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
-	if cmd != vaddRow {
+	if cmd.Name != "vadd" {
 		return args
 	}
 	at := 2

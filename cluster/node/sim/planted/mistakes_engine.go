@@ -134,9 +134,12 @@ var inEngine = []Mistake{
 	}},
 	{"read-before-write", true, "transactions is not linearizable", []change{
 		{"engine", "cmdLrange", `if l == nil {`,
-			`if at := c.e.data.dbs[c.db].space.Version(c.Args[1]); l != nil && c.inExec && c.applying &&
-				at == c.e.entry.index && at%4 == 0 { end = int64(l.Len()) - 2 }
+			`if l != nil && c.PlantedWrite() { end = int64(l.Len()) - 2 }
 			if l == nil {`},
+		{"engine", "Call.InScript", `return c.inScript`, `return c.inScript }
+			func (c *Call) PlantedWrite() bool {
+				at := c.e.data.dbs[c.db].space.Version(c.Args[1])
+				return c.inExec && c.applying && at == c.e.entry.index && at%4 == 0`},
 	}},
 	{"transaction-runs-again", false, "transactions is not linearizable", []change{
 		{"engine", "Engine.execOnce", `case !mayRun:`,
