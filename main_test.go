@@ -7,7 +7,7 @@
 //	go test ./cluster/node/acceptance -long      thirty leaders killed, fifty paused; an update; two processors
 //	go test ./cluster/node/acceptance/copies -long    twenty moments restored from an archive
 //	go test ./cluster/node/acceptance/manual -thorough    the manual's shell blocks (as root, with systemd)
-//	go test ./engine -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size
+//	go test ./engine/internal/core -run 'Amplification|HeapFollows' -long    amplifying requests at ten times the size
 //	go test ./cluster/node/acceptance/lint -long      go vet and staticcheck
 //	go test ./cluster/node/torture -run 'ShortRun|Namespaces' -long    100 s on three nodes, and on five
 //	go test -tags integration ./cluster/foxtailtest -run TestHowLong -long -v    start and stop times of test nodes
@@ -15,7 +15,7 @@
 //	go test ./cluster/wal -run EveryByte -long   each byte of a log and of a snapshot flipped in turn
 //	go test ./resp -run Battery -long            hostile clients: gigabytes, a million commands, half-open connections
 //	go test ./engine -run 'Fused|Processors' -long         no result depends on the processor's rounding
-//	go test ./engine -run '^$' -fuzz FuzzRestorePayload    every decoder has a fuzzer
+//	go test ./engine/internal/core -run '^$' -fuzz FuzzRestorePayload    every decoder has a fuzzer
 //
 // Random commands are compared with redis-server, and a thousand random databases go from one redis-server through
 // Foxtail to another:

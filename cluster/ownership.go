@@ -1,6 +1,6 @@
 package cluster
 
-// disowner is a state machine with databases that may be on another shard by now (engine/settle.go).
+// disowner is a state machine with databases that may be on another shard by now (engine/internal/core/settle.go).
 type disowner interface {
 	Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool))
 }

@@ -9,22 +9,22 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 )
 
 // TestState logs a hash of the state after each command of all sessions, and of many numbers.
 func TestState(t *testing.T) {
 	h := fnv.New64a()
-	for _, f := range sessions(t) {
-		b := transcript.NewBare(1, reopen)
+	for _, f := range sessiontest.Files(t, "testdata") {
+		b := transcript.NewBare(1, sessiontest.Reopen)
 		rep, err := f.Run(b, transcript.Options{Bare: true, Between: func() error {
-			h.Write(snapshot(t, b.Engines()[0]))
+			h.Write(sessiontest.Snapshot(t, b.Engines()[0]))
 			return nil
 		}})
-		report(t, rep, err)
+		sessiontest.Report(t, rep, err)
 	}
-	b := transcript.NewBare(1, reopen)
+	b := transcript.NewBare(1, sessiontest.Reopen)
 	for i := range 300 {
 		for _, line := range []string{
 			"GEOADD geo %d.37 %[1]d.21 m%[1]d", "GEODIST geo m0 m%d",
@@ -41,13 +41,13 @@ func TestState(t *testing.T) {
 			fmt.Fprint(h, v)
 		}
 	}
-	h.Write(snapshot(t, b.Engines()[0]))
+	h.Write(sessiontest.Snapshot(t, b.Engines()[0]))
 	t.Logf("state %016x", h.Sum64())
 }
 
 // Replicas may run on different processors: one without fused multiply-add, and arm64, which fuses by itself.
 func TestSameStateOnAllProcessors(t *testing.T) {
-	if !*engine.Long {
+	if !*long {
 		t.Skip("-long builds the tests for other processors")
 	}
 	run := func(t *testing.T, args ...string) string {

@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
-// A command with engine.JoinRelay goes from shard to shard, and each says where it goes next (engine/relay.go).
+// A command with engine.JoinRelay goes from shard to shard, and each says where it goes next
+// (engine/internal/core/relay.go).
 
 func (c *command) isRelayed() bool {
 	return c.row.Spread != nil && c.row.Spread.Join == engine.JoinRelay

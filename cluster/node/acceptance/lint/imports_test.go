@@ -18,6 +18,7 @@ var importRules = []struct {
 	// The module of the stemmers imports log, for a function that none of them calls.
 	{"engine", []string{"/cluster", "/resp", "/bench", "go.etcd.io/", "tidwall/redcon", "net"},
 		[]string{"os", "syscall", "crypto/rand", "log"}},
+	{"engine/internal/testhelp", []string{"/bench"}, nil},
 	{"engine/internal/treegen", []string{"/engine", "/cluster", "/resp", "/bench"}, nil}, // a tool
 	// runs sessions against any server
 	{"engine/transcript", []string{"/cluster", "/bench"}, nil},

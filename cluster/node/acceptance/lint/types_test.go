@@ -19,7 +19,7 @@ var ceilings = []struct {
 }{
 	{"resp", "Server", 75, 42},
 	{"resp", "Conn", 401, 42},
-	{"engine", "Engine", 105, 35},
+	{"engine/internal/core", "Engine", 105, 35},
 	{"cluster", "Node", 100, 26},
 	{"cluster", "group", 244, 52},
 }
@@ -30,12 +30,12 @@ const packageLinesMax = 8000
 // largePackages have more lines than packageLinesMax. A ceiling here only falls: to add to such a package, first move
 // a part of it into a package of its own.
 var largePackages = map[string]int{
-	"cluster":          16600,
-	"cluster/node/sim": 10200,
-	"engine":           37000,
-	"engine/lua":       9700,
-	"engine/value":     13800,
-	"resp":             20400,
+	"cluster":              16600,
+	"cluster/node/sim":     10200,
+	"engine/internal/core": 37000,
+	"engine/lua":           9700,
+	"engine/value":         13800,
+	"resp":                 20400,
 }
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.

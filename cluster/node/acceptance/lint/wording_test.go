@@ -42,14 +42,14 @@ var standardTerms = map[string]string{
 
 // wordingExempt lists the paths that are not checked: code that only tests and measures, and the
 // error texts that old feature levels must keep.
-var wordingExempt = []string{"bench", "cluster/node/sim", "cluster/node/acceptance", "engine/reworded.go"}
+var wordingExempt = []string{"bench", "cluster/node/sim", "cluster/node/acceptance", "engine/internal/core/reworded.go"}
 
 // matchedByStatus starts a reason that nodes report and that foxtail status of released versions looks for.
 const matchedByStatus = "it hangs up at once"
 
 // textsOutsideGo are the other files with text for users.
 var textsOutsideGo = []string{
-	"engine/commands.txt", "cluster/node/web/console.html", "cluster/deploy/alerts.yaml",
+	"engine/internal/core/commands.txt", "cluster/node/web/console.html", "cluster/deploy/alerts.yaml",
 	"cluster/deploy/dashboard.json",
 }
 

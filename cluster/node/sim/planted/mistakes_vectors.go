@@ -4,7 +4,7 @@ package planted
 var inVectors = []Mistake{
 	// Edits apply to the set that they were chosen for.
 	{"links-for-another-set", false, "changes another vector set", []change{
-		{"engine", "Links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
+		{core, "Links.find", `isSet && set.ID() == id`, `isSet && set != nil`},
 	}},
 	// Only edits free slots.
 	{"removal-frees-its-slot", false, "links of a vector set are wrong", []change{

@@ -1,0 +1,122 @@
+package engine
+
+import "github.com/laurocaetano/foxtail/engine/internal/core"
+
+// The properties of a command, as its row in the command table states them.
+
+// Flags are a command's properties, named as COMMAND INFO names them.
+type Flags = core.Flags
+
+// These constants are values of Flags.
+const (
+	Write           = core.Write
+	ReadOnly        = core.ReadOnly
+	DenyOOM         = core.DenyOOM
+	Admin           = core.Admin
+	PubSub          = core.PubSub
+	NoScript        = core.NoScript
+	Blocking        = core.Blocking
+	Loading         = core.Loading
+	Stale           = core.Stale
+	Fast            = core.Fast
+	NoAuth          = core.NoAuth
+	NoMulti         = core.NoMulti
+	MovableKeys     = core.MovableKeys
+	SkipMonitor     = core.SkipMonitor
+	SkipSlowlog     = core.SkipSlowlog
+	AllowBusy       = core.AllowBusy
+	Asking          = core.Asking
+	NoAsyncLoading  = core.NoAsyncLoading
+	MayReplicate    = core.MayReplicate
+	NoMandatoryKeys = core.NoMandatoryKeys
+	Protected       = core.Protected
+	Slow            = core.Slow
+	Log             = core.Log
+	UnblockOnDelete = core.UnblockOnDelete
+	Cheap           = core.Cheap
+	FiltersKeys     = core.FiltersKeys
+)
+
+// SessionFlags is described at core.SessionFlags.
+const SessionFlags = core.SessionFlags
+
+// These constants are described at core.CatKeyspace.
+const (
+	CatKeyspace    = core.CatKeyspace
+	CatRead        = core.CatRead
+	CatWrite       = core.CatWrite
+	CatSet         = core.CatSet
+	CatSortedSet   = core.CatSortedSet
+	CatList        = core.CatList
+	CatHash        = core.CatHash
+	CatString      = core.CatString
+	CatBitmap      = core.CatBitmap
+	CatHyperLogLog = core.CatHyperLogLog
+	CatGeo         = core.CatGeo
+	CatStream      = core.CatStream
+	CatPubSub      = core.CatPubSub
+	CatAdmin       = core.CatAdmin
+	CatFast        = core.CatFast
+	CatSlow        = core.CatSlow
+	CatBlocking    = core.CatBlocking
+	CatDangerous   = core.CatDangerous
+	CatConnection  = core.CatConnection
+	CatTransaction = core.CatTransaction
+	CatScripting   = core.CatScripting
+	CatSearch      = core.CatSearch
+	CatJSON        = core.CatJSON
+	CatVectorSet   = core.CatVectorSet
+)
+
+// KeyFlags say what a command does to the keys of one KeySpec.
+type KeyFlags = core.KeyFlags
+
+// These constants are values of KeyFlags.
+const (
+	KeyRW         = core.KeyRW
+	KeyRO         = core.KeyRO
+	KeyOW         = core.KeyOW
+	KeyRM         = core.KeyRM
+	KeyAccess     = core.KeyAccess
+	KeyUpdate     = core.KeyUpdate
+	KeyInsert     = core.KeyInsert
+	KeyDelete     = core.KeyDelete
+	KeyNotKey     = core.KeyNotKey
+	KeyIncomplete = core.KeyIncomplete
+	KeyVariable   = core.KeyVariable
+)
+
+// Traits are the properties of a command that Redis has no flag for.
+type Traits = core.Traits
+
+// These constants are values of Traits.
+const (
+	IgnoresDB       = core.IgnoresDB
+	AllDBs          = core.AllDBs
+	AnyShard        = core.AnyShard
+	ByCursor        = core.ByCursor
+	ChangesShared   = core.ChangesShared
+	KillsScript     = core.KillsScript
+	ShowsScript     = core.ShowsScript
+	Wraps           = core.Wraps
+	BlocksOnRequest = core.BlocksOnRequest
+	NamesChannel    = core.NamesChannel
+	NamesChannels   = core.NamesChannels
+	NamesPatterns   = core.NamesPatterns
+	UsesFieldsets   = core.UsesFieldsets
+	Relays          = core.Relays
+)
+
+// Join says how the replies of two shards become one.
+type Join = core.Join
+
+// These constants are values of Join.
+const (
+	JoinNone   = core.JoinNone
+	JoinFirst  = core.JoinFirst
+	JoinSum    = core.JoinSum
+	JoinMin    = core.JoinMin
+	JoinArrays = core.JoinArrays
+	JoinRanges = core.JoinRanges
+	JoinRelay  = core.JoinRelay
+)

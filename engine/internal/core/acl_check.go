@@ -1,0 +1,190 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// A session checks a command against its user before it proposes it. What a script calls is known
+// only when it runs: there the engine checks against the user that proposed the script
+// (BatchWriter.AsUser), with the same result on every node.
+
+// Denial is what a user lacks for a command.
+type Denial uint8
+
+const (
+	Allowed Denial = iota
+	DeniedDB
+	DeniedCommand
+	DeniedKey
+	DeniedChannel
+)
+
+// String names the reason as ACL LOG does.
+func (d Denial) String() string { return [...]string{"", "database", "command", "key", "channel"}[d] }
+
+// Replies to a command whose user may not use its databases, keys or channels.
+const (
+	NoPermDB      Error = "NOPERM No permissions to access database"
+	NoPermKey     Error = "NOPERM No permissions to access a key"
+	NoPermChannel Error = "NOPERM No permissions to access a channel"
+)
+
+// NoPermCommand is the reply to a command that its user may not run.
+func NoPermCommand(user, name string) Error {
+	who := "User " + user
+	if user == "" { // where that is not known
+		who = "This user"
+	}
+	return Error(oneLine("NOPERM " + who + " has no permissions to run the '" + name + "' command"))
+}
+
+// Reply is the error for a command that Check denies because of object.
+func (d Denial) Reply(user string, cmd *Command, object string) Error {
+	switch d {
+	case Allowed:
+		return ""
+	case DeniedCommand:
+		return NoPermCommand(user, cmd.Name)
+	case DeniedDB:
+		return NoPermDB
+	case DeniedChannel:
+		return NoPermChannel
+	}
+	if cmd.readsByPattern() && strings.HasSuffix(object, sortOption) {
+		return Error("ERR " + object + " denied due to insufficient ACL permissions.")
+	}
+	return NoPermKey
+}
+
+// Check reports what the user lacks for a command in a database, and which command, database, key
+// or channel is the reason. One selector that allows the command is enough. Else the selector counts that denies
+// it last, and of equal ones that with the last argument.
+func (u *ACLUser) Check(db int, cmd *Command, args [][]byte) (worst Denial, object string) {
+	at := func(object string) int {
+		return slices.IndexFunc(args, func(a []byte) bool { return string(a) == object })
+	}
+	for i := range u.Selectors {
+		d, what := u.Selectors[i].check(db, cmd, args)
+		if d == Allowed {
+			return Allowed, ""
+		}
+		if d > worst || d == worst && at(what) > at(object) {
+			worst, object = d, what
+		}
+	}
+	return worst, object
+}
+
+func (s *ACLSelector) check(db int, cmd *Command, args [][]byte) (Denial, string) {
+	if cmd.Flags&NoAuth == 0 && !s.commandOK(cmd, args) {
+		return DeniedCommand, cmd.Name
+	}
+	if denied := s.deniedDB(cmd, db, args); denied != "" {
+		return DeniedDB, denied
+	}
+	if key, ok := s.keysOK(cmd, args); !ok {
+		return DeniedKey, key
+	}
+	channels, patterns := cmd.channels(args)
+	for _, channel := range channels {
+		if !s.channelOK(channel, patterns) {
+			return DeniedChannel, string(channel)
+		}
+	}
+	return Allowed, ""
+}
+
+// commandOK follows the last rule about the command. A rule such as "+select|0" allows calls
+// with this first argument.
+func (s *ACLSelector) commandOK(cmd *Command, args [][]byte) bool {
+	name, sub, _ := strings.Cut(cmd.Name, "|")
+	categories := cmd.Categories()
+	for i := len(s.rules) - 1; i >= 0; i-- {
+		r := &s.rules[i]
+		allow := r.text[0] == '+'
+		switch {
+		case r.category&categories != 0:
+			return allow
+		case r.name != name:
+		case r.sub == "" || r.sub == sub:
+			return allow
+		case allow && sub == "" && len(args) > 1 && EqualFold(args[1], r.sub):
+			return true
+		}
+	}
+	return s.AllCommands
+}
+
+// ChannelOK reports whether any selector allows a channel, or a pattern of channels.
+func (u *ACLUser) ChannelOK(channel []byte, isPattern bool) bool {
+	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool { return s.channelOK(channel, isPattern) })
+}
+
+// channelOK allows a pattern only if it is a rule word by word.
+func (s *ACLSelector) channelOK(channel []byte, isPattern bool) bool {
+	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
+		return isPattern && p == string(channel) || !isPattern && Match([]byte(p), channel)
+	})
+}
+
+const sortOption = " option of SORT"
+
+// keysOK reports whether the selector allows the command's keys; bad is the first that it denies.
+func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) {
+	if s.AllKeys {
+		return "", true
+	}
+	if cmd.readsByPattern() && !slices.ContainsFunc(s.Keys, func(k ACLKey) bool { return k.Read && k.Pattern == "*" }) {
+		// The arguments do not show which keys these options read.
+		switch w := readSortWords(args); {
+		case w.by > 0:
+			return "BY" + sortOption, false
+		case w.get > 0:
+			return "GET" + sortOption, false
+		}
+	}
+	if at := cmd.exposes; at != 0 && at < len(args) && !s.readsAll(args[at]) {
+		return string(args[at]), false
+	}
+	for i := range cmd.Keys {
+		first, last, step, fits := cmd.Keys[i].find(args)
+		if !fits {
+			continue // the command replies its own error
+		}
+		flags := cmd.KeyFlags(i, args)
+		read := flags&KeyAccess != 0
+		write := flags&(KeyInsert|KeyDelete|KeyUpdate) != 0
+		for at := first; at <= last; at += step {
+			if !s.keyOK(args[at], read, write) {
+				return string(args[at]), false
+			}
+			if reads := cmd.Keys[i].reads; reads != nil && !s.keyOK(args[at], true, write) && reads(args, at) {
+				return string(args[at]), false
+			}
+		}
+	}
+	return "", true
+}
+
+func (s *ACLSelector) keyOK(key []byte, read, write bool) bool {
+	return slices.ContainsFunc(s.Keys, func(k ACLKey) bool {
+		return (k.Read || !read) && (k.Write || !write) && Match([]byte(k.Pattern), key)
+	})
+}
+
+// denied is the error of a call that the script's user may not make; "": it may.
+func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
+	e := h.caller.e
+	if e.entry.user == "" {
+		return ""
+	}
+	d := DeniedCommand // if the user was deleted since it sent the script
+	if u := e.User(e.entry.user); u != nil {
+		d, _ = u.Check(h.db, cmd.keysAt(e.entry.level), args)
+	}
+	if d == Allowed {
+		return ""
+	}
+	return "ERR ACL failure in script: " + strings.TrimPrefix(string(d.Reply(e.entry.user, cmd, "")), "NOPERM ")
+}

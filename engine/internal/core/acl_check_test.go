@@ -1,0 +1,124 @@
+package core
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+func applyAs(t *testing.T, e *Engine, user string, words ...string) string {
+	t.Helper()
+	b := &BatchWriter{}
+	b.AsUser(user)
+	args := make([][]byte, len(words))
+	for i, w := range words {
+		args[i] = []byte(w)
+	}
+	b.Command(0, args)
+	if b.Len() != 1 {
+		t.Fatalf("%d operations", b.Len())
+	}
+	sink := &errorSink{}
+	if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()}, sink); err != nil {
+		t.Fatal(err)
+	}
+	return sink.err
+}
+
+// errorSink keeps the last error that was answered.
+type errorSink struct {
+	discard
+	err string
+}
+
+func (s *errorSink) Reply(int) Reply      { return s }
+func (s *errorSink) Done()                {}
+func (s *errorSink) Blocked(int, uint64)  {}
+func (s *errorSink) Unblock(uint64) Reply { return Discard }
+func (s *errorSink) Err(e Error)          { s.err = string(e) }
+
+// The rights are those at the entry's place in the log, and a user that is gone
+// has none.
+func TestScriptsOfUsersThatChange(t *testing.T) {
+	e := New(DefaultOptions())
+	set := func(rules ...string) {
+		t.Helper()
+		b := &BatchWriter{}
+		b.SetUser("u", nil, rules)
+		if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()},
+			&errorSink{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const script = "return redis.call('SET', KEYS[1], 'v')"
+	set("on", "nopass", "~a", "+eval", "+set")
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); got != "" {
+		t.Errorf("allowed: %s", got)
+	}
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "b"); !strings.Contains(got,
+		"ACL failure in script: No permissions to access a key") {
+		t.Errorf("another key: %q", got)
+	}
+	set("-set")
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got,
+		"ACL failure in script: User u has no permissions to run the 'set' command") {
+		t.Errorf("without SET: %q", got)
+	}
+	b := &BatchWriter{}
+	b.DelUsers([]string{"u"})
+	if err := e.Apply(Entry{Index: e.Applied() + 1, Term: 1, UnixMs: 1, Seed: 1, Data: b.Bytes()},
+		&errorSink{}); err != nil {
+		t.Fatal(err)
+	}
+	if got := applyAs(t, e, "u", "EVAL", script, "1", "a"); !strings.Contains(got,
+		"ACL failure in script: User u has no permissions to run the 'set' command") {
+		t.Errorf("without the user: %q", got)
+	}
+}
+
+// Sessions and scripts check by the same rules: the last one about a command counts.
+func TestCheckCommandRules(t *testing.T) {
+	configGet, configSet := Command{Name: "config|get"}, Command{Name: "config|set"}
+	get, del, sel := Lookup([]byte("get")), Lookup([]byte("del")), &Command{Name: "select"}
+	for _, test := range []struct {
+		rules   string
+		cmd     *Command
+		line    string
+		allowed bool
+	}{
+		{"+@all", get, "GET a", true},
+		{"-@all +@read", get, "GET a", true},
+		{"-@all +@read", del, "DEL a", false},
+		{"+@all -@read +get", get, "GET a", true},
+		{"+@all +get -@read", get, "GET a", false},
+		{"+config", &configGet, "CONFIG GET x", true},
+		{"+config -config|get", &configGet, "CONFIG GET x", false},
+		{"+config -config|get", &configSet, "CONFIG SET x y", true},
+		{"+config|get", &configSet, "CONFIG SET x y", false},
+		{"+get", &configGet, "CONFIG GET x", false},
+		{"+select|0", sel, "SELECT 0", true},
+		{"+select|0", sel, "SELECT 1", false},
+		{"+select|0 +select|1", sel, "SELECT 0", true},
+		{"+select|0 -select", sel, "SELECT 0", false},
+		{"+select|0 -@slow", sel, "SELECT 0", false},
+		{"-select +select|0", sel, "SELECT", false},
+		{"", &Command{Name: "auth", Flags: NoAuth}, "AUTH x", true},
+	} {
+		u, fault := ParseACLUser("user u allkeys "+test.rules, nil)
+		if fault != "" {
+			t.Fatal(fault)
+		}
+		if d, _ := u.Check(0, test.cmd, args(test.line)); (d == Allowed) != test.allowed {
+			t.Errorf("%s: %s: denied %q", test.rules, test.line, d)
+		}
+	}
+}
+
+func TestUserWithoutOperation(t *testing.T) {
+	b := &BatchWriter{}
+	b.AsUser("u")
+	e := New(DefaultOptions())
+	if err := e.Apply(Entry{Index: 1, Term: 1, Data: b.Bytes()}, &errorSink{}); !errors.Is(err, ErrBatch) {
+		t.Errorf("got %v", err)
+	}
+}

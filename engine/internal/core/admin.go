@@ -1,0 +1,73 @@
+package core
+
+// opAdmin changes what is in no database: users, settings, the feed, or all that shards share. It has three lists of
+// words: what it does and a name, the base rules of a user, and the words of the change.
+const opAdmin = 6
+
+// What an opAdmin does. These words are in the log.
+const (
+	adminSetUser     = "set"
+	adminDelUsers    = "del"
+	adminLoadUsers   = "load"
+	adminImportUsers = "import"
+	adminSettings    = "settings"
+	adminFeed        = "feed" // the name is a FeedWish
+	adminShared      = "common"
+)
+
+func (b *BatchWriter) admin(what, name string, base, words []string) {
+	b.begin(opAdmin)
+	b.sync() // who has no right any more has none after a loss of power, and settings are the same on all nodes
+	for _, list := range [][]string{{what, name}, base, words} {
+		b.uint(uint64(len(list)))
+		for _, w := range list {
+			b.bytes([]byte(w))
+		}
+	}
+}
+
+func (r *batchReader) words() (list []string) {
+	for n := r.count(); n > 0 && r.err == nil; n-- {
+		list = append(list, string(r.bytes()))
+	}
+	return list
+}
+
+func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
+	head, base, words := r.words(), r.words(), r.words()
+	if len(head) != 2 {
+		r.fail("change of users cut off")
+	}
+	if r.err != nil {
+		return
+	}
+	reply := sink.Reply(op)
+	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
+		return
+	}
+	switch head[0] {
+	case adminSetUser:
+		e.users.set(head[1], base, words, reply)
+	case adminDelUsers:
+		e.users.delete(words, reply)
+	case adminLoadUsers:
+		e.users.load(words, reply)
+	case adminImportUsers:
+		if e.users.changed != 0 {
+			reply.OK()
+			return
+		}
+		e.users.load(words, reply)
+	case adminFeed:
+		e.feed.apply(FeedWish(head[1]))
+		e.events.setObserved()
+		reply.OK()
+	case adminShared:
+		e.shared.apply(words, reply)
+	case adminSettings:
+		e.settings.apply(words)
+		reply.OK()
+	default:
+		r.fail("change of users " + head[0])
+	}
+}

@@ -1,0 +1,161 @@
+//go:build linux && !race
+
+package core
+
+import (
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// largeKeys has the key that suits a group of commands.txt. Rows of other groups get each of everyType.
+var (
+	largeKeys = map[string]string{
+		"string": "string", "bitmap": "string", "list": "list", "hash": "hash", "set": "set",
+		"sorted-set": "sorted-set",
+		"stream":     "stream", "hyperloglog": "hyperloglog", "geo": "geo", "json": "json", "vectorset": "vectorset",
+	}
+	everyType = []string{"string", "list", "hash", "set", "sorted-set", "stream", "json", "vectorset"}
+)
+
+// argumentValues has values for arguments, by name or else by type. The widest come first. All arguments of one request
+// take the value with the same number, so that bounds suit each other. # is the number of the repetition.
+var argumentValues = map[string][]string{
+	"member": {"m#"}, "member1": {"m1"}, "member2": {"m2"}, "field": {"m#"}, "element": {"m#", "none"},
+	"pivot": {"none"},
+	"start": {"0", "-"}, "stop": {"-1", "+"}, "end": {"-1", "+"}, "index": {"-1", "0"}, "cursor": {"0"},
+	"min": {"-inf", "-", "0"}, "max": {"+inf", "+", "-1"}, "score-min": {"-inf"}, "score-max": {"+inf"},
+	"count": {"100000000", "1"}, "num-matches": {"0"}, "limit": {"0"}, "len": {"0"}, "maxcount": {"100000000"},
+	"maxsize": {"100000000"}, "offset": {"400000000", "0"}, "bit": {"0"}, "encoding": {"i64"}, "operation": {"XOR"},
+	"id": {"#-1", "*"}, "last-id": {"100000000-1"}, "threshold": {"0"}, "min-idle-time": {"0"},
+	"group": {"g"}, "groupname": {"g", "new"}, "consumer": {"c"}, "consumername": {"c"},
+	"longitude": {"10.#"}, "latitude": {"20.#"}, "radius": {"100000000"}, "width": {"100000000"},
+	"height": {"100000000"},
+	"path":   {"$..*", "$[*]"}, "value": {`"v"`, "1"}, "timeout": {"1"}, "seconds": {"1000"},
+	"milliseconds": {"1000000"},
+	"name":         {"index", "new"}, "query": {"a|b"}, "attribute": {"g"}, "alias": {"alias", "new"},
+	"library-name": {"lib"},
+	"type":         {"string"}, "index2": {"0"},
+
+	"pattern": {"*?*?*?*z"}, "unix-time": {"4000000000000", "4000000000"}, "integer": {"1"}, "double": {"1"},
+	"string": {"1"},
+}
+
+// valueChoices is the most values that an argument has.
+const valueChoices = 3
+
+// derivation makes one request from a syntax line.
+type derivation struct {
+	rng     *rand.Rand
+	key     string
+	times   int  // of each argument that may be repeated
+	options bool // it has some of the optional arguments
+	choice  int  // among argumentValues
+	args    [][]byte
+}
+
+// derive returns requests for a row: plain ones, or some with options and many repetitions. Each comes as a sequence of
+// candidates, of which the command may refuse some.
+func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
+	doc := DocOf(row.Name)
+	keys := everyType
+	if key, has := largeKeys[doc.Group]; has || len(row.Keys) == 0 || row.Flags&CatScripting != 0 {
+		keys = []string{key}
+	}
+	times := z.elements
+	switch {
+	case !withOptions:
+		times = 2
+	case !hasChoices(doc.Args):
+		keys = nil
+	case slices.ContainsFunc(row.Keys, func(k KeySpec) bool { return k.KeyNum || k.Last < 0 || k.Unknown }):
+		times = z.repeats
+	}
+	if withOptions && z.scale > 1 {
+		keys = slices.Repeat(keys, 2)
+	}
+	return func(yield func(iter.Seq[[][]byte]) bool) {
+		for _, key := range keys {
+			d := derivation{rng: rng, key: key, times: times, options: withOptions}
+			if !yield(d.candidates(row.Name, doc.Args)) {
+				return
+			}
+		}
+	}
+}
+
+func (d derivation) candidates(name string, syntax []Arg) iter.Seq[[][]byte] {
+	return func(yield func([][]byte) bool) {
+		for d.choice = range valueChoices {
+			d.args = args(strings.ReplaceAll(name, "|", " "))
+			if d.sequence(syntax, 1); !yield(d.args) {
+				return
+			}
+		}
+	}
+}
+
+func hasChoices(list []Arg) bool {
+	return slices.ContainsFunc(list, func(a Arg) bool {
+		return a.Optional || a.Multiple || a.Type == "oneof" || hasChoices(a.Args)
+	})
+}
+
+// sequence adds arguments, for the repetition with a number.
+func (d *derivation) sequence(list []Arg, number int) {
+	for _, a := range list {
+		widens := a.Multiple || a.Name == "count" || a.Name == "path" || a.Type == "pattern"
+		if a.Optional && (!d.options || !widens && d.rng.IntN(2) == 0) {
+			continue
+		}
+		if !a.Multiple {
+			d.token(a)
+			d.argument(a, number)
+			continue
+		}
+		for i := range d.times {
+			if i == 0 || a.MultipleToken {
+				d.token(a)
+			}
+			d.argument(a, i+1)
+		}
+	}
+}
+
+func (d *derivation) token(a Arg) {
+	if a.Token != "" {
+		d.args = append(d.args, []byte(a.Token))
+	}
+}
+
+func (d *derivation) argument(a Arg, number int) {
+	word := d.key
+	switch {
+	case a.Type == "pure-token":
+		return
+	case a.Type == "block":
+		d.sequence(a.Args, number)
+		return
+	case a.Type == "oneof":
+		one := a.Args[d.rng.IntN(len(a.Args))]
+		one.Optional = false
+		d.sequence([]Arg{one}, number)
+		return
+	case a.Type == "key" && (strings.HasPrefix(a.Name, "d") || a.Name == "newkey" || a.Token != ""):
+		word = "destination"
+	case a.Type == "key":
+	case strings.HasPrefix(a.Name, "num") && a.Name != "num-matches" && a.Name != "number":
+		word = strconv.Itoa(d.times)
+	default:
+		values, has := argumentValues[a.Name]
+		if !has {
+			values = argumentValues[a.Type]
+		}
+		if word = values[d.choice%len(values)]; strings.Contains(word, "#") {
+			word = strings.ReplaceAll(word, "#", strconv.Itoa(number))
+		}
+	}
+	d.args = append(d.args, []byte(word))
+}

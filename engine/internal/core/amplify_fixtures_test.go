@@ -1,0 +1,331 @@
+//go:build linux && !race
+
+package core
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// sizes are those of the data and the requests of TestAmplification.
+type sizes struct {
+	scale    int
+	elements int // of a key, and of a request that names elements
+	repeats  int // of a key or an option in one request
+}
+
+// commandLine makes the arguments of a command. Strings are split at blanks, and bytes stay one argument.
+func commandLine(parts ...any) (list [][]byte) {
+	for _, part := range parts {
+		switch part := part.(type) {
+		case string:
+			list = append(list, args(part)...)
+		case int:
+			list = append(list, strconv.AppendInt(nil, int64(part), 10))
+		case []byte:
+			list = append(list, part)
+		default:
+			list = append(list, part.([][]byte)...)
+		}
+	}
+	return list
+}
+
+// repeated returns the words of a text n times. # stands for the number of the repetition, from 1 on.
+func repeated(n int, text string) (list [][]byte) {
+	if !strings.Contains(text, "#") {
+		return slices.Repeat(args(text), n)
+	}
+	for i := range n {
+		list = append(list, args(strings.ReplaceAll(text, "#", strconv.Itoa(i+1)))...)
+	}
+	return list
+}
+
+// text returns one argument: a beginning, n times a middle, and an end.
+func text(begin string, n int, middle, end string) []byte {
+	if !strings.Contains(middle, "#") {
+		return []byte(begin + strings.Repeat(middle, n) + end)
+	}
+	b := []byte(begin)
+	for i := range n {
+		b = append(b, strings.ReplaceAll(middle, "#", strconv.Itoa(i+1))...)
+	}
+	return append(b, end...)
+}
+
+func applyBatch(t testing.TB, e *Engine, b *BatchWriter, reply *clientReply) {
+	index := e.Applied() + 1
+	entry := Entry{Index: index, Term: 1, UnixMs: testStartMs, Seed: index, Origin: 1, Data: b.Bytes()}
+	if err := e.Apply(entry, reply); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// applyAll runs commands that must succeed.
+func applyAll(t testing.TB, e *Engine, db int, commands ...[][]byte) {
+	var b BatchWriter
+	for _, command := range commands {
+		b.Command(db, command)
+	}
+	reply := &clientReply{copied: clientBytesMax}
+	if applyBatch(t, e, &b, reply); reply.err != "" {
+		t.Fatalf("%s, or a command after it: %s", describe(commands[0]), reply.err)
+	}
+}
+
+// templatesDB has the keys of the fixture of values. Database 0 gets copies of those that a request names.
+const templatesDB = 9
+
+// fixture is the data for some rows.
+type fixture struct {
+	snapshot  []byte
+	templates map[string]bool // nil: database 0 has all the data
+	engine    *Engine         // nil: it must be restored
+	digests   map[string][sha1.Size]byte
+	garbage   *int // heapBytes after the last collection
+}
+
+type fixtures struct {
+	values, keys, search, scripts *fixture
+
+	onceCalls int
+}
+
+func newFixtures(t *testing.T, z sizes) *fixtures {
+	garbage := new(int)
+	build := func(db int, commands [][][]byte) *fixture {
+		e := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
+		applyAll(t, e, db, commands...)
+		return &fixture{
+			snapshot: snapshotBytes(t, e), engine: e, digests: map[string][sha1.Size]byte{}, garbage: garbage,
+		}
+	}
+	f := &fixtures{
+		values: build(templatesDB, z.values()), keys: build(0, z.keys()), search: build(0, z.documents()),
+		scripts: build(0, z.scripts()),
+	}
+	f.search.discard() // open builds the indexes
+	f.values.templates = map[string]bool{}
+	f.values.engine.data.dbs[templatesDB].space.Range(nil, nil, false, func(rec record) bool {
+		f.values.templates[string(rec.Key())] = true
+		return true
+	})
+	return f
+}
+
+// longName is the name of a hash and the beginning of that of a stream.
+var longName = text("", 32<<10, "k", "")
+
+// values has a large key of each type, named after the group of its commands, and keys of special shapes.
+func (z sizes) values() [][][]byte {
+	n := z.elements
+	list := [][][]byte{
+		commandLine("SET string", text("", 64*n, "\x55", "")), commandLine("SET counter 1"),
+		commandLine("SET text1", text("", 1000*z.scale, "ab", "")), commandLine("SET text2", text("", 2500, "ba", "")),
+		commandLine("RPUSH list", repeated(n, "m#")), commandLine("RPUSH equal", repeated(4*n, "1")),
+		commandLine("RPUSH blocks", slices.Repeat([][]byte{text("", 4200, "b", "")}, n/10)),
+		commandLine("HSET hash", repeated(n, "m# #")), commandLine("HSET", longName, repeated(n, "m# #")),
+		commandLine("HSET fat 1", text("", 1<<20, "f", ""), text("", 1<<20, "a", ""), "1"),
+		commandLine("SADD set", repeated(n, "m#")), commandLine("SADD fatset", text("", 1<<20, "a", "")),
+		commandLine("ZADD sorted-set", repeated(n, "# m#")), commandLine("ZADD fatzset 1", text("", 1<<20, "a", "")),
+		commandLine("GEOADD geo", repeated(n, "10.# 20.# m#")), commandLine("PFADD hyperloglog", repeated(n, "m#")),
+		commandLine("XADD wide 1-1", repeated(n, "f v")), commandLine("XGROUP CREATE wide g 0"),
+		commandLine("XREADGROUP GROUP g c STREAMS wide >"),
+		commandLine("JSON.SET json $", text("[", n/4, `{"n":#,"s":"x","b":true,"a":[1]},`, "{}]")),
+		commandLine("JSON.SET numbers $", text("[", n, "0,", "0]")),
+		commandLine("JSON.SET object $", text("{", n, `"m#":0,`, `"":0}`)),
+		commandLine("JSON.SET deep $", text("", 120, "[", strings.Repeat("]", 120))),
+		commandLine("JSON.SET prose $", text(`["`, 64*n, "a", `"]`)),
+	}
+	for i := 1; i <= n; i++ {
+		list = append(list, commandLine("XADD stream", fmt.Sprint(i, "-1"), "f v"))
+	}
+	list = append(list, commandLine("XGROUP CREATE stream g 0"),
+		commandLine("XREADGROUP GROUP g c COUNT", n/2, "STREAMS stream >"),
+		commandLine("COPY stream groups"))
+	for i := range n / 5 {
+		list = append(list, commandLine("XGROUP CREATE groups", i, "$"),
+			commandLine("XGROUP CREATECONSUMER groups g", i))
+	}
+	for i := 1; i <= n/10; i++ {
+		list = append(list, commandLine("VADD vectorset VALUES 4", i%7+1, i%11, i%13, i%17, fmt.Sprint("m", i),
+			"EF 16 SETATTR", fmt.Sprintf(`{"n":%d}`, i)))
+	}
+	return append(list, commandLine("XGROUP CREATE groups late 0"), commandLine("COPY fat fat1"))
+}
+
+func (z sizes) keys() [][][]byte {
+	return [][][]byte{
+		commandLine("MSET", repeated(z.elements, "m# v")), commandLine("SET", text("", 1<<20, "a", ""), "v"),
+		commandLine("BLESS SET m1 NO-EVICT"),
+	}
+}
+
+func (z sizes) documents() (list [][][]byte) {
+	for i := range z.elements / 20 {
+		list = append(list,
+			commandLine("HSET", fmt.Sprint("doc:", i), "t", fmt.Appendf(nil, "a b w%d w%d", i, i*7), "g", i, "n", i))
+	}
+	for i := range 10 * z.scale {
+		list = append(list, commandLine("FT.CREATE", fmt.Sprint("small", i), "PREFIX 1 doc:11 SCHEMA t TEXT"))
+	}
+	return append(list, commandLine("FT.CREATE index PREFIX 1 doc: SCHEMA t TEXT g TAG n NUMERIC"),
+		commandLine("FT.ALIASADD alias index"))
+}
+
+const endlessScript = "while true do end"
+
+func (z sizes) scripts() [][][]byte {
+	return [][][]byte{
+		commandLine("SCRIPT LOAD", []byte("return 1")), commandLine("SCRIPT LOAD", []byte(endlessScript)),
+		commandLine("FUNCTION LOAD", []byte("#!lua name=lib\n"+
+			"redis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}\n"+
+			"redis.register_function{function_name='endless', callback=function() "+endlessScript+" end, "+
+			"flags={'no-writes'}}")),
+		commandLine("FUNCTION LOAD", text("#!lua name=", 8<<10, "a", "\nredis.register_function('g', function() end)")),
+		commandLine("SET string", text("", 1<<20, "s", "")),
+	}
+}
+
+func (f *fixtures) of(row *Command) *fixture {
+	switch {
+	case row.Flags&CatSearch != 0 || strings.HasPrefix(row.Name, "ft."):
+		return f.search
+	case row.Flags&CatScripting != 0:
+		return f.scripts
+	case len(row.Keys) == 0:
+		return f.keys
+	}
+	return f.values
+}
+
+// isLarge reports whether a request works on the data of its fixture.
+func (f *fixtures) isLarge(row *Command, args [][]byte) bool {
+	return f.of(row) != f.values || len(f.values.named(args)) > 0
+}
+
+// nextOnce returns a session and a number that no call has had.
+func (f *fixtures) nextOnce() string {
+	f.onceCalls++
+	return fmt.Sprint(strings.Repeat("f", sessionLength), "2 ", f.onceCalls)
+}
+
+// named returns the templates among arguments.
+func (f *fixture) named(args [][]byte) (keys [][]byte) {
+	for _, arg := range args {
+		if f.templates[string(arg)] {
+			keys = append(keys, arg)
+		}
+	}
+	return distinct(keys)
+}
+
+// open returns the engine, with copies of some templates in database 0.
+func (f *fixture) open(t testing.TB, keys [][]byte) *Engine {
+	if now := heapBytes(); now > *f.garbage+64<<20 {
+		runtime.GC()
+		*f.garbage = heapBytes()
+	}
+	if f.engine == nil {
+		f.engine = mustRestore(t, f.snapshot)
+		for f.engine.indexes.used && f.engine.Maintain(ShortRead) { // a session lets a query wait for the build
+		}
+	}
+	if f.templates != nil {
+		var b BatchWriter
+		b.Feed(FeedOff)
+		for _, stream := range f.engine.data.dbs[0].changeStreams { // FLUSHDB spares them
+			b.Command(0, commandLine("DEL", stream.key))
+		}
+		b.Command(0, commandLine("FLUSHDB"))
+		b.Command(1, commandLine("FLUSHDB"))
+		for _, key := range keys {
+			b.Command(templatesDB, commandLine("COPY", key, key, "DB 0"))
+		}
+		applyBatch(t, f.engine, &b, new(clientReply))
+	}
+	return f.engine
+}
+
+// prepare returns the engine for a request.
+func (f *fixture) prepare(t testing.TB, r request, isReplicated bool) *Engine {
+	e := f.open(t, f.named(slices.Concat(append(r.before, r.args)...)))
+	if r.inParts {
+		var b BatchWriter
+		b.Cut()
+		b.Divide(e.data.lenOf(0) + 1)
+		for applyBatch(t, e, &b, new(clientReply)); e.Maintain(ShortRead); {
+		}
+	}
+	if len(r.before) > 0 {
+		applyAll(t, e, 0, r.before...)
+	}
+	if isReplicated {
+		var b BatchWriter
+		b.Command(0, commandLine("FOXTAIL CHANGES changes MATCH *"))
+		b.Feed(FeedOn)
+		applyBatch(t, e, &b, &clientReply{copied: clientBytesMax})
+	}
+	return e
+}
+
+// tightLimit returns a limit that leaves so many bytes below its ceiling. The lowest ceiling is above the size of the
+// fixture, so database 1 is filled with copies, which share their memory.
+func (f *fixture) tightLimit(t testing.TB, room int) MemoryLimit {
+	lowest := MemoryLimit{Bytes: 1}.Ceiling()
+	for i := 0; f.engine.MemoryUsed() < lowest; i++ {
+		applyAll(t, f.engine, templatesDB, commandLine("COPY blocks", fmt.Sprint("padding", i), "DB 1"))
+	}
+	return MemoryLimit{Bytes: max(1, (f.engine.MemoryUsed()+room-lowest)*8/9), Evicts: true}
+}
+
+func (f *fixture) discard() { f.engine = nil }
+
+// finish discards the engine if the request may have changed what open does not reset.
+func (f *fixture) finish(row *Command, r request) {
+	isReset := f.templates != nil && f.engine != nil && f.engine.blocked.len() == 0 && !f.engine.indexes.used
+	if r.inParts || !isReset && (row.Flags.Logged() || len(r.before) > 0) {
+		f.discard()
+	}
+}
+
+// checkUnchanged compares database 0 with what prepare makes.
+func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) finding {
+	after := digestOfDB(f.engine)
+	name := fmt.Sprintf("%q %d", f.named(r.args), len(r.before))
+	before, known := f.digests[name]
+	if !known || len(r.before) > 0 {
+		if f.templates == nil {
+			f.discard()
+		}
+		before = digestOfDB(f.prepare(t, r, isReplicated))
+		f.digests[name] = before
+	}
+	if after != before {
+		return finding{escapesUndo, "in the keys"}
+	}
+	return finding{}
+}
+
+// digestOfDB leaves out the change stream, whose IDs depend on the log, unless it has entries.
+func digestOfDB(e *Engine) (sum [sha1.Size]byte) {
+	if space := e.data.dbs[0].space; space != nil {
+		space.Range(nil, nil, false, func(rec record) bool {
+			if string(rec.Key()) != "changes" || value.Len(rec) > 0 {
+				d := newStateDigest()
+				d.write(rec.Key())
+				xor(&sum, d.finish(rec))
+			}
+			return true
+		})
+	}
+	return sum
+}

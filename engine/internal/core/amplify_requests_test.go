@@ -1,0 +1,272 @@
+//go:build linux && !race
+
+package core
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/lua"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// alwaysRefused has the rows whose handlers reply with an error to any request, with the reason.
+var alwaysRefused = map[string]string{
+	"script|kill":   "a session ends scripts, and the engine has none to end",
+	"function|kill": "a session ends functions, and the engine has none to end",
+	"object|freq":   "no frequencies are kept",
+	"ft.aggregate":  "aggregations are not supported",
+	"ft.cursor":     "aggregations are not supported",
+	"ft.hybrid":     "hybrid queries are not supported",
+	"ft.profile":    "profiles are not supported",
+}
+
+// requestList collects requests.
+type requestList []request
+
+func (l *requestList) add(parts ...any) { *l = append(*l, request{args: commandLine(parts...)}) }
+
+// outgrows adds a write whose result does not fit into memory.
+func (l *requestList) outgrows(parts ...any) {
+	*l = append(*l, request{args: commandLine(parts...), outgrows: true})
+}
+
+// after gives the last request a command that runs before it.
+func (l *requestList) after(parts ...any) {
+	r := &(*l)[len(*l)-1]
+	r.before = append(r.before, commandLine(parts...))
+}
+
+// writtenRequests returns the requests that a syntax line does not suggest. The keys are those of sizes.values.
+func writtenRequests(t *testing.T, a *amplifier) []request {
+	var l requestList
+	l.ofStrings(a.sizes)
+	l.ofCollections(a.sizes)
+	l.ofStreams(a.sizes)
+	l.ofBlockedCalls(a.sizes)
+	l.ofJSON(a.sizes)
+	l.ofScripts(a.sizes)
+	l.ofSearch(a.sizes)
+	for _, key := range everyType {
+		rec, _ := a.fixtures.values.open(t, nil).data.dbs[templatesDB].space.Get([]byte(key))
+		l.add("RESTORE", key, "0", value.AppendRDB(nil, rec), "REPLACE")
+		if key == "list" {
+			l.add("RESTORE-ASKING", key, "0", value.AppendRDB(nil, rec), "REPLACE")
+		}
+	}
+	l.add("ONCE", a.fixtures.nextOnce(), "LREM list 0 none")
+	return l
+}
+
+// slowGlob takes thousands of steps at each byte of a long run of "a".
+var slowGlob = text("*", 4000, "a", "b")
+
+func (l *requestList) ofStrings(z sizes) {
+	for _, line := range []string{
+		"INCR counter", "DECR counter", "INCRBY counter 1", "DECRBY counter 1", "INCRBYFLOAT counter 1",
+		"INCREX counter",
+		"LCS text1 text2 IDX", "SET string v IFDEQ 0123456789abcdef", "DELEX string IFDEQ 0123456789abcdef",
+		"BITRANGEINTARRAY string 0 -1 LIMIT 100000", "FOXTAIL CHANGES stream MATCH *",
+	} {
+		l.add(line)
+	}
+	l.add("BITPOS zeros 1")
+	l.after("SETRANGE zeros", 640*z.elements, []byte{0})
+	l.add("BITOP ONE destination string", repeated(z.repeats, "none"))
+	l.outgrows("SETRANGE counter 400000000 x")
+	l.outgrows("SETBIT counter 4000000000 1")
+	l.outgrows("BITFIELD counter SET i8 4000000000 1")
+	l.outgrows("COPY string destination")
+	l.outgrows("BITOP NOT destination string")
+	l.add("MSETEX", z.repeats+1, repeated(z.repeats/2, "string v other v"), "string", text("", 1<<20, "v", ""),
+		"EX 100")
+	for _, command := range []string{
+		"KEYS", "SCAN 0 COUNT 10000 MATCH", "CLUSTERSCAN 0 COUNT 10000 MATCH", "HSCAN fat 0 MATCH",
+		"SSCAN fatset 0 MATCH",
+		"ZSCAN fatzset 0 MATCH", "FUNCTION LIST LIBRARYNAME",
+	} {
+		l.add(command, slowGlob)
+	}
+}
+
+func (l *requestList) ofCollections(z sizes) {
+	for _, line := range []string{
+		"LREM equal -100000000 1", "LREM equal 0 1", "LTRIM blocks 0 0", "LTRIM blocks -1 -1",
+		"LPOS equal 1 COUNT 0 RANK -1",
+		"LPOP blocks 100000000", "LRANGE blocks 0 -1", "LMOVEM list list LEFT RIGHT COUNT 100000000 BULK",
+		"HRANDFIELD hash -10000000 WITHVALUES", "SRANDMEMBER set -10000000",
+		"ZRANDMEMBER sorted-set -10000000 WITHSCORES",
+		"SORT equal BY fat*->1 ALPHA STORE fat1", "SORT list ALPHA STORE destination", "SORT_RO set ALPHA",
+		"ZRANGESTORE destination geo 0 -1",
+		"GEOSEARCH geo FROMMEMBER m1 BYRADIUS 20000 km ASC WITHCOORD WITHDIST",
+	} {
+		l.add(line)
+	}
+	l.outgrows("SUNIONSTORE destination set")
+	l.outgrows("ZUNIONSTORE destination 1 set")
+	l.outgrows("ZRANGESTORE destination sorted-set 0 -1")
+	l.outgrows("GEOSEARCHSTORE destination geo FROMMEMBER m1 BYRADIUS 20000 km")
+	l.add("SPOP set", z.elements-1)
+	l.add("SRANDMEMBER set", z.elements/5)
+	l.add("HMGET fat", repeated(z.repeats, "1"))
+	l.add("HGETEX fat FIELDS", z.repeats, repeated(z.repeats, "1"))
+	l.add("HEXPIRE", longName, "100 FIELDS", z.elements, repeated(z.elements, "m#"))
+	l.add("HIMPORT SET hash", Fieldset(repeated(z.elements, "m#")), repeated(z.elements, "v"))
+	l.add("SORT equal BY", text("", 64<<10, "p", "*"))
+	l.add("SORT list BY nosort", repeated(z.repeats, "GET w*"))
+	l.outgrows("SORT equal BY fat1 GET fat*->1 STORE destination")
+	for _, command := range []string{"SDIFF", "SDIFFSTORE destination"} {
+		l.add(command, "set", repeated(z.repeats, "none#"))
+	}
+	l.add("SUNION", repeated(z.repeats, "none#"), "set")
+	l.add("SINTER", repeated(z.repeats, "fatset"))
+	l.add("ZDIFFSTORE destination", z.repeats+1, "sorted-set", repeated(z.repeats, "none#"))
+	l.add("ZINTERCARD", z.repeats, repeated(z.repeats, "fatzset"))
+	l.add("ZUNION", z.elements, repeated(z.elements, "none"), repeated(z.elements, "AGGREGATE SUM"))
+	polygon := commandLine("BYPOLYGON", 4*z.repeats, repeated(z.repeats, "9 19 9 22 12 22 12 19"))
+	l.add("GEOSEARCH geo", polygon)
+	l.add("GEOSEARCHSTORE destination geo", polygon)
+}
+
+func (l *requestList) ofStreams(z sizes) {
+	for _, line := range []string{
+		"XREADGROUP GROUP g c STREAMS stream >", "XREADGROUP GROUP g other CLAIM 0 STREAMS stream >",
+		"XINFO STREAM groups FULL COUNT 0", "XINFO STREAM wide", "XINFO GROUPS groups", "XINFO CONSUMERS groups g",
+		"XPENDING groups g", "XPENDING stream g IDLE 100000000 - + 10", "XTRIM groups MAXLEN 0 DELREF",
+		"XTRIM groups MAXLEN 0 ACKED", "XADD groups ACKED MAXLEN 0 * f v", "XADD stream MAXLEN 0 * f v",
+		"XAUTOCLAIM stream g other 0 - COUNT 100000000", "XCFGSET stream IDMP-MAXSIZE 10", "XGROUP DESTROY groups g",
+		"XGROUP CREATE groups new 0",
+	} {
+		l.add(line)
+	}
+	l.add("XREAD STREAMS", repeated(z.repeats, "wide"), repeated(z.repeats, "$"))
+	l.add("XREADGROUP GROUP g c COUNT 1 STREAMS", repeated(z.elements, "stream"), repeated(z.elements, ">"))
+	l.add("XREADGROUP GROUP g", longName, "STREAMS stream >")
+	l.add("XCLAIM wide g c 0", repeated(z.repeats, "1-1"))
+	l.add("XDEL wide", repeated(z.repeats, "1-2"))
+	l.add("XDELEX groups DELREF IDS", z.repeats, repeated(z.repeats, "#-1"))
+	l.add("XACKDEL groups g ACKED IDS", z.repeats, repeated(z.repeats, "#-1"))
+	l.outgrows("XREADGROUP GROUP g c STREAMS stream >")
+	const copies = 200
+	l.outgrows("XREADGROUP GROUP g", text("", 16<<10, "c", ""), "COUNT 1 STREAMS", repeated(copies, "copy#"),
+		repeated(copies, ">"))
+	for _, key := range repeated(copies, "copy#") {
+		l.after("XGROUP CREATE", key, "g 0 MKSTREAM")
+	}
+}
+
+// ofBlockedCalls has writes that serve blocked calls.
+func (l *requestList) ofBlockedCalls(z sizes) {
+	l.add("BLPOP list", repeated(z.elements, "none#"), "0")
+	l.add("BLPOP", repeated(z.repeats, "none#"), "0")
+	l.add("RENAME list queue")
+	l.after("BLMOVEM queue other LEFT LEFT 0 COUNT 100000000 OBO")
+	l.after("BLMPOP 0 1 other LEFT COUNT 100000000")
+	l.add("RENAME sorted-set queue")
+	l.after("BZMOVE queue other MIN 0 COUNT 100000000")
+	l.add("RENAME stream queue")
+	l.after("XGROUP CREATE queue g 0 MKSTREAM")
+	l.after("XREADGROUP GROUP g c BLOCK 0 STREAMS queue >")
+	l.after("XREAD BLOCK 0 STREAMS", repeated(z.repeats, "queue"), repeated(z.repeats, "0"))
+	l.add("RPUSH queue", repeated(z.elements, "m#"))
+	for range z.elements {
+		l.after("BLPOP queue 0")
+	}
+}
+
+func (l *requestList) ofJSON(z sizes) {
+	large := text(`"`, 20_000, "x", `"`)
+	l.outgrows("JSON.SET numbers $[*]", large)
+	l.add("JSON.MERGE object $.*", large)
+	l.outgrows("JSON.MSET numbers $[0] 1 object $.*", large)
+	l.outgrows("JSON.MSET deep $", text("[", z.elements, "0,", "0]"), "deep $[*]", large)
+	l.outgrows("JSON.STRAPPEND json $..s", text(`"`, 100_000, "x", `"`))
+	l.outgrows("JSON.ARRAPPEND json $..a", large, large, large, large)
+	l.outgrows("JSON.ARRINSERT json $..a 0", large, large, large, large)
+	unions := text("$", 20, "[0,0,0,0]", "")
+	for _, command := range []string{"JSON.GET deep", "JSON.DEL deep", "JSON.ARRLEN deep", "JSON.RESP deep"} {
+		l.add(command, unions)
+	}
+	l.add("JSON.CLEAR deep $..*..*..*..*..*")
+	l.add("JSON.GET numbers $[?(@==$[*]+1)]")
+	l.add("JSON.GET numbers $[?(sum($)>1)]")
+	l.add("JSON.GET prose", []byte(`$[?(@ =~ "(a?){30}b")]`))
+	l.add("JSON.GET prose", text(`$[?(@ =~ "(?i)`, 300, "[b-\U0001e900]", `")]`))
+	l.add("JSON.GET deep INDENT", text("", 10_000, " ", ""), "$..*")
+	l.add("JSON.OBJKEYS object $")
+	l.add("JSON.SET json $", text("{", z.elements, `"m#":[1.5,"\n"],`, `"":0}`))
+	l.add("JSON.SET json $", text(`"`, 16*z.elements, `\u0041`, `"`))
+	l.add("JSON.MERGE object $", text("{", z.elements, `"m#":null,`, `"":0}`))
+	l.add("JSON.MSET", repeated(z.repeats/2, "json $[0].n # object $.m1 #"))
+	l.add("JSON.NUMPOWBY json $..n 0.5")
+}
+
+func (l *requestList) ofScripts(z sizes) {
+	const long = "local s = redis.call('get', 'string') "
+	for _, script := range []string{
+		"return 1", endlessScript,
+		long + "local t, u = {[s] = 1}, s:sub(2) .. 's' while true do local _ = t[u] end",
+		long + "local p = '[' .. s .. ']' while true do (''):find(p) end",
+		long + "while true do (''):find(s) end",
+		long + "s = '\"' .. s while true do pcall(cjson.decode, s) end",
+		long + "while true do s:upper() s:reverse() cjson.encode(s) redis.sha1hex(s) end",
+		"local t, all = {}, {} for i = 1, 3000 do t[i], all[i] = i, t end return all",
+		"local t = {} for i = 1, 60 do t = {t, t} end return t",
+		"local keys = {} for i = 1, 3000 do keys[i] = 'string' end return #redis.call('mget', unpack(keys))",
+		"while true do redis.call('bitcount', 'string') end",
+	} {
+		l.add("EVAL", []byte(script), "0")
+	}
+	l.add("EVAL_RO", []byte("return 1"), "0")
+	l.add("EVAL_RO", []byte("return redis.call('lcs', 'string', 'none')"), "0")
+	l.add("EVAL_RO", []byte(endlessScript), "0")
+	for _, suffix := range []string{"", "_RO"} {
+		l.add("EVALSHA"+suffix, lua.SHA1Hex("return 1"), z.elements, repeated(z.elements, "m#"))
+		l.add("EVALSHA"+suffix, lua.SHA1Hex(endlessScript), "0")
+		l.add("FCALL"+suffix, "f 0")
+		l.add("FCALL"+suffix, "endless 0")
+	}
+	l.add("SCRIPT SHOW", lua.SHA1Hex("return 1"))
+	l.add("SCRIPT DEBUG NO")
+	scopes := string(text("", 40, "local function f() local "+string(text("", 150, "a,", "a ")), ""))
+	l.add("SCRIPT LOAD", text(scopes, 300*z.scale, "b=b ", string(text("", 40, " end", ""))))
+	library := func(i int) string {
+		return fmt.Sprintf("#!lua name=n%d\nfor i = 1, 1e5 do end redis.register_function('n%[1]d', function() end)", i)
+	}
+	l.add("FUNCTION LOAD", []byte(library(0)))
+	l.add("FUNCTION RESTORE", value.AppendRDBFunctions(nil, []string{library(0), library(1)}))
+}
+
+func (l *requestList) ofSearch(z sizes) {
+	for _, command := range []string{"FT.CREATE new", "FT._CREATEIFNX new"} {
+		l.add(command, "SCHEMA", repeated(10, "t AS t# TEXT"))
+	}
+	for _, command := range []string{"FT.ALTER", "FT._ALTERIFNX"} {
+		l.add(command, "index SCHEMA ADD", repeated(10, "t AS t# TEXT"))
+	}
+	for _, query := range [][]byte{
+		text("", 2000, "%%w#%%|", "a"), text("", 2000, "*#*|", "a"),
+		slices.Concat(text("", 20, "(a ", "b"), text("", 20, ")", "")),
+	} {
+		l.add("FT.SEARCH index", query, "INORDER SLOP 5 LIMIT 0 10000 DIALECT 2")
+		l.add("FT.EXPLAIN index", query, "DIALECT 2")
+	}
+	l.add("FT.ALIASADD new index")
+	for _, inner := range [][][]byte{args("FT.SEARCH index a|b LIMIT 0 10000"), args("FT.DROPINDEX index DD")} {
+		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), inParts: true})
+	}
+	l.add("VADD vectorset VALUES 4 1 2 3 4 new EF 1000000")
+	l.add("VSIM vectorset ELE m1 COUNT 1000000 EF 1000000 WITHATTRIBS")
+	l.add("VSIM vectorset ELE m1 FILTER-EF 1000000 FILTER", text("", 100, ".n<0 or ", ".n<0"))
+	l.add("VSETATTR vectorset m1", text(`{"a":[`, z.elements, "0,", "0]}"))
+	l.add("VRANDMEMBER vectorset -10000000")
+	l.add("VRANGE vectorset - +")
+	for _, write := range []string{"HSET hash t", "JSON.SET json $"} {
+		l.add(write, text(`"`, z.elements/4, "w# ", `"`))
+		for i := range 1 + z.scale/2 {
+			l.after("FT.CREATE", fmt.Sprint("hashes", i), "SCHEMA t TEXT")
+			l.after("FT.CREATE", fmt.Sprint("documents", i), "ON JSON SCHEMA $ AS t TEXT")
+		}
+	}
+}

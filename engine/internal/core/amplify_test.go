@@ -1,0 +1,385 @@
+//go:build linux && !race
+
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestAmplification sends requests that make much work or memory out of few bytes, for every row of the command table.
+// amplify_derive_test.go derives them from the syntax lines, and amplify_requests_test.go has those that need knowledge
+// of a command. A probe judges each one from outside the meters. The test does not run under the race detector, which
+// changes CPU times tenfold.
+//
+// With -long it runs at ten times the size, where a single walk through one key exceeds the time between two yields.
+// One row runs by -run 'TestAmplification/1x/^sort$', and -seed chooses other options.
+func TestAmplification(t *testing.T) {
+	scales := []int{1}
+	if *long {
+		scales = append(scales, 10)
+	}
+	for _, scale := range scales {
+		t.Run(fmt.Sprint(scale, "x"), func(t *testing.T) {
+			a := newAmplifier(t, scale)
+			for _, row := range Commands() {
+				if row.Do == nil {
+					continue
+				}
+				t.Run(row.Name, func(t *testing.T) {
+					for _, failure := range a.tryRow(t, row) {
+						t.Error(failure)
+					}
+				})
+			}
+			if scale == 1 {
+				t.Run("planted escapes", a.findsEscapes)
+			}
+		})
+	}
+}
+
+// mode is a way to send a request.
+type mode string
+
+const (
+	alone      mode = "alone"
+	inMulti    mode = "in MULTI"
+	inScript   mode = "in a script"
+	inOnce     mode = "in ONCE"
+	replicated mode = "with a replica and a change stream"
+	nearlyFull mode = "just below the ceiling of memory"
+)
+
+// request is a command with what it needs.
+type request struct {
+	args     [][]byte
+	before   [][][]byte // commands that prepare it
+	outgrows bool       // the reply must be -OOM
+	inParts  bool       // database 0 is partitioned
+}
+
+// amplifier has the data and the requests of one size.
+type amplifier struct {
+	sizes
+	fixtures *fixtures
+	written  map[string][]request // by row
+	buffer   []byte
+	attempts int // in which a finding must come
+}
+
+func newAmplifier(t *testing.T, scale int) *amplifier {
+	a := &amplifier{sizes: sizes{scale: scale, elements: 10_000 * scale, repeats: 2000}, buffer: make([]byte, 64<<10)}
+	a.fixtures, a.attempts = newFixtures(t, a.sizes), 4
+	a.written = map[string][]request{}
+	for _, r := range writtenRequests(t, a) {
+		row, fault := a.fixtures.values.open(t, nil).Resolve(r.args)
+		if fault != "" {
+			t.Fatalf("%s: %s", describe(r.args), fault)
+		}
+		a.written[row.Name] = append(a.written[row.Name], r)
+	}
+	percent := debug.SetGCPercent(-1) // so that no thread has to assist the collector
+	t.Cleanup(func() { debug.SetGCPercent(percent) })
+	return a
+}
+
+// trial is the test of one row.
+type trial struct {
+	*amplifier
+	t         *testing.T
+	row       *Command
+	succeeded bool // against large data
+	lastError Error
+	failures  []string
+}
+
+// tryRow sends all requests of a row, and returns what is wrong.
+func (a *amplifier) tryRow(t *testing.T, row *Command) []string {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	tr := &trial{amplifier: a, t: t, row: row}
+	defer func(start time.Duration) { t.Log("CPU time:", threadCPU()-start) }(threadCPU())
+	rng := rand.New(rand.NewPCG(cmp.Or(*seed, 1), uint64(nameHash([]byte(row.Name)))))
+	sendDerived := func(withOptions bool) {
+		for candidates := range a.derive(row, rng, withOptions) {
+			for args := range candidates {
+				if r := (request{args: args}); tr.send(r, alone) {
+					tr.sendWrapped(r)
+					break
+				}
+			}
+		}
+	}
+	sendDerived(false)
+	for _, r := range a.written[row.Name] {
+		tr.send(r, alone)
+		tr.sendWrapped(r)
+	}
+	sendDerived(true)
+	if reason, refuses := alwaysRefused[row.Name]; refuses && tr.succeeded {
+		tr.failures = append(tr.failures, "it has succeeded, although "+reason)
+	} else if !refuses && !tr.succeeded {
+		tr.failures = append(tr.failures, "it never ran successfully against large data: "+
+			"add a request to writtenRequests. The last error was: "+string(tr.lastError))
+	}
+	return tr.failures
+}
+
+func (tr *trial) sendWrapped(r request) {
+	const unpackMax = 7900
+	if tr.row.Flags&NoMulti != 0 {
+		return
+	}
+	tr.send(r, inMulti)
+	if tr.row.Flags&NoScript == 0 && len(r.args) < unpackMax {
+		tr.send(r, inScript)
+	}
+	if !tr.row.Has(Wraps) {
+		tr.send(r, inOnce)
+	}
+	if tr.row.Flags&Write != 0 {
+		tr.send(r, replicated)
+	}
+	if tr.row.Flags&Write != 0 && tr.fixtures.of(tr.row).templates != nil && !r.outgrows {
+		tr.send(r, nearlyFull)
+	}
+}
+
+// send judges a request, and reports whether the command has accepted its arguments. A finding counts only if it comes
+// in every attempt, because page faults and a hypervisor add CPU time now and then.
+func (tr *trial) send(r request, m mode) (accepted bool) {
+	var found finding
+	for attempt := range tr.attempts {
+		var out outcome
+		if out, found = tr.attempt(r, m, attempt > 0); found.escape != "" {
+			continue
+		}
+		if r.outgrows && !strings.Contains(string(out.err), "OOM") {
+			tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: got %q, want -OOM", describe(r.args), m, out.err))
+		}
+		tr.succeeded = tr.succeeded || m == alone && out.err == "" && !out.killed && tr.fixtures.isLarge(tr.row, r.args)
+		tr.lastError = cmp.Or(out.err, tr.lastError)
+		return out.err == "" || out.killed
+	}
+	tr.failures = append(tr.failures, fmt.Sprintf("%s, %s: %s %s", describe(r.args), m, found.escape, found.detail))
+	return true
+}
+
+// outcome is how a request has ended.
+type outcome struct {
+	err    Error
+	killed bool
+}
+
+func (tr *trial) boundsFor(r request, m mode, limit MemoryLimit) bounds {
+	scale := time.Duration(tr.scale)
+	b := bounds{
+		// Decoding a request and hashing it for ONCE do not yield.
+		gap:      10*time.Millisecond + time.Duration(len(r.args))*150*time.Nanosecond,
+		unpriced: 80 * time.Millisecond * scale,
+		patience: 2 * time.Millisecond * scale,
+		heap:     limit.Bytes/4 + 96<<20, // the manual allows 128 MB, for all that a node needs
+	}
+	if m == alone || m == replicated { // at the large size, one walk through a key gets to its end
+		b.patience *= scale
+	}
+	if r.outgrows || !tr.succeeded { // the request must get to its end
+		b.patience, b.unpriced = time.Second*scale, time.Second*scale
+	}
+	return b
+}
+
+// attempt sends a request once.
+func (tr *trial) attempt(r request, m mode, collects bool) (out outcome, found finding) {
+	f := tr.fixtures.of(tr.row)
+	e := f.prepare(tr.t, r, m == replicated)
+	limit, input := MemoryLimit{Bytes: e.MemoryUsed() + 1<<20}, requestBytes(r.args)
+	if m == nearlyFull || r.outgrows {
+		limit = f.tightLimit(tr.t, input+64<<10)
+	}
+	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, engine: e}
+	p.keeps = r.outgrows || !tr.succeeded
+	reply := &clientReply{buffer: tr.buffer}
+	batch, commands := tr.batchFor(r, m, limit)
+	defer func() {
+		if cause := recover(); cause != nil {
+			var isFinding bool
+			if found, isFinding = cause.(finding); !isFinding {
+				panic(cause)
+			}
+			f.discard()
+		}
+	}()
+	const priceOfLong = 30_000 // in place of ten million, so that requests can be small
+	e.OnLong(priceOfLong, p.decide)
+	p.start()
+	if m != alone || tr.row.Flags.Logged() || !read(e, tr.row, r.args, reply, p) {
+		e.OnPause(256, p.yield)
+		applyBatch(tr.t, e, batch, reply)
+	}
+	p.finish()
+	e.OnLong(0, nil)
+	e.OnPause(0, nil)
+	out = outcome{reply.err, p.killed}
+	found = checkAccount(e, limit.Ceiling()+8*input) // an element may take several times the bytes of its argument
+	if found.escape == "" && tr.row.Flags.Logged() && (p.killed || r.outgrows) && commands == 1 {
+		found = f.checkUnchanged(tr.t, r, m == replicated)
+	}
+	f.finish(tr.row, r)
+	return out, found
+}
+
+// read runs a read as a session does, and reports whether it needs no log entry.
+func read(e *Engine, row *Command, args [][]byte, reply Reply, p *probe) bool {
+	if !row.CanRunInBackground() {
+		return e.View(0, row, args, testStartMs, reply, 0)
+	}
+	if !e.View(0, row, args, testStartMs, reply, ShortRead) {
+		p.yield(true)
+		v := e.ReadView(0)
+		defer v.Release()
+		v.FreezeIndex(0, row, args)
+		p.engine = nil
+		v.OnPause(p.stops)
+		v.View(0, row, args, testStartMs, reply)
+	}
+	return true
+}
+
+// batchFor returns the batch for a request, and how often the batch has the command.
+func (tr *trial) batchFor(r request, m mode, limit MemoryLimit) (b *BatchWriter, commands int) {
+	b, commands = new(BatchWriter), 1
+	b.LimitMemory(limit)
+	switch m {
+	case inMulti:
+		// The entry yields after each command, unless the row claims constant time.
+		if tr.row.Flags&(Fast|Cheap) != 0 && len(r.args) <= unmeteredArgsMax && !r.outgrows {
+			commands = 32
+		}
+		b.Exec(0, nil, slices.Repeat([]Queued{{Args: r.args}}, commands))
+	case inScript:
+		b.Command(0, commandLine("EVAL", []byte("return redis.call(unpack(ARGV))"), "0", r.args))
+	case inOnce:
+		b.Command(0, commandLine("ONCE", tr.fixtures.nextOnce(), r.args))
+	default:
+		b.Command(0, r.args)
+	}
+	return b, commands
+}
+
+// requestBytes returns about the memory that the arguments of a command take if it stores them.
+func requestBytes(args [][]byte) (n int) {
+	for _, arg := range args {
+		n += len(arg) + argOverhead
+	}
+	return n
+}
+
+// checkAccount compares the accounted memory with the most that is allowed, and that of database 0 with its keys.
+func checkAccount(e *Engine, most int) finding {
+	if used := e.MemoryUsed(); used > most {
+		return finding{escapesMemory, fmt.Sprintf("with %d accounted bytes, where %d are allowed", used, most)}
+	}
+	const keysMax = 100
+	space, sum := e.data.dbs[0].space, 0
+	if space == nil || space.Len() > keysMax {
+		return finding{}
+	}
+	counted := space.DataBytes()
+	space.Range(nil, nil, false, func(rec record) bool {
+		sum += rec.Size()
+		return true
+	})
+	if sum != counted {
+		return finding{escapesAccount, fmt.Sprintf("as %d bytes, and the keys have %d", counted, sum)}
+	}
+	return finding{}
+}
+
+func describe(args [][]byte) string {
+	var b bytes.Buffer
+	for i, arg := range args {
+		if i < 8 || i >= len(args)-4 {
+			fmt.Fprintf(&b, "%.40q ", arg)
+		} else if i == 8 {
+			b.WriteString("... ")
+		}
+	}
+	return fmt.Sprintf("%s(%d arguments)", strings.ReplaceAll(b.String(), `"`, ""), len(args))
+}
+
+// findsEscapes gives a row handlers that each get past one meter, and checks that they are caught.
+func (a *amplifier) findsEscapes(t *testing.T) {
+	spin := func(d time.Duration, each func()) {
+		for until := threadCPU() + d; threadCPU() < until; {
+			each()
+		}
+	}
+	const expensive = priceBudget + 1
+	planted := map[string]func(c *Call){
+		string(escapesYield): func(*Call) { spin(15*time.Millisecond, func() {}) },
+		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.did(ShortRead) }) },
+		string(escapesKill): func(c *Call) {
+			c.charge(expensive)
+			c.did(ShortRead)
+			spin(time.Minute, func() { c.e.pauses.did(ShortRead) })
+		},
+		string(escapesUndo): func(c *Call) {
+			c.Delete(c.Args[1])
+			c.charge(expensive)
+		},
+		string(escapesMemory): func(c *Call) {
+			var hoard [][]byte
+			for range 1000 {
+				hoard = append(hoard, make([]byte, 256<<10))
+				c.e.pauses.did(ShortRead)
+			}
+			runtime.KeepAlive(hoard)
+		},
+		string(escapesAccount): func(c *Call) {
+			for i := range 64 { // the keyspace counts the objects that changed last again and again
+				c.makeStream([]byte{byte(i)})
+			}
+			c.did(ShortRead)
+			rec, _ := c.find(c.Args[1])
+			c.listOf(rec).PushBack(make([]byte, 1000)) // without editList
+		},
+	}
+	a.attempts = 2
+	row := Lookup([]byte("ltrim"))
+	defer func(do func(*Call)) { row.Do = do }(row.Do)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	a.written[row.Name] = nil
+	for want, do := range planted {
+		row.Do = func(c *Call) {
+			do(c)
+			c.OK()
+		}
+		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)} // else it has more time
+		tr.send(request{args: args("LTRIM list 0 1")}, alone)
+		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {
+			t.Errorf("a command that %s: got %q", want, tr.failures)
+		}
+	}
+	row.Do = func(c *Call) {
+		c.SetString(c.Args[2], make([]byte, 1<<20), noTTL)
+		c.OK()
+	}
+	if failures := a.tryRow(t, row); !strings.Contains(strings.Join(failures, ""), "accounted bytes") {
+		t.Errorf("a command that stores much without a price: got %q", failures)
+	}
+	row.Do = func(c *Call) { c.Err(ErrSyntax) }
+	if failures := a.tryRow(t, row); len(failures) != 1 || !strings.Contains(failures[0], "never ran successfully") {
+		t.Errorf("a command that refuses all requests: got %q", failures)
+	}
+}

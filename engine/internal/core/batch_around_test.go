@@ -1,0 +1,58 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Nodes differ in whether a value is a copy, shares its log entry, or is an original. Their states and their
+// accounted memory must not differ.
+func TestSharedValuesGiveTheSameState(t *testing.T) {
+	large := strings.Repeat("v", largeArgMin+1)
+	commands := []string{"SET k V", "APPEND k x", "SET k V", "MSET a 1 b V", "HSET h a 1", "HEXPIRE h 99 FIELDS 1 a",
+		"HSETEX h KEEPTTL FIELDS 1 a V", "HSET h b V", "HSET h b 1", "HSETNX h c V", "HSETEX h EX 9 FIELDS 1 c V",
+		"RPUSH l V", "LPUSH l a V b V", "RPUSH short a b", "LINSERT short AFTER a V", "LSET l 2 V", "LSET l 1 x",
+		"LMOVE l short RIGHT LEFT", "XADD s 1 f V", "XADD s 2 f V g V", "MSET c V d V", "APPEND c x",
+		"HSET h d V e V"}
+	for i := range 2 * 64 {
+		commands = append(commands, fmt.Sprintf("HSET many %d %s", i, []string{"V", "1", "2", "3"}[i%4]))
+	}
+	var states [3]bytes.Buffer
+	for i := range states {
+		e := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}})
+		for n, command := range commands {
+			var b BatchWriter
+			args := bytes.Fields([]byte(strings.ReplaceAll(command, " V", " "+large)))
+			for _, arg := range args {
+				if i == 2 && len(arg) == len(large) {
+					b.OfferOriginal(arg)
+				}
+			}
+			b.Command(0, args)
+			entry := Entry{Index: uint64(n + 1), Term: 1, UnixMs: 1000, Seed: 1, Data: b.Bytes(), Immutable: i == 1}
+			entry.Originals = b.Originals()
+			if err := e.Apply(entry, NoClients); err != nil {
+				t.Fatal(err)
+			}
+		}
+		fmt.Fprintln(&states[i], e.data.dbs[0].space.DataBytes())
+		for _, key := range []string{"l", "short", "s"} {
+			rec, _ := e.data.dbs[0].space.Get([]byte(key))
+			states[i].Write(value.AppendRDB(nil, rec))
+		}
+		snapshot := e.Snapshot()
+		if _, err := snapshot.WriteTo(&states[i]); err != nil {
+			t.Fatal(err)
+		}
+		snapshot.Release()
+	}
+	for _, shared := range states[1:] {
+		if states[0].Len() < 40*len(large) || !bytes.Equal(states[0].Bytes(), shared.Bytes()) {
+			t.Errorf("the states differ: %d bytes when copied, %d when shared", states[0].Len(), shared.Len())
+		}
+	}
+}

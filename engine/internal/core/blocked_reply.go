@@ -1,0 +1,78 @@
+package core
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// servedReply holds the reply to a blocked call that may take many elements. The entry cannot be suspended while a
+// reply to another client is incomplete, so the client gets this one when the call has ended.
+type servedReply struct{ keptReply }
+
+func newServedReply() *servedReply {
+	return &servedReply{keptReply{Reply: Discard, proto: 3, most: math.MaxInt}}
+}
+
+// mayTakeMany reports whether a blocked call gets its reply through a servedReply.
+func mayTakeMany(call *blockedCall, rec record, found bool, level int) bool {
+	if !found || value.Len(rec) <= ShortRead {
+		return false
+	}
+	// With several streams in a reply, playTo could not give it the form of RESP2. From level 5 on, a long
+	// stream comes once (isServedOnce).
+	return call.kind != value.TypeNone && (call.kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
+}
+
+func namesKeysOnce(call *blockedCall) bool {
+	return len(call.args)-ParseBlockedRead(call.args).KeysAt == 2*len(call.keys)
+}
+
+// playTo hands the reply to its client.
+func (r *servedReply) playTo(client Reply) {
+	switch {
+	case client == Discard:
+	case client.Proto() == 3:
+		playReply(r.kept, client)
+	default:
+		playReply(r.kept, streamsInRESP2{client})
+	}
+}
+
+// streamsInRESP2 converts the one reply of a blocked call that depends on the protocol: that of XREAD and XREADGROUP,
+// for one stream.
+type streamsInRESP2 struct{ Reply }
+
+// Map implements Reply.
+func (r streamsInRESP2) Map(int) {
+	r.Array(1)
+	r.Array(2)
+}
+
+// BlockedRead has those arguments of XREAD or XREADGROUP that decide whether a blocked call can be served.
+type BlockedRead struct {
+	KeysAt int    // the index of the first key
+	Group  []byte // nil for XREAD
+	Claim  bool   // the option CLAIM is given, with IdleMs
+	IdleMs int64
+}
+
+// ParseBlockedRead reads the arguments of a blocked XREAD or XREADGROUP. REQUIRES: the handler has accepted them.
+func ParseBlockedRead(args [][]byte) (o BlockedRead) {
+	for i := 1; ; i++ {
+		switch {
+		case EqualFold(args[i], "streams"):
+			o.KeysAt = i + 1
+			return o
+		case EqualFold(args[i], "group"):
+			o.Group = args[i+1]
+			i += 2
+		case EqualFold(args[i], "claim"):
+			o.Claim = true
+			o.IdleMs, _ = value.ParseInt(args[i+1])
+			i++
+		case !EqualFold(args[i], "noack"):
+			i++ // all other options have one value
+		}
+	}
+}

@@ -1,0 +1,339 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// consumer has a copy of the keys of database 0 that begin with k, as a program makes it that reads a change stream.
+type consumer struct {
+	n     *node
+	after value.StreamID
+	keys  map[string]string // strings that are not too long; of others it knows that they are there
+}
+
+func (n *node) consumer(t *testing.T) *consumer {
+	t.Helper()
+	n.in(0, "DEL none") // the first batch has the level
+	if got := n.in(0, "FOXTAIL CHANGES changes MATCH k* MAXLEN 200"); !strings.HasPrefix(got, "$") {
+		t.Fatal(got)
+	}
+	f := &consumer{n: n, after: n.changes().Last}
+	f.copyAll()
+	return f
+}
+
+func (n *node) changes() *value.Stream {
+	rec, found := n.e.data.dbs[0].space.Get([]byte("changes"))
+	if !found {
+		n.t.Fatal("the stream is gone")
+	}
+	return rec.Object().(*value.Stream)
+}
+
+const unseen = "a value that is in no entry"
+
+func (f *consumer) copyAll() {
+	f.keys = map[string]string{}
+	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec record) bool {
+		f.keys[string(rec.Key())] = unseen
+		if value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
+			f.keys[string(rec.Key())] = string(rec.Value())
+		}
+		return true
+	})
+}
+
+// readOn takes what is new.
+func (f *consumer) readOn() (entries []string) {
+	from, _ := f.after.Next()
+	f.n.changes().Ascend(from, value.StreamIDMax, func(e value.StreamEntry) bool {
+		fields := map[string]string{}
+		e.Each(func(field, val value.Element) { fields[string(field.Append(nil))] = string(val.Append(nil)) })
+		key, event := fields["key"], fields["event"]
+		val, has := fields["value"]
+		switch {
+		case event == "flush":
+			clear(f.keys)
+		case event == "swapdb":
+			f.copyAll()
+		case has:
+			f.keys[key] = val
+		case slices.Contains([]string{"del", "expired", "evicted", "rename_from", "move_from"}, event):
+			delete(f.keys, key)
+		default:
+			f.keys[key] = unseen
+		}
+		entries = append(entries, event+" "+key)
+		f.after = e.ID
+		return true
+	})
+	return entries
+}
+
+func (f *consumer) check(t *testing.T, after string) (entries []string) {
+	t.Helper()
+	entries = f.readOn()
+	got := f.keys
+	if f.copyAll(); fmt.Sprint(got) != fmt.Sprint(f.keys) {
+		t.Fatalf("after %s, with the entries %q\n the copy has %.2000q\nthe database has %.2000q", after, entries, got,
+			f.keys)
+	}
+	return entries
+}
+
+// Whoever reads the changes has what the database has after each operation, whatever commands clients send. So it is
+// with an engine that was restored on the way.
+func TestConsumerHasAllChanges(t *testing.T) {
+	rnd := testRand(t)
+	var writes []*Command
+	for _, c := range Commands() {
+		// these make values of hundreds of megabytes
+		if c.Flags&Write != 0 && c.Do != nil && c.Flags&CatBitmap == 0 && c.Name != "setrange" {
+			writes = append(writes, c)
+		}
+	}
+	for range 20 {
+		n := newNode(t)
+		n.in(0, "SET k1 before")
+		f := n.consumer(t)
+		for i := range 500 {
+			c := writes[rnd.IntN(len(writes))]
+			a := randomArgs(rnd, c)
+			if _, fault := n.e.Resolve(a); fault != "" || c.Name == "swapdb" && rnd.IntN(4) > 0 ||
+				c.Name == "flushall" && rnd.IntN(4) > 0 {
+				continue
+			}
+			n.nowMs += int64(rnd.IntN(3)) * 400
+			n.reply.out = n.reply.out[:0]
+			n.batch.Command(rnd.IntN(8)/7, a)
+			n.apply()
+			f.check(t, fmt.Sprintf("%.300q", a))
+			if i%100 == 99 {
+				n.restore()
+			}
+		}
+	}
+}
+
+// Whatever clients do with a change stream, its key has a stream, or the recording is over (C4).
+func TestChangeStreamsUnderFire(t *testing.T) {
+	rnd := testRand(t)
+	var writes []*Command
+	for _, c := range Commands() {
+		if c.Flags&Write != 0 && c.Do != nil && c.Flags&CatBitmap == 0 && c.Name != "setrange" {
+			writes = append(writes, c)
+		}
+	}
+	ended := 0
+	for range 20 {
+		n := newNode(t)
+		n.batch.Feed(FeedOn)
+		n.apply()
+		recording := 0
+		for i := range 600 {
+			c := writes[rnd.IntN(len(writes))]
+			if rnd.IntN(3) == 0 || strings.HasPrefix(c.Name, "flush") && rnd.IntN(4) > 0 {
+				c = Lookup([]byte([]string{"xadd", "xtrim", "xsetid", "swapdb"}[rnd.IntN(4)]))
+			}
+			a := randomArgs(rnd, c)
+			if rnd.IntN(10) == 0 {
+				a = args(fmt.Sprintf("FOXTAIL CHANGES k%d MATCH %s MAXLEN %d", rnd.IntN(5),
+					[]string{"*", "k1"}[rnd.IntN(2)], 1+rnd.IntN(200)))
+			}
+			n.nowMs += int64(rnd.IntN(3)) * 400
+			n.reply.out = n.reply.out[:0]
+			n.batch.Command(rnd.IntN(2), a)
+			n.apply()
+			now := 0
+			for db := range n.e.data.dbs {
+				for _, s := range n.e.data.dbs[db].changeStreams {
+					now++
+					rec, found := n.e.data.dbs[db].space.Get(s.key)
+					if !found || value.TypeOf(rec) != value.TypeStream {
+						t.Fatalf("after %.300q, the key %q of a change stream has none: %v", a, s.key, found)
+					}
+				}
+			}
+			if now < recording {
+				ended++
+			}
+			if recording = now; i%100 == 99 {
+				n.restore()
+			}
+		}
+	}
+	if ended < 20 {
+		t.Errorf("only %d recordings have ended", ended)
+	}
+}
+
+// restore goes on with an engine that is made of a snapshot.
+func (n *node) restore() {
+	n.t.Helper()
+	var err error
+	if n.e, err = Restore(n.e.opt, bytes.NewReader(n.snapshotBytes())); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *node) snapshotBytes() []byte {
+	n.t.Helper()
+	var b bytes.Buffer
+	s := n.e.Snapshot()
+	defer s.Release()
+	if _, err := s.WriteTo(&b); err != nil {
+		n.t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+// A script that was killed has left no entry, and no recording that it ended is over.
+func TestKilledScriptIsNotRecorded(t *testing.T) {
+	n := newNode(t)
+	n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
+	n.in(0, "SET k1 before")
+	f := n.consumer(t)
+	n.in(0, "SET k1 a")
+	want := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +")
+	const endless = `for i = 1, 300 do redis.call("SET", "k1", i) end redis.call("DEL", "changes") while true do end`
+	n.do([][]byte{[]byte("EVAL"), []byte(endless), []byte("0")})
+	if got := n.in(0, "FOXTAIL CHANGES") + n.in(0, "XRANGE changes - +"); got != want {
+		t.Errorf("after the script\n got %s\nwant %s", got, want)
+	}
+	n.in(0, "SET k1 b")
+	if f.check(t, "SET"); f.keys["k1"] != "b" {
+		t.Errorf("the copy has %q", f.keys)
+	}
+}
+
+// Eviction spares the stream and is in it. When there is nothing else, there is nothing to evict.
+func TestEvictionSparesChangeStreams(t *testing.T) {
+	n := newCache(t)
+	for i := range 100 {
+		n.in(0, fmt.Sprintf("SET k%d x", i))
+	}
+	f := n.consumer(t)
+	for rounds := 0; n.e.CanEvict(Eviction{By: EvictRandom}); rounds++ {
+		if rounds == 100 {
+			t.Fatalf("%d keys are left", n.e.data.dbs[0].len())
+		}
+		n.e.Evict(&n.batch, Eviction{By: EvictRandom}, 1<<20, 1, n.nowMs)
+		n.apply()
+	}
+	if f.check(t, "eviction"); len(f.keys) != 0 || n.changes().Length != 100 {
+		t.Errorf("the copy has %d keys, the stream %d entries", len(f.keys), n.changes().Length)
+	}
+}
+
+// A stream has at least MAXLEN entries and not many more, and long keys do not make it take any memory.
+func TestChangeStreamIsBounded(t *testing.T) {
+	n := newNode(t)
+	f := n.consumer(t)
+	for i := range 1000 {
+		n.in(0, fmt.Sprintf("SET k %d", i))
+		if s := n.changes(); s.Length < min(i+1, 200) || s.Length > 300 {
+			t.Fatalf("%d entries after %d changes", s.Length, i+1)
+		}
+	}
+	if got := n.in(0, "XREAD STREAMS changes "+string(f.after.Append(nil))); !strings.HasPrefix(got, "-TRIMMED ") {
+		t.Errorf("reading what was trimmed away: %.100s", got)
+	}
+	since := n.e.data.dbs[0].changeStreams[0].since
+	if got := n.in(0, "XREAD COUNT 1 STREAMS changes "+string(since.Append(nil))); !strings.HasPrefix(got, "*1 *2 ") {
+		t.Errorf("reading all that is left: %.100s", got)
+	}
+	long := "k" + strings.Repeat("x", 1<<20)
+	n.in(0, "SET "+long+" 1")
+	for range 100 {
+		n.in(0, "PERSIST "+long)
+		n.in(0, "PEXPIRE "+long+" 100000")
+	}
+	if got := n.changes().Bytes(); got > 200*changeEntryBytes+2<<20 {
+		t.Errorf("the stream has %d bytes", got)
+	}
+}
+
+// A user gets into a stream only what the user may read.
+func TestRightsToChanges(t *testing.T) {
+	for _, c := range []struct {
+		rules, pattern string
+		want           Denial
+	}{
+		{"~*", "*", Allowed}, {"~s %R~*", "k:*", Allowed}, {"~s %R~k:*", "k:*", Allowed},
+		{"~s %R~k:*", "k:1*", Allowed}, {"~s %R~k:[ab]", "k:[ab]", Allowed},
+		{"~s %W~*", "*", DeniedKey}, {"~s %R~k:*", "*", DeniedKey}, {"~s %R~k:?", "k:*", DeniedKey},
+		{"~s %R~k:1*", "k:*", DeniedKey}, {"~s %R~k:[ab]*", "k:[ab]c", DeniedKey},
+		{"%R~s %R~k:*", "k:*", DeniedKey}, {"~k:*", "k:*", DeniedKey}, {"~s %R~k\\:*", "k*", DeniedKey},
+	} {
+		n := newNode(t)
+		n.batch.SetUser("u", nil, append([]string{"on", "+@all"}, strings.Fields(c.rules)...))
+		n.apply()
+		a := args("FOXTAIL CHANGES s MATCH " + c.pattern)
+		cmd, _ := n.e.Resolve(a)
+		if got, object := n.e.User("u").Check(0, cmd, a); got != c.want {
+			t.Errorf("%s, MATCH %s: denied %q %q", c.rules, c.pattern, got, object)
+		}
+	}
+}
+
+// Database 0 is cut or recorded, not both.
+func TestChangesOfCutDatabase(t *testing.T) {
+	n := newNode(t)
+	n.consumer(t)
+	n.batch.Cut()
+	n.apply()
+	if n.e.IsCut() {
+		t.Fatal("it was cut while changes are recorded")
+	}
+	n.in(0, "DEL changes")
+	n.cut()
+	n.wantIn(0, "FOXTAIL CHANGES changes MATCH *", "-"+string(errChangesCut))
+	if got := n.in(1, "FOXTAIL CHANGES changes MATCH *"); !strings.HasPrefix(got, "$") {
+		t.Error(got)
+	}
+}
+
+// A replica records what its source changes, and begins to do so at any time.
+func TestChangesOfASource(t *testing.T) {
+	n := newNode(t)
+	n.in(0, "SET k1 mine")
+	f := n.consumer(t)
+	n.follow("SET k2 1", "RPUSH k3 x", "SET k4 1 PX 100")
+	if entries := f.check(t, "the copy"); entries[0] != "flush " || len(entries) < 4 {
+		t.Errorf("the copy has made the entries %q", entries)
+	}
+	n.nowMs += 1000
+	n.source(1000, 1100, "INCR k2", "DEL k3")
+	f.check(t, "commands of the source")
+	if got := n.in(0, "FOXTAIL CHANGES second MATCH *"); !strings.HasPrefix(got, "$") {
+		t.Error(got)
+	}
+	n.source(1100, 1200, "DEL k4", "SET k5 1", "FLUSHALL", "SET k6 1", "SWAPDB 0 1", "SWAPDB 0 1")
+	if f.check(t, "more of them"); n.e.Following().Fault != "" || len(f.keys) != 1 {
+		t.Errorf("%+v, and the copy has %q", n.e.Following(), f.keys)
+	}
+	n.leave()
+	n.in(0, "SET k7 1")
+	f.check(t, "REPLICAOF NO ONE")
+	if got := n.in(0, "XLEN second"); got != ":7" {
+		t.Errorf("the stream that began later has %s entries", got)
+	}
+}
+
+// A key that is written with a deadline in the past expires when a blocked call looks at it. The same operation must
+// record that, as no snapshot has what is only noted.
+func TestExpiryBesideBlockedCallIsRecorded(t *testing.T) {
+	n := newNode(t)
+	f := n.consumer(t)
+	n.in(0, "BLPOP k 0")
+	n.in(0, "SET k 1 PXAT 10")
+	if got := f.check(t, "SET"); !slices.Contains(got, "expired k") {
+		t.Errorf("the stream has %q, want the expiry, too", got)
+	}
+}

@@ -1,0 +1,140 @@
+package core
+
+import "github.com/laurocaetano/foxtail/engine/value"
+
+// BLESS gives a key the flag NO-EVICT, which eviction spares (evict.go). The flag is in the key's record. It stays when
+// the value is replaced, goes with the key when that is renamed, moved or copied, and ends when the key does.
+
+const noEvict = "NO-EVICT"
+
+var _ = command("bless", -2, 0, nil).from(4)
+var _ = command("bless|help", 2, Loading|Stale|CatKeyspace, cmdHelp).from(4)
+var _ = command("bless|set", 4, Write|DenyOOM|Fast|CatDangerous, cmdBlessSet,
+	KeyAt(2, KeyRW|KeyUpdate)).from(4).verbatim()
+var _ = command("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
+	KeyAt(2, KeyRW|KeyUpdate)).from(4).verbatim()
+
+func cmdBlessSet(c *Call)   { c.changeBlessing(true, "bless") }
+func cmdBlessClear(c *Call) { c.changeBlessing(false, "unbless") }
+
+func (c *Call) changeBlessing(blessed bool, event string) {
+	switch key := c.Args[2]; {
+	case !c.ArgIs(3, "no-evict"):
+		c.Err(ErrSyntax)
+	case !c.Exists(key):
+		c.Err(ErrNoSuchKey)
+	case c.space().Bless(key, blessed, c.e.entry.index):
+		c.Notify(NotifyGeneric, event, key)
+		c.Int(1)
+	default:
+		c.Int(0)
+	}
+}
+
+var _ = command("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).from(4)
+
+func cmdBlessGet(c *Call) {
+	switch rec, found := c.findIn(c.db, c.Args[2]); {
+	case !found:
+		c.Err(ErrNoSuchKey)
+	case rec.Blessed():
+		c.Array(1)
+		c.BulkString(noEvict)
+	default:
+		c.Array(0)
+	}
+}
+
+var _ = command("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).from(4).priced(blessScanPrice).
+	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
+
+// cmdBlessScan walks through all keys, as the blessed ones have no index. COUNT is for those that it replies with.
+func cmdBlessScan(c *Call) {
+	cursor, isInt := value.ParseCursor(c.Args[2])
+	count := int64(blessScanCount)
+	switch {
+	case !isInt:
+		c.Err(ErrInvalidCursor)
+		return
+	case !c.ArgIs(3, "no-evict") || len(c.Args) > 4 && (len(c.Args) != 6 || !c.ArgIs(4, "count")):
+		c.Err(ErrSyntax)
+		return
+	case len(c.Args) == 6:
+		if count, isInt = c.ArgInt(5); !isInt {
+			return
+		}
+	}
+	if count < 1 {
+		c.Err(ErrSyntax)
+		return
+	}
+	blessed := c.e.data.blessedIn(c.db)
+	if blessed == 0 && (c.db != 0 || !c.e.data.lacksPart()) {
+		replyEndOfScan(c)
+		return
+	}
+	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
+	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
+		func(_ []byte, rec record) bool { return rec.Blessed() }))
+}
+
+// blessScanCount is the COUNT of a BLESS SCAN without one.
+const blessScanCount = 1024
+
+func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
+	return min(h.caller.e.data.lenOf(h.db), scanWork)
+}
+
+// blessedIn returns the number of blessed keys that a database has here.
+func (ds *dataset) blessedIn(db int) (n int) {
+	for _, space := range ds.spaces(db) {
+		n += space.Blessed()
+	}
+	return n
+}
+
+// isBlessed and blessAgain are for commands that replace a value by deleting its key first:
+//
+//	defer c.blessAgain(key, c.isBlessed(key))
+
+func (c *Call) isBlessed(key []byte) bool {
+	if space := c.e.data.dbs[c.db].space; space == nil || space.Blessed() == 0 {
+		return false
+	}
+	rec, found := c.findIn(c.db, key)
+	return found && rec.Blessed()
+}
+
+func (c *Call) blessAgain(key []byte, wasBlessed bool) {
+	if wasBlessed {
+		c.space().Bless(key, true, c.e.entry.index)
+	}
+}
+
+// sendBlessing follows the value of a key that replicas get anew.
+func (f *feed) sendBlessing(db int, key []byte) {
+	if space := f.data.dbs[db].space; space != nil && space.Blessed() > 0 {
+		if rec, found := space.Get(key); found && rec.Blessed() {
+			f.send(db, "BLESS", []byte("SET"), key, []byte(noEvict))
+		}
+	}
+}
+
+// sendEnd says that a blessed key ends. A replica that only got another value for it would keep the flag.
+func (f *feed) sendEnd(db int, key []byte) {
+	if f.on {
+		f.send(db, "DEL", key)
+	}
+}
+
+// CommandsFor returns the commands that make the key or the library of a record of an RDB file.
+func CommandsFor(r *value.RDBRecord) [][][]byte {
+	if r.Function != nil {
+		return [][][]byte{{[]byte("FUNCTION"), []byte("LOAD"), r.Function}}
+	}
+	restore := [][]byte{[]byte("RESTORE"), r.Key, appendInt(nil, r.UntilMs), r.Value, []byte("ABSTTL")}
+	if r.Blessed {
+		return [][][]byte{restore, {[]byte("BLESS"), []byte("SET"), r.Key, []byte(noEvict)}}
+	}
+	return [][][]byte{restore}
+}

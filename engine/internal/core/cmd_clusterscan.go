@@ -1,0 +1,77 @@
+package core
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// ErrSlot is for an argument that ParseSlot does not take.
+const ErrSlot Error = "ERR Invalid or out of range slot"
+
+// ParseSlot reads the number of a slot.
+func ParseSlot(arg []byte) (slot int, ok bool) {
+	n, ok := value.ParseInt(arg)
+	return int(n), ok && n >= 0 && n < Slots
+}
+
+// Unlike SCAN, it goes through all shards for a client of Redis Cluster, too. Any node takes any cursor, so the cursors
+// are those of SCAN, and need no tag that leads to a node.
+var _ = command("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).from(4).
+	priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
+	ForWholeDB(JoinNone, nil).With(ByCursor)
+
+func cmdClusterscan(c *Call) {
+	cursor, isInt := value.ParseCursor(c.Args[1])
+	if !isInt {
+		c.Err("ERR Invalid cursor")
+		return
+	}
+	slot, ok := c.takeSlotOption()
+	if !ok {
+		return
+	}
+	o, ok := c.parseScanOptions(2)
+	if !ok {
+		return
+	}
+	want := typeNamed(o.typeName)
+	if o.typeName != nil && want == value.TypeNone {
+		c.Err(Error(oneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
+		return
+	}
+	if slot >= 0 { // keys are not kept by slot: hardly any of those that it looks at is one for the reply
+		o.count = scanWork
+	}
+	matcher := newGlobFilter(c, o.pattern)
+	keys, next := c.collect(nil, cursor, o.count, func(key []byte, rec record) bool {
+		c.did(len(key) / globBytesPerStep) // for its slot
+		return (slot < 0 || SlotOf(key) == slot) && matcher.keeps(key) &&
+			(o.typeName == nil || value.TypeOf(rec) == want)
+	})
+	if !matcher.stopped {
+		c.replyScan(keys, next)
+	}
+}
+
+// takeSlotOption takes SLOT out of the arguments, so that those of SCAN are left; -1: it is not there.
+func (c *Call) takeSlotOption() (slot int, ok bool) {
+	slot = -1
+	for i := 2; i+1 < len(c.Args); i += 2 {
+		if !EqualFold(c.Args[i], "slot") {
+			continue
+		}
+		if slot >= 0 {
+			c.Err("ERR SLOT option can only be specified once")
+			return 0, false
+		}
+		if slot, ok = ParseSlot(c.Args[i+1]); !ok {
+			c.Err(ErrSlot)
+			return 0, false
+		}
+		c.Args = slices.Concat(c.Args[:i], c.Args[i+2:])
+		i -= 2
+	}
+	return slot, true
+}

@@ -1,0 +1,126 @@
+package core
+
+import (
+	"crypto/sha1"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"hash"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// debugRows are the subcommands of DEBUG that read the data. They are in no
+// table: package resp runs them as reads.
+var debugRows = []*Command{
+	{Name: "object", Arity: -3, Flags: ReadOnly, Do: cmdDebugObject, Keys: []KeySpec{KeyAt(2, KeyRO)}},
+	{Name: "digest", Arity: 2, Flags: ReadOnly, Do: cmdDebugDigest},
+	{Name: "digest-value", Arity: -2, Flags: ReadOnly, Do: cmdDebugDigestValue, Keys: []KeySpec{KeysFrom(2, KeyRO)}},
+}
+
+// DebugCommand returns the read for a subcommand of DEBUG, or nil.
+func DebugCommand(sub []byte) *Command {
+	for _, row := range debugRows {
+		if EqualFold(sub, row.Name) {
+			return row
+		}
+	}
+	return nil
+}
+
+func cmdDebugObject(c *Call) {
+	rec, found := c.find(c.Args[2])
+	if !found {
+		c.Err("ERR no such key")
+		return
+	}
+	size := 0
+	count := func(p []byte) []byte {
+		size += len(p)
+		return p[:0]
+	}
+	count(encodeState(nil, rec, count))
+	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
+	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
+		rec.Version(), value.EncodingOf(rec), size,
+		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
+}
+
+// encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots
+// and links, which are others at a replica of the cluster.
+func encodeState(dst []byte, rec record, flush func([]byte) []byte) []byte {
+	dst = append(dst, byte(value.TypeOf(rec)))
+	if rec.Blessed() {
+		dst[len(dst)-1] |= 0x80
+	}
+	dst = binary.AppendUvarint(dst, uint64(deadlineOf(rec)))
+	switch obj := rec.Object().(type) {
+	case *value.VectorSet:
+		return obj.ContentsPieces(dst, flush)
+	case value.Piecewise:
+		return obj.EncodePieces(dst, flush)
+	}
+	dst = flush(dst)
+	flush(rec.Value())
+	return dst
+}
+
+// stateDigest computes digests of keys in bounded memory.
+type stateDigest struct {
+	hash hash.Hash
+	buf  []byte
+}
+
+func newStateDigest() *stateDigest { return &stateDigest{hash: sha1.New()} }
+
+func (d *stateDigest) write(p []byte) []byte {
+	d.hash.Write(p)
+	return p[:0]
+}
+
+// finish adds what a key holds, returns the digest, and begins the next one.
+func (d *stateDigest) finish(rec record) [sha1.Size]byte {
+	d.buf = d.hash.Sum(d.write(encodeState(d.buf[:0], rec, d.write)))
+	d.hash.Reset()
+	return [sha1.Size]byte(d.buf)
+}
+
+// cmdDebugDigest replies with a digest of all databases. Replicas that have
+// applied the same entries have the same digest, and so does a node before and
+// after a restart.
+func cmdDebugDigest(c *Call) {
+	var sum [sha1.Size]byte
+	d := newStateDigest()
+	for i := range c.e.data.dbs {
+		space := c.e.data.dbs[i].space
+		if space == nil || !c.e.data.isHere(i) {
+			continue
+		}
+		snap := space.Snapshot()
+		snap.Each(func(rec record) bool {
+			d.buf = d.write(binary.AppendUvarint(binary.AppendUvarint(d.buf[:0], uint64(i)), uint64(len(rec.Key()))))
+			d.write(rec.Key())
+			xor(&sum, d.finish(rec))
+			return true
+		})
+		snap.Release()
+	}
+	c.Status(hex.EncodeToString(sum[:]))
+}
+
+func xor(sum *[sha1.Size]byte, other [sha1.Size]byte) {
+	for i := range sum {
+		sum[i] ^= other[i]
+	}
+}
+
+func cmdDebugDigestValue(c *Call) {
+	c.Array(len(c.Args) - 2)
+	for _, key := range c.Args[2:] {
+		var sum [sha1.Size]byte
+		if rec, found := c.find(key); found {
+			sum = newStateDigest().finish(rec)
+		}
+		c.Status(hex.EncodeToString(sum[:]))
+	}
+}

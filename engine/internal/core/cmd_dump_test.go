@@ -1,0 +1,576 @@
+package core
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc64"
+	"math"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// What an RDB file says, spelled out here so that a wrong constant can't pass.
+const (
+	dumpString       = 0
+	dumpList         = 1
+	dumpSet          = 2
+	dumpZset         = 3
+	dumpHash         = 4
+	dumpZset2        = 5
+	dumpHashZipmap   = 9
+	dumpListZiplist  = 10
+	dumpSetIntset    = 11
+	dumpZsetZiplist  = 12
+	dumpHashZiplist  = 13
+	dumpListQuick    = 14
+	dumpHashListpack = 16
+	dumpZsetListpack = 17
+	dumpListQuick2   = 18
+	dumpSetListpack  = 20
+
+	dumpHashTimed         = 24
+	dumpHashListpackTimed = 25
+
+	dumpHashValkey        = 22
+	dumpStream5           = 27
+	dumpHashNamesListpack = 29
+	dumpHashNames         = 31
+
+	dumpLen32 = 0x80
+	dumpLen64 = 0x81
+	dumpLZF   = 0xC3
+
+	dumpFooter = 10 // version and checksum
+)
+
+var dumpTable = crc64.MakeTable(bits.Reverse64(0xad93d23594c935a9))
+
+// sealed makes a payload of a value in the RDB's form.
+func sealed(version uint16, parts ...[]byte) []byte {
+	b := binary.LittleEndian.AppendUint16(bytes.Join(parts, nil), version)
+	return binary.LittleEndian.AppendUint64(b, ^crc64.Update(^uint64(0), dumpTable, b))
+}
+
+func rdbText(s string) []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{dumpLen32}, uint32(len(s))), s...)
+}
+
+// ziplist packs texts in the form that Redis had before the listpack.
+func ziplist(words ...string) string {
+	const head, longBefore = 10, 254
+	b := make([]byte, head)
+	before, last := 0, head
+	for _, w := range words {
+		last = len(b)
+		if before < longBefore {
+			b = append(b, byte(before))
+		} else {
+			b = binary.LittleEndian.AppendUint32(append(b, longBefore), uint32(before))
+		}
+		n, err := strconv.ParseInt(w, 10, 64)
+		switch isInt := err == nil; {
+		case isInt && n >= 0 && n <= 12:
+			b = append(b, 0xF1+byte(n))
+		case isInt && n == int64(int8(n)):
+			b = append(b, 0xFE, byte(n))
+		case isInt && n == int64(int16(n)):
+			b = binary.LittleEndian.AppendUint16(append(b, 0xC0), uint16(n))
+		case isInt && n >= -1<<23 && n < 1<<23:
+			b = append(b, 0xF0, byte(n), byte(n>>8), byte(n>>16))
+		case isInt && n == int64(int32(n)):
+			b = binary.LittleEndian.AppendUint32(append(b, 0xD0), uint32(n))
+		case isInt:
+			b = binary.LittleEndian.AppendUint64(append(b, 0xE0), uint64(n))
+		case len(w) < 64:
+			b = append(append(b, byte(len(w))), w...)
+		case len(w) < 1<<14:
+			b = append(append(b, 0x40|byte(len(w)>>8), byte(len(w))), w...)
+		default:
+			b = append(binary.BigEndian.AppendUint32(append(b, 0x80), uint32(len(w))), w...)
+		}
+		before = len(b) - last
+	}
+	b = append(b, 0xFF)
+	binary.LittleEndian.PutUint32(b, uint32(len(b)))
+	binary.LittleEndian.PutUint32(b[4:], uint32(last))
+	binary.LittleEndian.PutUint16(b[8:], uint16(len(words)))
+	return string(b)
+}
+
+// redisPack packs short texts and numbers as a listpack.
+func redisPack(words ...string) string {
+	b := make([]byte, 6)
+	for _, w := range words {
+		if n, err := strconv.ParseInt(w, 10, 16); err == nil {
+			b = append(binary.LittleEndian.AppendUint16(append(b, 0xF1), uint16(n)), 3)
+		} else if n, err := strconv.ParseInt(w, 10, 64); err == nil {
+			b = append(binary.LittleEndian.AppendUint64(append(b, 0xF4), uint64(n)), 9)
+		} else {
+			b = append(append(append(b, 0x80|byte(len(w))), w...), byte(len(w)+1))
+		}
+	}
+	b = append(b, 0xFF)
+	binary.LittleEndian.PutUint32(b, uint32(len(b)))
+	binary.LittleEndian.PutUint16(b[4:], uint16(len(words)))
+	return string(b)
+}
+
+type oldForm struct {
+	name, asked, want string
+	payload           []byte
+}
+
+// oldForms are values in every form that payloads of Redis 2.6 to 8.10 and of Valkey 9 have;
+// asked shows what they hold. Forms newer than 7.0 have a higher version.
+func oldForms() []oldForm {
+	long := strings.Repeat("x", 20000)
+	score := binary.LittleEndian.AppendUint64(nil, math.Float64bits(-2.5))
+	one := []byte{1}
+	two := []byte{2}
+	next := binary.LittleEndian.AppendUint64(nil, 9_000_000_000_000)
+	none := binary.LittleEndian.AppendUint64(nil, math.MaxUint64)
+	id := []byte{0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 0}
+	stream5 := bytes.Join([][]byte{
+		{dumpStream5, 0, 0, 5, 0, 0, 0, 0, 0, 0},                      // nodes, length; last, first, removed ID; added
+		{1, 1, 'g', 5, 0, 0, 1}, id, make([]byte, 8), {2, 0}, {1}, id, // pending entries, consumers, released entries
+		// seconds, IDs of each producer; producers; counters
+		{64, 100, 64, 100, 1, 1, 'p', 1, 1, 'i', dumpLen64}, binary.BigEndian.AppendUint64(nil, 9_000_000_000_000),
+		{0, 1, 0},
+	}, nil)
+	return []oldForm{
+		{"text", "GET k", "$3\r\nabc\r\n", sealed(6, []byte{dumpString}, rdbText("abc"))},
+		{"long length", "STRLEN k", ":20000\r\n", sealed(9, []byte{dumpString}, rdbText(long))},
+		{"64 bit length", "GET k", "$3\r\nabc\r\n",
+			sealed(9, []byte{dumpString, dumpLen64, 0, 0, 0, 0, 0, 0, 0, 3}, []byte("abc"))},
+		{"int8", "GET k", "$2\r\n-1\r\n", sealed(9, []byte{dumpString, 0xC0, 0xFF})},
+		{"int16", "GET k", "$6\r\n-32768\r\n", sealed(9, []byte{dumpString, 0xC1, 0, 0x80})},
+		{"int32", "GET k", "$10\r\n2147483647\r\n", sealed(9, []byte{dumpString, 0xC2, 0xFF, 0xFF, 0xFF, 0x7F})},
+		{"compressed", "GET k", "$20\r\nabababababababababac\r\n",
+			sealed(9, []byte{dumpString, dumpLZF, 8, 20, 1, 'a', 'b', 0xE0, 8, 1, 0, 'c'})},
+		{"list", "LRANGE k 0 -1", "*2\r\n$1\r\na\r\n$1\r\n7\r\n",
+			sealed(6, []byte{dumpList}, two, rdbText("a"), []byte{0xC0, 7})},
+		{"list ziplist", "LRANGE k 0 -1", "*9\r\n$1\r\na\r\n$2\r\n12\r\n$2\r\n13\r\n$2\r\n-1\r\n$4\r\n1000\r\n" +
+			"$6\r\n100000\r\n$9\r\n100000000\r\n$11\r\n10000000000\r\n$1\r\nb\r\n",
+			sealed(6, []byte{dumpListZiplist},
+				rdbText(ziplist("a", "12", "13", "-1", "1000", "100000", "100000000", "10000000000", "b")))},
+		{"long ziplist", "LINDEX k -1", "$3\r\nend\r\n",
+			sealed(7, []byte{dumpListQuick}, two, rdbText(ziplist("a", long)), rdbText(ziplist(long[:300], "end")))},
+		{"quicklist2", "LRANGE k 0 -1", "*3\r\n$1\r\na\r\n$2\r\n-7\r\n$1\r\nb\r\n",
+			sealed(10, []byte{dumpListQuick2}, two, two, rdbText(redisPack("a", "-7")), one, rdbText("b"))},
+		{"set", "SCARD k", ":2\r\n", sealed(6, []byte{dumpSet}, two, rdbText("a"), []byte{0xC0, 7})},
+		{"intset", "SISMEMBER k 70000", ":1\r\n", sealed(6, []byte{dumpSetIntset},
+			rdbText("\x04\x00\x00\x00\x02\x00\x00\x00\xff\xff\xff\xff\x70\x11\x01\x00"))},
+		{"set listpack", "SISMEMBER k 7", ":1\r\n", sealed(11, []byte{dumpSetListpack}, rdbText(redisPack("a", "7")))},
+		{"set with deadlines", "SPEXPIRETIME k MEMBERS 3 a b 7", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
+			sealed(17, []byte{35}, next, []byte{3, 1}, rdbText("a"), []byte{0}, rdbText("b"), []byte{10, 0xC0, 7})},
+		{"set listpack with deadlines", "SPEXPIRETIME k MEMBERS 2 7 a", "*2\r\n:9000000000000\r\n:-1\r\n",
+			sealed(17, []byte{34}, next, rdbText(redisPack("7", "9000000000000", "a", "0")))},
+		{"hash", "HGETALL k", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n",
+			sealed(6, []byte{dumpHash}, one, rdbText("f"), rdbText("v"))},
+		{"hash zipmap", "HGETALL k", "*4\r\n$1\r\nf\r\n$2\r\nvw\r\n$1\r\ng\r\n$0\r\n\r\n",
+			sealed(6, []byte{dumpHashZipmap}, rdbText("\x02\x01f\x02\x01vw.\x01g\x00\x00\xff"))},
+		{"hash ziplist", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\nv\r\n$1\r\n1\r\n$1\r\n2\r\n",
+			sealed(6, []byte{dumpHashZiplist}, rdbText(ziplist("f", "v", "1", "2")))},
+		{"hash listpack", "HGETALL k", "*2\r\n$1\r\nf\r\n$5\r\n-5000\r\n",
+			sealed(10, []byte{dumpHashListpack}, rdbText(redisPack("f", "-5000")))},
+		{"hash with deadlines", "HPEXPIRETIME k FIELDS 3 f g h", "*3\r\n:9000000000000\r\n:-1\r\n:9000000000009\r\n",
+			sealed(12, []byte{dumpHashTimed}, next, []byte{3, 1}, rdbText("f"), rdbText("v"), []byte{0}, rdbText("g"),
+				rdbText("v"), []byte{10}, rdbText("h"), rdbText("v"))},
+		{"hash listpack with deadlines", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
+			sealed(12, []byte{dumpHashListpackTimed}, next,
+				rdbText(redisPack("f", "7", "9000000000000", "g", "v", "0")))},
+		{"zset", "ZRANGE k 0 -1 WITHSCORES",
+			"*6\r\n$1\r\na\r\n$4\r\n-inf\r\n$1\r\nb\r\n$3\r\n1.5\r\n$1\r\nc\r\n$3\r\ninf\r\n",
+			sealed(6, []byte{dumpZset, 3}, rdbText("a"), []byte{255}, rdbText("c"), []byte{254}, rdbText("b"),
+				[]byte{3}, []byte("1.5"))},
+		{"zset2", "ZRANGE k 0 -1 WITHSCORES", "*2\r\n$1\r\na\r\n$4\r\n-2.5\r\n",
+			sealed(8, []byte{dumpZset2, 1}, rdbText("a"), score)},
+		{"zset ziplist", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
+			sealed(6, []byte{dumpZsetZiplist}, rdbText(ziplist("a", "1", "b", "2.5")))},
+		{"zset listpack", "ZRANGE k 0 -1 WITHSCORES", "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$3\r\n2.5\r\n",
+			sealed(10, []byte{dumpZsetListpack}, rdbText(redisPack("a", "1", "b", "2.5")))},
+		{"string of Valkey", "GET k", "$3\r\nabc\r\n", sealed(80, []byte{dumpString}, rdbText("abc"))},
+		{"hash of Valkey", "HPEXPIRETIME k FIELDS 2 f g", "*2\r\n:9000000000000\r\n:-1\r\n",
+			sealed(80, []byte{dumpHashValkey}, two, rdbText("f"), rdbText("v"), next, rdbText("g"), rdbText("v"),
+				none)},
+		{"hash of Valkey with a late deadline", "HPEXPIRETIME k FIELDS 1 f", "*1\r\n:70368744177663\r\n",
+			sealed(80, []byte{dumpHashValkey}, one, rdbText("f"), rdbText("v"),
+				binary.LittleEndian.AppendUint64(nil, math.MaxInt64))},
+		{"hash with names and listpack", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
+			sealed(15, []byte{dumpHashNamesListpack, 0}, rdbText(redisPack("f", "gg")),
+				rdbText(redisPack("3", "7", "v")))},
+		{"hash with names", "HGETALL k", "*4\r\n$1\r\nf\r\n$1\r\n7\r\n$2\r\ngg\r\n$1\r\nv\r\n",
+			sealed(15, []byte{dumpHashNames, 1}, two, rdbText("f"), rdbText("gg"), []byte{0xC0, 7}, rdbText("v"))},
+		{"stream with a released entry", "XPENDING k g - + 9", "*1\r\n*4\r\n$3\r\n5-0\r\n$0\r\n\r\n:-1\r\n:2\r\n",
+			sealed(14, stream5)},
+		{"stream with the IDs of producers", "XADD k IDMP p i * f v", "$15\r\n9000000000000-0\r\n",
+			sealed(14, stream5)},
+	}
+}
+
+func TestRestoreOldForms(t *testing.T) {
+	for _, f := range oldForms() {
+		n := newNode(t)
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload}); got != "+OK\r\n" {
+			t.Errorf("%s: RESTORE answers %q", f.name, got)
+			continue
+		}
+		if got := n.do(args(f.asked)); got != f.want {
+			t.Errorf("%s: %s answers %q, want %q", f.name, f.asked, got, f.want)
+		}
+	}
+}
+
+func TestRestoreOldFormsAsRedis(t *testing.T) {
+	o := newOracle(t, 2)
+	for _, f := range oldForms() {
+		if f.payload[len(f.payload)-dumpFooter] > 10 {
+			continue
+		}
+		if got := o.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), f.payload,
+			[]byte("REPLACE")}); got != "+OK\r\n" {
+			t.Errorf("%s: RESTORE answers %q", f.name, got)
+			continue
+		}
+		if got := o.do(args(f.asked)); got != f.want {
+			t.Errorf("%s: %s answers %q, want %q", f.name, f.asked, got, f.want)
+		}
+	}
+}
+
+// fillRandom gives commands that make a key of any type, small or big.
+func fillRandom(r *rand.Rand, key string) (lines [][][]byte) {
+	count := []int{1, 5, 100, 700}[r.IntN(4)]
+	word := func() []byte {
+		switch r.IntN(4) {
+		case 0:
+			return fmt.Append(nil, r.Int64N(1<<r.IntN(62)+1)-1<<r.IntN(30))
+		case 1:
+			return bytes.Repeat([]byte{byte('a' + r.IntN(3))}, r.IntN(300))
+		case 2:
+			b := make([]byte, r.IntN(70))
+			for i := range b {
+				b[i] = byte(r.Uint32())
+			}
+			return b
+		}
+		return fmt.Appendf(nil, "w%d", r.IntN(1000))
+	}
+	line := func(name string, rest ...[]byte) {
+		lines = append(lines, append([][]byte{[]byte(name), []byte(key)}, rest...))
+	}
+	switch r.IntN(7) {
+	case 6:
+		lines = append(lines, streamLines(r, key, count, word)...)
+	case 0:
+		line("SET", word())
+	case 1:
+		line("SET", bytes.Repeat(word(), count))
+	case 2:
+		for range count {
+			line("RPUSH", word())
+		}
+	case 3:
+		ints := r.IntN(2) == 0
+		for range count {
+			if ints {
+				line("SADD", fmt.Append(nil, r.Int64N(1<<(1+r.IntN(60)))))
+			} else {
+				line("SADD", word())
+			}
+		}
+	case 4:
+		for range count {
+			line("HSET", word(), word())
+		}
+	default:
+		for range count {
+			line("ZADD", fmt.Append(nil, float64(r.IntN(2000)-1000)/8), word())
+		}
+	}
+	return lines
+}
+
+// streamLines fill a stream of count entries, with gaps and two groups.
+func streamLines(r *rand.Rand, key string, count int, word func() []byte) (lines [][][]byte) {
+	for i := range count {
+		line := [][]byte{[]byte("XADD"), []byte(key), fmt.Appendf(nil, "%d-%d", 1+i/3, 1+i%3), []byte("f"), word()}
+		if r.IntN(4) == 0 {
+			line = append(line, word(), word())
+		}
+		lines = append(lines, line)
+	}
+	for _, text := range []string{
+		"XGROUP CREATE %s g 0", "XGROUP CREATE %s 12 $", "XREADGROUP GROUP g one COUNT 40 STREAMS %s >",
+		"XGROUP CREATECONSUMER %s g two", "XREADGROUP GROUP g two COUNT 3 STREAMS %s >",
+		"XGROUP CREATECONSUMER %s 12 3", "XDEL %s 1-1 5-2 7-1", "XACK %s g 2-1",
+	} {
+		lines = append(lines, args(fmt.Sprintf(text, key)))
+	}
+	return lines
+}
+
+var shows = map[string]string{"string": "GET %s", "list": "LRANGE %s 0 -1", "set": "SMEMBERS %s", "hash": "HGETALL %s",
+	"zset": "ZRANGE %s 0 -1 WITHSCORES"}
+
+// show is what a key holds, in an order of its own.
+func show(t *testing.T, do func([][]byte) string, key string) string {
+	kind := strings.Trim(do(args("TYPE "+key)), "+\r\n")
+	if kind == "stream" {
+		return do(args("XRANGE "+key+" - +")) + do(args("XINFO GROUPS "+key)) + do(args("XPENDING "+key+" g")) +
+			do(args("XADD "+key+" NOMKSTREAM 1-1 f v"))
+	}
+	got := do(args(fmt.Sprintf(shows[kind], key)))
+	switch kind {
+	case "set":
+		return sortReply(got, 1)
+	case "hash":
+		return sortReply(got, 2)
+	}
+	return got
+}
+
+// Values go from here to Redis and from Redis to here.
+func TestDumpBothWays(t *testing.T) {
+	o := newOracle(t, 2)
+	const seed = 5
+	r := rand.New(rand.NewPCG(seed, 0))
+	t.Log("seed", seed)
+	n := newNode(t)
+	bulk := func(reply string) []byte {
+		head, rest, _ := strings.Cut(reply, "\r\n")
+		if head[0] != '$' {
+			t.Fatalf("DUMP answers %q", reply)
+		}
+		return []byte(strings.TrimSuffix(rest, "\r\n"))
+	}
+	for i := range 60 {
+		key := fmt.Sprint("k", i)
+		for _, line := range fillRandom(r, key) {
+			if ours, theirs := n.do(line), o.do(line); ours != theirs {
+				t.Fatalf("%q: %q and %q", line, ours, theirs)
+			}
+		}
+		want := show(t, o.do, key)
+		for _, way := range []struct {
+			name     string
+			from, to func([][]byte) string
+		}{{"from Redis", o.do, n.do}, {"to Redis", n.do, o.do}, {"to ourselves", n.do, n.do}} {
+			payload := bulk(way.from(args("DUMP " + key)))
+			if way.name == "to Redis" && payload[len(payload)-dumpFooter] == value.RDBVersion72 {
+				rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
+				payload = value.AppendRDB(nil, rec) // as a replica gets it: Redis may be 7.0
+			}
+			if got := way.to([][]byte{[]byte("RESTORE"), []byte("copy"), []byte("0"), payload,
+				[]byte("REPLACE")}); got != "+OK\r\n" {
+				t.Fatalf("%s: RESTORE of %s answers %q for %q", way.name, key, got, payload)
+			}
+			if got := show(t, way.to, "copy"); got != want {
+				t.Fatalf("%s: %s is %q, want %q", way.name, key, got, want)
+			}
+		}
+		was, is := n.do(args("OBJECT ENCODING "+key)), n.do(args("OBJECT ENCODING copy"))
+		if was != is && was != "$3\r\nraw\r\n" && was != "$9\r\nquicklist\r\n" {
+			t.Errorf("%s: the encoding was %q and is %q", key, was, is)
+		}
+	}
+}
+
+// Payloads that were damaged and sealed again are refused, or make a value
+// that is whole: it can be dumped, restored, and written to a snapshot.
+func FuzzRestorePayload(f *testing.F) {
+	for _, form := range oldForms() {
+		f.Add(form.payload[:len(form.payload)-dumpFooter])
+	}
+	f.Fuzz(func(t *testing.T, val []byte) { restoreDamaged(t, val) })
+}
+
+func restoreDamaged(t *testing.T, val []byte) {
+	n := newNode(t)
+	version := uint16(15)
+	if len(val) > 0 && val[0] == dumpHashValkey {
+		version = 80
+	}
+	got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(version, val)})
+	if strings.HasPrefix(got, "-ERR Bad data format: there are no ") {
+		return
+	}
+	switch got {
+	case "-ERR Bad data format\r\n":
+		if n.do(args("EXISTS k")) != ":0\r\n" {
+			t.Fatal("a refused payload left a key")
+		}
+		return
+	case "+OK\r\n":
+	default:
+		t.Fatalf("RESTORE answers %q", got)
+	}
+	s := n.e.Snapshot()
+	defer s.Release()
+	var b bytes.Buffer
+	if _, err := s.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	is := show(t, n.do, "k") // which changes a stream
+	e, err := Restore(n.e.opt, &b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.e = e
+	if again := show(t, n.do, "k"); again != is {
+		t.Fatalf("restored from a snapshot it is %q, was %q", again, is)
+	}
+}
+
+func TestRestoreDamaged(t *testing.T) {
+	const seed = 11
+	t.Log("seed", seed)
+	r := rand.New(rand.NewPCG(seed, 0))
+	forms := oldForms()
+	for range 4000 {
+		f := forms[r.IntN(len(forms))]
+		val := bytes.Clone(f.payload[:len(f.payload)-dumpFooter])
+		if len(val) > 1000 && r.IntN(20) > 0 {
+			continue
+		}
+		for range 1 + r.IntN(3) {
+			switch at := r.IntN(len(val)); r.IntN(4) {
+			case 0:
+				val[at] = byte(r.Uint32())
+			case 1:
+				val[at] ^= 1 << r.IntN(8)
+			case 2:
+				val = append(val[:at+1], val[at:]...)
+			default:
+				if len(val) > 1 {
+					val = append(val[:at], val[at+1:]...)
+				}
+			}
+		}
+		restoreDamaged(t, val)
+	}
+}
+
+// A payload of a few bytes can't claim much memory.
+func TestRestoreBounded(t *testing.T) {
+	n := newNode(t)
+	zeros := bytes.Repeat([]byte{0xE0, 255, 0}, 1<<10)
+	packed := append([]byte{0, 'x'}, zeros...)
+	claims := binary.BigEndian.AppendUint32([]byte{dumpString, dumpLZF, dumpLen32}, uint32(len(packed)))
+	for _, c := range []struct {
+		size uint32
+		want string
+	}{{1 + 264*1<<10, "+OK\r\n"}, {1 << 29, "-ERR Bad data format\r\n"}, {math.MaxUint32, "-ERR Bad data format\r\n"}} {
+		val := append(binary.BigEndian.AppendUint32(append(bytes.Clone(claims), dumpLen32), c.size), packed...)
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+			[]byte("REPLACE")}); got != c.want {
+			t.Errorf("%d bytes claimed: %q", c.size, got)
+		}
+	}
+	for _, kind := range []byte{dumpList, dumpSet, dumpHash, dumpZset, dumpZset2, dumpListQuick, dumpListQuick2} {
+		val := []byte{kind, dumpLen64, 255, 255, 255, 255, 255, 255, 255, 255}
+		if got := n.do([][]byte{[]byte("RESTORE"), []byte("k"), []byte("0"), sealed(10, val),
+			[]byte("REPLACE")}); got != "-ERR Bad data format\r\n" {
+			t.Errorf("kind %d: %q", kind, got)
+		}
+	}
+}
+
+// A payload has the very bytes of redis-server's.
+func TestCompressedAsRedis(t *testing.T) {
+	o := newOracle(t, 2)
+	n := newNode(t)
+	r := testRand(t)
+	for i := range 400 {
+		var b strings.Builder
+		for b.Len() < 15+r.IntN(1+i*20) {
+			fmt.Fprintf(&b, "%s%d", []string{"job:", "aaaaaaaa", "{\"id\":", "\x00\x00\x00",
+				"the quick brown fox "}[r.IntN(5)], r.IntN(1+i))
+		}
+		set := [][]byte{[]byte("SET"), []byte("k"), []byte(b.String())}
+		n.do(set)
+		o.do(set)
+		if got, want := n.do(args("DUMP k")), o.do(args("DUMP k")); got != want {
+			t.Fatalf("DUMP of %q\n got %q\nwant %q", b.String(), got, want)
+		}
+	}
+	// Small values are one compressed listpack.
+	for _, line := range []string{"RPUSH l aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 1 2 3",
+		"HSET h f1 vvvvvvvvvvvvvvvvvvvvvvvvvvv f2 vvvvvvvvvvvvvvvvvvvvvvvvv",
+		"ZADD z 1 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2 aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 2.5 b",
+		"SADD i 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21"} {
+		n.do(args(line))
+		o.do(args(line))
+		dump := args("DUMP " + strings.Fields(line)[1])
+		if got, want := n.do(dump), o.do(dump); got != want {
+			t.Errorf("%s\n got %q\nwant %q", line, got, want)
+		}
+	}
+}
+
+// FUNCTION DUMP is read by redis-server, and the other way round.
+func TestFunctionDumpBothWays(t *testing.T) {
+	o := newOracle(t, 2)
+	n := newNode(t)
+	code := "#!lua name=lib\n" + strings.Repeat("-- a comment that compresses\n", 20) +
+		"redis.register_function('f', function() return 'here' end)\n"
+	load := [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte(code)}
+	if got, want := n.do(load), o.do(load); got != want {
+		t.Fatalf("FUNCTION LOAD: %q, want %q", got, want)
+	}
+	ours, theirs := n.do(args("FUNCTION DUMP")), o.do(args("FUNCTION DUMP"))
+	if ours != theirs {
+		t.Errorf("FUNCTION DUMP\n got %q\nwant %q", ours, theirs)
+	}
+	for name, way := range map[string]struct {
+		do      func([][]byte) string
+		payload string
+	}{"to Redis": {o.do, ours}, "from Redis": {n.do, theirs}} {
+		way.do(args("FUNCTION FLUSH"))
+		_, payload, _ := strings.Cut(strings.TrimSuffix(way.payload, "\r\n"), "\r\n")
+		if got := way.do([][]byte{[]byte("FUNCTION"), []byte("RESTORE"), []byte(payload)}); got != "+OK\r\n" {
+			t.Errorf("%s: FUNCTION RESTORE: %q", name, got)
+		}
+		if got := way.do(args("FCALL f 0")); got != "$4\r\nhere\r\n" {
+			t.Errorf("%s: FCALL: %q", name, got)
+		}
+	}
+}
+
+// A file of Redis 8.10 has the names of fields once for many hashes. Their payloads have them again.
+func TestTemplatesInRDBFiles(t *testing.T) {
+	template := slices.Concat([]byte{242, 5, 2}, rdbText("f"), rdbText("gg"))
+	keys := slices.Concat([]byte{30}, rdbText("small"), rdbText(redisPack("5", "7", "v")),
+		[]byte{241, 32}, rdbText("big"), []byte{5, 0xC0, 7}, rdbText("v"), []byte{255}, make([]byte, 8))
+	n, restored := newNode(t), 0
+	load := func(records ...[]byte) error {
+		f, err := value.NewRDBFile(append([]byte("REDIS0015"), slices.Concat(records...)...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return f.Each(func(r *value.RDBRecord) error {
+			n.do([][]byte{[]byte("RESTORE"), r.Key, []byte("0"), r.Value})
+			n.want("HGETALL "+string(r.Key), "*4 $1 f $1 7 $2 gg $1 v")
+			restored++
+			return nil
+		})
+	}
+	if err := load(template, keys); err != nil || restored != 2 {
+		t.Errorf("%d keys, %v", restored, err)
+	}
+	if err := load(keys); err == nil || !strings.Contains(err.Error(), "no template 5") {
+		t.Errorf("without the template: %v", err)
+	}
+	for end := range len(keys) {
+		if n = newNode(t); load(template, keys[:end]) == nil {
+			t.Errorf("a file that ends after %d bytes of its keys is read", end)
+		}
+	}
+}

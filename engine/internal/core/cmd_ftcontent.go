@@ -1,0 +1,369 @@
+package core
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// loadedHit is a hit of a query with all that its reply has. A text that is nil stands for null.
+type loadedHit struct {
+	key              []byte
+	score            float64
+	payload, sortKey []byte
+	content          [][]byte // names and values in turn
+}
+
+// contentBytesMax bounds the content of a query's hits. Each name and value counts contentOverhead more.
+const (
+	contentBytesMax = 512 << 20
+	contentOverhead = 24
+)
+
+var errContentTooLarge = errors.New("The result has more than 512 MiB: ask for less with LIMIT or RETURN")
+
+// contentLoader copies what a request returns out of the documents.
+type contentLoader struct {
+	*searchRun
+	request *search.Request
+	fields  []returnedField // of RETURN, or else that of SORTBY, if there is one
+
+	distances [][]byte // the names of the request's distances; nil for one that RETURN leaves out
+
+	hit   *loadedHit
+	text  []byte   // the value that is being made
+	room  []byte   // what is left of a block for texts
+	items [][]byte // of the hit
+	bytes int
+	err   error // the first one
+}
+
+type returnedField struct {
+	search.Returned
+	name, field []byte
+	path        *jsondoc.Path // in a JSON value; nil: it has nothing, or isUnparsed
+	isUnparsed  bool
+}
+
+// documentWork counts the work of a JSON path. It can't end the query, but the next call of work finds the same reason.
+func (s *searchRun) documentWork(steps int) {
+	s.steps += steps
+	s.c.did(steps)
+}
+
+// parsedPathsMax bounds the bytes of the paths of RETURN that are kept parsed, as each takes about fifty then. Further
+// ones are parsed for each hit.
+const parsedPathsMax = 256 << 10
+
+// load returns the hits with their content.
+func (s *searchRun) load(request *search.Request, hits []search.Hit) ([]loadedHit, error) {
+	l := contentLoader{searchRun: s, request: request}
+	if l.err = s.work(len(hits)); l.err != nil {
+		return nil, l.err
+	}
+	l.chooseFields()
+	loaded := make([]loadedHit, len(hits))
+	for i := 0; i < len(hits) && l.err == nil; i++ {
+		l.hit = &loaded[i]
+		l.loadHit(&hits[i])
+	}
+	return loaded, l.err
+}
+
+// chooseFields puts the field of SORTBY first, as Redis does. Distances come before it.
+func (l *contentLoader) chooseFields() {
+	l.distances = make([][]byte, len(l.request.Distances))
+	for i, name := range l.request.Distances {
+		isNamed := func(r search.Returned) bool { return r.Name == name }
+		if l.count(len(l.request.Return)); l.request.Return == nil || slices.ContainsFunc(l.request.Return, isNamed) {
+			l.distances[i] = []byte(name)
+		}
+	}
+	returned, by := slices.Clone(l.request.Return), l.request.SortBy
+	if by != nil && l.request.Return == nil {
+		returned = []search.Returned{{Name: by.Name, Path: by.Path, Field: by}}
+	}
+	if i := slices.IndexFunc(returned, func(r search.Returned) bool { return by != nil && r.Name == by.Name }); i > 0 {
+		first := returned[i]
+		returned = slices.Insert(slices.Delete(returned, i, i+1), 0, first)
+	}
+	parsed := 0
+	for _, r := range returned {
+		l.count(len(r.Name) + len(r.Path))
+		f := returnedField{Returned: r, name: []byte(r.Name), field: []byte(r.Path)}
+		switch {
+		case l.isHidden(f.name):
+			continue
+		case !l.def.JSON:
+		case r.Field != nil:
+			f.path = l.def.paths[r.Field.PathIndex]
+		case len(r.Path) > 0 && r.Path[0] == '$':
+			if parsed += len(r.Path); parsed > parsedPathsMax {
+				f.isUnparsed = true
+			} else {
+				f.path = l.parsePath(r.Path)
+			}
+		}
+		l.fields = append(l.fields, f)
+	}
+}
+
+func (l *contentLoader) parsePath(text string) *jsondoc.Path {
+	l.count(len(text) * bytesPerStep / 8)
+	return pathOrNil(text)
+}
+
+// isHidden reports whether a field is no content: it is for the index itself, or a distance has taken its name.
+func (l *contentLoader) isHidden(name []byte) bool {
+	d := l.def
+	return slices.Contains(l.request.Distances, string(name)) || len(name) > 0 &&
+		(string(name) == d.LanguageField || string(name) == d.ScoreField || string(name) == d.PayloadField)
+}
+
+func (l *contentLoader) loadHit(hit *search.Hit) {
+	request := l.request
+	*l.hit = loadedHit{key: hit.Key, score: hit.Score}
+	if request.WithSortKeys {
+		l.hit.sortKey = l.sortKey(hit.Sort)
+	}
+	if request.NoContent && !request.WithPayloads {
+		return
+	}
+	if !l.open(hit.Part, hit.Key) {
+		l.err = errors.New("The index has a key that is gone")
+		return
+	}
+	if request.WithPayloads && l.def.PayloadField != "" && !l.def.JSON {
+		if text, found := l.doc.field([]byte(l.def.PayloadField)); found {
+			l.hit.payload = l.keep(text)
+		}
+	}
+	l.items = l.items[:0]
+	if request.NoContent {
+		return
+	}
+	for i, name := range l.distances {
+		if d := hit.Distances[i]; name != nil && d.IsSet {
+			l.add(name, appendShown(l.text[:0], d.Number))
+		}
+	}
+	switch {
+	case request.Return != nil:
+		for i := 0; i < len(l.fields) && l.err == nil; i++ {
+			l.addField(&l.fields[i])
+		}
+	case l.def.JSON:
+		l.addSorted(hit.Sort)
+		l.addMatches(jsonRoot, []jsondoc.Value{l.doc.json})
+	default:
+		l.addHash(hit.Sort)
+	}
+	if request.Marks() {
+		l.mark()
+	}
+	l.hit.content = slices.Clone(l.items)
+}
+
+// mark changes the values of a hit as HIGHLIGHT and SUMMARIZE ask.
+func (l *contentLoader) mark() {
+	for i := 1; i < len(l.items) && l.err == nil; i += 2 {
+		plain := l.items[i]
+		l.items[i], l.err = l.request.Mark(l.items[i-1], plain, &l.doc, l.searchWork)
+		l.bytes += max(0, len(l.items[i])-len(plain))
+		l.count(0)
+	}
+}
+
+var jsonRoot = []byte("$")
+
+func (l *contentLoader) sortKey(v search.SortValue) []byte {
+	switch {
+	case !v.IsSet:
+		return nil
+	case l.request.SortBy.Type == search.NumericField:
+		return l.keep(appendDigits(append(l.text[:0], '#'), v.Number, 17))
+	}
+	return l.keep(append(append(l.text[:0], '$'), v.Text...))
+}
+
+// addSorted adds the field of SORTBY, if there is one. If it is sortable, it has the value that the index has.
+func (l *contentLoader) addSorted(v search.SortValue) {
+	switch by := l.request.SortBy; {
+	case len(l.fields) == 0:
+	case !by.Sortable:
+		l.addField(&l.fields[0])
+	case !v.IsSet:
+	case by.Type == search.NumericField:
+		l.add(l.fields[0].name, appendShown(l.text[:0], v.Number))
+	default:
+		l.add(l.fields[0].name, v.Text)
+	}
+}
+
+// addHash adds all fields of a hash, and first that of SORTBY.
+func (l *contentLoader) addHash(sort search.SortValue) {
+	var first []byte
+	if len(l.fields) > 0 {
+		first = l.fields[0].name
+		if text, found := l.doc.field(first); found {
+			l.add(first, text)
+		} else {
+			l.addSorted(sort)
+		}
+	}
+	l.doc.hash.Each(func(field, v value.Element) bool {
+		l.text = field.Append(l.text[:0])
+		if first != nil && string(l.text) == string(first) || l.isHidden(l.text) {
+			return true
+		}
+		name := l.keep(l.text)
+		if v.IsInt {
+			v.Str = v.Append(l.text[:0])
+		}
+		l.add(name, v.Str)
+		return l.err == nil
+	})
+}
+
+// addField adds a field of RETURN, if the document has it.
+func (l *contentLoader) addField(f *returnedField) {
+	l.count(0)
+	path := f.path
+	if f.isUnparsed {
+		path = l.parsePath(f.Path)
+	}
+	if path != nil {
+		matches, err := l.doc.find(path)
+		if l.count(len(matches) + l.doc.json.Size()/8); err != nil && l.err == nil {
+			l.err = err
+		}
+		l.addMatches(f.name, matches)
+		return
+	}
+	var text []byte
+	found := false
+	if !l.def.JSON {
+		text, found = l.doc.field(f.field)
+	}
+	switch {
+	case !found && f.Path == "__key":
+		l.add(f.name, l.hit.key)
+	case !found:
+	case f.Field != nil && f.Field.Type == search.NumericField:
+		if _, isInt := value.ParseInt(text); !isInt {
+			if n, ok := value.ParseFloat(text); ok {
+				text = appendShown(l.text[:0], n)
+			}
+		}
+		fallthrough
+	default:
+		l.add(f.name, text)
+	}
+}
+
+// addMatches adds what a path has found: the first match, or from dialect 3 on the text of an array with all of them.
+func (l *contentLoader) addMatches(name []byte, matches []jsondoc.Value) {
+	if len(matches) == 0 || l.err != nil {
+		return
+	}
+	first, text := matches[0], l.text[:0]
+	switch kind := first.Kind(); {
+	case l.request.Dialect >= 3:
+		for i := 0; i < len(matches) && len(text) <= contentBytesMax && l.err == nil; i++ {
+			l.count(matches[i].Size())
+			text = l.appendText(append(text, ','), matches[i])
+		}
+		text = append(text, ']')
+		text[0] = '['
+	case kind == jsondoc.Null:
+		l.items = append(l.items, name, nil)
+		l.bytes += len(name) + 2*contentOverhead
+		return
+	case kind == jsondoc.String:
+		text = append(text, first.Str()...)
+	case kind == jsondoc.Number || kind == jsondoc.Bool:
+		text = appendShown(text, searchValue(first).Number)
+	default:
+		text = l.appendText(text, first)
+	}
+	l.text = text
+	l.add(name, text)
+}
+
+// appendText appends a value as JSON, and counts the work for a large one while it does.
+func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
+	if v.Size() <= scratchBytesMax {
+		return v.AppendText(dst)
+	}
+	if l.count(v.Size()); l.err != nil {
+		return dst
+	}
+	budget := jsondoc.Budget{Limit: math.MaxInt, Pause: func(steps int) {
+		l.count(min(steps, ShortRead) / jsonStepsPerElement * bytesPerStep)
+	}}
+	p := jsondoc.Printer{Text: dst, Budget: &budget}
+	if p.Value(v); p.Err != nil && l.err == nil { // its limit is the same
+		l.err = errContentTooLarge
+	}
+	return p.Text
+}
+
+// add adds a name, which stays as it is, and a copy of a value.
+func (l *contentLoader) add(name, text []byte) {
+	l.bytes += len(name) + contentOverhead
+	l.items = append(l.items, name, l.keep(text))
+}
+
+// keep returns a copy of a text, which is not nil.
+func (l *contentLoader) keep(text []byte) []byte {
+	l.bytes += len(text) + contentOverhead
+	if l.count(len(text)); l.err != nil {
+		return nil
+	}
+	if len(text) >= len(l.room) {
+		l.room = make([]byte, max(len(text), min(4*l.bytes+512, scratchBytesMax)))
+	}
+	kept := l.room[:len(text):len(text)]
+	for at := 0; at < len(text); at += scratchBytesMax {
+		if copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))]); at > 0 {
+			l.c.did(scratchBytesMax / 512)
+		}
+	}
+	l.room = l.room[len(text):]
+	return kept
+}
+
+// count counts the work for one thing of so many bytes, and sets err if the query must end.
+func (l *contentLoader) count(bytes int) {
+	switch {
+	case l.err != nil:
+	case l.bytes > contentBytesMax:
+		l.err = errContentTooLarge
+	default:
+		l.err = l.work(1 + bytes/bytesPerStep)
+	}
+}
+
+// appendShown adds a number as Redis shows it in the content of a hit: an integer, or 12 digits.
+func appendShown(dst []byte, n float64) []byte {
+	if n == math.Trunc(n) && math.Abs(n) < 1<<63 {
+		return strconv.AppendInt(dst, int64(n), 10)
+	}
+	return appendDigits(dst, n, 12)
+}
+
+// appendDigits adds a number as printf's %g does with a precision.
+func appendDigits(dst []byte, n float64, digits int) []byte {
+	switch {
+	case math.IsInf(n, 1):
+		return append(dst, "inf"...)
+	case math.IsInf(n, -1):
+		return append(dst, "-inf"...)
+	}
+	return strconv.AppendFloat(dst, n, 'g', digits, 64)
+}

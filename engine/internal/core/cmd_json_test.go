@@ -1,0 +1,203 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func (n *node) doWords(words ...string) string {
+	n.t.Helper()
+	var a [][]byte
+	for _, word := range words {
+		a = append(a, []byte(word))
+	}
+	return strings.TrimSuffix(n.do(a), "\r\n")
+}
+
+// jsonNode has a document d.
+func jsonNode(t testing.TB, text string) *node {
+	n := newNode(t)
+	n.do(args("DEL d"))
+	if got := n.doWords("JSON.SET", "d", "$", text); got != "+OK" {
+		t.Fatal(got)
+	}
+	return n
+}
+
+// jsonOfSize returns a document of about so many bytes: half of them in an object o, half in an array a.
+func jsonOfSize(size int) string {
+	var o, a []string
+	for i := range size / 100 {
+		o = append(o, fmt.Sprintf(`"u%06d":{"n":%d,"s":"the quick brown fox runs"}`, i, i))
+		a = append(a, fmt.Sprintf(`{"n":%d,"s":"the quick brown fox runs on and on"}`, i))
+	}
+	return `{"o":{` + strings.Join(o, ",") + `},"a":[` + strings.Join(a, ",") + `]}`
+}
+
+// MEMORY USAGE, which counts the key and its record too, is below the text.
+func TestDocumentsAreSmallerThanTheirText(t *testing.T) {
+	for name, text := range map[string]string{
+		"product": `{"id":48213,"name":"Trail running shoe","brand":"Vulpes","price":89.95,"currency":"EUR",` +
+			`"in_stock":true,"tags":["outdoor","running"],"rating":4.6,"created_at":1735689600}`,
+		"message": `{"id":"9f1c2b7e-5d43-4a8e-b1f0-7c6d2e9a4b35","role":"assistant","content":"Foxes dig their dens ` +
+			`in slopes, and keep several ways out. They are most active at dusk and at dawn.","metadata":{"model":` +
+			`"small-1","finish_reason":"stop","usage":{"prompt_tokens":412,"completion_tokens":96}}}`,
+		"rare names": `{"flightNumber":"LH438","departure_gate":"B44","seats_left":12,"isDelayed":false,` +
+			`"aircraft":"A350","crew_members":14,"fuel_litres":98200,"cruise_altitude":38000,"callsign":"DLH438"}`,
+		"vector": `{"embedding":[` + strings.Repeat("-0.0123456,0.98765432,", 384) + `0.5]}`,
+		"large":  jsonOfSize(1 << 20),
+	} {
+		var used int
+		fmt.Sscanf(jsonNode(t, text).doWords("MEMORY", "USAGE", "d"), ":%d", &used)
+		if t.Logf("%s: %d bytes for a text of %d", name, used, len(text)); used == 0 || used >= len(text) {
+			t.Fail()
+		}
+	}
+}
+
+// Commands that would take too much time or memory end with an error, and change nothing.
+func TestJSONWorkIsBounded(t *testing.T) {
+	deep := strings.Repeat("[0,", 100) + "0" + strings.Repeat("]", 100)
+	n := jsonNode(t, `{"deep":`+deep+`,"s":"`+strings.Repeat("a", 1<<15)+`","a":[`+strings.Repeat("0,", 5000)+`0]}`)
+	before, long := n.doWords("JSON.GET", "d"), strings.Repeat("x", 1<<20)
+	for _, c := range [][]string{
+		{"too many", "JSON.DEL", "d", "$..*..*..*..*..*..nothing"},
+		{"too many", "JSON.GET", "d", "$.a[?$.a[?$.a[?@<0]]]"},
+		{"larger than", "JSON.SET", "d", "$.a[*]", "[" + strings.Repeat(`"`+long[:1000]+`",`, 500) + "0]"},
+		{"too many", "JSON.GET", "d", "INDENT", long[:1<<15], "$.deep"},
+		{"too many", "JSON.GET", "d", `$[?@ =~ "(a|aa){1000}(a|aa){1000}b"]`},
+		{"too large", "JSON.GET", "d", `$[?@ =~ "` + strings.Repeat("a{1000}", 100) + `"]`},
+		{"too deeply", "JSON.GET", "d", "$[?" + strings.Repeat("(", 10000)},
+		{"overflow", "JSON.NUMINCRBY", "d", "$.a[7,0,0]", "9223372036854775807"},
+	} {
+		if got := n.doWords(c[1:]...); got[0] != '-' || !strings.Contains(got, c[0]) {
+			t.Errorf("%.60q: %.100s", c[1:], got)
+		}
+	}
+	if n.doWords("JSON.GET", "d") != before {
+		t.Error("the document has changed")
+	}
+}
+
+// Long reads leave the loop, and see the state of their moment there. Long writes can be suspended.
+func TestLongJSONCommands(t *testing.T) {
+	text := jsonOfSize(1 << 19)
+	n := jsonNode(t, text)
+	for line, isShort := range map[string]bool{
+		"JSON.GET d $.o.u000007": true, "JSON.ARRLEN d a": true, "JSON.GET d": false, "JSON.TYPE d $..x": false,
+		"JSON.RESP d": false, "JSON.OBJKEYS d o": false, "JSON.MGET d d $": false,
+		`JSON.ARRINDEX d a {"n":-1,"s":1}`: false,
+	} {
+		a, reply := args(line), wireReply{proto: 2}
+		done := n.e.View(0, Lookup(a[0]), a, n.nowMs, &reply, ShortRead)
+		if done != isShort || done != (reply.out != nil) {
+			t.Errorf("%s: done %v, reply %.20q", line, done, reply.out)
+		}
+	}
+	n.want("JSON.SET d $.a[0].n 0", "+OK") // the document owns these nodes now
+	view := n.e.ReadView(0)
+	defer view.Release()
+	n.want("JSON.SET d $.a[0].n 7", "+OK")
+	for _, words := range [][]string{{"JSON.NUMINCRBY", "d", "$..n", "1"}, {"JSON.SET", "e", "$", text}} {
+		pauses := 0
+		n.e.OnPause(50, func(between bool) {
+			if !between {
+				pauses++
+			}
+		})
+		if n.doWords(words...); pauses < 2 {
+			t.Errorf("%s could be suspended %d times", words[0], pauses)
+		}
+	}
+	reply := wireReply{proto: 2}
+	view.View(0, Lookup([]byte("json.get")), args("JSON.GET d"), n.nowMs, &reply)
+	if !bytes.Contains(reply.out, []byte(text)) {
+		t.Error("the view shows later writes")
+	}
+}
+
+type jsonEvents []string
+
+func (l *jsonEvents) Event(ev Event) {
+	if ev.Class == NotifyModule {
+		*l = append(*l, ev.Name)
+	}
+}
+
+// A command that changes a document has an event, and gives the key a new version for WATCH. Others do neither.
+func TestJSONChangesShow(t *testing.T) {
+	for _, size := range []int{1 << 10, 1 << 16} {
+		n := jsonNode(t, jsonOfSize(size))
+		for line, want := range map[string]string{
+			"JSON.SET d $.a[1].n 5": "json.set", "JSON.FORGET d $.o.u000001": "json.del",
+			"JSON.ARRPOP d a": "json.arrpop", "JSON.MSET d x 1": "json.mset",
+			"JSON.SET d $.a 5 NX": "", "JSON.DEL d $.y": "", "JSON.TOGGLE d $.a": "",
+			"JSON.ARRINSERT d a 99999 1":                                          "",
+			"JSON.SET d o " + strings.Repeat("[", 127) + strings.Repeat("]", 127): "",
+		} {
+			var events jsonEvents
+			n.e.Listen(&events)
+			n.do(args(line))
+			rec, _ := n.e.data.space(0).Get([]byte("d"))
+			if strings.Join(events, " ") != want || (rec.Version() == n.e.Applied()) != (want != "") {
+				t.Errorf("%.30s: events %v, version %d of %d", line, events, rec.Version(), n.e.Applied())
+			}
+		}
+	}
+}
+
+// No command panics, and a node that has been restored from a snapshot gives the same reply and the same size.
+func FuzzJSONCommands(f *testing.F) {
+	for _, line := range []string{
+		"SET $..n [1]", "MERGE $..* {\"n\":null}", "DEL $.a[?(@.n>3&&@.s=~'f.x'||!@.x)]", "ARRINSERT $..a -1 1 {}",
+		"ARRPOP $.a[0,0]", "ARRTRIM a 2 -3", "NUMPOWBY $.o.*.n 0.5", "STRAPPEND ..s \"x\"", "CLEAR $..[1:9:2]",
+		"GET INDENT x $['o','a'] a[-1]", "ARRINDEX $.a {} 1 -1", "MSET $.o {} d $.o.x.y 1", "RESP $.a[?@.n==$.a[0].n]",
+		"GET $.a[?(@.n*2)in[2,4]].append(sum($..n)/2)", "GET concat($.o.keys().first(),'x')",
+	} {
+		f.Add(line)
+	}
+	text := jsonOfSize(16 << 10)
+	f.Fuzz(func(t *testing.T, line string) {
+		name, rest, _ := strings.Cut(line, " ")
+		grown, parsed := jsonNode(t, `{"o":{},"a":[]}`), jsonNode(t, text)
+		grown.doWords("JSON.MERGE", "d", "$", text)
+		for _, line := range []string{"JSON." + name + " d " + rest, "JSON.GET d", "MEMORY USAGE d"} {
+			if a, b := grown.do(args(line)), parsed.do(args(line)); a != b {
+				t.Fatalf("%s: %.200s, and %.200s", line, a, b)
+			}
+		}
+	})
+}
+
+// BenchmarkJSONWrite writes at random places of a document of 1 KB, and of one of 1 MB.
+func BenchmarkJSONWrite(b *testing.B) {
+	for _, c := range []struct{ name, line string }{
+		{"object", "JSON.SET d $.o.u%06d.n 7"}, {"array", "JSON.SET d $.a[%d].n 7"},
+		{"append", "JSON.ARRAPPEND d $.a %d"},
+	} {
+		for _, size := range []int{1 << 10, 1 << 20} {
+			b.Run(fmt.Sprintf("%s/%dKB", c.name, size>>10), func(b *testing.B) {
+				n := jsonNode(b, jsonOfSize(size))
+				var batches [16]BatchWriter
+				for i := range 64 * len(batches) {
+					batches[i/64].Command(0, args(fmt.Sprintf(c.line, i*7919%(size/100))))
+					if c.name == "append" && i%64 == 63 {
+						batches[i/64].Command(0, args(fmt.Sprint("JSON.ARRTRIM d $.a 0 ", size/100-1)))
+					}
+				}
+				b.ReportAllocs()
+				for i := 0; b.Loop(); i++ {
+					if i%64 != 0 {
+						continue
+					}
+					entry := Entry{Index: n.e.Applied() + 1, UnixMs: testStartMs, Data: batches[i/64%16].Bytes()}
+					if err := n.e.Apply(entry, oneReply{Discard}); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package core
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// tokenOf reads the reply of LOCK.
+func tokenOf(t *testing.T, reply string) int {
+	t.Helper()
+	n, err := strconv.Atoi(strings.Trim(reply, ": \r\n"))
+	if err != nil {
+		t.Fatalf("LOCK replied %q", reply)
+	}
+	return n
+}
+
+// Those that wait for a lock get it in the order in which they came, on whatever node, and also when its holder has
+// died.
+func TestLockIsFair(t *testing.T) {
+	c := newCrowd(t)
+	last := tokenOf(t, c.do(1, "LOCK l 1000"))
+	var calls []uint64
+	for i := range 50 {
+		calls = append(calls, c.block(uint64(1+i%3), "LOCK l 1000 BLOCK 0"))
+	}
+	for i, call := range calls {
+		if at, ok := c.e.Deadline(); i%2 == 1 && (!ok || at != c.nowMs+1000) {
+			t.Fatalf("the next deadline is %d ms away", at-c.nowMs)
+		}
+		c.answered(call, "")
+		if i%2 == 0 {
+			c.do(2, fmt.Sprintf("DELIFEQ l %d", last))
+		} else {
+			c.nowMs += 1000
+			c.apply(2)
+		}
+		if c.late[call] == nil {
+			t.Fatalf("call %d is not served", i)
+		}
+		now := tokenOf(t, string(c.late[call].out))
+		if now <= last {
+			t.Fatalf("token %d after %d", now, last)
+		}
+		last = now
+		if len(c.late) != i+1 {
+			t.Fatalf("%d calls are served by %d releases", len(c.late), i+1)
+		}
+	}
+}
+
+// The calls of a process that may be dead are passed over, and keep their places.
+func TestLockPassesOverTheDead(t *testing.T) {
+	c := newCrowd(t)
+	c.do(1, "LOCK l 1000")
+	dead, alive := c.block(2, "LOCK l 1000 BLOCK 0"), c.block(1, "LOCK l 1000 BLOCK 0")
+	c.batch.Absent(2)
+	c.apply(1)
+	c.do(1, "DEL l")
+	c.answered(dead, "")
+	if c.late[alive] == nil {
+		t.Error("nobody has the lock")
+	}
+	c.apply(2)
+	c.do(1, "DEL l")
+	if c.late[dead] == nil {
+		t.Error("a process is back, and its call is not served")
+	}
+}
+
+// A lock is no cache: eviction takes all around it, however it was extended, and wherever it was restored.
+func TestEvictionSparesLocks(t *testing.T) {
+	for _, policy := range []Eviction{{By: EvictRandom}, {By: EvictLRU}, {By: EvictLRU, Volatile: true},
+		{By: EvictTTL, Volatile: true}} {
+		n := newCache(t)
+		n.want("DEL l", ":0") // the first entry brings the level
+		for i := range 100 {
+			got := tokenOf(t, n.do(args(fmt.Sprintf("LOCK l%d 500000", i))))
+			switch i % 4 {
+			case 1:
+				n.want(fmt.Sprintf("SET l%d %d IFEQ %d PX 500001", i, got, got), "+OK")
+			case 2:
+				n.want(fmt.Sprintf("PEXPIRE l%d 500002", i), ":1")
+			case 3:
+				n.want(fmt.Sprintf("DEL l%d", i), ":1")
+			}
+		}
+		for i := range 1000 {
+			n.want(fmt.Sprintf("SET key:%d x PX 1000000", i), "+OK")
+		}
+		n.want("SWAPDB 0 1", "+OK")
+		n.e = mustRestore(t, snapshotBytes(t, n.e))
+		n.e.TrackUse(true)
+		n.want("SWAPDB 0 1", "+OK")
+		for i := 0; n.e.CanEvict(policy); i++ {
+			if n.e.Evict(&n.batch, policy, 1<<20, 10, n.nowMs); i == 1000 {
+				break
+			}
+			n.apply()
+		}
+		if keys := n.do(args("DBSIZE")); keys != ":75\r\n" {
+			t.Errorf("%+v leaves %s keys, want the 75 locks", policy, keys)
+		}
+		for i := range 100 {
+			if i%4 != 3 {
+				n.want(fmt.Sprintf("EXISTS l%d", i), ":1")
+			}
+		}
+	}
+}
+
+// Long names of locks that are over do not pile up while many others are held.
+func TestLongNamesOfLocksAreForgotten(t *testing.T) {
+	n := newNode(t)
+	n.want("DEL l", ":0")
+	for i := range 2000 {
+		n.batch.Command(0, args(fmt.Sprintf("LOCK held%d 1000000", i)))
+	}
+	n.apply()
+	most := 0
+	for i := range 300 {
+		name := fmt.Sprint(i) + strings.Repeat("x", 20_000)
+		tokenOf(t, n.do(args("LOCK "+name+" 1000000")))
+		n.want("DEL "+name, ":1")
+		most = max(most, n.e.locks.len()-2000)
+	}
+	if most > 20 {
+		t.Errorf("up to %d names of 20 kB are kept", most)
+	}
+}
+
+// What is known of locks that were released does not pile up.
+func TestReleasedLocksAreForgotten(t *testing.T) {
+	n := newNode(t)
+	n.want("DEL l", ":0")
+	for i := range 50 {
+		n.do(args(fmt.Sprintf("LOCK held%d 1000000", i)))
+	}
+	for i := range 5000 {
+		n.do(args(fmt.Sprintf("LOCK l%d 1000000", i)))
+		n.do(args(fmt.Sprintf("DEL l%d", i)))
+	}
+	if got := n.e.locks.len(); got < 50 || got > 150 {
+		t.Errorf("%d locks are known, 50 are held", got)
+	}
+}
+
+// No clock makes tokens fall, or uses them up.
+func TestTokensRiseWithAnyClock(t *testing.T) {
+	n := newNode(t)
+	n.want("DEL l", ":0")
+	last := tokenOf(t, n.do(args("LOCK l 1000")))
+	for _, ms := range []int64{testStartMs + 5, 1 << 61, testStartMs} {
+		n.nowMs = ms
+		if err := n.e.Apply(Entry{Index: n.e.Applied() + 1, Term: 1, UnixMs: ms, SetsClock: true},
+			oneReply{&n.reply}); err != nil {
+			t.Fatal(err)
+		}
+		n.do(args("DEL l"))
+		got := tokenOf(t, n.do(args("LOCK l 1000")))
+		if got <= last || got >= 1<<53 {
+			t.Errorf("token %d after %d, at %d", got, last, ms)
+		}
+		last = got
+	}
+}
+
+// What is known of locks goes with a database to another shard: those held there stay safe from eviction, and tokens
+// rise.
+func TestLocksMoveWithTheirDatabase(t *testing.T) {
+	from, to := newNode(t), newNode(t)
+	from.nowMs += 3_600_000 // its clock was ahead
+	from.want("DEL l", ":0")
+	held := tokenOf(t, from.do(args("LOCK l 1000")))
+	last := tokenOf(t, from.do(args("LOCK m 1000")))
+	from.want("DEL m", ":1")
+	to.want(fmt.Sprintf("SET l %d PX 1000", held), "+OK")
+	for range 2 {
+		from.e.locks.pack(0, func(piece []byte) {
+			for d := (payload{b: &blockReader{payload: piece}}); d.b.err == nil && d.pos < len(piece); {
+				to.e.locks.unpack(0, &d)
+			}
+		})
+	}
+	if rec, found := to.e.data.dbs[0].space.Get([]byte("l")); !found || !to.e.locks.has(rec) {
+		t.Error("a lock can be evicted where it has arrived")
+	}
+	if got := tokenOf(t, to.do(args("LOCK n 1000"))); got <= last {
+		t.Errorf("token %d after %d", got, last)
+	}
+}

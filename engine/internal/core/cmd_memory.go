@@ -1,0 +1,38 @@
+package core
+
+// keyOverhead estimates what the keyspace needs for a key beyond its bytes: the
+// record's header, and its places in the hash index and in the ordered tree.
+const keyOverhead = 40
+
+var _ = command("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).walksKeys(1)
+
+// cmdMemoryUsage replies with the memory of a key. The lengths of all that it
+// holds are known, so SAMPLES is checked and has no effect.
+func cmdMemoryUsage(c *Call) {
+	for i := 3; i < len(c.Args); i += 2 {
+		if !c.ArgIs(i, "samples") || i+1 == len(c.Args) {
+			c.Err(ErrSyntax)
+			return
+		}
+		n, ok := c.ArgInt(i + 1)
+		if !ok {
+			return
+		}
+		if n < 0 {
+			c.Err(ErrSyntax)
+			return
+		}
+	}
+	rec, found := c.find(c.Args[2])
+	if !found {
+		c.Null()
+		return
+	}
+	size := keyOverhead + len(rec.Key())
+	if obj := rec.Object(); obj != nil {
+		size += obj.Bytes()
+	} else {
+		size += len(rec.Value())
+	}
+	c.Int(int64(size))
+}

@@ -1,0 +1,217 @@
+package core
+
+import (
+	"bytes"
+	"io"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// RESTORE key ttl piece ... PIECE id offset size takes the bytes at an offset of a payload of that size (transfers.go).
+
+const (
+	// PiecesLevel is the level from which RESTORE takes pieces.
+	PiecesLevel = 5
+	// PiecesFrom is the size of a payload from which senders should use pieces.
+	PiecesFrom = 4 << 20
+	// PieceBytes is the size of the pieces that EachPiece makes.
+	PieceBytes = 1 << 20
+
+	pieceBytesMax    = 16 << 20
+	transferBytesMax = 1 << 40
+	// stringPayloadOverhead is the most that the payload of a string has beside the string.
+	stringPayloadOverhead = 20
+)
+
+const (
+	errPieceRange  Error = "ERR PIECE requires 1 byte to 16 MB, at an offset within the size of the payload"
+	errPieceNested Error = "ERR PIECE is not allowed in a transaction or script"
+	errPieceOrder  Error = "ERR the earlier pieces of this payload are missing: start again at offset 0"
+	errTransfers   Error = "ERR too many payloads are being restored in pieces: try again later"
+)
+
+// EachPiece reads a payload of a size, and calls do with each piece and the arguments that follow the other options of
+// its RESTORE. Both are valid during the call only. id tells transfers to the same key apart, and is not negative.
+func EachPiece(payload io.Reader, size int, id int64, do func(piece []byte, option [][]byte, isLast bool) error) error {
+	buf := make([]byte, min(size, PieceBytes))
+	for offset := 0; offset < size; offset += len(buf) {
+		piece := buf[:min(len(buf), size-offset)]
+		if _, err := io.ReadFull(payload, piece); err != nil {
+			return err
+		}
+		at, of := appendInt(nil, int64(offset)), appendInt(nil, int64(size))
+		option := [][]byte{[]byte("PIECE"), appendInt(nil, id), at, of}
+		if err := do(piece, option, offset+len(piece) == size); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restorePiece is the option PIECE, which is the last one.
+type restorePiece struct {
+	name         transferName
+	offset, size int
+}
+
+// pieceArgs is how many arguments the option has, with its name.
+const pieceArgs = 4
+
+// hasPiece reports whether the arguments of RESTORE end with the option.
+func hasPiece(c *Call) bool {
+	at := len(c.Args) - pieceArgs
+	return at >= 4 && c.e.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
+}
+
+// pieceOf reads the option without a reply. REQUIRES: hasPiece.
+func pieceOf(c *Call) (p restorePiece, fault Error) {
+	if c.inScript || c.inExec && !c.e.source.obeys {
+		return p, errPieceNested
+	}
+	var numbers [pieceArgs - 1]int64
+	for i, arg := range c.Args[len(c.Args)-len(numbers):] {
+		n, ok := value.ParseInt(arg)
+		if numbers[i] = n; !ok || n < 0 {
+			return p, errPieceRange
+		}
+	}
+	p = restorePiece{transferName{id: numbers[0], key: string(c.Args[1])}, int(numbers[1]), int(numbers[2])}
+	if n := len(c.Args[3]); n == 0 || n > pieceBytesMax || p.size > transferBytesMax || p.offset > p.size-n {
+		return p, errPieceRange
+	}
+	if c.e.source.obeys {
+		p.name.began = c.e.source.state.Began
+	}
+	return p, ""
+}
+
+// undone ends the transfer of a call that was unwound (T2).
+func (ts *transfers) undone(c *Call) {
+	if len(ts.list) == 0 || c.cmd.Name != "restore" && c.cmd.Name != "restore-asking" || !hasPiece(c) {
+		return
+	}
+	if p, fault := pieceOf(c); fault == "" {
+		ts.take(p.name)
+	}
+}
+
+// restoreInPieces is the rest of RESTORE with the option. Any error of its own ends the transfer.
+func restoreInPieces(c *Call, ttl int64, exists bool) {
+	p, fault := pieceOf(c)
+	if fault != "" {
+		c.Err(fault)
+		return
+	}
+	ts, piece := &c.e.data.transfers, c.Args[3]
+	t := ts.take(p.name)
+	if t.received == 0 {
+		t.size = p.size
+	}
+	beginsString := t.received == 0 && value.IsStringRDB(piece)
+	switch isRepeated := p.offset+len(piece) <= t.received; {
+	case t.size != p.size || p.offset != t.received && !isRepeated:
+		c.Err(errPieceOrder)
+		return
+	case isRepeated: // the outcome of the first attempt was unknown
+	case t.received == 0 && t.began == 0 && len(ts.list) >= transfersMax:
+		c.Err(errTransfers)
+		return
+	case beginsString && int64(t.size) > c.e.opt.StringBytesMax+stringPayloadOverhead:
+		c.Err("ERR Bad data format")
+		return
+	case beginsString && !affordsString(c, t.size):
+		return
+	default:
+		t.add(piece)
+		c.did(1 + len(piece)/bytesPerStep)
+	}
+	if t.lastMs = c.e.entry.clockMs; t.received < t.size {
+		ts.put(t)
+		c.OK()
+	} else if v, ok := readTransfer(c, &t); ok {
+		storeRestored(c, v, ttl, exists, true)
+	}
+}
+
+// affordsString prices the buffer of a string, which the first piece allocates. If it returns false, it has replied.
+func affordsString(c *Call, size int) bool {
+	c.charge(size / bytesPerStep)
+	return c.fits(size)
+}
+
+// readTransfer builds the value of a complete transfer, and frees the pieces meanwhile. If it returns false, it has
+// replied.
+func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
+	price := payloadPrice{c: c}
+	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.e.source.obeys)
+	if clear(t.pieces); !ok {
+		c.Err(errPayloadChecksum)
+		return v, false
+	}
+	head := pieces.Head()
+	if v, ok = price.meter().ReadPieces(c.work(), pieces, version, c.e.opt.StringBytesMax); !ok && !price.refused {
+		c.badPayload(head, version)
+	}
+	return v, ok
+}
+
+// previewPayload opens the payload of RESTORE before the command runs, and changes nothing. head is the beginning of
+// the value, and read builds all of it. ok false: the command will not create a key.
+func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (value.Stored, bool), ok bool) {
+	if !hasPiece(c) {
+		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
+		return p, func() (value.Stored, bool) { return readPayload(c, meter, p, version) }, ok
+	}
+	p, fault := pieceOf(c)
+	if fault != "" || p.offset+len(c.Args[3]) < p.size {
+		return nil, nil, false
+	}
+	var pieces value.RDBPieces
+	if ts := &c.e.data.transfers; ts.find(p.name) >= 0 {
+		pieces = slices.Clip(ts.list[ts.find(p.name)].pieces)
+	}
+	pieces, version, ok := meter.OpenPieces(append(pieces, c.Args[3]), c.e.source.obeys)
+	return pieces.Head(), func() (value.Stored, bool) {
+		return meter.ReadPieces(c.work(), pieces, version, c.e.opt.StringBytesMax)
+	}, ok
+}
+
+// EachCommandFor calls do with each command that CommandsFor returns, or with those for the pieces of a record whose
+// payload is Long. The arguments are valid during the call only. id is as for EachPiece.
+func EachCommandFor(r *value.RDBRecord, id int64, do func(args [][]byte) error) error {
+	commands := CommandsFor(r)
+	if r.Long != nil {
+		restore := commands[0]
+		commands = commands[1:]
+		err := EachPiece(r.Long, r.Long.Size, id, func(piece []byte, option [][]byte, _ bool) error {
+			restore[3] = piece
+			return do(slices.Concat(restore, option))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, args := range commands {
+		if err := do(args); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SplitRestore cuts a RESTORE with a long payload into pieces. It calls do with the commands for all but the last,
+// which have no visible effect, and returns the last command. Any other command is returned as it is.
+func SplitRestore(args [][]byte, id int64, do func(args [][]byte) error) (last [][]byte, err error) {
+	if len(args) < 4 || !EqualFold(args[0], "restore") || len(args[3]) < PiecesFrom {
+		return args, nil
+	}
+	err = EachPiece(bytes.NewReader(args[3]), len(args[3]), id, func(piece []byte, option [][]byte, isLast bool) error {
+		if isLast {
+			last = slices.Concat(args[:3], [][]byte{piece}, args[4:], option)
+			return nil
+		}
+		return do(slices.Concat(args[:3], [][]byte{piece, []byte("REPLACE")}, option))
+	})
+	return last, err
+}

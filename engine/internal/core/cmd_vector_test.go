@@ -1,0 +1,366 @@
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/engine/vectors"
+)
+
+func randomVector(r *rand.Rand, dim int) []float32 {
+	v := make([]float32, dim)
+	for i := range v {
+		v[i] = r.Float32() - 0.5
+	}
+	return v
+}
+
+func fp32(v ...float32) string {
+	var b []byte
+	for _, f := range v {
+		b = binary.LittleEndian.AppendUint32(b, math.Float32bits(f))
+	}
+	return string(b)
+}
+
+func argsOf(words ...string) (a [][]byte) {
+	for _, word := range words {
+		a = append(a, []byte(word))
+	}
+	return a
+}
+
+// vectorNode has a set v with the elements 0 to count-1.
+func vectorNode(t testing.TB, count, dim int) *node {
+	n, r := newNode(t), rand.New(rand.NewPCG(1, 2))
+	n.do(args("DEL v")) // the first entry raises the level
+	for i := range count {
+		n.batch.Command(0, argsOf("VADD", "v", "FP32", fp32(randomVector(r, dim)...), strconv.Itoa(i)))
+		if i%100 == 0 || i == count-1 {
+			n.apply()
+			n.log, n.reply.out = nil, n.reply.out[:0]
+		}
+	}
+	return n
+}
+
+func (n *node) vectorSet(key string) *value.VectorSet {
+	rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
+	return rec.Object().(*value.VectorSet)
+}
+
+// bulksOf returns the strings of a reply that is a list of short words.
+func bulksOf(reply string) []string {
+	return slices.DeleteFunc(strings.Fields(reply), func(s string) bool { return s[0] == '*' || s[0] == '$' })
+}
+
+// Elements come, change and go, and the engine is restored. A view keeps what it saw.
+func TestVectorSetEqualsAMap(t *testing.T) {
+	type element struct {
+		vector []float32
+		group  int // 0: no attributes
+	}
+	const dim = 12
+	n, r, model := vectorNode(t, 0, dim), testRand(t), map[string]element{}
+	search := func(query []float32, group int) (command [][]byte, want []string) {
+		want = slices.Sorted(maps.Keys(model))
+		want = slices.DeleteFunc(want, func(name string) bool { return model[name].group != group })
+		distance := func(name string) float64 { return vectors.Cosine.Distance(query, model[name].vector) }
+		slices.SortFunc(want, func(a, b string) int { return cmp.Compare(distance(a), distance(b)) })
+		command = argsOf("VSIM", "v", "FP32", fp32(query...), "TRUTH", "FILTER", fmt.Sprint(".g==", group))
+		return command, want[:min(len(want), 10)]
+	}
+	for round := range repeats(8, 200) {
+		view := n.e.ReadView(0)
+		command, want := search(randomVector(r, dim), 1+r.IntN(2))
+		if got := bulksOf(n.do(command)); !slices.Equal(got, want) {
+			t.Fatalf("VSIM finds %v, want %v", got, want)
+		}
+		for range 150 {
+			name, group := strconv.Itoa(r.IntN(300)), r.IntN(3)
+			attributes := []string{"", `{"g":1}`, `{"g":2}`}[group]
+			e, existed := model[name]
+			var reply string
+			switch r.IntN(4) {
+			case 0:
+				reply = n.doWords("VREM", "v", name)
+				delete(model, name)
+			case 1:
+				if reply, e.group = n.doWords("VSETATTR", "v", name, attributes), group; existed {
+					model[name] = e
+				}
+			default:
+				e.vector = randomVector(r, dim)
+				add := []string{"VADD", "v", "FP32", fp32(e.vector...), name, "NOQUANT"}
+				if r.IntN(2) == 0 {
+					add, e.group = append(add, "SETATTR", attributes), group
+				}
+				reply, model[name], existed = n.doWords(add...), e, !existed
+			}
+			if (reply == ":1") != existed {
+				t.Fatalf("element %s: the reply is %s", name, reply)
+			}
+		}
+		seen := wireReply{proto: 2}
+		view.View(0, Lookup(command[0]), command, n.nowMs, &seen)
+		if view.Release(); !slices.Equal(bulksOf(string(seen.out)), want) {
+			t.Fatalf("the view finds %q, want %v", seen.out, want)
+		}
+		if round%2 == 0 {
+			memory := n.doWords("MEMORY", "USAGE", "v")
+			n.e = mustRestore(t, snapshotBytes(t, n.e))
+			n.want("MEMORY USAGE v", memory)
+		}
+		if got := bulksOf(n.doWords("VRANGE", "v", "-", "+")); !slices.Equal(got, slices.Sorted(maps.Keys(model))) {
+			t.Fatalf("VRANGE gives %v", got)
+		}
+	}
+}
+
+func TestVectorsMustBeFinite(t *testing.T) {
+	n := vectorNode(t, 1, 2)
+	for _, f := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
+		blob := fp32(1, float32(f))
+		for _, command := range [][]string{{"VADD", "v", "FP32", blob, "a"}, {"VSIM", "v", "FP32", blob}} {
+			if got := n.doWords(command...); got != "-ERR invalid vector specification" {
+				t.Errorf("%s of %v: %s", command[0], f, got)
+			}
+		}
+	}
+}
+
+func TestPackedVaddDoesTheSame(t *testing.T) {
+	var packer VectorPacker
+	plain, packed, values := vectorNode(t, 0, 1), vectorNode(t, 0, 1), strings.Repeat(" 0.1 -2.5e-3 7 0x10", 4)
+	for _, test := range []struct {
+		line     string
+		isPacked bool
+	}{
+		{"VADD v VALUES 16" + values + " a NOQUANT SETATTR {}", true},
+		{"VADD r reduce 3 values 16" + values + " a", true},
+		{"VADD v VALUES 17 1" + values + " a NOQUANT", true},
+		{"VADD v VALUES 16" + values + " a what", true},
+		{"VADD v VALUES 16" + values, false},
+		{"VADD v VALUES 17 inf" + values + " a", false},
+		{"VADD v VALUES 99" + values + " a", false},
+		{"VADD v REDUCE 1 VALUES", false},
+		{"VREM v a", false},
+	} {
+		a := args(test.line)
+		short := packer.Pack(Lookup(a[0]), a)
+		if got, want := packed.do(short), plain.do(a); got != want || (len(short) < len(a)) != test.isPacked {
+			t.Errorf("%s has %d arguments, and the reply %q for %q", test.line, len(short), got, want)
+		}
+		if !bytes.Equal(snapshotBytes(t, packed.e), snapshotBytes(t, plain.e)) {
+			t.Errorf("%s gives another state", test.line)
+		}
+	}
+}
+
+// Searches of the same state give the same order, also where scores are equal.
+func TestTiesSurviveARestore(t *testing.T) {
+	n := vectorNode(t, 0, 2)
+	for i := range 60 {
+		n.do(args(fmt.Sprint("VADD v VALUES 2 1 1 ", i*7%40)))
+		n.do(args(fmt.Sprint("VREM v ", i*11%40)))
+	}
+	restored := &node{t: t, e: mustRestore(t, snapshotBytes(t, n.e)), nowMs: n.nowMs, reply: n.reply}
+	for _, line := range []string{"VADD v VALUES 2 2 2 new", "VSIM v VALUES 2 1 0", "VLINKS v new", "VINFO v"} {
+		if want, got := n.do(args(line)), restored.do(args(line)); got != want {
+			t.Errorf("%s: %q after a restore, %q without", line, got, want)
+		}
+	}
+}
+
+func TestRandomElementsAreDifferentAndEven(t *testing.T) {
+	const size, rounds = 32, 200
+	n := vectorNode(t, size, 2)
+	for _, count := range []int{4, 16} {
+		times := map[string]int{}
+		for range rounds {
+			names := bulksOf(n.doWords("VRANDMEMBER", "v", strconv.Itoa(count)))
+			if slices.Sort(names); len(slices.Compact(names)) != count {
+				t.Fatalf("%d different elements are %v", count, names)
+			}
+			for _, name := range names {
+				times[name]++
+			}
+		}
+		mean, seen := rounds*count/size, slices.Sorted(maps.Values(times))
+		if len(seen) != size || seen[0] < mean/2 || seen[size-1] > 2*mean {
+			t.Errorf("with %d at a time, elements come so often: %v", count, seen)
+		}
+	}
+}
+
+// Links that were chosen for a set must not reach another one under its key.
+func TestVectorSetsHaveIdentities(t *testing.T) {
+	n := vectorNode(t, 2, 2)
+	id := n.vectorSet("v").ID()
+	for _, line := range []string{"COPY v copy", "RENAME v renamed", "VADD v VALUES 2 1 1 a", "VREM renamed 0"} {
+		n.do(args(line))
+	}
+	n.e = mustRestore(t, snapshotBytes(t, n.e))
+	if n.vectorSet("renamed").ID() != id || n.vectorSet("copy").ID() == id || n.vectorSet("v").ID() == id {
+		t.Error("only the set that was renamed must have the first identity")
+	}
+}
+
+func TestDigestOfAVectorSetHasOnlyItsContents(t *testing.T) {
+	n := vectorNode(t, 0, 2)
+	digest := func(key string) string { return string(n.vectorSet(key).AppendContents(nil)) }
+	for _, line := range []string{"a VALUES 2 1 2 x", "a VALUES 2 3 1 y", "b VALUES 2 9 9 y", "b VALUES 2 1 2 x"} {
+		n.do(args("VADD " + line))
+	}
+	if digest("a") == digest("b") {
+		t.Error("other vectors give the same digest")
+	}
+	if n.do(args("VADD b VALUES 2 3 1 y")); digest("a") != digest("b") {
+		t.Error("the same elements give another digest")
+	}
+}
+
+// pieceCounter notes the longest write.
+type pieceCounter struct {
+	bytes.Buffer
+	longest int
+}
+
+func (w *pieceCounter) Write(p []byte) (int, error) {
+	w.longest = max(w.longest, len(p))
+	return w.Buffer.Write(p)
+}
+
+func TestLargeVectorSet(t *testing.T) {
+	const count, dim = 2400, 4096
+	n := vectorNode(t, count, dim)
+	search := args("VSIM v ELE 7 TRUTH COUNT 1")
+
+	t.Run("a snapshot has it in pieces", func(t *testing.T) {
+		n.want("SET z after", "+OK")
+		var w pieceCounter
+		s := n.e.Snapshot()
+		defer s.Release()
+		if _, err := s.WriteTo(&w); err != nil || w.longest > piecewiseBytes {
+			t.Fatalf("the longest write has %d bytes; %v", w.longest, err)
+		}
+		if !bytes.Equal(snapshotBytes(t, mustRestore(t, w.Bytes())), w.Bytes()) {
+			t.Error("the restored engine has another snapshot")
+		}
+	})
+	t.Run("a long search leaves the loop", func(t *testing.T) {
+		reply := wireReply{proto: 2}
+		if n.e.View(0, Lookup(search[0]), search, n.nowMs, &reply, ShortRead) || len(reply.out) > 0 {
+			t.Errorf("it has replied %q", reply.out)
+		}
+	})
+	t.Run("it lets an entry be suspended", func(t *testing.T) {
+		pauses := 0
+		n.e.OnPause(50, func(bool) { pauses++ })
+		defer n.e.OnPause(0, nil)
+		n.reply.out = n.reply.out[:0]
+		n.batch.Exec(0, nil, []Queued{{0, search}})
+		if n.apply(); pauses < 10 || string(n.reply.out) != "*1\r\n*1\r\n$1\r\n7\r\n" {
+			t.Errorf("%d pauses, and the reply %q", pauses, n.reply.out)
+		}
+	})
+	t.Run("a write after a snapshot copies little", func(t *testing.T) {
+		s := n.e.Snapshot()
+		defer s.Release()
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n.want("VREM v 9", ":1")
+		if runtime.ReadMemStats(&after); after.TotalAlloc-before.TotalAlloc > count*dim/10 {
+			t.Errorf("%d bytes", after.TotalAlloc-before.TotalAlloc)
+		}
+	})
+}
+
+func TestVectorSetsCountAsMemory(t *testing.T) {
+	const count, dim = 200, 256
+	n := vectorNode(t, count, dim)
+	used := n.e.MemoryUsed()
+	if n.e.Evict(&n.batch, Eviction{false, EvictLRM}, used/2, 10, n.nowMs) != 1 {
+		t.Fatal("the set is not chosen for eviction")
+	}
+	n.apply()
+	if freed := used - n.e.MemoryUsed(); freed < count*dim || freed > 2*count*dim {
+		t.Errorf("eviction has freed %d bytes", freed)
+	}
+}
+
+func TestScriptsPayForSearches(t *testing.T) {
+	spent := func(count int) int {
+		n := vectorNode(t, count, 256)
+		n.do(args("VSIM v ELE 0 TRUTH"))
+		return n.e.reads.call.spent
+	}
+	if few, many := spent(10), spent(1000); many < few+100 {
+		t.Errorf("%d steps for 10 vectors, %d for 1000", few, many)
+	}
+}
+
+func TestAFilterThatWouldTakeTooLongIsRefused(t *testing.T) {
+	n := vectorNode(t, 0, 2)
+	for i := range 25_000 {
+		n.batch.Command(0, argsOf("VADD", "v", "VALUES", "1", "1", strconv.Itoa(i), "SETATTR", `{"n":3}`))
+	}
+	n.apply()
+	n.reply.out = nil
+	powers := strings.Repeat(".n**.n+", 2000) + "1"
+	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER",
+		powers); got != "-ERR FILTER expression is too much work for a set of this size" {
+		t.Errorf("2000 powers for each element: %.80s", got)
+	}
+	if got := n.doWords("VSIM", "v", "ELE", "0", "FILTER", ".n**.n == 27"); strings.HasPrefix(got, "-") {
+		t.Errorf("one power for each element: %s", got)
+	}
+}
+
+// The least of several runs counts, as a pool may lose its memory at any time.
+func TestVsimDoesNotAllocate(t *testing.T) {
+	n := vectorNode(t, 100, 2)
+	for _, line := range []string{"ELE 1 WITHSCORES WITHATTRIBS", "VALUES 2 0.5 -1 EF 20", "FP32 abcdefgh"} {
+		search, least := args("VSIM v "+line), math.Inf(1)
+		view := func() { n.e.View(0, Lookup(search[0]), search, n.nowMs, Discard, ShortRead) }
+		for range 20 {
+			least = min(least, testing.AllocsPerRun(1, view))
+		}
+		if least != 0 {
+			t.Errorf("%s allocates %v times", line, least)
+		}
+	}
+}
+
+func FuzzVectorSetCodec(f *testing.F) {
+	codec, _ := value.CodecOf(value.TypeVectorSet)
+	for _, add := range []string{"VALUES 2 1 2 a SETATTR {}", "VALUES 2 1 2 a BIN", "REDUCE 1 VALUES 2 1 2 a NOQUANT"} {
+		n := vectorNode(f, 0, 2)
+		n.do(args("VADD v " + add))
+		n.do(args("VADD v " + strings.Replace(add, "2 a", "3 b", 1)))
+		f.Add(codec.Encode(nil, n.vectorSet("v")))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		obj, err := codec.Decode(b)
+		if err != nil {
+			return
+		}
+		s := obj.(*value.VectorSet)
+		s.Add([]byte("new"), make([]float32, s.Dim()))
+		s.Remove(bytes.Clone(s.Random(rand.New(rand.NewPCG(1, 2)))))
+		if _, err := codec.Decode(codec.Encode(nil, s)); err != nil && s.Len() > 0 {
+			t.Fatal(err)
+		}
+	})
+}

@@ -1,0 +1,239 @@
+package core
+
+import (
+	"slices"
+	"strings"
+)
+
+// The replies of COMMAND INFO, derived from the rows.
+
+var flagNames = []struct {
+	flag Flags
+	name string
+}{
+	{Write, "write"}, {ReadOnly, "readonly"}, {DenyOOM, "denyoom"}, {Admin, "admin"}, {PubSub, "pubsub"},
+	{NoScript, "noscript"}, {Blocking, "blocking"}, {Loading, "loading"}, {Stale, "stale"},
+	{SkipMonitor, "skip_monitor"}, {SkipSlowlog, "skip_slowlog"}, {Asking, "asking"}, {Fast, "fast"},
+	{NoAuth, "no_auth"}, {NoMandatoryKeys, "no_mandatory_keys"},
+	{NoAsyncLoading, "no_async_loading"}, {NoMulti, "no_multi"}, {MovableKeys, "movablekeys"},
+	{AllowBusy, "allow_busy"},
+}
+
+// Names lists the flags that COMMAND INFO shows, in Redis' order.
+func (f Flags) Names() []string {
+	var names []string
+	for _, n := range flagNames {
+		if f&n.flag != 0 {
+			names = append(names, n.name)
+		}
+	}
+	return names
+}
+
+// CategoryNames are the ACL categories' names without "@", in the order of the
+// flags.
+var CategoryNames = []string{
+	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
+	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+	"search", "json", "vectorset",
+}
+
+// CategoryNamed is the category of a name, 0 if there is none.
+func CategoryNamed(name string) Flags {
+	for i, n := range CategoryNames {
+		if strings.EqualFold(name, n) {
+			return CatKeyspace << i
+		}
+	}
+	return 0
+}
+
+// categoryNames lists the categories without "@", in Redis' order.
+func (f Flags) categoryNames() []string {
+	var names []string
+	for i, n := range CategoryNames {
+		if f&(CatKeyspace<<i) != 0 {
+			names = append(names, n)
+		}
+	}
+	return names
+}
+
+// Categories are the flags of the command with all its ACL categories: its own
+// and those that follow from the others.
+func (c *Command) Categories() Flags {
+	cat := c.Flags
+	if c.Flags&Write != 0 {
+		cat |= CatWrite
+	}
+	if c.Flags&ReadOnly != 0 && cat&CatScripting == 0 {
+		cat |= CatRead
+	}
+	if c.Flags&Admin != 0 {
+		cat |= CatAdmin | CatDangerous
+	}
+	if c.Flags&PubSub != 0 {
+		cat |= CatPubSub
+	}
+	if c.Flags&Blocking != 0 {
+		cat |= CatBlocking
+	}
+	if c.Flags&Fast != 0 {
+		cat |= CatFast
+	} else {
+		cat |= CatSlow
+	}
+	return cat
+}
+
+var keyFlagNames = []struct {
+	flag KeyFlags
+	name string
+}{
+	{KeyRO, "RO"}, {KeyRW, "RW"}, {KeyOW, "OW"}, {KeyRM, "RM"}, {KeyAccess, "access"}, {KeyUpdate, "update"},
+	{KeyInsert, "insert"}, {KeyDelete, "delete"}, {KeyNotKey, "not_key"}, {KeyIncomplete, "incomplete"},
+	{KeyVariable, "variable_flags"},
+}
+
+// Names lists the flags in Redis' order.
+func (f KeyFlags) Names() []string {
+	var names []string
+	for _, n := range keyFlagNames {
+		if f&n.flag != 0 {
+			names = append(names, n.name)
+		}
+	}
+	return names
+}
+
+// KeyRange is the old form of the key specs: first, last (negative: from the
+// end) and step, all 0 where the specs have no such form.
+func (c *Command) KeyRange() (first, last, step int) {
+	if len(c.Keys) == 1 {
+		if k := &c.Keys[0]; k.isRange() {
+			return k.Index, k.lastAbsolute(), k.Step
+		}
+	}
+	const none = int(^uint(0) >> 1)
+	first = none
+	for i := range c.Keys {
+		k := &c.Keys[i]
+		if !k.isRange() {
+			continue
+		}
+		if k.Step != 1 || last != 0 && last != k.Index-1 {
+			return 0, 0, 0
+		}
+		first = min(first, k.Index)
+		// A negative last counts from the end and so is larger than any other.
+		last = int(int32(max(uint32(last), uint32(k.lastAbsolute()))))
+	}
+	if first == none {
+		return 0, 0, 0
+	}
+	return first, last, 1
+}
+
+func (k *KeySpec) isRange() bool { return !k.Unknown && k.Keyword == "" && !k.KeyNum }
+
+func (k *KeySpec) lastAbsolute() int {
+	if k.Last >= 0 {
+		return k.Index + k.Last
+	}
+	return k.Last
+}
+
+// ReplyInfo replies one element of COMMAND INFO.
+func (c *Command) ReplyInfo(r Reply) {
+	doc := c.Doc()
+	first, last, step := c.KeyRange()
+	r.Array(10)
+	r.BulkString(c.Name)
+	r.Int(int64(c.Arity))
+	replyNames(r, "", c.Flags.Names())
+	r.Int(int64(first))
+	r.Int(int64(last))
+	r.Int(int64(step))
+	replyNames(r, "@", c.Categories().categoryNames())
+	r.Set(len(doc.Tips))
+	for _, t := range doc.Tips {
+		r.BulkString(t)
+	}
+	r.Set(len(c.Keys))
+	for i := range c.Keys {
+		note := ""
+		if n := i - (len(c.Keys) - len(doc.KeyNotes)); n >= 0 {
+			note = doc.KeyNotes[n]
+		}
+		c.Keys[i].reply(r, note)
+	}
+	if len(c.Sub) == 0 {
+		r.Set(0) // as Redis: an empty set, but an array of subcommands
+		return
+	}
+	r.Array(len(c.Sub))
+	for _, sub := range c.Sub {
+		sub.ReplyInfo(r)
+	}
+}
+
+func replyNames(r Reply, prefix string, names []string) {
+	r.Set(len(names))
+	for _, n := range names {
+		r.Status(prefix + n)
+	}
+}
+
+func (k *KeySpec) reply(r Reply, note string) {
+	beginSearch := keySearch("index", pair{"index", k.Index})
+	switch {
+	case k.Unknown:
+		beginSearch = keySearch("unknown")
+	case k.Keyword != "":
+		beginSearch = keySearch("keyword", pair{"keyword", k.Keyword}, pair{"startfrom", k.From})
+	}
+	findKeys := keySearch("range", pair{"lastkey", k.Last}, pair{"keystep", k.Step}, pair{"limit", k.Limit})
+	switch {
+	case k.Unknown:
+		findKeys = beginSearch
+	case k.KeyNum:
+		findKeys = keySearch("keynum", pair{"keynumidx", k.KeyNumIndex}, pair{"firstkey", k.FirstKey},
+			pair{"keystep", k.Step})
+	}
+	replyPairs(r, pair{"notes", note}, pair{"flags", k.Flags.Names()}, pair{"begin_search", beginSearch},
+		pair{"find_keys", findKeys})
+}
+
+func keySearch(kind string, spec ...pair) []pair {
+	return []pair{{"type", kind}, {"spec", spec}}
+}
+
+// pair is a field of a map in a reply. The value's type chooses its form.
+type pair struct {
+	name  string
+	value any
+}
+
+// replyPairs replies a map, without the pairs that have no text or no names.
+func replyPairs(r Reply, pairs ...pair) {
+	pairs = slices.DeleteFunc(pairs, func(p pair) bool {
+		names, isNames := p.value.([]string)
+		return p.value == "" || p.value == nil || isNames && len(names) == 0
+	})
+	r.Map(len(pairs))
+	for _, p := range pairs {
+		r.BulkString(p.name)
+		switch v := p.value.(type) {
+		case string:
+			r.BulkString(v)
+		case int:
+			r.Int(int64(v))
+		case []string:
+			replyNames(r, "", v)
+		case []pair:
+			replyPairs(r, v...)
+		case func():
+			v()
+		}
+	}
+}

@@ -1,0 +1,200 @@
+package core
+
+import (
+	"cmp"
+	_ "embed"
+	"strings"
+	"sync"
+)
+
+//go:embed commands.txt
+var docsText string
+
+// Doc is what commands.txt says about a command.
+type Doc struct {
+	Name       string // "set", "config|get"
+	Group      string // "string"
+	Syntax     string
+	Summary    string
+	Since      string
+	Complexity string
+	History    [][2]string // version, change
+
+	DeprecatedSince, ReplacedBy string
+
+	Internal bool // only nodes and replicas send the command
+	Notes    []Note
+	Args     []Arg
+	Tips     []string
+	KeyNotes []string // of the last key specs
+
+	system         bool              // has the flag syscmd without being internal
+	added, removed map[string]string // version by the name or token of an argument
+}
+
+// Note explains one option of a command, or one form of a language that its arguments use.
+type Note struct {
+	Heading    string // "Options", "Query syntax"
+	Term, Text string
+}
+
+// noteHeadings has the Heading for each word that starts a note in commands.txt.
+var noteHeadings = map[string]string{
+	"option": "Options", "field": "Attribute types and options", "query": "Query syntax", "filter": "Filter syntax",
+}
+
+// IsUnsupported reports whether the command is known only to refuse it with an explanation.
+func (d *Doc) IsUnsupported() bool { return strings.HasPrefix(d.Summary, "Not supported") }
+
+// IsForUsers reports whether lists of usable commands include the command.
+func (d *Doc) IsForUsers() bool { return !d.Internal && !d.IsUnsupported() }
+
+// docSet is commands.txt in memory.
+type docSet struct {
+	list   []*Doc
+	byName map[string]*Doc
+	terms  map[string]string // types and names of arguments, for readSyntax
+}
+
+// docs reads commands.txt when it is called first: a node starts without it.
+var docs = sync.OnceValue(func() *docSet { return readDocs(docsText) })
+
+// Docs lists all entries in the order of commands.txt.
+func Docs() []*Doc { return docs().list }
+
+// DocOf returns the entry of "set" or "config|get", nil if there is none.
+func DocOf(name string) *Doc { return docs().byName[name] }
+
+func readDocs(text string) *docSet {
+	s := &docSet{byName: map[string]*Doc{}, terms: map[string]string{}}
+	_, text, _ = strings.Cut(text, "\n## ")
+	for section := range strings.SplitSeq(strings.ReplaceAll(text, "\n        ", " "), "\n## ") {
+		group, entries, _ := strings.Cut(section, "\n")
+		if group == "terms" {
+			s.readTerms(entries)
+			continue
+		}
+		for entry := range strings.SplitSeq(strings.TrimSpace(entries), "\n\n") {
+			s.readEntry(group, entry)
+		}
+	}
+	for _, d := range s.list {
+		d.readArgs(s.terms)
+	}
+	return s
+}
+
+func (s *docSet) readTerms(text string) {
+	for line := range strings.Lines(text) {
+		term, words, _ := strings.Cut(line, " ")
+		for _, w := range strings.Fields(words) {
+			s.terms[w] = term
+		}
+	}
+}
+
+func (s *docSet) readEntry(group, entry string) {
+	lines := strings.Split(entry, "\n    ")
+	words := strings.Fields(strings.ToLower(lines[0]))
+	d := &Doc{Group: group, Syntax: lines[0], Name: words[0]}
+	if s.byName[d.Name] != nil {
+		d.Name += "|" + words[1]
+	}
+	s.add(d)
+	for _, line := range lines[1:] {
+		first, rest, _ := strings.Cut(line, " ")
+		switch {
+		case first == "since":
+			d.Since, d.Complexity, _ = strings.Cut(rest, ", ")
+		case first == "help":
+			s.add(&Doc{Group: group, Syntax: strings.ToUpper(d.Name) + " HELP", Name: d.Name + "|help", Since: rest,
+				Complexity: "O(1)", Summary: "Lists these subcommands."})
+		case first == "tips":
+			d.Tips = strings.Fields(rest)
+		case first == "keys":
+			d.KeyNotes = append(d.KeyNotes, rest)
+		case line == "internal":
+			d.Internal = true
+		case line == "system":
+			d.system = true
+		case noteHeadings[first] != "":
+			term, text, _ := strings.Cut(rest, " -- ")
+			d.Notes = append(d.Notes, Note{noteHeadings[first], term, text})
+		case '0' <= first[0] && first[0] <= '9':
+			d.readChange(first, rest)
+		default:
+			d.Summary = line
+		}
+	}
+}
+
+func (s *docSet) add(d *Doc) {
+	s.list = append(s.list, d)
+	s.byName[d.Name] = d
+}
+
+func (d *Doc) readChange(version, text string) {
+	kind, rest, _ := strings.Cut(text, " ")
+	switch kind {
+	case "replaced":
+		d.DeprecatedSince, d.ReplacedBy = version, strings.TrimPrefix(rest, "by ")
+		return
+	case "+":
+		d.added = withVersion(d.added, rest, version)
+		text = "New: `" + strings.ReplaceAll(rest, " ", "`, `") + "`"
+	case "-":
+		d.removed = withVersion(d.removed, rest, version)
+		text = "Deprecated: `" + strings.ReplaceAll(rest, " ", "`, `") + "`"
+	}
+	d.History = append(d.History, [2]string{version, text})
+}
+
+func withVersion(versions map[string]string, words, version string) map[string]string {
+	if versions == nil {
+		versions = map[string]string{}
+	}
+	for _, w := range strings.Fields(words) {
+		versions[w] = version
+	}
+	return versions
+}
+
+// readArgs derives the arguments from the syntax, and leaves of it what a person
+// reads.
+func (d *Doc) readArgs(terms map[string]string) {
+	names := 1 + strings.Count(d.Name, "|")
+	args := strings.Join(strings.Fields(d.Syntax)[names:], " ")
+	if args == "..." {
+		d.Complexity = cmp.Or(d.Complexity, "That of the subcommand")
+		return
+	}
+	d.Args = readSyntax(args, terms)
+	d.date(d.Args)
+	d.Syntax = plainSyntax(d.Syntax)
+}
+
+// date gives arguments the versions that brought them. A choice whose words all
+// came at once has the version itself.
+func (d *Doc) date(args []Arg) {
+	for i := range args {
+		a := &args[i]
+		name := cmp.Or(a.Token, a.Name)
+		a.Since, a.DeprecatedSince = d.added[name], d.removed[name]
+		d.date(a.Args)
+		if a.Type == "oneof" && a.Since == "" && allSince(a.Args, a.Args[0].Since) {
+			a.Since = a.Args[0].Since
+			for j := range a.Args {
+				a.Args[j].Since = ""
+			}
+		}
+	}
+}
+
+func allSince(args []Arg, version string) bool {
+	for i := range args {
+		if args[i].Since != version {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,136 @@
+package core
+
+import (
+	_ "embed"
+	"fmt"
+	"strings"
+	"sync"
+)
+
+//go:embed help_level4.txt
+var helpLevel4Text string
+
+var helpLevel4 = sync.OnceValue(func() *docSet { return readDocs(helpLevel4Text) })
+
+// cmdHelp is the subcommand HELP of any command. A script can store the reply, so old levels keep their texts.
+func cmdHelp(c *Call) {
+	if c.e.entry.level < 5 {
+		helpLevel4().replyHelp(c, c.Args[0])
+		return
+	}
+	ReplyHelp(c, c.Args[0])
+}
+
+// ReplyHelp lists the usable subcommands of a command.
+func ReplyHelp(r Reply, name []byte) { docs().replyHelp(r, name) }
+
+func (s *docSet) replyHelp(r Reply, name []byte) {
+	lines := []string{strings.ToUpper(string(name)) + " has these subcommands:"}
+	for _, d := range s.list {
+		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && d.IsForUsers() && EqualFold(name, parent) {
+			_, syntax, _ := strings.Cut(d.Syntax, " ")
+			lines = append(lines, wrap(syntax, "", "        ")...)
+			lines = append(lines, wrap(d.Summary, "    ", "    ")...)
+		}
+	}
+	r.Array(len(lines))
+	for _, l := range lines {
+		r.Status(l)
+	}
+}
+
+// Help returns what commands.txt says about a command, for a terminal: CONFIG GET
+// is two words. "commands" lists all. It is empty if there is no such command.
+func Help(words []string) string {
+	name := strings.ToLower(strings.Join(words, "|"))
+	if name == "commands" {
+		return listCommands()
+	}
+	d := DocOf(name)
+	if d == nil {
+		return ""
+	}
+	var lines []string
+	fact := func(name, text string) {
+		if text != "" {
+			lines = append(lines, wrap(text, fmt.Sprintf("    %-7s ", name), "            ")...)
+		}
+	}
+	lines = append(lines, wrap(d.Syntax, "", "        ")...)
+	lines = append(lines, wrap(d.Summary, "    ", "    ")...)
+	if d.Internal {
+		lines = append(lines, "    This command is internal. Applications must not use it.")
+	}
+	lines = append(append(lines, noteLines(d.Notes)...), "")
+	fact("Cost", d.Complexity)
+	fact("Since", d.Since)
+	for _, change := range d.History {
+		fact(change[0], change[1])
+	}
+	if d.ReplacedBy != "" {
+		fact(d.DeprecatedSince, "Deprecated: use "+d.ReplacedBy)
+	}
+	for _, sub := range Docs() {
+		if strings.HasPrefix(sub.Name, name+"|") && sub.IsForUsers() {
+			lines = append(lines, wrap(sub.Syntax, "    ", "            ")...)
+		}
+	}
+	return strings.ReplaceAll(strings.Join(lines, "\n"), "`", "") + "\n"
+}
+
+// noteLines formats notes for a terminal, each group under its heading.
+func noteLines(notes []Note) (lines []string) {
+	for i, n := range notes {
+		if i == 0 || n.Heading != notes[i-1].Heading {
+			lines = append(lines, "", n.Heading+":")
+		}
+		lines = append(lines, wrap(n.Term, "    ", "    ")...)
+		lines = append(lines, wrap(n.Text, "        ", "        ")...)
+	}
+	return lines
+}
+
+// listCommands lists the usable commands of each group, then the unsupported commands. Subcommands are omitted.
+func listCommands() string {
+	const unsupported = "not supported"
+	var groups []string
+	names := map[string]string{}
+	for _, d := range Docs() {
+		switch {
+		case strings.Contains(d.Name, "|") || d.Internal:
+		case d.IsUnsupported():
+			names[unsupported] += " " + strings.ToUpper(d.Name)
+		default:
+			if names[d.Group] == "" {
+				groups = append(groups, d.Group)
+			}
+			names[d.Group] += " " + strings.ToUpper(d.Name)
+		}
+	}
+	var b strings.Builder
+	for _, g := range append(groups, unsupported) {
+		b.WriteString(g + "\n" + strings.Join(wrap(names[g], "    ", "    "), "\n") + "\n")
+	}
+	b.WriteString("\nfoxtail help COMMAND describes a command. In its output, versions below 1 are\n" +
+		"Foxtail versions, and all others are Redis or Valkey versions.\n")
+	return b.String()
+}
+
+// wrap cuts text into lines of less than 80 characters. The first one begins with
+// first, the others with next.
+func wrap(text, first, next string) (lines []string) {
+	const width = 80
+	line := first
+	for i, word := range strings.Fields(text) {
+		switch {
+		case i == 0:
+		case len(line)+len(word) >= width:
+			lines = append(lines, line)
+			line = next
+		default:
+			line += " "
+		}
+		line += word
+	}
+	return append(lines, line)
+}

@@ -1,0 +1,134 @@
+package core
+
+import "github.com/laurocaetano/foxtail/engine/value"
+
+// multiRoom is the memory for a decoded MULTI block, used again by the next one.
+type multiRoom struct {
+	watches []Watch
+	queued  []Queued
+	args    [][]byte
+
+	loaded int // number of the transactions, from the present one on, whose keys are prefetched
+}
+
+// applyExec runs a MULTI block, or nothing if a watched key has changed. It decodes the whole
+// block before it runs the first command.
+func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
+	if e.multi.loaded--; e.multi.loaded <= 0 {
+		e.multi.loaded = e.prefetched.loadTransactions(*r)
+	}
+	r.db()
+	watches := e.multi.watches[:0]
+	for n := r.count(); n > 0 && r.err == nil; n-- {
+		watches = append(watches, Watch{DB: r.db(), Key: r.bytes(), Index: r.uint()})
+	}
+	queued, args := e.multi.queued[:0], e.multi.args[:0]
+	for n := r.count(); n > 0 && r.err == nil; n-- {
+		from := len(args)
+		var db int
+		db, args = r.command(args)
+		queued = append(queued, Queued{DB: db, Args: args[from:]})
+	}
+	if r.err == nil {
+		reply := sink.Reply(op)
+		if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
+			reportWatches(s, &e.data, e.entry.origin, watches)
+		}
+		e.exec(watches, queued, reply)
+	}
+	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
+}
+
+// changesReportedMax is how many changed keys of one transaction a WatchSink learns.
+const changesReportedMax = 8
+
+func reportWatches(s WatchSink, ds *dataset, origin uint64, watches []Watch) {
+	changed := 0
+	for i := 0; i < len(watches) && changed < changesReportedMax; i++ {
+		if !ds.unchanged(watches[i : i+1]) {
+			changed++
+			s.WatchFailed(origin, watches[i])
+		}
+	}
+	if changed == 0 {
+		s.WatchesHeld(origin, watches)
+	}
+}
+
+func (e *Engine) exec(watches []Watch, queued []Queued, reply Reply) {
+	if len(queued) > 0 && IsOnce(queued[0].Args) {
+		e.execOnce(watches, queued, reply)
+		return
+	}
+	if !e.Unchanged(watches) {
+		reply.NullArray()
+		return
+	}
+	if e.data.owned.isSharded() && !e.source.obeys {
+		if fault := e.Misplaced(e.entry.commandsOf(watches, queued)); fault != "" {
+			reply.Err(fault)
+			return
+		}
+	}
+	e.execAll(queued, reply)
+}
+
+// execAll runs the commands of a transaction, and reports whether they have run. They have not if memory is short.
+func (e *Engine) execAll(queued []Queued, reply Reply) (ran bool) {
+	if e.memory.active {
+		t := transaction{e, queued}
+		if p := t.plan(); p.fault != "" {
+			reply.Err(p.fault)
+			return false
+		} else if p.guarded {
+			return t.runGuarded(reply)
+		}
+	}
+	reply.Array(len(queued))
+	counter, counts := reply.(interface{ CommandDone() }) // a Reply may want to know where each reply ends
+	loaded := 0
+	if e.multi.loaded > 0 {
+		loaded = len(queued)
+	}
+	for i, q := range queued {
+		if i == loaded {
+			loaded += e.prefetched.loadQueued(queued[i:])
+		}
+		e.execute(q.DB, q.Args, reply, true)
+		if counts {
+			counter.CommandDone()
+		}
+		e.pauses.ifDue(false)
+	}
+	return true
+}
+
+// Unchanged reports whether no key has changed since its WATCH. A key past its deadline has
+// changed, even if it is not removed yet, and so has a hash or a set with such a field.
+func (e *Engine) Unchanged(watches []Watch) bool { return e.data.unchanged(watches) }
+
+func (ds *dataset) unchanged(watches []Watch) bool {
+	for _, w := range watches {
+		if w.DB >= len(ds.dbs) {
+			return false
+		}
+		db := ds.numberOf(w.DB, w.Key)
+		if !ds.isHere(db) || ds.dbs[db].swappedAt > w.Index ||
+			ds.hasChanged(db, w) || db >= PartsFrom && ds.hasChanged(0, w) {
+			return false
+		}
+	}
+	return true
+}
+
+func (ds *dataset) hasChanged(db int, w Watch) bool {
+	space := ds.dbs[db].space
+	if space == nil {
+		return false
+	}
+	rec, found := space.Get(w.Key)
+	if !found {
+		return space.Version(w.Key) > w.Index
+	}
+	return rec.Version() > w.Index || isDue(rec, ds.entry.clockMs) || value.HasDue(rec, ds.entry.clockMs)
+}

@@ -1,0 +1,16 @@
+package core
+
+import "math/rand/v2"
+
+// For the tests outside of the package.
+var (
+	RandomArgs = func(r *rand.Rand, c *Command) [][]byte {
+		if c.Name == "vadd" { // these tests need a form in RDB files
+			c = Lookup([]byte("vrem"))
+		}
+		return randomArgs(r, c)
+	}
+	Repeats    = repeats
+	TestRand   = testRand
+	HasIndexes = func(e *Engine) bool { return e.data.hasIndexes() }
+)

@@ -1,0 +1,59 @@
+package core
+
+// FeedLog is the end of a stream of bytes, which are counted from 1.
+type FeedLog struct {
+	blocks      [][]byte // of feedBlockBytes, but for the last
+	first, last int64    // offset before the first byte of blocks, and that of the last byte
+	size        int64
+	needed      int64 // the first byte that somebody needs; 0: none
+
+	modulesUntil [Modules]int64 // the end of the last operation that needed each
+}
+
+const (
+	feedBlockBytes = 64 << 10
+	feedBytesMin   = 1 << 20
+)
+
+// Last returns the offset of the last byte.
+func (l *FeedLog) Last() int64 { return l.last }
+
+// Kept returns the offset of the first byte that the log has, and how many there are.
+func (l *FeedLog) Kept() (first, length int64) { return l.first + 1, l.last - l.first }
+
+// Keep says that the log must have so many bytes, and all after an offset; -1: no more.
+func (l *FeedLog) Keep(size, after int64) { l.size, l.needed = size, after+1 }
+
+// Has reports whether the log has all bytes after an offset.
+func (l *FeedLog) Has(after int64) bool { return after >= l.first && after <= l.last }
+
+// After returns some of the bytes after an offset. REQUIRES: the log has them.
+func (l *FeedLog) After(offset int64) []byte {
+	if offset == l.last {
+		return nil
+	}
+	at := offset - l.first
+	return l.blocks[at/feedBlockBytes][at%feedBlockBytes:]
+}
+
+func (l *FeedLog) append(p []byte) {
+	for len(p) > 0 {
+		n := len(l.blocks)
+		if n == 0 || len(l.blocks[n-1]) == feedBlockBytes {
+			l.blocks = append(l.blocks, make([]byte, 0, feedBlockBytes))
+			n++
+		}
+		b := &l.blocks[n-1]
+		k := min(len(p), feedBlockBytes-len(*b))
+		*b = append(*b, p[:k]...)
+		p, l.last = p[k:], l.last+int64(k)
+	}
+	keep := l.last - max(l.size, feedBytesMin)
+	if l.needed > 0 {
+		keep = min(keep, l.needed-1)
+	}
+	for l.first+feedBlockBytes <= keep {
+		l.blocks[0] = nil
+		l.blocks, l.first = l.blocks[1:], l.first+feedBlockBytes
+	}
+}

@@ -1,0 +1,92 @@
+package core
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// A Redis without the module for a type stops at a file that has such a value, and passes over the commands for one. So
+// a node must know where these values are, in a copy and in the feed, to keep them from such a replica.
+
+// Module stands for a type of value that Redis has only with a module.
+type Module uint8
+
+// The modules whose values there are here.
+const (
+	ModuleJSON Module = iota
+	ModuleVectorSets
+	Modules // how many there are
+)
+
+// moduleTypes has the type of each module.
+var moduleTypes = [Modules]value.Type{ModuleJSON: value.TypeJSON, ModuleVectorSets: value.TypeVectorSet}
+
+// KeyOfModule returns any key of the snapshot with a value of a module, and its database. It may look at all keys.
+func (s *Snapshot) KeyOfModule(m Module) (key []byte, db int, found bool) {
+	for db := range s.dbs {
+		if space := s.dbs[db].space; space != nil {
+			space.Each(func(rec keyspace.Record) bool {
+				if found = value.TypeOf(rec) == moduleTypes[m]; found {
+					key = append(key, rec.Key()...)
+				}
+				return !found
+			})
+		}
+		if found {
+			return key, shown(db), true
+		}
+	}
+	return nil, 0, false
+}
+
+// NeedsModuleAfter reports whether a value of a module, or a command for one, comes after an offset.
+func (l *FeedLog) NeedsModuleAfter(m Module, offset int64) bool { return l.modulesUntil[m] > offset }
+
+// payloadOf returns the payload of a value for the feed, and notes its module. If the entry may be suspended meanwhile,
+// p is not nil.
+func (f *feed) payloadOf(rec record, p *pauses) []byte {
+	for m, t := range moduleTypes {
+		f.needs[m] = f.needs[m] || value.TypeOf(rec) == t
+	}
+	var work value.RDBWork
+	if p != nil {
+		work = p.did
+	}
+	s, isVectorSet := rec.Object().(*value.VectorSet)
+	if !isVectorSet {
+		return value.RDBMeter{Work: work, LongBackLenOnly: true}.Append(nil, rec)
+	}
+	return value.AppendRDBVectorSet(nil, s, !f.brief, work) // no Redis gets what a brief feed has
+}
+
+// isJSONName reports whether a name is that of a command for documents, or of its event.
+func isJSONName(name string) bool {
+	const prefix = "json."
+	return len(name) > len(prefix) && EqualFold([]byte(name[:len(prefix)]), prefix)
+}
+
+// sendDocument sends the text of a document that a JSON. command has changed. The key had no other type before, and
+// keeps its deadline.
+func (f *feed) sendDocument(db int, key []byte, p *pauses) {
+	if rec, found := f.data.dbs[db].space.Get(key); found && value.TypeOf(rec) == value.TypeJSON {
+		f.send(db, "JSON.SET", key, []byte("$"), documentText(value.ReadJSON(rec), p))
+	} else {
+		f.sendValue(db, key, p)
+	}
+}
+
+// documentText returns the text of a document. If the entry may be suspended meanwhile, p is not nil.
+func documentText(doc jsondoc.Value, p *pauses) []byte {
+	if p != nil {
+		pause := func(steps int) { p.did(steps / jsonStepsPerElement) }
+		printer := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: math.MaxInt, Pause: pause}}
+		if printer.Value(doc); printer.Err == nil { // else the text is longer than a reply may be
+			p.did(1 + len(printer.Text)/bytesPerStep)
+			return printer.Text
+		}
+	}
+	return doc.AppendText(nil)
+}

@@ -1,0 +1,80 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+func vectorSetIn(n *node, key string) *value.VectorSet {
+	rec, _ := n.e.data.dbs[0].space.Get([]byte(key))
+	return rec.Object().(*value.VectorSet)
+}
+
+func TestVectorSetIsRestored(t *testing.T) {
+	n := newNode(t)
+	n.want("SET first 1", "+OK") // raises the level
+	for i := range 50 {
+		n.do(args(fmt.Sprintf(`VADD k VALUES 2 1 %d e%d SETATTR {"n":%d}`, i, i, i)))
+	}
+	payload := string(value.AppendRDBVectorSet(nil, vectorSetIn(n, "k"), true, nil))
+	if got := n.do(args("DUMP k")); got != fmt.Sprintf("$%d\r\n%s\r\n", len(payload), payload) {
+		t.Errorf("DUMP replies %q", got)
+	}
+	pauses := 0
+	n.e.OnPause(100, func(between bool) {
+		if !between {
+			pauses++
+		}
+	})
+	if got := n.atLevel(4, "RESTORE", "copy", "0", payload); got != "+OK\r\n" || pauses == 0 {
+		t.Fatalf("RESTORE replies %s after %d pauses", got, pauses)
+	}
+	n.want("VSIM copy ELE e0 FILTER .n==7", "*1 $2 e7")
+	if id := vectorSetIn(n, "copy").ID(); id == 0 || id == vectorSetIn(n, "k").ID() {
+		t.Errorf("the copy has the ID %d", id)
+	}
+	const bad = "-ERR Bad data format"
+	for level, want := range map[int]string{1: bad, 3: bad + ": there are no vector sets here"} {
+		if got := newNode(t).atLevel(level, "RESTORE", "k", "0", payload); got != want+"\r\n" {
+			t.Errorf("at level %d: %s", level, got)
+		}
+	}
+}
+
+func TestFeedKnowsWhereVectorSetsAre(t *testing.T) {
+	n := newNode(t)
+	n.batch.Feed(FeedOn)
+	n.apply()
+	log := n.e.FeedLog()
+	for _, step := range []struct {
+		line string
+		has  bool
+	}{
+		{"SET a 1", false}, {"VADD k VALUES 1 1 a", true}, {"VADD k VALUES 1 1 b", true}, {"VSETATTR k a {}", true},
+		{"VREM k c", false}, {"VREM k b", true}, {"VCARD k", false}, {"EXPIRE k 100", false}, {"MOVE k 1", true},
+	} {
+		before := log.Last()
+		n.do(args(step.line))
+		if log.NeedsModuleAfter(ModuleVectorSets, before) != step.has || log.NeedsModuleAfter(ModuleJSON, 0) {
+			t.Errorf("%s: the feed has %q, and says %v", step.line, log.After(before), !step.has)
+		}
+	}
+}
+
+// A feed that only other shards read spares the work for links.
+func TestOnlyFeedsForRedisHaveLinks(t *testing.T) {
+	for wish, links := range map[FeedWish]bool{FeedOn: true, FeedMove: false} {
+		n := newNode(t)
+		n.batch.Feed(wish)
+		n.apply()
+		n.do(args("VADD k VALUES 2 1 0 a"))
+		n.do(args("VADD k VALUES 2 0 1 b"))
+		want := value.AppendRDBVectorSet(nil, vectorSetIn(n, "k"), links, nil)
+		if n.do(args("MOVE k 1")); !bytes.Contains(n.e.FeedLog().After(0), want) {
+			t.Errorf("the feed for %q has %q", wish, n.e.FeedLog().After(0))
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package core
+
+import (
+	"strconv"
+	"strings"
+)
+
+// FeedOf finds in the feed what a replica of one database, or of a part of database 0, needs: its commands, those that
+// concern all databases, and whole transactions with any of these.
+type FeedOf struct {
+	DB       int
+	Selected int // the database that the stream has selected at the replica's offset
+
+	// Lost is set once Next has found no complete command at an offset. The offset then belongs to another stream.
+	Lost bool
+}
+
+// CanResume reports whether the log ends at an offset, or has a complete command or transaction there.
+func (f FeedOf) CanResume(log *FeedLog, offset int64) bool {
+	f.Next(log, offset, 1)
+	return !f.Lost
+}
+
+// Next returns the first piece after an offset that the replica needs, and the database that is selected before it. If
+// there is none in the next limit bytes or more, the piece is empty. The offset must be the end of a command outside
+// a transaction. Where the log has no command, the piece is empty and Lost is set.
+func (f *FeedOf) Next(log *FeedLog, offset, limit int64) (from, to int64, db int) {
+	if !log.Has(offset) {
+		f.Lost = true
+		return offset, offset, f.Selected
+	}
+	r := feedReader{log: log, at: offset}
+	for r.at < log.last && r.at-offset < limit {
+		from, db = r.at, f.Selected
+		switch needed := f.needs(&r); {
+		case r.failed:
+			f.Lost = true
+			return from, from, db
+		case needed:
+			return from, r.at, db
+		}
+	}
+	return r.at, r.at, f.Selected
+}
+
+// needs reads a command or a transaction, and reports whether the replica needs it.
+func (f *FeedOf) needs(r *feedReader) (needed bool) {
+	for inside := false; ; {
+		name, arg1, arg2 := r.command()
+		if r.failed {
+			return false
+		}
+		name = strings.ToUpper(name)
+		switch name { // the words that frame the commands in a stream of Redis
+		case "MULTI":
+			inside = true
+		case "EXEC":
+			r.failed = !inside
+			return needed
+		case "SELECT":
+			f.Selected, _ = strconv.Atoi(arg1) // the feed has written it
+		case "PING":
+			needed = true
+		default:
+			needed = needed || f.needsCommand(r, name, arg1, arg2)
+		}
+		if !inside {
+			return needed
+		}
+	}
+}
+
+// needsCommand is needs for the command of the engine that r has just read.
+func (f *FeedOf) needsCommand(r *feedReader, name, arg1, arg2 string) bool {
+	if cmd := Lookup([]byte(name)); cmd != nil && cmd.DBs != nil && cmd.DBs.Key == 0 {
+		db := strconv.Itoa(f.DB)
+		return arg1 == db || arg2 == db
+	}
+	return f.Selected == shown(f.DB) && (f.DB < PartsFrom || isForPart(f.DB, name, arg1, r.argument))
+}
+
+// feedReader reads commands of a FeedLog, as the feed writes them.
+type feedReader struct {
+	log    *FeedLog
+	at     int64
+	failed bool        // the log has no complete command here
+	arg    [3]struct { // the first words of the last command
+		at   int64
+		size int
+	}
+}
+
+// argument returns one of the first words of the last command.
+func (r *feedReader) argument(i int) []byte {
+	return (&feedReader{log: r.log, at: r.arg[i].at}).bytes(r.arg[i].size)
+}
+
+// isForPart reports whether a command of database 0, once that is cut, is for a part. All its keys have the same slot,
+// and the feed has no command whose first key comes late.
+func isForPart(part int, name, arg1 string, arg func(i int) []byte) bool {
+	cmd := Lookup([]byte(name))
+	if cmd != nil && cmd.Sub != nil {
+		cmd = LookupSub(cmd, []byte(arg1))
+	}
+	if cmd == nil || len(cmd.Keys) == 0 {
+		return cmd != nil && cmd.needsAllParts()
+	}
+	return PartOf(SlotOf(arg(min(cmd.Keys[0].Index+cmd.Keys[0].FirstKey, 2)))) == part
+}
+
+// Concerns reports whether a command of the feed is for a database, or a part of database 0, while a database is
+// selected.
+func Concerns(number, selected int, args [][]byte) bool {
+	if number < PartsFrom || selected != 0 || len(args) < 2 {
+		return selected == shown(number)
+	}
+	return isForPart(number, string(args[0]), string(args[1]), func(i int) []byte { return args[min(i, len(args)-1)] })
+}
+
+// command returns the beginnings of the name and of two arguments, and goes on to the next command.
+func (r *feedReader) command() (name, arg1, arg2 string) {
+	words := [3]string{}
+	clear(r.arg[:])
+	n := r.number('*')
+	r.failed = r.failed || n == 0
+	for i := 0; i < n && !r.failed; i++ {
+		size := r.number('$')
+		if i < len(words) {
+			r.arg[i].at, r.arg[i].size = r.at, size
+			words[i] = string(r.bytes(min(size, feedWordMax)))
+			size -= len(words[i])
+		}
+		r.at += int64(size)
+		r.expect('\r')
+		r.expect('\n')
+	}
+	return words[0], words[1], words[2]
+}
+
+// feedWordMax is longer than all that FeedOf looks at, but for keys.
+const feedWordMax = 32
+
+// number reads a line with a count or a size after its kind. The log has at least so many bytes after the line.
+func (r *feedReader) number(kind byte) int {
+	r.expect(kind)
+	n := int64(0)
+	for c := r.next(); c != '\r' && !r.failed; c = r.next() {
+		n = 10*n + int64(c-'0')
+		r.failed = c < '0' || c > '9' || n > r.log.last-r.at
+	}
+	if r.expect('\n'); r.failed || n > r.log.last-r.at {
+		r.failed = true
+		return 0
+	}
+	return int(n)
+}
+
+// next reads a byte.
+func (r *feedReader) next() byte {
+	if r.failed = r.failed || r.at >= r.log.last; r.failed {
+		return 0
+	}
+	r.at++
+	return r.log.After(r.at - 1)[0]
+}
+
+func (r *feedReader) expect(c byte) {
+	if r.next() != c {
+		r.failed = true
+	}
+}
+
+// bytes reads n bytes. REQUIRES: the log has them.
+func (r *feedReader) bytes(n int) (b []byte) {
+	for len(b) < n {
+		p := r.log.After(r.at)
+		p = p[:min(n-len(b), len(p))]
+		b, r.at = append(b, p...), r.at+int64(len(p))
+	}
+	return b
+}

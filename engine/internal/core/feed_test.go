@@ -1,0 +1,334 @@
+package core_test
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
+	"github.com/laurocaetano/foxtail/engine/transcript"
+)
+
+// A replica that runs the commands of the feed has the same data after each step of each session. Its clock stands
+// still, so that relative times would show; but for streams, which keep the time at which each node saw a consumer.
+func TestSessionsOnAReplica(t *testing.T) {
+	t.Parallel()
+	for _, f := range sessiontest.Files(t, "../../testdata") {
+		t.Run(filepath.Base(f.Name), func(t *testing.T) {
+			b := transcript.NewBare(1, sessiontest.Reopen)
+			if err := b.Apply(func(w *engine.BatchWriter) { w.Feed(engine.FeedOn) }); err != nil {
+				t.Fatal(err)
+			}
+			r := &replica{e: engine.New(engine.DefaultOptions()),
+				sameClock: strings.Contains(f.Name, "stream") || strings.Contains(f.Name, "script")}
+			rep, err := f.Run(b, transcript.Options{Bare: true,
+				Between: func() error { return r.follow(b.Engines()[0]) }})
+			sessiontest.Report(t, rep, err)
+		})
+	}
+}
+
+// The same with random commands, of all kinds and on few keys.
+func TestRandomCommandsOnAReplica(t *testing.T) {
+	t.Parallel()
+	rnd, writes := core.TestRand(t), []*engine.Command(nil)
+	for _, c := range engine.Commands() {
+		if c.Flags&engine.Write != 0 && c.Do != nil {
+			writes = append(writes, c)
+		}
+	}
+	for range core.Repeats(6, 30) {
+		b := transcript.NewBare(1, sessiontest.Reopen)
+		if err := b.Apply(func(w *engine.BatchWriter) { w.Feed(engine.FeedOn) }); err != nil {
+			t.Fatal(err)
+		}
+		r := &replica{e: engine.New(engine.DefaultOptions()), sameClock: true}
+		var done []string
+		for client := range 300 { // a new one each time, as the last may be blocked
+			args := core.RandomArgs(rnd, writes[rnd.IntN(len(writes))])
+			if client%20 == 1 { // a stream of all changes
+				args = bytes.Fields(fmt.Appendf(nil, "FOXTAIL CHANGES k%d MATCH k* MAXLEN 100", rnd.IntN(5)))
+			}
+			done = append(done, fmt.Sprintf("%.200q", args))
+			name := strconv.Itoa(client)
+			if client%10 == 0 {
+				if _, _, err := b.Do(name, [][]byte{[]byte("SELECT"), []byte("1")}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if _, _, err := b.Do(name, args); err != nil {
+				t.Fatal(err)
+			}
+			if err := r.follow(b.Engines()[0]); err != nil {
+				t.Fatalf("%v\nafter %s", err, strings.Join(done[max(0, len(done)-8):], "\n      "))
+			}
+		}
+	}
+}
+
+// A replica sees members that are past their deadline, until the feed removes them. That comes before each write that
+// reads them, also while entries lag behind with it.
+func TestDueMembersOnAReplica(t *testing.T) {
+	e, r := engine.New(engine.DefaultOptions()), &replica{e: engine.New(engine.DefaultOptions())}
+	apply := func(unixMs int64, lines ...string) {
+		t.Helper()
+		var b engine.BatchWriter
+		b.Feed(engine.FeedOn)
+		for _, line := range lines {
+			b.Command(0, bytes.Fields([]byte(line)))
+		}
+		entry := engine.Entry{Index: e.Applied() + 1, UnixMs: unixMs, Data: b.Bytes()}
+		if err := e.Apply(entry, &replica{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	lines := []string{"SET text x", "SADDEX all PXAT 11 MEMBERS 1 a"}
+	for i := range 21_000 {
+		lines = append(lines, fmt.Sprint("SADDEX first PXAT 10 MEMBERS 1 ", i))
+	}
+	for i := range 3 {
+		lines = append(lines, fmt.Sprintf("SADD s%d a b", i), fmt.Sprintf("SPEXPIREAT s%d 11 MEMBERS 1 a", i))
+	}
+	apply(1)
+	e.FeedLog().Keep(0, 0)
+	apply(1, lines...)
+	apply(20, "SUNIONSTORE d0 s0", "ZUNIONSTORE d1 1 s1", "SADD s2 a", "SUNIONSTORE d2 all text")
+	if at, ok := e.Deadline(); !ok || at != 10 {
+		t.Fatalf("Deadline = %d %v: entries don't lag", at, ok)
+	}
+	apply(20, "DEL first")
+	if err := r.follow(e); err != nil {
+		t.Error(err)
+	}
+}
+
+// Entries may be lost for ever, with everysec or when most nodes are gone. A replica that has them does not go on with
+// what came instead, and one that has not does. Nor does either at a cluster that was made of a backup.
+func TestReplicaOfLostHistory(t *testing.T) {
+	at := uint64(0)
+	apply := func(e *engine.Engine, term uint64, fill func(*engine.BatchWriter)) (id string, end int64) {
+		t.Helper()
+		var b engine.BatchWriter
+		fill(&b)
+		at++
+		if err := e.Apply(engine.Entry{Index: at, Term: term, UnixMs: 1, Seed: at, Data: b.Bytes()},
+			&replica{}); err != nil {
+			t.Fatal(err)
+		}
+		id, _ = e.FeedState()
+		return id, e.FeedLog().Last()
+	}
+	set := func(value string) func(*engine.BatchWriter) {
+		return func(b *engine.BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("a"), []byte(value)}) }
+	}
+	lost := engine.New(engine.DefaultOptions())
+	apply(lost, 1, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
+	id, kept := apply(lost, 1, set("kept"))
+	left, err := sessiontest.Reopen(lost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, end := apply(lost, 1, set("lost"))
+	at--
+	apply(left, 2, set("came instead, and is longer"))
+	if left, err = sessiontest.Reopen(left); err != nil { // the snapshot knows the former IDs, and no former bytes
+		t.Fatal(err)
+	}
+	next, last := apply(left, 2, set("next"))
+	if next == id || last <= end {
+		t.Fatalf("the feed is %s up to %d", next, last)
+	}
+	if left.FeedGoesOn(id, end) {
+		t.Error("a replica with a lost write goes on")
+	}
+	other, err := sessiontest.Reopen(lost)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at++
+	apply(other, 2, set("in the next term"))
+	if !other.FeedGoesOn(id, end) || other.FeedGoesOn(id, end+1) || kept > end {
+		t.Error("a replica does not go on in the next term, or with what it can't have")
+	}
+	other.Detach()
+	if other.FeedGoesOn(id, end) {
+		t.Error("a replica goes on at a restored cluster")
+	}
+}
+
+// replica runs the commands of a feed.
+type replica struct {
+	e      *engine.Engine
+	offset int64
+	db     int
+	last   string
+	failed engine.Error
+
+	sameClock bool
+}
+
+func (r *replica) follow(master *engine.Engine) error {
+	var stream []byte
+	log := master.FeedLog()
+	for log.Last() > r.offset {
+		p := log.After(r.offset)
+		stream = append(stream, p...)
+		r.offset += int64(len(p))
+	}
+	in := bufio.NewReader(bytes.NewReader(stream))
+	for {
+		args, err := readCommand(in)
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return fmt.Errorf("the feed has %q: %w", stream, err)
+		}
+		switch r.last = string(bytes.Join(args, []byte(" "))); args[0][0] {
+		case 'M', 'E':
+			if len(args) == 1 { // MULTI, EXEC
+				continue
+			}
+		}
+		if string(args[0]) == "SELECT" {
+			r.db, _ = strconv.Atoi(string(args[1]))
+			continue
+		}
+		var b engine.BatchWriter
+		b.Command(r.db, args)
+		entry := engine.Entry{Index: r.e.Applied() + 1, Seed: 1, Data: b.Bytes()}
+		if r.sameClock {
+			entry.UnixMs = master.ClockMs()
+		}
+		if err := r.e.Apply(entry, r); err != nil {
+			return err
+		}
+		if r.failed != "" {
+			return fmt.Errorf("%.300q: %s", r.last, r.failed)
+		}
+	}
+	here, there := contents(r.e, master.ClockMs()), contents(master, master.ClockMs())
+	for key, v := range there {
+		if here[key] != v {
+			return fmt.Errorf("%s is %.200q, and on the replica %.200q after %.300q", key, v, here[key], stream)
+		}
+	}
+	for key := range here {
+		if _, ok := there[key]; !ok {
+			return fmt.Errorf("%s is on the replica only after %.300q", key, stream)
+		}
+	}
+	return nil
+}
+
+func readCommand(in *bufio.Reader) (args [][]byte, err error) {
+	number := func(kind string) int {
+		line, e := in.ReadString('\n')
+		n, bad := strconv.Atoi(strings.TrimSpace(strings.TrimPrefix(line, kind)))
+		if err = e; err == nil {
+			err = bad
+		}
+		return n
+	}
+	n := number("*")
+	for i := 0; i < n && err == nil; i++ {
+		arg := make([]byte, number("$")+2)
+		if _, err = io.ReadFull(in, arg); err == nil {
+			args = append(args, arg[:len(arg)-2])
+		}
+	}
+	return args, err
+}
+
+// contents returns what reads reply about every key that is there at a time, sorted where the order is open. A
+// consumer's times are left out: each node notes when it saw one.
+func contents(e *engine.Engine, nowMs int64) map[string]string {
+	all := map[string]string{}
+	ask := func(db int, args ...string) transcript.Value {
+		words := make([][]byte, len(args))
+		for i, a := range args {
+			words[i] = []byte(a)
+		}
+		r := &transcript.Recorder{Version: 2}
+		cmd := engine.Lookup(words[0])
+		if args[0] == "BLESS" {
+			cmd = engine.LookupSub(cmd, words[1])
+		}
+		e.View(db, cmd, words, e.ClockMs(), r, 0)
+		return r.Take()[0]
+	}
+	for db := range 16 {
+		for _, k := range ask(db, "KEYS", "*").Elems {
+			key := string(k.Str)
+			until := ask(db, "PEXPIRETIME", key)
+			if until.Int > 0 && until.Int <= nowMs {
+				continue
+			}
+			v := until.String() + ask(db, "BLESS", "GET", key).String()
+			switch kind := string(ask(db, "TYPE", key).Str); kind {
+			case "set":
+				var members []transcript.Value
+				for _, m := range ask(db, "SMEMBERS", key).Elems {
+					members = append(members, m, ask(db, "SPEXPIRETIME", key, "MEMBERS", "1", string(m.Str)))
+				}
+				v += sorted(members, 2)
+			case "hash":
+				pairs := ask(db, "HGETALL", key).Elems
+				v += sorted(pairs, 2)
+				for i := 0; i < len(pairs); i += 2 {
+					v += ask(db, "HPEXPIRETIME", key, "FIELDS", "1", string(pairs[i].Str)).String()
+				}
+			case "vectorset":
+				for _, m := range ask(db, "VRANGE", key, "-", "+").Elems {
+					name := string(m.Str)
+					v += name + ask(db, "VEMB", key, name, "RAW").String() + ask(db, "VGETATTR", key, name).String()
+				}
+			case "stream":
+				v += consumerTimes.ReplaceAllString(ask(db, "XINFO", "STREAM", key, "FULL", "COUNT", "0").String(), "")
+			default:
+				v += ask(db, append([]string{reads[kind][0], key}, reads[kind][1:]...)...).String()
+			}
+			all[fmt.Sprintf("%q in database %d", key, db)] = v
+		}
+	}
+	all["functions"] = ask(0, "FUNCTION", "LIST", "WITHCODE").String()
+	return all
+}
+
+var (
+	consumerTimes = regexp.MustCompile(`(?s)"(seen|active)-time"\n[^\n]*\n`)
+	reads         = map[string][]string{
+		"string": {"GET"}, "list": {"LRANGE", "0", "-1"}, "zset": {"ZRANGE", "0", "-1", "WITHSCORES"},
+		"ReJSON-RL": {"JSON.GET"},
+	}
+)
+
+// sorted joins groups of n elements in their order.
+func sorted(elems []transcript.Value, n int) string {
+	var groups []string
+	for i := 0; i < len(elems); i += n {
+		groups = append(groups, fmt.Sprint(elems[i:i+n]))
+	}
+	slices.Sort(groups)
+	return fmt.Sprint(groups)
+}
+
+func (r *replica) Reply(int) engine.Reply      { r.failed = ""; return failing{engine.Discard, r} }
+func (r *replica) Done()                       {}
+func (r *replica) Blocked(int, uint64)         { r.failed = "it waits" }
+func (r *replica) Unblock(uint64) engine.Reply { return engine.Discard }
+
+type failing struct {
+	engine.Reply
+	r *replica
+}
+
+func (f failing) Err(e engine.Error) { f.r.failed = e }

@@ -1,0 +1,305 @@
+package core
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+)
+
+// follow makes the node follow a source with a full copy that has these commands, at offset 1000 of the stream "id".
+func (n *node) follow(commands ...string) {
+	n.t.Helper()
+	n.batch.Follow("redis", 6379)
+	n.apply()
+	n.batch.BeginCopy(n.e.Following().Began)
+	n.apply()
+	n.batch.FromSource()
+	n.batch.Leads(n.e.Following().Began, 0, int64(len(commands)), 0)
+	for _, c := range commands {
+		n.batch.Command(0, args(c))
+	}
+	n.apply()
+	n.batch.EndCopy(n.e.Following().Began, int64(len(commands)), 1000, "id")
+	n.apply()
+	if f := n.e.Following(); f.Copying || f.ID != "id" || f.Offset != 1000 || f.Fault != "" {
+		n.t.Fatalf("after the copy: %+v", f)
+	}
+}
+
+// source applies commands of the stream.
+func (n *node) source(before, after int64, commands ...string) {
+	n.t.Helper()
+	n.batch.FromSource()
+	n.batch.Leads(n.e.Following().Began, before, after, 0)
+	for _, c := range commands {
+		n.batch.Command(0, args(c))
+	}
+	n.apply()
+}
+
+func (n *node) leave() {
+	n.t.Helper()
+	n.batch.Follow("", 0)
+	n.apply()
+	n.want("SET a refused", "-"+string(ErrReadOnly)) // what was received is still applied
+	n.batch.EndFollowing(n.e.Following().Began)
+	n.apply()
+}
+
+// TestOnlyTheSourceWrites: clients read, and their writes are refused in whatever form they come.
+func TestOnlyTheSourceWrites(t *testing.T) {
+	n := newNode(t)
+	n.want("SET old 1", "+OK")
+	n.follow("SET a 1", "RPUSH l x")
+	readOnly := "-" + string(ErrReadOnly)
+	n.want("GET old", "$-1")
+	n.want("GET a", "$1 1")
+	n.want("SET a 2", readOnly)
+	n.want("BLPOP l 0", readOnly)
+	n.want("FUNCTION FLUSH", readOnly)
+	if got := n.do([][]byte{[]byte("EVAL"), []byte("return redis.call('set','a','2')"),
+		[]byte("0")}); !strings.HasPrefix(got, readOnly) {
+		t.Errorf("a script's write: %q", got)
+	}
+	n.reply.out = n.reply.out[:0]
+	n.batch.Exec(0, nil, []Queued{{0, args("GET a")}, {0, args("DEL a")}})
+	n.apply()
+	if got := string(n.reply.out); got != "*2\r\n$1\r\n1\r\n"+readOnly+"\r\n" {
+		t.Errorf("a transaction: %q", got)
+	}
+	n.source(1000, 1100, "INCR a", "DEL l")
+	n.want("GET a", "$1 2")
+	n.leave()
+	n.want("SET a 3", "+OK")
+	if f := n.e.Following(); f != (Following{}) {
+		t.Errorf("after REPLICAOF NO ONE: %+v", f)
+	}
+}
+
+// An entry of the last connection may be applied after the source has offered a new stream from an earlier offset.
+func TestNewIDIsForOneOffset(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 0")
+	n.source(1000, 1100, "INCR a")
+	for _, step := range []struct {
+		offset int64
+		want   string
+	}{{1000, "id"}, {1100, "new"}} {
+		n.batch.ContinueAt(n.e.Following().Began, step.offset, "new")
+		if list, err := Changes(n.batch.Bytes()); err != nil || len(list) != 0 {
+			t.Errorf("the entry reads as %v, %v", list, err)
+		}
+		n.apply()
+		if f := n.e.Following(); f.ID != step.want || f.Offset != 1100 {
+			t.Errorf("after a new ID for offset %d: %+v", step.offset, f)
+		}
+	}
+}
+
+// TestSourceIsAppliedOnce: entries that come again, too late, or from a leader that has another copy have no effect.
+func TestSourceIsAppliedOnce(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 0")
+	old := n.e.Following().Began
+	n.source(1000, 1100, "INCR a")
+	n.source(1000, 1100, "INCR a") // of unknown outcome, and proposed again
+	n.source(1000, 1150, "INCR a", "INCR a")
+	n.source(1150, 1200, "INCR a")
+	n.want("GET a", "$1 1")
+	n.batch.ContinueAs(old, "new")
+	n.apply()
+	if f := n.e.Following(); f.ID != "new" || f.Offset != 1100 {
+		t.Fatalf("with a new ID: %+v", f)
+	}
+	n.batch.FromSource()
+	n.batch.Leads(old, 1100, 1200, 0) // the same offset of another stream
+	n.batch.Command(0, args("INCR a"))
+	n.apply()
+	n.want("GET a", "$1 1")
+	n.source(1100, 1200, "INCR a")
+	n.want("GET a", "$1 2")
+
+	n.batch.BeginCopy(n.e.Following().Began)
+	n.apply()
+	n.want("GET a", "-"+string(ErrCopying))
+	n.want("SET a 1", "-"+string(ErrReadOnly))
+	began := n.e.Following().Began
+	n.batch.BeginCopy(began) // the next leader begins it anew
+	n.apply()
+	n.batch.FromSource()
+	n.batch.Leads(began, 0, 1, 0)
+	n.batch.Command(0, args("SET a ofTheFirstCopy"))
+	n.apply()
+	n.batch.EndCopy(n.e.Following().Began, 0, 5000, "id")
+	n.apply()
+	n.want("EXISTS a", ":0")
+}
+
+// TestLateDeadlinesOfFields: a Valkey has later ones than there are here.
+func TestLateDeadlinesOfFields(t *testing.T) {
+	n := newNode(t)
+	n.follow("HSET h a 1 b 2 c 3", "HPEXPIREAT h 9223372036854775807 FIELDS 1 a",
+		"HSETEX h PXAT 70368744177664 FIELDS 1 b 4")
+	n.want("HPEXPIRETIME h FIELDS 3 a b c", "*3 :70368744177663 :70368744177663 :-1")
+}
+
+// TestSourceDecidesWhatExpires: clients don't see a key or field past its deadline, the source's commands do, and
+// nothing is removed before the source says so, or is left.
+func TestSourceDecidesWhatExpires(t *testing.T) {
+	n := newNode(t)
+	n.batch.Command(0, args("SET x 1"))
+	n.batch.SetSettings(nil) // fields that expire are of level 2
+	n.apply()
+	n.follow("SET kept 1 PX 1000", "SET gone 1 PX 1000", "SET later 1 PX 5000", "HSET h f 1 g 2 i 3",
+		"HPEXPIRE h 1000 FIELDS 2 f g")
+	if at, ok := n.e.Deadline(); !ok || at != n.nowMs+1000 {
+		t.Fatalf("Deadline = %d %v: no entry makes the keys vanish", at, ok)
+	}
+	n.nowMs += 2000
+	n.apply()
+	if at, ok := n.e.Deadline(); !ok || at != n.nowMs+3000 {
+		t.Fatalf("Deadline = %d %v with keys that wait for the source", at, ok)
+	}
+	n.want("GET kept", "$-1")
+	n.want("HGET h f", "$-1")
+	n.want("HLEN h", ":1")
+	n.reply.out = n.reply.out[:0]
+	n.batch.Exec(0, nil, []Queued{{0, args("GET kept")}, {0, args("HGETALL h")}})
+	n.apply()
+	if got := string(n.reply.out); got != "*2\r\n$-1\r\n*2\r\n$1\r\ni\r\n$1\r\n3\r\n" {
+		t.Errorf("reads through the log: %q", got)
+	}
+	n.source(1000, 1100, "INCR kept", "PERSIST kept", "HPERSIST h FIELDS 1 f", "PEXPIREAT later 1")
+	n.want("GET kept", "$1 2")
+	n.want("HGET h f", "$1 1")
+	n.want("HGET h g", "$-1")
+	if n.e.data.dbs[0].len() != 4 {
+		t.Errorf("%d keys are there, want all 4", n.e.data.dbs[0].len())
+	}
+	n.leave()
+	n.apply()
+	if n.e.data.dbs[0].len() != 2 {
+		t.Errorf("%d keys are there after REPLICAOF NO ONE, want 2", n.e.data.dbs[0].len())
+	}
+	n.want("HLEN h", ":2")
+}
+
+// TestSourceTrims: Redis sends the result of XTRIM s MAXLEN ~ 1 LIMIT 5 in a form that it refuses from clients.
+func TestSourceTrims(t *testing.T) {
+	n := newNode(t)
+	n.follow("XADD s 1-0 f v", "XADD s 2-0 f v")
+	n.source(1000, 1100, "XTRIM s MAXLEN = 1 LIMIT 5")
+	n.want("XLEN s", ":1")
+	n.leave()
+	n.want("XTRIM s MAXLEN = 1 LIMIT 5", "-ERR syntax error, LIMIT cannot be used without the special ~ option")
+}
+
+// TestSourceFails: a command that fails here ends the copying, with all that was there.
+func TestSourceFails(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 1")
+	n.source(1000, 1100, "SET b 1", "LPUSH a x", "SET a 2")
+	if f := n.e.Following(); f.Fault != `LPUSH of the source failed for "a": `+string(ErrWrongType) {
+		t.Fatalf("after a command that failed: %+v", f)
+	}
+	n.source(1100, 1200, "SET a 2")
+	n.want("GET a", "$1 1")
+	n.want("GET b", "$1 1")
+	n.batch.Follow("redis", 6379) // tries again, with a full copy
+	n.apply()
+	if f := n.e.Following(); f.Fault != "" || f.ID != "" {
+		t.Fatalf("after REPLICAOF: %+v", f)
+	}
+}
+
+// TestFollowingIsInTheSnapshot: a node that is filled goes on as the others.
+func TestFollowingIsInTheSnapshot(t *testing.T) {
+	n := newNode(t)
+	for _, step := range []func(){
+		func() { n.follow("SET a 1 PX 1000") },
+		func() { n.nowMs += 2000; n.source(1000, 1100, "SELECT 0") },
+		func() { n.batch.Follow("other", 1); n.apply() },
+		func() { n.batch.BeginCopy(n.e.Following().Began); n.apply() },
+		func() { n.batch.Follow("", 0); n.apply() },
+	} {
+		step()
+		before := snapshotBytes(t, n.e)
+		e := mustRestore(t, before)
+		if e.Following() != n.e.Following() || e.source.protected != n.e.source.protected ||
+			e.source.copying != n.e.source.copying || !bytes.Equal(snapshotBytes(t, e), before) {
+			t.Errorf("%+v was stored, %+v restored", n.e.Following(), e.Following())
+		}
+		n.e = e
+	}
+}
+
+// TestSourcePublishes: the subscribers of all nodes get what is published at the source.
+func TestSourcePublishes(t *testing.T) {
+	n := newNode(t)
+	n.follow()
+	var got []string
+	n.e.OnPublish(func(m Message) { got = append(got, string(m.Channel)+" "+string(m.Text)) })
+	n.batch.FromSource()
+	n.batch.Leads(n.e.Following().Began, 1000, 1100, 0)
+	n.batch.PublishFromSource(false, []byte("news"), []byte("hello"))
+	n.batch.Command(0, args("SET a 1"))
+	n.apply()
+	n.want("GET a", "$1 1")
+	if len(got) != 1 || got[0] != "news hello" {
+		t.Errorf("published: %q", got)
+	}
+}
+
+// TestChangesOfSource: the log of a cluster that follows a source can be read.
+func TestChangesOfSource(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 1")
+	n.source(1000, 1100, "INCR a")
+	n.batch.ContinueAs(n.e.Following().Began, "new")
+	n.apply()
+	n.leave()
+	var got []string
+	for _, entry := range n.log {
+		list, err := Changes(entry.Data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range list {
+			got = append(got, string(bytes.Join(c.Args, []byte(" "))))
+		}
+	}
+	if all := strings.Join(got,
+		"; "); all != "REPLICAOF redis 6379; FLUSHALL; SET a 1; INCR a; REPLICAOF NO ONE; SET a refused" {
+		t.Errorf("the log has %s", all)
+	}
+}
+
+// TestDetach: a state that is restored elsewhere takes writes.
+func TestDetach(t *testing.T) {
+	n := newNode(t)
+	n.follow("SET a 1")
+	n.e.Detach()
+	n.want("INCR a", ":2")
+}
+
+// A power cut takes back no change of the source, and no step of a move, whatever appendfsync says.
+func TestStepsThatArePutOnDiskAtOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		fill func(b *BatchWriter)
+		must bool
+	}{
+		"REPLICAOF":          {func(b *BatchWriter) { b.Follow("source", 6379) }, true},
+		"REPLICAOF NO ONE":   {func(b *BatchWriter) { b.Follow("", 0) }, true},
+		"the end of a copy":  {func(b *BatchWriter) { b.EndFollowing(7) }, true},
+		"a database leaves":  {func(b *BatchWriter) { b.Leave(1, 0) }, true},
+		"a database arrives": {func(b *BatchWriter) { b.Arrive(7, 0, 0) }, true},
+		"SET": {func(b *BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}) },
+			false},
+	} {
+		var b BatchWriter
+		c.fill(&b)
+		if got := MustSync(b.Bytes()); got != c.must {
+			t.Errorf("%s is on disk at once: %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package core
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The work for a polygon grows with places times vertices: it moves to the background, and has an end.
+func TestPolygonOfManyVertices(t *testing.T) {
+	n := newNode(t)
+	var add strings.Builder
+	for i := range 50_000 {
+		fmt.Fprintf(&add, " 3377699720527872 %d", i)
+	}
+	n.want("ZADD g"+add.String(), ":50000")
+	search := func(triangles int) string {
+		return fmt.Sprintf("GEOSEARCH g COUNT 1 BYPOLYGON %d", 3*triangles) +
+			strings.Repeat(" -1 -1 1 -1 0 1", triangles)
+	}
+	n.want(search(30_001), "-ERR the polygon has too many vertices for so many places")
+	a := args(search(101))
+	if n.e.View(0, Lookup(a[0]), a, n.nowMs, Discard, ShortRead) {
+		t.Error("a long search ran as a short read")
+	}
+	view := n.e.ReadView(0)
+	defer view.Release()
+	reply := wireReply{proto: 2}
+	if view.View(0, Lookup(a[0]), a, n.nowMs, &reply); string(reply.out) != "*1\r\n$1\r\n0\r\n" {
+		t.Errorf("in the background: %q", reply.out)
+	}
+}

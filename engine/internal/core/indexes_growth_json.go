@@ -1,0 +1,179 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// jsonGrowth is the write of a JSON command to one key, for an estimate of growth.
+type jsonGrowth struct {
+	change keyChange
+	texts  [][]byte // of the new values
+	places int      // at which they are written, at most
+
+	creates bool // it may make the key
+	inserts bool // the values become elements of the matches
+	joins   bool // the value is appended to strings
+	shifts  bool // elements may get other positions
+
+	parser   jsondoc.Parser
+	values   []jsondoc.Value
+	isParsed bool
+	doc      document // one of the values
+}
+
+func (g *growth) ofJSONCommand() {
+	c, w := g.c, &g.json
+	args, name := c.Args, c.cmd.Name
+	w.texts, w.creates, w.inserts, w.joins, w.shifts = nil, false, false, false, false
+	switch name {
+	case "json.mset":
+		g.ofMset()
+		return
+	case "json.set", "json.merge":
+		w.texts, w.creates = args[3:4], true
+	case "json.strappend":
+		w.texts, w.joins = args[min(len(args)-1, 3):][:1], true
+	case "json.arrappend":
+		w.texts, w.inserts = args[3:], true
+	case "json.arrinsert":
+		w.texts, w.inserts, w.shifts = args[4:], true, true
+	case "json.del", "json.forget", "json.arrpop", "json.arrtrim":
+		w.shifts = true
+	}
+	g.ofJSONWrite(args[1], jsonPathOf(c), 0)
+}
+
+func (g *growth) ofMset() {
+	args := g.c.Args[1:]
+	var written map[string]int // bytes of the values so far, by key
+	for args := range slices.Chunk(args[:len(args)-len(args)%3], 3) {
+		if g.ix.work(1); !g.ix.covers(g.c.db, args[0]) {
+			continue
+		}
+		if written == nil {
+			written = map[string]int{}
+		}
+		g.json.texts, g.json.creates = args[2:], true
+		g.ofJSONWrite(args[0], args[1], written[string(args[0])])
+		written[string(args[0])] += len(args[2]) * g.json.places
+	}
+}
+
+// ofJSONWrite adds the growth for g.json. The command has added so many bytes to the key before.
+func (g *growth) ofJSONWrite(key, path []byte, added int) {
+	w := &g.json
+	if w.places = 0; !g.begin(g.c.db, key, value.TypeJSON) {
+		return
+	}
+	defer g.endJSON()
+	g.openOld(key)
+	w.change.parser.Pause, w.parser.Pause, w.doc.work = g.ix.jsonWork, g.ix.jsonWork, g.ix.work
+	w.change.patch = nil
+	if w.change.describeJSON(g.c, path); w.change.kind != changedPath || !g.hasOld && !w.creates {
+		return
+	}
+	if w.places = 1; !w.change.path.IsStatic() && len(w.texts) > 0 {
+		if w.places += added; g.hasOld {
+			matches, _ := g.old.find(&w.change.path) // after an error, the command fails as well
+			w.places += len(matches)
+		}
+		w.places = min(w.places, jsondoc.MatchesMax)
+	}
+	for _, def := range g.defs {
+		g.ofJSONIndex(def, key)
+	}
+}
+
+func (g *growth) endJSON() {
+	w := &g.json
+	w.change.forget()
+	w.parser.Reset()
+	w.doc.close()
+	w.values, w.isParsed, w.texts = forget(w.values), false, nil
+	g.end()
+}
+
+// replaces reports whether the write decides the whole document.
+func (g *growth) replaces() bool {
+	w := &g.json
+	return w.creates && w.change.path.IsRoot() && (w.change.patch == nil || !g.hasOld)
+}
+
+func (g *growth) ofJSONIndex(def *definition, key []byte) {
+	w, replaces, admits := &g.json, g.replaces(), false
+	isAppend := w.inserts && !w.shifts
+	for path, read := range def.paths {
+		if g.ix.work(1); read == nil || !w.change.touches(read, 0) {
+			continue
+		}
+		g.addContent(def, path, 0, func(c *search.Content) { g.countWritten(c, def, path) })
+		// Appending repairs nothing but a vector that was too short, and must not read the whole array.
+		mayAdmit := !replaces && (def.Selects(path) || !isAppend || read.IsStatic())
+		admits = admits || mayAdmit && g.admits(def, path, isAppend)
+	}
+	if admits {
+		g.addOld(def, key)
+	} else if replaces {
+		g.add(def.KeyGrowth(key))
+	}
+}
+
+// parse returns the new values; none if the command will refuse one.
+func (w *jsonGrowth) parse() []jsondoc.Value {
+	for i := 0; !w.isParsed && i < len(w.texts); i++ {
+		v, err := w.parser.Parse(w.texts[i])
+		if w.values = append(w.values, v); err != nil {
+			w.values = w.values[:0]
+			break
+		}
+	}
+	w.isParsed = true
+	return w.values
+}
+
+// countWritten counts the values that the write brings to a path of an index.
+func (g *growth) countWritten(c *search.Content, def *definition, path int) {
+	w, read, replaces := &g.json, def.paths[path], g.replaces()
+	level, isLevel := w.change.path.Depth()
+	if w.inserts {
+		level++
+	}
+	one := search.NewContent(def.Scans(path), g.ix.work)
+	times := w.places
+	if replaces || isLevel && read.IsPlain() {
+		rest := read.Below(level)
+		for _, w.doc.json = range w.parse() {
+			g.values = w.doc.valuesAt(&rest, forget(g.values))
+			one.AddValues(g.values)
+		}
+	} else {
+		countScalars(&one, w.parse()...)
+		times *= read.Repeats()
+	}
+	c.Add(&one, times, !w.joins)
+	switch {
+	case !g.hasOld || replaces:
+	case read.MayReveal(w.shifts):
+		one = search.NewContent(def.Scans(path), g.ix.work)
+		countScalars(&one, g.old.json)
+		c.Add(&one, read.Repeats(), true)
+	case w.joins:
+		g.count(c, &g.old, def, path)
+	}
+}
+
+func countScalars(c *search.Content, values ...jsondoc.Value) {
+	for _, v := range values {
+		v.Scalars(func(scalar jsondoc.Value) {
+			if scalar.Kind() == jsondoc.String {
+				c.AddString(scalar.Str())
+			} else {
+				c.AddOther()
+			}
+		})
+	}
+}

@@ -1,0 +1,46 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// bringsValue are the commands that put a whole value of any type under a key.
+var bringsValue = []string{"rename", "renamenx", "move", "copy", "restore", "restore-asking"}
+
+// indexingPrice bounds the work of indexes that follow a write: each index that covers one of its keys may have to read
+// the arguments and the old values. Deletions are free, because their work is bounded by what the indexes hold.
+func indexingPrice(c *Call) int {
+	const bytesPerPrice = 4
+	const fieldsPerReader = 16 // several fields may read the same value
+	ix, isMove := &c.e.indexes, c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
+	if !isMove && c.cmd.Flags&(CatHash|CatJSON) == 0 {
+		return 0
+	}
+	var few [2][]byte
+	keys, _ := c.cmd.KeysOf(c.Args, few[:0])
+	size, readers := 0, 0
+	for _, key := range keys {
+		covering := 0
+		ix.covering(c.db).each(key, func(_ int, def *definition) bool {
+			covering += 1 + len(def.Fields)/fieldsPerReader
+			return true
+		})
+		if readers = max(readers, covering); covering > 0 || isMove {
+			if rec, found := c.peek(key); found {
+				size += rec.Size()
+			}
+		}
+		ix.work(1)
+	}
+	for _, arg := range c.cmd.DBsOf(c.Args) {
+		if db, isInt := value.ParseInt(arg); isInt && db >= 0 && db < int64(ix.data.selectable) {
+			readers = max(readers, ix.catalogOf(int(db)).len())
+		}
+	}
+	for _, arg := range c.Args {
+		size += len(arg)
+	}
+	return cost(readers, size/bytesPerPrice)
+}

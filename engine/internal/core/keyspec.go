@@ -1,0 +1,226 @@
+package core
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// KeyAt is one key, at argument i.
+func KeyAt(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Step: 1} }
+
+// KeysFrom is all arguments from i on.
+func KeysFrom(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Last: -1, Step: 1} }
+
+// keysButLast is all arguments from i on but the last.
+func keysButLast(i int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Index: i, Last: -2, Step: 1}
+}
+
+// keysInPairs is every other argument from i on: key value key value.
+func keysInPairs(i int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Index: i, Last: -1, Step: 2}
+}
+
+// keysCounted is as many keys after argument i as it says.
+func keysCounted(i int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 1}
+}
+
+// pairsCounted is as many pairs of key and value after argument i as it says.
+func pairsCounted(i int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 2}
+}
+
+// keyOfOption is the key after a word that stands at argument from or later; if from is negative, so
+// far from the end or earlier.
+func keyOfOption(word string, from int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Keyword: word, From: from, Step: 1}
+}
+
+// KeysOfOption is all arguments after such a word.
+func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Keyword: word, From: from, Last: -1, Step: 1}
+}
+
+// keysOfStreams is the first half of what follows STREAMS; the other half are IDs.
+func keysOfStreams(from int, does KeyFlags) KeySpec {
+	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2, begins: streamsBegin}
+}
+
+// streamsBegin returns the position after the option STREAMS. A group or a consumer may have that name, too.
+func streamsBegin(args [][]byte) int {
+	for i := 1; i+1 < len(args); i++ {
+		switch {
+		case EqualFold(args[i], "streams"):
+			return i + 1
+		case EqualFold(args[i], "group"):
+			i += 2
+		case !EqualFold(args[i], "noack"):
+			i++ // all other options have one value
+		}
+	}
+	return 0
+}
+
+// keyOfLastStore is the key after STORE or STOREDIST among the options of GEORADIUS, which begin at argument from.
+// Only the last of these options counts.
+func keyOfLastStore(word string, from int) KeySpec {
+	k, lower := keyOfOption(word, from, KeyOW|KeyUpdate), strings.ToLower(word)
+	k.begins = func(args [][]byte) (at int) {
+		for i := from; i+1 < len(args); i++ {
+			if EqualFold(args[i], "store") || EqualFold(args[i], "storedist") {
+				i++
+				at = i
+			}
+		}
+		if at == 0 || !EqualFold(args[at-1], lower) {
+			return 0
+		}
+		return at
+	}
+	return k
+}
+
+// keysAt returns the row that finds the command's keys at a level. Rights in scripts and slots depend on them, and so
+// does the state: below level 4, only Keyword counts, and below level 5, only the flags decide about rights.
+func (c *Command) keysAt(level int) *Command {
+	isNewer := func(k KeySpec) bool { return k.reads != nil || level < 4 && k.begins != nil }
+	if level >= 5 || !slices.ContainsFunc(c.Keys, isNewer) {
+		return c
+	}
+	old := *c
+	old.Keys = slices.Clone(c.Keys)
+	for i := range old.Keys {
+		if old.Keys[i].reads = nil; level < 4 {
+			old.Keys[i].begins = nil
+		}
+	}
+	return &old
+}
+
+// dependingOn is a key for which a command may do less than it could: flags tells
+// by the arguments.
+func (k KeySpec) dependingOn(flags func(args [][]byte) KeyFlags) KeySpec {
+	k.Flags |= KeyVariable
+	k.depends = flags
+	return k
+}
+
+// KeysOf appends the keys among args to dst. It returns false if the
+// arguments do not fit the command's key specs (a count of keys that is no
+// number or larger than what follows).
+func (c *Command) KeysOf(args [][]byte, dst [][]byte) ([][]byte, bool) {
+	for i := range c.Keys {
+		first, last, step, ok := c.Keys[i].find(args)
+		if !ok {
+			return dst, false
+		}
+		if last > first {
+			dst = slices.Grow(dst, (last-first)/step+1)
+		}
+		for k := first; k <= last; k += step {
+			dst = append(dst, args[k])
+		}
+	}
+	return dst, true
+}
+
+// KeyFlags are the flags of a key spec for these arguments.
+func (c *Command) KeyFlags(spec int, args [][]byte) KeyFlags {
+	k := &c.Keys[spec]
+	if k.depends != nil {
+		return k.depends(args)
+	}
+	return k.Flags
+}
+
+// isPattern reports whether the names of the keys are made from data.
+func (k *KeySpec) isPattern() bool { return k.Unknown && !k.Sorted }
+
+// find returns the positions of the spec's keys; last < first if there are none.
+func (k *KeySpec) find(args [][]byte) (first, last, step int, ok bool) {
+	const none = -1
+	if k.Sorted {
+		if at := readSortWords(args).store; at > 0 {
+			return at, at, 1, true
+		}
+	}
+	if k.Unknown || k.Flags&KeyNotKey != 0 {
+		return 0, none, 1, true
+	}
+	first = k.Index
+	if k.Keyword != "" {
+		if first = k.findKeyword(args); first == none {
+			return 0, none, 1, true
+		}
+	}
+	step = max(k.Step, 1)
+	switch {
+	case k.KeyNum:
+		at := first + k.KeyNumIndex
+		if at >= len(args) {
+			return 0, none, 1, false
+		}
+		n, isInt := value.ParseInt(args[at])
+		if !isInt || n < 0 || n > int64(len(args)) {
+			return 0, none, 1, false
+		}
+		first += k.FirstKey
+		last = first + (int(n)-1)*step
+	case k.Last >= 0:
+		last = first + k.Last
+	case k.Limit <= 1:
+		last = len(args) + k.Last
+	default:
+		last = first + (len(args)-first)/k.Limit + k.Last
+	}
+	return first, last, step, last < len(args)
+}
+
+// findKeyword returns the position after the keyword, or -1.
+func (k *KeySpec) findKeyword(args [][]byte) int {
+	if k.begins != nil {
+		return cmp.Or(k.begins(args), -1)
+	}
+	from, end, step := k.From, len(args)-1, 1
+	if from < 0 {
+		from, end, step = len(args)+from, 0, -1
+	}
+	for i := from; i > 0 && i < len(args) && i != end; i += step {
+		if strings.EqualFold(string(args[i]), k.Keyword) {
+			return i + 1
+		}
+	}
+	return -1
+}
+
+// sortWords are where the options of SORT stand that name keys; 0: nowhere.
+type sortWords struct{ store, by, get int }
+
+// readSortWords finds them as SORT itself does: the last STORE and BY count. BY
+// is one that weighs by other keys.
+func readSortWords(args [][]byte) (w sortWords) {
+	for i := 2; i < len(args); i++ {
+		more := i+1 < len(args)
+		switch {
+		case EqualFold(args[i], "limit"):
+			i += 2
+		case more && EqualFold(args[i], "by"):
+			i++
+			if bytes.IndexByte(args[i], '*') >= 0 {
+				w.by = i
+			}
+		case more && EqualFold(args[i], "get"):
+			i++
+			w.get = i
+		case more && EqualFold(args[i], "store"):
+			i++
+			w.store = i
+		}
+	}
+	return w
+}

@@ -1,0 +1,158 @@
+package core
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// touches is a listener that has the keys of all events, and those of events that are changes.
+type touches struct{ all, changed []string }
+
+func (l *touches) Event(ev Event) {
+	l.all = append(l.all, string(ev.Key))
+	if ev.Class != NotifyExpired {
+		l.changed = append(l.changed, string(ev.Key))
+	}
+}
+
+// wordsBySyntax appends arguments that follow a syntax, but options come in any order and number, and names are often
+// those of options.
+func wordsBySyntax(r *rand.Rand, to []string, syntax []Arg, options []string) []string {
+	var chosen []Arg
+	for _, a := range syntax {
+		times := 1
+		if a.Optional {
+			times = max(0, r.IntN(5)-2)
+		} else if a.Multiple {
+			times += r.IntN(2)
+		}
+		chosen = append(chosen, slices.Repeat([]Arg{a}, times)...)
+	}
+	for range len(chosen) {
+		if i := r.IntN(len(chosen)); i > 0 && chosen[i].Optional && (chosen[i-1].Optional || chosen[i-1].Token != "") {
+			chosen[i], chosen[i-1] = chosen[i-1], chosen[i]
+		}
+	}
+	for _, a := range chosen {
+		if a.Token != "" {
+			to = append(to, a.Token)
+		}
+		switch {
+		case a.Type == "pure-token":
+		case a.Type == "block":
+			to = wordsBySyntax(r, to, a.Args, options)
+		case a.Type == "oneof":
+			i := r.IntN(len(a.Args))
+			to = wordsBySyntax(r, to, a.Args[i:i+1], options)
+		case a.Type == "integer" || a.Type == "double" || a.Name == "id":
+			to = append(to, []string{"1", "1", "2"}[r.IntN(3)])
+		case len(options) > 0 && r.IntN(3) == 0:
+			to = append(to, options[r.IntN(len(options))])
+		default:
+			to = append(to, string(rune('a'+r.IntN(8))))
+		}
+	}
+	return to
+}
+
+// fillFor makes a key with which a command goes on. A sorted set has all names as members, and a stream as groups.
+func fillFor(n *node, cmd *Command, key string, names []string) {
+	switch cmd.Doc().Group {
+	case "geo", "sorted-set":
+		for _, name := range names {
+			n.do(args("GEOADD " + key + " 1 1 " + name))
+		}
+	case "stream":
+		for _, name := range names {
+			n.do(args("XGROUP CREATE " + key + " " + name + " 0 MKSTREAM"))
+		}
+		n.do(args("XADD " + key + " 5 f v"))
+	case "list", "generic":
+		n.do(args("RPUSH " + key + " 1 2"))
+	case "set":
+		n.do(args("SADD " + key + " a b"))
+	case "hash":
+		n.do(args("HSET " + key + " a 1"))
+	default:
+		n.do(args("SET " + key + " 1"))
+	}
+}
+
+// Rights, shards and the caches of clients rely on the keys that a row finds. Here each word of a command is a key.
+// Those that the row does not find are past their deadlines, so that even a look at one of them is an event.
+func TestCommandsTouchOnlyTheKeysOfTheirRows(t *testing.T) {
+	r := testRand(t)
+	for _, cmd := range Commands() {
+		if len(cmd.Keys) == 0 || cmd.Do == nil || cmd.Flags&CatScripting != 0 {
+			continue
+		}
+		rounds := repeats(10, 500)
+		if cmd.Flags&MovableKeys != 0 {
+			rounds *= 20
+		}
+		options := tokens(cmd.Doc().Args, nil)
+		for range rounds {
+			line := wordsBySyntax(r, strings.Split(cmd.Name, "|"), cmd.Doc().Args, options)
+			if cmd.ArityOK(len(line)) && !touchesOnlyItsKeys(t, cmd, line) {
+				break
+			}
+		}
+	}
+}
+
+func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
+	a := args(strings.Join(line, " "))
+	var found, written []string
+	for i := range cmd.Keys {
+		first, last, step, ok := cmd.Keys[i].find(a)
+		for at := first; ok && at <= last; at += step {
+			found = append(found, line[at])
+			// As in Redis, XREADGROUP needs no right to write.
+			if cmd.KeyFlags(i, a)&(KeyInsert|KeyUpdate|KeyDelete) != 0 || cmd.Name == "xreadgroup" {
+				written = append(written, line[at])
+			}
+		}
+	}
+	n, names := newNode(t), slices.Compact(slices.Sorted(slices.Values(line)))
+	for _, key := range names {
+		if slices.Contains(found, key) {
+			fillFor(n, cmd, key, names)
+		} else {
+			n.do(args("SET " + key + " 1 PX 1"))
+		}
+	}
+	var heard touches
+	n.e.Listen(&heard)
+	later := n.nowMs + 10
+	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
+	c.run()
+	for _, key := range heard.all {
+		if !slices.Contains(found, key) || slices.Contains(heard.changed, key) && !slices.Contains(written, key) {
+			t.Errorf("%s touches %s and changes %q; its row finds %q, and for writes %q", line, key, heard.changed,
+				found, written)
+			return false
+		}
+	}
+	return true
+}
+
+func TestKeysOfOptionsThatComeTwiceOrAsNames(t *testing.T) {
+	for _, test := range []struct{ line, now, before4 string }{
+		{"GEORADIUS a 1 1 1 m STORE b STORE c", "a c", "a b"},
+		{"GEORADIUS a 1 1 1 m STOREDIST b COUNT 1 store c", "a c", "a c b"},
+		{"GEORADIUSBYMEMBER a store 1 m STORE storedist ASC", "a storedist", "a storedist ASC"},
+		{"XREADGROUP COUNT 1 GROUP streams c NOACK STREAMS a >", "a", "c NOACK"},
+		{"XREADGROUP NOACK GROUP g streams STREAMS a streams > >", "a streams", "STREAMS a"},
+		{"SORT a STORE b STORE c", "a c", "a c"},
+	} {
+		a := args(test.line)
+		for level, want := range map[int]string{Level: test.now, 3: test.before4} {
+			if keys, _ := Lookup(a[0]).keysAt(level).KeysOf(a, nil); string(bytes.Join(keys, []byte(" "))) != want {
+				t.Errorf("level %d: %s: %q, want %s", level, test.line, keys, want)
+			}
+		}
+	}
+}

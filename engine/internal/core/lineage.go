@@ -1,0 +1,26 @@
+package core
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"io"
+)
+
+// Lineage is equal for all states that stem from the same first entry: it stays when a cluster is restored or
+// recovered, and no other cluster has it. It is zero before the first entry.
+type Lineage [sha256.Size]byte
+
+// ReadLineage reads as much of a snapshot as it takes to tell its Lineage.
+func ReadLineage(r io.Reader) (Lineage, error) {
+	e, b := New(DefaultOptions()), &blockReader{r: r}
+	b.magic()
+	b.next()
+	if e.restoreHeader(b); b.err != nil || e.config.Seed == [4]uint64{} {
+		return Lineage{}, b.err
+	}
+	var seed []byte // the key of the hash tables, which is not to be shown
+	for _, word := range e.config.Seed {
+		seed = binary.LittleEndian.AppendUint64(seed, word)
+	}
+	return sha256.Sum256(seed), nil
+}

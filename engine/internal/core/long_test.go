@@ -1,0 +1,113 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// longScript spends its budget on reads and writes of all kinds, and goes on for a while.
+const longScript = `
+local function change(i)
+	redis.call("SET", "s" .. i % 50, i) redis.call("APPEND", "old", i) redis.call("RPUSH", "list", i)
+	redis.call("DEL", "gone" .. i % 20) redis.call("HSET", "h", i % 30, redis.call("TIME")[2])
+		redis.call("ZADD", "z", math.random(), i % 40)
+	redis.call("GET", "due" .. i % 100) redis.call("LOCK", "lock" .. i % 7, 1000)
+	redis.call("VADD", "v", "VALUES", 2, i, 1, i % 20, "SETATTR", i) redis.call("VREM", "v", i * 7 % 20)
+end
+for i = 1, 200 do change(i) end
+redis.call("FLUSHDB") redis.call("SWAPDB", 1, 2)
+for i = 1, 900 do change(i) for j = 1, ARGV[1] or 15000 do end end
+return "done"`
+
+// runLong applies the same entries, with the long script in one, and returns the state and the replies. The
+// verdict is known when the engine has asked so many times, or at the end of the script.
+func runLong(t *testing.T, verdict Verdict, asks int, soon bool) (state []byte, replies string) {
+	t.Helper()
+	n := newNode(t)
+	n.e.OnLong(repeats(2_000_000, 0), func(s LongScript, ended bool) Verdict {
+		if asks--; asks >= 0 && !ended {
+			return Undecided
+		}
+		if want := (LongScript{Entry: n.e.Applied() + 1}); s != want {
+			t.Errorf("asked about %v, not %v", s, want)
+		}
+		return verdict
+	})
+	for i := range 100 {
+		n.want(fmt.Sprintf("SET due%d x PX %d", i, 1+i), "+OK")
+		n.do(args(fmt.Sprintf("SET gone%d x", i)))
+	}
+	n.do(args("SET old x"))
+	n.do(args("VADD v VALUES 2 1 2 7"))
+	n.do(args("BLPOP list 0"))
+	n.nowMs += 50
+	n.reply.out = n.reply.out[:0]
+	n.batch.Command(0, args("INCR before"))
+	if soon {
+		n.batch.EndsSoon()
+	}
+	eval := [][]byte{[]byte("EVAL"), []byte(longScript), []byte("0"), fmt.Append(nil, repeats(2000, 15000))}
+	n.batch.Exec(0, nil, []Queued{{0, args("SET first 1")}, {0, eval}, {0, args("SET last 1")}})
+	n.batch.Command(0, [][]byte{[]byte("EVAL"),
+		[]byte(`return redis.call("SET", "random", math.random() .. redis.call("TIME")[2])`), []byte("0")})
+	n.apply()
+	replies = string(n.reply.out)
+	var b bytes.Buffer
+	s := n.e.Snapshot()
+	defer s.Release()
+	if _, err := s.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes(), replies
+}
+
+func TestLongScriptsEndAlikeEverywhere(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		verdict Verdict
+		soon    bool
+		want    string
+	}{
+		{Keep, false, "$4\r\ndone\r\n"},
+		{Kill, false, "Script killed by user with SCRIPT KILL."},
+		{Kill, true, "Its first writes stay"},
+		{KillMemory, false, "it took too much memory"},
+	} {
+		first, reply := runLong(t, tt.verdict, 0, tt.soon)
+		if !strings.Contains(reply, tt.want) || !strings.HasSuffix(reply, "+OK\r\n+OK\r\n") {
+			t.Errorf("verdict %d: replies %q", tt.verdict, reply)
+		}
+		for _, asks := range []int{7, 1 << 30} {
+			if again, _ := runLong(t, tt.verdict, asks, tt.soon); !bytes.Equal(first, again) {
+				t.Errorf("verdict %d, soon %v: another state when it is known after asking %d times", tt.verdict,
+					tt.soon, asks)
+			}
+		}
+	}
+}
+
+func TestKilledScriptLeavesNothing(t *testing.T) {
+	var states [2][]byte
+	for i, script := range []string{longScript, `while true do end`} {
+		n := newNode(t)
+		n.e.OnLong(0, func(LongScript, bool) Verdict { return Kill })
+		n.do(args("SET old x"))
+		n.do(args("VADD v VALUES 2 1 2 7"))
+		n.want("BLESS SET old NO-EVICT", ":1")
+		n.do([][]byte{[]byte("EVAL"), []byte(script), []byte("0")})
+		n.want("BLESS GET old", "*1 $8 NO-EVICT")
+		n.do(args("SCRIPT FLUSH"))
+		var b bytes.Buffer
+		s := n.e.Snapshot()
+		if _, err := s.WriteTo(&b); err != nil {
+			t.Fatal(err)
+		}
+		s.Release()
+		states[i] = b.Bytes()
+	}
+	if !bytes.Equal(states[0], states[1]) {
+		t.Error("a script that was killed has changed the state")
+	}
+}

@@ -1,0 +1,294 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// judged is a node whose verdicts a test gives.
+type judged struct {
+	*node
+	asked []LongScript // each work once, in order
+}
+
+// newJudged returns a node with a budget of 50,000. The verdict on some work arrives when the engine has asked so many
+// times about it, or at the end of the work.
+func newJudged(t *testing.T, asks int, verdict func(s LongScript) Verdict) *judged {
+	n, left := &judged{node: newNode(t)}, 0
+	n.e.OnPause(64, func(bool) {})
+	n.e.OnLong(50_000, func(s LongScript, ended bool) Verdict {
+		if !slices.Contains(n.asked, s) {
+			n.asked, left = append(n.asked, s), asks
+		}
+		if left--; left >= 0 && !ended {
+			return Undecided
+		}
+		return verdict(s)
+	})
+	return n
+}
+
+// entry applies one entry, and returns its replies on one line.
+func (n *node) entry(fill func(b *BatchWriter)) string {
+	n.t.Helper()
+	n.reply.out = n.reply.out[:0]
+	fill(&n.batch)
+	n.apply()
+	return strings.TrimSpace(strings.ReplaceAll(string(n.reply.out), "\r\n", " "))
+}
+
+func queuedOf(lines ...string) (queued []Queued) {
+	for _, line := range lines {
+		queued = append(queued, Queued{Args: args(line)})
+	}
+	return queued
+}
+
+func evalOf(script string) [][]byte { return [][]byte{[]byte("EVAL"), []byte(script), []byte("0")} }
+
+// fillForMeter stores a set of 3,000 members, 1,000 indexed documents, and a key that is about to expire.
+func fillForMeter(n *node) {
+	n.entry(func(b *BatchWriter) {
+		b.Command(0, args("FT.CREATE i PREFIX 1 d SCHEMA t TEXT NOSTEM"))
+		for i := range 3000 {
+			b.Command(0, args(fmt.Sprintf("SADD s member%d", i)))
+		}
+		for i := range 1000 {
+			b.Command(0, args(fmt.Sprintf("HSET d%d t word%d", i, i)))
+		}
+		b.Command(0, args("SET old x"))
+	})
+}
+
+var (
+	costlyWrite = "ZUNIONSTORE old 20" + strings.Repeat(" s", 20)
+	costlyQuery = "FT.SEARCH i %%%wqqqq1%%%|%%%wqqqq2%%%|%%%wqqqq3%%%|word7 LIMIT 0 0"
+)
+
+func always(v Verdict) func(LongScript) Verdict { return func(LongScript) Verdict { return v } }
+
+// The result of a long command depends on its verdict, and not on when the verdict arrives (W2).
+func TestLongCommandsEndAlikeEverywhere(t *testing.T) {
+	t.Parallel()
+	const killed, timedOut = "-" + string(errKilled), "-" + string(errTimeout)
+	inExec := func(line string) func(b *BatchWriter) {
+		return func(b *BatchWriter) { b.Exec(0, nil, queuedOf("INCR n", line, "TYPE old", "INCR n")) }
+	}
+	queryInScript := func(b *BatchWriter) {
+		words := `"` + strings.ReplaceAll(costlyQuery, " ", `","`) + `"`
+		b.Command(0, evalOf(`redis.call("INCR", "n") local r = redis.pcall(`+words+`)
+			return {r.err or "found", redis.call("INCR", "n")}`))
+	}
+	queriesTimeOut := func(s LongScript) Verdict { return map[bool]Verdict{true: Timeout, false: Keep}[s.Query > 0] }
+	for _, tt := range []struct {
+		name    string
+		fill    func(b *BatchWriter)
+		verdict func(LongScript) Verdict
+		want    string
+	}{
+		{"write kept", inExec(costlyWrite), always(Keep), "*4 :1 :3000 +zset :2"},
+		{"write killed", inExec(costlyWrite), always(Kill), "*4 :1 " + killed + " +string :2"},
+		{"query timed out", inExec(costlyQuery), always(Timeout), "*4 :1 " + timedOut + " +string :2"},
+		{"query killed", inExec(costlyQuery), always(Kill), "*4 :1 " + killed + " +string :2"},
+		{"query of a script kept", queryInScript, always(Keep), "*2 $5 found :2"},
+		{"query of a script timed out", queryInScript, queriesTimeOut, "*2 $25 Timeout limit was reached :2"},
+		{"script killed in its query", queryInScript, always(Kill), "-ERR Script killed by user with SCRIPT KILL."},
+		{"rest killed", func(b *BatchWriter) {
+			b.Exec(0, nil, queuedOf(costlyWrite, "SUNIONSTORE u s", "INCR n"))
+			b.Command(0, evalOf("return 1"))
+		}, always(KillRest), "*3 " + killed + " " + killed + " :1 " + killed},
+	} {
+		var first []byte
+		for _, asks := range []int{0, 3, 1 << 30} {
+			n := newJudged(t, asks, tt.verdict)
+			fillForMeter(n.node)
+			if got := n.entry(tt.fill); got != tt.want || len(n.asked) == 0 {
+				t.Errorf("%s, after %d questions about %v:\n got %s\nwant %s", tt.name, asks, n.asked, got, tt.want)
+			}
+			if state := snapshotBytes(t, n.e); first == nil {
+				first = state
+			} else if !bytes.Equal(state, first) {
+				t.Errorf("%s: the state differs when the verdict arrives after %d questions", tt.name, asks)
+			}
+			if err := CheckIndexes(n.e); err != nil {
+				t.Errorf("%s: %v", tt.name, err)
+			}
+		}
+	}
+}
+
+// Work that is cheap by itself adds up within an entry, and not across entries.
+func TestPricesAddUpWithinAnEntry(t *testing.T) {
+	t.Parallel()
+	for _, command := range [][][]byte{args("SUNIONSTORE u s"), evalOf("for i = 1, 5000 do end")} {
+		n := newJudged(t, 0, always(Keep))
+		fillForMeter(n.node)
+		for range 30 {
+			n.do(command)
+		}
+		if len(n.asked) != 0 {
+			t.Errorf("%s: single commands need verdicts: %v", command[0], n.asked)
+		}
+		n.entry(func(b *BatchWriter) {
+			for range 30 {
+				b.Command(0, command)
+			}
+		})
+		if len(n.asked) == 0 || len(n.asked) > 15 {
+			t.Errorf("%s: 30 commands in one entry need %d verdicts", command[0], len(n.asked))
+		}
+	}
+}
+
+func TestEntriesOfLevel4NeedNoVerdictOnCommands(t *testing.T) {
+	t.Parallel()
+	n := newJudged(t, 0, always(Kill))
+	got := n.entry(func(b *BatchWriter) {
+		for i := range 3000 {
+			b.Command(0, args(fmt.Sprintf("SADD s member%d", i)))
+		}
+		b.Command(0, args(costlyWrite))
+		b.SetLevel(4)
+	})
+	if !strings.HasSuffix(got, ":1 :3000") || len(n.asked) != 0 {
+		t.Errorf("the replies end with %q, after questions about %v", got[len(got)-20:], n.asked)
+	}
+}
+
+// A reply that is too long to be held back waits for the verdict, and is then complete.
+func TestLongReplyOfALongCommand(t *testing.T) {
+	t.Parallel()
+	for verdict, want := range map[Verdict]int{Keep: 3000, Kill: 0} {
+		n := newJudged(t, 1<<30, always(verdict))
+		fillForMeter(n.node)
+		n.do(args("SET v " + strings.Repeat("x", 2000)))
+		n.entry(func(b *BatchWriter) {
+			for i := range 3000 {
+				b.Command(0, args(fmt.Sprintf("COPY v vmember%d", i)))
+			}
+		})
+		got := n.entry(func(b *BatchWriter) {
+			b.Exec(0, nil, queuedOf("SORT_RO s BY nosort GET v*"+strings.Repeat(" LIMIT 0 3000", 10)))
+		})
+		if values := strings.Count(got, "x") / 2000; values != want || len(n.asked) != 1 {
+			t.Errorf("verdict %d: %d values, want %d; questions: %v", verdict, values, want, n.asked)
+		}
+	}
+}
+
+func TestKilledCommandOfOnceRunsAgain(t *testing.T) {
+	t.Parallel()
+	verdict := Kill
+	n := newJudged(t, 0, func(LongScript) Verdict { return verdict })
+	fillForMeter(n.node)
+	once := "ONCE " + n.newSession() + "2 1 " + costlyWrite
+	n.want(once, "-"+string(errKilled))
+	verdict = Keep
+	n.want(once, ":3000")
+	verdict = Kill
+	n.want(once, ":3000")
+}
+
+// A read-only script cannot yield on the event loop, so one expensive command sends it through the log.
+func TestExpensiveCommandLeavesTheLoop(t *testing.T) {
+	t.Parallel()
+	n := newJudged(t, 0, always(Keep))
+	fillForMeter(n.node)
+	for keys, want := range map[int]bool{1: true, 100: false} {
+		script := `return redis.call("SUNIONCARD", ` + fmt.Sprint(keys) + strings.Repeat(`, "s"`, keys) + `)`
+		a := [][]byte{[]byte("EVAL_RO"), []byte(script), []byte("0")}
+		n.reply.out = n.reply.out[:0]
+		if done := n.e.View(0, Lookup(a[0]), a, n.nowMs, &n.reply, 0); done != want || !done && len(n.reply.out) > 0 {
+			t.Errorf("%d keys: done is %v, with the reply %q", keys, done, n.reply.out)
+		}
+	}
+}
+
+func TestFirstVerdictCounts(t *testing.T) {
+	var vs Verdicts
+	note := func(s LongScript, v Verdict) {
+		var b BatchWriter
+		b.Decide(s, v)
+		vs.Note(b.Bytes())
+	}
+	note(LongScript{Entry: 7}, Keep)
+	note(LongScript{Entry: 7}, Kill)
+	note(LongScript{Entry: 7, N: 1, Query: 1}, Timeout)
+	note(LongScript{Entry: 7, N: 1}, Kill)
+	note(LongScript{Entry: 7, N: 1, Query: 2}, Keep)
+	note(RestOf(7), KillRest)
+	note(LongScript{Entry: 7, N: 2}, Keep)
+	for s, want := range map[LongScript]Verdict{
+		{Entry: 7}: Keep, {Entry: 7, N: 1, Query: 1}: Timeout, {Entry: 7, N: 1, Query: 2}: Kill,
+		{Entry: 7, N: 2}: KillRest, {Entry: 7, N: 3, Query: 1}: KillRest, {Entry: 8}: Undecided,
+	} {
+		if got := vs.Of(s); got != want {
+			t.Errorf("%v has the verdict %d, want %d", s, got, want)
+		}
+	}
+	if vs.Forget(7); vs.Of(LongScript{Entry: 7}) != Undecided || vs.Final(LongScript{Entry: 7}, true) != Keep {
+		t.Error("a verdict is still known after Forget")
+	}
+}
+
+func TestVerdictEndsIndexMaintenance(t *testing.T) {
+	t.Parallel()
+	const indexes = 200
+	pauses := map[Verdict]int{}
+	for _, v := range []Verdict{Kill, Keep} {
+		n := newJudged(t, 20, always(v))
+		n.entry(func(b *BatchWriter) {
+			for i := range indexes {
+				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TEXT", i)))
+			}
+			b.Command(0, args("HSET d1 t old"))
+		})
+		n.e.OnPause(64, func(bool) { pauses[v]++ })
+		text := append(bytes.Repeat([]byte("a "), 20_000), "new"...)
+		n.entry(func(b *BatchWriter) { b.Command(0, append(args("HSET d1 t"), text)) })
+		for _, i := range []int{0, indexes - 1} {
+			query := fmt.Sprintf("FT.SEARCH i%d %s NOCONTENT", i, map[Verdict]string{Kill: "old", Keep: "new"}[v])
+			if got := n.entry(func(b *BatchWriter) { b.Command(0, args(query)) }); got != "*2 :1 $2 d1" {
+				t.Errorf("after verdict %v, %s replies %s", v, query, got)
+			}
+		}
+	}
+	if pauses[Kill] == 0 || pauses[Kill]*4 > pauses[Keep] {
+		t.Errorf("the killed write yielded %d times, and the whole write %d times", pauses[Kill], pauses[Keep])
+	}
+}
+
+// One entry removes only a limited number of expired fields. A write to their hash removes the rest, and yields.
+func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
+	t.Parallel()
+	const fields = 200_000
+	n, set := newNode(t), args(fmt.Sprint("HSETEX h PX 10 FIELDS ", fields))
+	for i := range fields {
+		set = append(set, fmt.Append(nil, i), []byte("v"))
+	}
+	if got := n.entry(func(b *BatchWriter) { b.Command(0, set) }); got != ":1" {
+		t.Fatalf("HSETEX replies %q", got)
+	}
+	n.nowMs += 1000
+	pauses := 0
+	n.e.OnPause(ShortRead, func(bool) { pauses++ })
+	if got := n.do(args("HSET h 1 v")); got != ":1\r\n" || pauses < fields/ShortRead {
+		t.Errorf("HSET replies %q after %d pauses", got, pauses)
+	}
+}
+
+func TestTransactionOfSlowFloatsCanBeKilled(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"INCRBYFLOAT a 1e-4900", "HINCRBYFLOAT h f 1e-4900"} {
+		n := newJudged(t, 0, always(KillRest))
+		pauses := 0
+		n.e.OnPause(256, func(bool) { pauses++ })
+		got := n.entry(transactionOf(slices.Repeat([]string{line}, 100)...))
+		if killed := strings.Count(got, string(errKilled)); killed != 88 || pauses < 12 {
+			t.Errorf("%s: %d of 100 commands were killed, after %d pauses", line, killed, pauses)
+		}
+	}
+}

@@ -1,0 +1,545 @@
+package core_test
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
+	"github.com/laurocaetano/foxtail/engine/transcript"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// shards are engines whose logs have the same clock, and numbers of entries that are in no other.
+type shards struct {
+	t     *testing.T
+	index uint64
+	nowMs int64
+	level int // of the entries; 0: the highest
+	reply lastReply
+}
+
+// lastReply keeps the last error.
+type lastReply struct{ replica }
+
+func (s *shards) apply(e *engine.Engine, fill func(b *engine.BatchWriter)) engine.Error {
+	s.t.Helper()
+	s.index++
+	return s.applyAt(s.index, e, fill)
+}
+
+func (s *shards) applyAt(index uint64, e *engine.Engine, fill func(b *engine.BatchWriter)) engine.Error {
+	s.t.Helper()
+	var b engine.BatchWriter
+	if fill(&b); s.level != 0 {
+		b.SetLevel(s.level)
+	}
+	s.reply.failed = ""
+	if err := e.Apply(engine.Entry{Index: index, Term: 1, UnixMs: s.nowMs, Seed: index, Data: b.Bytes()},
+		&s.reply); err != nil {
+		s.t.Fatal(err)
+	}
+	return s.reply.failed
+}
+
+// move takes a database from one shard to another, a step at a time, as the leaders of the other one do. They may
+// forget at any time what is not in the log.
+type move struct {
+	*shards
+	number   uint64
+	db       int
+	from, to *engine.Engine
+
+	records  []value.RDBRecord // of the copy, that are still to be loaded
+	loaded   int64
+	id       string // of the stream after it
+	streamDB int
+	offset   int64
+}
+
+// step returns true when the move is over.
+func (m *move) step(crashes bool) (done bool) {
+	m.t.Helper()
+	if crashes {
+		m.records = nil
+	}
+	f := m.to.Followed()
+	switch id, _ := m.from.FeedState(); {
+	case m.to.IsHere(m.db) && m.to.LastMove(m.db) == m.number:
+		m.apply(m.from, func(b *engine.BatchWriter) { b.Forget(m.number, m.db) })
+		return true
+	case id == "":
+		m.apply(m.from, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
+	case f.Move != m.number || f.Fault != "":
+		m.records = nil
+		if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Receive(m.number, m.db) }); e != "" {
+			m.t.Fatal(e)
+		}
+	case f.ID == "" && m.records == nil:
+		m.beginCopy(f.Began)
+	case f.ID == "":
+		m.copy(f.Began)
+	default:
+		m.follow(f)
+	}
+	return false
+}
+
+// again applies a step of a move that is over.
+func (m *move) again(rnd *rand.Rand) {
+	m.t.Helper()
+	e, step := m.from, (*engine.BatchWriter).Forget
+	switch rnd.IntN(4) {
+	case 0:
+		step = (*engine.BatchWriter).Leave
+	case 1:
+		e, step = m.to, (*engine.BatchWriter).Receive
+	case 2:
+		e, step = m.to, (*engine.BatchWriter).MustArrive
+	}
+	m.apply(e, func(b *engine.BatchWriter) { step(b, m.number, m.db) })
+}
+
+func (m *move) beginCopy(began uint64) {
+	m.t.Helper()
+	s := m.from.Snapshot()
+	defer s.Release()
+	m.id, _ = m.from.FeedState()
+	m.offset, m.loaded = m.from.FeedLog().Last(), 0
+	var data bytes.Buffer
+	if _, err := s.WriteRDBOf(m.db, &data); err != nil {
+		m.t.Fatal(err)
+	}
+	file, err := value.NewRDBFile(data.Bytes())
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.records, m.streamDB = []value.RDBRecord{}, value.RDBStreamDB(data.Bytes())
+	err = file.Each(func(r *value.RDBRecord) error {
+		if !engine.Concerns(m.db, r.DB, [][]byte{[]byte("DEL"), r.Key}) || r.Function != nil {
+			return fmt.Errorf("the copy has %q of database %d", r.Key, r.DB)
+		}
+		c := *r
+		c.Key, c.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
+		m.records = append(m.records, c)
+		return nil
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.apply(m.to, func(b *engine.BatchWriter) { b.BeginCopy(began) })
+	m.apply(m.to, func(b *engine.BatchWriter) { b.FromSource(); b.Leads(m.to.Followed().Began, 0, 0, m.streamDB) })
+}
+
+// copy loads some keys, or ends the copy.
+func (m *move) copy(began uint64) {
+	m.t.Helper()
+	n := min(len(m.records), 20)
+	m.apply(m.to, func(b *engine.BatchWriter) {
+		if n == 0 {
+			b.EndCopy(began, m.loaded, m.offset, m.id)
+			return
+		}
+		b.FromSource()
+		for _, r := range m.records[:n] {
+			for _, args := range engine.CommandsFor(&r) {
+				b.Command(m.db, args)
+			}
+		}
+		b.Leads(began, m.loaded, m.loaded+int64(n), m.streamDB)
+	})
+	m.records, m.loaded = m.records[n:], m.loaded+int64(n)
+}
+
+// follow applies the next piece of the stream. After the last one, the other shard is asked to leave the database.
+func (m *move) follow(f engine.Following) {
+	m.t.Helper()
+	if !m.from.FeedGoesOn(f.ID, f.Offset) { // no node has what comes next any more
+		m.beginCopy(f.Began)
+		return
+	}
+	log, filter := m.from.FeedLog(), engine.FeedOf{DB: m.db, Selected: f.DB}
+	from, to, db := filter.Next(log, f.Offset, 1<<20)
+	switch {
+	case from > f.Offset:
+		m.apply(m.to, func(b *engine.BatchWriter) { b.FromSource(); b.Leads(f.Began, f.Offset, from, db) })
+	case to > from:
+		m.take(f, log, from, to)
+	case !f.MustArrive:
+		m.apply(m.to, func(b *engine.BatchWriter) { b.MustArrive(m.number, m.db) })
+	default:
+		if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) }); e != "" ||
+			m.from.IsHere(m.db) {
+			m.t.Fatalf("the database does not leave: %s", e)
+		}
+	}
+}
+
+// take applies a piece of the stream.
+func (m *move) take(f engine.Following, log *engine.FeedLog, from, to int64) {
+	m.t.Helper()
+	var piece []byte
+	for at := from; at < to; at = from + int64(len(piece)) {
+		piece = append(piece, log.After(at)...)
+	}
+	in, db := bufio.NewReader(bytes.NewReader(piece[:to-from])), f.DB
+	m.apply(m.to, func(b *engine.BatchWriter) {
+		b.FromSource()
+		for {
+			args, err := readCommand(in)
+			if err == io.EOF {
+				break
+			}
+			ms, left := engine.ReadLeft(args, m.number)
+			packed, has := engine.ReadBelongings(args, m.number)
+			switch name := strings.ToUpper(string(args[0])); {
+			case has:
+				b.Unpack(m.number, m.db, packed)
+			case left:
+				b.Reset()
+				b.Arrive(f.Began, from, ms)
+				return
+			case name == "SWAPDB":
+				b.Reset()
+				b.StopFollowing(f.Began, "it must be copied again")
+				return
+			case name == "SELECT":
+				db, _ = strconv.Atoi(string(args[1]))
+			case name != "MULTI" && name != "EXEC" && name != "PING" && engine.Concerns(m.db, db, args):
+				b.Command(m.db, args)
+			}
+		}
+		b.Leads(f.Began, from, to, db)
+	})
+	if fault := m.to.Followed().Fault; fault != "" && fault != "it must be copied again" {
+		m.t.Fatal(fault)
+	}
+}
+
+// TestMovesChangeNothing: databases move to and fro between two shards while clients write, leaders die at any time,
+// and entries come late and twice. Each database is on one shard at most, and what is there is the same as on an engine
+// that has never had another shard.
+func TestMovesChangeNothing(t *testing.T) {
+	rnd, writes := core.TestRand(t), []*engine.Command(nil)
+	for _, c := range engine.Commands() {
+		// Others choose by how a set lies in memory, make values of hundreds of megabytes, or concern the whole shard.
+		others := c.Name == "spop" || c.Name == "setrange" ||
+			c.Flags&(engine.CatBitmap|engine.Blocking|engine.CatScripting) != 0
+		if c.Flags&engine.Write != 0 && c.Do != nil && !others {
+			writes = append(writes, c)
+		}
+	}
+	parts := []int{engine.PartOf(engine.SlotOf([]byte("k0"))), engine.PartOf(engine.SlotOf([]byte("k1"))), 1}
+	for round := range core.Repeats(6, 20) {
+		s := &shards{t: t, nowMs: 1_700_000_000_000}
+		option := engine.DefaultOptions()
+		option.HashSeed = [4]uint64{1, 2, 3, 4}
+		all, a := engine.New(option), engine.New(option)
+		option.NoDatabases = true
+		b := engine.New(option)
+		moves, past, number, which := []*move(nil), []*move(nil), uint64(0), []int{0, 1, 2}
+		if round%2 == 0 {
+			which = parts
+			s.apply(all, (*engine.BatchWriter).Cut)
+			s.apply(a, (*engine.BatchWriter).Cut)
+			s.apply(a, func(w *engine.BatchWriter) { w.Divide(1) })
+		}
+		for range 1500 {
+			if len(past) > 0 && rnd.IntN(5) == 0 {
+				past[rnd.IntN(len(past))].again(rnd)
+			}
+			switch n := rnd.IntN(10); {
+			case n < 6:
+				s.write(rnd, writes, all, a, b, func() (moved bool) {
+					for n := 0; len(moves) > 0; n++ {
+						if n == 1000 {
+							t.Fatalf("the move does not end: %+v", moves[0].to.Followed())
+						}
+						if moves[0].step(false) {
+							moves, moved = nil, true
+						}
+					}
+					return moved
+				})
+			case len(moves) == 0:
+				number++
+				m := &move{shards: s, number: number, db: which[rnd.IntN(3)], from: a, to: b}
+				if b.IsHere(m.db) {
+					m.from, m.to = b, a
+				}
+				moves = append(moves, m)
+			case moves[0].step(rnd.IntN(50) == 0):
+				moves, past = nil, append(past, moves[0])
+				s.compare(all, a, b)
+			}
+			for _, db := range which {
+				if a.IsHere(db) && b.IsHere(db) {
+					t.Fatalf("database %d is on both shards", db)
+				}
+			}
+		}
+		if number < 5 {
+			t.Errorf("there were %d moves only", number)
+		}
+	}
+}
+
+// write runs a random command on one of the shards, and if that can, on the engine that has all databases. endMove
+// finishes the move, if there is one.
+func (s *shards) write(rnd *rand.Rand, writes []*engine.Command, all, a, b *engine.Engine, endMove func() bool) {
+	s.t.Helper()
+	s.nowMs += int64(rnd.IntN(20))
+	s.index++
+	c, db := writes[rnd.IntN(len(writes))], rnd.IntN(3)
+	args := core.RandomArgs(rnd, c)
+	run := func(w *engine.BatchWriter) { w.Command(db, args) }
+	first, second := a, b
+	if rnd.IntN(2) == 0 {
+		first, second = b, a
+	}
+	e := s.applyAt(s.index, first, run)
+	if c.Name == "flushall" || c.Name == "flushdb" && db == 0 && all.IsCut() {
+		for again := true; again; { // when the move is over, if one of them has said that something is elsewhere
+			misplaced := s.apply(first, run) == engine.ErrElsewhere
+			misplaced = s.apply(second, run) == engine.ErrElsewhere || misplaced
+			again = misplaced && endMove()
+		}
+		e = ""
+		s.index++
+	} else if e == engine.ErrElsewhere {
+		e = s.applyAt(s.index, second, run)
+	}
+	if e != engine.ErrElsewhere && !strings.HasPrefix(string(e), "CROSSSLOT") {
+		s.applyAt(s.index, all, run)
+	}
+}
+
+// compare finds the same in the databases of two shards as in an engine that has all.
+func (s *shards) compare(all, a, b *engine.Engine) {
+	s.t.Helper()
+	for _, e := range []*engine.Engine{all, a, b} {
+		s.apply(e, func(*engine.BatchWriter) {})
+	}
+	want, got := contents(all, s.nowMs), contents(a, s.nowMs)
+	for key, v := range contents(b, s.nowMs) {
+		got[key] = v
+	}
+	for key, v := range want {
+		if got[key] != v {
+			s.t.Fatalf("%s is %.200q, not %.200q", key, got[key], v)
+		}
+	}
+	if len(got) != len(want) {
+		s.t.Fatalf("there are %d keys, not %d", len(got), len(want))
+	}
+}
+
+// newMove returns a move of a database with some keys to a new shard.
+func newMove(t *testing.T) *move {
+	s, option := &shards{t: t, nowMs: 1_700_000_000_000}, engine.DefaultOptions()
+	a := engine.New(option)
+	option.NoDatabases = true
+	m := &move{shards: s, number: 5, db: 3, from: a, to: engine.New(option)}
+	for i := range 50 {
+		m.write(fmt.Sprintf("SET k%d v", i))
+	}
+	return m
+}
+
+func (m *move) write(line string) {
+	m.t.Helper()
+	args := bytes.Fields([]byte(line))
+	if e := m.apply(m.from, func(b *engine.BatchWriter) { b.Command(m.db, args) }); e != "" {
+		m.t.Fatal(line, e)
+	}
+}
+
+// until takes steps until a condition holds.
+func (m *move) until(reached func(f engine.Following) bool) {
+	m.t.Helper()
+	for range 1000 {
+		if reached(m.to.Followed()) {
+			return
+		}
+		m.step(false)
+	}
+	m.t.Fatalf("the move does not go on: %+v", m.to.Followed())
+}
+
+// TestMoveAfterRestarts: the shards are restored from snapshots after each step. The stream goes with all nodes that
+// have it.
+func TestMoveAfterRestarts(t *testing.T) {
+	m := newMove(t)
+	steps := 0
+	for done := false; !done; steps++ {
+		done = m.step(false)
+		for i, e := range []**engine.Engine{&m.to, &m.from} {
+			if i == 1 && steps%7 != 0 {
+				continue
+			}
+			again, err := sessiontest.Reopen(*e)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if again.Followed() != (*e).Followed() {
+				t.Fatalf("%+v was stored, %+v restored", (*e).Followed(), again.Followed())
+			}
+			*e = again
+		}
+		m.records = nil                      // those who knew more are gone
+		if f := m.to.Followed(); f.Copying { // a copy must be loaded in one go
+			m.beginCopy(f.Began)
+			for m.to.Followed().Copying {
+				m.copy(m.to.Followed().Began)
+			}
+		}
+	}
+	if got := len(contents(m.to, m.nowMs)); got != 51 || len(contents(m.from, m.nowMs)) != 1 {
+		t.Errorf("%d keys have arrived", got-1)
+	}
+}
+
+// TestCancelledMove: what has arrived goes, and the move can't begin again. Before level 3, nothing stops the move once
+// the other shard may have left the database.
+func TestCancelledMove(t *testing.T) {
+	m := newMove(t)
+	m.level = 2
+	cancel := func() engine.Error {
+		return m.apply(m.to, func(b *engine.BatchWriter) { b.CancelMove(m.number, m.db) })
+	}
+	m.until(func(f engine.Following) bool { return f.ID != "" })
+	if e := cancel(); e != "" || m.to.Followed().Began != 0 || m.to.Stats().DataBytes != 0 {
+		t.Errorf("%v, and there are %d bytes", e, m.to.Stats().DataBytes)
+	}
+	if e := m.apply(m.to, func(b *engine.BatchWriter) { b.Receive(m.number, m.db) }); e == "" {
+		t.Error("the move begins again")
+	}
+	m.number++
+	m.until(func(f engine.Following) bool { return f.MustArrive })
+	if e := cancel(); e == "" || m.to.Followed().Move != m.number {
+		t.Errorf("%v, and %+v", e, m.to.Followed())
+	}
+	m.until(func(engine.Following) bool { return m.to.IsHere(3) })
+	if e := cancel(); e == "" || !m.to.IsHere(3) {
+		t.Error("the move was cancelled after its end")
+	}
+}
+
+// TestExpiredKeysStayGone: the clock of the shard that gets a database may be behind, and the other one may not have
+// removed all keys that had expired for its clients.
+func TestExpiredKeysStayGone(t *testing.T) {
+	m := newMove(t)
+	m.write("SET gone v PX 500")
+	m.until(func(f engine.Following) bool { return f.MustArrive })
+	m.nowMs += 1000
+	m.apply(m.from, func(b *engine.BatchWriter) { b.Leave(m.number, m.db) })
+	left := m.nowMs
+	m.nowMs -= 1000
+	m.until(func(engine.Following) bool { return m.to.IsHere(3) })
+	if m.to.ClockMs() != left {
+		t.Errorf("the time is %d, and was %d at the other shard", m.to.ClockMs(), left)
+	}
+	if _, has := contents(m.to, 0)[`"gone" in database 3`]; has {
+		t.Error("an expired key has come back")
+	}
+}
+
+// TestRepliesGoWithTheirDatabase: what ONCE has kept is found wherever the database is, and nothing of it stays behind.
+func TestRepliesGoWithTheirDatabase(t *testing.T) {
+	for _, cut := range []bool{false, true} {
+		m := newMove(t)
+		other, key := 2, "new"
+		if cut {
+			m.apply(m.from, (*engine.BatchWriter).Cut)
+			m.db = engine.PartOf(engine.SlotOf([]byte(key)))
+			other = 0
+		}
+		client := m.db % engine.PartsFrom
+		if cut {
+			client = 0
+		}
+		const session = "0663335783a4982248c18c498bf1ea2"
+		once := func(e *engine.Engine, db, number int, line string) engine.Error {
+			args := bytes.Fields(fmt.Appendf(nil, "ONCE %s %d %s", session, number, line))
+			return m.apply(e, func(b *engine.BatchWriter) { b.Command(db, args) })
+		}
+		for range 2 {
+			once(m.from, client, 1, "APPEND "+key+" v")
+			once(m.from, other, 2, "APPEND elsewhere v")
+		}
+		m.until(func(engine.Following) bool { return m.to.IsHere(m.db) })
+		for m.from.LastMove(m.db) == m.number && !m.step(false) {
+		}
+		if e := once(m.from, client, 1, "APPEND "+key+" v"); e != engine.ErrElsewhere {
+			t.Errorf("cut %v: the shard that has left the database replies %q", cut, e)
+		}
+		once(m.to, client, 1, "APPEND "+key+" v")
+		once(m.from, other, 2, "APPEND elsewhere v")
+		want := map[string]string{}
+		for name, v := range contents(m.to, m.nowMs) {
+			want[name] = v
+		}
+		for name, v := range contents(m.from, m.nowMs) {
+			want[name] = v
+		}
+		for name, v := range want {
+			if strings.Contains(v, "vv") {
+				t.Errorf("cut %v: %s is %q: a command has run twice", cut, name, v)
+			}
+		}
+	}
+}
+
+// A change stream goes with its database, and misses nothing on the way: neither changes, nor what was trimmed away.
+func TestMoveOfAChangeStream(t *testing.T) {
+	m := newMove(t)
+	written := 0
+	write := func(e *engine.Engine) {
+		written++
+		line := bytes.Fields(fmt.Appendf(nil, "SET k %d", written))
+		if fault := m.apply(e, func(b *engine.BatchWriter) { b.Command(m.db, line) }); fault != "" {
+			t.Fatal(fault)
+		}
+	}
+	m.write("FOXTAIL CHANGES changes MATCH k* MAXLEN 150")
+	for range 400 {
+		write(m.from)
+	}
+	for step := 0; !m.to.IsHere(m.db); step++ {
+		if step%5 == 0 && m.from.IsHere(m.db) {
+			write(m.from)
+		}
+		m.step(false)
+	}
+	for range 10 {
+		write(m.to)
+	}
+	ask := func(args ...string) transcript.Value {
+		r := &transcript.Recorder{Version: 2}
+		words := make([][]byte, len(args))
+		for i, a := range args {
+			words[i] = []byte(a)
+		}
+		m.to.View(m.db, engine.Lookup(words[0]), words, m.nowMs, r, 0)
+		return r.Take()[0]
+	}
+	entries := ask("XREAD", "STREAMS", "changes", "0").Elems[0].Elems[1].Elems
+	if n := len(entries); n < 150 || n > 250 || written < n+100 {
+		t.Errorf("the stream has %d entries after %d changes", n, written)
+	}
+	for i, e := range entries {
+		if got, want := string(e.Elems[1].Elems[5].Str), fmt.Sprint(written-len(entries)+1+i); got != want {
+			t.Fatalf("entry %d has the value %s, want %s", i, got, want)
+		}
+	}
+	if got := ask("XREAD", "STREAMS", "changes", "1700000000000-1"); !strings.HasPrefix(string(got.Str), "TRIMMED ") {
+		t.Errorf("reading what was trimmed away before the move: %v", got)
+	}
+}

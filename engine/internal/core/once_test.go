@@ -1,0 +1,303 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/lua"
+)
+
+// newSession begins a session of the default user.
+func (n *node) newSession() string {
+	n.t.Helper()
+	n.want("SET before x", "+OK") // raises the level
+	reply := n.do(OnceArgs(args("ONCE NEW"), "default", 2))
+	id := strings.TrimSpace(strings.TrimPrefix(reply, "$30\r\n"))
+	if fault := CheckOnce(args("ONCE "+id+" 1 GET a"), "default"); fault != "" {
+		n.t.Fatalf("session %q: %s", id, fault)
+	}
+	return id
+}
+
+// once runs a command with a number of a session.
+func (n *node) once(session string, number int, line string) string {
+	n.t.Helper()
+	return n.do(OnceArgs(append(args(fmt.Sprintf("ONCE %s %d", session, number)), args(line)...), "default", 2))
+}
+
+func (n *node) wantOnce(session string, number int, line, reply string) {
+	n.t.Helper()
+	if got := strings.TrimSuffix(n.once(session, number, line), "\r\n"); got != reply {
+		n.t.Errorf("number %d, %s\n got %q\nwant %q", number, line, got, reply)
+	}
+}
+
+func TestOnceGivesTheFirstReply(t *testing.T) {
+	n := newNode(t)
+	s := n.newSession()
+	n.want("SET word x", "+OK")
+	for i, tt := range []struct{ line, reply string }{
+		{"INCR a", ":1"},
+		{"RPUSH list 1 2 3", ":3"},
+		{"LRANGE list 0 -1", "*3\r\n$1\r\n1\r\n$1\r\n2\r\n$1\r\n3"},
+		{"INCR word", "-" + string(ErrNotInt)},
+		{"GET none", "$-1"},
+		{"BLPOP none 0", "*-1"},
+		{"HGETALL none", "*0"},
+		{"LOCK guard 1000 BLOCK 0", ":1700000007000000"},
+		// a session keeps such commands from the log
+		{"SELECT 1", "-ERR unknown command 'SELECT', with args beginning with: '1' "},
+	} {
+		for range 2 {
+			n.wantOnce(s, i+1, tt.line, tt.reply)
+			n.want("SET word y", "+OK")
+			n.nowMs += 500
+		}
+	}
+	n.want("GET a", "$1 1")
+	n.wantOnce(s, 1, "INCR b", "-"+string(errOnceOther))
+	n.wantOnce(n.newSession(), 1, "INCR a", ":2")
+
+	again := restored(t, n)
+	again.wantOnce(s, 1, "INCR a", ":1")
+	again.want("GET a", "$1 2")
+}
+
+// restored returns a node that goes on from a snapshot.
+func restored(t *testing.T, n *node) *node {
+	t.Helper()
+	first := snapshotOf(t, n.e)
+	e, err := Restore(Options{}, bytes.NewReader(first))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(first, snapshotOf(t, e)) {
+		t.Error("the state has another snapshot after it was restored")
+	}
+	again := *n
+	again.e, again.t = e, t
+	return &again
+}
+
+func snapshotOf(t *testing.T, e *Engine) []byte {
+	t.Helper()
+	s, b := e.Snapshot(), bytes.Buffer{}
+	defer s.Release()
+	if _, err := s.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestOnceSessionIsForOneUser(t *testing.T) {
+	s := newNode(t).newSession()
+	for _, tt := range []struct{ session, number, user string }{
+		{s, "1", "alice"}, {s[:29], "1", "default"}, {"1" + s[1:], "1", "default"}, {"", "1", "default"},
+		{s + "22", "1", "default"}, {s, "0", "default"}, {s, "x", "default"},
+	} {
+		if CheckOnce([][]byte{[]byte("ONCE"), []byte(tt.session), []byte(tt.number), []byte("GET"), []byte("a")},
+			tt.user) == "" {
+			t.Errorf("%s may use number %s of %q", tt.user, tt.number, tt.session)
+		}
+	}
+	if fault := CheckOnce(args("ONCE "+strings.ToUpper(s)+" 1"), "default"); fault != "" {
+		t.Error(fault)
+	}
+}
+
+// The oldest replies go first. What may have run does not run again.
+func TestOnceWindow(t *testing.T) {
+	n := newNode(t)
+	n.e.opt.onceWindow = onceWindow{3, 2 * onceReplyMax}
+	busy, rare := n.newSession(), n.newSession()
+	n.wantOnce(rare, 1, "INCR rare", ":1")
+	for i := 1; i <= 5; i++ {
+		n.wantOnce(busy, i, "INCR a", fmt.Sprint(":", i))
+	}
+	n = restored(t, n)
+	n.e.opt.onceWindow = onceWindow{3, 2 * onceReplyMax}
+	n.wantOnce(busy, 2, "INCR a", "-"+string(errNoReply))
+	n.wantOnce(busy, 3, "INCR a", ":3")
+	n.wantOnce(rare, 1, "INCR rare", "-"+string(errNoReply))
+	n.wantOnce(rare, 2, "INCR rare", ":2")
+
+	n.do([][]byte{[]byte("SET"), []byte("long"), bytes.Repeat([]byte("x"), onceReplyMax+1)})
+	if got := n.once(busy, 7, "GETDEL long"); len(got) < onceReplyMax {
+		t.Errorf("the first reply is %.100q", got)
+	}
+	n.wantOnce(busy, 7, "GETDEL long", "-"+string(errLongReply))
+	for i := range 5 {
+		n.do([][]byte{[]byte("SET"), []byte("half"), bytes.Repeat([]byte("x"), onceReplyMax-100)})
+		n.once(busy, 10+i, "GETDEL half")
+	}
+	if o := &n.e.once; o.calls.Len() > 3 || o.bytes() > 2*onceReplyMax {
+		t.Errorf("%d replies take %d bytes", o.calls.Len(), o.bytes())
+	}
+}
+
+// A session that nothing is known of any more has ended, and later ones have not.
+func TestOnceSessionsEnd(t *testing.T) {
+	e := New(Options{})
+	id := func(i int) sessionID { return newSessionID(int64(i), 1) }
+	e.once.keep(&onceCall{session: id(1), number: 9})
+	for i := 1; i <= onceSessionsMax+2; i++ {
+		e.once.lose(id(i), 1)
+	}
+	for session, want := range map[int]Error{2: errNoSession, 3: errNoReply, onceSessionsMax + 3: ""} {
+		if _, _, fault := e.once.find(id(session), 1); fault != want {
+			t.Errorf("session %d: %q, not %q", session, fault, want)
+		}
+	}
+	if _, found, fault := e.once.find(id(1), 9); !found || fault != "" {
+		t.Errorf("a reply is lost with its session: %q", fault)
+	}
+}
+
+// What was refused or undone leaves its number free.
+func TestOnceKeepsOnlyWhatHasRun(t *testing.T) {
+	n := newNode(t)
+	s := n.newSession()
+	full := func(number int, words ...string) string {
+		n.reply.out = n.reply.out[:0]
+		a := args(fmt.Sprintf("ONCE %s %d", s, number))
+		for _, w := range words {
+			a = append(a, []byte(w))
+		}
+		n.batch.OverMaxMemory()
+		n.batch.Command(0, OnceArgs(a, "default", 2))
+		n.apply()
+		return string(n.reply.out)
+	}
+	n.wantOnce(s, 1, "INCR a", ":1")
+	if got := full(1, "INCR", "a"); got != ":1\r\n" {
+		t.Errorf("with full memory, what has run gets %q", got)
+	}
+	for number, words := range map[int][]string{2: {"INCR", "a"},
+		3: {"EVAL", "return redis.call('INCR', KEYS[1])", "1", "a"}} {
+		if got := full(number, words...); !strings.HasPrefix(got, "-OOM") {
+			t.Errorf("with full memory, %s gets %q", words, got)
+		}
+	}
+	n.wantOnce(s, 2, "INCR a", ":2")
+	n.wantOnce(s, 3, "INCR a", ":3")
+
+	verdict := Kill
+	n.e.OnLong(1000, func(LongScript, bool) Verdict { return verdict })
+	long := []string{"EVAL", "redis.call('INCR', KEYS[1]) for i = 1, 100000 do end return redis.call('GET', KEYS[1])",
+		"1", "a"}
+	run := func() string {
+		a := args(fmt.Sprintf("ONCE %s 4", s))
+		for _, w := range long {
+			a = append(a, []byte(w))
+		}
+		return n.do(OnceArgs(a, "default", 2))
+	}
+	if got := run(); !strings.Contains(got, "killed by user") {
+		t.Errorf("a killed script gets %q", got)
+	}
+	verdict = Keep
+	for range 2 {
+		if got := run(); got != "$1\r\n4\r\n" {
+			t.Errorf("after it was killed, the script gets %q", got)
+		}
+	}
+}
+
+// From level 4 on, so does a script that does not begin, or that may not write.
+func TestOnceKeepsNoRefusalOfAScript(t *testing.T) {
+	const body = "return(redis.call('INCR','a'))"
+	const library = "#!lua name=lib\nredis.register_function('f', function() return redis.call('INCR', 'a') end)"
+	for name, tt := range map[string]struct {
+		words         []string
+		refusal       string
+		before, after func(*node)
+	}{
+		"unknown script": {
+			words: []string{"EVALSHA", lua.SHA1Hex(body), "0"}, refusal: "-NOSCRIPT",
+			after: func(n *node) { n.do(args("SCRIPT LOAD " + body)) },
+		},
+		"unknown function": {
+			words: []string{"FCALL", "f", "0"}, refusal: "-ERR Function not found",
+			after: func(n *node) { n.do(append(args("FUNCTION LOAD"), []byte(library))) },
+		},
+		"flags in a full memory": {
+			words: []string{"EVAL", "#!lua\n" + body, "0"}, refusal: "-OOM",
+			before: func(n *node) { n.batch.OverMaxMemory() }, after: func(*node) {},
+		},
+		"write at a replica": {
+			words: []string{"EVAL", body, "0"}, refusal: "-READONLY",
+			before: func(n *node) { n.e.source.protected = true },
+			after:  func(n *node) { n.e.source.protected = false },
+		},
+	} {
+		for level, again := range map[int]string{3: tt.refusal, 4: ":1\r\n"} {
+			n := newNode(t)
+			call := args("ONCE " + n.newSession() + " 1")
+			for _, w := range tt.words {
+				call = append(call, []byte(w))
+			}
+			run := func() string {
+				n.reply.out, n.e.entry.level = n.reply.out[:0], level
+				n.batch.Command(0, OnceArgs(call, "default", 2))
+				n.batch.SetLevel(level)
+				n.apply()
+				return string(n.reply.out)
+			}
+			if tt.before != nil {
+				tt.before(n)
+			}
+			if got := run(); !strings.HasPrefix(got, tt.refusal) {
+				t.Errorf("%s, level %d: the first reply is %q", name, level, got)
+			}
+			tt.after(n)
+			for range 2 {
+				if got := run(); !strings.HasPrefix(got, again) {
+					t.Errorf("%s, level %d: then the reply is %q, want %q", name, level, got, again)
+				}
+			}
+		}
+	}
+}
+
+// A script that fails by itself has run.
+func TestOnceKeepsTheErrorOfAScript(t *testing.T) {
+	n := newNode(t)
+	s := n.newSession()
+	for range 2 {
+		n.wantOnce(s, 1, `EVAL redis.call('INCR','a');return{err='NOSCRIPT\32x'} 0`, "-NOSCRIPT x")
+		n.wantOnce(s, 2, `EVAL redis.call('INCR','a');return{err='READONLY\32x'} 0`, "-READONLY x")
+	}
+	n.want("GET a", "$1 2")
+}
+
+func TestOnceForATransaction(t *testing.T) {
+	n := newNode(t)
+	s := n.newSession()
+	begin := Queued{0, OnceArgs(args("ONCE "+s+" 1"), "default", 2)}
+	watch := []Watch{{0, []byte("a"), n.e.Applied()}}
+	n.want("SET a 1", "+OK")
+	if got := n.exec(watch, begin, Queued{0, args("INCR a")}); got != "*-1" {
+		t.Errorf("with a key that has changed: %q", got)
+	}
+	n.e.source.protected = true // as while the cluster follows a source
+	if got := n.exec(nil, begin,
+		Queued{0, args("INCR a")}); got != "-EXECABORT Transaction discarded because of: "+string(ErrReadOnly) {
+		t.Errorf("at a replica: %q", got)
+	}
+	n.e.source.protected = false
+	for range 2 { // looked up before WATCH is judged
+		watch = []Watch{{0, []byte("a"), n.e.Applied()}}
+		for range 2 {
+			if got := n.exec(watch, begin, Queued{0, args("INCR a")},
+				Queued{1, args("SET b 1")}); got != "*3 +OK :2 +OK" {
+				t.Errorf("the transaction gets %q", got)
+			}
+		}
+	}
+	if got := n.exec(nil, begin, Queued{0, args("INCR a")}); got != "-"+string(errOnceOther) {
+		t.Errorf("another transaction with the same number gets %q", got)
+	}
+	n.want("GET a", "$1 2")
+}

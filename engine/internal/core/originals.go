@@ -1,0 +1,66 @@
+package core
+
+// A value that is nearly all of its entry refers to the entry's data. Several large values of one entry must not, since
+// any one of them would keep the memory of the others alive. Instead, on the node that received them, each refers to
+// the buffer into which it was read, its original. The other nodes copy them out of the entry.
+
+// Original is a large argument of a batch, in memory of its own that never changes.
+type Original struct {
+	At    int // where the batch has the copy
+	Bytes []byte
+}
+
+// originals are those of a BatchWriter.
+type originals struct {
+	offered map[*byte]int // the lengths of the arguments, by their first bytes
+	added   []Original
+}
+
+// OfferOriginal promises that a large argument, which is about to be added, never changes, and that its buffer holds
+// little else. REQUIRES: the batch is not built by Around.
+func (b *BatchWriter) OfferOriginal(arg []byte) {
+	if b.originals == nil {
+		b.originals = &originals{offered: map[*byte]int{}}
+	}
+	b.originals.offered[&arg[0]] = len(arg)
+}
+
+// Originals returns the value of Entry.Originals for this batch.
+func (b *BatchWriter) Originals() []Original {
+	if b.originals == nil {
+		return nil
+	}
+	return b.originals.added
+}
+
+// note records where the batch has a large argument, if that was offered. o may be nil.
+func (o *originals) note(arg []byte, at int) {
+	if o != nil && o.offered[&arg[0]] == len(arg) {
+		o.added = append(o.added, Original{at, arg})
+	}
+}
+
+// originalsOf returns the originals of an entry by the first bytes of their copies.
+func originalsOf(entry *Entry) map[*byte][]byte {
+	if len(entry.Originals) == 0 {
+		return nil
+	}
+	byCopy := make(map[*byte][]byte, len(entry.Originals))
+	for _, o := range entry.Originals {
+		byCopy[&entry.Data[o.At]] = o.Bytes
+	}
+	return byCopy
+}
+
+// immutableArg returns the bytes of one of Args in memory that a value may refer to, or nil if they must be copied.
+func immutableArg(c *Call, arg []byte) []byte {
+	if len(arg) >= largeArgMin {
+		if original := c.e.entry.originals[&arg[0]]; len(original) == len(arg) {
+			return original
+		}
+	}
+	if c.immutableMin > 0 && len(arg) >= c.immutableMin {
+		return arg
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+package core
+
+import (
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// PrefetchMax is the most keys that Prefetch takes.
+const PrefetchMax = keyspace.PrefetchMax
+
+// prefetched has the commands of an entry that are decoded but have not run yet. For each, keys
+// has the first argument, which is nearly always a key. One of the next two may be a field or a
+// member.
+type prefetched struct {
+	commands []prefetchedCommand
+	next     int      // commands[next:] have not run
+	args     [][]byte // of all of them
+
+	keys, args2, args3 [][]byte
+
+	records keyspace.Prefetcher
+	nowhere *keyspace.Space // stands for the parts of database 0 that are elsewhere
+	fields  value.Prefetcher
+
+	data *dataset
+}
+
+type prefetchedCommand struct{ db, from, to int }
+
+func (p *prefetched) waiting() bool { return p.next < len(p.commands) }
+
+// pop returns the next command; popped must follow when it has run.
+func (p *prefetched) pop() (db int, args [][]byte) {
+	x := p.commands[p.next]
+	p.next++
+	return x.db, p.args[x.from:x.to:x.to]
+}
+
+func (p *prefetched) popped() {
+	if !p.waiting() {
+		const argsKept = 16 << 10 // growing the list again would take a tenth of a command with many elements
+		if clear(p.args); cap(p.args) > argsKept {
+			p.args = nil
+		}
+		p.commands, p.next, p.args = p.commands[:0], 0, p.args[:0]
+	}
+}
+
+// drop forgets the commands that have not run.
+func (p *prefetched) drop() {
+	p.next = len(p.commands)
+	p.popped()
+}
+
+func (p *prefetched) init() {
+	p.nowhere = keyspace.New([4]uint64{})
+	p.commands = make([]prefetchedCommand, 0, PrefetchMax)
+	p.keys, p.args2, p.args3 = make([][]byte, 0, PrefetchMax), make([][]byte, 0, PrefetchMax),
+		make([][]byte, 0, PrefetchMax)
+}
+
+// Prefetch loads these keys into the CPU cache, so that the cache misses of the next reads overlap.
+// It takes the first PrefetchMax keys.
+func (e *Engine) Prefetch(db int, keys [][]byte) { e.prefetched.loadKeys(db, keys) }
+
+func (p *prefetched) loadKeys(db int, keys [][]byte) {
+	if len(keys) > 1 && db >= 0 && db < len(p.data.dbs) {
+		p.load(db, keys)
+		p.records.Done()
+	}
+}
+
+// load reports whether it has loaded the keys of a database. REQUIRES: there is one.
+func (p *prefetched) load(db int, keys [][]byte) bool {
+	r := &p.records
+	if r.In[0], r.Several = p.data.dbs[db].space, p.data.owned.cut && db == 0; r.Several {
+		keys = keys[:min(len(keys), PrefetchMax)]
+		for i, key := range keys {
+			if r.In[i] = p.data.dbs[p.data.numberOf(0, key)].space; r.In[i] == nil {
+				r.In[i] = p.nowhere
+			}
+		}
+	}
+	if r.In[0] == nil {
+		return false
+	}
+	r.Load(keys)
+	return true
+}
+
+// decode decodes the next commands of an entry and loads their keys into the CPU cache. It ends
+// at an operation of another kind, and after PrefetchMax commands. If a command can't be decoded,
+// those before it still run. REQUIRES: r has read the kind of the first.
+func (p *prefetched) decode(r *batchReader) {
+	for {
+		from := len(p.args)
+		db, args := r.command(p.args)
+		if r.err != nil {
+			break
+		}
+		p.args = args
+		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
+		if len(p.commands) == PrefetchMax || len(p.args) >= roomKept || !r.more() || r.data[r.pos] != opCommand {
+			break
+		}
+		r.pos++
+	}
+	if len(p.commands) > 1 {
+		p.loadDecoded()
+	}
+}
+
+// loadDecoded loads the keys of the commands that are for the same database as the first.
+func (p *prefetched) loadDecoded() {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	for _, x := range p.commands {
+		if args, _ := SplitOnce(p.args[x.from:x.to]); len(args) > 1 && x.db == p.commands[0].db {
+			p.keys = append(p.keys, args[1])
+			p.args2, p.args3 = append(p.args2, nthOf(args, 2)), append(p.args3, nthOf(args, 3))
+		}
+	}
+	p.loadNoted(p.commands[0].db)
+}
+
+// note adds a key for loadNoted, with the arguments behind it. It returns false if there is no room.
+func (p *prefetched) note(key, arg2, arg3 []byte) bool {
+	if len(p.keys) == PrefetchMax {
+		return false
+	}
+	p.keys, p.args2, p.args3 = append(p.keys, key), append(p.args2, arg2), append(p.args3, arg3)
+	return true
+}
+
+// loadNoted loads keys, and the fields or members in args2 and args3.
+func (p *prefetched) loadNoted(db int) {
+	if len(p.keys) < 2 || db >= len(p.data.dbs) {
+		return
+	}
+	if p.load(db, p.keys) {
+		for i := range p.keys {
+			p.fields.Add(p.records.Object(i), p.args2[i], p.args3[i])
+		}
+		p.fields.Run()
+		if p.data.indexes.used {
+			p.data.indexes.prefetch(db, p.keys)
+		}
+	}
+	p.records.Done()
+}
+
+// noteCommand is note for the first argument of a command, if it has one.
+func (p *prefetched) noteCommand(args [][]byte) bool {
+	return len(args) < 2 || IsOnce(args) || p.note(args[1], nthOf(args, 2), nthOf(args, 3))
+}
+
+// loadQueued loads the keys of the next commands of a transaction, and returns for how many commands it has done so.
+func (p *prefetched) loadQueued(queued []Queued) (n int) {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	for n < len(queued) && queued[n].DB == queued[0].DB && p.noteCommand(queued[n].Args) {
+		n++
+	}
+	p.loadNoted(queued[0].DB)
+	p.forgetNoted()
+	return n
+}
+
+// loadTransactions loads the keys of a short transaction together with those of the transactions behind it, because one
+// alone has too few keys for their cache misses to overlap. It returns how many transactions it has loaded in full.
+// REQUIRES: r has read the kind of the first.
+func (p *prefetched) loadTransactions(r batchReader) (n int) {
+	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
+	db := r.db()
+	for p.noteTransaction(&r, db) {
+		if n++; n == PrefetchMax || !r.more() || r.kind() != opExec || r.db() != db {
+			break
+		}
+	}
+	p.loadNoted(db)
+	p.forgetNoted()
+	return n
+}
+
+// forgetNoted lets go of the entry, which may be large.
+func (p *prefetched) forgetNoted() {
+	clear(p.keys[:PrefetchMax])
+	clear(p.args2[:PrefetchMax])
+	clear(p.args3[:PrefetchMax])
+}
+
+// noteTransaction notes the keys of the transaction that r reads. If they do not fit or are of another database, it
+// notes none, and returns false.
+func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
+	const argsMax = 64 // skipping more takes longer than a cache miss
+	before, fits := len(p.keys), true
+	for n := r.count(); n > 0 && fits; n-- {
+		fits = r.db() == db && p.note(r.bytes(), nil, nil)
+		r.uint()
+	}
+	commands := r.count()
+	for fits = fits && commands <= PrefetchMax; commands > 0 && fits; commands-- {
+		var first [4][]byte
+		in, n := r.db(), r.count()
+		for i := range min(n, argsMax) {
+			if arg := r.bytes(); i < len(first) {
+				first[i] = arg
+			}
+		}
+		fits = in == db && n <= argsMax && p.noteCommand(first[:min(n, len(first))])
+	}
+	if fits = fits && r.err == nil; !fits {
+		p.keys, p.args2, p.args3 = p.keys[:before], p.args2[:before], p.args3[:before]
+	}
+	return fits
+}
+
+func nthOf(args [][]byte, i int) []byte {
+	if i < len(args) {
+		return args[i]
+	}
+	return nil
+}
+
+// prefetch is Engine.Prefetch for a command with many keys: every step-th argument is one. The
+// command calls it before each key.
+func (c *Call) prefetch(arg, step int) {
+	if (arg-1)%(step*PrefetchMax) != 0 || len(c.Args) <= arg+step {
+		return
+	}
+	keys := c.e.prefetched.keys[:0]
+	for ; arg < len(c.Args) && len(keys) < PrefetchMax; arg += step {
+		keys = append(keys, c.Args[arg])
+	}
+	c.e.prefetched.load(c.db, keys)
+	c.e.prefetched.records.Done()
+}

@@ -1,0 +1,83 @@
+package core
+
+// What others rely on must not get lost with the power, whatever appendfsync says: who holds a lock, and until when. So
+// a batch that gives, extends or releases one is synced (ConcernsLock, BatchWriter.Sync). But a lock may also be given
+// by an entry that does not say so: when another one's time is over, or by a script. Then OnPromise tells the sessions,
+// and the client gets its reply after another entry, which is synced.
+
+// promises is not part of the state.
+type promises struct {
+	made func(served bool) // OnPromise; may be nil
+	// the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
+	since uint64
+
+	serving bool // a call that was blocked runs again
+
+	entry *currentEntry
+}
+
+// OnPromise has f called when the client that the engine replies to must not get its reply before a later entry, which
+// BatchWriter.Sync has marked, is applied. served: it is one whose call was blocked, the last that Sink.Unblock was
+// asked for.
+func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
+
+// note notes that the entry that begins is synced, with all before it.
+func (p *promises) note(synced bool) {
+	if synced {
+		p.since = 0
+	}
+}
+
+// promise notes that a client and others rely on what the call has done.
+func (c *Call) promise() {
+	p := &c.e.promises
+	if c.e.entry.reader.synced {
+		return
+	}
+	if p.since == 0 {
+		p.since = c.e.entry.index
+	}
+	if p.made != nil {
+		p.made(c.e.promises.serving)
+	}
+}
+
+// promiseLock is promise for a change of a key, if that was the lock with this token.
+func (c *Call) promiseLock(key, token []byte) {
+	if c.e.locks.isGiven(key, token) {
+		c.promise()
+	}
+}
+
+// again is promise for a reply that the engine has kept.
+func (p *promises) again() {
+	if p.since != 0 && p.made != nil && !p.entry.reader.synced {
+		p.made(false)
+	}
+}
+
+// ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show
+// it.
+func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
+	return cmd.lockOf != nil && (e.locks.given.Exists() || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
+}
+
+// lock sets lockOf.
+func (c *Command) lock(of func(l *locks, args [][]byte) bool) *Command {
+	c.lockOf = of
+	return c
+}
+
+func locksAlways(*locks, [][]byte) bool { return true }
+
+func locksLast(l *locks, args [][]byte) bool { return l.isGiven(args[1], args[len(args)-1]) }
+
+// locksIfEqual is for a command with the condition IFEQ.
+func locksIfEqual(l *locks, args [][]byte) bool {
+	for i := 2; i+1 < len(args); i++ {
+		if EqualFold(args[i], "ifeq") && l.isGiven(args[1], args[i+1]) {
+			return true
+		}
+	}
+	return false
+}

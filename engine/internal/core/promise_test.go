@@ -1,0 +1,27 @@
+package core
+
+import "testing"
+
+// What all nodes share is on disk before it takes effect. Level 1 has no sign for that.
+func TestSharedChangesAreSynced(t *testing.T) {
+	for name, add := range map[string]func(b *BatchWriter){
+		"a user":   func(b *BatchWriter) { b.SetUser("ann", nil, []string{"off"}) },
+		"settings": func(b *BatchWriter) { b.SetSettings(map[string]string{"once-window": "10 1000"}) },
+		"nothing":  (*BatchWriter).Sync,
+	} {
+		var b BatchWriter
+		if add(&b); !MustSync(b.Bytes()) {
+			t.Errorf("%s: not synced", name)
+		}
+		e := New(DefaultOptions())
+		if err := e.Apply(Entry{Index: 1, UnixMs: 1, Data: b.Bytes()}, NoClients); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if b.SetLevel(2); !MustSync(b.Bytes()) || b.Bytes()[0]&^flagSync != 2 {
+			t.Errorf("%s: at level 2 it begins with %x", name, b.Bytes()[0])
+		}
+		if b.SetLevel(1); b.Bytes()[0] != 1 {
+			t.Errorf("%s: at level 1 it begins with %x", name, b.Bytes()[0])
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package core
+
+import (
+	"flag"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	long = flag.Bool("long", false, "run the long tests")
+	seed = flag.Uint64("seed", 0, "seed of the random tests; 0: by the time")
+)
+
+// repeats returns how often a test repeats itself: many times with -long.
+func repeats(few, many int) int {
+	if *long {
+		return many
+	}
+	return few
+}
+
+// testRand is a generator whose seed the test's output tells.
+func testRand(t testing.TB) *rand.Rand {
+	s := *seed
+	if s == 0 {
+		s = uint64(time.Now().UnixNano())
+	}
+	t.Logf("-seed %d", s)
+	return rand.New(rand.NewPCG(s, 0))
+}
+
+// words are arguments that commands trip over.
+var words = []string{
+	"", "0", "1", "-1", "2", "3", "5", "10", "15", "16", "100", "-3", "+1", "01", "-0", " 1", "1 ", "1.5", "3.0e3",
+	"-2.75", "0x10",
+	"0.1", "1e400", "1e5000", "inf", "-inf", "nan", ".5", "5.", "abc", "hello world", "a\r\nb\x00c", "mynewtext",
+	"ohmytext",
+	"9223372036854775807", "-9223372036854775808", "9223372036854775808", "4611686018427387904", "18446744073709551615",
+	"1700000000", "99999999999", "99999999999999", "100000", "200000", strings.Repeat("x", 44), strings.Repeat("y", 45),
+	strings.Repeat("z", 300),
+	"*", "k*", "[a-k]?", "k[^2]", "string", "hash", "none", "1.7976931348623157e309",
+	"123456789012345678901234567890.123",
+}
+
+// tokens are the options of all commands, from the table's own syntax.
+func tokens(as []Arg, to []string) []string {
+	for i := range as {
+		if as[i].Token != "" {
+			to = append(to, as[i].Token)
+		}
+		to = tokens(as[i].Args, to)
+	}
+	return to
+}
+
+// randomArgs makes arguments for a command, mostly of the right number and
+// kind, over few keys so that commands meet.
+func randomArgs(r *rand.Rand, c *Command) [][]byte {
+	var a [][]byte
+	add := func(s string) { a = append(a, []byte(s)) }
+	for _, name := range strings.Split(c.Name, "|") {
+		add(name)
+	}
+	const collections = CatSet | CatHash | CatList | CatSortedSet | CatVectorSet
+	if c.Flags&collections != 0 && c.Flags&CatDangerous == 0 && r.IntN(2) == 0 {
+		if bySyntax(r, c.Doc().Args, add); c.ArityOK(len(a)) {
+			return a
+		}
+		a = a[:strings.Count(c.Name, "|")+1]
+	}
+	n := c.Arity
+	if n < 0 {
+		n = -n + r.IntN(4)
+	}
+	options := tokens(c.Doc().Args, nil)
+	key := func() { add("k" + strconv.Itoa(r.IntN(5))) }
+	isKey := map[int]bool{}
+	for _, k := range c.Keys {
+		last := k.Index + k.Last
+		if k.Last < 0 {
+			last = n + k.Last
+		}
+		for i := k.Index; !k.Unknown && i <= last; i += max(k.Step, 1) {
+			isKey[i] = true
+		}
+	}
+	for len(a) < n {
+		switch {
+		case isKey[len(a)] && r.IntN(20) > 0:
+			key()
+		case len(a) >= -c.Arity && len(options) > 0 && r.IntN(3) > 0:
+			add(options[r.IntN(len(options))])
+		case r.IntN(6) == 0:
+			key()
+		default:
+			word := words[r.IntN(len(words))]
+			if word == "1700000000" && c.Flags&CatBitmap != 0 && !*long {
+				word = "1700000" // the other offset makes a string of 200 MB, which takes seconds to compare
+			}
+			add(word)
+		}
+	}
+	return a
+}
+
+// bySyntax makes arguments as the syntax asks for them, with few different values: words by chance seldom make
+// something like MEMBERS 1 a.
+func bySyntax(r *rand.Rand, as []Arg, add func(string)) {
+	for _, a := range as {
+		if a.Optional && r.IntN(2) == 0 {
+			continue
+		}
+		if a.Token != "" {
+			add(a.Token)
+		}
+		switch {
+		case a.Type == "pure-token":
+		case a.Type == "oneof":
+			bySyntax(r, a.Args[r.IntN(len(a.Args)):][:1], add)
+		case a.Type == "block":
+			bySyntax(r, a.Args, add)
+		case a.Type == "key":
+			add("k" + strconv.Itoa(r.IntN(5)))
+		case strings.HasPrefix(a.Name, "num"): // what it counts follows once
+			add("1")
+		case a.Name == "fieldset-name":
+			add(string(Fieldset([][]byte{[]byte("1")})))
+		case a.Name == "milliseconds":
+			add(strconv.Itoa(r.IntN(500)))
+		default:
+			add(strconv.Itoa(r.IntN(4)))
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package core
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/search"
+	searchwords "github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+// The visitors of relayed commands (relay.go). Each joins what this shard has with what those before it have found, so
+// that the last one replies as a shard with all keys would.
+
+func visitDrop(c *Call, v *visit) bool { return c.deleteDocuments(v.def, v.numbers) }
+
+func visitInfo(c *Call, v *visit) bool {
+	var before indexFigures
+	sum, ok := c.figures(v.def, v.numbers)
+	if !ok || !c.readFound(v, before.read) {
+		return false
+	}
+	if sum.add(before); v.isLast {
+		replyInfo(c.Reply, v.def, sum)
+		return false
+	}
+	v.found = sum.append(nil)
+	return true
+}
+
+func (f *indexFigures) numbers() []*int64 {
+	return []*int64{
+		&f.Documents, &f.Failures, &f.Words, &f.Tags, &f.Records, &f.Positions,
+		&f.KeyBytes, &f.TagBytes, &f.NumberBytes, &f.SortBytes, &f.TextBytes, &f.VectorBytes,
+		&f.walked, &f.unwalked,
+	}
+}
+
+func (f *indexFigures) append(dst []byte) []byte {
+	for _, n := range f.numbers() {
+		dst = binary.AppendUvarint(dst, uint64(*n))
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(f.vectorBytes)))
+	for _, n := range f.vectorBytes {
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
+	return appendText(appendBytes(dst, f.failedKey), f.failure)
+}
+
+func (f *indexFigures) read(d *payload) {
+	for _, n := range f.numbers() {
+		*n = int64(d.uint())
+	}
+	for n := d.count(); n > 0 && d.b.err == nil; n-- {
+		f.vectorBytes = append(f.vectorBytes, int64(d.uint()))
+	}
+	f.failedKey, f.failure = d.take(d.count()), string(d.take(d.count()))
+}
+
+// readFound reads what the shards before have found, if there were any. If it returns false, it has replied.
+func (c *Call) readFound(v *visit, read func(d *payload)) bool {
+	if len(v.found) == 0 {
+		return true
+	}
+	d := payloadOf(v.found)
+	read(d)
+	if d.done(); d.b.err != nil {
+		c.Err(errRelay)
+	}
+	return d.b.err == nil
+}
+
+func visitTagvals(c *Call, v *visit) bool {
+	tags, ok := c.tagValues(v.def, v.numbers)
+	if !ok || !c.readFound(v, func(d *payload) {
+		for d.b.err == nil && d.pos < len(v.found) {
+			tags = append(tags, string(d.take(d.count())))
+		}
+	}) {
+		return false
+	}
+	slices.Sort(tags)
+	if tags = slices.Compact(tags); v.isLast {
+		c.Set(len(tags))
+		for _, tag := range tags {
+			c.BulkString(tag)
+		}
+		return false
+	}
+	v.found = nil
+	for _, tag := range tags {
+		v.found = appendText(v.found, tag)
+	}
+	return true
+}
+
+// searched is what some shards have found for FT.SEARCH. If scores matter, all shards are visited twice: first for the
+// counts on which scores rest, as these would otherwise depend on where the parts are.
+type searched struct {
+	counted bool // counts are those of all shards, or not needed
+	counts  search.Counts
+	result  search.Result // Part of a hit is -1 less its place in loaded
+	loaded  []loadedHit
+}
+
+func visitSearch(c *Call, v *visit) bool {
+	request := c.parseSearch(v.def)
+	if request == nil {
+		return false
+	}
+	found := searched{counted: !request.NeedsCounts()}
+	if !c.readFound(v, func(d *payload) { found.read(d, request) }) {
+		return false
+	}
+	s := c.beginSearch(v.def, v.numbers, request.Timeout)
+	if s == nil {
+		return false
+	}
+	if !found.counted {
+		counts, err := search.Count(s.parts, request, s.env())
+		found.counts.Add(counts)
+		found.counted, v.again = v.isLast, v.isLast
+		v.found = found.append(nil)
+		return !c.failed(err)
+	}
+	if c.failed(found.add(s, request, v.isLast)) {
+		return false
+	}
+	if v.isLast {
+		replyResults(c.Reply, request, found.result.Total, len(found.loaded), func(i int) {
+			replyHit(c.Reply, request, &found.loaded[i])
+		})
+		return false
+	}
+	v.found = found.append(nil)
+	return true
+}
+
+// add adds the hits of a run, and keeps the best of all with their content: at the last shard, those of the reply.
+func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error {
+	env := s.env()
+	env.Counts = &f.counts
+	own, err := search.Run(s.parts, request, env)
+	if err != nil {
+		return err
+	}
+	if f.result = request.Merge(f.result, own); isLast {
+		f.result.Hits = request.Page(f.result.Hits)
+	}
+	hits, before := f.result.Hits, f.loaded
+	here, err := s.load(request, slices.DeleteFunc(slices.Clone(hits), func(h search.Hit) bool { return h.Part < 0 }))
+	if err != nil {
+		return err
+	}
+	f.loaded = make([]loadedHit, len(hits))
+	for i, hit := range hits {
+		if hit.Part < 0 {
+			f.loaded[i] = before[-1-hit.Part]
+		} else {
+			f.loaded[i], here = here[0], here[1:]
+		}
+		f.loaded[i].score = hit.Score
+	}
+	return nil
+}
+
+// append adds counted counts total n (key score isSet number (isSet distance){d} text payload sortKey m content{m}){n},
+// where d is the number of the request's distances.
+func (f *searched) append(dst []byte) []byte {
+	dst = appendBytes(appendBool(dst, f.counted), f.counts.Append(nil))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(f.result.Total)), uint64(len(f.loaded)))
+	for i, hit := range f.result.Hits {
+		dst = binary.AppendUvarint(appendBytes(dst, hit.Key), math.Float64bits(hit.Score))
+		dst = binary.AppendUvarint(appendBool(dst, hit.Sort.IsSet), math.Float64bits(hit.Sort.Number))
+		for _, d := range hit.Distances {
+			dst = binary.AppendUvarint(appendBool(dst, d.IsSet), math.Float64bits(d.Number))
+		}
+		l := &f.loaded[i]
+		dst = appendOrNull(appendOrNull(appendBytes(dst, hit.Sort.Text), l.payload), l.sortKey)
+		dst = binary.AppendUvarint(dst, uint64(len(l.content)))
+		for _, text := range l.content {
+			dst = appendOrNull(dst, text)
+		}
+	}
+	return dst
+}
+
+func (f *searched) read(d *payload, request *search.Request) {
+	var err error
+	f.counted = d.uint() != 0
+	if f.counts, err = searchwords.ParseCounts(d.take(d.count())); err != nil {
+		d.b.fail("%v", err)
+	}
+	f.result.Total = int64(d.uint())
+	for n := d.count(); n > 0 && d.b.err == nil; n-- {
+		hit := search.Hit{Part: -1 - len(f.loaded), Key: d.take(d.count()), Score: math.Float64frombits(d.uint())}
+		hit.Sort = search.SortValue{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint())}
+		for range request.Distances {
+			distance := search.Distance{IsSet: d.uint() != 0, Number: math.Float64frombits(d.uint())}
+			hit.Distances = append(hit.Distances, distance)
+		}
+		hit.Sort.Text = d.take(d.count())
+		l := loadedHit{key: hit.Key, payload: d.orNull(), sortKey: d.orNull()}
+		for m := d.count(); m > 0 && d.b.err == nil; m-- {
+			l.content = append(l.content, d.orNull())
+		}
+		f.result.Hits, f.loaded = append(f.result.Hits, hit), append(f.loaded, l)
+	}
+}
+
+// appendOrNull adds a text that may be nil.
+func appendOrNull(dst, text []byte) []byte {
+	if dst = appendBool(dst, text != nil); text == nil {
+		return dst
+	}
+	return appendBytes(dst, text)
+}
+
+func (d *payload) orNull() []byte {
+	if d.uint() == 0 {
+		return nil
+	}
+	return d.take(d.count())
+}

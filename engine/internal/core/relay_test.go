@@ -1,0 +1,347 @@
+package core_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/transcript"
+)
+
+// searching is three shards whose database 0 is cut, beside an engine that has all of it.
+type searching struct {
+	*shards
+	rnd    *rand.Rand
+	whole  *engine.Engine
+	all    [3]*engine.Engine
+	move   *move // nil: nothing moves
+	moves  uint64
+	proto  int
+	copies int // hops that have brought definitions for a query
+}
+
+func newSearching(t *testing.T) *searching {
+	s := &searching{shards: &shards{t: t, nowMs: 1_700_000_000_000}, rnd: core.TestRand(t), proto: 2}
+	option := engine.DefaultOptions()
+	option.HashSeed, option.BuildSteps = [4]uint64{1, 2, 3, 4}, 3
+	s.whole = engine.New(option)
+	for i := range s.all {
+		option.NoDatabases = i > 0
+		s.all[i] = engine.New(option)
+		s.apply(s.all[i], func(b *engine.BatchWriter) { b.Command(0, words("PING")) })
+	}
+	return s
+}
+
+func words(line string) [][]byte {
+	args, err := transcript.SplitArgs(line)
+	if err != nil {
+		panic(err)
+	}
+	return args
+}
+
+type recording struct {
+	replica
+	transcript.Recorder
+}
+
+func (r *recording) Reply(int) engine.Reply { return &r.Recorder }
+
+// run runs a command at one engine. A read runs as it does in a session: in a view, if it takes long.
+func (s *searching) run(e *engine.Engine, db int, args [][]byte) transcript.Value {
+	s.t.Helper()
+	out := &recording{Recorder: transcript.Recorder{Version: s.proto}}
+	isInfo := slices.ContainsFunc(args, func(arg []byte) bool { return string(arg) == "FT.INFO" })
+	for isInfo && e.Maintain(1) { // it does not wait for the index
+	}
+	cmd := engine.Lookup(args[0])
+	if cmd.Flags.Logged() {
+		var b engine.BatchWriter
+		b.Command(db, args)
+		s.index++
+		if err := e.Apply(engine.Entry{Index: s.index, Term: 1, UnixMs: s.nowMs, Data: b.Bytes()}, out); err != nil {
+			s.t.Fatal(err)
+		}
+	} else if !e.View(db, cmd, args, s.nowMs, &out.Recorder, s.rnd.IntN(2)*(len(args)+s.rnd.IntN(50))) {
+		for e.Maintain(1) {
+		}
+		v := e.ReadView(db)
+		v.View(db, cmd, args, s.nowMs, &out.Recorder)
+		v.Release()
+	}
+	replies := out.Take()
+	if len(replies) != 1 || out.Partial() {
+		s.t.Fatalf("%q has the replies %v", args, replies)
+	}
+	return replies[0]
+}
+
+// at runs a command at the shard that has a part, once one has.
+func (s *searching) at(part int, args [][]byte) transcript.Value {
+	s.t.Helper()
+	for range 1000 {
+		for _, e := range s.all {
+			if e.IsHere(part) {
+				return s.run(e, 0, args)
+			}
+		}
+		s.step()
+	}
+	s.t.Fatalf("no shard has part %d", part)
+	panic("unreachable")
+}
+
+// step takes a step of a move, or begins one of the first parts.
+func (s *searching) step() {
+	switch part := engine.PartsFrom + s.rnd.IntN(4); {
+	case !s.all[0].IsCut():
+	case s.all[0].Undivided() > 0:
+		s.apply(s.all[0], func(b *engine.BatchWriter) { b.Divide(2) })
+	case s.move == nil:
+		s.begin(part, s.all[s.rnd.IntN(3)])
+	case s.move.step(false):
+		s.move = nil
+	}
+}
+
+func (s *searching) begin(db int, to *engine.Engine) {
+	from := s.all[slices.IndexFunc(s.all[:], func(e *engine.Engine) bool { return e.IsHere(db) })]
+	if s.moves++; from != to {
+		s.move = &move{shards: s.shards, number: s.moves, db: db, from: from, to: to}
+	}
+}
+
+func (s *searching) endMove() {
+	for s.move != nil && !s.move.step(false) {
+	}
+	s.move = nil
+}
+
+// relay follows the hops of a command, while parts move. If copies is false, it ends before the definitions are copied.
+func (s *searching) relay(args [][]byte, copies bool) transcript.Value {
+	s.t.Helper()
+	cmd := engine.Lookup(args[0])
+	for hop := engine.FirstHop(cmd); ; {
+		for range s.rnd.IntN(6) {
+			s.step()
+		}
+		v := s.at(hop.Part, hop.Wrap(args))
+		if len(v.Elems) != 5 || string(v.Elems[0].Str) != engine.HopWord {
+			return v
+		}
+		e := v.Elems
+		hop = engine.Hop{Part: int(e[1].Int), Writes: e[2].Int != 0, Repeats: e[3].Int != 0, State: e[4].Str}
+		if isCopy := hop.Writes && hop.Repeats; isCopy && !cmd.Flags.Logged() {
+			s.copies++
+		} else if isCopy && !copies {
+			return transcript.Value{}
+		}
+	}
+}
+
+// keysOfFirstParts are in the parts that move.
+var keysOfFirstParts = func() (keys []string) {
+	for i := 0; len(keys) < 40; i++ {
+		if key := "doc:" + strconv.Itoa(i); engine.PartOf(engine.SlotOf([]byte(key))) < engine.PartsFrom+5 {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}()
+
+func (s *searching) pick(of ...string) string { return of[s.rnd.IntN(len(of))] }
+
+func (s *searching) writeDocument() {
+	key, color, n := s.pick(keysOfFirstParts...), s.pick("red", "green", "blue", "pink"), s.rnd.IntN(9)
+	text := strings.Repeat(s.pick("fox ", "foxes ", "owl "), 1+s.rnd.IntN(3)) + s.pick("hare", "wolf", "fog")
+	x, y := s.rnd.IntN(5), s.rnd.IntN(5) // as digits, they are the two bytes of a vector
+	args := words(s.pick("DEL "+key, fmt.Sprintf("HSET %s color %s n %d text %q v %d%d", key, color, n, text, x, y),
+		fmt.Sprintf("HSET %s color %s text %q", key, color, text),
+		fmt.Sprintf(`JSON.SET %s $ '{"color":%q,"n":%d,"text":%q,"v":[[5%d,50],[50,5%d]]}'`,
+			key, color, n, text, x, y)))
+	s.run(s.whole, 0, args)
+	s.at(engine.PartOf(engine.SlotOf([]byte(key))), args)
+}
+
+func (s *searching) changeIndex() string {
+	const vector = " 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"
+	index := s.pick("a", "b")
+	return s.pick(
+		"FT.CREATE "+index+" PREFIX 1 doc: SCHEMA color TAG n NUMERIC text TEXT v VECTOR FLAT"+vector,
+		"FT.CREATE "+index+" ON JSON SCHEMA $.color AS color TAG SORTABLE $.n AS n NUMERIC $.text AS text TEXT "+
+			"$.v[*] AS v VECTOR HNSW"+vector,
+		"FT.CREATE "+index+" PREFIX 1 doc:1 SCHEMA color TAG n NUMERIC SORTABLE",
+		"FT.ALTER "+index+" SCHEMA ADD text TEXT", "FT.ALIASUPDATE alias "+index,
+		s.pick("FT.ALIASDEL alias", "FT.DROPINDEX "+index, "FT.DROPINDEX "+index+" DD"))
+}
+
+func (s *searching) query() string {
+	index := s.pick("a", "b", "alias")
+	if s.rnd.IntN(5) == 0 {
+		return s.pick("FT._LIST", "FT.INFO "+index, "FT.TAGVALS "+index+" color", "FT.EXPLAIN "+index+" fox")
+	}
+	query := s.pick("*", "fox", "fo*", "owl|hare", "@color:{red|blue}", "@n:[2 6] -wolf", "~owl @color:{green}", "@n:[")
+	order := s.pick("", "", "SORTBY n", "SORTBY n DESC", "SORTBY color")
+	if s.rnd.IntN(2) == 0 {
+		const inRange = "@v:[VECTOR_RANGE 9 $b]=>{$YIELD_DISTANCE_AS: d}"
+		query = s.pick("("+query+")=>[KNN 4 @v $b AS d]", "*=>[KNN 7 @v $b AS d]", inRange, inRange+" | owl")
+		order = s.pick(order, "SORTBY d", "SORTBY d DESC") + " PARAMS 2 b 43 DIALECT 2"
+	}
+	return fmt.Sprintf("FT.SEARCH %s %q %s %s %s", index, query,
+		s.pick("", "WITHSCORES", "NOCONTENT", "RETURN 1 color WITHSORTKEYS", "NOCONTENT WITHSCORES SCORER TFIDF"),
+		order, s.pick("", "LIMIT 0 0", "LIMIT 2 3", "LIMIT 0 100", "LIMIT 50 5"))
+}
+
+// sameInfo leaves of FT.INFO what does not depend on how the keys are spread.
+func sameInfo(v transcript.Value) (same transcript.Value) {
+	same.Kind, same.Str = v.Kind, v.Str
+	for i := 0; i+1 < len(v.Elems); i += 2 {
+		if slices.Contains([]string{"index_name", "attributes", "num_docs"}, string(v.Elems[i].Str)) {
+			same.Elems = append(same.Elems, v.Elems[i:i+2]...)
+		}
+	}
+	return same
+}
+
+func (s *searching) compareReply(line string, copies bool) {
+	s.t.Helper()
+	// DD may need a copy before it has dropped the index. If it ended there, it would not have been done.
+	copies = copies || strings.HasSuffix(line, " DD")
+	want, got := s.run(s.whole, 0, words(line)), s.relay(words(line), copies)
+	if strings.HasPrefix(line, "FT.INFO") {
+		want, got = sameInfo(want), sameInfo(got)
+	}
+	if copies && got.String() != want.String() {
+		s.t.Fatalf("%s:\n%s\nOne shard replies:\n%s", line, got, want)
+	}
+}
+
+// Database 0 is cut while it has indexes, and its parts move between the hops of commands. Some changes of definitions
+// fail before they have reached all shards. Each reply is that of an engine with all keys.
+func TestRelayRepliesAsOneShard(t *testing.T) {
+	copies := 0
+	for range core.Repeats(3, 30) {
+		s := newSearching(t)
+		for i := range 700 {
+			switch s.proto = 2 + s.rnd.IntN(2); {
+			case i == 100:
+				s.apply(s.all[0], (*engine.BatchWriter).Cut)
+			case i%10 == 0:
+				s.compareReply(s.changeIndex(), s.rnd.IntN(2) == 0)
+			case i%2 == 0:
+				s.compareReply(s.query(), true)
+			default:
+				s.writeDocument()
+			}
+		}
+		for _, e := range s.all {
+			if err := engine.CheckIndexes(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		copies += s.copies
+		s.compareGathered()
+	}
+	if copies == 0 {
+		t.Error("no query has met a shard without the definition")
+	}
+}
+
+// compareGathered makes one state of all shards, as a restore does.
+func (s *searching) compareGathered() {
+	s.endMove()
+	first := s.rnd.IntN(3)
+	into := &engine.Gathered{Engine: s.all[first]}
+	for i := range 2 {
+		from := &engine.Gathered{Engine: s.all[(first+1+i)%3]}
+		for number, holding := range from.Holdings() {
+			if !holding.Here {
+				continue
+			}
+			if err := into.Take(from, number); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+	}
+	into.Engine.Detach()
+	for _, line := range []string{"FT._LIST", "FT.SEARCH a * LIMIT 0 99", "FT.SEARCH b *", "FT.SEARCH alias *"} {
+		got, want := s.run(into.Engine, 0, words(line)), s.run(s.whole, 0, words(line))
+		if got.String() != want.String() {
+			s.t.Fatalf("%s after a restore:\n%s\nOne shard replies:\n%s", line, got, want)
+		}
+	}
+}
+
+func (s *searching) want(e *engine.Engine, db int, line, reply string) {
+	s.t.Helper()
+	if got := strings.Join(strings.Fields(s.run(e, db, words(line)).String()), " "); !strings.Contains(got, reply) {
+		s.t.Errorf("%s: got %s, want %s", line, got, reply)
+	}
+}
+
+func TestIndexesMoveWithTheirDatabase(t *testing.T) {
+	s := newSearching(t)
+	a, b := s.all[0], s.all[1]
+	s.apply(a, func(b *engine.BatchWriter) { b.Feed(engine.FeedOn) })
+	s.want(a, 3, "HSET doc color red", "1")
+	s.want(a, 3, "FT.CREATE colors SCHEMA color TAG", "OK")
+	s.want(a, 3, "FT.ALIASADD paints colors", "OK")
+	s.want(a, 3, "FT.CREATE other PREFIX 1 other SCHEMA color TAG", "OK")
+	s.want(a, 3, "FT.DROPINDEX other DD", "OK")
+	if sent := strings.ToUpper(string(a.FeedLog().After(0))); strings.Contains(sent, "FT.") {
+		t.Errorf("replicas get %q", sent)
+	}
+	s.begin(3, b)
+	s.endMove()
+	s.want(b, 3, "FT.SEARCH paints @color:{red} NOCONTENT", `1) (integer) 1 2) "doc"`)
+	s.want(a, 3, "FT._LIST", string(engine.ErrElsewhere))
+	if core.HasIndexes(a) {
+		t.Error("the old shard keeps a definition")
+	}
+	s.want(b, 3, "FT.DROPINDEX colors", "OK")
+	s.begin(3, a)
+	s.endMove()
+	s.want(a, 3, "FT._LIST", "empty")
+}
+
+func TestShardsWithPartsOfAnIndex(t *testing.T) {
+	s := newSearching(t)
+	a, b, part := s.all[0], s.all[1], engine.PartOf(engine.SlotOf([]byte("key")))
+	s.want(a, 0, "HSET key color red", "1")
+	s.want(a, 0, "FT.CREATE colors SCHEMA color TAG", "OK")
+	s.apply(a, (*engine.BatchWriter).Cut)
+	s.step()
+	s.begin(part, b)
+	s.endMove()
+	for _, e := range []*engine.Engine{a, b} {
+		s.want(e, 0, "FT.SEARCH colors *", string(engine.ErrElsewhere))
+		s.want(e, 0, "FT.DROPINDEX colors", string(engine.ErrElsewhere))
+	}
+	s.want(b, 0, `EVAL "return redis.call('FT.SEARCH', 'colors', '*')" 1 key`, "CROSSSLOT")
+	s.want(a, 0, "JSON.MGET key other $", "CROSSSLOT")
+	s.want(a, 0, "JSON.MSET key $ 1 other $ 2", "CROSSSLOT")
+	s.want(a, 0, "FT._RELAY 16 damaged FT.SEARCH colors *", "no command of another shard")
+	s.want(a, 0, `FT._RELAY 16 "" FT.DROPINDEX colors`, "no command of another shard")
+	s.want(a, 0, `FT._RELAYWRITE 16 "" FLUSHDB`, "no command of another shard")
+
+	// A copy that FLUSHDB has removed does not take the place of the definitions.
+	s.want(b, 0, "FLUSHDB", "OK")
+	s.want(b, 0, "HSET key color blue", "1")
+	s.begin(part, a)
+	s.endMove()
+	s.want(a, 0, "FT.SEARCH colors @color:{blue} NOCONTENT", `1) (integer) 1 2) "key"`)
+
+	s.begin(part, b)
+	s.endMove()
+	s.begin(part, a)
+	s.endMove()
+	if core.HasIndexes(b) {
+		t.Error("a shard without parts keeps a definition")
+	}
+}

@@ -1,0 +1,312 @@
+package core
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// ErrSnapshot is wrapped by every error about a snapshot's bytes.
+var ErrSnapshot = errors.New("snapshot can't be read")
+
+// Restore makes an engine from a snapshot. It fails if bytes follow the snapshot. It may run on any goroutine. The
+// search indexes are built later, by Maintain or by the first command that needs one. So an index that takes long, or
+// does not fit, cannot keep a node from starting.
+func Restore(opt Options, r io.Reader) (*Engine, error) {
+	opt.NoDatabases = false // the snapshot says which there are
+	e := New(opt)
+	b := &blockReader{r: r}
+	b.magic()
+	b.next()
+	e.restoreHeader(b)
+	keys := uint64(0)
+	b.next()
+	e.blocked.restore(b, len(e.data.dbs))
+	e.users.restore(b)
+	e.settings.restore(b)
+	e.settings.use()
+	e.source.restore(b)
+	e.feed.restore(b)
+	e.shared.restore(b)
+	e.data.restoreOwnership(b)
+	e.locks.restore(b)
+	keys += e.once.restore(b)
+	e.changes.restore(b)
+	e.indexes.restore(b)
+	for b.err == nil && b.kind == blockDatabase {
+		keys += e.data.restoreDatabase(b)
+	}
+	e.scripts.restore(b)
+	e.data.transfers.restore(b)
+	b.end(keys)
+	if b.err != nil {
+		return nil, b.err
+	}
+	e.events.setObserved()
+	return e, nil
+}
+
+func (e *Engine) restoreHeader(b *blockReader) {
+	b.expect(blockHeader)
+	d := payload{b: b}
+	e.entry.applied, e.entry.term, e.entry.clockMs = d.uint(), d.uint(), int64(d.uint())
+	e.entry.index = e.entry.applied
+	for i := range e.config.Seed {
+		e.config.Seed[i] = binary.LittleEndian.Uint64(d.take(8))
+	}
+	var mark ageMark
+	for n := d.count(); n > 0 && b.err == nil; n-- {
+		mark.index += d.uint()
+		mark.unixMs += int64(d.uint())
+		e.entry.indexTimes.marks = append(e.entry.indexTimes.marks, mark)
+	}
+	n := d.count()
+	if b.err == nil && n != len(e.data.dbs) && n != Numbers {
+		b.fail("it has %d databases, this node is configured for %d", n, len(e.data.dbs))
+		return
+	}
+	e.data.dbs = make([]database, n)
+	for i := 0; i < n && b.err == nil; i++ {
+		e.data.dbs[i].swappedAt = d.uint()
+	}
+	if d.pos < len(b.payload) {
+		if e.entry.level = int(min(d.uint(), math.MaxInt32)); e.entry.level > e.opt.Level {
+			b.fail("%s", e.entry.tooNew(e.entry.level))
+		}
+		e.entry.lastMicros = int64(d.uint())
+	}
+	d.done()
+}
+
+func (ds *dataset) restoreDatabase(b *blockReader) (keys uint64) {
+	isNew := func(db uint64) bool { return db < uint64(len(ds.dbs)) && ds.dbs[db].space == nil }
+	db, space, keys := b.database(ds.config.Seed, isNew)
+	if space != nil {
+		ds.dbs[db].space, ds.used = space, max(ds.used, int(db)+1)
+	}
+	return keys
+}
+
+// database reads a database and the blocks of its keys; fits says whether its number can be there. After an error,
+// space is nil.
+func (b *blockReader) database(seed [4]uint64, fits func(uint64) bool) (db uint64, space *keyspace.Space, keys uint64) {
+	d := payload{b: b}
+	db, want := d.uint(), d.uint()
+	if b.err == nil && !fits(db) {
+		b.fail("database %d is out of range or there twice", db)
+	}
+	if b.err != nil {
+		return db, nil, 0
+	}
+	space = keyspace.New(seed)
+	if err := space.LoadDeletions(b.payload[d.pos:]); err != nil {
+		b.fail("database %d: %v", db, err)
+		return db, nil, 0
+	}
+	b.next()
+	d = payload{b: b}
+	err := space.Load(func() (keyspace.Item, bool) {
+		for b.err == nil && b.kind == blockKeys && d.left() == 0 {
+			b.next()
+			d = payload{b: b}
+		}
+		if b.err != nil || b.kind != blockKeys {
+			return keyspace.Item{}, false
+		}
+		item := d.item()
+		keys++
+		return item, b.err == nil
+	})
+	if err != nil && b.err == nil {
+		b.fail("database %d: %v", db, err)
+	}
+	if b.err == nil && keys != want {
+		b.fail("database %d has %d keys, not %d", db, keys, want)
+	}
+	if b.err != nil {
+		return db, nil, keys
+	}
+	return db, space, keys
+}
+
+// blockReader reads blocks and checks their checksums. After the first error it reads zeros.
+type blockReader struct {
+	r       io.Reader
+	offset  int64 // of what is read next
+	start   int64 // of the block in payload
+	err     error
+	crc     uint32
+	blocks  uint64
+	kind    byte
+	payload []byte // of the current block; the next one uses the same memory
+	unread  uint64 // bytes of a long block that follow payload: see restore_long.go
+}
+
+func (b *blockReader) fail(format string, args ...any) {
+	if b.skipUnread(); b.err == nil {
+		b.err = fmt.Errorf("%w: block at byte %d: %s", ErrSnapshot, b.start, fmt.Sprintf(format, args...))
+	}
+}
+
+func (b *blockReader) read(p []byte) {
+	if b.err != nil {
+		clear(p)
+		return
+	}
+	n, err := io.ReadFull(b.r, p)
+	b.offset += int64(n)
+	switch {
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
+		b.fail("it ends at byte %d", b.offset)
+	case err != nil:
+		b.err = fmt.Errorf("snapshot: %w", err)
+	}
+}
+
+func (b *blockReader) magic() {
+	var m [len(snapshotMagic) + 1]byte
+	b.read(m[:])
+	if b.err == nil && string(m[:len(snapshotMagic)]) != snapshotMagic {
+		b.fail("it does not begin with %q", snapshotMagic)
+	}
+	if version := m[len(snapshotMagic)]; b.err == nil && version != snapshotVersion {
+		b.fail("its version is %d, this program reads %d", version, snapshotVersion)
+	}
+	b.crc = crc32.Checksum(m[:], castagnoli)
+}
+
+// next reads the next block into payload.
+func (b *blockReader) next() {
+	b.start = b.offset
+	var head [blockHeadBytes]byte
+	b.read(head[:])
+	b.kind = head[0]
+	b.unread, b.crc = binary.LittleEndian.Uint64(head[1:]), chain(b.crc, head[:])
+	b.blocks++
+	size := b.unread
+	if size == 0 {
+		b.readPayload(nil)
+	} else if isLongKind(b.kind) {
+		size = min(size, restoreWindowBytes)
+	}
+	b.payload = b.appendPayload(b.payload[:0], size)
+}
+
+func (b *blockReader) expect(kind byte) {
+	if b.err == nil && b.kind != kind {
+		b.fail("its kind is %d, not %d", b.kind, kind)
+	}
+}
+
+// end checks the last block against what was read, and that nothing follows.
+func (b *blockReader) end(keys uint64) {
+	b.expect(blockEnd)
+	d := payload{b: b}
+	blocks, total := d.uint(), d.uint()
+	d.done()
+	if b.err == nil && (blocks != b.blocks-1 || total != keys) {
+		b.fail("%d blocks with %d keys were written, %d with %d are there", blocks, total, b.blocks-1, keys)
+	}
+	if b.err != nil {
+		return
+	}
+	var one [1]byte
+	switch n, err := io.ReadFull(b.r, one[:]); {
+	case n > 0:
+		b.fail("bytes follow the end")
+	case !errors.Is(err, io.EOF):
+		b.err = fmt.Errorf("snapshot: %w", err)
+	}
+}
+
+// payload decodes the current block. An error here means that the block was written wrong, since
+// blockReader.fail reports a wrong checksum first.
+type payload struct {
+	b   *blockReader
+	pos int
+}
+
+func (d *payload) uint() uint64 {
+	n, size := binary.Uvarint(d.b.payload[d.pos:])
+	if size == 0 && d.load(len(d.b.payload)-d.pos+1) {
+		n, size = binary.Uvarint(d.b.payload)
+	}
+	if size <= 0 {
+		d.b.fail("a number is cut off at byte %d of it", d.pos)
+		return 0
+	}
+	d.pos += size
+	return n
+}
+
+// count reads a number of items that take at least a byte each.
+func (d *payload) count() int {
+	n := d.uint()
+	if n > uint64(d.left()) {
+		d.b.fail("a count is too large at byte %d of it", d.pos)
+		return 0
+	}
+	return int(n)
+}
+
+// take returns the next n bytes. If there are fewer, it fails and returns up to eight zeros.
+func (d *payload) take(n int) []byte {
+	if n > len(d.b.payload)-d.pos && !d.load(n) {
+		d.b.fail("bytes are missing at byte %d of it", d.pos)
+		return make([]byte, min(n, 8))
+	}
+	p := d.b.payload[d.pos : d.pos+n]
+	d.pos += n
+	return p
+}
+
+func (d *payload) done() {
+	if d.b.err == nil && d.left() != 0 {
+		d.b.fail("%d bytes of it are not understood", d.left())
+	}
+}
+
+func (d *payload) item() keyspace.Item {
+	head := d.take(2)
+	it := keyspace.Item{Type: head[0] >> 4, Encoding: head[0] & 15}
+	flags := head[1] &^ flagBlessed
+	it.Blessed = head[1]&flagBlessed != 0
+	it.Version = d.uint()
+	if flags&flagDeadline != 0 {
+		it.DeadlineMs = int64(d.uint())
+	}
+	it.Key = d.take(d.count())
+	size := d.count()
+	if d.b.err == nil && (it.Version > versionMax || it.DeadlineMs < 0) {
+		d.b.fail("key %q has version %d and deadline %d", cut(it.Key, 64), it.Version, it.DeadlineMs)
+	}
+	if d.b.err != nil {
+		return it
+	}
+	codec, known := value.CodecOf(value.Type(it.Type))
+	if !known || flags&^(flagDeadline|flagObject) != 0 || flags&flagObject != 0 && codec.Decode == nil {
+		d.b.fail("key %q has type %d with flags %d, which this program does not know", cut(it.Key, 64), it.Type, flags)
+		return it
+	}
+	var err error
+	switch isLong := size > len(d.b.payload)-d.pos; {
+	case isLong && flags&flagObject != 0:
+		it.Object, err = codec.DecodeFrom(d, d.confirmed(size))
+	case isLong:
+		it.Value, it.OwnsValue = d.takeLong(d.confirmed(size)), true
+	case flags&flagObject != 0:
+		it.Object, err = codec.Decode(d.take(size))
+	default:
+		it.Value = d.take(size)
+	}
+	if err != nil {
+		d.b.fail("key %q: %v", cut(it.Key, 64), err)
+	}
+	return it
+}

@@ -1,0 +1,105 @@
+package core
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"io"
+	"slices"
+)
+
+// A block can be as long as the largest value. Such a block is decoded while it is read, and so before its checksum is
+// known. No decoder trusts its input, and an error discards all that was built.
+
+// restoreWindowBytes is how much of a long block is read at a time.
+const restoreWindowBytes = 256 << 10
+
+// isLongKind reports whether blocks of a kind have no bound. Their decoders use only the methods of payload.
+func isLongKind(kind byte) bool {
+	return kind == blockKeys || kind == blockScripts || kind == blockLocks
+}
+
+// readPayload reads the next bytes of the current block. After the last one it verifies the checksum.
+func (b *blockReader) readPayload(p []byte) {
+	unread := b.unread - uint64(len(p))
+	b.unread = 0 // there is nothing to skip if reading fails
+	b.read(p)
+	if b.crc = crc32.Update(b.crc, castagnoli, p); b.err != nil {
+		return
+	}
+	if b.unread = unread; unread > 0 {
+		return
+	}
+	var sum [4]byte
+	if b.read(sum[:]); b.err == nil && b.crc != binary.LittleEndian.Uint32(sum[:]) {
+		b.fail("its checksum does not match")
+	}
+}
+
+// appendPayload appends the next size bytes of the current block. size may be wrong, as the checksum comes last. So the
+// buffer grows with the bytes that really exist.
+func (b *blockReader) appendPayload(dst []byte, size uint64) []byte {
+	for size > 0 && b.err == nil {
+		at, n := len(dst), int(min(size, uint64(max(len(dst), restoreWindowBytes))))
+		dst = slices.Grow(dst, n)[:at+n]
+		b.readPayload(dst[at:])
+		size -= uint64(n)
+	}
+	return dst
+}
+
+// skipUnread reads the rest of a long block, so that damage is reported as a wrong checksum.
+func (b *blockReader) skipUnread() {
+	var buf []byte
+	for b.unread > 0 && b.err == nil {
+		buf = b.appendPayload(buf[:0], min(b.unread, restoreWindowBytes))
+	}
+}
+
+// left returns how many bytes of the block have not been decoded.
+func (d *payload) left() int { return len(d.b.payload) - d.pos + int(min(d.b.unread, 1<<62)) }
+
+// load makes the payload begin with the next n bytes, and reports whether there are so many. Slices of the old payload
+// stay valid.
+func (d *payload) load(n int) bool {
+	b := d.b
+	if n > d.left() || b.err != nil {
+		return false
+	}
+	rest := slices.Clone(b.payload[d.pos:])
+	b.payload, d.pos = b.appendPayload(rest, min(uint64(max(n-len(rest), restoreWindowBytes)), b.unread)), 0
+	return b.err == nil
+}
+
+// confirmed returns the size of a long value, or 0 after an error. Such a value ends its block. So the length of the
+// block confirms the size, and a damaged number causes no large allocation.
+func (d *payload) confirmed(size int) int {
+	const sizeMax = 1 << 42 // more than any node has
+	if size != d.left() || size > sizeMax {
+		d.b.fail("a long value is not at its end")
+		return 0
+	}
+	return size
+}
+
+// takeLong returns the next n bytes in memory of their own.
+func (d *payload) takeLong(n int) []byte {
+	p := make([]byte, n)
+	if _, err := io.ReadFull(d, p); err != nil {
+		d.b.fail("bytes are missing")
+	}
+	return p
+}
+
+// Read implements io.Reader for the rest of the block.
+func (d *payload) Read(p []byte) (n int, err error) {
+	b := d.b
+	if d.pos < len(b.payload) {
+		n = copy(p, b.payload[d.pos:])
+		d.pos += n
+	} else if n = min(len(p), d.left(), restoreWindowBytes); n > 0 {
+		b.readPayload(p[:n])
+	} else if b.err == nil {
+		return 0, io.EOF
+	}
+	return n, b.err
+}

@@ -1,0 +1,93 @@
+package core
+
+import (
+	"maps"
+	"slices"
+)
+
+// scriptJournal lets a savepoint undo changes of the scriptStore, which the commands of a MULTI block can make.
+type scriptJournal struct {
+	savepoints int      // that are live
+	undo       []func() // for each change of the cached scripts since the first of them
+	shared     bool     // a savepoint has the maps of libraries and functions, so a change must copy them
+}
+
+// scriptSavepoint is a state of a scriptStore.
+type scriptSavepoint struct {
+	depth, changes       int
+	libraries, functions map[string]*library
+}
+
+func (s *scriptStore) savepoint() scriptSavepoint {
+	j := &s.journal
+	j.savepoints, j.shared = j.savepoints+1, true
+	return scriptSavepoint{j.savepoints - 1, len(j.undo), s.libraries, s.functions}
+}
+
+func (s *scriptStore) rollback(p *scriptSavepoint) {
+	j := &s.journal
+	for _, undo := range slices.Backward(j.undo[p.changes:]) {
+		undo()
+	}
+	j.undo = slices.Delete(j.undo, p.changes, len(j.undo))
+	s.libraries, s.functions, s.libraryBytes, j.shared = p.libraries, p.functions, -1, true
+}
+
+// release ends a savepoint, and all later ones.
+func (s *scriptStore) release(p *scriptSavepoint) {
+	j := &s.journal
+	if j.savepoints = min(j.savepoints, p.depth); j.savepoints == 0 {
+		j.undo, j.shared = forget(j.undo), false
+	}
+}
+
+// beforeChange notes whether a script is cached, and at which position of its list.
+func (s *scriptStore) beforeChange(sha string) {
+	if s.journal.savepoints == 0 {
+		return
+	}
+	var script, previous *storedScript
+	if el := s.bySHA[sha]; el != nil {
+		if script = el.Value.(*storedScript); el.Prev() != nil {
+			previous = el.Prev().Value.(*storedScript)
+		}
+	}
+	s.journal.undo = append(s.journal.undo, func() {
+		if s.remove(sha); script != nil {
+			s.insertAfter(script, previous)
+		}
+	})
+}
+
+// insertAfter caches a script after another one in its list; nil: at the front.
+func (s *scriptStore) insertAfter(script, previous *storedScript) {
+	list := s.loaded
+	if script.loaded {
+		s.loadedBytes += len(script.body) + scriptOverhead
+	} else {
+		list = s.evals
+		s.evalBytes += len(script.body)
+	}
+	if previous == nil {
+		s.bySHA[script.sha] = list.PushFront(script)
+	} else {
+		s.bySHA[script.sha] = list.InsertAfter(script, s.bySHA[previous.sha])
+	}
+}
+
+// beforeFlush notes all cached scripts. A flush replaces their map and lists, and does not change them.
+func (s *scriptStore) beforeFlush() {
+	if s.journal.savepoints == 0 {
+		return
+	}
+	bySHA, evals, loaded, evalBytes, loadedBytes := s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes
+	s.journal.undo = append(s.journal.undo, func() {
+		s.bySHA, s.evals, s.loaded, s.evalBytes, s.loadedBytes = bySHA, evals, loaded, evalBytes, loadedBytes
+	})
+}
+
+func (s *scriptStore) unshareLibraries() {
+	if s.journal.shared {
+		s.libraries, s.functions, s.journal.shared = maps.Clone(s.libraries), maps.Clone(s.functions), false
+	}
+}

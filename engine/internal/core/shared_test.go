@@ -1,0 +1,116 @@
+package core
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const testLibrary = "#!lua name=%s\nredis.register_function('%s', function() return '%s' end)"
+
+func library1(name, result string) [][]byte {
+	return [][]byte{[]byte("FUNCTION"), []byte("LOAD"), []byte("REPLACE"),
+		fmt.Appendf(nil, testLibrary, name, name, result)}
+}
+
+// take has a node take over what the shards share.
+func (n *node) take(c Shared) string {
+	n.t.Helper()
+	n.reply.out = n.reply.out[:0]
+	n.batch.TakeShared(c)
+	n.apply()
+	return strings.TrimSpace(string(n.reply.out))
+}
+
+// Another shard has the users, settings, functions and loaded scripts of the first one, and changes none itself.
+func TestCommon(t *testing.T) {
+	first, other := newNode(t), newNode(t)
+	if c := first.e.Shared(); c.Version != 1 || other.take(c) != "+OK" || other.e.UsersChanged() != 0 ||
+		other.e.SharedVersion(false) != 1 {
+		t.Errorf("before any change: version %d", c.Version)
+	}
+	first.batch.SetUser("alice", nil, []string{"on", ">p", "~a*", "+get"})
+	first.apply()
+	first.batch.SetSettings(map[string]string{"stream-node-max-entries": "7"})
+	first.apply()
+	first.do(library1("f", "one"))
+	sha := strings.Fields(first.do(args("SCRIPT LOAD return'loaded'")))[1]
+	first.do(args("SET x 1"))
+	now := first.e.Shared()
+	if now.Version != first.e.Applied() || now.Version != first.e.SharedVersion(true) {
+		t.Errorf("version %d after entry %d", now.Version, first.e.Applied())
+	}
+
+	eval := args("EVAL return'cached' 0")
+	other.do(eval)
+	cached := other.e.scripts.snapshot().evals[0].sha
+	if got := other.take(now); got != "+OK" {
+		t.Fatalf("%q", got)
+	}
+	check := func(n *node) {
+		t.Helper()
+		if got, want := n.e.User("alice").Describe(), first.e.User("alice").Describe(); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+		if n.e.opt.Encoding.StreamNodeMaxEntries != 7 {
+			t.Error("the engine does not use the setting")
+		}
+		n.want("FCALL f 0", "$3 one")
+		n.want("EVALSHA "+sha+" 0", "$6 loaded")
+		n.want("EVALSHA "+cached+" 0", "$6 cached")
+	}
+	check(other)
+	for _, change := range [][][]byte{library1("g", "two"), args("SCRIPT LOAD return'x'"), args("SCRIPT FLUSH"),
+		args("FUNCTION FLUSH"), args("FUNCTION DELETE f")} {
+		if got := other.do(change); got != "-"+string(ErrShared)+"\r\n" {
+			t.Errorf("%s on another shard: %q", change[0], got)
+		}
+	}
+	other.reply.out = other.reply.out[:0]
+	other.batch.DelUsers([]string{"alice"})
+	if other.apply(); string(other.reply.out) != "-"+string(ErrShared)+"\r\n" {
+		t.Errorf("a user is removed on another shard: %q", other.reply.out)
+	}
+	check(other)
+
+	before := snapshotBytes(t, other.e)
+	restored := newNode(t)
+	if restored.e = mustRestore(t, before); !bytes.Equal(before, snapshotBytes(t, restored.e)) {
+		t.Error("the snapshot of a restored engine is another one")
+	}
+	check(restored)
+}
+
+// An older version changes nothing, and so does what can't be read.
+func TestCommonNewestWins(t *testing.T) {
+	first, other := newNode(t), newNode(t)
+	first.do(library1("f", "one"))
+	old := first.e.Shared()
+	first.do(library1("f", "two"))
+	now := first.e.Shared()
+	other.take(now)
+	other.take(old)
+	if got := other.take(Shared{Version: now.Version + 1, Data: now.Data[:len(now.Data)-1]}); got[0] != '-' {
+		t.Errorf("damaged: %q", got)
+	}
+	other.want("FCALL f 0", "$3 two")
+	if got := other.e.SharedVersion(false); got != now.Version {
+		t.Errorf("it has version %d, not %d", got, now.Version)
+	}
+	other.do(args("EVAL return'cached' 0"))
+	first.do(args("SCRIPT FLUSH"))
+	flushed := first.e.Shared()
+	other.take(flushed)
+	if left := len(other.e.scripts.bySHA); left != 0 {
+		t.Errorf("%d scripts are left after SCRIPT FLUSH", left)
+	}
+	// A node of the first shard that was restored does not know when the last change was. Its version is later, with
+	// the same data.
+	first.do(args("SET x 1"))
+	restored := mustRestore(t, snapshotBytes(t, first.e))
+	if c := restored.Shared(); c.Version <= flushed.Version || c.Version > restored.Applied()+1 ||
+		!bytes.Equal(c.Data, flushed.Data) {
+		t.Errorf("restored: version %d after %d", c.Version, flushed.Version)
+	}
+}
