@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/laurocaetano/foxtail/engine/internal/core"
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/glob"
+)
 
 // The command table, replies and errors.
 
@@ -67,7 +71,7 @@ func ReplyHelp(r Reply, name []byte) { core.ReplyHelp(r, name) }
 func Help(words []string) string { return core.Help(words) }
 
 // Arg is one argument of a command, as COMMAND DOCS describes it.
-type Arg = core.Arg
+type Arg = cmdsyntax.Arg
 
 // These constants are described at core.ErrWrongType.
 const (
@@ -120,11 +124,11 @@ type Event = core.Event
 type Listener = core.Listener
 
 // Match reports whether s matches the glob-style pattern as Redis understands it: * ? [abc] [^a-z] and \ to escape.
-func Match(pattern, s []byte) bool { return core.Match(pattern, s) }
+func Match(pattern, s []byte) bool { return glob.Match(pattern, s) }
 
 // MatchWithin is Match with a limit on the work, which is counted in bytes of the pattern that are tried.
 func MatchWithin(pattern, s []byte, limit int) (matched bool, work int) {
-	return core.MatchWithin(pattern, s, limit)
+	return glob.MatchWithin(pattern, s, limit)
 }
 
 // EqualFold reports whether b is a word, in any case.

@@ -70,7 +70,7 @@ func sizesOf(t *testing.T, e *Engine) string {
 		if space == nil {
 			continue
 		}
-		space.Range(nil, nil, false, func(rec record) bool {
+		space.Range(nil, nil, false, func(rec Record) bool {
 			sum += rec.Size()
 			fmt.Fprintf(&sizes, "%d %q: %d\n", db, rec.Key(), rec.Size())
 			return true

@@ -3,6 +3,8 @@ package core
 import (
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/glob"
 )
 
 // A session checks a command against its user before it proposes it. What a script calls is known
@@ -36,7 +38,7 @@ func NoPermCommand(user, name string) Error {
 	if user == "" { // where that is not known
 		who = "This user"
 	}
-	return Error(oneLine("NOPERM " + who + " has no permissions to run the '" + name + "' command"))
+	return Error(OneLine("NOPERM " + who + " has no permissions to run the '" + name + "' command"))
 }
 
 // Reply is the error for a command that Check denies because of object.
@@ -124,7 +126,7 @@ func (u *ACLUser) ChannelOK(channel []byte, isPattern bool) bool {
 // channelOK allows a pattern only if it is a rule word by word.
 func (s *ACLSelector) channelOK(channel []byte, isPattern bool) bool {
 	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
-		return isPattern && p == string(channel) || !isPattern && Match([]byte(p), channel)
+		return isPattern && p == string(channel) || !isPattern && glob.Match([]byte(p), channel)
 	})
 }
 
@@ -159,7 +161,7 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 			if !s.keyOK(args[at], read, write) {
 				return string(args[at]), false
 			}
-			if reads := cmd.Keys[i].reads; reads != nil && !s.keyOK(args[at], true, write) && reads(args, at) {
+			if reads := cmd.Keys[i].ReadsValue; reads != nil && !s.keyOK(args[at], true, write) && reads(args, at) {
 				return string(args[at]), false
 			}
 		}
@@ -169,13 +171,13 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 
 func (s *ACLSelector) keyOK(key []byte, read, write bool) bool {
 	return slices.ContainsFunc(s.Keys, func(k ACLKey) bool {
-		return (k.Read || !read) && (k.Write || !write) && Match([]byte(k.Pattern), key)
+		return (k.Read || !read) && (k.Write || !write) && glob.Match([]byte(k.Pattern), key)
 	})
 }
 
 // denied is the error of a call that the script's user may not make; "": it may.
 func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
-	e := h.caller.e
+	e := h.caller.E
 	if e.entry.user == "" {
 		return ""
 	}

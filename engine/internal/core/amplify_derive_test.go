@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
 // largeKeys has the key that suits a group of commands.txt. Rows of other groups get each of everyType.
@@ -86,7 +88,7 @@ func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[i
 	}
 }
 
-func (d derivation) candidates(name string, syntax []Arg) iter.Seq[[][]byte] {
+func (d derivation) candidates(name string, syntax []cmdsyntax.Arg) iter.Seq[[][]byte] {
 	return func(yield func([][]byte) bool) {
 		for d.choice = range valueChoices {
 			d.args = args(strings.ReplaceAll(name, "|", " "))
@@ -97,14 +99,14 @@ func (d derivation) candidates(name string, syntax []Arg) iter.Seq[[][]byte] {
 	}
 }
 
-func hasChoices(list []Arg) bool {
-	return slices.ContainsFunc(list, func(a Arg) bool {
+func hasChoices(list []cmdsyntax.Arg) bool {
+	return slices.ContainsFunc(list, func(a cmdsyntax.Arg) bool {
 		return a.Optional || a.Multiple || a.Type == "oneof" || hasChoices(a.Args)
 	})
 }
 
 // sequence adds arguments, for the repetition with a number.
-func (d *derivation) sequence(list []Arg, number int) {
+func (d *derivation) sequence(list []cmdsyntax.Arg, number int) {
 	for _, a := range list {
 		widens := a.Multiple || a.Name == "count" || a.Name == "path" || a.Type == "pattern"
 		if a.Optional && (!d.options || !widens && d.rng.IntN(2) == 0) {
@@ -124,13 +126,13 @@ func (d *derivation) sequence(list []Arg, number int) {
 	}
 }
 
-func (d *derivation) token(a Arg) {
+func (d *derivation) token(a cmdsyntax.Arg) {
 	if a.Token != "" {
 		d.args = append(d.args, []byte(a.Token))
 	}
 }
 
-func (d *derivation) argument(a Arg, number int) {
+func (d *derivation) argument(a cmdsyntax.Arg, number int) {
 	word := d.key
 	switch {
 	case a.Type == "pure-token":
@@ -141,7 +143,7 @@ func (d *derivation) argument(a Arg, number int) {
 	case a.Type == "oneof":
 		one := a.Args[d.rng.IntN(len(a.Args))]
 		one.Optional = false
-		d.sequence([]Arg{one}, number)
+		d.sequence([]cmdsyntax.Arg{one}, number)
 		return
 	case a.Type == "key" && (strings.HasPrefix(a.Name, "d") || a.Name == "newkey" || a.Token != ""):
 		word = "destination"

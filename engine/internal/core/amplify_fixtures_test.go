@@ -114,7 +114,7 @@ func newFixtures(t *testing.T, z sizes) *fixtures {
 	}
 	f.search.discard() // open builds the indexes
 	f.values.templates = map[string]bool{}
-	f.values.engine.data.dbs[templatesDB].space.Range(nil, nil, false, func(rec record) bool {
+	f.values.engine.data.dbs[templatesDB].space.Range(nil, nil, false, func(rec Record) bool {
 		f.values.templates[string(rec.Key())] = true
 		return true
 	})
@@ -318,7 +318,7 @@ func (f *fixture) checkUnchanged(t testing.TB, r request, isReplicated bool) fin
 // digestOfDB leaves out the change stream, whose IDs depend on the log, unless it has entries.
 func digestOfDB(e *Engine) (sum [sha1.Size]byte) {
 	if space := e.data.dbs[0].space; space != nil {
-		space.Range(nil, nil, false, func(rec record) bool {
+		space.Range(nil, nil, false, func(rec Record) bool {
 			if string(rec.Key()) != "changes" || value.Len(rec) > 0 {
 				d := newStateDigest()
 				d.write(rec.Key())

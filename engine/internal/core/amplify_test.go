@@ -295,7 +295,7 @@ func checkAccount(e *Engine, most int) finding {
 		return finding{}
 	}
 	counted := space.DataBytes()
-	space.Range(nil, nil, false, func(rec record) bool {
+	space.Range(nil, nil, false, func(rec Record) bool {
 		sum += rec.Size()
 		return true
 	})
@@ -327,31 +327,31 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 	const expensive = priceBudget + 1
 	planted := map[string]func(c *Call){
 		string(escapesYield): func(*Call) { spin(15*time.Millisecond, func() {}) },
-		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.did(ShortRead) }) },
+		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.Did(ShortRead) }) },
 		string(escapesKill): func(c *Call) {
-			c.charge(expensive)
-			c.did(ShortRead)
-			spin(time.Minute, func() { c.e.pauses.did(ShortRead) })
+			c.Charge(expensive)
+			c.Did(ShortRead)
+			spin(time.Minute, func() { c.E.pauses.did(ShortRead) })
 		},
 		string(escapesUndo): func(c *Call) {
 			c.Delete(c.Args[1])
-			c.charge(expensive)
+			c.Charge(expensive)
 		},
 		string(escapesMemory): func(c *Call) {
 			var hoard [][]byte
 			for range 1000 {
 				hoard = append(hoard, make([]byte, 256<<10))
-				c.e.pauses.did(ShortRead)
+				c.E.pauses.did(ShortRead)
 			}
 			runtime.KeepAlive(hoard)
 		},
 		string(escapesAccount): func(c *Call) {
 			for i := range 64 { // the keyspace counts the objects that changed last again and again
-				c.makeStream([]byte{byte(i)})
+				c.MakeStream([]byte{byte(i)})
 			}
-			c.did(ShortRead)
-			rec, _ := c.find(c.Args[1])
-			c.listOf(rec).PushBack(make([]byte, 1000)) // without editList
+			c.Did(ShortRead)
+			rec, _ := c.Lookup(c.Args[1])
+			c.ListOf(rec).PushBack(make([]byte, 1000)) // without EditList
 		},
 	}
 	a.attempts = 2
@@ -372,7 +372,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 		}
 	}
 	row.Do = func(c *Call) {
-		c.SetString(c.Args[2], make([]byte, 1<<20), noTTL)
+		c.SetString(c.Args[2], make([]byte, 1<<20), NoTTL)
 		c.OK()
 	}
 	if failures := a.tryRow(t, row); !strings.Contains(strings.Join(failures, ""), "accounted bytes") {

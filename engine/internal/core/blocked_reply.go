@@ -15,7 +15,7 @@ func newServedReply() *servedReply {
 }
 
 // mayTakeMany reports whether a blocked call gets its reply through a servedReply.
-func mayTakeMany(call *blockedCall, rec record, found bool, level int) bool {
+func mayTakeMany(call *blockedCall, rec Record, found bool, level int) bool {
 	if !found || value.Len(rec) <= ShortRead {
 		return false
 	}

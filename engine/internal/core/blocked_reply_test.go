@@ -51,7 +51,7 @@ func TestServingManyElementsPauses(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, want := string(sink.served.out), string(n.reply.out)
-			if got != want || strings.Count(got, "\n") < elements || pauses < elements/changeMax {
+			if got != want || strings.Count(got, "\n") < elements || pauses < elements/ChangeMax {
 				t.Errorf("%s in RESP%d: %.60q after %d pauses, want %.60q", call, proto, got, pauses, want)
 			}
 		}

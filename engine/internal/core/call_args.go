@@ -3,7 +3,9 @@ package core
 import (
 	"math"
 	"math/big"
+	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -16,22 +18,22 @@ const (
 	errTimeoutNegative Error = "ERR timeout is negative"
 )
 
-// argTimeout reads argument i as seconds and returns the time at which they are
-// over; 0 is never. Parts of a millisecond count as a whole one. It computes in
-// extended precision, as Redis does.
-func (c *Call) argTimeout(i int) (deadlineMs int64, ok bool) {
+// ArgTimeout parses argument i as a timeout in seconds, and returns the time at which the timeout ends, or 0 for never.
+// A fraction of a millisecond is rounded up, in extended precision as in Redis. If ok is false, ArgTimeout has replied
+// with an error.
+func (c *Call) ArgTimeout(i int) (deadlineMs int64, ok bool) {
 	if c.serving != nil {
 		return 0, true // the call has waited; its deadline is known
 	}
 	if seconds, isInt := value.ParseInt(c.Args[i]); isInt && seconds >= 0 && seconds <= math.MaxInt64/1000 {
 		return c.deadlineAfter(seconds * 1000)
 	}
-	var x longDouble
-	if !x.parse(c.Args[i]) {
+	var x longdouble.Float
+	if !x.Parse(c.Args[i]) {
 		c.Err(errTimeoutFloat)
 		return 0, false
 	}
-	if x.inf {
+	if x.Inf {
 		if c.Args[i][0] == '-' {
 			c.Err(errTimeoutNegative)
 		} else {
@@ -39,19 +41,19 @@ func (c *Call) argTimeout(i int) (deadlineMs int64, ok bool) {
 		}
 		return 0, false
 	}
-	x.f.Mul(&x.f, new(big.Float).SetPrec(longDoubleBits).SetInt64(1000))
-	ms, exact := x.f.Int64()
-	if !x.f.IsInt() && x.f.Sign() > 0 {
+	x.F.Mul(&x.F, new(big.Float).SetPrec(longdouble.Bits).SetInt64(1000))
+	ms, exact := x.F.Int64()
+	if !x.F.IsInt() && x.F.Sign() > 0 {
 		ms++
-	} else if x.f.IsInt() && exact != big.Exact && x.f.Sign() > 0 {
+	} else if x.F.IsInt() && exact != big.Exact && x.F.Sign() > 0 {
 		c.Err(errTimeoutRange)
 		return 0, false
 	}
 	return c.deadlineAfter(ms)
 }
 
-// argTimeoutMs is argTimeout for milliseconds.
-func (c *Call) argTimeoutMs(i int) (deadlineMs int64, ok bool) {
+// ArgTimeoutMs is ArgTimeout for a timeout in milliseconds.
+func (c *Call) ArgTimeoutMs(i int) (deadlineMs int64, ok bool) {
 	if c.serving != nil {
 		return 0, true
 	}
@@ -77,8 +79,8 @@ func (c *Call) deadlineAfter(ms int64) (deadlineMs int64, ok bool) {
 	return c.nowMs + ms, true
 }
 
-// errLexRange is the reply to an argument that lexBound refuses.
-const errLexRange Error = "ERR min or max not valid string range item"
+// ErrLexRange is the reply to an argument that ParseLexBound refuses.
+const ErrLexRange Error = "ERR min or max not valid string range item"
 
 // EqualFold reports whether b is a word, in any case. REQUIRES: word is in lower case.
 func EqualFold(b []byte, word string) bool {
@@ -95,4 +97,146 @@ func EqualFold(b []byte, word string) bool {
 		}
 	}
 	return true
+}
+
+// ArgCursor parses argument i as the cursor of a scan. If it returns false, ArgCursor has replied with an error.
+func (c *Call) ArgCursor(i int) (uint64, bool) {
+	cursor, isInt := value.ParseCursor(c.Args[i])
+	if c.Level() >= 4 && isInt {
+		isInt = len(c.Args[i]) > 0 && (c.Args[i][0] != '-' || cursor == 0)
+	}
+	if !isInt {
+		c.Err(ErrInvalidCursor)
+	}
+	return cursor, isInt
+}
+
+// ReplyElement replies with one element of a collection, and counts the steps for a large element.
+func (c *Call) ReplyElement(e value.Element) {
+	if e.IsInt {
+		c.Bulk(c.Workspace().Text(&e))
+		return
+	}
+	if c.Bulk(e.Str); len(e.Str) >= largeElement {
+		DidServing(c, StepsFor(len(e.Str)))
+	}
+}
+
+// ElementText returns the bytes of an element, without a copy unless the element is an integer.
+func ElementText(e value.Element) []byte {
+	if e.IsInt {
+		return e.Append(nil)
+	}
+	return e.Str
+}
+
+// ReplyStreamID replies with the ID of a stream entry.
+func (c *Call) ReplyStreamID(id value.StreamID) {
+	c.Bulk(id.Append(c.Scratch()))
+}
+
+// ReplySubcommandSyntax replies with the error for a subcommand whose arguments are not valid.
+func (c *Call) ReplySubcommandSyntax() {
+	name := string(Truncate(c.Args[1], 128))
+	parent, _, _ := strings.Cut(c.Command().Name, "|")
+	c.Err(Error(OneLine("ERR unknown subcommand or wrong number of arguments for '" + name + "'. Try " +
+		strings.ToUpper(parent) + " HELP.")))
+}
+
+// ExpireUnit is the unit of an expiry, and whether it is relative.
+type ExpireUnit uint8
+
+const (
+	ExpireNone ExpireUnit = iota
+	ExpireSeconds
+	ExpireMs
+	ExpireUnixSeconds
+	ExpireUnixMs
+)
+
+// ExpireUnitOf returns the unit of the time that follows EX, PX, EXAT or PXAT, and ExpireNone for any other word.
+func ExpireUnitOf(arg []byte) ExpireUnit {
+	switch {
+	case EqualFold(arg, "ex"):
+		return ExpireSeconds
+	case EqualFold(arg, "px"):
+		return ExpireMs
+	case EqualFold(arg, "exat"):
+		return ExpireUnixSeconds
+	case EqualFold(arg, "pxat"):
+		return ExpireUnixMs
+	}
+	return ExpireNone
+}
+
+// ArgDeadline converts an expiry argument into Unix milliseconds. If ok is false, ArgDeadline has replied with an
+// error, because the time is out of range, or is relative and not positive.
+func (c *Call) ArgDeadline(arg []byte, unit ExpireUnit) (unixMs int64, ok bool) {
+	n, isInt := value.ParseInt(arg)
+	if !isInt {
+		c.Err(ErrNotInt)
+		return 0, false
+	}
+	if n > 0 {
+		if unixMs, ok = c.ToUnixMs(n, unit); ok && unixMs > 0 {
+			return unixMs, true
+		}
+	}
+	c.Err(InvalidExpireError(c.Command()))
+	return 0, false
+}
+
+// ToUnixMs converts an expiry time of the given unit into Unix milliseconds. ok is false if the result overflows.
+func (c *Call) ToUnixMs(n int64, unit ExpireUnit) (unixMs int64, ok bool) {
+	if unit == ExpireSeconds || unit == ExpireUnixSeconds {
+		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
+			return 0, false
+		}
+		n *= 1000
+	}
+	if unit == ExpireSeconds || unit == ExpireMs {
+		if n > math.MaxInt64-c.NowMs() {
+			return 0, false
+		}
+		n += c.NowMs()
+	}
+	return n, true
+}
+
+// InvalidExpireError returns the reply to an expiry time that is out of range.
+func InvalidExpireError(cmd *Command) Error {
+	return Error("ERR invalid expire time in '" + cmd.Name + "' command")
+}
+
+// ReplyString is Call.ReplyValue, and also counts the steps for a long value.
+func ReplyString(c *Call, rec Record) {
+	c.ReplyValue(rec)
+	if n := len(rec.Value()); n >= largeElement {
+		c.Did(StepsFor(n))
+	}
+}
+
+// NewVectorSetID returns an identity for a set that is new under its key. It is exact as a number of Lua or JavaScript.
+func NewVectorSetID(c *Call) uint64 { return c.Rand().Uint64N(1 << 53) }
+
+// ParseIntIn parses an integer, and reports whether the integer is between least and most, inclusive.
+func ParseIntIn(arg []byte, least, most int) (int, bool) {
+	n, ok := value.ParseInt(arg)
+	return int(n), ok && n >= int64(least) && n <= int64(most)
+}
+
+// ParseLexBound parses one end of a lexicographical range. open is true for an exclusive bound, and end is -1 for "-",
+// 1 for "+", and otherwise 0.
+func ParseLexBound(b []byte) (member []byte, open bool, end int8, ok bool) {
+	switch {
+	case len(b) == 1 && b[0] == '-':
+		return nil, false, -1, true
+	case len(b) == 1 && b[0] == '+':
+		return nil, false, 1, true
+	case len(b) > 0 && b[0] == '(':
+		return b[1:], true, 0, true
+	case len(b) > 0 && b[0] == '[':
+		return b[1:], false, 0, true
+	}
+	return nil, false, 0, false
 }

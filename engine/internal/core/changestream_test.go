@@ -40,7 +40,7 @@ const unseen = "a value that is in no entry"
 
 func (f *consumer) copyAll() {
 	f.keys = map[string]string{}
-	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec record) bool {
+	f.n.e.data.dbs[0].space.Prefix([]byte("k"), func(rec Record) bool {
 		f.keys[string(rec.Key())] = unseen
 		if value.TypeOf(rec) == value.TypeString && len(rec.Value()) <= changeValueMax {
 			f.keys[string(rec.Key())] = string(rec.Value())

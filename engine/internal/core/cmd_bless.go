@@ -1,18 +1,20 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/value"
+import (
+	"github.com/laurocaetano/foxtail/engine/value"
+)
 
 // BLESS gives a key the flag NO-EVICT, which eviction spares (evict.go). The flag is in the key's record. It stays when
 // the value is replaced, goes with the key when that is renamed, moved or copied, and ends when the key does.
 
 const noEvict = "NO-EVICT"
 
-var _ = command("bless", -2, 0, nil).from(4)
-var _ = command("bless|help", 2, Loading|Stale|CatKeyspace, cmdHelp).from(4)
-var _ = command("bless|set", 4, Write|DenyOOM|Fast|CatDangerous, cmdBlessSet,
-	KeyAt(2, KeyRW|KeyUpdate)).from(4).verbatim()
-var _ = command("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
-	KeyAt(2, KeyRW|KeyUpdate)).from(4).verbatim()
+var _ = Register("bless", -2, 0, nil).SinceLevel(4)
+var _ = Register("bless|help", 2, Loading|Stale|CatKeyspace, HandleHelp).SinceLevel(4)
+var _ = Register("bless|set", 4, Write|DenyOOM|Fast|CatDangerous, cmdBlessSet,
+	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(4).Verbatim()
+var _ = Register("bless|clear", 4, Write|Fast|CatDangerous, cmdBlessClear,
+	KeyAt(2, KeyRW|KeyUpdate)).SinceLevel(4).Verbatim()
 
 func cmdBlessSet(c *Call)   { c.changeBlessing(true, "bless") }
 func cmdBlessClear(c *Call) { c.changeBlessing(false, "unbless") }
@@ -23,7 +25,7 @@ func (c *Call) changeBlessing(blessed bool, event string) {
 		c.Err(ErrSyntax)
 	case !c.Exists(key):
 		c.Err(ErrNoSuchKey)
-	case c.space().Bless(key, blessed, c.e.entry.index):
+	case c.space().Bless(key, blessed, c.E.entry.index):
 		c.Notify(NotifyGeneric, event, key)
 		c.Int(1)
 	default:
@@ -31,7 +33,7 @@ func (c *Call) changeBlessing(blessed bool, event string) {
 	}
 }
 
-var _ = command("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).from(4)
+var _ = Register("bless|get", 3, ReadOnly|Fast|CatKeyspace, cmdBlessGet, KeyAt(2, KeyRO)).SinceLevel(4)
 
 func cmdBlessGet(c *Call) {
 	switch rec, found := c.findIn(c.db, c.Args[2]); {
@@ -45,7 +47,7 @@ func cmdBlessGet(c *Call) {
 	}
 }
 
-var _ = command("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).from(4).priced(blessScanPrice).
+var _ = Register("bless|scan", -4, ReadOnly|CatKeyspace, cmdBlessScan).SinceLevel(4).Priced(blessScanPrice).
 	ForWholeDB(JoinNone, replyEndOfScan).With(ByCursor)
 
 // cmdBlessScan walks through all keys, as the blessed ones have no index. COUNT is for those that it replies with.
@@ -68,21 +70,21 @@ func cmdBlessScan(c *Call) {
 		c.Err(ErrSyntax)
 		return
 	}
-	blessed := c.e.data.blessedIn(c.db)
-	if blessed == 0 && (c.db != 0 || !c.e.data.lacksPart()) {
+	blessed := c.E.data.blessedIn(c.db)
+	if blessed == 0 && (c.db != 0 || !c.E.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}
-	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
+	keysPerBlessed := int64(c.E.data.lenOf(c.db)/max(blessed, 1) + 1)
 	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
-		func(_ []byte, rec record) bool { return rec.Blessed() }))
+		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
 
 // blessScanCount is the COUNT of a BLESS SCAN without one.
 const blessScanCount = 1024
 
 func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
-	return min(h.caller.e.data.lenOf(h.db), scanWork)
+	return min(h.caller.E.data.lenOf(h.db), scanWork)
 }
 
 // blessedIn returns the number of blessed keys that a database has here.
@@ -93,21 +95,26 @@ func (ds *dataset) blessedIn(db int) (n int) {
 	return n
 }
 
-// isBlessed and blessAgain are for commands that replace a value by deleting its key first:
+// IsBlessed and BlessAgain are for commands that replace a value by deleting its key first:
 //
-//	defer c.blessAgain(key, c.isBlessed(key))
+//	defer c.BlessAgain(key, c.IsBlessed(key))
 
-func (c *Call) isBlessed(key []byte) bool {
-	if space := c.e.data.dbs[c.db].space; space == nil || space.Blessed() == 0 {
+// IsBlessed reports whether key is protected from eviction (BLESS). A command that replaces a value by deleting the key
+// first keeps that protection:
+//
+//	defer c.BlessAgain(key, c.IsBlessed(key))
+func (c *Call) IsBlessed(key []byte) bool {
+	if space := c.E.data.dbs[c.db].space; space == nil || space.Blessed() == 0 {
 		return false
 	}
 	rec, found := c.findIn(c.db, key)
 	return found && rec.Blessed()
 }
 
-func (c *Call) blessAgain(key []byte, wasBlessed bool) {
+// BlessAgain restores the protection that IsBlessed has reported, if the key exists.
+func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 	if wasBlessed {
-		c.space().Bless(key, true, c.e.entry.index)
+		c.space().Bless(key, true, c.E.entry.index)
 	}
 }
 

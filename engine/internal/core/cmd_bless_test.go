@@ -45,8 +45,8 @@ func TestBlessedKeysInRDBFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		rec, _ := e.data.dbs[0].space.Get([]byte("k"))
-		if blessed := e.Stats().BlessedKeys; blessed != 1 || !rec.Blessed() || deadlineOf(rec) == 0 {
-			t.Errorf("version %d: %d blessed; k: %v until %d", f.Version, blessed, rec.Blessed(), deadlineOf(rec))
+		if blessed := e.Stats().BlessedKeys; blessed != 1 || !rec.Blessed() || DeadlineOf(rec) == 0 {
+			t.Errorf("version %d: %d blessed; k: %v until %d", f.Version, blessed, rec.Blessed(), DeadlineOf(rec))
 		}
 	}
 }

@@ -144,7 +144,7 @@ func TestIncrexOfIntegersNearTheLimits(t *testing.T) {
 func TestLongStringIsReplacedAfterAppend(t *testing.T) {
 	r, n := rand.New(rand.NewPCG(5, 5)), newNode(t)
 	for round := range 6 {
-		val := randomBytes(r, refMin+100, 256)
+		val := randomBytes(r, RefMin+100, 256)
 		n.do(append(args("SET k"), val))
 		n.do(args("APPEND k tail"))
 		read := [][][]byte{args("GETEX k"), append(args("GETSET k"), val[1:]), args("GETRANGE k 0 -1")}[round%3]

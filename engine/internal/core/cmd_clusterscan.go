@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/glob"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -18,8 +19,8 @@ func ParseSlot(arg []byte) (slot int, ok bool) {
 
 // Unlike SCAN, it goes through all shards for a client of Redis Cluster, too. Any node takes any cursor, so the cursors
 // are those of SCAN, and need no tag that leads to a node.
-var _ = command("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).from(4).
-	priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
+var _ = Register("clusterscan", -2, ReadOnly|CatKeyspace, cmdClusterscan).SinceLevel(4).
+	Priced(func(*Pricer, *Command, [][]byte) int { return scanWork }).
 	ForWholeDB(JoinNone, nil).With(ByCursor)
 
 func cmdClusterscan(c *Call) {
@@ -32,25 +33,25 @@ func cmdClusterscan(c *Call) {
 	if !ok {
 		return
 	}
-	o, ok := c.parseScanOptions(2)
+	o, ok := c.ArgScanOptions(2)
 	if !ok {
 		return
 	}
 	want := typeNamed(o.typeName)
 	if o.typeName != nil && want == value.TypeNone {
-		c.Err(Error(oneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
+		c.Err(Error(OneLine(fmt.Sprintf("ERR unknown type name '%.128s'", o.typeName))))
 		return
 	}
 	if slot >= 0 { // keys are not kept by slot: hardly any of those that it looks at is one for the reply
-		o.count = scanWork
+		o.Count = scanWork
 	}
-	matcher := newGlobFilter(c, o.pattern)
-	keys, next := c.collect(nil, cursor, o.count, func(key []byte, rec record) bool {
-		c.did(len(key) / globBytesPerStep) // for its slot
-		return (slot < 0 || SlotOf(key) == slot) && matcher.keeps(key) &&
+	matcher := NewGlobFilter(c, o.Pattern)
+	keys, next := c.collect(nil, cursor, o.Count, func(key []byte, rec Record) bool {
+		c.Did(len(key) / glob.BytesPerStep) // for its slot
+		return (slot < 0 || SlotOf(key) == slot) && matcher.Keeps(key) &&
 			(o.typeName == nil || value.TypeOf(rec) == want)
 	})
-	if !matcher.stopped {
+	if !matcher.Stopped {
 		c.replyScan(keys, next)
 	}
 }

@@ -29,7 +29,7 @@ func DebugCommand(sub []byte) *Command {
 }
 
 func cmdDebugObject(c *Call) {
-	rec, found := c.find(c.Args[2])
+	rec, found := c.Lookup(c.Args[2])
 	if !found {
 		c.Err("ERR no such key")
 		return
@@ -40,20 +40,20 @@ func cmdDebugObject(c *Call) {
 		return p[:0]
 	}
 	count(encodeState(nil, rec, count))
-	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
+	idle := max(c.shownMs-c.E.entry.indexTimes.timeOf(rec.Version(), c.E.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
-		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
+		(c.E.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
 // encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots
 // and links, which are others at a replica of the cluster.
-func encodeState(dst []byte, rec record, flush func([]byte) []byte) []byte {
+func encodeState(dst []byte, rec Record, flush func([]byte) []byte) []byte {
 	dst = append(dst, byte(value.TypeOf(rec)))
 	if rec.Blessed() {
 		dst[len(dst)-1] |= 0x80
 	}
-	dst = binary.AppendUvarint(dst, uint64(deadlineOf(rec)))
+	dst = binary.AppendUvarint(dst, uint64(DeadlineOf(rec)))
 	switch obj := rec.Object().(type) {
 	case *value.VectorSet:
 		return obj.ContentsPieces(dst, flush)
@@ -79,7 +79,7 @@ func (d *stateDigest) write(p []byte) []byte {
 }
 
 // finish adds what a key holds, returns the digest, and begins the next one.
-func (d *stateDigest) finish(rec record) [sha1.Size]byte {
+func (d *stateDigest) finish(rec Record) [sha1.Size]byte {
 	d.buf = d.hash.Sum(d.write(encodeState(d.buf[:0], rec, d.write)))
 	d.hash.Reset()
 	return [sha1.Size]byte(d.buf)
@@ -91,13 +91,13 @@ func (d *stateDigest) finish(rec record) [sha1.Size]byte {
 func cmdDebugDigest(c *Call) {
 	var sum [sha1.Size]byte
 	d := newStateDigest()
-	for i := range c.e.data.dbs {
-		space := c.e.data.dbs[i].space
-		if space == nil || !c.e.data.isHere(i) {
+	for i := range c.E.data.dbs {
+		space := c.E.data.dbs[i].space
+		if space == nil || !c.E.data.isHere(i) {
 			continue
 		}
 		snap := space.Snapshot()
-		snap.Each(func(rec record) bool {
+		snap.Each(func(rec Record) bool {
 			d.buf = d.write(binary.AppendUvarint(binary.AppendUvarint(d.buf[:0], uint64(i)), uint64(len(rec.Key()))))
 			d.write(rec.Key())
 			xor(&sum, d.finish(rec))
@@ -118,7 +118,7 @@ func cmdDebugDigestValue(c *Call) {
 	c.Array(len(c.Args) - 2)
 	for _, key := range c.Args[2:] {
 		var sum [sha1.Size]byte
-		if rec, found := c.find(key); found {
+		if rec, found := c.Lookup(key); found {
 			sum = newStateDigest().finish(rec)
 		}
 		c.Status(hex.EncodeToString(sum[:]))

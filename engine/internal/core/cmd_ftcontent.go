@@ -53,7 +53,7 @@ type returnedField struct {
 // documentWork counts the work of a JSON path. It can't end the query, but the next call of work finds the same reason.
 func (s *searchRun) documentWork(steps int) {
 	s.steps += steps
-	s.c.did(steps)
+	s.c.Did(steps)
 }
 
 // parsedPathsMax bounds the bytes of the paths of RETURN that are kept parsed, as each takes about fifty then. Further
@@ -114,7 +114,7 @@ func (l *contentLoader) chooseFields() {
 }
 
 func (l *contentLoader) parsePath(text string) *jsondoc.Path {
-	l.count(len(text) * bytesPerStep / 8)
+	l.count(len(text) * BytesPerStep / 8)
 	return pathOrNil(text)
 }
 
@@ -304,7 +304,7 @@ func (l *contentLoader) appendText(dst []byte, v jsondoc.Value) []byte {
 		return dst
 	}
 	budget := jsondoc.Budget{Limit: math.MaxInt, Pause: func(steps int) {
-		l.count(min(steps, ShortRead) / jsonStepsPerElement * bytesPerStep)
+		l.count(min(steps, ShortRead) / JsonStepsPerElement * BytesPerStep)
 	}}
 	p := jsondoc.Printer{Text: dst, Budget: &budget}
 	if p.Value(v); p.Err != nil && l.err == nil { // its limit is the same
@@ -331,7 +331,7 @@ func (l *contentLoader) keep(text []byte) []byte {
 	kept := l.room[:len(text):len(text)]
 	for at := 0; at < len(text); at += scratchBytesMax {
 		if copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))]); at > 0 {
-			l.c.did(scratchBytesMax / 512)
+			l.c.Did(scratchBytesMax / 512)
 		}
 	}
 	l.room = l.room[len(text):]
@@ -345,7 +345,7 @@ func (l *contentLoader) count(bytes int) {
 	case l.bytes > contentBytesMax:
 		l.err = errContentTooLarge
 	default:
-		l.err = l.work(1 + bytes/bytesPerStep)
+		l.err = l.work(1 + bytes/BytesPerStep)
 	}
 }
 

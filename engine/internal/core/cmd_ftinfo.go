@@ -10,7 +10,7 @@ import (
 
 // The commands that tell about search indexes.
 
-var _ = ftCommand("ft._list", 1, ReadOnly, cmdFtList).priced(catalogPrice)
+var _ = ftCommand("ft._list", 1, ReadOnly, cmdFtList).Priced(catalogPrice)
 
 func cmdFtList(c *Call) {
 	c.Set(c.catalog().len())
@@ -28,7 +28,7 @@ func replyWord(r Reply, text string) {
 	}
 }
 
-var _ = ftCommand("ft.aliaslist", 2, ReadOnly, cmdFtAliaslist).priced(catalogPrice)
+var _ = ftCommand("ft.aliaslist", 2, ReadOnly, cmdFtAliaslist).Priced(catalogPrice)
 
 func cmdFtAliaslist(c *Call) {
 	switch def := c.catalog().named(string(c.Args[1])); {
@@ -76,11 +76,11 @@ func (f *indexFigures) add(other indexFigures) {
 // figures returns those of an index in some keyspaces. In Apply it is completed first (X3). A read builds one slice, so
 // that a small index is never seen unfinished. If ok is false, it has replied that the index does not fit.
 func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok bool) {
-	ix := &c.e.indexes
+	ix := &c.E.indexes
 	switch {
 	case def.state == indexFailed:
 	case c.applying || ix.frozen:
-		c.charge(ix.buildPrice(def, numbers))
+		c.Charge(ix.buildPrice(def, numbers))
 		if _, ok = c.completeIndex(def, numbers); !ok {
 			return sum, false
 		}
@@ -107,11 +107,11 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok boo
 	return sum, true
 }
 
-var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).priced(searchPrice).visiting(visitInfo)
+var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).Priced(searchPrice).visiting(visitInfo)
 
 func cmdFtInfo(c *Call) {
 	if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
-		if f, ok := c.figures(def, c.e.data.numbers(c.db)); ok {
+		if f, ok := c.figures(def, c.E.data.numbers(c.db)); ok {
 			replyInfo(c.Reply, def, f)
 		}
 	}

@@ -29,7 +29,7 @@ func TestTimeoutOfWholeSeconds(t *testing.T) {
 		var valid [2]bool
 		for i, text := range []string{seconds, seconds + ".0"} {
 			c := Call{Reply: Discard, Args: args(text), nowMs: 1_700_000_000_000}
-			deadlines[i], valid[i] = c.argTimeout(0)
+			deadlines[i], valid[i] = c.ArgTimeout(0)
 		}
 		if deadlines[0] != deadlines[1] || valid[0] != valid[1] {
 			t.Errorf("%s seconds: deadlines %v, valid %v", seconds, deadlines, valid)

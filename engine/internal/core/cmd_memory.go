@@ -4,7 +4,7 @@ package core
 // record's header, and its places in the hash index and in the ordered tree.
 const keyOverhead = 40
 
-var _ = command("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).walksKeys(1)
+var _ = Register("memory|usage", -3, ReadOnly, cmdMemoryUsage, KeyAt(2, KeyRO)).WalksKeys(1)
 
 // cmdMemoryUsage replies with the memory of a key. The lengths of all that it
 // holds are known, so SAMPLES is checked and has no effect.
@@ -23,7 +23,7 @@ func cmdMemoryUsage(c *Call) {
 			return
 		}
 	}
-	rec, found := c.find(c.Args[2])
+	rec, found := c.Lookup(c.Args[2])
 	if !found {
 		c.Null()
 		return

@@ -61,12 +61,12 @@ const pieceArgs = 4
 // hasPiece reports whether the arguments of RESTORE end with the option.
 func hasPiece(c *Call) bool {
 	at := len(c.Args) - pieceArgs
-	return at >= 4 && c.e.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
+	return at >= 4 && c.E.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
 }
 
 // pieceOf reads the option without a reply. REQUIRES: hasPiece.
 func pieceOf(c *Call) (p restorePiece, fault Error) {
-	if c.inScript || c.inExec && !c.e.source.obeys {
+	if c.inScript || c.inExec && !c.E.source.obeys {
 		return p, errPieceNested
 	}
 	var numbers [pieceArgs - 1]int64
@@ -80,8 +80,8 @@ func pieceOf(c *Call) (p restorePiece, fault Error) {
 	if n := len(c.Args[3]); n == 0 || n > pieceBytesMax || p.size > transferBytesMax || p.offset > p.size-n {
 		return p, errPieceRange
 	}
-	if c.e.source.obeys {
-		p.name.began = c.e.source.state.Began
+	if c.E.source.obeys {
+		p.name.began = c.E.source.state.Began
 	}
 	return p, ""
 }
@@ -103,7 +103,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		c.Err(fault)
 		return
 	}
-	ts, piece := &c.e.data.transfers, c.Args[3]
+	ts, piece := &c.E.data.transfers, c.Args[3]
 	t := ts.take(p.name)
 	if t.received == 0 {
 		t.size = p.size
@@ -117,16 +117,16 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 	case t.received == 0 && t.began == 0 && len(ts.list) >= transfersMax:
 		c.Err(errTransfers)
 		return
-	case beginsString && int64(t.size) > c.e.opt.StringBytesMax+stringPayloadOverhead:
+	case beginsString && int64(t.size) > c.E.opt.StringBytesMax+stringPayloadOverhead:
 		c.Err("ERR Bad data format")
 		return
 	case beginsString && !affordsString(c, t.size):
 		return
 	default:
 		t.add(piece)
-		c.did(1 + len(piece)/bytesPerStep)
+		c.Did(1 + len(piece)/BytesPerStep)
 	}
-	if t.lastMs = c.e.entry.clockMs; t.received < t.size {
+	if t.lastMs = c.E.entry.clockMs; t.received < t.size {
 		ts.put(t)
 		c.OK()
 	} else if v, ok := readTransfer(c, &t); ok {
@@ -136,21 +136,21 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 
 // affordsString prices the buffer of a string, which the first piece allocates. If it returns false, it has replied.
 func affordsString(c *Call, size int) bool {
-	c.charge(size / bytesPerStep)
-	return c.fits(size)
+	c.Charge(size / BytesPerStep)
+	return c.Fits(size)
 }
 
 // readTransfer builds the value of a complete transfer, and frees the pieces meanwhile. If it returns false, it has
 // replied.
 func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 	price := payloadPrice{c: c}
-	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.e.source.obeys)
+	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.E.source.obeys)
 	if clear(t.pieces); !ok {
 		c.Err(errPayloadChecksum)
 		return v, false
 	}
 	head := pieces.Head()
-	if v, ok = price.meter().ReadPieces(c.work(), pieces, version, c.e.opt.StringBytesMax); !ok && !price.refused {
+	if v, ok = price.meter().ReadPieces(c.Workspace(), pieces, version, c.E.opt.StringBytesMax); !ok && !price.refused {
 		c.badPayload(head, version)
 	}
 	return v, ok
@@ -160,7 +160,7 @@ func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 // the value, and read builds all of it. ok false: the command will not create a key.
 func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (value.Stored, bool), ok bool) {
 	if !hasPiece(c) {
-		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
+		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.E.entry.level), c.E.source.obeys)
 		return p, func() (value.Stored, bool) { return readPayload(c, meter, p, version) }, ok
 	}
 	p, fault := pieceOf(c)
@@ -168,12 +168,12 @@ func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (va
 		return nil, nil, false
 	}
 	var pieces value.RDBPieces
-	if ts := &c.e.data.transfers; ts.find(p.name) >= 0 {
+	if ts := &c.E.data.transfers; ts.find(p.name) >= 0 {
 		pieces = slices.Clip(ts.list[ts.find(p.name)].pieces)
 	}
-	pieces, version, ok := meter.OpenPieces(append(pieces, c.Args[3]), c.e.source.obeys)
+	pieces, version, ok := meter.OpenPieces(append(pieces, c.Args[3]), c.E.source.obeys)
 	return pieces.Head(), func() (value.Stored, bool) {
-		return meter.ReadPieces(c.work(), pieces, version, c.e.opt.StringBytesMax)
+		return meter.ReadPieces(c.Workspace(), pieces, version, c.E.opt.StringBytesMax)
 	}, ok
 }
 

@@ -11,25 +11,26 @@ import (
 // key is absent; ok false: the key has another type, and WRONGTYPE has been replied. edit*
 // returns one to be changed, from what Find returned; save must follow before the next edit*.
 
-// readHash hides fields that are past their deadline.
-func (c *Call) readHash(key []byte) (h value.Hash, ok bool) {
+// ReadHash returns the hash at key for reading, without expired fields. An absent key is an empty hash. If ok is false,
+// the key has another type, and ReadHash has replied with WRONGTYPE.
+func (c *Call) ReadHash(key []byte) (h value.Hash, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeHash)
 	h = value.ReadHash(rec, found && ok)
 	h.Hide(c.dueMs)
 	return h, ok
 }
 
-// findHash is Find for a write to a hash. It removes fields that are past their deadline.
-func (c *Call) findHash(key []byte) (rec record, found, ok bool) {
+// FindHash is Find for a write to a hash. FindHash first removes expired fields.
+func (c *Call) FindHash(key []byte) (rec Record, found, ok bool) {
 	return c.findFields(key, value.TypeHash)
 }
 
-// findSet is Find for a write to a set. It removes members that are past their deadline.
-func (c *Call) findSet(key []byte) (rec record, found, ok bool) {
+// FindSet is Find for a write to a set. FindSet first removes expired members.
+func (c *Call) FindSet(key []byte) (rec Record, found, ok bool) {
 	return c.findFields(key, value.TypeSet)
 }
 
-func (c *Call) findFields(key []byte, t value.Type) (rec record, found, ok bool) {
+func (c *Call) findFields(key []byte, t value.Type) (rec Record, found, ok bool) {
 	rec, found, ok = c.Find(key, t)
 	if found && ok && value.HasDue(rec, c.dueMs) {
 		rec, found = c.withoutDue(key, t)
@@ -38,28 +39,28 @@ func (c *Call) findFields(key []byte, t value.Type) (rec record, found, ok bool)
 }
 
 // withoutDue removes the fields or members of a key that are past their deadline, and looks the key up again.
-func (c *Call) withoutDue(key []byte, t value.Type) (record, bool) {
-	f := &c.e.feed
+func (c *Call) withoutDue(key []byte, t value.Type) (Record, bool) {
+	f := &c.E.feed
 	touched := len(f.touched)
-	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
+	c.E.expiry.expireFields(c.db, key, t, math.MaxInt)
 	if t == value.TypeSet { // the command may still fail, and must not go into the feed for this
 		f.touched = f.touched[:touched]
 	}
 	return c.findIn(c.db, key)
 }
 
-// readSet leaves out members that are past their deadline.
-func (c *Call) readSet(key []byte) (s value.Set, ok bool) {
+// ReadSet is like ReadHash for a set.
+func (c *Call) ReadSet(key []byte) (s value.Set, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeSet)
 	if !found || !ok {
 		return value.ReadSet(rec, false), ok
 	}
-	return c.setOf(key, rec), true
+	return c.SetOf(key, rec), true
 }
 
-// setOf returns the set of a key, to be read only, without members that are past their deadline. A write removes
-// these: a replica that runs the same command must not find them.
-func (c *Call) setOf(key []byte, rec record) value.Set {
+// SetOf returns the set of a record for reading, without expired members. A write removes those members, because a
+// replica that runs the same command must not find them.
+func (c *Call) SetOf(key []byte, rec Record) value.Set {
 	if c.applying && c.cmd.Flags&Write != 0 && value.HasDue(rec, c.dueMs) {
 		return value.ReadSet(c.withoutDue(key, value.TypeSet))
 	}
@@ -68,48 +69,54 @@ func (c *Call) setOf(key []byte, rec record) value.Set {
 	return s
 }
 
-func (c *Call) readZset(key []byte) (s value.Zset, ok bool) {
+// ReadZset is like ReadHash for a sorted set.
+func (c *Call) ReadZset(key []byte) (s value.Zset, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeZset)
 	return value.ReadZset(rec, found && ok), ok
 }
 
-// readList returns nil if the key is absent.
-func (c *Call) readList(key []byte) (l *value.List, ok bool) {
+// ReadList is like ReadHash for a list, but returns nil if the key is absent.
+func (c *Call) ReadList(key []byte) (l *value.List, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeList)
 	if !found || !ok {
 		return nil, ok
 	}
-	return c.listOf(rec), true
+	return c.ListOf(rec), true
 }
 
-func (c *Call) listOf(rec record) *value.List { return c.work().ReadList(rec) }
+// ListOf returns the list of a record for reading.
+func (c *Call) ListOf(rec Record) *value.List { return c.Workspace().ReadList(rec) }
 
-func (c *Call) editHash(key []byte, rec record, found bool) value.Hash {
-	return c.work().Hash(rec, found, c.mutable(key, rec, found))
+// EditHash returns the hash at key for changing, given the results of FindHash. Call Save before the next edit.
+func (c *Call) EditHash(key []byte, rec Record, found bool) value.Hash {
+	return c.Workspace().Hash(rec, found, c.mutable(key, rec, found))
 }
 
-func (c *Call) editSet(key []byte, rec record, found bool) value.Set {
-	return c.work().Set(rec, found, c.mutable(key, rec, found))
+// EditSet is like EditHash for a set.
+func (c *Call) EditSet(key []byte, rec Record, found bool) value.Set {
+	return c.Workspace().Set(rec, found, c.mutable(key, rec, found))
 }
 
-func (c *Call) editZset(key []byte, rec record, found bool) value.Zset {
-	return c.work().Zset(rec, found, c.mutable(key, rec, found))
+// EditZset is like EditHash for a sorted set.
+func (c *Call) EditZset(key []byte, rec Record, found bool) value.Zset {
+	return c.Workspace().Zset(rec, found, c.mutable(key, rec, found))
 }
 
-func (c *Call) editList(key []byte, rec record, found bool) *value.List {
-	return c.work().List(rec, found, c.mutable(key, rec, found))
+// EditList is like EditHash for a list.
+func (c *Call) EditList(key []byte, rec Record, found bool) *value.List {
+	return c.Workspace().List(rec, found, c.mutable(key, rec, found))
 }
 
 // mutable returns the object of a record, to be changed in place; nil if it has none.
-func (c *Call) mutable(key []byte, rec record, found bool) keyspace.Object {
+func (c *Call) mutable(key []byte, rec Record, found bool) keyspace.Object {
 	if !found || rec.Object() == nil {
 		return nil
 	}
 	return c.Mutate(key)
 }
 
-// save stores what edit* returned, or deletes the key if it is empty.
-func (c *Call) save(key []byte, s value.Stored) {
+// Save stores an edited collection at key, or deletes the key if the collection is empty.
+func (c *Call) Save(key []byte, s value.Stored) {
 	switch {
 	case s.Len == 0:
 		c.Delete(key)
@@ -123,29 +130,11 @@ func (c *Call) save(key []byte, s value.Stored) {
 	}
 }
 
-// work returns the memory for small collections.
-func (c *Call) work() *value.Workspace { return &roomOf(c).work }
+// Workspace returns the memory in which small collections are edited. The next command uses that memory again.
+func (c *Call) Workspace() *value.Workspace { return &roomOf(c).work }
 
-// storeZset replaces what a key holds by a sorted set, and replies the number of members,
-// which must be different. event is the notification. For oneByOne see value.BuildZset.
-func (c *Call) storeZset(key []byte, members []value.Scored, event string, oneByOne bool) {
-	defer c.blessAgain(key, c.isBlessed(key))
-	existed := c.Delete(key)
-	s := c.work().BuildZset(members, oneByOne, c.did)
-	if len(members) > 0 {
-		c.save(key, s.Stored())
-		c.Notify(NotifyZset, event, key)
-	} else if existed {
-		c.Notify(NotifyGeneric, "del", key)
-	}
-	c.Int(int64(len(members)))
-}
-
-// scoredBytes returns the memory that a member takes on its way to storeZset, and in the sorted set.
-func scoredBytes(member int) int { return 3*member + 128 }
-
-// readStream returns a stream to be read only; nil if the key is absent.
-func (c *Call) readStream(key []byte) (s *value.Stream, ok bool) {
+// ReadStream is like ReadHash for a stream, but returns nil if the key is absent.
+func (c *Call) ReadStream(key []byte) (s *value.Stream, ok bool) {
 	rec, found, ok := c.Find(key, value.TypeStream)
 	if !found || !ok {
 		return nil, ok
@@ -153,15 +142,15 @@ func (c *Call) readStream(key []byte) (s *value.Stream, ok bool) {
 	return rec.Object().(*value.Stream), true
 }
 
-// editStream returns a stream to be changed. Unlike Mutate it does not signal the key: only
-// new entries and the end of a group may serve blocked calls. REQUIRES: the stream is there.
-func (c *Call) editStream(key []byte) *value.Stream {
-	obj, _ := c.space().Mutate(key, c.e.entry.index)
+// EditStream returns the stream at key for changing. Unlike Mutate, EditStream does not signal the key, because only
+// new entries and the deletion of a group can serve blocked calls. REQUIRES: the stream exists.
+func (c *Call) EditStream(key []byte) *value.Stream {
+	obj, _ := c.space().Mutate(key, c.E.entry.index)
 	return obj.(*value.Stream)
 }
 
-// makeStream stores an empty stream under a key that is absent.
-func (c *Call) makeStream(key []byte) *value.Stream {
+// MakeStream stores an empty stream at an absent key, and returns the stream.
+func (c *Call) MakeStream(key []byte) *value.Stream {
 	s := value.NewStream()
 	c.PutObject(key, value.TypeStream, 0, s)
 	return s

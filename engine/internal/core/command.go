@@ -123,7 +123,7 @@ type KeySpec struct {
 
 	// reads reports whether the command reads the value of the key at an argument although its flags lack KeyAccess,
 	// as a JSONPath filter does; nil: it never does.
-	reads func(args [][]byte, key int) bool
+	ReadsValue func(args [][]byte, key int) bool
 
 	// begins finds the first key as the command's handler does, in place of Keyword; 0: there is none. A search
 	// for a word can't tell an option from a name, nor which of two options counts.
@@ -155,7 +155,7 @@ type Command struct {
 	traits Traits
 
 	// send tells the feed what the command has done; nil: the feed gets the new values of its keys.
-	send effect
+	send Effect
 
 	// price is the price of a call in a script beyond its reply, in steps.
 	price func(h *Pricer, cmd *Command, args [][]byte) int
@@ -194,7 +194,7 @@ const (
 	scriptByFunction
 )
 
-type readyFunc func(c *Call, key []byte, rec record, found bool) (ready bool, againMs int64)
+type readyFunc func(c *Call, key []byte, rec Record, found bool) (ready bool, againMs int64)
 
 // IsSub reports whether the row is a subcommand.
 func (c *Command) IsSub() bool { return strings.Contains(c.Name, "|") }
@@ -216,10 +216,12 @@ func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 	return c
 }
 
-// command puts a row into the table. It stands above the command's handler:
+// Register adds a row to the command table. The row stands above the command's handler:
 //
-//	var _ = command("get", 2, ReadOnly|Fast|CatString, cmdGet, KeyAt(1, KeyRO|KeyAccess))
-func command(name string, arity int, flags Flags, do func(*Call), keys ...KeySpec) *Command {
+//	var _ = core.Register("get", 2, core.ReadOnly|core.Fast|core.CatString, cmdGet, core.KeyAt(1, core.KeyRO))
+//
+// A negative arity is a minimum. REQUIRES: Seal has not been called yet.
+func Register(name string, arity int, flags Flags, do func(*Call), keys ...KeySpec) *Command {
 	if table.rows != nil {
 		panic("core: command " + name + " is registered after Seal")
 	}
@@ -229,29 +231,30 @@ func command(name string, arity int, flags Flags, do func(*Call), keys ...KeySpe
 	return c
 }
 
-// readyWhen sets ready.
-func (c *Command) readyWhen(ready readyFunc) *Command {
+// ReadyWhen sets the function that decides whether a key can serve a blocked call. Without such a function, any key of
+// the call's type can.
+func (c *Command) ReadyWhen(ready readyFunc) *Command {
 	c.ready = ready
 	return c
 }
 
-// priced sets price.
-func (c *Command) priced(price func(h *Pricer, cmd *Command, args [][]byte) int) *Command {
+// Priced sets the function that prices a call before the call runs, in steps. Scripts pay that price, and the meter
+// uses it to find long commands, so a released price must never change.
+func (c *Command) Priced(price func(h *Pricer, cmd *Command, args [][]byte) int) *Command {
 	c.price = price
 	return c
 }
 
-// walksKeys sets the price of a command that goes through all that its keys hold:
-// so many steps for an element.
-func (c *Command) walksKeys(steps int) *Command {
-	return c.priced(func(h *Pricer, cmd *Command,
+// WalksKeys sets the price of a command that visits all elements of its keys, with so many steps for each element.
+func (c *Command) WalksKeys(steps int) *Command {
+	return c.Priced(func(h *Pricer, cmd *Command,
 		args [][]byte) int {
-		return cost(h.sizeOfKeys(cmd, args), steps)
+		return StepsTimes(h.SizeOfKeys(cmd, args), steps)
 	})
 }
 
-// from sets level.
-func (c *Command) from(level int) *Command {
+// SinceLevel sets the first cluster feature level that has the command. Below that level the command is unknown.
+func (c *Command) SinceLevel(level int) *Command {
 	c.level = level
 	return c
 }

@@ -42,8 +42,8 @@ const (
 	UsesFieldsets
 	// Relays marks a command that brings another one from shard to shard, and that no client may send: see Hop.
 	Relays
-	// setsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
-	setsFields
+	// SetsFields marks a command that changes no fields of its hash but those at its arguments 2, 4 and so on.
+	SetsFields
 	// isQuery marks a command whose handler states its price by Call.query, so the meter ignores the price of its row.
 	isQuery
 )

@@ -66,7 +66,7 @@ func (ds *dataset) divide(most uint64) {
 		return
 	}
 	var keys [][]byte
-	ds.dbs[0].space.Range(nil, nil, false, func(rec record) bool {
+	ds.dbs[0].space.Range(nil, nil, false, func(rec Record) bool {
 		if uint64(len(keys)) < most {
 			keys = append(keys, bytes.Clone(rec.Key()))
 		}
@@ -103,8 +103,8 @@ func (ds *dataset) toPart(key []byte) {
 }
 
 // putRecord stores a record of another keyspace; obj is its object.
-func putRecord(to *keyspace.Space, key []byte, rec record, obj keyspace.Object, version uint64) {
-	o := keyspace.SetOptions{Type: rec.Type(), Encoding: rec.Encoding(), Version: version, DeadlineMs: deadlineOf(rec)}
+func putRecord(to *keyspace.Space, key []byte, rec Record, obj keyspace.Object, version uint64) {
+	o := keyspace.SetOptions{Type: rec.Type(), Encoding: rec.Encoding(), Version: version, DeadlineMs: DeadlineOf(rec)}
 	if obj != nil {
 		to.SetObject(key, obj, o)
 	} else {
@@ -117,7 +117,7 @@ func putRecord(to *keyspace.Space, key []byte, rec record, obj keyspace.Object, 
 func (ds *dataset) join() {
 	for part := PartsFrom; part < len(ds.dbs); part++ {
 		if space := ds.dbs[part].space; space != nil {
-			space.Range(nil, nil, false, func(rec record) bool {
+			space.Range(nil, nil, false, func(rec Record) bool {
 				putRecord(ds.space(0), rec.Key(), rec, rec.Object(), rec.Version())
 				return true
 			})
@@ -227,7 +227,7 @@ func (ds *dataset) hasCursor(cursor []byte) bool {
 }
 
 // scan is Space.Scan for a database.
-func (ds *dataset) scan(db int, cursor uint64, count int, f func(record)) (next uint64) {
+func (ds *dataset) scan(db int, cursor uint64, count int, f func(Record)) (next uint64) {
 	if !ds.owned.cut || db != 0 {
 		if space := ds.dbs[db].space; space != nil {
 			return space.Scan(cursor, count, f)
@@ -246,7 +246,7 @@ func (ds *dataset) scan(db int, cursor uint64, count int, f func(record)) (next 
 		case !ds.isHere(number), count <= 0:
 			return own | uint64(at)<<scanPositionBits
 		case space != nil:
-			if position = space.Scan(position, count, func(rec record) { count--; f(rec) }); position != 0 {
+			if position = space.Scan(position, count, func(rec Record) { count--; f(rec) }); position != 0 {
 				return own | uint64(at)<<scanPositionBits | position
 			}
 		}

@@ -60,19 +60,19 @@ const flushedMax = 1000
 
 // flush removes all keys of a database. A WATCH from before sees that they have changed.
 func (c *Call) flush(db int) {
-	d := &c.e.data.dbs[db]
+	d := &c.E.data.dbs[db]
 	if d.space == nil {
 		return
 	}
-	fresh := keyspace.New(c.e.config.Seed)
-	if c.e.entry.level >= 2 && d.space.Len() <= flushedMax {
-		fresh.DeleteThoseOf(d.space, c.e.entry.index)
+	fresh := keyspace.New(c.E.config.Seed)
+	if c.E.entry.level >= 2 && d.space.Len() <= flushedMax {
+		fresh.DeleteThoseOf(d.space, c.E.entry.index)
 	} else {
-		fresh.DeleteAll(c.e.entry.index)
+		fresh.DeleteAll(c.E.entry.index)
 	}
-	kept := c.e.changes.takeOut(db, nil)
+	kept := c.E.changes.takeOut(db, nil)
 	d.space = fresh
-	c.e.changes.putBack(db, kept)
+	c.E.changes.putBack(db, kept)
 	c.signalDB(db)
 	c.notifyIn(db, NotifyFlush, "flush", nil)
 }
@@ -81,17 +81,17 @@ func (c *Call) swap(a, b int) {
 	if a == b {
 		return
 	}
-	dbs := c.e.data.dbs
-	c.e.indexes.updateNoted(nil)
-	ofA := c.e.changes.takeOut(a, &dbs[b])
-	ofB := c.e.changes.takeOut(b, &dbs[a])
+	dbs := c.E.data.dbs
+	c.E.indexes.updateNoted(nil)
+	ofA := c.E.changes.takeOut(a, &dbs[b])
+	ofB := c.E.changes.takeOut(b, &dbs[a])
 	dbs[a].space, dbs[b].space = dbs[b].space, dbs[a].space
-	c.e.data.used = max(c.e.data.used, a+1, b+1)
-	c.e.indexes.swap(a, b)
-	c.e.changes.putBack(a, ofA)
-	c.e.changes.putBack(b, ofB)
+	c.E.data.used = max(c.E.data.used, a+1, b+1)
+	c.E.indexes.swap(a, b)
+	c.E.changes.putBack(a, ofA)
+	c.E.changes.putBack(b, ofB)
 	for _, db := range []int{a, b} {
-		dbs[db].swappedAt = c.e.entry.index
+		dbs[db].swappedAt = c.E.entry.index
 		c.notifyIn(db, NotifyFlush, "swapdb", nil)
 	}
 	c.signalDB(a)
@@ -104,44 +104,44 @@ func (c *Call) moveKey(from []byte, db int, to []byte) {
 	c.signal(c.db, from)
 	if db == c.db {
 		c.replaced(db, to)
-		c.space().Rename(from, to, c.e.entry.index)
+		c.space().Rename(from, to, c.E.entry.index)
 		c.signal(db, to)
 		return
 	}
-	obj, _ := c.space().Mutate(from, c.e.entry.index) // a snapshot keeps the one that it has
-	rec, _ := c.find(from)
+	obj, _ := c.space().Mutate(from, c.E.entry.index) // a snapshot keeps the one that it has
+	rec, _ := c.Lookup(from)
 	c.store(rec, obj, db, to)
-	c.space().Delete(from, c.e.entry.index)
+	c.space().Delete(from, c.E.entry.index)
 }
 
 // copyKey copies a key with its value, deadline and flag, and replaces what is at the destination.
 // REQUIRES: the key is there.
 func (c *Call) copyKey(from []byte, db int, to []byte) {
-	rec, _ := c.find(from)
+	rec, _ := c.Lookup(from)
 	obj := rec.Object()
 	if obj != nil {
 		obj = obj.Clone()
 	}
 	if s, ok := obj.(*value.VectorSet); ok {
-		s.SetID(newVectorSetID(c))
+		s.SetID(NewVectorSetID(c))
 	}
 	c.store(rec, obj, db, to)
 }
 
 // store stores the value of rec, with obj as its object, under another key.
-func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
+func (c *Call) store(rec Record, obj keyspace.Object, db int, to []byte) {
 	o := keyspace.SetOptions{
-		Type: rec.Type(), Encoding: rec.Encoding(), Version: c.e.entry.index, DeadlineMs: deadlineOf(rec),
+		Type: rec.Type(), Encoding: rec.Encoding(), Version: c.E.entry.index, DeadlineMs: DeadlineOf(rec),
 	}
 	c.replaced(db, to)
-	space := c.e.data.space(db)
+	space := c.E.data.space(db)
 	c.signal(db, to)
 	if space.Blessed() > 0 {
 		if old, found := space.Get(to); found && old.Blessed() {
-			c.e.feed.sendEnd(db, to)
+			c.E.feed.sendEnd(db, to)
 		}
 	}
-	defer space.Bless(to, rec.Blessed(), c.e.entry.index)
+	defer space.Bless(to, rec.Blessed(), c.E.entry.index)
 	if obj != nil {
 		space.SetObject(to, obj, o)
 		return
@@ -151,20 +151,20 @@ func (c *Call) store(rec record, obj keyspace.Object, db int, to []byte) {
 		return
 	}
 	// A copy, because the bytes may belong to the database that Set changes.
-	c.e.scratch = append(c.e.scratch[:0], rec.Value()...)
-	space.Set(to, c.e.scratch, o)
-	c.e.scratch = trimmed(c.e.scratch)
+	c.E.scratch = append(c.E.scratch[:0], rec.Value()...)
+	space.Set(to, c.E.scratch, o)
+	c.E.scratch = trimmed(c.E.scratch)
 }
 
 // cursorMax is above all cursors that Scan returns.
 const cursorMax = 1 << 53
 
 // collect appends the keys of one step of SCAN for which keep returns true.
-func (c *Call) collect(keys [][]byte, cursor uint64, count int, keep func([]byte, record) bool) ([][]byte, uint64) {
+func (c *Call) collect(keys [][]byte, cursor uint64, count int, keep func([]byte, Record) bool) ([][]byte, uint64) {
 	if cursor > cursorMax {
 		return nil, 0
 	}
-	next := c.e.data.scan(c.db, cursor, count, func(rec record) {
+	next := c.E.data.scan(c.db, cursor, count, func(rec Record) {
 		if !isDue(rec, c.dueMs) && keep(rec.Key(), rec) {
 			keys = append(keys, rec.Key())
 		}
@@ -174,8 +174,8 @@ func (c *Call) collect(keys [][]byte, cursor uint64, count int, keep func([]byte
 
 // eachWithPrefix calls f for the keys with a prefix, in key order, or part by part.
 func (c *Call) eachWithPrefix(prefix []byte, f func(key []byte)) {
-	for _, space := range c.e.data.spaces(c.db) {
-		space.Prefix(prefix, func(rec record) bool {
+	for _, space := range c.E.data.spaces(c.db) {
+		space.Prefix(prefix, func(rec Record) bool {
 			if !isDue(rec, c.dueMs) {
 				f(rec.Key())
 			}
@@ -193,7 +193,7 @@ func (c *Call) randomKey() ([]byte, bool) {
 		return nil, false
 	}
 	for range randomKeyTries {
-		var rec record
+		var rec Record
 		if r := c.Rand().Uint64(); c.applying {
 			rec = keyAfter(space, r)
 		} else {
@@ -208,12 +208,12 @@ func (c *Call) randomKey() ([]byte, bool) {
 
 // randomSpace returns a keyspace of the database, with the chance that its keys have; nil: there is no key.
 func (c *Call) randomSpace() *keyspace.Space {
-	all := c.e.data.lenOf(c.db)
+	all := c.E.data.lenOf(c.db)
 	at := 0
-	if c.e.data.owned.cut && all > 0 {
+	if c.E.data.owned.cut && all > 0 {
 		at = c.Rand().IntN(all)
 	}
-	for _, space := range c.e.data.spaces(c.db) {
+	for _, space := range c.E.data.spaces(c.db) {
 		if at -= space.Len(); at < 0 {
 			return space
 		}
@@ -224,9 +224,9 @@ func (c *Call) randomSpace() *keyspace.Space {
 // keyAfter returns the first key at or after a random position in the order of hashes, and of
 // keys with the same hash the least. Unlike Space.RandomKey, it returns the same key on every
 // replica. REQUIRES: space is not empty.
-func keyAfter(space *keyspace.Space, random uint64) (least record) {
+func keyAfter(space *keyspace.Space, random uint64) (least Record) {
 	found := false
-	visit := func(rec record) {
+	visit := func(rec Record) {
 		if !found || bytes.Compare(rec.Key(), least.Key()) < 0 {
 			least, found = rec, true
 		}

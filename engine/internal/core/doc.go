@@ -56,7 +56,7 @@
 //  1. a row in the cmd_ file of its family: name, arity, flags, handler, keys, and the level from
 //     which on it exists (level.go);
 //  2. the handler below it, func cmdName(c *Call), which replies exactly once, and calls Notify for each key that it
-//     has changed. If its work or memory can exceed the size of its arguments, it also calls charge, did and fits
+//     has changed. If its work or memory can exceed the size of its arguments, it also calls Charge, Did and Fits
 //     (see below);
 //  3. an entry in commands.txt: syntax line, a sentence, "since" line;
 //  4. a few lines in a session script in testdata.
@@ -73,10 +73,10 @@
 // Every node repeats the cost of an entry, and repeats it again at a restart. So no command may take unbounded time or
 // memory, whatever its arguments and the data are:
 //
-//   - Call.did counts steps, at least once a millisecond. The entry yields there, so that PING and heartbeats continue.
-//   - Call.charge, or Call.tooSlow in a read, states a price that bounds the work. An expensive command waits for a
+//   - Call.Did counts steps, at least once a millisecond. The entry yields there, so that PING and heartbeats continue.
+//   - Call.Charge, or Call.TooSlow in a read, states a price that bounds the work. An expensive command waits for a
 //     verdict in the log, so SCRIPT KILL and a query's time limit can end it on all nodes alike (meter.go).
-//   - Call.fits prices memory before a command multiplies its input (memory.go).
+//   - Call.Fits prices memory before a command multiplies its input (memory.go).
 //
 // A test sends amplifying requests to every row of the table, and measures CPU time and heap from outside these meters.
 //
@@ -89,9 +89,9 @@
 // order in which they came (blocked_serve.go), and Sink.Unblock takes each reply to the
 // client, on the one node that has it. A timeout takes effect by an entry: see Deadline.
 //
-// A new blocking command has the flag Blocking. Its handler looks at waitKeys of its keys,
+// A new blocking command has the flag Blocking. Its handler looks at WaitKeys of its keys,
 // replies from the first that has something, and else calls Block. If a key of the right
-// type may still have nothing for the call (XREAD), or an absent one serves it (LOCK), its row says so by readyWhen.
+// type may still have nothing for the call (XREAD), or an absent one serves it (LOCK), its row says so by ReadyWhen.
 //
 // An element that is popped for a client that has gone is lost. So a session whose client
 // goes, or whose node stops, ends the call by an Unblock operation. No element is popped

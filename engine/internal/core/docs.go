@@ -5,6 +5,8 @@ import (
 	_ "embed"
 	"strings"
 	"sync"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
 //go:embed commands.txt
@@ -24,7 +26,7 @@ type Doc struct {
 
 	Internal bool // only nodes and replicas send the command
 	Notes    []Note
-	Args     []Arg
+	Args     []cmdsyntax.Arg
 	Tips     []string
 	KeyNotes []string // of the last key specs
 
@@ -53,7 +55,7 @@ func (d *Doc) IsForUsers() bool { return !d.Internal && !d.IsUnsupported() }
 type docSet struct {
 	list   []*Doc
 	byName map[string]*Doc
-	terms  map[string]string // types and names of arguments, for readSyntax
+	terms  map[string]string // types and names of arguments, for Parse
 }
 
 // docs reads commands.txt when it is called first: a node starts without it.
@@ -168,14 +170,14 @@ func (d *Doc) readArgs(terms map[string]string) {
 		d.Complexity = cmp.Or(d.Complexity, "That of the subcommand")
 		return
 	}
-	d.Args = readSyntax(args, terms)
+	d.Args = cmdsyntax.Parse(args, terms)
 	d.date(d.Args)
-	d.Syntax = plainSyntax(d.Syntax)
+	d.Syntax = cmdsyntax.PlainSyntax(d.Syntax)
 }
 
 // date gives arguments the versions that brought them. A choice whose words all
 // came at once has the version itself.
-func (d *Doc) date(args []Arg) {
+func (d *Doc) date(args []cmdsyntax.Arg) {
 	for i := range args {
 		a := &args[i]
 		name := cmp.Or(a.Token, a.Name)
@@ -190,7 +192,7 @@ func (d *Doc) date(args []Arg) {
 	}
 }
 
-func allSince(args []Arg, version string) bool {
+func allSince(args []cmdsyntax.Arg, version string) bool {
 	for i := range args {
 		if args[i].Since != version {
 			return false

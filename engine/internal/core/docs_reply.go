@@ -1,5 +1,9 @@
 package core
 
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
+)
+
 // Doc is the command's entry in commands.txt.
 func (c *Command) Doc() *Doc {
 	if d := docs().byName[c.Name]; d != nil {
@@ -56,14 +60,14 @@ type argReplier struct {
 	next int
 }
 
-func (r *argReplier) list(args []Arg) {
+func (r *argReplier) list(args []cmdsyntax.Arg) {
 	r.Array(len(args))
 	for i := range args {
 		r.arg(&args[i])
 	}
 }
 
-func (r *argReplier) arg(a *Arg) {
+func (r *argReplier) arg(a *cmdsyntax.Arg) {
 	var flags []string
 	if a.Optional {
 		flags = append(flags, "optional")

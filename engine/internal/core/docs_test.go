@@ -3,10 +3,12 @@ package core
 import (
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
 // showArgs writes arguments as name:type, with what else is known of them.
-func showArgs(args []Arg) string {
+func showArgs(args []cmdsyntax.Arg) string {
 	var all []string
 	for _, a := range args {
 		s := a.Name + ":" + a.Type
@@ -46,7 +48,7 @@ func TestSyntax(t *testing.T) {
 		{"[TO {a [B]}]", "target:block token=TO optional(a:string, b:pure-token token=B optional)"},
 		{"[<A | B> ...]", "a_b:oneof optional multiple(a:pure-token token=A, b:pure-token token=B)"},
 	} {
-		if got := showArgs(readSyntax(test.syntax, terms)); got != test.want {
+		if got := showArgs(cmdsyntax.Parse(test.syntax, terms)); got != test.want {
 			t.Errorf("%s\n got %s\nwant %s", test.syntax, got, test.want)
 		}
 	}

@@ -46,35 +46,35 @@ func (c *Command) ArityOK(n int) bool {
 func UnknownCommand(args [][]byte) Error {
 	const most = 128
 	var b strings.Builder
-	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", cut(args[0], most))
+	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", Truncate(args[0], most))
 	begin := b.Len()
 	for _, a := range args[1:] {
 		used := b.Len() - begin
 		if used >= most {
 			break
 		}
-		fmt.Fprintf(&b, "'%s' ", cut(a, most-used))
+		fmt.Fprintf(&b, "'%s' ", Truncate(a, most-used))
 	}
-	return Error(oneLine(b.String()))
+	return Error(OneLine(b.String()))
 }
 
 // UnknownSubcommand is the reply to an unknown subcommand of parent.
 func UnknownSubcommand(parent *Command, args [][]byte) Error {
-	return Error(oneLine(fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", cut(args[1], 128),
+	return Error(OneLine(fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.", Truncate(args[1], 128),
 		strings.ToUpper(parent.Name))))
 }
 
-// cut shortens a client's bytes for an error text: at most so many, and up to
-// the first zero byte, where C ends a string.
-func cut(b []byte, most int) []byte {
+// Truncate shortens a client's bytes for an error text: to at most so many bytes, and at the first zero byte, where
+// Redis ends the text.
+func Truncate(b []byte, most int) []byte {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]
 	}
 	return b[:min(len(b), most)]
 }
 
-// oneLine keeps a client's bytes from breaking the frame of an error reply.
-func oneLine(s string) string {
+// OneLine keeps a client's bytes from breaking the frame of an error reply.
+func OneLine(s string) string {
 	b := []byte(strings.Trim(s, "\r\n"))
 	for i, c := range b {
 		if c == '\r' || c == '\n' {

@@ -188,7 +188,7 @@ func (ev *evictor) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder,
 	case by == EvictRandom:
 		return ev.reads.rand().Uint64()
 	case by == EvictTTL:
-		return uint64(deadlineOf(space.At(r)) - 1) // a key without one comes last
+		return uint64(DeadlineOf(space.At(r)) - 1) // a key without one comes last
 	case by == EvictLRM:
 		return space.At(r).Version()
 	case u == nil || u.bits == 0:

@@ -15,9 +15,9 @@ import (
 // applies, so that it is the same everywhere to the byte, and a replica that loses its node goes on at another one.
 // It costs nothing until the first replica asks for it (BatchWriter.Feed).
 //
-// A command goes out as it came if it does the same anywhere (Command.verbatim). Otherwise its row or its handler
-// says what it did (Command.sentBy, Call.sends), or the feed has the new values of the keys that it changed: this is
-// right for any command, and slow for large keys only.
+// A command goes out as it came if it does the same anywhere (Command.Verbatim). Otherwise its row or its handler
+// says what it did (Command.SentBy, Call.Replicate), or the feed has the new values of the keys that it changed: this
+// is right for any command, and slow for large keys only.
 
 // feed is part of the state, but for what belongs to the present operation, and the log.
 type feed struct {
@@ -130,32 +130,35 @@ func (e *Engine) FeedIsBrief() bool { return e.feed.brief }
 // FeedLog returns the end of the stream.
 func (e *Engine) FeedLog() *FeedLog { return &e.feed.log }
 
-// effect sends what a command has done. REQUIRES: it has changed something.
-type effect func(c *Call)
+// Effect describes to replicas what a command has done, by calling Call.Replicate. The core calls an Effect only if the
+// command has changed a key.
+type Effect func(c *Call)
 
-// sentBy says how a command goes into the feed, if not as the new values of its keys.
-func (c *Command) sentBy(send effect) *Command {
+// SentBy sets the function that describes the command's effect to replicas. Without such a function, replicas get the
+// new values of the changed keys.
+func (c *Command) SentBy(send Effect) *Command {
 	c.send = send
 	return c
 }
 
-// verbatim says that a command goes into the feed as it came: Redis has it, and it does the same at any time.
-func (c *Command) verbatim() *Command { return c.sentBy((*Call).sendsItself) }
+// Verbatim makes replicas get the command unchanged. That is right if Redis has the command, and its effect depends on
+// neither time nor randomness.
+func (c *Command) Verbatim() *Command { return c.SentBy((*Call).ReplicateVerbatim) }
 
 // run runs the command, and tells the feed, the change streams and the indexes what it has done.
 func (c *Call) run() {
 	if c.applying && c.cmd.Flags&Write != 0 {
-		c.e.stats.writes++
+		c.E.stats.writes++
 	}
-	observed := c.e.events.observed && c.applying
-	if observed && c.e.feed.on {
+	observed := c.E.events.observed && c.applying
+	if observed && c.E.feed.on {
 		c.runForFeed()
 	} else {
 		c.cmd.Do(c)
 	}
 	if observed {
-		c.e.changes.addNotedWith(func(steps int) { didAfter(c, steps) })
-		c.e.indexes.updateNoted(c)
+		c.E.changes.addNotedWith(func(steps int) { didAfter(c, steps) })
+		c.E.indexes.updateNoted(c)
 	}
 }
 
@@ -163,23 +166,23 @@ func (c *Call) run() {
 // savepoint.
 func didAfter(c *Call, steps int) {
 	if p := pausesOf(c); c.cmd.Flags&Write != 0 && c.serving == nil {
-		c.did(steps)
+		c.Did(steps)
 	} else if p != nil {
 		p.did(steps)
 	}
 }
 
-// pausesOf returns what suspends the entry after a call has run; nil if nothing may (see Call.did).
+// pausesOf returns what suspends the entry after a call has run; nil if nothing may (see Call.Did).
 func pausesOf(c *Call) *pauses {
 	if _, isHeld := c.Reply.(*servedReply); c.serving != nil && !isHeld {
 		return nil
 	}
-	return &c.e.pauses
+	return &c.E.pauses
 }
 
 func (c *Call) runForFeed() {
-	f := &c.e.feed
-	c.e.feed.sendTouched(nil) // what a script has done before
+	f := &c.E.feed
+	c.E.feed.sendTouched(nil) // what a script has done before
 	f.said, f.repeated = false, repetition{}
 	c.cmd.Do(c)
 	if c.cmd.Flags&CatVectorSet != 0 && len(f.touched) > 0 {
@@ -196,32 +199,33 @@ func (c *Call) runForFeed() {
 	f.said = false
 }
 
-// sends says what the command has done, or a part of it.
-func (c *Call) sends(name string, args ...[]byte) {
-	if f := &c.e.feed; f.on && c.applying {
+// Replicate adds a command to the replication feed as the effect of this call, or as a part of that effect. Replicate
+// does nothing if the feed is off.
+func (c *Call) Replicate(name string, args ...[]byte) {
+	if f := &c.E.feed; f.on && c.applying {
 		f.said = true
 		f.send(c.db, name, args...)
 	}
 }
 
-// sendsItself says that the command does the same anywhere.
-func (c *Call) sendsItself() { c.sends(string(c.Args[0]), c.Args[1:]...) }
+// ReplicateVerbatim adds the call's own command to the replication feed.
+func (c *Call) ReplicateVerbatim() { c.Replicate(string(c.Args[0]), c.Args[1:]...) }
 
-// sendDeadline is for commands that change nothing but the time at which a key expires.
-func sendDeadline(c *Call) {
+// ReplicateDeadline is the Effect of a command that changes only the expiry time of its first key.
+func ReplicateDeadline(c *Call) {
 	key := c.Args[1]
 	if rec, found := c.findIn(c.db, key); !found {
-		c.sends("DEL", key)
-	} else if ms := deadlineOf(rec); ms != 0 {
-		c.sends("PEXPIREAT", key, strconv.AppendInt(nil, ms, 10))
+		c.Replicate("DEL", key)
+	} else if ms := DeadlineOf(rec); ms != 0 {
+		c.Replicate("PEXPIREAT", key, strconv.AppendInt(nil, ms, 10))
 	} else {
-		c.sends("PERSIST", key)
+		c.Replicate("PERSIST", key)
 	}
 }
 
-// sendsValue sends the whole value of a key.
-func (c *Call) sendsValue(key []byte) {
-	if f := &c.e.feed; f.on {
+// ReplicateValue adds the whole value of key to the replication feed.
+func (c *Call) ReplicateValue(key []byte) {
+	if f := &c.E.feed; f.on {
 		f.said = true
 		f.sendValue(c.db, key, pausesOf(c))
 	}
@@ -229,8 +233,8 @@ func (c *Call) sendsValue(key []byte) {
 
 // sendsFunctions sends all libraries, as a change of one is rare.
 func (c *Call) sendsFunctions() {
-	if c.e.feed.on {
-		c.sends("FUNCTION", []byte("RESTORE"), c.e.scripts.functionDump(), []byte("FLUSH"))
+	if c.E.feed.on {
+		c.Replicate("FUNCTION", []byte("RESTORE"), c.E.scripts.functionDump(), []byte("FLUSH"))
 	}
 }
 
@@ -283,12 +287,12 @@ func (f *feed) isRepeated(i int) bool {
 func (f *feed) sendValue(db int, key []byte, p *pauses) {
 	before := len(f.commands)
 	if f.addValue(db, key, p); p != nil {
-		p.did(2 + (len(f.commands)-before)/elementBytes)
+		p.did(2 + (len(f.commands)-before)/ElementBytes)
 	}
 }
 
 func (f *feed) addValue(db int, key []byte, p *pauses) {
-	rec, found := record{}, false
+	rec, found := Record{}, false
 	if space := f.data.dbs[db].space; space != nil {
 		rec, found = space.Get(key)
 	}
@@ -296,7 +300,7 @@ func (f *feed) addValue(db int, key []byte, p *pauses) {
 		f.send(db, "DEL", key)
 		return
 	}
-	ms := deadlineOf(rec)
+	ms := DeadlineOf(rec)
 	if value.TypeOf(rec) == value.TypeString {
 		if f.send(db, "SET", key, rec.Value()); ms != 0 {
 			f.send(db, "PEXPIREAT", key, strconv.AppendInt(nil, ms, 10))
@@ -406,4 +410,4 @@ func (f *feed) restore(b *blockReader) {
 func (c *Command) ReplicatesValues() bool { return c.send == nil }
 
 // FirstChangedKey returns the first key that the call has changed. REQUIRES: the caller is the row's Effect.
-func FirstChangedKey(c *Call) []byte { return c.e.feed.key(0) }
+func FirstChangedKey(c *Call) []byte { return c.E.feed.key(0) }

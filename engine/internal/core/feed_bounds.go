@@ -22,11 +22,12 @@ type repetition struct {
 	keys  [][]byte // whose values are sent after the command
 }
 
-// sendsElement reports whether a command says what it has done to one more element of a key. The commands for that
-// repeat so many bytes of names. If it returns false, the feed is off, or gets the whole value of the key.
-func sendsElement(c *Call, key []byte, nameBytes int) bool {
-	f := &c.e.feed
-	if !f.on || nameBytes <= shortNamesMax || c.e.entry.level < 5 {
+// ReplicatesElement reports whether the handler should replicate its change of one more element of key. The commands
+// for that change repeat nameBytes bytes of names. If the result is false, the feed is off or gets the whole value
+// instead.
+func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
+	f := &c.E.feed
+	if !f.on || nameBytes <= shortNamesMax || c.E.entry.level < 5 {
 		return f.on
 	}
 	r := &f.repeated
@@ -40,7 +41,7 @@ func sendsElement(c *Call, key []byte, nameBytes int) bool {
 	return false
 }
 
-// sendRepeated sends the values of the keys for which sendsElement has returned false.
+// sendRepeated sends the values of the keys for which ReplicatesElement has returned false.
 func (f *feed) sendRepeated(db int, p *pauses) {
 	for _, key := range distinct(f.repeated.keys) {
 		f.sendValue(db, key, p)
@@ -57,7 +58,7 @@ func (f *feed) keepLastTouches(p *pauses) {
 	}
 	nameOf := func(t touched) name {
 		if p != nil {
-			p.did(stepsFor(t.to - t.from))
+			p.did(StepsFor(t.to - t.from))
 		}
 		return name{t.db, string(f.keys[t.from:t.to])}
 	}
@@ -68,12 +69,12 @@ func (f *feed) keepLastTouches(p *pauses) {
 	f.touched = slices.DeleteFunc(f.touched, func(t touched) bool { return last[nameOf(t)] != t.from })
 }
 
-// affordsResending prices a small change of a key whose whole value replicas get. The commands that the operation has
-// for them already must fit into memory. If it returns false, the handler must return.
-func affordsResending(c *Call, key []byte) bool {
-	rec, found := c.peek(key)
-	if !c.e.feed.on || !found {
+// AffordsResending prices a small change of a key whose whole value replicas get. The commands that the operation has
+// already queued for replicas must fit into memory. If the result is false, the handler must return.
+func AffordsResending(c *Call, key []byte) bool {
+	rec, found := c.Peek(key)
+	if !c.E.feed.on || !found {
 		return true
 	}
-	return affords(c, rec.Size()/elementBytes) && c.fits(len(c.e.feed.commands))
+	return Affords(c, rec.Size()/ElementBytes) && c.Fits(len(c.E.feed.commands))
 }

@@ -47,7 +47,7 @@ func (l *FeedLog) NeedsModuleAfter(m Module, offset int64) bool { return l.modul
 
 // payloadOf returns the payload of a value for the feed, and notes its module. If the entry may be suspended meanwhile,
 // p is not nil.
-func (f *feed) payloadOf(rec record, p *pauses) []byte {
+func (f *feed) payloadOf(rec Record, p *pauses) []byte {
 	for m, t := range moduleTypes {
 		f.needs[m] = f.needs[m] || value.TypeOf(rec) == t
 	}
@@ -81,10 +81,10 @@ func (f *feed) sendDocument(db int, key []byte, p *pauses) {
 // documentText returns the text of a document. If the entry may be suspended meanwhile, p is not nil.
 func documentText(doc jsondoc.Value, p *pauses) []byte {
 	if p != nil {
-		pause := func(steps int) { p.did(steps / jsonStepsPerElement) }
+		pause := func(steps int) { p.did(steps / JsonStepsPerElement) }
 		printer := jsondoc.Printer{Budget: &jsondoc.Budget{Limit: math.MaxInt, Pause: pause}}
 		if printer.Value(doc); printer.Err == nil { // else the text is longer than a reply may be
-			p.did(1 + len(printer.Text)/bytesPerStep)
+			p.did(1 + len(printer.Text)/BytesPerStep)
 			return printer.Text
 		}
 	}

@@ -461,13 +461,13 @@ func (s *sourceSink) Reply(int) Reply { return s }
 
 // Err implements Reply. A change of an index may fail: see IsIndexCommand.
 func (s *sourceSink) Err(fault Error) {
-	if s.fault != "" || len(s.call.Args) > 0 && s.call.e.entry.level >= 4 && IsIndexCommand(s.call.Args[0]) {
+	if s.fault != "" || len(s.call.Args) > 0 && s.call.E.entry.level >= 4 && IsIndexCommand(s.call.Args[0]) {
 		return
 	}
 	s.fault = "a command of the source failed: " + string(fault)
 	if args := s.call.Args; len(args) > 1 {
-		s.fault = fmt.Sprintf("%s of the source failed for %q: %s", strings.ToUpper(string(cut(args[0], NameMax))),
-			cut(args[1], 64), fault)
+		s.fault = fmt.Sprintf("%s of the source failed for %q: %s", strings.ToUpper(string(Truncate(args[0], NameMax))),
+			Truncate(args[1], 64), fault)
 	}
 }
 

@@ -63,7 +63,7 @@ func (g *Gathered) prepare() {
 	for part := PartsFrom; part < Numbers; part++ {
 		ds.space(part)
 	}
-	whole.Range(nil, nil, false, func(rec record) bool {
+	whole.Range(nil, nil, false, func(rec Record) bool {
 		putRecord(ds.space(PartOf(SlotOf(rec.Key()))), rec.Key(), rec, rec.Object(), rec.Version())
 		return true
 	})
@@ -83,7 +83,7 @@ func (g *Gathered) Take(from *Gathered, number int) error {
 	e.data.dbs[number].space = nil
 	if space := from.Engine.data.dbs[number].space; space != nil {
 		// Versions are numbers of entries, and those of the other log mean nothing here.
-		space.Range(nil, nil, false, func(rec record) bool {
+		space.Range(nil, nil, false, func(rec Record) bool {
 			putRecord(e.data.space(number), rec.Key(), rec, rec.Object(), e.entry.applied)
 			return true
 		})

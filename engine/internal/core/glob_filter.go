@@ -1,23 +1,26 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/value"
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/glob"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
 
 // globFilter matches the names that a command goes through against its pattern, and prices that work.
 type globFilter struct {
-	tally
+	Tally
 	pattern []byte // nil: all names match
 }
 
-// newGlobFilter returns a filter for a call. A nil pattern matches all names.
-func newGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{newTally(c), pattern} }
+// NewGlobFilter returns a filter for a call. A nil pattern matches all names.
+func NewGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{NewTally(c), pattern} }
 
-// keeps reports whether a name matches. Once the tally has stopped, none does.
-func (f *globFilter) keeps(name []byte) bool {
-	if f.c.did(1); f.pattern == nil {
+// Keeps reports whether a name matches. Once the tally has stopped, none does.
+func (f *globFilter) Keeps(name []byte) bool {
+	if f.c.Did(1); f.pattern == nil {
 		return true
 	}
-	return f.add((len(name)+len(f.pattern))/bytesPerStep) && match(f.pattern, name, f.add)
+	return f.Add((len(name)+len(f.pattern))/BytesPerStep) && glob.MatchReporting(f.pattern, name, f.Add)
 }
 
-// keepsElement is keeps for a field or a member.
-func (f *globFilter) keepsElement(e value.Element) bool { return f.keeps(elementText(e)) }
+// KeepsElement reports whether a field or a member matches the pattern.
+func (f *globFilter) KeepsElement(e value.Element) bool { return f.Keeps(ElementText(e)) }

@@ -66,7 +66,7 @@ func (ch *keyChange) describe(c *Call, kind changeKind) {
 			ch.describeJSON(c, jsonPathOf(c))
 		}
 	case namesFields(c.cmd):
-		if ch.kind, ch.names, ch.stride = kind, c.Args[2:], 1; c.cmd.Has(setsFields) {
+		if ch.kind, ch.names, ch.stride = kind, c.Args[2:], 1; c.cmd.Has(SetsFields) {
 			ch.stride = 2
 		}
 	}
@@ -80,12 +80,12 @@ func jsonPathOf(c *Call) []byte {
 	at := 2
 	switch {
 	case c.cmd.Name == "json.strappend" && len(c.Args) == 3:
-		return jsonDefaultPath
+		return JsonDefaultPath
 	case c.cmd.Name == "json.arrpop" && len(c.Args) > 3 && c.ArgIs(2, "format"):
 		at = 4
 	}
 	if at >= len(c.Args) {
-		return jsonDefaultPath
+		return JsonDefaultPath
 	}
 	return c.Args[at]
 }
@@ -111,7 +111,7 @@ func (ch *keyChange) forget() {
 }
 
 // follow makes an index follow the change of a key that exists.
-func (b *builtIndex) follow(rec record, ch *keyChange, nowMs int64, doc *document) {
+func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *document) {
 	if ch == nil || ch.kind == changedAnything || value.TypeOf(rec) != b.def.keyType || isDue(rec, nowMs) ||
 		value.HasDue(rec, nowMs) {
 		b.put(rec, nowMs, doc)

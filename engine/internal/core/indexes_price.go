@@ -14,7 +14,7 @@ var bringsValue = []string{"rename", "renamenx", "move", "copy", "restore", "res
 func indexingPrice(c *Call) int {
 	const bytesPerPrice = 4
 	const fieldsPerReader = 16 // several fields may read the same value
-	ix, isMove := &c.e.indexes, c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
+	ix, isMove := &c.E.indexes, c.cmd.Flags&CatKeyspace != 0 && slices.Contains(bringsValue, c.cmd.Name)
 	if !isMove && c.cmd.Flags&(CatHash|CatJSON) == 0 {
 		return 0
 	}
@@ -28,7 +28,7 @@ func indexingPrice(c *Call) int {
 			return true
 		})
 		if readers = max(readers, covering); covering > 0 || isMove {
-			if rec, found := c.peek(key); found {
+			if rec, found := c.Peek(key); found {
 				size += rec.Size()
 			}
 		}
@@ -42,5 +42,5 @@ func indexingPrice(c *Call) int {
 	for _, arg := range c.Args {
 		size += len(arg)
 	}
-	return cost(readers, size/bytesPerPrice)
+	return StepsTimes(readers, size/bytesPerPrice)
 }

@@ -15,23 +15,23 @@ func KeyAt(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i,
 // KeysFrom is all arguments from i on.
 func KeysFrom(i int, does KeyFlags) KeySpec { return KeySpec{Flags: does, Index: i, Last: -1, Step: 1} }
 
-// keysButLast is all arguments from i on but the last.
-func keysButLast(i int, does KeyFlags) KeySpec {
+// KeysButLast specifies all arguments from index i on as keys, except the last one.
+func KeysButLast(i int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Index: i, Last: -2, Step: 1}
 }
 
-// keysInPairs is every other argument from i on: key value key value.
-func keysInPairs(i int, does KeyFlags) KeySpec {
+// KeysInPairs specifies every second argument from index i on as a key: key value key value.
+func KeysInPairs(i int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Index: i, Last: -1, Step: 2}
 }
 
-// keysCounted is as many keys after argument i as it says.
-func keysCounted(i int, does KeyFlags) KeySpec {
+// KeysCounted specifies that argument i is a number of keys, which follow.
+func KeysCounted(i int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 1}
 }
 
-// pairsCounted is as many pairs of key and value after argument i as it says.
-func pairsCounted(i int, does KeyFlags) KeySpec {
+// PairsCounted specifies that argument i is a number of key-value pairs, which follow.
+func PairsCounted(i int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Index: i, KeyNum: true, FirstKey: 1, Step: 2}
 }
 
@@ -46,8 +46,8 @@ func KeysOfOption(word string, from int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Keyword: word, From: from, Last: -1, Step: 1}
 }
 
-// keysOfStreams is the first half of what follows STREAMS; the other half are IDs.
-func keysOfStreams(from int, does KeyFlags) KeySpec {
+// KeysOfStreams specifies the first half of the arguments after STREAMS as keys. The second half are IDs.
+func KeysOfStreams(from int, does KeyFlags) KeySpec {
 	return KeySpec{Flags: does, Keyword: "STREAMS", From: from, Last: -1, Step: 1, Limit: 2, begins: streamsBegin}
 }
 
@@ -66,9 +66,9 @@ func streamsBegin(args [][]byte) int {
 	return 0
 }
 
-// keyOfLastStore is the key after STORE or STOREDIST among the options of GEORADIUS, which begin at argument from.
-// Only the last of these options counts.
-func keyOfLastStore(word string, from int) KeySpec {
+// KeyOfLastStore specifies the key after STORE or STOREDIST among the options of GEORADIUS, which begin at argument
+// from. Only the last of these options counts.
+func KeyOfLastStore(word string, from int) KeySpec {
 	k, lower := keyOfOption(word, from, KeyOW|KeyUpdate), strings.ToLower(word)
 	k.begins = func(args [][]byte) (at int) {
 		for i := from; i+1 < len(args); i++ {
@@ -88,23 +88,23 @@ func keyOfLastStore(word string, from int) KeySpec {
 // keysAt returns the row that finds the command's keys at a level. Rights in scripts and slots depend on them, and so
 // does the state: below level 4, only Keyword counts, and below level 5, only the flags decide about rights.
 func (c *Command) keysAt(level int) *Command {
-	isNewer := func(k KeySpec) bool { return k.reads != nil || level < 4 && k.begins != nil }
+	isNewer := func(k KeySpec) bool { return k.ReadsValue != nil || level < 4 && k.begins != nil }
 	if level >= 5 || !slices.ContainsFunc(c.Keys, isNewer) {
 		return c
 	}
 	old := *c
 	old.Keys = slices.Clone(c.Keys)
 	for i := range old.Keys {
-		if old.Keys[i].reads = nil; level < 4 {
+		if old.Keys[i].ReadsValue = nil; level < 4 {
 			old.Keys[i].begins = nil
 		}
 	}
 	return &old
 }
 
-// dependingOn is a key for which a command may do less than it could: flags tells
-// by the arguments.
-func (k KeySpec) dependingOn(flags func(args [][]byte) KeyFlags) KeySpec {
+// DependingOn returns k with a function that derives the key's flags from the arguments, for a command that may need
+// fewer permissions than k.Flags.
+func (k KeySpec) DependingOn(flags func(args [][]byte) KeyFlags) KeySpec {
 	k.Flags |= KeyVariable
 	k.depends = flags
 	return k

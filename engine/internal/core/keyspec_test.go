@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
 // touches is a listener that has the keys of all events, and those of events that are changes.
@@ -20,8 +22,8 @@ func (l *touches) Event(ev Event) {
 
 // wordsBySyntax appends arguments that follow a syntax, but options come in any order and number, and names are often
 // those of options.
-func wordsBySyntax(r *rand.Rand, to []string, syntax []Arg, options []string) []string {
-	var chosen []Arg
+func wordsBySyntax(r *rand.Rand, to []string, syntax []cmdsyntax.Arg, options []string) []string {
+	var chosen []cmdsyntax.Arg
 	for _, a := range syntax {
 		times := 1
 		if a.Optional {
@@ -29,7 +31,7 @@ func wordsBySyntax(r *rand.Rand, to []string, syntax []Arg, options []string) []
 		} else if a.Multiple {
 			times += r.IntN(2)
 		}
-		chosen = append(chosen, slices.Repeat([]Arg{a}, times)...)
+		chosen = append(chosen, slices.Repeat([]cmdsyntax.Arg{a}, times)...)
 	}
 	for range len(chosen) {
 		if i := r.IntN(len(chosen)); i > 0 && chosen[i].Optional && (chosen[i-1].Optional || chosen[i-1].Token != "") {
@@ -127,7 +129,7 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	var heard touches
 	n.e.Listen(&heard)
 	later := n.nowMs + 10
-	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
+	c := Call{Reply: Discard, Args: a, E: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
 	c.run()
 	for _, key := range heard.all {
 		if !slices.Contains(found, key) || slices.Contains(heard.changed, key) && !slices.Contains(written, key) {

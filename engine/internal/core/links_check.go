@@ -18,7 +18,7 @@ func (l *Links) Check() (err error) {
 		for rec := range space.EachUnfinished {
 			known[string(rec.Key())] = true
 		}
-		space.Range(nil, nil, false, func(rec record) bool {
+		space.Range(nil, nil, false, func(rec Record) bool {
 			set, isSet := rec.Object().(*value.VectorSet)
 			if !isSet {
 				return true

@@ -189,7 +189,7 @@ func (m *moves) empty(db int) {
 	case db < PartsFrom:
 		m.feed.send(db, "FLUSHDB")
 	case space != nil && !m.feed.brief: // other parts stay, and shards that follow one of these get nothing of this one
-		space.Range(nil, nil, false, func(rec record) bool {
+		space.Range(nil, nil, false, func(rec Record) bool {
 			m.feed.send(db, "DEL", rec.Key())
 			return true
 		})
@@ -213,7 +213,7 @@ func ReadLeft(args [][]byte, number uint64) (unixMs int64, ok bool) {
 	return unixMs, found && err == nil
 }
 
-// arrive makes the database that is followed one of this shard. unixMs was the other one's time when it left: no key
+// arrive makes the database that is followed one of this shard. UnixMs was the other one's time when it left: no key
 // that had expired there comes back.
 func (m *moves) arrive(unixMs int64) {
 	f := &m.source.state

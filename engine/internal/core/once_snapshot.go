@@ -72,7 +72,7 @@ func (o *once) restoreCalls(b *blockReader, from *keyspace.Space) {
 		rec := from.At(at)
 		if len(rec.Key()) == oncelog.KeyBytes && len(rec.Value()) >= onceHeadBytes {
 			call := readCall(rec.Key(), rec.Value())
-			o.calls.Put(call.session, call.number, rec.Value(), deadlineOf(rec), rec.Version())
+			o.calls.Put(call.session, call.number, rec.Value(), DeadlineOf(rec), rec.Version())
 		}
 		return true
 	})

@@ -52,10 +52,11 @@ func originalsOf(entry *Entry) map[*byte][]byte {
 	return byCopy
 }
 
-// immutableArg returns the bytes of one of Args in memory that a value may refer to, or nil if they must be copied.
-func immutableArg(c *Call, arg []byte) []byte {
+// ImmutableArg returns the bytes of one of Args in memory to which a stored value may refer, or nil if the value must
+// copy the bytes.
+func ImmutableArg(c *Call, arg []byte) []byte {
 	if len(arg) >= largeArgMin {
-		if original := c.e.entry.originals[&arg[0]]; len(original) == len(arg) {
+		if original := c.E.entry.originals[&arg[0]]; len(original) == len(arg) {
 			return original
 		}
 	}

@@ -54,7 +54,7 @@ func (o *Overdue) isSet(c *Call) bool { return o != nil && o.UpToMs > c.dueMs &&
 
 // refusesOverdue is Overdue.refuses for the call that a script is about to make. A refused call is over.
 func (h *scriptHost) refusesOverdue() bool {
-	o := h.caller.e.opt.Overdue
+	o := h.caller.E.opt.Overdue
 	refused := o.isSet(&h.call) && o.refuses(&h.call)
 	if refused {
 		h.call = Call{}
@@ -67,12 +67,12 @@ func (h *scriptHost) refusesOverdue() bool {
 func (o *Overdue) refuses(c *Call) (refused bool) {
 	keys, _ := c.cmd.KeysOf(c.Args, nil) // the command itself rejects malformed arguments
 	for _, key := range keys {
-		if rec, found := c.peek(key); found && !isDue(rec, c.dueMs) {
+		if rec, found := c.Peek(key); found && !isDue(rec, c.dueMs) {
 			refused = refused || isDue(rec, o.UpToMs) || value.HasDue(rec, o.UpToMs)
 		}
 	}
 	if !refused && c.readsUnnamedKeys() {
-		refused = o.affects(&c.e.data, shown(c.db), c.dueMs)
+		refused = o.affects(&c.E.data, shown(c.db), c.dueMs)
 	}
 	if refused {
 		c.Err(o.Fault)

@@ -33,22 +33,23 @@ func (p *pauses) worked(cmd *Command) {
 	}
 }
 
-// did counts steps inside a command that may take long, in elements or keys. The entry may be suspended then. A
-// blocked call that is served can't be suspended, since the reply goes to another client than that of the operation.
+// Did counts n steps of work, in elements or keys. A handler calls Did at least once a millisecond, so that the entry
+// can be suspended. A blocked call that is being served is not suspended, because its reply goes to another client than
+// the entry's.
 //
-// did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
-// more. Code that must not be left halfway counts by pauses.did instead.
-func (c *Call) did(n int) {
-	p := &c.e.pauses
+// Did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
+// more. Code in the core that must not be left halfway counts by pauses.did instead.
+func (c *Call) Did(n int) {
+	p := &c.E.pauses
 	switch {
 	case c.applying:
 		if p.work += n; p.work >= p.workMax && c.serving == nil {
 			if p.ifDue(false); c.metered {
-				c.e.meter.poll(c)
+				c.E.meter.poll(c)
 			}
 		}
 	case c.metered:
-		c.e.meter.workOutsideLog(n)
+		c.E.meter.workOutsideLog(n)
 	case p.stops != nil:
 		if p.work += n; p.work >= ShortRead {
 			if p.work = 0; p.stops() {
@@ -72,11 +73,11 @@ type pausingReply struct {
 // Bulk implements Reply.
 func (r *pausingReply) Bulk(b []byte) {
 	r.Reply.Bulk(b)
-	r.c.did(1 + len(b)/bytesPerStep)
+	r.c.Did(1 + len(b)/BytesPerStep)
 }
 
-// changeMax is how many elements of a key one change removes, so that the entry can be suspended after it.
-const changeMax = 1024
+// ChangeMax is how many elements of a key one change removes, so that the entry can be suspended after it.
+const ChangeMax = 1024
 
 // ifDue lets the entry be suspended after enough work.
 func (p *pauses) ifDue(between bool) {

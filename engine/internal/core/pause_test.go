@@ -69,7 +69,7 @@ func TestLongReadsPause(t *testing.T) {
 // What removes many members of a sorted set can be suspended between two changes of the key.
 func TestRemovingARangePauses(t *testing.T) {
 	n := newNode(t)
-	for i := range 5 * changeMax {
+	for i := range 5 * ChangeMax {
 		n.do(args(fmt.Sprintf("ZADD z %d %d", i, i)))
 	}
 	pauses := 0
@@ -78,17 +78,17 @@ func TestRemovingARangePauses(t *testing.T) {
 			pauses++
 		}
 	})
-	got := n.do(args(fmt.Sprintf("ZREMRANGEBYSCORE z 10 %d", 4*changeMax+9)))
+	got := n.do(args(fmt.Sprintf("ZREMRANGEBYSCORE z 10 %d", 4*ChangeMax+9)))
 	n.e.OnPause(0, nil)
-	if want := fmt.Sprintf(":%d\r\n", 4*changeMax); got != want || pauses != 4 {
+	if want := fmt.Sprintf(":%d\r\n", 4*ChangeMax); got != want || pauses != 4 {
 		t.Errorf("%q after %d pauses, want %q after 4", got, pauses, want)
 	}
 	if got, want := n.do(args("ZRANGE z 8 11")),
-		n.do(args(fmt.Sprintf("ZRANGEBYSCORE z 8 %d", 4*changeMax+11))); got != want {
+		n.do(args(fmt.Sprintf("ZRANGEBYSCORE z 8 %d", 4*ChangeMax+11))); got != want {
 		t.Errorf("%q stay, want %q", got, want)
 	}
 	if got := n.do(args("ZREMRANGEBYRANK z 0 -1")) +
-		n.do(args("EXISTS z")); got != fmt.Sprintf(":%d\r\n:0\r\n", changeMax) {
+		n.do(args("EXISTS z")); got != fmt.Sprintf(":%d\r\n:0\r\n", ChangeMax) {
 		t.Errorf("removing the rest: %q", got)
 	}
 }
@@ -96,7 +96,7 @@ func TestRemovingARangePauses(t *testing.T) {
 // So can SPOP of many members. Each comes once.
 func TestPoppingManyPauses(t *testing.T) {
 	n := newNode(t)
-	for i := range 5 * changeMax {
+	for i := range 5 * ChangeMax {
 		n.do(args(fmt.Sprintf("SADD s %d", i)))
 	}
 	pauses := 0
@@ -105,14 +105,14 @@ func TestPoppingManyPauses(t *testing.T) {
 			pauses++
 		}
 	})
-	popped := strings.Fields(n.do(args(fmt.Sprintf("SPOP s %d", 4*changeMax))))
+	popped := strings.Fields(n.do(args(fmt.Sprintf("SPOP s %d", 4*ChangeMax))))
 	n.e.OnPause(0, nil)
 	seen := map[string]bool{}
 	for i := 2; i < len(popped); i += 2 { // between them are their lengths
 		seen[popped[i]] = true
 	}
 	left := n.do(args("SCARD s"))
-	if want := fmt.Sprintf(":%d\r\n", changeMax); len(seen) != 4*changeMax || left != want || pauses < 4 {
+	if want := fmt.Sprintf(":%d\r\n", ChangeMax); len(seen) != 4*ChangeMax || left != want || pauses < 4 {
 		t.Errorf("%d members came, %q stay, %d pauses", len(seen), left, pauses)
 	}
 }
@@ -120,7 +120,7 @@ func TestPoppingManyPauses(t *testing.T) {
 // So can pops of many elements, from either end. They come in the order of single pops.
 func TestPoppingFromAnEndPauses(t *testing.T) {
 	n := newNode(t)
-	const total = 3*changeMax + 100
+	const total = 3*ChangeMax + 100
 	for _, pop := range []string{"LPOP l", "RPOP l", "ZPOPMIN z", "ZPOPMAX z", "LMPOP 1 l LEFT COUNT",
 		"ZMPOP 1 z MAX COUNT"} {
 		for i := range total {
@@ -133,7 +133,7 @@ func TestPoppingFromAnEndPauses(t *testing.T) {
 				pauses++
 			}
 		})
-		words := strings.Fields(n.do(args(fmt.Sprint(pop, " ", 3*changeMax))))
+		words := strings.Fields(n.do(args(fmt.Sprint(pop, " ", 3*ChangeMax))))
 		n.e.OnPause(0, nil)
 		first, step := 0, 1
 		if pop[0] == 'R' || strings.Contains(pop, "MAX") {
@@ -146,7 +146,7 @@ func TestPoppingFromAnEndPauses(t *testing.T) {
 			}
 		}
 		left := n.do(args("LLEN l")) + n.do(args("ZCARD z"))
-		if found != 3*changeMax || pauses < 3 || !strings.Contains(left, ":100\r\n") {
+		if found != 3*ChangeMax || pauses < 3 || !strings.Contains(left, ":100\r\n") {
 			t.Errorf("%s: %d elements came in order, %q are left, %d pauses", pop, found, left, pauses)
 		}
 		n.do(args("DEL l z"))

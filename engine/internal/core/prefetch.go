@@ -2,7 +2,6 @@ package core
 
 import (
 	"github.com/laurocaetano/foxtail/engine/keyspace"
-
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
@@ -221,16 +220,16 @@ func nthOf(args [][]byte, i int) []byte {
 	return nil
 }
 
-// prefetch is Engine.Prefetch for a command with many keys: every step-th argument is one. The
-// command calls it before each key.
-func (c *Call) prefetch(arg, step int) {
+// Prefetch loads the next keys of a command into the CPU cache. Every step-th argument is a key, and the handler calls
+// Prefetch before the key at argument arg.
+func (c *Call) Prefetch(arg, step int) {
 	if (arg-1)%(step*PrefetchMax) != 0 || len(c.Args) <= arg+step {
 		return
 	}
-	keys := c.e.prefetched.keys[:0]
+	keys := c.E.prefetched.keys[:0]
 	for ; arg < len(c.Args) && len(keys) < PrefetchMax; arg += step {
 		keys = append(keys, c.Args[arg])
 	}
-	c.e.prefetched.load(c.db, keys)
-	c.e.prefetched.records.Done()
+	c.E.prefetched.load(c.db, keys)
+	c.E.prefetched.records.Done()
 }

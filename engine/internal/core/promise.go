@@ -30,21 +30,21 @@ func (p *promises) note(synced bool) {
 
 // promise notes that a client and others rely on what the call has done.
 func (c *Call) promise() {
-	p := &c.e.promises
-	if c.e.entry.reader.synced {
+	p := &c.E.promises
+	if c.E.entry.reader.synced {
 		return
 	}
 	if p.since == 0 {
-		p.since = c.e.entry.index
+		p.since = c.E.entry.index
 	}
 	if p.made != nil {
-		p.made(c.e.promises.serving)
+		p.made(c.E.promises.serving)
 	}
 }
 
-// promiseLock is promise for a change of a key, if that was the lock with this token.
-func (c *Call) promiseLock(key, token []byte) {
-	if c.e.locks.isGiven(key, token) {
+// SyncIfLock holds the reply back until the entry is on disk, if key was a lock with this token.
+func (c *Call) SyncIfLock(key, token []byte) {
+	if c.E.locks.isGiven(key, token) {
 		c.promise()
 	}
 }
@@ -62,18 +62,20 @@ func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
 	return cmd.lockOf != nil && (e.locks.given.Exists() || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
 }
 
-// lock sets lockOf.
-func (c *Command) lock(of func(l *locks, args [][]byte) bool) *Command {
+// ConcernsLockIf marks a command that may acquire, extend or release a lock. If of returns true for the arguments, the
+// reply waits until the entry is on disk.
+func (c *Command) ConcernsLockIf(of func(l *locks, args [][]byte) bool) *Command {
 	c.lockOf = of
 	return c
 }
 
 func locksAlways(*locks, [][]byte) bool { return true }
 
-func locksLast(l *locks, args [][]byte) bool { return l.isGiven(args[1], args[len(args)-1]) }
+// LocksLast is the argument of ConcernsLockIf for a command whose last argument may be a lock's token.
+func LocksLast(l *locks, args [][]byte) bool { return l.isGiven(args[1], args[len(args)-1]) }
 
-// locksIfEqual is for a command with the condition IFEQ.
-func locksIfEqual(l *locks, args [][]byte) bool {
+// LocksIfEqual is the argument of ConcernsLockIf for a command with the condition IFEQ.
+func LocksIfEqual(l *locks, args [][]byte) bool {
 	for i := 2; i+1 < len(args); i++ {
 		if EqualFold(args[i], "ifeq") && l.isGiven(args[1], args[i+1]) {
 			return true

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
 var (
@@ -46,7 +48,7 @@ var words = []string{
 }
 
 // tokens are the options of all commands, from the table's own syntax.
-func tokens(as []Arg, to []string) []string {
+func tokens(as []cmdsyntax.Arg, to []string) []string {
 	for i := range as {
 		if as[i].Token != "" {
 			to = append(to, as[i].Token)
@@ -108,7 +110,7 @@ func randomArgs(r *rand.Rand, c *Command) [][]byte {
 
 // bySyntax makes arguments as the syntax asks for them, with few different values: words by chance seldom make
 // something like MEMBERS 1 a.
-func bySyntax(r *rand.Rand, as []Arg, add func(string)) {
+func bySyntax(r *rand.Rand, as []cmdsyntax.Arg, add func(string)) {
 	for _, a := range as {
 		if a.Optional && r.IntN(2) == 0 {
 			continue

@@ -1,6 +1,8 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/keyspace"
+import (
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
 
 // A read that takes long would delay all clients of the engine's goroutine. View has a budget for
 // it, and a ReadView runs what takes more on another goroutine, on the state of this moment. Its
@@ -11,25 +13,25 @@ import "github.com/laurocaetano/foxtail/engine/keyspace"
 //		go func() { v.View(db, cmd, args, nowMs, reply); ... }() // then, on the engine's goroutine: v.Release()
 //	}
 //
-// Before it replies, a handler calls Call.tooSlow with the size of its work. A command with very
+// Before it replies, a handler calls Call.TooSlow with the size of its work. A command with very
 // many arguments is too slow in any case.
 
 // ShortRead is a budget of View that takes a millisecond or less.
 const ShortRead = 4096
 
-// elementBytes estimates the size of an element. bytesPerStep is how many bytes a command can go
+// ElementBytes estimates the size of an element. BytesPerStep is how many bytes a command can go
 // through in the time for an element.
 const (
-	elementBytes = 32
-	bytesPerStep = 256
+	ElementBytes = 32
+	BytesPerStep = 256
 )
 
-// tooSlow reports whether the reply would take too many steps for now. If so, the handler must
-// return without a reply. In Apply, which has no such limit, the steps are charged as a price, so they must follow
-// from the arguments and the logical state. There and on a ReadView, a long reply counts its own steps.
-func (c *Call) tooSlow(steps int) bool {
+// TooSlow reports whether a read of so many steps is too long for the event loop. If so, the handler must return
+// without a reply, and runs again on a ReadView. In Apply the steps are charged as a price instead, so they must follow
+// from the arguments and the logical state.
+func (c *Call) TooSlow(steps int) bool {
 	c.long = c.budget > 0 && steps > c.budget
-	if c.charge(steps); steps > ShortRead && (c.applying || c.e.pauses.stops != nil) {
+	if c.Charge(steps); steps > ShortRead && (c.applying || c.E.pauses.stops != nil) {
 		c.Reply = &pausingReply{c.Reply, c}
 	}
 	return c.long

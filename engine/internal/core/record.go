@@ -1,12 +1,14 @@
 package core
 
-import "github.com/laurocaetano/foxtail/engine/keyspace"
+import (
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+)
 
-// record is a key with its value. It is valid until the next change of its database.
-type record = keyspace.Record
+// Record is a key with its value. A Record is valid until the next change of its database.
+type Record = keyspace.Record
 
-// deadlineOf returns the time at which the key expires, in unix milliseconds; 0: never.
-func deadlineOf(rec record) int64 {
+// DeadlineOf returns the time at which a key expires in Unix milliseconds, or 0 if the key never expires.
+func DeadlineOf(rec Record) int64 {
 	ms, _ := rec.DeadlineMs()
 	return ms
 }

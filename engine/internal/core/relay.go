@@ -7,9 +7,8 @@ import (
 	"math/bits"
 	"strconv"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/zeebo/xxh3"
 )
 
 // Once database 0 is cut, a search command with JoinRelay needs all shards that have parts of it. It goes from one to
@@ -141,19 +140,19 @@ func readRelay(state []byte) (r relay, ok bool) {
 	return r, d.b.err == nil && version == relayVersion && r.step <= stepCopy
 }
 
-var _ = command("ft._relay", -4, ReadOnly|NoScript|NoMulti|Slow|FiltersKeys|CatSearch, cmdRelay).
-	With(Relays).querying(relayedIndex).from(4)
+var _ = Register("ft._relay", -4, ReadOnly|NoScript|NoMulti|Slow|FiltersKeys|CatSearch, cmdRelay).
+	With(Relays).querying(relayedIndex).SinceLevel(4)
 
-var _ = command("ft._relaywrite", -4, Write|NoScript|NoMulti|FiltersKeys|CatSearch, cmdRelay).
-	With(Relays).sentBy(func(*Call) {}).from(4)
+var _ = Register("ft._relaywrite", -4, Write|NoScript|NoMulti|FiltersKeys|CatSearch, cmdRelay).
+	With(Relays).SentBy(func(*Call) {}).SinceLevel(4)
 
 func cmdRelay(c *Call) {
 	own, args := c.cmd, c.Args
-	if c.tooSlowSearch(len(args[2]) / bytesPerStep) {
+	if c.TooSlowSearch(len(args[2]) / BytesPerStep) {
 		return
 	}
 	r, ok := readRelay(args[2])
-	cmd, fault := c.e.Resolve(args[3:])
+	cmd, fault := c.E.Resolve(args[3:])
 	switch {
 	case fault != "":
 		c.Err(fault)
@@ -178,7 +177,7 @@ func (r *relay) run(c *Call) {
 		r.visit(c)
 	case r.step == stepCopy:
 		r.copy(c)
-	case r.step == stepVisit || !c.e.data.isHere(PartsFrom):
+	case r.step == stepVisit || !c.E.data.isHere(PartsFrom):
 		c.Err(errRelay)
 	case r.step == stepFetch:
 		r.beginCopy(c)
@@ -213,7 +212,7 @@ func (r *relay) onward(c *Call) {
 		part = r.todo.first()
 	}
 	state := r.append(nil)
-	if int64(len(state)) > min(relayBytesMax, c.e.opt.StringBytesMax) {
+	if int64(len(state)) > min(relayBytesMax, c.E.opt.StringBytesMax) {
 		c.Err(errRelayLarge)
 		return
 	}
@@ -240,13 +239,13 @@ func (r *relay) copy(c *Call) {
 		c.Err(errRelay)
 		return
 	}
-	c.e.moves.copies.take(cat, r.stale)
+	c.E.moves.copies.take(cat, r.stale)
 	r.endCopy(c)
 }
 
 // endCopy goes on when this shard has the definitions.
 func (r *relay) endCopy(c *Call) {
-	switch r.todo &^= c.e.data.partsHere(); {
+	switch r.todo &^= c.E.data.partsHere(); {
 	case r.todo != 0:
 		r.onward(c)
 	case len(r.found) > 0:
@@ -297,9 +296,9 @@ func (r *relay) visit(c *Call) {
 		return
 	}
 	r.step, r.index = stepVisit, xxh3.Hash(def.encoded)
-	for here := c.e.data.partsHere(); r.todo&here != 0; {
+	for here := c.E.data.partsHere(); r.todo&here != 0; {
 		v := visit{def: def, found: r.found, isLast: r.todo&^here == 0}
-		for number := range c.e.data.spaces(0) {
+		for number := range c.E.data.spaces(0) {
 			if r.todo.has(number) {
 				v.numbers = append(v.numbers, number)
 			}

@@ -284,14 +284,15 @@ func (d *payload) item() keyspace.Item {
 	it.Key = d.take(d.count())
 	size := d.count()
 	if d.b.err == nil && (it.Version > versionMax || it.DeadlineMs < 0) {
-		d.b.fail("key %q has version %d and deadline %d", cut(it.Key, 64), it.Version, it.DeadlineMs)
+		d.b.fail("key %q has version %d and deadline %d", Truncate(it.Key, 64), it.Version, it.DeadlineMs)
 	}
 	if d.b.err != nil {
 		return it
 	}
 	codec, known := value.CodecOf(value.Type(it.Type))
 	if !known || flags&^(flagDeadline|flagObject) != 0 || flags&flagObject != 0 && codec.Decode == nil {
-		d.b.fail("key %q has type %d with flags %d, which this program does not know", cut(it.Key, 64), it.Type, flags)
+		d.b.fail("key %q has type %d with flags %d, which this program does not know", Truncate(it.Key, 64), it.Type,
+			flags)
 		return it
 	}
 	var err error
@@ -306,7 +307,7 @@ func (d *payload) item() keyspace.Item {
 		it.Value = d.take(size)
 	}
 	if err != nil {
-		d.b.fail("key %q: %v", cut(it.Key, 64), err)
+		d.b.fail("key %q: %v", Truncate(it.Key, 64), err)
 	}
 	return it
 }

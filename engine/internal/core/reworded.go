@@ -1,6 +1,8 @@
 package core
 
-import "strings"
+import (
+	"strings"
+)
 
 // A script or ONCE can store an error that Apply produces, so the text of such an error is part of the replicated
 // state. The code has only the current texts. While a log of an older level is applied, Call.Err turns them back into
@@ -58,8 +60,8 @@ func (e Error) atLevel(level int) Error {
 
 // Err replies with an error, in the words of the current feature level.
 func (c *Call) Err(e Error) {
-	if c.e != nil {
-		e = e.atLevel(c.e.entry.level)
+	if c.E != nil {
+		e = e.atLevel(c.E.entry.level)
 	}
 	c.Reply.Err(e)
 }

@@ -25,14 +25,15 @@ func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 	return cmd.price(&h.Pricer, cmd, args)
 }
 
-func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
+func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.E.data.lenOf(h.db) }
 
-func scanPrice(h *Pricer, cmd *Command, args [][]byte) int {
+// ScanPrice is the price of a scan: its COUNT, but at most the size of the database or the key.
+func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
-			size := h.caller.e.data.lenOf(h.db)
+			size := h.caller.E.data.lenOf(h.db)
 			if len(cmd.Keys) > 0 {
-				size = h.sizeOf(args[1])
+				size = h.SizeOf(args[1])
 			}
 			return int(max(0, min(n, int64(size))))
 		}
@@ -40,29 +41,20 @@ func scanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	return 0
 }
 
-// replacedPrice is the size of the value that a command replaces.
-func replacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.sizeOf(args[1]) }
+// ReplacedPrice is the price of a command that replaces the value of its first key: the size of that value.
+func ReplacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.SizeOf(args[1]) }
 
-func lcsPrice(h *Pricer, _ *Command, args [][]byte) int {
-	const byteSteps = 64 // bytes of a step elsewhere
-	return cost(h.sizeOf(args[1])+1, (h.sizeOf(args[2])+1)*byteSteps/8)
-}
-
-// sortPrice is the price of SORT: each GET looks up a key for each element.
-func sortPrice(h *Pricer, cmd *Command, args [][]byte) int {
-	return cost(h.sizeOfKeys(cmd, args), 4+len(args)/2)
-}
-
-// sizeOfKeys is how much all keys of a call hold.
-func (h *Pricer) sizeOfKeys(cmd *Command, args [][]byte) (n int) {
-	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
+// SizeOfKeys returns the sum of SizeOf for all keys of a call.
+func (h *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
+	keys, _ := cmd.keysAt(h.caller.E.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
-		n += h.sizeOf(key)
+		n += h.SizeOf(key)
 	}
 	return n
 }
 
-func cost(n, times int) int {
+// StepsTimes returns n times a number of steps, but at most math.MaxInt32, so that a price cannot overflow.
+func StepsTimes(n, times int) int {
 	if n > math.MaxInt32/max(times, 1) {
 		return math.MaxInt32
 	}
@@ -75,12 +67,12 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 	if cmd.Flags&DenyOOM == 0 || len(args) < 2 {
 		return 0
 	}
-	return h.sizeOf(args[1])
+	return h.SizeOf(args[1])
 }
 
-// sizeOf is how much a key holds: elements, or 64 bytes of a string.
-func (h *Pricer) sizeOf(key []byte) int {
-	space := h.caller.e.data.dbs[h.caller.e.data.numberOf(h.db, key)].space
+// SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
+func (h *Pricer) SizeOf(key []byte) int {
+	space := h.caller.E.data.dbs[h.caller.E.data.numberOf(h.db, key)].space
 	if space == nil {
 		return 0
 	}

@@ -94,7 +94,7 @@ func (sh *shared) apply(words []string, reply Reply) {
 	if version > sh.taken {
 		from, err := readShared([]byte(words[2][min(seedBytes, len(words[2])):]))
 		if err != nil {
-			reply.Err(Error(oneLine("ERR " + err.Error())))
+			reply.Err(Error(OneLine("ERR " + err.Error())))
 			return
 		}
 		if flushed > sh.taken {

@@ -86,7 +86,7 @@ func (k largeKey) build(t *testing.T) *node {
 	return n
 }
 
-func (n *node) record(key string) record {
+func (n *node) record(key string) Record {
 	rec, found := n.e.data.space(0).Get([]byte(key))
 	if !found {
 		n.t.Fatalf("there is no key %s", key)

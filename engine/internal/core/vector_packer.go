@@ -34,7 +34,7 @@ func (p *VectorPacker) Pack(cmd *Command, args [][]byte) [][]byte {
 		return args
 	}
 	rest := args[at+2:]
-	dim, ok := intIn(args[at+1], packedDimMin, min(len(rest)-1, vectors.MaxDim))
+	dim, ok := ParseIntIn(args[at+1], packedDimMin, min(len(rest)-1, vectors.MaxDim))
 	if !ok {
 		return args
 	}

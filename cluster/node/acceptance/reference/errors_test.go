@@ -134,7 +134,8 @@ func TestEveryErrorPrefixIsDocumented(t *testing.T) {
 		if m := start.FindStringSubmatch(text); m != nil {
 			places[m[1]] = path
 		}
-	}, "engine/internal/*/*.go", "engine/jsondoc/*.go", "engine/lua/*.go", "resp/*.go", "resp/acl/*.go",
+	}, "engine/internal/*/*.go", "engine/internal/commands/*/*.go", "engine/jsondoc/*.go", "engine/lua/*.go",
+		"resp/*.go", "resp/acl/*.go",
 		"resp/pubsub/*.go",
 		"resp/rest/*.go", "resp/tracking/*.go", "resp/wire/*.go", "cluster/node/*.go", "cluster/node/backup/copy.go")
 	for _, s := range errorSections {

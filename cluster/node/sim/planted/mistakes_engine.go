@@ -95,8 +95,8 @@ var inEngine = []Mistake{
 			if i > 0 && e.entry.index%4 == 0 { reply.OK(); continue }`},
 	}},
 	{"watch-aba", true, "is not linearizable", []change{
-		{core, "Call.setString", `o.Immutable =`,
-			`if _, there := c.find(key); !there { o.Version = 1 }; o.Immutable =`},
+		{core, "Call.SetEncoded", `o.Immutable =`,
+			`if _, there := c.Lookup(key); !there { o.Version = 1 }; o.Immutable =`},
 	}},
 	{"killed-script-stays", true, "the state of node|is not linearizable|is not that of|has changed keys|" +
 		"the copy of the consumer", []change{
@@ -136,7 +136,7 @@ var inEngine = []Mistake{
 			}`},
 	}},
 	{"read-before-write", true, "transactions is not linearizable", []change{
-		{core, "cmdLrange", `if l == nil {`,
+		{"engine/internal/commands/lists", "cmdLrange", `if l == nil {`,
 			`if l != nil && c.PlantedWrite() { end = int64(l.Len()) - 2 }
 			if l == nil {`},
 		{core, "Call.InScript", `return c.inScript`, `return c.inScript }

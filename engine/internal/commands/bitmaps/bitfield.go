@@ -1,0 +1,243 @@
+package bitmaps
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// bitField is one operation of BITFIELD.
+type bitField struct {
+	op       byte // 'g'et, 's'et, 'i'ncrby
+	signed   bool
+	width    int
+	offset   int64
+	value    int64 // to set or to add
+	overflow byte  // 'w'rap, 's'at, 'f'ail
+}
+
+var _ = core.Register("bitfield", -2, core.Write|core.DenyOOM|core.CatBitmap, cmdBitfield,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate).DependingOn(bitfieldKeyFlags)).
+	Verbatim().Multiplies(bitfieldExtends)
+
+func bitfieldExtends(c *core.Call) bool {
+	silent := core.SilentCopy(c)
+	_, grow, ok := parseBitfield(&silent, false, make([]bitField, 0, fewBitFields))
+	return ok && elements.ExtendsString(c, int64(grow))
+}
+
+func bitfieldKeyFlags(args [][]byte) core.KeyFlags {
+	for i := 2; i < len(args); i++ {
+		switch left := len(args) - i - 1; {
+		case core.EqualFold(args[i], "get") && left >= 2:
+			i += 2
+		case core.EqualFold(args[i], "overflow") && left >= 1:
+			i++
+		default:
+			return core.KeyRW | core.KeyAccess | core.KeyUpdate
+		}
+	}
+	return core.KeyRO | core.KeyAccess
+}
+
+func cmdBitfield(c *core.Call) { bitfield(c, false) }
+
+var _ = core.Register("bitfield_ro", -2, core.ReadOnly|core.Fast|core.CatBitmap, cmdBitfieldRo,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdBitfieldRo(c *core.Call) { bitfield(c, true) }
+
+func bitfield(c *core.Call, readOnly bool) {
+	fields, grow, ok := parseBitfield(c, readOnly, make([]bitField, 0, fewBitFields))
+	if !ok {
+		return
+	}
+	key := c.Args[1]
+	val, _, ok := c.GetString(key)
+	if !ok || !elements.GrowsString(c, len(val), grow) {
+		return
+	}
+	changed := grow > len(val)
+	if changed {
+		val = growString(c, key, grow)
+	}
+	c.Array(len(fields))
+	for i := range fields {
+		c.Did(1)
+		f := &fields[i]
+		old := f.read(val)
+		if f.op == 'g' {
+			c.Int(old)
+			continue
+		}
+		result, fits := f.apply(old)
+		if !fits && f.overflow == 'f' {
+			c.Null()
+			continue
+		}
+		if result != old && !changed {
+			val, changed = growString(c, key, grow), true
+		}
+		if changed {
+			f.write(val, result)
+		}
+		if f.op == 's' {
+			c.Int(old)
+		} else {
+			c.Int(result)
+		}
+	}
+	if changed {
+		c.Notify(core.NotifyString, "setbit", key)
+	}
+}
+
+// fewBitFields is how many operations need no allocation.
+const fewBitFields = 8
+
+// parseBitfield appends the operations to fields. grow is the length in bytes that the
+// string needs for those that write.
+func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField, grow int, ok bool) {
+	overflow := byte('w')
+	for i := 2; i < len(c.Args); {
+		c.Did(1)
+		left := len(c.Args) - i - 1
+		f := bitField{overflow: overflow}
+		switch {
+		case c.ArgIs(i, "get") && left >= 2:
+			f.op = 'g'
+		case c.ArgIs(i, "set") && left >= 3:
+			f.op = 's'
+		case c.ArgIs(i, "incrby") && left >= 3:
+			f.op = 'i'
+		case c.ArgIs(i, "overflow") && left >= 1:
+			switch {
+			case c.ArgIs(i+1, "wrap"):
+				overflow = 'w'
+			case c.ArgIs(i+1, "sat"):
+				overflow = 's'
+			case c.ArgIs(i+1, "fail"):
+				overflow = 'f'
+			default:
+				c.Err("ERR Invalid OVERFLOW type specified")
+				return nil, 0, false
+			}
+			i += 2
+			continue
+		default:
+			c.Err(core.ErrSyntax)
+			return nil, 0, false
+		}
+		if !parseFieldType(c, &f, i+1) {
+			return nil, 0, false
+		}
+		if f.offset, ok = argBitOffset(c, i+2, true, f.width); !ok {
+			return nil, 0, false
+		}
+		i += 3
+		if f.op != 'g' {
+			if f.value, ok = c.ArgInt(i); !ok {
+				return nil, 0, false
+			}
+			grow = max(grow, int((f.offset+int64(f.width)-1)>>3)+1)
+			i++
+		}
+		fields = append(fields, f)
+	}
+	if readOnly && grow > 0 {
+		c.Err("ERR BITFIELD_RO only supports the GET subcommand")
+		return nil, 0, false
+	}
+	return fields, grow, true
+}
+
+// parseFieldType reads i1 to i64 or u1 to u63.
+func parseFieldType(c *core.Call, f *bitField, i int) bool {
+	text := c.Args[i]
+	if len(text) > 1 && (text[0] == 'i' || text[0] == 'u') {
+		f.signed = text[0] == 'i'
+		n, isInt := value.ParseInt(text[1:])
+		if isInt && n >= 1 && (n <= 63 || f.signed && n == 64) {
+			f.width = int(n)
+			return true
+		}
+	}
+	c.Err("ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
+	return false
+}
+
+// A field lies within nine bytes. The methods below take the first eight as a big-endian word.
+
+// read returns the field's value. A string reads as zeros after its end.
+func (f *bitField) read(b []byte) int64 {
+	var window [9]byte
+	copy(window[:], b[min(f.offset>>3, int64(len(b))):])
+	skip := uint(f.offset & 7)
+	v := binary.BigEndian.Uint64(window[:])<<skip | uint64(window[8])>>(8-skip)
+	if f.signed {
+		return int64(v) >> (64 - f.width)
+	}
+	return int64(v >> (64 - f.width))
+}
+
+func (f *bitField) write(b []byte, val int64) {
+	var window [9]byte
+	b = b[f.offset>>3:]
+	copy(window[:], b)
+	skip, mask, v := uint(f.offset&7), ^uint64(0)<<(64-f.width), uint64(val)<<(64-f.width)
+	binary.BigEndian.PutUint64(window[:], binary.BigEndian.Uint64(window[:])&^(mask>>skip)|v>>skip)
+	window[8] = window[8]&^byte(mask<<(8-skip)) | byte(v<<(8-skip))
+	copy(b, window[:])
+}
+
+// apply returns what the field becomes. fits is false if it overflowed; the
+// value is then wrapped or limited.
+func (f *bitField) apply(old int64) (result int64, fits bool) {
+	base, add := old, f.value
+	if f.op == 's' {
+		base, add = f.value, 0
+	}
+	if f.signed {
+		return f.applySigned(base, add)
+	}
+	return f.applyUnsigned(uint64(base), add)
+}
+
+// The overflow checks are those of Redis, with sums that may wrap around, so
+// that values near the ends of 64 bits give the same results.
+
+func (f *bitField) applyUnsigned(base uint64, add int64) (int64, bool) {
+	greatest := uint64(1)<<uint(f.width) - 1
+	over := base > greatest || add > int64(greatest-base)
+	under := !over && add < int64(-base)
+	switch {
+	case !over && !under:
+		return int64(base + uint64(add)), true
+	case f.overflow == 's' && over:
+		return int64(greatest), false
+	case f.overflow == 's':
+		return 0, false
+	}
+	return int64((base + uint64(add)) & greatest), false
+}
+
+func (f *bitField) applySigned(base, add int64) (int64, bool) {
+	greatest := int64(math.MaxInt64) >> uint(64-f.width)
+	least := -greatest - 1
+	up, down, narrow := greatest-base, least-base, f.width != 64
+	over := base > greatest || narrow && add > up || base >= 0 && add > 0 && add > up
+	under := !over && (base < least || narrow && add < down || base < 0 && add < 0 && add < down)
+	switch {
+	case !over && !under:
+		return base + add, true
+	case f.overflow == 's' && over:
+		return greatest, false
+	case f.overflow == 's':
+		return least, false
+	}
+	shift := uint(64 - f.width)
+	return (base + add) << shift >> shift, false
+}

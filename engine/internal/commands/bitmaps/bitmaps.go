@@ -1,0 +1,423 @@
+package bitmaps
+
+import (
+	"iter"
+	"math/bits"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/laurocaetano/foxtail/engine/internal/bytekernel"
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Commands on the bits of strings. Bit 0 is the highest of the first byte.
+
+const (
+	errBitOffset core.Error = "ERR bit offset is not an integer or out of range"
+	errBitValue  core.Error = "ERR bit is not an integer or out of range"
+)
+
+// argBitOffset reads argument i as a bit number. If hash is set, "#n" is the
+// n-th field of that many bits. If it returns false, it has replied with an
+// error.
+func argBitOffset(c *core.Call, i int, hash bool, width int) (int64, bool) {
+	text, unit := c.Args[i], int64(1)
+	if hash && len(text) > 0 && text[0] == '#' {
+		text, unit = text[1:], int64(width)
+	}
+	n, ok := value.ParseInt(text)
+	if !ok || n < 0 || n > c.StringBytesMax()*8/unit || n*unit+int64(width)-1 >= c.StringBytesMax()*8 {
+		c.Err(errBitOffset)
+		return 0, false
+	}
+	return n * unit, true
+}
+
+// growString makes a string at least n bytes long, filled up with zeros. The
+// caller may write to the bytes until the next change of the database.
+func growString(c *core.Call, key []byte, n int) []byte {
+	if !c.Exists(key) {
+		c.WriteString(key, false, n, nil)
+	}
+	val := c.ExtendString(key, n)
+	return val
+}
+
+func bitAt(b []byte, i int64) int64 {
+	if i>>3 >= int64(len(b)) {
+		return 0
+	}
+	return int64(b[i>>3] >> (7 - uint(i&7)) & 1)
+}
+
+var _ = core.Register("setbit", 4, core.Write|core.DenyOOM|core.Cheap|core.CatBitmap, cmdSetbit,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim().
+	Multiplies(func(c *core.Call) bool {
+		bit, _ := value.ParseInt(c.Args[2])
+		return elements.ExtendsString(c, bit/8+1)
+	})
+
+func cmdSetbit(c *core.Call) {
+	i, ok := argBitOffset(c, 2, false, 1)
+	if !ok {
+		return
+	}
+	on, isInt := value.ParseInt(c.Args[3])
+	if !isInt || on != 0 && on != 1 {
+		c.Err(errBitValue)
+		return
+	}
+	key := c.Args[1]
+	val, _, ok := c.GetString(key)
+	if !ok || !elements.GrowsString(c, len(val), int(i>>3)+1) {
+		return
+	}
+	old := bitAt(val, i)
+	if old == on && i>>3 < int64(len(val)) { // nothing changes, so no event
+		c.Int(old)
+		return
+	}
+	b := growString(c, key, int(i>>3)+1)
+	mask := byte(1) << (7 - uint(i&7))
+	b[i>>3] &^= mask
+	if on == 1 {
+		b[i>>3] |= mask
+	}
+	c.Notify(core.NotifyString, "setbit", key)
+	c.Int(old)
+}
+
+var _ = core.Register("getbit", 3, core.ReadOnly|core.Fast|core.CatBitmap, cmdGetbit,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdGetbit(c *core.Call) {
+	i, ok := argBitOffset(c, 2, false, 1)
+	if !ok {
+		return
+	}
+	if val, _, ok := c.GetString(c.Args[1]); ok {
+		c.Int(bitAt(val, i))
+	}
+}
+
+// bitRange is the part of a string that BITCOUNT or BITPOS looks at, in bits.
+// The end is included.
+type bitRange struct {
+	from, to int64
+	endGiven bool
+}
+
+// argBitRange reads [start [end [BYTE|BIT]]] from argument i on. In an empty
+// range, from is above to. For BITCOUNT, counts makes a start without an end a
+// syntax error below level 4, and a range that ends before it starts is empty whatever the
+// string holds.
+func argBitRange(c *core.Call, i, size int, counts bool) (r bitRange, ok bool) {
+	n := len(c.Args) - i
+	total := int64(size)
+	if n == 0 {
+		return bitRange{from: 0, to: total*8 - 1}, true
+	}
+	if n > 3 || counts && n < 2 && c.Level() < 4 {
+		c.Err(core.ErrSyntax)
+		return r, false
+	}
+	start, ok := c.ArgInt(i)
+	if !ok {
+		return r, false
+	}
+	asBits := n == 3 && c.ArgIs(i+2, "bit")
+	badUnit := n == 3 && !asBits && !c.ArgIs(i+2, "byte")
+	if badUnit && !counts {
+		c.Err(core.ErrSyntax)
+		return r, false
+	}
+	if asBits {
+		total *= 8
+	}
+	end := total - 1
+	if r.endGiven = n >= 2; r.endGiven {
+		if end, ok = c.ArgInt(i + 1); !ok {
+			return r, false
+		}
+	}
+	if counts && r.endGiven && start < 0 && end < 0 && start > end && (!badUnit || c.Level() < 4) {
+		return bitRange{from: 1, to: 0}, true
+	}
+	if badUnit {
+		c.Err(core.ErrSyntax)
+		return r, false
+	}
+	if start < 0 {
+		start = max(start+total, 0)
+	}
+	if end < 0 {
+		end = max(end+total, 0)
+	}
+	end = min(end, total-1)
+	switch {
+	case start > end:
+		r.from, r.to = 1, 0
+	case asBits:
+		r.from, r.to = start, end
+	default:
+		r.from, r.to = start*8, end*8+7
+	}
+	return r, true
+}
+
+// isBitRange checks the arguments of a range before the key is looked at, from level 4 on: so they are wrong whatever
+// it holds. If it returns false, it has replied with an error.
+func isBitRange(c *core.Call, i int, counts bool) bool {
+	if c.Level() < 4 {
+		return true
+	}
+	_, ok := argBitRange(c, i, 0, counts)
+	return ok
+}
+
+var _ = core.Register("bitcount", -2, core.ReadOnly|core.CatBitmap, cmdBitcount,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).WalksKeys(1)
+
+func cmdBitcount(c *core.Call) {
+	if !isBitRange(c, 2, true) {
+		return
+	}
+	val, found, ok := c.GetString(c.Args[1])
+	if !ok {
+		return
+	}
+	if !found {
+		c.Int(0)
+		return
+	}
+	r, ok := argBitRange(c, 2, len(val), true)
+	if !ok || c.TooSlow(int((r.to-r.from)/8/core.BytesPerStep)) {
+		return
+	}
+	n := int64(0)
+	for from, to := range r.pieces(c) {
+		n += countBits(val, from, to)
+	}
+	c.Int(n)
+}
+
+// pieceBytes is how many bytes of a bitmap a command handles before it counts its steps.
+const pieceBytes = 16 << 10
+
+// pieces divides the range, and counts the steps for each piece.
+func (r bitRange) pieces(c *core.Call) iter.Seq2[int64, int64] {
+	return func(yield func(from, to int64) bool) {
+		for from := r.from; from <= r.to && yield(from, min(from+8*pieceBytes-1, r.to)); from += 8 * pieceBytes {
+			c.Did(core.StepsFor(pieceBytes))
+		}
+	}
+}
+
+// countBits counts the ones between two bits, both included.
+func countBits(b []byte, from, to int64) int64 {
+	if from > to {
+		return 0
+	}
+	first, last := from>>3, to>>3
+	head, tail := byte(0xff)>>uint(from&7), byte(0xff)<<uint(7-to&7)
+	if first == last {
+		return int64(bits.OnesCount8(b[first] & head & tail))
+	}
+	n := bits.OnesCount8(b[first]&head) + bits.OnesCount8(b[last]&tail)
+	return int64(n + bytekernel.OnesCount(b[first+1:last]))
+}
+
+var _ = core.Register("bitpos", -3, core.ReadOnly|core.CatBitmap, cmdBitpos, core.KeyAt(1, core.KeyRO|core.KeyAccess)).
+	WalksKeys(1)
+
+func cmdBitpos(c *core.Call) {
+	bit, ok := c.ArgInt(2)
+	if !ok {
+		return
+	}
+	if bit != 0 && bit != 1 {
+		c.Err("ERR The bit argument must be 1 or 0.")
+		return
+	}
+	if !isBitRange(c, 3, false) {
+		return
+	}
+	val, found, ok := c.GetString(c.Args[1])
+	if !ok {
+		return
+	}
+	if !found {
+		c.Int(-bit)
+		return
+	}
+	r, ok := argBitRange(c, 3, len(val), false)
+	if !ok || c.TooSlow(int((r.to-r.from)/8/core.BytesPerStep)) {
+		return
+	}
+	for from, to := range r.pieces(c) {
+		if pos, hit := findBit(val, bit, from, to); hit {
+			c.Int(pos)
+			return
+		}
+	}
+	if r.from > r.to || bit == 1 || r.endGiven {
+		c.Int(-1)
+	} else {
+		c.Int(int64(len(val)) * 8) // after the string all bits are 0
+	}
+}
+
+// findBit returns the first place of a bit between two bits, both included. REQUIRES: from <= to.
+func findBit(b []byte, bit, from, to int64) (int64, bool) {
+	skip := byte(bit - 1) // a byte without the bit
+	at := from >> 3
+	matches := (b[at] ^ skip) & (0xff >> (from & 7))
+	if matches == 0 {
+		if at += 1 + int64(bytekernel.Span(b[at+1:to>>3+1], skip)); at > to>>3 {
+			return 0, false
+		}
+		matches = b[at] ^ skip
+	}
+	pos := at*8 + int64(bits.LeadingZeros8(matches))
+	return pos, pos <= to
+}
+
+var _ = core.Register("bitop", -4, core.Write|core.DenyOOM|core.CatBitmap, cmdBitop,
+	core.KeyAt(2, core.KeyOW|core.KeyUpdate), core.KeysFrom(3, core.KeyRO|core.KeyAccess)).WalksKeys(1).
+	Verbatim().Multiplies(nil)
+
+// bitop is an operation of BITOP. Most fold all sources. Those with last fold all but the first source, and then
+// combine the result with the first one.
+type bitop struct {
+	name  string
+	level int
+	fold  bytekernel.Op
+	last  func(others, first []byte)
+}
+
+var bitops = []bitop{
+	{name: "and", fold: bytekernel.And},
+	{name: "or", fold: bytekernel.Or},
+	{name: "xor", fold: bytekernel.Xor},
+	{name: "not"},
+	{name: "one", level: 2},
+	{"diff", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, x, others) }},
+	{"diff1", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.AndNot, others, others, x) }},
+	{"andor", 2, bytekernel.Or, func(others, x []byte) { bytekernel.Combine(bytekernel.And, others, others, x) }},
+}
+
+// bitopMemory is the temporary memory of one BITOP.
+type bitopMemory struct {
+	result []byte
+	padded [2][pieceBytes]byte // for pieces of sources that end before the result does
+	seen   [pieceBytes]byte    // for the operation ONE
+}
+
+// bitopResultMax is the size of the largest result whose memory is kept for the next BITOP.
+const bitopResultMax = 16 << 20
+
+var bitopMemories = sync.Pool{New: func() any { return new(bitopMemory) }}
+
+// combine returns the result, which has so many bytes and may be a part of m. A shorter source continues with zeros.
+func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byte) []byte {
+	result := m.result
+	if cap(result) < size {
+		if result = make([]byte, size); size <= bitopResultMax {
+			m.result = result
+		}
+	}
+	for from := 0; from < size; from += pieceBytes {
+		piece := result[from:min(from+pieceBytes, size)]
+		op.combinePiece(piece, m.seen[:], len(sources), func(i int) []byte {
+			c.Did(1 + len(piece)/bitopBytesPerStep)
+			s := sources[i][min(from, len(sources[i])):]
+			if len(s) >= len(piece) {
+				return s
+			}
+			padded := m.padded[i%2][:len(piece)]
+			clear(padded[copy(padded, s):])
+			return padded
+		})
+	}
+	return result[:size]
+}
+
+// bitopBytesPerStep is how many bytes of a source BITOP counts as the work for one element.
+const bitopBytesPerStep = 64
+
+// combinePiece sets a piece of the result. source returns the same piece of one of the n sources; those of two
+// neighbouring sources are valid at the same time. seen is memory for the operation ONE.
+func (op *bitop) combinePiece(result, seen []byte, n int, source func(i int) []byte) {
+	next := 0
+	if op.last != nil {
+		next = 1
+	}
+	first := source(next)
+	switch next++; {
+	case op.name == "not":
+		bytekernel.Combine(bytekernel.Nor, result, first, first)
+	case next == n:
+		copy(result, first)
+	case op.name == "one":
+		second := source(next)
+		bytekernel.Combine(bytekernel.Xor, result, first, second)
+		bytekernel.Combine(bytekernel.Or, seen[:len(result)], first, second)
+		for next++; next < n; next++ {
+			bytekernel.Tally(result, seen, source(next))
+		}
+	default:
+		for ; next < n; next++ {
+			bytekernel.Combine(op.fold, result, first, source(next))
+			first = result
+		}
+	}
+	if op.last != nil {
+		op.last(result, source(0))
+	}
+}
+
+func cmdBitop(c *core.Call) {
+	at := slices.IndexFunc(bitops, func(op bitop) bool { return c.ArgIs(1, op.name) && op.level <= c.Level() })
+	if at < 0 {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	op := &bitops[at]
+	if op.name == "not" && len(c.Args) != 4 {
+		c.Err("ERR BITOP NOT must be called with a single source key.")
+		return
+	}
+	if op.last != nil && len(c.Args) < 5 {
+		c.Err(core.Error("ERR BITOP " + strings.ToUpper(op.name) + " must be called with at least two source keys."))
+		return
+	}
+	sources, size := make([][]byte, 0, 8), 0
+	for _, key := range c.Args[3:] {
+		source, _, ok := c.GetString(key)
+		if !ok {
+			return
+		}
+		sources, size = append(sources, source), max(size, len(source))
+		c.Did(1)
+	}
+	to := c.Args[2]
+	if size == 0 {
+		if c.Delete(to) {
+			c.Notify(core.NotifyGeneric, "del", to)
+		}
+		c.Int(0)
+		return
+	}
+	// the keyspace copies the result
+	if !core.Affords(c, core.StepsTimes(size/bitopBytesPerStep, len(sources))) || !c.Fits(2*size) {
+		return
+	}
+	m := bitopMemories.Get().(*bitopMemory)
+	c.SetEncoded(to, op.combine(c, m, size, sources), value.StringRaw, core.NoTTL, false)
+	bitopMemories.Put(m)
+	c.Notify(core.NotifyString, "set", to)
+	c.Int(int64(size))
+}

@@ -1,0 +1,37 @@
+// Package commands links all command families into a program. A family is a package below this one, with the commands
+// of one data type. Each command is a row, which core.Register adds to the command table, and a handler below the row.
+//
+// A handler gets a *core.Call, which is its only access to the state. A family therefore cannot touch snapshots,
+// scripts or other databases, and the compiler checks that boundary. These are the methods of Call, and the functions
+// of package core that take a Call:
+//
+//	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgCursor, ArgDeadline, ArgScanOptions, Command
+//	replies       the methods of core.Reply, ReplyValue, ReplyElement, ReplyStreamID
+//	any key       Find, Lookup, Peek, Exists, Delete, Deadline, SetDeadline, Notify, Prefetch
+//	strings       GetString, SetString, SetEncoded, AppendString, WriteString, ExtendString
+//	collections   ReadHash, FindHash, EditHash and those of the other types, Save, Put, PutObject, Mutate
+//	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript
+//	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary
+//	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey
+//	bounded work  Did, Charge, TooSlow, ReadBudget, core.Affords, core.NewTally
+//	memory        Fits, core.NewResultSize, and the reusable buffers Scratch, Workspace and core.Room
+//
+// A family imports no other family, because shared code belongs in package elements. The exception is geo, which
+// imports zsets. The steps for adding a command are in docs/contributing.md.
+package commands
+
+import (
+	// Each family registers its rows when it is initialized.
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/bitmaps"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/documents"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/geo"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hashes"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hll"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/lists"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sets"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sorting"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/streams"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/strs"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/vectorsets"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/zsets"
+)

@@ -1,0 +1,288 @@
+package documents
+
+import (
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Commands that change the booleans, numbers, strings or arrays of a document.
+
+// locateIn is locate in the document of the first argument, which must be there.
+func (j *jsonCall) locateIn(path []byte) error {
+	if err := j.need(errJSONNoKey); err != nil {
+		return err
+	}
+	return j.locate(path)
+}
+
+// changeEach calls change for each match of a path that has a kind, with the editor there, and stores the document.
+// Number stands for Integer, too. It returns the result of the last such match; nil if there is none.
+func (j *jsonCall) changeEach(path []byte, kind jsondoc.Kind, change func(jsondoc.Value, *jsonResult) error) (
+	last *jsonResult, err error,
+) {
+	if err := j.locateIn(path); err != nil {
+		return nil, err
+	}
+	j.clearResults()
+	j.beginEdit()
+	j.order = j.found.InnerFirst(j.order)
+	lastAt := -1
+	for _, i := range j.order {
+		if m := j.found.Matches[i]; m.Kind() == kind || kind == jsondoc.Number && m.IsNumber() {
+			v, _ := j.editor.Seek(m) // in this order, no change moves a match
+			if err := change(v, &j.results[i]); err != nil {
+				return nil, err
+			}
+			if i > lastAt {
+				last, lastAt = &j.results[i], i
+			}
+		}
+	}
+	return last, j.saveEdit()
+}
+
+// changeLengths is changeEach for commands that reply new lengths. none is the error for a legacy path without one.
+func (j *jsonCall) changeLengths(path []byte, kind jsondoc.Kind, none error, change func(jsondoc.Value) (int, error),
+) error {
+	last, err := j.changeEach(path, kind, func(v jsondoc.Value, r *jsonResult) error {
+		n, err := change(v)
+		r.set(n)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case !j.path.IsLegacy():
+		j.replyInts()
+	case last == nil:
+		return none
+	default:
+		j.Int(int64(last.n))
+	}
+	return nil
+}
+
+var _ = jsonCommand("json.toggle", 3, core.Write, cmdJSONToggle,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim()
+
+func cmdJSONToggle(j *jsonCall) error {
+	last, err := j.changeEach(j.Args[2], jsondoc.Bool, func(v jsondoc.Value, r *jsonResult) error {
+		if r.set(1); v.Bool() {
+			r.set(0)
+		}
+		return j.editor.Replace(jsondoc.BoolValue(!v.Bool()), jsondoc.Shape{})
+	})
+	switch {
+	case err != nil:
+		return err
+	case !j.path.IsLegacy():
+		j.replyInts()
+	case last == nil:
+		return errJSONNoPath + " or not a bool"
+	default:
+		j.BulkString(strconv.FormatBool(last.n == 1))
+	}
+	return nil
+}
+
+var _ = jsonNumberCommand("json.numincrby", jsondoc.Add)
+var _ = jsonNumberCommand("json.nummultby", jsondoc.Multiply)
+var _ = jsonNumberCommand("json.numpowby", jsondoc.Power)
+
+func jsonNumberCommand(name string, op jsondoc.Operation) *core.Command {
+	do := func(j *jsonCall) error { return cmdJSONNumber(j, op) }
+	return jsonCommand(name, 4, core.Write, do, core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim()
+}
+
+func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
+	operand, unusable := j.parse(j.Args[3]) // is an error only if there is a number to change
+	if unusable == nil && !operand.IsNumber() {
+		unusable = jsondoc.Error("bad input number")
+	}
+	last, err := j.changeEach(j.Args[2], jsondoc.Number, func(v jsondoc.Value, r *jsonResult) error {
+		if unusable != nil {
+			return unusable
+		}
+		j.budget.Spend(op.Steps(v, operand))
+		v, err := op.Compute(r.number[:], v, operand)
+		if err != nil {
+			return err
+		}
+		r.set(v.Size())
+		return j.editor.Replace(v, j.budget.ShapeOf(v))
+	})
+	switch {
+	case err != nil:
+		return err
+	case j.Proto() == 3:
+		j.Array(len(j.results))
+		for i := range j.results {
+			j.replyScalar(j.results[i].value())
+			j.Did(1)
+		}
+	case !j.path.IsLegacy():
+		text := append(j.printer.Text, '[')
+		for i := range j.results {
+			if i > 0 {
+				text = append(text, ',')
+			}
+			text = j.results[i].value().AppendText(text)
+			j.Did(1)
+		}
+		j.printer.Text = append(text, ']')
+		j.Bulk(j.printer.Text)
+	case last == nil:
+		return errJSONNoPath + " or does not contains a number"
+	default:
+		j.printer.Text = last.value().AppendText(j.printer.Text)
+		j.Bulk(j.printer.Text)
+	}
+	return nil
+}
+
+// value returns a computed number, or null.
+func (r *jsonResult) value() jsondoc.Value {
+	if !r.isSet {
+		return jsondoc.NullValue
+	}
+	return jsondoc.FromPacked(r.number[:r.n])
+}
+
+var _ = jsonCommand("json.strappend", -3, core.Write|core.DenyOOM, cmdJSONStrAppend,
+	core.KeyAt(1, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdJSONStrAppend(j *jsonCall) error {
+	path, text := core.JsonDefaultPath, j.Args[2]
+	if len(j.Args) > 3 {
+		path, text = j.Args[2], j.Args[3]
+	}
+	tail, unusable := j.parse(text) // is an error only if there is a string to change
+	if unusable == nil && tail.Kind() != jsondoc.String {
+		unusable = errJSONExpected + "string"
+	}
+	return j.changeLengths(path, jsondoc.String, errJSONNoPath+" or not a string", func(jsondoc.Value) (int, error) {
+		if unusable != nil {
+			return 0, unusable
+		}
+		return j.editor.AppendString(tail)
+	})
+}
+
+var _ = jsonCommand("json.arrappend", -4, core.Write|core.DenyOOM, cmdJSONArrAppend,
+	core.KeyAt(1, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdJSONArrAppend(j *jsonCall) error {
+	return j.insert(j.Args[3:], func(n int64) int64 { return n })
+}
+
+var _ = jsonCommand("json.arrinsert", -5, core.Write|core.DenyOOM, cmdJSONArrInsert,
+	core.KeyAt(1, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdJSONArrInsert(j *jsonCall) error {
+	index, err := j.intArg(3)
+	if err != nil {
+		return err
+	}
+	return j.insert(j.Args[4:], func(n int64) int64 { return fromEnd(index, n) })
+}
+
+// fromEnd returns an index that counts from the beginning of n elements, for one that may count from their end.
+func fromEnd(index, n int64) int64 {
+	if index < 0 {
+		return n + index
+	}
+	return index
+}
+
+// insert adds values to arrays, before the index that place gives for a length.
+func (j *jsonCall) insert(texts [][]byte, place func(n int64) int64) error {
+	if err := j.parseAll(texts); err != nil {
+		return err
+	}
+	shape := j.budget.ShapeOf(j.values...)
+	return j.changeLengths(j.Args[2], jsondoc.Array, errJSONNoArray, func(v jsondoc.Value) (int, error) {
+		n := v.Len()
+		at := place(int64(n))
+		if at < 0 || at > int64(n) {
+			return 0, jsondoc.Error("ERR index out of bounds")
+		}
+		return n + len(j.values), j.editor.Insert(int(at), j.values, shape)
+	})
+}
+
+// nearestIndex returns the index of the element that is nearest to one that may count from the end; 0 if n is.
+func nearestIndex(index int64, n int) int {
+	return int(max(0, min(fromEnd(index, int64(n)), int64(n-1))))
+}
+
+var _ = jsonCommand("json.arrtrim", 5, core.Write, cmdJSONArrTrim, core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdJSONArrTrim(j *jsonCall) error {
+	start, err := j.intArg(3)
+	if err != nil {
+		return err
+	}
+	stop, err := j.intArg(4)
+	if err != nil {
+		return err
+	}
+	return j.changeLengths(j.Args[2], jsondoc.Array, errJSONNoArray, func(v jsondoc.Value) (int, error) {
+		n := v.Len()
+		first, last := nearestIndex(start, n), nearestIndex(stop, n)
+		if n == 0 || start >= int64(n) || first > last {
+			return 0, j.editor.Cut(0, n, 0)
+		}
+		return last + 1 - first, j.editor.Cut(0, first, last+1-first)
+	})
+}
+
+var _ = jsonCommand("json.arrpop", -2, core.Write, cmdJSONArrPop,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).Verbatim()
+
+// cmdJSONArrPop takes FORMAT in RESP2, too: a change must not depend on the protocol, which other nodes do not know.
+func cmdJSONArrPop(j *jsonCall) error {
+	at, format := 2, jsonAsText
+	if len(j.Args) > 3 && j.ArgIs(2, "format") {
+		if at, format = 4, jsonFormats[string(j.Args[3])]; format == jsonAsText && string(j.Args[3]) != "STRINGS" {
+			return errJSONFormat
+		}
+	}
+	path, index := j.pathArg(at), int64(-1)
+	if at+1 < len(j.Args) {
+		if n, ok := value.ParseInt(j.Args[at+1]); ok {
+			index = n
+		}
+	}
+	if format != jsonAsText && jsondoc.IsLegacy(path) {
+		return jsondoc.Error("Legacy paths are supported only with FORMAT STRINGS")
+	}
+	last, err := j.changeEach(path, jsondoc.Array, func(v jsondoc.Value, r *jsonResult) error {
+		n := v.Len()
+		i := nearestIndex(index, n)
+		element, ok := v.At(i)
+		if !ok {
+			return nil
+		}
+		if err := j.print(element, r); err != nil {
+			return err
+		}
+		return j.editor.Cut(i, i+1, n)
+	})
+	switch {
+	case err != nil:
+		return err
+	case !j.path.IsLegacy():
+		j.Array(len(j.results))
+		for i := range j.results {
+			j.replyPrinted(&j.results[i], format)
+		}
+	case last == nil:
+		return errJSONNoArray
+	default:
+		j.replyPrinted(last, format)
+	}
+	return nil
+}

@@ -1,0 +1,264 @@
+package documents
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+)
+
+// Commands that return documents, or parts of them.
+
+// jsonFormat is the option FORMAT: how a value is replied.
+type jsonFormat uint8
+
+const (
+	jsonAsText     jsonFormat = iota
+	jsonAsScalars             // null, booleans and numbers as those of RESP3, all else as text
+	jsonAsElements            // all as types of RESP3
+)
+
+var jsonFormats = map[string]jsonFormat{"EXPAND1": jsonAsScalars, "EXPAND": jsonAsElements}
+
+var _ = jsonCommand("json.get", -2, core.ReadOnly, cmdJSONGet, core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdJSONGet(j *jsonCall) error {
+	var few [4][]byte
+	paths, format, err := j.getOptions(few[:0])
+	if err != nil {
+		return err
+	}
+	if found, err := j.open(j.Args[1]); !found {
+		return j.nullUnless(err)
+	}
+	if len(paths) == 0 {
+		paths = append(paths, core.JsonDefaultPath)
+	}
+	isLegacy := !slices.ContainsFunc(paths, func(path []byte) bool { return !jsondoc.IsLegacy(path) })
+	switch {
+	case format != jsonAsText && j.Proto() == 3:
+		return j.getExpanded(paths, format)
+	case len(paths) > 1:
+		err = j.printPaths(paths, isLegacy)
+	default:
+		if err = j.evaluate(paths[0]); err == nil {
+			err = j.printMatches(isLegacy)
+		}
+	}
+	if err == nil {
+		j.Bulk(j.printer.Text)
+	}
+	return err
+}
+
+// nullUnless replies null if err is nil, and returns err.
+func (j *jsonCall) nullUnless(err error) error {
+	if err == nil {
+		j.Null()
+	}
+	return err
+}
+
+// getOptions appends the paths among the arguments, and sets up the printer.
+func (j *jsonCall) getOptions(paths [][]byte) (_ [][]byte, format jsonFormat, err error) {
+	for i := 2; i < len(j.Args); i++ {
+		var option *[]byte
+		switch {
+		case j.ArgIs(i, "indent"):
+			option = &j.printer.Indent
+		case j.ArgIs(i, "newline"):
+			option = &j.printer.Newline
+		case j.ArgIs(i, "space"):
+			option = &j.printer.Space
+		case j.ArgIs(i, "noescape"):
+			continue
+		case !j.ArgIs(i, "format"):
+			paths = append(paths, j.Args[i])
+			continue
+		case j.Proto() == 2 && len(paths) == 0:
+			return nil, 0, jsondoc.Error("ERR FORMAT argument is not supported on RESP2")
+		}
+		if i++; i == len(j.Args) {
+			return nil, 0, j.errArity()
+		}
+		if option != nil {
+			*option = j.Args[i]
+		} else if format = jsonFormats[string(j.Args[i])]; format == jsonAsText && string(j.Args[i]) != "STRING" {
+			return nil, 0, errJSONFormat
+		}
+	}
+	return paths, format, nil
+}
+
+// printMatches prints an array of all matches, or the first alone.
+func (j *jsonCall) printMatches(onlyFirst bool) error {
+	p := &j.printer
+	if onlyFirst && !j.path.Computes() {
+		if len(j.found.Matches) == 0 {
+			return errJSONNoPath
+		}
+		p.Value(j.found.Matches[0].Value)
+		return p.Err
+	}
+	p.Open('[')
+	for i := 0; i < len(j.found.Matches) && p.Err == nil; i++ {
+		p.Element()
+		p.Value(j.found.Matches[i].Value)
+	}
+	p.Close(']')
+	return p.Err
+}
+
+// printPaths prints an object with a member for each path. As in Redis, it leaves out those that are not valid.
+func (j *jsonCall) printPaths(paths [][]byte, onlyFirst bool) error {
+	seen := make(map[string]bool, len(paths))
+	j.printer.Open('{')
+	for _, path := range paths {
+		if err := j.parsePath(path); errors.Is(err, jsondoc.ErrSteps) {
+			return err
+		} else if err != nil || seen[string(path)] {
+			continue
+		}
+		seen[string(path)] = true
+		if err := j.found.Find(&j.path, j.doc, &j.budget); err != nil {
+			return err
+		}
+		j.printer.Member(path)
+		if err := j.printMatches(onlyFirst); err != nil {
+			return err
+		}
+	}
+	j.printer.Close('}')
+	return j.printer.Err
+}
+
+// getExpanded replies a list of matches for each path.
+func (j *jsonCall) getExpanded(paths [][]byte, format jsonFormat) error {
+	for _, path := range paths {
+		if err := j.evaluate(path); err != nil {
+			return err
+		}
+		if len(j.results)+len(j.found.Matches) > jsondoc.MatchesMax {
+			return jsondoc.ErrMatches
+		}
+		if format == jsonAsElements {
+			j.printer.Indent, j.printer.Newline, j.printer.Space = nil, nil, nil
+		}
+		for _, m := range j.found.Matches {
+			j.results = append(j.results, jsonResult{})
+			if err := j.print(m.Value, &j.results[len(j.results)-1]); err != nil {
+				return err
+			}
+			j.budget.Spend(m.StepsToRead())
+		}
+		j.order = append(j.order, len(j.found.Matches))
+	}
+	if err := j.budget.Err(); err != nil {
+		return err
+	}
+	results := j.results
+	j.Array(len(paths))
+	for _, n := range j.order {
+		j.Array(n)
+		for i := range n {
+			j.replyPrinted(&results[i], format)
+		}
+		results = results[n:]
+	}
+	return nil
+}
+
+// print makes the text of a value a result. Unlike the value, it outlasts a change of the key.
+func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
+	r.isSet, r.from = true, len(j.printer.Text)
+	j.printer.Value(v)
+	r.to = len(j.printer.Text)
+	return j.printer.Err
+}
+
+// replyPrinted replies a result that is text.
+func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
+	j.settled = true
+	if j.Did(core.StepsFor(r.to - r.from)); !r.isSet {
+		j.Null()
+		return
+	}
+	text := j.printer.Text[r.from:r.to]
+	if format == jsonAsText || format == jsonAsScalars && (text[0] == '"' || text[0] == '[' || text[0] == '{') {
+		j.Bulk(text)
+		return
+	}
+	j.parser.Reset()
+	if v, err := j.parser.Parse(text); err != nil {
+		j.Err(core.Error(err.Error()))
+	} else {
+		j.replyExpanded(v)
+	}
+}
+
+// replyScalar replies a value that is no container as a type of RESP3.
+func (j *jsonCall) replyScalar(v jsondoc.Value) {
+	switch v.Kind() {
+	case jsondoc.Bool:
+		j.Bool(v.Bool())
+	case jsondoc.Integer:
+		j.Int(v.Int())
+	case jsondoc.Number:
+		j.Double(v.Float())
+	case jsondoc.String:
+		j.Bulk(v.Str())
+	default:
+		j.Null()
+	}
+}
+
+func (j *jsonCall) replyExpanded(v jsondoc.Value) {
+	switch j.Did(1); v.Kind() {
+	case jsondoc.Array:
+		j.Array(v.Len())
+		for element := range v.Elements() {
+			j.replyExpanded(element)
+		}
+	case jsondoc.Object:
+		j.Map(v.Len())
+		for name, member := range v.Members() {
+			j.Bulk(name)
+			j.replyExpanded(member)
+		}
+	default:
+		j.replyScalar(v)
+	}
+}
+
+var _ = jsonCommand("json.mget", -3, core.ReadOnly, cmdJSONMget,
+	core.KeySpec{Flags: core.KeyRO | core.KeyAccess, Index: 1, Last: -2, Step: 1})
+
+func cmdJSONMget(j *jsonCall) error {
+	keys := j.Args[1 : len(j.Args)-1]
+	invalid := j.parsePath(j.Args[len(j.Args)-1]) // as in Redis, such a path finds nothing
+	if err := j.budget.Err(); err != nil {
+		return err
+	}
+	j.results = append(j.results, make([]jsonResult, len(keys))...)
+	for i, key := range keys {
+		j.Did(1)
+		if found, _ := j.open(key); !found || invalid != nil { // a key of another type gives null, too
+			continue
+		}
+		if err := j.found.Find(&j.path, j.doc, &j.budget); err != nil {
+			return err
+		}
+		from := len(j.printer.Text)
+		if err := j.printMatches(j.path.IsLegacy()); err == nil {
+			j.results[i] = jsonResult{isSet: true, from: from, to: len(j.printer.Text)}
+		} else if !errors.Is(err, errJSONNoPath) {
+			return err
+		}
+	}
+	j.Array(len(keys))
+	for i := range j.results {
+		j.replyPrinted(&j.results[i], jsonAsText)
+	}
+	return nil
+}

@@ -1,0 +1,302 @@
+package documents
+
+import (
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+)
+
+// Commands that put values into documents, or take them out, whatever their types.
+
+const errJSONNew jsondoc.Error = "ERR new objects must be created at the root"
+
+// jsonWrite says where and how a value is written.
+type jsonWrite struct {
+	onlyNew, onlyOld bool
+	merges           bool
+}
+
+var _ = jsonCommand("json.set", -4, core.Write|core.DenyOOM, cmdJSONSet, core.KeyAt(1, core.KeyRW|core.KeyUpdate)).
+	Verbatim()
+
+func cmdJSONSet(j *jsonCall) error { return j.set(jsonWrite{}) }
+
+var _ = jsonCommand("json.merge", -4, core.Write|core.DenyOOM, cmdJSONMerge, core.KeyAt(1, core.KeyRW|core.KeyUpdate)).
+	Verbatim()
+
+func cmdJSONMerge(j *jsonCall) error { return j.set(jsonWrite{merges: true}) }
+
+func (j *jsonCall) setOptions(w *jsonWrite) error {
+	for i := 4; i < len(j.Args); i++ {
+		takesCondition := *w == jsonWrite{}
+		switch isFormat := j.ArgIs(i, "format"); {
+		case takesCondition && j.ArgIs(i, "nx"):
+			w.onlyNew = true
+		case takesCondition && j.ArgIs(i, "xx"):
+			w.onlyOld = true
+		case !isFormat && (w.merges || !j.ArgIs(i, "fpha")):
+			return jsondoc.Error(core.ErrSyntax)
+		case i+1 == len(j.Args):
+			return j.errArity()
+		case isFormat:
+			if i++; string(j.Args[i]) != "JSON" && string(j.Args[i]) != "STRING" {
+				return jsondoc.Error("ERR wrong format")
+			}
+		default:
+			if i++; !j.ArgIs(i, "bf16") && !j.ArgIs(i, "fp16") && !j.ArgIs(i, "fp32") && !j.ArgIs(i, "fp64") {
+				return jsondoc.Error("ERR invalid FPHA type")
+			}
+		}
+	}
+	return nil
+}
+
+func (j *jsonCall) set(w jsonWrite) error {
+	if err := j.setOptions(&w); err != nil {
+		return err
+	}
+	found, err := j.open(j.Args[1])
+	if err != nil {
+		return err
+	}
+	v, err := j.parse(j.Args[3])
+	if err != nil {
+		return err
+	}
+	done, isRoot := false, isJSONRoot(j.Args[2])
+	switch {
+	case !found && w.onlyOld, found && isRoot && w.onlyNew:
+	case !found && !isRoot:
+		return errJSONNew
+	case !found, isRoot && !w.merges:
+		j.store(v)
+		done = true
+	default:
+		if done, err = j.write(j.Args[2], v, w); err != nil {
+			return err
+		}
+		if err = j.saveEdit(); err != nil {
+			return err
+		}
+	}
+	j.replyDone(done)
+	return nil
+}
+
+func isJSONRoot(path []byte) bool { return string(path) == "$" || string(path) == "." }
+
+func (j *jsonCall) replyDone(done bool) {
+	if done {
+		j.OK()
+	} else {
+		j.Null()
+	}
+}
+
+// places locates where a value goes: at the matches of a path, or if adds is true, into an object as a new member.
+func (j *jsonCall) places(path []byte, w jsonWrite) (adds bool, err error) {
+	if err := j.locate(path); err != nil {
+		return false, err
+	}
+	exists := len(j.found.Matches) > 0
+	switch {
+	case exists && !w.onlyNew || w.onlyOld:
+		if !w.merges {
+			j.found.KeepOutermost(&j.path)
+		}
+		return false, nil
+	case !j.path.IsStatic():
+		return false, jsondoc.Error("Err wrong static path")
+	case exists:
+		j.found.Matches = j.found.Matches[:0]
+		return false, nil
+	}
+	parent, endsWithName := j.path.Parent()
+	if !endsWithName {
+		return false, jsondoc.Error("ERR array index out of range")
+	}
+	return true, j.found.Locate(&parent, j.doc, &j.budget)
+}
+
+// write writes a value at a path of doc, by the editor. It leaves out a place where the document would become too deep.
+// It is done if it has left out none, or for a merge, not all.
+func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, err error) {
+	adds, err := j.places(path, w)
+	if err != nil {
+		return false, err
+	}
+	shape, written := j.budget.ShapeOf(v), 0
+	j.beginEdit()
+	for _, m := range j.found.Matches {
+		old, ok := j.editor.Seek(m)
+		switch {
+		case !ok || adds && old.Kind() != jsondoc.Object:
+			continue
+		case adds:
+			err = j.editor.AddMember(&j.path, v, shape)
+		case w.merges:
+			err = j.editor.Merge(v, shape)
+		default:
+			err = j.editor.Replace(v, shape)
+		}
+		if err == nil {
+			written++
+		} else if !errors.Is(err, jsondoc.ErrTooDeep) {
+			return false, err
+		}
+	}
+	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
+}
+
+// Replicas get the new values: Redis finds the matches of all paths before the first write, and so may find others.
+var _ = jsonCommand("json.mset", -4, core.Write|core.DenyOOM, cmdJSONMset,
+	core.KeySpec{Flags: core.KeyRW | core.KeyUpdate, Index: 1, Last: -1, Step: 3})
+
+func cmdJSONMset(j *jsonCall) error {
+	if len(j.Args)%3 != 1 {
+		return j.errArity()
+	}
+	for i := 1; i < len(j.Args); i += 3 {
+		j.Did(1)
+		found, err := j.open(j.Args[i])
+		switch {
+		case err != nil || isJSONRoot(j.Args[i+1]):
+		case !found:
+			err = errJSONNew
+		default:
+			_, err = j.places(j.Args[i+1], jsonWrite{})
+		}
+		if err == nil {
+			err = j.parseAll(j.Args[i+2 : i+3])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return j.msetAll()
+}
+
+// msetAll does the writes of JSON.MSET. It makes all documents before it stores the first, so that it can be priced as
+// a whole.
+func (j *jsonCall) msetAll() error {
+	var changed [][]byte // a key for each write that has changed a document
+	drafts, all := map[string]jsondoc.Value{}, true
+	j.draftsOnly = true
+	for i, v := range j.values {
+		key, path := j.Args[1+3*i], j.Args[2+3*i]
+		if j.Did(1); !isJSONRoot(path) {
+			// An error concerns only this write: the reply tells that one has not been done.
+			done, err := j.draftOf(key, drafts)
+			if done {
+				done, err = j.write(path, v, jsonWrite{})
+			}
+			all = all && done && err == nil
+			draft, isChanged := j.editor.Result()
+			if isChanged = isChanged && err == nil; isChanged {
+				v, j.grown = draft.Detached(), j.grown+j.draftGrowth()
+			}
+			if j.editor.Reset(); !isChanged {
+				continue
+			}
+		}
+		drafts[string(key)], changed = v, append(changed, key)
+	}
+	for _, key := range changed {
+		if !j.refused && !core.AffordsResending(j.Call, key) {
+			return nil
+		}
+	}
+	if !j.fitsSoFar() {
+		return jsondoc.ErrSteps
+	}
+	for _, j.key = range changed {
+		if v, isNew := drafts[string(j.key)]; isNew {
+			delete(drafts, string(j.key))
+			j.store(v)
+			j.Did(core.StepsFor(len(v.Packed())))
+		} else {
+			j.notify()
+		}
+	}
+	j.replyDone(all)
+	return nil
+}
+
+// draftOf is open for a key that may have a draft.
+func (j *jsonCall) draftOf(key []byte, drafts map[string]jsondoc.Value) (found bool, err error) {
+	if j.doc, found = drafts[string(key)]; !found {
+		return j.open(key)
+	}
+	j.allow(j.doc.Size())
+	return true, nil
+}
+
+var _ = jsonCommand("json.del", -2, core.Write, cmdJSONDel, core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+var _ = jsonCommand("json.forget", -2, core.Write, cmdJSONDel, core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdJSONDel(j *jsonCall) error {
+	found, err := j.open(j.Args[1])
+	if err != nil {
+		return err
+	} else if !found {
+		j.Int(0)
+		return nil
+	}
+	if err := j.locate(j.pathArg(2)); err != nil {
+		return err
+	}
+	j.found.KeepOutermost(&j.path)
+	isGone := j.path.IsRoot()
+	if !isGone {
+		j.beginEdit()
+		j.order = j.found.InnerFirst(j.order)
+		for _, i := range j.order {
+			j.editor.Seek(j.found.Matches[i])
+			if err := j.editor.Remove(); err != nil {
+				return err
+			}
+		}
+		left, changed := j.editor.Result()
+		isGone = changed && left.IsEmpty()
+	}
+	if j.refused {
+		return jsondoc.ErrSteps
+	}
+	if isGone {
+		j.Delete(j.key)
+		j.notify()
+	} else if err := j.saveEdit(); err != nil {
+		return err
+	}
+	j.Int(int64(len(j.found.Matches)))
+	return nil
+}
+
+var _ = jsonCommand("json.clear", -2, core.Write, cmdJSONClear, core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdJSONClear(j *jsonCall) error {
+	if len(j.Args) > 3 {
+		return j.errArity()
+	}
+	if err := j.locateIn(j.pathArg(2)); err != nil {
+		return err
+	}
+	j.found.KeepOutermost(&j.path)
+	j.beginEdit()
+	var cleared int64
+	for _, m := range j.found.Matches {
+		if m.IsContainer() && !m.IsEmpty() || m.IsNumber() && m.Float() != 0 {
+			j.editor.Seek(m)
+			if err := j.editor.Clear(); err != nil {
+				return err
+			}
+			cleared++
+		}
+	}
+	if err := j.saveEdit(); err != nil {
+		return err
+	}
+	j.Int(cleared)
+	return nil
+}

@@ -1,0 +1,118 @@
+package elements
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// BlockOrNull blocks the call on keys, or replies with null if the call may not block.
+func BlockOrNull(c *core.Call, kind value.Type, keys [][]byte, deadlineMs int64) {
+	if !c.Block(core.BlockOptions{Kind: kind, Keys: keys, DeadlineMs: deadlineMs}) {
+		c.NullArray()
+	}
+}
+
+// PopAs returns the Effect of a blocking pop: the command that does not block, with the key that has lost an element.
+func PopAs(name string) core.Effect {
+	return func(c *core.Call) { c.Replicate(name, core.FirstChangedKey(c)) }
+}
+
+// MultiPopAs is PopAs for a command with a number of keys, and options after the keys.
+func MultiPopAs(name string) core.Effect {
+	return func(c *core.Call) {
+		n, _ := value.ParseInt(c.Args[2])
+		c.Replicate(name, append([][]byte{[]byte("1"), core.FirstChangedKey(c)}, c.Args[3+n:]...)...)
+	}
+}
+
+// ArgPositive reads argument i as an integer that is not negative. If it
+// returns false, it has replied with an error.
+func ArgPositive(c *core.Call, i int) (int64, bool) {
+	n, isInt := value.ParseInt(c.Args[i])
+	if !isInt || n < 0 {
+		c.Err(core.ErrNotPositive)
+		return 0, false
+	}
+	return n, true
+}
+
+// RangeIn limits the range from start to end to a list of n elements. Both ends
+// are included, and negative ones count from the end of the list. count is 0 if
+// the range is empty.
+func RangeIn(start, end int64, n int) (from, count int) {
+	length := int64(n)
+	if start < 0 {
+		start = max(start+length, 0)
+	}
+	if end < 0 {
+		end += length
+	}
+	end = min(end, length-1)
+	if start > end {
+		return 0, 0
+	}
+	return int(start), int(end - start + 1)
+}
+
+// ArgKeys reads the number of keys at argument i and the keys after it. next is
+// the argument after them.
+func ArgKeys(c *core.Call, i int) (keys [][]byte, next int, ok bool) {
+	n, isInt := value.ParseInt(c.Args[i])
+	if !isInt || n <= 0 {
+		c.Err("ERR numkeys should be greater than 0")
+		return nil, 0, false
+	}
+	if n > int64(len(c.Args)-i-1) {
+		c.Err(core.ErrSyntax)
+		return nil, 0, false
+	}
+	next = i + 1 + int(n)
+	return c.Args[i+1 : next], next, true
+}
+
+// ArgPopCount reads an optional COUNT at the end of the arguments.
+func ArgPopCount(c *core.Call, i int) (int64, bool) {
+	count := int64(0)
+	for ; i < len(c.Args); i += 2 {
+		if count > 0 || i+1 == len(c.Args) || !c.ArgIs(i, "count") {
+			c.Err(core.ErrSyntax)
+			return 0, false
+		}
+		n, isInt := value.ParseInt(c.Args[i+1])
+		if !isInt || n <= 0 {
+			c.Err("ERR count should be greater than 0")
+			return 0, false
+		}
+		count = n
+	}
+	return max(count, 1), true
+}
+
+// ArgCardinality parses the arguments of SINTERCARD and similar commands. A limit of 0 means no limit. If ok is false,
+// ArgCardinality has replied with an error.
+func ArgCardinality(c *core.Call, approx bool) (keys [][]byte, limit int64, ok bool) {
+	n, isInt := value.ParseInt(c.Args[1])
+	if !isInt || n <= 0 {
+		c.Err("ERR numkeys should be greater than 0")
+		return nil, 0, false
+	}
+	if n > int64(len(c.Args)-2) {
+		c.Err("ERR Number of keys can't be greater than number of args")
+		return nil, 0, false
+	}
+	for i := 2 + int(n); i < len(c.Args); i++ {
+		if approx && c.ArgIs(i, "approx") {
+			continue
+		}
+		if i+1 == len(c.Args) || !c.ArgIs(i, "limit") {
+			c.Err(core.ErrSyntax)
+			return nil, 0, false
+		}
+		i++
+		if limit, isInt = value.ParseInt(c.Args[i]); !isInt || limit < 0 {
+			c.Err("ERR LIMIT can't be negative")
+			return nil, 0, false
+		}
+	}
+	return c.Args[2 : 2+n], limit, true
+}

@@ -1,0 +1,125 @@
+package elements
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// RandOptions are the count of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER, and
+// whether the reply includes values or scores.
+type RandOptions struct {
+	Counted, Repeats, Values bool
+	Count                    int64
+}
+
+// randCountMax keeps the size of a reply with values within 64 bits.
+const randCountMax = math.MaxInt64 / 2
+
+// ArgRandOptions parses the arguments after the key. with is the option that asks for values or scores. If ok is false,
+// ArgRandOptions has replied with an error.
+func ArgRandOptions(c *core.Call, with string) (o RandOptions, ok bool) {
+	o.Count = 1
+	if len(c.Args) == 2 {
+		return o, true
+	}
+	n, isInt := value.ParseInt(c.Args[2])
+	switch {
+	case !isInt:
+		c.Err(core.ErrNotInt)
+		return o, false
+	case n == math.MinInt64:
+		c.Err("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
+		return o, false
+	case len(c.Args) > 4 || len(c.Args) == 4 && !c.ArgIs(3, with):
+		c.Err(core.ErrSyntax)
+		return o, false
+	}
+	o = RandOptions{Counted: true, Repeats: n < 0, Count: max(n, -n), Values: len(c.Args) == 4}
+	if o.Values && o.Count > randCountMax {
+		c.Err(core.ErrOutOfRange)
+		return o, false
+	}
+	return o, true
+}
+
+// RepliesMax limits the elements of a reply whose length the request chooses
+// freely: random picks with repetition.
+const RepliesMax = 10_000_000
+
+// stepsPerPick returns the work of picking one random element of the key at the first argument. While elements are past
+// their deadline, a single pick may go through all of them.
+func stepsPerPick(c *core.Call, o RandOptions) int {
+	if rec, found := c.Peek(c.Args[1]); found && o.Repeats && value.HasDue(rec, c.DueMs()) {
+		return value.Len(rec)
+	}
+	return 1
+}
+
+// ReplyRandom replies with random entries of a hash or sorted set: one entry or
+// nil, or an array. With values, RESP3 gets an array of pairs.
+func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, func(a, b value.Element)),
+	pickSome func(value.Rand, int, func(a, b value.Element)), val func(value.Element)) {
+	one := func(a, b value.Element) {
+		if o.Values && c.Proto() == 3 {
+			c.Array(2)
+		}
+		c.ReplyElement(a)
+		if o.Values {
+			val(b)
+		}
+	}
+	switch {
+	case size == 0 && !o.Counted:
+		c.Null()
+		return
+	case !o.Counted:
+		pick(countedRand{c}, one)
+		return
+	case size == 0 || o.Count == 0:
+		c.Array(0)
+		return
+	case o.Repeats && o.Count > RepliesMax:
+		c.Err(core.ErrOutOfRange)
+		return
+	case !o.Repeats:
+		o.Count = min(o.Count, int64(size))
+	}
+	n := int(o.Count)
+	if price := core.StepsTimes(n, stepsPerPick(c, o)); o.Repeats && !core.MayRepeat(c, price) || c.TooSlow(price) {
+		return
+	}
+	if o.Values && c.Proto() != 3 {
+		c.Array(2 * n)
+	} else {
+		c.Array(n)
+	}
+	if !o.Repeats {
+		pickSome(countedRand{c}, n, one)
+		return
+	}
+	for range n {
+		pick(countedRand{c}, one)
+	}
+}
+
+// ReplyScan replies with one step of HSCAN, SSCAN or ZSCAN.
+func ReplyScan(c *core.Call, next uint64, hits []value.Element) {
+	c.Array(2)
+	c.ReplyElement(value.Element{Num: int64(next), IsInt: true}) // a cursor has 32 bits
+	c.Array(len(hits))
+	for _, e := range hits {
+		c.ReplyElement(e)
+		c.Did(1)
+	}
+}
+
+// countedRand is the randomness of a call for picking elements. Each draw counts as a step.
+type countedRand struct{ c *core.Call }
+
+// Uint64N implements value.Rand.
+func (r countedRand) Uint64N(n uint64) uint64 {
+	r.c.Did(1)
+	return r.c.Rand().Uint64N(n)
+}

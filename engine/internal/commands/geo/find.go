@@ -1,0 +1,206 @@
+package geo
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/exactmath"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/radix"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// geoHit is a member that was found.
+type geoHit struct {
+	member string
+	score  float64
+	metres float64 // an estimate of the distance from the center
+}
+
+// geoFinder collects the members in the area of a search.
+type geoFinder struct {
+	*geoSearch
+	c         *core.Call
+	view      value.ZsetView
+	window    geoWindow
+	cosCenter float64
+	hits      []geoHit
+	last      *geoHit // with COUNT: the last of the best hits at the time of narrow; nil before that
+
+	work  core.Tally
+	steps int // that work lacks yet
+	// byTime is set if the steps only bound the time of a read. Otherwise they are a price, which counts each place in
+	// the cells alike.
+	byTime bool
+}
+
+// find returns the members in the area, in order if the options ask for that. If ok is false, the handler must
+// return.
+func (g *geoSearch) find(c *core.Call, s *value.Zset) (hits []geoHit, ok bool) {
+	f := geoFinder{geoSearch: g, c: c, view: s.View(), window: g.area.window(),
+		cosCenter: estimateCosLat(g.area.center.lat),
+		hits:      make([]geoHit, 0, min(s.Len(), 128)), work: core.NewTally(c), byTime: core.IsUnpriced(c)}
+	more := true
+	for _, cell := range g.area.cells() {
+		from, to := cell.scores()
+		if more && (!f.byTime || f.window.overlaps(uint64(from), uint64(to)-1)) {
+			more = f.search(from, to)
+		}
+	}
+	if more { // points on the very edge, such as longitude 180, are behind all cells
+		f.window = wholeEarth
+		f.search(1<<(2*geoSteps), math.Inf(1))
+	}
+	if !f.flush() {
+		return nil, false
+	}
+	if g.ascending || g.descending || g.count > 0 && !g.any {
+		g.sort(c, f.hits)
+	}
+	if g.count > 0 {
+		return f.hits[:min(g.count, int64(len(f.hits)))], true
+	}
+	return f.hits, true
+}
+
+// search looks at the places with a score in a range, whose end is excluded. It reports whether more are wanted.
+func (f *geoFinder) search(from, to float64) (more bool) {
+	for rank := f.view.CountBelow(from); ; {
+		run := f.view.From(rank)
+		if len(run) == 0 {
+			return true
+		}
+		if rank += len(run); f.byTime && run[len(run)-1].Score < to && f.misses(run) {
+			if !f.did(1) {
+				return false
+			}
+			continue
+		}
+		for i := range run {
+			m := &run[i]
+			if m.Score >= to {
+				return true
+			}
+			cell := exactmath.Uint64(m.Score)
+			near := f.window.overlaps(cell, cell)
+			steps := 1
+			if near || !f.byTime {
+				steps = f.geoSearch.steps + len(m.Member)/core.BytesPerStep
+			}
+			if !f.did(steps) || near && !f.consider(m) {
+				return false
+			}
+		}
+	}
+}
+
+// misses reports whether the smallest cell that has all these places is outside the window.
+func (f *geoFinder) misses(run []value.Scored) bool {
+	first, last := exactmath.Uint64(run[0].Score), exactmath.Uint64(run[len(run)-1].Score)
+	differing := uint64(1)<<bits.Len64(first^last) - 1
+	return !f.window.overlaps(first&^differing, first|differing)
+}
+
+// did counts steps, and reports whether the search may continue. A tally charges nothing before PriceMin steps, so
+// passing them on in such amounts states the same prices.
+func (f *geoFinder) did(steps int) bool {
+	f.steps += steps
+	return f.steps < core.PriceMin || f.flush()
+}
+
+func (f *geoFinder) flush() bool {
+	steps := f.steps
+	f.steps = 0
+	return f.work.Add(steps)
+}
+
+// consider keeps a place if it is in the area, and reports whether more are wanted.
+func (f *geoFinder) consider(m *value.Scored) (more bool) {
+	metres, inside := f.area.estimate(geoPointOf(m.Score), f.cosCenter)
+	if !inside || f.last != nil && (metres > f.last.metres) != f.descending && !isNear(metres, f.last.metres) {
+		return true
+	}
+	f.hits = append(f.hits, geoHit{m.Member, m.Score, metres})
+	if f.count > 0 && !f.any && int64(len(f.hits)-16)/2 >= f.count {
+		f.narrow()
+	}
+	return !f.any || int64(len(f.hits)) < f.count
+}
+
+// narrow drops the hits that COUNT excludes already, and shrinks the window to the places that can still be among the
+// nearest.
+func (f *geoFinder) narrow() {
+	const quarterMetres = 1e7 // of the equator; see sortExactly for what may be farther
+	if f.area.polygon.vertices != nil || f.area.reach() > quarterMetres {
+		return
+	}
+	f.sort(f.c, f.hits)
+	f.hits = f.hits[:f.count]
+	f.last = &f.hits[f.count-1]
+	if !f.descending && f.window != wholeEarth {
+		w, circle := f.window, (&geoArea{center: f.area.center, radius: f.last.metres}).window()
+		f.window = geoWindow{max(w.west, circle.west), min(w.east, circle.east),
+			max(w.south, circle.south), min(w.north, circle.north)}
+	}
+}
+
+// exactMetres returns the distance of a hit from the center.
+func (g *geoSearch) exactMetres(h *geoHit) float64 {
+	return geoDistance(g.area.center, geoPointOf(h.score))
+}
+
+// sort puts hits into the order of their exact distances. Hits at the same distance keep their order.
+func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
+	if slices.ContainsFunc(hits, func(h geoHit) bool { return math.IsNaN(h.metres) }) {
+		g.sortExactly(c, hits)
+		return
+	}
+	flip := uint64(0)
+	if g.descending {
+		flip = math.MaxUint64
+	}
+	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.Did)
+	from, apart := 0, false // keys[from:to] are near ties; apart: they are not all at one point
+	for to := 1; to <= len(keys); to++ {
+		if c.Did(1); to < len(keys) {
+			if a, b := &hits[keys[to-1].At], &hits[keys[to].At]; isNear(a.metres, b.metres) {
+				apart = apart || a.score != b.score
+				continue
+			}
+		}
+		if ties := keys[from:to]; apart {
+			for i, k := range ties {
+				c.Did(placeSteps)
+				ties[i].Bits = radix.FloatBits(g.exactMetres(&hits[k.At])) ^ flip
+			}
+			slices.SortFunc(ties, func(a, b radix.Key) int {
+				c.Did(1)
+				return cmp.Or(cmp.Compare(a.Bits, b.Bits), a.At-b.At)
+			})
+		}
+		from, apart = to, false
+	}
+	radix.Arrange(hits, keys, c.Did)
+}
+
+// sortExactly is sort by comparisons, which defines the order if rounding has made the distance of an antipode NaN.
+func (g *geoSearch) sortExactly(c *core.Call, hits []geoHit) {
+	for i := range hits {
+		c.Did(placeSteps)
+		hits[i].metres = g.exactMetres(&hits[i])
+	}
+	slices.SortStableFunc(hits, func(a, b geoHit) int {
+		if c.Did(1); g.descending {
+			a, b = b, a
+		}
+		switch {
+		case a.metres < b.metres:
+			return -1
+		case a.metres > b.metres:
+			return 1
+		}
+		return 0
+	})
+}

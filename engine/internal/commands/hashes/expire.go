@@ -1,0 +1,350 @@
+package hashes
+
+import (
+	"math"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Fields of hashes that expire. As with keys, a relative time counts from the entry's time, and
+// a remaining time is shown by the clock of the node that replies.
+
+var _ = core.Register("hexpire", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHexpire,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHexpire(c *core.Call) { hexpire(c, core.ExpireSeconds) }
+
+var _ = core.Register("hpexpire", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHpexpire,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHpexpire(c *core.Call) { hexpire(c, core.ExpireMs) }
+
+var _ = core.Register("hexpireat", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHexpireat,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHexpireat(c *core.Call) { hexpire(c, core.ExpireUnixSeconds) }
+
+var _ = core.Register("hpexpireat", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHpexpireat,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHpexpireat(c *core.Call) { hexpire(c, core.ExpireUnixMs) }
+
+const (
+	errNumFields      core.Error = "ERR Number of fields must be a positive integer"
+	errFewFields      core.Error = "ERR Parameter `numFields` should be greater than 0"
+	errNoFields       core.Error = "ERR Mandatory argument FIELDS is missing or not at the right position"
+	errFieldsMismatch core.Error = "ERR The `numfields` parameter must match the number of arguments"
+)
+
+// argFields returns the fields after FIELDS, at argument i, and their number. If it returns false,
+// it has replied with an error, which is fault if the number is not a positive one.
+func argFields(c *core.Call, i int, fault core.Error) (fields [][]byte, ok bool) {
+	if i+1 >= len(c.Args) || !c.ArgIs(i, "fields") {
+		c.Err(errNoFields)
+		return nil, false
+	}
+	n, isInt := value.ParseInt(c.Args[i+1])
+	fields = c.Args[i+2:]
+	switch {
+	case !isInt || n < 1:
+		c.Err(fault)
+		return nil, false
+	case n != int64(len(fields)):
+		c.Err(errFieldsMismatch)
+		return nil, false
+	}
+	return fields, true
+}
+
+// putFieldsLast moves options that follow the fields to before FIELDS, which is at argument i or later. Each field has
+// width arguments.
+func putFieldsLast(c *core.Call, i, width int) {
+	for i < len(c.Args) && !c.ArgIs(i, "fields") {
+		i++
+	}
+	if c.Level() < 4 || i+2 >= len(c.Args) {
+		return
+	}
+	n, _ := value.ParseInt(c.Args[i+1])
+	if n < 1 || n > int64(len(c.Args)) {
+		return
+	}
+	if end := i + 2 + width*int(n); end < len(c.Args) && isFieldOption(c.Args[end]) {
+		c.Args = slices.Concat(c.Args[:i], c.Args[end:], c.Args[i:end])
+	}
+}
+
+func isFieldOption(arg []byte) bool {
+	is := func(word string) bool { return core.EqualFold(arg, word) }
+	return core.ExpireUnitOf(arg) != core.ExpireNone ||
+		slices.ContainsFunc([]string{"nx", "xx", "gt", "lt", "fnx", "fxx", "keepttl", "persist"}, is)
+}
+
+func hexpire(c *core.Call, unit core.ExpireUnit) {
+	unixMs, ok := elements.ArgFieldDeadline(c, 2, unit)
+	if !ok {
+		return
+	}
+	putFieldsLast(c, 3, 1)
+	o := core.ExpireConditions{NX: c.ArgIs(3, "nx"), XX: c.ArgIs(3, "xx"), GT: c.ArgIs(3, "gt"), LT: c.ArgIs(3, "lt")}
+	at := 3
+	if o != (core.ExpireConditions{}) {
+		at++
+	}
+	fields, ok := argFields(c, at, errFewFields)
+	if !ok {
+		return
+	}
+	changeFields(c, fields,
+		elements.FieldChange{UnixMs: unixMs, Event: "hexpire", Decide: elements.DecideExpiry(c, unixMs, o)})
+}
+
+var _ = core.Register("hpersist", -5, core.Write|core.Fast|core.CatHash, cmdHpersist,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHpersist(c *core.Call) {
+	if fields, ok := argFields(c, 2, errNumFields); ok {
+		changeFields(c, fields, elements.FieldChange{Event: "hpersist", Decide: elements.DecidePersist})
+	}
+}
+
+// changeFields changes fields of the hash at the first argument, and replies with an element for
+// each.
+func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
+	key := c.Args[1]
+	rec, found, ok := c.FindHash(key)
+	if !ok {
+		return
+	}
+	h := value.ReadHash(rec, found)
+	changes := elements.AnyOf(c, fields, func(field []byte) bool { return do.Decide(deadlineOfField(&h, field)) > 0 })
+	if changes {
+		h = c.EditHash(key, rec, true)
+	}
+	c.Array(len(fields))
+	for _, field := range fields {
+		c.Did(4 * core.StepsFor(len(field)))
+		n := do.Decide(deadlineOfField(&h, field))
+		if do.Values {
+			fieldValue(c, &h, field)
+		} else {
+			c.Int(n)
+		}
+		switch n {
+		case elements.FieldChanged:
+			h.SetDeadline(field, do.UnixMs)
+		case elements.FieldDeleted:
+			h.Delete(field)
+			do.Event = "hdel"
+		}
+		if n > 0 {
+			sendsField(c, key, &h, field, false)
+		}
+	}
+	if changes {
+		c.Notify(core.NotifyHash, do.Event, key)
+		c.Save(key, h.Stored())
+	}
+}
+
+// deadlineOfField returns when a field expires in unix milliseconds, or FieldLasting or FieldAbsent.
+func deadlineOfField(h *value.Hash, field []byte) int64 {
+	if _, has := h.Get(field); !has {
+		return elements.FieldAbsent
+	}
+	if ms := h.Deadline(field); ms != 0 {
+		return ms
+	}
+	return elements.FieldLasting
+}
+
+var _ = core.Register("httl", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHttl,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+
+func cmdHttl(c *core.Call) { fieldTimes(c, core.ExpireSeconds) }
+
+var _ = core.Register("hpttl", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHpttl,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+
+func cmdHpttl(c *core.Call) { fieldTimes(c, core.ExpireMs) }
+
+var _ = core.Register("hexpiretime", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHexpiretime,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+
+func cmdHexpiretime(c *core.Call) { fieldTimes(c, core.ExpireUnixSeconds) }
+
+var _ = core.Register("hpexpiretime", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHpexpiretime,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+
+func cmdHpexpiretime(c *core.Call) { fieldTimes(c, core.ExpireUnixMs) }
+
+// fieldTimes replies for each field when it expires.
+func fieldTimes(c *core.Call, unit core.ExpireUnit) {
+	fields, ok := argFields(c, 2, errNumFields)
+	if !ok {
+		return
+	}
+	h, ok := c.ReadHash(c.Args[1])
+	if !ok {
+		return
+	}
+	c.Array(len(fields))
+	for _, field := range fields {
+		elements.ReplyFieldTime(c, deadlineOfField(&h, field), unit)
+		c.Did(core.StepsFor(len(field)))
+	}
+}
+
+var _ = core.Register("hgetdel", -5, core.Write|core.Fast|core.CatHash, cmdHgetdel,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).SinceLevel(2)
+
+func cmdHgetdel(c *core.Call) {
+	if fields, ok := argFields(c, 2, errNumFields); ok {
+		changeFields(c, fields, elements.FieldChange{Values: true, Decide: func(deadline int64) int64 {
+			if deadline == elements.FieldAbsent {
+				return elements.FieldAbsent
+			}
+			return elements.FieldDeleted
+		}})
+	}
+}
+
+var _ = core.Register("hgetex", -5, core.Write|core.Fast|core.CatHash, cmdHgetex,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).SinceLevel(2)
+
+func cmdHgetex(c *core.Call) {
+	do := elements.FieldChange{Values: true, Decide: func(int64) int64 { return elements.FieldKept }}
+	putFieldsLast(c, 2, 1)
+	at := 2
+	if unit := core.ExpireUnitOf(c.Args[2]); unit != core.ExpireNone {
+		unixMs, ok := elements.ArgFieldDeadline(c, 3, unit)
+		if !ok {
+			return
+		}
+		do.UnixMs, do.Event, do.Decide = unixMs, "hexpire", elements.DecideExpiry(c, unixMs, core.ExpireConditions{})
+		at = 4
+	} else if c.ArgIs(2, "persist") {
+		do.Event, do.Decide = "hpersist", elements.DecidePersist
+		at = 3
+	}
+	if fields, ok := argFields(c, at, errNumFields); ok {
+		changeFields(c, fields, do)
+	}
+}
+
+var _ = core.Register("hsetex", -6, core.Write|core.DenyOOM|core.Fast|core.CatHash, cmdHsetex,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+// hsetexOptions are what precedes the fields of HSETEX.
+type hsetexOptions struct {
+	nx, xx   bool // conditions on the key
+	fnx, fxx bool
+	elements.NewDeadline
+}
+
+func cmdHsetex(c *core.Call) {
+	o, pairs, ok := parseHsetex(c)
+	if !ok {
+		return
+	}
+	key := c.Args[1]
+	rec, found, ok := c.FindHash(key)
+	if !ok {
+		return
+	}
+	if found && o.nx || !found && o.xx {
+		c.Int(0)
+		return
+	}
+	h := value.ReadHash(rec, found)
+	for i := 0; i < len(pairs) && (o.fnx || o.fxx); i += 2 {
+		c.Did(core.StepsFor(len(pairs[i])))
+		if _, has := h.Get(pairs[i]); has != o.fxx {
+			c.Int(0)
+			return
+		}
+	}
+	h = c.EditHash(key, rec, found)
+	for i := 0; i < len(pairs); i += 2 {
+		field, val := pairs[i], pairs[i+1]
+		switch {
+		case o.KeepTTL:
+			setFieldUntil(c, &h, field, val, h.Deadline(field))
+		case o.Expires && o.UnixMs <= c.DueMs():
+			h.Delete(field)
+		default:
+			setFieldUntil(c, &h, field, val, o.UnixMs)
+		}
+		sendsField(c, key, &h, field, true)
+		c.Did(4 * core.StepsFor(len(field)+len(val)))
+	}
+	c.Notify(core.NotifyHash, "hset", key)
+	if o.Expires && o.UnixMs <= c.DueMs() {
+		c.Notify(core.NotifyHash, "hdel", key)
+	} else if o.Expires {
+		c.Notify(core.NotifyHash, "hexpire", key)
+	}
+	c.Save(key, h.Stored())
+	c.Int(1)
+}
+
+// setFieldUntil is setField for a field that gets a deadline; 0: none.
+func setFieldUntil(c *core.Call, h *value.Hash, field, val []byte, unixMs int64) {
+	if kept := core.ImmutableArg(c, val); kept != nil {
+		h.SetImmutable(field, kept)
+		h.SetDeadline(field, unixMs)
+		return
+	}
+	h.SetUntil(field, val, unixMs)
+}
+
+func parseHsetex(c *core.Call) (o hsetexOptions, pairs [][]byte, ok bool) {
+	putFieldsLast(c, 2, 2)
+	for i := 2; i < len(c.Args); i++ {
+		switch {
+		case c.ArgIs(i, "fields"):
+			pairs, ok = argPairs(c, i)
+			return o, pairs, ok
+		case c.Level() >= 4 && (c.ArgIs(i, "nx") || c.ArgIs(i, "xx")):
+			if o.nx, o.xx = o.nx || c.ArgIs(i, "nx"), o.xx || c.ArgIs(i, "xx"); o.nx && o.xx {
+				c.Err(core.ErrSyntax)
+				return o, nil, false
+			}
+		case c.ArgIs(i, "fnx") || c.ArgIs(i, "fxx"):
+			if o.fnx || o.fxx {
+				c.Err("ERR Only one of FXX or FNX arguments can be specified")
+				return o, nil, false
+			}
+			o.fnx, o.fxx = c.ArgIs(i, "fnx"), c.ArgIs(i, "fxx")
+		default:
+			n := elements.ArgNewDeadline(c, i, &o.NewDeadline)
+			if i += n - 1; n == 0 {
+				return o, nil, false
+			}
+		}
+	}
+	c.Err(errNoFields)
+	return o, nil, false
+}
+
+// argPairs returns the fields and values after FIELDS, at argument i, and their number.
+func argPairs(c *core.Call, i int) (pairs [][]byte, ok bool) {
+	if i+3 >= len(c.Args) {
+		c.Err(c.Command().ArityError())
+		return nil, false
+	}
+	n, isInt := value.ParseInt(c.Args[i+1])
+	pairs = c.Args[i+2:]
+	switch {
+	case !isInt || n < 1 || n > math.MaxInt32:
+		c.Err("ERR invalid number of fields")
+		return nil, false
+	case 2*n != int64(len(pairs)):
+		c.Err(c.Command().ArityError())
+		return nil, false
+	}
+	return pairs, true
+}

@@ -1,0 +1,47 @@
+package hashes
+
+import (
+	"bytes"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+var _ = core.Register("himport", -2, core.CatHash, nil).SinceLevel(4)
+var _ = core.Register("himport|help", 2, core.Loading|core.Stale|core.CatHash, core.HandleHelp).SinceLevel(4)
+var _ = core.Register("himport|set", -5, core.Write|core.DenyOOM|core.CatHash, cmdHimportSet,
+	core.KeyAt(2, core.KeyOW|core.KeyUpdate)).With(core.UsesFieldsets).SinceLevel(4)
+
+func cmdHimportSet(c *core.Call) {
+	key, values := c.Args[2], c.Args[4:]
+	_, found, ok := c.Find(key, value.TypeHash)
+	if !ok {
+		return
+	}
+	list, isList := bytes.CutPrefix(c.Args[3], []byte(core.FieldsetMark))
+	fields, rest := 0, list
+	for _, rest, ok = core.NextField(rest); ok; _, rest, ok = core.NextField(rest) {
+		fields++
+	}
+	switch {
+	case !isList || len(rest) > 0:
+		c.Err("ERR no such fieldset")
+		return
+	case fields != len(values):
+		c.Err("ERR value count does not match fieldset field count")
+		return
+	case found:
+		defer c.BlessAgain(key, c.IsBlessed(key))
+		c.Delete(key)
+	}
+	h := c.EditHash(key, core.Record{}, false)
+	for _, val := range values {
+		var field []byte
+		field, list, _ = core.NextField(list)
+		h.Set(field, val)
+		c.Did(core.StepsFor(len(field) + len(val)))
+	}
+	c.Save(key, h.Stored())
+	c.Notify(core.NotifyHash, "hset", key)
+	c.OK()
+}

@@ -1,0 +1,155 @@
+package hll
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+const (
+	errNotHll     core.Error = "WRONGTYPE Key is not a valid HyperLogLog string value."
+	errCorruptHll core.Error = "INVALIDOBJ Corrupted HLL object detected"
+)
+
+// readHll finds a HyperLogLog. If it returns false, it has replied with an
+// error: the key holds something else.
+func readHll(c *core.Call, key []byte) (val []byte, found, ok bool) {
+	val, found, ok = c.GetString(key)
+	if found && ok && !value.IsHLL(val) {
+		c.Err(errNotHll)
+		return nil, true, false
+	}
+	return val, found, ok
+}
+
+// editHll returns a copy that may be changed, or a new empty one.
+func editHll(c *core.Call, b []byte, found bool) []byte {
+	if found {
+		return c.Workspace().Copy(b)
+	}
+	return value.NewHLL(c.Workspace().Copy(nil))
+}
+
+// saveHll stores a changed copy.
+func saveHll(c *core.Call, key, b []byte) {
+	value.ClearHLLCache(b)
+	c.SetString(key, b, core.KeepTTL)
+	c.Workspace().Keep(b)
+	c.Notify(core.NotifyString, "pfadd", key)
+}
+
+var _ = core.Register("pfadd", -2, core.Write|core.DenyOOM|core.Fast|core.CatHyperLogLog, cmdPfadd,
+	core.KeyAt(1, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdPfadd(c *core.Call) {
+	key := c.Args[1]
+	b, found, ok := readHll(c, key)
+	// only a forged value is so long
+	if !ok || !core.Affords(c, core.StepsTimes(len(b)/core.BytesPerStep/64, len(c.Args))) {
+		return
+	}
+	changed, isCopy := !found, false
+	if !found {
+		b, isCopy = editHll(c, nil, false), true
+	}
+	for _, e := range c.Args[2:] {
+		if !isCopy && value.MayChangeHLL(b, e) {
+			b, isCopy = editHll(c, b, true), true
+		}
+		if isCopy {
+			var added bool
+			if b, added, ok = value.AddHLL(b, e, c.Config().Limits.HllSparseMaxBytes); !ok {
+				c.Err(errCorruptHll)
+				return
+			}
+			changed = changed || added
+		}
+		c.Did(8 + len(e)/core.BytesPerStep + len(b)/core.BytesPerStep/64)
+	}
+	if !changed {
+		c.Int(0)
+		return
+	}
+	saveHll(c, key, b)
+	c.Int(1)
+}
+
+const (
+	hllSteps      = 128      // the work of going through the registers of one HyperLogLog
+	hllDenseBytes = 12 << 10 // about the size of the largest one
+)
+
+// uniteHll merges the HyperLogLogs at some keys into u. If it returns false, the
+// handler must return.
+func uniteHll(c *core.Call, keys [][]byte, u *value.HLLUnion) bool {
+	if !core.Affords(c, core.StepsTimes(len(keys), hllSteps)) {
+		return false
+	}
+	for _, key := range keys {
+		c.Did(hllSteps)
+		b, found, ok := readHll(c, key)
+		if !ok {
+			return false
+		}
+		if found && !u.Add(b) {
+			c.Err(errCorruptHll)
+			return false
+		}
+	}
+	return true
+}
+
+var _ = core.Register("pfcount", -2, core.ReadOnly|core.MayReplicate|core.CatHyperLogLog, cmdPfcount,
+	core.KeysFrom(1, core.KeyRW|core.KeyAccess)).
+	WalksKeys(1)
+
+func cmdPfcount(c *core.Call) {
+	if len(c.Args) > 2 {
+		countHllUnion(c)
+		return
+	}
+	if !core.Affords(c, hllSteps) {
+		return
+	}
+	c.Did(hllSteps)
+	switch b, found, ok := readHll(c, c.Args[1]); {
+	case !ok:
+	case !found:
+		c.Int(0)
+	default:
+		if n, ok := value.CountHLL(c.Args[1], b); ok {
+			c.Int(n)
+		} else {
+			c.Err(errCorruptHll)
+		}
+	}
+}
+
+func countHllUnion(c *core.Call) {
+	var u value.HLLUnion
+	if uniteHll(c, c.Args[1:], &u) {
+		c.Int(u.Count())
+	}
+}
+
+var _ = core.Register("pfmerge", -2, core.Write|core.DenyOOM|core.CatHyperLogLog, cmdPfmerge,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyInsert), core.KeysFrom(2, core.KeyRO|core.KeyAccess)).WalksKeys(1).
+	Verbatim().Multiplies(nil)
+
+func cmdPfmerge(c *core.Call) {
+	var u value.HLLUnion
+	if !uniteHll(c, c.Args[1:], &u) {
+		return
+	}
+	key := c.Args[1]
+	b, found, _ := readHll(c, key)
+	if !c.Fits(hllDenseBytes - len(b)) {
+		return
+	}
+	b, ok := u.AddTo(editHll(c, b, found), c.Config().Limits.HllSparseMaxBytes)
+	if !ok {
+		c.Err(errCorruptHll)
+		return
+	}
+	saveHll(c, key, b)
+	c.OK()
+}

@@ -1,0 +1,2 @@
+// Package lists has the commands on lists, including the blocking ones.
+package lists

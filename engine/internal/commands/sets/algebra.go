@@ -1,0 +1,164 @@
+package sets
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Intersections, unions and differences of sets. The members of a stored result have no deadlines.
+
+var _ = core.Register("sinter", -2, core.ReadOnly|core.CatSet, cmdSinter, core.KeysFrom(1, core.KeyRO|core.KeyAccess)).
+	WalksKeys(1)
+
+func cmdSinter(c *core.Call) { setOperation(c, elements.Intersection, c.Args[1:]) }
+
+var _ = core.Register("sunion", -2, core.ReadOnly|core.CatSet, cmdSunion, core.KeysFrom(1, core.KeyRO|core.KeyAccess)).
+	WalksKeys(1)
+
+func cmdSunion(c *core.Call) { setOperation(c, elements.Union, c.Args[1:]) }
+
+var _ = core.Register("sdiff", -2, core.ReadOnly|core.CatSet, cmdSdiff, core.KeysFrom(1, core.KeyRO|core.KeyAccess)).
+	WalksKeys(1)
+
+func cmdSdiff(c *core.Call) { setOperation(c, elements.Difference, c.Args[1:]) }
+
+var _ = core.Register("sinterstore", -3, core.Write|core.DenyOOM|core.CatSet, cmdSinterstore,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate), core.KeysFrom(2, core.KeyRO|core.KeyAccess)).WalksKeys(1).
+	Verbatim().Multiplies(nil)
+
+func cmdSinterstore(c *core.Call) { setStore(c, elements.Intersection, "sinterstore") }
+
+var _ = core.Register("sunionstore", -3, core.Write|core.DenyOOM|core.CatSet, cmdSunionstore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeysFrom(2, core.KeyRO|core.KeyAccess)).WalksKeys(1).
+	Verbatim().Multiplies(nil)
+
+func cmdSunionstore(c *core.Call) { setStore(c, elements.Union, "sunionstore") }
+
+var _ = core.Register("sdiffstore", -3, core.Write|core.DenyOOM|core.CatSet, cmdSdiffstore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeysFrom(2, core.KeyRO|core.KeyAccess)).WalksKeys(1).
+	Verbatim().Multiplies(nil)
+
+func cmdSdiffstore(c *core.Call) { setStore(c, elements.Difference, "sdiffstore") }
+
+// eachInResult calls f once for each member of the result, until f returns false. It may reorder sets.
+func eachInResult(op elements.SetOperation, c *core.Call, sets []value.Set, f func(value.Element) bool) {
+	switch op {
+	case elements.Intersection:
+		slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
+		sets[0].EachIn(sets[1:], true, c.Did, f)
+	case elements.Union:
+		for i := range sets {
+			if !sets[i].EachIn(sets[:i], false, c.Did, f) {
+				return
+			}
+		}
+	default:
+		sets[0].EachIn(sets[1:], false, c.Did, f)
+	}
+}
+
+// indexedSetsMax is how many sets of one operation may build an index, since a command may name a key many times.
+const indexedSetsMax = 64
+
+// readSets returns the sets of an operation, and states its price. If it returns false, the handler must return.
+func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Set, bool) {
+	sets, price := make([]value.Set, len(keys)), 0
+	for i, key := range keys {
+		var ok bool
+		if sets[i], ok = c.ReadSet(key); !ok {
+			return nil, false
+		}
+		if i >= indexedSetsMax {
+			sets[i].LimitMemory()
+		}
+		price = op.Price(price, elements.StepsToWalk(c, key), i, len(keys))
+		c.Did(1)
+	}
+	return sets, core.Affords(c, price)
+}
+
+func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
+	sets, ok := readSets(c, op, keys)
+	if !ok {
+		return
+	}
+	all := c.Workspace().Elements()
+	eachInResult(op, c, sets, func(m value.Element) bool {
+		all = value.Collect(all, &m)
+		return true
+	})
+	c.Set(len(all))
+	for _, m := range all {
+		c.ReplyElement(m)
+		c.Did(1)
+	}
+	c.Workspace().KeepElements(all)
+}
+
+func setStore(c *core.Call, op elements.SetOperation, event string) {
+	key := c.Args[1]
+	sets, ok := readSets(c, op, c.Args[2:])
+	if !ok {
+		return
+	}
+	result := c.Workspace().Set(core.Record{}, false, nil)
+	const memberOverhead = 16
+	size := core.NewResultSize(c)
+	eachInResult(op, c, sets, func(m value.Element) bool {
+		if !size.Add(m.Len() + memberOverhead) {
+			return false
+		}
+		result.AddNew(m)
+		return true
+	})
+	if !size.Fits() {
+		return
+	}
+	defer c.BlessAgain(key, c.IsBlessed(key))
+	existed := c.Delete(key)
+	n := result.Len()
+	if n > 0 {
+		c.Save(key, result.Stored())
+		c.Notify(core.NotifySet, event, key)
+	} else if existed {
+		c.Notify(core.NotifyGeneric, "del", key)
+	}
+	c.Int(int64(n))
+}
+
+var _ = core.Register("sintercard", -3, core.ReadOnly|core.CatSet, cmdSintercard,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1)
+
+func cmdSintercard(c *core.Call) { setCard(c, elements.Intersection, false) }
+
+var _ = core.Register("sunioncard", -3, core.ReadOnly|core.CatSet, cmdSunioncard,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(2)
+
+func cmdSunioncard(c *core.Call) { setCard(c, elements.Union, true) }
+
+var _ = core.Register("sdiffcard", -3, core.ReadOnly|core.CatSet, cmdSdiffcard,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1).SinceLevel(2)
+
+func cmdSdiffcard(c *core.Call) { setCard(c, elements.Difference, false) }
+
+// setCard replies with the number of members of a result. approx: the option APPROX is allowed,
+// which changes nothing, as the exact number costs no memory here.
+func setCard(c *core.Call, op elements.SetOperation, approx bool) {
+	keys, limit, ok := elements.ArgCardinality(c, approx)
+	if !ok {
+		return
+	}
+	sets, ok := readSets(c, op, keys)
+	if !ok {
+		return
+	}
+	n := int64(0)
+	eachInResult(op, c, sets, func(value.Element) bool {
+		n++
+		return n != limit
+	})
+	c.Int(n)
+}

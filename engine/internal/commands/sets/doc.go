@@ -1,0 +1,2 @@
+// Package sets has the commands on sets, including set operations and the expiry of members.
+package sets

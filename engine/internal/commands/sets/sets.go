@@ -1,0 +1,337 @@
+package sets
+
+import (
+	"bytes"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+var _ = core.Register("sadd", -3, core.Write|core.DenyOOM|core.Fast|core.CatSet, cmdSadd,
+	core.KeyAt(1, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdSadd(c *core.Call) {
+	key, members := c.Args[1], c.Args[2:]
+	rec, found, ok := c.FindSet(key)
+	if !ok {
+		return
+	}
+	s := value.ReadSet(rec, found)
+	members = skipPresent(c, &s, members)
+	if len(members) == 0 { // the set stays as it is, to WATCH and to clients' caches as well
+		c.Int(0)
+		return
+	}
+	s = c.EditSet(key, rec, found)
+	s.Expect(members[0], len(c.Args)-2)
+	n := int64(0)
+	for _, m := range members {
+		if s.Add(m) {
+			n++
+		}
+		c.Did(core.StepsFor(len(m)))
+	}
+	c.Save(key, s.Stored())
+	if n > 0 {
+		c.Notify(core.NotifySet, "sadd", key)
+	}
+	c.Int(n)
+}
+
+// skipPresent is Set.SkipPresent, which counts its steps.
+func skipPresent(c *core.Call, s *value.Set, members [][]byte) [][]byte {
+	for len(members) > 0 && s.Has(value.Element{Str: members[0]}, nil) {
+		c.Did(core.StepsFor(len(members[0])))
+		members = members[1:]
+	}
+	return members
+}
+
+// hasAny is Set.HasAny, which counts its steps.
+func hasAny(c *core.Call, s *value.Set, members [][]byte) bool {
+	return elements.AnyOf(c, members, func(m []byte) bool { return s.Has(value.Element{Str: m}, nil) })
+}
+
+var _ = core.Register("srem", -3, core.Write|core.Fast|core.CatSet, cmdSrem, core.KeyAt(1, core.KeyRW|core.KeyDelete)).
+	Verbatim()
+
+func cmdSrem(c *core.Call) {
+	key := c.Args[1]
+	rec, found, ok := c.FindSet(key)
+	if !ok {
+		return
+	}
+	s := value.ReadSet(rec, found)
+	if !hasAny(c, &s, c.Args[2:]) {
+		c.Int(0)
+		return
+	}
+	c.Int(removeMembers(c, key, rec, c.Args[2:]))
+}
+
+// removeMembers removes members of a set that has one of them, and returns how many it had.
+func removeMembers(c *core.Call, key []byte, rec core.Record, members [][]byte) (n int64) {
+	s := c.EditSet(key, rec, true)
+	for _, m := range members {
+		if s.Remove(m) {
+			n++
+		}
+		c.Did(core.StepsFor(len(m)))
+	}
+	c.Notify(core.NotifySet, "srem", key)
+	c.Save(key, s.Stored())
+	return n
+}
+
+var _ = core.Register("smove", 4, core.Write|core.Fast|core.CatSet, cmdSmove,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete), core.KeyAt(2, core.KeyRW|core.KeyInsert)).Verbatim()
+
+func cmdSmove(c *core.Call) {
+	from, to, member := c.Args[1], c.Args[2], c.Args[3]
+	src, found, ok := c.FindSet(from)
+	if !ok {
+		return
+	}
+	if !found {
+		c.Int(0)
+		return
+	}
+	if _, _, ok := c.FindSet(to); !ok {
+		return
+	}
+	s := value.ReadSet(src, true)
+	switch has := s.HasAny(c.Args[3:4]); {
+	case !has:
+		c.Int(0)
+		return
+	case string(from) == string(to):
+		c.Int(1)
+		return
+	}
+	s = c.EditSet(from, src, true)
+	unixMs := s.Deadline(member)
+	s.Remove(member)
+	c.Notify(core.NotifySet, "srem", from)
+	c.Save(from, s.Stored())
+	addMoved(c, to, member, unixMs)
+	c.Int(1)
+}
+
+// addMoved adds a member to a set, with its deadline. If the set has both already, it stays as it is, to WATCH as well.
+func addMoved(c *core.Call, key, member []byte, unixMs int64) {
+	rec, found := c.Lookup(key)
+	s := value.ReadSet(rec, found)
+	before := deadlineOfMember(&s, member)
+	if before != elements.FieldAbsent && max(before, 0) == unixMs {
+		return
+	}
+	s = c.EditSet(key, rec, found)
+	s.Add(member)
+	s.SetDeadline(member, unixMs)
+	c.Save(key, s.Stored())
+	if before == elements.FieldAbsent {
+		c.Notify(core.NotifySet, "sadd", key)
+	}
+	if unixMs != 0 {
+		c.Notify(core.NotifySet, "sexpire", key)
+	} else if before > 0 {
+		c.Notify(core.NotifySet, "spersist", key)
+	}
+}
+
+var _ = core.Register("sismember", -3, core.ReadOnly|core.Fast|core.CatSet, cmdSismember, core.KeyAt(1, core.KeyRO))
+
+func cmdSismember(c *core.Call) {
+	needsKey, ok := c.EndsWithOption(3, "xx")
+	if !ok {
+		return
+	}
+	switch s, ok := c.ReadSet(c.Args[1]); {
+	case !ok:
+	case s.HasAny(c.Args[2:3]):
+		c.Int(1)
+	case needsKey && s.Len() == 0:
+		c.Int(-1)
+	default:
+		c.Int(0)
+	}
+}
+
+var _ = core.Register("smismember", -3, core.ReadOnly|core.Fast|core.CatSet, cmdSmismember,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdSmismember(c *core.Call) {
+	s, ok := c.ReadSet(c.Args[1])
+	if !ok {
+		return
+	}
+	c.Array(len(c.Args) - 2)
+	for _, m := range c.Args[2:] {
+		if c.Did(core.StepsFor(len(m))); s.Has(value.Element{Str: m}, nil) {
+			c.Int(1)
+		} else {
+			c.Int(0)
+		}
+	}
+}
+
+var _ = core.Register("scard", 2, core.ReadOnly|core.Fast|core.CatSet, cmdScard, core.KeyAt(1, core.KeyRO))
+
+func cmdScard(c *core.Call) {
+	if s, ok := c.ReadSet(c.Args[1]); ok {
+		c.Int(int64(s.Len()))
+	}
+}
+
+var _ = core.Register("smembers", 2, core.ReadOnly|core.CatSet, cmdSmembers, core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdSmembers(c *core.Call) {
+	if s, ok := c.ReadSet(c.Args[1]); ok && !c.TooSlow(s.Len()) {
+		c.Set(s.Len())
+		s.Each(func(m value.Element) bool {
+			c.ReplyElement(m)
+			return true
+		})
+	}
+}
+
+var _ = core.Register("spop", -2, core.Write|core.Fast|core.CatSet, cmdSpop,
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyDelete))
+
+func cmdSpop(c *core.Call) {
+	if len(c.Args) > 3 {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	key, counted, count := c.Args[1], len(c.Args) == 3, int64(1)
+	if counted {
+		var ok bool
+		if count, ok = elements.ArgPositive(c, 2); !ok {
+			return
+		}
+	}
+	rec, found, ok := c.FindSet(key)
+	switch {
+	case !ok:
+		return
+	case !found && !counted:
+		c.Null()
+		return
+	case !found || count == 0:
+		c.Set(0)
+		return
+	}
+	s := value.ReadSet(rec, true)
+	if counted {
+		c.Set(int(min(count, int64(s.Len()))))
+	}
+	if count >= int64(s.Len()) {
+		s.Each(func(m value.Element) bool {
+			c.ReplyElement(m)
+			c.Did(1)
+			return true
+		})
+		c.Notify(core.NotifySet, "spop", key)
+		c.Delete(key)
+		c.Notify(core.NotifyGeneric, "del", key)
+		return
+	}
+	gone := [][]byte{key}
+	for left := int(count); left > 0; {
+		some := left
+		if c.Level() >= 2 { // in steps, others are picked
+			some = min(left, core.ChangeMax)
+		}
+		s = c.EditSet(key, rec, true)
+		s.PopRandom(c.Rand(), some, func(member []byte) {
+			if c.ReplyElement(value.Element{Str: member}); c.HasReplicas() {
+				gone = append(gone, bytes.Clone(member))
+			}
+		})
+		c.Save(key, s.Stored())
+		c.Did(some)
+		if left -= some; left > 0 {
+			rec, _ = c.Lookup(key)
+		}
+	}
+	c.Notify(core.NotifySet, "spop", key)
+	c.Replicate("SREM", gone...)
+}
+
+var _ = core.Register("srandmember", -2, core.ReadOnly|core.CatSet, cmdSrandmember,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdSrandmember(c *core.Call) {
+	if len(c.Args) > 3 {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	o, ok := elements.ArgRandOptions(c, "")
+	if !ok {
+		return
+	}
+	s, ok := c.ReadSet(c.Args[1])
+	if !ok {
+		return
+	}
+	pick := func(r value.Rand, f func(a, b value.Element)) { f(s.Random(r), value.Element{}) }
+	pickSome := func(r value.Rand, n int, f func(a, b value.Element)) {
+		if s.Len() > core.ShortRead && n*4 >= s.Len() {
+			sampleSet(&s, r, n, f)
+			return
+		}
+		for _, m := range s.RandomSome(r, n) {
+			f(m, value.Element{})
+		}
+	}
+	elements.ReplyRandom(c, o, s.Len(), pick, pickSome, nil)
+}
+
+// sampleSet picks the same n members as Set.RandomSome does for a large share of a set. It draws while it walks through
+// the set, so the walk counts its steps.
+func sampleSet(s *value.Set, r value.Rand, n int, f func(a, b value.Element)) {
+	left := s.Len()
+	s.Each(func(m value.Element) bool {
+		if int(r.Uint64N(uint64(left))) < n {
+			f(m, value.Element{})
+			n--
+		}
+		left--
+		return true
+	})
+}
+
+var _ = core.Register("sscan", -3, core.ReadOnly|core.CatSet, cmdSscan, core.KeyAt(1, core.KeyRO|core.KeyAccess)).
+	Priced(core.ScanPrice)
+
+func cmdSscan(c *core.Call) {
+	cursor, ok := c.ArgCursor(2)
+	if !ok {
+		return
+	}
+	s, ok := c.ReadSet(c.Args[1])
+	if !ok {
+		return
+	}
+	if s.Len() == 0 {
+		elements.ReplyScan(c, 0, nil)
+		return
+	}
+	o, ok := c.ArgScanOptions(3)
+	if !ok {
+		return
+	}
+	hits := c.Workspace().Elements()
+	matcher := core.NewGlobFilter(c, o.Pattern)
+	keep := func(m value.Element) bool {
+		if matcher.Keeps(c.Workspace().Text(&m)) {
+			hits = value.Collect(hits, &m)
+		}
+		return true
+	}
+	if next := s.Scan(cursor, o.Count, keep); !matcher.Stopped {
+		elements.ReplyScan(c, next, hits)
+	}
+	c.Workspace().KeepElements(hits)
+}

@@ -1,0 +1,372 @@
+package sorting
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/radix"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// sortOptions are those of SORT and SORT_RO.
+type sortOptions struct {
+	by, store     []byte // nil: not given
+	gets          [][]byte
+	desc, alpha   bool
+	unsorted      bool // BY a pattern without a star
+	offset, count int64
+}
+
+// sortItems are the elements that SORT works on.
+type sortItems struct {
+	elements []value.Element
+	order    []radix.Key // refers to elements
+	spare    []radix.Key // for sorting order
+	weights  [][]byte    // of elements, with ALPHA and BY; nil: the key that BY names is absent
+
+	texts, names value.Texts // copies of elements and values, and the names that patterns make
+}
+
+// text returns the bytes of an element.
+func (s *sortItems) text(at int) []byte {
+	e := &s.elements[at]
+	if e.IsInt {
+		*e = value.Element{Str: s.texts.Copy(*e)}
+	}
+	return e.Str
+}
+
+// sortPattern is a pattern of BY or GET, taken apart.
+type sortPattern struct {
+	head, tail []byte // before and after the first star
+	field      []byte // after "->"; nil: the key is a string
+	hasStar    bool
+}
+
+func parseSortPattern(pattern []byte) (p sortPattern) {
+	p.head, p.tail, p.hasStar = bytes.Cut(pattern, []byte("*"))
+	if tail, field, _ := bytes.Cut(p.tail, []byte("->")); len(field) > 0 {
+		p.tail, p.field = tail, field
+	}
+	return p
+}
+
+var _ = core.Register("sort", -2, core.Write|core.DenyOOM|core.CatSet|core.CatSortedSet|core.CatList|core.CatDangerous,
+	cmdSort,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess), core.KeySpec{Flags: core.KeyRO | core.KeyAccess, Unknown: true},
+	core.KeySpec{Flags: core.KeyOW | core.KeyUpdate, Unknown: true, Sorted: true}).Priced(sortPrice).Multiplies(nil)
+
+func cmdSort(c *core.Call) { sort(c, true) }
+
+var _ = core.Register("sort_ro", -2, core.ReadOnly|core.CatSet|core.CatSortedSet|core.CatList|core.CatDangerous,
+	cmdSortRo,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess), core.KeySpec{Flags: core.KeyRO | core.KeyAccess, Unknown: true}).
+	Priced(sortPrice)
+
+func cmdSortRo(c *core.Call) { sort(c, false) }
+
+func sort(c *core.Call, mayStore bool) {
+	o, ok := parseSort(c, mayStore)
+	if !ok {
+		return
+	}
+	if !o.affords(c, mayStore) {
+		return
+	}
+	items := sortItems{elements: c.Workspace().Elements()}
+	defer func() { c.Workspace().KeepElements(items.elements) }()
+	if !sortInput(c, &o, &items) {
+		return
+	}
+	if !o.unsorted {
+		if !sortWeights(c, &o, &items) {
+			return
+		}
+		// Elements of the same number are sorted by their bytes, so that the result is the same on every node.
+		order := radix.TextOrder{Text: items.text, Descending: o.desc, Did: c.Did}
+		if items.weights != nil {
+			order.Text = func(at int) []byte { return items.weights[at] }
+		}
+		order.Sort(items.order, items.spare)
+	}
+	n := int64(len(items.order))
+	start := min(max(o.offset, 0), n)
+	end := n
+	if o.count >= 0 {
+		end = min(start+min(o.count, n), n)
+	}
+	items.order = items.order[start:end]
+	if o.store != nil {
+		sortStore(c, &o, &items)
+		return
+	}
+	c.Array(len(items.order) * max(len(o.gets), 1))
+	sortOutput(c, &o, &items, func(val []byte, found bool) bool {
+		if found {
+			c.Bulk(val)
+		} else {
+			c.Null()
+		}
+		return true
+	})
+}
+
+// affords prices sorting the key at the first argument: each pattern makes the name of a key for each element. If it
+// returns false, the handler must return.
+func (o *sortOptions) affords(c *core.Call, mayStore bool) bool {
+	const itemBytes = 80 // of an element in sortItems
+	rec, found := c.Peek(c.Args[1])
+	if !found || value.TypeOf(rec) != value.TypeList && value.TypeOf(rec) != value.TypeSet &&
+		value.TypeOf(rec) != value.TypeZset {
+		return true
+	}
+	n, patternBytes := value.Len(rec), len(o.by)
+	for _, get := range o.gets {
+		patternBytes += len(get)
+	}
+	walk, names := elements.StepsToWalk(c, c.Args[1]), patternBytes/core.BytesPerStep
+	price := core.StepsTimes(walk, 4+len(o.gets)) + core.StepsTimes(n, names)
+	if o.count >= 0 && o.count < int64(n) {
+		walk = int(o.count) * (walk / n)
+	}
+	if o.store == nil && !core.MayRepeat(c, core.StepsTimes(walk, max(len(o.gets)-1, 0)+names)) {
+		return false
+	}
+	return core.Affords(c, price) && (!mayStore || c.Fits(n*itemBytes+rec.Size()))
+}
+
+func parseSort(c *core.Call, mayStore bool) (o sortOptions, ok bool) {
+	o.count = -1
+	for i := 2; i < len(c.Args); i++ {
+		left := len(c.Args) - i - 1
+		switch {
+		case c.ArgIs(i, "asc"):
+			o.desc = false
+		case c.ArgIs(i, "desc"):
+			o.desc = true
+		case c.ArgIs(i, "alpha"):
+			o.alpha = true
+		case c.ArgIs(i, "limit") && left >= 2:
+			if o.offset, ok = c.ArgInt(i + 1); !ok {
+				return o, false
+			}
+			if o.count, ok = c.ArgInt(i + 2); !ok {
+				return o, false
+			}
+			i += 2
+		case mayStore && c.ArgIs(i, "store") && left >= 1:
+			i++
+			o.store = c.Args[i]
+		case c.ArgIs(i, "by") && left >= 1:
+			i++
+			o.by = c.Args[i]
+			o.unsorted = bytes.IndexByte(o.by, '*') < 0
+		case c.ArgIs(i, "get") && left >= 1:
+			i++
+			o.gets = append(o.gets, c.Args[i])
+		default:
+			c.Err(core.ErrSyntax)
+			return o, false
+		}
+		if core.IsPartitioned(c) && (c.ArgIs(i-1, "by") || c.ArgIs(i-1, "get")) && !staysInSlot(c.Args[i], c.Args[1]) {
+			c.Err(core.Error("ERR " + strings.ToUpper(string(c.Args[i-1])) +
+				" option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."))
+			return o, false
+		}
+	}
+	return o, true
+}
+
+// staysInSlot reports whether all keys that a pattern of BY or GET makes have the slot of a key.
+func staysInSlot(pattern, key []byte) bool {
+	if bytes.IndexByte(pattern, '*') < 0 { // it makes none
+		return true
+	}
+	_, tag, _ := bytes.Cut(pattern, []byte("{"))
+	tag, _, closed := bytes.Cut(tag, []byte("}"))
+	return closed && len(tag) > 0 && bytes.IndexByte(tag, '*') < 0 && core.SlotOf(pattern) == core.SlotOf(key)
+}
+
+// sortInput collects the elements of a list, set or sorted set. If it returns false, it has replied.
+func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
+	rec, found := c.Lookup(c.Args[1])
+	if !found {
+		return true
+	}
+	looksUp := o.by != nil || o.gets != nil // a lookup may remove an expired key, and so move the elements
+	if t := value.TypeOf(rec); t == value.TypeList || t == value.TypeSet || t == value.TypeZset {
+		items.elements = slices.Grow(items.elements, value.Len(rec))
+		items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
+	}
+	add := func(e value.Element) bool {
+		if c.Did(core.StepsFor(len(e.Str))); looksUp {
+			e.Str, e.IsInt = items.texts.Copy(e), false
+		}
+		items.order = append(items.order, radix.Key{At: len(items.elements)})
+		items.elements = value.Collect(items.elements, &e)
+		return true
+	}
+	switch value.TypeOf(rec) {
+	case value.TypeList:
+		c.ListOf(rec).Each(add)
+		if o.unsorted && o.desc {
+			slices.Reverse(items.order)
+		}
+	case value.TypeSet:
+		s := c.SetOf(c.Args[1], rec)
+		s.Each(add)
+		if o.unsorted && (o.store != nil || c.InScript() && c.Level() >= 2) {
+			// What is stored, and what a script does, must not hang on the order inside a set.
+			o.unsorted, o.alpha, o.by = false, true, nil
+		}
+	case value.TypeZset:
+		z := value.ReadZset(rec, true)
+		each := func(m value.ZsetEntry) bool { return add(m.Member) }
+		if o.unsorted && o.desc {
+			z.Descend(z.Len()-1, each)
+		} else {
+			z.Ascend(0, each)
+		}
+	default:
+		c.Err(core.ErrWrongType)
+		return false
+	}
+	return true
+}
+
+// sortWeights sets the weight of each element. If it returns false, the handler must return.
+func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
+	const comparisons = 16 // about so many has each weight
+	work, by := core.NewTally(c), parseSortPattern(o.by)
+	if o.alpha && o.by != nil {
+		items.weights = make([][]byte, len(items.elements))
+	}
+	for i, weight := range items.elements {
+		c.Did(1)
+		found, number := true, 0.0
+		if o.by != nil {
+			weight, found = byPattern(c, &by, weight.Str, &items.names)
+		}
+		if size := len(weight.Str); size >= core.BytesPerStep && !work.Add(comparisons*core.StepsFor(size)) {
+			return false
+		}
+		switch {
+		case !found, o.alpha && o.by == nil:
+		case o.alpha && len(weight.Str) > 0: // without a copy, because many elements may have the same long weight
+			items.weights[i] = weight.Str
+		case o.alpha:
+			items.weights[i] = items.texts.Copy(weight)
+		default:
+			if number, found = sortNumber(weight); !found {
+				c.Err("ERR One or more scores can't be converted into double")
+				return false
+			}
+		}
+		items.order[i].Bits = radix.FloatBits(number)
+	}
+	return true
+}
+
+// sortNumber converts a weight. The conversion of an integer rounds as parsing its text does.
+func sortNumber(weight value.Element) (float64, bool) {
+	if weight.IsInt {
+		return float64(weight.Num), true
+	}
+	if n, isInt := value.ParseInt(weight.Str); isInt {
+		return float64(n), true
+	}
+	number, inRange, ok := value.Strtod(weight.Str)
+	return number, ok && inRange
+}
+
+// byPattern replaces the first star of the pattern by the element, and reads
+// the string of that name, or the field after "->" of that hash.
+func byPattern(c *core.Call, p *sortPattern, element []byte, names *value.Texts) (val value.Element, found bool) {
+	if c.Did(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field))); !p.hasStar {
+		return val, false
+	}
+	rec, found := c.Lookup(names.Join(p.head, element, p.tail))
+	switch {
+	case !found:
+	case p.field == nil && value.TypeOf(rec) == value.TypeString:
+		return value.Element{Str: rec.Value()}, true
+	case p.field != nil && value.TypeOf(rec) == value.TypeHash:
+		h := value.ReadHash(rec, true)
+		h.Hide(c.DueMs())
+		return h.Get(p.field)
+	}
+	return val, false
+}
+
+// sortOutput calls f for each value of the reply, until f returns false: the elements, or what GET asks for. A value
+// is valid during the call.
+func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byte, found bool) bool) {
+	work := c.Workspace()
+	if o.gets == nil {
+		for _, key := range items.order {
+			val := work.Text(&items.elements[key.At])
+			if c.Did(core.StepsFor(len(val))); !f(val, true) {
+				return
+			}
+		}
+		return
+	}
+	gets := make([]sortPattern, len(o.gets))
+	for i, get := range o.gets {
+		gets[i] = parseSortPattern(get)
+		c.Did(core.StepsFor(len(get)))
+	}
+	for _, key := range items.order {
+		for i := range gets {
+			val, found := items.elements[key.At], true
+			if string(o.gets[i]) != "#" {
+				val, found = byPattern(c, &gets[i], val.Str, &items.names)
+			}
+			if c.Did(core.StepsFor(len(val.Str))); !f(work.Text(&val), found) {
+				return
+			}
+		}
+	}
+}
+
+func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
+	const valueOverhead = 64 // in values, which grows by copies, and in the list
+	values := make([][]byte, 0, len(items.order))
+	size, work := core.NewResultSize(c), core.NewTally(c)
+	sortOutput(c, o, items, func(val []byte, _ bool) bool {
+		if !size.Add(2*len(val)+valueOverhead) || !work.Add(len(val)/core.BytesPerStep) {
+			return false
+		}
+		values = append(values, items.texts.Copy(value.Element{Str: val})) // storing moves what it lies in
+		return true
+	})
+	if work.Stopped || !size.Fits() {
+		return
+	}
+	defer c.BlessAgain(o.store, c.IsBlessed(o.store))
+	existed := c.Delete(o.store)
+	switch {
+	case len(values) > 0:
+		l := c.EditList(o.store, core.Record{}, false)
+		l.GrowBy(values)
+		for left := values; len(left) > 0; {
+			l.PushBack(left[0])
+			more := l.FillBack(left[1:])
+			c.Did(core.StepsFor(len(left[0])) + more)
+			left = left[1+more:]
+		}
+		c.Save(o.store, c.Workspace().StoredList(l))
+		c.Notify(core.NotifyList, "sortstore", o.store)
+	case existed:
+		c.Notify(core.NotifyGeneric, "del", o.store)
+	}
+	c.Int(int64(len(values)))
+}
+
+// sortPrice is the price of SORT: each GET looks up a key for each element.
+func sortPrice(h *core.Pricer, cmd *core.Command, args [][]byte) int {
+	return core.StepsTimes(h.SizeOfKeys(cmd, args), 4+len(args)/2)
+}

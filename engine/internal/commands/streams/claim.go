@@ -1,0 +1,207 @@
+package streams
+
+import (
+	"math"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// XREADGROUP CLAIM: a consumer gets what others have left pending for long, and then new entries.
+// XNACK: it gives back what it can't do.
+
+// parseClaim reads argument i, the least time for which an entry must have been idle.
+func parseClaim(c *core.Call, o *xreadOptions, i int) bool {
+	if !o.grouped {
+		c.Err(errXreadClaim)
+		return false
+	}
+	ms, ok := value.ParseInt(c.Args[i])
+	switch {
+	case !ok:
+		c.Err("ERR min-idle-time is not an integer or out of range")
+	case ms < 0:
+		c.Err("ERR min-idle-time must be a positive integer")
+	default:
+		o.claim, o.idleMs = true, ms
+		return true
+	}
+	return false
+}
+
+// claimAtMs returns when a pending entry will have been idle for so long.
+func claimAtMs(p value.PendingEntry, idleMs int64) int64 {
+	if idleMs == 0 {
+		return 0 // also after the clock was set back
+	}
+	return p.DeliveredMs + min(idleMs, math.MaxInt64-max(p.DeliveredMs, 0))
+}
+
+// claimable reports whether a pending entry has been idle for so long. If not, againMs is when the
+// first one will have been; Never: none is pending.
+func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64) (ready bool, againMs int64) {
+	againMs = core.Never
+	g.OrderByAge(c.Did)
+	g.EachOldest(func(p value.PendingEntry) bool {
+		c.Did(s.StepsToFind(p.ID))
+		_, exists := s.Find(p.ID)
+		if exists {
+			againMs = claimAtMs(p, idleMs)
+		}
+		return !exists
+	})
+	return againMs <= c.NowMs(), againMs
+}
+
+// claimableEntries returns up to limit pending entries that have been idle for so long, the oldest
+// first. Those that are no longer in the stream stay pending.
+func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs,
+	limit int64) (list []value.PendingEntry) {
+	g.OrderByAge(c.Did)
+	entries := s.Finder()
+	g.EachOldest(func(p value.PendingEntry) bool {
+		if claimAtMs(p, idleMs) > c.NowMs() || int64(len(list)) == limit {
+			return false
+		}
+		if _, exists := findEntry(c, &entries, p.ID); exists {
+			list = append(list, p)
+		}
+		return true
+	})
+	return list
+}
+
+// claim replies with a pending entry and delivers it to another consumer.
+func claim(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup, u *value.StreamConsumer,
+	p value.PendingEntry,
+	e value.StreamEntry) {
+	entryWithHistory(c, e, max(c.NowMs()-max(p.DeliveredMs, 0), 0), p.Deliveries)
+	p.DeliveredMs = c.NowMs()
+	countDelivery(c, &p)
+	deliver(c, key, s, g, u, p)
+}
+
+// entryWithHistory replies with an entry, the milliseconds since it was delivered, and how often it was.
+func entryWithHistory(c *core.Call, e value.StreamEntry, idleMs, deliveries int64) {
+	c.Array(4)
+	entryParts(c, e)
+	c.Int(idleMs)
+	c.Int(deliveries)
+}
+
+// signalPending signals a stream for which entries have become pending, as time alone may let
+// blocked calls claim them.
+func signalPending(c *core.Call, key []byte) {
+	if core.HasTimedWaiters(c) {
+		c.Signal(key)
+	}
+}
+
+// countDelivery counts one more delivery.
+func countDelivery(c *core.Call, p *value.PendingEntry) {
+	if p.Deliveries < math.MaxInt64 || c.Level() < 2 {
+		p.Deliveries++
+	}
+}
+
+// xnackOptions are the arguments of XNACK.
+type xnackOptions struct {
+	ids        []value.StreamID
+	force      bool
+	deliveries func(n int64) int64 // their new number
+}
+
+// xnackModes say how XNACK changes the number of deliveries.
+var xnackModes = map[string]func(n int64) int64{
+	"silent": func(n int64) int64 { return max(n-1, 0) },
+	"fail":   func(n int64) int64 { return n },
+	"fatal":  func(int64) int64 { return math.MaxInt64 },
+}
+
+func parseXnack(c *core.Call) (o xnackOptions, ok bool) {
+	if o.deliveries = xnackModes[strings.ToLower(string(core.Truncate(c.Args[3], 8)))]; o.deliveries == nil {
+		c.Err("ERR mode must be SILENT, FAIL, or FATAL")
+		return o, false
+	}
+	for i := 4; i < len(c.Args); i++ {
+		more := len(c.Args) - i - 1
+		switch {
+		case more > 1 && c.ArgIs(i, "ids"):
+			n, valid := value.ParseInt(c.Args[i+1])
+			if !valid || n < 1 {
+				c.Err("ERR numids must be a positive integer")
+				return o, false
+			}
+			if n > int64(more-1) {
+				c.Err("ERR number of IDs doesn't match numids")
+				return o, false
+			}
+			if o.ids, ok = argStreamIDs(c, i+2, i+2+int(n)); !ok {
+				return o, false
+			}
+			i += 1 + int(n)
+		case c.ArgIs(i, "force"):
+			o.force = true
+		case more > 0 && c.ArgIs(i, "retrycount"):
+			i++
+			n, ok := c.ArgInt(i)
+			if !ok {
+				return o, false
+			}
+			if n < 0 {
+				c.Err("ERR Invalid RETRYCOUNT value, must be >= 0")
+				return o, false
+			}
+			o.deliveries = func(int64) int64 { return n }
+		default:
+			c.Err(core.Error(core.OneLine("ERR Unrecognized XNACK option '" + string(core.Truncate(c.Args[i], 128)) +
+				"'")))
+			return o, false
+		}
+	}
+	if o.ids == nil {
+		c.Err("ERR syntax error, expected IDS keyword")
+		return o, false
+	}
+	return o, true
+}
+
+var _ = core.Register("xnack", -7, core.Write|core.Fast|core.CatStream, cmdXnack,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2).Multiplies(nil)
+
+func cmdXnack(c *core.Call) {
+	s, _, ok := pendingGroup(c)
+	if !ok {
+		return
+	}
+	key := c.Args[1]
+	o, ok := parseXnack(c)
+	if !ok || !affordsFinding(c, s, o.ids, 0) || !core.AffordsResending(c, key) ||
+		o.force && !c.Fits(len(o.ids)*value.PendingBytes) {
+		return
+	}
+	s = c.EditStream(key)
+	g := s.MutableGroup(s.Group(c.Args[2]))
+	g.OrderByAge(c.Did)
+	n, entries := int64(0), s.Finder()
+	for _, id := range o.ids {
+		c.Did(4)
+		p, had := g.Pending.Get(value.PendingEntry{ID: id})
+		if !had {
+			_, exists := findEntry(c, &entries, id)
+			if !exists || !o.force {
+				continue
+			}
+			p.ID = id
+		} else if p.IsReleased() {
+			continue
+		}
+		p.Deliveries = o.deliveries(p.Deliveries)
+		s.Release(g, p, c.NowMs())
+		n++
+	}
+	c.Int(n)
+	c.ReplicateValue(key)
+	signalPending(c, key)
+}

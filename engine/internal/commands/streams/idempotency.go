@@ -1,0 +1,139 @@
+package streams
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/zeebo/xxh3"
+)
+
+// XADD IDMP and IDMPAUTO: an entry that a producer sends again, as it got no reply, is added once.
+
+// parseSent reads IDMP or IDMPAUTO at argument i, and returns the last argument of it.
+func parseSent(c *core.Call, o *xaddOptions, i int) (last int, ok bool) {
+	word := strings.ToUpper(string(c.Args[i]))
+	switch {
+	case o.producer != nil:
+		c.Err("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
+		return i, false
+	case len(c.Args[i+1]) == 0:
+		c.Err(core.Error("ERR syntax error, " + word + " requires a non-empty producer ID"))
+		return i, false
+	}
+	o.producer = c.Args[i+1]
+	if word == "IDMPAUTO" {
+		return i + 1, true
+	}
+	if o.sentID = c.Args[i+2]; len(o.sentID) == 0 {
+		c.Err("ERR syntax error, IDMP requires a non-empty idempotent ID")
+		return i, false
+	}
+	return i + 2, true
+}
+
+// wasSent replies with the entry that its producer has added before, if there is one.
+func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool {
+	if o.producer == nil {
+		return false
+	}
+	if o.sentID == nil {
+		o.sentID = hashPairs(pairs)
+	}
+	if s == nil || s.Sent == nil {
+		return false
+	}
+	id, found := s.Sent.Find(o.producer, o.sentID)
+	if found {
+		c.EditStream(c.Args[1]).Sent.Repeated++
+		c.ReplyStreamID(id)
+	}
+	return found
+}
+
+// hashPairs is the ID that IDMPAUTO gives an entry. It does not depend on the order of the fields,
+// and is that of Redis, as RESTORE brings such IDs.
+func hashPairs(pairs [][]byte) []byte {
+	var sum, xor xxh3.Uint128
+	var h xxh3.Hasher
+	for i := 0; i < len(pairs); i += 2 {
+		h.Reset()
+		h.Write(pairs[i])
+		h.Write(binary.LittleEndian.AppendUint64(nil, uint64(len(pairs[i]))))
+		h.Write(pairs[i+1])
+		x := h.Sum128()
+		sum.Lo, sum.Hi = sum.Lo+x.Lo, sum.Hi+x.Hi
+		xor.Lo, xor.Hi = xor.Lo^x.Lo, xor.Hi^x.Hi
+	}
+	b := binary.LittleEndian.AppendUint64(nil, sum.Lo^bits.RotateLeft64(xor.Hi, 1))
+	return binary.LittleEndian.AppendUint64(b, sum.Hi^bits.RotateLeft64(xor.Lo, 1))
+}
+
+var _ = core.Register("xcfgset", -2, core.Write|core.Fast|core.CatStream, cmdXcfgset,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(2)
+
+func cmdXcfgset(c *core.Call) {
+	key := c.Args[1]
+	s, ok := c.ReadStream(key)
+	if !ok {
+		return
+	}
+	if s == nil {
+		c.Err(core.ErrNoSuchKey)
+		return
+	}
+	seconds, perMax := int64(0), int64(0)
+	for i := 2; i < len(c.Args); i += 2 {
+		more := i+1 < len(c.Args)
+		switch {
+		case more && c.ArgIs(i, "idmp-duration"):
+			ok = argLimit(c, i, &seconds, value.SentDurationSecMax, "seconds")
+		case more && c.ArgIs(i, "idmp-maxsize"):
+			ok = argLimit(c, i, &perMax, value.SentPerMaxMax, "entries")
+		default:
+			c.Err(core.ErrSyntax)
+			return
+		}
+		if !ok {
+			return
+		}
+	}
+	if len(c.Args) == 2 {
+		c.Err("ERR At least one parameter must be specified")
+		return
+	}
+	s = c.EditStream(key)
+	sent := s.MutableSent()
+	if seconds != 0 && seconds*1000 != sent.DurationMs || perMax != 0 && int(perMax) != sent.PerMax {
+		sent.Forget()
+	}
+	if seconds != 0 {
+		sent.DurationMs = seconds * 1000
+	}
+	if perMax != 0 {
+		sent.PerMax = int(perMax)
+	}
+	c.ElementsChanged(key)
+	c.OK()
+}
+
+// argLimit reads the value of the option at argument i, which may be 1 to most.
+func argLimit(c *core.Call, i int, n *int64, most int64, unit string) bool {
+	name := strings.ToUpper(string(c.Args[i]))
+	if *n != 0 {
+		c.Err(core.Error("ERR " + name + " specified multiple times"))
+		return false
+	}
+	var ok bool
+	if *n, ok = c.ArgInt(i + 1); !ok {
+		return false
+	}
+	if *n < 1 || *n > most {
+		c.Err(core.Error("ERR " + name + " must be between 1 and " + strconv.FormatInt(most, 10) + " " + unit))
+		return false
+	}
+	return true
+}

@@ -1,0 +1,410 @@
+package streams
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Commands on pending entries, which were delivered and not acknowledged.
+
+// pendingGroup finds the stream and group at arguments 1 and 2. If it returns
+// false, it has replied with an error.
+func pendingGroup(c *core.Call) (s *value.Stream, g *value.StreamGroup, ok bool) {
+	if s, ok = c.ReadStream(c.Args[1]); !ok {
+		return nil, nil, false
+	}
+	if s != nil {
+		g = s.Group(c.Args[2])
+	}
+	if g == nil {
+		c.Err(errNoGroup(c.Args[1], c.Args[2], ""))
+	}
+	return s, g, g != nil
+}
+
+// xpendingOptions are the arguments of XPENDING with a range.
+type xpendingOptions struct {
+	idleMs   int64
+	from, to value.StreamID
+	count    int64
+	consumer []byte
+}
+
+func parseXpending(c *core.Call) (o xpendingOptions, ok bool) {
+	at := 3
+	if c.ArgIs(3, "idle") {
+		if o.idleMs, ok = c.ArgInt(4); !ok {
+			return o, false
+		}
+		if len(c.Args) < 8 {
+			c.Err(core.ErrSyntax)
+			return o, false
+		}
+		at = 5
+	}
+	if o.count, ok = c.ArgInt(at + 2); !ok {
+		return o, false
+	}
+	if o.from, o.to, ok = argStreamRange(c, at, at+1); !ok {
+		return o, false
+	}
+	if at+3 < len(c.Args) {
+		o.consumer = c.Args[at+3]
+	}
+	return o, true
+}
+
+var _ = core.Register("xpending", -3, core.ReadOnly|core.CatStream, cmdXpending,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdXpending(c *core.Call) {
+	n := len(c.Args)
+	if n != 3 && (n < 6 || n > 9) {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	var o xpendingOptions
+	if n > 3 {
+		var ok bool
+		if o, ok = parseXpending(c); !ok {
+			return
+		}
+	}
+	_, g, ok := pendingGroup(c)
+	switch {
+	case !ok:
+	case n == 3:
+		if core.Affords(c, g.Consumers.Len()) {
+			pendingSummary(c, g)
+		}
+	default:
+		pendingRange(c, &o, g)
+	}
+}
+
+func pendingSummary(c *core.Call, g *value.StreamGroup) {
+	c.Array(4)
+	c.Int(int64(g.Pending.Len()))
+	first, any := g.Pending.Min()
+	if !any {
+		c.Null()
+		c.Null()
+		c.NullArray()
+		return
+	}
+	last, _ := g.Pending.Max()
+	c.ReplyStreamID(first.ID)
+	c.ReplyStreamID(last.ID)
+	busy := 0
+	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
+		if c.Did(1); x.Consumer.Pending.Len() > 0 {
+			busy++
+		}
+		return true
+	})
+	c.Array(busy)
+	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
+		c.Did(core.StepsFor(len(x.Name)))
+		if pending := x.Consumer.Pending.Len(); pending > 0 {
+			c.Array(2)
+			c.BulkString(x.Name)
+			c.BulkString(strconv.Itoa(pending))
+		}
+		return true
+	})
+}
+
+func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
+	var u *value.StreamConsumer
+	if o.consumer != nil {
+		if u = g.Consumer(o.consumer); u == nil {
+			c.Array(0)
+			return
+		}
+	}
+	list := make([]value.PendingEntry, 0, max(0, min(o.count, int64(g.Pending.Len()), 128)))
+	work := core.NewTally(c)
+	keep := func(p value.PendingEntry) bool {
+		if o.to.Before(p.ID) || int64(len(list)) >= o.count || !work.Add(2) {
+			return false
+		}
+		if o.idleMs == 0 || c.ShownMs()-p.DeliveredMs >= o.idleMs {
+			list = append(list, p)
+		}
+		return true
+	}
+	if u == nil {
+		g.Pending.Ascend(value.PendingEntry{ID: o.from}, keep)
+	} else {
+		u.Pending.Ascend(o.from, func(id value.StreamID) bool {
+			p, _ := g.Pending.Get(value.PendingEntry{ID: id})
+			return keep(p)
+		})
+	}
+	if work.Stopped {
+		return
+	}
+	c.Array(len(list))
+	for _, p := range list {
+		c.Did(core.StepsFor(len(p.Consumer)))
+		c.Array(4)
+		c.ReplyStreamID(p.ID)
+		c.BulkString(p.Consumer)
+		if p.IsReleased() {
+			c.Int(-1)
+		} else {
+			c.Int(max(c.ShownMs()-p.DeliveredMs, 0))
+		}
+		c.Int(p.Deliveries)
+	}
+}
+
+// xclaimOptions are those after the IDs of XCLAIM.
+type xclaimOptions struct {
+	deliveredMs   int64
+	retries       int64 // negative: not given
+	force, justID bool
+	last          value.StreamID
+}
+
+// argNamed reads argument i as an integer. The error reply names it.
+func argNamed(c *core.Call, i int, what string) (int64, bool) {
+	n, ok := value.ParseInt(c.Args[i])
+	if !ok {
+		c.Err(core.Error("ERR Invalid " + what + " for " + strings.ToUpper(c.Command().Name)))
+	}
+	return n, ok
+}
+
+func parseXclaim(c *core.Call, at int) (o xclaimOptions, ok bool) {
+	o.retries = -1
+	deliveredMs := int64(-1)
+	for i := at; i < len(c.Args); i++ {
+		ok = true
+		switch more := i+1 < len(c.Args); {
+		case c.ArgIs(i, "force"):
+			o.force = true
+		case c.ArgIs(i, "justid"):
+			o.justID = true
+		case more && c.ArgIs(i, "idle"):
+			i++
+			var idle int64
+			idle, ok = argNamed(c, i, "IDLE option argument")
+			deliveredMs = c.NowMs() - idle
+		case more && c.ArgIs(i, "time"):
+			i++
+			deliveredMs, ok = argNamed(c, i, "TIME option argument")
+		case more && c.ArgIs(i, "retrycount"):
+			i++
+			o.retries, ok = argNamed(c, i, "RETRYCOUNT option argument")
+		case more && c.ArgIs(i, "lastid"):
+			i++
+			o.last, ok = argStreamID(c, i, 0)
+		default:
+			c.Err(core.Error(core.OneLine("ERR Unrecognized XCLAIM option '" +
+				string(core.Truncate(c.Args[i], len(c.Args[i]))) + "'")))
+			ok = false
+		}
+		if !ok {
+			return o, false
+		}
+	}
+	if deliveredMs < 0 || deliveredMs > c.NowMs() {
+		deliveredMs = c.NowMs()
+	}
+	o.deliveredMs = deliveredMs
+	return o, true
+}
+
+var _ = core.Register("xclaim", -6, core.Write|core.Fast|core.CatStream, cmdXclaim,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).
+	Multiplies(func(c *core.Call) bool { return slices.ContainsFunc(c.Args[5:], isForce) })
+
+func isForce(arg []byte) bool { return core.EqualFold(arg, "force") }
+
+func cmdXclaim(c *core.Call) {
+	key := c.Args[1]
+	s, _, ok := pendingGroup(c)
+	if !ok {
+		return
+	}
+	idleMs, ok := argNamed(c, 4, "min-idle-time argument")
+	if !ok {
+		return
+	}
+	ids := make([]value.StreamID, 0, min(len(c.Args)-5, 1024))
+	at := 5
+	for ; at < len(c.Args); at++ {
+		id, ok := value.ParseStreamID(c.Args[at], 0)
+		if !ok {
+			break
+		}
+		ids = append(ids, id)
+		c.Did(1)
+	}
+	o, ok := parseXclaim(c, at)
+	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*value.PendingBytes) {
+		return
+	}
+	s = c.EditStream(key)
+	g := s.MutableGroup(s.Group(c.Args[2]))
+	if g.Last.Before(o.last) {
+		g.Last = o.last
+	}
+	u := lookupConsumer(c, s, g, c.Args[3], key)
+	claimed, entries := ids[:0], s.Finder()
+	for _, id := range ids {
+		p, had := g.Pending.Get(value.PendingEntry{ID: id})
+		if _, exists := findEntry(c, &entries, id); !exists {
+			forgetPending(c, key, s, g, id)
+			continue
+		}
+		switch {
+		case !had && !o.force:
+			continue
+		case !had:
+			p = value.PendingEntry{ID: id, Deliveries: 1}
+		case idleMs > 0 && c.NowMs()-p.DeliveredMs < idleMs:
+			continue
+		}
+		p.DeliveredMs = o.deliveredMs
+		if o.retries >= 0 {
+			p.Deliveries = o.retries
+		} else if !o.justID {
+			countDelivery(c, &p)
+		}
+		deliver(c, key, s, g, u, p)
+		u.ActiveMs = c.NowMs()
+		claimed = append(claimed, id)
+	}
+	replyClaimed(c, s, claimed, o.justID)
+	signalPending(c, key)
+}
+
+// forgetPending acknowledges a pending entry that is no longer in the stream.
+func forgetPending(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup, id value.StreamID) {
+	if s.Acknowledge(g, id); core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
+		c.Replicate("XACK", key, []byte(g.Name), id.Append(nil))
+	}
+}
+
+// replyClaimed replies with entries, or only with their IDs.
+func replyClaimed(c *core.Call, s *value.Stream, ids []value.StreamID, justID bool) {
+	c.Array(len(ids))
+	entries := s.Finder()
+	for _, id := range ids {
+		if justID {
+			c.ReplyStreamID(id)
+			c.Did(1)
+			continue
+		}
+		e, _ := findEntry(c, &entries, id)
+		entry(c, e)
+	}
+}
+
+// XAUTOCLAIM looks at this many pending entries for each one that it may claim.
+const (
+	claimAttempts     = 10
+	claimCountDefault = 100
+	claimCountMax     = math.MaxInt64 / 16
+)
+
+var _ = core.Register("xautoclaim", -6, core.Write|core.Fast|core.CatStream, cmdXautoclaim,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete))
+
+func cmdXautoclaim(c *core.Call) {
+	idleMs, ok := argNamed(c, 4, "min-idle-time argument")
+	if !ok {
+		return
+	}
+	from, ok := argStreamFrom(c, 5)
+	if !ok {
+		return
+	}
+	count, justID := int64(claimCountDefault), false
+	for i := 6; i < len(c.Args); i++ {
+		switch {
+		case c.ArgIs(i, "count") && i+1 < len(c.Args):
+			i++
+			if count, ok = value.ParseInt(c.Args[i]); !ok || count < 1 || count > claimCountMax {
+				c.Err("ERR COUNT must be > 0")
+				return
+			}
+		case c.ArgIs(i, "justid"):
+			justID = true
+		default:
+			c.Err(core.ErrSyntax)
+			return
+		}
+	}
+	s, g, ok := pendingGroup(c)
+	if !ok {
+		return
+	}
+	work := core.NewTally(c)
+	if list, cursor := idlePending(&work, s, g, from, c.NowMs()-max(idleMs, 0), count); !work.Stopped {
+		autoclaim(c, list, cursor, justID)
+	}
+}
+
+// autoclaim delivers pending entries to the consumer of XAUTOCLAIM, and replies.
+func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, justID bool) {
+	s := c.EditStream(c.Args[1])
+	g := s.MutableGroup(s.Group(c.Args[2]))
+	u := lookupConsumer(c, s, g, c.Args[3], c.Args[1])
+	var gone []value.StreamID
+	claimed, entries := make([]value.StreamID, 0, len(list)), s.Finder()
+	for _, p := range list {
+		if _, exists := findEntry(c, &entries, p.ID); !exists {
+			forgetPending(c, c.Args[1], s, g, p.ID)
+			gone = append(gone, p.ID)
+			continue
+		}
+		p.DeliveredMs = c.NowMs()
+		if !justID {
+			countDelivery(c, &p)
+		}
+		deliver(c, c.Args[1], s, g, u, p)
+		u.ActiveMs = c.NowMs()
+		claimed = append(claimed, p.ID)
+	}
+	c.Array(3)
+	c.ReplyStreamID(cursor)
+	replyClaimed(c, s, claimed, justID)
+	c.Array(len(gone))
+	for _, id := range gone {
+		c.ReplyStreamID(id)
+		c.Did(1)
+	}
+	signalPending(c, c.Args[1])
+}
+
+// idlePending returns up to count pending entries from an ID on that were
+// delivered at that time or earlier, or are no longer in the stream. It looks
+// at a limited number of entries. next is the ID to continue from, zero at the
+// end.
+func idlePending(work *core.Tally, s *value.Stream, g *value.StreamGroup, from value.StreamID, untilMs, count int64,
+) (list []value.PendingEntry, next value.StreamID) {
+	attempts := min(count, math.MaxInt64/claimAttempts) * claimAttempts
+	list = make([]value.PendingEntry, 0, min(count, int64(g.Pending.Len()), claimCountDefault))
+	entries := s.Finder()
+	g.Pending.Ascend(value.PendingEntry{ID: from}, func(p value.PendingEntry) bool {
+		_, exists, steps := entries.Find(p.ID)
+		if attempts == 0 || int64(len(list)) == count || !work.Add(steps) {
+			next = p.ID
+			return false
+		}
+		attempts--
+		if !exists || p.DeliveredMs <= untilMs {
+			list = append(list, p)
+		}
+		return true
+	})
+	return list, next
+}

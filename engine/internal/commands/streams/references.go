@@ -1,0 +1,131 @@
+package streams
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Commands that remove entries of a stream and heed the groups that refer to them.
+
+// parseRefs reads KEEPREF, DELREF or ACKED.
+func parseRefs(arg []byte) (refs value.StreamRefs, ok bool) {
+	switch {
+	case core.EqualFold(arg, "keepref"):
+		return value.KeepRefs, true
+	case core.EqualFold(arg, "delref"):
+		return value.DropRefs, true
+	case core.EqualFold(arg, "acked"):
+		return value.NoRefs, true
+	}
+	return 0, false
+}
+
+// isRefs reports whether argument i is such a word.
+func isRefs(c *core.Call, i int) bool {
+	_, ok := parseRefs(c.Args[i])
+	return ok
+}
+
+// parseIDs reads [KEEPREF | DELREF | ACKED] IDS numids id [id ...] from argument i on. If it returns false,
+// it has replied with an error.
+func parseIDs(c *core.Call, i int) (refs value.StreamRefs, ids []value.StreamID, ok bool) {
+	if refs, ok = parseRefs(c.Args[i]); ok {
+		i++
+	}
+	if i+1 >= len(c.Args) || !c.ArgIs(i, "ids") {
+		c.Err(core.ErrSyntax)
+		return 0, nil, false
+	}
+	switch n, ok := value.ParseInt(c.Args[i+1]); {
+	case !ok || n < 1:
+		c.Err("ERR Number of IDs must be a positive integer")
+		return 0, nil, false
+	case n != int64(len(c.Args)-i-2):
+		c.Err("ERR The `numids` parameter must match the number of arguments")
+		return 0, nil, false
+	}
+	ids, ok = argStreamIDs(c, i+2, len(c.Args))
+	return refs, ids, ok
+}
+
+// What XDELEX and XACKDEL reply for each ID.
+const (
+	entryAbsent  = -1
+	entryRemoved = 1
+	entryKept    = 2 // a group still refers to it
+)
+
+var _ = core.Register("xdelex", -5, core.Write|core.Fast|core.CatStream, cmdXdelex,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(2).
+	Multiplies((*core.Call).HasReplicas)
+
+func cmdXdelex(c *core.Call) {
+	removeEntries(c, 2, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
+		if _, found := s.Find(id); !found {
+			return entryAbsent
+		}
+		if !s.RemoveReferenced(id, refs) {
+			return entryKept
+		}
+		return entryRemoved
+	})
+}
+
+var _ = core.Register("xackdel", -6, core.Write|core.Fast|core.CatStream, cmdXackdel,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).SinceLevel(2).
+	Multiplies((*core.Call).HasReplicas)
+
+func cmdXackdel(c *core.Call) {
+	removeEntries(c, 3, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
+		g := s.Group(c.Args[2])
+		if g == nil || !s.Acknowledge(s.MutableGroup(g), id) {
+			return entryAbsent
+		}
+		if refs == value.NoRefs && s.IsReferenced(id) {
+			return entryKept
+		}
+		s.RemoveReferenced(id, refs)
+		return entryRemoved
+	})
+}
+
+// removeEntries replies with the result of remove for each ID. The options begin at argument i.
+func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64) {
+	refs, ids, ok := parseIDs(c, i)
+	if !ok {
+		return
+	}
+	key := c.Args[1]
+	s, ok := c.ReadStream(key)
+	if !ok {
+		return
+	}
+	groups := 0 // that are compared with each entry
+	if s != nil {
+		if refs != value.KeepRefs {
+			groups = 2 * s.Groups.Len()
+		}
+		if !affordsFinding(c, s, ids, groups) || !core.AffordsResending(c, key) {
+			return
+		}
+		s = c.EditStream(key)
+	}
+	length := 0
+	c.Array(len(ids))
+	for _, id := range ids {
+		if s == nil {
+			c.Int(entryAbsent)
+			c.Did(1)
+			continue
+		}
+		c.Did(s.StepsToFind(id) + groups)
+		length = max(length, s.Length)
+		c.Int(remove(s, id, refs))
+	}
+	if s != nil && s.Length < length {
+		c.Notify(core.NotifyStream, "xdel", key)
+	}
+	if s != nil {
+		c.ReplicateValue(key)
+	}
+}

@@ -1,0 +1,467 @@
+package streams
+
+import (
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+const (
+	errStreamIDNotAbove  core.Error = "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+	errStreamIDZero      core.Error = "ERR The ID specified in XADD must be greater than 0-0"
+	errStreamIDExhausted core.Error = "ERR The stream has exhausted the last possible ID, unable to add more items"
+	errStreamTooLarge    core.Error = "ERR Elements are too large to be stored"
+	errTrimBoth          core.Error = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+	errTrimLimitAlone    core.Error = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+	errTrimLimitExact    core.Error = "ERR syntax error, LIMIT cannot be used without the special ~ option"
+)
+
+// xaddOptions are the options of XADD before the ID, and the ID.
+type xaddOptions struct {
+	trim       value.StreamTrim
+	limited    bool
+	noMkstream bool
+	given      bool // an ID is given; else it is "*"
+	autoSeq    bool // "ms-*"
+	id         value.StreamID
+
+	producer, sentID []byte // IDMP; with IDMPAUTO, sentID is nil until the fields are known
+}
+
+// parseXadd reads the options of XADD or XTRIM. at is the argument with the ID.
+// If it returns false, it has replied with an error.
+func parseXadd(c *core.Call, o *xaddOptions, xadd bool) (at int, ok bool) {
+	i := 2
+options:
+	for ; i < len(c.Args); i++ {
+		more := i+1 < len(c.Args)
+		switch {
+		case xadd && len(c.Args[i]) == 1 && c.Args[i][0] == '*':
+			break options
+		case more && (c.ArgIs(i, "maxlen") || c.ArgIs(i, "minid")):
+			if i, ok = parseTrim(c, o, i); !ok {
+				return 0, false
+			}
+		case more && c.ArgIs(i, "limit"):
+			i++
+			if o.trim.Limit, ok = c.ArgInt(i); !ok {
+				return 0, false
+			}
+			if o.trim.Limit < 0 {
+				c.Err("ERR The LIMIT argument must be >= 0.")
+				return 0, false
+			}
+			o.limited = true
+		case xadd && c.ArgIs(i, "nomkstream"):
+			o.noMkstream = true
+		case c.Level() >= 2 && isRefs(c, i):
+			o.trim.Refs, _ = parseRefs(c.Args[i])
+		case xadd && more && c.Level() >= 2 &&
+			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
+			if i, ok = parseSent(c, o, i); !ok {
+				return 0, false
+			}
+		case xadd:
+			if o.id, o.autoSeq, ok = value.ParseAutoStreamID(c.Args[i], 0); !ok {
+				c.Err(errStreamID)
+				return 0, false
+			}
+			if o.producer != nil {
+				c.Err("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
+				return 0, false
+			}
+			o.given = true
+			break options
+		default:
+			c.Err(core.ErrSyntax)
+			return 0, false
+		}
+	}
+	if t := &o.trim; !xadd && !t.ByLength && !t.ByID && t.Limit == 0 && c.Level() >= 4 {
+		c.Err("ERR syntax error, XTRIM must be called with a trimming strategy")
+		return 0, false
+	}
+	return i, checkTrim(c, o)
+}
+
+var _ = core.Register("xadd", -5, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXadd,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).
+	Multiplies(trimsReferences)
+
+func cmdXadd(c *core.Call) {
+	var o xaddOptions
+	at, ok := parseXadd(c, &o, true)
+	if !ok {
+		return
+	}
+	if at+2 >= len(c.Args) || (len(c.Args)-at)%2 == 0 {
+		c.Err(c.Command().ArityError())
+		return
+	}
+	if o.given && !o.autoSeq && o.id.IsZero() {
+		c.Err(errStreamIDZero)
+		return
+	}
+	key, pairs := c.Args[1], c.Args[at+1:]
+	s, ok := c.ReadStream(key)
+	if !ok {
+		return
+	}
+	if s == nil && o.noMkstream {
+		c.Null()
+		return
+	}
+	if wasSent(c, &o, s, pairs) {
+		return
+	}
+	id, fault := xaddID(c, &o, s)
+	if fault == "" && entryBytes(pairs) > value.StreamEntryBytesMax {
+		fault = errStreamTooLarge
+	}
+	if fault != "" {
+		c.Err(fault)
+		return
+	}
+	if !affordsTrim(c, key, s, &o.trim, 1) {
+		return
+	}
+	if s == nil {
+		s = c.MakeStream(key)
+	} else {
+		s = c.EditStream(key)
+		c.Signal(key)
+	}
+	s.AppendImmutable(id, pairs, c.Encoding(), func(v []byte) []byte { return core.ImmutableArg(c, v) })
+	if o.producer != nil {
+		s.AddSent(o.producer, o.sentID)
+		c.ElementsChanged(key)
+	}
+	c.ReplyStreamID(id)
+	c.Notify(core.NotifyStream, "xadd", key)
+	if c.HasReplicas() {
+		c.Replicate("XADD", append([][]byte{key, id.Append(nil)}, pairs...)...)
+	}
+	if trimStream(c, s, &o.trim) > 0 {
+		trimmed(c, key, s, &o.trim)
+	}
+}
+
+// xaddID returns the ID of a new entry of s. s is nil if the stream is new.
+func xaddID(c *core.Call, o *xaddOptions, s *value.Stream) (value.StreamID, core.Error) {
+	var last value.StreamID
+	if s != nil {
+		last = s.Last
+	}
+	if last == value.StreamIDMax {
+		return last, errStreamIDExhausted
+	}
+	id := o.id
+	switch {
+	case !o.given && uint64(c.NowMs()) > last.Ms:
+		id = value.StreamID{Ms: uint64(c.NowMs()), Seq: 0}
+	case !o.given:
+		id, _ = last.Next()
+	case o.autoSeq && id.Ms == last.Ms:
+		if last.Seq == math.MaxUint64 {
+			return last, errStreamIDNotAbove
+		}
+		id.Seq = last.Seq + 1
+	}
+	if !last.Before(id) {
+		return last, errStreamIDNotAbove
+	}
+	return id, ""
+}
+
+func entryBytes(pairs [][]byte) (n int) {
+	for _, p := range pairs {
+		n += len(p)
+	}
+	return n
+}
+
+// entry replies with an entry: its ID, and its fields with their values.
+func entry(c *core.Call, e value.StreamEntry) {
+	c.Array(2)
+	entryParts(c, e)
+}
+
+func entryParts(c *core.Call, e value.StreamEntry) {
+	c.ReplyStreamID(e.ID)
+	c.Array(2 * e.Fields())
+	e.Each(func(field, val value.Element) {
+		c.ReplyElement(field)
+		c.ReplyElement(val)
+		core.DidServing(c, 1)
+	})
+}
+
+// entries replies with up to limit entries between two IDs; 0 is no limit.
+func entries(c *core.Call, s *value.Stream, from, to value.StreamID, limit int64, reverse bool) {
+	if limit <= 0 {
+		limit = math.MaxInt
+	}
+	left := s.Count(from, to, int(limit))
+	c.Array(left)
+	if left == 0 {
+		return
+	}
+	each := s.Ascend
+	if reverse {
+		each = s.Descend
+	}
+	each(from, to, func(e value.StreamEntry) bool {
+		entry(c, e)
+		left--
+		return left > 0
+	})
+}
+
+var _ = core.Register("xlen", 2, core.ReadOnly|core.Fast|core.CatStream, cmdXlen, core.KeyAt(1, core.KeyRO))
+
+func cmdXlen(c *core.Call) {
+	s, ok := c.ReadStream(c.Args[1])
+	switch {
+	case !ok:
+	case s == nil:
+		c.Int(0)
+	default:
+		c.Int(int64(s.Length))
+	}
+}
+
+var _ = core.Register("xrange", -4, core.ReadOnly|core.CatStream, cmdXrange, core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdXrange(c *core.Call) { xrange(c, 2, 3, false) }
+
+var _ = core.Register("xrevrange", -4, core.ReadOnly|core.CatStream, cmdXrevrange,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdXrevrange(c *core.Call) { xrange(c, 3, 2, true) }
+
+func xrange(c *core.Call, low, high int, reverse bool) {
+	from, to, ok := argStreamRange(c, low, high)
+	if !ok {
+		return
+	}
+	count := int64(-1)
+	for i := 4; i < len(c.Args); i += 2 {
+		if !c.ArgIs(i, "count") || i+1 == len(c.Args) {
+			c.Err(core.ErrSyntax)
+			return
+		}
+		if count, ok = c.ArgInt(i + 1); !ok {
+			return
+		}
+		count = max(count, 0)
+	}
+	s, ok := c.ReadStream(c.Args[1])
+	switch {
+	case !ok:
+	case s == nil:
+		c.Array(0)
+	case count == 0:
+		c.NullArray()
+	default:
+		if core.Affords(c, entriesPrice(c, s, from, to, count)+s.StepsToFind(from)+s.StepsToFind(to)) {
+			entries(c, s, from, to, count, reverse)
+		}
+	}
+}
+
+// argStreamIDs reads the arguments from i to before end as IDs. If it returns false, it
+// has replied with an error.
+func argStreamIDs(c *core.Call, i, end int) ([]value.StreamID, bool) {
+	ids := make([]value.StreamID, 0, end-i)
+	for ; i < end; i++ {
+		id, ok := argStreamID(c, i, 0)
+		if !ok {
+			return nil, false
+		}
+		ids = append(ids, id)
+		c.Did(1)
+	}
+	return ids, true
+}
+
+var _ = core.Register("xdel", -3, core.Write|core.Fast|core.CatStream, cmdXdel,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdXdel(c *core.Call) {
+	key := c.Args[1]
+	s, ok := c.ReadStream(key)
+	if !ok {
+		return
+	}
+	if s == nil {
+		c.Int(0)
+		return
+	}
+	ids, ok := argStreamIDs(c, 2, len(c.Args))
+	if !ok || !affordsFinding(c, s, ids, 0) {
+		return
+	}
+	n := int64(0)
+	for _, id := range ids {
+		entries := s.Finder()
+		if _, found := findEntry(c, &entries, id); !found {
+			continue
+		}
+		if n == 0 {
+			s = c.EditStream(key)
+		}
+		s.Remove(id)
+		n++
+	}
+	if n > 0 {
+		c.Notify(core.NotifyStream, "xdel", key)
+	}
+	c.Int(n)
+}
+
+var _ = core.Register("xtrim", -4, core.Write|core.CatStream, cmdXtrim, core.KeyAt(1, core.KeyRW|core.KeyDelete)).
+	Multiplies(trimsReferences)
+
+func cmdXtrim(c *core.Call) {
+	var o xaddOptions
+	if _, ok := parseXadd(c, &o, false); !ok {
+		return
+	}
+	key := c.Args[1]
+	s, ok := c.ReadStream(key)
+	if !ok || !affordsTrim(c, key, s, &o.trim, 0) {
+		return
+	}
+	n := int64(0)
+	if s != nil && o.trim.Applies(s) {
+		s = c.EditStream(key)
+		if n = trimStream(c, s, &o.trim); n > 0 {
+			trimmed(c, key, s, &o.trim)
+		}
+	}
+	c.Int(n)
+}
+
+// trimmed tells of entries that were trimmed away.
+func trimmed(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
+	c.Notify(core.NotifyStream, "xtrim", key)
+	sendsTrim(c, key, s, t)
+	core.NoteTrimmedChanges(c, key, t.Last)
+}
+
+var _ = core.Register("xsetid", -3, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXsetid,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).Verbatim()
+
+func cmdXsetid(c *core.Call) {
+	last, ok := argStreamID(c, 2, 0)
+	if !ok {
+		return
+	}
+	added, maxRemoved := int64(-1), value.StreamID{}
+	for i := 3; i < len(c.Args); i += 2 {
+		switch more := i+1 < len(c.Args); {
+		case more && c.ArgIs(i, "entriesadded"):
+			if added, ok = c.ArgInt(i + 1); !ok {
+				return
+			}
+			if added < 0 {
+				c.Err("ERR entries_added must be positive")
+				return
+			}
+		case more && c.ArgIs(i, "maxdeletedid"):
+			if maxRemoved, ok = argStreamID(c, i+1, 0); !ok {
+				return
+			}
+			if last.Before(maxRemoved) {
+				c.Err("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+				return
+			}
+		default:
+			c.Err(core.ErrSyntax)
+			return
+		}
+	}
+	key := c.Args[1]
+	s, ok := c.ReadStream(key)
+	switch {
+	case !ok:
+	case s == nil:
+		c.Err(core.ErrNoSuchKey)
+	case !affordsFinding(c, s, []value.StreamID{s.Last}, 0):
+	case last.Before(s.MaxRemoved) && !c.IsFromPrimary(): // Redis 7.0 allows it
+		c.Err("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
+	case s.Length > 0 && last.Before(s.LastID()):
+		c.Err("ERR The ID specified in XSETID is smaller than the target stream top item")
+	case s.Length > 0 && added != -1 && int64(s.Length) > added:
+		c.Err("ERR The entries_added specified in XSETID is smaller than the target stream length")
+	default:
+		s = c.EditStream(key)
+		s.Last = last
+		if added != -1 {
+			s.Added = added
+		}
+		if !maxRemoved.IsZero() {
+			s.MaxRemoved = maxRemoved
+		}
+		c.OK()
+		c.Notify(core.NotifyStream, "xsetid", key)
+	}
+}
+
+const (
+	errStreamID         core.Error = "ERR Invalid stream ID specified as stream command argument"
+	errStreamRangeStart core.Error = "ERR invalid start ID for the interval"
+	errStreamRangeEnd   core.Error = "ERR invalid end ID for the interval"
+)
+
+// argStreamID reads argument i as an ID. missing is the sequence number of an
+// ID without one. If it returns false, it has replied with an error.
+func argStreamID(c *core.Call, i int, missing uint64) (value.StreamID, bool) {
+	id, ok := value.ParseStreamID(c.Args[i], missing)
+	if !ok {
+		c.Err(errStreamID)
+	}
+	return id, ok
+}
+
+// argStreamRange reads the two ends of an interval: "-", "+", an ID, or "(" and
+// an ID, which is then excluded.
+func argStreamRange(c *core.Call, low, high int) (from, to value.StreamID, ok bool) {
+	if from, ok = argStreamFrom(c, low); !ok {
+		return from, to, false
+	}
+	to, open, ok := argStreamBound(c, high, math.MaxUint64)
+	if ok && open {
+		if to, ok = to.Prev(); !ok {
+			c.Err(errStreamRangeEnd)
+		}
+	}
+	return from, to, ok
+}
+
+// argStreamFrom reads the lower end of an interval.
+func argStreamFrom(c *core.Call, i int) (value.StreamID, bool) {
+	id, open, ok := argStreamBound(c, i, 0)
+	if ok && open {
+		if id, ok = id.Next(); !ok {
+			c.Err(errStreamRangeStart)
+		}
+	}
+	return id, ok
+}
+
+func argStreamBound(c *core.Call, i int, missing uint64) (id value.StreamID, open, ok bool) {
+	b := c.Args[i]
+	switch {
+	case len(b) > 1 && b[0] == '(':
+		id, ok = value.ParseStreamID(b[1:], missing)
+		open = true
+	default:
+		id, ok = value.ParseLooseStreamID(b, missing)
+	}
+	if !ok {
+		c.Err(errStreamID)
+	}
+	return id, open, ok
+}

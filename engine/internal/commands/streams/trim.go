@@ -1,0 +1,146 @@
+package streams
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Trimming a stream for XTRIM and XADD, in pieces between which the entry can be suspended.
+
+// trimStream removes the oldest entries of a stream from EditStream, and returns how many.
+func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int64) {
+	if !t.Applies(s) {
+		return 0
+	}
+	if t.Refs != value.KeepRefs {
+		return trimReferenced(c, s, t)
+	}
+	const pieceMax = 4 * core.ChangeMax
+	limit := t.Limit
+	defer func() { t.Limit = limit }()
+	for t.Limit = pieceMax; int64(s.Length)-t.MaxLen > pieceMax && (limit == 0 || limit-removed > pieceMax); {
+		n := s.Trim(t)
+		if n == 0 {
+			break
+		}
+		removed += n
+		c.Did(core.ChangeMax)
+	}
+	t.Limit = max(limit-removed, 0)
+	return removed + s.Trim(t)
+}
+
+// eachTrimmed calls f for the entries that a trim with DELREF or ACKED looks at, until f returns false. The stream will
+// have length entries when it is trimmed.
+func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id value.StreamID, goes bool) bool) {
+	n := int64(0)
+	s.Ascend(value.StreamID{}, value.StreamIDMax, func(e value.StreamEntry) bool {
+		if t.ByLength && int64(length)-n <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) ||
+			t.Limit != 0 && n == t.Limit {
+			return false
+		}
+		goes := t.Refs != value.NoRefs || !s.IsReferenced(e.ID)
+		if goes {
+			n++
+		}
+		return f(e.ID, goes)
+	})
+}
+
+func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
+	var ids []value.StreamID
+	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
+		if c.Did(1 + s.Groups.Len()); goes {
+			ids = append(ids, id)
+		}
+		return true
+	})
+	for _, id := range ids {
+		c.Did(s.StepsToFind(id) + s.Groups.Len())
+		s.RemoveReferenced(id, t.Refs)
+	}
+	return int64(len(ids))
+}
+
+// affordsTrim prices a trim with DELREF or ACKED, which compares each entry with each group and may remove nothing.
+// Other trims only undo the work of earlier commands. s may be nil, and adds is how many entries it gets first. If
+// affordsTrim returns false, the handler must return.
+func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim, adds int) bool {
+	if s == nil || t.Refs == value.KeepRefs || !t.ByLength && !t.ByID || !core.IsMetered(c) {
+		return true
+	}
+	if !core.Affords(c, s.Groups.Len()) { // the first entry is compared with all groups before the tally counts it
+		return false
+	}
+	work := core.NewTally(c)
+	eachTrimmed(s, t, s.Length+adds, func(value.StreamID, bool) bool { return work.Add(2 * (1 + s.Groups.Len())) })
+	return !work.Stopped && (work.Total == 0 || core.AffordsResending(c, key))
+}
+
+// trimsReferences is for the rows of commands that call affordsTrim.
+func trimsReferences(c *core.Call) bool {
+	const optionsMax = 12
+	for i := 2; c.HasReplicas() && i < min(len(c.Args), optionsMax); i++ {
+		if isRefs(c, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseTrim reads MAXLEN or MINID at argument i, and returns the argument after
+// it.
+func parseTrim(c *core.Call, o *xaddOptions, i int) (int, bool) {
+	t := &o.trim
+	if t.ByLength || t.ByID {
+		c.Err(errTrimBoth)
+		return 0, false
+	}
+	byLength := c.ArgIs(i, "maxlen")
+	i++
+	if b := c.Args[i]; i+1 < len(c.Args) && len(b) == 1 && (b[0] == '~' || b[0] == '=') {
+		t.Approx = b[0] == '~'
+		i++
+	}
+	var ok bool
+	if byLength {
+		t.ByLength = true
+		if t.MaxLen, ok = c.ArgInt(i); ok && t.MaxLen < 0 {
+			c.Err("ERR The MAXLEN argument must be >= 0.")
+			ok = false
+		}
+	} else {
+		t.ByID = true
+		t.MinID, ok = argStreamID(c, i, 0)
+	}
+	return i, ok
+}
+
+// Approximate trimming removes at most this many entries at once if there is no
+// LIMIT: a hundred nodes, within bounds.
+const (
+	trimNodesMax     = 100
+	trimLimitDefault = 10_000
+	trimLimitMax     = 1_000_000
+)
+
+func checkTrim(c *core.Call, o *xaddOptions) bool {
+	t := &o.trim
+	switch {
+	case t.Limit != 0 && !t.ByLength && !t.ByID:
+		c.Err(errTrimLimitAlone)
+		return false
+	case o.limited && !t.Approx && c.IsFromPrimary(): // the server has put the result in the place of ~
+		t.Limit = 0
+	case o.limited && !t.Approx:
+		c.Err(errTrimLimitExact)
+		return false
+	case !o.limited && t.Approx:
+		t.Limit = int64(trimNodesMax * c.Encoding().StreamNodeMaxEntries)
+		if t.Limit <= 0 {
+			t.Limit = trimLimitDefault
+		}
+		t.Limit = min(t.Limit, trimLimitMax)
+	}
+	return true
+}

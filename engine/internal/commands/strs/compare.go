@@ -1,0 +1,194 @@
+package strs
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/zeebo/xxh3"
+)
+
+// Commands that write only if a string is, or is not, what the client expects. Its digest stands for a
+// long one.
+
+// expected is the condition of SET and DELEX. The zero value is none.
+type expected struct {
+	word string // IFEQ, IFNE, IFDEQ, IFDNE; in lower case
+	arg  []byte
+}
+
+// parse reads a condition whose argument follows, and reports whether it was one.
+func (x *expected) parse(word, arg []byte) bool {
+	for _, w := range []string{"ifeq", "ifne", "ifdeq", "ifdne"} {
+		if core.EqualFold(word, w) {
+			*x = expected{w, arg}
+			return true
+		}
+	}
+	return false
+}
+
+const errDigest core.Error = "ERR digest must be exactly 16 hexadecimal characters"
+
+// isValid reports whether the argument can be what the condition compares.
+func (x *expected) isValid() bool {
+	if x.word != "ifdeq" && x.word != "ifdne" {
+		return true
+	}
+	_, err := hex.DecodeString(string(x.arg))
+	return err == nil && len(x.arg) == digestSize
+}
+
+// holds reports whether a string, if there is one, is as expected.
+func (x *expected) holds(c *core.Call, val []byte, found bool) bool {
+	switch x.word {
+	case "ifeq":
+		return found && bytes.Equal(val, x.arg)
+	case "ifne":
+		return !found || !bytes.Equal(val, x.arg)
+	case "ifdeq":
+		return found && bytes.EqualFold(digest(c, val), x.arg)
+	case "ifdne":
+		return !found || !bytes.EqualFold(digest(c, val), x.arg)
+	}
+	return true
+}
+
+const digestSize = 16
+
+// digest returns the hash of a string in hexadecimal.
+func digest(c *core.Call, val []byte) []byte {
+	const pieceBytes = 64 << 10
+	var h uint64
+	if len(val) <= pieceBytes {
+		h = xxh3.Hash(val)
+	} else {
+		hasher := xxh3.New()
+		for piece := range slices.Chunk(val, pieceBytes) {
+			_, _ = hasher.Write(piece) // it never fails
+			c.Did(core.StepsFor(len(piece)))
+		}
+		h = hasher.Sum64()
+	}
+	var b [8]byte
+	for i := range b {
+		b[i] = byte(h >> (56 - 8*i))
+	}
+	return hex.AppendEncode(nil, b[:])
+}
+
+var _ = core.Register("digest", 2, core.ReadOnly|core.Fast|core.CatString, cmdDigest,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(2)
+
+func cmdDigest(c *core.Call) {
+	switch val, found, ok := c.GetString(c.Args[1]); {
+	case !ok || !core.Affords(c, len(val)/core.BytesPerStep):
+	case found:
+		c.Bulk(digest(c, val))
+	default:
+		c.Null()
+	}
+}
+
+var _ = core.Register("getmeta", 2, core.ReadOnly|core.Fast|core.CatString, cmdGetmeta,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess)).SinceLevel(4)
+
+// cmdGetmeta is DIGEST, PTTL and GET at one moment, for a user who may only read: he has no MULTI.
+func cmdGetmeta(c *core.Call) {
+	switch rec, found, ok := c.Find(c.Args[1], value.TypeString); {
+	case !ok || found && !core.Affords(c, len(rec.Value())/core.BytesPerStep):
+	case found:
+		c.Array(3)
+		c.Bulk(digest(c, rec.Value()))
+		if deadline := core.DeadlineOf(rec); deadline == 0 {
+			c.Int(-1)
+		} else {
+			c.Int(max(deadline-c.ShownMs(), 0))
+		}
+		c.ReplyValue(rec)
+	default:
+		c.NullArray()
+	}
+}
+
+var _ = core.Register("delifeq", 3, core.Write|core.Cheap|core.CatString, cmdDelifeq,
+	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(2).
+	ConcernsLockIf(core.LocksLast)
+
+func cmdDelifeq(c *core.Call) { deleteIf(c, expected{"ifeq", c.Args[2]}) }
+
+var _ = core.Register("delex", -2, core.Write|core.Fast|core.CatString, cmdDelex,
+	core.KeyAt(1, core.KeyRM|core.KeyAccess|core.KeyDelete)).SinceLevel(2).
+	ConcernsLockIf(core.LocksIfEqual)
+
+func cmdDelex(c *core.Call) {
+	var x expected
+	switch {
+	case len(c.Args) == 2:
+		c.DeleteKeys()
+	case len(c.Args) != 4 || !x.parse(c.Args[2], c.Args[3]):
+		c.Err(core.ErrSyntax)
+	case !x.isValid():
+		c.Err(errDigest)
+	default:
+		deleteIf(c, x)
+	}
+}
+
+func deleteIf(c *core.Call, x expected) {
+	key := c.Args[1]
+	val, found, ok := c.GetString(key)
+	if !ok || !core.Affords(c, len(val)/core.BytesPerStep) {
+		return
+	}
+	if !found || !x.holds(c, val, true) {
+		c.Int(0)
+		return
+	}
+	c.Delete(key)
+	c.Notify(core.NotifyGeneric, "del", key)
+	if x.word == "ifeq" {
+		c.SyncIfLock(key, x.arg)
+	}
+	c.Int(1)
+}
+
+var _ = core.Register("msetex", -4, core.Write|core.DenyOOM|core.CatString, cmdMsetex,
+	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(2)
+
+// cmdMsetex stores all strings with one deadline, or none.
+func cmdMsetex(c *core.Call) {
+	n, ok := value.ParseInt(c.Args[1])
+	switch {
+	case !ok || n < 1 || n > int64(len(c.Args)):
+		c.Err("ERR invalid numkeys value")
+		return
+	case 2+2*int(n) > len(c.Args):
+		c.Err("ERR wrong number of key-value pairs")
+		return
+	}
+	pairs := c.Args[2 : 2+2*n]
+	o, ok := parseSetOptions(c, 2+len(pairs), false)
+	if !ok {
+		return
+	}
+	if o.get || o.when.word != "" {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	ttl, ok := ttlOf(c, o)
+	if !ok {
+		return
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		c.Did(1)
+		if found := (o.nx || o.xx || o.keepTTL) && c.Exists(pairs[i]); o.nx && found || o.xx && !found {
+			c.Int(0)
+			return
+		}
+	}
+	mset(c, 2, 2+len(pairs), ttl)
+	c.Int(1)
+}

@@ -1,0 +1,411 @@
+package zsets
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Unions, intersections and differences of sorted sets. Members of plain sets
+// have the score 1.
+
+// zsource is one input: a sorted set or a set.
+type zsource struct {
+	zset   value.Zset
+	set    value.Set
+	isSet  bool
+	weight float64
+	counts bool // each member has the score 1
+	steps  int  // for walking through it once
+}
+
+func (s *zsource) len() int {
+	if s.isSet {
+		return s.set.Len()
+	}
+	return s.zset.Len()
+}
+
+// each calls f for each member with its weighted score, until f returns false.
+func (s *zsource) each(f func(value.Scored) bool) {
+	if s.isSet {
+		var text [20]byte
+		s.set.Each(func(m value.Element) bool {
+			if m.IsInt {
+				m.Str = m.Append(text[:0])
+			}
+			return f(value.Scored{Score: s.weigh(1), Member: string(m.Str)})
+		})
+		return
+	}
+	for view, rank, n := s.zset.View(), 0, s.zset.Len(); rank < n; {
+		run := view.From(rank)
+		for _, m := range run {
+			if m.Score = s.weigh(m.Score); !f(m) {
+				return
+			}
+		}
+		rank += len(run)
+	}
+}
+
+// find returns the weighted score of a member. A score that is not a number
+// counts as 0 only in the source whose members are walked, as in Redis.
+func (s *zsource) find(member []byte) (float64, bool) {
+	if s.isSet {
+		var buf []byte
+		return s.weight, s.set.Has(value.Element{Str: member}, &buf)
+	}
+	score, has := s.zset.Score(member)
+	if s.counts {
+		score = 1
+	}
+	return float64(s.weight * score), has
+}
+
+func (s *zsource) weigh(score float64) float64 {
+	if s.counts {
+		score = 1
+	}
+	w := float64(s.weight * score)
+	if math.IsNaN(w) {
+		return 0
+	}
+	return w
+}
+
+// aggregate combines the scores of one member in two sets.
+type aggregate uint8
+
+const (
+	aggregateSum aggregate = iota
+	aggregateMin
+	aggregateMax
+)
+
+func (a aggregate) of(x, y float64) float64 {
+	switch a {
+	case aggregateMin:
+		if y < x { // of 0 and -0 the first stays
+			return y
+		}
+		return x
+	case aggregateMax:
+		if y > x {
+			return y
+		}
+		return x
+	}
+	if sum := x + y; !math.IsNaN(sum) { // inf and -inf
+		return sum
+	}
+	return 0
+}
+
+// zopOptions are the options of these commands.
+type zopOptions struct {
+	sources    []zsource
+	aggregate  aggregate
+	withScores bool
+	size       core.ResultSize // of a result that is stored
+}
+
+// parseZop reads the number of keys at argument i, the keys and the options.
+func parseZop(c *core.Call, i int, diff, store bool) (o zopOptions, ok bool) {
+	n, ok := c.ArgInt(i)
+	if !ok {
+		return o, false
+	}
+	if n < 1 {
+		c.Err(core.Error("ERR at least 1 input key is needed for '" + c.Command().Name + "' command"))
+		return o, false
+	}
+	if n > int64(len(c.Args)-i-1) {
+		c.Err(core.ErrSyntax)
+		return o, false
+	}
+	keys := c.Args[i+1 : i+1+int(n)]
+	o.sources = make([]zsource, len(keys))
+	for j, key := range keys {
+		if !readSource(c, &o.sources[j], key) {
+			return o, false
+		}
+	}
+	return o, parseZopOptions(c, &o, i+1+int(n), diff, store)
+}
+
+func readSource(c *core.Call, s *zsource, key []byte) bool {
+	s.weight = 1
+	rec, found := c.Lookup(key)
+	switch {
+	case !found:
+		s.zset = value.ReadZset(rec, false)
+	case value.TypeOf(rec) == value.TypeZset:
+		s.zset = value.ReadZset(rec, true)
+	case value.TypeOf(rec) == value.TypeSet:
+		s.set, s.isSet = c.SetOf(key, rec), true
+	default:
+		c.Err(core.ErrWrongType)
+		return false
+	}
+	s.steps = elements.StepsToWalk(c, key)
+	c.Did(1)
+	return true
+}
+
+func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool {
+	count := false
+	for i < len(c.Args) {
+		left := len(c.Args) - i
+		switch {
+		case !diff && left > len(o.sources) && c.ArgIs(i, "weights"):
+			i++
+			for j := range o.sources {
+				w, isFloat := value.ParseFloat(c.Args[i])
+				if !isFloat {
+					c.Err("ERR weight value is not a float")
+					return false
+				}
+				o.sources[j].weight = w
+				i++
+			}
+		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
+			count = c.ArgIs(i+1, "count") && c.Level() >= 2
+			switch {
+			case count || c.ArgIs(i+1, "sum"):
+				o.aggregate = aggregateSum
+			case c.ArgIs(i+1, "min"):
+				o.aggregate = aggregateMin
+			case c.ArgIs(i+1, "max"):
+				o.aggregate = aggregateMax
+			default:
+				c.Err(core.ErrSyntax)
+				return false
+			}
+			i += 2
+		case !store && c.ArgIs(i, "withscores"):
+			o.withScores = true
+			i++
+		default:
+			c.Err(core.ErrSyntax)
+			return false
+		}
+	}
+	for j := range o.sources {
+		o.sources[j].counts = count
+	}
+	return true
+}
+
+// zsetOp is an operation on sorted sets.
+type zsetOp struct {
+	members func(*core.Call, *zopOptions) []value.Scored // of the result, in any order
+	price   func(before, steps, i, n int) int            // as in SetOperation
+}
+
+var (
+	zunion = zsetOp{zunionMembers, func(before, steps, _, _ int) int { return before + steps }}
+	zinter = zsetOp{zinterMembers, elements.Intersection.Price}
+	zdiff  = zsetOp{zdiffMembers, elements.Difference.Price}
+)
+
+// affords states the price of the operation. If it returns false, the handler must return.
+func (op zsetOp) affords(c *core.Call, sources []zsource) bool {
+	stepsPerMember, price := 2, 0
+	if core.IsUnpriced(c) {
+		stepsPerMember = 1
+	}
+	for i := range sources {
+		price = op.price(price, sources[i].steps, i, len(sources))
+	}
+	return core.Affords(c, stepsPerMember*price)
+}
+
+var _ = core.Register("zunion", -3, core.ReadOnly|core.CatSortedSet, cmdZunion,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(2)
+
+func cmdZunion(c *core.Call) { zop(c, zunion, false) }
+
+var _ = core.Register("zinter", -3, core.ReadOnly|core.CatSortedSet, cmdZinter,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(2)
+
+func cmdZinter(c *core.Call) { zop(c, zinter, false) }
+
+var _ = core.Register("zdiff", -3, core.ReadOnly|core.CatSortedSet, cmdZdiff,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(2)
+
+func cmdZdiff(c *core.Call) { zop(c, zdiff, true) }
+
+var _ = core.Register("zunionstore", -4, core.Write|core.DenyOOM|core.CatSortedSet, cmdZunionstore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeysCounted(2, core.KeyRO|core.KeyAccess)).WalksKeys(2).
+	Verbatim().Multiplies(nil)
+
+func cmdZunionstore(c *core.Call) { zopStore(c, zunion, false, "zunionstore") }
+
+var _ = core.Register("zinterstore", -4, core.Write|core.DenyOOM|core.CatSortedSet, cmdZinterstore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeysCounted(2, core.KeyRO|core.KeyAccess)).WalksKeys(2).
+	Verbatim().Multiplies(nil)
+
+func cmdZinterstore(c *core.Call) { zopStore(c, zinter, false, "zinterstore") }
+
+var _ = core.Register("zdiffstore", -4, core.Write|core.DenyOOM|core.CatSortedSet, cmdZdiffstore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeysCounted(2, core.KeyRO|core.KeyAccess)).WalksKeys(2).
+	Verbatim().Multiplies(nil)
+
+func cmdZdiffstore(c *core.Call) { zopStore(c, zdiff, true, "zdiffstore") }
+
+func zop(c *core.Call, op zsetOp, diff bool) {
+	o, ok := parseZop(c, 1, diff, false)
+	if !ok || !op.affords(c, o.sources) {
+		return
+	}
+	members := op.members(c, &o)
+	value.SortMembers(members, c.Did)
+	nested := o.withScores && c.Proto() == 3
+	if o.withScores && !nested {
+		c.Array(2 * len(members))
+	} else {
+		c.Array(len(members))
+	}
+	for _, m := range members {
+		if nested {
+			c.Array(2)
+		}
+		c.BulkString(m.Member)
+		c.Did(core.StepsFor(len(m.Member)))
+		if o.withScores {
+			c.Double(m.Score)
+		}
+	}
+}
+
+func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
+	o, ok := parseZop(c, 2, diff, true)
+	if !ok || !op.affords(c, o.sources) {
+		return
+	}
+	o.size = core.NewResultSize(c)
+	if members := op.members(c, &o); o.size.Fits() {
+		Store(c, c.Args[1], members, event, false)
+	}
+}
+
+// bySize sorts the sources by size, the smallest first. Scores are added up in
+// this order.
+func (o *zopOptions) bySize() {
+	slices.SortStableFunc(o.sources, func(a, b zsource) int { return a.len() - b.len() })
+}
+
+func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
+	o.bySize()
+	total := 0
+	for i := range o.sources {
+		total += o.sources[i].len()
+	}
+	union, did := c.Workspace().ZsetUnion(total), c.Did
+	for i := 0; i < len(o.sources) && !o.size.Refused; i++ {
+		source := &o.sources[i]
+		// A member of a big sorted set must not keep the other members of a packed source alive.
+		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries &&
+			!source.isSet && source.zset.IsPacked()
+		source.each(func(m value.Scored) bool {
+			c.Did(2 * core.StepsFor(len(m.Member)))
+			member, isNew := union.Add(m, did)
+			if !isNew {
+				member.Score = o.aggregate.of(member.Score, m.Score)
+				return true
+			}
+			if clones {
+				member.Member = strings.Clone(m.Member)
+			}
+			return o.size.Add(ScoredBytes(len(m.Member)))
+		})
+	}
+	return union.Members
+}
+
+// roomForFirst returns an empty slice for a result that is a part of the first source.
+func (o *zopOptions) roomForFirst() []value.Scored {
+	return make([]value.Scored, 0, min(o.sources[0].len(), 1024))
+}
+
+func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
+	o.bySize()
+	members := o.roomForFirst()
+	o.sources[0].each(func(m value.Scored) bool {
+		c.Did(core.StepsFor(len(m.Member)))
+		for i := range o.sources[1:] {
+			c.Did(core.StepsFor(len(m.Member)))
+			other, has := o.sources[1+i].find(m.Bytes())
+			if !has {
+				return true
+			}
+			m.Score = o.aggregate.of(m.Score, other)
+		}
+		members = append(members, m)
+		return o.size.Add(ScoredBytes(len(m.Member)))
+	})
+	return members
+}
+
+func zdiffMembers(c *core.Call, o *zopOptions) []value.Scored {
+	members := o.roomForFirst()
+	o.sources[0].each(func(m value.Scored) bool {
+		c.Did(core.StepsFor(len(m.Member)))
+		for i := range o.sources[1:] {
+			c.Did(core.StepsFor(len(m.Member)))
+			if _, has := o.sources[1+i].find(m.Bytes()); has {
+				return true
+			}
+		}
+		members = append(members, m)
+		return o.size.Add(ScoredBytes(len(m.Member)))
+	})
+	return members
+}
+
+var _ = core.Register("zintercard", -3, core.ReadOnly|core.CatSortedSet, cmdZintercard,
+	core.KeysCounted(1, core.KeyRO|core.KeyAccess)).WalksKeys(1)
+
+func cmdZintercard(c *core.Call) {
+	n, ok := c.ArgInt(1)
+	if !ok {
+		return
+	}
+	if n < 1 {
+		c.Err("ERR at least 1 input key is needed for 'zintercard' command")
+		return
+	}
+	if n > int64(len(c.Args)-2) {
+		c.Err(core.ErrSyntax)
+		return
+	}
+	o := zopOptions{sources: make([]zsource, n)}
+	for i := range o.sources { // Redis looks at the keys before the options
+		if !readSource(c, &o.sources[i], c.Args[2+i]) {
+			return
+		}
+	}
+	_, limit, ok := elements.ArgCardinality(c, false)
+	if !ok || !zinter.affords(c, o.sources) {
+		return
+	}
+	o.bySize()
+	n = 0
+	o.sources[0].each(func(m value.Scored) bool {
+		c.Did(core.StepsFor(len(m.Member)))
+		for i := range o.sources[1:] {
+			c.Did(core.StepsFor(len(m.Member)))
+			if _, has := o.sources[1+i].find(m.Bytes()); !has {
+				return true
+			}
+		}
+		n++
+		return n != limit
+	})
+	c.Int(n)
+}

@@ -1,0 +1,54 @@
+package zsets
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+var _ = core.Register("bzpopmin", -3, core.Write|core.Blocking|core.Fast|core.CatSortedSet, cmdBzpopmin,
+	core.KeysButLast(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).SentBy(elements.PopAs("ZPOPMIN"))
+
+func cmdBzpopmin(c *core.Call) { bzpop(c, false) }
+
+var _ = core.Register("bzpopmax", -3, core.Write|core.Blocking|core.Fast|core.CatSortedSet, cmdBzpopmax,
+	core.KeysButLast(1, core.KeyRW|core.KeyAccess|core.KeyDelete)).SentBy(elements.PopAs("ZPOPMAX"))
+
+func cmdBzpopmax(c *core.Call) { bzpop(c, true) }
+
+func bzpop(c *core.Call, fromMax bool) {
+	last := len(c.Args) - 1
+	deadline, ok := c.ArgTimeout(last)
+	if !ok {
+		return
+	}
+	for _, key := range c.WaitKeys(c.Args[1:last]) {
+		c.Did(1)
+		rec, found, ok := c.Find(key, value.TypeZset)
+		if !ok {
+			return
+		}
+		if found {
+			c.Array(3)
+			c.Bulk(key)
+			zpopPairs(c, key, rec, fromMax, 1, false)
+			return
+		}
+	}
+	elements.BlockOrNull(c, value.TypeZset, c.Args[1:last], deadline)
+}
+
+var _ = core.Register("bzmpop", -5, core.Write|core.Blocking|core.CatSortedSet, cmdBzmpop,
+	core.KeysCounted(2, core.KeyRW|core.KeyAccess|core.KeyDelete)).SentBy(elements.MultiPopAs("ZMPOP"))
+
+func cmdBzmpop(c *core.Call) {
+	keys, fromMax, count, ok := argZmpop(c, 2)
+	if !ok {
+		return
+	}
+	deadline, ok := c.ArgTimeout(1)
+	if !ok || zmpop(c, c.WaitKeys(keys), fromMax, count) {
+		return
+	}
+	elements.BlockOrNull(c, value.TypeZset, keys, deadline)
+}

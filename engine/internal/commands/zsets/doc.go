@@ -1,0 +1,2 @@
+// Package zsets has the commands on sorted sets, including ranges, set operations and the blocking ones.
+package zsets

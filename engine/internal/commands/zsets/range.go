@@ -1,0 +1,340 @@
+package zsets
+
+import (
+	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Commands on ranges of sorted sets, by rank, score or member.
+
+type rangeBy uint8
+
+const (
+	byAny rangeBy = iota
+	byRank
+	byScore
+	byLex
+)
+
+// zrange is a range as the arguments describe it.
+type zrange struct {
+	by         rangeBy
+	start, end int64 // byRank
+
+	min, max         float64 // byScore
+	minLex, maxLex   []byte  // byLex
+	minOpen, maxOpen bool    // the bound itself is not in the range
+	minEnd, maxEnd   int8    // byLex: -1 for "-", 1 for "+"
+
+	reverse, limited bool
+	offset, count    int64
+	needsKey         bool // XX: the reply for an absent key is null
+}
+
+// parseBounds reads the two bounds. lower is the argument with the lower one.
+func parseBounds(c *core.Call, z *zrange, lower, upper int) bool {
+	var ok bool
+	switch z.by {
+	case byRank:
+		if z.start, ok = c.ArgInt(lower); !ok {
+			return false
+		}
+		z.end, ok = c.ArgInt(upper)
+		return ok
+	case byScore:
+		if z.min, z.minOpen, ok = scoreBound(c.Args[lower]); ok {
+			z.max, z.maxOpen, ok = scoreBound(c.Args[upper])
+		}
+		if !ok {
+			c.Err("ERR min or max is not a float")
+		}
+		return ok
+	default:
+		if z.minLex, z.minOpen, z.minEnd, ok = core.ParseLexBound(c.Args[lower]); ok {
+			z.maxLex, z.maxOpen, z.maxEnd, ok = core.ParseLexBound(c.Args[upper])
+		}
+		if !ok {
+			c.Err(core.ErrLexRange)
+		}
+		return ok
+	}
+}
+
+func scoreBound(b []byte) (score float64, open, ok bool) {
+	if len(b) > 0 && b[0] == '(' {
+		b, open = b[1:], true
+	}
+	score, _, ok = value.Strtod(b)
+	return score, open, ok
+}
+
+// ranks converts the range into the rank of its first member and the number of
+// members.
+func (z *zrange) ranks(c *core.Call, s *value.Zset) (from, n int) {
+	switch z.by {
+	case byRank:
+		from, n = elements.RangeIn(z.start, z.end, s.Len())
+		if z.reverse {
+			from = s.Len() - from - n
+		}
+		return from, n
+	case byScore:
+		from = s.CountBelow(z.min, z.minOpen)
+		n = s.CountBelow(z.max, !z.maxOpen) - from
+	default:
+		from = countMembers(c, s, func(m value.Element) bool { return before(m, z.minLex, z.minEnd, z.minOpen) })
+		n = countMembers(c, s, func(m value.Element) bool { return before(m, z.maxLex, z.maxEnd, !z.maxOpen) }) - from
+	}
+	n = max(n, 0)
+	if z.limited {
+		from, n = z.limit(from, n)
+	}
+	return from, n
+}
+
+// countMembers returns how many members come before a bound of a lexicographical range.
+func countMembers(c *core.Call, s *value.Zset, isBefore func(value.Element) bool) int {
+	if c.Level() < 5 {
+		return s.CountMembersWhile(isBefore)
+	}
+	return s.CountMembersByRank(isBefore)
+}
+
+// before reports whether a member is below a bound, or, if inclusive is set, at
+// it.
+func before(m value.Element, bound []byte, end int8, inclusive bool) bool {
+	if end != 0 {
+		return end > 0
+	}
+	text := m.Str
+	if m.IsInt {
+		var buf [20]byte
+		text = m.Append(buf[:0])
+	}
+	return string(text) < string(bound) || inclusive && string(text) == string(bound)
+}
+
+// limit applies LIMIT, whose offset counts from the end at which the reply
+// begins.
+func (z *zrange) limit(from, n int) (int, int) {
+	if z.offset < 0 || z.offset >= int64(n) {
+		return from, 0
+	}
+	take := n - int(z.offset)
+	if z.count >= 0 {
+		take = int(min(z.count, int64(take)))
+	}
+	if z.reverse {
+		return from + n - int(z.offset) - take, take
+	}
+	return from + int(z.offset), take
+}
+
+var _ = core.Register("zrange", -4, core.ReadOnly|core.CatSortedSet, cmdZrange,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrange(c *core.Call) { replyRange(c, 1, zrange{}, false) }
+
+var _ = core.Register("zrangestore", -5, core.Write|core.DenyOOM|core.CatSortedSet, cmdZrangestore,
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate), core.KeyAt(2, core.KeyRO|core.KeyAccess)).Priced(core.ReplacedPrice).
+	Verbatim().Multiplies(nil)
+
+func cmdZrangestore(c *core.Call) { replyRange(c, 2, zrange{}, true) }
+
+var _ = core.Register("zrevrange", -4, core.ReadOnly|core.CatSortedSet, cmdZrevrange,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrevrange(c *core.Call) { replyRange(c, 1, zrange{by: byRank, reverse: true}, false) }
+
+var _ = core.Register("zrangebyscore", -4, core.ReadOnly|core.CatSortedSet, cmdZrangebyscore,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrangebyscore(c *core.Call) { zrangeForward(c, byScore) }
+
+var _ = core.Register("zrangebylex", -4, core.ReadOnly|core.CatSortedSet, cmdZrangebylex,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrangebylex(c *core.Call) { zrangeForward(c, byLex) }
+
+var _ = core.Register("zrevrangebyscore", -4, core.ReadOnly|core.CatSortedSet, cmdZrevrangebyscore,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrevrangebyscore(c *core.Call) { replyRange(c, 1, zrange{by: byScore, reverse: true}, false) }
+
+var _ = core.Register("zrevrangebylex", -4, core.ReadOnly|core.CatSortedSet, cmdZrevrangebylex,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZrevrangebylex(c *core.Call) { replyRange(c, 1, zrange{by: byLex, reverse: true}, false) }
+
+func zrangeForward(c *core.Call, by rangeBy) { zrangeParsed(c, 1, zrange{by: by}, false, false) }
+
+func replyRange(c *core.Call, key int, z zrange, store bool) {
+	zrangeParsed(c, key, z, store, z.by == byAny)
+}
+
+// zrangeOptions reads the options after the bounds. free permits BYSCORE, BYLEX
+// and REV. If ok is false, it has replied with an error.
+func zrangeOptions(c *core.Call, key int, z *zrange, store, free bool) (withScores, ok bool) {
+	z.count = -1
+	for i := key + 3; i < len(c.Args); i++ {
+		switch {
+		case !store && c.ArgIs(i, "withscores"):
+			withScores = true
+		case !store && c.Level() >= 4 && c.ArgIs(i, "xx"):
+			z.needsKey = true
+		case c.ArgIs(i, "limit") && i+2 < len(c.Args):
+			if z.offset, ok = c.ArgInt(i + 1); !ok {
+				return false, false
+			}
+			if z.count, ok = c.ArgInt(i + 2); !ok {
+				return false, false
+			}
+			z.limited = true
+			i += 2
+		case free && !z.reverse && c.ArgIs(i, "rev"):
+			z.reverse = true
+		case z.by == byAny && c.ArgIs(i, "bylex"):
+			z.by = byLex
+		case z.by == byAny && c.ArgIs(i, "byscore"):
+			z.by = byScore
+		default:
+			c.Err(core.ErrSyntax)
+			return false, false
+		}
+	}
+	if z.by == byAny {
+		z.by = byRank
+	}
+	if z.by == byRank && z.count != -1 {
+		c.Err("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
+		return false, false
+	}
+	if withScores && z.by == byLex {
+		c.Err("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
+		return false, false
+	}
+	return withScores, true
+}
+
+// zrangeParsed reads the options and the bounds, and replies with the range or
+// stores it.
+func zrangeParsed(c *core.Call, key int, z zrange, store, free bool) {
+	withScores, ok := zrangeOptions(c, key, &z, store, free)
+	if !ok {
+		return
+	}
+	lower, upper := key+1, key+2
+	if z.reverse && z.by != byRank {
+		lower, upper = upper, lower
+	}
+	if !parseBounds(c, &z, lower, upper) {
+		return
+	}
+	s, ok := c.ReadZset(c.Args[key])
+	if !ok {
+		return
+	}
+	if z.needsKey && s.Len() == 0 {
+		c.NullArray()
+		return
+	}
+	from, n := z.ranks(c, &s)
+	if store {
+		zrangeStore(c, &z, &s, from, n)
+		return
+	}
+	if c.TooSlow(n) {
+		return
+	}
+	nested := withScores && c.Proto() == 3
+	if withScores && !nested {
+		c.Array(2 * n)
+	} else {
+		c.Array(n)
+	}
+	s.Walk(from, n, z.reverse, withScores, func(member value.Element, score float64) {
+		if nested {
+			c.Array(2)
+		}
+		c.ReplyElement(member)
+		if withScores {
+			c.Double(score)
+		}
+	})
+}
+
+func zrangeStore(c *core.Call, z *zrange, s *value.Zset, from, n int) {
+	bytes, work := 0, core.NewTally(c)
+	s.Walk(from, n, z.reverse, false, func(member value.Element, _ float64) {
+		bytes += ScoredBytes(member.Len())
+		work.Add(4 * core.StepsFor(len(member.Str)))
+	})
+	if work.Stopped || !c.Fits(bytes) {
+		return
+	}
+	Store(c, c.Args[1], s.Range(from, n, c.Did), "zrangestore", true)
+}
+
+var _ = core.Register("zcount", 4, core.ReadOnly|core.Fast|core.CatSortedSet, cmdZcount,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZcount(c *core.Call) { zcount(c, byScore) }
+
+var _ = core.Register("zlexcount", 4, core.ReadOnly|core.Fast|core.CatSortedSet, cmdZlexcount,
+	core.KeyAt(1, core.KeyRO|core.KeyAccess))
+
+func cmdZlexcount(c *core.Call) { zcount(c, byLex) }
+
+func zcount(c *core.Call, by rangeBy) {
+	z := zrange{by: by}
+	if !parseBounds(c, &z, 2, 3) {
+		return
+	}
+	if s, ok := c.ReadZset(c.Args[1]); ok {
+		_, n := z.ranks(c, &s)
+		c.Int(int64(n))
+	}
+}
+
+var _ = core.Register("zremrangebyrank", 4, core.Write|core.CatSortedSet, cmdZremrangebyrank,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdZremrangebyrank(c *core.Call) { zremrange(c, byRank, "zremrangebyrank") }
+
+var _ = core.Register("zremrangebyscore", 4, core.Write|core.CatSortedSet, cmdZremrangebyscore,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdZremrangebyscore(c *core.Call) { zremrange(c, byScore, "zremrangebyscore") }
+
+var _ = core.Register("zremrangebylex", 4, core.Write|core.CatSortedSet, cmdZremrangebylex,
+	core.KeyAt(1, core.KeyRW|core.KeyDelete)).Verbatim()
+
+func cmdZremrangebylex(c *core.Call) { zremrange(c, byLex, "zremrangebylex") }
+
+func zremrange(c *core.Call, by rangeBy, event string) {
+	z := zrange{by: by}
+	if !parseBounds(c, &z, 2, 3) {
+		return
+	}
+	key := c.Args[1]
+	rec, found, ok := c.Find(key, value.TypeZset)
+	if !ok {
+		return
+	}
+	s := value.ReadZset(rec, found)
+	from, n := z.ranks(c, &s)
+	if n > 0 {
+		c.Notify(core.NotifyZset, event, key)
+	}
+	for left := n; left > 0; {
+		some, steps := elements.ChangeSize(rec, left)
+		left -= some
+		s = c.EditZset(key, rec, true)
+		s.DeleteRange(from, some)
+		c.Save(key, s.Stored())
+		c.Did(steps)
+		rec, _ = c.Lookup(key)
+	}
+	c.Int(int64(n))
+}
