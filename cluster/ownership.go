@@ -1,6 +1,7 @@
 package cluster
 
-// disowner is a state machine with databases that may be on another shard by now (engine/internal/core/settle.go).
+// disowner is a state machine with databases that may be on another shard by now
+// (engine/internal/core/shard_repair.go).
 type disowner interface {
 	Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool))
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // A command with engine.JoinRelay goes from shard to shard, and each says where it goes next
-// (engine/internal/core/relay.go).
+// (engine/internal/core/search_relay.go).
 
 func (c *command) isRelayed() bool {
 	return c.row.Spread != nil && c.row.Spread.Join == engine.JoinRelay

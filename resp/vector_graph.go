@@ -7,9 +7,9 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// graphBuilder is the leader's work on large vector sets (engine/internal/core/links.go). It has one job at a time.
-// Each step of the job runs in the place of a long read, and its edits go into the batch that is being gathered, so
-// they take no entry from clients. The next step does not wait until they are applied.
+// graphBuilder is the leader's work on large vector sets (engine/internal/core/vector_graph.go). It has one job at a
+// time. Each step of the job runs in the place of a long read, and its edits go into the batch that is being gathered,
+// so they take no entry from clients. The next step does not wait until they are applied.
 //
 // A job keeps its clone as long as that has work: after each new clone, the loop copies the links that it changes.
 type graphBuilder struct {

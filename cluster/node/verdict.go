@@ -10,10 +10,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// verdicts is the node's part in deciding what becomes of long scripts and commands (engine/internal/core/long.go,
-// engine/internal/core/meter.go). The leader proposes to keep work that has ended there, and to end work that takes too
-// much memory or time. SCRIPT KILL proposes to end it at any node. The verdict is an entry of the log, which this node
-// sees when it comes into the backlog, long before its turn there.
+// verdicts is the node's part in deciding what becomes of long scripts and commands
+// (engine/internal/core/long_scripts.go, engine/internal/core/meter.go). The leader proposes to keep work that has
+// ended there, and to end work that takes too much memory or time. SCRIPT KILL proposes to end it at any node. The
+// verdict is an entry of the log, which this node sees when it comes into the backlog, long before its turn there.
 type verdicts struct {
 	known engine.Verdicts
 

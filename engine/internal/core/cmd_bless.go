@@ -119,7 +119,7 @@ func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 }
 
 // sendBlessing follows the value of a key that replicas get anew.
-func (f *feed) sendBlessing(db int, key []byte) {
+func (f *replicationFeed) sendBlessing(db int, key []byte) {
 	if space := f.data.dbs[db].space; space != nil && space.Blessed() > 0 {
 		if rec, found := space.Get(key); found && rec.Blessed() {
 			f.send(db, "BLESS", []byte("SET"), key, []byte(noEvict))
@@ -128,7 +128,7 @@ func (f *feed) sendBlessing(db int, key []byte) {
 }
 
 // sendEnd says that a blessed key ends. A replica that only got another value for it would keep the flag.
-func (f *feed) sendEnd(db int, key []byte) {
+func (f *replicationFeed) sendEnd(db int, key []byte) {
 	if f.on {
 		f.send(db, "DEL", key)
 	}

@@ -181,7 +181,7 @@ type Command struct {
 
 	// indexOf returns the name of the search index that a read waits for; nil: it needs none.
 	indexOf func(args [][]byte) []byte
-	// visitor does the command for some parts of database 0, if it needs their documents (relay.go).
+	// visitor does the command for some parts of database 0, if it needs their documents (search_relay.go).
 	visitor visitor
 }
 

@@ -2,71 +2,65 @@
 // search indexes, and the commands that work on any key. The commands of each data type are in the packages below
 // engine/internal/commands, which reach the state only through Call. Package engine exports what other programs use.
 //
-// # Where things are
+// # Files
 //
-// Engine runs commands: engine.go applies entries, whose data has the form of batch.go; exec.go is MULTI/EXEC with
-// WATCH; reads.go runs reads, and read_view.go those that take long; snapshot.go and restore.go write and read the
-// whole state; level.go says what each version of the program has brought.
+//	engine.go, batch*.go, transaction.go   apply a log entry, decode its operations, and run MULTI/EXEC with WATCH
+//	reads.go, read_view.go                 run reads: short ones at once, and long ones on a frozen view
+//	snapshot*.go, rdb.go                   write and restore the whole state, and write RDB files
+//	level.go, legacy_errors.go             list what each feature level changes, and keep older error texts
+//	call*.go                               everything that a command handler may use
+//	command*.go, keyspec.go, table.go      rows of the command table, and COMMAND DOCS from commands.txt
+//	cmd_*.go                               commands on any key, scripts, locks and search
+//	acl*.go                                users and permission checks
+//	slots.go, partition.go, shard_*.go     hash slots, and the placement, moves, merging and repair of shards
+//	search_relay*.go                       take a search command through all shards that hold a part of database 0
 //
-// gather.go makes one state of those of several shards, and lineage.go tells which states stem from the same one.
-// relay.go takes a search command through all shards with parts of database 0.
+// # Components
 //
-// cmd_*.go are the commands: a row, then its handler. command.go and command_scope.go explain the rows, and table.go
-// finds them. commands.txt says what each does, for COMMAND DOCS and HELP (docs.go). call.go is what a handler works
-// with; collections.go reads and stores what keys hold, which is package value.
+// Each component is a struct with its own fields, followed by pointers to the components that it needs. Engine.connect
+// sets those pointers, and so shows all dependencies.
 //
-// All else is the work of components. Each is a struct with its own fields and, below these, pointers to the
-// components that it needs. Engine.connect sets the pointers, and so shows who needs whom.
+//	currentEntry     entry.go             index, time, level and randomness of the entry that is being applied
+//	dataset          dataset.go           the keys, and which databases and slot ranges are on this shard
+//	events           event.go             delivers key changes to the listener, replicas, change streams and indexes
+//	expiry           expire.go            removes expired keys and elements
+//	evictor          evict*.go            evicts keys when memory is full
+//	blockedCalls     blocked*.go          commands that wait for data, such as BLPOP
+//	changeStreams    changestream*.go     change data capture: appends key changes to streams
+//	indexes          indexes*.go          definitions of search indexes, and the indexes that each node derives
+//	Builds           indexes_state.go     decides whether a pending index fits in memory, and indexes large documents
+//	Links            vector_graph.go      stores the graph edges that the leader has chosen for large vector sets
+//	replicationFeed  replication*.go      "the feed": the replication stream that Redis replicas receive
+//	primaryLink      replicaof*.go        "the source": makes the cluster a replica of a Redis primary
+//	shardMoves       shard_move.go        moves a database to another shard, with its dbMetadata
+//	clusterMetadata  cluster_metadata.go  the state that is the same on all shards
+//	users            users.go             ACL users
+//	settings         settings.go          the directives that all nodes share
+//	scriptStore      script_store.go      cached scripts and function libraries
+//	scripting        script_run.go        compiled scripts and their Lua machines
+//	longScripts      long_*.go            asks the node for verdicts, which keep or kill long scripts and commands
+//	meter            meter.go             adds up the prices of an entry, so that a verdict can end a long command
+//	memory           memory*.go           decides on -OOM inside an entry, by accounted memory
+//	locks            cmd_lock.go          locks with fencing tokens
+//	lockDurability   lock_durability.go   holds back the reply that grants a lock until the entry is on disk
+//	once             once*.go             keeps replies, so that a retried command does not run twice
+//	chunkedRestores  restore_chunks.go    collects the chunks of a RESTORE payload that is too long for one entry
+//	pauses           yield.go             lets the node do other work during a long entry
+//	prefetched       prefetch.go          loads the keys of the next commands into the CPU cache
 //
-//	currentEntry   entry.go         index, time, level and randomness of the entry that is applied
-//	dataset        db.go            the keys; which databases are here (ownership.go); parts of database 0 (cut.go)
-//	events         event.go         takes changes of keys to the listener, the feed, change streams and indexes
-//	expiry         expire.go        removes what is past its deadline
-//	evictor        evict*.go        makes room in a full memory
-//	Links          links.go         writes down the links that the leader has chosen for large vector sets
-//	blockedCalls   blocked*.go      BLPOP and the like
-//	changeStreams  changestream.go  adds the changes of keys to streams; changeplace.go has their IDs
-//	indexes        indexes*.go      search indexes: their definitions, and what each node derives from the keys
-//	feed           feed.go          the commands that replicas of the cluster get
-//	source         follow.go        makes the cluster a replica of a running Redis
-//	moves          move.go          takes a database to another shard, with its belongings.go; settle.go repairs
-//	shared         shared.go        what is the same on all shards
-//	users          users.go         the users of ACL
-//	settings       settings.go      the directives that all nodes share
-//	scriptStore    script_store.go  cached scripts and libraries
-//	scripting      script_run.go    compiled programs and their machines
-//	longScripts    long.go          asks the node for verdicts on long scripts and commands (verdicts.go)
-//	meter          meter.go         adds up the prices of an entry, and lets a verdict end an expensive command
-//	memory         memory.go        decides -OOM inside an entry by accounted memory
-//	Builds         indexes_state.go says whether a pending search index fits, and builds large documents
-//	locks          cmd_lock.go      locks whose tokens only rise
-//	promises       promise.go       holds back the reply that gives a lock until that is on disk
-//	once           once*.go         keeps replies, so that a command that comes again does not run again
-//	transfers      transfers.go     holds the pieces of a payload of RESTORE that is too long for one entry
-//	pauses         pause.go         lets the node do other work while an entry takes long
-//	prefetched     prefetch.go      loads what the next commands will read into the CPU cache
-//
-// Only Call points to the whole engine, as a command may need anything; source runs commands through an interface.
-// Serving blocked calls, transactions and the savepoint of a script are methods of Engine for the same reason.
+// Only Call points to the whole engine, because a command may need any component. Serving blocked calls, transactions
+// and savepoints are methods of Engine for the same reason.
 //
 // # Adding a command or a feature
 //
-// A new command takes four things; tests tell if one is missing:
-//
-//  1. a row in the cmd_ file of its family: name, arity, flags, handler, keys, and the level from
-//     which on it exists (level.go);
-//  2. the handler below it, func cmdName(c *Call), which replies exactly once, and calls Notify for each key that it
-//     has changed. If its work or memory can exceed the size of its arguments, it also calls Charge, Did and Fits
-//     (see below);
-//  3. an entry in commands.txt: syntax line, a sentence, "since" line;
-//  4. a few lines in a session script in testdata.
-//
-// Rights, shards, change streams and replicas then work without more. Replicas get the new values of its keys, unless
-// the row knows a shorter way (feed.go). A command without keys says in its row what it concerns (command_scope.go).
+// docs/contributing.md has the steps for a command. Permissions, sharding, change streams and replication derive from
+// the command's row. Replicas get the new values of the changed keys, unless the row has an Effect. A command without
+// keys states its scope in its row (command_scope.go).
 //
 // A feature with state beside the keys is a new component: a field of Engine, a line in connect, and a block of the
-// snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If the state goes with a database, the component implements
-// belongings; if a script can change it, it is in the savepoint. Unused, it may cost a command one check at most.
+// snapshot (Engine.Snapshot, Snapshot.WriteTo, Restore). If that state belongs to a database, the component implements
+// dbMetadata. If a script can change that state, the savepoint must cover the state. An unused feature may cost each
+// command one check at most.
 //
 // # Bounded work and memory
 //

@@ -6,7 +6,7 @@ const core = "engine/internal/core"
 var inEngine = []Mistake{
 	// Shards
 	{"old-owner-writes", true, "is not linearizable|two shards have|which is in no entry", []change{
-		{core, "moves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
+		{core, "shardMoves.leave", `m.data.owned.set(db, false, number, len(m.data.dbs))`,
 			`m.data.owned.set(db, true, number, len(m.data.dbs))`},
 	}},
 	{"old-owner-reads", true, "is not linearizable|which is not so", []change{

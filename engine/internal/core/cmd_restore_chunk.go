@@ -8,7 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// RESTORE key ttl piece ... PIECE id offset size takes the bytes at an offset of a payload of that size (transfers.go).
+// RESTORE key ttl piece ... PIECE id offset size takes the bytes at an offset of a payload of that size
+// (restore_chunks.go).
 
 const (
 	// PiecesLevel is the level from which RESTORE takes pieces.
@@ -87,7 +88,7 @@ func pieceOf(c *Call) (p restorePiece, fault Error) {
 }
 
 // undone ends the transfer of a call that was unwound (T2).
-func (ts *transfers) undone(c *Call) {
+func (ts *chunkedRestores) undone(c *Call) {
 	if len(ts.list) == 0 || c.cmd.Name != "restore" && c.cmd.Name != "restore-asking" || !hasPiece(c) {
 		return
 	}

@@ -9,8 +9,8 @@ import (
 	searchwords "github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// The visitors of relayed commands (relay.go). Each joins what this shard has with what those before it have found, so
-// that the last one replies as a shard with all keys would.
+// The visitors of relayed commands (search_relay.go). Each joins what this shard has with what those before it have
+// found, so that the last one replies as a shard with all keys would.
 
 func visitDrop(c *Call, v *visit) bool { return c.deleteDocuments(v.def, v.numbers) }
 

@@ -5,8 +5,8 @@ package core
 // by an entry that does not say so: when another one's time is over, or by a script. Then OnPromise tells the sessions,
 // and the client gets its reply after another entry, which is synced.
 
-// promises is not part of the state.
-type promises struct {
+// lockDurability is not part of the state.
+type lockDurability struct {
 	made func(served bool) // OnPromise; may be nil
 	// the first entry that gave a lock and may not be on the disks of most nodes yet; 0: there is none
 	since uint64
@@ -22,7 +22,7 @@ type promises struct {
 func (e *Engine) OnPromise(f func(served bool)) { e.promises.made = f }
 
 // note notes that the entry that begins is synced, with all before it.
-func (p *promises) note(synced bool) {
+func (p *lockDurability) note(synced bool) {
 	if synced {
 		p.since = 0
 	}
@@ -50,7 +50,7 @@ func (c *Call) SyncIfLock(key, token []byte) {
 }
 
 // again is promise for a reply that the engine has kept.
-func (p *promises) again() {
+func (p *lockDurability) again() {
 	if p.since != 0 && p.made != nil && !p.entry.reader.synced {
 		p.made(false)
 	}

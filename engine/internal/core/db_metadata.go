@@ -6,12 +6,12 @@ import (
 )
 
 // Some state belongs to a database and is none of its keys. When the database moves to another shard, or a part of
-// database 0 does, its keys come by the feed's commands. Its belongings come in one go, just before the mark that says
-// that it has left: after that, nothing changes them. As other replicas must take no notice, they are in PINGs, as the
+// database 0 does, its keys come by the feed's commands. Its metadata comes in one go, just before the mark that says
+// that it has left: after that, nothing changes it. As other replicas must take no notice, it is in PINGs, as the
 // mark is.
 
-// belongings is one kind of them.
-type belongings interface {
+// dbMetadata is one kind of state that belongs to a database and moves with the database, such as its locks.
+type dbMetadata interface {
 	// pack calls yield with all that belongs to a database or part, in pieces that can be unpacked on their own.
 	pack(number int, yield func(piece []byte))
 	// unpack takes over a piece, for a database or part that moves here. It may come twice.
@@ -25,9 +25,9 @@ const packedMax = 64 << 10
 
 const packedPrefix = "has "
 
-// packBelongings adds to the feed what the shard must get that the database has left for.
-func (m *moves) packBelongings(move uint64, number int) {
-	for kind, b := range m.belongings {
+// packMetadata adds to the feed what the shard must get that the database has left for.
+func (m *shardMoves) packMetadata(move uint64, number int) {
+	for kind, b := range m.metadata {
 		b.pack(number, func(piece []byte) {
 			text := strconv.AppendUint([]byte(packedPrefix), move, 10)
 			m.feed.append("PING", append(append(text, ' ', byte(kind)), piece...))
@@ -49,8 +49,8 @@ func (b *BatchWriter) Unpack(move uint64, db int, packed []byte) {
 	b.bytes(packed)
 }
 
-func (m *moves) unpack(number int, packed []byte) {
-	all := m.belongings
+func (m *shardMoves) unpack(number int, packed []byte) {
+	all := m.metadata
 	if len(packed) < 2 || int(packed[1]) >= len(all) {
 		m.entry.reader.fail("belongings of a database")
 		return

@@ -1,6 +1,8 @@
 package core
 
-import "math"
+import (
+	"math"
+)
 
 // A shard may lose most of its nodes, and go on with one that lacks the last entries. Then its state may say that it
 // has a database that has left it, or lack one that has arrived. Group 0 knows better, as no shard moves a database
@@ -25,7 +27,7 @@ func (b *BatchWriter) Take(number uint64, db int) { b.move(moveTake, number, db)
 func (b *BatchWriter) Spare(number uint64, db int) { b.move(moveSpare, number, db) }
 
 // settle reports whether a database is now where group 0 says.
-func (m *moves) settle(what byte, number uint64, db int, sink Sink) bool {
+func (m *shardMoves) settle(what byte, number uint64, db int, sink Sink) bool {
 	f := &m.source.state
 	arrives := f.Move != 0 && f.Into == db
 	if number < m.data.lastMove(db) || m.source.protected || m.data.owned.cut && (db == 0 || m.data.isDividing()) {

@@ -10,8 +10,8 @@ type Original struct {
 	Bytes []byte
 }
 
-// originals are those of a BatchWriter.
-type originals struct {
+// largeArgs are those of a BatchWriter.
+type largeArgs struct {
 	offered map[*byte]int // the lengths of the arguments, by their first bytes
 	added   []Original
 }
@@ -20,7 +20,7 @@ type originals struct {
 // little else. REQUIRES: the batch is not built by Around.
 func (b *BatchWriter) OfferOriginal(arg []byte) {
 	if b.originals == nil {
-		b.originals = &originals{offered: map[*byte]int{}}
+		b.originals = &largeArgs{offered: map[*byte]int{}}
 	}
 	b.originals.offered[&arg[0]] = len(arg)
 }
@@ -34,7 +34,7 @@ func (b *BatchWriter) Originals() []Original {
 }
 
 // note records where the batch has a large argument, if that was offered. o may be nil.
-func (o *originals) note(arg []byte, at int) {
+func (o *largeArgs) note(arg []byte, at int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
 		o.added = append(o.added, Original{at, arg})
 	}

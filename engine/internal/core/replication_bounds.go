@@ -42,7 +42,7 @@ func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
 }
 
 // sendRepeated sends the values of the keys for which ReplicatesElement has returned false.
-func (f *feed) sendRepeated(db int, p *pauses) {
+func (f *replicationFeed) sendRepeated(db int, p *pauses) {
 	for _, key := range distinct(f.repeated.keys) {
 		f.sendValue(db, key, p)
 	}
@@ -51,7 +51,7 @@ func (f *feed) sendRepeated(db int, p *pauses) {
 
 // keepLastTouches leaves only the last event of each key, so that no value is sent twice. If the entry may be
 // suspended, p is not nil.
-func (f *feed) keepLastTouches(p *pauses) {
+func (f *replicationFeed) keepLastTouches(p *pauses) {
 	type name struct {
 		db  int
 		key string
