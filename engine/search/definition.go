@@ -58,7 +58,7 @@ type Definition struct {
 	schema       *words.Schema
 	pathAt       map[string]int // the positions in Paths
 	uses         []pathUse      // by position in Paths
-	bare         []fieldIndex   // the fields of all indexes without keys
+	bare         any            // see bareOf
 
 	bytes            int64
 	vectorFieldBytes int64 // of an index with keys but no vectors

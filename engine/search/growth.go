@@ -101,7 +101,7 @@ func (d *Definition) Growth(path int, c *Content) (n int64) {
 		case f.Type == NumericField, f.Type == GeoField:
 			n += firstPages + numberPageBytes + stringPageBytes + values*10
 		case f.Type == VectorField:
-			n += firstPages + d.bare[i].vectors.growth(c.strings+c.others/max(int64(f.Vector.Dim), 1)+1)
+			n += firstPages + bareOf(d)[i].vectors.growth(c.strings+c.others/max(int64(f.Vector.Dim), 1)+1)
 		case f.NoIndex:
 		case f.Type == TextField:
 			n += c.census.Memory(!f.NoStem)

@@ -64,16 +64,24 @@ func NewIndex(d *Definition) *Index {
 }
 
 func (x *Index) makeBare() {
-	if *x = (Index{def: x.def, now: x.now, fields: x.def.bare, isBare: true, work: x.work}); len(x.def.texts) > 0 {
+	if *x = (Index{def: x.def, now: x.now, fields: bareOf(x.def), isBare: true, work: x.work}); len(x.def.texts) > 0 {
 		x.words = noWords
 	}
+}
+
+// bareOf returns the fields that all indexes of a definition share while they have no keys. Neither Definition nor
+// Request mentions the parts of an index in a field or a method, because each importer would then compile their
+// generic types again.
+func bareOf(d *Definition) []fieldIndex {
+	fields, _ := d.bare.([]fieldIndex)
+	return fields
 }
 
 // furnish gives a bare index its own parts.
 func (x *Index) furnish() {
 	x.fields, x.isBare = make([]fieldIndex, len(x.fields)), false
 	for i := range x.fields {
-		if fx, bare := &x.fields[i], &x.def.bare[i]; bare.tags != nil {
+		if fx, bare := &x.fields[i], &bareOf(x.def)[i]; bare.tags != nil {
 			fx.tags = newTagIndex()
 			fx.tags.work = &x.work
 		} else if bare.vectors != nil {

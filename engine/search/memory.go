@@ -121,8 +121,8 @@ func (d *Definition) measure() {
 	for _, arg := range d.args {
 		n += perArgument + int64(len(arg))*9/4 // the parsed options have a copy
 	}
-	for i := range d.bare {
-		if v := d.bare[i].vectors; v != nil {
+	for i := range bareOf(d) {
+		if v := bareOf(d)[i].vectors; v != nil {
 			n += vectorBytes
 			d.vectorFieldBytes += v.memory(0)
 		}

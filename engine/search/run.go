@@ -71,11 +71,11 @@ type Result struct {
 // search of vectors misses. The parts must not change meanwhile.
 func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	m := newMeter(env)
-	searchers, err := r.searchers(parts, m)
+	searchers, err := newSearchers(r, parts, m)
 	if err != nil {
 		return Result{}, err
 	}
-	if err := r.prepareVectors(searchers, env); err != nil {
+	if err := prepareVectors(r, searchers, env); err != nil {
 		return Result{}, err
 	}
 	var result Result
@@ -92,10 +92,10 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 	}
 	if r.Count > 0 && result.Total > 0 && m.err == nil {
 		if r.yields != nil {
-			r.narrowByDistances(searchers)
+			narrowByDistances(r, searchers)
 		}
 		if r.NeedsCounts() {
-			m.fail(r.prepareScores(searchers, env.Counts))
+			m.fail(prepareScores(r, searchers, env.Counts))
 		}
 		if m.err == nil {
 			result.Hits = newRanking(r, searchers, size, env.Document).best(result.Total)
@@ -110,11 +110,11 @@ func Run(parts []*Index, r *Request, env Env) (Result, error) {
 // Count returns the Counts of the parts for a request.
 func Count(parts []*Index, r *Request, env Env) (Counts, error) {
 	m := newMeter(env)
-	searchers, err := r.prepare(parts, m, true)
+	searchers, err := prepareSearchers(r, parts, m, true)
 	if err != nil {
 		return Counts{}, err
 	}
-	if err := r.prepareVectors(searchers, env); err != nil {
+	if err := prepareVectors(r, searchers, env); err != nil {
 		return Counts{}, err
 	}
 	counts, err := countAll(searchers)
@@ -134,11 +134,11 @@ func countAll(searchers []*searcher) (all Counts, err error) {
 	return all, nil
 }
 
-func (r *Request) searchers(parts []*Index, m *meter) ([]*searcher, error) {
-	return r.prepare(parts, m, r.NeedsCounts() || r.hasWords())
+func newSearchers(r *Request, parts []*Index, m *meter) ([]*searcher, error) {
+	return prepareSearchers(r, parts, m, r.NeedsCounts() || r.hasWords())
 }
 
-func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searcher, error) {
+func prepareSearchers(r *Request, parts []*Index, m *meter, needsWords bool) ([]*searcher, error) {
 	searchers := make([]*searcher, len(parts))
 	for i, x := range parts {
 		if x.def != r.Definition && !slices.Equal(x.def.args, r.Definition.args) {
@@ -171,7 +171,7 @@ func (r *Request) prepare(parts []*Index, m *meter, needsWords bool) ([]*searche
 	return searchers, nil
 }
 
-func (r *Request) prepareScores(searchers []*searcher, counts *Counts) (err error) {
+func prepareScores(r *Request, searchers []*searcher, counts *Counts) (err error) {
 	if counts == nil {
 		counts = new(Counts)
 		*counts, err = countAll(searchers)
@@ -284,7 +284,7 @@ func Explain(parts []*Index, r *Request, env Env) (string, error) {
 		parts = []*Index{NewIndex(r.Definition)}
 	}
 	m, options := newMeter(env), r.parsing
-	searchers, err := r.prepare(parts, m, true)
+	searchers, err := prepareSearchers(r, parts, m, true)
 	if err != nil {
 		return "", err
 	}

@@ -70,7 +70,7 @@ type measurer struct {
 }
 
 // prepareVectors checks and reads the vectors of the query.
-func (r *Request) prepareVectors(searchers []*searcher, env Env) error {
+func prepareVectors(r *Request, searchers []*searcher, env Env) error {
 	if r.clauses == nil {
 		return nil
 	}
@@ -188,7 +188,7 @@ func (s *searcher) measure(p *probe, doc uint32) float64 {
 }
 
 // narrowByDistances leaves in each part the documents that can be hits, and notes which of them have which distance.
-func (r *Request) narrowByDistances(searchers []*searcher) {
+func narrowByDistances(r *Request, searchers []*searcher) {
 	found := make([]selection, len(searchers))
 	for i, s := range searchers {
 		found[i] = s.found

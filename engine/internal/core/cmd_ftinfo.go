@@ -81,7 +81,7 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok boo
 	case def.state == indexFailed:
 	case c.applying || ix.frozen:
 		c.Charge(ix.buildPrice(def, numbers))
-		if _, ok = c.completeIndex(def, numbers); !ok {
+		if _, ok = completeIndex(c, def, numbers); !ok {
 			return sum, false
 		}
 	default:
@@ -92,12 +92,12 @@ func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok boo
 		if b == nil {
 			continue
 		}
-		f := indexFigures{Stats: b.index.Stats(), walked: int64(b.walked)}
+		f := indexFigures{Stats: searchIndex(b).Stats(), walked: int64(b.walked)}
 		for i := range def.Fields {
-			f.vectorBytes = append(f.vectorBytes, b.index.VectorBytes(i))
+			f.vectorBytes = append(f.vectorBytes, searchIndex(b).VectorBytes(i))
 		}
 		if f.Failures <= failuresSearchedMax {
-			f.failedKey, f.failure = b.index.Failure()
+			f.failedKey, f.failure = searchIndex(b).Failure()
 		}
 		if !ix.isComplete(b) {
 			f.unwalked = int64(max(b.space.Len()-b.walked, 1))

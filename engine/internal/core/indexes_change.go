@@ -134,7 +134,7 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 			doc.did(16)
 		}
 	}
-	b.index.Update(rec.Key(), doc, ch.changes)
+	searchIndex(b).Update(rec.Key(), doc, ch.changes)
 	doc.close()
 }
 

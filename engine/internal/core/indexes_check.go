@@ -18,10 +18,11 @@ func CheckIndexes(e *Engine) error {
 			}
 			fresh := newBuiltIndex(b.def, b.space)
 			ix.build(fresh, math.MaxInt)
-			if b.index.Digest() != fresh.index.Digest() || b.index.Bytes() != fresh.index.Bytes() {
+			if searchIndex(b).Digest() != searchIndex(fresh).Digest() ||
+				searchIndex(b).Bytes() != searchIndex(fresh).Bytes() {
 				return fmt.Errorf("index %q of keyspace %d after entry %d has %+v in %d bytes, a new one %+v in %d",
-					b.def.Name, number, e.entry.applied, b.index.Stats(), b.index.Bytes(),
-					fresh.index.Stats(), fresh.index.Bytes())
+					b.def.Name, number, e.entry.applied, searchIndex(b).Stats(), searchIndex(b).Bytes(),
+					searchIndex(fresh).Stats(), searchIndex(fresh).Bytes())
 			}
 		}
 	}

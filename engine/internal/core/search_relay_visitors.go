@@ -104,7 +104,7 @@ type searched struct {
 }
 
 func visitSearch(c *Call, v *visit) bool {
-	request := c.parseSearch(v.def)
+	request := parseSearch(c, v.def)
 	if request == nil {
 		return false
 	}
@@ -112,7 +112,7 @@ func visitSearch(c *Call, v *visit) bool {
 	if !c.readFound(v, func(d *payload) { found.read(d, request) }) {
 		return false
 	}
-	s := c.beginSearch(v.def, v.numbers, request.Timeout)
+	s := beginSearch(c, v.def, v.numbers, request.Timeout)
 	if s == nil {
 		return false
 	}

@@ -21,7 +21,7 @@ var inEngine = []Mistake{
 		{core, "events.observe", `NotifyRead|NotifyFlush`, `NotifyRead|NotifyFlush|NotifyExpired`},
 	}},
 	{"index-half-built", false, "the query", []change{
-		{core, "Call.completeIndex", `!ix.advance(def, numbers)`, `false`},
+		{core, "completeIndex", `!ix.advance(def, numbers)`, `false`},
 	}},
 	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
 		{core, "Restore", `e.events.setObserved()`,
