@@ -5,26 +5,6 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
-// BlockOrNull blocks the call on keys, or replies with null if the call may not block.
-func BlockOrNull(c *core.Call, kind value.Type, keys [][]byte, deadlineMs int64) {
-	if !c.Block(core.BlockOptions{Kind: kind, Keys: keys, DeadlineMs: deadlineMs}) {
-		c.NullArray()
-	}
-}
-
-// PopAs returns the Effect of a blocking pop: the command that does not block, with the key that has lost an element.
-func PopAs(name string) core.Effect {
-	return func(c *core.Call) { c.Replicate(name, core.FirstChangedKey(c)) }
-}
-
-// MultiPopAs is PopAs for a command with a number of keys, and options after the keys.
-func MultiPopAs(name string) core.Effect {
-	return func(c *core.Call) {
-		n, _ := value.ParseInt(c.Args[2])
-		c.Replicate(name, append([][]byte{[]byte("1"), core.FirstChangedKey(c)}, c.Args[3+n:]...)...)
-	}
-}
-
 // ArgPositive reads argument i as an integer that is not negative. If it
 // returns false, it has replied with an error.
 func ArgPositive(c *core.Call, i int) (int64, bool) {
@@ -52,40 +32,6 @@ func RangeIn(start, end int64, n int) (from, count int) {
 		return 0, 0
 	}
 	return int(start), int(end - start + 1)
-}
-
-// ArgKeys reads the number of keys at argument i and the keys after it. next is
-// the argument after them.
-func ArgKeys(c *core.Call, i int) (keys [][]byte, next int, ok bool) {
-	n, isInt := value.ParseInt(c.Args[i])
-	if !isInt || n <= 0 {
-		c.Err("ERR numkeys should be greater than 0")
-		return nil, 0, false
-	}
-	if n > int64(len(c.Args)-i-1) {
-		c.Err(core.ErrSyntax)
-		return nil, 0, false
-	}
-	next = i + 1 + int(n)
-	return c.Args[i+1 : next], next, true
-}
-
-// ArgPopCount reads an optional COUNT at the end of the arguments.
-func ArgPopCount(c *core.Call, i int) (int64, bool) {
-	count := int64(0)
-	for ; i < len(c.Args); i += 2 {
-		if count > 0 || i+1 == len(c.Args) || !c.ArgIs(i, "count") {
-			c.Err(core.ErrSyntax)
-			return 0, false
-		}
-		n, isInt := value.ParseInt(c.Args[i+1])
-		if !isInt || n <= 0 {
-			c.Err("ERR count should be greater than 0")
-			return 0, false
-		}
-		count = n
-	}
-	return max(count, 1), true
 }
 
 // ArgCardinality parses the arguments of SINTERCARD and similar commands. A limit of 0 means no limit. If ok is false,

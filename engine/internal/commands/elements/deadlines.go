@@ -66,16 +66,26 @@ type FieldChange struct {
 	Values bool                       // the reply has the values, not the codes
 }
 
-// ReplyFieldTime replies with the expiry time of a field or a member, or with FieldAbsent or FieldLasting. A fraction
-// of a second is rounded up.
-func ReplyFieldTime(c *core.Call, deadline int64, unit core.ExpireUnit) {
-	if deadline > 0 && (unit == core.ExpireSeconds || unit == core.ExpireMs) {
-		deadline = max(deadline-c.ShownMs(), 0)
+// ReplyFieldTimes replies with an array that has the expiry time of each field or member, or FieldAbsent or
+// FieldLasting, as deadlineOf returns them. A fraction of a second is rounded up.
+func ReplyFieldTimes(c *core.Call, fields [][]byte, unit core.ExpireUnit, deadlineOf func(field []byte) int64) {
+	c.Array(len(fields))
+	for _, field := range fields {
+		deadline := deadlineOf(field)
+		if deadline > 0 && (unit == core.ExpireSeconds || unit == core.ExpireMs) {
+			deadline = max(deadline-c.ShownMs(), 0)
+		}
+		if deadline > 0 && (unit == core.ExpireSeconds || unit == core.ExpireUnixSeconds) {
+			deadline = (deadline + 999) / 1000
+		}
+		c.Int(deadline)
+		c.Did(core.StepsFor(len(field)))
 	}
-	if deadline > 0 && (unit == core.ExpireSeconds || unit == core.ExpireUnixSeconds) {
-		deadline = (deadline + 999) / 1000
-	}
-	c.Int(deadline)
+}
+
+// ArgCondition returns the condition NX, XX, GT or LT at argument i, or no condition for any other word.
+func ArgCondition(c *core.Call, i int) core.ExpireConditions {
+	return core.ExpireConditions{NX: c.ArgIs(i, "nx"), XX: c.ArgIs(i, "xx"), GT: c.ArgIs(i, "gt"), LT: c.ArgIs(i, "lt")}
 }
 
 // NewDeadline says when the fields that HSETEX stores expire, or the members that SADDEX adds.

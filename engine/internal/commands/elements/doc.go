@@ -1,3 +1,3 @@
-// Package elements has the code that several command families share: counts and key lists as arguments, random picks,
-// scans, the expiry of fields and members, and common prices. The package registers no command.
+// Package elements has the code that several command families share: counts as arguments, pops from several keys,
+// random picks, scans, the expiry of fields and members, and common prices. The package registers no command.
 package elements

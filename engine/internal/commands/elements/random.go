@@ -104,17 +104,6 @@ func ReplyRandom(c *core.Call, o RandOptions, size int, pick func(value.Rand, fu
 	}
 }
 
-// ReplyScan replies with one step of HSCAN, SSCAN or ZSCAN.
-func ReplyScan(c *core.Call, next uint64, hits []value.Element) {
-	c.Array(2)
-	c.ReplyElement(value.Element{Num: int64(next), IsInt: true}) // a cursor has 32 bits
-	c.Array(len(hits))
-	for _, e := range hits {
-		c.ReplyElement(e)
-		c.Did(1)
-	}
-}
-
 // countedRand is the randomness of a call for picking elements. Each draw counts as a step.
 type countedRand struct{ c *core.Call }
 

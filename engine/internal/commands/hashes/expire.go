@@ -89,7 +89,7 @@ func hexpire(c *core.Call, unit core.ExpireUnit) {
 		return
 	}
 	putFieldsLast(c, 3, 1)
-	o := core.ExpireConditions{NX: c.ArgIs(3, "nx"), XX: c.ArgIs(3, "xx"), GT: c.ArgIs(3, "gt"), LT: c.ArgIs(3, "lt")}
+	o := elements.ArgCondition(c, 3)
 	at := 3
 	if o != (core.ExpireConditions{}) {
 		at++
@@ -187,14 +187,8 @@ func fieldTimes(c *core.Call, unit core.ExpireUnit) {
 	if !ok {
 		return
 	}
-	h, ok := c.ReadHash(c.Args[1])
-	if !ok {
-		return
-	}
-	c.Array(len(fields))
-	for _, field := range fields {
-		elements.ReplyFieldTime(c, deadlineOfField(&h, field), unit)
-		c.Did(core.StepsFor(len(field)))
+	if h, ok := c.ReadHash(c.Args[1]); ok {
+		elements.ReplyFieldTimes(c, fields, unit, func(field []byte) int64 { return deadlineOfField(&h, field) })
 	}
 }
 

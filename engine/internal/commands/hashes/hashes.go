@@ -334,19 +334,11 @@ var _ = core.Register("hscan", -3, core.ReadOnly|core.CatHash, cmdHscan, core.Ke
 	Priced(core.ScanPrice)
 
 func cmdHscan(c *core.Call) {
-	cursor, ok := c.ArgCursor(2)
-	if !ok {
-		return
-	}
-	h, ok := c.ReadHash(c.Args[1])
-	if !ok {
-		return
-	}
-	if h.Len() == 0 {
-		elements.ReplyScan(c, 0, nil)
-		return
-	}
-	o, ok := c.ArgScanOptions(3)
+	var h value.Hash
+	cursor, o, ok := elements.ArgScan(c, func(key []byte) (size int, ok bool) {
+		h, ok = c.ReadHash(key)
+		return h.Len(), ok
+	})
 	if !ok {
 		return
 	}

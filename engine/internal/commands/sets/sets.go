@@ -306,19 +306,11 @@ var _ = core.Register("sscan", -3, core.ReadOnly|core.CatSet, cmdSscan, core.Key
 	Priced(core.ScanPrice)
 
 func cmdSscan(c *core.Call) {
-	cursor, ok := c.ArgCursor(2)
-	if !ok {
-		return
-	}
-	s, ok := c.ReadSet(c.Args[1])
-	if !ok {
-		return
-	}
-	if s.Len() == 0 {
-		elements.ReplyScan(c, 0, nil)
-		return
-	}
-	o, ok := c.ArgScanOptions(3)
+	var s value.Set
+	cursor, o, ok := elements.ArgScan(c, func(key []byte) (size int, ok bool) {
+		s, ok = c.ReadSet(key)
+		return s.Len(), ok
+	})
 	if !ok {
 		return
 	}

@@ -22,33 +22,25 @@ func bzpop(c *core.Call, fromMax bool) {
 	if !ok {
 		return
 	}
-	for _, key := range c.WaitKeys(c.Args[1:last]) {
-		c.Did(1)
-		rec, found, ok := c.Find(key, value.TypeZset)
-		if !ok {
-			return
-		}
-		if found {
-			c.Array(3)
-			c.Bulk(key)
-			zpopPairs(c, key, rec, fromMax, 1, false)
-			return
-		}
+	switch key, rec, found, ok := elements.FindFirst(c, c.WaitKeys(c.Args[1:last]), value.TypeZset); {
+	case found:
+		c.Array(3)
+		c.Bulk(key)
+		zpopPairs(c, key, rec, fromMax, 1, false)
+	case ok:
+		elements.BlockOrNull(c, value.TypeZset, c.Args[1:last], deadline)
 	}
-	elements.BlockOrNull(c, value.TypeZset, c.Args[1:last], deadline)
 }
 
 var _ = core.Register("bzmpop", -5, core.Write|core.Blocking|core.CatSortedSet, cmdBzmpop,
 	core.KeysCounted(2, core.KeyRW|core.KeyAccess|core.KeyDelete)).SentBy(elements.MultiPopAs("ZMPOP"))
 
 func cmdBzmpop(c *core.Call) {
-	keys, fromMax, count, ok := argZmpop(c, 2)
+	p, ok := elements.ArgMultiPop(c, 2, "min", "max")
 	if !ok {
 		return
 	}
-	deadline, ok := c.ArgTimeout(1)
-	if !ok || zmpop(c, c.WaitKeys(keys), fromMax, count) {
-		return
+	if deadline, ok := c.ArgTimeout(1); ok && !zmpop(c, c.WaitKeys(p.Keys), p) {
+		elements.BlockOrNull(c, value.TypeZset, p.Keys, deadline)
 	}
-	elements.BlockOrNull(c, value.TypeZset, keys, deadline)
 }
