@@ -2,18 +2,22 @@
 // of one data type. Each command is a row, which core.Register adds to the command table, and a handler below the row.
 //
 // A handler gets a *core.Call, which is its only access to the state. A family therefore cannot touch snapshots,
-// scripts or other databases, and the compiler checks that boundary. These are the methods of Call, and the functions
-// of package core that take a Call:
+// scripts or other databases, and the compiler checks that boundary. These are all exported names of Call, and the
+// most common functions of package core that take a Call:
 //
-//	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgCursor, ArgDeadline, ArgScanOptions, Command
-//	replies       the methods of core.Reply, ReplyValue, ReplyElement, ReplyStreamID
-//	any key       Find, Lookup, Peek, Exists, Delete, Deadline, SetDeadline, Notify, Prefetch
+//	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgTimeoutMs, ArgCursor, ArgDeadline, ArgScanOptions,
+//	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg
+//	replies       the methods of Reply, Err, ReplyValue, ReplyElement, ReplyStreamID, ReplySubcommandSyntax
+//	any key       Find, Lookup, Peek, Exists, Delete, DeleteKeys, Deadline, SetDeadline, Notify, Prefetch,
+//	              IsBlessed, BlessAgain, SyncIfLock
 //	strings       GetString, SetString, SetEncoded, AppendString, WriteString, ExtendString
-//	collections   ReadHash, FindHash, EditHash and those of the other types, Save, Put, PutObject, Mutate
+//	reading       ReadHash, ReadList, ReadSet, ReadZset, ReadStream, ListOf, SetOf, IsTrimmed
+//	writing       FindHash, FindSet, EditHash, EditList, EditSet, EditZset, EditStream, MakeStream, Save, Put,
+//	              PutObject, Mutate, ElementsChanged
 //	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript
 //	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey
-//	bounded work  Did, Charge, TooSlow, ReadBudget, core.Affords, core.NewTally
+//	bounded work  Did, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords, core.NewTally
 //	memory        Fits, core.NewResultSize, and the reusable buffers Scratch, Workspace and core.Room
 //
 // A family imports no other family, because shared code belongs in package elements. The exception is geo, which

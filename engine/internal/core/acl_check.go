@@ -177,7 +177,7 @@ func (s *ACLSelector) keyOK(key []byte, read, write bool) bool {
 
 // denied is the error of a call that the script's user may not make; "": it may.
 func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
-	e := h.caller.E
+	e := h.caller.e
 	if e.entry.user == "" {
 		return ""
 	}

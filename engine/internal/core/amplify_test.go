@@ -331,7 +331,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 		string(escapesKill): func(c *Call) {
 			c.Charge(expensive)
 			c.Did(ShortRead)
-			spin(time.Minute, func() { c.E.pauses.did(ShortRead) })
+			spin(time.Minute, func() { c.e.pauses.did(ShortRead) })
 		},
 		string(escapesUndo): func(c *Call) {
 			c.Delete(c.Args[1])
@@ -341,7 +341,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			var hoard [][]byte
 			for range 1000 {
 				hoard = append(hoard, make([]byte, 256<<10))
-				c.E.pauses.did(ShortRead)
+				c.e.pauses.did(ShortRead)
 			}
 			runtime.KeepAlive(hoard)
 		},

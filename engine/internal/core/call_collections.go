@@ -40,9 +40,9 @@ func (c *Call) findFields(key []byte, t value.Type) (rec Record, found, ok bool)
 
 // withoutDue removes the fields or members of a key that are past their deadline, and looks the key up again.
 func (c *Call) withoutDue(key []byte, t value.Type) (Record, bool) {
-	f := &c.E.feed
+	f := &c.e.feed
 	touched := len(f.touched)
-	c.E.expiry.expireFields(c.db, key, t, math.MaxInt)
+	c.e.expiry.expireFields(c.db, key, t, math.MaxInt)
 	if t == value.TypeSet { // the command may still fail, and must not go into the feed for this
 		f.touched = f.touched[:touched]
 	}
@@ -145,7 +145,7 @@ func (c *Call) ReadStream(key []byte) (s *value.Stream, ok bool) {
 // EditStream returns the stream at key for changing. Unlike Mutate, EditStream does not signal the key, because only
 // new entries and the deletion of a group can serve blocked calls. REQUIRES: the stream exists.
 func (c *Call) EditStream(key []byte) *value.Stream {
-	obj, _ := c.space().Mutate(key, c.E.entry.index)
+	obj, _ := c.space().Mutate(key, c.e.entry.index)
 	return obj.(*value.Stream)
 }
 

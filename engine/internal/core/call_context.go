@@ -11,7 +11,7 @@ func (c *Call) Command() *Command { return c.cmd }
 
 // Level returns the cluster feature level of the log. A handler whose result changes between releases must keep the
 // old result below the level that brings the change, because old logs are replayed.
-func (c *Call) Level() int { return c.E.entry.level }
+func (c *Call) Level() int { return c.e.entry.level }
 
 // NowMs returns the time to which relative expiry times and timeouts are added, in Unix milliseconds.
 func (c *Call) NowMs() int64 { return c.nowMs }
@@ -24,13 +24,13 @@ func (c *Call) ShownMs() int64 { return c.shownMs }
 func (c *Call) DueMs() int64 { return c.dueMs }
 
 // Config returns the replicated settings for values. The caller must not change them.
-func (c *Call) Config() *value.Config { return &c.E.config }
+func (c *Call) Config() *value.Config { return &c.e.config }
 
 // Encoding returns the encoding limits with which the engine was created. The caller must not change them.
-func (c *Call) Encoding() *value.Limits { return &c.E.opt.Encoding }
+func (c *Call) Encoding() *value.Limits { return &c.e.opt.Encoding }
 
 // StringBytesMax returns the greatest permitted length of a string value (proto-max-bulk-len).
-func (c *Call) StringBytesMax() int64 { return c.E.opt.StringBytesMax }
+func (c *Call) StringBytesMax() int64 { return c.e.opt.StringBytesMax }
 
 // IsApplying reports whether the call runs inside a log entry. Otherwise the call is a read on one node, which must
 // not change the state.
@@ -41,10 +41,10 @@ func (c *Call) InScript() bool { return c.inScript }
 
 // IsFromPrimary reports whether the command comes from the Redis or Valkey server that the cluster replicates. Such a
 // command has succeeded there, so a handler accepts what that server accepts.
-func (c *Call) IsFromPrimary() bool { return c.E.source.obeys }
+func (c *Call) IsFromPrimary() bool { return c.e.source.obeys }
 
 // HasReplicas reports whether the replication feed is on. If not, a handler need not describe its effect.
-func (c *Call) HasReplicas() bool { return c.E.feed.on }
+func (c *Call) HasReplicas() bool { return c.e.feed.on }
 
 // MayBlock reports whether the handler may call Block. Transactions, scripts and long commands cannot block.
 func (c *Call) MayBlock() bool { return c.mayBlock }

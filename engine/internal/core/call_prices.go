@@ -18,7 +18,7 @@ const largeElement = 4 << 10
 // if the reply is held back.
 func DidServing(c *Call, steps int) {
 	if c.Did(steps); c.serving != nil && pausesOf(c) != nil {
-		c.E.pauses.ifDue(false)
+		c.e.pauses.ifDue(false)
 	}
 }
 
@@ -27,7 +27,7 @@ func DidServing(c *Call, steps int) {
 // meter because Redis calls it fast, and has now run again under the meter.
 // REQUIRES: the handler has neither replied nor written, and will not block.
 func Affords(c *Call, price int) bool {
-	m := &c.E.meter
+	m := &c.e.meter
 	switch {
 	case c.budget > 0:
 		c.long = price > c.budget
@@ -36,7 +36,7 @@ func Affords(c *Call, price int) bool {
 		return true
 	case !c.metered && c.applying && m.on:
 		if c.cmd.Flags&Write != 0 {
-			c.E.stats.writes-- // the second run counts
+			c.e.stats.writes-- // the second run counts
 		}
 		m.run(c)
 		return false
@@ -58,7 +58,7 @@ const errRepeatedReply Error = "ERR the reply would be too large: the request re
 // the meter must ask for the verdict as soon as it cannot hold the reply back any more. If MayRepeat returns false, it
 // has replied with an error.
 func MayRepeat(c *Call, price int) bool {
-	if price > repeatedPriceMax && c.applying && c.E.entry.level >= 5 {
+	if price > repeatedPriceMax && c.applying && c.e.entry.level >= 5 {
 		c.Err(errRepeatedReply)
 		return false
 	}
@@ -142,13 +142,13 @@ func (g *ResultSize) Fits() bool {
 
 // IsMetered reports whether prices of work or memory have any effect on the call. If not, a handler can skip
 // computing an expensive price.
-func IsMetered(c *Call) bool { return c.E.meter.on || c.E.memory.active }
+func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
 
 // MemoryLeft returns the bytes between the accounted memory of the keys and the ceiling of the memory limit.
 // isLimited is false if there is no limit. Indexes are left out, because counting them could suspend the entry.
 func MemoryLeft(c *Call) (bytes int, isLimited bool) {
-	if c.E.entry.limit.Bytes == 0 {
+	if c.e.entry.limit.Bytes == 0 {
 		return 0, false
 	}
-	return c.E.entry.limit.Ceiling() - c.E.data.memoryUsed(), true
+	return c.e.entry.limit.Ceiling() - c.e.data.memoryUsed(), true
 }

@@ -132,7 +132,7 @@ func (cs *changeStreams) moveGroups(db int, key []byte, s *value.Stream) {
 
 // IsTrimmed reports whether key is a change stream that has lost the position after which a blocked call waits.
 func (c *Call) IsTrimmed(key []byte, s *value.Stream, after value.StreamID) bool {
-	d := &c.E.data.dbs[c.db]
+	d := &c.e.data.dbs[c.db]
 	i := d.changeStreamAt(key)
-	return i >= 0 && c.E.entry.level >= 3 && !after.IsZero() && !c.E.changes.isPlace(&d.changeStreams[i], s, after)
+	return i >= 0 && c.e.entry.level >= 3 && !after.IsZero() && !c.e.changes.isPlace(&d.changeStreams[i], s, after)
 }

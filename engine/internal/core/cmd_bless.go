@@ -25,7 +25,7 @@ func (c *Call) changeBlessing(blessed bool, event string) {
 		c.Err(ErrSyntax)
 	case !c.Exists(key):
 		c.Err(ErrNoSuchKey)
-	case c.space().Bless(key, blessed, c.E.entry.index):
+	case c.space().Bless(key, blessed, c.e.entry.index):
 		c.Notify(NotifyGeneric, event, key)
 		c.Int(1)
 	default:
@@ -70,12 +70,12 @@ func cmdBlessScan(c *Call) {
 		c.Err(ErrSyntax)
 		return
 	}
-	blessed := c.E.data.blessedIn(c.db)
-	if blessed == 0 && (c.db != 0 || !c.E.data.lacksPart()) {
+	blessed := c.e.data.blessedIn(c.db)
+	if blessed == 0 && (c.db != 0 || !c.e.data.lacksPart()) {
 		replyEndOfScan(c)
 		return
 	}
-	keysPerBlessed := int64(c.E.data.lenOf(c.db)/max(blessed, 1) + 1)
+	keysPerBlessed := int64(c.e.data.lenOf(c.db)/max(blessed, 1) + 1)
 	c.replyScan(c.collect(nil, cursor, int(min(min(count, scanWork)*keysPerBlessed, scanWork)),
 		func(_ []byte, rec Record) bool { return rec.Blessed() }))
 }
@@ -84,7 +84,7 @@ func cmdBlessScan(c *Call) {
 const blessScanCount = 1024
 
 func blessScanPrice(h *Pricer, _ *Command, _ [][]byte) int {
-	return min(h.caller.E.data.lenOf(h.db), scanWork)
+	return min(h.caller.e.data.lenOf(h.db), scanWork)
 }
 
 // blessedIn returns the number of blessed keys that a database has here.
@@ -104,7 +104,7 @@ func (ds *dataset) blessedIn(db int) (n int) {
 //
 //	defer c.BlessAgain(key, c.IsBlessed(key))
 func (c *Call) IsBlessed(key []byte) bool {
-	if space := c.E.data.dbs[c.db].space; space == nil || space.Blessed() == 0 {
+	if space := c.e.data.dbs[c.db].space; space == nil || space.Blessed() == 0 {
 		return false
 	}
 	rec, found := c.findIn(c.db, key)
@@ -114,7 +114,7 @@ func (c *Call) IsBlessed(key []byte) bool {
 // BlessAgain restores the protection that IsBlessed has reported, if the key exists.
 func (c *Call) BlessAgain(key []byte, wasBlessed bool) {
 	if wasBlessed {
-		c.space().Bless(key, true, c.E.entry.index)
+		c.space().Bless(key, true, c.e.entry.index)
 	}
 }
 

@@ -40,10 +40,10 @@ func cmdDebugObject(c *Call) {
 		return p[:0]
 	}
 	count(encodeState(nil, rec, count))
-	idle := max(c.shownMs-c.E.entry.indexTimes.timeOf(rec.Version(), c.E.entry.clockMs), 0) / 1000
+	idle := max(c.shownMs-c.e.entry.indexTimes.timeOf(rec.Version(), c.e.entry.clockMs), 0) / 1000
 	c.Status(fmt.Sprintf("Value at:%#x refcount:1 encoding:%s serializedlength:%d lru:%d lru_seconds_idle:%d",
 		rec.Version(), value.EncodingOf(rec), size,
-		(c.E.entry.clockMs/1000-idle)&(1<<24-1), idle))
+		(c.e.entry.clockMs/1000-idle)&(1<<24-1), idle))
 }
 
 // encodeState is a pieceEncoder for what a key holds, in the form of a snapshot. Of a vector set it leaves out slots
@@ -91,9 +91,9 @@ func (d *stateDigest) finish(rec Record) [sha1.Size]byte {
 func cmdDebugDigest(c *Call) {
 	var sum [sha1.Size]byte
 	d := newStateDigest()
-	for i := range c.E.data.dbs {
-		space := c.E.data.dbs[i].space
-		if space == nil || !c.E.data.isHere(i) {
+	for i := range c.e.data.dbs {
+		space := c.e.data.dbs[i].space
+		if space == nil || !c.e.data.isHere(i) {
 			continue
 		}
 		snap := space.Snapshot()

@@ -89,7 +89,7 @@ func (c *Call) expire(unit ExpireUnit) {
 		c.Int(0)
 		return
 	}
-	if c.E.locks.has(rec) {
+	if c.e.locks.has(rec) {
 		c.promise()
 	}
 	if unixMs <= c.dueMs {

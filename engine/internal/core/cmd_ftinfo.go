@@ -76,7 +76,7 @@ func (f *indexFigures) add(other indexFigures) {
 // figures returns those of an index in some keyspaces. In Apply it is completed first (X3). A read builds one slice, so
 // that a small index is never seen unfinished. If ok is false, it has replied that the index does not fit.
 func (c *Call) figures(def *definition, numbers []int) (sum indexFigures, ok bool) {
-	ix := &c.E.indexes
+	ix := &c.e.indexes
 	switch {
 	case def.state == indexFailed:
 	case c.applying || ix.frozen:
@@ -111,7 +111,7 @@ var _ = ftCommand("ft.info", 2, ReadOnly, cmdFtInfo).querying(firstArgument).Pri
 
 func cmdFtInfo(c *Call) {
 	if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
-		if f, ok := c.figures(def, c.E.data.numbers(c.db)); ok {
+		if f, ok := c.figures(def, c.e.data.numbers(c.db)); ok {
 			replyInfo(c.Reply, def, f)
 		}
 	}

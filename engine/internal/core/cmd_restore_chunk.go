@@ -62,12 +62,12 @@ const pieceArgs = 4
 // hasPiece reports whether the arguments of RESTORE end with the option.
 func hasPiece(c *Call) bool {
 	at := len(c.Args) - pieceArgs
-	return at >= 4 && c.E.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
+	return at >= 4 && c.e.entry.level >= PiecesLevel && c.ArgIs(at, "piece")
 }
 
 // pieceOf reads the option without a reply. REQUIRES: hasPiece.
 func pieceOf(c *Call) (p restorePiece, fault Error) {
-	if c.inScript || c.inExec && !c.E.source.obeys {
+	if c.inScript || c.inExec && !c.e.source.obeys {
 		return p, errPieceNested
 	}
 	var numbers [pieceArgs - 1]int64
@@ -81,8 +81,8 @@ func pieceOf(c *Call) (p restorePiece, fault Error) {
 	if n := len(c.Args[3]); n == 0 || n > pieceBytesMax || p.size > transferBytesMax || p.offset > p.size-n {
 		return p, errPieceRange
 	}
-	if c.E.source.obeys {
-		p.name.began = c.E.source.state.Began
+	if c.e.source.obeys {
+		p.name.began = c.e.source.state.Began
 	}
 	return p, ""
 }
@@ -104,7 +104,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		c.Err(fault)
 		return
 	}
-	ts, piece := &c.E.data.transfers, c.Args[3]
+	ts, piece := &c.e.data.transfers, c.Args[3]
 	t := ts.take(p.name)
 	if t.received == 0 {
 		t.size = p.size
@@ -118,7 +118,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 	case t.received == 0 && t.began == 0 && len(ts.list) >= transfersMax:
 		c.Err(errTransfers)
 		return
-	case beginsString && int64(t.size) > c.E.opt.StringBytesMax+stringPayloadOverhead:
+	case beginsString && int64(t.size) > c.e.opt.StringBytesMax+stringPayloadOverhead:
 		c.Err("ERR Bad data format")
 		return
 	case beginsString && !affordsString(c, t.size):
@@ -127,7 +127,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		t.add(piece)
 		c.Did(1 + len(piece)/BytesPerStep)
 	}
-	if t.lastMs = c.E.entry.clockMs; t.received < t.size {
+	if t.lastMs = c.e.entry.clockMs; t.received < t.size {
 		ts.put(t)
 		c.OK()
 	} else if v, ok := readTransfer(c, &t); ok {
@@ -145,13 +145,13 @@ func affordsString(c *Call, size int) bool {
 // replied.
 func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 	price := payloadPrice{c: c}
-	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.E.source.obeys)
+	pieces, version, ok := price.meter().OpenPieces(t.pieces, c.e.source.obeys)
 	if clear(t.pieces); !ok {
 		c.Err(errPayloadChecksum)
 		return v, false
 	}
 	head := pieces.Head()
-	if v, ok = price.meter().ReadPieces(c.Workspace(), pieces, version, c.E.opt.StringBytesMax); !ok && !price.refused {
+	if v, ok = price.meter().ReadPieces(c.Workspace(), pieces, version, c.e.opt.StringBytesMax); !ok && !price.refused {
 		c.badPayload(head, version)
 	}
 	return v, ok
@@ -161,7 +161,7 @@ func readTransfer(c *Call, t *transfer) (v value.Stored, ok bool) {
 // the value, and read builds all of it. ok false: the command will not create a key.
 func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (value.Stored, bool), ok bool) {
 	if !hasPiece(c) {
-		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.E.entry.level), c.E.source.obeys)
+		p, version, ok := meter.Open(c.Args[3], rdbVersionMax(c.e.entry.level), c.e.source.obeys)
 		return p, func() (value.Stored, bool) { return readPayload(c, meter, p, version) }, ok
 	}
 	p, fault := pieceOf(c)
@@ -169,12 +169,12 @@ func previewPayload(c *Call, meter value.RDBMeter) (head []byte, read func() (va
 		return nil, nil, false
 	}
 	var pieces value.RDBPieces
-	if ts := &c.E.data.transfers; ts.find(p.name) >= 0 {
+	if ts := &c.e.data.transfers; ts.find(p.name) >= 0 {
 		pieces = slices.Clip(ts.list[ts.find(p.name)].pieces)
 	}
-	pieces, version, ok := meter.OpenPieces(append(pieces, c.Args[3]), c.E.source.obeys)
+	pieces, version, ok := meter.OpenPieces(append(pieces, c.Args[3]), c.e.source.obeys)
 	return pieces.Head(), func() (value.Stored, bool) {
-		return meter.ReadPieces(c.Workspace(), pieces, version, c.E.opt.StringBytesMax)
+		return meter.ReadPieces(c.Workspace(), pieces, version, c.e.opt.StringBytesMax)
 	}, ok
 }
 

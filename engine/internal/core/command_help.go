@@ -15,7 +15,7 @@ var helpLevel4 = sync.OnceValue(func() *docSet { return readDocs(helpLevel4Text)
 // HandleHelp is the handler of the subcommand HELP of any command. A script can store the reply, so old levels keep
 // their texts.
 func HandleHelp(c *Call) {
-	if c.E.entry.level < 5 {
+	if c.e.entry.level < 5 {
 		helpLevel4().replyHelp(c, c.Args[0])
 		return
 	}

@@ -78,7 +78,7 @@
 //
 // A blocking command that finds nothing becomes a blocked call (blocked.go). Blocked
 // calls are state like any other: they are in the snapshot and the same on every
-// replica. Whatever puts a value under a key, or removes it, signals the key (Call.signal). After the
+// replica. Whatever puts a value under a key, or removes it, signals the key (Call.Signal). After the
 // command or transaction, the calls that are blocked on signalled keys run again, in the
 // order in which they came (blocked_serve.go), and Sink.Unblock takes each reply to the
 // client, on the one node that has it. A timeout takes effect by an entry: see Deadline.

@@ -81,7 +81,7 @@ func (u *keyUse) grow(to int) {
 
 // used notes that a call looks a key up or changes it.
 func (c *Call) used(key []byte) {
-	if u := c.E.eviction.use; u != nil {
+	if u := c.e.eviction.use; u != nil {
 		u.makeRoom(c.space().Len())
 		u.note(c.space().Hash(key), uint32(max(c.nowMs, c.shownMs)/useTickMs), !c.applying)
 	}

@@ -129,7 +129,7 @@ func touchesOnlyItsKeys(t *testing.T, cmd *Command, line []string) bool {
 	var heard touches
 	n.e.Listen(&heard)
 	later := n.nowMs + 10
-	c := Call{Reply: Discard, Args: a, E: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
+	c := Call{Reply: Discard, Args: a, e: n.e, cmd: cmd, nowMs: later, shownMs: later, dueMs: later, applying: true}
 	c.run()
 	for _, key := range heard.all {
 		if !slices.Contains(found, key) || slices.Contains(heard.changed, key) && !slices.Contains(written, key) {

@@ -56,7 +56,7 @@ func originalsOf(entry *Entry) map[*byte][]byte {
 // copy the bytes.
 func ImmutableArg(c *Call, arg []byte) []byte {
 	if len(arg) >= largeArgMin {
-		if original := c.E.entry.originals[&arg[0]]; len(original) == len(arg) {
+		if original := c.e.entry.originals[&arg[0]]; len(original) == len(arg) {
 			return original
 		}
 	}

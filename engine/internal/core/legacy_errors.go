@@ -60,8 +60,8 @@ func (e Error) atLevel(level int) Error {
 
 // Err replies with an error, in the words of the current feature level.
 func (c *Call) Err(e Error) {
-	if c.E != nil {
-		e = e.atLevel(c.E.entry.level)
+	if c.e != nil {
+		e = e.atLevel(c.e.entry.level)
 	}
 	c.Reply.Err(e)
 }

@@ -28,8 +28,8 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 		}
 		for level, want := range map[int]string{r.level - 1: r.before, r.level: r.now} {
 			reply := wireReply{proto: 2}
-			c := Call{Reply: &reply, E: New(Options{})}
-			c.E.entry.level = level
+			c := Call{Reply: &reply, e: New(Options{})}
+			c.e.entry.level = level
 			if c.Err(Error(start + r.now)); string(reply.out) != "-"+start+want+"\r\n" {
 				t.Errorf("level %d: got %q, want %q", level, reply.out, start+want)
 			}

@@ -30,21 +30,21 @@ func (p *lockDurability) note(synced bool) {
 
 // promise notes that a client and others rely on what the call has done.
 func (c *Call) promise() {
-	p := &c.E.promises
-	if c.E.entry.reader.synced {
+	p := &c.e.promises
+	if c.e.entry.reader.synced {
 		return
 	}
 	if p.since == 0 {
-		p.since = c.E.entry.index
+		p.since = c.e.entry.index
 	}
 	if p.made != nil {
-		p.made(c.E.promises.serving)
+		p.made(c.e.promises.serving)
 	}
 }
 
 // SyncIfLock holds the reply back until the entry is on disk, if key was a lock with this token.
 func (c *Call) SyncIfLock(key, token []byte) {
-	if c.E.locks.isGiven(key, token) {
+	if c.e.locks.isGiven(key, token) {
 		c.promise()
 	}
 }

@@ -226,10 +226,10 @@ func (c *Call) Prefetch(arg, step int) {
 	if (arg-1)%(step*PrefetchMax) != 0 || len(c.Args) <= arg+step {
 		return
 	}
-	keys := c.E.prefetched.keys[:0]
+	keys := c.e.prefetched.keys[:0]
 	for ; arg < len(c.Args) && len(keys) < PrefetchMax; arg += step {
 		keys = append(keys, c.Args[arg])
 	}
-	c.E.prefetched.load(c.db, keys)
-	c.E.prefetched.records.Done()
+	c.e.prefetched.load(c.db, keys)
+	c.e.prefetched.records.Done()
 }

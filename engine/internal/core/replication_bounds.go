@@ -26,8 +26,8 @@ type repetition struct {
 // for that change repeat nameBytes bytes of names. If the result is false, the feed is off or gets the whole value
 // instead.
 func ReplicatesElement(c *Call, key []byte, nameBytes int) bool {
-	f := &c.E.feed
-	if !f.on || nameBytes <= shortNamesMax || c.E.entry.level < 5 {
+	f := &c.e.feed
+	if !f.on || nameBytes <= shortNamesMax || c.e.entry.level < 5 {
 		return f.on
 	}
 	r := &f.repeated
@@ -73,8 +73,8 @@ func (f *replicationFeed) keepLastTouches(p *pauses) {
 // already queued for replicas must fit into memory. If the result is false, the handler must return.
 func AffordsResending(c *Call, key []byte) bool {
 	rec, found := c.Peek(key)
-	if !c.E.feed.on || !found {
+	if !c.e.feed.on || !found {
 		return true
 	}
-	return Affords(c, rec.Size()/ElementBytes) && c.Fits(len(c.E.feed.commands))
+	return Affords(c, rec.Size()/ElementBytes) && c.Fits(len(c.e.feed.commands))
 }

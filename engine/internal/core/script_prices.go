@@ -25,13 +25,13 @@ func (h *scriptHost) workBefore(cmd *Command, args [][]byte) int {
 	return cmd.price(&h.Pricer, cmd, args)
 }
 
-func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.E.data.lenOf(h.db) }
+func keysPrice(h *Pricer, _ *Command, _ [][]byte) int { return h.caller.e.data.lenOf(h.db) }
 
 // ScanPrice is the price of a scan: its COUNT, but at most the size of the database or the key.
 func ScanPrice(h *Pricer, cmd *Command, args [][]byte) int {
 	for i := 2; i+1 < len(args); i++ {
 		if n, ok := value.ParseInt(args[i+1]); ok && EqualFold(args[i], "count") {
-			size := h.caller.E.data.lenOf(h.db)
+			size := h.caller.e.data.lenOf(h.db)
 			if len(cmd.Keys) > 0 {
 				size = h.SizeOf(args[1])
 			}
@@ -46,7 +46,7 @@ func ReplacedPrice(h *Pricer, _ *Command, args [][]byte) int { return h.SizeOf(a
 
 // SizeOfKeys returns the sum of SizeOf for all keys of a call.
 func (h *Pricer) SizeOfKeys(cmd *Command, args [][]byte) (n int) {
-	keys, _ := cmd.keysAt(h.caller.E.entry.level).KeysOf(args, make([][]byte, 0, 8))
+	keys, _ := cmd.keysAt(h.caller.e.entry.level).KeysOf(args, make([][]byte, 0, 8))
 	for _, key := range keys {
 		n += h.SizeOf(key)
 	}
@@ -72,7 +72,7 @@ func (h *scriptHost) storedSize(cmd *Command, args [][]byte) int {
 
 // SizeOf returns the number of elements at key. A string counts one element for every 64 bytes.
 func (h *Pricer) SizeOf(key []byte) int {
-	space := h.caller.E.data.dbs[h.caller.E.data.numberOf(h.db, key)].space
+	space := h.caller.e.data.dbs[h.caller.e.data.numberOf(h.db, key)].space
 	if space == nil {
 		return 0
 	}

@@ -40,16 +40,16 @@ func (p *pauses) worked(cmd *Command) {
 // Did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
 // more. Code in the core that must not be left halfway counts by pauses.did instead.
 func (c *Call) Did(n int) {
-	p := &c.E.pauses
+	p := &c.e.pauses
 	switch {
 	case c.applying:
 		if p.work += n; p.work >= p.workMax && c.serving == nil {
 			if p.ifDue(false); c.metered {
-				c.E.meter.poll(c)
+				c.e.meter.poll(c)
 			}
 		}
 	case c.metered:
-		c.E.meter.workOutsideLog(n)
+		c.e.meter.workOutsideLog(n)
 	case p.stops != nil:
 		if p.work += n; p.work >= ShortRead {
 			if p.work = 0; p.stops() {

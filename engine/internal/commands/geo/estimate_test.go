@@ -56,7 +56,7 @@ func TestGeoEstimatesChangeNoResult(t *testing.T) {
 // Places that mirror each other have distances that are equal or differ in the last bits.
 func TestGeoSortSettlesNearTies(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 8))
-	c := &core.Call{E: new(core.Engine)}
+	e := core.New(core.DefaultOptions())
 	for round := range 20 {
 		middle := geoCell{1<<20 + r.Uint32N(1<<25), 1<<20 + r.Uint32N(1<<25), geoSteps}
 		g := geoSearch{descending: round%2 == 1, area: geoArea{center: geoPointOf(float64(middle.bits())), radius: 1e6}}
@@ -66,8 +66,10 @@ func TestGeoSortSettlesNearTies(t *testing.T) {
 			f.consider(&value.Scored{Score: float64(cell.bits()), Member: strconv.Itoa(i)})
 		}
 		want := slices.Clone(f.hits)
-		g.sortExactly(c, want)
-		g.sort(c, f.hits)
+		withCall(t, e, func(c *core.Call) {
+			g.sortExactly(c, want)
+			g.sort(c, f.hits)
+		})
 		if len(want) != 300 || !slices.EqualFunc(f.hits, want, func(a, b geoHit) bool { return a.member == b.member }) {
 			t.Fatalf("round %d: the order of %d places differs", round, len(want))
 		}
@@ -82,15 +84,17 @@ func TestGeoCountKeepsTheBest(t *testing.T) {
 		members[i] = value.Scored{Score: geoScore(p), Member: strconv.Itoa(i)}
 	}
 	w := value.Workspace{Config: &value.Config{Limits: value.DefaultLimits()}}
-	s, c := w.BuildZset(members, false, func(int) {}), &core.Call{E: new(core.Engine)}
+	s, e := w.BuildZset(members, false, func(int) {}), core.New(core.DefaultOptions())
 	for round := range 60 {
 		g := geoSearch{ascending: round%2 == 0, descending: round%2 == 1, area: geoArea{
 			center: geoPointOf(members[r.IntN(len(members))].Score), box: round%3 == 0,
 			radius: 4e4, width: 6e4, height: 5e4}}
-		all, _ := g.find(c, &s)
-		g.count = 1 + r.Int64N(40)
-		if got, _ := g.find(c, &s); !slices.Equal(got, all[:g.count]) {
-			t.Fatalf("%+v: COUNT %d finds other places than a complete search", g.area, g.count)
-		}
+		withCall(t, e, func(c *core.Call) {
+			all, _ := g.find(c, &s)
+			g.count = 1 + r.Int64N(40)
+			if got, _ := g.find(c, &s); !slices.Equal(got, all[:g.count]) {
+				t.Fatalf("%+v: COUNT %d finds other places than a complete search", g.area, g.count)
+			}
+		})
 	}
 }

@@ -27,14 +27,24 @@ func TestGeoSearchAgainstEveryPoint(t *testing.T) {
 	if err := e.Apply(core.Entry{Index: 1, Data: batch.Bytes()}, core.NoClients); err != nil {
 		t.Fatal(err)
 	}
-	points := 0
-	probe := &core.Command{Name: "probe", Flags: core.ReadOnly, Do: func(c *core.Call) {
+	withCall(t, e, func(c *core.Call) {
 		s, _ := c.ReadZset([]byte("g"))
-		points = s.Len()
+		if s.Len() != 2000 {
+			t.Fatalf("the set has %d points", s.Len())
+		}
 		compareSearches(t, r, c, s)
+	})
+}
+
+// withCall runs f as the handler of a read.
+func withCall(t *testing.T, e *core.Engine, f func(c *core.Call)) {
+	ran := false
+	probe := &core.Command{Name: "probe", Flags: core.ReadOnly, Do: func(c *core.Call) {
+		ran = true
+		f(c)
 	}}
-	if e.View(0, probe, [][]byte{[]byte("probe")}, 0, core.Discard, 0); points != 2000 {
-		t.Fatalf("searched %d points", points)
+	if e.View(0, probe, [][]byte{[]byte("probe")}, 0, core.Discard, 0); !ran {
+		t.Fatal("the handler did not run")
 	}
 }
 
