@@ -55,7 +55,8 @@ func aofIn(dir string) string {
 // What redis-server has written, as an RDB file and as an AOF, is the same here afterwards.
 func TestImport(t *testing.T) {
 	t.Parallel()
-	harness.Binary(t) // the build can take minutes, which must not pass after the TTLs are set
+	// The build can take minutes, which must not pass after the TTLs are set.
+	harness.Binary(t)
 	from, dir := redisServer(t, "--appendfsync", "always") // else it may write later than it replies
 	conns := map[string]*harness.Conn{}
 	ask := func(addr string, args ...string) client.Value {

@@ -18,8 +18,9 @@ var ceilings = []struct {
 	methods, fields int
 }{
 	{"resp", "Server", 75, 42},
-	{"resp", "Conn", 401, 42},
+	{"resp", "Conn", 278, 42},
 	{"engine/internal/core", "Engine", 105, 35},
+	{"engine/internal/core", "Call", 259, 20},
 	{"cluster", "Node", 100, 26},
 	{"cluster", "group", 244, 52},
 }
@@ -32,10 +33,10 @@ const packageLinesMax = 8000
 var largePackages = map[string]int{
 	"cluster":              16600,
 	"cluster/node/sim":     10200,
-	"engine/internal/core": 37000,
+	"engine/internal/core": 23750,
 	"engine/lua":           9700,
-	"engine/value":         13800,
-	"resp":                 20400,
+	"engine/value":         14000,
+	"resp":                 20500,
 }
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
@@ -81,6 +82,7 @@ func TestBigTypesDoNotGrow(t *testing.T) {
 }
 
 // countMethods counts the functions that have a type, or a pointer to it, as their receiver or as a parameter.
+// Command handlers do not count, because a new command needs a new handler.
 func countMethods(decls []ast.Decl, name string) (n int) {
 	takes := func(list *ast.FieldList) bool {
 		return list != nil && slices.ContainsFunc(list.List, func(f *ast.Field) bool {
@@ -88,7 +90,8 @@ func countMethods(decls []ast.Decl, name string) (n int) {
 		})
 	}
 	for _, d := range decls {
-		if fn, ok := d.(*ast.FuncDecl); ok && (takes(fn.Recv) || takes(fn.Type.Params)) {
+		fn, ok := d.(*ast.FuncDecl)
+		if ok && (takes(fn.Recv) || takes(fn.Type.Params) && !strings.HasPrefix(fn.Name.Name, "cmd")) {
 			n++
 		}
 	}
@@ -115,6 +118,7 @@ func TestWhatCountsForAType(t *testing.T) {
 		type U struct { c int }
 		func (t *T) method(other *T) {}
 		func function(int, T) {}
+		func cmdGet(t *T) {}
 		func (u *U) takes(t *T) {}
 		func (u *U) returns() *T { return nil }`, 0)
 	if err != nil {
