@@ -136,7 +136,6 @@ func (r *Reader) Uint64() uint64 {
 }
 
 // Bytes reads a length as a uvarint, and returns that many bytes without copying them.
-// Byte reads one byte.
 func (r *Reader) Bytes() []byte { return r.Take(r.Uvarint()) }
 
 // Take returns the next n bytes without copying them, or nil if there are fewer.

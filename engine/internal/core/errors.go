@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/replytext"
 )
 
 // Error replies of more than one command family, in Redis' words.
@@ -74,12 +76,4 @@ func Truncate(b []byte, most int) []byte {
 }
 
 // OneLine keeps a client's bytes from breaking the frame of an error reply.
-func OneLine(s string) string {
-	b := []byte(strings.Trim(s, "\r\n"))
-	for i, c := range b {
-		if c == '\r' || c == '\n' {
-			b[i] = ' '
-		}
-	}
-	return string(b)
-}
+func OneLine(s string) string { return replytext.OneLine(strings.Trim(s, "\r\n")) }

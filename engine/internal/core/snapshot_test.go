@@ -198,9 +198,11 @@ func TestSnapshotKeepsWhatMoves(t *testing.T) {
 	}
 }
 
+var rewrite = flag.Bool("rewrite", false, "write the golden snapshot of the present format")
+
 func TestGoldenSnapshots(t *testing.T) {
 	const file = "testdata/snapshot/v1"
-	if flag.Lookup("rewrite").Value.String() == "true" { // the flag of the session scripts
+	if *rewrite {
 		if err := os.WriteFile(file, snapshotBytes(t, smallState(t)), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -136,13 +136,13 @@ var inEngine = []Mistake{
 			}`},
 	}},
 	{"read-before-write", true, "transactions is not linearizable", []change{
-		{"engine/internal/commands/lists", "cmdLrange", `if l == nil {`,
-			`if l != nil && c.PlantedWrite() { end = int64(l.Len()) - 2 }
-			if l == nil {`},
-		{core, "Call.InScript", `return c.inScript`, `return c.inScript }
-			func (c *Call) PlantedWrite() bool {
-				at := c.e.data.dbs[c.db].space.Version(c.Args[1])
-				return c.inExec && c.applying && at == c.e.entry.index && at%4 == 0`},
+		{core, "Call.ReadList", `return c.ListOf(rec), true`,
+			`l, at := c.ListOf(rec), c.e.data.dbs[c.db].space.Version(key)
+			if c.cmd.Name == "lrange" && c.inExec && c.applying && at == c.e.entry.index && at%4 == 0 {
+				l = l.Clone().(*value.List)
+				l.Pop(false)
+			}
+			return l, true`},
 	}},
 	{"transaction-runs-again", false, "transactions is not linearizable", []change{
 		{core, "Engine.execOnce", `case !mayRun:`,
