@@ -7,8 +7,11 @@ import (
 )
 
 // Documents, search and vector sets are part of the engine. In Redis they are modules, and libraries look for their
-// names before they send a command. The versions are those of Redis 8.0: libraries send newer commands to higher ones.
-var builtInModules = []module{{"ReJSON", 80000}, {"search", 80000}, {"vectorset", 1}}
+// names before they send a command. Libraries send newer commands to higher versions, so the versions follow the level.
+var (
+	modulesOfRedis80 = []module{{"ReJSON", 80000}, {"search", 80000}, {"vectorset", 1}}
+	modulesOfRedis84 = []module{{"ReJSON", 80400}, {"search", 80400}, {"vectorset", 1}}
+)
 
 // modulesLevel is that of the engine from which on it has their commands.
 const modulesLevel = 4
@@ -20,10 +23,13 @@ type module struct {
 
 // modules returns the modules whose commands can be used.
 func (e *env) modules() []module {
-	if e.replica.Status().Level < modulesLevel {
+	switch level := e.replica.Status().Level; {
+	case level < modulesLevel:
 		return nil
+	case level == modulesLevel:
+		return modulesOfRedis80
 	}
-	return builtInModules
+	return modulesOfRedis84
 }
 
 var _ = sessionCommand("module|list", 2, engine.Admin|engine.NoScript, func(c *Conn, _ [][]byte, r engine.Reply) {
