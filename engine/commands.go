@@ -43,6 +43,9 @@ func NewCommand(name string, arity int, flags Flags, keys ...KeySpec) *Command {
 // CategoryNames are the ACL categories' names without "@", in the order of the flags.
 var CategoryNames = core.CategoryNames
 
+// Category is the name that version 0.1 had for the ACL categories among the Flags.
+type Category = Flags
+
 // CategoryNamed is the category of a name, 0 if there is none.
 func CategoryNamed(name string) Flags { return core.CategoryNamed(name) }
 

@@ -37,6 +37,7 @@ func incompatibilities(old, today *version) (found []string) {
 		}
 		kept = append(kept, path)
 		compare(old.packages[path], today.packages[path], func(string) bool { return true })
+		found = append(found, changedConstants(old.packages[path], today.packages[path])...)
 	}
 	for _, path := range kept {
 		before := old.packages[path]
@@ -52,6 +53,18 @@ func incompatibilities(old, today *version) (found []string) {
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
+}
+
+// changedConstants returns the constants whose value has changed. apidiff compares no values if the type has moved.
+func changedConstants(before, after *types.Package) (found []string) {
+	for _, name := range before.Scope().Names() {
+		old, wasConstant := before.Scope().Lookup(name).(*types.Const)
+		now, isConstant := after.Scope().Lookup(name).(*types.Const)
+		if wasConstant && isConstant && old.Exported() && old.Val().ExactString() != now.Val().ExactString() {
+			found = append(found, strings.TrimPrefix(before.Path(), modulePath+"/")+": "+name+": value changed")
+		}
+	}
+	return found
 }
 
 var (
@@ -88,6 +101,7 @@ func (v *version) movedTypes(before *types.Package) map[*types.Package][]string 
 // to which unqualified names in the old and in the new type belong.
 func (v *version) isOnlyRenamed(message, oldPath, newPath string) bool {
 	resolve := func(text, path string) string {
+		text = strings.ReplaceAll(text, " any]", "]") // an alias repeats type parameters without their constraint
 		return typeName.ReplaceAllStringFunc(text, func(name string) string {
 			parts, path := typeName.FindStringSubmatch(name), path
 			if parts[1] != "" {
@@ -116,7 +130,7 @@ func TestTypesMayMoveBehindAnAlias(t *testing.T) {
 	old := module(map[string]string{"b": user, "gone": "package gone", "a": `package a
 		type T struct{ Kept Kind; Lost int; Changed int }
 		type Kind int
-		const First Kind = 1
+		const First, Second Kind = 1, 2
 		func New() *T { return nil }
 		func Hidden() {}
 		func (*T) Keeps(Kind) {}
@@ -125,17 +139,17 @@ func TestTypesMayMoveBehindAnAlias(t *testing.T) {
 	today := module(map[string]string{"b": user, "a": `package a
 		import "/a/internal/core"
 		type (T = core.T; Kind = core.Class)
-		const First = core.First
+		const First, Second = core.First, core.Second
 		func New() *T { return nil }`, "a/internal/core": `package core
 		type T struct{ Kept Class; Changed string }
 		type Class int
-		const First Class = 1
+		const First, Second Class = 1, 3
 		func Hidden() {}
 		func (*T) Keeps(Class) {}
 		func (*T) Changes(*T) {}`})
 	want := []string{
 		"a: (*T).Changes: changed from func(Kind) to func(*T)", "a: (*T).Loses: removed", "a: Hidden: removed",
-		"a: T.Changed: changed from int to string", "a: T.Lost: removed", "gone: removed",
+		"a: Second: value changed", "a: T.Changed: changed from int to string", "a: T.Lost: removed", "gone: removed",
 	}
 	if got := incompatibilities(old, today); !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
