@@ -35,8 +35,16 @@ type Counters struct {
 	sampledAt                               time.Duration
 }
 
-// errorCodesMax bounds the number of codes: scripts can reply with any.
-const errorCodesMax = 128
+// Scripts can reply with any code, so the number and the length of codes are bounded.
+const (
+	errorCodesMax     = 128
+	errorCodeBytesMax = 256
+)
+
+// ownErrorCodes are counted even when other codes have reached errorCodesMax, because alerts depend on them.
+var ownErrorCodes = strings.Fields(`UNCERTAIN MASTERDOWN CLUSTERDOWN LOADING TRYAGAIN BUSY MOVED UNBLOCKED NOQUORUM OOM
+	NOSPACE READONLY DENIED NOAUTH WRONGPASS NOPERM ERR WRONGTYPE EXECABORT CROSSSLOT NOSCRIPT NOTBUSY BUSYKEY BUSYGROUP
+	NOGROUP INVALIDOBJ NOPROTO NOREPLY NOSESSION NOONCE TRIMMED COMPACTED SEARCH_INDEX_NOT_FOUND`)
 
 // CountError counts an error reply by its code, the first word.
 func (c *Counters) CountError(reply string) {
@@ -49,9 +57,9 @@ func (c *Counters) CountError(reply string) {
 	if c.errorCodes == nil {
 		c.errorCodes = map[string]*uint64{}
 	}
-	if len(c.errorCodes) < errorCodesMax {
+	if len(c.errorCodes) < errorCodesMax && len(code) <= errorCodeBytesMax || slices.Contains(ownErrorCodes, code) {
 		one := uint64(1)
-		c.errorCodes[code] = &one
+		c.errorCodes[strings.Clone(code)] = &one
 	}
 }
 

@@ -58,6 +58,10 @@ func TestErrorCodes(t *testing.T) {
 	if codes != errorCodesMax || c.Errors != 2*errorCodesMax+1 {
 		t.Errorf("%d codes, %d errors", codes, c.Errors)
 	}
+	c.CountError("OOM command not allowed")
+	if n := c.errorCodes["OOM"]; n == nil || *n != 1 {
+		t.Error("the codes of scripts have displaced OOM")
+	}
 }
 
 // Spikes are bounded, and the graph has the form of Redis' (its own example).

@@ -19,6 +19,7 @@ type rewording struct {
 
 // rewordings lists the newest changes first, so that a text that changed twice is turned back step by step.
 var rewordings = []rewording{
+	{5, "", string(noIndexCode + errNoTarget), string(errNoTarget)},
 	{5, "", string(errNoSession), "NOSESSION This session of ONCE has ended, or is none of this user: " +
 		"ONCE NEW begins one. The command has not run now"},
 	{5, "", string(errNoReply),
@@ -46,6 +47,9 @@ var rewordings = []rewording{
 
 // atLevel returns the error in the words of a feature level.
 func (e Error) atLevel(level int) Error {
+	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < 5 {
+		return Error(strings.TrimSuffix(rest, string(noIndexEnd)))
+	}
 	for _, r := range rewordings {
 		if level >= r.level {
 			break

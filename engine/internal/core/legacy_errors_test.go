@@ -43,6 +43,14 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 			t.Errorf("FT.PROFILE at level %d: got %q, want %q", level, got, want)
 		}
 	}
+	for line, want := range map[string]string{
+		"FT.INFO i": "-i: no such index\r\n", "FT.ALTER i SCHEMA ADD t TAG": "-Unknown index name\r\n",
+	} {
+		const now = "-SEARCH_INDEX_NOT_FOUND Index not found: i: no such index (Unknown index name)\r\n"
+		if old, got := replyAtLevel(t, 4, args(line)), replyAtLevel(t, 5, args(line)); old != want || got != now {
+			t.Errorf("%s: got %q at level 4, and %q at level 5", line, old, got)
+		}
+	}
 	own := [][]byte{[]byte("EVAL"), []byte("return {err=ARGV[1]}"), []byte("0"), []byte(errSwapCut)}
 	if got := replyAtLevel(t, 4, own); got != "-"+string(errSwapCut)+"\r\n" {
 		t.Errorf("a script's own error was changed: %q", got)
