@@ -186,7 +186,7 @@ func TestKeyAsResource(t *testing.T) {
 		`If-Match: "strange"`, "If-Match: W/" + tag} {
 		c.expect(failed, "PUT /kv/a/b", "x", condition)
 	}
-	for _, wrong := range []string{"If-Match: " + tag + ", " + other, "If-Match: b6acb9d84a38ff74", "If-Match:"} {
+	for _, wrong := range []string{"If-Match: " + tag + " " + other, "If-Match: b6acb9d84a38ff74", "If-Match:"} {
 		c.expect("400 ...", "PUT /kv/a/b", "x", wrong)
 	}
 	for _, query := range []string{"ttl=0", "ttl=-1", "ttl=1h", "ttl", "tll=5", "ttl=1&ttl=2",
@@ -208,7 +208,8 @@ func TestKeyAsResource(t *testing.T) {
 	c.expect(`200 {"keys":["empty","l","p","p/a","p/b c","p/d","p0"]}`, "GET /kv", "")
 	c.expect(`200 {"keys":["p/a","p/b c"],"after":"p/b c"}`, "GET /kv/?prefix=p/&limit=2", "")
 	c.expect(`200 {"keys":["p/d"]}`, "GET /kv/?prefix=p/&limit=1&after=p/b+c", "")
-	c.expect(`200 {"keys":["cC9h"],"after":"cC9h"}`, "GET /kv/?prefix=p/&limit=1&after=a", "", inBase64)
+	c.expect(`200 {"keys":["cC9h"],"after":"Zm94dGFpbC1rZXk6cC9h"}`,
+		"GET /kv/?prefix=p/&limit=1&after=a", "", inBase64)
 	c.expect(`200 {"keys":[]}`, "GET /kv/?prefix=%ff%ff", "")
 	c.expect("400 ...", "GET /kv/?limit=10001", "")
 }
@@ -318,17 +319,20 @@ func TestMalformedRequestsEndTheConnection(t *testing.T) {
 	const set, chunks = "POST /set/k HTTP/1.1\r\nHost: x\r\n", "Transfer-Encoding: chunked\r\n"
 	h := newHarness(t, "--client-query-buffer-limit", "1mb")
 	for _, request := range []string{
-		"*1\r\n$4\r\nPING\r\n", "\x16\x03\x01", "\r\nGET /ping HTTP/1.1\r\nHost: x\r\n\r\n",
+		"*1\r\n$4\r\nPING\r\n", "\x16\x03\x01", "\rGET /ping HTTP/1.1\r\nHost: x\r\n\r\n",
 		"GET /ping HTTP/1.1\nHost: x\n\n", "GET /ping HTTP/1.1\r\n\r\n", "GET /ping HTTP/2.0\r\nHost: x\r\n\r\n",
 		"GET  /ping HTTP/1.1\r\nHost: x\r\n\r\n", "GET /get/%4 HTTP/1.1\r\nHost: x\r\n\r\n",
 		"GET /ping HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nv",
 		set + "Host: y\r\n\r\n", set + "A: b\r\n c\r\n\r\n", set + "Content-Length : 1\r\n\r\nv", set + "A: \r\r\n\r\n",
 		set + "Content-Length: 1\r\nContent-Length: 1\r\n\r\nv", set + "Content-Length: +1\r\n\r\nv",
 		set + "Content-Length: 1\r\n" + chunks + "\r\n1\r\nv\r\n0\r\n\r\n", set + "Transfer-Encoding: gzip\r\n\r\n",
-		set + chunks + "\r\n1;x\r\nv\r\n0\r\n\r\n", set + chunks + "\r\n1\r\nvv\r\n0\r\n\r\n",
-		set + chunks + "\r\n1\r\nv\r\n0\r\nA: b\r\n\r\n", set + chunks + "\r\n100001\r\n",
-		set + "Content-Length: 1048577\r\n\r\n", set + "Content-Length: 99999999999999999999\r\n\r\n",
-		set + "A: " + strings.Repeat("a", 32<<10), set + "Content-Range: bytes 1-1/2\r\nContent-Length: 1\r\n\r\nv",
+		set + chunks + "\r\n1;x\nv\r\n0\r\n\r\n", set + chunks + "\r\n1\r\nvv\r\n0\r\n\r\n",
+		set + chunks + "\r\n1\r\nv\r\n0\r\nA : b\r\n\r\n", set + chunks + "\r\n1 \r\nv\r\n0\r\n\r\n",
+		set + chunks + "\r\n1\r\nv\r\n0\r\nA: b\n\r\n", set + chunks + "\r\n1\r\nv\r\n0\r\nIf-Match: *\r\n\r\n",
+		"GET /ping HTTP/1.1\r\nHost: a b\r\n\r\n", "GET /ping HTTP/1.1\r\nHost: a:b\r\n\r\n",
+		"GET http:///ping HTTP/1.1\r\nHost: x\r\n\r\n", "GET http://u@x/ping HTTP/1.1\r\nHost: x\r\n\r\n",
+		"GET ftp://x/ping HTTP/1.1\r\nHost: x\r\n\r\n", "GET http://x/ping HTTP/1.1\r\n\r\n",
+		set + "Content-Range: bytes 1-1/2\r\nContent-Length: 1\r\n\r\nv",
 		set + "cut", set + "Content-Length: 4\r\n\r\ncut", set + chunks + "\r\n4\r\ncut",
 	} {
 		c := h.dialHTTP()

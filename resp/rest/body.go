@@ -22,27 +22,13 @@ type body struct {
 	blob   wire.Blob // instead of pieces, if it has a Buf: the body may become an argument without a copy
 	size   int64
 
-	left   int64 // of the body, or of the present chunk
-	state  chunkState
-	digits int // of the chunk's size
+	left  int64 // of the body, or of the present chunk
+	state chunkState
+	line  chunkLine
 }
 
-// chunkState is what comes next in a body of chunks.
-type chunkState uint8
-
-const (
-	inData chunkState = iota
-	atSize
-	atSizeLF
-	atDataCR
-	atDataLF
-	atLastCR
-	atLastLF
-	atEnd
-)
-
 var (
-	errChunk    = malformed("a chunk is malformed, or has an extension or a trailer")
+	errChunk    = malformed("a chunk or a trailer is malformed")
 	errTooLarge = malformed("the body is larger than client-query-buffer-limit")
 )
 
@@ -60,12 +46,10 @@ func (b *body) isWhole() bool { return b.state == atEnd }
 func (b *body) take(in []byte) (rest []byte, f fault) {
 	for len(in) > 0 && b.state != atEnd {
 		if b.state != inData {
-			if !b.frame(in[0]) {
-				return nil, errChunk
+			if f = b.frame(in[0]); f != "" {
+				return nil, f
 			}
-			if in = in[1:]; b.state == inData && b.size+b.left > b.max {
-				return nil, errTooLarge
-			}
+			in = in[1:]
 			continue
 		}
 		n := min(b.left, int64(len(in)))
@@ -79,32 +63,6 @@ func (b *body) take(in []byte) (rest []byte, f fault) {
 		}
 	}
 	return in, ""
-}
-
-// frame takes a byte around the data of chunks, and reports whether it may be there.
-func (b *body) frame(c byte) bool {
-	const digitsMax = 15
-	want, next := byte('\r'), b.state+1
-	switch b.state {
-	case atSize:
-		if d := hex(c); d >= 0 {
-			b.left, b.digits = b.left<<4|int64(d), b.digits+1
-			return b.digits <= digitsMax
-		}
-		if b.digits == 0 {
-			return false
-		}
-	case atSizeLF:
-		if want, next, b.digits = '\n', inData, 0; b.left == 0 {
-			next = atLastCR
-		}
-	case atDataLF:
-		want, next = '\n', atSize
-	case atLastLF:
-		want = '\n'
-	}
-	b.state = next
-	return c == want
 }
 
 // reserve moves a large body of known length to a Blob, once enough of it has arrived, including fresh bytes that take

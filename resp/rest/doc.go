@@ -5,10 +5,11 @@
 // therefore work as for any client, without code for HTTP. A Front runs on the event loop, because package net/http,
 // with a goroutine for each connection, took ten times the CPU time of a request by the Redis protocol.
 //
-//	head.go      the request line and the headers
-//	body.go      the request body, whole or chunked
+//	head.go      the request line and the headers; target.go has the target and its host
+//	body.go      the request body, whole or chunked; chunks.go has the framing of chunks
 //	auth.go      tokens, and the checks that keep web pages out
-//	plan.go      translating a request into commands; kv.go has those of /kv/
+//	plan.go      translating a request into commands; kv.go and list.go have those of /kv/
+//	condition.go If-Match and If-None-Match
 //	json.go      commands in JSON; commands.go has commands in the Redis protocol
 //	replies.go   reading replies incrementally
 //	results.go   translating replies into JSON; events.go has server-sent events

@@ -193,7 +193,7 @@ func (f *Front) watch(isActive bool) {
 		held += f.body.memory()
 	}
 	if f.x != nil {
-		held += f.x.commands.len() + cap(f.x.out.body) + cap(f.x.list.after)
+		held += f.x.commands.len() + cap(f.x.out.body) + cap(f.x.list.after) + cap(f.x.list.binary)
 	}
 	if f.session != nil && (held != f.held || isActive && f.phase <= phaseBody) {
 		f.held = held
@@ -205,7 +205,7 @@ func (f *Front) watch(isActive bool) {
 func (f *Front) flush(complete bool) (ok bool) {
 	s, out := f.site, &f.x.out
 	out.closes = out.closes || s.host.IsLeaving()
-	f.unsent = out.flush(s.buffer(f.unsent), complete, f.x.isStream(), &s.responses)
+	f.unsent = out.flush(s.buffer(f.unsent), complete, f.x.isStream(), s)
 	if out.begun {
 		s.release(&out.head)
 		s.release(&out.body)

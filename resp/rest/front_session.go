@@ -143,6 +143,7 @@ func (f *Front) lastWord() {
 func (f *Front) last(problem fault) {
 	if f.x == nil {
 		f.x = f.site.newExchange()
+		f.x.out.bare = isHEAD(f.in)
 	}
 	f.x.out.closes = true
 	f.x.refuse(problem)

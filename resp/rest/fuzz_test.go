@@ -3,13 +3,16 @@ package rest
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -20,6 +23,8 @@ var someRequests = []string{
 	"POST / HTTP/1.1\r\nHost: x:1\r\nContent-Length: 08\r\nIf-Match: \t\"a\" \r\n\r\n[\"PING\"]POST /",
 	"PUT /kv/k?ttl=5 HTTP/1.1\r\nhost: x\r\nTransfer-Encoding: chunked\r\n\r\n" +
 		"1\r\na\r\n0a\r\n0123456789\r\n0\r\n\r\nGET /",
+	"PUT http://y:1/kv/k?ttl=5 HTTP/1.1\r\nHost: x\r\nIf-Match: \"a\"\r\nIf-Match: W/\"b\"\r\n" +
+		"Transfer-Encoding: chunked\r\n\r\n1;a=\"b\"\r\na\r\n0\r\nSum: 1\r\n\r\nGET /",
 	"POST /pipeline HTTP/1.0\r\nConnection: keep-alive\r\nContent-Length: 5\r\nIdempotency-Key: s 1\r\n\r\n[[1]]",
 	"GET /kv/?prefix=%ff&after=a+b&limit=3 HTTP/1.1\r\nHost: x\r\nUpstash-Encoding: base64\r\n\r\n",
 }
@@ -29,6 +34,10 @@ var someCommands = []string{
 }
 
 var roomy = Limits{Request: 1 << 20, Argument: 1 << 20}
+
+// stricterInGo matches what RFC 9112 allows and package http refuses: an escape in the host of a target, blanks before
+// a chunk extension, a size with over 16 digits, and empty elements in the list of transfer codings.
+var stricterInGo = regexp.MustCompile(`(?i)://[^/]*[%[]|\n[0-9a-f]+[ \t]+;|\n[0-9a-f]{17}|encoding:.*,`)
 
 // checkRequest holds that what is taken here means the same to package http, and ends at the same byte.
 func checkRequest(t *testing.T, in []byte) {
@@ -48,20 +57,26 @@ func checkRequest(t *testing.T, in []byte) {
 	}
 	reader := bufio.NewReader(bytes.NewReader(in))
 	r, err := http.ReadRequest(reader)
-	if err != nil {
+	if err != nil && stricterInGo.Match(in) {
+		return
+	} else if err != nil {
 		t.Fatalf("%q is taken, and not by package http: %v", in, err)
 	}
 	ours := b.bytes()
 	body, err := io.ReadAll(r.Body)
+	if err != nil && stricterInGo.Match(in) {
+		return
+	}
 	left, _ := io.ReadAll(reader)
 	if err != nil || !bytes.Equal(body, ours) || !bytes.Equal(left, rest) || r.Method != string(h.method) ||
-		r.Close != h.closes || r.URL.RawQuery != string(h.query) || r.Host != string(h.fields[fieldHost]) ||
-		r.URL.Path != string(unescape(nil, h.path, false)) {
+		r.Close != h.closes || r.URL.RawQuery != string(h.query) ||
+		r.Host != string(h.host) && !bytes.Contains(h.host, []byte("%")) ||
+		cmp.Or(r.URL.Path, "/") != string(unescape(nil, h.path, false)) {
 		t.Fatalf("%q is %+v with %q before %q,\nand for package http %+v with %q before %q: %v",
 			in, h, ours, rest, r, body, left, err)
 	}
 	for _, f := range []field{fieldAuthorization, fieldIfMatch, fieldIdempotencyKey, fieldOrigin} {
-		if theirs := r.Header.Get(fieldNames[f]); theirs != string(h.fields[f]) {
+		if theirs := strings.Join(r.Header.Values(fieldNames[f]), ","); theirs != string(h.fields[f]) {
 			t.Fatalf("%q: %s is %q, and %q for package http", in, fieldNames[f], h.fields[f], theirs)
 		}
 	}

@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"math"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -26,14 +27,14 @@ const (
 	fieldContentEncoding
 	fieldContentRange
 	fieldExpect
-	fieldIfMatch
-	fieldIfNoneMatch
 	fieldIdempotencyKey
 	fieldEncoding
 	fieldFormat
 	fieldOrigin
 	fieldFetchSite
 	fieldConnection // from here on, one may be there twice
+	fieldIfMatch
+	fieldIfNoneMatch
 	fieldUserAgent
 	fieldLibrary
 	fieldCount
@@ -41,8 +42,8 @@ const (
 
 var fieldNames = [fieldCount]string{
 	"host", "authorization", "content-length", "transfer-encoding", "content-encoding", "content-range", "expect",
-	"if-match", "if-none-match", "idempotency-key", "upstash-encoding", "upstash-response-format", "origin",
-	"sec-fetch-site", "connection", "user-agent", "upstash-telemetry-sdk",
+	"idempotency-key", "upstash-encoding", "upstash-response-format", "origin",
+	"sec-fetch-site", "connection", "if-match", "if-none-match", "user-agent", "upstash-telemetry-sdk",
 }
 
 // fieldsBySize has the fields by the length of their names.
@@ -56,6 +57,7 @@ var fieldsBySize = func() (by [32][]field) {
 // head is the head of a request. It refers to the bytes that it was parsed from.
 type head struct {
 	method, path, query []byte
+	scheme, host        []byte             // of an absolute target; otherwise host is the Host header
 	fields              [fieldCount][]byte // nil: it is not there
 
 	old     bool  // HTTP/1.0
@@ -93,7 +95,10 @@ func headEnd(b []byte, from int) (size int, f fault) {
 		i := bytes.IndexByte(b[at:min(len(b), headMax)], '\n')
 		switch at += i + 1; {
 		case i < 0 && len(b) >= headMax:
-			return 0, malformed("the request headers exceed 32 KiB: send long commands in the body")
+			if bytes.IndexByte(b[:headMax], '\n') < 0 {
+				return 0, errLongTarget
+			}
+			return 0, errLongHead
 		case i < 0:
 			return 0, ""
 		case b[at-2] != '\r':
@@ -105,6 +110,14 @@ func headEnd(b []byte, from int) (size int, f fault) {
 		}
 	}
 }
+
+var (
+	errLongTarget     = malformed("the URL exceeds 32 KiB: send long commands in the body")
+	errLongHead       = malformed("the request headers exceed 32 KiB: send long commands in the body")
+	errTransferCoding = malformed("chunked is the only supported transfer-encoding")
+	errContentCoding  = malformed("compressed bodies are not supported")
+	errExpect         = malformed("expect must be 100-continue")
+)
 
 var errNoHTTP = malformed("this port serves HTTP/1.1; use port for the Redis protocol, " +
 	"and check whether the node expects TLS")
@@ -124,7 +137,7 @@ func (h *head) parse(b []byte) fault {
 		}
 		value := trim(line[n+1:])
 		for _, c := range value {
-			if c < ' ' && c != '\t' || c == 0x7f {
+			if isControl(c) {
 				return malformed("a header has a control character")
 			}
 		}
@@ -134,16 +147,27 @@ func (h *head) parse(b []byte) fault {
 			h.closes, keeps = h.closes || lists(value, "close"), keeps || lists(value, "keep-alive")
 		case h.has(f) && f < fieldConnection:
 			return malformed(fieldNames[f] + " appears twice")
+		case h.has(f) && (f == fieldIfMatch || f == fieldIfNoneMatch):
+			h.fields[f] = append(append(h.fields[f], ','), value...)
 		default:
-			h.fields[f] = value
+			h.fields[f] = value[:len(value):len(value)] // so that appending does not overwrite the input
 		}
 	}
 	h.closes = h.closes || h.old && !keeps
 	if !h.old && !h.has(fieldHost) {
 		return malformed("the Host header is missing")
 	}
+	if !isAuthority(h.fields[fieldHost]) {
+		return malformed("the Host header is not a host with an optional port")
+	}
+	if h.scheme == nil {
+		h.host = h.fields[fieldHost]
+	}
 	return h.parseFrame()
 }
+
+// isControl reports whether a byte is forbidden in the value of a field.
+func isControl(c byte) bool { return c < ' ' && c != '\t' || c == 0x7f }
 
 func nextLine(b []byte) (line, rest []byte) {
 	i := bytes.IndexByte(b, '\n')
@@ -187,45 +211,49 @@ func (h *head) parseFirst(line []byte) fault {
 	n := token(line)
 	target, version, _ := bytes.Cut(line[min(n+1, len(line)):], []byte(" "))
 	h.method, h.old = line[:n], string(version) == "HTTP/1.0"
-	if !h.old && string(version) != "HTTP/1.1" || line[n] != ' ' {
+	minor, isOne := bytes.CutPrefix(version, []byte("HTTP/1.")) // a later minor version counts as 1.1
+	if !isOne || len(minor) != 1 || minor[0]-'0' > 9 || line[n] != ' ' {
 		return errNoHTTP
 	}
-	if len(target) == 0 || target[0] != '/' {
-		return malformed("the path does not begin with /")
-	}
-	for i, c := range target {
-		badEscape := c == '%' && (i+2 >= len(target) || hex(target[i+1])|hex(target[i+2]) < 0)
-		if c <= ' ' || c == 0x7f || c == '#' || badEscape {
-			return malformed("the path has a character that must be written as % and two hexadecimal digits")
-		}
-	}
-	h.path, h.query, _ = bytes.Cut(target, []byte("?"))
-	return ""
+	return h.parseTarget(target)
 }
 
 // parseFrame finds out where the body ends.
 func (h *head) parseFrame() fault {
 	switch length := h.fields[fieldContentLength]; {
 	case h.has(fieldTransferEncoding):
-		if h.chunked = true; length != nil || h.old || !engine.EqualFold(h.fields[fieldTransferEncoding], "chunked") {
+		codings := bytes.Trim(h.fields[fieldTransferEncoding], ", \t")
+		last := trim(codings[bytes.LastIndexByte(codings, ',')+1:])
+		if h.chunked = true; length != nil || h.old || !engine.EqualFold(last, "chunked") {
 			return malformed("transfer-encoding must be chunked, in HTTP/1.1 and without content-length")
 		}
+		if len(last) < len(codings) {
+			return errTransferCoding
+		}
 	case length != nil:
+		if !isDigits(length) || len(length) == 0 {
+			return malformed("content-length is not a number")
+		}
 		var ok bool
 		if h.length, ok = decimal(length); !ok {
-			return malformed("content-length is not a number")
+			return errTooLarge
 		}
 	}
 	switch {
 	case h.hasBody() && (h.is("GET") || h.is("HEAD") || h.is("DELETE")):
 		return malformed("only POST and PUT have a body")
-	case h.has(fieldContentRange),
-		h.has(fieldContentEncoding) && !engine.EqualFold(h.fields[fieldContentEncoding], "identity"):
-		return malformed("partial and compressed bodies are not supported")
+	case h.has(fieldContentRange):
+		return malformed("partial bodies are not supported")
+	case h.has(fieldContentEncoding) && !engine.EqualFold(h.fields[fieldContentEncoding], "identity"):
+		return errContentCoding
 	case h.has(fieldExpect) && !engine.EqualFold(h.fields[fieldExpect], "100-continue"):
-		return malformed("expect must be 100-continue")
+		return errExpect
 	}
 	return ""
+}
+
+func isDigits(b []byte) bool {
+	return !slices.ContainsFunc(b, func(c byte) bool { return c-'0' > 9 })
 }
 
 // decimal reads digits, and nothing else.
@@ -248,38 +276,4 @@ func hex(c byte) int {
 		return int(c|0x20-'a') + 10
 	}
 	return -1
-}
-
-// unescape appends a piece of the target with its bytes in the place of %XX. In a query, + is a space.
-func unescape(dst, b []byte, inQuery bool) []byte {
-	for i := 0; i < len(b); i++ {
-		switch c := b[i]; {
-		case c == '%':
-			dst = append(dst, byte(hex(b[i+1])<<4|hex(b[i+2])))
-			i += 2
-		case c == '+' && inQuery:
-			dst = append(dst, ' ')
-		default:
-			dst = append(dst, c)
-		}
-	}
-	return dst
-}
-
-// parameter is a piece of a query, still escaped.
-type parameter struct {
-	name, value []byte
-	hasValue    bool
-}
-
-// nextParameter returns the first one of a query that is not empty. rest is nil after the last.
-func nextParameter(query []byte) (p parameter, rest []byte, ok bool) {
-	for len(query) > 0 {
-		var piece []byte
-		if piece, query, _ = bytes.Cut(query, []byte("&")); len(piece) > 0 {
-			p.name, p.value, p.hasValue = bytes.Cut(piece, []byte("="))
-			return p, query, true
-		}
-	}
-	return p, nil, false
 }

@@ -21,12 +21,10 @@ func (h *head) key() (key []byte, isKV bool) {
 }
 
 const (
-	errNoKey      fault = "ERR there is no such key"
-	errCondition  fault = "ERR the key does not meet the condition"
-	errConditions fault = `ERR a write takes If-Match or If-None-Match with * or one "TAG", and DELETE only the first`
+	errNoKey fault = "ERR there is no such key"
 
-	listUsual = 1000
-	listMax   = 10_000
+	digestSize = 16
+	hexDigits  = "0123456789abcdef"
 )
 
 func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
@@ -49,7 +47,7 @@ func (r *planner) planKey(p *plan, h *head, key, body []byte) fault {
 	key = r.unescaped(key, false)
 	if h.is("GET") || h.is("HEAD") {
 		p.kind = kindGet
-		p.ifMatch, p.noneMatch = bytes.Clone(h.fields[fieldIfMatch]), bytes.Clone(h.fields[fieldIfNoneMatch])
+		p.conditions = parseConditions(bytes.Clone(h.fields[fieldIfMatch]), bytes.Clone(h.fields[fieldIfNoneMatch]))
 		r.word("GETMETA")
 		r.words = append(r.words, key)
 		p.commands.command(r.words...)
@@ -77,49 +75,31 @@ func (r *planner) planPut(p *plan, h *head, key, value, ttl []byte) fault {
 		r.word("EX")
 		r.words = append(r.words, ttl)
 	}
-	match, noneMatch := h.fields[fieldIfMatch], h.fields[fieldIfNoneMatch]
-	switch {
-	case match != nil && noneMatch != nil:
-		return errConditions
-	case string(match) == "*":
-		r.word("XX")
-	case match != nil:
-		return r.addDigest("IFDEQ", match, errCondition)
-	case string(noneMatch) == "*":
-		r.word("NX")
-	case noneMatch != nil:
-		return r.addDigest("IFDNE", bytes.TrimPrefix(noneMatch, []byte("W/")), "")
-	}
-	return ""
+	option, digests, f := h.writeCondition()
+	r.addCondition(option, digests)
+	return f
 }
 
 func (r *planner) planDelete(p *plan, h *head, key []byte) fault {
-	match := h.fields[fieldIfMatch]
-	if p.kind, p.ifMatch = kindDelete, bytes.Clone(match); h.has(fieldIfNoneMatch) {
-		return errConditions
-	}
-	if match == nil || string(match) == "*" {
+	option, digests, f := h.writeCondition()
+	if p.kind, p.mustExist = kindDelete, h.has(fieldIfMatch); digests == nil {
 		r.word("DEL")
 		r.words = append(r.words, key)
-		return ""
+		return f
 	}
 	r.word("DELEX")
 	r.words = append(r.words, key)
-	return r.addDigest("IFDEQ", match, errCondition)
+	r.addCondition(option, digests)
+	return f
 }
 
-// addDigest adds a condition for one tag. strange is the result for a tag that no value has.
-func (r *planner) addDigest(condition string, tag []byte, strange fault) fault {
-	const size = 16
-	if bytes.Count(tag, []byte(`"`)) != 2 || tag[len(tag)-1] != '"' {
-		return errConditions
+func (r *planner) addCondition(option string, digests []byte) {
+	if option != "" {
+		r.word(option)
 	}
-	if len(tag) != size+2 || tag[0] != '"' || len(bytes.Trim(tag[1:size+1], "0123456789abcdef")) > 0 {
-		return strange
+	if digests != nil {
+		r.words = append(r.words, digests)
 	}
-	r.word(condition)
-	r.words = append(r.words, tag[1:size+1])
-	return ""
 }
 
 // digestOf is DIGEST.
@@ -134,47 +114,10 @@ func digestOf(value []byte) uint64 {
 	return h.Sum64()
 }
 
-// planList asks for one key more than the limit, which shows whether there is another page.
-func (r *planner) planList(p *plan, h *head) fault {
-	var prefix, after []byte
-	p.kind, p.limit = kindList, listUsual
-	for q, rest, ok := nextParameter(h.query); ok; q, rest, ok = nextParameter(rest) {
-		switch string(q.name) {
-		case tokenParameter:
-		case "prefix":
-			prefix = unescape(nil, q.value, true)
-		case "after":
-			after = unescape([]byte("("), q.value, true)
-		case "limit":
-			n, _ := decimal(q.value)
-			if p.limit = int(n); n < 1 || n > listMax {
-				return "ERR limit must be a number from 1 to 10000"
-			}
-		default:
-			return "ERR the query parameters of a list are prefix, after and limit"
-		}
-	}
-	from, to := append([]byte("["), prefix...), []byte("+")
-	if after != nil && bytes.Compare(after[1:], prefix) >= 0 {
-		from = after
-	}
-	for n := len(prefix); n > 0; n-- {
-		if prefix[n-1] < 0xff { // the first key that does not have the prefix
-			to = append(append([]byte("("), prefix[:n-1]...), prefix[n-1]+1)
-			break
-		}
-	}
-	r.word("RANGE")
-	r.words = append(r.words, from, to)
-	r.word("COUNT", strconv.Itoa(p.limit+1))
-	p.commands.command(r.words...)
-	return ""
-}
-
 // keyReplies makes the response for a key.
 type keyReplies struct {
 	*exchange
-	tag  [16]byte
+	tag  [digestSize]byte
 	got  int   // bytes of it
 	ttl  int64 // in milliseconds; negative: it has none
 	sent bool  // the text that comes is the body
@@ -186,23 +129,23 @@ func (k *keyReplies) value(v *value) {
 	switch {
 	case v.kind == '-':
 		k.refuse(fault(v.line))
-	case v.isNull() && k.kind == kindGet && k.ifMatch == nil:
+	case v.isNull() && k.kind == kindGet: // a precondition does not apply to a request that fails without it
 		k.refuse(errNoKey)
-	case v.isNull(), k.kind == kindDelete && k.ifMatch != nil && v.n == 0:
+	case v.isNull(), k.mustExist && v.n == 0:
 		k.refuse(errCondition)
 	case k.kind != kindGet:
 		if k.out.begin(204, ""); k.kind == kindPut {
 			for i := range k.tag {
-				k.tag[i] = "0123456789abcdef"[k.digest>>(60-4*i)&15]
+				k.tag[i] = hexDigits[k.digest>>(60-4*i)&15]
 			}
 			k.addTag()
 		}
 	case v.depth == 0, v.index == 0:
 	case v.index == 1:
 		k.ttl = v.n
-	case k.ifMatch != nil && !k.isListed(k.ifMatch, false):
+	case k.match.present && !k.match.matches(k.tag[:]):
 		k.refuse(errCondition)
-	case k.noneMatch != nil && k.isListed(k.noneMatch, true):
+	case k.noneMatch.matches(k.tag[:]):
 		k.out.begin(304, "")
 		k.addTag()
 	default:
@@ -221,19 +164,6 @@ func (k *keyReplies) addTag() {
 	k.out.head = h
 }
 
-// isListed reports whether the value has one of some tags. weak: those with W/ count, too.
-func (k *keyReplies) isListed(tags []byte, weak bool) bool {
-	for tag := range bytes.SplitSeq(tags, []byte(",")) {
-		if tag = trim(tag); weak {
-			tag = bytes.TrimPrefix(tag, []byte("W/"))
-		}
-		if string(tag) == "*" || string(tag) == `"`+string(k.tag[:])+`"` {
-			return true
-		}
-	}
-	return false
-}
-
 func (k *keyReplies) text(p []byte) {
 	if k.got += copy(k.tag[k.got:], p); k.sent && !k.out.bare {
 		k.out.body = append(k.out.body, p...)
@@ -242,53 +172,3 @@ func (k *keyReplies) text(p []byte) {
 
 func (k *keyReplies) textEnd()     {}
 func (k *keyReplies) arrayEnd(int) {}
-
-// listReplies makes a page of keys of the reply to RANGE.
-type listReplies struct {
-	*exchange
-	keys  int    // of the reply
-	index int    // of the key that comes
-	after []byte // the last key of a page that is not the last, in JSON
-}
-
-func (l *listReplies) value(v *value) {
-	switch l.index = v.index; {
-	case v.kind == '-':
-		l.refuse(fault(v.line))
-	case v.depth == 0:
-		l.out.begin(200, typeJSON)
-		l.out.body, l.keys = append(l.out.body, `{"keys":[`...), int(v.n)
-	case l.index < l.limit:
-		if l.index > 0 {
-			l.out.body = append(l.out.body, ',')
-		}
-		l.add(append(l.out.body, '"'))
-	}
-}
-
-// add makes body the body, which was longer before.
-func (l *listReplies) add(body []byte) {
-	if l.index == l.limit-1 && l.keys > l.limit {
-		l.after = append(l.after, body[len(l.out.body):]...)
-	}
-	l.out.body = body
-}
-
-func (l *listReplies) text(p []byte) {
-	if l.index < l.limit {
-		l.add(l.encoder.add(l.out.body, p))
-	}
-}
-
-func (l *listReplies) textEnd() {
-	if l.index < l.limit {
-		l.add(append(l.encoder.end(l.out.body), '"'))
-	}
-}
-
-func (l *listReplies) arrayEnd(int) {
-	if l.out.body = append(l.out.body, ']'); l.after != nil {
-		l.out.body = append(append(l.out.body, `,"after":`...), l.after...)
-	}
-	l.out.body = append(l.out.body, '}')
-}

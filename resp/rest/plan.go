@@ -33,9 +33,10 @@ type plan struct {
 	once        bool // ONCE has a place in the reply to EXEC
 
 	// Of /kv/.
-	digest             uint64 // of what PUT stores
-	ifMatch, noneMatch []byte // lists of tags; nil: no condition
-	limit              int    // of a list
+	digest     uint64 // of what PUT stores
+	conditions        // of a read
+	mustExist  bool   // DELETE fails if it removes nothing
+	limit      int    // of a list
 }
 
 // planner makes plans. It keeps its memory for the next one.
@@ -97,6 +98,9 @@ func (r *planner) plan(p *plan, h *head, body []byte) (f fault) {
 	}
 	if key, isKV := h.key(); isKV {
 		return r.planKey(p, h, key, body)
+	}
+	if f = h.checkCommand(); f != "" {
+		return f
 	}
 	if f = r.beginOnce(h); f != "" {
 		return f

@@ -20,8 +20,22 @@ func statusOf(f fault) int {
 		return 404
 	case errMethod:
 		return 405
-	case errCondition:
+	case errCondition, errNoTag:
 		return 412
+	case errTooLarge, errLong:
+		return 413
+	case errLongTarget:
+		return 414
+	case errContentCoding:
+		return 415
+	case errExpect:
+		return 417
+	case errNeedsTLS:
+		return 421
+	case errLongHead:
+		return 431
+	case errTransferCoding:
+		return 501
 	}
 	switch code, _, _ := strings.Cut(string(f), " "); code {
 	case "NOAUTH", "WRONGPASS":
@@ -49,7 +63,7 @@ func statusLine(status int) string {
 	case 304:
 		return "304 Not Modified\r\n"
 	case 401:
-		return "401 Unauthorized\r\nWWW-Authenticate: Bearer\r\n"
+		return "401 Unauthorized\r\n"
 	case 403:
 		return "403 Forbidden\r\n"
 	case 404:
@@ -60,6 +74,20 @@ func statusLine(status int) string {
 		return "409 Conflict\r\n"
 	case 412:
 		return "412 Precondition Failed\r\n"
+	case 413:
+		return "413 Content Too Large\r\n"
+	case 414:
+		return "414 URI Too Long\r\n"
+	case 415:
+		return "415 Unsupported Media Type\r\nAccept-Encoding: identity\r\n"
+	case 417:
+		return "417 Expectation Failed\r\n"
+	case 421:
+		return "421 Misdirected Request\r\n"
+	case 431:
+		return "431 Request Header Fields Too Large\r\n"
+	case 501:
+		return "501 Not Implemented\r\n"
 	case 503:
 		return "503 Service Unavailable\r\nRetry-After: 1\r\n"
 	case 504:
@@ -73,6 +101,7 @@ type response struct {
 	old    bool // the client speaks HTTP/1.0
 	bare   bool // it has asked by HEAD
 	closes bool // the connection ends after it
+	ofPage bool // a web page may have sent the request
 
 	status     int    // 0: not known yet
 	head, body []byte // head lacks the fields that say where body ends
@@ -85,6 +114,12 @@ type response struct {
 // begin begins the response, or begins it anew. Further fields may be appended to its head.
 func (r *response) begin(status int, contentType string) {
 	h := append(append(r.head[:0], "HTTP/1.1 "...), statusLine(status)...)
+	if status == 401 {
+		if !r.ofPage { // a browser would open a login dialog, for a password that errPage then refuses
+			h = append(h, "WWW-Authenticate: Basic realm=\"Foxtail\", charset=\"UTF-8\"\r\n"...)
+		}
+		h = append(h, "WWW-Authenticate: Bearer realm=\"Foxtail\"\r\n"...)
+	}
 	if contentType != "" {
 		h = append(append(append(h, "Content-Type: "...), contentType...), "\r\n"...)
 	}
@@ -92,14 +127,13 @@ func (r *response) begin(status int, contentType string) {
 	r.status, r.length, r.body = status, -1, r.body[:0]
 }
 
-// flush appends what can leave to dst. count is that of all responses.
-func (r *response) flush(dst []byte, complete, isStream bool, count *uint64) []byte {
+// flush appends what can leave to dst.
+func (r *response) flush(dst []byte, complete, isStream bool, s *Site) []byte {
 	if !r.begun {
 		if r.status == 0 || !complete && !isStream && len(r.body) < gatherMax {
 			return dst
 		}
-		*count++
-		dst = r.appendHead(dst, complete, *count)
+		dst = r.appendHead(dst, complete, s)
 	}
 	switch {
 	case r.bare:
@@ -115,9 +149,11 @@ func (r *response) flush(dst []byte, complete, isStream bool, count *uint64) []b
 	return dst
 }
 
-func (r *response) appendHead(dst []byte, complete bool, number uint64) []byte {
+func (r *response) appendHead(dst []byte, complete bool, s *Site) []byte {
+	dst = append(append(dst, r.head...), s.dateField()...)
+	s.responses++
 	// Libraries send the token back to see their own writes. Here, every read does.
-	dst = strconv.AppendUint(append(append(dst, r.head...), "Upstash-Sync-Token: "...), number, 36)
+	dst = strconv.AppendUint(append(dst, "Upstash-Sync-Token: "...), s.responses, 36)
 	if r.begun = true; complete && r.length < 0 {
 		r.length = int64(len(r.body))
 	}

@@ -60,6 +60,18 @@ type Host interface {
 	Background(work, done func())
 }
 
+// WallHost is a Host that knows the time of day. Only then do responses have a Date.
+type WallHost interface {
+	Host
+	UnixMs() int64
+}
+
+// TLSHost is a Host that knows whether its connections use TLS. Without TLS, a target with https:// is refused.
+type TLSHost interface {
+	Host
+	UsesTLS() bool
+}
+
 // Site is what all Fronts of a server share. It belongs to the loop.
 type Site struct {
 	host Host
@@ -71,6 +83,8 @@ type Site struct {
 	buffers   [][]byte
 	exchanges []*exchange
 	responses uint64
+	date      []byte // the Date field
+	dateOf    int64  // its Unix time
 
 	woken, going     []*Front // they can go on without news of their sockets
 	streams, endings timers
@@ -107,6 +121,19 @@ func (s *Site) turn(now time.Duration) turn.Wake {
 	clear(s.going)
 	s.going = s.going[:0]
 	return turn.At(min(s.streams.run(now, (*Front).comment), s.endings.run(now, (*Front).lookAtEnd)))
+}
+
+// dateField returns the line with the Date of a response.
+func (s *Site) dateField() []byte {
+	clock, ok := s.host.(WallHost)
+	if !ok {
+		return nil
+	}
+	if now := clock.UnixMs() / 1000; now != s.dateOf || s.date == nil {
+		s.date = time.Unix(now, 0).UTC().AppendFormat(append(s.date[:0], "Date: "...), "Mon, 02 Jan 2006 15:04:05")
+		s.date, s.dateOf = append(s.date, " GMT\r\n"...), now
+	}
+	return s.date
 }
 
 // timers are Fronts that wait, each for equally long.

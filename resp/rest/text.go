@@ -7,7 +7,8 @@ import (
 
 // encoder writes a string that comes in pieces, for between the quotes of JSON.
 type encoder struct {
-	base64 bool // else bytes that are no UTF-8 become U+FFFD
+	base64   bool // else bytes that are no UTF-8 become U+FFFD
+	replaced bool // that has happened
 
 	rest [utf8.UTFMax]byte // of the last piece, which can't be written alone
 	n    int
@@ -30,7 +31,7 @@ func (e *encoder) write(dst, p []byte) []byte {
 	if e.base64 {
 		dst = base64.StdEncoding.AppendEncode(dst, p[:n])
 	} else {
-		dst, n = appendEscaped(dst, p, false)
+		dst, n = e.escape(dst, p, false)
 	}
 	e.n = copy(e.rest[:], p[n:])
 	return dst
@@ -42,14 +43,14 @@ func (e *encoder) end(dst []byte) []byte {
 	if e.n = 0; e.base64 {
 		return base64.StdEncoding.AppendEncode(dst, rest)
 	}
-	dst, _ = appendEscaped(dst, rest, true)
+	dst, _ = e.escape(dst, rest, true)
 	return dst
 }
 
 var escaped = [utf8.RuneSelf]byte{'"': '"', '\\': '\\', '\n': 'n', '\r': 'r', '\t': 't'}
 
-// appendEscaped appends n bytes of p: all, or all but the beginning of a character if more may follow.
-func appendEscaped(dst, p []byte, isLast bool) (_ []byte, n int) {
+// escape appends n bytes of p: all, or all but the beginning of a character if more may follow.
+func (e *encoder) escape(dst, p []byte, isLast bool) (_ []byte, n int) {
 	for n < len(p) {
 		from := n
 		for n < len(p) && isPlain[p[n]] {
@@ -69,7 +70,7 @@ func appendEscaped(dst, p []byte, isLast bool) (_ []byte, n int) {
 		default:
 			var r rune
 			r, size = utf8.DecodeRune(p[n:])
-			dst = utf8.AppendRune(dst, r)
+			dst, e.replaced = utf8.AppendRune(dst, r), e.replaced || size == 1
 		}
 		n += size
 	}
@@ -78,6 +79,6 @@ func appendEscaped(dst, p []byte, isLast bool) (_ []byte, n int) {
 
 // appendError appends an error as an object.
 func appendError(dst, text []byte) []byte {
-	dst, _ = appendEscaped(append(dst, `{"error":"`...), text, true)
+	dst, _ = new(encoder).escape(append(dst, `{"error":"`...), text, true)
 	return append(dst, `"}`...)
 }

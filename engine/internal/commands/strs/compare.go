@@ -15,15 +15,15 @@ import (
 
 // expected is the condition of SET and DELEX. The zero value is none.
 type expected struct {
-	word string // IFEQ, IFNE, IFDEQ, IFDNE; in lower case
+	word string // IFEQ, IFNE, IFDEQ, IFDNE, IFDIN, IFDNOTIN; in lower case
 	arg  []byte
 }
 
 // parse reads a condition whose argument follows, and reports whether it was one.
-func (x *expected) parse(word, arg []byte) bool {
-	for _, w := range []string{"ifeq", "ifne", "ifdeq", "ifdne"} {
-		if core.EqualFold(word, w) {
-			*x = expected{w, arg}
+func (x *expected) parse(word, arg []byte, level int) bool {
+	for _, w := range []string{"ifeq", "ifne", "ifdeq", "ifdne", "ifdin", "ifdnotin"} {
+		if found := (expected{w, arg}); core.EqualFold(word, w) && (level >= 5 || !found.isList()) {
+			*x = found
 			return true
 		}
 	}
@@ -32,13 +32,52 @@ func (x *expected) parse(word, arg []byte) bool {
 
 const errDigest core.Error = "ERR digest must be exactly 16 hexadecimal characters"
 
+// isList reports whether the argument is a comma-separated list of digests. The entity tags of an HTTP request need
+// these conditions, because a write must check all tags atomically.
+func (x *expected) isList() bool { return x.word == "ifdin" || x.word == "ifdnotin" }
+
+const (
+	noDigest = "none"   // stands for a missing key in a list of digests
+	listMax  = 64 << 10 // bytes of a list, which is therefore cheap to scan
+)
+
 // isValid reports whether the argument can be what the condition compares.
 func (x *expected) isValid() bool {
-	if x.word != "ifdeq" && x.word != "ifdne" {
-		return true
+	if !x.isList() {
+		return x.word != "ifdeq" && x.word != "ifdne" || isDigest(x.arg)
 	}
-	_, err := hex.DecodeString(string(x.arg))
-	return err == nil && len(x.arg) == digestSize
+	if len(x.arg) > listMax {
+		return false
+	}
+	for item := range bytes.SplitSeq(x.arg, []byte(",")) {
+		if !isDigest(item) && !core.EqualFold(item, noDigest) {
+			return false
+		}
+	}
+	return true
+}
+
+func isDigest(text []byte) bool {
+	if len(text) != digestSize {
+		return false
+	}
+	_, err := hex.DecodeString(string(text))
+	return err == nil
+}
+
+// lists reports whether the list has the digest of a string, or noDigest if the string was not found.
+func (x *expected) lists(c *core.Call, val []byte, found bool) bool {
+	wanted := []byte(noDigest)
+	if found {
+		wanted = digest(c, val)
+	}
+	c.Did(len(x.arg) / digestSize)
+	for item := range bytes.SplitSeq(x.arg, []byte(",")) {
+		if bytes.EqualFold(item, wanted) {
+			return true
+		}
+	}
+	return false
 }
 
 // holds reports whether a string, if there is one, is as expected.
@@ -52,6 +91,8 @@ func (x *expected) holds(c *core.Call, val []byte, found bool) bool {
 		return found && bytes.EqualFold(digest(c, val), x.arg)
 	case "ifdne":
 		return !found || !bytes.EqualFold(digest(c, val), x.arg)
+	case "ifdin", "ifdnotin":
+		return x.lists(c, val, found) == (x.word == "ifdin")
 	}
 	return true
 }
@@ -128,7 +169,7 @@ func cmdDelex(c *core.Call) {
 	switch {
 	case len(c.Args) == 2:
 		c.DeleteKeys()
-	case len(c.Args) != 4 || !x.parse(c.Args[2], c.Args[3]):
+	case len(c.Args) != 4 || !x.parse(c.Args[2], c.Args[3], c.Level()):
 		c.Err(core.ErrSyntax)
 	case !x.isValid():
 		c.Err(errDigest)
@@ -143,7 +184,10 @@ func deleteIf(c *core.Call, x expected) {
 	if !ok || !core.Affords(c, len(val)/core.BytesPerStep) {
 		return
 	}
-	if !found || !x.holds(c, val, true) {
+	if holds := x.holds(c, val, found); !holds && x.isList() {
+		c.Null()
+		return
+	} else if !holds || !found {
 		c.Int(0)
 		return
 	}

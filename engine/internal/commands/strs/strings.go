@@ -28,7 +28,7 @@ func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 		case core.EqualFold(a, "get") && !getex:
 			o.get = true
 		case !getex && !o.nx && !o.xx && o.when.word == "" && c.Level() >= 2 &&
-			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1]):
+			i+1 < len(c.Args) && o.when.parse(a, c.Args[i+1], c.Level()):
 			i++
 		case core.EqualFold(a, "keepttl") && o.expire == core.ExpireNone && !getex:
 			o.keepTTL = true
@@ -59,7 +59,7 @@ var _ = core.Register("set", -3, core.Write|core.DenyOOM|core.Cheap|core.CatStri
 
 func setKeyFlags(args [][]byte) core.KeyFlags {
 	for i := 3; i < len(args); i++ {
-		if core.EqualFold(args[i], "get") || i+1 < len(args) && new(expected).parse(args[i], nil) {
+		if core.EqualFold(args[i], "get") || i+1 < len(args) && new(expected).parse(args[i], nil, core.Level) {
 			return core.KeyRW | core.KeyAccess | core.KeyUpdate
 		}
 	}

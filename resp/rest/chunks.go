@@ -1,0 +1,107 @@
+package rest
+
+// chunkState is what comes next in a body of chunks (RFC 9112, 7.1).
+type chunkState uint8
+
+const (
+	inData chunkState = iota
+	atSize
+	inSize
+	afterSize // blanks, which an extension must follow
+	inExtension
+	atSizeLF
+	atDataCR
+	atDataLF
+	inTrailerName
+	inTrailerValue
+	atTrailerLF
+	atLastLF
+	atEnd
+)
+
+// chunkLine is the state of a size line, or of the trailer section. Extensions and trailers are checked and discarded.
+type chunkLine struct {
+	size     int   // bytes so far; at most headMax
+	extended int64 // bytes of all extensions, which count towards the limit of the body
+
+	name     [len("if-none-match")]byte // the beginning of a trailer's name
+	nameSize int
+}
+
+var errLateCondition = malformed("If-Match and If-None-Match must be headers, not trailers")
+
+// frame takes a byte around the data of chunks.
+func (b *body) frame(c byte) fault {
+	if b.line.size++; b.line.size > headMax {
+		return errLongHead
+	}
+	switch {
+	case b.state < atSizeLF:
+		return b.frameSize(c)
+	case b.state == atSizeLF && c == '\n':
+		if b.state, b.line.size = inData, 0; b.left == 0 {
+			b.state = inTrailerName
+		}
+	case b.state == atDataLF && c == '\n':
+		b.state = atSize
+	case b.state == inTrailerName:
+		return b.frameTrailerName(c)
+	case b.state == inTrailerValue && !isControl(c):
+	case b.state == atTrailerLF && c == '\n':
+		b.state = inTrailerName
+	case (b.state == atDataCR || b.state == inTrailerValue) && c == '\r', b.state == atLastLF && c == '\n':
+		b.state++
+	default:
+		return errChunk
+	}
+	return ""
+}
+
+// frameSize takes a byte of the line before a chunk. The line ends only with CR LF, also inside quotes (H3).
+func (b *body) frameSize(c byte) fault {
+	room := b.max - b.size - b.line.extended
+	switch digit := int64(hex(c)); {
+	case b.state <= inSize && digit >= 0:
+		if b.left > room>>4 {
+			return errTooLarge
+		}
+		b.state, b.left = inSize, b.left<<4|digit
+	case b.state == atSize:
+		return errChunk
+	case c == '\r' && b.state != afterSize:
+		b.state = atSizeLF
+	case b.state == inExtension && !isControl(c), c == ';':
+		b.state = inExtension
+		b.line.extended++
+	case c == ' ' || c == '\t':
+		b.state = afterSize
+	default:
+		return errChunk
+	}
+	if b.left > room {
+		return errTooLarge
+	}
+	return ""
+}
+
+func (b *body) frameTrailerName(c byte) fault {
+	switch l := &b.line; {
+	case isToken[c]:
+		if l.nameSize < len(l.name) {
+			l.name[l.nameSize] = c
+		}
+		l.nameSize++
+	case c == '\r' && l.nameSize == 0:
+		b.state = atLastLF
+	case c == ':' && l.nameSize > 0:
+		if l.nameSize <= len(l.name) {
+			if f := fieldNamed(l.name[:l.nameSize]); f == fieldIfMatch || f == fieldIfNoneMatch {
+				return errLateCondition
+			}
+		}
+		b.state, l.nameSize = inTrailerValue, 0
+	default:
+		return errChunk
+	}
+	return ""
+}

@@ -1,0 +1,127 @@
+package rest
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Preconditions (RFC 9110, 13). No resource has a modification date or serves ranges, so the RFC requires that
+// If-Modified-Since, If-Unmodified-Since and If-Range are ignored.
+
+const (
+	errCondition fault = "ERR the key does not meet the condition"
+	errTags      fault = `ERR If-Match and If-None-Match take * or a list of "TAG"`
+	errNoTag     fault = "ERR this path has no ETag; use If-Match and If-None-Match with /kv/KEY"
+)
+
+// tags is the value of If-Match or If-None-Match.
+type tags struct {
+	present, any, malformed bool
+	digests                 [][]byte // of the tags that a value can have
+}
+
+// parseTags reads a field, which is nil if the request has none. Tags with W/ count only if weak is set.
+func parseTags(field []byte, weak bool) (t tags) {
+	t.present = field != nil
+	items := 0
+	for rest := field; ; items++ {
+		if rest = bytes.TrimLeft(rest, ", \t"); len(rest) == 0 {
+			break
+		}
+		if rest[0] == '*' && len(bytes.Trim(field, "*, \t")) == 0 {
+			return tags{present: true, any: true}
+		}
+		tag, isWeak := bytes.CutPrefix(rest, []byte("W/"))
+		tag, opens := bytes.CutPrefix(tag, []byte(`"`))
+		tag, after, closes := bytes.Cut(tag, []byte(`"`))
+		if rest = trim(after); !opens || !closes || len(rest) > 0 && rest[0] != ',' {
+			t.malformed = true
+			return t
+		}
+		if (weak || !isWeak) && len(tag) == digestSize && len(bytes.Trim(tag, hexDigits)) == 0 {
+			t.digests = append(t.digests, tag)
+		}
+	}
+	t.malformed = t.present && items == 0
+	return t
+}
+
+func (t *tags) matches(digest []byte) bool {
+	for _, d := range t.digests {
+		if bytes.Equal(d, digest) {
+			return true
+		}
+	}
+	return t.any
+}
+
+// conditions are the preconditions of a request.
+type conditions struct{ match, noneMatch tags }
+
+func parseConditions(match, noneMatch []byte) conditions {
+	return conditions{parseTags(match, false), parseTags(noneMatch, true)}
+}
+
+func (h *head) conditions() conditions {
+	return parseConditions(h.fields[fieldIfMatch], h.fields[fieldIfNoneMatch])
+}
+
+// checkCommand refuses a command that has a precondition, because the client expects a check that cannot be made.
+// Only a cache's revalidation passes: no tag matches, so the response is sent in full.
+func (h *head) checkCommand() fault {
+	if !h.has(fieldIfMatch) && !h.has(fieldIfNoneMatch) {
+		return ""
+	}
+	if c := h.conditions(); c.match.present || c.noneMatch.any || !h.is("GET") && !h.is("HEAD") {
+		return errNoTag
+	}
+	return ""
+}
+
+// writeCondition translates the preconditions of a write into one option of SET and DELEX, so that the check and the
+// write are atomic. The option is "" if there are no preconditions. Options that every feature level has are preferred.
+func (h *head) writeCondition() (option string, digests []byte, f fault) {
+	const missing = "none" // stands for a missing key in a list of digests
+	c := h.conditions()
+	match, none := &c.match, &c.noneMatch
+	switch {
+	case match.malformed || none.malformed:
+		return "", nil, errTags
+	case match.present && none.any:
+		return "", nil, errCondition
+	case match.any && len(none.digests) == 0:
+		return "XX", nil, ""
+	case match.any:
+		return "IFDNOTIN", joinDigests(append(none.digests, []byte(missing))), ""
+	case match.present:
+		return allowedDigests(match, none)
+	case none.any && h.is("PUT"):
+		return "NX", nil, ""
+	case none.any:
+		return "IFDIN", []byte(missing), ""
+	case len(none.digests) == 0:
+		return "", nil, ""
+	case len(none.digests) == 1 && h.is("PUT"): // the reply of DELEX IFDNE would not show whether the key is missing
+		return "IFDNE", none.digests[0], ""
+	}
+	return "IFDNOTIN", joinDigests(none.digests), ""
+}
+
+// allowedDigests is writeCondition for an If-Match with tags.
+func allowedDigests(match, none *tags) (option string, digests []byte, f fault) {
+	excluded := map[string]bool{}
+	for _, d := range none.digests {
+		excluded[string(d)] = true
+	}
+	allowed := slices.DeleteFunc(match.digests, func(d []byte) bool { return excluded[string(d)] })
+	switch len(allowed) {
+	case 0:
+		return "", nil, errCondition
+	case 1:
+		return "IFDEQ", allowed[0], ""
+	default:
+		return "IFDIN", joinDigests(allowed), ""
+	}
+}
+
+func joinDigests(digests [][]byte) []byte { return bytes.Join(digests, []byte(",")) }

@@ -1,0 +1,152 @@
+package rest
+
+import (
+	"bytes"
+	"encoding/base64"
+	"strconv"
+)
+
+// Listing keys: GET /kv/. A client passes the "after" of a page back unchanged to get the next page. If JSON cannot
+// show the last key as it is, "after" is a cursor: cursorMark and the key, in base64.
+
+const (
+	listUsual = 1000
+	listMax   = 10_000
+
+	cursorMark   = "foxtail-key:" // a multiple of three bytes, so that the key's own base64 can follow cursorPrefix
+	cursorPrefix = "Zm94dGFpbC1rZXk6"
+)
+
+// keyOfCursor returns the key that the parameter after stands for. A client that asks for base64 may have decoded the
+// cursor like any other string of the response.
+func keyOfCursor(after []byte) []byte {
+	if encoded, found := bytes.CutPrefix(after, []byte(cursorPrefix)); found {
+		encoded = bytes.ReplaceAll(encoded, []byte(" "), []byte("+")) // if the client has not escaped the cursor
+		if key, err := base64.StdEncoding.AppendDecode(nil, encoded); err == nil {
+			return key
+		}
+	}
+	return bytes.TrimPrefix(after, []byte(cursorMark))
+}
+
+// planList asks for one key more than the limit, which shows whether there is another page.
+func (r *planner) planList(p *plan, h *head) fault {
+	var prefix, after []byte
+	p.kind, p.limit = kindList, listUsual
+	for q, rest, ok := nextParameter(h.query); ok; q, rest, ok = nextParameter(rest) {
+		switch string(q.name) {
+		case tokenParameter:
+		case "prefix":
+			prefix = unescape(nil, q.value, true)
+		case "after":
+			after = append([]byte("("), keyOfCursor(unescape(nil, q.value, true))...)
+		case "limit":
+			n, _ := decimal(q.value)
+			if p.limit = int(n); n < 1 || n > listMax {
+				return "ERR limit must be a number from 1 to 10000"
+			}
+		default:
+			return "ERR the query parameters of a list are prefix, after and limit"
+		}
+	}
+	c := h.conditions()
+	if p.noneMatch.any = c.noneMatch.any; c.match.present && !c.match.any {
+		return errNoTag
+	}
+	from, to := append([]byte("["), prefix...), []byte("+")
+	if after != nil && bytes.Compare(after[1:], prefix) >= 0 {
+		from = after
+	}
+	for n := len(prefix); n > 0; n-- {
+		if prefix[n-1] < 0xff { // the first key that does not have the prefix
+			to = append(append([]byte("("), prefix[:n-1]...), prefix[n-1]+1)
+			break
+		}
+	}
+	r.word("RANGE")
+	r.words = append(r.words, from, to)
+	r.word("COUNT", strconv.Itoa(p.limit+1))
+	p.commands.command(r.words...)
+	return ""
+}
+
+// listReplies makes a page of keys of the reply to RANGE.
+type listReplies struct {
+	*exchange
+	keys  int // of the reply
+	index int // of the key that comes
+
+	exact  encoder
+	binary []byte // the members of "binary", followed by a member for the key that comes
+	member int    // where that member begins
+	digits int    // where its base64 begins
+
+	after []byte // the last key of a page that is not the last, or its cursor, in JSON
+}
+
+func (l *listReplies) value(v *value) {
+	switch l.index = v.index; {
+	case v.kind == '-':
+		l.refuse(fault(v.line))
+	case v.depth == 0 && l.noneMatch.any:
+		l.out.begin(304, "")
+		l.out.bare, l.limit = true, 0
+	case v.depth == 0:
+		l.out.begin(200, typeJSON)
+		l.out.body, l.keys = append(l.out.body, `{"keys":[`...), int(v.n)
+	case l.index < l.limit:
+		if l.index > 0 {
+			l.out.body = append(l.out.body, ',')
+		}
+		l.add(append(l.out.body, '"'))
+		l.exact, l.encoder.replaced, l.member = encoder{base64: true}, false, len(l.binary)
+		l.binary = append(strconv.AppendInt(append(l.binary, `,"`...), int64(l.index), 10), `":"`...)
+		l.digits = len(l.binary)
+	}
+}
+
+func (l *listReplies) isAtCursor() bool { return l.index == l.limit-1 && l.keys > l.limit }
+
+// add replaces the body by an extension of it.
+func (l *listReplies) add(body []byte) {
+	if l.isAtCursor() {
+		l.after = append(l.after, body[len(l.out.body):]...)
+	}
+	l.out.body = body
+}
+
+func (l *listReplies) text(p []byte) {
+	if l.index < l.limit {
+		l.add(l.encoder.add(l.out.body, p))
+		l.binary = l.exact.add(l.binary, p)
+	}
+}
+
+func (l *listReplies) textEnd() {
+	if l.index >= l.limit {
+		return
+	}
+	l.add(append(l.encoder.end(l.out.body), '"'))
+	l.binary = append(l.exact.end(l.binary), '"')
+	if l.isAtCursor() && (l.base64 || l.encoder.replaced || resemblesCursor(l.after[1:])) {
+		l.after = append(append(l.after[:1], cursorPrefix...), l.binary[l.digits:]...)
+	}
+	if !l.encoder.replaced {
+		l.binary = l.binary[:l.member]
+	}
+}
+
+func resemblesCursor(key []byte) bool {
+	return bytes.HasPrefix(key, []byte(cursorMark)) || bytes.HasPrefix(key, []byte(cursorPrefix))
+}
+
+func (l *listReplies) arrayEnd(int) {
+	b := append(l.out.body, ']')
+	if len(l.binary) > 0 {
+		b = append(append(append(b, `,"binary":{`...), l.binary[1:]...), '}')
+	}
+	if l.after != nil {
+		b = append(append(b, `,"after":`...), l.after...)
+	}
+	l.out.body = append(b, '}')
+}
