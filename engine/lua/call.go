@@ -57,9 +57,7 @@ func (th *thread) push(n int) []Value {
 // list returns a copy of values on the stack.
 func (th *thread) list(values ...Value) []Value {
 	list := th.push(len(values))
-	for i, v := range values {
-		list[i] = v
-	}
+	copy(list, values)
 	return list
 }
 
