@@ -45,14 +45,42 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 	if h == 0 || r.word()&flagObject != 0 {
 		return nil, false
 	}
+	return s.extend(hash, h, r, key, newLen, encoding, version), true
+}
+
+// Append adds tail to the value of key, and sets encoding and version. It returns false if the key is absent or holds
+// an object. Unlike Extend, Append does not copy a big value that a snapshot, a reply or the log refers to, as long as
+// the value has spare capacity: those readers never look beyond the length that they know.
+func (s *Space) Append(key, tail []byte, encoding uint8, version uint64) bool {
+	hash, h, r := s.locate(key)
+	if h == 0 || r.word()&flagObject != 0 {
+		return false
+	}
+	size := len(r.Value())
+	if r.word()&flagValSide == 0 || !s.sidePinned(h, r.x) || r.x.lacksRoom || size+len(tail) > cap(r.x.data) {
+		copy(s.extend(hash, h, r, key, size+len(tail), encoding, version)[size:], tail)
+		return true
+	}
+	// Both entries now have the same bytes, and a rollback may bring the old one back.
+	r.x.shared, r.x.lacksRoom = true, true
+	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
+	l.sideFlags = flagValSide
+	s.putSide(&l, h, r, append(r.x.data, tail...))
+	s.sides.entries[l.side].shared = true
+	s.store(hash, &l, h, r)
+	return true
+}
+
+// extend is Extend for the record of key, which holds bytes.
+func (s *Space) extend(hash uint32, h handle, r Record, key []byte, newLen int, encoding uint8, version uint64) []byte {
 	value := r.Value()
 	newLen = max(newLen, len(value))
 	if newLen > valueInlineMax {
-		return s.extendBig(hash, h, r, key, newLen, encoding, version), true
+		return s.extendBig(hash, h, r, key, newLen, encoding, version)
 	}
 	// The same length and no snapshot: nothing moves.
 	if newLen == len(value) && !s.pinned(h, r) && (r.x == nil || !s.sidePinned(h, r.x)) {
-		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value(), true
+		return s.restate(hash, h, r, key, encoding, version, r.deadline()).Value()
 	}
 	l := layout{typ: r.Type(), enc: encoding, version: version & versionMax, deadline: r.deadline(), key: key}
 	l.value, l.valueLen = value, newLen
@@ -65,7 +93,7 @@ func (s *Space) Extend(key []byte, newLen int, encoding uint8, version uint64) (
 		h, r = s.lookup(hash, key)
 		l.value, l.valueLen = r.Value()[:newLen], newLen
 	}
-	return s.store(hash, &l, h, r).Value(), true
+	return s.store(hash, &l, h, r).Value()
 }
 
 // roomyMin is the length from which Extend leaves room in the slot of a growing value.
@@ -165,6 +193,7 @@ func (s *Space) Rename(from, to []byte, version uint64) bool {
 			r.x.shared = true
 		}
 		x.data, x.obj, x.bytes, x.elementMs, x.shared = r.x.data, r.x.obj, r.x.bytes, r.x.elementMs, r.x.shared
+		x.lacksRoom, r.x.lacksRoom = r.x.lacksRoom, true
 		s.sides.bytes += cap(x.data)
 		s.sides.objects += x.bytes
 	}

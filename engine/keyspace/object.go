@@ -37,6 +37,7 @@ type SetOptions struct {
 	DeadlineMs   int64  // 0: none
 	KeepDeadline bool   // an existing key keeps its deadline; DeadlineMs is used only for a new key
 	Immutable    bool   // the value's bytes will never change, so a big one needs no copy
+	OwnsRoom     bool   // with Immutable: nothing else uses the value's spare capacity, so Append may fill it
 }
 
 // Item is one key of a sorted stream, for Load.

@@ -3,8 +3,8 @@ package keyspace
 import "slices"
 
 // side is an entry of the side table: the parts of a record that are not in the arena. Only a Space's owner touches
-// refs, bytes, elementMs and dirty; a snapshot's walker reads the others, which don't change while a snapshot may see
-// them (K2).
+// refs, bytes, elementMs and the flags; a snapshot's walker reads the others, which don't change while a snapshot may
+// see them (K2).
 type side struct {
 	key   []byte // a long key, never changed
 	data  []byte // a big value
@@ -17,6 +17,8 @@ type side struct {
 	dirty     bool // in Space.dirty: obj may have changed since
 
 	shared bool // others may refer to data or obj, so these must never change
+	// lacksRoom says that the capacity of data beyond its length belongs to another entry, which has succeeded this one.
+	lacksRoom bool
 }
 
 // sideOverhead is the memory of an entry without its key and value.

@@ -6,7 +6,8 @@ const largeArgMin = 64 << 10
 // Around builds a batch around the large argument buf[from:to], which it does not copy. encode must add the operations,
 // one of which has that argument. Around overwrites only the bytes next to the argument, and returns buf up to the end
 // of the batch, with at least room bytes in front of the batch. If buf is too small, Around leaves buf unchanged,
-// empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset.
+// empties the batch, and returns nil. REQUIRES: the batch is empty, and after success it is neither extended nor reset,
+// and nothing else uses buf.
 func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []byte {
 	b.omitted, b.gap = buf[from:to], 0
 	encode()
@@ -14,6 +15,9 @@ func (b *BatchWriter) Around(buf []byte, from, to, room int, encode func()) []by
 	if isMissing := b.omitted != nil; isMissing || room+len(before) > from || to+len(after) > len(buf) {
 		*b = BatchWriter{}
 		return nil
+	}
+	if len(after) == 0 { // nothing else needs the rest of buf, so the value may grow into it
+		b.originals = &largeArgs{added: []Original{{len(before), buf[from:to:len(buf)]}}}
 	}
 	from -= len(before)
 	copy(buf[from:], before)

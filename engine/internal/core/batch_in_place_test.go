@@ -56,3 +56,29 @@ func TestSharedValuesGiveTheSameState(t *testing.T) {
 		}
 	}
 }
+
+// A string may grow into the rest of the buffer in which it arrived, but never over the bytes of its entry.
+func TestAppendLeavesTheEntryAlone(t *testing.T) {
+	for _, options := range []string{"", "EX 99"} {
+		const from, to = 100, 100 + largeArgMin
+		e, buf := New(Options{HashSeed: [4]uint64{1, 2, 3, 4}}), bytes.Repeat([]byte("v"), to+100)
+		var set, add BatchWriter
+		args := append([][]byte{[]byte("SET"), []byte("k"), buf[from:to:to]}, bytes.Fields([]byte(options))...)
+		inLog := set.Around(buf, from, to, 0, func() { set.Command(0, args) })
+		before := bytes.Clone(inLog)
+		add.Command(0, bytes.Fields([]byte("APPEND k tail")))
+		for i, b := range []*BatchWriter{&set, &add} {
+			entry := Entry{Index: uint64(i + 1), Term: 1, Data: b.Bytes(), Immutable: true, Originals: b.Originals()}
+			if err := e.Apply(entry, NoClients); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rec, _ := e.data.dbs[0].space.Get([]byte("k"))
+		if string(rec.Value()) != strings.Repeat("v", largeArgMin)+"tail" || !bytes.Equal(inLog, before) {
+			t.Errorf("%q: the value is wrong, or the entry has changed", options)
+		}
+		if inPlace := &rec.Value()[0] == &buf[from]; inPlace != (options == "") {
+			t.Errorf("%q: appended in place: %v", options, inPlace)
+		}
+	}
+}

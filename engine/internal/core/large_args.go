@@ -1,13 +1,15 @@
 package core
 
+import "slices"
+
 // A value that is nearly all of its entry refers to the entry's data. Several large values of one entry must not, since
 // any one of them would keep the memory of the others alive. Instead, on the node that received them, each refers to
 // the buffer into which it was read, its original. The other nodes copy them out of the entry.
 
 // Original is a large argument of a batch, in memory of its own that never changes.
 type Original struct {
-	At    int // where the batch has the copy
-	Bytes []byte
+	At    int    // where the batch has the argument
+	Bytes []byte // its spare capacity goes to the first string that is set to it
 }
 
 // largeArgs are those of a BatchWriter.
@@ -36,32 +38,36 @@ func (b *BatchWriter) Originals() []Original {
 // note records where the batch has a large argument, if that was offered. o may be nil.
 func (o *largeArgs) note(arg []byte, at int) {
 	if o != nil && o.offered[&arg[0]] == len(arg) {
-		o.added = append(o.added, Original{at, arg})
+		o.added = append(o.added, Original{at, slices.Clip(arg)})
 	}
 }
 
 // originalsOf returns the originals of an entry by the first bytes of their copies.
-func originalsOf(entry *Entry) map[*byte][]byte {
+func originalsOf(entry *Entry) map[*byte]*Original {
 	if len(entry.Originals) == 0 {
 		return nil
 	}
-	byCopy := make(map[*byte][]byte, len(entry.Originals))
-	for _, o := range entry.Originals {
-		byCopy[&entry.Data[o.At]] = o.Bytes
+	byCopy := make(map[*byte]*Original, len(entry.Originals))
+	for i, o := range entry.Originals {
+		byCopy[&entry.Data[o.At]] = &entry.Originals[i]
 	}
 	return byCopy
 }
 
 // ImmutableArg returns the bytes of one of Args in memory to which a stored value may refer, or nil if the value must
 // copy the bytes.
-func ImmutableArg(c *Call, arg []byte) []byte {
+func ImmutableArg(c *Call, arg []byte) []byte { return slices.Clip(takeArg(c, arg)) }
+
+// takeArg is ImmutableArg whose result may have spare capacity, which then belongs to the caller.
+func takeArg(c *Call, arg []byte) (kept []byte) {
 	if len(arg) >= largeArgMin {
-		if original := c.e.entry.originals[&arg[0]]; len(original) == len(arg) {
-			return original
+		if o := c.e.entry.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
+			kept, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
+			return kept
 		}
 	}
 	if c.immutableMin > 0 && len(arg) >= c.immutableMin {
-		return arg
+		return slices.Clip(arg)
 	}
 	return nil
 }
