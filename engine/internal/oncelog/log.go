@@ -102,8 +102,15 @@ func (q *queue) each(f func(position, Record)) {
 // no longer suits the table, new records go into another table, and this one is dropped with its last record.
 type table struct {
 	heads []position
+	marks []uint16 // for each bucket, markOf all records in its chain
 	last  position // the newest record
 }
+
+// markOf returns one bit for a hash. Most keys that are looked up are new, and their bit nearly always shows that
+// without a walk through the chain, whose records are not in the CPU cache.
+func markOf(hash uint64) uint16 { return 1 << (hash >> 60) }
+
+func (t *table) bucket(hash uint64) uint64 { return hash & uint64(len(t.heads)-1) }
 
 // Log is the queue with its index.
 type Log struct {
@@ -135,8 +142,11 @@ func (l *Log) hash(s *Session, number uint64) uint64 {
 // reaches a replaced one.
 func (l *Log) find(hash uint64, s *Session, number uint64) (position, Record) {
 	for i := len(l.tables) - 1; i >= 0; i-- {
-		heads := l.tables[i].heads
-		for p := heads[hash&uint64(len(heads)-1)]; p >= l.front; {
+		t := &l.tables[i]
+		if t.marks[t.bucket(hash)]&markOf(hash) == 0 {
+			continue
+		}
+		for p := t.heads[t.bucket(hash)]; p >= l.front; {
 			r := l.at(p)
 			if r.Number() == number && r.Session() == *s {
 				return p, r
@@ -167,7 +177,11 @@ func (l *Log) Put(s Session, number uint64, value []byte, order int64, version u
 		l.uncount(old)
 	}
 	t := l.tableForNew()
-	head := &t.heads[hash&uint64(len(t.heads)-1)]
+	head, marks := &t.heads[t.bucket(hash)], &t.marks[t.bucket(hash)]
+	if *head < l.front { // the chain is empty
+		*marks = 0
+	}
+	*marks |= markOf(hash)
 	p, r := l.extend(valueAt + len(value))
 	binary.LittleEndian.PutUint64(r, uint64(*head))
 	binary.LittleEndian.PutUint64(r[8:], uint64(order))
@@ -188,7 +202,8 @@ func (l *Log) tableForNew() *table {
 		size = len(l.tables[len(l.tables)-1].heads)
 	}
 	if l.n >= size || size > bucketsMin && l.n < size/16 {
-		l.tables = append(l.tables, table{heads: make([]position, max(bucketsMin, 2<<bits.Len(uint(l.n))))})
+		size = max(bucketsMin, 2<<bits.Len(uint(l.n)))
+		l.tables = append(l.tables, table{heads: make([]position, size), marks: make([]uint16, size)})
 	}
 	return &l.tables[len(l.tables)-1]
 }
