@@ -16,6 +16,16 @@ func (h *Hash) Hide(nowMs int64) {
 // Deadline returns when a field expires, in unix milliseconds; 0: never.
 func (h *Hash) Deadline(field []byte) int64 { return h.timed.deadline(field, &h.deadlineSearch) }
 
+// FindDeadline is Deadline that also reports whether Get finds the field. Only fields that exist have a deadline, so
+// one search is usually enough.
+func (h *Hash) FindDeadline(field []byte) (unixMs int64, has bool) {
+	if unixMs = h.Deadline(field); unixMs != 0 && !h.hidesSome() {
+		return unixMs, true
+	}
+	_, has = h.Get(field)
+	return unixMs, has
+}
+
 // SetDeadline sets when a field expires; 0: never. REQUIRES: h is from Workspace.Hash, and
 // the field is there unless unixMs is 0.
 func (h *Hash) SetDeadline(field []byte, unixMs int64) {

@@ -115,8 +115,8 @@ func (p *prefetched) loadDecoded() {
 	p.keys, p.args2, p.args3 = p.keys[:0], p.args2[:0], p.args3[:0]
 	for _, x := range p.commands {
 		if args, _ := SplitOnce(p.args[x.from:x.to]); len(args) > 1 && x.db == p.commands[0].db {
-			p.keys = append(p.keys, args[1])
-			p.args2, p.args3 = append(p.args2, nthOf(args, 2)), append(p.args3, nthOf(args, 3))
+			arg2, arg3 := value.FieldArgs(args)
+			p.keys, p.args2, p.args3 = append(p.keys, args[1]), append(p.args2, arg2), append(p.args3, arg3)
 		}
 	}
 	p.loadNoted(p.commands[0].db)
@@ -150,7 +150,8 @@ func (p *prefetched) loadNoted(db int) {
 
 // noteCommand is note for the first argument of a command, if it has one.
 func (p *prefetched) noteCommand(args [][]byte) bool {
-	return len(args) < 2 || IsOnce(args) || p.note(args[1], nthOf(args, 2), nthOf(args, 3))
+	arg2, arg3 := value.FieldArgs(args)
+	return len(args) < 2 || IsOnce(args) || p.note(args[1], arg2, arg3)
 }
 
 // loadQueued loads the keys of the next commands of a transaction, and returns for how many commands it has done so.
@@ -211,13 +212,6 @@ func (p *prefetched) noteTransaction(r *batchReader, db int) bool {
 		p.keys, p.args2, p.args3 = p.keys[:before], p.args2[:before], p.args3[:before]
 	}
 	return fits
-}
-
-func nthOf(args [][]byte, i int) []byte {
-	if i < len(args) {
-		return args[i]
-	}
-	return nil
 }
 
 // Prefetch loads the next keys of a command into the CPU cache. Every step-th argument is a key, and the handler calls

@@ -120,14 +120,25 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 		return
 	}
 	h := value.ReadHash(rec, found)
-	changes := elements.AnyOf(c, fields, func(field []byte) bool { return do.Decide(deadlineOfField(&h, field)) > 0 })
+	var first int64 // the decision on the first field, which is usually the only one
+	decided := false
+	changes := elements.AnyOf(c, fields, func(field []byte) bool {
+		n := do.Decide(deadlineOfField(&h, field))
+		if !decided {
+			first, decided = n, true
+		}
+		return n > 0
+	})
 	if changes {
 		h = c.EditHash(key, rec, true)
 	}
 	c.Array(len(fields))
-	for _, field := range fields {
+	for i, field := range fields {
 		c.Did(4 * core.StepsFor(len(field)))
-		n := do.Decide(deadlineOfField(&h, field))
+		n := first
+		if i > 0 {
+			n = do.Decide(deadlineOfField(&h, field))
+		}
 		if do.Values {
 			fieldValue(c, &h, field)
 		} else {
@@ -152,13 +163,14 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 
 // deadlineOfField returns when a field expires in unix milliseconds, or FieldLasting or FieldAbsent.
 func deadlineOfField(h *value.Hash, field []byte) int64 {
-	if _, has := h.Get(field); !has {
+	switch ms, has := h.FindDeadline(field); {
+	case !has:
 		return elements.FieldAbsent
-	}
-	if ms := h.Deadline(field); ms != 0 {
+	case ms == 0:
+		return elements.FieldLasting
+	default:
 		return ms
 	}
-	return elements.FieldLasting
 }
 
 var _ = core.Register("httl", -5, core.ReadOnly|core.Fast|core.CatHash, cmdHttl,
