@@ -14,7 +14,10 @@ const (
 )
 
 // multiPool keeps the memory of transactions that have their reply.
-type multiPool struct{ free []*multi }
+type multiPool struct {
+	free    []*multi
+	watches watchList // empty, with the memory of an earlier list
+}
 
 // get returns an empty transaction.
 func (p *multiPool) get() *multi {
@@ -31,8 +34,14 @@ func (p *multiPool) get() *multi {
 // put takes the memory of a transaction, if it is to be used again. REQUIRES: the transaction has run on the loop, has
 // its reply, and has left its connection's queue.
 func (p *multiPool) put(ex *exec) {
-	m := ex.lender
-	if m == nil || len(p.free) == pooledMultis {
+	if ex.lender != nil {
+		p.putUnused(ex.lender)
+	}
+}
+
+// putUnused takes the memory of a transaction to which nothing refers.
+func (p *multiPool) putUnused(m *multi) {
+	if len(p.free) == pooledMultis {
 		return
 	}
 	steps, args := m.steps, m.args
@@ -41,6 +50,21 @@ func (p *multiPool) put(ex *exec) {
 	*m = multi{}
 	m.steps, m.args.slots, m.args.bytes = steps[:0], args.slots[:0], args.bytes[:0]
 	p.free = append(p.free, m)
+}
+
+// lendWatches gives an empty list the memory that putWatches has kept, if any.
+func (p *multiPool) lendWatches(w *watchList) {
+	if w.list == nil {
+		w.list, w.room, p.watches = p.watches.list, p.watches.room, watchList{}
+	}
+}
+
+// putWatches takes the memory of a short list to which nothing refers.
+func (p *multiPool) putWatches(w *watchList) {
+	if n := len(w.list); n > 0 && n < watchesScanned && cap(w.room) <= watchRoomMax {
+		clear(w.list)
+		p.watches = watchList{list: w.list[:0], room: w.room[:0]}
+	}
 }
 
 // argSlab copies the arguments of many commands into few blocks. It refers only to the last ones.

@@ -1,0 +1,29 @@
+package resp
+
+import "testing"
+
+// Connections hand the memory of watched keys and of discarded transactions to each other, never their content.
+func TestReusedTransactionMemoryKeepsConnectionsApart(t *testing.T) {
+	h := newHarness(t)
+	a, b := h.dial(), h.dial()
+	for _, ending := range []string{"UNWATCH", "MULTI|SET old 1|DISCARD", "MULTI|GET old|EXEC"} {
+		for changed, want := range map[string][2]string{
+			"old": {"*1\r\n$1\r\na\r\n", "*1\r\n$1\r\nb\r\n"},
+			"aaa": {"*-1\r\n", "*1\r\n$1\r\nb\r\n"},
+			"bbb": {"*1\r\n$1\r\na\r\n", "*-1\r\n"},
+		} {
+			a.sendAll("MSET a a b b|WATCH old older|" + ending + "|WATCH aaa")
+			h.rest(a)
+			b.sendAll("WATCH bbb|MULTI|GET b")
+			h.rest(b)
+			a.sendAll("SET " + changed + " 1|MULTI|GET a")
+			h.rest(a)
+			for i, c := range []*testConn{a, b} {
+				c.got()
+				if got := c.do("EXEC"); got != want[i] {
+					t.Errorf("after %s and a change of %s, connection %d got %q", ending, changed, i, got)
+				}
+			}
+		}
+	}
+}
