@@ -10,7 +10,7 @@ import (
 // it worth the trouble.
 func TestCompressedStringsComeBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
-	z := lzfPool.New().(*lzf)
+	z := lzfPool.New().(*compressor)
 	short := 0
 	for range 3000 {
 		in := make([]byte, r.IntN(3000))
@@ -22,7 +22,7 @@ func TestCompressedStringsComeBack(t *testing.T) {
 				in[i] = byte(r.IntN(letters))
 			}
 		}
-		packed := z.compress(in)
+		packed := z.Compress(in)
 		if packed == nil {
 			continue
 		}

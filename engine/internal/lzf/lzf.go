@@ -1,0 +1,165 @@
+// Package lzf compresses as liblzf does with Redis' settings (HLOG 16, VERY_FAST), so that payloads have the very bytes
+// that Redis writes.
+package lzf
+
+import (
+	"encoding/binary"
+	"math/bits"
+)
+
+// Compressor has the memory for compressing one string after the other. The zero value is ready for use.
+type Compressor struct {
+	// table has, for the hash of three bytes, base plus the position where they were
+	// seen last. Numbers below base are from an earlier string.
+	table [1 << 16]uint32
+	base  uint32
+	out   []byte
+}
+
+// Only strings longer than Min and no longer than Max are compressed.
+const (
+	Min = 20      // as in Redis
+	Max = 1 << 20 // DUMP runs between the commands of others
+)
+
+// LiteralsMax is the length of the longest run of literals.
+const LiteralsMax = 1 << 5
+
+const (
+	offsetMax = 1 << 13
+	matchMax = 1<<8 + 1<<3
+)
+
+// Compress returns in compressed, or nil where Redis would not compress it. The
+// result is valid until the next call.
+func (z *Compressor) Compress(in []byte) []byte {
+	if len(in) <= Min || len(in) > Max {
+		return nil
+	}
+	end := len(in) - 4 // it must be four bytes shorter
+	base, out := z.begin(len(in))
+	lit, op, ip := 0, 1, 0
+	for ip < len(in)-2 {
+		at, ref := z.nextMatch(in, ip, base)
+		for ; ip < at; ip++ {
+			if op >= end {
+				return nil
+			}
+			op, lit = putLiteral(out, op, lit, in[ip])
+		}
+		if ref == 0 {
+			break
+		}
+		off := ip - ref - 1
+		undo := 0 // the byte kept for a run of literals that did not begin
+		if lit == 0 {
+			undo = 1
+		}
+		if op-undo+3+1 >= end {
+			return nil
+		}
+		out[op-lit-1] = byte(lit - 1)
+		op -= undo
+		n := matchLen(in, ref, ip)
+		op = putReference(out, op, off, n) + 1 // for the length of the next run of literals
+		lit = 0
+		if ip += n; ip >= len(in)-2 {
+			break
+		}
+		four := fourAt(in, ip-2)
+		*z.slot(four >> 8) = base + uint32(ip-2)
+		*z.slot(four & 0xFFFFFF) = base + uint32(ip-1)
+	}
+	if op+3 > end {
+		return nil
+	}
+	for ; ip < len(in); ip++ {
+		op, lit = putLiteral(out, op, lit, in[ip])
+	}
+	out[op-lit-1] = byte(lit - 1)
+	if lit == 0 {
+		op--
+	}
+	return out[:op]
+}
+
+// nextMatch returns the first position from ip on whose three bytes were seen within reach, and where they were seen.
+// If there is none, ref is 0. This loop is a function of its own so that all its variables stay in registers.
+func (z *Compressor) nextMatch(in []byte, ip int, base uint32) (at, ref int) {
+	three := uint32(binary.BigEndian.Uint16(in[ip:]))
+	for ; ip < len(in)-2; ip++ {
+		three = (three<<8 | uint32(in[ip+2])) & 0xFFFFFF
+		s := z.slot(three)
+		ref := int(*s) - int(base)
+		*s = base + uint32(ip)
+		if uint(ip-ref-1) < offsetMax && ref > 0 && fourAt(in, ref)>>8 == three {
+			return ip, ref
+		}
+	}
+	return ip, 0
+}
+
+func fourAt(in []byte, i int) uint32 { return binary.BigEndian.Uint32(in[i : i+4]) }
+
+func eightAt(in []byte, i int) uint64 { return binary.LittleEndian.Uint64(in[i : i+8]) }
+
+// slot returns the place in the table for three bytes.
+func (z *Compressor) slot(three uint32) *uint32 { return &z.table[uint16(three>>8-three*5)] }
+
+// putLiteral adds a byte at op to a run of lit literals, and begins a new run if that one is full.
+func putLiteral(out []byte, op, lit int, b byte) (newOp, newLit int) {
+	out[op] = b
+	if lit+1 < LiteralsMax {
+		return op + 1, lit + 1
+	}
+	out[op-LiteralsMax] = LiteralsMax - 1
+	return op + 2, 0
+}
+
+// begin returns where positions of the next input begin in the table, and room for
+// the result.
+func (z *Compressor) begin(size int) (base uint32, out []byte) {
+	if z.base > 1<<31 {
+		clear(z.table[:])
+		z.base = 0
+	}
+	base = z.base
+	z.base += uint32(size)
+	if cap(z.out) < size {
+		z.out = make([]byte, 2*size)
+	}
+	return base, z.out[:cap(z.out)]
+}
+
+// putReference writes a reference to n bytes at op and returns its end.
+func putReference(out []byte, op, off, n int) int {
+	if n-2 < 7 {
+		out[op] = byte(off>>8 + (n-2)<<5)
+		op++
+	} else {
+		out[op], out[op+1] = byte(off>>8+7<<5), byte(n-2-7)
+		op += 2
+	}
+	out[op] = byte(off)
+	return op + 1
+}
+
+// matchLen returns how many bytes at ref and ip are the same, at least 3. Like
+// liblzf, it does not check the bound in the first sixteen steps.
+func matchLen(in []byte, ref, ip int) int {
+	most := min(len(in)-ip-2, matchMax)
+	if most > 16 {
+		most = max(most, 19)
+	}
+	n := 3
+	for ; n < most && ip+n+8 <= len(in); n += 8 {
+		if differ := eightAt(in, ref+n) ^ eightAt(in, ip+n); differ != 0 {
+			return min(n+bits.TrailingZeros64(differ)/8, most)
+		}
+	}
+	for n < most && in[ref+n] == in[ip+n] {
+		n++
+	}
+	return min(n, max(most, 3))
+}
+

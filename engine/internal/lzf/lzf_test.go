@@ -1,0 +1,31 @@
+package lzf
+
+import (
+	"hash/crc32"
+	"math/rand/v2"
+	"testing"
+)
+
+// DUMP payloads and RDB files contain the compressor's output, so its bytes must never change. The inputs range from
+// runs of one byte to incompressible ones, and some are longer than a reference reaches.
+func TestOutputNeverChanges(t *testing.T) {
+	r, z := rand.NewPCG(1, 7), new(Compressor)
+	below := func(n int) int { return int(r.Uint64() % uint64(n)) }
+	sum, compressed := crc32.NewIEEE(), 0
+	for i := range 3000 {
+		in := make([]byte, below([]int{40, 400, 20_000}[i%3]))
+		letters, repeats := 1+below(1+below(256)), below(4)
+		for at := range in {
+			if in[at] = byte(below(letters)); at > 9 && below(4) < repeats {
+				in[at] = in[at-9]
+			}
+		}
+		if out := z.Compress(in); out != nil {
+			compressed++
+			sum.Write(out)
+		}
+	}
+	if compressed != 1240 || sum.Sum32() != 0x5458e18 {
+		t.Errorf("%d strings were compressed, to bytes with the checksum %#x", compressed, sum.Sum32())
+	}
+}
