@@ -17,7 +17,7 @@ type side struct {
 	dirty     bool // in Space.dirty: obj may have changed since
 
 	shared bool // others may refer to data or obj, so these must never change
-	// lacksRoom says that the capacity of data beyond its length belongs to another entry, which has succeeded this one.
+	// lacksRoom says that the spare capacity of data belongs to an entry that has succeeded this one.
 	lacksRoom bool
 }
 

@@ -27,7 +27,7 @@ const LiteralsMax = 1 << 5
 
 const (
 	offsetMax = 1 << 13
-	matchMax = 1<<8 + 1<<3
+	matchMax  = 1<<8 + 1<<3
 )
 
 // Compress returns in compressed, or nil where Redis would not compress it. The
@@ -162,4 +162,3 @@ func matchLen(in []byte, ref, ip int) int {
 	}
 	return min(n, max(most, 3))
 }
-
