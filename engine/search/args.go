@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
 	"github.com/laurocaetano/foxtail/engine/replytext"
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 )
@@ -127,25 +128,4 @@ func (c *cursor) list() ([]string, error) {
 }
 
 // parseNumber reads a double. Infinities are numbers; NaN and what is too large for a double are not.
-func parseNumber(text []byte) (float64, bool) {
-	if len(text) == 0 || len(text) > 5000 {
-		return 0, false
-	}
-	whole, i := 0.0, 0
-	for ; i < min(len(text), 15) && text[i]-'0' <= 9; i++ { // so many digits are exact
-		whole = float64(whole*10) + float64(text[i]-'0')
-	}
-	if i == len(text) {
-		return whole, true
-	}
-	n, err := strconv.ParseFloat(string(text), 64)
-	if err != nil || n != n {
-		return 0, false
-	}
-	for _, b := range text {
-		if b == '_' { // Go allows it between digits
-			return 0, false
-		}
-	}
-	return n, true
-}
+func parseNumber(text []byte) (float64, bool) { return expression.ParseNumber(text) }

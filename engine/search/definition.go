@@ -49,7 +49,7 @@ type Definition struct {
 	args         []string
 	covered      []string // the prefixes in order, without those that another one covers
 	byName       map[string]int
-	filter       *expression
+	filter       *indexFilter
 	languagePath int // in Paths, or -1
 	scorePath    int
 	texts        []int // the positions in Fields of the text fields that are indexed

@@ -83,6 +83,7 @@ var documentFamilies = []family{{
 		{name: "FT.SEARCH of a word", send: "FT.SEARCH products needle"},
 		{name: "FT.SEARCH of a tag", send: "FT.SEARCH products @color:{c%e}"},
 		{name: "FT.SEARCH of a range, sorted", send: "FT.SEARCH products '@price:[2 1000]' SORTBY price DESC"},
+		{name: "FT.AGGREGATE by a tag", send: "FT.AGGREGATE products * GROUPBY 1 @color REDUCE AVG 1 @price"},
 		{send: "FT.TAGVALS products color"},
 		{name: "FT: HSET of an indexed hash", send: "HSET product:%e title word%n price %j", zero: true},
 	},

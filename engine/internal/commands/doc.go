@@ -19,6 +19,7 @@
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey
 //	bounded work  Did, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords, core.NewTally
 //	memory        Fits, core.NewResultSize, and the reusable buffers Scratch, Workspace and core.Room
+//	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query
 //
 // A family imports no other family, because shared code belongs in package elements. The exception is geo, which
 // imports zsets. The steps for adding a command are in docs/contributing.md.
@@ -26,6 +27,7 @@ package commands
 
 import (
 	// Each family registers its rows when it is initialized.
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/aggregation"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/bitmaps"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/documents"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/geo"

@@ -16,7 +16,6 @@ var alwaysRefused = map[string]string{
 	"script|kill":   "a session ends scripts, and the engine has none to end",
 	"function|kill": "a session ends functions, and the engine has none to end",
 	"object|freq":   "no frequencies are kept",
-	"ft.aggregate":  "aggregations are not supported",
 	"ft.cursor":     "aggregations are not supported",
 	"ft.hybrid":     "hybrid queries are not supported",
 	"ft.profile":    "profiles are not supported",
@@ -252,6 +251,12 @@ func (l *requestList) ofSearch(z sizes) {
 		l.add("FT.SEARCH index", query, "INORDER SLOP 5 LIMIT 0 10000 DIALECT 2")
 		l.add("FT.EXPLAIN index", query, "DIALECT 2")
 	}
+	l.add("FT.AGGREGATE index * LOAD 1 t", repeated(40, `APPLY format("%s%s",@t,@t) AS t`), "LIMIT 0 0")
+	l.add("FT.AGGREGATE index * LOAD 6000", repeated(2000, "t AS t#"), "LOAD * LIMIT 0 10")
+	l.add("FT.AGGREGATE index * LOAD 1 t", repeated(900, "APPLY upper(@t) AS u#"), "SORTBY 1 @u1")
+	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t", repeated(1000, "REDUCE TOLIST 1 __key AS l#"))
+	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeated(8, "REDUCE TOLIST 1 __key AS l#"),
+		"GROUPBY 7", repeated(7, "@l#"), "REDUCE COUNT 0")
 	l.add("FT.ALIASADD new index")
 	for _, inner := range [][][]byte{args("FT.SEARCH index a|b LIMIT 0 10000"), args("FT.DROPINDEX index DD")} {
 		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), inParts: true})

@@ -117,7 +117,7 @@ func visitSearch(c *Call, v *visit) bool {
 		return false
 	}
 	if !found.counted {
-		counts, err := search.Count(s.parts, request, s.env())
+		counts, err := s.Count(request)
 		found.counts.Add(counts)
 		found.counted, v.again = v.isLast, v.isLast
 		v.found = found.append(nil)
@@ -138,9 +138,7 @@ func visitSearch(c *Call, v *visit) bool {
 
 // add adds the hits of a run, and keeps the best of all with their content: at the last shard, those of the reply.
 func (f *searched) add(s *searchRun, request *search.Request, isLast bool) error {
-	env := s.env()
-	env.Counts = &f.counts
-	own, err := search.Run(s.parts, request, env)
+	own, err := s.Search(request, &f.counts)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,233 @@
+package aggregate
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// field is a value that comes from a document or its index.
+type field struct {
+	slot        int
+	need        need
+	origin      origin
+	isSortValue bool // no LOAD names the field, so it has the value by which the index sorts
+
+	attribute *search.Field
+	name      []byte        // in a hash
+	path      *jsondoc.Path // in a JSON value
+}
+
+// need says when a field is loaded.
+type need uint8
+
+const (
+	unused need = iota
+	early       // for each document
+	late        // for the rows that the first collector has kept
+)
+
+type origin uint8
+
+const (
+	nowhere origin = iota
+	documentKey
+	storedNumber
+	storedText
+	hashField
+	jsonPath
+	wholeDocument // LOAD *: a list of names and values
+)
+
+// allMatchesDialect is the first dialect that shows all matches of a JSON path.
+const allMatchesDialect = 3
+
+func newField(in Input, path string, isSortValue bool) *field {
+	d := in.Definition
+	f := &field{attribute: d.Field(path), isSortValue: isSortValue}
+	if f.attribute != nil {
+		path = f.attribute.Path
+	}
+	isStored := isSortValue && (!d.JSON || in.Dialect < allMatchesDialect)
+	switch {
+	case f.attribute != nil && f.attribute.Type == search.NumericField && (isStored || !d.JSON):
+		f.origin = storedNumber
+	case isStored:
+		f.origin = storedText
+	case f.attribute == nil && path == "__key":
+		f.origin = documentKey
+	case !d.JSON:
+		f.origin, f.name = hashField, []byte(path)
+	case f.attribute != nil || strings.HasPrefix(path, "$"):
+		if parsed, err := jsondoc.ParsePath([]byte(path)); err == nil { // a wrong path finds nothing, as in Redis
+			f.origin, f.path = jsonPath, parsed
+		}
+	}
+	return f
+}
+
+// loader reads the fields of one document at a time.
+type loader struct {
+	*meter
+	source  Source
+	input   *Input
+	isOpen  bool
+	hash    *value.Hash
+	json    jsondoc.Value
+	reader  value.FieldReader
+	budget  jsondoc.Budget
+	pause   func(steps int)
+	matches []jsondoc.Value
+	texts   []byte // of the current row
+}
+
+var errKeyGone = errors.New("The index has a key that is gone")
+
+// load sets the fields with a need. Their texts are valid until the next call. stored may be nil.
+func (l *loader) load(fields []*field, when need, row *Row, stored search.Stored) (err error) {
+	l.isOpen, l.texts = false, l.texts[:0]
+	for _, f := range fields {
+		if f.need != when {
+			continue
+		}
+		if stored == nil && (f.origin == storedNumber || f.origin == storedText) {
+			if stored = l.source.Stored(row.part, row.Key); stored == nil {
+				return errKeyGone
+			}
+		}
+		switch v := &row.Values[f.slot]; f.origin {
+		case nowhere:
+		case documentKey:
+			*v = expression.StringOf(row.Key)
+		case storedNumber:
+			if n, ok := stored.Number(f.attribute); ok {
+				*v = expression.NumberOf(n)
+			}
+		case storedText:
+			if text, ok := stored.Text(f.attribute); ok {
+				*v = expression.StringOf(text)
+			}
+		default:
+			*v, err = l.read(f, row)
+		}
+		if !l.Take(0) || err != nil {
+			return cmp.Or(err, expression.ErrTooLarge)
+		}
+	}
+	return nil
+}
+
+// read returns a field of the document itself.
+func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
+	if !l.isOpen {
+		if l.hash, l.json, _, l.isOpen = l.source.Open(row.part, row.Key); !l.isOpen {
+			return v, errKeyGone
+		}
+		l.reader = value.FieldReader{}
+		l.spend(unitsPerStep)
+	}
+	switch {
+	case f.origin == hashField:
+		l.spend(4 + len(f.name)/unitBytes)
+		if text, found := l.reader.Get(l.hash, f.name); found {
+			v = l.keep(text)
+		}
+	case f.origin == jsonPath:
+		l.budget = jsondoc.BudgetFor(l.json)
+		l.budget.Pause = l.pause
+		if l.matches, err = f.path.Values(l.matches[:0], l.json, &l.budget); err == nil && len(l.matches) > 0 {
+			v = l.ofMatches(l.matches)
+		}
+		l.spend(unitsPerStep + min(l.budget.Spent, 4096))
+	case l.input.Definition.JSON:
+		text := l.print(l.input.Dialect >= allMatchesDialect, l.json)
+		v = expression.ListOf([]expression.Value{expression.StringOf([]byte("$")), expression.StringOf(text)})
+	default:
+		var items []expression.Value
+		var text []byte
+		l.hash.Each(func(name, content value.Element) bool {
+			text = name.Append(text[:0])
+			if items = append(items, l.keep(text)); content.IsInt {
+				content.Str = content.Append(text[:0])
+			}
+			items = append(items, l.keep(content.Str))
+			return l.Take(2 * expression.ValueBytes)
+		})
+		v = expression.ListOf(items)
+	}
+	return v, err
+}
+
+// keep copies a text, unless the row is too large.
+func (l *loader) keep(text []byte) expression.Value {
+	if !l.Take(len(text)) {
+		return expression.Value{}
+	}
+	if cap(l.texts)-len(l.texts) < len(text) { // earlier texts keep their block
+		l.texts = make([]byte, 0, max(len(text), min(2*cap(l.texts), 64<<10), 256))
+	}
+	from := len(l.texts)
+	l.texts = append(l.texts, text...)
+	return expression.StringOf(l.texts[from:len(l.texts):len(l.texts)])
+}
+
+// ofMatches returns the first match. From dialect 3 on, that is the first element of an array, and the reply shows all
+// matches.
+func (l *loader) ofMatches(matches []jsondoc.Value) expression.Value {
+	first := matches[0]
+	if l.input.Dialect < allMatchesDialect {
+		return l.ofJSON(first)
+	}
+	if first.Kind() == jsondoc.Array {
+		if first.Len() == 0 {
+			return expression.Value{}
+		}
+		for first = range first.Elements() {
+			break
+		}
+	}
+	return l.ofJSON(first).ShownAs(l.print(true, matches...))
+}
+
+func (l *loader) ofJSON(v jsondoc.Value) expression.Value {
+	switch v.Kind() {
+	case jsondoc.Null:
+		return expression.Value{Kind: expression.Null}
+	case jsondoc.String:
+		return l.keep(v.Str())
+	case jsondoc.Integer, jsondoc.Number:
+		return expression.NumberOf(v.Float())
+	case jsondoc.Bool:
+		if v.Bool() {
+			return expression.NumberOf(1)
+		}
+		return expression.NumberOf(0)
+	}
+	return expression.StringOf(l.print(false, v))
+}
+
+// print returns the JSON text of one value, or of an array of values. If the row is too large, the text is incomplete.
+func (l *loader) print(asArray bool, values ...jsondoc.Value) []byte {
+	l.budget = jsondoc.Budget{Limit: math.MaxInt, Pause: l.pause}
+	p := jsondoc.Printer{Budget: &l.budget}
+	for i, separator := 0, byte('['); i < len(values) && l.Take(1+values[i].Size()); i, separator = i+1, ',' {
+		if asArray {
+			p.Text = append(p.Text, separator)
+		}
+		from := len(p.Text)
+		if p.Value(values[i]); p.Err != nil {
+			l.taken = rowBytesMax + 1
+		}
+		l.Take(len(p.Text) - from)
+	}
+	if asArray {
+		p.Text = append(p.Text, ']')
+	}
+	return p.Text
+}

@@ -1,0 +1,300 @@
+package aggregate
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+	"github.com/laurocaetano/foxtail/engine/search"
+)
+
+// Input describes the rows that enter a pipeline.
+type Input struct {
+	Definition *search.Definition
+	Dialect    int
+	Given      []string // the names of the first values of a row, which the caller sets
+
+	// Request is needed for Run.AddHit. Its distances and its score are then the given values.
+	Request *search.Request
+}
+
+// Pipeline is a compiled list of steps. Runs do not change it.
+type Pipeline struct {
+	input      Input
+	stages     []*stage // only the last one has no collector
+	fields     []*field // of the documents
+	output     []column
+	all        *field // of LOAD *, if it is part of the output
+	shown      map[string]bool
+	onlyCounts bool
+	passes     int  // see expression.Node.Cost
+	multiplies bool // see there
+}
+
+// stage is a run of APPLY and FILTER steps, and the step that collects their rows.
+type stage struct {
+	scope       *scope
+	normalizes  bool // the scores are first divided by the best one
+	expressions []evaluation
+	sorting     *sorting
+	grouping    *grouping
+}
+
+type evaluation struct {
+	node *expression.Node
+	slot int // negative for a FILTER
+}
+
+// scope has the names of the rows between two GROUPBY steps. Each step writes to a slot of its own, also if it takes
+// over a name. A field can therefore be loaded at any time before its first use.
+type scope struct {
+	columns []column
+	byName  map[string]int // in columns
+	width   int            // slots
+}
+
+type column struct {
+	name  string
+	slot  int
+	field *field // nil if the value is computed
+}
+
+// put gives a name a new slot.
+func (s *scope) put(name string, f *field) (slot int) {
+	c := column{name, s.width, f}
+	if i, ok := s.byName[name]; ok {
+		s.columns[i] = c
+	} else {
+		s.byName[name], s.columns = len(s.columns), append(s.columns, c)
+	}
+	s.width++
+	return c.slot
+}
+
+func (s *scope) putOnce(name string) (slot int, err error) {
+	if _, ok := s.byName[name]; ok {
+		return 0, fmt.Errorf("Property `%s` specified more than once", expression.Shown(name))
+	}
+	return s.put(name, nil), nil
+}
+
+type compiler struct {
+	*Pipeline
+	stage     *stage
+	isGrouped bool
+}
+
+// Compile resolves the names of the steps.
+func (s *Steps) Compile(in Input) (*Pipeline, error) {
+	r := in.Request
+	if r != nil {
+		if in.Given = slices.Clone(r.Distances); r.WithScores {
+			in.Given = append(in.Given, "__score")
+		}
+	}
+	c := &compiler{Pipeline: &Pipeline{input: in, onlyCounts: s.onlyCounts}}
+	c.beginStage(&scope{byName: map[string]int{}})
+	for _, name := range in.Given {
+		c.stage.scope.put(name, nil)
+	}
+	if r != nil {
+		if k, ok := r.Nearest(); ok {
+			c.endWith(&sorting{count: rowCount(k), setsTotal: true})
+		} else if r.NormalizesScores() {
+			c.endWith(&sorting{count: allRows})
+		}
+		c.stage.normalizes = r.NormalizesScores()
+	}
+	for _, step := range s.list {
+		if err := step.compile(c); err != nil {
+			return nil, err
+		}
+	}
+	if len(c.stages) == 1 {
+		c.endWith(&sorting{count: allRows})
+	}
+	c.chooseOutput()
+	return c.Pipeline, nil
+}
+
+func (c *compiler) beginStage(s *scope) {
+	c.stage = &stage{scope: s}
+	c.stages = append(c.stages, c.stage)
+}
+
+func (c *compiler) endWith(s *sorting) {
+	c.stage.sorting = s
+	c.beginStage(c.stage.scope)
+}
+
+// chooseOutput leaves out the fields that are for the index itself, as FT.SEARCH does.
+func (c *compiler) chooseOutput() {
+	d := c.input.Definition
+	c.shown = map[string]bool{d.LanguageField: true, d.ScoreField: true, d.PayloadField: true}
+	delete(c.shown, "")
+	for _, col := range c.stage.scope.columns {
+		if !c.shown[col.name] || col.field == nil {
+			c.output, c.shown[col.name] = append(c.output, col), true
+			c.use(col.field)
+		}
+	}
+	if c.isGrouped {
+		c.all = nil
+	}
+	c.use(c.all)
+}
+
+// use notes that the current stage needs a field, which may be nil.
+func (c *compiler) use(f *field) {
+	if f != nil && f.need == unused {
+		if f.need = late; len(c.stages) == 1 {
+			f.need = early
+		}
+	}
+}
+
+// resolve returns the slot of a property. A SORTABLE field needs no LOAD, and with mayLoad no field of the schema does.
+func (c *compiler) resolve(name string, mayLoad bool) (slot int, ok bool) {
+	s, d := c.stage.scope, c.input.Definition
+	if _, ok := s.byName[name]; !ok {
+		switch f := d.Field(name); {
+		case c.isGrouped:
+			return 0, false
+		case c.all != nil && !d.JSON:
+			c.addField(name, name, false)
+		case f == nil || !f.Sortable && !mayLoad:
+			return 0, false
+		default:
+			c.addField(name, name, f.Sortable)
+		}
+	}
+	col := s.columns[s.byName[name]]
+	c.use(col.field)
+	return col.slot, true
+}
+
+func (c *compiler) addField(name, path string, isSortValue bool) {
+	f := newField(c.input, path, isSortValue)
+	f.slot = c.stage.scope.put(name, f)
+	c.fields = append(c.fields, f)
+}
+
+func (l *loadStep) compile(c *compiler) error {
+	s := c.stage.scope
+	if c.isGrouped {
+		return errors.New("LOAD cannot be applied after projectors or reducers")
+	}
+	if l.isAll && c.all == nil {
+		c.all = &field{origin: wholeDocument, slot: s.width}
+		c.fields, s.width = append(c.fields, c.all), s.width+1
+	}
+	for rest := l.names; len(rest) > 0; {
+		path := strings.TrimPrefix(rest[0], "@")
+		name := path
+		if rest = rest[1:]; len(rest) > 0 && strings.EqualFold(rest[0], "AS") {
+			if len(rest) == 1 {
+				return errors.New("LOAD path AS name - must be accompanied with NAME")
+			}
+			if name, rest = rest[1], rest[2:]; strings.EqualFold(name, "AS") {
+				return errors.New("Alias for LOAD cannot be `AS`")
+			}
+		}
+		if i, ok := s.byName[name]; !ok || s.columns[i].field != nil && s.columns[i].field.isSortValue {
+			c.addField(name, path, false)
+		}
+	}
+	return nil
+}
+
+func (a *applyStep) compile(c *compiler) error {
+	node, err := expression.Parse(a.text, expression.InQuery)
+	if err != nil {
+		return err
+	}
+	err = node.Bind(func(name string) (int, error) {
+		if slot, ok := c.resolve(name, false); ok {
+			return slot, nil
+		}
+		return 0, fmt.Errorf("Property `%s` not loaded nor in pipeline", expression.Shown(name))
+	})
+	e := evaluation{node: node, slot: -1}
+	if !a.isFilter {
+		e.slot = c.stage.scope.put(a.alias, nil)
+	}
+	passes, multiplies := node.Cost()
+	c.passes, c.multiplies = c.passes+passes, c.multiplies || multiplies
+	c.stage.expressions = append(c.stage.expressions, e)
+	return err
+}
+
+// allRows is more rows than memory can hold.
+const allRows = 1 << 29
+
+func rowCount(n int64) int { return int(min(n, allRows)) }
+
+func (a *arrangeStep) compile(c *compiler) error {
+	s := &sorting{offset: rowCount(a.offset), count: allRows}
+	if a.hasCount {
+		s.count = rowCount(a.count)
+	} else if a.names != nil {
+		s.count = sortedRows
+	}
+	for i, name := range a.names {
+		slot, ok := c.resolve(name, true)
+		if !ok {
+			return fmt.Errorf("Property `%s` not loaded nor in schema", expression.Shown(name))
+		}
+		s.keys = append(s.keys, sortKey{slot, a.descending[i]})
+	}
+	c.endWith(s)
+	return nil
+}
+
+func (g *groupStep) compile(c *compiler) error {
+	next := &scope{byName: map[string]int{}}
+	plan := &grouping{next: next}
+	for _, name := range g.properties {
+		slot, ok := c.resolve(name, true)
+		if !ok {
+			return fmt.Errorf("No such property `%s`", expression.Shown(name))
+		}
+		if _, err := next.putOnce(name); err != nil {
+			return err
+		}
+		plan.slots = append(plan.slots, slot)
+	}
+	for _, clause := range g.reducers {
+		r, err := c.newReducer(clause)
+		if err == nil {
+			_, err = next.putOnce(clause.alias)
+		}
+		if err != nil {
+			return err
+		}
+		plan.reducers = append(plan.reducers, r)
+	}
+	c.multiplies = c.multiplies || c.isGrouped // a group for each item of a list
+	c.stage.grouping, c.isGrouped = plan, true
+	c.beginStage(next)
+	return nil
+}
+
+// Price returns the price, as for core.Call.Charge, of a run over rows whose documents and keys have so many bytes.
+func (p *Pipeline) Price(rows, documentBytes int) int {
+	const elementBytes = 32
+	passes := p.passes
+	for _, s := range p.stages {
+		passes += 4 + s.scope.width
+	}
+	for _, c := range p.output {
+		passes += len(c.name) / elementBytes
+	}
+	elements := rows + documentBytes/elementBytes
+	if p.multiplies && rows > 0 || elements > math.MaxInt32/passes {
+		return math.MaxInt32
+	}
+	return elements * passes
+}

@@ -1,0 +1,87 @@
+package aggregate
+
+import "github.com/laurocaetano/foxtail/engine/internal/expression"
+
+// Result is the output of a pipeline.
+type Result struct {
+	Total int64 // the documents or groups that no FILTER has dropped, before LIMIT
+	Rows  [][]Pair
+}
+
+// Pair is a property of a row.
+type Pair struct {
+	Name  string
+	Value expression.Value
+}
+
+// Writer is the part of core.Call that writes a reply and counts its work.
+type Writer interface {
+	Did(steps int)
+	Proto() int
+	Null()
+	Status(s string)
+	Int(n int64)
+	Bulk(b []byte)
+	BulkString(s string)
+	Array(n int)
+	Map(n int)
+}
+
+// Write replies as FT.AGGREGATE does.
+func (r *Result) Write(w Writer) {
+	if w.Proto() == 2 {
+		w.Array(1 + len(r.Rows))
+		w.Int(r.Total)
+		for _, row := range r.Rows {
+			WriteRow(w, row)
+		}
+		return
+	}
+	w.Map(5)
+	w.Status("attributes")
+	w.Array(0)
+	w.Status("format")
+	w.Status("STRING")
+	w.Status("results")
+	w.Array(len(r.Rows))
+	for _, row := range r.Rows {
+		w.Map(2)
+		w.Status("extra_attributes")
+		WriteRow(w, row)
+		w.Status("values")
+		w.Array(0)
+	}
+	w.Status("total_results")
+	w.Int(r.Total)
+	w.Status("warning")
+	w.Array(0)
+}
+
+// WriteRow replies with a map of names and values. Numbers are strings in both protocols.
+func WriteRow(w Writer, row []Pair) {
+	w.Did(1)
+	w.Map(len(row))
+	for i := range row {
+		w.BulkString(row[i].Name)
+		writeValue(w, &row[i].Value)
+	}
+}
+
+func writeValue(w Writer, v *expression.Value) {
+	w.Did(1 + (len(v.Text)+len(v.Shown()))/(unitsPerStep*unitBytes))
+	switch items := v.Items(); {
+	case v.Shown() != nil:
+		w.Bulk(v.Shown())
+	case v.Kind == expression.Number:
+		w.Bulk(expression.AppendNumber(make([]byte, 0, 24), v.Number))
+	case v.Kind == expression.String:
+		w.Bulk(v.Text)
+	case v.Kind == expression.List:
+		w.Array(len(items))
+		for i := range items {
+			writeValue(w, &items[i])
+		}
+	default:
+		w.Null()
+	}
+}

@@ -1,0 +1,293 @@
+package aggregate
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Source has the documents of one shard. core.Query describes the methods.
+type Source interface {
+	Stored(part int, key []byte) search.Stored
+	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
+	Work(steps int) error
+}
+
+// collector ends a stage. It takes rows in any order, and keeps none of their memory but the keys.
+type collector interface {
+	add(row *Row)
+	// rows returns the rows of the next stage, in order.
+	rows() []*Row
+	// append and read carry the state to another shard.
+	append(dst []byte) []byte
+	read(in *reader)
+}
+
+// Run is one execution of a pipeline.
+type Run struct {
+	meter
+	p         *Pipeline
+	loader    loader
+	evaluator expression.Evaluator
+	collector collector // of the first stage
+	row       *Row      // that is being evaluated
+	scratch   Row
+	passed    int // rows that have reached the first collector
+
+	failure   error // of the first row in order that has one
+	failedRow Row
+}
+
+// Start begins a run.
+func (p *Pipeline) Start(source Source) *Run {
+	const unitsPerJSONStep = 4
+	r := &Run{meter: meter{work: source.Work}, p: p}
+	r.loader = loader{meter: &r.meter, source: source, input: &p.input, pause: func(steps int) {
+		if !r.spend(unitsPerJSONStep * steps) {
+			r.loader.budget.Stop()
+		}
+	}}
+	r.evaluator = expression.Evaluator{Env: r, Use: expression.InQuery}
+	r.collector = r.newCollector(p.stages[0])
+	r.scratch.Values = make([]expression.Value, p.stages[0].scope.width)
+	return r
+}
+
+func (r *Run) newCollector(s *stage) collector {
+	if s.grouping != nil {
+		return &grouper{grouping: s.grouping, meter: &r.meter, byKey: map[string]*group{}}
+	}
+	return &sorter{sorting: s.sorting, meter: &r.meter, width: s.scope.width}
+}
+
+// Property implements expression.Env.
+func (r *Run) Property(slot int) expression.Value { return r.row.Values[slot] }
+
+// AddHit adds a document that Input.Request has found. stored may be nil.
+func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
+	row, request := &r.scratch, r.p.input.Request
+	clear(row.Values)
+	row.Key, row.part, row.isPartial, r.taken = hit.Key, hit.Part, true, 0
+	for i, d := range hit.Distances {
+		if d.IsSet {
+			row.Values[i] = expression.NumberOf(d.Number)
+		}
+	}
+	if request.WithScores {
+		row.Values[len(hit.Distances)] = expression.NumberOf(hit.Score)
+	}
+	if _, ok := request.Nearest(); ok {
+		row.Rank = hit.Distances[0].Number
+	}
+	r.spend(len(r.p.fields))
+	if err := r.loader.load(r.p.fields, early, row, stored); err != nil {
+		r.noteFailure(row, err)
+		return r.err
+	}
+	return r.Add(row)
+}
+
+// Load returns the row of a document with all fields that the steps need. The row owns its memory, which counts toward
+// the limit of the run.
+func (r *Run) Load(part int, key []byte) (Row, error) {
+	row := Row{Key: key, part: part, Values: make([]expression.Value, len(r.scratch.Values))}
+	for _, when := range []need{early, late} {
+		if err := r.loadOwned(&row, when); err != nil {
+			return row, err
+		}
+	}
+	r.hold(row.size())
+	return row, r.err
+}
+
+func (r *Run) loadOwned(row *Row, when need) error {
+	r.taken = 0
+	if err := r.loader.load(r.p.fields, when, row, nil); err != nil {
+		return cmp.Or(r.err, err)
+	}
+	for _, f := range r.p.fields {
+		if f.need == when && f.origin > storedText { // the bytes of an index never change
+			row.Values[f.slot] = row.Values[f.slot].Clone()
+		}
+	}
+	return nil
+}
+
+// Add adds a row of Load or ReadRow. The error of an expression is left for Finish.
+func (r *Run) Add(row *Row) error {
+	if passes, err := r.evaluate(r.p.stages[0], row); err != nil {
+		r.noteFailure(row, err)
+	} else if passes {
+		r.passed++
+		r.collector.add(row)
+	}
+	return r.err
+}
+
+func (r *Run) noteFailure(row *Row, err error) {
+	if r.failure == nil || compareRanks(row, &r.failedRow) < 0 {
+		r.failure, r.failedRow = err, Row{Key: row.Key, Rank: row.Rank}
+	}
+}
+
+// evaluate runs the APPLY and FILTER steps of a stage.
+func (r *Run) evaluate(s *stage, row *Row) (passes bool, err error) {
+	r.row, r.taken = row, 0
+	r.spend(2 + len(row.Values))
+	for _, e := range s.expressions {
+		v, err := r.evaluator.Evaluate(e.node)
+		switch {
+		case err != nil:
+			return false, err
+		case !r.Take(v.Size()):
+			return false, expression.ErrTooLarge
+		case e.slot >= 0:
+			row.Values[e.slot] = v
+		case !v.IsTrue():
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// completeRows loads the other fields of the rows that the first collector has kept. With isLast, it leaves out the rows
+// before the offset.
+func (r *Run) completeRows(isLast bool) error {
+	s, isSorter := r.collector.(*sorter)
+	if !isSorter || r.failure != nil || r.err != nil {
+		return r.err
+	}
+	s.trim()
+	rows, held := s.kept, r.held
+	if r.held = 0; isLast {
+		rows = s.rows()
+	}
+	for i := 0; i < len(rows) && r.spend(len(r.p.fields)); i++ {
+		if rows[i].isPartial {
+			if err := r.loadOwned(rows[i], late); err != nil {
+				return err
+			}
+		}
+		rows[i].isPartial = false
+		r.hold(rows[i].size())
+	}
+	r.held = held
+	return r.err
+}
+
+const stateVersion = 1
+
+// Append adds the state of the run to dst, for Restore on the next shard.
+func (r *Run) Append(dst []byte) ([]byte, error) {
+	if err := r.completeRows(false); err != nil {
+		return nil, err
+	}
+	dst = appendInt(appendInt(append(dst, stateVersion), r.passed), r.held)
+	var failure string
+	if r.failure != nil {
+		failure = r.failure.Error()
+	}
+	dst = AppendRow(append(appendInt(dst, len(failure)), failure...), &r.failedRow)
+	dst = r.collector.append(dst)
+	return dst, r.err
+}
+
+// Restore continues from the state of Append, whose bytes must not change. REQUIRES: the run has no rows yet.
+func (r *Run) Restore(state []byte) error {
+	in := &reader{Rest: state}
+	version := in.Byte()
+	r.passed, r.held = readInt(in), readInt(in)
+	if failure := in.Bytes(); len(failure) > 0 {
+		r.failure = errors.New(string(failure))
+	}
+	r.failedRow = readRow(in, 0)
+	if r.collector.read(in); r.err == nil && (version != stateVersion || in.Failed || in.Left() > 0) {
+		return errors.New("The state of the aggregation from another shard is damaged or of an unknown version")
+	}
+	return r.err
+}
+
+// Finish runs the remaining stages.
+func (r *Run) Finish() (*Result, error) {
+	if err := r.completeRows(true); err != nil || r.failure != nil {
+		return nil, cmp.Or(err, r.failure)
+	}
+	var rows []*Row
+	total, collector := r.passed, r.collector
+	for i, s := range r.p.stages[1:] {
+		before := r.p.stages[i]
+		if rows = collector.rows(); before.grouping != nil || before.sorting.setsTotal {
+			total = len(rows)
+		}
+		if r.held, collector = 0, nil; s.sorting != nil || s.grouping != nil {
+			collector = r.newCollector(s)
+		}
+		if s.normalizes {
+			normalize(rows, len(r.p.input.Given)-1)
+		}
+		for j := 0; j < len(rows) && r.err == nil; j++ {
+			rows[j].Rank = float64(j)
+			passes, err := r.evaluate(s, rows[j])
+			switch {
+			case err != nil:
+				return nil, cmp.Or(r.err, err)
+			case !passes:
+				total--
+			case collector != nil:
+				collector.add(rows[j])
+			default:
+				r.hold(rows[j].size())
+				continue
+			}
+			rows[j] = nil
+		}
+	}
+	result := r.resultOf(rows, total)
+	if r.spend(batchUnits); r.err != nil {
+		return nil, r.err
+	}
+	return result, nil
+}
+
+// normalize divides the scores in a slot by the best one.
+func normalize(rows []*Row, slot int) {
+	best := 0.0
+	for _, row := range rows {
+		best = max(best, row.Values[slot].Number)
+	}
+	if best > 0 && !math.IsInf(best, 0) {
+		for _, row := range rows {
+			row.Values[slot].Number /= best
+		}
+	}
+}
+
+// resultOf names the values of the rows that are not nil.
+func (r *Run) resultOf(rows []*Row, total int) *Result {
+	result := &Result{Total: int64(total)}
+	for i := 0; i < len(rows) && !r.p.onlyCounts && r.spend(unitsPerStep*len(r.p.output)); i++ {
+		if rows[i] == nil {
+			continue
+		}
+		values, pairs := rows[i].Values, make([]Pair, 0, len(r.p.output))
+		for _, c := range r.p.output {
+			if values[c.slot].Kind != expression.Missing && r.hold(len(c.name)) {
+				pairs = append(pairs, Pair{c.name, values[c.slot]})
+			}
+		}
+		if r.p.all != nil {
+			for all := values[r.p.all.slot].Items(); len(all) >= 2 && r.spend(unitsPerStep); all = all[2:] {
+				if !r.p.shown[string(all[0].Text)] {
+					pairs = append(pairs, Pair{string(all[0].Text), all[1]})
+				}
+			}
+		}
+		result.Rows, rows[i] = append(result.Rows, pairs), nil
+	}
+	return result
+}

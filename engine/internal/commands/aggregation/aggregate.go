@@ -1,0 +1,132 @@
+package aggregation
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
+	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
+
+const errBelowLevel core.Error = "ERR Aggregations are not supported: use FT.SEARCH"
+
+var _ = core.RegisterQuery("ft.aggregate", -3, errBelowLevel, cmdAggregate)
+
+// compiledBytesPerStep is how many bytes of expressions and paths are parsed in a step.
+const compiledBytesPerStep = 4
+
+func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
+	var o options
+	if v.Failed(o.parse(c)) {
+		return false
+	}
+	request := v.Parse(o.query)
+	if request == nil {
+		return false
+	}
+	q := v.Begin(request.Timeout)
+	if q == nil || v.Failed(q.Work(o.steps.Bytes()/compiledBytesPerStep)) {
+		return false
+	}
+	input := aggregate.Input{Definition: v.Definition, Dialect: request.Dialect, Request: request}
+	pipeline, err := o.steps.Compile(input)
+	if v.Failed(err) {
+		return false
+	}
+	var state progress
+	if v.Failed(state.read(v.Found)) {
+		return false
+	}
+	if isAlone := v.IsLast && len(v.Found) == 0; request.WithScores && !isAlone && !state.isCounted {
+		counts, err := q.Count(request)
+		state.counts.Add(counts)
+		state.isCounted, v.Again = v.IsLast, v.IsLast
+		v.Found = state.appendCounts(nil)
+		return !v.Failed(err)
+	}
+	run := pipeline.Start(q)
+	if c.IsApplying() && v.Failed(charge(q, request, pipeline)) || v.Failed(state.scan(q, request, run)) {
+		return false
+	}
+	if !v.IsLast {
+		v.Found, err = run.Append(state.appendCounts(nil))
+		return !v.Failed(err)
+	}
+	if result, err := run.Finish(); !v.Failed(err) {
+		o.reply(c, result)
+	}
+	return false
+}
+
+// charge states the price of a run. All nodes must state the same price, so the price cannot be the steps of the run,
+// which depend on the order of the documents.
+func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline) error {
+	rows, bytes := 0, 0
+	unscored := *request
+	unscored.WithScores = false
+	err := q.Scan(&unscored, nil, func(hit *search.Hit, _ search.Stored) error {
+		_, _, size, _ := q.Open(hit.Part, hit.Key)
+		rows, bytes = rows+1, bytes+len(hit.Key)+size
+		return q.Work(1)
+	})
+	if err == nil {
+		q.Price(pipeline.Price(rows, bytes))
+	}
+	return err
+}
+
+func (o *options) reply(c *core.Call, result *aggregate.Result) {
+	if !o.withCursor {
+		result.Write(c)
+		return
+	}
+	c.Array(2)
+	result.Write(c)
+	c.Int(0)
+}
+
+// progress is what the shards before have found. The relay adds a checksum, and both parts have a version.
+type progress struct {
+	isCounted bool // counts are those of all shards
+	counts    search.Counts
+	run       []byte // of aggregate.Run.Append, or empty
+}
+
+// appendCounts adds all but the run, which follows.
+func (p *progress) appendCounts(dst []byte) []byte {
+	counts := p.counts.Append(nil)
+	dst = append(binary.AppendUvarint(dst, uint64(len(counts))), counts...)
+	if p.isCounted {
+		return append(dst, 1)
+	}
+	return append(dst, 0)
+}
+
+func (p *progress) read(found []byte) (err error) {
+	if len(found) == 0 {
+		return nil
+	}
+	in := binread.Reader{Rest: found}
+	p.counts, err = words.ParseCounts(in.Bytes())
+	p.isCounted = in.Byte() != 0
+	if p.run = in.Rest; in.Failed {
+		return errors.New("The state of the aggregation from another shard is incomplete")
+	}
+	return err
+}
+
+// scan continues the run with the documents of this shard.
+func (p *progress) scan(q core.Query, request *search.Request, run *aggregate.Run) error {
+	if len(p.run) > 0 {
+		if err := run.Restore(p.run); err != nil {
+			return err
+		}
+	}
+	if p.isCounted {
+		return q.Scan(request, &p.counts, run.AddHit)
+	}
+	return q.Scan(request, nil, run.AddHit)
+}

@@ -1,0 +1,8 @@
+// Package aggregation has the command FT.AGGREGATE. It reads the options, finds the documents through core.Query, and
+// feeds them to a pipeline of package aggregate.
+//
+// With several shards, the command visits one after the other, and the last one replies. With ADDSCORES it visits them
+// twice, first for the counts on which scores rest.
+//
+// WITHCURSOR replies with all rows and the cursor 0. A session that can keep the rows hands them out in pages.
+package aggregation

@@ -1,0 +1,84 @@
+package aggregation
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+)
+
+// options are the arguments of FT.AGGREGATE.
+type options struct {
+	query      [][]byte // the query and its options, as for FT.SEARCH
+	steps      aggregate.Steps
+	withCursor bool
+}
+
+func (o *options) parse(c *core.Call) error {
+	args := c.Args[2:]
+	o.query = append(o.query, args[0])
+	for at := 1; at < len(args); {
+		used, err := o.steps.Parse(args[at:])
+		if used == 0 && err == nil {
+			used, err = o.parseOption(args, at)
+		}
+		if err != nil {
+			return err
+		}
+		c.Did(used)
+		at += used
+	}
+	return nil
+}
+
+func keyword(arg []byte) string { return strings.ToUpper(string(arg[:min(len(arg), 32)])) }
+
+// parseOption reads an option that is no step. The parser of FT.SEARCH checks the arguments of the shared options.
+func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
+	rest := args[at:]
+	switch option := keyword(rest[0]); option {
+	case "VERBATIM", "NOSTOPWORDS", "INORDER", "WITHCOUNT", "WITHOUTCOUNT":
+		used = 1
+	case "SLOP", "LANGUAGE", "EXPANDER", "SCORER", "PAYLOAD", "TIMEOUT", "DIALECT", "FORMAT":
+		used = min(2, len(rest))
+	case "PARAMS", "INKEYS", "INFIELDS":
+		if used = len(rest); len(rest) > 1 {
+			if count, err := aggregate.ParseCount(rest[1], 0); err == nil {
+				used = int(min(2+count, int64(used)))
+			}
+		}
+	case "ADDSCORES":
+		o.query = append(o.query, []byte("WITHSCORES"))
+		return 1, nil
+	case "WITHCURSOR":
+		o.withCursor = true
+		return parseCursor(rest)
+	case "RETURN", "SUMMARIZE", "HIGHLIGHT":
+		return 0, errors.New(option + " is not supported on FT.AGGREGATE")
+	default:
+		shown := expression.Shown(string(rest[0][:min(len(rest[0]), 256)]))
+		return 0, fmt.Errorf("Unknown argument `%s` at position %d for <main>", shown, at)
+	}
+	o.query = append(o.query, rest[:used]...)
+	return used, nil
+}
+
+// parseCursor only checks WITHCURSOR [COUNT n] [MAXIDLE ms], because the session makes the pages.
+func parseCursor(args [][]byte) (used int, err error) {
+	for used = 1; used < len(args); used += 2 {
+		option := keyword(args[used])
+		if option != "COUNT" && option != "MAXIDLE" {
+			break
+		}
+		if err = errors.New("Expected an argument, but none provided"); used+1 < len(args) {
+			_, err = aggregate.ParseCount(args[used+1], 1)
+		}
+		if err != nil {
+			return 0, fmt.Errorf("Bad arguments for %s: %w", option, err)
+		}
+	}
+	return used, nil
+}

@@ -1,0 +1,116 @@
+package core
+
+import (
+	"github.com/laurocaetano/foxtail/engine/jsondoc"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// This file is the access of command families to search indexes.
+
+// RegisterQuery adds the row of a read of the index in argument 1. Below feature level 5, the command replies refusal.
+// do gets one Visit for each shard that has keys of the database, after the check of the user's permissions. It returns
+// false if the command ends: it has replied, or Visit has said so.
+func RegisterQuery(name string, arity int, refusal Error, do func(c *Call, v *Visit) (continues bool)) *Command {
+	visitor := func(c *Call, v *visit) bool {
+		if c.Level() < 5 {
+			c.Err(refusal)
+			return false
+		}
+		own := Visit{Definition: v.def.Definition, Found: v.found, IsLast: v.isLast, c: c, visit: v}
+		continues := do(c, &own)
+		v.found, v.again = own.Found, own.Again
+		return continues
+	}
+	return ftCommand(name, arity, ReadOnly|Slow, func(c *Call) {
+		if c.Level() < 5 {
+			c.Err(refusal)
+		} else if def := c.findIndex(c.Args[1], errNoSuchIndex); def != nil {
+			for v := (visit{def: def, numbers: c.e.data.numbers(c.db), isLast: true}); visitor(c, &v) && v.again; {
+			}
+		}
+	}).querying(firstArgument).visiting(visitor).With(isQuery).Priced(func(h *Pricer, cmd *Command, args [][]byte) int {
+		if h.caller.Level() < 5 {
+			return 0
+		}
+		return searchPrice(h, cmd, args)
+	})
+}
+
+// Visit is the share of one shard in a query.
+type Visit struct {
+	Definition *search.Definition
+	Found      []byte // the state of the shards before, or empty; the handler replaces it with its own
+	IsLast     bool   // no shard is left: the handler replies, or sets Again
+	Again      bool   // all shards are to be visited once more
+
+	c     *Call
+	visit *visit
+}
+
+// Parse reads a query and the options of FT.SEARCH. If it returns nil, it has replied.
+func (v *Visit) Parse(args [][]byte) *search.Request { return parseQuery(v.c, v.visit.def, args) }
+
+// Failed reports whether err is an error. Then it has replied, unless the read is to run again on a ReadView.
+func (v *Visit) Failed(err error) bool { return v.c.failed(err) }
+
+// Begin waits for the index. If it returns nil, the handler must return without a reply. timeoutMs is as in a
+// search.Request.
+func (v *Visit) Begin(timeoutMs int64) Query {
+	if s := beginSearch(v.c, v.visit.def, v.visit.numbers, timeoutMs); s != nil {
+		return s
+	}
+	return nil
+}
+
+// Query reads the parts of an index on one shard. Its errors are for Visit.Failed. It is an interface because each
+// importer of the core would otherwise compile the generic types of search.Index.
+type Query interface {
+	// Count, Search and Scan are search.Count, search.Run and search.Scan. counts is search.Env.Counts.
+	Count(r *search.Request) (search.Counts, error)
+	Search(r *search.Request, counts *search.Counts) (search.Result, error)
+	Scan(r *search.Request, counts *search.Counts, each func(*search.Hit, search.Stored) error) error
+	// Stored is search.Index.Stored.
+	Stored(part int, key []byte) search.Stored
+	// Open returns a document, by the type of the index, and its bytes. It is valid until the next call of a method
+	// other than Work.
+	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
+	// Work counts steps as Call.Did does. Its error ends the query.
+	Work(steps int) error
+	// Price is Call.Charge with the time limit of the query. It has an effect only in Apply.
+	Price(price int)
+}
+
+func (s *searchRun) Count(r *search.Request) (search.Counts, error) {
+	return search.Count(s.parts, r, s.env())
+}
+
+func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Result, error) {
+	env := s.env()
+	env.Counts = counts
+	return search.Run(s.parts, r, env)
+}
+
+func (s *searchRun) Scan(r *search.Request, counts *search.Counts, each func(*search.Hit, search.Stored) error) error {
+	env := s.env()
+	env.Counts = counts
+	return search.Scan(s.parts, r, env, each)
+}
+
+func (s *searchRun) Stored(part int, key []byte) search.Stored { return s.parts[part].Stored(key) }
+func (s *searchRun) Work(steps int) error                      { return s.work(steps) }
+
+func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool) {
+	rec, found := s.c.e.data.dbs[s.numbers[part]].space.Get(key)
+	if found {
+		s.doc.open(s.def, rec, s.c.e.entry.clockMs)
+		size = rec.Size()
+	}
+	return &s.doc.hash, s.doc.json, size, found
+}
+
+func (s *searchRun) Price(price int) {
+	if s.c.applying {
+		s.c.query(price, s.timeoutMs)
+	}
+}

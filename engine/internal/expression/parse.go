@@ -1,0 +1,242 @@
+package expression
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/laurocaetano/foxtail/engine/replytext"
+)
+
+// Node is a parsed expression. Evaluation does not change a Node.
+type Node struct {
+	op       string // an operator, the name of a function, "@" for a property, "" for a constant
+	operands []*Node
+	function *function
+	constant Value
+	name     string // of a property
+	slot     int    // of a property: see Bind
+}
+
+// Use says where an expression stands.
+type Use uint8
+
+const (
+	// InIndex is the FILTER of FT.CREATE. It is part of logs and snapshots, so its functions and results never change.
+	InIndex Use = iota
+	// InQuery is an APPLY or a FILTER of an aggregation.
+	InQuery
+)
+
+// limits has the bounds of each Use. The FILTER of an index runs for each write, so it is small.
+var limits = [...]struct {
+	subject      string
+	bytes, nodes int
+}{InIndex: {"FILTER", 16 << 10, 512}, InQuery: {"An expression", 1 << 20, 16384}}
+
+// operators are those with two operands, from the weakest to the strongest. ! stands between && and the comparisons.
+var operators = [][]string{{"||"}, {"&&"}, {"==", "!=", "<=", ">=", "<", ">"}, {"+", "-"}, {"*", "/", "%"}, {"^"}}
+
+const comparisons = 2 // in operators
+
+type parser struct {
+	use   Use
+	text  string
+	at    int
+	nodes int
+	err   error
+}
+
+// Parse reads an expression.
+func Parse(text string, use Use) (*Node, error) {
+	if most := limits[use]; len(text) > most.bytes {
+		return nil, fmt.Errorf("%s is limited to %d bytes", most.subject, most.bytes)
+	}
+	p := &parser{text: text, use: use}
+	e := p.parse(0)
+	if p.skipSpaces(); p.at < len(text) {
+		p.failHere()
+	}
+	return e, p.err
+}
+
+func (p *parser) fail(format string, args ...any) {
+	if p.err == nil {
+		p.err = fmt.Errorf(format, args...)
+	}
+	p.at = len(p.text)
+}
+
+func (p *parser) failHere() {
+	near, _, _ := strings.Cut(p.text[p.at:], " ")
+	p.fail("Syntax error at offset %d near '%s'", p.at, Shown(near))
+}
+
+func (p *parser) skipSpaces() {
+	for p.at < len(p.text) && p.text[p.at] <= ' ' {
+		p.at++
+	}
+}
+
+func (p *parser) take(token string) bool {
+	p.skipSpaces()
+	isNext := strings.HasPrefix(p.text[p.at:], token)
+	if isNext {
+		p.at += len(token)
+	}
+	return isNext
+}
+
+// count notes one more node, and so also bounds the depth.
+func (p *parser) count() {
+	if p.nodes++; p.nodes > limits[p.use].nodes {
+		p.fail("%s is limited to %d values and operators", limits[p.use].subject, limits[p.use].nodes)
+	}
+}
+
+// parse reads an expression whose operators are at least as strong as those of the level.
+func (p *parser) parse(level int) *Node {
+	if level == len(operators) {
+		return p.parseOperand()
+	}
+	left := p.parse(level + 1)
+	for {
+		i := slices.IndexFunc(operators[level], p.take)
+		if i < 0 {
+			return left
+		}
+		p.count()
+		op, rightLevel := operators[level][i], level+1
+		if op == "^" {
+			rightLevel = level
+		}
+		left = &Node{op: op, operands: []*Node{left, p.parse(rightLevel)}}
+		if level == comparisons {
+			return left
+		}
+	}
+}
+
+func (p *parser) parseOperand() *Node {
+	p.count()
+	switch {
+	case p.take("!"):
+		return &Node{op: "!", operands: []*Node{p.parse(comparisons)}}
+	case p.take("("):
+		e := p.parse(0)
+		if !p.take(")") {
+			p.failHere()
+		}
+		return e
+	case p.take(`"`), p.take("'"):
+		quote := p.text[p.at-1]
+		text := p.takeWhile(func(b byte) bool { return b != quote })
+		if !p.take(string(quote)) {
+			p.failHere()
+		}
+		return &Node{constant: Value{Kind: String, Text: []byte(text)}}
+	case p.take("@"):
+		name := p.takeWhile(func(b byte) bool { return isNameByte(b) || b >= utf8.RuneSelf })
+		if name == "" {
+			p.failHere()
+		}
+		return &Node{op: "@", name: name}
+	}
+	start := p.at
+	for p.at < len(p.text) {
+		b := p.text[p.at]
+		isSign := (b == '-' || b == '+') && (p.at == start || p.text[p.at-1]|0x20 == 'e')
+		if !isSign && !isNameByte(b) && b != '.' {
+			break
+		}
+		p.at++
+	}
+	word := p.text[start:p.at]
+	if n, ok := ParseNumber([]byte(word)); ok {
+		return &Node{constant: Value{Kind: Number, Number: n}}
+	}
+	switch {
+	case word == "":
+		p.failHere()
+	case p.take("("):
+		return p.parseCall(word)
+	case word != "NULL":
+		p.fail("Unknown symbol '%s'", Shown(word))
+	}
+	return &Node{constant: Value{Kind: Null}}
+}
+
+func isNameByte(b byte) bool {
+	return b == '_' || '0' <= b && b <= '9' || 'a' <= b|0x20 && b|0x20 <= 'z'
+}
+
+// takeWhile returns the bytes that belong to a token, without the backslashes that escape signs and spaces.
+func (p *parser) takeWhile(belongs func(byte) bool) string {
+	var token []byte
+	for ; p.at < len(p.text); p.at++ {
+		b := p.text[p.at]
+		if next := p.at + 1; b == '\\' && next < len(p.text) && !isNameByte(p.text[next]) {
+			p.at, b = next, p.text[next]
+		} else if !belongs(b) {
+			break
+		}
+		token = append(token, b)
+	}
+	return string(token)
+}
+
+func (p *parser) parseCall(name string) *Node {
+	e := &Node{op: strings.ToLower(name)}
+	for p.err == nil && !p.take(")") {
+		if len(e.operands) > 0 && !p.take(",") {
+			p.failHere()
+		}
+		e.operands = append(e.operands, p.parse(0))
+	}
+	f, count := functions[e.op], len(e.operands)
+	switch e.function = f; {
+	case f == nil || p.use == InIndex && !slices.Contains(indexFunctions, e.op):
+		p.fail("Unknown function name '%s'", Shown(name))
+	case count >= f.least && count <= f.most:
+	case f.least == f.most:
+		p.fail("Function '%s' expects %d arguments, but got %d", e.op, f.least, count)
+	default:
+		p.fail("Function '%s' expects between %d and %d arguments, but got %d", e.op, f.least, f.most, count)
+	}
+	return e
+}
+
+// Shown returns a client's text as it can stand in an error: short, and in one line.
+func Shown(text string) string { return replytext.OneLine(text[:min(len(text), 256)]) }
+
+// Bind gives each property the number that Env.Property gets for it, from left to right.
+func (e *Node) Bind(slotOf func(name string) (int, error)) (err error) {
+	if e.op == "@" {
+		e.slot, err = slotOf(e.name)
+	}
+	for i := 0; i < len(e.operands) && err == nil; i++ {
+		err = e.operands[i].Bind(slotOf)
+	}
+	return err
+}
+
+// Cost returns a bound of the passes that an evaluation makes over its largest property. If multiplies is true, there
+// is no such bound, because a value can be much larger than its operands.
+func (e *Node) Cost() (passes int, multiplies bool) {
+	const shortText = 64
+	passes = 1 + len(e.constant.Text)/shortText
+	switch e.op {
+	case "format", "split":
+		multiplies = true
+	case "contains": // matches can overlap
+		multiplies = e.operands[1].op != "" || len(e.operands[1].constant.Text) > shortText
+	case "timefmt", "geodistance":
+		passes += 16
+	}
+	for _, operand := range e.operands {
+		p, m := operand.Cost()
+		passes, multiplies = passes+p, multiplies || m
+	}
+	return passes, multiplies
+}
