@@ -8,6 +8,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/aggregate"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
+	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
 // options are the arguments of FT.AGGREGATE.
@@ -42,7 +43,13 @@ func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	switch option := keyword(rest[0]); option {
 	case "VERBATIM", "NOSTOPWORDS", "INORDER", "WITHCOUNT", "WITHOUTCOUNT":
 		used = 1
-	case "SLOP", "LANGUAGE", "EXPANDER", "SCORER", "PAYLOAD", "TIMEOUT", "DIALECT", "FORMAT":
+	case "SCORER":
+		if used = min(2, len(rest)); used == 2 {
+			if _, ok := words.ParseScoring(keyword(rest[1])); ok { // in any case
+				rest = [][]byte{rest[0], []byte(keyword(rest[1]))}
+			}
+		}
+	case "SLOP", "LANGUAGE", "EXPANDER", "PAYLOAD", "TIMEOUT", "DIALECT", "FORMAT":
 		used = min(2, len(rest))
 	case "PARAMS", "INKEYS", "INFIELDS":
 		if used = len(rest); len(rest) > 1 {
