@@ -27,6 +27,26 @@ type Writer interface {
 	Map(n int)
 }
 
+// StreamedTotal returns the total that Redis replies without WITHCOUNT. If no step sorts or groups, Redis counts only
+// the rows that it has read when it writes the total: before the second row in RESP2, after the last row in RESP3.
+func (p *Pipeline) StreamedTotal(r *Result, proto int) int64 {
+	skipped := 0
+	for _, s := range p.stages {
+		if s.grouping != nil || s.normalizes || s.sorting != nil && s.sorting.keys != nil {
+			return r.Total
+		} else if s.sorting != nil {
+			skipped += s.sorting.offset
+		}
+	}
+	switch {
+	case len(r.Rows) == 0:
+		return r.Total
+	case proto == 2:
+		return int64(skipped + 1)
+	}
+	return int64(skipped + len(r.Rows))
+}
+
 // Write replies as FT.AGGREGATE does.
 func (r *Result) Write(w Writer) {
 	if w.Proto() == 2 {

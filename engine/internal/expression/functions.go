@@ -162,6 +162,9 @@ func substring(ev *Evaluator, name string, args []Value) Value {
 	if args[0].Kind != String {
 		return ev.fail(errors.New("Invalid type for substr. Expected string"))
 	}
+	if ev.Use == InQuery && math.Trunc(args[1].Number) < -float64(len(args[0].Text)) {
+		return StringOf(nil) // as in Redis
+	}
 	text := args[0].Text[ev.offsetIn(args[0].Text, args[1].Number):]
 	return StringOf(text[:ev.offsetIn(text, args[2].Number)])
 }

@@ -56,7 +56,7 @@ func cmdAggregate(c *core.Call, v *core.Visit) (continues bool) {
 		return !v.Failed(err)
 	}
 	if result, err := run.Finish(); !v.Failed(err) {
-		o.reply(c, result)
+		o.reply(c, pipeline, result)
 	}
 	return false
 }
@@ -78,8 +78,11 @@ func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline)
 	return err
 }
 
-func (o *options) reply(c *core.Call, result *aggregate.Result) {
+func (o *options) reply(c *core.Call, pipeline *aggregate.Pipeline, result *aggregate.Result) {
 	if !o.withCursor {
+		if !o.withCount {
+			result.Total = pipeline.StreamedTotal(result, c.Proto())
+		}
 		result.Write(c)
 		return
 	}

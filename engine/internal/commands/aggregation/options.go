@@ -16,6 +16,7 @@ type options struct {
 	query      [][]byte // the query and its options, as for FT.SEARCH
 	steps      aggregate.Steps
 	withCursor bool
+	withCount  bool
 }
 
 func (o *options) parse(c *core.Call) error {
@@ -41,8 +42,11 @@ func keyword(arg []byte) string { return strings.ToUpper(string(arg[:min(len(arg
 func (o *options) parseOption(args [][]byte, at int) (used int, err error) {
 	rest := args[at:]
 	switch option := keyword(rest[0]); option {
-	case "VERBATIM", "NOSTOPWORDS", "INORDER", "WITHCOUNT", "WITHOUTCOUNT":
+	case "VERBATIM", "NOSTOPWORDS", "INORDER":
 		used = 1
+	case "WITHCOUNT", "WITHOUTCOUNT":
+		o.withCount = option == "WITHCOUNT"
+		return 1, nil
 	case "SCORER":
 		if used = min(2, len(rest)); used == 2 {
 			if _, ok := words.ParseScoring(keyword(rest[1])); ok { // in any case
