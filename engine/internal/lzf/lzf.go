@@ -41,6 +41,13 @@ func (z *Compressor) Compress(in []byte) []byte {
 	lit, op, ip := 0, 1, 0
 	for ip < len(in)-2 {
 		at, ref := z.nextMatch(in, ip, base)
+		switch n := at - ip; {
+		case op+n > end:
+			return nil
+		case n <= 8 && lit+n < LiteralsMax && op+8 < end && ip+8 <= len(in): // no branch depends on n
+			binary.LittleEndian.PutUint64(out[op:], eightAt(in, ip))
+			ip, op, lit = at, op+n, lit+n
+		}
 		for ; ip < at; ip++ {
 			if op >= end {
 				return nil
@@ -51,16 +58,16 @@ func (z *Compressor) Compress(in []byte) []byte {
 			break
 		}
 		off := ip - ref - 1
-		undo := 0 // the byte kept for a run of literals that did not begin
-		if lit == 0 {
-			undo = 1
-		}
+		undo := 1 - min(lit, 1) // the byte kept for a run of literals that did not begin
 		if op-undo+3+1 >= end {
 			return nil
 		}
 		out[op-lit-1] = byte(lit - 1)
 		op -= undo
-		n := matchLen(in, ref, ip)
+		n := 3
+		if ip+n < len(in) && in[ref+n] == in[ip+n] {
+			n = matchLen(in, ref, ip)
+		}
 		op = putReference(out, op, off, n) + 1 // for the length of the next run of literals
 		lit = 0
 		if ip += n; ip >= len(in)-2 {
