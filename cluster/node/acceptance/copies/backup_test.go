@@ -223,6 +223,7 @@ func TestKeysAreRestored(t *testing.T) {
 		}
 	}
 	on("SET", "user:1", "old", "EX", "1000")
+	on("BLESS", "SET", "user:1", "NO-EVICT")
 	on("SET", "user:gone", "old", "PX", "1")
 	on("SELECT", "3")
 	on("RPUSH", "user:2", strings.Repeat("x", 2<<20), "y")
@@ -234,8 +235,12 @@ func TestKeysAreRestored(t *testing.T) {
 	on("SET", "user:3", "new")
 	on("DEL", "user:2")
 	on("SELECT", "0")
+	on("BLESS", "CLEAR", "user:1", "NO-EVICT")
 	on("SET", "user:1", "new")
 	foxtail(t, 0, "restore", dest, "--keys", "user:*", "--to", n.Addr())
+	if got := do(t, n, "EVAL", "return redis.call('bless', 'get', 'user:1')[1]", "0"); got != "NO-EVICT" {
+		t.Errorf("the flag of BLESS is %q", got)
+	}
 	if got := contents(t, n); got != want {
 		t.Errorf("database 0 has\n%s\nwant\n%s", got, want)
 	}
