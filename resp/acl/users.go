@@ -113,12 +113,12 @@ func KnownRules(find func(name string) *engine.Command) engine.ACLKnown {
 	return func(rule string) string {
 		name := rule[1:]
 		if category, ok := strings.CutPrefix(name, "@"); ok {
-			if engine.CategoryNamed(category) == 0 {
+			if engine.CategoryNamed(category) == 0 && !IsAbsentCategory(category) {
 				return unknown
 			}
 			return ""
 		}
-		if find(name) != nil {
+		if find(name) != nil || isAbsentCommand(name) {
 			return ""
 		}
 		last := strings.LastIndexByte(name, '|')
