@@ -118,6 +118,9 @@ const (
 	NotifyFlush   = core.NotifyFlush
 	NotifyRead    = core.NotifyRead
 	NotifyModule  = core.NotifyModule
+
+	NotifyOverwritten = core.NotifyOverwritten
+	NotifyTypeChanged = core.NotifyTypeChanged
 )
 
 // Event is one change of a key, as an applied entry made it.
@@ -156,6 +159,9 @@ type Reply = core.Reply
 
 // BigNumber replies an integer of any size: a bulk string in RESP2, and where r knows no other form.
 func BigNumber(r Reply, decimal string) { core.BigNumber(r, decimal) }
+
+// Decimal replies with a finite number that may have more digits than a double.
+func Decimal(r Reply, digits string) { core.Decimal(r, digits) }
 
 // Discard is for replies that no client of this node waits for.
 var Discard = core.Discard

@@ -97,7 +97,7 @@ func cmdLatencyHistogram(c *Conn, args [][]byte, r engine.Reply) {
 		r.BulkString(cmd.name)
 		r.Map(2)
 		r.BulkString("calls")
-		r.Int(int64(cmd.stats.Calls))
+		r.Int(int64(max(cmd.stats.Calls, cmd.stats.Times.Total()))) // a call may have begun before CONFIG RESETSTAT
 		r.BulkString("histogram_usec")
 		buckets := cmd.stats.Times.ByUsec()
 		r.Map(len(buckets))

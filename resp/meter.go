@@ -15,6 +15,7 @@ type meter struct {
 
 	blamed    uint64 // errors in stats for which calls have been counted as failed, or never will be
 	logs      [stats.LogKinds]stats.CommandLog
+	logged    stats.ArgLimits
 	waits     stats.Waits
 	pageWaits stats.Waits // of the node's own pages, which are no clients: only their number counts
 	latency   stats.Latency
@@ -86,7 +87,7 @@ func (m *meter) logCall(log int, cmd *command, value int64, args [][]byte, c *Co
 	}
 	call := stats.LoggedCall{UnixSec: m.now.UnixMs / 1000, Value: value, Args: []string{cmd.name}}
 	if args != nil {
-		call.Args = stats.LogArgs(args, func(i int) bool { return cmd.isSecret(args, i) })
+		call.Args = m.logged.Shorten(args, func(i int) bool { return cmd.isSecret(args, i) })
 	}
 	if c != nil && !c.closed {
 		call.Addr, call.Name = c.sock.RemoteAddr(), c.name
@@ -100,6 +101,8 @@ func (m *meter) isPage(c *Conn) bool { return c != nil && c.queue.waits == &m.pa
 // configure applies the directives. A low threshold has even cheap commands timed each time.
 func (m *meter) configure() {
 	m.latency.Threshold = durationOf(m.cfg.Int("latency-monitor-threshold"), time.Millisecond)
+	m.logged.Count = int(m.cfg.Int("slowlog-entry-max-argc"))
+	m.logged.Bytes = int(m.cfg.Int("slowlog-entry-max-string-len"))
 	for log, names := range [stats.LogKinds][2]string{
 		stats.SlowCalls:     {"slowlog-log-slower-than", "slowlog-max-len"},
 		stats.LargeRequests: {"commandlog-request-larger-than", "commandlog-large-request-max-len"},

@@ -48,6 +48,9 @@ type Directive struct {
 	Doc      string // sentences for users, the first being a summary; empty: the directive has no effect
 	// Check refines the value of a String or Words; nil takes any.
 	Check func(v string) (string, error)
+	// Fixed says what Foxtail does instead, if it implements only the default of a directive that changes replies.
+	Fixed       string
+	alsoDefault []string // values with the same meaning as the default, in lower case
 }
 
 func (d *Directive) is(p Property) bool { return d.Is&p != 0 }

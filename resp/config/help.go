@@ -13,7 +13,7 @@ import (
 func Table() []Directive { return slices.Clone(table) }
 
 // IsIgnored reports whether the directive is accepted with any value of its type, and has no effect.
-func (d *Directive) IsIgnored() bool { return d.Doc == "" && d.Check == nil }
+func (d *Directive) IsIgnored() bool { return d.Doc == "" && d.Check == nil && d.Fixed == "" }
 
 // Remedy returns the advice for a directive that asks for a feature that Foxtail lacks, and is therefore refused
 // unless it has its default. Remedy is empty for all other directives.
@@ -95,6 +95,9 @@ func Help(name string) string {
 		return ""
 	case d.IsIgnored():
 		return d.Name + "\n" + indented("Accepted for compatibility with redis.conf, and has no effect.")
+	case d.Fixed != "":
+		return d.Name + "\n" + indented("Only the default is supported: "+d.Fixed+". "+
+			"CONFIG SET refuses another value, and a node that starts with one logs a warning.")
 	case d.Doc == "":
 		return d.Name + "\n" + indented("A node refuses to start if this directive is enabled: "+d.Remedy()+".")
 	}
@@ -107,7 +110,7 @@ func Help(name string) string {
 
 // Directives returns the output of `foxtail help directives`, which has one line for each directive.
 func Directives() string {
-	var b, ignored strings.Builder
+	var b, ignored, fixed strings.Builder
 	b.WriteString("Set directives as flags (--port 7000), in a file (port 7000) or as environment variables\n" +
 		"(FOXTAIL_PORT=7000). CONFIG SET changes a directive marked * on one node, and a directive\n" +
 		"marked + on all nodes. Defaults are in brackets. foxtail help DIRECTIVE has the details.\n")
@@ -118,11 +121,14 @@ func Directives() string {
 		}
 		if d.IsIgnored() {
 			ignored.WriteString(" " + d.Name)
+		} else if d.Fixed != "" {
+			fixed.WriteString(" " + d.Name)
 		} else if d.Doc != "" {
 			mark, _ := d.scope()
 			fmt.Fprintf(&b, "%s %-34s %s\n", mark, d.Name, d.summary())
 		}
 	}
+	b.WriteString("\nSupported only with their defaults:\n" + indented(fixed.String()))
 	b.WriteString("\nAccepted and ignored, so that an existing redis.conf works:\n" + indented(ignored.String()))
 	return b.String()
 }

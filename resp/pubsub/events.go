@@ -18,6 +18,7 @@ var eventClasses = map[rune]engine.NotifyClass{
 	'g': engine.NotifyGeneric, '$': engine.NotifyString, 'l': engine.NotifyList, 's': engine.NotifySet, 'h': engine.NotifyHash,
 	'z': engine.NotifyZset, 'x': engine.NotifyExpired, 'e': engine.NotifyEvicted, 't': engine.NotifyStream,
 	'm': engine.NotifyKeyMiss, 'n': engine.NotifyNew, 'd': engine.NotifyModule,
+	'o': engine.NotifyOverwritten, 'c': engine.NotifyTypeChanged,
 }
 
 // ParseEvents reads the letters of notify-keyspace-events. Without K or E no event

@@ -79,25 +79,33 @@ func (l *CommandLog) trim() {
 	}
 }
 
-// What an entry shows of a call, as in Redis.
+// What an entry shows of a call by default, as in Redis.
 const (
 	logArgsMax    = 32
 	logArgSizeMax = 128
 )
 
-// LogArgs shortens arguments for the log. isSecret names those that it must not show.
+// ArgLimits say how much of a call an entry keeps: the number of arguments, and the bytes of each.
+type ArgLimits struct{ Count, Bytes int }
+
+// LogArgs is Shorten with the default limits.
 func LogArgs(args [][]byte, isSecret func(i int) bool) []string {
-	n := min(len(args), logArgsMax)
+	return ArgLimits{logArgsMax, logArgSizeMax}.Shorten(args, isSecret)
+}
+
+// Shorten shortens arguments for the log. isSecret names those that the log must not show.
+func (l ArgLimits) Shorten(args [][]byte, isSecret func(i int) bool) []string {
+	n := min(len(args), max(l.Count, 2)) // the name, and the number of the others
 	out := make([]string, 0, n)
 	for i := range n {
 		a := args[i]
 		switch {
-		case len(args) > logArgsMax && i == n-1:
+		case len(args) > n && i == n-1:
 			out = append(out, fmt.Sprintf("... (%d more arguments)", len(args)-n+1))
 		case isSecret(i):
 			out = append(out, Redacted)
-		case len(a) > logArgSizeMax:
-			out = append(out, fmt.Sprintf("%s... (%d more bytes)", a[:logArgSizeMax], len(a)-logArgSizeMax))
+		case len(a) > l.Bytes:
+			out = append(out, fmt.Sprintf("%s... (%d more bytes)", a[:l.Bytes], len(a)-l.Bytes))
 		default:
 			out = append(out, string(a))
 		}

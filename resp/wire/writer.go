@@ -310,6 +310,15 @@ func (w *Writer) Double(f float64) {
 	w.buf = append(append(appendHeader(w.take(), '$', len(text)), text...), '\r', '\n')
 }
 
+// Decimal is Double for a number that is given by its digits.
+func (w *Writer) Decimal(digits string) {
+	if w.proto == 3 {
+		w.line(',', digits)
+		return
+	}
+	w.BulkString(digits)
+}
+
 // BigNumber appends an integer of any size given in decimal; a bulk string in RESP2.
 func (w *Writer) BigNumber(decimal string) {
 	if w.proto == 3 {

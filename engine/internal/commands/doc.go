@@ -13,7 +13,7 @@
 //	strings       GetString, SetString, SetEncoded, AppendString, WriteString, ExtendString
 //	reading       ReadHash, ReadList, ReadSet, ReadZset, ReadStream, ListOf, SetOf, IsTrimmed
 //	writing       FindHash, FindSet, EditHash, EditList, EditSet, EditZset, EditStream, MakeStream, Save, Put,
-//	              PutObject, Mutate, ElementsChanged
+//	              PutObject, Mutate, ElementsChanged, core.StoreResult
 //	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript
 //	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey

@@ -130,6 +130,27 @@ func (c *Call) Save(key []byte, s value.Stored) {
 	}
 }
 
+// StoreResult replaces whatever key holds with the result of a command such as SUNIONSTORE, and sends the events. An
+// empty result deletes the key. The key loses its expiry time, and keeps the flag of BLESS.
+func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event string) {
+	defer c.BlessAgain(key, c.IsBlessed(key))
+	overwritten, extra := watchOverwrite(c, c.db, key), c.e.events.extra
+	existed := c.Delete(key)
+	if s.Len == 0 {
+		if existed {
+			c.Notify(NotifyGeneric, "del", key)
+		}
+		return
+	}
+	if existed { // to clients, the key is not new
+		c.e.events.extra &^= NotifyNew
+	}
+	c.Save(key, s)
+	c.e.events.extra = extra
+	overwritten()
+	c.Notify(class, event, key)
+}
+
 // Workspace returns the memory in which small collections are edited. The next command uses that memory again.
 func (c *Call) Workspace() *value.Workspace { return &roomOf(c).work }
 

@@ -163,6 +163,8 @@ type Command struct {
 	// mayMultiply is set by multiplies; nil: the command stores no more than its arguments.
 	mayMultiply func(c *Call) bool
 
+	overwrites bool // set by Overwrites
+
 	// level is the first Level that has the command; 0 and 1: it was always there.
 	level int
 

@@ -3,6 +3,7 @@ package core
 import (
 	"slices"
 
+	"github.com/laurocaetano/foxtail/engine/internal/keyuse"
 	"github.com/laurocaetano/foxtail/engine/keyspace"
 )
 
@@ -52,7 +53,7 @@ func (ev *evictor) choose(b *BatchWriter, p Eviction, bytes, oneOf int, nowMs in
 	if last.chosen < last.asked && bytes < last.asked {
 		keysMax = max(last.keys, evictionsMax) // as many as the last time are enough to catch up
 	}
-	victims, chosen := ev.victims(p, bytes, oneOf, keysMax, uint32(nowMs/useTickMs))
+	victims, chosen := ev.victims(p, bytes, oneOf, keysMax, keyuse.Tick(nowMs))
 	ev.choice = choice{asked: bytes, chosen: chosen, keys: len(victims), sample: ev.choice.sample}
 	slices.SortFunc(victims, func(a, b candidate) int { return a.db - b.db })
 	for ; len(victims) > 0; ops++ {
@@ -191,13 +192,12 @@ func (ev *evictor) rank(space *keyspace.Space, r keyspace.Ref, by EvictionOrder,
 		return uint64(DeadlineOf(space.At(r)) - 1) // a key without one comes last
 	case by == EvictLRM:
 		return space.At(r).Version()
-	case u == nil || u.bits == 0:
+	case u == nil:
 		return 0
 	}
-	at := u.place(r.Hash())
-	used := uint64(u.ticks[at])
+	count, used := u.Of(r.Hash(), tick)
 	if by == EvictLFU { // of many keys with the same count, those go first that were used longest ago
-		return uint64(u.decayed(at, tick))<<32 | used
+		return uint64(count)<<32 | uint64(used)
 	}
-	return used
+	return uint64(used)
 }

@@ -68,7 +68,7 @@ func TestOldLevelsKeepTheirHelpTexts(t *testing.T) {
 	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(replies[4]))); got != ofVersion04 {
 		t.Errorf("the replies of level 4 have changed:\n%s", replies[4])
 	}
-	if strings.Contains(replies[5], "FREQ") || !strings.Contains(replies[5], "+IDLETIME key") {
-		t.Errorf("level 5 must list only the supported subcommands:\n%s", replies[5])
+	if strings.Contains(replies[5], "An error for any key") || !strings.Contains(replies[5], "+IDLETIME key") {
+		t.Errorf("level 5 must have the current texts:\n%s", replies[5])
 	}
 }

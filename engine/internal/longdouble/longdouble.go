@@ -102,7 +102,20 @@ func (x *Float) Add(y *Float) bool {
 		return false
 	}
 	x.F.Add(&x.F, &y.F)
-	return x.F.MantExp(nil) <= longDoubleExpMax
+	return x.IsFinite()
+}
+
+// IsFinite reports whether the result of a calculation is within the range of the type.
+func (x *Float) IsFinite() bool { return x.F.MantExp(nil) <= longDoubleExpMax }
+
+// Extreme returns the largest finite value, or its negative.
+func Extreme(negative bool) *Float {
+	x := new(Float)
+	x.F.SetPrec(Bits).SetUint64(1<<Bits - 1)
+	if x.F.SetMantExp(&x.F, longDoubleExpMax-Bits); negative {
+		x.F.Neg(&x.F)
+	}
+	return x
 }
 
 // AppendTo appends the digits as Redis shows them: 17 after the point at

@@ -287,7 +287,7 @@ func findBit(b []byte, bit, from, to int64) (int64, bool) {
 
 var _ = core.Register("bitop", -4, core.Write|core.DenyOOM|core.CatBitmap, cmdBitop,
 	core.KeyAt(2, core.KeyOW|core.KeyUpdate), core.KeysFrom(3, core.KeyRO|core.KeyAccess)).WalksKeys(1).
-	Verbatim().Multiplies(nil)
+	Verbatim().Multiplies(nil).Overwrites()
 
 // bitop is an operation of BITOP. Most fold all sources. Those with last fold all but the first source, and then
 // combine the result with the first one.

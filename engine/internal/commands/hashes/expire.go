@@ -287,13 +287,21 @@ func cmdHsetex(c *core.Call) {
 		sendsField(c, key, &h, field, true)
 		c.Did(4 * core.StepsFor(len(field)+len(val)))
 	}
+	stored := h.Stored()
+	if stored.Len > 0 { // the event of a new key comes first, and the event of a deleted key last
+		c.Save(key, stored)
+	} else if !found {
+		core.NotifyCreated(c, key)
+	}
 	c.Notify(core.NotifyHash, "hset", key)
 	if o.Expires && o.UnixMs <= c.DueMs() {
 		c.Notify(core.NotifyHash, "hdel", key)
 	} else if o.Expires {
 		c.Notify(core.NotifyHash, "hexpire", key)
 	}
-	c.Save(key, h.Stored())
+	if stored.Len == 0 {
+		c.Save(key, stored)
+	}
 	c.Int(1)
 }
 

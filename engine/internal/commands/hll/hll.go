@@ -1,6 +1,8 @@
 package hll
 
 import (
+	"strconv"
+
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -27,6 +29,16 @@ func editHll(c *core.Call, b []byte, found bool) []byte {
 		return c.Workspace().Copy(b)
 	}
 	return value.NewHLL(c.Workspace().Copy(nil))
+}
+
+// sparseMax returns the size above which a HyperLogLog becomes dense. Levels below 5 ignore the directive.
+func sparseMax(c *core.Call) int {
+	if setting := core.Setting(c, "hll-sparse-max-bytes"); setting != "" && c.Level() >= 5 {
+		if n, err := strconv.Atoi(setting); err == nil {
+			return n
+		}
+	}
+	return c.Config().Limits.HllSparseMaxBytes
 }
 
 // saveHll stores a changed copy.
@@ -57,7 +69,7 @@ func cmdPfadd(c *core.Call) {
 		}
 		if isCopy {
 			var added bool
-			if b, added, ok = value.AddHLL(b, e, c.Config().Limits.HllSparseMaxBytes); !ok {
+			if b, added, ok = value.AddHLL(b, e, sparseMax(c)); !ok {
 				c.Err(errCorruptHll)
 				return
 			}
@@ -145,7 +157,7 @@ func cmdPfmerge(c *core.Call) {
 	if !c.Fits(hllDenseBytes - len(b)) {
 		return
 	}
-	b, ok := u.AddTo(editHll(c, b, found), c.Config().Limits.HllSparseMaxBytes)
+	b, ok := u.AddTo(editHll(c, b, found), sparseMax(c))
 	if !ok {
 		c.Err(errCorruptHll)
 		return

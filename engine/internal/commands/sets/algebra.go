@@ -117,15 +117,8 @@ func setStore(c *core.Call, op elements.SetOperation, event string) {
 	if !size.Fits() {
 		return
 	}
-	defer c.BlessAgain(key, c.IsBlessed(key))
-	existed := c.Delete(key)
 	n := result.Len()
-	if n > 0 {
-		c.Save(key, result.Stored())
-		c.Notify(core.NotifySet, event, key)
-	} else if existed {
-		c.Notify(core.NotifyGeneric, "del", key)
-	}
+	core.StoreResult(c, key, result.Stored(), core.NotifySet, event)
 	c.Int(int64(n))
 }
 

@@ -346,10 +346,8 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 	if work.Stopped || !size.Fits() {
 		return
 	}
-	defer c.BlessAgain(o.store, c.IsBlessed(o.store))
-	existed := c.Delete(o.store)
-	switch {
-	case len(values) > 0:
+	var result value.Stored
+	if len(values) > 0 {
 		l := c.EditList(o.store, core.Record{}, false)
 		l.GrowBy(values)
 		for left := values; len(left) > 0; {
@@ -358,11 +356,9 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 			c.Did(core.StepsFor(len(left[0])) + more)
 			left = left[1+more:]
 		}
-		c.Save(o.store, c.Workspace().StoredList(l))
-		c.Notify(core.NotifyList, "sortstore", o.store)
-	case existed:
-		c.Notify(core.NotifyGeneric, "del", o.store)
+		result = c.Workspace().StoredList(l)
 	}
+	core.StoreResult(c, o.store, result, core.NotifyList, "sortstore")
 	c.Int(int64(len(values)))
 }
 

@@ -200,7 +200,7 @@ func deleteIf(c *core.Call, x expected) {
 }
 
 var _ = core.Register("msetex", -4, core.Write|core.DenyOOM|core.CatString, cmdMsetex,
-	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(2)
+	core.PairsCounted(1, core.KeyOW|core.KeyUpdate)).SinceLevel(2).Overwrites()
 
 // cmdMsetex stores all strings with one deadline, or none.
 func cmdMsetex(c *core.Call) {

@@ -26,7 +26,7 @@ type increxOptions struct {
 	deadline     int64
 }
 
-// increxNumber is an integer, or with BYFLOAT a finite long double. Only a missing bound is infinite.
+// increxNumber is an integer, or with BYFLOAT a long double. Only a bound can be infinite.
 type increxNumber struct {
 	n int64
 	x *longdouble.Float
@@ -47,6 +47,8 @@ func cmdIncrex(c *core.Call) {
 	switch {
 	case found && !old.parse(val, o.isFloat):
 		c.Err(o.notNumber())
+	case found && old.isInfinite():
+		errFromLevel5(c, "ERR value cannot be Infinity", core.ErrNotFloat)
 	case !o.isFloat:
 		increxInteger(c, &o, old.n)
 	case found:
@@ -73,7 +75,7 @@ func increxInteger(c *core.Call, o *increxOptions, old int64) {
 	}
 	added := sum - old
 	if added < 0 != (sum < old) {
-		c.Err("ERR increment or decrement would overflow")
+		errFromLevel5(c, "ERR applied increment would overflow", "ERR increment or decrement would overflow")
 		return
 	}
 	storeIncrex(c, strconv.AppendInt(c.Scratch(), sum, 10), o)
@@ -83,35 +85,62 @@ func increxInteger(c *core.Call, o *increxOptions, old int64) {
 }
 
 func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
-	sum := new(longdouble.Float)
+	sum, added := new(longdouble.Float), new(longdouble.Float)
 	sum.F.Copy(&old.F)
 	finite := sum.Add(o.by.x)
-	if bound := o.passed(sum); bound != nil || !finite {
-		if !o.saturate {
-			c.Array(2)
-			c.Double(nearestDouble(old))
-			c.Double(0)
-			return
-		}
-		if sum = bound; !finite || sum.F.IsInf() {
-			c.Err("ERR increment would produce NaN or Infinity")
-			return
-		}
+	bound := o.passed(sum)
+	switch {
+	case (bound != nil || !finite) && !o.saturate:
+		c.Array(2)
+		replyLongDouble(c, old)
+		replyLongDouble(c, added)
+		return
+	case bound != nil:
+		sum, finite = bound, !bound.F.IsInf() && (finite || c.Level() >= 5)
 	}
-	added := new(longdouble.Float)
-	added.F.Sub(&sum.F, &old.F)
+	if finite {
+		added.F.Sub(&sum.F, &old.F)
+	}
+	if !finite || !added.IsFinite() && c.Level() >= 5 {
+		errFromLevel5(c, "ERR applied increment would be Infinity", "ERR increment would produce NaN or Infinity")
+		return
+	}
 	storeIncrex(c, sum.AppendTo(c.Scratch()), o)
 	c.Array(2)
-	c.Double(nearestDouble(sum))
-	c.Double(nearestDouble(added))
+	replyLongDouble(c, sum)
+	replyLongDouble(c, added)
 }
 
-// notNumber is the error for what is no number of the increment's kind.
+// replyLongDouble replies with all digits of x. Scripts that use RESP3 get a Lua number, and so the nearest double.
+func replyLongDouble(c *core.Call, x *longdouble.Float) {
+	var room [48]byte
+	if text := x.AppendTo(room[:0]); c.Level() >= 5 {
+		core.Decimal(c.Reply, string(text))
+	} else {
+		f, _ := strconv.ParseFloat(string(text), 64) // only too many digits, which round
+		c.Double(f)
+	}
+}
+
+// errFromLevel5 replies with an error that Redis words more exactly than the levels below 5.
+func errFromLevel5(c *core.Call, now, before core.Error) {
+	if c.Level() < 5 {
+		now = before
+	}
+	c.Err(now)
+}
+
+// notNumber is the error for a value that is no number of the increment's kind.
 func (o *increxOptions) notNumber() core.Error {
 	if o.isFloat {
 		return core.ErrNotFloat
 	}
 	return core.ErrNotInt
+}
+
+// refuseArg replies that the argument with this name is no number of the increment's kind.
+func (o *increxOptions) refuseArg(c *core.Call, name core.Error) {
+	errFromLevel5(c, "ERR "+name+o.notNumber()[len("ERR value"):], o.notNumber())
 }
 
 // passed returns the bound that a sum is beyond; nil if it is within both.
@@ -132,14 +161,23 @@ func storeIncrex(c *core.Call, sum []byte, o *increxOptions) {
 	} else if o.expire != core.ExpireNone && !(o.enx && c.Deadline(key) != 0) {
 		ttl = o.deadline
 	}
-	encoding := value.StringCompact
+	if deleteIfPast(c, key, ttl) {
+		return
+	}
+	encoding, event := value.StringCompact, "incrby"
 	if o.isFloat {
 		encoding = value.StringText
 	}
+	if o.isFloat && c.Level() >= 5 { // change streams record the events
+		event = "incrbyfloat"
+	}
+	persists := o.persist && c.Level() >= 5 && c.Deadline(key) != 0
 	c.SetEncoded(key, sum, encoding, ttl, false)
-	c.Notify(core.NotifyString, "incrby", key)
+	c.Notify(core.NotifyString, event, key)
 	if ttl > 0 {
 		c.Notify(core.NotifyGeneric, "expire", key)
+	} else if persists {
+		c.Notify(core.NotifyGeneric, "persist", key)
 	}
 }
 
@@ -167,7 +205,11 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 		case (core.EqualFold(a, "byint") || core.EqualFold(a, "byfloat")) && !o.hasBy:
 			o.hasBy, o.isFloat = true, core.EqualFold(a, "byfloat")
 			if !o.by.parse(next, o.isFloat) {
-				c.Err(o.notNumber())
+				o.refuseArg(c, "Increment")
+				return o, false
+			}
+			if o.by.isInfinite() {
+				errFromLevel5(c, "ERR BYFLOAT increment cannot be Infinity", core.ErrNotFloat)
 				return o, false
 			}
 		case core.EqualFold(a, "lbound") && o.lower == nil:
@@ -183,7 +225,7 @@ func parseIncrex(c *core.Call) (o increxOptions, ok bool) {
 		i++
 	}
 	if o.enx && o.expire == core.ExpireNone {
-		c.Err(core.ErrSyntax)
+		errFromLevel5(c, "ERR ENX flag requires an expiration", core.ErrSyntax)
 		return o, false
 	}
 	return o, boundIncrex(c, &o)
@@ -194,8 +236,12 @@ func boundIncrex(c *core.Call, o *increxOptions) (ok bool) {
 	if !o.hasBy {
 		o.by.n = 1
 	}
-	if !o.least.parseBound(o.lower, o.isFloat, math.MinInt64) || !o.most.parseBound(o.upper, o.isFloat, math.MaxInt64) {
-		c.Err(o.notNumber())
+	if !o.least.parseBound(c, o.lower, o.isFloat, math.MinInt64) {
+		o.refuseArg(c, "LBOUND")
+		return false
+	}
+	if !o.most.parseBound(c, o.upper, o.isFloat, math.MaxInt64) {
+		o.refuseArg(c, "UBOUND")
 		return false
 	}
 	if o.least.n > o.most.n || o.isFloat && o.least.x.F.Cmp(&o.most.x.F) > 0 {
@@ -209,31 +255,33 @@ func boundIncrex(c *core.Call, o *increxOptions) (ok bool) {
 	return true
 }
 
-// parse reads a finite float, or an integer.
+// parse reads a float or an integer.
 func (v *increxNumber) parse(b []byte, isFloat bool) (ok bool) {
-	if isFloat {
-		v.x = new(longdouble.Float)
-		return v.x.Parse(b) && !v.x.Inf
+	if !isFloat {
+		v.n, ok = value.ParseInt(b)
+		return ok
 	}
-	v.n, ok = value.ParseInt(b)
+	v.x = new(longdouble.Float)
+	if ok = v.x.Parse(b); v.x.Inf {
+		v.x.F.SetInf(b[0] == '-')
+	}
 	return ok
 }
 
-// parseBound is parse for an argument that may be nil. Then the bound is limit, or the infinity with its sign.
-func (v *increxNumber) parseBound(arg []byte, isFloat bool, limit int64) bool {
-	if arg != nil {
-		return v.parse(arg, isFloat)
-	}
-	if v.n = limit; isFloat {
-		*v = increxNumber{x: new(longdouble.Float)}
+func (v *increxNumber) isInfinite() bool { return v.x != nil && v.x.Inf }
+
+// parseBound is parse for an argument that may be nil. Then the bound is limit, or the extreme float with its sign.
+func (v *increxNumber) parseBound(c *core.Call, arg []byte, isFloat bool, limit int64) bool {
+	switch {
+	case arg != nil:
+		return v.parse(arg, isFloat) && (!v.isInfinite() || c.Level() >= 5)
+	case !isFloat:
+		v.n = limit
+	case c.Level() >= 5:
+		v.x = longdouble.Extreme(limit < 0)
+	default:
+		v.x = new(longdouble.Float)
 		v.x.F.SetPrec(longdouble.Bits).SetInf(limit < 0)
 	}
 	return true
-}
-
-// nearestDouble returns the double that is nearest to the digits of x.
-func nearestDouble(x *longdouble.Float) float64 {
-	var text [48]byte
-	f, _ := strconv.ParseFloat(string(x.AppendTo(text[:0])), 64) // only too many digits, which round
-	return f
 }

@@ -55,7 +55,7 @@ func parseSetOptions(c *core.Call, i int, getex bool) (o setOptions, ok bool) {
 
 var _ = core.Register("set", -3, core.Write|core.DenyOOM|core.Cheap|core.CatString, cmdSet,
 	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate).DependingOn(setKeyFlags)).ConcernsLockIf(core.LocksIfEqual).
-	SentBy(sendSet)
+	SentBy(sendSet).Overwrites()
 
 func setKeyFlags(args [][]byte) core.KeyFlags {
 	for i := 3; i < len(args); i++ {
@@ -153,10 +153,12 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 		}
 		return
 	}
-	c.SetEncoded(key, val, value.StringCompact, ttl, isWorthSharing(c, key, val))
-	c.Notify(core.NotifyString, "set", key)
-	if o.expire != core.ExpireNone {
-		c.Notify(core.NotifyGeneric, "expire", key)
+	if o.expire == core.ExpireNone || !deleteIfPast(c, key, ttl) {
+		c.SetEncoded(key, val, value.StringCompact, ttl, isWorthSharing(c, key, val))
+		c.Notify(core.NotifyString, "set", key)
+		if o.expire != core.ExpireNone {
+			c.Notify(core.NotifyGeneric, "expire", key)
+		}
 	}
 	if o.when.word == "ifeq" {
 		c.SyncIfLock(key, o.when.arg)
@@ -164,6 +166,18 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 	if !o.get {
 		c.OK()
 	}
+}
+
+// deleteIfPast reports whether a write has an expiry time in the past, and then deletes the key in place of the write.
+// Below level 5 such a value is stored, and expires later.
+func deleteIfPast(c *core.Call, key []byte, ttl int64) bool {
+	if ttl <= 0 || ttl > c.DueMs() || c.Level() < 5 {
+		return false
+	}
+	if c.Delete(key) {
+		c.Notify(core.NotifyGeneric, "del", key)
+	}
+	return true
 }
 
 var _ = core.Register("setnx", 3, core.Write|core.DenyOOM|core.Fast|core.CatString, cmdSetnx,
@@ -180,12 +194,12 @@ func cmdSetnx(c *core.Call) {
 }
 
 var _ = core.Register("setex", 4, core.Write|core.DenyOOM|core.Cheap|core.CatString, cmdSetex,
-	core.KeyAt(1, core.KeyOW|core.KeyUpdate))
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate)).Overwrites()
 
 func cmdSetex(c *core.Call) { setex(c, core.ExpireSeconds) }
 
 var _ = core.Register("psetex", 4, core.Write|core.DenyOOM|core.Cheap|core.CatString, cmdPsetex,
-	core.KeyAt(1, core.KeyOW|core.KeyUpdate))
+	core.KeyAt(1, core.KeyOW|core.KeyUpdate)).Overwrites()
 
 func cmdPsetex(c *core.Call) { setex(c, core.ExpireMs) }
 
@@ -212,7 +226,7 @@ func cmdGet(c *core.Call) {
 }
 
 var _ = core.Register("getset", 3, core.Write|core.DenyOOM|core.Fast|core.CatString, cmdGetset,
-	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim()
+	core.KeyAt(1, core.KeyRW|core.KeyAccess|core.KeyUpdate)).Verbatim().Overwrites()
 
 func cmdGetset(c *core.Call) {
 	old, found, ok := c.Find(c.Args[1], value.TypeString)
@@ -302,7 +316,7 @@ func cmdMget(c *core.Call) {
 }
 
 var _ = core.Register("mset", -3, core.Write|core.DenyOOM|core.CatString, cmdMset,
-	core.KeysInPairs(1, core.KeyOW|core.KeyUpdate)).Verbatim()
+	core.KeysInPairs(1, core.KeyOW|core.KeyUpdate)).Verbatim().Overwrites()
 
 func cmdMset(c *core.Call) {
 	if len(c.Args)%2 == 0 {
@@ -314,7 +328,7 @@ func cmdMset(c *core.Call) {
 }
 
 var _ = core.Register("msetnx", -3, core.Write|core.DenyOOM|core.CatString, cmdMsetnx,
-	core.KeysInPairs(1, core.KeyOW|core.KeyInsert)).Verbatim()
+	core.KeysInPairs(1, core.KeyOW|core.KeyInsert)).Verbatim().Overwrites()
 
 func cmdMsetnx(c *core.Call) {
 	if len(c.Args)%2 == 0 {
@@ -336,8 +350,11 @@ func mset(c *core.Call, from, to int, ttl int64) {
 	for i := from; i < to; i += 2 {
 		c.Prefetch(i, 2)
 		c.SetEncoded(c.Args[i], c.Args[i+1], value.StringCompact, ttl, true)
+		if ttl > 0 && c.Level() >= 5 { // the order of Redis, which change streams record
+			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
+		}
 		c.Notify(core.NotifyString, "set", c.Args[i])
-		if ttl > 0 {
+		if ttl > 0 && c.Level() < 5 {
 			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
 		}
 		c.Did(core.StepsFor(len(c.Args[i+1])))

@@ -8,15 +8,8 @@ import (
 // Store replaces what a key holds by a sorted set, and replies the number of members,
 // which must be different. event is the notification. For oneByOne see value.BuildZset.
 func Store(c *core.Call, key []byte, members []value.Scored, event string, oneByOne bool) {
-	defer c.BlessAgain(key, c.IsBlessed(key))
-	existed := c.Delete(key)
 	s := c.Workspace().BuildZset(members, oneByOne, c.Did)
-	if len(members) > 0 {
-		c.Save(key, s.Stored())
-		c.Notify(core.NotifyZset, event, key)
-	} else if existed {
-		c.Notify(core.NotifyGeneric, "del", key)
-	}
+	core.StoreResult(c, key, s.Stored(), core.NotifyZset, event)
 	c.Int(int64(len(members)))
 }
 

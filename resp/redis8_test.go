@@ -1,0 +1,60 @@
+package resp
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestObjectFreqCountsUses(t *testing.T) {
+	c := newHarness(t).dial()
+	c.do("SET", "k", "v")
+	if got := c.do("OBJECT", "FREQ", "k"); !strings.Contains(got, "policy is not selected") {
+		t.Errorf("with noeviction: %q", got)
+	}
+	c.expect("+OK\r\n", "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0")
+	for range 11 {
+		c.do("GET", "k")
+	}
+	c.expect(":15\r\n", "OBJECT", "FREQ", "k")
+	c.expect(":15\r\n", "OBJECT", "FREQ", "k") // the question is no use of the key
+	c.expect("$-1\r\n", "OBJECT", "FREQ", "none")
+}
+
+func TestIncrexRepliesWithAllDigits(t *testing.T) {
+	c := newHarness(t).dial()
+	c.do("HELLO", "3")
+	const want = "*2\r\n,1000000000000000000000\r\n,1000000000000000000000\r\n"
+	c.expect(want, "INCREX", "a", "BYFLOAT", "1e21")
+	c.do("MULTI")
+	c.do("INCREX", "b", "BYFLOAT", "1e21")
+	c.do("PING")
+	c.expect("*2\r\n"+want+"+PONG\r\n", "EXEC")
+}
+
+func TestRulesMayNameWhatOnlyRedisHas(t *testing.T) {
+	c := newHarness(t).dial()
+	c.expect("+OK\r\n", "ACL", "SETUSER", "u", "~*", "+get", "-@array", "+@timeseries", "-pfdebug", "+TS.ADD")
+	c.expect("+OK\r\n", "ACL", "DRYRUN", "u", "GET", "k")
+	if got := c.do("ACL", "DRYRUN", "u", "SET", "k", "v"); !strings.Contains(got, "no permissions") {
+		t.Errorf("SET: %q", got)
+	}
+	c.expect("*0\r\n", "ACL", "CAT", "array")
+}
+
+func TestSlowlogEntriesFollowTheirLimits(t *testing.T) {
+	c := newHarness(t, "--commandlog-request-larger-than", "0").dial()
+	c.expect("+OK\r\n", "CONFIG", "SET", "slowlog-entry-max-argc", "3", "slowlog-entry-max-string-len", "4")
+	c.do("MGET", "abcdefg", "b", "c")
+	got := c.do("COMMANDLOG", "GET", "9", "large-request")
+	if !strings.Contains(got, "abcd... (3 more bytes)") || !strings.Contains(got, "... (2 more arguments)") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestResetstatCountsItself(t *testing.T) {
+	c := newHarness(t).dial()
+	c.do("CONFIG", "RESETSTAT")
+	if got := c.do("INFO", "commandstats"); !strings.Contains(got, "cmdstat_config|resetstat:calls=1,") {
+		t.Errorf("%q", got)
+	}
+}
