@@ -55,7 +55,7 @@ const (
 // notCompared are commands with no answer that two servers could share, and why.
 var notCompared = map[string]string{
 	"randomkey": "a random key", "restore-asking": "part of Redis Cluster", "memory|usage": "tells how memory is laid out",
-	"object|idletime": "counts from the last read there", "object|freq": "an error that names the policy", "object|refcount": "tells how Redis shares memory",
+	"object|idletime": "counts from the last read there", "object|freq": "counts by chance", "object|refcount": "tells how Redis shares memory",
 	"object|encoding": "7.2 has listpacks where 7.0 has not: compared apart from this", "dbsize": "counts expired keys until they are found",
 	"dump": "compared by being restored", "restore": "the same", "debug|sleep": "takes its time", "script|debug": "begins a debugger",
 	"function|dump": "compared by being restored", "function|restore": "the same", "function|stats": "names engines' memory", "script|kill": "depends on the moment",
@@ -588,6 +588,8 @@ func (b *builder) unfit() bool {
 		return b.server.valkey && b.anyWatch()
 	case "hsetex": // servers disagree on whether it changes a key if the time is over
 		return b.anyWatch()
+	case "vadd", "vrem", "vsetattr": // in Redis, a module's write aborts a WATCH even if it changes nothing
+		return b.anyWatch()
 	case "copy":
 		return b.overwrites(b.out[2])
 	case "expire", "pexpire": // a millisecond may pass on one side only
@@ -629,6 +631,9 @@ func (b *builder) overwrites(key string) bool {
 
 func (b *builder) word(a *engine.Arg) string {
 	c := b.cmd
+	if c.Name == "bitop" && b.server.documents(c, "ANDOR") && b.chance(2) {
+		return b.pick("DIFF", "DIFF1", "ANDOR", "ONE")
+	}
 	for _, name := range []string{c.Name + ":" + a.Name, c.Doc().Group + ":" + a.Name, a.Name} {
 		if list := argWords[name]; list != nil {
 			return b.pick(list...)

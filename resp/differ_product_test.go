@@ -163,6 +163,8 @@ func (p *product) disagreesOn(w []string) bool {
 		return !p.is70()
 	case name == "lrem" && hasAny(w, "-9223372036854775808"): // later ones refuse it
 		return p.isRedisFrom(802)
+	case name == "vadd" && hasAny(w, "FP32"): // Redis stores an infinite norm, and such a DUMP is refused here
+		return overflowsNorm(word("FP32"))
 	case name == "scan": // Valkey refuses an unknown type, where Redis finds no key
 		return p.valkey && word("TYPE") == "x"
 	case name == "getex" || name == "hsetex": // which comes first, the time or the key?
@@ -178,6 +180,16 @@ func (p *product) disagreesOn(w []string) bool {
 		return slices.ContainsFunc(ids, func(id string) bool { return !saneID.MatchString(id) })
 	case hasAny(w, "IFDEQ", "IFDNE"): // and before the digest
 		return len(cmp.Or(word("IFDEQ"), word("IFDNE"))) != 16
+	}
+	return false
+}
+
+// overflowsNorm reports whether the sum of the squares of a vector may exceed the range of a float32.
+func overflowsNorm(vector string) bool {
+	for b := []byte(vector); len(b) >= 4; b = b[4:] {
+		if f := math.Float32frombits(binary.LittleEndian.Uint32(b)); !(math.Abs(float64(f)) < 1e17) {
+			return true
+		}
 	}
 	return false
 }

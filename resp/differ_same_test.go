@@ -39,7 +39,6 @@ var rules = map[string]int{
 	"zincrby": number, "zscore": number, "zmscore": number, "zadd": number, "zrange": number, "zrevrange": number, "zrangebyscore": number,
 	"zrevrangebyscore": number, "zpopmin": number, "zpopmax": number, "zmpop": number, "bzmpop": number, "bzpopmin": number, "bzpopmax": number,
 	"zunion": number, "zinter": number, "zdiff": number, "geodist": number, "geopos": number,
-	"increx": number,
 }
 
 // negativeNaN: the sign of what is not a number is the processor's in C; here it
