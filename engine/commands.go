@@ -4,6 +4,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
+	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
 )
 
 // The command table, replies and errors.
@@ -161,7 +162,7 @@ type Reply = core.Reply
 func BigNumber(r Reply, decimal string) { core.BigNumber(r, decimal) }
 
 // Decimal replies with a finite number that may have more digits than a double.
-func Decimal(r Reply, digits string) { core.Decimal(r, digits) }
+func Decimal(r Reply, digits string) { longdouble.ReplyDigits(r, digits) }
 
 // Discard is for replies that no client of this node waits for.
 var Discard = core.Discard

@@ -2,7 +2,9 @@ package resp
 
 import (
 	"cmp"
+	"encoding/binary"
 	"flag"
+	"math"
 	osexec "os/exec"
 	"regexp"
 	"slices"

@@ -130,7 +130,7 @@ func TestIncrexOfIntegersNearTheLimits(t *testing.T) {
 		added := new(big.Int).Sub(sum, big.NewInt(old))
 		want := fmt.Sprintf("*2\r\n:%v\r\n:%v\r\n", sum, added)
 		if !added.IsInt64() {
-			want = "-ERR increment or decrement would overflow\r\n"
+			want = "-ERR applied increment would overflow\r\n"
 		}
 		n.do(args(fmt.Sprint("SET k ", old)))
 		line := fmt.Sprintf("INCREX k BYINT %d LBOUND %d UBOUND %d SATURATE", by, least, most)

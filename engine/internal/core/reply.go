@@ -1,7 +1,5 @@
 package core
 
-import "strconv"
-
 // Error is an error reply: the code, a space, the text ("WRONGTYPE Operation
 // against a key ..."). Command errors are replies, never Go errors, and are
 // the same on every replica.
@@ -61,16 +59,3 @@ func (discard) Array(int)               {}
 func (discard) Map(int)                 {}
 func (discard) Set(int)                 {}
 func (discard) Push(int)                {}
-
-// Decimal replies with a finite number that may have more digits than a double. A Reply without the method Decimal gets
-// the nearest double in RESP3.
-func Decimal(r Reply, digits string) {
-	if exact, ok := r.(interface{ Decimal(string) }); ok {
-		exact.Decimal(digits)
-	} else if r.Proto() == 2 {
-		r.BulkString(digits)
-	} else {
-		f, _ := strconv.ParseFloat(digits, 64) // only too many digits, which round
-		r.Double(f)
-	}
-}

@@ -115,7 +115,7 @@ func increxFloat(c *core.Call, o *increxOptions, old *longdouble.Float) {
 func replyLongDouble(c *core.Call, x *longdouble.Float) {
 	var room [48]byte
 	if text := x.AppendTo(room[:0]); c.Level() >= 5 {
-		core.Decimal(c.Reply, string(text))
+		longdouble.ReplyDigits(c.Reply, string(text))
 	} else {
 		f, _ := strconv.ParseFloat(string(text), 64) // only too many digits, which round
 		c.Double(f)
