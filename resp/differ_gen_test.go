@@ -279,6 +279,9 @@ func (g *gen) fill(client int) []string {
 
 // consume makes a step in the life of a capped stream with a group, which single commands rarely get as far as.
 func (g *gen) consume(client int) []string {
+	if g.server.isRedisFrom(808) && !g.server.foxtail && !g.anyWatch() && g.chance(2) {
+		return g.consumeWithReferences(client)
+	}
 	g.lastID++
 	id := func(back int) string { return strconv.Itoa(max(g.lastID-back, 1)) }
 	switch n := g.r.IntN(10); {
@@ -603,7 +606,7 @@ func (b *builder) unfit() bool {
 		return !has("COUNT")
 	case "swapdb": // it aborts every WATCH of the databases: docs/reference/compatibility.md
 		return b.anyWatch()
-	case "xackdel", "xnack", "xcfgset": // as the next ones
+	case "xackdel", "xnack", "xcfgset", "xdelex", "xidmprecord": // as the next ones
 		return b.anyWatch()
 	case "xsetid", "xack", "xclaim", "xautoclaim", "xgroup|create", "xgroup|setid", "xgroup|destroy",
 		"xgroup|createconsumer", "xgroup|delconsumer":

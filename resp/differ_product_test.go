@@ -153,8 +153,8 @@ func (p *product) disagreesOn(w []string) bool {
 		return p.version >= 800
 	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
 		return p.valkey // its fields live longer
-	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // later ones lower entries-read to entries-added
-		return p.isRedisFrom(802)
+	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // 8.0 does not lower entries-read to entries-added
+		return p.countsTrimmed() && !p.isRedisFrom(802)
 	case name == "bitcount" && len(w) == 3: // without an end, as Valkey has it
 		return !p.valkey
 	case name == "bitcount" && len(w) > 3: // 7.0 looks at the key before the range
@@ -174,12 +174,6 @@ func (p *product) disagreesOn(w []string) bool {
 		return p.valkey && hasAny(w, "EX", "PX", "EXAT", "PXAT") && !saneTime.MatchString(time)
 	case name == "sort" || name == "sort_ro": // an empty element is 0 here, and no number for the newest servers
 		return p.version > 800 && !hasAny(w[min(2, len(w)):], "ALPHA")
-	case name == "xdelex" || name == "xackdel": // Redis looks at the key before the IDs
-		if hasAny(w, "ACKED") { // and says of an entry that is not there that a group has not read it
-			return true
-		}
-		ids := w[min(len(w), after(w, "IDS")+1):]
-		return slices.ContainsFunc(ids, func(id string) bool { return !saneID.MatchString(id) })
 	case hasAny(w, "IFDEQ", "IFDNE"): // and before the digest
 		return len(cmp.Or(word("IFDEQ"), word("IFDNE"))) != 16
 	}
@@ -198,6 +192,5 @@ func overflowsNorm(vector string) bool {
 
 var (
 	bitRange = regexp.MustCompile(`^(?i)(0|-?[1-9]\d{0,9})( (0|-?[1-9]\d{0,9})( bit| byte)?)?$`)
-	saneID   = regexp.MustCompile(`^\d{1,9}(-\d+)?$`)
 	saneTime = regexp.MustCompile(`^[1-9]\d{0,14}$`)
 )

@@ -20,7 +20,7 @@ const (
 	shape  // elements chosen by chance: only how many, and of what kind
 	near   // a time that passes, or an absolute one made of it
 	number // doubles: 7.2 shows the shortest digits that read back as the number
-	idle   // XPENDING: how long an entry has been idle
+	idle   // XPENDING and XREADGROUP CLAIM: how long an entry has been idle
 	rough  // a distance: its last bits are those of a sine in one library or another
 	deep   // as sorted, at every level
 	places // as sorted, with distances and coordinates
@@ -34,7 +34,7 @@ var rules = map[string]int{
 	"srandmember": shape, "hrandfield": shape, "zrandmember": shape,
 	"ttl": near, "pttl": near, "expiretime": near, "pexpiretime": near,
 	"httl": near, "hpttl": near, "hexpiretime": near, "hpexpiretime": near,
-	"xpending":  idle,
+	"xpending": idle, "xreadgroup": idle,
 	"geosearch": places, "georadius": places, "georadius_ro": places, "georadiusbymember": places, "georadiusbymember_ro": places,
 	"zincrby": number, "zscore": number, "zmscore": number, "zadd": number, "zrange": number, "zrevrange": number, "zrangebyscore": number,
 	"zrevrangebyscore": number, "zpopmin": number, "zpopmax": number, "zmpop": number, "bzmpop": number, "bzpopmin": number, "bzpopmax": number,
@@ -237,10 +237,8 @@ func (p *product) same(words []string, g, w reply) bool {
 			if v.withoutFields("idle", "inactive"); !p.countsTrimmed() {
 				v.withoutFields("entries-read", "lag")
 			}
-			if p.isRedisFrom(802) { // here it has what XTRIM removes with DELREF or ACKED, too
-				v.withoutFields("max-deleted-entry-id")
-			}
 		}
+		w.withoutNegativeLag()
 	}
 	rule := rules[commandName(words)]
 	if rule == scannedPairs && hasAny(words, "NOVALUES", "NOSCORES") {

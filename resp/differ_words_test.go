@@ -87,6 +87,7 @@ var argWords = map[string][]string{
 	"consumername":             {"alice", "bob", "carol"},
 	"xclaim:min-idle-time":     {"0", "0", "100000", "x", "-1"},
 	"xautoclaim:min-idle-time": {"0", "0", "100000", "x"},
+	"xreadgroup:min-idle-time": {"100000", "100000", "-1", "x"}, // see consumeWithReferences
 	"xpending:min-idle-time":   {"0", "100000"},
 	"ms":                       {"0", "100000"},
 	"last-id":                  {"50-0", "50-1", "x"},

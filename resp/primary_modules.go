@@ -30,8 +30,9 @@ func (f *replicaStream) noteCapability(word []byte) {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
-		f.modules[engine.ModuleVectorSets] = true
+		f.modules[engine.ModuleVectorSets], f.version.hasChannel = true, true
 	}
+	f.version.isFoxtail = f.version.isFoxtail || engine.EqualFold(word, "vectorset")
 	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
 	f.byMark = f.byMark || engine.EqualFold(word, "eof")
 }
@@ -61,7 +62,7 @@ func (c *Conn) feedObstacle() string {
 				" is set to no"
 		}
 	}
-	return ""
+	return c.replicaStream.versionObstacle(c.srv.engine())
 }
 
 // copyObstacle returns why a replica that lacks some modules can't have a copy; "": it can.

@@ -7,6 +7,8 @@ type Config struct {
 	Seed   [4]uint64 // for the hash of fields and members
 
 	LinksFrom int // the size from which a new vector set gets links; 0: that from which they pay
+
+	SentSeconds, SentPerMax int // for Stream.SetSentWindow
 }
 
 // Limits are Redis' directives that say when a collection is too big for a packed

@@ -61,6 +61,8 @@ const (
 	rdbSetListpackTimed = 34 // with the deadlines of members
 	rdbSetTimed         = 35
 
+	rdbArray = 28 // of Redis 8.8; it can only be skipped
+
 	rdbStream  = 15
 	rdbStream2 = 19 // with the IDs that a stream remembers
 	rdbStream3 = 21 // with the time a consumer was active
@@ -141,7 +143,7 @@ func (m RDBMeter) Open(p []byte, versionMax uint16, trusted bool) (value []byte,
 
 // rdbMissing has what the types hold that can't be restored here.
 var rdbMissing = map[byte]string{
-	6: "modules", 28: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
+	6: "modules", rdbArray: "arrays", 33: "compressed bitmaps", 36: "rate limiters",
 }
 
 var rdbMissingValkey = map[byte]string{6: "modules", 23: "path hashes", 24: "sets whose members expire"}

@@ -258,7 +258,13 @@ func (f *RDBFile) value(kind byte, r *RDBRecord) (isEmpty bool, err error) {
 			return false, f.fault(from)
 		}
 	}
-	if what := missingRDB(kind, f.Version); what != "" {
+	if what := missingRDB(kind, f.Version); kind == rdbArray && what != "" {
+		if f.skipArray(); !f.d.Failed && !f.isWhole() { // only the checksum shows that the array has ended here
+			f.d.Fail()
+		}
+		r.Missing = what
+		return false, f.fault(from)
+	} else if what != "" {
 		return false, fmt.Errorf("offset %d: key %q and the rest of the file can't be read: %s are not supported. %s",
 			from, r.Key, what, byKeys)
 	}

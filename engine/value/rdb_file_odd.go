@@ -145,12 +145,36 @@ func (f *RDBFile) skipOther(kind byte) (known bool) {
 	case kind == rdbHashTemplate:
 		_, _, err := f.withNames(kind)
 		return err == nil
+	case kind == rdbArray:
+		f.skipArray()
 	case isRDBStream(kind):
 		f.skipStream(kind)
 	default:
 		return false
 	}
 	return true
+}
+
+// skipArray passes over an array: the number of elements, an optional position of the next insertion, and for each
+// element its index, a tag and its value.
+func (f *RDBFile) skipArray() {
+	const tagString, tagInt, tagFloat, tagShortString = 0, 1, 2, 3
+	d := &f.d
+	n := d.number()
+	if hasPosition := d.number() != 0; hasPosition {
+		d.number()
+	}
+	for ; n > 0 && !d.Failed; n-- {
+		d.number()
+		switch d.number() {
+		case tagString, tagShortString:
+			f.text()
+		case tagInt, tagFloat:
+			d.Take(8)
+		default:
+			d.Fail()
+		}
+	}
 }
 
 func (f *RDBFile) skipStream(kind byte) {

@@ -14,6 +14,8 @@ import (
 type RDBWriter struct {
 	// ForFoxtail says that no Redis reads the file. Vector sets then go without links, which take long to choose.
 	ForFoxtail bool
+	// ShortBackLens writes streams for Redis 8.8 and Valkey 9.1 (rdb_backlen.go).
+	ShortBackLens bool
 
 	w       io.Writer
 	buf     []byte
@@ -83,7 +85,7 @@ func (f *RDBWriter) Key(rec keyspace.Record) bool {
 		f.err = fmt.Errorf("members of the set %.64q have expiry times, which Valkey does not support", rec.Key())
 		return false
 	}
-	out, last := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true}, []byte(nil)
+	out, last := rdbOutput{flush: f.takePiece, avoidsTwoBackLens: true, shortBackLens: f.ShortBackLens}, []byte(nil)
 	f.key, f.isBegun = rec.Key(), false
 	if t, ok := rec.Object().(*timedValue); ok && f.valkey && TypeOf(rec) == TypeHash {
 		last = appendRDBValkeyHash(f.value[:0], hashOf(t, nil), out)

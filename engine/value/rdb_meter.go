@@ -53,6 +53,8 @@ type RDBMeter struct {
 	Fits func(bytes int) bool
 	// LongBackLenOnly reads and writes listpacks as the levels below 5 do (rdb_backlen.go).
 	LongBackLenOnly bool
+	// Before88 writes streams for a Redis before 8.8 (rdb_backlen.go).
+	Before88 bool
 }
 
 // did counts the steps of a reader, and reports whether reading continues.

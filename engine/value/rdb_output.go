@@ -11,7 +11,8 @@ type rdbOutput struct {
 	RDBWork
 	flush flusher
 
-	avoidsTwoBackLens bool // see rdb_backlen.go
+	avoidsTwoBackLens bool // in lists: see rdb_backlen.go
+	shortBackLens     bool // in streams
 }
 
 // string is appendRDBString.

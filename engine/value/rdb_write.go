@@ -14,6 +14,10 @@ func AppendRDB(dst []byte, rec keyspace.Record) []byte {
 
 // Append is AppendRDB that reports its work.
 func (m RDBMeter) Append(dst []byte, rec keyspace.Record) []byte {
+	if s, isStream := rec.Object().(*Stream); isStream {
+		kind, out := m.streamKind(s, rdbStreamKind(s))
+		return appendRDBFooter(appendRDBStreamAs(dst, s, kind, out), len(dst), m.Work)
+	}
 	out := rdbOutput{RDBWork: m.Work, avoidsTwoBackLens: !m.LongBackLenOnly}
 	return appendRDBFooter(appendRDBValue(dst, rec, out), len(dst), m.Work)
 }
@@ -108,11 +112,21 @@ func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 		dst = append(appendRDBLen(dst, 1), packed)
 		return out.pack(dst, blob[packHead:], packLen(blob))
 	}
-	dst = appendRDBLen(dst, len(l.blocks()))
+	count := 0
 	for _, b := range l.blocks() {
-		switch text := out.plainElement(b); {
-		case text != nil:
-			dst = out.string(append(dst, plain), text)
+		count += max(1, len(out.splitBlock(b)))
+	}
+	dst = appendRDBLen(dst, count)
+	for _, b := range l.blocks() {
+		switch nodes := out.splitBlock(b); {
+		case nodes != nil:
+			for _, node := range nodes {
+				if node.plain != nil {
+					dst = out.string(append(dst, plain), node.plain)
+				} else {
+					dst = out.pack(append(dst, packed), node.elements, node.n)
+				}
+			}
 		case b.shared != nil:
 			dst = out.packParts(append(dst, packed), packParts{}.withShared(b.shared), b.n)
 		default:

@@ -56,3 +56,27 @@ func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 	}
 	return int64(len(ids))
 }
+
+// TrimmedByNodes returns the entries that a trim with DropRefs or NoRefs removes, and calls visit for each entry that it
+// examines. As in Redis, t.Limit counts whole nodes, and the trim ends in the first node that a plain trim would keep.
+func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
+	var node *streamNode
+	isLast := false
+	s.Ascend(StreamID{}, StreamIDMax, func(e StreamEntry) bool {
+		left := int64(s.Length - len(ids))
+		if e.node != node {
+			if node = e.node; isLast || t.Limit != 0 && int64(len(ids)+node.live) > t.Limit {
+				return false
+			}
+			isLast = t.ByLength && left-int64(node.live) < t.MaxLen || t.ByID && !node.last.Before(t.MinID)
+		}
+		if t.ByLength && left <= t.MaxLen || t.ByID && !e.ID.Before(t.MinID) {
+			return false
+		}
+		if visit(); t.Refs != NoRefs || !s.IsReferenced(e.ID) {
+			ids = append(ids, e.ID)
+		}
+		return true
+	})
+	return ids
+}

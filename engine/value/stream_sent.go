@@ -76,8 +76,11 @@ func (s *SentIDs) clone() *SentIDs {
 // Len returns how many IDs there are, and of how many producers.
 func (s *SentIDs) Len() (ids, producers int) { return s.byID.Len(), s.producers.Len() }
 
-// Find returns the entry that a producer has added with an ID.
+// Find returns the entry that a producer has added with an ID. s may be nil.
 func (s *SentIDs) Find(producer, id []byte) (entry StreamID, found bool) {
+	if s == nil {
+		return StreamID{}, false
+	}
 	if x, ok := s.byID.Get(&sentID{producer: viewString(producer), id: viewString(id)}); ok {
 		return x.entry, true
 	}
@@ -154,10 +157,27 @@ func (s *Stream) MutableSent() *SentIDs {
 	return s.Sent
 }
 
+// SetSentWindow sets for how many seconds a new stream remembers IDs, and how many of each producer. A value outside
+// the permitted range leaves the default.
+func (s *Stream) SetSentWindow(seconds, perMax int) {
+	if ms := int64(seconds) * 1000; seconds > 0 && seconds <= SentDurationSecMax && ms != sentDurationMs {
+		s.MutableSent().DurationMs = ms
+	}
+	if perMax > 0 && perMax <= SentPerMaxMax && perMax != sentPerMax {
+		s.MutableSent().PerMax = perMax
+	}
+}
+
 // AddSent remembers the last entry of s by the ID that its producer gave it.
-func (s *Stream) AddSent(producer, id []byte) {
+func (s *Stream) AddSent(producer, id []byte) { s.RecordSent(producer, id, s.Last) }
+
+// RecordSent remembers an entry by the ID that its producer gave it, instead of another entry with that ID.
+func (s *Stream) RecordSent(producer, id []byte, entry StreamID) {
 	sent := s.MutableSent()
-	sent.add(producer, id, s.Last)
+	if old, had := sent.byID.Get(&sentID{producer: viewString(producer), id: viewString(id)}); had {
+		sent.remove(old)
+	}
+	sent.add(producer, id, entry)
 	sent.Added++
 	sent.limit(producer)
 }

@@ -95,6 +95,7 @@ var sortedFamilies = []family{{
 		{name: "XTRIM of half", send: "XTRIM k%k MAXLEN %M", before: "DEL k%k; RESTORE k%k 0 %v", value: "DUMP k0"},
 		{send: "XSETID k%k %n-1"},
 		{send: "XCFGSET k%k IDMP-MAXSIZE 100"},
+		{send: "XIDMPRECORD k%k p i%n %n-1", before: addEntry, after: trimBack},
 		{send: readEntry, before: addEntry, after: ackEntry + "; " + trimBack},
 		{send: ackEntry, before: addEntry + "; " + readEntry, after: trimBack},
 		{send: "XACKDEL k%k g IDS 1 %n-1", before: addEntry + "; " + readEntry},

@@ -1,5 +1,7 @@
 package core
 
+import "github.com/laurocaetano/foxtail/engine/internal/redisversion"
+
 // FeedLog is the end of a stream of bytes, which are counted from 1.
 type FeedLog struct {
 	blocks      [][]byte // of feedBlockBytes, but for the last
@@ -7,7 +9,8 @@ type FeedLog struct {
 	size        int64
 	needed      int64 // the first byte that somebody needs; 0: none
 
-	modulesUntil [Modules]int64 // the end of the last operation that needed each
+	modulesUntil [Modules]int64     // the end of the last operation that needed each
+	Versions     redisversion.Marks // which version of Redis can follow
 }
 
 const (

@@ -250,7 +250,10 @@ func readCommand(in *bufio.Reader) (args [][]byte, err error) {
 
 // contents returns what reads reply about every key that is there at a time, sorted where the order is open. A
 // consumer's times are left out: each node notes when it saw one.
-func contents(e *engine.Engine, nowMs int64) map[string]string {
+func contents(e *engine.Engine, nowMs int64) map[string]string { return contentsOf(e, nowMs, nil) }
+
+// contentsOf is contents for some keys; nil stands for all keys.
+func contentsOf(e *engine.Engine, nowMs int64, keys []string) map[string]string {
 	all := map[string]string{}
 	ask := func(db int, args ...string) transcript.Value {
 		words := make([][]byte, len(args))
@@ -268,6 +271,9 @@ func contents(e *engine.Engine, nowMs int64) map[string]string {
 	for db := range 16 {
 		for _, k := range ask(db, "KEYS", "*").Elems {
 			key := string(k.Str)
+			if keys != nil && !slices.Contains(keys, key) {
+				continue
+			}
 			until := ask(db, "PEXPIRETIME", key)
 			if until.Int > 0 && until.Int <= nowMs {
 				continue

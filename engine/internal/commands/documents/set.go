@@ -149,7 +149,8 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
 }
 
-// Replicas get the new values: Redis finds the matches of all paths before the first write, and so may find others.
+// Replicas get a JSON.SET for each write: in JSON.MSET, Redis finds the matches of all paths before the first write, and
+// so may find others.
 var _ = jsonCommand("json.mset", -4, core.Write|core.DenyOOM, cmdJSONMset,
 	core.KeySpec{Flags: core.KeyRW | core.KeyUpdate, Index: 1, Last: -1, Step: 3})
 
@@ -181,6 +182,7 @@ func cmdJSONMset(j *jsonCall) error {
 // a whole.
 func (j *jsonCall) msetAll() error {
 	var changed [][]byte // a key for each write that has changed a document
+	var written []int    // the positions of these keys among the arguments
 	drafts, all := map[string]jsondoc.Value{}, true
 	j.draftsOnly = true
 	for i, v := range j.values {
@@ -201,9 +203,10 @@ func (j *jsonCall) msetAll() error {
 			}
 		}
 		drafts[string(key)], changed = v, append(changed, key)
+		written = append(written, 1+3*i)
 	}
 	for _, key := range changed {
-		if !j.refused && !core.AffordsResending(j.Call, key) {
+		if !j.refused && j.Level() < 5 && !core.AffordsResending(j.Call, key) {
 			return nil
 		}
 	}
@@ -217,6 +220,11 @@ func (j *jsonCall) msetAll() error {
 			j.Did(core.StepsFor(len(v.Packed())))
 		} else {
 			j.notify()
+		}
+	}
+	for _, at := range written {
+		if j.Did(1); j.Level() >= 5 {
+			j.Replicate("JSON.SET", j.Args[at:at+3]...)
 		}
 	}
 	j.replyDone(all)

@@ -177,7 +177,7 @@ func cmdXnack(c *core.Call) {
 	}
 	key := c.Args[1]
 	o, ok := parseXnack(c)
-	if !ok || !affordsFinding(c, s, o.ids, 0) || !core.AffordsResending(c, key) ||
+	if !ok || !affordsFinding(c, s, o.ids, 0) || !affordsResending(c, key) ||
 		o.force && !c.Fits(len(o.ids)*value.PendingBytes) {
 		return
 	}
@@ -194,7 +194,7 @@ func cmdXnack(c *core.Call) {
 				continue
 			}
 			p.ID = id
-		} else if p.IsReleased() {
+		} else if p.IsReleased() && c.Level() < 5 {
 			continue
 		}
 		p.Deliveries = o.deliveries(p.Deliveries)
@@ -202,6 +202,10 @@ func cmdXnack(c *core.Call) {
 		n++
 	}
 	c.Int(n)
-	c.ReplicateValue(key)
+	if c.Level() < 5 {
+		c.ReplicateValue(key)
+	} else if n > 0 {
+		c.ReplicateVerbatim()
+	}
 	signalPending(c, key)
 }

@@ -90,14 +90,27 @@ func cmdXgroupCreate(c *core.Call) {
 		c.Err("BUSYGROUP Consumer Group name already exists")
 		return
 	}
-	if s == nil {
-		s = c.MakeStream(key)
+	isNew := s == nil
+	if isNew {
+		s = makeStream(c, key)
 	} else {
 		s = c.EditStream(key)
 	}
-	s.AddGroup(c.Args[3], last, o.read)
+	s.AddGroup(c.Args[3], last, entriesRead(c, s, o.read))
 	c.OK()
 	c.Notify(core.NotifyStream, "xgroup-create", key)
+	if isNew && s.Sent != nil {
+		c.ReplicateVerbatim()
+		sendsWindow(c, key, s)
+	}
+}
+
+// entriesRead limits the value of ENTRIESREAD to the number of entries that the stream has ever had.
+func entriesRead(c *core.Call, s *value.Stream, read int64) int64 {
+	if c.Level() >= 5 && s.Added >= 0 {
+		return min(read, s.Added)
+	}
+	return read
 }
 
 // findGroup finds the stream and group that a subcommand of XGROUP names. If it
@@ -143,7 +156,7 @@ func cmdXgroupSetid(c *core.Call) {
 	}
 	s = c.EditStream(c.Args[2])
 	g := s.MutableGroup(s.Group(c.Args[3]))
-	g.Last, g.Read = last, o.read
+	g.Last, g.Read = last, entriesRead(c, s, o.read)
 	c.OK()
 	c.Notify(core.NotifyStream, "xgroup-setid", c.Args[2])
 }

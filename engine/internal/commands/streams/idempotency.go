@@ -43,15 +43,71 @@ func wasSent(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte) bool
 	if o.sentID == nil {
 		o.sentID = hashPairs(pairs)
 	}
-	if s == nil || s.Sent == nil {
+	if s == nil {
 		return false
 	}
 	id, found := s.Sent.Find(o.producer, o.sentID)
+	if isReplayed(c) { // the primary has decided, and may remember other IDs than this stream does
+		found = !o.given || !o.autoSeq && !s.Last.Before(o.id)
+	}
 	if found {
-		c.EditStream(c.Args[1]).Sent.Repeated++
+		c.EditStream(c.Args[1]).MutableSent().Repeated++
 		c.ReplyStreamID(id)
+		sendsDuplicate(c, o, s, id, pairs)
 	}
 	return found
+}
+
+// isReplayed reports whether the command comes from a primary or its AOF. There, XADD IDMP has the ID of the new entry,
+// and a duplicate has "*" or the ID of an old entry.
+func isReplayed(c *core.Call) bool { return c.IsFromPrimary() && c.Level() >= 5 }
+
+// makeStream creates a stream that remembers IDs as stream-idmp-duration and stream-idmp-maxsize say at this moment.
+func makeStream(c *core.Call, key []byte) *value.Stream {
+	s := c.MakeStream(key)
+	if c.Level() >= 5 {
+		s.SetSentWindow(c.Config().SentSeconds, c.Config().SentPerMax)
+	}
+	return s
+}
+
+var _ = core.Register("xidmprecord", 5, core.Write|core.DenyOOM|core.Fast|core.CatStream, cmdXidmprecord,
+	core.KeyAt(1, core.KeyRW|core.KeyUpdate)).SinceLevel(5)
+
+func cmdXidmprecord(c *core.Call) {
+	key, producer, sentID := c.Args[1], c.Args[2], c.Args[3]
+	id, ok := argStreamID(c, 4, 0)
+	switch {
+	case !ok:
+		return
+	case len(producer) == 0:
+		c.Err("ERR producer ID must be non-empty")
+		return
+	case len(sentID) == 0:
+		c.Err("ERR idempotent ID must be non-empty")
+		return
+	}
+	s, ok := c.ReadStream(key)
+	if ok && s == nil {
+		c.Err(core.ErrNoSuchKey)
+	}
+	if !ok || s == nil || !affordsFinding(c, s, []value.StreamID{id}, 0) {
+		return
+	}
+	_, exists := s.Find(id)
+	switch known, isKnown := s.Sent.Find(producer, sentID); {
+	case !exists && !isReplayed(c):
+		c.Err("ERR No such message in stream")
+	case isKnown && known == id:
+		c.OK()
+	case isKnown && !isReplayed(c):
+		c.Err("ERR IID already exists for this producer with a different stream ID")
+	default:
+		c.EditStream(key).RecordSent(producer, sentID, id)
+		c.ElementsChanged(key)
+		c.ReplicateVerbatim()
+		c.OK()
+	}
 }
 
 // hashPairs is the ID that IDMPAUTO gives an entry. It does not depend on the order of the fields,
@@ -117,6 +173,7 @@ func cmdXcfgset(c *core.Call) {
 		sent.PerMax = int(perMax)
 	}
 	c.ElementsChanged(key)
+	sendsWindow(c, key, s)
 	c.OK()
 }
 

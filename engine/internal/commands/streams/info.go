@@ -82,8 +82,8 @@ func cmdXinfoStream(c *core.Call) {
 	infoEntry(c, s, s.LastID())
 }
 
-// infoSent replies with what producers have sent, if they give IDs. Redis always has these fields,
-// and there are client libraries that fail when they see them.
+// infoSent replies with what producers have sent, if they give IDs. Redis 8.6 always has these fields,
+// but Redis 8.4 has not, and go-redis fails on any field that it does not know.
 func infoSent(c *core.Call, s *value.SentIDs) {
 	if s == nil {
 		return
@@ -132,6 +132,9 @@ func infoProgress(c *core.Call, s *value.Stream, g *value.StreamGroup) {
 		lagOf = s.Lag
 	}
 	if lag, ok := lagOf(g); ok {
+		if c.Level() >= 5 { // ENTRIESREAD and ENTRIESADDED can contradict each other
+			lag = max(lag, 0)
+		}
 		c.Int(lag)
 	} else {
 		c.Null()

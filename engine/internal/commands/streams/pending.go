@@ -253,7 +253,8 @@ func cmdXclaim(c *core.Call) {
 	}
 	s = c.EditStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
-	if g.Last.Before(o.last) {
+	advances := g.Last.Before(o.last)
+	if advances {
 		g.Last = o.last
 	}
 	u := lookupConsumer(c, s, g, c.Args[3], key)
@@ -281,6 +282,9 @@ func cmdXclaim(c *core.Call) {
 		deliver(c, key, s, g, u, p)
 		u.ActiveMs = c.NowMs()
 		claimed = append(claimed, id)
+	}
+	if advances && len(claimed) == 0 {
+		sendsLastID(c, key, g, u)
 	}
 	replyClaimed(c, s, claimed, o.justID)
 	signalPending(c, key)

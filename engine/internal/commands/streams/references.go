@@ -26,8 +26,8 @@ func isRefs(c *core.Call, i int) bool {
 	return ok
 }
 
-// parseIDs reads [KEEPREF | DELREF | ACKED] IDS numids id [id ...] from argument i on. If it returns false,
-// it has replied with an error.
+// parseIDs reads [KEEPREF | DELREF | ACKED] IDS numids id [id ...] from argument i on, as the levels below 5 do. If it
+// returns false, it has replied with an error.
 func parseIDs(c *core.Call, i int) (refs value.StreamRefs, ids []value.StreamID, ok bool) {
 	if refs, ok = parseRefs(c.Args[i]); ok {
 		i++
@@ -38,10 +38,10 @@ func parseIDs(c *core.Call, i int) (refs value.StreamRefs, ids []value.StreamID,
 	}
 	switch n, ok := value.ParseInt(c.Args[i+1]); {
 	case !ok || n < 1:
-		c.Err("ERR Number of IDs must be a positive integer")
+		c.Err(errNumIDs)
 		return 0, nil, false
 	case n != int64(len(c.Args)-i-2):
-		c.Err("ERR The `numids` parameter must match the number of arguments")
+		c.Err(errNumIDsMismatch)
 		return 0, nil, false
 	}
 	ids, ok = argStreamIDs(c, i+2, len(c.Args))
@@ -60,6 +60,10 @@ var _ = core.Register("xdelex", -5, core.Write|core.Fast|core.CatStream, cmdXdel
 	Multiplies((*core.Call).HasReplicas)
 
 func cmdXdelex(c *core.Call) {
+	if c.Level() >= 5 {
+		deleteEntries(c, false)
+		return
+	}
 	removeEntries(c, 2, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
 		if _, found := s.Find(id); !found {
 			return entryAbsent
@@ -76,6 +80,10 @@ var _ = core.Register("xackdel", -6, core.Write|core.Fast|core.CatStream, cmdXac
 	Multiplies((*core.Call).HasReplicas)
 
 func cmdXackdel(c *core.Call) {
+	if c.Level() >= 5 {
+		deleteEntries(c, true)
+		return
+	}
 	removeEntries(c, 3, func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64 {
 		g := s.Group(c.Args[2])
 		if g == nil || !s.Acknowledge(s.MutableGroup(g), id) {
@@ -89,7 +97,7 @@ func cmdXackdel(c *core.Call) {
 	})
 }
 
-// removeEntries replies with the result of remove for each ID. The options begin at argument i.
+// removeEntries replies with the result of remove for each ID, below level 5. The options begin at argument i.
 func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.StreamID, refs value.StreamRefs) int64) {
 	refs, ids, ok := parseIDs(c, i)
 	if !ok {

@@ -12,29 +12,105 @@ import (
 // sendsDelivery says that an entry of a stream is pending for a consumer.
 func sendsDelivery(c *core.Call, key []byte, g *value.StreamGroup, u *value.StreamConsumer, p value.PendingEntry) {
 	if core.ReplicatesElement(c, key, len(key)+len(g.Name)+len(u.Name)) {
-		number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 		c.Replicate("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), p.ID.Append(nil), []byte("TIME"),
-			number(p.DeliveredMs),
-			[]byte("RETRYCOUNT"), number(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"),
+			decimal(p.DeliveredMs),
+			[]byte("RETRYCOUNT"), decimal(p.Deliveries), []byte("FORCE"), []byte("JUSTID"), []byte("LASTID"),
+			g.Last.Append(nil))
+	}
+}
+
+// sendsLastID says that XCLAIM has advanced a group without claiming an entry. No entry has the ID 0-0.
+func sendsLastID(c *core.Call, key []byte, g *value.StreamGroup, u *value.StreamConsumer) {
+	if c.HasReplicas() && c.Level() >= 5 {
+		c.Replicate("XCLAIM", key, []byte(g.Name), []byte(u.Name), []byte("0"), []byte("0-0"), []byte("LASTID"),
 			g.Last.Append(nil))
 	}
 }
 
 // sendsGroup says how far a group has read.
-func sendsGroup(c *core.Call, key []byte, g *value.StreamGroup) {
-	if core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
-		c.Replicate("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
-			strconv.AppendInt(nil, g.Read, 10))
+func sendsGroup(c *core.Call, key []byte, s *value.Stream, g *value.StreamGroup) {
+	if !core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
+		return
 	}
+	// A replica limits ENTRIESREAD to entries-added, so a higher value needs a higher entries-added for a moment.
+	if c.Level() >= 5 && g.Read > s.Added && s.Added >= int64(s.Length) && !s.Last.Before(s.MaxRemoved) {
+		c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(g.Read))
+		defer c.Replicate("XSETID", key, s.Last.Append(nil), []byte("ENTRIESADDED"), decimal(s.Added))
+	}
+	c.Replicate("XGROUP", []byte("SETID"), key, []byte(g.Name), g.Last.Append(nil), []byte("ENTRIESREAD"),
+		decimal(g.Read))
 }
 
 // sendsTrim says that a stream was trimmed.
 func sendsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim) {
 	switch {
 	case !c.HasReplicas():
-	case t.Refs != value.KeepRefs: // other entries than the oldest may have gone
+	case t.Refs != value.KeepRefs && c.Level() < 5:
 		c.ReplicateValue(key)
+	case t.Refs == value.NoRefs && s.Length > 0 && s.First.Before(t.Last):
+		// An older entry has stayed. XDEL is no equivalent, because it changes max-deleted-entry-id and the lag.
+		if next, ok := t.Last.Next(); ok {
+			c.Replicate("XTRIM", key, []byte("ACKED"), []byte("MINID"), next.Append(nil))
+		} else {
+			c.Replicate("XTRIM", key, []byte("ACKED"), []byte("MAXLEN"), []byte("0"))
+		}
 	default:
-		c.Replicate("XTRIM", key, []byte("MAXLEN"), []byte("="), strconv.AppendInt(nil, int64(s.Length), 10))
+		c.Replicate("XTRIM", key, []byte("MAXLEN"), []byte("="), decimal(int64(s.Length)))
 	}
 }
+
+// sendsEntry says that XADD has added the last entry of s. hadWindow says that replicas already know the settings of
+// XCFGSET. The idempotent ID follows in its own command: given XADD IDMP, a Redis that still remembers an expired ID
+// would drop the entry.
+func sendsEntry(c *core.Call, o *xaddOptions, s *value.Stream, pairs [][]byte, hadWindow bool) {
+	key, id := c.Args[1], s.Last.Append(nil)
+	c.Replicate("XADD", append([][]byte{key, id}, pairs...)...)
+	if !hadWindow && s.Sent != nil {
+		sendsWindow(c, key, s)
+	}
+	if o.producer != nil && c.Level() >= 5 {
+		c.Replicate("XIDMPRECORD", key, o.producer, o.sentID, id)
+	}
+}
+
+// sendsDuplicate makes replicas count a duplicate. The ID is that of an old entry, so no replica can add an entry.
+func sendsDuplicate(c *core.Call, o *xaddOptions, s *value.Stream, id value.StreamID, pairs [][]byte) {
+	if c.HasReplicas() && c.Level() >= 5 && !id.IsZero() && !s.Last.Before(id) {
+		head := [][]byte{c.Args[1], []byte("IDMP"), o.producer, o.sentID, id.Append(nil)}
+		c.Replicate("XADD", append(head, pairs...)...)
+	}
+}
+
+// sendsWindow says for how long a stream remembers idempotent IDs, and how many.
+func sendsWindow(c *core.Call, key []byte, s *value.Stream) {
+	if c.HasReplicas() && c.Level() >= 5 {
+		c.Replicate("XCFGSET", key, []byte("IDMP-DURATION"), decimal(s.Sent.DurationMs/1000), []byte("IDMP-MAXSIZE"),
+			decimal(int64(s.Sent.PerMax)))
+	}
+}
+
+// sendsAcks says that entries are no longer pending in a group.
+func sendsAcks(c *core.Call, key []byte, g *value.StreamGroup, ids []value.StreamID) {
+	if len(ids) > 0 && core.ReplicatesElement(c, key, len(key)+len(g.Name)) {
+		sendsIDs(c, "XACK", [][]byte{key, []byte(g.Name)}, ids)
+	}
+}
+
+// sendsIDs sends a command whose arguments end with IDs.
+func sendsIDs(c *core.Call, name string, args [][]byte, ids []value.StreamID) {
+	if !c.HasReplicas() {
+		return
+	}
+	for _, id := range ids {
+		args = append(args, id.Append(nil))
+		c.Did(1)
+	}
+	c.Replicate(name, args...)
+}
+
+// affordsResending prices a command for which replicas get the whole stream below level 5.
+func affordsResending(c *core.Call, key []byte) bool {
+	return c.Level() >= 5 || core.AffordsResending(c, key)
+}
+
+func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }

@@ -21,6 +21,7 @@ const (
 type xaddOptions struct {
 	trim       value.StreamTrim
 	limited    bool
+	hasRefs    bool
 	noMkstream bool
 	given      bool // an ID is given; else it is "*"
 	autoSeq    bool // "ms-*"
@@ -55,8 +56,8 @@ options:
 			o.limited = true
 		case xadd && c.ArgIs(i, "nomkstream"):
 			o.noMkstream = true
-		case c.Level() >= 2 && isRefs(c, i):
-			o.trim.Refs, _ = parseRefs(c.Args[i])
+		case c.Level() >= 2 && isRefs(c, i) && (!o.hasRefs || c.Level() < 5):
+			o.trim.Refs, o.hasRefs = parseRefs(c.Args[i])
 		case xadd && more && c.Level() >= 2 &&
 			(c.ArgIs(i, "idmpauto") || i+2 < len(c.Args) && c.ArgIs(i, "idmp")):
 			if i, ok = parseSent(c, o, i); !ok {
@@ -67,7 +68,7 @@ options:
 				c.Err(errStreamID)
 				return 0, false
 			}
-			if o.producer != nil {
+			if o.producer != nil && !isReplayed(c) {
 				c.Err("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 				return 0, false
 			}
@@ -126,8 +127,9 @@ func cmdXadd(c *core.Call) {
 	if !affordsTrim(c, key, s, &o.trim, 1) {
 		return
 	}
+	hadWindow := s != nil && s.Sent != nil
 	if s == nil {
-		s = c.MakeStream(key)
+		s = makeStream(c, key)
 	} else {
 		s = c.EditStream(key)
 		c.Signal(key)
@@ -140,7 +142,7 @@ func cmdXadd(c *core.Call) {
 	c.ReplyStreamID(id)
 	c.Notify(core.NotifyStream, "xadd", key)
 	if c.HasReplicas() {
-		c.Replicate("XADD", append([][]byte{key, id.Append(nil)}, pairs...)...)
+		sendsEntry(c, &o, s, pairs, hadWindow)
 	}
 	if trimStream(c, s, &o.trim) > 0 {
 		trimmed(c, key, s, &o.trim)

@@ -12,6 +12,9 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 	if !t.Applies(s) {
 		return 0
 	}
+	if t.Refs != value.KeepRefs && c.Level() >= 5 {
+		return trimByNodes(c, s, t)
+	}
 	if t.Refs != value.KeepRefs {
 		return trimReferenced(c, s, t)
 	}
@@ -47,6 +50,23 @@ func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id val
 	})
 }
 
+// trimByNodes is the trim with DELREF or ACKED. Like any trim, it leaves max-deleted-entry-id alone, so the lag of the
+// groups remains known: the entries that it removes from the middle are ones that all groups have read.
+func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
+	ids := s.TrimmedByNodes(t, func() { c.Did(1 + s.Groups.Len()) })
+	maxRemoved := s.MaxRemoved
+	for _, id := range ids {
+		c.Did(s.StepsToFind(id))
+		s.Remove(id)
+		s.MaxRemoved, t.Last = maxRemoved, id
+	}
+	if t.Refs == value.DropRefs {
+		dropReferences(c, c.Args[1], s, ids)
+	}
+	return int64(len(ids))
+}
+
+// trimReferenced is the trim with DELREF or ACKED below level 5.
 func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	var ids []value.StreamID
 	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
@@ -74,7 +94,7 @@ func affordsTrim(c *core.Call, key []byte, s *value.Stream, t *value.StreamTrim,
 	}
 	work := core.NewTally(c)
 	eachTrimmed(s, t, s.Length+adds, func(value.StreamID, bool) bool { return work.Add(2 * (1 + s.Groups.Len())) })
-	return !work.Stopped && (work.Total == 0 || core.AffordsResending(c, key))
+	return !work.Stopped && (work.Total == 0 || affordsResending(c, key))
 }
 
 // trimsReferences is for the rows of commands that call affordsTrim.
