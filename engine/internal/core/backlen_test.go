@@ -66,6 +66,12 @@ func TestBothTrailingLengthsOfListpacks(t *testing.T) {
 				t.Errorf("%s, payload of %d bytes: %q, or another value", tt.write[0], len(payload), got)
 			}
 		}
+		if dumped := dumpOf(n, "k"); tt.write[0] == "XADD" && (!strings.Contains(dumped, text+"\x7f\xff") ||
+			dumped[len(dumped)-10] != 14) {
+			t.Error("the DUMP of a stream does not have the form and the version of Redis 8.8")
+		}
+		n.batch.SetSettings(map[string]string{"repl-redis-version": "8.6"})
+		n.apply()
 		dumped := dumpOf(n, "k")
 		if hasBackLen := strings.Contains(dumped, text+"\x00\xff\xff"); hasBackLen != (tt.write[0] == "XADD") {
 			t.Errorf("%s: DUMP has a trailing length: %t", tt.write[0], hasBackLen)

@@ -14,3 +14,6 @@ var (
 	TestRand   = testRand
 	HasIndexes = func(e *Engine) bool { return e.data.hasIndexes() }
 )
+
+// ActAsReplica says whether the next commands come from a primary.
+func ActAsReplica(e *Engine, is bool) { e.source.obeys = is }

@@ -208,6 +208,7 @@ func (r *replica) follow(master *engine.Engine) error {
 		if r.sameClock {
 			entry.UnixMs = master.ClockMs()
 		}
+		core.ActAsReplica(r.e, strings.HasPrefix(r.last, "XADD ")) // a client cannot give IDMP with an ID
 		if err := r.e.Apply(entry, r); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/testhelp/sessiontest"
 	"github.com/laurocaetano/foxtail/engine/transcript"
 	"github.com/laurocaetano/foxtail/engine/transcript/writesamples"
 )
@@ -102,7 +103,7 @@ func TestEveryWriteArrivesAtAnotherShard(t *testing.T) {
 		}
 		m.catchUp()
 		keys := append(sample.Words(), "changes", "other")
-		if got, want := s.keysOf(m.to, keys), s.keysOf(home, keys); !maps.Equal(got, want) {
+		if got, want := s.keysOf(m.arrived(), keys), s.keysOf(home, keys); !maps.Equal(got, want) {
 			t.Fatalf("after %s, the other shard has %s", sample, firstDifference(got, want))
 		}
 		if s.nowMs++; changesIndexes { // their definitions arrive at the end of the move
@@ -124,7 +125,17 @@ func (m *move) catchUp() {
 	for f := m.to.Followed(); f.ID == "" || f.Offset < m.from.FeedLog().Last(); f = m.to.Followed() {
 		m.step(false)
 	}
-	m.apply(m.to, func(*engine.BatchWriter) {}) // both have the same clock
+}
+
+// arrived returns a copy of the other shard in which clients can read what has arrived so far.
+func (m *move) arrived() *engine.Engine {
+	e, err := sessiontest.Reopen(m.to)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	m.apply(e, func(b *engine.BatchWriter) { b.MustArrive(m.number, m.db) })
+	e.Detach()
+	return e
 }
 
 // keysOf returns what database 0 has under some keys.
