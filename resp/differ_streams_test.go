@@ -18,7 +18,8 @@ func (g *gen) consumeWithReferences(client int) []string {
 	id := func() string { return futureID + number(24) }
 	for range 4 + g.r.IntN(20) {
 		group, refs, ids := g.pick("g", "h"), g.pick("", "KEEPREF", "DELREF", "ACKED", "ACKED"), "IDS 2 "+id()+" "+id()
-		trim := g.pick("MAXLEN "+number(30), "MAXLEN ~ "+number(30), "MINID "+id(), "MINID ~ "+id()+" LIMIT "+number(40))
+		trim := g.pick("MAXLEN "+number(30), "MAXLEN ~ "+number(30), "MINID "+id(),
+			"MINID ~ "+id()+" LIMIT "+number(40))
 		options := g.pick(refs+" "+ids, ids+" "+refs)
 		switch g.r.IntN(16) {
 		case 0:

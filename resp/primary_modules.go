@@ -30,9 +30,9 @@ func (f *replicaStream) noteCapability(word []byte) {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
-		f.modules[engine.ModuleVectorSets], f.version.hasChannel = true, true
+		f.modules[engine.ModuleVectorSets], f.version.HasChannel = true, true
 	}
-	f.version.isFoxtail = f.version.isFoxtail || engine.EqualFold(word, "vectorset")
+	f.version.IsFoxtail = f.version.IsFoxtail || engine.EqualFold(word, "vectorset") // also an older Foxtail
 	f.foxtail = f.foxtail || engine.EqualFold(word, "foxtail")
 	f.byMark = f.byMark || engine.EqualFold(word, "eof")
 }
@@ -62,7 +62,7 @@ func (c *Conn) feedObstacle() string {
 				" is set to no"
 		}
 	}
-	return c.replicaStream.versionObstacle(c.srv.engine())
+	return c.replicaStream.version.Obstacle(c.srv.engine(), c.replicaStream.offset)
 }
 
 // copyObstacle returns why a replica that lacks some modules can't have a copy; "": it can.

@@ -57,8 +57,8 @@ func (s *Stream) trimReferenced(t *StreamTrim) int64 {
 	return int64(len(ids))
 }
 
-// TrimmedByNodes returns the entries that a trim with DropRefs or NoRefs removes, and calls visit for each entry that it
-// examines. As in Redis, t.Limit counts whole nodes, and the trim ends in the first node that a plain trim would keep.
+// TrimmedByNodes returns the entries that a trim with DropRefs or NoRefs removes, and calls visit for each examined
+// entry. As in Redis, t.Limit counts whole nodes, and the trim ends in the first node that a plain trim would keep.
 func (s *Stream) TrimmedByNodes(t *StreamTrim, visit func()) (ids []StreamID) {
 	var node *streamNode
 	isLast := false

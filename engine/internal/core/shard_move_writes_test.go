@@ -65,7 +65,7 @@ func (s *shards) do(e *engine.Engine, args ...string) string {
 	return reply.String()
 }
 
-var indexName = regexp.MustCompile(`\) "?(\w+)`)
+var indexName = regexp.MustCompile(`\d[)~] "?(\w+)`)
 
 // indexes returns the definitions of the indexes of database 0.
 func (s *shards) indexes(e *engine.Engine) map[string]string {

@@ -149,8 +149,8 @@ func (j *jsonCall) write(path []byte, v jsondoc.Value, w jsonWrite) (done bool, 
 	return written > 0 && (w.merges || written == len(j.found.Matches)), nil
 }
 
-// Replicas get a JSON.SET for each write: in JSON.MSET, Redis finds the matches of all paths before the first write, and
-// so may find others.
+// Replicas get a JSON.SET for each write: in JSON.MSET, Redis finds the matches of all paths before the first write,
+// and so may find others.
 var _ = jsonCommand("json.mset", -4, core.Write|core.DenyOOM, cmdJSONMset,
 	core.KeySpec{Flags: core.KeyRW | core.KeyUpdate, Index: 1, Last: -1, Step: 3})
 
