@@ -24,6 +24,10 @@ func redis88(t *testing.T, args ...string) (addr, dir string) {
 	return addr, dir
 }
 
+func startInMemory(t *testing.T) *harness.Node {
+	return harness.Start(t, 1, "--appendonly", "no").Nodes[0]
+}
+
 func knowsCommand(t *testing.T, c *harness.Conn, name string) bool {
 	return len(valueOf(t, c, "COMMAND", "INFO", name).Elems[0].Elems) > 0
 }
@@ -40,7 +44,7 @@ func valueOf(t *testing.T, c *harness.Conn, args ...string) client.Value {
 func TestEveryWriteGoesToRedis(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no", "--propagation-error-behavior", "panic")
-	n := startOne(t)
+	n := startInMemory(t)
 	do(t, n, "CONFIG", "SET", "repl-redis-version", "8.8")
 	replicateSamples(t, n.Addr(), redis, redis, func() {})
 	waitForText(t, "sync_full:1\r\nsync_partial_ok:0", replyOf(n.Addr(), "INFO", "stats"))
@@ -49,8 +53,8 @@ func TestEveryWriteGoesToRedis(t *testing.T) {
 // The effects also arrive by the AOF and by an RDB file.
 func TestEveryWriteComesFromRedis(t *testing.T) {
 	t.Parallel()
-	redis, dir := redis88(t, "--appendfsync", "always", "--aof-use-rdb-preamble", "no")
-	n, imported, source := startOne(t), startOne(t), dial(t, redis)
+	redis, dir := redis88(t, "--appendfsync", "no", "--aof-use-rdb-preamble", "no")
+	n, imported, source := startInMemory(t), startInMemory(t), dial(t, redis)
 	replicateSamples(t, redis, n.Addr(), redis, func() {
 		for _, step := range [][2]string{{"PING", aofIn(dir)}, {"SAVE", "dump.rdb"}} {
 			ask(t, source, step[0])
@@ -193,7 +197,7 @@ func describeStream(v client.Value) string {
 func TestNewRedisShowsItsVersionOnce(t *testing.T) {
 	t.Parallel()
 	redis, _ := redis88(t, "--appendonly", "no")
-	n := startOne(t)
+	n := startInMemory(t)
 	primary, replica := dial(t, n.Addr()), dial(t, redis)
 	replicaOf(t, redis, n.Addr())
 	waitForMark(t, primary, replica, "first")
@@ -216,7 +220,7 @@ func TestOldRedisIsToldThatItCannotFollow(t *testing.T) {
 	if !canFollow(t, replica) || knowsVectorSets(redis) {
 		t.Skip("the test needs Redis 7 or Valkey")
 	}
-	n := startOne(t)
+	n := startInMemory(t)
 	primary := dial(t, n.Addr())
 	replicaOf(t, redis, n.Addr())
 	waitForMark(t, primary, replica, "first")
@@ -244,7 +248,7 @@ func TestElementWithTwoEncodingsGoesToRedis(t *testing.T) {
 	if !canFollow(t, replica) {
 		t.Skip("Redis follows from 7.0 on")
 	}
-	n, text := startOne(t), strings.Repeat("x", 16378)
+	n, text := startInMemory(t), strings.Repeat("x", 16378)
 	primary := dial(t, n.Addr())
 	ask(t, primary, "XADD", "stream", "1-1", text, text, "long", strings.Repeat("y", 2097146), "g", "last")
 	ask(t, primary, "RPUSH", "list", "a", "b", "c")
@@ -278,7 +282,7 @@ func TestArraysAreSkipped(t *testing.T) {
 	if err := os.WriteFile(file, []byte(data), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := startOne(t)
+	n := startInMemory(t)
 	if said := foxtail(t, 1, "import", file, "--to", n.Addr()); !strings.Contains(said, "arrays") {
 		t.Errorf("without --skip-unknown: %s", said)
 	}

@@ -214,7 +214,8 @@ func parseXclaim(c *core.Call, at int) (o xclaimOptions, ok bool) {
 			return o, false
 		}
 	}
-	if deliveredMs < 0 || deliveredMs > c.NowMs() {
+	// An AOF is replayed while the clock is at 0, so its times all lie in the future.
+	if deliveredMs < 0 || deliveredMs > c.NowMs() && !isReplayed(c) {
 		deliveredMs = c.NowMs()
 	}
 	o.deliveredMs = deliveredMs
@@ -280,7 +281,8 @@ func cmdXclaim(c *core.Call) {
 			countDelivery(c, &p)
 		}
 		deliver(c, key, s, g, u, p)
-		u.ActiveMs = c.NowMs()
+		u.ActiveMs = max(c.NowMs(), p.DeliveredMs)
+		u.SeenMs = u.ActiveMs
 		claimed = append(claimed, id)
 	}
 	if advances && len(claimed) == 0 {
