@@ -16,8 +16,8 @@ type searchOption struct{ name, directive, fixed string }
 var searchOptions = []searchOption{
 	{name: "MINPREFIX", directive: "search-min-prefix"},
 	{name: "MAXSEARCHRESULTS", fixed: "1000000"},
-	{name: "MAXEXPANSIONS", fixed: "200"},
-	{name: "MAXPREFIXEXPANSIONS", fixed: "200"},
+	{name: "MAXEXPANSIONS", directive: "search-max-prefix-expansions"},
+	{name: "MAXPREFIXEXPANSIONS", directive: "search-max-prefix-expansions"},
 	{name: "TIMEOUT", directive: "search-timeout"},
 	{name: "ON_TIMEOUT", directive: "search-on-timeout"},
 	{name: "DEFAULT_DIALECT", directive: "search-default-dialect"},

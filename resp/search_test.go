@@ -140,8 +140,10 @@ func TestSearchConfig(t *testing.T) {
 	}
 	c.expect("*0\r\n", "FT.CONFIG", "GET", "nothing")
 	c.expect("-Invalid option\r\n", "FT.CONFIG", "SET", "nothing", "1")
-	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MAXEXPANSIONS", "200")
-	c.expect("-Not modifiable at runtime\r\n", "FT.CONFIG", "SET", "MAXEXPANSIONS", "1")
+	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MAXEXPANSIONS", "5000")
+	c.expect("*1\r\n*2\r\n+MAXPREFIXEXPANSIONS\r\n$4\r\n5000\r\n", "FT.CONFIG", "GET", "MAXPREFIXEXPANSIONS")
+	c.expect("+OK\r\n", "FT.CONFIG", "SET", "MAXSEARCHRESULTS", "1000000")
+	c.expect("-Not modifiable at runtime\r\n", "FT.CONFIG", "SET", "MAXSEARCHRESULTS", "1")
 }
 
 func TestSearchMinPrefix(t *testing.T) {

@@ -103,6 +103,9 @@ func (x *Index) Definition() *Definition { return x.def }
 // method of x other than Stats, VectorBytes and Bytes.
 func (x *Index) OnWork(f func(steps int)) { x.work.Report = f }
 
+// IsBare reports whether x has no keys, and no memory of its own.
+func (x *Index) IsBare() bool { return x.isBare }
+
 // Has reports whether the key is a document of the index, or a failure.
 func (x *Index) Has(key []byte) bool {
 	_, ok := x.keys.find(key)

@@ -65,8 +65,8 @@ func TestQueriesHaveBoundedMemory(t *testing.T) {
 	for i := range parts {
 		parts[i] = NewIndex(d)
 	}
-	_, err := Run(parts, request(t, d, strings.Repeat("x|", 30_000)+"x VERBATIM"), Env{})
+	_, err := Run(parts, request(t, d, strings.Repeat("x|", 90_000)+"x VERBATIM"), Env{})
 	if err == nil || err.Error() != errTooLarge.Error() {
-		t.Errorf("30,000 words in 64 parts end with %v", err)
+		t.Errorf("90,000 words in 64 parts end with %v", err)
 	}
 }

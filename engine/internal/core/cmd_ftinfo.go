@@ -2,7 +2,6 @@ package core
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/search"
@@ -10,12 +9,16 @@ import (
 
 // The commands that tell about search indexes.
 
-var _ = ftCommand("ft._list", 1, ReadOnly, cmdFtList).Priced(catalogPrice)
+var _ = ftCommand("ft._list", 1, ReadOnly, cmdFtList).Priced(listPrice)
 
 func cmdFtList(c *Call) {
+	if c.TooSlowSearch(c.catalog().len() / 4) {
+		return
+	}
 	c.Set(c.catalog().len())
-	for _, def := range c.catalog().all() {
-		replyWord(c.Reply, def.Name)
+	for name := range c.catalog().copy().definitions.All {
+		replyWord(c.Reply, name)
+		c.Did(1)
 	}
 }
 
@@ -28,18 +31,18 @@ func replyWord(r Reply, text string) {
 	}
 }
 
-var _ = ftCommand("ft.aliaslist", 2, ReadOnly, cmdFtAliaslist).Priced(catalogPrice)
+var _ = ftCommand("ft.aliaslist", 2, ReadOnly, cmdFtAliaslist).Priced(listPrice)
 
 func cmdFtAliaslist(c *Call) {
 	switch def := c.catalog().named(string(c.Args[1])); {
 	case def == nil:
 		c.Err(errNoSuchIndex(c.Args[1]))
-	case c.mayUse(def, false):
-		aliases := slices.Clone(c.catalog().aliases)
-		aliases = slices.DeleteFunc(aliases, func(a alias) bool { return a.index != def.Name })
-		c.Set(len(aliases))
-		for _, a := range aliases {
-			c.BulkString(a.name)
+	case !c.TooSlowSearch(c.catalog().aliasesOf.Get(def.Name).Len()/4) && c.mayUse(def, false):
+		aliases := c.catalog().aliasesOf.Get(def.Name)
+		c.Set(aliases.Len())
+		for name := range aliases.All {
+			c.BulkString(name)
+			c.Did(1)
 		}
 	}
 }

@@ -190,7 +190,7 @@ func (w *fieldWatch) add(field []byte) {
 		w.isRead = true
 		return
 	}
-	w.ix.covering(w.number).each(w.key, func(_ int, def *definition) bool {
+	w.ix.catalogOf(w.number).covering(w.key, func(def *definition) bool {
 		_, w.isRead = def.PathAt(field)
 		return !w.isRead
 	})

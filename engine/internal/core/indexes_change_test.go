@@ -178,11 +178,11 @@ func TestPrefixTableFindsAllDefinitions(t *testing.T) {
 		n.do(append(a, args("SCHEMA t TAG")...))
 	}
 	for range 2000 {
-		key, found := []byte(text(13)), make([]int, 40)
-		n.e.indexes.covering(0).each(key, func(i int, _ *definition) bool { found[i]++; return true })
-		for i, def := range n.e.indexes.catalogOf(0).all() {
-			if found[i] > 1 || def.Covers(key) != (found[i] == 1) {
-				t.Fatalf("key %q finds %q %d times", key, def.Prefixes, found[i])
+		key, found := []byte(text(13)), map[*definition]int{}
+		n.e.indexes.catalogOf(0).covering(key, func(def *definition) bool { found[def]++; return true })
+		for _, def := range n.e.indexes.catalogOf(0).all() {
+			if found[def] > 1 || def.Covers(key) != (found[def] == 1) {
+				t.Fatalf("key %q finds %q %d times", key, def.Prefixes, found[def])
 			}
 		}
 	}

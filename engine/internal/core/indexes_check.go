@@ -12,8 +12,9 @@ func CheckIndexes(e *Engine) error {
 	ix.isNeeded = true
 	defer func() { ix.isNeeded = false }()
 	for number := range e.data.dbs {
-		for _, b := range ix.of(number) {
-			if !ix.isComplete(b) || b.def.state == indexFailed {
+		for _, def := range ix.catalogOf(number).all() {
+			b := ix.at(number, def)
+			if b == nil || !ix.isComplete(b) || b.def.state == indexFailed {
 				continue
 			}
 			fresh := newBuiltIndex(b.def, b.space)

@@ -23,7 +23,7 @@ func indexingPrice(c *Call) int {
 	size, readers := 0, 0
 	for _, key := range keys {
 		covering := 0
-		ix.covering(c.db).each(key, func(_ int, def *definition) bool {
+		ix.catalogOf(c.db).covering(key, func(def *definition) bool {
 			covering += 1 + len(def.Fields)/fieldsPerReader
 			return true
 		})

@@ -122,7 +122,7 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
 	for n.e.Maintain(16) {
 	}
-	index := n.e.indexes.of(0)[0]
+	index := n.e.indexes.of(0).get("h")
 	script := asScript("while true do end", "HSET d:00001 t other", "DEL d:00002", "FT.DROPINDEX h", "HSET d:new t t1",
 		"FLUSHALL")
 	n.do(script) // compiles it
@@ -133,7 +133,7 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	if allocated, data := int(after.TotalAlloc-before.TotalAlloc), n.e.Stats().DataBytes; allocated > data/2 {
 		t.Errorf("undoing has allocated %d bytes, with %d bytes of data", allocated, data)
 	}
-	if n.e.indexes.of(0)[0] != index || !n.e.indexes.isComplete(index) {
+	if n.e.indexes.of(0).get("h") != index || !n.e.indexes.isComplete(index) {
 		t.Error("the index was not kept")
 	}
 	mustBeIndexed(t, n.e)

@@ -48,7 +48,7 @@ type Visit struct {
 	visit *visit
 }
 
-// Parse reads a query and the options of FT.SEARCH. If it returns nil, it has replied.
+// Parse reads a query and the options of FT.SEARCH. If it returns nil, the handler must return.
 func (v *Visit) Parse(args [][]byte) *search.Request { return parseQuery(v.c, v.visit.def, args) }
 
 // Failed reports whether err is an error. Then it has replied, unless the read is to run again on a ReadView.

@@ -345,3 +345,38 @@ func TestShardsWithPartsOfAnIndex(t *testing.T) {
 		t.Error("a shard without parts keeps a definition")
 	}
 }
+
+// A change of definitions sends only itself, and what a shard has missed, however many indexes there are.
+func TestCopiesOfDefinitionsAreSmall(t *testing.T) {
+	s := newSearching(t)
+	a, b := s.all[0], s.all[1]
+	s.apply(a, (*engine.BatchWriter).Cut)
+	s.begin(engine.PartsFrom+10, b)
+	s.endMove()
+	change := func(line string, copies bool) {
+		args := words(line)
+		for hop := engine.FirstHop(engine.Lookup(args[0])); copies || hop.State == nil; {
+			e := s.at(hop.Part, hop.Wrap(args)).Elems
+			if len(e) != 5 {
+				break
+			}
+			hop = engine.Hop{Part: int(e[1].Int), Writes: e[2].Int != 0, State: e[4].Str}
+			if len(hop.State) > 300 {
+				t.Fatalf("%s sends %d bytes", line, len(hop.State))
+			}
+		}
+	}
+	for i := range 100 {
+		change(fmt.Sprint("FT.CREATE i", i, " SCHEMA t TAG"), i%3 == 0)
+		change(fmt.Sprint("FT.ALIASUPDATE alias i", i), i%2 == 0)
+	}
+	for i := range 100 {
+		if !core.HasIndexes(b) {
+			t.Fatalf("the copy is empty after %d of 100 indexes were dropped", i)
+		}
+		change(fmt.Sprint("FT.DROPINDEX i", i), i%3 == 0)
+	}
+	if core.HasIndexes(b) {
+		t.Error("the copy keeps a definition")
+	}
+}

@@ -10,7 +10,7 @@ import (
 const (
 	// MinAffix is the least length, in bytes, of a prefix, suffix or infix that stands for anything, by default.
 	MinAffix = 2
-	// MaxExpansions is the number of words or tags that one pattern or fuzzy word may stand for.
+	// MaxExpansions is the number of words that one pattern or fuzzy word may stand for, up to feature level 4.
 	MaxExpansions = 200
 
 	maxDistance = 3

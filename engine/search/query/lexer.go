@@ -64,13 +64,16 @@ type lexer struct {
 	isFirst   bool // dialect 1
 	stopWords *StopWords
 	last      token
+	work      func(steps int) // may be nil
 }
 
 func (l *lexer) next() token {
 	for l.at < len(l.text) {
 		t, n := l.scan(l.text[l.at:])
 		t.offset += l.at
-		l.at += n
+		if l.at += n; l.work != nil && (l.at-n)/1024 != l.at/1024 {
+			l.work(256 + n/16)
+		}
 		if t.kind == tokSkipped {
 			continue
 		}

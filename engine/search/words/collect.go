@@ -48,6 +48,7 @@ var collectors = sync.Pool{New: func() any { return new(collector) }}
 func (x *Index) collector(s *Schema, l Language) *collector {
 	c := collectors.Get().(*collector)
 	c.x, c.schema, c.language, c.tokens.work = x, s, l, x.work
+	c.tokens.breaks = s.breaksFor(l)
 	return c
 }
 
@@ -94,6 +95,7 @@ func (c *collector) read(text Text, follows bool) {
 			c.noteStem(w, text.Field, stemWeight(f.Weight))
 		}
 	}
+	x.dependsOnLevel = x.dependsOnLevel || c.schema.Level4 && (t.sawBreak || c.language == Chinese)
 }
 
 // noteStem notes the stem of a word that was just noted, if that differs from the word.

@@ -29,9 +29,11 @@ func (s *Search) Counts() (Counts, error) {
 	c := Counts{Documents: s.x.stats.Documents, Length: s.x.stats.Length, having: map[countKey]int64{}}
 	for _, st := range s.steps {
 		if st.node.Kind == query.Tag && st.children == nil {
-			c.having[countKey{step: st.number}] = int64(s.match(st).GetCardinality())
+			if n := int64(s.match(st).GetCardinality()); n > 0 {
+				c.having[countKey{step: st.number}] = n
+			}
 		}
-		for _, k := range s.states[st.number].known {
+		for _, k := range s.known(st) {
 			t := st.terms[k.term]
 			n := int64(s.x.words.Get(k.word).count)
 			s.spend(10)
@@ -60,8 +62,8 @@ func (c *Counts) Add(o Counts) {
 	}
 }
 
-// Check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
-func (c *Counts) Check() error {
+// check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
+func (c *Counts) check() error {
 	words := map[int]int{}
 	for key := range c.having {
 		if words[key.step]++; words[key.step] > query.MaxExpansions {

@@ -22,7 +22,7 @@
 //
 // # A function of the contents
 //
-// The numbers of words and documents depend on history. Results, scores, Stats, Memory and the limit of expansions
+// The numbers of words and documents depend on history. Results, scores, Stats and Memory
 // do not, nor on how the documents are divided into parts and shards: scores take the sum of all Counts. The steps
 // that Options.Work hears of do depend on history, a little: they must not decide a reply that all nodes compute.
 //
@@ -31,6 +31,9 @@
 // # As in Redis
 //
 // Positions count the words of a document through all its fields, without stop words. So a phrase can run from
-// one field into the next, and a field in a query only asks that each word is somewhere in that field. A line
-// break separates no words. The weight of a field multiplies counts, in whole numbers.
+// one field into the next, and a field in a query only asks that each word is somewhere in that field. The weight of
+// a field multiplies counts, in whole numbers.
+//
+// Unlike in Redis, all white space separates words (breaks.go), Chinese needs no dictionary (segment.go), and a pattern
+// stands for any number of words. Schema.Level4 turns these three rules off.
 package words

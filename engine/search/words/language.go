@@ -29,6 +29,9 @@ import (
 // Language chooses how words are reduced to their stems. The zero value is English.
 type Language uint8
 
+// Chinese has no spaces between its words (segment.go).
+const Chinese Language = 5
+
 // languages has those that Redis knows. In one without a stemmer, a word stands for itself alone.
 var languages = [...]struct {
 	name string
@@ -39,7 +42,7 @@ var languages = [...]struct {
 	{"armenian", nil},
 	{"basque", nil},
 	{"catalan", nil},
-	{"chinese", nil},
+	Chinese: {"chinese", nil},
 	{"danish", danish.Stem},
 	{"dutch", dutch.Stem},
 	{"finnish", finnish.Stem},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/laurocaetano/foxtail/engine/search/internal/pace"
 	"github.com/laurocaetano/foxtail/engine/search/query"
@@ -39,6 +40,7 @@ type Marker struct {
 	schema   *Schema
 	terms    map[string]int // words and stems, with the number of the node that they stand for
 	patterns []*query.Node
+	runs     [][]*query.Node // the characters of Chinese words, which are marked only together
 	hasStems bool
 }
 
@@ -50,6 +52,8 @@ func NewMarker(root *query.Node, o Options) *Marker {
 	var add func(n *query.Node, isVerbatim bool)
 	add = func(n *query.Node, isVerbatim bool) {
 		switch isVerbatim = isVerbatim || n.Verbatim; {
+		case n.Adjacent && len(n.Children) > 1 && !slices.ContainsFunc(n.Children, isComposite):
+			m.runs = append(m.runs, n.Children)
 		case n.Kind == query.Word:
 			number := len(m.terms)
 			for i, t := range q.withStems(n.Text, n.Mask.And(o.Mask), isVerbatim) {
@@ -69,6 +73,8 @@ func NewMarker(root *query.Node, o Options) *Marker {
 	return m
 }
 
+func isComposite(n *query.Node) bool { return !n.Kind.IsText() }
+
 // mark is a word of the query in a text.
 type mark struct{ start, end uint32 }
 
@@ -84,9 +90,10 @@ type fragment struct {
 // marking is one call of Marker.Append. Its memory does not grow with the text beyond maxMarkup.
 type marking struct {
 	Style
-	text  []byte
-	meter Query
-	pace  pace.Meter
+	text   []byte
+	breaks breaks
+	meter  Query
+	pace   pace.Meter
 
 	words     int         // of the query
 	marks     []mark      // of all of them if they get tags; else none
@@ -102,6 +109,7 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 		s.Open, s.Close = "", ""
 	}
 	k := &marking{Style: s, text: text, meter: Query{Options: Options{Work: work}}, seenIn: map[int]int{}}
+	k.breaks = m.schema.breaksFor(l)
 	k.pace.Report = func(steps int) { k.meter.spend(16 * steps) }
 	if m.find(k, field, l); k.meter.settle() != nil {
 		return b, k.meter.err
@@ -120,7 +128,7 @@ func (m *Marker) Append(b, text []byte, field int, l Language, s Style, work fun
 func (m *Marker) find(k *marking, field int, l Language) {
 	meter := &k.meter
 	isStemmed := m.hasStems && field >= 0 && field < len(m.schema.Fields) && !m.schema.Fields[field].NoStem
-	t := tokenizer{work: &k.pace}
+	t := tokenizer{work: &k.pace, breaks: k.breaks}
 	t.reset(k.text)
 	for position := 0; t.next() && meter.spend(4+len(t.word)/64); {
 		word := string(t.word)
@@ -128,6 +136,11 @@ func (m *Marker) find(k *marking, field int, l Language) {
 			continue
 		}
 		position++
+		start := t.start
+		if run := m.findRun(k, &t, word); run >= 0 {
+			k.add(start, t.end, position, -1-len(m.patterns)-run)
+			continue
+		}
 		node, ok := m.terms[word]
 		if !ok && isStemmed && len(word) >= minStemmed && meter.spend(stemSteps) {
 			if stem := l.stem(word); stem != word {
@@ -141,6 +154,28 @@ func (m *Marker) find(k *marking, field int, l Language) {
 			k.add(t.start, t.end, position, node)
 		}
 	}
+}
+
+// findRun returns the first run that begins with the word of t, and moves t to the last word of that run; -1: none.
+func (m *Marker) findRun(k *marking, t *tokenizer, word string) int {
+	for i, run := range m.runs {
+		if !run[0].FitsCounting(word, k.meter.spend) {
+			continue
+		}
+		ahead := tokenizer{breaks: t.breaks, text: t.text, at: t.at, work: t.work}
+		for run = run[1:]; len(run) > 0 && ahead.next() && k.meter.spend(8); {
+			if next := string(ahead.word); run[0].FitsCounting(next, k.meter.spend) {
+				run = run[1:]
+			} else if !m.schema.StopWords.Has(next) {
+				break
+			}
+		}
+		if len(run) == 0 {
+			t.at, t.end = ahead.at, ahead.end
+			return i
+		}
+	}
+	return -1
 }
 
 // add takes a word of the query.
@@ -193,8 +228,12 @@ func (k *marking) appendHead(b []byte) []byte {
 	text := k.text
 	words := int64(min(k.Length, len(text)))*int64(min(k.Fragments, len(text))) + 1
 	from := len(b)
-	b = k.squeeze(pace.Append(&k.pace, b, text[:min(words*bytesPerContextWord, int64(len(text)))]), from)
-	for len(b) > from+1 && !query.IsSeparator(b[len(b)-1]) {
+	end := int(min(words*bytesPerContextWord, int64(len(text))))
+	if k.breaks == atHan {
+		end = k.characterEnd(end)
+	}
+	b = k.squeeze(pace.Append(&k.pace, b, text[:end]), from)
+	for k.breaks != atHan && len(b) > from+1 && !query.IsSeparator(b[len(b)-1]) {
 		b = b[:len(b)-1]
 		k.tick(len(b))
 	}
@@ -226,7 +265,7 @@ func (k *marking) appendSummary(b []byte) []byte {
 		start, end := f.start, f.end
 		if between := f.last - f.first + 1 - f.words; k.Length > between {
 			reach := min((k.Length-between)/2, len(text)) * bytesPerContextWord
-			start, end = widen(text, f, max(low, f.start-reach), min(high, f.end+reach))
+			start, end = k.widen(f, max(low, f.start-reach), min(high, f.end+reach))
 			k.meter.spend(4 + min(reach, high-low)/4)
 		}
 		var marks []mark
@@ -240,16 +279,30 @@ func (k *marking) appendSummary(b []byte) []byte {
 
 // widen returns the bounds of a fragment with its context. As in Redis, the words at low and high are left out,
 // also where they are whole.
-func widen(text []byte, f fragment, low, high int) (start, end int) {
+func (k *marking) widen(f fragment, low, high int) (start, end int) {
+	if k.breaks == atHan {
+		return min(k.characterEnd(low), f.start), max(k.characterEnd(high+1), f.end)
+	}
 	for _, isSeparator := range [...]bool{false, true} {
-		for low < f.start && query.IsSeparator(text[low]) == isSeparator {
+		for low < f.start && k.breaks.separates(k.text[low:]) == isSeparator {
 			low++
 		}
-		for high > f.end && query.IsSeparator(text[high]) == isSeparator {
+		for high > f.end && k.breaks.separates(k.text[high:]) == isSeparator {
 			high--
 		}
 	}
-	return low, high + 1
+	if k.breaks == atNoOthers {
+		return low, high + 1
+	}
+	return min(k.characterEnd(low), f.start), k.characterEnd(high + 1)
+}
+
+// characterEnd returns the first place of the text, from at on, that is not inside a character.
+func (k *marking) characterEnd(at int) int {
+	for last := min(at+utf8.UTFMax-1, len(k.text)); at < last && !utf8.RuneStart(k.text[at]); {
+		at++
+	}
+	return at
 }
 
 // squeeze turns each row of spaces in b[from:] into one blank.

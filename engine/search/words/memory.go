@@ -43,26 +43,36 @@ const (
 	censusSlots = 1 << 15 // at most
 )
 
-// Add counts the words of a text. It keeps parts of the text until Done.
+// Add counts the words of a text in any language. It keeps parts of the text until Done.
 func (c *Census) Add(text []byte, work *pace.Meter) {
 	if len(text) == 0 {
 		c.Words, c.Distinct = c.Words+1, c.Distinct+1
 	}
-	t := tokenizer{work: work}
+	t, chinese := tokenizer{work: work}, tokenizer{work: work, breaks: atHan}
 	for t.reset(text); t.skip(); work.Spend(1) {
 		word := t.text[t.start:t.end]
-		if c.Words++; c.Words > censusFrom && len(word) <= maxStemmed {
-			if size := min(c.Words, censusSlots); int64(len(c.recent)) < size {
-				c.recent = make([][]byte, min(8*size, censusSlots))
-			}
-			slot := &c.recent[xxh3.Hash(word)%uint64(len(c.recent))]
-			if bytes.Equal(*slot, word) {
-				continue
-			}
-			*slot = word
+		if c.addWord(word); !t.sawWide {
+			continue
 		}
-		c.Distinct, c.Size = c.Distinct+1, c.Size+int64(len(word))
+		t.sawWide = false
+		for chinese.reset(word); chinese.skip() && chinese.end-chinese.start < len(word); work.Spend(1) {
+			c.addWord(word[chinese.start:chinese.end])
+		}
 	}
+}
+
+func (c *Census) addWord(word []byte) {
+	if c.Words++; c.Words > censusFrom && len(word) <= maxStemmed {
+		if size := min(c.Words, censusSlots); int64(len(c.recent)) < size {
+			c.recent = make([][]byte, min(8*size, censusSlots))
+		}
+		slot := &c.recent[xxh3.Hash(word)%uint64(len(c.recent))]
+		if bytes.Equal(*slot, word) {
+			return
+		}
+		*slot = word
+	}
+	c.Distinct, c.Size = c.Distinct+1, c.Size+int64(len(word))
 }
 
 // Done lets go of the texts.

@@ -46,7 +46,7 @@ func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 		return list
 	}
 	if kind := st.node.Kind; s.spend(1) && kind != query.Not && kind != query.Tag {
-		for _, c := range st.children {
+		for _, c := range s.candidates(st) {
 			if kind == query.And || c.isWords || s.has(c) {
 				list = s.appendPositions(list, c)
 			}
@@ -58,14 +58,14 @@ func (s *Search) appendPositions(list []uint32, st *step) []uint32 {
 // positionsOf returns, for each child of st that the document matches by words, their positions in ascending order.
 // The caller may change the outer slice.
 func (s *Search) positionsOf(st *step) [][]uint32 {
-	state := &s.states[st.number]
+	state := s.state(st)
 	if state.positions == nil {
 		state.positions = make([][]uint32, len(st.children))
 	}
 	clear(state.cursors)
 	state.cursors = state.cursors[:0]
 	before := s.held
-	for i, c := range st.children {
+	for i, c := range s.candidates(st) {
 		if st.node.Kind != query.And && !s.has(c) {
 			continue
 		}
@@ -95,19 +95,21 @@ func (s *Search) isNear(st *step) bool {
 	switch {
 	case len(lists) < 2:
 		return true
+	case st.node.Adjacent:
+		return s.isNearInOrder(lists, 0, 1)
 	case st.inOrder:
-		return s.isNearInOrder(lists, int64(st.slop))
+		return s.isNearInOrder(lists, int64(st.slop), 0)
 	}
 	return s.isNearInAnyOrder(lists, int64(st.slop))
 }
 
 // isNearInOrder follows each position of the first list by the nearest ones of the others. As in Redis, one word
-// can serve for two children in a row.
-func (s *Search) isNearInOrder(lists [][]uint32, slop int64) bool {
+// can serve for two children in a row, unless the least distance is 1.
+func (s *Search) isNearInOrder(lists [][]uint32, slop int64, least uint32) bool {
 	for _, last := range lists[0] {
 		between := int64(0)
 		for i := 1; i < len(lists) && between <= slop; i++ {
-			for lists[i][0] < last {
+			for int64(lists[i][0]-least) < int64(last) {
 				if lists[i] = lists[i][1:]; len(lists[i]) == 0 || len(lists[i])%4096 == 0 && !s.spend(1024) {
 					return false
 				}

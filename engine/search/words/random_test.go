@@ -298,7 +298,7 @@ func FuzzSearch(f *testing.F) {
 		}
 		x := indexOf(doc, "one two", doc)
 		for scoring := range Scoring(len(scoringNames)) {
-			if _, err := scores(root, plain, scoring, x); err != nil && err != query.ErrTooManyExpansions {
+			if _, err := scores(root, plain, scoring, x); err != nil {
 				t.Fatal(err)
 			}
 		}

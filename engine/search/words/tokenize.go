@@ -10,6 +10,9 @@ import (
 
 // tokenizer cuts texts into words. It keeps its buffers from one text to the next.
 type tokenizer struct {
+	breaks     breaks
+	sawBreak   bool // with atNoOthers: atSpaces would have ended a word
+	sawWide    bool // atHan may have ended a word
 	text       []byte
 	at         int
 	start, end int    // where the text has the word
@@ -28,17 +31,42 @@ func (t *tokenizer) reset(text []byte) {
 
 // skip finds the next run of bytes without a separator, and sets only start and end.
 func (t *tokenizer) skip() bool {
-	text, at := t.text, t.at
-	for ; at < len(text) && query.IsSeparator(text[at]); at++ {
-		t.tick(at)
+	text, at, start, isEscaped := t.text, t.at, t.at, false
+	for ; at < len(text); at++ {
+		c := text[at]
+		length, isWord := 0, false
+		if t.tick(at); mayBreak[c] {
+			length, isWord = t.breakAt(at)
+		} else if !isEscaped && query.IsSeparator(c) {
+			length = 1
+		}
+		if length == 0 {
+			isEscaped = !isEscaped && c == '\\'
+			continue
+		}
+		if at > start {
+			break
+		}
+		for range length - 1 {
+			at++
+			t.tick(at)
+		}
+		if isWord {
+			at++
+			break
+		}
+		start = at + 1
 	}
-	t.start = at
-	for isEscaped := false; at < len(text) && (isEscaped || !query.IsSeparator(text[at])); at++ {
-		isEscaped = !isEscaped && text[at] == '\\'
-		t.tick(at)
+	t.start, t.end, t.at = start, at, at
+	return start < at
+}
+
+func (t *tokenizer) breakAt(at int) (length int, isWord bool) {
+	if t.sawWide = t.sawWide || t.text[at] > '\r'; t.breaks == atNoOthers && !t.sawBreak {
+		length, _ = atSpaces.at(t.text[at:])
+		t.sawBreak = length > 0
 	}
-	t.end, t.at = at, at
-	return t.start < t.end
+	return t.breaks.at(t.text[at:])
 }
 
 // tick counts the work for a piece of the text when a position is at its end.
@@ -48,7 +76,7 @@ func (t *tokenizer) tick(at int) {
 	}
 }
 
-// next finds the next word. As in Redis, control characters but the tab separate nothing: they are dropped.
+// next finds the next word. As in Redis, control characters that are no separators are dropped.
 func (t *tokenizer) next() bool {
 	for t.skip() {
 		t.plain = slices.Grow(t.plain[:0], t.end-t.start)

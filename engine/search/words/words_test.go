@@ -146,7 +146,7 @@ func TestTokenizer(t *testing.T) {
 		"Hello, World! foo_bar":     "hello|world|foo_bar",
 		"a.b/c\td$e`f":              "a|b|c|d|e|f",
 		`x\-y x\ y x\\y x\\-y \q \`: `x-y|x y|x\y|x\|y|q`,
-		"one\ntwo \r\n three\x00no": "onetwo|three",
+		"one\ntwo \r\n three\x00no": "one|two|three",
 		"ÄÖ İ ΣΑΣ 中文 \xffA":         "äö|i\u0307|σασ|中文|\xffa",
 	} {
 		var got []string
@@ -238,7 +238,7 @@ func FuzzStem(f *testing.F) {
 	})
 }
 
-// The limit counts the words that are there now, in the fields of the query, in all parts and shards together.
+// The limit of level 4 counts the words that are there now, in the fields of the query, in all parts and shards together.
 func TestLimitOfExpansions(t *testing.T) {
 	parts := []*Index{New(), New()}
 	for i := range uint32(query.MaxExpansions + 1) {
@@ -246,10 +246,15 @@ func TestLimitOfExpansions(t *testing.T) {
 	}
 	check := func(text string, want error) {
 		t.Helper()
-		if _, err := Prepare(parse(t, text), parts, plain); err != want {
+		old, oldSchema := plain, *schema
+		old.Schema, oldSchema.Level4 = &oldSchema, true
+		if _, err := scores(parse(t, text), plain, BM25STD, parts...); err != nil {
+			t.Errorf("%s at the latest level: %v", text, err)
+		}
+		if _, err := Prepare(parse(t, text), parts, old); err != want {
 			t.Errorf("%s in parts: %v", text, err)
 		}
-		if _, err := scores(parse(t, text), plain, BM25STD, parts...); err != want {
+		if _, err := scores(parse(t, text), old, BM25STD, parts...); err != want {
 			t.Errorf("%s in shards: %v", text, err)
 		}
 	}

@@ -25,7 +25,7 @@ var inEngine = []Mistake{
 	}},
 	{"index-empty-after-snapshot", false, "the query|an index is not", []change{
 		{core, "Restore", `e.events.setObserved()`,
-			`e.events.setObserved(); for _, b := range e.indexes.of(0) { b.prefixes = nil }`},
+			`e.events.setObserved(); e.indexes.of(0).isSwept = true`},
 	}},
 	{"index-lost-in-move", false, "the query", []change{
 		{core, "catalogCopies.pack", `yield(packCatalog(cat))`, `yield(packCatalog(nil))`},

@@ -1,0 +1,178 @@
+package words
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/laurocaetano/foxtail/engine/search/query"
+)
+
+// Chinese is indexed without a dictionary: each Han character is a word. A word of a query becomes the sequence of its
+// characters, which matches where they follow each other directly.
+
+var (
+	errChinesePattern = errors.New("Fuzzy and wildcard terms are not supported for Chinese words")
+	errTooManyWords   = fmt.Errorf("Query is too long: the limit is %d terms", query.MaxParts)
+)
+
+// Segmenter cuts the words of a query as the texts of an index are cut.
+type Segmenter struct {
+	Schema   *Schema
+	Language Language // of the query
+	// The index may have documents in Chinese, and documents in other languages.
+	HasChinese, HasOthers bool
+	Work                  func(steps int) // as in query.Options; must not be nil
+
+	made int // nodes
+	err  error
+}
+
+// Segment changes a query that has just been parsed.
+func (g *Segmenter) Segment(root *query.Node) error {
+	if !g.Schema.Level4 {
+		g.segment(root)
+	}
+	return g.err
+}
+
+func (g *Segmenter) segment(n *query.Node) {
+	switch g.Work(1 + len(n.Text)/64); {
+	case n.Kind == query.Word:
+		g.splitWord(n)
+	case n.Kind.IsText():
+		g.splitHan(n)
+	case n.Kind == query.And && n.Exact:
+		g.segmentPhrase(n)
+	case n.Kind != query.Tag:
+		for _, c := range n.Children {
+			g.segment(c)
+		}
+	}
+}
+
+// segmentPhrase keeps the words of a phrase on one level, where their positions are compared exactly.
+func (g *Segmenter) segmentPhrase(n *query.Node) {
+	var all []*query.Node
+	for _, c := range n.Children {
+		wasWord := c.Kind == query.Word
+		switch g.segment(c); {
+		case wasWord && c.Kind == query.None:
+		case wasWord && c.Kind == query.And:
+			for _, part := range c.Children {
+				if !part.Adjacent {
+					all = append(all, part)
+				} else {
+					all, n.Adjacent = append(all, part.Children...), true
+				}
+			}
+			n.Adjacent = n.Adjacent || c.Adjacent
+		default:
+			all = append(all, c)
+		}
+	}
+	if n.Children = all; len(all) == 0 {
+		n.Kind = query.None
+	}
+}
+
+// part returns a new node for a part of n.
+func (g *Segmenter) part(n *query.Node, kind query.Kind, text []byte) *query.Node {
+	if g.made++; g.made > query.MaxParts {
+		g.err = errTooManyWords
+	}
+	g.Work(1)
+	return &query.Node{Kind: kind, Text: string(text), Mask: n.Mask, Weight: 1, Slop: -1}
+}
+
+// become makes n the And or Or of parts.
+func become(n *query.Node, kind query.Kind, parts ...*query.Node) {
+	if n.Kind, n.Text, n.Children = kind, "", parts; len(parts) == 0 {
+		n.Kind = query.None
+	}
+}
+
+// splitWord makes an And of a word that has separators: in a parameter, in quotes, or beyond ASCII.
+func (g *Segmenter) splitWord(n *query.Node) {
+	b := atSpaces
+	if !g.HasOthers || g.Language == Chinese {
+		b = atHan
+	}
+	var parts []*query.Node
+	text, start := []byte(n.Text), 0
+	for at := 0; at < len(text) && g.err == nil; {
+		word, separator := b.cut(text[at:])
+		end := at + word
+		if at = end + separator; start == 0 && end == len(text) {
+			break
+		}
+		if separator > 0 || at == len(text) {
+			if end > start && !g.Schema.StopWords.Has(string(text[start:end])) {
+				parts = append(parts, g.part(n, query.Word, text[start:end]))
+				g.splitHan(parts[len(parts)-1])
+			}
+			start = at
+		}
+		g.Work(1)
+	}
+	if start == 0 {
+		g.splitHan(n)
+	} else {
+		become(n, query.And, parts...)
+	}
+}
+
+// splitHan makes a word or pattern with Han characters match in the Chinese documents too.
+func (g *Segmenter) splitHan(n *query.Node) {
+	if !g.HasChinese && g.Language != Chinese {
+		return
+	}
+	var parts []*query.Node
+	text, hasHan, isCut := []byte(n.Text), false, false
+	for at := 0; at < len(text) && g.err == nil; g.Work(1) {
+		word, separator := atHan.cut(text[at:])
+		piece := text[at : at+word]
+		_, isHan := atHan.at(piece)
+		kind := query.Word
+		switch {
+		case isHan:
+		case at == 0 && (n.Kind == query.Suffix || n.Kind == query.Infix):
+			kind = query.Suffix
+		case at+word == len(text) && (n.Kind == query.Prefix || n.Kind == query.Infix):
+			kind = query.Prefix
+		}
+		if word > 0 && (kind != query.Word || !g.Schema.StopWords.Has(string(piece))) {
+			parts = append(parts, g.part(n, kind, piece))
+		}
+		at, hasHan, isCut = at+word+separator, hasHan || isHan, isCut || word < len(text)
+	}
+	if hasHan || isCut && g.HasChinese {
+		g.join(n, parts)
+	}
+}
+
+// join changes n for the parts that splitHan has found.
+func (g *Segmenter) join(n *query.Node, parts []*query.Node) {
+	isAffix := n.Kind != query.Fuzzy && n.Kind != query.Wildcard
+	if !isAffix {
+		if g.HasChinese && (g.Language == Chinese || !g.HasOthers) {
+			g.err = errChinesePattern
+		}
+		return
+	}
+	whole, sequence := g.part(n, n.Kind, []byte(n.Text)), g.part(n, query.And, nil)
+	if g.Language == Chinese && n.Kind == query.Word {
+		whole.Kind = query.Infix // a document in another language has whole sentences as words
+	}
+	become(sequence, query.And, parts...)
+	switch sequence.Exact, sequence.Adjacent = true, true; {
+	case !g.HasChinese:
+		n.Kind = whole.Kind
+	case !g.HasOthers:
+		become(n, query.And, parts...)
+		n.Exact, n.Adjacent = true, true
+	case len(parts) == 1 && parts[0].Text == n.Text:
+		n.Kind = whole.Kind
+	default:
+		become(n, query.Or, sequence, whole)
+	}
+}
