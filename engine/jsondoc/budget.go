@@ -86,7 +86,9 @@ func (v Value) StepsToRead() int {
 
 // StepsToEnter returns the work of finding one child of a value, or its length.
 func (v Value) StepsToEnter() int {
-	switch {
+	switch t, _ := v.floats(); {
+	case t != 0:
+		return floatSteps
 	case v.t != nil:
 		return 8
 	case v.IsContainer():

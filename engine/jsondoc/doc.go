@@ -16,6 +16,8 @@
 // every snapshot, frozen view, savepoint and move, and one client could fill it for all. Without it, a document is
 // complete in itself, and has the same size on every node and shard.
 //
+// An array of numbers may instead be a float array, with binary floats of one type (floats.go).
+//
 // # Trees
 //
 // A container whose content is above 4 KiB is a B-tree whose leaves are runs of packed entries (tree.go). That of an
@@ -32,7 +34,7 @@
 //
 // # Invariants
 //
-//   - J1 A container is a tree if and only if its content is above packedMax bytes.
+//   - J1 A container is a tree if and only if its content is above packedMax bytes, and it is no float array.
 //   - J2 The shape of a tree depends on its history, and a snapshot does not keep it. So nothing shows it: sizes, and
 //     the steps that a Budget counts, follow from the content alone.
 //   - J3 No document is deeper than DepthMax or larger than SizeMax. An edit that would make one changes nothing.

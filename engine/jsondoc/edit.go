@@ -128,10 +128,14 @@ func (b *Budget) ShapeOf(values ...Value) (s Shape) {
 // admit checks that the document can get values so many levels below the match, and lose freed bytes for them.
 func (e *Editor) admit(s Shape, below, freed int) error {
 	const heads = 4 * DepthMax // the lengths of containers may grow, too
+	grown := s.size - freed
+	if at := len(e.steps) + below - 1; at >= 0 { // the container that changes
+		grown += e.parents[at].growthMax()
+	}
 	switch {
 	case len(e.steps)+below+s.height >= DepthMax:
 		return ErrTooDeep
-	case s.size > freed && e.root.Size()+s.size-freed+heads > SizeMax:
+	case grown > 0 && e.root.Size()+grown+heads > SizeMax:
 		return ErrTooLarge
 	}
 	e.budget.Spend(1 + s.size/bytesPerStep)
@@ -261,6 +265,9 @@ func (e *Editor) merged(v, patch Value) Value {
 
 // with returns a container with one change.
 func (e *Editor) with(c Value, s step, how change, v Value) Value {
+	if t, _ := c.floats(); t != 0 {
+		return e.withFloat(c, s.index, how, v)
+	}
 	if c.t == nil {
 		b := c.content()
 		start, _, end := locate(b, s)
@@ -292,9 +299,11 @@ func (e *Editor) with(c Value, s step, how change, v Value) Value {
 
 // without returns an array without the elements from one index up to another.
 func (e *Editor) without(c Value, from, to int) Value {
-	switch {
+	switch t, _ := c.floats(); {
 	case from >= to:
 		return c
+	case t != 0:
+		return e.spliced(c, from, to, nil)
 	case c.t == nil:
 		b := c.content()
 		return e.joined(c, b[:skipElements(b, from)], b[skipElements(b, to):])

@@ -84,7 +84,7 @@ func floatResult(x float64) []Value {
 	if math.IsInf(x, 0) || math.IsNaN(x) {
 		return nil
 	}
-	return []Value{{b: appendFloat(nil, x)}}
+	return []Value{{b: appendFloat(nil, x, 64)}}
 }
 
 // float returns a number, and NaN for any other value.

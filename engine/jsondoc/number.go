@@ -100,17 +100,17 @@ func (v Value) TypeName() string {
 	return [...]string{"null", "boolean", "integer", "number", "string", "array", "object"}[v.Kind()]
 }
 
-// appendFloat packs a finite double in its shortest form, which has a point or an exponent: 3.0, 1.5e+308, 1e-7.
-func appendFloat(dst []byte, f float64) []byte {
+// appendFloat packs a finite float in its shortest form, which has a point or an exponent: 3.0, 1.5e+308, 1e-7.
+func appendFloat(dst []byte, f float64, bitSize int) []byte {
 	var buf [32]byte
 	if size := math.Abs(f); size == 0 || size >= 1e-5 && size < 1e16 {
-		text := strconv.AppendFloat(buf[:0], f, 'f', -1, 64)
+		text := strconv.AppendFloat(buf[:0], f, 'f', -1, bitSize)
 		if bytes.IndexByte(text, '.') < 0 {
 			text = append(text, ".0"...)
 		}
 		return appendDecimal(dst, text)
 	}
-	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
+	mantissa, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, bitSize), "e")
 	exponent = strings.Replace(exponent, "-0", "-", 1)
 	return appendDecimal(dst, []byte(mantissa+"e"+exponent))
 }
@@ -143,7 +143,7 @@ func (op Operation) Compute(buf []byte, a, b Value) (Value, error) {
 	if math.IsInf(f, 0) || math.IsNaN(f) {
 		return Value{}, ErrNotANumber
 	}
-	return Value{b: appendFloat(buf[:0], f)}, nil
+	return Value{b: appendFloat(buf[:0], f, 64)}, nil
 }
 
 // Steps returns the work of Compute.

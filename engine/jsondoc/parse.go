@@ -20,10 +20,19 @@ func Parse(text []byte) (Value, error) {
 	return p.Parse(text)
 }
 
+// ParseStored is Parse for a text that AppendStoredPieces has made.
+func ParseStored(text []byte) (Value, error) { return (&Parser{isStored: true}).Parse(text) }
+
 // Parser parses texts without an allocation for small ones. Its values are valid until Reset.
 type Parser struct {
 	// Pause, if set, is as that of a Budget.
 	Pause func(steps int)
+	// Floats, if set, rounds the arrays that have only numbers to this type, and makes float arrays of them.
+	Floats FloatType
+	// PacksFloats makes float arrays of the long arrays that read the same in that form.
+	PacksFloats bool
+
+	isStored bool // the text is from AppendStoredPieces
 
 	buf     []byte
 	members []member // of the objects that are open
@@ -139,6 +148,9 @@ func (p *Parser) value(depth int) bool {
 	case 'n':
 		return p.word("null", tagNull)
 	default:
+		if ch == storedFloats && p.isStored {
+			return p.storedFloatArray()
+		}
 		if ch != '-' && !isDigit(ch) {
 			return p.failAtNext("expected value")
 		}
@@ -330,7 +342,13 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 		}
 	}
 	isSmall := len(p.buf)-start-2 <= packedMax && len(p.trees) == trees
+	var floats Value
+	if tag == tagArray && (p.Floats != 0 || p.PacksFloats) {
+		floats = p.floatArray(p.buf[start+2:])
+	}
 	switch own := p.members[members:]; {
+	case floats.exists():
+		p.replace(start, trees, floats)
 	case isSmall && !p.mayRepeat(own):
 		p.setLength(start)
 	case tag == tagArray:
@@ -339,7 +357,7 @@ func (p *Parser) container(depth int, tag, closer byte, eof string) bool {
 		p.replace(start, trees, p.object(own))
 	}
 	p.members = p.members[:members]
-	return true
+	return p.err == nil
 }
 
 func (p *Parser) comma(closer byte) bool {

@@ -21,7 +21,8 @@ type Printer struct {
 	// Err is the first error. After it, Text is incomplete.
 	Err error
 
-	flush func([]byte) []byte // of AppendTextPieces
+	flush    func([]byte) []byte // of AppendTextPieces
+	isStored bool                // for AppendStoredPieces
 
 	depth   int
 	isEmpty bool // the open container has nothing yet
@@ -116,6 +117,10 @@ func (p *Printer) value(v Value) {
 			p.Text = append(append(append(p.Text, '"'), v.Str()...), '"')
 		}
 	default:
+		if t, _ := v.floats(); t != 0 && p.isStored {
+			p.Text = appendStoredFloats(p.Text, v)
+			return
+		}
 		p.Open("[{"[kind-Array])
 		v.children(p.child)
 		p.Close("]}"[kind-Array])

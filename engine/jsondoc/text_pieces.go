@@ -13,6 +13,13 @@ func (v Value) AppendTextPieces(buf []byte, flush func([]byte) []byte) []byte {
 	return p.Text
 }
 
+// AppendStoredPieces is AppendTextPieces for a snapshot. Its text keeps float arrays, in a form that is not JSON.
+func (v Value) AppendStoredPieces(buf []byte, flush func([]byte) []byte) []byte {
+	p := Printer{Text: buf, flush: flush, isStored: true}
+	p.value(v)
+	return p.Text
+}
+
 func (p *Printer) flushIfFull() {
 	if p.flush != nil && len(p.Text) >= pieceBytes {
 		p.Text = p.flush(p.Text)

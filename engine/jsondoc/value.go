@@ -188,6 +188,9 @@ func (v Value) Len() (n int) {
 	if v.t != nil {
 		return v.t.root.count
 	}
+	if t, floats := v.floats(); t != 0 {
+		return len(floats) / t.width()
+	}
 	for range v.children {
 		n++
 	}
@@ -205,7 +208,7 @@ func (v Value) children(yield func(name []byte, child Value) bool) {
 	case v.t != nil:
 		v.t.root.elements(0, yield)
 	case v.b[0] == tagArray:
-		eachElement(v.content(), yield)
+		v.elementsFrom(0, yield)
 	case v.b[0] == tagObject:
 		for b := v.content(); len(b) > 0; {
 			at := nameSize(b)
@@ -233,6 +236,10 @@ func eachElement(b []byte, yield func([]byte, Value) bool) bool {
 func (v Value) elementsFrom(i int, yield func([]byte, Value) bool) {
 	if v.t != nil {
 		v.t.root.elements(i, yield)
+		return
+	}
+	if t, floats := v.floats(); t != 0 {
+		t.each(floats, i, yield)
 		return
 	}
 	b := v.content()
@@ -286,6 +293,9 @@ func (v Value) child(s step) Value {
 	if v.t != nil {
 		return v.t.root.get(s)
 	}
+	if t, floats := v.floats(); t != 0 {
+		return t.at(floats, s.index)
+	}
 	b := v.content()
 	if _, at, end := locate(b, s); at < end {
 		return Value{b: b[at:end]}
@@ -315,6 +325,9 @@ func locate(b []byte, s step) (start, at, end int) {
 func (v Value) height(b *Budget) (n int) {
 	if !v.IsContainer() {
 		return 0
+	}
+	if t, _ := v.floats(); t != 0 {
+		return 1
 	}
 	for _, child := range v.children {
 		b.progress(1)

@@ -34,14 +34,14 @@ func StoredJSON(v jsondoc.Value) Stored {
 
 // EncodePieces implements Piecewise. It writes the text, which does not show the shape of the tree.
 func (j *LargeJSON) EncodePieces(dst []byte, flush func([]byte) []byte) []byte {
-	return j.Value().AppendTextPieces(dst, flush)
+	return j.Value().AppendStoredPieces(dst, flush)
 }
 
 func decodeJSON(d *decoder) (keyspace.Object, error) {
 	var v jsondoc.Value
 	var err error
 	if !d.IsStreaming() {
-		v, err = jsondoc.Parse(d.Take(uint64(d.Left())))
+		v, err = jsondoc.ParseStored(d.Take(uint64(d.Left())))
 	} else {
 		v, err = jsondoc.ParseFrom(d)
 	}

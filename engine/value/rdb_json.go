@@ -154,6 +154,7 @@ func (d *rdbReader) document(textBytesMax int64) (v Stored, ok bool) {
 		return v, false
 	}
 	parser := jsondoc.Parser{Pause: func(steps int) { d.did(steps / jsonStepsPerStep) }}
+	parser.PacksFloats = d.meter.PacksFloats
 	doc, err := parser.Parse(text)
 	if err != nil {
 		return v, false

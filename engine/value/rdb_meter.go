@@ -55,6 +55,8 @@ type RDBMeter struct {
 	LongBackLenOnly bool
 	// Before88 writes streams for a Redis before 8.8 (rdb_backlen.go).
 	Before88 bool
+	// PacksFloats is jsondoc.Parser.PacksFloats for a document that is read, whose text does not show its float arrays.
+	PacksFloats bool
 }
 
 // did counts the steps of a reader, and reports whether reading continues.

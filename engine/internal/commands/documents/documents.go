@@ -107,7 +107,7 @@ func beginJSON(c *core.Call) *jsonCall {
 	if j.pause == nil {
 		j.pause = j.onProgress
 	}
-	j.Call, j.size, j.argBytes = c, 0, 0
+	j.Call, j.size, j.argBytes, j.parser.Floats = c, 0, 0, 0
 	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
 	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause, Strict: !c.IsApplying() || c.Level() >= 5}, j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}

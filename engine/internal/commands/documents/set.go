@@ -2,6 +2,7 @@ package documents
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -27,6 +28,9 @@ var _ = jsonCommand("json.merge", -4, core.Write|core.DenyOOM, cmdJSONMerge, cor
 
 func cmdJSONMerge(j *jsonCall) error { return j.set(jsonWrite{merges: true}) }
 
+// floatTypes are the arguments of FPHA, in the order of jsondoc.FloatType.
+var floatTypes = []string{"fp16", "bf16", "fp32", "fp64"}
+
 func (j *jsonCall) setOptions(w *jsonWrite) error {
 	for i := 4; i < len(j.Args); i++ {
 		takesCondition := *w == jsonWrite{}
@@ -44,8 +48,13 @@ func (j *jsonCall) setOptions(w *jsonWrite) error {
 				return jsondoc.Error("ERR wrong format")
 			}
 		default:
-			if i++; !j.ArgIs(i, "bf16") && !j.ArgIs(i, "fp16") && !j.ArgIs(i, "fp32") && !j.ArgIs(i, "fp64") {
+			i++
+			at := slices.IndexFunc(floatTypes, func(name string) bool { return j.ArgIs(i, name) })
+			if at < 0 {
 				return jsondoc.Error("ERR invalid FPHA type")
+			}
+			if j.Level() >= 5 {
+				j.parser.Floats = jsondoc.FP16 + jsondoc.FloatType(at)
 			}
 		}
 	}
