@@ -1,0 +1,103 @@
+package bloom
+
+import (
+	"bytes"
+	"slices"
+)
+
+const (
+	pageBytes     = 4 << 10
+	pagesPerGroup = 128
+	groupBytes    = pageBytes * pagesPerGroup
+)
+
+// zeros stands for every page that is not allocated. Nothing writes to it.
+var zeros [pageBytes]byte
+
+func isZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
+
+// owner identifies the one filter that may change a part in place. Clone gives both filters new owners.
+type owner struct{ _ byte }
+
+// bitArray is a copy-on-write array of two levels. An absent group or page has only zeros.
+type bitArray struct {
+	size   int    // in bytes
+	owner  *owner // of the slice groups
+	groups []*pageGroup
+}
+
+type pageGroup struct {
+	owner *owner
+	owned [pagesPerGroup / 64]uint64 // a bit for each page that belongs to the owner too
+	pages [][]byte
+}
+
+func ceilDiv(n, unit int) int { return (n + unit - 1) / unit }
+
+func newBitArray(size int, o *owner) bitArray {
+	return bitArray{size: size, owner: o, groups: make([]*pageGroup, ceilDiv(size, groupBytes))}
+}
+
+func (a *bitArray) pageCount() int { return ceilDiv(a.size, pageBytes) }
+
+// page returns a page for reading.
+func (a *bitArray) page(n int) []byte {
+	if g := a.groups[n/pagesPerGroup]; g != nil && g.pages[n%pagesPerGroup] != nil {
+		return g.pages[n%pagesPerGroup]
+	}
+	return zeros[:min(pageBytes, a.size-n*pageBytes)]
+}
+
+// ownPage returns a page for writing.
+func (a *bitArray) ownPage(n int, o *owner) []byte {
+	if a.owner != o {
+		a.owner, a.groups = o, slices.Clone(a.groups)
+	}
+	at, i := n/pagesPerGroup, n%pagesPerGroup
+	g := a.groups[at]
+	if g == nil || g.owner != o {
+		own := &pageGroup{owner: o, pages: make([][]byte, min(pagesPerGroup, a.pageCount()-at*pagesPerGroup))}
+		if g != nil {
+			copy(own.pages, g.pages)
+		}
+		g, a.groups[at] = own, own
+	}
+	if bit := uint64(1) << (i % 64); g.owned[i/64]&bit == 0 {
+		g.pages[i] = bytes.Clone(a.page(n))
+		g.owned[i/64] |= bit
+	}
+	return g.pages[i]
+}
+
+func (a *bitArray) isSet(bit uint64) bool {
+	return a.page(int(bit / 8 / pageBytes))[bit/8%pageBytes]&(1<<(bit%8)) != 0
+}
+
+func (a *bitArray) set(bit uint64, o *owner) {
+	if !a.isSet(bit) {
+		a.ownPage(int(bit/8/pageBytes), o)[bit/8%pageBytes] |= 1 << (bit % 8)
+	}
+}
+
+// write overwrites bytes. Pages that stay the same are neither copied nor allocated.
+// REQUIRES: data ends within the array.
+func (a *bitArray) write(offset int, data []byte, o *owner) {
+	for len(data) > 0 {
+		n, at := offset/pageBytes, offset%pageBytes
+		part := data[:min(len(data), pageBytes-at)]
+		if !bytes.HasPrefix(a.page(n)[at:], part) {
+			copy(a.ownPage(n, o)[at:], part)
+		}
+		offset, data = offset+len(part), data[len(part):]
+	}
+}
+
+// appendTo appends size bytes from an offset. REQUIRES: these bytes are within the array.
+func (a *bitArray) appendTo(dst []byte, offset, size int) []byte {
+	for end := offset + size; offset < end; {
+		part := a.page(offset / pageBytes)[offset%pageBytes:]
+		part = part[:min(len(part), end-offset)]
+		dst, offset = append(dst, part...), offset+len(part)
+	}
+	return dst
+}
