@@ -66,6 +66,7 @@ const (
 	CatSearch      = core.CatSearch
 	CatJSON        = core.CatJSON
 	CatVectorSet   = core.CatVectorSet
+	CatBloom       = core.CatBloom
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.

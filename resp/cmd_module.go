@@ -6,11 +6,12 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Documents, search and vector sets are part of the engine. In Redis they are modules, and libraries look for their
-// names before they send a command. Libraries send newer commands to higher versions, so the versions follow the level.
+// Documents, search, vector sets and Bloom filters are part of the engine. In Redis they are modules, and libraries
+// look for their names before they send a command. Libraries send newer commands to higher versions, so the versions
+// follow the level.
 var (
 	modulesOfRedis80 = []module{{"ReJSON", 80000}, {"search", 80000}, {"vectorset", 1}}
-	modulesOfRedis84 = []module{{"ReJSON", 80400}, {"search", 80400}, {"vectorset", 1}}
+	modulesOfRedis84 = []module{{"ReJSON", 80400}, {"search", 80400}, {"vectorset", 1}, {"bf", 80400}}
 )
 
 // modulesLevel is that of the engine from which on it has their commands.

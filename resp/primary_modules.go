@@ -7,13 +7,14 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Redis and Valkey know JSON and vector sets only with a module, and a replica does not say which it has. One without
-// the module ends its process at such a value in a copy, and passes over the commands in the feed. So these values go
-// only to replicas that are known to take them, or by a directive. Otherwise a copy is refused before its first byte,
-// and the connection is closed before the first such value of the feed: the replica asks again, and is told why.
+// Redis and Valkey know JSON, vector sets and Bloom filters only with a module, and a replica does not say which it
+// has. One without the module ends its process at such a value in a copy, and passes over the commands in the feed. So
+// these values go only to replicas that are known to take them, or by a directive. Otherwise a copy is refused before
+// its first byte, and the connection is closed before the first such value of the feed: the replica asks again, and is
+// told why.
 
 // replicaModules says for each module how a replica comes to get its values.
-var replicaModules = [engine.Modules]struct {
+var replicaModules = [engine.ModuleCount]struct {
 	capability, directive string
 	value, advice         string
 }{
@@ -21,12 +22,14 @@ var replicaModules = [engine.Modules]struct {
 		"a JSON document", "JSON. If it has the module, as Redis 8 mostly does"},
 	engine.ModuleVectorSets: {"vectorset", "repl-vector-sets",
 		"a vector set", "vector sets. If it has them, as Redis 8 does"},
+	engine.ModuleBloom: {"bloom", "repl-bloom",
+		"a Bloom filter", "Bloom filters. If it has the module bf, as Redis 8 mostly does"},
 }
 
 // noteCapability notes what a replica says by REPLCONF capa. Nodes of Foxtail name their modules. Redis 8 does not,
 // but has vector sets built in, and is the first with a channel for the file.
 func (f *replicaStream) noteCapability(word []byte) {
-	for m := range engine.Modules {
+	for m := range engine.ModuleCount {
 		f.modules[m] = f.modules[m] || engine.EqualFold(word, replicaModules[m].capability)
 	}
 	if engine.EqualFold(word, "rdb-channel-repl") {
@@ -46,7 +49,7 @@ func (c *Conn) lacksModule(m engine.Module) bool {
 
 // lackedModules returns all for which lacksModule is true.
 func (c *Conn) lackedModules() (lacked []engine.Module) {
-	for m := range engine.Modules {
+	for m := range engine.ModuleCount {
 		if c.lacksModule(m) {
 			lacked = append(lacked, m)
 		}
@@ -56,7 +59,7 @@ func (c *Conn) lackedModules() (lacked []engine.Module) {
 
 // feedObstacle returns why the connection may not get what the feed goes on with; "": it may.
 func (c *Conn) feedObstacle() string {
-	for m := range engine.Modules {
+	for m := range engine.ModuleCount {
 		if c.srv.engine().FeedLog().NeedsModuleAfter(m, c.replicaStream.offset) && c.lacksModule(m) {
 			return replicaModules[m].value + " is next in the stream, but " + replicaModules[m].directive +
 				" is set to no"

@@ -16,6 +16,22 @@ import (
 // errEmpty keeps the data when a source without a disk was restarted. As a replica of Redis, the cluster would lose it.
 var errEmpty = errors.New("the primary has lost all its data")
 
+// checkLoadable returns why the cluster cannot load a record, or nil.
+func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
+	if r.Missing != "" {
+		return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
+	}
+	if !l.inPieces && r.Parsed.Type == value.TypeBloom { // both start at the same level
+		return fmt.Errorf("key %.200q in database %d is a Bloom filter, which requires a newer cluster "+
+			"feature level: finish the upgrade of all nodes", r.Key, r.DB)
+	}
+	if !l.inPieces && r.Bytes+len(r.Key) > commandBytesMax {
+		return fmt.Errorf("key %.200q in database %d has %d MB, and more than %d MB requires a newer cluster "+
+			"feature level: finish the upgrade of all nodes", r.Key, r.DB, r.Bytes>>20, commandBytesMax>>20)
+	}
+	return nil
+}
+
 // copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
 // is selected where the stream goes on.
 func (l *sourceLink) copy(c SourceConn) (db int, err error) {
@@ -39,14 +55,7 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 		if r.Note != "" {
 			l.f.log.Warn(fmt.Sprintf("key %q in database %d of the primary %s", r.Key, r.DB, r.Note))
 		}
-		if r.Missing != "" {
-			return fmt.Errorf("key %q in database %d can't be loaded: %s are not supported", r.Key, r.DB, r.Missing)
-		}
-		if !l.inPieces && r.Bytes+len(r.Key) > commandBytesMax {
-			return fmt.Errorf("key %.200q in database %d has %d MB, and more than %d MB requires a newer cluster "+
-				"feature level: finish the upgrade of all nodes", r.Key, r.DB, r.Bytes>>20, commandBytesMax>>20)
-		}
-		return nil
+		return l.checkLoadable(r)
 	})
 	if err != nil {
 		return 0, l.fail(fmt.Errorf("the data of the primary can't be loaded: %w", err))

@@ -1,5 +1,5 @@
 // Package value is what keys hold: lists, hashes, sets, sorted sets, streams, documents,
-// vector sets and HyperLogLogs, in memory, in snapshots and in the payloads of DUMP.
+// vector sets, Bloom filters and HyperLogLogs, in memory, in snapshots and in the payloads of DUMP.
 // It knows no commands, no replies and no clock.
 //
 // A small collection is one run of bytes in Redis' own packed forms (listpack.go,

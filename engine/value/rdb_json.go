@@ -57,7 +57,7 @@ func moduleOf(id uint64) (name string, encoding uint64) {
 
 // moduleTypes has what the other types hold that come with Redis 8, and with Valkey's bundle.
 var moduleTypes = map[string]string{
-	"TSDB-TYPE": "time series", "MBbloom--": "Bloom filters", "bloomfltr": "Bloom filters",
+	"TSDB-TYPE": "time series", moduleValkeyBloom: "Bloom filters in Valkey's format",
 	"MBbloomCF": "cuckoo filters", "CMSk-TYPE": "count-min sketches", "TopK-TYPE": "top-k lists",
 	"TDIS-TYPE": "t-digests",
 }
@@ -74,6 +74,10 @@ func missingModule(p []byte) string {
 		return ""
 	case name == moduleVectorSet:
 		return fmt.Sprintf("vector sets of encoding %d", encoding)
+	case name == moduleBloom && encoding <= bloomWithExpansion:
+		return ""
+	case name == moduleBloom:
+		return fmt.Sprintf("Bloom filters of encoding %d", encoding)
 	case moduleTypes[name] != "":
 		return moduleTypes[name]
 	}
@@ -96,8 +100,11 @@ func moduleOfRDB(p []byte) string {
 // module reads the value of a module.
 func (d *rdbReader) module(config *Config, textBytesMax int64) (v Stored, ok bool) {
 	ahead := *d
-	if name, _ := moduleOf(ahead.number()); name == moduleVectorSet {
+	switch name, _ := moduleOf(ahead.number()); name {
+	case moduleVectorSet:
 		return d.vectorSet(config)
+	case moduleBloom:
+		return d.bloomFilter()
 	}
 	return d.document(textBytesMax)
 }

@@ -45,6 +45,8 @@ func appendRDBValue(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 		dst = appendRDBStreamAs(dst, s, rdbStreamKind(s), out)
 	case TypeJSON:
 		dst = appendRDBJSON(dst, rec, out)
+	case TypeBloom:
+		dst = appendRDBBloom(dst, rec.Object().(*Bloom).Filter, out)
 	case TypeVectorSet:
 		s := rec.Object().(*VectorSet)
 		dst = appendRDBVectorSet(dst, s, graphForRedis(s, out.always), out)

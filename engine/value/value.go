@@ -20,13 +20,14 @@ const (
 	TypeJSON   Type = 7
 
 	TypeVectorSet Type = 8
+	TypeBloom     Type = 9
 
 	TypeNone Type = 0xff // no value has it
 )
 
 var typeNames = map[Type]string{
 	TypeString: "string", TypeList: "list", TypeSet: "set", TypeZset: "zset", TypeHash: "hash", TypeStream: "stream",
-	TypeJSON: "ReJSON-RL", TypeVectorSet: "vectorset",
+	TypeJSON: "ReJSON-RL", TypeVectorSet: "vectorset", TypeBloom: moduleBloom,
 }
 
 // String returns the name of the type, as TYPE replies it.
@@ -61,7 +62,7 @@ func stringEncoding(rec keyspace.Record) string {
 	return "raw"
 }
 
-// Len is the number of elements of a collection; 0 for a string or a document.
+// Len is the number of elements of a collection; 0 for a string, a document or a Bloom filter.
 func Len(rec keyspace.Record) int {
 	switch TypeOf(rec) {
 	case TypeList:
@@ -91,7 +92,7 @@ func EncodingOf(rec keyspace.Record) string {
 	if TypeOf(rec) == TypeString {
 		return stringEncoding(rec)
 	}
-	if TypeOf(rec) == TypeJSON || TypeOf(rec) == TypeVectorSet {
+	if t := TypeOf(rec); t == TypeJSON || t == TypeVectorSet || t == TypeBloom {
 		return "raw"
 	}
 	switch o := rec.Object().(type) {
@@ -133,7 +134,7 @@ type Codec struct {
 var codecs = [...]Codec{
 	TypeList: codecFor(decodeList), TypeSet: codecFor(decodeSet), TypeHash: codecFor(decodeHash),
 	TypeZset: codecFor(decodeZset), TypeStream: codecFor(decodeStream), TypeJSON: codecFor(decodeJSON),
-	TypeVectorSet: codecFor(decodeVectorSet),
+	TypeVectorSet: codecFor(decodeVectorSet), TypeBloom: codecFor(decodeBloom),
 }
 
 func codecFor(decode func(d *decoder) (keyspace.Object, error)) Codec {

@@ -50,11 +50,11 @@ func TestFilesAsTheyAreLeft(t *testing.T) {
 		{"an empty line", files{"appendonly.aof": a + "\r\n" + a}, false, "truncate -s 27 on a copy"},
 		{"compressed", files{"dump.rdb": "\x1f\x8b\x08\x00"}, false, "gunzip it first"},
 		{"text", files{"dump.rdb": "<html>404</html>\n"}, false, "is neither an RDB file nor an AOF"},
-		{"a module's command", files{"appendonly.aof": commands("BF.ADD f x", "SET a 1")}, false,
-			`BF.ADD "f": it can't be loaded: ERR unknown command`},
+		{"a module's command", files{"appendonly.aof": commands("CF.ADD f x", "SET a 1")}, false,
+			`CF.ADD "f": it can't be loaded: ERR unknown command`},
 		{"database 40", files{"dump.rdb": "REDIS0003\x00\x01a\x011\xfe\x28\x00\x01b\x012\xff"}, true,
 			"MOVE the key to one of them in Redis\nkeys: 1; left out: 1"},
-		{"without that", files{"appendonly.aof": commands("BF.ADD f x", "SET a 1")}, true, "left out: 1; commands: 2"},
+		{"without that", files{"appendonly.aof": commands("CF.ADD f x", "SET a 1")}, true, "left out: 1; commands: 2"},
 	} {
 		dir := t.TempDir()
 		for name, text := range c.files {

@@ -76,6 +76,22 @@ var documentFamilies = []family{{
 		{send: "VINFO k%k"},
 	},
 }, {
+	fill:  "BF.RESERVE k%k 0.01 %N00; %N*( BF.ADD k%k item:%i ; )",
+	sizes: []size{{label: "10 items", n: 10, keys: 200}, {label: "5,000 items", n: 5000, keys: 1}},
+	rows: []row{
+		{name: "BF.RESERVE + DEL", send: "BF.RESERVE new:%j 0.01 %N; DEL new:%j"},
+		{send: "BF.ADD k%k new:%n"},
+		{send: "BF.MADD k%k item:%e new:%n other:%n"},
+		{send: "BF.INSERT k%k NOCREATE ITEMS item:%e new:%n"},
+		{send: "BF.EXISTS k%k item:%e"},
+		{send: "BF.MEXISTS k%k item:%e absent:%n"},
+		{send: "BF.CARD k%k"},
+		{send: "BF.INFO k%k"},
+		{send: "BF.DEBUG k%k"},
+		{send: "BF.SCANDUMP k%k 1"},
+		{send: "BF.LOADCHUNK k%k 9 abcdefgh"},
+	},
+}, {
 	fill: "FT.CREATE products PREFIX 1 product: SCHEMA title TEXT color TAG price NUMERIC SORTABLE; " +
 		"%N*( HSET product:%i " + product + " ; ) HSET product:0 title needle",
 	sizes: []size{{label: "index of 10", n: 10, keys: 1}, {label: "index of 5000", n: 5000, keys: 1}},

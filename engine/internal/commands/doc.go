@@ -14,7 +14,8 @@
 //	reading       ReadHash, ReadList, ReadSet, ReadZset, ReadStream, ListOf, SetOf, IsTrimmed
 //	writing       FindHash, FindSet, EditHash, EditList, EditSet, EditZset, EditStream, MakeStream, Save, Put,
 //	              PutObject, Mutate, ElementsChanged, core.StoreResult
-//	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript
+//	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript,
+//	              core.Setting
 //	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary
 //	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey
 //	bounded work  Did, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords, core.NewTally
@@ -29,6 +30,7 @@ import (
 	// Each family registers its rows when it is initialized.
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/aggregation"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/bitmaps"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/blooms"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/documents"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/geo"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hashes"

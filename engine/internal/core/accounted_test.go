@@ -30,6 +30,7 @@ var sizedForms = []string{
 	"VADD v# VALUES 3 % % -% @", `VADD v# VALUES 3 % -% % @ SETATTR {"@":"$","n":%,"l":[%,"@"]}`, "VREM v# @",
 	"VREM v# @",
 	`VSETATTR v# @ {"n":%,"@":"@"}`, "VADD r# REDUCE 2 VALUES 4 % % % % $ NOQUANT", "VADD b# VALUES 2 % -% @ BIN",
+	"BF.INSERT f# CAPACITY 2 ITEMS @ $ %", "BF.ADD f# @",
 	"FOXTAIL CHANGES log MATCH [sj]* MAXLEN 20",
 }
 

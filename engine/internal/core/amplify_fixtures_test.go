@@ -143,6 +143,8 @@ func (z sizes) values() [][][]byte {
 		commandLine("JSON.SET numbers $", text("[", n, "0,", "0]")),
 		commandLine("JSON.SET object $", text("{", n, `"m#":0,`, `"":0}`)),
 		commandLine("JSON.SET deep $", text("", 120, "[", strings.Repeat("]", 120))),
+		commandLine("BF.INSERT bloom CAPACITY", 8*n, "ITEMS", repeated(n, "m#")),
+		commandLine("BF.INSERT layers CAPACITY 1 EXPANSION 1 ITEMS", repeated(300, "m#")),
 		commandLine("JSON.SET prose $", text(`["`, 64*n, "a", `"]`)),
 	}
 	for i := 1; i <= n; i++ {

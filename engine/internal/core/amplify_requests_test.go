@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/engine/internal/bloom"
 	"github.com/laurocaetano/foxtail/engine/lua"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -45,6 +46,7 @@ func writtenRequests(t *testing.T, a *amplifier) []request {
 	l.ofStreams(a.sizes)
 	l.ofBlockedCalls(a.sizes)
 	l.ofJSON(a.sizes)
+	l.ofBloomFilters(a.sizes)
 	l.ofScripts(a.sizes)
 	l.ofSearch(a.sizes)
 	for _, key := range everyType {
@@ -60,6 +62,21 @@ func writtenRequests(t *testing.T, a *amplifier) []request {
 
 // slowGlob takes thousands of steps at each byte of a long run of "a".
 var slowGlob = text("*", 4000, "a", "b")
+
+func (l *requestList) ofBloomFilters(z sizes) {
+	l.add("BF.RESERVE bloom 0.01 1000000")
+	l.after("DEL bloom")
+	l.outgrows("BF.RESERVE new 0.001 1000000000")
+	l.outgrows("BF.INSERT new CAPACITY 1000000000 ITEMS a")
+	l.outgrows("BF.INSERT new CAPACITY 1 EXPANSION 32768 ITEMS", repeated(40000, "m#"))
+	l.add("BF.INSERT new ERROR 1e-300 ITEMS", repeated(z.elements/50, "m#"))
+	l.add("BF.MEXISTS layers", repeated(z.elements/50, "new#"))
+	l.add("BF.MADD layers", repeated(z.elements/50, "new#"))
+	l.add("BF.DEBUG layers")
+	l.add("BF.LOADCHUNK bloom", z.elements+1, text("", z.elements, "a", ""))
+	large, _ := bloom.New(bloom.Options{ErrorRate: 0.01, Capacity: bloom.CapacityMax})
+	l.outgrows("BF.LOADCHUNK new 1", large.AppendHeader(nil))
+}
 
 func (l *requestList) ofStrings(z sizes) {
 	for _, line := range []string{

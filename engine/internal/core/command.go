@@ -81,6 +81,8 @@ const (
 	CatSearch
 	CatJSON
 	CatVectorSet
+
+	CatBloom = CatKeyspace >> 1 // the bits above are taken, so further categories continue downwards
 )
 
 // KeyFlags say what a command does to the keys of one KeySpec.

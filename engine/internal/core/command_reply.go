@@ -35,14 +35,22 @@ func (f Flags) Names() []string {
 var CategoryNames = []string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"search", "json", "vectorset",
+	"search", "json", "vectorset", "bloom",
+}
+
+// categoryAt returns the flag of CategoryNames[i].
+func categoryAt(i int) Flags {
+	if beyond := firstCategory + i - SessionFlags; beyond >= 0 {
+		return CatBloom >> beyond
+	}
+	return CatKeyspace << i
 }
 
 // CategoryNamed is the category of a name, 0 if there is none.
 func CategoryNamed(name string) Flags {
 	for i, n := range CategoryNames {
 		if strings.EqualFold(name, n) {
-			return CatKeyspace << i
+			return categoryAt(i)
 		}
 	}
 	return 0
@@ -52,7 +60,7 @@ func CategoryNamed(name string) Flags {
 func (f Flags) categoryNames() []string {
 	var names []string
 	for i, n := range CategoryNames {
-		if f&(CatKeyspace<<i) != 0 {
+		if f&categoryAt(i) != 0 {
 			names = append(names, n)
 		}
 	}

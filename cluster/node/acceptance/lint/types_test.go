@@ -35,7 +35,7 @@ var largePackages = map[string]int{
 	"cluster/node/sim":     10200,
 	"engine/internal/core": 23750,
 	"engine/lua":           9700,
-	"engine/value":         14000,
+	"engine/value":         14100,
 	"resp":                 20500,
 }
 

@@ -15,7 +15,7 @@ import (
 var groupTitles = map[string]string{
 	"string": "Strings", "generic": "Keys and expiry", "list": "Lists", "hash": "Hashes", "set": "Sets",
 	"sorted-set": "Sorted sets", "stream": "Streams", "bitmap": "Bitmaps", "hyperloglog": "HyperLogLog",
-	"geo": "Geospatial indexes", "search": "Search", "json": "JSON", "vectorset": "Vector sets",
+	"geo": "Geospatial indexes", "search": "Search", "json": "JSON", "vectorset": "Vector sets", "bf": "Bloom filters",
 	"transactions": "Transactions", "scripting": "Scripts and functions", "pubsub": "Publish and subscribe",
 	"connection": "Connections", "server": "Server", "cluster": "Cluster and shards",
 }

@@ -1,0 +1,185 @@
+package blooms
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/bloom"
+	"github.com/laurocaetano/foxtail/engine/internal/core"
+)
+
+// The reply shows whether the filter had an item, so these commands also need the permission to read the key.
+var (
+	_ = writeCommand("bf.add", 3, core.Cheap, cmdAdd, writes|core.KeyAccess)
+	_ = writeCommand("bf.madd", -3, 0, cmdAdd, writes|core.KeyAccess)
+	_ = writeCommand("bf.insert", -4, 0, cmdInsert, writes|core.KeyAccess)
+)
+
+func cmdAdd(c *core.Call) {
+	f, ok := find(c)
+	if !ok {
+		return
+	}
+	in := insertion{items: c.Args[2:]}
+	if f == nil {
+		in.Options = defaults(c)
+	}
+	insert(c, f, in)
+}
+
+func cmdInsert(c *core.Call) {
+	in, fault := parseInsert(c)
+	if fault != "" {
+		c.Err(fault)
+		return
+	}
+	if f, ok := find(c); ok && f == nil && in.noCreate {
+		c.Err(errNotFound)
+	} else if ok {
+		insert(c, f, in)
+	}
+}
+
+// outcome is the result of adding one item.
+type outcome uint8
+
+const (
+	present outcome = iota
+	added
+	full      // no further item is tried
+	exhausted // the filter cannot have another layer, in Redis either
+	tooLarge  // another layer would exceed bloom.BytesMax
+)
+
+// insert adds items to f, which is the filter of the key or nil, and replies.
+func insert(c *core.Call, f *bloom.Filter, in insertion) {
+	var buf [16]outcome
+	var outcomes []outcome
+	var empty *bloom.Filter // the new filter before its first item
+	if f == nil {
+		if empty = newFilter(c, in.Options); empty == nil {
+			return
+		}
+		f = empty
+	}
+	if empty != nil || f.IsScaling() && f.Room() < uint64(len(in.items)) {
+		var draft *bloom.Filter
+		if draft, outcomes = addToClone(c, f, empty != nil, in.items, buf[:0]); draft == nil {
+			return
+		}
+		if empty != nil || draft.Count() != f.Count() {
+			store(c, draft)
+			notify(c)
+		}
+	} else if affordsItems(c, f, in.items) {
+		outcomes = addInPlace(c, f, in.items, buf[:0])
+	} else {
+		return
+	}
+	if empty != nil {
+		replicateEmpty(c, empty)
+	}
+	replicateAdded(c, in.items, outcomes)
+	replyOutcomes(c, outcomes)
+}
+
+// addToClone adds items to a clone of f, which may grow. The number of new layers shows only while items are added, and
+// the clone lets the command price each layer before the key changes. If draft is nil, the handler must return.
+func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outcomes []outcome) (
+	draft *bloom.Filter, _ []outcome) {
+	draft, tally, bytesBefore := f.Clone(), core.NewTally(c), f.Bytes()
+	if isNew {
+		bytesBefore = 0
+	}
+	if !tally.Add(f.Layers()) {
+		return nil, nil
+	}
+	for _, item := range items {
+		layers := draft.Layers()
+		o := addItem(draft, item)
+		if !tally.Add(itemSteps(draft, item)) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
+			return nil, nil
+		}
+		if outcomes = append(outcomes, o); o == full {
+			break
+		}
+	}
+	c.SetSpent(tally.Total)
+	return draft, outcomes
+}
+
+// addInPlace adds items to the filter of the key, which does not grow. Items that change nothing leave the key's
+// version alone.
+func addInPlace(c *core.Call, f *bloom.Filter, items [][]byte, outcomes []outcome) []outcome {
+	isEditing := false
+	for _, item := range items {
+		c.Did(itemSteps(f, item))
+		if !isEditing && f.Room() > 0 && !f.Contains(item) {
+			f, isEditing = edit(c), true
+		}
+		o := addItem(f, item)
+		if outcomes = append(outcomes, o); o == full {
+			break
+		}
+	}
+	if isEditing {
+		notify(c)
+	}
+	return outcomes
+}
+
+func addItem(f *bloom.Filter, item []byte) outcome {
+	switch isNew, err := f.Add(item); {
+	case isNew:
+		return added
+	case err == nil:
+		return present
+	case errors.Is(err, bloom.ErrFull):
+		return full
+	case errors.Is(err, bloom.ErrTooLarge):
+		return tooLarge
+	}
+	return exhausted
+}
+
+func replicateAdded(c *core.Call, items [][]byte, outcomes []outcome) {
+	if !c.HasReplicas() {
+		return
+	}
+	args := [][]byte{c.Args[1]}
+	for i, o := range outcomes {
+		if o == added {
+			args = append(args, items[i])
+		}
+	}
+	if len(args) > 1 {
+		c.Replicate("BF.MADD", args...)
+	}
+}
+
+const errCannotGrow core.Error = "ERR problem inserting into filter"
+
+func replyOutcomes(c *core.Call, outcomes []outcome) {
+	if c.IsFromPrimary() {
+		// A Redis primary also passes on the items that it has refused. Only Foxtail's own limit is a divergence.
+		if slices.Contains(outcomes, tooLarge) {
+			c.Err(errCannotGrow)
+		} else {
+			c.OK()
+		}
+		return
+	}
+	if c.Command().Name != "bf.add" {
+		c.Array(len(outcomes))
+	}
+	for _, o := range outcomes {
+		switch o {
+		case present, added:
+			c.Bool(o == added)
+		case full:
+			c.Err("ERR non scaling filter is full")
+		default:
+			c.Err(errCannotGrow)
+		}
+	}
+}
