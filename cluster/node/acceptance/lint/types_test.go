@@ -17,8 +17,8 @@ var ceilings = []struct {
 	dir, name       string
 	methods, fields int
 }{
-	{"resp", "Server", 75, 42},
-	{"resp", "Conn", 278, 42},
+	{"resp", "Server", 76, 43},
+	{"resp", "Conn", 280, 42},
 	{"engine/internal/core", "Engine", 105, 35},
 	{"engine/internal/core", "Call", 259, 20},
 	{"cluster", "Node", 100, 26},
@@ -36,7 +36,7 @@ var largePackages = map[string]int{
 	"engine/internal/core": 23750,
 	"engine/lua":           9700,
 	"engine/value":         14100,
-	"resp":                 20500,
+	"resp":                 20610,
 }
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.

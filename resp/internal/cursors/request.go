@@ -1,0 +1,118 @@
+package cursors
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// options are the arguments of WITHCURSOR.
+type options struct {
+	Index   string
+	Count   int // rows in a page
+	IdleMax time.Duration
+}
+
+func isWithCursor(arg []byte) bool { return engine.EqualFold(arg, "withcursor") }
+
+// IsWanted reports whether the arguments of FT.AGGREGATE may ask for a cursor. The word could also be a value, so only
+// the form of the reply decides.
+func IsWanted(args [][]byte) bool { return slices.ContainsFunc(args[min(3, len(args)):], isWithCursor) }
+
+// optionsOf returns the options in the arguments of FT.AGGREGATE, which the engine has validated.
+func optionsOf(args [][]byte) options {
+	o := options{Index: string(args[1]), Count: defaultCount, IdleMax: idleMax}
+	follows := false
+	for i := 3; i+1 < len(args); i++ {
+		n, err := strconv.Atoi(string(args[i+1]))
+		switch follows = follows && err == nil && n > 0; {
+		case follows && engine.EqualFold(args[i], "count"):
+			o.Count = n
+			i++
+		case follows && engine.EqualFold(args[i], "maxidle"):
+			o.IdleMax = time.Duration(min(n, int(idleMax.Milliseconds()))) * time.Millisecond
+			i++
+		default:
+			follows = isWithCursor(args[i])
+		}
+	}
+	return o
+}
+
+// Client is the sender of a command.
+type Client struct {
+	User string
+	// Rights changes whenever the user's permissions do. It is empty for a user who may do everything.
+	Rights string
+	// Connection is the same only for commands whose sender has received all earlier pages. Empty: that is unknown.
+	Connection string
+	Proto      int
+	IsRemote   bool // the client is connected to another node
+}
+
+type action int
+
+const (
+	actionRead action = iota
+	actionDelete
+	actionCollect
+)
+
+// Request is an FT.CURSOR command.
+type Request struct {
+	Client
+	action action
+	index  string
+	id     uint64
+	count  int // 0: as for the previous page
+}
+
+// Parse reads the arguments of FT.CURSOR. REQUIRES: there are at least four.
+func Parse(args [][]byte, from Client) (r Request, fault engine.Error) {
+	r = Request{Client: from, index: string(args[2])}
+	switch {
+	case engine.EqualFold(args[1], "gc"):
+		r.action = actionCollect
+		return r, ""
+	case engine.EqualFold(args[1], "del"):
+		r.action = actionDelete
+	case !engine.EqualFold(args[1], "read"):
+		return r, engine.Error(fmt.Sprintf("ERR unknown subcommand '%.128s'. FT.CURSOR has READ, DEL and GC", args[1]))
+	}
+	id, err := strconv.ParseInt(string(args[3]), 10, 64)
+	if err != nil {
+		return r, "Bad cursor ID"
+	}
+	r.id = uint64(id)
+	switch {
+	case len(args) == 4:
+	case len(args) != 6 || r.action != actionRead || !engine.EqualFold(args[4], "count"):
+		return r, engine.Error(fmt.Sprintf("Unknown argument `%.128s`", args[4]))
+	default:
+		if r.count, err = strconv.Atoi(string(args[5])); err != nil || r.count < 0 {
+			return r, engine.Error(fmt.Sprintf("Bad value for COUNT: `%.128s`", args[5]))
+		}
+	}
+	return r, ""
+}
+
+// Node returns the last digits of the request's ID, which name the node of the cursor. ok is false for a request that
+// any node can answer.
+func (r *Request) Node() (digits uint64, ok bool) {
+	return r.id % NodeStep, r.action != actionCollect && r.id >= NodeStep && r.id < idMax
+}
+
+// NotFound returns the error for a cursor that does not exist. reason may be empty.
+func (r *Request) NotFound(reason string) engine.Error {
+	text := fmt.Sprintf("Cursor not found, id: %d", int64(r.id))
+	if r.action == actionDelete {
+		text = "Cursor does not exist"
+	}
+	if reason != "" {
+		text += " (" + reason + ": run FT.AGGREGATE again)"
+	}
+	return engine.Error(text)
+}

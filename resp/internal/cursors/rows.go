@@ -1,0 +1,109 @@
+package cursors
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// Writer takes replies, also encoded ones.
+type Writer interface {
+	engine.Reply
+	Raw(encoded []byte)
+}
+
+// Collect takes the output out of a writer, and returns it in one piece, or an error reply if the output is larger
+// than room. It may run on any goroutine.
+func Collect(w *wire.Writer, room int) []byte {
+	if w.Len() > min(room, bytesMax) {
+		w.Reset()
+		w.Err(errTooLarge)
+	}
+	whole := make([]byte, 0, w.Len())
+	for w.Len() > 0 {
+		piece := w.Pending()
+		whole = append(whole, piece...)
+		w.Sent(len(piece))
+	}
+	return whole
+}
+
+// rows are the encoded rows that a cursor has not handed out yet.
+type rows struct {
+	encoded []byte // may continue behind the last row
+	left    int
+}
+
+// readRows finds the rows and the total in the engine's reply, without scanning the rows. ok is false if the reply has
+// no cursor.
+func readRows(reply []byte) (r rows, total int, ok bool) {
+	if rest, is := bytes.CutPrefix(reply, []byte("*2\r\n*")); is {
+		r.left, rest = number(rest)
+		total, r.encoded = number(bytes.TrimPrefix(rest, []byte(":")))
+		r.left--
+		return r, total, r.left >= 0
+	}
+	if !bytes.HasPrefix(reply, []byte("*2\r\n%")) {
+		return r, 0, false
+	}
+	const totalKey = "+total_results\r\n:"
+	_, rest, ok := bytes.Cut(reply, []byte("+results\r\n*"))
+	r.left, r.encoded = number(rest)
+	if at := bytes.LastIndex(reply, []byte(totalKey)); at >= 0 {
+		total, _ = number(reply[at+len(totalKey):])
+	}
+	return r, total, ok && r.left >= 0
+}
+
+// number reads a line with an integer. It returns -1 for any other line.
+func number(b []byte) (n int, rest []byte) {
+	line, rest, _ := bytes.Cut(b, []byte("\r\n"))
+	n, err := strconv.Atoi(string(line))
+	if err != nil {
+		return -1, rest
+	}
+	return n, rest
+}
+
+// cut returns up to count rows, and the others. The page ends early before it would exceed pageBytesMax, but has at
+// least one row.
+func (r rows) cut(count int) (page, rest rows) {
+	size := 0
+	for page.left < min(count, r.left) {
+		var scanner wire.Scanner
+		n := scanner.End(r.encoded[size:])
+		if size > 0 && size+n > pageBytesMax {
+			break
+		}
+		size += n
+		page.left++
+	}
+	page.encoded = r.encoded[:size]
+	return page, rows{r.encoded[size:], r.left - page.left}
+}
+
+// reply writes the rows as one page.
+func (r rows) reply(w Writer, total int, id uint64) {
+	w.Array(2)
+	if w.Proto() == 2 {
+		w.Array(1 + r.left)
+		w.Int(int64(total))
+		w.Raw(r.encoded)
+	} else {
+		w.Map(5)
+		w.Status("attributes")
+		w.Array(0)
+		w.Status("format")
+		w.Status("STRING")
+		w.Status("results")
+		w.Array(r.left)
+		w.Raw(r.encoded)
+		w.Status("total_results")
+		w.Int(int64(total))
+		w.Status("warning")
+		w.Array(0)
+	}
+	w.Int(int64(id))
+}
