@@ -103,4 +103,13 @@ var documentFamilies = []family{{
 		{send: "FT.TAGVALS products color"},
 		{name: "FT: HSET of an indexed hash", send: "HSET product:%e title word%n price %j", zero: true},
 	},
+}, {
+	fill: "FT.CREATE notes PREFIX 1 note: SCHEMA text TEXT v VECTOR FLAT 6 TYPE INT8 DIM 8 DISTANCE_METRIC L2; " +
+		"%N*( HSET note:%i text word%i v <8> ; )",
+	sizes: []size{{label: "index of 10", n: 10, keys: 1}, {label: "index of 5000", n: 5000, keys: 1}},
+	rows: []row{
+		{send: "FT.HYBRID notes SEARCH word%e VSIM @v $q PARAMS 2 q abcdefgh"},
+		{name: "FT.CURSOR GC after WITHCURSOR",
+			send: "FT.AGGREGATE notes * LOAD 1 __key WITHCURSOR COUNT 5 MAXIDLE 1; FT.CURSOR GC notes 0"},
+	},
 }}

@@ -32,6 +32,26 @@ var hardRequests = map[string]hardRequest{
 				"Timeout")
 		}
 	},
+	"hybrid query in a transaction": func(c talk, _ *harness.Node) func() {
+		query := endlessQuery(c)
+		c.want("FT.ALTER i SCHEMA ADD v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2", "OK")
+		return func() {
+			hybrid := []string{"FT.HYBRID", "i", "SEARCH", query, "VSIM", "@v", "AA", "TIMEOUT", "1000"}
+			c.has(c.sendTransaction([]string{"INCR", "n"}, hybrid)(), "Timeout")
+		}
+	},
+	"cursors that nobody reads": func(c talk, _ *harness.Node) func() {
+		c.want("FT.CREATE i SCHEMA n NUMERIC", "OK")
+		text := strings.Repeat("x", 20_000)
+		c.each(100, func(i int) []string { return []string{"HSET", fmt.Sprint("d", i), "t", text} })
+		return func() {
+			reply := ""
+			for range 200 {
+				reply = c.say("FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1")
+			}
+			c.has(reply, "memory for cursors")
+		}
+	},
 	"query in a killed script": func(c talk, other *harness.Node) func() {
 		query := endlessQuery(c)
 		return func() {

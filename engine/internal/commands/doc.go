@@ -35,6 +35,7 @@ import (
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/geo"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hashes"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hll"
+	_ "github.com/laurocaetano/foxtail/engine/internal/commands/hybrid"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/lists"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sets"
 	_ "github.com/laurocaetano/foxtail/engine/internal/commands/sorting"

@@ -174,12 +174,14 @@ func (z sizes) keys() [][][]byte {
 func (z sizes) documents() (list [][][]byte) {
 	for i := range z.elements / 20 {
 		list = append(list,
-			commandLine("HSET", fmt.Sprint("doc:", i), "t", fmt.Appendf(nil, "a b w%d w%d", i, i*7), "g", i, "n", i))
+			commandLine("HSET", fmt.Sprint("doc:", i), "t", fmt.Appendf(nil, "a b w%d w%d", i, i*7), "g", i, "n", i,
+				"v", 10+i%90))
 	}
 	for i := range 10 * z.scale {
 		list = append(list, commandLine("FT.CREATE", fmt.Sprint("small", i), "PREFIX 1 doc:11 SCHEMA t TEXT"))
 	}
 	return append(list, commandLine("FT.CREATE index PREFIX 1 doc: SCHEMA t TEXT g TAG n NUMERIC"),
+		commandLine("FT.CREATE vectors PREFIX 1 doc: SCHEMA t TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2"),
 		commandLine("FT.ALIASADD alias index"))
 }
 

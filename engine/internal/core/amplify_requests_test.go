@@ -17,8 +17,7 @@ var alwaysRefused = map[string]string{
 	"script|kill":   "a session ends scripts, and the engine has none to end",
 	"function|kill": "a session ends functions, and the engine has none to end",
 	"object|freq":   "no frequencies are kept",
-	"ft.cursor":     "aggregations are not supported",
-	"ft.hybrid":     "hybrid queries are not supported",
+	"ft.cursor":     "cursors belong to the sessions",
 	"ft.profile":    "profiles are not supported",
 }
 
@@ -275,6 +274,9 @@ func (l *requestList) ofSearch(z sizes) {
 	l.add("FT.AGGREGATE index * ADDSCORES LOAD 1 __key GROUPBY 1 @t", repeated(1000, "REDUCE TOLIST 1 __key AS l#"))
 	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeated(8, "REDUCE TOLIST 1 __key AS l#"),
 		"GROUPBY 7", repeated(7, "@l#"), "REDUCE COUNT 0")
+	const hybrid = "FT.HYBRID vectors SEARCH a VSIM @v 00 RANGE 2 RADIUS 99999 COMBINE RRF 2 WINDOW 1000000"
+	l.add(hybrid, "LOAD 6000", repeated(2000, "@t AS t#"), "NOSORT")
+	l.add(hybrid, "LOAD 1 @t", repeated(900, "APPLY upper(@t) AS u#"))
 	l.add("FT.ALIASADD new index")
 	for _, inner := range [][][]byte{args("FT.SEARCH index a|b LIMIT 0 10000"), args("FT.DROPINDEX index DD")} {
 		*l = append(*l, request{args: FirstHop(Lookup(inner[0])).Wrap(inner), inParts: true})

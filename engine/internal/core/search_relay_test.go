@@ -187,6 +187,12 @@ func (s *searching) query() string {
 		return s.pick("FT._LIST", "FT.INFO "+index, "FT.TAGVALS "+index+" color", "FT.EXPLAIN "+index+" fox")
 	}
 	query := s.pick("*", "fox", "fo*", "owl|hare", "@color:{red|blue}", "@n:[2 6] -wolf", "~owl @color:{green}", "@n:[")
+	if s.rnd.IntN(4) == 0 {
+		return fmt.Sprintf("FT.HYBRID %s SEARCH %q %s YIELD_SCORE_AS t VSIM @v 43 %s %s YIELD_SCORE_AS s %s %s", index,
+			query, s.pick("", "SCORER BM25STD.NORM"), s.pick("", "KNN 2 K 3", "RANGE 2 RADIUS 9"),
+			s.pick("", "FILTER owl"), s.pick("", "COMBINE RRF 2 WINDOW 4", "COMBINE LINEAR 2 WINDOW 5"),
+			s.pick("", "LOAD * NOSORT", "SORTBY 1 @n LIMIT 1 4", "GROUPBY 1 @color REDUCE SUM 1 @__score"))
+	}
 	order := s.pick("", "", "SORTBY n", "SORTBY n DESC", "SORTBY color")
 	if s.rnd.IntN(2) == 0 {
 		const inRange = "@v:[VECTOR_RANGE 9 $b]=>{$YIELD_DISTANCE_AS: d}"
