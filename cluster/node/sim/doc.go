@@ -101,7 +101,8 @@
 //	C18 The tokens of a lock only rise, in the log and for its clients, and none is given twice. A lock stays with its
 //	    holder until that releases it, or it expires. Then each waiting client gets it (locks.go).
 //	C19 At the end, RANGE replies at each node with all keys in their order, whatever shards they are on (ranges.go).
-//	C20 Each reply of FT.SEARCH is that of a scan at a moment between request and reply, or in its transaction.
+//	C20 Each reply of FT.SEARCH and FT.AGGREGATE is that of a scan at a moment between request and reply, or in its
+//	    transaction. The pages of a cursor, read at any nodes, make up such a reply or end with an error.
 //	    At each snapshot, after each restore and at the end, each index equals a rebuilt one (search.go).
 //	C21 Each reply of VSIM is that of a scan. Edits of links change only the set that they were chosen for, each graph
 //	    is sound, and in the end no vector waits for links (vectors.go). C6 compares the graphs of all nodes.

@@ -17,7 +17,7 @@ func init() {
 		if r := w.rng("searchers", 0); !w.sessions || w.source != nil || !w.shards && r.IntN(2) == 0 {
 			return nil
 		}
-		x := &searchers{w: w, history: documents.History{Cut: w.cuts}}
+		x := &searchers{w: w, history: documents.History{Cut: w.cuts, Aggregates: !w.updates}}
 		for i := range searchersCount {
 			c := &searcher{x: x, asyncClient: asyncClient{w: w, rand: w.rng("searcher", i)}}
 			c.of = c
@@ -94,6 +94,8 @@ func (c *searcher) next() {
 		c.connect(c.next)
 	case c.rand.IntN(20) == 0:
 		c.dropped()
+	case c.asked != nil: // the next page of a cursor
+		c.ask(c.asked)
 	case !c.x.stopped:
 		c.ask(h.Next(c.rand, c.w.now))
 	case c.lastAnswered < len(h.Last(0)):
@@ -130,6 +132,11 @@ func (c *searcher) received(v respclient.Value) {
 		v = v.Elems[0] // the node knows the query, and the cluster not yet
 	}
 	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
+	case r.Continues(v, c.w.now):
+		if c.asked = r; c.rand.IntN(3) == 0 {
+			c.hangUp()
+		}
+	case r.HasCursor() && strings.HasPrefix(v.Str, "Cursor not found"): // its node or a page was lost
 	case r.IsResult(v):
 		if err := r.Done(v, c.w.now); err != nil {
 			c.w.failf("node %d: %v", c.p.i, err)
@@ -150,9 +157,10 @@ func (c *searcher) received(v respclient.Value) {
 	c.again()
 }
 
-// dropped implements talking. The outcome of the request stays unknown.
+// dropped implements talking. The outcome of the request stays unknown. A page is asked for again, as libraries do.
 func (c *searcher) dropped() {
-	c.hangUp()
-	c.asked = nil
+	if c.hangUp(); c.asked != nil && !c.asked.HasCursor() {
+		c.asked = nil
+	}
 	c.again()
 }

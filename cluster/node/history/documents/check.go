@@ -13,6 +13,8 @@ import (
 type History struct {
 	// Cut says that the database may be cut. Then a query has a moment for each hash tag, and no transaction.
 	Cut bool
+	// Aggregates makes some queries aggregations. The caller must then pass each reply to Request.Continues first.
+	Aggregates bool
 	// Answered counts the queries that have found their index.
 	Answered int
 

@@ -48,7 +48,6 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 	if q == nil {
 		return nil
 	}
-	q.end = now
 	var read []client.Value
 	if q.scans {
 		if len(v.Elems) != len(r.Commands) {
@@ -59,8 +58,13 @@ func (r *Request) Done(v client.Value, now time.Duration) error {
 		}
 		v, read = v.Elems[0], v.Elems[1:]
 	}
+	q.end = cmp.Or(q.end, now)
 	if q.noIndex = isNoIndex(v); !q.noIndex {
-		if fault := cmp.Or(q.read(v), q.compare(read)); fault != "" {
+		if q.form == byCursor {
+			q.addPage(v, now)
+			v.Elems = q.pages
+		}
+		if fault := cmp.Or(q.read(v, r.history.written), q.checkHits(), q.compare(read)); fault != "" {
 			return fmt.Errorf("the query %v: %s", q, fault)
 		}
 		r.history.Answered++
@@ -74,19 +78,31 @@ func isOverdue(v client.Value) bool {
 	return v.IsError() && strings.Contains(v.Str, "the log cannot record the expiry")
 }
 
-// read takes the hits of a reply, and returns what is wrong with them whatever the keys have.
-func (q *query) read(v client.Value) (fault string) {
-	if len(v.Elems)%2 != 1 {
+// read takes the hits of a reply, and returns what is wrong with its form.
+func (q *query) read(v client.Value, written []*write) (fault string) {
+	if len(v.Elems) == 0 || q.form == bySearch && len(v.Elems)%2 != 1 {
 		return "that is no result: " + v.Str
 	}
 	q.total = int(v.Elems[0].Int)
-	for rest := v.Elems[1:]; len(rest) > 0; rest = rest[2:] {
-		content := rest[1]
-		if q.kind == jsons {
-			content = content.Field("$")
+	switch rest := v.Elems[1:]; q.form {
+	case byGroups:
+		return q.readGroups(rest, written)
+	case byRows, byCursor:
+		q.readRows(rest)
+	default:
+		for ; len(rest) > 0; rest = rest[2:] {
+			content := rest[1]
+			if q.kind == jsons {
+				content = content.Field("$")
+			}
+			q.hits = append(q.hits, hit{rest[0].Str, q.kind.parse(content)})
 		}
-		q.hits = append(q.hits, hit{rest[0].Str, q.kind.parse(content)})
 	}
+	return ""
+}
+
+// checkHits returns what is wrong with the hits whatever the keys have.
+func (q *query) checkHits() (fault string) {
 	if len(q.hits) != min(max(q.total-q.offset, 0), q.limit) {
 		return "the total does not fit the hits"
 	}
@@ -127,7 +143,7 @@ func (q *query) compare(read []client.Value) (fault string) {
 	}
 	var all []hit
 	for i, key := range q.kind.keys() {
-		if d := q.kind.parse(read[i]); q.matches(d) {
+		if d := q.kind.parse(read[i]); q.matches(d) && (i < firmKeys || q.form != byGroups) {
 			all = append(all, hit{key, d})
 		}
 	}

@@ -25,6 +25,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // kind is that of the keys of an index, and their prefix.
@@ -124,6 +126,12 @@ func (h *History) Next(r *rand.Rand, now time.Duration) *Request {
 	if q.scans = !h.Cut && r.IntN(3) == 0; q.scans && q.sorted {
 		q.offset = r.IntN(3)
 	}
+	if h.Aggregates {
+		q.form = pick(r, bySearch, bySearch, byRows, byCursor, byGroups)
+	}
+	if q.form == byGroups {
+		q.sorted, q.nearest, q.offset, q.limit = false, false, 0, 100
+	}
 	return &Request{Commands: q.commands(), history: h, query: q}
 }
 
@@ -189,8 +197,9 @@ func (h *History) changeLoose(r *rand.Rand, k kind) [][]string {
 	return [][]string{{"DEL", key}, k.set(key, h.newDocument(r)), {"PEXPIRE", key, ms}}
 }
 
-// query is an FT.SEARCH, and its reply.
+// query is an FT.SEARCH or an FT.AGGREGATE, and its reply.
 type query struct {
+	form          form
 	kind          kind
 	index         string
 	color, word   string // "": any
@@ -205,6 +214,7 @@ type query struct {
 	noIndex    bool
 	total      int
 	hits       []hit
+	pages      []client.Value // of a cursor so far: the total, and then the rows
 }
 
 type hit struct {
@@ -228,7 +238,9 @@ func (q *query) commands() [][]string {
 		text, by = fmt.Sprintf("(%s)=>[KNN %d @v $zero AS distance]", text, q.offset+q.limit), "distance"
 	}
 	all := [][]string{{"FT.SEARCH", q.index, text, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit)}}
-	if q.sorted {
+	if q.form != bySearch {
+		all[0] = append([]string{"FT.AGGREGATE", q.index, text}, q.aggregation(by)...)
+	} else if q.sorted {
 		all[0] = append(all[0], "SORTBY", by)
 	}
 	if q.nearest || q.byRadius {

@@ -33,6 +33,13 @@ var inEngine = []Mistake{
 	{"relay-skips-shard", false, "the query", []change{
 		{core, "relay.visit", `isLast: r.todo&^here == 0`, `isLast: true`},
 	}},
+	{"group-misses-row", false, "the query", []change{
+		{"engine/internal/aggregate", "Run.Add", `r.collector.add(row)`,
+			`if r.passed != 3 || r.p.stages[0].grouping == nil { r.collector.add(row) }`},
+	}},
+	{"aggregation-forgets-shards", false, "the query", []change{
+		{"engine/internal/commands/aggregation", "progress.scan", `len(p.run) > 0`, `false`},
+	}},
 
 	// Updates
 	{"level-of-the-program", false, "is not that of", []change{
