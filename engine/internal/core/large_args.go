@@ -56,17 +56,17 @@ func originalsOf(entry *Entry) map[*byte]*Original {
 
 // ImmutableArg returns the bytes of one of Args in memory to which a stored value may refer, or nil if the value must
 // copy the bytes.
-func ImmutableArg(c *Call, arg []byte) []byte { return slices.Clip(takeArg(c, arg)) }
+func ImmutableArg(c *Call, arg []byte) []byte { return slices.Clip(c.e.entry.takeArg(arg, c.immutableMin)) }
 
 // takeArg is ImmutableArg whose result may have spare capacity, which then belongs to the caller.
-func takeArg(c *Call, arg []byte) (kept []byte) {
+func (e *currentEntry) takeArg(arg []byte, immutableMin int) (kept []byte) {
 	if len(arg) >= largeArgMin {
-		if o := c.e.entry.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
+		if o := e.originals[&arg[0]]; o != nil && len(o.Bytes) == len(arg) {
 			kept, o.Bytes = o.Bytes, slices.Clip(o.Bytes)
 			return kept
 		}
 	}
-	if c.immutableMin > 0 && len(arg) >= c.immutableMin {
+	if immutableMin > 0 && len(arg) >= immutableMin {
 		return slices.Clip(arg)
 	}
 	return nil
