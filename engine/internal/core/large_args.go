@@ -56,7 +56,9 @@ func originalsOf(entry *Entry) map[*byte]*Original {
 
 // ImmutableArg returns the bytes of one of Args in memory to which a stored value may refer, or nil if the value must
 // copy the bytes.
-func ImmutableArg(c *Call, arg []byte) []byte { return slices.Clip(c.e.entry.takeArg(arg, c.immutableMin)) }
+func ImmutableArg(c *Call, arg []byte) []byte {
+	return slices.Clip(c.e.entry.takeArg(arg, c.immutableMin))
+}
 
 // takeArg is ImmutableArg whose result may have spare capacity, which then belongs to the caller.
 func (e *currentEntry) takeArg(arg []byte, immutableMin int) (kept []byte) {
