@@ -108,7 +108,7 @@ func TestErrorsPage(t *testing.T) {
 		"back the other commands of the transaction. A script that fails with an error keeps the writes that it made " +
 		"before the error, whatever the prefix is. A script can also return an error with any prefix.")
 	p.block("## Errors without a prefix")
-	p.block("Many errors of `FT.` and `JSON.` commands have no prefix, as in Redis: for example " +
+	p.block("Many errors of `FT.`, `JSON.` and `BF.` commands have no prefix, as in Redis: for example " +
 		"`Index already exists` or `Timeout limit was reached`. Treat these errors like `ERR`.")
 	p.check(t, "errors.md")
 }
