@@ -20,7 +20,8 @@ func parseFloats(t *testing.T, text string, as FloatType) Value {
 
 func TestFloatsAreRounded(t *testing.T) {
 	const text = `{"a":[[0.123456789,-2,0]],"mixed":[1.50,"x"],"n":1.50,"none":[]}`
-	for as, first := range map[FloatType]string{FP16: "0.1235", BF16: "0.1235", FP32: "0.12345679", FP64: "0.123456789"} {
+	firsts := map[FloatType]string{FP16: "0.1235", BF16: "0.1235", FP32: "0.12345679", FP64: "0.123456789"}
+	for as, first := range firsts {
 		want := `{"a":[[` + first + `,-2.0,0.0]],"mixed":[1.50,"x"],"n":1.50,"none":[]}`
 		if got := string(parseFloats(t, text, as).AppendText(nil)); got != want {
 			t.Errorf("type %d: got %s", as, got)
@@ -34,7 +35,8 @@ func TestFloatsAreRounded(t *testing.T) {
 	for range 5000 {
 		f := math.Ldexp(r.NormFloat64(), r.IntN(300)-160)
 		bits, fits := FP32.round(f)
-		if want := math.Float32bits(float32(f)); fits == math.IsInf(float64(float32(f)), 0) || fits && bits != uint64(want) {
+		want := math.Float32bits(float32(f))
+		if fits == math.IsInf(float64(float32(f)), 0) || fits && bits != uint64(want) {
 			t.Fatalf("%g: got %x, want %x", f, bits, want)
 		}
 		for _, as := range []FloatType{FP16, BF16, FP32, FP64} {

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -134,6 +135,28 @@ func (d *Definition) Args() [][]byte {
 		args[i] = []byte(arg)
 	}
 	return args
+}
+
+// HasFirstAdded reports whether the index has the first field that these arguments of FT.ALTER add.
+func (d *Definition) HasFirstAdded(args [][]byte) bool {
+	is := func(arg []byte, word string) bool { return len(arg) == len(word) && bytes.EqualFold(arg, []byte(word)) }
+	i := slices.IndexFunc(args, func(arg []byte) bool { return is(arg, "add") }) + 1
+	if i > 0 && i+2 < len(args) && is(args[i+1], "as") {
+		i += 2
+	}
+	return i > 0 && i < len(args) && d.Field(string(args[i])) != nil
+}
+
+// Covered returns the prefixes in order, without those that begin with another one. They must not be changed.
+func (d *Definition) Covered() []string { return d.covered }
+
+// CommonPrefix returns what all prefixes begin with.
+func (d *Definition) CommonPrefix() string {
+	first, last, n := d.covered[0], d.covered[len(d.covered)-1], 0
+	for n < min(len(first), len(last)) && first[n] == last[n] {
+		n++
+	}
+	return first[:n]
 }
 
 // Covers reports whether the key has one of the prefixes.

@@ -51,7 +51,8 @@
 // The nodes of a query narrow a selection of plain bits (find.go): first the smallest tags, then words, and last
 // ranges and circles, which look only at the documents that are left. A tag with a range, the most common pair, is
 // narrowed while it is still a list. Memory is a bit per document for each level of the query, and the hits up to the
-// end of LIMIT. A pattern may stand for any number of tags or words, and long lists of IDs take linear time (unions.go).
+// end of LIMIT. A pattern may stand for any number of tags or words, and long lists of IDs take linear time
+// (unions.go).
 //
 // No tree keeps keys or numbers in order, as each write would pay for it. The bounds of the pages do that work: a
 // range skips pages, and the best hits are taken from the few pages that promise most (rank.go). Scores have no such

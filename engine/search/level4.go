@@ -1,5 +1,7 @@
 package search
 
+import "fmt"
+
 // A log of feature level 4 must replay to the same results. So a definition has the rules of one level: how texts are
 // cut into words, the length of a query, and the number of words that a pattern may stand for.
 
@@ -29,4 +31,21 @@ func (x *Index) Adopt(d *Definition) bool {
 	}
 	x.def = d
 	return true
+}
+
+// CheckCatalog returns the error for a database whose definitions are above a limit of a feature level.
+func CheckCatalog(level, indexes, aliases, bytes int) error {
+	indexesMax, aliasesMax, mebibytesMax := 200_000, 400_000, 128
+	if level < 5 {
+		indexesMax, aliasesMax, mebibytesMax = 1024, 4096, 16
+	}
+	switch {
+	case indexes > indexesMax:
+		return fmt.Errorf("Maximum number of indexes (%d) reached", indexesMax)
+	case aliases > aliasesMax:
+		return fmt.Errorf("Maximum number of aliases (%d) reached", aliasesMax)
+	case bytes > mebibytesMax<<20:
+		return fmt.Errorf("The definitions of a database's indexes may have %d MiB together", mebibytesMax)
+	}
+	return nil
 }

@@ -31,12 +31,16 @@ func TestWhiteSpaceSeparatesWords(t *testing.T) {
 func TestChinese(t *testing.T) {
 	texts := []string{`{"t":"狐狸住在森林里面，用Redis数据库。"}`, `{"t":"林森哈好"}`, `{"t":"哈哈好 foxes"}`}
 	s := newStore(t, "i LANGUAGE chinese SCHEMA t TEXT", texts...)
-	s.expect(t, "森林", "1 a", "林森", "1 b", "森林里面", "1 a", "森里", "0", "狐", "1 a", "哈哈", "1 c", "哈哈哈", "0",
-		"redis", "1 a", "用redis数据", "1 a", "用red*", "1 a", "森林*", "1 a", "*数据*", "1 a", "里面，狐狸", "1 a",
-		"`\"森林 里面\"` DIALECT 2", "1 a", "`\"里面 森林\"` DIALECT 2", "0", "`森 -森林`", "1 b", "@t:森林", "1 a",
+	s.expect(t, "森林", "1 a", "林森", "1 b", "森林里面", "1 a", "森里", "0",
+		"狐", "1 a", "哈哈", "1 c", "哈哈哈", "0",
+		"redis", "1 a", "用redis数据", "1 a", "用red*", "1 a", "森林*", "1 a",
+		"*数据*", "1 a", "里面，狐狸", "1 a",
+		"`\"森林 里面\"` DIALECT 2", "1 a", "`\"里面 森林\"` DIALECT 2", "0",
+		"`森 -森林`", "1 b", "@t:森林", "1 a",
 		"%森林%", "Fuzzy and wildcard terms are not supported for Chinese words")
 
-	mixed := newStore(t, "i LANGUAGE_FIELD l SCHEMA t TEXT", `{"t":"住在森林里面","l":"chinese"}`, `{"t":"森林"}`, texts[0])
+	mixed := newStore(t, "i LANGUAGE_FIELD l SCHEMA t TEXT",
+		`{"t":"住在森林里面","l":"chinese"}`, `{"t":"森林"}`, texts[0])
 	mixed.expect(t, "`森林` SORTBY t", "2 a b", "森林 LANGUAGE chinese SORTBY t", "3 a b c", "里面", "1 a")
 	newStore(t, "i SCHEMA t TEXT", texts...).expect(t, "森林", "0", "森林 LANGUAGE chinese", "1 a")
 
@@ -84,7 +88,8 @@ func idFilters(count int) (lines []string) {
 	}
 	return []string{
 		"`@id:{" + list("x#", "|") + "}`", "`" + list("@id:{x#}", "|") + "`", "`" + list("(@n:[# #])", "|") + "`",
-		"`" + list("@n!=#", " ") + "`", "`" + list("-@id:{x#}", " ") + "`", "`~fox (" + list("@n:[(#.5 #.9]|@n==#", "|") + ")`",
+		"`" + list("@n!=#", " ") + "`", "`" + list("-@id:{x#}", " ") + "`",
+		"`~fox (" + list("@n==#", "|") + "|@n:[(1 (3]|@n:[(5 5]|@n:[-inf (0])`",
 		"`@id:{" + list("$p#", "|") + "}` PARAMS " + fmt.Sprint(count, " ") + list("p# x#", " "),
 		"* INKEYS " + fmt.Sprint(count/2, " ") + list("k#", " "),
 	}

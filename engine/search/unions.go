@@ -14,12 +14,14 @@ import (
 // joinedFrom is the number of ranges or negations from which they are joined.
 const joinedFrom = 16
 
-// findAny adds the documents of within that match any of the nodes.
+// findAny adds the documents of within that match any of the nodes. It may add some that are not in within.
 func (s *searcher) findAny(nodes []*query.Node, found, within selection) {
 	var ranges []*query.Node
 	for _, n := range nodes {
 		if n.Kind == query.Numeric && len(nodes) >= joinedFrom && !n.Field.NoIndex {
 			ranges = append(ranges, n)
+		} else if n.Kind == query.Tag && !n.Field.NoIndex {
+			s.findTags(n, found, within)
 		} else if s.err == nil {
 			s.addFound(n, found, within)
 		}

@@ -15,46 +15,38 @@ import (
 func visitDrop(c *Call, v *visit) bool { return c.deleteDocuments(v.def, v.numbers) }
 
 func visitInfo(c *Call, v *visit) bool {
-	var before indexFigures
+	var before search.Figures
 	sum, ok := c.figures(v.def, v.numbers)
-	if !ok || !c.readFound(v, before.read) {
+	if !ok || !c.readFound(v, func(d *payload) { readFigures(d, &before) }) {
 		return false
 	}
-	if sum.add(before); v.isLast {
+	if sum.Join(before); v.isLast {
 		replyInfo(c.Reply, v.def, sum)
 		return false
 	}
-	v.found = sum.append(nil)
+	v.found = appendFigures(nil, &sum)
 	return true
 }
 
-func (f *indexFigures) numbers() []*int64 {
-	return []*int64{
-		&f.Documents, &f.Failures, &f.Words, &f.Tags, &f.Records, &f.Positions,
-		&f.KeyBytes, &f.TagBytes, &f.NumberBytes, &f.SortBytes, &f.TextBytes, &f.VectorBytes,
-		&f.walked, &f.unwalked,
-	}
-}
-
-func (f *indexFigures) append(dst []byte) []byte {
-	for _, n := range f.numbers() {
+func appendFigures(dst []byte, f *search.Figures) []byte {
+	for _, n := range f.Numbers() {
 		dst = binary.AppendUvarint(dst, uint64(*n))
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(f.vectorBytes)))
-	for _, n := range f.vectorBytes {
+	dst = binary.AppendUvarint(dst, uint64(len(f.FieldBytes)))
+	for _, n := range f.FieldBytes {
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
-	return appendText(appendBytes(dst, f.failedKey), f.failure)
+	return appendText(appendBytes(dst, f.FailedKey), f.Failure)
 }
 
-func (f *indexFigures) read(d *payload) {
-	for _, n := range f.numbers() {
+func readFigures(d *payload, f *search.Figures) {
+	for _, n := range f.Numbers() {
 		*n = int64(d.uint())
 	}
 	for n := d.count(); n > 0 && d.b.err == nil; n-- {
-		f.vectorBytes = append(f.vectorBytes, int64(d.uint()))
+		f.FieldBytes = append(f.FieldBytes, int64(d.uint()))
 	}
-	f.failedKey, f.failure = d.take(d.count()), string(d.take(d.count()))
+	f.FailedKey, f.Failure = d.take(d.count()), string(d.take(d.count()))
 }
 
 // readFound reads what the shards before have found, if there were any. If it returns false, it has replied.

@@ -141,3 +141,21 @@ func LiteralPrefix(pattern []byte) (prefix []byte, exact bool) {
 	}
 	return pattern, true
 }
+
+// EndsWithStar reports whether the last byte of a pattern is a star that stands for anything: it is not escaped, and in
+// no class.
+func EndsWithStar(pattern string) (is bool) {
+	inClass := false
+	for i := 0; i < len(pattern); i++ {
+		is = pattern[i] == '*' && !inClass
+		switch {
+		case pattern[i] == '\\':
+			i++
+		case inClass && i+2 < len(pattern) && pattern[i+1] == '-' && pattern[i] != ']':
+			i += 2 // a range, which may end with a bracket
+		case pattern[i] == '[' || pattern[i] == ']':
+			inClass = pattern[i] == '['
+		}
+	}
+	return is
+}

@@ -238,7 +238,7 @@ func FuzzStem(f *testing.F) {
 	})
 }
 
-// The limit of level 4 counts the words that are there now, in the fields of the query, in all parts and shards together.
+// The limit of level 4 counts the words that exist now, in the fields of the query, in all parts and shards together.
 func TestLimitOfExpansions(t *testing.T) {
 	parts := []*Index{New(), New()}
 	for i := range uint32(query.MaxExpansions + 1) {
