@@ -18,8 +18,8 @@ func TestFloatArraysBehaveAsOthers(t *testing.T) {
 				numbers = append(numbers, fmt.Sprint(r.NormFloat64()))
 			}
 			for _, n := range []*node{packed, plain} {
-				n.want(fmt.Sprint("FT.CREATE i ON JSON SCHEMA $.v AS n NUMERIC $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM ",
-					count, " DISTANCE_METRIC L2"), "+OK")
+				n.want(fmt.Sprint("FT.CREATE i ON JSON SCHEMA $.v AS n NUMERIC $.v AS v VECTOR FLAT 6 ",
+					"TYPE FLOAT32 DIM ", count, " DISTANCE_METRIC L2"), "+OK")
 			}
 			for range 4 {
 				packed.want(`JSON.SET k $ {"a":1,"v":[`+strings.Join(numbers, ",")+"]} FPHA "+as, "+OK")
