@@ -38,7 +38,7 @@ func (q *query) aggregation(by string) []string {
 	if q.sorted {
 		steps += " SORTBY 4 @" + by + " ASC @__key ASC"
 	}
-	steps += fmt.Sprintf(" LIMIT %d %d", q.offset, q.limit)
+	steps += fmt.Sprintf(" LIMIT %d %d WITHCOUNT", q.offset, q.limit) // or else the total may be partial, as in Redis
 	if q.form == byCursor {
 		steps += fmt.Sprint(" WITHCURSOR COUNT ", pageRows)
 	}
