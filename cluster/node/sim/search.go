@@ -132,6 +132,9 @@ func (c *searcher) received(v respclient.Value) {
 		v = v.Elems[0] // the node knows the query, and the cluster not yet
 	}
 	switch code, _, _ := strings.Cut("-"+v.Str, " "); {
+	case r.HasCursor() && c.rand.IntN(8) == 0: // the reply is lost with its connection, and the client asks again
+		c.asked = r
+		c.hangUp()
 	case r.Continues(v, c.w.now):
 		if c.asked = r; c.rand.IntN(3) == 0 {
 			c.hangUp()
