@@ -109,7 +109,7 @@ var documentFamilies = []family{{
 	sizes: []size{{label: "index of 10", n: 10, keys: 1}, {label: "index of 5000", n: 5000, keys: 1}},
 	rows: []row{
 		{send: "FT.HYBRID notes SEARCH word%e VSIM @v $q PARAMS 2 q abcdefgh"},
-		{name: "FT.CURSOR GC after WITHCURSOR",
+		{name: "FT.CURSOR GC after WITHCURSOR", zero: true,
 			send: "FT.AGGREGATE notes * LOAD 1 __key WITHCURSOR COUNT 5 MAXIDLE 1; FT.CURSOR GC notes 0"},
 	},
 }}
