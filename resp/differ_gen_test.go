@@ -590,7 +590,7 @@ func (b *builder) unfit() bool {
 	case "ltrim": // one that removes nothing is a change in Redis, and none in Valkey
 		return b.server.valkey && b.anyWatch()
 	case "hsetex": // servers disagree on whether it changes a key if the time is over
-		return b.anyWatch()
+		return b.anyWatch() && !b.server.isRedisFrom(808)
 	case "vadd", "vrem", "vsetattr": // in Redis, a module's write aborts a WATCH even if it changes nothing
 		return b.anyWatch()
 	case "copy":

@@ -149,8 +149,8 @@ func (p *product) disagreesOn(w []string) bool {
 		return ""
 	}
 	switch name := c.Name; {
-	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set": // no scores from 8.0 on
-		return p.version >= 800
+	case hasAny(w, "0x10", " 1") && c.Doc().Group == "sorted-set": // no scores in 8.0, nor in Valkey 8
+		return p.version >= 800 && !p.isRedisFrom(808)
 	case slices.Contains(w, "9223372036854775807") && c.Doc().Group == "hash" && errorsDiffer(c):
 		return p.valkey // its fields live longer
 	case hasAny(w, "ENTRIESREAD", "ENTRIESADDED"): // 8.0 does not lower entries-read to entries-added
@@ -162,7 +162,7 @@ func (p *product) disagreesOn(w []string) bool {
 	case name == "bitpos" && len(w) > 3:
 		return p.is70() && !bitRange.MatchString(strings.Join(w[3:], " "))
 	case strings.HasPrefix(name, "zr") && strings.HasPrefix(word("LIMIT"), "-"): // 7.4 counts it from the end
-		return !p.is70()
+		return !p.is70() && !p.isRedisFrom(808)
 	case name == "lrem" && hasAny(w, "-9223372036854775808"): // later ones refuse it
 		return p.isRedisFrom(802)
 	case name == "vadd" && hasAny(w, "FP32"): // Redis stores an infinite norm, and such a DUMP is refused here
