@@ -55,7 +55,8 @@ const (
 // notCompared are commands with no answer that two servers could share, and why.
 var notCompared = map[string]string{
 	"randomkey": "a random key", "restore-asking": "part of Redis Cluster", "memory|usage": "tells how memory is laid out",
-	"object|idletime": "counts from the last read there", "object|freq": "counts by chance", "object|refcount": "tells how Redis shares memory",
+	"object|idletime": "counts from the last read there", "object|freq": "counts by chance",
+	"object|refcount": "tells how Redis shares memory",
 	"object|encoding": "7.2 has listpacks where 7.0 has not: compared apart from this", "dbsize": "counts expired keys until they are found",
 	"dump": "compared by being restored", "restore": "the same", "debug|sleep": "takes its time", "script|debug": "begins a debugger",
 	"function|dump": "compared by being restored", "function|restore": "the same", "function|stats": "names engines' memory", "script|kill": "depends on the moment",
