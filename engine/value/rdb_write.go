@@ -108,18 +108,21 @@ func appendRDBInt(dst []byte, n int32) []byte {
 func appendRDBList(dst []byte, rec keyspace.Record, out rdbOutput) []byte {
 	const plain, packed = 1, 2 // the kinds of nodes: a single element, or a listpack
 	dst = append(dst, rdbListQuick2)
-	l, _ := rec.Object().(*List)
-	if l == nil {
-		blob := rec.Value()
-		dst = append(appendRDBLen(dst, 1), packed)
-		return out.pack(dst, blob[packHead:], packLen(blob))
+	var blocks []*listBlock
+	if l, _ := rec.Object().(*List); l != nil {
+		blocks = l.blocks()
+	} else {
+		blocks = []*listBlock{{buf: rec.Value(), head: packHead, n: packLen(rec.Value())}}
+		if out.splitBlock(blocks[0]) == nil {
+			return out.pack(append(appendRDBLen(dst, 1), packed), rec.Value()[packHead:], blocks[0].n)
+		}
 	}
 	count := 0
-	for _, b := range l.blocks() {
+	for _, b := range blocks {
 		count += max(1, len(out.splitBlock(b)))
 	}
 	dst = appendRDBLen(dst, count)
-	for _, b := range l.blocks() {
+	for _, b := range blocks {
 		switch nodes := out.splitBlock(b); {
 		case nodes != nil:
 			for _, node := range nodes {

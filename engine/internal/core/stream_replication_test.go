@@ -1,6 +1,7 @@
 package core_test
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -68,6 +69,28 @@ func TestFeedKnowsWhichRedisCanFollow(t *testing.T) {
 		s.do(e, strings.Fields(step[0])...)
 		if got := engine.RedisName(e.FeedLog().Versions.After(offset)); got != step[1] {
 			t.Errorf("%s needs Redis %s, not %s", step[0], got, step[1])
+		}
+	}
+}
+
+// An element of 16,378 bytes is written outside a listpack, also if it shares its node with other elements.
+func TestElementWithTwoEncodingsInALargeNode(t *testing.T) {
+	random := make([]byte, 16378)
+	if _, err := rand.NewChaCha8([32]byte{}).Read(random); err != nil {
+		t.Fatal(err)
+	}
+	text, option := string(random), engine.DefaultOptions()
+	option.Encoding.ListMaxListpackSize = -5
+	s, e := &shards{t: t, nowMs: 1000}, engine.New(option)
+	for range 4 { // from one packed value to several nodes
+		s.do(e, "RPUSH", "list", "a", text, text, "b", "1")
+		payload := s.do(e, "DUMP", "list")
+		s.do(e, "RESTORE", "copy", "0", payload, "REPLACE")
+		if strings.Contains(payload, "\xf0\xfa\x3f\x00\x00"+text[:8]) {
+			t.Error("a listpack has the element")
+		}
+		if s.do(e, "LRANGE", "copy", "0", "-1") != s.do(e, "LRANGE", "list", "0", "-1") {
+			t.Error("the copy has other elements")
 		}
 	}
 }
