@@ -151,7 +151,7 @@ func (l *requestList) ofStreams(z sizes) {
 		"XPENDING groups g", "XPENDING stream g IDLE 100000000 - + 10", "XTRIM groups MAXLEN 0 DELREF",
 		"XTRIM groups MAXLEN 0 ACKED", "XADD groups ACKED MAXLEN 0 * f v", "XADD stream MAXLEN 0 * f v",
 		"XAUTOCLAIM stream g other 0 - COUNT 100000000", "XCFGSET stream IDMP-MAXSIZE 10", "XGROUP DESTROY groups g",
-		"XIDMPRECORD stream producer id 1-0",
+		"XIDMPRECORD stream producer id 1-1",
 		"XGROUP CREATE groups new 0",
 	} {
 		l.add(line)

@@ -214,8 +214,8 @@ func (j *jsonCall) msetAll() error {
 		drafts[string(key)], changed = v, append(changed, key)
 		written = append(written, 1+3*i)
 	}
-	for _, key := range changed {
-		if !j.refused && j.Level() < 5 && !core.AffordsResending(j.Call, key) {
+	for _, key := range changed { // each write has also copied its document
+		if !j.refused && !core.AffordsResending(j.Call, key) {
 			return nil
 		}
 	}
