@@ -1,6 +1,10 @@
 package search
 
-import "github.com/laurocaetano/foxtail/engine/search/words"
+import (
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/search/words"
+)
 
 // Stored gives the values that an index keeps for one document, so that its reader need not open the document.
 type Stored interface {
@@ -42,10 +46,15 @@ func (r *Request) Nearest() (k int64, ok bool) {
 // NormalizesScores reports whether the scores of hits are still to be divided by the best score of all shards.
 func (r *Request) NormalizesScores() bool { return r.WithScores && r.scoring == words.BM25STDNorm }
 
+// Walk offers the keys of a part that begin with a prefix, a few at a time, until visit returns false. Reading
+// documents in the order of their keyspace is several times faster than looking for each. If Walk returns false, it
+// has offered nothing, because too few documents were found to pay for it.
+type Walk func(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool
+
 // Scan calls each for all documents that a request finds, whatever its LIMIT and SORTBY; for KNN, for the K nearest.
 // The order depends on the history of the parts. A hit has a score if the request has WITHSCORES. The arguments of each
-// are valid during the call, and the key of the hit stays valid. An error of each ends the scan.
-func Scan(parts []*Index, request *Request, env Env, each func(*Hit, Stored) error) error {
+// are valid during the call, and the key of the hit stays valid. An error of each ends the scan. walk may be nil.
+func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, Stored) error) error {
 	r, m := new(Request), newMeter(env)
 	*r = *request
 	r.Offset, r.Count, r.SortBy = 0, 1, nil
@@ -69,31 +78,71 @@ func Scan(parts []*Index, request *Request, env Env, each func(*Hit, Stored) err
 		if r.WithScores {
 			m.fail(prepareScores(r, searchers, env.Counts))
 		}
-		scanFound(&ranking{meter: m, r: r, searchers: searchers}, each)
+		scan := scanner{ranking: ranking{meter: m, r: r, searchers: searchers}, each: each}
+		scan.hit.Distances = make([]Distance, len(r.yields))
+		for _, s := range searchers {
+			scan.scanPart(s, walk)
+		}
 	}
 	m.flush()
 	return m.err
 }
 
-func scanFound(k *ranking, each func(*Hit, Stored) error) {
-	h := &rankedHit{Hit: Hit{Distances: make([]Distance, len(k.r.yields))}}
-	stored := new(storedDocument)
-	for part, s := range k.searchers {
-		h.Part, stored.x = part, s.x
-		for doc := range s.found.all {
-			if !k.spend(4) {
-				return
+type scanner struct {
+	ranking
+	each   func(*Hit, Stored) error
+	hit    rankedHit
+	stored storedDocument
+}
+
+func (k *scanner) scanPart(s *searcher, walk Walk) {
+	k.hit.Part, k.stored.x = s.part, s.x
+	if found := s.found.count(); walk != nil && 4*found >= s.x.docs.len() && k.err == nil {
+		if walk(s.part, found, sharedPrefix(s.x.def.Prefixes), func(keys [][]byte) bool {
+			s.x.Prefetch(keys)
+			for _, key := range keys {
+				if doc, ok := s.x.keys.find(key); k.spend(10+len(key)/32) && ok && s.found.has(doc) {
+					k.report(s, doc)
+				}
 			}
-			h.doc, stored.doc, h.Key = doc, doc, s.x.keys.key(doc)
-			if k.r.WithScores {
-				h.Score = k.score(h)
-			}
-			for i := range h.Distances {
-				h.Distances[i] = s.yielded(k.r, i, doc)
-			}
-			if k.err == nil {
-				k.fail(each(&h.Hit, stored))
-			}
+			return k.err == nil
+		}) {
+			return
 		}
 	}
+	for doc := range s.found.all {
+		if !k.spend(4) {
+			return
+		}
+		k.report(s, doc)
+	}
+}
+
+func (k *scanner) report(s *searcher, doc uint32) {
+	h := &k.hit
+	h.doc, k.stored.doc, h.Key = doc, doc, s.x.keys.key(doc)
+	if k.r.WithScores {
+		h.Score = k.score(h)
+	}
+	for i := range h.Distances {
+		h.Distances[i] = s.yielded(k.r, i, doc)
+	}
+	if k.err == nil {
+		k.fail(k.each(&h.Hit, &k.stored))
+	}
+}
+
+// sharedPrefix returns a beginning of all the prefixes.
+func sharedPrefix(prefixes []string) []byte {
+	const prefixesMax, bytesMax = 64, 256
+	if len(prefixes) > prefixesMax {
+		return nil
+	}
+	shared := prefixes[0][:min(len(prefixes[0]), bytesMax)]
+	for _, prefix := range prefixes {
+		for !strings.HasPrefix(prefix, shared) {
+			shared = shared[:len(shared)-1]
+		}
+	}
+	return []byte(shared)
 }

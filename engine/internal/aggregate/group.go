@@ -1,10 +1,6 @@
 package aggregate
 
-import (
-	"slices"
-
-	"github.com/laurocaetano/foxtail/engine/internal/expression"
-)
+import "github.com/laurocaetano/foxtail/engine/internal/expression"
 
 // grouping is a GROUPBY. A row of the next scope has the values of the group, and then the results of the reducers.
 type grouping struct {
@@ -103,10 +99,11 @@ func (g *grouper) rows() []*Row {
 		}
 		rows, g.groups[i] = append(rows, &Row{Values: values}), nil
 	}
-	n := len(g.slots)
-	sortCounted(g.meter, rows, func(a, b *Row) int {
-		return slices.CompareFunc(a.Values[:n], b.Values[:n], g.compareCopies)
-	})
+	byValues := &sorter{sorting: new(sorting), meter: g.meter}
+	for i := range g.slots {
+		byValues.keys = append(byValues.keys, sortKey{slot: i})
+	}
+	byValues.sort(rows)
 	return rows
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -67,6 +68,11 @@ func (r *Run) newCollector(s *stage) collector {
 
 // Property implements expression.Env.
 func (r *Run) Property(slot int) expression.Value { return r.row.Values[slot] }
+
+// OpensDocuments reports whether AddHit needs more than the index has.
+func (r *Run) OpensDocuments() bool {
+	return slices.ContainsFunc(r.p.fields, func(f *field) bool { return f.need == early && f.origin > storedText })
+}
 
 // AddHit adds a document that Input.Request has found. stored may be nil.
 func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {

@@ -1,6 +1,13 @@
 package aggregate
 
-import "github.com/laurocaetano/foxtail/engine/internal/expression"
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+
+	"github.com/laurocaetano/foxtail/engine/internal/expression"
+)
 
 // sorting is a SORTBY with its LIMIT. Without keys, it keeps the order of the rows.
 type sorting struct {
@@ -40,17 +47,90 @@ func (s *sorter) compare(a, b *Row) int {
 	return compareRanks(a, b)
 }
 
+// sort sorts many rows by the heads of their first values, which lie side by side, so most comparisons need no row.
+func (s *sorter) sort(rows []*Row) {
+	const fewRows = 256
+	shared, ok := s.sharedLead(rows)
+	if !ok || len(rows) < fewRows {
+		sortCounted(s.meter, rows, s.compare)
+		return
+	}
+	type headed struct {
+		head uint64
+		row  *Row
+	}
+	list, flip := make([]headed, len(rows)), uint64(0)
+	if len(s.keys) > 0 && s.keys[0].descending {
+		flip = math.MaxUint64
+	}
+	for i := 0; i < len(rows) && s.spend(4); i++ {
+		list[i] = headed{headOf(s.lead(rows[i]), shared) ^ flip, rows[i]}
+	}
+	sortCounted(s.meter, list, func(a, b headed) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return s.compare(a.row, b.row)
+	})
+	for i := 0; i < len(rows) && s.err == nil; i++ {
+		rows[i] = list[i].row
+	}
+}
+
+// lead returns the value that is compared first.
+func (s *sorter) lead(row *Row) expression.Value {
+	switch {
+	case len(s.keys) > 0:
+		return row.Values[s.keys[0].slot]
+	case row.Rank == 0:
+		return expression.StringOf(row.Key)
+	}
+	return expression.NumberOf(row.Rank)
+}
+
+// sharedLead reports whether the leading values are all numbers or all strings, and how many bytes the strings share.
+func (s *sorter) sharedLead(rows []*Row) (length int, ok bool) {
+	if len(rows) == 0 {
+		return 0, false
+	}
+	first := s.lead(rows[0])
+	prefix := first.Text[:min(len(first.Text), 256)]
+	for _, row := range rows {
+		v := s.lead(row)
+		if v.Kind != first.Kind || v.Number != v.Number || !s.spend(4) {
+			return 0, false
+		}
+		for !bytes.HasPrefix(v.Text, prefix) {
+			prefix = prefix[:len(prefix)-1]
+		}
+	}
+	return len(prefix), first.Kind == expression.Number || first.Kind == expression.String
+}
+
+// headOf returns a number that is less for a value only if the value is less.
+func headOf(v expression.Value, shared int) uint64 {
+	if v.Kind == expression.String {
+		var head [8]byte
+		copy(head[:], v.Text[shared:])
+		return binary.BigEndian.Uint64(head[:])
+	}
+	if v.Number < 0 {
+		return 1<<63 - math.Float64bits(-v.Number)
+	}
+	return 1<<63 + math.Float64bits(math.Abs(v.Number))
+}
+
 func (m *meter) compareValues(a, b *expression.Value) int {
 	m.spend(min(a.Size(), b.Size()) / (4 * unitBytes))
 	return expression.Compare(a, b)
 }
 
 func (s *sorter) add(row *Row) {
-	size, bytes := s.offset+s.count, row.size()
-	if size == 0 || !s.hold(s.bound.offer(bytes, 2*size)) || s.last != nil && s.compare(row, s.last) > 0 {
+	size, length := s.offset+s.count, row.size()
+	if size == 0 || !s.hold(s.bound.offer(length, 2*size)) || s.last != nil && s.compare(row, s.last) > 0 {
 		return
 	}
-	s.spend(unitsPerStep + bytes/unitBytes)
+	s.spend(unitsPerStep + length/unitBytes)
 	if s.kept, s.isSorted = append(s.kept, row.clone()), false; len(s.kept) >= 2*size {
 		s.trim()
 	}
@@ -58,7 +138,7 @@ func (s *sorter) add(row *Row) {
 
 func (s *sorter) trim() {
 	if !s.isSorted {
-		sortCounted(s.meter, s.kept, s.compare)
+		s.sort(s.kept)
 	}
 	s.isSorted = true
 	if size := s.offset + s.count; len(s.kept) >= size && size > 0 {

@@ -66,10 +66,11 @@ func (v *Visit) Begin(timeoutMs int64) Query {
 // Query reads the parts of an index on one shard. Its errors are for Visit.Failed. It is an interface because each
 // importer of the core would otherwise compile the generic types of search.Index.
 type Query interface {
-	// Count, Search and Scan are search.Count, search.Run and search.Scan. counts is search.Env.Counts.
+	// Count, Search and Scan are search.Count, search.Run and search.Scan. counts is search.Env.Counts. opens
+	// announces that each will open the documents.
 	Count(r *search.Request) (search.Counts, error)
 	Search(r *search.Request, counts *search.Counts) (search.Result, error)
-	Scan(r *search.Request, counts *search.Counts, each func(*search.Hit, search.Stored) error) error
+	Scan(r *search.Request, counts *search.Counts, opens bool, each func(*search.Hit, search.Stored) error) error
 	// Stored is search.Index.Stored.
 	Stored(part int, key []byte) search.Stored
 	// Open returns a document, by the type of the index, and its bytes. It is valid until the next call of a method
@@ -91,17 +92,51 @@ func (s *searchRun) Search(r *search.Request, counts *search.Counts) (search.Res
 	return search.Run(s.parts, r, env)
 }
 
-func (s *searchRun) Scan(r *search.Request, counts *search.Counts, each func(*search.Hit, search.Stored) error) error {
+func (s *searchRun) Scan(r *search.Request, counts *search.Counts, opens bool,
+	each func(*search.Hit, search.Stored) error) error {
 	env := s.env()
-	env.Counts = counts
-	return search.Scan(s.parts, r, env, each)
+	if env.Counts = counts; opens && !s.c.applying && !s.c.inScript { // only a ReadView lacks a hash table of the keys
+		return search.Scan(s.parts, r, env, s.walk, each)
+	}
+	return search.Scan(s.parts, r, env, nil, each)
+}
+
+// walk implements search.Walk.
+func (s *searchRun) walk(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool {
+	space := s.c.e.data.dbs[s.numbers[part]].space
+	if found < max(space.Len()/16, ShortRead/64) {
+		return false
+	}
+	var records [PrefetchMax]Record
+	keys := make([][]byte, 0, len(records))
+	flush := func() bool {
+		batch := keys
+		s.walked, keys = records[:len(keys)], keys[:0]
+		return visit(batch)
+	}
+	space.Prefix(prefix, func(rec Record) bool {
+		records[len(keys)] = rec
+		keys = append(keys, rec.Key())
+		return len(keys) < len(records) || flush()
+	})
+	flush()
+	s.walked = nil
+	return true
 }
 
 func (s *searchRun) Stored(part int, key []byte) search.Stored { return s.parts[part].Stored(key) }
 func (s *searchRun) Work(steps int) error                      { return s.work(steps) }
 
 func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool) {
-	rec, found := s.c.e.data.dbs[s.numbers[part]].space.Get(key)
+	for len(s.walked) > 0 && string(s.walked[0].Key()) != string(key) {
+		s.walked = s.walked[1:]
+	}
+	var rec Record
+	if found = len(s.walked) > 0; found {
+		rec = s.walked[0]
+	} else {
+		rec, found = s.c.e.data.dbs[s.numbers[part]].space.Get(key)
+	}
 	if found {
 		s.doc.open(s.def, rec, s.c.e.entry.clockMs)
 		size = rec.Size()

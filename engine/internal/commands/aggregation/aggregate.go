@@ -67,7 +67,7 @@ func charge(q core.Query, request *search.Request, pipeline *aggregate.Pipeline)
 	rows, bytes := 0, 0
 	unscored := *request
 	unscored.WithScores = false
-	err := q.Scan(&unscored, nil, func(hit *search.Hit, _ search.Stored) error {
+	err := q.Scan(&unscored, nil, true, func(hit *search.Hit, _ search.Stored) error {
 		_, _, size, _ := q.Open(hit.Part, hit.Key)
 		rows, bytes = rows+1, bytes+len(hit.Key)+size
 		return q.Work(1)
@@ -129,7 +129,7 @@ func (p *progress) scan(q core.Query, request *search.Request, run *aggregate.Ru
 		}
 	}
 	if p.isCounted {
-		return q.Scan(request, &p.counts, run.AddHit)
+		return q.Scan(request, &p.counts, run.OpensDocuments(), run.AddHit)
 	}
-	return q.Scan(request, nil, run.AddHit)
+	return q.Scan(request, nil, run.OpensDocuments(), run.AddHit)
 }
