@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine/search/words"
@@ -46,14 +47,15 @@ func (r *Request) Nearest() (k int64, ok bool) {
 // NormalizesScores reports whether the scores of hits are still to be divided by the best score of all shards.
 func (r *Request) NormalizesScores() bool { return r.WithScores && r.scoring == words.BM25STDNorm }
 
-// Walk offers the keys of a part that begin with a prefix, a few at a time, until visit returns false. Reading
-// documents in the order of their keyspace is several times faster than looking for each. If Walk returns false, it
-// has offered nothing, because too few documents were found to pay for it.
+// Walk offers the keys of a part that have a prefix and the type of the index, a few at a time, until visit returns
+// false. Reading documents in the order of their keyspace is faster than looking for each. If Walk returns false, it
+// has offered nothing, because too few documents were found to pay for a walk.
 type Walk func(part, found int, prefix []byte, visit func(keys [][]byte) bool) bool
 
 // Scan calls each for all documents that a request finds, whatever its LIMIT and SORTBY; for KNN, for the K nearest.
 // The order depends on the history of the parts. A hit has a score if the request has WITHSCORES. The arguments of each
-// are valid during the call, and the key of the hit stays valid. An error of each ends the scan. walk may be nil.
+// are valid during the call, and the key of the hit as long as the keys of walk. Stored can be nil after a walk. An
+// error of each ends the scan. walk may be nil.
 func Scan(parts []*Index, request *Request, env Env, walk Walk, each func(*Hit, Stored) error) error {
 	r, m := new(Request), newMeter(env)
 	*r = *request
@@ -97,16 +99,13 @@ type scanner struct {
 
 func (k *scanner) scanPart(s *searcher, walk Walk) {
 	k.hit.Part, k.stored.x = s.part, s.x
-	if found := s.found.count(); walk != nil && 4*found >= s.x.docs.len() && k.err == nil {
-		if walk(s.part, found, sharedPrefix(s.x.def.Prefixes), func(keys [][]byte) bool {
-			s.x.Prefetch(keys)
-			for _, key := range keys {
-				if doc, ok := s.x.keys.find(key); k.spend(10+len(key)/32) && ok && s.found.has(doc) {
-					k.report(s, doc)
-				}
-			}
-			return k.err == nil
-		}) {
+	if found, d := s.found.count(), s.x.def; walk != nil && 4*found >= s.x.docs.len() && k.err == nil {
+		prefix, visit := sharedPrefix(d.Prefixes), func(keys [][]byte) bool { return k.reportFound(s, keys) }
+		hasAllKeys := d.filter == nil && s.x.failures.count == 0 && slices.Equal(d.Prefixes, []string{string(prefix)})
+		if hasAllKeys && found == s.x.docs.len() && !k.r.WithScores && k.r.yields == nil {
+			visit = k.reportAll
+		}
+		if walk(s.part, found, prefix, visit) {
 			return
 		}
 	}
@@ -116,6 +115,28 @@ func (k *scanner) scanPart(s *searcher, walk Walk) {
 		}
 		k.report(s, doc)
 	}
+}
+
+// reportAll needs no look at the index, whose cache misses take a third of the time of a scan.
+func (k *scanner) reportAll(keys [][]byte) bool {
+	k.spend(4)
+	for i := 0; i < len(keys) && k.spend(4); i++ {
+		k.hit.Key = keys[i]
+		k.fail(k.each(&k.hit.Hit, nil))
+	}
+	return k.err == nil
+}
+
+func (k *scanner) reportFound(s *searcher, keys [][]byte) bool {
+	if k.spend(4); len(keys) > 0 {
+		s.x.Prefetch(keys)
+	}
+	for _, key := range keys {
+		if doc, ok := s.x.keys.find(key); k.spend(10+len(key)/32) && ok && s.found.has(doc) {
+			k.report(s, doc)
+		}
+	}
+	return k.err == nil
 }
 
 func (k *scanner) report(s *searcher, doc uint32) {

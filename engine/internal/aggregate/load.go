@@ -41,6 +41,7 @@ const (
 	storedNumber
 	storedText
 	hashField
+	hashNumber
 	jsonPath
 	wholeDocument // LOAD *: a list of names and values
 )
@@ -137,6 +138,11 @@ func (l *loader) read(f *field, row *Row) (v expression.Value, err error) {
 		l.spend(4 + len(f.name)/unitBytes)
 		if text, found := l.reader.Get(l.hash, f.name); found {
 			v = l.keep(text)
+		}
+	case f.origin == hashNumber:
+		text, _ := l.reader.Get(l.hash, f.name)
+		if n, ok := expression.ParseNumber(text); l.spend(4+len(f.name)/unitBytes+len(text)/4) && ok {
+			v = expression.NumberOf(n)
 		}
 	case f.origin == jsonPath:
 		l.budget = jsondoc.BudgetFor(l.json)

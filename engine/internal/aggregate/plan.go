@@ -32,6 +32,8 @@ type Pipeline struct {
 	onlyCounts bool
 	passes     int  // see expression.Node.Cost
 	multiplies bool // see there
+
+	opensDocuments bool // the first stage needs more than the index has
 }
 
 // stage is a run of APPLY and FILTER steps, and the step that collects their rows.
@@ -117,6 +119,14 @@ func (s *Steps) Compile(in Input) (*Pipeline, error) {
 		c.endWith(&sorting{count: allRows})
 	}
 	c.chooseOutput()
+	c.opensDocuments = slices.ContainsFunc(c.fields, func(f *field) bool {
+		return f.need == early && f.origin > storedText
+	})
+	for _, f := range c.fields { // a hash that is open is nearer than the index
+		if c.opensDocuments && f.origin == storedNumber && !in.Definition.JSON {
+			f.origin, f.name = hashNumber, []byte(f.attribute.Path)
+		}
+	}
 	return c.Pipeline, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"math"
-	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/internal/expression"
 	"github.com/laurocaetano/foxtail/engine/jsondoc"
@@ -70,9 +69,7 @@ func (r *Run) newCollector(s *stage) collector {
 func (r *Run) Property(slot int) expression.Value { return r.row.Values[slot] }
 
 // OpensDocuments reports whether AddHit needs more than the index has.
-func (r *Run) OpensDocuments() bool {
-	return slices.ContainsFunc(r.p.fields, func(f *field) bool { return f.need == early && f.origin > storedText })
-}
+func (r *Run) OpensDocuments() bool { return r.p.opensDocuments }
 
 // AddHit adds a document that Input.Request has found. stored may be nil.
 func (r *Run) AddHit(hit *search.Hit, stored search.Stored) error {
@@ -161,8 +158,8 @@ func (r *Run) evaluate(s *stage, row *Row) (passes bool, err error) {
 	return true, nil
 }
 
-// completeRows loads the other fields of the rows that the first collector has kept. With isLast, it leaves out the rows
-// before the offset.
+// completeRows loads the other fields of the rows that the first collector has kept. With isLast, it leaves out the
+// rows before the offset.
 func (r *Run) completeRows(isLast bool) error {
 	s, isSorter := r.collector.(*sorter)
 	if !isSorter || r.failure != nil || r.err != nil {

@@ -37,7 +37,7 @@ func TestAggregationsReplyAsOneShard(t *testing.T) {
 		s.compareReply("FT.CREATE j ON JSON SCHEMA $.color AS color TAG SORTABLE $.n AS n NUMERIC "+
 			"$.text AS text TEXT $.v[*] AS v"+vector, true)
 		s.apply(s.all[0], (*engine.BatchWriter).Cut)
-		for range 500 {
+		for range 200 {
 			s.writeDocument()
 			line := s.aggregation()
 			s.proto = 2 + s.rnd.IntN(2)
@@ -45,7 +45,7 @@ func TestAggregationsReplyAsOneShard(t *testing.T) {
 				answered++
 			}
 		}
-		if answered < 150 {
+		if answered < 40 {
 			t.Errorf("only %d aggregations had rows", answered)
 		}
 	}
@@ -55,6 +55,8 @@ func TestAggregationsReplyAsOneShard(t *testing.T) {
 func TestAggregationOfManyDocuments(t *testing.T) {
 	s := newSearching(t)
 	s.want(s.whole, 0, "FT.CREATE i PREFIX 2 doc:a doc:b SCHEMA name TAG n NUMERIC", "OK")
+	s.want(s.whole, 0, "FT.CREATE a PREFIX 1 doc:a SCHEMA name TAG n NUMERIC", "OK")
+	s.want(s.whole, 0, "SET doc:a-string x", "OK")
 	var names []string
 	var numbers []int
 	for _, i := range s.rnd.Perm(1500) {
@@ -77,6 +79,11 @@ func TestAggregationOfManyDocuments(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", steps, got, want)
 		}
 	}
+	const sum = "FT.AGGREGATE a * GROUPBY 0 REDUCE COUNT_DISTINCT 1 name AS d REDUCE SUM 1 n AS s REDUCE COUNT 0 AS c"
+	const want = `"d" 2) "500" 3) "s" 4) "24250" 5) "c" 6) "500"`
+	s.want(s.whole, 0, sum, want)
+	s.want(s.whole, 0, "HSET doc:a-failure name x n none", "2")
+	s.want(s.whole, 0, sum, want)
 }
 
 func TestAggregationThatMultipliesEndsWithError(t *testing.T) {

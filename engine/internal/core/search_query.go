@@ -115,6 +115,9 @@ func (s *searchRun) walk(part, found int, prefix []byte, visit func(keys [][]byt
 		return visit(batch)
 	}
 	space.Prefix(prefix, func(rec Record) bool {
+		if value.Type(rec.Type()) != s.def.keyType {
+			return visit(nil) // counts the work for a key of another type
+		}
 		records[len(keys)] = rec
 		keys = append(keys, rec.Key())
 		return len(keys) < len(records) || flush()
