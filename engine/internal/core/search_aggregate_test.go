@@ -80,7 +80,7 @@ func TestAggregationOfManyDocuments(t *testing.T) {
 		}
 	}
 	const sum = "FT.AGGREGATE a * GROUPBY 0 REDUCE COUNT_DISTINCT 1 name AS d REDUCE SUM 1 n AS s REDUCE COUNT 0 AS c"
-	const want = `"d" 2) "500" 3) "s" 4) "24250" 5) "c" 6) "500"`
+	const want = `"d" => "500" 2# "s" => "24250" 3# "c" => "500"`
 	s.want(s.whole, 0, sum, want)
 	s.want(s.whole, 0, "HSET doc:a-failure name x n none", "2")
 	s.want(s.whole, 0, sum, want)
