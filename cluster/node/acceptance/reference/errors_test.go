@@ -114,7 +114,7 @@ func TestErrorsPage(t *testing.T) {
 }
 
 // notPrefixes are capitalized words that start other strings than errors, and that are neither commands nor options.
-var notPrefixes = strings.Fields("EOF NOSORT POST SENTINEL TLS")
+var notPrefixes = strings.Fields("EOF MISSING NOSORT POST SENTINEL TLS")
 
 func TestEveryErrorPrefixIsDocumented(t *testing.T) {
 	isOfCommand := map[string]bool{}
