@@ -25,9 +25,11 @@ func TestEngineIsPure(t *testing.T) {
 	inexact := regexp.MustCompile(`^(A?(Sin|Cos|Tan)h?|Atan2|Sincos|Exp(2|m1)?|Log(10|1p|2)?|Pow(10)?|` +
 		`Cbrt|Hypot|L?gamma|Gamma|Erfc?(inv)?|[JY][01n])$`)
 	allowedRand := map[string]bool{"New": true, "NewPCG": true, "Rand": true, "PCG": true, "Source": true}
-	// No result shows these hashes: two tables that are never walked, and a 64-bit test for an unchanged text. Their
-	// seed must be secret, or a client could construct collisions.
-	secretlyHashed := []string{"search/keys.go", "search/words/lookup.go", "search/words/collect.go"}
+	// No result shows these hashes: two tables that are never walked, a 64-bit test for an unchanged text, and the
+	// shape of a tree that is walked by key. Their seed must be secret, or a client could construct collisions.
+	secretlyHashed := []string{
+		"search/keys.go", "search/words/lookup.go", "search/words/collect.go", "internal/ordered/ordered.go",
+	}
 	for _, path := range replicatedSources(t) {
 		set := token.NewFileSet()
 		file, err := parser.ParseFile(set, path, nil, parser.SkipObjectResolution)

@@ -70,6 +70,7 @@ var errorSections = []struct {
 		{"BUSYKEY", "The key of `RESTORE` exists.", "No", "Yes, with `REPLACE`."},
 		{"BUSYGROUP", "The consumer group exists.", "No", "Not needed."},
 		{"NOGROUP", "The stream or the consumer group does not exist.", "No", "Yes, after `XGROUP CREATE`."},
+		{"SEARCH_INDEX_NOT_FOUND", "The search index does not exist.", "No", "Yes, after `FT.CREATE`."},
 		{"INVALIDOBJ", "The string is not a valid HyperLogLog.", "No", "No: the retry fails again."},
 		{"NOPROTO", "`HELLO` asked for a protocol version other than 2 or 3.", "Not a write", "Yes, with 2 or 3."},
 	}},
@@ -123,7 +124,7 @@ func TestEveryErrorPrefixIsDocumented(t *testing.T) {
 			isOfCommand[word] = true
 		}
 	}
-	start, places := regexp.MustCompile(`^-?([A-Z]{3,}) `), map[string]string{}
+	start, places := regexp.MustCompile(`^-?([A-Z]{3,}|SEARCH_[A-Z_]+) `), map[string]string{}
 	inspect(t, func(path string, n ast.Node) {
 		text := literal(n)
 		if spec, ok := n.(*ast.ValueSpec); ok && path == "cluster/node/backup/copy.go" && len(spec.Values) == 1 {
