@@ -19,8 +19,8 @@ var ceilings = []struct {
 }{
 	{"resp", "Server", 76, 43},
 	{"resp", "Conn", 280, 42},
-	{"engine/internal/core", "Engine", 105, 35},
-	{"engine/internal/core", "Call", 259, 20},
+	{"engine/internal/core", "Engine", 106, 35},
+	{"engine/internal/core", "Call", 264, 20},
 	{"cluster", "Node", 100, 26},
 	{"cluster", "group", 244, 52},
 }
@@ -33,10 +33,10 @@ const packageLinesMax = 8000
 var largePackages = map[string]int{
 	"cluster":              16600,
 	"cluster/node/sim":     10200,
-	"engine/internal/core": 23980,
+	"engine/internal/core": 24040,
 	"engine/lua":           9700,
-	"engine/value":         14100,
-	"resp":                 20610,
+	"engine/value":         14300,
+	"resp":                 20650,
 }
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
