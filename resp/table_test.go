@@ -24,7 +24,8 @@ func TestRowsSayWhatFollowsFromThem(t *testing.T) {
 			t.Errorf("%s has no reply for clients of Redis Cluster", cmd.name)
 		}
 		isJoined := cmd.isRelayed() || row.Has(engine.ByCursor)
-		if row.Spread != nil && (!cmd.data || !isJoined && joins[row.Spread.Join] == nil) {
+		// Sessions run FT.CURSOR themselves. The Spread of its row concerns only scripts.
+		if row.Spread != nil && cmd.name != cursorCommand && (!cmd.data || !isJoined && joins[row.Spread.Join] == nil) {
 			t.Errorf("%s: the replies of several shards can't become one", cmd.name)
 		}
 		if slices.ContainsFunc(row.Keys, func(k engine.KeySpec) bool { return k.Flags&engine.KeyNotKey == 0 }) &&

@@ -80,7 +80,7 @@ var documentFamilies = []family{{
 	sizes: []size{{label: "10 items", n: 10, keys: 200}, {label: "5,000 items", n: 5000, keys: 1}},
 	rows: []row{
 		{name: "BF.RESERVE + DEL", send: "BF.RESERVE new:%j 0.01 %N; DEL new:%j"},
-		{send: "BF.ADD k%k new:%n"},
+		{send: "BF.ADD k%k new:%n", zero: true}, // a false positive replies 0
 		{send: "BF.MADD k%k item:%e new:%n other:%n"},
 		{send: "BF.INSERT k%k NOCREATE ITEMS item:%e new:%n"},
 		{send: "BF.EXISTS k%k item:%e"},
