@@ -332,8 +332,8 @@ func TestExpiryBesideBlockedCallIsRecorded(t *testing.T) {
 	n := newNode(t)
 	f := n.consumer(t)
 	n.in(0, "BLPOP k 0")
-	n.in(0, "SET k 1 PXAT 10")
-	if got := f.check(t, "SET"); !slices.Contains(got, "expired k") {
+	n.in(0, "MSETEX 1 k 1 PXAT 10") // SET does not store such a key
+	if got := f.check(t, "MSETEX"); !slices.Contains(got, "expired k") {
 		t.Errorf("the stream has %q, want the expiry, too", got)
 	}
 }
