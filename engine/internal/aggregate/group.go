@@ -65,7 +65,7 @@ func (g *grouper) addFrom(i int, row *Row) {
 
 // extendKey appends a value to the first bytes of the key, and reports whether the run may continue.
 func (g *grouper) extendKey(length int, v expression.Value) bool {
-	if size := length + v.Size(); size > heldBytesMax {
+	if size := length + v.Size(); size > g.limit {
 		return g.hold(size)
 	}
 	v = v.Canonical()

@@ -1,7 +1,7 @@
 package aggregate
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -13,9 +13,26 @@ const (
 
 	rowBytesMax  = 128 << 20 // that are loaded, read and made for one row in one stage
 	heldBytesMax = 512 << 20 // that one stage keeps
+	heldBytesMin = 16 << 20  // that one stage may keep however full memory is
 )
 
-var errTooLarge = errors.New("The aggregation needs more than 512 MiB: ask for less with a filter, LOAD or LIMIT")
+// heldLimit returns how many bytes one stage may keep. room is Source.Room. A stage gets half of the room, because the
+// rows of the previous stage are still in memory.
+func heldLimit(room int) int {
+	if room == 0 {
+		return heldBytesMax
+	}
+	return min(max(room/2, heldBytesMin), heldBytesMax)
+}
+
+func tooLarge(limit int) error {
+	var reason string
+	if limit < heldBytesMax {
+		reason = ", its share of what 'maxmemory' leaves"
+	}
+	return fmt.Errorf("The aggregation needs more than %d MiB%s: ask for less with a filter, LOAD or LIMIT",
+		limit>>20, reason)
+}
 
 // meter counts the work and the memory of a run. After an error, results mean nothing, and loops end soon.
 type meter struct {
@@ -23,6 +40,7 @@ type meter struct {
 	units int
 	taken int // see rowBytesMax
 	held  int // see heldBytesMax
+	limit int // of held, and of taken if that is less than rowBytesMax
 	err   error
 
 	encoded []byte // the buffer of encode
@@ -39,13 +57,13 @@ func (m *meter) spend(units int) bool {
 // Take implements expression.Env.
 func (m *meter) Take(bytes int) bool {
 	m.taken += bytes
-	return m.spend(2+bytes/unitBytes) && m.taken <= rowBytesMax
+	return m.spend(2+bytes/unitBytes) && m.taken <= min(m.limit, rowBytesMax)
 }
 
 // hold counts memory that is about to be kept, and reports whether the run may continue.
 func (m *meter) hold(bytes int) bool {
-	if m.held += bytes; m.held > heldBytesMax && m.err == nil {
-		m.err = errTooLarge
+	if m.held += bytes; m.held > m.limit && m.err == nil {
+		m.err = tooLarge(m.limit)
 	}
 	return m.spend(bytes / unitBytes)
 }

@@ -57,7 +57,7 @@ func (e *Engine) ReadView(dbs ...int) *ReadView {
 	v.e.connect()
 	v.e.entry.applied, v.e.entry.clockMs, v.e.entry.level = e.entry.applied, e.entry.clockMs, e.entry.level
 	v.e.data.dbs, v.e.data.owned = make([]database, len(e.data.dbs)), e.data.owned
-	v.e.data.used = e.data.used
+	v.e.data.used, v.e.memory.viewRoom = e.data.used, e.memory.roomForScript(false)
 	v.e.opt.Overdue = e.opt.Overdue.forView(&e.data, dbs, e.entry.clockMs)
 	v.e.indexes.frozen, v.e.settings.values = true, e.settings.values
 	for _, of := range dbs {

@@ -80,6 +80,8 @@ type Query interface {
 	Work(steps int) error
 	// Price is Call.Charge with the time limit of the query. It has an effect only in Apply.
 	Price(price int)
+	// Room returns the bytes that maxmemory leaves, or 0 without a limit. In Apply, all nodes get the same result.
+	Room() int
 }
 
 func (s *searchRun) Count(r *search.Request) (search.Counts, error) {
@@ -145,6 +147,13 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 		size = rec.Size()
 	}
 	return &s.doc.hash, s.doc.json, size, found
+}
+
+func (s *searchRun) Room() int {
+	if s.c.e.indexes.frozen {
+		return s.c.e.memory.viewRoom
+	}
+	return s.c.e.memory.roomForScript(s.c.applying)
 }
 
 func (s *searchRun) Price(price int) {
