@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 
 	"github.com/laurocaetano/foxtail/engine/exactmath"
 )
@@ -154,9 +155,26 @@ func calculate(op string, a, b float64) float64 {
 	case "/":
 		return a / b
 	case "%":
-		return math.Mod(a, b)
+		return remainder(a, b)
 	}
 	return exactmath.Pow(a, b)
+}
+
+// remainder returns the same as math.Mod, which takes a step for each bit between the exponents, and so up to 500 times
+// the price of an operator.
+func remainder(a, b float64) float64 {
+	if b == 0 || math.IsInf(a, 0) || !(math.Abs(a) >= math.Abs(b)) {
+		return math.Mod(a, b)
+	}
+	fractionA, exponentA := math.Frexp(math.Abs(a))
+	fractionB, exponentB := math.Frexp(math.Abs(b))
+	divisor := uint64(fractionB * (1 << 53))
+	rest := uint64(fractionA*(1<<53)) % divisor
+	for left := exponentA - exponentB; left > 0; left -= 63 {
+		shift := min(left, 63)
+		rest = bits.Rem64(rest>>(64-shift), rest<<shift, divisor)
+	}
+	return math.Copysign(math.Ldexp(float64(rest), exponentB-53), a)
 }
 
 // compare compares two strings by their bytes, and a number with a string that reads as a number. In an index, every
