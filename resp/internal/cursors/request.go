@@ -2,6 +2,7 @@ package cursors
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -27,8 +28,11 @@ func optionsOf(args [][]byte) options {
 	o := options{Index: string(args[1]), Count: defaultCount, IdleMax: idleMax}
 	follows := false
 	for i := 3; i+1 < len(args); i++ {
-		n, err := strconv.Atoi(string(args[i+1]))
-		switch follows = follows && err == nil && n > 0; {
+		n := 0
+		if follows {
+			n = positive(args[i+1])
+		}
+		switch follows = n > 0; {
 		case follows && engine.EqualFold(args[i], "count"):
 			o.Count = n
 			i++
@@ -40,6 +44,14 @@ func optionsOf(args [][]byte) options {
 		}
 	}
 	return o
+}
+
+// positive reads a number as the engine does, which also accepts 2.0 and 1e3. The result is 0 for any other text.
+func positive(arg []byte) int {
+	if n, err := strconv.ParseFloat(string(arg), 64); err == nil && n >= 1 {
+		return int(min(n, math.MaxInt32))
+	}
+	return 0
 }
 
 // Client is the sender of a command.
