@@ -180,6 +180,11 @@ func (f *Filter) Layer(i int) Layer { return f.layers[i].Layer }
 // Probes returns the most bits that one lookup tests.
 func (f *Filter) Probes() int { return f.probes }
 
+// CopiedBytes returns the most bytes of pages that adding so many items to the last layer allocates or copies.
+func (f *Filter) CopiedBytes(items int) int {
+	return int(min(uint64(items)*f.last().Hashes*pageBytes, f.last().Bytes))
+}
+
 // ArrayBytes returns the size of the bit arrays of all layers.
 func (f *Filter) ArrayBytes() int { return f.arrayBytes }
 

@@ -106,3 +106,19 @@ func TestPrimaryAddsToAFullBloomFilter(t *testing.T) {
 	n.want("BF.MEXISTS k a b", "*2 :1 :0")
 	n.want("GET after", "$1 1")
 }
+
+// Each of these items allocates 4 MB of pages, so the script must become long, and can then be killed.
+func TestScriptPaysForThePagesOfABloomFilter(t *testing.T) {
+	for _, adds := range []string{
+		"redis.call('BF.INSERT', 'k', 'CAPACITY', 200000, 'ERROR', '1e-300', 'ITEMS', 'a')",
+		"redis.call('BF.RESERVE', 'k', '1e-300', 200000) redis.call('BF.ADD', 'k', 'a')",
+	} {
+		n, isLong := newNode(t), false
+		n.want("SET first 1", "+OK")
+		n.e.OnLong(50_000, func(LongScript, bool) Verdict { isLong = true; return Keep })
+		script := "for i = 1, 5 do " + adds + " redis.call('DEL', 'k') end return 1"
+		if got := n.atLevel(5, "EVAL", script, "0"); got != ":1\r\n" || !isLong {
+			t.Errorf("%s replies %q, and is long: %v", adds, got, isLong)
+		}
+	}
+}

@@ -71,7 +71,8 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 			store(c, draft)
 			notify(c)
 		}
-	} else if affordsItems(c, f, in.items) {
+	} else if affordsItems(c, f, in.items, pageSteps(f, len(in.items))) {
+		c.Did(pageSteps(f, len(in.items)))
 		outcomes = addInPlace(c, f, in.items, buf[:0])
 	} else {
 		return
@@ -91,13 +92,17 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 	if isNew {
 		bytesBefore = 0
 	}
-	if !tally.Add(f.Layers()) {
+	if !tally.Add(f.Layers() + pageSteps(f, len(items))) {
 		return nil, nil
 	}
 	for _, item := range items {
 		layers := draft.Layers()
 		o := addItem(draft, item)
-		if !tally.Add(itemSteps(draft, item)) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
+		steps := itemSteps(draft, item)
+		if draft.Layers() > layers {
+			steps += pageSteps(draft, len(items))
+		}
+		if !tally.Add(steps) || draft.Layers() > layers && !c.Fits(draft.Bytes()-bytesBefore) {
 			return nil, nil
 		}
 		if outcomes = append(outcomes, o); o == full {

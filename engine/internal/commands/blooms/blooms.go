@@ -59,9 +59,12 @@ func itemSteps(f *bloom.Filter, item []byte) int {
 	return core.StepsFor(len(item)) + f.Probes()/probesPerStep
 }
 
-// affordsItems prices the work on items. If affordsItems returns false, the handler must return without a reply.
-func affordsItems(c *core.Call, f *bloom.Filter, items [][]byte) bool {
-	price := 0
+// pageSteps returns the most work for the pages that new items allocate or copy.
+func pageSteps(f *bloom.Filter, items int) int { return f.CopiedBytes(items) / core.BytesPerStep }
+
+// affordsItems prices the work on items, and adds that to price. If affordsItems returns false, the handler must return
+// without a reply.
+func affordsItems(c *core.Call, f *bloom.Filter, items [][]byte, price int) bool {
 	for _, item := range items {
 		price += itemSteps(f, item)
 	}

@@ -19,7 +19,7 @@ func cmdExists(c *core.Call) {
 	var f *bloom.Filter
 	items := c.Args[2:]
 	if rec, found := c.Lookup(c.Args[1]); found && value.TypeOf(rec) == value.TypeBloom {
-		if f = rec.Object().(*value.Bloom).Filter; !affordsItems(c, f, items) {
+		if f = rec.Object().(*value.Bloom).Filter; !affordsItems(c, f, items, 0) {
 			return
 		}
 	}
