@@ -220,7 +220,11 @@ func format(ev *Evaluator, name string, args []Value) Value {
 	if args[0].Kind != String {
 		return ev.wrongType(name, args, 0, isString)
 	}
-	var text []byte
+	size := 0 // Env.Take has accepted all these bytes as operands
+	for i := range args {
+		size += len(args[i].Text)
+	}
+	text := make([]byte, 0, size)
 	for layout, rest := args[0].Text, args[1:]; ; layout = layout[1:] {
 		plain, after, found := bytes.Cut(layout, []byte("%"))
 		switch text, layout = append(text, plain...), after; {
@@ -239,11 +243,21 @@ func format(ev *Evaluator, name string, args []Value) Value {
 			text = append(text, "(null)"...)
 		case rest[0].Kind == Number:
 			text = AppendNumber(text, rest[0].Number)
-		case ev.take(len(rest[0].Text)):
-			text = append(text, rest[0].Text...)
+		default:
+			text = ev.appendInPieces(text, rest[0].Text)
 		}
 		rest = rest[1:]
 	}
+}
+
+// appendInPieces reports the bytes to Env.Take while it copies them, so that a long copy can yield.
+func (ev *Evaluator) appendInPieces(dst, text []byte) []byte {
+	const pieceBytes = 64 << 10
+	for len(text) > 0 && ev.take(min(len(text), pieceBytes)) {
+		n := min(len(text), pieceBytes)
+		dst, text = append(dst, text[:n]...), text[n:]
+	}
+	return dst
 }
 
 // geoDistance returns the meters between two places, each "longitude,latitude" or two numbers, or else NaN.
