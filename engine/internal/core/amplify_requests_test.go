@@ -275,6 +275,7 @@ func (l *requestList) ofSearch(z sizes) {
 	l.add("FT.AGGREGATE index * LOAD 1 __key GROUPBY 0", repeated(8, "REDUCE TOLIST 1 __key AS l#"),
 		"GROUPBY 7", repeated(7, "@l#"), "REDUCE COUNT 0")
 	const hybrid = "FT.HYBRID vectors SEARCH a VSIM @v 00 RANGE 2 RADIUS 99999 COMBINE RRF 2 WINDOW 1000000"
+	l.add(hybrid, "LOAD 1 @t")
 	l.add(hybrid, "LOAD 6000", repeated(2000, "@t AS t#"), "NOSORT")
 	l.add(hybrid, "LOAD 1 @t", repeated(900, "APPLY upper(@t) AS u#"))
 	l.add("FT.ALIASADD new index")

@@ -206,6 +206,10 @@ func (tr *trial) attempt(r request, m mode, collects bool) (out outcome, found f
 	if m == nearlyFull || r.outgrows {
 		limit = f.tightLimit(tr.t, input+64<<10)
 	}
+	if tr.row.Has(isQuery) { // outside the log, a query goes by the limit of its node
+		e.memory.ownLimit = limit
+		defer func() { e.memory.ownLimit = MemoryLimit{} }()
+	}
 	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, engine: e}
 	p.keeps = r.outgrows || !tr.succeeded
 	reply := &clientReply{buffer: tr.buffer}
