@@ -22,7 +22,7 @@
 //
 // # Limits
 //
-// MaxLength and MaxDepth bound the time and memory of Parse and the depth of a tree.
+// MaxBytes and MaxDepth bound the time and memory of Parse and the depth of a tree.
 //
 // # The same on all nodes
 //

@@ -62,8 +62,8 @@ func (c *Counts) Add(o Counts) {
 	}
 }
 
-// check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
-func (c *Counts) check() error {
+// Check returns query.ErrTooManyExpansions if a pattern stands for too many words in all that c has counted.
+func (c *Counts) Check() error {
 	words := map[int]int{}
 	for key := range c.having {
 		if words[key.step]++; words[key.step] > query.MaxExpansions {

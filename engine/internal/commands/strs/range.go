@@ -32,7 +32,7 @@ func cmdAppend(c *core.Call) {
 		if !checkStringLength(c, int64(len(val)), int64(len(tail))) {
 			return
 		}
-		c.AppendString(key, tail)
+		c.AppendString(key, len(val), tail)
 	}
 	c.Notify(core.NotifyString, "append", key)
 	c.Int(int64(len(val) + len(tail)))
