@@ -96,7 +96,7 @@ func (d *rdbReader) bloomLayer(f *bloom.Filter, encoding uint64) bool {
 		Hashes: d.moduleNumber(), BitsPerItem: d.moduleDouble(),
 	}
 	if encoding < bloomWithBits {
-		l.Bits = exactmath.Uint64(float64(l.Capacity) * l.BitsPerItem)
+		l.Bits = exactmath.Uint64(float64(float64(l.Capacity) * l.BitsPerItem))
 	} else if l.Bits, l.Log2Bits = d.moduleNumber(), d.moduleNumber(); l.Bits == 0 && l.Log2Bits > 0 {
 		l.Bits = 1 << l.Log2Bits // early versions stored only the logarithm
 	}
