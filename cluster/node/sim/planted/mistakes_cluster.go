@@ -98,6 +98,7 @@ var inCluster = []Mistake{
 
 	// The disk
 	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
+		`continued without its entries|` +
 		`entry \d+ is \(term|others have skipped|does not start|takes the place of a lost one`, []change{
 		{"cluster", "writer.persist", `StartAppend(w.updates, sync)`, `StartAppend(w.updates, false)`},
 		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
