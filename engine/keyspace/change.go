@@ -123,6 +123,9 @@ func bigCap(old, n int) int {
 // grown returns a copy of a big value, extended with zeros to n bytes.
 func grown(value []byte, n int) []byte {
 	size := bigCap(len(value), n)
+	if len(value) < n/2 { // fresh memory from the system is zero already, and clearing it would fault every page in
+		return append(make([]byte, 0, size), value...)[:n]
+	}
 	data := make([]byte, size) // followed by copy, and without a capacity, it clears only the bytes after the copy
 	copy(data, value)
 	return data[:n]
