@@ -3,6 +3,11 @@ package cluster
 // Places is the name that released versions have for Placement.
 type Places = Placement
 
+// Owner waits for a proposal.
+//
+// Deprecated: Use [Proposer].
+type Owner = Proposer
+
 // Released versions have these methods, and programs that use them keep compiling.
 
 // ShardOf returns the shard that has a database.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"crypto/tls"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/client"
@@ -18,6 +19,7 @@ type (
 // Released versions have these names for types of this package.
 type (
 	Face      = ListenerMode
+	FaceKind  = ListenerMode
 	FarSocket = ForwardSocket
 	Foresight = Prefetcher
 	Places    = Placement
@@ -36,3 +38,18 @@ func Dial(ctx context.Context, addrs []string, opt ClientOptions) (*Client, erro
 
 // KeySlot is engine.SlotOf, under the name that it had in version 0.1.
 func KeySlot(key []byte) int { return engine.SlotOf(key) }
+
+// Deprecated: Use [Cluster] and [Sentinel].
+const ClusterFace, SentinelFace = Cluster, Sentinel
+
+// Deprecated: Use [ListenerMode.String].
+func (m ListenerMode) Mode() string { return m.String() }
+
+// Deprecated: Use [Batch.Buffer].
+func (b *Batch) Whole() []byte { return b.Buffer() }
+
+// Deprecated: Use [AskNode] with the question JOIN.
+func AskToJoin(addr, password, request string, secure *tls.Config) (ticket string, err error) {
+	reply, err := AskNode(context.Background(), addr, password, secure, "JOIN", request)
+	return string(reply), err
+}

@@ -61,6 +61,7 @@
 //	serving.go         the facts from which the sessions derive the serving state
 //	operator.go        operators' requests to the cluster
 //	shards.go          operators' requests about shards
+//	deprecated.go      names of released versions
 //
 // Its tasks:
 //

@@ -59,16 +59,3 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
-
-// RemoveGroup writes a record that forgets a group. Foxtail writes none, but reads them.
-func (l *Log) RemoveGroup(group uint32) error {
-	g := l.groups[group]
-	if g == nil {
-		return nil
-	}
-	if err := l.writeOne(&header{kind: kindRemove, group: group}, nil); err != nil {
-		return err
-	}
-	l.removeGroup(g)
-	return l.moveForward()
-}

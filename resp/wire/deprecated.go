@@ -2,6 +2,8 @@ package wire
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
 
 	"github.com/laurocaetano/foxtail/resp/client"
 )
@@ -43,3 +45,35 @@ func ReadReply(r *bufio.Reader, sizeMax int) (Value, error) { return client.Read
 func AppendCommand[T ~string | ~[]byte](b []byte, args ...T) []byte {
 	return client.AppendCommand(b, args...)
 }
+
+// AskTLS sends commands over a new connection and returns the last reply. If secure is nil, it does not use TLS.
+//
+// Deprecated: Use [client.Ask].
+func AskTLS(addr string, secure *tls.Config, commands ...[]string) (Value, error) {
+	return client.Ask(context.Background(), addr, secure, commands...)
+}
+
+// Lend appends encoded replies that never change again.
+//
+// Deprecated: Use [Writer.RawRef].
+func (w *Writer) Lend(data []byte) { w.RawRef(data) }
+
+// BulkLent is Bulk of bytes that never change again.
+//
+// Deprecated: Use [Writer.BulkRef].
+func (w *Writer) BulkLent(p []byte) { w.BulkRef(p) }
+
+// Short begins a reply that is dropped if it copies more than n bytes.
+//
+// Deprecated: Use [Writer.BeginLimited].
+func (w *Writer) Short(n int) { w.BeginLimited(n) }
+
+// Long reports whether the reply that Short began was dropped.
+//
+// Deprecated: Use [Writer.LimitExceeded].
+func (w *Writer) Long() bool { return w.LimitExceeded() }
+
+// EndShort ends the reply that Short began, and reports whether it was dropped.
+//
+// Deprecated: Use [Writer.EndLimited].
+func (w *Writer) EndShort() (long bool) { return w.EndLimited() }

@@ -23,7 +23,12 @@ import (
 func incompatibilities(old, today *version) (found []string) {
 	compare := func(before, after *types.Package, concerns func(name string) bool) {
 		for _, change := range apidiff.Changes(before, after).Changes {
-			if !change.Compatible && concerns(subject.FindString(change.Message)) &&
+			// apidiff may pair a type of another package with a local type of the same name. Each public package has
+			// its own comparison, so such messages add nothing.
+			isForeign := slices.ContainsFunc(old.public, func(path string) bool {
+				return path != before.Path() && strings.HasPrefix(change.Message, path+".")
+			})
+			if !change.Compatible && !isForeign && concerns(subject.FindString(change.Message)) &&
 				!today.isOnlyRenamed(change.Message, before.Path(), after.Path()) {
 				found = append(found, strings.TrimPrefix(before.Path(), modulePath+"/")+": "+change.Message)
 			}

@@ -7,5 +7,6 @@
 // move to another package, or get another name, if an alias keeps the old name.
 //
 // Versions 0.2 to 0.4 were released without this check, and broke parts of the API of their predecessors.
-// testdata/broken.txt lists those names. The package has no other code.
+// testdata/broken.txt lists the names that remain broken, grouped by reason. The test rejects a line for a name that
+// was intact in version 0.4. Restored names are in files called deprecated.go. The package has no other code.
 package compatibility

@@ -28,37 +28,79 @@ const brokenFile = "testdata/broken.txt"
 // changedName matches "directory: name" in a result of incompatibilities.
 var changedName = regexp.MustCompile(`^\S+: [^:,]+`)
 
-func TestReleasedAPIStillCompiles(t *testing.T) {
+// lastUnchecked is the last release that was made without this test.
+const lastUnchecked = "0.4"
+
+// reasonHeading matches the first line of a group in brokenFile.
+var reasonHeading = regexp.MustCompile(`^# (\w+): `)
+
+// brokenNames returns the reason for each "directory: name" that brokenFile lists for a release.
+func brokenNames(t *testing.T, release string) map[string]string {
+	t.Helper()
 	text, err := os.ReadFile(brokenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
+	reasons, reason := map[string]string{}, ""
+	for line := range strings.Lines(string(text)) {
+		if heading := reasonHeading.FindStringSubmatch(line); heading != nil {
+			reason = heading[1]
+		} else if name, ok := strings.CutPrefix(strings.TrimSpace(line), release+" "); ok {
+			reasons[name] = reason
+		}
+	}
+	return reasons
+}
+
+func TestReleasedAPIStillCompiles(t *testing.T) {
 	for release, commit := range releases {
 		t.Run(release, func(t *testing.T) {
 			old := load(t, filesAt(t, commit))
 			if len(old.public) < 10 {
 				t.Fatalf("only these packages were found: %v", old.public)
 			}
-			isSeen := map[string]bool{}
-			for line := range strings.Lines(string(text)) {
-				if name, ok := strings.CutPrefix(strings.TrimSpace(line), release+" "); ok {
-					isSeen[name] = false
-				}
-			}
+			broken, isSeen := brokenNames(t, release), map[string]bool{}
 			for _, change := range incompatibilities(old, load(t, os.DirFS(root))) {
 				name := changedName.FindString(change)
-				if _, isListed := isSeen[name]; isListed {
+				if _, isListed := broken[name]; isListed {
 					isSeen[name] = true
 				} else if !slices.ContainsFunc(permitted,
 					func(r *regexp.Regexp) bool { return r.MatchString(change) }) {
 					t.Error(change)
 				}
 			}
-			for name, seen := range isSeen {
-				if !seen {
+			for name := range broken {
+				if !isSeen[name] {
 					t.Errorf("%s is compatible again: delete its line from %s", name, brokenFile)
 				}
 			}
+			if len(broken) > 0 {
+				checkReasons(t, old, broken)
+			}
 		})
+	}
+}
+
+// checkReasons compares the listed names with release lastUnchecked. That release must have broken each of them, and
+// must have a conflicting declaration where the list gives a conflict as the reason.
+func checkReasons(t *testing.T, old *version, broken map[string]string) {
+	t.Helper()
+	changes := map[string]string{}
+	for _, change := range incompatibilities(old, load(t, filesAt(t, releases[lastUnchecked]))) {
+		changes[changedName.FindString(change)] = change
+	}
+	conflicts := map[string]*regexp.Regexp{
+		"Redeclared": regexp.MustCompile(`: (changed from |old is comparable, new is not)`),
+		"Renumbered": regexp.MustCompile(`: value changed`),
+		"Extended":   regexp.MustCompile(`: added$`),
+	}
+	for name, reason := range broken {
+		dir, _, _ := strings.Cut(name, ":")
+		if changes[name] == "" && changes[dir+": removed"] == "" {
+			t.Errorf("%s was intact in version %s: restore the name instead of listing it", name, lastUnchecked)
+		}
+		if conflict := conflicts[reason]; conflict != nil && !conflict.MatchString(changes[name]) {
+			t.Errorf("%s is listed as %s, but version %s shows %q", name, reason, lastUnchecked, changes[name])
+		}
 	}
 }

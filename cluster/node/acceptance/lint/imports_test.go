@@ -31,6 +31,11 @@ var importRules = []struct {
 	// Users import this one, too. It starts nodes, and needs none of the tools that break them.
 	{"cluster/foxtailtest", []string{"/bench", "/cluster/node/sim", "/cluster/node/torture", "/cluster/node/acceptance",
 		"testing"}, nil},
+	// These import paths of version 0.1 only forward to packages in cluster/node and to engine/transcript.
+	{"cluster/acceptance", []string{"/bench"}, nil},
+	{"cluster/sim", []string{"/bench"}, nil},
+	{"cluster/torture", []string{"/bench"}, nil},
+	{"engine/script", []string{"/cluster", "/bench"}, nil},
 	{"bench", []string{"/engine", "/cluster"}, nil},
 	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
 }
