@@ -65,7 +65,7 @@ func (w *writer) persist() (wrote bool, err error) {
 	if w.cfg.InMemory {
 		return true, w.appended(w.store.log.Append(w.updates), sync)
 	}
-	return w.perform(w.store.log.StartAppend(w.updates, sync))
+	return w.perform(w.store.log.StartWrite(w.updates, sync))
 }
 
 func (w *writer) startChore() (wrote bool, err error) {

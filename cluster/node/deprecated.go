@@ -11,3 +11,8 @@ func (c *Core) Leave() { c.BeginShutdown() }
 //
 // Deprecated: Use [Core.ShutdownDone].
 func (c *Core) Left() bool { return c.ShutdownDone() }
+
+// Ready ends the loading state, so that clients are served.
+//
+// Deprecated: Use [Core.Opened], after which the Core ends the loading state itself.
+func (c *Core) Ready() { c.server.SetLoading(false) }

@@ -83,13 +83,13 @@ func (l loopClient) Ready(ctx context.Context) error {
 // DiskBytes implements web.Disk.
 func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
 
-// ready is Core.Ready, but also fails as soon as the node is asked to stop. The node then still serves the clients that
+// ready is Core.Readiness, but fails as soon as the node is asked to stop. The node then still serves the clients that
 // it has, and load balancers should send no new ones.
 func (db *Node) ready() error {
 	if db.stopBy != 0 {
 		return errors.New("the node is stopping")
 	}
-	return db.Core.Ready()
+	return db.Core.Readiness()
 }
 
 // Ask implements web.Node.

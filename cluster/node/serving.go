@@ -63,8 +63,8 @@ func (r replica) RoundTrip() time.Duration {
 // IsCutOff implements resp.Replica.
 func (r replica) IsCutOff(time.Duration) bool { return r.server.Ready() != nil }
 
-// Ready returns why clients should use another node, or nil. It decides /readyz, and agrees with PING.
-func (c *Core) Ready() error {
+// Readiness returns why clients should use another node, or nil. It decides /readyz, and agrees with PING.
+func (c *Core) Readiness() error {
 	if c.node == nil {
 		return errors.New("the node is reading its log")
 	}

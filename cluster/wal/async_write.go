@@ -10,7 +10,7 @@ import (
 
 // Write is a change of the log in three steps, so that the log's goroutine need not wait for the disk:
 //
-//	w := log.StartAppend(updates, true)
+//	w := log.StartWrite(updates, true)
 //	w.Run()            // on any goroutine: all calls of the disk
 //	err := w.Finish()  // on the log's goroutine: the change in memory
 //
@@ -47,8 +47,8 @@ func (l *Log) start(sync bool) *Write {
 	return w
 }
 
-// StartAppend begins Append, followed by Sync if sync is set. The updates must not change until Finish.
-func (l *Log) StartAppend(updates []Update, sync bool) *Write {
+// StartWrite begins Append, followed by Sync if sync is set. The updates must not change until Finish.
+func (l *Log) StartWrite(updates []Update, sync bool) *Write {
 	w := l.start(sync)
 	if w.err == nil {
 		w.updates = updates
@@ -125,7 +125,7 @@ func (l *Log) StartMeta(group uint32, data []byte, also func()) *Write {
 func (l *Log) StartMove() *Write {
 	l.Wait()
 	updates, err := l.updatesToMove()
-	w := l.StartAppend(updates, true)
+	w := l.StartWrite(updates, true)
 	if err != nil {
 		w.hasRun, w.err = true, err
 	}

@@ -82,3 +82,12 @@ func (st *SnapStore) Verify(info SnapInfo) error {
 //
 // Deprecated: Use the results of [SnapReceiver.Write].
 func (r *SnapReceiver) Offset() int64 { return r.off }
+
+// StartAppend begins Append, followed by Sync if sync is set. run may be called on any goroutine, and done after it on
+// the log's goroutine. done returns all errors.
+//
+// Deprecated: Use [Log.StartWrite].
+func (l *Log) StartAppend(updates []Update, sync bool) (run func(), done func() error, err error) {
+	w := l.StartWrite(slices.Clone(updates), sync)
+	return w.Run, w.Finish, nil
+}

@@ -3,6 +3,8 @@ package wal
 import (
 	"slices"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 func TestMethodsOfFirstVersion(t *testing.T) {
@@ -17,6 +19,13 @@ func TestMethodsOfFirstVersion(t *testing.T) {
 	}
 	if _, size, ok := l.Holder(); ok || size != l.Stats().DiskBytes {
 		t.Errorf("a single segment has a holder (%v), or the wrong size %d", ok, size)
+	}
+	run, done, err := l.StartAppend([]Update{{Group: 2, Entries: []*raftpb.Entry{entry(1, 1, "a")}}}, true)
+	must(t, err)
+	run()
+	must(t, done())
+	if last, err := l.Storage(2).LastIndex(); last != 1 || err != nil || l.Unsynced() {
+		t.Errorf("after a synced append: last index %d, %v, unsynced %v", last, err, l.Unsynced())
 	}
 	must(t, l.Close())
 

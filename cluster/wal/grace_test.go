@@ -32,7 +32,7 @@ func (f countingFile) WriteAt(p []byte, off int64) (int, error) {
 func (f countingFile) Allocate(from, to int64) error { return Allocate(f.File, from, to) }
 
 func appendSynced(l *Log, index uint64, data string) error {
-	return l.StartAppend([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(index, 1, data)}}}, true).Finish()
+	return l.StartWrite([]Update{{Group: 1, Entries: []*raftpb.Entry{entry(index, 1, data)}}}, true).Finish()
 }
 
 func TestLargeEntriesAreWrittenOnce(t *testing.T) {
@@ -83,7 +83,7 @@ func TestGraceTakesEntriesOnAFullDisk(t *testing.T) {
 			}
 			must(t, l.Append([]Update{{Group: 1, HardState: hard(2, 1, 1)}}))
 			quota.SetMax(0)
-			if must(t, l.StartAppend(nil, false).Finish()); l.IsLow() {
+			if must(t, l.StartWrite(nil, false).Finish()); l.IsLow() {
 				t.Error("the disk has space, and the log is still low")
 			}
 			must(t, appendSynced(l, last+1, data))
@@ -100,7 +100,7 @@ func TestWriteOnAnotherGoroutine(t *testing.T) {
 	data := strings.Repeat("x", 3000)
 	must(t, appendSynced(l, 1, data))
 	for last := uint64(1); last < 30; last += 2 {
-		w := l.StartAppend([]Update{
+		w := l.StartWrite([]Update{
 			{Group: 1, Entries: []*raftpb.Entry{entry(last+1, 1, data)}},
 			{Group: 1, Entries: []*raftpb.Entry{entry(last+2, 1, data)}},
 		}, true)

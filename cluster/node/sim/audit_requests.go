@@ -44,7 +44,7 @@ func (q *auditRequest) start() {
 	case q.Commands == nil:
 		p.post(func() {
 			var reply respclient.Value
-			if err := p.core.Ready(); err != nil {
+			if err := p.core.Readiness(); err != nil {
 				reply = audit.NotReady(err.Error())
 			}
 			q.finish(reply, nil)

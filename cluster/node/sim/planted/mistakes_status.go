@@ -12,7 +12,7 @@ var inStatus = []Mistake{
 		{"resp", "serving.unavailable", `case c.IsLocal() ||`, `case c.IsLocal() && c != cause.NoLeader ||`},
 	}},
 	{"audit-readyz-always", true, "A1: .* PING and /readyz disagree", []change{
-		{"cluster/node", "Core.Ready", `return c.server.Ready()`, `return nil`},
+		{"cluster/node", "Core.Readiness", `return c.server.Ready()`, `return nil`},
 	}},
 
 	// The verdict
