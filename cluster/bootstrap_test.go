@@ -54,10 +54,10 @@ func TestClusterBeginsWithData(t *testing.T) {
 			begun := 0
 			c := newTestCluster(t, 3, 2, func(cfg *Config) {
 				cfg.InMemory, cfg.AloneWait = inMemory, wait
-				cfg.Begin = func(uint32) (*Beginning, error) {
+				cfg.Begin = func(uint32) (*InitialState, error) {
 					begun++
 					sm := cfg.NewStateMachine(1).(*register)
-					return &Beginning{Index: 7, UnixMs: 5, State: registerSnapshot{"old"},
+					return &InitialState{Index: 7, UnixMs: 5, State: registerSnapshot{"old"},
 						Commit: func() { sm.entries = []string{"old"} }}, nil
 				}
 			})
@@ -88,14 +88,14 @@ func TestClusterDoesNotBeginWithHalfItsData(t *testing.T) {
 		Level: 1, Dir: "data", FS: fs, Rand: rand.New(rand.NewPCG(1, 2)),
 		NewStateMachine: func(uint32) StateMachine { return &register{} },
 		Background:      func(work, done func()) { work(); done() },
-		Begin:           func(uint32) (*Beginning, error) { return nil, bad },
+		Begin:           func(uint32) (*InitialState, error) { return nil, bad },
 	}
 	if _, err := Open(cfg); !errors.Is(err, bad) {
 		t.Fatalf("opened: %v", err)
 	}
 	fs.OnSync = func(string) error { return bad }
-	cfg.Begin = func(uint32) (*Beginning, error) {
-		return &Beginning{Index: 7, State: registerSnapshot{"old"}, Commit: func() { t.Error("used") }}, nil
+	cfg.Begin = func(uint32) (*InitialState, error) {
+		return &InitialState{Index: 7, State: registerSnapshot{"old"}, Commit: func() { t.Error("used") }}, nil
 	}
 	if _, err := Open(cfg); !errors.Is(err, bad) {
 		t.Fatalf("opened: %v", err)

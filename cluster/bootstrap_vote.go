@@ -59,7 +59,7 @@ func (f *bootstrapper) agree(b bootstrapVote) error {
 
 // bootstrapAttempt says whom this node must ask before it begins a cluster.
 type bootstrapAttempt struct {
-	others  []seen
+	others  []probeResult
 	need    int // of them must agree
 	present map[string]string
 }
@@ -85,7 +85,7 @@ func (s *discovery) tryToFound() {
 	s.busy = true
 	pending, agreed := len(f.others), 0
 	var refused error
-	s.sendBallot(f.others, b, func(at seen, err error) {
+	s.sendBallot(f.others, b, func(at probeResult, err error) {
 		if pending--; err == nil {
 			agreed++
 		} else {
@@ -98,13 +98,13 @@ func (s *discovery) tryToFound() {
 			s.endRound(nil)
 		default:
 			b.GivenUp, b.Present = true, nil
-			s.sendBallot(f.others, b, func(seen, error) {})
+			s.sendBallot(f.others, b, func(probeResult, error) {})
 			s.endRound(errors.Join(s.bootstrapper.agree(b), refused))
 		}
 	})
 }
 
-func (s *discovery) sendBallot(to []seen, b bootstrapVote, done func(at seen, err error)) {
+func (s *discovery) sendBallot(to []probeResult, b bootstrapVote, done func(at probeResult, err error)) {
 	body, err := json.Marshal(b)
 	if err != nil {
 		s.proc.fail(err)

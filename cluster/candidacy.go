@@ -116,16 +116,16 @@ func (pf *preference) isSlow(g *group, syncTime time.Duration) bool {
 	})
 }
 
-// pursuit measures in ticks how far a position in a log trails the commit index. A number of entries would mean
-// another delay at each rate of writes.
-type pursuit struct {
+// lagTracker measures in ticks how far a log position trails the commit index. It does not count entries, because the
+// same count means a different delay at each write rate.
+type lagTracker struct {
 	goal  uint64 // the commit index at the tick since
 	since uint64
 	took  uint64 // ticks until the previous goal was reached
 }
 
 // measure returns how long the present goal has been pursued. A goal that was reached is replaced by commit.
-func (p *pursuit) measure(isReached bool, commit, now uint64) (lag uint64) {
+func (p *lagTracker) measure(isReached bool, commit, now uint64) (lag uint64) {
 	if isReached {
 		p.goal, p.since, p.took = commit, now, now-p.since
 	}

@@ -13,7 +13,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.store = store{
 		cfg: c, id: id, proc: proc, groups: groups, writer: &n.writer,
-		asides: &n.Aside, membersFile: membersFile(cfg.Announce),
+		quarantinedLogs: &n.Aside, membersFile: membersFile(cfg.Announce),
 	}
 	n.writer = writer{cfg: c, proc: proc, groups: groups, store: &n.store, peers: &n.peers, clocks: &n.clocks}
 	n.writer.run, n.writer.ended = n.writer.runWrite, n.writer.endedLater

@@ -35,8 +35,8 @@ const (
 	delayableBytesMax = 16 << 10  // a bigger message goes at once: the first of two replies to it comes sooner than that of one
 )
 
-// delayed are the messages that wait on a link: for each group, at most one of each type.
-type delayed struct {
+// delayedMessages are the Raft messages held back on a link: for each group, at most one of each type.
+type delayedMessages struct {
 	since    time.Duration // 0: none waits
 	due      time.Duration
 	bytes    int64

@@ -8,6 +8,18 @@ type Places = Placement
 // Deprecated: Use [Proposer].
 type Owner = Proposer
 
+// Deprecated: Use [SurvivorState].
+type Remains = SurvivorState
+
+// Deprecated: Use [InitialState].
+type Beginning = InitialState
+
+// Deprecated: Use [QuarantinedLog].
+type Aside = QuarantinedLog
+
+// Deprecated: Use [OpenSurvivor].
+func OpenRemains(cfg Config) (*Node, SurvivorState, error) { return OpenSurvivor(cfg) }
+
 // Released versions have these methods, and programs that use them keep compiling.
 
 // ShardOf returns the shard that has a database.

@@ -80,7 +80,7 @@ func TestMetaGoesOnFromASurvivor(t *testing.T) {
 		}
 		d, other := c.node(survivor), c.node(6-survivor)
 		c.kill(survivor)
-		n, r, err := d.openRemains()
+		n, r, err := d.openSurvivor()
 		if err != nil || !r.Meta || r.Shard != uint32(survivor/5*2) || len(r.Others) != 3 || len(r.There) != 1 {
 			t.Fatalf("%+v, %v", r, err)
 		}
@@ -99,7 +99,7 @@ func TestMetaGoesOnFromASurvivor(t *testing.T) {
 		c.removeFrom(1, lost...)
 		if survivor == 1 {
 			c.kill(5)
-			if n, r, err = c.node(5).openRemains(); err != nil || r.Meta || r.Shard != 2 {
+			if n, r, err = c.node(5).openSurvivor(); err != nil || r.Meta || r.Shard != 2 {
 				t.Fatalf("%+v, %v", r, err)
 			}
 			if err := errors.Join(n.Recover(), n.Close()); err != nil {

@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// With appendfsync everysec, a node confirms entries before its disk has them. What it has confirmed and a loss of
-// power would take was written within aheadMax: once the oldest such entry is older, all others wait for a sync. So a
-// disk that hangs stops writes, and reads, heartbeats and elections go on, as with any slow disk (slowdisk.go).
+// With appendfsync everysec, a node confirms entries before they are on disk. A power loss takes only entries written
+// within unsyncedAgeMax: once the oldest unsynced entry is older, further confirmations wait for an fsync. So a stalled
+// disk stops writes, while reads, heartbeats and elections continue, as with any slow disk (slowdisk.go).
 //
 // A write is acknowledged when a majority has confirmed it, so what all machines lose together was acknowledged within
 // a second: the rest of it is for the way of the confirmations. If the network holds one up for longer, its write is
 // acknowledged later, and is still among those that were written in that second.
 const (
-	syncPause = 500 * time.Millisecond // from the first entry that is not on disk to the next sync
-	aheadMax  = 900 * time.Millisecond
+	syncPause      = 500 * time.Millisecond // from the first entry that is not on disk to the next sync
+	unsyncedAgeMax = 900 * time.Millisecond
 )
 
-// ahead says since when there are entries in the log that may not be on disk; 0: there are none.
-type ahead struct {
+// unsyncedSince holds the times of the oldest log writes that have not been fsynced. Zero means that there are none.
+type unsyncedSince struct {
 	since   time.Duration // written after the present sync has begun, if there is one
 	syncing time.Duration // before that
 	began   time.Duration // the present sync; 0: there is none
 }
 
-// noteAhead notes that there is something to sync.
-func (w *writer) noteAhead() { w.latency.since = cmp.Or(w.latency.since, max(w.proc.now.Mono, 1)) }
+// noteUnsynced notes that there is something to sync.
+func (w *writer) noteUnsynced() { w.latency.since = cmp.Or(w.latency.since, max(w.proc.now.Mono, 1)) }
 
-// isAhead reports whether no entry may be confirmed before a sync.
-func (w *writer) isAhead() bool {
-	a := &w.latency.ahead
+// isSyncOverdue reports whether no entry may be confirmed before a sync.
+func (w *writer) isSyncOverdue() bool {
+	a := &w.latency.unsyncedSince
 	oldest := cmp.Or(a.syncing, a.since)
-	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > aheadMax
+	return w.cfg.Sync == EverySec && oldest != 0 && w.proc.now.Mono-oldest > unsyncedAgeMax
 }
 
 // syncSometimes syncs the log in the background, some time after the first write that needs that.
@@ -39,8 +39,8 @@ func (w *writer) syncSometimes() {
 	if w.cfg.Sync != EverySec || w.syncing || w.writing || !w.store.log.Unsynced() {
 		return
 	}
-	w.noteAhead() // also what is no entry has to be on disk some time
-	a := &w.latency.ahead
+	w.noteUnsynced() // also what is no entry has to be on disk some time
+	a := &w.latency.unsyncedSince
 	if w.proc.now.Mono-a.since < syncPause {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 
 func inFragments(c *Config) { c.PartBytes, c.PartsWaitMs = fragmentBytesTest, 4000 }
 
-func (d *testNode) unfinished() []unfinished { return d.n.groups.all[1].unfinished }
+func (d *testNode) unfinished() []partialBatch { return d.n.groups.all[1].unfinished }
 
 // What is proposed while a large batch is under way does not wait for it, at the
 // leader nor at a follower.
@@ -143,7 +143,7 @@ func TestFollowersWaitForLargeBatch(t *testing.T) {
 	lead := c.leader()
 	term := lead.n.groups.all[1].term
 	for _, d := range c.nodes {
-		d.n.groups.all[1].unfinished = []unfinished{{origin: 1, total: 512 << 20, dueMs: 1 << 60}}
+		d.n.groups.all[1].unfinished = []partialBatch{{origin: 1, total: 512 << 20, dueMs: 1 << 60}}
 	}
 	lead.paused = true
 	c.run(2 * time.Second)

@@ -126,7 +126,7 @@ func (g *group) mayLeadAlone() bool {
 		func(a string) bool { return a != n.cfg.Announce.Client() }) {
 		return !g.outgrown
 	}
-	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at seen) bool {
+	return n.discovery.wait > 0 && !slices.ContainsFunc(n.discovery.seen, func(at probeResult) bool {
 		return at.err == nil && at.info.State == hasData && at.info.ClusterID == n.ClusterID &&
 			!n.groups.hasAdmitted(at.info)
 	})

@@ -37,8 +37,8 @@ type Leveled interface {
 	LevelEntry(level int) []byte
 }
 
-// leveling is the last entry by which this node wanted to raise a group's level.
-type leveling struct {
+// levelRaise is this node's latest proposal to raise a group's feature level.
+type levelRaise struct {
 	raisedTo int
 	raisedIn uint64 // the term: what is proposed there comes into the log, or the term ends
 }

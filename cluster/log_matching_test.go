@@ -340,19 +340,19 @@ func TestOnlyVoterAsksWhoElseIsThere(t *testing.T) {
 	g := n.groups.all[1]
 	n.cfg.Join, n.cfg.Ask = []string{n.cfg.Announce.Client(), "n2:1"},
 		func(string, Question, []byte, func([]byte, error)) {}
-	member := seen{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
+	member := probeResult{addr: "n2:1", info: NodeInfo{ClusterID: n.ClusterID, Number: 2, State: hasData}}
 	for _, test := range []struct {
 		what  string
 		ended bool
-		seen  seen
+		seen  probeResult
 		want  bool
 	}{
-		{"nobody has replied yet", false, seen{err: errNoReplyYet}, false},
-		{"nobody is there", true, seen{err: errNoReplyYet}, true},
+		{"nobody has replied yet", false, probeResult{err: errNoReplyYet}, false},
+		{"nobody is there", true, probeResult{err: errNoReplyYet}, true},
 		{"a member is there that joined later", true, member, false},
-		{"an empty node is there", true, seen{info: NodeInfo{State: isEmpty}}, true},
+		{"an empty node is there", true, probeResult{info: NodeInfo{State: isEmpty}}, true},
 	} {
-		n.discovery.wait, n.discovery.seen = 0, []seen{test.seen}
+		n.discovery.wait, n.discovery.seen = 0, []probeResult{test.seen}
 		if test.ended {
 			n.discovery.wait = seekMin
 		}

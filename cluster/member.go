@@ -145,7 +145,7 @@ func (g *group) refuseAll() {
 		return
 	}
 	g.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 }, ErrNoSpace)
-	g.failLarge(func(*large) bool { return true }, ErrNoSpace)
+	g.failLarge(func(*largeProposal) bool { return true }, ErrNoSpace)
 	for _, f := range g.forwarded {
 		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
 	}

@@ -6,8 +6,8 @@ type disowner interface {
 	Disown(cut bool, of func(db int, last uint64) (number uint64, mayBeElsewhere bool))
 }
 
-// whereabouts is what a copy of group 0 says of the databases.
-type whereabouts struct {
+// dbLocations is the placement of databases on shards, as one node's replica of the metadata group (group 0) has it.
+type dbLocations struct {
 	Applied   uint64  `json:"applied"` // up to this entry
 	Places    []Place `json:"places,omitempty"`
 	Moves     []Move  `json:"moves,omitempty"`
@@ -17,9 +17,9 @@ type whereabouts struct {
 	Divided   bool    `json:"divided,omitempty"`
 }
 
-func (rs *replicas) whereabouts() *whereabouts {
+func (rs *replicas) dbLocations() *dbLocations {
 	m := rs.meta
-	return &whereabouts{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
+	return &dbLocations{rs.metaIndex(), m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided}
 }
 
 // disown makes the last node of a shard let go of what others may have got from its lost nodes. Group 0 was told of
@@ -27,7 +27,7 @@ func (rs *replicas) whereabouts() *whereabouts {
 // shard lacks, its leader finds when it runs.
 func (s *forcedRecovery) disown(g *group) {
 	m := *s.meta
-	if w := s.where; w != nil && w.Applied > s.groups.metaIndex() {
+	if w := s.locations; w != nil && w.Applied > s.groups.metaIndex() {
 		m.Places, m.Moves, m.Kept, m.LastMove, m.FirstKept, m.Divided = w.Places, w.Moves, w.Kept, w.LastMove,
 			w.FirstKept, w.Divided
 	}

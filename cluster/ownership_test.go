@@ -36,7 +36,7 @@ func TestSurvivorWasCutOffDuringAMove(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		c.kill(i)
 	}
-	n, _, err := d.openRemains()
+	n, _, err := d.openSurvivor()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,12 +15,12 @@ import (
 //
 //	L1  The leader hands over only to a voter with a higher priority that has been healthy and caught up for
 //	    Config.StableTicks without interruption (candidacy.go).
-//	L2  The time doubles with each further setback of that voter: a handover that failed, or a leadership that it
-//	    lost. Every node counts setbacks, because any node may be the next leader.
+//	L2  The time doubles with each further failure of that voter: a handover that failed, or a leadership that it
+//	    lost. Every node counts failures, because any node may be the next leader.
 //	L3  Every other reason for a transfer wins. A node that stops, or has a slow or full disk or a wrong clock, gives
 //	    leadership away whatever its priority is, and is not healthy until the reason has ended.
 //	L4  A leader that an operator has chosen stays for choiceTime.
-//	L5  A change of any priority is a newer instruction: it cancels the operator's choice and all setbacks.
+//	L5  A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
 //
 // While all priorities are 0, the component sends nothing and draws no random number.
 type preference struct {
@@ -44,19 +44,19 @@ const (
 	doublingsMax   = 7
 
 	// These two are multiples of Config.StableTicks: 10 minutes and an hour by default.
-	provenAfter    = 120 // a leadership that lasts so long cancels the node's setbacks
-	forgottenAfter = 720 // and so does this time without another setback
+	provenAfter    = 120 // a leadership that lasts so long cancels the node's failures
+	forgottenAfter = 720 // and so does this time without another failure
 
 	choiceTime = 10 * time.Minute
 )
 
 // contest is the state of the preference in one group.
 type contest struct {
-	isFit    bool    // this node could lead the group
-	applying pursuit // of this node's state machine
+	isFit    bool       // this node could lead the group
+	applying lagTracker // of this node's state machine
 
 	leader   tenure // the last one known
-	setbacks []setback
+	backoffs []leaderBackoff
 
 	chosenTerm, chosenUntil uint64 // see L4
 
@@ -73,19 +73,20 @@ type tenure struct {
 	since    uint64
 }
 
-// setback counts how often a node failed to take or keep the leadership. A restart changes the number of a node in
-// memory, and may change the address of a node on disk, so either one identifies the node.
-type setback struct {
+// leaderBackoff counts how often a node failed to take or keep the leadership, which delays the next handover to it
+// (L2). A restart changes the number of an in-memory node, and may change the address of a node on disk, so either one
+// identifies the node.
+type leaderBackoff struct {
 	number  uint64
 	address string
 	count   int
-	at      uint64 // tick of the last one
+	at      uint64 // tick of the last failure
 }
 
 // candidate is a voter with a higher priority that has been healthy and caught up since a tick.
 type candidate struct {
 	since uint64
-	log   pursuit
+	log   lagTracker
 }
 
 // handover is a transfer that this node began for a priority. to is 0 if none is under way.
@@ -151,7 +152,7 @@ func (pf *preference) tick(g *group) {
 // startOver implements L5.
 func (pf *preference) startOver() {
 	for _, c := range pf.contests {
-		c.setbacks, c.chosenUntil = nil, 0
+		c.backoffs, c.chosenUntil = nil, 0
 		clear(c.candidates)
 	}
 }
@@ -165,19 +166,19 @@ func (pf *preference) noteChoice(g *group) {
 	}
 }
 
-// obey implements L4. The node that the operator has deposed is not to blame, so setbacks are cancelled.
+// obey implements L4. The node that the operator has deposed is not to blame, so failures are cancelled.
 func (pf *preference) obey(chosen choice) {
 	if g := pf.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
 		c := pf.contest(g.id)
-		c.setbacks, c.chosenTerm, c.chosenUntil = nil, chosen.Term, pf.proc.ticks+uint64(choiceTime/pf.tickLength())
+		c.backoffs, c.chosenTerm, c.chosenUntil = nil, chosen.Term, pf.proc.ticks+uint64(choiceTime/pf.tickLength())
 	}
 }
 
-// followLeader counts a setback when a node with a priority loses the leadership, except to a more preferred node or
+// followLeader counts a failure when a node with a priority loses the leadership, except to a more preferred node or
 // by a graceful shutdown.
 func (pf *preference) followLeader(g *group, c *contest) {
 	now, stable, last := pf.proc.ticks, uint64(pf.cfg.StableTicks), c.leader
-	c.setbacks = slices.DeleteFunc(c.setbacks, func(s setback) bool {
+	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
 		return now-s.at > forgottenAfter*stable ||
 			s.isOf(last.number, last.address) && g.lead == last.number && now-last.since > provenAfter*stable
 	})
@@ -187,20 +188,20 @@ func (pf *preference) followLeader(g *group, c *contest) {
 	if g.lead != last.number {
 		p := pf.peers.byNumber[last.number]
 		if last.priority > 0 && last.priority >= pf.priorityOf(g.lead) && (p == nil || p.stoppingAt < last.since) {
-			c.addSetback(last.number, last.address, now)
+			c.addFailure(last.number, last.address, now)
 		}
 		c.leader = tenure{number: g.lead, address: pf.memberLog.address(g.lead), since: now}
 	}
 	c.leader.priority = pf.priorityOf(g.lead)
 }
 
-func (s setback) isOf(number uint64, address string) bool {
+func (s leaderBackoff) isOf(number uint64, address string) bool {
 	return s.number == number || s.address == address
 }
 
-// setbacksOf returns the number of a node's setbacks.
-func (c *contest) setbacksOf(number uint64, address string) (count int) {
-	for _, s := range c.setbacks {
+// failuresOf returns the number of a node's failures.
+func (c *contest) failuresOf(number uint64, address string) (count int) {
+	for _, s := range c.backoffs {
 		if s.isOf(number, address) {
 			count = max(count, s.count)
 		}
@@ -208,15 +209,16 @@ func (c *contest) setbacksOf(number uint64, address string) (count int) {
 	return count
 }
 
-func (c *contest) addSetback(number uint64, address string, now uint64) {
-	next := setback{number, address, c.setbacksOf(number, address) + 1, now}
-	c.setbacks = append(slices.DeleteFunc(c.setbacks, func(s setback) bool { return s.isOf(number, address) }), next)
+func (c *contest) addFailure(number uint64, address string, now uint64) {
+	next := leaderBackoff{number, address, c.failuresOf(number, address) + 1, now}
+	others := slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool { return s.isOf(number, address) })
+	c.backoffs = append(others, next)
 }
 
 // waitTicks returns how long a node must be healthy before it gets the leadership (L2).
 func (pf *preference) waitTicks(c *contest, number uint64) uint64 {
-	setbacks := c.setbacksOf(number, pf.memberLog.address(number))
-	return uint64(pf.cfg.StableTicks) << min(max(setbacks-1, 0), doublingsMax)
+	failures := c.failuresOf(number, pf.memberLog.address(number))
+	return uint64(pf.cfg.StableTicks) << min(max(failures-1, 0), doublingsMax)
 }
 
 // handoverTicks is how long a handover may take. Writes wait meanwhile, and must not reach their timeout.
@@ -224,7 +226,7 @@ func (pf *preference) handoverTicks() uint64 {
 	return uint64(max(1, min(pf.cfg.ElectionTicks, pf.cfg.HoldMs/2/pf.cfg.TickMs)))
 }
 
-// followHandover cancels a handover that takes too long, and counts a failed one as a setback.
+// followHandover cancels a handover that takes too long, and counts a failed one as a failure.
 func (pf *preference) followHandover(g *group, c *contest) {
 	h := c.handover
 	if h.to == 0 || g.lead == raft.None {
@@ -238,7 +240,7 @@ func (pf *preference) followHandover(g *group, c *contest) {
 	}
 	if c.handover = (handover{}); g.lead != h.to {
 		address := pf.memberLog.address(h.to)
-		c.addSetback(h.to, address, pf.proc.ticks)
+		c.addFailure(h.to, address, pf.proc.ticks)
 		delete(c.candidates, h.to)
 		pf.cfg.Log.Warn("the node with a higher leader-priority did not take over; check its log and its network",
 			"group", groupName(g.id), "node", address,

@@ -28,7 +28,7 @@ func (g *group) expire() {
 		}
 	}
 	// Large ones wait for each other, however long that takes.
-	g.failLarge(func(l *large) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
+	g.failLarge(func(l *largeProposal) bool { return g.n.proc.now.Mono-max(l.since, g.progressAt) > hold }, ErrDropped)
 }
 
 // awaitsDisks reports whether the group has a leader, and stands still only because disks stall that its quorum needs.

@@ -13,8 +13,8 @@ import (
 // joins again as a new member in its old place: with a new number, so that no vote and no acknowledgement of its former
 // life counts. The directory is that of a stopped node: foxtail log, check and recover take it.
 
-// Aside is a history that this node had, and the others have not.
-type Aside struct {
+// QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.
+type QuarantinedLog struct {
 	Dir    string `json:"dir"`
 	Group  uint32 `json:"group"`
 	First  uint64 `json:"first"` // of the entries that only this node had; 0: unknown
@@ -22,18 +22,18 @@ type Aside struct {
 	Moving bool   `json:"moving,omitempty"` // not all files are there yet
 }
 
-// asidesFile lists the histories that were set aside.
+// quarantineFile lists the histories that were set aside.
 const (
-	asidesFile  = "histories"
-	asidesMagic = "foxtail history "
+	quarantineFile  = "histories"
+	quarantineMagic = "foxtail history "
 )
 
-// setAside makes this node an empty one that knows the others, and keeps what it had.
-func (st *store) setAside() error {
+// quarantineLog makes this node an empty one that knows the others, and keeps what it had.
+func (st *store) quarantineLog() error {
 	why := *st.id.Quarantined
 	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
-	*st.asides = append(*st.asides, Aside{to, why.Group, why.First, why.Last, true})
-	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveAsides())
+	*st.quarantinedLogs = append(*st.quarantinedLogs, QuarantinedLog{to, why.Group, why.First, why.Last, true})
+	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())
 	*st.id = identity{}
 	if err == nil {
 		err = st.open()
@@ -47,28 +47,28 @@ func (st *store) setAside() error {
 	return nil
 }
 
-func (st *store) saveAsides() error {
-	return writeNote(st.cfg.FS, filepath.Join(st.cfg.Dir, asidesFile), asidesMagic, *st.asides)
+func (st *store) saveQuarantinedLogs() error {
+	return writeNote(st.cfg.FS, filepath.Join(st.cfg.Dir, quarantineFile), quarantineMagic, *st.quarantinedLogs)
 }
 
-// loadAsides reads what was set aside, and first moves the files that a former process has not moved.
-func (st *store) loadAsides() error {
-	name := filepath.Join(st.cfg.Dir, asidesFile)
-	*st.asides = nil
-	err := readNote(st.cfg.FS, name, asidesMagic, st.asides)
+// loadQuarantinedLogs reads what was set aside, and first moves the files that a former process has not moved.
+func (st *store) loadQuarantinedLogs() error {
+	name := filepath.Join(st.cfg.Dir, quarantineFile)
+	*st.quarantinedLogs = nil
+	err := readNote(st.cfg.FS, name, quarantineMagic, st.quarantinedLogs)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	for i := range *st.asides {
-		if a := &(*st.asides)[i]; a.Moving {
+	for i := range *st.quarantinedLogs {
+		if a := &(*st.quarantinedLogs)[i]; a.Moving {
 			if err := moveFiles(st.cfg.FS, st.cfg.Dir, a.Dir); err != nil {
 				return err
 			}
 			a.Moving = false
-			return st.saveAsides()
+			return st.saveQuarantinedLogs()
 		}
 	}
 	return nil
@@ -98,22 +98,22 @@ func moveFiles(disk wal.FS, from, to string) error {
 	return errors.Join(disk.SyncDir(to), disk.SyncDir(from))
 }
 
-// asideTicks is how often this node looks whether the directories are still there.
-const asideTicks = 200
+// quarantineCheckTicks is how often this node looks whether the directories are still there.
+const quarantineCheckTicks = 200
 
-// forgetAsides forgets histories whose directories an operator has removed.
-func (st *store) forgetAsides() {
-	var left []Aside
-	for _, a := range *st.asides {
+// pruneQuarantinedLogs forgets histories whose directories an operator has removed.
+func (st *store) pruneQuarantinedLogs() {
+	var left []QuarantinedLog
+	for _, a := range *st.quarantinedLogs {
 		if names, err := st.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
 			left = append(left, a)
 		}
 	}
-	if len(left) == len(*st.asides) {
+	if len(left) == len(*st.quarantinedLogs) {
 		return
 	}
-	*st.asides = left
-	if err := st.saveAsides(); err != nil {
+	*st.quarantinedLogs = left
+	if err := st.saveQuarantinedLogs(); err != nil {
 		st.cfg.Log.Warn("cannot remove a deleted backup directory from the list of histories", "error", err)
 	}
 }

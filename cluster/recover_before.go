@@ -23,15 +23,17 @@ type Truncation struct {
 	Dropped func(run []Entry) // gets that entry and all later ones, instead of the state machine
 }
 
-// ErrInSnapshot is the error of OpenRemainsBefore for an entry whose effects are already in the node's snapshot.
+// ErrInSnapshot is the error of OpenSurvivorBefore for an entry whose effects are already in the node's snapshot.
 var ErrInSnapshot = errors.New("the entry is already in this node's snapshot")
 
-// OpenRemainsBefore is like OpenRemains, but applies only the entries before t.Before, and does not require that a
+// OpenSurvivorBefore is like OpenSurvivor, but applies only the entries before t.Before, and does not require that a
 // majority is lost. It fails with ErrRefused while another member of the shard runs.
-func OpenRemainsBefore(cfg Config, t Truncation) (*Node, Remains, error) { return openRemains(cfg, &t) }
+func OpenSurvivorBefore(cfg Config, t Truncation) (*Node, SurvivorState, error) {
+	return openSurvivor(cfg, &t)
+}
 
-// remainsBefore is remains for a truncation. REQUIRES: the committed entries of group 0 are applied.
-func (s *forcedRecovery) remainsBefore(r Remains) (Remains, error) {
+// stateBefore is survivorState for a truncation. REQUIRES: the committed entries of group 0 are applied.
+func (s *forcedRecovery) stateBefore(r SurvivorState) (SurvivorState, error) {
 	g, before := s.groups.byID(s.groups.dataID()), s.truncation.Before
 	switch {
 	case g.applied == 0:
@@ -52,9 +54,9 @@ func (s *forcedRecovery) remainsBefore(r Remains) (Remains, error) {
 		return r, err
 	}
 	if s.groups.hasShards() || len(s.meta.Nodes) > 1 && s.meta.Level >= epochLevel {
-		return s.remainsOfShards(r, replying)
+		return s.stateOfShards(r, replying)
 	}
-	return s.remainsOfCluster(r)
+	return s.stateOfCluster(r)
 }
 
 // ofOwnShard returns the addresses of those nodes that have the same data as this one.
@@ -75,20 +77,20 @@ func (s *forcedRecovery) applyRest(g *group) error {
 			return err
 		}
 		state := g.sm
-		g.sm = diverted{state, t.Dropped}
+		g.sm = divertedMachine{state, t.Dropped}
 		defer func() { g.sm = state }()
 	}
 	return g.applyUpTo(g.lastWritten(), withoutMembers)
 }
 
-// diverted is a state machine whose entries go to a function instead.
-type diverted struct {
+// divertedMachine wraps a state machine, and passes entries to a function instead of applying them.
+type divertedMachine struct {
 	StateMachine
 	to func(run []Entry)
 }
 
 // Apply implements StateMachine.
-func (d diverted) Apply(run []Entry) error {
+func (d divertedMachine) Apply(run []Entry) error {
 	d.to(run)
 	return nil
 }

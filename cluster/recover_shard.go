@@ -65,8 +65,8 @@ func (s *forcedRecovery) askMembers() (there []NodeInfo) {
 				there = append(there, info)
 				s.epochs.note(info.Epochs)
 				if w := info.Where; w != nil && !info.Epochs[0].before(s.epochs.known()[0]) &&
-					(s.where == nil || s.where.Applied < w.Applied) {
-					s.where = w
+					(s.locations == nil || s.locations.Applied < w.Applied) {
+					s.locations = w
 				}
 			}
 		})
@@ -106,9 +106,9 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	return voters > len(now.Voters)/2
 }
 
-// remainsOfShards says which of this node's groups have lost their majority, as only these other members are there, and
+// stateOfShards says which of this node's groups have lost their majority, as only these other members are there, and
 // applies all entries of these groups.
-func (s *forcedRecovery) remainsOfShards(r Remains, there []NodeInfo) (Remains, error) {
+func (s *forcedRecovery) stateOfShards(r SurvivorState, there []NodeInfo) (SurvivorState, error) {
 	g := s.groups.byID(s.groups.dataID())
 	r.Meta = !s.hasMajority(0, there)
 	if g.applied > 0 && (s.truncation != nil || !s.hasMajority(g.id, there)) {
@@ -155,7 +155,7 @@ func (s *forcedRecovery) remainsOfShards(r Remains, there []NodeInfo) (Remains, 
 }
 
 // mayRaise refuses what nodes with an older program would not understand.
-func (s *forcedRecovery) mayRaise(r Remains, there []NodeInfo) error {
+func (s *forcedRecovery) mayRaise(r SurvivorState, there []NodeInfo) error {
 	var left []string
 	if r.Meta {
 		for _, info := range there {
@@ -183,7 +183,7 @@ func (s *forcedRecovery) mayRaise(r Remains, there []NodeInfo) error {
 }
 
 // groups returns those that go on from this node.
-func (r *Remains) groups() (list []uint32) {
+func (r *SurvivorState) groups() (list []uint32) {
 	if r.Meta {
 		list = append(list, 0)
 	}

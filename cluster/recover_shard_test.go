@@ -29,7 +29,7 @@ func TestSurvivorOfAShard(t *testing.T) {
 		d.kicked = true
 		c.run(time.Second)
 		c.kill(survivor)
-		if _, _, err := d.openRemains(); !errors.Is(err, ErrRefused) {
+		if _, _, err := d.openSurvivor(); !errors.Is(err, ErrRefused) {
 			t.Fatalf("before the others are removed: %v", err)
 		}
 		c.restart(survivor)
@@ -43,7 +43,7 @@ func TestSurvivorOfAShard(t *testing.T) {
 		c.run(time.Second)
 		number := d.n.Number
 		c.kill(survivor)
-		n, r, err := d.openRemains()
+		n, r, err := d.openSurvivor()
 		if err != nil || r.Shard != group || r.Meta || len(r.There) != 3 {
 			t.Fatalf("%+v, %v", r, err)
 		}

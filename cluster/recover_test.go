@@ -14,14 +14,14 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
 
-// openRemains opens a stopped node's directory as foxtail recover does.
-func (d *testNode) openRemains() (*Node, Remains, error) {
+// openSurvivor opens a stopped node's directory as foxtail recover does.
+func (d *testNode) openSurvivor() (*Node, SurvivorState, error) {
 	d.sm = &register{}
 	cfg := Config{Announce: d.addr}
 	if d.c.edit != nil {
 		d.c.edit(&cfg)
 	}
-	return OpenRemains(Config{
+	return OpenSurvivor(Config{
 		Level: max(cfg.Level, shardLevel), Ask: d.c.askNow, UnixMs: int64(d.c.net.now / time.Millisecond), Dir: "data", FS: d.fs, Rand: rand.New(rand.NewPCG(d.c.rand.Uint64(), 2)),
 		NewStateMachine: func(uint32) StateMachine { return d.sm }, Background: func(work, done func()) { work(); done() },
 	})
@@ -39,7 +39,7 @@ func (c *testCluster) askNow(addr string, q Question, body []byte, done func([]b
 }
 
 func (d *testNode) recover() error {
-	n, _, err := d.openRemains()
+	n, _, err := d.openSurvivor()
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func TestSurvivorGoesOnAlone(t *testing.T) {
 	c, d := loseMajority(t, 201, nil)
 	former, number := d.n.ClusterID, d.n.Number
 	c.kill(d.i)
-	n, r, err := d.openRemains()
+	n, r, err := d.openSurvivor()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestRecoverySurvivesACrash(t *testing.T) {
 		d.fs.CutPowerAfter(k)
 		err := d.recover()
 		d.fs.Crash(c.rand)
-		n, r, again := d.openRemains()
+		n, r, again := d.openSurvivor()
 		switch {
 		case errors.Is(again, ErrNothingToRecover):
 			after++
@@ -152,7 +152,7 @@ func TestQuarantinedSurvivor(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.kill(d.i)
-	n, r, err := d.openRemains()
+	n, r, err := d.openSurvivor()
 	if err != nil || r.Quarantined == nil {
 		t.Fatalf("%+v, %v", r, err)
 	}
@@ -200,7 +200,7 @@ func TestRecoveryWithAFullDisk(t *testing.T) {
 		t.Fatalf("with a full disk: %v", err)
 	}
 	d.fs.SetQuota(0)
-	if _, r, err := d.openRemains(); err != nil || r.Uncertain < 10 {
+	if _, r, err := d.openSurvivor(); err != nil || r.Uncertain < 10 {
 		t.Fatalf("after that: %+v, %v", r, err)
 	}
 }
@@ -220,7 +220,7 @@ func TestNothingToRecover(t *testing.T) {
 
 func (d *testNode) recoverInMemory() (err error) {
 	done := false
-	d.n.RecoverInMemory(func(_ Remains, e error) { err, done = e, true })
+	d.n.RecoverInMemory(func(_ SurvivorState, e error) { err, done = e, true })
 	d.kicked = true
 	d.c.until("recovered", time.Second, func() bool { return done })
 	return err

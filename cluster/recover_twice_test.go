@@ -32,7 +32,7 @@ func TestTwoSurvivorsAreRecovered(t *testing.T) {
 			c.kill(i + 1)
 		}
 		for _, i := range []int{3, 6} { // while all others are off
-			if n, r, err := c.node(i).openRemains(); err != nil || !r.Meta || r.Shard == 0 || len(r.There) > 0 {
+			if n, r, err := c.node(i).openSurvivor(); err != nil || !r.Meta || r.Shard == 0 || len(r.There) > 0 {
 				t.Fatalf("%+v, %v", r, err)
 			} else if err := errors.Join(n.Recover(), n.Close()); err != nil {
 				t.Fatal(err)

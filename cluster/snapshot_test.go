@@ -185,7 +185,7 @@ func TestSnapshotsAreReceivedOneByOne(t *testing.T) {
 	if !begin() {
 		t.Fatal("a snapshot is refused")
 	}
-	g.prepared = &prepared{info: wal.SnapInfo{Group: g.id, Term: g.term, Index: g.applied + 50}}
+	g.prepared = &preparedSnapshot{info: wal.SnapInfo{Group: g.id, Term: g.term, Index: g.applied + 50}}
 	if begin() {
 		t.Error("a second one is received before the first is in force")
 	}

@@ -15,7 +15,7 @@ import (
 type snapSink interface {
 	io.Writer
 	// finish checks the complete file.
-	finish() (*prepared, error)
+	finish() (*preparedSnapshot, error)
 	Abort() error
 }
 
@@ -23,7 +23,7 @@ type snapSink interface {
 func (g *group) newSink(meta *pb.SnapshotMetadata, size int64) (snapSink, error) {
 	if g.n.cfg.InMemory {
 		want := wal.SnapInfo{Group: g.id, Term: meta.GetTerm(), Index: meta.GetIndex(), FileBytes: size}
-		return &decodingSink{sm: g.sm, result: prepared{info: want}}, nil
+		return &decodingSink{sm: g.sm, result: preparedSnapshot{info: want}}, nil
 	}
 	file, err := g.n.store.snaps.Receive(g.id, meta.GetTerm(), meta.GetIndex(), size)
 	if err != nil {
@@ -43,10 +43,10 @@ type fileSink struct {
 	sm    StateMachine // nil: the state is built later (reload.go)
 }
 
-func (s *fileSink) finish() (p *prepared, err error) {
-	p = &prepared{}
+func (s *fileSink) finish() (p *preparedSnapshot, err error) {
+	p = &preparedSnapshot{}
 	if p.info, err = s.Install(); err == nil && s.sm != nil {
-		p.restored, err = s.store.readSnapshot(p.info, s.sm)
+		p.restoredState, err = s.store.readSnapshot(p.info, s.sm)
 	}
 	return p, err
 }
@@ -55,7 +55,7 @@ func (s *fileSink) finish() (p *prepared, err error) {
 // Write until it needs more bytes, so background work never waits for the loop.
 type decodingSink struct {
 	sm     StateMachine
-	result prepared
+	result preparedSnapshot
 	err    error
 	ended  bool
 
@@ -103,11 +103,11 @@ func (s *decodingSink) decode() error {
 		return fmt.Errorf("%s is that of group %d, term %d, index %d, which was not announced", name,
 			got.Group, got.Term, got.Index)
 	}
-	s.result.restored, err = readState(r, name, s.sm)
+	s.result.restoredState, err = readState(r, name, s.sm)
 	return err
 }
 
-func (s *decodingSink) finish() (*prepared, error) {
+func (s *decodingSink) finish() (*preparedSnapshot, error) {
 	if !s.ended {
 		return nil, io.ErrUnexpectedEOF
 	}

@@ -17,12 +17,12 @@ const (
 type sendWindow struct {
 	bytes    int64
 	target   time.Duration
-	shortest time.Duration // round trip; negative: none was measured
-	flights  []flight      // oldest first
+	shortest time.Duration   // round trip; negative: none was measured
+	flights  []inFlightChunk // oldest first
 }
 
-// flight is a chunk that is not acknowledged yet.
-type flight struct {
+// inFlightChunk is a chunk of a snapshot that has been sent and not acknowledged yet.
+type inFlightChunk struct {
 	end      int64 // offset after the chunk
 	inFlight int64 // unacknowledged bytes when it was sent, its own included
 	sentAt   time.Duration
@@ -35,11 +35,11 @@ func newSendWindow(target time.Duration) sendWindow {
 // chunkBytes returns the size of a chunk. A window has several, so that acknowledgements arrive evenly.
 func (w *sendWindow) chunkBytes() int64 { return min(w.bytes/4, snapChunkBytes) }
 
-func (w *sendWindow) sent(f flight) { w.flights = append(w.flights, f) }
+func (w *sendWindow) sent(f inFlightChunk) { w.flights = append(w.flights, f) }
 
 // acknowledged adjusts the window, up to limit, after the receiver has acknowledged more bytes, which end at an offset.
 func (w *sendWindow) acknowledged(end, more, limit int64, now time.Duration) {
-	var last flight
+	var last inFlightChunk
 	for len(w.flights) > 0 && w.flights[0].end <= end {
 		last, w.flights = w.flights[0], w.flights[1:]
 	}

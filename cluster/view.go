@@ -26,22 +26,22 @@ type view struct {
 	isKept   bool      // by Serving.KeepView
 	giveUp   func()    // of Serving.KeepView; may be nil
 
-	written atomic.Int64 // by all calls of WriteTo
-	seen    int64        // written, at the last look
-	headway headway
+	written  atomic.Int64 // by all calls of WriteTo
+	seen     int64        // written, at the last look
+	progress progressWatch
 }
 
 // backupPatienceFactor lengthens the pause that counts as progress for a backup, whose store takes the file in parts.
 const backupPatienceFactor = 5
 
 // openView freezes the state, together with the batches that are unfinished at the same entry.
-func (g *group) openView(batches []unfinished) (*view, error) {
+func (g *group) openView(batches []partialBatch) (*view, error) {
 	state, err := g.freeze(batches)
 	if err != nil {
 		return nil, err
 	}
-	v := &view{Snapshot: state, g: g, headway: headway{at: g.n.proc.ticks}}
-	if f, ok := state.(frozen); ok {
+	v := &view{Snapshot: state, g: g, progress: progressWatch{at: g.n.proc.ticks}}
+	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
 	v.measured, _ = state.(Measured)
@@ -72,7 +72,7 @@ func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, en
 		return io.Discard, func() {}
 	}
 	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp}
-	v.headway.at = g.n.proc.ticks
+	v.progress.at = g.n.proc.ticks
 	g.views = append(g.views, v)
 	return counter{io.Discard, &v.written}, v.forget
 }
@@ -114,16 +114,16 @@ func (v *view) share() float64 {
 // isAdvancing reports whether the view's reader makes progress.
 func (v *view) isAdvancing() bool {
 	g, written := v.g, v.written.Load()
-	v.headway.advance(written-v.seen, g.backpressure.stride(), g.n.proc.ticks)
+	v.progress.advance(written-v.seen, g.backpressure.stride(), g.n.proc.ticks)
 	v.seen = written
 	if f := v.file; f != nil && f.isBackup {
-		return !f.isRead() && g.n.proc.ticks-v.headway.at <= backupPatienceFactor*g.backpressure.stallTicks()
+		return !f.isRead() && g.n.proc.ticks-v.progress.at <= backupPatienceFactor*g.backpressure.stallTicks()
 	}
-	return g.backpressure.isAdvancing(v.headway)
+	return g.backpressure.isAdvancing(v.progress)
 }
 
 // viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
-func (b *backpressure) viewBudget(s Spare) int64 {
+func (b *backpressure) viewBudget(s MemoryBudget) int64 {
 	if b.g.n.cfg.InMemory {
 		return s.Reserve / 2 // the log has the other half
 	}
@@ -145,7 +145,7 @@ func (b *backpressure) isNeededByViews() (needed bool) {
 	if len(g.views) == 0 {
 		return false
 	}
-	spare := b.spare()
+	spare := b.memoryBudget()
 	budget := b.viewBudget(spare)
 	for _, v := range slices.Clone(g.views) {
 		used := v.retained() - spare.Free

@@ -32,8 +32,8 @@ type viewFile struct {
 	isBackup bool
 	reached  atomic.Int64 // the highest offset that was read
 
-	mu     sync.Mutex // guards passes: backups of the same entry share the file
-	passes []*pass    // the one used last comes last
+	mu     sync.Mutex    // guards passes: backups of the same entry share the file
+	passes []*encoderRun // the one used last comes last
 }
 
 const (
@@ -43,8 +43,9 @@ const (
 
 var errPassEnded = errors.New("nobody reads the snapshot any more")
 
-// pass is one run of the encoder. It is a coroutine that runs only during a read, so it never waits for the loop.
-type pass struct {
+// encoderRun is one run of the snapshot encoder. It is a coroutine that runs only during a read of the viewFile, so it
+// never waits for the event loop.
+type encoderRun struct {
 	off  int64  // of data in the file
 	data []byte // encoded, and not read yet
 	err  error
@@ -52,10 +53,10 @@ type pass struct {
 	stop func()
 }
 
-// yielder hands what is written to the reader of a pass.
-type yielder func([]byte) bool
+// yieldWriter is an io.Writer that yields the written bytes to the reader of an encoderRun.
+type yieldWriter func([]byte) bool
 
-func (yield yielder) Write(p []byte) (int, error) {
+func (yield yieldWriter) Write(p []byte) (int, error) {
 	if !yield(p) {
 		return 0, errPassEnded
 	}
@@ -94,19 +95,19 @@ func (f *viewFile) measure() (size int64, err error) {
 }
 
 // passFor returns the pass that is nearest before an offset. REQUIRES: f.mu is held.
-func (f *viewFile) passFor(off int64) *pass {
-	var best *pass
+func (f *viewFile) passFor(off int64) *encoderRun {
+	var best *encoderRun
 	for _, p := range f.passes {
 		if p.off <= off && (best == nil || p.off > best.off) {
 			best = p
 		}
 	}
 	if best == nil {
-		p := &pass{}
-		p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = f.encode(yielder(yield)) })
+		p := &encoderRun{}
+		p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = f.encode(yieldWriter(yield)) })
 		best = p
 	}
-	f.passes = append(slices.DeleteFunc(f.passes, func(p *pass) bool { return p == best }), best)
+	f.passes = append(slices.DeleteFunc(f.passes, func(p *encoderRun) bool { return p == best }), best)
 	if len(f.passes) > passesMax {
 		f.passes[0].stop()
 		f.passes = slices.Delete(f.passes, 0, 1)

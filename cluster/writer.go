@@ -17,7 +17,7 @@ type writer struct {
 	updates     []wal.Update // of one append; used again
 	loggedBytes uint64       // written to the log by the last tick
 	latency     latency
-	space
+	diskSpace
 
 	writing   bool       // a Write is under way, and nothing else is written meanwhile
 	write     *wal.Write // that one
@@ -58,7 +58,7 @@ func (w *writer) persist() (wrote bool, err error) {
 	case w.isBlocked && w.proc.now.Mono < w.spaceAt:
 		return false, nil
 	}
-	sync := w.gatherUpdates() || w.isAhead()
+	sync := w.gatherUpdates() || w.isSyncOverdue()
 	if len(w.updates) == 0 && !sync && (!w.noSpace || w.proc.now.Mono < w.spaceAt) {
 		return false, nil
 	}
@@ -160,7 +160,7 @@ func (w *writer) appended(err error, isSynced bool) error {
 	if err != nil || w.noSpace || w.store.log.IsLow() {
 		w.noteSpace(err != nil)
 	}
-	if w.isAhead() { // the append has taken so long that the next Write must sync before anything is confirmed
+	if w.isSyncOverdue() { // the append has taken so long that the next Write must sync before anything is confirmed
 		return nil
 	}
 	return w.storedAll()
@@ -192,7 +192,7 @@ func (w *writer) gatherUpdates() (sync bool) {
 // updatesAppended notes that the updates of gatherUpdates are in the log.
 func (w *writer) updatesAppended() {
 	if w.store.log.Unsynced() {
-		w.noteAhead()
+		w.noteUnsynced()
 	}
 	for _, g := range w.groups.all {
 		n := slices.Index(g.appends, g.gathered) + 1
@@ -215,7 +215,7 @@ func (w *writer) syncLog() error {
 
 // synced notes that everything written to the log is durable.
 func (w *writer) synced() {
-	w.latency.ahead = ahead{}
+	w.latency.unsyncedSince = unsyncedSince{}
 	for _, g := range w.groups.all {
 		g.commitDurable = g.commitWritten
 		g.durable = g.lastWritten()

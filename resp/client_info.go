@@ -25,7 +25,7 @@ func (c *Conn) appendDescription(to []byte) []byte {
 	if c.out.Len() > 0 {
 		events = "rw"
 	}
-	b := description(to)
+	b := clientInfoLine(to)
 	b.number("id=", int(c.id))
 	b.text(" addr=", c.sock.RemoteAddr())
 	b.text(" laddr=", c.sock.LocalAddr())
@@ -60,14 +60,14 @@ func (c *Conn) appendDescription(to []byte) []byte {
 	return b
 }
 
-// description is a line being written.
-type description []byte
+// clientInfoLine is a line of CLIENT LIST or CLIENT INFO being built.
+type clientInfoLine []byte
 
-func (b *description) number(name string, n int) {
+func (b *clientInfoLine) number(name string, n int) {
 	*b = strconv.AppendInt(append(*b, name...), int64(n), 10)
 }
 
-func (b *description) text(name, text string) { *b = append(append(*b, name...), text...) }
+func (b *clientInfoLine) text(name, text string) { *b = append(append(*b, name...), text...) }
 
 // flags are the letters of CLIENT LIST, in Redis' order.
 func (c *Conn) flags() string {

@@ -17,17 +17,17 @@ func cmdCommand(c *Conn, _ [][]byte, r engine.Reply) {
 	}
 }
 
-// offered is the commands that a client can use. As in Redis, it finds a renamed command by its new name, and replies
-// have the real one: the new name may be a secret.
-type offered struct {
+// visibleCommands is the command table as one client sees it. As in Redis, a renamed command is found by its new name,
+// but replies show the original name, because the new name may be a secret.
+type visibleCommands struct {
 	table   *table
 	renames *renames // nil: there are none
 }
 
-func (c *Conn) commands() offered { return offered{c.srv.table, c.renames} }
+func (c *Conn) commands() visibleCommands { return visibleCommands{c.srv.table, c.renames} }
 
 // list returns the commands, without subcommands.
-func (o offered) list() []*command {
+func (o visibleCommands) list() []*command {
 	if o.renames == nil {
 		return o.table.list
 	}
@@ -35,7 +35,7 @@ func (o offered) list() []*command {
 }
 
 // find returns the command that a client gets by a name, or nil.
-func (o offered) find(name []byte) *command {
+func (o visibleCommands) find(name []byte) *command {
 	request := [][]byte{name}
 	if o.renames != nil && !o.renames.apply(request) {
 		return nil
@@ -44,10 +44,10 @@ func (o offered) find(name []byte) *command {
 }
 
 // named returns the command "get" or "config|set", or nil.
-func (t *table) named(name []byte) *command { return offered{table: t}.named(name) }
+func (t *table) named(name []byte) *command { return visibleCommands{table: t}.named(name) }
 
 // named is table.named by the client's names.
-func (o offered) named(name []byte) *command {
+func (o visibleCommands) named(name []byte) *command {
 	parent, sub, nested := strings.Cut(string(clip(name)), "|")
 	cmd := o.find([]byte(parent))
 	if cmd == nil || !nested {
@@ -140,7 +140,7 @@ func commandFilter(kind, arg []byte) func(*command) bool {
 }
 
 // subject returns the command that COMMAND GETKEYS asks about.
-func (o offered) subject(args [][]byte) (*command, engine.Error) {
+func (o visibleCommands) subject(args [][]byte) (*command, engine.Error) {
 	cmd := o.find(args[0])
 	if cmd != nil && cmd.subs != nil && len(args) > 1 {
 		cmd = cmd.sub(args[1])
@@ -157,14 +157,14 @@ func (o offered) subject(args [][]byte) (*command, engine.Error) {
 }
 
 // withoutOnce returns the command that has the keys of a request.
-func (o offered) withoutOnce(args [][]byte) [][]byte {
+func (o visibleCommands) withoutOnce(args [][]byte) [][]byte {
 	if cmd := o.find(args[0]); cmd != nil && cmd.once && len(args) > 3 {
 		return args[3:]
 	}
 	return args
 }
 
-func (o offered) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
+func (o visibleCommands) keysOf(args [][]byte) (*command, [][]byte, engine.Error) {
 	cmd, e := o.subject(args)
 	if e != "" {
 		return nil, nil, e

@@ -18,7 +18,7 @@ type hotKeys struct {
 	hotKeysOptions
 
 	isOn         bool
-	began, ended hotMoment
+	began, ended cpuSample
 	time, bytes  hotMetric // ns; of requests and replies
 	keys         [8][]byte // scratch
 }
@@ -31,7 +31,7 @@ type hotKeysOptions struct {
 	slots           []bool        // nil: all
 }
 
-type hotMoment struct {
+type cpuSample struct {
 	Instant
 	user, system float64 // seconds of processor time
 }
@@ -175,9 +175,9 @@ func (m *meter) stopHotKeys() {
 	m.configure()
 }
 
-func (h *hotKeys) moment() hotMoment {
+func (h *hotKeys) moment() cpuSample {
 	user, system := stats.CPUSeconds()
-	return hotMoment{h.now, user, system}
+	return cpuSample{h.now, user, system}
 }
 
 // note adds what a log of COMMANDLOG hears of a call. args are nil if they are not known.

@@ -28,23 +28,25 @@ type contention struct {
 	retryAt time.Duration // when they look again
 }
 
-// party is the clients of one node. Clients of other shards' nodes are slower than those of the node that relays their
-// transactions, so that node, which alone can tell them apart, counts them as a party of their own.
-type party struct {
+// contender identifies the clients of one node that compete for a watched key. Transactions relayed from other shards'
+// nodes are slower, so the relaying node, which alone can tell them apart, counts them as a separate contender.
+type contender struct {
 	origin    uint64
 	isRelayed bool
 }
 
-// partyOf returns the party of a connection of this node, which may be nil.
-func partyOf(origin uint64, c *Conn) party { return party{origin, c != nil && c.mode == Forwarded} }
+// contenderOf returns the contender of a connection of this node, which may be nil.
+func contenderOf(origin uint64, c *Conn) contender {
+	return contender{origin, c != nil && c.mode == Forwarded}
+}
 
-// claim is a party whose transactions fail on a key.
+// claim is a contender whose transactions fail on a key.
 type claim struct {
-	party    party
-	failures int
-	failedAt time.Duration
-	patience time.Duration // for how long others wait for its next attempt
-	until    time.Duration
+	contender contender
+	failures  int
+	failedAt  time.Duration
+	patience  time.Duration // for how long others wait for its next attempt
+	until     time.Duration
 }
 
 const (
@@ -81,26 +83,26 @@ func watchHash(db int, key []byte) uint64 { return crc64.Update(uint64(db), watc
 
 // WatchesHeld implements engine.WatchSink.
 func (b *Batch) WatchesHeld(origin uint64, watches []engine.Watch) {
-	b.srv.contention.noteCommits(partyOf(origin, b.ops[b.current-1].conn), watches)
+	b.srv.contention.noteCommits(contenderOf(origin, b.ops[b.current-1].conn), watches)
 }
 
 // WatchFailed implements engine.WatchSink.
 func (b *Batch) WatchFailed(origin uint64, changed engine.Watch) {
-	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), partyOf(origin, b.ops[b.current-1].conn))
+	b.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contenderOf(origin, b.ops[b.current-1].conn))
 }
 
 // WatchesHeld implements engine.WatchSink.
-func (f foreign) WatchesHeld(origin uint64, watches []engine.Watch) {
-	f.srv.contention.noteCommits(party{origin: origin}, watches)
+func (f foreignSink) WatchesHeld(origin uint64, watches []engine.Watch) {
+	f.srv.contention.noteCommits(contender{origin: origin}, watches)
 }
 
 // WatchFailed implements engine.WatchSink.
-func (f foreign) WatchFailed(origin uint64, changed engine.Watch) {
-	f.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), party{origin: origin})
+func (f foreignSink) WatchFailed(origin uint64, changed engine.Watch) {
+	f.srv.contention.noteFailure(watchHash(changed.DB, changed.Key), contender{origin: origin})
 }
 
-// noteCommits ends the claims of a party on the keys of its transaction.
-func (n *contention) noteCommits(by party, watches []engine.Watch) {
+// noteCommits ends the claims of a contender on the keys of its transaction.
+func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 	if len(n.keys) == 0 {
 		return
 	}
@@ -113,9 +115,9 @@ func (n *contention) noteCommits(by party, watches []engine.Watch) {
 	}
 }
 
-func (n *contention) noteCommit(key uint64, by party) {
+func (n *contention) noteCommit(key uint64, by contender) {
 	claims := n.keys[key]
-	i := slices.IndexFunc(claims, func(c claim) bool { return c.party == by })
+	i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by })
 	if i < 0 {
 		return
 	}
@@ -133,7 +135,7 @@ func (n *contention) noteCommit(key uint64, by party) {
 	}
 }
 
-func (n *contention) noteFailure(key uint64, by party) {
+func (n *contention) noteFailure(key uint64, by contender) {
 	now := n.now.Mono
 	isOld := func(c claim) bool { return now-c.failedAt > claimForgetTime }
 	claims, isKnown := n.keys[key]
@@ -141,9 +143,9 @@ func (n *contention) noteFailure(key uint64, by party) {
 		clear(n.keys) // keys that stay contended are back after two failures
 	}
 	claims = slices.DeleteFunc(claims, isOld)
-	first, trip := claim{party: by, failures: 1, failedAt: now}, n.roundTrip()
+	first, trip := claim{contender: by, failures: 1, failedAt: now}, n.roundTrip()
 	patienceMax := min(claimRoundTrips*trip+claimSlack, claimTimeMax)
-	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.party == by }); {
+	switch i := slices.IndexFunc(claims, func(c claim) bool { return c.contender == by }); {
 	case i >= 0 && now-claims[i].failedAt > patienceMax: // the claim would expire before the next attempt
 		claims[i] = first
 	case i >= 0:
@@ -180,9 +182,9 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 		return false
 	}
 	var other *claim
-	own := partyOf(n.blocked.origin, c)
+	own := contenderOf(n.blocked.origin, c)
 	for _, key := range args[1:min(len(args), 1+watchedKeysMax)] {
-		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.party != own {
+		if first := n.claimant(n.keys[watchHash(c.db, key)]); first != nil && first.contender != own {
 			other = first
 		}
 	}

@@ -39,6 +39,9 @@ func Dial(ctx context.Context, addrs []string, opt ClientOptions) (*Client, erro
 // KeySlot is engine.SlotOf, under the name that it had in version 0.1.
 func KeySlot(key []byte) int { return engine.SlotOf(key) }
 
+// Deprecated: Use [QuarantinedLog].
+type Aside = QuarantinedLog
+
 // Deprecated: Use [Cluster] and [Sentinel].
 const ClusterFace, SentinelFace = Cluster, Sentinel
 

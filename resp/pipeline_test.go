@@ -167,7 +167,7 @@ func TestWaitInItsPlace(t *testing.T) {
 	g := &h.rep.status.Groups[0]
 	g.Members = append(g.Members, MemberStatus{Number: 2, Voter: true}, MemberStatus{Number: 3, Voter: true})
 	for _, m := range g.Members[1:] {
-		h.srv.acks.held[m.Number] = holding{index: h.rep.index, term: g.LastTerm}
+		h.srv.acks.positions[m.Number] = logPosition{index: h.rep.index, term: g.LastTerm}
 	}
 	h.rep.atOnce = false
 	c.sendAll("INCR a|WAIT 1 0|INCR a")

@@ -41,15 +41,15 @@ type Status struct {
 
 	Clocks     Clocks
 	Stopping   bool
-	Asides     []Aside  // histories that only this node had
-	Unserved   []int    // databases that are on no shard, by number, and parts of database 0
-	LostShards []uint32 // that have lost all their data
-	NextLevel  int      // that all members know, and that is not in use yet, as nodes are missing; 0: there is none
-	LevelWaits []uint64 // their numbers
+	Asides     []QuarantinedLog // diverged logs of this node
+	Unserved   []int            // databases that are on no shard, by number, and parts of database 0
+	LostShards []uint32         // that have lost all their data
+	NextLevel  int              // known to all members, but not in use yet because nodes are missing; 0: none
+	LevelWaits []uint64         // their numbers
 }
 
-// Aside is a history that no other node has. Its files were set aside.
-type Aside struct {
+// QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.
+type QuarantinedLog struct {
 	Dir         string
 	First, Last uint64
 }

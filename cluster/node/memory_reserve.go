@@ -17,14 +17,14 @@ const (
 	unlimitedReserve = 512 << 20 // without maxmemory, or half of the data if that is more
 )
 
-// spare is for cluster.Config.Spare.
-func (m *machine) spare() cluster.Spare {
+// memoryBudget implements cluster.Config.Spare.
+func (m *machine) memoryBudget() cluster.MemoryBudget {
 	limit, used := m.core.cfg.Int("maxmemory"), int64(m.engine.MemoryUsed())
 	if limit <= 0 {
-		return cluster.Spare{Reserve: max(unlimitedReserve, used/2)}
+		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2)}
 	}
 	limit = min(limit, 1<<60)
-	return cluster.Spare{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
+	return cluster.MemoryBudget{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
 }
 
 // frozenState implements cluster.Measured.

@@ -79,7 +79,7 @@ func (o operator) TransferLeadership(id string, done func(error)) {
 
 // RecoverCluster implements resp.Operator.
 func (o operator) RecoverCluster(done func(said []byte, err error)) {
-	o.node.RecoverInMemory(func(r cluster.Remains, err error) {
+	o.node.RecoverInMemory(func(r cluster.SurvivorState, err error) {
 		if err != nil {
 			done(nil, err)
 			return

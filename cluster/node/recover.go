@@ -128,7 +128,7 @@ func recoverDir(dir string, out io.Writer, confirmed func(question string) bool)
 		return err
 	}
 	defer prepared.watch.stop()
-	n, r, err := cluster.OpenRemains(prepared.config)
+	n, r, err := cluster.OpenSurvivor(prepared.config)
 	if err != nil {
 		return err
 	}
@@ -189,12 +189,12 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 }
 
 // describe says what a survivor has, and what may be missing.
-func describe(r cluster.Remains, e *engine.Engine, now time.Time) string {
+func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	return fmt.Sprintf("node %s of a cluster with %s\n", r.NodeID, clientAddrs(r.Others)) + describeData(r, e, now)
 }
 
 // describeShards is describe for one of several shards.
-func describeShards(r cluster.Remains, e *engine.Engine, now time.Time) string {
+func describeShards(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "node %s of a cluster with several shards\n", r.NodeID)
 	if len(r.There) > 0 {
@@ -220,7 +220,7 @@ func describeShards(r cluster.Remains, e *engine.Engine, now time.Time) string {
 }
 
 // removals says how the nodes that are lost are removed.
-func removals(r cluster.Remains) string {
+func removals(r cluster.SurvivorState) string {
 	text := ""
 	for i, a := range r.Others {
 		text += fmt.Sprintf("\n  RAFT SERVER REMOVE %s   # %s", r.IDs[i], a.Client())
@@ -247,7 +247,7 @@ func countKeys(e *engine.Engine) (keys int) {
 }
 
 // describeData says what a survivor has of its data.
-func describeData(r cluster.Remains, e *engine.Engine, now time.Time) string {
+func describeData(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "it has %d keys and %d users\n", countKeys(e), max(len(e.Users()), 1))
 	if r.LastMs == 0 {

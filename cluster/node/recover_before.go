@@ -24,7 +24,7 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 	defer r.watch.stop()
 	r.config.Ask = countingSilentNodes(r.config.Ask)
 	var dropped droppedWrites
-	n, remains, err := cluster.OpenRemainsBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
+	n, survivor, err := cluster.OpenSurvivorBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
 	kept := filepath.Join(dir, fmt.Sprint("dropped-", index))
 	if errors.Is(err, cluster.ErrInSnapshot) {
 		if _, statErr := os.Stat(kept); statErr == nil {
@@ -38,9 +38,9 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 		return err
 	}
 	fmt.Fprintf(out, "node %s: the state before entry %d has %d keys\n",
-		remains.NodeID, index, countKeys(r.state.engine))
-	fmt.Fprintf(out, "DROPPED: entries %d to %d, the end of this node's log, with %s", index, remains.Last, &dropped)
-	fmt.Fprint(out, describeRisks(remains))
+		survivor.NodeID, index, countKeys(r.state.engine))
+	fmt.Fprintf(out, "DROPPED: entries %d to %d, the end of this node's log, with %s", index, survivor.Last, &dropped)
+	fmt.Fprint(out, describeRisks(survivor))
 	err = errNotConfirmed
 	if confirmed(fmt.Sprintf("Drop these writes from %s?", dir)) {
 		if kept, err = copyLog(dir, kept); err == nil {
@@ -51,12 +51,12 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 		return err
 	}
 	fmt.Fprintf(out, "The former log is kept in %s. To list all dropped writes, run: foxtail log %[1]s\n", kept)
-	fmt.Fprintln(out, "done: start this node as before."+rejoinSteps(remains))
+	fmt.Fprintln(out, "done: start this node as before."+rejoinSteps(survivor))
 	return nil
 }
 
 // describeRisks says what a recovery before an entry means beyond this node's own log.
-func describeRisks(r cluster.Remains) string {
+func describeRisks(r cluster.SurvivorState) string {
 	var b strings.Builder
 	if len(r.Others) > 0 {
 		fmt.Fprintln(&b, "also dropped: later entries that only other nodes have. These nodes do not reply:",
@@ -75,7 +75,7 @@ func describeRisks(r cluster.Remains) string {
 }
 
 // rejoinSteps says how the stopped nodes return. Their logs still have the dropped entries.
-func rejoinSteps(r cluster.Remains) string {
+func rejoinSteps(r cluster.SurvivorState) string {
 	if len(r.Others) == 0 {
 		return ""
 	}

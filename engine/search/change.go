@@ -41,7 +41,7 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	if changed == 0 || !x.docs.has(n) {
 		return changed == 0
 	}
-	u := updating{reading: newReading(d, &x.work), x: x, doc: doc, changes: changes}
+	u := indexUpdate{extraction: newReading(d, &x.work), x: x, doc: doc, changes: changes}
 	defer u.release()
 	for _, i := range d.texts {
 		change := changes[d.Fields[i].PathIndex]
@@ -54,9 +54,9 @@ func (x *Index) update(n uint32, doc Document, changes []Change) bool {
 	return true
 }
 
-// updating is one call of update.
-type updating struct {
-	*reading
+// indexUpdate is the state of one call of update, which applies the changes of a document to an index.
+type indexUpdate struct {
+	*extraction
 	x       *Index
 	doc     Document
 	changes []Change
@@ -65,7 +65,7 @@ type updating struct {
 }
 
 // changeOf returns how a field is to be read.
-func (u *updating) changeOf(f *Field) Change {
+func (u *indexUpdate) changeOf(f *Field) Change {
 	change := u.changes[f.PathIndex]
 	if u.replacesTexts && f.Type == TextField && !f.NoIndex || f.Type == VectorField && change == ElementsAdded {
 		return Replaced
@@ -75,7 +75,7 @@ func (u *updating) changeOf(f *Field) Change {
 
 // read reads the changed fields, and reports whether the document certainly still fits. The unchanged fields count
 // towards maxReading with the most that they have taken of any document.
-func (u *updating) read() bool {
+func (u *indexUpdate) read() bool {
 	d, taken := u.x.def, 0
 	for i := range d.Fields {
 		f, v := &d.Fields[i], &u.fields[i]
@@ -98,7 +98,7 @@ func (u *updating) read() bool {
 }
 
 // readAdded reads the new values of a field. It sets v.taken to a bound for all values.
-func (u *updating) readAdded(f *Field, v *fieldValues) bool {
+func (u *indexUpdate) readAdded(f *Field, v *fieldValues) bool {
 	var count, size int
 	u.values, count, size = u.doc.(Growing).Added(f.PathIndex, u.values[:0])
 	if v.reset(); checkEach(f, u.values) != nil || u.readValues(f, u.values, v) != nil {
@@ -114,7 +114,7 @@ func (u *updating) readAdded(f *Field, v *fieldValues) bool {
 	return true
 }
 
-func (u *updating) apply(n uint32) {
+func (u *indexUpdate) apply(n uint32) {
 	x, d := u.x, u.x.def
 	for i := range d.Fields {
 		switch f, v := &d.Fields[i], &u.fields[i]; u.changeOf(f) {

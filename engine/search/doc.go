@@ -27,7 +27,7 @@
 //
 //	key <-> number    a linear hash table, and the keys in pages (keys.go); the least free number is used first
 //	TAG               ordered tree: value -> set of documents; and each document's tags (tags.go)
-//	NUMERIC, GEO      a column in pages of 256, each with bounds of its values (numbers.go, places.go)
+//	NUMERIC, GEO      a column in pages of 256, each with bounds of its values (numbers.go, geo.go)
 //	SORTABLE          a column of strings in such pages (strings.go)
 //	INDEXMISSING      a set of documents
 //	TEXT              package words

@@ -55,8 +55,9 @@ const MaxElements = 1 << 20
 
 var errTooMuchToRead = errors.New("The values of the document are too large: an index takes 128 MiB of each")
 
-// reading is what a definition makes of a document. Its memory is used again for the next one.
-type reading struct {
+// extraction holds the field values that an index definition extracts from a document. The next document reuses its
+// memory.
+type extraction struct {
 	fields   []fieldValues
 	language words.Language
 	score    float64
@@ -66,21 +67,21 @@ type reading struct {
 	bytes  []byte // holds the last strings of fields
 	texts  []words.Text
 	work   *pace.Meter
-	own    pace.Meter // for a reading outside of any index
+	own    pace.Meter // for an extraction outside of any index
 }
 
-// All indexes share the readings, so that a small index has no buffers.
-var readings = sync.Pool{New: func() any { return new(reading) }}
+// All indexes share the extractions, so that a small index has no buffers.
+var extractions = sync.Pool{New: func() any { return new(extraction) }}
 
-func newReading(d *Definition, work *pace.Meter) *reading {
-	r := readings.Get().(*reading)
+func newReading(d *Definition, work *pace.Meter) *extraction {
+	r := extractions.Get().(*extraction)
 	r.fields, r.work = slices.Grow(r.fields[:0], len(d.Fields))[:len(d.Fields)], work
 	r.restart()
 	return r
 }
 
-// release lets go of the document. The reading is used again unless a large document has made it large.
-func (r *reading) release() {
+// release lets go of the document. The extraction is used again unless a large document has made it large.
+func (r *extraction) release() {
 	room := 0
 	for i := range r.fields {
 		room += cap(r.fields[i].strings) + cap(r.fields[i].numbers)/8
@@ -91,11 +92,11 @@ func (r *reading) release() {
 		clear(r.values[:cap(r.values)])
 		clear(r.texts)
 		r.work, r.own = nil, pace.Meter{}
-		readings.Put(r)
+		extractions.Put(r)
 	}
 }
 
-// maxBlock is the size of reading.bytes, unless one string needs more.
+// maxBlock is the size of extraction.bytes, unless one string needs more.
 const maxBlock = 64 << 10
 
 // fieldValues are the values of one field, in the form in which they are indexed.
@@ -114,7 +115,7 @@ func (v *fieldValues) reset() {
 }
 
 // read takes the values of all fields. Its error says why the document does not fit.
-func (r *reading) read(d *Definition, doc Document) error {
+func (r *extraction) read(d *Definition, doc Document) error {
 	if len(r.fields) != len(d.Fields) {
 		r.fields = make([]fieldValues, len(d.Fields))
 	}
@@ -135,10 +136,10 @@ func (r *reading) read(d *Definition, doc Document) error {
 	return nil
 }
 
-func (r *reading) restart() { r.bytes, r.taken = r.bytes[:0], 0 }
+func (r *extraction) restart() { r.bytes, r.taken = r.bytes[:0], 0 }
 
 // take counts a value, and reports whether the document is still small enough.
-func (r *reading) take(text []byte) bool {
+func (r *extraction) take(text []byte) bool {
 	r.taken += valueBytes + len(text)
 	r.work.Spend(1 + len(text)/pace.StepBytes)
 	return r.taken <= maxReading
@@ -147,7 +148,7 @@ func (r *reading) take(text []byte) bool {
 // maxLanguageName is above the length of any spelling of a language.
 const maxLanguageName = 64
 
-func (r *reading) languageOf(d *Definition, doc Document) words.Language {
+func (r *extraction) languageOf(d *Definition, doc Document) words.Language {
 	if v, ok := r.first(doc, d.languagePath); ok && v.Kind == String && len(v.Text) <= maxLanguageName {
 		if language, ok := words.ParseLanguage(string(v.Text)); ok {
 			return language
@@ -157,7 +158,7 @@ func (r *reading) languageOf(d *Definition, doc Document) words.Language {
 }
 
 // appendTexts appends the values of the text fields that are indexed.
-func (r *reading) appendTexts(texts []words.Text, d *Definition) []words.Text {
+func (r *extraction) appendTexts(texts []words.Text, d *Definition) []words.Text {
 	for number, i := range d.texts {
 		for _, text := range r.fields[i].strings {
 			texts = append(texts, words.Text{Field: number, Value: text})
@@ -166,7 +167,7 @@ func (r *reading) appendTexts(texts []words.Text, d *Definition) []words.Text {
 	return texts
 }
 
-func (r *reading) first(doc Document, path int) (Value, bool) {
+func (r *extraction) first(doc Document, path int) (Value, bool) {
 	if path < 0 {
 		return Value{}, false
 	}
@@ -177,7 +178,7 @@ func (r *reading) first(doc Document, path int) (Value, bool) {
 }
 
 // keep copies a text, in small letters unless asIs.
-func (r *reading) keep(text []byte, asIs bool) []byte {
+func (r *extraction) keep(text []byte, asIs bool) []byte {
 	if cap(r.bytes)-len(r.bytes) < len(text) { // earlier strings keep their block
 		r.bytes = make([]byte, 0, max(len(text), min(2*cap(r.bytes), maxBlock), 256))
 	}
@@ -190,7 +191,7 @@ func (r *reading) keep(text []byte, asIs bool) []byte {
 	return r.bytes[start:]
 }
 
-func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldValues) error {
+func (r *extraction) readField(d *Definition, f *Field, doc Document, into *fieldValues) error {
 	into.reset()
 	r.values = doc.Values(f.PathIndex, r.values[:0])
 	values := r.values
@@ -209,7 +210,7 @@ func (r *reading) readField(d *Definition, f *Field, doc Document, into *fieldVa
 	return r.readValues(f, values, into)
 }
 
-func (r *reading) readValues(f *Field, values []Value, into *fieldValues) error {
+func (r *extraction) readValues(f *Field, values []Value, into *fieldValues) error {
 	before := r.taken
 	for i := range values {
 		if v := &values[i]; !r.take(v.Text) {
@@ -232,7 +233,7 @@ func (r *reading) readValues(f *Field, values []Value, into *fieldValues) error 
 
 var boolTexts = [2][]byte{[]byte("false"), []byte("true")}
 
-func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
+func (r *extraction) readValue(f *Field, v *Value, into *fieldValues) error {
 	text := v.Text
 	switch f.Type {
 	case TextField:
@@ -279,7 +280,7 @@ func (r *reading) readValue(f *Field, v *Value, into *fieldValues) error {
 }
 
 // splitTags adds the tags in a text. Spaces around a tag do not count, unless the field has no separator.
-func (r *reading) splitTags(f *Field, text []byte, into *fieldValues) {
+func (r *extraction) splitTags(f *Field, text []byte, into *fieldValues) {
 	for isLast := false; !isLast && r.take(nil); {
 		tag := text
 		if at := bytes.IndexByte(text, f.Separator); at >= 0 && f.Separator != 0 {

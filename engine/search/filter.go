@@ -29,7 +29,7 @@ func (f *indexFilter) bind(d *Definition, position func(path string) int) {
 
 // admit reads a document if the FILTER lets it into the index. The error says why it does not fit. A document for which
 // the FILTER has no value, such as the sum of two words, is not indexed.
-func (r *reading) admit(d *Definition, key []byte, doc Document) (passes bool, err error) {
+func (r *extraction) admit(d *Definition, key []byte, doc Document) (passes bool, err error) {
 	if d.filter != nil {
 		r.restart()
 		ev := expression.Evaluator{Env: &filtered{key: key, doc: doc, r: r}, Use: expression.InIndex}
@@ -47,7 +47,7 @@ func (r *reading) admit(d *Definition, key []byte, doc Document) (passes bool, e
 type filtered struct {
 	key        []byte
 	doc        Document
-	r          *reading
+	r          *extraction
 	properties []property // each is read once, however often it is named
 }
 

@@ -38,7 +38,7 @@ func (r *Request) Matches(key []byte, doc Document) (bool, error) {
 }
 
 type matcher struct {
-	reading
+	extraction
 	def   *Definition
 	words *words.Search
 	err   error

@@ -262,7 +262,8 @@ func (w *world) distances(t *testing.T, r *Request, keys []string) map[string]fl
 	p, err := newProbe(f, asked)
 	for _, key := range keys {
 		var values fieldValues
-		if err := cmp.Or(err, new(reading).readField(w.def, f, document{w.def, w.objects[key]}, &values)); err != nil {
+		doc := document{w.def, w.objects[key]}
+		if err := cmp.Or(err, new(extraction).readField(w.def, f, doc, &values)); err != nil {
 			t.Fatal(err)
 		}
 		if d := p.distanceTo(values.numbers); len(values.numbers) > 0 && (!asked.IsRange || d <= asked.Radius) {

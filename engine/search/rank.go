@@ -25,7 +25,7 @@ type ranking struct {
 	size   int
 	hits   []rankedHit // once there are size of them, a heap with the worst at 0
 	prefix []byte      // of the least keys of all pages, if keys decide the order
-	loaded reading
+	loaded extraction
 	loose  Field // the field of SORTBY, as it is read from documents
 
 	loadedBytes, longest int64 // of the sort values that were read from documents

@@ -16,8 +16,8 @@ const (
 	maxQueryNumbers = 1 << 22 // of all vectors in one query
 )
 
-// yield is a clause of the query whose distance has a name.
-type yield struct {
+// distanceAlias is a vector clause whose distance the reply returns under a name (AS or $YIELD_DISTANCE_AS).
+type distanceAlias struct {
 	node *query.Node
 	// A range gives its distance to a document that matches it and all that it is a part of. The whole query is known
 	// to match, so these are left: the alternatives and optional parts above it. Below a "not" it gives none.
@@ -26,7 +26,7 @@ type yield struct {
 }
 
 // noteVectors notes the clauses of vectors in n and below it, and the names of their distances.
-func (p *requestParser) noteVectors(n *query.Node, y yield) error {
+func (p *requestParser) noteVectors(n *query.Node, y distanceAlias) error {
 	if n.Kind == query.Vector {
 		p.clauses = append(p.clauses, n)
 		if name := n.Nearest.As; name != "" || !n.Nearest.IsRange {
@@ -39,7 +39,7 @@ func (p *requestParser) noteVectors(n *query.Node, y yield) error {
 				return fmt.Errorf("A query is limited to %d names of distances", maxDistances)
 			}
 			p.Distances = append(p.Distances, name)
-			p.yields = append(p.yields, yield{n, slices.Clone(y.conditions), y.isNegated})
+			p.yields = append(p.yields, distanceAlias{n, slices.Clone(y.conditions), y.isNegated})
 		}
 	}
 	y.isNegated = y.isNegated || n.Kind == query.Not

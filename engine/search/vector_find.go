@@ -64,9 +64,9 @@ type measurer struct {
 	parts  int
 	probes map[*query.Node]*probe // none for a field without vectors
 
-	reading reading
-	values  fieldValues
-	found   []vectors.Found
+	extraction extraction
+	values     fieldValues
+	found      []vectors.Found
 }
 
 // prepareVectors checks and reads the vectors of the query.
@@ -179,8 +179,8 @@ func (s *searcher) measure(p *probe, doc uint32) float64 {
 		s.fail(errNoDocuments)
 		return 0
 	}
-	m.reading.restart()
-	s.fail(m.reading.readField(s.x.def, p.field, content, &m.values)) // the same values have been indexed
+	m.extraction.restart()
+	s.fail(m.extraction.readField(s.x.def, p.field, content, &m.values)) // the same values have been indexed
 	if !s.spend(s.stepsToMeasure(len(m.values.numbers))) {
 		return 0
 	}
@@ -216,7 +216,7 @@ func narrowByDistances(r *Request, searchers []*searcher) {
 }
 
 // findYielding returns those of the documents that were found to which a clause gives its distance.
-func (s *searcher) findYielding(y yield) selection {
+func (s *searcher) findYielding(y distanceAlias) selection {
 	docs := s.newSelection()
 	if !y.isNegated {
 		docs.or(s.found)

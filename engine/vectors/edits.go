@@ -18,12 +18,12 @@ var editsTable = crc32.MakeTable(crc32.Castagnoli)
 
 // edits are what Work has chosen. Applying them compares no vectors, and only writes numbers to places.
 //
-// As bytes: version, after, isReset, tidy, the four lists of slots, the changes, and a checksum of all that.
+// As bytes: version, after, isReset, compaction, the four lists of slots, the changes, and a checksum of all that.
 type edits struct {
-	after   uint64 // the stamp of the index before
-	isReset bool   // drop all links; the other fields are empty
-	tidy    tidying
-	starts  []uint32
+	after      uint64 // the stamp of the index before
+	isReset    bool   // drop all links; the other fields are empty
+	compaction compaction
+	starts     []uint32
 
 	linked, doomed, freed []uint32 // each in rising order
 
@@ -49,7 +49,7 @@ func nextChange(r *indexReader, links []uint32) (layer int, slot uint32, keep in
 func (e *edits) encode() []byte {
 	b := make([]byte, 0, 64+len(e.changes)+4*(len(e.starts)+len(e.linked)+len(e.doomed)+len(e.freed)))
 	b = binary.LittleEndian.AppendUint64(append(b, editsVersion), e.after)
-	b = appendTidying(appendFlag(b, e.isReset), e.tidy)
+	b = appendCompaction(appendFlag(b, e.isReset), e.compaction)
 	for _, slots := range [...][]uint32{e.starts, e.linked, e.doomed, e.freed} {
 		b = appendSlots(b, slots)
 	}
@@ -66,7 +66,7 @@ func decodeEdits(b []byte) (*edits, error) {
 		return nil, fmt.Errorf("edits have the unknown version %d", b[0])
 	}
 	r := readerOf(b[1:end])
-	e := &edits{after: r.uint64(), isReset: r.flag(), tidy: r.tidying()}
+	e := &edits{after: r.uint64(), isReset: r.flag(), compaction: r.compaction()}
 	e.starts, e.linked, e.doomed, e.freed = r.slots(), r.slots(), r.slots(), r.slots()
 	if e.changes = r.Rest; r.Failed {
 		return nil, errors.New("edits are damaged")
@@ -101,7 +101,7 @@ func (x *Index) Apply(encoded []byte) error {
 	for _, slot := range e.doomed {
 		x.doomed.add(slot)
 	}
-	x.starts, x.tidy = e.starts, e.tidy
+	x.starts, x.compaction = e.starts, e.compaction
 	x.finish(e, encoded)
 	return nil
 }
@@ -115,7 +115,7 @@ func (x *Index) finish(e *edits, encoded []byte) {
 		x.free(slot)
 	}
 	if x.doomed.count == 0 {
-		x.tidy = tidying{}
+		x.compaction = compaction{}
 	}
 	if x.linked.count == 0 && x.used.count == x.Len() && x.Len() < x.options.LinkFrom {
 		x.isLinking = false

@@ -55,7 +55,7 @@ func TestReplicasStayEqual(t *testing.T) {
 			if err := errors.Join(leader.Apply(e), replica.Apply(e), leader.Check()); err != nil {
 				t.Fatalf("round %d: %v", round, err)
 			}
-			if stages[leader.tidy.stage] = true; linked > 0 && leader.linked.count == 0 {
+			if stages[leader.compaction.stage] = true; linked > 0 && leader.linked.count == 0 {
 				resets++
 			}
 		}
@@ -91,8 +91,8 @@ func TestEditsOfAFormerLeaderAreStale(t *testing.T) {
 	}
 }
 
-// tidyingIndex returns a small index with vectors in all states.
-func tidyingIndex(t testing.TB) *Index {
+// compactingIndex returns a small index with vectors in all states.
+func compactingIndex(t testing.TB) *Index {
 	g := newGroups(10, 2, 3, 1)
 	x := NewIndex(IndexOptions{StoreOptions: StoreOptions{Dim: 3}, M: 2, LinkFrom: 4})
 	mustAdd(t, x, g.centres[0])
@@ -101,7 +101,7 @@ func tidyingIndex(t testing.TB) *Index {
 	for _, slot := range []uint32{0, 3, 9} {
 		x.Remove(slot)
 	}
-	for x.tidy.stage != mending {
+	for x.compaction.stage != mending {
 		x.Work(Limits{})
 	}
 	g.fill(t, x, 4).Remove(21)
@@ -144,7 +144,7 @@ func trySnapshot(t testing.TB, b []byte) {
 }
 
 func TestDamagedEditsAndSnapshots(t *testing.T) {
-	x := tidyingIndex(t)
+	x := compactingIndex(t)
 	e, snapshot := x.Clone().Work(Limits{}), x.AppendTo(nil)
 	flipped := func(b []byte, i int) []byte {
 		b = slices.Clone(b)
@@ -166,7 +166,7 @@ func TestDamagedEditsAndSnapshots(t *testing.T) {
 }
 
 func FuzzApply(f *testing.F) {
-	x := tidyingIndex(f)
+	x := compactingIndex(f)
 	for _, vectors := range []int{1, 32} {
 		e := x.Clone().Work(Limits{Vectors: vectors})
 		f.Add(e[:len(e)-4])
@@ -175,6 +175,6 @@ func FuzzApply(f *testing.F) {
 }
 
 func FuzzDecodeIndex(f *testing.F) {
-	f.Add(tidyingIndex(f).AppendTo(nil))
+	f.Add(compactingIndex(f).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) { trySnapshot(t, b) })
 }

@@ -18,7 +18,7 @@ const (
 	maxM          = 4096
 	maxWidth      = 128 // of a list, so an M above 64 means 64
 	maxStarts     = 32
-	maxSlots      = 1 << 31 // see item
+	maxSlots      = 1 << 31 // see beamItem
 )
 
 // ErrFull is the error of an Index that has no slot left.
@@ -66,16 +66,16 @@ type Index struct {
 	used    slotSet // not free
 	live    slotSet // used, and not removed
 	linked  slotSet // used, and not waiting
-	doomed  slotSet // linked and removed, and freed by the present round of tidying
+	doomed  slotSet // linked and removed, and freed by the present round of compaction
 	removed int     // how many are linked and not live
 	lowFree uint32  // no slot below is free; no part of the state
 
-	isLinking bool // the index has links, or is to get them
-	layers    [layers]lists
-	starts    []uint32 // the linked vectors of the highest levels, the highest first; never changed in place
-	tidy      tidying
-	edits     uint64
-	stamp     uint64 // stands for all edits so far
+	isLinking  bool // the index has links, or is to get them
+	layers     [layers]lists
+	starts     []uint32 // the linked vectors of the highest levels, the highest first; never changed in place
+	compaction compaction
+	edits      uint64
+	stamp      uint64 // stands for all edits so far
 }
 
 // NewIndex returns an empty Index. The options must pass Check.

@@ -28,7 +28,7 @@ func (x *Index) Encode(b []byte, flush func([]byte) []byte) []byte {
 	for _, n := range [...]uint64{uint64(o.LinkFrom), x.edits, x.stamp} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	b = appendSlots(appendTidying(appendFlag(b, x.isLinking), x.tidy), x.starts)
+	b = appendSlots(appendCompaction(appendFlag(b, x.isLinking), x.compaction), x.starts)
 	for first := uint32(0); first < x.slots; first += 64 {
 		for _, set := range x.sets() {
 			b = binary.LittleEndian.AppendUint64(b, set.word(first))
@@ -80,7 +80,7 @@ func (r *indexReader) index() (x *Index, err error) {
 	}
 	x = NewIndex(o)
 	x.effort, x.slots, x.edits, x.stamp = int(effort), slots, r.uint64(), r.uint64()
-	x.isLinking, x.tidy, x.starts = r.flag(), r.tidying(), r.slots()
+	x.isLinking, x.compaction, x.starts = r.flag(), r.compaction(), r.slots()
 	var reached uint32 // all links lead below
 	for first := uint32(0); first < slots && !r.Failed; first += 64 {
 		reached = max(reached, x.decodeSlots(r, first))
@@ -172,7 +172,7 @@ func appendFlag(b []byte, flag bool) []byte {
 	return append(b, 0)
 }
 
-func appendTidying(b []byte, t tidying) []byte {
+func appendCompaction(b []byte, t compaction) []byte {
 	return binary.LittleEndian.AppendUint32(append(b, byte(t.stage)), t.next)
 }
 
@@ -220,8 +220,8 @@ func (r *indexReader) flag() bool {
 	return b == 1
 }
 
-func (r *indexReader) tidying() tidying {
-	t := tidying{tidyStage(r.byte()), r.uint32()}
+func (r *indexReader) compaction() compaction {
+	t := compaction{compactionStage(r.byte()), r.uint32()}
 	r.Failed = r.Failed || t.stage > freeing
 	return t
 }

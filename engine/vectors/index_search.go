@@ -28,7 +28,7 @@ type Search struct {
 
 // searcher has the memory of a search.
 type searcher struct {
-	walker
+	graphSearch
 	search Search
 	subset Bitmap
 }
@@ -127,7 +127,7 @@ func (r *searcher) find(found []Found) []Found {
 	beam := r.beam
 	if len(beam) > s.Count && x.options.Metric == Cosine {
 		limit := beam[s.Count-1].distance() + r.query.head.scale
-		if n := slices.IndexFunc(beam, func(it item) bool { return it.distance() > limit }); n >= 0 {
+		if n := slices.IndexFunc(beam, func(it beamItem) bool { return it.distance() > limit }); n >= 0 {
 			beam = beam[:n]
 		}
 	}

@@ -342,7 +342,7 @@ func TestEqualVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		if found, _ := searchFor(t, x, g.centres[1], usual); found[9].Distance > 1e-3 {
-			t.Fatalf("at %+v the equal vectors are lost: %v", x.tidy, found)
+			t.Fatalf("at %+v the equal vectors are lost: %v", x.compaction, found)
 		}
 	}
 	check()

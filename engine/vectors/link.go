@@ -17,13 +17,13 @@ const (
 
 // linker chooses links. It changes the lists of its index, and notes each change in edits.
 type linker struct {
-	walker
+	graphSearch
 	own     Query
 	edits   edits
 	changes int // in edits
 
-	near   [levels][]item // what survey has found
-	rivals []item         // for the places of a list
+	near   [levels][]beamItem // what survey has found
+	rivals []beamItem         // for the places of a list
 	// The candidates of choose that are left, their distances to the vector, and those to the last choice.
 	left         []uint32
 	toOwn, toNew []float32
@@ -110,14 +110,14 @@ func (l *linker) descend(slot uint32, size, low, high int) (found int) {
 		}
 		l.note(slot, level, l.beam)
 		found = len(l.near[level])
-		isInBeam := func(it item) bool { return it&^followed <= l.beam[len(l.beam)-1] }
+		isInBeam := func(it beamItem) bool { return it&^followed <= l.beam[len(l.beam)-1] }
 		l.note(slot, level, slices.DeleteFunc(l.rivals, isInBeam))
 	}
 	return found
 }
 
 // note adds those of found to near that a slot may get links to on a level.
-func (l *linker) note(slot uint32, level int, found []item) {
+func (l *linker) note(slot uint32, level int, found []beamItem) {
 	for _, it := range found {
 		if other := it.slot(); other != slot && (level == 0 || isOn(level, other)) && l.x.mayLeadTo(other) {
 			l.near[level] = append(l.near[level], it&^followed)
@@ -222,7 +222,7 @@ func (l *linker) addLink(level int, from, to uint32) bool {
 }
 
 // rank returns slots in the order of their distances from a vector.
-func (l *linker) rank(from uint32, slots []uint32) []item {
+func (l *linker) rank(from uint32, slots []uint32) []beamItem {
 	l.rivals = l.rivals[:0]
 	for i, distance := range l.distancesFrom(from, slots) {
 		l.rivals = append(l.rivals, newItem(distance, slots[i]))
@@ -241,7 +241,7 @@ func (l *linker) distancesFrom(from uint32, slots []uint32) []float32 {
 
 // choose appends up to most candidates to chosen that lie in different directions from a vector: the nearest, and each
 // further one that is not clearly nearer to one of those than to the vector. The candidates are in order.
-func (l *linker) choose(level int, chosen []uint32, candidates []item, most int) []uint32 {
+func (l *linker) choose(level int, chosen []uint32, candidates []beamItem, most int) []uint32 {
 	l.left, l.toOwn = resized(l.left, len(candidates)), resized(l.toOwn, len(candidates))
 	left, toOwn, share := l.left, l.toOwn, float32(1)
 	if level == 0 && l.x.options.Metric != IP { // whose distances have no zero

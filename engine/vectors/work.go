@@ -12,7 +12,7 @@ const (
 	changesPerVector = 20      // changed lists
 	workPerVector    = 2 << 20 // work, in the unit of a Meter
 	freedPerVector   = 4       // freed slots
-	passedPerVector  = 256     // slots that tidying looks at
+	passedPerVector  = 256     // slots that compaction looks at
 )
 
 // Limits bound one call of Work, and so the time to apply its edits.
@@ -26,14 +26,14 @@ type Limits struct {
 func (x *Index) NeedsWork() bool { return x.Pending() > 0 }
 
 // Pending returns the number of vectors that Work has yet to link or to free. A few removed vectors, up to an eighth
-// of all, do not count: they stay until a round of tidying pays.
+// of all, do not count: they stay until a round of compaction pays.
 func (x *Index) Pending() int {
 	switch {
 	case !x.isLinking:
 		return 0
 	case x.needsReset():
 		return x.used.count
-	case x.needsTidying():
+	case x.needsCompaction():
 		return x.used.count - x.linked.count + x.removed
 	}
 	return x.used.count - x.linked.count
@@ -45,13 +45,13 @@ func (x *Index) needsReset() bool {
 	return x.linked.count > 0 && (2*x.Len() < x.options.LinkFrom || x.removed > 3*(x.linked.count-x.removed))
 }
 
-func (x *Index) needsTidying() bool { return x.doomed.count > 0 || 8*x.removed > x.linked.count }
+func (x *Index) needsCompaction() bool { return x.doomed.count > 0 || 8*x.removed > x.linked.count }
 
 // worker chooses edits, and makes each change to its index at once, as the next choice builds on it.
 type worker struct {
 	linker
 	vectors int // Limits.Vectors
-	passed  int // slots that tidying has looked at
+	passed  int // slots that compaction has looked at
 }
 
 var spareWorkers = sync.Pool{New: func() any { return new(worker) }}
@@ -82,15 +82,15 @@ func (w *worker) run() {
 	if x.used.count-x.Len() > x.removed {
 		w.freeAll(func(slot uint32) uint64 { return x.used.word(slot) &^ x.live.word(slot) &^ x.linked.word(slot) })
 	}
-	if x.needsTidying() {
-		w.tidy()
+	if x.needsCompaction() {
+		w.compact()
 	}
 	// An index that has become small before it got links only frees its slots.
 	if x.linked.count > 0 || x.Len() >= x.options.LinkFrom {
 		w.linkWaiting()
 	}
 	slices.Sort(w.edits.freed)
-	w.edits.starts, w.edits.tidy = x.starts, x.tidy
+	w.edits.starts, w.edits.compaction = x.starts, x.compaction
 }
 
 // hasUsed reports whether the call has used so many halves of its limits.

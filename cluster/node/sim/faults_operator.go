@@ -68,7 +68,7 @@ func (p *proc) recover() bool {
 		return &stopped{machine: p.machines[group]}
 	}
 	p.keeps(true)
-	n, left, err := cluster.OpenRemains(cfg)
+	n, left, err := cluster.OpenSurvivor(cfg)
 	if err == nil {
 		if err = n.Recover(); err == nil {
 			err = n.Close()
@@ -157,7 +157,7 @@ func (p *proc) recoverInMemory(then func()) {
 	}
 	p.post(func() {
 		p.keeps(true)
-		p.node.RecoverInMemory(func(left cluster.Remains, err error) {
+		p.node.RecoverInMemory(func(left cluster.SurvivorState, err error) {
 			p.w.trace.add(p.i, "recover", "last %d, %d uncertain: %v", left.Last, left.Uncertain, err)
 			if err != nil {
 				p.after(100*time.Millisecond, func() { p.recoverInMemory(then) })

@@ -26,6 +26,6 @@
 //
 // # The same on all nodes
 //
-// Lower has a table of its own (capitals.go). That of package unicode grows with the versions of Go, so two nodes
-// could differ in what they take for one word.
+// Lower has a table of its own (lowercase_table.go). That of package unicode grows with the versions of Go, so two
+// nodes could differ in what they take for one word.
 package query

@@ -73,10 +73,10 @@ var inCluster = []Mistake{
 			if u.first != h.fragment.first ||`},
 	}},
 	{"parts-unknown-as-failed", true, "failed with: the write was not applied|reported as not applied", []change{
-		{"cluster", "large.Failed", `if lacking &&`, `if`},
+		{"cluster", "largeProposal.Failed", `if lacking &&`, `if`},
 	}},
 	{"parts-not-in-snapshot", true, `entry \d+ is \(term|applies entry|the state of node`, []change{
-		{"cluster", "frozen.WriteTo", `for _, u := range s.unfinished {`,
+		{"cluster", "groupSnapshot.WriteTo", `for _, u := range s.unfinished {`,
 			`for _, u := range s.unfinished { u.data = nil`},
 	}},
 	{"parts-dropped-by-clock", true, `entry \d+ is \(term|applies entry|QUARANTINED`, []change{
@@ -144,7 +144,7 @@ var inCluster = []Mistake{
 
 	// The weaker modes
 	{"everysec-ahead", false, "everysec loses a second", []change{
-		{"cluster", "writer.isAhead", `return w.cfg.Sync == EverySec &&`, `return false &&`},
+		{"cluster", "writer.isSyncOverdue", `return w.cfg.Sync == EverySec &&`, `return false &&`},
 	}},
 	{"memory-votes-kept", false, "liveness|is well, and does not answer", []change{
 		{"cluster", "group.hasToYield", `if !g.n.cfg.InMemory ||`, `if true ||`},

@@ -7,6 +7,6 @@ var inPreference = []Mistake{
 			`v != pf.id.Number && pf.priorityOf(v) >= pf.priority`},
 	}},
 	{"priority-loses-to-old-choice", true, "C24: the highest priority", []change{
-		{"cluster", "preference.startOver", `c.setbacks, c.chosenUntil = nil, 0`, `c.setbacks = nil`},
+		{"cluster", "preference.startOver", `c.backoffs, c.chosenUntil = nil, 0`, `c.backoffs = nil`},
 	}},
 }

@@ -2,19 +2,19 @@ package vectors
 
 import "slices"
 
-// tidying says how far a round of tidying is. A round frees the vectors that were removed when it began. It is state,
-// so that a new leader goes on with it. Each stage is one pass over the slots, in many edits.
-type tidying struct {
-	stage tidyStage
+// compaction is the progress of a compaction round, which frees the vectors that had been removed when it began. The
+// progress is replicated, so a new leader resumes the round. Each stage is one pass over the slots, in many edits.
+type compaction struct {
+	stage compactionStage
 	next  uint32 // slot
 }
 
-type tidyStage uint8
+type compactionStage uint8
 
 const (
-	dooming  tidyStage = iota // removed vectors become doomed, and no new link leads to them
-	mending                   // links are led around the doomed, whose own lists show the way
-	emptying                  // nothing leads to the doomed any more, except their own lists, which are emptied
+	dooming  compactionStage = iota // removed vectors become doomed, and no new link leads to them
+	mending                         // links are led around the doomed, whose own lists show the way
+	emptying                        // nothing leads to the doomed any more, except their own lists, which are emptied
 	freeing
 )
 
@@ -22,13 +22,13 @@ func (x *Index) removedWord(slot uint32) uint64 { return x.linked.word(slot) &^ 
 
 func (x *Index) survivorWord(slot uint32) uint64 { return x.linked.word(slot) &^ x.doomed.word(slot) }
 
-// tidy does a slice of a round, with half of the limits: the other half is for waiting vectors.
-func (w *worker) tidy() {
+// compact does a slice of a round, with half of the limits: the other half is for waiting vectors.
+func (w *worker) compact() {
 	x := w.x
 	if x.doomed.count == 0 {
-		x.tidy = tidying{}
+		x.compaction = compaction{}
 	}
-	switch x.tidy.stage {
+	switch x.compaction.stage {
 	case dooming:
 		if w.pass(func(slot uint32) uint64 { return x.removedWord(slot) &^ x.doomed.word(slot) }, w.doom) {
 			w.chooseStarts()
@@ -49,7 +49,7 @@ func (w *worker) tidy() {
 
 // pass goes on with a stage, for the slots that word has, and reports whether the stage is over.
 func (w *worker) pass(word func(slot uint32) uint64, do func(slot uint32)) bool {
-	t := &w.x.tidy
+	t := &w.x.compaction
 	for slot := range slotsIn(t.next, w.x.slots, word) {
 		do(slot)
 		if w.passed++; w.passed >= w.vectors*passedPerVector || w.hasUsed(1) {
@@ -57,7 +57,7 @@ func (w *worker) pass(word func(slot uint32) uint64, do func(slot uint32)) bool 
 			return false
 		}
 	}
-	*t = tidying{stage: t.stage + 1}
+	*t = compaction{stage: t.stage + 1}
 	return true
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine/search/words"
 )
 
-// marking is what HIGHLIGHT and SUMMARIZE have asked for.
-type marking struct {
+// highlighting holds the HIGHLIGHT and SUMMARIZE options of a request.
+type highlighting struct {
 	forAll words.Style            // from options without FIELDS
 	styles map[string]words.Style // from options with FIELDS
 	named  []string               // the keys of styles, in the order of the request
@@ -56,10 +56,10 @@ func (p *requestParser) parseStyle(option string) (err error) {
 	if err != nil {
 		return errors.New("Bad arguments for " + option)
 	}
-	if p.marking == nil {
-		p.marking = &marking{styles: map[string]words.Style{}}
+	if p.highlighting == nil {
+		p.highlighting = &highlighting{styles: map[string]words.Style{}}
 	}
-	m := p.marking
+	m := p.highlighting
 	if len(names) == 0 {
 		m.forAll = overlay(m.forAll, style)
 	}
@@ -86,9 +86,9 @@ func overlay(s, top words.Style) words.Style {
 
 // prepareMarking finds the fields to mark: among those of RETURN, or else those of FIELDS, or else all.
 func (p *requestParser) prepareMarking() error {
-	m, d := p.marking, p.Definition
+	m, d := p.highlighting, p.Definition
 	if m == nil || p.NoContent {
-		p.marking = nil
+		p.highlighting = nil
 		return nil
 	}
 	candidates := slices.Clone(p.Return)
@@ -128,18 +128,18 @@ func (p *requestParser) prepareMarking() error {
 }
 
 // Marks reports whether the request has HIGHLIGHT or SUMMARIZE. Only an index of hashes can have them.
-func (r *Request) Marks() bool { return r.marking != nil }
+func (r *Request) Marks() bool { return r.highlighting != nil }
 
 // Mark returns a value of a hit as HIGHLIGHT and SUMMARIZE show it, or the value itself if they leave it alone. name is
 // that of the value in the reply. doc is asked for its language; work is as in Env.
 func (r *Request) Mark(name, value []byte, doc Document, work func(steps int) error) ([]byte, error) {
-	if r.marking == nil {
+	if r.highlighting == nil {
 		return value, nil
 	}
-	f, ok := r.marking.fields[string(name)]
+	f, ok := r.highlighting.fields[string(name)]
 	if !ok {
 		return value, nil
 	}
-	language := new(reading).languageOf(r.Definition, doc)
-	return r.marking.marker.Append([]byte{}, value, f.textNumber, language, f.style, work)
+	language := new(extraction).languageOf(r.Definition, doc)
+	return r.highlighting.marker.Append([]byte{}, value, f.textNumber, language, f.style, work)
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/laurocaetano/foxtail/engine/vectors/kernel"
 )
 
-// item is a vector with its distance to a query. Its bits are the distance, the slot, and whether its links were
-// followed, so that items are in the order of distances, and then of slots.
-type item uint64
+// beamItem is a vector with its distance to a query. Its bits hold the distance, the slot, and whether its links were
+// followed, so that items sort by distance, and then by slot.
+type beamItem uint64
 
-const followed item = 1
+const followed beamItem = 1
 
-func newItem(distance float32, slot uint32) item {
+func newItem(distance float32, slot uint32) beamItem {
 	b := math.Float32bits(distance)
-	return item(b^(uint32(int32(b)>>31)|1<<31))<<32 | item(slot)<<1
+	return beamItem(b^(uint32(int32(b)>>31)|1<<31))<<32 | beamItem(slot)<<1
 }
 
-func (it item) slot() uint32 { return uint32(it) >> 1 }
+func (it beamItem) slot() uint32 { return uint32(it) >> 1 }
 
-func (it item) distance() float32 {
+func (it beamItem) distance() float32 {
 	b := uint32(it >> 32)
 	return math.Float32frombits(b ^ (uint32(int32(^b)>>31) | 1<<31))
 }
@@ -37,32 +37,32 @@ const (
 	stepBytes = 400
 )
 
-// walker follows links toward a query. Its memory serves one walk after another.
+// graphSearch is a beam search that follows the graph's links toward a query. Successive searches reuse its memory.
 //
 // The graph has levels as in HNSW, with three differences. The level of a vector is a function of its slot. A walk has
 // no single entry that could be removed: it compares all of Index.starts. And one beam serves all levels, so that no
 // vector is compared twice; the upper levels follow only its first few.
-type walker struct {
+type graphSearch struct {
 	x     *Index
 	query *Query
 	meter Meter
 
-	beam []item // the nearest so far, in order
-	size int    // of a full beam
+	beam []beamItem // the nearest so far, in order
+	size int        // of a full beam
 
 	seen      []uint64 // a bit for each slot
 	visited   []uint32 // the slots in seen
 	compared  int      // how many of visited
 	distances []float32
-	items     []item
+	items     []beamItem
 
-	work         int  // in the unit of a Meter, since the walker got its query
+	work         int  // in the unit of a Meter, since the search got its query
 	isEnded      bool // by meter
 	avoidsDoomed bool
 }
 
-// begin empties the walker, and gives it a beam of a size.
-func (w *walker) begin(size int) {
+// begin empties the search, and gives it a beam of a size.
+func (w *graphSearch) begin(size int) {
 	w.forget()
 	if words := int(w.x.slots/64) + 1; len(w.seen) < words {
 		w.seen = make([]uint64, words+words/4)
@@ -71,7 +71,7 @@ func (w *walker) begin(size int) {
 }
 
 // start begins a walk for the size nearest vectors, and returns the highest level whose links are of use.
-func (w *walker) start(size int) (level int) {
+func (w *graphSearch) start(size int) (level int) {
 	w.begin(size)
 	starts := w.x.starts
 	if len(starts) == 0 {
@@ -83,7 +83,7 @@ func (w *walker) start(size int) (level int) {
 }
 
 // forget empties seen, in a time that depends on the last walk and not on the index.
-func (w *walker) forget() {
+func (w *graphSearch) forget() {
 	for _, slot := range w.visited {
 		w.seen[slot/64] = 0
 	}
@@ -91,7 +91,7 @@ func (w *walker) forget() {
 }
 
 // visit notes those of slots for the next compare that the walk has not seen. It has no branch to mispredict.
-func (w *walker) visit(slots []uint32) {
+func (w *graphSearch) visit(slots []uint32) {
 	n, seen := len(w.visited), w.seen
 	visited := slices.Grow(w.visited, len(slots))[:n+len(slots)]
 	for _, slot := range slots {
@@ -104,7 +104,7 @@ func (w *walker) visit(slots []uint32) {
 }
 
 // skip marks a slot as seen without comparing it, and reports whether it was new. Nothing may wait for compare.
-func (w *walker) skip(slot uint32) bool {
+func (w *graphSearch) skip(slot uint32) bool {
 	w.visit([]uint32{slot})
 	isNew := len(w.visited) > w.compared
 	w.compared = len(w.visited)
@@ -112,14 +112,14 @@ func (w *walker) skip(slot uint32) bool {
 }
 
 // compare puts what was visited into the beam, as far as it is near enough, and returns the first place that changed.
-func (w *walker) compare() (changed int) {
+func (w *graphSearch) compare() (changed int) {
 	slots := w.visited[w.compared:]
 	w.compared = len(w.visited)
 	w.distances, w.items = resized(w.distances, len(slots)), resized(w.items, len(slots))
 	w.x.store.Distances(w.query, slots, w.distances)
 	w.charge(len(slots))
 
-	limit, items, n := item(math.MaxUint64), w.items, 0
+	limit, items, n := beamItem(math.MaxUint64), w.items, 0
 	if len(w.beam) == w.size {
 		limit = w.beam[w.size-1]
 	}
@@ -128,7 +128,7 @@ func (w *walker) compare() (changed int) {
 		items[n] = it
 		n += isBelow(it, limit)
 	}
-	least := item(math.MaxUint64)
+	least := beamItem(math.MaxUint64)
 	for _, it := range items[:n] {
 		if !w.avoidsDoomed || !w.x.doomed.has(it.slot()) {
 			least = min(least, it)
@@ -138,7 +138,7 @@ func (w *walker) compare() (changed int) {
 	return w.placeOf(least)
 }
 
-func (w *walker) charge(vectors int) {
+func (w *graphSearch) charge(vectors int) {
 	work := w.x.stepCost(vectors)
 	w.work += work
 	w.isEnded = w.isEnded || !w.meter.allows(work)
@@ -148,13 +148,13 @@ func (w *walker) charge(vectors int) {
 func (x *Index) stepCost(vectors int) int { return x.store.ScanCost(vectors) + vectors*stepBytes }
 
 // isBelow returns 1 if a is below b, and else 0.
-func isBelow(a, b item) int {
+func isBelow(a, b beamItem) int {
 	_, borrow := bits.Sub64(uint64(a), uint64(b), 0)
 	return int(borrow)
 }
 
 // placeOf returns how many items of the beam are below one.
-func (w *walker) placeOf(it item) (at int) {
+func (w *graphSearch) placeOf(it beamItem) (at int) {
 	beam := w.beam
 	if len(beam) == 0 {
 		return 0
@@ -166,13 +166,13 @@ func (w *walker) placeOf(it item) (at int) {
 }
 
 // insert puts an item into the beam, unless that is full of nearer ones.
-func (w *walker) insert(it item) {
+func (w *graphSearch) insert(it beamItem) {
 	if len(w.beam) < w.size {
 		w.beam = append(w.beam, math.MaxUint64)
 	}
 	beam := w.beam
 	if len(beam) <= shortBeam {
-		before := item(0)
+		before := beamItem(0)
 		for i, old := range beam {
 			beam[i], before = min(max(before, it), old), old
 		}
@@ -184,7 +184,7 @@ func (w *walker) insert(it item) {
 }
 
 // walk follows links of a level until it has followed those of the first width vectors of the beam.
-func (w *walker) walk(level, width int) {
+func (w *graphSearch) walk(level, width int) {
 	lists := &w.x.layers[level]
 	for i := range w.beam {
 		w.beam[i] &^= followed
