@@ -100,7 +100,7 @@ var inCluster = []Mistake{
 	{"ack-before-sync", true, `raft log corrupted, truncated, or lost|is lost|two leaders|` +
 		`continued without its entries|` +
 		`entry \d+ is \(term|others have skipped|does not start|takes the place of a lost one`, []change{
-		{"cluster", "writer.persist", `StartWrite(w.updates, sync)`, `StartAppend(w.updates, false)`},
+		{"cluster", "writer.persist", `StartWrite(w.updates, sync)`, `StartWrite(w.updates, false)`},
 		{"cluster", "writer.finish", `w.appended(err, w.write.Syncs())`, `w.appended(err, true)`},
 	}},
 	{"sync-error-ignored", false, "goes on after a failed sync", []change{
