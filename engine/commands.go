@@ -1,10 +1,12 @@
 package engine
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
 	"github.com/laurocaetano/foxtail/engine/internal/glob"
 	"github.com/laurocaetano/foxtail/engine/internal/longdouble"
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 )
 
 // The command table, replies and errors.
@@ -57,22 +59,22 @@ type Spread = core.Spread
 type DBSpec = core.DBSpec
 
 // Doc is what commands.txt says about a command.
-type Doc = core.Doc
+type Doc = cmddocs.Doc
 
 // Note explains one option of a command, or one form of a language that its arguments use.
-type Note = core.Note
+type Note = cmddocs.Note
 
 // Docs lists all entries in the order of commands.txt.
-func Docs() []*Doc { return core.Docs() }
+func Docs() []*Doc { return cmddocs.All() }
 
 // DocOf returns the entry of "set" or "config|get", nil if there is none.
-func DocOf(name string) *Doc { return core.DocOf(name) }
+func DocOf(name string) *Doc { return cmddocs.Find(name) }
 
 // ReplyHelp lists the usable subcommands of a command.
-func ReplyHelp(r Reply, name []byte) { core.ReplyHelp(r, name) }
+func ReplyHelp(r Reply, name []byte) { cmddocs.ReplyHelp(r, name) }
 
 // Help returns what commands.txt says about a command, for a terminal: CONFIG GET is two words.
-func Help(words []string) string { return core.Help(words) }
+func Help(words []string) string { return cmddocs.Help(words) }
 
 // Arg is one argument of a command, as COMMAND DOCS describes it.
 type Arg = cmdsyntax.Arg
@@ -159,7 +161,7 @@ type Error = core.Error
 type Reply = core.Reply
 
 // BigNumber replies an integer of any size: a bulk string in RESP2, and where r knows no other form.
-func BigNumber(r Reply, decimal string) { core.BigNumber(r, decimal) }
+func BigNumber(r Reply, decimal string) { replies.BigNumber(r, decimal) }
 
 // Decimal replies with a finite number that may have more digits than a double.
 func Decimal(r Reply, digits string) { longdouble.ReplyDigits(r, digits) }

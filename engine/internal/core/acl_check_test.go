@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 )
 
 func applyAs(t *testing.T, e *Engine, user string, words ...string) string {
@@ -27,7 +29,7 @@ func applyAs(t *testing.T, e *Engine, user string, words ...string) string {
 
 // errorSink keeps the last error that was answered.
 type errorSink struct {
-	discard
+	replies.Discarder
 	err string
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
@@ -63,7 +64,7 @@ type derivation struct {
 // derive returns requests for a row: plain ones, or some with options and many repetitions. Each comes as a sequence of
 // candidates, of which the command may refuse some.
 func (z sizes) derive(row *Command, rng *rand.Rand, withOptions bool) iter.Seq[iter.Seq[[][]byte]] {
-	doc := DocOf(row.Name)
+	doc := cmddocs.Find(row.Name)
 	keys := everyType
 	if key, has := largeKeys[doc.Group]; has || len(row.Keys) == 0 || row.Flags&CatScripting != 0 {
 		keys = []string{key}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 )
 
 // threadCPU returns the CPU time of the current thread, which does not grow while other processes run.
@@ -181,7 +183,7 @@ func (p *probe) finish() {
 
 // clientReply takes a reply as a connection does: it copies the bytes, up to a limit. It keeps only the first error.
 type clientReply struct {
-	discard
+	replies.Discarder
 	buffer []byte
 	copied int
 	err    Error

@@ -3,29 +3,31 @@ package core
 import (
 	"math"
 
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
 
 // servedReply holds the reply to a blocked call that may take many elements. The entry cannot be suspended while a
 // reply to another client is incomplete, so the client gets this one when the call has ended.
-type servedReply struct{ keptReply }
+type servedReply struct{ replies.Recorder }
 
 func newServedReply() *servedReply {
-	return &servedReply{keptReply{Reply: Discard, proto: 3, most: math.MaxInt}}
+	return &servedReply{replies.Recorder{Reply: Discard, Protocol: 3, BytesMax: math.MaxInt}}
 }
 
 // mayTakeMany reports whether a blocked call gets its reply through a servedReply.
-func mayTakeMany(call *blockedCall, rec Record, found bool, level int) bool {
+func mayTakeMany(call *blocking.Call, rec Record, found bool, level int) bool {
 	if !found || value.Len(rec) <= ShortRead {
 		return false
 	}
 	// With several streams in a reply, playTo could not give it the form of RESP2. From level 5 on, a long
 	// stream comes once (isServedOnce).
-	return call.kind != value.TypeNone && (call.kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
+	return call.Kind != value.TypeNone && (call.Kind != value.TypeStream || level >= 5 || namesKeysOnce(call))
 }
 
-func namesKeysOnce(call *blockedCall) bool {
-	return len(call.args)-ParseBlockedRead(call.args).KeysAt == 2*len(call.keys)
+func namesKeysOnce(call *blocking.Call) bool {
+	return len(call.Args)-ParseBlockedRead(call.Args).KeysAt == 2*len(call.Keys)
 }
 
 // playTo hands the reply to its client.
@@ -33,9 +35,9 @@ func (r *servedReply) playTo(client Reply) {
 	switch {
 	case client == Discard:
 	case client.Proto() == 3:
-		playReply(r.kept, client)
+		replies.Play(r.Recorded, client)
 	default:
-		playReply(r.kept, streamsInRESP2{client})
+		replies.Play(r.Recorded, streamsInRESP2{client})
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/blocking"
 )
 
 // crowd is an engine with clients of several processes, whose late answers it
@@ -480,10 +482,13 @@ func FuzzRestoreBlocked(f *testing.F) {
 	s := c.e.Snapshot()
 	var waits, waiters []byte
 	waits = append(waits, waitsVersion, 2, 2, 1, 0, 2, 0)
-	s.blocked.byID.Scan(func(w *blockedCall) bool { waiters = w.append(waiters, false); return true })
+	s.blocked.calls.Scan(func(w *blocking.Call) bool {
+		waiters = appendBlockedCall(waiters, w, false)
+		return true
+	})
 	f.Add(waits, waiters)
 	var again []byte
-	s.blocked.byID.Scan(func(w *blockedCall) bool { again = w.append(again, true); return true })
+	s.blocked.calls.Scan(func(w *blocking.Call) bool { again = appendBlockedCall(again, w, true); return true })
 	f.Add(append([]byte{waitsVersionAgain}, waits[1:]...), again)
 	f.Add([]byte{waitsVersion, 1, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, waits, waiters []byte) {

@@ -3,6 +3,8 @@ package core
 import (
 	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/locktokens"
 )
 
 // Flags are a command's properties, named as COMMAND INFO names them.
@@ -171,7 +173,7 @@ type Command struct {
 	level int
 
 	// lockOf is as Engine.ConcernsLock; nil: it never does.
-	lockOf func(l *locks, args [][]byte) bool
+	lockOf func(given *locktokens.Set, args [][]byte) bool
 
 	// source is the number of the argument that is a Lua script; 0: none is.
 	source int

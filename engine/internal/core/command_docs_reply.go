@@ -1,15 +1,26 @@
 package core
 
 import (
+	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 	"github.com/laurocaetano/foxtail/engine/internal/cmdsyntax"
 )
 
+// HandleHelp is the handler of the subcommand HELP of any command. A script can store the reply, so old levels keep
+// their texts.
+func HandleHelp(c *Call) {
+	if c.e.entry.level < 5 {
+		cmddocs.ReplyHelpOfLevel4(c, c.Args[0])
+		return
+	}
+	cmddocs.ReplyHelp(c, c.Args[0])
+}
+
 // Doc is the command's entry in commands.txt.
-func (c *Command) Doc() *Doc {
-	if d := docs().byName[c.Name]; d != nil {
+func (c *Command) Doc() *cmddocs.Doc {
+	if d := cmddocs.Find(c.Name); d != nil {
 		return d
 	}
-	return &Doc{}
+	return &cmddocs.Doc{}
 }
 
 // ReplyDocs replies one pair of COMMAND DOCS: the full name, then its map.
@@ -19,7 +30,7 @@ func (c *Command) ReplyDocs(r Reply) {
 	if d.DeprecatedSince != "" {
 		flags = append(flags, "deprecated")
 	}
-	if d.Internal || d.system {
+	if cmddocs.IsSystem(d) {
 		flags = append(flags, "syscmd")
 	}
 	var history, args, sub any

@@ -9,7 +9,7 @@
 //	snapshot*.go, rdb.go                   write and restore the whole state, and write RDB files
 //	level.go, legacy_errors.go             list what each feature level changes, and keep older error texts
 //	call*.go                               everything that a command handler may use
-//	command*.go, keyspec.go, table.go      rows of the command table, and COMMAND DOCS from commands.txt
+//	command*.go, keyspec.go, table.go      rows of the command table, and the replies of COMMAND
 //	cmd_*.go                               commands on any key, scripts, locks and search
 //	acl*.go                                users and permission checks
 //	slots.go, partition.go, shard_*.go     hash slots, and the placement, moves, merging and repair of shards
@@ -123,8 +123,3 @@
 //   - E5 An element goes to the call that has been blocked longest, but never to one of a
 //     process that may be dead (blocked_origin.go).
 package core
-
-//go:generate go run ../treegen
-//treegen:tree blockedTree *blockedCall
-//treegen:tree blockedKeyTree blockedOnKey
-//treegen:tree lockTree givenLock

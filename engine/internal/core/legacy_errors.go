@@ -45,8 +45,8 @@ var rewordings = []rewording{
 		"ERR Profiles of queries are not answered yet: use FT.SEARCH"},
 }
 
-// atLevel returns the error in the words of a feature level.
-func (e Error) atLevel(level int) Error {
+// errorAtLevel returns an error in the words of a feature level.
+func errorAtLevel(e Error, level int) Error {
 	if rest, ok := strings.CutPrefix(string(e), noIndexStart); ok && level < 5 {
 		return Error(strings.TrimSuffix(rest, string(noIndexEnd)))
 	}
@@ -66,7 +66,7 @@ func (e Error) atLevel(level int) Error {
 // written against version 0.4 may use a Call as a Reply.
 func (c Call) Err(e Error) {
 	if c.e != nil {
-		e = e.atLevel(c.e.entry.level)
+		e = errorAtLevel(e, c.e.entry.level)
 	}
 	c.Reply.Err(e)
 }

@@ -34,8 +34,8 @@ func TestOldLevelsKeepTheirErrorTexts(t *testing.T) {
 				t.Errorf("level %d: got %q, want %q", level, reply.out, start+want)
 			}
 		}
-		if quoting := Error("NOGROUP No such key " + r.now); quoting.atLevel(1) != quoting {
-			t.Errorf("an error that only quotes the text was changed: %s", quoting.atLevel(1))
+		if quoting := Error("NOGROUP No such key " + r.now); errorAtLevel(quoting, 1) != quoting {
+			t.Errorf("an error that only quotes the text was changed: %s", errorAtLevel(quoting, 1))
 		}
 	}
 	for level, want := range map[int]string{4: "not answered yet", 5: "not supported"} {

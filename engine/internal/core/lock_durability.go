@@ -1,5 +1,7 @@
 package core
 
+import "github.com/laurocaetano/foxtail/engine/internal/locktokens"
+
 // What others rely on must not get lost with the power, whatever appendfsync says: who holds a lock, and until when. So
 // a batch that gives, extends or releases one is synced (ConcernsLock, BatchWriter.Sync). But a lock may also be given
 // by an entry that does not say so: when another one's time is over, or by a script. Then OnPromise tells the sessions,
@@ -44,7 +46,7 @@ func (c *Call) promise() {
 
 // SyncIfLock holds the reply back until the entry is on disk, if key was a lock with this token.
 func (c *Call) SyncIfLock(key, token []byte) {
-	if c.e.locks.isGiven(key, token) {
+	if isGiven(&c.e.locks.given, key, token) {
 		c.promise()
 	}
 }
@@ -59,25 +61,28 @@ func (p *lockDurability) again() {
 // ConcernsLock reports whether a command gives, extends or releases a lock, as far as its arguments and this state show
 // it.
 func (e *Engine) ConcernsLock(cmd *Command, args [][]byte) bool {
-	return cmd.lockOf != nil && (e.locks.given.Exists() || cmd.Flags&Blocking != 0) && cmd.lockOf(&e.locks, args)
+	return cmd.lockOf != nil && (e.locks.given.WasUsed() || cmd.Flags&Blocking != 0) &&
+		cmd.lockOf(&e.locks.given, args)
 }
 
 // ConcernsLockIf marks a command that may acquire, extend or release a lock. If of returns true for the arguments, the
 // reply waits until the entry is on disk.
-func (c *Command) ConcernsLockIf(of func(l *locks, args [][]byte) bool) *Command {
+func (c *Command) ConcernsLockIf(of func(given *locktokens.Set, args [][]byte) bool) *Command {
 	c.lockOf = of
 	return c
 }
 
-func locksAlways(*locks, [][]byte) bool { return true }
+func locksAlways(*locktokens.Set, [][]byte) bool { return true }
 
 // LocksLast is the argument of ConcernsLockIf for a command whose last argument may be a lock's token.
-func LocksLast(l *locks, args [][]byte) bool { return l.isGiven(args[1], args[len(args)-1]) }
+func LocksLast(given *locktokens.Set, args [][]byte) bool {
+	return isGiven(given, args[1], args[len(args)-1])
+}
 
 // LocksIfEqual is the argument of ConcernsLockIf for a command with the condition IFEQ.
-func LocksIfEqual(l *locks, args [][]byte) bool {
+func LocksIfEqual(given *locktokens.Set, args [][]byte) bool {
 	for i := 2; i+1 < len(args); i++ {
-		if EqualFold(args[i], "ifeq") && l.isGiven(args[1], args[i+1]) {
+		if EqualFold(args[i], "ifeq") && isGiven(given, args[1], args[i+1]) {
 			return true
 		}
 	}

@@ -1,6 +1,10 @@
 package core
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
+)
 
 // transactionReplyMax is how many bytes of its reply a transaction may hold back while it can still be undone.
 const transactionReplyMax = 64 << 20
@@ -58,7 +62,7 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 	defer saved.release()
 	defer func() { m.guarded, m.retained = false, 0 }()
 	m.refused, m.guarded = false, true
-	held := keptReply{Reply: Discard, proto: reply.Proto(), most: transactionReplyMax}
+	held := replies.Recorder{Reply: Discard, Protocol: reply.Proto(), BytesMax: transactionReplyMax}
 	to := Reply(&held)
 	if reply == Discard {
 		to = Discard
@@ -77,10 +81,10 @@ func (t transaction) runGuarded(reply Reply) (kept bool) {
 		reply.Err(errDiscarded + errNoRoom)
 		return false
 	}
-	if held.tooLong {
+	if held.TooLong {
 		reply.Err(errReplyDropped)
 	} else {
-		playReply(held.kept, reply)
+		replies.Play(held.Recorded, reply)
 	}
 	return true
 }

@@ -1,61 +1,12 @@
 package core
 
-// Error is an error reply: the code, a space, the text ("WRONGTYPE Operation
-// against a key ..."). Command errors are replies, never Go errors, and are
-// the same on every replica.
-type Error string
+import "github.com/laurocaetano/foxtail/engine/internal/replies"
 
-// Reply writes a reply to a client. The elements of an aggregate follow the call with its
-// size. Bytes are copied before a method returns. Not safe for concurrent use.
-type Reply interface {
-	// Proto is the client's protocol version, 2 or 3, for the few replies that differ by
-	// more than their encoding. State must never depend on it.
-	Proto() int
+// Error is an error reply: the code, a space, the text ("WRONGTYPE Operation against a key ...").
+type Error = replies.Error
 
-	OK()
-	Null()      // absent value: $-1 or _
-	NullArray() // absent array: *-1 or _
-	Status(s string)
-	Err(e Error)
-	Int(n int64)
-	Double(f float64) // RESP2: bulk string of the shortest round-trip form
-	Bool(b bool)      // RESP2: 1 or 0
-	Bulk(b []byte)
-	BulkString(s string)
-	Verbatim(format string, b []byte) // format: three letters, "txt"
-	Array(n int)
-	Map(n int) // n pairs; RESP2: array of 2n
-	Set(n int)
-	Push(n int)
-}
-
-// BigNumber replies an integer of any size: a bulk string in RESP2, and where r knows no other form.
-func BigNumber(r Reply, decimal string) {
-	if w, ok := r.(interface{ BigNumber(decimal string) }); ok {
-		w.BigNumber(decimal)
-	} else {
-		r.BulkString(decimal)
-	}
-}
+// Reply writes a reply to a client.
+type Reply = replies.Reply
 
 // Discard is for replies that no client of this node waits for.
-var Discard Reply = discard{}
-
-type discard struct{}
-
-func (discard) Proto() int              { return 2 }
-func (discard) OK()                     {}
-func (discard) Null()                   {}
-func (discard) NullArray()              {}
-func (discard) Status(string)           {}
-func (discard) Err(Error)               {}
-func (discard) Int(int64)               {}
-func (discard) Double(float64)          {}
-func (discard) Bool(bool)               {}
-func (discard) Bulk([]byte)             {}
-func (discard) BulkString(string)       {}
-func (discard) Verbatim(string, []byte) {}
-func (discard) Array(int)               {}
-func (discard) Map(int)                 {}
-func (discard) Set(int)                 {}
-func (discard) Push(int)                {}
+var Discard = replies.Discard

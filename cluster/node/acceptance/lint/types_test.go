@@ -33,7 +33,7 @@ const packageLinesMax = 8000
 var largePackages = map[string]int{
 	"cluster":              16600,
 	"cluster/node/sim":     10200,
-	"engine/internal/core": 24040,
+	"engine/internal/core": 23250,
 	"engine/lua":           9700,
 	"engine/value":         14300,
 	"resp":                 20650,

@@ -50,7 +50,7 @@ const matchedByStatus = "it hangs up at once"
 
 // textsOutsideGo are the other files with text for users.
 var textsOutsideGo = []string{
-	"engine/internal/core/commands.txt", "cluster/node/web/console.html", "cluster/deploy/alerts.yaml",
+	"engine/internal/cmddocs/commands.txt", "cluster/node/web/console.html", "cluster/deploy/alerts.yaml",
 	"cluster/deploy/dashboard.json",
 }
 

@@ -23,7 +23,7 @@ var groupTitles = map[string]string{
 func title(d *engine.Doc) string { return strings.ToUpper(strings.ReplaceAll(d.Name, "|", " ")) }
 
 func TestCommandsPage(t *testing.T) {
-	p := newPage("Commands", "engine/internal/core/commands.txt")
+	p := newPage("Commands", "engine/internal/cmddocs/commands.txt")
 	p.block("This page lists every command with its syntax and options. `foxtail help COMMAND` prints the same " +
 		"text. A command that is not on this page is not supported.")
 	p.block("In a syntax line, `[x]` is optional, `<x | y>` is a choice, and `x [x ...]` means one or more. " +
@@ -122,7 +122,7 @@ func TestSearchOptionsAreDocumented(t *testing.T) {
 		for _, e := range words {
 			if word := keyword.FindString(literal(e)); word != "" {
 				if found++; !regexp.MustCompile(`\b` + word + `\b`).MatchString(help) {
-					t.Errorf("%s reads the option %s, which engine/internal/core/commands.txt lacks", path, word)
+					t.Errorf("%s reads the option %s, which engine/internal/cmddocs/commands.txt lacks", path, word)
 				}
 			}
 		}

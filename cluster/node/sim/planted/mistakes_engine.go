@@ -85,7 +85,7 @@ var inEngine = []Mistake{
 		{core, "locks.pack", `if l.last == 0 {`, `if true {`},
 	}},
 	{"evicts-locks", false, "ms left", []change{
-		{core, "locks.has", `if !l.given.Exists() || l.given.Len() == 0 {`, `if true {`},
+		{core, "locks.has", `if !l.given.WasUsed() || l.given.Len() == 0 {`, `if true {`},
 	}},
 
 	// The state

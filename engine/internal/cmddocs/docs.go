@@ -1,4 +1,4 @@
-package core
+package cmddocs
 
 import (
 	"cmp"
@@ -48,6 +48,9 @@ var noteHeadings = map[string]string{
 // IsUnsupported reports whether the command is known only to refuse it with an explanation.
 func (d *Doc) IsUnsupported() bool { return strings.HasPrefix(d.Summary, "Not supported") }
 
+// IsSystem reports whether COMMAND DOCS shows the flag syscmd for a command.
+func IsSystem(d *Doc) bool { return d.Internal || d.system }
+
 // IsForUsers reports whether lists of usable commands include the command.
 func (d *Doc) IsForUsers() bool { return !d.Internal && !d.IsUnsupported() }
 
@@ -61,11 +64,11 @@ type docSet struct {
 // docs reads commands.txt when it is called first: a node starts without it.
 var docs = sync.OnceValue(func() *docSet { return readDocs(docsText) })
 
-// Docs lists all entries in the order of commands.txt.
-func Docs() []*Doc { return docs().list }
+// All lists all entries in the order of commands.txt.
+func All() []*Doc { return docs().list }
 
-// DocOf returns the entry of "set" or "config|get", nil if there is none.
-func DocOf(name string) *Doc { return docs().byName[name] }
+// Find returns the entry of "set" or "config|get", nil if there is none.
+func Find(name string) *Doc { return docs().byName[name] }
 
 func readDocs(text string) *docSet {
 	s := &docSet{byName: map[string]*Doc{}, terms: map[string]string{}}

@@ -1,10 +1,12 @@
-package core
+package cmddocs
 
 import (
 	_ "embed"
 	"fmt"
 	"strings"
 	"sync"
+
+	"github.com/laurocaetano/foxtail/engine/internal/replies"
 )
 
 //go:embed help_level4.txt
@@ -12,23 +14,17 @@ var helpLevel4Text string
 
 var helpLevel4 = sync.OnceValue(func() *docSet { return readDocs(helpLevel4Text) })
 
-// HandleHelp is the handler of the subcommand HELP of any command. A script can store the reply, so old levels keep
-// their texts.
-func HandleHelp(c *Call) {
-	if c.e.entry.level < 5 {
-		helpLevel4().replyHelp(c, c.Args[0])
-		return
-	}
-	ReplyHelp(c, c.Args[0])
-}
-
 // ReplyHelp lists the usable subcommands of a command.
-func ReplyHelp(r Reply, name []byte) { docs().replyHelp(r, name) }
+func ReplyHelp(r replies.Reply, name []byte) { docs().replyHelp(r, name) }
 
-func (s *docSet) replyHelp(r Reply, name []byte) {
+// ReplyHelpOfLevel4 is ReplyHelp with the texts of feature level 4.
+func ReplyHelpOfLevel4(r replies.Reply, name []byte) { helpLevel4().replyHelp(r, name) }
+
+func (s *docSet) replyHelp(r replies.Reply, name []byte) {
 	lines := []string{strings.ToUpper(string(name)) + " has these subcommands:"}
+	wanted := strings.ToLower(string(name))
 	for _, d := range s.list {
-		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && d.IsForUsers() && EqualFold(name, parent) {
+		if parent, _, isSub := strings.Cut(d.Name, "|"); isSub && d.IsForUsers() && parent == wanted {
 			_, syntax, _ := strings.Cut(d.Syntax, " ")
 			lines = append(lines, wrap(syntax, "", "        ")...)
 			lines = append(lines, wrap(d.Summary, "    ", "    ")...)
@@ -47,7 +43,7 @@ func Help(words []string) string {
 	if name == "commands" {
 		return listCommands()
 	}
-	d := DocOf(name)
+	d := Find(name)
 	if d == nil {
 		return ""
 	}
@@ -71,7 +67,7 @@ func Help(words []string) string {
 	if d.ReplacedBy != "" {
 		fact(d.DeprecatedSince, "Deprecated: use "+d.ReplacedBy)
 	}
-	for _, sub := range Docs() {
+	for _, sub := range All() {
 		if strings.HasPrefix(sub.Name, name+"|") && sub.IsForUsers() {
 			lines = append(lines, wrap(sub.Syntax, "    ", "            ")...)
 		}
@@ -96,7 +92,7 @@ func listCommands() string {
 	const unsupported = "not supported"
 	var groups []string
 	names := map[string]string{}
-	for _, d := range Docs() {
+	for _, d := range All() {
 		switch {
 		case strings.Contains(d.Name, "|") || d.Internal:
 		case d.IsUnsupported():

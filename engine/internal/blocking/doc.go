@@ -1,0 +1,9 @@
+// Package blocking indexes the calls that wait for data, such as BLPOP: by ID, by key in the order of arrival, and by
+// time. Package core decides when a call is served, and runs its command.
+//
+// An Index is not safe for concurrent use, but another goroutine may read the result of Freeze while the Index changes.
+package blocking
+
+//go:generate go run ../treegen
+//treegen:tree callTree *Call
+//treegen:tree keyTree callOnKey

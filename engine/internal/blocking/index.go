@@ -1,0 +1,188 @@
+package blocking
+
+import "bytes"
+
+// Index holds blocked calls. The zero value is empty. OnKey, EachKey, ScanDeadlines, FirstDeadline and FirstAgain
+// require that a call was added before.
+type Index struct {
+	count int
+	bytes int // of all calls
+
+	byID       callTree
+	byKey      keyTree
+	byDeadline callTree // the calls with DeadlineMs
+	byAgain    callTree // the calls with AgainMs
+}
+
+type callOnKey struct {
+	db   int
+	key  []byte
+	turn uint64
+	call *Call // nil in a pivot
+}
+
+func lessID(a, b *Call) bool { return a.ID < b.ID }
+
+func lessDeadline(a, b *Call) bool {
+	if a.DeadlineMs != b.DeadlineMs {
+		return a.DeadlineMs < b.DeadlineMs
+	}
+	return a.ID < b.ID
+}
+
+func lessAgain(a, b *Call) bool {
+	if a.AgainMs != b.AgainMs {
+		return a.AgainMs < b.AgainMs
+	}
+	return a.ID < b.ID
+}
+
+func lessKey(a, b callOnKey) bool {
+	if a.db != b.db {
+		return a.db < b.db
+	}
+	if c := bytes.Compare(a.key, b.key); c != 0 {
+		return c < 0
+	}
+	return a.turn < b.turn
+}
+
+// Len returns the number of calls.
+func (x *Index) Len() int { return x.count }
+
+// Bytes returns the accounted memory of all calls.
+func (x *Index) Bytes() int { return x.bytes }
+
+// Add adds a call. REQUIRES: its ID is new.
+func (x *Index) Add(call *Call) {
+	if !x.byID.Exists() {
+		x.byID, x.byKey = newCallTree(lessID), newKeyTree(lessKey)
+		x.byDeadline, x.byAgain = newCallTree(lessDeadline), newCallTree(lessAgain)
+	}
+	x.count++
+	x.bytes += call.size()
+	x.byID.Set(call)
+	for _, key := range call.Keys {
+		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
+	}
+	if call.DeadlineMs != 0 {
+		x.byDeadline.Set(call)
+	}
+	if call.AgainMs != 0 {
+		x.byAgain.Set(call)
+	}
+}
+
+// Remove removes a call. REQUIRES: the Index has the call.
+func (x *Index) Remove(call *Call) {
+	x.count--
+	x.bytes -= call.size()
+	x.byID.Delete(call)
+	for _, key := range call.Keys {
+		x.byKey.Delete(callOnKey{call.DB, key, call.Turn(), call})
+	}
+	if call.DeadlineMs != 0 {
+		x.byDeadline.Delete(call)
+	}
+	if call.AgainMs != 0 {
+		x.byAgain.Delete(call)
+	}
+}
+
+// Replace puts a copy with other times in the place of a call, because a snapshot may be reading the old call.
+func (x *Index) Replace(old, call *Call) {
+	x.byID.Set(call)
+	for _, key := range call.Keys {
+		x.byKey.Set(callOnKey{call.DB, key, call.Turn(), call})
+	}
+	if old.DeadlineMs != 0 {
+		x.byDeadline.Delete(old)
+		x.byDeadline.Set(call)
+	}
+	if old.AgainMs != 0 {
+		x.byAgain.Delete(old)
+		x.byAgain.Set(call)
+	}
+}
+
+// Find returns the call with an ID.
+func (x *Index) Find(id uint64) (*Call, bool) {
+	if !x.byID.Exists() {
+		return nil, false
+	}
+	return x.byID.Get(&Call{ID: id})
+}
+
+// OnKey returns the first call that is blocked on a key and whose Turn is at least from, or nil if there is none.
+func (x *Index) OnKey(db int, key []byte, from uint64) (found *Call) {
+	x.byKey.Ascend(callOnKey{db: db, key: key, turn: from}, func(k callOnKey) bool {
+		if k.db == db && bytes.Equal(k.key, key) {
+			found = k.call
+		}
+		return false
+	})
+	return found
+}
+
+// EachKey calls visit for the keys of a database in order, once for each call that is blocked on the key.
+func (x *Index) EachKey(db int, visit func(key []byte)) {
+	x.byKey.Ascend(callOnKey{db: db}, func(k callOnKey) bool {
+		if k.db == db {
+			visit(k.key)
+		}
+		return k.db == db
+	})
+}
+
+// CountKeys returns the number of keys on which calls are blocked, and how many of those have a call that matches.
+func (x *Index) CountKeys(matches func(*Call) bool) (keys, matching int) {
+	if x.count == 0 {
+		return 0, 0
+	}
+	var last callOnKey
+	counted := false
+	x.byKey.Scan(func(k callOnKey) bool {
+		if last.call == nil || k.db != last.db || !bytes.Equal(k.key, last.key) {
+			keys, counted = keys+1, false
+		}
+		if !counted && matches(k.call) {
+			matching, counted = matching+1, true
+		}
+		last = k
+		return true
+	})
+	return keys, matching
+}
+
+// Scan calls visit for each call in the order of IDs, until visit returns false.
+func (x *Index) Scan(visit func(*Call) bool) { Frozen{x.byID}.Scan(visit) }
+
+// ScanDeadlines is like Scan for the calls that have a deadline, with the earliest first.
+func (x *Index) ScanDeadlines(visit func(*Call) bool) { x.byDeadline.Scan(visit) }
+
+// FirstDeadline returns the call with the lowest DeadlineMs above 0.
+func (x *Index) FirstDeadline() (*Call, bool) { return x.byDeadline.Min() }
+
+// FirstAgain returns the call with the lowest AgainMs above 0.
+func (x *Index) FirstAgain() (*Call, bool) { return x.byAgain.Min() }
+
+// HasAgain reports whether any call has an AgainMs.
+func (x *Index) HasAgain() bool { return x.count > 0 && x.byAgain.Len() > 0 }
+
+// Frozen has the calls of an Index at one moment.
+type Frozen struct{ byID callTree }
+
+// Freeze returns the calls in constant time. Later changes of the Index do not affect the result.
+func (x *Index) Freeze() Frozen {
+	if x.count == 0 {
+		return Frozen{}
+	}
+	return Frozen{x.byID.Copy()}
+}
+
+// Scan calls visit for each call in the order of IDs, until visit returns false.
+func (f Frozen) Scan(visit func(*Call) bool) {
+	if f.byID.Exists() {
+		f.byID.Scan(visit)
+	}
+}

@@ -1,0 +1,68 @@
+package locktokens
+
+// Grant says under which key a token was stored. The lock is held while a string with that key is the token, in
+// whatever database: SWAPDB takes the string to another.
+type Grant struct {
+	Token uint64
+	Key   string
+}
+
+// Set has grants in the order of their tokens. The zero value is empty.
+type Set struct{ grants grantTree }
+
+// Add adds a grant, or replaces the grant with the same token.
+func (s *Set) Add(g Grant) {
+	if !s.grants.Exists() {
+		s.grants = newGrantTree(func(a, b Grant) bool { return a.Token < b.Token })
+	}
+	s.grants.Set(g)
+}
+
+// Remove removes a grant. REQUIRES: the set has the grant.
+func (s *Set) Remove(g Grant) { s.grants.Delete(g) }
+
+// Len returns the number of grants.
+func (s *Set) Len() int {
+	if !s.grants.Exists() {
+		return 0
+	}
+	return s.grants.Len()
+}
+
+// WasUsed reports whether a grant was ever added. It is cheap enough for a check in every SET.
+func (s *Set) WasUsed() bool { return s.grants.Exists() }
+
+// Has reports whether a token was granted for a key.
+func (s *Set) Has(token uint64, key []byte) bool {
+	if !s.grants.Exists() {
+		return false
+	}
+	g, found := s.grants.Get(Grant{Token: token})
+	return found && g.Key == string(key)
+}
+
+// From returns the first grant whose token is at least token, or the zero Grant if there is none.
+func (s *Set) From(token uint64) (first Grant) {
+	if s.grants.Exists() {
+		s.grants.Ascend(Grant{Token: token}, func(g Grant) bool {
+			first = g
+			return false
+		})
+	}
+	return first
+}
+
+// Scan calls visit for each grant in order, until visit returns false.
+func (s *Set) Scan(visit func(Grant) bool) {
+	if s.grants.Exists() {
+		s.grants.Scan(visit)
+	}
+}
+
+// Copy returns, in constant time, a set that later changes of s do not affect.
+func (s *Set) Copy() Set {
+	if !s.grants.Exists() {
+		return Set{}
+	}
+	return Set{s.grants.Copy()}
+}

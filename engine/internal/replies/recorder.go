@@ -1,0 +1,163 @@
+package replies
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+)
+
+// Recorder forwards a reply to the embedded Reply, and records the reply in a form that Play repeats.
+type Recorder struct {
+	Reply
+	Protocol int // the result of Proto
+	BytesMax int // the limit of Recorded
+	Recorded []byte
+	TooLong  bool // the reply has exceeded BytesMax, so Recorded is incomplete
+
+	// OnOverflow is called before the piece that does not fit is forwarded; may be nil. It may replace the whole
+	// struct.
+	OnOverflow func()
+}
+
+// hasRoom reports whether so many more bytes are kept.
+func (r *Recorder) hasRoom(n int) bool {
+	if !r.TooLong && len(r.Recorded)+n > r.BytesMax {
+		if r.TooLong = true; r.OnOverflow != nil {
+			r.OnOverflow()
+		}
+	}
+	return !r.TooLong
+}
+
+// The kinds of a kept reply's pieces. A number follows, or bytes with their length.
+const (
+	keptOK = 1 + iota
+	keptNull
+	keptNullArray
+	keptInt
+	keptDouble
+	keptBool
+	keptArray
+	keptMap
+	keptSet
+	keptPush
+	keptStatus // from here on with bytes
+	keptErr
+	keptBulk
+	keptVerbatim // its format comes first
+	keptBigNumber
+)
+
+func (r *Recorder) number(kind byte, n int64) {
+	if r.hasRoom(0) {
+		r.Recorded = binary.AppendVarint(append(r.Recorded, kind), n)
+	}
+}
+
+func (r *Recorder) bytes(kind byte, format string, b []byte) {
+	if r.hasRoom(len(b)) {
+		r.Recorded = binary.AppendVarint(append(r.Recorded, kind), int64(len(format)+len(b)))
+		r.Recorded = append(append(r.Recorded, format...), b...)
+	}
+}
+
+// IsError reports whether the reply is an error that begins with a code.
+func (r *Recorder) IsError(code string) bool {
+	if len(r.Recorded) == 0 || r.Recorded[0] != keptErr {
+		return false
+	}
+	_, size := binary.Varint(r.Recorded[1:])
+	return bytes.HasPrefix(r.Recorded[1+size:], []byte(code))
+}
+
+// Proto implements Reply: it is the same on all nodes.
+func (r *Recorder) Proto() int { return r.Protocol }
+
+func (r *Recorder) OK()                 { r.number(keptOK, 0); r.Reply.OK() }
+func (r *Recorder) Null()               { r.number(keptNull, 0); r.Reply.Null() }
+func (r *Recorder) NullArray()          { r.number(keptNullArray, 0); r.Reply.NullArray() }
+func (r *Recorder) Int(n int64)         { r.number(keptInt, n); r.Reply.Int(n) }
+func (r *Recorder) Array(n int)         { r.number(keptArray, int64(n)); r.Reply.Array(n) }
+func (r *Recorder) Map(n int)           { r.number(keptMap, int64(n)); r.Reply.Map(n) }
+func (r *Recorder) Set(n int)           { r.number(keptSet, int64(n)); r.Reply.Set(n) }
+func (r *Recorder) Push(n int)          { r.number(keptPush, int64(n)); r.Reply.Push(n) }
+func (r *Recorder) Status(s string)     { r.bytes(keptStatus, "", []byte(s)); r.Reply.Status(s) }
+func (r *Recorder) Err(e Error)         { r.bytes(keptErr, "", []byte(e)); r.Reply.Err(e) }
+func (r *Recorder) Bulk(b []byte)       { r.bytes(keptBulk, "", b); r.Reply.Bulk(b) }
+func (r *Recorder) BulkString(s string) { r.bytes(keptBulk, "", []byte(s)); r.Reply.BulkString(s) }
+func (r *Recorder) Double(f float64) {
+	r.number(keptDouble, int64(math.Float64bits(f)))
+	r.Reply.Double(f)
+}
+
+func (r *Recorder) Bool(b bool) {
+	n := int64(0)
+	if b {
+		n = 1
+	}
+	r.number(keptBool, n)
+	r.Reply.Bool(b)
+}
+
+func (r *Recorder) Verbatim(format string, b []byte) {
+	r.bytes(keptVerbatim, format, b)
+	r.Reply.Verbatim(format, b)
+}
+
+// BigNumber is as in the function of this name.
+func (r *Recorder) BigNumber(decimal string) {
+	r.bytes(keptBigNumber, "", []byte(decimal))
+	BigNumber(r.Reply, decimal)
+}
+
+// CommandDone tells the other reply that a command of a transaction has ended.
+func (r *Recorder) CommandDone() {
+	if counter, counts := r.Reply.(interface{ CommandDone() }); counts {
+		counter.CommandDone()
+	}
+}
+
+// Play repeats a reply that a Recorder has recorded.
+func Play(kept []byte, r Reply) {
+	for len(kept) > 0 {
+		kind := kept[0]
+		n, size := binary.Varint(kept[1:])
+		kept = kept[1+size:]
+		var b []byte
+		if kind >= keptStatus {
+			b, kept = kept[:n], kept[n:]
+		}
+		switch kind {
+		case keptOK:
+			r.OK()
+		case keptNull:
+			r.Null()
+		case keptNullArray:
+			r.NullArray()
+		case keptInt:
+			r.Int(n)
+		case keptDouble:
+			r.Double(math.Float64frombits(uint64(n)))
+		case keptBool:
+			r.Bool(n != 0)
+		case keptArray:
+			r.Array(int(n))
+		case keptMap:
+			r.Map(int(n))
+		case keptSet:
+			r.Set(int(n))
+		case keptPush:
+			r.Push(int(n))
+		case keptStatus:
+			r.Status(string(b))
+		case keptErr:
+			r.Err(Error(b))
+		case keptBulk:
+			r.Bulk(b)
+		case keptVerbatim:
+			r.Verbatim(string(b[:3]), b[3:])
+		case keptBigNumber:
+			BigNumber(r, string(b))
+		}
+	}
+}
