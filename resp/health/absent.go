@@ -38,6 +38,9 @@ const emptyNode = "without its data"
 // reporting them.
 const closesAtOnce = "it hangs up at once"
 
+// noReply is the problem that package cluster reports for a node that stays silent.
+const noReply = "it does not reply"
+
 // causes are tried in this order. The last one fits all.
 var causes = []cause{
 	{"connection refused", Ended, nil},
@@ -137,7 +140,7 @@ func inClause(why string) string {
 	switch why {
 	case "timed out":
 		return "connections to it time out"
-	case "it does not reply":
+	case noReply:
 		return why + ": its process may hang, or the network drops packets"
 	}
 	return why
