@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // Nodes answer each other's questions with lists of texts. A text with several values is a record: each value is a text
@@ -47,7 +49,7 @@ func encodeRecord(r record) string {
 
 // decodeRecord reports whether a text is such a record. If it is not, r may be filled in part.
 func decodeRecord(text string, r record) bool {
-	texts, err := splitTexts(text)
+	texts, err := splitTexts([]byte(text))
 	for i, v := range r.values() {
 		if rest, ok := v.(*[]string); ok {
 			*rest = texts[i:]
@@ -80,14 +82,13 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 }
 
 // splitTexts decodes what appendText has encoded.
-func splitTexts(s string) (texts []string, err error) {
-	for len(s) > 0 {
-		size, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
-		if n <= 0 || size > uint64(len(s)-n) {
-			return nil, errNotWhole
-		}
-		texts = append(texts, s[n:n+int(size)])
-		s = s[n+int(size):]
+func splitTexts(data []byte) (texts []string, err error) {
+	in := binread.Reader{Rest: data}
+	for in.Left() > 0 {
+		texts = append(texts, in.Text())
+	}
+	if in.Failed {
+		return nil, errNotWhole
 	}
 	return texts, nil
 }

@@ -3,6 +3,8 @@ package pubsub
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 // AppendMessage encodes a message for the subscribers on other nodes: kind, length
@@ -35,10 +37,9 @@ func DecodeMessage(data []byte) (k Kind, channel, message []byte, err error) {
 	if len(data) == 0 || Kind(data[0]) >= Pattern {
 		return 0, nil, nil, errors.New("message of an unknown kind")
 	}
-	size, n := binary.Uvarint(data[1:])
-	if n <= 0 || size > uint64(len(data)-1-n) {
+	in := binread.Reader{Rest: data[1:]}
+	if channel = in.Bytes(); in.Failed {
 		return 0, nil, nil, errors.New("message without a whole channel name")
 	}
-	rest := data[1+n:]
-	return Kind(data[0]), rest[:size], rest[size:], nil
+	return Kind(data[0]), channel, in.Rest, nil
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"time"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
 )
 
 var errTruncated = errors.New("relay: the frame is truncated")
@@ -51,12 +53,12 @@ func (f *frame) append(b []byte) []byte {
 }
 
 func (f *frame) decode(b []byte) (records []byte, err error) {
+	in := binread.Reader{Rest: b}
 	for _, field := range f.fields() {
-		v, n := binary.Uvarint(b)
-		if n <= 0 {
-			return nil, errTruncated
-		}
-		*field, b = v, b[n:]
+		*field = in.Uvarint()
+	}
+	if b = in.Rest; in.Failed {
+		return nil, errTruncated
 	}
 	if f.kind > kindCopy {
 		return nil, nil
@@ -76,14 +78,12 @@ func duration(micros uint64) time.Duration { return time.Duration(micros) * time
 
 // eachRecord calls f for the messages whose position is higher than after, and returns the last position.
 func eachRecord(records []byte, after uint64, f func(message []byte)) (position uint64, isWhole bool) {
-	for len(records) > 0 {
-		step, i := binary.Uvarint(records)
-		size, j := binary.Uvarint(records[max(i, 0):])
-		if i <= 0 || j <= 0 || size > uint64(len(records)-i-j) {
+	in := binread.Reader{Rest: records}
+	for len(in.Rest) > 0 {
+		step, message := in.Uvarint(), in.Bytes()
+		if in.Failed {
 			return position, false
 		}
-		message := records[i+j:][:size]
-		records = records[i+j+len(message):]
 		if position += step; position > after {
 			f(message)
 		}
