@@ -3,13 +3,32 @@ package value
 // lzfExpand decompresses in and appends the result to out. It fails if that exceeds the capacity of out, all of which
 // it may overwrite: copying a fixed number of bytes is faster than copying just enough.
 func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
-	op, reported := len(out), len(out)
+	op := len(out)
 	out = out[:cap(out)]
-	for ip := 0; ip < len(in); {
-		if op-reported >= rdbPieceBytes {
-			work.did((op - reported) / lzfBytesPerStep)
-			reported = op
+	for {
+		read, end, ok := lzfDecode(out, op, op+rdbPieceBytes, in, len(in))
+		if !ok {
+			return nil, false
 		}
+		work.did((end - op) / lzfBytesPerStep)
+		if in, op = in[read:], end; len(in) == 0 {
+			return out[:op], true
+		}
+	}
+}
+
+// The most bytes that one run of LZF, which is literals or a back reference, takes and produces.
+const (
+	lzfRunInputMax  = 1 + lzfLit
+	lzfRunOutputMax = 2 + 7 + 255
+)
+
+// lzfDecode decodes whole runs from in to out[op:], until the input position reaches inStop or the output position
+// reaches outStop, and returns both positions. out[:op] is the earlier output. lzfDecode may overwrite all of out[op:].
+// It fails for a run that is corrupt, or exceeds in or out. REQUIRES: inStop <= len(in).
+func lzfDecode(out []byte, op, outStop int, in []byte, inStop int) (inEnd, outEnd int, ok bool) {
+	ip := 0
+	for ip < inStop && op < outStop {
 		ctrl := int(in[ip])
 		if ip++; ctrl < lzfLit { // ctrl+1 literals
 			n := ctrl + 1
@@ -20,7 +39,7 @@ func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
 			case ip+n <= len(in) && op+n <= len(out):
 				copy(out[op:], in[ip:ip+n])
 			default:
-				return nil, false
+				return 0, 0, false
 			}
 			ip, op = ip+n, op+n
 			continue
@@ -31,11 +50,11 @@ func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
 			ip++
 		}
 		if ip >= len(in) {
-			return nil, false
+			return 0, 0, false
 		}
 		from := op - (ctrl&31)<<8 - int(in[ip]) - 1
 		if ip++; from < 0 || op+n > len(out) {
-			return nil, false
+			return 0, 0, false
 		}
 		if n <= 16 && from+n <= op && op+16 <= len(out) {
 			copy16(out, op, out, from)
@@ -46,8 +65,7 @@ func lzfExpand(out, in []byte, work RDBWork) (_ []byte, ok bool) {
 			op += copy(out[op:end], out[from:op])
 		}
 	}
-	work.did((op - reported) / lzfBytesPerStep)
-	return out[:op], true
+	return ip, op, true
 }
 
 func copy16(dst []byte, to int, src []byte, from int) {

@@ -61,40 +61,26 @@ func (s openedString) expand(do func(offset int, piece []byte)) bool {
 		return false
 	}
 	end := d.Left() - int(s.packedSize)
-	var out []byte
-	offset := 0 // of out in the string
+	const full = lzfWindow + rdbPieceBytes
+	out := make([]byte, min(size, full+lzfRunOutputMax))
+	offset, used := 0, 0 // out[:used] begins at offset in the string
 	for d.Left() > end {
 		d.Advance()
-		if out = d.appendLZFRun(out); d.Failed || offset+len(out) > size {
+		inStop := d.Left() - end
+		if len(d.Rest) < d.Left() { // a run must not cross the end of the input that is in memory
+			inStop = min(inStop, len(d.Rest)-lzfRunInputMax)
+		}
+		read, written, ok := lzfDecode(out[:min(len(out), size-offset)], used, full, d.Rest, inStop)
+		if !ok {
 			return false
 		}
-		if done := len(out) - lzfWindow; done >= rdbPieceBytes {
+		if d.Rest, used = d.Rest[read:], written; used >= full {
+			done := used - lzfWindow
 			do(offset, out[:done])
-			offset, out = offset+done, append(out[:0], out[done:]...)
+			offset, used = offset+done, copy(out, out[done:used])
 			d.did(done / lzfBytesPerStep)
 		}
 	}
-	do(offset, out)
-	return d.did(len(out)/lzfBytesPerStep) && d.Left() == end && offset+len(out) == size
-}
-
-// appendLZFRun decodes one run of literals or one back reference.
-func (d *rdbReader) appendLZFRun(out []byte) []byte {
-	control := int(d.Byte())
-	if control < lzfLit {
-		return append(out, d.Take(uint64(control+1))...)
-	}
-	n := control>>5 + 2
-	if n == 7+2 {
-		n += int(d.Byte())
-	}
-	from := len(out) - (control&31)<<8 - int(d.Byte()) - 1
-	if from < 0 {
-		d.Fail()
-		return out
-	}
-	for end := len(out) + n; len(out) < end; { // a reference may overlap its own output, which then repeats
-		out = append(out, out[from:min(len(out), from+end-len(out))]...)
-	}
-	return out
+	do(offset, out[:used])
+	return d.did(used/lzfBytesPerStep) && d.Left() == end && offset+used == size
 }
