@@ -22,7 +22,7 @@ type QuarantinedLog struct {
 	Moving bool   `json:"moving,omitempty"` // not all files are there yet
 }
 
-// quarantineFile lists the histories that were set aside.
+// quarantineFile lists the quarantined logs.
 const (
 	quarantineFile  = "histories"
 	quarantineMagic = "foxtail history "
@@ -51,7 +51,7 @@ func (st *store) saveQuarantinedLogs() error {
 	return writeNote(st.cfg.FS, filepath.Join(st.cfg.Dir, quarantineFile), quarantineMagic, *st.quarantinedLogs)
 }
 
-// loadQuarantinedLogs reads what was set aside, and first moves the files that a former process has not moved.
+// loadQuarantinedLogs reads the list of quarantined logs, and first moves any files that an earlier run has not moved.
 func (st *store) loadQuarantinedLogs() error {
 	name := filepath.Join(st.cfg.Dir, quarantineFile)
 	*st.quarantinedLogs = nil
@@ -101,7 +101,7 @@ func moveFiles(disk wal.FS, from, to string) error {
 // quarantineCheckTicks is how often this node looks whether the directories are still there.
 const quarantineCheckTicks = 200
 
-// pruneQuarantinedLogs forgets histories whose directories an operator has removed.
+// pruneQuarantinedLogs forgets the logs whose directories an operator has removed.
 func (st *store) pruneQuarantinedLogs() {
 	var left []QuarantinedLog
 	for _, a := range *st.quarantinedLogs {

@@ -94,7 +94,7 @@ func (f *viewFile) measure() (size int64, err error) {
 	return wal.SnapFileBytes(f.info.Conf, int64(len(f.header))+f.view.written.Load()), nil
 }
 
-// passFor returns the pass that is nearest before an offset. REQUIRES: f.mu is held.
+// passFor returns the encoderRun that is nearest before an offset. REQUIRES: f.mu is held.
 func (f *viewFile) passFor(off int64) *encoderRun {
 	var best *encoderRun
 	for _, p := range f.passes {

@@ -7,9 +7,9 @@ import (
 	"github.com/laurocaetano/foxtail/cluster"
 )
 
-// A setback takes a disk back to an earlier state: its machine loses power with appendfsync everysec or no, the disk is
-// put back from a copy, or it is lost for ever. What more than half of the voters lack at one moment may be gone, and
-// then the cluster goes on without it. Everything else must stay.
+// diskRollback returns a disk to an earlier state: its machine loses power with appendfsync everysec or no, the disk is
+// restored from a disk snapshot, or the disk is permanently lost. The cluster may lose the entries that more than half
+// of the voters lack at the same time. All other entries must survive.
 type diskRollback struct {
 	act         string
 	since       time.Duration // what was applied after that may be missing
