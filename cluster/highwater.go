@@ -111,7 +111,7 @@ func (g *group) wasAt(peer uint64, r highWaterMark) {
 	if g.began.term < r.term && (g.term < r.term || g.term == r.term && g.lead == raft.None) ||
 		g.outgrown && g.isLeader() {
 		defer g.guard("forget a vote")
-		// it is well formed
+		// Step cannot fail, because the message is valid.
 		_ = g.rn.Step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &g.n.Number, To: &g.n.Number,
 			Term: new(max(r.term, g.term) + 1)})
 		g.refresh()

@@ -16,7 +16,7 @@ const (
 // reconcile brings a group's members one safe step closer to what group 0 wants, and what nodes that stop need
 // (vote_handover.go). It runs at the group's leader, once per tick. Each step can be repeated after a crash, and by
 // another leader. This node's copy of group 0 may be old, so a node that is absent from it stays: only one that is
-// listed as removed, which is for ever, is removed here.
+// listed as removed, which is permanent, is removed here.
 func (g *group) reconcile() {
 	m := g.n.meta
 	if !g.leaderReady() || m.ClusterID == "" || g.n.writer.noSpace || g.n.proc.ticks < g.confWait {

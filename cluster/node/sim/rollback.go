@@ -123,7 +123,7 @@ type replacing struct {
 	all    []replacement
 	strays map[*proc]uint64 // what these nodes have behind this entry may be replaced
 	led    time.Duration    // when the leader was elected whose log counts
-	kept   *proc            // whose log an operator has chosen to go on with
+	kept   *proc            // the node whose log an operator has chosen to keep
 	// proposals up to this one may come back from a copy, even if they were reported as not applied
 	doubted uint64
 }

@@ -23,7 +23,8 @@ func isWithCursor(arg []byte) bool { return engine.EqualFold(arg, "withcursor") 
 // the form of the reply decides.
 func IsWanted(args [][]byte) bool { return slices.ContainsFunc(args[min(3, len(args)):], isWithCursor) }
 
-// optionsOf returns the options in the arguments of FT.AGGREGATE, which the engine has validated.
+// optionsOf returns the options in the arguments of FT.AGGREGATE, which the engine has validated. The engine's parser
+// reaches WITHCURSOR only by parsing every pipeline step, so the session scans for the options instead.
 func optionsOf(args [][]byte) options {
 	o := options{Index: string(args[1]), Count: defaultCount, IdleMax: idleMax}
 	follows := false
