@@ -1,22 +1,20 @@
-// Package value is what keys hold: lists, hashes, sets, sorted sets, streams, documents,
-// vector sets, Bloom filters and HyperLogLogs, in memory, in snapshots and in the payloads of DUMP.
-// It knows no commands, no replies and no clock.
+// Package value implements the values of keys: lists, hashes, sets, sorted sets, streams, JSON documents, vector sets,
+// Bloom filters and HyperLogLogs. It defines their representation in memory, in snapshots, and in the RDB format of
+// DUMP payloads and RDB files. The package has no knowledge of commands or replies, and reads no clock.
 //
-// A small collection is one run of bytes in Redis' own packed forms (listpack.go,
-// intset.go); a big one is an object that shares its parts with its clones until
-// either side changes them, so that a snapshot costs nothing but what changes
-// while it is written.
+// A small collection is a single byte string in one of Redis' compact encodings (listpack.go, intset.go). A large
+// collection is a copy-on-write object that shares its parts with its clones. A snapshot therefore needs additional
+// memory only for the parts that change while the snapshot is written.
 //
-//	h := value.ReadHash(rec, found)       // to be read only
+//	h := value.ReadHash(rec, found)       // a read-only view
 //	v, ok := h.Get(field)
 //
-//	h = work.Hash(rec, found, obj)        // to be changed
+//	h = work.Hash(rec, found, obj)        // an editable hash; work is a Workspace
 //	h.Set(field, []byte("1"))
-//	stored := h.Stored()                  // goes back under the key
+//	stored := h.Stored()                  // the caller stores the result under the key
 //
-// All replicas must build the same value from the same calls: replies depend on
-// its form. So nothing here depends on addresses, on Go's maps or on a seed that
-// is not in Config.
+// All replicas must build the same representation from the same calls, because replies depend on the representation.
+// No result may therefore depend on memory addresses, on map iteration order, or on a seed that is not in [Config].
 package value
 
 //go:generate go run ../internal/treegen

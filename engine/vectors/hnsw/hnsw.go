@@ -1,9 +1,11 @@
-// Package hnsw makes the graph that Redis needs to search a vector set.
+// Package hnsw builds the HNSW (hierarchical navigable small world) graph that Redis needs to search a vector set that
+// Foxtail exports in the RDB format.
 //
-// Redis loads links from a file as they are, and never makes up for missing ones. It wants them mutual and unique, in
-// layers with one entry. An Index has none of that: its links go one way, new vectors wait for theirs, and a small one
-// has none. So whoever writes a set for Redis builds a Graph, which takes over the links that there are and searches
-// for the rest. The same arguments give the same Graph on every node.
+// Redis loads the links of the graph unchanged, and never adds missing links. It requires bidirectional links without
+// duplicates, in layers with a single entry point. A [vectors.Index] does not meet these requirements: its links are
+// directed, new vectors are linked later, and a small index has no links. [Build] therefore creates a separate [Graph],
+// which reuses the existing links and finds the others by search. The same arguments produce the same Graph on every
+// node.
 package hnsw
 
 import (
