@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// outbox puts the groups' messages on the links, at once or a little later (delay.go).
+// outbox puts the groups' messages on the links, at once or a little later (delayed_messages.go).
 type outbox struct {
 	sent      uint64        // raft messages to peers
 	releaseAt time.Duration // when messages to peers have waited for long enough; 0: none waits

@@ -65,7 +65,7 @@
 //
 // Its tasks:
 //
-//	verdict.go             decisions to keep or to end long scripts, commands and queries
+//	long_scripts.go        decisions to keep or to end long scripts, commands and queries
 //	pipes.go               sessions at nodes of other shards
 //	move.go                moving databases to other shards
 //	move_reconcile.go      a shard and group 0 agree on the placement of databases
@@ -99,7 +99,7 @@
 //	file_limit.go        the limit of open files
 //	disk.go              the file system, with a quota
 //	disk_space.go        free disk space
-//	synctime.go          the duration of fsyncs
+//	fsync_timing.go      the duration of fsyncs
 //	log_files.go         log files that are removed while the node runs
 //	systemd.go           notifications to systemd
 //	watchdog.go          reports of entries that hang, panic or kill the process

@@ -34,6 +34,6 @@
 // one field into the next, and a field in a query only asks that each word is somewhere in that field. The weight of
 // a field multiplies counts, in whole numbers.
 //
-// Unlike in Redis, all white space separates words (breaks.go), Chinese needs no dictionary (segment.go), and a pattern
-// stands for any number of words. Schema.Level4 turns these three rules off.
+// Unlike in Redis, all white space separates words (separators.go), Chinese needs no dictionary (segment.go), and a
+// pattern stands for any number of words. Schema.Level4 turns these three rules off.
 package words

@@ -12,7 +12,7 @@ import (
 // record has all that the index knows of a document. What it points to never changes.
 type record struct {
 	list             // its data ends with the fieldEnds of the document
-	over    *overlay // nil unless texts were appended (extend.go)
+	over    *overlay // nil unless texts were appended (append_text.go)
 	content uint64   // a hash of the texts and the language; 0: unknown
 
 	length    uint32 // the number of words, each times the weight of its field

@@ -32,7 +32,7 @@ const (
 	delayMax          = 4 * time.Millisecond
 	delayChainMax     = 20 * time.Millisecond
 	delayedBytesMax   = 128 << 10 // of one link
-	delayableBytesMax = 16 << 10  // a bigger message goes at once: the first of two replies to it comes sooner than that of one
+	delayableBytesMax = 16 << 10  // a larger message is sent at once, as the first of two replies comes sooner
 )
 
 // delayedMessages are the Raft messages held back on a link: for each group, at most one of each type.
