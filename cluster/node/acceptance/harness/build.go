@@ -8,12 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
@@ -27,19 +26,13 @@ var build struct {
 	err  error
 }
 
-// Main runs a package's tests. At least four of them run side by side, unless -parallel says otherwise, as
-// they wait for nodes most of the time.
+// Main runs a package's tests, and returns the exit code. More tests than cores run in parallel, because the tests wait
+// for nodes most of the time. Nodes with the race detector need the CPU, so TEST_RACE keeps Go's default.
 func Main(m *testing.M) int {
-	if !flag.Parsed() {
-		flag.Parse()
+	if os.Getenv("TEST_RACE") != "" {
+		return testmain.Run(m)
 	}
-	cores := runtime.GOMAXPROCS(0)
-	if most := flag.Lookup("test.parallel").Value; cores < 4 && most.String() == strconv.Itoa(cores) && os.Getenv("TEST_RACE") == "" {
-		if err := most.Set("4"); err != nil {
-			panic(err) // it is a number
-		}
-	}
-	return m.Run()
+	return testmain.RunWaiting(m)
 }
 
 // Binary builds the module's program, once for all tests of a package. With

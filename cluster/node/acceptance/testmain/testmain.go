@@ -1,0 +1,42 @@
+// Package testmain has the bodies of TestMain functions, which keep `go test ./...` short on few cores. Only tests
+// import this package. It imports nothing of Foxtail, so that the tests of every package can use it.
+//
+//	func TestMain(m *testing.M) { os.Exit(testmain.Run(m)) }
+package testmain
+
+import (
+	"flag"
+	"runtime"
+	"strconv"
+	"testing"
+)
+
+// ballastBytes is the garbage that tests may create before the collector runs.
+const ballastBytes = 128 << 20
+
+// Run runs a package's tests with few garbage collections, and returns the exit code. Most tests have a small live heap
+// and create much garbage, so the default pacing spends up to 40 % of their CPU time in the collector. Benchmarks keep
+// the default pacing.
+func Run(m *testing.M) int {
+	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() == "" {
+		// The collector counts the ballast as live. The ballast is never written, so it takes no physical memory.
+		ballast := make([]byte, ballastBytes)
+		defer runtime.KeepAlive(ballast)
+	}
+	return m.Run()
+}
+
+// RunWaiting is Run for tests that spend most of their time waiting for processes or timers. At least six of them run
+// in parallel, unless -parallel sets another number than the number of cores.
+func RunWaiting(m *testing.M) int {
+	const parallelMin = 6
+	flag.Parse()
+	cores, parallel := runtime.GOMAXPROCS(0), flag.Lookup("test.parallel").Value
+	if cores < parallelMin && parallel.String() == strconv.Itoa(cores) {
+		if err := parallel.Set(strconv.Itoa(parallelMin)); err != nil {
+			panic(err) // parallelMin is a valid number
+		}
+	}
+	return Run(m)
+}
