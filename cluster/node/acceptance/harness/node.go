@@ -106,7 +106,7 @@ func (n *Node) cleanup() {
 // Within fails the test if a condition does not come about in time.
 func Within(t testing.TB, limit time.Duration, what string, ask func() error) {
 	t.Helper()
-	for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+	for begin := time.Now(); ; time.Sleep(process.PollInterval(time.Since(begin))) {
 		err := ask()
 		if err == nil {
 			return

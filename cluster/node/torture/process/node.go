@@ -156,9 +156,15 @@ func (n *Node) WaitFor(what string, ask func() error) error {
 // stop ends a wait.
 type stop struct{ error }
 
+// PollInterval returns the pause between two checks of a wait that has lasted so long. The pause grows, because each
+// check costs a node a connection and a request, and a wait for an election or a timeout would make hundreds of them.
+func PollInterval(waited time.Duration) time.Duration {
+	return min(max(waited/8, 5*time.Millisecond), 25*time.Millisecond)
+}
+
 // Until calls ask until it returns nil, for WaitMax at most.
 func Until(what string, ask func() error) error {
-	for begin := time.Now(); ; time.Sleep(5 * time.Millisecond) { // between two calls; ask decides
+	for begin := time.Now(); ; time.Sleep(PollInterval(time.Since(begin))) {
 		err := ask()
 		if err == nil {
 			return nil
