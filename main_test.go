@@ -108,7 +108,14 @@ func runSessions(t *testing.T, s transcript.Server, run which, between func(*tra
 	if between != nil { // which may close the connections
 		dirs = dirs[:1]
 	}
-	for _, f := range sessions(t, dirs...) {
+	runFiles(t, sessions(t, dirs...), s, run, between)
+}
+
+// runFiles is runSessions for some of the scripts.
+func runFiles(t *testing.T, files []*transcript.File, s transcript.Server, run which,
+	between func(*transcript.Remote) func() error) {
+	t.Helper()
+	for _, f := range files {
 		waits := slices.ContainsFunc(f.Steps, func(step transcript.Step) bool { return step.Sleep >= 300*time.Millisecond })
 		if waits && run == quick && !*long {
 			continue
@@ -213,17 +220,25 @@ func TestSessionsAcrossRestarts(t *testing.T) {
 }
 
 // Each named connection is at another node, and the unnamed one at a follower: all must see one database.
+// Several clusters share the scripts, because the scripts spend most of their time waiting for deadlines.
 func TestSessionsOnThreeNodes(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, 3)
-	nodes := append(c.Followers(), c.Leader())
-	runSessions(t, server(c, 2, func(conn string) *harness.Node {
-		sum := 0
-		for _, r := range conn {
-			sum += int(r)
-		}
-		return nodes[sum%len(nodes)]
-	}), every, nil)
+	const clusters = 3
+	all := sessions(t, engineScripts, connectionScripts)
+	for files := range slices.Chunk(all, (len(all)+clusters-1)/clusters) {
+		t.Run("from "+filepath.Base(files[0].Name), func(t *testing.T) {
+			t.Parallel()
+			c := harness.Start(t, 3)
+			nodes := append(c.Followers(), c.Leader())
+			runFiles(t, files, server(c, 2, func(conn string) *harness.Node {
+				sum := 0
+				for _, r := range conn {
+					sum += int(r)
+				}
+				return nodes[sum%len(nodes)]
+			}), every, nil)
+		})
+	}
 }
 
 func TestSessionsAtOneOfThreeNodes(t *testing.T) {

@@ -145,6 +145,7 @@ func testBlockedClientsOnAllNodes(t *testing.T, c *harness.Cluster) {
 // A node with waiting clients is killed: what is pushed afterwards stays for
 // those who live.
 func TestDeadNodeSwallowsNothing(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
 	for range 5 {
@@ -163,6 +164,7 @@ func TestDeadNodeSwallowsNothing(t *testing.T) {
 // The leader dies with clients waiting at it. Those of the others wait on, and
 // are served; nothing is handed to those of the dead.
 func TestElectionKeepsBlockedClients(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
 	for range 3 {
@@ -183,6 +185,7 @@ func TestElectionKeepsBlockedClients(t *testing.T) {
 // A node that is only paused finds its clients' calls ended, or takes them up
 // again; no element is lost on the way.
 func TestPausedNodeLosesNothing(t *testing.T) {
+	t.Parallel()
 	c := harness.Start(t, 3)
 	leader, followers := c.Leader(), c.Followers()
 	w := block(t, followers[0], "BLPOP", "q", "0")

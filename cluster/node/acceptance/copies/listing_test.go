@@ -52,15 +52,17 @@ func listing(t *testing.T, c *harness.Conn) (lines []string) {
 			kind := ask("TYPE", key).Str
 			all := ask(slices.Insert(slices.Clone(readByType[kind]), 1, key)...)
 			text := contentOf(kind, all)
-			// A HyperLogLog has two forms.
-			if v, err := c.Do("PFCOUNT", key); kind == "string" && err == nil && !v.IsError() {
-				text = fmt.Sprint("about ", v.Int)
-			}
-			if kind == "stream" {
+			switch {
+			case kind == "string" && strings.HasPrefix(all.Str, "HYLL"): // a HyperLogLog has two forms
+				if v, err := c.Do("PFCOUNT", key); err == nil && !v.IsError() {
+					text = fmt.Sprint("about ", v.Int)
+				}
+			case kind == "stream":
 				text += groupsOf(ask, key)
-			}
-			if v, err := c.Do("HPEXPIRETIME", key, "FIELDS", "1", "a"); kind == "hash" && err == nil && !v.IsError() {
-				text += deadlinesOf(ask, key, all)
+			case kind == "hash":
+				if v, err := c.Do("HPEXPIRETIME", key, "FIELDS", "1", "a"); err == nil && !v.IsError() {
+					text += deadlinesOf(ask, key, all)
+				}
 			}
 			lines = append(lines, fmt.Sprintf("%d %q %s until %d: %s", db, key, kind, deadline, text))
 		}
