@@ -107,6 +107,10 @@ func (r *Reader) Byte() byte {
 
 // Uvarint reads a number in the form of binary.AppendUvarint.
 func (r *Reader) Uvarint() uint64 {
+	if rest := r.Rest; len(rest) > 1 && rest[0] < 0x80 { // most numbers have one byte
+		r.Rest = rest[1:]
+		return uint64(rest[0])
+	}
 	v, n := binary.Uvarint(r.Rest)
 	if n == 0 && r.load(uint64(len(r.Rest))+1) {
 		v, n = binary.Uvarint(r.Rest)

@@ -179,8 +179,8 @@ func TestLocksMoveWithTheirDatabase(t *testing.T) {
 	to.want(fmt.Sprintf("SET l %d PX 1000", held), "+OK")
 	for range 2 {
 		from.e.locks.pack(0, func(piece []byte) {
-			for d := (payload{b: &blockReader{payload: piece}}); d.b.err == nil && d.pos < len(piece); {
-				to.e.locks.unpack(0, &d)
+			for d := payloadOf(piece); d.more(); {
+				to.e.locks.unpack(0, d)
 			}
 		})
 	}

@@ -55,9 +55,9 @@ func (m *shardMoves) unpack(number int, packed []byte) {
 		m.entry.reader.fail("belongings of a database")
 		return
 	}
-	d := payload{b: &blockReader{payload: packed}, pos: 2}
-	for d.b.err == nil && d.pos < len(packed) {
-		all[packed[1]].unpack(number, &d)
+	d := payloadOf(packed[2:])
+	for d.more() {
+		all[packed[1]].unpack(number, d)
 	}
 	if d.b.err != nil {
 		m.entry.reader.fail(d.b.err.Error())

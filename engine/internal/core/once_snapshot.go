@@ -86,10 +86,10 @@ func (o *once) restore(b *blockReader) (keys uint64) {
 	if b.err != nil || b.kind != blockOnce {
 		return 0
 	}
-	d := payload{b: b}
+	d := b.decoder()
 	o.last, o.newest = int64(min(d.uint(), math.MaxInt64)), int64(min(d.uint(), math.MaxInt64))
 	copy(o.ended[:], d.take(len(o.ended)))
-	hasKept := d.pos < len(b.payload) && d.uint() != 0
+	hasKept := d.left() > 0 && d.uint() != 0
 	d.done()
 	if b.next(); !hasKept {
 		return 0

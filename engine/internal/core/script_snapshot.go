@@ -79,7 +79,7 @@ func (s *scriptStore) restore(b *blockReader) {
 	if b.err != nil || b.kind != blockScripts {
 		return
 	}
-	d := payload{b: b}
+	d := b.decoder()
 	if version := d.uint(); b.err == nil && version != scriptsVersion {
 		b.fail("scripts have version %d, this program reads %d", version, scriptsVersion)
 	}

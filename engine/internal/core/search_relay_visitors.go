@@ -65,7 +65,7 @@ func (c *Call) readFound(v *visit, read func(d *payload)) bool {
 func visitTagvals(c *Call, v *visit) bool {
 	tags, ok := c.tagValues(v.def, v.numbers)
 	if !ok || !c.readFound(v, func(d *payload) {
-		for d.b.err == nil && d.pos < len(v.found) {
+		for d.more() {
 			tags = append(tags, string(d.take(d.count())))
 		}
 	}) {

@@ -56,18 +56,24 @@ func (b *blockReader) skipUnread() {
 }
 
 // left returns how many bytes of the block have not been decoded.
-func (d *payload) left() int { return len(d.b.payload) - d.pos + int(min(d.b.unread, 1<<62)) }
+func (d *payload) left() int { return len(d.in.Rest) + int(min(d.b.unread, 1<<62)) }
 
-// load makes the payload begin with the next n bytes, and reports whether there are so many. Slices of the old payload
-// stay valid.
-func (d *payload) load(n int) bool {
-	b := d.b
-	if n > d.left() || b.err != nil {
-		return false
+// load brings the next n bytes of the block into memory, or all that are left. Slices that were decoded stay valid.
+//
+// binread.From can't do this job: it allocates for any length that fits the announced size of its input, and no
+// checksum has confirmed the size of a long block yet.
+func (d *payload) load(n int) {
+	if len(d.in.Rest) < n && d.b.unread > 0 {
+		d.refill(n)
 	}
-	rest := slices.Clone(b.payload[d.pos:])
-	b.payload, d.pos = b.appendPayload(rest, min(uint64(max(n-len(rest), restoreWindowBytes)), b.unread)), 0
-	return b.err == nil
+}
+
+func (d *payload) refill(n int) {
+	b, rest := d.b, slices.Clone(d.in.Rest)
+	b.payload = b.appendPayload(rest, min(uint64(max(n-len(rest), restoreWindowBytes)), b.unread))
+	if d.in.Rest = b.payload; b.err != nil {
+		d.in.Fail()
+	}
 }
 
 // confirmed returns the size of a long value, or 0 after an error. Such a value ends its block. So the length of the
@@ -93,9 +99,8 @@ func (d *payload) takeLong(n int) []byte {
 // Read implements io.Reader for the rest of the block.
 func (d *payload) Read(p []byte) (n int, err error) {
 	b := d.b
-	if d.pos < len(b.payload) {
-		n = copy(p, b.payload[d.pos:])
-		d.pos += n
+	if len(d.in.Rest) > 0 {
+		n, _ = d.in.Read(p) // the error only says that p is empty
 	} else if n = min(len(p), d.left(), restoreWindowBytes); n > 0 {
 		b.readPayload(p[:n])
 	} else if b.err == nil {
