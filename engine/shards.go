@@ -8,7 +8,7 @@ import (
 
 // Shards, hash slots, and the state that moves between shards.
 
-// ReadBelongings returns what a command of the stream of a move has of them.
+// ReadBelongings returns the packed database metadata, such as locks, that a command in the stream of a move carries.
 func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	return core.ReadBelongings(args, move)
 }

@@ -16,8 +16,8 @@ const (
 	heldBytesMin = 16 << 20  // that one stage may keep however full memory is
 )
 
-// heldLimit returns how many bytes one stage may keep. room is Source.Room. A stage gets half of the room, because the
-// rows of the previous stage are still in memory.
+// heldLimit returns how many bytes one stage may keep. room is Source.MemoryLeft. A stage gets half of the room,
+// because the rows of the previous stage are still in memory.
 func heldLimit(room int) int {
 	if room == 0 {
 		return heldBytesMax

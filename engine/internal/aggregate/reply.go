@@ -16,7 +16,7 @@ type Pair struct {
 
 // Writer is the part of core.Call that writes a reply and counts its work.
 type Writer interface {
-	Did(steps int)
+	CountSteps(steps int)
 	Proto() int
 	Null()
 	Status(s string)
@@ -79,7 +79,7 @@ func (r *Result) Write(w Writer) {
 
 // WriteRow replies with a map of names and values. Numbers are strings in both protocols.
 func WriteRow(w Writer, row []Pair) {
-	w.Did(1)
+	w.CountSteps(1)
 	w.Map(len(row))
 	for i := range row {
 		w.BulkString(row[i].Name)
@@ -88,7 +88,7 @@ func WriteRow(w Writer, row []Pair) {
 }
 
 func writeValue(w Writer, v *expression.Value) {
-	w.Did(1 + (len(v.Text)+len(v.Shown()))/(unitsPerStep*unitBytes))
+	w.CountSteps(1 + (len(v.Text)+len(v.Shown()))/(unitsPerStep*unitBytes))
 	switch items := v.Items(); {
 	case v.Shown() != nil:
 		w.Bulk(v.Shown())

@@ -16,7 +16,7 @@ type Source interface {
 	Stored(part int, key []byte) search.Stored
 	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
 	Work(steps int) error
-	Room() int
+	MemoryLeft() int
 }
 
 // collector ends a stage. It takes rows in any order, and keeps none of their memory but the keys.
@@ -47,7 +47,7 @@ type Run struct {
 // Start begins a run.
 func (p *Pipeline) Start(source Source) *Run {
 	const unitsPerJSONStep = 4
-	r := &Run{meter: meter{work: source.Work, limit: heldLimit(source.Room())}, p: p}
+	r := &Run{meter: meter{work: source.Work, limit: heldLimit(source.MemoryLeft())}, p: p}
 	r.loader = loader{meter: &r.meter, source: source, input: &p.input, pause: func(steps int) {
 		if !r.spend(unitsPerJSONStep * steps) {
 			r.loader.budget.Stop()

@@ -331,11 +331,11 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 	const expensive = priceBudget + 1
 	planted := map[string]func(c *Call){
 		string(escapesYield): func(*Call) { spin(15*time.Millisecond, func() {}) },
-		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.Did(ShortRead) }) },
+		string(escapesPrice): func(c *Call) { spin(time.Minute, func() { c.CountSteps(ShortRead) }) },
 		string(escapesKill): func(c *Call) {
 			c.Charge(expensive)
-			c.Did(ShortRead)
-			spin(time.Minute, func() { c.e.pauses.did(ShortRead) })
+			c.CountSteps(ShortRead)
+			spin(time.Minute, func() { c.e.pauses.countSteps(ShortRead) })
 		},
 		string(escapesUndo): func(c *Call) {
 			c.Delete(c.Args[1])
@@ -345,7 +345,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			var hoard [][]byte
 			for range 1000 {
 				hoard = append(hoard, make([]byte, 256<<10))
-				c.e.pauses.did(ShortRead)
+				c.e.pauses.countSteps(ShortRead)
 			}
 			runtime.KeepAlive(hoard)
 		},
@@ -353,7 +353,7 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 			for i := range 64 { // the keyspace counts the objects that changed last again and again
 				c.MakeStream([]byte{byte(i)})
 			}
-			c.Did(ShortRead)
+			c.CountSteps(ShortRead)
 			rec, _ := c.Lookup(c.Args[1])
 			c.ListOf(rec).PushBack(make([]byte, 1000)) // without EditList
 		},

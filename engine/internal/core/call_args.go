@@ -118,7 +118,7 @@ func (c *Call) ReplyElement(e value.Element) {
 		return
 	}
 	if c.Bulk(e.Str); len(e.Str) >= largeElement {
-		DidServing(c, StepsFor(len(e.Str)))
+		CountServingSteps(c, StepsFor(len(e.Str)))
 	}
 }
 
@@ -212,7 +212,7 @@ func InvalidExpireError(cmd *Command) Error {
 func ReplyString(c *Call, rec Record) {
 	c.ReplyValue(rec)
 	if n := len(rec.Value()); n >= largeElement {
-		c.Did(StepsFor(n))
+		c.CountSteps(StepsFor(n))
 	}
 }
 

@@ -152,7 +152,7 @@ func StoreResult(c *Call, key []byte, s value.Stored, class NotifyClass, event s
 }
 
 // Workspace returns the memory in which small collections are edited. The next command uses that memory again.
-func (c *Call) Workspace() *value.Workspace { return &roomOf(c).work }
+func (c *Call) Workspace() *value.Workspace { return &buffersOf(c).work }
 
 // ReadStream is like ReadHash for a stream, but returns nil if the key is absent.
 func (c *Call) ReadStream(key []byte) (s *value.Stream, ok bool) {

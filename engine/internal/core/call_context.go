@@ -73,20 +73,21 @@ func SilentCopy(c *Call) Call {
 	return silent
 }
 
-// RoomID names the reusable memory of one command family.
-type RoomID int
+// BufferID names the reusable memory of one command family.
+type BufferID int
 
 // The families that keep memory between calls.
 const (
-	RoomJSON RoomID = iota
-	RoomVectors
-	roomCount
+	BufferJSON BufferID = iota
+	BufferVectors
+	bufferCount
 )
 
-// Room returns a family's reusable memory, which is zero at first and after an interrupted command. The memory is not
-// part of the state, so no result may depend on its content. REQUIRES: each RoomID is always used with the same type.
-func Room[T any](c *Call, id RoomID) *T {
-	at := &roomOf(c).families[id]
+// FamilyBuffer returns a family's reusable memory, which is zero at first and after an interrupted command. The memory
+// is not part of the state, so no result may depend on its content. REQUIRES: each BufferID is always used with the
+// same type.
+func FamilyBuffer[T any](c *Call, id BufferID) *T {
+	at := &buffersOf(c).families[id]
 	if *at == nil {
 		*at = new(T)
 	}

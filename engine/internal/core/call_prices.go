@@ -3,7 +3,7 @@ package core
 // Helpers with which handlers use the meter (meter.go) and the account of memory (memory.go). TestAmplification checks
 // every row of the command table against these rules:
 //
-//   - Each loop over arguments or elements counts its steps, by Call.Did or DidServing.
+//   - Each loop over arguments or elements counts its steps, by Call.CountSteps or CountServingSteps.
 //   - Work that is not bounded by the size of the request has a price: by Affords if the handler can compute the price
 //     in advance, and else by a Tally.
 //   - A write that can take more memory than its arguments is priced by Call.Fits, or by a ResultSize.
@@ -14,10 +14,10 @@ func StepsFor(bytes int) int { return 1 + bytes/BytesPerStep }
 // largeElement is the size from which a single element counts steps of its own in a reply.
 const largeElement = 4 << 10
 
-// DidServing is Call.Did for a loop that also runs when a blocked call is served. The entry can then be suspended only
-// if the reply is held back.
-func DidServing(c *Call, steps int) {
-	if c.Did(steps); c.serving != nil && pausesOf(c) != nil {
+// CountServingSteps is Call.CountSteps for a loop that also runs when a blocked call is served. The entry can then be
+// suspended only if the reply is held back.
+func CountServingSteps(c *Call, steps int) {
+	if c.CountSteps(steps); c.serving != nil && pausesOf(c) != nil {
 		c.e.pauses.ifDue(false)
 	}
 }
@@ -83,7 +83,7 @@ func NewTally(c *Call) Tally { return Tally{c: c} }
 
 // Add counts steps, and reports whether the handler may continue. REQUIRES: as for Affords.
 func (t *Tally) Add(steps int) bool {
-	t.c.Did(steps) // first, because Affords may end the command after the work for these steps
+	t.c.CountSteps(steps) // first, because Affords may end the command after the work for these steps
 	t.Total, t.unpaid = t.Total+steps, t.unpaid+steps
 	switch {
 	case t.Stopped:

@@ -47,7 +47,7 @@ func cmdClusterscan(c *Call) {
 	}
 	matcher := NewGlobFilter(c, o.Pattern)
 	keys, next := c.collect(nil, cursor, o.Count, func(key []byte, rec Record) bool {
-		c.Did(len(key) / glob.BytesPerStep) // for its slot
+		c.CountSteps(len(key) / glob.BytesPerStep) // for its slot
 		return (slot < 0 || SlotOf(key) == slot) && matcher.Keeps(key) &&
 			(o.typeName == nil || value.TypeOf(rec) == want)
 	})

@@ -53,7 +53,7 @@ type returnedField struct {
 // documentWork counts the work of a JSON path. It can't end the query, but the next call of work finds the same reason.
 func (s *searchRun) documentWork(steps int) {
 	s.steps += steps
-	s.c.Did(steps)
+	s.c.CountSteps(steps)
 }
 
 // parsedPathsMax bounds the bytes of the paths of RETURN that are kept parsed, as each takes about fifty then. Further
@@ -331,7 +331,7 @@ func (l *contentLoader) keep(text []byte) []byte {
 	kept := l.room[:len(text):len(text)]
 	for at := 0; at < len(text); at += scratchBytesMax {
 		if copy(kept[at:], text[at:min(at+scratchBytesMax, len(text))]); at > 0 {
-			l.c.Did(scratchBytesMax / 512)
+			l.c.CountSteps(scratchBytesMax / 512)
 		}
 	}
 	l.room = l.room[len(text):]

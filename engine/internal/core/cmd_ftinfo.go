@@ -17,7 +17,7 @@ func cmdFtList(c *Call) {
 	c.Set(c.catalog().len())
 	for name := range c.catalog().copy().definitions.All {
 		replyWord(c.Reply, name)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 }
 
@@ -41,7 +41,7 @@ func cmdFtAliaslist(c *Call) {
 		c.Set(aliases.Len())
 		for name := range aliases.All {
 			c.BulkString(name)
-			c.Did(1)
+			c.CountSteps(1)
 		}
 	}
 }

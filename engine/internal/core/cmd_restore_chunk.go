@@ -125,7 +125,7 @@ func restoreInPieces(c *Call, ttl int64, exists bool) {
 		return
 	default:
 		t.add(piece)
-		c.Did(1 + len(piece)/BytesPerStep)
+		c.CountSteps(1 + len(piece)/BytesPerStep)
 	}
 	if t.lastMs = c.e.entry.clockMs; t.received < t.size {
 		ts.put(t)

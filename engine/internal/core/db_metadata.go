@@ -35,7 +35,7 @@ func (m *shardMoves) packMetadata(move uint64, number int) {
 	}
 }
 
-// ReadBelongings returns what a command of the stream of a move has of them.
+// ReadBelongings returns the packed database metadata, such as locks, that a command in the stream of a move carries.
 func ReadBelongings(args [][]byte, move uint64) (packed []byte, ok bool) {
 	if move == 0 || len(args) != 2 || !EqualFold(args[0], "ping") {
 		return nil, false
@@ -52,7 +52,7 @@ func (b *BatchWriter) Unpack(move uint64, db int, packed []byte) {
 func (m *shardMoves) unpack(number int, packed []byte) {
 	all := m.metadata
 	if len(packed) < 2 || int(packed[1]) >= len(all) {
-		m.entry.reader.fail("belongings of a database")
+		m.entry.reader.fail("metadata of a database")
 		return
 	}
 	d := payloadOf(packed[2:])

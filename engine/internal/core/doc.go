@@ -67,7 +67,8 @@
 // Every node repeats the cost of an entry, and repeats it again at a restart. So no command may take unbounded time or
 // memory, whatever its arguments and the data are:
 //
-//   - Call.Did counts steps, at least once a millisecond. The entry yields there, so that PING and heartbeats continue.
+//   - Call.CountSteps reports work, at least once a millisecond. The entry yields there, so that PING and heartbeats
+//     continue.
 //   - Call.Charge, or Call.TooSlow in a read, states a price that bounds the work. An expensive command waits for a
 //     verdict in the log, so SCRIPT KILL and a query's time limit can end it on all nodes alike (meter.go).
 //   - Call.Fits prices memory before a command multiplies its input (memory.go).

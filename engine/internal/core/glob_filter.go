@@ -16,7 +16,7 @@ func NewGlobFilter(c *Call, pattern []byte) globFilter { return globFilter{NewTa
 
 // Keeps reports whether a name matches. Once the tally has stopped, none does.
 func (f *globFilter) Keeps(name []byte) bool {
-	if f.c.Did(1); f.pattern == nil {
+	if f.c.CountSteps(1); f.pattern == nil {
 		return true
 	}
 	return f.Add((len(name)+len(f.pattern))/BytesPerStep) && glob.MatchReporting(f.pattern, name, f.Add)

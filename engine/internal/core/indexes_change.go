@@ -131,7 +131,7 @@ func (b *builtIndex) follow(rec Record, ch *keyChange, nowMs int64, doc *documen
 			ch.changes[path] = search.Replaced
 		}
 		if i%64 == 62 {
-			doc.did(16)
+			doc.countSteps(16)
 		}
 	}
 	searchIndex(b).Update(rec.Key(), doc, ch.changes)
@@ -147,7 +147,7 @@ func (ch *keyChange) touches(read *jsondoc.Path, size int) bool {
 func (ch *keyChange) markPaths(doc *document) {
 	isAppend := ch.appended > 0 && ch.path.IsStatic() && doc.findAppended(&ch.path, ch.appended)
 	for i, read := range doc.def.paths {
-		if doc.did(1); read == nil || !ch.touches(read, doc.json.Size()) {
+		if doc.countSteps(1); read == nil || !ch.touches(read, doc.json.Size()) {
 			continue
 		}
 		if ch.changes[i] = search.Replaced; !isAppend || !read.IsPlain() {

@@ -112,7 +112,7 @@ const (
 	itemSession = 2
 )
 
-// pack implements belongings. All sessions go with the calls of a database, as a number whose reply is gone may have
+// pack implements dbMetadata. All sessions go with the calls of a database, as a number whose reply is gone may have
 // been for it.
 func (o *once) pack(number int, yield func(piece []byte)) {
 	if o.calls == nil {
@@ -141,7 +141,7 @@ func (o *once) pack(number int, yield func(piece []byte)) {
 	}
 }
 
-// unpack implements belongings.
+// unpack implements dbMetadata.
 func (o *once) unpack(_ int, d *payload) {
 	kind := d.take(1)[0]
 	key, val := d.take(d.count()), d.take(d.count())
@@ -156,7 +156,7 @@ func (o *once) unpack(_ int, d *payload) {
 	}
 }
 
-// drop implements belongings.
+// drop implements dbMetadata.
 func (o *once) drop(number int) {
 	if o.calls != nil {
 		o.calls.DeleteFunc(func(rec oncelog.Record) bool { return callBelongs(rec, number) })

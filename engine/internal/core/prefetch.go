@@ -100,7 +100,7 @@ func (p *prefetched) decode(r *batchReader) {
 		}
 		p.args = args
 		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
-		if len(p.commands) == PrefetchMax || len(p.args) >= roomKept || !r.more() || r.data[r.pos] != opCommand {
+		if len(p.commands) == PrefetchMax || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
 			break
 		}
 		r.pos++

@@ -58,7 +58,7 @@ func (f *replicationFeed) keepLastTouches(p *pauses) {
 	}
 	nameOf := func(t touched) name {
 		if p != nil {
-			p.did(StepsFor(t.to - t.from))
+			p.countSteps(StepsFor(t.to - t.from))
 		}
 		return name{t.db, string(f.keys[t.from:t.to])}
 	}

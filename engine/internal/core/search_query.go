@@ -76,12 +76,13 @@ type Query interface {
 	// Open returns a document, by the type of the index, and its bytes. It is valid until the next call of a method
 	// other than Work.
 	Open(part int, key []byte) (hash *value.Hash, json jsondoc.Value, size int, found bool)
-	// Work counts steps as Call.Did does. Its error ends the query.
+	// Work counts steps as Call.CountSteps does. Its error ends the query.
 	Work(steps int) error
 	// Price is Call.Charge with the time limit of the query. It has an effect only in Apply.
 	Price(price int)
-	// Room returns the bytes that maxmemory leaves, or 0 without a limit. In Apply, all nodes get the same result.
-	Room() int
+	// MemoryLeft returns the bytes that maxmemory leaves, or 0 without a limit. In Apply, all nodes get the same
+	// result.
+	MemoryLeft() int
 }
 
 func (s *searchRun) Count(r *search.Request) (search.Counts, error) {
@@ -149,7 +150,7 @@ func (s *searchRun) Open(part int, key []byte) (hash *value.Hash, json jsondoc.V
 	return &s.doc.hash, s.doc.json, size, found
 }
 
-func (s *searchRun) Room() int {
+func (s *searchRun) MemoryLeft() int {
 	if s.c.e.indexes.frozen {
 		return s.c.e.memory.viewRoom
 	}

@@ -33,13 +33,13 @@ func (p *pauses) worked(cmd *Command) {
 	}
 }
 
-// Did counts n steps of work, in elements or keys. A handler calls Did at least once a millisecond, so that the entry
-// can be suspended. A blocked call that is being served is not suspended, because its reply goes to another client than
-// the entry's.
+// CountSteps counts n steps of work, in elements or keys. A handler calls CountSteps at least once a millisecond, so
+// that the entry can be suspended. A blocked call that is being served is not suspended, because its reply goes to
+// another client than the entry's.
 //
-// Did unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the read any
-// more. Code in the core that must not be left halfway counts by pauses.did instead.
-func (c *Call) Did(n int) {
+// CountSteps unwinds the handler by a panic if a verdict has ended the command (meter.go), or if nobody waits for the
+// read any more. Code in the core that must not be left halfway counts by pauses.countSteps instead.
+func (c *Call) CountSteps(n int) {
 	p := &c.e.pauses
 	switch {
 	case c.applying:
@@ -59,7 +59,7 @@ func (c *Call) Did(n int) {
 	}
 }
 
-func (p *pauses) did(n int) {
+func (p *pauses) countSteps(n int) {
 	p.work += n
 	p.ifDue(false)
 }
@@ -73,7 +73,7 @@ type pausingReply struct {
 // Bulk implements Reply.
 func (r *pausingReply) Bulk(b []byte) {
 	r.Reply.Bulk(b)
-	r.c.Did(1 + len(b)/BytesPerStep)
+	r.c.CountSteps(1 + len(b)/BytesPerStep)
 }
 
 // ChangeMax is how many elements of a key one change removes, so that the entry can be suspended after it.

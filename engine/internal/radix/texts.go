@@ -13,8 +13,8 @@ type TextOrder struct {
 	Text func(at int) []byte
 	// Descending reverses the order of numbers and texts. Items that are equal in both stay in the order of At.
 	Descending bool
-	// Did receives the number of keys that were handled since its last call.
-	Did func(int)
+	// CountSteps receives the number of keys that were handled since its last call.
+	CountSteps func(int)
 }
 
 const (
@@ -29,18 +29,18 @@ func (o *TextOrder) Sort(keys, spare []Key) { o.sort(keys, spare, 0) }
 func (o *TextOrder) sort(keys, spare []Key, offset int) {
 	for i := 0; i < len(keys) && o.Descending; i++ {
 		if keys[i].Bits = ^keys[i].Bits; i%chunk == chunk-1 {
-			o.Did(chunk)
+			o.CountSteps(chunk)
 		}
 	}
 	if len(keys) > insertionMax {
-		distribute(keys, spare, o.Did)
+		distribute(keys, spare, o.CountSteps)
 	} else {
 		insert(keys)
 	}
 	first := 0
 	for i := 1; i <= len(keys); i++ {
 		if i%chunk == 0 {
-			o.Did(chunk)
+			o.CountSteps(chunk)
 		}
 		if i < len(keys) && keys[i].Bits == keys[first].Bits {
 			continue
@@ -60,7 +60,7 @@ func (o *TextOrder) sortTexts(keys, spare []Key, offset int) {
 	}
 	slices.SortFunc(keys, func(a, b Key) int {
 		x, y := o.Text(a.At), o.Text(b.At)
-		if o.Did(1 + min(len(x), len(y))/compareBytes); o.Descending {
+		if o.CountSteps(1 + min(len(x), len(y))/compareBytes); o.Descending {
 			x, y = y, x
 		}
 		switch {
@@ -87,7 +87,7 @@ func (o *TextOrder) loadBits(keys []Key, offset int) (more bool) {
 			}
 			part[i].Bits, more = word, more || len(text) > offset
 		}
-		o.Did(len(part))
+		o.CountSteps(len(part))
 	}
 	return more
 }

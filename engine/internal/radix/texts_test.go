@@ -25,7 +25,8 @@ func TestTextOrderEqualsStableSort(t *testing.T) {
 				numbers[i], texts[i] = draws[round/4](), randomText(r, round%4 < 2)
 				keys[i], want[i] = Key{FloatBits(numbers[i]), i}, i
 			}
-			o := TextOrder{Text: func(at int) []byte { return texts[at] }, Descending: round%2 == 1, Did: func(int) {}}
+			o := TextOrder{Text: func(at int) []byte { return texts[at] }, Descending: round%2 == 1,
+				CountSteps: func(int) {}}
 			o.Sort(keys, make([]Key, n))
 			slices.SortStableFunc(want, func(a, b int) int {
 				if o.Descending {

@@ -30,7 +30,7 @@ func (o *options) parse(c *core.Call) error {
 		if err != nil {
 			return err
 		}
-		c.Did(used)
+		c.CountSteps(used)
 		at += used
 	}
 	return nil

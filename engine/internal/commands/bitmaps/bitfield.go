@@ -66,7 +66,7 @@ func bitfield(c *core.Call, readOnly bool) {
 	}
 	c.Array(len(fields))
 	for i := range fields {
-		c.Did(1)
+		c.CountSteps(1)
 		f := &fields[i]
 		old := f.read(val)
 		if f.op == 'g' {
@@ -103,7 +103,7 @@ const fewBitFields = 8
 func parseBitfield(c *core.Call, readOnly bool, fields []bitField) (_ []bitField, grow int, ok bool) {
 	overflow := byte('w')
 	for i := 2; i < len(c.Args); {
-		c.Did(1)
+		c.CountSteps(1)
 		left := len(c.Args) - i - 1
 		f := bitField{overflow: overflow}
 		switch {

@@ -211,7 +211,7 @@ const pieceBytes = 16 << 10
 func (r bitRange) pieces(c *core.Call) iter.Seq2[int64, int64] {
 	return func(yield func(from, to int64) bool) {
 		for from := r.from; from <= r.to && yield(from, min(from+8*pieceBytes-1, r.to)); from += 8 * pieceBytes {
-			c.Did(core.StepsFor(pieceBytes))
+			c.CountSteps(core.StepsFor(pieceBytes))
 		}
 	}
 }
@@ -332,7 +332,7 @@ func (op *bitop) combine(c *core.Call, m *bitopMemory, size int, sources [][]byt
 	for from := 0; from < size; from += pieceBytes {
 		piece := result[from:min(from+pieceBytes, size)]
 		op.combinePiece(piece, m.seen[:], len(sources), func(i int) []byte {
-			c.Did(1 + len(piece)/bitopBytesPerStep)
+			c.CountSteps(1 + len(piece)/bitopBytesPerStep)
 			s := sources[i][min(from, len(sources[i])):]
 			if len(s) >= len(piece) {
 				return s
@@ -401,7 +401,7 @@ func cmdBitop(c *core.Call) {
 			return
 		}
 		sources, size = append(sources, source), max(size, len(source))
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	to := c.Args[2]
 	if size == 0 {

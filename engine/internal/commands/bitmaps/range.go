@@ -53,7 +53,7 @@ func cmdBitrangeintarray(c *core.Call) {
 		for ; matches != 0 && n > 0; n-- {
 			bit := bits.LeadingZeros8(matches)
 			c.Int(at + int64(bit))
-			c.Did(1)
+			c.CountSteps(1)
 			matches &^= 0x80 >> bit
 		}
 		return n > 0
@@ -119,7 +119,7 @@ func (q *bitQuery) span(size int) (from, to int64) {
 func (q *bitQuery) eachByte(c *core.Call, val []byte, from, to int64, f func(at int64, matches byte) bool) {
 	for i, last := from>>3, to>>3; i <= last; i++ {
 		if i%core.BytesPerStep == 0 {
-			c.Did(4)
+			c.CountSteps(4)
 		}
 		matches := val[i] ^ q.flip
 		if matches == 0 {

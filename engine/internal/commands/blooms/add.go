@@ -72,7 +72,7 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 			notify(c)
 		}
 	} else if affordsItems(c, f, in.items, pageSteps(f, len(in.items))) {
-		c.Did(pageSteps(f, len(in.items)))
+		c.CountSteps(pageSteps(f, len(in.items)))
 		outcomes = addInPlace(c, f, in.items, buf[:0])
 	} else {
 		return
@@ -118,7 +118,7 @@ func addToClone(c *core.Call, f *bloom.Filter, isNew bool, items [][]byte, outco
 func addInPlace(c *core.Call, f *bloom.Filter, items [][]byte, outcomes []outcome) []outcome {
 	isEditing := false
 	for _, item := range items {
-		c.Did(itemSteps(f, item))
+		c.CountSteps(itemSteps(f, item))
 		if !isEditing && f.Room() > 0 && !f.Contains(item) {
 			f, isEditing = edit(c), true
 		}

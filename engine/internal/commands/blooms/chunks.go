@@ -11,7 +11,7 @@ import (
 const (
 	headerIterator = 1
 	chunkBytesMax  = 16 << 20
-	// copyBytes is how many bytes are copied between two calls of Call.Did.
+	// copyBytes is how many bytes are copied between two calls of Call.CountSteps.
 	copyBytes = 64 << 10
 )
 
@@ -46,7 +46,7 @@ func cmdScanDump(c *core.Call) {
 	for len(chunk) < size {
 		n := min(copyBytes, size-len(chunk))
 		chunk = f.AppendBits(chunk, layer, offset+len(chunk), n)
-		c.Did(core.StepsFor(n))
+		c.CountSteps(core.StepsFor(n))
 	}
 	c.Array(2)
 	c.Int(next)
@@ -76,7 +76,7 @@ func loadHeader(c *core.Call, header []byte) {
 	if f := bloom.FromHeader(header); f == nil {
 		c.Err(errBadChunk)
 	} else if c.Fits(f.Bytes()) {
-		c.Did(f.Layers())
+		c.CountSteps(f.Layers())
 		store(c, f)
 		notify(c)
 		c.OK()
@@ -99,7 +99,7 @@ func loadBits(c *core.Call, f *bloom.Filter, iterator int64, chunk []byte) {
 		for at := 0; at < len(chunk); at += copyBytes {
 			part := chunk[at:min(at+copyBytes, len(chunk))]
 			f.WriteBits(layer, offset+at, part)
-			c.Did(core.StepsFor(len(part)))
+			c.CountSteps(core.StepsFor(len(part)))
 		}
 		notify(c)
 		c.OK()

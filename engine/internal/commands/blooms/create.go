@@ -122,7 +122,7 @@ func hasLetter(word []byte, i int, letter byte) bool { return i < len(word) && w
 func parseInsert(c *core.Call) (in insertion, fault core.Error) {
 	in.Options = defaults(c)
 	for args := c.Args[2:]; len(args) > 0; args = args[1:] {
-		c.Did(1)
+		c.CountSteps(1)
 		word, ok := args[0], false
 		switch {
 		case hasLetter(word, 0, 'i') && len(args) > 1:

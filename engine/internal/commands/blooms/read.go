@@ -28,11 +28,11 @@ func cmdExists(c *core.Call) {
 	}
 	for _, item := range items {
 		if f == nil {
-			c.Did(1)
+			c.CountSteps(1)
 			c.Bool(false)
 			continue
 		}
-		c.Did(itemSteps(f, item))
+		c.CountSteps(itemSteps(f, item))
 		c.Bool(f.Contains(item))
 	}
 }
@@ -112,7 +112,7 @@ func cmdDebug(c *core.Call) {
 	c.BulkString(fmt.Sprint("size:", f.Count()))
 	for i := range f.Layers() {
 		l := f.Layer(i)
-		c.Did(stepsPerLine)
+		c.CountSteps(stepsPerLine)
 		c.BulkString(fmt.Sprintf("bytes:%d bits:%d hashes:%d hashwidth:%d capacity:%d size:%d ratio:%.6g",
 			l.Bytes, l.Bits, l.Hashes, f.HashBits(), l.Capacity, l.Count, l.ErrorRate))
 	}

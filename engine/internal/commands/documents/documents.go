@@ -103,7 +103,7 @@ func pathReadsValues(args [][]byte, key int) bool {
 }
 
 func beginJSON(c *core.Call) *jsonCall {
-	j := core.Room[jsonCall](c, core.RoomJSON)
+	j := core.FamilyBuffer[jsonCall](c, core.BufferJSON)
 	if j.pause == nil {
 		j.pause = j.onProgress
 	}
@@ -140,7 +140,7 @@ func (j *jsonCall) onProgress(steps int) {
 		}
 		j.fitsSoFar()
 	}
-	j.Did(steps / core.JsonStepsPerElement)
+	j.CountSteps(steps / core.JsonStepsPerElement)
 }
 
 // jsonFreeBytes is how much temporary memory a command may take without a price.
@@ -347,7 +347,7 @@ func (r *jsonResult) set(n int) { r.isSet, r.n = true, n }
 func (j *jsonCall) replyInts() {
 	j.Array(len(j.results))
 	for i := range j.results {
-		j.Did(1)
+		j.CountSteps(1)
 		if r := &j.results[i]; r.isSet {
 			j.Int(int64(r.n))
 		} else {

@@ -121,7 +121,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 		j.Array(len(j.results))
 		for i := range j.results {
 			j.replyScalar(j.results[i].value())
-			j.Did(1)
+			j.CountSteps(1)
 		}
 	case !j.path.IsLegacy():
 		text := append(j.printer.Text, '[')
@@ -130,7 +130,7 @@ func cmdJSONNumber(j *jsonCall, op jsondoc.Operation) error {
 				text = append(text, ',')
 			}
 			text = j.results[i].value().AppendText(text)
-			j.Did(1)
+			j.CountSteps(1)
 		}
 		j.printer.Text = append(text, ']')
 		j.Bulk(j.printer.Text)

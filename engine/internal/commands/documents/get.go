@@ -180,7 +180,7 @@ func (j *jsonCall) print(v jsondoc.Value, r *jsonResult) error {
 // replyPrinted replies a result that is text.
 func (j *jsonCall) replyPrinted(r *jsonResult, format jsonFormat) {
 	j.settled = true
-	if j.Did(core.StepsFor(r.to - r.from)); !r.isSet {
+	if j.CountSteps(core.StepsFor(r.to - r.from)); !r.isSet {
 		j.Null()
 		return
 	}
@@ -214,7 +214,7 @@ func (j *jsonCall) replyScalar(v jsondoc.Value) {
 }
 
 func (j *jsonCall) replyExpanded(v jsondoc.Value) {
-	switch j.Did(1); v.Kind() {
+	switch j.CountSteps(1); v.Kind() {
 	case jsondoc.Array:
 		j.Array(v.Len())
 		for element := range v.Elements() {
@@ -242,7 +242,7 @@ func cmdJSONMget(j *jsonCall) error {
 	}
 	j.results = append(j.results, make([]jsonResult, len(keys))...)
 	for i, key := range keys {
-		j.Did(1)
+		j.CountSteps(1)
 		if found, _ := j.open(key); !found || invalid != nil { // a key of another type gives null, too
 			continue
 		}

@@ -61,7 +61,7 @@ func (j *jsonCall) tell(path []byte, how *jsonRead, prepare func(v jsondoc.Value
 		j.Array(len(matches))
 	}
 	for i, m := range matches {
-		j.Did(1)
+		j.CountSteps(1)
 		if r := &j.results[i]; r.isSet {
 			reply(j, m.Value, r)
 		} else {
@@ -117,7 +117,7 @@ func cmdJSONObjKeys(j *jsonCall) error {
 		j.Array(v.Len())
 		for name := range v.Members() {
 			j.Bulk(name)
-			j.Did(1)
+			j.CountSteps(1)
 		}
 	})
 }
@@ -175,7 +175,7 @@ func cmdJSONType(j *jsonCall) error {
 		j.Array(len(matches))
 		for _, m := range matches {
 			j.BulkString(m.TypeName())
-			j.Did(1)
+			j.CountSteps(1)
 		}
 	}
 	return nil
@@ -188,7 +188,7 @@ func cmdJSONResp(j *jsonCall) error {
 }
 
 func replyJSONResp(j *jsonCall, v jsondoc.Value, _ *jsonResult) {
-	switch j.Did(1); v.Kind() {
+	switch j.CountSteps(1); v.Kind() {
 	case jsondoc.Bool:
 		j.Status(strconv.FormatBool(v.Bool()))
 	case jsondoc.Array:
@@ -225,7 +225,7 @@ func cmdJSONMemory(j *jsonCall) error {
 		j.Array(len(matches))
 		for _, m := range matches {
 			j.Int(int64(m.Memory()))
-			j.Did(1)
+			j.CountSteps(1)
 		}
 	case !found:
 		j.Int(0)

@@ -168,7 +168,7 @@ func cmdJSONMset(j *jsonCall) error {
 		return j.errArity()
 	}
 	for i := 1; i < len(j.Args); i += 3 {
-		j.Did(1)
+		j.CountSteps(1)
 		found, err := j.open(j.Args[i])
 		switch {
 		case err != nil || isJSONRoot(j.Args[i+1]):
@@ -196,7 +196,7 @@ func (j *jsonCall) msetAll() error {
 	j.draftsOnly = true
 	for i, v := range j.values {
 		key, path := j.Args[1+3*i], j.Args[2+3*i]
-		if j.Did(1); !isJSONRoot(path) {
+		if j.CountSteps(1); !isJSONRoot(path) {
 			// An error concerns only this write: the reply tells that one has not been done.
 			done, err := j.draftOf(key, drafts)
 			if done {
@@ -226,13 +226,13 @@ func (j *jsonCall) msetAll() error {
 		if v, isNew := drafts[string(j.key)]; isNew {
 			delete(drafts, string(j.key))
 			j.store(v)
-			j.Did(core.StepsFor(len(v.Packed())))
+			j.CountSteps(core.StepsFor(len(v.Packed())))
 		} else {
 			j.notify()
 		}
 	}
 	for _, at := range written {
-		if j.Did(1); j.Level() >= 5 {
+		if j.CountSteps(1); j.Level() >= 5 {
 			j.Replicate("JSON.SET", j.Args[at:at+3]...)
 		}
 	}

@@ -79,7 +79,7 @@ func ReplyFieldTimes(c *core.Call, fields [][]byte, unit core.ExpireUnit, deadli
 			deadline = (deadline + 999) / 1000
 		}
 		c.Int(deadline)
-		c.Did(core.StepsFor(len(field)))
+		c.CountSteps(core.StepsFor(len(field)))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // another type than t, FindFirst has replied with an error, and ok is false.
 func FindFirst(c *core.Call, keys [][]byte, t value.Type) (key []byte, rec keyspace.Record, found, ok bool) {
 	for _, key = range keys {
-		c.Did(1)
+		c.CountSteps(1)
 		if rec, found, ok = c.Find(key, t); found || !ok {
 			return key, rec, found && ok, ok
 		}

@@ -18,7 +18,7 @@ func AffordsFloats(c *core.Call, a, b []byte) bool {
 	if !core.Affords(c, price) {
 		return false
 	}
-	c.Did(price)
+	c.CountSteps(price)
 	return true
 }
 
@@ -61,7 +61,7 @@ func ChangeSize(rec core.Record, n int) (some, steps int) {
 // AnyOf is slices.ContainsFunc for a lookup of each argument, which counts its steps.
 func AnyOf(c *core.Call, args [][]byte, f func(arg []byte) bool) bool {
 	return slices.ContainsFunc(args, func(arg []byte) bool {
-		c.Did(core.StepsFor(len(arg)))
+		c.CountSteps(core.StepsFor(len(arg)))
 		return f(arg)
 	})
 }

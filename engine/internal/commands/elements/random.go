@@ -109,6 +109,6 @@ type countedRand struct{ c *core.Call }
 
 // Uint64N implements value.Rand.
 func (r countedRand) Uint64N(n uint64) uint64 {
-	r.c.Did(1)
+	r.c.CountSteps(1)
 	return r.c.Rand().Uint64N(n)
 }

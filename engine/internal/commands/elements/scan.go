@@ -31,6 +31,6 @@ func ReplyScan(c *core.Call, next uint64, hits []value.Element) {
 	c.Array(len(hits))
 	for _, e := range hits {
 		c.ReplyElement(e)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 }

@@ -161,10 +161,10 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 	if g.descending {
 		flip = math.MaxUint64
 	}
-	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.Did)
+	keys := radix.Keys(len(hits), func(i int) uint64 { return radix.FloatBits(hits[i].metres) ^ flip }, c.CountSteps)
 	from, apart := 0, false // keys[from:to] are near ties; apart: they are not all at one point
 	for to := 1; to <= len(keys); to++ {
-		if c.Did(1); to < len(keys) {
+		if c.CountSteps(1); to < len(keys) {
 			if a, b := &hits[keys[to-1].At], &hits[keys[to].At]; isNear(a.metres, b.metres) {
 				apart = apart || a.score != b.score
 				continue
@@ -172,27 +172,27 @@ func (g *geoSearch) sort(c *core.Call, hits []geoHit) {
 		}
 		if ties := keys[from:to]; apart {
 			for i, k := range ties {
-				c.Did(placeSteps)
+				c.CountSteps(placeSteps)
 				ties[i].Bits = radix.FloatBits(g.exactMetres(&hits[k.At])) ^ flip
 			}
 			slices.SortFunc(ties, func(a, b radix.Key) int {
-				c.Did(1)
+				c.CountSteps(1)
 				return cmp.Or(cmp.Compare(a.Bits, b.Bits), a.At-b.At)
 			})
 		}
 		from, apart = to, false
 	}
-	radix.Arrange(hits, keys, c.Did)
+	radix.Arrange(hits, keys, c.CountSteps)
 }
 
 // sortExactly is sort by comparisons, which defines the order if rounding has made the distance of an antipode NaN.
 func (g *geoSearch) sortExactly(c *core.Call, hits []geoHit) {
 	for i := range hits {
-		c.Did(placeSteps)
+		c.CountSteps(placeSteps)
 		hits[i].metres = g.exactMetres(&hits[i])
 	}
 	slices.SortStableFunc(hits, func(a, b geoHit) int {
-		if c.Did(1); g.descending {
+		if c.CountSteps(1); g.descending {
 			a, b = b, a
 		}
 		switch {

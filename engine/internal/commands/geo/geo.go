@@ -29,7 +29,7 @@ func argUnit(c *core.Call, i int) (metres float64, ok bool) {
 }
 
 func argPoint(c *core.Call, i int) (p geoPoint, ok bool) {
-	c.Did(placeSteps)
+	c.CountSteps(placeSteps)
 	if p.lon, ok = c.ArgFloat(i); !ok {
 		return p, false
 	}
@@ -136,7 +136,7 @@ func cmdGeohash(c *core.Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
-		c.Did(placeSteps + len(m)/core.BytesPerStep)
+		c.CountSteps(placeSteps + len(m)/core.BytesPerStep)
 		if score, has := s.Score(m); has {
 			c.Bulk(appendGeoHash(c.Scratch(), geoPointOf(score)))
 		} else {
@@ -154,7 +154,7 @@ func cmdGeopos(c *core.Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
-		c.Did(placeSteps + len(m)/core.BytesPerStep)
+		c.CountSteps(placeSteps + len(m)/core.BytesPerStep)
 		if score, has := s.Score(m); has {
 			replyPoint(c, geoPointOf(score))
 		} else {

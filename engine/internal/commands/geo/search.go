@@ -153,7 +153,7 @@ func affordsPolygon(c *core.Call, g *geoSearch, s *value.Zset) bool {
 	if !core.Affords(c, vertices) {
 		return false
 	}
-	g.area.center = g.area.polygon.center(func() { c.Did(placeSteps) })
+	g.area.center = g.area.polygon.center(func() { c.CountSteps(placeSteps) })
 	below := func(score float64) int { return s.CountBelow(score, false) }
 	places := s.Len() - below(1<<(2*geoSteps))
 	for _, cell := range g.area.cells() {
@@ -365,7 +365,7 @@ func geoStore(c *core.Call, g *geoSearch, hits []geoHit) {
 		bytes += zsets.ScoredBytes(len(h.member))
 		score := h.score
 		if g.storeDist {
-			c.Did(placeSteps)
+			c.CountSteps(placeSteps)
 			score = g.exactMetres(&h) / g.unit
 		}
 		members[i] = value.Scored{Score: score, Member: h.member}
@@ -393,7 +393,7 @@ func geoReply(c *core.Call, g *geoSearch, hits []geoHit) {
 			c.Array(1 + more)
 		}
 		c.BulkString(h.member)
-		c.Did(more*placeSteps + core.StepsFor(len(h.member)))
+		c.CountSteps(more*placeSteps + core.StepsFor(len(h.member)))
 		if more == 0 {
 			continue
 		}

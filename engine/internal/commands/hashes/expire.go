@@ -134,7 +134,7 @@ func changeFields(c *core.Call, fields [][]byte, do elements.FieldChange) {
 	}
 	c.Array(len(fields))
 	for i, field := range fields {
-		c.Did(4 * core.StepsFor(len(field)))
+		c.CountSteps(4 * core.StepsFor(len(field)))
 		n := first
 		if i > 0 {
 			n = do.Decide(deadlineOfField(&h, field))
@@ -267,7 +267,7 @@ func cmdHsetex(c *core.Call) {
 	}
 	h := value.ReadHash(rec, found)
 	for i := 0; i < len(pairs) && (o.fnx || o.fxx); i += 2 {
-		c.Did(core.StepsFor(len(pairs[i])))
+		c.CountSteps(core.StepsFor(len(pairs[i])))
 		if _, has := h.Get(pairs[i]); has != o.fxx {
 			c.Int(0)
 			return
@@ -285,7 +285,7 @@ func cmdHsetex(c *core.Call) {
 			setFieldUntil(c, &h, field, val, o.UnixMs)
 		}
 		sendsField(c, key, &h, field, true)
-		c.Did(4 * core.StepsFor(len(field)+len(val)))
+		c.CountSteps(4 * core.StepsFor(len(field)+len(val)))
 	}
 	stored := h.Stored()
 	if stored.Len > 0 { // the event of a new key comes first, and the event of a deleted key last

@@ -74,7 +74,7 @@ func setFields(c *core.Call, h *value.Hash) (added int64) {
 		if setField(c, h, c.Args[i], c.Args[i+1]) {
 			added++
 		}
-		c.Did(core.StepsFor(len(c.Args[i]) + len(c.Args[i+1])))
+		c.CountSteps(core.StepsFor(len(c.Args[i]) + len(c.Args[i+1])))
 	}
 	return added
 }
@@ -130,7 +130,7 @@ func cmdHmget(c *core.Call) {
 	c.Array(len(c.Args) - 2)
 	for _, field := range c.Args[2:] {
 		fieldValue(c, &h, field)
-		c.Did(core.StepsFor(len(field)))
+		c.CountSteps(core.StepsFor(len(field)))
 	}
 }
 
@@ -154,7 +154,7 @@ func cmdHdel(c *core.Call) {
 		if h.Delete(field) {
 			n++
 		}
-		c.Did(core.StepsFor(len(field)))
+		c.CountSteps(core.StepsFor(len(field)))
 	}
 	c.Notify(core.NotifyHash, "hdel", key)
 	c.Save(key, h.Stored())

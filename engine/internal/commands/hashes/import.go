@@ -39,7 +39,7 @@ func cmdHimportSet(c *core.Call) {
 		var field []byte
 		field, list, _ = core.NextField(list)
 		h.Set(field, val)
-		c.Did(core.StepsFor(len(field) + len(val)))
+		c.CountSteps(core.StepsFor(len(field) + len(val)))
 	}
 	c.Save(key, h.Stored())
 	c.Notify(core.NotifyHash, "hset", key)

@@ -75,7 +75,7 @@ func cmdPfadd(c *core.Call) {
 			}
 			changed = changed || added
 		}
-		c.Did(8 + len(e)/core.BytesPerStep + len(b)/core.BytesPerStep/64)
+		c.CountSteps(8 + len(e)/core.BytesPerStep + len(b)/core.BytesPerStep/64)
 	}
 	if !changed {
 		c.Int(0)
@@ -97,7 +97,7 @@ func uniteHll(c *core.Call, keys [][]byte, u *value.HLLUnion) bool {
 		return false
 	}
 	for _, key := range keys {
-		c.Did(hllSteps)
+		c.CountSteps(hllSteps)
 		b, found, ok := readHll(c, key)
 		if !ok {
 			return false
@@ -122,7 +122,7 @@ func cmdPfcount(c *core.Call) {
 	if !core.Affords(c, hllSteps) {
 		return
 	}
-	c.Did(hllSteps)
+	c.CountSteps(hllSteps)
 	switch b, found, ok := readHll(c, c.Args[1]); {
 	case !ok:
 	case !found:

@@ -52,7 +52,7 @@ func push(c *core.Call, front, mustExist bool) {
 			more = l.FillBack(values[i+1:])
 		}
 		i += more
-		c.Did(core.StepsFor(len(v)) + more)
+		c.CountSteps(core.StepsFor(len(v)) + more)
 	}
 	n := l.Len()
 	c.Save(key, c.Workspace().StoredList(l))
@@ -127,7 +127,7 @@ func popMany(c *core.Call, key []byte, rec core.Record, front bool, count int64)
 		}
 		l.Shrink()
 		c.Save(key, c.Workspace().StoredList(l))
-		core.DidServing(c, some)
+		core.CountServingSteps(c, some)
 		if left -= some; left == 0 {
 			return
 		}
@@ -274,11 +274,11 @@ func cmdLtrim(c *core.Call) {
 		for l.Len() > from+n {     // from the tail inwards, because dropping a block moves all blocks behind it
 			some := min(l.Len()-from-n, core.ChangeMax)
 			l.RemoveRange(l.Len()-some, some)
-			c.Did(1 + some/elementsPerStep)
+			c.CountSteps(1 + some/elementsPerStep)
 		}
 		for ; from > 0; from -= core.ChangeMax {
 			l.RemoveRange(0, min(from, core.ChangeMax))
-			c.Did(1 + min(from, core.ChangeMax)/elementsPerStep)
+			c.CountSteps(1 + min(from, core.ChangeMax)/elementsPerStep)
 		}
 		l.Shrink()
 		c.Notify(core.NotifyList, "ltrim", key)
@@ -304,7 +304,7 @@ func cmdLinsert(c *core.Call) {
 		c.Int(0)
 		return
 	}
-	p, found := c.ListOf(rec).First(c.Args[3], c.Did)
+	p, found := c.ListOf(rec).First(c.Args[3], c.CountSteps)
 	if !found {
 		c.Int(-1)
 		return
@@ -338,14 +338,14 @@ func cmdLrem(c *core.Call) {
 		return
 	}
 	if found {
-		_, found = c.ListOf(rec).First(c.Args[3], c.Did)
+		_, found = c.ListOf(rec).First(c.Args[3], c.CountSteps)
 	}
 	if !found {
 		c.Int(0)
 		return
 	}
 	l := c.EditList(key, rec, true)
-	n := l.RemoveEqual(c.Args[3], count, c.Did)
+	n := l.RemoveEqual(c.Args[3], count, c.CountSteps)
 	c.Notify(core.NotifyList, "lrem", key)
 	c.Save(key, c.Workspace().StoredList(l))
 	c.Int(int64(n))
@@ -386,7 +386,7 @@ func cmdLpos(c *core.Call) {
 	c.Array(len(hits))
 	for _, i := range hits {
 		c.Int(int64(i))
-		c.Did(1)
+		c.CountSteps(1)
 	}
 }
 

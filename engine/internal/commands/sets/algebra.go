@@ -48,15 +48,15 @@ func eachInResult(op elements.SetOperation, c *core.Call, sets []value.Set, f fu
 	switch op {
 	case elements.Intersection:
 		slices.SortStableFunc(sets, func(a, b value.Set) int { return a.Len() - b.Len() })
-		sets[0].EachIn(sets[1:], true, c.Did, f)
+		sets[0].EachIn(sets[1:], true, c.CountSteps, f)
 	case elements.Union:
 		for i := range sets {
-			if !sets[i].EachIn(sets[:i], false, c.Did, f) {
+			if !sets[i].EachIn(sets[:i], false, c.CountSteps, f) {
 				return
 			}
 		}
 	default:
-		sets[0].EachIn(sets[1:], false, c.Did, f)
+		sets[0].EachIn(sets[1:], false, c.CountSteps, f)
 	}
 }
 
@@ -75,7 +75,7 @@ func readSets(c *core.Call, op elements.SetOperation, keys [][]byte) ([]value.Se
 			sets[i].LimitMemory()
 		}
 		price = op.Price(price, elements.StepsToWalk(c, key), i, len(keys))
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	return sets, core.Affords(c, price)
 }
@@ -93,7 +93,7 @@ func setOperation(c *core.Call, op elements.SetOperation, keys [][]byte) {
 	c.Set(len(all))
 	for _, m := range all {
 		c.ReplyElement(m)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	c.Workspace().KeepElements(all)
 }

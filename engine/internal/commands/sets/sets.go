@@ -30,7 +30,7 @@ func cmdSadd(c *core.Call) {
 		if s.Add(m) {
 			n++
 		}
-		c.Did(core.StepsFor(len(m)))
+		c.CountSteps(core.StepsFor(len(m)))
 	}
 	c.Save(key, s.Stored())
 	if n > 0 {
@@ -42,7 +42,7 @@ func cmdSadd(c *core.Call) {
 // skipPresent is Set.SkipPresent, which counts its steps.
 func skipPresent(c *core.Call, s *value.Set, members [][]byte) [][]byte {
 	for len(members) > 0 && s.Has(value.Element{Str: members[0]}, nil) {
-		c.Did(core.StepsFor(len(members[0])))
+		c.CountSteps(core.StepsFor(len(members[0])))
 		members = members[1:]
 	}
 	return members
@@ -77,7 +77,7 @@ func removeMembers(c *core.Call, key []byte, rec core.Record, members [][]byte) 
 		if s.Remove(m) {
 			n++
 		}
-		c.Did(core.StepsFor(len(m)))
+		c.CountSteps(core.StepsFor(len(m)))
 	}
 	c.Notify(core.NotifySet, "srem", key)
 	c.Save(key, s.Stored())
@@ -168,7 +168,7 @@ func cmdSmismember(c *core.Call) {
 	}
 	c.Array(len(c.Args) - 2)
 	for _, m := range c.Args[2:] {
-		if c.Did(core.StepsFor(len(m))); s.Has(value.Element{Str: m}, nil) {
+		if c.CountSteps(core.StepsFor(len(m))); s.Has(value.Element{Str: m}, nil) {
 			c.Int(1)
 		} else {
 			c.Int(0)
@@ -229,7 +229,7 @@ func cmdSpop(c *core.Call) {
 	if count >= int64(s.Len()) {
 		s.Each(func(m value.Element) bool {
 			c.ReplyElement(m)
-			c.Did(1)
+			c.CountSteps(1)
 			return true
 		})
 		c.Notify(core.NotifySet, "spop", key)
@@ -250,7 +250,7 @@ func cmdSpop(c *core.Call) {
 			}
 		})
 		c.Save(key, s.Stored())
-		c.Did(some)
+		c.CountSteps(some)
 		if left -= some; left > 0 {
 			rec, _ = c.Lookup(key)
 		}

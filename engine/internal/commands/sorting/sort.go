@@ -86,7 +86,7 @@ func sort(c *core.Call, mayStore bool) {
 			return
 		}
 		// Elements of the same number are sorted by their bytes, so that the result is the same on every node.
-		order := radix.TextOrder{Text: items.text, Descending: o.desc, Did: c.Did}
+		order := radix.TextOrder{Text: items.text, Descending: o.desc, CountSteps: c.CountSteps}
 		if items.weights != nil {
 			order.Text = func(at int) []byte { return items.weights[at] }
 		}
@@ -202,7 +202,7 @@ func sortInput(c *core.Call, o *sortOptions, items *sortItems) bool {
 		items.order, items.spare = c.Workspace().SortKeys(value.Len(rec))
 	}
 	add := func(e value.Element) bool {
-		if c.Did(core.StepsFor(len(e.Str))); looksUp {
+		if c.CountSteps(core.StepsFor(len(e.Str))); looksUp {
 			e.Str, e.IsInt = items.texts.Copy(e), false
 		}
 		items.order = append(items.order, radix.Key{At: len(items.elements)})
@@ -245,7 +245,7 @@ func sortWeights(c *core.Call, o *sortOptions, items *sortItems) bool {
 		items.weights = make([][]byte, len(items.elements))
 	}
 	for i, weight := range items.elements {
-		c.Did(1)
+		c.CountSteps(1)
 		found, number := true, 0.0
 		if o.by != nil {
 			weight, found = byPattern(c, &by, weight.Str, &items.names)
@@ -285,7 +285,7 @@ func sortNumber(weight value.Element) (float64, bool) {
 // byPattern replaces the first star of the pattern by the element, and reads
 // the string of that name, or the field after "->" of that hash.
 func byPattern(c *core.Call, p *sortPattern, element []byte, names *value.Texts) (val value.Element, found bool) {
-	if c.Did(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field))); !p.hasStar {
+	if c.CountSteps(core.StepsFor(len(p.head) + len(element) + len(p.tail) + len(p.field))); !p.hasStar {
 		return val, false
 	}
 	rec, found := c.Lookup(names.Join(p.head, element, p.tail))
@@ -308,7 +308,7 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 	if o.gets == nil {
 		for _, key := range items.order {
 			val := work.Text(&items.elements[key.At])
-			if c.Did(core.StepsFor(len(val))); !f(val, true) {
+			if c.CountSteps(core.StepsFor(len(val))); !f(val, true) {
 				return
 			}
 		}
@@ -317,7 +317,7 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 	gets := make([]sortPattern, len(o.gets))
 	for i, get := range o.gets {
 		gets[i] = parseSortPattern(get)
-		c.Did(core.StepsFor(len(get)))
+		c.CountSteps(core.StepsFor(len(get)))
 	}
 	for _, key := range items.order {
 		for i := range gets {
@@ -325,7 +325,7 @@ func sortOutput(c *core.Call, o *sortOptions, items *sortItems, f func(val []byt
 			if string(o.gets[i]) != "#" {
 				val, found = byPattern(c, &gets[i], val.Str, &items.names)
 			}
-			if c.Did(core.StepsFor(len(val.Str))); !f(work.Text(&val), found) {
+			if c.CountSteps(core.StepsFor(len(val.Str))); !f(work.Text(&val), found) {
 				return
 			}
 		}
@@ -353,7 +353,7 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 		for left := values; len(left) > 0; {
 			l.PushBack(left[0])
 			more := l.FillBack(left[1:])
-			c.Did(core.StepsFor(len(left[0])) + more)
+			c.CountSteps(core.StepsFor(len(left[0])) + more)
 			left = left[1+more:]
 		}
 		result = c.Workspace().StoredList(l)

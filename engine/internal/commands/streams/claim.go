@@ -42,9 +42,9 @@ func claimAtMs(p value.PendingEntry, idleMs int64) int64 {
 // first one will have been; Never: none is pending.
 func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64) (ready bool, againMs int64) {
 	againMs = core.Never
-	g.OrderByAge(c.Did)
+	g.OrderByAge(c.CountSteps)
 	g.EachOldest(func(p value.PendingEntry) bool {
-		c.Did(s.StepsToFind(p.ID))
+		c.CountSteps(s.StepsToFind(p.ID))
 		_, exists := s.Find(p.ID)
 		if exists {
 			againMs = claimAtMs(p, idleMs)
@@ -58,7 +58,7 @@ func claimable(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs int64
 // first. Those that are no longer in the stream stay pending.
 func claimableEntries(c *core.Call, s *value.Stream, g *value.StreamGroup, idleMs,
 	limit int64) (list []value.PendingEntry) {
-	g.OrderByAge(c.Did)
+	g.OrderByAge(c.CountSteps)
 	entries := s.Finder()
 	g.EachOldest(func(p value.PendingEntry) bool {
 		if claimAtMs(p, idleMs) > c.NowMs() || int64(len(list)) == limit {
@@ -183,10 +183,10 @@ func cmdXnack(c *core.Call) {
 	}
 	s = c.EditStream(key)
 	g := s.MutableGroup(s.Group(c.Args[2]))
-	g.OrderByAge(c.Did)
+	g.OrderByAge(c.CountSteps)
 	n, entries := int64(0), s.Finder()
 	for _, id := range o.ids {
-		c.Did(4)
+		c.CountSteps(4)
 		p, had := g.Pending.Get(value.PendingEntry{ID: id})
 		if !had {
 			_, exists := findEntry(c, &entries, id)

@@ -23,7 +23,7 @@ type deletion struct {
 // parse reads the options from argument i on, in any order. If parse returns false, it has replied with an error.
 func (d *deletion) parse(c *core.Call, i int) bool {
 	for hasRefs := false; i < len(c.Args); i++ {
-		switch c.Did(1); {
+		switch c.CountSteps(1); {
 		case !hasRefs && isRefs(c, i):
 			d.refs, hasRefs = parseRefs(c.Args[i])
 		case c.ArgIs(i, "ids") && i+1 < len(c.Args):
@@ -64,7 +64,7 @@ func deleteEntries(c *core.Call, acks bool) {
 		c.Array(d.end - d.at)
 		for range d.end - d.at {
 			c.Int(entryAbsent)
-			c.Did(1)
+			c.CountSteps(1)
 		}
 		return
 	}
@@ -83,7 +83,7 @@ func deleteEntries(c *core.Call, acks bool) {
 	}
 	c.Array(len(ids))
 	for _, id := range ids {
-		c.Did(s.StepsToFind(id) + groups)
+		c.CountSteps(s.StepsToFind(id) + groups)
 		c.Int(d.remove(s, g, id))
 	}
 	if acks {
@@ -128,7 +128,7 @@ func dropReferences(c *core.Call, key []byte, s *value.Stream, ids []value.Strea
 		g := x.Group
 		acked = acked[:0]
 		for _, id := range ids {
-			c.Did(1)
+			c.CountSteps(1)
 			if _, isPending := g.Pending.Get(value.PendingEntry{ID: id}); isPending {
 				g = s.MutableGroup(g)
 				s.Acknowledge(g, id)

@@ -219,7 +219,7 @@ func cmdXgroupDelconsumer(c *core.Call) {
 	for u.Pending.Len() > core.ChangeMax { // one by one, so that the entry can be suspended
 		id, _ := u.Pending.Min()
 		s.Acknowledge(g, id)
-		c.Did(2)
+		c.CountSteps(2)
 	}
 	s.DropConsumer(g, u)
 	c.Int(int64(pending))
@@ -249,7 +249,7 @@ func cmdXack(c *core.Call) {
 		if s.Acknowledge(g, id) {
 			n++
 		}
-		c.Did(2)
+		c.CountSteps(2)
 	}
 	c.Int(n)
 	if n > 0 {

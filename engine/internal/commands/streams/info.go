@@ -118,7 +118,7 @@ func infoEntry(c *core.Call, s *value.Stream, id value.StreamID) {
 
 // infoProgress replies with how far a group has read.
 func infoProgress(c *core.Call, s *value.Stream, g *value.StreamGroup) {
-	c.Did(4 * core.StepsFor(len(g.Name)))
+	c.CountSteps(4 * core.StepsFor(len(g.Name)))
 	infoID(c, "last-delivered-id", g.Last)
 	c.BulkString("entries-read")
 	if g.Read != value.ReadUnknown {
@@ -194,7 +194,7 @@ func infoPending(c *core.Call, g *value.StreamGroup, limit int) {
 		c.Array(4)
 		c.ReplyStreamID(p.ID)
 		c.BulkString(p.Consumer)
-		c.Did(core.StepsFor(len(p.Consumer)))
+		c.CountSteps(core.StepsFor(len(p.Consumer)))
 		c.Int(max(p.DeliveredMs, 0))
 		c.Int(p.Deliveries)
 		return true
@@ -202,7 +202,7 @@ func infoPending(c *core.Call, g *value.StreamGroup, limit int) {
 }
 
 func infoConsumer(c *core.Call, g *value.StreamGroup, u *value.StreamConsumer, limit int) {
-	c.Did(4 * core.StepsFor(len(u.Name)))
+	c.CountSteps(4 * core.StepsFor(len(u.Name)))
 	c.Map(5)
 	c.BulkString("name")
 	c.BulkString(u.Name)
@@ -218,7 +218,7 @@ func infoConsumer(c *core.Call, g *value.StreamGroup, u *value.StreamConsumer, l
 		}
 		left--
 		p, _ := g.Pending.Get(value.PendingEntry{ID: id})
-		c.Did(2)
+		c.CountSteps(2)
 		c.Array(3)
 		c.ReplyStreamID(p.ID)
 		c.Int(p.DeliveredMs)
@@ -269,7 +269,7 @@ func cmdXinfoConsumers(c *core.Call) {
 	c.Array(g.Consumers.Len())
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
 		u := x.Consumer
-		c.Did(2 * core.StepsFor(len(u.Name)))
+		c.CountSteps(2 * core.StepsFor(len(u.Name)))
 		inactive := int64(-1)
 		if u.ActiveMs >= 0 {
 			inactive = max(c.ShownMs()-u.ActiveMs, 0)

@@ -62,7 +62,7 @@ func limitSources(c *core.Call, o *xreadOptions, list []xreadSource) (within []x
 		room.bytes -= headBytes(2) + bulkBytes(len(src.key)) + headBytes(1)
 		n := int64(0)
 		eachEntryBytes(c, o, src, room, func(bytes int64) bool {
-			c.Did(core.StepsFor(int(bytes)) + findSteps)
+			c.CountSteps(core.StepsFor(int(bytes)) + findSteps)
 			n++
 			room.entries--
 			room.bytes -= bytes

@@ -102,14 +102,14 @@ func pendingSummary(c *core.Call, g *value.StreamGroup) {
 	c.ReplyStreamID(last.ID)
 	busy := 0
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
-		if c.Did(1); x.Consumer.Pending.Len() > 0 {
+		if c.CountSteps(1); x.Consumer.Pending.Len() > 0 {
 			busy++
 		}
 		return true
 	})
 	c.Array(busy)
 	g.Consumers.Scan(func(x value.StreamConsumerItem) bool {
-		c.Did(core.StepsFor(len(x.Name)))
+		c.CountSteps(core.StepsFor(len(x.Name)))
 		if pending := x.Consumer.Pending.Len(); pending > 0 {
 			c.Array(2)
 			c.BulkString(x.Name)
@@ -151,7 +151,7 @@ func pendingRange(c *core.Call, o *xpendingOptions, g *value.StreamGroup) {
 	}
 	c.Array(len(list))
 	for _, p := range list {
-		c.Did(core.StepsFor(len(p.Consumer)))
+		c.CountSteps(core.StepsFor(len(p.Consumer)))
 		c.Array(4)
 		c.ReplyStreamID(p.ID)
 		c.BulkString(p.Consumer)
@@ -246,7 +246,7 @@ func cmdXclaim(c *core.Call) {
 			break
 		}
 		ids = append(ids, id)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	o, ok := parseXclaim(c, at)
 	if !ok || !affordsFinding(c, s, ids, 4) || o.force && !c.Fits(len(ids)*value.PendingBytes) {
@@ -306,7 +306,7 @@ func replyClaimed(c *core.Call, s *value.Stream, ids []value.StreamID, justID bo
 	for _, id := range ids {
 		if justID {
 			c.ReplyStreamID(id)
-			c.Did(1)
+			c.CountSteps(1)
 			continue
 		}
 		e, _ := findEntry(c, &entries, id)
@@ -386,7 +386,7 @@ func autoclaim(c *core.Call, list []value.PendingEntry, cursor value.StreamID, j
 	c.Array(len(gone))
 	for _, id := range gone {
 		c.ReplyStreamID(id)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	signalPending(c, c.Args[1])
 }

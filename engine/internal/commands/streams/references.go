@@ -123,10 +123,10 @@ func removeEntries(c *core.Call, i int, remove func(s *value.Stream, id value.St
 	for _, id := range ids {
 		if s == nil {
 			c.Int(entryAbsent)
-			c.Did(1)
+			c.CountSteps(1)
 			continue
 		}
-		c.Did(s.StepsToFind(id) + groups)
+		c.CountSteps(s.StepsToFind(id) + groups)
 		length = max(length, s.Length)
 		c.Int(remove(s, id, refs))
 	}

@@ -103,7 +103,7 @@ func sendsIDs(c *core.Call, name string, args [][]byte, ids []value.StreamID) {
 	}
 	for _, id := range ids {
 		args = append(args, id.Append(nil))
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	c.Replicate(name, args...)
 }

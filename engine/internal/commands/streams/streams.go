@@ -195,7 +195,7 @@ func entryParts(c *core.Call, e value.StreamEntry) {
 	e.Each(func(field, val value.Element) {
 		c.ReplyElement(field)
 		c.ReplyElement(val)
-		core.DidServing(c, 1)
+		core.CountServingSteps(c, 1)
 	})
 }
 
@@ -282,7 +282,7 @@ func argStreamIDs(c *core.Call, i, end int) ([]value.StreamID, bool) {
 			return nil, false
 		}
 		ids = append(ids, id)
-		c.Did(1)
+		c.CountSteps(1)
 	}
 	return ids, true
 }

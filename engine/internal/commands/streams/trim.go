@@ -27,7 +27,7 @@ func trimStream(c *core.Call, s *value.Stream, t *value.StreamTrim) (removed int
 			break
 		}
 		removed += n
-		c.Did(core.ChangeMax)
+		c.CountSteps(core.ChangeMax)
 	}
 	t.Limit = max(limit-removed, 0)
 	return removed + s.Trim(t)
@@ -53,10 +53,10 @@ func eachTrimmed(s *value.Stream, t *value.StreamTrim, length int, f func(id val
 // trimByNodes is the trim with DELREF or ACKED. Like any trim, it leaves max-deleted-entry-id alone, so the lag of the
 // groups remains known: the entries that it removes from the middle are ones that all groups have read.
 func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
-	ids := s.TrimmedByNodes(t, func() { c.Did(1 + s.Groups.Len()) })
+	ids := s.TrimmedByNodes(t, func() { c.CountSteps(1 + s.Groups.Len()) })
 	maxRemoved := s.MaxRemoved
 	for _, id := range ids {
-		c.Did(s.StepsToFind(id))
+		c.CountSteps(s.StepsToFind(id))
 		s.Remove(id)
 		s.MaxRemoved, t.Last = maxRemoved, id
 	}
@@ -70,13 +70,13 @@ func trimByNodes(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 func trimReferenced(c *core.Call, s *value.Stream, t *value.StreamTrim) int64 {
 	var ids []value.StreamID
 	eachTrimmed(s, t, s.Length, func(id value.StreamID, goes bool) bool {
-		if c.Did(1 + s.Groups.Len()); goes {
+		if c.CountSteps(1 + s.Groups.Len()); goes {
 			ids = append(ids, id)
 		}
 		return true
 	})
 	for _, id := range ids {
-		c.Did(s.StepsToFind(id) + s.Groups.Len())
+		c.CountSteps(s.StepsToFind(id) + s.Groups.Len())
 		s.RemoveReferenced(id, t.Refs)
 	}
 	return int64(len(ids))

@@ -71,7 +71,7 @@ func (x *expected) lists(c *core.Call, val []byte, found bool) bool {
 	if found {
 		wanted = digest(c, val)
 	}
-	c.Did(len(x.arg) / digestSize)
+	c.CountSteps(len(x.arg) / digestSize)
 	for item := range bytes.SplitSeq(x.arg, []byte(",")) {
 		if bytes.EqualFold(item, wanted) {
 			return true
@@ -109,7 +109,7 @@ func digest(c *core.Call, val []byte) []byte {
 		hasher := xxh3.New()
 		for piece := range slices.Chunk(val, pieceBytes) {
 			_, _ = hasher.Write(piece) // it never fails
-			c.Did(core.StepsFor(len(piece)))
+			c.CountSteps(core.StepsFor(len(piece)))
 		}
 		h = hasher.Sum64()
 	}
@@ -227,7 +227,7 @@ func cmdMsetex(c *core.Call) {
 		return
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		c.Did(1)
+		c.CountSteps(1)
 		if found := (o.nx || o.xx || o.keepTTL) && c.Exists(pairs[i]); o.nx && found || o.xx && !found {
 			c.Int(0)
 			return

@@ -134,7 +134,7 @@ func lcsFill(c *core.Call, a, b []byte, needsWay bool) *lcsMatrix {
 			}
 			m.setSkips(i*len(short)+64*w, skips, len(short)-64*w)
 		}
-		c.Did(1 + len(short)/lcsCellsPerStep)
+		c.CountSteps(1 + len(short)/lcsCellsPerStep)
 	}
 	for _, w := range row {
 		m.length += uint32(bits.OnesCount64(^w))
@@ -171,7 +171,7 @@ func (m *lcsMatrix) setSkips(cell int, skips uint64, n int) {
 func (m *lcsMatrix) back(f func(i, j int)) {
 	i, j := len(m.a), len(m.b)
 	for i > 0 && j > 0 {
-		m.c.Did(1)
+		m.c.CountSteps(1)
 		switch cell := m.cell(i-1, j-1); {
 		case m.a[i-1] == m.b[j-1]:
 			i, j = i-1, j-1

@@ -140,7 +140,7 @@ func set(c *core.Call, key, val []byte, ttl int64, o setOptions) {
 		case !o.get:
 		case found:
 			c.ReplyValue(rec)
-			c.Did(len(old) / core.BytesPerStep)
+			c.CountSteps(len(old) / core.BytesPerStep)
 		default:
 			c.Null()
 		}
@@ -283,7 +283,7 @@ func cmdGetex(c *core.Call) {
 		}
 	}
 	c.ReplyValue(rec)
-	c.Did(len(rec.Value()) / core.BytesPerStep)
+	c.CountSteps(len(rec.Value()) / core.BytesPerStep)
 	switch {
 	case o.expire != core.ExpireNone && unixMs <= c.DueMs():
 		c.Delete(key)
@@ -311,7 +311,7 @@ func cmdMget(c *core.Call) {
 		} else {
 			c.Null()
 		}
-		c.Did(1)
+		c.CountSteps(1)
 	}
 }
 
@@ -336,7 +336,7 @@ func cmdMsetnx(c *core.Call) {
 		return
 	}
 	for i := 1; i < len(c.Args); i += 2 {
-		if c.Did(1); c.Exists(c.Args[i]) {
+		if c.CountSteps(1); c.Exists(c.Args[i]) {
 			c.Int(0)
 			return
 		}
@@ -357,6 +357,6 @@ func mset(c *core.Call, from, to int, ttl int64) {
 		if ttl > 0 && c.Level() < 5 {
 			c.Notify(core.NotifyGeneric, "expire", c.Args[i])
 		}
-		c.Did(core.StepsFor(len(c.Args[i+1])))
+		c.CountSteps(core.StepsFor(len(c.Args[i+1])))
 	}
 }

@@ -69,7 +69,7 @@ func cmdVgetattr(v *vectorCall) core.Error {
 func (v *vectorCall) replyAttributes(s *value.VectorSet, slot uint32) {
 	if json := s.Attributes(slot); json != "" {
 		v.BulkString(json)
-		v.Did(len(json) / core.BytesPerStep)
+		v.CountSteps(len(json) / core.BytesPerStep)
 	} else {
 		v.Null()
 	}
@@ -97,7 +97,7 @@ func cmdVemb(v *vectorCall) core.Error {
 		v.Array(len(v.vector))
 		for _, x := range v.vector {
 			v.Double(float64(x))
-			v.Did(1)
+			v.CountSteps(1)
 		}
 	}
 	return ""

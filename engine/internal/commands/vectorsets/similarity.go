@@ -68,7 +68,7 @@ func (x *vectorSearch) begin(c *core.Call) vectors.Meter {
 func (x *vectorSearch) onWork(bytes int) (goesOn bool) {
 	before := x.compared / comparedPerStep
 	x.compared += bytes
-	x.c.Did(x.compared/comparedPerStep - before)
+	x.c.CountSteps(x.compared/comparedPerStep - before)
 	return !x.c.TooSlowSearch(x.compared / comparedPerStep)
 }
 
@@ -165,7 +165,7 @@ func cmdVsim(v *vectorCall) core.Error {
 		return fault
 	}
 	for _, arg := range args { // a filter was parsed
-		v.Did(len(arg) / filterBytesPerStep)
+		v.CountSteps(len(arg) / filterBytesPerStep)
 	}
 	found, ok := v.search.run(v.Call, s, &o)
 	for len(found) > 0 && unlikeness(found[len(found)-1]) > o.epsilon {

@@ -49,7 +49,7 @@ type vectorCall struct {
 func vectorCommand(name string, arity int, flags core.Flags, do func(*vectorCall) core.Error,
 	key core.KeyFlags) *core.Command {
 	return core.Register(name, arity, flags|core.CatVectorSet, func(c *core.Call) {
-		v := core.Room[vectorCall](c, core.RoomVectors)
+		v := core.FamilyBuffer[vectorCall](c, core.BufferVectors)
 		v.Call = c
 		if fault := do(v); fault != "" {
 			c.Err(fault)
@@ -137,7 +137,8 @@ func (v *vectorCall) project(p *vectors.Projection) ([]float32, core.Error) {
 	}
 	v.Charge(projectionSteps(p))
 	var err error
-	if v.reduced, err = p.ApplyWith(v.reduced[:0], v.vector, func(n int) { v.Did(1 + n/productsPerStep) }); err != nil {
+	countProducts := func(n int) { v.CountSteps(1 + n/productsPerStep) }
+	if v.reduced, err = p.ApplyWith(v.reduced[:0], v.vector, countProducts); err != nil {
 		return nil, errVector
 	}
 	return v.reduced, ""
@@ -284,7 +285,7 @@ func cmdVadd(v *vectorCall) core.Error {
 	}
 	v.SetSpent(steps)
 	v.Notify(core.NotifyModule, "vadd", v.Args[1])
-	v.Did(steps + moved)
+	v.CountSteps(steps + moved)
 	v.Bool(isNew)
 	return ""
 }
@@ -357,7 +358,7 @@ func cmdVsetattr(v *vectorCall) core.Error {
 		steps := len(v.Args[3]) / core.ElementBytes
 		v.SetSpent(steps)
 		v.Notify(core.NotifyModule, "vsetattr", v.Args[1])
-		v.Did(steps)
+		v.CountSteps(steps)
 	}
 	v.Bool(s != nil)
 	return ""

@@ -153,7 +153,7 @@ func readSource(c *core.Call, s *zsource, key []byte) bool {
 		return false
 	}
 	s.steps = elements.StepsToWalk(c, key)
-	c.Did(1)
+	c.CountSteps(1)
 	return true
 }
 
@@ -264,7 +264,7 @@ func zop(c *core.Call, op zsetOp, diff bool) {
 		return
 	}
 	members := op.members(c, &o)
-	value.SortMembers(members, c.Did)
+	value.SortMembers(members, c.CountSteps)
 	nested := o.withScores && c.Proto() == 3
 	if o.withScores && !nested {
 		c.Array(2 * len(members))
@@ -276,7 +276,7 @@ func zop(c *core.Call, op zsetOp, diff bool) {
 			c.Array(2)
 		}
 		c.BulkString(m.Member)
-		c.Did(core.StepsFor(len(m.Member)))
+		c.CountSteps(core.StepsFor(len(m.Member)))
 		if o.withScores {
 			c.Double(m.Score)
 		}
@@ -306,14 +306,14 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	for i := range o.sources {
 		total += o.sources[i].len()
 	}
-	union, did := c.Workspace().ZsetUnion(total), c.Did
+	union, did := c.Workspace().ZsetUnion(total), c.CountSteps
 	for i := 0; i < len(o.sources) && !o.size.Refused; i++ {
 		source := &o.sources[i]
 		// A member of a big sorted set must not keep the other members of a packed source alive.
 		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries &&
 			!source.isSet && source.zset.IsPacked()
 		source.each(func(m value.Scored) bool {
-			c.Did(2 * core.StepsFor(len(m.Member)))
+			c.CountSteps(2 * core.StepsFor(len(m.Member)))
 			member, isNew := union.Add(m, did)
 			if !isNew {
 				member.Score = o.aggregate.of(member.Score, m.Score)
@@ -337,9 +337,9 @@ func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
 	o.bySize()
 	members := o.roomForFirst()
 	o.sources[0].each(func(m value.Scored) bool {
-		c.Did(core.StepsFor(len(m.Member)))
+		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
-			c.Did(core.StepsFor(len(m.Member)))
+			c.CountSteps(core.StepsFor(len(m.Member)))
 			other, has := o.sources[1+i].find(m.Bytes())
 			if !has {
 				return true
@@ -355,9 +355,9 @@ func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
 func zdiffMembers(c *core.Call, o *zopOptions) []value.Scored {
 	members := o.roomForFirst()
 	o.sources[0].each(func(m value.Scored) bool {
-		c.Did(core.StepsFor(len(m.Member)))
+		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
-			c.Did(core.StepsFor(len(m.Member)))
+			c.CountSteps(core.StepsFor(len(m.Member)))
 			if _, has := o.sources[1+i].find(m.Bytes()); has {
 				return true
 			}
@@ -397,9 +397,9 @@ func cmdZintercard(c *core.Call) {
 	o.bySize()
 	n = 0
 	o.sources[0].each(func(m value.Scored) bool {
-		c.Did(core.StepsFor(len(m.Member)))
+		c.CountSteps(core.StepsFor(len(m.Member)))
 		for i := range o.sources[1:] {
-			c.Did(core.StepsFor(len(m.Member)))
+			c.CountSteps(core.StepsFor(len(m.Member)))
 			if _, has := o.sources[1+i].find(m.Bytes()); !has {
 				return true
 			}

@@ -88,7 +88,7 @@ func zmove(c *core.Call, z zrange) (replied bool) {
 	members := make([]movedMember, 0, n)
 	src.Walk(from, n, z.reverse, true, func(member value.Element, score float64) {
 		members = append(members, movedMember{member.Append(nil), score})
-		core.DidServing(c, core.StepsFor(len(member.Str)))
+		core.CountServingSteps(c, core.StepsFor(len(member.Str)))
 	})
 	event := "zrem"
 	if z.reverse {
@@ -128,7 +128,7 @@ func cmdZmovemember(c *core.Call) {
 	var members []movedMember
 	seen := map[string]bool{}
 	for _, name := range names {
-		c.Did(1)
+		c.CountSteps(1)
 		score, has := src.Score(name)
 		if !has || seen[string(name)] {
 			continue
@@ -165,7 +165,7 @@ func moveMembers(c *core.Call, members []movedMember, event string) {
 			c.Array(2)
 			c.Bulk(m.name)
 			c.Double(m.score)
-			core.DidServing(c, 2*core.StepsFor(len(m.name)))
+			core.CountServingSteps(c, 2*core.StepsFor(len(m.name)))
 		}
 		c.Save(from, s.Stored())
 		added = setScores(c, to, some) || added
@@ -189,7 +189,7 @@ func setScores(c *core.Call, key []byte, members []movedMember) (changed bool) {
 			s, changed = c.EditZset(key, rec, found), true
 		}
 		s.Put(spot, m.name, m.score)
-		core.DidServing(c, 2*core.StepsFor(len(m.name)))
+		core.CountServingSteps(c, 2*core.StepsFor(len(m.name)))
 	}
 	if changed {
 		c.Save(key, s.Stored())

@@ -273,7 +273,7 @@ func zrangeStore(c *core.Call, z *zrange, s *value.Zset, from, n int) {
 	if work.Stopped || !c.Fits(bytes) {
 		return
 	}
-	Store(c, c.Args[1], s.Range(from, n, c.Did), "zrangestore", true)
+	Store(c, c.Args[1], s.Range(from, n, c.CountSteps), "zrangestore", true)
 }
 
 var _ = core.Register("zcount", 4, core.ReadOnly|core.Fast|core.CatSortedSet, cmdZcount,
@@ -333,7 +333,7 @@ func zremrange(c *core.Call, by rangeBy, event string) {
 		s = c.EditZset(key, rec, true)
 		s.DeleteRange(from, some)
 		c.Save(key, s.Stored())
-		c.Did(steps)
+		c.CountSteps(steps)
 		rec, _ = c.Lookup(key)
 	}
 	c.Int(int64(n))
