@@ -2,28 +2,34 @@
 // of one data type. Each command is a row, which core.Register adds to the command table, and a handler below the row.
 //
 // A handler gets a *core.Call, which is its only access to the state. A family therefore cannot touch snapshots,
-// scripts or other databases, and the compiler checks that boundary. These are all exported names of Call, and the
-// most common functions of package core that take a Call:
+// scripts or other databases, and the compiler checks that boundary. These are all exported names of Call, and all
+// functions of package core that take a Call:
 //
 //	arguments     Args, ArgInt, ArgFloat, ArgIs, ArgTimeout, ArgTimeoutMs, ArgCursor, ArgDeadline, ArgScanOptions,
-//	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg
-//	replies       the methods of Reply, Err, ReplyValue, ReplyElement, ReplyStreamID, ReplySubcommandSyntax
+//	              EndsWithOption, ToUnixMs, Command, core.ImmutableArg, core.SilentCopy, core.NewGlobFilter
+//	replies       the methods of Reply, Err, ReplyValue, ReplyElement, ReplyStreamID, ReplySubcommandSyntax,
+//	              core.ReplyString, core.HandleHelp
 //	any key       Find, Lookup, Peek, Exists, Delete, DeleteKeys, Deadline, SetDeadline, Notify, Prefetch,
-//	              IsBlessed, BlessAgain, SyncIfLock
+//	              IsBlessed, BlessAgain, SyncIfLock, core.FindQuietly, core.NotifyCreated
 //	strings       GetString, SetString, SetEncoded, AppendString, WriteString, ExtendString
 //	reading       ReadHash, ReadList, ReadSet, ReadZset, ReadStream, ListOf, SetOf, IsTrimmed
 //	writing       FindHash, FindSet, EditHash, EditList, EditSet, EditZset, EditStream, MakeStream, Save, Put,
-//	              PutObject, Mutate, ElementsChanged, core.StoreResult
+//	              PutObject, Mutate, ElementsChanged, core.StoreResult, core.NewVectorSetID
 //	the entry     Level, NowMs, ShownMs, DueMs, Rand, Config, Encoding, StringBytesMax, IsApplying, InScript,
-//	              core.Setting
-//	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary
-//	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey
-//	bounded work  Did, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords, core.NewTally
-//	memory        Fits, core.NewResultSize, and the reusable buffers Scratch, Workspace and core.Room
+//	              core.Setting, core.IsPartitioned
+//	replicas      HasReplicas, Replicate, ReplicateVerbatim, ReplicateValue, IsFromPrimary, core.ReplicateDeadline,
+//	              core.ReplicatesElement, core.FirstChangedKey, core.AffordsResending
+//	changes       core.HasChangeStreams, core.LacksChanges, core.NoteTrimmedChanges
+//	blocking      Block, MayBlock, WaitKeys, Signal, IsServing, ServedKey, core.HasTimedWaiters
+//	bounded work  CountSteps, Charge, TooSlow, TooSlowSearch, ReadBudget, DeferRead, SetSpent, core.Affords,
+//	              core.CountServingSteps, core.MayRepeat, core.NewTally, core.IsMetered, core.IsUnpriced
+//	memory        Fits, core.NewResultSize, core.MemoryLeft, and the reusable buffers Scratch, Workspace and
+//	              core.FamilyBuffer
 //	indexes       core.RegisterQuery, whose handler gets a core.Visit and a core.Query
 //
 // A family imports no other family, because shared code belongs in package elements. The exception is geo, which
-// imports zsets. The steps for adding a command are in docs/contributing.md.
+// imports zsets. familyImports in cluster/node/acceptance/lint lists the other packages that each family may import.
+// The steps for adding a command are in docs/contributing.md.
 package commands
 
 import (
