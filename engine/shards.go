@@ -22,7 +22,7 @@ func ParseSlot(arg []byte) (slot int, ok bool) { return core.ParseSlot(arg) }
 // ScanOwn is the first cursor for a client that asks each shard for its own keys.
 const ScanOwn = core.ScanOwn
 
-// ScanPart returns the part where a scan of database 0 goes on.
+// ScanPart returns the part where a scan of database 0 continues.
 func ScanPart(cursor []byte) int { return core.ScanPart(cursor) }
 
 // Holding is what a shard has of a database, or of a part of database 0.
