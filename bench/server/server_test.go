@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -68,13 +69,19 @@ func TestTheBusiestServerIsFound(t *testing.T) {
 		}
 		return u
 	}
-	both, one := used(idle, busy), used(idle)
+	meter, both, one := Watch(nil), used(idle, busy), used(idle)
 	// The kernel counts a wait for a core when it ends. The busier the machine, the longer that takes to even out.
 	for span := 300 * time.Millisecond; ; span *= 2 {
 		for time.Since(one.at) < span { // this process is busy, too
 		}
 		cpu, busiest, client := used(idle, busy).Since(both, 1)
-		if cpu > 0 && busiest >= 0.9 && client >= 0.9 {
+		noise, err := meter.Stop()
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The kernel counts time that a hypervisor steals from a thread neither as running nor as waiting.
+		stolenCores := noise.Steal * float64(runtime.NumCPU())
+		if least := 0.9 - stolenCores; cpu > 0 && busiest >= least && client >= least {
 			break
 		}
 		if span > 15*time.Second {
