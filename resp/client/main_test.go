@@ -7,4 +7,4 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 )
 
-func TestMain(m *testing.M) { os.Exit(testmain.RunWaiting(m)) }
+func TestMain(m *testing.M) { os.Exit(testmain.RunWaiting(m, 6)) }

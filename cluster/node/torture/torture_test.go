@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/network"
 )
 
@@ -15,7 +16,10 @@ var long = flag.Bool("long", false, "longer runs, and on five nodes as well")
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	os.Exit(harness.Main(m))
+	if *harness.Thorough || *long { // each run keeps a core busy, and a starved node fails the audits
+		os.Exit(testmain.Run(m))
+	}
+	os.Exit(testmain.RunWaiting(m, 4))
 }
 
 // torture runs the command of the binary bin and returns what it printed.

@@ -27,12 +27,17 @@ var build struct {
 }
 
 // Main runs a package's tests, and returns the exit code. More tests than cores run in parallel, because the tests wait
-// for nodes most of the time. Nodes with the race detector need the CPU, so TEST_RACE keeps Go's default.
+// for nodes most of the time. Further rounds and the race detector need more CPU time, so fewer tests run then.
 func Main(m *testing.M) int {
-	if os.Getenv("TEST_RACE") != "" {
+	flag.Parse()
+	long := flag.Lookup("long")
+	switch {
+	case os.Getenv("TEST_RACE") != "":
 		return testmain.Run(m)
+	case *Thorough || long != nil && long.Value.String() == "true":
+		return testmain.RunWaiting(m, 4)
 	}
-	return testmain.RunWaiting(m)
+	return testmain.RunWaiting(m, 6)
 }
 
 // Binary builds the module's program, once for all tests of a package. With

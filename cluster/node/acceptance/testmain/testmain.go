@@ -27,10 +27,9 @@ func Run(m *testing.M) int {
 	return m.Run()
 }
 
-// RunWaiting is Run for tests that spend most of their time waiting for processes or timers. At least six of them run
-// in parallel, unless -parallel sets another number than the number of cores.
-func RunWaiting(m *testing.M) int {
-	const parallelMin = 6
+// RunWaiting is Run for tests that spend most of their time waiting for processes or timers. At least parallelMin of
+// them run in parallel, unless -parallel sets another number than the number of cores.
+func RunWaiting(m *testing.M, parallelMin int) int {
 	flag.Parse()
 	cores, parallel := runtime.GOMAXPROCS(0), flag.Lookup("test.parallel").Value
 	if cores < parallelMin && parallel.String() == strconv.Itoa(cores) {
