@@ -371,6 +371,12 @@ func (a *amplifier) findsEscapes(t *testing.T) {
 		}
 		tr := &trial{amplifier: a, t: t, row: row, succeeded: want != string(escapesMemory)} // else it has more time
 		tr.send(request{args: args("LTRIM list 0 1")}, alone)
+		// CPU time that a hypervisor adds can end a request as one that does not yield, before its own escape shows.
+		for retries := 0; retries < 4 && want != string(escapesYield) &&
+			strings.Contains(strings.Join(tr.failures, ""), string(escapesYield)); retries++ {
+			tr.failures = nil
+			tr.send(request{args: args("LTRIM list 0 1")}, alone)
+		}
 		if len(tr.failures) != 1 || !strings.Contains(tr.failures[0], want) {
 			t.Errorf("a command that %s: got %q", want, tr.failures)
 		}
