@@ -30,11 +30,10 @@ var build struct {
 // for nodes most of the time. Further rounds and the race detector need more CPU time, so fewer tests run then.
 func Main(m *testing.M) int {
 	flag.Parse()
-	long := flag.Lookup("long")
 	switch {
 	case os.Getenv("TEST_RACE") != "":
 		return testmain.Run(m)
-	case *Thorough || long != nil && long.Value.String() == "true":
+	case *Thorough || testmain.IsLong():
 		return testmain.RunWaiting(m, 4)
 	}
 	return testmain.RunWaiting(m, 6)

@@ -15,11 +15,11 @@ import (
 const ballastBytes = 128 << 20
 
 // Run runs a package's tests with few garbage collections, and returns the exit code. Most tests have a small live heap
-// and create much garbage, so the default pacing spends up to 40 % of their CPU time in the collector. Benchmarks keep
-// the default pacing.
+// and create much garbage, so the default pacing spends up to 40 % of their CPU time in the collector. Benchmarks and
+// the tests of -long, which measure time at large sizes, keep the default pacing.
 func Run(m *testing.M) int {
 	flag.Parse()
-	if flag.Lookup("test.bench").Value.String() == "" {
+	if flag.Lookup("test.bench").Value.String() == "" && !IsLong() {
 		// The collector counts the ballast as live. The ballast is never written, so it takes no physical memory.
 		ballast := make([]byte, ballastBytes)
 		defer runtime.KeepAlive(ballast)
@@ -38,4 +38,10 @@ func RunWaiting(m *testing.M, parallelMin int) int {
 		}
 	}
 	return Run(m)
+}
+
+// IsLong reports whether the package under test has a flag -long, and that flag is set. REQUIRES: the flags are parsed.
+func IsLong() bool {
+	long := flag.Lookup("long")
+	return long != nil && long.Value.String() == "true"
 }
