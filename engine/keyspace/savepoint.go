@@ -11,15 +11,20 @@ import (
 //
 // Savepoints nest. Rollback and Release also end all later savepoints of the Space.
 type Savepoint struct {
-	space  *Space
-	depth  int // of its layer
-	serial uint64
+	space     *Space
+	depth     int // of its layer
+	serial    uint64
+	forgotten uint64 // journal.forgotten when the savepoint was taken
 }
 
 // journal has the changes since the oldest savepoint, in one layer for each savepoint.
 type journal struct {
 	layers []layer // the last layer takes the changes; the memory of those beyond the length is reused
 	serial uint64  // of the last savepoint
+
+	// forgotten counts the events after which the journal may lack a key that has changed: a rollback, and the end of a
+	// record that was created since a savepoint.
+	forgotten uint64
 }
 
 // layer is the difference between two states. Its size depends on how many keys differ, not on how often they changed.
@@ -56,7 +61,7 @@ func (s *Space) Savepoint() Savepoint {
 	j.serial++
 	l := &j.layers[depth]
 	l.serial, l.floor = j.serial, s.deleted.floor
-	return Savepoint{s, depth, j.serial}
+	return Savepoint{s, depth, j.serial, j.forgotten}
 }
 
 func (p Savepoint) isLive() bool {
@@ -72,6 +77,7 @@ func (p Savepoint) Rollback(restored func(key []byte)) {
 		panic("keyspace: rollback to a savepoint that has ended")
 	}
 	j := &p.space.journal
+	j.forgotten++
 	for {
 		p.space.undo(j.top(), restored)
 		if len(j.layers) == p.depth+1 {
@@ -80,6 +86,11 @@ func (p Savepoint) Rollback(restored func(key []byte)) {
 		j.pop()
 	}
 }
+
+// ReportsAllChanges reports whether Rollback will call restored for every key that has changed at any time since the
+// savepoint. Rollback omits a key that is already as it was: one that was created and deleted, or rolled back before.
+// The result may be false although no key is omitted.
+func (p Savepoint) ReportsAllChanges() bool { return p.space.journal.forgotten == p.forgotten }
 
 // Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second
 // Release does nothing.
@@ -136,9 +147,10 @@ func (s *Space) noteDeletion(hash uint32, version uint64) {
 
 func (l *layer) size() int { return l.created.n + len(l.replaced) + len(l.deletions) }
 
-// takeReplaced takes over a record that is no longer live. It returns false if the earlier state lacks the record.
-func (l *layer) takeReplaced(h handle) bool {
+// takeReplaced gives a layer a record that is no longer live. It returns false if the earlier state lacks the record.
+func (j *journal) takeReplaced(l *layer, h handle) bool {
 	if l.created.remove(h) {
+		j.forgotten++
 		return false
 	}
 	l.replaced = append(l.replaced, h)
@@ -176,7 +188,7 @@ func (s *Space) discardReplaced(l *layer) {
 // mergeLayer adds the changes of l to the layer below it.
 func (s *Space) mergeLayer(l, below *layer) {
 	for _, h := range l.replaced {
-		if !below.takeReplaced(h) {
+		if !s.journal.takeReplaced(below, h) {
 			s.discard(h, s.record(h))
 		}
 	}
