@@ -76,5 +76,5 @@ func AffordsResending(c *Call, key []byte) bool {
 	if !c.e.feed.on || !found {
 		return true
 	}
-	return Affords(c, rec.Size()/ElementBytes) && c.Fits(c.e.feed.commands.len())
+	return Affords(c, rec.Size()/ElementBytes) && c.Fits(c.e.feed.commands.Len())
 }
