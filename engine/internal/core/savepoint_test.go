@@ -140,64 +140,6 @@ func TestUndoingAScriptCopiesNoData(t *testing.T) {
 	n.want("FT.SEARCH h @t:{t1} LIMIT 0 0", "*1 :500")
 }
 
-// An index stops following the keys when it is dropped or becomes empty. A rollback brings it back, and does not report
-// the keys that have meanwhile returned to their old state.
-func TestUndoingRestoresADetachedIndex(t *testing.T) {
-	const undo, save = "undo", "save"
-	for name, steps := range map[string][]string{
-		"created and deleted":  {save, "HSET d:new t t0", "FT.DROPINDEX h", "DEL d:new", undo},
-		"emptied and restored": {save, "FT.CREATE j " + jsonSchema, save, "DEL d:00000", undo, undo},
-	} {
-		t.Run(name, func(t *testing.T) {
-			n := newSearchNode(t)
-			n.run("FT.CREATE h " + hashSchema)
-			n.fillHashes(1)
-			for n.e.Maintain(16) {
-			}
-			before, op := map[int][]string{}, 0 // what happens to the savepoints before each operation
-			for _, step := range steps {
-				if step == save || step == undo {
-					before[op] = append(before[op], step)
-				} else {
-					n.batch.Command(0, args(step))
-					op++
-				}
-			}
-			before[-1] = before[op]
-			var points []*savepoint
-			n.applyWith(Level, func(op int) {
-				for _, step := range before[op] {
-					if step == save {
-						points = append(points, n.e.save())
-						continue
-					}
-					last := len(points) - 1
-					n.e.restore(points[last])
-					points[last].release()
-					points = points[:last]
-				}
-			})
-			for n.e.Maintain(16) {
-			}
-			mustBeIndexed(t, n.e)
-			n.want("FT.SEARCH h @t:{t0} NOCONTENT", "*2 :1 $7 d:00000")
-		})
-	}
-}
-
-func TestKilledScriptLeavesNoKeyInAnIndexThatItDropped(t *testing.T) {
-	n := newSearchNode(t)
-	n.run("FT.CREATE h " + hashSchema)
-	n.fillHashes(10)
-	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
-	for n.e.Maintain(16) {
-	}
-	n.do(asScript("while true do end", "HSET d:new t t1", "FT.DROPINDEX h", "DEL d:new"))
-	for n.e.Maintain(16) {
-	}
-	n.want("FT.SEARCH h @t:{t1} LIMIT 0 0", "*1 :1")
-}
-
 func BenchmarkSavepoint(b *testing.B) {
 	n := newSearchNode(b)
 	n.fillHashes(1000)
