@@ -87,9 +87,9 @@ func (p Savepoint) Rollback(restored func(key []byte)) {
 	}
 }
 
-// ReportsAllChanges reports whether Rollback will call restored for every key that has changed at any time since the
-// savepoint. Rollback omits a key that is already as it was: one that was created and deleted, or rolled back before.
-// The result may be false although no key is omitted.
+// ReportsAllChanges returns true if Rollback will pass every key modified since the savepoint to its callback. Rollback
+// omits a key that already has its earlier state, because the key was created and deleted, or was rolled back before.
+// The result is conservative: it may be false although no key is omitted.
 func (p Savepoint) ReportsAllChanges() bool { return p.space.journal.forgotten == p.forgotten }
 
 // Release keeps the changes since the savepoint. It takes bounded time for each savepoint that it ends. A second

@@ -5,6 +5,16 @@ import (
 	"testing"
 )
 
+// newNodeWithIndex returns a node whose index h is complete, with the given number of hashes.
+func newNodeWithIndex(t *testing.T, hashes int) *node {
+	n := newSearchNode(t)
+	n.run("FT.CREATE h " + hashSchema)
+	n.fillHashes(hashes)
+	for n.e.Maintain(16) {
+	}
+	return n
+}
+
 // An index stops following the keys when it is dropped or becomes empty. A rollback brings it back, and does not report
 // the keys that have meanwhile returned to their old state.
 func TestUndoingRestoresADetachedIndex(t *testing.T) {
@@ -14,11 +24,7 @@ func TestUndoingRestoresADetachedIndex(t *testing.T) {
 		"emptied and restored": {save, "FT.CREATE j " + jsonSchema, save, "DEL d:00000", undo, undo},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := newSearchNode(t)
-			n.run("FT.CREATE h " + hashSchema)
-			n.fillHashes(1)
-			for n.e.Maintain(16) {
-			}
+			n := newNodeWithIndex(t, 1)
 			before, op := map[int][]string{}, 0 // what happens to the savepoints before each operation
 			for _, step := range steps {
 				if step == save || step == undo {
@@ -51,12 +57,8 @@ func TestUndoingRestoresADetachedIndex(t *testing.T) {
 }
 
 func TestKilledScriptLeavesNoKeyInAnIndexThatItDropped(t *testing.T) {
-	n := newSearchNode(t)
-	n.run("FT.CREATE h " + hashSchema)
-	n.fillHashes(10)
-	n.e.OnLong(1000, func(LongScript, bool) Verdict { return Kill })
-	for n.e.Maintain(16) {
-	}
+	n := newNodeWithIndex(t, 10)
+	n.killAtPoll(1)
 	n.do(asScript("while true do end", "HSET d:new t t1", "FT.DROPINDEX h", "DEL d:new"))
 	for n.e.Maintain(16) {
 	}
@@ -82,11 +84,7 @@ func killableScript(lines ...string) [][]byte {
 
 func TestScriptKilledBeforeAnIndexFollowsADeletion(t *testing.T) {
 	for polls := 1; polls < 20; polls++ {
-		n := newSearchNode(t)
-		n.run("FT.CREATE h " + hashSchema)
-		n.fillHashes(10)
-		for n.e.Maintain(16) {
-		}
+		n := newNodeWithIndex(t, 10)
 		n.killAtPoll(polls)
 		n.do(killableScript("HSET d:new t t1", "DEL d:new"))
 		mustBeIndexed(t, n.e)
