@@ -23,6 +23,10 @@ type Budget struct {
 	// Pause, if set, gets the steps now and then. It may take long, but must not change the document.
 	Pause    func(steps int)
 	unpaused int // steps since its last call
+	// Yield, if set, is like Pause for work that has no steps, such as the growth of a buffer. Its calls may differ
+	// between nodes, so it must not affect a result.
+	Yield     func(steps int)
+	unyielded int // steps since its last call
 	// Strict refuses regular expressions whose compilation, which cannot pause, takes long.
 	Strict  bool
 	stopped bool
@@ -65,6 +69,16 @@ func (b *Budget) progress(steps int) {
 			b.Pause(b.unpaused)
 		}
 		b.unpaused = 0
+	}
+}
+
+// yield counts work for Yield alone.
+func (b *Budget) yield(steps int) {
+	if b.unyielded += steps; b.unyielded >= pauseSteps {
+		if b.Yield != nil {
+			b.Yield(b.unyielded)
+		}
+		b.unyielded = 0
 	}
 }
 

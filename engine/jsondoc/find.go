@@ -3,6 +3,8 @@ package jsondoc
 import (
 	"cmp"
 	"slices"
+
+	"github.com/laurocaetano/foxtail/engine/internal/pieces"
 )
 
 // MatchesMax is the most values that a path may match, and the most containers around them.
@@ -192,7 +194,7 @@ func (f *Finder) match(v Value) bool {
 		return false
 	}
 	if f.isInner {
-		f.values = append(f.values, v)
+		f.values = append(pieces.Reserve(f.values, 1, f.budget.yield), v)
 		return f.spend(1)
 	}
 	first := len(f.trail) // that has no place yet
@@ -203,12 +205,13 @@ func (f *Finder) match(v Value) bool {
 	if first > 0 {
 		at = f.trail[first-1].parent
 	}
+	f.places = pieces.Reserve(f.places, len(f.trail)-first, f.budget.yield)
 	for i := first; i < len(f.trail); i++ {
 		f.places = append(f.places, place{f.trail[i].step, at, int32(i + 1)})
 		at = int32(len(f.places) - 1)
 		f.trail[i].parent = at
 	}
-	f.Matches = append(f.Matches, Match{v, at})
+	f.Matches = append(pieces.Reserve(f.Matches, 1, f.budget.yield), Match{v, at})
 	return f.spend(4)
 }
 
@@ -244,20 +247,27 @@ func (f *Finder) KeepOutermost(p *Path) {
 	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool {
 		repeats := isMatch[same[m.place]]
 		isMatch[same[m.place]] = true
+		f.budget.yield(1)
 		return repeats
 	})
 	for i := 1; i < len(f.places); i++ {
 		parent := f.places[i].parent
 		isInside[i] = isInside[parent] || isMatch[same[parent]]
+		f.budget.yield(1)
 	}
-	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool { return isInside[m.place] })
+	f.Matches = slices.DeleteFunc(f.Matches, func(m Match) bool {
+		f.budget.yield(1)
+		return isInside[m.place]
+	})
 }
 
 // InnerFirst appends the numbers of the matches in an order in which no change moves a later match: deep ones first,
 // and elements from the end. REQUIRES: Locate.
 func (f *Finder) InnerFirst(order []int) []int {
+	order = slices.Grow(order, len(f.Matches))
 	for i := range f.Matches {
 		order = append(order, i)
+		f.budget.yield(1)
 	}
 	slices.SortFunc(order, func(i, j int) int {
 		f.budget.progress(1)

@@ -1,6 +1,10 @@
 package jsondoc
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/laurocaetano/foxtail/engine/internal/pieces"
+)
 
 // TextMax is the longest text that a Printer makes.
 const TextMax = 512 << 20
@@ -92,9 +96,20 @@ func (p *Printer) pay(more int) bool {
 			p.Err = ErrLongText
 		} else if !p.Budget.Spend(steps) {
 			p.Err = ErrSteps
+		} else {
+			p.reserve(more)
 		}
 	}
 	return p.Err == nil
+}
+
+// unpaidMax is the length of text after which a container pays.
+const unpaidMax = 4096
+
+// reserve makes room for so many bytes, and for the short values up to the next payment. A long text thus grows in
+// pieces, between which the budget yields. REQUIRES: the printer has a budget.
+func (p *Printer) reserve(bytes int) {
+	p.Text = pieces.Reserve(p.Text, bytes+4*unpaidMax, p.Budget.yield)
 }
 
 func (p *Printer) value(v Value) {
@@ -111,6 +126,9 @@ func (p *Printer) value(v Value) {
 	case Number:
 		p.Text = v.appendDecimalText(p.Text)
 	case String:
+		if len(v.b) >= unpaidMax && p.Budget != nil {
+			p.reserve(len(v.b))
+		}
 		if v.b[0] == tagEscaped {
 			p.Text = appendQuoted(p.Text, v.Str())
 		} else {
@@ -140,7 +158,7 @@ func (p *Printer) child(name []byte, v Value) bool {
 	}
 	p.value(v)
 	p.flushIfFull()
-	return p.Err == nil && (len(p.Text)-p.paid < 4096 || p.pay(0))
+	return p.Err == nil && (len(p.Text)-p.paid < unpaidMax || p.pay(0))
 }
 
 func appendQuoted(dst, s []byte) []byte { return append(appendEscaped(append(dst, '"'), s), '"') }

@@ -1,5 +1,5 @@
-// Package pieces provides a byte buffer that grows without copying its earlier content. A log entry cannot be suspended
-// while one slice of many megabytes grows, so the replication feed collects the commands of an operation in a Buffer.
+// Package pieces lets buffers grow in bounded steps, because a log entry cannot be suspended while append copies a
+// slice of many megabytes. A Buffer never copies its earlier content. Reserve is for data that must be one slice.
 package pieces
 
 // pieceBytes is the length from which a piece takes no further append.

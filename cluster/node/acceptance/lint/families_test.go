@@ -29,7 +29,7 @@ var familyImports = map[string][]string{
 	"geo":         {"internal/commands/zsets", "exactmath", "fpconv", "internal/radix"},
 	"hashes":      {"internal/longdouble"},
 	"hybrid":      {"internal/aggregate", "internal/expression", "search", "search/query", "search/words"},
-	"sorting":     {"internal/radix"},
+	"sorting":     {"internal/pieces", "internal/radix"},
 	"strs":        {"internal/longdouble"},
 	"vectorsets":  {"vectors", "vectors/filter"},
 	"zsets":       {"fpconv"},

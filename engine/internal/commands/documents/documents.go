@@ -33,6 +33,7 @@ type jsonCall struct {
 	size     int // of arguments and documents, which gives the limit of the budget
 	argBytes int
 	pause    func(steps int) // onProgress
+	yield    func(steps int) // onYield
 
 	charged int  // steps of the budget that the meter has got as a price
 	settled bool // the command has begun to reply or to write, so nothing is priced any more
@@ -105,11 +106,12 @@ func pathReadsValues(args [][]byte, key int) bool {
 func beginJSON(c *core.Call) *jsonCall {
 	j := core.FamilyBuffer[jsonCall](c, core.BufferJSON)
 	if j.pause == nil {
-		j.pause = j.onProgress
+		j.pause, j.yield = j.onProgress, j.onYield
 	}
 	j.Call, j.size, j.argBytes, j.parser.Floats = c, 0, 0, 0
 	j.charged, j.settled, j.refused, j.grown, j.draftsOnly = 0, false, false, 0, false
-	j.budget, j.parser.Pause = jsondoc.Budget{Pause: j.pause, Strict: !c.IsApplying() || c.Level() >= 5}, j.pause
+	j.budget = jsondoc.Budget{Pause: j.pause, Yield: j.yield, Strict: !c.IsApplying() || c.Level() >= 5}
+	j.parser.Pause = j.pause
 	j.printer = jsondoc.Printer{Text: j.printer.Text, Budget: &j.budget}
 	for _, arg := range c.Args {
 		j.argBytes += len(arg)
@@ -140,7 +142,14 @@ func (j *jsonCall) onProgress(steps int) {
 		}
 		j.fitsSoFar()
 	}
-	j.CountSteps(steps / core.JsonStepsPerElement)
+	j.onYield(steps)
+}
+
+// onYield is onProgress without any price.
+func (j *jsonCall) onYield(steps int) {
+	if !j.inPlace {
+		j.CountSteps(steps / core.JsonStepsPerElement)
+	}
 }
 
 // jsonFreeBytes is how much temporary memory a command may take without a price.
@@ -338,7 +347,13 @@ func (j *jsonCall) notify() {
 
 // clearResults makes a null result for each match.
 func (j *jsonCall) clearResults() {
-	j.results = append(j.results[:0], make([]jsonResult, len(j.found.Matches))...)
+	n := len(j.found.Matches)
+	if n > cap(j.results) {
+		j.results = make([]jsonResult, n) // unlike append, make does not write to pages that are new
+		return
+	}
+	j.results = j.results[:n]
+	clear(j.results)
 }
 
 func (r *jsonResult) set(n int) { r.isSet, r.n = true, n }

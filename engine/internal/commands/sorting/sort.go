@@ -7,6 +7,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/internal/commands/elements"
 	"github.com/laurocaetano/foxtail/engine/internal/core"
+	"github.com/laurocaetano/foxtail/engine/internal/pieces"
 	"github.com/laurocaetano/foxtail/engine/internal/radix"
 	"github.com/laurocaetano/foxtail/engine/value"
 )
@@ -340,6 +341,7 @@ func sortStore(c *core.Call, o *sortOptions, items *sortItems) {
 		if !size.Add(2*len(val)+valueOverhead) || !work.Add(len(val)/core.BytesPerStep) {
 			return false
 		}
+		values = pieces.Reserve(values, 1, c.CountSteps)
 		values = append(values, items.texts.Copy(value.Element{Str: val})) // storing moves what it lies in
 		return true
 	})

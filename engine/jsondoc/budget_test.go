@@ -1,0 +1,43 @@
+package jsondoc
+
+import (
+	"strings"
+	"testing"
+)
+
+// Work that has no steps yields in proportion to its size.
+func TestWorkWithoutStepsYields(t *testing.T) {
+	const elements = 200_000
+	doc, err := Parse([]byte("[" + strings.Repeat("[0],", elements/2) + "0]"))
+	var path Path
+	if err == nil {
+		err = path.Parse([]byte("$..*"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	yields := 0
+	budget := Budget{Limit: stepsMax, Yield: func(int) { yields++ }}
+	expect := func(work string, least int) {
+		t.Helper()
+		if yields < least {
+			t.Errorf("%s: %d yields, want at least %d", work, yields, least)
+		}
+		yields = 0
+	}
+	const megabyte = 1 << 20
+	var f Finder
+	if err := f.Locate(&path, doc, &budget); err != nil {
+		t.Fatal(err)
+	}
+	expect("growth of the matches", f.Bytes()/megabyte)
+	f.KeepOutermost(&path)
+	expect("KeepOutermost", 2*elements/pauseSteps)
+	f.InnerFirst(nil)
+	expect("InnerFirst", elements/2/pauseSteps)
+	p := Printer{Budget: &budget, Indent: []byte("                ")}
+	if p.Value(doc); p.Err != nil {
+		t.Fatal(p.Err)
+	}
+	expect("growth of the text", len(p.Text)/megabyte)
+}
