@@ -30,25 +30,19 @@ func namesKeysOnce(call *blocking.Call) bool {
 	return len(call.Args)-ParseBlockedRead(call.Args).KeysAt == 2*len(call.Keys)
 }
 
-// playTo hands the reply to its client.
+// playTo hands the reply to its client. Only one reply of a blocked call depends on the protocol: that of XREAD and
+// XREADGROUP, which is a map of one stream in RESP3, and an array of one pair in RESP2.
 func (r *servedReply) playTo(client Reply) {
-	switch {
-	case client == Discard:
-	case client.Proto() == 3:
-		replies.Play(r.Recorded, client)
-	default:
-		replies.Play(r.Recorded, streamsInRESP2{client})
+	if client == Discard {
+		return
 	}
-}
-
-// streamsInRESP2 converts the one reply of a blocked call that depends on the protocol: that of XREAD and XREADGROUP,
-// for one stream.
-type streamsInRESP2 struct{ Reply }
-
-// Map implements Reply.
-func (r streamsInRESP2) Map(int) {
-	r.Array(1)
-	r.Array(2)
+	recorded := r.Recorded
+	if pair, isMap := replies.CutMap(recorded); isMap && client.Proto() != 3 {
+		client.Array(1)
+		client.Array(2)
+		recorded = pair
+	}
+	replies.Play(recorded, client)
 }
 
 // BlockedRead has those arguments of XREAD or XREADGROUP that decide whether a blocked call can be served.

@@ -179,6 +179,23 @@ func TestLongReplyOfALongCommand(t *testing.T) {
 	}
 }
 
+// The entry yields while a reply that was held back passes on to the client.
+func TestHeldReplyYields(t *testing.T) {
+	t.Parallel()
+	n := newJudged(t, 1<<30, always(Keep))
+	fillForMeter(n.node)
+	passed, longest := 0, 0
+	look := func(bool) { passed, longest = len(n.reply.out), max(longest, len(n.reply.out)-passed) }
+	n.e.OnPause(64, look)
+	got := n.entry(func(b *BatchWriter) {
+		b.Exec(0, nil, queuedOf("SORT_RO s BY nosort"+strings.Repeat(" GET #", 50)))
+	})
+	look(true)
+	if members := strings.Count(got, "member"); members != 50*3000 || len(n.asked) != 1 || longest > 2*heldReplyPart {
+		t.Errorf("%d members, %d bytes without a yield; questions: %v", members, longest, n.asked)
+	}
+}
+
 func TestKilledCommandOfOnceRunsAgain(t *testing.T) {
 	t.Parallel()
 	verdict := Kill

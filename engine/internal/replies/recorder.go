@@ -117,11 +117,25 @@ func (r *Recorder) CommandDone() {
 	}
 }
 
+// CutMap returns a recorded reply without the header of the map with which it begins, if it is a map.
+func CutMap(kept []byte) (rest []byte, isMap bool) {
+	if len(kept) == 0 || kept[0] != keptMap {
+		return kept, false
+	}
+	_, size := binary.Varint(kept[1:])
+	return kept[1+size:], true
+}
+
 // Play repeats a reply that a Recorder has recorded.
-func Play(kept []byte, r Reply) {
-	for len(kept) > 0 {
-		kind := kept[0]
-		n, size := binary.Varint(kept[1:])
+func Play(kept []byte, r Reply) { PlayPart(kept, len(kept), r) }
+
+// PlayPart is Play for the pieces that begin within the first bytes of a recorded reply. It returns the other pieces.
+func PlayPart(kept []byte, bytes int, r Reply) (rest []byte) {
+	for left := max(0, len(kept)-bytes); len(kept) > left; {
+		kind, n, size := kept[0], int64(kept[1]>>1), 1
+		if kept[1]&0x81 != 0 { // the varint is long or negative
+			n, size = binary.Varint(kept[1:])
+		}
 		kept = kept[1+size:]
 		var b []byte
 		if kind >= keptStatus {
@@ -160,4 +174,5 @@ func Play(kept []byte, r Reply) {
 			BigNumber(r, string(b))
 		}
 	}
+	return kept
 }
