@@ -161,7 +161,7 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 	count := false
 	for i < len(c.Args) {
 		left := len(c.Args) - i
-		switch {
+		switch c.CountSteps(1); {
 		case !diff && left > len(o.sources) && c.ArgIs(i, "weights"):
 			i++
 			for j := range o.sources {
@@ -171,6 +171,7 @@ func parseZopOptions(c *core.Call, o *zopOptions, i int, diff, store bool) bool 
 					return false
 				}
 				o.sources[j].weight = w
+				c.CountSteps(1)
 				i++
 			}
 		case !diff && left >= 2 && c.ArgIs(i, "aggregate"):
@@ -296,12 +297,15 @@ func zopStore(c *core.Call, op zsetOp, diff bool, event string) {
 
 // bySize sorts the sources by size, the smallest first. Scores are added up in
 // this order.
-func (o *zopOptions) bySize() {
-	slices.SortStableFunc(o.sources, func(a, b zsource) int { return a.len() - b.len() })
+func (o *zopOptions) bySize(c *core.Call) {
+	slices.SortStableFunc(o.sources, func(a, b zsource) int {
+		c.CountSteps(1)
+		return a.len() - b.len()
+	})
 }
 
 func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
-	o.bySize()
+	o.bySize(c)
 	total := 0
 	for i := range o.sources {
 		total += o.sources[i].len()
@@ -309,6 +313,7 @@ func zunionMembers(c *core.Call, o *zopOptions) []value.Scored {
 	union, did := c.Workspace().ZsetUnion(total), c.CountSteps
 	for i := 0; i < len(o.sources) && !o.size.Refused; i++ {
 		source := &o.sources[i]
+		c.CountSteps(1)
 		// A member of a big sorted set must not keep the other members of a packed source alive.
 		clones := o.size.IsPriced() && total > c.Workspace().Config.Limits.ZsetMaxListpackEntries &&
 			!source.isSet && source.zset.IsPacked()
@@ -334,7 +339,7 @@ func (o *zopOptions) roomForFirst() []value.Scored {
 }
 
 func zinterMembers(c *core.Call, o *zopOptions) []value.Scored {
-	o.bySize()
+	o.bySize(c)
 	members := o.roomForFirst()
 	o.sources[0].each(func(m value.Scored) bool {
 		c.CountSteps(core.StepsFor(len(m.Member)))
@@ -394,7 +399,7 @@ func cmdZintercard(c *core.Call) {
 	if !ok || !zinter.affords(c, o.sources) {
 		return
 	}
-	o.bySize()
+	o.bySize(c)
 	n = 0
 	o.sources[0].each(func(m value.Scored) bool {
 		c.CountSteps(core.StepsFor(len(m.Member)))
