@@ -41,7 +41,9 @@ func fieldOf(json, name string) (v value, ok bool) {
 	return v, ok
 }
 
-func isNumberByte(c byte) bool { return isDigit(c) || strings.IndexByte("-+.eE", c) >= 0 }
+func isNumberByte(c byte) bool {
+	return isDigit(c) || c == '-' || c == '+' || c == '.' || c|0x20 == 'e'
+}
 
 // wordAt returns the word of JSON that begins at a place, and its value.
 func wordAt(json string, at int) (word string, v value) {
@@ -114,6 +116,9 @@ func readScalar(json string, at int) (v value, end int) {
 			return stringValue(json[at+1 : end]), end + 1
 		}
 	case isDigit(c) || c == '-' || c == '+':
+		if n, end := readInteger(json, at); end >= 0 {
+			return numberValue(float64(n)), end
+		}
 		end = skip(json[:min(len(json), at+numberLenMax)], at, isNumberByte)
 		if f, ok := parseNumber(json[at:end]); ok {
 			return numberValue(f), end
@@ -126,6 +131,18 @@ func readScalar(json string, at int) (v value, end int) {
 		}
 	}
 	return v, -1
+}
+
+// readInteger is the fast path of readScalar for a number of at most 15 digits and nothing else, which a float64 holds
+// exactly. end is -1 for any other text.
+func readInteger(json string, at int) (n int64, end int) {
+	for end = at; end < at+15 && isDigit(byteAt(json, end)); end++ {
+		n = 10*n + int64(json[end]-'0')
+	}
+	if end == at || isNumberByte(byteAt(json, end)) {
+		return 0, -1
+	}
+	return n, end
 }
 
 // listEnd returns the end of a list of scalars and lists, or -1. It does not recur, so any depth is safe.

@@ -25,6 +25,19 @@ func matchesAlone(e *Expr, json string) bool {
 	return json != "" && m.matchesText(json)
 }
 
+func TestShortIntegersAreReadLikeOtherNumbers(t *testing.T) {
+	for _, number := range []string{"0", "007", "999999999999999", "9007199254740993", "12345678901234567890", "-0",
+		"+1", "1.5", "1e2", "1E+2", "123456789012345.5", "1e", "1-1"} {
+		want, isValid := parseNumber(number)
+		for _, after := range []string{"", ",", "]", " ", "x"} {
+			got, end := readScalar("["+number+after, 1)
+			if (end >= 0) != isValid || isValid && (end != 1+len(number) || got != numberValue(want)) {
+				t.Errorf("%q: got %v up to %d, want %v (valid: %t)", number+after, got, end, want, isValid)
+			}
+		}
+	}
+}
+
 func TestRules(t *testing.T) {
 	const json = `{"n": 25, "s": "Alice", "digits": "25", "yes": true, "no": false, "nil": null, "empty": "",
 		"list": [1, "x", null, [2]], "object": {"n": 1}, "mixed": [1, {}], "q": "a\"b\n\u00e9", "a-b_1": -1.5e1,
