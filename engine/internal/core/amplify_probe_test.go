@@ -3,6 +3,7 @@
 package core
 
 import (
+	"bytes"
 	"fmt"
 	"runtime"
 	"runtime/metrics"
@@ -64,6 +65,7 @@ type probe struct {
 	bounds
 	keeps    bool // the verdict on finished work is Keep
 	collects bool // garbage is collected, so that it does not count as growth
+	warms    bool // the free pages of the heap are made resident first
 
 	engine *Engine // whose figures are read at yields, as a node may; nil on a ReadView
 
@@ -77,12 +79,26 @@ type probe struct {
 }
 
 func (p *probe) start() {
+	if p.warms {
+		warmHeap()
+	}
 	if p.collects {
 		runtime.GC()
 	}
 	p.kept, p.base = map[LongScript]bool{}, heapBytes()
 	p.last, p.collected = p.base, p.base
 	p.clock = threadCPU()
+}
+
+// warmHeap writes to the free pages that the next allocations will get. The runtime returns free pages to the operating
+// system at moments of its own, so the same allocation of 15 MB takes 3 ms in one attempt, and 12 ms in another.
+func warmHeap() {
+	runtime.GC()
+	var blocks [192][]byte // twice the least growth that the bounds allow, in megabytes
+	for i := range blocks {
+		blocks[i] = bytes.Repeat([]byte{1}, 1<<20)
+	}
+	runtime.KeepAlive(&blocks)
 }
 
 // enter adds the time since the request got control.

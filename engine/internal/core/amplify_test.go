@@ -160,7 +160,7 @@ func (tr *trial) send(r request, m mode) (accepted bool) {
 	var found finding
 	for attempt := range tr.attempts {
 		var out outcome
-		if out, found = tr.attempt(r, m, attempt > 0); found.escape != "" {
+		if out, found = tr.attempt(r, m, attempt > 0, found.escape == escapesYield); found.escape != "" {
 			continue
 		}
 		if r.outgrows && !strings.Contains(string(out.err), "OOM") {
@@ -198,8 +198,8 @@ func (tr *trial) boundsFor(r request, m mode, limit MemoryLimit) bounds {
 	return b
 }
 
-// attempt sends a request once.
-func (tr *trial) attempt(r request, m mode, collects bool) (out outcome, found finding) {
+// attempt sends a request once. collects and warms are as in probe.
+func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, found finding) {
 	f := tr.fixtures.of(tr.row)
 	e := f.prepare(tr.t, r, m == replicated)
 	limit, input := MemoryLimit{Bytes: e.MemoryUsed() + 1<<20}, requestBytes(r.args)
@@ -210,7 +210,7 @@ func (tr *trial) attempt(r request, m mode, collects bool) (out outcome, found f
 		e.memory.ownLimit = limit
 		defer func() { e.memory.ownLimit = MemoryLimit{} }()
 	}
-	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, engine: e}
+	p := &probe{bounds: tr.boundsFor(r, m, limit), collects: collects, warms: warms, engine: e}
 	p.keeps = r.outgrows || !tr.succeeded
 	reply := &clientReply{buffer: tr.buffer}
 	batch, commands := tr.batchFor(r, m, limit)
