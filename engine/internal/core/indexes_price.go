@@ -1,6 +1,7 @@
 package core
 
 import (
+	"math"
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine/value"
@@ -43,4 +44,25 @@ func indexingPrice(c *Call) int {
 		size += len(arg)
 	}
 	return StepsTimes(readers, size/bytesPerPrice)
+}
+
+// indexingSteps is the price, from level 5 on, of the index updates that the script's current command causes. The meter
+// ignores prices below PriceMin, but a script can repeat such a command, and no verdict ends a script before its budget
+// is spent.
+func (h *scriptHost) indexingSteps() (steps int) {
+	const stepsPerIndex = 150 // an index takes about 4 µs to add or remove a small key
+	c := &h.call
+	if c.cmd.Flags&Write == 0 || !c.e.indexes.used || !c.e.meter.on || h.long != nil {
+		return 0
+	}
+	var few [2][]byte
+	keys, _ := c.cmd.KeysOf(c.Args, few[:0])
+	for _, key := range keys {
+		c.e.indexes.catalogOf(c.db).covering(key, func(*definition) bool {
+			steps += stepsPerIndex
+			return true
+		})
+		c.e.indexes.work(1)
+	}
+	return min(steps+min(indexingPrice(c), PriceMin), math.MaxInt32)
 }

@@ -278,6 +278,33 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 	}
 }
 
+// A script pays for the indexes that follow its writes, because no verdict ends a script before its budget is spent.
+func TestScriptsPayForIndexes(t *testing.T) {
+	t.Parallel()
+	const script = "for i = 1, 50 do redis.call('hset', KEYS[1], 't', i) redis.call('del', KEYS[1]) end return 1"
+	for _, tc := range []struct {
+		level, indexes int
+		key, want      string
+	}{
+		{5, 1, "d", ":1"},
+		{5, 20, "d", "-ERR Script killed by user with SCRIPT KILL."},
+		{5, 20, "other", ":1"},
+		{4, 20, "d", ":1"},
+	} {
+		n := newJudged(t, 0, always(Kill))
+		got := n.entry(func(b *BatchWriter) {
+			for i := range tc.indexes {
+				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TAG", i)))
+			}
+			b.Command(0, [][]byte{[]byte("EVAL"), []byte(script), []byte("1"), []byte(tc.key)})
+			b.SetLevel(tc.level)
+		})
+		if want := strings.Repeat("+OK ", tc.indexes) + tc.want; got != want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
 // One entry removes only a limited number of expired fields. A write to their hash removes the rest, and yields.
 func TestWriteYieldsWhileItRemovesExpiredFields(t *testing.T) {
 	t.Parallel()
