@@ -5,6 +5,20 @@ import (
 	"testing"
 )
 
+// Making room for later values must not copy a text that ends in a long string.
+func TestLongStringIsAllocatedOnce(t *testing.T) {
+	for _, size := range []int{100 << 10, 300 << 10, 4 << 20} {
+		doc, err := Parse([]byte(`{"s":"` + strings.Repeat("x", size) + `"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := Printer{Budget: &Budget{Limit: stepsMax}}
+		if p.Value(doc); p.Err != nil || len(p.Text) != size+8 || cap(p.Text) > size+56<<10 {
+			t.Errorf("a string of %d bytes: %d bytes with room for %d, %v", size, len(p.Text), cap(p.Text), p.Err)
+		}
+	}
+}
+
 // Work that has no steps yields in proportion to its size.
 func TestWorkWithoutStepsYields(t *testing.T) {
 	const elements = 200_000

@@ -5,9 +5,9 @@ import "unsafe"
 // bytesPerStep is how many bytes Reserve copies for one step. A copy into new memory is slow because of page faults.
 const bytesPerStep = 64
 
-// Reserve returns s, prepared for an append of n elements. If that append would have to copy a large slice, Reserve
-// makes the copy in pieces, and calls countSteps after each piece so that the caller can be suspended. A small slice is
-// returned unchanged, and grows by the append itself.
+// Reserve returns s, prepared for an append of n elements. If a large slice has no room for them, Reserve copies the
+// slice in pieces, and calls countSteps after each piece so that the caller can be suspended. A slice that stays small
+// is returned unchanged, and grows by the append itself.
 //
 // The calls of countSteps depend on the capacity of s, which may differ between nodes. They must not affect a result.
 func Reserve[T any](s []T, n int, countSteps func(steps int)) []T {
@@ -20,10 +20,11 @@ func Reserve[T any](s []T, n int, countSteps func(steps int)) []T {
 func grow[T any](s []T, n int, countSteps func(steps int)) []T {
 	var element T
 	perPiece := max(1, pieceBytes/int(unsafe.Sizeof(element)))
-	if len(s) <= perPiece {
+	if len(s)+n <= perPiece {
 		return s
 	}
-	grown := make([]T, 0, max(len(s)+n, len(s)+len(s)/4)) // a quarter more, as append takes
+	// A quarter more, as append takes. After one long append, short ones must still fit.
+	grown := make([]T, 0, len(s)+max(n+perPiece/8, len(s)/4))
 	for len(grown) < len(s) {
 		grown = append(grown, s[len(grown):min(len(grown)+perPiece, len(s))]...)
 		countSteps(pieceBytes / bytesPerStep)
