@@ -50,7 +50,11 @@ func indexingPrice(c *Call) int {
 // ignores prices below PriceMin, but a script can repeat such a command, and no verdict ends a script before its budget
 // is spent.
 func (h *scriptHost) indexingSteps() (steps int) {
-	const stepsPerIndex = 150 // an index takes about 4 µs to add or remove a small key
+	const (
+		stepsPerIndex = 150 // an index takes about 4 µs to add or remove a small key
+		stepsPerField = 8   // of the schema, even if the key lacks the field
+		stepsPerPrice = 16  // a new word of a few bytes takes about 1 µs
+	)
 	c := &h.call
 	if c.cmd.Flags&Write == 0 || !c.e.indexes.used || !c.e.meter.on || h.long != nil {
 		return 0
@@ -58,11 +62,11 @@ func (h *scriptHost) indexingSteps() (steps int) {
 	var few [2][]byte
 	keys, _ := c.cmd.KeysOf(c.Args, few[:0])
 	for _, key := range keys {
-		c.e.indexes.catalogOf(c.db).covering(key, func(*definition) bool {
-			steps += stepsPerIndex
+		c.e.indexes.catalogOf(c.db).covering(key, func(def *definition) bool {
+			steps += stepsPerIndex + stepsPerField*len(def.Fields)
 			return true
 		})
 		c.e.indexes.work(1)
 	}
-	return min(steps+min(indexingPrice(c), PriceMin), math.MaxInt32)
+	return min(steps+StepsTimes(indexingPrice(c), stepsPerPrice), math.MaxInt32)
 }

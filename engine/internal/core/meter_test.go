@@ -281,26 +281,33 @@ func TestVerdictEndsIndexMaintenance(t *testing.T) {
 // A script pays for the indexes that follow its writes, because no verdict ends a script before its budget is spent.
 func TestScriptsPayForIndexes(t *testing.T) {
 	t.Parallel()
-	const script = "for i = 1, 50 do redis.call('hset', KEYS[1], 't', i) redis.call('del', KEYS[1]) end return 1"
-	for _, tc := range []struct {
-		level, indexes int
-		key, want      string
+	const script = "for i = 1, 50 do redis.call('hset', KEYS[1], 't', ARGV[1]) redis.call('del', KEYS[1]) end return 1"
+	const killed = "-ERR Script killed by user with SCRIPT KILL."
+	var wide string
+	for i := range 100 {
+		wide += fmt.Sprintf(" f%d TAG", i)
+	}
+	for name, tc := range map[string]struct {
+		level, indexes           int
+		fields, key, value, want string
 	}{
-		{5, 1, "d", ":1"},
-		{5, 20, "d", "-ERR Script killed by user with SCRIPT KILL."},
-		{5, 20, "other", ":1"},
-		{4, 20, "d", ":1"},
+		"one index":       {5, 1, "", "d", "v", ":1"},
+		"many indexes":    {5, 20, "", "d", "v", killed},
+		"long text":       {5, 1, "", "d", strings.Repeat("word ", 100), killed},
+		"wide schema":     {5, 1, wide, "d", "v", killed},
+		"key not covered": {5, 20, wide, "other", "v", ":1"},
+		"level 4":         {4, 20, "", "d", "v", ":1"},
 	} {
 		n := newJudged(t, 0, always(Kill))
 		got := n.entry(func(b *BatchWriter) {
 			for i := range tc.indexes {
-				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TAG", i)))
+				b.Command(0, args(fmt.Sprintf("FT.CREATE i%d PREFIX 1 d SCHEMA t TEXT%s", i, tc.fields)))
 			}
-			b.Command(0, [][]byte{[]byte("EVAL"), []byte(script), []byte("1"), []byte(tc.key)})
+			b.Command(0, [][]byte{[]byte("EVAL"), []byte(script), []byte("1"), []byte(tc.key), []byte(tc.value)})
 			b.SetLevel(tc.level)
 		})
 		if want := strings.Repeat("+OK ", tc.indexes) + tc.want; got != want {
-			t.Errorf("%+v: got %q", tc, got)
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }
