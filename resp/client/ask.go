@@ -31,7 +31,8 @@ func Open(ctx context.Context, addr string, secure *tls.Config, commands ...[]st
 	if c, err = dial(ctx, addr, secure); err != nil {
 		return nil, nil, v, err
 	}
-	stop := context.AfterFunc(ctx, func() { c.Close() })
+	conn := c // the callback may run after a return has set c to nil
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	r = bufio.NewReader(c)
 	for _, cmd := range commands {
 		if _, err = c.Write(AppendCommand(nil, cmd...)); err == nil {

@@ -145,7 +145,7 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 			return v, err
 		}
 	}
-	defer context.AfterFunc(ctx, func() { r.conn.Close() })()
+	defer r.closeWhenDone(ctx)()
 	if _, err = r.conn.Write(client.AppendCommand(nil, command...)); err == nil {
 		v, err = client.ReadReply(r.in, replyMax)
 	}
@@ -155,6 +155,12 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 		err = &e
 	}
 	return v, err
+}
+
+// closeWhenDone closes the current connection when ctx ends, unless stop is called before.
+func (r *remote) closeWhenDone(ctx context.Context) (stop func() bool) {
+	conn := r.conn // the callback may run after close has set r.conn to nil
+	return context.AfterFunc(ctx, func() { conn.Close() })
 }
 
 func (r *remote) close() {
