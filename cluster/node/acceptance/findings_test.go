@@ -1,7 +1,6 @@
 package acceptance
 
 import (
-	"fmt"
 	"net"
 	"regexp"
 	"strconv"
@@ -55,22 +54,20 @@ func TestStatusNamesAMissingArchiveAndAStuckMove(t *testing.T) {
 	c := harness.Start(t, 1, "--archive", t.TempDir())
 	first, second := c.Nodes[0], c.Add("--shard", "2")
 	statusSays(t, 1, "archive is not configured on shard 2", "", first.Addr())
-	move := func(to string) {
+	move := func(db, to string) {
 		first.WaitFor("the start of a move", func() error {
-			_, err := harness.Ask(first.Addr(), "FOXTAIL", "MOVE", "DB", "2", "TO", to)
+			_, err := harness.Ask(first.Addr(), "FOXTAIL", "MOVE", "DB", db, "TO", to)
 			return err
 		})
 	}
-	move("2")
-	second.WaitFor("the end of the move", func() error {
-		_, err := harness.Ask(second.Addr(), "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
-		if err != nil && strings.Contains(err.Error(), "is on shard 2") {
-			return nil
-		}
-		return fmt.Errorf("the move has not ended: %v", err)
-	})
+	// Database 2 cannot move again until shard 2 has settled the move, which no command shows. Shard 2 does so as soon
+	// as it learns of the arrival, and thus before it has received another database.
+	for _, db := range []string{"2", "3"} {
+		move(db, "2")
+		waitMoved(t, first)
+	}
 	second.Kill()
-	move("1")
+	move("2", "1")
 	statusSays(t, 2, `(?s)move of database 2 from shard 2 is stuck.*attempts have failed.*FOXTAIL MOVE DB 2 TO 2`, "",
 		first.Addr())
 }
