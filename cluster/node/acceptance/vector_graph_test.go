@@ -3,6 +3,7 @@ package acceptance
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"path/filepath"
 	"strconv"
@@ -37,21 +38,35 @@ func (c talk) addVectors(key string, from, to int) {
 	}
 }
 
-func waitForLinks(n *harness.Node, key string) {
-	n.WaitFor("links", func() error {
-		v, err := harness.Ask(n.Addr(), "VINFO", key)
-		if pending := v.Field("links-pending").Int; err == nil && (pending > 0 || len(v.Elems) == 0) {
-			err = fmt.Errorf("%d are pending", pending)
-		}
-		return err
-	})
+// waitForLinks waits until a node has no pending links. The time to build a graph depends on its size and on the
+// machine, so the time limit applies to each decrease of the pending links, and not to the whole graph.
+func waitForLinks(n *harness.Node, countPending func() (int, error)) {
+	for fewest := math.MaxInt; fewest > 0; {
+		n.WaitFor("fewer pending links", func() error {
+			pending, err := countPending()
+			if err != nil {
+				return err
+			}
+			if pending >= fewest {
+				return fmt.Errorf("%d are pending", pending)
+			}
+			fewest = pending
+			return nil
+		})
+	}
 }
 
 // sameGraph returns the links of some elements from a number on, and approximate replies, which all nodes must share.
 func sameGraph(t *testing.T, key string, from int, nodes ...*harness.Node) (graph string) {
 	t.Helper()
 	for _, n := range nodes {
-		waitForLinks(n, key)
+		waitForLinks(n, func() (int, error) {
+			v, err := harness.Ask(n.Addr(), "VINFO", key)
+			if err == nil && len(v.Elems) == 0 {
+				err = errors.New("the set does not exist")
+			}
+			return int(v.Field("links-pending").Int), err
+		})
 		c, got := talkTo(t, n.Addr()), ""
 		for i := from; i < from+20; i++ {
 			links := c.say(fmt.Sprintf("VLINKS %s e%d", key, i))
@@ -152,6 +167,7 @@ func TestVectorSetsMove(t *testing.T) {
 	move(fmt.Sprintf("FOXTAIL MOVE SLOTS %d-%d TO 2", slot/512*512, slot/512*512+511))
 	sameGraph(t, "v", size-20, c.Nodes...)
 	for _, n := range c.Nodes[1:] {
+		waitForLinks(n, func() (int, error) { return infoNumber(n, "vector_links_pending") })
 		n.WaitFor("the links of both sets", func() error {
 			info := do(t, n, "INFO", "stats")
 			if !strings.Contains(info, "vector_links_pending:0\r") || strings.Contains(info, "vector_link_edits:0\r") {
