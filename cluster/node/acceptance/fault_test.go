@@ -12,45 +12,53 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// endLeaders ends the leader of a cluster under load some times, and returns for how long writes stopped each time.
+// gapLimits bounds the time for which writes stop when the leader ends.
+type gapLimits struct{ median, longest time.Duration }
+
+// endLeaders ends the leader of a cluster under load at least the given number of times. It checks the clients'
+// histories, and the gaps in the writes.
 //
-// A busy machine makes a gap longer, and never shorter. So without -thorough, the rounds go on until a gap is within
-// aim, ten times at most, and only the shortest is returned.
-func endLeaders(t *testing.T, times int, aim time.Duration, end func(*harness.Node)) (gaps []time.Duration) {
+// A busy machine makes a gap longer, and never shorter. So the rounds go on until the median is within its limit, for
+// ten rounds at most. Without -thorough, only the shortest gap counts. With the race detector, no gap counts, because
+// the limits apply to the real binary: .ci/run runs these tests with and without the race detector.
+func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Node)) {
 	t.Helper()
 	c := harness.Start(t, 3)
 	l := startLoad(t, c)
-	for len(gaps) < times || !isThorough() && slices.Min(gaps) > aim && len(gaps) < 10 {
+	var gaps, counted []time.Duration
+	for len(gaps) < times || !hasRaceDetector() && median(counted) > limits.median && len(gaps) < 10 {
 		l.waitProgress(100)
 		leader := c.Leader()
 		l.TakeGap()
 		end(leader)
 		l.waitProgress(20)
 		gaps = append(gaps, l.TakeGap())
+		if counted = gaps; !isThorough() {
+			counted = []time.Duration{slices.Min(gaps)}
+		}
 		leader.Start()
 		c.WaitReady()
 	}
 	l.waitProgress(20)
 	l.end(c.Leader())
 	t.Logf("gaps: median %v, longest %v, all %v", median(gaps), slices.Max(gaps), gaps)
-	if !isThorough() {
-		return []time.Duration{slices.Min(gaps)}
+	if hasRaceDetector() {
+		return
 	}
-	return gaps
+	if g := median(counted); g > limits.median {
+		t.Errorf("the median gap is %v, want at most %v", g, limits.median)
+	}
+	if g := slices.Max(counted); g > limits.longest {
+		t.Errorf("the longest gap is %v, want at most %v", g, limits.longest)
+	}
 }
 
 // kill -9 of the leader, again and again: nothing acknowledged is lost, every
 // history is linearizable, and a client that retries goes on within 1.5 s.
 func TestLeaderKilledAgainAndAgain(t *testing.T) {
 	t.Parallel()
-	const aim = 800 * time.Millisecond
-	gaps := endLeaders(t, rounds(1, 3, 30), aim, (*harness.Node).Kill)
-	if g := slices.Max(gaps); g > 1500*time.Millisecond {
-		t.Errorf("the longest gap is %v, want at most 1.5s", g)
-	}
-	if g := median(gaps); g > aim {
-		t.Errorf("the median gap is %v, want at most %v", g, aim)
-	}
+	limits := gapLimits{median: 800 * time.Millisecond, longest: 1500 * time.Millisecond}
+	endLeaders(t, rounds(1, 3, 30), limits, (*harness.Node).Kill)
 }
 
 // A leader that was paused for 3 s, and does not know that it was replaced, never serves
@@ -110,15 +118,12 @@ func TestPausedLeaderAnswersNothingStale(t *testing.T) {
 func TestGracefulStop(t *testing.T) {
 	// The aim is 100 ms on a quiet machine; this one shares two cores with the
 	// clients and other tests. An election takes longer than this.
-	const aim = 300 * time.Millisecond
-	gaps := endLeaders(t, rounds(1, 2, 10), aim, func(leader *harness.Node) {
+	limits := gapLimits{median: 300 * time.Millisecond, longest: harness.WaitMax}
+	endLeaders(t, rounds(1, 3, 10), limits, func(leader *harness.Node) {
 		if err := leader.Stop(); err != nil {
 			t.Errorf("SIGTERM: %v", err)
 		}
 	})
-	if g := median(gaps); g > aim {
-		t.Errorf("the median gap is %v, want at most %v", g, aim)
-	}
 }
 
 // A node that was away finds its way back, by log or by snapshot, while the

@@ -29,4 +29,7 @@ func rounds(few, more, all int) int {
 // isThorough reports whether -thorough or -long is set.
 func isThorough() bool { return *harness.Thorough || *long }
 
+// hasRaceDetector reports whether the nodes are built with the race detector, which makes them several times slower.
+func hasRaceDetector() bool { return os.Getenv("TEST_RACE") == "1" }
+
 var do, within = harness.Do, harness.Within

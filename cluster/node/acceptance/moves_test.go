@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -171,7 +170,7 @@ func cancelMove(t *testing.T, c *harness.Cluster) {
 // needsSpeed skips a test with the race detector: the shard that gets a database is so slow then that it takes minutes
 // to catch up with writers.
 func needsSpeed(t *testing.T) {
-	if os.Getenv("TEST_RACE") == "1" {
+	if hasRaceDetector() {
 		t.Skip("it takes minutes with the race detector")
 	}
 }
