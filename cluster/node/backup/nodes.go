@@ -21,13 +21,18 @@ type finder struct {
 	near    *remote // the node that the user has named, or the one on this machine
 	isNamed bool    // then all is read through it: the others may have addresses that only nodes can reach
 
+	leaderWait time.Duration // leaderWaitMax, except in tests
+
 	chosen map[int64]*remote // by shard
 	moves  map[int64]int64   // by shard: its field of RAFT STATUS that rises when a database comes or goes
 }
 
 func newFinder(reach *access.Flags, addr string) (*finder, error) {
 	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
-	return &finder{reach: reach, near: &remote{Node: near}, isNamed: addr != "", chosen: map[int64]*remote{}}, err
+	return &finder{
+		reach: reach, near: &remote{Node: near}, isNamed: addr != "", leaderWait: leaderWaitMax,
+		chosen: map[int64]*remote{},
+	}, err
 }
 
 // find returns a node of each shard, which knows up to where it must be copied to have all that was acknowledged
@@ -38,7 +43,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
-	v, err := f.near.Ask(ctx, "RAFT", "STATUS")
+	nodes, err := f.status(ctx)
 	if err != nil && f.isNamed && strings.HasPrefix(err.Error(), "NOPERM") {
 		known, err := f.near.lacksShards(ctx)
 		if !known && f.near.address == "" {
@@ -51,17 +56,8 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
-	nodes, err := health.Read(v)
-	if err != nil {
-		return nil, len(f.chosen) > 1, err
-	}
 	err = missingData(nodes)
-	shards := map[int64][]health.Node{}
-	for _, n := range nodes {
-		number := max(n.Int("shard"), 1) // a cluster with one only does not tell it
-		shards[number] = append(shards[number], n)
-	}
-	moves := map[int64]int64{}
+	shards, moves := byShard(nodes), map[int64]int64{}
 	for _, number := range slices.Sorted(maps.Keys(shards)) {
 		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
 		node := f.chosen[number]
@@ -73,7 +69,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 			continue
 		}
 		if f.chosen[number] = node; len(shards) > 1 {
-			if !slices.ContainsFunc(members, func(n health.Node) bool { return n.Role == "leader" }) {
+			if !slices.ContainsFunc(members, isLeaderUp) {
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
 			for _, n := range members {
@@ -86,6 +82,53 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	}
 	moved, f.moves = moved || !maps.Equal(moves, f.moves), moves
 	return list, moved, err
+}
+
+// leaderWaitMax bounds the wait for the leaders of all shards.
+const leaderWaitMax = 5 * time.Second
+
+// status returns the nodes in RAFT STATUS. The request is repeated while a shard's leader is expected, because one
+// reply can fall into an election, and has no details of a node that is busy for a moment.
+func (f *finder) status(ctx context.Context) ([]health.Node, error) {
+	for began := time.Now(); ; {
+		v, err := f.near.Ask(ctx, "RAFT", "STATUS")
+		if err != nil {
+			return nil, err
+		}
+		nodes, err := health.Read(v)
+		if err != nil || !expectsLeader(byShard(nodes)) || time.Since(began) >= f.leaderWait {
+			return nodes, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(retryWait):
+		}
+	}
+}
+
+// expectsLeader reports whether one of several shards has running nodes, but no leader that has replied. A cluster
+// with one shard needs no leader here, because a linearizable read waits for the leader later (see remote.Applied).
+func expectsLeader(shards map[int64][]health.Node) bool {
+	for _, members := range shards {
+		isRunning := slices.ContainsFunc(members, func(n health.Node) bool { return n.State != health.Down })
+		if isRunning && !slices.ContainsFunc(members, isLeaderUp) {
+			return len(shards) > 1
+		}
+	}
+	return false
+}
+
+func isLeaderUp(n health.Node) bool { return n.State == health.Up && n.Role == "leader" }
+
+// byShard groups nodes by the number of their shard.
+func byShard(nodes []health.Node) map[int64][]health.Node {
+	shards := map[int64][]health.Node{}
+	for _, n := range nodes {
+		number := max(n.Int("shard"), 1) // a cluster with one shard does not report the number
+		shards[number] = append(shards[number], n)
+	}
+	return shards
 }
 
 // choose returns a node of a shard, or nil if none can be reached. Unless the user has named one, it is a follower, as
