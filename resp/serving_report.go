@@ -39,14 +39,14 @@ func infoRaft(s *infoSource) []infoField {
 	v.update()
 	fields := append(s.status.raftInfo(), []infoField{
 		{"serving_ready", v.unavailable() == cause.None},
-		{"serving_reads", v.reads.cause.Word()},
-		{"serving_writes", v.writes.cause.Word()},
+		{"serving_reads", v.reads.Cause.Word()},
+		{"serving_writes", v.writes.Cause.Word()},
 	}...)
-	if v.reads.cause != cause.None {
-		fields = append(fields, infoField{"serving_reads_seconds", int64((v.now.Mono - v.reads.since) / time.Second)})
+	if v.reads.Cause != cause.None {
+		fields = append(fields, infoField{"serving_reads_seconds", int64((v.now.Mono - v.reads.Since) / time.Second)})
 	}
-	if v.writes.cause != cause.None {
-		fields = append(fields, infoField{"serving_writes_seconds", int64((v.now.Mono - v.writes.since) / time.Second)})
+	if v.writes.Cause != cause.None {
+		fields = append(fields, infoField{"serving_writes_seconds", int64((v.now.Mono - v.writes.Since) / time.Second)})
 	}
 	for _, shard := range s.layout.otherShards() {
 		reads, writes := shard.servingCauses()

@@ -2,6 +2,8 @@
 // and in messages between nodes, so a name never changes, and readers must expect names that they do not know.
 package cause
 
+import "time"
+
 // Cause is why requests fail or wait.
 type Cause string
 
@@ -65,3 +67,17 @@ func (c Cause) IsLocal() bool {
 
 // StopsLog reports whether the node applies no new entries, so that timeouts that the log decides do not expire.
 func (c Cause) StopsLog() bool { return c.IsLocal() || c == DiskFull || c == Loading }
+
+// Outage says why requests of one kind fail, and since when. In the zero value, the requests succeed.
+type Outage struct {
+	Cause Cause
+	Since time.Duration
+}
+
+// Set changes the cause. The time of an outage continues when only its cause changes.
+func (o *Outage) Set(c Cause, since time.Duration) {
+	if o.Cause == None {
+		o.Since = since
+	}
+	o.Cause = c
+}
