@@ -11,6 +11,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
+	"github.com/laurocaetano/foxtail/resp/stats"
 )
 
 var (
@@ -76,7 +77,7 @@ func TestHunt(t *testing.T) {
 		longest = *plantedMax
 	}
 	began := time.Now()
-	for s := *seed; time.Since(began) < longest; s++ {
+	for s := *seed; !isOver(time.Since(began), longest); s++ {
 		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited, Only: focus.Fault, Nodes: focus.Nodes}
 		opt.Priorities = strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "priority-")
 		if r := Run(opt); r.Err != nil {
@@ -88,4 +89,11 @@ func TestHunt(t *testing.T) {
 		}
 	}
 	t.Fatalf("%v and no seed failed", longest)
+}
+
+// isOver reports whether a hunt has used its time. On a busy machine the limit applies to CPU time, so that the hunt
+// reaches as many seeds as on a quiet machine. The last condition is for systems that report no CPU time.
+func isOver(elapsed, limit time.Duration) bool {
+	user, system := stats.CPUSeconds()
+	return elapsed >= limit && user+system >= limit.Seconds() || elapsed >= 5*limit
 }
