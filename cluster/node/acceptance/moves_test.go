@@ -62,26 +62,55 @@ func (w *movedWriter) run(nodes []*harness.Node, stop *atomic.Bool) {
 // check finds each acknowledged number once, and in order.
 func (w *movedWriter) check(t *testing.T, n *harness.Node) {
 	t.Helper()
-	v := inMovingDB(t, n, []string{"LRANGE", w.key, "0", "-1"})
 	var got []int
-	for _, e := range v.Elems {
-		i, _ := strconv.Atoi(e.Str)
+	for _, e := range inMovingDB(t, n, []string{"LRANGE", w.key, "0", "-1"}).Elems {
+		i, err := strconv.Atoi(e.Str)
+		if err != nil {
+			t.Fatalf("%s: %v", w.key, err)
+		}
 		got = append(got, i)
 	}
-	if !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != len(got) {
-		t.Errorf("%s: numbers are there twice, or not in order", w.key)
+	if err := checkAppends(got, w.acked); err != nil {
+		t.Errorf("%s: %v", w.key, err)
 	}
-	missing := 0
-	for _, i := range w.acked {
-		if _, found := slices.BinarySearch(got, i); !found {
-			missing++
+}
+
+// checkAppends checks a list to which one client has appended rising numbers. A write of unknown outcome may be
+// missing, and may take effect after later writes, which the client has sent on another connection. No write may take
+// effect twice, or before a write that was acknowledged earlier.
+func checkAppends(got, acked []int) error {
+	if len(acked) == 0 {
+		return errors.New("no write was acknowledged")
+	}
+	seen := map[int]bool{}
+	for at, i := range got {
+		switch {
+		case seen[i]:
+			return fmt.Errorf("%d is there twice: %v", i, got[max(0, at-5):at+1])
+		case len(acked) > 0 && i > acked[0]:
+			return fmt.Errorf("the acknowledged %d is missing before %d: %v", acked[0], i, got[at:min(len(got), at+5)])
+		case len(acked) > 0 && i == acked[0]:
+			acked = acked[1:]
+		}
+		seen[i] = true
+	}
+	if len(acked) > 0 {
+		return fmt.Errorf("%d acknowledged writes are missing, from %d on", len(acked), acked[0])
+	}
+	return nil
+}
+
+func TestCheckAppends(t *testing.T) {
+	acked := []int{0, 2, 3} // the outcome of 1 is unknown
+	for _, got := range [][]int{{0, 2, 3}, {0, 1, 2, 3}, {0, 2, 1, 3}, {0, 2, 3, 1}} {
+		if err := checkAppends(got, acked); err != nil {
+			t.Errorf("%v: %v", got, err)
 		}
 	}
-	if missing > 0 {
-		t.Errorf("%s: %d of %d acknowledged writes are missing", w.key, missing, len(w.acked))
-	}
-	if len(w.acked) == 0 {
-		t.Errorf("%s: no write was acknowledged", w.key)
+	for _, got := range [][]int{{}, {0, 2}, {0, 3}, {0, 3, 2}, {1, 0, 2, 3}, {0, 2, 2, 3}, {0, 1, 2, 1, 3}} {
+		if checkAppends(got, acked) == nil {
+			t.Errorf("%v is accepted", got)
+		}
 	}
 }
 
