@@ -38,6 +38,20 @@ func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
 }
 
+// Each filter is estimated at 3.2 ms. The budget stands for 10 ms at 100 ns a unit, so at most two searches may run.
+func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
+	n := newJudged(t, 100_000, always(KillRest))
+	for i := range 100 {
+		n.batch.Command(0, args(fmt.Sprintf(`VADD v VALUES 2 %d 1 e%d SETATTR {"n":%d}`, i, i, i)))
+	}
+	n.apply()
+	search := `VSIM v ELE e1 FILTER ` + strings.Repeat(".n*3+", 999) + ".n<0"
+	got := n.entry(func(b *BatchWriter) { b.Exec(0, nil, queuedOf(slices.Repeat([]string{search}, 10)...)) })
+	if killed := strings.Count(got, string(errKilled)); killed < 8 || killed == 10 {
+		t.Errorf("%d of 10 searches were ended, want 8 or 9: %.200s", killed, got)
+	}
+}
+
 // Redis calls these commands fast, so they bypass the meter unless they are expensive.
 func TestFastVectorReadsCanBeEnded(t *testing.T) {
 	n := newJudged(t, 0, always(Kill))

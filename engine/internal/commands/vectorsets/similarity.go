@@ -23,6 +23,11 @@ const (
 // million elements, would take hours.
 const filterNanosMax = 10_000_000_000
 
+// filterNanosPerSurcharge is the estimated time of a filter that adds one unit to the price of a search in the log. A
+// step of a filter takes longer than the meter assumes for a unit, so that without the surcharge the searches of a
+// transaction could run for seconds before SCRIPT KILL can end one.
+const filterNanosPerSurcharge = 128
+
 // filterBytesPerStep is how many bytes of an expression are parsed in a step.
 const filterBytesPerStep = 4
 
@@ -78,9 +83,9 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 	search := vectors.Search{Count: min(o.count, s.Len()), Exact: o.exact, Known: x.known}
 	search.Effort = max(o.effort, search.Count)
 	bytes := s.Index().Cost(search.Count, search.Effort, search.Exact)
+	var nanos int64
 	if o.filter != nil {
-		nanos := s.Columns().Cost(o.filter)
-		if nanos > filterNanosMax {
+		if nanos = s.Columns().Cost(o.filter); nanos > filterNanosMax {
 			c.Err(errFilterWork)
 			return nil, false
 		}
@@ -92,7 +97,7 @@ func (x *vectorSearch) run(c *core.Call, s *value.VectorSet, o *vectorSim) (foun
 		return nil, false
 	}
 	if c.IsApplying() {
-		c.Charge(price + reserveFor(s, o.filter))
+		c.Charge(price + int(nanos/filterNanosPerSurcharge) + reserveFor(s, o.filter))
 	}
 	search.Work = x.begin(c)
 	if o.filter != nil {
