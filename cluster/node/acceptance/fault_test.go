@@ -19,8 +19,9 @@ type gapLimits struct{ median, longest time.Duration }
 // histories, and the gaps in the writes.
 //
 // A busy machine makes a gap longer, and never shorter. So the rounds go on until the median is within its limit, for
-// ten rounds at most. Without -thorough, only the shortest gap counts. With the race detector, no gap counts, because
-// the limits apply to the real binary: .ci/run runs these tests with and without the race detector.
+// ten rounds at most, unless more were asked for. Without -thorough, only the shortest gap counts. With the race
+// detector, no gap counts, because the limits apply to the real binary: .ci/run runs these tests with and without the
+// race detector.
 func endLeaders(t *testing.T, times int, limits gapLimits, end func(*harness.Node)) {
 	t.Helper()
 	c := harness.Start(t, 3)
