@@ -38,7 +38,7 @@ func TestFilteredSearchesOfATransactionCanBeEnded(t *testing.T) {
 	n.want("VSIM v ELE e1 COUNT 1", "*1 $2 e1")
 }
 
-// Each filter is estimated at 3.2 ms. The budget stands for 10 ms at 100 ns a unit, so at most two searches may run.
+// Each filter is estimated at 3.2 ms. The budget stands for 8.5 ms at 85 ns a unit, so at most two searches may run.
 func TestArithmeticFiltersArePricedByTheirTime(t *testing.T) {
 	n := newJudged(t, 100_000, always(KillRest))
 	for i := range 100 {
