@@ -206,7 +206,8 @@ func (tr *trial) attempt(r request, m mode, collects, warms bool) (out outcome, 
 	if m == nearlyFull || r.outgrows {
 		limit = f.tightLimit(tr.t, input+64<<10)
 	}
-	if tr.row.Has(isQuery) { // outside the log, a query goes by the limit of its node
+	// Outside the log, queries and reads of JSON go by the limit of their node.
+	if tr.row.Has(isQuery) || tr.row.Flags&CatJSON != 0 && !tr.row.Flags.Logged() {
 		e.memory.ownLimit = limit
 		defer func() { e.memory.ownLimit = MemoryLimit{} }()
 	}

@@ -146,7 +146,11 @@ func IsMetered(c *Call) bool { return c.e.meter.on || c.e.memory.active }
 
 // MemoryLeft returns the bytes between the accounted memory of the keys and the ceiling of the memory limit.
 // isLimited is false if there is no limit. Indexes are left out, because counting them could suspend the entry.
+// A read on a ReadView goes by the limit of its node.
 func MemoryLeft(c *Call) (bytes int, isLimited bool) {
+	if room := c.e.memory.viewRoom; room > 0 {
+		return room, true
+	}
 	if c.e.entry.limit.Bytes == 0 {
 		return 0, false
 	}

@@ -201,3 +201,27 @@ func BenchmarkJSONWrite(b *testing.B) {
 		}
 	}
 }
+
+// The text of a read outside the log counts against the limit of the node, as far as it exceeds the documents.
+func TestJSONReadOnAViewRespectsTheMemoryLimit(t *testing.T) {
+	n := jsonNode(t, "["+strings.Repeat("1,", 4000)+"1]")
+	n.doWords("JSON.SET", "filler", "$", `"`+strings.Repeat("x", 24<<20)+`"`)
+	n.doWords("JSON.SET", "large", "$", "["+strings.Repeat("false,", 2_000_000)+"false]")
+	read := func(a [][]byte) []byte {
+		view, reply := n.e.ReadView(0), wireReply{proto: 2}
+		defer view.Release()
+		view.View(0, Lookup(a[0]), a, n.nowMs, &reply)
+		return reply.out
+	}
+	indented := append(args("JSON.GET d INDENT"), bytes.Repeat([]byte(" "), 4000)) // 16 MB of text
+	if got := read(indented); len(got) < 16_000_000 {
+		t.Errorf("without a limit: %.100s", got)
+	}
+	n.e.SetLimit(MemoryLimit{Bytes: 1 << 20})
+	if got := read(indented); string(got) != "-OOM The reply would take used memory far above 'maxmemory'.\r\n" {
+		t.Errorf("with full memory: %.100s", got)
+	}
+	if got := read(args("JSON.GET large")); len(got) < 12_000_000 {
+		t.Errorf("a whole document with full memory: %.100s", got)
+	}
+}

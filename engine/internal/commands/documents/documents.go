@@ -157,12 +157,33 @@ const jsonFreeBytes = 8 << 20
 
 // fitsSoFar prices the memory of drafts, matches and text. If that does not fit, it has replied, and ends the budget.
 func (j *jsonCall) fitsSoFar() bool {
-	temporary := 2*len(j.printer.Text) + j.found.Bytes()
-	if !j.refused && !j.Fits(j.grown+j.draftGrowth()+max(0, temporary-jsonFreeBytes)) {
+	temporary := max(0, 2*len(j.printer.Text)+j.found.Bytes()-jsonFreeBytes)
+	if !j.refused && !(j.Fits(j.grown+j.draftGrowth()+temporary) && j.readFits()) {
 		j.refused = true
 		j.budget.Stop()
 	}
 	return !j.refused
+}
+
+const errReplyNoRoom core.Error = "OOM The reply would take used memory far above 'maxmemory'."
+
+// textPerStoredByte is how much text a read may make of a stored byte without a price. Packed values expand: false
+// takes one byte in a document, and six in the text of an array.
+const textPerStoredByte = 8
+
+// readFits is Fits for a read outside the log. Such a read pays only for text that indentation or repeated matches
+// have multiplied, so that a plain read of a document still succeeds when memory is full.
+func (j *jsonCall) readFits() bool {
+	temporary := 2*(len(j.printer.Text)-textPerStoredByte*j.size) - jsonFreeBytes
+	if temporary <= 0 || j.IsApplying() {
+		return true
+	}
+	room, isLimited := core.MemoryLeft(j.Call)
+	if isLimited && temporary > room {
+		j.Err(errReplyNoRoom)
+		return false
+	}
+	return true
 }
 
 // draftGrowth returns by how many bytes the draft exceeds the document.
