@@ -20,7 +20,8 @@ var errorSections = []struct {
 	{"Unknown outcome", []errorPrefix{
 		{"UNCERTAIN", "The node lost the leader, or a disk stalled or filled up, while the write or the blocking " +
 			"command was in progress.", "**Unknown**",
-			"Only if the write is idempotent or was sent with `ONCE`. Otherwise read first."},
+			"Only if the write was sent with `ONCE`, or does no harm if it is applied twice or late. A read " +
+				"[cannot prove](../concepts/guarantees.md#was-my-write-applied) that the write was not applied."},
 	}},
 	{"Temporary errors", []errorPrefix{
 		{"MASTERDOWN", "The node found no leader or did not catch up within `failover-hold`, or the shard has lost " +
