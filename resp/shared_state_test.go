@@ -12,6 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
+	"github.com/laurocaetano/foxtail/resp/internal/cause"
 )
 
 // stubShards are shards of one node each.
@@ -19,6 +20,8 @@ type stubShards struct {
 	nodes []*harness
 	moves []balance.Move
 	lost  []uint32
+
+	followers []MemberStatus // further members of the last shard
 }
 
 // put has all nodes know that a shard has a database.
@@ -53,6 +56,8 @@ func (s *stubShards) All() (list []Shard) {
 		list = append(list, Shard{Number: uint32(i + 1), Voters: 1, Members: []MemberStatus{{Number: uint64(i + 1),
 			Host: "fox" + strconv.Itoa(i+1), Port: 6379, Active: true, Serves: true}}})
 	}
+	last := &list[len(list)-1]
+	last.Members = append(last.Members, s.followers...)
 	return list
 }
 
@@ -149,6 +154,50 @@ func TestSharedChangeIsLate(t *testing.T) {
 	l.nodes[1].srv.peers.sendTo = send
 	l.settle(time.Second)
 	other.expect("+OK\r\n", "AUTH", "bob", "p")
+}
+
+// A restarted follower accepts logins before it announces that it serves, so a change of the users waits for it.
+func TestSharedChangeWaitsForARestartedFollower(t *testing.T) {
+	l := newSharded(t, 2)
+	l.settle(time.Second)
+	home, client := l.nodes[0].srv, l.nodes[0].dial()
+	const number = 3
+	shards := home.layout.shards.(*stubShards)
+	shards.followers = []MemberStatus{{Number: number, Active: true}}
+	catchUp := func() {
+		home.shared.said[number] = sharedNode{shard: 2, version: home.engine().SharedVersion(true)}
+	}
+	users := 0
+	change := func() {
+		users++
+		client.do("ACL", "SETUSER", fmt.Sprint("user", users))
+	}
+	expectAfter := func(d time.Duration, want, when string) {
+		t.Helper()
+		l.settle(d)
+		if got := client.got(); got != want {
+			t.Fatalf("%s: %q, want %q", when, got, want)
+		}
+	}
+
+	change()
+	expectAfter(time.Second, "+OK\r\n", "the follower is still loading")
+
+	catchUp()
+	change()
+	expectAfter(time.Second, "", "the follower accepts logins, and lacks the change")
+	catchUp()
+	expectAfter(time.Millisecond, "+OK\r\n", "the follower has the change")
+
+	change()
+	expectAfter(2*time.Second, "+OK\r\n", "the follower has not begun to serve within failover-hold")
+	change()
+	expectAfter(time.Second, "+OK\r\n", "the follower has missed the change before, too")
+
+	catchUp()
+	shards.followers[0].Serving.Reads = string(cause.Unreachable)
+	change()
+	expectAfter(time.Second, "+OK\r\n", "the follower is frozen")
 }
 
 // changesShared is how sessions tell which commands go to the first shard.
