@@ -81,7 +81,7 @@ spec:
             matchLabels: {app: "foxtail"}
       containers:
         - name: foxtail
-          image: "foxtail:0.5.0"
+          image: "foxtail:0.6.0"
           args: [--join, "foxtail-0.foxtail-nodes:6379,foxtail-1.foxtail-nodes:6379,foxtail-2.foxtail-nodes:6379"]
           env:
             - name: FOXTAIL_REQUIREPASS
