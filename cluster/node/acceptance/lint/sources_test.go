@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -62,9 +63,9 @@ func TestSourcesAreFormatted(t *testing.T) {
 	}
 }
 
-// Limits of size. What outgrows them holds two ideas.
+// Limits of size, in code lines. A file or function that outgrows its limit usually holds two ideas.
 const (
-	fileLinesMax     = 700
+	fileLinesMax     = 660
 	functionLinesMax = 70
 	testLinesMax     = 150 // flat lists of calls and answers
 )
@@ -72,8 +73,9 @@ const (
 func TestSourcesAreShort(t *testing.T) {
 	fset, files := goFiles(t)
 	for path, f := range files {
-		if n := fset.Position(f.FileEnd).Line; n > fileLinesMax {
-			t.Errorf("%s has %d lines, at most %d", path, n, fileLinesMax)
+		code := codeLinesOfFile(t, path)
+		if n := len(code); n > fileLinesMax {
+			t.Errorf("%s has %d code lines, at most %d", path, n, fileLinesMax)
 		}
 		for _, d := range f.Decls {
 			fn, ok := d.(*ast.FuncDecl)
@@ -84,8 +86,10 @@ func TestSourcesAreShort(t *testing.T) {
 			if strings.HasSuffix(path, "_test.go") {
 				limit = testLinesMax
 			}
-			if n := fset.Position(fn.End()).Line - fset.Position(fn.Pos()).Line + 1; n > limit {
-				t.Errorf("%s: %s has %d lines, at most %d", path, fn.Name.Name, n, limit)
+			first := slices.Index(code, fset.PositionFor(fn.Pos(), false).Line)
+			last := slices.Index(code, fset.PositionFor(fn.End(), false).Line)
+			if n := last - first + 1; n > limit {
+				t.Errorf("%s: %s has %d code lines, at most %d", path, fn.Name.Name, n, limit)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -25,41 +26,46 @@ var ceilings = []struct {
 	{"cluster", "group", 244, 52},
 }
 
-// packageLinesMax limits the lines of a package, without its tests.
-const packageLinesMax = 8000
+// packageLinesMax limits the code lines of a package, without its tests.
+const packageLinesMax = 6400
 
-// largePackages have more lines than packageLinesMax. A ceiling here only falls: to add to such a package, first move
+// largePackages have more code lines than packageLinesMax. A ceiling here only falls: to add to such a package, first move
 // a part of it into a package of its own.
 var largePackages = map[string]int{
-	"cluster":              16600,
-	"cluster/node/sim":     10200,
-	"engine/internal/core": 23250,
-	"engine/lua":           9700,
-	"engine/value":         14300,
-	"resp":                 20650,
+	"cluster":              13059,
+	"cluster/node/sim":     8460,
+	"engine/internal/core": 18094,
+	"engine/lua":           8460,
+	"engine/value":         11643,
+	"resp":                 17066,
 }
+
+// countedWith names the packages whose lines count towards the ceiling of another package. The states of a request
+// are a part of the server that has its own package only to keep its fields private.
+var countedWith = map[string]string{"resp/internal/flow": "resp"}
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
 const packageSlackMax = 300
 
 func TestPackagesDoNotGrow(t *testing.T) {
-	fset, files := goFiles(t)
+	_, files := goFiles(t)
 	lines := map[string]int{}
-	for path, f := range files {
+	for path := range files {
 		if !strings.HasSuffix(path, "_test.go") {
-			lines[filepath.ToSlash(filepath.Dir(path))] += fset.File(f.Pos()).LineCount()
+			dir := filepath.ToSlash(filepath.Dir(path))
+			lines[cmp.Or(countedWith[dir], dir)] += len(codeLinesOfFile(t, path))
 		}
 	}
 	for dir, n := range lines {
 		if ceiling := max(largePackages[dir], packageLinesMax); n > ceiling {
-			t.Errorf("%s has %d lines, at most %d", dir, n, ceiling)
+			t.Errorf("%s has %d code lines, at most %d", dir, n, ceiling)
 		}
 	}
 	for dir, ceiling := range largePackages {
 		if n := lines[dir]; n <= packageLinesMax {
-			t.Errorf("%s has only %d lines: delete its ceiling", dir, n)
+			t.Errorf("%s has only %d code lines: delete its ceiling", dir, n)
 		} else if ceiling > n+packageSlackMax {
-			t.Errorf("%s has only %d lines: lower its ceiling of %d", dir, n, ceiling)
+			t.Errorf("%s has only %d code lines: lower its ceiling of %d", dir, n, ceiling)
 		}
 	}
 }
