@@ -43,7 +43,7 @@ type Archive struct {
 const (
 	archivePause = 700 * time.Millisecond // between two looks at the log; after errors, it gets longer
 	pauseMax     = time.Minute
-	markPause    = time.Minute
+	markPause    = 10 * time.Second // the latest writes of other shards can be restored only after an idle shard's mark
 	thinPause    = time.Hour
 	reportPause  = time.Minute
 	mergeParts   = 16                        // so many small files become one
@@ -206,7 +206,7 @@ func (a *Archive) begin(ctx context.Context) error {
 		a.next = newLogFile(h.cluster, last.end, last.endMs)
 		a.newest = h.snapshots[len(h.snapshots)-1]
 		a.logged = h.loggedSince(a.newest)
-		a.marks, a.lacksBase, a.baseErr = h.marks, false, nil
+		a.marks, a.lacksBase, a.baseErr = h.marksOf(last), false, nil
 		a.log.Info("archiving", "archive", a.to, "after", last.end.Index)
 		return nil
 	}
@@ -216,7 +216,7 @@ func (a *Archive) begin(ctx context.Context) error {
 	a.next = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs)
 	a.marks, a.lacksBase = nil, true
 	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
-		a.marks = list[i].marks
+		a.marks = list[i].marksOf(span{base: a.newest})
 	}
 	a.log.Info("archiving, starting with a snapshot", "archive", a.to, "after", a.newest.last.Index)
 	return nil

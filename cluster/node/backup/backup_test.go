@@ -82,7 +82,7 @@ func TestBackups(t *testing.T) {
 	}{
 		{pointInTime{}, "b c d"}, {pointInTime{index: index}, "b c"}, {pointInTime{index: index - 1}, "a b c"},
 		{pointInTime{unixMs: unixMs}, "b c"}, {pointInTime{unixMs: unixMs - 1}, "a b c"},
-		{pointInTime{unixMs: unixMs - 1000}, "a b c"}, {pointInTime{unixMs: unixMs + 5000}, "b c d"},
+		{pointInTime{unixMs: unixMs - 1000}, "a b c"}, {pointInTime{unixMs: unixMs + 1000}, "b c d"},
 	} {
 		if got, err := keysAt(t, to, tc.at); got != tc.want || err != nil {
 			t.Errorf("%s: %q, %v, want %q", tc.at, got, err, tc.want)
@@ -94,6 +94,7 @@ func TestBackups(t *testing.T) {
 	}{
 		{pointInTime{index: 2}, "begins after entry 2"},
 		{pointInTime{unixMs: firstMs}, "begins after 2026-03-04 10:00:00"},
+		{pointInTime{unixMs: unixMs + 1001}, "ends before"},
 		{pointInTime{index: index + 9}, "ends before entry"},
 		{pointInTime{unixMs: time.Now().Add(time.Hour).UnixMilli()}, "ends before"},
 	} {

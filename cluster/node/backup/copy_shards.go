@@ -78,7 +78,10 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 	h := s.history
 	spans := h.spans()
 	last := spans[len(spans)-1]
-	err := writeMark(ctx, to, newMark(h.cluster, last.end, s.whole, s.node.address), h.marks)
+	var err error
+	if !s.node.mayLag { // a mark would claim writes that the copy may lack
+		err = writeMark(ctx, to, newMark(h.cluster, last.end, s.whole, s.node.address), h.marksOf(last))
+	}
 	if errors.Is(err, errOldMark) { // a login for backups may not be allowed to remove anything
 		fmt.Fprintln(os.Stderr, err)
 	} else if err != nil {

@@ -18,6 +18,7 @@
 //	copy.go           copying from a node into a store
 //	archive.go        continuous log archiving
 //	point_in_time.go  times as users type them
+//	coverage.go       the points in time that a backup covers
 //	selection.go      the cluster, shards and point in time that a user selects
 //	clusters.go       several clusters in one store
 //	merge_shards.go   merging the states of all shards into one

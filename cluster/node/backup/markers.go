@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,20 +63,10 @@ func (h *history) lastMark() (mark file, ok bool) {
 	return mark, ok
 }
 
-// wholeMs returns the time up to which all writes can be restored; 0: none can.
-func (h *history) wholeMs() (ms int64) {
-	spans := h.spans()
-	if len(spans) == 0 {
-		return 0
-	}
-	last := spans[len(spans)-1]
-	ms = last.endMs
-	for _, f := range h.marks {
-		if compareEnds(f.last, last.end) <= 0 {
-			ms = max(ms, f.toMs)
-		}
-	}
-	return ms
+// marksOf returns the marks that a new mark at the end of a span replaces. The marks before the span stay, because
+// they prove until when the spans before a gap are complete.
+func (h *history) marksOf(s span) []file {
+	return slices.DeleteFunc(slices.Clone(h.marks), func(f file) bool { return compareEnds(f.last, s.base.last) < 0 })
 }
 
 // unreachable returns the newest file, if the last moment that can be restored is before it: a file between them is

@@ -107,6 +107,19 @@ func (d *testNode) wait(what string, f func(done func())) {
 	d.until(what, func() bool { return ended })
 }
 
+// compact writes a snapshot and compacts the log, after so long a time that the node keeps nothing for a backup.
+func (d *testNode) compact() {
+	d.t.Helper()
+	d.now.Mono += time.Hour
+	d.wait("a snapshot", func(done func()) {
+		d.n.Snapshot(1, func(err error) {
+			if done(); err != nil {
+				d.t.Error(err)
+			}
+		})
+	})
+}
+
 // call counts a call, which may have to fail.
 func (d *testNode) call() error {
 	if d.calls++; d.calls == d.failAt {

@@ -69,7 +69,7 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 			continue
 		}
 		if f.chosen[number] = node; len(shards) > 1 {
-			if !slices.ContainsFunc(members, isLeaderUp) {
+			if node.mayLag = !slices.ContainsFunc(members, isLeaderUp); node.mayLag {
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
 			for _, n := range members {

@@ -25,6 +25,7 @@ type remote struct {
 	shard   int64  // the other shard that the node asks for the backup; 0: it is about the node's own
 	address string // of the node whose data are read, as the cluster knows it
 	goal    uint64 // what Applied returns; 0: the node is asked
+	mayLag  bool   // the shard has no leader, so goal may be before the last acknowledged write
 }
 
 const (

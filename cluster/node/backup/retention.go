@@ -64,5 +64,10 @@ func (h *history) unneeded(sinceMs int64) (list []file) {
 			list = append(list, f)
 		}
 	}
+	for _, f := range h.marks {
+		if base > 0 && f.toMs < sinceMs && compareEnds(f.last, h.snapshots[base].last) < 0 {
+			list = append(list, f)
+		}
+	}
 	return list
 }

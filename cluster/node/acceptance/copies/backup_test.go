@@ -253,6 +253,11 @@ func TestKeysAreRestored(t *testing.T) {
 	if got := do(t, n, "EVAL", "redis.call('select', 3) return redis.call('lindex', 'user:2', 1)", "0"); got != "y" {
 		t.Errorf("the list in database 3 ends with %q", got)
 	}
+	afterBackup := time.Now().Format(time.RFC3339Nano)
+	said := foxtail(t, 1, "restore", dest, "--at", afterBackup, "--keys", "*", "--to", n.Addr())
+	if !strings.Contains(said, "it covers the period from") {
+		t.Errorf("the refusal of a time after the backup does not name the period:\n%s", said)
+	}
 	foxtail(t, 1, "restore", dest, "--keys", "nosuch", "--to", n.Addr())
 	foxtail(t, 64, "restore", dest, "--keys", "user:*")
 	foxtail(t, 64, "restore", dest, "--keys", "user:*", "--to", n.Addr(), "--dir", t.TempDir())

@@ -1,0 +1,97 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// A history covers a point in time only if its files prove what the state was at that time. An entry with a later time
+// is such a proof, and so is a marker file (markers.go). The absence of entries proves nothing, because a cluster
+// without writes and a backup that has stopped leave the same log.
+
+// These errors say why a history does not cover a point in time.
+var (
+	errTooEarly = errors.New("the backup begins")
+	errGap      = errors.New("the backup lacks the entries")
+	errTooLate  = errors.New("the backup ends")
+)
+
+// find returns the files from which the state of a shard at a point in time is built. With errGap and errTooLate, the
+// span is valid too, and ends with the latest state before that point in time.
+func find(h *history, at pointInTime) (s span, err error) {
+	if len(h.snapshots) == 0 {
+		return s, errNoBackup
+	}
+	var base *file
+	for i, f := range h.snapshots {
+		if at.includes(f.last.Index, f.toMs) {
+			base = &h.snapshots[i]
+		}
+	}
+	if base == nil {
+		return s, fmt.Errorf("%w after %s: it covers %s", errTooEarly, at, h.periods())
+	}
+	s = h.spanFrom(*base)
+	if at.index <= s.end.Index && at.unixMs <= h.coveredMs(s) {
+		return s, nil
+	}
+	for _, f := range h.snapshots { // the first after the gap
+		if compareEnds(f.last, s.end) > 0 {
+			return s, fmt.Errorf("%w %d to %d, which %s needs: it covers %s",
+				errGap, s.end.Index+1, f.last.Index, at, h.periods())
+		}
+	}
+	return s, fmt.Errorf("%w before %s: it covers %s. %s", errTooLate, at, h.periods(), h.adviceAfterEnd())
+}
+
+// coveredMs returns the time up to which a span is known to have all acknowledged writes.
+func (h *history) coveredMs(s span) int64 {
+	ms := s.endMs
+	for _, f := range h.marks {
+		if compareEnds(f.last, s.end) <= 0 {
+			ms = max(ms, f.toMs)
+		}
+	}
+	return ms
+}
+
+// wholeMs returns the time up to which all writes can be restored, or 0 if nothing can be restored.
+func (h *history) wholeMs() int64 {
+	spans := h.spans()
+	if len(spans) == 0 {
+		return 0
+	}
+	return h.coveredMs(spans[len(spans)-1])
+}
+
+// period describes the points in time that a span covers.
+func (h *history) period(s span) string {
+	return fmt.Sprintf("from %s (entry %d) to %s (entry %d)",
+		showTime(s.base.toMs), s.base.last.Index, showTime(h.coveredMs(s)), s.end.Index)
+}
+
+// periods describes all points in time that a history covers.
+func (h *history) periods() string {
+	var list []string
+	for _, s := range h.spans() {
+		list = append(list, h.period(s))
+	}
+	if len(list) == 1 {
+		return "the period " + list[0]
+	}
+	return "the periods\n  " + strings.Join(list, "\n  ")
+}
+
+// adviceAfterEnd tells a user what to do who has asked for a point in time after the end of the history.
+func (h *history) adviceAfterEnd() string {
+	advice := "Give an earlier point in time, or omit --at to restore the latest state of the backup"
+	if f, ok := h.unreachable(); ok {
+		return advice + "; " + h.whyUnreachable(f)
+	}
+	if len(h.marks) == 0 {
+		return advice + ". The backup does not record when it was taken, as is usual before version 0.4, " +
+			"so the period ends with its last write"
+	}
+	return fmt.Sprintf("%s. A running archive extends the period at least every %s", advice, markPause)
+}
