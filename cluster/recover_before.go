@@ -29,7 +29,7 @@ var ErrInSnapshot = errors.New("the entry is already in this node's snapshot")
 // OpenSurvivorBefore is like OpenSurvivor, but applies only the entries before t.Before, and does not require that a
 // majority is lost. It fails with ErrRefused while another member of the shard runs.
 func OpenSurvivorBefore(cfg Config, t Truncation) (*Node, SurvivorState, error) {
-	return openSurvivor(cfg, &t)
+	return openSurvivor(cfg, &t, false)
 }
 
 // stateBefore is survivorState for a truncation. REQUIRES: the committed entries of group 0 are applied.

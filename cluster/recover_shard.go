@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -17,94 +15,6 @@ import (
 // 0, or both with the same machines. One survivor can then be made the only voter of these groups. It keeps its whole
 // log of them, as in recover.go, and stays the same member of the same cluster. So do all others: they take its log
 // over, as its copy begins an epoch (epoch.go). Of group 0, each node has a copy, so that any can be the survivor.
-
-// GroupInfo says what a node knows of a group that it has.
-type GroupInfo struct {
-	Group  uint32   `json:"group"`
-	Epoch  epoch    `json:"epoch,omitzero"`
-	Conf   uint64   `json:"conf"` // the entry that made these the voters
-	Voters []uint64 `json:"voters"`
-	Term   uint64   `json:"term"` // of the last entry
-	Last   uint64   `json:"last"`
-}
-
-func (rs *replicas) infos() (list []GroupInfo) {
-	for _, g := range rs.all {
-		end := g.end()
-		list = append(list, GroupInfo{
-			Group: g.id, Epoch: rs.id.Epochs[g.id], Conf: g.confIndex, Voters: g.conf.GetVoters(), Term: end.Term,
-			Last: end.Index,
-		})
-	}
-	return list
-}
-
-// ErrSilent is Config.Ask's error for a node that is there and says nothing, as it wants a certificate.
-var ErrSilent = errors.New("the node does not identify itself")
-
-// askMembers returns what the other members say that reply now. REQUIRES: Config.Ask, if there is one, calls done
-// before it returns.
-func (s *forcedRecovery) askMembers() (there []NodeInfo) {
-	if s.cfg.Ask == nil {
-		return nil
-	}
-	for i := range s.meta.Nodes {
-		r := &s.meta.Nodes[i]
-		if r.Number == s.id.Number {
-			continue
-		}
-		s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
-			info := NodeInfo{Number: r.Number, ClusterID: s.id.ClusterID, State: hasData, Addr: r.Addr}
-			if errors.Is(err, ErrSilent) {
-				err = nil
-			} else if err == nil {
-				info = NodeInfo{}
-				err = json.Unmarshal(reply, &info)
-			}
-			if err == nil && info.ClusterID == s.id.ClusterID && info.State == hasData {
-				there = append(there, info)
-				s.epochs.note(info.Epochs)
-				if w := info.Where; w != nil && !info.Epochs[0].before(s.epochs.known()[0]) &&
-					(s.locations == nil || s.locations.Applied < w.Applied) {
-					s.locations = w
-				}
-			}
-		})
-	}
-	return there
-}
-
-// linkedMembers returns the other members that this node has a link to.
-func (s *forcedRecovery) linkedMembers() (there []NodeInfo) {
-	for i := range s.meta.Nodes {
-		if r := &s.meta.Nodes[i]; r.Number != s.id.Number && s.peers.active(r.Number) {
-			there = append(there, NodeInfo{Number: r.Number, Addr: r.Addr, Level: r.Level})
-		}
-	}
-	return there
-}
-
-// hasMajority reports whether this node and those that are there can elect a leader of a group.
-func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
-	g := s.groups.byID(group)
-	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
-	up := []uint64{s.id.Number}
-	for _, info := range there {
-		up = append(up, info.Number)
-		for _, o := range info.Groups {
-			if o.Group == group && (now.Epoch.before(o.Epoch) || now.Epoch == o.Epoch && now.Conf < o.Conf) {
-				now = o
-			}
-		}
-	}
-	voters := 0
-	for _, v := range now.Voters {
-		if slices.Contains(up, v) && (v != s.id.Number || now.Epoch == s.id.Epochs[group]) {
-			voters++
-		}
-	}
-	return voters > len(now.Voters)/2
-}
 
 // stateOfShards says which of this node's groups have lost their majority, as only these other members are there, and
 // applies all entries of these groups.
@@ -131,6 +41,8 @@ func (s *forcedRecovery) stateOfShards(r SurvivorState, there []NodeInfo) (Survi
 		}
 	}
 	switch {
+	case !r.Meta && r.Shard == 0 && slices.ContainsFunc(there, isSilent):
+		return r, quorumRemains(there)
 	case !r.Meta && r.Shard == 0:
 		return r, ErrNothingToRecover
 	case s.meta.Level < epochLevel:

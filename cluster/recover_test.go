@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -16,15 +15,7 @@ import (
 
 // openSurvivor opens a stopped node's directory as foxtail recover does.
 func (d *testNode) openSurvivor() (*Node, SurvivorState, error) {
-	d.sm = &register{}
-	cfg := Config{Announce: d.addr}
-	if d.c.edit != nil {
-		d.c.edit(&cfg)
-	}
-	return OpenSurvivor(Config{
-		Level: max(cfg.Level, shardLevel), Ask: d.c.askNow, UnixMs: int64(d.c.net.now / time.Millisecond), Dir: "data", FS: d.fs, Rand: rand.New(rand.NewPCG(d.c.rand.Uint64(), 2)),
-		NewStateMachine: func(uint32) StateMachine { return d.sm }, Background: func(work, done func()) { work(); done() },
-	})
+	return OpenSurvivor(d.stoppedConfig())
 }
 
 // askNow has a live node answer at once.

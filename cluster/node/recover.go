@@ -22,24 +22,29 @@ import (
 const recoverUsage = `foxtail recover [--yes] DIR forces a new cluster from the stopped node in DIR when most
 other nodes are permanently lost. The node becomes the only member, with all its data. If there are
 several shards, the cluster stays, and only the Raft groups without a quorum continue from this node.
+The command asks the other members first, and refuses while enough of them reply to form a quorum.
+
+foxtail recover [--yes] DIR --new-cluster makes a separate cluster from a copy of a node's directory.
+The original cluster can keep running, and the two clusters never connect.
 
 foxtail recover [--yes] DIR --before INDEX gets past a log entry that hangs or crashes the nodes.
 The node's log output names the index, and foxtail log DIR lists all entries. Stop all nodes of the
 shard, and run the command on one of them. It restores the state before the entry without executing
 the entry, and drops the entry and all later writes. The former log is kept in DIR/dropped-INDEX.
 
-Both forms print a report and ask first, so without a yes they are a dry run.
+All forms print a report and ask first, so without a yes they are a dry run.
 
 Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not yes.
 
 `
 
-// Recover is foxtail recover [--yes] DIR [--before INDEX]. It reports what a stopped node has, asks, and lets the data
-// continue from that node alone. It returns the exit code: 0 if the node can start, 1 if it can't be recovered, 2 if
-// nothing was done.
+// Recover is foxtail recover [--yes] DIR [--before INDEX | --new-cluster]. It reports what a stopped node has, asks,
+// and lets the data continue from that node alone. It returns the exit code: 0 if the node can start, 1 if it can't be
+// recovered, 2 if nothing was done.
 func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
+	isCopy := flags.Bool("new-cluster", false, "make a separate cluster from a copy, even if the original replies")
 	var before uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
@@ -47,14 +52,16 @@ func Recover(args []string) int {
 		}
 		return nil
 	})
-	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool { return words == 1 })
+	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool {
+		return words == 1 && (before == 0 || !*isCopy)
+	})
 	if code >= 0 {
 		return code
 	}
 	dir, confirm := words[0], func(question string) bool { return *yes || confirmed(os.Stdin, question) }
 	var err error
 	if before == 0 {
-		err = recoverDir(dir, os.Stdout, confirm)
+		err = recoverDir(dir, *isCopy, os.Stdout, confirm)
 	} else {
 		err = recoverBefore(dir, before, os.Stdout, confirm)
 	}
@@ -122,13 +129,17 @@ func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
 	return r, nil
 }
 
-func recoverDir(dir string, out io.Writer, confirmed func(question string) bool) error {
+func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question string) bool) error {
 	prepared, err := prepareRecovery(dir, out)
 	if err != nil {
 		return err
 	}
 	defer prepared.watch.stop()
-	n, r, err := cluster.OpenSurvivor(prepared.config)
+	open := cluster.OpenSurvivor
+	if isCopy {
+		open = cluster.OpenCopy
+	}
+	n, r, err := open(prepared.config)
 	if err != nil {
 		return err
 	}
@@ -145,6 +156,9 @@ func recoverDir(dir string, out io.Writer, confirmed func(question string) bool)
 			next += fmt.Sprintf(" To add others, start them with --join, --shard %d and an empty directory.", r.Shard)
 		}
 		next += removals(r)
+	} else if isCopy {
+		fmt.Fprint(out, describe(r, m.engine, time.Now()))
+		fmt.Fprintln(out, "The new cluster is independent of the original: each accepts its own writes and locks.")
 	} else {
 		fmt.Fprint(out, describe(r, m.engine, time.Now()))
 		fmt.Fprintln(out, "Never start the other members with their old directories: they would form a second cluster.")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,7 +21,6 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 		return err
 	}
 	defer r.watch.stop()
-	r.config.Ask = countingSilentNodes(r.config.Ask)
 	var dropped droppedWrites
 	n, survivor, err := cluster.OpenSurvivorBefore(r.config, cluster.Truncation{Before: index, Dropped: dropped.add})
 	kept := filepath.Join(dir, fmt.Sprint("dropped-", index))
@@ -85,22 +83,6 @@ func rejoinSteps(r cluster.SurvivorState) string {
 	}
 	return fmt.Sprintf(" When it runs, start each other node of its shard with %s and an empty directory. "+
 		"Do not start those nodes first, or with their old directories, which still have the dropped entries.", flags)
-}
-
-// countingSilentNodes makes ask report a node that accepts connections but does not say who it is. A node that hangs in
-// an entry, or refuses commands because of one, looks like that, and must not be taken for stopped.
-func countingSilentNodes(ask askFunc) askFunc {
-	return func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-		ask(addr, q, body, func(reply []byte, err error) {
-			if err != nil {
-				if conn, dialErr := net.DialTimeout("tcp", addr, dialTimeout); dialErr == nil {
-					conn.Close()
-					err = cluster.ErrSilent
-				}
-			}
-			done(reply, err)
-		})
-	}
 }
 
 // copyLog copies the log and the snapshots of dir into a new directory, and returns its path: to, or a similar path if

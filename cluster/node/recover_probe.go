@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
-	"errors"
+	"net"
 	"sync"
 	"time"
 
@@ -44,25 +44,25 @@ func askBefore(addrs []cluster.Addr) askFunc {
 	}
 }
 
+// askWho asks the node at an address who it is, without TLS and then with TLS. It returns cluster.ErrSilent if the
+// address accepts connections and gives no answer. A node that is frozen, hangs in a log entry or requires a client
+// certificate looks like that, and must not be taken for stopped.
 func askWho(addr string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-	defer cancel()
-	said, err := resp.AskNode(ctx, addr, "", nil, string(cluster.Who), "")
-	if err == nil {
-		return said, nil
-	}
-	// nothing secret is sent, and the reply is only compared with what the directory has
-	secure := &tls.Config{InsecureSkipVerify: true}
-	conn, dialErr := (&tls.Dialer{Config: secure}).DialContext(ctx, "tcp", addr)
-	var alert tls.AlertError
-	if dialErr != nil && !errors.As(dialErr, &alert) {
-		return nil, err
-	}
-	if dialErr == nil {
+	// The certificate is not verified, because nothing secret is sent, and the reply can only prevent a recovery.
+	for _, secure := range []*tls.Config{nil, {InsecureSkipVerify: true}} {
+		ctx, cancel := context.WithTimeout(context.Background(), askWhoTimeout)
+		said, err := resp.AskNode(ctx, addr, "", secure, string(cluster.Who), "")
+		cancel()
+		if err == nil {
+			return said, nil
+		}
+		conn, err := net.DialTimeout("tcp", addr, askWhoTimeout)
+		if err != nil {
+			return nil, err
+		}
 		conn.Close()
 	}
-	if said, err = resp.AskNode(ctx, addr, "", secure, string(cluster.Who), ""); err != nil {
-		return nil, cluster.ErrSilent
-	}
-	return said, nil
+	return nil, cluster.ErrSilent
 }
+
+const askWhoTimeout = 2 * time.Second

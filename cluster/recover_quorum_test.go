@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+)
+
+// stoppedConfig returns the configuration with which foxtail recover opens a stopped node's directory.
+func (d *testNode) stoppedConfig() Config {
+	d.sm = &register{}
+	cfg := Config{Announce: d.addr}
+	if d.c.edit != nil {
+		d.c.edit(&cfg)
+	}
+	return Config{
+		Level: max(cfg.Level, shardLevel), Ask: d.c.askNow, UnixMs: d.c.net.now.Milliseconds(), Dir: "data", FS: d.fs,
+		Rand: rand.New(rand.NewPCG(d.c.rand.Uint64(), 2)), NewStateMachine: func(uint32) StateMachine { return d.sm },
+		Background: func(work, done func()) { work(); done() },
+	}
+}
+
+// askReleased is askNow for nodes of version 0.5, which report their groups only if there are several shards.
+func (c *testCluster) askReleased(addr string, q Question, body []byte, done func([]byte, error)) {
+	c.askNow(addr, q, body, func(reply []byte, err error) {
+		var info NodeInfo
+		if err == nil {
+			err = json.Unmarshal(reply, &info)
+		}
+		if info.Groups = nil; err == nil {
+			reply, err = json.Marshal(info)
+		}
+		done(reply, err)
+	})
+}
+
+func (c *testCluster) askFrozen(addr string, q Question, body []byte, done func([]byte, error)) {
+	c.askNow(addr, q, body, func(_ []byte, err error) {
+		if err == nil {
+			err = ErrSilent
+		}
+		done(nil, err)
+	})
+}
+
+// A recovery is refused exactly as long as the survivor and the members that run are a quorum.
+func TestRecoveryIsRefusedWhileAQuorumReplies(t *testing.T) {
+	c := newTestCluster(t, 301, 5, nil)
+	c.kill(1)
+	for running := 4; running >= 1; running-- {
+		for name, ask := range map[string]func(string, Question, []byte, func([]byte, error)){
+			"current": c.askNow, "released": c.askReleased, "frozen": c.askFrozen,
+		} {
+			cfg := c.node(1).stoppedConfig()
+			cfg.Ask = ask
+			n, _, err := OpenSurvivor(cfg)
+			if err == nil {
+				err = n.Close()
+			}
+			isRefused := errors.Is(err, ErrRefused) && strings.Contains(err.Error(), "n2:1")
+			if isRefused != (running >= 2) || !isRefused && err != nil {
+				t.Errorf("%d other members run (%s): %v", running, name, err)
+			}
+		}
+		c.kill(running + 1)
+	}
+}
+
+// The cluster has changed its members while the survivor was stopped, so the survivor knows only one current voter.
+func TestRecoveryIsRefusedAfterTheMembersHaveChanged(t *testing.T) {
+	c := newTestCluster(t, 302, 3, nil)
+	c.run(time.Second)
+	ids := []string{c.node(1).n.NodeID, c.node(2).n.NodeID}
+	c.kill(1)
+	for range 2 {
+		c.join(c.addNode().i, 3)
+	}
+	c.removeFrom(3, ids...)
+	c.until("the new voters", 20*time.Second, func() bool { return c.hasVoters(1, 3, 4, 5) && c.hasVoters(0, 3, 4, 5) })
+	c.kill(2)
+	c.run(2 * time.Second)
+	if err := c.node(1).recover(); !errors.Is(err, ErrRefused) {
+		t.Errorf("recovery of a former member beside a healthy cluster: %v, want a refusal", err)
+	}
+}
+
+func TestFrozenShardIsNotRecovered(t *testing.T) {
+	c := newEpochs(t, 303, 1, 3)
+	c.kill(2)
+	cfg := c.node(2).stoppedConfig()
+	cfg.Ask = c.askFrozen
+	if _, _, err := OpenSurvivor(cfg); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "hangs") {
+		t.Errorf("recovery beside frozen members: %v, want a refusal that names the cause", err)
+	}
+	if _, _, err := OpenCopy(c.node(2).stoppedConfig()); !errors.Is(err, ErrRefused) {
+		t.Errorf("a separate cluster from one shard: %v, want a refusal", err)
+	}
+}
+
+func TestSeparateClusterFromACopy(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		c := newTestCluster(t, 304, size, nil)
+		c.fill(5, "x")
+		c.run(time.Second)
+		d := c.addNode()
+		d.fs = c.node(1).fs.Clone()
+		d.fs.Kill()
+		if size > 1 {
+			if err := d.recover(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "original runs") {
+				t.Fatalf("recovery of a copy: %v, want a refusal", err)
+			}
+		}
+		n, _, err := OpenCopy(d.stoppedConfig())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(n.Recover(), n.Close()); err != nil {
+			t.Fatal(err)
+		}
+		c.restart(d.i)
+		own, original := d.propose("copy"), c.node(1).propose("original")
+		c.until("both clusters serve", 5*time.Second, func() bool { return own.applied > 0 && original.applied > 0 })
+		if d.n.ClusterID == c.node(1).n.ClusterID || len(d.sm.entries) != 6 || len(c.node(1).sm.entries) != 6 {
+			t.Errorf("the copy has %q, the original %q, want separate clusters", d.sm.entries, c.node(1).sm.entries)
+		}
+	}
+}
