@@ -12,7 +12,7 @@ import (
 
 const errDebug engine.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."
 
-var _ = sessionCommand("debug", -2, admin, cmdDebug)
+var _ = databaseCommand("debug", -2, admin, cmdDebug)
 
 // cmdDebug runs the safe subcommands of DEBUG: none harms the data, or crashes
 // or stops the node.

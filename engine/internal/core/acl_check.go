@@ -63,11 +63,18 @@ func (d Denial) Reply(user string, cmd *Command, object string) Error {
 // or channel is the reason. One selector that allows the command is enough. Else the selector counts that denies
 // it last, and of equal ones that with the last argument.
 func (u *ACLUser) Check(db int, cmd *Command, args [][]byte) (worst Denial, object string) {
+	return u.checkAt(Level, db, cmd, args)
+}
+
+// checkAt is Check by the rules of a feature level. An entry is checked by the rules of its own level, so that an old
+// log replays to the same state.
+func (u *ACLUser) checkAt(level, db int, cmd *Command, args [][]byte) (worst Denial, object string) {
+	cmd = cmd.keysAt(level)
 	at := func(object string) int {
 		return slices.IndexFunc(args, func(a []byte) bool { return string(a) == object })
 	}
 	for i := range u.Selectors {
-		d, what := u.Selectors[i].check(db, cmd, args)
+		d, what := u.Selectors[i].check(level, db, cmd, args)
 		if d == Allowed {
 			return Allowed, ""
 		}
@@ -78,11 +85,11 @@ func (u *ACLUser) Check(db int, cmd *Command, args [][]byte) (worst Denial, obje
 	return worst, object
 }
 
-func (s *ACLSelector) check(db int, cmd *Command, args [][]byte) (Denial, string) {
+func (s *ACLSelector) check(level, db int, cmd *Command, args [][]byte) (Denial, string) {
 	if cmd.Flags&NoAuth == 0 && !s.commandOK(cmd, args) {
 		return DeniedCommand, cmd.Name
 	}
-	if denied := s.deniedDB(cmd, db, args); denied != "" {
+	if denied := s.deniedDB(level, db, cmd, args); denied != "" {
 		return DeniedDB, denied
 	}
 	if key, ok := s.keysOK(cmd, args); !ok {
@@ -183,7 +190,7 @@ func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
 	}
 	d := DeniedCommand // if the user was deleted since it sent the script
 	if u := e.User(e.entry.user); u != nil {
-		d, _ = u.Check(h.db, cmd.keysAt(e.entry.level), args)
+		d, _ = u.checkAt(e.entry.level, h.db, cmd, args)
 	}
 	if d == Allowed {
 		return ""

@@ -53,9 +53,23 @@ func (s *ACLSelector) DBsText() string {
 	return "db=" + strings.Join(list, ",")
 }
 
+// usesSelectedDB reports whether the command needs access to the selected database, by the rules of a feature level.
+// From level 6 the answer is yes unless the row says otherwise, so a new row cannot escape the rules about databases.
+func (c *Command) usesSelectedDB(level int) bool {
+	switch {
+	case len(c.Keys) > 0:
+		return true
+	case c.DBs != nil: // SELECT and SWAPDB use only the databases that they name
+		return false
+	case level < 6:
+		return c.Categories()&CatKeyspace != 0
+	}
+	return !c.Has(IgnoresDB) && !strings.HasSuffix(c.Name, "|help")
+}
+
 // deniedDB returns the first database that a command in db uses and the selector does not allow;
 // "": there is none.
-func (s *ACLSelector) deniedDB(cmd *Command, db int, args [][]byte) string {
+func (s *ACLSelector) deniedDB(level, db int, cmd *Command, args [][]byte) string {
 	if !s.OnlyDBs {
 		return ""
 	}
@@ -63,7 +77,7 @@ func (s *ACLSelector) deniedDB(cmd *Command, db int, args [][]byte) string {
 		return "all"
 	}
 	var uses []string
-	if len(cmd.Keys) > 0 || cmd.DBs == nil && cmd.Categories()&CatKeyspace != 0 {
+	if cmd.usesSelectedDB(level) {
 		uses = []string{strconv.Itoa(db)}
 	}
 	for _, arg := range cmd.DBsOf(args) {

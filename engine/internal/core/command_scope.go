@@ -14,7 +14,8 @@ import (
 type Traits uint32
 
 const (
-	// IgnoresDB marks a command that does the same whichever database is selected, also one of another shard.
+	// IgnoresDB marks a command that does the same whichever database is selected, also one of another shard. A
+	// command without this trait needs the user's access to the selected database (usesSelectedDB).
 	IgnoresDB Traits = 1 << iota
 	// AllDBs marks a command for all databases, which runs at every shard.
 	AllDBs
