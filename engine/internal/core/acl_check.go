@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/internal/glob"
+	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
 // A session checks a command against its user before it proposes it. What a script calls is known
@@ -74,7 +74,7 @@ func (u *ACLUser) checkAt(level, db int, cmd *Command, args [][]byte) (worst Den
 		return slices.IndexFunc(args, func(a []byte) bool { return string(a) == object })
 	}
 	for i := range u.Selectors {
-		d, what := u.Selectors[i].check(level, db, cmd, args)
+		d, what := checkSelector(&u.Selectors[i], level, db, cmd, args)
 		if d == Allowed {
 			return Allowed, ""
 		}
@@ -85,62 +85,39 @@ func (u *ACLUser) checkAt(level, db int, cmd *Command, args [][]byte) (worst Den
 	return worst, object
 }
 
-func (s *ACLSelector) check(level, db int, cmd *Command, args [][]byte) (Denial, string) {
-	if cmd.Flags&NoAuth == 0 && !s.commandOK(cmd, args) {
+func checkSelector(s *ACLSelector, level, db int, cmd *Command, args [][]byte) (Denial, string) {
+	if cmd.Flags&NoAuth == 0 && !commandOK(s, cmd, args) {
 		return DeniedCommand, cmd.Name
 	}
-	if denied := s.deniedDB(level, db, cmd, args); denied != "" {
+	if denied := deniedDB(s, level, db, cmd, args); denied != "" {
 		return DeniedDB, denied
 	}
-	if key, ok := s.keysOK(cmd, args); !ok {
+	if key, ok := keysOK(s, cmd, args); !ok {
 		return DeniedKey, key
 	}
 	channels, patterns := cmd.channels(args)
 	for _, channel := range channels {
-		if !s.channelOK(channel, patterns) {
+		if !rights.AllowsChannel(s, channel, patterns) {
 			return DeniedChannel, string(channel)
 		}
 	}
 	return Allowed, ""
 }
 
-// commandOK follows the last rule about the command. A rule such as "+select|0" allows calls
-// with this first argument.
-func (s *ACLSelector) commandOK(cmd *Command, args [][]byte) bool {
-	name, sub, _ := strings.Cut(cmd.Name, "|")
-	categories := cmd.Categories()
-	for i := len(s.rules) - 1; i >= 0; i-- {
-		r := &s.rules[i]
-		allow := r.text[0] == '+'
-		switch {
-		case r.category&categories != 0:
-			return allow
-		case r.name != name:
-		case r.sub == "" || r.sub == sub:
-			return allow
-		case allow && sub == "" && len(args) > 1 && EqualFold(args[1], r.sub):
-			return true
-		}
-	}
-	return s.AllCommands
+func commandOK(s *ACLSelector, cmd *Command, args [][]byte) bool {
+	return rights.AllowsCommand(s, cmd.Name, uint64(cmd.Categories()), args)
 }
 
 // ChannelOK reports whether any selector allows a channel, or a pattern of channels.
 func (u *ACLUser) ChannelOK(channel []byte, isPattern bool) bool {
-	return slices.ContainsFunc(u.Selectors, func(s ACLSelector) bool { return s.channelOK(channel, isPattern) })
-}
-
-// channelOK allows a pattern only if it is a rule word by word.
-func (s *ACLSelector) channelOK(channel []byte, isPattern bool) bool {
-	return s.AllChannels || slices.ContainsFunc(s.Channels, func(p string) bool {
-		return isPattern && p == string(channel) || !isPattern && glob.Match([]byte(p), channel)
-	})
+	allows := func(s ACLSelector) bool { return rights.AllowsChannel(&s, channel, isPattern) }
+	return slices.ContainsFunc(u.Selectors, allows)
 }
 
 const sortOption = " option of SORT"
 
 // keysOK reports whether the selector allows the command's keys; bad is the first that it denies.
-func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) {
+func keysOK(s *ACLSelector, cmd *Command, args [][]byte) (bad string, ok bool) {
 	if s.AllKeys {
 		return "", true
 	}
@@ -153,7 +130,7 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 			return "GET" + sortOption, false
 		}
 	}
-	if at := cmd.exposes; at != 0 && at < len(args) && !s.readsAll(args[at]) {
+	if at := cmd.exposes; at != 0 && at < len(args) && !rights.ReadsAll(s, args[at]) {
 		return string(args[at]), false
 	}
 	for i := range cmd.Keys {
@@ -165,21 +142,16 @@ func (s *ACLSelector) keysOK(cmd *Command, args [][]byte) (bad string, ok bool) 
 		read := flags&KeyAccess != 0
 		write := flags&(KeyInsert|KeyDelete|KeyUpdate) != 0
 		for at := first; at <= last; at += step {
-			if !s.keyOK(args[at], read, write) {
+			if !rights.AllowsKey(s, args[at], read, write) {
 				return string(args[at]), false
 			}
-			if reads := cmd.Keys[i].ReadsValue; reads != nil && !s.keyOK(args[at], true, write) && reads(args, at) {
+			reads := cmd.Keys[i].ReadsValue
+			if reads != nil && !rights.AllowsKey(s, args[at], true, write) && reads(args, at) {
 				return string(args[at]), false
 			}
 		}
 	}
 	return "", true
-}
-
-func (s *ACLSelector) keyOK(key []byte, read, write bool) bool {
-	return slices.ContainsFunc(s.Keys, func(k ACLKey) bool {
-		return (k.Read || !read) && (k.Write || !write) && glob.Match([]byte(k.Pattern), key)
-	})
 }
 
 // denied is the error of a call that the script's user may not make; "": it may.

@@ -5,53 +5,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
 // AnyDB stands for a database that is not known yet: that of a command between MULTI and EXEC,
 // where a SELECT may come before it. EXEC checks again.
 const AnyDB = -1
-
-// setDB applies a rule about databases, if it is one.
-func (s *ACLSelector) setDB(rule string) (is bool, problem string) {
-	rule = strings.ToLower(rule)
-	list, named := strings.CutPrefix(rule, "db=")
-	switch {
-	case rule == "alldbs" || rule == "resetdbs":
-		s.OnlyDBs, s.DBs = rule == "resetdbs", nil
-		return true, ""
-	case !named:
-		return false, ""
-	}
-	var dbs []int
-	for _, text := range strings.Split(list, ",") {
-		db, ok := value.ParseInt([]byte(text))
-		if !ok || db < 0 || db > maxACLDB {
-			return true, errACLSyntax
-		}
-		dbs = append(dbs, int(db))
-	}
-	slices.Sort(dbs)
-	s.OnlyDBs, s.DBs = true, slices.Compact(dbs)
-	return true, ""
-}
-
-const maxACLDB = 1<<31 - 1
-
-// DBsText is the rule about databases; "" if all are allowed.
-func (s *ACLSelector) DBsText() string {
-	if !s.OnlyDBs {
-		return ""
-	}
-	if len(s.DBs) == 0 {
-		return "resetdbs"
-	}
-	var list []string
-	for _, db := range s.DBs {
-		list = append(list, strconv.Itoa(db))
-	}
-	return "db=" + strings.Join(list, ",")
-}
 
 // usesSelectedDB reports whether the command needs access to the selected database, by the rules of a feature level.
 // From level 6 the answer is yes unless the row says otherwise, so a new row cannot escape the rules about databases.
@@ -69,7 +28,7 @@ func (c *Command) usesSelectedDB(level int) bool {
 
 // deniedDB returns the first database that a command in db uses and the selector does not allow;
 // "": there is none.
-func (s *ACLSelector) deniedDB(level, db int, cmd *Command, args [][]byte) string {
+func deniedDB(s *ACLSelector, level, db int, cmd *Command, args [][]byte) string {
 	if !s.OnlyDBs {
 		return ""
 	}
@@ -99,7 +58,7 @@ func tooNewRules(level int, rules []string) Error {
 	}
 	for _, rule := range rules {
 		for _, word := range aclWords(rule) {
-			if is, _ := new(ACLSelector).setDB(strings.Trim(word, "()")); is {
+			if rights.IsAboutDBs(strings.Trim(word, "()")) {
 				return aclRuleError(rule, errACLSyntax)
 			}
 		}

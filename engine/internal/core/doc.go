@@ -11,7 +11,7 @@
 //	call*.go                               everything that a command handler may use
 //	command*.go, keyspec.go, table.go      rows of the command table, and the replies of COMMAND
 //	cmd_*.go                               commands on any key, scripts, locks and search
-//	acl*.go                                users and permission checks
+//	acl*.go                                users and permission checks; package rights parses and matches the rules
 //	slots.go, partition.go, shard_*.go     hash slots, and the placement, moves, merging and repair of shards
 //	search_relay*.go                       take a search command through all shards that hold a part of database 0
 //

@@ -1,0 +1,258 @@
+package rights
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/value"
+)
+
+// Selector is a set of rights. The first of a user is its own; what any of
+// them allows is allowed.
+type Selector struct {
+	AllCommands          bool // where rules begin: with all commands or none
+	rules                []commandRule
+	AllKeys, AllChannels bool
+	Keys                 []Key
+	Channels             []string
+	OnlyDBs              bool // only DBs are allowed, which may be none
+	DBs                  []int
+}
+
+// commandRule is a rule about commands, parsed once: it is compared with every command of its user.
+type commandRule struct {
+	text      string // "+get", "-@dangerous", "+config|get", "+select|0"
+	category  uint64 // 0: it names a command
+	name, sub string // "config" and "get"; sub may be a first argument, too
+}
+
+func newCommandRule(text string, table Table) commandRule {
+	r := commandRule{text: text}
+	if text[1] == '@' {
+		r.category = table.Category(text[2:])
+		return r
+	}
+	r.name, r.sub, _ = strings.Cut(text[1:], "|")
+	return r
+}
+
+// Key is a pattern of keys that may be read or written.
+type Key struct {
+	Read, Write bool
+	Pattern     string
+}
+
+// Table is what the parser of rules must know about the commands.
+type Table struct {
+	// Category returns the bit of a category, or 0 if there is no category of that name.
+	Category func(name string) uint64
+	// Known returns the problem with a rule about a command or category, or "" if it has none. Known may be nil.
+	Known func(rule string) string
+}
+
+// Errors of rules, in Redis' words.
+const (
+	ErrSyntax = "Syntax error"
+	errKeys   = "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have " +
+		"any effect. Try 'resetkeys' to start with an empty list of patterns"
+	errChannels = "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not " +
+		"have any effect. Try 'resetchannels' to start with an empty list of channels"
+)
+
+// Clone returns a copy of s to which rules can be applied without changing s.
+func Clone(s Selector) Selector {
+	s.rules, s.Keys, s.Channels = slices.Clone(s.rules), slices.Clone(s.Keys), slices.Clone(s.Channels)
+	return s
+}
+
+// Set applies one rule about commands, keys, channels or databases.
+func Set(s *Selector, rule string, table Table) (problem string) {
+	switch strings.ToLower(rule) {
+	case "allkeys", "~*":
+		s.AllKeys, s.Keys = true, nil
+		return ""
+	case "resetkeys":
+		s.AllKeys, s.Keys = false, nil
+		return ""
+	case "allchannels", "&*":
+		s.AllChannels, s.Channels = true, nil
+		return ""
+	case "resetchannels":
+		s.AllChannels, s.Channels = false, nil
+		return ""
+	case "allcommands", "+@all":
+		s.AllCommands, s.rules = true, nil
+		return ""
+	case "nocommands", "-@all":
+		s.AllCommands, s.rules = false, nil
+		return ""
+	}
+	if is, problem := s.setDB(rule); is {
+		return problem
+	}
+	switch {
+	case strings.ContainsAny(rule, " \t\r\n\v\f\x00"):
+		return ErrSyntax
+	case rule[0] == '~' || rule[0] == '%':
+		return s.addKey(rule)
+	case rule[0] == '&':
+		if s.AllChannels {
+			return errChannels
+		}
+		if !slices.Contains(s.Channels, rule[1:]) {
+			s.Channels = append(s.Channels, rule[1:])
+		}
+		return ""
+	case rule[0] == '+' || rule[0] == '-':
+		return s.addCommand(strings.ToLower(rule), table)
+	}
+	return ErrSyntax
+}
+
+func (s *Selector) addKey(rule string) (problem string) {
+	k := Key{Read: true, Write: true, Pattern: rule[1:]}
+	if rule[0] == '%' {
+		how, pattern, ok := strings.Cut(rule[1:], "~")
+		if how = strings.ToUpper(how); !ok || how == "" || strings.Trim(how, "RW") != "" {
+			return ErrSyntax
+		}
+		k = Key{Read: strings.Contains(how, "R"), Write: strings.Contains(how, "W"), Pattern: pattern}
+	}
+	if s.AllKeys {
+		return errKeys
+	}
+	for i := range s.Keys {
+		if s.Keys[i].Pattern == k.Pattern {
+			s.Keys[i].Read, s.Keys[i].Write = s.Keys[i].Read || k.Read, s.Keys[i].Write || k.Write
+			return ""
+		}
+	}
+	s.Keys = append(s.Keys, k)
+	return ""
+}
+
+// addCommand appends a rule and drops those it makes void.
+func (s *Selector) addCommand(rule string, table Table) (problem string) {
+	if table.Known != nil {
+		if problem := table.Known(rule); problem != "" {
+			return problem
+		}
+	}
+	name := rule[1:]
+	if name == "" {
+		return ErrSyntax
+	}
+	s.rules = slices.DeleteFunc(s.rules, func(old commandRule) bool {
+		return old.text[1:] == name || strings.HasPrefix(old.text[1:], name+"|")
+	})
+	s.rules = append(s.rules, newCommandRule(rule, table))
+	return ""
+}
+
+// IsAboutDBs reports whether a rule is about databases.
+func IsAboutDBs(rule string) bool {
+	is, _ := new(Selector).setDB(rule)
+	return is
+}
+
+// setDB applies a rule about databases, if it is one.
+func (s *Selector) setDB(rule string) (is bool, problem string) {
+	rule = strings.ToLower(rule)
+	list, named := strings.CutPrefix(rule, "db=")
+	switch {
+	case rule == "alldbs" || rule == "resetdbs":
+		s.OnlyDBs, s.DBs = rule == "resetdbs", nil
+		return true, ""
+	case !named:
+		return false, ""
+	}
+	var dbs []int
+	for _, text := range strings.Split(list, ",") {
+		db, ok := value.ParseInt([]byte(text))
+		if !ok || db < 0 || db > dbMax {
+			return true, ErrSyntax
+		}
+		dbs = append(dbs, int(db))
+	}
+	slices.Sort(dbs)
+	s.OnlyDBs, s.DBs = true, slices.Compact(dbs)
+	return true, ""
+}
+
+const dbMax = 1<<31 - 1
+
+// DBsText is the rule about databases; "" if all are allowed.
+func (s *Selector) DBsText() string {
+	if !s.OnlyDBs {
+		return ""
+	}
+	if len(s.DBs) == 0 {
+		return "resetdbs"
+	}
+	var list []string
+	for _, db := range s.DBs {
+		list = append(list, strconv.Itoa(db))
+	}
+	return "db=" + strings.Join(list, ",")
+}
+
+// KeysText, ChannelsText and CommandsText are the rules as ACL GETUSER shows them.
+
+func (s *Selector) KeysText() string {
+	if s.AllKeys {
+		return "~*"
+	}
+	var words []string
+	for _, k := range s.Keys {
+		switch {
+		case k.Read && k.Write:
+			words = append(words, "~"+k.Pattern)
+		case k.Read:
+			words = append(words, "%R~"+k.Pattern)
+		default:
+			words = append(words, "%W~"+k.Pattern)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *Selector) ChannelsText() string {
+	if s.AllChannels {
+		return "&*"
+	}
+	var words []string
+	for _, c := range s.Channels {
+		words = append(words, "&"+c)
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *Selector) CommandsText() string {
+	text := "-@all"
+	if s.AllCommands {
+		text = "+@all"
+	}
+	for _, r := range s.rules {
+		text += " " + r.text
+	}
+	return text
+}
+
+// Describe returns the rules that make the selector.
+func Describe(s *Selector) string {
+	var words []string
+	if keys := s.KeysText(); keys != "" {
+		words = append(words, keys)
+	}
+	if !s.AllChannels {
+		words = append(words, "resetchannels")
+	}
+	if channels := s.ChannelsText(); channels != "" {
+		words = append(words, channels)
+	}
+	if dbs := s.DBsText(); dbs != "" {
+		words = append(words, dbs)
+	}
+	return strings.Join(append(words, s.CommandsText()), " ")
+}
