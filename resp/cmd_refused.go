@@ -13,10 +13,7 @@ const (
 
 var _ = sessionCommand("migrate", -6, engine.Write|engine.CatKeyspace|engine.CatDangerous, refusing(errMigrate),
 	engine.KeyAt(3, engine.KeyRW|engine.KeyAccess|engine.KeyDelete),
-	engine.KeysOfOption("KEYS", -2, engine.KeyRW|engine.KeyAccess|engine.KeyDelete|engine.KeyIncomplete)).
-	hiding(func(args [][]byte, i int) bool {
-		return i >= 7 && (isAfter(args, i, "auth", 1) || isAfter(args, i, "auth2", 2))
-	})
+	engine.KeysOfOption("KEYS", -2, engine.KeyRW|engine.KeyAccess|engine.KeyDelete|engine.KeyIncomplete))
 var _ = sessionCommand("module|help", 2, anytime, cmdHelp)
 var _ = sessionCommand("module|load", -3, engine.Admin|engine.NoScript|engine.NoAsyncLoading, refusing(errModule))
 var _ = sessionCommand("module|loadex", -3, engine.Admin|engine.NoScript|engine.NoAsyncLoading, refusing(errModule))

@@ -87,13 +87,3 @@ func (l *monitors) showAll(except *Conn, from string, db int, args [][]byte, isS
 		l.line = b[:0]
 	}
 }
-
-// isAfter reports whether argument i follows the word within so many arguments.
-func isAfter(args [][]byte, i int, word string, most int) bool {
-	for k := max(i-most, 1); k < i; k++ {
-		if engine.EqualFold(args[k], word) {
-			return true
-		}
-	}
-	return false
-}

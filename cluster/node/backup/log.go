@@ -20,6 +20,7 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/config"
 	"github.com/laurocaetano/foxtail/resp/wire"
 )
 
@@ -278,14 +279,14 @@ func describe(c *engine.Change) string {
 	if c.Queued {
 		b = append(b, "[MULTI] "...)
 	}
-	hides := len(c.Args) > 1 && engine.EqualFold(c.Args[0], "acl")
+	isSecret := secretArguments(c.Args)
 	b = append(b, strings.ToUpper(string(c.Args[0][:min(len(c.Args[0]), argBytesMax)]))...)
 	for i, a := range c.Args[1:] {
 		b = append(b, ' ')
 		switch {
 		case i == argsMax:
 			return string(fmt.Appendf(b, "... %d more arguments", len(c.Args)-1-i))
-		case hides && len(a) > 0 && strings.ContainsRune("<>#!", rune(a[0])):
+		case isSecret != nil && isSecret(c.Args, i+1):
 			b = append(b, "(a password)"...)
 		case len(a) > argBytesMax:
 			b = wire.AppendQuoted(b, a[:argBytesMax])
@@ -295,6 +296,18 @@ func describe(c *engine.Change) string {
 		}
 	}
 	return string(b)
+}
+
+// secretArguments returns the test for the secret arguments of a command in the log, or nil if the command has none.
+func secretArguments(args [][]byte) (isSecret func(args [][]byte, i int) bool) {
+	for n := 1; n <= min(2, len(args)) && isSecret == nil; n++ { // the command, and then its subcommand
+		var words []string
+		for _, word := range args[:n] {
+			words = append(words, string(word[:min(len(word), argBytesMax)]))
+		}
+		_, isSecret = config.SecretArguments(strings.ToLower(strings.Join(words, "|")))
+	}
+	return isSecret
 }
 
 // Snapshot implements cluster.StateMachine.

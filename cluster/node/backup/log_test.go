@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,5 +36,32 @@ func TestLogShowsWhatConcernsAKey(t *testing.T) {
 		if got := p.concerns(&engine.Change{Args: bytes.Fields([]byte(line))}); got != want {
 			t.Errorf("%s: %v, want %v", line, got, want)
 		}
+	}
+}
+
+func TestLogShowsNoPassword(t *testing.T) {
+	hash := engine.HashPassword([]byte("sesame"))
+	var batch engine.BatchWriter
+	batch.SetSettings(map[string]string{"masterauth": "sesame", "masteruser": "replica"})
+	batch.SetUser("app", nil, []string{"on", "#" + hash, "!" + hash, "+get"})
+	batch.LoadUsers([]string{"user app on #" + hash})
+	batch.Command(0, bytes.Fields([]byte("SET masterauth #value")))
+	var out strings.Builder
+	if err := (&printer{out: &out}).Apply([]cluster.Entry{{Index: 8, Data: batch.Bytes()}}); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for line := range strings.Lines(out.String()) {
+		_, command, _ := strings.Cut(strings.TrimSpace(line), " 8 - ")
+		got = append(got, command)
+	}
+	want := []string{
+		`CONFIG "SET" "masterauth" (a password) "masteruser" "replica"`,
+		`ACL "SETUSER" "app" "on" (a password) (a password) "+get"`,
+		`ACL "LOAD"`,
+		`SET "masterauth" "#value"`,
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("foxtail log prints\n%q, want\n%q", got, want)
 	}
 }
