@@ -81,6 +81,11 @@ func (p *nodeStart) propose() {
 		b.SetSettings(settings)
 		p.writes.own(p.onDone)
 	}
+	// An absent requirepass proposes nothing. The record keeps the last value that was given, so that the line can
+	// come back without counting as a new password.
+	if len(p.last) > 0 && !p.cfg.Given("requirepass") {
+		p.given[0] = p.last[0]
+	}
 	// As in Redis, aclfile has the last word.
 	if len(p.last) > 0 && p.last[0] != p.given[0] && p.access.path() == "" && p.engine().User("default") != nil {
 		p.proposed = true

@@ -43,6 +43,7 @@ func TestRequirepassAndACLAsRedis(t *testing.T) {
 
 // The password of a start changes the cluster's if it is another than at the last start of the node.
 func TestPasswordOfStart(t *testing.T) {
+	const absent = "(absent)"
 	hash := func(password string) string { return engine.HashPassword([]byte(password)) }
 	for _, test := range []struct {
 		name, given, last, works string
@@ -50,11 +51,16 @@ func TestPasswordOfStart(t *testing.T) {
 	}{
 		{"the same as before", "old", hash("old"), "cluster", false},
 		{"another one", "new", hash("old"), "new", true},
-		{"none any more", "", hash("old"), "", true},
+		{"an empty one", "", hash("old"), "", true},
+		{"no line any more", absent, hash("old"), "cluster", false},
 		{"the first start", "new", "", "cluster", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			h := newHarness(t, "--requirepass", test.given)
+			args := []string{"--requirepass", test.given}
+			if test.given == absent {
+				args = nil
+			}
+			h := newHarness(t, args...)
 			saved, last := "", test.last
 			h.srv.SetStart("", nil)
 			_, settings, _ := strings.Cut(strings.Join(h.srv.start.given, "\n"), "\n")
@@ -75,7 +81,7 @@ func TestPasswordOfStart(t *testing.T) {
 					t.Errorf("login with %q: %v, want %v", password, got, want)
 				}
 			}
-			if want := hash(test.given) + "\n" + settings; (saved == want) != test.saves {
+			if want := hash(test.given) + "\n" + settings; test.saves && saved != want || !test.saves && saved != "" {
 				t.Errorf("kept for the next start: %q, want %q: %v", saved, want, test.saves)
 			}
 		})

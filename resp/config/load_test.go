@@ -193,3 +193,23 @@ func TestRewriteOfAFileFromWindows(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+// Only a flag or a line can remove the password of a cluster, because an empty variable is usually a forgotten secret.
+func TestEmptyPasswordVariableCountsAsAbsent(t *testing.T) {
+	for _, test := range []struct {
+		args, environ []string
+		want          bool
+	}{
+		{nil, []string{"FOXTAIL_REQUIREPASS="}, false},
+		{nil, []string{"FOXTAIL_REQUIREPASS=x"}, true},
+		{[]string{"--requirepass", ""}, []string{"FOXTAIL_REQUIREPASS="}, true},
+	} {
+		c, err := Load(test.args, test.environ)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Given("requirepass"); got != test.want {
+			t.Errorf("Given(requirepass) with %q and %q = %v, want %v", test.args, test.environ, got, test.want)
+		}
+	}
+}
