@@ -23,7 +23,9 @@ type release struct {
 	backups bool // it can make one
 }
 
-var releases = []release{{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}, {"e6fd0aa3", 4, true}}
+var releases = []release{
+	{"b18dea2", 1, false}, {"08f79b5", 2, true}, {"7a3d945", 3, true}, {"e6fd0aa3", 4, true}, {"3224819a", 5, true},
+}
 
 // testdata/released has the directory of a node of each released version, which was killed, and a backup of it. The
 // version had run write1.txt and so on up to its own. In read1.txt and so on are its replies after another start.

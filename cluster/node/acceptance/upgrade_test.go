@@ -33,8 +33,7 @@ func TestUpdate(t *testing.T) {
 	}
 	run := func(n *harness.Node, exe string) {
 		t.Helper()
-		panics := knownPanics(n)
-		if err := n.Stop(); err != nil && (n.Exe != older || knownPanics(n) == panics) {
+		if err := n.Stop(); err != nil {
 			t.Fatalf("%s: %v", n.Name, err)
 		}
 		n.Exe = exe
@@ -66,7 +65,8 @@ func TestUpdate(t *testing.T) {
 
 	last.Kill()
 	last.Exe = older
-	if err := launchUntilExit(last); err == nil || !strings.Contains(last.Log(), "install a newer one") {
+	last.Launch()
+	if err := last.WaitExit(); err == nil || !strings.Contains(last.Log(), "install a newer one") {
 		t.Errorf("the old version ended with %v, and must say why", err)
 	}
 	last.Exe = newer
@@ -75,25 +75,6 @@ func TestUpdate(t *testing.T) {
 		t.Errorf("writes: %q", got)
 	}
 	hasIndexAndVectors(t, last)
-}
-
-// knownPanics counts the panics in client.Open that the log of a node shows. Version 0.4 can panic there if it stops
-// while it waits for the reply of a peer. A released version cannot be corrected, so the test allows this one fault.
-func knownPanics(n *harness.Node) int {
-	return strings.Count(n.Log(), "[running]:\ngithub.com/laurocaetano/foxtail/resp/client.Open.func1()")
-}
-
-// launchUntilExit starts a released version that is expected to exit, and returns how it has ended. A start that ends
-// in the known panic is repeated, because the panic precedes the message about the exit.
-func launchUntilExit(n *harness.Node) (err error) {
-	for range 5 {
-		panics := knownPanics(n)
-		n.Launch()
-		if err = n.WaitExit(); knownPanics(n) == panics {
-			break
-		}
-	}
-	return err
 }
 
 // hasIndexAndVectors checks that a node finds what the older version wrote, also with a query in the log.

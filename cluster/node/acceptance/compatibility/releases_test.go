@@ -11,7 +11,9 @@ import (
 )
 
 // releases are the commits of the released versions.
-var releases = map[string]string{"0.1": "b18dea2", "0.2": "08f79b5", "0.3": "7a3d945", "0.4": "e6fd0aa3"}
+var releases = map[string]string{
+	"0.1": "b18dea2", "0.2": "08f79b5", "0.3": "7a3d945", "0.4": "e6fd0aa3", "0.5": "3224819a",
+}
 
 // permitted matches the differences that any version may have.
 var permitted = []*regexp.Regexp{
