@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -160,18 +159,5 @@ func TestMeasurementsHaveNamesOfTheirOwn(t *testing.T) {
 			t.Errorf("%q stands twice, or is not whole", m.name)
 		}
 		seen[m.name] = true
-	}
-}
-
-// Charts and histograms are for those who measure, not for those who serve.
-func TestFoxtailLinksNothingOfTheBench(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "github.com/laurocaetano/foxtail").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, not := range []string{"gonum.org/", "HdrHistogram/", "foxtail/bench"} {
-		if strings.Contains(string(out), not) {
-			t.Errorf("the server depends on %s", not)
-		}
 	}
 }

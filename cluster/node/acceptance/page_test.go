@@ -9,6 +9,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/testcache"
 )
 
 // The Go program in docs/develop/retries.md runs unchanged, except for the address. bench/smoke runs the others.
@@ -33,9 +34,7 @@ func TestProgramOfTheRetriesPage(t *testing.T) {
 	if err := os.WriteFile(file, []byte(program), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := child.Command("go", "run", file)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "100\n" || do(t, n, "GET", "balance") != "100" {
+	if out, err := goRun(root, file); err != nil || string(out) != "100\n" || do(t, n, "GET", "balance") != "100" {
 		t.Errorf("the program prints %q: %v", out, err)
 	}
 }
@@ -65,9 +64,17 @@ func TestProgramOfTheClientsPage(t *testing.T) {
 	if err := os.WriteFile(file, []byte(program), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := child.Command("go", "run", file)
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "NOPERM") {
+	if out, err := goRun(root, file); err != nil || !strings.HasPrefix(string(out), "NOPERM") {
 		t.Errorf("the program prints %q: %v", out, err)
 	}
+}
+
+// goRun builds and runs a program that imports packages of the module at root, and returns the program's output.
+func goRun(root, file string) ([]byte, error) {
+	if err := testcache.DependOn(root, file); err != nil {
+		return nil, err
+	}
+	cmd := child.Command("go", "run", file)
+	cmd.Dir = root
+	return cmd.CombinedOutput()
 }

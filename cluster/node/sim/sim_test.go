@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -140,18 +139,6 @@ func TestNothingIsLeft(t *testing.T) {
 		}
 		return nil
 	})
-}
-
-func TestClusterKnowsNothingOfTheSimulator(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "github.com/laurocaetano/foxtail/cluster").CombinedOutput()
-	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, out)
-	}
-	for dep := range strings.FieldsSeq(string(out)) {
-		if strings.HasSuffix(dep, "/cluster/node/sim") || strings.HasSuffix(dep, "foxtail/engine") || strings.HasSuffix(dep, "/porcupine") {
-			t.Errorf("package cluster depends on %s", dep)
-		}
-	}
 }
 
 // A failure that is there whatever is left out shrinks to a run without faults.

@@ -37,7 +37,7 @@ func TestPackagesNameWhatTheyNeed(t *testing.T) {
 		}
 	}
 	for _, path := range p.Scripts {
-		run(t, "sh", "-n", filepath.Join(module, path))
+		run(t, "sh", "-n", "-c", read(t, filepath.Join(module, path))) // the test cache sees only files read here
 	}
 }
 
@@ -121,6 +121,11 @@ func TestToolsTakeTheirFiles(t *testing.T) {
 	} {
 		t.Run(args[0], func(t *testing.T) {
 			need(t, args[0])
+			for _, arg := range args {
+				if strings.Contains(arg, "/") {
+					read(t, filepath.Join(module, arg)) // the test cache does not see what the tool reads
+				}
+			}
 			cmd := child.Command(args[0], args[1:]...)
 			cmd.Dir, cmd.Env = module, append(os.Environ(), "PASSWORD=secret")
 			output(t, cmd)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/testmain"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/testcache"
 	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
@@ -40,7 +41,8 @@ func Main(m *testing.M) int {
 }
 
 // Binary builds the module's program, once for all tests of a package. With
-// TEST_RACE=1 in the environment it is built with the race detector.
+// TEST_RACE=1 in the environment it is built with the race detector. A change of the program
+// invalidates the cached results of these tests.
 func Binary(t testing.TB) string {
 	t.Helper()
 	build.once.Do(func() { build.err = buildBinary() })
@@ -53,6 +55,9 @@ func Binary(t testing.TB) string {
 func buildBinary() error {
 	root, err := ModuleRoot()
 	if err != nil {
+		return err
+	}
+	if err := testcache.DependOn(root, "."); err != nil {
 		return err
 	}
 	args := []string{"run", "-exec", "echo"}

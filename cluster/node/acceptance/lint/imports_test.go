@@ -26,7 +26,7 @@ var importRules = []struct {
 	{"resp/reactor", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "tidwall/"}, nil},
 	// Users import the client.
 	{"resp/client", []string{"/engine", "/cluster", "/resp/wire", "/resp/config", "/resp/reactor", "tidwall/"}, nil},
-	{"cluster", []string{"/engine", "/resp", "/bench", "tidwall/"}, nil},
+	{"cluster", []string{"/engine", "/resp", "/bench", "/cluster/node/sim", "tidwall/", "porcupine/"}, nil},
 	{"cluster/node", []string{"/bench"}, nil}, // joins the three
 	// Users import this one, too. It starts nodes, and needs none of the tools that break them.
 	{"cluster/foxtailtest", []string{"/bench", "/cluster/node/sim", "/cluster/node/torture", "/cluster/node/acceptance",
@@ -37,7 +37,8 @@ var importRules = []struct {
 	{"cluster/torture", []string{"/bench"}, nil},
 	{"engine/script", []string{"/cluster", "/bench"}, nil},
 	{"bench", []string{"/engine", "/cluster"}, nil},
-	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench"}, nil}, // the binary has no tests in it
+	// The program contains no tests, and none of the benchmarks' libraries for charts and histograms.
+	{"", []string{"/engine/transcript", "/cluster/node/acceptance", "/bench", "gonum.org/", "HdrHistogram/"}, nil},
 }
 
 // utilities are the packages that any layer may import. They import nothing else of the module.

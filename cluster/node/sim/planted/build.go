@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/testcache"
 )
 
 // Build runs "go command pkg" with every mistake planted, and returns the path of
@@ -22,6 +23,9 @@ func Build(t testing.TB, pkg string, command ...string) string {
 	t.Helper()
 	root, err := harness.ModuleRoot()
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := testcache.DependOn(root, "-test", pkg); err != nil {
 		t.Fatal(err)
 	}
 	sources, err := plant(root)
