@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"golang.org/x/exp/apidiff"
 )
@@ -124,15 +123,8 @@ func (v *version) isOnlyRenamed(message, oldPath, newPath string) bool {
 }
 
 func TestTypesMayMoveBehindAnAlias(t *testing.T) {
-	module := func(sources map[string]string) *version {
-		files := fstest.MapFS{}
-		for dir, text := range sources {
-			files[dir+"/p.go"] = &fstest.MapFile{Data: []byte(strings.ReplaceAll(text, `"/`, `"`+modulePath+"/"))}
-		}
-		return load(t, files)
-	}
 	const user = `package b; import "/a"; func Use(*a.T, []a.Kind) {}`
-	old := module(map[string]string{"b": user, "gone": "package gone", "a": `package a
+	old := loadSources(t, map[string]string{"b": user, "gone": "package gone", "a": `package a
 		type T struct{ Kept Kind; Lost int; Changed int }
 		type Kind int
 		const First, Second Kind = 1, 2
@@ -141,7 +133,7 @@ func TestTypesMayMoveBehindAnAlias(t *testing.T) {
 		func (*T) Keeps(Kind) {}
 		func (*T) Loses() {}
 		func (*T) Changes(Kind) {}`})
-	today := module(map[string]string{"b": user, "a": `package a
+	today := loadSources(t, map[string]string{"b": user, "a": `package a
 		import "/a/internal/core"
 		type (T = core.T; Kind = core.Class)
 		const First, Second = core.First, core.Second

@@ -8,5 +8,21 @@
 //
 // Versions 0.2 to 0.4 were released without this check, and broke parts of the API of their predecessors.
 // testdata/broken.txt lists the names that remain broken, grouped by reason. The test rejects a line for a name that
-// was intact in version 0.4. Restored names are in files called deprecated.go. The package has no other code.
+// was intact in version 0.4. Restored names are in files called deprecated.go.
+//
+// # New names
+//
+// A name that other modules can reach must stay for ever, so a test of the default run keeps the API from growing by
+// accident. testdata/api_released.txt lists the reachable names of the last release, including the fields and methods
+// behind aliases, and testdata/api_added.txt lists the names that are new since then. This command rewrites both:
+//
+//	go test ./cluster/node/acceptance/compatibility -update
+//
+// The packages that the manual offers (resp/client, cluster/foxtailtest and cluster/node/testserver) may gain any name.
+// Elsewhere, a release adds at most 100 names, and the program must use each of them in another layer. The layers are
+// main.go, cluster/node, cluster, resp and engine. All other new code belongs below an internal directory. If a name
+// can be neither private nor internal, such as a field that is encoded as JSON, its line in api_added.txt gives the
+// reason after " # ".
+//
+// The package has no other code.
 package compatibility

@@ -1,5 +1,3 @@
-//go:build integration
-
 package compatibility
 
 import (
@@ -19,7 +17,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/fstest"
 )
 
 const (
@@ -27,17 +27,48 @@ const (
 	root       = "../../../.."
 )
 
+// releases are the commits of the released versions.
+var releases = map[string]string{
+	"0.1": "b18dea2", "0.2": "08f79b5", "0.3": "7a3d945", "0.4": "e6fd0aa3", "0.5": "3224819a",
+}
+
+const lastRelease = "0.5"
+
 var (
 	positions = token.NewFileSet()
 	// dependencies has the packages of other modules, in today's versions. All versions of this module share them.
 	dependencies = importer.ForCompiler(positions, "gc", func(importPath string) (io.ReadCloser, error) {
-		file, err := output("go", "list", "-export", "-f", "{{.Export}}", importPath)
+		files, err := programExports()
+		if err == nil && files[importPath] == "" {
+			files, err = exportFiles(importPath)
+		}
 		if err != nil {
 			return nil, err
 		}
-		return os.Open(string(bytes.TrimSpace(file)))
+		return os.Open(files[importPath])
+	})
+	// programExports covers nearly all imports with two runs of go list, instead of one run for each package.
+	programExports = sync.OnceValues(func() (map[string]string, error) {
+		foreign, err := output("go", "list", "-deps", "-f",
+			"{{if not (and .Module .Module.Main)}}{{.ImportPath}}{{end}}", ".")
+		if err != nil {
+			return nil, err
+		}
+		return exportFiles(strings.Fields(string(foreign))...)
 	})
 )
+
+// exportFiles returns the files with the compiled types of packages, by import path.
+func exportFiles(importPaths ...string) (map[string]string, error) {
+	list := []string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}
+	out, err := output("go", append(list, importPaths...)...)
+	files := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		importPath, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		files[importPath] = file
+	}
+	return files, err
+}
 
 // output runs a command at the module's root, and returns its standard output.
 func output(name string, args ...string) ([]byte, error) {
@@ -102,6 +133,17 @@ func load(t *testing.T, files fs.FS) *version {
 	return v
 }
 
+// loadSources loads a module with one file in each directory. In an import path, "/ stands for the module's path.
+func loadSources(t *testing.T, sources map[string]string) *version {
+	t.Helper()
+	files := fstest.MapFS{}
+	for dir, text := range sources {
+		text = strings.ReplaceAll(text, `"/`, `"`+modulePath+"/")
+		files[path.Join(dir, "p.go")] = &fstest.MapFile{Data: []byte(text)}
+	}
+	return load(t, files)
+}
+
 func (v *version) Import(importPath string) (*types.Package, error) {
 	dir, isOwn := strings.CutPrefix(importPath, modulePath+"/")
 	if !isOwn {
@@ -124,7 +166,7 @@ func (v *version) parse(dir string, mode parser.Mode) (sources []*ast.File, err 
 	context := build.Default
 	context.JoinPath = path.Join
 	context.OpenFile = func(name string) (io.ReadCloser, error) { return v.files.Open(name) }
-	names, err := fs.Glob(v.files, dir+"/*.go")
+	names, err := fs.Glob(v.files, path.Join(dir, "*.go"))
 	if err != nil {
 		return nil, err
 	}

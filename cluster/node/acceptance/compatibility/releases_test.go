@@ -3,17 +3,13 @@
 package compatibility
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// releases are the commits of the released versions.
-var releases = map[string]string{
-	"0.1": "b18dea2", "0.2": "08f79b5", "0.3": "7a3d945", "0.4": "e6fd0aa3", "0.5": "3224819a",
-}
 
 // permitted matches the differences that any version may have.
 var permitted = []*regexp.Regexp{
@@ -80,6 +76,14 @@ func TestReleasedAPIStillCompiles(t *testing.T) {
 				checkReasons(t, old, broken)
 			}
 		})
+	}
+}
+
+// The default tests trust the list of released names, so a line that was added there would escape their rules.
+func TestReleasedNamesAreThoseOfTheLastRelease(t *testing.T) {
+	skipUnlessLinux(t)
+	if !maps.Equal(readList(t, releasedFile), namesOfLastRelease(t)) {
+		t.Errorf("%s differs from version %s: run %s", releasedFile, lastRelease, updateCommand)
 	}
 }
 

@@ -1,0 +1,191 @@
+package compatibility
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/types"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// directoryOf returns the directory of a package of this module. isOwn is false for other packages.
+func directoryOf(pkg *types.Package) (dir string, isOwn bool) {
+	if pkg == nil {
+		return "", false
+	}
+	return strings.CutPrefix(pkg.Path(), modulePath+"/")
+}
+
+// nameWalk collects the names that other modules can reach.
+type nameWalk struct {
+	names  map[string]types.Object  // by "directory Name" or "directory Type.Member"
+	listed map[*types.TypeName]bool // the types whose members are in names
+	queue  []types.Type             // types that are reachable, and have not been examined yet
+}
+
+// reachableNames returns the exported names of the public packages, with the fields and methods of their types. The
+// members of a type appear under each public alias of the type, so that the lines stay when the type moves. A type
+// without a public name, which a program gets as a result or a field, appears under the name of its definition.
+func (v *version) reachableNames() map[string]types.Object {
+	w := nameWalk{names: map[string]types.Object{}, listed: map[*types.TypeName]bool{}}
+	for _, path := range v.public {
+		dir, _ := directoryOf(v.packages[path])
+		scope := v.packages[path].Scope()
+		for _, name := range scope.Names() {
+			object := scope.Lookup(name)
+			if !object.Exported() {
+				continue
+			}
+			w.add(dir+" "+name, object)
+			if _, isType := object.(*types.TypeName); isType {
+				w.addMembers(dir+" "+name, types.Unalias(object.Type()))
+			}
+		}
+	}
+	for i := 0; i < len(w.queue); i++ {
+		w.follow(w.queue[i])
+	}
+	return w.names
+}
+
+func (w *nameWalk) add(name string, object types.Object) {
+	w.names[name] = origin(object)
+	w.queue = append(w.queue, object.Type())
+}
+
+// origin returns the declaration of a field or method, which each instance of a generic type has a copy of.
+func origin(object types.Object) types.Object {
+	switch object := object.(type) {
+	case *types.Func:
+		return object.Origin()
+	case *types.Var:
+		return object.Origin()
+	}
+	return object
+}
+
+// addMembers adds the exported fields and methods of a type, including promoted ones. Members that another module
+// declares are left out, because they vary with the version of Go.
+func (w *nameWalk) addMembers(owner string, typ types.Type) {
+	if named, ok := typ.(*types.Named); ok {
+		w.listed[named.Obj()] = true
+	}
+	members := fieldsOf(typ, map[types.Type]bool{})
+	for _, receiver := range []types.Type{typ, types.NewPointer(typ)} {
+		for method := range types.NewMethodSet(receiver).Methods() {
+			members = append(members, method.Obj())
+		}
+	}
+	for _, member := range members {
+		if _, isOwn := directoryOf(member.Pkg()); isOwn && member.Exported() {
+			w.add(owner+"."+member.Name(), member)
+		}
+	}
+	if _, isStruct := typ.Underlying().(*types.Struct); !isStruct {
+		w.queue = append(w.queue, typ.Underlying())
+	}
+}
+
+// fieldsOf returns the fields of a struct, after those of the structs that it embeds.
+func fieldsOf(typ types.Type, seen map[types.Type]bool) (fields []types.Object) {
+	if pointer, ok := typ.Underlying().(*types.Pointer); ok {
+		typ = pointer.Elem()
+	}
+	structure, ok := typ.Underlying().(*types.Struct)
+	if !ok || seen[typ] {
+		return nil
+	}
+	seen[typ] = true
+	for field := range structure.Fields() {
+		if field.Embedded() {
+			fields = append(fieldsOf(field.Type(), seen), fields...)
+		}
+		fields = append(fields, field)
+	}
+	return fields
+}
+
+// follow queues the types that a value of a type leads to.
+func (w *nameWalk) follow(typ types.Type) {
+	switch typ := types.Unalias(typ).(type) {
+	case *types.Named:
+		w.queue = slices.AppendSeq(w.queue, typ.TypeArgs().Types())
+		if dir, isOwn := directoryOf(typ.Obj().Pkg()); isOwn && !w.listed[typ.Obj()] {
+			w.addMembers(dir+" "+typ.Obj().Name(), typ.Origin())
+		}
+	case *types.Map:
+		w.queue = append(w.queue, typ.Key(), typ.Elem())
+	case interface{ Elem() types.Type }: // a pointer, slice, array or channel
+		w.queue = append(w.queue, typ.Elem())
+	case *types.Signature:
+		for _, variables := range []*types.Tuple{typ.Params(), typ.Results()} {
+			for variable := range variables.Variables() {
+				w.queue = append(w.queue, variable.Type())
+			}
+		}
+	case *types.Struct:
+		for field := range typ.Fields() {
+			if field.Exported() {
+				w.queue = append(w.queue, field.Type())
+			}
+		}
+	}
+}
+
+// layerOf returns the top-level directory of a package, or "." for main.go. cluster/node is a layer of its own, because
+// it connects cluster with resp and engine, and cluster can offer it fields and methods only by exporting them.
+func layerOf(dir string) string {
+	if strings.HasPrefix(dir+"/", "cluster/node/") {
+		return "cluster/node"
+	}
+	top, _, _ := strings.Cut(dir, "/")
+	return top
+}
+
+// usedByOtherLayers returns those of the objects that the program uses outside the layer which declares them.
+func (v *version) usedByOtherLayers(t *testing.T, objects []types.Object) map[types.Object]bool {
+	t.Helper()
+	used := map[types.Object]bool{}
+	for dirs, i := []string{"."}, 0; i < len(dirs) && len(objects) > 0; i++ {
+		sources, err := v.parse(dirs[i], parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wanted := map[string]bool{}
+		for _, object := range objects {
+			if home, _ := directoryOf(object.Pkg()); layerOf(home) != layerOf(dirs[i]) {
+				wanted[object.Name()] = true
+			}
+		}
+		mentions := false
+		for _, source := range sources {
+			for node := range ast.Preorder(source) {
+				switch node := node.(type) {
+				case *ast.Ident:
+					mentions = mentions || wanted[node.Name]
+				case *ast.ImportSpec:
+					path, _ := strconv.Unquote(node.Path.Value) // the parser has checked the literal
+					if dir, isOwn := strings.CutPrefix(path, modulePath+"/"); isOwn && !slices.Contains(dirs, dir) {
+						dirs = append(dirs, dir)
+					}
+				}
+			}
+		}
+		if !mentions { // checking the bodies of functions takes most of the time
+			continue
+		}
+		info, config := &types.Info{Uses: map[*ast.Ident]types.Object{}}, types.Config{Importer: v}
+		if _, err := config.Check(modulePath+"/"+dirs[i], positions, sources, info); err != nil {
+			t.Fatal(err)
+		}
+		for object := range maps.Values(info.Uses) {
+			if home, isOwn := directoryOf(object.Pkg()); isOwn && layerOf(home) != layerOf(dirs[i]) {
+				used[origin(object)] = true
+			}
+		}
+	}
+	return used
+}
