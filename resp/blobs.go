@@ -53,7 +53,7 @@ func (l *clients) reserveMax() int64 {
 }
 
 // keepArgs returns arguments that stay valid while the connection waits for their command. Those in Blobs or in a large
-// input buffer are not copied: the connection leaves that buffer alone while it waits.
+// input buffer are not copied, because package wire never overwrites a buffer of that size.
 func keepArgs(in *wire.Input, args [][]byte) [][]byte {
 	if in.FrameBufferSize() < growInBackgroundMin {
 		return in.Keep(args)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 const errDebug engine.Error = "ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."
@@ -69,7 +70,7 @@ func debugSleep(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	d := time.Duration(min(f, maxTimeout.Seconds()) * float64(time.Second))
-	c.block(&blockedCall{args: engine.CloneArgs(args)}, d)
+	c.block(flow.Acks, &blockedCall{args: engine.CloneArgs(args)}, d)
 }
 
 func debugReload(c *Conn, args [][]byte, r engine.Reply) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 var _ = sessionCommand("raft|status", -2, admin|engine.NoMulti|duringPause, cmdRaftStatus).
@@ -132,7 +133,7 @@ func (s *Server) NodeStatus() (texts []string) {
 		texts = append(texts, "moves", fmt.Sprint(moves))
 	}
 	texts = append(texts, "keys", fmt.Sprint(keys), "memory_counted", fmt.Sprint(s.engine().MemoryUsed()),
-		"memory_full", fmt.Sprint(b2i(s.memory.isFull)), "appendfsync", s.cfg.Str("appendfsync"))
+		"memory_full", fmt.Sprint(b2i(s.gate.Has(flow.MemoryFull))), "appendfsync", s.cfg.Str("appendfsync"))
 	if m := source.status.data().member(source.status.Number); m != nil && m.Memory > 0 {
 		texts = append(texts, "container_memory", fmt.Sprint(m.Memory))
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 const errShutdown engine.Error = "ERR Errors trying to SHUTDOWN. Check logs."
@@ -37,7 +38,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case s.IsBusy() && !given["nosave"]:
 		r.Err(s.busy.err())
 	default:
-		c.block(&blockedCall{shutdown: true}, 0)
+		c.block(flow.Stop, &blockedCall{shutdown: true}, 0)
 		s.save.SkipAtEnd(given["nosave"])
 		save := given["save"] || s.save.HasPoints() && !given["nosave"] && s.save.CheckRoom() == nil
 		s.saveAndShutdown(save, given["now"], given["force"] || s.cfg.Bool("appendonly"))
@@ -45,7 +46,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 func (s *Server) saveAndShutdown(save, now, force bool) {
-	if !save || s.loading.on || s.engine().Following().Copying { // a part of the data must not replace the last file
+	if !save || s.gate.Has(flow.Loading) || s.engine().Following().Copying { // a part of the data must not replace the last file
 		s.replica.Shutdown(now)
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -24,8 +25,7 @@ type contention struct {
 	bell    *turn.Bell
 
 	keys    map[uint64][]claim // by a hash of database and key, the oldest claim first
-	delayed []*Conn
-	retryAt time.Duration // when they look again
+	retryAt time.Duration      // when the gate admits the delayed WATCH commands again
 }
 
 // contender identifies the clients of one node that compete for a watched key. Transactions relayed from other shards'
@@ -109,7 +109,7 @@ func (n *contention) noteCommits(by contender, watches []engine.Watch) {
 	for _, w := range watches[:min(len(watches), watchedKeysMax)] {
 		n.noteCommit(watchHash(w.DB, w.Key), by)
 	}
-	if len(n.delayed) > 0 {
+	if n.gate.Holds(flow.Contention) > 0 {
 		n.retryAt = 0
 		n.bell.Ring()
 	}
@@ -197,12 +197,8 @@ func (n *contention) delays(c *Conn, args [][]byte) bool {
 	if n.now.Mono >= c.watches.delayedUntil {
 		return false
 	}
-	if !c.watches.isDelayed {
-		c.watches.isDelayed = true
-		n.delayed = append(n.delayed, c)
-		n.retryAt = min(n.retryAt, other.until, c.watches.delayedUntil)
-		n.bell.Ring()
-	}
+	n.retryAt = min(n.retryAt, other.until, c.watches.delayedUntil)
+	n.bell.Ring()
 	return true
 }
 
@@ -211,10 +207,7 @@ func (n *contention) turn(now time.Duration) turn.Wake {
 	if now < n.retryAt {
 		return turn.At(n.retryAt)
 	}
-	for _, c := range n.delayed {
-		c.watches.isDelayed = false
-		c.queueFlush()
-	}
-	n.delayed, n.retryAt = nil, turn.Never
+	n.gate.Wake(flow.Contention)
+	n.retryAt = turn.Never
 	return turn.Idle()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -19,6 +20,7 @@ type env struct {
 	engine  func() *engine.Engine
 	replica Replica
 	peers   peers
+	gate    flow.Gate[*Conn] // the conditions of the node that hold or refuse requests
 	log     *slog.Logger
 	stats   stats.Counters
 	rand    *rand.Rand

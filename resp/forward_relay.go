@@ -53,10 +53,7 @@ func (c *Conn) refusesHop(args [][]byte) engine.Error {
 	if c.mode != Forwarded {
 		return engine.UnknownCommand(args)
 	}
-	inner, isFirst := engine.Relayed(args)
-	cmd, problem := c.table.resolve(inner, nil)
-	if problem == "" && isFirst && c.srv.memory.isFull && cmd.row.Flags&engine.DenyOOM != 0 && !c.isOnce() {
-		return errOOM
-	}
+	inner, _ := engine.Relayed(args)
+	_, problem := c.table.resolve(inner, nil)
 	return problem
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // FuzzSession: whatever a client sends, in whatever pieces, the server goes on
@@ -42,7 +43,7 @@ func FuzzSession(f *testing.F) {
 		if o == nil {
 			return // the client lowered maxclients
 		}
-		if h.srv.pause.on {
+		if h.srv.gate.Has(flow.WritesPaused) {
 			h.srv.pause.end()
 		}
 		other.in = []byte("PING\r\n")

@@ -11,6 +11,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/engine/binread"
 	"github.com/laurocaetano/foxtail/engine/value"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/stats"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
@@ -39,7 +40,7 @@ func (h *history) init(e *env, meter *meter, clients *clients, memory *maxMemory
 	*h = history{env: e, meter: meter, clients: clients}
 	e.flushing.Add(func(now time.Duration) turn.Wake {
 		st := e.replica.Status()
-		h.look(e.now, &st, memory.isFull, e.replica.Operator())
+		h.look(e.now, &st, e.gate.Has(flow.MemoryFull), e.replica.Operator())
 		return turn.After(now + time.Second)
 	})
 	e.flushing.Add(func(time.Duration) turn.Wake { return turn.At(h.takeSample()) })

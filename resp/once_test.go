@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // newSession begins a session of ONCE.
@@ -54,7 +55,7 @@ func TestOnce(t *testing.T) {
 	if got := c.got(); got != ":8\r\n" {
 		t.Errorf("after CLIENT PAUSE: %q", got)
 	}
-	h.srv.memory.isFull = true
+	h.srv.gate.Set(flow.MemoryFull, true)
 	c.expect(":8\r\n", "ONCE", id, "4", "INCR", "a")
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/internal/relay"
 	"github.com/laurocaetano/foxtail/resp/pubsub"
 	"github.com/laurocaetano/foxtail/resp/turn"
@@ -20,7 +21,6 @@ const relayLevel = 5
 type relaying struct {
 	*env
 	pushes      *pushes
-	loading     *loading
 	unreachable func() bool // Options.Unreachable
 	streams     *relay.Relay
 	bell        *turn.Bell
@@ -38,8 +38,8 @@ type relaying struct {
 	unrecorded uint64 // the log entry up to which the shard's stream lacks messages; 0: the stream knows
 }
 
-func (r *relaying) init(e *env, pushes *pushes, loading *loading, runID string, unreachable func() bool) {
-	*r = relaying{env: e, pushes: pushes, loading: loading, unreachable: unreachable}
+func (r *relaying) init(e *env, pushes *pushes, runID string, unreachable func() bool) {
+	*r = relaying{env: e, pushes: pushes, unreachable: unreachable}
 	r.greeted = map[uint64]bool{}
 	process := fnv.New64a()
 	process.Write([]byte(runID))
@@ -59,7 +59,7 @@ func (r *relaying) init(e *env, pushes *pushes, loading *loading, runID string, 
 func (r *relaying) turn(now time.Duration) turn.Wake {
 	s := r.streams
 	leader, leads := r.replica.Leader()
-	s.Alone = !r.hasPeers && leads && !r.loading.on && !r.pushes.layout.places.Shards
+	s.Alone = !r.hasPeers && leads && !r.gate.Has(flow.Loading) && !r.pushes.layout.places.Shards
 	if s.Own.Flush(); !r.hasPeers && (s.Alone || r.pushes.pubsub.Clients() == 0) {
 		s.Shard.Flush()
 		return turn.Idle()
@@ -113,7 +113,7 @@ func (r *relaying) recordsLog() bool {
 func (r *relaying) shardStream() *relay.Source {
 	r.streams.SetShard(r.pushes.layout.ownShard())
 	s := &r.streams.Shard
-	if s.Replaying = r.loading.on; r.unrecorded != 0 {
+	if s.Replaying = r.gate.Has(flow.Loading); r.unrecorded != 0 {
 		s.Skip(r.unrecorded)
 		r.unrecorded = 0
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/balance"
 	"github.com/laurocaetano/foxtail/resp/internal/cause"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // stubShards are shards of one node each.
@@ -239,10 +240,10 @@ func TestSharedDuringLongScript(t *testing.T) {
 	l := newSharded(t, 2)
 	l.settle(time.Second)
 	first, other := l.nodes[0].dial(), l.nodes[1].dial()
-	l.nodes[1].srv.busy.on = true
+	l.nodes[1].srv.gate.Set(flow.Applying, true)
 	first.do("ACL", "SETUSER", "bob", "on", ">p")
 	l.settle(time.Second)
-	l.nodes[1].srv.busy.on = false
+	l.nodes[1].srv.gate.Set(flow.Applying, false)
 	l.settle(300 * time.Millisecond)
 	if got := first.got(); got != "+OK\r\n" {
 		t.Errorf("%q", got)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -48,7 +49,7 @@ func (p *nodeStart) wake() { p.bell.Ring() }
 
 // turn proposes what has changed, once the users are those of now.
 func (p *nodeStart) turn(time.Duration) turn.Wake {
-	if p.save != nil && !p.proposed && !p.loading.on && p.loading.upToDate {
+	if p.save != nil && !p.proposed && !p.gate.Has(flow.Loading) && p.loading.upToDate {
 		p.propose()
 	}
 	return turn.Idle()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
@@ -16,7 +17,6 @@ type graphBuilder struct {
 	*env
 	writes   *writes
 	places   *backgroundReads
-	busy     *busy
 	draining *draining
 	bell     *turn.Bell // only ends a rest
 
@@ -38,8 +38,8 @@ const (
 	linkRest = 20 * time.Millisecond
 )
 
-func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, busy *busy, leaving *draining) {
-	*l = graphBuilder{env: e, writes: writes, places: places, busy: busy, draining: leaving}
+func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, leaving *draining) {
+	*l = graphBuilder{env: e, writes: writes, places: places, draining: leaving}
 	l.bell = e.flushing.AddIdle(func(now time.Duration) turn.Wake {
 		if now < l.restUntil {
 			return turn.At(l.restUntil)
@@ -51,7 +51,7 @@ func (l *graphBuilder) init(e *env, writes *writes, places *backgroundReads, bus
 // advance does what can be done now. It is called in each turn, after entries were applied: all that it waits for
 // comes with a turn.
 func (l *graphBuilder) advance() {
-	for !l.isWorking && !l.busy.on && l.hasStep() {
+	for !l.isWorking && !l.gate.Has(flow.Applying) && l.hasStep() {
 		l.step()
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // The transaction is pipelined behind WATCH, so its client can't react to the error.
@@ -44,9 +46,9 @@ func TestRefusedWatchLastsUntilUnwatch(t *testing.T) {
 	h := newHarness(t)
 	c := h.dial()
 	for _, test := range [][2]string{{"WATCH other", "*-1\r\n"}, {"UNWATCH", "*1\r\n:1\r\n"}} {
-		h.srv.loading.on = true
+		h.srv.gate.Set(flow.Loading, true)
 		c.expectError("LOADING", "WATCH", "n")
-		h.srv.loading.on = false
+		h.srv.gate.Set(flow.Loading, false)
 		c.expect("+OK\r\n", strings.Fields(test[0])...)
 		c.do("MULTI")
 		c.do("INCR", "n")
@@ -59,9 +61,9 @@ func TestWatchRefusedByAnotherShard(t *testing.T) {
 	c := s.here.dial()
 	s.expect(c, "+OK\r\n", "SELECT 3")
 	s.expect(c, "+OK\r\n", "SET n 1")
-	s.far.srv.loading.on = true
+	s.far.srv.gate.Set(flow.Loading, true)
 	s.expect(c, "-"+string(errLoading)+"\r\n", "WATCH n")
-	s.far.srv.loading.on = false
+	s.far.srv.gate.Set(flow.Loading, false)
 	s.expect(c, "+OK\r\n+QUEUED\r\n*-1\r\n", "MULTI", "INCR n", "EXEC")
 	s.expect(c, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
 }

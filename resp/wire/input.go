@@ -181,7 +181,7 @@ func (in *Input) grow() {
 	case size >= bigSizeMin:
 		in.Grown(enlarge(rest, size))
 		return
-	case size <= cap(in.buf):
+	case size <= cap(in.buf) && cap(in.buf) < appendOnlyMin:
 		in.buf = in.buf[:copy(in.buf[:cap(in.buf)], rest)]
 	default:
 		in.buf = append(make([]byte, 0, size), rest...)
@@ -219,6 +219,10 @@ func (in *Input) nextSize() int {
 	}
 	return size
 }
+
+// appendOnlyMin is the size from which a buffer is never overwritten. Arguments that were parsed from such a buffer
+// therefore stay valid while more input is read, and the caller need not copy them.
+const appendOnlyMin = 512 << 10
 
 // bigSizeMin is the size of a buffer from which making it takes notable time.
 const bigSizeMin = 1 << 20

@@ -1,0 +1,128 @@
+package resp
+
+import (
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// The gate (flow.Gate) has the conditions of the node that refuse or hold requests. This file says to which of those
+// conditions a request is subject, and is the only one that asks the gate whether a request may start.
+
+const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
+
+// screen returns the error of a well-formed request that may not run on this connection now. If there is no error, it
+// returns the condition that holds the request, or 0.
+func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds flow.Conditions) {
+	s, flags := c.srv, cmd.row.Flags
+	switch {
+	case !c.authed && !c.isOpen(cmd):
+		return errNoAuth, 0
+	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
+		return errSubscribed(cmd), 0
+	case c.multi != nil && flags&engine.NoMulti != 0:
+		return errNoMulti, 0
+	case s.gate.IsOpen():
+		return "", 0
+	}
+	switch condition := s.gate.Check(c.classOf(cmd, args)); condition {
+	case flow.Loading:
+		return errLoading, 0
+	case flow.Overdue:
+		return s.busy.err(), 0
+	case flow.MemoryFull: // This is checked before the log, because every node applies what is in the log.
+		return errOOM, 0
+	default:
+		return "", condition
+	}
+}
+
+// holdsWrites reports whether a request that is about to join the batch has to wait for the replica's memory instead.
+// It is asked last, because only then it is known that a request goes through the log of this node.
+func (s *Server) holdsWrites() bool { return s.gate.Check(flow.WritesHeld) != 0 && s.isThrottling() }
+
+// staticClass returns the conditions to which a command is subject by its row alone.
+func (cmd *command) staticClass() (class flow.Conditions) {
+	flags := cmd.row.Flags
+	if flags&engine.Loading == 0 || flags&engine.Admin != 0 {
+		class |= flow.Loading
+	}
+	if cmd.kind != kindSession {
+		class |= flow.Applying
+	}
+	if cmd.kind != kindSession && cmd.run == nil {
+		class |= flow.Overdue
+	}
+	if flags&engine.DenyOOM != 0 {
+		class |= flow.MemoryFull
+	}
+	if flags&duringPause != 0 { // Otherwise no client could end a pause.
+		return class
+	}
+	if cmd.kind == kindWrite || flags&(publishes|engine.MayReplicate) != 0 {
+		class |= flow.WritesPaused
+	}
+	return class | flow.AllPaused
+}
+
+// classOf returns the conditions to which a request is subject.
+func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
+	class := cmd.class
+	if cmd.row.Flags&engine.Loading != 0 && mayAdministerWhileLoading(c, cmd) {
+		class &^= flow.Loading
+	}
+	if cmd.watches && c.multi == nil { // Redis allows WATCH while it loads, but here there is no log to watch yet.
+		class |= flow.Loading
+	}
+	if cmd.row.Has(engine.Relays) && c.mode == Forwarded {
+		inner, isFirst := engine.Relayed(args)
+		if relayed, problem := c.table.resolve(inner, nil); problem == "" && isFirst {
+			class |= relayed.class & flow.MemoryFull
+		}
+	}
+	if c.isOnce() { // The request may have run before, and then the engine has its reply.
+		class &^= flow.MemoryFull
+	}
+	if c.srv.gate.Check(class&(flow.Overdue|flow.MemoryFull)) != 0 && !c.runsHere(cmd, args) {
+		class &^= flow.Overdue | flow.MemoryFull // The other shard applies its own conditions.
+	}
+	if c.multi == nil {
+		return class &^ c.pauseExemption(cmd, args)
+	}
+	// A command that is only queued needs no keys yet. EXEC waits for whatever one of its commands would wait for.
+	if class &^= flow.Applying | flow.Overdue; cmd.kind == kindWrite {
+		class &^= flow.WritesPaused
+	}
+	for i := 0; cmd.row.Flags&runsQueued != 0 && i < len(c.multi.steps); i++ {
+		if st := &c.multi.steps[i]; st.cmd.kind == kindWrite {
+			class |= st.cmd.class & (flow.Applying | flow.WritesPaused) &^ c.pauseExemption(st.cmd, st.args)
+		} else {
+			class |= st.cmd.class & flow.Applying
+		}
+	}
+	return class
+}
+
+// pauseExemption returns flow.WritesPaused for a write that changes no data, such as a script that declares so.
+func (c *Conn) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
+	if s := c.srv; cmd.kind == kindWrite && s.gate.Check(flow.WritesPaused) != 0 &&
+		s.engine().ChangesNoData(cmd.row, args) {
+		return flow.WritesPaused
+	}
+	return 0
+}
+
+// mayAdministerWhileLoading reports whether an administrative command may run before the users are loaded. Until then,
+// only a password shows who is an administrator. RAFT STATUS, which explains why a node does not finish loading, needs
+// none from this machine, or while the node knows no cluster.
+func mayAdministerWhileLoading(c *Conn, cmd *command) bool {
+	return c.loggedIn || cmd.name == "raft|status" && (isLoopback(c.sock) || c.srv.replica.Status().Number == 0)
+}
+
+// runsHere reports whether a command runs at this shard.
+func (c *Conn) runsHere(cmd *command, args [][]byte) bool {
+	if !c.srv.layout.places.Shards || !cmd.data {
+		return true
+	}
+	shard, _ := c.srv.layout.placeOf(c.db, cmd, args)
+	return shard == 0 || shard == c.srv.layout.places.Own
+}
