@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 )
@@ -273,23 +272,20 @@ func TestOrphanedCall(t *testing.T) {
 	}
 }
 
-// A client that waits may not fill our memory meanwhile.
+// A client that waits may not use more memory than the data leaves free, and gets no element once it is not read.
 func TestBlockedClientIsReadOnlySoFar(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t, "--maxmemory", "1mb")
 	a := h.dial()
 	a.block("BLPOP", "q", "0")
-	a.sock.in = []byte(strings.Repeat("PING\r\n", 1<<20))
-	for a.sock.readOn {
+	pings, most := []byte(strings.Repeat("PING\r\n", 10_000)), 0
+	for turns := 0; !a.sock.closed && turns < 2000; turns++ {
+		a.sock.in, most = pings, max(most, a.in.Buffered())
 		h.turn(a)
 	}
-	if n := a.in.Buffered(); n > 256<<10 {
-		t.Errorf("%d bytes are buffered", n)
+	if free := h.srv.replyMemory.free; most > free || !a.sock.closed {
+		t.Errorf("%d bytes were buffered where %d are free, and the connection is closed: %v", most, free, a.sock.closed)
 	}
-	h.now.Mono += time.Second
-	h.foreign(7, "RPUSH", "q", "x")
-	h.turn(a)
-	h.turn(a)
-	if !strings.HasPrefix(a.got(), popped+"+PONG\r\n") || !a.sock.readOn {
-		t.Error("it does not go on")
+	if h.rest(); h.rep.eng.Blocked() != 0 {
+		t.Error("the call still waits in the engine")
 	}
 }

@@ -38,7 +38,7 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 	case s.IsBusy() && !given["nosave"]:
 		r.Err(s.busy.err())
 	default:
-		c.block(flow.Stop, &blockedCall{shutdown: true}, 0)
+		c.block(flow.Stop, &blockedCall{}, 0)
 		s.save.SkipAtEnd(given["nosave"])
 		save := given["save"] || s.save.HasPoints() && !given["nosave"] && s.save.CheckRoom() == nil
 		s.saveAndShutdown(save, given["now"], given["force"] || s.cfg.Bool("appendonly"))
@@ -64,7 +64,7 @@ var shutdownOptions = []string{"nosave", "save", "now", "force", "abort"}
 // refuseShutdown replies to the clients whose SHUTDOWN was aborted.
 func (a *acks) refuseShutdown() {
 	for _, call := range slices.Clone(a.waiting) {
-		if call.shutdown {
+		if call.conn.queue.Has(flow.Stop) {
 			call.finish(errShutdown)
 		}
 	}

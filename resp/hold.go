@@ -18,7 +18,7 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	if args != nil {
 		c.held.args = keepArgs(&c.in, args)
 	}
-	c.push(why, cmd, true)
+	c.queue.Hold(c.push(why, cmd, true), argsMemory(args))
 	c.srv.gate.Hold(c, &c.held.place, why)
 	c.unparsed = true
 }

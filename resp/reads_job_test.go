@@ -104,7 +104,7 @@ func TestLongReadInTransactionWithSessionCommands(t *testing.T) {
 }
 
 func TestLongReadEndsWithItsClient(t *testing.T) {
-	wants := map[time.Duration]string{0: "*10000\r\n", halfClosedWaitMax: "-" + string(errReadAbandoned)}
+	wants := map[time.Duration]string{0: "*10000\r\n", silenceMax: "-" + string(errReadAbandoned)}
 	for waited, want := range wants {
 		h, b := newBackgroundHarness(t)
 		c := h.dial()

@@ -46,7 +46,8 @@ const (
 	phaseClosed
 )
 
-// aheadMax is how much is read of what follows the present request. Reading shows when the client has gone.
+// aheadMax is how much is read of what follows the present request. Reading shows when the client has gone, so a client
+// that is blocked is read on, within the limits of its session.
 const aheadMax = 16 << 10
 
 // Accept returns the Front of a new connection. begin returns its session; nil: that has turned the client away.
@@ -76,12 +77,12 @@ func (f *Front) Readable() {
 	case err != nil && (!f.eof || f.phase == phaseEnd):
 		f.Closed()
 	case f.phase == phaseEnd:
+	case f.phase == phaseRun && int64(len(f.in)) > max(f.site.host.Limits().Request, aheadMax):
+		f.Closed() // A blocked client has sent more than client-query-buffer-limit.
 	case f.phase == phaseRun && f.x.kind == kindEvents:
 		f.goOn(nil)
 	default:
-		if f.goOn(room[:n]); f.eof && len(f.in) > 0 && f.phase < phaseEnd {
-			f.site.after(endPause, &f.site.endings, f)
-		}
+		f.goOn(room[:n])
 	}
 }
 
@@ -166,8 +167,15 @@ func (f *Front) hasMoreForSession() bool {
 	return f.phase == phaseRun && f.asked.reads && (f.x.commands.len() > f.x.gate || f.isLast())
 }
 
-// isLast reports whether the session has all that the client will ever send.
-func (f *Front) isLast() bool { return f.eof && len(f.in) == 0 && f.x.commands.len() == 0 }
+// isLast reports whether the session is told that the input has ended: it has all that the client will ever send, or it
+// is blocked, and must not wait for a client that has left.
+func (f *Front) isLast() bool {
+	return f.eof && (len(f.in) == 0 && f.x.commands.len() == 0 || f.x.commands.len() <= f.x.gate && f.isBlocked())
+}
+
+func (f *Front) isBlocked() bool {
+	return f.phase == phaseRun && f.session != nil && f.session.IsBlocked()
+}
 
 // wake has goOn called in the next turn.
 func (f *Front) wake() {
@@ -182,7 +190,8 @@ func (f *Front) watch(isActive bool) {
 	if f.phase == phaseClosed {
 		return
 	}
-	reads := !f.eof && (f.phase <= phaseBody || f.phase == phaseEnd || len(f.in) < aheadMax)
+	reads := !f.eof && (f.phase <= phaseBody || f.phase == phaseEnd || len(f.in) < aheadMax ||
+		f.asked.reads && f.isBlocked())
 	if want := (interest{reads, f.asked.writes || f.unsent != nil}); want != f.watched {
 		f.watched = want
 		f.Socket.WantRead(want.reads)
@@ -257,17 +266,6 @@ func (f *Front) end() {
 	}
 	f.phase, f.in = phaseEnd, nil
 	f.site.after(endPause, &f.site.endings, f)
-}
-
-// lookAtEnd closes a connection whose client has had time to, or has gone while a command waits for others.
-func (f *Front) lookAtEnd() {
-	switch {
-	case f.phase == phaseClosed:
-	case f.phase == phaseEnd || f.session.IsBlocked():
-		f.Closed()
-	default:
-		f.site.after(endPause, &f.site.endings, f)
-	}
 }
 
 // comment sends one in a stream of events.

@@ -87,6 +87,7 @@ func (f *Front) WantRead(on bool) {
 	if f.asked.reads = on; f.hasMoreForSession() {
 		f.wake()
 	}
+	f.watch(false)
 }
 
 // WantWrite says whether the session has replies.

@@ -29,7 +29,7 @@ type Session interface {
 	Begin(l Login) (proven bool, refusal string)
 	// Holds says how much memory the Front has, and that its client is not idle.
 	Holds(bytes int)
-	// IsBlocked reports whether a command waits for other clients.
+	// IsBlocked reports whether a command waits without a bound, as for other clients or for the end of a pause.
 	IsBlocked() bool
 }
 
@@ -120,7 +120,7 @@ func (s *Site) turn(now time.Duration) turn.Wake {
 	}
 	clear(s.going)
 	s.going = s.going[:0]
-	return turn.At(min(s.streams.run(now, (*Front).comment), s.endings.run(now, (*Front).lookAtEnd)))
+	return turn.At(min(s.streams.run(now, (*Front).comment), s.endings.run(now, (*Front).Closed)))
 }
 
 // dateField returns the line with the Date of a response.

@@ -91,7 +91,8 @@ const (
 //   - A call that waits for an element ends at EOF already, because an element that is popped for a client that has
 //     left is lost. Other unbounded waits lose nothing by giving a half-closed client the time until Silence.
 //   - A shutdown ends CLIENT PAUSE, and the start of Busy ends LongEntry, so the gate admits these requests again.
-//   - A request that is Logged stays in the queue at Close, because its batch still refers to the connection.
+//   - A request that is Logged stays in the queue at Close, because its batch still refers to the connection. A
+//     forwarded request ends with the connection's sessions at other shards, which then have the event EOF.
 //   - SHUTDOWN has no reply, so Drop is its ordinary end.
 var endings = [Waits][Events]Ending{
 	//              EOF Sil Full Clo Shut Late Out Late Busy Rel Righ Unb Err

@@ -36,7 +36,7 @@ var unorderedLoops = map[string][]string{
 // packages below engine, which take some seconds to load.
 func TestMapOrderDoesNotMatter(t *testing.T) {
 	fset, files := goFiles(t)
-	packages, exports := listEngine(t)
+	packages, exports := listPackages(t, "./engine/...")
 	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(exports[path])
 	})}
@@ -79,11 +79,11 @@ type listedPackage struct {
 	GoFiles            []string
 }
 
-// listEngine returns the packages below engine with their dependencies, and the file of compiled types for each path.
-func listEngine(t *testing.T) (packages []listedPackage, exports map[string]string) {
+// listPackages returns the packages of a pattern with their dependencies, and the file of compiled types for each path.
+func listPackages(t *testing.T, pattern string) (packages []listedPackage, exports map[string]string) {
 	t.Helper()
 	var stderr strings.Builder
-	list := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export,GoFiles", "./engine/...")
+	list := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export,GoFiles", pattern)
 	list.Stderr = &stderr
 	out, err := list.Output()
 	if err != nil {

@@ -21,6 +21,11 @@ import (
 // names the mistake that it makes.
 func Build(t testing.TB, pkg string, command ...string) string {
 	t.Helper()
+	return build(t, Mistakes, pkg, command...)
+}
+
+func build(t testing.TB, mistakes []Mistake, pkg string, command ...string) string {
+	t.Helper()
 	root, err := harness.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +33,7 @@ func Build(t testing.TB, pkg string, command ...string) string {
 	if err := testcache.DependOn(root, "-test", pkg); err != nil {
 		t.Fatal(err)
 	}
-	sources, err := plant(root)
+	sources, err := plant(root, mistakes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,11 +69,11 @@ var plantedMistake = os.Getenv("PLANT_MISTAKE")
 `
 
 // plant returns the sources that change, by path, each with all of its mistakes.
-// Its error names every row of Mistakes that does not fit the code.
-func plant(root string) (map[string]string, error) {
+// Its error names every mistake that does not fit the code.
+func plant(root string, mistakes []Mistake) (map[string]string, error) {
 	changed := map[string]string{}
 	var errs []error
-	for _, m := range Mistakes {
+	for _, m := range mistakes {
 		bodies := map[string]string{} // with the mistake, by path and head of the function
 		for _, c := range m.changes {
 			dir := filepath.Join(root, c.dir)
@@ -85,7 +90,7 @@ func plant(root string) (map[string]string, error) {
 // a function are in one body.
 func (c change) plant(dir, mistake string, bodies, changed map[string]string) error {
 	receiver, name, isMethod := strings.Cut(c.function, ".")
-	if receiver = `\(\w+ \*?` + receiver + `\) `; !isMethod {
+	if receiver = `\(\w+ \*?` + receiver + `(?:\[\w+\])?\) `; !isMethod {
 		receiver, name = "", c.function
 	}
 	function := regexp.MustCompile(`(?s)(\nfunc ` + receiver + name + `\([^\n]*\{\n)(.*?\n)\}\n`)

@@ -1,0 +1,121 @@
+//go:build integration
+
+package lint
+
+import (
+	"go/ast"
+	"go/importer"
+	"go/types"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const flowPath = modulePath + "/resp/internal/flow"
+
+// onlyIn says which files of package resp may use a function.
+var onlyIn = map[string][]string{
+	// One gate decides whether a request may start.
+	"Gate.Check":  {"gate.go"},
+	"Gate.IsOpen": {"gate.go"},
+	"Gate.Hold":   {"hold.go"},
+	// One function applies the table of events, and its helpers end the requests.
+	"Wait.On":                 {"interrupt.go"},
+	"Life.Note":               {"interrupt.go"},
+	"writes.refuseAll":        {"interrupt.go"},
+	"blockedCall.interrupt":   {"interrupt.go"},
+	"forwardedCall.interrupt": {"interrupt.go"},
+	"blockedCall.recheck":     {"interrupt.go"},
+}
+
+// connFlags are the booleans of Conn. None of them says what a request waits for, or how far the connection has ended.
+var connFlags = []string{"inExec", "unparsed", "flushQueued", "missedInvalidations", "isMonitor", "redirected",
+	"lastWriteIsUncertain", "awaitsRetry"}
+
+// The compiler keeps other packages from assigning the private fields of package flow. This test closes the other ways:
+// an exported field, the assignment of a whole state machine, and a flag beside the states.
+func TestOnlyFlowAssignsStatesAndPhases(t *testing.T) {
+	fset, files := goFiles(t)
+	packages, exports := listPackages(t, "./resp")
+	config := types.Config{Importer: importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(exports[path])
+	})}
+	var sources []*ast.File
+	for _, name := range packages[len(packages)-1].GoFiles { // go list names a package after its dependencies.
+		sources = append(sources, files[filepath.Join("resp", name)])
+	}
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	resp, err := config.Check(modulePath+"/resp", fset, sources, info)
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := map[string]bool{}
+	for _, f := range sources {
+		file := filepath.Base(fset.Position(f.Pos()).Filename)
+		for n := range ast.Preorder(f) {
+			switch n := n.(type) {
+			case *ast.AssignStmt:
+				for _, left := range n.Lhs {
+					if hasMachine(info.TypeOf(left)) || isStateField(left, info) {
+						t.Errorf("%s assigns a state of package flow: call a method instead", fset.Position(n.Pos()))
+					}
+				}
+			case *ast.Ident:
+				name := methodName(info.Uses[n])
+				if used[name] = true; onlyIn[name] != nil && !slices.Contains(onlyIn[name], file) {
+					t.Errorf("%s uses %s, which belongs to %v", fset.Position(n.Pos()), name, onlyIn[name])
+				}
+			}
+		}
+	}
+	for name := range onlyIn {
+		if !used[name] {
+			t.Errorf("package resp does not use %s: correct onlyIn", name)
+		}
+	}
+	for field := range resp.Scope().Lookup("Conn").Type().Underlying().(*types.Struct).Fields() {
+		if types.Identical(field.Type(), types.Typ[types.Bool]) && !slices.Contains(connFlags, field.Name()) {
+			t.Errorf("Conn has the new flag %s: a reason to wait or to end belongs into package flow", field.Name())
+		}
+	}
+}
+
+// hasMachine reports whether a type is a state machine of a connection or of a request, or a struct that contains one.
+func hasMachine(t types.Type) bool {
+	if t == nil {
+		return false
+	}
+	if named, ok := types.Unalias(t).(*types.Named); ok && named.Obj().Pkg() != nil &&
+		named.Obj().Pkg().Path() == flowPath {
+		_, isStruct := named.Underlying().(*types.Struct)
+		return isStruct
+	}
+	fields, isStruct := t.Underlying().(*types.Struct)
+	return isStruct && slices.ContainsFunc(slices.Collect(fields.Fields()), func(f *types.Var) bool {
+		return hasMachine(f.Type())
+	})
+}
+
+// isStateField reports whether an expression is a field of package flow, other than those that belong to the caller.
+func isStateField(e ast.Expr, info *types.Info) bool {
+	selector, ok := e.(*ast.SelectorExpr)
+	if !ok {
+		return false
+	}
+	field := info.Uses[selector.Sel]
+	return field.Pkg().Path() == flowPath && !slices.Contains([]string{"Op", "Times", "OnWake"}, field.Name())
+}
+
+// methodName returns "Type.method", or "" for anything but a method.
+func methodName(object types.Object) string {
+	fn, isFunc := object.(*types.Func)
+	if !isFunc || fn.Signature().Recv() == nil {
+		return ""
+	}
+	receiver := types.TypeString(fn.Signature().Recv().Type(), func(*types.Package) string { return "" })
+	receiver, _, _ = strings.Cut(strings.TrimPrefix(receiver, "*"), "[")
+	return receiver + "." + fn.Name()
+}

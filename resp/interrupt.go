@@ -1,0 +1,218 @@
+package resp
+
+import (
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/turn"
+)
+
+// A disconnect, a shutdown, an outage and the other events of package flow end waits only through Conn.interrupt, which
+// applies that package's table to every request of a connection. The source of an event only names the event.
+
+const (
+	errReadAbandoned engine.Error = "ERR the read was canceled because the client closed its side of the connection"
+	errStopping      engine.Error = "MASTERDOWN this node is shutting down, the command was not applied"
+	errUnblocked     engine.Error = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
+
+	// silenceMax is the time from the last activity of a half-closed connection to flow.Silence.
+	silenceMax = 2 * time.Second
+)
+
+// interrupts repeats the events that last. A connection that is ending still parses the requests that have arrived, and
+// a request may change its wait, as BLPOP does when its entry finds no element. The event must reach those waits too.
+type interrupts struct {
+	*env
+	clients *clients
+	writes  *writes
+	busy    *busy
+	bell    *turn.Bell
+
+	ending []*Conn // the connections that have had a lasting event
+}
+
+func (x *interrupts) init(e *env, clients *clients, writes *writes, busy *busy) {
+	*x = interrupts{env: e, clients: clients, writes: writes, busy: busy, bell: e.flushing.AddIdle(x.turn)}
+}
+
+// raise interrupts all connections, and the operations of the server itself that are not proposed yet.
+func (x *interrupts) raise(e flow.Event) {
+	if flow.Entry.On(e) == flow.Recall {
+		x.writes.refuseAll(x.errorOf(e))
+	}
+	x.clients.each(func(c *Conn) { c.interrupt(e) })
+}
+
+func (x *interrupts) turn(now time.Duration) turn.Wake {
+	wake := turn.Never
+	for _, c := range x.ending {
+		for e := range flow.Events {
+			if c.life.Had(e) && !c.life.Is(flow.Closed) {
+				c.interrupt(e)
+			}
+		}
+		switch silentAt := c.active + silenceMax; {
+		case c.life.Is(flow.Closed):
+		case c.life.Is(flow.Lingering) && now >= c.dropUntil:
+			c.kill()
+		case c.life.Is(flow.Lingering):
+			wake = min(wake, c.dropUntil)
+		case !c.life.Had(flow.EOF):
+		case c.mode == Forwarded: // Another node never half-closes a session, so its client has left.
+			c.interrupt(flow.Silence)
+		case c.flushQueued && c.out.Len() > 0: // Replies are about to be sent, which starts the time anew.
+			wake = min(wake, now+silenceMax)
+		case now >= silentAt:
+			c.interrupt(flow.Silence)
+		default:
+			wake = min(wake, silentAt)
+		}
+	}
+	if x.ending = slices.DeleteFunc(x.ending, func(c *Conn) bool { return c.life.Is(flow.Closed) }); len(x.ending) == 0 {
+		return turn.Idle()
+	}
+	return turn.Each(wake)
+}
+
+// errorOf returns the reply to a request that an event refuses or cancels.
+func (x *interrupts) errorOf(e flow.Event) engine.Error {
+	switch e {
+	case flow.ShutdownLate:
+		return errStopping
+	case flow.Outage, flow.OutageLate:
+		return errMasterDown
+	case flow.Busy:
+		return x.busy.err()
+	case flow.Reload:
+		return errLoading
+	}
+	return errReadAbandoned
+}
+
+// woken is the result of CLIENT UNBLOCK. A call that waits in the engine has not ended yet, because only the log decides
+// whether CLIENT UNBLOCK comes before an element. The caller proposes to end the call that has engineID.
+type woken struct {
+	hasEnded bool
+	engineID uint64
+}
+
+// interrupt applies an event to all requests of the connection.
+func (c *Conn) interrupt(e flow.Event) (result woken) {
+	x := &c.srv.interrupts
+	if e.Lasts() && c.life.Note(e) {
+		x.ending = append(x.ending, c)
+		x.bell.Ring()
+	}
+	if !c.queue.Concerns(e) {
+		return result
+	}
+	// The newest request comes first, because ending the oldest one sends replies, which shifts the queue.
+	recalls := false
+	for i := len(c.queue.All()) - 1; i >= 0; i-- {
+		r := &c.queue.All()[i]
+		switch ending := r.Wait().On(e); {
+		case ending == flow.Keep:
+		case ending == flow.Recall:
+			recalls = true
+		case r.Is(flow.Held):
+			x.endHeld(c, r, e)
+		case r.Is(flow.Queued):
+			c.answer(r, x.errorOf(e))
+		case r.Is(flow.Blocked):
+			result = r.Op.blocked.interrupt(ending, e)
+		case r.Is(flow.Forwarded):
+			result.hasEnded = r.Op.forwarded.interrupt(c, ending, e)
+		case r.Is(flow.Running) && (i == 0 || e == flow.Close): // A later read has not started, and gets its own time.
+			r.Op.job.cancel(x.errorOf(e))
+		case r.Op.aside != nil:
+			r.Op.aside.Reset()
+		}
+	}
+	if recalls {
+		x.writes.refuseAll(x.errorOf(e))
+	}
+	// A lasting event is repeated in every turn, so a flush without news would keep the loop from ever sleeping.
+	if before := len(c.queue.All()); !c.life.Is(flow.Closed) {
+		if c.drain(); len(c.queue.All()) != before {
+			c.queueFlush()
+		}
+	}
+	return result
+}
+
+// endHeld drops or refuses a request that has not started.
+func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
+	cmd, ending := r.Op.cmd, r.Wait().On(e)
+	c.release()
+	switch problem := c.forClient(x.errorOf(e)); {
+	case ending == flow.Drop:
+		c.life.Advance(flow.Closing)
+	case cmd.row.Flags&runsQueued != 0 && c.multi != nil:
+		c.abortExec(problem)
+	default:
+		c.reject(cmd, problem)
+	}
+}
+
+// unblockMode returns how the engine ends a call for an event.
+func unblockMode(e flow.Event) engine.UnblockMode {
+	if e == flow.UnblockError {
+		return engine.UnblockError
+	}
+	return engine.UnblockTimeout
+}
+
+// interrupt ends a call that is blocked at this node.
+func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
+	c, calls := call.conn, &call.conn.srv.blocked
+	switch {
+	case ending == flow.Drop:
+		call.forget()
+		c.queue.Withdraw()
+		c.life.Advance(flow.Closing)
+		c.queueFlush()
+	case call.id == 0 && e == flow.UnblockError:
+		call.finish(errUnblocked)
+	case call.id == 0:
+		call.finish("")
+	case ending == flow.Wake:
+		return woken{engineID: call.id}
+	case ending == flow.Recheck:
+		call.recheck()
+	case ending == flow.GiveUp:
+		calls.abandon(call.id)
+	case !call.isExpiring:
+		call.isExpiring = true
+		calls.drop(call.id)
+	}
+	return woken{hasEnded: true}
+}
+
+// interrupt ends a call that another shard has, or is to have. It reports whether CLIENT UNBLOCK has reached the call.
+func (call *forwardedCall) interrupt(c *Conn, ending flow.Ending, e flow.Event) (isWoken bool) {
+	switch ending {
+	case flow.GiveUp:
+		if call.at != nil {
+			call.at.lost()
+		}
+		call.until = c.srv.now.Mono
+	case flow.Cancel:
+		// Only the end of the session stops the read. That would also leave the outcome of a later write unknown.
+		isWrite := func(other *forwardedCall) bool { return other.wait() != flow.RemoteRead }
+		if f := call.at; f != nil && f.isFirst() && len(f.calls) > 0 && f.calls[0] == call &&
+			!slices.ContainsFunc(f.calls, isWrite) {
+			f.lost()
+			call.until, call.canceled = c.srv.now.Mono, c.srv.interrupts.errorOf(e)
+		}
+	case flow.Drop:
+		// Only the other shard knows whether the call waits there. If it does not, its reply must reach the client. The
+		// error of CLIENT UNBLOCK tells the two cases apart.
+		call.isDropped = true
+		call.unblock(c, engine.UnblockError)
+	default:
+		call.unblock(c, unblockMode(e))
+	}
+	return ending == flow.Wake
+}
