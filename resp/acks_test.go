@@ -100,6 +100,8 @@ func TestWaitEnds(t *testing.T) {
 	c.wait("WAIT", "3", "0")
 	c.sock.eof = true
 	h.turn(c)
+	h.now.Mono += silenceMax // A half-closed client may still want the reply.
+	h.rest()
 	if n := h.srv.Blocked(); n != 0 {
 		t.Errorf("%d wait after their client has gone", n)
 	}

@@ -283,7 +283,7 @@ func TestBlockedClientIsReadOnlySoFar(t *testing.T) {
 		h.turn(a)
 	}
 	if free := h.srv.replyMemory.free; most > free || !a.sock.closed {
-		t.Errorf("%d bytes were buffered where %d are free, and the connection is closed: %v", most, free, a.sock.closed)
+		t.Errorf("%d bytes were buffered where %d are free; closed: %v", most, free, a.sock.closed)
 	}
 	if h.rest(); h.rep.eng.Blocked() != 0 {
 		t.Error("the call still waits in the engine")

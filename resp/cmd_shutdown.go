@@ -46,7 +46,8 @@ func cmdShutdown(c *Conn, args [][]byte, r engine.Reply) {
 }
 
 func (s *Server) saveAndShutdown(save, now, force bool) {
-	if !save || s.gate.Has(flow.Loading) || s.engine().Following().Copying { // a part of the data must not replace the last file
+	// A part of the data must not replace the last file.
+	if !save || s.gate.Has(flow.Loading) || s.engine().Following().Copying {
 		s.replica.Shutdown(now)
 		return
 	}

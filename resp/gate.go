@@ -86,7 +86,7 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 		class &^= flow.Overdue | flow.MemoryFull // The other shard applies its own conditions.
 	}
 	if c.multi == nil {
-		return class &^ c.pauseExemption(cmd, args)
+		return class &^ c.srv.pauseExemption(cmd, args)
 	}
 	// A command that is only queued needs no keys yet. EXEC waits for whatever one of its commands would wait for.
 	if class &^= flow.Applying | flow.Overdue; cmd.kind == kindWrite {
@@ -94,7 +94,7 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 	}
 	for i := 0; cmd.row.Flags&runsQueued != 0 && i < len(c.multi.steps); i++ {
 		if st := &c.multi.steps[i]; st.cmd.kind == kindWrite {
-			class |= st.cmd.class & (flow.Applying | flow.WritesPaused) &^ c.pauseExemption(st.cmd, st.args)
+			class |= st.cmd.class & (flow.Applying | flow.WritesPaused) &^ c.srv.pauseExemption(st.cmd, st.args)
 		} else {
 			class |= st.cmd.class & flow.Applying
 		}
@@ -103,9 +103,8 @@ func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 }
 
 // pauseExemption returns flow.WritesPaused for a write that changes no data, such as a script that declares so.
-func (c *Conn) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
-	if s := c.srv; cmd.kind == kindWrite && s.gate.Check(flow.WritesPaused) != 0 &&
-		s.engine().ChangesNoData(cmd.row, args) {
+func (e *env) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
+	if cmd.kind == kindWrite && e.gate.Check(flow.WritesPaused) != 0 && e.engine().ChangesNoData(cmd.row, args) {
 		return flow.WritesPaused
 	}
 	return 0

@@ -70,7 +70,8 @@ func (x *interrupts) turn(now time.Duration) turn.Wake {
 			wake = min(wake, silentAt)
 		}
 	}
-	if x.ending = slices.DeleteFunc(x.ending, func(c *Conn) bool { return c.life.Is(flow.Closed) }); len(x.ending) == 0 {
+	x.ending = slices.DeleteFunc(x.ending, func(c *Conn) bool { return c.life.Is(flow.Closed) })
+	if len(x.ending) == 0 {
 		return turn.Idle()
 	}
 	return turn.Each(wake)
@@ -91,8 +92,8 @@ func (x *interrupts) errorOf(e flow.Event) engine.Error {
 	return errReadAbandoned
 }
 
-// woken is the result of CLIENT UNBLOCK. A call that waits in the engine has not ended yet, because only the log decides
-// whether CLIENT UNBLOCK comes before an element. The caller proposes to end the call that has engineID.
+// woken is the result of CLIENT UNBLOCK. A call that waits in the engine has not ended yet, because only the log
+// decides whether CLIENT UNBLOCK comes before an element. The caller proposes to end the call that has engineID.
 type woken struct {
 	hasEnded bool
 	engineID uint64
@@ -119,11 +120,11 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 		case r.Is(flow.Held):
 			x.endHeld(c, r, e)
 		case r.Is(flow.Queued):
-			c.answer(r, x.errorOf(e))
+			c.queue.answer(r, x.errorOf(e))
 		case r.Is(flow.Blocked):
 			result = r.Op.blocked.interrupt(ending, e)
 		case r.Is(flow.Forwarded):
-			result.hasEnded = r.Op.forwarded.interrupt(c, ending, e)
+			result.hasEnded = r.Op.forwarded.interrupt(ending, e)
 		case r.Is(flow.Running) && (i == 0 || e == flow.Close): // A later read has not started, and gets its own time.
 			r.Op.job.cancel(x.errorOf(e))
 		case r.Op.aside != nil:
@@ -146,7 +147,7 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd, ending := r.Op.cmd, r.Wait().On(e)
 	c.release()
-	switch problem := c.forClient(x.errorOf(e)); {
+	switch problem := c.mode.translate(x.errorOf(e)); {
 	case ending == flow.Drop:
 		c.life.Advance(flow.Closing)
 	case cmd.row.Flags&runsQueued != 0 && c.multi != nil:
@@ -191,7 +192,8 @@ func (call *blockedCall) interrupt(ending flow.Ending, e flow.Event) woken {
 }
 
 // interrupt ends a call that another shard has, or is to have. It reports whether CLIENT UNBLOCK has reached the call.
-func (call *forwardedCall) interrupt(c *Conn, ending flow.Ending, e flow.Event) (isWoken bool) {
+func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken bool) {
+	c := call.conn
 	switch ending {
 	case flow.GiveUp:
 		if call.at != nil {
@@ -210,9 +212,9 @@ func (call *forwardedCall) interrupt(c *Conn, ending flow.Ending, e flow.Event) 
 		// Only the other shard knows whether the call waits there. If it does not, its reply must reach the client. The
 		// error of CLIENT UNBLOCK tells the two cases apart.
 		call.isDropped = true
-		call.unblock(c, engine.UnblockError)
+		call.unblock(engine.UnblockError)
 	default:
-		call.unblock(c, unblockMode(e))
+		call.unblock(unblockMode(e))
 	}
 	return ending == flow.Wake
 }

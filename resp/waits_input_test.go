@@ -21,7 +21,7 @@ func TestBulkLoadSurvivesEveryWaitForFlowControl(t *testing.T) {
 			before := c.begin(w, wait)
 			w.send(slices.Repeat([]string{"INCRBY total 1"}, writes)...)
 			w.sock.eof = true
-			if w.pass(3 * silenceMax); w.conn.in.Buffered() > readAheadMin {
+			if w.pass(2 * silenceMax); w.conn.in.Buffered() > readAheadMin {
 				t.Errorf("%d bytes were read ahead, so TCP does not slow the client down", w.conn.in.Buffered())
 			}
 			c.end(w)
@@ -135,7 +135,8 @@ func TestHalfClosedClientGetsTheElementsThatAnotherShardHas(t *testing.T) {
 	w.send("RPUSH jobs a b", "BLPOP jobs 0", "BLPOP jobs 0", "BLPOP jobs 0", "SET n 1")
 	w.sock.eof = true
 	w.pass(time.Second)
-	if got := w.replies(); !slices.Equal(got, []string{"2", "array", "array"}) || !w.sock.closed || w.exists(w.far, "n") {
+	got := w.replies()
+	if !slices.Equal(got, []string{"2", "array", "array"}) || !w.sock.closed || w.exists(w.far, "n") {
 		t.Errorf("the replies are %q, and the connection is closed: %v", got, w.sock.closed)
 	}
 }

@@ -31,8 +31,10 @@ type ends = map[flow.Event]string
 
 var (
 	refusedWhenLeaving = ends{flow.ShutdownLate: "MASTERDOWN", flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN"}
-	unblocked          = ends{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
-	largeValue         = strings.Repeat("v", 1<<20+1)
+	refusedWithoutKeys = ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY",
+		flow.Reload: "LOADING"}
+	unblocked  = ends{flow.Unblock: "nil", flow.UnblockError: "UNBLOCKED"}
+	largeValue = strings.Repeat("v", 1<<20+1)
 )
 
 func merged(all ...ends) ends {
@@ -52,7 +54,7 @@ func suspend(w *waitWorld)    { w.here.srv.Suspend(nil, true) }
 
 var waitCases = map[flow.Wait]waitCase{
 	flow.Order: {stall: stallReads, lines: []string{"GET k", "INCR n"}, reply: "1",
-		early: ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY", flow.Reload: "LOADING"}},
+		early: refusedWithoutKeys},
 	flow.Pause: {stall: func(w *waitWorld) { w.operate("CLIENT PAUSE 100000 WRITE") }, lines: []string{"INCR n"},
 		release: func(w *waitWorld) { w.here.srv.pause.end() }, reply: "1",
 		early: ends{flow.Silence: "dropped", flow.Shutdown: "1", flow.ShutdownLate: "1", flow.Outage: "MASTERDOWN",
@@ -72,23 +74,26 @@ var waitCases = map[flow.Wait]waitCase{
 		reply: "1", early: ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "MASTERDOWN",
 			flow.Reload: "MASTERDOWN"}},
 	flow.Ticket: {stall: stallReads, lines: []string{"GET k"}, reply: "nil",
-		early: ends{flow.Outage: "MASTERDOWN", flow.OutageLate: "MASTERDOWN", flow.Busy: "BUSY", flow.Reload: "LOADING"}},
+		early: refusedWithoutKeys},
 	flow.Entry: {stall: stallLog, lines: []string{"INCR n"}, reply: "1",
 		early: ends{flow.Close: "closed", flow.Outage: "UNCERTAIN", flow.OutageLate: "UNCERTAIN"}},
-	flow.Element: {lines: []string{"BLPOP jobs 0"}, release: func(w *waitWorld) { w.write(w.here, "RPUSH", "jobs", "j") },
-		reply: "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
+	flow.Element: {lines: []string{"BLPOP jobs 0"},
+		release: func(w *waitWorld) { w.write(w.here, "RPUSH", "jobs", "j") },
+		reply:   "array", early: merged(unblocked, ends{flow.EOF: "dropped", flow.Silence: "dropped",
 			flow.InputFull: "dropped", flow.Shutdown: "nil", flow.ShutdownLate: "nil", flow.Outage: "UNCERTAIN",
 			flow.OutageLate: "UNCERTAIN", flow.Rights: "NOPERM"})},
 	flow.Acks: {lines: []string{"WAIT 1 9000"}, release: func(w *waitWorld) { w.here.now.Mono += 9 * time.Second },
 		reply: "0", not: []waitPath{pathBehind}, early: ends{flow.Silence: "dropped", flow.Shutdown: "0",
-			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0", flow.UnblockError: "UNBLOCKED"}},
+			flow.ShutdownLate: "0", flow.Outage: "0", flow.OutageLate: "0", flow.Unblock: "0",
+			flow.UnblockError: "UNBLOCKED"}},
 	flow.Stop: {lines: []string{"SHUTDOWN NOSAVE"}, release: func(w *waitWorld) { w.here.srv.acks.refuseShutdown() },
 		reply: "ERR", not: []waitPath{pathBehind}, early: ends{flow.EOF: "dropped", flow.Silence: "dropped",
 			flow.Shutdown: "dropped", flow.ShutdownLate: "dropped"}},
 	flow.LongRead: {stall: addLargeSet, lines: []string{"SMEMBERS set"}, reply: "array", not: []waitPath{pathBehind},
 		early: ends{flow.Silence: "later ERR", flow.OutageLate: "later MASTERDOWN"}},
-	flow.Operation: {lines: []string{"RAFT SNAPSHOT NOW"}, release: func(w *waitWorld) { w.here.rep.operator.done[0](nil) },
-		reply: "OK", not: []waitPath{pathBehind}},
+	flow.Operation: {lines: []string{"RAFT SNAPSHOT NOW"},
+		release: func(w *waitWorld) { w.here.rep.operator.done[0](nil) },
+		reply:   "OK", not: []waitPath{pathBehind}},
 	flow.RemoteRead: {isRemote: true, stall: stallFar, lines: []string{"GET k"}, reply: "nil",
 		early: ends{flow.Silence: "ERR", flow.OutageLate: "MASTERDOWN"}},
 	flow.RemoteWrite: {isRemote: true, stall: stallFar, lines: []string{"INCR n"}, reply: "1",

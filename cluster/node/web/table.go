@@ -34,7 +34,7 @@ var table = []row{
 	{field: "client_recent_max_output_buffer", name: "redis_client_recent_max_output_buffer_bytes", kind: gauge,
 		help: "Size of the largest output buffer of a client."},
 	{field: "blocked_clients", name: "redis_blocked_clients", kind: gauge,
-		help: "Clients of this node that wait in a blocking command such as BLPOP."},
+		help: "Clients of this node that wait in a blocking command such as BLPOP, or for CLIENT PAUSE."},
 	{field: "pubsub_clients", name: "redis_pubsub_clients", kind: gauge, help: "Clients with subscriptions."},
 	{field: "cluster_blocked_clients", name: "redis_cluster_blocked_clients", kind: gauge,
 		help: "Clients of all nodes that wait in a blocking command such as BLPOP."},

@@ -102,7 +102,8 @@ func TestGateWakesTheConnectionsWhoseConditionHasEnded(t *testing.T) {
 	var woken []string
 	g := &Gate[string]{OnWake: func(c string) { woken = append(woken, c) }}
 	g.Set(WritesPaused|Applying, true)
-	for class, want := range map[Conditions]Conditions{Applying | WritesPaused: WritesPaused, Applying: Applying, Loading: 0} {
+	wants := map[Conditions]Conditions{Applying | WritesPaused: WritesPaused, Applying: Applying, Loading: 0}
+	for class, want := range wants {
 		if got := g.Check(class); got != want {
 			t.Errorf("the class %b meets the condition %b, want %b", class, got, want)
 		}

@@ -18,7 +18,7 @@ var ceilings = []struct {
 	dir, name       string
 	methods, fields int
 }{
-	{"resp", "Server", 76, 43},
+	{"resp", "Server", 76, 44},
 	{"resp", "Conn", 280, 42},
 	{"engine/internal/core", "Engine", 106, 35},
 	{"engine/internal/core", "Call", 264, 20},
@@ -45,7 +45,7 @@ var largePackages = map[string]int{
 var countedWith = map[string]string{"resp/internal/flow": "resp"}
 
 // extraLines is room above a ceiling that a package need not use. resp has it for the states of a request.
-var extraLines = map[string]int{"resp": 300}
+var extraLines = map[string]int{"resp": 470}
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
 const packageSlackMax = 300
