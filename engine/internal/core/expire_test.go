@@ -3,6 +3,8 @@ package core
 import (
 	"fmt"
 	"testing"
+
+	"github.com/laurocaetano/foxtail/engine/internal/indextimes"
 )
 
 type eventLog []string
@@ -118,16 +120,16 @@ func TestEvents(t *testing.T) {
 func TestAgesFollowTheClock(t *testing.T) {
 	n := newNode(t)
 	n.do(args("SET old 1"))
-	for i := range 3 * ageMarksMax {
+	for i := range 3 * indextimes.MarksMax {
 		n.nowMs += 1000
 		n.do(args(fmt.Sprintf("SET k%d 1", i%50)))
 	}
-	if len(n.e.entry.indexTimes.marks) > ageMarksMax {
-		t.Errorf("%d marks", len(n.e.entry.indexTimes.marks))
+	if len(n.e.entry.indexTimes.Marks) > indextimes.MarksMax {
+		t.Errorf("%d marks", len(n.e.entry.indexTimes.Marks))
 	}
 	n.want("OBJECT IDLETIME k43", ":0")
 	n.want("OBJECT IDLETIME k40", ":3")
-	n.want("OBJECT IDLETIME old", fmt.Sprintf(":%d", 3*ageMarksMax))
+	n.want("OBJECT IDLETIME old", fmt.Sprintf(":%d", 3*indextimes.MarksMax))
 	n.nowMs += 10_000
 	n.want("OBJECT IDLETIME k40", ":13")
 }

@@ -18,7 +18,7 @@ import (
 // Snapshots have the hash of each call, so it must stay that of the streamed pieces, at every size.
 func TestCommandHashIsStable(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	var h commandHasher
+	var h oncelog.Hasher
 	for range 2000 {
 		var want xxh3.Hasher
 		for range r.IntN(4) {
@@ -31,9 +31,9 @@ func TestCommandHashIsStable(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			h.add(db, words)
+			h.Add(db, words)
 		}
-		if got := h.sum(); got != want.Sum64() {
+		if got := h.Sum(); got != want.Sum64() {
 			t.Fatalf("hash %x, want %x", got, want.Sum64())
 		}
 	}

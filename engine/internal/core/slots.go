@@ -1,6 +1,6 @@
 package core
 
-import "bytes"
+import "github.com/laurocaetano/foxtail/engine/internal/slothash"
 
 // Database 0 can be cut, so that it is on several shards. Each key has one of Redis Cluster's slots, and so many slots
 // are a part. A part is a database of its own, with a number after those that clients can select, and moves between
@@ -19,41 +19,7 @@ const (
 const ErrCrossSlot Error = "CROSSSLOT Keys in request don't hash to the same slot"
 
 // SlotOf returns the slot of a key: the CRC-16 of what is between its first braces, or of all of it.
-func SlotOf(key []byte) int {
-	if _, after, ok := bytes.Cut(key, []byte("{")); ok {
-		if tag, _, ok := bytes.Cut(after, []byte("}")); ok && len(tag) > 0 {
-			key = tag
-		}
-	}
-	crc, t := uint16(0), &crc16
-	for ; len(key) >= 8; key = key[8:] {
-		crc = t[7][byte(crc>>8)^key[0]] ^ t[6][byte(crc)^key[1]] ^ t[5][key[2]] ^ t[4][key[3]] ^
-			t[3][key[4]] ^ t[2][key[5]] ^ t[1][key[6]] ^ t[0][key[7]]
-	}
-	for _, b := range key {
-		crc = crc<<8 ^ t[0][byte(crc>>8)^b]
-	}
-	return int(crc % Slots)
-}
-
-// crc16 has what a byte adds to the CRC, by how many bytes follow it: each command needs this, and eight bytes at a
-// time take a quarter of the time.
-var crc16 = func() (table [8][256]uint16) {
-	for i := range 256 {
-		crc := uint16(i) << 8
-		for range 8 {
-			carry := crc >> 15
-			crc = crc<<1 ^ carry*0x1021
-		}
-		table[0][i] = crc
-	}
-	for n := 1; n < len(table); n++ {
-		for i, crc := range table[n-1] {
-			table[n][i] = crc<<8 ^ table[0][crc>>8]
-		}
-	}
-	return table
-}()
+func SlotOf(key []byte) int { return int(slothash.Sum(key) % Slots) }
 
 // PartOf returns the number of the part with a slot.
 func PartOf(slot int) int { return PartsFrom + slot*Parts/Slots }

@@ -66,6 +66,27 @@ func Clone(s Selector) Selector {
 	return s
 }
 
+// JoinSelectors makes one rule of each selector that came in several words. If the last selector has no closing
+// parenthesis, open is that selector.
+func JoinSelectors(words []string) (rules []string, open string) {
+	for _, w := range words {
+		switch {
+		case open != "":
+			open += " " + w
+		case strings.HasPrefix(w, "("):
+			open = w
+		default:
+			rules = append(rules, w)
+			continue
+		}
+		if strings.HasSuffix(w, ")") {
+			rules = append(rules, open)
+			open = ""
+		}
+	}
+	return rules, open
+}
+
 // Set applies one rule about commands, keys, channels or databases.
 func Set(s *Selector, rule string, table Table) (problem string) {
 	switch strings.ToLower(rule) {
