@@ -169,7 +169,7 @@ func TestACLOnOthers(t *testing.T) {
 	pop.block("BLPOP", "other", "0")
 	expect(a, "+OK\r\n", "ACL", "SETUSER", "u", "-blpop")
 	h.rest(a, pop)
-	if got := pop.got(); got != "-NOPERM This user has no permissions to run the 'blpop' command\r\n" {
+	if got := pop.got(); got != "-NOPERM User u has no permissions to run the 'blpop' command\r\n" {
 		t.Errorf("blocked: %q", got)
 	}
 	expect(pop, ":1\r\n", "ACL", "DELUSER", "u")

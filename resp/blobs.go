@@ -69,7 +69,7 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	}
 	argsAt := 0
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
-		b.limitMemory()
+		b.beginOperation(c.permit)
 		argsAt = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {

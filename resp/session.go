@@ -14,6 +14,7 @@ type session struct {
 	loggedIn       bool // by a password, rather than because none is needed
 	userName       string
 	user           *engine.ACLUser // nil: may do everything
+	permit         *engine.Permit  // that admits its writes; nil: it acts for a node
 	name           string
 	libName        string
 	libVer         string

@@ -6,6 +6,8 @@ import "github.com/laurocaetano/foxtail/engine/value"
 type Call struct {
 	ID         uint64 // the order of IDs is the order in which calls came
 	Origin     uint64 // the process that proposed the call
+	User       string // with Born, the identity on whose behalf the call waits; "": it is not known
+	Born       uint64
 	DB         int
 	Kind       value.Type // of the keys that can serve the call; TypeNone: an absent one
 	DeadlineMs int64      // 0: none

@@ -7,9 +7,9 @@ import (
 	"github.com/laurocaetano/foxtail/engine/internal/rights"
 )
 
-// A session checks a command against its user before it proposes it. What a script calls is known
-// only when it runs: there the engine checks against the user that proposed the script
-// (BatchWriter.AsUser), with the same result on every node.
+// This file compares one command with the rules of one user. Sessions reach it through Permit.Check, before they run or
+// propose a request. The commands of a script are known only when the script runs, so the engine checks those against
+// the user that proposed the script (BatchWriter.AsUser), with the same result on every node.
 
 // Denial is what a user lacks for a command.
 type Denial uint8
@@ -152,20 +152,4 @@ func keysOK(s *ACLSelector, cmd *Command, args [][]byte) (bad string, ok bool) {
 		}
 	}
 	return "", true
-}
-
-// denied is the error of a call that the script's user may not make; "": it may.
-func (h *scriptHost) denied(cmd *Command, args [][]byte) string {
-	e := h.caller.e
-	if e.entry.user == "" {
-		return ""
-	}
-	d := DeniedCommand // if the user was deleted since it sent the script
-	if u := e.User(e.entry.user); u != nil {
-		d, _ = u.checkAt(e.entry.level, h.db, cmd, args)
-	}
-	if d == Allowed {
-		return ""
-	}
-	return "ERR ACL failure in script: " + strings.TrimPrefix(string(d.Reply(e.entry.user, cmd, "")), "NOPERM ")
 }

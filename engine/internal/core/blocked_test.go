@@ -483,12 +483,16 @@ func FuzzRestoreBlocked(f *testing.F) {
 	var waits, waiters []byte
 	waits = append(waits, waitsVersion, 2, 2, 1, 0, 2, 0)
 	s.blocked.calls.Scan(func(w *blocking.Call) bool {
-		waiters = appendBlockedCall(waiters, w, false)
+		waiters = appendBlockedCall(waiters, w, waitsVersion)
 		return true
 	})
 	f.Add(waits, waiters)
 	var again []byte
-	s.blocked.calls.Scan(func(w *blocking.Call) bool { again = appendBlockedCall(again, w, true); return true })
+	s.blocked.calls.Scan(func(w *blocking.Call) bool {
+		again = appendBlockedCall(again, w,
+			waitsVersionAgain)
+		return true
+	})
 	f.Add(append([]byte{waitsVersionAgain}, waits[1:]...), again)
 	f.Add([]byte{waitsVersion, 1, 0}, []byte{})
 	f.Fuzz(func(t *testing.T, waits, waiters []byte) {

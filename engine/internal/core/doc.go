@@ -35,6 +35,7 @@
 //	shardMoves       shard_move.go        moves a database to another shard, with its dbMetadata
 //	clusterMetadata  cluster_metadata.go  the state that is the same on all shards
 //	users            users.go             ACL users
+//	Gate             gate*.go, permit.go  checks writes and blocked calls again after the users have changed
 //	settings         settings.go          the directives that all nodes share
 //	scriptStore      script_store.go      cached scripts and function libraries
 //	scripting        script_run.go        compiled scripts and their Lua machines

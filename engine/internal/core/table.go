@@ -116,17 +116,19 @@ func LookupSub(parent *Command, name []byte) *Command {
 // and judges the number of arguments. An empty Error means that it fits.
 func (e *Engine) Resolve(args [][]byte) (*Command, Error) { return e.entry.resolve(args) }
 
-func (en *currentEntry) resolve(args [][]byte) (*Command, Error) {
+func (en *currentEntry) resolve(args [][]byte) (*Command, Error) { return resolveAt(en.level, args) }
+
+func resolveAt(level int, args [][]byte) (*Command, Error) {
 	if len(args) == 0 {
 		return nil, "ERR empty command"
 	}
-	cmd := en.lookup(args[0])
-	if cmd == nil {
+	cmd := Lookup(args[0])
+	if cmd == nil || cmd.level > level {
 		return nil, UnknownCommand(args)
 	}
 	if cmd.Sub != nil && len(args) > 1 {
 		sub := LookupSub(cmd, args[1])
-		if sub == nil || sub.level > en.level {
+		if sub == nil || sub.level > level {
 			return nil, UnknownSubcommand(cmd, args)
 		}
 		cmd = sub

@@ -30,11 +30,12 @@ func (e *Engine) applyExec(r *batchReader, sink Sink, op int) {
 		queued = append(queued, Queued{DB: db, Args: args[from:]})
 	}
 	if r.err == nil {
-		reply := sink.Reply(op)
-		if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
-			reportWatches(s, &e.data, e.entry.origin, watches)
+		if reply := sink.Reply(op); e.Gate.renewed == nil || !e.Gate.refusesExec(queued, reply) {
+			if s, ok := sink.(WatchSink); ok && len(watches) > 0 {
+				reportWatches(s, &e.data, e.entry.origin, watches)
+			}
+			e.exec(watches, queued, reply)
 		}
-		e.exec(watches, queued, reply)
 	}
 	e.multi.watches, e.multi.queued, e.multi.args = forget(watches), forget(queued), forget(args)
 }

@@ -20,7 +20,7 @@ var ceilings = []struct {
 }{
 	{"resp", "Server", 76, 44},
 	{"resp", "Conn", 280, 42},
-	{"engine/internal/core", "Engine", 106, 35},
+	{"engine/internal/core", "Engine", 106, 36},
 	{"engine/internal/core", "Call", 264, 20},
 	{"cluster", "Node", 100, 26},
 	{"cluster", "group", 244, 52},

@@ -1,0 +1,102 @@
+package core
+
+import "math"
+
+// Identity names the user on whose behalf a request runs. A user that is deleted and created again is another user,
+// and has another Identity. An Identity is valid on every node and shard of a cluster.
+type Identity struct {
+	User string
+	// Born is the revision of the users, on the first shard, that created the user. It is 0 for the user "default",
+	// which is never deleted, and for users that were created below feature level 6.
+	Born uint64
+}
+
+// Identity returns the identity of the user. Changes of the user's passwords and rules leave the identity unchanged.
+func (u *ACLUser) Identity() Identity { return Identity{User: u.Name, Born: u.born} }
+
+// Permit is what an identity may do at one revision of the users. A Permit never changes, so any goroutine may use it.
+// The nil Permit is that of the node itself, which may do everything.
+type Permit struct {
+	Identity
+	// Revision is the value of Engine.UsersChanged for which the permit holds.
+	Revision uint64
+	// Limits is the user, if the user has any restriction. It is nil if Check allows every request.
+	Limits *ACLUser
+	// Deleted reports that the user does not exist any more. Check then allows only commands that need no login.
+	Deleted bool
+
+	user *ACLUser // from which the Gate has made the permit
+}
+
+// noRevision is the Revision of a permit that is never current.
+const noRevision = math.MaxUint64
+
+// NewPermit returns the permit of a user that is not in the log, such as a user of a node's ACL file. The permit is
+// never current, so the users of the log judge every write that is admitted with it.
+func NewPermit(u *ACLUser) *Permit {
+	p := &Permit{Identity: u.Identity(), Revision: noRevision}
+	if !u.Everything() {
+		p.Limits = u
+	}
+	return p
+}
+
+// Outdated returns a copy of the permit that is never current. It is for a write that an earlier permit of the same
+// identity may have admitted.
+func (p *Permit) Outdated() *Permit {
+	if p == nil {
+		return nil
+	}
+	old := *p
+	old.Revision = noRevision
+	return &old
+}
+
+// Refusal says why a user may not make a request. The zero value means that the request is allowed.
+type Refusal struct {
+	Denial Denial
+	Object string // the command, database, key or channel that the user lacks
+	Err    Error  // the reply to the request
+}
+
+// Check is the permission check of all requests. db is the selected database, or AnyDB inside MULTI. If the command
+// carries another command, as ONCE does, Check judges that command too.
+func (p *Permit) Check(db int, cmd *Command, args [][]byte) Refusal {
+	if p == nil || p.Limits == nil {
+		return Refusal{}
+	}
+	return p.checkAt(Level, db, cmd, args)
+}
+
+// checkAt is Check by the rules of a feature level. REQUIRES: p.Limits != nil.
+func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
+	var inner [][]byte
+	switch {
+	case cmd.Has(Relays):
+		// Only the first hop is judged. A later hop completes a command that has already taken effect on another
+		// shard, so a refusal would report an applied write as failed.
+		if carried, isFirst := Relayed(args); isFirst {
+			return p.checkCarried(level, db, carried)
+		}
+		return Refusal{}
+	case cmd.Has(Wraps) && len(args) > 3:
+		args, inner = args[:3], args[3:]
+	}
+	if denial, object := p.Limits.checkAt(level, db, cmd, args); denial != Allowed {
+		return Refusal{denial, object, denial.Reply(p.User, cmd, object)}
+	}
+	return p.checkCarried(level, db, inner)
+}
+
+// checkCarried is checkAt for a command of the engine that is not resolved yet. A request that names no command of the
+// level, or nests ONCE or a relay again, cannot run. Such a request is allowed, so that its client gets that error.
+func (p *Permit) checkCarried(level, db int, args [][]byte) Refusal {
+	if len(args) == 0 {
+		return Refusal{}
+	}
+	cmd, fault := resolveAt(level, args)
+	if fault != "" || cmd.Has(Wraps|Relays) {
+		return Refusal{}
+	}
+	return p.checkAt(level, db, cmd, args)
+}
