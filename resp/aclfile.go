@@ -2,9 +2,9 @@ package resp
 
 import (
 	"path/filepath"
-	"slices"
 
 	"github.com/laurocaetano/foxtail/resp/acl"
+	"github.com/laurocaetano/foxtail/resp/internal/startup"
 )
 
 // path is where aclfile lies; "" if there is none.
@@ -22,13 +22,7 @@ func (a *access) readFile() (lines []string, err error) {
 
 // compareFile logs a warning if the cluster has other users than aclfile.
 func (a *access) compareFile(lines []string) {
-	var now []string
-	for _, u := range a.engine().Users() {
-		now = append(now, u.Describe())
-	}
-	file := slices.Sorted(slices.Values(lines))
-	slices.Sort(now)
-	if !slices.Equal(now, file) {
+	if !startup.MatchesFile(a.engine().Users(), lines) {
 		a.log.Warn("aclfile differs from the users of the cluster, which stay in effect: "+
 			"run ACL LOAD to apply the file, or ACL SAVE to overwrite it", "aclfile", a.path())
 	}

@@ -1,17 +1,16 @@
 package resp
 
 import (
-	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/internal/flow"
+	"github.com/laurocaetano/foxtail/resp/internal/startup"
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// nodeStart brings what this node was started with into the cluster, as a CONFIG SET would: requirepass and the
-// settings that all nodes share, each if it differs from that of the node's last start. Else a restarted node would put
-// back what was changed in the meantime.
+// nodeStart brings the configuration of a starting node into the log: first the cluster-wide directives, and then
+// requirepass. Package startup decides what is proposed.
 type nodeStart struct {
 	*env
 	access  *access
@@ -20,105 +19,154 @@ type nodeStart struct {
 	loading *loading
 	bell    *turn.Bell
 
-	// the password's hash, and "name value" of each shared setting; last is empty if it is not known
-	given, last []string
-	save        func(given string) // keeps given for the next start; nil: there is nothing left to do
-	proposed    bool
+	record   startup.Record
+	saved    string            // the text of the record on disk
+	save     func(text string) // keeps the record for the next start
+	settings map[string]string // the cluster-wide directives of this start; nil once the log has the changed ones
+
+	password        startup.Password // of this start
+	isPasswordOpen  bool             // the password is not proposed and judged yet
+	isDelayingStart bool             // the node is loading because of that
+	isProposing     bool             // an operation is in flight
 }
+
+// passwordLevel is the feature level from which the log takes proposals of requirepass. Until then, a node waits.
+const passwordLevel = 6
+
+// startPoll is how often a node that is loading because of its requirepass checks whether it can propose.
+const startPoll = 5 * time.Millisecond
 
 func (p *nodeStart) init(e *env, access *access, layout *layout, writes *writes, loading *loading) {
 	*p = nodeStart{env: e, access: access, layout: layout, writes: writes, loading: loading}
 	p.bell = e.proposing.AddIdle(p.turn)
+	p.password = startup.NewPassword(e.cfg.Str("requirepass"), e.cfg.Given("requirepass"))
+	loading.isDelayed = p.delaysServing
 }
 
-// SetStart is called before the state is loaded. last is what save was given at the last start of this node,
-// "" if there was none: then what the cluster has stays.
+// SetStart is called before the state is loaded. last is what save was given at the last start of this node. It is
+// empty at the first start, and "restored" at the first start of a restored directory.
 func (s *Server) SetStart(last string, save func(given string)) {
-	s.start.given = []string{engine.HashPassword([]byte(s.cfg.Str("requirepass")))}
-	s.start.last, s.start.save, s.start.proposed = nil, save, false
-	s.start.wake()
-	for _, p := range s.cfg.Shared() {
-		s.start.given = append(s.start.given, p.Name+" "+p.Value)
+	p := &s.start
+	p.record, p.saved, p.save = startup.Parse(last), last, save
+	p.settings, p.isPasswordOpen = map[string]string{}, true
+	for _, pair := range s.cfg.Shared() {
+		p.settings[pair.Name] = pair.Value
 	}
-	if last != "" {
-		s.start.last = strings.Split(last, "\n")
-	}
+	p.wake()
 }
 
 func (p *nodeStart) wake() { p.bell.Ring() }
 
-// turn proposes what has changed, once the users are those of now.
-func (p *nodeStart) turn(time.Duration) turn.Wake {
-	if p.save != nil && !p.proposed && !p.gate.Has(flow.Loading) && p.loading.upToDate {
-		p.propose()
+// node describes this node for package startup.
+func (p *nodeStart) node() startup.Node {
+	status := p.replica.Status()
+	return startup.Node{
+		ID: status.NodeID, Password: p.password,
+		IsAlone: len(p.layout.withAdmitted(status.data()).Members) <= 1 && len(p.layout.otherShards()) == 0,
+	}
+}
+
+// proposal returns the proposal of requirepass, if there is one. The first shard manages the users. As in Redis, a line
+// for the user default in aclfile overrides requirepass.
+func (p *nodeStart) proposal(n startup.Node) (engine.PasswordProposal, bool) {
+	proposal, ok := p.record.Propose(n, p.engine())
+	return proposal, ok && p.layout.isHome() && !startup.HasDefaultUser(p.loading.fileUsers)
+}
+
+// delaysServing reports whether a node whose state is restored must keep loading. A single node loads until its new
+// requirepass is applied, because connection pools reconnect at once and would get sessions with the old password.
+// In a larger cluster the old password is valid at the other nodes until then, so nothing is gained by waiting.
+func (p *nodeStart) delaysServing() bool {
+	was := p.isDelayingStart
+	if p.isDelayingStart = false; p.isPasswordOpen {
+		n := p.node()
+		proposal, ok := p.proposal(n)
+		p.isDelayingStart = n.IsAlone && ok && proposal.Condition != engine.ProposeIfUnset
+	}
+	if p.isDelayingStart && !was {
+		p.wake()
+	}
+	return p.isDelayingStart
+}
+
+// turn takes the next step, once the node knows the current users and members.
+func (p *nodeStart) turn(now time.Duration) turn.Wake {
+	switch {
+	case p.isProposing || p.settings == nil && !p.isPasswordOpen:
+	case p.isDelayingStart:
+		// A loading node makes no linearizable read, but a sole member that leads has applied the whole log.
+		if !p.replica.Status().Ready || !p.proposePassword() {
+			return turn.At(now + startPoll)
+		}
+	case p.gate.Has(flow.Loading) || !p.loading.upToDate:
+	case p.settings != nil:
+		p.proposeSettings()
+	case !p.proposePassword():
+		return turn.Each(turn.Never)
 	}
 	return turn.Idle()
 }
 
-// onDone is called for each operation that propose has added.
-func (p *nodeStart) onDone(failed bool) {
-	if p.proposed && !failed {
-		p.end()
-	}
-	p.proposed = false
-	p.wake()
+// whenApplied calls done when the operation that was just added is applied. After a failure, the next turn tries again.
+func (p *nodeStart) whenApplied(done func()) {
+	p.isProposing = true
+	p.writes.own(func(failed bool) {
+		if p.isProposing = false; !failed {
+			done()
+		}
+		p.wake()
+	})
 }
 
-func (p *nodeStart) propose() {
-	if !p.layout.isHome() { // the first shard's nodes bring theirs
-		p.end()
-		return
-	}
-	b := &p.writes.batch.enc
-	settings := p.changed()
+func (p *nodeStart) proposeSettings() {
+	changed := p.record.ChangedSettings(p.settings)
 	known, _ := p.engine().Settings()
 	for _, name := range engine.EngineSettings {
 		if _, set := known[name]; !set && p.cfg.Given(name) {
-			settings[name] = p.cfg.Str(name)
+			changed[name] = p.cfg.Str(name)
 		}
 	}
-	if len(settings) > 0 && p.sharesSettings() {
-		p.proposed = true
-		b.SetSettings(settings)
-		p.writes.own(p.onDone)
+	done := func() {
+		p.record.KeepSettings(p.settings)
+		p.settings = nil
+		p.keepRecord()
 	}
-	// An absent requirepass proposes nothing. The record keeps the last value that was given, so that the line can
-	// come back without counting as a new password.
-	if len(p.last) > 0 && !p.cfg.Given("requirepass") {
-		p.given[0] = p.last[0]
+	if len(changed) == 0 || !p.layout.isHome() || !p.sharesSettings() {
+		done()
+		p.wake()
+		return
 	}
-	// As in Redis, aclfile has the last word.
-	if len(p.last) > 0 && p.last[0] != p.given[0] && p.access.path() == "" && p.engine().User("default") != nil {
-		p.proposed = true
-		p.access.setPassword(b)
-		p.writes.own(p.onDone)
-	}
-	if !p.proposed {
-		p.end()
-	}
+	p.writes.batch.enc.SetSettings(changed)
+	p.whenApplied(done)
 }
 
-// changed returns the shared settings that differ from those of the last start. Then, the program may
-// have known fewer.
-func (p *nodeStart) changed() map[string]string {
-	before := map[string]string{}
-	for _, line := range p.last[min(1, len(p.last)):] {
-		name, value, _ := strings.Cut(line, " ")
-		before[name] = value
+// proposePassword returns false if the node has to wait for the feature level.
+func (p *nodeStart) proposePassword() bool {
+	if p.engine().Level() < passwordLevel {
+		return false
 	}
-	settings := map[string]string{}
-	for _, line := range p.given[1:] {
-		name, value, _ := strings.Cut(line, " ")
-		if old, known := before[name]; known && old != value {
-			settings[name] = value
-		}
+	n := p.node()
+	proposal, ok := p.proposal(n)
+	done := func() {
+		p.record.BeginHistory(n, p.engine())
+		p.record.KeepPassword(n, p.engine())
+		p.isPasswordOpen, p.isDelayingStart = false, false
+		p.keepRecord()
 	}
-	return settings
+	if !ok {
+		done()
+		return true
+	}
+	p.writes.batch.enc.ProposePassword(proposal)
+	p.whenApplied(done)
+	return true
 }
 
-func (p *nodeStart) end() {
-	if given := strings.Join(p.given, "\n"); given != strings.Join(p.last, "\n") {
-		p.save(given)
+// keepRecord saves the record if it has changed.
+func (p *nodeStart) keepRecord() {
+	p.record.BeginHistory(p.node(), p.engine())
+	if text := p.record.String(); text != p.saved {
+		p.saved = text
+		p.save(text)
 	}
-	p.given, p.last, p.save = nil, nil, nil
 }

@@ -41,51 +41,22 @@ func TestRequirepassAndACLAsRedis(t *testing.T) {
 	}
 }
 
-// The password of a start changes the cluster's if it is another than at the last start of the node.
-func TestPasswordOfStart(t *testing.T) {
-	const absent = "(absent)"
-	hash := func(password string) string { return engine.HashPassword([]byte(password)) }
-	for _, test := range []struct {
-		name, given, last, works string
-		saves                    bool
-	}{
-		{"the same as before", "old", hash("old"), "cluster", false},
-		{"another one", "new", hash("old"), "new", true},
-		{"an empty one", "", hash("old"), "", true},
-		{"no line any more", absent, hash("old"), "cluster", false},
-		{"the first start", "new", "", "cluster", true},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			args := []string{"--requirepass", test.given}
-			if test.given == absent {
-				args = nil
-			}
-			h := newHarness(t, args...)
-			saved, last := "", test.last
-			h.srv.SetStart("", nil)
-			_, settings, _ := strings.Cut(strings.Join(h.srv.start.given, "\n"), "\n")
-			if last != "" {
-				last += "\n" + settings
-			}
-			h.srv.SetStart(last, func(given string) { saved = given })
-			h.srv.SetLoading(true)
-			h.srv.writes.batch.enc.SetUser("default", nil, []string{"resetpass", "#" + hash("cluster")})
-			h.srv.writes.own(nil)
-			h.rest()
-			h.srv.SetLoading(false)
-			h.rest()
-			h.turn()
-			for _, password := range []string{"old", "new", "cluster"} {
-				if got, want := h.srv.access.users.CanLogin("default", []byte(password)), test.works == "" ||
-					password == test.works; got != want {
-					t.Errorf("login with %q: %v, want %v", password, got, want)
-				}
-			}
-			if want := hash(test.given) + "\n" + settings; test.saves && saved != want || !test.saves && saved != "" {
-				t.Errorf("kept for the next start: %q, want %q: %v", saved, want, test.saves)
-			}
-		})
+// CONFIG SET requirepass changes the directive only if the entry is applied, and before the next command runs.
+func TestRequirepassDirectiveFollowsTheLog(t *testing.T) {
+	h := newHarness(t, "--requirepass", "old")
+	c := h.dial()
+	c.expect("+OK\r\n", "AUTH", "old")
+	h.rep.atOnce = false
+	c.send("CONFIG", "SET", "requirepass", "dropped")
+	h.turn(c)
+	h.rep.failOne(ErrDropped)
+	h.rep.atOnce = true
+	h.rest(c)
+	if reply, got := c.got(), h.cfg.Str("requirepass"); reply[0] != '-' || got != "old" {
+		t.Errorf("after a dropped CONFIG SET, the reply is %q and requirepass is %q, want an error and old", reply, got)
 	}
+	c.send("CONFIG", "SET", "requirepass", "new")
+	c.expect("+OK\r\n*2\r\n$11\r\nrequirepass\r\n$3\r\nnew\r\n", "CONFIG", "GET", "requirepass")
 }
 
 // While nothing can be proposed, the password of a start waits without asking for turns.
@@ -110,8 +81,7 @@ func TestSharedSettings(t *testing.T) {
 	h := newHarness(t, "--maxmemory", "1gb")
 	h.rep.status.Level = 2
 	saved := ""
-	h.srv.SetStart("", nil)
-	before := strings.Replace(strings.Join(h.srv.start.given, "\n"), "maxmemory 1073741824", "maxmemory 0", 1)
+	before := engine.HashPassword(nil) + "\nmaxmemory 0\nmaxmemory-policy noeviction"
 	h.srv.SetStart(before, func(given string) { saved = given })
 	h.rest()
 	h.turn()

@@ -8,8 +8,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// Users are all users as this node sees them: those of the engine and, until it is first
-// changed, the default user by the configuration of this node.
+// Users are all users as this node sees them. They are those of the engine. While the engine has no user default, which
+// is the case until the node has loaded its log and below feature level 6, that user has this node's requirepass.
 type Users struct {
 	Engine     func() *engine.Engine // the current one
 	configured *engine.ACLUser

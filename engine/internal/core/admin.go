@@ -45,7 +45,12 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	if head[0] != adminFeed && head[0] != adminShared && !e.shared.mayChange(reply) {
 		return
 	}
+	if head[0] != adminRequirepass {
+		defer e.users.recordCommand(e.users)
+	}
 	switch head[0] {
+	case adminRequirepass:
+		e.users.applyProposal(r, words, reply)
 	case adminSetUser:
 		e.users.set(head[1], base, words, reply)
 	case adminDelUsers:
@@ -53,7 +58,7 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	case adminLoadUsers:
 		e.users.load(words, reply)
 	case adminImportUsers:
-		if e.users.changed != 0 {
+		if UsersAdministered(e) {
 			reply.OK()
 			return
 		}

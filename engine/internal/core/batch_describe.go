@@ -104,7 +104,11 @@ func (r *batchReader) adminChange() []Change {
 	}
 	command := map[string][]string{
 		adminSetUser: {"ACL", "SETUSER", head[1]}, adminDelUsers: {"ACL", "DELUSER"}, adminSettings: {"CONFIG", "SET"},
+		adminRequirepass: {"CONFIG", "SET"},
 	}[head[0]]
+	if head[0] == adminRequirepass {
+		words = []string{"requirepass", "(proposed at startup)"}
+	}
 	if command == nil {
 		command, words = []string{"ACL", "LOAD"}, nil
 	}

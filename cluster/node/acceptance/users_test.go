@@ -1,0 +1,154 @@
+package acceptance
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// askAs runs commands on a new connection, after a login such as "default secret", and returns the last reply.
+func askAs(n *harness.Node, login string, lines ...string) (reply string, err error) {
+	conn, err := harness.Dial(n.Addr())
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	for _, line := range append([]string{"AUTH " + login}, lines...) {
+		v, err := conn.Do(strings.Fields(line)...)
+		if err != nil || v.IsError() {
+			return v.Str, fmt.Errorf("%s at %s: %s: %v", line, n.Name, v.Str, err)
+		}
+		reply = v.Str
+	}
+	return reply, nil
+}
+
+// awaitLogin waits until a node serves a login, and the commands succeed.
+func awaitLogin(n *harness.Node, login string, lines ...string) {
+	n.WaitFor("a login as "+login, func() error {
+		_, err := askAs(n, login, append([]string{"EXISTS k"}, lines...)...)
+		return err
+	})
+}
+
+func wantWrongPassword(t *testing.T, n *harness.Node, login string) {
+	t.Helper()
+	if reply, err := askAs(n, login); !strings.HasPrefix(reply, "WRONGPASS") {
+		t.Errorf("AUTH %s at %s: got %q, %v, want WRONGPASS", login, n.Name, reply, err)
+	}
+}
+
+// restartWith kills a node, and launches it with other arguments.
+func restartWith(n *harness.Node, args ...string) {
+	n.Kill()
+	n.Args = args
+	n.Launch()
+}
+
+func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
+	t.Parallel()
+	n := harness.NewNode(t, "node", "--requirepass", "one")
+	n.Launch()
+	awaitLogin(n, "default one")
+	restartWith(n, "--requirepass", "two")
+	awaitLogin(n, "default two")
+	wantWrongPassword(t, n, "default one")
+	restartWith(n)
+	n.WaitReady() // without a password
+}
+
+func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {
+	t.Parallel()
+	n, backup := harness.NewNode(t, "original", "--requirepass", "one"), filepath.Join(t.TempDir(), "backup")
+	n.Launch()
+	awaitLogin(n, "default one", "ACL SETUSER app on >p ~* +@all")
+	cmd := child.Command(n.Exe, "backup", "--from", n.Addr(), backup)
+	cmd.Env = append(cmd.Environ(), "REDISCLI_AUTH=one")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("foxtail backup: %v: %s", err, out)
+	}
+	for want, args := range map[string][]string{"one": nil, "two": {"--requirepass", "two"}} {
+		restored := harness.NewNode(t, "restored with "+want, args...)
+		out, err := child.Command(n.Exe, "restore", backup, "--dir", restored.Dir).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "has the users and passwords of the backup") {
+			t.Fatalf("foxtail restore must say which users the cluster has: %v: %s", err, out)
+		}
+		restored.Launch()
+		awaitLogin(restored, "app p")
+		awaitLogin(restored, "default "+want)
+		wantWrongPassword(t, restored, "default "+map[string]string{"one": "two", "two": "one"}[want])
+	}
+}
+
+// The previous version keeps requirepass outside the log. The test changes other users only, so that the upgrade has to
+// move that password into the log while sessions are open.
+func TestUpgradeKeepsUsersAndSessions(t *testing.T) {
+	if !*long {
+		t.Skip("it builds the version before, which takes a minute: -long")
+	}
+	before := releases[len(releases)-1]
+	older := build(t, before.commit)
+	c := alike(t, 3, "--requirepass", "secret")
+	for _, n := range c.Nodes {
+		n.Exe = older
+		n.Launch()
+	}
+	awaitLogin(c.Nodes[0], "default secret", "ACL SETUSER admin on >a ~* +@all",
+		"ACL SETUSER app on >p >q ~app:* ~k +@read +@write +@scripting db=0", "ACL SETUSER gone on >g +@all off")
+	users := []string{"default secret", "admin a", "app p", "app q"}
+	sessions := map[*harness.Node][]talk{}
+	logIn := func(n *harness.Node) {
+		sessions[n] = nil
+		for _, login := range users {
+			awaitLogin(n, login)
+			session := talkTo(t, n.Addr())
+			session.want("AUTH "+login, "OK")
+			sessions[n] = append(sessions[n], session)
+		}
+	}
+	check := func() {
+		t.Helper()
+		for _, n := range c.Nodes {
+			awaitLogin(n, "admin a", "SET k 1") // the leader may just have changed
+			for _, session := range sessions[n] {
+				session.want("SET app:k v", "OK")
+				session.want("GET app:k", "v")
+			}
+			app := sessions[n][len(users)-1]
+			app.want("SET other v", "NOPERM")
+			app.want("EVAL return(redis.call('get','app:k')) 0", "v")
+			wantWrongPassword(t, n, "default other")
+			wantWrongPassword(t, n, "gone g")
+			talkTo(t, n.Addr()).want("GET k", "NOAUTH")
+		}
+	}
+	for _, n := range c.Nodes {
+		logIn(n)
+	}
+	for _, n := range c.Nodes {
+		check()
+		if err := n.Stop(); err != nil {
+			t.Fatalf("%s: %v", n.Name, err)
+		}
+		n.Exe = harness.Binary(t)
+		n.Launch()
+		logIn(n)
+	}
+	first := c.Nodes[0]
+	first.WaitFor("the password in the log", func() error {
+		cmd := child.Command(first.Exe, "log", "--from", first.Addr())
+		cmd.Env = append(cmd.Environ(), "REDISCLI_AUTH=secret")
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), `"requirepass"`) {
+			return fmt.Errorf("foxtail log: %v: %s", err, out)
+		}
+		return nil
+	})
+	check()
+	restartWith(first)
+	logIn(first)
+	check()
+}
