@@ -20,9 +20,11 @@ func (a *access) readFile() (lines []string, err error) {
 	return acl.ReadFileWarning(a.path(), a.knownRule, a.log.Warn)
 }
 
-// compareFile logs a warning if the cluster has other users than aclfile.
-func (a *access) compareFile(lines []string) {
-	if !startup.MatchesFile(a.engine().Users(), lines) {
+// endLoading is called when the node has the users of the cluster, which replace those of aclfile. A node of the first
+// shard logs a warning if the two differ.
+func (a *access) endLoading(isHome bool, lines []string) {
+	a.users.SetFile(nil)
+	if isHome && a.path() != "" && !startup.MatchesFile(a.engine().Users(), lines) {
 		a.log.Warn("aclfile differs from the users of the cluster, which stay in effect: "+
 			"run ACL LOAD to apply the file, or ACL SAVE to overwrite it", "aclfile", a.path())
 	}

@@ -77,7 +77,10 @@ func TestACLFileIsImportedOnce(t *testing.T) {
 	h.srv.SetLoading(true)
 	h.srv.SetLoading(false)
 	c := h.dial()
-	c.expect("-"+string(errLoading)+"\r\n", "GET", "a")
+	if !h.srv.loading.lacksUsers {
+		t.Error("the node has stopped loading before the file is imported")
+	}
+	c.expect("-"+string(errNoAuth)+"\r\n", "GET", "a") // the file has turned default off
 	h.turn()
 	h.turn()
 	c = h.dial()
@@ -110,4 +113,27 @@ func TestACLFileIsJudgedAtTheStart(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", file, err, want)
 		}
 	}
+}
+
+// The nodes of a new cluster log in to each other before there is a log. Such a login has the rights that the file
+// gives, and does not outlast the loading, because the file may be out of date.
+func TestACLFileUsersLogInWhileLoading(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.acl")
+	if err := os.WriteFile(path, []byte("user default off\nuser node on >old +foxtail|found\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	h := newHarness(t, "--aclfile", path)
+	h.srv.SetLoading(true)
+	early := h.dial()
+	early.expect("+OK\r\n", "AUTH", "node", "old")
+	early.expect("-"+string(engine.NoPermCommand("node", "client|id"))+"\r\n", "CLIENT", "ID")
+	h.srv.writes.batch.enc.LoadUsers([]string{"user default off", "user node on >new +@all"})
+	h.srv.writes.own(nil)
+	h.turn()
+	h.srv.SetLoading(false)
+	h.turn()
+	if !early.sock.closed {
+		t.Error("the session with the password of the outdated file is still open")
+	}
+	h.dial().expect("-"+string(errWrongPass)+"\r\n", "AUTH", "node", "old")
 }

@@ -57,12 +57,14 @@ func (s *Server) SetStart(last string, save func(given string)) {
 
 func (p *nodeStart) wake() { p.bell.Ring() }
 
-// node describes this node for package startup.
+// node describes this node for package startup. The node that bootstraps a cluster has the number 1.
 func (p *nodeStart) node() startup.Node {
 	status := p.replica.Status()
 	return startup.Node{
 		ID: status.NodeID, Password: p.password,
 		IsAlone: len(p.layout.withAdmitted(status.data()).Members) <= 1 && len(p.layout.otherShards()) == 0,
+
+		JoinedWithOtherCredentials: status.Number != 1 && p.cfg.Str("join-user")+p.cfg.Str("join-password") != "",
 	}
 }
 

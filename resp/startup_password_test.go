@@ -165,6 +165,18 @@ func TestRequirepassAtStart(t *testing.T) {
 	}
 }
 
+// A node that joins with join-password has not shown that its requirepass is the cluster's.
+func TestJoiningNodeSetsNoPassword(t *testing.T) {
+	c := newPasswordCluster(t)
+	c.start(0, noLine)
+	for range 2 {
+		c.start(1, "a", "--join-user", "node", "--join-password", "p")
+	}
+	if got := c.valid("a"); !slices.Equal(got, []string{noPassword}) {
+		t.Errorf("the valid passwords are %q, want a cluster without a password", got)
+	}
+}
+
 // Connection pools reconnect at once, so the old password must not work even for a moment.
 func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
 	c := newPasswordCluster(t)

@@ -16,11 +16,14 @@ import (
 // ask returns the function by which the cluster asks other nodes, as a client of theirs. It
 // is called on the loop, when that does not read the configuration any more.
 func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-	password := db.cfg.Str("requirepass")
+	user, password := db.cfg.Str("join-user"), db.cfg.Str("join-password")
+	if user == "" && password == "" {
+		password = db.cfg.Str("requirepass")
+	}
 	return func(addr string, q cluster.Question, body []byte, done func([]byte, error)) {
-		limit, secret := 3*time.Second, password
+		limit, login, secret := 3*time.Second, user, password
 		if q == cluster.Who {
-			limit, secret = time.Second, ""
+			limit, login, secret = time.Second, "", ""
 		}
 		secure := db.security.dialPeers()
 		var reply []byte
@@ -28,7 +31,7 @@ func (db *Node) ask() func(addr string, q cluster.Question, body []byte, done fu
 		db.background(func() {
 			ctx, cancel := context.WithTimeout(db.life, limit)
 			defer cancel()
-			reply, err = resp.AskNode(ctx, addr, secret, secure, string(q), string(body))
+			reply, err = resp.AskNodeAs(ctx, addr, login, secret, secure, string(q), string(body))
 		}, func() { done(reply, explainHangUp(q, err)) })
 	}
 }

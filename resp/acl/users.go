@@ -13,6 +13,18 @@ import (
 type Users struct {
 	Engine     func() *engine.Engine // the current one
 	configured *engine.ACLUser
+	file       map[string]*engine.ACLUser
+}
+
+// SetFile sets the lines of aclfile, as ReadFile returns them. These users can log in until a command or a file has
+// changed the users of the engine, because the nodes of a new cluster must log in to each other before there is a log.
+func (u *Users) SetFile(lines []string) {
+	u.file = map[string]*engine.ACLUser{}
+	for _, line := range lines {
+		if user, fault := engine.ParseACLUser(line, nil); fault == "" {
+			u.file[user.Name] = user
+		}
+	}
 }
 
 // SetPassword sets the password of the configured default user (requirepass); "": it needs none.
@@ -26,6 +38,9 @@ func (u *Users) SetPassword(password string) {
 
 // Named finds a user; nil if there is none.
 func (u *Users) Named(name string) *engine.ACLUser {
+	if user := u.file[name]; user != nil && !engine.UsersAdministered(u.Engine()) {
+		return user
+	}
 	if user := u.Engine().User(name); user != nil || name != "default" {
 		return user
 	}

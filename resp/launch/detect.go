@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 // process is what Detect looks at.
@@ -155,10 +157,16 @@ func (p *process) directives() (words []string) {
 }
 
 var (
-	isSecret = regexp.MustCompile(`(?i)(pass|auth|^user|^rename.command)$`).MatchString
-	urlLogin = regexp.MustCompile(`://\S*@`)
-	flagName = regexp.MustCompile(`^--([\w-]+)([= ]|$)`)
+	// looksSecret also covers user lines and the new names of commands, and directives that the program does not know.
+	looksSecret = regexp.MustCompile(`(?i)(pass|auth|^user|^rename.command)$`).MatchString
+	urlLogin    = regexp.MustCompile(`://\S*@`)
+	flagName    = regexp.MustCompile(`^--([\w-]+)([= ]|$)`)
 )
+
+// isSecret reports whether the value of a flag or variable must not be shown.
+func isSecret(name string) bool {
+	return config.IsSecret(strings.ReplaceAll(name, "_", "-")) || looksSecret(name)
+}
 
 // variable stands for the secret value of a directive. A shell refuses the command while the variable is not set.
 func variable(directive string) string {

@@ -70,10 +70,10 @@ func TestSecretsStayOut(t *testing.T) {
 		{"--requirepass", "sesame"}, {"--REQUIREPASS", "--sesame"}, {"--requirepass=sesame"}, {"--requirepass sesame"},
 		{"--masterauth", "open", "sesame"}, {"--primaryauth", "sesame"}, {"--tls-key-file-pass", "sesame"},
 		{"--rename-command", "CONFIG", "sesame"}, {"--user", "ann", "on", ">sesame"},
-		{"--archive", "s3://a:sesame@b/c"},
+		{"--archive", "s3://a:sesame@b/c"}, {"--join-password", "sesame"}, {"--hash-seed", "sesame"},
 	} {
 		p := process{root: fstest.MapFS{}, args: append(append([]string{"foxtail"}, args...), "--port", "7"),
-			env: []string{"FOXTAIL_REQUIREPASS=sesame", "OTHER=sesame"}}
+			env: []string{"FOXTAIL_REQUIREPASS=sesame", "FOXTAIL_JOIN_PASSWORD=sesame", "OTHER=sesame"}}
 		l := p.detect("/d")
 		if strings.Contains(l.String(), "sesame") || !strings.HasSuffix(l.Start(), `:?}" --port 7`) {
 			t.Errorf("%q: %s", args, l)

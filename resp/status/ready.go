@@ -106,6 +106,8 @@ func ping(ctx context.Context, cfg *config.Config) error {
 	commands := [][]string{{"PING"}}
 	if password := cmp.Or(os.Getenv("REDISCLI_AUTH"), cfg.Str("requirepass")); password != "" {
 		commands = [][]string{{"AUTH", password}, {"PING"}}
+	} else if password := cfg.Str("join-password"); password != "" {
+		commands = [][]string{{"AUTH", cmp.Or(cfg.Str("join-user"), "default"), password}, {"PING"}}
 	}
 	addr := localAddress(cfg.Binds(), port)
 	if _, err := client.Ask(ctx, addr, secure, commands...); err != nil {

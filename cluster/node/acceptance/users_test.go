@@ -2,6 +2,7 @@ package acceptance
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -59,6 +60,23 @@ func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
 	wantWrongPassword(t, n, "default one")
 	restartWith(n)
 	n.WaitReady() // without a password
+}
+
+func TestClusterFormsWithDefaultOff(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "users.acl")
+	const users = "user default off\nuser admin on >a ~* +@all\nuser node on >n +foxtail|found +foxtail|join\n"
+	if err := os.WriteFile(path, []byte(users), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := alike(t, 3, "--aclfile", path, "--join-user", "node", "--join-password", "n")
+	for _, n := range c.Nodes {
+		n.Launch()
+	}
+	for _, n := range c.Nodes {
+		awaitLogin(n, "admin a", "SET k 1")
+		talkTo(t, n.Addr()).want("GET k", "NOAUTH")
+	}
 }
 
 func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {

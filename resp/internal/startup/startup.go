@@ -137,7 +137,8 @@ type Node struct {
 	ID       string
 	Password Password
 	IsAlone  bool // the cluster has no other member
-	// JoinedWithOtherCredentials is true if the node did not bootstrap its cluster, and has a join-password.
+	// JoinedWithOtherCredentials is true if the node did not bootstrap its cluster, and has join-user or
+	// join-password.
 	JoinedWithOtherCredentials bool
 }
 
