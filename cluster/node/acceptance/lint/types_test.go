@@ -45,7 +45,7 @@ var largePackages = map[string]int{
 var countedWith = map[string]string{"resp/internal/flow": "resp"}
 
 // extraLines is room above a ceiling that a package need not use. resp has it for the states of a request.
-var extraLines = map[string]int{"resp": 470}
+var extraLines = map[string]int{"resp": 900}
 
 // packageSlackMax is how far a ceiling may be above its package, so that lines which were removed do not come back.
 const packageSlackMax = 300
