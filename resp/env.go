@@ -56,6 +56,9 @@ func newEnv(opt *Options) env {
 	return e
 }
 
+// turnTime returns the time of the current turn, in the form that the packages below internal use.
+func (e *env) turnTime() (mono time.Duration, unixMs int64) { return e.now.Mono, e.now.UnixMs }
+
 // inBackground runs work in the background, if there is one, and done after it.
 func (e *env) inBackground(work, done func()) {
 	if e.background == nil {
