@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/peerrecord"
 )
 
 // shardView is what is known of a shard.
@@ -38,7 +39,7 @@ func (n *nodeRecord) values() []any {
 type databaseRecord engine.DBStats
 
 func (d *databaseRecord) values() []any {
-	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, addedInt{&d.SubExpiry}}
+	return []any{&d.DB, &d.Keys, &d.Bytes, &d.Expires, &d.AvgTTLMs, peerrecord.AddedInt{Value: &d.SubExpiry}}
 }
 
 // arrivingRecord looks like a databaseRecord. A reader tells them apart by whether the node's shard has the database.
