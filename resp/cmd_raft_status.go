@@ -146,7 +146,8 @@ func (s *Server) NodeStatus() (texts []string) {
 	}
 	texts = append(texts, s.launches.fields(members)...)
 	texts = append(texts, maintenanceFields(&source.status, &s.layout)...)
-	return slices.Concat(texts, s.history.durations(s.now, &source.status), s.history.groupFields(s.now, &source.status), alarmFields(&source.status), clockFields(&source.status.Clocks), peers)
+	return slices.Concat(texts, s.observer.statusFields(&source.status), alarmFields(&source.status),
+		clockFields(&source.status.Clocks), peers)
 }
 
 // peerPrefix begins the fields in which INFO tells of the other members.

@@ -45,15 +45,15 @@ func TestLeaderSeesWhoFollows(t *testing.T) {
 }
 
 func TestGroupWithoutLeader(t *testing.T) {
-	h := history{}
+	h := memberProgress{}
 	st := Status{Groups: []GroupStatus{{Group: 1}}}
-	h.watchMembers(&st, time.Second)
-	h.watchMembers(&st, 9*time.Second)
+	h.observe(&st, time.Second)
+	h.observe(&st, 9*time.Second)
 	if since := h.leaderless[1]; since != time.Second {
 		t.Errorf("it has no leader since %v", since)
 	}
 	st.Groups[0].Leader = 2
-	if h.watchMembers(&st, 10*time.Second); len(h.leaderless) > 0 {
+	if h.observe(&st, 10*time.Second); len(h.leaderless) > 0 {
 		t.Errorf("it has one: %v", h.leaderless)
 	}
 }

@@ -14,7 +14,6 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 		},
 		"\x011\x012\x013\x014\x016": &arrivingRecord{db: 1, keys: 2, bytes: 3, expires: 4, ageMs: 6},
 		"\x04MGET\x03a:1":           &crossSlotUse{command: "MGET", client: "a:1"},
-		"\x017\x04down\x01n\x00":    &event{unixMs: 7, kind: eventDown, node: "n"},
 		"\x011\x012\x013\x01a\x01n\x03GET\x01k": &callRecord{
 			ID: 1, UnixSec: 2, Value: 3, Addr: "a", Name: "n", Args: []string{"GET", "k"},
 		},

@@ -1,0 +1,156 @@
+package history
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/binread"
+	"github.com/laurocaetano/foxtail/resp/internal/peerrecord"
+	"github.com/laurocaetano/foxtail/resp/stats"
+)
+
+const (
+	// eventAgeMax is the age above which an event is no longer reported.
+	eventAgeMax = time.Hour
+	// duplicateWindow is the time within which all nodes are expected to observe the same event.
+	duplicateWindow = 10 * time.Second
+)
+
+// Encode returns the samples and events of this node since a Unix time, as one part for Reply. Each text is a sample or
+// an event. Later versions may append numbers to a sample or texts to an event, which readers must ignore.
+//
+//	sample = 's' | WaitCounts | uvarint*
+//	event  = 'e' | text*
+func (h *Recorder) Encode(sinceSec int64) (texts []string) {
+	for _, x := range h.samples.Since(uint32(min(sinceSec/stats.SamplePeriod, math.MaxUint32))) {
+		b := append([]byte{'s'}, x.Waits[:]...)
+		for _, n := range []uint32{x.Slot, x.Requests, x.Writes, x.Errors, x.Evicted, x.Clients} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		texts = append(texts, string(binary.AppendUvarint(b, x.Memory)))
+	}
+	_, nowMs := h.Now()
+	oldest := max(sinceSec*1000, nowMs-eventAgeMax.Milliseconds())
+	for _, x := range h.events {
+		if x.unixMs >= oldest {
+			texts = append(texts, "e"+peerrecord.Encode(x.fields()))
+		}
+	}
+	return texts
+}
+
+// Reply merges the parts that Encode has returned on each node, and writes the reply of RAFT HISTORY. Reply ignores
+// texts that it cannot decode.
+func Reply(r engine.Reply, parts [][]string, nowUnixMs int64) {
+	m := merged{slots: map[uint32]*slotSum{}}
+	for _, part := range parts {
+		m.add(part)
+	}
+	// A sample that became due within the last second is omitted, because other nodes may not have taken theirs yet.
+	m.reply(r, uint32((nowUnixMs-1000)/1000/stats.SamplePeriod))
+}
+
+// merged is the combined history of all nodes.
+type merged struct {
+	slots  map[uint32]*slotSum
+	events []event
+}
+
+// slotSum combines the samples of all nodes for one period. Replicas hold and evict the same keys, so memory and
+// evicted are the maximum over the nodes. The other fields are sums.
+type slotSum struct {
+	requests, writes, errors, evicted, clients, memory uint64
+	waits                                              [stats.WaitSteps]float64
+}
+
+func (m *merged) add(part []string) {
+	for _, text := range part {
+		switch {
+		case text == "":
+		case text[0] == 's':
+			m.addSample(text[1:])
+		case text[0] == 'e':
+			if x := (event{}); peerrecord.Decode(text[1:], x.fields()) {
+				m.events = append(m.events, x)
+			}
+		}
+	}
+}
+
+func (m *merged) addSample(text string) {
+	var waits stats.WaitCounts
+	if len(text) < len(waits) {
+		return
+	}
+	r := binread.Reader{Rest: []byte(text[copy(waits[:], text):])}
+	var n [7]uint64
+	for i := range n {
+		n[i] = r.Uvarint()
+	}
+	if r.Failed {
+		return
+	}
+	slot := m.slots[uint32(n[0])]
+	if slot == nil {
+		slot = &slotSum{}
+		m.slots[uint32(n[0])] = slot
+	}
+	slot.requests += n[1]
+	slot.writes += n[2]
+	slot.errors += n[3]
+	slot.evicted = max(slot.evicted, n[4])
+	slot.clients += n[5]
+	slot.memory = max(slot.memory, n[6])
+	waits.AddTo(&slot.waits)
+}
+
+// reply writes the samples up to the slot newest, and the events.
+func (m *merged) reply(r engine.Reply, newest uint32) {
+	var slots []uint32
+	for slot := range m.slots {
+		if slot <= newest {
+			slots = append(slots, slot)
+		}
+	}
+	slices.Sort(slots)
+	r.Map(2)
+	r.BulkString("samples")
+	r.Array(len(slots))
+	for _, slot := range slots {
+		x := m.slots[slot]
+		usec := func(p float64) uint64 { return uint64(stats.WaitPercentile(&x.waits, p).Microseconds()) }
+		fields := []uint64{uint64(slot) * stats.SamplePeriod, x.requests, x.writes, x.errors, x.evicted, x.clients,
+			x.memory, usec(50), usec(99), usec(99.9)}
+		r.Array(len(fields))
+		for _, n := range fields {
+			r.Int(int64(n))
+		}
+	}
+	events := m.distinctEvents()
+	r.BulkString("events")
+	r.Array(len(events))
+	for _, x := range events {
+		r.Array(4)
+		r.Int(x.unixMs)
+		r.BulkString(x.kind)
+		r.BulkString(x.node)
+		r.BulkString(x.detail)
+	}
+}
+
+// distinctEvents returns the events in the order of time. An event that several nodes have observed appears once.
+func (m *merged) distinctEvents() (distinct []event) {
+	slices.SortStableFunc(m.events, func(a, b event) int { return cmp.Compare(a.unixMs, b.unixMs) })
+	for _, x := range m.events {
+		if !slices.ContainsFunc(distinct, func(y event) bool {
+			return x.kind == y.kind && x.node == y.node && x.unixMs-y.unixMs < duplicateWindow.Milliseconds()
+		}) {
+			distinct = append(distinct, x)
+		}
+	}
+	return distinct
+}
