@@ -57,8 +57,8 @@ func TestPagesUseStandardTerms(t *testing.T) {
 func TestFlagsInProseExist(t *testing.T) {
 	// These flags belong to subcommands and to other programs.
 	known := strings.Fields("at before cacert cert cluster daemonize faults for from help indexes-only keep key keys " +
-		"list max-age mode netns nodes now password-file rate ready replace seed shards sim since skip-unknown time " +
-		"tls to user verify version watch yes")
+		"list max-age mode netns new-cluster nodes now password-file rate ready replace seed shards sim since " +
+		"skip-unknown time tls to user verify version watch yes")
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}
