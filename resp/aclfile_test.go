@@ -28,38 +28,39 @@ func TestLoadingLetsNobodyIn(t *testing.T) {
 	h.rep.eng = known
 	h.srv.SetLoading(false)
 	h.turn()
-	if !early.sock.closed {
-		t.Error("who came before the users were known is still there")
+	if early.standing != stranger {
+		t.Error("a client that came before the users were known is logged in")
 	}
+	early.expect("-"+string(errNoAuth)+"\r\n", "GET", "a")
 	late := h.dial()
 	late.expect("-"+string(errNoAuth)+"\r\n", "GET", "a")
 	late.expect("+OK\r\n", "AUTH", "alice", "pw")
 	late.expect("$-1\r\n", "GET", "a")
 }
 
-// A node that was away while the default user got a password lets those in who
-// come before it has caught up, and cuts them off when it has.
-func TestUnauthenticatedClientsAreClosedAfterCatchingUp(t *testing.T) {
+// A node has missed that the default user got a password. A connection that was accepted before that change stays
+// logged in, as in Redis. A connection that was accepted afterwards must log in.
+func TestConnectionWithoutPasswordIsJudgedWhenItIsAccepted(t *testing.T) {
 	h := newHarness(t)
-	h.rep.atOnce = false
-	early, user := h.dial(), h.dial()
-	h.turn()
-	changed := engine.New(engine.DefaultOptions())
-	var b engine.BatchWriter
-	b.SetUser("default", nil, []string{"#" + engine.HashPassword([]byte("secret"))})
-	if err := changed.Apply(engine.Entry{Index: 1, Term: 1, UnixMs: h.now.UnixMs, Data: b.Bytes()}, h.srv.Foreign()); err != nil {
-		t.Fatal(err)
+	h.rep.atOnce, h.withholdsProofs = false, true
+	accept := func() *testConn {
+		sock := newSocket()
+		return &testConn{Conn: h.srv.Accept(sock, Standalone), h: h, sock: sock}
 	}
-	h.rep.eng = changed
-	h.turn()
-	user.expect("+OK\r\n", "AUTH", "secret")
-	if early.sock.closed {
-		t.Fatal("cut off before the node has caught up")
-	}
+	before := accept()
 	h.rep.readsReady()
-	if !early.sock.closed || user.sock.closed {
-		t.Errorf("cut off: the stranger %v, the user %v", early.sock.closed, user.sock.closed)
+	h.turn()
+	after, user := accept(), accept()
+	after.expect("", "SET", "intruder", "1")
+	user.expect("", "AUTH", "secret")
+	(&shardPair{t: t}).apply(h, func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("secret")}) })
+	h.rep.readsReady()
+	h.rep.atOnce = true
+	h.rest(after, user)
+	if got := after.got() + user.got(); got != "-"+string(errNoAuth)+"\r\n+OK\r\n" {
+		t.Errorf("the replies are %q", got)
 	}
+	before.expect(":0\r\n", "EXISTS", "intruder")
 }
 
 // aclfile is imported into a cluster without users, before anybody is served; one

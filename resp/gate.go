@@ -15,8 +15,6 @@ const errNoMulti engine.Error = "ERR Command not allowed inside a transaction"
 func (c *Conn) screen(cmd *command, args [][]byte) (problem engine.Error, holds flow.Conditions) {
 	s, flags := c.srv, cmd.row.Flags
 	switch {
-	case !c.authed && !c.isOpen(cmd):
-		return errNoAuth, 0
 	case c.subs.Active() && flags&whileSubscribed == 0 && c.out.Proto() == 2:
 		return errSubscribed(cmd), 0
 	case c.multi != nil && flags&engine.NoMulti != 0:
@@ -43,7 +41,7 @@ func (s *Server) holdsWrites() bool { return s.gate.Check(flow.WritesHeld) != 0 
 // staticClass returns the conditions to which a command is subject by its row alone.
 func (cmd *command) staticClass() (class flow.Conditions) {
 	flags := cmd.row.Flags
-	if flags&engine.Loading == 0 || flags&engine.Admin != 0 {
+	if flags&engine.Loading == 0 {
 		class |= flow.Loading
 	}
 	if cmd.kind != kindSession {
@@ -67,9 +65,6 @@ func (cmd *command) staticClass() (class flow.Conditions) {
 // classOf returns the conditions to which a request is subject.
 func (c *Conn) classOf(cmd *command, args [][]byte) flow.Conditions {
 	class := cmd.class
-	if cmd.row.Flags&engine.Loading != 0 && mayAdministerWhileLoading(c, cmd) {
-		class &^= flow.Loading
-	}
 	if cmd.watches && c.multi == nil { // Redis allows WATCH while it loads, but here there is no log to watch yet.
 		class |= flow.Loading
 	}
@@ -108,13 +103,6 @@ func (e *env) pauseExemption(cmd *command, args [][]byte) flow.Conditions {
 		return flow.WritesPaused
 	}
 	return 0
-}
-
-// mayAdministerWhileLoading reports whether an administrative command may run before the users are loaded. Until then,
-// only a password shows who is an administrator. RAFT STATUS, which explains why a node does not finish loading, needs
-// none from this machine, or while the node knows no cluster.
-func mayAdministerWhileLoading(c *Conn, cmd *command) bool {
-	return c.loggedIn || cmd.name == "raft|status" && (isLoopback(c.sock) || c.srv.replica.Status().Number == 0)
 }
 
 // runsHere reports whether a command runs at this shard.

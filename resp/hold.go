@@ -7,10 +7,11 @@ import "github.com/laurocaetano/foxtail/resp/internal/flow"
 type heldRequest struct {
 	args  [][]byte
 	place flow.Place
+	then  func() // takes the place of args for an HTTP request, which its front still has
 }
 
 // hold keeps a request until its wait is over and all earlier requests have their replies. cmd and args are nil for
-// flow.Upload, because that request is still being received.
+// a request that is still being received.
 func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 	if c.once != nil {
 		args = append(c.once[:3:3], args...)
@@ -31,7 +32,7 @@ func (c *Conn) wake() {
 
 // release takes the held request out of the queue and out of the gate's list, and returns its arguments.
 func (c *Conn) release() (args [][]byte) {
-	args, c.held.args = c.held.args, nil
+	args, c.held.args, c.held.then = c.held.args, nil, nil
 	c.held.place.Leave()
 	c.queue.Withdraw()
 	c.queueFlush()
@@ -42,6 +43,11 @@ func (c *Conn) release() (args [][]byte) {
 func (c *Conn) resume() {
 	if c.queue.Front().Op.yielded {
 		c.drain()
+		return
+	}
+	if then := c.held.then; then != nil {
+		c.release()
+		then()
 		return
 	}
 	now := c.queue.Times.SetArrived(c.queue.Front().Arrived())

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 	"github.com/laurocaetano/foxtail/resp/rest"
 )
 
@@ -43,7 +44,8 @@ func (c *webClient) turn() (busy bool) {
 	}
 	h.turn()
 	return len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce ||
-		h.srv.flushing.Due() <= h.now.Mono ||
+		h.srv.flushing.Due() <= h.now.Mono || h.srv.writes.due() <= h.now.Mono ||
+		h.srv.gate.Holds(flow.Users) > 0 && !h.withholdsProofs ||
 		!s.closed && (s.readOn && (len(s.in) > 0 || s.eof) || s.writeOn && (s.room != 0 || c.slow > 0))
 }
 

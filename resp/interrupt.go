@@ -143,17 +143,13 @@ func (c *Conn) interrupt(e flow.Event) (result woken) {
 	return result
 }
 
-// endHeld drops or refuses a request that has not started.
+// endHeld drops or refuses a request that has not started. A request that is still being received cannot be answered.
 func (x *interrupts) endHeld(c *Conn, r *request, e flow.Event) {
 	cmd, ending := r.Op.cmd, r.Wait().On(e)
-	c.release()
-	switch problem := c.mode.translate(x.errorOf(e)); {
-	case ending == flow.Drop:
+	if c.release(); ending == flow.Drop || cmd == nil {
 		c.life.Advance(flow.Closing)
-	case cmd.row.Flags&runsQueued != 0 && c.multi != nil:
-		c.abortExec(problem)
-	default:
-		c.reject(cmd, problem)
+	} else {
+		c.reject(cmd, c.mode.translate(x.errorOf(e)))
 	}
 }
 

@@ -2,19 +2,13 @@ package resp
 
 import (
 	"time"
-
-	"github.com/laurocaetano/foxtail/engine"
 )
 
 // session is the part of a connection that RESET resets.
 type session struct {
+	identity
 	db             int
-	authed         bool
-	wasAuthed      bool // before a RESET
-	loggedIn       bool // by a password, rather than because none is needed
-	userName       string
-	user           *engine.ACLUser // nil: may do everything
-	permit         *engine.Permit  // that admits its writes; nil: it acts for a node
+	wasKnown       bool // The client had logged in before a RESET, or in an earlier HTTP request.
 	name           string
 	libName        string
 	libVer         string

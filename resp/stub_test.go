@@ -13,6 +13,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine"
 	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
 )
 
 // stubSocket is a client's end in memory.
@@ -240,6 +241,9 @@ type harness struct {
 	rep  *stubReplica
 	now  Instant
 	cfg  *config.Config
+
+	// withholdsProofs leaves it to the test to complete the reads that logins and administrative commands wait for.
+	withholdsProofs bool
 }
 
 // newEngine returns an engine as it is after a first entry, which chooses the seed.
@@ -282,6 +286,10 @@ func (h *harness) turn(conns ...*testConn) {
 			c.Writable()
 		}
 	}
+	if !h.withholdsProofs && h.srv.gate.Holds(flow.Users) > 0 {
+		h.rep.readsReady()
+		h.srv.clients.process()
+	}
 	h.srv.ProposeBatch()
 	if h.rep.atOnce {
 		for len(h.rep.queue) > 0 {
@@ -303,7 +311,10 @@ type testConn struct {
 func (h *harness) dial() *testConn {
 	h.t.Helper()
 	sock := newSocket()
+	atOnce := h.rep.atOnce
+	h.rep.atOnce = true // The read that confirms the session is not what most tests are about.
 	c := h.srv.Accept(sock, h.face)
+	h.rep.atOnce = atOnce
 	if c == nil {
 		h.t.Fatalf("turned away: %q", sock.out.String())
 	}

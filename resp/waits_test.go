@@ -67,6 +67,8 @@ var waitCases = map[flow.Wait]waitCase{
 		}},
 	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", not: []waitPath{pathBehind},
 		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
+	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0", not: []waitPath{pathHTTP},
+		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
 	flow.Upload: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET n " + largeValue},
 		reply: "OK", not: []waitPath{pathForwarded, pathHTTP},
 		early: ends{flow.ShutdownLate: "dropped", flow.Outage: "dropped", flow.OutageLate: "dropped"}},

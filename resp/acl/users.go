@@ -74,7 +74,12 @@ func (u *Users) NeedPassword() bool {
 // CanLogin reports whether the user exists, is on, and has the password. The password is hashed in
 // any case, so that the time does not tell which users there are.
 func (u *Users) CanLogin(name string, password []byte) bool {
-	hash, same := []byte(engine.HashPassword(password)), 0
+	return u.HasPassword(name, engine.HashPassword(password))
+}
+
+// HasPassword is CanLogin for the result of engine.HashPassword.
+func (u *Users) HasPassword(name, passwordHash string) bool {
+	hash, same := []byte(passwordHash), 0
 	user := u.Named(name)
 	if user == nil || !user.On {
 		return false

@@ -29,6 +29,8 @@ type Front struct {
 	asked, watched interest // of the session, and at the socket
 	held           int      // bytes, as the session knows them
 	isWoken        bool
+	awaitsLogin    bool   // The head of a request is in f.in, and the session cannot judge its login yet.
+	resume         func() // ends awaitsLogin
 	isOrphan       bool
 }
 
@@ -56,6 +58,10 @@ func (s *Site) Accept(sock Socket, begin func(*Front) Session) *Front {
 		s.read = make([]byte, pieceMax)
 	}
 	f := &Front{Socket: sock, site: s, asked: interest{reads: true}, watched: interest{reads: true}}
+	f.resume = func() {
+		f.awaitsLogin = false
+		f.wake()
+	}
 	f.session = begin(f)
 	return f
 }
@@ -71,7 +77,13 @@ func (f *Front) Readable() {
 	} else if space := f.body.space(); len(space) > 0 {
 		room = space
 	}
+	if f.awaitsLogin { // More input would need a later read of the users, so the request might never begin.
+		return
+	}
 	n, err := f.Socket.Read(room)
+	if session, waits := f.session.(waitingSession); waits && n > 0 {
+		session.Received()
+	}
 	f.eof = f.eof || errors.Is(err, io.EOF)
 	switch {
 	case err != nil && (!f.eof || f.phase == phaseEnd):
@@ -125,7 +137,7 @@ func (f *Front) goOn(fresh []byte) {
 	if isOwn {
 		in = append(f.in, fresh...)
 	}
-	if f.phase == phaseHead {
+	if f.phase == phaseHead && !f.awaitsLogin {
 		in = f.takeHead(in)
 	}
 	if f.phase == phaseBody {
@@ -142,6 +154,7 @@ func (f *Front) goOn(fresh []byte) {
 	switch {
 	case f.phase == phaseRun:
 		f.feed()
+	case f.awaitsLogin:
 	case f.phase == phaseHead && f.scanned < len(f.in):
 		f.wake()
 	case !f.eof || f.phase > phaseBody:
@@ -190,8 +203,8 @@ func (f *Front) watch(isActive bool) {
 	if f.phase == phaseClosed {
 		return
 	}
-	reads := !f.eof && (f.phase <= phaseBody || f.phase == phaseEnd || len(f.in) < aheadMax ||
-		f.asked.reads && f.isBlocked())
+	reads := !f.eof && !f.awaitsLogin && (f.phase <= phaseBody || f.phase == phaseEnd ||
+		len(f.in) < aheadMax || f.asked.reads && f.isBlocked())
 	if want := (interest{reads, f.asked.writes || f.unsent != nil}); want != f.watched {
 		f.watched = want
 		f.Socket.WantRead(want.reads)

@@ -33,6 +33,14 @@ type Session interface {
 	IsBlocked() bool
 }
 
+// waitingSession is a Session whose logins may have to wait, because its node must first learn the current users.
+type waitingSession interface {
+	// Received is called whenever the client has sent more.
+	Received()
+	// MayBegin reports whether Begin may be called now. Otherwise the session calls wake later.
+	MayBegin(wake func()) bool
+}
+
 // ScriptSession is a Session that can tell the errors of scripts from those of the server.
 type ScriptSession interface {
 	Session

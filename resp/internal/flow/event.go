@@ -90,7 +90,8 @@ const (
 //   - A wait for flow control survives EOF and Silence, so that a bulk load from a file is applied whole.
 //   - A call that waits for an element ends at EOF already, because an element that is popped for a client that has
 //     left is lost. Other unbounded waits lose nothing by giving a half-closed client the time until Silence.
-//   - A shutdown ends CLIENT PAUSE, and the start of Busy ends LongEntry, so the gate admits these requests again.
+//   - A shutdown ends CLIENT PAUSE, Busy ends LongEntry, and Busy and Reload end Users, so these requests are
+//     admitted again.
 //   - A request that is Logged stays in the queue at Close, because its batch still refers to the connection. A
 //     forwarded request ends with the connection's sessions at other shards, which then have the event EOF.
 //   - SHUTDOWN has no reply, so Drop is its ordinary end.
@@ -101,6 +102,7 @@ var endings = [Waits][Events]Ending{
 	LongEntry:     {__, __, __, dr, __, no, no, no, __, no, __, __, __},
 	Contention:    {__, __, __, dr, __, no, no, no, __, __, __, __, __},
 	Memory:        {__, __, __, dr, __, no, no, no, no, no, __, __, __},
+	Users:         {__, __, __, dr, __, no, no, no, __, __, __, __, __},
 	Upload:        {__, __, __, dr, __, dr, dr, dr, __, __, __, __, __},
 	Turn:          {__, __, __, __, __, __, __, no, __, __, __, __, __},
 	Ticket:        {__, __, __, __, __, __, no, no, no, no, __, __, __},

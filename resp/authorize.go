@@ -1,0 +1,140 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/clearance"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// Every request is judged by engine.Permit.Check, and a verdict holds for one revision of the users (S7).
+//
+//   - The node may trust its own users to allow a command of the engine, because that verdict is renewed where the
+//     command takes effect: in the log for a write (admission.go), and by access.renew for a read.
+//   - Any other verdict is final. So before it, the node proves that its users are current (recency.go).
+
+// authorize judges a request by its session and its user. It returns the zero decision if the request may proceed.
+func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
+	isOpen := c.isOpen(cmd)
+	if isOpen && cmd.clearance.SkipsRead || c.actsForNode() ||
+		c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger {
+		return decision{}
+	}
+	db, context := c.db, "toplevel"
+	if c.multi != nil {
+		db, context = engine.AnyDB, "multi"
+	}
+	rule, refusal := c.clearanceOf(cmd, args), c.permit.Check(db, cmd.row, args)
+	if c.standing == confirmed && rule.SkipsRead && refusal.Err == "" {
+		return decision{}
+	}
+	isReached := rule.Unconfirmed == clearance.Anybody || rule.Unconfirmed == clearance.ThisMachine && isLoopback(c.sock)
+	proof := a.prove(&c.recency, isReached || c.standing == stranger)
+	if proof == proven && c.standing != confirmed {
+		a.confirm(c)
+		refusal = c.permit.Check(db, cmd.row, args)
+	}
+	switch {
+	case proof == awaited:
+		return holdFor(flow.Users)
+	case c.life.Reached(flow.Closing):
+		return decision{action: actionDrop}
+	case isOpen:
+	case c.standing == stranger:
+		return refuse(errNoAuth)
+	case proof == unproven && (!isReached || a.gate.Has(flow.Loading) && !a.mayAdministerWhileLoading(c, cmd)):
+		return refuse(a.unprovenError(c))
+	case refusal.Err != "":
+		a.noteDenial(c, refusal.Denial.String(), context, refusal.Object, c.userName)
+		return refuse(refusal.Err)
+	}
+	return decision{}
+}
+
+// clearanceOf returns the clearance of a request, which for a few commands depends on more than the row.
+func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance.Rule {
+	rule := cmd.clearance
+	switch {
+	case c.multi != nil && cmd.row.Flags&notQueued == 0:
+		rule.SkipsRead = true // The command is only queued, and EXEC has it judged again.
+	case c.multi != nil && cmd.row.Flags&runsQueued != 0:
+		rule.SkipsRead = !slices.ContainsFunc(c.multi.steps, func(st queuedCommand) bool {
+			return !st.cmd.clearance.SkipsRead || c.permit.Check(engine.AnyDB, st.cmd.row, st.args).Err != ""
+		})
+		for i := range c.multi.steps {
+			rule.Unconfirmed = min(rule.Unconfirmed, c.multi.steps[i].cmd.clearance.Unconfirmed)
+		}
+	}
+	// A change of the cluster's settings or members is no repair of this node.
+	if c.srv.layout.changesShared(cmd, args) || cmd.name == "raft|server" && !engine.EqualFold(args[2], "list") {
+		rule.Unconfirmed = clearance.Nobody
+	}
+	return rule
+}
+
+// mayAdministerWhileLoading reports whether a command may run before the users are loaded. The configuration may lack
+// the cluster's password, so until then only a password shows who is an administrator. RAFT STATUS, which explains why
+// a node does not finish loading, needs none from this machine, or while the node knows no cluster.
+func (a *access) mayAdministerWhileLoading(c *Conn, cmd *command) bool {
+	return cmd.row.Flags&engine.Admin == 0 || c.userName != "default" || a.hasProof(&c.identity) ||
+		cmd.name == "raft|status" && (isLoopback(c.sock) || a.replica.Status().Number == 0)
+}
+
+// unprovenError returns the reply to a request that the node cannot judge.
+func (a *access) unprovenError(c *Conn) engine.Error {
+	switch {
+	case a.gate.Has(flow.Loading):
+		return errLoading
+	case a.gate.Has(flow.Overdue):
+		return a.serving.busy.err()
+	}
+	return c.mode.translate(errMasterDown)
+}
+
+// refresh gives a session the permit that its identity has now. An unconfirmed session keeps the permit of a user that
+// the node does not know, because the node may only be behind. Confirming the session decides.
+func (a *access) refresh(c *Conn) {
+	if c.standing == confirmed {
+		c.bind(a.engine().Gate.Permit(c.permit.Identity))
+	} else {
+		c.bind(a.permitOf(c.credentials.user))
+	}
+}
+
+// isOutdated reports whether the users have changed since a read was admitted.
+func (a *access) isOutdated(op *operation) bool {
+	return op.permit != nil && op.permit.Revision != a.engine().UsersChanged()
+}
+
+// renew judges a read again that is about to run, and returns the error if the user may no longer make the read. args
+// are nil for a transaction.
+func (a *access) renew(c *Conn, op *operation, args [][]byte) engine.Error {
+	a.refresh(c)
+	if op.permit = c.permit; op.exec == nil {
+		return a.denies(c, int(op.db), op.cmd, args, "toplevel")
+	}
+	return a.deniesAny(c, op.exec)
+}
+
+// deniesAny is denies for the commands of a transaction, each in the database in which it runs.
+func (a *access) deniesAny(c *Conn, ex *exec) engine.Error {
+	for i := 0; c.user != nil && i < len(ex.steps); i++ {
+		st := &ex.steps[i]
+		if ex.single {
+			return a.denies(c, st.db, st.cmd, st.args, "toplevel")
+		} else if problem := a.denies(c, st.db, st.cmd, st.args, "multi"); problem != "" {
+			return errDiscarded + problem
+		}
+	}
+	return ""
+}
+
+// denies returns the error of a command that the session's user may not run, and notes the denial in ACL LOG.
+func (a *access) denies(c *Conn, db int, cmd *command, args [][]byte, context string) engine.Error {
+	refusal := c.permit.Check(db, cmd.row, args)
+	if refusal.Err != "" {
+		a.noteDenial(c, refusal.Denial.String(), context, refusal.Object, c.userName)
+	}
+	return refusal.Err
+}

@@ -1,0 +1,396 @@
+package resp
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/clearance"
+)
+
+// usersChange is a change of users, with the user and the password that the client presents.
+type usersChange struct {
+	name           string
+	before         string // further rules of the user app before the change
+	user, password string // An empty user presents no password.
+	apply          func(b *engine.BatchWriter)
+}
+
+func setApp(rules ...string) func(b *engine.BatchWriter) {
+	return func(b *engine.BatchWriter) { b.SetUser("app", nil, rules) }
+}
+
+func hashRule(password string) string { return "#" + engine.HashPassword([]byte(password)) }
+
+var usersChanges = []usersChange{
+	{name: "password set", apply: func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }},
+	{name: "password revoked", user: "app", password: "p", apply: setApp("resetpass", hashRule("new"))},
+	{name: "password added", user: "app", password: "new", apply: setApp(hashRule("new"))},
+	{name: "user deleted", user: "app", password: "p", apply: func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) }},
+	{name: "user created again", user: "app", password: "p", apply: func(b *engine.BatchWriter) {
+		b.DelUsers([]string{"app"})
+		b.SetUser("app", nil, []string{"on", hashRule("other"), "~*", "&*", "+@all"})
+	}},
+	{name: "commands removed", user: "app", password: "p", apply: setApp("-@all", "+multi", "+exec", "+eval", "+once")},
+	{name: "keys removed", user: "app", password: "p", apply: setApp("resetkeys")},
+	{name: "channels removed", user: "app", password: "p", apply: setApp("resetchannels")},
+	{name: "database removed", user: "app", password: "p", apply: setApp("db=1")},
+	{name: "rights granted", before: "-@all +multi +exec +once", user: "app", password: "p", apply: setApp("+@all")},
+}
+
+var requestPaths = []string{"alone", "series", "multi", "script", "once", "http", "forwarded", "cluster"}
+
+// The states of the node when the request is sent. In all of them, the node has not applied the change yet. A learner
+// and a follower do not differ for this package.
+var nodeStates = []string{
+	"behind",     // The client logged in before the change.
+	"connecting", // The client connects after the change.
+	"restarted",  // The client connects and logs in while the node loads, and sends the request afterwards.
+}
+
+// permissionCell is one request under one change of users.
+type permissionCell struct {
+	words       []string
+	path, state string
+	change      usersChange
+}
+
+// permissionOutcome is what a client and an operator can see of a request.
+type permissionOutcome struct {
+	reply string // the code of the last reply if that is an error, else "ok"; "closed" if the session has ended
+	state string
+}
+
+// lateNode is a node whose log may be held back.
+type lateNode struct {
+	*harness
+	cell  permissionCell
+	sock  *stubSocket
+	owner SocketOwner
+}
+
+func (n *lateNode) applyForeign(add func(b *engine.BatchWriter)) {
+	(&shardPair{t: n.t}).apply(n.harness, add)
+}
+
+// run makes turns. A node that is not held back applies its batches, and completes its reads.
+func (n *lateNode) run(isHeldBack bool) {
+	for range 12 {
+		n.srv.Begin(n.now)
+		if s := n.sock; s != nil && !s.closed && s.readOn && len(s.in) > 0 {
+			n.owner.Readable()
+		}
+		for n.srv.ProposeBatch(); !isHeldBack && len(n.rep.queue) > 0; {
+			if err := n.rep.applyOne(); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+		if !isHeldBack {
+			n.rep.readsReady()
+		}
+		n.srv.Flush(n.now)
+	}
+}
+
+// connect opens the connection, and sends the login. born is that of the user app at the node that forwards.
+func (n *lateNode) connect(born uint64) {
+	change := n.cell.change
+	n.sock = newSocket()
+	switch n.cell.path {
+	case "http":
+		n.owner = AcceptHTTP(n.srv, n.sock)
+	case "forwarded":
+		n.owner = n.srv.AcceptFar(n.sock, fmt.Appendf(nil, `{"user":"app","proto":2,"born":%d}`, born))
+	default:
+		n.owner = n.srv.Accept(n.sock, map[bool]ListenerMode{true: Cluster}[n.cell.path == "cluster"])
+		if change.user != "" {
+			n.sock.in = client.AppendCommand(n.sock.in, "AUTH", change.user, change.password)
+		}
+	}
+}
+
+func (n *lateNode) request(session string) {
+	words := n.cell.words
+	requests := map[string][][]string{
+		"series": {words, words, words},
+		"multi":  {{"MULTI"}, words, {"EXEC"}},
+		"script": {append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, words...)},
+		"once":   {append([]string{"ONCE", session, "1"}, words...)},
+	}[n.cell.path]
+	if n.cell.path == "http" {
+		body, err := json.Marshal(words)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		fields := []string{"Upstash-Response-Format: resp2"}
+		if c := n.cell.change; c.user != "" {
+			fields = append(fields, "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(c.user+":"+c.password)))
+		}
+		n.sock.in = append(n.sock.in, webRequest("POST /", string(body), fields...)...)
+		return
+	} else if requests == nil {
+		requests = [][]string{words}
+	}
+	for _, request := range requests {
+		n.sock.in = client.AppendCommand(n.sock.in, request...)
+	}
+}
+
+// play runs the cell on a node that gets the change first, or on one that gets it only after the request has arrived.
+func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissionOutcome {
+	n := &lateNode{harness: newHarness(t, "--dir", dir), cell: cell}
+	admin := n.dial()
+	admin.do(strings.Fields("ACL SETUSER app on >p ~* &* +@all " + cell.change.before)...)
+	admin.do("SET", "k", "1")
+	born, session := n.rep.eng.User("app").Identity().Born, ""
+	if cell.path == "once" {
+		owner := n.dial()
+		if cell.change.user != "" {
+			owner.do("AUTH", "app", "p")
+		}
+		session = strings.Fields(owner.do("ONCE", "NEW"))[1]
+		owner.Closed()
+	}
+	if cell.change.user != "" { // Otherwise a client whose login fails would continue as the user default.
+		admin.do("ACL", "SETUSER", "default", "off")
+	}
+	admin.Closed()
+	if cell.state == "behind" {
+		n.connect(born)
+		n.run(false)
+		n.sock.out.Reset()
+	}
+	if n.rep.atOnce = !isLate; !isLate {
+		n.applyForeign(cell.change.apply)
+		n.run(false)
+	}
+	if cell.state != "behind" {
+		isLoading := isLate && cell.state == "restarted"
+		n.srv.SetLoading(isLoading)
+		n.connect(born)
+		if isLoading {
+			n.run(true)
+			n.srv.SetLoading(false)
+		}
+	}
+	n.request(session)
+	if n.run(isLate); isLate {
+		n.applyForeign(cell.change.apply)
+	}
+	n.now.Mono += time.Millisecond
+	n.run(false)
+	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.access.users.Describe(), n.rep.operator.calls)
+	return permissionOutcome{n.lastReply(), state}
+}
+
+func (n *lateNode) lastReply() (code string) {
+	text := n.sock.out.String()
+	if n.cell.path == "http" {
+		return strings.Fields(text + " no no")[1]
+	}
+	for in := bufio.NewReader(strings.NewReader(text)); ; {
+		first, err := in.Peek(1)
+		if err != nil {
+			break
+		}
+		if code = "ok"; first[0] == '-' {
+			line, _ := in.ReadString('\n')
+			code = strings.Fields(line)[0]
+		} else if _, err := client.ReadReply(in, 0); err != nil { // the replication stream of SYNC
+			break
+		}
+	}
+	if isRefusal := code != "ok" || text == "+OK\r\n"; n.sock.closed && isRefusal {
+		return "closed"
+	}
+	return code
+}
+
+// check compares the late node with the single node.
+func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
+	isOwnAffair := cmd.kind == kindSession && cmd.clearance.SkipsRead
+	switch {
+	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
+		return // The node of the client has checked the password.
+	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"), cmd.setsUpForwarding() && cell.path == "forwarded":
+		return // These are the exceptions of package clearance.
+	case cell.path == "once" && !cmd.mayRunOnce():
+		return
+	case cell.change.name == "password added" && cell.state != "connecting":
+		return // The login would come before the change, or at a node that cannot judge it.
+	}
+	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
+	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of refused.
+	isShutOut := func(reply string) bool {
+		return slices.Contains([]string{"closed", "-NOAUTH", "401", "no"}, reply)
+	}
+	if got.state != want.state || got.reply != want.reply && !(isShutOut(want.reply) && got.reply == "closed") {
+		t.Errorf("%q, %s, %s, %s:\n got %+v\nwant %+v", cell.words, cell.path, cell.state, cell.change.name, got, want)
+	}
+}
+
+// wordsOf returns a request for a command whose arguments are all "k", or numbers where a command needs them to run.
+func wordsOf(cmd *command) []string {
+	if words, isSpecial := map[string]string{
+		"blpop": "BLPOP jobs 0", "config|set": "CONFIG SET maxmemory-samples 7", "acl|setuser": "ACL SETUSER new on",
+		"eval_ro": "EVAL_RO return(redis.call('get','k')) 0", "raft|snapshot": "RAFT SNAPSHOT NOW",
+	}[cmd.name]; isSpecial {
+		return strings.Fields(words)
+	}
+	words := strings.Split(cmd.name, "|")
+	for len(words) < max(cmd.row.Arity, -cmd.row.Arity) {
+		words = append(words, "k")
+	}
+	return words
+}
+
+// A request that is sent after a change of users gets the same reply, and has the same effect, at a node that lags as
+// at a node that received the change first. A few commands meet every combination of path, state and change. Every
+// command of the table meets one combination, and with -long every path and change, with the states in rotation.
+func TestLateNodeJudgesAsANodeThatHasTheChange(t *testing.T) {
+	everywhere := []string{"get", "set", "config|get"}
+	if *longFlag {
+		everywhere = append(everywhere, "blpop", "eval_ro", "subscribe", "config|set", "acl|setuser")
+	}
+	var commands []*command
+	newHarness(t).srv.table.each(func(cmd *command) {
+		if cmd.subs == nil {
+			commands = append(commands, cmd)
+		}
+	})
+	for p, path := range requestPaths {
+		t.Run(path, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			for i, cmd := range commands {
+				for j := range len(usersChanges) * len(nodeStates) {
+					change, state := usersChanges[j%len(usersChanges)], nodeStates[j/len(usersChanges)]
+					isPicked := j == (i+7*p)%(len(usersChanges)*len(nodeStates)) && (i+p)%len(requestPaths) == 0 ||
+						*longFlag && j/len(usersChanges) == (i+j)%len(nodeStates)
+					if isPicked || slices.Contains(everywhere, cmd.name) {
+						permissionCell{wordsOf(cmd), path, state, change}.check(t, dir, cmd)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestClearanceNamesOnlySessionCommands(t *testing.T) {
+	s := newHarness(t).srv
+	for _, name := range clearance.Names() {
+		cmd := s.table.named([]byte(name))
+		if cmd == nil {
+			cmd = s.sentinel.table.named([]byte(name))
+		}
+		if cmd == nil || cmd.run == nil && cmd.subs == nil {
+			t.Errorf("package clearance lists %s, which is no session command", name)
+		}
+	}
+}
+
+// newCutOffNode returns a node that has lost its quorum, and knows the user app with the password "old".
+func newCutOffNode(t *testing.T) *observedNode {
+	n := newServingNode(t, "--requirepass", "secret", "--close-clients-when-unavailable", "no")
+	(&shardPair{t: t}).apply(n.harness, setApp("on", hashRule("old"), "~*", "&*", "+@all", "-shutdown"))
+	n.cutOff()
+	n.pass(3 * time.Second)
+	return n
+}
+
+// ask sends a command, fails the node's reads, and returns the beginning of the reply.
+func (n *observedNode) ask(c *testConn, line string) string {
+	c.send(strings.Fields(line)...)
+	n.pass(20 * time.Millisecond)
+	n.srv.ReadsFailed(n.rep.ticket + 1)
+	n.rep.ticket++
+	n.pass(20 * time.Millisecond)
+	return c.got()
+}
+
+func TestUnconfirmedSessionOnlyDiagnosesAndRepairs(t *testing.T) {
+	n := newCutOffNode(t)
+	local, remote := n.client(Standalone), n.client(Standalone)
+	remote.sock.remote = "192.0.2.1:40000"
+	for _, row := range []struct{ line, local, remote string }{
+		{"INFO", "-NOAUTH", "-NOAUTH"},
+		{"AUTH app wrong", "-MASTERDOWN", "-MASTERDOWN"},
+		{"AUTH app old", "+OK", "+OK"},
+		{"INFO server", "$", "$"},
+		{"RAFT STATUS", "*", "*"},
+		{"CONFIG SET loglevel debug", "+OK", "+OK"},
+		{"CONFIG GET requirepass", "*2", "*0"},
+		{"SHUTDOWN", "-NOPERM", "-NOPERM"},
+		{"ACL LIST", "*", "-MASTERDOWN"},
+		{"CONFIG SET requirepass mine", "-MASTERDOWN", "-MASTERDOWN"},
+		{"ACL SETUSER mine on", "-MASTERDOWN", "-MASTERDOWN"},
+		{"RAFT SERVER REMOVE x", "-MASTERDOWN", "-MASTERDOWN"},
+		{"SET k v", "-MASTERDOWN", "-MASTERDOWN"},
+		{"PUBLISH c m", "-MASTERDOWN", "-MASTERDOWN"},
+		{"SUBSCRIBE c", "-MASTERDOWN", "-MASTERDOWN"},
+		{"MONITOR", "-MASTERDOWN", "-MASTERDOWN"},
+	} {
+		for c, want := range map[*testConn]string{local: row.local, remote: row.remote} {
+			if got := n.ask(c, row.line); !strings.HasPrefix(got, want) {
+				t.Errorf("%s from %s: got %.80q, want %s", row.line, c.sock.remote, got, want)
+			}
+		}
+	}
+	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 {
+		t.Error("an unconfirmed session has proposed an operation")
+	}
+}
+
+func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
+	n := newCutOffNode(t)
+	revoked, kept := n.client(Standalone), n.client(Standalone)
+	revoked.expect("+OK\r\n", "AUTH", "app", "old")
+	kept.expect("+OK\r\n", "AUTH", "secret")
+	(&shardPair{t: t}).apply(n.harness, setApp("resetpass", hashRule("new")))
+	n.rep.works, n.rep.progress.HearsLeader = true, true
+	if n.pass(2 * time.Second); !revoked.sock.closed || kept.standing != confirmed {
+		t.Errorf("the revoked session is closed: %v; the other one has the standing %d", revoked.sock.closed, kept.standing)
+	}
+	if left := len(n.srv.access.unconfirmed); left != 0 {
+		t.Errorf("%d sessions are still listed as unconfirmed", left)
+	}
+}
+
+// A pool connects, logs in and reads in one packet, and an HTTP request has its login in a header.
+func TestLoginAndReadShareOneRound(t *testing.T) {
+	h := newHarness(t, "--requirepass", "p")
+	h.rep.atOnce, h.withholdsProofs = false, true
+	c, web := h.dial(), h.dialHTTP()
+	c.sendLines("AUTH p", "CLIENT SETNAME pool", "GET k")
+	h.rest(c)
+	web.send(webRequest("GET /kv/k", "", "Authorization: Basic ZGVmYXVsdDpw"))
+	if got := c.got() + web.sock.out.String(); got != "" {
+		t.Fatalf("before the round, the replies are %q", got)
+	}
+	h.rep.readsReady()
+	h.rest(c)
+	web.send("")
+	if got, response := c.got(), web.response("GET"); got != "+OK\r\n+OK\r\n$-1\r\n" || !strings.HasPrefix(response, "404") {
+		t.Errorf("after one round, the replies are %q and %q", got, response)
+	}
+}
+
+// An operator needs to log in to end a script, behind which every read waits.
+func TestLoginDoesNotWaitForALongScript(t *testing.T) {
+	n := newServingNode(t, "--requirepass", "p")
+	n.rep.works = false
+	n.srv.Suspend(nil, true)
+	c := n.client(Standalone)
+	c.sendLines("AUTH p", "SCRIPT KILL")
+	n.pass(scriptPatience + 2*prospectPeriod)
+	if got := c.got(); !strings.HasPrefix(got, "+OK\r\n-NOTBUSY") {
+		t.Errorf("the replies are %q", got)
+	}
+}

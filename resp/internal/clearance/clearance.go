@@ -1,0 +1,86 @@
+// Package clearance says how current a node's users must be before the node runs a command that sessions handle.
+//
+// The engine's commands need no such rule, because their verdict is renewed where they take effect: for a write in the
+// log, and for a read when its ticket is ready. A session command takes effect at once, on one node. So by default the
+// node first proves with a linearizable read that it has missed no change of users, and refuses the command if it
+// cannot. This package lists the exceptions. A new command is therefore safe until somebody adds it here.
+package clearance
+
+import (
+	"slices"
+	"strings"
+)
+
+// Rule is the clearance of a command. The zero Rule is the strictest one.
+type Rule struct {
+	// SkipsRead is true if a confirmed session may run the command by the users that the node has applied.
+	SkipsRead bool
+	// Unconfirmed says who may run the command while the node cannot find out whether its users are current.
+	Unconfirmed Reach
+}
+
+// Reach is a set of clients.
+type Reach uint8
+
+const (
+	Nobody      Reach = iota
+	ThisMachine       // clients on a loopback address or the Unix socket
+	Anybody
+)
+
+// A name stands for a command and, unless a subcommand is listed itself, for all its subcommands.
+var groups = []struct {
+	rule  Rule
+	names string
+}{
+	// These commands change only the client's own connection, and reveal nothing about the data or other clients. The
+	// commands of a transaction are judged one by one.
+	{Rule{true, Anybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
+		punsubscribe sunsubscribe readonly readwrite asking replconf client|id client|getname client|setname
+		client|setinfo client|no-evict client|no-touch client|capa client|reply client|caching client|getredir
+		client|trackinginfo client|maint_notifications foxtail|who sentinel`},
+	// These commands only prepare or follow a command of the engine, whose verdict is renewed. Published messages bypass
+	// the log on purpose, so a read before each would take away their speed.
+	{Rule{true, Nobody}, `watch wait waitaof himport publish spublish`},
+	// An operator needs these commands to diagnose and repair a node without a quorum, or to end a long script. Nodes
+	// need FOXTAIL FOUND to bootstrap a cluster, and cluster clients need the topology to find another node.
+	{Rule{false, Anybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
+		config|get config|set config|resetstat acl|whoami raft|status raft|info raft|leader raft|history raft|recover
+		raft|server foxtail|version foxtail|found foxtail|nodes foxtail|shards foxtail|abandon script|kill function|kill
+		function|stats cluster`},
+	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
+	{Rule{false, ThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users acl|getuser acl|log
+		acl|save config|rewrite debug`},
+	// Tracking reveals the names of the keys that change, as a subscription does.
+	{Rule{}, `client|tracking`},
+}
+
+var rules = func() map[string]Rule {
+	all := map[string]Rule{}
+	for _, group := range groups {
+		for _, name := range strings.Fields(group.names) {
+			all[name] = group.rule
+		}
+	}
+	return all
+}()
+
+// Of returns the rule of a session command, whose name has the form "ping" or "config|get".
+func Of(name string) Rule {
+	container, sub, _ := strings.Cut(name, "|")
+	if rule, isListed := rules[name]; isListed {
+		return rule
+	} else if sub == "help" {
+		return Rule{true, Anybody}
+	}
+	return rules[container]
+}
+
+// Names returns the names that have a rule of their own, in order.
+func Names() (names []string) {
+	for name := range rules {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,170 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/internal/flow"
+)
+
+// A login is a linearizable read. AUTH, HELLO, a connection without a password, RESET, HTTP and forwarded sessions all
+// get their identity from access.logIn. If the node cannot prove that its users are current, the session is
+// unconfirmed: it may only diagnose and repair (package clearance), and is judged again as soon as the node can read.
+
+// standing is how far a session has logged in.
+type standing uint8
+
+const (
+	stranger    standing = iota // The client has not logged in.
+	unconfirmed                 // The login was accepted by users that may be out of date.
+	confirmed                   // The login was accepted by current users, and survives a change of the password.
+)
+
+// credentials are what a client has presented.
+type credentials struct {
+	user string
+	hash string // of the password; "": the client has presented none
+	// vouchedFor is set instead of a password if another node has confirmed the login of its client.
+	vouchedFor *engine.Identity
+}
+
+// anonymous is the credentials of a new connection.
+var anonymous = credentials{user: "default"}
+
+func withPassword(user string, password []byte) credentials {
+	return credentials{user: user, hash: engine.HashPassword(password)}
+}
+
+// identity is who a session is, and what it may do.
+type identity struct {
+	standing    standing
+	credentials credentials
+	sinceLogin  recency // of an unconfirmed session: the read that is to confirm it
+
+	permit   *engine.Permit  // nil: the session acts for another node, and may do everything
+	userName string          // of permit
+	user     *engine.ACLUser // the Limits of permit; nil: the user may do everything
+}
+
+func (id *identity) bind(p *engine.Permit) { id.permit, id.userName, id.user = p, p.User, p.Limits }
+
+// hasProof reports whether a password, and not only the lack of one, has let the session in.
+func (a *access) hasProof(id *identity) bool {
+	u := a.users.Named(id.userName)
+	return id.standing != stranger && u != nil && !u.NoPass
+}
+
+// accepts reports whether the node's users let these credentials in.
+func (a *access) accepts(cr credentials) bool {
+	switch {
+	case cr.vouchedFor != nil:
+		return !a.engine().Gate.Permit(*cr.vouchedFor).Deleted
+	case cr.hash == "":
+		return !a.users.NeedPassword()
+	}
+	return a.users.HasPassword(cr.user, cr.hash)
+}
+
+// permitOf returns the present permit of a user's name.
+func (a *access) permitOf(name string) *engine.Permit {
+	e := a.engine()
+	switch u := a.users.Named(name); {
+	case u != nil && u == e.User(name):
+		return e.Gate.Permit(u.Identity())
+	case u != nil && (name != "default" || !u.Everything()): // The user comes from aclfile, until the log has users.
+		return engine.NewPermit(u)
+	}
+	return e.Gate.Permit(engine.Identity{User: name})
+}
+
+// logIn gives a session the identity of credentials that the node's users accept.
+func (a *access) logIn(c *Conn, cr credentials, isCurrent bool) {
+	c.identity = identity{standing: confirmed, credentials: cr}
+	if c.bind(a.permitOf(cr.user)); !isCurrent {
+		c.standing = unconfirmed
+		a.unconfirmed[c.id] = c
+		a.prove(&c.sinceLogin, true)
+		a.bell.Ring()
+	}
+}
+
+// begin gives a new session its identity: that of the user default if that user needs no password, and otherwise none.
+func (a *access) begin(c *Conn) {
+	if a.accepts(anonymous) {
+		a.logIn(c, anonymous, a.prove(&c.recency, true) == proven)
+	} else {
+		a.logOut(c)
+	}
+}
+
+func (a *access) logOut(c *Conn) {
+	c.identity = identity{credentials: anonymous}
+	c.bind(a.permitOf("default"))
+}
+
+// authenticate logs a session in by a password, or returns the error for the client. The caller has waited for the
+// proof that the users are current, if the node can get one.
+func (a *access) authenticate(c *Conn, cr credentials) engine.Error {
+	isCurrent, isAccepted := a.prove(&c.recency, true) == proven, a.accepts(cr)
+	switch {
+	case a.gate.Has(flow.Loading) && (!isAccepted || a.engine().User(cr.user) == nil && a.users.Named(cr.user).NoPass):
+		return errLoading // The configuration does not know the user, or accepts any text as its password.
+	case isAccepted:
+		a.logIn(c, cr, isCurrent)
+		return ""
+	}
+	if a.noteDenial(c, "auth", "toplevel", "AUTH", string(clip([]byte(cr.user)))); isCurrent {
+		return errWrongPass
+	}
+	return errUnprovenPassword
+}
+
+// errUnprovenPassword replaces errWrongPass at a node that may have missed the password. Clients treat WRONGPASS as
+// final, and would stop retrying with a password that the cluster accepts.
+const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the login against the cluster now. " +
+	"By the last users that it knows: " + errWrongPass
+
+// confirm judges a session that is not confirmed. REQUIRES: the users are at least as recent as the session's login.
+func (a *access) confirm(c *Conn) {
+	switch cr := c.credentials; {
+	case c.standing == stranger && a.lim.protected && !isLoopback(c.sock):
+		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
+	case a.accepts(cr):
+		a.logIn(c, cr, true)
+	case cr == anonymous:
+		a.logOut(c)
+	default:
+		a.logOut(c)
+		c.expel()
+	}
+}
+
+// confirmAll confirms or closes the unconfirmed sessions whose reads are ready, the oldest first.
+func (a *access) confirmAll() {
+	a.forgetSettled()
+	ids := make([]uint64, 0, len(a.unconfirmed))
+	for id, c := range a.unconfirmed {
+		if c.sinceLogin.ticket <= max(a.reads.readyTicket, a.reads.failedTicket) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range ids {
+		switch c := a.unconfirmed[id]; a.prove(&c.sinceLogin, true) {
+		case proven:
+			a.confirm(c)
+			delete(a.unconfirmed, id)
+		case unproven:
+			c.sinceLogin.received() // The next turn asks again.
+		}
+	}
+}
+
+// forgetSettled drops the sessions that have ended, or that a request of their own has confirmed.
+func (a *access) forgetSettled() {
+	for id, c := range a.unconfirmed {
+		if c.standing != unconfirmed || c.life.Is(flow.Closed) {
+			delete(a.unconfirmed, id)
+		}
+	}
+}
