@@ -45,6 +45,12 @@ func (x *interrupts) raise(e flow.Event) {
 	x.clients.each(func(c *Conn) { c.interrupt(e) })
 }
 
+// noteEOF is called when the client has closed its side of the connection. The time until flow.Silence begins now.
+func (x *interrupts) noteEOF(c *Conn) {
+	c.active = x.now.Mono
+	c.interrupt(flow.EOF)
+}
+
 func (x *interrupts) turn(now time.Duration) turn.Wake {
 	wake := turn.Never
 	for _, c := range x.ending {
@@ -195,7 +201,9 @@ func (call *forwardedCall) interrupt(ending flow.Ending, e flow.Event) (isWoken 
 		if call.at != nil {
 			call.at.lost()
 		}
-		call.until = c.srv.now.Mono
+		if call.until = c.srv.now.Mono; call.isDropped { // The requests behind a dropped call never run.
+			c.life.Advance(flow.Closing)
+		}
 	case flow.Cancel:
 		// Only the end of the session stops the read. That would also leave the outcome of a later write unknown.
 		isWrite := func(other *forwardedCall) bool { return other.wait() != flow.RemoteRead }

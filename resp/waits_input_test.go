@@ -190,3 +190,38 @@ func TestHeapStaysFlatWhileTheQueueIsNeverEmpty(t *testing.T) {
 	}
 	runtime.KeepAlive(c)
 }
+
+// The time until Silence begins when the input ends, however long the request has waited before.
+func TestLateEndOfInputLeavesTheWholeTime(t *testing.T) {
+	for _, wait := range []flow.Wait{flow.Pause, flow.Acks, flow.RemoteRead, flow.RemoteAcks} {
+		t.Run(wait.String(), func(t *testing.T) {
+			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[wait]
+			c.begin(w, wait)
+			w.pass(silenceMax + time.Second)
+			w.sock.eof = true
+			w.pass(silenceMax / 2)
+			c.end(w)
+			if got := w.replies(); !slices.Equal(got, []string{c.reply}) {
+				t.Errorf("the replies are %q, want %q", got, c.reply)
+			}
+		})
+	}
+}
+
+// The client has left, so the requests behind its call must not run, even if the other shard never confirms the end.
+func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
+	for _, isStalled := range []bool{false, true} {
+		t.Run(fmt.Sprint(isStalled), func(t *testing.T) {
+			w, c := newWaitWorld(newShardPair(t), pathLocal), waitCases[flow.RemoteElement]
+			c.begin(w, flow.RemoteElement)
+			w.send("SET n 1")
+			w.pass(silenceMax + time.Second)
+			w.sock.eof, w.stallsFar = true, isStalled
+			w.pass(silenceMax + time.Second)
+			c.end(w)
+			if w.exists(w.far, "n") || !w.sock.closed {
+				t.Errorf("the replies are %q, and the connection is closed: %v", w.replies(), w.sock.closed)
+			}
+		})
+	}
+}
