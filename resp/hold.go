@@ -6,6 +6,7 @@ import "github.com/laurocaetano/foxtail/resp/internal/flow"
 // has at most one, and it is the newest request of the queue.
 type heldRequest struct {
 	args  [][]byte
+	size  int // the memory of args
 	place flow.Place
 	then  func() // takes the place of args for an HTTP request, which its front still has
 }
@@ -17,9 +18,9 @@ func (c *Conn) hold(why flow.Wait, cmd *command, args [][]byte) {
 		args = append(c.once[:3:3], args...)
 	}
 	if args != nil {
-		c.held.args = keepArgs(&c.in, args)
+		c.held.args, c.held.size = keepArgs(&c.in, args), argsMemory(args)
 	}
-	c.queue.Hold(c.push(why, cmd, true), argsMemory(args))
+	c.push(why, cmd, true)
 	c.srv.gate.Hold(c, &c.held.place, why)
 	c.unparsed = true
 }
@@ -32,7 +33,7 @@ func (c *Conn) wake() {
 
 // release takes the held request out of the queue and out of the gate's list, and returns its arguments.
 func (c *Conn) release() (args [][]byte) {
-	args, c.held.args, c.held.then = c.held.args, nil, nil
+	args, c.held.args, c.held.size, c.held.then = c.held.args, nil, 0, nil
 	c.held.place.Leave()
 	c.queue.Withdraw()
 	c.queueFlush()

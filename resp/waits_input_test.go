@@ -225,3 +225,54 @@ func TestRequestsBehindAnAbandonedCallAtAnotherShardNeverRun(t *testing.T) {
 		})
 	}
 }
+
+// A large write that is paused keeps its memory, so the next one must not be received meanwhile.
+func TestPausedUploadKeepsItsTurn(t *testing.T) {
+	const size = 17 << 20 // Two exceed the free memory.
+	h := newHarness(t, "--maxmemory", "1mb")
+	admin, first, second := h.dial(), h.dial(), h.dial()
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+	for _, c := range []*testConn{first, second} {
+		c.send("SET", "k", strings.Repeat("x", size))
+		h.rest(c)
+	}
+	if !first.queue.Has(flow.Pause) || second.in.BufferSize() >= size {
+		t.Errorf("the second client has an input of %d bytes", second.in.BufferSize())
+	}
+	admin.expect("+OK\r\n", "CLIENT", "UNPAUSE")
+	if runTurns(h, first, second); second.queue.Has(flow.Upload) {
+		t.Error("the second client still waits after the pause")
+	}
+}
+
+// Input that was read ahead takes the same memory as uploads do.
+func TestUploadsLeaveRoomForInputThatWasReadAhead(t *testing.T) {
+	const size = 12 << 20 // Two fit into the free memory, but not beside the input of the blocked client.
+	h := newHarness(t, "--maxmemory", "1mb")
+	blocked, first, second := h.dial(), h.dial(), h.dial()
+	blocked.block("BLPOP", "jobs", "0")
+	blocked.sock.in = []byte(strings.Repeat("PING\r\n", size/6))
+	runTurns(h, blocked)
+	if h.rest(blocked); blocked.in.Buffered() < size {
+		t.Fatalf("only %d bytes were read ahead", blocked.in.Buffered())
+	}
+	for _, c := range []*testConn{first, second} {
+		c.send("ECHO", strings.Repeat("x", size))
+		c.sock.in = c.sock.in[:1<<20]
+		runTurns(h, c)
+	}
+	if first.in.BufferSize() < size || second.in.BufferSize() >= size {
+		t.Errorf("the uploads have %d and %d bytes", first.in.BufferSize(), second.in.BufferSize())
+	}
+}
+
+// A large argument of a held request stays in the input, and must count only once against maxmemory-clients.
+func TestHeldArgumentCountsOnce(t *testing.T) {
+	h := newHarness(t, "--maxmemory-clients", "6mb")
+	admin, c := h.dial(), h.dial()
+	admin.expect("+OK\r\n", "CLIENT", "PAUSE", "100000", "WRITE")
+	c.send("SET", "k", strings.Repeat("x", 4<<20))
+	if h.rest(c); c.sock.closed || c.memory() < 4<<20 {
+		t.Errorf("the client counts with %d bytes, and is closed: %v", c.memory(), c.sock.closed)
+	}
+}
