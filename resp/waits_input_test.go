@@ -276,3 +276,20 @@ func TestHeldArgumentCountsOnce(t *testing.T) {
 		t.Errorf("the client counts with %d bytes, and is closed: %v", c.memory(), c.sock.closed)
 	}
 }
+
+// A short pause must not cost a half-closed HTTP client the requests that it has pipelined behind the paused one.
+func TestHalfClosedHTTPPipelineSurvivesAShortPause(t *testing.T) {
+	const requests = 50
+	w, c := newWaitWorld(newShardPair(t), pathHTTP), waitCases[flow.Pause]
+	c.begin(w, flow.Pause)
+	for range requests - 1 {
+		w.send("INCR n")
+	}
+	w.sock.eof = true
+	w.pass(silenceMax / 2)
+	c.end(w)
+	w.pass(time.Second)
+	if got := strings.Count(w.sock.out.String(), "200 OK"); got != requests || !w.sock.closed {
+		t.Errorf("%d responses, want %d; the connection is closed: %v", got, requests, w.sock.closed)
+	}
+}

@@ -84,7 +84,12 @@ func (f *Front) Readable() {
 	if session, waits := f.session.(waitingSession); waits && n > 0 {
 		session.Received()
 	}
-	f.eof = f.eof || errors.Is(err, io.EOF)
+	if !f.eof && errors.Is(err, io.EOF) {
+		f.eof = true
+		if session, ok := f.session.(eofListener); ok {
+			session.NoteEOF()
+		}
+	}
 	switch {
 	case err != nil && (!f.eof || f.phase == phaseEnd):
 		f.Closed()
@@ -180,11 +185,8 @@ func (f *Front) hasMoreForSession() bool {
 	return f.phase == phaseRun && f.asked.reads && (f.x.commands.len() > f.x.gate || f.isLast())
 }
 
-// isLast reports whether the session is told that the input has ended: it has all that the client will ever send, or it
-// is blocked, and must not wait for a client that has left.
-func (f *Front) isLast() bool {
-	return f.eof && (len(f.in) == 0 && f.x.commands.len() == 0 || f.x.commands.len() <= f.x.gate && f.isBlocked())
-}
+// isLast reports whether the session has all that the client will ever send.
+func (f *Front) isLast() bool { return f.eof && len(f.in) == 0 && f.x.commands.len() == 0 }
 
 func (f *Front) isBlocked() bool {
 	return f.phase == phaseRun && f.session != nil && f.session.IsBlocked()
