@@ -94,6 +94,8 @@ const (
 //     admitted again.
 //   - A request that is Logged stays in the queue at Close, because its batch still refers to the connection. A
 //     forwarded request ends with the connection's sessions at other shards, which then have the event EOF.
+//   - Another shard may hold a request for long, for example during a pause, so a shutdown does not wait for it for
+//     ever.
 //   - SHUTDOWN has no reply, so Drop is its ordinary end.
 var endings = [Waits][Events]Ending{
 	//              EOF Sil Full Clo Shut Late Out Late Busy Rel Righ Unb Err
@@ -112,8 +114,8 @@ var endings = [Waits][Events]Ending{
 	Stop:          {dr, dr, __, dr, dr, dr, __, __, __, __, __, __, __},
 	LongRead:      {__, cn, __, cn, __, __, __, cn, __, __, __, __, __},
 	Operation:     {__, __, __, __, __, __, __, __, __, __, __, __, __},
-	RemoteRead:    {__, cn, __, __, __, __, __, gu, __, __, __, __, __},
-	RemoteWrite:   {__, __, __, __, __, __, __, gu, __, __, __, __, __},
+	RemoteRead:    {__, cn, __, __, __, gu, __, gu, __, __, __, __, __},
+	RemoteWrite:   {__, __, __, __, __, gu, __, gu, __, __, __, __, __},
 	RemoteElement: {dr, gu, dr, __, ex, gu, __, gu, __, __, __, wk, wk},
 	RemoteAcks:    {__, dr, __, __, ex, gu, __, gu, __, __, __, wk, wk},
 	Replies:       {__, __, __, dr, __, __, __, __, __, __, __, __, __},
