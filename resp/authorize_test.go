@@ -207,7 +207,8 @@ func (n *lateNode) lastReply() (code string) {
 			break
 		}
 	}
-	if isRefusal := code != "ok" || text == "+OK\r\n"; n.sock.closed && isRefusal {
+	if hasNoResult := code != "ok" || text == "+OK\r\n" || strings.HasSuffix(text, "+QUEUED\r\n"); n.sock.closed &&
+		hasNoResult {
 		return "closed"
 	}
 	return code

@@ -40,6 +40,7 @@ type waitingSession interface {
 	// MayBegin reports whether Begin may be called now. Otherwise the session calls wake later.
 	MayBegin(wake func()) bool
 }
+
 // eofListener is a Session that must not wait for a client that has left. The Front reports the end of the input as
 // soon as it arrives, whereas Read returns io.EOF only after the last request.
 type eofListener interface{ NoteEOF() }

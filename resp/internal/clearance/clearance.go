@@ -38,14 +38,14 @@ var groups = []struct {
 	{Rule{true, Anybody}, `ping echo time lolwut select quit reset command multi exec discard unwatch unsubscribe
 		punsubscribe sunsubscribe readonly readwrite asking replconf client|id client|getname client|setname
 		client|setinfo client|no-evict client|no-touch client|capa client|reply client|caching client|getredir
-		client|trackinginfo client|maint_notifications foxtail|who sentinel`},
-	// These commands only prepare or follow a command of the engine, whose verdict is renewed. Published messages bypass
-	// the log on purpose, so a read before each would take away their speed.
-	{Rule{true, Nobody}, `watch wait waitaof himport publish spublish`},
+		client|trackinginfo client|maint_notifications acl|whoami foxtail|who sentinel`},
+	// These commands only prepare or follow a command of the engine, whose verdict is renewed. Pub/sub bypasses
+	// the log on purpose, so a read before each message or count would take away its speed.
+	{Rule{true, Nobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
 	// An operator needs these commands to diagnose and repair a node without a quorum, or to end a long script. Nodes
 	// need FOXTAIL FOUND to bootstrap a cluster, and cluster clients need the topology to find another node.
 	{Rule{false, Anybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
-		config|get config|set config|resetstat acl|whoami raft|status raft|info raft|leader raft|history raft|recover
+		config|get config|set config|resetstat raft|status raft|info raft|leader raft|history raft|recover
 		raft|server foxtail|version foxtail|found foxtail|nodes foxtail|shards foxtail|abandon script|kill function|kill
 		function|stats cluster`},
 	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
