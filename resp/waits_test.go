@@ -67,7 +67,7 @@ var waitCases = map[flow.Wait]waitCase{
 		}},
 	flow.Memory: {stall: fillBatch, lines: []string{"INCR n"}, reply: "1", not: []waitPath{pathBehind},
 		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
-	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0", not: []waitPath{pathHTTP},
+	flow.Users: {stall: stallReads, lines: []string{"PUBSUB NUMPAT"}, reply: "0",
 		early: merged(refusedWhenLeaving, ends{flow.Busy: "BUSY", flow.Reload: "LOADING"})},
 	flow.Upload: {stall: func(w *waitWorld) { w.memory.isHeld = true }, lines: []string{"SET n " + largeValue},
 		reply: "OK", not: []waitPath{pathForwarded, pathHTTP},
@@ -212,14 +212,19 @@ func (c waitCase) begin(w *waitWorld, wait flow.Wait) (before int) {
 	if c.isRemote {
 		w.place(0, 2)
 	}
+	if w.path == pathBehind {
+		lines = append([]string{"SELECT 3", "SET other 1", "SELECT 0"}, lines...)
+	}
+	w.send(lines...)
+	request := w.sock.in
+	if w.sock.in = nil; w.path == pathHTTP && wait != flow.Users { // The head logs in before anything stands still.
+		w.sock.in, request = request[:len(request)-1], request[len(request)-1:]
+	}
 	if w.pass(10 * time.Millisecond); c.stall != nil {
 		c.stall(w)
 	}
-	if w.path == pathBehind {
-		w.stallsFar, lines = true, append([]string{"SELECT 3", "SET other 1", "SELECT 0"}, lines...)
-		w.conn.placesSeen = w.here.srv.layout.changes
-	}
-	w.send(lines...)
+	w.stallsFar = w.stallsFar || w.path == pathBehind
+	w.sock.in, w.conn.placesSeen = request, w.here.srv.layout.changes
 	if w.pass(50 * time.Millisecond); w.conn.queue.Empty() || w.conn.queue.Back().Wait() != wait {
 		w.t.Fatalf("the request does not wait for %v, and the replies are %q", wait, w.replies())
 	}
@@ -242,7 +247,16 @@ func (c waitCase) run(w *waitWorld, wait flow.Wait, event flow.Event, by trigger
 	if wait == flow.RemoteRead && event == flow.Silence && w.path == pathBehind {
 		want, isEarly = "", false // The read shares its session with the write before it, which must not be lost.
 	}
-	if event == flow.Close && !isEarly {
+	switch {
+	case wait == flow.Users && w.path == pathHTTP && want == "MASTERDOWN":
+		want = "dropped" // The front still has the request, and responds that it was not applied.
+	case by.name == "deluser" && wait == flow.Users && w.path == pathHTTP:
+		want = "HTTP" // The session has no user yet, and the request gets the status 401.
+	case by.name == "deluser" && wait == flow.Element && w.path != pathBehind:
+		want, isEarly = "NOPERM", true // The entry that deletes the user ends the call, before the connection ends.
+	case by.name == "deluser" && wait == flow.Entry:
+		want = "dropped" // The log refuses the write, because the deletion comes first there.
+	case event == flow.Close && !isEarly:
 		want, isEarly = "dropped", true
 	}
 	want, isLater := strings.CutPrefix(cmp.Or(want, c.reply), "later ") // The reply comes when the read next pauses.

@@ -40,6 +40,7 @@ type waitWorld struct {
 func newWaitWorld(s *shardPair, path waitPath) *waitWorld {
 	w, h := &waitWorld{shardPair: s, path: path, sock: newSocket()}, s.here
 	w.admin = h.dial()
+	w.admin.recency = recency{isProven: true, hasFront: true} // Its commands must work while reads stand still.
 	w.admin.expect("+OK\r\n", "ACL", "SETUSER", "app", "on", ">p", "~*", "&*", "+@all")
 	s.apply(s.far, func(b *engine.BatchWriter) { b.LoadUsers([]string{"user app on nopass ~* &* +@all"}) })
 	switch path {
