@@ -110,6 +110,8 @@
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
 //	C23 A subscriber gets every message once, or is disconnected (pubsub.go).
 //	C24 With -priorities, the voters with the highest priority lead all groups in the end, and stay (priorities.go).
+//	C25 A request that is sent after a change of users was acknowledged is judged by the changed users. A refused write
+//	    changes nothing, and a blocked call gets no element that was pushed after its user lost the call (users.go).
 //
 // # What catches what
 //
@@ -202,6 +204,9 @@
 //	the first step revives an abandoned cluster             C13
 //	leaders hand over to an equal priority                  C24
 //	an operator's transfer outlasts a new priority          C24
+//	a batch carries no revision of the users                C25
+//	a user that is created again counts as the same user    C25
+//	a blocked call outlives its user's permission           C25
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -1,0 +1,88 @@
+// Package accounts checks a history of requests against the changes of an ACL user. The checker treats the user as
+// data: a register that one administrator writes, and that every login and request reads at some moment between its
+// start and its reply. So a request that is sent after a change was acknowledged must be judged by that change, or by a
+// later one.
+package accounts
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// Never is the time of a reply that has not come.
+const Never = time.Duration(math.MaxInt64)
+
+// Version is the state of a user after one change.
+type Version struct {
+	Sent, Acknowledged time.Duration
+
+	Exists bool
+	Born   int    // the index of the version that created the user
+	Prefix string // of the keys that the user may use
+	Denied string // the only command that the user may not run; "": there is none
+}
+
+// Session is a login. Each version has a password of its own, so the password shows which user the session is for.
+type Session struct {
+	Version int // whose password the client has presented
+	Sent    time.Duration
+}
+
+// Request is a command of a session, and how the cluster has judged that command.
+type Request struct {
+	Session       Session
+	Node          int
+	Command       string
+	Prefix        string // of its key; "": the command has no key
+	Sent, Replied time.Duration
+	Allowed       bool
+	// After is a version whose change preceded the request's effect, if that change was acknowledged; 0: none is known.
+	After int
+}
+
+// Account is the history of one user.
+type Account struct {
+	Name string
+	// Versions are in the order in which they took effect. The first is the state before the user was created.
+	// REQUIRES: only the last version may lack an acknowledgement.
+	Versions []Version
+	Requests []Request
+}
+
+// Check returns an error for the first request whose verdict no version explains.
+func (a *Account) Check() error {
+	for _, r := range a.Requests {
+		first, last := a.current(r.Sent, r.Replied)
+		if a.Versions[r.After].Acknowledged != Never {
+			first = max(first, r.After)
+		}
+		agrees := func(v Version) bool { return a.allows(v, r) == r.Allowed }
+		if !slices.ContainsFunc(a.Versions[first:last+1], agrees) {
+			return fmt.Errorf("%s is judged by outdated users: %+v, but the user had the versions %d to %d, from %+v",
+				a.Name, r, first, last, a.Versions[first])
+		}
+	}
+	return nil
+}
+
+// current returns the range of the versions that may have been current at some moment of a period.
+func (a *Account) current(from, until time.Duration) (first, last int) {
+	for i, v := range a.Versions {
+		if v.Acknowledged < from {
+			first = i
+		}
+		if v.Sent <= until {
+			last = i
+		}
+	}
+	return first, last
+}
+
+// allows reports whether a version allows a request. A session survives a change of the password, but does not survive
+// the deletion of its user.
+func (a *Account) allows(v Version, r Request) bool {
+	return v.Exists && v.Born == a.Versions[r.Session.Version].Born && v.Denied != r.Command &&
+		(r.Prefix == "" || r.Prefix == v.Prefix)
+}

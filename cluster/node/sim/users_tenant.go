@@ -1,0 +1,130 @@
+package sim
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/sim/internal/accounts"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// tenant is a client that logs in as the user that the administrator changes, with a recent password, and then uses
+// keys that the user has had recently. It has one request under way at a time.
+type tenant struct {
+	asyncClient
+	x       *administrator
+	account *account // nil: the connection has not sent AUTH
+	request accounts.Request
+	push    *push // of the request; nil: the request is no push
+	replies int   // that are still to come
+}
+
+func (c *tenant) next() {
+	switch {
+	case c.x.stopped:
+	case len(c.x.accounts) == 0:
+		c.dropped()
+	case c.sock == nil:
+		c.connect(c.next)
+	case c.account == nil:
+		c.logIn()
+	case c.rand.IntN(30) == 0 || c.account != c.x.accounts[len(c.x.accounts)-1] && c.rand.IntN(3) == 0:
+		c.dropped()
+	default:
+		c.ask()
+	}
+}
+
+// hurry ends the pause of a tenant that is logged in.
+func (c *tenant) hurry() {
+	if c.account != nil && c.replies == 0 {
+		c.then(0, c.next)
+	}
+}
+
+// recent returns one of the last versions of the tenant's user.
+func (c *tenant) recent() int { return max(len(c.account.Versions)-pick(c.rand, 1, 1, 1, 2, 2, 3), 1) }
+
+func (c *tenant) logIn() {
+	c.account = c.x.accounts[len(c.x.accounts)-1]
+	c.request.Session = accounts.Session{Version: c.recent(), Sent: c.w.now}
+	c.begin("AUTH", "", []string{"AUTH", c.account.Name, password(c.request.Session.Version)})
+}
+
+func (c *tenant) ask() {
+	prefix := c.account.Versions[c.recent()].Prefix
+	switch c.rand.IntN(8) {
+	case 0, 1:
+		c.begin("BLPOP", prefix, []string{"BLPOP", prefix + "jobs", "0.3"})
+	case 2:
+		c.begin("ACL", "", []string{"ACL", "DELUSER", "nobody"})
+	default:
+		c.write(prefix)
+	}
+}
+
+// write sends a push: alone, in a transaction, or in a script.
+func (c *tenant) write(prefix string) {
+	key, element := prefix+"list", fmt.Sprint("element", len(c.account.pushes))
+	commands := [][]string{{"RPUSH", key, element}}
+	switch c.rand.IntN(4) {
+	case 0:
+		commands = [][]string{{"MULTI"}, commands[0], {"EXEC"}}
+	case 1:
+		commands[0] = []string{"EVAL", "return redis.call('RPUSH', KEYS[1], ARGV[1])", "1", key, element}
+	}
+	a, p := c.account, &push{Request: c.newRequest("RPUSH", prefix), element: element}
+	a.pushes = append(a.pushes, p)
+	c.begin("RPUSH", prefix, commands...)
+	c.push = p
+}
+
+func (c *tenant) newRequest(command, prefix string) accounts.Request {
+	return accounts.Request{Session: c.request.Session, Node: c.p.i, Command: command, Prefix: prefix, Sent: c.w.now,
+		Replied: accounts.Never, Allowed: true}
+}
+
+func (c *tenant) begin(command, prefix string, commands ...[]string) {
+	c.request, c.push, c.replies = c.newRequest(command, prefix), nil, len(commands)
+	c.then(giveUpAfter, c.dropped)
+	c.send(commands...)
+}
+
+// received implements talking.
+func (c *tenant) received(v respclient.Value) {
+	c.replies--
+	r := c.request
+	r.Replied = c.w.now
+	r.Allowed = !v.IsError() || !strings.Contains(v.Str, "NOPERM") && !strings.Contains(v.Str, "ACL failure")
+	switch {
+	case v.IsError() && r.Allowed: // the error says nothing about permissions
+		c.dropped()
+		return
+	case !r.Allowed && c.push != nil:
+		c.push.isRefused = true
+	case c.replies > 0:
+		return
+	case r.Command == "BLPOP" && len(v.Elems) == 2: // the job names the change that came before it
+		var err error
+		if r.After, err = strconv.Atoi(v.Elems[1].Str); err != nil {
+			c.w.failf("node %d replies to BLPOP with %q, which nobody has pushed", c.p.i, v.Elems[1].Str)
+		}
+	}
+	if r.Command != "AUTH" && r.Allowed {
+		c.account.Requests = append(c.account.Requests, r)
+	}
+	if c.replies > 0 {
+		c.dropped()
+		return
+	}
+	c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+}
+
+// dropped implements talking.
+func (c *tenant) dropped() {
+	c.hangUp()
+	c.account, c.replies = nil, 0
+	c.then(between(c.rand, time.Millisecond, 100*time.Millisecond), c.next)
+}
