@@ -8,12 +8,6 @@ import (
 // Every operation that a client causes carries the permit that admitted the operation, so that the engine can check the
 // operation again if the users have changed in the meantime (engine/internal/core/gate.go).
 
-// beginOperation adds what the engine must know before any command or transaction of a client.
-func (b *Batch) beginOperation(p *engine.Permit) {
-	b.enc.Admit(p)
-	b.limitMemory()
-}
-
 // beginRequest states that the next operation stands for a session command of a client.
 func (b *Batch) beginRequest(p *engine.Permit, cmd *command) {
 	b.enc.Admit(p)

@@ -69,7 +69,8 @@ func encodeInBlob(c *Conn, cmd *command, db int, args [][]byte, size int) *Batch
 	}
 	argsAt := 0
 	b := c.srv.writes.batchAround(blob, size, func(b *Batch) {
-		b.beginOperation(c.permit)
+		b.enc.Admit(c.permit)
+		b.limitMemory()
 		argsAt = b.enc.Size()
 		b.enc.Command(db, c.encodeAttributes(b, cmd, args))
 		if !b.large && c.srv.engine().ConcernsLock(cmd.row, args) {

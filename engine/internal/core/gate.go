@@ -58,7 +58,7 @@ func (g *Gate) Permit(id Identity) *Permit {
 	if g.permits == nil {
 		g.permits = map[string]*Permit{}
 	}
-	g.permits[id.User] = p
+	p.note, g.permits[id.User] = p.appendNote(nil), p
 	return p
 }
 
@@ -71,7 +71,7 @@ func (g *Gate) OnRefusal(f func(r Refusal, blockedID uint64, inExec bool)) { g.o
 // admission, and when an operation has changed the users.
 func (g *Gate) renew() {
 	g.renewed = nil
-	if a := &g.admitted; len(a.user) > 0 && a.revision != g.users.changed {
+	if a := &g.admitted; a.holds && a.revision != g.users.changed {
 		g.renewed = g.Permit(Identity{string(a.user), a.born})
 	}
 }
@@ -90,10 +90,16 @@ func (g *Gate) check(db int, args [][]byte) Refusal {
 	return g.renewed.checkAt(g.entry.level, db, cmd, args)
 }
 
-// refusesCommand reports whether the renewed permit refuses a command, and has then replied.
-// REQUIRES: g.renewed != nil.
-func (g *Gate) refusesCommand(db int, args [][]byte, reply Reply) bool {
-	return g.refuse(g.check(db, args), reply, false)
+// refusesCommand reports whether the renewed permit refuses the command whose kind r has just read. If so, it has
+// skipped the command and replied. REQUIRES: g.renewed != nil.
+func (g *Gate) refusesCommand(r *batchReader, sink Sink, op int) bool {
+	ahead := *r
+	refusal := g.check(ahead.command(nil))
+	if ahead.err != nil || refusal.Err == "" {
+		return false
+	}
+	*r = ahead
+	return g.refuse(refusal, sink.Reply(op), false)
 }
 
 // execRequest is EXEC as far as permissions are concerned.

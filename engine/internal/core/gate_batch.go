@@ -1,6 +1,9 @@
 package core
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // A batch says by which permit its operations were admitted. A node cannot know at which level its batch will be
 // applied, because the node may be behind, and the level may rise while the batch is on its way. So the notes are
@@ -20,14 +23,17 @@ const (
 	noteArgumentMax = 256
 )
 
-// admission is the permit that a batch names.
+// admission is the permit that a batch has named last. Most batches name the same permit as the batch before, so the
+// decoded note is kept from one entry to the next.
 type admission struct {
-	user           []byte // points into the entry; empty: the node itself
+	note           []byte // a copy, from its length to its end
+	user           []byte // points into note; empty: the node itself
 	born, revision uint64
+	holds          bool // the batch that is being applied has named this permit, and the permit is a user's
 }
 
 // Admit states that p has admitted the commands and transactions that are added from now on. A batch begins with the
-// nil Permit. Call Admit before AsUser. Admit adds nothing if p equals the previous permit.
+// nil Permit. Call Admit before AsUser. Admit adds nothing if p is the previous permit.
 func (b *BatchWriter) Admit(p *Permit) {
 	if p != b.permit {
 		b.changePermit(p)
@@ -35,14 +41,27 @@ func (b *BatchWriter) Admit(p *Permit) {
 }
 
 func (b *BatchWriter) changePermit(p *Permit) {
-	before := b.permit
-	if b.permit = p; p == nil {
-		p = &Permit{}
-	} else if before != nil && p.Revision == before.Revision && p.Identity == before.Identity {
-		return
+	if len(b.data) == 0 {
+		b.data = append(b.data, Level)
 	}
-	var room [2 + 2*binary.MaxVarintLen64]byte
-	b.note(binary.AppendUvarint(binary.AppendUvarint(append(room[:0], 0, noteAdmitted), p.Revision), p.Born), p.User)
+	if b.permit = p; p != nil && p.note != nil {
+		b.data = append(b.data, p.note...)
+	} else {
+		b.data = p.appendNote(b.data)
+	}
+}
+
+func (p *Permit) appendNote(dst []byte) []byte {
+	if p == nil {
+		p = &Permit{}
+	}
+	head := binary.AppendUvarint(binary.AppendUvarint([]byte{0, noteAdmitted}, p.Revision), p.Born)
+	return appendNote(dst, head, p.User)
+}
+
+func appendNote(dst, head []byte, rest string) []byte {
+	dst = binary.AppendUvarint(append(dst, opAs), uint64(len(head)+len(rest)))
+	return append(append(append(dst, head...), rest...), opAs, 0)
 }
 
 // Request states that the next operation stands for a command that sessions run, such as ACL SETUSER, or is a
@@ -58,26 +77,36 @@ func (b *BatchWriter) Request(cmd *Command, args [][]byte) {
 	}
 	const categories = ^(CatBloom - 1) & (1<<SessionFlags - 1)
 	head := binary.AppendUvarint([]byte{0, noteRequest}, uint64(cmd.Categories()&categories))
-	b.note(appendText(head, cmd.Name), argument)
+	b.data = appendNote(b.data, appendText(head, cmd.Name), argument)
 }
 
-func (b *BatchWriter) note(head []byte, rest string) {
-	b.begin(opAs)
-	b.ops-- // an attribute is no operation of its own
-	b.uint(uint64(len(head) + len(rest)))
-	b.data = append(append(append(b.data, head...), rest...), opAs, 0)
+// repeatsNote reports whether the opAs whose kind r has just read is the last note again, and has then skipped the
+// note. Decoding the note for each batch would cost 1 % of the instructions of pipelined writes.
+func (g *Gate) repeatsNote(r *batchReader) bool {
+	a := &g.admitted
+	if len(a.user) == 0 || a.revision != g.users.changed || !bytes.HasPrefix(r.data[r.pos:], a.note) {
+		return false
+	}
+	r.pos += len(a.note)
+	a.holds, g.renewed = true, nil
+	return true
 }
 
-// readNote reads a note of a batch, without its leading zero byte.
-func (g *Gate) readNote(batch *batchReader, note []byte) {
+// readNote reads the note that began at from, and that batch has just read up to the second opAs.
+func (g *Gate) readNote(batch *batchReader, from int) {
 	if g.entry.level < gateLevel {
 		return
 	}
-	r := batchReader{data: note}
+	r := batchReader{data: batch.data[from:batch.pos]}
+	r.uint() // the length
+	r.uint() // the zero byte
 	switch r.uint() {
 	case noteAdmitted:
-		g.admitted.revision, g.admitted.born = r.uint(), r.uint()
-		g.admitted.user = note[r.pos:]
+		a := &g.admitted
+		a.revision, a.born = r.uint(), r.uint()
+		a.note = append(append(a.note[:0], r.data...), opAs, 0)
+		a.user = a.note[r.pos:len(r.data)]
+		a.holds = len(a.user) > 0
 		g.renew()
 	case noteRequest:
 		categories, name := Flags(r.uint()), r.bytes()
@@ -87,7 +116,7 @@ func (g *Gate) readNote(batch *batchReader, note []byte) {
 				categories |= Fast
 			}
 			row := sessionRow(string(name), -1, categories)
-			g.refused = p.checkAt(g.entry.level, AnyDB, row, [][]byte{name, note[r.pos:]})
+			g.refused = p.checkAt(g.entry.level, AnyDB, row, [][]byte{name, r.data[r.pos:]})
 		}
 	default:
 		r.fail("kind")
@@ -97,5 +126,5 @@ func (g *Gate) readNote(batch *batchReader, note []byte) {
 	}
 }
 
-// endEntry forgets the admission, which points into the entry.
-func (g *Gate) endEntry() { g.admitted.user, g.renewed = nil, nil }
+// endEntry ends the admission of a batch.
+func (g *Gate) endEntry() { g.admitted.holds, g.renewed = false, nil }

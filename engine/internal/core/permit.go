@@ -25,7 +25,9 @@ type Permit struct {
 	// Deleted reports that the user does not exist any more. Check then allows only commands that need no login.
 	Deleted bool
 
-	user *ACLUser // from which the Gate has made the permit
+	// These are set if the Gate has made the permit.
+	user *ACLUser
+	note []byte // that names the permit in a batch
 }
 
 // noRevision is the Revision of a permit that is never current.
@@ -48,7 +50,7 @@ func (p *Permit) Outdated() *Permit {
 		return nil
 	}
 	old := *p
-	old.Revision = noRevision
+	old.Revision, old.note = noRevision, nil
 	return &old
 }
 

@@ -89,9 +89,9 @@ func (p *prefetched) load(db int, keys [][]byte) bool {
 }
 
 // decode decodes the next commands of an entry and loads their keys into the CPU cache. It ends
-// at an operation of another kind, and after PrefetchMax commands. If a command can't be decoded,
+// at an operation of another kind, and after so many commands. If a command can't be decoded,
 // those before it still run. REQUIRES: r has read the kind of the first.
-func (p *prefetched) decode(r *batchReader) {
+func (p *prefetched) decode(r *batchReader, most int) {
 	for {
 		from := len(p.args)
 		db, args := r.command(p.args)
@@ -100,7 +100,7 @@ func (p *prefetched) decode(r *batchReader) {
 		}
 		p.args = args
 		p.commands = append(p.commands, prefetchedCommand{db, from, len(args)})
-		if len(p.commands) == PrefetchMax || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
+		if len(p.commands) == most || len(p.args) >= argsKeptMax || !r.more() || r.data[r.pos] != opCommand {
 			break
 		}
 		r.pos++
