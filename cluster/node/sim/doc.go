@@ -110,8 +110,9 @@
 //	    status advises restores service, and creates no second cluster (package audit, A1 to A4).
 //	C23 A subscriber gets every message once, or is disconnected (pubsub.go).
 //	C24 With -priorities, the voters with the highest priority lead all groups in the end, and stay (priorities.go).
-//	C25 A request that is sent after a change of users was acknowledged is judged by the changed users. A refused write
-//	    changes nothing, and a blocked call gets no element that was pushed after its user lost the call (users.go).
+//	C25 A login or request that is sent after a change of users was acknowledged is judged by the changed users. A
+//	    refused write changes nothing, and a blocked call gets no element that was pushed after its user lost the
+//	    permission (users.go).
 //
 // # What catches what
 //
@@ -207,6 +208,9 @@
 //	a batch carries no revision of the users                C25
 //	a user that is created again counts as the same user    C25
 //	a blocked call outlives its user's permission           C25
+//	a login takes no read ticket                            C25
+//	an unconfirmed session is not checked again             C25
+//	a read is not checked again when its ticket is ready    C25
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

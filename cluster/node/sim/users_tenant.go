@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/sim/internal/accounts"
+	"github.com/laurocaetano/foxtail/engine"
 	respclient "github.com/laurocaetano/foxtail/resp/client"
 )
 
@@ -30,36 +31,54 @@ func (c *tenant) next() {
 		c.connect(c.next)
 	case c.account == nil:
 		c.logIn()
-	case c.rand.IntN(30) == 0 || c.account != c.x.accounts[len(c.x.accounts)-1] && c.rand.IntN(3) == 0:
+	case c.rand.IntN(15) == 0 || c.account != c.x.accounts[len(c.x.accounts)-1] && c.rand.IntN(3) == 0:
 		c.dropped()
 	default:
 		c.ask()
 	}
 }
 
-// hurry ends the pause of a tenant that is logged in.
+// hurry ends the pause of a tenant that is logged in. Some tenants then log in again on the same connection.
 func (c *tenant) hurry() {
 	if c.account != nil && c.replies == 0 {
+		if c.rand.IntN(3) == 0 {
+			c.account = nil
+		}
 		c.then(0, c.next)
 	}
 }
 
-// recent returns one of the last versions of the tenant's user.
-func (c *tenant) recent() int { return max(len(c.account.Versions)-pick(c.rand, 1, 1, 1, 2, 2, 3), 1) }
+// recent returns a version of the tenant's user. Half of the time that is the version that the tenant's node has
+// applied, because a lagging node would wrongly accept that one. Otherwise it is one of the last versions.
+func (c *tenant) recent() int {
+	if c.p.core != nil && c.rand.IntN(2) == 0 {
+		u := c.p.core.State().User(c.account.Name)
+		for v := len(c.account.Versions) - 1; u != nil && v > 0; v-- {
+			if u.Passwords[0] == engine.HashPassword([]byte(password(v))) {
+				return v
+			}
+		}
+	}
+	return max(len(c.account.Versions)-pick(c.rand, 1, 1, 2, 3), 1)
+}
 
 func (c *tenant) logIn() {
 	c.account = c.x.accounts[len(c.x.accounts)-1]
 	c.request.Session = accounts.Session{Version: c.recent(), Sent: c.w.now}
-	c.begin("AUTH", "", []string{"AUTH", c.account.Name, password(c.request.Session.Version)})
+	c.begin(accounts.Login, "", []string{"AUTH", c.account.Name, password(c.request.Session.Version)})
 }
 
 func (c *tenant) ask() {
 	prefix := c.account.Versions[c.recent()].Prefix
-	switch c.rand.IntN(8) {
+	switch c.rand.IntN(11) {
 	case 0, 1:
 		c.begin("BLPOP", prefix, []string{"BLPOP", prefix + "jobs", "0.3"})
 	case 2:
 		c.begin("ACL", "", []string{"ACL", "DELUSER", "nobody"})
+	case 3, 4, 5:
+		c.begin("LLEN", prefix, []string{"LLEN", prefix + "list"})
+	case 6:
+		c.begin("LLEN", prefix, []string{"MULTI"}, []string{"LLEN", prefix + "list"}, []string{"EXEC"})
 	default:
 		c.write(prefix)
 	}
@@ -97,13 +116,19 @@ func (c *tenant) received(v respclient.Value) {
 	c.replies--
 	r := c.request
 	r.Replied = c.w.now
-	r.Allowed = !v.IsError() || !strings.Contains(v.Str, "NOPERM") && !strings.Contains(v.Str, "ACL failure")
+	r.Allowed = !isDenial(v)
 	switch {
 	case v.IsError() && r.Allowed: // the error says nothing about permissions
-		c.dropped()
+		if c.replies > 0 || r.Command == accounts.Login || c.rand.IntN(20) == 0 {
+			c.dropped()
+		} else { // an unconfirmed session stays, as in a pool, until its node serves again
+			c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+		}
 		return
-	case !r.Allowed && c.push != nil:
-		c.push.isRefused = true
+	case !r.Allowed:
+		if c.push != nil {
+			c.push.isRefused = true
+		}
 	case c.replies > 0:
 		return
 	case r.Command == "BLPOP" && len(v.Elems) == 2: // the job names the change that came before it
@@ -112,14 +137,20 @@ func (c *tenant) received(v respclient.Value) {
 			c.w.failf("node %d replies to BLPOP with %q, which nobody has pushed", c.p.i, v.Elems[1].Str)
 		}
 	}
-	if r.Command != "AUTH" && r.Allowed {
+	if r.Command != accounts.Login || !r.Allowed {
 		c.account.Requests = append(c.account.Requests, r)
 	}
-	if c.replies > 0 {
+	if c.replies > 0 || r.Command == accounts.Login && !r.Allowed {
 		c.dropped()
 		return
 	}
 	c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+}
+
+// isDenial reports whether a reply is a final verdict against a login or a request.
+func isDenial(v respclient.Value) bool {
+	return v.IsError() && (strings.HasPrefix(v.Str, "WRONGPASS") || strings.Contains(v.Str, "NOPERM") ||
+		strings.Contains(v.Str, "ACL failure"))
 }
 
 // dropped implements talking.

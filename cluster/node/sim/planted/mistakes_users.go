@@ -11,4 +11,14 @@ var inUsers = []Mistake{
 	{"blocked-call-outlives-its-user", false, "judged by outdated users.*BLPOP", []change{
 		{core, "Gate.usersChanged", `call.User == ""`, `true`},
 	}},
+	{"login-without-a-ticket", false, "by a revoked password|cannot log in", []change{
+		{"resp", "access.authorize", `isOpen && cmd.clearance.SkipsRead`, `isOpen`},
+		{"resp", "access.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
+	}},
+	{"unconfirmed-session-is-not-checked-again", false, "by a revoked password", []change{
+		{"resp", "access.confirm", `case a.accepts(cr):`, `case true:`},
+	}},
+	{"read-is-not-checked-again", false, "judged by outdated users.*LLEN", []change{
+		{"resp", "access.isOutdated", `op.permit != nil &&`, `false &&`},
+	}},
 }

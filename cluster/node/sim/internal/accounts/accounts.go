@@ -14,6 +14,9 @@ import (
 // Never is the time of a reply that has not come.
 const Never = time.Duration(math.MaxInt64)
 
+// Login is the Command of a login that was refused.
+const Login = "AUTH"
+
 // Version is the state of a user after one change.
 type Version struct {
 	Sent, Acknowledged time.Duration
@@ -58,6 +61,15 @@ func (a *Account) Check() error {
 		if a.Versions[r.After].Acknowledged != Never {
 			first = max(first, r.After)
 		}
+		if r.Allowed && !a.hasLoggedIn(r) {
+			return fmt.Errorf("%s has a session by a revoked password: %+v", a.Name, r)
+		}
+		if r.Command == Login {
+			if v := r.Session.Version; !r.Allowed && a.Versions[v].Exists && first == v && last == v {
+				return fmt.Errorf("%s cannot log in with its password: %+v", a.Name, r)
+			}
+			continue
+		}
 		agrees := func(v Version) bool { return a.allows(v, r) == r.Allowed }
 		if !slices.ContainsFunc(a.Versions[first:last+1], agrees) {
 			return fmt.Errorf("%s is judged by outdated users: %+v, but the user had the versions %d to %d, from %+v",
@@ -65,6 +77,14 @@ func (a *Account) Check() error {
 		}
 	}
 	return nil
+}
+
+// hasLoggedIn reports whether the password of a request's session was valid at some moment between the login and the
+// reply to the request. The reply to the login itself sets no earlier bound, because a node that cannot read accepts a
+// login unconfirmed, and judges it again before it serves the first request.
+func (a *Account) hasLoggedIn(r Request) bool {
+	first, last := a.current(r.Session.Sent, r.Replied)
+	return first <= r.Session.Version && r.Session.Version <= last && a.Versions[r.Session.Version].Exists
 }
 
 // current returns the range of the versions that may have been current at some moment of a period.
