@@ -30,7 +30,8 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 		return decision{}
 	}
 	isReached := rule.Unconfirmed == clearance.Anybody || rule.Unconfirmed == clearance.ThisMachine && isLoopback(c.sock)
-	proof := a.prove(&c.recency, isReached || c.standing == stranger)
+	isDelegated := c.standing == unconfirmed && a.isJudgedElsewhere(c, cmd, args)
+	proof := a.prove(&c.recency, isReached || isDelegated || c.standing == stranger)
 	if proof == proven && c.standing != confirmed {
 		a.confirm(c)
 		refusal = c.permit.Check(db, cmd.row, args)
@@ -40,7 +41,7 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 		return holdFor(flow.Users)
 	case c.life.Reached(flow.Closing):
 		return decision{action: actionDrop}
-	case isOpen:
+	case isOpen, isDelegated && proof == unproven:
 	case c.standing == stranger:
 		return refuse(errNoAuth)
 	case proof == unproven && (!isReached || a.gate.Has(flow.Loading) && !a.mayAdministerWhileLoading(c, cmd)):
@@ -51,6 +52,28 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	}
 	return decision{}
 }
+
+// isJudgedElsewhere reports whether a request can only take effect at another shard, which checks the credentials of an
+// unconfirmed session itself. So a node whose own shard has lost its quorum still serves the healthy shards.
+func (a *access) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
+	// Nodes of earlier versions would take the session for confirmed.
+	if !c.srv.layout.places.Shards || c.mode != Standalone || a.engine().Level() < credentialsLevel {
+		return false
+	}
+	switch {
+	case cmd.once && len(args) > 3, c.multi != nil && cmd.row.Flags&notQueued == 0:
+		return true // The inner command is authorized when it is dispatched, and a queued one with its EXEC.
+	case c.multi == nil || cmd.row.Flags&runsQueued == 0:
+		return !cmd.shared && !c.runsHere(cmd, args)
+	}
+	// A transaction runs on one shard as a whole, or is refused. SELECT could change which shard that is.
+	isElsewhere := func(st queuedCommand) bool { return !c.runsHere(st.cmd, st.args) }
+	isOfSession := func(st queuedCommand) bool { return st.cmd.kind == kindSession }
+	return slices.ContainsFunc(c.multi.steps, isElsewhere) && !slices.ContainsFunc(c.multi.steps, isOfSession)
+}
+
+// credentialsLevel is the feature level from which all nodes know Greeting.Presented.
+const credentialsLevel = 6
 
 // clearanceOf returns the clearance of a request, which for a few commands depends on more than the row.
 func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance.Rule {

@@ -395,3 +395,26 @@ func TestLoginDoesNotWaitForALongScript(t *testing.T) {
 		t.Errorf("the replies are %q", got)
 	}
 }
+
+// A node whose own shard has lost its quorum cannot confirm a login, so the healthy shard checks the credentials.
+func TestHealthyShardServesThroughANodeWithoutQuorum(t *testing.T) {
+	s := newShardPair(t)
+	for _, h := range []*harness{s.here, s.far} {
+		s.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	}
+	s.apply(s.far, setApp("resetpass", hashRule("kept")))
+	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
+	s.rest()
+	kept, revoked, noAuth := s.here.dial(), s.here.dial(), "-"+string(errNoAuth)+"\r\n"
+	s.expect(kept, "+OK\r\n+OK\r\n:1\r\n", "AUTH app kept", "SELECT 3", "INCR n")
+	s.expect(kept, "+OK\r\n+QUEUED\r\n*1\r\n:2\r\n", "MULTI", "INCR n", "EXEC")
+	s.expect(revoked, "+OK\r\n+OK\r\n"+noAuth+noAuth, "AUTH app old", "SELECT 3", "INCR n", "GET n")
+	s.expect(kept, "$1\r\n2\r\n", "GET n")
+
+	s.expect(revoked, "+OK\r\n+OK\r\n+QUEUED\r\n", "SELECT 0", "MULTI", "SET here 1", "EXEC")
+	s.here.srv.ReadsFailed(s.here.rep.ticket + 1)
+	s.expect(revoked, "-"+string(errDiscarded+errMasterDown)+"\r\n")
+	if len(s.here.rep.queue) > 0 {
+		t.Error("an unconfirmed session has proposed a write to the node's own shard")
+	}
+}

@@ -127,12 +127,13 @@ const errUnprovenPassword engine.Error = "MASTERDOWN this node cannot check the 
 // confirm judges a session that is not confirmed. REQUIRES: the users are at least as recent as the session's login.
 func (a *access) confirm(c *Conn) {
 	switch cr := c.credentials; {
-	case c.standing == stranger && a.lim.protected && !isLoopback(c.sock):
+	case c.standing == stranger && c.mode != Forwarded && a.lim.protected && !isLoopback(c.sock):
 		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
 	case a.accepts(cr):
 		a.logIn(c, cr, true)
-	case cr == anonymous:
-		a.logOut(c)
+	case cr == anonymous, c.mode == Forwarded && cr.vouchedFor == nil:
+		// The client gets -NOAUTH. If a forwarded session were closed, its writes would have an unknown outcome.
+		c.standing = stranger
 	default:
 		a.logOut(c)
 		c.expel()
