@@ -58,7 +58,7 @@ func (e *Engine) applyAdmin(r *batchReader, sink Sink, op int) {
 	case adminLoadUsers:
 		e.users.load(words, reply)
 	case adminImportUsers:
-		if UsersAdministered(e) {
+		if UsersAdministered(&e.Gate) {
 			reply.OK()
 			return
 		}

@@ -1,8 +1,9 @@
 package core
 
 import (
-	"slices"
 	"strings"
+
+	"github.com/laurocaetano/foxtail/engine/internal/cmddocs"
 )
 
 // The replies of COMMAND INFO, derived from the rows.
@@ -158,11 +159,11 @@ func (c *Command) ReplyInfo(r Reply) {
 	r.Array(10)
 	r.BulkString(c.Name)
 	r.Int(int64(c.Arity))
-	replyNames(r, "", c.Flags.Names())
+	cmddocs.ReplyNames(r, "", c.Flags.Names())
 	r.Int(int64(first))
 	r.Int(int64(last))
 	r.Int(int64(step))
-	replyNames(r, "@", c.Categories().categoryNames())
+	cmddocs.ReplyNames(r, "@", c.Categories().categoryNames())
 	r.Set(len(doc.Tips))
 	for _, t := range doc.Tips {
 		r.BulkString(t)
@@ -185,63 +186,29 @@ func (c *Command) ReplyInfo(r Reply) {
 	}
 }
 
-func replyNames(r Reply, prefix string, names []string) {
-	r.Set(len(names))
-	for _, n := range names {
-		r.Status(prefix + n)
-	}
-}
-
 func (k *KeySpec) reply(r Reply, note string) {
-	beginSearch := keySearch("index", pair{"index", k.Index})
+	beginSearch := keySearch("index", docField("index", k.Index))
 	switch {
 	case k.Unknown:
 		beginSearch = keySearch("unknown")
 	case k.Keyword != "":
-		beginSearch = keySearch("keyword", pair{"keyword", k.Keyword}, pair{"startfrom", k.From})
+		beginSearch = keySearch("keyword", docField("keyword", k.Keyword), docField("startfrom", k.From))
 	}
-	findKeys := keySearch("range", pair{"lastkey", k.Last}, pair{"keystep", k.Step}, pair{"limit", k.Limit})
+	findKeys := keySearch("range", docField("lastkey", k.Last), docField("keystep", k.Step), docField("limit", k.Limit))
 	switch {
 	case k.Unknown:
 		findKeys = beginSearch
 	case k.KeyNum:
-		findKeys = keySearch("keynum", pair{"keynumidx", k.KeyNumIndex}, pair{"firstkey", k.FirstKey},
-			pair{"keystep", k.Step})
+		findKeys = keySearch("keynum", docField("keynumidx", k.KeyNumIndex), docField("firstkey", k.FirstKey),
+			docField("keystep", k.Step))
 	}
-	replyPairs(r, pair{"notes", note}, pair{"flags", k.Flags.Names()}, pair{"begin_search", beginSearch},
-		pair{"find_keys", findKeys})
+	cmddocs.ReplyPairs(r, docField("notes", note), docField("flags", k.Flags.Names()),
+		docField("begin_search", beginSearch),
+		docField("find_keys", findKeys))
 }
 
-func keySearch(kind string, spec ...pair) []pair {
-	return []pair{{"type", kind}, {"spec", spec}}
+func keySearch(kind string, spec ...cmddocs.Pair) []cmddocs.Pair {
+	return []cmddocs.Pair{docField("type", kind), docField("spec", spec)}
 }
 
-// pair is a field of a map in a reply. The value's type chooses its form.
-type pair struct {
-	name  string
-	value any
-}
-
-// replyPairs replies a map, without the pairs that have no text or no names.
-func replyPairs(r Reply, pairs ...pair) {
-	pairs = slices.DeleteFunc(pairs, func(p pair) bool {
-		names, isNames := p.value.([]string)
-		return p.value == "" || p.value == nil || isNames && len(names) == 0
-	})
-	r.Map(len(pairs))
-	for _, p := range pairs {
-		r.BulkString(p.name)
-		switch v := p.value.(type) {
-		case string:
-			r.BulkString(v)
-		case int:
-			r.Int(int64(v))
-		case []string:
-			replyNames(r, "", v)
-		case []pair:
-			replyPairs(r, v...)
-		case func():
-			v()
-		}
-	}
-}
+func docField(name string, value any) cmddocs.Pair { return cmddocs.Pair{Name: name, Value: value} }

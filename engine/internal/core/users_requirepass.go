@@ -20,11 +20,11 @@ func (b *BatchWriter) ProposePassword(p requirepass.Proposal) {
 
 // PasswordSource returns the ID of the node whose requirepass is the password of the user default. The ID is empty if
 // a command has set the password.
-func PasswordSource(e *Engine) string { return e.users.history.Source }
+func PasswordSource(g *Gate) string { return g.users.history.Source }
 
 // UsersAdministered reports whether a command or an aclfile has ever changed a user.
-func UsersAdministered(e *Engine) bool {
-	return e.users.changed != 0 && !e.users.history.OnlyProposals
+func UsersAdministered(g *Gate) bool {
+	return g.users.changed != 0 && !g.users.history.OnlyProposals
 }
 
 // defaultPasswords returns the passwords of the user default in the form of package requirepass.
