@@ -21,7 +21,7 @@
 //
 // # What is simulated
 //
-// One queue of events (queue.go) drives everything. Processes run on machines of their own,
+// One queue of events (package events) drives everything. Processes run on machines of their own,
 // and a turn takes the time of its syncs (proc.go). Connections are ordered streams that
 // stall, slow down or break anywhere (net.go). Disks lose what was not synced, tear it, fill
 // up, stall, and fail (wal.MemFS). Wall clocks drift and jump. Clients make the calls of

@@ -1,7 +1,8 @@
-// Package accounts checks a history of requests against the changes of an ACL user. The checker treats the user as
-// data: a register that one administrator writes, and that every login and request reads at some moment between its
-// start and its reply. So a request that is sent after a change was acknowledged must be judged by that change, or by a
-// later one.
+// Package accounts changes an ACL user in a simulated cluster, sends requests as that user, and checks their verdicts.
+//
+// The checker treats the user as data: a register that one administrator writes, and that every login and request reads
+// at some moment between its start and its reply. So a request that is sent after a change was acknowledged must be
+// judged by that change, or by a later one.
 package accounts
 
 import (

@@ -26,11 +26,12 @@ func TestCheck(t *testing.T) {
 		"refused during the grant":   {Request{Session: old, Prefix: "b", Sent: 39, Replied: 45}, true},
 		"refused after the grant":    {Request{Session: old, Prefix: "b", Sent: 41, Replied: 45}, false},
 		"allowed for a deleted user": {Request{Session: old, Prefix: "b", Sent: 81, Replied: 85, Allowed: true}, false},
-		"revoked password":           {Request{Session: Session{1, 41}, Prefix: "b", Sent: 42, Replied: 45, Allowed: true}, false},
-		"valid password is refused":  {Request{Session: old, Command: Login, Sent: 21, Replied: 29}, false},
-		"refused during a rotation":  {Request{Session: old, Command: Login, Sent: 21, Replied: 31}, true},
-		"allowed, outcome unknown":   {Request{Session: again, Sent: 99, Replied: 100, Allowed: true}, true},
-		"refused, outcome unknown":   {Request{Session: again, Sent: 99, Replied: 100}, true},
+		"old password": {
+			Request{Session: Session{1, 41}, Prefix: "b", Sent: 42, Replied: 45, Allowed: true}, false},
+		"valid password is refused": {Request{Session: old, Command: Login, Sent: 21, Replied: 29}, false},
+		"refused during a rotation": {Request{Session: old, Command: Login, Sent: 21, Replied: 31}, true},
+		"allowed, outcome unknown":  {Request{Session: again, Sent: 99, Replied: 100, Allowed: true}, true},
+		"refused, outcome unknown":  {Request{Session: again, Sent: 99, Replied: 100}, true},
 	} {
 		test.Command = cmp.Or(test.Command, "RPUSH")
 		a := Account{Name: "app", Versions: versions, Requests: []Request{test.Request}}

@@ -1,4 +1,4 @@
-package sim
+package accounts
 
 import (
 	"fmt"
@@ -6,18 +6,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/node/sim/internal/accounts"
 	"github.com/laurocaetano/foxtail/engine"
-	respclient "github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 // tenant is a client that logs in as the user that the administrator changes, with a recent password, and then uses
 // keys that the user has had recently. It has one request under way at a time.
 type tenant struct {
-	asyncClient
-	x       *administrator
+	talker
+	x       *Administrator
 	account *account // nil: the connection has not sent AUTH
-	request accounts.Request
+	request Request
 	push    *push // of the request; nil: the request is no push
 	replies int   // that are still to come
 }
@@ -27,8 +26,8 @@ func (c *tenant) next() {
 	case c.x.stopped:
 	case len(c.x.accounts) == 0:
 		c.dropped()
-	case c.sock == nil:
-		c.connect(c.next)
+	case c.node() == 0:
+		c.Connect(c.next)
 	case c.account == nil:
 		c.logIn()
 	case c.rand.IntN(15) == 0 || c.account != c.x.accounts[len(c.x.accounts)-1] && c.rand.IntN(3) == 0:
@@ -44,15 +43,15 @@ func (c *tenant) hurry() {
 		if c.rand.IntN(3) == 0 {
 			c.account = nil
 		}
-		c.then(0, c.next)
+		c.Then(0, c.next)
 	}
 }
 
 // recent returns a version of the tenant's user. Half of the time that is the version that the tenant's node has
 // applied, because a lagging node would wrongly accept that one. Otherwise it is one of the last versions.
 func (c *tenant) recent() int {
-	if c.p.core != nil && c.rand.IntN(2) == 0 {
-		u := c.p.core.State().User(c.account.Name)
+	if _, state := c.Node(); state != nil && c.rand.IntN(2) == 0 {
+		u := state.User(c.account.Name)
 		for v := len(c.account.Versions) - 1; u != nil && v > 0; v-- {
 			if u.Passwords[0] == engine.HashPassword([]byte(password(v))) {
 				return v
@@ -64,8 +63,8 @@ func (c *tenant) recent() int {
 
 func (c *tenant) logIn() {
 	c.account = c.x.accounts[len(c.x.accounts)-1]
-	c.request.Session = accounts.Session{Version: c.recent(), Sent: c.w.now}
-	c.begin(accounts.Login, "", []string{"AUTH", c.account.Name, password(c.request.Session.Version)})
+	c.request.Session = Session{Version: c.recent(), Sent: c.cluster.Now()}
+	c.begin(Login, "", []string{"AUTH", c.account.Name, password(c.request.Session.Version)})
 }
 
 func (c *tenant) ask() {
@@ -100,29 +99,29 @@ func (c *tenant) write(prefix string) {
 	c.push = p
 }
 
-func (c *tenant) newRequest(command, prefix string) accounts.Request {
-	return accounts.Request{Session: c.request.Session, Node: c.p.i, Command: command, Prefix: prefix, Sent: c.w.now,
-		Replied: accounts.Never, Allowed: true}
+func (c *tenant) newRequest(command, prefix string) Request {
+	return Request{Session: c.request.Session, Node: c.node(), Command: command, Prefix: prefix, Sent: c.cluster.Now(),
+		Replied: Never, Allowed: true}
 }
 
 func (c *tenant) begin(command, prefix string, commands ...[]string) {
 	c.request, c.push, c.replies = c.newRequest(command, prefix), nil, len(commands)
-	c.then(giveUpAfter, c.dropped)
-	c.send(commands...)
+	c.Then(giveUpAfter, c.dropped)
+	c.Send(commands...)
 }
 
-// received implements talking.
-func (c *tenant) received(v respclient.Value) {
+// received takes a reply.
+func (c *tenant) received(v client.Value) {
 	c.replies--
 	r := c.request
-	r.Replied = c.w.now
+	r.Replied = c.cluster.Now()
 	r.Allowed = !isDenial(v)
 	switch {
 	case v.IsError() && r.Allowed: // the error says nothing about permissions
-		if c.replies > 0 || r.Command == accounts.Login || c.rand.IntN(20) == 0 {
+		if c.replies > 0 || r.Command == Login || c.rand.IntN(20) == 0 {
 			c.dropped()
 		} else { // an unconfirmed session stays, as in a pool, until its node serves again
-			c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+			c.Then(c.within(300*time.Millisecond), c.next)
 		}
 		return
 	case !r.Allowed:
@@ -134,28 +133,28 @@ func (c *tenant) received(v respclient.Value) {
 	case r.Command == "BLPOP" && len(v.Elems) == 2: // the job names the change that came before it
 		var err error
 		if r.After, err = strconv.Atoi(v.Elems[1].Str); err != nil {
-			c.w.failf("node %d replies to BLPOP with %q, which nobody has pushed", c.p.i, v.Elems[1].Str)
+			c.cluster.Failf("node %d replies to BLPOP with %q, which nobody has pushed", c.node(), v.Elems[1].Str)
 		}
 	}
-	if r.Command != accounts.Login || !r.Allowed {
+	if r.Command != Login || !r.Allowed {
 		c.account.Requests = append(c.account.Requests, r)
 	}
-	if c.replies > 0 || r.Command == accounts.Login && !r.Allowed {
+	if c.replies > 0 || r.Command == Login && !r.Allowed {
 		c.dropped()
 		return
 	}
-	c.then(between(c.rand, 0, 300*time.Millisecond), c.next)
+	c.Then(c.within(300*time.Millisecond), c.next)
 }
 
 // isDenial reports whether a reply is a final verdict against a login or a request.
-func isDenial(v respclient.Value) bool {
+func isDenial(v client.Value) bool {
 	return v.IsError() && (strings.HasPrefix(v.Str, "WRONGPASS") || strings.Contains(v.Str, "NOPERM") ||
 		strings.Contains(v.Str, "ACL failure"))
 }
 
-// dropped implements talking.
+// dropped closes the connection, and has the client connect again.
 func (c *tenant) dropped() {
-	c.hangUp()
+	c.HangUp()
 	c.account, c.replies = nil, 0
-	c.then(between(c.rand, time.Millisecond, 100*time.Millisecond), c.next)
+	c.Then(c.within(100*time.Millisecond), c.next)
 }
