@@ -19,9 +19,9 @@ const (
 // account is a user with its history.
 type account struct {
 	Account
-	// isJudged is false if the user was created below usersLevel, or if its changes may have been lost in a disaster.
-	isJudged bool
-	pushes   []*push
+	isOld     bool // the user was created below usersLevel
+	isDoubted bool // changes of the user may have been lost in a disaster
+	pushes    []*push
 }
 
 // push is a write of a tenant. If its element is in the list in the end, the write was allowed, whatever its reply was.
@@ -74,7 +74,7 @@ func (x *Administrator) dropAll() {
 // DoubtChanges exempts the users so far from the check, because the cluster has lost entries in a disaster.
 func (x *Administrator) DoubtChanges() {
 	for _, a := range x.accounts {
-		a.isJudged = false
+		a.isDoubted = true
 	}
 }
 
@@ -92,14 +92,15 @@ func (x *Administrator) next() {
 
 // account returns the user to change next.
 func (x *Administrator) account() *account {
-	isAtLevel := x.cluster.Level() >= usersLevel
+	isOld := x.cluster.Level() < usersLevel
 	if n := len(x.accounts); n > 0 {
 		a := x.accounts[n-1]
-		if a.last().Acknowledged != Never && len(a.Versions) < versionsPerAccount && a.isJudged == isAtLevel {
+		isUsable := a.last().Acknowledged != Never && !a.isDoubted
+		if isUsable && len(a.Versions) < versionsPerAccount && a.isOld == isOld {
 			return a
 		}
 	}
-	a := &account{isJudged: isAtLevel}
+	a := &account{isOld: isOld}
 	a.Name, a.Versions = fmt.Sprint("user", len(x.accounts)), []Version{{}}
 	x.accounts = append(x.accounts, a)
 	return a
@@ -172,7 +173,7 @@ func (x *Administrator) dropped() {
 // Check fails the run if a verdict was wrong, and returns the number of verdicts that it has checked.
 func (x *Administrator) Check() (judged int) {
 	for _, a := range x.accounts {
-		if !a.isJudged {
+		if a.isDoubted {
 			continue
 		}
 		for _, p := range a.pushes {
@@ -183,6 +184,9 @@ func (x *Administrator) Check() (judged int) {
 				x.cluster.Failf("%s was refused, and is applied: %+v", a.Name, *p)
 			}
 			a.Requests = append(a.Requests, p.Request)
+		}
+		if a.isOld { // older levels may allow too much, but an upgrade must refuse nothing that the user may do
+			a.Requests = slices.DeleteFunc(a.Requests, func(r Request) bool { return r.Allowed })
 		}
 		if err := a.Check(); err != nil {
 			x.cluster.Failf("%v", err)
