@@ -18,6 +18,7 @@ type Directory struct {
 	Log         *wal.Report
 	NodeID      string // empty if the log has none, or is too damaged
 	Number      uint64
+	Shard       uint32 // 0 or 1 for a node of the first shard
 	Others      []Addr // the other members, as last known
 	Quarantined error  // why the node's state must not be served, or nil
 
@@ -81,7 +82,7 @@ func (d *Directory) readIdentity(meta []byte) error {
 			return fmt.Errorf("cluster: identity: %w", err)
 		}
 	}
-	d.NodeID, d.Number = id.NodeID, id.Number
+	d.NodeID, d.Number, d.Shard = id.NodeID, id.Number, id.Shard
 	if id.Quarantined != nil {
 		d.Quarantined = id.Quarantined
 	}

@@ -28,6 +28,7 @@ type nodeStart struct {
 	isPasswordOpen  bool             // the password is not proposed and judged yet
 	isDelayingStart bool             // the node is loading because of that
 	isProposing     bool             // an operation is in flight
+	onUserReset     func()           // Options.OnUserReset; nil once the reset is applied
 }
 
 // passwordLevel is the feature level from which the log takes proposals of requirepass. Until then, a node waits.
@@ -83,7 +84,7 @@ func (p *nodeStart) delaysServing() bool {
 	if p.isDelayingStart = false; p.isPasswordOpen {
 		n := p.node()
 		proposal, ok := p.proposal(n)
-		p.isDelayingStart = n.IsAlone && ok && proposal.Condition != engine.ProposeIfUnset
+		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || ok && proposal.Condition != engine.ProposeIfUnset)
 	}
 	if p.isDelayingStart && !was {
 		p.wake()
@@ -144,6 +145,10 @@ func (p *nodeStart) proposeSettings() {
 
 // proposePassword returns false if the node has to wait for the feature level.
 func (p *nodeStart) proposePassword() bool {
+	if p.onUserReset != nil {
+		p.resetDefaultUser()
+		return true
+	}
 	if p.engine().Level() < passwordLevel {
 		return false
 	}
@@ -162,6 +167,17 @@ func (p *nodeStart) proposePassword() bool {
 	p.writes.batch.enc.ProposePassword(proposal)
 	p.whenApplied(done)
 	return true
+}
+
+// resetDefaultUser proposes the reset as ACL SETUSER would, so that it also works during an upgrade.
+func (p *nodeStart) resetDefaultUser() {
+	p.writes.batch.enc.SetUser("default", nil, []string{"reset", "on", p.password.Rule(), "~*", "&*", "+@all"})
+	p.whenApplied(func() {
+		p.log.Warn("the user default was reset to all permissions and the requirepass of this node",
+			"origin", "foxtail recover --reset-default-user")
+		p.onUserReset()
+		p.onUserReset = nil
+	})
 }
 
 // keepRecord saves the record if it has changed.

@@ -115,4 +115,5 @@
 //	recover.go         foxtail recover: a surviving node continues without the others
 //	recover_before.go  a recovery that drops an entry and all later ones
 //	recover_probe.go   checking first which other members are reachable
+//	recover_users.go   resetting the user default when its password is lost
 package node

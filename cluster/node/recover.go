@@ -32,6 +32,10 @@ The node's log output names the index, and foxtail log DIR lists all entries. St
 shard, and run the command on one of them. It restores the state before the entry without executing
 the entry, and drops the entry and all later writes. The former log is kept in DIR/dropped-INDEX.
 
+foxtail recover [--yes] DIR --reset-default-user is for a lost administrator's password. At its next
+start, the stopped node in DIR turns on the user default, with all permissions and with its requirepass,
+on all nodes. The other users, the data and the members do not change.
+
 All forms print a report and ask first, so without a yes they are a dry run.
 
 Exit codes: 0 the node can start, 1 it can't be recovered, 2 the answer was not yes.
@@ -45,6 +49,7 @@ func Recover(args []string) int {
 	flags := flag.NewFlagSet("foxtail recover", flag.ContinueOnError)
 	yes := flags.Bool("yes", false, "do not ask for confirmation before changing the directory")
 	isCopy := flags.Bool("new-cluster", false, "make a separate cluster from a copy, even if the original replies")
+	resets := flags.Bool("reset-default-user", false, "reset the user default at the next start of the node")
 	var before uint64
 	flags.Func("before", "drop the log entry with this `index` and all later ones", func(text string) (err error) {
 		if before, err = strconv.ParseUint(text, 10, 64); err != nil || before == 0 {
@@ -53,14 +58,16 @@ func Recover(args []string) int {
 		return nil
 	})
 	words, code := access.Arguments(flags, recoverUsage, args, func(words int) bool {
-		return words == 1 && (before == 0 || !*isCopy)
+		return words == 1 && (before == 0 || !*isCopy) && !(*resets && (*isCopy || before != 0))
 	})
 	if code >= 0 {
 		return code
 	}
 	dir, confirm := words[0], func(question string) bool { return *yes || confirmed(os.Stdin, question) }
 	var err error
-	if before == 0 {
+	if *resets {
+		err = requestUserReset(dir, confirm)
+	} else if before == 0 {
 		err = recoverDir(dir, *isCopy, os.Stdout, confirm)
 	} else {
 		err = recoverBefore(dir, before, os.Stdout, confirm)

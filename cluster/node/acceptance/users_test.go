@@ -62,7 +62,8 @@ func TestSingleNodeFollowsItsRequirepass(t *testing.T) {
 	n.WaitReady() // without a password
 }
 
-func TestClusterFormsWithDefaultOff(t *testing.T) {
+// The cluster forms without the user default, and the operator gets that user back without knowing any password.
+func TestClusterWithDefaultOff(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users.acl")
 	const users = "user default off\nuser admin on >a ~* +@all\nuser node on >n +foxtail|found +foxtail|join\n"
@@ -77,6 +78,34 @@ func TestClusterFormsWithDefaultOff(t *testing.T) {
 		awaitLogin(n, "admin a", "SET k 1")
 		talkTo(t, n.Addr()).want("GET k", "NOAUTH")
 	}
+
+	n, args := c.Nodes[1], c.Nodes[1].Args
+	reset := func(flags ...string) error {
+		return child.Command(n.Exe, append([]string{"recover", n.Dir, "--reset-default-user"}, flags...)...).Run()
+	}
+	if reset("--yes") == nil {
+		t.Error("the reset is accepted for a running node")
+	}
+	n.Kill()
+	if reset() == nil {
+		t.Error("the reset is accepted without confirmation")
+	}
+	if err := reset("--yes"); err != nil {
+		t.Fatal(err)
+	}
+	n.Launch()
+	if err := n.WaitExit(); err == nil || !strings.Contains(n.Log(), "the node has no requirepass") {
+		t.Fatalf("without requirepass, the node ended with %v, and must say why", err)
+	}
+	n.Args = append(args, "--requirepass", "rescue")
+	n.Launch()
+	awaitLogin(n, "default rescue")
+	awaitLogin(c.Nodes[0], "default rescue", "ACL SETUSER admin resetpass >b")
+	awaitLogin(c.Nodes[0], "admin b", "ACL SETUSER default off")
+
+	restartWith(n, n.Args...) // the reset happens only once
+	awaitLogin(n, "admin b", "SET k 2", "SET k 3")
+	wantWrongPassword(t, n, "default rescue")
 }
 
 func TestRestoredClusterTakesItsOwnRequirepass(t *testing.T) {

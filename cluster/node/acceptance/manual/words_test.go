@@ -59,6 +59,8 @@ func TestFlagsInProseExist(t *testing.T) {
 	known := strings.Fields("at before cacert cert cluster daemonize faults for from help indexes-only keep key keys " +
 		"list max-age mode netns new-cluster nodes now password-file rate ready replace seed shards sim since " +
 		"skip-unknown time tls to user verify version watch yes")
+		"list max-age mode netns nodes now password-file rate ready replace seed shards sim since skip-unknown time " +
+		"tls to user verify version watch yes reset-default-user")
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}
