@@ -122,6 +122,7 @@ func (p *nodeStart) whenApplied(done func()) {
 }
 
 func (p *nodeStart) proposeSettings() {
+	p.access.changes.Begin(p.engine())
 	changed := p.record.ChangedSettings(p.settings)
 	known, _ := p.engine().Settings()
 	for _, name := range engine.EngineSettings {
@@ -145,6 +146,7 @@ func (p *nodeStart) proposeSettings() {
 
 // proposePassword returns false if the node has to wait for the feature level.
 func (p *nodeStart) proposePassword() bool {
+	p.access.changes.Begin(p.engine())
 	if p.onUserReset != nil {
 		p.resetDefaultUser()
 		return true
@@ -158,15 +160,30 @@ func (p *nodeStart) proposePassword() bool {
 		p.record.BeginHistory(n, p.engine())
 		p.record.KeepPassword(n, p.engine())
 		p.isPasswordOpen, p.isDelayingStart = false, false
+		p.logUnusedPassword()
 		p.keepRecord()
 	}
 	if !ok {
 		done()
 		return true
 	}
+	p.log.Info("a change of users is requested", "origin", "requirepass at startup", "users", "default")
 	p.writes.batch.enc.ProposePassword(proposal)
 	p.whenApplied(done)
 	return true
+}
+
+// logUnusedPassword tells the operator if the cluster has another password than the configuration suggests.
+func (p *nodeStart) logUnusedPassword() {
+	user := p.engine().User("default")
+	switch {
+	case user == nil || p.password.IsAcceptedBy(user) || startup.HasDefaultUser(p.loading.fileUsers):
+	case p.password.IsGiven:
+		p.log.Warn("requirepass is not the password of the cluster, which stays in effect, because the value is " +
+			"not new: correct the directive, or change the password with CONFIG SET requirepass")
+	case user.On:
+		p.log.Info("the node has no requirepass, and the password of the cluster stays in effect")
+	}
 }
 
 // resetDefaultUser proposes the reset as ACL SETUSER would, so that it also works during an upgrade.

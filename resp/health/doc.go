@@ -38,6 +38,6 @@
 //	busy.go             findings on long commands, pauses, starts and shutdowns
 //	cluster.go          findings on shards, lost history and upgrades
 //
-// These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF)
-// and unreachable.go (members that were never reachable).
+// These files have the findings on one topic each: archive.go, certificate.go, copy_progress.go (moves and REPLICAOF),
+// unreachable.go (members that were never reachable) and users.go (passwords).
 package health

@@ -1,0 +1,48 @@
+package health
+
+// noPassword finds nodes that clients on other machines can use without a password.
+func noPassword(v *view) []finding {
+	const field = "users_without_password"
+	nodes := v.where(func(n *Node) bool { return n.Fields[field] != "" })
+	if len(nodes) == 0 {
+		return nil
+	}
+	users := nodes[0].Fields[field]
+	fix := step(FixConfig, "Give each of these users a password, or turn the user off",
+		cli(v.host, "ACL SETUSER USER resetpass '>PASSWORD'"))
+	if users == "default" {
+		fix = step(FixConfig, "Set a password for all nodes", cli(v.host, "CONFIG SET requirepass PASSWORD"))
+	}
+	return []finding{{
+		Kind: "no-password", Headline: "Remote clients can use the cluster without a password", Nodes: ids(nodes),
+		Detail: "Anyone who can reach " + names(nodes) + " can log in as: " + users + ".", Steps: []Step{fix},
+	}}
+}
+
+// usersFileDiffers finds nodes whose requirepass or aclfile contradicts the users of the cluster.
+func usersFileDiffers(v *view) (found []finding) {
+	for _, directive := range []string{"requirepass", "aclfile"} {
+		nodes := v.where(func(n *Node) bool { return n.Fields["users_differ_from"] == directive })
+		if len(nodes) == 0 {
+			continue
+		}
+		f := finding{
+			Kind: directive + "-differs", Nodes: ids(nodes),
+			Headline: "The " + directive + " of " + names(nodes) + " differs from the users of the cluster",
+			Detail: "The users of the cluster stay in effect. But the outdated directive counts while a node loads " +
+				"its data, when a node joins again, and after a restore.",
+			Steps: []Step{step(FixConfig, "On "+names(nodes)+", set requirepass to the current password. A "+
+				"corrected file needs no restart", "", nodes...)},
+		}
+		if directive == "aclfile" {
+			f.Detail = "The users of the cluster stay in effect, but ACL LOAD would replace them with the file's."
+			f.Steps = nil
+			for _, n := range nodes {
+				f.Steps = append(f.Steps, step(FixConfig, "Write the users of the cluster to the file of "+n.Name,
+					cli(n.Address, "ACL SAVE"), n))
+			}
+		}
+		found = append(found, f)
+	}
+	return found
+}

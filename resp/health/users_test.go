@@ -1,0 +1,28 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// The findings on users name their nodes and a remedy, and leave the exit code of foxtail status at 0.
+func TestNoticesOnUsers(t *testing.T) {
+	for _, test := range []struct{ field, kind, texts string }{
+		{"users_without_password=default", "no-password", "reach fox2 can log in as: default|CONFIG SET requirepass"},
+		{"users_without_password=app", "no-password", "log in as: app|ACL SETUSER"},
+		{"users_differ_from=requirepass", "requirepass-differs", "requirepass of fox2 differs|needs no restart"},
+		{"users_differ_from=aclfile", "aclfile-differs", "aclfile of fox2 differs|-h fox2.example.org ACL SAVE"},
+	} {
+		r := judged(t, up, up+test.field, up)
+		if r.Level != Well || len(r.Troubles) != 1 || r.Troubles[0].Kind != test.kind {
+			t.Errorf("%s: got level %v and %v, want level well and %s", test.field, r.Level, r.Troubles, test.kind)
+			continue
+		}
+		for text := range strings.SplitSeq(test.texts, "|") {
+			if got := fmt.Sprint(r.Troubles[0]); !strings.Contains(got, text) {
+				t.Errorf("%s: got %s, want %q in it", test.field, got, text)
+			}
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package userreport
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/resp/config"
+	"github.com/laurocaetano/foxtail/resp/internal/startup"
+)
+
+// WithoutPassword names the users as which a client on another machine can use this node without a password. The
+// result is empty if there are none. users include the user default.
+func WithoutPassword(cfg *config.Config, users []*engine.ACLUser) string {
+	var names []string
+	for _, user := range users {
+		if user.On && user.NoPass {
+			names = append(names, user.Name)
+		}
+	}
+	// While the user default needs no password, protected mode refuses every remote connection.
+	if slices.Contains(names, "default") && cfg.Bool("protected-mode") || !listensToOthers(cfg) {
+		return ""
+	}
+	return list(names)
+}
+
+// listensToOthers reports whether a port that takes commands is bound to an address that other machines may reach.
+func listensToOthers(cfg *config.Config) bool {
+	isReachable := func(bind config.Bind) bool {
+		ip, err := netip.ParseAddr(bind.Host)
+		return bind.Host != "localhost" && (err != nil || !ip.IsLoopback())
+	}
+	return slices.ContainsFunc(cfg.Binds(), isReachable)
+}
+
+// Files is what the configuration of a node says about users.
+type Files struct {
+	Password startup.Password // requirepass
+	Lines    []string         // of aclfile
+}
+
+// Differing returns the directive, requirepass or aclfile, that contradicts the users of the cluster. The result is
+// empty if there is none. users include the user default, and readLines reads aclfile.
+//
+// An operator corrects a file without restarting the node, so Differing reads a file again before it reports the file.
+// If the file is unreadable now, the last content counts: the next start reports the error.
+func (f *Files) Differing(cfg *config.Config, users []*engine.ACLUser, readLines func() ([]string, error)) string {
+	if cfg.Str("aclfile") != "" && !startup.MatchesFile(users, f.Lines) {
+		if lines, err := readLines(); err == nil {
+			f.Lines = lines
+		}
+		if !startup.MatchesFile(users, f.Lines) {
+			return "aclfile"
+		}
+	}
+	user := users[slices.IndexFunc(users, func(u *engine.ACLUser) bool { return u.Name == "default" })]
+	differs := func() bool {
+		return f.Password.IsGiven && !f.Password.IsAcceptedBy(user) && !startup.HasDefaultUser(f.Lines)
+	}
+	if differs() {
+		if now, err := cfg.LoadAgain(); err == nil {
+			f.Password = startup.NewPassword(now.Str("requirepass"), now.Given("requirepass"))
+		}
+	}
+	if differs() {
+		return "requirepass"
+	}
+	return ""
+}
