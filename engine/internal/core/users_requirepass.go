@@ -56,14 +56,14 @@ func (u *users) applyProposal(r *batchReader, words []string, reply Reply) {
 	if p.Condition == requirepass.IfUnset {
 		before = nil // the nodes have required this password all along
 	}
-	u.history.Record(before, u.defaultPasswords(), u.entry.index, p.Node)
+	u.history.Record(before, u.defaultPasswords(), u.changed, p.Node)
 }
 
 // recordCommand notes in the history what a command has changed. was are the users before the command.
 func (u *users) recordCommand(was users) {
 	if u.entry.level >= 6 && !slices.Equal(was.list, u.list) {
 		u.history.OnlyProposals = false
-		u.history.Record(was.defaultPasswords(), u.defaultPasswords(), u.entry.index, "")
+		u.history.Record(was.defaultPasswords(), u.defaultPasswords(), u.changed, "")
 	}
 }
 

@@ -61,7 +61,7 @@ const formerMax = 256
 // former is a password that the user default no longer has.
 type former struct {
 	hash    string
-	until   uint64 // the index of the entry that removed the password
+	until   uint64 // the revision of the users that removed the password
 	revoked bool   // a command removed the password, and not a proposal
 }
 
@@ -94,9 +94,9 @@ func (h *History) Accepts(p Proposal, current []string, isSet bool) bool {
 	return !slices.Equal(current, []string{p.Hash}) || p.Hash != "" && h.Source != p.Node
 }
 
-// Record notes that the entry at index has changed the passwords from before to after. source is the node whose
+// Record notes that a revision of the users has changed the passwords from before to after. source is the node whose
 // proposal was applied, or empty for a command.
-func (h *History) Record(before, after []string, index uint64, source string) {
+func (h *History) Record(before, after []string, revision uint64, source string) {
 	if source == "" && slices.Equal(before, after) {
 		return
 	}
@@ -111,7 +111,7 @@ func (h *History) Record(before, after []string, index uint64, source string) {
 	list := slices.DeleteFunc(slices.Clone(h.former), func(f former) bool { _, is := involved[f.hash]; return is })
 	for _, hash := range before {
 		if !involved[hash] {
-			list = append(list, former{hash: hash, until: index, revoked: source == ""})
+			list = append(list, former{hash: hash, until: revision, revoked: source == ""})
 		}
 	}
 	h.former = slices.Clone(list[max(0, len(list)-formerMax):])
