@@ -84,7 +84,8 @@ func (p *nodeStart) delaysServing() bool {
 	if p.isDelayingStart = false; p.isPasswordOpen {
 		n := p.node()
 		proposal, ok := p.proposal(n)
-		p.isDelayingStart = n.IsAlone && (p.onUserReset != nil || ok && proposal.Condition != engine.ProposeIfUnset)
+		p.isDelayingStart = n.IsAlone &&
+			(p.onUserReset != nil || p.record.IsEdited(p.password) || ok && proposal.Condition == engine.ProposeAlways)
 	}
 	if p.isDelayingStart && !was {
 		p.wake()

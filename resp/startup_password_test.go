@@ -179,17 +179,22 @@ func TestJoiningNodeSetsNoPassword(t *testing.T) {
 
 // Connection pools reconnect at once, so the old password must not work even for a moment.
 func TestSingleNodeLoadsUntilItsNewPasswordIsApplied(t *testing.T) {
-	c := newPasswordCluster(t)
-	c.start(0, "old")
-	h := c.begin(0, "new")
-	for turns := 0; h.srv.loading.lacksUsers; turns++ {
-		if turns == 8 {
-			t.Fatal("the node is still loading after 8 turns")
+	for _, line := range []string{"new", noLine} {
+		c := newPasswordCluster(t)
+		c.start(0, "old")
+		replayed := c.state
+		c.state = newEngine() // a node replays the end of its log after it has loaded its snapshot
+		h := c.begin(0, line)
+		c.state, h.rep.eng, h.rep.index = replayed, replayed, replayed.Applied()
+		for turns := 0; h.srv.loading.lacksUsers; turns++ {
+			if turns == 8 {
+				t.Fatalf("%s: the node is still loading after 8 turns", line)
+			}
+			h.turn()
 		}
-		h.turn()
-	}
-	if h.srv.access.users.CanLogin("default", []byte("old")) {
-		t.Error("the node serves clients while the old password is valid")
+		if got, want := c.valid("old", "new"), strings.TrimPrefix(line, noLine); !slices.Equal(got, []string{want}) {
+			t.Errorf("%s: the node serves clients while the passwords are %q, want %q", line, got, want)
+		}
 	}
 }
 

@@ -170,6 +170,12 @@ func (r *Record) isChangedTo(p Password) bool {
 	return r.password != "" && p.IsGiven && (r.password != p.recorded() || r.isAbsent && p.Hash == "")
 }
 
+// IsEdited reports whether the operator has changed or removed requirepass since the previous start. Unlike Propose, it
+// does not depend on how much of its log the node has replayed.
+func (r *Record) IsEdited(p Password) bool {
+	return r.isChangedTo(p) || r.password != "" && !p.IsGiven && !r.isAbsent && r.previous().Hash != ""
+}
+
 // previous returns the last requirepass that was given.
 func (r *Record) previous() Password {
 	if r.password == (Password{}).recorded() {
