@@ -34,7 +34,7 @@
 //	primaryLink      replicaof*.go        "the source": makes the cluster a replica of a Redis primary
 //	shardMoves       shard_move.go        moves a database to another shard, with its dbMetadata
 //	clusterMetadata  cluster_metadata.go  the state that is the same on all shards
-//	users            users.go             ACL users
+//	users            users*.go            ACL users, and the proposals of requirepass
 //	Gate             gate*.go, permit.go  checks writes and blocked calls again after the users have changed
 //	settings         settings.go          the directives that all nodes share
 //	scriptStore      script_store.go      cached scripts and function libraries

@@ -58,8 +58,23 @@ func TestUsersInSnapshot(t *testing.T) {
 	change("+OK\r\n", func(b *BatchWriter) {
 		b.LoadUsers([]string{"user z on nopass skip-sanitize-payload ~* &* +@all"})
 	})
-	if len(n.e.Users()) != 1 || !n.e.User("z").SkipSanitize || !n.e.User("z").Everything() {
-		t.Errorf("%d users", len(n.e.Users()))
+	if n.e.User("u") != nil || !n.e.User("z").SkipSanitize || !n.e.User("z").Everything() {
+		t.Errorf("after ACL LOAD, u is %v and z is %v, want only z, as in the file", n.e.User("u"), n.e.User("z"))
+	}
+}
+
+// Below level 6, the user default falls back to each node's requirepass, and old logs must replay to that state.
+func TestLoadWithoutDefaultKeepsThatUser(t *testing.T) {
+	for level, wantsKept := range map[int]bool{5: false, 6: true} {
+		n := newNode(t)
+		n.batch.SetUser("default", nil, []string{"off"})
+		n.batch.LoadUsers([]string{"user z on"})
+		n.batch.SetLevel(level)
+		n.apply()
+		user := n.e.User("default")
+		if isKept := user != nil && !user.On; isKept != wantsKept {
+			t.Errorf("level %d: default is %v, want it kept: %v", level, user, wantsKept)
+		}
 	}
 }
 
