@@ -85,7 +85,7 @@ func TestClusterIsShown(t *testing.T) {
 	}
 	h.face = Standalone
 	plain := h.dial()
-	plain.expect("-"+string(errNoTopology)+"\r\n", "CLUSTER", "SLOTS")
+	plain.expect("-"+string(errNoCluster)+"\r\n", "CLUSTER", "SLOTS")
 	plain.expect("+OK\r\n", "SET", "a", "1")
 }
 

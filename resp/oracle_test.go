@@ -195,9 +195,6 @@ func TestErrorsLikeRedis(t *testing.T) {
 	} {
 		words := strings.Split(line, " ")
 		want := redis.do(words...)
-		if line == "CLUSTER SLOTS" { // a deliberate difference: advice follows Redis' text
-			want = strings.TrimSuffix(want, "\r\n") + string(errNoTopology[len(errNoCluster):]) + "\r\n"
-		}
 		if got := c.do(words...); got != want {
 			t.Errorf("%s:\n got %q\nwant %q", line, got, want)
 		}

@@ -535,7 +535,7 @@ func TestStateCommands(t *testing.T) {
 	c := h.dial()
 	c.expect("$14\r\n127.0.0.1:6379\r\n", "RAFT", "LEADER")
 	c.expect("*3\r\n$6\r\nmaster\r\n:10\r\n*0\r\n", "ROLE")
-	c.expect("-"+string(errNoTopology)+"\r\n", "CLUSTER", "SLOTS")
+	c.expect("-"+string(errNoCluster)+"\r\n", "CLUSTER", "SLOTS")
 	c.expect("-ERR unknown subcommand 'nosuch'. Try CLUSTER HELP.\r\n", "CLUSTER", "nosuch")
 	c.expect("-"+string(errDebug)+"\r\n", "DEBUG", "protocol", "map")
 }

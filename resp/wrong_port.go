@@ -1,25 +1,34 @@
 package resp
 
-import "github.com/laurocaetano/foxtail/engine"
+import (
+	"time"
 
-// A cluster-mode or Sentinel client at the plain port gets Redis' own error, followed by the directive that the client
-// needs. Programs that detect the server's mode look for Redis' text, and some compare the whole reply. Therefore only
-// the commands with which a client asks for the topology get the addition; CLUSTER INFO and READONLY do not.
-const (
-	errNoCluster  engine.Error = "ERR This instance has cluster support disabled"
-	errNoTopology              = errNoCluster + " on this port: use the client's standalone mode, " +
-		"or start the nodes with --cluster-client-port and connect to that port"
-	sentinelAdvice = "(use the client's standalone mode, " +
-		"or start the nodes with --sentinel-port and connect to that port)"
+	"github.com/laurocaetano/foxtail/engine"
 )
 
-// noClusterError returns the reply to a command of Redis Cluster at a port that does not serve cluster-mode clients.
-func noClusterError(name string) engine.Error {
-	switch name {
-	case "cluster|slots", "cluster|shards", "cluster|nodes":
-		return errNoTopology
+const (
+	// errNoCluster is exactly Redis' text, because programs compare the whole reply to detect the server's mode.
+	errNoCluster engine.Error = "ERR This instance has cluster support disabled"
+
+	sentinelAdvice = "(use the client's standalone mode, " +
+		"or start the nodes with --sentinel-port and connect to that port)"
+
+	// topologyAdvicePause is the shortest time between two log messages about cluster-mode clients. Such clients retry
+	// many times per second, and clients that detect the mode ask on every new connection.
+	topologyAdvicePause = time.Hour
+)
+
+// adviseOnTopology tells the operator which port a cluster-mode client needs, after the client at addr has sent a
+// command of Redis Cluster to another port. Only the commands that ask for the topology indicate such a client; CLUSTER
+// INFO and READONLY do not. The message is no warning, because a client that only detects the mode works.
+func (l *clients) adviseOnTopology(name, addr string) {
+	if name != "cluster|slots" && name != "cluster|shards" && name != "cluster|nodes" || l.now.Mono < l.nextAdvice {
+		return
 	}
-	return errNoCluster
+	l.nextAdvice = l.now.Mono + topologyAdvicePause
+	l.log.Info("a client asked for the cluster topology at a port without cluster support; if the client fails, "+
+		"use its standalone mode, or start the nodes with --cluster-client-port and connect to that port",
+		"client", addr, "command", name)
 }
 
 // unknownCommandError returns the reply to a command that the port does not have.

@@ -3,6 +3,7 @@
 package acceptance
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -12,20 +13,27 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
 )
 
-// At the plain port, cluster-mode and Sentinel clients report the directive that they need, and a client that detects
-// the mode works.
+// At the plain port, the node logs the directive that a cluster-mode client needs, Sentinel clients report the
+// directive that they need, and a client that detects the mode works.
 func TestClientsAtTheWrongPort(t *testing.T) {
 	t.Parallel()
-	addrs, ctx := harness.Start(t, 1).Addrs(), t.Context()
-	names := func(client string, err error, directive string) {
+	nodes := harness.Start(t, 1)
+	addrs, ctx := nodes.Addrs(), t.Context()
+	names := func(client string, err error, text string) {
 		t.Helper()
-		if err == nil || !strings.Contains(err.Error(), directive) {
-			t.Errorf("%s: got %v, want an error that names %s", client, err, directive)
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: got %v, want an error that contains %q", client, err, text)
 		}
 	}
 	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs})
 	defer cluster.Close()
-	names("go-redis in cluster mode", cluster.Get(ctx, "a").Err(), "--cluster-client-port")
+	names("go-redis in cluster mode", cluster.Get(ctx, "a").Err(), "cluster support disabled")
+	nodes.Nodes[0].WaitFor("the advice in the log", func() error {
+		if !strings.Contains(nodes.Nodes[0].Log(), "--cluster-client-port") {
+			return errors.New("the log does not name --cluster-client-port")
+		}
+		return nil
+	})
 	failover := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: addrs})
 	defer failover.Close()
 	names("go-redis with Sentinel", failover.Get(ctx, "a").Err(), "--sentinel-port")
