@@ -11,19 +11,21 @@ import (
 	"github.com/laurocaetano/foxtail/resp/turn"
 )
 
-// observer reads the status of the replica once per second, for the history of the node and for the progress of the
-// other members.
+// observer reads the status of the replica once per second, for the history of the node, for the progress of the other
+// members, and for min-replicas-to-write.
 type observer struct {
 	*env
 	meter   *meter
 	clients *clients
 
-	history  *history.Recorder
-	progress memberProgress
+	history     *history.Recorder
+	progress    memberProgress
+	minReplicas minReplicas
 }
 
-func (o *observer) init(e *env, meter *meter, clients *clients) {
+func (o *observer) init(e *env, meter *meter, clients *clients, layout *layout) {
 	*o = observer{env: e, meter: meter, clients: clients}
+	o.minReplicas = minReplicas{env: e, layout: layout, metAt: e.now.Mono}
 	o.history = history.New(history.Env{Now: e.turnTime, Measure: o.measure, SnapshotBytes: o.snapshotBytes})
 	e.flushing.Add(o.observe)
 	e.flushing.Add(func(time.Duration) turn.Wake { return turn.At(o.history.TakeSample()) })
@@ -38,6 +40,7 @@ func (o *observer) observe(now time.Duration) turn.Wake {
 		SnapshotUnixMs: st.SnapshotLastUnixMs,
 	})
 	o.progress.observe(&st, o.now.Mono)
+	o.minReplicas.observe(&st)
 	return turn.After(now + time.Second)
 }
 

@@ -92,7 +92,7 @@ func TestTakenAsPeopleWriteIt(t *testing.T) {
 		{start{file: "masterauth “sesame”"}, "masterauth", "“sesame”", "typographic quote"},
 		{start{file: `dir "C:\temp"`}, "dir", "C:\temp", "backslash"},
 		{start{file: "dir /no/dir\npidfile p"}, "pidfile", "p", "working directory"},
-		{start{file: "min-slaves-to-write 1"}, "min-replicas-to-write", "0", "no effect"},
+		{start{file: "min-slaves-to-write 1"}, "min-replicas-to-write", "1", ""},
 		{start{flags: "--replica-read-only|no"}, "replica-read-only", "yes", "rejects writes"},
 		{start{env: "FOXTAIL_LOCALE_COLLATE=C"}, "locale-collate", "C", ""},
 	} {

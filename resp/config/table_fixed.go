@@ -10,9 +10,6 @@ const useAnnounceIP = "set cluster-announce-ip, which may be a host name, and cl
 // fixedDirectives would change replies, and Foxtail implements only their defaults. CONFIG SET refuses another value.
 // Released versions started with any value, so a node warns at startup and uses the default.
 var fixedDirectives = []Directive{
-	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Kind: Int, Default: "0",
-		Fixed: "every write needs a majority of the voters, even if the cluster has only one: " +
-			"to stop writes, use CLIENT PAUSE with WRITE"},
 	{Name: "replica-read-only", Alias: "slave-read-only", Kind: Bool, Default: "yes",
 		Fixed: "a cluster that replicates from Redis rejects writes until REPLICAOF NO ONE"},
 	{Name: "replica-serve-stale-data", Alias: "slave-serve-stale-data", Kind: Bool, Default: "yes",
