@@ -4,6 +4,7 @@
 //	err = c.Put(ctx, "greeting", []byte("hello"))
 //	value, err := c.Get(ctx, "greeting")
 //	reply, err := c.Do(ctx, "HGETALL", "fox")
+//	results, err := c.Pipeline(ctx, []any{"INCR", "visits"}, []any{"GET", "greeting"})
 //
 // A Client keeps a pool of connections to one node, and switches to the next node when that node fails. The Client
 // retries reads. It retries a write only if the write was certainly not applied. If the outcome is unknown, the error

@@ -12,6 +12,8 @@ type session struct {
 	sync.Mutex
 	id   string // "": none has begun
 	last uint64
+
+	accepted sync.Map // has the names of the commands that have run inside ONCE in a pipeline
 }
 
 // next returns the session and the number for a new write.

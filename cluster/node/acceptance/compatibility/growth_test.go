@@ -112,7 +112,7 @@ func (v *version) violations(t *testing.T, released, listed nameList) (found []s
 		if _, isListed := listed[name]; !isListed {
 			found = append(found, name+" is a new exported name: if that is intended, run "+updateCommand)
 		}
-		dir, _, _ := strings.Cut(name, " ")
+		dir, _ := directoryOf(names[name].Pkg()) // an old alias of an offered type gains the members of that type
 		if !slices.Contains(offeredPackages, dir) && added[limited[names[name]]] == "" {
 			limited[names[name]] = name
 		}

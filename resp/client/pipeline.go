@@ -1,0 +1,237 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Result is the outcome of one command of a pipeline, as Do would return it.
+type Result struct {
+	Value Value
+	Err   error
+}
+
+// ErrNotSent is the error of a command that Pipeline has not sent, and that has therefore had no effect.
+var ErrNotSent = errors.New("the command was not sent, because another command of the pipeline failed")
+
+// batchBytesMax bounds the commands that are sent before their replies are read, except for one large command. A batch
+// fits into the buffers of the sockets, so a server that stops reading until its replies are read causes no deadlock.
+const batchBytesMax = 64 << 10
+
+// Pipeline runs commands in order, without waiting for each reply, and returns one result for each command. The error
+// is that of the first result which has one. A pipeline is not a transaction: the commands of other clients may run in
+// between, and an error reply does not stop the later commands.
+//
+// Each command is retried as by Do, so with Options.Once each write is applied once. No command is retried after a
+// later write of the pipeline is known to have run; it fails instead. If a connection breaks, a retried command may
+// still follow a later write whose reply was lost. After a command has failed without a final reply, the commands that
+// have not been sent yet fail with ErrNotSent.
+//
+// Options.Timeout applies to each batch of about 64 kB.
+func (c *Client) Pipeline(ctx context.Context, commands ...[]any) ([]Result, error) {
+	steps := make([]*step, len(commands))
+	var failed error
+	for i, args := range commands {
+		cl, err := newCall(args)
+		steps[i] = &step{call: cl, Result: Result{Err: ErrNotSent}}
+		if err != nil {
+			steps[i].Err = err
+			failed = cmp.Or(failed, err)
+		}
+	}
+	for rest := steps; len(rest) > 0 && failed == nil; {
+		n := c.batchLength(rest)
+		failed, rest = c.runBatch(ctx, rest[:n]), rest[n:]
+	}
+	results := make([]Result, len(steps))
+	var first error
+	for i, s := range steps {
+		if results[i] = s.Result; s.Err != ErrNotSent {
+			first = cmp.Or(first, s.Err)
+		}
+	}
+	return results, first
+}
+
+// step is one command of a pipeline.
+type step struct {
+	*call
+	Result
+	isFinal   bool // Result is the server's last word
+	uncertain bool // an attempt may have been applied
+	isRead    bool
+
+	usesOnce bool
+	session  string // of ONCE; "": the command has no number yet
+	number   uint64
+}
+
+// batchLength returns how many of the steps are sent together.
+func (c *Client) batchLength(steps []*step) int {
+	bytes := 0
+	for i, s := range steps {
+		const overheadBytes = 16 // of a word in the protocol
+		if c.opt.Once {
+			bytes += 6 * overheadBytes
+		}
+		for _, word := range s.words {
+			bytes += len(word) + overheadBytes
+		}
+		if i > 0 && (bytes > batchBytesMax || s.wait.left > 0) {
+			return i
+		}
+		// ONCE refuses commands without keys, which are then sent again without it. To keep the order, nothing follows
+		// a command in its batch until ONCE has accepted such a command.
+		if _, isAccepted := c.session.accepted.Load(s.name); s.wait.left > 0 || c.usesOnce(s.call) && !isAccepted {
+			return i + 1
+		}
+	}
+	return len(steps)
+}
+
+// runBatch sends steps until each has its result. It returns an error if a step remains without a final reply.
+func (c *Client) runBatch(ctx context.Context, steps []*step) error {
+	batch := &call{name: "pipeline"}
+	c.startTimeout(ctx, batch)
+	if s := steps[0]; s.wait.left > 0 { // it is alone in its batch
+		s.end = batch.end
+		s.Value, s.Err = c.runPlain(ctx, s.call)
+		if _, isReply := s.Err.(ReplyError); isReply {
+			return nil
+		}
+		return s.Err
+	}
+	for _, s := range steps {
+		s.isRead, s.usesOnce = readCommands[s.name], c.usesOnce(s.call)
+	}
+	open, quiet := slices.Clone(steps), c.quiet
+	for pause := retryPauseMin; ; pause = min(2*pause, retryPauseMax) {
+		err := c.attemptSteps(ctx, batch, open, quiet)
+		if open = slices.DeleteFunc(open, func(s *step) bool { return s.isFinal }); len(open) == 0 {
+			return nil
+		}
+		if errors.Is(err, ErrClosed) || !c.mayRetry(ctx, steps) {
+			break
+		}
+		if errors.Is(err, errSilent) {
+			quiet *= 2 // the commands may take that long at any node
+		}
+		if ended := batch.pause(ctx, pause); ended != nil {
+			for _, s := range open {
+				s.Err = fmt.Errorf("%s: %w, last: %w", s.name, ended, s.Err)
+			}
+			break
+		}
+		// Reads that follow a retried command run again too, so that they see its effect.
+		open = slices.Clone(steps[slices.Index(steps, open[0]):])
+		for _, s := range open {
+			s.isFinal = false
+		}
+	}
+	for _, s := range open {
+		s.markUncertain()
+	}
+	return open[0].Err
+}
+
+// attemptSteps sends the steps on one connection, and notes the outcome in each step.
+func (c *Client) attemptSteps(ctx context.Context, batch *call, steps []*step, quiet time.Duration) error {
+	var replies []Value
+	request, err := c.encode(ctx, batch, steps)
+	sent := false
+	if err == nil {
+		// Leaving a silent node is safe only if everything may be sent again.
+		if len(c.pool.addrs) == 1 || slices.ContainsFunc(steps, func(s *step) bool { return !s.isRepeatable() }) {
+			quiet = 0
+		}
+		replies = make([]Value, len(steps))
+		var n int
+		n, sent, err = c.attemptAll(ctx, batch, request, quiet, replies)
+		replies = replies[:n]
+	}
+	for i, s := range steps {
+		if i < len(replies) {
+			c.noteReply(s, replies[i])
+		} else {
+			s.Result, s.uncertain = Result{Err: err}, s.uncertain || sent
+		}
+	}
+	return err
+}
+
+// encode returns the request for the steps. A write keeps its number of ONCE for all attempts.
+func (c *Client) encode(ctx context.Context, batch *call, steps []*step) (request []byte, err error) {
+	for _, s := range steps {
+		words := s.words
+		if s.usesOnce {
+			if s.session == "" {
+				if s.session, s.number, err = c.session.next(ctx, c, batch.end); err != nil {
+					return nil, err
+				}
+			}
+			words = append([]string{"ONCE", s.session, strconv.FormatUint(s.number, 10)}, words...)
+		}
+		request = AppendCommand(request, words...)
+	}
+	return request, nil
+}
+
+// noteReply judges a reply in the same way as run and runOnce.
+func (c *Client) noteReply(s *step, v Value) {
+	s.Result = Result{Value: v}
+	if !v.IsError() {
+		if s.isFinal = true; s.usesOnce {
+			c.session.accepted.Store(s.name, true)
+		}
+		return
+	}
+	reply := ReplyError(v.Str)
+	switch s.Err = reply; {
+	case isTemporary(reply, s.uncertain):
+		s.uncertain = s.uncertain || reply.Code() == "UNCERTAIN"
+	case s.uncertain && isSilent(reply):
+		s.isFinal = true
+		s.markUncertain()
+	case s.usesOnce && reply.Code() == "NOSESSION":
+		c.session.ended(s.session)
+		s.session = ""
+	case s.usesOnce && reply.Code() == "NOONCE":
+		s.usesOnce, s.uncertain = false, false // ONCE has refused the earlier attempts too
+	default:
+		s.isFinal = true
+	}
+}
+
+func (s *step) isRepeatable() bool { return s.isRead || s.usesOnce }
+
+// markUncertain turns the error of a write that may have been applied into an UncertainError.
+func (s *step) markUncertain() {
+	if s.uncertain && !s.isRead {
+		s.Err = &UncertainError{s.name, s.Err}
+	}
+}
+
+// mayRetry reports whether the steps without a final reply can be sent again. That must neither apply a write twice,
+// nor put a command behind a later write that has run.
+func (c *Client) mayRetry(ctx context.Context, steps []*step) bool {
+	mayRetry, isAfterOpen, isRead := true, false, map[string]bool{}
+	for _, s := range steps {
+		if !s.isFinal && s.uncertain && !s.isRepeatable() {
+			if _, isKnown := isRead[s.name]; !isKnown {
+				isRead[s.name] = mayRetry && c.isRead(ctx, s.name) // once the answer is no, asking would only delay it
+			}
+			s.isRead = isRead[s.name]
+			mayRetry = mayRetry && s.isRead
+		}
+		if s.isFinal && isAfterOpen && !s.isRead {
+			mayRetry = false
+		}
+		isAfterOpen = isAfterOpen || !s.isFinal
+	}
+	return mayRetry
+}
