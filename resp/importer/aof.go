@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -85,6 +86,10 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 		}
 		args, size, err := parseCommand(data[at:])
 		if isLast && err == io.ErrUnexpectedEOF {
+			if !isTornCommand(data[at:]) {
+				return to.leaveOut(fmt.Sprintf("the last %d bytes, from offset %d", all-at, at),
+					"the command at that offset is incomplete, or declares a wrong length")
+			}
 			break
 		} else if err != nil {
 			return damageAt(data, at, err)
@@ -101,6 +106,12 @@ func readAOF(data []byte, at int, isLast bool, to reader) error {
 	return nil
 }
 
+var commandStart = regexp.MustCompile(`\n\*\d+\r?\n\$\d`)
+
+// isTornCommand reports whether a crash of Redis explains the incomplete command at the end of a file. A crash does not
+// explain it if Redis has not written the file, or if further commands follow, which a wrong length would swallow.
+func isTornCommand(rest []byte) bool { return !endsLinesWithLF(rest) && !commandStart.Match(rest) }
+
 func damageAt(data []byte, at int, err error) error {
 	switch {
 	case at == 0 && bytes.HasPrefix(data, []byte("\x1f\x8b")):
@@ -115,34 +126,49 @@ func damageAt(data []byte, at int, err error) error {
 
 var errNoCommand = errors.New("expected a command")
 
+// endsLinesWithLF reports whether the command at the beginning of data has the line ends of Unix. Redis never writes
+// them, but a script does, and so does a tool that converts text files.
+func endsLinesWithLF(data []byte) bool {
+	end := bytes.IndexByte(data, '\n')
+	return end > 0 && data[end-1] != '\r'
+}
+
 // parseCommand returns the command at the beginning of data, and its size. The error is io.ErrUnexpectedEOF if its end
-// is missing.
+// is missing. The first line decides whether the command's lines end with CRLF or with LF, because a value may end with
+// a CR of its own.
 func parseCommand(data []byte) (args [][]byte, size int, err error) {
-	at := 0
+	at, lineEnd := 0, []byte("\r\n")
+	if endsLinesWithLF(data) {
+		lineEnd = lineEnd[1:]
+	}
 	number := func(kind byte) (n int) {
-		line, _, whole := bytes.Cut(data[at:], []byte("\r\n"))
+		line, _, whole := bytes.Cut(data[at:], []byte("\n"))
 		switch {
 		case at < len(data) && data[at] != kind:
 			err = errNoCommand
 		case !whole:
 			err = io.ErrUnexpectedEOF
 		default:
-			if n, err = strconv.Atoi(string(line[1:])); err != nil || n < 0 {
+			if n, err = strconv.Atoi(string(bytes.TrimSuffix(line[1:], []byte("\r")))); err != nil || n < 0 {
 				err = errNoCommand
 			}
 		}
-		at += len(line) + 2
+		at += len(line) + 1
 		return n
 	}
 	n := number('*')
 	for i := 0; i < n && err == nil; i++ {
 		switch length := number('$'); {
 		case err != nil:
-		case length > len(data)-at-2:
+		case length == len(data)-at && len(lineEnd) == 1: // the last line of a text file may lack its end
+			args, at = append(args, data[at:]), len(data)
+		case length > len(data)-at-len(lineEnd):
 			err = io.ErrUnexpectedEOF
+		case !bytes.HasPrefix(data[at+length:], lineEnd):
+			err = errors.New("an argument does not have its declared length")
 		default:
 			args = append(args, data[at:at+length:at+length])
-			at += length + 2
+			at += length + len(lineEnd)
 		}
 	}
 	if err == nil && n == 0 {

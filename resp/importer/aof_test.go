@@ -77,7 +77,7 @@ func TestFilesAsTheyAreLeft(t *testing.T) {
 // An image may have no place for temporary files.
 func TestReplayNeedsNoFile(t *testing.T) {
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "none"))
-	file, err := source{{data: []byte(commands("SET a 1"))}}.replay(report{log: func(string) {}})
+	file, err := source{{data: []byte(commands("SET a 1"))}}.replay(&report{log: func(string) {}})
 	if err != nil || !strings.Contains(string(file[0].data), "\x01a") {
 		t.Fatal(file, err)
 	}

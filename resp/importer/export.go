@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"time"
@@ -47,6 +48,10 @@ func Export(args []string) int {
 func export(ctx context.Context, to link.Options, path string) error {
 	began := time.Now()
 	from, err := link.Dial(ctx, to, "", 0)
+	var timeout net.Error
+	if errors.Is(err, net.ErrClosed) || errors.As(err, &timeout) && timeout.Timeout() {
+		err = fmt.Errorf("%s: no progress in time (see --timeout): %w", to.Addr, err)
+	}
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,17 @@ type index struct {
 
 func (x *index) String() string { return fmt.Sprintf("index %q in database %d", x.name, x.db) }
 
-// indexes reads the definitions of all databases. Redis has them in database 0 alone, but lists them in each.
-func (m *master) indexes(to reader) error {
+// definition returns the arguments of FT.CREATE.
+func (x *index) definition() [][]byte {
+	args := [][]byte{[]byte(x.name)}
+	for _, word := range x.args {
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+// indexes reads the definitions of the wanted databases. Redis has them in database 0 alone, but lists them in each.
+func (m *master) indexes(to reader, isWanted func(db int) bool) error {
 	replies, err := m.ask([]string{"INFO", "raft"}, []string{"FT._LIST"})
 	switch {
 	case err != nil:
@@ -39,6 +48,9 @@ func (m *master) indexes(to reader) error {
 		replies, err := m.ask([]string{"SELECT", strconv.Itoa(db)}, []string{"FT._LIST"})
 		if err != nil || replies[0].IsError() && db > 0 { // that was the last one
 			return err
+		}
+		if !isWanted(db) {
+			continue
 		}
 		if replies[1].IsError() {
 			return fmt.Errorf("FT._LIST: %s", replies[1].Str)
@@ -77,7 +89,7 @@ func (m *master) index(db int, name string) (*index, error) {
 }
 
 // index implements reader. It makes an index and its aliases, by a connection of its own: what comes next depends on
-// each reply. An index has no data of its own, so that the keys come also if it can't be made.
+// each reply.
 func (s *sender) index(x *index) error {
 	ask := func(args ...string) (client.Value, error) {
 		replies, err := s.asked.ask([]string{"SELECT", strconv.Itoa(x.db)}, args)
@@ -104,8 +116,7 @@ func (s *sender) index(x *index) error {
 	case exists:
 		s.keptIndexes++
 	case reply.IsError():
-		s.goOnWithout(x.String(), reply.Str)
-		return nil
+		return s.leaveOut(x.String(), reply.Str)
 	}
 	s.indexes++
 	if x.hidesAliases && s.indexes == 1 {
@@ -120,7 +131,9 @@ func (s *sender) index(x *index) error {
 			return err
 		}
 		if reply.IsError() && !strings.Contains(reply.Str, "already exists") {
-			s.goOnWithout(fmt.Sprintf("alias %q of %s", alias, x), reply.Str)
+			if err := s.leaveOut(fmt.Sprintf("alias %q of %s", alias, x), reply.Str); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

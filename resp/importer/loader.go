@@ -21,6 +21,8 @@ type loader struct {
 	multi       bool
 	queued      []engine.Queued // of a transaction whose end was not read yet
 	failed      error
+
+	applied, indexCommands int // commands that were given to the state
 }
 
 // batchBytes is after how many bytes the loader applies what it has gathered.
@@ -35,10 +37,14 @@ func Load(path string, skipUnknown bool, log func(string)) (*engine.Engine, erro
 		return nil, err
 	}
 	defer files.close()
-	return files.load(report{skipUnknown: skipUnknown, log: log})
+	l, err := files.load(report{skipUnknown: skipUnknown, log: log})
+	if err != nil {
+		return nil, err
+	}
+	return l.state, nil
 }
 
-func (s source) load(r report) (*engine.Engine, error) {
+func (s source) load(r report) (*loader, error) {
 	l := &loader{report: r, Sink: engine.NoClients, state: engine.New(engine.DefaultOptions())}
 	l.state.BeginLoading()
 	if err := s.read(l); err != nil {
@@ -54,7 +60,7 @@ func (s source) load(r report) (*engine.Engine, error) {
 	}
 	l.state.EndLoading(time.Now().UnixMilli())
 	l.log(l.String())
-	return l.state, nil
+	return l, nil
 }
 
 // loadRDB loads a file, and returns what follows it. The engine takes the values as they are read.
@@ -89,6 +95,7 @@ func (l *loader) record(r *value.RDBRecord) error {
 func (l *loader) command(args [][]byte) (err error) {
 	l.commands++
 	if engine.IsIndexCommand(args[0]) {
+		l.indexCommands++
 		if args, err = engine.IndexCommandFor(args); err != nil {
 			l.goOnWithout("a command", err.Error())
 			return nil
@@ -120,6 +127,7 @@ func (l *loader) command(args [][]byte) (err error) {
 func (l *loader) progress(int, int) {}
 
 func (l *loader) add(db int, args [][]byte) error {
+	l.applied++
 	l.batch.Command(db, args)
 	l.names = append(l.names, [2][]byte{args[0], args[min(1, len(args)-1)]})
 	if l.batch.Size() < batchBytes {

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +17,7 @@ type report struct {
 
 	skipUnknown bool
 	log         func(string)
+	refusal     error // for the first thing that was left out
 }
 
 func (c *report) String() string {
@@ -47,9 +49,11 @@ var ErrMissing = errors.New("it can't be loaded")
 
 // leaveOut is called for what can't be loaded. That is an error, or it is left out.
 func (c *report) leaveOut(what, why string) error {
+	refusal := fmt.Errorf("%s: %w: %s", what, ErrMissing, why)
 	if !c.skipUnknown {
-		return fmt.Errorf("%s: %w: %s", what, ErrMissing, why)
+		return refusal
 	}
+	c.refusal = cmp.Or(c.refusal, refusal)
 	c.goOnWithout(what, why)
 	return nil
 }

@@ -21,12 +21,16 @@ import (
 type sender struct {
 	o     *options
 	conn  net.Conn
-	out   *bufio.Writer
+	out   []byte
 	stop  func() bool
 	asked *master     // the node again, for commands whose replies are waited for
 	due   chan string // what each command is about whose reply has not come, for errors
 	ended chan error  // of the goroutine
 	db    int
+	// unsent names the commands in out. Their replies are not due yet, so that a slow source does not
+	// look like a node that makes no progress.
+	unsent []string
+	sentAt time.Time
 	report
 
 	// What the replies say: those that the goroutine reads, and those from asked.
@@ -38,8 +42,10 @@ type sender struct {
 }
 
 const (
-	bufferBytes = 1 << 20
-	dueMax      = 10000
+	bufferBytes   = 1 << 20
+	dueMax        = 10000
+	unsentMax     = dueMax / 2 // so that flush never waits for replies to commands that it has not sent
+	unsentTimeMax = 100 * time.Millisecond
 )
 
 func newSender(ctx context.Context, node *access.Node, o *options) (*sender, error) {
@@ -54,7 +60,8 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 	}
 	info, err := os.Stderr.Stat()
 	s := &sender{
-		o: o, report: report{skipUnknown: o.skipUnknown, log: say}, conn: conn, out: bufio.NewWriterSize(conn, bufferBytes), stop: context.AfterFunc(ctx, func() { conn.Close() }),
+		o: o, report: report{skipUnknown: o.skipUnknown, log: say}, conn: conn,
+		stop:  context.AfterFunc(ctx, func() { conn.Close() }),
 		asked: asked, began: time.Now(), due: make(chan string, dueMax), ended: make(chan error, 1),
 		terminal: err == nil && info.Mode()&os.ModeCharDevice != 0,
 	}
@@ -65,7 +72,7 @@ func newSender(ctx context.Context, node *access.Node, o *options) (*sender, err
 
 // end waits for all replies. An error is the first one of the node, or of the connection.
 func (s *sender) end() error {
-	sent := s.out.Flush()
+	sent := s.flush()
 	close(s.due)
 	err := <-s.ended
 	for _, c := range []*replyCounts{&s.pipelined, &s.direct} {
@@ -141,17 +148,23 @@ var errNoCommands = errors.New("the commands of an AOF must be replayed first")
 
 // add sends a command. After an error of the node, it fails, as the connection is closed.
 func (s *sender) add(name string, args ...string) error {
-	if _, err := s.out.Write(client.AppendCommand(s.out.AvailableBuffer(), args...)); err != nil {
-		return err
-	}
-	select {
-	case s.due <- name:
+	s.out = client.AppendCommand(s.out, args...)
+	s.unsent = append(s.unsent, name)
+	if len(s.out) < bufferBytes && len(s.unsent) < unsentMax && time.Since(s.sentAt) < unsentTimeMax {
 		return nil
-	default: // the node may not have got the commands whose replies are due
-		err := s.out.Flush()
-		s.due <- name
-		return err
 	}
+	return s.flush()
+}
+
+// flush sends the gathered commands. Their replies are read from the start, because the node may stop reading
+// otherwise.
+func (s *sender) flush() error {
+	for _, name := range s.unsent {
+		s.due <- name
+	}
+	_, err := s.conn.Write(s.out)
+	s.out, s.unsent, s.sentAt = s.out[:0], s.unsent[:0], time.Now()
+	return err
 }
 
 // read reads all replies.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,15 +14,19 @@ import (
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
 	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/internal/address"
 )
 
 // server is the data of a running server, or of all masters of a Redis Cluster, as any client can read it. What changes
 // meanwhile is there as it was before or after: REPLICAOF is for a move without a pause.
 type server struct {
+	at      address.Address
 	masters []*master
 	keys    int // of all masters, as they said at the beginning
 	done    int
 
+	otherKeys   int // in the databases that the address does not name
+	absentSlots int // of a Redis Cluster, which no master serves
 	indexesOnly bool
 }
 
@@ -37,37 +41,51 @@ type master struct {
 // replyBytesMax leaves room for the DUMP of any key.
 const replyBytesMax = 1 << 40
 
+// slotCount is the number of hash slots of a Redis Cluster.
+const slotCount = 16384
+
 // scanCount is how many keys a server is asked for at a time.
 const scanCount = 500
 
-func isAddress(path string) bool {
-	return strings.HasPrefix(path, "redis://") || strings.HasPrefix(path, "rediss://")
+// sourcePasswordVariable has the password of a running source. REDISCLI_AUTH has that of the cluster.
+const sourcePasswordVariable = "SOURCE_REDISCLI_AUTH"
+
+// isAddress reports whether the argument of the command names a server instead of a file. A mere name is a file, so
+// that a misspelled file name is not looked up in the DNS.
+func isAddress(text string) bool {
+	if address.IsURL(text) {
+		return true
+	}
+	if _, err := os.Stat(text); err == nil {
+		return false
+	}
+	// A text with a password must not appear in the error about a missing file.
+	colon, slash := strings.IndexByte(text, ':'), strings.IndexByte(text, '/')
+	return colon >= 0 && (slash < 0 || colon < slash) || text == "localhost" || net.ParseIP(text) != nil
 }
 
-// openServer connects to redis://[USER:PASSWORD@]HOST[:PORT], or rediss:// by TLS.
-func openServer(ctx context.Context, reach *access.Flags, address string) (*server, error) {
-	at, err := url.Parse(address)
+// openServer connects to a running server, and to all other masters if it belongs to a Redis Cluster.
+func openServer(ctx context.Context, reach *access.Flags, text string, o *options) (*server, error) {
+	at, err := address.Parse(text)
+	if err != nil {
+		return nil, access.UsageError("SOURCE: " + err.Error())
+	}
+	if !at.HasPassword {
+		if at.Password, err = address.ReadPassword(o.sourcePasswordFile, sourcePasswordVariable); err != nil {
+			return nil, err
+		}
+		at.HasPassword = at.Password != ""
+	}
+	first, err := reach.URL(at.URL())
 	if err != nil {
 		return nil, err
 	}
-	s := &server{}
-	node, err := reach.URL(at)
-	if err != nil {
-		return nil, err
-	}
-	hosts, err := mastersOf(ctx, node)
-	for _, host := range hosts {
-		if err != nil {
-			break
-		}
-		one := *at
-		one.Host = host
-		var m *master
-		if node, err = reach.URL(&one); err == nil {
-			m, err = s.connect(ctx, node)
-		}
-		if err == nil {
-			s.masters = append(s.masters, m)
+	s := &server{at: at, indexesOnly: o.indexesOnly}
+	hosts, err := s.mastersOf(ctx, first)
+	for i := 0; i < len(hosts) && err == nil; i++ {
+		var node *access.Node
+		if node, err = first.At(hosts[i]); err == nil {
+			err = s.connect(ctx, node)
 		}
 	}
 	if err != nil {
@@ -77,8 +95,23 @@ func openServer(ctx context.Context, reach *access.Flags, address string) (*serv
 	return s, nil
 }
 
+// isWanted reports whether a database is to be read: the one that the address names, or else every one.
+func (s *server) isWanted(db int) bool { return !s.at.HasDatabase || db == s.at.Database }
+
+// String implements origin.
+func (s *server) String() string {
+	text := "the running server " + s.at.String()
+	if len(s.masters) > 1 {
+		text = fmt.Sprintf("the %d primaries of the Redis Cluster at %s", len(s.masters), s.at)
+	}
+	if s.at.HasDatabase {
+		text += fmt.Sprintf(", only database %d", s.at.Database)
+	}
+	return text + "; each key as it is when the import reads it"
+}
+
 // mastersOf returns the addresses of all masters of a Redis Cluster, or the one of a server.
-func mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
+func (s *server) mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
 	info, err := node.Ask(ctx, "INFO", "cluster")
 	if err != nil || !strings.Contains(info.Str, "cluster_enabled:1") {
 		return []string{node.Addr}, err
@@ -88,11 +121,13 @@ func mastersOf(ctx context.Context, node *access.Node) ([]string, error) {
 		return nil, err
 	}
 	var hosts []string
-	for _, s := range slots.Elems {
-		if len(s.Elems) < 3 || len(s.Elems[2].Elems) < 2 {
+	s.absentSlots = slotCount
+	for _, served := range slots.Elems {
+		if len(served.Elems) < 3 || len(served.Elems[2].Elems) < 2 {
 			return nil, errors.New("the cluster does not say where its masters are")
 		}
-		at := s.Elems[2].Elems
+		s.absentSlots -= int(served.Elems[1].Int - served.Elems[0].Int + 1)
+		at := served.Elems[2].Elems
 		host := at[0].Str
 		if host == "" { // the one that was asked
 			host, _, _ = net.SplitHostPort(node.Addr)
@@ -112,25 +147,31 @@ func dial(ctx context.Context, node *access.Node) (*master, error) {
 	return &master{conn: conn, in: in, stop: context.AfterFunc(ctx, func() { conn.Close() })}, nil
 }
 
-func (s *server) connect(ctx context.Context, node *access.Node) (*master, error) {
+// connect adds a master.
+func (s *server) connect(ctx context.Context, node *access.Node) error {
 	m, err := dial(ctx, node)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	s.masters = append(s.masters, m)
 	replies, err := m.ask([]string{"INFO", "keyspace"}, []string{"PEXPIRETIME", ""})
 	if err != nil {
-		m.close()
-		return nil, err
+		return err
+	}
+	if replies[0].IsError() {
+		return fmt.Errorf("%s does not list its databases: %s", node.Addr, replies[0].Str)
 	}
 	m.oldTTL = replies[1].IsError()
 	for line := range strings.Lines(replies[0].Str) { // db0:keys=5,expires=0,...
 		var db, keys int
-		if n, _ := fmt.Sscanf(line, "db%d:keys=%d,", &db, &keys); n == 2 {
+		if n, _ := fmt.Sscanf(line, "db%d:keys=%d,", &db, &keys); n == 2 && s.isWanted(db) {
 			m.dbs = append(m.dbs, db)
 			s.keys += keys
+		} else if n == 2 {
+			s.otherKeys += keys
 		}
 	}
-	return m, nil
+	return nil
 }
 
 func (m *master) close() {
@@ -175,16 +216,28 @@ func (s *server) slackMs() int64 {
 
 func (s *server) read(to reader) error {
 	s.done = 0
+	if s.otherKeys > 0 {
+		to.note(fmt.Sprintf("%d keys in other databases of the source are not imported, "+
+			"because its URL names database %d", s.otherKeys, s.at.Database))
+	}
+	if s.absentSlots > 0 {
+		what := fmt.Sprintf("the data of %d hash slots", s.absentSlots)
+		if err := to.leaveOut(what, "no primary of the Redis Cluster serves these slots"); err != nil {
+			return err
+		}
+	}
 	if len(s.masters) == 0 {
 		return nil
 	}
 	// All masters have the same indexes. They come first: then each is complete when the last key is there.
-	if err := s.masters[0].indexes(to); err != nil || s.indexesOnly {
+	if err := s.masters[0].indexes(to, s.isWanted); err != nil || s.indexesOnly {
 		return err
 	}
 	for i, m := range s.masters {
-		if err := m.functions(to); i == 0 && err != nil {
-			return err
+		if i == 0 { // and the same functions
+			if err := m.functions(to); err != nil {
+				return err
+			}
 		}
 		for _, db := range m.dbs {
 			if err := s.database(m, db, to); err != nil {
@@ -201,6 +254,9 @@ func (m *master) functions(to reader) error {
 	if err != nil {
 		return err
 	}
+	if v := replies[0]; v.IsError() && !strings.Contains(v.Str, "unknown command") {
+		to.note("functions of the source, if there are any, were skipped: " + v.Str)
+	}
 	for _, library := range replies[0].Elems {
 		for i := 0; i+1 < len(library.Elems); i += 2 {
 			if library.Elems[i].Str == "library_code" {
@@ -214,8 +270,12 @@ func (m *master) functions(to reader) error {
 }
 
 func (s *server) database(m *master, db int, to reader) error {
-	if _, err := m.ask([]string{"SELECT", strconv.Itoa(db)}); err != nil {
+	selected, err := m.ask([]string{"SELECT", strconv.Itoa(db)})
+	if err != nil {
 		return err
+	}
+	if selected[0].IsError() && db != 0 { // a server that refuses SELECT stays in database 0
+		return errors.New("SELECT: " + selected[0].Str)
 	}
 	for cursor := "0"; ; {
 		page, err := m.ask([]string{"SCAN", cursor, "COUNT", strconv.Itoa(scanCount)})
@@ -226,13 +286,41 @@ func (s *server) database(m *master, db int, to reader) error {
 			return errors.New("SCAN: " + page[0].Str)
 		}
 		cursor = page[0].Elems[0].Str
-		if err := s.values(m, db, page[0].Elems[1].Elems, to); err != nil {
+		keys := page[0].Elems[1].Elems
+		if _, isPlan := final(to).(*plan); isPlan {
+			keys, err = m.names(db, keys, to)
+		}
+		if err == nil {
+			err = s.values(m, db, keys, to)
+		}
+		if err != nil {
 			return err
 		}
 		if cursor == "0" {
 			return nil
 		}
 	}
+}
+
+// loadableTypes are the replies of TYPE for the values that Foxtail has.
+var loadableTypes = []string{"string", "list", "set", "zset", "hash", "stream", "ReJSON-RL", "MBbloom--", "vectorset"}
+
+// names passes on the keys of known types without their values, which a plan does not need. It returns the other keys,
+// because only their payloads show whether they can be loaded.
+func (m *master) names(db int, keys []client.Value, to reader) (others []client.Value, err error) {
+	commands := make([][]string, len(keys))
+	for i, k := range keys {
+		commands[i] = []string{"TYPE", k.Str}
+	}
+	types, err := m.ask(commands...)
+	for i := 0; i < len(types) && err == nil; i++ {
+		if slices.Contains(loadableTypes, types[i].Str) {
+			err = to.record(&value.RDBRecord{DB: db, Key: []byte(keys[i].Str)})
+		} else {
+			others = append(others, keys[i])
+		}
+	}
+	return others, err
 }
 
 func (s *server) values(m *master, db int, keys []client.Value, to reader) error {

@@ -117,6 +117,22 @@ func Newest(rdb, aofDir, aof string) (string, error) {
 	return newest, nil
 }
 
+// describe names the files, and the time of their data.
+func (s source) describe() string {
+	var paths []string
+	for _, f := range s {
+		paths = append(paths, f.path)
+	}
+	text, last := strings.Join(paths, ", "), s[len(s)-1]
+	if value.IsRDBFile(last.data) && !s.haveCommands() && value.RDBCreated(last.data) > 0 {
+		return text + "; saved at " + time.Unix(value.RDBCreated(last.data), 0).Format(time.RFC3339)
+	}
+	if info, err := os.Stat(last.path); err == nil { // the time is only a hint
+		text += "; last modified at " + info.ModTime().Format(time.RFC3339)
+	}
+	return text
+}
+
 func (s source) close() {
 	for _, f := range s {
 		if f.mapped && len(f.data) > 0 {
@@ -148,7 +164,8 @@ func (s source) haveCommands() bool {
 	const rdbEnd, checksum = 0xff, 8
 	return slices.ContainsFunc(s, func(f sourceFile) bool {
 		n := len(f.data)
-		return n > 0 && (!value.IsRDBFile(f.data) || bytes.HasSuffix(f.data, []byte("\r\n")) && f.data[n-checksum-1] != rdbEnd)
+		return n > 0 && (!value.IsRDBFile(f.data) || bytes.HasSuffix(f.data, []byte("\n")) &&
+			f.data[n-checksum-1] != rdbEnd)
 	})
 }
 
@@ -161,6 +178,8 @@ type reader interface {
 	progress(done, all int)
 	// note says what is worth knowing.
 	note(text string)
+	// leaveOut reports a part of the source that cannot be delivered. An error ends the reading.
+	leaveOut(what, why string) error
 }
 
 // read reads everything.
@@ -197,8 +216,8 @@ func readRDB(f sourceFile, to reader) (rest []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	switch to.(type) {
-	case *checker:
+	switch final(to).(type) {
+	case *plan:
 		file.Values = value.RDBNoValues
 	case *sender:
 		file.LongFrom = engine.PiecesFrom

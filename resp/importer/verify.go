@@ -43,8 +43,11 @@ func (v *verifier) command([][]byte) error { return errNoCommands }
 func (v *verifier) progress(int, int)      {}
 
 func (v *verifier) record(r *value.RDBRecord) error {
-	if r.Function != nil || r.Missing != "" {
+	if r.Function != nil {
 		return nil
+	}
+	if missing, err := v.missing(r); missing {
+		return err
 	}
 	if r.DB != v.db || len(v.batch) == scanCount {
 		if err := v.flush(); err != nil {
@@ -80,10 +83,7 @@ func (v *verifier) index(x *index) error {
 // sameDefinition compares what the arguments make, as servers differ in which defaults they show.
 func sameDefinition(a, b *index) bool {
 	plain := func(x *index) [][]byte {
-		args := [][]byte{[]byte(x.name)}
-		for _, word := range x.args {
-			args = append(args, []byte(word))
-		}
+		args := x.definition()
 		if d, err := search.ParseCreate(args, nil); err == nil {
 			return d.Args()
 		}

@@ -19,7 +19,7 @@ func dump(t *testing.T, commands ...[]string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := e.Snapshot()
+	s := e.state.Snapshot()
 	defer s.Release()
 	var b bytes.Buffer
 	if _, err := s.WriteRDB(&b, false); err != nil {

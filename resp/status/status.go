@@ -59,6 +59,9 @@ func Command(args []string) int {
 		return exitUsage
 	}
 	a := asker{node: node, reader: readerOf(flags)}
+	// The credentials may come from a URL, which the suggested commands must not repeat.
+	login := node.Source()
+	a.reader.User, a.reader.AskPassword = login.User, login.Password != "" && os.Getenv("REDISCLI_AUTH") == ""
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if *ready && len(words) == 0 && flags.NFlag() == 1 {
@@ -88,7 +91,7 @@ type asker struct {
 // readerOf returns who has called the program with these flags.
 func readerOf(flags *flag.FlagSet) health.Reader {
 	value := func(name string) string { return flags.Lookup(name).Value.String() }
-	r := health.Reader{Program: launch.Quote(os.Args[0]), User: value("user"), PasswordFile: value("password-file")}
+	r := health.Reader{Program: launch.Quote(os.Args[0]), PasswordFile: value("password-file")}
 	for _, name := range []string{"cacert", "cert", "key"} {
 		if file := value(name); file != "" {
 			r.TLS = append(r.TLS, "--"+name, file)

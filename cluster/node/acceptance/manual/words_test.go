@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -63,6 +64,13 @@ func TestFlagsInProseExist(t *testing.T) {
 		"tls to user verify version watch yes reset-default-user")
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
+	}
+	reference, err := os.ReadFile(module + "/docs/reference/cli.md") // generated from the flags of the subcommands
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(?m)^  -([a-z-]+)`).FindAllSubmatch(reference, -1) {
+		known = append(known, string(m[1]))
 	}
 	flag := regexp.MustCompile("[ `]--([a-z][a-z-]+)")
 	for _, p := range readPages(t) {

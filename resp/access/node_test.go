@@ -1,0 +1,96 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestWhereCredentialsComeFrom(t *testing.T) {
+	t.Setenv("REDISCLI_AUTH", "variable")
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte("file\r\nrest"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		flags      Flags
+		addr, want string
+	}{
+		{Flags{}, "fox", "[[AUTH variable]]"},
+		{Flags{passwordFile: file, user: "flag"}, "redis://fox", "[[AUTH flag file]]"},
+		{Flags{user: "flag"}, "redis://url@fox", "[[AUTH url variable]]"},
+		{Flags{passwordFile: file}, "rediss://:url@fox/2", "[[AUTH url]]"},
+	} {
+		n, err := c.flags.Node(c.addr)
+		if err == nil {
+			n, err = n.At("owl:1")
+		}
+		if err != nil || fmt.Sprint(n.login) != c.want || n.Addr != "owl:1" {
+			t.Fatalf("%s: got %+v, %v; want %s at owl:1", c.addr, n, err, c.want)
+		}
+		if isTLS := strings.HasPrefix(c.addr, "rediss"); isTLS != (n.secure != nil && n.secure.ServerName == "owl") {
+			t.Errorf("%s: the TLS settings for another node are %+v", c.addr, n.secure)
+		}
+	}
+	if _, err := new(Flags).Node("redis://fox/x"); !errors.As(err, new(UsageError)) {
+		t.Errorf("an invalid address gives %v, want a usage error", err)
+	}
+}
+
+func TestConnectionFailsOnlyWithoutProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		const parts = 10
+		conn := &watchedConn{Conn: near, addr: "fox:1", timeout: time.Minute}
+		go func() { // the node takes a request slowly, and then freezes
+			for range parts {
+				time.Sleep(50 * time.Second)
+				if _, err := far.Read(make([]byte, writeBytesMax)); err != nil {
+					t.Error(err)
+				}
+			}
+		}()
+		go func() {
+			if _, err := conn.Write(make([]byte, (parts+1)*writeBytesMax)); !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("the write ends with %v, want a timeout", err)
+			}
+		}()
+		began := time.Now()
+		_, err := conn.Read(make([]byte, 1))
+		if took := time.Since(began); took != parts*50*time.Second+time.Minute ||
+			!strings.HasPrefix(fmt.Sprint(err), "fox:1: no progress for 1m0s") {
+			t.Errorf("the read ends after %v with %v, want a minute after the last progress", took, err)
+		}
+		synctest.Wait()
+	})
+}
+
+func TestBufferedRequestsAreNoProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		conn := &watchedConn{Conn: near, timeout: time.Minute}
+		go io.Copy(io.Discard, far) // as the kernel does for a frozen node
+		go func() {
+			for range 100 {
+				if _, err := conn.Write([]byte("PING\r\n")); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(time.Second)
+			}
+		}()
+		began := time.Now()
+		if _, err := conn.Read(make([]byte, 1)); time.Since(began) != time.Minute {
+			t.Errorf("the read ends after %v with %v, want a timeout after a minute", time.Since(began), err)
+		}
+		time.Sleep(time.Minute) // in virtual time, until the writer has ended
+	})
+}
