@@ -17,7 +17,6 @@ import (
 
 // finder finds a node of each shard of a cluster.
 type finder struct {
-	reach   *access.Flags
 	near    *remote // the node that the user has named, or the one on this machine
 	isNamed bool    // then all is read through it: the others may have addresses that only nodes can reach
 
@@ -30,7 +29,7 @@ type finder struct {
 func newFinder(reach *access.Flags, addr string) (*finder, error) {
 	near, err := reach.Node(cmp.Or(addr, "127.0.0.1:6379"))
 	return &finder{
-		reach: reach, near: &remote{Node: near}, isNamed: addr != "", leaderWait: leaderWaitMax,
+		near: &remote{Node: near}, isNamed: addr != "", leaderWait: leaderWaitMax,
 		chosen: map[int64]*remote{},
 	}, err
 }
@@ -164,7 +163,7 @@ const reachMost = 5 * time.Second
 // may lead nowhere, or to a node of another cluster.
 func (f *finder) firstReached(ctx context.Context, members []health.Node, role string) *remote {
 	for _, n := range members {
-		at, err := f.reach.Node(n.Address)
+		at, err := f.near.At(n.Address)
 		if n.Role != role || err != nil {
 			continue
 		}

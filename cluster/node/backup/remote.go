@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"time"
 
@@ -123,10 +124,13 @@ func (r *remote) Ask(ctx context.Context, command ...string) (v client.Value, er
 	began := time.Now()
 	for {
 		var refused *replyError
-		if v, err = r.try(ctx, command); err == nil || errors.As(err, &refused) || ctx.Err() != nil || !r.known || time.Since(began) > patience {
+		if v, err = r.try(ctx, command); err == nil || errors.As(err, &refused) {
 			return v, err
 		}
-		r.close()
+		r.close() // a late reply must not be taken for that of the next command
+		if ctx.Err() != nil || !r.known || errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > patience {
+			return v, err
+		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(retryWait):
@@ -147,7 +151,11 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 		}
 	}
 	defer r.closeWhenDone(ctx)()
-	if _, err = r.conn.Write(client.AppendCommand(nil, command...)); err == nil {
+	_, err = r.conn.Write(client.AppendCommand(nil, command...))
+	if err == nil && command[0] == "RAFT" && command[len(command)-1] == "SNAPSHOT" {
+		err = r.awaitSnapshot(ctx)
+	}
+	if err == nil {
 		v, err = client.ReadReply(r.in, replyMax)
 	}
 	r.known = r.known || err == nil
@@ -156,6 +164,23 @@ func (r *remote) try(ctx context.Context, command []string) (v client.Value, err
 		err = &e
 	}
 	return v, err
+}
+
+// snapshotWaitMax bounds the time that a responsive node may take to write a snapshot.
+const snapshotWaitMax = time.Hour
+
+// awaitSnapshot waits for the first byte of the reply. The node sends nothing while it writes a snapshot, which takes
+// minutes for much data, so a reply on another connection counts as progress.
+func (r *remote) awaitSnapshot(ctx context.Context) error {
+	for began := time.Now(); ; {
+		_, err := r.in.Peek(1)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > snapshotWaitMax {
+			return err
+		}
+		if v, unanswered := r.Node.Ask(ctx, "PING"); unanswered != nil && !v.IsError() {
+			return err
+		}
+	}
 }
 
 // closeWhenDone closes the current connection when ctx ends, unless stop is called before.

@@ -33,7 +33,8 @@ func wantTool(t *testing.T, code int, line string, texts ...string) {
 // askSecured runs a command in a database of a server with toolSecret.
 func askSecured(t *testing.T, addr string, db int, line string) client.Value {
 	t.Helper()
-	c, err := client.Dial(t.Context(), []string{addr}, client.Options{Password: toolSecret, DB: db, Timeout: harness.WaitMax})
+	options := client.Options{Password: toolSecret, DB: db, Timeout: harness.WaitMax}
+	c, err := client.Dial(t.Context(), []string{addr}, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,8 +130,8 @@ func TestImportOfFilesIsCompleteOrChangesNothing(t *testing.T) {
 		}
 		harness.Do(t, n, "FLUSHALL")
 		wantTool(t, c.code, "import "+file+" --to "+n.Addr()+" "+c.flags, c.want)
-		if got := harness.Do(t, n, "DBSIZE").Int; got != int64(c.keys) {
-			t.Errorf("%q %s: the cluster has %d keys, want %d", c.text, c.flags, got, c.keys)
+		if got, err := harness.Ask(n.Addr(), "DBSIZE"); err != nil || got.Int != int64(c.keys) {
+			t.Errorf("%q %s: the cluster has %d keys (%v), want %d", c.text, c.flags, got.Int, err, c.keys)
 		}
 	}
 }
@@ -149,8 +150,9 @@ func TestToolsFailAtAFrozenNode(t *testing.T) {
 	wantTool(t, 0, "export "+dir+"/dump.rdb --from "+n.Addr())
 	for _, line := range []string{
 		"backup " + dir + "/other --from ", "log --from ", "export " + dir + "/other.rdb --from ",
-		"restore " + dir + "/backup --keys * --to ", "import " + dir + "/dump.rdb --to ", "import --to " + n.Addr() + " ",
+		"restore " + dir + "/backup --keys * --to ", "import " + dir + "/dump.rdb --to ",
+		"import --to " + n.Addr() + " ",
 	} {
-		wantTool(t, 1, line+addr+" --timeout 100ms", addr+": no progress for 100ms")
+		wantTool(t, 1, line+addr+" --timeout 100ms", addr+": no progress")
 	}
 }
