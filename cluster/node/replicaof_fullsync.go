@@ -33,8 +33,12 @@ func (l *sourceLink) checkLoadable(r *value.RDBRecord) error {
 }
 
 // copy receives a full copy, and replaces all data by it. What can't be loaded is found before anything is changed. db
-// is selected where the stream goes on.
-func (l *sourceLink) copy(c SourceConn) (db int, err error) {
+// is selected where the stream goes on. The cluster adopts the settings that the primary has reported.
+func (l *sourceLink) copy(c SourceConn, reported map[string]string) (db int, err error) {
+	settings, err := l.adoptedSettings(reported)
+	if err != nil {
+		return 0, l.fail(err)
+	}
 	id, offset, _ := c.Stream()
 	data, err := receiveCopy(c, l.f.dir)
 	if err != nil {
@@ -71,6 +75,9 @@ func (l *sourceLink) copy(c SourceConn) (db int, err error) {
 			if f := l.f.machine.engine.Followed(); f.ID != l.from.ID || f.Offset != l.from.Offset ||
 				f.Copying != l.from.Copying {
 				l.close(errOtherCopies)
+			}
+			if settings != nil {
+				b.SetSettings(settings)
 			}
 			b.BeginCopy(began)
 		},

@@ -42,6 +42,9 @@ type sourceLink struct {
 
 	stretchMax int
 
+	settings    atomic.Value // map[string]string: the replicated settings as of the last turn
+	settingsErr error        // why the primary has not reported its settings
+
 	mu        sync.Mutex
 	changed   *sync.Cond // something below, or the link is closed
 	conn      SourceConn
@@ -88,6 +91,7 @@ func newSourceLink(f *replicator, from engine.Following) *sourceLink {
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	l.changed = sync.NewCond(&l.mu)
 	l.state.Store("connecting")
+	l.noteSettings()
 	l.applied.Store(-1)
 	l.grewMs.Store(f.clock.unixMs)
 	return l
@@ -185,6 +189,7 @@ func (l *sourceLink) follow() error {
 	if l.endOnly {
 		return l.end()
 	}
+	reported := l.askSettings(settingsTimeMax) // before PSYNC, after which the primary is busy with its snapshot
 	c, err := l.dial()
 	if errors.Is(err, source.ErrCluster) || errors.Is(err, source.ErrOwn) {
 		return l.fail(err)
@@ -200,10 +205,10 @@ func (l *sourceLink) follow() error {
 	if isFull {
 		l.state.Store("sync")
 		l.f.sources.Go(func() { l.acknowledge(c) })
-		if s.db, err = l.copy(c); err == nil {
+		if s.db, err = l.copy(c, reported); err == nil {
 			l.connected(c)
 		}
-	} else {
+	} else if err = l.checkSettings(reported); err == nil {
 		s.db = l.from.DB
 		l.connected(c)
 		l.f.sources.Go(func() { l.acknowledge(c) })
@@ -215,6 +220,9 @@ func (l *sourceLink) follow() error {
 		err = s.receive()
 	}
 	if err != nil || s.arrived {
+		return err
+	}
+	if err := l.checkSettings(l.askSettings(dialMax)); err != nil {
 		return err
 	}
 	return l.end()

@@ -107,6 +107,42 @@ func TestPrimaryAddsToAFullBloomFilter(t *testing.T) {
 	n.want("GET after", "$1 1")
 }
 
+func TestFilterThatIsFullOnlyHereStopsReplication(t *testing.T) {
+	type settings = map[string]string
+	const add, insert = "BF.MADD k a b c", "BF.INSERT k NONSCALING ITEMS a b c"
+	reported := settings{"primary:bf-initial-size": "1", "primary:bf-expansion-factor": "0"}
+	for _, c := range []struct {
+		level              int
+		expansion, command string
+		reported           settings
+		stops              bool
+	}{
+		{5, "0", add, nil, false},
+		{6, "0", add, nil, true},
+		{6, "0", add, reported, false},
+		{6, "0", add, settings{"primary:bf-initial-size": "9", "primary:bf-expansion-factor": "0"}, true},
+		{6, "2", insert, nil, true},
+		{6, "2", "BF.INSERT k NONSCALING CAPACITY 1 ITEMS a b c", nil, false},
+	} {
+		n := newNode(t)
+		n.e = New(Options{Level: c.level})
+		apply := func() { n.batch.SetLevel(c.level); n.apply() }
+		n.batch.SetSettings(settings{"bf-initial-size": "1", "bf-expansion-factor": c.expansion})
+		n.batch.SetSettings(c.reported)
+		n.batch.Follow("redis", 6379)
+		apply()
+		n.batch.BeginCopy(n.e.Following().Began)
+		apply()
+		n.batch.FromSource()
+		n.batch.Leads(n.e.Following().Began, 0, 1, 0)
+		n.batch.Exec(0, nil, []Queued{{0, args(c.command)}})
+		apply()
+		if fault := n.e.Following().Fault; strings.Contains(fault, "filter is full") != c.stops {
+			t.Errorf("%+v: the fault is %q", c, fault)
+		}
+	}
+}
+
 // Each of these items allocates 4 MB of pages, so the script must become long, and can then be killed.
 func TestScriptPaysForThePagesOfABloomFilter(t *testing.T) {
 	for _, adds := range []string{

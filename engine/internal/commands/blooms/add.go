@@ -81,7 +81,7 @@ func insert(c *core.Call, f *bloom.Filter, in insertion) {
 		replicateEmpty(c, empty)
 	}
 	replicateAdded(c, in.items, outcomes)
-	replyOutcomes(c, outcomes)
+	replyOutcomes(c, in, outcomes)
 }
 
 // addToClone adds items to a clone of f, which may grow. The number of new layers shows only while items are added, and
@@ -164,12 +164,33 @@ func replicateAdded(c *core.Call, items [][]byte, outcomes []outcome) {
 
 const errCannotGrow core.Error = "ERR problem inserting into filter"
 
-func replyOutcomes(c *core.Call, outcomes []outcome) {
+// errFullOnlyHere stops replication, because the primary may have items that this cluster would drop.
+const errFullOnlyHere core.Error = "ERR non scaling filter is full, and the primary's filter may not be: " +
+	"bf-initial-size and bf-expansion-factor are not known to be those of the primary"
+
+// isFullAtPrimary reports whether a filter that is full here must be full at the primary too. That holds unless this
+// cluster's defaults may have limited the filter, and the primary has not reported the same defaults. A filter that
+// does not scale gets its limit from the defaults if bf-expansion-factor is 0, or by BF.INSERT without CAPACITY.
+func isFullAtPrimary(c *core.Call, in insertion) bool {
+	// Package primarysettings in cluster/node stores the values that the primary has reported.
+	isReported := func(name string) bool {
+		value := core.Setting(c, "primary:"+name)
+		return value != "" && value == core.Setting(c, name)
+	}
+	dependsOnDefaults := defaults(c).NonScaling || in.NonScaling && !in.hasCapacity
+	return !dependsOnDefaults || isReported("bf-initial-size") && isReported("bf-expansion-factor")
+}
+
+func replyOutcomes(c *core.Call, in insertion, outcomes []outcome) {
 	if c.IsFromPrimary() {
-		// A Redis primary also passes on the items that it has refused. Only Foxtail's own limit is a divergence.
-		if slices.Contains(outcomes, tooLarge) {
+		// A Redis primary also passes on the items that it has refused, so an error is a divergence only if the primary
+		// may not have had it.
+		switch {
+		case slices.Contains(outcomes, tooLarge):
 			c.Err(errCannotGrow)
-		} else {
+		case c.Level() >= 6 && slices.Contains(outcomes, full) && !isFullAtPrimary(c, in):
+			c.Err(errFullOnlyHere)
+		default:
 			c.OK()
 		}
 		return

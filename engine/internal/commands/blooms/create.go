@@ -110,8 +110,9 @@ func parseReserve(c *core.Call) (o bloom.Options, fault core.Error) {
 // insertion has the arguments of BF.INSERT.
 type insertion struct {
 	bloom.Options
-	noCreate bool
-	items    [][]byte
+	noCreate    bool
+	hasCapacity bool // BF.INSERT has the option CAPACITY
+	items       [][]byte
 }
 
 // hasLetter reports whether a word has a lower-case letter at an index, in any case.
@@ -137,7 +138,7 @@ func parseInsert(c *core.Call) (in insertion, fault core.Error) {
 		case len(args) == 1:
 			return in, c.Command().ArityError()
 		case hasLetter(word, 0, 'c'):
-			args = args[1:]
+			args, in.hasCapacity = args[1:], true
 			if in.Capacity, ok = value.ParseInt(args[0]); !ok || !isCapacity(in.Capacity) {
 				return in, "Bad capacity"
 			}

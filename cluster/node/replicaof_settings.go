@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/internal/primarysettings"
+	"github.com/laurocaetano/foxtail/resp/source"
+)
+
+// settingsTimeMax is how long a primary may take to report its settings when a link begins.
+const settingsTimeMax = 5 * time.Second
+
+// askSettings returns the settings of the primary that change replicated commands, as far as the primary reports them.
+// Managed services deny CONFIG, so replication continues without them. Another shard has none to report.
+func (l *sourceLink) askSettings(limit time.Duration) map[string]string {
+	primary, isServer := l.source.(server)
+	if !isServer {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(l.ctx, limit)
+	defer cancel()
+	reported, err := source.Settings(ctx, primary.Options, primarysettings.Names)
+	l.settingsErr = err
+	return reported
+}
+
+// noteSettings passes the replicated settings, which never change in place, from the loop to the link's goroutine.
+func (l *sourceLink) noteSettings() {
+	settings, _ := l.f.machine.engine.Settings()
+	l.settings.Store(settings)
+}
+
+// checkSettings stops replication if the primary's settings are no longer those of the cluster.
+func (l *sourceLink) checkSettings(reported map[string]string) error {
+	if err := primarysettings.Check(reported, l.settings.Load().(map[string]string)); err != nil {
+		return l.fail(err)
+	}
+	return nil
+}
+
+// adoptedSettings returns the replicated settings that a full synchronization stores; nil unless the source is a
+// server.
+func (l *sourceLink) adoptedSettings(reported map[string]string) (map[string]string, error) {
+	if _, isServer := l.source.(server); !isServer {
+		return nil, nil
+	}
+	if l.settingsErr != nil {
+		l.f.log.Warn("the Redis primary does not report its settings; set them here if they are not the defaults",
+			"settings", primarysettings.Names, "error", l.settingsErr)
+	} else if len(reported) > 0 {
+		l.f.log.Info("adopting the settings of the Redis primary", "settings", reported)
+	}
+	return primarysettings.Adopt(reported)
+}
