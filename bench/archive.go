@@ -14,6 +14,7 @@ import (
 	"github.com/laurocaetano/foxtail/bench/load"
 	"github.com/laurocaetano/foxtail/bench/report"
 	"github.com/laurocaetano/foxtail/bench/server"
+	"github.com/laurocaetano/foxtail/resp/client"
 )
 
 const (
@@ -46,6 +47,9 @@ func measureArchive(ctx context.Context, b *bench) (err error) {
 	err = load.Each(ctx, node.Addr, keys, func(buf []byte, i int) []byte {
 		return set.Append(buf, func() int { return i })
 	})
+	if err == nil { // a first backup copies the node's last snapshot, which must have all keys for this measurement
+		_, err = client.Ask(ctx, node.Addr, nil, []string{"RAFT", "SNAPSHOT", "NOW"})
+	}
 	if err != nil {
 		return err
 	}

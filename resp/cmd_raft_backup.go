@@ -19,9 +19,9 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		backupOfShard(c, args, r)
 		return
 	}
-	if len(args) == 3 && what == "snapshot" {
+	if len(args) == 3 && (what == "snapshot" || what == "base") {
 		if op := c.operator(r); op != nil {
-			openSnapshot(c, op)
+			openSnapshot(c, op, what == "base")
 		}
 		return
 	}
@@ -31,7 +31,7 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if len(args) != 6 || what != "read" && what != "log" {
-		r.Err("ERR RAFT BACKUP takes SNAPSHOT, CPU, READ term index offset, or LOG term index cluster")
+		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, READ term index offset, or LOG term index cluster")
 		return
 	}
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
@@ -76,9 +76,16 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-func openSnapshot(c *Conn, op Operator) {
-	finish := c.await()
-	op.OpenSnapshot(func(s OpenSnapshot, err error) {
+// baseOpener is an Operator that can open the oldest snapshot from which its log continues. The method is not a part
+// of Operator, because other modules may implement that interface.
+type baseOpener interface{ OpenBase() (OpenSnapshot, error) }
+
+func openSnapshot(c *Conn, op Operator, wantsBase bool) {
+	finish, open := c.await(), op.OpenSnapshot
+	if base, ok := op.(baseOpener); ok && wantsBase {
+		open = func(done func(OpenSnapshot, error)) { done(base.OpenBase()) }
+	}
+	open(func(s OpenSnapshot, err error) {
 		finish(func(r engine.Reply) {
 			if err != nil {
 				replyOutcome(r, err)

@@ -95,11 +95,20 @@ func (a archiveSource) CPU(context.Context) (time.Duration, error) {
 
 // OpenSnapshot implements backup.Node.
 func (a archiveSource) OpenSnapshot(ctx context.Context) (backup.Snapshot, error) {
-	return onLoop(ctx, a.db, func(op operator, done func(backup.Snapshot, error)) {
-		op.OpenSnapshot(func(s resp.OpenSnapshot, err error) {
-			done(backup.Snapshot{Cluster: s.Cluster, Last: wal.End{Term: s.Term, Index: s.Index}, UnixMs: s.UnixMs, Bytes: s.Bytes}, err)
-		})
-	})
+	return a.open(ctx, operator.OpenSnapshot)
+}
+
+// OpenBase lets the archive begin with the history that the node has.
+func (a archiveSource) OpenBase(ctx context.Context) (backup.Snapshot, error) {
+	return a.open(ctx, func(op operator, done func(resp.OpenSnapshot, error)) { done(op.OpenBase()) })
+}
+
+func (a archiveSource) open(
+	ctx context.Context, do func(operator, func(resp.OpenSnapshot, error)),
+) (backup.Snapshot, error) {
+	s, err := onLoop(ctx, a.db, do)
+	last := wal.End{Term: s.Term, Index: s.Index}
+	return backup.Snapshot{Cluster: s.Cluster, Last: last, UnixMs: s.UnixMs, Bytes: s.Bytes}, err
 }
 
 // ReadSnapshot implements backup.Node.

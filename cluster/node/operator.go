@@ -123,10 +123,19 @@ func (o operator) Snapshots() (list []resp.SnapshotInfo) {
 // OpenSnapshot implements resp.Operator.
 func (o operator) OpenSnapshot(done func(resp.OpenSnapshot, error)) {
 	o.node.OpenSnapshot(o.node.DataGroup(), func(s wal.SnapInfo, unixMs int64, err error) {
-		done(resp.OpenSnapshot{
-			SnapshotInfo: resp.SnapshotInfo{Index: s.Index, Term: s.Term, Bytes: s.FileBytes}, Cluster: o.dataID(), UnixMs: unixMs,
-		}, err)
+		done(o.opened(s, unixMs), err)
 	})
+}
+
+// OpenBase serves RAFT BACKUP BASE.
+func (o operator) OpenBase() (resp.OpenSnapshot, error) {
+	s, unixMs, err := o.node.OpenBase(o.node.DataGroup())
+	return o.opened(s, unixMs), forBackup(err)
+}
+
+func (o operator) opened(s wal.SnapInfo, unixMs int64) resp.OpenSnapshot {
+	info := resp.SnapshotInfo{Index: s.Index, Term: s.Term, Bytes: s.FileBytes}
+	return resp.OpenSnapshot{SnapshotInfo: info, Cluster: o.dataID(), UnixMs: unixMs}
 }
 
 // ReadSnapshot implements resp.Operator.

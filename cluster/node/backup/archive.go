@@ -210,15 +210,39 @@ func (a *Archive) begin(ctx context.Context) error {
 		a.log.Info("archiving", "archive", a.to, "after", last.end.Index)
 		return nil
 	}
-	if err := a.beginSnapshot(ctx); err != nil {
+	if err := a.beginHistory(ctx, list); err != nil {
 		return err
 	}
-	a.next = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs)
 	a.marks, a.lacksBase = nil, true
 	if i := slices.IndexFunc(list, func(h *history) bool { return h.cluster == a.newest.cluster }); i >= 0 {
 		a.marks = list[i].marksOf(span{base: a.newest})
 	}
 	a.log.Info("archiving, starting with a snapshot", "archive", a.to, "after", a.newest.last.Index)
+	return nil
+}
+
+// beginHistory copies the log that the node has, and then its base in the background. If the node has no base, the
+// archive begins with a new snapshot.
+func (a *Archive) beginHistory(ctx context.Context, stored []*history) error {
+	if a.copying == nil {
+		goal, err := a.node.Applied(ctx) // without a goal, a steady stream of writes would delay the base for ever
+		if err != nil {
+			return err
+		}
+		a.logged = 0
+		f, next, err := a.copyLogOfBase(ctx, stored, goal)
+		if err == nil {
+			a.next = next
+			a.copyInBackground(ctx, f)
+		}
+		if !lacksBase(err) {
+			return err
+		}
+	}
+	if err := a.beginSnapshot(ctx); err != nil {
+		return err
+	}
+	a.next, a.parts = newLogFile(a.newest.cluster, a.newest.last, a.newest.toMs), nil
 	return nil
 }
 
@@ -231,11 +255,16 @@ func (a *Archive) beginSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.newest, a.logged = f, 0
-	done, c := make(chan error, 1), copier{node: a.node, to: a.to}
-	a.copying = done
-	go func() { done <- c.copyOpened(ctx, &f) }()
+	a.logged = 0
+	a.copyInBackground(ctx, f)
 	return nil
+}
+
+// copyInBackground copies an open snapshot. endSnapshot takes the result.
+func (a *Archive) copyInBackground(ctx context.Context, f file) {
+	done, c := make(chan error, 1), copier{node: a.node, to: a.to}
+	a.newest, a.copying = f, done
+	go func() { done <- c.copyOpened(ctx, &f) }()
 }
 
 // endSnapshot takes the result of the snapshot that was copied in the background, if there is one.

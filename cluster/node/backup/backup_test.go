@@ -67,7 +67,7 @@ func TestBackups(t *testing.T) {
 	d, to := newTestNode(t, 1, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
 	d.write("SET", "b", strings.Repeat("v", 5000))
-	copyAll(t, &copier{node: d, to: to})
+	copyAll(t, &copier{node: withoutBase{d}, to: to})
 	d.write("SET", "c", "1")
 	index, unixMs := d.write("DEL", "a")
 	d.write("SET", "d", "1")
@@ -114,7 +114,7 @@ func TestBackupOfShards(t *testing.T) {
 		first.write("SET", fmt.Sprint("a", i), "1")
 		second.write("SET", fmt.Sprint("b", i), "1")
 		for shard, d := range map[int]*testNode{1: first, 12: second} {
-			c := &copier{node: d, to: to}
+			c := &copier{node: withoutBase{d}, to: to}
 			if h := copyAll(t, c); h.shard() != shard || len(h.snapshots) != 1 {
 				t.Errorf("shard %d: got one of shard %d with %d snapshots", shard, h.shard(), len(h.snapshots))
 			}
@@ -145,9 +145,7 @@ func TestGap(t *testing.T) {
 	copyAll(t, &copier{node: d, to: to})
 	_, missing := d.write("SET", "b", "1")
 	d.write("SET", "c", "1")
-	if _, err := d.OpenSnapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	d.compact()
 	d.write("SET", "d", "1")
 	h := copyAll(t, &copier{node: d, to: to})
 	if n := len(h.spans()); n != 2 {
@@ -177,12 +175,14 @@ func TestKeepAsksForAnotherSnapshot(t *testing.T) {
 	}
 }
 
-// Whatever breaks, no file has a part only.
+// Whatever breaks, no file has a part only, no older state can be restored, and the next attempt completes the backup.
 func TestBrokenTransfer(t *testing.T) {
 	for k := 1; ; k++ {
-		d, to := newTestNode(t, 4, nil), dirStore{t.TempDir()}
+		d, to := newTestNode(t, 4, func(cfg *cluster.Config) { cfg.TailEntries = 1 }), dirStore{t.TempDir()}
 		for i := range 10 {
-			d.write("SET", fmt.Sprint("key ", i), strings.Repeat("v", 500))
+			if d.write("SET", fmt.Sprint(i), strings.Repeat("v", 500)); i == 5 {
+				d.compact()
+			}
 		}
 		d.failAt = k
 		_, err := (&copier{node: d, to: to}).run(t.Context())
@@ -192,8 +192,16 @@ func TestBrokenTransfer(t *testing.T) {
 			}
 			return
 		}
-		if left, _ := filepath.Glob(to.dir + "/*"); !strings.Contains(err.Error(), io.ErrUnexpectedEOF.Error()) || len(left) > 0 {
-			t.Errorf("command %d fails: %v, %q are left", k, err, left)
+		unfinished, _ := filepath.Glob(to.dir + "/*" + unfinishedSuffix)
+		if !strings.Contains(err.Error(), io.ErrUnexpectedEOF.Error()) || len(unfinished) > 0 {
+			t.Errorf("command %d fails: %v, %q are left", k, err, unfinished)
+		}
+		expectRefusal(t, to, selection{}, errNoBackup.Error())
+		if h := copyAll(t, &copier{node: d, to: to}); len(h.logs) != 1 {
+			t.Errorf("command %d fails: the next attempt leaves %d log files, want 1", k, len(h.logs))
+		}
+		if got, err := keysAt(t, to, pointInTime{}); got != "0 1 2 3 4 5 6 7 8 9" || err != nil {
+			t.Errorf("command %d fails: the next attempt has the keys %q, %v", k, got, err)
 		}
 	}
 }
@@ -202,7 +210,7 @@ func TestBrokenTransfer(t *testing.T) {
 func TestDamage(t *testing.T) {
 	d, to := newTestNode(t, 5, nil), dirStore{t.TempDir()}
 	d.write("SET", "a", "1")
-	copyAll(t, &copier{node: d, to: to})
+	copyAll(t, &copier{node: withoutBase{d}, to: to})
 	d.write("SET", "b", "1")
 	copyAll(t, &copier{node: d, to: to})
 	files, err := filepath.Glob(to.dir + "/*")
@@ -317,7 +325,7 @@ func TestLogHasLargeBatches(t *testing.T) {
 	before := d.applied()
 	d.n.Propose(1, &cluster.Proposal{Data: b.Bytes(), Proposer: d, Large: true})
 	d.until("some parts", func() bool { return d.applied() > before+10 })
-	h := copyAll(t, &copier{node: d, to: to})
+	h := copyAll(t, &copier{node: withoutBase{d}, to: to})
 	if d.data.keys() > 0 {
 		t.Fatal("the batch was complete before the snapshot")
 	}

@@ -67,7 +67,7 @@ func TestMaxAge(t *testing.T) {
 	d, to, o := newTestNode(t, 9, nil), dirStore{t.TempDir()}, CheckOptions{MaxAge: 26 * time.Hour}
 	d.now.UnixMs = time.Now().Add(-10 * day).UnixMilli()
 	d.write("SET", "a", "1")
-	copyAll(t, &copier{node: d, to: to}) // as by a version without marks
+	copyAll(t, &copier{node: withoutBase{d}, to: to}) // as by a version without marks
 	expectVerdict(t, to, o, tooOld, "9d23h ago")
 	markAt(t, d, to, time.Now().Add(-27*time.Hour))
 	expectVerdict(t, to, o, tooOld, "27h0m")

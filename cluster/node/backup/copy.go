@@ -53,6 +53,24 @@ type Piece struct {
 
 func (p *Piece) isEmpty() bool { return len(p.Entries) == 0 && p.Encoded == "" }
 
+// decode returns the entries of a piece that follows an entry, and verifies those that were encoded.
+func (p *Piece) decode(after wal.End) ([]*pb.Entry, error) {
+	if p.Encoded == "" {
+		return p.Entries, nil
+	}
+	var entries []*pb.Entry
+	r := entryReader{from: bufio.NewReader(strings.NewReader(p.Encoded)), name: "reply of the node", at: after}
+	for {
+		e, err := r.next()
+		if err == io.EOF {
+			return entries, nil
+		} else if err != nil {
+			return nil, err
+		}
+		entries = append(entries, e)
+	}
+}
+
 // Snapshot describes a snapshot that a node has opened.
 type Snapshot struct {
 	Cluster string // its ID
@@ -68,6 +86,8 @@ type copier struct {
 	keep time.Duration // of what is older, only what newer moments need stays; 0: all stays
 
 	isCatchingUp bool // it copies a snapshot only if the log does not reach back
+
+	waiting *file // an open snapshot that is copied after its log; nil: none
 
 	snapshots int                                   // copied
 	bytes     int64                                 // copied
@@ -99,7 +119,7 @@ func (c *copier) run(ctx context.Context) (*history, error) {
 	}
 	if err == nil && !done {
 		var f file
-		f, err = c.copySnapshot(ctx)
+		f, err = c.copyHistory(ctx, list, goal)
 		of = f.cluster
 	}
 	if err != nil {
@@ -218,27 +238,16 @@ func newLogFile(cluster string, after wal.End, ms int64) *logFile {
 }
 
 // add adds a piece that a node has sent, or the entries of this one, which need no check.
-func (b *logFile) add(piece Piece) (err error) {
-	r := entryReader{from: bufio.NewReader(strings.NewReader(piece.Encoded)), name: "reply of the node", at: b.last}
-	for piece.Encoded != "" {
-		e, err := r.next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		b.note(e)
+func (b *logFile) add(piece Piece) error {
+	entries, err := piece.decode(b.last)
+	if err != nil {
+		return err
 	}
-	b.data = append(b.data, piece.Encoded...)
-	if b.last = r.at; len(piece.Entries) == 0 {
-		return nil
-	}
-	for _, e := range piece.Entries {
+	for _, e := range entries {
 		b.note(e)
 		b.last = wal.End{Term: e.GetTerm(), Index: e.GetIndex()}
 	}
-	b.data, err = AppendEntries(b.data, piece.Entries)
+	b.data, err = AppendEntries(append(b.data, piece.Encoded...), piece.Entries)
 	return err
 }
 
@@ -273,7 +282,7 @@ func (c *copier) writeLog(ctx context.Context, b *logFile) (next *logFile, err e
 	if len(b.data) >= mergeBytes { // nobody needs it any more
 		next.data = append(b.data[:0], next.data...)
 	}
-	return next, nil
+	return next, c.keepOpen(ctx)
 }
 
 // copySnapshot copies a snapshot of the present state.
@@ -290,14 +299,22 @@ func (c *copier) openSnapshot(ctx context.Context) (f file, err error) {
 	if err != nil {
 		return f, err
 	}
-	if len(s.Cluster) < clusterChars || s.Last.Index == 0 || s.Bytes == 0 {
+	return fileOf(s)
+}
+
+// fileOf returns the file in which a store keeps a snapshot.
+func fileOf(s Snapshot) (f file, err error) {
+	if len(s.Cluster) < clusterChars || s.Last.Index == 0 || s.Bytes == 0 && s.Last.Index > 1 {
 		return f, errors.New("the node does not describe its snapshot")
 	}
 	return file{Stored: Stored{Size: s.Bytes}, cluster: s.Cluster[:clusterChars], last: s.Last, fromMs: s.UnixMs, toMs: s.UnixMs}, nil
 }
 
-// copyOpened copies the snapshot that openSnapshot has opened.
+// copyOpened copies the snapshot that openSnapshot or openBase has opened.
 func (c *copier) copyOpened(ctx context.Context, f *file) error {
+	if f.Size == 0 {
+		return c.writeEmpty(ctx, f)
+	}
 	p := &pieces{ctx: ctx, node: c.node, at: f.last, size: f.Size}
 	checked, err := checkSnapshot(p, f.Size, f.name())
 	if err == nil {

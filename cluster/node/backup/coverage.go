@@ -48,7 +48,7 @@ func find(h *history, at pointInTime) (s span, err error) {
 // coveredMs returns the time up to which a span is known to have all acknowledged writes.
 func (h *history) coveredMs(s span) int64 {
 	ms := s.endMs
-	for _, f := range h.marks {
+	for _, f := range h.marksOf(s) {
 		if compareEnds(f.last, s.end) <= 0 {
 			ms = max(ms, f.toMs)
 		}

@@ -2,8 +2,9 @@
 // `foxtail restore`, `foxtail log`, and `foxtail check` for backups.
 //
 // A backup is a snapshot and the log after it, both in the format of the nodes. Any point in time after the snapshot
-// can therefore be restored, and the next backup copies only the new part of the log. A backup takes another snapshot
-// if the node no longer has all of that part, or if the log has become long.
+// can therefore be restored, and the next backup copies only the new part of the log. The first backup begins with the
+// oldest snapshot of the node, and so does a later one if the node no longer has all of the new part. A backup has the
+// node write a new snapshot only if the copied log has become long or old, or if the node has no snapshot.
 //
 // The copier reads from a node's client port, in pieces (RAFT BACKUP). So memory is bounded, a broken connection costs
 // one piece, and authentication, permissions and TLS work as for all clients.
@@ -16,6 +17,7 @@
 //	copy_shards.go    copying all shards while databases move
 //	verify.go         whether a backup can be restored
 //	copy.go           copying from a node into a store
+//	copy_base.go      copying the history that a node has
 //	archive.go        continuous log archiving
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers

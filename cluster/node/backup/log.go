@@ -78,20 +78,16 @@ func (p *printer) printNode(ctx context.Context, at *access.Node) error {
 		if err != nil || piece.isEmpty() {
 			return err
 		}
-		r := entryReader{from: bufio.NewReader(strings.NewReader(piece.Encoded)), name: "reply of the node", at: last}
-		for {
-			e, err := r.next()
-			if err == io.EOF {
-				break
-			}
-			if err == nil {
-				err = each(e)
-			}
-			if err != nil {
+		entries, err := piece.decode(last)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			if err := each(e); err != nil {
 				return err
 			}
+			last = wal.End{Term: e.GetTerm(), Index: e.GetIndex()}
 		}
-		last = r.at
 	}
 }
 

@@ -63,8 +63,8 @@ func (h *history) lastMark() (mark file, ok bool) {
 	return mark, ok
 }
 
-// marksOf returns the marks that a new mark at the end of a span replaces. The marks before the span stay, because
-// they prove until when the spans before a gap are complete.
+// marksOf returns the marks from the beginning of a span on, which a new mark at its end replaces. The marks before
+// the span stay, because they prove until when the spans before a gap are complete.
 func (h *history) marksOf(s span) []file {
 	return slices.DeleteFunc(slices.Clone(h.marks), func(f file) bool { return compareEnds(f.last, s.base.last) < 0 })
 }

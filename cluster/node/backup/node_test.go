@@ -33,10 +33,22 @@ var firstMs = time.Date(2026, 3, 4, 10, 0, 0, 0, time.Local).UnixMilli()
 
 func newTestNode(t testing.TB, seed uint64, edit func(*cluster.Config)) *testNode {
 	t.Helper()
-	d := &testNode{t: t, data: newState(), now: cluster.Instant{Mono: time.Second, UnixMs: firstMs - 1000}}
+	return newTestNodeAt(t, seed, firstMs-1000, edit)
+}
+
+// gappedState makes a restored node begin its log as a real node does.
+type gappedState struct{ *state }
+
+func (gappedState) GapEntry() []byte { return engine.GapBatch() }
+
+// newTestNodeAt returns a node that starts at a time.
+func newTestNodeAt(t testing.TB, seed uint64, unixMs int64, edit func(*cluster.Config)) *testNode {
+	t.Helper()
+	d := &testNode{t: t, data: newState(), now: cluster.Instant{Mono: time.Second, UnixMs: unixMs}}
 	cfg := cluster.Config{
 		Dir: "data", FS: wal.NewMemFS(), Level: engine.Level, Rand: rand.New(rand.NewPCG(seed, 1)), Announce: cluster.Addr{Host: "a", Port: 1, BusPort: 2},
-		NewStateMachine: func(uint32) cluster.StateMachine { return d.data }, Background: func(work, done func()) { work(); d.posts = append(d.posts, done) },
+		NewStateMachine: func(uint32) cluster.StateMachine { return gappedState{d.data} },
+		Background:      func(work, done func()) { work(); d.posts = append(d.posts, done) },
 	}
 	if edit != nil {
 		edit(&cfg)
@@ -149,6 +161,18 @@ func (d *testNode) OpenSnapshot(context.Context) (s Snapshot, err error) {
 		})
 	})
 	return s, errors.Join(err, d.call())
+}
+
+// OpenBase implements baseOpener.
+func (d *testNode) OpenBase(context.Context) (Snapshot, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i, unixMs, err := d.n.OpenBase(1)
+	if errors.Is(err, cluster.ErrCompacted) {
+		return Snapshot{}, errors.New(Compacted)
+	}
+	last := wal.End{Term: i.Term, Index: i.Index}
+	return Snapshot{DataID(d.n.ClusterID, max(d.shard, 1)), last, unixMs, i.FileBytes}, errors.Join(err, d.call())
 }
 
 // ReadSnapshot implements Node.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -90,8 +91,20 @@ func (r *remote) ReadSnapshot(ctx context.Context, last wal.End, offset int64) (
 }
 
 // OpenSnapshot implements Node.
-func (r *remote) OpenSnapshot(ctx context.Context) (s Snapshot, err error) {
-	v, err := r.askBackup(ctx, "SNAPSHOT")
+func (r *remote) OpenSnapshot(ctx context.Context) (Snapshot, error) { return r.open(ctx, "SNAPSHOT") }
+
+// OpenBase implements baseOpener.
+func (r *remote) OpenBase(ctx context.Context) (Snapshot, error) {
+	s, err := r.open(ctx, "BASE")
+	if err != nil && strings.HasPrefix(err.Error(), "ERR RAFT BACKUP takes") {
+		err = errOldNode
+	}
+	return s, err
+}
+
+// open sends a subcommand of RAFT BACKUP that opens a snapshot.
+func (r *remote) open(ctx context.Context, subcommand string) (s Snapshot, err error) {
+	v, err := r.askBackup(ctx, subcommand)
 	if err != nil {
 		return s, err
 	}
@@ -103,7 +116,7 @@ func (r *remote) OpenSnapshot(ctx context.Context) (s Snapshot, err error) {
 		}
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil {
-			return s, fmt.Errorf("RAFT BACKUP SNAPSHOT: %s: %w", name, err)
+			return s, fmt.Errorf("RAFT BACKUP %s: %s: %w", subcommand, name, err)
 		}
 		switch name {
 		case "term":

@@ -61,7 +61,7 @@ func TestBackupInS3(t *testing.T) {
 		t.Errorf("%q, %v", keys, err)
 	}
 	stored, err := to.List(t.Context())
-	if err != nil || len(stored) != 2 {
+	if err != nil || len(stored) != 3 {
 		t.Fatalf("%v, %v", stored, err)
 	}
 	if above, err := openStore("s3://bucket/a"); err != nil {

@@ -108,7 +108,8 @@ func TestIndexesComeBackFromABackup(t *testing.T) {
 	backUpAfter("FT.ALTER j SCHEMA ADD $.t AS t TAG", "JSON.NUMINCRBY j:1 $.n 10",
 		"FT.CREATE h PREFIX 1 h: SCHEMA n NUMERIC w TEXT", "HSET h:1 n 1 w foxes", "FT.DROPINDEX j DD")
 
-	log := foxtail(t, 0, "log", dest, "--keys", "j:2")
+	lines := strings.Split(strings.TrimSpace(foxtail(t, 0, "log", dest, "--keys", "j:2")), "\n")
+	log := lines[len(lines)-1]
 	var entry int
 	if _, err := fmt.Sscan(log, new(string), new(string), &entry); err != nil || !strings.Contains(log, "DROPINDEX") {
 		t.Fatalf("the log has %q, %v", log, err)

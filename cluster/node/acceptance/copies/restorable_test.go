@@ -43,7 +43,7 @@ func TestBackupOnCorruptedFilesFails(t *testing.T) {
 		backup(0)
 		backup(0)
 		files, err := filepath.Glob(filepath.Join(dest, prefix+"*"))
-		if err != nil || len(files) != 1 {
+		if err != nil || len(files) == 0 {
 			t.Fatalf("%q, %v", files, err)
 		}
 		data, err := os.ReadFile(files[0])

@@ -1,0 +1,148 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// The base of a node is the oldest snapshot from which its log continues. A backup that cannot continue an earlier one
+// begins with the base, and not with a new snapshot, for two reasons. The backup then has all the history that the node
+// has. And a new snapshot would make the node compact its log, which may be the only way back after a mistake.
+
+// baseOpener is a Node that can open its base. The method is not a part of Node, because other modules may implement
+// that interface.
+type baseOpener interface {
+	// OpenBase opens the base for ReadSnapshot. If Bytes is 0, the base is the empty state, which has no file.
+	OpenBase(ctx context.Context) (Snapshot, error)
+}
+
+var errOldNode = errors.New("versions before 0.6 do not serve their history")
+
+// base is a base that a node has opened.
+type base struct {
+	file
+	startIndex uint64 // the entry whose time the file has in its name; 0: the last entry of the snapshot
+}
+
+// openBase opens the base of a node. lacksBase reports whether the error means that there is none.
+func openBase(ctx context.Context, node Node) (b base, err error) {
+	opener, ok := node.(baseOpener)
+	if !ok {
+		return b, errOldNode
+	}
+	s, err := opener.OpenBase(ctx)
+	if err != nil {
+		return b, err
+	}
+	if b.file, err = fileOf(s); err != nil {
+		return b, err
+	}
+	first, err := firstTimedEntry(ctx, node, b.cluster, b.last)
+	if err != nil || first == nil {
+		return b, err
+	}
+	// A cluster says nothing about the time before it began. That matters most for a restored or recovered cluster,
+	// whose first snapshot has the time of the old data, although the old cluster had other states after that time.
+	data, err := cluster.WholeBatch(first)
+	if b.Size == 0 || bytes.Equal(data, engine.GapBatch()) {
+		b.toMs, b.startIndex = cluster.EntryTime(first), first.GetIndex()
+	}
+	return b, err
+}
+
+// lacksBase reports whether an error of openBase or copyLogOfBase means that a new snapshot has to serve instead.
+func lacksBase(err error) bool { return isCompacted(err) || errors.Is(err, errOldNode) }
+
+// firstTimedEntry returns the first entry with a time that follows another entry, or nil if there is none.
+func firstTimedEntry(ctx context.Context, node Node, of string, after wal.End) (*pb.Entry, error) {
+	for {
+		piece, err := node.Log(ctx, of, after)
+		if err != nil || piece.isEmpty() {
+			return nil, err
+		}
+		entries, err := piece.decode(after)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			if after = (wal.End{Term: e.GetTerm(), Index: e.GetIndex()}); cluster.EntryTime(e) != 0 {
+				return e, nil
+			}
+		}
+	}
+}
+
+// copyHistory copies the base of the node and the log after it, up to the entry goal. If the node has no base, the
+// copy is a new snapshot. stored is the content of the store.
+func (c *copier) copyHistory(ctx context.Context, stored []*history, goal uint64) (f file, err error) {
+	f, _, err = c.copyLogOfBase(ctx, stored, goal)
+	if lacksBase(err) {
+		return c.copySnapshot(ctx)
+	}
+	if err == nil {
+		err = c.copyOpened(ctx, &f)
+		c.snapshots++
+	}
+	return f, err
+}
+
+// copyLogOfBase opens the base of the node, and copies the log after it, up to the entry goal. The caller copies the
+// base afterwards. In the other order, an interrupted copy would look like a complete backup of an old state.
+func (c *copier) copyLogOfBase(ctx context.Context, stored []*history, goal uint64) (file, *logFile, error) {
+	b, err := openBase(ctx, c.node)
+	if err != nil {
+		return b.file, nil, err
+	}
+	h := &history{}
+	if i := slices.IndexFunc(stored, func(h *history) bool { return h.cluster == b.cluster }); i >= 0 {
+		h = stored[i]
+	}
+	if spans := h.spans(); len(spans) > 0 && compareEnds(b.last, spans[len(spans)-1].end) <= 0 {
+		// The node's log does not continue the store, so it may conflict with the entries that the store has.
+		return b.file, nil, errors.New(Compacted + " the store has entries that the node lacks")
+	}
+	copied := h.spanFrom(b.file) // by an attempt that was interrupted
+	if _, err := c.node.Log(ctx, b.cluster, copied.end); err != nil {
+		return b.file, nil, err
+	}
+	c.waiting = &b.file
+	defer func() { c.waiting = nil }()
+	next, err := c.copyLog(ctx, newLogFile(b.cluster, copied.end, copied.endMs), max(goal, b.startIndex))
+	return b.file, next, err
+}
+
+// keepOpen reads from a snapshot that waits for the copy of its log, because a node closes a snapshot that nobody
+// reads.
+func (c *copier) keepOpen(ctx context.Context) (err error) {
+	if f := c.waiting; f != nil && f.Size > 0 {
+		_, err = c.node.ReadSnapshot(ctx, f.last, f.Size)
+	}
+	return err
+}
+
+// writeEmpty writes the snapshot file of the state before the first entry of a shard.
+func (c *copier) writeEmpty(ctx context.Context, f *file) error {
+	shard := (&history{cluster: f.cluster}).shard()
+	empty := engine.New(engine.Options{NoDatabases: shard > 1}).Snapshot()
+	defer empty.Release()
+	var encoded bytes.Buffer
+	w := wal.NewSnapEncoder(&encoded, uint32(shard), f.last.Term, f.last.Index, &pb.ConfState{}, 0)
+	// The header of package cluster: format version 1, and the time of the last entry, which is 0.
+	_, err := w.Write([]byte{1, 0, 0, 0, 0, 0, 0, 0, 0})
+	if err == nil {
+		_, err = empty.WriteTo(w)
+	}
+	if err = errors.Join(err, w.Close()); err != nil {
+		return err
+	}
+	c.bytes += int64(encoded.Len())
+	return c.to.Write(ctx, f.name(), &encoded, int64(encoded.Len()))
+}

@@ -1,0 +1,46 @@
+package backup
+
+import (
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster"
+)
+
+func TestFirstBackupHasTheHistoryOfTheNode(t *testing.T) {
+	for _, isCompacted := range []bool{false, true} {
+		d := newTestNode(t, 1, func(cfg *cluster.Config) { cfg.TailEntries = 1 })
+		d.write("SET", "a", "1")
+		_, first := d.write("SET", "b", "1")
+		if isCompacted {
+			d.compact()
+		}
+		_, beforeMistake := d.write("SET", "c", "1")
+		d.write("FLUSHALL")
+		backup, archive := dirStore{t.TempDir()}, newTestArchive(t, d, t.TempDir())
+		copyAll(t, &copier{node: d, to: backup})
+		archive.steps() // finds the history too, because the backup has not compacted the log
+		for _, from := range []Store{backup, archive.to} {
+			expectKeys(t, from, atTime(first), "a b")
+			expectKeys(t, from, atTime(beforeMistake), "a b c")
+			expectKeys(t, from, selection{}, "")
+			expectRefusal(t, from, atTime(firstMs-1), "begins after")
+		}
+	}
+}
+
+// withoutBase hides OpenBase, as a node of version 0.5 lacks it.
+type withoutBase struct{ Node }
+
+func TestBackupOfNodeWithoutBaseBeginsWithANewSnapshot(t *testing.T) {
+	inMemory := newTestNode(t, 1, func(cfg *cluster.Config) { cfg.InMemory = true })
+	old := newTestNode(t, 1, nil)
+	for d, node := range map[*testNode]Node{inMemory: inMemory, old: withoutBase{old}} {
+		_, first := d.write("SET", "a", "1")
+		d.compact()
+		d.write("SET", "b", "1")
+		to := dirStore{t.TempDir()}
+		copyAll(t, &copier{node: node, to: to})
+		expectKeys(t, to, selection{}, "a b")
+		expectRefusal(t, to, atTime(first), "begins after")
+	}
+}
