@@ -48,9 +48,12 @@ func TestCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectVerdict(t, to, CheckOptions{}, incomplete, "be restored")
-		if said, err := restoreTo(t, to, selection{}, t.TempDir()); err == nil &&
-			!strings.Contains(said, "ARE MISSING") {
-			t.Errorf("without %s: %s", f.Name, said)
+		if said, err := restoreTo(t, to, selection{}, t.TempDir()); err == nil {
+			t.Errorf("without %s, the restore succeeds: %s", f.Name, said)
+		}
+		said, err := restoreTo(t, to, selection{allowsPartial: true}, t.TempDir())
+		if f.isLog() && (err != nil || !strings.Contains(said, "ARE MISSING")) {
+			t.Errorf("without %s, --allow-partial says %q, %v", f.Name, said, err)
 		}
 		if err := os.Rename(aside, name); err != nil {
 			t.Fatal(err)

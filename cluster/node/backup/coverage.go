@@ -42,7 +42,7 @@ func find(h *history, at pointInTime) (s span, err error) {
 				errGap, s.end.Index+1, f.last.Index, at, h.periods())
 		}
 	}
-	return s, fmt.Errorf("%w before %s: it covers %s. %s", errTooLate, at, h.periods(), h.adviceAfterEnd())
+	return s, fmt.Errorf("%w before %s: it covers %s. %s", errTooLate, at, h.periods(), h.whyEnds())
 }
 
 // coveredMs returns the time up to which a span is known to have all acknowledged writes.
@@ -83,15 +83,14 @@ func (h *history) periods() string {
 	return "the periods\n  " + strings.Join(list, "\n  ")
 }
 
-// adviceAfterEnd tells a user what to do who has asked for a point in time after the end of the history.
-func (h *history) adviceAfterEnd() string {
-	advice := "Give an earlier point in time, or omit --at to restore the latest state of the backup"
+// whyEnds explains why a history may end earlier than a user expects.
+func (h *history) whyEnds() string {
 	if f, ok := h.unreachable(); ok {
-		return advice + "; " + h.whyUnreachable(f)
+		return "After that period, " + h.whyUnreachable(f)
 	}
 	if len(h.marks) == 0 {
-		return advice + ". The backup does not record when it was taken, as is usual before version 0.4, " +
+		return "The backup does not record when it was taken, as is usual before version 0.4, " +
 			"so the period ends with its last write"
 	}
-	return fmt.Sprintf("%s. A running archive extends the period at least every %s", advice, markPause)
+	return fmt.Sprintf("Only a running archive extends the period, at least every %s", markPause)
 }

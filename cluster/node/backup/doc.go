@@ -22,11 +22,14 @@
 //	point_in_time.go  times as users type them
 //	coverage.go       the points in time that a backup covers
 //	selection.go      the cluster, shards and point in time that a user selects
+//	plan.go           the plan of a restore, and its comparison with the request
+//	inventory.go      the keys, indexes and functions that a plan lists
 //	clusters.go       several clusters in one store
 //	merge_shards.go   merging the states of all shards into one
 //	owner.go          the owner of a directory that root restores
 //	restore.go        restoring from a store into a directory
 //	restore_keys.go   restoring single keys into a running cluster
+//	restore_keys_plan.go  comparing the state with that cluster; missing indexes
 //	state.go          the data, without a node
 //	decisions.go      the outcomes of long scripts
 //	directory.go      a stopped node as the source of a restore

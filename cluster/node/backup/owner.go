@@ -58,6 +58,9 @@ func (o owner) give() error {
 		if err != nil {
 			return err
 		}
+		if path == lostAndFound { // it belongs to the file system
+			return fs.SkipDir
+		}
 		return root.Lchown(path, o.uid, o.gid)
 	})
 }

@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/engine/search"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/wire"
+)
+
+// inventory is the content of a state, for the plan of a restore.
+type inventory struct {
+	keys      map[int]int // the selected keys that have not expired, by database
+	expired   int         // the selected keys whose expiry time has passed
+	indexes   []*index
+	libraries []string // of functions
+}
+
+// index is a search index of the state.
+type index struct {
+	*search.Definition
+	db      int
+	aliases []string
+}
+
+func (x *index) String() string { return fmt.Sprintf("%q in database %d", x.Name, x.db) }
+
+// hasExpired reports whether the expiry time of a key has passed.
+func hasExpired(rec keyspace.Record, nowMs int64) bool {
+	until, expires := rec.DeadlineMs()
+	return expires && until <= nowMs
+}
+
+// takeInventory lists the content of a state. Of the keys, only the selected ones count.
+func takeInventory(data *state, isSelected func(db int, key []byte) bool) (*inventory, error) {
+	frozen, nowMs := data.engine.Snapshot(), time.Now().UnixMilli()
+	defer frozen.Release()
+	inv := &inventory{keys: map[int]int{}}
+	frozen.EachKey(func(db int, rec keyspace.Record) bool {
+		switch {
+		case !isSelected(db, rec.Key()):
+		case hasExpired(rec, nowMs):
+			inv.expired++
+		default:
+			inv.keys[db]++
+		}
+		return true
+	})
+	frozen.EachIndex(func(db int, def *search.Definition, aliases []string) {
+		inv.indexes = append(inv.indexes, &index{def, db, aliases})
+	})
+	var err error
+	inv.libraries, err = librariesOf(data.engine)
+	return inv, err
+}
+
+func librariesOf(e *engine.Engine) ([]string, error) {
+	v, err := client.ReadReply(bufio.NewReader(bytes.NewReader(wire.Ask(e, 0, "FUNCTION", "LIST"))), replyMax)
+	if err == nil && v.IsError() {
+		err = fmt.Errorf("FUNCTION LIST: %s", v.Str)
+	}
+	return libraryNames(v), err
+}
+
+// libraryNames returns the names in a reply to FUNCTION LIST.
+func libraryNames(list client.Value) (names []string) {
+	for _, library := range list.Elems {
+		names = append(names, library.Field("library_name").Str)
+	}
+	return names
+}
+
+// addKeyRows adds the keys of each database to the plan. remark returns the rest of a database's row.
+func (inv *inventory) addKeyRows(p *plan, remark func(db int) string) {
+	for _, db := range slices.Sorted(maps.Keys(inv.keys)) {
+		p.row(fmt.Sprint("database ", db), "%d keys%s", inv.keys[db], remark(db))
+	}
+	if len(inv.keys) == 0 {
+		p.row("databases", "all are empty")
+	}
+	if inv.expired > 0 {
+		p.row("expired", "%d more keys, whose expiry time has passed since", inv.expired)
+	}
+}
+
+// listOrNone joins the items of a row of the plan.
+func listOrNone(items []string, separator string) string {
+	return cmp.Or(strings.Join(items, separator), "none")
+}

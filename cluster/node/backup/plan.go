@@ -1,0 +1,144 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+// A restore has two phases. The first phase builds the requested state in memory, compares it with the request, and
+// prints the plan. Only the second phase changes the target, and --dry-run omits it. Every difference between the
+// request and the state passes through plan.deviate, so no restore delivers other data without the user's consent.
+
+// plan is the histories from which what a user wants is built.
+type plan struct {
+	shardMerger
+	cluster *clusterBackup
+	shards  []*history
+	isAlone bool // a single shard is wanted, whatever the others have
+
+	nodeDir string // the directory of a stopped node, which is the source instead of a backup; empty: none
+
+	allowsPartial bool
+	isDryRun      bool
+
+	out   io.Writer // gets the plan and the result; nil: nobody reads them
+	rows  []string  // of the plan, until show has printed them
+	notes []string  // what the user should know of the result, a line each
+}
+
+// row adds a line to the plan.
+func (p *plan) row(label, format string, args ...any) {
+	const indent = 14
+	text := strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "\n"+strings.Repeat(" ", indent))
+	p.rows = append(p.rows, fmt.Sprintf("%-*s %s", indent-1, label+":", text))
+}
+
+func (p *plan) note(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}
+
+// show prints the plan.
+func (p *plan) show() {
+	if p.out != nil {
+		fmt.Fprintln(p.out, strings.Join(p.rows, "\n"))
+	}
+}
+
+// print prints the notes, and then the result.
+func (p *plan) print(format string, args ...any) {
+	if p.out != nil {
+		fmt.Fprintln(p.out, strings.Join(append(p.notes, fmt.Sprintf(format, args...)), "\n"))
+	}
+}
+
+// deviate returns the refusal for a state that differs from the request, or nil if the user accepts such a state.
+// instead describes the data that the restore can deliver.
+func (p *plan) deviate(cause error, instead string) error {
+	if !p.allowsPartial {
+		return fmt.Errorf("%w\nNothing was changed. --allow-partial restores %s", cause, instead)
+	}
+	p.note("DATA IS MISSING: %v\nBecause of --allow-partial, the result is %s", cause, instead)
+	return nil
+}
+
+// requireCovered checks that the history of a shard has the requested state.
+func (p *plan) requireCovered(h *history) error {
+	s, err := find(h, p.at)
+	hasOlder := err == nil || errors.Is(err, errTooLate) || errors.Is(err, errGap)
+	if f, ok := h.unreachable(); err == nil && ok && p.at.isEnd() {
+		err = fmt.Errorf("LATER WRITES ARE MISSING: %s", h.whyUnreachable(f))
+	}
+	if err != nil && len(p.cluster.shards) > 1 {
+		err = fmt.Errorf("shard %d: %w", h.shard(), err)
+	}
+	if err == nil || !hasOlder {
+		return err
+	}
+	return p.deviate(err, fmt.Sprintf("the state of %s (entry %d)", showTime(h.coveredMs(s)), s.end.Index))
+}
+
+// build builds the state in r, which applies entries to data. It says whose that is, and as of when.
+func (p *plan) build(ctx context.Context, data *state, r *cluster.Replay) (said string, err error) {
+	if p.nodeDir != "" {
+		said, err = p.buildFromNode(ctx, data, r)
+	} else if said, err = p.buildFromStore(ctx, data, r); err != nil {
+		err = fmt.Errorf("%s: %w", p.from, err)
+	}
+	if err != nil {
+		return "", err
+	}
+	if f := data.engine.Following(); f.Began != 0 && f.Copying {
+		cause := fmt.Errorf("KEYS ARE MISSING, because a full synchronization from %s:%d was in progress",
+			f.Host, f.Port)
+		if err := p.deviate(cause, "the keys that had arrived"); err != nil {
+			return "", err
+		}
+	}
+	p.row("state", "%s", said)
+	return said, nil
+}
+
+func (p *plan) buildFromStore(ctx context.Context, data *state, r *cluster.Replay) (said string, err error) {
+	p.row("source", "%s", p.from)
+	for _, h := range p.shards {
+		for _, s := range h.spans() {
+			if len(p.cluster.shards) > 1 {
+				p.row("covers", "shard %d %s", h.shard(), h.period(s))
+			} else {
+				p.row("covers", "%s", h.period(s))
+			}
+		}
+	}
+	end, err := p.replay(ctx, p.shards[0], p.at, data, r)
+	if err != nil {
+		return "", err
+	}
+	said = fmt.Sprintf("%s, as of %s (entry %d)", p.cluster, showTime(end.unixMs), end.index)
+	switch {
+	case p.isAlone:
+		return fmt.Sprintf("shard %d of %s", end.shard(), said), nil
+	case len(p.shards) == 1 && data.hasAll():
+		return said, nil
+	}
+	p.into = &engine.Gathered{Engine: data.engine}
+	if err = p.add(p.into, end); err == nil {
+		err = p.addAll(ctx, p.shards[1:])
+	}
+	for _, h := range p.shards[1:] {
+		// The backup of a shard that had given all its databases away may end earlier, as when it was removed.
+		if err == nil && (p.isNeeded(h) || p.mayReceive(h)) {
+			err = p.requireCovered(h)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	p.notes = append(p.describe(), p.notes...)
+	return fmt.Sprintf("all shards of %s", p.cluster), nil
+}

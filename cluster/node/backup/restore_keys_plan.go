@@ -1,0 +1,226 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
+	"github.com/laurocaetano/foxtail/engine/keyspace"
+	"github.com/laurocaetano/foxtail/resp/client"
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
+
+// keyPlan is the part of a plan that compares the state with the running cluster into which --keys restores.
+type keyPlan struct {
+	*inventory
+	data   *state
+	glob   []byte
+	target *keyRestorer
+
+	toCreate []*index // the indexes that the restore creates after the keys
+}
+
+func (k *keyPlan) isSelected(db int, key []byte) bool {
+	// Restoring a change stream would end the recording, and its readers would wait forever.
+	return engine.Match(k.glob, key) && !k.data.engine.IsChangeStream(db, key)
+}
+
+// each calls do for the selected keys that have not expired, until do returns an error.
+func (k *keyPlan) each(do func(db int, rec keyspace.Record) error) (err error) {
+	frozen := k.data.engine.Snapshot()
+	defer frozen.Release()
+	frozen.EachKey(func(db int, rec keyspace.Record) bool {
+		if k.isSelected(db, rec.Key()) && !hasExpired(rec, time.Now().UnixMilli()) {
+			err = do(db, rec)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// compare reads the target, and adds the rows about it to the plan. The user who restores may lack the permission to
+// read, so a refused command makes the plan less exact, but does not prevent the restore.
+func (k *keyPlan) compare(ctx context.Context, p *plan) error {
+	p.row("target", "the running cluster at %s; keys that match %q", k.target.to.Addr, k.glob)
+	existing, err := k.countExisting(ctx)
+	if err != nil && !isReply(err) {
+		return err
+	}
+	k.addKeyRows(p, func(db int) string {
+		if err != nil {
+			return fmt.Sprintf(", each of which may overwrite a current key (%v)", err)
+		}
+		return fmt.Sprintf(", of which %d overwrite current keys", existing[db])
+	})
+	if err := k.compareIndexes(ctx, p); err != nil {
+		return err
+	}
+	return k.compareLibraries(ctx, p)
+}
+
+// isReply reports whether an error is a reply of the node, after which the connection can still be used.
+func isReply(err error) bool { return errors.As(err, new(*replyError)) }
+
+// countExisting returns how many of the selected keys the target has, by database.
+func (k *keyPlan) countExisting(ctx context.Context) (map[int]int, error) {
+	existing, to := map[int]int{}, k.target.to
+	var commands []byte
+	var pending int
+	flush := func() (refusal error) {
+		if pending == 0 {
+			return nil
+		}
+		defer to.closeWhenDone(ctx)()
+		if _, err := to.conn.Write(commands); err != nil {
+			return err
+		}
+		for commands = commands[:0]; pending > 0; pending-- {
+			v, err := client.ReadReply(to.in, 0)
+			if err != nil {
+				return err
+			}
+			if existing[k.target.db] += int(v.Int); v.IsError() {
+				refusal = (*replyError)(&v.Str)
+			}
+		}
+		return refusal
+	}
+	err := k.each(func(db int, rec keyspace.Record) error {
+		if db != k.target.db || pending == keysInFlight || len(commands) > bytesInFlight {
+			if err := flush(); err != nil {
+				return err
+			}
+			if err := k.target.selectDB(ctx, db); err != nil { // no key of this database could be restored
+				return fmt.Errorf("cannot select database %d at %s: %v", db, to.Addr, err)
+			}
+		}
+		// One key per command, because the keys of database 0 may be on different shards.
+		commands = client.AppendCommand(commands, "EXISTS", string(rec.Key()))
+		pending++
+		return nil
+	})
+	if err == nil {
+		err = flush()
+	}
+	return existing, err
+}
+
+// compareIndexes finds the indexes of the selected keys that the target lacks. The restore creates such an index if
+// the pattern selects all its documents. Otherwise the index may have been dropped on purpose, and the plan only names
+// the commands that create it.
+func (k *keyPlan) compareIndexes(ctx context.Context, p *plan) error {
+	var rows []string
+	var current client.Value
+	var refusal error
+	for i, x := range k.indexes {
+		if i == 0 || x.db != k.indexes[i-1].db {
+			if current, refusal = k.target.ask(ctx, x.db, "FT._LIST"); refusal != nil && !isReply(refusal) {
+				return refusal
+			}
+		}
+		if slices.ContainsFunc(current.Elems, func(name client.Value) bool { return name.Str == x.Name }) {
+			rows = append(rows, fmt.Sprintf("%s exists, and is not changed", x))
+			continue
+		}
+		switch some, all := k.selectsDocuments(x); {
+		case refusal != nil && some:
+			rows = append(rows, fmt.Sprintf("%s may be missing (%v). To create it:%s", x, refusal, x.script()))
+		case some && all:
+			k.toCreate = append(k.toCreate, x)
+			rows = append(rows, fmt.Sprintf("%s is missing, and is created", x))
+		case some:
+			rows = append(rows, fmt.Sprintf("%s is missing, and is NOT created, because the pattern selects "+
+				"only some of its documents. To create it:%s", x, x.script()))
+		default:
+			rows = append(rows, fmt.Sprintf("%s has none of the selected keys, and is not restored", x))
+		}
+	}
+	p.row("indexes", "%s", listOrNone(rows, "\n"))
+	return nil
+}
+
+// selectsDocuments reports whether the pattern selects some and all of the keys that have the prefixes of an index.
+// The pattern * also selects an index without keys.
+func (k *keyPlan) selectsDocuments(x *index) (some, all bool) {
+	if string(k.glob) == "*" {
+		return true, true
+	}
+	frozen := k.data.engine.Snapshot()
+	defer frozen.Release()
+	all = true
+	frozen.EachKey(func(db int, rec keyspace.Record) bool {
+		if db == x.db && x.Covers(rec.Key()) {
+			matches := engine.Match(k.glob, rec.Key())
+			some, all = some || matches, all && matches
+		}
+		return !some || all
+	})
+	return some, all
+}
+
+// commands returns the commands that create an index and its aliases.
+func (x *index) commands() [][]string {
+	list := [][]string{{"FT.CREATE"}}
+	for _, arg := range x.Args() {
+		list[0] = append(list[0], string(arg))
+	}
+	for _, alias := range x.aliases {
+		list = append(list, []string{"FT.ALIASADD", alias, x.Name})
+	}
+	return list
+}
+
+// script returns the commands as arguments of redis-cli, each on a line of its own.
+func (x *index) script() (lines string) {
+	for _, command := range x.commands() {
+		lines += fmt.Sprintf("\n  redis-cli -n %d", x.db)
+		for _, word := range command {
+			lines += " " + launch.Quote(word)
+		}
+	}
+	return lines
+}
+
+// createIndexes creates the planned indexes. One that the target refuses does not keep the others from being created.
+func (k *keyPlan) createIndexes(ctx context.Context) (refused error) {
+	for _, x := range k.toCreate {
+		for _, command := range x.commands() {
+			_, err := k.target.ask(ctx, x.db, command...)
+			if err != nil && !isReply(err) {
+				return errors.Join(refused, fmt.Errorf("index %s: %w", x, err))
+			}
+			if err != nil {
+				refused = errors.Join(refused, fmt.Errorf("index %s is not restored completely: %s replied %w. "+
+					"These commands create the index:%s", x, command[0], err, x.script()))
+				break
+			}
+		}
+	}
+	return refused
+}
+
+// compareLibraries names the function libraries that the target lacks. A pattern of keys selects no library.
+func (k *keyPlan) compareLibraries(ctx context.Context, p *plan) error {
+	if len(k.libraries) == 0 {
+		p.row("functions", "none")
+		return nil
+	}
+	current, err := k.target.ask(ctx, k.target.db, "FUNCTION", "LIST")
+	if err != nil && !isReply(err) {
+		return err
+	}
+	present := libraryNames(current)
+	missing := slices.DeleteFunc(slices.Clone(k.libraries), func(l string) bool { return slices.Contains(present, l) })
+	text := strings.Join(k.libraries, ", ") + "; --keys restores no functions"
+	if err != nil {
+		text += fmt.Sprintf(", and the target may lack them (%v)", err)
+	} else if len(missing) > 0 {
+		text += ", and the target LACKS " + strings.Join(missing, ", ")
+	}
+	p.row("functions", "%s", text)
+	return nil
+}
