@@ -22,14 +22,29 @@ type shardCopy struct {
 // roundsMost bounds the rounds of a backup whose nodes drop their logs faster than it copies them.
 const roundsMost = 5
 
-// backUp copies all shards. Those that can be copied are, even if others can't.
+// backUp copies all shards, verifies and marks the copies, and removes old files.
+func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
+	copies, failed := copyShards(ctx, nodes, to, keep)
+	for _, s := range copies {
+		if err := s.copier.verifyBase(ctx, s.history); err != nil {
+			failed = errors.Join(failed, err)
+			continue
+		}
+		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil))
+	}
+	if failed != nil { // old files may be needed then
+		return failed
+	}
+	return tidy(ctx, to, copies[0].history, keep)
+}
+
+// copyShards copies all shards. Those that can be copied are, even if others can't.
 //
 // While one shard is copied, a database may move to one that is done. Then the logs of all are copied again, until
 // nothing has moved during a round, or a round has needed no snapshot. After that, each history has the instant at
 // which the round began, and so one of them has each database.
-func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
-	var copies []*shardCopy
-	var failed error
+func copyShards(ctx context.Context, nodes *finder, to Store, keep time.Duration) (copies []*shardCopy, failed error) {
+	_, isForRestore := to.(*layeredStore) // another snapshot would be of no use, and would compact the log
 	for round, again := 0, true; again; round++ {
 		began := time.Now()
 		list, moved, err := nodes.find(ctx)
@@ -37,15 +52,16 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 			break
 		}
 		if failed = err; round == roundsMost {
-			return errors.New("databases move, and the nodes drop their logs faster than these are copied: try again")
+			return nil, errors.New("databases move, and the nodes drop their logs faster than these are copied: " +
+				"try again")
 		}
 		again = round == 0 && len(list) > 0
 		for _, node := range list {
-			c := &copier{to: to, keep: keep, node: node, isCatchingUp: round > 0}
+			c := &copier{to: to, keep: keep, node: node, isCatchingUp: round > 0 || isForRestore}
 			start := time.Now()
 			h, err := c.run(ctx)
 			if err != nil && len(list) == 1 || ctx.Err() != nil {
-				return errors.Join(failed, err)
+				return nil, errors.Join(failed, err)
 			}
 			if err != nil {
 				failed = errors.Join(failed, fmt.Errorf("the shard of %s is not copied: %w", node.address, err))
@@ -60,17 +76,17 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 			again = again || c.snapshots > 0
 		}
 	}
-	for _, s := range copies {
-		if err := s.copier.verifyBase(ctx, s.history); err != nil {
-			failed = errors.Join(failed, err)
-			continue
-		}
-		failed = errors.Join(failed, s.finish(ctx, to, len(copies) > 1 || failed != nil))
+	return copies, failed
+}
+
+// mark records until when the copy is complete.
+func (s *shardCopy) mark(ctx context.Context, to Store) error {
+	if s.node.mayLag { // a mark would claim writes that the copy may lack
+		return nil
 	}
-	if failed != nil { // old files may be needed then
-		return failed
-	}
-	return tidy(ctx, to, copies[0].history, keep)
+	spans := s.history.spans()
+	last := spans[len(spans)-1]
+	return writeMark(ctx, to, newMark(s.history.cluster, last.end, s.whole, s.node.address), s.history.marksOf(last))
 }
 
 // finish marks the copy as whole, and says so.
@@ -78,10 +94,7 @@ func (s *shardCopy) finish(ctx context.Context, to Store, hasOthers bool) error 
 	h := s.history
 	spans := h.spans()
 	last := spans[len(spans)-1]
-	var err error
-	if !s.node.mayLag { // a mark would claim writes that the copy may lack
-		err = writeMark(ctx, to, newMark(h.cluster, last.end, s.whole, s.node.address), h.marksOf(last))
-	}
+	err := s.mark(ctx, to)
 	if errors.Is(err, errOldMark) { // a login for backups may not be allowed to remove anything
 		fmt.Fprintln(os.Stderr, err)
 	} else if err != nil {

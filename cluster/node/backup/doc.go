@@ -33,6 +33,7 @@
 //	state.go          the data, without a node
 //	decisions.go      the outcomes of long scripts
 //	directory.go      a stopped node as the source of a restore
+//	running.go        a running cluster as the source of a restore
 //	check.go          verifying a backup
 //	log.go            printing the logged writes
 //	retention.go      removing old files

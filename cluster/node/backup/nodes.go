@@ -22,6 +22,10 @@ type finder struct {
 
 	leaderWait time.Duration // leaderWaitMax, except in tests
 
+	only int64 // the only shard that is wanted; 0: all
+	// pick is set for the restore of a point in the past, which needs a node with the right history, but no leader.
+	pick func(ctx context.Context, shard int64, candidates []*remote) (*remote, error)
+
 	chosen map[int64]*remote // by shard
 	moves  map[int64]int64   // by shard: its field of RAFT STATUS that rises when a database comes or goes
 }
@@ -55,32 +59,59 @@ func (f *finder) find(ctx context.Context) (list []*remote, moved bool, err erro
 	if err != nil {
 		return nil, len(f.chosen) > 1, err
 	}
-	err = missingData(nodes)
+	if f.pick == nil { // the present state says nothing about a point in the past
+		err = missingData(nodes)
+	}
 	shards, moves := byShard(nodes), map[int64]int64{}
 	for _, number := range slices.Sorted(maps.Keys(shards)) {
-		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
-		node := f.chosen[number]
-		if node == nil {
-			node = f.choose(ctx, number, members, id)
-		}
-		if node == nil {
-			err = errors.Join(err, fmt.Errorf("shard %d is not copied: none of its nodes can be reached", number))
+		if f.only != 0 && number != f.only {
 			continue
 		}
-		if f.chosen[number] = node; len(shards) > 1 {
-			if node.mayLag = !slices.ContainsFunc(members, isLeaderUp); node.mayLag {
+		members := slices.DeleteFunc(shards[number], func(n health.Node) bool { return n.State != health.Up })
+		node, failed := f.nodeOf(ctx, number, members, id)
+		if failed != nil {
+			if err = errors.Join(err, failed); f.pick != nil { // a restore needs all shards, so no copy is wasted
+				return nil, true, err
+			}
+			continue
+		}
+		hasLeader := slices.ContainsFunc(members, isLeaderUp)
+		if f.chosen[number] = node; len(shards) > 1 || f.pick != nil && !hasLeader {
+			if node.mayLag = !hasLeader; node.mayLag && f.pick == nil {
 				err = errors.Join(err, fmt.Errorf("shard %d has no leader: its last writes may not be copied", number))
 			}
 			for _, n := range members {
 				node.goal = max(node.goal, uint64(n.Int("raft_applied_index")))
 				moves[number] = max(moves[number], n.Int("moves"))
-				moved = moved || n.Fields["moves"] == "" // older versions do not tell
+				moved = moved || n.Fields["moves"] == "" && len(shards) > 1 // older versions do not tell
+			}
+			// Without a leader, the node cannot catch up with the other members.
+			i := slices.IndexFunc(members, func(n health.Node) bool { return n.Address == node.address })
+			if node.mayLag && f.pick != nil && i >= 0 {
+				node.goal = uint64(members[i].Int("raft_applied_index"))
 			}
 		}
 		list = append(list, node)
 	}
 	moved, f.moves = moved || !maps.Equal(moves, f.moves), moves
 	return list, moved, err
+}
+
+// nodeOf returns the node from which a shard is copied, which is the same in every round.
+func (f *finder) nodeOf(ctx context.Context, shard int64, members []health.Node, nearID string) (*remote, error) {
+	node := f.chosen[shard]
+	if node == nil && f.pick != nil {
+		var err error
+		if node, err = f.picked(ctx, shard, members, nearID); err != nil {
+			return nil, fmt.Errorf("shard %d: %w", shard, err)
+		}
+	} else if node == nil {
+		node = f.choose(ctx, shard, members, nearID)
+	}
+	if node == nil {
+		return nil, fmt.Errorf("shard %d is not copied: none of its nodes can be reached", shard)
+	}
+	return node, nil
 }
 
 // leaderWaitMax bounds the wait for the leaders of all shards.

@@ -80,6 +80,9 @@ func (p *plan) requireCovered(h *history) error {
 	if err == nil || !hasOlder {
 		return err
 	}
+	if _, hasCluster := p.from.(*layeredStore); !hasCluster && !p.allowsPartial {
+		err = fmt.Errorf("%w\nIf the cluster still runs, add --from HOST:PORT to use its log too", err)
+	}
 	return p.deviate(err, fmt.Sprintf("the state of %s (entry %d)", showTime(h.coveredMs(s)), s.end.Index))
 }
 

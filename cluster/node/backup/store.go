@@ -38,7 +38,8 @@ func openStore(name string) (Store, error) {
 		return openS3(rest)
 	}
 	if strings.Contains(name, "://") {
-		return nil, fmt.Errorf("%s: a backup is in a directory, or at s3://BUCKET/PREFIX", name)
+		return nil, fmt.Errorf("%s: a backup is in a directory, or at s3://BUCKET/PREFIX; "+
+			"a running cluster is named by --from", name)
 	}
 	return dirStore{filepath.Clean(name)}, nil
 }

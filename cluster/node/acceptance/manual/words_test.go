@@ -62,6 +62,8 @@ func TestFlagsInProseExist(t *testing.T) {
 		"skip-unknown time tls to user verify version watch yes")
 		"list max-age mode netns nodes now password-file rate ready replace seed shards sim since skip-unknown time " +
 		"tls to user verify version watch yes reset-default-user")
+		"tls to user verify version watch yes")
+	known = append(known, "allow-partial", "dry-run")
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}

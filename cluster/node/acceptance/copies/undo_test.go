@@ -1,0 +1,150 @@
+package copies
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// pointInTime returns a time for --at that is after all earlier writes, and before all later writes of the leaders.
+func pointInTime(t *testing.T, leaders ...*harness.Node) string {
+	t.Helper()
+	now := time.Now()
+	for time.Now().UnixMilli() <= now.UnixMilli() { // the next entry has another time
+	}
+	for _, n := range leaders {
+		do(t, n, "PING") // the leader's loop iteration may have begun before
+	}
+	return now.Format(time.RFC3339Nano)
+}
+
+func doAll(t *testing.T, n *harness.Node, lines ...string) {
+	t.Helper()
+	for _, line := range lines {
+		do(t, n, strings.Fields(line)...)
+	}
+}
+
+func wantTexts(t *testing.T, output string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(output), " "), text) {
+			t.Errorf("the output lacks %q:\n%s", text, output)
+		}
+	}
+}
+
+// compact makes a node write a snapshot, after so much data that its log does not keep the earlier entries.
+func compact(t *testing.T, n *harness.Node) {
+	t.Helper()
+	for range 20 {
+		do(t, n, "SET", "filler", strings.Repeat("x", 1_000_000))
+	}
+	doAll(t, n, "DEL filler", "RAFT SNAPSHOT NOW")
+}
+
+func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
+	t.Parallel()
+	n := startOne(t)
+	doAll(t, n, "HSET user:1 n 1", "HSET user:2 n 2", "SET other old",
+		"FT.CREATE people PREFIX 1 user: SCHEMA n NUMERIC", "FT.ALIASADD staff people")
+	do(t, n, "FUNCTION", "LOAD", "#!lua name=tools\nredis.register_function('f', function() end)")
+	want, before := contents(t, n), pointInTime(t, n)
+	doAll(t, n, "FLUSHALL", "FUNCTION FLUSH", "SET other new")
+	restore := func(args ...string) string {
+		return foxtail(t, 0, append([]string{"restore", "--from", n.Addr(), "--at", before, "--to", n.Addr()}, args...)...)
+	}
+	wantTexts(t, restore("--keys", "*", "--dry-run"), "database 0: 3 keys, of which 1 overwrite",
+		`"people" in database 0 is missing, and is created`, "LACKS tools")
+	if got := do(t, n, "EVAL", "return redis.call('dbsize') .. redis.call('get', 'other')", "0"); got != "1new" {
+		t.Errorf("after the dry run, the number of keys and the value are %q, want 1new", got)
+	}
+	wantTexts(t, restore("--keys", "user:1"), "is NOT created", "FT.CREATE people PREFIX 1 user: SCHEMA n NUMERIC")
+	wantTexts(t, restore("--keys", "*"), "3 keys and 1 indexes")
+	wantKeys(t, n, "staff", "*", "user:1 user:2")
+	if got := contents(t, n); got != want {
+		t.Errorf("the node has\n%s\nwant\n%s", got, want)
+	}
+	wantTexts(t, restore("--keys", "*"), "exists, and is not changed")
+}
+
+// Only one node still has the history. The restore finds that node, also after the cluster has lost its quorum.
+func TestRestoreFindsTheNodeWithTheHistory(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3)
+	leader, keeper, asked := c.Leader(), c.Followers()[0], c.Followers()[1]
+	doAll(t, keeper, "SET balance 100")
+	want, before := contents(t, keeper), pointInTime(t, leader)
+	doAll(t, keeper, "FLUSHALL")
+	compact(t, asked)
+	doAll(t, leader, "RAFT SNAPSHOT NOW")
+	expectRestored := func(from *harness.Node) {
+		t.Helper()
+		restored := harness.NewNode(t, "restored")
+		foxtail(t, 0, "restore", "--from", from.Addr(), "--at", before, "--dir", restored.Dir)
+		startRestored(t, restored)
+		if got := contents(t, restored); got != want {
+			t.Errorf("the restored node has\n%s\nwant\n%s", got, want)
+		}
+	}
+	expectRestored(asked)
+	wantTexts(t, foxtail(t, 1, "restore", "--from", asked.Addr(), "--at", "1h", "--dir", t.TempDir()),
+		"no reachable node has the state of", asked.Addr()+" covers the period", keeper.Addr()+" covers the period")
+	leader.Kill()
+	asked.Kill()
+	keeper.WaitFor("the loss of the leader", func() error {
+		if role := field(do(t, keeper, "INFO", "raft"), "raft_leader"); role != "" {
+			return fmt.Errorf("the leader is %q", role)
+		}
+		return nil
+	})
+	expectRestored(keeper)
+}
+
+// A node in memory has a log but no snapshot, so only the backup and the log together have the state.
+func TestLogOfTheClusterContinuesABackup(t *testing.T) {
+	t.Parallel()
+	n, dest := harness.Start(t, 1, "--appendonly", "no").Nodes[0], filepath.Join(t.TempDir(), "backup")
+	doAll(t, n, "SET balance night", "RAFT SNAPSHOT NOW")
+	foxtail(t, 0, "backup", "--from", n.Addr(), dest)
+	files, err := os.ReadDir(dest)
+	doAll(t, n, "SET balance noon")
+	args := []string{"restore", "--at", pointInTime(t, n), "--keys", "*", "--to", n.Addr()}
+	doAll(t, n, "FLUSHALL")
+	wantTexts(t, foxtail(t, 1, append(args, dest)...), "the backup ends before", "add --from")
+	wantTexts(t, foxtail(t, 1, append(args, "--from", n.Addr())...), "has no snapshot before its log")
+	foxtail(t, 0, append(args, dest, "--from", n.Addr())...)
+	if got := do(t, n, "GET", "balance"); got != "noon" {
+		t.Errorf("the restored value is %q, want noon", got)
+	}
+	after, errAfter := os.ReadDir(dest)
+	if err := errors.Join(err, errAfter); err != nil || fmt.Sprint(after) != fmt.Sprint(files) {
+		t.Errorf("the restore has changed the backup from %v to %v, %v", files, after, err)
+	}
+}
+
+func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 1)
+	first := c.Nodes[0]
+	inDatabase(t, first, 2, "return redis.call('set', 'k', 'early')")
+	beforeShard := pointInTime(t, first)
+	second := c.Add("--shard", "2")
+	do(t, first, "FOXTAIL", "MOVE", "DB", "2", "TO", "2")
+	within(t, harness.WaitMax, "the move", func() error { return hasDatabase(first, 2, 2) })
+	inDatabase(t, first, 2, "return redis.call('set', 'k', 'moved')")
+	afterMove := pointInTime(t, first, second) // no later write of the first shard proves that its log is complete
+	inDatabase(t, first, 2, "return redis.call('del', 'k')")
+	for _, tc := range [][2]string{{beforeShard, "early"}, {afterMove, "moved"}} {
+		foxtail(t, 0, "restore", "--from", first.Addr(), "--at", tc[0], "--keys", "*", "--to", second.Addr())
+		if got := inDatabase(t, first, 2, "return redis.call('get', 'k')"); got != tc[1] {
+			t.Errorf("the restored value is %q, want %q", got, tc[1])
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/laurocaetano/foxtail/resp/health"
+)
+
+// A running cluster is a source like any other, because a restore first backs it up into a temporary directory, and
+// then reads that backup. The directory lies on top of the user's own backup, if there is one, so that the log of a
+// node can continue that backup. The user's backup is not changed (B4).
+//
+// The nodes of a shard take their snapshots at different times, so each has another part of the history. The restore
+// copies from a node whose part has the requested point in time.
+
+// layeredStore is a temporary directory on top of a backup that is only read.
+type layeredStore struct {
+	dirStore
+	name   string
+	backup Store           // nil: there is none
+	hidden map[string]bool // the histories of the backup that a node's own history replaces
+}
+
+// newLayeredStore returns a store for a copy of the cluster at an address. The caller calls remove.
+func newLayeredStore(backup Store, address string) (*layeredStore, error) {
+	dir, err := os.MkdirTemp("", "foxtail-restore-")
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a directory for the copy of the cluster; set TMPDIR: %w", err)
+	}
+	s := &layeredStore{dirStore: dirStore{dir}, backup: backup, hidden: map[string]bool{}}
+	if s.name = "the running cluster at " + address; backup != nil {
+		s.name = fmt.Sprintf("%s and %s", backup, s.name)
+	}
+	return s, nil
+}
+
+// remove deletes the temporary directory.
+func (s *layeredStore) remove() error { return os.RemoveAll(s.dir) }
+
+func (s *layeredStore) String() string { return s.name }
+
+// List implements Store.
+func (s *layeredStore) List(ctx context.Context) ([]Stored, error) {
+	own, err := s.dirStore.List(ctx)
+	if err != nil || s.backup == nil {
+		return own, err
+	}
+	below, err := s.backup.List(ctx)
+	return append(own, slices.DeleteFunc(below, func(stored Stored) bool {
+		f, ok := parseName(stored)
+		return !ok || s.hidden[f.cluster]
+	})...), err
+}
+
+// Open implements Store.
+func (s *layeredStore) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	in, err := s.dirStore.Open(ctx, name)
+	if errors.Is(err, os.ErrNotExist) && s.backup != nil {
+		return s.backup.Open(ctx, name)
+	}
+	return in, err
+}
+
+// planOfCluster finds what is wanted in a running cluster, and in the backup below the store.
+func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layeredStore) (*plan, error) {
+	if to.backup != nil {
+		if _, err := listClusters(ctx, to.backup, ""); err != nil { // a mistyped path must not pass unnoticed
+			return nil, err
+		}
+		exact := w
+		exact.allowsPartial = false
+		// Any error recurs below, unless the cluster has the missing part.
+		if p, err := exact.plan(ctx, to.backup); err == nil && !w.at.isEnd() && p.coversAllShards() {
+			return w.plan(ctx, to.backup)
+		}
+	}
+	nodes.only = int64(w.shard)
+	if !w.at.isEnd() {
+		nodes.pick = func(ctx context.Context, shard int64, candidates []*remote) (*remote, error) {
+			var list []candidate
+			for _, node := range candidates {
+				list = append(list, candidate{node, node.address})
+			}
+			i, err := to.pick(ctx, list, w.at, shard == int64(max(w.shard, 1)))
+			return candidates[i], err
+		}
+	}
+	copies, err := copyShards(ctx, nodes, to, 0)
+	for _, s := range copies {
+		err = errors.Join(err, s.mark(ctx, to))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", to, err)
+	}
+	return w.plan(ctx, to)
+}
+
+func (p *plan) coversAllShards() bool {
+	return !slices.ContainsFunc(p.shards, func(h *history) bool { _, err := find(h, p.at); return err != nil })
+}
+
+var errNoNode = errors.New("no reachable node has the state")
+
+// candidate is a node from which a shard can be copied.
+type candidate struct {
+	node    Node
+	address string
+}
+
+// pick returns the position of the candidate from which a shard is copied for a point in time. A shard that is not
+// required may be newer than that point in time, which only the merge of all shards can tell.
+// REQUIRES: there is a candidate.
+func (s *layeredStore) pick(ctx context.Context, list []candidate, at pointInTime, isRequired bool) (int, error) {
+	var reasons []string
+	replied := -1
+	for i, c := range list {
+		b, err := openBase(ctx, c.node)
+		switch {
+		case err == nil && at.includes(b.last.Index, b.toMs):
+			s.hidden[b.cluster] = true
+			return i, nil
+		case err == nil:
+			replied = i
+			reasons = append(reasons, fmt.Sprintf("%s covers the period from %s (entry %d) on",
+				c.address, showTime(b.toMs), b.last.Index))
+		case isCompacted(err):
+			replied = i
+			reasons = append(reasons, c.address+" has no snapshot before its log, as is usual with appendonly no")
+		default:
+			reasons = append(reasons, fmt.Sprintf("%s: %v", c.address, err))
+		}
+	}
+	i, err := s.continuing(ctx, list)
+	if err != nil || i >= 0 {
+		return max(i, 0), err
+	}
+	// With a backup, the plan decides, because the backup may be that of a predecessor, and names its periods.
+	if replied >= 0 && (!isRequired || s.backup != nil) {
+		return replied, nil
+	}
+	return 0, fmt.Errorf("%w of %s:\n  %s\nGive a backup or an archive as SOURCE, "+
+		"or the directory of a stopped node", errNoNode, at, strings.Join(reasons, "\n  "))
+}
+
+// continuing returns the position of a candidate whose log continues the backup, or -1 if there is none.
+func (s *layeredStore) continuing(ctx context.Context, list []candidate) (int, error) {
+	stored, err := s.List(ctx)
+	for _, h := range histories(stored) {
+		spans := h.spans()
+		for i := 0; i < len(list) && len(spans) > 0; i++ {
+			if _, err := list[i].node.Log(ctx, h.cluster, spans[len(spans)-1].end); err == nil {
+				return i, nil
+			}
+		}
+	}
+	return -1, err
+}
+
+// picked returns the node of a shard that finder.pick chooses of all members that can be reached.
+func (f *finder) picked(ctx context.Context, shard int64, members []health.Node, nearID string) (*remote, error) {
+	var candidates []*remote
+	for i, n := range members {
+		if n.ID == nearID {
+			f.near.address = cmp.Or(n.Address, f.near.Addr)
+			candidates = slices.Insert(candidates, 0, f.near)
+		} else if node := f.firstReached(ctx, members[i:i+1], n.Role); node != nil {
+			candidates = append(candidates, node)
+		}
+	}
+	if len(candidates) == 0 { // the node that the user has named may reach the shard
+		node := f.choose(ctx, shard, members, nearID)
+		if node == nil {
+			return nil, nil
+		}
+		candidates = append(candidates, node)
+	}
+	chosen, err := f.pick(ctx, shard, candidates)
+	for _, node := range candidates {
+		if node != f.near && (node != chosen || err != nil) {
+			node.close()
+		}
+	}
+	return chosen, err
+}
