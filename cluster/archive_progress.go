@@ -84,3 +84,14 @@ func (t *ArchiveTracker) Update(nowMs int64, failing bool) {
 		t.writer.afterWrite(t.store.keepIdentity)
 	}
 }
+
+// BackedUp records that a backup of all shards, which began at a time, is complete. The time is not in the log, because
+// a backup needs no permission to write, and must also work while the cluster refuses writes. Instead, all nodes
+// exchange the latest time with their pings, and keep it on disk. A time in the future comes from a wrong clock.
+func (t *ArchiveTracker) BackedUp(unixMs, nowMs int64) {
+	limit := nowMs + archiveClockSkew.Milliseconds()
+	if unixMs != 0 && unixMs <= limit && (unixMs > t.id.BackupMs || t.id.BackupMs > limit) && t.id.Number != 0 {
+		t.id.BackupMs = unixMs
+		t.writer.afterWrite(t.store.keepIdentity)
+	}
+}

@@ -44,6 +44,8 @@ type identity struct {
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
 
 	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archive_progress.go)
+	// BackupMs is when the last complete backup of the cluster began; 0: none is known (archive_progress.go).
+	BackupMs int64 `json:"backup_ms,omitempty"`
 }
 
 // The identity is a version byte and JSON, in the log's own checked record.

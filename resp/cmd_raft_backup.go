@@ -30,8 +30,12 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		r.Int(int64((user + sys) * 1e6))
 		return
 	}
+	if len(args) == 4 && what == "done" {
+		noteBackup(c.operator(r), args[3], r)
+		return
+	}
 	if len(args) != 6 || what != "read" && what != "log" {
-		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, READ term index offset, or LOG term index cluster")
+		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, DONE milliseconds, READ term index offset, or LOG term index cluster")
 		return
 	}
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)
@@ -76,13 +80,33 @@ func backupOfShard(c *Conn, args [][]byte, r engine.Reply) {
 	}
 }
 
-// baseOpener is an Operator that can open the oldest snapshot from which its log continues. The method is not a part
-// of Operator, because other modules may implement that interface.
-type baseOpener interface{ OpenBase() (OpenSnapshot, error) }
+// backupOperator has the methods for the subcommands BASE and DONE. They are not a part of Operator, because other
+// modules may implement that interface.
+type backupOperator interface {
+	// OpenBase opens the oldest snapshot from which the log continues.
+	OpenBase() (OpenSnapshot, error)
+	// BackedUp records that a backup is complete that began so many milliseconds ago.
+	BackedUp(agoMs int64)
+}
+
+// noteBackup serves RAFT BACKUP DONE. If op is nil, the command has been refused.
+func noteBackup(op Operator, ago []byte, r engine.Reply) {
+	agoMs, err := strconv.ParseUint(string(ago), 10, 32)
+	switch tracker, ok := op.(backupOperator); {
+	case op == nil:
+	case err != nil:
+		r.Err("ERR value is not an integer or out of range")
+	case !ok:
+		r.Err("ERR this node does not record backups")
+	default:
+		tracker.BackedUp(int64(agoMs))
+		r.OK()
+	}
+}
 
 func openSnapshot(c *Conn, op Operator, wantsBase bool) {
 	finish, open := c.await(), op.OpenSnapshot
-	if base, ok := op.(baseOpener); ok && wantsBase {
+	if base, ok := op.(backupOperator); ok && wantsBase {
 		open = func(done func(OpenSnapshot, error)) { done(base.OpenBase()) }
 	}
 	open(func(s OpenSnapshot, err error) {

@@ -32,7 +32,8 @@ type Status struct {
 	ArchiveLag         time.Duration // for how long the archive has not had all that was committed
 	ArchiveError       string        // why the archive does not get what is written, if so
 
-	Archive      string // the destination of the archive; empty: this node has none
+	Archive      string        // the destination of the archive; empty: this node has none
+	BackupAge    time.Duration // since the last complete backup began; 0: none is known
 	Certificates []Certificate
 	Stuck        StuckCopy
 	Shards       int // how many the cluster has; 0 counts as 1

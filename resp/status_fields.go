@@ -63,6 +63,9 @@ func maintenanceFields(st *Status, l *layout) (texts []string) {
 	if st.Archives {
 		add("archive_lag_seconds", int64(st.ArchiveLag/time.Second))
 	}
+	if st.BackupAge != 0 {
+		add("backup_age_seconds", int64(st.BackupAge/time.Second))
+	}
 	stuck := st.Stuck
 	if st.data().Role == "leader" && stuck.Reason == "" {
 		stuck = l.waitingMove()

@@ -188,6 +188,14 @@ groups:
         annotations:
           summary: The archive lacks what was written in the last {{ $value }} seconds
           description: Archiving resumes automatically. `foxtail status` says what is wrong. Until then, make a backup elsewhere with `foxtail backup`.
+      - alert: FoxtailBackupIsOld
+        # The limit suits a nightly backup. A cluster with an archive has FoxtailArchiveIsBehind instead.
+        expr: min by (job) (foxtail_backup_age_seconds) > 26 * 3600 unless on (job) foxtail_archive_enabled == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The last successful backup began {{ $value | humanizeDuration }} ago
+          description: Check the job that runs `foxtail backup`, and take a backup now.
       - alert: FoxtailArchiveIsMissing
         expr: foxtail_archive_enabled == 0 and on (job) foxtail_archive_enabled == 1
         for: 15m # a rolling restart enables the archive on one node at a time

@@ -22,6 +22,9 @@ func (r replica) addMaintenance(s *resp.Status) {
 		s.Archives, s.ArchiveError = true, r.archive.Trouble()
 		s.ArchiveLag = r.node.ArchiveTracker().Lag(r.clock.unixMs)
 	}
+	if at := r.node.BackupMs; at != 0 {
+		s.BackupAge = time.Duration(max(r.clock.unixMs-at, 1)) * time.Millisecond
+	}
 	if r.node.HasShards() {
 		s.Shards = len(r.node.Shards())
 	}

@@ -133,6 +133,11 @@ func (o operator) OpenBase() (resp.OpenSnapshot, error) {
 	return o.opened(s, unixMs), forBackup(err)
 }
 
+// BackedUp serves RAFT BACKUP DONE.
+func (o operator) BackedUp(agoMs int64) {
+	o.node.ArchiveTracker().BackedUp(o.clock.unixMs-agoMs, o.clock.unixMs)
+}
+
 func (o operator) opened(s wal.SnapInfo, unixMs int64) resp.OpenSnapshot {
 	info := resp.SnapshotInfo{Index: s.Index, Term: s.Term, Bytes: s.FileBytes}
 	return resp.OpenSnapshot{SnapshotInfo: info, Cluster: o.dataID(), UnixMs: unixMs}

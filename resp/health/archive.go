@@ -1,6 +1,10 @@
 package health
 
-import "github.com/laurocaetano/foxtail/resp/launch"
+import (
+	"slices"
+
+	"github.com/laurocaetano/foxtail/resp/launch"
+)
 
 // archiveMissing finds leaders and voters without the archive that other nodes have, in any shard. Nodes of older
 // versions do not report the directive, so they are not judged.
@@ -77,4 +81,16 @@ func archiveBehind(v *view) (found []finding) {
 		})
 	}
 	return found
+}
+
+// lastBackup returns a sentence with the age of the last backup, or nothing if no node knows of a backup.
+func lastBackup(v *view) string {
+	var ages []int64
+	for _, n := range v.where(func(n *Node) bool { return n.Fields["backup_age_seconds"] != "" }) {
+		ages = append(ages, n.Int("backup_age_seconds"))
+	}
+	if len(ages) == 0 {
+		return ""
+	}
+	return "The last backup was taken " + span(slices.Min(ages)*1000) + " ago."
 }

@@ -65,3 +65,11 @@ func TestMaintenanceFindings(t *testing.T) {
 		}
 	}
 }
+
+func TestReportHasTheAgeOfTheLastBackup(t *testing.T) {
+	const want = "The last backup was taken 3 hours ago."
+	r := judged(t, up+"backup_age_seconds=90000", up+"backup_age_seconds=10800", up)
+	if !strings.HasSuffix(r.Detail, want) || r.Level != Well {
+		t.Errorf("the level is %v and the detail is %q, want %q", r.Level, r.Detail, want)
+	}
+}

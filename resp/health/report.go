@@ -93,6 +93,7 @@ func Judge(nodes []Node) Report {
 	if r.Level == Well {
 		r.Detail = strings.TrimSpace(r.Detail + " " + cmp.Or(unknown, promises(views)))
 	}
+	r.Detail = strings.TrimSpace(r.Detail + " " + lastBackup(&all))
 	isStarting := slices.ContainsFunc(s.outages, func(o Outage) bool { return o.Reads == Loading })
 	r.IsPassing = isStarting || len(s.unsure) > 0 || r.Level != Failure && (r.IsPassing || len(s.silent) > 0)
 	return r

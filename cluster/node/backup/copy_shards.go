@@ -24,6 +24,7 @@ const roundsMost = 5
 
 // backUp copies all shards, verifies and marks the copies, and removes old files.
 func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) error {
+	began := time.Now()
 	copies, failed := copyShards(ctx, nodes, to, keep)
 	for _, s := range copies {
 		if err := s.copier.verifyBase(ctx, s.history); err != nil {
@@ -34,6 +35,11 @@ func backUp(ctx context.Context, nodes *finder, to Store, keep time.Duration) er
 	}
 	if failed != nil { // old files may be needed then
 		return failed
+	}
+	// The cluster shows the age of its last backup. The backup is good even if the cluster does not hear of it.
+	_, err := nodes.near.askBackup(ctx, "DONE", fmt.Sprint(time.Since(began).Milliseconds()))
+	if err != nil && !isUnknownSubcommand(err) {
+		fmt.Fprintln(os.Stderr, "the backup is complete, but foxtail status will not show its time:", err)
 	}
 	return tidy(ctx, to, copies[0].history, keep)
 }

@@ -96,10 +96,15 @@ func (r *remote) OpenSnapshot(ctx context.Context) (Snapshot, error) { return r.
 // OpenBase implements baseOpener.
 func (r *remote) OpenBase(ctx context.Context) (Snapshot, error) {
 	s, err := r.open(ctx, "BASE")
-	if err != nil && strings.HasPrefix(err.Error(), "ERR RAFT BACKUP takes") {
+	if isUnknownSubcommand(err) {
 		err = errOldNode
 	}
 	return s, err
+}
+
+// isUnknownSubcommand reports whether a node has refused a subcommand of RAFT BACKUP that its version lacks.
+func isUnknownSubcommand(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "ERR RAFT BACKUP takes")
 }
 
 // open sends a subcommand of RAFT BACKUP that opens a snapshot.

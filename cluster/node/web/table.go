@@ -214,6 +214,8 @@ var table = []row{
 		help: "Partial resynchronizations from the Redis primary that REPLICAOF names."},
 	{field: "archive_lag_seconds", name: "foxtail_archive_lag_seconds", kind: gauge,
 		help: "Time for which the archive has lacked committed writes. Only the leader archives."},
+	{field: "backup_age_seconds", name: "foxtail_backup_age_seconds", kind: gauge,
+		help: "Time since the last successful run of foxtail backup began. Absent until the first run."},
 	{field: "archive_enabled", name: "foxtail_archive_enabled", kind: gauge,
 		help: "1 if the node has the directive archive."},
 	{field: "tls_server_cert_expires_in_seconds", name: "foxtail_tls_server_cert_expires_in_seconds", kind: gauge,

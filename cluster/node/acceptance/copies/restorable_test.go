@@ -99,3 +99,38 @@ func TestArchiveLagSurvivesARestart(t *testing.T) {
 		t.Errorf("the lag was 7 s, and is %d s after a restart", first)
 	}
 }
+
+func TestAgeOfTheLastBackupReachesAllNodesAndSurvivesARestart(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, 3)
+	age := func(n *harness.Node) string { return field(do(t, n, "INFO", "persistence"), "backup_age_seconds") }
+	if got := age(c.Nodes[0]); got != "" {
+		t.Errorf("before the first backup, the age is %q", got)
+	}
+	do(t, c.Nodes[1], "RAFT", "BACKUP", "DONE", "7200000")
+	waitForAge := func(n *harness.Node, least, most int) {
+		t.Helper()
+		n.WaitFor("the age of the backup", func() error {
+			if seconds, err := strconv.Atoi(age(n)); err != nil || seconds < least || seconds > most {
+				return fmt.Errorf("the age is %q, want %d to %d", age(n), least, most)
+			}
+			return nil
+		})
+	}
+	for _, n := range c.Nodes {
+		waitForAge(n, 7200, 8000)
+	}
+	foxtail(t, 0, "backup", "--from", c.Nodes[0].Addr(), t.TempDir())
+	for _, n := range c.Nodes {
+		waitForAge(n, 0, 800)
+	}
+	do(t, c.Nodes[0], "SET", "flushes", "the log") // the time is saved with the next write to the log
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.Nodes[2].WaitReady()
+	waitForAge(c.Nodes[2], 0, 800)
+}

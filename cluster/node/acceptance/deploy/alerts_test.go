@@ -138,6 +138,11 @@ var days = []struct {
 	{"the archive is enabled by a rolling restart", series{
 		"@a foxtail_archive_enabled": "1x180", "@bc foxtail_archive_enabled": "0x9 1x170",
 	}, ""},
+	{"a nightly backup runs", series{"@abc foxtail_backup_age_seconds": "86000+60x20 0+60x150"}, ""},
+	{"a nightly backup has stopped", series{"@abc foxtail_backup_age_seconds": "93000+60x179"}, "BackupIsOld"},
+	{"an archive has replaced the backups", series{
+		"@abc foxtail_backup_age_seconds": "93000+60x179", "@abc foxtail_archive_enabled": "1x180",
+	}, ""},
 	{"no node has an archive", series{"@abc foxtail_archive_enabled": "0x180"}, ""},
 	{"one node lacks the archive", series{
 		"@ab foxtail_archive_enabled": "1x180", "@c foxtail_archive_enabled": "0x180",

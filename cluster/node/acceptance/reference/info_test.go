@@ -20,6 +20,8 @@ var infoFields = []struct{ section, name, text string }{
 	{"persistence", "archive_enabled", "1 if the node has the directive `archive`."},
 	{"persistence", "archive_lag_seconds",
 		"Seconds for which the archive has lacked committed writes. Only the leader archives."},
+	{"persistence", "backup_age_seconds",
+		"Seconds since the last successful run of `foxtail backup` began. Absent until the first run."},
 	{"persistence", "archive_last_error", "Error of the last attempt to write to the archive, if the attempt failed."},
 	{"stats", "source_sync_full", "Full synchronizations from the Redis primary that `REPLICAOF` names."},
 	{"stats", "source_sync_partial", "Partial resynchronizations from that primary."},
