@@ -35,7 +35,8 @@ func cmdRaftBackup(c *Conn, args [][]byte, r engine.Reply) {
 		return
 	}
 	if len(args) != 6 || what != "read" && what != "log" {
-		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, DONE milliseconds, READ term index offset, or LOG term index cluster")
+		r.Err("ERR RAFT BACKUP takes SNAPSHOT, BASE, CPU, DONE milliseconds, READ term index offset, " +
+			"or LOG term index cluster")
 		return
 	}
 	term, err := strconv.ParseUint(string(args[3]), 10, 64)

@@ -58,7 +58,8 @@ func TestFlushallIsUndoneWithoutABackup(t *testing.T) {
 	want, before := contents(t, n), pointInTime(t, n)
 	doAll(t, n, "FLUSHALL", "FUNCTION FLUSH", "SET other new")
 	restore := func(args ...string) string {
-		return foxtail(t, 0, append([]string{"restore", "--from", n.Addr(), "--at", before, "--to", n.Addr()}, args...)...)
+		common := []string{"restore", "--from", n.Addr(), "--at", before, "--to", n.Addr()}
+		return foxtail(t, 0, append(common, args...)...)
 	}
 	wantTexts(t, restore("--keys", "*", "--dry-run"), "database 0: 3 keys, of which 1 overwrite",
 		`"people" in database 0 is missing, and is created`, "LACKS tools")
