@@ -27,7 +27,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.transport = transport{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, keys: &n.keys,
-		bootstrapper: &n.bootstrapper, events: n, unauthenticated: map[*Link]struct{}{},
+		bootstrapper: &n.bootstrapper, epochs: &n.epochs, events: n, unauthenticated: map[*Link]struct{}{},
 	}
 	n.outbox = outbox{proc: proc, groups: groups, peers: &n.peers}
 	n.keys = keyring{cfg: c, id: id, meta: n.meta, groups: groups}
@@ -35,6 +35,7 @@ func newNode(cfg Config) *Node {
 	n.clocks = clocks{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
 	n.readiness = readiness{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
+		epochs: &n.epochs,
 	}
 	n.readiness.archive = ArchiveTracker{id: id, meta: n.meta, store: &n.store, writer: &n.writer, peers: &n.peers}
 	n.discovery = discovery{
@@ -50,7 +51,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.epochs = epochs{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer,
-		lossDetector: &n.lossDetector, peers: &n.peers, newGroup: n.newGroup,
+		lossDetector: &n.lossDetector, peers: &n.peers, sendNews: n.readiness.sendNews, newGroup: n.newGroup,
 	}
 	n.forcedRecovery = forcedRecovery{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, peers: &n.peers, epochs: &n.epochs,

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -39,6 +40,19 @@ type announcement struct {
 
 	Epochs map[uint32]epoch  `json:"epochs,omitempty"` // that it knows, by group (epoch.go)
 	Gaps   map[uint32]uint64 `json:"gaps,omitempty"`   // as in identity
+
+	// Declines says that the node knows the rules of epoch_conflict.go. Concealed takes the place of Epochs if the
+	// receiver may not know these rules, because older versions ignore this field.
+	Declines  bool             `json:"declines,omitempty"`
+	Concealed map[uint32]epoch `json:"concealed,omitempty"`
+}
+
+// shownAdmission is an admission in fWelcome. The first one also carries the acceptor's epochs, where older versions
+// ignore them. Old members that joined after a recovery can hear of it only there, because the recovered side does not
+// know them, and does not dial them.
+type shownAdmission struct {
+	admission
+	Epochs map[uint32]epoch `json:"epochs,omitempty"`
 }
 
 type verdict byte
@@ -90,9 +104,14 @@ func (l *Link) authenticate(nonce []byte) error {
 		return nil
 	}
 	id := l.t.id
-	self, err := json.Marshal(announcement{
-		l.t.cfg.Announce, id.ClusterID, l.t.groups.ends(), id.Lost, id.Admissions, id.Epochs, id.Gaps,
-	})
+	a := announcement{
+		Addr: l.t.cfg.Announce, ClusterID: id.ClusterID, Ends: l.t.groups.ends(), Lost: id.Lost,
+		Admissions: id.Admissions, Epochs: id.Epochs, Gaps: id.Gaps, Declines: true,
+	}
+	if l.isConcealed = l.t.epochs.conceals(l.peer); l.isConcealed {
+		a.Epochs, a.Concealed = nil, id.Epochs
+	}
+	self, err := json.Marshal(a)
 	if err != nil {
 		return err
 	}
@@ -127,7 +146,12 @@ func (l *Link) verify(payload []byte) error {
 	if v == welcome && !l.t.keys.hasSigned(from, peer.Admissions, mac, signature) {
 		v = unprovenNode
 	}
-	own, err := json.Marshal(l.t.id.Admissions)
+	shown := make([]shownAdmission, len(l.t.id.Admissions))
+	for i, a := range l.t.id.Admissions {
+		shown[i].admission = a
+	}
+	shown[0].Epochs = l.t.id.Epochs
+	own, err := json.Marshal(shown)
 	if err != nil {
 		return err
 	}
@@ -165,7 +189,8 @@ func (l *Link) welcomed(payload []byte) error {
 	f := binread.Reader{Rest: payload}
 	v, mac, signature := f.Take(1), f.Take(macBytes), f.Take(ed25519.SignatureSize)
 	var shown []admission
-	if err := json.Unmarshal(f.Rest, &shown); err != nil || f.Failed {
+	var first [1]shownAdmission
+	if err := errors.Join(json.Unmarshal(f.Rest, &shown), json.Unmarshal(f.Rest, &first)); err != nil || f.Failed {
 		return fmt.Errorf("%w: admissions: %v", errFrame, err)
 	}
 	number := l.peer.number
@@ -179,6 +204,9 @@ func (l *Link) welcomed(payload []byte) error {
 	}
 	switch verdict(v[0]) {
 	case welcome:
+		if l.isConcealed {
+			return errConcealed
+		}
 		l.state = linkUp
 		l.t.events.onDialled(l)
 		return nil
@@ -190,5 +218,6 @@ func (l *Link) welcomed(payload []byte) error {
 			"a copy of this node's directory. Stop the process that uses the copy, and delete only the copy",
 			l.t.cfg.Announce.Client())
 	}
+	l.t.epochs.note(first[0].Epochs)
 	return errUnproven
 }

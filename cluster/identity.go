@@ -23,6 +23,11 @@ type identity struct {
 	Epochs map[uint32]epoch `json:"epochs,omitempty"` // of this node's copies, by group (epoch.go)
 	Former []byte           `json:"former,omitempty"` // the last state of group 0, until that of a new epoch is here
 
+	// Declined has the newer epochs that this node does not adopt, by group. Rivals are the client addresses of the
+	// members that have declined the epoch of this node (epoch_conflict.go).
+	Declined map[uint32]epoch `json:"declined,omitempty"`
+	Rivals   []string         `json:"rivals,omitempty"`
+
 	PrivateKey ed25519.PrivateKey `json:"private_key"`
 	Keys       map[uint64][]byte  `json:"keys"`       // public ones, of the members as last known
 	Admissions []admission        `json:"admissions"` // this node's own first (member_keys.go)

@@ -63,7 +63,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 	p.said = addr
 	p.olderUntil, p.mustProbe = 0, false
 	p.heardTick, p.incarnation, p.ends, p.lost, p.gaps = n.proc.ticks, incarnation, a.Ends, a.Lost, a.Gaps
-	n.epochs.hear(p, a.Epochs)
+	n.epochs.hear(p, &a)
 	n.lossDetector.checkEnds(p)
 	for _, o := range n.peers.byNumber {
 		if o != p && !o.up() && o.addr.Bus() == addr.Bus() {

@@ -41,8 +41,8 @@ func (st *store) quarantineLog() error {
 	if err != nil {
 		return fmt.Errorf("move the diverged history to a backup directory: %w", err)
 	}
-	st.cfg.Log.Warn("this node had log entries that no other node has; its files were moved to a backup directory, "+
-		"and it rejoins the cluster", "kept", to,
+	st.cfg.Log.Warn("the cluster has continued with another history than that of this node; its files were moved "+
+		"to a backup directory, and it rejoins the cluster", "kept", to,
 		"group", groupName(why.Group), "first", why.First, "last", why.Last)
 	return nil
 }

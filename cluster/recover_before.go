@@ -3,8 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
@@ -13,9 +11,8 @@ import (
 // can then recover one stopped node with the state before that entry. The entry and all later ones are skipped, but
 // their indexes stay used, so that an index never names two different entries.
 //
-// The other members still have the entry. So a cluster with several members keeps its identity and begins a new epoch
-// (epoch.go), even if it has only one shard: a member that returns with its old directory then gives up its log as soon
-// as it reaches the recovered node, and the old members do not remain a second cluster.
+// The other members still have the entry. Like after any recovery, they give up their logs as soon as they reach the
+// recovered node (epoch.go).
 
 // Truncation says which entries of the data a recovery drops.
 type Truncation struct {
@@ -32,47 +29,32 @@ func OpenSurvivorBefore(cfg Config, t Truncation) (*Node, SurvivorState, error) 
 	return openSurvivor(cfg, &t, false)
 }
 
-// stateBefore is survivorState for a truncation. REQUIRES: the committed entries of group 0 are applied.
-func (s *forcedRecovery) stateBefore(r SurvivorState) (SurvivorState, error) {
-	g, before := s.groups.byID(s.groups.dataID()), s.truncation.Before
-	switch {
-	case g.applied == 0:
-		return r, fmt.Errorf("%w: it has not received the data of its cluster yet", ErrNotMember)
-	case before <= g.applied:
-		return r, fmt.Errorf("%w, which ends at entry %d", ErrInSnapshot, g.applied)
-	case before > g.lastWritten():
-		return r, fmt.Errorf("this node's log ends at entry %d, before entry %d: check the index, "+
-			"and use the directory of a node that has logged it (each shard numbers its own entries)",
-			g.lastWritten(), before)
-	}
-	replying := s.askMembers()
-	if running := s.ofOwnShard(replying); len(running) > 0 {
-		return r, fmt.Errorf("%w: first stop %s. A running member with the same data could acknowledge writes "+
-			"that the recovery would drop without reporting them", ErrRefused, strings.Join(running, " and "))
-	}
-	if err := g.applyUpTo(min(g.commit, before-1), withMembers); err != nil {
-		return r, err
-	}
-	if s.groups.hasShards() || len(s.meta.Nodes) > 1 && s.meta.Level >= epochLevel {
-		return s.stateOfShards(r, replying)
-	}
-	return s.stateOfCluster(r)
+// truncates reports whether the recovery drops entries of a group.
+func (s *forcedRecovery) truncates(group uint32) bool {
+	return s.truncation != nil && group == s.groups.dataID()
 }
 
-// ofOwnShard returns the addresses of those nodes that have the same data as this one.
-func (s *forcedRecovery) ofOwnShard(nodes []NodeInfo) (addrs []string) {
-	for _, m := range s.meta.Nodes {
-		if m.Shard == s.id.Shard && slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Number == m.Number }) {
-			addrs = append(addrs, m.Addr.Client())
-		}
+// checkTruncation returns an error unless the log of the data has the first entry to drop.
+// REQUIRES: no entry of that log is applied yet.
+func (s *forcedRecovery) checkTruncation() error {
+	g, t := s.groups.byID(s.groups.dataID()), s.truncation
+	switch {
+	case g.applied == 0:
+		return fmt.Errorf("%w: it has not received the data of its cluster yet", ErrNotMember)
+	case t.Before <= g.applied:
+		return fmt.Errorf("%w, which ends at entry %d", ErrInSnapshot, g.applied)
+	case t.Before > g.lastWritten():
+		return fmt.Errorf("this node's log ends at entry %d, before entry %d: check the index, "+
+			"and use the directory of a node that has logged it (each shard numbers its own entries)",
+			g.lastWritten(), t.Before)
 	}
-	return addrs
+	return nil
 }
 
 // applyRest applies the rest of a group's log, committed or not, except for the entries that a truncation drops.
 // Changes of members do not matter any more.
 func (s *forcedRecovery) applyRest(g *group) error {
-	if t := s.truncation; t != nil && g.id == s.groups.dataID() {
+	if t := s.truncation; s.truncates(g.id) {
 		if err := g.applyUpTo(t.Before-1, withoutMembers); err != nil {
 			return err
 		}

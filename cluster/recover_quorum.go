@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,9 +41,12 @@ func (rs *replicas) infos() (list []GroupInfo) {
 // requires a client certificate. A recovery takes such a node for a running member.
 var ErrSilent = errors.New("the node does not identify itself")
 
-// askMembers returns what the other members say that reply now. A silent member has no NodeID in the result.
-// REQUIRES: Config.Ask, if there is one, calls done before it returns.
-func (s *forcedRecovery) askMembers() (there []NodeInfo) {
+// runningMembers returns what the other members say that run now. A silent member has no NodeID in the result.
+// REQUIRES: Config.Ask, if there is one, calls done before it returns, unless the node runs in memory.
+func (s *forcedRecovery) runningMembers() (there []NodeInfo) {
+	if s.isCopy {
+		return nil
+	}
 	for i := range s.meta.Nodes {
 		r := &s.meta.Nodes[i]
 		if r.Number == s.id.Number {
@@ -64,7 +68,10 @@ func (s *forcedRecovery) askMembers() (there []NodeInfo) {
 
 // askMember asks the node at a member's address who it is, and reports whether a member of this cluster may run there.
 func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
-	if s.cfg.Ask == nil {
+	if p := s.peers.byNumber[r.Number]; s.cfg.InMemory && p != nil && p.up() { // this node runs, and has its links
+		return NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level, Epochs: p.epochs}, true
+	}
+	if s.cfg.InMemory || s.cfg.Ask == nil {
 		return info, false
 	}
 	s.cfg.Ask(r.Addr.Client(), Who, nil, func(reply []byte, err error) {
@@ -78,19 +85,99 @@ func (s *forcedRecovery) askMember(r *NodeRecord) (info NodeInfo, ok bool) {
 	return info, ok
 }
 
-// linkedMembers returns the other members that this node has a link to.
-func (s *forcedRecovery) linkedMembers() (there []NodeInfo) {
-	for i := range s.meta.Nodes {
-		if r := &s.meta.Nodes[i]; r.Number != s.id.Number && s.peers.active(r.Number) {
-			there = append(there, NodeInfo{NodeID: r.ID, Number: r.Number, Addr: r.Addr, Level: r.Level})
+// groupsToRecover returns the groups that continue from this node, given the other members that run. It fails if
+// there are none, or if a recovery would not be safe.
+func (s *forcedRecovery) groupsToRecover(there []NodeInfo) (lacking []*group, err error) {
+	if err := s.checkRunning(there); err != nil {
+		return nil, err
+	}
+	for _, g := range s.groups.all {
+		isWanted := s.isCopy || s.truncates(g.id) || g.id != 0 && len(s.id.Rivals) > 0
+		switch {
+		case g.applied == 0 && !s.groups.hasShards():
+			return nil, fmt.Errorf("group %d: %w: this node had not yet received the data from the others", g.id,
+				ErrNotMember)
+		case g.applied == 0 && g.id != 0:
+		case isWanted || !s.hasMajority(g.id, there):
+			lacking = append(lacking, g)
 		}
 	}
-	return there
+	switch {
+	case len(lacking) > 0 && s.groups.hasShards():
+		return lacking, s.checkLevel(lacking[0].id, there)
+	case len(lacking) > 0:
+		return slices.Clone(s.groups.all), nil
+	case len(there) == 0 || s.groups.hasShards() && !slices.ContainsFunc(there, isSilent):
+		return nil, ErrNothingToRecover
+	}
+	return nil, quorumRemains(there)
+}
+
+// checkRunning refuses a recovery beside a running node that is no part of a quorum, but makes the recovery unsafe.
+func (s *forcedRecovery) checkRunning(there []NodeInfo) error {
+	if s.isCopy && s.groups.hasShards() {
+		return fmt.Errorf("%w: this directory has only one of several shards. To copy such a cluster, "+
+			"use foxtail backup and foxtail restore", ErrRefused)
+	}
+	if own := s.meta.byNumber(s.id.Number); own != nil && len(s.meta.Nodes) > 1 && !s.isCopy {
+		if info, _ := s.askMember(own); info.NodeID == s.id.NodeID {
+			return fmt.Errorf("%w: this directory is a copy, and its original runs at %s. %s", ErrRefused,
+				own.Addr.Client(), copyAdvice)
+		}
+	}
+	var running []string
+	for _, info := range there {
+		m := s.meta.byNumber(cmp.Or(s.meta.at(info.Addr), info.Number))
+		isRival := slices.Contains(s.id.Rivals, info.Addr.Client())
+		if isRival || s.truncation != nil && m != nil && m.Shard == s.id.Shard {
+			running = append(running, info.Addr.Client())
+		}
+	}
+	if len(running) > 0 {
+		return fmt.Errorf("%w: first stop %s. A running member with the same data could acknowledge writes "+
+			"that the recovery would drop without reporting them", ErrRefused, strings.Join(running, " and "))
+	}
+	return nil
+}
+
+// checkLevel refuses a recovery among several shards that members with an older version would not understand. first is
+// the recovered group with the lowest number.
+func (s *forcedRecovery) checkLevel(first uint32, there []NodeInfo) error {
+	if s.meta.Level >= epochLevel {
+		return nil
+	}
+	var left []string
+	if first == 0 {
+		for _, info := range there {
+			if info.Level < epochLevel {
+				left = append(left, info.Addr.Client())
+			}
+		}
+		if len(left) > 0 {
+			return fmt.Errorf("%w: upgrade %s to this version of Foxtail first", ErrRefused, strings.Join(left,
+				" and "))
+		}
+		return nil
+	}
+	for _, v := range s.groups.byID(first).members() {
+		if m := s.meta.byNumber(v); v != s.id.Number && m != nil {
+			left = append(left, m.Addr.Client())
+		}
+	}
+	if len(left) > 0 {
+		return fmt.Errorf("%w: the cluster still has members with an older version. Start this node, "+
+			"remove %s with RAFT SERVER REMOVE if they are permanently lost, and stop this node again",
+			ErrRefused, strings.Join(left, " and "))
+	}
+	return nil
 }
 
 // hasMajority reports whether this node and those that are there can elect a leader of a group.
 func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	g := s.groups.byID(group)
+	if g.lead != raft.None && !g.isLeader() { // this node runs, and has heard a leader within an election timeout
+		return true
+	}
 	now := GroupInfo{Epoch: s.id.Epochs[group], Conf: g.confIndex, Voters: g.conf.GetVoters()}
 	up := []uint64{s.id.Number}
 	for _, info := range there {
@@ -116,24 +203,6 @@ func (s *forcedRecovery) hasMajority(group uint32, there []NodeInfo) bool {
 	return voters > len(now.Voters)/2
 }
 
-// checkQuorumIsLost returns an error if a cluster with one shard does not need a recovery from this node.
-func (s *forcedRecovery) checkQuorumIsLost() error {
-	if own := s.meta.byNumber(s.id.Number); own != nil && len(s.meta.Nodes) > 1 {
-		if info, _ := s.askMember(own); info.NodeID == s.id.NodeID {
-			return fmt.Errorf("%w: this directory is a copy, and its original runs at %s. %s", ErrRefused,
-				own.Addr.Client(), copyAdvice)
-		}
-	}
-	there := s.askMembers()
-	switch {
-	case slices.ContainsFunc(s.groups.all, func(g *group) bool { return !s.hasMajority(g.id, there) }):
-		return nil
-	case len(there) == 0:
-		return ErrNothingToRecover
-	}
-	return fmt.Errorf("%w. %s", quorumRemains(there), copyAdvice)
-}
-
 const copyAdvice = "To make a separate cluster from a copy of a directory, run foxtail recover with --new-cluster"
 
 // quorumRemains returns the refusal of a recovery while these other members run.
@@ -147,8 +216,8 @@ func quorumRemains(there []NodeInfo) error {
 		}
 	}
 	return fmt.Errorf("%w: the quorum is not lost, and a recovery would create a second cluster. These members "+
-		"run: %s. Start this node as it is. If those members cannot serve any more, stop them, and try again",
-		ErrRefused, strings.Join(names, ", "))
+		"run: %s. Start this node as it is. If those members cannot serve any more, stop them, and try again. %s",
+		ErrRefused, strings.Join(names, ", "), copyAdvice)
 }
 
 func isSilent(info NodeInfo) bool { return info.NodeID == "" }

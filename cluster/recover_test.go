@@ -55,6 +55,7 @@ func loseMajority(t *testing.T, seed uint64, edit func(*Config)) (*testCluster, 
 	return c, d
 }
 
+// The members have level 1, and know no epochs, so the survivor begins a new cluster.
 func TestSurvivorGoesOnAlone(t *testing.T) {
 	c, d := loseMajority(t, 201, nil)
 	former, number := d.n.ClusterID, d.n.Number
@@ -100,7 +101,12 @@ func TestSurvivorGoesOnAlone(t *testing.T) {
 // Power is cut at each step of a recovery. The directory then opens, as that of the old cluster
 // or of the new one, with all data, and the next attempt ends well.
 func TestRecoverySurvivesACrash(t *testing.T) {
-	c, d := loseMajority(t, 202, nil)
+	t.Run("new cluster", func(t *testing.T) { testRecoverySurvivesACrash(t, nil) })
+	t.Run("new epoch", func(t *testing.T) { testRecoverySurvivesACrash(t, withEpochs) })
+}
+
+func testRecoverySurvivesACrash(t *testing.T, edit func(*Config)) {
+	c, d := loseMajority(t, 202, edit)
 	c.kill(d.i)
 	whole := d.fs
 	before, after := 0, 0

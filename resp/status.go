@@ -47,6 +47,7 @@ type Status struct {
 	LostShards []uint32         // that have lost all their data
 	NextLevel  int              // known to all members, but not in use yet because nodes are missing; 0: none
 	LevelWaits []uint64         // their numbers
+	Rivals     []string         // addresses of old members that have continued beside this recovered node
 }
 
 // QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.

@@ -84,13 +84,8 @@ func (o operator) RecoverCluster(done func(said []byte, err error)) {
 			done(nil, err)
 			return
 		}
-		if r.IsOfShards() {
-			done([]byte("the Raft groups that lost quorum were recovered from this node\n"+describeShards(r,
-				o.machine.engine, time.Now())+removals(r)), nil)
-			return
-		}
-		done([]byte("this node is now the only member of a new cluster; the other nodes must rejoin as empty nodes\n"+
-			describe(r, o.machine.engine, time.Now())), nil)
+		done([]byte("the Raft groups that lost quorum were recovered from this node\n"+
+			describe(r, o.machine.engine, time.Now())+nextSteps(r)), nil)
 	})
 }
 
@@ -166,7 +161,7 @@ func (o operator) entriesAfter(cluster string, at wal.End) ([]*pb.Entry, error) 
 	return ents, forBackup(err)
 }
 
-func (o operator) dataID() string { return backup.DataID(o.node.ClusterID, o.node.DataGroup()) }
+func (o operator) dataID() string { return backup.DataID(o.node.BackupID(), o.node.DataGroup()) }
 
 // forBackup marks an error after which a backup has to begin with another snapshot.
 func forBackup(err error) error {

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,9 +20,10 @@ import (
 	"github.com/laurocaetano/foxtail/resp/access"
 )
 
-const recoverUsage = `foxtail recover [--yes] DIR forces a new cluster from the stopped node in DIR when most
-other nodes are permanently lost. The node becomes the only member, with all its data. If there are
-several shards, the cluster stays, and only the Raft groups without a quorum continue from this node.
+const recoverUsage = `foxtail recover [--yes] DIR restores the quorum from the stopped node in DIR when most
+other nodes are permanently lost. The node becomes the only voter, with all its data. An old member
+that returns moves its files to a backup directory, and rejoins. If there are several shards, only
+the Raft groups without a quorum continue from this node.
 The command asks the other members first, and refuses while enough of them reply to form a quorum.
 
 foxtail recover [--yes] DIR --new-cluster makes a separate cluster from a copy of a node's directory.
@@ -150,26 +152,12 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 	if err != nil {
 		return err
 	}
-	m := prepared.state
-	question, next := "Make this node the only member of a new cluster?", "To add others, start them with --join and an empty directory."
-	if r.IsOfShards() {
-		fmt.Fprint(out, describeShards(r, m.engine, time.Now()))
-		if len(r.Others) > 0 {
-			fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are permanently lost, "+
-				"or stay stopped until this node runs.")
-		}
-		question, next = "Recover from this node?", "The other nodes adopt the recovered state."
-		if r.Shard != 0 {
-			next += fmt.Sprintf(" To add others, start them with --join, --shard %d and an empty directory.", r.Shard)
-		}
-		next += removals(r)
-	} else if isCopy {
-		fmt.Fprint(out, describe(r, m.engine, time.Now()))
-		fmt.Fprintln(out, "The new cluster is independent of the original: each accepts its own writes and locks.")
-	} else {
-		fmt.Fprint(out, describe(r, m.engine, time.Now()))
-		fmt.Fprintln(out, "Never start the other members with their old directories: they would form a second cluster.")
-		fmt.Fprintln(out, "The recovery is permanent. Only a copy of this directory can undo it.")
+	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
+	question := "Make this node the only member of a new cluster?"
+	if !r.NewCluster {
+		question = "Recover from this node?"
+		fmt.Fprintln(out, "\nSay yes only if the nodes that don't reply are permanently lost, "+
+			"or stay stopped until this node runs.")
 	}
 	err = errNotConfirmed
 	if confirmed(question) {
@@ -178,7 +166,7 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 	if err := errors.Join(err, n.Close()); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "done: start the node as before.", next)
+	fmt.Fprintln(out, "done: start the node as before.", nextSteps(r))
 	return nil
 }
 
@@ -209,20 +197,15 @@ func (m *stopped) Apply(run []cluster.Entry) error {
 	return nil
 }
 
-// describe says what a survivor has, and what may be missing.
+// describe says which groups continue from a survivor, what the survivor has, and what may be missing.
 func describe(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
-	return fmt.Sprintf("node %s of a cluster with %s\n", r.NodeID, clientAddrs(r.Others)) + describeData(r, e, now)
-}
-
-// describeShards is describe for one of several shards.
-func describeShards(r cluster.SurvivorState, e *engine.Engine, now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "node %s of a cluster with several shards\n", r.NodeID)
+	fmt.Fprintln(&b, "node", r.NodeID)
 	if len(r.There) > 0 {
-		fmt.Fprintln(&b, "these others reply:", clientAddrs(r.There))
+		fmt.Fprintln(&b, "members that reply:", clientAddrs(r.There))
 	}
-	if len(r.Others) > 0 {
-		fmt.Fprintln(&b, "these do not:", clientAddrs(r.Others))
+	if len(r.Others) > 0 && !r.NewCluster {
+		fmt.Fprintln(&b, "members that do not reply:", clientAddrs(r.Others))
 	}
 	if r.Meta {
 		fmt.Fprintln(&b, "\nThe cluster metadata has lost quorum: the list of members, and the placement of databases.")
@@ -230,24 +213,39 @@ func describeShards(r cluster.SurvivorState, e *engine.Engine, now time.Time) st
 	}
 	if r.Shard != 0 {
 		fmt.Fprintf(&b, "\nShard %d has lost quorum, and is recovered from this node:\n", r.Shard)
+	}
+	if r.Shard != 0 || !r.Meta {
 		b.WriteString(describeData(r, e, now))
-		if len(r.Newer) > 0 {
-			fmt.Fprintln(&b, "RISK: the log of this shard is newer at", clientAddrs(r.Newer)+": recover that node instead")
-		}
-		fmt.Fprintln(&b, "The other nodes of the shard are resynchronized from this one. "+
-			"Each moves its current files to a backup directory.")
+	}
+	if len(r.Newer) > 0 {
+		fmt.Fprintln(&b, "RISK: the log is newer at", clientAddrs(r.Newer)+": recover that node instead")
+	}
+	if r.NewCluster && len(r.Others)+len(r.There) > 0 {
+		fmt.Fprintln(&b, "RISK: the new cluster is independent of", clientAddrs(slices.Concat(r.There, r.Others))+
+			". If those nodes run with their old directories, each cluster accepts its own writes and locks.")
 	}
 	return b.String()
 }
 
-// removals says how the nodes that are lost are removed.
-func removals(r cluster.SurvivorState) string {
-	text := ""
+// nextSteps says how the cluster gets its other nodes back after a recovery.
+func nextSteps(r cluster.SurvivorState) string {
+	if r.NewCluster {
+		return "To add other nodes, start them with --join and an empty directory."
+	}
+	if len(r.Others)+len(r.There) == 0 {
+		return ""
+	}
+	flags := "--join"
+	if r.Shard > 1 {
+		flags = fmt.Sprintf("--join and --shard %d", r.Shard)
+	}
+	text := "Then start the other nodes. A node with replaced data moves its files to a backup directory, and " +
+		"rejoins. A node with an empty directory needs " + flags + "."
+	if len(r.Others) > 0 {
+		text += "\nIf no node will run at the address of a lost member again, remove that member:"
+	}
 	for i, a := range r.Others {
 		text += fmt.Sprintf("\n  RAFT SERVER REMOVE %s   # %s", r.IDs[i], a.Client())
-	}
-	if text != "" {
-		text = "\nThen remove each permanently lost node, by running this on any working node:" + text
 	}
 	return text
 }

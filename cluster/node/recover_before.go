@@ -49,7 +49,7 @@ func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(quest
 		return err
 	}
 	fmt.Fprintf(out, "The former log is kept in %s. To list all dropped writes, run: foxtail log %[1]s\n", kept)
-	fmt.Fprintln(out, "done: start this node as before."+rejoinSteps(survivor))
+	fmt.Fprintln(out, "done: start this node as before.", nextSteps(survivor))
 	return nil
 }
 
@@ -70,19 +70,6 @@ func describeRisks(r cluster.SurvivorState) string {
 		fmt.Fprintln(&b, "RISK:", r.Quarantined)
 	}
 	return b.String()
-}
-
-// rejoinSteps says how the stopped nodes return. Their logs still have the dropped entries.
-func rejoinSteps(r cluster.SurvivorState) string {
-	if len(r.Others) == 0 {
-		return ""
-	}
-	flags := "--join"
-	if r.Shard > 1 {
-		flags = fmt.Sprintf("--join, --shard %d", r.Shard)
-	}
-	return fmt.Sprintf(" When it runs, start each other node of its shard with %s and an empty directory. "+
-		"Do not start those nodes first, or with their old directories, which still have the dropped entries.", flags)
 }
 
 // copyLog copies the log and the snapshots of dir into a new directory, and returns its path: to, or a similar path if

@@ -39,7 +39,7 @@ Manage members and shards with redis-cli on any node:
 Repair a stopped node:
   foxtail check [DIR]                        verifies a data directory
   foxtail refill [--directive value ...]     resynchronizes a node with corrupted files from its cluster
-  foxtail recover [--yes] DIR                forces a new cluster after a majority is permanently lost
+  foxtail recover [--yes] DIR                restores the quorum after a majority is permanently lost
 
 Get help:
   foxtail help directives                    lists all directives; foxtail help maxmemory describes one

@@ -60,7 +60,7 @@ func TestWhyANodeIsAbsent(t *testing.T) {
 		{[]string{up + byHand, because("timed out"), down}, "keep those machines powered off|/bin/f recover /d",
 			"DIR"},
 		{[]string{up + service, down, down},
-			"Start fox2 and fox3 on their machines|start only that node", "unreachable"},
+			"Start fox2 and fox3 on their machines|start that node first", "unreachable"},
 		{[]string{up + "shard=1 aof_enabled=0", down + "shard=2"}, "Keep the data of the missing nodes",
 			"writes are safe"},
 		{[]string{up, up, because("it does not reply")}, "its process may hang", "is down"},

@@ -54,11 +54,14 @@ func unserved(v *view) []finding {
 func setAside(v *view) (found []finding) {
 	for _, n := range v.where(func(n *Node) bool { return n.Fields["aside_dir"] != "" }) {
 		dir := n.Fields["aside_dir"]
+		without := fmt.Sprintf("entries %s to %s", n.Fields["aside_first"], n.Fields["aside_last"])
+		if n.Int("aside_first") == 0 { // after a recovery, the logs were not compared
+			without = "the log"
+		}
 		found = append(found, finding{
 			Kind: "set-aside", Headline: "Acknowledged writes that only " + n.Name + " had may be lost",
-			Detail: fmt.Sprintf("The cluster has continued without entries %s to %s of %s. That node now has the "+
-				"cluster's data, and keeps its former files in %s.",
-				n.Fields["aside_first"], n.Fields["aside_last"], n.Name, dir),
+			Detail: fmt.Sprintf("The cluster has continued without %s of %s. That node now has the "+
+				"cluster's data, and keeps its former files in %s.", without, n.Name, dir),
 			Nodes: []string{n.ID},
 			Steps: []Step{
 				step(Inspect, "On "+n.Name+", list the lost commands, and repeat those that matter", "foxtail log "+dir,

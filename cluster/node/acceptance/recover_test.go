@@ -65,14 +65,6 @@ func TestSurvivorIsRecovered(t *testing.T) {
 			t.Errorf("%q: %q", x[1:], got)
 		}
 	}
-	old := gone[0] // with its old directory
-	old.Launch()
-	within(t, harness.WaitMax, "the log of a former member", func() error {
-		if log := old.Log(); !strings.Contains(log, "another cluster") || !strings.Contains(log, old.Dir) {
-			return errors.New("it does not say that the directory has to go")
-		}
-		return nil
-	})
 	for range gone {
 		joinRecovered(t, harness.NewNode(t, "new"), s)
 	}

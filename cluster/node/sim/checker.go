@@ -30,6 +30,8 @@ type stateChecker struct {
 	ownedAt   uint64                               // after which entry
 	verdicts  map[engine.LongScript]engine.Verdict // the first on each
 	undone    map[uint64]bool                      // entries with a script that was killed
+
+	isOff bool // the run has two histories on purpose, and its own checks (recovery_test.go)
 }
 
 // entry is what the first node that applied an index got.
@@ -90,6 +92,9 @@ func (b *stateChecker) applied(p *proc, e *cluster.Entry) {
 		if t := e.Own.Proposer.(*batch); t.id != got.proposal || t.p != p {
 			b.w.failf("node %d group %d: entry %d of proposal %d is given to the owner of %d", p.i, b.group, e.Index, got.proposal, t.id)
 		}
+	}
+	if b.isOff {
+		return
 	}
 	if b.w.forgets() && b.isStray(p, e, got) {
 		if e.Own != nil {
@@ -166,7 +171,7 @@ func (k *key) entryOf(o *op) (b *stateChecker, index uint64) {
 // state compares the hash of a node's whole state with that of the others.
 func (b *stateChecker) state(p *proc, index, hash uint64, how string) {
 	b.w.trace.mix(hash)
-	if p.machines[b.group].stray {
+	if b.isOff || p.machines[b.group].stray {
 		return
 	}
 	if was, ok := b.states[index]; ok && was.hash != hash {

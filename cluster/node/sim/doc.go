@@ -13,6 +13,7 @@
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -follow
 //	go test ./cluster/node/sim -run TestSeeds -seeds 1 -seed 5078 -shrink 100
 //	go test ./cluster/node/sim -run TestSeeds -seeds 100 -only "kill scripts"
+//	go test ./cluster/node/sim -run TestRecoveries -recoveries 1000
 //
 // The package is for tests and foxtail torture: nothing that serves clients
 // imports it. A run starts no goroutine but coroutines. One core goes through 140
@@ -113,6 +114,9 @@
 //	C25 A login or request that is sent after a change of users was acknowledged is judged by the changed users. A
 //	    refused write changes nothing, and a blocked call gets no element that was pushed after its user lost the
 //	    permission (users.go).
+//	C26 A recovered node and the old members, started in any order, never both serve while they can reach each other.
+//	    An old quorum keeps what it has acknowledged since the recovery, until an operator chooses. Otherwise the old
+//	    members keep their files and rejoin. No archive mixes the two histories (recovery_test.go).
 //
 // # What catches what
 //
@@ -211,6 +215,9 @@
 //	a login takes no read ticket                            C25
 //	an unconfirmed session is not checked again             C25
 //	a read is not checked again when its ticket is ready    C25
+//	old members ignore an epoch, or yield despite writes    C26
+//	a recovered node serves in a conflict, or too early     C26
+//	a recovered cluster shares the old members' archive     C26
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/laurocaetano/foxtail/cluster"
 	"github.com/laurocaetano/foxtail/cluster/node/internal/audit"
 	"github.com/laurocaetano/foxtail/cluster/wal"
 )
@@ -143,8 +144,9 @@ func fillMemory(f *faults, r *rand.Rand) bool {
 	return auditedCluster{f.w, []*proc{f.any(r)}}.setMaxmemory(0, 1) == nil
 }
 
-// auditAbandoned stops all nodes, recovers one, and starts one other node with its old directory. That node's status
-// must not advise a start of the other old members, because they would form a second cluster.
+// auditAbandoned stops all nodes, makes one a separate cluster, as every recovery of version 0.5 did, and starts one
+// other node with its old directory. That node's status must not advise a start of the other old members, because they
+// would form a second cluster.
 func (w *world) auditAbandoned(r *rand.Rand) {
 	f := w.faults
 	f.awaitEnd()
@@ -166,7 +168,7 @@ func (w *world) auditAbandoned(r *rand.Rand) {
 		p.goesBack(diskLoss, always)
 		p.off, disks[p] = false, p.fs
 	}
-	survivor.recover()
+	survivor.recoverWith(cluster.OpenCopy)
 	survivor.start("")
 	w.until("the recovered node serves", healLimit, survivor.ready)
 	returned.start("join")

@@ -10,8 +10,8 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-// recoverSurvivor loses all nodes but one for ever, which may have been behind. An operator makes that one the only
-// member of a new cluster, and new nodes join it.
+// recoverSurvivor loses all nodes but one for ever, which may have been behind. An operator recovers that node, and
+// new nodes join it.
 func recoverSurvivor(f *faults, r *rand.Rand) bool {
 	if f.changing > 0 || f.w.now-f.changedAt < time.Second || f.w.now < f.alone || !f.w.settled() {
 		return false
@@ -55,12 +55,13 @@ func recoverSurvivor(f *faults, r *rand.Rand) bool {
 }
 
 // recover does what foxtail recover does with the directory of a stopped node.
-func (p *proc) recover() bool {
+func (p *proc) recover() bool { return p.recoverWith(cluster.OpenSurvivor) }
+
+// recoverWith is recover with one of the functions that open a survivor.
+func (p *proc) recoverWith(open func(cluster.Config) (*cluster.Node, cluster.SurvivorState, error)) bool {
 	cfg := p.begin("")
 	cfg.Background = func(work, done func()) { work(); done() }
-	if p.w.shards {
-		cfg.Ask = p.askNow
-	}
+	cfg.Ask, cfg.UnixMs = p.askNow, p.instant().UnixMs
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		opt := p.engineOptions()
 		opt.NoDatabases = group > 1 && p.w.shards
@@ -68,7 +69,7 @@ func (p *proc) recover() bool {
 		return &stopped{machine: p.machines[group]}
 	}
 	p.keeps(true)
-	n, left, err := cluster.OpenSurvivor(cfg)
+	n, left, err := open(cfg)
 	if err == nil {
 		if err = n.Recover(); err == nil {
 			err = n.Close()

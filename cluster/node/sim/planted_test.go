@@ -80,7 +80,11 @@ func TestHunt(t *testing.T) {
 	for s := *seed; !isOver(time.Since(began), longest); s++ {
 		opt := Options{Seed: s, Mode: mode, Disaster: disaster, Audit: isAudited, Only: focus.Fault, Nodes: focus.Nodes}
 		opt.Priorities = strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "priority-")
-		if r := Run(opt); r.Err != nil {
+		run := Run
+		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "recovery-") {
+			run = func(opt Options) Result { _, r := runRecovery(opt.Seed); return r }
+		}
+		if r := run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
 				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)
 			}

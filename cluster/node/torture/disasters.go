@@ -100,8 +100,7 @@ func oldCopies(s *step, _ int) error {
 	})
 }
 
-// recoverOne loses all nodes but one for ever, makes that one the only member of a new cluster, and lets new nodes join
-// it.
+// recoverOne loses all nodes but one for ever, recovers that one, and lets new nodes join it.
 func recoverOne(s *step, i int) error {
 	n := s.nodes[i]
 	return s.newLife(func() error {
@@ -127,8 +126,8 @@ func recoverOne(s *step, i int) error {
 	})
 }
 
-// oldMember stops all nodes, recovers one, and starts another one with its old directory. The status of that node must
-// not advise a start of the other old members, because they would form a second cluster.
+// oldMember stops all nodes, recovers one, and starts the others with their old directories. They must rejoin by
+// themselves instead of forming a second cluster, and the first one must tell the truth about itself meanwhile.
 func oldMember(s *step, _ int) error {
 	order := s.rng.Perm(len(s.nodes))
 	survivor, returned, stopped := order[0], order[1], order[2:]
@@ -151,7 +150,7 @@ func oldMember(s *step, _ int) error {
 		}
 		return each(stopped, func(i int) error {
 			s.nodes[i].Cleanup()
-			return s.joinAgain(i)
+			return s.nodes[i].Launch()
 		})
 	})
 }

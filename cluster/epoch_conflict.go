@@ -1,0 +1,250 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// An operator may recover a node although the old quorum is not lost: a partition hid that quorum, or its machines
+// were started first. When the two sides meet, at most one of them continues, and no side discards writes that the
+// operator has not given up:
+//
+//	E3  A member declines a newer epoch of its data if it has a write that the recovered log lacks, and if that write
+//	    is later than the recovery, or the member has a leader. The member keeps its files and keeps serving. The
+//	    decision is stored, so that a restart or an election does not change it, and the other members of the old
+//	    epoch follow it.
+//	E4  A node whose epoch was declined is in conflict, and so is each node of that epoch that hears of the conflict.
+//	    Such a node takes no part in its data groups, and admits no member. Only another recovery ends the conflict.
+//	E5  After a restart, a node takes part in no election until each member has answered or its dial has failed, for
+//	    at most memberWaitMs. So sides that can reach each other decide before the later one serves.
+//	E6  Members before version 0.6 do not know E3, and give up their data for any newer epoch. So the recovered side
+//	    conceals its epoch from such a member until it has decided in the member's place (judgeOlderVersion). With
+//	    several shards this is not possible, because group 0 tells the epochs to all nodes.
+//
+// No rule can help while a partition hides the two sides from each other: both then serve.
+
+// conflictLevel is the level from which on all members decline epochs by themselves (E3).
+const conflictLevel = 6
+
+// memberWaitMs limits the wait of E5.
+const memberWaitMs = 1000
+
+// recoveryPoint says when a recovery happened, and where the recovered log ended. It is encoded in the name of the
+// epoch, because members of older versions store and compare epochs, and would drop any further field.
+type recoveryPoint struct {
+	unixMs   int64
+	last     writePosition
+	backupID string // replaces the cluster's ID in the names of backup files; noBackupID: nothing does
+}
+
+const (
+	recoveryPointFormat = "%d %d %d %s %s" // unixMs, last.unixMs, last.index, backupID, random digits
+	noBackupID          = "-"
+)
+
+// recoveryPoint decodes the name of an epoch. It fails for the epochs of older versions, and for those of shards that
+// restarted empty. No member declines such an epoch.
+func (e epoch) recoveryPoint() (p recoveryPoint, ok bool) {
+	_, err := fmt.Sscanf(e.Name, recoveryPointFormat, &p.unixMs, &p.last.unixMs, &p.last.index, &p.backupID,
+		new(string))
+	return p, err == nil
+}
+
+// BackupID returns the ID under which this node's cluster stores backups. It is the cluster's ID until a cluster with
+// one shard is recovered. The ID then changes, so that the files of old members that still run stay apart.
+func (id *identity) BackupID() string {
+	if p, ok := id.Epochs[0].recoveryPoint(); ok && p.backupID != noBackupID {
+		return p.backupID
+	}
+	return id.ClusterID
+}
+
+// writePosition orders the writes of a group, also across epochs. The index decides within one millisecond.
+type writePosition struct {
+	unixMs int64
+	index  uint64
+}
+
+func (w writePosition) before(o writePosition) bool {
+	return w.unixMs < o.unixMs || w.unixMs == o.unixMs && w.index < o.index
+}
+
+// lastWrite returns the position of the last entry with data in a group's log. The entry need not be committed here,
+// because another member may already have acknowledged it. Elections and changes of members do not count.
+func (rs *replicas) lastWrite(group uint32) (writePosition, error) {
+	g := rs.byID(group)
+	for i := g.lastWritten(); ; i-- {
+		ents, err := g.st.Entries(i, i+1, 0)
+		if i == 0 || errors.Is(err, raft.ErrCompacted) {
+			return writePosition{g.lastMs, i}, nil
+		}
+		if err != nil {
+			return writePosition{}, err
+		}
+		if e := ents[0]; e.GetType() == pb.EntryNormal && len(e.GetData()) > 0 {
+			h, _, err := decodeEntry(e.GetData())
+			return writePosition{h.unixMs, i}, err
+		}
+	}
+}
+
+// declineOutlived applies E3 to the newest epochs that this node has heard of.
+func (es *epochs) declineOutlived() {
+	for _, g := range es.groups.all {
+		e, isNew := es.newest(g.id)
+		if !isNew || g.id == 0 {
+			continue
+		}
+		recovered, ok := e.recoveryPoint()
+		own, err := es.groups.lastWrite(g.id)
+		if err != nil {
+			es.proc.fail(fmt.Errorf("group %d: compare the log with a recovered one: %w", g.id, err))
+			return
+		}
+		if ok && recovered.last.before(own) && (own.unixMs >= recovered.unixMs || g.lead != raft.None) {
+			es.decline(g.id)
+		}
+	}
+}
+
+// decline makes this node ignore the newest epoch of a data group. A cluster with one shard is recovered as a whole, so
+// the node then ignores the epochs of all groups.
+func (es *epochs) decline(data uint32) {
+	es.cfg.Log.Error("another node was recovered, but this node has writes that the recovered node lacks. This node " +
+		"keeps its data, and the recovered nodes stop serving. Run foxtail status to choose one side")
+	declined := map[uint32]epoch{}
+	for _, g := range es.groups.all {
+		if e, isNew := es.newest(g.id); isNew && (g.id == data || !es.groups.hasShards()) {
+			declined[g.id] = e
+		}
+	}
+	es.addDeclined(declined)
+}
+
+// addDeclined stores that this node or another member of its epoch has declined epochs, and tells the peers.
+func (es *epochs) addDeclined(declined map[uint32]epoch) {
+	changed := false
+	for group, e := range declined {
+		if es.id.Declined[group].before(e) {
+			if changed = true; es.id.Declined == nil {
+				es.id.Declined = map[uint32]epoch{}
+			}
+			es.id.Declined[group] = e
+		}
+	}
+	if changed {
+		es.store.keepIdentity()
+		es.sendNews()
+	}
+}
+
+// isOutdated reports whether a peer has this node's data in an older epoch.
+func (es *epochs) isOutdated(p *peer) bool {
+	data, r := es.groups.dataID(), es.meta.byNumber(p.number)
+	return (r == nil || r.Shard == es.id.Shard) && p.epochs[data].before(es.id.Epochs[data])
+}
+
+// hasLeft reports whether a peer has a newer epoch of a group. Its log is then another history, and an old quorum must
+// not wait for that peer in an election, however long that log is. p may be nil.
+func (es *epochs) hasLeft(p *peer, group uint32) bool {
+	return p != nil && es.id.Epochs[group].before(p.epochs[group])
+}
+
+// hearNews applies E4 and E6 to what a peer says of itself.
+func (es *epochs) hearNews(p *peer, say *gossip) {
+	data := es.groups.dataID()
+	switch own := es.id.Epochs[data]; {
+	case say.Shard != es.id.Shard:
+	case p.epochs[data] == own:
+		es.addDeclined(say.Declined)
+		es.enterConflict(say.Rivals...)
+	case !es.isOutdated(p):
+	case !say.Declined[data].before(own):
+		es.enterConflict(p.addr.Client())
+	case es.conceals(p):
+		es.judgeOlderVersion(p, say)
+	}
+}
+
+// conceals reports whether E6 forbids telling a peer the epochs of this node.
+func (es *epochs) conceals(p *peer) bool {
+	if p.mayHearEpochs || es.meta.Known >= conflictLevel {
+		return false
+	}
+	// Only the recovery of a cluster with one shard gives a data group a backup ID. A new member knows that from its
+	// ticket, before group 0 tells it whether there are shards.
+	recovered, ok := es.id.Epochs[es.groups.dataID()].recoveryPoint()
+	return ok && recovered.backupID != noBackupID
+}
+
+// errConcealed ends a link whose handshake has concealed the epochs, because the peer would take its messages for those
+// of the old epoch. The handshake has still made the peer dial this node.
+var errConcealed = errors.New("it has an older version, and may have data from before the recovery")
+
+// judgeOlderVersion applies E3 in the place of a member that does not report its last write. The member counts as
+// having later writes if it serves, or if its log has a term that began after the recovery (dateTerm).
+func (es *epochs) judgeOlderVersion(p *peer, say *gossip) {
+	data := es.groups.dataID()
+	recovered, _ := es.id.Epochs[data].recoveryPoint()
+	serves := say.Leads || say.Phase != starting && say.Serving.Reads == ""
+	switch {
+	case serves || int(data) < len(p.ends) && p.ends[data].Term >= uint64(recovered.unixMs):
+		es.enterConflict(p.addr.Client())
+	case len(es.id.Rivals) == 0:
+		p.mayHearEpochs, p.nextAt = true, 0
+	}
+}
+
+// enterConflict notes that the members at these addresses have declined this node's epoch, and stops serving (E4).
+func (es *epochs) enterConflict(rivals ...string) {
+	all := slices.Concat(es.id.Rivals, rivals)
+	slices.Sort(all)
+	if all = slices.Compact(all); len(all) == len(es.id.Rivals) {
+		return
+	}
+	es.id.Rivals = all
+	es.logConflict()
+	for _, g := range es.groups.all[1:] { // a higher term makes a leader step down, and a follower forget its leader
+		g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &es.id.Number, To: &es.id.Number,
+			Term: new(g.term + 1)})
+	}
+	es.store.keepIdentity()
+	es.sendNews()
+}
+
+func (es *epochs) logConflict() {
+	es.cfg.Log.Error("this node was recovered, but old members have continued with writes that it lacks. This node "+
+		"serves nothing until an operator chooses one side: run foxtail status", "old members", es.id.Rivals)
+}
+
+// restarted begins the wait of E5.
+func (es *epochs) restarted() {
+	es.waitTicks = uint64(memberWaitMs / es.cfg.TickMs)
+	if len(es.id.Rivals) > 0 {
+		es.logConflict()
+	}
+}
+
+// barsElection reports whether this node must neither campaign nor vote in a group (E2, E4 and E5).
+func (es *epochs) barsElection(group uint32, hasHeardLeader bool) bool {
+	if es.isSuspended(group) {
+		return true
+	}
+	return !hasHeardLeader && es.proc.ticks < es.waitTicks &&
+		slices.ContainsFunc(es.peers.order, func(number uint64) bool { return es.awaits(es.peers.byNumber[number]) })
+}
+
+// awaits reports whether a peer may be about to tell of another epoch, or to decline the epoch of this node.
+func (es *epochs) awaits(p *peer) bool {
+	if es.peers.hears(p) {
+		return es.isOutdated(p)
+	}
+	return p.failure == nil || errors.Is(p.failure, errConcealed)
+}
+
+var errConflict = fmt.Errorf("%w: this node was recovered, and is in conflict with old members: run foxtail status",
+	ErrRefused)

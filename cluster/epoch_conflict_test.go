@@ -1,0 +1,197 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+)
+
+// The simulator checks the orders in which a recovered node and the old members can start. These tests have the cases
+// that it does not reach.
+
+func withEpochs(cfg *Config) { cfg.Level = conflictLevel }
+
+// isolate cuts or heals the network between some nodes and all others.
+func (c *testCluster) isolate(change func(a, b string), nodes ...int) {
+	for _, i := range nodes {
+		for _, o := range c.nodes {
+			if !slices.Contains(nodes, o.i) {
+				change(c.node(i).addr.Bus(), o.addr.Bus())
+			}
+		}
+	}
+}
+
+// recoverHidden recovers and starts a node that a partition hides from the others.
+func (c *testCluster) recoverHidden(i int) {
+	c.t.Helper()
+	c.kill(i)
+	c.isolate(c.net.cut, i)
+	c.run(time.Second)
+	cfg := c.node(i).stoppedConfig()
+	cfg.Ask = nil
+	n, _, err := OpenSurvivor(cfg)
+	if err == nil {
+		err = errors.Join(n.Recover(), n.Close())
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.restart(i)
+}
+
+// serves reports whether a node acknowledges a write within some seconds.
+func (d *testNode) serves() bool {
+	write := d.propose("probe")
+	d.c.run(3 * time.Second)
+	return write.applied > 0
+}
+
+// The only voter of two nodes is lost. The learner keeps its identity, and the lost voter can be removed.
+func TestRecoveredLearnerKeepsItsCluster(t *testing.T) {
+	c := newTestCluster(t, 401, 2, withEpochs)
+	c.writeTo(1, "one", 1, 2)
+	c.run(time.Second)
+	d, lost, before := c.node(2), c.node(1).n.NodeID, c.node(2).n.identity
+	d.n.Quarantined = &DivergedError{Group: 1, Index: 9} // the operator chooses this node all the same
+	if err := d.n.store.saveIdentity(); err != nil {
+		t.Fatal(err)
+	}
+	c.kill(1)
+	if err := d.recoverAgain(); err != nil {
+		t.Fatal(err)
+	}
+	c.writeTo(1, "two", 2)
+	c.removeFrom(2, lost)
+	if d.n.ClusterID != before.ClusterID || d.n.NodeID != before.NodeID || d.n.BackupID() == before.BackupID() {
+		t.Errorf("cluster %s, node %s, backups %s; want the former cluster and node, and a new ID for backups",
+			d.n.ClusterID, d.n.NodeID, d.n.BackupID())
+	}
+}
+
+// Each replacement serves before the next one starts, although the first one gets its vote only with the second.
+func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
+	c, d := loseMajority(t, 402, withEpochs)
+	if err := d.recoverAgain(); err != nil {
+		t.Fatal(err)
+	}
+	for _, o := range c.nodes {
+		if o != d {
+			o.fs = wipedDisk()
+			c.join(o.i, d.i)
+			c.until("the replacement serves", 10*time.Second, o.n.MayServe)
+		}
+	}
+	c.until("three voters", 20*time.Second, c.settled)
+}
+
+// The old quorum has run all the time. It has no write since the recovery, but one that the recovered copy lacks.
+func TestIdleQuorumKeepsWritesThatTheRecoveredNodeLacks(t *testing.T) {
+	c := newTestCluster(t, 403, 3, withEpochs)
+	c.isolate(c.net.cut, 3)
+	c.writeTo(1, "only at the quorum", 1, 2)
+	c.recoverHidden(3)
+	c.isolate(c.net.heal, 3)
+	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(3).n.Rivals) == 2 })
+	for _, i := range []int{1, 2} { // without a leader, only the stored decision keeps these nodes from yielding
+		c.kill(i)
+	}
+	c.restart(1)
+	c.restart(2)
+	if old, recovered := c.node(1).serves(), c.node(3).serves(); !old || recovered {
+		t.Errorf("the old quorum serves: %v, the recovered node: %v; want only the old quorum", old, recovered)
+	}
+}
+
+// Only one node of the recovered side reaches the old quorum. The other two are a quorum, and must stop too.
+func TestConflictStopsTheWholeRecoveredSide(t *testing.T) {
+	c := newTestCluster(t, 404, 3, withEpochs)
+	c.recoverHidden(3)
+	for range 2 {
+		d := c.addNode()
+		c.net.cut(d.addr.Bus(), c.node(1).addr.Bus())
+		c.net.cut(d.addr.Bus(), c.node(2).addr.Bus())
+		c.join(d.i, 3)
+	}
+	c.until("three voters", 20*time.Second, func() bool { return len(c.node(3).n.groups.all[1].conf.GetVoters()) == 3 })
+	if !c.node(1).serves() || !c.node(4).serves() {
+		t.Fatalf("both sides must serve during the partition:\n%s", c)
+	}
+	c.isolate(c.net.heal, 3)
+	c.run(2 * time.Second)
+	for i, want := range []bool{true, true, false, false, false} {
+		if got := c.node(i + 1).serves(); got != want {
+			t.Errorf("node %d serves: %v, want %v", i+1, got, want)
+		}
+	}
+	var err error
+	c.ask(4, func(n *Node, done func()) {
+		n.Admit(JoinRequest{NodeID: randomHex(c.rand, 20), Addr: Addr{Host: "new", Port: 1, BusPort: 2}},
+			func(_ JoinTicket, e error) { err = e; done() })
+	})
+	if !errors.Is(err, errConflict) {
+		t.Errorf("admission to the recovered side: %v, want a refusal", err)
+	}
+}
+
+// A node has joined the old side, and the member that admitted it is replaced on the recovered side. The recovered node
+// therefore refuses its links, but the node must still hear of the recovery.
+func TestUnknownOldMemberHearsOfTheRecovery(t *testing.T) {
+	c := newTestCluster(t, 405, 3, withEpochs)
+	c.run(time.Second)
+	c.kill(3)
+	late := c.addNode()
+	c.join(late.i, 1)
+	c.run(2 * time.Second)
+	for _, i := range []int{1, 2, late.i} {
+		c.kill(i)
+	}
+	if err := c.node(3).recover(); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(3)
+	c.node(1).fs = wipedDisk()
+	c.join(1, 3)
+	c.run(time.Second)
+	late.mayBeRefilled()
+	c.restart(late.i)
+	c.until("the node gives up its files", 5*time.Second, func() bool { return late.err != nil })
+}
+
+func TestConflictInMemory(t *testing.T) {
+	c := newTestCluster(t, 406, 3, func(cfg *Config) { cfg.Level, cfg.InMemory = conflictLevel, true })
+	d := c.node(3)
+	c.isolate(c.net.cut, 3)
+	c.run(10 * time.Second)
+	if err := d.recoverInMemory(); err != nil || !d.serves() || !c.node(1).serves() {
+		t.Fatalf("both sides must serve during the partition: %v\n%s", err, c)
+	}
+	c.isolate(c.net.heal, 3)
+	c.run(2 * time.Second)
+	if err := d.recoverInMemory(); !errors.Is(err, ErrRefused) || d.serves() || !c.node(1).serves() {
+		t.Fatalf("a recovery beside the old quorum: %v, want a refusal, and that only the old quorum serves", err)
+	}
+	c.kill(1)
+	c.kill(2)
+	c.run(time.Second)
+	if err := d.recoverInMemory(); err != nil || !d.serves() {
+		t.Errorf("the recovered side does not serve after the operator has chosen it: %v\n%s", err, c)
+	}
+}
+
+// With several shards, the old members of a shard decline its epoch, although group 0 tells it to them too.
+func TestConflictInAShard(t *testing.T) {
+	c := newEpochs(t, 407, 3, 3)
+	c.recoverHidden(6)
+	c.writeTo(2, "old", 4, 5)
+	c.writeTo(2, "recovered", 6)
+	c.isolate(c.net.heal, 6)
+	c.until("the conflict", 5*time.Second, func() bool { return len(c.node(6).n.Rivals) > 0 })
+	c.run(5 * time.Second)
+	c.writeTo(2, "old again", 4, 5)
+	c.writeTo(1, "other shard", 1, 2, 3)
+	if c.node(6).n.HasLeader(2) {
+		t.Errorf("the recovered node has a leader beside the old quorum:\n%s", c)
+	}
+}

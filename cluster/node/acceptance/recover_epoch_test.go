@@ -1,0 +1,126 @@
+package acceptance
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
+)
+
+// withOldMembers runs a test with old members of this version and, with -long, of version 0.5, which does not decide
+// by itself whether to keep its data. The test gets a stopped cluster, whose first node was recovered by this version.
+func withOldMembers(t *testing.T, test func(t *testing.T, recovered *harness.Node, old []*harness.Node)) {
+	for _, version := range []string{"current", "0.5"} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			c := alike(t, 3)
+			if version == "0.5" {
+				if !*long {
+					t.Skip("it builds version 0.5, which takes a minute: -long")
+				}
+				exe := build(t, "3224819a")
+				for _, n := range c.Nodes {
+					n.Exe = exe
+				}
+			}
+			launch(t, c)
+			do(t, c.Nodes[0], "SET", "precious", "1")
+			for _, n := range c.Nodes {
+				n.Kill()
+			}
+			c.Nodes[0].Exe = harness.Binary(t)
+			recoverDir(t, 0, "--yes", c.Nodes[0].Dir)
+			test(t, c.Nodes[0], c.Nodes[1:])
+		})
+	}
+}
+
+// awaitOwner waits until all nodes have the data from before the recovery, and one value of the key "owner".
+func awaitOwner(want string, nodes ...*harness.Node) {
+	for _, n := range nodes {
+		n.WaitFor("the owner "+want, func() error {
+			v, err := harness.Ask(n.Addr(), "MGET", "precious", "owner")
+			if err == nil && (v.Elems[0].Str != "1" || v.Elems[1].Str != want) {
+				err = fmt.Errorf("precious is %q, and owner is %q", v.Elems[0].Str, v.Elems[1].Str)
+			}
+			return err
+		})
+	}
+}
+
+// awaitStatus waits until foxtail status at a node prints a text, or no longer prints it.
+func awaitStatus(t *testing.T, n *harness.Node, text string, isWanted bool) {
+	t.Helper()
+	n.WaitFor("the status", func() error {
+		out, _ := child.Command(harness.Binary(t), "status", n.Addr()).CombinedOutput() // problems change the exit code
+		if strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) != isWanted {
+			return fmt.Errorf("want %v for the presence of %q in:\n%s", isWanted, text, out)
+		}
+		return nil
+	})
+}
+
+func TestOldMembersRejoinARecoveredNode(t *testing.T) {
+	t.Parallel()
+	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
+		recovered.Start()
+		recovered.WaitReady()
+		do(t, recovered, "SET", "owner", "recovered")
+		for _, n := range old {
+			n.Launch()
+			if n.Exe == recovered.Exe { // version 0.5 serves only with its vote, which needs both old members
+				awaitOwner("recovered", n)
+			}
+		}
+		awaitOwner("recovered", old...)
+		waitVoters(t, &harness.Cluster{Nodes: old}, 3)
+		for _, n := range old {
+			kept, err := filepath.Glob(filepath.Join(n.Dir, "history-*"))
+			if err != nil || len(kept) != 1 {
+				t.Fatalf("%s has kept %q, want one directory: %v", n.Name, kept, err)
+			}
+			out, err := child.Command(harness.Binary(t), "log", kept[0]).CombinedOutput()
+			if err != nil || !strings.Contains(string(out), `SET "precious"`) {
+				t.Errorf("foxtail log %s: %v, want the former writes:\n%s", kept[0], err, out)
+			}
+		}
+	})
+}
+
+// The old members are started first, and accept a write. The recovered node then serves nothing until the operator has
+// followed one of the two steps in the status.
+func TestOldQuorumDoesNotYield(t *testing.T) {
+	t.Parallel()
+	withOldMembers(t, func(t *testing.T, recovered *harness.Node, old []*harness.Node) {
+		for _, n := range old {
+			n.Launch()
+		}
+		old[0].WaitReady()
+		do(t, old[0], "SET", "owner", "old")
+		recovered.Launch()
+		awaitStatus(t, recovered, "choose one side", true)
+		if v, err := harness.Ask(recovered.Addr(), "SETNX", "owner", "recovered"); err == nil {
+			t.Fatalf("the recovered node replies %+v beside the old quorum", v)
+		}
+		awaitOwner("old", old...)
+
+		recovered.Kill()
+		if out := recoverDir(t, 1, "--yes", recovered.Dir); !strings.Contains(out, "first stop") {
+			t.Errorf("a second recovery while the old members run:\n%s", out)
+		}
+		for _, n := range old {
+			n.Kill()
+		}
+		recoverDir(t, 0, "--yes", recovered.Dir)
+		recovered.Start()
+		recovered.WaitReady()
+		for _, n := range old {
+			n.Launch()
+		}
+		awaitOwner("", append(old, recovered)...)
+		awaitStatus(t, recovered, "choose one side", false)
+	})
+}

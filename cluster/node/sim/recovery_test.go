@@ -1,0 +1,373 @@
+package sim
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/wal"
+	"github.com/laurocaetano/foxtail/engine"
+)
+
+var recoveries = flag.Int("recoveries", 24, "how many seeds TestRecoveries runs, from -seed on")
+
+// TestRecoveries recovers one node, and starts it and the old members in every order (C26 in doc.go). Any 24
+// consecutive seeds cover the six orders of three nodes, with and without a partition, and with and without clients at
+// the old members. Each further block of 24 seeds draws other times, modes and sizes.
+func TestRecoveries(t *testing.T) {
+	outcomes := map[string]int{}
+	for s := *seed; s < *seed+uint64(*recoveries); s++ {
+		outcome, r := runRecovery(s)
+		if outcomes[outcome]++; r.Err != nil {
+			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
+				"-run TestRecoveries -recoveries 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)
+		}
+	}
+	if t.Log(outcomes); *recoveries >= 24 && len(outcomes) < 3 {
+		t.Errorf("the runs ended with %v, want a rejoin and a choice of each side", outcomes)
+	}
+}
+
+// recoveryRun is a run in which the cluster may have two histories at the same time. The checks of single entries
+// cannot judge such a run, so it has its own clients and checks.
+type recoveryRun struct {
+	w     *world
+	r     *rand.Rand
+	nodes []*proc // the first one is recovered
+
+	order         []*proc // in which the nodes start after the recovery
+	isHidden      bool    // a partition hides the old members from the recovered node for some time
+	hasOldClients bool    // clients write to the old members after the recovery
+	isBehind      bool    // the recovered node lacks acknowledged writes
+	dropsWrites   bool    // the recovery is foxtail recover --before
+
+	isRecovered bool
+	paused      bool // clients do not write
+	writes      []*recoveryWrite
+	archives    map[string]map[uint64]uint64 // the terms of archived entries, by BackupID and index
+}
+
+type recoveryWrite struct {
+	*batch
+	began  time.Duration
+	side   string // of the node that proposed it
+	isLate bool   // it began after the recovery
+}
+
+func (x *recoveryWrite) isAcknowledged() bool {
+	return x.done && x.checker.proposals[x.id-1].outcome == open
+}
+
+// sideOf names the history that a running node has, by its epoch.
+func sideOf(p *proc) string { return p.node.Epochs[1].Name }
+
+const oldSide = ""
+
+// meetingTime is how long two sides may take to connect and decide after a partition has ended.
+const meetingTime = 2 * time.Second
+
+func runRecovery(seed uint64) (outcome string, res Result) {
+	r := rand.New(rand.NewPCG(seed, 25))
+	opt := Options{Seed: seed, Nodes: 3, Mode: pick(r, Always, Always, EverySec), Disaster: true, Audit: true}
+	if seed/24%3 == 2 {
+		opt.Nodes = 5
+	}
+	if *follow {
+		opt.Trace, opt.Debug = os.Stdout, true
+	}
+	w := newWorld(opt)
+	w.sessions, w.audited, w.lists, w.mixed = false, false, true, false
+	for _, b := range w.checkers {
+		b.isOff = true
+	}
+	x := &recoveryRun{
+		w: w, r: r, nodes: slices.Clone(w.procs[:w.size]), isHidden: seed/6%2 == 1, hasOldClients: seed/12%2 == 1,
+		isBehind: r.IntN(2) == 0, dropsWrites: r.IntN(3) == 0, archives: map[string]map[uint64]uint64{},
+	}
+	r.Shuffle(len(x.nodes), func(i, j int) { x.nodes[i], x.nodes[j] = x.nodes[j], x.nodes[i] })
+	x.order = slices.Clone(x.nodes[1:])
+	if seed/3%2 == 1 {
+		slices.Reverse(x.order)
+	}
+	x.order = slices.Insert(x.order, int(seed%uint64(w.size)), x.nodes[0])
+	defer func() {
+		if p := recover(); p != nil {
+			f, ok := p.(failure)
+			if !ok {
+				panic(p)
+			}
+			res = w.result(f.err)
+		}
+	}()
+	return x.run(), w.result(nil)
+}
+
+func (x *recoveryRun) run() (outcome string) {
+	w := x.w
+	w.startAlike()
+	w.until("all are members with their votes", formLimit, w.settled)
+	x.write()
+	w.runFor(time.Second)
+	kept, dropped := x.strike()
+	metAt := x.restart()
+	w.runFor(meetingTime + 2*time.Second)
+	x.checkOneSideServes(metAt)
+
+	outcome, side := "rejoined", sideOf(x.nodes[0])
+	if rivals := x.nodes[0].node.Status().Rivals; len(rivals) > 0 {
+		if !x.hasOldClients && (!x.isBehind || x.order[0] == x.nodes[0] && !x.isHidden) {
+			w.failf("the recovered node is in conflict with %v, which had no reason to keep their data", rivals)
+		}
+		outcome, side = x.choose()
+	}
+	x.rest()
+	x.paused = true
+	x.checkData(side, kept, dropped)
+	x.checkBackup()
+	return outcome
+}
+
+// write lets a client of each running node write, and lets each node archive its log, until the run ends.
+func (x *recoveryRun) write() {
+	for _, p := range x.nodes {
+		if !p.member() || p.node.Joining() {
+			continue
+		}
+		if x.r.IntN(10) == 0 {
+			x.archive(p)
+		}
+		side := sideOf(p)
+		if x.paused || x.isRecovered && side == oldSide && !x.hasOldClients {
+			continue
+		}
+		t := newBatch(p, x.w.checkers[0], nil)
+		var enc engine.BatchWriter
+		enc.Command(0, bytesOf("SET", strconv.FormatUint(t.id, 10), "1"))
+		enc.SetLevel(p.node.Level())
+		t.Data = append(binary.LittleEndian.AppendUint64(nil, t.id), enc.Bytes()...)
+		x.writes = append(x.writes, &recoveryWrite{t, x.w.now, side, x.isRecovered})
+		p.post(func() { p.node.Propose(1, &t.Proposal) })
+	}
+	x.w.after(between(x.r, time.Millisecond, 100*time.Millisecond), x.write)
+}
+
+// archive fails the run if two nodes would store different entries under one ID and index.
+func (x *recoveryRun) archive(p *proc) {
+	ents, err := p.node.EntriesAfter(1, wal.End{}, 1<<20)
+	if err != nil {
+		x.w.failf("node %d cannot archive its log: %v", p.i, err)
+	}
+	id := p.node.BackupID()
+	if x.archives[id] == nil {
+		x.archives[id] = map[uint64]uint64{}
+	}
+	for _, e := range ents {
+		if term, ok := x.archives[id][e.GetIndex()]; ok && term != e.GetTerm() {
+			x.w.failf("the archive of %.8s mixes two histories at entry %d", id, e.GetIndex())
+		}
+		x.archives[id][e.GetIndex()] = e.GetTerm()
+	}
+}
+
+// acknowledged returns the numbers of the acknowledged writes that pass a test.
+func (x *recoveryRun) acknowledged(test func(*recoveryWrite) bool) (ids []uint64) {
+	for _, t := range x.writes {
+		if t.isAcknowledged() && test(t) {
+			ids = append(ids, t.id)
+		}
+	}
+	return ids
+}
+
+// rest stops the clients until all nodes have all writes.
+func (x *recoveryRun) rest() {
+	x.paused = true
+	x.w.runFor(500 * time.Millisecond)
+	x.w.until("all nodes have all writes", settleLimit, x.w.settled)
+	x.paused = false
+}
+
+// strike stops all nodes and recovers the first one. It returns writes that every history must have, and writes that
+// the recovered history must not have.
+func (x *recoveryRun) strike() (kept, dropped []uint64) {
+	w, survivor := x.w, x.nodes[0]
+	x.rest()
+	kept, open := x.acknowledged(func(*recoveryWrite) bool { return true }), cluster.OpenSurvivor
+	if before, since := survivor.of(1).Applied+1, w.now; x.dropsWrites {
+		w.runFor(200 * time.Millisecond)
+		x.rest()
+		dropped = x.acknowledged(func(t *recoveryWrite) bool { return t.began >= since })
+		open = func(cfg cluster.Config) (*cluster.Node, cluster.SurvivorState, error) {
+			cut := cluster.Truncation{Before: before, Dropped: func([]cluster.Entry) {}}
+			n, r, err := cluster.OpenSurvivorBefore(cfg, cut)
+			if errors.Is(err, cluster.ErrInSnapshot) { // the node has just taken a snapshot
+				dropped = nil
+				return cluster.OpenSurvivor(cfg)
+			}
+			return n, r, err
+		}
+	}
+	survivor.crash(false)
+	if x.isBehind {
+		w.runFor(between(x.r, 100*time.Millisecond, 2*time.Second))
+	}
+	for _, p := range x.nodes[1:] {
+		p.crash(false)
+	}
+	x.isRecovered = true
+	w.runFor(time.Second)
+	survivor.recoverWith(open)
+	return kept, dropped
+}
+
+// restart starts the nodes in their order, and returns from when on the two sides have had time to meet. Without a
+// partition that is at once, because a node must hear the running members before it serves.
+func (x *recoveryRun) restart() (metAt time.Duration) {
+	w := x.w
+	partition := func(change func(from, to *proc)) {
+		for _, p := range x.nodes[1:] {
+			change(p, x.nodes[0])
+			change(x.nodes[0], p)
+		}
+	}
+	if x.isHidden {
+		partition(w.net.stall)
+	}
+	for _, p := range x.order {
+		p.start("join")
+		w.runFor(between(x.r, 0, pick(x.r, 10*time.Millisecond, time.Second, 3*time.Second, 3*time.Second)))
+	}
+	if !x.isHidden {
+		return 0
+	}
+	w.runFor(between(x.r, 0, 4*time.Second))
+	partition(w.net.heal)
+	return w.now + meetingTime
+}
+
+// checkOneSideServes fails the run if both sides have acknowledged writes since they could reach each other, or if the
+// old members have given up writes that they acknowledged after the recovery.
+func (x *recoveryRun) checkOneSideServes(metAt time.Duration) {
+	since := func(at time.Duration, isOld bool) int {
+		return len(x.acknowledged(func(t *recoveryWrite) bool {
+			return t.isLate && t.began >= at && (t.side == oldSide) == isOld
+		}))
+	}
+	if since(0, true) > 0 && since(x.w.now-time.Second, true) == 0 {
+		x.w.failf("an old quorum that accepted writes after the recovery has yielded\n%s", x.w.describe())
+	}
+	if old, recovered := since(metAt, true), since(metAt, false); old > 0 && recovered > 0 {
+		x.w.failf("two clusters serve: the old members have acknowledged %d writes, and the recovered side %d\n%s",
+			old, recovered, x.w.describe())
+	}
+	if since(0, true) > 0 && len(x.nodes[0].node.Status().Rivals) == 0 {
+		x.w.failf("the recovered node does not report its conflict\n%s", x.w.describe())
+	}
+}
+
+// choose ends a conflict as the manual says, and returns the side whose writes remain.
+func (x *recoveryRun) choose() (outcome, side string) {
+	w, survivor := x.w, x.nodes[0]
+	side = sideOf(survivor)
+	survivor.crash(false) // a restart must not end the conflict, even if the old members are unreachable by then
+	survivor.start("join")
+	if len(survivor.node.Status().Rivals) == 0 {
+		w.failf("the recovered node has forgotten its conflict")
+	}
+	oldServes := len(x.acknowledged(func(t *recoveryWrite) bool { return t.began > w.now-time.Second })) > 0
+	if oldServes && x.r.IntN(2) == 0 {
+		recovered := slices.DeleteFunc(slices.Clone(x.nodes), func(p *proc) bool { return sideOf(p) != side })
+		for _, p := range recovered {
+			p.wipe()
+		}
+		return "kept the old side", oldSide
+	}
+	x.paused = true
+	for _, p := range x.nodes {
+		p.crash(false)
+	}
+	w.runFor(time.Second)
+	survivor.recoverWith(cluster.OpenSurvivor)
+	for _, p := range x.nodes {
+		p.start("join")
+		w.runFor(between(x.r, 0, time.Second))
+	}
+	return "kept the recovered side", side
+}
+
+// checkData fails the run unless every node has the writes of the side that remains, and none of the other side.
+func (x *recoveryRun) checkData(side string, kept, dropped []uint64) {
+	want := append(x.acknowledged(func(t *recoveryWrite) bool { return t.side == side }), kept...)
+	unwanted := x.acknowledged(func(t *recoveryWrite) bool { return t.isLate && t.side != side })
+	if side != oldSide {
+		unwanted = append(unwanted, dropped...)
+	}
+	for _, p := range x.nodes {
+		has := func(id uint64) bool { return view(p.machines[1].state(), "EXISTS", strconv.FormatUint(id, 10)) == "1" }
+		if i := slices.IndexFunc(want, func(id uint64) bool { return !has(id) }); i >= 0 {
+			x.w.failf("node %d has lost the acknowledged write %d", p.i, want[i])
+		}
+		if i := slices.IndexFunc(unwanted, has); i >= 0 {
+			x.w.failf("node %d has write %d of the history that was given up", p.i, unwanted[i])
+		}
+		if side != oldSide && p != x.nodes[0] {
+			x.checkSetAside(p)
+		}
+	}
+}
+
+// checkSetAside fails the run unless an old member has kept its former files, as the intact directory of a node.
+func (x *recoveryRun) checkSetAside(p *proc) {
+	asides := p.node.Status().Asides
+	if len(asides) == 0 {
+		x.w.failf("node %d has rejoined without keeping its files", p.i)
+	}
+	d, err := cluster.Inspect(p.fs, asides[0].Dir, p.addr,
+		func(uint32) cluster.StateMachine { return onlyRead{level: p.level} })
+	if err != nil || d.Log.Damaged() || d.Number == 0 {
+		x.w.failf("the former files of node %d are not intact: %v\n%v", p.i, err, d)
+	}
+}
+
+// checkBackup takes a snapshot for a backup at one node, and fails the run unless it restores the cluster's state.
+func (x *recoveryRun) checkBackup() {
+	p := pick(x.r, x.nodes...)
+	var file []byte
+	var info wal.SnapInfo
+	err := errors.New("no reply")
+	p.post(func() {
+		p.node.OpenSnapshot(1, func(opened wal.SnapInfo, _ int64, e error) {
+			if info = opened; e != nil {
+				err = e
+				return
+			}
+			p.node.ReadSnapshot(1, wal.End{Term: info.Term, Index: info.Index}, 0, 1<<20,
+				func(piece []byte, e error) { file, err = piece, e })
+		})
+	})
+	x.w.runFor(time.Second)
+	restored := &machine{p: p, group: 1, checker: x.w.checkers[0], engine: engine.New(p.engineOptions())}
+	if err == nil {
+		err = loadBackup(restored, file)
+	}
+	if err != nil || restored.hash() != x.nodes[0].machines[1].hash() {
+		x.w.failf("the backup of node %d does not restore the state of the cluster: %v", p.i, err)
+	}
+}
+
+func loadBackup(m *machine, file []byte) error {
+	snap, err := wal.ReadSnap(bytes.NewReader(file), int64(len(file)), "backup")
+	if err != nil {
+		return err
+	}
+	return cluster.NewReplay(m, wal.End{}).Load(snap)
+}

@@ -1,0 +1,44 @@
+package cluster
+
+import "slices"
+
+// A recovery can also make its node the only member of a separate cluster. The cluster ID, the secret, the node ID and
+// the number are then new, so that no member of the original cluster can connect to the new one.
+
+// beginsNewCluster reports whether the recovery makes a separate cluster. That is what an operator wants from a copy.
+// It is also the only way if the members are too old to know epochs, or if this node was removed from the cluster.
+func (s *forcedRecovery) beginsNewCluster() bool {
+	return !s.groups.hasShards() && len(s.lacking) == len(s.groups.all) &&
+		(s.isCopy || s.meta.Level < epochLevel || s.meta.byNumber(s.id.Number) == nil)
+}
+
+// newClusterIdentity returns the identity of the only member of a new cluster, and changes group 0 to match.
+func (s *forcedRecovery) newClusterIdentity() identity {
+	next := identity{
+		NodeID: randomHex(s.cfg.Rand, 20), Number: max(s.meta.NextNumber, s.id.Number+1), Groups: s.id.Groups,
+		ClusterID: randomHex(s.cfg.Rand, 20), Secret: randomHex(s.cfg.Rand, 32),
+	}
+	next.PrivateKey = newPrivateKey(s.cfg.Rand)
+	next.Admissions = []admission{{Number: next.Number, Key: next.publicKey()}}
+	addr := s.id.Peers[s.id.Number]
+	if r := s.meta.byNumber(s.id.Number); r != nil {
+		addr = r.Addr
+	}
+	next.Peers = map[uint64]Addr{next.Number: addr}
+	s.meta.refound(next)
+	return next
+}
+
+// refound makes a node the only member ever of a new cluster.
+func (m *meta) refound(id identity) {
+	for _, r := range slices.Clone(m.Nodes) {
+		m.drop(r.Number)
+	}
+	m.ClusterID, m.NextNumber = id.ClusterID, id.Number+1
+	for number, addr := range id.Peers {
+		m.Nodes = []NodeRecord{{Number: number, ID: id.NodeID, Addr: addr, Key: id.publicKey()}}
+	}
+	for i := range m.Groups {
+		m.Groups[i].Voters, m.Groups[i].Epoch = []uint64{id.Number}, epoch{}
+	}
+}
