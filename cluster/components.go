@@ -47,7 +47,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.roster = roster{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, lossDetector: &n.lossDetector, peers: &n.peers,
-		keys: &n.keys, discovery: &n.discovery, epochs: &n.epochs, propose: n.Propose,
+		store: &n.store, keys: &n.keys, discovery: &n.discovery, epochs: &n.epochs, propose: n.Propose,
 	}
 	n.epochs = epochs{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer,

@@ -47,6 +47,9 @@ type identity struct {
 	Lost map[uint32]wal.End `json:"lost,omitempty"`
 	// By group: up to this term, committed entries may be missing (gap.go).
 	Gaps map[uint32]uint64 `json:"gaps,omitempty"`
+	// RecoveredTerm is the highest gap that a recovery has caused, and that is therefore no further loss.
+	RecoveredTerm uint64 `json:"recovered_term,omitempty"`
+	Unreported    []Loss `json:"unreported,omitempty"` // losses that group 0 does not have yet (losses.go)
 
 	Archive ArchiveProgress `json:"archive,omitzero"` // only while the archive is behind (archive_progress.go)
 	// BackupMs is when the last complete backup of the cluster began; 0: none is known (archive_progress.go).

@@ -34,7 +34,7 @@ func (m *meta) refound(id identity) {
 	for _, r := range slices.Clone(m.Nodes) {
 		m.drop(r.Number)
 	}
-	m.ClusterID, m.NextNumber = id.ClusterID, id.Number+1
+	m.ClusterID, m.NextNumber, m.Losses = id.ClusterID, id.Number+1, nil
 	for number, addr := range id.Peers {
 		m.Nodes = []NodeRecord{{Number: number, ID: id.NodeID, Addr: addr, Key: id.publicKey()}}
 	}

@@ -48,6 +48,7 @@ type Status struct {
 	NextLevel  int              // known to all members, but not in use yet because nodes are missing; 0: none
 	LevelWaits []uint64         // their numbers
 	Rivals     []string         // addresses of old members that have continued beside this recovered node
+	Losses     []string         // of data, that no operator has acknowledged, each as KIND:SHARD:UNIX-MS
 }
 
 // QuarantinedLog describes a log that diverged from the cluster's log, and was moved to a backup directory.

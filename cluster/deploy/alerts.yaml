@@ -67,6 +67,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} restarts repeatedly"
           description: Its log says why. If it says nothing, the kernel has killed the process, usually for lack of memory.
+      - alert: FoxtailLostData
+        expr: max by (job) (foxtail_unacknowledged_losses) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has lost data, or may have lost acknowledged writes"
+          description: "`foxtail status` says when and why. Restore what is missing, and then send RAFT ACKNOWLEDGE."
       - alert: FoxtailDataDiffers
         expr: max by (job) (foxtail_state_differs) > 0
         labels: {severity: critical}

@@ -99,6 +99,9 @@ func (o operator) AbandonShard(shard uint32, done func(said []byte, err error)) 
 	})
 }
 
+// AcknowledgeLosses serves RAFT ACKNOWLEDGE.
+func (o operator) AcknowledgeLosses(done func(error)) { o.node.AcknowledgeLosses(forSession(done)) }
+
 // ResetTime implements resp.Operator.
 func (o operator) ResetTime(done func(error)) { o.node.SetTime(o.node.DataGroup(), forSession(done)) }
 

@@ -32,7 +32,7 @@
 //	durability.go       the durability of an acknowledged write
 //	commands.go         steps and commands that fit the installation and the reader
 //	quorum.go           findings on groups without a leader, and when to advise a recovery
-//	recovery.go         the finding on a recovery that is in conflict with old members
+//	recovery.go         findings on losses of data, and on a recovery that is in conflict with old members
 //	absent.go           findings on stopped and unreachable nodes
 //	peers.go            findings from what the nodes see of each other
 //	resources.go        findings on disks, memory and other resources

@@ -124,3 +124,29 @@ func TestOldQuorumDoesNotYield(t *testing.T) {
 		awaitStatus(t, recovered, "choose one side", false)
 	})
 }
+
+// The cluster works again after it has lost everything, so only the record of the loss tells an operator.
+func TestEmptyRestartIsReportedUntilAcknowledged(t *testing.T) {
+	t.Parallel()
+	const loss = "the data was lost in an empty restart"
+	c := alike(t, 3, "--appendonly", "no")
+	launch(t, c)
+	awaitStatus(t, c.Nodes[0], "✓", true)
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	launch(t, c)
+	for _, n := range c.Nodes {
+		n.WaitFor("the record of the loss", func() error {
+			if info := do(t, n, "INFO", "raft"); !strings.Contains(info, "raft_unacknowledged_losses:1\r\n") {
+				return fmt.Errorf("want one loss in:\n%s", info)
+			}
+			return nil
+		})
+	}
+	awaitStatus(t, c.Nodes[1], loss, true)
+	if got := do(t, c.Nodes[2], "RAFT", "ACKNOWLEDGE"); got != "OK" {
+		t.Errorf("RAFT ACKNOWLEDGE replies %q, want OK", got)
+	}
+	awaitStatus(t, c.Nodes[1], "✓", true)
+}

@@ -116,7 +116,8 @@
 //	    permission (users.go).
 //	C26 A recovered node and the old members, started in any order, never both serve while they can reach each other.
 //	    An old quorum keeps what it has acknowledged since the recovery, until an operator chooses. Otherwise the old
-//	    members keep their files and rejoin. No archive mixes the two histories (recovery_test.go).
+//	    members keep their files and rejoin. No archive mixes the two histories, and every node of the
+//	    recovered cluster reports the loss (recovery_test.go).
 //
 // # What catches what
 //
@@ -218,6 +219,7 @@
 //	old members ignore an epoch, or yield despite writes    C26
 //	a recovered node serves in a conflict, or too early     C26
 //	a recovered cluster shares the old members' archive     C26
+//	only the recovered node knows of the loss               C26
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

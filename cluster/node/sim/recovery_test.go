@@ -319,6 +319,9 @@ func (x *recoveryRun) checkData(side string, kept, dropped []uint64) {
 		if i := slices.IndexFunc(unwanted, has); i >= 0 {
 			x.w.failf("node %d has write %d of the history that was given up", p.i, unwanted[i])
 		}
+		if losses := p.node.Status().Losses; (len(losses) > 0) != (side != oldSide) {
+			x.w.failf("node %d reports the losses %+v, though its side is %q", p.i, losses, side)
+		}
 		if side != oldSide && p != x.nodes[0] {
 			x.checkSetAside(p)
 		}

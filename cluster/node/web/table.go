@@ -238,6 +238,8 @@ var table = []row{
 		help: "Index of the last entry in the log of this node."},
 	{field: "raft_peers", name: "foxtail_raft_peers", kind: gauge, help: "Other members of the shard."},
 	{field: "raft_voters", name: "foxtail_raft_voters", kind: gauge, help: "Voting members of the shard."},
+	{field: "raft_unacknowledged_losses", name: "foxtail_unacknowledged_losses", kind: gauge,
+		help: "Losses of data that no operator has acknowledged with RAFT ACKNOWLEDGE."},
 	{field: "raft_state_checks", name: "foxtail_state_checks_total", kind: counter,
 		help: "Consistency checks that have been completed."},
 	{field: "raft_log_bytes", name: "foxtail_log_bytes", kind: gauge, help: "Bytes of the log since the last snapshot."},

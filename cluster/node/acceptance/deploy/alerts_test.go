@@ -54,6 +54,7 @@ var days = []struct {
 }{
 	{"nothing happens", nil, ""},
 	{"an election", series{"@abc foxtail_raft_leader_known": "1x9 0 1x169"}, ""},
+	{"data was lost", series{"@abc foxtail_unacknowledged_losses": "0x9 1x170"}, "LostData"},
 	{"no majority", series{"@abc foxtail_raft_leader_known": "1x9 0x170"}, "HasNoLeader"},
 	{"a node is far behind", series{
 		`@c foxtail_not_serving_seconds{kind="reads",cause="behind"}`: "_x9 10+60x170",

@@ -58,6 +58,7 @@ var infoFields = []struct{ section, name, text string }{
 	{"raft", "raft_groups", "Raft groups that this node belongs to, including the metadata group."},
 	{"raft", "raft_level", "Cluster feature level in use. The level rises when all members are upgraded."},
 	{"raft", "raft_log_bytes", "Bytes of the log since the last snapshot."},
+	{"raft", "raft_unacknowledged_losses", "Losses of data that no operator has acknowledged with RAFT ACKNOWLEDGE."},
 	{"raft", "raft_peers", "Other members of the shard."},
 	{"raft", "raft_voters", "Voting members of the shard."},
 	{"raft", "raft_fsyncs", "Calls of fsync on the log."},

@@ -14,6 +14,9 @@ var inRecovery = []Mistake{
 	{"recovery-serves-before-members-answer", true, "two clusters serve", []change{
 		{"cluster", "epochs.restarted", `uint64(memberWaitMs / es.cfg.TickMs)`, `0`},
 	}},
+	{"recovery-loss-is-not-replicated", true, "reports the losses", []change{
+		{"cluster", "roster.reportLosses", `ro.meta.Level >= lossLevel`, `false`},
+	}},
 	{"recovery-shares-the-archive", true, "mixes two histories", []change{
 		{"cluster", "identity.BackupID", `ok && p.backupID`, `false && ok && p.backupID`},
 	}},

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+)
+
+// A cluster that has lost acknowledged writes works normally afterwards, so a log line is easy to miss. Each loss is
+// therefore kept in group 0 until an operator acknowledges it.
+//
+// The node that knows of a loss first stores it in its identity, and proposes it until group 0 has it. So a loss
+// survives a restart, and waits while group 0 has no leader, or has members that are too old to know such entries.
+
+// lossLevel is the level from which on group 0 keeps losses.
+const lossLevel = 6
+
+// lossesMax bounds a list of losses. Acknowledged ones are kept as long as there is room, so that a repeated proposal
+// does not bring one back.
+const lossesMax = 32
+
+// Loss is an event in which a shard has lost acknowledged writes, or may have lost some.
+type Loss struct {
+	Kind         string `json:"kind"` // recovery, empty-restart or unsynced
+	Shard        uint32 `json:"shard"`
+	UnixMs       int64  `json:"unix_ms"` // when a node noticed it
+	Acknowledged bool   `json:"acknowledged,omitempty"`
+}
+
+const (
+	lostInRecovery = "recovery"      // an operator has recovered the shard from one node
+	lostEverything = "empty-restart" // no member had any data, and the shard restarted empty
+	lostUnsynced   = "unsynced"      // most voters lacked the end of their logs, as after a power loss with everysec
+)
+
+func (l Loss) isSame(o Loss) bool {
+	return l.Kind == o.Kind && l.Shard == o.Shard && l.UnixMs == o.UnixMs
+}
+
+// mergeLosses returns a new list with the losses of both lists. A loss is acknowledged if either list says so.
+func mergeLosses(list, more []Loss) []Loss {
+	list = slices.Clone(list)
+	for _, l := range more {
+		if i := slices.IndexFunc(list, l.isSame); i >= 0 {
+			list[i].Acknowledged = list[i].Acknowledged || l.Acknowledged
+			continue
+		}
+		if len(list) >= lossesMax {
+			oldest := max(slices.IndexFunc(list, func(o Loss) bool { return o.Acknowledged }), 0)
+			list = slices.Delete(list, oldest, oldest+1)
+		}
+		list = append(list, l)
+	}
+	return list
+}
+
+// noteLoss adds a loss that this node has to report. The caller saves the identity.
+func (id *identity) noteLoss(kind string, shard uint32, unixMs int64) {
+	id.Unreported = mergeLosses(id.Unreported, []Loss{{Kind: kind, Shard: shard, UnixMs: unixMs}})
+}
+
+// losses returns the losses that no operator has acknowledged, oldest first.
+func (ro *roster) losses() []Loss {
+	return slices.DeleteFunc(mergeLosses(ro.meta.Losses, ro.id.Unreported), func(l Loss) bool { return l.Acknowledged })
+}
+
+// reportLosses proposes the losses that group 0 lacks, and forgets those that it has. It runs once per tick.
+func (ro *roster) reportLosses() {
+	if len(ro.id.Unreported) == 0 {
+		return
+	}
+	isReported := func(l Loss) bool { return slices.ContainsFunc(ro.meta.Losses, l.isSame) }
+	if left := slices.DeleteFunc(slices.Clone(ro.id.Unreported), isReported); len(left) < len(ro.id.Unreported) {
+		ro.id.Unreported = left
+		ro.store.keepIdentity()
+	} else if ro.meta.Level >= lossLevel && ro.groups.all[0].lead != raft.None && !ro.isReporting {
+		ro.isReporting = true // after a failure, a later tick proposes again
+		ro.proposeMeta(metaOp{Kind: "losses", Losses: left}, func(uint64, error) { ro.isReporting = false })
+	}
+}
+
+// AcknowledgeLosses removes the losses that this node knows now from the status of all nodes.
+func (n *Node) AcknowledgeLosses(done func(error)) {
+	known := n.roster.losses()
+	for i := range known {
+		known[i].Acknowledged = true
+	}
+	if len(known) > 0 && n.meta.Level >= lossLevel {
+		n.roster.proposeMeta(metaOp{Kind: "losses", Losses: known}, func(_ uint64, err error) { done(err) })
+		return
+	}
+	if len(known) > 0 { // no other node knows them
+		n.Unreported = nil
+		n.store.keepIdentity()
+	}
+	n.proc.nextTurn(func() { done(nil) })
+}

@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// reportedLosses returns the kinds of the losses that each running node reports.
+func (c *testCluster) reportedLosses() string {
+	var nodes []string
+	for _, d := range c.nodes {
+		if !d.live() {
+			continue
+		}
+		var kinds []string
+		for _, l := range d.n.Status().Losses {
+			kinds = append(kinds, fmt.Sprint(l.Kind, " of ", l.Shard))
+		}
+		nodes = append(nodes, fmt.Sprint(kinds))
+	}
+	return strings.Join(slices.Compact(nodes), " ")
+}
+
+// wantLosses lets time pass, and checks the result of reportedLosses.
+func (c *testCluster) wantLosses(when, want string) {
+	c.t.Helper()
+	if c.run(3 * time.Second); c.reportedLosses() != want {
+		c.t.Fatalf("%s, the nodes report %s, want %s", when, c.reportedLosses(), want)
+	}
+}
+
+func (c *testCluster) acknowledge(node int) {
+	c.t.Helper()
+	var err error
+	c.ask(node, func(n *Node, done func()) { n.AcknowledgeLosses(func(e error) { err = e; done() }) })
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// gappedCluster has nodes with appendfsync everysec at a level. restart restarts some, with or without their power.
+func gappedCluster(t *testing.T, size, level int) (c *testCluster, restart func(power bool, nodes ...int)) {
+	boots := map[string]int{}
+	c = newTestCluster(t, 501, size, func(cfg *Config) {
+		newMachine := cfg.NewStateMachine
+		cfg.NewStateMachine = func(group uint32) StateMachine { return gapped{newMachine(group).(*register)} }
+		cfg.Level, cfg.Sync, cfg.Boot = level, EverySec, fmt.Sprint("boot ", boots[cfg.Announce.Host])
+	})
+	c.insist("first")
+	c.run(time.Second)
+	return c, func(power bool, nodes ...int) {
+		for _, i := range nodes {
+			if c.kill(i); power {
+				boots[c.node(i).addr.Host]++
+			}
+		}
+		for _, i := range nodes {
+			c.restart(i)
+		}
+		c.insist("next")
+	}
+}
+
+func TestPowerLossIsReportedUntilAcknowledged(t *testing.T) {
+	for _, all := range [][]int{{1}, {1, 2, 3}} {
+		c, restart := gappedCluster(t, len(all), lossLevel)
+		restart(false, all...)
+		c.wantLosses("after all processes were killed", "[]")
+		if len(all) > 1 {
+			restart(true, c.leader().i)
+			c.wantLosses("after a minority lost power", "[]")
+		}
+		restart(true, all...)
+		c.wantLosses("after all nodes lost power", "[unsynced of 1]")
+		restart(false, all...)
+		c.wantLosses("after a further restart", "[unsynced of 1]")
+		c.acknowledge(len(all))
+		restart(false, all...)
+		c.wantLosses("after the acknowledgement", "[]")
+		restart(true, all...)
+		c.wantLosses("after the next power loss", "[unsynced of 1]")
+	}
+}
+
+// A recovery also leaves a gap, but is one loss. Members with an older version must not get the entry.
+func TestRecoveryIsReportedUntilAcknowledged(t *testing.T) {
+	for level, want := range map[int]string{lossLevel: "[recovery of 1]", lossLevel - 1: "[recovery of 1] []"} {
+		c, _ := gappedCluster(t, 3, level)
+		c.kill(2)
+		c.kill(3)
+		if err := c.node(1).recoverAgain(); err != nil {
+			t.Fatal(err)
+		}
+		for _, i := range []int{2, 3} {
+			c.node(i).fs = wipedDisk()
+			c.join(i, 1)
+		}
+		c.insist("after")
+		c.wantLosses("after a recovery", want)
+		c.acknowledge(1)
+		c.wantLosses("after the acknowledgement", "[]")
+	}
+}
+
+func TestCopyIsNoLoss(t *testing.T) {
+	c, _ := gappedCluster(t, 1, lossLevel)
+	c.kill(1)
+	n, _, err := OpenCopy(c.node(1).stoppedConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(n.Recover(), n.Close()); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(1)
+	c.insist("after")
+	c.wantLosses("in a separate cluster", "[]")
+}
+
+func TestEmptyShardIsReported(t *testing.T) {
+	c := newTestCluster(t, 502, 1, func(cfg *Config) {
+		if cfg.Level = lossLevel; cfg.Announce.Host != "n1" {
+			cfg.Shard, cfg.InMemory = 2, true
+		}
+	})
+	c.join(c.addNode().i, 1)
+	c.wantLosses("after the first start of the shard", "[]")
+	c.loseAll(1, 2)
+	c.run(5 * time.Second)
+	c.wantLosses("after the restart of the shard", "[empty-restart of 2]")
+}
+
+// A full list drops acknowledged losses first, and a repeated report does not undo an acknowledgement.
+func TestMergeLosses(t *testing.T) {
+	list := []Loss{{UnixMs: -1}, {UnixMs: -2, Acknowledged: true}}
+	if list = mergeLosses(list, []Loss{{UnixMs: -2}}); len(list) != 2 || !list[1].Acknowledged {
+		t.Fatalf("after a repeated report: %+v, want the same list", list)
+	}
+	for i := range lossesMax - 1 {
+		list = mergeLosses(list, []Loss{{UnixMs: int64(i)}})
+	}
+	if len(list) != lossesMax || list[0].UnixMs != -1 || list[1].UnixMs != 0 {
+		t.Errorf("the full list is %+v, want %d losses without the acknowledged one", list, lossesMax)
+	}
+}
