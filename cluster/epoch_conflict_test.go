@@ -76,6 +76,12 @@ func TestReplacementsStartOneAtATimeAfterARecovery(t *testing.T) {
 	if err := d.recoverAgain(); err != nil {
 		t.Fatal(err)
 	}
+	c.run(time.Second)
+	for _, m := range d.n.Status().Members {
+		if m.NeverReached {
+			t.Errorf("the lost member %d counts as a new member behind a firewall", m.Number)
+		}
+	}
 	for _, o := range c.nodes {
 		if o != d {
 			o.fs = wipedDisk()

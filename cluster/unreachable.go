@@ -9,10 +9,12 @@ import (
 // A node is admitted through a member's client port, but a leader adds the node to a group only after it has connected
 // to the node's cluster-port. A firewall can thus leave a member outside all groups.
 
-// isUnreached reports whether a member was admitted, but the leader of group 0 has never connected to it.
+// isUnreached reports whether a member was admitted, but the leader of group 0 has never connected to it. The members
+// that a recovery has left behind are in no group either, but they are not new: their numbers precede those that the
+// recovery has skipped (goOnFrom).
 func (rs *replicas) isUnreached(number uint64) bool {
-	g := rs.byID(0)
-	return g != nil && !slices.Contains(g.members(), number)
+	g, isNew := rs.byID(0), number+numbersSkipped >= rs.meta.NextNumber
+	return g != nil && isNew && !slices.Contains(g.members(), number)
 }
 
 // ofAdmitted returns why this node was admitted and has received no data yet. The result is empty until a peer has been

@@ -225,11 +225,17 @@ func joining(v *view) []finding {
 	if len(nodes) == 0 {
 		return nil
 	}
-	return []finding{{
+	f := finding{
 		Kind: "joining", Headline: names(nodes) + verb(nodes, " is still a learner", " are still learners"),
 		Detail: "A new node is promoted to voter when it has caught up.", Nodes: ids(nodes),
 		Steps: []Step{v.watch("Wait for the promotion", nodes...)},
-	}}
+	}
+	missing := v.where(func(n *Node) bool { return !n.Voter && n.State == Down && !n.isNeverReached() })
+	if len(missing) > 0 && v.up == v.voters && (v.voters+len(nodes))%2 == 0 { // as after a recovery
+		f.Detail += " An even number of voters tolerates no further failure, so a promotion can also wait until " +
+			names(missing) + verb(missing, " is", " are") + " back, replaced or removed."
+	}
+	return []finding{f}
 }
 
 const showClock = "date; timedatectl"

@@ -26,3 +26,15 @@ func TestLossesAndConflicts(t *testing.T) {
 		}
 	}
 }
+
+// After a recovery, the first node that returns gets its vote only together with the second one.
+func TestPromotionWaitsForALostMember(t *testing.T) {
+	v := newView([]Node{
+		{Name: "fox1", State: Up, Voter: true},
+		{Name: "fox2", State: Up, Fields: map[string]string{"joins": "1"}},
+		{Name: "fox3", State: Down},
+	}, nil)
+	if found := joining(&v); len(found) != 1 || !strings.Contains(found[0].Detail, "until fox3 is back") {
+		t.Errorf("the findings are %+v, want one that names fox3 as the reason", found)
+	}
+}
