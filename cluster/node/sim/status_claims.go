@@ -52,8 +52,12 @@ func (w *world) judge(p *proc) (health.Report, []health.Node) {
 }
 
 // isExplained reports whether a trouble is one that the simulation leaves: the memory of this machine, a maxmemory that
-// clients have set, clocks that no one sets right, and files that nobody removes.
+// clients have set, clocks that no one sets right, files that nobody removes, and losses that nobody acknowledges. A
+// report of a loss is a false alarm unless some disk has gone back to an earlier state.
 func (w *world) isExplained(t health.Trouble) bool {
+	if t.Kind == "data-lost" {
+		return slices.ContainsFunc(w.procs, func(p *proc) bool { return len(p.wentBack) > 0 })
+	}
 	return w.evicts && t.Kind == "memory-full" || t.Kind == "machine-full" || t.Kind == "set-aside" ||
 		strings.HasPrefix(t.Kind, "clock") || t.Kind == "time-ahead"
 }
@@ -152,4 +156,14 @@ func (c *claims) end() {
 	}
 }
 
-func (c *claims) check() {}
+// check fails the run if the cluster has continued without committed entries, and a member does not report a loss. The
+// exceptions are those of saysGap, and the separate cluster of auditAbandoned, which has no record of its origin.
+func (c *claims) check() {
+	hasLost := slices.ContainsFunc(c.w.checkers, func(b *stateChecker) bool { return len(b.replaced.all) > 0 })
+	isExempt := c.w.updates || c.w.hasCopies || c.w.audited && c.w.disaster
+	for _, p := range c.w.procs {
+		if hasLost && !isExempt && p.member() && len(p.node.Status().Losses) == 0 {
+			c.w.failf("claim: committed entries were lost, and node %d reports no loss", p.i)
+		}
+	}
+}
