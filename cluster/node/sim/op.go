@@ -158,6 +158,8 @@ func (o *op) reply(v respclient.Value, at time.Duration) bool {
 	for _, s := range notApplied {
 		sure = sure || code == s
 	}
+	// A read at another shard is canceled when it keeps a half-closed client waiting for two seconds.
+	sure = sure || o.reads() && strings.HasPrefix(out, "-ERR the read was canceled")
 	if strings.Contains(out, killedScript) {
 		sure = true
 		w.stats.Killed++

@@ -57,13 +57,10 @@ func TestPagesUseStandardTerms(t *testing.T) {
 // Prose is not run, so a flag that no longer exists would stay unnoticed there.
 func TestFlagsInProseExist(t *testing.T) {
 	// These flags belong to subcommands and to other programs.
-	known := strings.Fields("at before cacert cert cluster daemonize faults for from help indexes-only keep key keys " +
-		"list max-age mode netns new-cluster nodes now password-file rate ready replace seed shards sim since " +
-		"skip-unknown time tls to user verify version watch yes")
-		"list max-age mode netns nodes now password-file rate ready replace seed shards sim since skip-unknown time " +
-		"tls to user verify version watch yes reset-default-user")
-		"tls to user verify version watch yes")
-	known = append(known, "allow-partial", "dry-run")
+	known := strings.Fields("allow-partial at before cacert cert cluster daemonize dry-run faults for from help " +
+		"indexes-only keep key keys list max-age mode netns new-cluster nodes now password-file rate ready replace " +
+		"reset-default-user seed shards sim since skip-unknown source-password-file time timeout tls to user verify " +
+		"version watch yes")
 	for _, p := range config.New().Get(func(string) bool { return true }) {
 		known = append(known, p.Name)
 	}
