@@ -29,7 +29,8 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	if c.standing == confirmed && rule.SkipsRead && refusal.Err == "" {
 		return decision{}
 	}
-	isReached := rule.Unconfirmed == clearance.Anybody || rule.Unconfirmed == clearance.ThisMachine && isLoopback(c.sock)
+	isReached := rule.Unconfirmed == clearance.Anybody ||
+		rule.Unconfirmed == clearance.ThisMachine && isLoopback(c.sock)
 	isDelegated := c.standing == unconfirmed && a.isJudgedElsewhere(c, cmd, args)
 	proof := a.prove(&c.recency, isReached || isDelegated || c.standing == stranger)
 	if proof == proven && c.standing != confirmed {

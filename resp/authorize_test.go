@@ -33,7 +33,8 @@ var usersChanges = []usersChange{
 	{name: "password set", apply: func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }},
 	{name: "password revoked", user: "app", password: "p", apply: setApp("resetpass", hashRule("new"))},
 	{name: "password added", user: "app", password: "new", apply: setApp(hashRule("new"))},
-	{name: "user deleted", user: "app", password: "p", apply: func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) }},
+	{name: "user deleted", user: "app", password: "p",
+		apply: func(b *engine.BatchWriter) { b.DelUsers([]string{"app"}) }},
 	{name: "user created again", user: "app", password: "p", apply: func(b *engine.BatchWriter) {
 		b.DelUsers([]string{"app"})
 		b.SetUser("app", nil, []string{"on", hashRule("other"), "~*", "&*", "+@all"})
@@ -131,7 +132,8 @@ func (n *lateNode) request(session string) {
 		}
 		fields := []string{"Upstash-Response-Format: resp2"}
 		if c := n.cell.change; c.user != "" {
-			fields = append(fields, "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte(c.user+":"+c.password)))
+			token := base64.StdEncoding.EncodeToString([]byte(c.user + ":" + c.password))
+			fields = append(fields, "Authorization: Basic "+token)
 		}
 		n.sock.in = append(n.sock.in, webRequest("POST /", string(body), fields...)...)
 		return
@@ -186,7 +188,8 @@ func (cell permissionCell) play(t *testing.T, dir string, isLate bool) permissio
 	}
 	n.now.Mono += time.Millisecond
 	n.run(false)
-	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.access.users.Describe(), n.rep.operator.calls)
+	state := fmt.Sprint(n.rep.eng.MemoryUsed(), n.rep.eng.Blocked(), n.srv.access.users.Describe(),
+		n.rep.operator.calls)
 	return permissionOutcome{n.lastReply(), state}
 }
 
@@ -220,7 +223,8 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	switch {
 	case cell.path == "forwarded" && (cell.change.user == "" || strings.HasPrefix(cell.change.name, "password")):
 		return // The node of the client has checked the password.
-	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"), cmd.setsUpForwarding() && cell.path == "forwarded":
+	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
+		cmd.setsUpForwarding() && cell.path == "forwarded":
 		return // These are the exceptions of package clearance.
 	case cell.path == "once" && !cmd.mayRunOnce():
 		return
@@ -228,7 +232,8 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 		return // The login would come before the change, or at a node that cannot judge it.
 	}
 	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
-	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of refused.
+	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of
+	// refused.
 	isShutOut := func(reply string) bool {
 		return slices.Contains([]string{"closed", "-NOAUTH", "401", "no"}, reply)
 	}
@@ -357,7 +362,8 @@ func TestUnconfirmedSessionIsJudgedAgainWhenTheNodeServes(t *testing.T) {
 	(&shardPair{t: t}).apply(n.harness, setApp("resetpass", hashRule("new")))
 	n.rep.works, n.rep.progress.HearsLeader = true, true
 	if n.pass(2 * time.Second); !revoked.sock.closed || kept.standing != confirmed {
-		t.Errorf("the revoked session is closed: %v; the other one has the standing %d", revoked.sock.closed, kept.standing)
+		t.Errorf("the revoked session is closed: %v; the other one has the standing %d",
+			revoked.sock.closed, kept.standing)
 	}
 	if left := len(n.srv.access.unconfirmed); left != 0 {
 		t.Errorf("%d sessions are still listed as unconfirmed", left)
@@ -378,7 +384,8 @@ func TestLoginAndReadShareOneRound(t *testing.T) {
 	h.rep.readsReady()
 	h.rest(c)
 	web.send("")
-	if got, response := c.got(), web.response("GET"); got != "+OK\r\n+OK\r\n$-1\r\n" || !strings.HasPrefix(response, "404") {
+	got, response := c.got(), web.response("GET")
+	if got != "+OK\r\n+OK\r\n$-1\r\n" || !strings.HasPrefix(response, "404") {
 		t.Errorf("after one round, the replies are %q and %q", got, response)
 	}
 }

@@ -76,6 +76,7 @@
 //	replicaof_fullsync.go  the full synchronization
 //	replicaof_errors.go    why connections to the primary fail
 //	replicaof_stream.go    log operations from the replication stream
+//	replicaof_settings.go  adopting the primary's settings that change replicated commands
 //	replicaof_shard.go     another shard as the primary, for a move
 //	shardconn.go           a pipe as the net.Conn to that shard
 //
