@@ -87,6 +87,9 @@ func (p *Permit) checkAt(level, db int, cmd *Command, args [][]byte) Refusal {
 	if denial, object := p.Limits.checkAt(level, db, cmd, args); denial != Allowed {
 		return Refusal{denial, object, denial.Reply(p.User, cmd, object)}
 	}
+	if inner == nil {
+		return Refusal{}
+	}
 	return p.checkCarried(level, db, inner)
 }
 

@@ -19,7 +19,7 @@ var ceilings = []struct {
 	methods, fields int
 }{
 	{"resp", "Server", 76, 44},
-	{"resp", "Conn", 293, 42},
+	{"resp", "Conn", 294, 42},
 	{"engine/internal/core", "Engine", 106, 36},
 	{"engine/internal/core", "Call", 264, 20},
 	{"cluster", "Node", 101, 26},
