@@ -17,6 +17,7 @@ func (s *forcedRecovery) newClusterIdentity() identity {
 	next := identity{
 		NodeID: randomHex(s.cfg.Rand, 20), Number: max(s.meta.NextNumber, s.id.Number+1), Groups: s.id.Groups,
 		ClusterID: randomHex(s.cfg.Rand, 20), Secret: randomHex(s.cfg.Rand, 32),
+		Started: s.id.Started, // so the first start notices a changed requirepass and other changed directives
 	}
 	next.PrivateKey = newPrivateKey(s.cfg.Rand)
 	next.Admissions = []admission{{Number: next.Number, Key: next.publicKey()}}

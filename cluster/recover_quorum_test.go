@@ -104,6 +104,7 @@ func TestSeparateClusterFromACopy(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		c := newTestCluster(t, 304, size, nil)
 		c.fill(5, "x")
+		c.node(1).n.SaveStart("the first password")
 		c.run(time.Second)
 		d := c.addNode()
 		d.fs = c.node(1).fs.Clone()
@@ -125,6 +126,9 @@ func TestSeparateClusterFromACopy(t *testing.T) {
 		c.until("both clusters serve", 5*time.Second, func() bool { return own.applied > 0 && original.applied > 0 })
 		if d.n.ClusterID == c.node(1).n.ClusterID || len(d.sm.entries) != 6 || len(c.node(1).sm.entries) != 6 {
 			t.Errorf("the copy has %q, the original %q, want separate clusters", d.sm.entries, c.node(1).sm.entries)
+		}
+		if d.n.Started != "the first password" { // without it, a changed requirepass would count as unchanged
+			t.Errorf("the copy's record of the previous start is %q, want that of the original", d.n.Started)
 		}
 	}
 }
