@@ -12,6 +12,7 @@ import (
 
 	"github.com/laurocaetano/foxtail/engine/value"
 	"github.com/laurocaetano/foxtail/resp/access"
+	"github.com/laurocaetano/foxtail/resp/internal/address"
 	link "github.com/laurocaetano/foxtail/resp/source"
 )
 
@@ -31,6 +32,9 @@ func Export(args []string) int {
 		"server that will load the file, redis or valkey; their formats differ for hash fields that expire")
 	reach.Add(flags)
 	return run(flags, exportUsage, args, func(ctx context.Context, path string) error {
+		if address.IsURL(path) { // an error about the file would print the password
+			return access.UsageError("FILE must be the name of a file; a running cluster is named by --from")
+		}
 		node, err := reach.Node(*from)
 		if err != nil {
 			return err

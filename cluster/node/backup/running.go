@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/laurocaetano/foxtail/cluster/wal"
 	"github.com/laurocaetano/foxtail/resp/health"
 )
 
@@ -77,7 +78,8 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 		exact := w
 		exact.allowsPartial = false
 		// Any error recurs below, unless the cluster has the missing part.
-		if p, err := exact.plan(ctx, to.backup); err == nil && !w.at.isEnd() && p.coversAllShards() {
+		p, err := exact.plan(ctx, to.backup)
+		if err == nil && !w.at.isEnd() && p.coversAllShards() && (w.cluster != "" || nodes.near.isOf(ctx, p.cluster)) {
 			return w.plan(ctx, to.backup)
 		}
 	}
@@ -99,7 +101,18 @@ func (w selection) planOfCluster(ctx context.Context, nodes *finder, to *layered
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", to, err)
 	}
+	if w.at.index != 0 && w.cluster == "" && len(copies) > 0 {
+		// A restored cluster uses the entry numbers of its predecessor again, and the backup may have both.
+		w.cluster = copies[0].history.clusterID()
+	}
 	return w.plan(ctx, to)
+}
+
+// isOf reports whether the node confirms that it belongs to a cluster of a backup. Otherwise the backup alone must not
+// answer a request for the running cluster, which may have had other data at the same point in time.
+func (r *remote) isOf(ctx context.Context, c *clusterBackup) bool {
+	_, err := r.Log(ctx, c.id, wal.End{})
+	return err == nil
 }
 
 func (p *plan) coversAllShards() bool {

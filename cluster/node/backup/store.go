@@ -37,9 +37,9 @@ func openStore(name string) (Store, error) {
 	if rest, ok := strings.CutPrefix(name, s3Scheme); ok {
 		return openS3(rest)
 	}
-	if strings.Contains(name, "://") {
-		return nil, fmt.Errorf("%s: a backup is in a directory, or at s3://BUCKET/PREFIX; "+
-			"a running cluster is named by --from", name)
+	if scheme, _, isURL := strings.Cut(name, "://"); isURL { // the rest may contain a password
+		return nil, fmt.Errorf("%s://...: a backup is in a directory, or at s3://BUCKET/PREFIX; "+
+			"a running cluster is named by --from", scheme)
 	}
 	return dirStore{filepath.Clean(name)}, nil
 }

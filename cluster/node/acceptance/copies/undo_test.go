@@ -149,3 +149,72 @@ func TestAllShardsOfARunningClusterAreRestored(t *testing.T) {
 		}
 	}
 }
+
+// A restore covers all databases, so it must not run for a URL that names one.
+func TestRestoreRefusesTheDatabaseOfAURL(t *testing.T) {
+	t.Parallel()
+	n := startOne(t)
+	doAll(t, n, "SET k old")
+	args := []string{"restore", "--at", pointInTime(t, n), "--keys", "*"}
+	doAll(t, n, "SET k new")
+	url := "redis://" + n.Addr()
+	wantTexts(t, foxtail(t, 64, append(args, "--from", url+"/3", "--to", url)...), "--from names database 3")
+	wantTexts(t, foxtail(t, 64, append(args, "--from", url, "--to", url+"/3")...), "--to names database 3")
+	if got := do(t, n, "GET", "k"); got != "new" {
+		t.Errorf("the key in database 0 has the value %q, want new", got)
+	}
+}
+
+func TestURLInThePlaceOfAPathIsNotPrinted(t *testing.T) {
+	t.Parallel()
+	byExitCode := map[int][]string{
+		1:  {"backup", "log", "restore --dir " + t.TempDir()},
+		2:  {"check"},
+		64: {"export --from " + startOne(t).Addr()},
+	}
+	for code, commands := range byExitCode {
+		for _, command := range commands {
+			out := foxtail(t, code, append(strings.Fields(command), "redis://:hunter2@127.0.0.1:1")...)
+			if wantTexts(t, out, "--from"); strings.Contains(out, "hunter2") {
+				t.Errorf("foxtail %s prints the password: %s", command, out)
+			}
+		}
+	}
+}
+
+// A restored cluster uses the numbers of its predecessor's entries again, and the backup has those entries.
+func TestEntryNumberIsThatOfTheRunningCluster(t *testing.T) {
+	t.Parallel()
+	applied := func(n *harness.Node) string { return field(do(t, n, "INFO", "raft"), "raft_applied_index") }
+	old, dest := startOne(t), filepath.Join(t.TempDir(), "backup")
+	doAll(t, old, "SET k first")
+	first := applied(old)
+	for range 30 {
+		doAll(t, old, "SET k discarded")
+	}
+	foxtail(t, 0, "backup", "--from", old.Addr(), dest)
+	n := harness.NewNode(t, "restored")
+	foxtail(t, 0, "restore", dest, "--at", first, "--dir", n.Dir)
+	startRestored(t, n)
+	doAll(t, n, "SET k wanted")
+	args := []string{"restore", dest, "--from", n.Addr(), "--at", applied(n), "--keys", "*", "--to", n.Addr()}
+	doAll(t, n, "FLUSHALL")
+	foxtail(t, 0, args...)
+	if got := do(t, n, "GET", "k"); got != "wanted" {
+		t.Errorf("the restored value is %q, want wanted", got)
+	}
+}
+
+// The backup covers the requested time, but belongs to another cluster than the one that --from names.
+func TestBackupOfAnotherClusterDoesNotReplaceTheRunningOne(t *testing.T) {
+	t.Parallel()
+	other, n, dest := startOne(t), startOne(t), filepath.Join(t.TempDir(), "backup")
+	doAll(t, other, "SET k other")
+	doAll(t, n, "SET k own")
+	before := pointInTime(t, other, n)
+	foxtail(t, 0, "backup", "--from", other.Addr(), dest)
+	out := foxtail(t, 1, "restore", dest, "--from", n.Addr(), "--at", before, "--keys", "*", "--to", n.Addr())
+	if wantTexts(t, out, "choose one with --cluster"); do(t, n, "GET", "k") != "own" {
+		t.Error("the refused restore has changed the key")
+	}
+}
