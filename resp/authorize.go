@@ -86,15 +86,29 @@ func (c *Conn) clearanceOf(cmd *command, args [][]byte) clearance.Rule {
 		rule.SkipsRead = !slices.ContainsFunc(c.multi.steps, func(st queuedCommand) bool {
 			return !st.cmd.clearance.SkipsRead || c.permit.Check(engine.AnyDB, st.cmd.row, st.args).Err != ""
 		})
-		for i := range c.multi.steps {
-			rule.Unconfirmed = min(rule.Unconfirmed, c.multi.steps[i].cmd.clearance.Unconfirmed)
+		for _, st := range c.multi.steps {
+			rule.Unconfirmed = min(rule.Unconfirmed, c.srv.access.reachOf(st.cmd, st.args))
 		}
+		return rule
 	}
-	// A change of the cluster's settings or members is no repair of this node.
-	if c.srv.layout.changesShared(cmd, args) || cmd.name == "raft|server" && !engine.EqualFold(args[2], "list") {
-		rule.Unconfirmed = clearance.Nobody
-	}
+	rule.Unconfirmed = c.srv.access.reachOf(cmd, args)
 	return rule
+}
+
+// reachOf returns who may make a request in an unconfirmed session. A change of the cluster's settings or members is no
+// repair of this node, even if the same request also changes this node.
+func (a *access) reachOf(cmd *command, args [][]byte) clearance.Reach {
+	changesCluster := cmd.shared
+	switch cmd.name {
+	case "config|set":
+		_, changesCluster, _ = splitSettings(a.cfg, args)
+	case "raft|server":
+		changesCluster = !engine.EqualFold(args[2], "list")
+	}
+	if changesCluster {
+		return clearance.Nobody
+	}
+	return cmd.clearance.Unconfirmed
 }
 
 // mayAdministerWhileLoading reports whether a command may run before the users are loaded. The configuration may lack
