@@ -131,8 +131,9 @@ func (a *access) confirm(c *Conn) {
 		// The connection was accepted because the node knew a password. Without one, protected mode refuses it.
 	case a.accepts(cr):
 		a.logIn(c, cr, true)
-	case cr == anonymous, c.mode == Forwarded && cr.vouchedFor == nil:
+	case cr == anonymous && !c.isReplica(), c.mode == Forwarded && cr.vouchedFor == nil:
 		// The client gets -NOAUTH. If a forwarded session were closed, its writes would have an unknown outcome.
+		// A replica sends no further request that could be refused, so it is closed instead.
 		c.standing = stranger
 	default:
 		a.logOut(c)

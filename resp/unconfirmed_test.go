@@ -3,6 +3,9 @@ package resp
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine"
 )
 
 // The log checks a user's rights again, but not the password, so a session that is unconfirmed must propose nothing.
@@ -20,5 +23,22 @@ func TestUnconfirmedSessionCannotHideAChangeAmongOwnDirectives(t *testing.T) {
 	}
 	if len(n.rep.queue) > 0 || n.srv.writes.batch.Len() > 0 || n.srv.access.users.CanLogin("default", []byte("mine")) {
 		t.Error("an unconfirmed session has proposed an operation")
+	}
+}
+
+func TestStreamOfAClientWithoutPasswordEndsWhenTheNodeLearnsOfOne(t *testing.T) {
+	n := newServingNode(t, "--close-clients-when-unavailable", "no")
+	n.rep.status.Level, n.srv.background = engine.Level, func(_, _ func()) {} // The full sync stays under way.
+	n.cutOff()
+	n.pass(3 * time.Second)
+	replica, idle := n.client(Standalone), n.client(Standalone)
+	if got := n.ask(replica, "SYNC"); !replica.isReplica() {
+		t.Fatalf("a client on the node's machine cannot start a stream: %q", got)
+	}
+	setPassword := func(b *engine.BatchWriter) { b.SetUser("default", nil, []string{hashRule("p")}) }
+	(&shardPair{t: t}).apply(n.harness, setPassword)
+	n.rep.works, n.rep.progress.HearsLeader = true, true
+	if n.pass(2 * time.Second); !replica.sock.closed || idle.sock.closed {
+		t.Errorf("the stream is closed: %v; the idle connection is closed: %v", replica.sock.closed, idle.sock.closed)
 	}
 }
