@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"encoding/base64"
 	"strings"
 	"testing"
 	"time"
@@ -41,4 +42,37 @@ func TestStreamOfAClientWithoutPasswordEndsWhenTheNodeLearnsOfOne(t *testing.T) 
 	if n.pass(2 * time.Second); !replica.sock.closed || idle.sock.closed {
 		t.Errorf("the stream is closed: %v; the idle connection is closed: %v", replica.sock.closed, idle.sock.closed)
 	}
+}
+
+// A session at another shard was confirmed for an earlier request, and says nothing about the password of this one.
+func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
+	s := newShardPair(t)
+	s.place(0, 2)
+	for _, h := range []*harness{s.here, s.far} {
+		s.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "~*", "+@all"))
+	}
+	s.rest()
+	web := s.here.dialHTTP()
+	expect := func(password, want string) {
+		t.Helper()
+		login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("app:"+password))
+		web.sock.in = append(web.sock.in, webRequest("POST /", `["INCR","n"]`, login)...)
+		for range 3 {
+			web.turn()
+			s.rest()
+		}
+		if got := web.response("POST"); !strings.HasPrefix(got, want) {
+			t.Errorf("with the password %q: got %s, want %s", password, got, want)
+		}
+	}
+	expect("old", "200")
+	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = false, true, true
+	s.apply(s.far, setApp("resetpass", hashRule("kept")))
+	s.rest()
+	expect("old", "401")
+	expect("kept", "200")
+	expect("old", "401")
+	s.here.rep.atOnce, s.here.rep.cutOff, s.here.withholdsProofs = true, false, false
+	s.rest()
+	expect("kept", "200")
 }
