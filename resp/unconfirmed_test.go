@@ -76,3 +76,30 @@ func TestEachUnconfirmedHTTPRequestLogsInAtTheOtherShard(t *testing.T) {
 	s.rest()
 	expect("kept", "200")
 }
+
+// A node that is loading or behind still reaches the other nodes, which know that a password was revoked.
+func TestOtherNodesJudgeTheQuestionsOfAnUnconfirmedSession(t *testing.T) {
+	l := newLinked(t, 2)
+	late, current, log := l.nodes[0], l.nodes[1], &shardPair{t: t}
+	for _, h := range l.nodes {
+		log.apply(h, setApp("on", hashRule("old"), hashRule("kept"), "+@all"))
+	}
+	l.deliver()
+	earlier, other := late.dial(), current.dial()
+	earlier.expect("+OK\r\n", "AUTH", "app", "old")
+	other.expect("+OK\r\n", "CLIENT", "SETNAME", "elsewhere")
+	log.apply(current, setApp("resetpass", hashRule("kept"), "-client|kill"))
+	late.rep.atOnce, late.rep.cutOff, late.withholdsProofs = false, true, true
+	l.deliver()
+	revoked, kept := late.dial(), late.dial()
+	revoked.expect("+OK\r\n", "AUTH", "app", "old")
+	kept.expect("+OK\r\n", "AUTH", "app", "kept")
+	for c, want := range map[*testConn]bool{revoked: false, kept: true, earlier: true} {
+		if got := l.ask(c, "CLIENT", "LIST"); strings.Contains(got, "elsewhere") != want {
+			t.Errorf("the other node's client must be listed: %v, but got %q", want, got)
+		}
+		l.expect(c, ":0\r\n", "CLIENT", "KILL", "NAME", "elsewhere")
+	}
+	l.expect(revoked, "+OK\r\n", "CLIENT", "PAUSE", "100000")
+	other.expect("+OK\r\n", "SET", "k", "1")
+}

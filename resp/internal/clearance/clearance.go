@@ -76,6 +76,12 @@ func Of(name string) Rule {
 	return rules[container]
 }
 
+// IsAboutNodes reports whether a command asks other nodes only for their health and their shards. Every node answers
+// such a question, because an operator needs the answers most when the nodes disagree about the users.
+func IsAboutNodes(name string) bool {
+	return name == "raft|status" || name == "raft|history" || name == "foxtail|shards"
+}
+
 // Names returns the names that have a rule of their own, in order.
 func Names() (names []string) {
 	for name := range rules {
