@@ -103,3 +103,21 @@ func TestOtherNodesJudgeTheQuestionsOfAnUnconfirmedSession(t *testing.T) {
 	l.expect(revoked, "+OK\r\n", "CLIENT", "PAUSE", "100000")
 	other.expect("+OK\r\n", "SET", "k", "1")
 }
+
+// A forwarded request may change this shard through another node, as FLUSHALL and FUNCTION LOAD do. The round of a
+// login is older than that change, so it cannot serve the reads behind the request.
+func TestReadBehindAForwardedRequestDoesNotUseTheRoundOfTheLogin(t *testing.T) {
+	s := newShardPair(t)
+	c := s.here.dial()
+	s.here.rep.atOnce, s.here.withholdsProofs = false, true
+	s.expect(c, "", "AUTH default any", "SELECT 3", "BLPOP q 0", "SELECT 0", "GET k")
+	s.here.rep.readsReady()
+	s.expect(c, "+OK\r\n+OK\r\n")
+	producer := s.far.dial()
+	producer.do("SELECT", "3")
+	producer.do("LPUSH", "q", "e")
+	s.expect(c, "*2\r\n$1\r\nq\r\n$1\r\ne\r\n+OK\r\n")
+	s.apply(s.here, func(b *engine.BatchWriter) { b.Command(0, [][]byte{[]byte("SET"), []byte("k"), []byte("1")}) })
+	s.here.rep.readsReady()
+	s.expect(c, "$1\r\n1\r\n")
+}
