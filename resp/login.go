@@ -93,13 +93,13 @@ func (a *access) begin(c *Conn) {
 	if a.accepts(anonymous) {
 		a.logIn(c, anonymous, a.prove(&c.recency, true) == proven)
 	} else {
-		a.logOut(c)
+		a.logOut(&c.identity)
 	}
 }
 
-func (a *access) logOut(c *Conn) {
-	c.identity = identity{credentials: anonymous}
-	c.bind(a.permitOf("default"))
+func (a *access) logOut(id *identity) {
+	*id = identity{credentials: anonymous}
+	id.bind(a.permitOf("default"))
 }
 
 // authenticate logs a session in by a password, or returns the error for the client. The caller has waited for the
@@ -136,7 +136,7 @@ func (a *access) confirm(c *Conn) {
 		// A replica sends no further request that could be refused, so it is closed instead.
 		c.standing = stranger
 	default:
-		a.logOut(c)
+		a.logOut(&c.identity)
 		c.expel()
 	}
 }
