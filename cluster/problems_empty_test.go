@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"encoding/json"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -29,5 +31,23 @@ func TestEmptyNodeAtAMembersAddressIsReported(t *testing.T) {
 	p.failure = io.EOF
 	if got := n.problemLog.ofPeer(p); got != errStarting.Error() {
 		t.Errorf("after it has stopped asking: %q", got)
+	}
+}
+
+// A node that cannot confirm the permission of a joining node notes the attempt, and grants no ticket.
+func TestKnockIsNotedAndAdmitsNobody(t *testing.T) {
+	c := newTestCluster(t, 335, 3, nil)
+	n := c.node(1).n
+	c.kill(2)
+	c.run(time.Second)
+	p := n.peers.byNumber[2]
+	body, err := json.Marshal(JoinRequest{NodeID: strings.Repeat("ab", 20), Addr: p.addr, Key: []byte("key")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Answer(knock, body, func(_ []byte, refusal error) { err = refusal })
+	p.failure = io.EOF
+	if got := n.problemLog.ofPeer(p); !errors.Is(err, ErrNoLeader) || !strings.Contains(got, "without its data") {
+		t.Errorf("the answer is %v, and the member's problem is %q", err, got)
 	}
 }

@@ -121,3 +121,14 @@ func TestReadBehindAForwardedRequestDoesNotUseTheRoundOfTheLogin(t *testing.T) {
 	s.here.rep.readsReady()
 	s.expect(c, "$1\r\n1\r\n")
 }
+
+// The status needs to know that an empty node asks to join, but an unconfirmed session must not get a ticket.
+func TestJoinAtANodeWithoutQuorumIsOnlyNoted(t *testing.T) {
+	n := newCutOffNode(t)
+	c := n.client(Standalone)
+	c.expect("+OK\r\n", "AUTH", "app", "old")
+	c.do("FOXTAIL", "JOIN", "{}")
+	if calls := n.rep.operator.calls; len(calls) != 1 || calls[0] != "answer KNOCK {}" {
+		t.Errorf("the cluster was asked %q", calls)
+	}
+}

@@ -44,10 +44,11 @@ var groups = []struct {
 	{Rule{true, Nobody}, `watch wait waitaof himport publish spublish pubsub|numsub pubsub|shardnumsub`},
 	// An operator needs these commands to diagnose and repair a node without a quorum, or to end a long script. Nodes
 	// need FOXTAIL FOUND to bootstrap a cluster, and cluster clients need the topology to find another node.
+	// FOXTAIL JOIN admits nobody at such a node, but shows that a member has lost its data.
 	{Rule{false, Anybody}, `auth hello info role lastsave shutdown client slowlog commandlog latency memory module
 		config|get config|set config|resetstat raft|status raft|info raft|leader raft|history raft|recover
-		raft|server foxtail|version foxtail|found foxtail|nodes foxtail|shards foxtail|abandon script|kill function|kill
-		function|stats cluster`},
+		raft|server foxtail|version foxtail|found foxtail|join foxtail|nodes foxtail|shards foxtail|abandon
+		script|kill function|kill function|stats cluster`},
 	// These commands export data or secrets, or write files. A revoked password must not reach them over the network.
 	{Rule{false, ThisMachine}, `sync psync save bgsave raft|backup raft|snapshot acl|list acl|users acl|getuser acl|log
 		acl|save config|rewrite debug`},
