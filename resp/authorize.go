@@ -17,7 +17,9 @@ import (
 // authorize judges a request by its session and its user. It returns the zero decision if the request may proceed.
 func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 	isOpen := c.isOpen(cmd)
-	if isOpen && cmd.clearance.SkipsRead || c.actsForNode() ||
+	// Clients ask a Sentinel for the master during an election, so only a login waits there.
+	mayLogIn := cmd.row.Flags&engine.NoAuth != 0 && (c.mode != Sentinel || cmd.sentinel != forAll || len(args) > 2)
+	if isOpen && (cmd.clearance.SkipsRead || !mayLogIn) || c.actsForNode() ||
 		c.mode == Forwarded && c.multi == nil && cmd.setsUpForwarding() && c.standing != stranger {
 		return decision{}
 	}

@@ -36,6 +36,10 @@ func TestSentinel(t *testing.T) {
 	listener.do("SUBSCRIBE", "+switch-master")
 	h.turn()
 	h.rep.status.Groups[0].Leader, h.rep.follows = 2, false
+	if h.turn(); listener.sock.out.Len() > 0 {
+		t.Error("the message comes before the logins that have waited for the election can finish")
+	}
+	h.now.Mono += switchDelay
 	h.turn()
 	if got, want := listener.got(), "*3 $7 message $14 +switch-master $32 shop 10.0.0.1 6379 10.0.0.2 6379 "; strings.ReplaceAll(got, "\r\n", " ") != want {
 		t.Errorf("the subscriber got %q", got)

@@ -38,7 +38,7 @@ var largePackages = map[string]int{
 	"engine/internal/core": 18094,
 	"engine/lua":           8460,
 	"engine/value":         11643,
-	"resp":                 17380,
+	"resp":                 17420,
 }
 
 // countedWith names the packages whose lines count towards the ceiling of another package. The states of a request
