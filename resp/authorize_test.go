@@ -226,6 +226,10 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	case isOwnAffair && (cell.state == "behind" || cell.path == "forwarded"),
 		cmd.setsUpForwarding() && cell.path == "forwarded":
 		return // These are the exceptions of package clearance.
+	case cell.state == "restarted" && (cmd.name == "quit" || cmd.name == "foxtail|who"):
+		return // These need no login, and the late node closes the connection for the login that precedes them.
+	case cell.path == "cluster" && cmd.name == "move":
+		return // The cluster port refuses MOVE to every user, without a read.
 	case cell.path == "once" && !cmd.mayRunOnce():
 		return
 	case cell.change.name == "password added" && cell.state != "connecting":
@@ -233,11 +237,11 @@ func (cell permissionCell) check(t *testing.T, dir string, cmd *command) {
 	}
 	want, got := cell.play(t, dir, false), cell.play(t, dir, true)
 	// A deleted user loses its connection, but may get a refusal first. An unconfirmed login is closed instead of
-	// refused.
+	// refused. A request with many arguments closes the connection only at a node that already demands a password.
 	isShutOut := func(reply string) bool {
 		return slices.Contains([]string{"closed", "-NOAUTH", "401", "no"}, reply)
 	}
-	if got.state != want.state || got.reply != want.reply && !(isShutOut(want.reply) && got.reply == "closed") {
+	if got.state != want.state || got.reply != want.reply && !(isShutOut(want.reply) && isShutOut(got.reply)) {
 		t.Errorf("%q, %s, %s, %s:\n got %+v\nwant %+v", cell.words, cell.path, cell.state, cell.change.name, got, want)
 	}
 }
