@@ -100,6 +100,7 @@ type MemberStatus struct {
 	Lag          uint64 // entries behind the leader; known at the leader only
 	Active       bool
 	Silent       bool // it is connected, and does not reply
+	DiskFull     bool // as it reports over a link that is up
 	Other        bool // it had another history, and is filled again
 
 	Leads  bool   // its shard, as it says

@@ -49,13 +49,22 @@ func infoTLS(s *infoSource) (fields []infoField) {
 	return append(fields, infoField{"tls_cert_renewal_due", due})
 }
 
-// maintenanceFields are the fields of RAFT STATUS about certificates, the archive, moves and REPLICAOF.
+// maintenanceFields are the fields of RAFT STATUS about certificates, disks, the archive, moves and REPLICAOF.
 func maintenanceFields(st *Status, l *layout) (texts []string) {
 	add := func(name string, value any) { texts = append(texts, name, fmt.Sprint(value)) }
 	for _, c := range st.Certificates {
 		if add("tls_"+c.Kind+"_cert_expires_in_seconds", c.secondsLeft()); c.Due {
 			add("tls_"+c.Kind+"_cert_due", c.File)
 		}
+	}
+	var full []string
+	for _, m := range st.data().Members {
+		if m.DiskFull {
+			full = append(full, m.ID)
+		}
+	}
+	if len(full) > 0 {
+		add("members_disk_full", strings.Join(full, ","))
 	}
 	if add("archive_enabled", b2i(st.Archive != "")); st.Archive != "" {
 		add("archive", st.Archive)

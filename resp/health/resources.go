@@ -82,10 +82,17 @@ func freeDisk(nodes ...*Node) Step {
 	return step(FreeDisk, text, "du -xh / | sort -h | tail", nodes...)
 }
 
+// hasFullDisk reports whether a node's disk is full. For a node that has not replied, the other nodes pass on what the
+// node has told them.
+func (v *view) hasFullDisk(n *Node) bool {
+	return n.diskFull() || n.State != Up &&
+		len(v.where(func(o *Node) bool { return strings.Contains(o.Fields["members_disk_full"], n.ID) })) > 0
+}
+
 func diskFull(v *view) []finding {
 	full := v.where(func(n *Node) bool { return n.diskFull() || n.observes(DiskFull) && n.Fields[dirTrouble] == "" })
 	// A node also observes a full disk if its leader has one.
-	if own := v.where((*Node).diskFull); len(own) > 0 {
+	if own := v.where(v.hasFullDisk); len(own) > 0 {
 		full = own
 	} else if _, by := v.said(dirTrouble); by != nil || len(full) == 0 {
 		return nil
