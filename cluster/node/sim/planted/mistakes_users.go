@@ -12,7 +12,7 @@ var inUsers = []Mistake{
 		{core, "Gate.usersChanged", `call.User == ""`, `true`},
 	}},
 	{"login-without-a-ticket", false, "by a revoked password|cannot log in", []change{
-		{"resp", "access.authorize", `isOpen && (cmd.clearance.SkipsRead || !mayLogIn)`, `isOpen`},
+		{"resp", "access.authorize", `cmd.clearance.SkipsRead || !mayLogIn`, `mayLogIn || true`},
 		{"resp", "access.authenticate", `a.prove(&c.recency, true) == proven`, `true`},
 	}},
 	{"unconfirmed-session-is-not-checked-again", false, "by a revoked password", []change{
