@@ -153,6 +153,6 @@ func TestToolsFailAtAFrozenNode(t *testing.T) {
 		"restore " + dir + "/backup --keys * --to ", "import " + dir + "/dump.rdb --to ",
 		"import --to " + n.Addr() + " ",
 	} {
-		wantTool(t, 1, line+addr+" --timeout 100ms", addr+": no progress")
+		wantTool(t, 1, line+addr+" --timeout 2s", addr+": no progress")
 	}
 }
