@@ -14,7 +14,8 @@ import (
 // A recovery replaces a quorum that is lost. If that quorum still runs, the recovery would create a second cluster. So
 // the survivor first asks the other members, and refuses while enough of them reply.
 
-// GroupInfo says what a node knows of a group that it has.
+// GroupInfo describes a node's replica of one Raft group: the recovery epoch, the voters and the end of the log.
+// A recovery uses these reports to find out whether a quorum is still running.
 type GroupInfo struct {
 	Group  uint32   `json:"group"`
 	Epoch  epoch    `json:"epoch,omitzero"`

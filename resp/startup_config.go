@@ -10,7 +10,8 @@ import (
 )
 
 // nodeStart brings the configuration of a starting node into the log: first the cluster-wide directives, and then
-// requirepass. Package startup decides what is proposed.
+// requirepass. The node proposes only the values that the operator has changed since the last start, so that a restart
+// does not undo a change that was made by a command. Package startup selects those values.
 type nodeStart struct {
 	*env
 	access  *access

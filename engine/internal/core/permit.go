@@ -14,8 +14,8 @@ type Identity struct {
 // Identity returns the identity of the user. Changes of the user's passwords and rules leave the identity unchanged.
 func (u *ACLUser) Identity() Identity { return Identity{User: u.Name, Born: u.born} }
 
-// Permit is what an identity may do at one revision of the users. A Permit never changes, so any goroutine may use it.
-// The nil Permit is that of the node itself, which may do everything.
+// Permit is a snapshot of one user's permissions, taken at one revision of the ACL users. A Permit is immutable, so
+// it is safe for concurrent use. A nil Permit stands for the node itself, which has every permission.
 type Permit struct {
 	Identity
 	// Revision is the value of Engine.UsersChanged for which the permit holds.

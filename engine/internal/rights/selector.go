@@ -43,7 +43,7 @@ type Key struct {
 	Pattern     string
 }
 
-// Table is what the parser of rules must know about the commands.
+// Table lets the parser of ACL rules look up command and category names in the command table.
 type Table struct {
 	// Category returns the bit of a category, or 0 if there is no category of that name.
 	Category func(name string) uint64

@@ -36,7 +36,8 @@ type Conn interface {
 // giveUpAfter is how long a client waits for a reply.
 const giveUpAfter = 4 * time.Second
 
-// talker is what the administrator and the tenants have in common.
+// talker is the base of the simulated clients, the administrator and the tenants. A talker holds the client's
+// connection, the simulated cluster and the source of random numbers.
 type talker struct {
 	Conn
 	cluster Cluster
