@@ -68,6 +68,9 @@ type bootstrapAttempt struct {
 // and no node there is a member.
 func (s *discovery) tryToFound() {
 	f, err := s.mayFound()
+	if err == nil && s.bootstrapper.awaitsRestore() {
+		err = errAwaitsRestore
+	}
 	if err != nil {
 		s.endRound(err)
 		return

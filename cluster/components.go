@@ -37,6 +37,10 @@ func newNode(cfg Config) *Node {
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, writer: &n.writer, peers: &n.peers,
 		epochs: &n.epochs,
 	}
+	n.stopPermission = stopPermission{
+		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, peers: &n.peers, roster: &n.roster,
+		readiness: &n.readiness,
+	}
 	n.readiness.archive = ArchiveTracker{id: id, meta: n.meta, store: &n.store, writer: &n.writer, peers: &n.peers}
 	n.discovery = discovery{
 		cfg: c, id: id, proc: proc, groups: groups, store: &n.store, peers: &n.peers, bootstrapper: &n.bootstrapper,

@@ -1,0 +1,239 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/raft/v3"
+)
+
+// A node can ask for permission to stop before its supervisor sends the signal. The node serves as usual meanwhile.
+//
+// The node itself checks that each of its groups keeps a quorum without it and without all holders of a permission. It
+// then adds itself to the holders in group 0. That entry takes effect only if the holders have not changed since the
+// check, so two nodes never count on each other. A holder removes itself when it has restarted and caught up, or when
+// it has not used the permission in time. A holder that never returns keeps counting as absent, and delays nobody else.
+//
+// While group 0 cannot record a permission, for example during an upgrade, the nodes decide by what they tell each
+// other. Of two nodes that ask at the same time, the one with the lower number then goes first.
+
+const (
+	stopLevel = 6 // from this level on, group 0 has the kinds "stop" and "stay"
+
+	stopRequestTime    = time.Second     // a request ends if AskToStop is not repeated for this long
+	stopPermissionTime = 2 * time.Minute // an unused permission ends after this time
+
+	// lostQuorumTimeouts is the number of election timeouts without a leader after which a quorum counts as lost.
+	lostQuorumTimeouts = 5
+)
+
+// stopHolders is the part of group 0's state that lists the members with permission to stop.
+type stopHolders struct {
+	Numbers []uint64 `json:"numbers,omitempty"`
+	Changes uint64   `json:"changes,omitempty"` // counts the entries that took effect
+}
+
+var errOtherStopRequest = errors.New("another node has asked at the same time")
+
+// changeStopHolders applies an entry that takes a permission ("stop") or returns it ("stay").
+func (m *meta) changeStopHolders(op metaOp) error {
+	r, holders := m.byID(op.NodeID), &m.StopHolders
+	if r == nil {
+		return ErrUnknownNode
+	}
+	if op.Seen != holders.Changes {
+		return errOtherStopRequest
+	}
+	holders.Changes++
+	holders.Numbers = slices.DeleteFunc(holders.Numbers, func(v uint64) bool { return v == r.Number || m.isGone(v) })
+	if op.Kind == "stop" {
+		holders.Numbers = append(holders.Numbers, r.Number)
+	}
+	return nil
+}
+
+// stopIntent is what a node tells its peers about its request.
+type stopIntent struct {
+	Asks      bool `json:"asks,omitempty"`
+	WithAll   bool `json:"with_all,omitempty"` // the argument of AskToStop
+	Permitted bool `json:"permitted,omitempty"`
+}
+
+// stopPermission obtains and returns this node's permission to stop.
+type stopPermission struct {
+	askedUntil     time.Duration
+	permittedUntil time.Duration
+	askedTick      uint64            // when the request began
+	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader during the request
+	withAll        bool
+	obstacle       error // why the request is not granted yet; nil: it is granted
+	isProposing    bool
+	isLogFull      bool // group 0 has refused this request for lack of disk space
+
+	cfg       *Config
+	id        *identity
+	meta      *meta
+	proc      *process
+	groups    *replicas
+	peers     *peers
+	roster    *roster
+	readiness *readiness
+}
+
+var errStopPending = errors.New("the cluster has not confirmed the request yet")
+
+// AskToStop asks for permission to stop this node. It returns nil when the node may stop within two minutes, and
+// otherwise the reason to wait. The caller repeats the call several times per second, or else the request is withdrawn.
+//
+// With withAll, a group needs no quorum if all its running members ask in this way, as when a cluster is shut down.
+func (n *Node) AskToStop(withAll bool) error {
+	s := &n.stopPermission
+	if n.Number == 0 {
+		return nil
+	}
+	if s.proc.now.Mono >= s.askedUntil {
+		s.askedTick, s.leaderTicks, s.obstacle, s.isLogFull = s.proc.ticks, map[uint32]uint64{}, errStopPending, false
+	}
+	s.askedUntil, s.withAll = s.proc.now.Mono+stopRequestTime, withAll
+	if s.obstacle == nil {
+		s.askedUntil = 0 // the next request is checked again, because a voter may have failed by then
+	}
+	return s.obstacle
+}
+
+func (s *stopPermission) tick() {
+	asks := s.proc.now.Mono < s.askedUntil
+	if asks && s.obstacle != nil {
+		if s.obstacle = s.decide(); s.obstacle == nil {
+			s.grant()
+		}
+	}
+	intent := stopIntent{Asks: asks, WithAll: asks && s.withAll, Permitted: s.proc.now.Mono < s.permittedUntil}
+	if intent != s.readiness.stopIntent {
+		s.readiness.stopIntent = intent
+		s.readiness.sendNews()
+	}
+	// A restarted holder that asks again also returns its old permission, or two such nodes would wait for each other.
+	if !intent.Permitted && s.isHolder(s.id.Number) && s.readiness.phase() == ready {
+		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
+	}
+}
+
+func (s *stopPermission) grant() {
+	s.obstacle, s.permittedUntil = nil, s.proc.now.Mono+stopPermissionTime
+	s.cfg.Log.Info("this node has permission to stop", "within", stopPermissionTime)
+}
+
+func (s *stopPermission) isHolder(number uint64) bool {
+	return slices.Contains(s.meta.StopHolders.Numbers, number)
+}
+
+// decide returns nil if this node may stop without an entry in group 0. If only that entry is missing, decide
+// proposes the entry.
+func (s *stopPermission) decide() error {
+	var protected []*group
+	for _, g := range s.groups.all {
+		if g.lead != raft.None {
+			s.leaderTicks[g.id] = s.proc.ticks
+		}
+		if s.protects(g) {
+			protected = append(protected, g)
+		}
+	}
+	if len(protected) == 0 {
+		return nil
+	}
+	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isGone(s.id.Number)
+	for _, number := range s.meta.StopHolders.Numbers {
+		if p := s.peers.byNumber[number]; usesLog && s.isRunning(p) && p.phase >= ready {
+			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
+		}
+	}
+	for _, g := range protected {
+		if err := s.checkQuorum(g, usesLog); err != nil {
+			return err
+		}
+	}
+	if usesLog {
+		s.propose("stop", func(err error) {
+			if s.isLogFull = errors.Is(err, ErrNoSpace); err == nil && s.proc.now.Mono < s.askedUntil {
+				s.grant()
+			}
+		})
+	} else if s.proc.ticks > s.askedTick+uint64(s.cfg.ElectionTicks) { // a competing request has arrived by now
+		return nil
+	}
+	return errStopPending
+}
+
+func (s *stopPermission) propose(kind string, done func(error)) {
+	if s.isProposing {
+		return
+	}
+	s.isProposing = true
+	op := metaOp{Kind: kind, NodeID: s.id.NodeID, Seen: s.meta.StopHolders.Changes}
+	s.roster.proposeMeta(op, func(_ uint64, err error) {
+		s.isProposing = false
+		done(err)
+	})
+}
+
+// protects reports whether waiting can keep this node's stop from costing the group its quorum. One or two voters never
+// have a quorum to spare.
+func (s *stopPermission) protects(g *group) bool {
+	voters := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing())
+	return slices.Contains(voters, s.id.Number) && len(voters) > 2 && !g.removed && !s.hasLostQuorum(g.id) &&
+		!s.stopsAsWhole(g)
+}
+
+func (s *stopPermission) hasLostQuorum(group uint32) bool {
+	return s.proc.ticks > max(s.askedTick, s.leaderTicks[group])+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
+}
+
+// stopsAsWhole reports whether all running members of the group are about to stop. They must be a majority, because a
+// node that has lost its links for a moment would otherwise take itself for all.
+func (s *stopPermission) stopsAsWhole(g *group) bool {
+	stays := func(number uint64) bool {
+		p := s.peers.byNumber[number]
+		return p != nil && p.isComing() && !p.stopIntent.WithAll && !p.stopIntent.Permitted
+	}
+	return s.withAll && g.isMajorityUp(g.conf.GetVoters()) && !slices.ContainsFunc(g.members(), stays)
+}
+
+// isRunning reports whether a peer, which may be nil, is connected and is not frozen.
+func (s *stopPermission) isRunning(p *peer) bool {
+	return p != nil && p.up() && s.peers.servingOf(p).Reads != Unreachable
+}
+
+// checkQuorum returns an error unless the other voters of a group are a quorum that will stay.
+func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
+	if g.isChangingVoters() {
+		return errors.New("the voters are changing")
+	}
+	voters := g.conf.GetVoters()
+	var absent []string
+	for _, number := range voters {
+		switch p := s.peers.byNumber[number]; {
+		case number == s.id.Number:
+		case p == nil:
+			absent = append(absent, fmt.Sprintf("member %d is down", number))
+		case !s.isRunning(p):
+			absent = append(absent, p.addr.Client()+" is down")
+		case p.phase >= stopping || p.stopIntent.Permitted,
+			usesLog && s.isHolder(number),
+			!usesLog && p.stopIntent.Asks && number < s.id.Number:
+			absent = append(absent, p.addr.Client()+" is restarting")
+		case p.phase == starting || slices.Contains(p.learns, g.id) || !g.isNear(number),
+			g.id == 0 && p.phase != ready,
+			g.id != 0 && p.serving.Unavailable:
+			absent = append(absent, p.addr.Client()+" has not caught up")
+		}
+	}
+	if len(voters)-1-len(absent) <= len(voters)/2 {
+		return fmt.Errorf("the quorum depends on this node: %s", strings.Join(absent, ", "))
+	}
+	return nil
+}
