@@ -31,7 +31,7 @@ const version = node.Version
 var subcommands = map[string]func(args []string) int{
 	"demo": demo.Command, "torture": torture.Command, "import": importer.Command, "export": importer.Export, "status": status.Command,
 	"backup": backup.Backup, "restore": backup.Restore, "log": backup.Log, "check": node.Check, "recover": node.Recover,
-	"testserver": testserver.Command,
+	"testserver": testserver.Command, "control": node.Control,
 }
 
 // holdsData has the subcommands that build the data in memory. They allow as little garbage as a node does.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/laurocaetano/foxtail/cluster"
@@ -85,33 +86,39 @@ const advice = "no node will serve the data in this directory. If other members 
 	"this node once as \"foxtail refill\", with the same arguments: the node renames its files and is resynchronized " +
 	"from the others. A single node must be restored from a backup."
 
+// isCorruption reports whether an error says that the data of this node must not be served.
+func isCorruption(err error) bool {
+	return wal.IsDamage(err) || errors.As(err, new(*cluster.DivergedError))
+}
+
 // explain adds what to do to an error that keeps a node from starting.
 func explain(err error) error {
-	var diverged *cluster.DivergedError
-	if wal.IsDamage(err) || errors.As(err, &diverged) {
+	if isCorruption(err) {
 		return fmt.Errorf("%w\n%s", err, advice)
 	}
 	return err
 }
 
 // MustRestart reports whether a node has stopped because the others have replaced entries that
-// were in its state. It can start again at once, and is filled by them.
+// were in its state, or because foxtail control has asked for a repair. The node can start again at once.
 func MustRestart(err error) bool {
 	var diverged *cluster.DivergedError
-	return errors.As(err, &diverged) && diverged.Replaced
+	return errors.As(err, &diverged) && diverged.Replaced || errors.Is(err, errRestart)
 }
 
 // Refill sets the files of a damaged directory aside, so that Serve joins the
 // cluster again, as a new member in the place of the old one, and is filled by
 // the others.
-func Refill(cfg *config.Config) error {
+func Refill(cfg *config.Config) error { return refill(cfg, os.Stdout) }
+
+func refill(cfg *config.Config, out io.Writer) error {
 	dir := cfg.Str("dir")
 	own := cluster.Addr(cfg.Announce())
 	d, err := inspect(dir, own)
 	if err != nil {
 		return err
 	}
-	fmt.Print(d)
+	fmt.Fprint(out, d)
 	var others []cluster.Addr
 	for _, join := range cfg.Join() {
 		a, err := cluster.ParseAddr(join)
@@ -124,7 +131,7 @@ func Refill(cfg *config.Config) error {
 	}
 	names, err := d.SetAside(append(others, d.Others...))
 	for _, name := range names {
-		fmt.Println("renamed:", name)
+		fmt.Fprintln(out, "renamed:", name)
 	}
 	if err != nil {
 		return fmt.Errorf("refill %s: %w", dir, err)

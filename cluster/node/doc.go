@@ -84,6 +84,9 @@
 //
 //	serve.go             ports, startup and shutdown
 //	process.go           a node with a process of its own: signals, the garbage collector
+//	control.go           requests of foxtail control, and permission to stop
+//	control_repair.go    recovering and refilling a node whose process keeps running
+//	control_restore.go   bootstrapping a cluster from a backup
 //	embed.go             a node in the process of another program, as package testserver starts it
 //	embed_wait.go        the states for which that program can wait
 //	embed_disk.go        closing the files that an embedded node leaves open

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -16,7 +17,7 @@ import (
 
 // Serve runs a node until a signal or SHUTDOWN stops it. The error says why it never served, or why it had to stop.
 // The node takes the process for its own: it handles signals, and sets the garbage collector. Embed does neither.
-func Serve(cfg *config.Config, version string) error {
+func Serve(cfg *config.Config, version string) (err error) {
 	asked := make(chan os.Signal, 8)
 	signal.Notify(asked, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	// A write to a closed standard error must fail instead of killing the process, also after Serve has returned.
@@ -27,8 +28,19 @@ func Serve(cfg *config.Config, version string) error {
 	started.TLS = cfg.PeersUseTLS()
 	db := &Node{version: version, launch: started.String()}
 	defer db.closeLog()
-	defer db.release()
+	defer func() {
+		if db.release(); errors.Is(err, errRestart) { // no background work may touch the files during a repair
+			db.Core.Close()
+			db.others.Wait()
+			if db.signalled.Load() { // the next node would not hear of this request to stop
+				err = nil
+			}
+		}
+	}()
 	if err := db.prepare(cfg, os.Stderr); err != nil {
+		return err
+	}
+	if err := db.serveControl(); err != nil {
 		return err
 	}
 	if cfg.Str("pprof-bind") == "" {
@@ -37,7 +49,13 @@ func Serve(cfg *config.Config, version string) error {
 	paceCollector(cfg)
 	nodeCfg := db.nodeConfig()
 	nodeCfg.Memory = containerMemory(db.log)
-	go db.open(nodeCfg)
+	if cfg.Bool("await-restore") {
+		db.awaitRestore(&nodeCfg)
+	}
+	go func() {
+		db.runRepair()
+		db.open(nodeCfg)
+	}()
 	go db.signals(asked)
 	if err := db.takeover.supervise(db.others.Go, db.loop); err != nil {
 		return err

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
@@ -107,7 +108,7 @@ type recovery struct {
 }
 
 // prepareRecovery verifies a directory. Unless it fails, the caller stops the watchdog of the result.
-func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
+func prepareRecovery(dir string, secure *tls.Config, out io.Writer) (*recovery, error) {
 	found, err := inspect(dir, cluster.Addr{})
 	switch {
 	case errors.As(err, new(*wal.LockedError)):
@@ -133,13 +134,13 @@ func prepareRecovery(dir string, out io.Writer) (*recovery, error) {
 			return r.state
 		},
 		Level: engine.Level, Rand: rand.New(rand.NewChaCha8(seed)), Background: func(work, done func()) { work(); done() },
-		Ask: askBefore(found.Others), UnixMs: time.Now().UnixMilli(), Log: log,
+		Ask: askBefore(found.Others, secure), UnixMs: time.Now().UnixMilli(), Log: log,
 	}
 	return r, nil
 }
 
 func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question string) bool) error {
-	prepared, err := prepareRecovery(dir, out)
+	prepared, err := prepareRecovery(dir, nil, out)
 	if err != nil {
 		return err
 	}
@@ -167,6 +168,29 @@ func recoverDir(dir string, isCopy bool, out io.Writer, confirmed func(question 
 		return err
 	}
 	fmt.Fprintln(out, "done: start the node as before.", nextSteps(r))
+	return nil
+}
+
+// recoverUnattended is recoverDir for a recovery that the operator has confirmed while the node ran. The members are
+// asked again, because one may have returned since.
+func recoverUnattended(dir string, secure *tls.Config, out io.Writer) error {
+	prepared, err := prepareRecovery(dir, secure, out)
+	if err != nil {
+		return err
+	}
+	defer prepared.watch.stop()
+	n, r, err := cluster.OpenSurvivor(prepared.config)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(out, describe(r, prepared.state.engine, time.Now()))
+	if len(r.Newer) > 0 {
+		return errors.Join(errors.New("nothing was changed, because a member has a newer log"), n.Close())
+	}
+	if err := errors.Join(n.Recover(), n.Close()); err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "done: the node loads its data and serves.", nextSteps(r))
 	return nil
 }
 

@@ -16,7 +16,7 @@ import (
 
 // recoverBefore is foxtail recover DIR --before INDEX. It changes the directory only after confirmed has returned true.
 func recoverBefore(dir string, index uint64, out io.Writer, confirmed func(question string) bool) error {
-	r, err := prepareRecovery(dir, out)
+	r, err := prepareRecovery(dir, nil, out)
 	if err != nil {
 		return err
 	}

@@ -11,14 +11,15 @@ import (
 	"github.com/laurocaetano/foxtail/resp"
 )
 
-// A stopped node asks the other members who is there, before it is recovered. It has no configuration, and so no
-// certificate.
+// A stopped node asks the other members who is there, before it is recovered. foxtail recover has no configuration,
+// and so no certificate.
 
 // askFunc is the type of cluster.Config.Ask.
 type askFunc = func(addr string, q cluster.Question, body []byte, done func([]byte, error))
 
-// askBefore asks the nodes at these addresses who they are. It returns a function that has their replies.
-func askBefore(addrs []cluster.Addr) askFunc {
+// askBefore asks the nodes at these addresses who they are. It returns a function that has their replies. own is
+// the TLS configuration with which this node dials its peers, or nil.
+func askBefore(addrs []cluster.Addr, own *tls.Config) askFunc {
 	type reply struct {
 		said []byte
 		err  error
@@ -28,7 +29,7 @@ func askBefore(addrs []cluster.Addr) askFunc {
 	replies := map[string]reply{}
 	for _, a := range addrs {
 		all.Go(func() {
-			said, err := askWho(a.Client())
+			said, err := askWho(a.Client(), own)
 			mu.Lock()
 			defer mu.Unlock()
 			replies[a.Client()] = reply{said, err}
@@ -38,7 +39,7 @@ func askBefore(addrs []cluster.Addr) askFunc {
 	return func(addr string, _ cluster.Question, _ []byte, done func([]byte, error)) {
 		r, ok := replies[addr]
 		if !ok { // a member that has come since the directory's list was written
-			r.said, r.err = askWho(addr)
+			r.said, r.err = askWho(addr, own)
 		}
 		done(r.said, r.err)
 	}
@@ -47,9 +48,13 @@ func askBefore(addrs []cluster.Addr) askFunc {
 // askWho asks the node at an address who it is, without TLS and then with TLS. It returns cluster.ErrSilent if the
 // address accepts connections and gives no answer. A node that is frozen, hangs in a log entry or requires a client
 // certificate looks like that, and must not be taken for stopped.
-func askWho(addr string) ([]byte, error) {
+func askWho(addr string, own *tls.Config) ([]byte, error) {
 	// The certificate is not verified, because nothing secret is sent, and the reply can only prevent a recovery.
-	for _, secure := range []*tls.Config{nil, {InsecureSkipVerify: true}} {
+	attempts := []*tls.Config{nil, {InsecureSkipVerify: true}}
+	if own != nil {
+		attempts = []*tls.Config{own}
+	}
+	for _, secure := range attempts {
 		ctx, cancel := context.WithTimeout(context.Background(), askWhoTimeout)
 		said, err := resp.AskNode(ctx, addr, "", secure, string(cluster.Who), "")
 		cancel()

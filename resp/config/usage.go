@@ -36,6 +36,10 @@ Manage members and shards with redis-cli on any node:
   RAFT INFO, RAFT SERVER LIST, RAFT SERVER REMOVE ID, RAFT TRANSFER [ID], RAFT SNAPSHOT NOW
   RAFT STATUS, FOXTAIL SHARDS; RAFT HELP and FOXTAIL HELP list all subcommands
 
+Control the node on this machine:
+  foxtail control may-stop                   waits until the node can stop without costing the quorum
+  foxtail control recover|refill|restore     repairs a node whose process keeps running
+
 Repair a stopped node:
   foxtail check [DIR]                        verifies a data directory
   foxtail refill [--directive value ...]     resynchronizes a node with corrupted files from its cluster

@@ -1,0 +1,78 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/backup"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/control"
+)
+
+// restoreWait is how long a loaded backup waits for the other nodes to agree to the bootstrap.
+const restoreWait = time.Minute
+
+// awaitRestore lets a node bootstrap a cluster only from a backup that restoreBackup offers.
+func (db *Node) awaitRestore(cfg *cluster.Config) {
+	db.log.Info("await-restore is set: this node bootstraps a cluster only by foxtail control restore")
+	cfg.HasBackup = func() bool { return db.offeredBackup.Load() != nil }
+	cfg.Begin = func(uint32) (*cluster.InitialState, error) {
+		if state := db.offeredBackup.Swap(nil); state != nil {
+			return state, nil
+		}
+		return nil, errRestart // the request was withdrawn during the vote, and the cluster must not begin empty
+	}
+}
+
+// mayRestore runs on the loop, and returns an error unless the node waits for a backup.
+func (db *Node) mayRestore() error {
+	switch {
+	case db.node == nil:
+		return errors.New("the node has not opened its data directory: see its log")
+	case db.node.Number != 0:
+		return errors.New("the node is a member of a cluster, and a restore never replaces data: " +
+			"start all nodes with empty directories and with await-restore")
+	case !db.cfg.Bool("await-restore"):
+		return errors.New("the node does not wait for a backup: start all nodes with await-restore")
+	}
+	return nil
+}
+
+// restoreBackup serves foxtail control restore. The backup is on offer only while the request lasts.
+func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Writer) error {
+	if err := db.callOnLoop(db.mayRestore); err != nil {
+		return err
+	}
+	data, state, err := backup.Load(ctx, r, out)
+	if err = cmp.Or(err, ctx.Err()); err != nil || r.DryRun {
+		return err
+	}
+	used := make(chan struct{})
+	state.State, state.Commit = data.Snapshot(), func() {
+		db.server.SetStart(db.node.Started, db.node.SaveStart) // the record now says that requirepass applies
+		db.machine.use(data)
+		db.log.Info("the cluster was bootstrapped from a backup", "source", r.Source)
+		close(used)
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, restoreWait, errors.New("nothing was restored, because this node "+
+		"cannot bootstrap the cluster: its log names the nodes that it waits for"))
+	defer cancel()
+	for db.offeredBackup.Store(state); db.offeredBackup.Load() != nil; time.Sleep(controlPoll) {
+		err := cmp.Or(db.callOnLoop(db.mayRestore), context.Cause(ctx))
+		if err != nil && db.offeredBackup.Swap(nil) != nil {
+			state.State.Release()
+			return err
+		}
+	}
+	select {
+	case <-used:
+		fmt.Fprintln(out, "done: this node has bootstrapped a cluster from the backup, and the other nodes can join")
+		return nil
+	case <-db.life.Done():
+		return errNodeEnded
+	}
+}

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// askFunc is the type of Config.Ask.
+type askFunc = func(addr string, q Question, body []byte, done func([]byte, error))
+
+// CheckRecovery finds out whether the cluster may be recovered from this running node, and changes nothing. It fails
+// like OpenSurvivor, and also if a member with a newer log replies. askAll runs in the background, asks the nodes at
+// the addresses who they are, and returns a function that has their replies at once.
+func (n *Node) CheckRecovery(askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
+	if n.Number == 0 {
+		done(SurvivorState{}, fmt.Errorf("%w: run the command on a node that has data", ErrNotMember))
+		return
+	}
+	var addrs []Addr
+	current := map[string]string{} // without a quorum, group 0 cannot record that a member has moved
+	for _, r := range n.meta.Nodes {
+		if p := n.peers.byNumber[r.Number]; p != nil {
+			addrs, current[r.Addr.Client()] = append(addrs, p.addr), p.addr.Client()
+		}
+	}
+	var replies askFunc
+	n.cfg.Background(func() { replies = askAll(addrs) }, func() {
+		done(n.forcedRecovery.check(func(addr string, q Question, body []byte, done func([]byte, error)) {
+			if at, ok := current[addr]; ok {
+				replies(at, q, body, done)
+			} else {
+				done(nil, ErrUnknownNode) // this node's own address
+			}
+		}))
+	})
+}
+
+// check takes the first step of a recovery. It works on copies, because the replies are not authenticated, and must
+// not make a running node adopt an epoch.
+func (s *forcedRecovery) check(ask askFunc) (r SurvivorState, err error) {
+	trial, cfg, epochs := *s, *s.cfg, *s.epochs
+	cfg.Ask, cfg.InMemory, epochs.heard = ask, false, maps.Clone(epochs.heard)
+	trial.cfg, trial.epochs = &cfg, &epochs
+	there := trial.runningMembers()
+	if trial.lacking, err = trial.groupsToRecover(there); err != nil {
+		return r, err
+	}
+	if trial.describeMembers(&r, there); len(r.Newer) > 0 {
+		return r, fmt.Errorf("%w: the log is newer at %s: recover that node instead", ErrRefused, r.Newer[0].Client())
+	}
+	trial.describeGroups(&r)
+	data := s.groups.byID(s.groups.dataID())
+	r.NodeID, r.Last = s.id.NodeID, max(data.lastWritten(), data.applied)
+	r.Uncertain = r.Last - min(data.commit, r.Last)
+	return r, nil
+}
+
+// describeGroups records in the survivor's state which groups are recovered, and how far the data is applied.
+func (s *forcedRecovery) describeGroups(r *SurvivorState) {
+	data := s.groups.byID(s.groups.dataID())
+	if s.groups.hasShards() {
+		if r.Meta = slices.Contains(s.lacking, s.groups.all[0]); slices.Contains(s.lacking, data) {
+			r.Shard = data.id
+		}
+	}
+	r.Voter, r.Last, r.LastMs, r.NewCluster = data.isVoter(), data.applied, data.lastMs, s.beginsNewCluster()
+}

@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// stopTest is a cluster whose nodes ask for permission to stop, as foxtail control does.
+type stopTest struct {
+	*testCluster
+	withAll bool
+}
+
+func newStopTest(t *testing.T, size, level int) *stopTest {
+	c := &stopTest{testCluster: newTestCluster(t, 1, size, func(cfg *Config) { cfg.Level = level })}
+	c.ask(time.Second)
+	return c
+}
+
+// ask lets nodes ask until all have the permission or the time is over, and returns those that have it.
+func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
+	for end := c.net.now + limit; c.net.now < end && (nodes == nil || len(granted) < len(nodes)); {
+		for _, d := range c.nodes {
+			if d.live() && d.n.MayServe() && slices.Contains(nodes, d.i) && !slices.Contains(granted, d.i) &&
+				d.n.AskToStop(c.withAll) == nil {
+				granted = append(granted, d.i)
+			}
+		}
+		c.run(50 * time.Millisecond)
+	}
+	return granted
+}
+
+// want checks how many of the nodes get the permission within five seconds.
+func (c *stopTest) want(count int, nodes ...int) []int {
+	c.t.Helper()
+	granted := c.ask(5*time.Second, nodes...)
+	if len(granted) != count {
+		c.t.Fatalf("of the nodes %v, %v may stop, want %d of them\n%s", nodes, granted, count, c)
+	}
+	return granted
+}
+
+func TestStopPermissionGoesToOneVoterAtATime(t *testing.T) {
+	for _, level := range []int{stopLevel - 1, stopLevel} {
+		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
+			c := newStopTest(t, 3, level)
+			for left := []int{1, 2, 3}; len(left) > 0; {
+				holder := c.want(1, left...)[0]
+				if isLogged := c.node(holder).n.meta.StopHolders.Changes > 0; isLogged != (level >= stopLevel) {
+					t.Fatalf("the permission is in the log: %v", isLogged)
+				}
+				left = slices.DeleteFunc(left, func(i int) bool { return i == holder })
+				c.kill(holder)
+				c.want(0, left...)
+				c.restart(holder)
+			}
+		})
+	}
+}
+
+func TestStopPermissionOutlivesAHolderThatNeverReturns(t *testing.T) {
+	c := newStopTest(t, 5, stopLevel)
+	first := c.want(1, 4, 5)[0]
+	c.kill(first)
+	c.kill(c.want(1, 4+5-first)[0])
+	c.want(0, 1, 2, 3)
+}
+
+func TestStopPermissionEndsIfUnused(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	c.want(1, 1)
+	if granted := c.ask(stopPermissionTime-time.Second, 2); granted != nil {
+		t.Fatal("node 2 may stop while the permission of node 1 is valid")
+	}
+	c.want(1, 2)
+}
+
+func TestStopPermissionIsCheckedAgainForEachRequest(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	c.want(1, 1)
+	c.want(1, 1) // as after a lost reply
+	c.kill(3)
+	c.want(0, 1)
+}
+
+func TestStopPermissionIsWithdrawnWithItsRequest(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	c.kill(3)
+	c.want(0, 1)
+	c.ask(2 * stopRequestTime)
+	c.restart(3)
+	c.ask(3 * time.Second)
+	c.want(1, 2)
+}
+
+func TestStopPermissionCountsAFrozenVoterAsDown(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	leader := c.leader().i
+	frozen := leader%3 + 1
+	c.node(frozen).paused = true
+	c.want(0, leader, frozen%3+1)
+}
+
+func TestStopPermissionNeedsNoWaitWithoutASpareVoter(t *testing.T) {
+	newStopTest(t, 1, stopLevel).want(1, 1)
+	newStopTest(t, 2, stopLevel).want(2, 1, 2)
+
+	c := newStopTest(t, 4, stopLevel)
+	c.kill(3)
+	c.want(1, 4) // a learner
+	c.kill(2)
+	c.want(1, 1) // the quorum is lost
+}
+
+func TestStopPermissionForAllNodes(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	c.withAll = true
+	c.want(3, 1, 2, 3)
+
+	c = newStopTest(t, 3, stopLevel)
+	c.withAll = true
+	c.kill(3)
+	c.want(0, 2) // a rollout
+	c.want(2, 1, 2)
+}
