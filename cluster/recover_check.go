@@ -9,10 +9,10 @@ import (
 // askFunc is the type of Config.Ask.
 type askFunc = func(addr string, q Question, body []byte, done func([]byte, error))
 
-// CheckRecovery finds out whether the cluster may be recovered from this running node, and changes nothing. It fails
+// CheckRecovery finds out whether the cluster may be recovered from a running node, and changes nothing. It fails
 // like OpenSurvivor, and also if a member with a newer log replies. askAll runs in the background, asks the nodes at
 // the addresses who they are, and returns a function that has their replies at once.
-func (n *Node) CheckRecovery(askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
+func CheckRecovery(n *Node, askAll func([]Addr) askFunc, done func(SurvivorState, error)) {
 	if n.Number == 0 {
 		done(SurvivorState{}, fmt.Errorf("%w: run the command on a node that has data", ErrNotMember))
 		return

@@ -89,9 +89,10 @@ var errStopPending = errors.New("the cluster has not confirmed the request yet")
 // otherwise the reason to wait. The caller repeats the call several times per second, or else the request is withdrawn.
 //
 // With withAll, a group needs no quorum if all its running members ask in this way, as when a cluster is shut down.
-func (n *Node) AskToStop(withAll bool) error {
-	s := &n.stopPermission
-	if n.Number == 0 {
+func (s Serving) AskToStop(withAll bool) error { return s.n.stopPermission.ask(withAll) }
+
+func (s *stopPermission) ask(withAll bool) error {
+	if s.id.Number == 0 || len(s.peers.order) == 0 { // an idle single node has no ticks
 		return nil
 	}
 	if s.proc.now.Mono >= s.askedUntil {
@@ -210,7 +211,7 @@ func (s *stopPermission) isRunning(p *peer) bool {
 
 // checkQuorum returns an error unless the other voters of a group are a quorum that will stay.
 func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
-	if g.isChangingVoters() {
+	if isChangingVoters(g) {
 		return errors.New("the voters are changing")
 	}
 	voters := g.conf.GetVoters()
@@ -222,6 +223,8 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			absent = append(absent, fmt.Sprintf("member %d is down", number))
 		case !s.isRunning(p):
 			absent = append(absent, p.addr.Client()+" is down")
+		case p.heardTick <= s.askedTick: // a voter that froze just before the request still has its link
+			absent = append(absent, p.addr.Client()+" does not reply")
 		case p.phase >= stopping || p.stopIntent.Permitted,
 			usesLog && s.isHolder(number),
 			!usesLog && p.stopIntent.Asks && number < s.id.Number:

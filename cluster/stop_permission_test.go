@@ -24,7 +24,7 @@ func (c *stopTest) ask(limit time.Duration, nodes ...int) (granted []int) {
 	for end := c.net.now + limit; c.net.now < end && (nodes == nil || len(granted) < len(nodes)); {
 		for _, d := range c.nodes {
 			if d.live() && d.n.MayServe() && slices.Contains(nodes, d.i) && !slices.Contains(granted, d.i) &&
-				d.n.AskToStop(c.withAll) == nil {
+				d.n.Serving().AskToStop(c.withAll) == nil {
 				granted = append(granted, d.i)
 			}
 		}

@@ -100,7 +100,7 @@ func (db *Node) awaitStopPermission(ctx context.Context, withAll bool, out io.Wr
 			if db.node == nil { // a node that has not opened its log is part of no quorum
 				return nil
 			}
-			return db.node.AskToStop(withAll)
+			return db.node.Serving().AskToStop(withAll)
 		})
 		switch {
 		case obstacle == nil:

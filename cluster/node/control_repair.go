@@ -74,7 +74,7 @@ func (db *Node) beginRecovery(ctx context.Context, isConfirmed bool, out io.Writ
 			return
 		}
 		dir, isDurable = db.cfg.Str("dir"), db.cfg.Bool("appendonly")
-		db.node.CheckRecovery(askAll, func(r cluster.SurvivorState, err error) {
+		cluster.CheckRecovery(db.node, askAll, func(r cluster.SurvivorState, err error) {
 			report = describe(r, db.machine.engine, time.Now())
 			done(err)
 		})

@@ -47,9 +47,13 @@ func (db *Node) restoreBackup(ctx context.Context, r control.Request, out io.Wri
 	if err := db.callOnLoop(db.mayRestore); err != nil {
 		return err
 	}
-	data, state, err := backup.Load(ctx, r, out)
-	if err = cmp.Or(err, ctx.Err()); err != nil || r.DryRun {
+	data, state, err := backup.Load(ctx, r.Source, r.At, r.Cluster, r.Shard, r.AllowPartial, out)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
+	}
+	if r.DryRun {
+		fmt.Fprintln(out, "nothing was changed, because of --dry-run")
+		return nil
 	}
 	used := make(chan struct{})
 	state.State, state.Commit = data.Snapshot(), func() {

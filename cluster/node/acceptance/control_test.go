@@ -43,7 +43,7 @@ func tryControl(t *testing.T, n *harness.Node, code int, text string, args ...st
 	cmd := child.Command(harness.Binary(t), append([]string{"control", "--socket", n.Args[len(n.Args)-1]}, args...)...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), text) {
-		return fmt.Errorf("foxtail control %v on %s: %v, want exit code %d and %q:\n%s", args, n.Name, err, code, text, out)
+		return fmt.Errorf("control %v on %s: %v, want exit code %d and %q:\n%s", args, n.Name, err, code, text, out)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func TestControlRefillsAWaitingNode(t *testing.T) {
 	wantEverywhere(t, c, "precious")
 	runControl(t, n, 1, "has not found corrupted files", "refill")
 	n.Kill()
-	flip(t, n, "*.snap")
+	flip(t, n, "snap-00000001-*")
 	n.Launch()
 	waitingFor(t, c, "run foxtail control refill", nil)
 	runControl(t, n, 0, "may stop", "may-stop")
