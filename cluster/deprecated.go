@@ -1,5 +1,16 @@
 package cluster
 
+import "time"
+
+// Backlogged is a StateMachine whose entries can take long (Config.Behind).
+//
+// Deprecated: A Node uses ApplyTime if the state machine has that method, and no longer calls AfterEntry.
+type Backlogged interface {
+	StateMachine
+	ApplyTime() time.Duration
+	AfterEntry(f func(e *Entry) (done bool))
+}
+
 // Places is the name that released versions have for Placement.
 type Places = Placement
 

@@ -92,9 +92,9 @@ func decodeEntry(b []byte) (h entryHeader, data []byte, err error) {
 }
 
 // entry returns what the state machine gets for e, which has this header.
-func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, conf *pb.ConfState) Entry {
+func (h *entryHeader) entry(e *pb.Entry, data []byte, own *Proposal, before predecessor) Entry {
 	return Entry{
 		Index: e.GetIndex(), Term: e.GetTerm(), UnixMs: h.unixMs, Seed: h.seed, Origin: h.incarnation, Data: data,
-		Own: own, SetsTime: h.fragment.setsTime, conf: conf,
+		Own: own, SetsTime: h.fragment.setsTime, before: before,
 	}
 }

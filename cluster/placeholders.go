@@ -13,6 +13,7 @@ import (
 // Raft copies every entry that is proposed. For a large entry it gets a ticket instead, a few bytes that no real entry
 // can be. Raft hands out each new entry with its next Ready, and the tickets in that Ready are replaced by their data
 // before anything else sees them. Raft's own log has the same entry objects, and so has the data from then on.
+// Raft does not promise to share these objects, so TestRaftSharesEntriesWithItsReady checks each version of it.
 //
 // Raft's limits on uncommitted bytes and on bytes in flight count the ticket instead of the data. So tickets stand for
 // a small share of Config.UncommittedBytes at most, until acknowledged, and further entries are copied as usual.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/laurocaetano/foxtail/cluster/wal"
@@ -56,5 +57,30 @@ func TestTruncatedTickets(t *testing.T) {
 	all.redeem([]*pb.Message{{Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{sent}}, {Entries: []*pb.Entry{other}}})
 	if string(sent.Data) != "still in a message" || other.Data != nil || len(all.open) > 0 || all.bytes != 18 {
 		t.Errorf("the entries have %q and %q, and %+v remains", sent.Data, other.Data, all)
+	}
+}
+
+// A follower that replies after the Ready gets the entry from raft's own log, while the entry is not on disk yet. If
+// raft had handed out a copy of the entry, that follower would get the ticket.
+func TestRaftSharesEntriesWithItsReady(t *testing.T) {
+	c := newTestCluster(t, 43, 3, nil)
+	c.until("settled", 5*time.Second, c.settled)
+	l := c.leader()
+	g, follower := l.n.groups.all[1], c.node(1+l.i%3).n.Number
+	const data = "the data of a large entry"
+	if !g.placeholders.propose(g.rn, &pb.Message{Type: pb.MsgProp.Enum(), From: &l.n.Number, Entries: []*pb.Entry{{}}}, []byte(data)) {
+		t.Fatal("raft refuses the proposal")
+	}
+	g.collect()
+	g.rn.ReportUnreachable(follower)
+	g.step(&pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: &follower, To: &l.n.Number, Term: new(g.term)})
+	var resent []string
+	for _, m := range g.rn.Ready().Messages {
+		if !raft.IsLocalMsgTarget(m.GetTo()) && len(m.GetEntries()) > 0 {
+			resent = append(resent, string(m.Entries[len(m.Entries)-1].GetData()))
+		}
+	}
+	if !slices.Equal(resent, []string{data}) {
+		t.Errorf("raft sends %q again", resent)
 	}
 }

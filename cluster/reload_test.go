@@ -9,10 +9,13 @@ import (
 
 // cutOffAndBack returns a cluster with a follower that has missed more than the leader's log keeps, and has just begun
 // to receive a snapshot.
-func cutOffAndBack(t *testing.T, inMemory bool) (c *testCluster, leader, follower *testNode) {
+func cutOffAndBack(t *testing.T, inMemory bool, options ...func(*Config)) (c *testCluster, leader, follower *testNode) {
 	t.Helper()
 	c = newTestCluster(t, 72, 3, func(cfg *Config) {
 		cfg.SnapshotBytes, cfg.TailEntries, cfg.InMemory = 32<<10, 2, inMemory
+		for _, change := range options {
+			change(cfg)
+		}
 	})
 	l := c.leader()
 	f := c.node(1 + l.i%3)
@@ -149,5 +152,26 @@ func TestWipedNodeElectsNoShorterLog(t *testing.T) {
 	if g.lastWritten() != 0 || g.mayElect(l.n.Number, short) || g.mayElect(f.n.Number, g.former) ||
 		!g.mayElect(l.n.Number, g.former) {
 		t.Errorf("the log ends at %v, and did at %v", g.end(), g.former)
+	}
+}
+
+// roomyRegister is a state machine with room for two states.
+type roomyRegister struct{ *register }
+
+func (roomyRegister) HasRoomFor(int64) bool { return true }
+
+func TestNodeWithRoomKeepsItsStateDuringATransfer(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		c, l, f := cutOffAndBack(t, inMemory, func(cfg *Config) {
+			plain := cfg.NewStateMachine
+			cfg.NewStateMachine = func(group uint32) StateMachine { return roomyRegister{plain(group).(*register)} }
+		})
+		c.until("the follower is filled", 10*time.Second, func() bool {
+			if len(f.sm.entries) == 0 || f.n.groups.all[1].lastWritten() == 0 {
+				t.Fatalf("inMemory=%v: the follower has released its state or its log", inMemory)
+			}
+			return len(f.sm.entries) == len(l.sm.entries)
+		})
+		checkLogs(t, c)
 	}
 }

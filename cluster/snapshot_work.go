@@ -3,17 +3,12 @@ package cluster
 import "time"
 
 // A short log can take long to apply, and a restart repeats that work. So the time that the state machine has spent on
-// entries makes a snapshot due, as the size of the log does. Such a state machine is often behind, and may never catch
-// up while clients keep it busy. Its snapshot is then taken between two entries of its backlog.
+// entries makes a snapshot due, as the size of the log does.
 
-// Backlogged is a StateMachine whose entries can take long (Config.Behind).
-type Backlogged interface {
-	StateMachine
+// timedMachine is a state machine whose entries can take long.
+type timedMachine interface {
 	// ApplyTime returns the total time for which it has worked on entries, without the time for which they waited.
 	ApplyTime() time.Duration
-	// AfterEntry makes it call f after each entry that it finishes outside Apply, until f returns true. It calls f on
-	// the loop, while its state is exactly that after e. A later call replaces f.
-	AfterEntry(f func(e *Entry) (done bool))
 }
 
 const (
@@ -28,7 +23,7 @@ const (
 
 // replayCost tracks how much work a restart would repeat.
 type replayCost struct {
-	machine Backlogged    // nil if the state machine is none
+	machine timedMachine  // nil if the state machine is none
 	covered time.Duration // ApplyTime when the state of the newest snapshot was frozen
 	took    time.Duration // to write the newest snapshot
 }
@@ -44,17 +39,4 @@ func (c *replayCost) applyTime() time.Duration {
 func (c *replayCost) isHigh(spread int) bool {
 	limit := max(snapshotWork, workPerSnapshotTime*c.took)
 	return c.applyTime()-c.covered > limit+limit/4*time.Duration(spread)/spreadMax
-}
-
-// snapshotInBacklog takes a snapshot of the state after an entry that the state machine has just finished, although the
-// group has already handed out later ones. It returns false if the entry is not suitable.
-func (g *group) snapshotInBacklog(e *Entry) (done bool) {
-	if g.snapTaking || g.n.proc.fatal != nil || !g.isLogCostly() {
-		return true
-	}
-	if e.conf == nil || e.Index <= g.snapIndex {
-		return false
-	}
-	g.startSnapshot(position{index: e.Index, term: e.Term, conf: e.conf, unixMs: e.UnixMs})
-	return true
 }

@@ -7,20 +7,26 @@ import (
 	"time"
 )
 
-// slowRegister is a Backlogged state machine whose entries wait until the test finishes them.
+// slowRegister is a state machine whose entries wait until the test finishes them.
 type slowRegister struct {
 	*register
 	backlog   []Entry
 	applyTime time.Duration
-	after     func(*Entry) bool
+	before    func(*Entry)
 }
 
 func (s *slowRegister) Apply(run []Entry) error {
-	s.backlog = append(s.backlog, run...)
+	if s.backlog = append(s.backlog, run...); len(s.backlog) == len(run) {
+		s.before(&s.backlog[0])
+	}
 	return nil
 }
-func (s *slowRegister) ApplyTime() time.Duration       { return s.applyTime }
-func (s *slowRegister) AfterEntry(f func(*Entry) bool) { s.after = f }
+func (s *slowRegister) ApplyTime() time.Duration                 { return s.applyTime }
+func (s *slowRegister) BeforeEntry(f func(*Entry))               { s.before = f }
+func (s *slowRegister) Forecast([]byte) (mayWait, isLikely bool) { return false, false }
+func (s *slowRegister) Checkpoint() Measured {
+	return registerCheckpoint{slices.Clone(s.entries), new(int)}
+}
 
 // finish applies the next entry, which counts as a second of work, and lets some ticks pass.
 func (s *slowRegister) finish(c *testCluster) {
@@ -29,8 +35,8 @@ func (s *slowRegister) finish(c *testCluster) {
 	if err := s.register.Apply([]Entry{e}); err != nil {
 		c.t.Fatal(err)
 	}
-	if s.after != nil && s.after(&e) {
-		s.after = nil
+	if len(s.backlog) > 0 {
+		s.before(&s.backlog[0])
 	}
 	c.node(1).kicked = true
 	c.run(100 * time.Millisecond)

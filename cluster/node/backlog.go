@@ -17,7 +17,7 @@ import (
 // package cluster takes it for applied. So members and leaders change while a script runs.
 //
 //   - M1 While the machine is behind (an entry is suspended, or the backlog is not empty), no
-//     client reads keys, and the state is frozen only between two entries (AfterEntry). Reads that were confirmed
+//     client reads keys, and the state is frozen only between two entries (BeforeEntry). Reads that were confirmed
 //     wait in the backlog, too: each runs after the entries that it must see.
 //   - M2 When an entry is suspended depends on this node's clock, and shows in nothing but times.
 type backlog struct {
@@ -36,8 +36,6 @@ type backlog struct {
 	since     time.Duration // when the slice began, as seen by its first pause; 0: it had none
 	mustStop  func() bool   // CoreOptions.Pause
 	budget    int           // CoreOptions.ScriptSteps
-
-	afterEntry func(*cluster.Entry) (done bool) // AfterEntry; nil: nobody waits for the end of an entry
 
 	verdicts
 }
@@ -87,6 +85,9 @@ func (m *machine) begin(e cluster.Entry) error {
 		m.resume, m.unwind = iter.Pull(m.work)
 	}
 	m.entry, m.running = e, true
+	if m.beforeEntry != nil && e.Index != indexSlice.Index {
+		m.beforeEntry(&m.entry)
+	}
 	return m.goOn()
 }
 
@@ -195,11 +196,9 @@ func (m *machine) catchUp() error {
 	m.beginSlice()
 	defer m.countSlice(m.core.clock.now())
 	if m.running {
-		resumed := m.entry
 		if err := m.goOn(); err != nil {
 			return err
 		}
-		m.offerState(resumed)
 	}
 	for !m.running && len(m.items) > 0 {
 		next := m.items[0]
@@ -218,23 +217,12 @@ func (m *machine) catchUp() error {
 		if err := m.begin(next.Entry); err != nil {
 			return err
 		}
-		m.offerState(next.Entry)
 	}
 	if !m.isBehind() {
 		m.items, m.kill = nil, killRequest{}
 		m.core.server.CaughtUp()
 	}
 	return nil
-}
-
-// offerState calls the function of AfterEntry if e, the entry that began last, has ended.
-func (m *machine) offerState(e cluster.Entry) {
-	if m.afterEntry == nil || m.running || e.Index == indexSlice.Index {
-		return
-	}
-	if ended := e; m.afterEntry(&ended) { // the copy keeps e off the heap when nobody waits
-		m.afterEntry = nil
-	}
 }
 
 // between runs f when all that came before is applied.

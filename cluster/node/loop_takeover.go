@@ -10,6 +10,9 @@ import (
 // each sync to another goroutine costs a fifth more CPU time for writes without a pipeline. A supervisor looks at the
 // call from time to time. If it finds the same call twice, it starts the loop on a new goroutine, with a new turn. The
 // old goroutine only completes the call, posts the result like any work in the background, and exits.
+//
+// The exit would run deferred calls concurrently with the new loop, so no function between the loop and the call may
+// defer anything. TestNoDeferOnTheStackOfADiskCall checks that.
 type takeover struct {
 	// calls is odd during a call. The loop adds 1 before the call. Whoever adds 1 after it owns the loop.
 	calls  atomic.Uint64

@@ -27,6 +27,14 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 	return cluster.MemoryBudget{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}
 }
 
+// HasRoomFor reports whether maxmemory leaves room for the state in a snapshot beside the present state. A snapshot
+// does not say how much memory its state takes. The estimate is twice the size of the file, or the size of the present
+// state if that is larger, because small keys and search indexes take far more memory than their encoding.
+func (m *machine) HasRoomFor(snapshotBytes int64) bool {
+	spare, needed := m.memoryBudget(), max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
+	return m.core.cfg.Int("maxmemory") <= 0 || needed <= spare.Free+spare.Reserve/2 // the log has the other half
+}
+
 // frozenState implements cluster.Measured.
 type frozenState struct {
 	*engine.Snapshot
@@ -37,9 +45,12 @@ type frozenState struct {
 }
 
 // Snapshot implements cluster.StateMachine.
-func (m *machine) Snapshot() (cluster.Snapshot, error) {
+func (m *machine) Snapshot() (cluster.Snapshot, error) { return m.Checkpoint(), nil }
+
+// Checkpoint freezes the state between two entries.
+func (m *machine) Checkpoint() cluster.Measured {
 	used := m.engine.MemoryUsed()
-	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}, nil
+	return &frozenState{m.engine.Snapshot(), m, used, collector.Live(), used, 0}
 }
 
 // KeepView implements resp.ViewKeeper.

@@ -24,6 +24,8 @@ type machine struct {
 	verdictBell *turn.Bell     // nil while opening
 	watch       *watchdog      // nil in the simulator
 	applyTime   time.Duration  // of all slices so far
+
+	beforeEntry func(*cluster.Entry) // BeforeEntry; may be nil
 }
 
 // firstState returns the state with which the log of a shard begins. The first shard has all databases, until they
@@ -58,11 +60,14 @@ func (m *machine) Apply(run []cluster.Entry) error {
 // countSlice adds the time since a slice began to ApplyTime. Without a clock, as in the simulator, that time is 0.
 func (m *machine) countSlice(began time.Duration) { m.applyTime += m.core.clock.now() - began }
 
-// ApplyTime implements cluster.Backlogged.
+// ApplyTime tells package cluster how much work a restart would repeat.
 func (m *machine) ApplyTime() time.Duration { return m.applyTime }
 
-// AfterEntry implements cluster.Backlogged.
-func (m *machine) AfterEntry(f func(*cluster.Entry) bool) { m.afterEntry = f }
+// BeforeEntry lets package cluster take checkpoints (cluster/checkpoint.go).
+func (m *machine) BeforeEntry(f func(*cluster.Entry)) { m.beforeEntry = f }
+
+// Forecast tells package cluster whether an entry needs a checkpoint.
+func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) { return m.engine.Forecast(data) }
 
 // applyNow applies an entry. It runs in the coroutine.
 func (m *machine) applyNow(e *cluster.Entry) error {

@@ -1,0 +1,239 @@
+package cluster
+
+import (
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+// An entry is open while the state machine has begun the entry and has not finished it. The entry may stay open until
+// a verdict is committed, and that commit may need a follower that needs a snapshot. The state in the middle of an
+// entry cannot be written, so the group freezes the state before the entry. This checkpoint, with its position in the
+// log, is the source of every snapshot while the state machine is behind. The receiver applies the open entry from its
+// beginning. The snapshot is therefore an ordinary one, whatever the entry contains.
+//
+// A checkpoint makes writes copy the values that they change, so it is taken only in these cases:
+//
+//   - The entry can wait for a verdict, the node has no snapshot on disk to send, and a member lags far enough to need
+//     a snapshot. Followers apply this rule too, because they may become the leader. The rule keeps a quorum live: if
+//     no member lags, all members can continue from the log, which is not compacted up to an open entry.
+//   - A snapshot is due, and the state machine has a backlog.
+//   - The entry runs a script that is not known to end soon, so that a new node can join while the script runs. No
+//     guarantee depends on this precaution, which is skipped beyond precautionBytes.
+
+// checkpointMachine is a state machine that can be behind (Config.Behind), and still provides snapshots.
+type checkpointMachine interface {
+	// BeforeEntry makes the state machine call f on the loop before it begins an entry, when all earlier entries have
+	// ended. Only f calls the other two methods.
+	BeforeEntry(f func(*Entry))
+	// Forecast reports whether an entry can stay open until a later entry is committed, and whether that is likely.
+	Forecast(data []byte) (mayWait, isLikely bool)
+	// Checkpoint freezes the state.
+	Checkpoint() Measured
+}
+
+const (
+	// precautionBytes is how many bytes of entries are inspected per tick while no member lags, and a checkpoint counts
+	// as checkpointBytes. So the cost of the precaution does not grow with the load.
+	precautionBytes = 64 << 10
+	checkpointBytes = 8 << 10
+
+	// checkpointShare is the part of MemoryBudget.Reserve that a checkpoint may retain and still serve the next entry.
+	checkpointShare = 8
+)
+
+// predecessor is the part of the position before an entry that the log does not tell.
+type predecessor struct {
+	conf       *pb.ConfState
+	unixMs     int64
+	unfinished *[]partialBatch // nil: no batch is unfinished
+}
+
+// checkpoints takes and releases the checkpoints of a group.
+type checkpoints struct {
+	g       *group
+	machine checkpointMachine // nil: snapshots wait until the state machine is not behind
+
+	kept      *checkpoint // nil: there is none
+	begun     uint64      // the entry that the state machine began last
+	wanted    uint64      // a snapshot waits for a checkpoint that includes this entry; 0: none waits
+	inspected int         // bytes in this tick, for precautionBytes
+
+	// A member lags if an entry is beyond lagIndex, or if catchUp.appliedBytes is beyond lagBytes.
+	lagIndex uint64
+	lagBytes int64
+	reported uint64 // the last entry that this node has reported to its peers
+}
+
+// checkpoint is a frozen state that the group and any number of views share. Each of them releases it once.
+type checkpoint struct {
+	Measured
+	owner     *checkpoints
+	at        position
+	applyTime time.Duration // timedMachine.ApplyTime at that position
+	users     int
+	until     uint64 // the tick from which only an open entry keeps the checkpoint
+}
+
+// Release implements Snapshot.
+func (k *checkpoint) Release() {
+	if k.users--; k.users == 0 {
+		k.Measured.Release()
+	}
+}
+
+// Retained implements Measured. A view costs nothing while the group keeps the same state anyway.
+func (k *checkpoint) Retained() int64 {
+	if k.owner.kept == k {
+		return 0
+	}
+	return k.Measured.Retained()
+}
+
+func (c *checkpoints) connect(g *group) {
+	c.g = g
+	if c.machine, _ = g.sm.(checkpointMachine); c.machine != nil {
+		c.machine.BeforeEntry(c.beforeEntry)
+	}
+}
+
+// beforeEntry decides whether the entry needs a checkpoint. While a member lags, one checkpoint serves many entries,
+// so that a large value is not copied for each of them.
+func (c *checkpoints) beforeEntry(e *Entry) {
+	g := c.g
+	c.begun = e.Index
+	if c.wanted != 0 && e.Index > c.wanted {
+		c.take(e, 2*ticksMax) // the next tick begins the snapshot
+		return
+	}
+	if k := c.kept; k != nil {
+		if g.n.proc.ticks < k.until && k.Measured.Retained() <= g.backpressure.memoryBudget().Reserve/checkpointShare {
+			return
+		}
+		c.drop()
+	}
+	if g.n.cfg.InMemory && !g.isDirect && (e.Index > c.lagIndex || g.catchUp.appliedBytes > c.lagBytes) {
+		if mayWait, _ := c.machine.Forecast(e.Data); mayWait {
+			c.take(e, g.n.cfg.ElectionTicks)
+		}
+	} else if c.inspected+len(e.Data) <= precautionBytes {
+		c.inspected += len(e.Data)
+		if _, isLikely := c.machine.Forecast(e.Data); isLikely {
+			c.inspected += checkpointBytes
+			c.take(e, 0)
+		}
+	}
+}
+
+// take replaces the checkpoint by the state before an entry, and keeps that state for at least so many ticks.
+func (c *checkpoints) take(e *Entry, ticks int) {
+	c.drop()
+	term, err := c.g.st.Term(e.Index - 1)
+	if err != nil {
+		return // a recovery has replaced the log while the entry was in the backlog
+	}
+	at := position{index: e.Index - 1, term: term, conf: e.before.conf, unixMs: e.before.unixMs}
+	if e.before.unfinished != nil {
+		at.unfinished = *e.before.unfinished
+	}
+	c.wanted = 0
+	c.kept = &checkpoint{
+		Measured: c.machine.Checkpoint(), owner: c, at: at, applyTime: c.g.replay.applyTime(), users: 1,
+		until: c.g.n.proc.ticks + uint64(ticks),
+	}
+}
+
+func (c *checkpoints) drop() {
+	if k := c.kept; k != nil {
+		c.kept = nil
+		k.Release()
+	}
+}
+
+// request returns the position of the newest state that can be frozen now. If the state machine is behind, and no
+// checkpoint includes the entry least, request returns false, and such a checkpoint is taken as soon as possible.
+func (c *checkpoints) request(least uint64) (at position, ok bool) {
+	switch c.wanted = 0; {
+	case !c.g.isBehind():
+		return c.g.appliedPosition(), true
+	case c.kept != nil && c.kept.at.index >= least:
+		return c.kept.at, true
+	}
+	c.wanted = least
+	return at, false
+}
+
+// newest returns the last entry that a snapshot could include without waiting for the open entry.
+func (c *checkpoints) newest() uint64 {
+	if c.begun == 0 || !c.g.isBehind() {
+		return c.g.applied
+	}
+	return c.begun - 1
+}
+
+// freeze returns the state at the position that request returns.
+func (c *checkpoints) freeze() (Snapshot, error) {
+	if c.kept == nil || !c.g.isBehind() {
+		return c.g.sm.Snapshot()
+	}
+	c.kept.users++
+	return c.kept, nil
+}
+
+// compactable returns the last entry, up to index, that a snapshot could replace now. The checkpoint ends with the open
+// entry, so that the next compaction can go further.
+func (c *checkpoints) compactable(index uint64) uint64 {
+	switch {
+	case !c.g.isBehind():
+		c.drop()
+	case c.kept != nil:
+		c.kept.until = 0
+		return min(index, c.kept.at.index)
+	}
+	return min(index, c.newest())
+}
+
+func (c *checkpoints) tick() {
+	g := c.g
+	if c.inspected = 0; c.kept != nil && g.n.proc.ticks >= c.kept.until && !g.isBehind() {
+		c.drop()
+	}
+	if c.machine == nil || !g.n.cfg.InMemory || g.isDirect {
+		return
+	}
+	c.measureLag()
+	if c.reported == g.durable {
+		return
+	}
+	c.reported = g.durable // pings carry this report too, but so rarely that all members would seem to lag under load
+	for _, number := range g.members() {
+		if p := g.n.peers.byNumber[number]; p != nil && p.up() {
+			g.putReach(p, 0, g.reach())
+		}
+	}
+}
+
+// measureLag computes lagIndex and lagBytes from the ends of the logs that the members have reported (highwater.go).
+// The limits are those of the tail that every node keeps, not those of this node's log, because a member may release
+// its log for the snapshot of another node (reload.go). An old report only makes a member seem to lag earlier.
+func (c *checkpoints) measureLag() {
+	g, has := c.g, c.g.applied
+	for _, number := range g.members() {
+		if number == g.n.Number {
+			continue
+		}
+		var mark highWaterMark
+		if p := g.n.peers.byNumber[number]; p != nil {
+			mark = p.highWaterMarks.now[g.id]
+		}
+		term, err := g.st.Term(mark.end.Index)
+		if mark.end.Term < g.appliedTerm && (err != nil || term != mark.end.Term) {
+			mark.end.Index = 0 // the member's log may differ from this log anywhere
+		}
+		has = min(has, mark.end.Index)
+	}
+	if c.lagIndex = 0; g.hasEntriesAfter(has) {
+		c.lagIndex = has + g.n.cfg.TailEntries
+		c.lagBytes = g.catchUp.appliedBytes - g.catchUp.bytesAfter(has) + tailBytes
+	}
+}

@@ -1,0 +1,191 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/wal"
+)
+
+// scriptRegister is a state machine whose entries that begin with "script" stay open until an entry "verdict" follows.
+type scriptRegister struct {
+	*register
+	backlog     []Entry
+	isOpen      bool
+	before      func(*Entry)
+	taken, live int // checkpoints
+}
+
+func (s *scriptRegister) BeforeEntry(f func(*Entry)) { s.before = f }
+
+func (s *scriptRegister) Forecast(data []byte) (mayWait, isLikely bool) {
+	return strings.Contains(string(data), "script"), strings.Contains(string(data), "unproven")
+}
+
+func (s *scriptRegister) Checkpoint() Measured {
+	s.taken, s.live = s.taken+1, s.live+1
+	return registerCheckpoint{slices.Clone(s.entries), &s.live}
+}
+
+func (s *scriptRegister) Apply(run []Entry) error {
+	isVerdict := func(e Entry) bool { return string(e.Data) == "verdict" }
+	for s.backlog = append(s.backlog, run...); len(s.backlog) > 0; s.backlog = s.backlog[1:] {
+		if !s.isOpen {
+			s.before(&s.backlog[0])
+			if err := s.register.Apply(s.backlog[:1]); err != nil { // no snapshot may show this change yet
+				return err
+			}
+		}
+		s.isOpen = strings.HasPrefix(string(s.backlog[0].Data), "script") && !slices.ContainsFunc(s.backlog, isVerdict)
+		if s.isOpen {
+			break
+		}
+	}
+	return nil
+}
+
+type registerCheckpoint struct {
+	registerSnapshot
+	live *int
+}
+
+func (r registerCheckpoint) Release()      { *r.live-- }
+func (registerCheckpoint) Size() int64     { return 1 }
+func (registerCheckpoint) Retained() int64 { return 0 }
+
+func newScriptCluster(t *testing.T, nodes int, inMemory bool) *testCluster {
+	c := newTestCluster(t, 64, nodes, func(cfg *Config) {
+		cfg.SnapshotBytes, cfg.TailEntries, cfg.PartBytes, cfg.InMemory = 4<<10, 16, 1<<10, inMemory
+		s, plain := &scriptRegister{}, cfg.NewStateMachine
+		cfg.NewStateMachine = func(group uint32) StateMachine {
+			s.register = plain(group).(*register)
+			return s
+		}
+		cfg.Behind = func(group uint32) (behind, full bool) { return group != 0 && s.isOpen, false }
+	})
+	c.until("settled", 10*time.Second, c.settled)
+	return c
+}
+
+func scriptsOf(d *testNode) *scriptRegister { return d.n.groups.all[1].sm.(*scriptRegister) }
+
+// proposeMany proposes enough entries for several compactions of the log.
+func proposeMany(c *testCluster, at *testNode, text string) {
+	for i := range 100 {
+		at.propose(fmt.Sprint(text, i, strings.Repeat("x", 100)))
+		c.run(20 * time.Millisecond)
+	}
+}
+
+// endScript commits the verdict, and checks that all nodes have the same state and have released their checkpoints.
+func endScript(t *testing.T, c *testCluster, at *testNode) {
+	t.Helper()
+	at.propose("verdict")
+	c.until("all nodes have the verdict and no checkpoint", 20*time.Second, func() bool {
+		return !slices.ContainsFunc(c.nodes, func(d *testNode) bool {
+			return d.live() && (!slices.Contains(d.sm.entries, "verdict") || scriptsOf(d).live != 0)
+		})
+	})
+	checkLogs(t, c)
+}
+
+// The leader dies during a script, and the verdict needs a follower that needs a snapshot.
+func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
+	for name, during := range map[string]func(c *testCluster, l *testNode){
+		"alone":        func(_ *testCluster, l *testNode) { l.propose("script") },
+		"in fragments": func(_ *testCluster, l *testNode) { l.propose("script" + strings.Repeat("x", 40<<10)) },
+		"before a backlog": func(c *testCluster, l *testNode) {
+			l.propose("script")
+			proposeMany(c, l, "later")
+		},
+		"after other scripts": func(c *testCluster, l *testNode) {
+			proposeMany(c, l, "quick script")
+			l.propose("script")
+		},
+		"before a new member": func(c *testCluster, l *testNode) {
+			l.propose("script")
+			c.join(c.addNode().i, l.i)
+		},
+	} {
+		for _, inMemory := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " inMemory=", inMemory), func(t *testing.T) {
+				c := newScriptCluster(t, 3, inMemory)
+				l := c.leader()
+				f, next := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
+				c.net.cut(l.addr.Bus(), f.addr.Bus())
+				c.breakLink(l, f)
+				proposeMany(c, l, "earlier")
+				during(c, l)
+				c.run(2 * time.Second)
+				if !scriptsOf(next).isOpen || next.n.groups.all[1].hasEntriesAfter(f.n.groups.all[1].lastWritten()) {
+					t.Fatal("no entry is open, or the follower needs no snapshot")
+				}
+				c.kill(l.i)
+				c.until("the follower runs the script", 20*time.Second, func() bool { return scriptsOf(f).isOpen })
+				endScript(t, c, next)
+			})
+		}
+	}
+}
+
+// The snapshot is older than the entry that adds its receiver.
+func TestNodeJoinsDuringAnOpenEntry(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		c := newScriptCluster(t, 1, inMemory)
+		l := c.leader()
+		l.propose("earlier")
+		l.propose("script, unproven")
+		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
+		d := c.addNode()
+		c.join(d.i, l.i)
+		c.until("the new node runs the script", 10*time.Second, func() bool { return scriptsOf(d).isOpen })
+		if !inMemory {
+			c.kill(d.i)
+			c.restart(d.i)
+		}
+		endScript(t, c, l)
+	}
+}
+
+// An operator's snapshot ends before the open entry. A backup must include that entry, and so follows the verdict.
+func TestSnapshotAndBackupDuringAnOpenEntry(t *testing.T) {
+	for _, inMemory := range []bool{false, true} {
+		c := newScriptCluster(t, 3, inMemory)
+		l := c.leader()
+		l.propose("earlier")
+		l.propose("script, unproven")
+		c.until("the script runs", time.Second, func() bool { return scriptsOf(l).isOpen })
+		open, backedUp := scriptsOf(l).backlog[0].Index, uint64(0)
+		l.n.OpenSnapshot(1, func(info wal.SnapInfo, _ int64, err error) {
+			if backedUp = info.Index; err != nil || info.Index < open {
+				t.Errorf("the backup ends at %d, and entry %d was open: %v", info.Index, open, err)
+			}
+		})
+		for range 2 {
+			result := ErrBusy
+			l.n.Snapshot(1, func(err error) { result = err })
+			c.until("the snapshot", time.Second, func() bool { return result == nil })
+		}
+		endScript(t, c, l)
+		c.until("the backup", time.Second, func() bool { return backedUp != 0 })
+	}
+}
+
+func TestCheckpointsAreRare(t *testing.T) {
+	c := newScriptCluster(t, 3, true)
+	l := c.leader()
+	c.run(time.Second)
+	if proposeMany(c, l, "quick script"); scriptsOf(l).taken != 0 {
+		t.Errorf("%d checkpoints while no member lags", scriptsOf(l).taken)
+	}
+	c.kill(1 + l.i%3)
+	if proposeMany(c, l, "plain write"); scriptsOf(l).taken != 0 {
+		t.Errorf("%d checkpoints for entries that cannot wait", scriptsOf(l).taken)
+	}
+	if proposeMany(c, l, "another quick script"); scriptsOf(l).taken == 0 || scriptsOf(l).taken > 10 {
+		t.Errorf("%d checkpoints for 100 scripts while a member lags", scriptsOf(l).taken)
+	}
+}
