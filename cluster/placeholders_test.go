@@ -68,7 +68,8 @@ func TestRaftSharesEntriesWithItsReady(t *testing.T) {
 	l := c.leader()
 	g, follower := l.n.groups.all[1], c.node(1+l.i%3).n.Number
 	const data = "the data of a large entry"
-	if !g.placeholders.propose(g.rn, &pb.Message{Type: pb.MsgProp.Enum(), From: &l.n.Number, Entries: []*pb.Entry{{}}}, []byte(data)) {
+	proposal := &pb.Message{Type: pb.MsgProp.Enum(), From: &l.n.Number, Entries: []*pb.Entry{{}}}
+	if !g.placeholders.propose(g.rn, proposal, []byte(data)) {
 		t.Fatal("raft refuses the proposal")
 	}
 	g.collect()

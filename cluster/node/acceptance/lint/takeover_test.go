@@ -23,7 +23,8 @@ func TestNoDeferOnTheStackOfADiskCall(t *testing.T) {
 			}
 		}
 	}
-	for _, stack := range []struct{ dir, from, to string }{{"cluster", "Inline", "Turn"}, {"cluster/node", "Turn", "loop"}} {
+	stacks := []struct{ dir, from, to string }{{"cluster", "Inline", "Turn"}, {"cluster/node", "Turn", "loop"}}
+	for _, stack := range stacks {
 		seen := map[string]bool{}
 		for names := []string{stack.from}; len(names) > 0; names = names[1:] {
 			if seen[names[0]] {
@@ -43,7 +44,7 @@ func TestNoDeferOnTheStackOfADiskCall(t *testing.T) {
 			}
 		}
 		if !seen[stack.to] {
-			t.Errorf("%s: no calls lead from %s to %s any more, so this test is out of date", stack.dir, stack.to, stack.from)
+			t.Errorf("%s: no calls lead from %s to %s, so this test is out of date", stack.dir, stack.to, stack.from)
 		}
 	}
 }
