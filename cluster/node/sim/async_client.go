@@ -108,7 +108,7 @@ func (t *asyncClient) Readable() {
 		}
 		for t.sock == sock && len(t.in) > 0 {
 			b := bytes.NewReader(t.in)
-			r := bufio.NewReader(b)
+			r := bufio.NewReaderSize(b, 64)
 			v, fault := respclient.ReadReply(r, 0)
 			if errors.Is(fault, io.ErrUnexpectedEOF) {
 				break

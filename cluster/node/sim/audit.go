@@ -24,7 +24,6 @@ const (
 // runAudited replaces the phase of random faults.
 func (w *world) runAudited() {
 	f := w.faults
-	w.placeAuditDatabase()
 	for range max(1, w.opt.Faulty/timePerAudit) {
 		f.n++
 		r := w.rng("fault", f.n)
@@ -41,7 +40,7 @@ func (w *world) runAudited() {
 	}
 }
 
-// placeAuditDatabase moves the database in which the audit tests the second shard.
+// placeAuditDatabase moves the database in which the audit and the liveness phase test the second shard.
 func (w *world) placeAuditDatabase() {
 	if !w.shards {
 		return

@@ -122,7 +122,10 @@ func fallBehind(f *faults, r *rand.Rand) bool {
 const stallTime = 40 * time.Second
 
 func stallDiskUntilRepaired(f *faults, r *rand.Rand) bool {
-	p := f.likelyLeader(r)
+	return f.stallUntilRepaired(f.likelyLeader(r))
+}
+
+func (f *faults) stallUntilRepaired(p *proc) bool {
 	if f.w.mode == Memory || p.node == nil || p.disk.hangs > 0 {
 		return false
 	}

@@ -21,6 +21,7 @@ type load struct {
 	keys     map[string]*key
 	order    []*key
 	stopped  bool
+	isQuiet  bool // clients pause for long between their requests
 	open     int
 	asked    int            // requests so far
 	began    time.Duration  // time of the first one
@@ -95,7 +96,7 @@ func (l *load) again(c *client, at time.Duration) {
 // there are no faults: requests are made when they may find a mistake.
 func (l *load) think(r *rand.Rand) time.Duration {
 	d := min(time.Duration(r.ExpFloat64()*float64(l.w.cfg.think)), time.Second)
-	if l.w.auditing {
+	if l.w.auditing || l.isQuiet {
 		return auditThink + d
 	}
 	factor, atMost := l.w.faults.rest()

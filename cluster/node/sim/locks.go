@@ -81,7 +81,6 @@ func (l *lockers) start() {
 
 // end lets each locker finish: whoever waits for a lock gets it, as its holders release it, or have died.
 func (l *lockers) end() {
-	l.stopped = true
 	l.w.until("all who wait for a lock get it", settleLimit, func() bool {
 		for _, c := range l.all {
 			if !c.ended {

@@ -20,9 +20,9 @@ import (
 type network struct {
 	w       *world
 	rand    *rand.Rand
-	paths   map[[2]int]*path // by machine, from and to
-	sockets []*socket        // open ones, in the order they were made
-	dials   []*dialing       // without a result yet
+	paths   [][]*path  // by machine, from and to
+	sockets []*socket  // open ones, in the order they were made
+	dials   []*dialing // without a result yet
 }
 
 // path is one direction between two machines.
@@ -56,15 +56,17 @@ const (
 )
 
 func newNetwork(w *world) *network {
-	return &network{w: w, rand: w.rng("network", 0), paths: map[[2]int]*path{}}
+	return &network{w: w, rand: w.rng("network", 0)}
 }
 
 func (n *network) path(from, to *proc) *path {
-	k := [2]int{from.i, to.i}
-	if n.paths[k] == nil {
-		n.paths[k] = &path{}
+	for len(n.paths) <= from.i {
+		n.paths = append(n.paths, nil)
 	}
-	return n.paths[k]
+	for len(n.paths[from.i]) <= to.i {
+		n.paths[from.i] = append(n.paths[from.i], &path{})
+	}
+	return n.paths[from.i][to.i]
 }
 
 func (n *network) delay(from, to *proc) time.Duration {
@@ -248,7 +250,7 @@ func (n *network) describe() string {
 	var b strings.Builder
 	for _, from := range n.w.procs {
 		for _, to := range n.w.procs {
-			if p := n.paths[[2]int{from.i, to.i}]; p != nil && (p.stalls > 0 || p.slow > 0 || p.bytesPerS > 0) {
+			if p := n.path(from, to); p.stalls > 0 || p.slow > 0 || p.bytesPerS > 0 {
 				fmt.Fprintf(&b, "path %d to %d: %+v\n", from.i, to.i, *p)
 			}
 		}

@@ -38,7 +38,8 @@ type op struct {
 
 	state     opState
 	proposals []inProposal
-	replies   int // received so far
+	replies   int    // received so far
+	onEnd     func() // if not nil, it is called when the request has its outcome
 }
 
 // inProposal is a proposal in which an op is.
@@ -273,7 +274,9 @@ func (o *op) never() {
 }
 
 func (o *op) over(at time.Duration) {
-	o.load.open--
+	if o.load.open--; o.onEnd != nil {
+		o.onEnd()
+	}
 	if c := o.client; c != nil && c.cur == o {
 		c.cur = nil
 		o.load.again(c, at)

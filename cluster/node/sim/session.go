@@ -65,6 +65,7 @@ type session struct {
 	fixed []*op  // if not nil, it sends only these
 
 	refusedWatch bool // so the next transaction must abort
+	earlyWatch   bool // a deposed leader has replied to WATCH, so the next transaction may abort
 	watching     bool // the pipeline being made has a WATCH
 
 	once once
@@ -286,17 +287,20 @@ func (s *session) understand() {
 }
 
 // abortsAfterWatch takes the last reply to a request, and reports whether the request is a transaction that was aborted
-// because the WATCH before it was refused. Such a transaction must not run.
+// because the WATCH before it was refused, or began early at a deposed leader. After a refused WATCH, the transaction
+// must not run.
 func (s *session) abortsAfterWatch(o *op, v respclient.Value, multi bool) bool {
 	if o.key != nil && o.Kind == history.Watch {
 		s.refusedWatch = s.refusedWatch || v.IsError()
+		s.earlyWatch = s.earlyWatch || s.p.deposedAt >= o.Begin
 	}
-	if !multi || !s.refusedWatch {
+	if !multi || !s.refusedWatch && !s.earlyWatch {
 		return false
 	}
-	if s.refusedWatch = false; !v.Null && !v.IsError() {
+	if s.refusedWatch && !v.Null && !v.IsError() {
 		s.l.w.failf("node %d runs %v although the WATCH before it was refused", s.p.i, o)
 	}
+	s.refusedWatch, s.earlyWatch = false, false
 	return v.Null
 }
 
@@ -306,7 +310,7 @@ func (s *session) drop() {
 	if s.sock != nil {
 		s.sock.Close()
 	}
-	s.sock, s.out, s.in, s.watch, s.refusedWatch = nil, nil, nil, nil, false
+	s.sock, s.out, s.in, s.watch, s.refusedWatch, s.earlyWatch = nil, nil, nil, nil, false, false
 	queue := s.queue
 	s.queue = nil
 	for _, o := range queue {

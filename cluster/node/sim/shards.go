@@ -15,14 +15,17 @@ import (
 
 const otherShard = 2
 
+// drawShard lets the seed decide whether there is a second shard.
+func (w *world) drawShard() {
+	if r := w.rng("shards", 0); w.sessions && w.size <= 3 && r.IntN(2) == 0 {
+		w.cuts = r.IntN(2) == 0
+		w.addShard()
+	}
+}
+
 // addShard makes the machines of a second shard.
 func (w *world) addShard() {
-	r := w.rng("shards", 0)
-	w.shards = w.sessions && w.size <= 3 && r.IntN(2) == 0
-	if !w.shards {
-		return
-	}
-	w.lists, w.cuts = false, r.IntN(2) == 0
+	w.shards, w.lists = true, false
 	for w.groups = otherShard; len(w.checkers) < int(w.groups); {
 		w.checkers = append(w.checkers, newChecker(w, uint32(len(w.checkers)+1)))
 	}
@@ -102,7 +105,7 @@ func (w *world) startMoves() {
 		if w.load.stopped {
 			return
 		}
-		if via := w.member(nil); via != nil && w.now >= w.hung && !w.faults.striking {
+		if via := w.member(nil); via != nil && w.now >= w.hung && !w.faults.striking && !w.load.isQuiet {
 			cuts, part := w.cuts && w.now >= cutAt, engine.PartOf(engine.SlotOf([]byte(strconv.Itoa(r.IntN(tagsMax)))))
 			via.post(func() { w.change(via, cuts, part) })
 		}

@@ -34,7 +34,7 @@ const packageLinesMax = 6400
 var largePackages = map[string]int{
 	"cluster":              13700,
 	"cluster/node":         6750,
-	"cluster/node/sim":     8460,
+	"cluster/node/sim":     9000,
 	"engine/internal/core": 18094,
 	"engine/lua":           8460,
 	"engine/value":         11643,

@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/internal/liveness"
+)
+
+// The liveness phase (C28) comes between the random faults and their end. It heals a quorum (quorum.go), keeps and adds
+// faults at all other nodes (faults_permanent.go), and requires normal service for clients of the quorum (probe.go).
+
+// livenessLimit is the time for elections, transfers of leadership, catching up, and one window of normal service.
+const livenessLimit = 20 * time.Second
+
+// normalService returns the bounds for the network and the disks of this run. A request takes several round trips and
+// syncs, and waits behind the long scripts of other clients.
+func (w *world) normalService() liveness.Bounds {
+	mean := 100*time.Millisecond + 20*(w.cfg.netDelay+w.cfg.syncCost)
+	return liveness.Bounds{Window: 2 * time.Second, Mean: mean, Worst: 4 * mean}
+}
+
+func (w *world) checkLiveness() {
+	f, r := w.faults, w.rng("liveness", 0)
+	f.stopped, f.holding = true, true
+	for _, l := range f.lasting {
+		if len(l.at) == 0 { // the fault belongs to no particular node
+			f.end(l)
+		}
+	}
+	if r.IntN(3) == 0 && f.injectNext([]fault{farBehindKind}) { // the quorum may then need a snapshot
+		w.runFor(between(r, 200*time.Millisecond, 800*time.Millisecond))
+	}
+	q := newQuorum(w, r)
+	q.maintain()
+	w.runFor(between(r, 0, 200*time.Millisecond))
+	q.maintain()
+	for _, p := range f.others(q.healed...) {
+		f.injectNext(q.permanentFaults(p))
+	}
+	w.load.isQuiet = true
+	w.stats.Disturbed = q.awaitService()
+	w.stats.Unhealed = len(f.others(q.healed...))
+	w.load.isQuiet = false
+	f.release()
+}
+
+// awaitService fails the run unless the voters of the quorum soon give normal service. It returns how long the service
+// was disturbed.
+func (q *quorum) awaitService() time.Duration {
+	w := q.w
+	var served []*proc
+	var terms []uint64
+	probes := w.startProbes(nil)
+	defer func() { probes.stop() }()
+	for began := w.now; ; w.runFor(lookEvery) {
+		if q.maintain() {
+			began = w.now
+		}
+		if voters := q.voters(); !slices.Equal(voters, served) {
+			probes.stop()
+			served, probes = voters, w.startProbes(voters)
+		}
+		if now := termsAt(served); !slices.Equal(now, terms) || slices.Contains(now, 0) {
+			probes.Disturb(w.now, "elections do not end: the terms with a leader were %v, and are %v", terms, now)
+			terms = now
+		}
+		err := probes.Check(w.now)
+		if err == nil {
+			return w.now - began - probes.Window
+		}
+		if w.now-began > livenessLimit {
+			w.failf("liveness: C28: nodes %v are a healthy quorum, and gave no normal service in %v: %v\n%s",
+				numbersOf(q.healed), livenessLimit, err, w.describe())
+		}
+	}
+}
+
+// termsAt returns the term of each group at each node, or 0 where the node knows no leader.
+func termsAt(nodes []*proc) (terms []uint64) {
+	for _, p := range nodes {
+		for _, g := range p.stats.Groups {
+			if g.Leader == 0 {
+				g.Term = 0
+			}
+			terms = append(terms, g.Term)
+		}
+	}
+	return terms
+}
+
+func numbersOf(nodes []*proc) (numbers []int) {
+	for _, p := range nodes {
+		numbers = append(numbers, p.i)
+	}
+	return numbers
+}

@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster"
+)
+
+// quorum is the set of nodes that the liveness phase heals. The set has a majority of the voters of every group. It
+// grows if a change of members, which may have begun before the phase, takes that majority away.
+type quorum struct {
+	w      *world
+	healed []*proc
+	rest   []*proc // in the order in which they would be healed
+}
+
+// newQuorum returns an empty quorum. In half of the runs, the leader of a data group is the last node to be healed.
+func newQuorum(w *world, r *rand.Rand) *quorum {
+	rest := w.faults.others()
+	r.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	if i := slices.Index(rest, w.leader(1+r.Uint32N(w.groups))); i >= 0 && r.IntN(2) == 0 {
+		rest[i], rest[len(rest)-1] = rest[len(rest)-1], rest[i]
+	}
+	return &quorum{w: w, rest: rest}
+}
+
+// maintain keeps the nodes of the quorum running, and adds nodes until the quorum is complete. It reports whether it
+// has added any.
+func (q *quorum) maintain() (hasGrown bool) {
+	for {
+		q.heal()
+		missing := q.missing()
+		if len(missing) == 0 || len(q.rest) == 0 {
+			return hasGrown
+		}
+		i := max(0, slices.IndexFunc(q.rest, func(p *proc) bool { return slices.Contains(missing, p.stats.Number) }))
+		q.w.trace.add(q.rest[i].i, "quorum", "")
+		q.healed = append(q.healed, q.rest[i])
+		q.rest, hasGrown = slices.Delete(q.rest, i, i+1), true
+	}
+}
+
+// heal ends the faults that concern only the quorum and its clients.
+func (q *quorum) heal() {
+	f := q.w.faults
+	for _, l := range f.lasting {
+		if !slices.ContainsFunc(l.at, func(p *proc) bool { return slices.Contains(q.rest, p) }) {
+			f.end(l)
+		}
+	}
+	for _, p := range q.healed {
+		p.disk.slow, p.disk.stall, p.disk.failSync = 0, 0, false
+		p.revive()
+	}
+}
+
+// missing returns the other voters of a group in which the quorum has no majority, or nil. Nodes learn of a change of
+// members at different times, so the quorum needs a majority in the view of each of its nodes, and in the latest view.
+func (q *quorum) missing() []uint64 {
+	for group := range q.w.groups + 1 {
+		latest := &cluster.GroupStatus{}
+		for _, p := range q.w.faults.others() {
+			if g := p.of(group); g.Applied >= latest.Applied {
+				latest = g
+			}
+		}
+		missing := q.missingIn(latest)
+		for _, p := range q.healed {
+			missing = append(missing, q.missingIn(p.of(group))...)
+		}
+		if len(missing) > 0 {
+			return missing
+		}
+	}
+	return nil
+}
+
+// missingIn is missing for one view of a group. During a change, the old and the new voters each need a majority.
+func (q *quorum) missingIn(g *cluster.GroupStatus) []uint64 {
+	for _, isOld := range []bool{false, true} {
+		var present, absent []uint64
+		for _, m := range g.Members {
+			switch {
+			case isOld && !m.Leaves, !isOld && !m.Voter:
+			case slices.ContainsFunc(q.healed, func(p *proc) bool { return p.stats.Number == m.Number && p.isSound() }):
+				present = append(present, m.Number)
+			default:
+				absent = append(absent, m.Number)
+			}
+		}
+		if len(absent) > 0 && len(absent) >= len(present) {
+			return absent
+		}
+	}
+	return nil
+}
+
+// isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does
+// not count, because safety forbids it to vote for a candidate that may lack those entries too.
+func (p *proc) isSound() bool { return p.member() && !p.leaving && len(p.node.Lost) == 0 }
+
+// voters returns the nodes of the quorum that must serve clients.
+func (q *quorum) voters() []*proc {
+	return slices.DeleteFunc(slices.Clone(q.healed), func(p *proc) bool {
+		return !p.member() || p.leaving || p.of(p.group()).Role == "learner"
+	})
+}
+
+// canSpare reports whether a process outside the quorum may end. A node in memory then loses its vote for ever, so no
+// change of members may be under way that would make the quorum need that vote.
+func (q *quorum) canSpare(p *proc) bool {
+	f := q.w.faults
+	return p.node != nil && (q.w.mode != Memory || !f.isChanging() && q.missing() == nil)
+}

@@ -1,0 +1,79 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// faultsOfOneNode must not cost the other nodes their write rate.
+var faultsOfOneNode = []struct {
+	name      string
+	needsDisk bool
+	inject    func(s scenario, p *proc)
+}{
+	{"narrow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 0, 12<<10) }},
+	{"slow-link", false, func(s scenario, p *proc) { s.faults.slowLinks(p, 200*time.Millisecond, 0) }},
+	{"frozen", false, func(_ scenario, p *proc) { p.pause(0) }},
+	{"cut-off", false, scenario.cutOff},
+	{"deaf", false, func(s scenario, p *proc) { s.faults.cutPaths(p, true, false, s.faults.others(p)...) }},
+	{"slow-disk", true, func(s scenario, p *proc) { s.faults.slowSyncs(p, 400*time.Millisecond, 0) }},
+	{"full-disk", true, func(s scenario, p *proc) { s.faults.fill(p, 0, 0) }},
+}
+
+// With a lasting fault at one node, the other nodes keep half of their write rate, apart from one election, and have
+// 90 % after a minute. Without -long, the test covers one mode and the first ten seconds.
+func TestWriteRateSurvivesOneNode(t *testing.T) {
+	needsLiveness(t)
+	modes := []Mode{Always}
+	if *long {
+		modes = []Mode{Always, EverySec, No, Memory}
+	}
+	for _, mode := range modes {
+		for _, role := range []string{"leader", "follower", "learner"} {
+			for _, f := range faultsOfOneNode {
+				l := layout{mode: mode, nodes: 3}
+				if role == "learner" {
+					l.nodes++
+				}
+				if f.needsDisk && mode == Memory || role == "learner" && f.name != "narrow-link" {
+					continue
+				}
+				t.Run(fmt.Sprint(mode, "-", role, "-", f.name), func(t *testing.T) {
+					play(t, l, func(s scenario) {
+						t.Logf("shares of the normal rate: %.2f", s.requireRate(s.nodesOf(1, role)[0], f.inject))
+					})
+				})
+			}
+		}
+	}
+}
+
+// requireRate injects a fault, and returns the share of the normal write rate in each period after the fault.
+func (s scenario) requireRate(faulty *proc, inject func(scenario, *proc)) (shares []float64) {
+	const period, election = 10 * time.Second, time.Second
+	measure := s.startWriters(s.faults.others(faulty)...)
+	normal, leaders := measure(2*time.Second), len(s.checkers[0].leaders)
+	inject(s, faulty)
+	s.runFor(election)
+	for since := time.Duration(0); since == 0 || *long && since <= time.Minute; since += period {
+		share, least := measure(period)/normal, 0.5
+		if since == time.Minute {
+			least = 0.9
+		}
+		if shares = append(shares, share); !(share >= least) {
+			s.failf("C28: the other nodes have %.2f of their %.0f writes per second in periods of %v, want %.1f\n%s",
+				shares, normal, period, least, s.describe())
+		}
+	}
+	if elections := len(s.checkers[0].leaders) - leaders; elections > 1 {
+		s.failf("C28: one fault has caused %d changes of leader", elections)
+	}
+	return shares
+}
+
+func needsLiveness(t *testing.T) {
+	if !*live {
+		t.Skip("needs -liveness")
+	}
+}

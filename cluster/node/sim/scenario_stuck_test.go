@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+)
+
+// leaveBehind cuts a follower off, and writes until no other node has the entries that the follower needs next.
+func (s scenario) leaveBehind(p *proc, c *scriptedClient) {
+	s.cutOff(p)
+	c.fill()
+	c.fill()
+	for _, o := range s.faults.others(p) {
+		if o.look(); o.of(1).First <= p.of(1).Last+1 {
+			s.failf("node %d needs no snapshot from node %d\n%s", p.i, o.i, s.describe())
+		}
+	}
+}
+
+// The script cannot end without a verdict, the verdict needs the follower, and the follower needs a snapshot.
+func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
+	needsLiveness(t)
+	for _, mode := range []Mode{Always, Memory} {
+		t.Run(mode.String(), func(t *testing.T) {
+			play(t, layout{mode: mode, nodes: 3}, func(s scenario) {
+				leader, level, behind := s.voters(1)
+				c := s.connect(leader)
+				s.leaveBehind(behind, c)
+				c.send([]string{"EVAL", longScript, "1", "scripted", "value"})
+				s.until("the follower runs the script", time.Second, func() bool {
+					_, runs := level.core.State().RunningScript()
+					return runs
+				})
+				leader.crash(false)
+				s.requireService(level, behind)
+				s.connect(behind).expect("value", "GET", "scripted")
+			})
+		})
+	}
+}
+
+// The entry of a long script takes the last free bytes. Reads wait for the script, so its verdict must still be logged.
+func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
+	needsLiveness(t)
+	for _, nodes := range []int{1, 3} {
+		t.Run(strconv.Itoa(nodes), func(t *testing.T) {
+			play(t, layout{mode: Always, nodes: nodes}, func(s scenario) {
+				c := s.connect(s.leader(1))
+				c.expect(history.OK, "SET", "kept", "value")
+				for _, p := range s.faults.others() {
+					s.faults.fill(p, 0, 0)
+				}
+				reply := "1"
+				for i := 0; i < 1000 && reply == "1"; i++ {
+					reply = c.do("EVAL", longScript, "1", "key"+strconv.Itoa(i), probeValue)
+				}
+				if !strings.HasPrefix(reply, "-NOSPACE") {
+					s.failf("the last script got %q, want -NOSPACE", reply)
+				}
+				for _, p := range s.faults.others() {
+					s.connect(p).expect("value", "GET", "kept")
+				}
+			})
+		})
+	}
+}
+
+// Without maxmemory there is room for two states, so a node in memory keeps its keys until a snapshot is complete.
+func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
+	needsLiveness(t)
+	play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
+		leader, other, survivor := s.voters(1)
+		s.connect(survivor).expect(history.OK, "SET", "kept", "value")
+		s.leaveBehind(survivor, s.connect(leader))
+		s.faults.endAll()
+		s.faults.slowLinks(survivor, 0, 16<<10)
+		s.until("a snapshot is under way", healLimit, func() bool {
+			return strings.Contains(s.describe(), "StateSnapshot")
+		})
+		s.runFor(time.Second)                        // the link carries a fifth of the snapshot meanwhile
+		s.disaster, s.checkers[0].isOff = true, true // the survivor lacks acknowledged entries
+		for _, p := range []*proc{leader, other} {
+			p.crash(false)
+		}
+		s.faults.endAll()
+		isRecovered := false
+		survivor.recoverInMemory(func() { isRecovered = true })
+		s.until("the survivor serves", settleLimit, func() bool { return isRecovered && survivor.ready() })
+		c := s.connect(survivor)
+		c.expect("value", "GET", "kept")
+		c.expect(history.Null, "GET", "key0")
+	})
+}

@@ -1,0 +1,144 @@
+package sim
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+// A scenario is a run without random faults and without random clients. A script makes each step, and waits for the
+// state that the next step needs, so a scenario tests the same situation after every change of the code.
+type scenario struct{ *world }
+
+// layout is the cluster of a scenario. A fourth node is a learner.
+type layout struct {
+	mode   Mode
+	nodes  int
+	shards bool // a second shard has as many nodes, and database 2
+}
+
+// play forms a cluster and runs a script. The faults of the script last until the script calls faults.release.
+func play(t *testing.T, l layout, script func(s scenario)) {
+	t.Helper()
+	w := &world{opt: Options{Seed: *seed}, mode: l.mode, size: l.nodes, groups: 1, sessions: true, cfg: knobs{
+		snapshotBytes: 32 << 10, tailEntries: 8, segmentBytes: 128 << 10, sendBuffer: 64 << 10,
+		syncCost: time.Millisecond, netDelay: 5 * time.Millisecond,
+	}}
+	if *follow {
+		w.opt.Trace, w.opt.Debug = os.Stdout, true
+	}
+	if w.addMachines(); l.shards {
+		w.addShard()
+	}
+	w.load, w.lockers, w.faults = newLoad(w), &lockers{w: w}, newFaults(w)
+	w.faults.holding = true
+	r := w.perform(func() {
+		w.form()
+		w.placeAuditDatabase()
+		script(scenario{w})
+	})
+	if r.Err != nil {
+		t.Fatalf("the end of the trace:\n%s\nscenario failed: %v", strings.Join(r.Tail, "\n"), r.Err)
+	}
+}
+
+// nodesOf returns the nodes of a data group that have a role.
+func (s scenario) nodesOf(group uint32, role string) (nodes []*proc) {
+	for _, p := range s.load.procs() {
+		if p.look(); p.of(group).Role == role {
+			nodes = append(nodes, p)
+		}
+	}
+	return nodes
+}
+
+// voters returns the leader and two followers of a data group.
+func (s scenario) voters(group uint32) (leader, a, b *proc) {
+	followers := s.nodesOf(group, "follower")
+	return s.leader(group), followers[0], followers[1]
+}
+
+func (s scenario) cutOff(p *proc) { s.faults.cutPaths(p, true, true, s.faults.others(p)...) }
+
+// requireService applies the check of the liveness phase to these nodes.
+func (s scenario) requireService(healthy ...*proc) {
+	q := &quorum{w: s.world, healed: healthy, rest: s.faults.others(healthy...)}
+	if q.awaitService(); len(q.healed) > len(healthy) {
+		s.failf("nodes %v are no quorum\n%s", numbersOf(healthy), s.describe())
+	}
+}
+
+// scriptedClient is a connection of a script.
+type scriptedClient struct {
+	userConn
+	replies []string // that the script has not taken yet
+}
+
+func (s scenario) connect(p *proc) *scriptedClient {
+	c := &scriptedClient{}
+	c.asyncClient = asyncClient{w: s.world, rand: s.rng("scripted", p.i), of: c, p: p}
+	c.onReply = func(v respclient.Value) { c.replies = append(c.replies, history.ReplyText(v)) }
+	c.onDrop = func() { c.hangUp(); c.replies = append(c.replies, "-closed") }
+	c.dial(func() {})
+	s.until("a client connects", dialTimeout, func() bool { return c.sock != nil })
+	return c
+}
+
+func (c *scriptedClient) dial(then func()) {
+	c.w.net.connect(c.w.outside, c.p, c.p.acceptClient, func(sock *socket, err error) user {
+		if c.sock = sock; err != nil {
+			c.w.failf("node %d accepts no client: %v", c.p.i, err)
+		}
+		c.then(0, then)
+		return c
+	})
+}
+
+// do sends a command and waits for the reply.
+func (c *scriptedClient) do(args ...string) (reply string) {
+	c.send(args)
+	c.w.until("a reply to "+args[0], giveUpAfter, func() bool { return len(c.replies) > 0 })
+	reply, c.replies = c.replies[0], c.replies[1:]
+	return reply
+}
+
+func (c *scriptedClient) expect(want string, args ...string) {
+	if got := c.do(args...); got != want {
+		c.w.failf("node %d replies %q to %s, want %q\n%s", c.p.i, short(got), args[0], short(want), c.w.describe())
+	}
+}
+
+// fill writes more keys than the log keeps after a snapshot.
+func (c *scriptedClient) fill() {
+	for i := range 100 {
+		c.expect(history.OK, "SET", "key"+strconv.Itoa(i), probeValue)
+	}
+}
+
+// startWriters starts a client at each node that writes without a pause. The result runs the cluster for some time,
+// and returns the acknowledged writes per second.
+func (s scenario) startWriters(nodes ...*proc) (measure func(time.Duration) float64) {
+	acknowledged := 0
+	for _, p := range nodes {
+		c := s.connect(p)
+		write := func() { c.send([]string{"SET", "key" + strconv.Itoa(acknowledged%50), probeValue}) }
+		c.onDrop = func() { c.hangUp(); c.dial(write) }
+		c.onReply = func(v respclient.Value) {
+			if !v.IsError() {
+				acknowledged++
+			}
+			write()
+		}
+		write()
+	}
+	return func(d time.Duration) float64 {
+		before := acknowledged
+		s.runFor(d)
+		return float64(acknowledged-before) / d.Seconds()
+	}
+}
