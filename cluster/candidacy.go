@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 )
@@ -26,30 +25,30 @@ type choice struct {
 }
 
 // appendCandidacy appends this node's candidacy to a disk report.
-func (pf *preference) appendCandidacy(b []byte) []byte {
-	own := candidacy{Priority: pf.cfg.Priority(), Choice: pf.choice}
+func (ls *leadership) appendCandidacy(b []byte) []byte {
+	own := candidacy{Priority: ls.cfg.Priority(), Choice: ls.choice}
 	if own.Priority == 0 && own.Choice == (choice{}) {
 		return b
 	}
-	for _, g := range pf.groups.all {
-		if c := pf.contests[g.id]; c != nil && c.isFit {
+	for _, g := range ls.groups.all {
+		if c := ls.contests[g.id]; c != nil && c.isFit {
 			own.Fit = append(own.Fit, g.id)
 		}
 	}
-	for _, number := range pf.peers.order {
-		if pf.reaches(number) {
+	for _, number := range ls.peers.order {
+		if ls.reaches(number) {
 			own.Reaches = append(own.Reaches, number)
 		}
 	}
 	text, err := json.Marshal(own)
 	if err != nil {
-		pf.proc.fail(err)
+		ls.proc.fail(err)
 	}
 	return append(b, text...)
 }
 
 // receivedCandidacy takes the end of a peer's disk report, which is empty for a zero candidacy.
-func (pf *preference) receivedCandidacy(p *peer, text []byte) error {
+func (ls *leadership) receivedCandidacy(p *peer, text []byte) error {
 	var said candidacy
 	if len(text) > 0 {
 		if err := json.Unmarshal(text, &said); err != nil {
@@ -57,63 +56,51 @@ func (pf *preference) receivedCandidacy(p *peer, text []byte) error {
 		}
 	}
 	if p.hasReported && said.Priority != p.candidacy.Priority {
-		pf.startOver()
+		ls.startOver()
 	}
 	if said.Choice != p.candidacy.Choice && said.Choice != (choice{}) {
-		pf.obey(said.Choice)
+		ls.obey(said.Choice)
 	}
 	p.candidacy, p.hasReported = said, true
 	return nil
 }
 
 // reaches reports whether a node is this one, or a peer that answers this node's pings.
-func (pf *preference) reaches(number uint64) bool {
-	p := pf.peers.byNumber[number]
-	return number == pf.id.Number || p != nil && p.up() && pf.proc.ticks-p.link.heard <= 2*silentTicks
+func (ls *leadership) reaches(number uint64) bool {
+	p := ls.peers.byNumber[number]
+	return number == ls.id.Number || p != nil && p.up() && ls.proc.ticks-p.link.heard <= 2*silentTicks
 }
 
 // assess decides whether this node could lead a group, from the facts that only this node knows, and tells the peers
 // when the answer changes. The leader judges the node's disk and log (isHealthy).
-func (pf *preference) assess(g *group, c *contest) {
+func (ls *leadership) assess(g *group, c *contest) {
 	hasApplied := g.applied >= min(c.applying.goal, g.commit) && !g.isBehind() // a recovery can lower the commit index
-	lag := c.applying.measure(hasApplied, g.commit, pf.proc.ticks)
-	_, hasLostEntries := pf.id.Lost[g.id]
-	isFit := pf.priority > 0 && g.isVoter() && !g.removed && g.lead != raft.None && lag <= pf.timeouts(1) &&
-		!hasLostEntries && !g.unloaded && !pf.proc.stopping && pf.proc.muteTicks == 0 && pf.clocks.aheadMs == 0 &&
-		g.hasQuorumOf(pf.reaches)
+	lag := c.applying.measure(hasApplied, g.commit, ls.proc.ticks)
+	_, hasLostEntries := ls.id.Lost[g.id]
+	isFit := ls.priority > 0 && g.isVoter() && !g.removed && g.lead != raft.None && lag <= ls.timeouts(1) &&
+		!hasLostEntries && !g.unloaded && !ls.proc.stopping && ls.proc.muteTicks == 0 && ls.clocks.aheadMs == 0 &&
+		g.hasQuorumOf(ls.reaches)
 	if isFit != c.isFit {
 		c.isFit = isFit
-		pf.writer.tellPeers()
+		ls.writer.tellPeers()
 	}
 	// Without writes, nothing else would show that a slow disk has recovered.
-	if disk := &pf.writer.latency; isFit && pf.proc.now.Mono-disk.tookAt > paceRecent && pf.isSlow(g, disk.mean) {
-		pf.writer.probe()
+	if disk := &ls.writer.latency; isFit && ls.proc.now.Mono-disk.tookAt > paceRecent && ls.isSlow(g, disk.mean) {
+		ls.writer.probe()
 	}
 }
 
 // isAvailable reports whether a peer serves clients, has a disk that accepts writes, and was heard within an election
 // timeout. A peer that is starting, loading or stopping does not serve.
-func (pf *preference) isAvailable(p *peer) bool {
-	return p != nil && pf.peers.serves(p) && !p.noSpace && pf.proc.ticks-p.heardTick <= pf.timeouts(1)
+func (ls *leadership) isAvailable(p *peer) bool {
+	return p != nil && ls.peers.serves(p) && !p.noSpace && ls.proc.ticks-p.heardTick <= ls.timeouts(1)
 }
 
 // isHealthy reports whether a peer could lead a group now, apart from the length of its log.
-func (pf *preference) isHealthy(g *group, number uint64) bool {
-	p := pf.peers.byNumber[number]
-	return pf.isAvailable(p) && slices.Contains(p.candidacy.Fit, g.id) && pf.clocks.isRight(number) &&
-		slices.Contains(pf.meta.wanted(g.id), number) && !pf.isSlow(g, p.syncMean)
-}
-
-// isSlow reports whether a sync time is long, and much longer than the times of most voters. The factor is half of the
-// one at which a leader leaves a slow disk (paceQuicker), so that the two rules never undo each other.
-func (pf *preference) isSlow(g *group, syncTime time.Duration) bool {
-	return syncTime >= pf.tickLength()/4 && g.hasQuorumOf(func(number uint64) bool {
-		took := pf.writer.syncTime()
-		if other := pf.peers.byNumber[number]; other != nil {
-			took = other.syncMean
-		}
-		return took*paceQuicker/2 < syncTime
-	})
+func (ls *leadership) isHealthy(g *group, number uint64) bool {
+	p := ls.peers.byNumber[number]
+	return ls.isAvailable(p) && slices.Contains(p.candidacy.Fit, g.id) && ls.clocks.isRight(number) &&
+		slices.Contains(ls.meta.wanted(g.id), number) && !ls.isSlow(g, p.syncMean)
 }
 
 // lagTracker measures in ticks how far a log position trails the commit index. It does not count entries, because the

@@ -22,7 +22,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.peers = peers{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, store: &n.store, keys: &n.keys,
-		preference: &n.preference,
+		leadership: &n.leadership,
 		byNumber:   map[uint64]*peer{}, metaAddr: map[uint64]Addr{}, inbound: map[*Link]struct{}{},
 	}
 	n.transport = transport{
@@ -62,7 +62,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.problemLog = problemLog{cfg: c, id: id, proc: proc, groups: groups, peers: &n.peers}
 	n.memberLog = memberLog{cfg: c, id: id, meta: n.meta, peers: &n.peers}
-	n.preference = preference{
+	n.leadership = leadership{
 		cfg: c, id: id, meta: n.meta, proc: proc, groups: groups, writer: &n.writer, peers: &n.peers, clocks: &n.clocks,
 		memberLog: &n.memberLog, contests: map[uint32]*contest{},
 	}

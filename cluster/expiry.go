@@ -13,6 +13,7 @@ func (g *group) proposeDeadline() {
 		return
 	}
 	if w := &g.n.writer; w.refusesWrites(g) {
+		// The last bytes of the reserve are left to verdicts, without which no read would run.
 		if w.isExhausted || g.n.proc.now.Mono < g.deadlineAfter {
 			return
 		}

@@ -57,7 +57,7 @@ func (n *Node) onAccepted(l *Link, from, incarnation uint64, a announcement) {
 		}
 	}
 	if p.incarnation != incarnation {
-		p.phase = starting
+		p.phase, p.network = starting, networkReport{}
 		p.highWaterMarks.restarted()
 	}
 	p.said = addr
@@ -86,6 +86,7 @@ func (n *Node) onPinged(l *Link) {
 	p := l.peer
 	n.readiness.sendNewsTo(p)
 	n.writer.sendSyncLatency(l, n.clocks.toldMs())
+	n.leadership.sendRoundTrips(l)
 	n.lossDetector.sendReach(p)
 	n.lossDetector.tellUnlisted(p)
 	n.broadcasts.castAgain(p)
@@ -156,7 +157,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 	switch t {
 	case fRaft:
 		return n.receivedRaft(p, g, f)
-	case fForward, fForwardFragment, fForwardTime:
+	case fForward, fForwardFragment, fForwardTime, fForwardUnblocking:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
 		at := fragment{setsTime: t == fForwardTime}
 		if t == fForwardFragment {
@@ -170,7 +171,7 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		if buffer == nil {
 			f.Rest = slices.Clone(f.Rest)
 		}
-		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.Rest, buffer})
+		g.acceptForwarded(term, forwarded{p.number, inc, seq, at, f.Rest, buffer, t == fForwardUnblocking})
 	case fRefuse:
 		term, inc, seq := f.Uint64(), f.Uint64(), f.Uint64()
 		if !f.Failed && inc == n.proc.incarnation {
@@ -186,6 +187,8 @@ func (n *Node) onMessage(p *peer, t frameType, payload []byte) error {
 		return g.backpressure.received(p, f)
 	case fDisk:
 		return n.receivedSyncLatency(p, f)
+	case fRoundTrips:
+		return p.network.read(f)
 	case fState:
 		return g.receivedState(p, f)
 	case fBroadcast:

@@ -85,7 +85,7 @@ func (g *group) changeVoters(want []uint64) {
 		return
 	}
 	if i := slices.Index(drop, g.n.Number); i >= 0 {
-		if g.transferLeadershipTo(func(v uint64) bool { return slices.Contains(want, v) }) {
+		if g.n.leadership.handOver(g, losesVote) {
 			return // the next leader goes on
 		}
 		if len(add) > 0 {
@@ -137,19 +137,6 @@ func (g *group) change(changes ...*pb.ConfChangeSingle) {
 	}
 	g.n.cfg.Log.Debug("changing members", "group", groupName(g.id), "change", pb.ConfChangesToString(changes))
 	g.confWait = g.n.proc.ticks + confWaitTicks // unless it is applied before
-}
-
-// refuseAll fails the proposals that a leader with a full disk has not proposed yet.
-func (g *group) refuseAll() {
-	if !g.isLeader() {
-		return
-	}
-	g.failWhere(func(p *Proposal) bool { return p.sentTerm == 0 }, ErrNoSpace)
-	g.failLarge(func(*largeProposal) bool { return true }, ErrNoSpace)
-	for _, f := range g.forwarded {
-		g.n.outbox.sendRefusal(g, f, refusedNoSpace)
-	}
-	g.forwarded, g.forwardedBytes = nil, 0
 }
 
 // Idle reports whether every proposal of this node was applied or has failed.

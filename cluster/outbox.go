@@ -91,6 +91,8 @@ func (o *outbox) sendForward(g *group, p *Proposal) bool {
 	t := fForward
 	if p.fragment.setsTime {
 		t = fForwardTime
+	} else if p.Unblocks && g.n.Level() >= unblockingLevel {
+		t = fForwardUnblocking
 	}
 	err := to.link.putBulk(t, 28+len(p.Data), func(b []byte) ([]byte, error) {
 		b = appendProposalID(b, g.id, g.term, o.proc.incarnation, p.seq)

@@ -9,34 +9,24 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// preference moves the leadership of each group to the healthy voter with the highest Config.Priority. Elections
-// ignore priorities, so that a failover never waits for a preferred node. The elected leader hands over later, by an
-// ordinary transfer, during which proposals wait and none fails (I5).
+// preference decides when the Config.Priority of a voter counts in its fitness (fitness.go). A handover for a priority
+// is optional, so its rules are careful:
 //
-//	L1  The leader hands over only to a voter with a higher priority that has been healthy and caught up for
-//	    Config.StableTicks without interruption (candidacy.go).
-//	L2  The time doubles with each further failure of that voter: a handover that failed, or a leadership that it
-//	    lost. Every node counts failures, because any node may be the next leader.
-//	L3  Every other reason for a transfer wins. A node that stops, or has a slow or full disk or a wrong clock, gives
-//	    leadership away whatever its priority is, and is not healthy until the reason has ended.
-//	L4  A leader that an operator has chosen stays for choiceTime.
-//	L5  A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
-//
-// While all priorities are 0, the component sends nothing and draws no random number.
+//   - The voter must have been healthy and caught up for Config.StableTicks without interruption (candidacy.go).
+//   - That time doubles with each further failure of the voter: a handover that failed, or a leadership that it lost.
+//     Every node counts failures, because any node may be the next leader.
+//   - A leader that an operator has chosen stays for choiceTime.
+//   - A change of any priority is a newer instruction: it cancels the operator's choice and all failures.
 type preference struct {
-	priority int                 // of this node at the last tick
-	choice   choice              // see candidacy
-	contests map[uint32]*contest // by group
+	isFit    bool       // this node could lead the group
+	applying lagTracker // of this node's state machine
 
-	cfg       *Config
-	id        *identity
-	meta      *meta
-	proc      *process
-	groups    *replicas
-	writer    *writer
-	peers     *peers
-	clocks    *clocks
-	memberLog *memberLog
+	leader   tenure // of the last leader that this node has known
+	backoffs []leaderBackoff
+
+	chosenTerm, chosenUntil uint64 // the term of the leader that an operator has chosen, and the tick until it stays
+
+	candidates map[uint64]*candidate // only a leader has candidates
 }
 
 const (
@@ -50,21 +40,6 @@ const (
 	choiceTime = 10 * time.Minute
 )
 
-// contest is the state of the preference in one group.
-type contest struct {
-	isFit    bool       // this node could lead the group
-	applying lagTracker // of this node's state machine
-
-	leader   tenure // the last one known
-	backoffs []leaderBackoff
-
-	chosenTerm, chosenUntil uint64 // see L4
-
-	term       uint64 // in which this node, as the leader, has watched the candidates
-	candidates map[uint64]*candidate
-	handover   handover
-}
-
 // tenure is the leadership of one node.
 type tenure struct {
 	number   uint64
@@ -73,8 +48,8 @@ type tenure struct {
 	since    uint64
 }
 
-// leaderBackoff counts how often a node failed to take or keep the leadership, which delays the next handover to it
-// (L2). A restart changes the number of an in-memory node, and may change the address of a node on disk, so either one
+// leaderBackoff counts how often a node failed to take or keep the leadership, which delays the next handover to it.
+// A restart changes the number of an in-memory node, and may change the address of a node on disk, so either one
 // identifies the node.
 type leaderBackoff struct {
 	number  uint64
@@ -89,95 +64,62 @@ type candidate struct {
 	log   lagTracker
 }
 
-// handover is a transfer that this node began for a priority. to is 0 if none is under way.
-type handover struct{ to, term, until uint64 }
-
-func (pf *preference) timeouts(n int) uint64 { return uint64(n * pf.cfg.ElectionTicks) }
-
-func (pf *preference) tickLength() time.Duration {
-	return time.Duration(pf.cfg.TickMs) * time.Millisecond
-}
-
-func (pf *preference) priorityOf(number uint64) int {
-	if p := pf.peers.byNumber[number]; p != nil {
+func (ls *leadership) priorityOf(number uint64) int {
+	if p := ls.peers.byNumber[number]; p != nil {
 		return p.candidacy.Priority
 	}
-	if number == pf.id.Number {
-		return pf.priority
+	if number == ls.id.Number {
+		return ls.priority
 	}
 	return 0
 }
 
-// isInUse reports whether any node has a priority.
-func (pf *preference) isInUse() bool {
-	return pf.priority > 0 ||
-		slices.ContainsFunc(pf.peers.order, func(number uint64) bool { return pf.priorityOf(number) > 0 })
-}
-
-func (pf *preference) contest(group uint32) *contest {
-	if pf.contests[group] == nil {
-		pf.contests[group] = &contest{candidates: map[uint64]*candidate{}}
+// watchPriorities runs once per tick for each group, and brings the group's preference up to date.
+func (ls *leadership) watchPriorities(g *group, c *contest) {
+	if priority := ls.cfg.Priority(); priority != ls.priority {
+		ls.priority = priority
+		ls.startOver()
+		ls.writer.tellPeers()
 	}
-	return pf.contests[group]
-}
-
-// tick runs once per tick for each group.
-func (pf *preference) tick(g *group) {
-	if priority := pf.cfg.Priority(); priority != pf.priority {
-		pf.priority = priority
-		pf.startOver()
-		pf.writer.tellPeers()
-	}
-	if pf.contests[g.id] == nil && !pf.isInUse() {
-		return
-	}
-	c := pf.contest(g.id)
-	pf.assess(g, c)
-	pf.followHandover(g, c)
-	pf.followLeader(g, c)
-	if c.term != g.term || !g.leaderReady() {
-		c.term = g.term
-		clear(c.candidates)
-		return
-	}
-	pf.watchCandidates(g, c)
-	if to := pf.successor(g, c); to != 0 && pf.mayHandOver(g, c) {
-		pf.cfg.Log.Info("transferring leadership to a node with a higher leader-priority", "group", groupName(g.id),
-			"to", pf.memberLog.address(to), "priority", pf.priorityOf(to), "own_priority", pf.priority)
-		c.handover = handover{to, g.term, pf.proc.ticks + pf.handoverTicks()}
-		g.rn.TransferLeader(to)
+	ls.assess(g, c)
+	ls.followLeader(g, c)
+	if g.leaderReady() {
+		ls.watchCandidates(g, c)
 	}
 }
 
-// startOver implements L5.
-func (pf *preference) startOver() {
-	for _, c := range pf.contests {
+// startOver forgets the operator's choice and all failures, because a priority has changed.
+func (ls *leadership) startOver() {
+	for _, c := range ls.contests {
 		c.backoffs, c.chosenUntil = nil, 0
 		clear(c.candidates)
 	}
 }
 
 // noteChoice tells all nodes that an operator has chosen the present leader of a group.
-func (pf *preference) noteChoice(g *group) {
-	if pf.isInUse() {
-		pf.choice = choice{g.id, g.term, pf.proc.ticks}
-		pf.obey(pf.choice)
-		pf.writer.tellPeers()
-	}
+func (ls *leadership) noteChoice(g *group) {
+	ls.choice = choice{g.id, g.term, ls.proc.ticks}
+	ls.obey(ls.choice)
+	ls.writer.tellPeers()
 }
 
-// obey implements L4. The node that the operator has deposed is not to blame, so failures are cancelled.
-func (pf *preference) obey(chosen choice) {
-	if g := pf.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
-		c := pf.contest(g.id)
-		c.backoffs, c.chosenTerm, c.chosenUntil = nil, chosen.Term, pf.proc.ticks+uint64(choiceTime/pf.tickLength())
+// isChosen reports whether an operator has recently chosen the present leader.
+func (ls *leadership) isChosen(g *group, c *contest) bool {
+	return c.chosenTerm == g.term && ls.proc.ticks < c.chosenUntil
+}
+
+// obey records an operator's choice. The deposed node is not to blame, so failures are cancelled.
+func (ls *leadership) obey(chosen choice) {
+	if g := ls.groups.byID(chosen.Group); g != nil && chosen.Term >= g.term {
+		c := ls.contest(g.id)
+		c.backoffs, c.chosenTerm, c.chosenUntil = nil, chosen.Term, ls.proc.ticks+uint64(choiceTime/ls.tickLength())
 	}
 }
 
 // followLeader counts a failure when a node with a priority loses the leadership, except to a more preferred node or
 // by a graceful shutdown.
-func (pf *preference) followLeader(g *group, c *contest) {
-	now, stable, last := pf.proc.ticks, uint64(pf.cfg.StableTicks), c.leader
+func (ls *leadership) followLeader(g *group, c *contest) {
+	now, stable, last := ls.proc.ticks, uint64(ls.cfg.StableTicks), c.leader
 	c.backoffs = slices.DeleteFunc(c.backoffs, func(s leaderBackoff) bool {
 		return now-s.at > forgottenAfter*stable ||
 			s.isOf(last.number, last.address) && g.lead == last.number && now-last.since > provenAfter*stable
@@ -186,13 +128,13 @@ func (pf *preference) followLeader(g *group, c *contest) {
 		return
 	}
 	if g.lead != last.number {
-		p := pf.peers.byNumber[last.number]
-		if last.priority > 0 && last.priority >= pf.priorityOf(g.lead) && (p == nil || p.stoppingAt < last.since) {
+		p := ls.peers.byNumber[last.number]
+		if last.priority > 0 && last.priority >= ls.priorityOf(g.lead) && (p == nil || p.stoppingAt < last.since) {
 			c.addFailure(last.number, last.address, now)
 		}
-		c.leader = tenure{number: g.lead, address: pf.memberLog.address(g.lead), since: now}
+		c.leader = tenure{number: g.lead, address: ls.memberLog.address(g.lead), since: now}
 	}
-	c.leader.priority = pf.priorityOf(g.lead)
+	c.leader.priority = ls.priorityOf(g.lead)
 }
 
 func (s leaderBackoff) isOf(number uint64, address string) bool {
@@ -215,44 +157,17 @@ func (c *contest) addFailure(number uint64, address string, now uint64) {
 	c.backoffs = append(others, next)
 }
 
-// waitTicks returns how long a node must be healthy before it gets the leadership (L2).
-func (pf *preference) waitTicks(c *contest, number uint64) uint64 {
-	failures := c.failuresOf(number, pf.memberLog.address(number))
-	return uint64(pf.cfg.StableTicks) << min(max(failures-1, 0), doublingsMax)
-}
-
-// handoverTicks is how long a handover may take. Writes wait meanwhile, and must not reach their timeout.
-func (pf *preference) handoverTicks() uint64 {
-	return uint64(max(1, min(pf.cfg.ElectionTicks, pf.cfg.HoldMs/2/pf.cfg.TickMs)))
-}
-
-// followHandover cancels a handover that takes too long, and counts a failed one as a failure.
-func (pf *preference) followHandover(g *group, c *contest) {
-	h := c.handover
-	if h.to == 0 || g.lead == raft.None {
-		return
-	}
-	if g.term == h.term && g.rn.BasicStatus().LeadTransferee == h.to {
-		if pf.proc.ticks < h.until {
-			return
-		}
-		g.rn.TransferLeader(pf.id.Number) // raft's way to cancel a transfer
-	}
-	if c.handover = (handover{}); g.lead != h.to {
-		address := pf.memberLog.address(h.to)
-		c.addFailure(h.to, address, pf.proc.ticks)
-		delete(c.candidates, h.to)
-		pf.cfg.Log.Warn("the node with a higher leader-priority did not take over; check its log and its network",
-			"group", groupName(g.id), "node", address,
-			"next_attempt_after", time.Duration(pf.waitTicks(c, h.to))*pf.tickLength())
-	}
+// waitTicks returns how long a node must be healthy before it gets the leadership.
+func (ls *leadership) waitTicks(c *contest, number uint64) uint64 {
+	failures := c.failuresOf(number, ls.memberLog.address(number))
+	return uint64(ls.cfg.StableTicks) << min(max(failures-1, 0), doublingsMax)
 }
 
 // watchCandidates notes, at the leader, since when each voter with a higher priority has been healthy and caught up.
-func (pf *preference) watchCandidates(g *group, c *contest) {
-	voters, now := g.conf.GetVoters(), pf.proc.ticks
+func (ls *leadership) watchCandidates(g *group, c *contest) {
+	voters, now := g.conf.GetVoters(), ls.proc.ticks
 	isCandidate := func(v uint64) bool {
-		return pf.priorityOf(v) > pf.priority && slices.Contains(voters, v) && pf.isHealthy(g, v)
+		return ls.priorityOf(v) > ls.priority && slices.Contains(voters, v) && ls.isHealthy(g, v)
 	}
 	maps.DeleteFunc(c.candidates, func(v uint64, _ *candidate) bool { return !isCandidate(v) })
 	for _, v := range voters {
@@ -263,65 +178,54 @@ func (pf *preference) watchCandidates(g *group, c *contest) {
 			c.candidates[v] = &candidate{since: now}
 		}
 		log, pr := &c.candidates[v].log, g.rn.Status().Progress[v]
-		if log.measure(pr.Match >= log.goal, g.commit, now) > pf.timeouts(1) || pr.State != tracker.StateReplicate {
+		if log.measure(pr.Match >= log.goal, g.commit, now) > ls.timeouts(1) || pr.State != tracker.StateReplicate {
 			delete(c.candidates, v)
 		}
 	}
 }
 
-// successor returns the voter to hand over to in this tick, or 0. A candidate must reach every member that this
-// leader reaches, or the handover would cut that member off. A better candidate that is nearly due is waited for.
-func (pf *preference) successor(g *group, c *contest) (best uint64) {
-	now := pf.proc.ticks
-	dueAt := func(v uint64) uint64 { return c.candidates[v].since + pf.waitTicks(c, v) }
-	for _, v := range g.conf.GetVoters() {
-		if c.candidates[v] == nil || dueAt(v) > now+uint64(pf.cfg.StableTicks/2) {
-			continue
-		}
-		cutsOff := slices.ContainsFunc(g.members(), func(member uint64) bool {
-			return member != v && pf.reaches(member) && !slices.Contains(pf.peers.byNumber[v].candidacy.Reaches, member)
-		})
-		if !cutsOff && (best == 0 || pf.priorityOf(v) > pf.priorityOf(best)) {
-			best = v
-		}
-	}
-	if best == 0 || dueAt(best) > now {
-		return 0
-	}
-	// Writes wait until the successor has the whole log, so it must be responsive at this moment.
-	p, log, brief := pf.peers.byNumber[best], c.candidates[best].log, max(pf.handoverTicks()/2, ticksMax)
-	if log.since != now || log.took > brief || now-p.heardTick > brief || p.disk != 0 {
-		return 0
-	}
-	return best
+// dueAt returns the tick from which a candidate may get the leadership for its priority.
+func (ls *leadership) dueAt(c *contest, number uint64) uint64 {
+	return c.candidates[number].since + ls.waitTicks(c, number)
 }
 
-// mayHandOver reports whether the leader is free to begin a handover: nothing more important is under way, and a
-// quorum can record its votes.
-func (pf *preference) mayHandOver(g *group, c *contest) bool {
-	isChosen := c.chosenTerm == g.term && pf.proc.ticks < c.chosenUntil
-	isMoving := g.transfer.done != nil || g.rn.BasicStatus().LeadTransferee != raft.None || pf.proc.stopping
-	changesMembers := pf.proc.ticks < g.confWait || len(g.conf.GetVotersOutgoing()) > 0
-	if isChosen || isMoving || changesMembers || g.inFlightSnapshots() {
-		return false
+// earnedPriority returns the priority with which a voter is ranked: its configured priority, or 0 if the voter has not
+// proven itself. isForced says that the leader would hand over to this voter anyway. The voter then need not wait,
+// because choosing a preferred voter at once saves a second transfer.
+func (ls *leadership) earnedPriority(g *group, c *contest, number uint64, isForced bool) int {
+	stable := uint64(ls.cfg.StableTicks)
+	isEarned := ls.isHealthy(g, number) && ls.waitTicks(c, number) <= stable
+	if !isForced {
+		// A candidate that is nearly due counts already, so that the leader waits for the best candidate.
+		isEarned = c.candidates[number] != nil && ls.dueAt(c, number) <= ls.proc.ticks+stable/2 &&
+			!ls.cutsOff(g, number)
 	}
-	return g.hasQuorumOf(func(v uint64) bool {
-		if v == pf.id.Number {
-			return !pf.writer.isStalled() && !pf.writer.noSpace
-		}
-		p := pf.peers.byNumber[v]
-		return pf.isAvailable(p) && p.disk == 0
+	if !isEarned {
+		return 0
+	}
+	return ls.priorityOf(number)
+}
+
+// cutsOff reports whether a candidate cannot reach some voter or learner that this leader reaches.
+func (ls *leadership) cutsOff(g *group, number uint64) bool {
+	reached := ls.peers.byNumber[number].candidacy.Reaches
+	return slices.ContainsFunc(g.members(), func(member uint64) bool {
+		return member != number && ls.reaches(member) && !slices.Contains(reached, member)
 	})
 }
 
-// rank orders the voters for a transfer that has another reason than a priority. Choosing a preferred voter then saves
-// a second transfer. All voters have rank 0 if their priorities are equal.
-func (pf *preference) rank(g *group, number uint64) int {
-	priority, c := pf.priorityOf(number), pf.contests[g.id]
-	differs := func(v uint64) bool { return pf.priorityOf(v) != priority }
-	if c == nil || !slices.ContainsFunc(g.conf.GetVoters(), differs) || !pf.isHealthy(g, number) ||
-		pf.waitTicks(c, number) > uint64(pf.cfg.StableTicks) {
-		return 0
+// isPriorityDue reports whether the leader hands over to a candidate in this tick: the candidate's wait has ended, and
+// nothing more important is under way.
+func (ls *leadership) isPriorityDue(g *group, c *contest, number uint64) bool {
+	now := ls.proc.ticks
+	changesMembers := now < g.confWait || len(g.conf.GetVotersOutgoing()) > 0
+	if ls.dueAt(c, number) > now || ls.isChosen(g, c) || g.transfer.done != nil || changesMembers ||
+		g.inFlightSnapshots() {
+		return false
 	}
-	return priority
+	// Writes wait until the successor has the whole log and is elected, so the successor and a quorum must be
+	// responsive at this moment.
+	log, brief := c.candidates[number].log, max(ls.handoverTicks()/2, ticksMax)
+	return log.since == now && log.took <= brief && now-ls.peers.byNumber[number].heardTick <= brief &&
+		g.hasQuorumOf(func(v uint64) bool { return v == ls.id.Number || ls.isAvailable(ls.peers.byNumber[v]) })
 }

@@ -132,9 +132,8 @@ func TestHighestPriorityLeadsAllGroups(t *testing.T) {
 
 func TestEqualPrioritiesMoveNothing(t *testing.T) {
 	c := newPreferring(t, 702, 3, nil)
-	c.transfer(1, 2)
 	for _, d := range c.nodes {
-		if said := d.n.preference.appendCandidacy(nil); len(said) > 0 {
+		if said := d.n.leadership.appendCandidacy(nil); len(said) > 0 {
 			t.Errorf("without priorities, node %d sends %s", d.i, said)
 		}
 		c.prefer(d.i, 5)
@@ -322,7 +321,7 @@ func TestPriorityYieldsToAnOperator(t *testing.T) {
 			c.kill(2)
 			c.until("the preferred node leads", 2*stableTest, c.node(1).leadsAll)
 		case 3: // and time
-			pf := &c.node(2).n.preference
+			pf := &c.node(2).n.leadership
 			pf.contests[1].chosenUntil -= uint64((choiceTime - 4*stableTest) / pf.tickLength())
 			c.leadsAfter(1, stableTest)
 		}

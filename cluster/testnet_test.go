@@ -24,6 +24,8 @@ type testNet struct {
 	// dialsFrom has, by host, the time before which none of its dials comes through.
 	dialsFrom map[string]time.Duration
 	socks     []*testSocket
+	// rateFrom and rateTo replace rate for the bytes that a host sends or receives.
+	rateFrom, rateTo map[string]int
 }
 
 type testHost struct {
@@ -168,8 +170,8 @@ func (s *testSocket) Write(p []byte) (int, error) {
 	n := min(len(p), s.other.room())
 	if n > 0 {
 		at := s.net.now + s.net.delay
-		if s.net.rate > 0 {
-			s.busyUntil = max(s.busyUntil, s.net.now) + time.Duration(n)*time.Second/time.Duration(s.net.rate)
+		if rate := cmp.Or(s.net.rateFrom[s.host], s.net.rateTo[s.peer], s.net.rate); rate > 0 {
+			s.busyUntil = max(s.busyUntil, s.net.now) + time.Duration(n)*time.Second/time.Duration(rate)
 			at = s.busyUntil + s.net.delay
 		}
 		s.other.arriving = append(s.other.arriving, testBytes{at, append([]byte(nil), p[:n]...)})

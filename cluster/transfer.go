@@ -1,47 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"slices"
 
 	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
 )
-
-// transferLeadership gives leadership to the most preferred voter, and among equals to the one with the most of
-// the log.
-func (g *group) transferLeadership() bool {
-	return g.transferLeadershipTo(func(uint64) bool { return true })
-}
-
-// transferLeadershipTo gives leadership to one of the voters that are ok, and
-// reports whether there is one. Raft gives up a transfer after an election timeout.
-// The next call then tries another voter, since the first may be about to stop.
-func (g *group) transferLeadershipTo(ok func(uint64) bool) bool {
-	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ok(to) && g.n.peers.active(to) {
-		return true // under way
-	}
-	progress := g.rn.Status().Progress
-	var best, match uint64
-	for _, v := range g.conf.GetVoters() {
-		pr := progress[v]
-		if v == g.n.Number || !ok(v) || !g.n.clocks.isRight(v) || pr.State != tracker.StateReplicate ||
-			!g.n.peers.active(v) {
-			continue
-		}
-		order := cmp.Or(cmp.Compare(g.n.preference.rank(g, v), g.n.preference.rank(g, best)),
-			cmp.Compare(pr.Match, match))
-		if best == 0 || best == g.handedTo || v != g.handedTo && order >= 0 {
-			best, match = v, pr.Match
-		}
-	}
-	if best == 0 {
-		return false
-	}
-	g.handedTo = best
-	g.rn.TransferLeader(best)
-	return true
-}
 
 // transfer is the transfer of leadership that an operator asked for.
 type transfer struct {
@@ -49,7 +12,6 @@ type transfer struct {
 	until    uint64      // tick at which it has failed
 	done     func(error) // nil: none is under way
 	confWait uint64      // tick before which no other change of members is proposed
-	handedTo uint64      // the node that transferLeadershipTo tried last
 }
 
 // Transfer moves a group's leadership to a node, or to any other voter if nodeID
@@ -79,14 +41,14 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 		fail(ErrNoLeader)
 		return
 	case to == g.lead:
-		n.preference.noteChoice(g)
+		n.leadership.noteChoice(g)
 		fail(nil)
 		return
 	case to == 0 && !g.isLeader():
 		to = n.Number
 	}
 	if to == 0 {
-		if !g.transferLeadership() {
+		if !n.leadership.handOver(g, deposed) {
 			fail(ErrNotMoved)
 			return
 		}
@@ -96,9 +58,9 @@ func (n *Node) Transfer(group uint32, nodeID string, done func(error)) {
 	g.transfer.to, g.transfer.done, g.transfer.until = to, done, n.proc.ticks+2*uint64(n.cfg.ElectionTicks)
 }
 
-// transferTick begins a transfer to a preferred leader if one is due, and reports the outcome of an operator's.
+// transferTick begins a transfer to a fitter leader if there is one, and reports the outcome of an operator's transfer.
 func (g *group) transferTick() {
-	g.n.preference.tick(g)
+	g.n.leadership.tick(g)
 	t := &g.transfer
 	if t.done == nil {
 		return
@@ -110,7 +72,7 @@ func (g *group) transferTick() {
 	done := t.done
 	t.done = nil
 	if there {
-		g.n.preference.noteChoice(g)
+		g.n.leadership.noteChoice(g)
 		done(nil)
 	} else {
 		done(ErrNotMoved)
@@ -121,16 +83,8 @@ func (g *group) transferTick() {
 // takes no more of it. It serves its clients until it is closed.
 func (n *Node) Shutdown() {
 	n.proc.stopping = true
-	n.groups.transferAllLeadership()
-}
-
-// transferAllLeadership gives away the leadership of each group with other voters.
-func (rs *replicas) transferAllLeadership() {
-	for _, g := range rs.all {
-		if !g.isLeader() || g.isSoleVoter() {
-			continue
-		}
-		g.transferLeadership()
+	for _, g := range n.groups.all {
+		n.leadership.handOver(g, 0)
 	}
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"io"
 	"slices"
 	"sync/atomic"
@@ -29,7 +30,12 @@ type view struct {
 	written  atomic.Int64 // by all calls of WriteTo
 	seen     int64        // written, at the last look
 	progress progressWatch
+
+	isGivenUp atomic.Bool // writing the state fails from now on
 }
+
+var errGivenUp = errors.New("the data changed faster than it was copied, and the old values exceeded the memory " +
+	"limit; raise maxmemory, or try again when there are fewer writes")
 
 // backupPatienceFactor lengthens the pause that counts as progress for a backup, whose store takes the file in parts.
 const backupPatienceFactor = 5
@@ -40,7 +46,7 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &view{Snapshot: state, g: g, progress: progressWatch{at: g.n.proc.ticks}}
+	v := &view{Snapshot: state, g: g, progress: newProgressWatch(g.n.proc.ticks)}
 	if f, ok := state.(groupSnapshot); ok {
 		state = f.Snapshot
 	}
@@ -50,7 +56,7 @@ func (g *group) openView(batches []partialBatch) (*view, error) {
 }
 
 // WriteTo implements Snapshot.
-func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, &v.written}) }
+func (v *view) WriteTo(w io.Writer) (int64, error) { return v.Snapshot.WriteTo(counter{w, v}) }
 
 // Release implements Snapshot.
 func (v *view) Release() {
@@ -64,28 +70,37 @@ func (v *view) forget() {
 
 // KeepView extends the budget of frozen states to one that the owner of the data group's state machine reads by itself:
 // writes slow down when that state retains too much, until end is called. The owner writes the bytes that it makes of
-// the state to progress, on any goroutine. giveUp, if not nil, is called once if the budget is used up and the owner
-// makes no progress.
+// the state to progress, on any goroutine. If the budget is used up all the same, those writes fail, and giveUp is
+// called once unless it is nil.
 func (s Serving) KeepView(state Measured, giveUp func()) (progress io.Writer, end func()) {
 	g := s.group()
 	if g == nil {
 		return io.Discard, func() {}
 	}
 	v := &view{Snapshot: state, g: g, measured: state, isKept: true, giveUp: giveUp}
-	v.progress.at = g.n.proc.ticks
+	v.progress = newProgressWatch(g.n.proc.ticks)
 	g.views = append(g.views, v)
-	return counter{io.Discard, &v.written}, v.forget
+	return counter{io.Discard, v}, v.forget
 }
 
-// counter counts the bytes that pass through it.
+// counter counts the bytes of a view that pass through it, and ends the work on a view that was given up.
 type counter struct {
-	to    io.Writer
-	bytes *atomic.Int64
+	to   io.Writer
+	view *view
 }
 
-func (c counter) Write(p []byte) (int, error) {
-	c.bytes.Add(int64(len(p)))
-	return c.to.Write(p)
+// Write passes a large value on in pieces, so that the view's progress is visible while that value is written.
+func (c counter) Write(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		if c.view.isGivenUp.Load() {
+			return n, errGivenUp
+		}
+		var wrote int
+		wrote, err = c.to.Write(p[n:min(n+strideBytes, len(p))])
+		c.view.written.Add(int64(wrote))
+		n += wrote
+	}
+	return n, err
 }
 
 func (v *view) retained() int64 {
@@ -111,15 +126,38 @@ func (v *view) share() float64 {
 	}
 }
 
-// isAdvancing reports whether the view's reader makes progress.
-func (v *view) isAdvancing() bool {
-	g, written := v.g, v.written.Load()
-	v.progress.advance(written-v.seen, g.backpressure.stride(), g.n.proc.ticks)
+// demand returns the demand that the view makes if it is above its allowance, and whether its reader makes progress.
+func (v *view) demand() (d demand, isAdvancing bool) {
+	g, b, written := v.g, &v.g.backpressure, v.written.Load()
+	b.advance(&v.progress, written-v.seen)
 	v.seen = written
-	if f := v.file; f != nil && f.isBackup {
-		return !f.isRead() && g.n.proc.ticks-v.progress.at <= backupPatienceFactor*g.backpressure.stallTicks()
+	d = demand{g.n.Number, forSnapshot, b.isWithin(v.progress.fastStride, 1)}
+	switch f := v.file; {
+	case v.isKept:
+		d.cause = forExport
+	case f == nil:
+	case f.isBackup:
+		d.cause = forBackup
+		return d, !f.isRead() && b.isWithin(v.progress.stride, backupPatienceFactor*stallTimeouts)
+	default:
+		d.member, d.cause = g.readerOf(f)
 	}
-	return g.backpressure.isAdvancing(v.progress)
+	return d, b.isWithin(v.progress.stride, stallTimeouts)
+}
+
+// readerOf returns the member that reads a file, or that will probably take a file which is still offered.
+func (g *group) readerOf(file *viewFile) (member uint64, cause brakeCause) {
+	member, cause = g.n.Number, forBackup
+	for _, f := range g.catchUp.followers {
+		switch {
+		case f.transfer != nil && f.transfer.file == snapFile(file):
+			return f.number, forCatchUp
+		case f.transfer != nil || len(g.snapDone) > 0 || g.hasEntriesAfter(f.has) || !g.catchUp.isResponsive(f):
+		case cause == forBackup || g.catchUp.keepsFailing(member): // a failing member must not fail a healthy member
+			member, cause = f.number, forCatchUp
+		}
+	}
+	return member, cause
 }
 
 // viewBudget returns how many bytes of old values a view may retain, in addition to the free memory.
@@ -138,29 +176,52 @@ func (b *backpressure) retainedByViews() (most int64) {
 	return most
 }
 
-// isNeededByViews reports whether a view that makes progress retains more than it may. It gives up the transfers and
-// backups that have used their budget and make no progress.
-func (b *backpressure) isNeededByViews() (needed bool) {
+// addDemandsOfViews adds the demands of the views that retain more than their allowance. It also ends the growth of a
+// view that has used its whole budget, unless the brake does so.
+func (b *backpressure) addDemandsOfViews() {
 	g := b.g
 	if len(g.views) == 0 {
-		return false
+		return
 	}
 	spare := b.memoryBudget()
-	budget := b.viewBudget(spare)
 	for _, v := range slices.Clone(g.views) {
-		used := v.retained() - spare.Free
-		switch f := v.file; {
-		case v.isAdvancing():
-			needed = needed || used > allowance(budget, 0, v.share())
-			if f != nil && f == g.offered { // no follower accounts for the entries after it yet
-				needed = needed || g.catchUp.bytesAfter(f.info.Index) > allowance(g.catchUp.logBudget(), 0, v.share())
+		d, isAdvancing := v.demand()
+		isAbove, isSpent := v.compareWithBudget(spare)
+		demands := isAbove && isAdvancing && !v.isGivenUp.Load()
+		switch {
+		case !isSpent || demands && b.grantFor(d) >= paced:
+			if demands {
+				b.demands = append(b.demands, d)
 			}
-		case f != nil && used > budget:
-			g.giveUp(f)
-		case v.giveUp != nil && used > budget:
-			v.forget()
-			v.giveUp()
+		case d.cause == forSnapshot: // without this snapshot, the log would grow until the disk is full
+			b.pausesApply = g.lead != 0 && !b.quorumNeeds(g.n.Number)
+		default:
+			v.abandon()
 		}
 	}
-	return needed
+}
+
+// compareWithBudget reports whether a view holds more memory than its allowance, and more than its whole budget.
+func (v *view) compareWithBudget(spare MemoryBudget) (isAbove, isSpent bool) {
+	g := v.g
+	used, budget := v.retained()-spare.Free, g.backpressure.viewBudget(spare)
+	isAbove, isSpent = used > allowance(budget, v.share()), used > budget
+	if f := v.file; f != nil && f == g.offered && !spare.Unlimited { // no follower accounts for the later entries yet
+		used, budget = g.catchUp.bytesAfter(f.info.Index), g.catchUp.logBudget()
+		isAbove, isSpent = isAbove || used > allowance(budget, v.share()), isSpent || used > budget
+	}
+	return isAbove, isSpent
+}
+
+// abandon makes the work on a view fail, so that its reader releases the old values.
+func (v *view) abandon() {
+	v.isGivenUp.Store(true)
+	if v.file != nil {
+		v.g.snapFailed = v.g.n.proc.ticks // an immediate new attempt would only cost CPU time
+		v.g.giveUp(v.file)
+		return
+	}
+	if v.forget(); v.giveUp != nil {
+		v.giveUp()
+	}
 }

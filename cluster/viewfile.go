@@ -207,7 +207,7 @@ func (g *group) giveUp(f *viewFile) {
 	}
 	for _, to := range slices.Sorted(maps.Keys(g.outgoing)) {
 		if o := g.outgoing[to]; o.file == snapFile(f) {
-			g.n.cfg.Log.Warn("giving up a snapshot transfer that makes no progress, to stay within the memory limit",
+			g.n.cfg.Log.Warn("giving up a snapshot transfer that is too slow, to stay within the memory limit",
 				"group", groupName(g.id), "to", g.n.memberLog.address(to))
 			g.endSnapshot(o, raft.SnapshotFailure)
 		}
@@ -215,7 +215,7 @@ func (g *group) giveUp(f *viewFile) {
 	at := wal.End{Term: f.info.Term, Index: f.info.Index}
 	if x := g.exports[at]; x != nil && x.file == snapFile(f) && x.reading == 0 {
 		if !f.isRead() {
-			g.n.cfg.Log.Warn("giving up a backup that makes no progress, to stay within the memory limit",
+			g.n.cfg.Log.Warn("giving up a backup that is too slow, to stay within the memory limit",
 				"group", groupName(g.id))
 		}
 		g.closeExport(at)

@@ -146,6 +146,9 @@ func TestEndOfACallIsRetried(t *testing.T) {
 	}
 	h.now.Mono += retryPause
 	h.rep.atOnce = true
+	if wake := h.srv.Flush(h.now); wake != h.now.Mono {
+		t.Errorf("the next turn is at %v, although the retry is due at %v", wake, h.now.Mono)
+	}
 	h.turn()
 	if h.rep.eng.Blocked() != 0 {
 		t.Error("the call still waits")

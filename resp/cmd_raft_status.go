@@ -91,6 +91,7 @@ var statusFields = []string{
 	"used_memory_dataset", "maxmemory", "maxmemory_policy", "used_memory_rss", "total_system_memory",
 	"aof_enabled", "aof_last_write_status", "aof_current_size", "rdb_last_save_time", "rdb_bgsave_in_progress", "rdb_last_bgsave_status", "archive_last_error",
 	"raft_fsync_mean_usec", "raft_fsync_worst_usec", "raft_disk_slow", "raft_disk_free_bytes", "raft_state_differs",
+	"raft_brake_cause", "raft_brake_member", "raft_outpaced",
 	"total_commands_processed", "instantaneous_ops_per_sec", "total_error_replies", "keyspace_hits", "keyspace_misses", "expired_keys", "evicted_keys",
 	"master_host", "master_port", "master_link_status", "master_link_error", // of REPLICAOF
 }

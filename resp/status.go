@@ -82,6 +82,12 @@ type GroupStatus struct {
 	StateChecks     uint64   // comparisons with the other nodes in which this one was with the majority
 	StateCheckIndex uint64   // the entry after which the last one was made
 	StateDiffers    []uint64 // members whose state was found to differ from the majority's
+
+	// Only a leader knows the following.
+	BrakeCause  string                   // the work for which it slows writes; "none" or "": it does not
+	BrakeMember uint64                   // the node for which that work is done
+	BrakeTimes  map[string]time.Duration // for how long it has held writes, by cause
+	Outpaced    []uint64                 // the members that cannot catch up at the present write rate
 }
 
 // MemberStatus is one replica of a group.

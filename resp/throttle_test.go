@@ -2,6 +2,7 @@ package resp
 
 import (
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"weak"
@@ -147,5 +148,21 @@ func TestAnsweredWriteIsGarbage(t *testing.T) {
 			t.Errorf("in a transaction: %v; the overwritten value is still in memory", inTransaction)
 		}
 		runtime.KeepAlive(c)
+	}
+}
+
+func TestBlockedCallsEndWhileWritesAreHeld(t *testing.T) {
+	h := newHarness(t)
+	gone, waiting, writer, operator := h.dial(), h.dial(), h.dial(), h.dial()
+	gone.block("BLPOP", "q", "0")
+	waiting.block("BLPOP", "q", "0")
+	holdWrites(h)
+	writer.send("SET", "k", "v")
+	gone.Closed()
+	operator.send("CLIENT", "UNBLOCK", strconv.FormatUint(waiting.id, 10))
+	runTurns(h, writer, operator, waiting)
+	got, want := writer.got()+operator.got()+waiting.got(), ":1\r\n*-1\r\n"
+	if got != want || h.rep.eng.Blocked() != 0 {
+		t.Errorf("the clients got %q, want %q, and %d calls still wait", got, want, h.rep.eng.Blocked())
 	}
 }

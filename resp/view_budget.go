@@ -10,7 +10,7 @@ import (
 type ViewKeeper interface {
 	// KeepView begins that for a state which is about to be encoded so many times. Any goroutine writes the encoded
 	// bytes to progress too, and the loop calls end before it releases the state. giveUp, if not nil, is called on the
-	// loop when the budget is used up and the encoding makes no progress.
+	// loop when the budget is used up all the same. Writes to progress then fail.
 	KeepView(state *engine.Snapshot, passes int, giveUp func()) (progress io.Writer, end func())
 }
 

@@ -237,7 +237,7 @@ func (m *machine) proposeVerdict(s engine.LongScript, v engine.Verdict, now time
 	var b engine.BatchWriter
 	b.Decide(s, v)
 	b.SetLevel(m.core.node.Level())
-	m.core.propose(&cluster.Proposal{Data: b.Bytes(), Proposer: judge(func() {
+	m.core.propose(&cluster.Proposal{Data: b.Bytes(), Unblocks: true, Proposer: judge(func() {
 		m.retryAt = now + proposeAgain
 		again()
 	})})

@@ -21,7 +21,7 @@ const (
 func (m *machine) memoryBudget() cluster.MemoryBudget {
 	limit, used := m.core.cfg.Int("maxmemory"), int64(m.engine.MemoryUsed())
 	if limit <= 0 {
-		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2)}
+		return cluster.MemoryBudget{Reserve: max(unlimitedReserve, used/2), Unlimited: true}
 	}
 	limit = min(limit, 1<<60)
 	return cluster.MemoryBudget{Reserve: limit/reserveShare + reserveBytes, Free: max(limit-used, 0)}

@@ -36,6 +36,7 @@
 //	absent.go           findings on stopped and unreachable nodes
 //	peers.go            findings from what the nodes see of each other
 //	resources.go        findings on disks, memory and other resources
+//	brake.go            findings on slowed writes, and on members that cannot catch up
 //	busy.go             findings on long commands, pauses, starts and shutdowns
 //	cluster.go          findings on shards, lost history and upgrades
 //

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+// demandFor lets a follower repeat a demand for some time. It returns the share of that time in which writes waited at
+// another node.
+func (c *testCluster) demandFor(span time.Duration, from *testNode, d demand, at *testNode) (heldShare float64) {
+	held := time.Duration(0)
+	for end := c.net.now + span; c.net.now < end; c.step() {
+		if c.net.now%(50*time.Millisecond) == 0 {
+			b := &from.n.groups.all[1].backpressure
+			b.sent = d
+			b.send()
+			b.sent = demand{}
+			from.n.Flush()
+		}
+		if at.n.InFlight(1) == WritesHeld {
+			held += time.Millisecond
+		}
+	}
+	return held.Seconds() / span.Seconds()
+}
+
+func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
+	for _, isFast := range []bool{false, true} {
+		c := newPreferring(t, 821, 3, nil)
+		d := demand{cause: forSnapshot, isFast: isFast}
+		first := c.demandFor(10*time.Second, c.node(3), d, c.node(2))
+		if first < 0.3 || first > 0.5 && !isFast {
+			t.Errorf("fast %v: writes have waited for %.2f of the first 10 s", isFast, first)
+		}
+		s := c.leader().n.Status().Groups[1].Brake
+		if s.Cause != "snapshot" || s.Member != c.node(3).n.Number || s.Held["snapshot"] < 3*time.Second {
+			t.Errorf("fast %v: the status of the brake is %+v", isFast, s)
+		}
+		c.transfer(1, 2) // the next leader must not give the member a new budget
+		if share := (first*10 + c.demandFor(42*time.Second, c.node(3), d, c.node(1))*42) / 52; share > 0.5 {
+			t.Errorf("fast %v: writes have waited for %.2f of the time", isFast, share)
+		}
+		if share := c.demandFor(2*time.Second, c.node(3), d, c.node(1)); share != 0 {
+			t.Errorf("fast %v: writes still wait for %.2f of the time after the budget is spent", isFast, share)
+		}
+		c.kill(1)
+		if share := c.demandFor(2*time.Second, c.node(3), d, c.node(2)); share < 0.9 {
+			t.Errorf("fast %v: writes wait for only %.2f of the time for a member that the quorum needs", isFast, share)
+		}
+	}
+}
+
+func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
+	var a brakeAccounts
+	a.charge("a", time.Second, 30*time.Second)
+	a.charge("b", 4*time.Second, 30*time.Second)
+	a.charge("a", 2*time.Second, 30*time.Minute)
+	for now, want := range map[time.Duration]time.Duration{
+		time.Hour + 30*time.Second: 3 * time.Second, time.Hour + 2*time.Minute: 2 * time.Second, 2 * time.Hour: 0,
+	} {
+		if got := a.spent("a", now); got != want {
+			t.Errorf("at %v, the account has spent %v, want %v", now, got, want)
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"time"
+)
+
+// fitness ranks a voter as the leader of a group. Handicaps decide first, and the priority decides among voters with
+// the same handicaps. A leader hands over whenever another voter has a higher rank (leadership.go).
+//
+// The rank has hysteresis: the leader gets a handicap only for a large and lasting disadvantage (ownHandicaps), while
+// a follower gets the same handicap for a smaller or momentary disadvantage (peerHandicaps). Two similar nodes
+// therefore never pass the leadership back and forth.
+type fitness struct {
+	handicaps handicaps
+	priority  int
+}
+
+// compare returns a positive number if f is the higher rank, and 0 if the ranks are equal.
+func (f fitness) compare(other fitness) int {
+	return cmp.Or(cmp.Compare(other.handicaps, f.handicaps), cmp.Compare(f.priority, other.priority))
+}
+
+// handicaps is a set of reasons why a voter should not lead. Each reason outweighs all earlier reasons together.
+type handicaps uint16
+
+const (
+	missesVoter handicaps = 1 << iota // it cannot reach a voter that another voter reaches
+	slowNetwork
+	slowDisk
+	wrongClock
+	longLag // writes would wait until it has caught up
+
+	// The remaining handicaps are urgent: a leader that has one cannot continue.
+	losesVote
+	stalledDisk
+	stopsSoon
+	fullDisk
+	stopsNow
+	deposed // an operator wants any other leader
+)
+
+// advantages describes, for the log, a successor that does not have a handicap of the leader. A handover that an
+// operator or a membership change has caused needs no explanation.
+var advantages = map[handicaps]string{
+	0:           "a higher leader-priority",
+	missesVoter: "connections to more voters",
+	slowNetwork: "a faster network",
+	slowDisk:    "a faster disk",
+	wrongClock:  "a correct clock",
+	stalledDisk: "a faster disk",
+	fullDisk:    "free disk space",
+}
+
+func (h handicaps) isUrgent() bool { return h >= losesVote }
+
+// worst returns the handicap of the set that weighs most, or 0 for an empty set.
+func (h handicaps) worst() handicaps { return handicaps(1 << bits.Len16(uint16(h)) >> 1) }
+
+// when returns h if the condition holds, and otherwise the empty set.
+func (h handicaps) when(condition bool) handicaps {
+	if condition {
+		return h
+	}
+	return 0
+}
+
+const (
+	// A leader's disk or network is slow if it takes leaderFactor times as long as that of other voters. For a
+	// follower, followerFactor is enough.
+	leaderFactor   = 4
+	followerFactor = 2
+
+	longLagBytes = 16 << 20
+	// calmTimeouts is the number of election timeouts without a slow leader after which a node forgets the delay that
+	// it had as the leader (networkReport.asLeader).
+	calmTimeouts = 60
+)
+
+// ownHandicaps judges this node, which leads the group.
+func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
+	w := ls.writer
+	disk := stalledDisk.when(w.stalled() >= paceHangs) | slowDisk.when(w.staysSlow())
+	hasFasterDisk := func(v uint64) bool {
+		p := ls.peers.byNumber[v]
+		return p != nil && p.up() && p.disk&diskStalled == 0 && p.syncMean > 0 && p.syncMean*leaderFactor < w.syncTime()
+	}
+	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
+		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
+	}
+	delay := ls.quorumDelay(g, ls.id.Number).shortest
+	isFar := delay >= ls.toleratedDelay(ls.priority > 0 || ls.isChosen(g, c)) && delay < endless &&
+		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
+	if !ls.missesVoter(g, ls.id.Number) {
+		c.connectedAt = ls.proc.ticks
+	}
+	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
+		slowNetwork.when(isFar) | missesVoter.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks)
+}
+
+// peerHandicaps judges a follower that has the log up to match, at a leader whose handicaps are own.
+func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handicaps) handicaps {
+	ownDelay, delay := ls.quorumDelay(g, ls.id.Number), ls.quorumDelay(g, p.number).shortest
+	isFar := delay >= ls.toleratedDelay(p.candidacy.Priority > 0)/followerFactor && delay < endless &&
+		delay > followerFactor*ownDelay.longest
+	if own&slowNetwork != 0 {
+		isFar = !ls.hasFasterNetwork(g, p.number, ownDelay.shortest)
+	}
+	// A node of an older version reports no connections, so that node counts as connected like the leader.
+	isCutOff := own&missesVoter != 0
+	if len(p.network.trips) > 0 {
+		isCutOff = ls.missesVoter(g, p.number)
+	}
+	wanted := g.voters()
+	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
+		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
+		longLag.when(g.catchUp.bytesAfter(match) > longLagBytes) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
+		slowNetwork.when(isFar) | missesVoter.when(isCutOff)
+}
+
+// isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.
+func (ls *leadership) isSlow(g *group, syncTime time.Duration) bool {
+	return syncTime >= ls.tickLength()/4 && g.hasQuorumOf(func(number uint64) bool {
+		took := ls.writer.syncTime()
+		if other := ls.peers.byNumber[number]; other != nil {
+			took = other.syncMean
+		}
+		return took*followerFactor < syncTime
+	})
+}
+
+// toleratedDelay returns the delay to a quorum below which a leader's network is never called slow. A leader that an
+// operator prefers may be far from the other voters on purpose, in order to be near the clients.
+func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
+	syncs := 2 * ls.writer.latency.mean // a ping can wait for a sync at both nodes
+	if isPreferred {
+		return syncs + 4*ls.tickLength()
+	}
+	return syncs + ls.tickLength()/4
+}
+
+// hasFasterNetwork reports whether even the slowest recent round trip of a peer to a quorum was much shorter than
+// the leader's delay.
+func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time.Duration) bool {
+	p := ls.peers.byNumber[number]
+	return p != nil && max(ls.quorumDelay(g, number).longest, p.network.asLeader)*leaderFactor < leaderDelay
+}
+
+// missesVoter reports whether a node cannot reach a voter that another voter reaches steadily. The clients of the
+// missed voter get no service while that node leads.
+func (ls *leadership) missesVoter(g *group, number uint64) bool {
+	voters := g.conf.GetVoters()
+	return slices.ContainsFunc(voters, func(missed uint64) bool {
+		return missed != number && !ls.isConnected(number, missed) && slices.ContainsFunc(voters, func(v uint64) bool {
+			if v == missed {
+				return false
+			}
+			trip, _ := ls.measuredBy(v, missed)
+			return trip.longest < endless
+		})
+	})
+}
+
+// isConnected reports whether one node exchanges messages with another node. This node does not judge its own links by
+// their pings, because a leader's pings wait for seconds behind the entries for a slow follower, as those of any other
+// leader would.
+func (ls *leadership) isConnected(from, to uint64) bool {
+	if from == ls.id.Number {
+		p := ls.peers.byNumber[to]
+		return p != nil && p.up() && ls.proc.ticks-p.heardTick <= 2*silentTicks
+	}
+	_, isReached := ls.measuredBy(from, to)
+	return isReached
+}
+
+// forgetDelayAsLeader clears networkReport.asLeader once the network of the data group's leader has been fast for a
+// while. The load that saturated the links has then ended, or the fault was in the links of this node only.
+func (ls *leadership) forgetDelayAsLeader(g *group) {
+	switch {
+	case ls.delayAsLeader == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
+	case ls.quorumDelay(g, g.lead).shortest >= ls.toleratedDelay(false):
+		ls.slowLeaderAt = ls.proc.ticks
+	case ls.proc.ticks-ls.slowLeaderAt > ls.timeouts(calmTimeouts):
+		ls.delayAsLeader = 0
+	}
+}

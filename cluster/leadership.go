@@ -1,0 +1,206 @@
+package cluster
+
+import (
+	"cmp"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// leadership moves the leadership of each group to the voter with the highest fitness (fitness.go). It begins every
+// transfer, except a transfer to a node that an operator has named (transfer.go). Elections ignore the rank, so that a
+// failover never waits for a particular node. The elected leader hands over later, by an ordinary transfer, during
+// which proposals wait and none fails (I5).
+type leadership struct {
+	priority int                 // of this node at the last tick
+	choice   choice              // see candidacy
+	contests map[uint32]*contest // by group
+
+	delayAsLeader time.Duration // see networkReport.asLeader
+	slowLeaderAt  uint64        // the last tick at which the leader's network was slow
+
+	cfg       *Config
+	id        *identity
+	meta      *meta
+	proc      *process
+	groups    *replicas
+	writer    *writer
+	peers     *peers
+	clocks    *clocks
+	memberLog *memberLog
+}
+
+// contest is the state of the choice of a leader in one group.
+type contest struct {
+	preference
+
+	term        uint64 // in which this node, as the leader, has watched the other voters
+	connectedAt uint64 // the last tick at which this node missed no voter, or did not lead
+	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
+	handover    handover
+}
+
+// handover is a transfer that this node began in a term, and that has failed at the tick until. to is 0 if no transfer
+// is under way.
+type handover struct {
+	to, term, until uint64
+	reason          handicaps // 0 stands for a higher priority
+}
+
+func (ls *leadership) timeouts(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
+
+func (ls *leadership) tickLength() time.Duration {
+	return time.Duration(ls.cfg.TickMs) * time.Millisecond
+}
+
+func (ls *leadership) contest(group uint32) *contest {
+	if ls.contests[group] == nil {
+		ls.contests[group] = &contest{preference: preference{candidates: map[uint64]*candidate{}}}
+	}
+	return ls.contests[group]
+}
+
+// tick runs once per tick for each group.
+func (ls *leadership) tick(g *group) {
+	c := ls.contest(g.id)
+	if c.term != g.term || !g.leaderReady() {
+		c.term, c.connectedAt = g.term, ls.proc.ticks
+		clear(c.candidates)
+	}
+	ls.followHandover(g, c)
+	ls.watchPriorities(g, c)
+	ls.forgetDelayAsLeader(g)
+	ls.handOver(g, 0)
+}
+
+// handOver begins a transfer if this node leads the group and another voter is fitter. known are handicaps of this node
+// that only the caller knows. The result says whether a transfer is under way or due.
+func (ls *leadership) handOver(g *group, known handicaps) bool {
+	if !g.isLeader() || g.isSoleVoter() {
+		return false
+	}
+	c := ls.contest(g.id)
+	own := fitness{ls.ownHandicaps(g, c) | known, ls.priority}
+	if own.handicaps == 0 && len(c.candidates) == 0 {
+		return false
+	}
+	if to := g.rn.BasicStatus().LeadTransferee; to != raft.None && ls.peers.active(to) {
+		return true
+	}
+	to, rank := ls.fittest(g, c, own)
+	if to == 0 {
+		return false
+	}
+	if reason := (own.handicaps &^ rank.handicaps).worst(); ls.mayBegin(g, c, to, reason) {
+		ls.begin(g, c, to, reason)
+	}
+	return true
+}
+
+// fittest returns the voter with the highest rank above the leader's own rank, or 0. Among those voters, one that has
+// just failed to take over comes last, because it may have a fault that it cannot report. Among equals, the longest log
+// wins.
+func (ls *leadership) fittest(g *group, c *contest, own fitness) (best uint64, bestRank fitness) {
+	progress := g.rn.Status().Progress
+	for _, v := range g.conf.GetVoters() {
+		p, pr := ls.peers.byNumber[v], progress[v]
+		// A node with a wrong clock refuses the leadership (muted).
+		if p == nil || !ls.isConnected(ls.id.Number, v) || pr.State != tracker.StateReplicate || !ls.clocks.isRight(v) {
+			continue
+		}
+		rank := fitness{handicaps: ls.peerHandicaps(g, p, pr.Match, own.handicaps)}
+		if rank.priority = ls.earnedPriority(g, c, v, rank.handicaps < own.handicaps); rank.compare(own) <= 0 {
+			continue
+		}
+		if best == 0 || cmp.Or(cmp.Compare(ls.justFailedAt(c, best), ls.justFailedAt(c, v)), rank.compare(bestRank),
+			cmp.Compare(pr.Match, progress[best].Match)) >= 0 {
+			best, bestRank = v, rank
+		}
+	}
+	return best, bestRank
+}
+
+// mayBegin reports whether a handover for a reason can begin in this tick.
+func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps) bool {
+	// A new leader serves no reads until a quorum has stored its first entry. A handover without such a quorum would
+	// therefore stop the reads that still work.
+	canStore := func(v uint64) bool {
+		if v == ls.id.Number {
+			return !ls.writer.isStalled() && !ls.writer.isExhausted
+		}
+		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk == 0
+	}
+	switch {
+	case reason >= stopsNow:
+		return true
+	case !g.hasQuorumOf(canStore):
+		return false
+	case reason == 0:
+		return ls.isPriorityDue(g, c, to)
+	}
+	return reason.isUrgent() || ls.proc.ticks >= c.pausedUntil
+}
+
+func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
+	now := ls.proc.ticks
+	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason}
+	if reason == slowNetwork {
+		// The entries that are already on their way must cross the slow link before the successor can take over.
+		ls.delayAsLeader, ls.slowLeaderAt = ls.quorumDelay(g, ls.id.Number).shortest, now
+		c.handover.until += uint64(2 * ls.delayAsLeader / ls.tickLength())
+	}
+	if reason != 0 && !reason.isUrgent() {
+		// Writes wait during a handover, so attempts that fail must take only a small share of the time.
+		c.pausedUntil = c.handover.until + ls.timeouts(stableTimeouts)
+	}
+	if advantage, ok := advantages[reason]; ok {
+		log := ls.cfg.Log.Warn
+		if reason == 0 {
+			log = ls.cfg.Log.Info
+		}
+		log("transferring leadership to a node with "+advantage, "group", groupName(g.id),
+			"to", ls.memberLog.address(to))
+	}
+	g.rn.TransferLeader(to)
+}
+
+// handoverTicks is how long a handover may take. Writes wait meanwhile, and must not reach their timeout.
+func (ls *leadership) handoverTicks() uint64 {
+	return uint64(max(1, min(ls.cfg.ElectionTicks, ls.cfg.HoldMs/2/ls.cfg.TickMs)))
+}
+
+// followHandover cancels a handover that takes too long, and counts a failed handover against the successor.
+func (ls *leadership) followHandover(g *group, c *contest) {
+	h := c.handover
+	if h.to == 0 || g.lead == raft.None {
+		return
+	}
+	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
+		if ls.proc.ticks < h.until {
+			g.rn.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
+			return
+		}
+		g.rn.TransferLeader(ls.id.Number) // raft's way to cancel a transfer
+	}
+	if c.handover = (handover{}); g.lead == h.to {
+		return
+	}
+	address := ls.memberLog.address(h.to)
+	c.addFailure(h.to, address, ls.proc.ticks)
+	delete(c.candidates, h.to)
+	if advantage, ok := advantages[h.reason]; ok {
+		ls.cfg.Log.Warn("the node with "+advantage+" did not take over; check its log and its network",
+			"group", groupName(g.id), "node", address)
+	}
+}
+
+// justFailedAt returns the tick of a node's last failure if the failure is recent, and otherwise 0.
+func (ls *leadership) justFailedAt(c *contest, number uint64) uint64 {
+	for _, b := range c.backoffs {
+		if b.number == number && ls.proc.ticks-b.at <= ls.timeouts(2) {
+			return b.at
+		}
+	}
+	return 0
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// writeRate keeps two writes of a size in flight at a node for some time, and returns the applied writes per second.
+func (c *testCluster) writeRate(d *testNode, size int, span time.Duration) float64 {
+	c.t.Helper()
+	var calls []*call
+	for end := c.net.now + span; c.net.now < end; c.step() {
+		if d.n.InFlight(1) < 2 {
+			calls = append(calls, d.propose(fmt.Sprintf("%*d", size, c.net.now)))
+		}
+	}
+	return float64(countOf(calls, func(o *call) bool { return o.applied == 1 })) / span.Seconds()
+}
+
+func (c *testCluster) term() uint64 { return c.leader().n.groups.all[1].term }
+
+func TestLeaderWithAPoorNetworkHandsOverOnce(t *testing.T) {
+	for name, degrade := range map[string]func(net *testNet, leader, follower string){
+		"narrow outbound link": func(net *testNet, leader, _ string) { net.rateFrom = map[string]int{leader: 20_000} },
+		"narrow inbound link":  func(net *testNet, leader, _ string) { net.rateTo = map[string]int{leader: 20_000} },
+		"cut from one voter":   func(net *testNet, leader, follower string) { net.cut(leader, follower) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newTestCluster(t, 801, 3, nil)
+			old, term, writer := c.leader(), c.term(), c.node(2)
+			usual := c.writeRate(writer, 1000, 3*time.Second)
+			degrade(c.net, old.addr.Bus(), writer.addr.Bus())
+			c.writeRate(writer, 1000, 5*time.Second)
+			if rate := c.writeRate(writer, 1000, 12*time.Second); rate < 0.9*usual {
+				t.Errorf("%.0f writes per second during the fault, and %.0f before", rate, usual)
+			}
+			if c.leader() == old || c.term() != term+1 {
+				t.Errorf("node %d leads in term %d, want another node than %d in term %d",
+					c.leader().i, c.term(), old.i, term+1)
+			}
+		})
+	}
+}
+
+// The links between the followers are idle, so they look faster than the leader's links, although all are equal.
+func TestLeadershipDoesNotCircleWhenAllLinksAreSaturated(t *testing.T) {
+	c := newTestCluster(t, 802, 3, nil)
+	term := c.term()
+	c.net.rate = 20_000
+	c.writeRate(c.node(1), 1000, 50*time.Second)
+	if got := c.term() - term; got > 2 {
+		t.Errorf("the leadership has moved %d times, want at most once to each other voter", got)
+	}
+}
+
+func TestSlowFollowerDoesNotMoveTheLeadership(t *testing.T) {
+	c := newTestCluster(t, 803, 3, nil)
+	term := c.term()
+	c.net.rateTo = map[string]int{c.node(3).addr.Bus(): 20_000}
+	if c.writeRate(c.node(2), 1000, 20*time.Second); c.term() != term {
+		t.Errorf("the term has risen from %d to %d", term, c.term())
+	}
+}
+
+// The rank is compared at every tick, and not only at the moment when the disk fills up.
+func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
+	c := newTestCluster(t, 804, 3, withGrace)
+	full := c.leader()
+	c.fillDisks(full)
+	for range 2 {
+		c.until("another node leads", 2*time.Second, func() bool { return c.leader() != nil && c.leader() != full })
+		c.run(200 * time.Millisecond)
+		c.leader().n.groups.all[1].rn.TransferLeader(full.n.Number)
+		c.until("the full node leads", 2*time.Second, full.n.groups.all[1].isLeader)
+	}
+}

@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/laurocaetano/foxtail/engine/binread"
+)
+
+// Each node times its pings, and reports the results to all peers with every ping. A leader therefore knows the delay
+// between any two nodes, and can tell whether another voter is better connected (fitness.go). A ping waits behind the
+// data that the network already holds, so a link without enough bandwidth also shows a long round trip.
+//
+//	fRoundTrips = group 4 (0) | delay as leader 4 | for each reachable peer: number 8 | shortest 4 | longest 4
+//
+// Times are in microseconds. Versions before 0.6 neither send nor read this frame.
+type networkReport struct {
+	trips []peerTrip
+	// asLeader is the delay to a quorum for which the node gave up the leadership, or 0. Only a leader's links carry
+	// the whole load, so the idle links of a follower look better than they would be if that follower led. Without
+	// this memory, the leadership would circle forever in a cluster whose links are all saturated.
+	asLeader time.Duration
+}
+
+// peerTrip is the range of the recent round-trip times to one peer.
+type peerTrip struct {
+	number uint64
+	delayRange
+}
+
+// delayRange is the range of several measurements of a delay.
+type delayRange struct{ shortest, longest time.Duration }
+
+const (
+	pingSamples = 4                    // consecutive pings that make a delayRange
+	pingBurst   = 5 * time.Millisecond // replies within this time make one sample
+	endless     = time.Hour            // the delay to a node that is not reachable
+)
+
+// pingTimer times the pings on one link. Replies arrive in the order of the pings.
+type pingTimer struct {
+	unanswered []time.Duration // when each ping was sent
+	samples    [pingSamples]time.Duration
+	answered   int // the number of samples so far
+	sampledAt  time.Duration
+}
+
+func (t *pingTimer) sent(now time.Duration) { t.unanswered = append(t.unanswered, now) }
+
+func (t *pingTimer) replied(now time.Duration) {
+	if len(t.unanswered) == 0 {
+		return
+	}
+	// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
+	if now-t.sampledAt > pingBurst {
+		t.samples[t.answered%pingSamples] = min(max(now-t.unanswered[0], 0), endless)
+		t.answered, t.sampledAt = t.answered+1, now
+	}
+	t.unanswered = slices.Delete(t.unanswered, 0, 1)
+}
+
+// recent returns the range of the last round-trip times. A new link has the widest range, because nothing is proven
+// about that link yet.
+func (t *pingTimer) recent() delayRange {
+	if t.answered < pingSamples {
+		return delayRange{0, endless}
+	}
+	return delayRange{slices.Min(t.samples[:]), slices.Max(t.samples[:])}
+}
+
+// sendRoundTrips sends this node's networkReport.
+func (ls *leadership) sendRoundTrips(l *Link) {
+	le := binary.LittleEndian
+	b := le.AppendUint32(make([]byte, 4, 128), uint32(ls.delayAsLeader.Microseconds()))
+	for _, number := range ls.peers.order {
+		if trip, ok := ls.measuredBy(ls.id.Number, number); ok {
+			b = le.AppendUint64(b, number)
+			b = le.AppendUint32(b, uint32(trip.shortest.Microseconds()))
+			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))
+		}
+	}
+	l.put(fRoundTrips, b)
+}
+
+// read replaces the report with the content of a frame.
+func (r *networkReport) read(f binread.Reader) error {
+	duration := func() time.Duration { return time.Duration(f.Uint32()) * time.Microsecond }
+	r.asLeader, r.trips = duration(), r.trips[:0]
+	for len(f.Rest) > 0 && !f.Failed {
+		r.trips = append(r.trips, peerTrip{f.Uint64(), delayRange{duration(), duration()}})
+	}
+	if f.Failed {
+		return fmt.Errorf("%w: round trips", errFrame)
+	}
+	return nil
+}
+
+// measuredBy returns the round-trip times of one node's pings to another node, and false if these pings are not
+// known to be answered.
+func (ls *leadership) measuredBy(from, to uint64) (delayRange, bool) {
+	if from == ls.id.Number {
+		if ls.reaches(to) {
+			return ls.peers.byNumber[to].link.pings.recent(), true
+		}
+	} else if ls.reaches(from) { // the report of an unreachable node is out of date
+		for _, trip := range ls.peers.byNumber[from].network.trips {
+			if trip.number == to {
+				return trip.delayRange, true
+			}
+		}
+	}
+	return delayRange{0, endless}, false
+}
+
+// quorumDelay returns how long a voter has recently needed for a round trip to the nearest quorum. The slower direction
+// between two nodes counts, because entries travel in one direction and forwarded writes in the other direction.
+func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
+	voters := g.conf.GetVoters()
+	shortest, longest := make([]time.Duration, 0, 8), make([]time.Duration, 0, 8)
+	for _, v := range voters {
+		var there, back delayRange
+		if v != number {
+			var isReached bool
+			if there, isReached = ls.measuredBy(number, v); !isReached {
+				there.shortest = endless
+			}
+			back, _ = ls.measuredBy(v, number)
+		}
+		shortest = append(shortest, max(there.shortest, back.shortest))
+		longest = append(longest, max(there.longest, back.longest))
+	}
+	slices.Sort(shortest)
+	slices.Sort(longest)
+	return delayRange{shortest[len(voters)/2], longest[len(voters)/2]}
+}

@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+)
+
+func withGrace(cfg *Config) { cfg.Level, cfg.WAL.GraceBytes = unblockingLevel, 256<<10 }
+
+// fillDisks leaves the nodes no space, and writes until the first of them has noticed that.
+func (c *testCluster) fillDisks(nodes ...*testNode) {
+	c.t.Helper()
+	for _, d := range nodes {
+		d.fs.SetQuota(d.fs.UsedBytes())
+	}
+	w := &nodes[0].n.writer
+	c.until("the disk is full", 10*time.Second, func() bool {
+		nodes[0].propose(fmt.Sprintf("%01000d", c.net.now))
+		return w.refusesWrites(nodes[0].n.groups.all[1])
+	})
+}
+
+func (d *testNode) proposeUnblocking() *call {
+	o := &call{}
+	d.n.Propose(1, &Proposal{Data: fmt.Append(nil, "verdict of ", d.i), Proposer: o, Unblocks: true})
+	d.kicked = true
+	return o
+}
+
+func TestUnblockingProposalPassesFullDisks(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		c := newTestCluster(t, 811, size, withGrace)
+		c.fillDisks(c.nodes...)
+		c.run(2 * time.Second)
+		for _, d := range c.nodes {
+			write, verdict := d.propose("write"), d.proposeUnblocking()
+			if c.run(50 * time.Millisecond); !errors.Is(write.err, ErrNoSpace) || verdict.applied != 1 {
+				t.Errorf("at node %d of %d, the write has the result %+v, and the verdict %+v",
+					d.i, size, write, verdict)
+			}
+		}
+	}
+}
+
+func TestUnblockingProposalPassesTheBrake(t *testing.T) {
+	c := newTestCluster(t, 812, 3, withGrace)
+	c.run(2 * time.Second)
+	c.brakeFor(c.node(3))
+	for _, d := range c.nodes[:2] {
+		verdict := d.proposeUnblocking()
+		if c.run(20 * time.Millisecond); verdict.applied != 1 || d.n.InFlight(1) != WritesHeld {
+			t.Errorf("at node %d, the verdict has the result %+v, and InFlight is %d", d.i, verdict, d.n.InFlight(1))
+		}
+	}
+}
