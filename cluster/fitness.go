@@ -27,7 +27,8 @@ func (f fitness) compare(other fitness) int {
 type handicaps uint16
 
 const (
-	missesVoter handicaps = 1 << iota // it cannot reach a voter that another voter reaches
+	missesLearner handicaps = 1 << iota // it cannot reach a learner that another voter reaches
+	missesVoter                         // the same for a voter
 	slowNetwork
 	slowDisk
 	wrongClock
@@ -45,13 +46,14 @@ const (
 // advantages describes, for the log, a successor that does not have a handicap of the leader. A handover that an
 // operator or a membership change has caused needs no explanation.
 var advantages = map[handicaps]string{
-	0:           "a higher leader-priority",
-	missesVoter: "connections to more voters",
-	slowNetwork: "a faster network",
-	slowDisk:    "a faster disk",
-	wrongClock:  "a correct clock",
-	stalledDisk: "a faster disk",
-	fullDisk:    "free disk space",
+	0:             "a higher leader-priority",
+	missesLearner: "connections to more learners",
+	missesVoter:   "connections to more voters",
+	slowNetwork:   "a faster network",
+	slowDisk:      "a faster disk",
+	wrongClock:    "a correct clock",
+	stalledDisk:   "a faster disk",
+	fullDisk:      "free disk space",
 }
 
 func (h handicaps) isUrgent() bool { return h >= losesVote }
@@ -93,11 +95,12 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	delay := ls.quorumDelay(g, ls.id.Number).shortest
 	isFar := delay >= ls.toleratedDelay(ls.priority > 0 || ls.isChosen(g, c)) && delay < endless &&
 		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
-	if !ls.missesVoter(g, ls.id.Number) {
+	missed := ls.missedMembers(g, ls.id.Number)
+	if missed == 0 {
 		c.connectedAt = ls.proc.ticks
 	}
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
-		slowNetwork.when(isFar) | missesVoter.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks)
+		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks)
 }
 
 // peerHandicaps judges a follower that has the log up to match, at a leader whose handicaps are own.
@@ -109,15 +112,15 @@ func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handica
 		isFar = !ls.hasFasterNetwork(g, p.number, ownDelay.shortest)
 	}
 	// A node of an older version reports no connections, so that node counts as connected like the leader.
-	isCutOff := own&missesVoter != 0
+	missed := own & (missesLearner | missesVoter)
 	if len(p.network.trips) > 0 {
-		isCutOff = ls.missesVoter(g, p.number)
+		missed = ls.missedMembers(g, p.number)
 	}
 	wanted := g.voters()
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
 		longLag.when(g.catchUp.bytesAfter(match) > longLagBytes) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
-		slowNetwork.when(isFar) | missesVoter.when(isCutOff)
+		slowNetwork.when(isFar) | missed
 }
 
 // isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.
@@ -148,19 +151,22 @@ func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time
 	return p != nil && max(ls.quorumDelay(g, number).longest, p.network.asLeader)*leaderFactor < leaderDelay
 }
 
-// missesVoter reports whether a node cannot reach a voter that another voter reaches steadily. The clients of the
-// missed voter get no service while that node leads.
-func (ls *leadership) missesVoter(g *group, number uint64) bool {
+// missedMembers returns the handicaps of a node that cannot reach members which another voter reaches steadily. The
+// clients of those members get no service while that node leads. A learner of group 0 may also be the leader of a
+// shard, which then learns of no move.
+func (ls *leadership) missedMembers(g *group, number uint64) handicaps {
 	voters := g.conf.GetVoters()
-	return slices.ContainsFunc(voters, func(missed uint64) bool {
-		return missed != number && !ls.isConnected(number, missed) && slices.ContainsFunc(voters, func(v uint64) bool {
-			if v == missed {
+	isMissed := func(member uint64) bool {
+		return member != number && !ls.isConnected(number, member) && slices.ContainsFunc(voters, func(v uint64) bool {
+			if v == member {
 				return false
 			}
-			trip, _ := ls.measuredBy(v, missed)
+			trip, _ := ls.measuredBy(v, member)
 			return trip.longest < endless
 		})
-	})
+	}
+	return missesVoter.when(slices.ContainsFunc(voters, isMissed)) |
+		missesLearner.when(slices.ContainsFunc(g.conf.GetLearners(), isMissed))
 }
 
 // isConnected reports whether one node exchanges messages with another node. This node does not judge its own links by

@@ -36,7 +36,7 @@ type contest struct {
 	preference
 
 	term        uint64 // in which this node, as the leader, has watched the other voters
-	connectedAt uint64 // the last tick at which this node missed no voter, or did not lead
+	connectedAt uint64 // the last tick at which this node missed no member, or did not lead
 	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
 	handover    handover
 }
