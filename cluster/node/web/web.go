@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -51,20 +49,10 @@ func NewServer(n Node, log *slog.Logger, mayScrape func(*http.Request) bool) *ht
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", p.ready)
 	mux.HandleFunc("GET /metrics", p.metrics)
-	var conns atomic.Int32
 	return &http.Server{
 		Handler: mux, ReadTimeout: sendTime, WriteTimeout: sendTime, IdleTimeout: idleTime, MaxHeaderBytes: headerMax,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		ConnState: func(c net.Conn, state http.ConnState) {
-			switch state {
-			case http.StateNew:
-				if conns.Add(1) > connsMax {
-					c.Close() // the server notices
-				}
-			case http.StateClosed:
-				conns.Add(-1)
-			}
-		},
+		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnState: new(connections).track,
 	}
 }
 
