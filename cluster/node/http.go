@@ -87,6 +87,7 @@ func (l loopClient) DiskBytes() int64 { return l.db.space.size.Load() }
 // it has, and load balancers should send no new ones.
 func (db *Node) ready() error {
 	if db.stopBy != 0 {
+		// The HAProxy configuration of the manual recognizes a stopping node by this text, so the text must not change.
 		return errors.New("the node is stopping")
 	}
 	return db.Core.Readiness()

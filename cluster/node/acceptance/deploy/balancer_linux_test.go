@@ -78,6 +78,7 @@ func TestLoadBalancer(t *testing.T) {
 	need(t, "haproxy")
 	t.Run("loopback", func(t *testing.T) {
 		b := startBalanced(t, false)
+		t.Run("rolling-restart", b.restartDuringTransactions)
 		b.try(t, "killed", killNode)
 		b.try(t, "paused", pauseNode)
 		b.try(t, "partitioned", partitionNode)
