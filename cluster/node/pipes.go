@@ -76,6 +76,7 @@ type pipe struct {
 	pipeID
 	of    *pipes
 	owner resp.SocketOwner
+	shard uint32 // of the other node, if the pipe was opened here
 
 	in                  []byte
 	read                int // of in
@@ -87,11 +88,11 @@ type pipe struct {
 	closed              bool
 }
 
-// open opens a pipe to a node.
-func (t *pipes) open(peer uint64, greeting []byte, owner resp.SocketOwner) *pipe {
+// open opens a pipe to a node of a shard.
+func (t *pipes) open(shard uint32, peer uint64, greeting []byte, owner resp.SocketOwner) *pipe {
 	t.last++
 	s := t.add(pipeID{peer, true, t.last})
-	s.owner = owner
+	s.owner, s.shard = owner, shard
 	t.put(s, pipeOpen, len(greeting), greeting)
 	return s
 }
@@ -342,6 +343,12 @@ func (s *pipe) Write(p []byte) (n int, err error) {
 
 // Interrupt implements resp.ForwardSocket.
 func (s *pipe) Interrupt(mode engine.UnblockMode) { s.of.put(s, pipeInterrupt, int(mode), nil) }
+
+// IsSuperseded reports whether a new pipe to the same shard would lead to another node (resp/forward_follow.go).
+func (s *pipe) IsSuperseded() bool {
+	best := s.of.node.NodeOf(s.shard)
+	return s.peer != s.of.node.Number && best != 0 && best != s.peer
+}
 
 // WantRead implements resp.Socket.
 func (s *pipe) WantRead(on bool) {

@@ -13,6 +13,9 @@ import (
 // livenessLimit is the time for elections, transfers of leadership, catching up, and one window of normal service.
 const livenessLimit = 20 * time.Second
 
+// handoverTime is how long the phase waits before it accepts a leader outside the quorum (quorum.rightfulLeaders).
+const handoverTime = 4 * time.Second
+
 // normalService returns the bounds for the network and the disks of this run. A request takes several round trips and
 // syncs, and waits behind the long scripts of other clients.
 func (w *world) normalService() liveness.Bounds {
@@ -54,7 +57,7 @@ func (q *quorum) awaitService() time.Duration {
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
 	for began := w.now; ; w.runFor(lookEvery) {
-		if q.maintain() {
+		if q.maintain() || w.now-began > handoverTime && q.adopt(q.rightfulLeaders()) {
 			began = w.now
 		}
 		if voters := q.voters(); !slices.Equal(voters, served) {

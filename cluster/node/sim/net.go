@@ -69,6 +69,16 @@ func (n *network) path(from, to *proc) *path {
 	return n.paths[from.i][to.i]
 }
 
+func (p *path) isSlow() bool { return p.slow > 0 || p.bytesPerS > 0 }
+
+// areGood reports whether the paths between a machine and some others have no fault in either direction.
+func (n *network) areGood(p *proc, others ...*proc) bool {
+	return !slices.ContainsFunc(others, func(o *proc) bool {
+		out, in := n.path(p, o), n.path(o, p)
+		return out.stalls+in.stalls > 0 || out.isSlow() || in.isSlow()
+	})
+}
+
 func (n *network) delay(from, to *proc) time.Duration {
 	d := n.w.cfg.netDelay
 	d += time.Duration(n.rand.Int64N(int64(d)))
@@ -250,7 +260,7 @@ func (n *network) describe() string {
 	var b strings.Builder
 	for _, from := range n.w.procs {
 		for _, to := range n.w.procs {
-			if p := n.path(from, to); p.stalls > 0 || p.slow > 0 || p.bytesPerS > 0 {
+			if p := n.path(from, to); p.stalls > 0 || p.isSlow() {
 				fmt.Fprintf(&b, "path %d to %d: %+v\n", from.i, to.i, *p)
 			}
 		}

@@ -28,17 +28,24 @@ func newQuorum(w *world, r *rand.Rand) *quorum {
 // maintain keeps the nodes of the quorum running, and adds nodes until the quorum is complete. It reports whether it
 // has added any.
 func (q *quorum) maintain() (hasGrown bool) {
-	for {
-		q.heal()
-		missing := q.missing()
-		if len(missing) == 0 || len(q.rest) == 0 {
-			return hasGrown
-		}
-		i := max(0, slices.IndexFunc(q.rest, func(p *proc) bool { return slices.Contains(missing, p.stats.Number) }))
-		q.w.trace.add(q.rest[i].i, "quorum", "")
-		q.healed = append(q.healed, q.rest[i])
-		q.rest, hasGrown = slices.Delete(q.rest, i, i+1), true
+	for q.heal(); q.adopt(q.missing()); {
+		hasGrown = true
 	}
+	return hasGrown
+}
+
+// adopt heals one of the members with these numbers, or any node if none of them is left. It returns false if there are
+// no numbers, or if all nodes are healed.
+func (q *quorum) adopt(numbers []uint64) bool {
+	if len(numbers) == 0 || len(q.rest) == 0 {
+		return false
+	}
+	i := max(0, slices.IndexFunc(q.rest, func(p *proc) bool { return slices.Contains(numbers, p.stats.Number) }))
+	q.w.trace.add(q.rest[i].i, "quorum", "")
+	q.healed = append(q.healed, q.rest[i])
+	q.rest = slices.Delete(q.rest, i, i+1)
+	q.heal()
+	return true
 }
 
 // heal ends the faults that concern only the quorum and its clients.
@@ -94,6 +101,33 @@ func (q *quorum) missingIn(g *cluster.GroupStatus) []uint64 {
 		}
 	}
 	return nil
+}
+
+// rightfulLeaders returns the leaders outside the quorum that have a bad path to a node of the quorum, but good paths
+// to a majority. Such a leader belongs to another healthy quorum, for which that node is the faulty one. No node relays
+// messages, so a cluster cannot serve both quorums. The exception is a leader whose bad paths are cut completely, while
+// a voter of the quorum has good paths to all nodes: that voter must take over.
+func (q *quorum) rightfulLeaders() (numbers []uint64) {
+	w := q.w
+	for group := range w.groups + 1 {
+		l, voters := w.leader(group), w.votersOf(group)
+		if !slices.Contains(q.rest, l) || w.net.areGood(l, q.healed...) {
+			continue
+		}
+		good, isSlow, hasSuccessor := 0, false, false
+		for _, p := range w.load.procs() {
+			isHealed := slices.Contains(q.healed, p)
+			isSlow = isSlow || isHealed && (w.net.path(l, p).isSlow() || w.net.path(p, l).isSlow())
+			if slices.Contains(voters, p.stats.Number) && w.net.areGood(l, p) {
+				good++
+				hasSuccessor = hasSuccessor || isHealed && w.net.areGood(p, w.load.procs()...)
+			}
+		}
+		if good > len(voters)/2 && (isSlow || !hasSuccessor) {
+			numbers = append(numbers, l.stats.Number)
+		}
+	}
+	return numbers
 }
 
 // isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does

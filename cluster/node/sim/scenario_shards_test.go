@@ -1,0 +1,102 @@
+package sim
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+	respclient "github.com/laurocaetano/foxtail/resp/client"
+)
+
+var twoShards = layout{mode: Always, nodes: 3, shards: true}
+
+// lead makes a node the leader of a group.
+func (s scenario) lead(group uint32, p *proc) {
+	from := s.leader(group)
+	from.post(func() {
+		from.node.Transfer(group, p.stats.NodeID, func(err error) { s.trace.add(p.i, "transfer", "%v", err) })
+	})
+	s.until("the leadership has moved", healLimit, func() bool { return s.leader(group) == p })
+}
+
+// Only the leader of a shard records that a database has arrived. If that leader cannot reach the leader of the
+// metadata, each of the two still has a majority, but no shard serves the database until one of them gives way.
+func TestMoveEndsWhileTwoLeadersAreCutApart(t *testing.T) {
+	needsLiveness(t)
+	for _, role := range []string{"follower", "learner"} { // of the shard's leader in the metadata group
+		t.Run(role, func(t *testing.T) {
+			play(t, twoShards, func(s scenario) {
+				candidates := s.nodesOf(0, role)
+				metadata, receiver := s.leader(0), candidates[len(candidates)-1]
+				s.lead(otherShard, receiver)
+				s.connect(metadata).expect(history.OK, "SET", "kept", "value")
+				metadata.post(func() {
+					metadata.node.Places().WantMove(0, otherShard, func(_ cluster.Move, err error) {
+						s.trace.add(metadata.i, "move", "%v", err)
+					})
+				})
+				s.until("the database arrives", healLimit, func() bool { return receiver.core.State().IsHere(0) })
+				s.faults.cutPaths(receiver, true, true, metadata)
+				s.until("the move is recorded", healLimit, func() bool {
+					return metadata.node.Places().ShardOf(0) == otherShard
+				})
+				s.connect(s.nodesOf(1, "follower")[0]).expect("value", "GET", "kept")
+			})
+		})
+	}
+}
+
+// A client's session at another shard must not stay at a former leader whose links have become slow.
+func TestForwardedSessionFollowsTheLeader(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		former, next, _ := s.voters(otherShard)
+		c := s.connect(s.leader(1))
+		c.expect(history.OK, "SELECT", "2")
+		c.expect(history.OK, "WATCH", "key")
+		s.lead(otherShard, next)
+		s.runFor(time.Second)
+		c.expect(history.Null, "GET", "key")
+		c.expect(history.OK, "MULTI")
+		c.expect("+QUEUED", "INCR", "key")
+		c.expect("*1 1", "EXEC") // the watch has survived
+
+		count, incr := 1, []string{"INCR", "key"}
+		c.onReply = func(v respclient.Value) {
+			if count++; history.ReplyText(v) != strconv.Itoa(count) {
+				s.failf("INCR number %d replies %s", count, history.ReplyText(v))
+			}
+			c.send(incr)
+		}
+		for range 4 { // at different times, so that some requests are always under way
+			c.send(incr)
+			s.runFor(11 * time.Millisecond)
+		}
+		measure := s.rateOf(&count)
+		normal := measure(time.Second)
+		s.lead(otherShard, former)
+		s.faults.slowLinks(next, 200*time.Millisecond, 0)
+		s.runFor(2 * time.Second)
+		if rate := measure(time.Second); rate < normal/2 {
+			s.failf("C28: the client makes %.0f writes per second, and made %.0f", rate, normal)
+		}
+	})
+}
+
+// A node with a full disk falls behind and serves nothing. It must end the sessions that other shards have there.
+func TestForwardedSessionLeavesAFullNode(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		full, next, _ := s.voters(otherShard)
+		c := s.connect(s.leader(1))
+		c.expect(history.OK, "SELECT", "2")
+		c.expect(history.OK, "WATCH", "key") // keeps the session at its node
+		s.lead(otherShard, next)
+		s.faults.fill(full, 0, 0)
+		writer := s.connect(next)
+		writer.expect(history.OK, "SELECT", "2")
+		writer.fill()
+		s.runFor(giveUpAfter)
+		c.expect(probeValue, "GET", "key99")
+	})
+}
