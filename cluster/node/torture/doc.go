@@ -34,6 +34,9 @@
 //	T6  While each fault holds, the status, PING and /readyz agree with GET and SET at
 //	    every node. The first step that the status advises restores service, and
 //	    creates no second cluster (package audit, A1 to A4).
+//	T7  While a fault of one node holds, clients at all other nodes get a whole second
+//	    of reads and writes without an error and with normal latency, within
+//	    process.WaitMax (liveness.go).
 //
 // # Planted mistakes
 //

@@ -28,6 +28,9 @@ type fault struct {
 	oneShard   bool // can't be with Options.Shards
 }
 
+// sparesQuorum reports whether the fault lasts, and leaves all nodes but one healthy.
+func (f fault) sparesQuorum() bool { return f.node != nil && !f.instant && !f.outage }
+
 var faults = []fault{
 	{name: "kill-leader", what: "kill -9 of the leader", node: leader, do: kill},
 	{name: "kill-follower", what: "kill -9 of a follower", node: follower, do: kill},
@@ -46,6 +49,7 @@ var faults = []fault{
 	{name: "cut-from-leader", what: "a follower is cut off from the leader only", node: follower, do: cutFromLeader},
 	{name: "far-behind", what: "a follower receives entries more slowly than clients write", node: follower,
 		do: farBehind},
+	{name: "slow-node", what: "all links of one node are slow", node: leaderOrAny, do: slowNode},
 	{name: "wake-alone", what: "the leader is paused, and cut off when it wakes", node: leader, do: wakeAlone},
 	{name: "partition", what: "groups of nodes that don't reach each other", do: partition, outage: true},
 	{name: "cut-some", what: "some links are cut, each in one direction", do: cutSome, outage: true},
@@ -352,6 +356,13 @@ func slow(s *step, _ int) error {
 		s.note("node %d", i+1)
 	}
 	s.link(c, func(from, to int) bool { return all || from == i || to == i })
+	return nil
+}
+
+func slowNode(s *step, i int) error {
+	c := network.Condition{Delay: s.ms(80, 200)}
+	s.note("by %v", c.Delay)
+	s.link(c, func(from, to int) bool { return from == i || to == i })
 	return nil
 }
 

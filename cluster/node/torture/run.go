@@ -294,15 +294,18 @@ func (s *step) note(format string, args ...any) { fmt.Fprintf(&s.text, ", "+form
 func (s *step) repair(f func() error) { s.repairs = append(s.repairs, f) }
 
 func (s *step) do(ctx context.Context, hit []fault) error {
+	normal, err := s.normalLatency()
+	if err != nil {
+		return err
+	}
 	s.load.TakeGap()
+	var node int
 	for i, f := range hit {
 		if i > 0 {
 			s.text.WriteString("; ")
 		}
 		s.text.WriteString(f.name)
-		node := -1
-		if f.node != nil {
-			var err error
+		if node = -1; f.node != nil {
 			if node, err = f.node(s); err != nil {
 				return err
 			}
@@ -313,8 +316,14 @@ func (s *step) do(ctx context.Context, hit []fault) error {
 		}
 	}
 	f := hit[len(hit)-1]
-	if lasts := time.Duration(s.rng.IntN(2500)) * time.Millisecond; !f.instant {
-		sleep(ctx, lasts)
+	end := time.Now().Add(s.ms(0, 2500))
+	if len(hit) == 1 && f.sparesQuorum() {
+		if err := s.checkLiveness(ctx, node, normal); err != nil {
+			return err
+		}
+	}
+	if !f.instant {
+		sleep(ctx, time.Until(end))
 	}
 	if err := s.audit(s.rng.IntN(len(s.formerAddrs))); err != nil {
 		return err
