@@ -67,7 +67,10 @@ func (t *pingTimer) recent() delayRange {
 	if t.answered < pingSamples {
 		return delayRange{0, endless}
 	}
-	return delayRange{slices.Min(t.samples[:]), slices.Max(t.samples[:])}
+	// The shortest sample is left out, because a ping can find even a saturated link idle for a moment.
+	sorted := t.samples
+	slices.Sort(sorted[:])
+	return delayRange{sorted[1], sorted[pingSamples-1]}
 }
 
 // sendRoundTrips sends this node's networkReport.
