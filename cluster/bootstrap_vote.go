@@ -129,6 +129,8 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	for i, at := range s.seen {
 		configured := i < len(s.cfg.Join)
 		switch {
+		case at.isSurplus && (at.err != nil || at.info.State != isRemoved):
+			continue
 		case at.err != nil:
 			missing = append(missing, at.addr)
 			if configured {
@@ -158,15 +160,21 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	if len(missing) > 0 {
 		f.present = nil
 	}
+	if err := s.checkAllAnswered(missing); err != nil {
+		return f, err
+	}
 	if len(lost) > 0 {
 		return s.mayRestartEmpty(f, lost, missing)
 	}
 	f.need = total/2 + 1
+	if s.cfg.Seed != "" {
+		f.need = total // N4
+	}
 	switch {
 	case s.cfg.Shard != 0:
 		return f, errors.New("no existing cluster found; a node with --shard 2 or higher cannot bootstrap one, " +
 			"so start the nodes of shard 1 first")
-	case !s.named:
+	case !s.foundSelf:
 		return f, errors.New("no existing cluster found; check the addresses in --join")
 	case s.seen[0].err != nil || first != s.id.NodeID:
 		return f, fmt.Errorf("no existing cluster found; waiting for the first node in --join, %s, to bootstrap one",
@@ -183,6 +191,15 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 // data, which those in memory do if none of them is left.
 func (s *discovery) mayRestartEmpty(f bootstrapAttempt, lost, missing []string) (bootstrapAttempt, error) {
 	f.need = len(f.others)
+	founder := slices.Min(lost)
+	// With a seed, the founder is predictable, so that an operator knows where to restore a backup. Older versions
+	// would wait for the smallest node ID.
+	isOlder := func(at probeResult) bool { return at.info.Level < namesLevel }
+	if s.cfg.Seed != "" && !slices.ContainsFunc(f.others, isOlder) {
+		if i := slices.IndexFunc(s.seen, func(at probeResult) bool { return at.info.State == hasLost }); i >= 0 {
+			founder = s.seen[i].info.NodeID
+		}
+	}
 	switch {
 	case len(missing) > 0:
 		return f, fmt.Errorf("no member with data is reachable. The data may be on %s: start the missing nodes",
@@ -190,9 +207,9 @@ func (s *discovery) mayRestartEmpty(f bootstrapAttempt, lost, missing []string) 
 	case !s.cfg.InMemory:
 		return f, errors.New("all members are reachable, and none has data. If the data is permanently lost, " +
 			"delete the files members-* from the data directory of every node")
-	case slices.Min(lost) != s.id.NodeID:
+	case founder != s.id.NodeID:
 		return f, fmt.Errorf("all members are reachable, and none has data: node %s will bootstrap an empty cluster",
-			slices.Min(lost))
+			founder)
 	}
 	return f, nil
 }

@@ -1,13 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// memberLog logs elections and membership changes. It names nodes by their client address, as foxtail status does.
+// memberLog logs elections and membership changes. It names nodes as foxtail status does.
 type memberLog struct {
 	cfg   *Config
 	id    *identity
@@ -15,13 +16,13 @@ type memberLog struct {
 	peers *peers
 }
 
-// address returns the client address of a node, or its number if this node does not know the address.
+// address returns the name of a node, or else its client address, or its number if this node knows neither.
 func (l *memberLog) address(number uint64) string {
 	if number == l.id.Number {
-		return l.cfg.Announce.Client()
+		return cmp.Or(l.cfg.Name, l.cfg.Announce.Client())
 	}
 	if r := l.meta.byNumber(number); r != nil {
-		return r.Addr.Client()
+		return cmp.Or(r.Name, r.Addr.Client())
 	}
 	if p := l.peers.byNumber[number]; p != nil {
 		return p.addr.Client()

@@ -20,6 +20,9 @@ type QuarantinedLog struct {
 	First  uint64 `json:"first"` // of the entries that only this node had; 0: unknown
 	Last   uint64 `json:"last"`
 	Moving bool   `json:"moving,omitempty"` // not all files are there yet
+
+	// Obsolete says that the log is only out of date. The node deletes the log when it has the current data.
+	Obsolete bool `json:"obsolete,omitempty"`
 }
 
 // quarantineFile lists the quarantined logs.
@@ -32,7 +35,8 @@ const (
 func (st *store) quarantineLog() error {
 	why := *st.id.Quarantined
 	to := filepath.Join(st.cfg.Dir, "history-"+st.id.NodeID[:nodePrefix])
-	*st.quarantinedLogs = append(*st.quarantinedLogs, QuarantinedLog{to, why.Group, why.First, why.Last, true})
+	*st.quarantinedLogs = append(*st.quarantinedLogs,
+		QuarantinedLog{to, why.Group, why.First, why.Last, true, why.Obsolete})
 	err := errors.Join(st.saveMembers(), st.log.Close(), st.saveQuarantinedLogs())
 	*st.id = identity{}
 	if err == nil {
@@ -40,6 +44,10 @@ func (st *store) quarantineLog() error {
 	}
 	if err != nil {
 		return fmt.Errorf("move the diverged history to a backup directory: %w", err)
+	}
+	if why.Obsolete {
+		st.cfg.Log.Info("the cluster size includes this removed node, so the node joins again as a new member")
+		return nil
 	}
 	st.cfg.Log.Warn("the cluster has continued with another history than that of this node; its files were moved "+
 		"to a backup directory, and it rejoins the cluster", "kept", to,
@@ -98,15 +106,34 @@ func moveFiles(disk wal.FS, from, to string) error {
 	return errors.Join(disk.SyncDir(to), disk.SyncDir(from))
 }
 
+// deleteDirectory deletes the named files and then their directory, in the background.
+func (st *store) deleteDirectory(dir string, names []string) {
+	var failed error
+	st.cfg.Background(func() {
+		for _, name := range append(names, "") {
+			if err := st.cfg.FS.Remove(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+				failed = errors.Join(failed, err)
+			}
+		}
+	}, func() {
+		if failed != nil {
+			st.cfg.Log.Warn("cannot delete the data of this node's former membership", "error", failed)
+		}
+	})
+}
+
 // quarantineCheckTicks is how often this node looks whether the directories are still there.
 const quarantineCheckTicks = 200
 
-// pruneQuarantinedLogs forgets the logs whose directories an operator has removed.
+// pruneQuarantinedLogs forgets the logs whose directories were removed, and deletes obsolete logs.
 func (st *store) pruneQuarantinedLogs() {
 	var left []QuarantinedLog
 	for _, a := range *st.quarantinedLogs {
 		if names, err := st.cfg.FS.List(a.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) || len(names) > 0 {
 			left = append(left, a)
+			if a.Obsolete && !st.id.Filling {
+				st.deleteDirectory(a.Dir, names)
+			}
 		}
 	}
 	if len(left) == len(*st.quarantinedLogs) {

@@ -36,6 +36,7 @@ func (m *meta) refound(id identity) {
 		m.drop(r.Number)
 	}
 	m.ClusterID, m.NextNumber, m.Losses = id.ClusterID, id.Number+1, nil
+	m.Wanted.Prefix, m.Wanted.Size = "", 0
 	for number, addr := range id.Peers {
 		m.Nodes = []NodeRecord{{Number: number, ID: id.NodeID, Addr: addr, Key: id.publicKey()}}
 	}

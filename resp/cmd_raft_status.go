@@ -194,6 +194,9 @@ func mergeStatus(g *GroupStatus, m *MemberStatus, parts [][]string) []string {
 		lag = "0"
 	}
 	fields := []string{"id", m.ID, "address", m.addr(), "role", role, "state", state, "voter", fmt.Sprint(b2i(m.Voter)), "number", fmt.Sprint(m.Number)}
+	if m.Name != "" {
+		fields = append(fields, "name", m.Name)
+	}
 	if lag != "" {
 		fields = append(fields, "lag", lag)
 	}

@@ -120,6 +120,7 @@ type MemberStatus struct {
 	Level    int           // engine.Level of its program
 	Memory   int64         // bytes that its container may take; 0: any number
 	Zone     string        // of availability
+	Name     string        // its node-name; empty: it has none
 
 	NeverReached bool // it was admitted, and no leader has connected to it since
 }

@@ -9,9 +9,20 @@ import (
 	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/cluster/node/internal/sizefile"
 	"github.com/laurocaetano/foxtail/resp"
 	"github.com/laurocaetano/foxtail/resp/client"
 )
+
+// declareMembership sets the node's name and seed, and watches the file with the wanted size.
+func (db *Node) declareMembership(cfg *cluster.Config) {
+	cfg.Name, cfg.Seed = db.cfg.Str("node-name"), db.cfg.Str("cluster-seed")
+	if cfg.Seed != "" {
+		file := sizefile.Open(db.cfg.Str("cluster-size-file"), db.log)
+		cfg.Size = file.Size
+		db.others.Go(func() { file.Watch(db.life) })
+	}
+}
 
 // ask returns the function by which the cluster asks other nodes, as a client of theirs. It
 // is called on the loop, when that does not read the configuration any more.

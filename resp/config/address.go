@@ -82,6 +82,9 @@ func (c *Config) Announce() Address {
 	if c.PeersUseTLS() {
 		port = secure
 	}
+	if domain, _, err := net.SplitHostPort(c.Str("cluster-seed")); err == nil {
+		a.Host = c.Str("node-name") + "." + domain
+	}
 	if a.Host == "" {
 		a.Host = ownHost(c.Words("bind"))
 	}

@@ -15,7 +15,7 @@ import (
 type Node struct {
 	ID      string            `json:"id"`
 	Address string            `json:"address"` // for clients
-	Name    string            `json:"name"`    // the address without what all members have in common
+	Name    string            `json:"name"`    // node-name, or the address without what all members have in common
 	Role    string            `json:"role"`    // leader, follower, candidate, learner
 	State   State             `json:"state"`
 	Absence Absence           `json:"absence,omitempty"` // if it is down
@@ -88,8 +88,8 @@ func Read(v client.Value) ([]Node, error) {
 	return nodes, nil
 }
 
-// shorten gives the nodes their names: no port if it is Redis' own, no host if all have the same one, and no
-// domain that all share.
+// shorten gives the nodes their names. A node without node-name gets its address: no port if it is Redis' own, no host
+// if all have the same one, and no domain that all share.
 func shorten(nodes []Node) {
 	hosts := make([]string, len(nodes))
 	oneHost := len(nodes) > 1
@@ -102,6 +102,8 @@ func shorten(nodes []Node) {
 		n := &nodes[i]
 		_, port, err := net.SplitHostPort(n.Address)
 		switch {
+		case n.Fields["name"] != "":
+			n.Name = n.Fields["name"]
 		case err != nil:
 			n.Name = n.Address
 			if n.Name == "" {

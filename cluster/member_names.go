@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// A member's identity is its configured name (Config.Name). A member without a name is identified by its address.
+//
+//	N1  Two members never have the same name.
+//	N2  An empty node replaces the member with its identity, but not while that member answers.
+//	N3  Only a lower wanted size, or an operator, removes a member without replacing it. No member is admitted beyond
+//	    the wanted size.
+
+// namesLevel is the level from which on group 0 has names and a wanted size.
+const namesLevel = 6
+
+// nameBytesMax is the length of the longest DNS name.
+const nameBytesMax = 253
+
+func (m *meta) byName(name string) *NodeRecord {
+	if i := slices.IndexFunc(m.Nodes, func(r NodeRecord) bool { return r.Name == name }); name != "" && i >= 0 {
+		return &m.Nodes[i]
+	}
+	return nil
+}
+
+// predecessor returns the number of the member that a new node replaces, or 0. An address does not identify a member
+// with another name, because addresses are reused.
+func (m *meta) predecessor(name string, a Addr) uint64 {
+	if r := m.byName(name); r != nil {
+		return r.Number
+	}
+	for _, r := range m.Nodes {
+		if r.Addr.Bus() == a.Bus() && (name == "" || r.Name == "") {
+			return r.Number
+		}
+	}
+	return 0
+}
+
+// checkWanted refuses a new member beyond the wanted size (N3). Otherwise a removed node that still runs, with a stale
+// copy of the size, would join again.
+func (m *meta) checkWanted(name string) error {
+	if m.Wanted.Excludes(name) {
+		return fmt.Errorf("%w: the cluster size is %d, which does not include %s; the node joins when most members "+
+			"have a higher size in their cluster-size-file", ErrRefused, m.Wanted.Size, name)
+	}
+	return nil
+}
+
+// declare applies the name and the copy of the wanted size that a member has reported, and removes the members beyond
+// the resulting size. The groups' leaders then take the votes away in safe steps (member.go).
+func (m *meta) declare(r *NodeRecord, op metaOp) {
+	if m.byName(op.Name) == nil { // N1
+		r.Name = op.Name
+	}
+	r.Size = op.Size
+	reports := map[string]int{}
+	for _, member := range m.Nodes {
+		reports[member.Name] = member.Size
+	}
+	m.Wanted = m.Wanted.Next(r.Name, reports)
+	stays := func(r NodeRecord) bool { return !m.Wanted.Excludes(r.Name) }
+	if !slices.ContainsFunc(m.Nodes, func(r NodeRecord) bool { return stays(r) && r.Shard == 0 && !r.NonVoter }) {
+		return // an operator has demoted all members that would stay, and a group must keep a voter
+	}
+	members := slices.Clone(m.Nodes)
+	for _, member := range members {
+		if !stays(member) && member.Shard == 0 {
+			m.unvote(member.Number)
+			m.drop(member.Number)
+		}
+	}
+	if len(m.Nodes) < len(members) {
+		m.fill()
+	}
+}
+
+// declaration returns the name and the size that this node's record in group 0 should have.
+func (ro *roster) declaration(own *NodeRecord) (name string, size int) {
+	if ro.meta.Level < namesLevel {
+		return "", 0
+	}
+	if holder := ro.meta.byName(ro.cfg.Name); holder != nil && holder != own {
+		if !ro.warnedOfName {
+			ro.warnedOfName = true
+			ro.cfg.Log.Warn("node-name is ignored, because another member has this name: change the name, or remove "+
+				"that member", "name", holder.Name, "member", holder.ID, "address", holder.Addr.Client())
+		}
+		return own.Name, own.Size
+	}
+	if ro.cfg.Seed == "" {
+		return ro.cfg.Name, 0
+	}
+	return ro.cfg.Name, cmp.Or(ro.cfg.Size(), own.Size)
+}
+
+// checkReplacement refuses a request that would replace a member that still answers (N2).
+func (ro *roster) checkReplacement(req JoinRequest) error {
+	old := ro.meta.byNumber(ro.meta.predecessor(req.Name, req.Addr))
+	if old == nil || old.ID == req.NodeID {
+		return nil
+	}
+	p := ro.peers.byNumber[old.Number]
+	switch {
+	case req.Name != "" && req.Name == old.Name && !ro.peers.isUnreachable(p):
+		return fmt.Errorf("%w: the member %s still answers at %s; stop that member, or choose another node-name",
+			ErrRefused, old.Name, old.Addr.Client())
+	case ro.peers.active(old.Number):
+		return fmt.Errorf("%w: node %s at %s", ErrAddressInUse, old.ID, req.Addr.Bus())
+	case p != nil:
+		ro.lossDetector.lostAll(p) // a node without the log of p now has the identity of p
+		if req.Key != nil {        // the node itself asks, and not an operator
+			p.emptyUntil = ro.proc.now.Mono + emptyTime
+		}
+	}
+	return nil
+}
+
+// isUnreachable reports whether this node has tried in vain to reach a peer, and does not hear from the peer either.
+// A missing link alone proves little: this node may have just started, or may have a stale DNS answer.
+func (ps *peers) isUnreachable(p *peer) bool {
+	return p != nil && !p.up() && p.failure != nil && (!ps.hears(p) || ps.proc.ticks-p.heardTick > silentTicks)
+}

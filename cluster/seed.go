@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/laurocaetano/foxtail/cluster/internal/seed"
+)
+
+// With Config.Seed, discovery computes Config.Join from the node's name and the wanted size (package seed).
+//
+//	N4  A cluster is bootstrapped only if every wanted member answers under its own name and has no data. A majority
+//	    is not enough: new nodes and nodes that have lost their disks can be a majority together.
+//	N5  A removed node keeps its data until no group counts on the node and the wanted size includes the node again.
+//	    Then the node joins as a new member.
+
+// surplusProbes is how many names beyond the wanted size an empty node asks. Just after the size was lowered, the data
+// may be on those nodes only.
+const surplusProbes = 4
+
+// applySeed derives the node's address and the first Join from Seed.
+func (c *Config) applySeed() error {
+	if c.Seed == "" {
+		return nil
+	}
+	own, err := ParseAddr(c.Name + "." + c.Seed)
+	if _, _, ok := seed.Split(c.Name); !ok || err != nil || c.Size == nil {
+		return fmt.Errorf("cluster: the seed %q needs a size, and a name that ends with an ordinal below %d, such "+
+			"as fox-0; the name is %q", c.Seed, seed.MaxSize, c.Name)
+	}
+	c.Announce.Host, c.Announce.Port, c.NameGiven = own.Host, own.Port, true
+	c.Join = seed.Addresses(c.Name, c.Seed, c.Size())
+	return nil
+}
+
+// followSeed updates Config.Join for a round of questions, and returns the further addresses that need not answer.
+func (s *discovery) followSeed() (surplus []string) {
+	if s.cfg.Seed == "" {
+		return nil
+	}
+	s.size = s.cfg.Size()
+	s.cfg.Join = seed.Addresses(s.cfg.Name, s.cfg.Seed, s.size)
+	if s.id.Number != 0 {
+		return nil
+	}
+	return seed.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
+}
+
+// checkAnswerer rejects the answer of another node than the one that was asked (N4). A stale DNS answer can lead to any
+// node that has got the IP address since, also to one of another cluster.
+func (s *discovery) checkAnswerer(at *probeResult) error {
+	if s.cfg.Seed != "" && at.info.Addr.Client() != at.addr {
+		return fmt.Errorf("the name leads to the node %s; DNS may be out of date", at.info.Addr.Client())
+	}
+	return nil
+}
+
+// checkAllAnswered refuses a bootstrap with a seed unless every wanted member has answered (N4).
+func (s *discovery) checkAllAnswered(missing []string) error {
+	switch {
+	case s.cfg.Seed == "":
+	case s.size == 0:
+		return errors.New("no existing cluster found; to bootstrap one, cluster-size-file must contain the size")
+	case len(missing) > 0:
+		return errors.New("no existing cluster found; a bootstrap waits for all nodes, because a missing node may " +
+			"have data")
+	}
+	return nil
+}
+
+// membership is what a removed node needs to know of its former cluster.
+type membership struct {
+	Wanted     seed.Set `json:"wanted"`
+	NextNumber uint64   `json:"next_number"`
+	Numbers    []uint64 `json:"numbers"` // of the members, and of removed nodes that some group still counts on
+}
+
+// membership returns nil unless the cluster has a wanted size and this node is up to date.
+func (rs *replicas) membership() *membership {
+	if rs.meta.Wanted.Size == 0 {
+		return nil
+	}
+	var numbers []uint64
+	for _, g := range rs.all {
+		if !g.isLevel() || !g.isMember() {
+			return nil
+		}
+		numbers = append(numbers, g.members()...)
+	}
+	for _, r := range rs.meta.Nodes {
+		numbers = append(numbers, r.Number)
+	}
+	slices.Sort(numbers)
+	return &membership{rs.meta.Wanted, rs.meta.NextNumber, slices.Compact(numbers)}
+}
+
+// rejoinIfWanted restarts a removed node as an empty one if the answers of this round allow that (N5). The node must
+// have found itself under its name, so that a forgotten process does not compete with its replacement.
+func (s *discovery) rejoinIfWanted() {
+	isSelf := func(at probeResult) bool { return at.err == nil && at.info.NodeID == s.id.NodeID }
+	if s.cfg.Seed == "" || s.lost <= lostTicks || !slices.ContainsFunc(s.seen, isSelf) {
+		return
+	}
+	knowsRemoval, data := s.groups.removedAnywhere(), s.groups.byID(s.groups.dataID())
+	for _, at := range s.seen {
+		m := at.info.Membership
+		if at.err != nil || m == nil || at.info.ClusterID != s.id.ClusterID || m.Wanted.Excludes(s.cfg.Name) {
+			continue
+		}
+		// Between members of different epochs, epoch_conflict.go decides which side yields.
+		isSameEpoch := at.info.Epochs[0] == s.id.Epochs[0] && at.info.Epochs[data.id] == s.id.Epochs[data.id]
+		if s.id.Number < m.NextNumber && !slices.Contains(m.Numbers, s.id.Number) && (knowsRemoval || isSameEpoch) {
+			s.store.quarantine(&DivergedError{
+				Group: data.id, Index: data.lastWritten(), Replaced: true, Obsolete: knowsRemoval && isSameEpoch,
+			})
+			return
+		}
+	}
+}
