@@ -136,6 +136,7 @@ func (g *group) mayLeadAlone() bool {
 // admission, that is in the log, and only a leader finds out that it is committed.
 func (rs *replicas) hasAdmitted(o NodeInfo) bool {
 	g, knows := rs.byID(0), o.NodeID == rs.id.NodeID || rs.id.Peers[o.Number] != (Addr{})
+	knows = knows || slices.Contains(rs.meta.RemovedIDs, o.NodeID) // a node may not have heard of its removal
 	if knows || g.applied >= g.lastWritten() {
 		return knows
 	}

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/seed"
+	"github.com/laurocaetano/foxtail/cluster/internal/ordinal"
 )
 
-// With Config.Seed, discovery computes Config.Join from the node's name and the wanted size (package seed).
+// With Config.Seed, discovery computes Config.Join from the node's name and the wanted size (package ordinal).
 //
 //	N4  A cluster is bootstrapped only if every wanted member answers under its own name and has no data. A majority
 //	    is not enough: new nodes and nodes that have lost their disks can be a majority together.
@@ -25,12 +25,12 @@ func (c *Config) applySeed() error {
 		return nil
 	}
 	own, err := ParseAddr(c.Name + "." + c.Seed)
-	if _, _, ok := seed.Split(c.Name); !ok || err != nil || c.Size == nil {
+	if _, _, ok := ordinal.Split(c.Name); !ok || err != nil || c.Size == nil {
 		return fmt.Errorf("cluster: the seed %q needs a size, and a name that ends with an ordinal below %d, such "+
-			"as fox-0; the name is %q", c.Seed, seed.MaxSize, c.Name)
+			"as fox-0; the name is %q", c.Seed, ordinal.MaxSize, c.Name)
 	}
 	c.Announce.Host, c.Announce.Port, c.NameGiven = own.Host, own.Port, true
-	c.Join = seed.Addresses(c.Name, c.Seed, c.Size())
+	c.Join = ordinal.Addresses(c.Name, c.Seed, c.Size())
 	return nil
 }
 
@@ -40,11 +40,11 @@ func (s *discovery) followSeed() (surplus []string) {
 		return nil
 	}
 	s.size = s.cfg.Size()
-	s.cfg.Join = seed.Addresses(s.cfg.Name, s.cfg.Seed, s.size)
+	s.cfg.Join = ordinal.Addresses(s.cfg.Name, s.cfg.Seed, s.size)
 	if s.id.Number != 0 {
 		return nil
 	}
-	return seed.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
+	return ordinal.Addresses(s.cfg.Name, s.cfg.Seed, len(s.cfg.Join)+surplusProbes)[len(s.cfg.Join):]
 }
 
 // checkAnswerer rejects the answer of another node than the one that was asked (N4). A stale DNS answer can lead to any
@@ -71,7 +71,7 @@ func (s *discovery) checkAllAnswered(missing []string) error {
 
 // membership is what a removed node needs to know of its former cluster.
 type membership struct {
-	Wanted     seed.Set `json:"wanted"`
+	Wanted     ordinal.Set `json:"wanted"`
 	NextNumber uint64   `json:"next_number"`
 	Numbers    []uint64 `json:"numbers"` // of the members, and of removed nodes that some group still counts on
 }

@@ -84,6 +84,9 @@ func TestHunt(t *testing.T) {
 		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "recovery-") {
 			run = func(opt Options) Result { _, r := runRecovery(opt.Seed); return r }
 		}
+		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "pods-") {
+			run = func(opt Options) Result { return runPods(opt.Seed) }
+		}
 		if r := run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
 				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/laurocaetano/foxtail/cluster/internal/seed"
+	"github.com/laurocaetano/foxtail/cluster/internal/ordinal"
 )
 
 // File is a node's copy of the wanted size: a file that contains one number.
@@ -74,8 +74,8 @@ func readSize(path string) (int64, error) {
 		return 0, err
 	}
 	size, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil || len(text) == limit || size < 0 || size > seed.MaxSize {
-		return 0, fmt.Errorf("%s must contain one number from 0 to %d", path, seed.MaxSize)
+	if err != nil || len(text) == limit || size < 0 || size > ordinal.MaxSize {
+		return 0, fmt.Errorf("%s must contain one number from 0 to %d", path, ordinal.MaxSize)
 	}
 	return size, nil
 }

@@ -7,7 +7,7 @@ import "slices"
 type Mistake struct {
 	// Name selects the runs: "everysec-..." is looked for in that mode, "disaster-..." in runs with a disaster, and
 	// "...audit-..." in audited runs. "priority-..." is looked for in runs with leader priorities, and
-	// "recovery-..." in the runs of TestRecoveries.
+	// "recovery-..." in the runs of TestRecoveries. "pods-..." is looked for in the runs of TestPods.
 	Name    string
 	Seed1   bool   // seed 1 shows it
 	Caught  string // matches what the check that is there for it says
@@ -35,4 +35,4 @@ type change struct {
 
 // Mistakes are all that can be planted. Each package has a file with those in its code.
 var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers,
-	inRecovery)
+	inPods, inRecovery)

@@ -1,9 +1,9 @@
-// Package seed has the naming and sizing rules of a cluster whose members are numbered like the pods of a StatefulSet.
+// Package ordinal has the rules for a cluster whose members are numbered like the pods of a StatefulSet.
 //
 // With the seed fox-nodes:6379 and the size 3, the members are named fox-0, fox-1 and fox-2, and fox-1 has the address
 // fox-1.fox-nodes:6379. The list of members is computed and never read from DNS, so a late or partial DNS answer can
 // only make a member unreachable. Such an answer cannot make the cluster look smaller.
-package seed
+package ordinal
 
 import (
 	"strconv"

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+)
+
+func memberNames(d *testNode) (names []string) {
+	for _, m := range d.n.Status().Members {
+		names = append(names, m.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+func TestNameIdentifiesAMember(t *testing.T) {
+	names := map[string]string{"n1": "a", "n2": "b", "n3": "c", "n4": "c"}
+	c := newTestCluster(t, 1, 3, func(cfg *Config) { cfg.Level, cfg.Name = namesLevel, names[cfg.Announce.Host] })
+	expect := func(what string, want ...string) {
+		t.Helper()
+		c.run(2 * time.Second)
+		if got := memberNames(c.node(1)); !slices.Equal(got, want) {
+			t.Fatalf("%s: the members are %q, want %q", what, got, want)
+		}
+	}
+	expect("at first", "a", "b", "c")
+
+	c.kill(3)
+	c.join(c.addNode().i, 1)
+	expect("the same name at another address", "a", "b", "c")
+	c.until("the replacement votes", 5*time.Second, c.settled)
+
+	c.kill(2)
+	names["n2"] = "a"
+	c.restart(2)
+	expect("a member is configured with the name of another", "a", "b", "c")
+
+	c.kill(2)
+	names["n2"], c.node(2).fs = "d", wipedDisk()
+	c.join(2, 1)
+	expect("another name at a reused address", "a", "b", "c", "d")
+}
+
+// Older versions would apply an entry with a name differently.
+func TestNamesWaitForTheLastUpgrade(t *testing.T) {
+	level := namesLevel - 1
+	c := newTestCluster(t, 1, 3, func(cfg *Config) {
+		if cfg.Level = level; level == namesLevel {
+			cfg.Name = cfg.Announce.Host
+		}
+	})
+	level = namesLevel
+	for i := 1; i <= 3; i++ {
+		if got := memberNames(c.node(1)); !slices.Equal(got, []string{"", "", ""}) {
+			t.Fatalf("before the upgrade of node %d, the members are %q", i, got)
+		}
+		c.kill(i)
+		c.node(i).fs = wipedDisk()
+		c.join(i, i%3+1)
+		c.run(3 * time.Second)
+	}
+	if got := memberNames(c.node(1)); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
+		t.Errorf("after the upgrade, the members are %q", got)
+	}
+}
+
+func TestNodeWithoutANameWaitsForDNS(t *testing.T) {
+	for _, x := range []struct {
+		dnsDelay time.Duration
+		members  int
+	}{{30 * time.Second, 3}, {time.Hour, 4}} {
+		c := newTestCluster(t, 1, 3, nil)
+		c.kill(3)
+		d, resolvesAt := c.addNode(), c.net.now+x.dnsDelay
+		d.addr.Host = "10.0.0.9"
+		c.edit = func(cfg *Config) {
+			cfg.Ask = func(addr string, q Question, body []byte, done func([]byte, error)) {
+				reply := func(b []byte, err error) { d.posts = append(d.posts, func() { done(b, err) }) }
+				switch {
+				case addr == "n1:1":
+					c.node(1).n.Answer(q, body, reply)
+				case c.net.now >= resolvesAt:
+					d.n.Answer(q, body, reply)
+				default:
+					reply(nil, errors.New("no such host"))
+				}
+			}
+		}
+		c.start(d, "n1:1 n3:1")
+		c.until("the node is admitted", ownAddressWait+5*time.Second, func() bool { return !d.n.Joining() })
+		if got := len(memberNames(c.node(1))); got != x.members {
+			t.Errorf("DNS is %v late: %d members, want %d", x.dnsDelay, got, x.members)
+		}
+	}
+}
