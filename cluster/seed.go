@@ -104,7 +104,7 @@ func (s *discovery) rejoinIfWanted() {
 	}
 	knowsRemoval, data := s.groups.removedAnywhere(), s.groups.byID(s.groups.dataID())
 	for _, at := range s.seen {
-		m := at.info.Membership
+		m := at.membership
 		if at.err != nil || m == nil || at.info.ClusterID != s.id.ClusterID || m.Wanted.Excludes(s.cfg.Name) {
 			continue
 		}
