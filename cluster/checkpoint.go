@@ -18,8 +18,9 @@ import (
 //     a snapshot. Followers apply this rule too, because they may become the leader. The rule keeps a quorum live: if
 //     no member lags, all members can continue from the log, which is not compacted up to an open entry.
 //   - A snapshot is due, and the state machine has a backlog.
-//   - The entry runs a script that is not known to end soon, so that a new node can join while the script runs. No
-//     guarantee depends on this precaution, which is skipped beyond precautionBytes.
+//   - The entry runs a script that is not known to end soon, so that an operator, or a node that has just been
+//     admitted, gets a snapshot while the script runs. No quorum depends on this precaution, which is skipped beyond
+//     precautionBytes.
 
 // checkpointMachine is a state machine that can be behind (Config.Behind), and still provides snapshots.
 type checkpointMachine interface {

@@ -21,6 +21,9 @@ type machine struct {
 	behind  cluster.StateMachine // that of node.Core, which has the engine then
 	given   uint64               // the last entry that it got; the engine may be behind
 	stray   bool                 // it has entries that the cluster has lost and replaced
+
+	cannotWait   uint64 // the last entry that was forecast to need no verdict
+	checkpointed uint64 // the last entry in the checkpoint that was written last
 }
 
 // state returns the engine.
@@ -86,6 +89,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}
+		m.checkForecast(data)
 		checkEdits := m.watchEdits(data)
 		if err := m.apply(*e, data); err != nil {
 			return err
@@ -172,6 +176,7 @@ func (m *machine) Restore(r io.Reader) (commit func(), err error) {
 		now := m.state().Applied()
 		m.given = now
 		m.p.w.stats.Restores++
+		m.traceCheckpoint(now)
 		m.p.w.trace.add(m.p.i, "restore", "group %d: %d -> %d", m.group, was, now)
 		if to, strays := m.checker.replaced.strays[m.p]; now < was && !(strays && was > to) { // what was replaced may have been more
 			m.p.w.failf("node %d group %d: a snapshot takes the state back from %d to %d", m.p.i, m.group, was, now)

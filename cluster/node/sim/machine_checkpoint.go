@@ -1,6 +1,11 @@
 package sim
 
-import "github.com/laurocaetano/foxtail/cluster"
+import (
+	"io"
+
+	"github.com/laurocaetano/foxtail/cluster"
+	"github.com/laurocaetano/foxtail/engine"
+)
 
 // checkpointer has the methods by which package cluster takes snapshots of node.Core during an open entry.
 type checkpointer interface {
@@ -11,8 +16,21 @@ type checkpointer interface {
 
 // BeforeEntry implements checkpointer. An engine without sessions has no open entries, and never calls f.
 func (m *machine) BeforeEntry(f func(*cluster.Entry)) {
-	if m.behind != nil {
-		m.behind.(checkpointer).BeforeEntry(f)
+	if m.behind == nil {
+		return
+	}
+	m.behind.(checkpointer).BeforeEntry(func(e *cluster.Entry) {
+		if mayWait, _ := m.Forecast(e.Data); !mayWait {
+			m.cannotWait = e.Index
+		}
+		f(e)
+	})
+}
+
+// checkForecast fails the run if a committed entry is the verdict on an entry that was forecast to need none.
+func (m *machine) checkForecast(data []byte) {
+	if s, _, ok := engine.ReadDecision(data); ok && s.Entry == m.cannotWait && m.state().Applied() < s.Entry {
+		m.p.w.failf("node %d: entry %d waits for a verdict, against its forecast", m.p.i, s.Entry)
 	}
 }
 
@@ -22,7 +40,32 @@ func (m *machine) Forecast(data []byte) (mayWait, isLikely bool) {
 }
 
 // Checkpoint implements checkpointer.
-func (m *machine) Checkpoint() cluster.Measured { return m.behind.(checkpointer).Checkpoint() }
+func (m *machine) Checkpoint() cluster.Measured {
+	return checkpoint{m.behind.(checkpointer).Checkpoint(), m, m.state().Applied()}
+}
+
+// checkpoint notes in its machine when it is used for a snapshot.
+type checkpoint struct {
+	cluster.Measured
+	machine *machine
+	applied uint64
+}
+
+func (c checkpoint) WriteTo(w io.Writer) (int64, error) {
+	c.machine.checkpointed = c.applied
+	return c.Measured.WriteTo(w)
+}
+
+// traceCheckpoint notes a state that was just restored, if another node has written that state from a checkpoint.
+func (m *machine) traceCheckpoint(applied uint64) {
+	for _, p := range m.p.w.procs {
+		if p != m.p && applied > 0 && int(m.group) < len(p.machines) && p.machines[m.group] != nil &&
+			p.machines[m.group].checkpointed == applied {
+			m.p.w.trace.add(m.p.i, "restore", "from a checkpoint of node %d", p.i)
+			return
+		}
+	}
+}
 
 // HasRoomFor lets about half of the received snapshots fit beside the old state, so that both paths are simulated.
 func (m *machine) HasRoomFor(snapshotBytes int64) bool { return snapshotBytes%2 == 0 }

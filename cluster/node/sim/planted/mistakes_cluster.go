@@ -38,6 +38,11 @@ var inCluster = []Mistake{
 		{"cluster", "group.proposeDeadline", `g.deadlineProposed = g.proposeEntry(0, 0, fragment{}, nil)`, ``},
 	}},
 
+	// Snapshots during an open entry
+	{"forecast-misses-scripts", true, "against its forecast", []change{
+		{"engine/internal/core", "forecast.note", `f.mayWait = true`, `f.mayWait = cmd.runs == 0`},
+	}},
+
 	// Updates
 	{"level-raised-early", false, "install a newer one", []change{
 		{"cluster", "meta.raiseLevel", `a.Level - b.Level`, `b.Level - a.Level`},

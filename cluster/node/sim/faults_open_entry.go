@@ -1,0 +1,48 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+var openEntryKind = fault{"cut the leader off during a script while a follower lags", 4, cutLeaderInScript}
+
+func init() { kinds = append(kinds, openEntryKind) }
+
+// cutLeaderInScript keeps a follower from the leader until the follower needs a snapshot, and then cuts the leader off
+// while another follower runs a script. With three voters, the verdict then needs a snapshot during the open entry.
+func cutLeaderInScript(f *faults, r *rand.Rand) bool {
+	const patience = 4 * time.Second
+	l := f.w.leader(sessionsGroup)
+	lagging, end := f.follower(r, l), f.w.now+patience
+	if lagging == nil || !f.w.sessions || f.under > 0 {
+		return false
+	}
+	f.stallBoth(lagging, l, patience)
+	isReady := func(p *proc) bool {
+		if p.core == nil || p.node == nil || lagging.node == nil {
+			return false
+		}
+		if _, runs := p.core.State().RunningScript(); !runs {
+			return false
+		}
+		p.look()
+		lagging.look()
+		return p.of(sessionsGroup).First > lagging.of(sessionsGroup).Last+1
+	}
+	var watch func()
+	watch = func() {
+		switch {
+		case f.stopped || f.w.now > end:
+		case slices.ContainsFunc(f.others(l, lagging), isReady):
+			for _, p := range f.others(l) {
+				f.stallBoth(p, l, patience/2)
+			}
+		default:
+			f.w.after(time.Millisecond, watch)
+		}
+	}
+	watch()
+	return true
+}
