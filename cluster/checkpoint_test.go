@@ -115,8 +115,10 @@ func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
 				c := newScriptCluster(t, 3, inMemory)
 				l := c.leader()
 				f, next := c.node(1+l.i%3), c.node(1+(l.i+1)%3)
-				c.net.cut(l.addr.Bus(), f.addr.Bus())
-				c.breakLink(l, f)
+				for _, d := range []*testNode{l, next} {
+					c.net.cut(d.addr.Bus(), f.addr.Bus())
+					c.breakLink(d, f)
+				}
 				proposeMany(c, l, "earlier")
 				during(c, l)
 				c.run(2 * time.Second)
@@ -124,6 +126,7 @@ func TestQuorumNeedsASnapshotDuringAnOpenEntry(t *testing.T) {
 					t.Fatal("no entry is open, or the follower needs no snapshot")
 				}
 				c.kill(l.i)
+				clear(c.net.cuts)
 				c.until("the follower runs the script", 20*time.Second, func() bool { return scriptsOf(f).isOpen })
 				endScript(t, c, next)
 			})

@@ -175,3 +175,20 @@ func TestNodeWithRoomKeepsItsStateDuringATransfer(t *testing.T) {
 		checkLogs(t, c)
 	}
 }
+
+func TestRefusedSnapshotsAreRepeatedRarely(t *testing.T) {
+	c, _, f := cutOffAndBack(t, false)
+	g, transfers := f.n.groups.all[1], 0
+	for range 2000 {
+		if in := g.incoming; in != nil && !in.last {
+			transfers++
+			g.dropIncoming(in)
+			g.ackSnapshot(in, snapFailed)
+		}
+		c.run(5 * time.Millisecond)
+	}
+	if transfers < 3 || transfers > 12 {
+		t.Errorf("%d transfers in 10 s", transfers)
+	}
+	c.until("settled", 5*time.Second, c.settled)
+}

@@ -32,7 +32,7 @@ func (m *machine) memoryBudget() cluster.MemoryBudget {
 // state if that is larger, because small keys and search indexes take far more memory than their encoding.
 func (m *machine) HasRoomFor(snapshotBytes int64) bool {
 	spare, needed := m.memoryBudget(), max(2*snapshotBytes, int64(m.engine.MemoryUsed()))
-	return m.core.cfg.Int("maxmemory") <= 0 || needed <= spare.Free+spare.Reserve/2 // the log has the other half
+	return spare.Unlimited || needed <= spare.Free+spare.Reserve/2 // the log has the other half
 }
 
 // frozenState implements cluster.Measured.

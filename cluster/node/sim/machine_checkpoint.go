@@ -67,5 +67,5 @@ func (m *machine) traceCheckpoint(applied uint64) {
 	}
 }
 
-// HasRoomFor lets about half of the received snapshots fit beside the old state, so that both paths are simulated.
-func (m *machine) HasRoomFor(snapshotBytes int64) bool { return snapshotBytes%2 == 0 }
+// HasRoomFor tells package cluster whether a node may keep its old state while it receives a snapshot.
+func (m *machine) HasRoomFor(int64) bool { return !m.p.w.cfg.lacksRoom }

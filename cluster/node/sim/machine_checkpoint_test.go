@@ -3,6 +3,7 @@ package sim
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // The runs must reach the case that checkpoints exist for: a node installs a snapshot that was taken during an entry.
@@ -20,5 +21,38 @@ func TestCheckpointsAreInstalled(t *testing.T) {
 	}
 	if t.Logf("%d checkpoints were installed", installed); installed == 0 {
 		t.Fail()
+	}
+}
+
+// In each case, an entry has changed the key n before it comes to wait for a verdict. The follower that the verdict
+// needs must end with each change applied exactly once.
+func TestSnapshotDuringEachKindOfOpenEntry(t *testing.T) {
+	const script = "redis.call('incrby', 'n', ARGV[1]) for i = 1, 100 * ARGV[1] do end"
+	incr, eval, sort := []string{"INCR", "n"}, []string{"EVAL", script, "0", "1"}, strings.Fields("SORT l STORE m")
+	for name, commands := range map[string][][]string{
+		"script that had always ended soon": {incr, eval, incr},
+		"command in a pipeline":             {incr, incr, sort, incr},
+		"transaction":                       {{"MULTI"}, incr, sort, eval, incr, {"EXEC"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
+				leader, level, behind := s.voters(1)
+				c := s.connect(leader)
+				c.expect("60", strings.Fields("RPUSH l"+strings.Repeat(" 1", 60))...)
+				for range 20 {
+					c.do("EVAL", script, "0", "0")
+				}
+				s.leaveBehind(behind, c)
+				s.runFor(time.Second)
+				c.send(commands...)
+				s.until("the follower begins the entry", time.Second, level.core.IsBehind)
+				leader.crash(false)
+				if s.runFor(time.Second); !level.core.IsBehind() {
+					s.failf("the entry has ended without the lagging follower")
+				}
+				s.requireService(level, behind)
+				s.connect(behind).expect("3", "GET", "n")
+			})
+		})
 	}
 }
