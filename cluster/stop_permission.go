@@ -14,7 +14,7 @@ import (
 //
 // The node itself checks that each of its groups keeps a quorum without it and without all holders of a permission. It
 // then adds itself to the holders in group 0. That entry takes effect only if the holders have not changed since the
-// check, so two nodes never count on each other. A holder removes itself when it has restarted and caught up, or when
+// check, so two nodes never count on each other. A holder removes itself when it has restarted, or when
 // it has not used the permission in time. A holder that never returns keeps counting as absent, and delays nobody else.
 //
 // While group 0 cannot record a permission, for example during an upgrade, the nodes decide by what they tell each
@@ -117,8 +117,8 @@ func (s *stopPermission) tick() {
 		s.readiness.stopIntent = intent
 		s.readiness.sendNews()
 	}
-	// A restarted holder that asks again also returns its old permission, or two such nodes would wait for each other.
-	if !intent.Permitted && s.isHolder(s.id.Number) && s.readiness.phase() == ready {
+	// A restarted holder does not wait until it has caught up, because a running holder delays the nodes of all shards.
+	if !intent.Permitted && s.isHolder(s.id.Number) && !s.readiness.ending && !s.meta.isGone(s.id.Number) {
 		s.propose("stay", func(error) {}) // after a failure, this node is still a holder, and a later tick tries again
 	}
 }
@@ -149,7 +149,7 @@ func (s *stopPermission) decide() error {
 	}
 	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isGone(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
-		if p := s.peers.byNumber[number]; usesLog && s.isRunning(p) && p.phase >= ready {
+		if p := s.peers.byNumber[number]; usesLog && s.isRunning(p) && !s.meta.isGone(number) {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}

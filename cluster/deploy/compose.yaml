@@ -12,6 +12,7 @@ x-node: &node
   environment:
     FOXTAIL_REQUIREPASS: ${PASSWORD:?give the nodes a password}
     FOXTAIL_REST_PORT: "8079"
+    FOXTAIL_CONTROL_SOCKET: /tmp/control.sock # for: docker compose exec fox1 foxtail control may-stop
     REDISCLI_AUTH: ${PASSWORD} # for: docker compose exec fox1 foxtail status
   restart: unless-stopped
   stop_grace_period: 30s

@@ -98,6 +98,14 @@ func (v *view) refill(text string, n *Node) Step {
 
 // recoverAt returns the step that forces a quorum at a survivor. An in-memory survivor must not be stopped.
 func (v *view) recoverAt(when string, n *Node) Step {
+	if l := v.launchOf(n); l.By == launch.Kubernetes && l.Name != "" { // a pod cannot be kept stopped
+		pod := launch.Quote(l.Name)
+		if l.Namespace != "" {
+			pod = "-n " + launch.Quote(l.Namespace) + " " + pod
+		}
+		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not delete that pod",
+			"kubectl exec "+pod+" -- foxtail control recover", n)
+	}
 	if n.mode() == inMemory {
 		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not stop that node",
 			cli(n.Address, "RAFT RECOVER"), n)

@@ -118,6 +118,8 @@
 //	    An old quorum keeps what it has acknowledged since the recovery, until an operator chooses. Otherwise the old
 //	    members keep their files and rejoin. No archive mixes the two histories, and every node of the
 //	    recovered cluster reports the loss (recovery_test.go).
+//	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
+//	    (stop_permission_test.go).
 //
 // # What catches what
 //
@@ -220,6 +222,7 @@
 //	a recovered node serves in a conflict, or too early     C26
 //	a recovered cluster shares the old members' archive     C26
 //	only the recovered node knows of the loss               C26
+//	a permission to stop ignores a rival, or the quorum     C27
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

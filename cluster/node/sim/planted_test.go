@@ -87,6 +87,9 @@ func TestHunt(t *testing.T) {
 		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "pods-") {
 			run = func(opt Options) Result { return runPods(opt.Seed) }
 		}
+		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "permission-") {
+			run = func(opt Options) Result { return runStops(opt.Seed) }
+		}
 		if r := run(opt); r.Err != nil {
 			if !want.MatchString(r.Err.Error()) {
 				t.Fatalf("seed %d failed, but not by the check for it (%s): %v", s, want, r.Err)

@@ -1,0 +1,116 @@
+package sim
+
+import (
+	"flag"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var stops = flag.Int("stops", 8, "how many seeds TestStopPermissions runs, from -seed on")
+
+// TestStopPermissions lets all nodes ask for permission to stop at once, and restarts each node that gets it (C27 in
+// doc.go). Any eight consecutive seeds cover the four modes with three and five nodes.
+func TestStopPermissions(t *testing.T) {
+	const holderLooksLikeStarting = 182 // in this seed, a node gets the permission before it has announced readiness
+	if r := runStops(holderLooksLikeStarting); r.Err != nil {
+		t.Errorf("seed %d: %v", holderLooksLikeStarting, r.Err)
+	}
+	for s := *seed; s < *seed+uint64(*stops); s++ {
+		if r := runStops(s); r.Err != nil {
+			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
+				"-run TestStopPermissions -stops 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)
+		}
+	}
+}
+
+// stopRun is a rolling restart that nobody coordinates.
+type stopRun struct {
+	w      *world
+	r      *rand.Rand
+	nodes  []*proc
+	asking []*proc
+	holder *proc // has the permission, and has not stopped yet
+	away   int   // nodes that have got the permission, and have not started again
+}
+
+func runStops(seed uint64) (res Result) {
+	opt := Options{Seed: seed, Nodes: 3 + 2*int(seed/4%2), Mode: []Mode{Always, EverySec, No, Memory}[seed%4]}
+	opt.Disaster, opt.Audit = true, true // such a world has one shard, and no older version
+	if *follow {
+		opt.Trace, opt.Debug = os.Stdout, true
+	}
+	w := newWorld(opt)
+	w.sessions, w.audited, w.lists, w.mixed = false, false, true, false
+	defer func() {
+		if p := recover(); p != nil {
+			f, ok := p.(failure)
+			if !ok {
+				panic(p)
+			}
+			res = w.result(f.err)
+		}
+	}()
+	x := &stopRun{w: w, r: w.rng("stops", 0), nodes: w.procs[:w.size]}
+	w.startAlike()
+	x.ask()
+	for range 2 {
+		w.until("all are members with their votes", settleLimit, w.settled)
+		x.asking = slices.Clone(x.nodes)
+		x.disturb()
+		w.until("C27: every node has had its permission", 2*time.Minute,
+			func() bool { return len(x.asking) == 0 && x.away == 0 })
+	}
+	w.until("all are members with their votes", settleLimit, w.settled)
+	return w.result(nil)
+}
+
+// ask repeats the requests, as foxtail control does.
+func (x *stopRun) ask() {
+	for _, p := range x.nodes {
+		if p.node != nil {
+			p.post(func() {
+				if p.node.MayServe(); slices.Contains(x.asking, p) && p.node.Serving().AskToStop(false) == nil {
+					x.restart(p)
+				}
+			})
+		}
+	}
+	x.w.after(50*time.Millisecond, x.ask)
+}
+
+// disturb delays messages and moves leaders, so that nodes decide on old news, and proposals lose their leader.
+func (x *stopRun) disturb() {
+	if len(x.asking) == 0 {
+		return
+	}
+	if from, to := pick(x.r, x.nodes...), pick(x.r, x.nodes...); from != to {
+		x.w.faults.stallFor(from, to, between(x.r, 0, 300*time.Millisecond))
+	} else {
+		transferLeader(x.w.faults, x.r)
+	}
+	x.w.after(between(x.r, 100*time.Millisecond, 500*time.Millisecond), x.disturb)
+}
+
+// restart checks a permission, and kills its holder, so that no graceful shutdown can make up for a wrong one.
+func (x *stopRun) restart(p *proc) {
+	x.w.trace.add(p.i, "stop", "is permitted")
+	if x.holder != nil {
+		x.w.failf("C27: nodes %d and %d have permission to stop at the same time", x.holder.i, p.i)
+	}
+	if x.away++; x.away > len(x.nodes)/2 {
+		x.w.failf("C27: the quorum depends on node %d, which has permission to stop\n%s", p.i, x.w.describe())
+	}
+	x.holder, x.asking = p, slices.DeleteFunc(x.asking, func(o *proc) bool { return o == p })
+	x.w.after(between(x.r, 0, time.Second), func() {
+		p.crash(false)
+		x.holder = nil
+		x.w.after(between(x.r, 0, 4*time.Second), func() {
+			x.away--
+			p.start("join")
+		})
+	})
+}
