@@ -122,7 +122,7 @@ var inCluster = []Mistake{
 			`unwritten, valid := sc.unwritten(s.used); unwritten = unwritten && !valid`},
 	}},
 	{"log-cut-too-far", true, "stopped|panic|does not start", []change{
-		{"cluster", "group.cutLog", `g.compactTo(info.Index)`, `g.lastWritten()`},
+		{"cluster", "group.cutLog", `g.compactTo(g.checkpoints.compactable(info.Index))`, `g.lastWritten()`},
 	}},
 
 	// The state
