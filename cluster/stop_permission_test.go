@@ -126,3 +126,40 @@ func TestStopPermissionForAllNodes(t *testing.T) {
 	c.want(0, 2) // a rollout
 	c.want(2, 1, 2)
 }
+
+func TestStopPermissionProtectsEachShard(t *testing.T) {
+	c := &stopTest{testCluster: newTestCluster(t, 1, 3, func(cfg *Config) {
+		if cfg.Level = stopLevel; cfg.Announce.Host > "n3" {
+			cfg.Shard = 2
+		}
+	})}
+	for i := 4; i <= 6; i++ {
+		c.addNode()
+		c.join(i, 1)
+	}
+	c.until("shard 2 has three voters", 20*time.Second, func() bool { return c.hasVoters(2, 4, 5, 6) })
+	c.kill(c.want(1, 6)[0])
+	c.want(0, 4, 5)
+	c.want(1, 1, 2, 3)
+}
+
+// When a cluster shrinks from three nodes to one, the second node must stay until the first can do without its vote.
+func TestStopPermissionFollowsARemoval(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	ids := []string{c.node(2).n.NodeID, c.node(3).n.NodeID}
+	c.kill(c.want(1, 3)[0])
+	c.want(0, 2)
+	for _, id := range ids {
+		c.node(1).n.RemoveMember(id, func(err error) {
+			if err != nil {
+				t.Errorf("the removal of %s: %v", id, err)
+			}
+		})
+	}
+	c.kill(c.want(1, 2)[0])
+	c.run(3 * time.Second)
+	if !c.hasVoters(0, 1) {
+		t.Errorf("node 1 does not lead the metadata alone\n%s", c)
+	}
+	c.writeTo(1, "alone", 1)
+}

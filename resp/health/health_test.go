@@ -96,6 +96,8 @@ func TestWords(t *testing.T) {
 		"no quorum, in memory": {lines(leaderless+"aof_enabled=0", down, down), Failure,
 			"Reads and writes fail on fox1",
 			"redis-cli -h fox1.example.org RAFT RECOVER"},
+		"no quorum, in a pod": {lines(leaderless+pod, down, down), Failure, "Reads and writes fail on fox1",
+			"kubectl exec fox-0 -- foxtail control recover"},
 		"no leader": {lines(leaderless, leaderless, down), Failure, "Reads and writes fail on fox1 and fox2",
 			"RAFT INFO"},
 		"election": {all("raft_leader= leader_seconds=1"), Well, available, ""},

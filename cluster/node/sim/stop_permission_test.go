@@ -37,7 +37,7 @@ type stopRun struct {
 	away   int   // nodes that have got the permission, and have not started again
 }
 
-func runStops(seed uint64) (res Result) {
+func runStops(seed uint64) Result {
 	opt := Options{Seed: seed, Nodes: 3 + 2*int(seed/4%2), Mode: []Mode{Always, EverySec, No, Memory}[seed%4]}
 	opt.Disaster, opt.Audit = true, true // such a world has one shard, and no older version
 	if *follow {
@@ -45,16 +45,12 @@ func runStops(seed uint64) (res Result) {
 	}
 	w := newWorld(opt)
 	w.sessions, w.audited, w.lists, w.mixed = false, false, true, false
-	defer func() {
-		if p := recover(); p != nil {
-			f, ok := p.(failure)
-			if !ok {
-				panic(p)
-			}
-			res = w.result(f.err)
-		}
-	}()
 	x := &stopRun{w: w, r: w.rng("stops", 0), nodes: w.procs[:w.size]}
+	return w.perform(x.run)
+}
+
+func (x *stopRun) run() {
+	w := x.w
 	w.startAlike()
 	x.ask()
 	for range 2 {
@@ -65,7 +61,6 @@ func runStops(seed uint64) (res Result) {
 			func() bool { return len(x.asking) == 0 && x.away == 0 })
 	}
 	w.until("all are members with their votes", settleLimit, w.settled)
-	return w.result(nil)
 }
 
 // ask repeats the requests, as foxtail control does.
