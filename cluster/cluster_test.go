@@ -272,3 +272,20 @@ func TestForwardedInOrderOverANewLink(t *testing.T) {
 		t.Errorf("applied as %q", f.sm.entries)
 	}
 }
+
+// No follower learns of a commit that the leader has not applied (I8).
+func TestLeaderAppliesBeforeItAnnouncesACommit(t *testing.T) {
+	c := newTestCluster(t, 831, 3, nil)
+	leader := c.leader().n.groups.all[1]
+	first := leader.applied
+	c.until("100 entries are applied", time.Second, func() bool {
+		for _, d := range c.nodes {
+			if commit := d.n.groups.all[1].commit; commit > leader.applied {
+				t.Fatalf("node %d knows that entry %d is committed, and the leader has applied %d",
+					d.i, commit, leader.applied)
+			}
+			d.propose(fmt.Sprint(d.i, " at ", c.net.now))
+		}
+		return leader.applied >= first+100
+	})
+}
