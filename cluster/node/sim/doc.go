@@ -120,6 +120,8 @@
 //	    recovered cluster reports the loss (recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
 //	    (stop_permission_test.go).
+//	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
+//	    two members have one name, no wanted member is removed, and the members end up equal to the pods (pods_test.go).
 //
 // # What catches what
 //
@@ -222,6 +224,9 @@
 //	a recovered node serves in a conflict, or too early     C26
 //	a recovered cluster shares the old members' archive     C26
 //	only the recovered node knows of the loss               C26
+//	a name is ignored, or a running member is replaced      C29
+//	a stale size wins; a removed node joins early, or never C29
+//	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but

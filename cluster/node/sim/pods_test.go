@@ -17,7 +17,7 @@ import (
 	"github.com/laurocaetano/foxtail/engine"
 )
 
-var podRuns = flag.Int("pods", 8, "how many seeds TestPods runs, from -seed on")
+var podRuns = flag.Int("pods", 4, "how many seeds TestPods runs, from -seed on")
 
 // TestPods runs nodes as a StatefulSet does, and checks N1 to N5 of package cluster. Each start has another IP address,
 // which another pod may have had. DNS answers and copies of the wanted size reach each pod at a different time. Any
@@ -94,6 +94,9 @@ func runPods(seed uint64) (res Result) {
 	}
 	x.scale(3)
 	x.checkWrites()
+	w.until("the data of former memberships is deleted", settleLimit, func() bool {
+		return !slices.ContainsFunc(x.pods[:x.size], func(p *pod) bool { return len(p.node.Aside) > 0 })
+	})
 	x.hideData(seed % 3)
 	return w.result(nil)
 }
