@@ -337,6 +337,8 @@ func (x *podRun) checkMembers(p *pod) {
 }
 
 func (x *podRun) checkWrites() {
+	x.paused = true // followers apply the last writes after their acknowledgement
+	x.settle()
 	checked := 0
 	for _, t := range x.writes {
 		if t.checker.proposals[t.id-1].outcome != acknowledged {
