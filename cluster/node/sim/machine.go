@@ -22,6 +22,8 @@ type machine struct {
 	given   uint64               // the last entry that it got; the engine may be behind
 	stray   bool                 // it has entries that the cluster has lost and replaced
 
+	givenBytes int64 // of all entries that it got
+
 	cannotWait   uint64 // the last entry that was forecast to need no verdict
 	checkpointed uint64 // the last entry in the checkpoint that was written last
 }
@@ -40,6 +42,7 @@ const proposalIDBytes = 8
 // sessions, group 1 belongs to node.Core.
 func (p *proc) connect(cfg *cluster.Config) {
 	core, behind, ready, failed := p.core, cfg.NewStateMachine, cfg.ReadsReady, cfg.ReadsFailed
+	p.limitReserve(cfg)
 	cfg.MustSync = func(data []byte) bool { return engine.MustSync(data[min(proposalIDBytes, len(data)):]) }
 	cfg.NewStateMachine = func(group uint32) cluster.StateMachine {
 		m := &machine{p: p, group: group, checker: p.w.checkers[group-1]}
@@ -85,7 +88,7 @@ func (m *machine) Apply(run []cluster.Entry) error {
 		e := &run[i]
 		data := e.Data
 		m.checker.applied(m.p, e)
-		m.given = e.Index
+		m.given, m.givenBytes = e.Index, m.givenBytes+int64(len(data))
 		if len(data) > 0 {
 			data = data[proposalIDBytes:]
 		}
@@ -152,7 +155,7 @@ func (m *machine) Snapshot() (cluster.Snapshot, error) {
 	m.checkLinks()
 	m.p.w.stats.Snapshots++
 	if m.behind != nil {
-		return m.behind.Snapshot()
+		return m.freezeCore()
 	}
 	return m.state().Snapshot(), nil
 }

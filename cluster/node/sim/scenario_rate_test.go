@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -24,7 +25,6 @@ var faultsOfOneNode = []struct {
 // With a lasting fault at one node, the other nodes keep half of their write rate, apart from one election, and have
 // 90 % after a minute. Without -long, the test covers one mode and the first ten seconds.
 func TestWriteRateSurvivesOneNode(t *testing.T) {
-	needsLiveness(t)
 	modes := []Mode{Always}
 	if *long {
 		modes = []Mode{Always, EverySec, No, Memory}
@@ -41,7 +41,7 @@ func TestWriteRateSurvivesOneNode(t *testing.T) {
 				}
 				t.Run(fmt.Sprint(mode, "-", role, "-", f.name), func(t *testing.T) {
 					play(t, l, func(s scenario) {
-						t.Logf("shares of the normal rate: %.2f", s.requireRate(s.nodesOf(1, role)[0], f.inject))
+						t.Logf("shares of the rate: %.2f", s.requireRate(s.nodesOf(1, role)[0], probeValue, f.inject))
 					})
 				})
 			}
@@ -49,10 +49,26 @@ func TestWriteRateSurvivesOneNode(t *testing.T) {
 	}
 }
 
+// Under a memory limit, the leader brakes the writers for a member that falls behind, but only within the budget.
+func TestSlowMemberCostsAtMostHalf(t *testing.T) {
+	for role, nodes := range map[string]int{"follower": 3, "learner": 4} {
+		t.Run(role, func(t *testing.T) {
+			play(t, layout{mode: Memory, nodes: nodes, isLarge: true}, func(s scenario) {
+				narrow := func(s scenario, p *proc) { s.faults.slowLinks(p, 0, 250_000) }
+				value := strings.Repeat("x", 48<<10)
+				t.Logf("shares of the rate: %.2f", s.requireRate(s.nodesOf(1, role)[0], value, narrow))
+				if s.leader(1).of(1).Brake.Held["catch-up"] == 0 {
+					s.failf("the leader never applied the brake: nothing was tested")
+				}
+			})
+		})
+	}
+}
+
 // requireRate injects a fault, and returns the share of the normal write rate in each period after the fault.
-func (s scenario) requireRate(faulty *proc, inject func(scenario, *proc)) (shares []float64) {
+func (s scenario) requireRate(faulty *proc, value string, inject func(scenario, *proc)) (shares []float64) {
 	const period, election = 10 * time.Second, time.Second
-	measure := s.startWriters(s.faults.others(faulty)...)
+	measure := s.startWriters(value, s.faults.others(faulty)...)
 	normal, leaders := measure(2*time.Second), len(s.checkers[0].leaders)
 	inject(s, faulty)
 	s.runFor(election)
@@ -70,10 +86,4 @@ func (s scenario) requireRate(faulty *proc, inject func(scenario, *proc)) (share
 		s.failf("C28: one fault has caused %d changes of leader", elections)
 	}
 	return shares
-}
-
-func needsLiveness(t *testing.T) {
-	if !*live {
-		t.Skip("needs -liveness")
-	}
 }

@@ -24,7 +24,6 @@ func (s scenario) lead(group uint32, p *proc) {
 // Only the leader of a shard records that a database has arrived. If that leader cannot reach the leader of the
 // metadata, each of the two still has a majority, but no shard serves the database until one of them gives way.
 func TestMoveEndsWhileTwoLeadersAreCutApart(t *testing.T) {
-	needsLiveness(t)
 	for _, role := range []string{"follower", "learner"} { // of the shard's leader in the metadata group
 		t.Run(role, func(t *testing.T) {
 			play(t, twoShards, func(s scenario) {

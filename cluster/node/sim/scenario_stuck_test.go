@@ -23,7 +23,6 @@ func (s scenario) leaveBehind(p *proc, c *scriptedClient) {
 
 // The script cannot end without a verdict, the verdict needs the follower, and the follower needs a snapshot.
 func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
-	needsLiveness(t)
 	for _, mode := range []Mode{Always, Memory} {
 		t.Run(mode.String(), func(t *testing.T) {
 			play(t, layout{mode: mode, nodes: 3}, func(s scenario) {
@@ -45,7 +44,6 @@ func TestLeaderDiesInScriptWhileFollowerNeedsSnapshot(t *testing.T) {
 
 // The entry of a long script takes the last free bytes. Reads wait for the script, so its verdict must still be logged.
 func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
-	needsLiveness(t)
 	for _, nodes := range []int{1, 3} {
 		t.Run(strconv.Itoa(nodes), func(t *testing.T) {
 			play(t, layout{mode: Always, nodes: nodes}, func(s scenario) {
@@ -71,7 +69,6 @@ func TestScriptThatFillsTheDiskStopsNoReads(t *testing.T) {
 
 // Without maxmemory there is room for two states, so a node in memory keeps its keys until a snapshot is complete.
 func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
-	needsLiveness(t)
 	play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
 		leader, other, survivor := s.voters(1)
 		s.connect(survivor).expect(history.OK, "SET", "kept", "value")
@@ -81,10 +78,10 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 		s.until("a snapshot is under way", healLimit, func() bool {
 			return strings.Contains(s.describe(), "StateSnapshot")
 		})
-		s.runFor(time.Second)                        // the link carries a fifth of the snapshot meanwhile
-		s.disaster, s.checkers[0].isOff = true, true // the survivor lacks acknowledged entries
+		s.runFor(time.Second) // the link carries a fifth of the snapshot meanwhile
+		s.disaster = true     // the survivor lacks acknowledged entries
 		for _, p := range []*proc{leader, other} {
-			p.crash(false)
+			p.replaceDisk()
 		}
 		s.faults.endAll()
 		isRecovered := false

@@ -20,6 +20,8 @@ type layout struct {
 	mode   Mode
 	nodes  int
 	shards bool // a second shard has as many nodes, and database 2
+
+	isLarge bool // the sizes suit large values, and the nodes have a memory limit
 }
 
 // play forms a cluster and runs a script. The faults of the script last until the script calls faults.release.
@@ -27,8 +29,11 @@ func play(t *testing.T, l layout, script func(s scenario)) {
 	t.Helper()
 	w := &world{opt: Options{Seed: *seed}, mode: l.mode, size: l.nodes, groups: 1, sessions: true, cfg: knobs{
 		snapshotBytes: 32 << 10, tailEntries: 8, segmentBytes: 128 << 10, sendBuffer: 64 << 10,
-		syncCost: time.Millisecond, netDelay: 5 * time.Millisecond,
+		syncCost: time.Millisecond, netDelay: 5 * time.Millisecond, graceBytes: 16 << 10, partBytes: partBytes,
 	}}
+	if l.isLarge {
+		w.cfg.snapshotBytes, w.cfg.sendBuffer, w.cfg.partBytes, w.cfg.reserve = 4<<20, 256<<10, 1<<20, 4<<20
+	}
 	if *follow {
 		w.opt.Trace, w.opt.Debug = os.Stdout, true
 	}
@@ -121,11 +126,11 @@ func (c *scriptedClient) fill() {
 }
 
 // startWriters starts a client at each node that writes without a pause. The result measures their writes.
-func (s scenario) startWriters(nodes ...*proc) (measure func(time.Duration) float64) {
+func (s scenario) startWriters(value string, nodes ...*proc) (measure func(time.Duration) float64) {
 	acknowledged := 0
 	for _, p := range nodes {
 		c := s.connect(p)
-		write := func() { c.send([]string{"SET", "key" + strconv.Itoa(acknowledged%50), probeValue}) }
+		write := func() { c.send([]string{"SET", "key" + strconv.Itoa(acknowledged%50), value}) }
 		c.onDrop = func() { c.hangUp(); c.dial(write) }
 		c.onReply = func(v respclient.Value) {
 			if !v.IsError() {

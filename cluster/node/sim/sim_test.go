@@ -29,7 +29,6 @@ var (
 	strike = flag.Bool("disaster", false, "a disaster comes in each run")
 	audits = flag.Bool("audit", false, "every fault of each run is audited")
 	prefer = flag.Bool("priorities", false, "the nodes have leader priorities")
-	live   = flag.Bool("liveness", false, "each run has a liveness phase")
 	repeat = flag.Int("repeat", 1, "how many more times TestSameSeedSameRun runs each seed")
 	follow = flag.Bool("follow", false, "print the whole trace")
 )
@@ -40,7 +39,6 @@ func init() { flag.TextVar(&mode, "mode", Any, "of the nodes; any: the seed deci
 func TestSeeds(t *testing.T) {
 	opt := Options{Seed: *seed, Faulty: *faulty, Nodes: *nodes, Mode: mode, Disaster: *strike, Skip: skipped(t)}
 	opt.Audit, opt.Priorities, opt.Only = *audits, *prefer, *only
-	opt.liveness = *live
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
 	}

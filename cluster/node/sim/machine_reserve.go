@@ -1,0 +1,31 @@
+package sim
+
+import "github.com/laurocaetano/foxtail/cluster"
+
+// The simulated states are far too small to exhaust a real memory reserve. So some runs have a tiny reserve
+// (knobs.reserve), for which nodes slow writes, pause applying, and give up frozen states.
+
+func (p *proc) limitReserve(cfg *cluster.Config) {
+	if reserve := p.w.cfg.reserve; reserve > 0 {
+		cfg.Spare = func() cluster.MemoryBudget { return cluster.MemoryBudget{Reserve: reserve} }
+	}
+}
+
+// retainingState is a frozen state that retains as many bytes as later entries have, as if each write replaced a value.
+type retainingState struct {
+	cluster.Measured
+	machine  *machine
+	frozenAt int64 // machine.givenBytes
+}
+
+// Retained implements cluster.Measured.
+func (s retainingState) Retained() int64 { return min(s.machine.givenBytes-s.frozenAt, s.Size()) }
+
+// freezeCore returns a snapshot of the state behind the sessions.
+func (m *machine) freezeCore() (cluster.Snapshot, error) {
+	s, err := m.behind.Snapshot()
+	if err != nil || m.p.w.cfg.reserve == 0 {
+		return s, err
+	}
+	return retainingState{s.(cluster.Measured), m, m.givenBytes}, nil
+}
