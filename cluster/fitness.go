@@ -87,7 +87,8 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	disk := stalledDisk.when(w.stalled() >= paceHangs) | slowDisk.when(w.staysSlow())
 	hasFasterDisk := func(v uint64) bool {
 		p := ls.peers.byNumber[v]
-		return p != nil && p.up() && p.disk&diskStalled == 0 && p.syncMean > 0 && p.syncMean*leaderFactor < w.syncTime()
+		return ls.misses(g, ls.id.Number, v) ||
+			p != nil && p.up() && p.disk&diskStalled == 0 && p.syncMean > 0 && p.syncMean*leaderFactor < w.syncTime()
 	}
 	if disk != 0 && !g.hasQuorumOf(hasFasterDisk) {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
@@ -155,18 +156,23 @@ func (ls *leadership) hasFasterNetwork(g *group, number uint64, leaderDelay time
 // clients of those members get no service while that node leads. A learner of group 0 may also be the leader of a
 // shard, which then learns of no move.
 func (ls *leadership) missedMembers(g *group, number uint64) handicaps {
-	voters := g.conf.GetVoters()
-	isMissed := func(member uint64) bool {
-		return member != number && !ls.isConnected(number, member) && slices.ContainsFunc(voters, func(v uint64) bool {
-			if v == member {
-				return false
-			}
-			trip, _ := ls.measuredBy(v, member)
-			return trip.longest < endless
-		})
-	}
-	return missesVoter.when(slices.ContainsFunc(voters, isMissed)) |
+	isMissed := func(member uint64) bool { return ls.misses(g, number, member) }
+	return missesVoter.when(slices.ContainsFunc(g.conf.GetVoters(), isMissed)) |
 		missesLearner.when(slices.ContainsFunc(g.conf.GetLearners(), isMissed))
+}
+
+// misses reports whether a node cannot reach a member that another voter reaches steadily. A leader knows nothing about
+// the disk of a member that it misses, and must presume that the disk works: that member may complete a healthy quorum
+// for a successor.
+func (ls *leadership) misses(g *group, number, member uint64) bool {
+	isReachedBy := func(v uint64) bool {
+		if v == member {
+			return false
+		}
+		trip, _ := ls.measuredBy(v, member)
+		return trip.longest < endless
+	}
+	return member != number && !ls.isConnected(number, member) && slices.ContainsFunc(g.conf.GetVoters(), isReachedBy)
 }
 
 // isConnected reports whether one node exchanges messages with another node. This node does not judge its own links by

@@ -129,7 +129,7 @@ func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps
 		if v == ls.id.Number {
 			return !ls.writer.isStalled() && !ls.writer.isExhausted
 		}
-		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk == 0
+		return ls.isConnected(ls.id.Number, v) && ls.peers.byNumber[v].disk == 0 || ls.misses(g, ls.id.Number, v)
 	}
 	switch {
 	case reason >= stopsNow:

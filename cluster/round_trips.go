@@ -37,26 +37,47 @@ const (
 	pingSamples = 4                    // consecutive pings that make a delayRange
 	pingBurst   = 5 * time.Millisecond // replies within this time make one sample
 	endless     = time.Hour            // the delay to a node that is not reachable
+
+	trailedBytes = 512 // the least data that a ping trails, which is more than heartbeats and reports take
 )
 
 // pingTimer times the pings on one link. Replies arrive in the order of the pings.
+//
+// Clients that wait for their replies leave even a narrow link idle for most of the time, so periodic pings miss the
+// delay of these clients. One more ping in each period therefore trails some data, and the slower ping is the sample.
 type pingTimer struct {
-	unanswered []time.Duration // when each ping was sent
+	unanswered []sentPing
 	samples    [pingSamples]time.Duration
 	answered   int // the number of samples so far
 	sampledAt  time.Duration
+
+	mayTrail bool          // no ping has trailed data in this period
+	trailing time.Duration // the round trip of that ping
 }
 
-func (t *pingTimer) sent(now time.Duration) { t.unanswered = append(t.unanswered, now) }
+type sentPing struct {
+	at         time.Duration
+	isTrailing bool
+}
 
-func (t *pingTimer) replied(now time.Duration) {
+func (l *Link) ping(isTrailing bool) {
+	l.put(fPing)
+	l.pings.unanswered, l.pings.mayTrail = append(l.pings.unanswered, sentPing{l.t.cfg.Clock(), isTrailing}), !isTrailing
+}
+
+func (t *pingTimer) replied(now, tick time.Duration) {
 	if len(t.unanswered) == 0 {
 		return
 	}
-	// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
-	if now-t.sampledAt > pingBurst {
-		t.samples[t.answered%pingSamples] = min(max(now-t.unanswered[0], 0), endless)
-		t.answered, t.sampledAt = t.answered+1, now
+	ping := t.unanswered[0]
+	switch took := min(max(now-ping.at, 0), endless); {
+	case ping.isTrailing && took >= tick && now-t.sampledAt > pingBurst:
+		t.trailing = took
+	case ping.isTrailing: // a healthy peer may need so long to receive and store the data
+	case now-t.sampledAt > pingBurst:
+		// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
+		t.samples[t.answered%pingSamples] = max(took, t.trailing)
+		t.answered, t.sampledAt, t.trailing = t.answered+1, now, 0
 	}
 	t.unanswered = slices.Delete(t.unanswered, 0, 1)
 }

@@ -72,8 +72,8 @@ func (s *discovery) checkAllAnswered(missing []string) error {
 // membership is what a removed node needs to know of its former cluster.
 type membership struct {
 	Wanted     ordinal.Set `json:"wanted"`
-	NextNumber uint64   `json:"next_number"`
-	Numbers    []uint64 `json:"numbers"` // of the members, and of removed nodes that some group still counts on
+	NextNumber uint64      `json:"next_number"`
+	Numbers    []uint64    `json:"numbers"` // of the members, and of removed nodes that some group still counts on
 }
 
 // membership returns nil unless the cluster has a wanted size and this node is up to date.

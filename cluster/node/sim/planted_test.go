@@ -26,6 +26,7 @@ func TestPlanted(t *testing.T) {
 		t.Skip("takes minutes: -planted 30s, or -long")
 	}
 	bin := planted.Build(t, "./cluster/node/sim", "test", "-c")
+	catchStalls(t, bin)
 	firsts := []string{"1"}
 	if *long {
 		firsts = []string{"1", "1001", "2001"}

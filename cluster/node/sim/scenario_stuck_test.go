@@ -83,12 +83,12 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 		for _, p := range []*proc{leader, other} {
 			p.replaceDisk()
 		}
-		s.faults.endAll()
+		s.cutOff(survivor) // the network holds the rest of the snapshot
 		isRecovered := false
 		survivor.recoverInMemory(func() { isRecovered = true })
 		s.until("the survivor serves", settleLimit, func() bool { return isRecovered && survivor.ready() })
 		c := s.connect(survivor)
 		c.expect("value", "GET", "kept")
-		c.expect(history.Null, "GET", "key0")
+		c.expect(history.Null, "GET", "key99") // the snapshot was incomplete
 	})
 }

@@ -19,6 +19,12 @@ var Stalls = []Stall{
 	{"TestWriteRate/always-leader-full-disk", Mistake{"leader-keeps-full-disk", false, "C28: ", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h != fullDisk {`},
 	}}},
+	{"TestLeaderWithNarrowIdle", Mistake{"pings-miss-narrow-link", false, "C28: ", []change{
+		{"cluster", "pingTimer.replied", `max(took, t.trailing)`, `took`},
+	}}},
+	{"TestStalledLeaderThatMisses", Mistake{"missed-voter-counts-as-broken", false, "C28: ", []change{
+		{"cluster", "leadership.mayBegin", `|| ls.misses(g, ls.id.Number, v)`, `|| false`},
+	}}},
 	{"TestMoveEndsWhile", Mistake{"leader-misses-a-member", false, "the move is recorded", []change{
 		{"cluster", "handicaps.when", `if condition {`, `if condition && h > missesVoter {`},
 	}}},

@@ -1,0 +1,36 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node/history"
+)
+
+// The leader hears two of four followers, so Raft lets it stay. Without its own disk it commits nothing, whereas those
+// followers are a healthy quorum with a voter that the leader cannot reach.
+func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 5}, func(s scenario) {
+		leader, followers := s.leader(1), s.nodesOf(1, "follower")
+		followers[0].crash(false)
+		s.faults.cutPaths(leader, true, false, followers[1])
+		s.faults.stallUntilRepaired(leader)
+		s.requireService(followers[1:]...)
+	})
+}
+
+// One client with pauses leaves the leader's narrow links idle for most of the time, and still waits for each write.
+func TestLeaderWithNarrowIdleLinksGivesWay(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		leader, follower, _ := s.voters(1)
+		s.faults.slowLinks(leader, 0, 8<<10)
+		c := s.connect(follower)
+		for range 10 {
+			c.expect(history.OK, "SET", "key", probeValue)
+			s.runFor(300 * time.Millisecond)
+		}
+		if s.leader(1) == leader {
+			s.failf("C28: the node with the narrow links still leads")
+		}
+	})
+}
