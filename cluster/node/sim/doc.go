@@ -16,9 +16,7 @@
 //	go test ./cluster/node/sim -run TestRecoveries -recoveries 1000
 //
 // The package is for tests and foxtail torture: nothing that serves clients
-// imports it. A run starts no goroutine but coroutines. One core goes through 140
-// simulated seconds of three nodes in a second (seeds 1 to 300, on a machine that does
-// nothing else), most of them spent in the nodes' own code.
+// imports it. A run starts no goroutine but coroutines. Most of its time is spent in the nodes' own code.
 //
 // # What is simulated
 //
@@ -65,6 +63,23 @@
 //
 // One in five runs with sessions is audited, and -audit selects only such runs (audit.go). Their faults come one or two
 // at a time, and hold until C22 is checked. With a disaster, one node is recovered, and an old member returns.
+//
+// # The liveness phase
+//
+// Before the faults of a run end, the run heals only a quorum of each group, often without the leader (liveness.go).
+// The other nodes keep their faults, and each gets a permanent one: it is frozen, down, in a crash loop, wholly or
+// partly cut off, behind slow or narrow links, or its disk is slow, stalled or full. In a third of the runs, a follower
+// has just fallen far behind. Clients at each voter of the quorum then read, write and run long scripts on every shard.
+//
+// The quorum grows where no cluster could serve it (quorum.go): if the members change, if one of its disks has lost
+// acknowledged entries, or if the leader belongs to another healthy quorum.
+//
+// # Scenarios
+//
+// Any change of the code changes what a seed does. A failing seed therefore becomes a scenario, in which a script makes
+// each step (scenario_test.go). Scenarios also measure the write rate while one node has a fault:
+//
+//	go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -long -v
 //
 // # Checks
 //
@@ -120,6 +135,9 @@
 //	    recovered cluster reports the loss (recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
 //	    (stop_permission_test.go).
+//	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in which all
+//	    requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of their write
+//	    rate, and 90 % after a minute.
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
 //	    two members have one name, no wanted member is removed, and the members end up equal to the pods (pods_test.go).
 //
@@ -228,6 +246,8 @@
 //	a stale size wins; a removed node joins early, or never C29
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
+//
+// Each mistake against liveness is caught by a scenario, which planted/mistakes_liveness.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

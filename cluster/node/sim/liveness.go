@@ -38,8 +38,12 @@ func (w *world) checkLiveness() {
 	q.maintain()
 	w.runFor(between(r, 0, 200*time.Millisecond))
 	q.maintain()
-	for _, p := range f.others(q.healed...) {
-		f.injectNext(q.permanentFaults(p))
+	for _, p := range w.procs {
+		if slices.Contains(q.rest, p) {
+			f.injectNext(q.permanentFaults(p))
+		} else {
+			f.n++ // each node's fault keeps its number when Shrink leaves other faults out
+		}
 	}
 	w.load.isQuiet = true
 	w.stats.Disturbed = q.awaitService()

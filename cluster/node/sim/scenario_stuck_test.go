@@ -12,11 +12,11 @@ import (
 // leaveBehind cuts a follower off, and writes until no other node has the entries that the follower needs next.
 func (s scenario) leaveBehind(p *proc, c *scriptedClient) {
 	s.cutOff(p)
-	c.fill()
-	c.fill()
 	for _, o := range s.faults.others(p) {
-		if o.look(); o.of(1).First <= p.of(1).Last+1 {
-			s.failf("node %d needs no snapshot from node %d\n%s", p.i, o.i, s.describe())
+		for end := s.now + settleLimit; o.of(1).First <= p.of(1).Last+1; c.fill() {
+			if s.now > end {
+				s.failf("node %d needs no snapshot from node %d\n%s", p.i, o.i, s.describe())
+			}
 		}
 	}
 }

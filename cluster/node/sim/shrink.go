@@ -1,6 +1,9 @@
 package sim
 
-import "maps"
+import (
+	"maps"
+	"slices"
+)
 
 // Shrink looks for a run that fails with fewer faults. It leaves out smaller and smaller
 // groups of them, as long as the run still fails. It returns the last options that failed,
@@ -32,6 +35,11 @@ func Shrink(opt Options, failed Result, runs int) (Options, Result) {
 			if res.Err == nil {
 				from = to
 				continue
+			}
+			for id := failed.FaultsMax + 1; id <= res.FaultsMax; id++ { // a long fault had left no time for these
+				if !try.Skip[id] && !slices.Contains(left, id) {
+					left = append(left, id)
+				}
 			}
 			opt, failed, skip, fewer = try, res, try.Skip, true
 			left = append(left[:from:from], left[to:]...)
