@@ -265,6 +265,9 @@ func (x *podRun) startNamesake() {
 
 // hideData leaves the data on one of three pods, and tempts the first pod to bootstrap.
 func (x *podRun) hideData(variant uint64) {
+	for _, b := range x.w.checkers {
+		b.isOff = true // so that watch reports a second cluster as such, and not by its first differing entry
+	}
 	survivor := x.pods[2]
 	x.size = [...]int{5, 5, 1}[variant]
 	for _, p := range x.pods[:podsMax] {

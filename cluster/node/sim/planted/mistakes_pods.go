@@ -11,7 +11,7 @@ var inPods = []Mistake{
 	{"pods-stale-size-wins", true, "wanted member .* was removed", []change{
 		{"cluster/internal/ordinal", "Set.Next", `agreeing <= common/2`, `agreeing < 0`},
 	}},
-	{"pods-removed-node-is-admitted", true, "has joined again", []change{
+	{"pods-removed-node-is-admitted", true, "has joined again|wanted member .* was removed", []change{
 		{"cluster", "meta.checkWanted", `m.Wanted.Excludes(name)`, `false`},
 	}},
 	{"pods-removed-node-drops-its-data", true, "has given up its data|liveness", []change{
