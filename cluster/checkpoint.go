@@ -36,8 +36,8 @@ type checkpointMachine interface {
 const (
 	// precautionBytes is how many bytes of entries are inspected per tick while no member lags, and a checkpoint counts
 	// as checkpointBytes. So the cost of the precaution does not grow with the load.
-	precautionBytes = 64 << 10
-	checkpointBytes = 8 << 10
+	precautionBytes = 16 << 10
+	checkpointBytes = 4 << 10
 
 	// checkpointShare is the part of MemoryBudget.Reserve that a checkpoint may retain and still serve the next entry.
 	checkpointShare = 8

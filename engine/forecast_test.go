@@ -2,6 +2,7 @@ package engine_test
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,7 +17,9 @@ func TestForecast(t *testing.T) {
 		{"SET k v; INCR n; ONCE session 1 HSET h f v", false, false},
 		{"multi SET k v; NOSUCHCOMMAND", false, false},
 		{"SET k v; SORT l STORE m", true, false},
-		{"SADD s" + strings.Repeat(" m", 100), true, false},
+		{"SET k v EX 1; DEL a b", false, false},
+		{"SET k v GET", true, false},
+		{"SETBIT k 4000000000 1", true, false},
 		{"FUNCTION LOAD code", true, false},
 		{"multi FT.SEARCH i fox", true, false},
 		{"SET k v; soon; EVAL script 0", true, false},
@@ -46,6 +49,47 @@ func TestForecast(t *testing.T) {
 		}
 		for size := range b.Size() {
 			e.Forecast(b.Bytes()[:size]) // a damaged batch must reach Apply, which reports it
+		}
+	}
+}
+
+// With the smallest budget, every price asks for a verdict. The values are large enough for prices that count.
+func TestForecastOfUnpricedCommands(t *testing.T) {
+	var pairs strings.Builder
+	for i := range 1100 {
+		fmt.Fprint(&pairs, " ", i, " ", i)
+	}
+	large, many := " "+strings.Repeat("1", 300<<10), pairs.String()
+	batch := func(command string) []byte {
+		var b engine.BatchWriter
+		b.Command(0, bytes.Fields([]byte(command)))
+		return b.Bytes()
+	}
+	fills := [][]byte{batch("SET k" + large), batch("RPUSH k" + large + many + large), batch("SADD k" + many),
+		batch("HSET k" + many + " 1" + large), batch("ZADD k" + many), batch("XADD k *" + many)}
+	e, asked := engine.New(engine.Options{}), false
+	e.OnLong(1, func(engine.LongScript, bool) engine.Verdict { asked = true; return engine.Keep })
+	waits := func(data []byte) bool {
+		asked = false
+		if err := e.Apply(engine.Entry{Index: e.Applied() + 1, Data: data}, engine.NoClients); err != nil {
+			t.Fatal(err)
+		}
+		return asked
+	}
+	if waits(fills[0]); !waits(batch("SET k v GET")) {
+		t.Fatal("the test does not notice a price")
+	}
+	for _, cmd := range engine.Commands() {
+		for _, args := range []string{"", " 1", " 2000", " 1 2000", " 1 GET", " 1 IFNE 1", " MAXLEN 0 * f v"} {
+			data := batch(cmd.Name + " k" + args)
+			if mayWait, _ := e.Forecast(data); mayWait || !cmd.ArityOK(2+len(strings.Fields(args))) {
+				continue
+			}
+			for _, fill := range fills {
+				if waits(batch("DEL k")) || waits(fill) || waits(data) {
+					t.Errorf("%s k%s waits for a verdict, against its forecast", cmd.Name, args)
+				}
+			}
 		}
 	}
 }

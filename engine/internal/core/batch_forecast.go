@@ -1,10 +1,28 @@
 package core
 
+import "strings"
+
+// unpriced lists frequent commands that state no price while no search index exists, and so never wait for a verdict.
+// The value of each name has the options with which the command does state a price. The flag Fast cannot replace this
+// list, because a fast command may call Affords. A missing name only costs time, but a wrong name can leave an
+// in-memory quorum without a snapshot (TestForecastOfUnpricedCommands).
+var unpriced = func() (names Names[*[]string]) {
+	for name := range strings.FieldsSeq(`del unlink exists rename expire pexpire expireat pexpireat persist lock
+		get getset getdel getex setex psetex setnx mset msetnx incr decr incrby decrby append
+		hget hset hmset hsetnx hdel hincrby lpush rpush lpop rpop blpop brpop llen lset ltrim sadd srem spop
+		zadd zincrby zrem zcard zpopmin zpopmax bzpopmin zremrangebyrank zremrangebyscore geoadd xack`) {
+		names.Add(name, new([]string))
+	}
+	names.Add("set", &[]string{"get", "ifeq", "ifne", "ifdeq", "ifdne", "ifdin", "ifdnotin"})
+	names.Add("xadd", &[]string{"delref", "acked"})
+	return names
+}()
+
 // Forecast tells from the data of the next entry whether the entry can come to wait for a verdict. If mayWait is false,
 // the entry certainly does not wait. hasUnprovenScript is true if the entry runs a script that has not always ended
 // soon. Forecast changes nothing. REQUIRES: no entry is being applied.
 func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
-	f := forecast{observed: b.memory.indexes.events.observed}
+	f := forecast{hasIndexes: b.memory.indexes.used}
 	r := &f.reader
 	for r.begin(data); r.more() && !f.hasUnprovenScript; {
 		switch kind := r.kind(); kind {
@@ -27,7 +45,7 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 			f.readCommands(r.count())
 		case opUnblock, opAbsent, opDecide, opEvict:
 			r.changes(kind)
-		default: // the operation may run commands of a primary, or change which commands are metered
+		default: // the operation may run commands of a primary, or bring search indexes
 			return true, false
 		}
 	}
@@ -36,9 +54,9 @@ func (b *Bounds) Forecast(data []byte) (mayWait, hasUnprovenScript bool) {
 
 // forecast is the state of Bounds.Forecast.
 type forecast struct {
-	reader   batchReader
-	observed bool // events.observed
-	soon     bool // the next operation has the attribute opSoon
+	reader     batchReader
+	hasIndexes bool
+	soon       bool // the next operation has the attribute opSoon
 
 	mayWait, hasUnprovenScript bool
 }
@@ -46,30 +64,44 @@ type forecast struct {
 // readCommands reads the commands of one operation.
 func (f *forecast) readCommands(count int) {
 	for r := &f.reader; count > 0 && r.err == nil; count-- {
-		var first [4][]byte // enough for the name of a command inside ONCE
 		r.db()
-		argc := r.count()
-		if argc > forecastArgsMax {
+		if argc := r.count(); argc > forecastArgsMax {
 			f.mayWait, r.pos = true, len(r.data)
-			return
-		}
-		for i := range argc {
-			if arg := r.bytes(); i < len(first) {
-				first[i] = arg
-			}
-		}
-		if args, _ := SplitOnce(first[:min(argc, len(first))]); len(args) > 0 {
-			f.note(Lookup(args[0]), argc)
+		} else if argc > 0 {
+			f.readCommand(argc)
 		}
 	}
 	f.soon = false
 }
 
-// forecastArgsMax is the most arguments of a command that a forecast skips, because a forecast cannot be suspended.
+// forecastArgsMax is the most arguments of a command that a forecast reads, because a forecast cannot be suspended.
 const forecastArgsMax = 1 << 16
 
-func (f *forecast) note(cmd *Command, argc int) {
-	if cmd != nil && (cmd.runs != 0 || cmd.Sub != nil || !cmd.bypassesMeter(argc, f.observed)) {
+func (f *forecast) readCommand(argc int) {
+	r := &f.reader
+	name := r.bytes()
+	if argc > 3 && EqualFold(name, "once") { // as in SplitOnce
+		r.bytes()
+		r.bytes()
+		name, argc = r.bytes(), argc-3
+	}
+	var pricedOptions []string
+	if options := unpriced.Find(name); options == nil || f.hasIndexes {
+		f.note(Lookup(name))
+	} else if argc > 3 { // a key and a value leave no room for an option
+		pricedOptions = *options
+	}
+	for range argc - 1 {
+		arg := r.bytes()
+		for _, option := range pricedOptions {
+			f.mayWait = f.mayWait || EqualFold(arg, option)
+		}
+	}
+}
+
+// note notes a command that may state a price. An unknown command is nil.
+func (f *forecast) note(cmd *Command) {
+	if cmd != nil {
 		f.mayWait = true
 		f.hasUnprovenScript = f.hasUnprovenScript || cmd.runs != 0 && !f.soon
 	}
