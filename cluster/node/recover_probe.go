@@ -55,17 +55,19 @@ func askWho(addr string, own *tls.Config) ([]byte, error) {
 		attempts = []*tls.Config{own}
 	}
 	for _, secure := range attempts {
+		// The connection is tried before the question. In the other order, a node whose port or DNS name appears
+		// between the two would count as silent without having been asked.
+		conn, err := net.DialTimeout("tcp", addr, askWhoTimeout)
+		if err != nil {
+			return nil, err
+		}
+		conn.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), askWhoTimeout)
 		said, err := resp.AskNode(ctx, addr, "", secure, string(cluster.Who), "")
 		cancel()
 		if err == nil {
 			return said, nil
 		}
-		conn, err := net.DialTimeout("tcp", addr, askWhoTimeout)
-		if err != nil {
-			return nil, err
-		}
-		conn.Close()
 	}
 	return nil, cluster.ErrSilent
 }
