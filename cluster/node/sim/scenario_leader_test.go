@@ -14,6 +14,7 @@ func TestStalledLeaderThatMissesAVoterGivesWay(t *testing.T) {
 		leader, followers := s.leader(1), s.nodesOf(1, "follower")
 		followers[0].crash(false)
 		s.faults.cutPaths(leader, true, false, followers[1])
+		s.runFor(1500 * time.Millisecond) // the leader notices the silence, but does not hand over for that alone yet
 		s.faults.stallUntilRepaired(leader)
 		s.requireService(followers[1:]...)
 	})

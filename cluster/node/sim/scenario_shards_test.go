@@ -61,24 +61,25 @@ func TestForwardedSessionFollowsTheLeader(t *testing.T) {
 		c.expect("+QUEUED", "INCR", "key")
 		c.expect("*1 1", "EXEC") // the watch has survived
 
-		count, incr := 1, []string{"INCR", "key"}
+		sent, answered := 1, 1
 		c.onReply = func(v respclient.Value) {
-			if count++; history.ReplyText(v) != strconv.Itoa(count) {
-				s.failf("INCR number %d replies %s", count, history.ReplyText(v))
+			if answered++; history.ReplyText(v) != strconv.Itoa(answered) {
+				s.failf("INCR number %d replies %s", answered, history.ReplyText(v))
 			}
-			c.send(incr)
 		}
-		for range 4 { // at different times, so that some requests are always under way
-			c.send(incr)
-			s.runFor(11 * time.Millisecond)
+		var send func() // does not wait for replies, so the session is never idle
+		send = func() {
+			sent++
+			c.send([]string{"INCR", "key"})
+			s.after(5*time.Millisecond, send)
 		}
-		measure := s.rateOf(&count)
-		normal := measure(time.Second)
+		send()
+		s.runFor(time.Second)
+		normal := sent - answered
 		s.lead(otherShard, former)
 		s.faults.slowLinks(next, 200*time.Millisecond, 0)
-		s.runFor(2 * time.Second)
-		if rate := measure(time.Second); rate < normal/2 {
-			s.failf("C28: the client makes %.0f writes per second, and made %.0f", rate, normal)
+		if s.runFor(3 * time.Second); sent-answered > 3*normal {
+			s.failf("C28: %d requests wait for their replies, and %d is normal", sent-answered, normal)
 		}
 	})
 }

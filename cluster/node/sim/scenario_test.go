@@ -125,7 +125,8 @@ func (c *scriptedClient) fill() {
 	}
 }
 
-// startWriters starts a client at each node that writes without a pause. The result measures their writes.
+// startWriters starts a client at each node that writes without a pause. The result runs the cluster for some time,
+// and returns the acknowledged writes per second.
 func (s scenario) startWriters(value string, nodes ...*proc) (measure func(time.Duration) float64) {
 	acknowledged := 0
 	for _, p := range nodes {
@@ -140,14 +141,9 @@ func (s scenario) startWriters(value string, nodes ...*proc) (measure func(time.
 		}
 		write()
 	}
-	return s.rateOf(&acknowledged)
-}
-
-// rateOf returns a function that runs the cluster for some time, and returns by how much a counter rose per second.
-func (s scenario) rateOf(counter *int) func(time.Duration) float64 {
 	return func(d time.Duration) float64 {
-		before := *counter
+		before := acknowledged
 		s.runFor(d)
-		return float64(*counter-before) / d.Seconds()
+		return float64(acknowledged-before) / d.Seconds()
 	}
 }
