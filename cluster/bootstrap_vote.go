@@ -177,7 +177,7 @@ func (s *discovery) mayFound() (f bootstrapAttempt, err error) {
 	case !s.foundSelf:
 		return f, errors.New("no existing cluster found; check the addresses in --join")
 	case s.seen[0].err != nil || first != s.id.NodeID:
-		return f, fmt.Errorf("no existing cluster found; waiting for the first node in --join, %s, to bootstrap one",
+		return f, fmt.Errorf("no existing cluster found; waiting for the first node, %s, to bootstrap one",
 			s.cfg.Join[0])
 	case total > 0 && len(f.others) < f.need:
 		return f, fmt.Errorf("no existing cluster found; to bootstrap one, "+
