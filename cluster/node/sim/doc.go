@@ -139,7 +139,7 @@
 //	    requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of their write
 //	    rate, and 90 % after a minute.
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
-//	    two members have one name, no wanted member is removed, and the members end up equal to the pods (pods_test.go).
+//	    two members have one name, no wanted member is removed, and the members match the pods (pods_test.go).
 //
 // # What catches what
 //
