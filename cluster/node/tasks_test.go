@@ -38,7 +38,7 @@ func (r *reader) Readable() { r.hasNews = true }
 func TestPipesWakeUp(t *testing.T) {
 	l, r := newLone(t), &reader{}
 	l.until("the pipes sleep", time.Second, func() bool { return l.pipes.isAsleep })
-	if _, err := l.pipes.open(l.node.Number, []byte(`{"proto":2}`), r).Write([]byte("PING\r\n")); err != nil {
+	if _, err := l.pipes.open(1, l.node.Number, []byte(`{"proto":2}`), r).Write([]byte("PING\r\n")); err != nil {
 		t.Fatal(err)
 	}
 	l.until("there is a reply", time.Second, func() bool { return r.hasNews })
