@@ -63,3 +63,23 @@ func TestBrakeChargesExpireAfterAnHour(t *testing.T) {
 		}
 	}
 }
+
+// A member that has failed for an hour must get the pace without which it could never catch up under load.
+func TestRenewedBudgetForgetsFailedTransfers(t *testing.T) {
+	c := newPreferring(t, 822, 3, nil)
+	g, member := c.leader().n.groups.all[1], c.node(3).n.Number
+	b, fast := &g.backpressure, demand{member, forCatchUp, true}
+	g.catchUp.follower(member).transfers = transfersMax + 1
+	now := &g.n.proc.now.Mono
+	for _, step := range []struct {
+		span time.Duration
+		want grant
+	}{{time.Second, shared}, {time.Minute, refused}, {time.Hour + time.Minute, paced}} {
+		for end := *now + step.span; *now < end; *now += brakePeriod {
+			b.decide()
+		}
+		if got := b.grantFor(fast); got != step.want {
+			t.Errorf("after another %v, the grant is %d, want %d", step.span, got, step.want)
+		}
+	}
+}
