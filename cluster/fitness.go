@@ -27,8 +27,9 @@ func (f fitness) compare(other fitness) int {
 type handicaps uint16
 
 const (
-	missesLearner handicaps = 1 << iota // it cannot reach a learner that another voter reaches
-	missesVoter                         // the same for a voter
+	slowForwarding handicaps = 1 << iota // the writes of a follower queue up on their way to it (congestion.go)
+	missesLearner                        // it cannot reach a learner that another voter reaches
+	missesVoter                          // the same for a voter
 	slowNetwork
 	slowDisk
 	wrongClock
@@ -46,14 +47,15 @@ const (
 // advantages describes, for the log, a successor that does not have a handicap of the leader. A handover that an
 // operator or a membership change has caused needs no explanation.
 var advantages = map[handicaps]string{
-	0:             "a higher leader-priority",
-	missesLearner: "connections to more learners",
-	missesVoter:   "connections to more voters",
-	slowNetwork:   "a faster network",
-	slowDisk:      "a faster disk",
-	wrongClock:    "a correct clock",
-	stalledDisk:   "a faster disk",
-	fullDisk:      "free disk space",
+	0:              "a higher leader-priority",
+	slowForwarding: "a faster inbound link",
+	missesLearner:  "connections to more learners",
+	missesVoter:    "connections to more voters",
+	slowNetwork:    "a faster network",
+	slowDisk:       "a faster disk",
+	wrongClock:     "a correct clock",
+	stalledDisk:    "a faster disk",
+	fullDisk:       "free disk space",
 }
 
 func (h handicaps) isUrgent() bool { return h >= losesVote }
@@ -79,6 +81,9 @@ const (
 	// calmTimeouts is the number of election timeouts without a slow leader after which a node forgets the delay that
 	// it had as the leader (networkReport.asLeader).
 	calmTimeouts = 60
+	// retryTimeouts is the number of election timeouts after which a node forgets that delay in any case, because its
+	// links may have recovered. The time doubles whenever the node proves to be a slow leader again.
+	retryTimeouts = 120
 )
 
 // ownHandicaps judges this node, which leads the group.
@@ -101,7 +106,8 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 		c.connectedAt = ls.proc.ticks
 	}
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
-		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks)
+		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks) |
+		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number))
 }
 
 // peerHandicaps judges a follower that has the log up to match, at a leader whose handicaps are own.
@@ -121,7 +127,7 @@ func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handica
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
 		longLag.when(g.catchUp.bytesAfter(match) > longLagBytes) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
-		slowNetwork.when(isFar) | missed
+		slowNetwork.when(isFar) | missed | slowForwarding.when(ls.delaysForwarding(g, p.number))
 }
 
 // isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.
@@ -172,6 +178,9 @@ func (ls *leadership) misses(g *group, number, member uint64) bool {
 		trip, _ := ls.measuredBy(v, member)
 		return trip.longest < endless
 	}
+	if p := ls.peers.byNumber[member]; number == ls.id.Number && p != nil && ls.reaches(member) && ls.peers.hears(p) {
+		return false // both links work, although the member's messages may wait behind a large write that it forwards
+	}
 	return member != number && !ls.isConnected(number, member) && slices.ContainsFunc(g.conf.GetVoters(), isReachedBy)
 }
 
@@ -187,14 +196,26 @@ func (ls *leadership) isConnected(from, to uint64) bool {
 	return isReached
 }
 
+// noteDelayAsLeader records the delay for which this node gives up the leadership.
+func (ls *leadership) noteDelayAsLeader(delay time.Duration) {
+	if ls.delayAsLeader == 0 {
+		ls.retryAt = ls.proc.ticks + ls.timeouts(retryTimeouts)<<min(ls.slowTenures, doublingsMax)
+		ls.slowTenures++
+	}
+	ls.delayAsLeader, ls.slowLeaderAt = delay, ls.proc.ticks
+}
+
 // forgetDelayAsLeader clears networkReport.asLeader once the network of the data group's leader has been fast for a
 // while. The load that saturated the links has then ended, or the fault was in the links of this node only.
 func (ls *leadership) forgetDelayAsLeader(g *group) {
+	if ls.proc.ticks >= ls.retryAt {
+		ls.delayAsLeader = 0
+	}
 	switch {
-	case ls.delayAsLeader == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
+	case ls.slowTenures == 0 || g.id == 0 || !slices.Contains(g.conf.GetVoters(), g.lead):
 	case ls.quorumDelay(g, g.lead).shortest >= ls.toleratedDelay(false):
 		ls.slowLeaderAt = ls.proc.ticks
 	case ls.proc.ticks-ls.slowLeaderAt > ls.timeouts(calmTimeouts):
-		ls.delayAsLeader = 0
+		ls.delayAsLeader, ls.slowTenures = 0, 0
 	}
 }

@@ -19,6 +19,8 @@ type leadership struct {
 
 	delayAsLeader time.Duration // see networkReport.asLeader
 	slowLeaderAt  uint64        // the last tick at which the leader's network was slow
+	slowTenures   int           // how often this node was a slow leader since the network was last calm
+	retryAt       uint64        // the tick at which delayAsLeader is forgotten at the latest
 
 	cfg       *Config
 	id        *identity
@@ -39,6 +41,7 @@ type contest struct {
 	connectedAt uint64 // the last tick at which this node missed no member, or did not lead
 	pausedUntil uint64 // the tick before which only an urgent handicap or a priority begins another handover
 	handover    handover
+	congestion  congestion
 }
 
 // handover is a transfer that this node began in a term, and that has failed at the tick until. to is 0 if no transfer
@@ -56,7 +59,9 @@ func (ls *leadership) tickLength() time.Duration {
 
 func (ls *leadership) contest(group uint32) *contest {
 	if ls.contests[group] == nil {
-		ls.contests[group] = &contest{preference: preference{candidates: map[uint64]*candidate{}}}
+		ls.contests[group] = &contest{
+			preference: preference{candidates: map[uint64]*candidate{}}, congestion: congestion{},
+		}
 	}
 	return ls.contests[group]
 }
@@ -71,6 +76,7 @@ func (ls *leadership) tick(g *group) {
 	ls.followHandover(g, c)
 	ls.watchPriorities(g, c)
 	ls.forgetDelayAsLeader(g)
+	ls.watchCongestion(g, c)
 	ls.handOver(g, 0)
 }
 
@@ -147,7 +153,7 @@ func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
 	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason}
 	if reason == slowNetwork {
 		// The entries that are already on their way must cross the slow link before the successor can take over.
-		ls.delayAsLeader, ls.slowLeaderAt = ls.quorumDelay(g, ls.id.Number).shortest, now
+		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).shortest)
 		c.handover.until += uint64(2 * ls.delayAsLeader / ls.tickLength())
 	}
 	if reason != 0 && !reason.isUrgent() {

@@ -75,3 +75,59 @@ func TestNodeThatIsElectedWithAFullDiskHandsOver(t *testing.T) {
 		c.until("the full node leads", 2*time.Second, full.n.groups.all[1].isLeader)
 	}
 }
+
+// The member answers the pings of all nodes, but its messages would arrive at no leader in time. One handover may be
+// necessary to find out whose link is at fault.
+func TestLeadershipDoesNotCircleForAMemberThatNoLeaderHears(t *testing.T) {
+	for name, degrade := range map[string]func(c *testCluster, d *testNode){
+		"it cannot dial": func(c *testCluster, d *testNode) {
+			c.net.dialsFrom = map[string]time.Duration{d.addr.Bus(): time.Hour}
+			c.breakLink(d, c.node(1))
+			c.breakLink(d, c.node(2))
+		},
+		"it forwards large writes over a narrow link": func(c *testCluster, d *testNode) {
+			c.net.rateFrom = map[string]int{d.addr.Bus(): 200_000}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newTestCluster(t, 805, 3, nil)
+			c.run(3 * time.Second)
+			term := c.term()
+			degrade(c, c.node(3))
+			if c.writeRate(c.node(3), 900_000, 20*time.Second); c.term() > term+1 {
+				t.Errorf("the term has risen from %d to %d", term, c.term())
+			}
+		})
+	}
+}
+
+// Both followers remember that they were slow as the leader, although their links have recovered since.
+func TestLeadershipLeavesTheLastOfSeveralSlowLeaders(t *testing.T) {
+	c := newTestCluster(t, 806, 3, nil)
+	for range 3 {
+		old, began := c.leader(), c.net.now
+		c.net.rateFrom = map[string]int{old.addr.Bus(): 20_000}
+		for c.leader() == old || c.leader() == nil {
+			if c.writeRate(old, 1000, time.Second); c.net.now-began > time.Minute {
+				t.Fatalf("node %d still leads after a minute behind a narrow link", old.i)
+			}
+		}
+	}
+}
+
+// The link is wide enough for acknowledgements, so only the follower that forwards writes sees a delay.
+func TestCongestedForwardingMovesTheLeadershipOnce(t *testing.T) {
+	for _, isLeaderNarrow := range []bool{true, false} {
+		c := newTestCluster(t, 807, 3, nil)
+		term, writer := c.term(), c.node(2)
+		if isLeaderNarrow {
+			c.net.rateTo = map[string]int{c.leader().addr.Bus(): 250_000}
+		} else {
+			c.net.rateFrom = map[string]int{writer.addr.Bus(): 250_000}
+		}
+		if c.writeRate(writer, 5000, 12*time.Second); c.leader() != c.node(3) || c.term() != term+1 {
+			t.Errorf("narrow leader %v: node %d leads in term %d, want node 3 in term %d",
+				isLeaderNarrow, c.leader().i, c.term(), term+1)
+		}
+	}
+}

@@ -62,7 +62,8 @@ type sentPing struct {
 
 func (l *Link) ping(isTrailing bool) {
 	l.put(fPing)
-	l.pings.unanswered, l.pings.mayTrail = append(l.pings.unanswered, sentPing{l.t.cfg.Clock(), isTrailing}), !isTrailing
+	l.pings.unanswered = append(l.pings.unanswered, sentPing{l.t.cfg.Clock(), isTrailing})
+	l.pings.mayTrail = !isTrailing
 }
 
 func (t *pingTimer) replied(now, tick time.Duration) {
@@ -99,7 +100,8 @@ func (ls *leadership) sendRoundTrips(l *Link) {
 	le := binary.LittleEndian
 	b := le.AppendUint32(make([]byte, 4, 128), uint32(ls.delayAsLeader.Microseconds()))
 	for _, number := range ls.peers.order {
-		if trip, ok := ls.measuredBy(ls.id.Number, number); ok {
+		// A peer that answers pings but cannot send messages is left out, because this node would miss that peer too.
+		if trip, ok := ls.measuredBy(ls.id.Number, number); ok && ls.isConnected(ls.id.Number, number) {
 			b = le.AppendUint64(b, number)
 			b = le.AppendUint32(b, uint32(trip.shortest.Microseconds()))
 			b = le.AppendUint32(b, uint32(trip.longest.Microseconds()))

@@ -1,0 +1,59 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// A leader with a narrow inbound link still commits quickly, because acknowledgements are small, but the writes that a
+// follower forwards queue up. If each connection has its own queue, only the pings of that follower show the delay, and
+// the delay to the nearest quorum (quorumDelay) stays short. Distance delays the pings of both nodes alike, so a path
+// is congested if its round trips take much longer than those that begin at its other end.
+//
+// The bottleneck may also be the sender's outbound link, and only a handover can tell. The sender therefore never
+// becomes the successor, and all nodes remember the congested paths, so that the leadership does not return.
+type congestion map[netPath]uint64 // the last tick at which each path was congested
+
+// netPath is the direction from one node to another node.
+type netPath struct{ from, to uint64 }
+
+// congestionTimeouts is the number of election timeouts for which a congested path is remembered.
+const congestionTimeouts = 600
+
+// queueingDelay returns the delay of a path if that delay is factor times that of the opposite path, and otherwise 0.
+func (ls *leadership) queueingDelay(p netPath, factor time.Duration) time.Duration {
+	if p.from == p.to {
+		return 0
+	}
+	there, _ := ls.measuredBy(p.from, p.to)
+	if back, _ := ls.measuredBy(p.to, p.from); there.shortest <= factor*back.longest {
+		return 0
+	}
+	return there.shortest
+}
+
+// watchCongestion runs once per tick for each group, and records the congested paths to the group's leader.
+func (ls *leadership) watchCongestion(g *group, c *contest) {
+	now := ls.proc.ticks
+	maps.DeleteFunc(c.congestion, func(_ netPath, at uint64) bool { return now-at > ls.timeouts(congestionTimeouts) })
+	for _, v := range g.conf.GetVoters() {
+		if p := (netPath{v, g.lead}); ls.queueingDelay(p, followerFactor) >= ls.toleratedDelay(false) {
+			c.congestion[p] = now
+		}
+	}
+}
+
+// delaysForwarding reports whether the writes of some voter queue up on their way to this leader, and would not reach
+// the given node any sooner. That node may be the leader itself.
+func (ls *leadership) delaysForwarding(g *group, number uint64) bool {
+	c := ls.contest(g.id)
+	return slices.ContainsFunc(g.conf.GetVoters(), func(sender uint64) bool {
+		delay := ls.queueingDelay(netPath{sender, ls.id.Number}, leaderFactor)
+		if delay < ls.toleratedDelay(ls.priority > 0 || ls.isChosen(g, c)) {
+			return false
+		}
+		trip, _ := ls.measuredBy(sender, number)
+		return number == sender || c.congestion[netPath{sender, number}] != 0 || trip.longest*leaderFactor >= delay
+	})
+}
