@@ -40,6 +40,7 @@ const (
 	stalledDisk
 	stopsSoon
 	fullDisk
+	exhaustedDisk // the log's reserve is used up too, so it cannot even store a verdict (unblocking.go)
 	stopsNow
 	deposed // an operator wants any other leader
 )
@@ -56,6 +57,7 @@ var advantages = map[handicaps]string{
 	wrongClock:     "a correct clock",
 	stalledDisk:    "a faster disk",
 	fullDisk:       "free disk space",
+	exhaustedDisk:  "free disk space",
 }
 
 func (h handicaps) isUrgent() bool { return h >= losesVote }
@@ -107,7 +109,7 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 	}
 	return disk | stopsNow.when(ls.proc.stopping) | fullDisk.when(w.noSpace) | wrongClock.when(ls.clocks.aheadMs != 0) |
 		slowNetwork.when(isFar) | missed.when(ls.proc.ticks-c.connectedAt > pingSamples*pingTicks) |
-		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number))
+		slowForwarding.when(ls.delaysForwarding(g, ls.id.Number)) | exhaustedDisk.when(w.isExhausted)
 }
 
 // peerHandicaps judges a follower that has the log up to match, at a leader whose handicaps are own.
@@ -127,7 +129,8 @@ func (ls *leadership) peerHandicaps(g *group, p *peer, match uint64, own handica
 	return fullDisk.when(p.noSpace) | stopsSoon.when(p.phase >= stopping) | stalledDisk.when(p.disk&diskStalled != 0) |
 		losesVote.when(len(wanted) > 0 && !slices.Contains(wanted, p.number)) |
 		longLag.when(g.catchUp.bytesAfter(match) > longLagBytes) | slowDisk.when(ls.isSlow(g, p.syncMean)) |
-		slowNetwork.when(isFar) | missed | slowForwarding.when(ls.delaysForwarding(g, p.number))
+		slowNetwork.when(isFar) | missed | slowForwarding.when(ls.delaysForwarding(g, p.number)) |
+		exhaustedDisk.when(p.disk&diskExhausted != 0)
 }
 
 // isSlow reports whether a follower's sync time is long, and much longer than the times of most voters.

@@ -55,3 +55,19 @@ func TestUnblockingProposalPassesTheBrake(t *testing.T) {
 		}
 	}
 }
+
+// All disks are full, but only the leader has used up its reserve, as after a burst of large writes.
+func TestUnblockingProposalPassesALeaderWithoutAReserve(t *testing.T) {
+	c := newTestCluster(t, 813, 3, withGrace)
+	c.fillDisks(c.nodes...)
+	c.run(2 * time.Second)
+	old := c.leader()
+	other := c.node(1 + old.i%3)
+	old.n.writer.setSpace(true, true, true)
+	old.n.writer.spaceAt += time.Hour // the node does not try its disk again
+	c.run(time.Second)
+	verdict := other.proposeUnblocking()
+	if c.run(50 * time.Millisecond); verdict.applied != 1 || !other.n.writer.noSpace {
+		t.Errorf("the verdict has the result %+v at a node whose disk is full: %v", verdict, other.n.writer.noSpace)
+	}
+}
