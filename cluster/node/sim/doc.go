@@ -135,11 +135,12 @@
 //	    recovered cluster reports the loss (recovery_test.go).
 //	C27 If all nodes ask for permission to stop, each gets it, one at a time, and only while the others are a quorum
 //	    (stop_permission_test.go).
-//	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in which all
-//	    requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of their write
-//	    rate, and 90 % after a minute.
+//	C28 While all other nodes keep their faults, a healthy quorum soon has two seconds without an election, in
+//	    which all requests succeed with normal latency. In the scenarios, one faulty node leaves the others half of
+//	    their write rate, and 90 % after a minute.
 //	C29 With late, stale and partial DNS answers, lost volumes and scaling, no second cluster begins beside data, no
-//	    two members have one name, no wanted member is removed, and the members match the pods (pods_test.go).
+//	    two members have one name, no wanted member is removed, and the members match the pods
+//	    (pods_test.go).
 //
 // # What catches what
 //
@@ -247,7 +248,7 @@
 //	a bootstrap does not hear from every pod                C29
 //	a permission to stop ignores a rival, or the quorum     C27
 //
-// Each mistake against liveness is caught by a scenario, which planted/mistakes_liveness.go names.
+// Each mistake against liveness is caught by a scenario, which scenario_planted_test.go names.
 //
 // Not caught in 80 seeds, because other rules prevent the damage: votes that are written but
 // not synced (the entries of the new term are synced moments later, and a restarted voter

@@ -46,8 +46,8 @@ func (w *world) checkLiveness() {
 		}
 	}
 	w.load.isQuiet = true
-	w.stats.Disturbed = q.awaitService()
-	w.stats.Unhealed = len(f.others(q.healed...))
+	w.stats.disturbed = q.awaitService()
+	w.stats.unhealed = len(f.others(q.healed...))
 	w.load.isQuiet = false
 	f.release()
 }

@@ -26,12 +26,15 @@ func TestPlanted(t *testing.T) {
 		t.Skip("takes minutes: -planted 30s, or -long")
 	}
 	bin := planted.Build(t, "./cluster/node/sim", "test", "-c")
-	catchStalls(t, bin)
 	firsts := []string{"1"}
 	if *long {
 		firsts = []string{"1", "1001", "2001"}
 	}
 	for _, m := range planted.Mistakes {
+		if strings.HasPrefix(m.Name, "stall-") {
+			t.Run(m.Name, func(t *testing.T) { catchStall(t, bin, m) })
+			continue
+		}
 		if !*long && !m.Seed1 {
 			continue
 		}

@@ -9,19 +9,30 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node/sim/planted"
 )
 
-// catchStalls is the part of TestPlanted that makes each mistake against liveness, and plays its scenario.
-func catchStalls(t *testing.T, bin string) {
-	for _, m := range planted.Stalls {
-		t.Run("stall-"+m.Name, func(t *testing.T) {
-			t.Parallel()
-			cmd := child.Command(bin, "-test.run", m.Scenario)
-			cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+m.Name)
-			out, err := cmd.CombinedOutput()
-			caught := regexp.MustCompile("scenario failed: .*" + m.Caught + ".*").Find(out)
-			if err == nil || caught == nil {
-				t.Fatalf("not caught, or not by %q: %v\n%s", m.Caught, err, out)
-			}
-			t.Logf("%s", caught)
-		})
+// scenarioOf names the scenario that catches each mistake against liveness, as a pattern for go test -run.
+var scenarioOf = map[string]string{
+	"stall-slow-member-sets-the-rate":     "TestSlowMemberCostsAtMostHalf/learner",
+	"stall-leader-keeps-slow-link":        "TestWriteRate/always-leader-slow-link",
+	"stall-leader-keeps-full-disk":        "TestWriteRate/always-leader-full-disk",
+	"stall-pings-miss-narrow-link":        "TestLeaderWithNarrowIdle",
+	"stall-missed-voter-counts-as-broken": "TestStalledLeaderThatMisses",
+	"stall-leader-misses-a-member":        "TestMoveEndsWhile",
+	"stall-snapshot-waits-for-entry":      "TestLeaderDiesInScript/memory",
+	"stall-full-disk-refuses-verdict":     "TestScriptThatFillsTheDisk",
+	"stall-state-released-despite-room":   "TestSurvivorOfAnUnfinished",
+	"stall-session-stays-at-slow-node":    "TestForwardedSessionFollows",
+	"stall-session-stays-at-full-node":    "TestForwardedSessionLeaves",
+}
+
+// catchStall is the part of TestPlanted that plays the scenario of such a mistake.
+func catchStall(t *testing.T, bin string, m planted.Mistake) {
+	t.Parallel()
+	cmd := child.Command(bin, "-test.run", scenarioOf[m.Name])
+	cmd.Env = append(os.Environ(), "PLANT_MISTAKE="+m.Name)
+	out, err := cmd.CombinedOutput()
+	caught := regexp.MustCompile("scenario failed: .*" + m.Caught + ".*").Find(out)
+	if err == nil || caught == nil {
+		t.Fatalf("not caught, or not by %q: %v\n%s", m.Caught, err, out)
 	}
+	t.Logf("%s", caught)
 }

@@ -21,7 +21,7 @@ import (
 // names the mistake that it makes.
 func Build(t testing.TB, pkg string, command ...string) string {
 	t.Helper()
-	return build(t, all(), pkg, command...)
+	return build(t, Mistakes, pkg, command...)
 }
 
 func build(t testing.TB, mistakes []Mistake, pkg string, command ...string) string {

@@ -15,7 +15,7 @@ func TestRowsFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sources, err := plant(root, slices.Concat(all(), inFlow))
+	sources, err := plant(root, slices.Concat(Mistakes, inFlow))
 	if err != nil {
 		t.Errorf("%v\nMend these rows in cluster/node/sim/planted: "+
 			"plant the mistake where the code does the same now. "+

@@ -35,4 +35,4 @@ type change struct {
 
 // Mistakes are all that can be planted. Each package has a file with those in its code.
 var Mistakes = slices.Concat(inCluster, inNode, inEngine, inVectors, inResp, inStatus, inPreference, inUsers,
-	inPods, inRecovery, inStopPermission)
+	inPods, inRecovery, inLiveness, inStopPermission)
