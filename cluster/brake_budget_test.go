@@ -32,8 +32,9 @@ func TestMemberSlowsWritesByAtMostHalfForAtMostAMinute(t *testing.T) {
 		if first < 0.3 || first > 0.5 && !isFast {
 			t.Errorf("fast %v: writes have waited for %.2f of the first 10 s", isFast, first)
 		}
-		s := c.leader().n.Status().Groups[1].Brake
-		if s.Cause != "snapshot" || s.Member != c.node(3).n.Number || s.Held["snapshot"] < 3*time.Second {
+		s := c.leader().n.Status().Groups[1]
+		if s.BrakeCause != "snapshot" || s.BrakeMember != c.node(3).n.Number ||
+			s.BrakeTimes["snapshot"] < 3*time.Second {
 			t.Errorf("fast %v: the status of the brake is %+v", isFast, s)
 		}
 		c.transfer(1, 2) // the next leader must not give the member a new budget

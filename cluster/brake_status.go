@@ -2,14 +2,6 @@ package cluster
 
 import "time"
 
-// BrakeStatus says why a leader slows writes on purpose.
-type BrakeStatus struct {
-	Cause  string // the work for which writes have waited within the last second, or "none"
-	Member uint64 // the node for which that work is done
-	// Held is, for each cause, the total time for which this process has held writes as the leader.
-	Held map[string]time.Duration
-}
-
 // brakeRecord sums up the time for which the leader has held writes.
 type brakeRecord struct {
 	last   demand        // for which writes have last waited
@@ -29,15 +21,15 @@ func (r *brakeRecord) note(heldFor demand, now time.Duration) {
 	}
 }
 
-func (r *brakeRecord) status(now time.Duration) BrakeStatus {
-	s := BrakeStatus{Cause: forNothing.String(), Held: map[string]time.Duration{}}
+// describe fills in the fields of a status that concern the brake.
+func (r *brakeRecord) describe(s *GroupStatus, now time.Duration) {
+	s.BrakeCause, s.BrakeTimes = forNothing.String(), map[string]time.Duration{}
 	if now-r.lastAt <= time.Second { // the brake is applied and released many times per second
-		s.Cause, s.Member = r.last.cause.String(), r.last.member
+		s.BrakeCause, s.BrakeMember = r.last.cause.String(), r.last.member
 	}
 	for cause, total := range r.totals {
 		if total > 0 {
-			s.Held[brakeCause(cause).String()] = total
+			s.BrakeTimes[brakeCause(cause).String()] = total
 		}
 	}
-	return s
 }

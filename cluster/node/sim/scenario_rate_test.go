@@ -57,7 +57,7 @@ func TestSlowMemberCostsAtMostHalf(t *testing.T) {
 				narrow := func(s scenario, p *proc) { s.faults.slowLinks(p, 0, 250_000) }
 				value := strings.Repeat("x", 112<<10)
 				t.Logf("shares of the rate: %.2f", s.requireRate(s.nodesOf(1, role)[0], value, narrow))
-				if s.leader(1).of(1).Brake.Held["catch-up"] == 0 {
+				if s.leader(1).of(1).BrakeTimes["catch-up"] == 0 {
 					s.failf("the leader never applied the brake: nothing was tested")
 				}
 			})
