@@ -68,10 +68,11 @@ type stopPermission struct {
 	permittedUntil time.Duration
 	askedTick      uint64            // when the request began
 	leaderTicks    map[uint32]uint64 // by group: when this node last knew a leader during the request
+	emptyUntil     time.Duration     // the latest peer.emptyUntil, which is kept here because that peer gets replaced
 	withAll        bool
 	obstacle       error // why the request is not granted yet; nil: it is granted
 	isProposing    bool
-	isLogFull      bool // group 0 has refused this request for lack of disk space
+	isLogFull      bool // group 0 cannot record this request for lack of disk space
 
 	cfg       *Config
 	id        *identity
@@ -135,6 +136,9 @@ func (s *stopPermission) isHolder(number uint64) bool {
 // decide returns nil if this node may stop without an entry in group 0. If only that entry is missing, decide
 // proposes the entry.
 func (s *stopPermission) decide() error {
+	for _, number := range s.peers.order {
+		s.emptyUntil = max(s.emptyUntil, s.peers.byNumber[number].emptyUntil)
+	}
 	var protected []*group
 	for _, g := range s.groups.all {
 		if g.lead != raft.None {
@@ -147,9 +151,12 @@ func (s *stopPermission) decide() error {
 	if len(protected) == 0 {
 		return nil
 	}
+	s.isLogFull = s.isLogFull || protected[0].n.writer.noSpace // this node's list of holders stays out of date
 	usesLog := s.meta.Level >= stopLevel && !s.hasLostQuorum(0) && !s.isLogFull && !s.meta.isGone(s.id.Number)
 	for _, number := range s.meta.StopHolders.Numbers {
-		if p := s.peers.byNumber[number]; usesLog && s.isRunning(p) && !s.meta.isGone(number) {
+		// A holder with a full disk cannot return its permission through the log, so its own word counts.
+		p := s.peers.byNumber[number]
+		if usesLog && s.isRunning(p) && !s.meta.isGone(number) && (!p.noSpace || p.stopIntent.Permitted) {
 			return fmt.Errorf("%s has permission to stop, and is still running", p.addr.Client())
 		}
 	}
@@ -182,26 +189,31 @@ func (s *stopPermission) propose(kind string, done func(error)) {
 	})
 }
 
-// protects reports whether waiting can keep this node's stop from costing the group its quorum. One or two voters never
-// have a quorum to spare.
+// protects reports whether waiting can keep this node's stop from costing the group its quorum or its data. One or two
+// voters have no vote to spare, unless further members are about to get votes, as after a recovery. When the quorum is
+// lost, a durable node can do no more harm, but an in-memory node may have the only copy of the data.
 func (s *stopPermission) protects(g *group) bool {
 	voters := slices.Concat(g.conf.GetVoters(), g.conf.GetVotersOutgoing())
-	return slices.Contains(voters, s.id.Number) && len(voters) > 2 && !g.removed && !s.hasLostQuorum(g.id) &&
-		!s.stopsAsWhole(g)
+	mayBeOnlyCopy := s.cfg.InMemory && !s.meta.isGone(s.id.Number)
+	return slices.Contains(voters, s.id.Number) && max(len(voters), len(s.meta.wanted(g.id))) > 2 && !g.removed &&
+		(mayBeOnlyCopy || !s.hasLostQuorum(g.id)) && !s.stopsAsWhole(g)
 }
 
 func (s *stopPermission) hasLostQuorum(group uint32) bool {
 	return s.proc.ticks > max(s.askedTick, s.leaderTicks[group])+uint64(lostQuorumTimeouts*s.cfg.ElectionTicks)
 }
 
-// stopsAsWhole reports whether all running members of the group are about to stop. They must be a majority, because a
-// node that has lost its links for a moment would otherwise take itself for all.
+// stopsAsWhole reports whether all running members of the group are about to stop, and no empty node waits for the
+// data. Until the quorum counts as lost, these members must be a majority, because a node that has lost its links for a
+// moment would otherwise take itself for all.
 func (s *stopPermission) stopsAsWhole(g *group) bool {
 	stays := func(number uint64) bool {
 		p := s.peers.byNumber[number]
-		return p != nil && p.isComing() && !p.stopIntent.WithAll && !p.stopIntent.Permitted
+		return p != nil && (p.isComing() || p.phase < stopping && s.peers.hears(p)) &&
+			!p.stopIntent.WithAll && !p.stopIntent.Permitted
 	}
-	return s.withAll && g.isMajorityUp(g.conf.GetVoters()) && !slices.ContainsFunc(g.members(), stays)
+	return s.withAll && (g.isMajorityUp(g.conf.GetVoters()) || s.hasLostQuorum(g.id)) &&
+		s.proc.now.Mono >= s.emptyUntil && !slices.ContainsFunc(slices.Concat(g.members(), s.meta.wanted(g.id)), stays)
 }
 
 // isRunning reports whether a peer, which may be nil, is connected and is not frozen.
@@ -211,10 +223,18 @@ func (s *stopPermission) isRunning(p *peer) bool {
 
 // checkQuorum returns an error unless the other voters of a group are a quorum that will stay.
 func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
-	if isChangingVoters(g) {
-		return errors.New("the voters are changing")
-	}
 	voters := g.conf.GetVoters()
+	switch {
+	case s.hasLostQuorum(g.id):
+		return errors.New("the quorum is lost, and this in-memory node may have the only copy of the data: " +
+			"if the other nodes have lost their data, run foxtail control recover")
+	case g.lead == raft.None: // the former leader may be dead although its link is still open
+		return errors.New("an election is in progress")
+	case isChangingVoters(g):
+		return errors.New("the voters are changing")
+	case len(voters) <= 2:
+		return errors.New("the quorum depends on this node until the other members have their votes")
+	}
 	var absent []string
 	for _, number := range voters {
 		switch p := s.peers.byNumber[number]; {
@@ -223,12 +243,18 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 			absent = append(absent, fmt.Sprintf("member %d is down", number))
 		case !s.isRunning(p):
 			absent = append(absent, p.addr.Client()+" is down")
-		case p.heardTick <= s.askedTick: // a voter that froze just before the request still has its link
+		case p.heardTick <= s.askedTick+1:
+			// A voter that froze just before the request still has its link, and its last message may arrive later.
 			absent = append(absent, p.addr.Client()+" does not reply")
 		case p.phase >= stopping || p.stopIntent.Permitted,
 			usesLog && s.isHolder(number),
 			!usesLog && p.stopIntent.Asks && number < s.id.Number:
 			absent = append(absent, p.addr.Client()+" is restarting")
+		case p.noSpace && g.n.writer.noSpace:
+			// Writes do not depend on this node, and reads need no space. If full nodes waited for each other, none
+			// could be restarted with a larger disk.
+		case p.noSpace:
+			absent = append(absent, p.addr.Client()+" has a full disk")
 		case p.phase == starting || slices.Contains(p.learns, g.id) || !g.isNear(number),
 			g.id == 0 && p.phase != ready,
 			g.id != 0 && p.serving.Unavailable:

@@ -115,6 +115,51 @@ func TestStopPermissionNeedsNoWaitWithoutASpareVoter(t *testing.T) {
 	c.want(1, 1) // the quorum is lost
 }
 
+func TestStopPermissionWaitsForTheVotesOfNewMembers(t *testing.T) {
+	c := newStopTest(t, 3, stopLevel)
+	for i := 1; i <= 3; i++ {
+		c.kill(i)
+	}
+	if err := c.node(1).recover(); err != nil {
+		t.Fatal(err)
+	}
+	c.restart(1)
+	c.want(0, 1)
+	c.withAll = true
+	c.want(1, 1)
+}
+
+// fill fills the disks of nodes, which then call themselves unavailable, as in package node.
+func (c *stopTest) fill(nodes ...int) {
+	for _, i := range nodes {
+		c.node(i).fs.SetQuota(c.node(i).fs.UsedBytes())
+		c.node(i).n.Serving().Announce(ServingState{Unavailable: true})
+	}
+	c.until("the disks are full", 10*time.Second, func() bool {
+		c.node(1).propose(fmt.Sprintf("%0100000d", c.net.now))
+		return !slices.ContainsFunc(nodes, func(i int) bool { return !c.node(i).n.writer.noSpace })
+	})
+}
+
+func TestStopPermissionLetsFullNodesRestartOneAtATime(t *testing.T) {
+	for _, full := range [][]int{{3}, {2, 3}} {
+		c := newStopTest(t, 3, stopLevel)
+		c.fill(full...)
+		c.want(0, 1)
+		c.ask(2 * stopRequestTime)
+		c.want(1, full...)
+	}
+}
+
+func TestStopPermissionOfAFullNodeEnds(t *testing.T) {
+	c := newStopTest(t, 5, stopLevel)
+	c.want(1, 5)
+	c.fill(5)
+	c.want(0, 4)
+	c.ask(stopPermissionTime)
+	c.want(1, 4)
+}
+
 func TestStopPermissionForAllNodes(t *testing.T) {
 	c := newStopTest(t, 3, stopLevel)
 	c.withAll = true

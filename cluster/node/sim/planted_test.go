@@ -89,7 +89,7 @@ func TestHunt(t *testing.T) {
 			run = func(opt Options) Result { _, r := runRecovery(opt.Seed); return r }
 		}
 		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "pods-") {
-			run = func(opt Options) Result { return runPods(opt.Seed) }
+			run = func(opt Options) Result { return runPods(opt.Seed, (*podRun).operate) }
 		}
 		if strings.HasPrefix(os.Getenv("PLANT_MISTAKE"), "permission-") {
 			run = func(opt Options) Result { return runStops(opt.Seed) }

@@ -22,11 +22,13 @@ var podRuns = flag.Int("pods", 4, "how many seeds TestPods runs, from -seed on")
 // TestPods runs nodes as a StatefulSet does, and checks N1 to N5 of package cluster. Each start has another IP address,
 // which another pod may have had. DNS answers and copies of the wanted size reach each pod at a different time. Any
 // four consecutive seeds cover the durability modes.
-func TestPods(t *testing.T) {
+func TestPods(t *testing.T) { testPods(t, (*podRun).operate) }
+
+func testPods(t *testing.T, scenario func(*podRun)) {
 	for s := *seed; s < *seed+uint64(*podRuns); s++ {
-		if r := runPods(s); r.Err != nil {
+		if r := runPods(s, scenario); r.Err != nil {
 			t.Fatalf("the end of the trace:\n%s\nseed %d: %v\nrepeat it with: go test ./cluster/node/sim "+
-				"-run TestPods -pods 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err)
+				"-run %s$ -pods 1 -seed %[2]d -follow", strings.Join(r.Tail, "\n"), s, r.Err, t.Name())
 		}
 	}
 }
@@ -61,9 +63,11 @@ type podRun struct {
 	kept      map[string]string // the names of the members that must stay, by node ID
 	writes    []*batch
 	paused    bool // clients do not write
+
+	isRecovered bool // the members may report a loss
 }
 
-func runPods(seed uint64) (res Result) {
+func runPods(seed uint64, scenario func(*podRun)) (res Result) {
 	opt := Options{Seed: seed, Nodes: podsMax, Mode: Always + Mode(seed%4), Disaster: true, Audit: true}
 	if *follow {
 		opt.Trace, opt.Debug = os.Stdout, true
@@ -85,6 +89,12 @@ func runPods(seed uint64) (res Result) {
 	}()
 	x.watch()
 	x.scale(3)
+	scenario(x)
+	return w.result(nil)
+}
+
+// operate runs the routine operations in a random order.
+func (x *podRun) operate() {
 	steps := []func(){
 		func() { x.scale(1) }, func() { x.scale(3) }, func() { x.scale(5) }, func() { x.scale(5) },
 		func() { x.replace(false) }, func() { x.replace(true) }, x.scaleToZero, x.startNamesake,
@@ -94,11 +104,10 @@ func runPods(seed uint64) (res Result) {
 	}
 	x.scale(3)
 	x.checkWrites()
-	w.until("the data of former memberships is deleted", settleLimit, func() bool {
+	x.w.until("the data of former memberships is deleted", settleLimit, func() bool {
 		return !slices.ContainsFunc(x.pods[:x.size], func(p *pod) bool { return len(p.node.Aside) > 0 })
 	})
-	x.hideData(seed % 3)
-	return w.result(nil)
+	x.hideData(x.w.opt.Seed % 3)
 }
 
 func newPod(machine *proc, name string) *pod {
@@ -156,7 +165,7 @@ func (x *podRun) settle() {
 	x.paused = false
 	for _, p := range x.pods[:x.size] {
 		x.kept[p.stats.NodeID] = p.name
-		if len(p.stats.Losses) > 0 {
+		if len(p.stats.Losses) > 0 && !x.isRecovered {
 			x.w.failf("%s reports the losses %v", p.name, p.stats.Losses)
 		}
 	}
