@@ -6,12 +6,25 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
 // evictionAgeMin is the time that a connection gets to send its request, and again to receive the reply, before a new
 // connection may evict it. Without that time, clients that reconnect at once would evict a probe before its reply.
 const evictionAgeMin = 100 * time.Millisecond
+
+// connsMax is the number of connections that a server keeps. A probe behind silent connections waits evictionAgeMin for
+// every connsMax of them, so 512 let a probe through Linux's full backlog of 4096 within a second. With a low limit of
+// open files, the server keeps fewer connections, because the log and the clients need the files.
+var connsMax = func() int {
+	const least, most, filesPerConn = 64, 512, 64
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return least
+	}
+	return int(min(max(files.Cur/filesPerConn, least), most))
+}()
 
 // connections limits a server to connsMax open connections. A new connection is never refused, because it may be a
 // liveness probe, whose failure gets the node killed. The new connection evicts an older one instead.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,24 @@ type numberedConn struct {
 func (c numberedConn) Close() error {
 	*c.closed = append(*c.closed, c.number)
 	return nil
+}
+
+func TestProbePassesAFullBacklogInTime(t *testing.T) {
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil || files.Cur < 16<<10 {
+		t.Skipf("the limit of open files is %d (%v), which is lower than in a container", files.Cur, err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		const backlog, probeTimeout = 4096, 2 * time.Second // of Linux, and of the chart
+		var cs connections
+		began := time.Now()
+		for i := range connsMax + backlog {
+			cs.track(numberedConn{nil, i, new([]int)}, http.StateNew)
+		}
+		if took := time.Since(began); took >= probeTimeout {
+			t.Errorf("the last connection was admitted after %v", took)
+		}
+	})
 }
 
 func TestIdleConnectionsAreEvictedFirst(t *testing.T) {

@@ -30,7 +30,6 @@ type Disk interface {
 
 // Limits for what clients may cost. Probes and Prometheus need few connections.
 const (
-	connsMax    = 64
 	scrapesMax  = 4
 	requestsMax = 8 // of the console
 	headerMax   = 8 << 10
