@@ -211,7 +211,8 @@ func quorumRemains(there []NodeInfo) error {
 	var names []string
 	for _, info := range there {
 		if name := info.Addr.Client(); isSilent(info) {
-			names = append(names, name+" (accepts connections, but hangs or requires a client certificate)")
+			names = append(names, name+" (accepts connections, but hangs, loads its data, requires a client "+
+				"certificate, or waits for foxtail control refill, which you must run there first)")
 		} else {
 			names = append(names, name)
 		}

@@ -88,9 +88,22 @@ func checkPeers(from *Node, nodes ...*Node) Step {
 	return step(CheckNetwork, text, cli(from.Address, "RAFT INFO 'raft_peer*'"), nodes...)
 }
 
+// controlPod returns the command that runs an action of foxtail control in a pod, or "" if the node is no pod. A pod
+// can neither be kept stopped nor be started with other arguments.
+func controlPod(l launch.Launch, action string) string {
+	if l.By != launch.Kubernetes || l.Name == "" {
+		return ""
+	}
+	pod := launch.Quote(l.Name)
+	if l.Namespace != "" {
+		pod = "-n " + launch.Quote(l.Namespace) + " " + pod
+	}
+	return "kubectl exec " + pod + " -- foxtail control " + action
+}
+
 // refill returns the step that resynchronizes a node from the others.
 func (v *view) refill(text string, n *Node) Step {
-	if command := v.launchOf(n).Refill(); command != "" {
+	if command := cmp.Or(controlPod(v.launchOf(n), "refill"), v.launchOf(n).Refill()); command != "" {
 		return step(RefillNode, text, command, n)
 	}
 	return step(RefillNode, text+", with its usual arguments", "foxtail refill", n)
@@ -98,13 +111,9 @@ func (v *view) refill(text string, n *Node) Step {
 
 // recoverAt returns the step that forces a quorum at a survivor. An in-memory survivor must not be stopped.
 func (v *view) recoverAt(when string, n *Node) Step {
-	if l := v.launchOf(n); l.By == launch.Kubernetes && l.Name != "" { // a pod cannot be kept stopped
-		pod := launch.Quote(l.Name)
-		if l.Namespace != "" {
-			pod = "-n " + launch.Quote(l.Namespace) + " " + pod
-		}
+	if command := controlPod(v.launchOf(n), "recover"); command != "" {
 		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not delete that pod",
-			"kubectl exec "+pod+" -- foxtail control recover", n)
+			command, n)
 	}
 	if n.mode() == inMemory {
 		return step(Recover, when+"force a new quorum with the data of "+n.Name+", and do not stop that node",

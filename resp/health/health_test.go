@@ -129,6 +129,8 @@ func TestWords(t *testing.T) {
 			but + "the container of fox1 is short of memory", ""},
 		"differs": {lines(up+"raft_state_differs=id3", up, down), Warning,
 			but + "fox3 stopped after a failed consistency check", "foxtail refill|2 of 3 up"},
+		"differs, in a pod": {lines(up+"raft_state_differs=id3", up, down+pod), Warning,
+			but + "fox3 stopped after a failed consistency check", "kubectl exec fox-0 -- foxtail control refill"},
 		"snapshot": {first("rdb_last_bgsave_status=err"), Warning, but + "fox1 cannot save a snapshot", "df -h"},
 		"archive": {first("archive_last_error=denied"), Warning, but + "the archive is not being updated",
 			"denied.|foxtail backup"},

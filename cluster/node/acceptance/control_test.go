@@ -141,6 +141,29 @@ func TestControlRefillsAWaitingNode(t *testing.T) {
 	wantEverywhere(t, c, "precious")
 }
 
+// A node that waits for a refill counts as running, so the refills come first. They need no quorum.
+func TestControlRecoversBesideTwoCorruptedNodes(t *testing.T) {
+	t.Parallel()
+	c := launchControlled(t, 3, "--await-refill", "yes")
+	c.WaitReady()
+	survivor := c.Nodes[0]
+	do(t, survivor, "SET", "k", "precious")
+	wantEverywhere(t, c, "precious")
+	for _, n := range c.Nodes[1:] {
+		n.Kill()
+		flip(t, n, "snap-00000001-*")
+		n.Launch()
+		waitingFor(t, &harness.Cluster{Nodes: []*harness.Node{n}}, "run foxtail control refill", nil)
+	}
+	for _, n := range c.Nodes[1:] {
+		runControl(t, survivor, 1, "waits for foxtail control refill", "recover", "--yes")
+		runControl(t, n, 0, "renamed:", "refill")
+	}
+	survivor.WaitFor("the lost quorum", func() error { return tryControl(t, survivor, 2, "1 keys", "recover") })
+	runControl(t, survivor, 0, "1 keys", "recover", "--yes")
+	wantEverywhere(t, c, "precious")
+}
+
 // waitingFor returns the node that logs a text after the offsets in from.
 func waitingFor(t *testing.T, c *harness.Cluster, text string, from map[*harness.Node]int) (found *harness.Node) {
 	t.Helper()
