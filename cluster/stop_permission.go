@@ -229,7 +229,7 @@ func (s *stopPermission) checkQuorum(g *group, usesLog bool) error {
 		return errors.New("the quorum is lost, and this in-memory node may have the only copy of the data: " +
 			"if the other nodes have lost their data, run foxtail control recover")
 	case g.lead == raft.None: // the former leader may be dead although its link is still open
-		return errors.New("an election is in progress")
+		return errors.New("no leader is elected yet")
 	case isChangingVoters(g):
 		return errors.New("the voters are changing")
 	case len(voters) <= 2:
