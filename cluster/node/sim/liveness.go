@@ -20,6 +20,13 @@ const handoverTime = 4 * time.Second
 // syncs, and waits behind the long scripts of other clients.
 func (w *world) normalService() liveness.Bounds {
 	mean := 100*time.Millisecond + 20*(w.cfg.netDelay+w.cfg.syncCost)
+	// An operator may prefer a distant leader, which therefore stays up to round trips of 200 ms. A script takes three.
+	if slices.ContainsFunc(w.procs, func(p *proc) bool {
+		slow := slices.DeleteFunc(w.faults.others(p), func(o *proc) bool { return !w.net.path(p, o).isSlow() })
+		return (w.opt.Priorities || p.wasChosen) && len(slow) > w.size/2
+	}) {
+		mean += 600 * time.Millisecond
+	}
 	return liveness.Bounds{Window: 2 * time.Second, Mean: mean, Worst: 4 * mean}
 }
 

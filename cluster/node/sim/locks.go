@@ -166,10 +166,11 @@ func (l *lockers) relies(c *locker) {
 	}
 }
 
-// cutPower cuts the power of all machines, soon after a client was told that it holds a lock.
+// cutPower cuts the power of all machines, soon after a client was told that it holds a lock. It spares audits, which
+// would blame the advice of the status for the new outage.
 func (l *lockers) cutPower(r *rand.Rand) {
 	f := l.w.faults
-	if f.stopped || f.changing > 0 || l.w.calm > 0 || l.w.now < f.alone {
+	if f.stopped || l.w.auditing || f.changing > 0 || l.w.calm > 0 || l.w.now < f.alone {
 		return
 	}
 	for _, p := range l.w.procs {

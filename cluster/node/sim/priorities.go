@@ -74,7 +74,9 @@ func (x *priorities) serve() {
 
 func (x *priorities) change() {
 	if !x.isEnded {
-		x.set(pick(x.rand, x.w.procs...), x.rand.IntN(priorityTop))
+		if !x.w.load.isQuiet { // the liveness phase requires that elections end
+			x.set(pick(x.rand, x.w.procs...), x.rand.IntN(priorityTop))
+		}
 		x.w.after(between(x.rand, 0, 2*time.Second), x.change)
 	}
 }
