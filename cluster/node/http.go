@@ -90,6 +90,9 @@ func (db *Node) ready() error {
 		// The HAProxy configuration of the manual recognizes a stopping node by this text, so the text must not change.
 		return errors.New("the node is stopping")
 	}
+	if db.awaitsRefill.Load() {
+		return errors.New("the files of this node are corrupted, and the node waits for foxtail control refill")
+	}
 	return db.Core.Readiness()
 }
 
