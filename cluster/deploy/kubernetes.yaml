@@ -14,6 +14,16 @@ spec:
   selector:
     matchLabels: {app: "foxtail"}
 ---
+# The wanted number of members, which must equal the replicas of the StatefulSet. The nodes read the number from a
+# volume, because a change of the pod template would restart every pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: foxtail-cluster
+  labels: {app: "foxtail"}
+data:
+  size: "3"
+---
 # The address for clients. The Service leads only to pods that are ready.
 apiVersion: v1
 kind: Service
@@ -54,17 +64,19 @@ spec:
     matchLabels: {app: "foxtail"}
   template:
     metadata:
-      labels: {app: "foxtail"}
+      labels:
+        app: "foxtail"
     spec:
-      terminationGracePeriodSeconds: 30 # longer than preStop and shutdown-timeout together
+      terminationGracePeriodSeconds: 3600 # the longest wait of the preStop hook
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity: # two nodes on one machine would fail together
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -82,8 +94,14 @@ spec:
       containers:
         - name: foxtail
           image: "foxtail:0.6.0"
-          args: [--join, "foxtail-0.foxtail-nodes:6379,foxtail-1.foxtail-nodes:6379,foxtail-2.foxtail-nodes:6379"]
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          args: [--cluster-seed, "foxtail-nodes:6379", --cluster-size-file, /cluster/size]
           env:
+            - name: FOXTAIL_NODE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - {name: FOXTAIL_CONTROL_SOCKET, value: /tmp/control.sock}
+            - {name: FOXTAIL_AWAIT_REFILL, value: "yes"} # kubectl exec needs a running container
             - name: FOXTAIL_REQUIREPASS
               valueFrom:
                 secretKeyRef:
@@ -108,17 +126,22 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          lifecycle: # for a few seconds, the Service still sends new clients to a pod that is terminating
+          # The hook waits until the quorum survives without this node. It waits at least 5 s, because the Service still
+          # sends new clients to a terminating pod for a moment.
+          lifecycle:
             preStop:
-              sleep: {seconds: 5}
+              exec:
+                command: [foxtail, control, may-stop, --unless-all-stop, --min-wait, 5s]
           resources: # writes are refused before the memory limit is reached
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: cluster, mountPath: /cluster, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
+        - name: cluster
+          configMap: {name: foxtail-cluster}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:

@@ -4,4 +4,4 @@ description: A Redis-compatible, Raft-replicated database
 type: application
 version: 0.6.0
 appVersion: "0.6.0"
-kubeVersion: ">=1.30.0-0" # the preStop sleep action
+kubeVersion: ">=1.30.0-0"

@@ -1,16 +1,22 @@
-# docs/operate/kubernetes.md explains how to install this chart. All objects are named after the release.
+# docs/operate/kubernetes.md explains how to install this chart.
 
-# Number of nodes: 3, 5 or 7. Three nodes tolerate one failure, and five tolerate two.
+# All objects are named after the release. In a dependency, set nameOverride, so that the names differ from those of the
+# parent chart. Choose before the first start: another name means other volumes, and so an empty cluster.
+nameOverride: "" # the name becomes RELEASE-nameOverride
+fullnameOverride: "" # the whole name
+
+# Number of nodes: 3, 5 or 7. Three nodes tolerate one failure, and five tolerate two. A change restarts no pod.
 replicas: 3
 
 image:
   repository: foxtail # no image is published: build one, and push it to your registry
   tag: "" # default: the chart's appVersion
+  pullPolicy: "" # default: that of Kubernetes
   pullSecrets: [] # names of Secrets
 
 # The password comes from a Secret that you create, so that it appears in no values file and on no command line.
 password:
-  secretName: "" # default: the name of the release
+  secretName: "" # default: the name of the other objects
   key: password
 
 # TLS for clients, for the HTTP ports and between nodes. Choose before the first start: a later change needs downtime.
@@ -39,11 +45,54 @@ spread:
   machines: preferred
   zones: preferred
 
-nodeSelector: {}
-tolerations: []
+affinity: {} # a podAntiAffinity replaces spread.machines
+topologySpreadConstraints: [] # replaces spread.zones
+
+# A terminating pod keeps running until the quorum survives without it, but at most for this time.
+terminationGracePeriodSeconds: 3600
+
+# With true, empty nodes wait for "foxtail control restore" instead of bootstrapping an empty cluster.
+awaitRestore: false
+
+annotations: {} # of the StatefulSet
+podAnnotations: {}
+podLabels: {}
+service:
+  annotations: {} # of the Service for clients
 
 # Further directives, such as {maxmemory-policy: allkeys-lru}.
 config: {}
+
+# A CronJob that runs "foxtail backup".
+backup:
+  schedule: "" # such as "0 3 * * *"; empty: no backups
+  destination: "" # s3://BUCKET/PREFIX, or a directory below /backup
+  existingClaim: "" # a PersistentVolumeClaim that the job mounts at /backup
+  keep: "" # retention, such as 30d; default: unlimited
+  timeoutSeconds: 21600 # ends a job that hangs, because that job would prevent all later ones
+  resources: {}
+  podAnnotations: {}
+  podLabels: {}
+
+# The remaining values apply to the nodes and to the backup job.
+
+serviceAccount:
+  create: false
+  name: "" # default: the name of the other objects, or "default" without create
+  annotations: {}
+
+# These fields override the chart's, which satisfy the "restricted" Pod Security Standard. runAsUser, runAsGroup and
+# fsGroup are 65532. An empty string omits a field, for platforms that assign the IDs themselves.
+podSecurityContext: {}
+
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# Entries as in a pod's specification.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # Names of Secrets whose keys become environment variables, such as the credentials for backups to S3.
 envSecrets: []

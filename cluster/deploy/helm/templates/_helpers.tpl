@@ -1,12 +1,19 @@
-{{/* foxtail.join is the address of every pod, by the names that the headless Service provides. */}}
-{{- define "foxtail.join" -}}
-{{- range $i := until (int .Values.replicas) -}}
-{{ if $i }},{{ end }}{{ $.Release.Name }}-{{ $i }}.{{ $.Release.Name }}-nodes:6379
-{{- end -}}
+{{/*
+"helm upgrade --reuse-values" ignores this chart's values.yaml. The templates therefore must work without any value
+that the chart of version 0.5 lacks: they write (.Values.a).b, and repeat the defaults that are not empty.
+*/}}
+
+{{/* foxtail.name is the name of the StatefulSet, and the prefix of all other names. */}}
+{{- define "foxtail.name" -}}
+{{ .Values.fullnameOverride | default (list .Release.Name .Values.nameOverride | compact | join "-") }}
+{{- end }}
+
+{{- define "foxtail.gracePeriod" -}}
+{{ .Values.terminationGracePeriodSeconds | default 3600 | int }}
 {{- end }}
 
 {{- define "foxtail.passwordSecret" -}}
-{{ .Values.password.secretName | default .Release.Name }}
+{{ .Values.password.secretName | default (include "foxtail.name" .) }}
 {{- end }}
 
 {{/* foxtail.megabytes converts a size in Mi, Gi, mb or gb. The schema allows no other unit. */}}
@@ -21,8 +28,24 @@
 
 {{/* foxtail.validate refuses the mistakes that the schema cannot explain. */}}
 {{- define "foxtail.validate" -}}
-{{- if not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" .Release.Name) -}}
-  {{- fail "the release name becomes the name of a Service: start it with a letter, and use no dots" -}}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,50}[a-z0-9])?$" (include "foxtail.name" .)) -}}
+  {{- fail "the release name, or its override, names a Service and pods: start it with a letter, and use no dots and at most 52 characters" -}}
+{{- end -}}
+{{- if regexMatch "^v?0[.][1-5][.]" .Values.image.tag -}}
+  {{- fail (printf "image.tag is %s, but this chart needs Foxtail 0.6 or newer" .Values.image.tag) -}}
+{{- end -}}
+{{- $stop := add 20 (index .Values.config "shutdown-timeout" | default 10 | int) -}}
+{{- if lt (include "foxtail.gracePeriod" . | int64) $stop -}}
+  {{- fail (printf "terminationGracePeriodSeconds must be at least %d, for the preStop hook and shutdown-timeout" $stop) -}}
+{{- end -}}
+{{- if or (.Values.podLabels).app ((.Values.backup).podLabels).app -}}
+  {{- fail "the label app is set by the chart, because the Services select the nodes by that label" -}}
+{{- end -}}
+{{- if (.Values.backup).schedule -}}
+  {{- $to := required "backup.schedule needs backup.destination" .Values.backup.destination -}}
+  {{- if not (or (hasPrefix "s3://" $to) .Values.backup.existingClaim .Values.extraVolumeMounts) -}}
+    {{- fail "a directory as backup.destination needs backup.existingClaim or extraVolumeMounts" -}}
+  {{- end -}}
 {{- end -}}
 {{- with .Values.maxmemory -}}
   {{- $needed := add (div (mul (include "foxtail.megabytes" .) 5) 4) 128 -}}
@@ -38,6 +61,7 @@
     {{- fail (printf "config.%s would expose a password: use password.secretName or envSecrets" $name) -}}
   {{- end -}}
   {{- if has $name (list "join" "dir" "maxmemory" "port" "cluster-port" "http-port" "rest-port" "tls-port"
+      "node-name" "cluster-seed" "cluster-size-file" "control-socket" "await-refill" "await-restore"
       "bind" "http-bind" "tls-cluster" "tls-auth-clients" "tls-cert-file" "tls-key-file" "tls-ca-cert-file") -}}
     {{- fail (printf "config.%s is set by the chart: see values.yaml" $name) -}}
   {{- end -}}

@@ -1,8 +1,9 @@
+{{- $name := include "foxtail.name" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {app: {{ quote .Release.Name }}}
+    matchLabels: {app: {{ quote $name }}}

@@ -1,11 +1,15 @@
+{{- $name := include "foxtail.name" . -}}
 # The address for clients. The Service leads only to pods that are ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
-  labels: {app: {{ quote .Release.Name }}}
+  name: {{ $name }}
+  labels: {app: {{ quote $name }}}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
-  selector: {app: {{ quote .Release.Name }}}
+  selector: {app: {{ quote $name }}}
   ports:
     - {name: redis, port: 6379}
     - {name: rest, port: 8079}
@@ -15,12 +19,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
-  labels: {app: {{ quote .Release.Name }}}
+  name: {{ $name }}-nodes
+  labels: {app: {{ quote $name }}}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app: {{ quote .Release.Name }}}
+  selector: {app: {{ quote $name }}}
   ports:
     - {name: redis, port: 6379}
     - {name: nodes, port: 16379}

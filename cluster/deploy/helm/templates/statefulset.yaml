@@ -1,31 +1,35 @@
+{{- $name := include "foxtail.name" . -}}
 {{- include "foxtail.validate" . -}}
-{{- $app := printf "{app: %q}" .Release.Name -}}
+{{- $app := printf "{app: %q}" $name -}}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty .Values.tls.secretName) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ $app }}
+  {{- with .Values.annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
-  serviceName: {{ .Release.Name }}-nodes
+  serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel # a single node would wait for the others indefinitely
   selector:
     matchLabels: {{ $app }}
   template:
     metadata:
-      labels: {{ $app }}
+      labels:
+        app: {{ quote $name }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
-      terminationGracePeriodSeconds: {{ add 20 (index .Values.config "shutdown-timeout" | default 10 | int) }} # longer than preStop and shutdown-timeout together
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: {{ include "foxtail.gracePeriod" . }} # the longest wait of the preStop hook
+      {{- include "foxtail.pod" . | nindent 6 }}
       affinity:
+        {{- with .Values.affinity }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- if not (hasKey (.Values.affinity | default dict) "podAntiAffinity") }}
         podAntiAffinity: # two nodes on one machine would fail together
           {{- if eq .Values.spread.machines "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -40,34 +44,30 @@ spec:
                 labelSelector:
                   matchLabels: {{ $app }}
           {{- end }}
+        {{- end }}
       topologySpreadConstraints:
+        {{- with .Values.topologySpreadConstraints }}{{ toYaml . | nindent 8 }}{{ else }}
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq .Values.spread.zones "required") }}
           labelSelector:
             matchLabels: {{ $app }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{ toJson . }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{ toJson . }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
         {{- end }}
-      {{- end }}
       containers:
         - name: foxtail
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          args: [--join, {{ include "foxtail.join" . | quote }}]
+          {{- include "foxtail.container" . | nindent 10 }}
+          args: [--cluster-seed, "{{ $name }}-nodes:6379", --cluster-size-file, /cluster/size]
           env:
-            - name: FOXTAIL_REQUIREPASS
+            - name: FOXTAIL_NODE_NAME
               valueFrom:
-                secretKeyRef:
-                  name: {{ include "foxtail.passwordSecret" . | quote }}
-                  key: {{ quote .Values.password.key }}
+                fieldRef: {fieldPath: metadata.name}
+            - {name: FOXTAIL_CONTROL_SOCKET, value: /tmp/control.sock}
+            - {name: FOXTAIL_AWAIT_REFILL, value: "yes"} # kubectl exec needs a running container
+            {{- if .Values.awaitRestore }}
+            - {name: FOXTAIL_AWAIT_RESTORE, value: "yes"}
+            {{- end }}
+            - name: FOXTAIL_REQUIREPASS
+              {{- include "foxtail.password" . | nindent 14 }}
             - {name: REDISCLI_AUTH, value: $(FOXTAIL_REQUIREPASS)} # for foxtail status in kubectl exec
             - {name: FOXTAIL_REST_PORT, value: "8079"}
             {{- with .Values.maxmemory }}
@@ -82,16 +82,11 @@ spec:
             - {name: FOXTAIL_TLS_KEY_FILE, value: /tls/tls.key}
             - {name: FOXTAIL_TLS_CA_CERT_FILE, value: /tls/ca.crt}
             {{- end }}
-            {{- range $name, $value := .Values.config }}
-            - name: FOXTAIL_{{ $name | upper | replace "-" "_" }}
+            {{- range $directive, $value := .Values.config }}
+            - name: FOXTAIL_{{ $directive | upper | replace "-" "_" }}
               value: {{ include "foxtail.directive" $value | quote }}
             {{- end }}
-          {{- with .Values.envSecrets }}
-          envFrom:
-            {{- range . }}
-            - secretRef: {name: {{ quote . }}}
-            {{- end }}
-          {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: nodes, containerPort: 16379}
@@ -109,25 +104,23 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
-          lifecycle: # for a few seconds, the Service still sends new clients to a pod that is terminating
+          # The hook waits until the quorum survives without this node. It waits at least 5 s, because the Service still
+          # sends new clients to a terminating pod for a moment.
+          lifecycle:
             preStop:
-              sleep: {seconds: 5}
+              exec:
+                command: [foxtail, control, may-stop, --unless-all-stop, --min-wait, 5s]
           resources: # writes are refused before the memory limit is reached
             requests: {cpu: {{ quote .Values.resources.cpu }}, memory: {{ .Values.resources.memory }}}
             limits: {memory: {{ .Values.resources.memory }}}
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: tmp, mountPath: /tmp}
-            {{- if .Values.tls.secretName }}
-            - {name: tls, mountPath: /tls, readOnly: true}
-            {{- end }}
+            - {name: cluster, mountPath: /cluster, readOnly: true}
+            {{- include "foxtail.volumeMounts" . | nindent 12 }}
       volumes:
-        - {name: tmp, emptyDir: {}}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440: readable by fsGroup
-        {{- end }}
+        - name: cluster
+          configMap: {name: {{ $name }}-cluster}
+        {{- include "foxtail.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -3,7 +3,6 @@ package deploy
 import (
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -17,7 +16,6 @@ import (
 	"github.com/laurocaetano/foxtail/cluster/node"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
 )
 
 var update = flag.Bool("update", false, "generate cluster/deploy/kubernetes.yaml from the chart")
@@ -35,25 +33,35 @@ const (
 `
 )
 
-// chartVariants are the values with which the chart is checked and its pods are started.
-var chartVariants = []struct{ name, values string }{
-	{"default", ""},
-	{"password", "password: {secretName: other, key: word}"},
-	{"TLS", "tls: {secretName: certificate}"},
-	{"mutual TLS", "tls: {secretName: certificate, requireClientCertificates: true}"},
-	{"five nodes", `
+// The values with which the chart is linted, and with which TestKubernetes installs the chart.
+const (
+	tlsValues    = "tls: {secretName: certificate}\n"
+	customValues = `
 replicas: 5
+password: {secretName: other, key: word}
 maxmemory: 1536mb # the most that fits into 2Gi
-config: {maxmemory-policy: allkeys-lru, maxclients: 1000, slowlog-log-slower-than: 2000000, appendonly: yes}
-image: {repository: registry.test/foxtail, tag: "1", pullSecrets: [registry]}
+config: {maxmemory-policy: allkeys-lru, slowlog-log-slower-than: 2000000, appendonly: yes}
+image: {repository: registry.test/foxtail, pullPolicy: Always, pullSecrets: [registry]}
 storage: {size: 1Ti, className: fast}
 resources: {cpu: 0.5}
-spread: {machines: required, zones: required}
+spread: {machines: required}
+affinity: {nodeAffinity: {}}
+topologySpreadConstraints: [{maxSkew: 2, topologyKey: rack, whenUnsatisfiable: ScheduleAnyway}]
 nodeSelector: {disk: ssd}
 tolerations: [{key: database, operator: Exists}]
-envSecrets: [s3]
-`},
-}
+annotations: {note: set}
+podAnnotations: {note: pod}
+podLabels: {team: shop}
+service: {annotations: {note: service}}
+serviceAccount: {create: true, annotations: {note: account}}
+podSecurityContext: {runAsUser: 1000700000, runAsGroup: "", fsGroup: 2000}
+envSecrets: [more]
+extraEnv: [{name: FOXTAIL_MAXCLIENTS, value: "888"}]
+extraVolumes: [{name: scratch, emptyDir: {}}]
+extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
+backup: {schedule: "0 0 29 2 *", destination: /scratch, podLabels: {a: b}, resources: {limits: {memory: 1Gi}}}
+`
+)
 
 func needHelm(t *testing.T) {
 	if !*harness.Thorough {
@@ -107,8 +115,8 @@ func TestChartHasThisVersion(t *testing.T) {
 
 func TestChartPassesLint(t *testing.T) {
 	needHelm(t)
-	for _, variant := range chartVariants {
-		output(t, helm(t, variant.values, "lint", "--strict", chart))
+	for _, values := range []string{"", tlsValues, customValues, "spread: {zones: required}"} {
+		output(t, helm(t, values, "lint", "--strict", chart))
 	}
 }
 
@@ -125,6 +133,11 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"maxmemory: 2gb":                         "needs resources.memory of at least 2688Mi",
 		"tls: {requireClientCertificates: true}": "needs tls.secretName",
 		"config: {requirepass: secret}":          "would expose a password",
+		"image: {tag: 0.5.0}":                    "needs Foxtail 0.6",
+		"podLabels: {app: shop}":                 "is set by the chart",
+		"backup: {schedule: '@daily'}":           "needs backup.destination",
+		"terminationGracePeriodSeconds: 10":      "at least 30",
+		"nameOverride: a.b":                      "no dots",
 		"config: {port: 7000}":                   "is set by the chart",
 	} {
 		out, err := helm(t, values, "template", "foxtail", chart).CombinedOutput()
@@ -134,78 +147,20 @@ func TestChartRefusesMistakes(t *testing.T) {
 	}
 }
 
-// chartNotes returns the text that helm install prints. helm template omits the notes, and helm install may contact a
-// cluster even in a dry run, so a copy of the chart gets a template that includes the notes.
-func chartNotes(t *testing.T, release, values string) string {
-	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS(chart)))
-	write(t, dir+"/templates/show.yaml", `notes: {{ include (print .Template.BasePath "/NOTES.txt") . | toJson }}`)
-	var shown struct{ Notes string }
-	text := output(t, helm(t, values, "template", release, dir, "--show-only", "templates/show.yaml"))
-	must(t, yaml.Unmarshal([]byte(text), &shown))
-	return shown.Notes
-}
-
-// TestChartMakesACluster starts the pods of each variant, and verifies the cluster with the command from the notes.
-func TestChartMakesACluster(t *testing.T) {
-	need(t, "helm", "openssl")
-	if !isIsolated(t) {
-		return
+func TestChartCanBeADependency(t *testing.T) {
+	needHelm(t)
+	parent := t.TempDir()
+	must(t, os.CopyFS(parent+"/charts/foxtail", os.DirFS(chart)))
+	write(t, parent+"/Chart.yaml", `{apiVersion: v2, name: shop, version: 1.0.0,
+  dependencies: [{name: foxtail, version: "*", condition: foxtail.enabled}]}`)
+	render := func(values, release, chart string) []any {
+		return documents(t, output(t, helm(t, values, "template", release, chart)))
 	}
-	cert, key := certificate(t, "-addext", "subjectAltName=DNS:db,DNS:*.db-nodes")
-	given := secrets{
-		"db":          {"password": "the first secret"},
-		"other":       {"word": `another "secret"`},
-		"certificate": {"tls.crt": cert, "tls.key": key, "ca.crt": cert},
+	got := render("{global: {a: b}, foxtail: {enabled: true, nameOverride: db}}", "shop", parent)
+	if want := render("", "shop-db", chart); !reflect.DeepEqual(got, want) {
+		t.Errorf("the dependency renders\n%v\nwant\n%v", got, want)
 	}
-	for _, variant := range chartVariants {
-		t.Run(variant.name, func(t *testing.T) {
-			set := statefulSetOf(t, output(t, helm(t, variant.values, "template", "db", chart)))
-			pod := startPods(t, set, given)[0]
-			_, line, _ := strings.Cut(chartNotes(t, "db", variant.values), " exec db-0 -- ")
-			line, _, _ = strings.Cut(line, "\n")
-			status := func() *exec.Cmd { return pod.command(strings.Fields(line)...) }
-			succeeds(t, fmt.Sprintf("%d of %[1]d up", set.Spec.Replicas), status)
-
-			anonymous := status()
-			anonymous.Env = nil
-			if out, err := anonymous.CombinedOutput(); err == nil || !strings.Contains(string(out), "password") {
-				t.Errorf("without the password: %v\n%s", err, out)
-			}
-			checkVariant(t, variant.name, pod, given)
-		})
-	}
-}
-
-// checkVariant checks that the values of a variant have reached the nodes.
-func checkVariant(t *testing.T, name string, pod *container, given secrets) {
-	want := map[string]string{}
-	password := given["db"]["password"]
-	switch name {
-	case "password":
-		password = given["other"]["word"]
-	case "five nodes":
-		want = map[string]string{"maxmemory": "1610612736", "maxmemory-policy": "allkeys-lru",
-			"slowlog-log-slower-than": "2000000", "appendonly": "yes"}
-	case "TLS", "mutual TLS":
-		if out, err := pod.command("foxtail", "status").CombinedOutput(); err == nil {
-			t.Errorf("a client without TLS is served:\n%s", out)
-		}
-		cmd := pod.command("foxtail", "status", "--tls", "--cacert", "/tls/ca.crt", "db-0.db-nodes:6379")
-		if out, err := cmd.CombinedOutput(); name == "mutual TLS" && err == nil {
-			t.Errorf("a client without a certificate is served:\n%s", out)
-		}
-		return
-	}
-	conn, err := process.Dial("127.0.0.1:6379")
-	must(t, err)
-	defer conn.Close()
-	if v, err := conn.Do("AUTH", password); err != nil || v.Str != "OK" {
-		t.Fatalf("AUTH with the Secret's password: %v, %v", v, err)
-	}
-	for directive, value := range want {
-		if v, err := conn.Do("CONFIG", "GET", directive); err != nil || v.Field(directive).Str != value {
-			t.Errorf("%s is %v (%v), want %s", directive, v, err, value)
-		}
+	if got := render("foxtail: {enabled: false}", "shop", parent); len(got) > 0 {
+		t.Errorf("the disabled dependency renders %v", got)
 	}
 }

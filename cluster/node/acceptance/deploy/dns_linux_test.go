@@ -53,7 +53,7 @@ func startNameServer(t *testing.T, name string, cluster *balanced) *nameServer {
 		return net.DialUDP("udp", nil, socket.LocalAddr().(*net.UDPAddr))
 	}}
 	ended := make(chan error)
-	go func() { ended <- s.serve(socket) }()
+	go func() { ended <- serveDNS(socket, s.resolve) }()
 	t.Cleanup(func() {
 		net.DefaultResolver = before
 		must(t, socket.Close())
@@ -64,7 +64,15 @@ func startNameServer(t *testing.T, name string, cluster *balanced) *nameServer {
 	return s
 }
 
-func (s *nameServer) serve(socket net.PacketConn) error {
+func (s *nameServer) resolve(_ net.Addr, q dnsmessage.Question) (addresses []netip.Addr, exists bool) {
+	if exists = q.Name.String() == s.name+"."; exists && q.Type == dnsmessage.TypeA {
+		addresses = s.addresses()
+	}
+	return addresses, exists
+}
+
+// serveDNS answers queries until the socket is closed. resolve returns a name's addresses, and whether the name exists.
+func serveDNS(socket net.PacketConn, resolve func(from net.Addr, q dnsmessage.Question) ([]netip.Addr, bool)) error {
 	for packet := make([]byte, 1500); ; {
 		n, from, err := socket.ReadFrom(packet)
 		if err != nil {
@@ -75,10 +83,11 @@ func (s *nameServer) serve(socket net.PacketConn) error {
 			return err
 		}
 		m.Response, m.Authoritative, m.Additionals = true, true, nil
-		if q := m.Questions[0]; q.Name.String() != s.name+"." {
+		q := m.Questions[0]
+		if addresses, exists := resolve(from, q); !exists {
 			m.RCode = dnsmessage.RCodeNameError
 		} else if q.Type == dnsmessage.TypeA {
-			for _, addr := range s.addresses() {
+			for _, addr := range addresses {
 				m.Answers = append(m.Answers, dnsmessage.Resource{
 					Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
 					Body:   &dnsmessage.AResource{A: addr.As4()},

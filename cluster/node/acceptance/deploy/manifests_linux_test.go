@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -11,16 +10,13 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-
-	"go.yaml.in/yaml/v3"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster/node/acceptance/harness"
-	"github.com/laurocaetano/foxtail/resp/config"
 )
 
 func TestComposeMakesACluster(t *testing.T) {
@@ -53,82 +49,12 @@ func TestComposeMakesACluster(t *testing.T) {
 	succeeds(t, "fox3", func() *exec.Cmd { return nodes[0].command("foxtail", "status") })
 }
 
-type statefulSet struct {
-	Kind     string
-	Metadata struct{ Name string }
-	Spec     struct {
-		ServiceName string `yaml:"serviceName"`
-		Replicas    int
-		Template    struct {
-			Metadata struct{ Annotations map[string]string }
-			Spec     struct {
-				Grace      int64 `yaml:"terminationGracePeriodSeconds"`
-				Containers []podContainer
-				Volumes    []podVolume
-			}
-		}
-	}
-}
-
-type podVolume struct {
-	Name   string
-	Secret struct {
-		Name string      `yaml:"secretName"`
-		Mode os.FileMode `yaml:"defaultMode"`
-	}
-}
-
-type podContainer struct {
-	Args []string
-	Env  []struct {
-		Name, Value string
-		From        struct {
-			Secret struct{ Name, Key string } `yaml:"secretKeyRef"`
-		} `yaml:"valueFrom"`
-	}
-	Ports []struct {
-		Name string
-		Port int `yaml:"containerPort"`
-	}
-	Readiness probe `yaml:"readinessProbe"`
-	Liveness  probe `yaml:"livenessProbe"`
-	Lifecycle struct {
-		PreStop struct{ Sleep struct{ Seconds int64 } } `yaml:"preStop"`
-	}
-	Mounts []struct {
-		Name string
-		Path string `yaml:"mountPath"`
-	} `yaml:"volumeMounts"`
-}
-
-type probe struct {
-	Get struct{ Path, Port, Scheme string } `yaml:"httpGet"`
-}
-
-func statefulSetOf(t *testing.T, manifests string) (set statefulSet) {
-	for in := yaml.NewDecoder(strings.NewReader(manifests)); set.Kind != "StatefulSet"; {
-		must(t, in.Decode(&set))
-	}
-	return set
-}
-
-func TestPodsLeaveTheirServiceBeforeTheyStop(t *testing.T) {
-	pod := statefulSetOf(t, read(t, plainManifests)).Spec.Template
-	sleep, stop := pod.Spec.Containers[0].Lifecycle.PreStop.Sleep.Seconds, config.New().Int("shutdown-timeout")
-	if sleep < 2 || sleep+stop >= pod.Spec.Grace {
-		t.Errorf("a pod serves on for %d s, may take %d s to stop, and is killed after %d", sleep, stop, pod.Spec.Grace)
-	}
-	if pod.Metadata.Annotations["prometheus.io/scrape"] != "" {
-		t.Error("scrapes that an annotation asks for have no login")
-	}
-}
-
 // page returns a condition: a page is there, and has a text.
 // Like the kubelet, page neither verifies nor presents a certificate.
-func page(url, mention string) func() error {
+func page(url, mention string, timeout time.Duration) func() error {
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	return func() error {
-		reply, err := (&http.Client{Transport: transport}).Get(url)
+		reply, err := (&http.Client{Transport: transport, Timeout: timeout}).Get(url)
 		if err != nil {
 			return err
 		}
@@ -141,76 +67,35 @@ func page(url, mention string) func() error {
 	}
 }
 
-// secrets has the data of Kubernetes Secrets, by name and key.
-type secrets map[string]map[string]string
-
-// newPod returns a container with the environment and the volumes of a pod of the set.
-func newPod(t *testing.T, set statefulSet, given secrets) *container {
-	pod := set.Spec.Template.Spec
-	c := newContainer(t, "FOXTAIL_PORT=tcp://10.0.0.1:6379", "FOXTAIL_SERVICE_HOST=10.0.0.1") // of the service
-	values := map[string]string{}
-	for _, v := range pod.Containers[0].Env {
-		value := cmp.Or(values[v.Value], v.Value, given[v.From.Secret.Name][v.From.Secret.Key])
-		if value == "" {
-			t.Fatalf("%s needs the missing Secret %+v", v.Name, v.From.Secret)
-		}
-		values["$("+v.Name+")"], c.env = value, append(c.env, v.Name+"="+value)
-	}
-	mount(t, c.root, c.root, "", syscall.MS_BIND)
-	for _, m := range pod.Containers[0].Mounts {
-		must(t, os.MkdirAll(c.root+m.Path, 0o755))
-		mount(t, "tmpfs", c.root+m.Path, "tmpfs", 0)
-		for _, v := range pod.Volumes {
-			if v.Name != m.Name {
-				continue
-			}
-			for key, text := range given[v.Secret.Name] {
-				path := filepath.Join(c.root, m.Path, key)
-				must(t, os.WriteFile(path, []byte(text), v.Secret.Mode))
-				must(t, os.Chown(path, 0, int(c.user.Gid))) // fsGroup
-			}
-		}
-	}
-	return c
-}
-
-// startPods starts the pods of the set, which can write to their volumes only, and waits until their probes succeed.
-func startPods(t *testing.T, set statefulSet, given secrets) (pods []*container) {
-	spec := set.Spec.Template.Spec.Containers[0]
+// startScrapeTargets starts three containers with the names that prometheus.yaml lists.
+func startScrapeTargets(t *testing.T) {
+	var nodes []*container
 	var names []string
-	for i := range set.Spec.Replicas {
-		pods = append(pods, newPod(t, set, given))
-		names = append(names, fmt.Sprintf("%s-%d.%s", set.Metadata.Name, i, set.Spec.ServiceName))
+	for i := range 3 {
+		// Kubernetes sets the last two variables for a Service with the name foxtail, and the node must ignore them.
+		nodes = append(nodes, newContainer(t, "FOXTAIL_REQUIREPASS=secret",
+			"FOXTAIL_PORT=tcp://127.0.0.9:6379", "FOXTAIL_SERVICE_HOST=127.0.0.9"))
+		names = append(names, fmt.Sprintf("foxtail-%d.foxtail-nodes", i))
 	}
 	hosts := t.TempDir() + "/hosts"
-	write(t, hosts, nameNodes(pods, names))
+	write(t, hosts, nameNodes(nodes, names))
 	mount(t, hosts, "/etc/hosts", "", syscall.MS_BIND)
-	for _, c := range pods {
-		must(t, syscall.Mount("", c.root, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY, ""))
-		c.run(spec.Args...)
+	for _, c := range nodes {
+		mount(t, "tmpfs", c.root+"/data", "tmpfs", 0) // A full disk of this machine would raise an alert.
+		c.run("--join", strings.Join(names, ":6379,")+":6379")
 	}
-	ports := map[string]int{}
-	for _, p := range spec.Ports {
-		ports[p.Name] = p.Port
+	for _, c := range nodes {
+		c.waitHealthy()
 	}
-	for i := range pods {
-		for _, p := range []probe{spec.Liveness, spec.Readiness} {
-			at := fmt.Sprintf("%s://127.0.0.%d:%d%s", strings.ToLower(p.Get.Scheme), i+1, ports[p.Get.Port], p.Get.Path)
-			harness.Within(t, harness.WaitMax, at, page(at, "ok"))
-		}
-	}
-	return pods
 }
 
-func TestPodsAreReadyAndScraped(t *testing.T) {
+func TestNodesAreScraped(t *testing.T) {
 	need(t, "prometheus")
 	if !isIsolated(t) {
 		return
 	}
-	pods := startPods(t, statefulSetOf(t, read(t, plainManifests)), secrets{"foxtail": {"password": "secret"}})
+	startScrapeTargets(t)
 	dir := t.TempDir()
-	output(t, pods[0].command("foxtail", "export", "/tmp/dump.rdb"))
-
 	write(t, dir+"/secrets/foxtail/password", "secret")
 	write(t, dir+"/alerts.yaml", read(t, files+"alerts.yaml"))
 	quick := strings.NewReplacer("/etc/prometheus", dir, "15s", "1s")
@@ -219,7 +104,7 @@ func TestPodsAreReadyAndScraped(t *testing.T) {
 		"--web.listen-address", "127.0.0.1:9090"))
 	query := func(expression, mention string) {
 		at := "http://127.0.0.1:9090/api/v1/query?query=" + url.QueryEscape(expression)
-		harness.Within(t, harness.WaitMax, expression, page(at, mention))
+		harness.Within(t, harness.WaitMax, expression, page(at, mention, harness.WaitMax))
 	}
 	// The good day that the alerts are tested with has the names and the labels of real nodes.
 	for name := range goodDay {

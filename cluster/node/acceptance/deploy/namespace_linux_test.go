@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -19,8 +20,8 @@ const stagesVariable = "TEST_DEPLOY_STAGES"
 
 // isIsolated reports whether the test runs in namespaces of its own. Its network has nothing but loopback, so that all
 // ports are free, and its mounts and processes end with it. Otherwise isIsolated runs the test there, and the caller
-// returns.
-func isIsolated(t *testing.T) bool {
+// returns. The preparations run before that, outside the namespaces.
+func isIsolated(t *testing.T, preparations ...func(*testing.T)) bool {
 	if os.Getenv(stagesVariable) != "" {
 		run(t, "ip", "link", "set", "lo", "up")
 		return true
@@ -38,10 +39,16 @@ func isIsolated(t *testing.T) bool {
 		t.Skipf("it takes the right to make namespaces and to mount: %v %s", err, out)
 	}
 	must(t, buildStages())
-	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=8m", "-test.run=^"+t.Name()+"$", fmt.Sprint("-long=", *long))
+	for _, prepare := range preparations {
+		prepare(t)
+	}
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	cmd := isolated(os.Args[0], "-test.v", "-test.timeout=15m", "-test.run=^"+t.Name()+"$/"+subtests,
+		fmt.Sprint("-long=", *long))
 	cmd.Env = append(os.Environ(), stagesVariable+"="+scratch, "TMPDIR="+t.TempDir())
-	if out := output(t, cmd); strings.Contains(out, "--- SKIP") {
-		t.Skip(out)
+	out := output(t, cmd)
+	if t.Log(out); strings.Contains(out, "--- SKIP") {
+		t.SkipNow()
 	}
 	return false
 }

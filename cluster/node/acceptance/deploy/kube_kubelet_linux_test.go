@@ -1,0 +1,227 @@
+//go:build integration
+
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// restartDelay is the time before a container that has exited starts again.
+const restartDelay = time.Second
+
+// pod is a pod that the stand-in kubelet runs.
+type pod struct {
+	podObject
+	site *site
+	spec containerSpec
+	ip   netip.Addr
+	box  container
+
+	// wanted ends when the deletion of the pod begins, and alive ends when the pod's processes must be killed.
+	wanted, alive    context.Context
+	terminate, abort context.CancelFunc
+
+	process atomic.Pointer[os.Process] // nil while the container does not run
+	starts  atomic.Int32
+	isReady atomic.Bool
+}
+
+// syncPods starts new pods, terminates deleted pods, and kills the pods whose objects are gone.
+// REQUIRES: s.mu is held.
+func (s *site) syncPods() {
+	for _, p := range s.pods {
+		i := slices.IndexFunc(s.podObjects, func(o podObject) bool { return o.Metadata.UID == p.Metadata.UID })
+		if i < 0 {
+			p.abort()
+		} else if m := s.podObjects[i].Metadata; m.DeletionTimestamp != "" && p.wanted.Err() == nil {
+			p.terminate()
+			time.AfterFunc(seconds(m.DeletionGracePeriodSeconds), p.abort)
+		}
+	}
+	for _, o := range s.podObjects {
+		if s.pods[o.Metadata.Name] == nil && o.Metadata.DeletionTimestamp == "" && s.t.Context().Err() == nil {
+			s.lastIP = s.lastIP.Next()
+			p := &pod{podObject: o, site: s, spec: o.Spec.Containers[0], ip: s.lastIP}
+			p.alive, p.abort = context.WithCancel(s.t.Context())
+			p.wanted, p.terminate = context.WithCancel(p.alive)
+			s.pods[o.Metadata.Name] = p
+			s.tasks.Go(p.run)
+		}
+	}
+}
+
+// run takes the pod from its binding to the removal of its object.
+func (p *pod) run() {
+	s, name := p.site, p.Metadata.Name
+	p.send("POST", "/binding", object{"metadata": object{"name": name}, "target": object{"name": machineName}})
+	if s.check(p.createSandbox()) {
+		s.tasks.Go(p.refreshConfigMaps)
+		p.report(p.keepRunning(), false)
+		<-p.wanted.Done()
+		s.check(p.removeSandbox())
+	}
+	<-p.wanted.Done()
+	p.send("DELETE", "", object{"gracePeriodSeconds": 0, "preconditions": object{"uid": p.Metadata.UID}})
+	p.abort()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.pods, name)
+	s.syncPods() // The successor may be waiting for the name.
+}
+
+// keepRunning runs the container as the restart policy says, and returns the final phase of the pod.
+func (p *pod) keepRunning() (phase string) {
+	phase = "Failed"
+	for delay := time.Duration(0); pause(p.wanted, delay); delay = restartDelay {
+		p.site.mu.Lock()
+		isHeld := p.site.held[p.Metadata.Name]
+		p.site.mu.Unlock()
+		if isHeld {
+			continue
+		}
+		err := p.runContainer()
+		p.note(fmt.Sprint("the container has exited: ", err))
+		if phase = "Failed"; err == nil {
+			phase = "Succeeded"
+		}
+		if p.Spec.RestartPolicy == "Never" || p.wanted.Err() != nil {
+			break
+		}
+		p.report("Running", false)
+	}
+	return phase
+}
+
+// runContainer runs the container once, with its probes and its preStop hook.
+func (p *pod) runContainer() error {
+	cmd := p.box.command(slices.Concat(p.box.entrypoint, p.spec.Args)...)
+	cmd.Stdout, cmd.Stderr = p, p
+	if err := p.inside(cmd.Start); !p.site.check(err) {
+		return err
+	}
+	p.starts.Add(1)
+	p.process.Store(cmd.Process)
+	defer p.process.Store(nil)
+	p.report("Running", false)
+
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	running, exited := context.WithCancel(p.alive)
+	defer exited()
+	helpers.Go(func() { p.probe(running, p.spec.ReadinessProbe, false, func(ok bool) { p.report("Running", ok) }) })
+	helpers.Go(func() {
+		p.probe(running, p.spec.LivenessProbe, true, func(bool) {
+			p.site.t.Errorf("the liveness probe of %s has failed, so Kubernetes would kill the node", p.Metadata.Name)
+		})
+	})
+	helpers.Go(func() {
+		select {
+		case <-running.Done():
+		case <-p.wanted.Done():
+		}
+		if running.Err() == nil && p.preStop(running) {
+			p.signal(syscall.SIGTERM)
+		}
+		<-running.Done()
+		p.signal(syscall.SIGKILL)
+	})
+	return cmd.Wait()
+}
+
+// preStop runs the hook, and reports whether the container still runs afterwards.
+func (p *pod) preStop(running context.Context) bool {
+	p.note("the preStop hook begins")
+	hook := p.spec.Lifecycle.PreStop
+	if len(hook.Exec.Command) > 0 {
+		if out, err := p.exec(running, hook.Exec.Command...); err != nil && running.Err() == nil {
+			p.site.t.Errorf("the preStop hook of %s has failed: %v: %s", p.Metadata.Name, err, out)
+		}
+	}
+	return pause(running, seconds(hook.Sleep.Seconds))
+}
+
+func (p *pod) signal(signal syscall.Signal) {
+	if running := p.process.Load(); running != nil {
+		if err := running.Signal(signal); !errors.Is(err, os.ErrProcessDone) {
+			p.site.check(err)
+		}
+	}
+}
+
+// exec stands in for kubectl exec, which also needs a running container.
+func (p *pod) exec(ctx context.Context, args ...string) (string, error) {
+	if p.process.Load() == nil {
+		return "", fmt.Errorf("the container of %s does not run", p.Metadata.Name)
+	}
+	var out strings.Builder
+	cmd := p.box.command(args...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := p.inside(cmd.Start); err != nil {
+		return "", err
+	}
+	defer context.AfterFunc(ctx, func() { p.note(cmd.Process.Kill()) })()
+	err := cmd.Wait()
+	return out.String(), err
+}
+
+// probe runs a probe until the context ends, and calls changed whenever the verdict changes. The first verdict is ok.
+func (p *pod) probe(ctx context.Context, spec *probeSpec, ok bool, changed func(ok bool)) {
+	if spec == nil {
+		return
+	}
+	var at string
+	for _, port := range p.spec.Ports {
+		if get := spec.HTTPGet; port.Name == get.Port {
+			at = fmt.Sprintf("%s://%s:%d%s", get.Scheme, p.ip, port.ContainerPort, get.Path)
+		}
+	}
+	ask := page(at, "ok", seconds(spec.TimeoutSeconds))
+	for failures := 0; pause(ctx, seconds(spec.PeriodSeconds)); {
+		err := ask()
+		if failures++; err == nil {
+			failures = 0
+		}
+		if ok && failures == spec.FailureThreshold || !ok && err == nil {
+			ok = !ok
+			p.note(err)
+			changed(ok)
+		}
+	}
+}
+
+// report updates the status of the pod's object.
+func (p *pod) report(phase string, isReady bool) {
+	p.isReady.Store(isReady)
+	p.note(fmt.Sprintf("%s at %s, ready: %v", phase, p.ip, isReady))
+	ready := object{"type": "Ready", "status": "False", "lastTransitionTime": time.Now().Format(time.RFC3339)}
+	if isReady {
+		ready["status"] = "True"
+	}
+	p.send("PATCH", "/status", object{"metadata": object{"uid": p.Metadata.UID},
+		"status": object{"phase": phase, "podIP": p.ip, "conditions": []object{ready}}})
+}
+
+// send changes the pod's object. A failure goes only to the journal, because the object may be deleted at any time.
+func (p *pod) send(method, subresource string, body object) {
+	if p.site.t.Context().Err() == nil {
+		p.note(p.site.call(method, p.site.path("pods/"+p.Metadata.Name+subresource), body, nil))
+	}
+}
+
+func (p *pod) note(event any) { p.site.note(p.Metadata.Name, event) }
+
+// Write adds the container's output to the journal.
+func (p *pod) Write(text []byte) (int, error) {
+	p.note(strings.TrimSpace(string(text)))
+	return len(text), nil
+}

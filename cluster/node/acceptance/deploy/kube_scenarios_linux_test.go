@@ -1,0 +1,269 @@
+//go:build integration
+
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/laurocaetano/foxtail/cluster/node"
+	"github.com/laurocaetano/foxtail/cluster/node/acceptance/child"
+	"github.com/laurocaetano/foxtail/cluster/node/torture/process"
+)
+
+// The release from which the test upgrades.
+const oldVersion, oldCommit = "0.5.0", "3224819a"
+
+// TestKubernetes runs the procedures of docs/operate/kubernetes.md. Each scenario installs a release of its own, and
+// can run alone: -run TestKubernetes/scale-durable.
+func TestKubernetes(t *testing.T) {
+	need(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "openssl", "git")
+	if !isIsolated(t, buildOldRelease) {
+		return
+	}
+	// All files are in memory, so that a busy disk causes no pause. The program ip keeps namespaces in /run.
+	mount(t, "tmpfs", os.TempDir(), "tmpfs", 0)
+	mount(t, "tmpfs", "/run", "tmpfs", 0)
+	images := map[string]*container{node.Version: newContainer(t), oldVersion: newContainer(t)}
+	run(t, "cp", oldSource()+"/foxtail", images[oldVersion].root+"/foxtail")
+	k := startControlPlane(t)
+	try := func(name, values string, scenario func(*helmRelease)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := &helmRelease{site: newSite(t, k, images), values: values}
+			r.create("secrets", releaseName, object{"stringData": object{"password": releasePassword}})
+			r.create("persistentvolumeclaims", "backups", object{"spec": object{
+				"accessModes": []string{"ReadWriteMany"}, "resources": object{"requests": object{"storage": "1Gi"}}}})
+			scenario(r)
+		})
+	}
+	for name, scenario := range map[string]func(*helmRelease){
+		"upgrade": upgradeOldRelease, "rollout": rollOutWhilePodIsDown, "scale": scaleUpAndDown,
+		"lost-volume": loseVolumeAndDrain, "recover": loseQuorumAndRecover, "restore": restoreBackup,
+	} {
+		try(name+"-durable", "", scenario)
+		try(name+"-memory", inMemory, scenario)
+	}
+	try("upgrade-duplicate", "", upgradeWithDuplicateMember)
+	try("grace-period", "", outlastGracePeriod)
+	try("refill", "", refillCorruptedNode)
+	try("reinstall", "", reinstallWithOldVolumes)
+	try("values", customValues, useCustomValues)
+	try("tls", tlsValues, func(r *helmRelease) { useTLS(r, false) })
+	try("mutual-tls", tlsValues, func(r *helmRelease) { useTLS(r, true) })
+}
+
+const inMemory = "config: {appendonly: no}\n"
+
+// buildOldRelease unpacks the old release from git's history, and builds its program.
+func buildOldRelease(t *testing.T) {
+	dir := filepath.Join(scratch, oldVersion)
+	must(t, os.MkdirAll(dir, 0o755))
+	if err := runQuietly(child.Command("git", "-C", module, "archive", "-o", dir+".tar", oldCommit)); err != nil {
+		t.Skipf("there is no history here to build version %s: %v", oldVersion, err)
+	}
+	run(t, "tar", "-C", dir, "-xf", dir+".tar")
+	run(t, "env", "CGO_ENABLED=0", "go", "build", "-C", dir, "-trimpath", "-ldflags=-s -w", "-o", "foxtail", ".")
+}
+
+func oldSource() string { return filepath.Join(os.Getenv(stagesVariable), oldVersion) }
+
+func upgradeOldRelease(r *helmRelease) {
+	r.begin(oldSource() + "/cluster/deploy/helm")
+	r.upgrade("image.tag=" + node.Version)
+	r.verify(3)
+	r.loseVolumes(0) // The members of the old version had no names.
+	r.verify(3)
+}
+
+// upgradeWithDuplicateMember upgrades a release in which version 0.5 has admitted a pod beside its former self.
+func upgradeWithDuplicateMember(r *helmRelease) {
+	r.begin(oldSource() + "/cluster/deploy/helm")
+	former := regexp.MustCompile(`raft_node_id:(\w+)`).FindStringSubmatch(r.ask(1, "INFO", "raft").Str)[1]
+	r.loseVolumes(1)
+	r.ask(1, "DBSIZE") // The new pod has joined.
+	// On a slow machine, DNS can be quicker than the node, which then replaces its former self.
+	if strings.Contains(fmt.Sprint(r.ask(0, "RAFT", "SERVER", "LIST")), former) {
+		r.t.Log("removing the duplicate member")
+		r.ask(0, "RAFT", "SERVER", "REMOVE", former)
+	}
+	r.verify(3)
+	r.upgrade("image.tag=" + node.Version)
+	r.verify(3)
+}
+
+func rollOutWhilePodIsDown(r *helmRelease) {
+	r.begin(chart)
+	first := r.pod(2)
+	repair := r.crash(0)
+	r.upgrade("config.maxclients=999")
+	// With the policy Parallel, the StatefulSet controller deletes a pod although another pod is down.
+	eventually(r.t, "the rollout", func() error { return unless(first.wanted.Err() != nil, "no pod terminates") })
+	time.Sleep(3 * outageMax) // The duration is the fault, and exceeds the hook's least time by more than outageMax.
+	if first.process.Load() == nil {
+		r.t.Errorf("%s has stopped although the quorum depended on it", podName(2))
+	}
+	repair()
+	r.verify(3)
+}
+
+func outlastGracePeriod(r *helmRelease) {
+	r.begin(chart)
+	repair, old := r.crash(0), r.pod(2)
+	r.writer.allowOutage(func() {
+		r.tool("kubectl", "delete", "pod", podName(2), "--grace-period=8")
+		r.waitReplaced(2, old)
+	})
+	repair()
+	r.verify(3)
+}
+
+func scaleUpAndDown(r *helmRelease) {
+	r.begin(chart)
+	staying := []*pod{r.pod(0), r.pod(1), r.pod(2)}
+	for _, size := range []int{5, 3, 5} { // The last step reuses the volumes of the removed members.
+		r.upgrade(fmt.Sprint("replicas=", size))
+		r.verify(size)
+	}
+	for i, p := range staying {
+		if r.pod(i) != p || p.starts.Load() != 1 {
+			r.t.Errorf("scaling has restarted %s", podName(i))
+		}
+	}
+}
+
+// loseVolumeAndDrain takes the volume of the pod that bootstraps clusters. The evictions follow as soon as that pod is
+// ready, so they cost the quorum unless the pod has replaced its former self by then.
+func loseVolumeAndDrain(r *helmRelease) {
+	r.begin(chart)
+	r.loseVolumes(0)
+	r.drain(1, 2)
+	r.verify(3)
+}
+
+func loseQuorumAndRecover(r *helmRelease) {
+	r.begin(chart)
+	kept := r.writer.keys()
+	r.verify(3) // The survivor has these keys.
+	r.writer.allowOutage(func() {
+		r.loseVolumes(0, 1)
+		r.expectNoCluster(0, 1)
+		r.writer.keepOnly(kept)
+		r.exec(2, "foxtail", "control", "recover", "--yes")
+		r.waitHealthy(3)
+	})
+	r.verify(3)
+}
+
+// expectNoCluster gives empty pods the time to find each other, and checks that they bootstrap no cluster.
+func (r *helmRelease) expectNoCluster(ordinals ...int) {
+	for _, i := range ordinals {
+		eventually(r.t, "the DNS record of "+podName(i), func() error {
+			got := r.endpoints(podName(i)+"."+releaseName+"-nodes", dnsDelay+dnsCacheTime)
+			return unless(slices.Contains(got, r.pod(i).ip), "the record has %v", got)
+		})
+	}
+	time.Sleep(outageMax) // No state shows that a bootstrap will not happen.
+	for _, i := range ordinals {
+		if r.pod(i).isReady.Load() {
+			r.t.Fatalf("%s is ready without the data", podName(i))
+		}
+	}
+}
+
+func restoreBackup(r *helmRelease) {
+	r.values += backupValues
+	r.begin(chart)
+	r.backUp("full")
+	kept := r.writer.waitForWrites()
+	r.backUp("incremental")
+	r.writer.allowOutage(func() {
+		r.uninstall()
+		r.tool("kubectl", "delete", "pvc", "-l", "app="+releaseName)
+		r.writer.keepOnly(kept)
+		r.values += `
+extraVolumes: [{name: restore, persistentVolumeClaim: {claimName: backups}}]
+extraVolumeMounts: [{name: restore, mountPath: /restore}]`
+		r.install(chart, "--set", "awaitRestore=true")
+		r.expectNoCluster(0, 1, 2)
+		r.exec(0, "foxtail", "control", "restore", "/restore/db")
+		r.waitHealthy(3)
+	})
+	r.verify(3)
+	r.loseVolumes(0) // awaitRestore is still set, and the writes since the restore must survive.
+	r.verify(3)
+}
+
+func refillCorruptedNode(r *helmRelease) {
+	r.begin(chart)
+	repair := r.crash(1)
+	dir, err := r.claimDir("data-" + podName(1))
+	must(r.t, err)
+	must(r.t, filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			write(r.t, path, strings.Replace(read(r.t, path), r.writer.keys()[0], "corrupt", 1))
+		}
+		return err
+	}))
+	repair()
+	r.waitSays(1, "refill", "foxtail", "status", "--ready")
+	r.exec(1, "foxtail", "control", "refill")
+	r.verify(3)
+}
+
+func reinstallWithOldVolumes(r *helmRelease) {
+	r.begin(chart)
+	r.writer.allowOutage(func() {
+		r.uninstall()
+		r.install(chart)
+		r.waitHealthy(3)
+	})
+	r.verify(3)
+}
+
+// useCustomValues checks that the values reach the pods and the nodes.
+func useCustomValues(r *helmRelease) {
+	must(r.t, r.call("DELETE", r.path("secrets/"+releaseName), nil, nil))
+	r.create("secrets", "other", object{"stringData": object{"word": releasePassword}})
+	r.create("secrets", "more", object{"stringData": object{"FOXTAIL_TIMEOUT": "777"}})
+	r.install(chart)
+	r.waitHealthy(5)
+	r.exec(0, "foxtail", "export", "/scratch/dump.rdb")
+	for directive, want := range map[string]string{"maxmemory": "1610612736", "maxmemory-policy": "allkeys-lru",
+		"slowlog-log-slower-than": "2000000", "appendonly": "yes", "timeout": "777", "maxclients": "888"} {
+		if got := r.ask(0, "CONFIG", "GET", directive).Field(directive).Str; got != want {
+			r.t.Errorf("%s is %q, want %q", directive, got, want)
+		}
+	}
+	if p := r.pod(0); p.Spec.SecurityContext.RunAsUser != 1000700000 || p.Spec.ServiceAccountName != releaseName ||
+		p.Metadata.Labels["team"] != "shop" || p.Metadata.Annotations["note"] != "pod" {
+		r.t.Errorf("the pod lacks its user, service account, label or annotation: %+v", p.podObject)
+	}
+	if v, _ := process.Ask(r.pod(0).ip.String()+":6379", "GET", "a"); !strings.HasPrefix(v.Str, "NOAUTH") {
+		r.t.Errorf("GET without the password: got %v, want NOAUTH", v)
+	}
+}
+
+func useTLS(r *helmRelease, isMutual bool) {
+	cert, key := certificate(r.t, "-addext", "subjectAltName=DNS:db,DNS:*.db-nodes")
+	r.create("secrets", "certificate", object{"stringData": object{"tls.crt": cert, "tls.key": key, "ca.crt": cert}})
+	r.values += backupValues
+	r.install(chart, "--set", fmt.Sprint("tls.requireClientCertificates=", isMutual))
+	r.waitHealthy(3)
+	refused := "foxtail status"
+	if isMutual {
+		refused += " --tls --cacert /tls/ca.crt db-0.db-nodes:6379"
+	}
+	if out, err := r.pod(0).exec(r.t.Context(), strings.Fields(refused)...); strings.Contains(out, "of 3 up") {
+		r.t.Errorf("%q is served (%v):\n%s", refused, err, out)
+	}
+	r.backUp("full")
+	r.drain(0)
+	r.waitHealthy(3)
+}
