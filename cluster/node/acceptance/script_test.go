@@ -15,7 +15,7 @@ import (
 // node undoes all that it has written.
 func TestScriptWithoutAnEnd(t *testing.T) {
 	t.Parallel()
-	c := harness.Start(t, 3, "--busy-reply-threshold", "200")
+	c := harness.Start(t, 3, "--busy-reply-threshold", "200", "--failover-hold", "15000")
 	leader, at := c.Leader(), c.Followers()[0]
 	do(t, at, "SET", "n", "5")
 	conn, err := harness.Dial(at.Addr())
