@@ -352,7 +352,7 @@ func (h *harness) rest(conns ...*testConn) {
 	for range 100 {
 		h.turn(conns...)
 		busy := len(h.srv.clients.flushQueue) > 0 || h.srv.writes.batch.Len() > 0 && h.rep.atOnce
-		busy = busy || h.srv.flushing.Due() <= h.now.Mono
+		busy = busy || h.srv.flushing.Due() <= h.now.Mono || h.srv.writes.ends != nil
 		for _, c := range conns {
 			busy = busy || len(c.sock.in) > 0 && c.sock.readOn && !c.sock.closed
 		}
