@@ -14,7 +14,7 @@ var inCluster = []Mistake{
 	{"read-without-quorum", true, "is not linearizable", []change{
 		{"cluster", "group.answerRead", `!g.isQuorumWith(m.GetFrom())`, `g.isDirect`},
 	}},
-	{"read-confirms-later-rounds", true, "is not linearizable|acknowledged the value .* and then|outdated users", []change{
+	{"read-confirms-later-rounds", true, "not linearizable|acknowledged the value .* and then|outdated users", []change{
 		{"cluster", "reads.confirmRounds", `round.number <= number &&`, ``},
 	}},
 
