@@ -152,7 +152,9 @@ func (ls *leadership) quorumDelay(g *group, number uint64) delayRange {
 			if there, isReached = ls.measuredBy(number, v); !isReached {
 				there.shortest = endless
 			}
-			back, _ = ls.measuredBy(v, number)
+			if ls.reaches(v) { // otherwise this node has no report from v, and one direction has to be enough
+				back, _ = ls.measuredBy(v, number)
+			}
 		}
 		shortest = append(shortest, max(there.shortest, back.shortest))
 		longest = append(longest, max(there.longest, back.longest))

@@ -13,7 +13,7 @@ import (
 // livenessLimit is the time for elections, transfers of leadership, catching up, and one window of normal service.
 const livenessLimit = 20 * time.Second
 
-// handoverTime is how long the phase waits before it accepts a leader outside the quorum (quorum.rightfulLeaders).
+// handoverTime is how long the phase waits before it corrects clocks, or accepts a leader outside the quorum.
 const handoverTime = 4 * time.Second
 
 // normalService returns the bounds for the network and the disks of this run. A request takes several round trips and
@@ -68,7 +68,7 @@ func (q *quorum) awaitService() time.Duration {
 	probes := w.startProbes(nil)
 	defer func() { probes.stop() }()
 	for began := w.now; ; w.runFor(lookEvery) {
-		if q.maintain() || w.now-began > handoverTime && q.adopt(q.rightfulLeaders()) {
+		if q.maintain() || w.now-began > handoverTime && (q.correctClocks() || q.adopt(q.rightfulLeaders())) {
 			began = w.now
 		}
 		if voters := q.voters(); !slices.Equal(voters, served) {

@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/laurocaetano/foxtail/cluster"
 )
@@ -128,6 +130,19 @@ func (q *quorum) rightfulLeaders() (numbers []uint64) {
 		}
 	}
 	return numbers
+}
+
+// correctClocks sets the clocks of the quorum that are far from the median, and reports whether there were any. A node
+// with such a clock takes over from no working leader, however slow that leader is.
+func (q *quorum) correctClocks() (wasWrong bool) {
+	all := q.w.faults.others()
+	slices.SortFunc(all, func(a, b *proc) int { return cmp.Compare(a.skew, b.skew) })
+	for _, p := range q.healed {
+		if median := all[len(all)/2].skew; len(all) > 2 && (p.skew-median).Abs() > 50*time.Second {
+			p.skew, wasWrong = median, true
+		}
+	}
+	return wasWrong
 }
 
 // isSound reports whether a healed node counts towards a quorum. A node whose disk has lost acknowledged entries does

@@ -35,3 +35,27 @@ func TestLeaderWithNarrowIdleLinksGivesWay(t *testing.T) {
 		}
 	})
 }
+
+// The slow leader gets no report from a voter of the healthy quorum. Every other node misses a voter too, so only the
+// delays show that another node should lead.
+func TestSlowLeaderThatMissesAVoterGivesWay(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 5}, func(s scenario) {
+		leader, followers := s.leader(1), s.nodesOf(1, "follower")
+		s.faults.cutPaths(followers[0], true, true, followers[1:]...)
+		s.faults.cutPaths(leader, true, true, followers[1])
+		s.runFor(2 * time.Second) // the last report of that voter goes out of date
+		s.faults.slowLinks(leader, 300*time.Millisecond, 0)
+		s.requireService(followers[1:]...)
+	})
+}
+
+// The only voter that the slow leader reaches has a wrong clock, and takes over once its clock is corrected.
+func TestSlowLeaderGivesWayToACorrectedClock(t *testing.T) {
+	play(t, layout{mode: EverySec, nodes: 3}, func(s scenario) {
+		leader, reached, missed := s.voters(1)
+		reached.skew -= time.Hour
+		s.faults.cutPaths(leader, true, true, missed)
+		s.faults.slowLinks(leader, 300*time.Millisecond, 0)
+		s.requireService(reached, missed)
+	})
+}
