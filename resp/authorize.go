@@ -59,8 +59,7 @@ func (a *access) authorize(c *Conn, cmd *command, args [][]byte) decision {
 // isJudgedElsewhere reports whether a request can only take effect at another shard, which checks the credentials of an
 // unconfirmed session itself. So a node whose own shard has lost its quorum still serves the healthy shards.
 func (a *access) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
-	// Nodes of earlier versions would take the session for confirmed.
-	if !c.srv.layout.places.Shards || c.mode != Standalone || a.engine().Level() < credentialsLevel {
+	if !a.mayDelegate(c) {
 		return false
 	}
 	switch {
@@ -69,10 +68,21 @@ func (a *access) isJudgedElsewhere(c *Conn, cmd *command, args [][]byte) bool {
 	case c.multi == nil || cmd.row.Flags&runsQueued == 0:
 		return !cmd.shared && !c.runsHere(cmd, args)
 	}
+	return runElsewhere(c, c.multi.steps)
+}
+
+// mayDelegate reports whether another shard would check the credentials of this session.
+func (a *access) mayDelegate(c *Conn) bool {
+	// Nodes of earlier versions would take the session for confirmed.
+	return c.srv.layout.places.Shards && c.mode == Standalone && a.engine().Level() >= credentialsLevel
+}
+
+// runElsewhere reports whether the commands of a transaction can only run at another shard.
+func runElsewhere(c *Conn, steps []queuedCommand) bool {
 	// A transaction runs on one shard as a whole, or is refused. SELECT could change which shard that is.
 	isElsewhere := func(st queuedCommand) bool { return !c.runsHere(st.cmd, st.args) }
 	isOfSession := func(st queuedCommand) bool { return st.cmd.kind == kindSession }
-	return slices.ContainsFunc(c.multi.steps, isElsewhere) && !slices.ContainsFunc(c.multi.steps, isOfSession)
+	return slices.ContainsFunc(steps, isElsewhere) && !slices.ContainsFunc(steps, isOfSession)
 }
 
 // credentialsLevel is the feature level from which all nodes know Greeting.Presented.

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,5 +99,28 @@ func TestForwardedSessionLeavesAFullNode(t *testing.T) {
 		writer.fill()
 		s.runFor(giveUpAfter)
 		c.expect(probeValue, "GET", "key99")
+	})
+}
+
+// A node that is cut off from its own shard has missed a new permission. The node forwards a transaction for the other
+// shard, and must not refuse the transaction by its outdated users.
+func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		leader, other, outdated := s.voters(otherShard)
+		admin := s.connect(s.leader(1))
+		admin.expect(history.OK, "ACL", "SETUSER", "app", "on", ">secret", "+@all", "~old")
+		s.connect(outdated).expect(history.OK, "AUTH", "app", "secret")
+		s.faults.cutPaths(outdated, true, true, leader, other)
+		s.runFor(giveUpAfter)
+		admin.expect(history.OK, "ACL", "SETUSER", "app", "resetkeys", "~new")
+		c := s.connect(outdated)
+		c.expect(history.OK, "AUTH", "app", "secret")
+		for _, x := range [][2]string{{"new", "*1 1"}, {"old", "-EXECABORT"}, {"never", "-EXECABORT"}} {
+			c.expect(history.OK, "MULTI")
+			c.expect("+QUEUED", "INCR", x[0])
+			if got := c.do("EXEC"); !strings.HasPrefix(got, x[1]) {
+				s.failf("the transaction on the key %s replies %q, want %s", x[0], got, x[1])
+			}
+		}
 	})
 }
