@@ -92,3 +92,26 @@ func TestSurvivorOfAnUnfinishedSnapshotHasItsKeys(t *testing.T) {
 		c.expect(history.Null, "GET", "key99") // the snapshot was incomplete
 	})
 }
+
+// A follower's replies to a new leader wait for the follower's disk until the leader has compacted the entries that
+// they name. The leader cannot compare these entries any more, and must drop its suspicion once the logs match.
+func TestLateReplyIsNoOtherHistory(t *testing.T) {
+	play(t, layout{mode: Always, nodes: 3}, func(s scenario) {
+		_, next, stalled := s.voters(1)
+		s.faults.stallUntilRepaired(stalled)
+		s.lead(1, next)
+		c, elected := s.connect(next), next.of(1).Last
+		for end := s.now + stallTime; next.of(1).First <= elected+100; c.fill() {
+			if s.now > end {
+				s.failf("the leader does not compact its log\n%s", s.describe())
+			}
+		}
+		s.faults.endAll()
+		s.until("the follower has caught up", settleLimit, s.settled)
+		for _, m := range next.of(1).Members {
+			if m.Other {
+				s.failf("the leader says that member %d has another history", m.Number)
+			}
+		}
+	})
+}
