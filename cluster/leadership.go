@@ -49,6 +49,7 @@ type contest struct {
 type handover struct {
 	to, term, until uint64
 	reason          handicaps // 0 stands for a higher priority
+	began           uint64    // the tick
 }
 
 func (ls *leadership) timeouts(n int) uint64 { return uint64(n * ls.cfg.ElectionTicks) }
@@ -150,7 +151,7 @@ func (ls *leadership) mayBegin(g *group, c *contest, to uint64, reason handicaps
 
 func (ls *leadership) begin(g *group, c *contest, to uint64, reason handicaps) {
 	now := ls.proc.ticks
-	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason}
+	c.handover = handover{to, g.term, now + ls.handoverTicks(), reason, now}
 	if reason == slowNetwork {
 		// The entries that are already on their way must cross the slow link before the successor can take over.
 		ls.noteDelayAsLeader(ls.quorumDelay(g, ls.id.Number).shortest)
@@ -183,7 +184,10 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 		return
 	}
 	if to := g.rn.BasicStatus().LeadTransferee; g.term == h.term && (to == h.to || to == raft.None) {
-		if ls.proc.ticks < h.until {
+		if end := ls.proc.ticks + ls.handoverTicks(); end > h.until && ls.isDraining(g, h) {
+			c.handover.until, c.pausedUntil = end, end+ls.timeouts(stableTimeouts)
+		}
+		if ls.proc.ticks < c.handover.until {
 			g.rn.TransferLeader(h.to) // raft gives up after one election timeout, and ignores a repeated request
 			return
 		}
@@ -199,6 +203,17 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 		ls.cfg.Log.Warn("the node with "+advantage+" did not take over; check its log and its network",
 			"group", groupName(g.id), "node", address)
 	}
+}
+
+// drainTimeouts is the number of election timeouts for which a handover waits for a slow link.
+const drainTimeouts = 30
+
+// isDraining reports whether a working successor still waits for entries that are queued on this leader's slow link.
+// Canceling the handover would help no client then, because new writes would wait in the same queue.
+func (ls *leadership) isDraining(g *group, h handover) bool {
+	match, _ := g.progress(h.to)
+	return h.reason == slowNetwork && match < g.lastWritten() && ls.proc.ticks-h.began < ls.timeouts(drainTimeouts) &&
+		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk == 0
 }
 
 // justFailedAt returns the tick of a node's last failure if the failure is recent, and otherwise 0.

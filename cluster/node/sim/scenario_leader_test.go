@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -58,4 +59,19 @@ func TestSlowLeaderGivesWayToACorrectedClock(t *testing.T) {
 		s.faults.slowLinks(leader, 300*time.Millisecond, 0)
 		s.requireService(reached, missed)
 	})
+}
+
+// A burst of writes is queued on the leader's narrow links when the handover begins, so the successor gets the whole
+// log much later than the earlier pings suggest. Giving up would only let new writes lengthen the queue.
+func TestHandoverOutlastsTheQueueOfANarrowLink(t *testing.T) {
+	for burstAt := time.Second; burstAt <= 2*time.Second; burstAt += 250 * time.Millisecond {
+		play(t, layout{mode: Memory, nodes: 3}, func(s scenario) {
+			leader := s.leader(1)
+			s.faults.slowLinks(leader, 0, 8<<10)
+			s.startWriters(probeValue, leader)
+			s.runFor(burstAt)
+			s.connect(leader).send([]string{"SET", "burst", strings.Repeat("x", 8<<10)})
+			s.until("another node leads", 4*time.Second, func() bool { return s.leader(1) != leader })
+		})
+	}
 }
