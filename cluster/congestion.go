@@ -50,7 +50,7 @@ func (ls *leadership) delaysForwarding(g *group, number uint64) bool {
 	c := ls.contest(g.id)
 	return slices.ContainsFunc(g.conf.GetVoters(), func(sender uint64) bool {
 		delay := ls.queueingDelay(netPath{sender, ls.id.Number}, leaderFactor)
-		if delay < ls.toleratedDelay(ls.priority > 0 || ls.isChosen(g, c)) {
+		if delay < ls.toleratedDelay(ls.mayBeDistant(g, c)) {
 			return false
 		}
 		trip, _ := ls.measuredBy(sender, number)

@@ -101,7 +101,7 @@ func (ls *leadership) ownHandicaps(g *group, c *contest) handicaps {
 		disk = 0 // the disks may share the cause, and the next leader would commit no sooner
 	}
 	delay := ls.quorumDelay(g, ls.id.Number).shortest
-	isFar := delay >= ls.toleratedDelay(ls.priority > 0 || ls.isChosen(g, c)) && delay < endless &&
+	isFar := delay >= ls.toleratedDelay(ls.mayBeDistant(g, c)) && delay < endless &&
 		slices.ContainsFunc(g.conf.GetVoters(), func(v uint64) bool { return ls.hasFasterNetwork(g, v, delay) })
 	missed := ls.missedMembers(g, ls.id.Number)
 	if missed == 0 {
@@ -152,6 +152,16 @@ func (ls *leadership) toleratedDelay(isPreferred bool) time.Duration {
 		return syncs + 4*ls.tickLength()
 	}
 	return syncs + ls.tickLength()/4
+}
+
+// mayBeDistant reports whether this leader may be far from its quorum on purpose. An operator who has chosen a node
+// near the quorum has not accepted a delay that began later.
+func (ls *leadership) mayBeDistant(g *group, c *contest) bool {
+	isNear := func(v uint64) bool {
+		p := ls.peers.byNumber[v]
+		return v == ls.id.Number || p != nil && p.up() && p.link.pings.fastest < ls.toleratedDelay(false)
+	}
+	return ls.priority > 0 || ls.isChosen(g, c) && !g.hasQuorumOf(isNear)
 }
 
 // hasFasterNetwork reports whether even the slowest recent round trip of a peer to a quorum was much shorter than

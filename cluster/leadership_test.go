@@ -131,3 +131,22 @@ func TestCongestedForwardingMovesTheLeadershipOnce(t *testing.T) {
 		}
 	}
 }
+
+// An operator's choice accepts the distance of a node, but no delay that begins later.
+func TestChosenLeaderStaysOnlyIfItWasDistantBefore(t *testing.T) {
+	for _, wasDistant := range []bool{false, true} {
+		c := newPreferring(t, 805, 3, nil)
+		chosen := c.node(2)
+		c.run(time.Second)
+		c.net.delayFrom = map[string]time.Duration{chosen.addr.Bus(): 60 * time.Millisecond}
+		if wasDistant { // new links have never been fast
+			c.breakLink(chosen, c.node(1))
+			c.breakLink(chosen, c.node(3))
+			c.run(time.Second)
+		}
+		c.transfer(1, 2)
+		if c.run(5 * time.Second); (c.leader() == chosen) != wasDistant {
+			t.Errorf("distant before: %v; node %d leads", wasDistant, c.leader().i)
+		}
+	}
+}

@@ -50,6 +50,7 @@ type pingTimer struct {
 	samples    [pingSamples]time.Duration
 	answered   int // the number of samples so far
 	sampledAt  time.Duration
+	fastest    time.Duration // of all samples, which shows the distance to the peer
 
 	mayTrail bool          // no ping has trailed data in this period
 	trailing time.Duration // the round trip of that ping
@@ -78,6 +79,9 @@ func (t *pingTimer) replied(now, tick time.Duration) {
 	case now-t.sampledAt > pingBurst:
 		// A node that was paused answers all waiting pings at once. One pause must not look like a lasting delay.
 		t.samples[t.answered%pingSamples] = max(took, t.trailing)
+		if t.answered == 0 || took < t.fastest {
+			t.fastest = took
+		}
 		t.answered, t.sampledAt, t.trailing = t.answered+1, now, 0
 	}
 	t.unanswered = slices.Delete(t.unanswered, 0, 1)

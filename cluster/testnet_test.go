@@ -26,6 +26,7 @@ type testNet struct {
 	socks     []*testSocket
 	// rateFrom and rateTo replace rate for the bytes that a host sends or receives.
 	rateFrom, rateTo map[string]int
+	delayFrom        map[string]time.Duration // is added to delay for the bytes that a host sends
 }
 
 type testHost struct {
@@ -174,6 +175,7 @@ func (s *testSocket) Write(p []byte) (int, error) {
 			s.busyUntil = max(s.busyUntil, s.net.now) + time.Duration(n)*time.Second/time.Duration(rate)
 			at = s.busyUntil + s.net.delay
 		}
+		at += s.net.delayFrom[s.host]
 		s.other.arriving = append(s.other.arriving, testBytes{at, append([]byte(nil), p[:n]...)})
 	}
 	return n, nil

@@ -19,11 +19,11 @@ var ceilings = []struct {
 	methods, fields int
 }{
 	{"resp", "Server", 76, 44},
-	{"resp", "Conn", 294, 42},
+	{"resp", "Conn", 296, 42},
 	{"engine/internal/core", "Engine", 106, 36},
 	{"engine/internal/core", "Call", 264, 20},
 	{"cluster", "Node", 102, 27},
-	{"cluster", "group", 267, 52},
+	{"cluster", "group", 269, 52},
 }
 
 // packageLinesMax limits the code lines of a package, without its tests.
@@ -38,7 +38,7 @@ var largePackages = map[string]int{
 	"engine/internal/core": 18133,
 	"engine/lua":           8460,
 	"engine/value":         11643,
-	"resp":                 17490,
+	"resp":                 17495,
 }
 
 // countedWith names the packages whose lines count towards the ceiling of another package. The states of a request
