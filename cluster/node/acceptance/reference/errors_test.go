@@ -45,7 +45,8 @@ var errorSections = []struct {
 		{"OOM", "The data has reached `maxmemory` or the limit derived from container memory, " +
 			"and no key can be evicted. Or the result or the search index would not fit.", "No",
 			"Yes, after you delete keys or raise `maxmemory`."},
-		{"NOSPACE", "The disk is full, `dir-quota` is reached, or the data directory is gone. Reads still work.", "No",
+		{"NOSPACE", "The disk is full, `dir-quota` is reached, or the data directory is gone. " +
+			"Reads work until the node falls behind.", "No",
 			"Yes, after you free disk space. `foxtail status` names the node."},
 		{"READONLY", "The cluster replicates from a Redis primary.", "No", "Yes, after `REPLICAOF NO ONE`."},
 		{"DENIED", "The node has no password, so protected mode refuses clients from other machines. The HTTP API " +
