@@ -12,6 +12,14 @@ import (
 	"github.com/laurocaetano/foxtail/resp/client"
 )
 
+// loseDirectory deletes the data directory of a stopped node.
+func loseDirectory(t *testing.T, n *harness.Node) {
+	t.Helper()
+	if err := os.RemoveAll(n.Dir); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // addControlSocket appends control-socket to a node's arguments. The path of t.TempDir can be too long for a socket.
 func addControlSocket(t *testing.T, n *harness.Node) {
 	dir, err := os.MkdirTemp("", "control")
@@ -89,7 +97,7 @@ func TestControlRecoversARunningSurvivor(t *testing.T) {
 		c.Nodes[2].Kill()
 		c.Nodes[1].Kill()
 		for _, n := range c.Nodes[1:] {
-			n.Wipe()
+			loseDirectory(t, n)
 			n.Launch()
 		}
 		for _, n := range c.Nodes[1:] {
@@ -112,7 +120,7 @@ func TestControlRecoversBesideEmptyNodesWithTLS(t *testing.T) {
 		n.Kill()
 	}
 	for _, n := range c.Nodes[1:] {
-		n.Wipe()
+		loseDirectory(t, n)
 		addControlSocket(t, n)
 		n.Launch()
 		n.WaitFor("its start", func() error { return tryControl(t, n, 1, "a node that has data", "recover") })
@@ -206,7 +214,7 @@ func TestControlRestoresOnceThoughTheDirectiveStays(t *testing.T) {
 
 		runControl(t, first, 0, "may stop", "may-stop")
 		first.Kill()
-		first.Wipe()
+		loseDirectory(t, first)
 		first.Launch()
 		wantEverywhere(t, c, "new")
 		runControl(t, first, 1, "never replaces data", "restore", source)
