@@ -146,6 +146,9 @@ func TestLoneNodeReadsAndAcceptsWritesDuringAStall(t *testing.T) {
 		calls = append(calls, d.propose(fmt.Sprint("stalled ", i)))
 		c.run(time.Second)
 	}
+	if got := d.n.InFlight(1); got != WritesHeld {
+		t.Errorf("InFlight is %d, want WritesHeld, without which the sessions stop reading all clients", got)
+	}
 	if r := d.read(); !r.done || r.err != nil || calls[0].applied != 0 {
 		t.Errorf("read: done %v, %v; the first write was applied %d times", r.done, r.err, calls[0].applied)
 	}
