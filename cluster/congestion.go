@@ -57,3 +57,10 @@ func (ls *leadership) delaysForwarding(g *group, number uint64) bool {
 		return number == sender || c.congestion[netPath{sender, number}] != 0 || trip.longest*leaderFactor >= delay
 	})
 }
+
+// isCongested reports whether messages to or from a connected peer take much longer than the distance explains.
+func (ls *leadership) isCongested(p *peer) bool {
+	back, _ := ls.measuredBy(p.number, ls.id.Number)
+	pings := &p.link.pings
+	return !ls.reaches(p.number) || max(pings.recent().shortest, back.shortest)-pings.fastest >= ls.toleratedDelay(true)
+}

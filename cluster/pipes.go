@@ -1,6 +1,9 @@
 package cluster
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Sessions reach other shards by pipes that lie in the links between nodes (package node makes them). Here, all that
 // one node sends to another in a turn is one message. It arrives, and in order, unless a link with the node closes:
@@ -38,8 +41,10 @@ func (n *Node) SendPipes(to uint64, data []byte) (sent bool) {
 }
 
 // NodeOf returns a node of another shard that serves clients and can be reached: the leader if possible. 0: there is
-// none.
+// none. A node behind a congested link is the last choice. Such a node can stay the leader of its shard, because its
+// rank depends only on the links within that shard.
 func (n *Node) NodeOf(shard uint32) (number uint64) {
+	var congested uint64
 	for i := range n.meta.Nodes {
 		r := &n.meta.Nodes[i]
 		if max(r.Shard, homeShard) != shard || r.Number == n.Number {
@@ -49,6 +54,12 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 		if p == nil || !n.peers.serves(p) || !n.peers.hears(p) {
 			continue
 		}
+		if n.leadership.isCongested(p) {
+			if congested == 0 || p.leads {
+				congested = r.Number
+			}
+			continue
+		}
 		if p.leads {
 			return r.Number
 		}
@@ -56,5 +67,5 @@ func (n *Node) NodeOf(shard uint32) (number uint64) {
 			number = r.Number
 		}
 	}
-	return number
+	return cmp.Or(number, congested)
 }

@@ -124,3 +124,24 @@ func TestOutdatedNodeDeniesNoForwardedTransaction(t *testing.T) {
 		}
 	})
 }
+
+// The leader of a shard has good links to its followers, and stays. A node of another shard, whose link to that leader
+// has become slow, must forward its clients through a follower.
+func TestForwardedSessionAvoidsACongestedLeader(t *testing.T) {
+	play(t, twoShards, func(s scenario) {
+		_, from, _ := s.voters(1)
+		c := s.connect(from)
+		c.expect(history.OK, "SELECT", "2")
+		c.expect(history.OK, "SET", "key", probeValue)
+		s.runFor(time.Second)
+		s.net.path(from, s.leader(otherShard)).slow = time.Second
+		s.runFor(5 * time.Second)
+		began := s.now
+		for range 5 {
+			c.expect(history.OK, "SET", "key", probeValue)
+		}
+		if mean := (s.now - began) / 5; mean > s.normalService().Mean {
+			s.failf("C28: a write takes %v", mean)
+		}
+	})
+}
