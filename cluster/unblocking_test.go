@@ -7,7 +7,12 @@ import (
 	"time"
 )
 
-func withGrace(cfg *Config) { cfg.Level, cfg.WAL.GraceBytes = unblockingLevel, 256<<10 }
+// withGrace gives the log a reserve. The files grow in the same small steps with and without -long, so that the disks
+// of all nodes fill at about the same entry.
+func withGrace(cfg *Config) {
+	cfg.Level = unblockingLevel
+	cfg.WAL.GraceBytes, cfg.WAL.ExtendBytes, cfg.WAL.ReserveBytes = 256<<10, 64<<10, 32<<10
+}
 
 // fillDisks leaves the nodes no space, and writes until the first of them has noticed that.
 func (c *testCluster) fillDisks(nodes ...*testNode) {
