@@ -208,11 +208,12 @@ func (ls *leadership) followHandover(g *group, c *contest) {
 // drainTimeouts is the number of election timeouts for which a handover waits for a slow link.
 const drainTimeouts = 30
 
-// isDraining reports whether a working successor still waits for entries that are queued on this leader's slow link.
-// Canceling the handover would help no client then, because new writes would wait in the same queue.
+// isDraining reports whether a working successor and the quorum still wait for entries that are queued on this leader's
+// slow links. Canceling the handover would help no client then, because new writes would wait in the same queue.
 func (ls *leadership) isDraining(g *group, h handover) bool {
 	match, _ := g.progress(h.to)
-	return h.reason == slowNetwork && match < g.lastWritten() && ls.proc.ticks-h.began < ls.timeouts(drainTimeouts) &&
+	isQueued := max(match, g.commit) < g.lastWritten()
+	return h.reason == slowNetwork && isQueued && ls.proc.ticks-h.began < ls.timeouts(drainTimeouts) &&
 		ls.isConnected(ls.id.Number, h.to) && ls.peers.byNumber[h.to].disk == 0
 }
 

@@ -150,3 +150,17 @@ func TestChosenLeaderStaysOnlyIfItWasDistantBefore(t *testing.T) {
 		}
 	}
 }
+
+// The other follower has committed all entries, so writes must not keep waiting for a successor that lags.
+func TestHandoverEndsWhenOnlyTheSuccessorLags(t *testing.T) {
+	c := newTestCluster(t, 806, 3, nil)
+	leader, successor := c.node(1), c.node(3)
+	c.net.rateTo = map[string]int{successor.addr.Bus(): 20_000}
+	c.writeRate(leader, 1000, 200*time.Millisecond)
+	ls, g := &leader.n.leadership, leader.n.groups.all[1]
+	ls.begin(g, ls.contest(g.id), successor.n.Number, slowNetwork)
+	write := leader.propose("during the handover")
+	if c.run(time.Second); write.applied != 1 {
+		t.Errorf("after a second, the write has the result %+v", write)
+	}
+}
