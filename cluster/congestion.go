@@ -9,7 +9,7 @@ import (
 // A leader with a narrow inbound link still commits quickly, because acknowledgements are small, but the writes that a
 // follower forwards queue up. If each connection has its own queue, only the pings of that follower show the delay, and
 // the delay to the nearest quorum (quorumDelay) stays short. Distance delays the pings of both nodes alike, so a path
-// is congested if its round trips take much longer than those that begin at its other end.
+// from one node to another is congested if the first node's pings take much longer than the second node's pings.
 //
 // The bottleneck may also be the sender's outbound link, and only a handover can tell. The sender therefore never
 // becomes the successor, and all nodes remember the congested paths, so that the leadership does not return.

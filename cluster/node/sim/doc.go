@@ -76,7 +76,8 @@
 //
 // # Scenarios
 //
-// Any change of the code changes what a seed does. A failing seed therefore becomes a scenario, in which a script makes
+// After any change of the code, a seed produces different events, and may no longer reach the fault that it had found.
+// A failing seed therefore becomes a scenario, in which a script makes
 // each step (scenario_test.go). Scenarios also measure the write rate while one node has a fault:
 //
 //	go test ./cluster/node/sim -run 'TestWriteRate|TestSlowMember' -long -v
